@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -56,10 +57,16 @@ func newBackfillGraph(g *dsl.Graph, rebuilt, reloaded []*dsl.Node) *backfillGrap
 
 // node returns the node that stands for an operator.
 func (r *backfillGraph) node(n *dsl.Node) *dsl.Node {
-	if c := r.copies[n]; c != nil {
-		return c
+	return cmp.Or(r.copies[n], n)
+}
+
+// nodesOf returns the node of each operator. The result is never nil, which would stand for all operators.
+func (r *backfillGraph) nodesOf(operators []*dsl.Node) []*dsl.Node {
+	nodes := []*dsl.Node{}
+	for _, n := range operators {
+		nodes = append(nodes, r.node(n))
 	}
-	return n
+	return nodes
 }
 
 // sources returns the sources of the pipeline that are read again.

@@ -82,11 +82,7 @@ func (w *Work) rebuild(ctx context.Context, s *shard.Shard, renewed *renewal) er
 		err = renewed.followReplays(r)
 	}
 	if err == nil && len(w.rebuilding) > 0 {
-		var computed []*dsl.Node
-		for _, n := range w.rebuilding {
-			computed = append(computed, r.graph.node(n))
-		}
-		err = storeOf(s).commitRebuild(ctx, w.rebuilding, r.shard, computed, renewed.finish())
+		err = storeOf(s).commitRebuild(ctx, w.rebuilding, r.shard, r.graph.nodesOf(w.rebuilding), renewed.finish())
 	}
 	s.Progress.Backfill.Store(nil)
 	if err = errors.Join(err, r.shard.State.Discard()); err != nil {

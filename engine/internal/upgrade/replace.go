@@ -47,30 +47,21 @@ func (s store) commitRebuild(ctx context.Context, operators []*dsl.Node, backfil
 	})
 }
 
-// rewound is what a pipeline had at an earlier time, as a backfill has computed it.
-type rewound struct {
-	To       int64
-	Backfill *shard.Shard
-	Computed []*dsl.Node           // the operators of the backfill that have state
-	Limit    func(*dsl.Node) int64 // the highest watermark that each could get
-	Splits   []dataflow.SplitReport
-	Mark     func(context.Context) error // see rewind.markSinks
-}
-
 // commitRewind replaces all state and the sinks' ledgers. Only its last epoch moves the splits; any before it
 // mark the rewind as unfinished.
-func (s store) commitRewind(ctx context.Context, r rewound) error {
+func (s store) commitRewind(ctx context.Context, r *rewind, backfill *shard.Shard, moved []dataflow.SplitReport) error {
+	computed := r.graph.nodesOf(r.operators)
 	finish := func() error {
-		if err := s.commits.Last.EndRewind(s.commits.Txn.Log, r.Backfill.Last, r.Limit); err != nil {
+		if err := s.commits.Last.EndRewind(s.commits.Txn.Log, backfill.Last, r.limit); err != nil {
 			return err
 		}
-		if err := r.Mark(ctx); err != nil {
+		if err := r.markSinks(ctx); err != nil {
 			return err
 		}
-		if err := s.noteMisses(r.Backfill, r.Computed); err != nil {
+		if err := s.noteMisses(backfill, computed); err != nil {
 			return err
 		}
-		return s.commits.CommitState(ctx, r.Splits...)
+		return s.commits.CommitState(ctx, moved...)
 	}
 	if len(s.plan.Stages) == 0 {
 		return finish()
@@ -79,8 +70,8 @@ func (s store) commitRewind(ctx context.Context, r rewound) error {
 	for _, f := range s.plan.Stages {
 		owners = append(owners, f.Head)
 	}
-	s.commits.Last.BeginRewind(r.To)
-	return s.replaceState(ctx, owners, func(put committed.RecordFunc) error { return r.Backfill.State.Entries(r.Computed, put) }, finish)
+	s.commits.Last.BeginRewind(r.to)
+	return s.replaceState(ctx, owners, func(put committed.RecordFunc) error { return backfill.State.Entries(computed, put) }, finish)
 }
 
 // noteMisses makes the open epoch record what the operators that a backfill has computed did not get.

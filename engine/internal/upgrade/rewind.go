@@ -74,8 +74,8 @@ func Rewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap bool) (
 		err = r.tryServices(ctx)
 	}
 	if err == nil {
-		err = r.backfill(ctx, func(result rewound) error {
-			err := storeOf(s).commitRewind(ctx, result)
+		err = r.backfill(ctx, func(backfill *shard.Shard, moved []dataflow.SplitReport) error {
+			err := storeOf(s).commitRewind(ctx, r, backfill, moved)
 			unfinished = unfinished || s.Progress.Commits.Load() > 0 || !errors.Is(err, client.ErrNotAuthorized)
 			return err
 		})
@@ -153,8 +153,8 @@ func (r *rewind) takeOver(ctx context.Context) error {
 	return nil
 }
 
-// backfill computes the state at the target positions, and passes it to commit.
-func (r *rewind) backfill(ctx context.Context, commit func(rewound) error) (err error) {
+// backfill computes the state at the target positions, and passes it to commit with the moved splits.
+func (r *rewind) backfill(ctx context.Context, commit func(*shard.Shard, []dataflow.SplitReport) error) (err error) {
 	renewed, err := renew(ctx, r.shard, r.renewing)
 	if err != nil {
 		return err
@@ -191,14 +191,11 @@ func (r *rewind) backfill(ctx context.Context, commit func(rewound) error) (err 
 	if err != nil {
 		return err
 	}
-	result := rewound{To: r.to, Backfill: again.shard, Computed: []*dsl.Node{}, Limit: r.limit, Mark: r.markSinks, Splits: renewed.finish()}
-	for _, n := range r.operators {
-		result.Computed = append(result.Computed, r.graph.node(n))
-	}
+	moved := renewed.finish()
 	for _, c := range r.positions {
-		result.Splits = append(result.Splits, r.report(c, again.shard.Last))
+		moved = append(moved, r.report(c, again.shard.Last))
 	}
-	if err := commit(result); err != nil {
+	if err := commit(again.shard, moved); err != nil {
 		return err
 	}
 	reportFailedRows(r.shard, failed)
