@@ -84,7 +84,7 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 	switch {
 	case c.isNew:
 		effect = targetText(n) + " gets the table as of that time, and then its changes"
-	case listsKeys(n) && !shared:
+	case r.plan.ListsOwnKeys(n):
 		mark = func() { r.last.BeginRefresh(n, true) }
 		effect += "; every other key is deleted until it appears again, also one that something else has written"
 	case c.was.Keys != c.now.Keys || c.was.Sweep:
@@ -102,16 +102,11 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 // canEmptyTarget reports whether the workers can delete all keys from the target of a table that does not keep its
 // rows, such as closed windows. The target is their only copy, so all their input must be read again.
 func (r *rewind) canEmptyTarget(ctx context.Context, c *sinkChange) bool {
-	if r.to != columnar.MinTime || !plan.Keyed(c.table) || r.lacksInput(c.table) || !listsKeys(c.sink) || r.plan.SharesTarget(c.sink) {
+	if r.to != columnar.MinTime || !plan.Keyed(c.table) || r.lacksInput(c.table) || !r.plan.ListsOwnKeys(c.sink) {
 		return false
 	}
 	_, err := r.rereads(ctx, []*dsl.Node{c.table}, nil) // or the workers would refuse the refresh
 	return err == nil && r.shard.Rights.CheckSweeps(ctx, []*dsl.Node{c.sink}) == nil
-}
-
-// listsKeys reports whether a sink's target can list its keys.
-func listsKeys(sink *dsl.Node) bool {
-	return sink.Sink.Topic != "" || sink.Sink.Outbox != nil && sink.Sink.Outbox.Keys != nil
 }
 
 // listsRows reports whether a sink gets a table that can be written to it whole.

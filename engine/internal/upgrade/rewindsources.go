@@ -166,19 +166,13 @@ func (r *rewind) restart(s *sourcePlan) {
 
 // unheldSink returns a sink that would not get the results of a node's rows again, unless those were read again.
 func (r *rewind) unheldSink(from *dsl.Node) *dsl.Node {
-	for _, e := range plan.Outputs(from) {
-		if plan.CarriesRejected(e) {
-			continue
+	for _, n := range r.readersOf(from) {
+		if n.Kind == dsl.Sink && !listsRows(n) {
+			return n
 		}
-		for _, in := range r.plan.Consumers[plan.PortOf(e)] {
-			n := in.Node
-			if n.Kind == dsl.Sink && !listsRows(n) {
-				return n
-			}
-			if n.Kind == dsl.Operator && !holdsResults(n) {
-				if sink := r.unheldSink(n); sink != nil {
-					return sink
-				}
+		if n.Kind == dsl.Operator && !holdsResults(n) {
+			if sink := r.unheldSink(n); sink != nil {
+				return sink
 			}
 		}
 	}
@@ -187,17 +181,17 @@ func (r *rewind) unheldSink(from *dsl.Node) *dsl.Node {
 
 // feedsWindows reports whether a node's rows reach an operator that waits for the watermark.
 func (r *rewind) feedsWindows(from *dsl.Node) bool {
-	for _, e := range plan.Outputs(from) {
-		if plan.CarriesRejected(e) {
-			continue
-		}
+	return slices.ContainsFunc(r.readersOf(from), func(n *dsl.Node) bool { return plan.EmitsByWatermark(n) || r.feedsWindows(n) })
+}
+
+// readersOf returns the nodes that read a node's rows, except its failed and late ones. A sink has none.
+func (r *rewind) readersOf(from *dsl.Node) (readers []*dsl.Node) {
+	for _, e := range slices.DeleteFunc(plan.Outputs(from), plan.CarriesRejected) {
 		for _, in := range r.plan.Consumers[plan.PortOf(e)] {
-			if plan.EmitsByWatermark(in.Node) || in.Node.Kind == dsl.Operator && r.feedsWindows(in.Node) {
-				return true
-			}
+			readers = append(readers, in.Node)
 		}
 	}
-	return false
+	return readers
 }
 
 // holdsResults reports whether an operator emits nothing before the watermark has passed it. A join of two

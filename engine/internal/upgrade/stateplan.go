@@ -255,20 +255,16 @@ func (p *planner) planChangelogLoss(all []OperatorState) []OperatorState {
 	if len(p.Changelog.Lost) == 0 || p.Changelog.Covered {
 		return all
 	}
-	had := p.Recorded.Epoch.Names.Owners(dsl.Operator)
 	for _, f := range p.plan.Stages {
-		as := p.last.StableName(f.Head)
-		if p.Recorded.Epoch.Names != nil && had[as] == "" {
+		if p.Recorded.Epoch.Names != nil && !p.existed(f.Head) {
 			continue
 		}
-		i := slices.IndexFunc(all, func(s OperatorState) bool { return s.as == as })
-		if i < 0 {
-			i, all = len(all), append(all, OperatorState{Operator: f.Head.Name, as: as})
-		}
-		all[i].unreadable, all[i].mixed = f.Head, nil
-		all[i].Reason = p.Changelog.Error()
+		var s *OperatorState
+		all, s = p.stateOf(all, f.Head)
+		s.unreadable, s.mixed = f.Head, nil
+		s.Reason = p.Changelog.Error()
 		if p.last.HasLedgers { // they were in the changelog too
-			all[i].Reason += ", so results that were provisional at the end of the last run may be written again"
+			s.Reason += ", so results that were provisional at the end of the last run may be written again"
 		}
 	}
 	return all
