@@ -126,22 +126,14 @@ func (l *Log) Intact(ctx context.Context, of *layout.Layout) (bool, error) {
 	if _, cause, err := l.inspect(ctx, of, nil); cause != "" || err != nil {
 		return false, err
 	}
-	now, err := l.Preview().readLayout(ctx)
-	return err == nil && layout.Newer(of, now) == of, err
-}
-
-func (l *Log) readLayout(ctx context.Context) (*layout.Layout, error) {
-	recorded, err := l.readSplits(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return recorded.Layout, nil
+	now, err := l.Preview().readSplits(ctx)
+	return err == nil && layout.Newer(of, now.Layout) == of, err
 }
 
 // MarkBroken writes that a layout is broken, unless it has ended. w must have just fenced shard 0.
 func (l *Log) MarkBroken(ctx context.Context, w Writer, b *BrokenLayout) error {
-	now, err := l.readLayout(ctx)
-	if err != nil || layout.Newer(b.Layout, now) != b.Layout {
+	now, err := l.readSplits(ctx)
+	if err != nil || layout.Newer(b.Layout, now.Layout) != b.Layout {
 		return err
 	}
 	broken := *b.Layout

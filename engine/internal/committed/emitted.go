@@ -100,19 +100,3 @@ func (c *Epoch) Backfilled(n *dsl.Node, watermark int64) {
 		}
 	}
 }
-
-// loadEmitted restores c.emitted and c.ended for the operators that still exist.
-func (c *Epoch) loadEmitted(log *Recorded) {
-	c.emitted, c.ended = map[string]int64{}, map[string]bool{}
-	owners := c.Names.Owners(dsl.Operator)
-	for as, at := range log.Epoch.Emitted {
-		if owners[as] != "" {
-			c.emitted[as] = at
-		}
-	}
-	for as := range log.Epoch.Ended {
-		if owners[as] != "" {
-			c.ended[as] = true
-		}
-	}
-}

@@ -122,7 +122,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 			c.Handles[node] = handle
 		}
 	}
-	c.loadEmitted(log)
+	c.emitted, c.ended = owned(log.Epoch.Emitted, names, dsl.Operator), owned(log.Epoch.Ended, names, dsl.Operator)
 	c.loadFormerGrids(log)
 	c.loadUpstreamHashes(log)
 	c.loadLedgers(log)

@@ -38,9 +38,7 @@ func (m splitMarks) count() (n int) {
 
 // MarksOf returns a copy of a split's committed marks. The values must not be modified.
 func (c *Epoch) MarksOf(source *dsl.Node, split string) Marks {
-	marks := Marks{}
-	maps.Copy(marks, c.marks[SplitKey{source.Name, split}])
-	return marks
+	return merged(c.marks[SplitKey{source.Name, split}], nil)
 }
 
 // MarksOf is Epoch.MarksOf, by the stable name of the source.

@@ -3,6 +3,7 @@ package committed
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
@@ -103,4 +104,11 @@ func RemovedSources(log *Recorded, now StableNames) map[string]int {
 		}
 	}
 	return gone
+}
+
+// owned returns a copy of the entries whose stable names a node of the kind still has.
+func owned[V any](entries map[string]V, names StableNames, kind dsl.Kind) map[string]V {
+	owners, kept := names.Owners(kind), merged(entries, nil)
+	maps.DeleteFunc(kept, func(as string, _ V) bool { return owners[as] == "" })
+	return kept
 }

@@ -1,7 +1,5 @@
 package committed
 
-import "maps"
-
 // State that is too large for one transaction is replaced over several epochs. Those before the last
 // repeat the record of the epoch before them, with a placeholder in place of each operator's layout. So after a
 // crash the next run finds the same differences to its file, and also that this state is unusable.
@@ -13,8 +11,7 @@ const replacing = "replacing"
 // is being replaced.
 func (c *Epoch) BeginReplacing(names []string) {
 	r := c.loaded
-	r.Layouts = map[string]string{}
-	maps.Copy(r.Layouts, c.loaded.Layouts)
+	r.Layouts = merged(r.Layouts, nil)
 	for _, as := range names {
 		r.Layouts[as] = replacing
 	}

@@ -1,8 +1,6 @@
 package committed
 
 import (
-	"maps"
-
 	"github.com/millrace/millrace/dsl"
 )
 
@@ -47,8 +45,7 @@ func (c *Epoch) clearVerdict(n *dsl.Node) {
 func (c *Epoch) loadVerdicts(log *Recorded) {
 	c.stale, c.verdicts, c.newVerdicts = Verdicts{}, log.verdicts, nil
 	for _, kind := range []dsl.Kind{dsl.Source, dsl.Operator, dsl.Sink} {
-		owners, kept := c.Names.Owners(kind), maps.Clone(log.Epoch.Stale[kind.String()])
-		if maps.DeleteFunc(kept, func(as string, _ Verdict) bool { return owners[as] == "" }); len(kept) > 0 {
+		if kept := owned(log.Epoch.Stale[kind.String()], c.Names, kind); len(kept) > 0 {
 			c.stale[kind.String()] = kept
 		}
 	}

@@ -37,11 +37,5 @@ func (o *Outcome) AddSteps(operators map[*dsl.Node]Unfinished, endFlush bool) {
 
 // loadSteps restores what the last epoch has left to do, without the operators whose state is dropped.
 func (c *Epoch) loadSteps(log *Recorded) {
-	c.Unfinished, c.EndFlush = map[string]Unfinished{}, log.Epoch.EndFlush && c.plan.Graph.Bounded()
-	owners := c.Names.Owners(dsl.Operator)
-	for as, u := range log.Epoch.Unfinished {
-		if owners[as] != "" {
-			c.Unfinished[as] = u
-		}
-	}
+	c.Unfinished, c.EndFlush = owned(log.Epoch.Unfinished, c.Names, dsl.Operator), log.Epoch.EndFlush && c.plan.Graph.Bounded()
 }

@@ -3,7 +3,6 @@ package committed
 import (
 	"encoding/hex"
 	"fmt"
-	"maps"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
@@ -46,9 +45,7 @@ func (o *Outcome) AddUIDs(nodes []*dsl.Node) {
 	for _, n := range nodes {
 		as := o.last.StableName(n)
 		if _, has := o.sourceUIDs[as]; !has && n.Kind == dsl.Source {
-			uids := map[string]UID{as: UID(connectors.NewUID())}
-			maps.Copy(uids, o.sourceUIDs)
-			o.sourceUIDs = uids
+			o.sourceUIDs = merged(o.sourceUIDs, map[string]UID{as: UID(connectors.NewUID())})
 		}
 	}
 }

@@ -2,9 +2,9 @@ package committed
 
 import (
 	"fmt"
-	"hash/fnv"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
@@ -46,11 +46,7 @@ func hashExpressions(operators []*dsl.Node) string {
 		}
 	}
 	slices.Sort(texts)
-	h := fnv.New64a()
-	for _, text := range texts {
-		io.WriteString(h, text)
-	}
-	return fmt.Sprintf("%016x", h.Sum64())
+	return digest(func(w io.Writer) { io.WriteString(w, strings.Join(texts, "")) })
 }
 
 // loadUpstreamHashes restores the recorded hashes. A missing one defaults to the current hash.
