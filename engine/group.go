@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // workerGroup is what the shards of a worker know of the others, for one run. It implements shard.Group, and decides
@@ -29,7 +30,6 @@ type workerGroup struct {
 	layout  *layout.Layout
 	changed chan struct{} // closed and replaced when the layout or the group changes
 	engaged bool
-	asked   bool
 }
 
 func newWorkerGroup(version string) *workerGroup {
@@ -134,7 +134,7 @@ func (g *workerGroup) awaitChange(ctx context.Context) error {
 func (g *workerGroup) engage() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.engaged = g.engaged || !g.asked
+	g.engaged = g.engaged || !wait.Ready(g.leaving)
 	return g.engaged
 }
 
@@ -148,7 +148,7 @@ func (g *workerGroup) isEngaged() bool {
 func (g *workerGroup) rest() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.engaged = false; g.asked {
+	if g.engaged = false; wait.Ready(g.leaving) {
 		g.halt()
 	}
 }
@@ -157,10 +157,9 @@ func (g *workerGroup) rest() {
 // calls uncut if that runs out.
 func (g *workerGroup) leave(grace time.Duration, uncut func()) {
 	g.mu.Lock()
-	if !g.asked {
+	if !wait.Ready(g.leaving) {
 		close(g.leaving)
 	}
-	g.asked = true
 	engaged := g.engaged
 	g.mu.Unlock()
 	if engaged {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
@@ -18,28 +17,22 @@ type flusher struct {
 	store *statestore.Store
 	want  wait.Signal // a flush of everything written so far
 	stop  chan struct{}
-	done  sync.WaitGroup
-
-	mu  sync.Mutex
-	err error // guarded by mu; the first failure
+	done  chan struct{} // closed at the first failure, or after stop
+	err   error         // set before done is closed
 }
 
 func newFlusher(store *statestore.Store) *flusher {
-	f := &flusher{store: store, want: wait.NewSignal(), stop: make(chan struct{})}
-	f.done.Go(f.run)
+	f := &flusher{store: store, want: wait.NewSignal(), stop: make(chan struct{}), done: make(chan struct{})}
+	go f.run()
 	return f
 }
 
 func (f *flusher) run() {
-	for {
+	defer close(f.done)
+	for f.err == nil {
 		select {
 		case <-f.want:
-			if err := f.store.Flush(); err != nil {
-				f.mu.Lock()
-				f.err = err
-				f.mu.Unlock()
-				return
-			}
+			f.err = f.store.Flush()
 		case <-f.stop:
 			return
 		}
@@ -48,16 +41,17 @@ func (f *flusher) run() {
 
 // failed returns the first flush error, if any.
 func (f *flusher) failed() error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	if !wait.Ready(f.done) {
+		return nil
+	}
 	return f.err
 }
 
 // close stops the goroutine, waiting for a flush in progress.
 func (f *flusher) close() error {
 	close(f.stop)
-	f.done.Wait()
-	return f.failed()
+	<-f.done
+	return f.err
 }
 
 // A checkpoint is written in slices, one between every two epochs.

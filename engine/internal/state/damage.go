@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -60,11 +61,8 @@ func (s *Stores) noteDamage(err error) error {
 
 // Err returns why all holders must let go, or nil.
 func (s *Stores) Err() error {
-	b := s.breakage.Load()
-	select {
-	case <-b.happened:
+	if b := s.breakage.Load(); wait.Ready(b.happened) {
 		return b.cause
-	default:
-		return nil
 	}
+	return nil
 }
