@@ -137,12 +137,8 @@ func MixedState(ctx context.Context, o Options) ([]string, error) {
 }
 
 func (o *Options) setDefaults() {
-	if o.FS == nil {
-		o.FS = vfs.OS()
-	}
-	if o.Stdout == nil {
-		o.Stdout = os.Stdout
-	}
+	o.FS = cmp.Or(o.FS, vfs.OS())
+	o.Stdout = cmp.Or[io.Writer](o.Stdout, os.Stdout)
 	o.State = cmp.Or(o.State, &StatePolicy{})
 	o.Worker = cmp.Or(o.Worker, "0")
 	o.SessionTimeout = cmp.Or(o.SessionTimeout, DefaultSessionTimeout)

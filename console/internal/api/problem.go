@@ -60,9 +60,8 @@ func Codef(status int, code, format string, args ...any) *Problem {
 func Fail(w http.ResponseWriter, err error) {
 	p, ok := errors.AsType[*Problem](err)
 	if !ok {
-		status := statusOf(err)
-		p = &Problem{Title: http.StatusText(status), Status: status, Detail: err.Error()}
-		if status == http.StatusGatewayTimeout {
+		p = Codef(statusOf(err), "", "%s", err)
+		if p.Status == http.StatusGatewayTimeout {
 			p.Detail = "the log did not answer in time; check that its nodes are up (" + p.Detail + ")"
 		}
 	}

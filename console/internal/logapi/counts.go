@@ -3,6 +3,7 @@ package logapi
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -98,11 +99,7 @@ func (c *counter) resume(ctx context.Context, cl *client.Client, v *logview.View
 			uncounted[tp.Topic] += maxUncounted + 1
 		}
 	}
-	for tp := range work {
-		if uncounted[tp.Topic] > maxUncounted {
-			delete(work, tp)
-		}
-	}
+	maps.DeleteFunc(work, func(tp client.TopicPartition, _ *counting) bool { return uncounted[tp.Topic] > maxUncounted })
 	return work
 }
 

@@ -2,6 +2,7 @@
 package access
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -54,10 +55,7 @@ func (e *RightsMissing) Unwrap() []error { return []error{client.ErrNotAuthorize
 
 // Commands returns commands that grant the missing ACLs, one per operation set and resource type.
 func (e *RightsMissing) Commands() []string {
-	principal := e.Principal
-	if principal == "" {
-		principal = "User:NAME"
-	}
+	principal := cmp.Or(e.Principal, "User:NAME")
 	var commands []string
 	at := map[[2]string]int{}
 	for _, r := range e.permissions {

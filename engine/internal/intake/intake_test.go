@@ -110,7 +110,7 @@ func (s services) Backlog(bytes int64)                       { s.b.backlog.Store
 func (s services) Outage(err error)                          { s.b.outage.Store(&err) }
 
 func (b *bench) offset(at client.OffsetSpec) int64 {
-	offset, err := offsetOf(b.t.Context(), b.client, topic, at)
+	_, offset, err := extent(b.t.Context(), b.client, topic, at)
 	b.must(err)
 	return offset
 }

@@ -94,18 +94,11 @@ func storedSize(r *record.Record) int64 {
 	return int64(size)
 }
 
-func offsetOf(ctx context.Context, c *client.Client, topic string, at client.OffsetSpec) (int64, error) {
-	tp := client.TopicPartition{Topic: topic}
-	found, err := c.ListOffsets(ctx, at, tp)
-	return found[tp], err
-}
-
 // extent returns an intake's first offset and its end.
 func extent(ctx context.Context, c *client.Client, topic string, until client.OffsetSpec) (start, end int64, err error) {
-	if start, err = offsetOf(ctx, c, topic, client.Earliest); err == nil {
-		end, err = offsetOf(ctx, c, topic, until)
-	}
-	return start, end, err
+	tp := client.TopicPartition{Topic: topic}
+	starts, ends, err := logrange.Bounds(ctx, c, until, tp)
+	return starts[tp], ends[tp], err
 }
 
 // scan calls do for the committed records at the offsets [from, to), until it returns false.

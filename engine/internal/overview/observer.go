@@ -147,14 +147,8 @@ func (o *Observer) readLayout(ctx context.Context, c *client.Client, f *facts) e
 
 // readSplits returns the last layout, or nil, and sets the epoch of a single shard.
 func (o *Observer) readSplits(ctx context.Context, c *client.Client, f *facts) (l *layout.Layout, err error) {
-	topic, err := c.DescribeTopic(ctx, o.name+topicname.SplitsSuffix)
-	if errors.Is(err, client.ErrUnknownTopic) {
-		return nil, fmt.Errorf("%w %q", ErrUnknownPipeline, o.name)
-	} else if err != nil {
-		return nil, err
-	}
-	if err := o.splits.catchUp(ctx, c, topic, 1); err != nil {
-		return nil, err
+	if found, err := o.splits.readFirst(ctx, c, o.name+topicname.SplitsSuffix); !found {
+		return nil, cmp.Or(err, fmt.Errorf("%w %q", ErrUnknownPipeline, o.name))
 	}
 	var last committed.Record
 	err = errors.Join(o.splits.decode(0, committed.EpochKey, &last), o.splits.decode(0, committed.LayoutKey, &l))

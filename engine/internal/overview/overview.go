@@ -190,9 +190,7 @@ func (f *facts) awaited(epoch uint64) (shards []int, since time.Time) {
 		if s.quiet {
 			quiet++
 		}
-		if s.committed.After(latest) {
-			latest = s.committed
-		}
+		latest = later(latest, s.committed)
 	}
 	switch {
 	case quiet == len(f.shards):
