@@ -21,7 +21,7 @@ type aclCommands struct{ remote *remote.Cluster }
 // ACL returns the commands that manage ACLs.
 func ACL(t *term.Terminal) *cobra.Command {
 	k := aclCommands{remote.New(t)}
-	return term.Parent("acl", "Create, list and delete ACLs", k.create(), k.list(), k.delete())
+	return k.remote.Parent("acl", "Create, list and delete ACLs", k.create(), k.list(), k.delete())
 }
 
 // aclFlags describes the ACLs to create, or a filter for list and delete.
@@ -36,7 +36,6 @@ type aclFlags struct {
 }
 
 func (f *aclFlags) flags(c *cobra.Command, r *remote.Cluster, patterns ...string) {
-	r.AddFlags(c)
 	term.OutputFlag(c, &f.output)
 	fl := c.Flags()
 	// StringArray, because certificate subjects, groups and transactional ids can contain commas.

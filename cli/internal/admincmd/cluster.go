@@ -26,8 +26,11 @@ type clusterCommands struct {
 // recovery is the one that works on a stopped node.
 func Cluster(t *term.Terminal, recovery *cobra.Command) *cobra.Command {
 	k := clusterCommands{t, remote.New(t)}
-	return term.Parent("cluster", "Describe, grow, shrink, upgrade and repair the cluster",
-		k.info(), k.invite(), k.wait(), k.rebalance(), k.retire(), k.elect(), k.finalize(), k.rotateCA(), recovery)
+	online := []*cobra.Command{k.info(), k.invite(), k.wait(), k.rebalance(), k.retire(), k.elect(), k.finalize(), k.rotateCA()}
+	for _, c := range online {
+		k.remote.AddFlags(c)
+	}
+	return term.Parent("cluster", "Describe, grow, shrink, upgrade and repair the cluster", append(online, recovery)...)
 }
 
 // connect connects, runs do and disconnects.
@@ -81,7 +84,6 @@ If an older version created the data directory, the command first asks to raise 
 			})
 		},
 	}
-	k.remote.AddFlags(c)
 	ask.AddFlag(c)
 	return c
 }
@@ -121,7 +123,6 @@ millrace cluster info shows the current level.`,
 		})
 	}
 	remote.RequiresACL(c, "alter", "cluster")
-	k.remote.AddFlags(c)
 	ask.AddFlag(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "only check that every node supports the level")
 	return c

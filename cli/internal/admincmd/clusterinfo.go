@@ -103,7 +103,6 @@ If --brokers belong to different clusters, that is listed as a problem and the e
 			})
 		},
 	}
-	k.remote.AddFlags(c)
 	term.OutputFlag(c, &output)
 	return c
 }

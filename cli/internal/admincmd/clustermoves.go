@@ -22,8 +22,7 @@ type moveFlags struct {
 	dryRun, noWait bool
 }
 
-func (f *moveFlags) flags(c *cobra.Command, r *remote.Cluster) {
-	r.AddFlags(c)
+func (f *moveFlags) flags(c *cobra.Command) {
 	f.ask.AddFlag(c)
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "only show what would be done")
 	c.Flags().BoolVar(&f.noWait, "no-wait", false, "return once the cluster has begun")
@@ -58,7 +57,7 @@ old replicas; those that have arrived stay.`,
 			})
 		},
 	}
-	f.flags(c, k.remote)
+	f.flags(c)
 	c.Flags().BoolVar(&cancel, "cancel", false, "cancel all reassignments in progress")
 	return c
 }
@@ -90,7 +89,7 @@ the command prints its plan, asks, and shows the progress.`,
 		},
 	}
 	c.ValidArgsFunction = k.remote.CompleteWith(remote.TopicNames)
-	f.flags(c, k.remote)
+	f.flags(c)
 	c.Flags().IntVarP(&replicas, "replicas", "r", 0, "the new replication factor")
 	return c
 }

@@ -55,7 +55,6 @@ records that this replica lacks are lost, even if a node that has them returns l
 		},
 	}
 	c.ValidArgsFunction = k.remote.CompleteWith(remote.TopicNames)
-	k.remote.AddFlags(c)
 	ask.AddFlag(c)
 	c.Flags().BoolVar(&unclean, "unclean", false, "elect out-of-sync replicas where there is no leader; loses records")
 	return c

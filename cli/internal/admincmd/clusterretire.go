@@ -41,7 +41,7 @@ soon as a node can take them, so its replacement can join before or after.`,
 			})
 		},
 	}
-	r.flags(c, k.remote)
+	r.flags(c)
 	c.Flags().BoolVar(&r.how.Dead, "dead", false, "remove a node that is down for good")
 	c.Flags().BoolVar(&r.how.AcceptLoss, "accept-data-loss", false, "with --dead, even if it has the last in-sync replica of a partition")
 	c.Flags().BoolVar(&r.how.Cancel, "cancel", false, "stop a retirement and keep the node")

@@ -12,7 +12,7 @@ import (
 )
 
 func (k clusterCommands) rotateCA() *cobra.Command {
-	c := &cobra.Command{
+	return &cobra.Command{
 		Use:   "rotate-ca",
 		Short: "Replace the authority and the keys with which nodes trust each other",
 		Long: `Replace the cluster's built-in certificate authority, and every node's key and certificate, while
@@ -38,6 +38,4 @@ the cluster keeps working; run the command again.`,
 			})
 		},
 	}
-	k.remote.AddFlags(c)
-	return c
 }

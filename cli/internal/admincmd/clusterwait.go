@@ -74,7 +74,6 @@ with status 1. It does so at once if --brokers belong to different clusters.`,
 		},
 	}
 	remote.RequiresACL(c, "describe", "cluster")
-	k.remote.AddFlags(c)
 	term.DurationVar(c.Flags(), &limit, "max-wait", 0, "give up after this long, connecting included (default: never)")
 	c.Flags().IntVar(&nodes, "nodes", 0, "also wait until the cluster has this many nodes")
 	return c

@@ -28,7 +28,7 @@ type configCommands struct{ remote *remote.Cluster }
 // Config returns the commands that manage the settings of topics, groups and brokers.
 func Config(t *term.Terminal) *cobra.Command {
 	k := configCommands{remote.New(t)}
-	return term.Parent("config", "Show and change the settings of topics, groups and brokers", k.list(), k.set(), k.unset())
+	return k.remote.Parent("config", "Show and change the settings of topics, groups and brokers", k.list(), k.set(), k.unset())
 }
 
 // resource identifies the topic, group or broker that configs belong to.
@@ -104,7 +104,6 @@ func (k configCommands) list() *cobra.Command {
 		},
 	}
 	c.ValidArgsFunction = k.completeResource()
-	k.remote.AddFlags(c)
 	term.OutputFlag(c, &output)
 	c.Flags().BoolVar(&changed, "changed", false, "omit settings that come from defaults")
 	return c
@@ -196,7 +195,6 @@ func (k configCommands) set() *cobra.Command {
 		},
 	}
 	c.ValidArgsFunction = k.completeResource()
-	k.remote.AddFlags(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "validate the change without applying it")
 	return c
 }
@@ -217,7 +215,6 @@ func (k configCommands) unset() *cobra.Command {
 		},
 	}
 	c.ValidArgsFunction = k.completeResource()
-	k.remote.AddFlags(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "validate the change without applying it")
 	return c
 }

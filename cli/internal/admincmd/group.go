@@ -26,7 +26,7 @@ type groupCommands struct {
 // Group returns the commands that manage consumer groups.
 func Group(t *term.Terminal) *cobra.Command {
 	k := groupCommands{t, remote.New(t)}
-	return term.Parent("group", "List, describe, seek and delete consumer groups",
+	return k.remote.Parent("group", "List, describe, seek and delete consumer groups",
 		k.list(), k.describe(), k.seek(), k.delete(), k.offsetDelete())
 }
 
@@ -57,7 +57,6 @@ func (k groupCommands) list() *cobra.Command {
 			})
 		},
 	}
-	k.remote.AddFlags(c)
 	term.OutputFlag(c, &output)
 	c.Flags().StringSliceVarP(&states, "state", "s", nil, "only groups in these states (Stable, Empty, ...)")
 	_ = c.RegisterFlagCompletionFunc("state", cobra.FixedCompletions([]string{"Stable", "Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Dead"}, cobra.ShellCompDirectiveNoFileComp))
@@ -104,7 +103,6 @@ func (k groupCommands) describe() *cobra.Command {
 	}
 	remote.RequiresACL(c, "describe", "group")
 	c.ValidArgsFunction = k.remote.CompleteWith(groupNames)
-	k.remote.AddFlags(c)
 	term.OutputFlag(c, &output)
 	return c
 }
@@ -172,7 +170,6 @@ func (k groupCommands) delete() *cobra.Command {
 	}
 	remote.RequiresACL(c, "delete", "group")
 	c.ValidArgsFunction = k.remote.CompleteWith(groupNames)
-	k.remote.AddFlags(c)
 	return c
 }
 
@@ -211,7 +208,6 @@ func (k groupCommands) offsetDelete() *cobra.Command {
 		},
 	}
 	c.ValidArgsFunction = k.remote.CompleteWith(groupNames)
-	k.remote.AddFlags(c)
 	c.Flags().StringArrayVarP(&topics, "topic", "t", nil, "a topic, or TOPIC:PARTITION,...; repeatable")
 	_ = c.RegisterFlagCompletionFunc("topic", k.remote.CompleteWith(remote.TopicNames))
 	return c

@@ -71,7 +71,6 @@ state would count rows twice: run then needs --drop-state or --moved-offsets.`,
 	}
 	remote.RequiresACL(c, "read", "group")
 	c.ValidArgsFunction = k.remote.CompleteWith(groupNames)
-	k.remote.AddFlags(c)
 	term.OutputFlag(c, &f.output)
 	flags := c.Flags()
 	flags.StringVar(&f.to, "to", "", "start, end, an offset, a time (RFC 3339), or a duration ago")

@@ -21,7 +21,7 @@ type quotaCommands struct{ remote *remote.Cluster }
 // Quota returns the commands that manage quotas.
 func Quota(t *term.Terminal) *cobra.Command {
 	k := quotaCommands{remote.New(t)}
-	return term.Parent("quota", "Manage quotas for users, client ids and addresses", k.list(), k.set(), k.unset())
+	return k.remote.Parent("quota", "Manage quotas for users, client ids and addresses", k.list(), k.set(), k.unset())
 }
 
 const quotaEntities = `ENTITY is user/NAME, client-id/NAME, ip/ADDRESS, or user/NAME,client-id/NAME for one user's
@@ -85,7 +85,6 @@ func (k quotaCommands) list() *cobra.Command {
 			})
 		},
 	}
-	k.remote.AddFlags(c)
 	term.OutputFlag(c, &output)
 	return c
 }
@@ -113,7 +112,7 @@ Quotas for addresses:
   connection_creation_rate  new connections per second`
 
 func (k quotaCommands) set() *cobra.Command {
-	c := &cobra.Command{
+	return &cobra.Command{
 		Use:     "set ENTITY QUOTA=VALUE...",
 		Short:   "Set quotas for a user, client id or address",
 		Long:    "Set quotas for a user, client id or address.\n\n" + quotaEntities + "\n\n" + quotaKeys,
@@ -132,12 +131,10 @@ func (k quotaCommands) set() *cobra.Command {
 			return k.alterQuotas(c, args[0], ops, "set")
 		},
 	}
-	k.remote.AddFlags(c)
-	return c
 }
 
 func (k quotaCommands) unset() *cobra.Command {
-	c := &cobra.Command{
+	return &cobra.Command{
 		Use:   "unset ENTITY QUOTA...",
 		Short: "Remove quotas of a user, client id or address",
 		Long:  "Remove quotas of a user, client id or address.\n\n" + quotaEntities + "\n\n" + quotaKeys,
@@ -150,8 +147,6 @@ func (k quotaCommands) unset() *cobra.Command {
 			return k.alterQuotas(c, args[0], ops, "removed")
 		},
 	}
-	k.remote.AddFlags(c)
-	return c
 }
 
 func (k quotaCommands) alterQuotas(c *cobra.Command, name string, ops []kadm.AlterClientQuotaOp, done string) error {

@@ -27,7 +27,7 @@ type topicCommands struct {
 // Topic returns the commands that manage topics.
 func Topic(t *term.Terminal) *cobra.Command {
 	k := topicCommands{t, remote.New(t)}
-	return term.Parent("topic", "Create, list, describe, alter, expand, trim and delete topics",
+	return k.remote.Parent("topic", "Create, list, describe, alter, expand, trim and delete topics",
 		k.create(), k.list(), k.describe(), clusterCommands(k).alterTopic(), k.addPartitions(), k.trim(), k.delete())
 }
 
@@ -62,7 +62,6 @@ func (k topicCommands) create() *cobra.Command {
 		},
 	}
 	remote.RequiresACL(c, "create", "topic")
-	k.remote.AddFlags(c)
 	c.Flags().Int32VarP(&spec.Partitions, "partitions", "p", 0, "number of partitions (default: the broker's)")
 	c.Flags().Int16VarP(&spec.ReplicationFactor, "replicas", "r", 0, "replication factor (default: the broker's)")
 	c.Flags().StringArrayVarP(&configs, "config", "c", nil, "a setting, key=value; repeatable")
@@ -133,7 +132,6 @@ func (k topicCommands) list() *cobra.Command {
 			})
 		},
 	}
-	k.remote.AddFlags(c)
 	c.Flags().BoolVar(&internal, "internal", false, "include internal topics")
 	term.OutputFlag(c, &output)
 	return c
@@ -161,7 +159,6 @@ func (k topicCommands) describe() *cobra.Command {
 	}
 	remote.RequiresACL(c, "describe", "topic")
 	c.ValidArgsFunction = k.remote.CompleteWith(remote.TopicNames)
-	k.remote.AddFlags(c)
 	term.OutputFlag(c, &output)
 	return c
 }
@@ -297,6 +294,5 @@ func (k topicCommands) delete() *cobra.Command {
 	}
 	remote.RequiresACL(c, "delete", "topic")
 	c.ValidArgsFunction = k.remote.CompleteWith(remote.TopicNames)
-	k.remote.AddFlags(c)
 	return c
 }

@@ -46,7 +46,6 @@ partition afterwards. First check anything that relies on per-key ordering or ke
 	}
 	remote.RequiresACL(c, "alter", "topic")
 	c.ValidArgsFunction = k.remote.CompleteWith(remote.TopicNames)
-	k.remote.AddFlags(c)
 	c.Flags().IntVar(&total, "to", 0, "the new partition count")
 	return c
 }
@@ -79,7 +78,6 @@ immediately for all consumers.`,
 	}
 	remote.RequiresACL(c, "delete", "topic")
 	c.ValidArgsFunction = k.remote.CompleteWith(remote.TopicNames)
-	k.remote.AddFlags(c)
 	c.Flags().StringVar(&before, "before", "", "an offset, or end for the high watermark")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be deleted")
 	return c

@@ -24,7 +24,7 @@ type txnCommands struct{ remote *remote.Cluster }
 // Txn returns the commands that manage transactions.
 func Txn(t *term.Terminal) *cobra.Command {
 	k := txnCommands{remote.New(t)}
-	return term.Parent("txn", "List, describe and abort transactions",
+	return k.remote.Parent("txn", "List, describe and abort transactions",
 		k.list(), k.describe(), k.producers(), k.abort())
 }
 
@@ -67,7 +67,6 @@ func (k txnCommands) list() *cobra.Command {
 			})
 		},
 	}
-	k.remote.AddFlags(c)
 	term.OutputFlag(c, &output)
 	c.Flags().StringSliceVarP(&states, "state", "s", nil, "list only entries in these states (Ongoing, Empty, ...)")
 	return c
@@ -150,7 +149,6 @@ func (k txnCommands) describe() *cobra.Command {
 		},
 	}
 	c.ValidArgsFunction = k.remote.CompleteWith(transactionNames)
-	k.remote.AddFlags(c)
 	term.OutputFlag(c, &output)
 	return c
 }
@@ -225,7 +223,6 @@ func (k txnCommands) producers() *cobra.Command {
 		},
 	}
 	c.ValidArgsFunction = k.remote.CompleteWith(remote.TopicNames)
-	k.remote.AddFlags(c)
 	term.OutputFlag(c, &output)
 	c.Flags().BoolVar(&open, "open", false, "list only entries with an open transaction")
 	return c
@@ -285,7 +282,6 @@ millrace txn producers TOPIC --open shows which transactions block read_committe
 		},
 	}
 	c.ValidArgsFunction = k.remote.CompleteWith(transactionNames)
-	k.remote.AddFlags(c)
 	return c
 }
 

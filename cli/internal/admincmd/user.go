@@ -26,7 +26,7 @@ type userCommands struct {
 // User returns the commands that manage users and their passwords.
 func User(t *term.Terminal) *cobra.Command {
 	k := userCommands{t, remote.New(t)}
-	return term.Parent("user", "Manage users and their passwords",
+	return k.remote.Parent("user", "Manage users and their passwords",
 		k.create(), k.password(), k.list(), k.delete())
 }
 
@@ -41,8 +41,7 @@ type newPassword struct {
 	create     bool // of user password: the user need not exist
 }
 
-func (n *newPassword) flags(c *cobra.Command, r *remote.Cluster) {
-	r.AddFlags(c)
+func (n *newPassword) flags(c *cobra.Command) {
 	n.file.Name = "new-password-file"
 	c.Flags().StringVar(&n.file.Path, n.file.Name, "", "file with the user's password, - for standard input (default: a random one, which is printed)")
 	c.Flags().StringSliceVar(&n.mechanisms, "mechanism", []string{"SCRAM-SHA-256", "SCRAM-SHA-512"}, "SCRAM mechanisms to create credentials for; PLAIN works with either")
@@ -145,7 +144,7 @@ func (k userCommands) create() *cobra.Command {
 		Args:  term.ExactArgs("a user name"),
 		RunE:  func(c *cobra.Command, args []string) error { return k.setPassword(c, &n, args[0], false) },
 	}
-	n.flags(c, k.remote)
+	n.flags(c)
 	return c
 }
 
@@ -157,7 +156,7 @@ func (k userCommands) password() *cobra.Command {
 		Args:  term.ExactArgs("a user name"),
 		RunE:  func(c *cobra.Command, args []string) error { return k.setPassword(c, &n, args[0], true) },
 	}
-	n.flags(c, k.remote)
+	n.flags(c)
 	c.Flags().BoolVar(&n.create, "create", false, "create the user if it does not exist, so that a script can be repeated")
 	c.ValidArgsFunction = k.remote.CompleteWith(userNames)
 	return c
@@ -187,7 +186,6 @@ func (k userCommands) list() *cobra.Command {
 			})
 		},
 	}
-	k.remote.AddFlags(c)
 	term.OutputFlag(c, &output)
 	return c
 }
@@ -226,7 +224,6 @@ func (k userCommands) delete() *cobra.Command {
 		},
 	}
 	c.ValidArgsFunction = k.remote.CompleteWith(userNames)
-	k.remote.AddFlags(c)
 	return c
 }
 

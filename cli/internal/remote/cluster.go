@@ -53,6 +53,14 @@ func (r *Cluster) AddFlags(c *cobra.Command) {
 	r.Security.AddFlags(c)
 }
 
+// Parent is term.Parent for commands that all connect to r. It adds the connection flags to each.
+func (r *Cluster) Parent(use, short string, children ...*cobra.Command) *cobra.Command {
+	for _, c := range children {
+		r.AddFlags(c)
+	}
+	return term.Parent(use, short, children...)
+}
+
 // seeds parses a broker list. The port defaults to 9092.
 func seeds(brokers string) ([]string, error) {
 	var all []string
