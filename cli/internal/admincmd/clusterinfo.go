@@ -166,11 +166,10 @@ func (info *clusterInfo) addTopic(t kmsg.MetadataResponseTopic) {
 func describeFeatures(ctx context.Context, broker kmsg.Requestor) ([]featureInfo, error) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "millrace", "unknown" // brokers reject empty ones
-	resp, err := broker.Request(ctx, req)
+	v, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return nil, err
 	}
-	v := resp.(*kmsg.ApiVersionsResponse)
 	features := []featureInfo{}
 	for _, s := range v.SupportedFeatures {
 		f := featureInfo{Name: s.Name, Supported: [2]int16{s.MinVersion, s.MaxVersion}}
@@ -192,11 +191,10 @@ func describeQuorum(ctx context.Context, broker kmsg.Requestor) *quorumInfo {
 	topic.Topic = topicname.ClusterMetadata
 	topic.Partitions = []kmsg.DescribeQuorumRequestTopicPartition{kmsg.NewDescribeQuorumRequestTopicPartition()}
 	req.Topics = append(req.Topics, topic)
-	resp, err := broker.Request(ctx, req)
+	q, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return nil
 	}
-	q := resp.(*kmsg.DescribeQuorumResponse)
 	if q.ErrorCode != 0 || len(q.Topics) != 1 || len(q.Topics[0].Partitions) != 1 || q.Topics[0].Partitions[0].ErrorCode != 0 {
 		return nil
 	}

@@ -289,14 +289,11 @@ func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps
 func describeGroupConfigs(ctx context.Context, conn *client.Connection, group string) (kadm.ResourceConfigs, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.IncludeSynonyms = true
-	rr := kmsg.NewDescribeConfigsRequestResource()
-	rr.ResourceType, rr.ResourceName = kmsg.ConfigResourceTypeGroupConfig, group
-	req.Resources = append(req.Resources, rr)
-	answer, err := conn.Cluster().Request(ctx, req)
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}}
+	resp, err := req.RequestWith(ctx, conn.Cluster())
 	if err != nil {
 		return nil, err
 	}
-	resp := answer.(*kmsg.DescribeConfigsResponse)
 	if len(resp.Resources) != 1 {
 		return nil, fmt.Errorf("the broker described %d resources instead of one", len(resp.Resources))
 	}
@@ -316,20 +313,17 @@ func describeGroupConfigs(ctx context.Context, conn *client.Connection, group st
 func alterGroupConfigs(ctx context.Context, conn *client.Connection, group string, changes []kadm.AlterConfig, dryRun bool) (kadm.AlterConfigsResponses, error) {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.ValidateOnly = dryRun
-	rr := kmsg.NewIncrementalAlterConfigsRequestResource()
-	rr.ResourceType, rr.ResourceName = kmsg.ConfigResourceTypeGroupConfig, group
+	rr := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}
 	for _, ch := range changes {
-		rc := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		rc.Name, rc.Op, rc.Value = ch.Name, kmsg.IncrementalAlterConfigOp(ch.Op), ch.Value
-		rr.Configs = append(rr.Configs, rc)
+		rr.Configs = append(rr.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: ch.Name, Op: kmsg.IncrementalAlterConfigOp(ch.Op), Value: ch.Value})
 	}
 	req.Resources = append(req.Resources, rr)
-	answer, err := conn.Cluster().Request(ctx, req)
+	resp, err := req.RequestWith(ctx, conn.Cluster())
 	if err != nil {
 		return nil, err
 	}
 	var responses kadm.AlterConfigsResponses
-	for _, r := range answer.(*kmsg.IncrementalAlterConfigsResponse).Resources {
+	for _, r := range resp.Resources {
 		responses = append(responses, kadm.AlterConfigsResponse{Name: r.ResourceName, Err: kerr.ErrorForCode(r.ErrorCode), ErrMessage: deref(r.ErrorMessage)})
 	}
 	return responses, nil

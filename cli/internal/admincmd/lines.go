@@ -99,10 +99,7 @@ func readLine(in *bufio.Reader) ([]byte, error) {
 			continue
 		}
 		if err == nil {
-			line = line[:len(line)-1]
-			if n := len(line); n > 0 && line[n-1] == '\r' {
-				line = line[:n-1]
-			}
+			line = bytes.TrimSuffix(line[:len(line)-1], []byte("\r"))
 		}
 		return line, err
 	}
