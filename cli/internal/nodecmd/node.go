@@ -36,19 +36,10 @@ type Flags struct {
 	cluster        clusterFlags
 	first          firstUser
 	sync           string
-	insecure       bool
-	noAutoCreate   bool
-	partitions     int32
-	authorize      bool
-	superUsers     []string
-	allowIfNoACL   bool
 	admin          adminFlags
 	registryListen string
-	limits         limitFlags
 	settings       settingFlags
-	compaction     int64
-	maxPartitions  int // across all topics
-	offsets        time.Duration
+	node           log.Options // the fields that flags set directly
 }
 
 // Add adds the flags to server or run.
@@ -61,16 +52,20 @@ func (n *Flags) Add(c *cobra.Command, b Build) {
 	f.StringVar(&n.registryListen, "registry-listen", defaultRegistryListen,
 		"address for the schema registry, or none; the default is skipped if it is in use, and with --admin-listen none")
 	f.StringVar(&n.sync, "sync", "always", "acknowledge after fdatasync (always), or immediately (interval, os)")
-	f.BoolVar(&n.insecure, "insecure", false, "allow non-loopback listeners without encryption or authentication")
-	f.BoolVar(&n.noAutoCreate, "no-auto-create", false, "disable automatic topic creation")
-	f.Int32Var(&n.partitions, "default-partitions", 1, "default partition count for new topics")
-	f.BoolVar(&n.authorize, "authorize", false, "enforce ACLs: deny every request that no ACL allows")
-	f.StringArrayVar(&n.superUsers, "super-user", nil, "principal that bypasses ACLs, as User:NAME; repeatable")
-	f.BoolVar(&n.allowIfNoACL, "allow-if-no-acl", false, "with --authorize, allow everyone access to resources that have no ACL")
-	f.IntVar(&n.maxPartitions, "max-partitions", 0, "maximum number of partitions across all topics (default 20000)")
-	f.Int64Var(&n.compaction, "compaction-rate", 0, "compaction I/O limit in bytes per second (default 64 MiB; -1 for unlimited)")
-	term.DurationVar(f, &n.offsets, "offsets-retention", 7*24*time.Hour, "how long to keep the offsets of an empty group; -1s for forever")
-	n.limits.flags(c)
+	f.BoolVar(&n.node.Insecure, "insecure", false, "allow non-loopback listeners without encryption or authentication")
+	f.BoolVar(&n.node.NoAutoCreate, "no-auto-create", false, "disable automatic topic creation")
+	f.Int32Var(&n.node.DefaultPartitions, "default-partitions", 1, "default partition count for new topics")
+	f.BoolVar(&n.node.Authorize, "authorize", false, "enforce ACLs: deny every request that no ACL allows")
+	f.StringArrayVar(&n.node.SuperUsers, "super-user", nil, "principal that bypasses ACLs, as User:NAME; repeatable")
+	f.BoolVar(&n.node.AllowIfNoACL, "allow-if-no-acl", false, "with --authorize, allow everyone access to resources that have no ACL")
+	f.IntVar(&n.node.MaxPartitions, "max-partitions", 0, "maximum number of partitions across all topics (default 20000)")
+	f.Int64Var(&n.node.CompactionBytesPerSecond, "compaction-rate", 0, "compaction I/O limit in bytes per second (default 64 MiB; -1 for unlimited)")
+	term.DurationVar(f, &n.node.OffsetsRetention, "offsets-retention", 7*24*time.Hour, "how long to keep the offsets of an empty group; -1s for forever")
+	// Only connections are limited here: rate quotas are set at run time.
+	f.IntVar(&n.node.MaxConnections, "max-connections", 0, "maximum number of client connections (default 4096)")
+	f.IntVar(&n.node.MaxConnectionsPerAddress, "max-connections-per-address", 0, "maximum connections from one address (default a quarter of the total; local clients may use all)")
+	f.IntVar(&n.node.MaxConnectionsUnauthenticated, "max-connections-unauthenticated", 0, "maximum connections that have not yet authenticated (default an eighth of the total, from 64 to 1024)")
+	f.StringToIntVar(&n.node.MaxConnectionsOfAddress, "max-connections-of", nil, "ADDRESS=N overrides the limit for one address, or lifts it with 0; repeatable")
 	n.settings.add(c)
 	term.LogFormatFlag(c)
 	term.OneOf(c, "sync", &n.sync, "always", "interval", "os")
@@ -134,7 +129,7 @@ func (n *Flags) open(ctx context.Context, dir string, logger *slog.Logger) (*Nod
 	if err := result.listen(listeners); err != nil {
 		return nil, errors.Join(err, result.Close(ctx))
 	}
-	users := consoleLog(opened, listeners, n.authorize)
+	users := consoleLog(opened, listeners, n.node.Authorize)
 	schemas := registry.New(opened.Session(log.SessionOptions{ClientID: registryClient, Principal: log.EnginePrincipal}), logger)
 	if err := registryServer.start(ctx, schemas, users, logger); err != nil {
 		return nil, errors.Join(err, result.Close(ctx))
@@ -182,21 +177,14 @@ func (n *Flags) TokenFiles() []string { return []string{n.admin.tokens, n.admin.
 
 // options returns the node's options, except for the Fatal callback.
 func (n *Flags) options(dir string, logger *slog.Logger) (log.Options, error) {
-	superUsers := n.superUsers
-	if n.authorize && n.first.name != "" {
-		superUsers = append(slices.Clone(superUsers), "User:"+n.first.name)
+	o := n.node
+	if o.Authorize && n.first.name != "" {
+		o.SuperUsers = append(slices.Clone(o.SuperUsers), "User:"+n.first.name)
 	}
-	if n.offsets == 0 && n.settings.changed("offsets-retention") {
+	if o.OffsetsRetention == 0 && n.settings.changed("offsets-retention") {
 		return log.Options{}, term.Usagef("--offsets-retention 0s: use a positive duration such as 24h, or -1s for forever")
 	}
-	o := log.Options{
-		DataDir: launch.LogDir(dir), Logger: logger, Sync: log.Sync(n.sync), Insecure: n.insecure,
-		Authorize: n.authorize, SuperUsers: superUsers, AllowIfNoACL: n.allowIfNoACL,
-		CompactionBytesPerSecond: n.compaction, OffsetsRetention: n.offsets, NoAutoCreate: n.noAutoCreate, DefaultPartitions: n.partitions,
-		MaxPartitions: n.maxPartitions, Cluster: n.cluster.options(),
-		MaxConnections: n.limits.connections, MaxConnectionsPerAddress: n.limits.perAddress, MaxConnectionsOfAddress: n.limits.overrides,
-		MaxConnectionsUnauthenticated: n.limits.unauthenticated,
-	}
+	o.DataDir, o.Logger, o.Sync, o.Cluster = launch.LogDir(dir), logger, log.Sync(n.sync), n.cluster.options()
 	return o, n.settings.apply(&o)
 }
 

@@ -64,7 +64,7 @@ func (n *Flags) planRegistry(listeners []log.ListenerOptions, logger *slog.Logge
 		return nil, nil
 	case !hasUsers && !s.access.Anonymous:
 		return nil, term.Usagef("--registry-listen %s admits whom a --listen admits there without a client certificate, which is nobody: add a sasl_ssl listener", s.address)
-	case exposed && !n.insecure && (!hasTLS || s.access.Anonymous):
+	case exposed && !n.node.Insecure && (!hasTLS || s.access.Anonymous):
 		return nil, term.Usagef("--registry-listen %s: other machines can reach this address: use a sasl_ssl listener, whose certificate and users it shares, or allow it with --insecure", s.address)
 	}
 	s.server = &http.Server{

@@ -31,7 +31,7 @@ func readAllowed(pipelineFile string, g *dsl.Graph) (allowance, error) {
 	var f stateFlags
 	path := pipelineFile + allowSuffix
 	if info, err := os.Stat(path); pipelineFile == "-" || err != nil || !info.Mode().IsRegular() {
-		return allowance{policy: f.policy()}, nil
+		return allowance{policy: &f.StatePolicy}, nil
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -54,11 +54,11 @@ func readAllowed(pipelineFile string, g *dsl.Graph) (allowance, error) {
 	if err != nil {
 		return allowance{}, term.Usagef("%s: %w; it takes --rebuild-state NAME, --drop-state NAME with --for-version VERSION, --accept-gap and --moved-offsets HOW", path, err)
 	}
-	ignored := len(f.drop) > 0 && (len(*versions) == 0 || (*versions)[0] != engine.Version(g))
+	ignored := len(f.Drop) > 0 && (len(*versions) == 0 || (*versions)[0] != engine.Version(g))
 	if ignored {
-		f.drop = nil
+		f.Drop = nil
 	}
-	return allowance{policy: f.policy(), found: true, dropIgnored: ignored}, nil
+	return allowance{policy: &f.StatePolicy, found: true, dropIgnored: ignored}, nil
 }
 
 // announce names the file, if there is one.

@@ -14,10 +14,8 @@ import (
 
 // stateFlags says what a run may give up to go on: state, input or transactions.
 type stateFlags struct {
-	rebuild, drop []string
-	acceptGap     bool
-	moved         movedOffsets
-	atLeastOnce   bool
+	engine.StatePolicy
+	atLeastOnce bool
 }
 
 func (f *stateFlags) flags(flags *pflag.FlagSet) {
@@ -26,21 +24,17 @@ func (f *stateFlags) flags(flags *pflag.FlagSet) {
 }
 
 func (f *stateFlags) policyFlags(flags *pflag.FlagSet) {
-	flags.StringArrayVar(&f.rebuild, "rebuild-state", nil, "rebuild this changed operator, or this broken or doubtful source or sink, from its input (NAME or all, after PIPELINE/ for a folder); repeatable")
-	flags.StringArrayVar(&f.drop, "drop-state", nil, "allow this operator's state, or the undelivered rows of this changed sink, to be discarded; accept a broken or doubtful sink's target as it is (NAME or all, after PIPELINE/ for a folder); repeatable")
-	flags.BoolVar(&f.acceptGap, "accept-gap", false, "keep the state and continue if retention has deleted unread records, a database has lost a stream's changes, rows between workers are lost, or a service fails rows of a rebuild")
-	flags.Var(&f.moved, "moved-offsets", "after a seek of the pipeline's group: undo it, or accept it and keep all state")
-}
-
-func (f *stateFlags) policy() *engine.StatePolicy {
-	return &engine.StatePolicy{Rebuild: f.rebuild, Drop: f.drop, AcceptGap: f.acceptGap, MovedOffsets: engine.MovedOffsets(f.moved)}
+	flags.StringArrayVar(&f.Rebuild, "rebuild-state", nil, "rebuild this changed operator, or this broken or doubtful source or sink, from its input (NAME or all, after PIPELINE/ for a folder); repeatable")
+	flags.StringArrayVar(&f.Drop, "drop-state", nil, "allow this operator's state, or the undelivered rows of this changed sink, to be discarded; accept a broken or doubtful sink's target as it is (NAME or all, after PIPELINE/ for a folder); repeatable")
+	flags.BoolVar(&f.AcceptGap, "accept-gap", false, "keep the state and continue if retention has deleted unread records, a database has lost a stream's changes, rows between workers are lost, or a service fails rows of a rebuild")
+	flags.Var((*movedOffsets)(&f.MovedOffsets), "moved-offsets", "after a seek of the pipeline's group: undo it, or accept it and keep all state")
 }
 
 // extend returns what the flags allow a pipeline, together with what its file allows.
 func (f *stateFlags) extend(pipeline string, allowed *engine.StatePolicy) *engine.StatePolicy {
 	return &engine.StatePolicy{
-		Rebuild: append(namesFor(pipeline, f.rebuild), allowed.Rebuild...), Drop: append(namesFor(pipeline, f.drop), allowed.Drop...),
-		AcceptGap: f.acceptGap || allowed.AcceptGap, MovedOffsets: cmp.Or(allowed.MovedOffsets, engine.MovedOffsets(f.moved)),
+		Rebuild: append(namesFor(pipeline, f.Rebuild), allowed.Rebuild...), Drop: append(namesFor(pipeline, f.Drop), allowed.Drop...),
+		AcceptGap: f.AcceptGap || allowed.AcceptGap, MovedOffsets: cmp.Or(allowed.MovedOffsets, f.MovedOffsets),
 	}
 }
 
@@ -57,7 +51,7 @@ func namesFor(pipeline string, all []string) (own []string) {
 // checkNames refuses a name whose pipeline is not among the files, or is not given for a folder. Pipelines
 // often have operators of the same name.
 func (f *stateFlags) checkNames(folder bool, files []*version) error {
-	for flag, names := range map[string][]string{"--rebuild-state": f.rebuild, "--drop-state": f.drop} {
+	for flag, names := range map[string][]string{"--rebuild-state": f.Rebuild, "--drop-state": f.Drop} {
 		for _, name := range names {
 			switch pipeline, _, qualified := strings.Cut(name, "/"); {
 			case qualified && !slices.ContainsFunc(files, func(v *version) bool { return v.name == pipeline }):

@@ -55,7 +55,7 @@ func (s *supervisor) run(ctx context.Context, first []*version) error {
 		s.printLink()
 	}
 	s.apply(ctx, first, restartFailed)
-	s.flags.state.drop = nil // the user agreed to lose the state of these versions, not of all later ones
+	s.flags.state.Drop = nil // the user agreed to lose the state of these versions, not of all later ones
 	for ctx.Err() == nil && !s.over() {
 		select {
 		case <-s.hangups:
