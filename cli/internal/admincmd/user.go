@@ -55,10 +55,7 @@ func (n *newPassword) password(t *term.Terminal) (password string, generated boo
 	}
 	remote.WarnExposed(t, n.file.Path)
 	password, err = n.file.Read(t.In)
-	if err != nil {
-		return "", false, term.Usage(err)
-	}
-	return password, false, nil
+	return password, false, term.Usage(err)
 }
 
 func parseMechanism(name string) (kadm.ScramMechanism, error) {

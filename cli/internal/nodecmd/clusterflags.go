@@ -30,13 +30,7 @@ func (n *clusterFlags) flags(c *cobra.Command) {
 	f.StringVar(&n.cert, "node-tls-cert", "", "PEM certificate shown to other nodes (default: one that the cluster issues)")
 	f.StringVar(&n.key, "node-tls-key", "", "PEM key of --node-tls-cert")
 	f.StringVar(&n.ca, "node-tls-ca", "", "PEM file with the CAs of the other nodes' certificates")
-	before := c.PreRunE
-	c.PreRunE = func(c *cobra.Command, args []string) error {
-		if err := n.check(c); err != nil || before == nil {
-			return err
-		}
-		return before(c, args)
-	}
+	term.CheckFirst(c, n.check)
 }
 
 // check rejects flags that would otherwise start something else than the operator meant.

@@ -91,8 +91,6 @@ func (l *listenFlags) checkTLSFiles(all []log.ListenerOptions) error {
 		}
 	}
 	switch {
-	case err == nil:
-		return nil
 	case errors.Is(err, fs.ErrNotExist):
 		return term.Usagef("%w (millrace cert init creates certificates for development)", err)
 	case errors.Is(err, fs.ErrPermission):

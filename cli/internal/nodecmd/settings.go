@@ -105,10 +105,7 @@ func (s *settingFlags) apply(o *log.Options) error {
 		}
 		seen[key] = true
 	}
-	if err := errors.Join(errs...); err != nil {
-		return term.Usage(err)
-	}
-	return nil
+	return term.Usage(errors.Join(errs...))
 }
 
 func setting(o *log.Options, key, value string) error {

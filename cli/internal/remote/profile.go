@@ -23,10 +23,7 @@ func withProfiles(do func(c *cobra.Command, store profile.Store, args []string) 
 		if err == nil {
 			err = do(c, store, args)
 		}
-		if err != nil {
-			return term.Usage(err)
-		}
-		return nil
+		return term.Usage(err)
 	}
 }
 

@@ -24,15 +24,12 @@ func (r *Cluster) profileFlag(c *cobra.Command, usage string) {
 // cluster the shell last looked at. Add it last, so that other flags' checks see the profile's values.
 func (r *Cluster) AddExplicitProfileFlag(c *cobra.Command) {
 	r.profileFlag(c, "use this profile's brokers instead of the built-in log; the current profile and the environment do not apply")
-	check := c.PreRunE
-	c.PreRunE = func(c *cobra.Command, args []string) error {
+	term.CheckFirst(c, func(c *cobra.Command) error {
 		if c.Flags().Changed("profile") && r.Profile != profile.None {
-			if err := r.resolve(c.Flags()); err != nil {
-				return err
-			}
+			return r.resolve(c.Flags())
 		}
-		return check(c, args)
-	}
+		return nil
+	})
 }
 
 // Named reports whether the command line, the environment or the current profile names brokers.

@@ -18,8 +18,13 @@ type usageError struct{ error }
 
 func (u usageError) Unwrap() error { return u.error }
 
-// Usage marks err as invalid input, which results in exit status 2.
-func Usage(err error) error { return usageError{err} }
+// Usage marks err as invalid input, which results in exit status 2. It returns nil for nil.
+func Usage(err error) error {
+	if err == nil {
+		return nil
+	}
+	return usageError{err}
+}
 
 // Usagef is fmt.Errorf for invalid input.
 func Usagef(format string, args ...any) error { return Usage(fmt.Errorf(format, args...)) }
@@ -85,15 +90,22 @@ func Parent(use, short string, children ...*cobra.Command) *cobra.Command {
 // OneOf restricts a flag to the allowed values and offers them for completion.
 func OneOf(c *cobra.Command, flag string, value *string, allowed ...string) {
 	_ = c.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(allowed, cobra.ShellCompDirectiveNoFileComp))
-	before := c.PreRunE
-	c.PreRunE = func(c *cobra.Command, args []string) error {
+	CheckFirst(c, func(*cobra.Command) error {
 		if !slices.Contains(allowed, *value) {
 			return Usagef("--%s %q: use %s", flag, *value, strings.Join(allowed, ", "))
 		}
-		if before != nil {
-			return before(c, args)
-		}
 		return nil
+	})
+}
+
+// CheckFirst makes a command run check before the checks that it already has.
+func CheckFirst(c *cobra.Command, check func(*cobra.Command) error) {
+	next := c.PreRunE
+	c.PreRunE = func(c *cobra.Command, args []string) error {
+		if err := check(c); err != nil || next == nil {
+			return err
+		}
+		return next(c, args)
 	}
 }
 
