@@ -20,6 +20,7 @@ type table struct {
 	to      io.Writer
 	columns []columnar.Column
 	heading []string
+	numeric []bool
 	widths  []int
 	rows    [][]string
 	printed bool
@@ -27,8 +28,10 @@ type table struct {
 
 func (t *table) Begin(schema *columnar.Schema) error {
 	*t = table{to: t.to, columns: schema.Columns, widths: make([]int, len(schema.Columns))}
-	for _, name := range schema.Names() {
-		t.heading = append(t.heading, term.Printable(name))
+	for _, c := range schema.Columns {
+		k := c.Type.Kind
+		t.heading = append(t.heading, term.Printable(c.Name))
+		t.numeric = append(t.numeric, k == columnar.Int64 || k == columnar.Float64 || k == columnar.Decimal)
 	}
 	return nil
 }
@@ -94,15 +97,7 @@ func (t *table) take() (lines []string, widened bool) {
 		}
 	}
 	for _, row := range rows {
-		var line strings.Builder
-		for i, text := range row {
-			pad := strings.Repeat(" ", t.widths[i]-term.DisplayWidth(text))
-			if k := t.columns[i].Type.Kind; k == columnar.Int64 || k == columnar.Float64 || k == columnar.Decimal {
-				text, pad = pad, text
-			}
-			line.WriteString(text + pad + "  ")
-		}
-		lines = append(lines, strings.TrimRight(line.String(), " "))
+		lines = append(lines, term.AlignRow(row, t.widths, t.numeric))
 	}
 	return lines, widened
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -31,10 +32,7 @@ func PrintJSON(w io.Writer, v any) error {
 func PrintTable(w io.Writer, rows [][]string) error {
 	rows = printableRows(rows)
 	widths := make([]int, len(rows[0]))
-	right := make([]bool, len(rows[0]))
-	for i := range right {
-		right[i] = len(rows) > 1
-	}
+	right := slices.Repeat([]bool{len(rows) > 1}, len(rows[0]))
 	for r, row := range rows {
 		for i, cell := range row {
 			widths[i] = max(widths[i], DisplayWidth(cell))
@@ -43,28 +41,26 @@ func PrintTable(w io.Writer, rows [][]string) error {
 			}
 		}
 	}
-	var b, line strings.Builder
+	var b strings.Builder
 	for _, row := range rows {
-		line.Reset()
-		for i, cell := range row {
-			pad := strings.Repeat(" ", widths[i]-DisplayWidth(cell))
-			switch {
-			case right[i]:
-				line.WriteString(pad + cell)
-			case i == len(row)-1:
-				line.WriteString(cell)
-			default:
-				line.WriteString(cell + pad)
-			}
-			if i < len(row)-1 {
-				line.WriteString("  ")
-			}
-		}
-		b.WriteString(strings.TrimRight(line.String(), " "))
+		b.WriteString(AlignRow(row, widths, right))
 		b.WriteByte('\n')
 	}
 	head, body, _ := strings.Cut(b.String(), "\n")
 	return style.Fprint(w, style.Bold(head), "\n", body)
+}
+
+// AlignRow returns one line of a table whose columns have the given widths. right marks the right-aligned ones.
+func AlignRow(cells []string, widths []int, right []bool) string {
+	var line strings.Builder
+	for i, text := range cells {
+		pad := strings.Repeat(" ", widths[i]-DisplayWidth(text))
+		if right[i] {
+			text, pad = pad, text
+		}
+		line.WriteString(text + pad + "  ")
+	}
+	return strings.TrimRight(line.String(), " ")
 }
 
 // WrapLastColumn wraps the last column so that the table fits in width. Width 0 disables wrapping.

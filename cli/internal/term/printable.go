@@ -11,18 +11,7 @@ import (
 // client and transactional ids freely, so these can contain terminal escape sequences. JSON
 // output keeps the original name.
 func Printable(s string) string {
-	var b strings.Builder
-	for len(s) > 0 {
-		r, n := utf8.DecodeRuneInString(s)
-		if isVisible(r, n) {
-			b.WriteString(s[:n])
-		} else {
-			quoted := strconv.QuoteToASCII(s[:n])
-			b.WriteString(quoted[1 : len(quoted)-1])
-		}
-		s = s[n:]
-	}
-	return b.String()
+	return string(escapeIf([]byte(s), func(r rune, n int) bool { return !isVisible(r, n) }))
 }
 
 // DisplayWidth returns the terminal columns that s occupies: two for East Asian characters and emoji,
@@ -81,12 +70,15 @@ func isVisible(r rune, n int) bool {
 
 // escapeControls escapes control characters, invalid UTF-8 and bidirectional overrides, which can
 // disguise text. It keeps tabs and newlines.
-func escapeControls(text []byte) []byte {
+func escapeControls(text []byte) []byte { return escapeIf(text, isControl) }
+
+// escapeIf escapes each rune r, of n bytes, that is unsafe. It returns text itself if there is none.
+func escapeIf(text []byte, unsafe func(r rune, n int) bool) []byte {
 	var clean []byte
 	done := 0
 	for i := 0; i < len(text); {
 		r, n := utf8.DecodeRune(text[i:])
-		if !isControl(r, n) {
+		if !unsafe(r, n) {
 			i += n
 			continue
 		}
