@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/console/internal/consoletest"
-	"github.com/millrace/millrace/console/internal/pipelines"
+	"github.com/millrace/millrace/internal/onengine/pipeview"
 )
 
 const stock = `pipeline: stock
@@ -89,7 +89,7 @@ func testKeys(t *testing.T, s *consoletest.Server) {
 func testScan(t *testing.T, s *consoletest.Server) {
 	seen, rows, pages := map[string]bool{}, 0, 0
 	for cursor := ""; pages == 0 || cursor != ""; pages++ {
-		var page pipelines.TableRows
+		var page pipeview.TableRows
 		s.Get("/v1/pipelines/stock/tables/items?limit=5&cursor="+cursor, &page)
 		for _, row := range page.Rows {
 			seen[string(row)] = true

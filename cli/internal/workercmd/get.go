@@ -15,30 +15,8 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/onengine/pipeview"
 )
-
-// table is the API's description of a table.
-type table struct {
-	Name    string   `json:"name"`
-	Key     []column `json:"key"`
-	Columns []column `json:"columns"`
-	Windows bool     `json:"windows"`
-	Unique  bool     `json:"unique"`
-	Metrics []string `json:"metrics,omitempty"`
-}
-
-type column struct {
-	Name string `json:"name"`
-	Type string `json:"type"`
-}
-
-// page is the API's answer for a key, or a page of a scan.
-type page struct {
-	Epoch     uint64
-	Rows      []json.RawMessage
-	Next      string
-	Truncated bool
-}
 
 // getFlags holds the flags of pipeline get.
 type getFlags struct {
@@ -90,7 +68,7 @@ func (f *getFlags) run(ctx context.Context, t *term.Terminal, pipeline string, a
 		return err
 	}
 	defer api.close()
-	var list struct{ Tables []table }
+	var list struct{ Tables []pipeview.Table }
 	if err := api.get(ctx, "/tables", &list); err != nil {
 		return err
 	}
@@ -107,8 +85,8 @@ func (f *getFlags) run(ctx context.Context, t *term.Terminal, pipeline string, a
 	}
 	var out printer = &jsonPrinter{out: t}
 	if f.output == "text" {
-		var columns []column // of an unknown table, the console has more to say
-		if i := slices.IndexFunc(list.Tables, func(t table) bool { return t.Name == args[0] }); i >= 0 {
+		var columns []pipeview.Column // of an unknown table, the console has more to say
+		if i := slices.IndexFunc(list.Tables, func(t pipeview.Table) bool { return t.Name == args[0] }); i >= 0 {
 			columns = list.Tables[i].Columns
 		}
 		out = &textPrinter{term: t, columns: columns}
@@ -142,7 +120,7 @@ func (f *getFlags) firstQuery(key []string) (url.Values, error) {
 func (f *getFlags) printPages(ctx context.Context, api *console, table string, query url.Values, out printer) error {
 	var all summary
 	for first := true; ; first = false {
-		var p page
+		var p pipeview.TableRows
 		if err := api.get(ctx, "/tables/"+url.PathEscape(table)+"?"+query.Encode(), &p); err != nil {
 			return err
 		}
@@ -163,7 +141,7 @@ func (f *getFlags) printPages(ctx context.Context, api *console, table string, q
 	}
 }
 
-func printTables(w io.Writer, output string, tables []table) error {
+func printTables(w io.Writer, output string, tables []pipeview.Table) error {
 	rows := [][]string{{"TABLE", "KEY", "A KEY HAS"}}
 	for _, t := range tables {
 		var key []string
@@ -183,8 +161,8 @@ func printTables(w io.Writer, output string, tables []table) error {
 
 // scrapeConfig returns a job for Prometheus with the first table that has metrics, or "". More tables would often be
 // the same rows under other names.
-func scrapeConfig(api *console, tables []table) string {
-	i := slices.IndexFunc(tables, func(t table) bool { return len(t.Metrics) > 0 })
+func scrapeConfig(api *console, tables []pipeview.Table) string {
+	i := slices.IndexFunc(tables, func(t pipeview.Table) bool { return len(t.Metrics) > 0 })
 	if i < 0 {
 		return ""
 	}

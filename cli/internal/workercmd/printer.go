@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/onengine/pipeview"
 )
 
 // printer prints rows as they arrive, since a table need not fit in memory.
@@ -61,7 +62,7 @@ const alignedRows = 10_000
 // textPrinter prints aligned columns, and the summary on standard error.
 type textPrinter struct {
 	term    *term.Terminal
-	columns []column
+	columns []pipeview.Column
 	pending [][]string
 }
 
@@ -88,8 +89,8 @@ func (p *textPrinter) add(rows []json.RawMessage) error {
 // that was asked first.
 func (p *textPrinter) addColumns(row map[string]json.RawMessage) {
 	for _, name := range slices.Sorted(maps.Keys(row)) {
-		if !slices.ContainsFunc(p.columns, func(c column) bool { return c.Name == name }) {
-			p.columns = append(p.columns, column{Name: name})
+		if !slices.ContainsFunc(p.columns, func(c pipeview.Column) bool { return c.Name == name }) {
+			p.columns = append(p.columns, pipeview.Column{Name: name})
 			for i := range p.pending {
 				p.pending[i] = append(p.pending[i], cell(nil))
 			}

@@ -11,7 +11,6 @@ import (
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/onengine/pipeview"
-	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -28,18 +27,18 @@ type Graph struct {
 }
 
 type node struct {
-	ID          string       `json:"id"`
-	Name        string       `json:"name"`
-	Kind        string       `json:"kind"`
-	Verb        string       `json:"verb"`
-	Topic       string       `json:"topic,omitempty"`
-	Description string       `json:"description,omitempty"`
-	Line        int          `json:"line"`
-	YAML        string       `json:"yaml"`
-	Schema      []column     `json:"schema"`
-	Key         []string     `json:"key"`
-	Expressions []expression `json:"expressions"`
-	Results     bool         `json:"results"`
+	ID          string            `json:"id"`
+	Name        string            `json:"name"`
+	Kind        string            `json:"kind"`
+	Verb        string            `json:"verb"`
+	Topic       string            `json:"topic,omitempty"`
+	Description string            `json:"description,omitempty"`
+	Line        int               `json:"line"`
+	YAML        string            `json:"yaml"`
+	Schema      []pipeview.Column `json:"schema"`
+	Key         []string          `json:"key"`
+	Expressions []expression      `json:"expressions"`
+	Results     bool              `json:"results"`
 }
 
 type edge struct {
@@ -53,11 +52,6 @@ type edge struct {
 }
 
 func (e edge) fromErrors() bool { return e.port.From == nil }
-
-type column struct {
-	Name string `json:"name"`
-	Type string `json:"type"`
-}
 
 type expression struct {
 	Field string `json:"field"`
@@ -97,7 +91,7 @@ func (r *run) describeGraph() Graph {
 	if slices.ContainsFunc(r.edges, edge.fromErrors) {
 		g.Nodes = append(g.Nodes, node{
 			ID: errorsID, Name: errorsID, Kind: dsl.Source.String(), Verb: "error output", Description: "The rows that fail at any component.",
-			Schema: columnsOf(dsl.ErrorSchema), Key: []string{}, Expressions: []expression{},
+			Schema: pipeview.ColumnsOf(dsl.ErrorSchema), Key: []string{}, Expressions: []expression{},
 		})
 	}
 	for _, n := range r.graph.Nodes {
@@ -106,7 +100,7 @@ func (r *run) describeGraph() Graph {
 		}
 		d := node{
 			ID: nodeID(n), Name: n.Name, Kind: n.Kind.String(), Verb: n.Verb, Topic: r.graph.Hide(topicOf(n)), Description: r.graph.Hide(n.Description),
-			Line: n.Pos.Line, YAML: r.graph.YAML(n), Schema: columnsOf(outlet(r.graph, n).Schema), Key: []string{},
+			Line: n.Pos.Line, YAML: r.graph.YAML(n), Schema: pipeview.ColumnsOf(outlet(r.graph, n).Schema), Key: []string{},
 			Expressions: expressionsOf(n), Results: slices.ContainsFunc(partsOf(r.graph, nodeID(n)), r.hasResults),
 		}
 		for _, part := range partsOf(r.graph, d.ID) {
@@ -157,14 +151,6 @@ func (r *run) port(edgeID string) (dsl.Edge, error) {
 		}
 	}
 	return dsl.Edge{}, api.Errorf(http.StatusNotFound, "pipeline %s has no edge %.200q; choose one from its graph", r.graph.Name, edgeID)
-}
-
-func columnsOf(s *columnar.Schema) []column {
-	all := make([]column, len(s.Columns))
-	for i, c := range s.Columns {
-		all[i] = column{c.Name, c.Type.String()}
-	}
-	return all
 }
 
 // expressionsOf returns a node's expressions by line.

@@ -17,11 +17,11 @@ const maxRejected = 2000
 
 // Rows is the JSON of a tap or of results.
 type Rows struct {
-	Columns []column `json:"columns"`
-	Table   bool     `json:"table"`
-	Key     []string `json:"key"`
-	Skipped int64    `json:"skipped"`
-	Rows    []row    `json:"rows"`
+	Columns []pipeview.Column `json:"columns"`
+	Table   bool              `json:"table"`
+	Key     []string          `json:"key"`
+	Skipped int64             `json:"skipped"`
+	Rows    []row             `json:"rows"`
 }
 
 type row struct {
@@ -64,10 +64,10 @@ func newRows(s engine.Sample) Rows {
 	return out
 }
 
-func newColumns(columns []engine.SampleColumn) []column {
-	out := make([]column, len(columns))
+func newColumns(columns []engine.SampleColumn) []pipeview.Column {
+	out := make([]pipeview.Column, len(columns))
 	for i, c := range columns {
-		out[i] = column(c)
+		out[i] = pipeview.Column(c)
 	}
 	return out
 }

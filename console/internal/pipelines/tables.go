@@ -1,7 +1,6 @@
 package pipelines
 
 import (
-	"encoding/json"
 	"errors"
 	"net/http"
 	"net/url"
@@ -9,28 +8,12 @@ import (
 
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/onengine/pipeview"
 )
 
 // Tables is the JSON of what a pipeline serves by key.
 type Tables struct {
-	Tables []table `json:"tables"`
-}
-
-type table struct {
-	Name    string   `json:"name"`
-	Key     []column `json:"key"`
-	Columns []column `json:"columns"`
-	Windows bool     `json:"windows"`
-	Unique  bool     `json:"unique"`
-	Metrics []string `json:"metrics,omitempty"`
-}
-
-// TableRows is the JSON of a key's rows, or of a page of a scan.
-type TableRows struct {
-	Epoch     uint64            `json:"epoch"`
-	Rows      []json.RawMessage `json:"rows"`
-	Next      string            `json:"next,omitempty"`
-	Truncated bool              `json:"truncated,omitempty"`
+	Tables []pipeview.Table `json:"tables"`
 }
 
 // tableErrors gives each of the engine's errors a status and a code.
@@ -65,9 +48,9 @@ func (s *Resource) tableRoute(pattern string, handle func(*api.Request, *engine.
 }
 
 func listTables(_ *api.Request, p *engine.Pipeline) (any, error) {
-	list := Tables{Tables: []table{}}
+	list := Tables{Tables: []pipeview.Table{}}
 	for _, t := range p.Tables() {
-		list.Tables = append(list.Tables, table{t.Name, newColumns(t.Key), newColumns(t.Columns), t.Windows, t.Unique, t.Metrics})
+		list.Tables = append(list.Tables, pipeview.Table{Name: t.Name, Key: newColumns(t.Key), Columns: newColumns(t.Columns), Windows: t.Windows, Unique: t.Unique, Metrics: t.Metrics})
 	}
 	return list, nil
 }
@@ -93,7 +76,7 @@ func queryTable(r *api.Request, p *engine.Pipeline) (any, error) {
 		return nil, err
 	}
 	page, err := p.Scan(r.Context(), r.PathValue("table"), query.Get("cursor"), int(limit))
-	return TableRows{page.Epoch, page.Rows, page.Next, page.Truncated}, refer(r, err, query)
+	return pipeview.TableRows{Epoch: page.Epoch, Rows: page.Rows, Next: page.Next, Truncated: page.Truncated}, refer(r, err, query)
 }
 
 func getKey(r *api.Request, p *engine.Pipeline) (any, error) {
@@ -115,7 +98,7 @@ func lookUp(r *api.Request, p *engine.Pipeline, key []engine.KeyValue) (any, err
 		absent.Epoch = &found.Epoch
 		return nil, absent
 	}
-	return TableRows{Epoch: found.Epoch, Rows: found.Rows, Truncated: found.Truncated}, refer(r, err, url.Values{"key": {keyAsJSON(key)}})
+	return pipeview.TableRows{Epoch: found.Epoch, Rows: found.Rows, Truncated: found.Truncated}, refer(r, err, url.Values{"key": {keyAsJSON(key)}})
 }
 
 // checkQuery refuses other parameters. A misspelt key would otherwise get the rows of other keys.

@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/console/internal/child"
 	"github.com/millrace/millrace/console/internal/logpipe"
 	"github.com/millrace/millrace/internal/onengine/ask"
+	"github.com/millrace/millrace/internal/onengine/pipeview"
 )
 
 // protocol must rise when a job, an outcome or a message of logpipe changes its meaning. Outside Linux,
@@ -41,18 +42,13 @@ type outcome struct {
 
 // description is the JSON of /v1/query, except its rows.
 type description struct {
-	Columns  []column `json:"columns"`
-	Time     string   `json:"time,omitempty"`
-	Zone     string   `json:"zone"`
-	Key      []string `json:"key,omitempty"`
-	Notes    []string `json:"notes"`
-	Counts   counts   `json:"counts"`
-	Pipeline string   `json:"pipeline"`
-}
-
-type column struct {
-	Name string `json:"name"`
-	Type string `json:"type"`
+	Columns  []pipeview.Column `json:"columns"`
+	Time     string            `json:"time,omitempty"`
+	Zone     string            `json:"zone"`
+	Key      []string          `json:"key,omitempty"`
+	Notes    []string          `json:"notes"`
+	Counts   counts            `json:"counts"`
+	Pipeline string            `json:"pipeline"`
 }
 
 type counts struct {
@@ -117,11 +113,8 @@ func (j *job) do(ctx context.Context, parent *logpipe.Client) (notes []string, e
 // writeDescription completes the object that has begun with the rows.
 func writeDescription(w io.Writer, plan *ask.Plan, summary ask.Summary) error {
 	d := description{
-		Columns: []column{}, Time: summary.Time, Zone: plan.Zone(), Key: summary.Key, Notes: append([]string{}, summary.Notes...),
+		Columns: pipeview.ColumnsOf(plan.Schema()), Time: summary.Time, Zone: plan.Zone(), Key: summary.Key, Notes: append([]string{}, summary.Notes...),
 		Counts: counts{summary.Read, summary.Skipped, summary.Rows}, Pipeline: plan.Pipeline(),
-	}
-	for _, c := range plan.Schema().Columns {
-		d.Columns = append(d.Columns, column{c.Name, c.Type.String()})
 	}
 	object, err := json.Marshal(d)
 	if err != nil {
