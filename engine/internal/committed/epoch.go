@@ -26,32 +26,26 @@ import (
 // Epoch is what the engine knows about the last committed epoch. Every execution
 // starts from it. The coordinator owns it; other goroutines may only read number.
 type Epoch struct {
-	plan     *plan.Plan
-	shard    int
-	Number   atomic.Uint64
-	CommitID string // identifies the commit: its number, and the take-over that made it
+	plan   *plan.Plan
+	shard  int
+	Number atomic.Uint64
+	versioned
 
-	history     History
 	lastCommits []Commit // by state partition; only for a standby of a distributed pipeline
 
 	Layout     *layout.Layout // nil if the pipeline has never been distributed
 	Lockstep   *Lockstep      // nil unless the epoch is a shard's, in that layout
 	nextLayout *layout.Layout // see ChangeLayout
 
-	positions   map[SplitKey]SplitState
 	marks       splitMarks
-	Handles     map[string][]byte // of staged sinks, by node name
 	topicSplits map[SplitKey]client.TopicPartition
 	origins     map[string]Origin // see Record
 	topicIDs    map[string]string // in hex, by topic name
 	Changelog   Extent
-	refreshed   time.Time // when all positions were last committed
 
 	Names          StableNames
 	Dropped        []string          // stable names of discarded operator state
 	renamed        bool              // no epoch has recorded names, dropped and fingerprints yet
-	emitted        map[string]int64  // see Record
-	ended          map[string]bool   // see Record
 	upstreamHashes map[string]string // see Record
 	formerGrids    map[string]int64  // see Record
 	stale          Verdicts          // see Record
@@ -67,22 +61,31 @@ type Epoch struct {
 	loaded  Record  // as Load has found it
 	interim *Record // what the next epoch records instead; see BeginReplacing
 
-	Unfinished map[string]Unfinished // by stable name
-	EndFlush   bool                  // an end-of-input flush has committed a part of its results
-
-	Outboxes   map[string]Outbox // by stable name; the map is replaced, never changed
-	sourceUIDs map[string]UID    // likewise
-
 	unusedTopics []string // see Record
 
 	HasLedgers  bool                       // a sink is ahead of the state
 	Provisional map[string]provisionalRows // not yet in the ledgers, by stable name
 }
 
+// versioned is the part of an Epoch that an Outcome copies and changes, and that its commit replaces.
+type versioned struct {
+	CommitID   string // identifies the commit: its number, and the take-over that made it
+	history    History
+	positions  map[SplitKey]SplitState
+	Handles    map[string][]byte     // the latest of every staged sink, by node name
+	refreshed  time.Time             // when all positions were last committed
+	emitted    map[string]int64      // see Record
+	ended      map[string]bool       // see Record
+	Unfinished map[string]Unfinished // by stable name
+	EndFlush   bool                  // an end-of-input flush has committed a part of its results
+	Outboxes   map[string]Outbox     // by stable name; the map is replaced, never changed
+	sourceUIDs map[string]UID        // likewise
+}
+
 // NewEpoch returns the epoch before a pipeline's first.
 func NewEpoch(p *plan.Plan) *Epoch {
 	return &Epoch{
-		plan: p, positions: map[SplitKey]SplitState{}, Handles: map[string][]byte{}, emitted: map[string]int64{},
+		plan: p, versioned: versioned{positions: map[SplitKey]SplitState{}, Handles: map[string][]byte{}, emitted: map[string]int64{}},
 		topicSplits: map[SplitKey]client.TopicPartition{}, topicIDs: map[string]string{}, marks: splitMarks{}, verdicts: map[string]Verdict{},
 	}
 }

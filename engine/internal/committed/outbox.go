@@ -161,7 +161,7 @@ func (s OutboxShape) Change(now OutboxShape) string {
 }
 
 // SetOutboxes records the progress of all outboxes, by stable name. Without it, that stays as it was.
-func (o *Outcome) SetOutboxes(all map[string]Outbox) { o.outboxes = all }
+func (o *Outcome) SetOutboxes(all map[string]Outbox) { o.Outboxes = all }
 
 // findOutboxLosses returns, by stable name, why an outbox cannot continue where its record stands.
 func (l *Log) findOutboxLosses(ctx context.Context, recorded map[string]Outbox) (map[string]string, error) {

@@ -46,45 +46,33 @@ func writeTo(w Writer, tp client.TopicPartition, key string, v any) error {
 // Outcome writes the records of the next epoch, and holds what they change if it commits. Its
 // methods are called in the order in which they stand here, and AddSteps before AddEpoch.
 type Outcome struct {
-	Epoch    uint64
-	CommitID string
+	Epoch uint64
+	versioned
 
 	last      *Epoch
 	w         Writer
 	began     time.Time
-	refreshed time.Time
 	changelog Extent
-	history   History
-	positions map[SplitKey]SplitState
-	marks     splitMarks        // those that change
-	handles   map[string][]byte // the latest handle of every staged sink
+	marks     splitMarks // those that change
 	offsets   map[client.TopicPartition]client.Committed
 
-	emitted    map[string]int64
-	ended      map[string]bool
-	unfinished map[string]Unfinished
-	endFlush   bool
-	outboxes   map[string]Outbox
-	sourceUIDs map[string]UID
-	verdicts   map[string]Verdict // those that change
-	lockstep   *Lockstep
-	layout     *layout.Layout // if the epoch commits one
+	verdicts map[string]Verdict // those that change
+	lockstep *Lockstep
+	layout   *layout.Layout // if the epoch commits one
 }
 
 // Next begins the commit of the epoch after c. attempt identifies the worker's take-over.
 func (c *Epoch) Next(w Writer, attempt uint64) *Outcome {
 	number := c.Number.Load() + 1
-	return &Outcome{
-		Epoch: number, CommitID: offsetmeta.CommitID(number, attempt), last: c, w: w, began: time.Now(), refreshed: c.refreshed,
-		positions: maps.Clone(c.positions), handles: maps.Clone(c.Handles), offsets: map[client.TopicPartition]client.Committed{},
-		emitted: c.emitted, ended: c.ended, unfinished: c.Unfinished, endFlush: c.EndFlush, outboxes: c.Outboxes, sourceUIDs: c.sourceUIDs, marks: splitMarks{},
-		history: c.History().with(commitOf(attempt, number), c.shardCount()),
-	}
+	next := c.versioned
+	next.CommitID, next.history = offsetmeta.CommitID(number, attempt), c.History().with(commitOf(attempt, number), c.shardCount())
+	next.positions, next.Handles = maps.Clone(c.positions), maps.Clone(c.Handles)
+	return &Outcome{Epoch: number, versioned: next, last: c, w: w, began: time.Now(), marks: splitMarks{}, offsets: map[client.TopicPartition]client.Committed{}}
 }
 
 // AddSink records the handle that a staged sink has prepared.
 func (o *Outcome) AddSink(sink *dsl.Node, handle []byte) error {
-	o.handles[sink.Name] = handle
+	o.Handles[sink.Name] = handle
 	return o.last.write(o.w, sinkRecordKey(o.last.StableName(sink)), sinkRecord{o.Epoch, handle})
 }
 
@@ -126,9 +114,9 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 	r := &Record{
 		Epoch: o.Epoch, Terms: o.history, Names: c.Names, Dropped: c.Dropped, Intakes: c.intakeNames(), Stale: c.stale,
 		Emitted: o.emitted, Ended: o.ended, UpstreamHashes: c.upstreamHashes, Fingerprints: c.Fingerprints, Ledgers: c.HasLedgers,
-		Layouts: c.LayoutHashes(), Changelog: c.Changelog, Records: len(o.handles) + o.markCount(), Unfinished: o.unfinished, EndFlush: o.endFlush,
+		Layouts: c.LayoutHashes(), Changelog: c.Changelog, Records: len(o.Handles) + o.markCount(), Unfinished: o.Unfinished, EndFlush: o.EndFlush,
 		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},
-		Outboxes: o.outboxes, UIDs: o.sourceUIDs, FormerGrids: c.formerGrids, Rereads: c.rereads, Origins: c.origins, Temporary: c.plan.Temporary,
+		Outboxes: o.Outboxes, UIDs: o.sourceUIDs, FormerGrids: c.formerGrids, Rereads: c.rereads, Origins: c.origins, Temporary: c.plan.Temporary,
 	}
 	r.UnusedTopics, r.Rewinds, r.Reopened = c.unusedTopics, c.Rewinds, c.Reopened
 	if id := c.topicIDs[c.plan.ChangelogTopic()]; id != "" && len(c.plan.Stages) > 0 {
@@ -171,12 +159,9 @@ func (o *Outcome) Seal() map[client.TopicPartition]client.Committed {
 
 // Advance moves on to an epoch that has just committed.
 func (c *Epoch) Advance(o *Outcome) {
-	c.positions, c.Handles, c.renamed, c.CommitID = o.positions, o.handles, false, o.CommitID
-	c.Changelog, c.refreshed, c.Unfinished, c.EndFlush = o.changelog, o.refreshed, o.unfinished, o.endFlush
+	c.versioned, c.Changelog, c.renamed = o.versioned, o.changelog, false
 	c.advanceMarks(o)
 	c.advanceVerdicts(o)
-	c.emitted, c.ended = o.emitted, o.ended
-	c.Outboxes, c.sourceUIDs, c.history = o.outboxes, o.sourceUIDs, o.history
 	if c.Lockstep = o.lockstep; o.layout != nil {
 		c.Layout, c.nextLayout = o.layout, nil
 	}

@@ -28,10 +28,10 @@ func Settings(n *dsl.Node) string {
 // AddSteps records what the epoch leaves to do: the steps of operators, or the rest of an end-of-input flush.
 // Without it, that stays as it was.
 func (o *Outcome) AddSteps(operators map[*dsl.Node]Unfinished, endFlush bool) {
-	o.unfinished, o.endFlush = map[string]Unfinished{}, endFlush
+	o.Unfinished, o.EndFlush = map[string]Unfinished{}, endFlush
 	for n, u := range operators {
 		u.Settings = Settings(n)
-		o.unfinished[o.last.StableName(n)] = u
+		o.Unfinished[o.last.StableName(n)] = u
 	}
 }
 
