@@ -232,12 +232,7 @@ func (c *Epoch) hasRead(source *dsl.Node) bool {
 
 // IsUnread reports whether no split of a source has been committed.
 func (c *Epoch) IsUnread(n *dsl.Node) bool {
-	for k := range c.positions {
-		if k.Source == n.Name {
-			return false
-		}
-	}
-	return true
+	return len(c.PositionsOf(n.Name)) == 0
 }
 
 // SourceWatermark returns the least committed watermark of a source's listed splits. If all

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/logrange"
@@ -21,18 +20,11 @@ import (
 // those of its last commit. The rows that one shard had sent and another had not taken cannot be computed
 // again: their sender's state and its other output have moved on.
 type LossyRecovery struct {
-	Lost []InTransit
+	Lost []Loss // the rows that were sent and not taken
 
 	broken   *BrokenLayout
 	pipeline string
 	record   Record
-}
-
-// InTransit is rows that were sent and not taken.
-type InTransit struct {
-	Node *dsl.Node // that lacks them; the first source if that is unknown
-	Rows int64     // 0 if unknown
-	Text string
 }
 
 // LossyRecovery puts the shards' last commits together. Unless all shards are fenced, they may still commit more.
@@ -65,7 +57,7 @@ func (l *Log) LossyRecovery(ctx context.Context, b *BrokenLayout) (*LossyRecover
 		}
 	}
 	if blind {
-		s.Lost = []InTransit{{Node: l.plan.Sources[0].Head, Text: "the rows that were between its shards, whose number is unknown"}}
+		s.Lost = []Loss{{Node: l.plan.Sources[0].Head, Text: "the rows that were between its shards, whose number is unknown"}}
 		return s, l.followGroup(ctx, &s.record, of, offsets)
 	}
 	s.record.Emitted, s.Lost = emitted, inTransit(l.plan, all)
@@ -93,7 +85,7 @@ func leastEmitted(before map[string]int64, all []Record) (least map[string]int64
 }
 
 // inTransit returns the rows that were sent and not taken, by hop.
-func inTransit(p *plan.Plan, all []Record) (lost []InTransit) {
+func inTransit(p *plan.Plan, all []Record) (lost []Loss) {
 	var rows []int64
 	for _, r := range all {
 		if r.Lockstep != nil {
@@ -105,11 +97,11 @@ func inTransit(p *plan.Plan, all []Record) (lost []InTransit) {
 		switch {
 		case n == 0:
 		case len(rows) != len(hops): // of another version
-			lost = append(lost, InTransit{p.Sources[0].Head, n, fmt.Sprintf("%d rows on their way", n)})
+			lost = append(lost, Loss{p.Sources[0].Head, n, fmt.Sprintf("%d rows on their way", n)})
 		case plan.Keyed(hops[hop].To) && hops[hop].To.Op.Combine != nil:
-			lost = append(lost, InTransit{hops[hop].To, n, fmt.Sprintf("%d rows or partial results on their way from %s to %s", n, hops[hop].From.Head.Name, hops[hop].To.Name)})
+			lost = append(lost, Loss{hops[hop].To, n, fmt.Sprintf("%d rows or partial results on their way from %s to %s", n, hops[hop].From.Head.Name, hops[hop].To.Name)})
 		default:
-			lost = append(lost, InTransit{hops[hop].To, n, fmt.Sprintf("%d rows on their way from %s to %s", n, hops[hop].From.Head.Name, hops[hop].To.Name)})
+			lost = append(lost, Loss{hops[hop].To, n, fmt.Sprintf("%d rows on their way from %s to %s", n, hops[hop].From.Head.Name, hops[hop].To.Name)})
 		}
 	}
 	return lost
@@ -163,12 +155,8 @@ func (r *LossyRecovery) Refusal(policy ResumePolicy) error {
 	if len(r.Lost) == 0 || policy.AcceptGap {
 		return nil
 	}
-	var parts []string
-	for _, l := range r.Lost {
-		parts = append(parts, l.Text)
-	}
 	return fmt.Errorf("%s, so pipeline %s has lost %s; to continue without them, run with --accept-gap; --rebuild-state all then recovers those for operators, "+
-		"and only a seek back to their input those for sinks", r.broken.Cause, r.pipeline, strings.Join(parts, " and "))
+		"and only a seek back to their input those for sinks", r.broken.Cause, r.pipeline, strings.Join(textsOf(r.Lost), " and "))
 }
 
 // Write is Log.Gather for a broken layout, all of whose shards are fenced.

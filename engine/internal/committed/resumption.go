@@ -71,22 +71,21 @@ type Resumption struct {
 	at      map[client.TopicPartition]SplitState
 	Moved   *OffsetsMoved // Current holds only the offsets that were moved
 	Rewound []*dsl.Node   // sources that read rows again, unless the user has accepted that
-	Gaps    []Gap
+	Gaps    []Loss        // unread records that are gone, counted in offsets
 }
 
-// Gap is unread records that are gone.
-type Gap struct {
-	Source  *dsl.Node
-	Records int64  // counted in offsets
-	Text    string // names them
+// Loss is rows that a run continues without.
+type Loss struct {
+	Node *dsl.Node // that lacks them; the first source if that is unknown
+	Rows int64     // 0 if unknown
+	Text string    // names them
 }
 
-func (r *Resumption) gapsText() string {
-	var texts []string
-	for _, gap := range r.Gaps {
-		texts = append(texts, gap.Text)
+func textsOf(losses []Loss) (texts []string) {
+	for _, l := range losses {
+		texts = append(texts, l.Text)
 	}
-	return firstOf(texts)
+	return texts
 }
 
 // planResumption decides where each partition of the source topics continues.
@@ -109,7 +108,7 @@ func (l *Log) planResumption(s *RecoveryScan, policy ResumePolicy) (Resumption, 
 				continue
 			}
 			if offset < start {
-				r.Gaps, offset = append(r.Gaps, Gap{f.Head, start - offset, offsetRange(tp, offset, start)}), start
+				r.Gaps, offset = append(r.Gaps, Loss{f.Head, start - offset, offsetRange(tp, offset, start)}), start
 			}
 			if at.Known || offset > 0 {
 				at.Position = PositionOf(offset)
@@ -119,7 +118,7 @@ func (l *Log) planResumption(s *RecoveryScan, policy ResumePolicy) (Resumption, 
 	}
 	if len(r.Gaps) > 0 && !policy.AcceptGap {
 		return r, fmt.Errorf("%w: records that pipeline %s has not read are gone, removed by retention or DeleteRecords: %s; to keep its state and continue without them, run with --accept-gap",
-			connectors.ErrOutOfRange, l.plan.Graph.Name, r.gapsText())
+			connectors.ErrOutOfRange, l.plan.Graph.Name, firstOf(textsOf(r.Gaps)))
 	}
 	return r, nil
 }
@@ -163,7 +162,7 @@ func (r *Resumption) DescribeMoves() string { return r.Moved.describe() }
 // Report warns about rows that the run skips or reads again.
 func (r *Resumption) Report(logger *slog.Logger) {
 	if r.ReportMoved(logger); len(r.Gaps) > 0 {
-		logger.Warn("continuing without unread records that are gone: " + r.gapsText())
+		logger.Warn("continuing without unread records that are gone: " + firstOf(textsOf(r.Gaps)))
 	}
 }
 

@@ -110,7 +110,7 @@ func (s *Shard) LoadEpoch(recorded *committed.Recorded) error {
 func (s *Shard) Resume(ctx context.Context, found *committed.RecoveryScan) error {
 	found.Resume.ReportMoved(s.Logger)
 	for _, gap := range found.Resume.Gaps {
-		s.Progress.Lose(gap.Source, "gap", gap.Records, "continuing without unread records that are gone: "+gap.Text+"; raise the topic's retention")
+		s.Progress.Lose(gap.Node, "gap", gap.Rows, "continuing without unread records that are gone: "+gap.Text+"; raise the topic's retention")
 	}
 	if err := s.Last.ResumeAt(found, s.State.ChangelogID); err != nil {
 		return err
