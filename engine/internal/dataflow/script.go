@@ -87,16 +87,8 @@ func (t *Script) copyGraph(of *dsl.Graph, sink func(*dsl.Node) connectors.AfterC
 
 // needRising finds the sources whose rows reach an operator with RisingTimes.
 func needRising(g *dsl.Graph) map[*dsl.Node]bool {
-	rising := map[*dsl.Node]bool{}
-	for _, n := range slices.Backward(g.Nodes) {
-		if n.Kind != dsl.Operator || !n.Op.RisingTimes && !rising[n] {
-			continue
-		}
-		for _, e := range slices.Concat(n.Inputs...) {
-			rising[e.From] = true
-		}
-	}
-	return rising
+	readers := slices.DeleteFunc(slices.Clone(g.Nodes), func(n *dsl.Node) bool { return n.Kind != dsl.Operator || !n.Op.RisingTimes })
+	return plan.Feeding(g, readers...)
 }
 
 // AddRows gives a source a copy of rows for the next epoch.

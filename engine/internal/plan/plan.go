@@ -149,23 +149,28 @@ func DownstreamOf(g *dsl.Graph, from ...*dsl.Node) map[*dsl.Node]bool {
 	return reached
 }
 
+// Feeding returns the given nodes and all that feed them. It includes nil if one of those reads the errors of all nodes.
+func Feeding(g *dsl.Graph, nodes ...*dsl.Node) map[*dsl.Node]bool {
+	feeds := map[*dsl.Node]bool{}
+	for _, n := range slices.Backward(g.Nodes) {
+		if !feeds[n] && !slices.Contains(nodes, n) {
+			continue
+		}
+		feeds[n] = true
+		for _, e := range slices.Concat(n.Inputs...) {
+			feeds[e.From] = true
+		}
+	}
+	return feeds
+}
+
 // UpstreamOf returns the nodes needed to compute the operators' state: the operators, their
 // ancestors, and all sinks, because the routing of failed rows depends on which ports are read.
 func UpstreamOf(g *dsl.Graph, operators []*dsl.Node) []*dsl.Node {
-	needed, everything := map[*dsl.Node]bool{}, false
-	for _, n := range slices.Backward(g.Nodes) {
-		if !needed[n] && !everything && !slices.Contains(operators, n) {
-			continue
-		}
-		needed[n] = true
-		for _, e := range slices.Concat(n.Inputs...) {
-			needed[e.From] = true
-			everything = everything || e.From == nil // the errors of all nodes
-		}
-	}
+	needed := Feeding(g, operators...)
 	var all []*dsl.Node
 	for _, n := range g.Nodes {
-		if needed[n] || everything || n.Kind == dsl.Sink {
+		if needed[n] || needed[nil] || n.Kind == dsl.Sink {
 			all = append(all, n)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 )
 
 // failuresBytes keeps Misses well within the size of one record. It is room for about 50 000 offsets.
@@ -120,7 +121,7 @@ func (f *Failures) At(n *dsl.Node) *Tally { return f.tallies[n] }
 func (f *Failures) MissesOf(operator *dsl.Node, backfill, pipeline *dsl.Graph) Misses {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	feeds := upstreamOf(backfill, []*dsl.Node{operator})
+	feeds := plan.Feeding(backfill, operator)
 	m := Misses{
 		All:     !slices.ContainsFunc(pipeline.Nodes, func(n *dsl.Node) bool { return n.Kind == dsl.Source && feeds[n] }),
 		Failed:  map[string]map[string][]int64{},

@@ -41,7 +41,7 @@ func newRoute(p *plan.Plan, source *dsl.Node, failedAt []string, rebuilt []*dsl.
 		}
 		targets = append(targets, nodes...)
 	}
-	r.before, r.behind = upstreamOf(p.Graph, targets), plan.DownstreamOf(p.Graph, targets...)
+	r.before, r.behind = plan.Feeding(p.Graph, targets...), plan.DownstreamOf(p.Graph, targets...)
 	r.avoid(p, source, rebuilt)
 	several, direct := r.walk(p, source)
 	if p.SourceTopic(source) != "" && !r.behind[source] && Unpacks(source) {
@@ -164,21 +164,6 @@ func named(nodes []*dsl.Node, name string) (found []*dsl.Node) {
 		}
 	}
 	return found
-}
-
-// upstreamOf returns the given nodes and all that feed them.
-func upstreamOf(g *dsl.Graph, nodes []*dsl.Node) map[*dsl.Node]bool {
-	feeds := map[*dsl.Node]bool{}
-	for _, n := range slices.Backward(g.Nodes) {
-		if !feeds[n] && !slices.Contains(nodes, n) {
-			continue
-		}
-		feeds[n] = true
-		for _, e := range slices.Concat(n.Inputs...) {
-			feeds[e.From] = true
-		}
-	}
-	return feeds
 }
 
 // Unpacks reports whether a source's records are envelopes of rows.
