@@ -488,10 +488,8 @@ func (b *Builder) Close() error {
 		b.env.Progress.Node(n).Time.Stop()
 	}
 	var first error
-	for i := len(b.closers) - 1; i >= 0; i-- {
-		if err := b.closers[i](); err != nil && first == nil {
-			first = err
-		}
+	for _, closer := range slices.Backward(b.closers) {
+		first = cmp.Or(first, closer())
 	}
 	b.closers = nil
 	return first

@@ -92,12 +92,8 @@ func (e *eventTime) first(ctx context.Context, record *recordColumns, rd *connec
 	if byArrival(e.node) {
 		return e.arrival.now(), nil
 	}
-	ignore := func(int32, error) {}
-	b, err := record.complete(rd, ignore)
-	if err != nil {
-		return 0, err
-	}
-	if e.times, e.timed, err = e.read(b, rd.Timestamps, e.times[:0], e.timed[:0], ignore); err != nil || len(e.timed) == 0 {
+	var err error
+	if e.times, e.timed, err = e.peek(record, rd, e.times[:0], e.timed[:0]); err != nil || len(e.timed) == 0 {
 		return columnar.MinTime, err
 	}
 	e.beginBatch()

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // Execution is one attempt to run a plan: the goroutines, operator instances, queues and readers
@@ -216,12 +217,10 @@ func (ex *Execution) await(done <-chan struct{}) error {
 		return ex.Cause
 	case <-ex.ctx.Done():
 		// Canceled by a failure, or externally, as by the stop timeout.
-		select {
-		case <-ex.Failed:
+		if wait.Ready(ex.Failed) {
 			return ex.Cause
-		default:
-			return context.Cause(ex.ctx)
 		}
+		return context.Cause(ex.ctx)
 	}
 }
 

@@ -120,7 +120,7 @@ func (e *eventTime) readAhead(ctx context.Context, after *connectors.Read, until
 		return err
 	}
 	defer r.Close()
-	record, ignore := newRecordColumns(e.node), func(int32, error) {}
+	record := newRecordColumns(e.node)
 	for len(e.following) < len(e.timed)+misdated.Following {
 		rd, err := r.Read(ctx)
 		if errors.Is(err, io.EOF) {
@@ -130,11 +130,7 @@ func (e *eventTime) readAhead(ctx context.Context, after *connectors.Read, until
 			return err
 		}
 		if hasRows(rd) {
-			b, err := record.complete(rd, ignore)
-			if err != nil {
-				return err
-			}
-			times, timed, err := e.read(b, rd.Timestamps, nil, nil, ignore)
+			times, timed, err := e.peek(record, rd, nil, nil)
 			if err != nil {
 				return err
 			}

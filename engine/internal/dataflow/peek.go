@@ -39,12 +39,7 @@ func (e *eventTime) firstAccepted(ctx context.Context, rd *connectors.Read, near
 	if e.eval != nil {
 		e.eval.Follow(near)
 	}
-	ignore := func(int32, error) {}
-	b, err := newRecordColumns(e.node).complete(rd, ignore)
-	if err == nil {
-		e.times, e.timed, err = e.read(b, rd.Timestamps, nil, nil, ignore)
-	}
-	if err != nil {
+	if e.times, e.timed, err = e.peek(newRecordColumns(e.node), rd, nil, nil); err != nil {
 		return 0, false, err
 	}
 	clock := newSplitClock(0, 0, columnar.MinTime)
@@ -54,4 +49,14 @@ func (e *eventTime) firstAccepted(ctx context.Context, rd *connectors.Read, near
 		}
 	}
 	return 0, false, nil
+}
+
+// peek is read for rows that are not delivered now, so it reports no row's failure.
+func (e *eventTime) peek(record *recordColumns, rd *connectors.Read, times []int64, timed []int32) ([]int64, []int32, error) {
+	ignore := func(int32, error) {}
+	b, err := record.complete(rd, ignore)
+	if err != nil {
+		return times, timed, err
+	}
+	return e.read(b, rd.Timestamps, times, timed, ignore)
 }
