@@ -46,6 +46,12 @@ func TestACLs(t *testing.T) {
 	if got := list("--topic", "shop-42", "--pattern", "match"); len(got) != 1 || got[0].Name != "shop-" || got[0].Host != "10.0.0.9" {
 		t.Errorf("what is said about shop-42: %+v", got)
 	}
+	// A filter on the host of one kind of ACL deleted every ACL of the other kind.
+	run("acl", "delete", "--allow-host", "10.0.0.9").want(t, 0)
+	run("acl", "delete", "--deny-host", "10.0.0.8").want(t, 0)
+	if all, denied, annas := list(), list("--deny-host", "10.0.0.9"), list("--allow", "anna"); len(all) != 5 || len(denied) != 1 || len(annas) != 4 {
+		t.Errorf("after deletes that match nothing: %+v, with %d denied and %d of anna", all, len(denied), len(annas))
+	}
 	run("acl", "delete", "--group", "billing", "--dry-run").want(t, 0, "billing")
 	run("acl", "delete", "--group", "billing").want(t, 0, "billing")
 	if got := list(); len(got) != 3 {

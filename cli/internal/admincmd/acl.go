@@ -169,15 +169,14 @@ func (f *aclFlags) filter() (*kadm.ACLBuilder, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(f.allow)+len(f.deny) == 0 {
-		b.Allow().Deny()
+	allows, denies := len(f.allow)+len(f.allowHosts) > 0, len(f.deny)+len(f.denyHosts) > 0
+	if allows || !denies {
+		b.Allow(f.allow...).AllowHosts(f.allowHosts...) // an empty list matches all
 	}
-	if len(f.allowHosts) == 0 && (len(f.allow) > 0 || len(f.deny) == 0) {
-		b.AllowHosts()
+	if denies || !allows {
+		b.Deny(f.deny...).DenyHosts(f.denyHosts...)
 	}
-	if len(f.denyHosts) == 0 && (len(f.deny) > 0 || len(f.allow) == 0) {
-		b.DenyHosts()
-	}
+	b.PrefixUserExcept("User:")
 	if len(f.operations) == 0 {
 		b.Operations()
 	}
