@@ -137,8 +137,8 @@ func (r *Acks) task(t taskReport) {
 	if t.unfinished {
 		r.Unfinished[t.node] = true
 	}
-	if t.closed > columnar.MinTime {
-		r.Closed[t.node] = max(r.Closed[t.node], t.closed)
+	if other, ok := r.Closed[t.node]; t.closed > columnar.MinTime && (!ok || t.closed > other) {
+		r.Closed[t.node] = t.closed
 	}
 	r.arrived()
 }
