@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"gopkg.in/yaml.v3"
 
@@ -122,10 +123,11 @@ func (f *file) defaultValue(field spec.Field, at spec.Pos) spec.Value {
 	return v
 }
 
-// parseDefault parses the YAML of a declared default.
+// parseDefault parses the YAML of a declared default. Most are one word, which needs no parser.
 func parseDefault(text string, at spec.Pos) *tree {
 	var doc yaml.Node
-	if err := yaml.Unmarshal([]byte(text), &doc); err != nil || len(doc.Content) == 0 {
+	isWord := !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
+	if isWord || yaml.Unmarshal([]byte(text), &doc) != nil || len(doc.Content) == 0 {
 		return &tree{shape: isScalar, pos: at, text: text, locate: func(int) spec.Pos { return at }}
 	}
 	var convert func(n *yaml.Node) *tree
