@@ -318,7 +318,7 @@ func runSpilling(t *testing.T, pipeline, dir string, feed func(addr string, node
 	if err != nil {
 		t.Fatal(err)
 	}
-	g.Options.StateMemory = 0
+	g.Options.StateMemory, g.Options.Checkpoint = 0, 3*time.Second // each checkpoint writes a file per store
 	conn, err := client.Connect(t.Context(), client.ConnectOptions{ClientID: "releases-test", Seeds: []string{addr}})
 	if err != nil {
 		t.Fatal(err)

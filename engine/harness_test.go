@@ -36,6 +36,10 @@ import (
 func TestMain(m *testing.M) {
 	_ = flag.Set("test.parallel", "8") // the tests mostly wait; -parallel still overrides this
 	debug.SetGCPercent(400)            // every run allocates the buffers of its stores
+	if dir := testseed.MemoryDir(); dir != "" {
+		defer os.RemoveAll(dir)
+		os.Setenv("TMPDIR", dir)
+	}
 	m.Run()
 }
 
