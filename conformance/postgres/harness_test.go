@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -78,12 +79,34 @@ func (db *database) session() *pgconn.PgConn {
 
 // try runs statements as one transaction, and returns their rows with | between the values.
 func (db *database) try(sql string) (rows []string, err error) {
-	conn, err := pgconn.Connect(context.Background(), db.urlOf("postgres"))
-	if err != nil {
-		return nil, err
+	c := client{db: db}
+	defer c.close()
+	return c.try(sql)
+}
+
+// client keeps its connection until a statement fails. A new backend costs more than most statements.
+type client struct {
+	db   *database
+	conn *pgconn.PgConn
+}
+
+func (c *client) close() {
+	if c.conn != nil {
+		_ = c.conn.Close(context.Background())
+		c.conn = nil
 	}
-	defer conn.Close(context.Background())
-	results, err := conn.Exec(context.Background(), sql).ReadAll()
+}
+
+func (c *client) try(sql string) (rows []string, err error) {
+	if c.conn == nil {
+		if c.conn, err = pgconn.Connect(context.Background(), c.db.urlOf("postgres")); err != nil {
+			return nil, err
+		}
+	}
+	results, err := c.conn.Exec(context.Background(), sql).ReadAll()
+	if err != nil {
+		c.close()
+	}
 	for _, result := range results {
 		for _, row := range result.Rows {
 			var values []string
@@ -111,11 +134,13 @@ func (db *database) must(transactions ...string) (rows []string) {
 // await waits until a query selects true. The workers must not end meanwhile.
 func (db *database) await(sql string, workers ...*rig.Process) {
 	db.t.Helper()
+	c := client{db: db}
+	defer c.close()
 	rig.Until(db.t, func() error {
 		if slices.ContainsFunc(workers, (*rig.Process).Ended) {
 			db.t.Fatalf("a worker has ended before: %s", sql)
 		}
-		if rows, err := db.try(sql); err != nil || !slices.Equal(rows, []string{"t"}) {
+		if rows, err := c.try(sql); err != nil || !slices.Equal(rows, []string{"t"}) {
 			return fmt.Errorf("%s gives %v, %v", sql, rows, err)
 		}
 		return nil
@@ -127,8 +152,10 @@ func (db *database) churn(sql string) (stop func()) {
 	ctx, cancel := context.WithCancel(db.t.Context())
 	var writer sync.WaitGroup
 	writer.Go(func() {
-		for ctx.Err() == nil {
-			_, _ = db.try(sql + "; select pg_sleep(0.02)")
+		c := client{db: db}
+		defer c.close()
+		for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+			_, _ = c.try(sql + "; select pg_sleep(0.03)")
 		}
 	})
 	stop = func() { cancel(); writer.Wait() }

@@ -48,6 +48,9 @@ func snapshotTests() map[string]func(*testing.T, *database) {
 			for seen := 0; !p.last.Loaded; p.interrupt() { // also while the stream passes the ranges
 				p.until(func() bool { return len(p.events) > seen+1000 || p.last.Loaded })
 				seen = len(p.events)
+				if p.says(" of 0\n")() { // the snapshot is read, and the backlog could grow faster than short sessions read it
+					stop()
+				}
 			}
 			stop()
 			p.catchUp()
@@ -135,7 +138,7 @@ func resumesWithoutAKey(t *testing.T, db *database) {
 	db.must(`create table t (id int, n int) partition by list (n); create table odd partition of t for values in (1); create table rest partition of t default;
 		create index on t (id, n); insert into t select i % 100, i % 2 from generate_series(1, 16000) i; delete from t where id < 10`, "vacuum t")
 	p := db.tap("", plainStream)
-	stop := db.churn("insert into t values (1, 1); savepoint s; insert into t values (2, 0)")
+	stop := db.churn("begin; insert into t values (1, 1); savepoint s; insert into t values (2, 0); select pg_sleep(0.02); commit")
 	for range 3 {
 		had := len(p.events)
 		p.until(func() bool { return len(p.events) > had })

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/install"
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // PostgresVersions are those that the tests run on: Debian's and conda-forge's.
@@ -36,7 +37,10 @@ func StartPostgres(t testing.TB, version int, settings ...string) *Postgres {
 		db.Bin = filepath.Join(install.Conda(t, fmt.Sprint("postgresql=", version)), "bin")
 	}
 	var err error
-	if db.Dir, err = os.MkdirTemp("/tmp", "millrace-postgres-"); err != nil { // another user cannot enter the test's own directory
+	if db.Dir = testseed.MemoryDir(); db.Dir == "" { // another user cannot enter the test's own directory
+		db.Dir, err = os.MkdirTemp("/tmp", "millrace-postgres-")
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(db.Dir) })
