@@ -17,6 +17,17 @@ import (
 // stepTime bounds one step of an installation.
 const stepTime = 10 * time.Minute
 
+// shortLivedJVM spares Maven and javac the optimizing compiler, which does not pay in a few seconds.
+const shortLivedJVM = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
+
+// Python compiles only the modules that a test imports, once, and keeps them out of the checkout.
+func init() {
+	if cache, err := os.UserCacheDir(); err == nil {
+		os.Unsetenv("PYTHONDONTWRITEBYTECODE")
+		os.Setenv("PYTHONPYCACHEPREFIX", filepath.Join(cache, "millrace-conformance", "bytecode"))
+	}
+}
+
 // Once returns a folder that holds a copy of the files and what the steps, commands run in it, add to
 // them. The folder is named by the files' content, so the steps run again only when a file changes.
 func Once(t testing.TB, client string, files []string, steps ...[]string) string {
@@ -61,7 +72,7 @@ func run(t testing.TB, client, dir string, step []string) {
 	ctx, cancel := context.WithTimeout(t.Context(), stepTime)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, step[0], step[1:]...)
-	cmd.Dir = dir
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "JAVA_TOOL_OPTIONS="+os.Getenv("JAVA_TOOL_OPTIONS")+" "+shortLivedJVM)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		Missing(t, "%s is not installed and cannot be: %s: %v\n%s", client, strings.Join(step, " "), err, out)
 	}

@@ -22,7 +22,7 @@ func Conda(t testing.TB, packages ...string) string {
 	if err := os.RemoveAll(prefix); err != nil {
 		t.Fatal(err)
 	}
-	run(t, packages[0], "", append([]string{Need(t, "micromamba"), "create", "-y", "-q", "-p", prefix, "--override-channels", "-c", "conda-forge"}, packages...))
+	run(t, packages[0], "", append([]string{Need(t, "micromamba"), "create", "-y", "-q", "--no-pyc", "-p", prefix, "--override-channels", "-c", "conda-forge"}, packages...))
 	if err := os.WriteFile(filepath.Join(prefix, "complete"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func Python(t testing.TB) string {
 	}
 	defer lock(t, filepath.Join(os.TempDir(), "millrace-python"))()
 	dir := Once(t, "python", []string{filepath.Join(root, "conformance", "install", "requirements.txt")},
-		[]string{"python3", "-m", "venv", "venv"}, []string{"venv/bin/pip", "install", "--quiet", "-r", "requirements.txt"})
+		[]string{"python3", "-m", "venv", "venv"}, []string{"venv/bin/pip", "install", "--quiet", "--no-compile", "-r", "requirements.txt"})
 	return filepath.Join(dir, "venv", "bin", "python")
 }
 
