@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/google/rpmpack v0.7.1
-	github.com/klauspost/compress v1.20.3
+	github.com/klauspost/compress v1.20.5
 )
 
 require (
