@@ -56,8 +56,8 @@ var Layers = []Placement{
 	{"console/internal/logpipe", 76},
 	{"console/internal/slots", 76},
 	{"pipetest", 80},
+	{"internal/onengine/ask", 76},
 	{"internal/onengine/pipeview", 75},
-	{"internal/onengine/ask", 75},
 	{"internal/onengine/infer", 74},
 
 	{"engine", 72},

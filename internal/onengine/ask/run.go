@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/onengine/pipeview"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -113,18 +114,9 @@ func (r *run) read(ctx context.Context) error {
 	}
 	stats, err := engine.Once(ctx, engine.OnceOptions{Graph: r.graph, Cluster: r.env.Cluster, Services: services, TempDir: r.env.TempDir,
 		Logger: Warnings(r.note), Rows: r.take, Progress: r.progress})
-	r.summary.Read = rowsRead(stats)
+	r.summary.Read = pipeview.RowsRead(stats)
 	r.noteLosses(stats)
 	return err
-}
-
-func rowsRead(stats engine.Stats) (rows int64) {
-	for _, n := range stats.Nodes {
-		if n.Kind == dsl.Source {
-			rows += n.In
-		}
-	}
-	return rows
 }
 
 // take receives the rows of the graph's sinks.
@@ -193,7 +185,7 @@ func (r *run) progress(stats engine.Stats) error {
 		return errEnough
 	}
 	if r.env.Progress != nil {
-		r.env.Progress(rowsRead(stats))
+		r.env.Progress(pipeview.RowsRead(stats))
 	}
 	if r.follows != nil && r.follows.screen != nil {
 		return r.follows.redraw()
@@ -201,7 +193,7 @@ func (r *run) progress(stats engine.Stats) error {
 	if r.env.Follow {
 		return r.out.Flush()
 	}
-	return r.checkRead(rowsRead(stats))
+	return r.checkRead(pipeview.RowsRead(stats))
 }
 
 // services are those of the query's connectors.
