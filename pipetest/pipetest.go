@@ -20,6 +20,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/onengine/trialsink"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -124,9 +125,9 @@ func Run(ctx context.Context, g *dsl.Graph, test *dsl.Test, o Options) (*Report,
 
 // run runs the test in one way.
 func (r *Report) run(ctx context.Context, g *dsl.Graph) (err error) {
-	sinks := map[string]*sink{}
+	sinks := map[string]*trialsink.Sink{}
 	o := engine.TrialOptions{Graph: g, RowByRow: r.Way == RowByRow, Sink: func(n *dsl.Node) connectors.AfterCommitSink {
-		sinks[n.Name] = newSink(n)
+		sinks[n.Name] = trialsink.New(n)
 		return sinks[n.Name]
 	}}
 	if r.Way == Interleaved {
@@ -158,7 +159,7 @@ func (r *Report) run(ctx context.Context, g *dsl.Graph) (err error) {
 			}
 			for j := range step.Expect {
 				e := &step.Expect[j]
-				r.Checks = append(r.Checks, compare(e, sinks[e.Node.Name].take(), r.Way))
+				r.Checks = append(r.Checks, compare(e, copySelected(sinks[e.Node.Name].Take()), r.Way))
 			}
 		default:
 			for _, rows := range step.In {
@@ -179,6 +180,17 @@ func (r *Report) run(ctx context.Context, g *dsl.Graph) (err error) {
 		return epoch()
 	}
 	return nil
+}
+
+// copySelected returns a new batch that has only the selected rows of b.
+func copySelected(b *columnar.Batch) *columnar.Batch {
+	rows := &columnar.Batch{Schema: b.Schema, Rows: len(b.Sel)}
+	for i, c := range b.Schema.Columns {
+		col := columnar.NewBuffer(c.Type, len(b.Sel))
+		col.Gather(b.Cols[i], b.Sel)
+		rows.Cols = append(rows.Cols, col.Array())
+	}
+	return rows
 }
 
 var crashes = map[string]engine.Crash{

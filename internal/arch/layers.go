@@ -59,6 +59,7 @@ var Layers = []Placement{
 	{"internal/onengine/ask", 76},
 	{"internal/onengine/pipeview", 75},
 	{"internal/onengine/infer", 74},
+	{"internal/onengine/trialsink", 74},
 
 	{"engine", 72},
 	{"engine/internal/upgrade", 71},

@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-
-	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/onengine/trialsink"
 	"github.com/millrace/millrace/internal/program"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -38,15 +36,15 @@ func Try[Out, In any](ctx context.Context, g *dsl.Graph, rows []In) ([]Out, erro
 	if err != nil {
 		return nil, err
 	}
-	got := newCollector(sink)
+	got := trialsink.New(sink)
 	if err := play(ctx, g, source, batch, got); err != nil {
 		return nil, err
 	}
-	return out.All(got.result())
+	return out.All(result(sink, got.Take()))
 }
 
 // play runs an epoch with the rows, and one in which time ends.
-func play(ctx context.Context, g *dsl.Graph, source *dsl.Node, rows *columnar.Batch, sink *collector) (err error) {
+func play(ctx context.Context, g *dsl.Graph, source *dsl.Node, rows *columnar.Batch, sink *trialsink.Sink) (err error) {
 	trial, err := engine.OpenTrial(ctx, engine.TrialOptions{Graph: g, Sink: func(*dsl.Node) connectors.AfterCommitSink { return sink }})
 	if err != nil {
 		return err
@@ -62,64 +60,11 @@ func play(ctx context.Context, g *dsl.Graph, source *dsl.Node, rows *columnar.Ba
 	return trial.Epoch(ctx, engine.NoCrash)
 }
 
-// collector is the connectors.AfterCommitSink of a trial. It keeps rows of the sink's ChangeSchema.
-type collector struct {
-	sink      *dsl.Node
-	cols      []*columnar.Buffer
-	committed int
-}
-
-func newCollector(sink *dsl.Node) *collector {
-	c := &collector{sink: sink}
-	for _, col := range sink.ChangeSchema().Columns {
-		c.cols = append(c.cols, columnar.NewBuffer(col.Type, 0))
+// result turns what a sink has received into rows of its Schema. It leaves out the deleted rows of a table.
+func result(sink *dsl.Node, b *columnar.Batch) *columnar.Batch {
+	if sink.Table != nil {
+		b.Sel = slices.DeleteFunc(b.Sel, func(row int32) bool { return b.Cols[0].ValueStr(int(row)) == connectors.ChangeDelete })
+		b.Schema, b.Cols = sink.Schema, b.Cols[len(b.Cols)-len(sink.Schema.Columns):]
 	}
-	return c
-}
-
-func (c *collector) Write(b *columnar.Batch, _ func(int32, error)) error {
-	for i, col := range c.cols {
-		col.Gather(b.Cols[i], b.Sel)
-	}
-	return nil
-}
-
-func (c *collector) Committed(context.Context) error {
-	c.committed = c.cols[0].Len()
-	return nil
-}
-
-func (c *collector) Aborted() {
-	for _, col := range c.cols {
-		col.Truncate(c.committed)
-	}
-}
-
-func (*collector) Close() error { return nil }
-
-// result returns rows of the sink's Schema. Of a table it selects the last change of each key, unless that is a delete.
-func (c *collector) result() *columnar.Batch {
-	cols := make([]arrow.Array, len(c.cols))
-	for i, col := range c.cols {
-		cols[i] = col.Array()
-	}
-	b := &columnar.Batch{Schema: c.sink.Schema, Rows: c.committed, Cols: cols[len(cols)-len(c.sink.Schema.Columns):]}
-	if c.sink.Table == nil {
-		return b
-	}
-	var key []int
-	for _, name := range c.sink.Table.Key {
-		key = append(key, b.Schema.Index(name))
-	}
-	var keys columnar.Keys
-	new(columnar.KeyEncoder).Encode(b, key, 1, &keys)
-	last := map[string]int32{}
-	for row := range int32(b.Rows) {
-		if last[string(keys.Key(row))] = row; cols[0].ValueStr(int(row)) == connectors.ChangeDelete {
-			delete(last, string(keys.Key(row)))
-		}
-	}
-	sel := slices.AppendSeq([]int32{}, maps.Values(last))
-	slices.Sort(sel)
-	return b.Select(sel)
+	return b
 }
