@@ -63,7 +63,7 @@ func TestCreateModule(t *testing.T) {
 	}
 }
 
-// TestCreatedModuleBuilds does what create --go suggests, with the module cache alone.
+// TestCreatedModuleBuilds does what create --go suggests.
 func TestCreatedModuleBuilds(t *testing.T) {
 	testseed.Long(t)
 	t.Parallel()
@@ -71,7 +71,7 @@ func TestCreatedModuleBuilds(t *testing.T) {
 	if out, status := createModule(t, "--go", dir); status != 0 {
 		t.Fatal(out)
 	}
-	// The module must resolve by itself. It compiles in a workspace with the clone, whose packages are then in the build cache.
+	// The module must resolve from the module cache. It compiles in a workspace with the clone, whose packages are then in the build cache.
 	work := filepath.Join(t.TempDir(), "go.work")
 	clone, err := filepath.Abs("..")
 	if err != nil {
@@ -89,7 +89,10 @@ func TestCreatedModuleBuilds(t *testing.T) {
 		{work, strings.Fields("run . run pipeline.yaml --listen none --admin-listen none"), "last_value"},
 	} {
 		cmd := exec.CommandContext(t.Context(), "go", c.args...)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOPROXY=off", "GOWORK="+c.work)
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOWORK="+c.work)
+		if c.work == "off" { // a workspace also reads the go.mod of modules that no build has fetched
+			cmd.Env = append(cmd.Env, "GOPROXY=off")
+		}
 		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), c.want) {
 			t.Fatalf("go %s: %v\n%s", c.args, err, out)
 		}
