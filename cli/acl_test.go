@@ -57,6 +57,7 @@ func TestACLs(t *testing.T) {
 	if got := list(); len(got) != 3 {
 		t.Errorf("after a delete: %+v", got)
 	}
+	run("acl", "create", "--deny", "anna", "--deny-host", "localhost", "--operation", "read", "--cluster").want(t, 0, `"localhost" matches no client`)
 	run("acl", "delete", "--all").want(t, 0, "shop-")
 	if o := run("acl", "list"); strings.Contains(o.stdout, "User:") {
 		t.Errorf("after --all:\n%s", o.stdout)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -128,6 +130,11 @@ func (k aclCommands) create() *cobra.Command {
 			}
 			if err := b.ValidateCreate(); err != nil {
 				return term.Usage(err)
+			}
+			for _, host := range slices.Concat(f.allowHosts, f.denyHosts) {
+				if _, err := netip.ParseAddr(host); err != nil && host != "*" {
+					c.PrintErrf("warning: the host %q matches no client of Millrace, which resolves no names or ranges; create an ACL for each IP address\n", host)
+				}
 			}
 			return k.remote.WithAdmin(c, func(ctx context.Context, adm *kadm.Client) error { return f.create(ctx, c, adm, b) })
 		},
