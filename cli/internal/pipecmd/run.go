@@ -72,7 +72,7 @@ Processes that run the same file on the same --brokers are the pipeline's worker
 options.workers share the work, and the others stand by. Each needs its own --data.
 
 A run that would lose operator state refuses to start; see millrace plan. With
---rebuild-state it first backfills the changed operators from the input.
+--rebuild-state it first rebuilds the changed operators from the input.
 
 With a folder, all pipelines in it and below it run in this process. A failed pipeline does not
 stop the others, and restarts if that can help. The run ends when all have finished or
