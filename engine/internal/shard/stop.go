@@ -31,9 +31,10 @@ func (s *stopRequest) stopped(ctx context.Context) bool {
 // UntilStopped returns a context that is canceled when the run is asked to end.
 func (s *stopRequest) UntilStopped(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
+	stop := s.stop // the goroutine may outlive this membership, and the next one replaces the channel
 	go func() {
 		select {
-		case <-s.stop:
+		case <-stop:
 			cancel()
 		case <-ctx.Done():
 		}
