@@ -27,6 +27,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/bench/internal/revision"
 	"github.com/millrace/millrace/cli"
 	"github.com/millrace/millrace/internal/ballast"
 )
@@ -117,8 +118,8 @@ func run(ctx context.Context, c config) error {
 	file, err := os.Stat(c.against)
 	twins := c.against != "" && (err != nil || file.IsDir())
 	if twins {
-		if c.against, err = buildOn(ctx, c.against); err != nil {
-			return err
+		if c.against, err = revision.Build(ctx, c.against, "./bench"); err != nil {
+			return fmt.Errorf("-against: %w", err)
 		}
 	}
 	rep := newReport(c)

@@ -2,16 +2,13 @@ package main
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
-	"strings"
 )
 
 // With -against, each scenario also runs in a twin: this program, built on the source of another
@@ -90,29 +87,4 @@ func asTwin(ctx context.Context, c config, s scenario) error {
 		return nil // the first process is done, or will say why not
 	}
 	return err
-}
-
-// buildOn builds this directory's program on the source of a git revision, and returns its path.
-// The source stays in the user's cache directory, so that Go's build cache helps the next time.
-func buildOn(ctx context.Context, revision string) (string, error) {
-	found, err := exec.CommandContext(ctx, "git", "rev-parse", "--show-toplevel", "--verify", "--end-of-options", revision+"^{commit}").Output()
-	if err != nil {
-		return "", fmt.Errorf("-against %s is neither a file nor a revision of the git repository in this directory", revision)
-	}
-	checkout, commit, _ := strings.Cut(strings.TrimSpace(string(found)), "\n")
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return "", err
-	}
-	dir := filepath.Join(cache, "millrace-bench", fmt.Sprintf("%.12s-%.4x", commit, sha256.Sum256([]byte(checkout))))
-	fmt.Fprintf(os.Stderr, "bench: building %s in %s\n", revision, dir)
-	const script = `mkdir -p "$1" && git archive "$2" | tar -x -C "$1" && rm -rf "$1/bench" && cp -R bench "$1" &&
-		cd "$1" && { [ -d connectors/directory ] || rm bench/registry.go; } && { [ -f millrace.go ] || rm bench/go*.go; } &&
-		go build -buildvcs=false -o twin ./bench`
-	build := exec.CommandContext(ctx, "sh", "-c", script, "sh", dir, commit)
-	build.Dir, build.Stderr = checkout, os.Stderr
-	if err := build.Run(); err != nil {
-		return "", fmt.Errorf("build on %s: %w", revision, err)
-	}
-	return filepath.Join(dir, "twin"), nil
 }

@@ -35,7 +35,7 @@ func (r *report) bars() (bars []bar) {
 	for _, s := range sections {
 		lines := r.part(s.part)
 		for _, peer := range s.peers {
-			mean, n := geometricMean(lines, peer)
+			mean, n := geometricMean(lines, peer, (*line).ratio)
 			if n == 0 {
 				continue
 			}

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,9 +29,13 @@ const (
 func (s stage) firstCloser() int { return s.first + (s.rows/pause+2)*pause }
 
 // events returns the number of each event.
-func (s stage) events() iter.Seq[int] {
+func (s stage) events() iter.Seq[int] { return s.piece(0, 1) }
+
+// piece returns the events in the k-th of several equal pieces.
+func (s stage) piece(k, pieces int) iter.Seq[int] {
 	return func(yield func(int) bool) {
-		for i := range s.rows + closers {
+		all := s.rows + closers
+		for i := range between(all*k/pieces, all*(k+1)/pieces) {
 			n := s.first + i
 			if i >= s.rows {
 				n = s.firstCloser() + i - s.rows
@@ -49,97 +54,119 @@ func stages(rows int) (warmUp, measured stage) {
 	return warmUp, stage{warmUp.firstCloser() + pause, rows}
 }
 
+// A trial is one side's run of a work.
+type trial struct {
+	side    string
+	results *rows // nil if nobody looks at them
+	engine  *process
+	cost    cost // of the measured events
+}
+
+// A cost is the processor time of an engine and of its broker, and the time on the wall clock.
+type cost struct{ engine, broker, wall time.Duration }
+
 // measureEngines runs a work on each side, and compares the results with those of the first.
 func measureEngines(ctx context.Context, l *lab, w work, r *report) error {
+	_, measured := stages(l.rows)
+	var groups [][]*trial
+	for _, side := range w.sides {
+		t := &trial{side: side, results: newRows(side, events.TimeMs(measured.firstCloser()))}
+		if side == otherRevision { // the closer in time, the better a pair
+			groups[0] = append(groups[0], t)
+		} else {
+			groups = append(groups, []*trial{t})
+		}
+	}
 	var errs []error
 	var first *rows
-	for _, side := range w.sides {
+	for _, group := range groups {
 		began := time.Now()
-		cpu, got, err := l.run(ctx, w, side)
-		if err == nil && first != nil {
-			err = got.compare(first)
-		}
+		failed := l.run(ctx, w, group...)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", side, err))
-			continue
+		for _, t := range group {
+			err := failed
+			if err == nil && !w.alone {
+				err = t.results.finish()
+			}
+			if err == nil && !w.alone && first != nil {
+				err = t.results.compare(first)
+			}
+			if err != nil {
+				errs = append(errs, fmt.Errorf("%s: %w", t.side, err))
+				continue
+			}
+			first = cmp.Or(first, t.results)
+			engine, broker := float64(t.cost.engine)/float64(l.rows), float64(t.cost.broker)/float64(l.rows)
+			r.add(w, w.title(), nsPerEvent, t.side, engine)
+			r.add(w, w.title(), nsPerEvent, brokerOf(t.side), broker)
+			fmt.Fprintf(os.Stderr, "%-9s %-9s %7.0f + %5.0f ns/event %8d rows %5.1f s\n", w.name, t.side, engine, broker, t.results.total, time.Since(began).Seconds())
 		}
-		if first == nil {
-			first = got
-		}
-		ns := float64(cpu) / float64(l.rows)
-		r.add(w, w.title(), nsPerEvent, side, ns)
-		fmt.Fprintf(os.Stderr, "%-9s %-9s %7.0f ns/event %8d rows %5.1f s\n", w.name, side, ns, got.total, time.Since(began).Seconds())
 	}
 	return errors.Join(errs...)
 }
 
-// run returns the processor time that a side needs for the measured events, and all its results.
-func (l *lab) run(ctx context.Context, w work, side string) (cpu time.Duration, got *rows, err error) {
+// run runs the trials of a work in turns, and sets their costs and results.
+func (l *lab) run(ctx context.Context, w work, trials ...*trial) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, l.timeout)
 	defer cancel()
-	engine := l.engine
+	engine, once := l.engine, l.stream
 	if w.instances == 2 {
 		engine = l.pair
 	}
-	p, cold, err := engine(side)
-	if err != nil {
-		return 0, nil, err
-	}
-	warmUp, measured := stages(l.rows)
-	input := []stage{warmUp, measured}
-	got = newRows(side, events.TimeMs(measured.firstCloser()))
-	once := l.stream
-	if side == duckdb {
+	if trials[0].side == duckdb {
 		once = l.batch
 	}
-	if cold { // a new process first runs a job that does not count
-		_, err = once(ctx, p, w, input, nil)
+	for _, t := range trials {
+		var cold bool
+		if t.engine, cold, err = engine(t.side); err != nil {
+			return err
+		}
+		defer func() {
+			if err != nil {
+				t.engine.kill()
+			}
+		}()
+		if cold && !isMillrace(t.side) { // a peer's new process first runs a job that does not count
+			if err := once(ctx, w, &trial{side: t.side, engine: t.engine}); err != nil {
+				return err
+			}
+		}
 	}
-	if err == nil {
-		cpu, err = once(ctx, p, w, input, got)
-	}
-	if err != nil {
-		p.kill()
-		return 0, nil, err
-	}
-	if w.alone {
-		return cpu, got, nil
-	}
-	return cpu, got, got.finish()
+	return once(ctx, w, trials...)
 }
 
-// batch has DuckDB process each stage as a file, and returns its time for the last.
-func (l *lab) batch(ctx context.Context, p *process, w work, input []stage, got *rows) (cpu time.Duration, err error) {
-	j := l.newJob(w.name, "")
+// batch has DuckDB process each stage as a file, for the only trial.
+func (l *lab) batch(ctx context.Context, w work, trials ...*trial) error {
+	t, j := trials[0], l.newJob(w.name, "")
 	defer os.RemoveAll(j.dir)
 	if err := writeFiles(j.dir, map[string][]byte{w.name + ".duckdb.sql": []byte(w.file(".duckdb.sql"))}); err != nil {
-		return 0, err
+		return err
 	}
-	for _, s := range input {
+	warmUp, measured := stages(l.rows)
+	for _, s := range []stage{warmUp, measured} {
 		if err := writeEvents(filepath.Join(j.dir, "events.json"), w.event, s); err != nil {
-			return 0, err
+			return err
 		}
-		before, err := p.ask(ctx, "measure")
+		before, err := t.engine.ask(ctx, "measure")
 		if err != nil {
-			return 0, err
+			return err
 		}
-		after, err := p.start(ctx, j)
-		if err != nil || got == nil {
-			return 0, err
+		after, err := t.engine.start(ctx, j)
+		if err != nil || t.results == nil {
+			return err
 		}
-		cpu = after - before
+		t.cost.engine = after - before
 		results, err := os.ReadFile(filepath.Join(j.dir, "results.json"))
 		if err != nil {
-			return 0, err
+			return err
 		}
 		for line := range bytes.Lines(results) {
-			got.add(nil, line)
+			t.results.add(nil, line)
 		}
 	}
-	return cpu, nil
+	return nil
 }
 
 func writeEvents(path string, event generator, s stage) error {

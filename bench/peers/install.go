@@ -18,6 +18,10 @@ const (
 	streams  = "streams"
 	duckdb   = "duckdb"
 	kafka    = "kafka"
+
+	otherRevision = "other" // Millrace at the revision of -against
+	oneProcessor  = "one"
+	twoProcessors = "two"
 )
 
 // duckdbVersion is pinned here, the jars in sides/*.xml.
@@ -31,7 +35,14 @@ var titles = map[string]string{
 	streams:  "Kafka Streams 4.1",
 	duckdb:   "DuckDB 2.0",
 	kafka:    "Apache Kafka 4.1",
+
+	otherRevision: "the other revision",
+	oneProcessor:  "one processor",
+	twoProcessors: "two",
 }
+
+// isMillrace reports whether a side is some form of Millrace.
+func isMillrace(side string) bool { return kits[side].name == "" }
 
 // heapGiB is the heap of an engine's JVM.
 const heapGiB = 4

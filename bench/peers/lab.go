@@ -14,6 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/bench/internal/revision"
 )
 
 // A lab owns the processes and the temporary files of a run. It starts a process when it is first
@@ -21,6 +23,7 @@ import (
 type lab struct {
 	options
 	dir     string
+	twin    string            // this program, built on the revision of -against
 	kits    map[string]string // by side
 	engines map[string]*process
 	brokers map[string]*broker
@@ -42,7 +45,7 @@ func openLab(ctx context.Context, o options, works []work) (l *lab, err error) {
 		sides = append(sides, w.sides...)
 		if w.part == queriesPart {
 			sides = append(sides, duckdb) // it writes the files
-		} else if w.part != logPart && !slices.Equal(w.sides, []string{duckdb}) {
+		} else if w.part != logPart && w.part != processorsPart && !slices.Equal(w.sides, []string{duckdb}) {
 			sides = append(sides, o.broker)
 		}
 	}
@@ -56,6 +59,11 @@ func openLab(ctx context.Context, o options, works []work) (l *lab, err error) {
 			if l.kits[side], err = k.install(ctx, o.cache); err != nil {
 				return nil, err
 			}
+		}
+	}
+	if o.against != "" {
+		if l.twin, err = revision.Build(ctx, o.against, "./bench/peers"); err != nil {
+			return nil, fmt.Errorf("-against: %w", err)
 		}
 	}
 	l.dir, err = os.MkdirTemp("", "millrace-peers-")
@@ -93,8 +101,11 @@ func (l *lab) instance(side, name string) (p *process, cold bool, err error) {
 	switch side {
 	case millrace:
 		cmd = self("engine", l.cpuProfile)
-	case inMemory:
+	case inMemory, oneProcessor, twoProcessors:
+		cmd = confine(side, self("engine", ""))
+	case otherRevision:
 		cmd = self("engine", "")
+		cmd.Path = l.twin
 	case flink:
 		cmd = l.java(side, heapGiB, "-XX:+UseParallelGC", // it takes less processor time than G1
 			"--add-opens=java.base/java.lang=ALL-UNNAMED", "--add-opens=java.base/java.util=ALL-UNNAMED", "Flink")
@@ -122,7 +133,7 @@ func (l *lab) log(ctx context.Context, side string) (*broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	cmd, j := self("node", ""), l.newJob(side, addrs[0])
+	cmd, j := confine(side, self("node", "")), l.newJob(side, addrs[0])
 	if side == kafka { // with the heap and the collector of Kafka's own scripts
 		cmd = l.java(side, 1, "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "Broker", addrs[1])
 	}

@@ -23,7 +23,7 @@ type options struct {
 	parts, sides, works    choice
 	rows, keys, rounds     int
 	commit, timeout        time.Duration
-	broker                 string
+	broker, against        string
 	out, cache, cpuProfile string
 }
 
@@ -58,15 +58,16 @@ func main() {
 func drive() error {
 	var o options
 	cache, _ := os.UserCacheDir() // else the working directory
-	o.parts.flag("parts", []string{enginesPart, workersPart, nexmarkPart, logPart, statePart, queriesPart})
+	o.parts.flag("parts", []string{enginesPart, workersPart, nexmarkPart, processorsPart, logPart, statePart, queriesPart})
 	o.sides.flag("sides", []string{millrace, inMemory, flink, streams, duckdb, kafka})
 	o.works.flag("works", workNames())
 	flag.IntVar(&o.rows, "rows", 1_000_000, "measured events of a work")
 	flag.IntVar(&o.keys, "keys", 10_000_000, "keys of the part state")
 	flag.IntVar(&o.rounds, "rounds", 1, "how often to measure everything; the tables show medians")
-	flag.DurationVar(&o.commit, "commit", time.Second, "the engines' time between commits")
+	flag.DurationVar(&o.commit, "commit", time.Second, "the peers' time between commits; Millrace keeps its default")
 	flag.DurationVar(&o.timeout, "timeout", 5*time.Minute, "the longest time for one side of one work")
 	flag.StringVar(&o.broker, "broker", kafka, "the log under the engines: kafka, or millrace, which needs no Java")
+	flag.StringVar(&o.against, "against", "", "also run the engine of this git `revision`, in turns with today's")
 	flag.StringVar(&o.out, "out", "peers-result", "write `NAME`.json, NAME.md and NAME.svg")
 	flag.StringVar(&o.cache, "cache", filepath.Join(cache, "millrace-peers"), "the `directory` for jars and Python packages")
 	flag.StringVar(&o.cpuProfile, "cpuprofile", "", "write the profiles of Millrace's engine to `FILE`.WORK")

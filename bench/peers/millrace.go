@@ -46,9 +46,10 @@ func serve(role string) error {
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
 		switch w := strings.Split(in.Text(), "\t"); w[0] {
 		case "start":
+			debug.FreeOSMemory() // a job neither pays for the last one's garbage, nor gets its pages
 			work = w[2]
-			dir, brokers, commitMs := w[3], w[4], w[5]
-			args := []string{"run", filepath.Join(dir, work+".yaml"), "--quiet", "--brokers", brokers, "--epoch", commitMs + "ms"}
+			dir, brokers := w[3], w[4]
+			args := []string{"run", filepath.Join(dir, work+".yaml"), "--quiet", "--brokers", brokers}
 			if role == "node" { // like Apache Kafka, it acknowledges before it syncs
 				args = []string{"server", "--listen", brokers, "--sync", "os"}
 			}
@@ -63,7 +64,6 @@ func serve(role string) error {
 		case "stop":
 			pprof.StopCPUProfile()
 			stop()
-			debug.FreeOSMemory()
 		}
 		var used syscall.Rusage
 		if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {

@@ -53,13 +53,28 @@ func TestClosersReachEveryPartition(t *testing.T) {
 	}
 }
 
+func TestPiecesMakeUpTheStage(t *testing.T) {
+	_, s := stages(1001)
+	var got []int
+	for k := range checkpoints {
+		got = slices.AppendSeq(got, s.piece(k, checkpoints))
+	}
+	if len(got) != 1001+closers || !slices.Equal(got, slices.Collect(s.events())) {
+		t.Errorf("the pieces have %d events, or others than the stage", len(got))
+	}
+}
+
 func TestWorks(t *testing.T) {
 	for _, w := range selected(options{parts: choice{enginesPart, workersPart, nexmarkPart, statePart}}) {
-		if _, err := dsl.Parse(w.name+".yaml", []byte(w.pipeline("job", stateMiB)), dsl.Catalog{}); err != nil {
+		if _, err := dsl.Parse(w.name+".yaml", []byte(w.pipeline("job", otherRevision, stateMiB)), dsl.Catalog{}); err != nil {
 			t.Error(err)
 		}
+		stateless := slices.Contains([]string{"filter", "q0", "q1", "q2", "q10", "q14", "q21", "q22"}, w.name)
+		if every, err := w.checkpointEvery(); err != nil || (every == 0) != stateless {
+			t.Errorf("%s waits %v for a checkpoint: %v", w.name, every, err)
+		}
 		for _, topic := range w.inputs() {
-			if !w.alone && !strings.Contains(w.file(".sql"), "${"+topic+"}") {
+			if slices.Contains(w.sides, flink) && !strings.Contains(w.file(".sql"), "${"+topic+"}") {
 				t.Errorf("%s.sql does not read %s", w.name, topic)
 			}
 		}
@@ -136,6 +151,8 @@ func TestReport(t *testing.T) {
 	for query, theirs := range map[string][]float64{"q0": {700, 800, 9000}, "q1": {50}, "q2": nil} {
 		w := work{part: nexmarkPart, name: query}
 		r.add(w, "a < b", nsPerEvent, millrace, 100)
+		r.add(w, "a < b", nsPerEvent, brokerOf(millrace), 100)
+		r.add(w, "a < b", nsPerEvent, otherRevision, 400)
 		for _, ns := range theirs {
 			r.add(w, "a < b", nsPerEvent, flink, ns)
 		}
@@ -147,7 +164,10 @@ func TestReport(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"| 100 ns | 800 ns | 8.0 |", "| 50 ns | **0.50** |", "| geometric mean of 2 queries | | | 2.0 |"} {
+	for _, want := range []string{
+		"| 100 + 100 ns | 800 ns | 8.0 (4.0) |", "| 50 ns | **0.50** (**0.25**) |", "| geometric mean of 2 queries | | | 2.0 (1.0) |",
+		"| 400 ns | 100 + 100 ns | 0.25 |", "| geometric mean of 3 queries | | | 0.25 |",
+	} {
 		if !strings.Contains(r.tables(), want) {
 			t.Errorf("no %q in\n%s", want, r.tables())
 		}

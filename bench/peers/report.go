@@ -19,6 +19,8 @@ const (
 	milliseconds = "ms"
 	kibibytes    = "KiB"
 	mebibytes    = "MiB"
+
+	thousandsPerSecond = "k/s"
 )
 
 // A report is the JSON file. Tables and chart are made from it alone.
@@ -28,18 +30,22 @@ type report struct {
 	Rows     int      `json:"rows"`
 	Commit   string   `json:"commit_interval"`
 	Broker   string   `json:"broker"`
+	Against  string   `json:"against,omitempty"`
 	Lines    []*line  `json:"lines"`
 	Failures []string `json:"failures,omitempty"`
 }
 
-// A line is one figure of a work. Less is better.
+// A line is one figure of a work. Less is better, except for a rate.
 type line struct {
 	Part   string               `json:"part"`
 	Work   string               `json:"work"`
 	Title  string               `json:"title"`
 	Unit   string               `json:"unit"`
-	Values map[string][]float64 `json:"values"` // by side
+	Values map[string][]float64 `json:"values"` // by side, and by brokerOf a side
 }
+
+// brokerOf names the time that the broker spends on a side's job.
+func brokerOf(side string) string { return side + " broker" }
 
 // sections are the parts as tables and chart show them.
 var sections = []struct {
@@ -63,7 +69,7 @@ func newReport(o options) *report {
 	return &report{
 		Date:    time.Now().Format(time.DateOnly),
 		Machine: fmt.Sprintf("%d CPUs (%s), %s, %s", runtime.NumCPU(), model, runtime.GOOS, runtime.Version()),
-		Rows:    o.rows, Commit: o.commit.String(), Broker: o.broker,
+		Rows:    o.rows, Commit: o.commit.String(), Broker: o.broker, Against: o.against,
 	}
 }
 
@@ -80,7 +86,7 @@ func readReport(path string) (r *report, err error) {
 }
 
 func (r *report) add(w work, title, unit, side string, value float64) {
-	i := slices.IndexFunc(r.Lines, func(l *line) bool { return l.Work == w.name && l.Title == title })
+	i := slices.IndexFunc(r.Lines, func(l *line) bool { return l.Part == w.part && l.Work == w.name && l.Title == title })
 	if i < 0 {
 		i, r.Lines = len(r.Lines), append(r.Lines, &line{w.part, w.name, title, unit, map[string][]float64{}})
 	}
@@ -102,8 +108,9 @@ func (r *report) save(name string) error {
 // tables returns the report as Markdown.
 func (r *report) tables() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s, %s. %d events after a warm-up; the engines commit every %s to %s.\n", r.Date, r.Machine, r.Rows, r.Commit, titles[r.Broker])
-	b.WriteString("Nanoseconds are processor time per event. A ratio is the peer's figure over Millrace's, and bold where Millrace loses.\n")
+	fmt.Fprintf(&b, "%s, %s. %d events after a warm-up; the log is %s, and the peers commit every %s.\n", r.Date, r.Machine, r.Rows, titles[r.Broker], r.Commit)
+	b.WriteString("Nanoseconds are processor time per event, the engine's + the broker's. A ratio is the peer's figure over Millrace's, " +
+		"in brackets with the broker, and bold where Millrace loses.\n")
 	for _, s := range sections {
 		lines := r.part(s.part)
 		if len(lines) == 0 {
@@ -117,14 +124,20 @@ func (r *report) tables() string {
 		for _, l := range lines {
 			fmt.Fprintf(&b, "| %s | %s |", l.label(), l.figure(millrace))
 			for _, peer := range s.peers {
-				fmt.Fprintf(&b, " %s | %s |", l.figure(peer), ratioCell(l.ratio(peer)))
+				fmt.Fprintf(&b, " %s | %s |", l.figure(peer), ratiosCell(l.ratio(peer), l.ratioWithBroker(peer)))
 			}
 			b.WriteString("\n")
 		}
 		if s.part == nexmarkPart {
-			mean, n := geometricMean(lines, flink)
-			fmt.Fprintf(&b, "| geometric mean of %d queries | | | %s |\n\n%s\n", n, ratioCell(mean), notRun)
+			mean, n := geometricMean(lines, flink, (*line).ratio)
+			withBroker, _ := geometricMean(lines, flink, (*line).ratioWithBroker)
+			fmt.Fprintf(&b, "| geometric mean of %d queries | | | %s |\n\n%s\n", n, ratiosCell(mean, withBroker), notRun)
 		}
+	}
+	r.pairs(&b, "Events per second, by the wall clock", oneProcessor, twoProcessors)
+	r.pairs(&b, "Against "+r.Against, otherRevision, millrace)
+	if mean, n := geometricMean(r.part(nexmarkPart), otherRevision, (*line).ratio); n > 0 {
+		fmt.Fprintf(&b, "| geometric mean of %d queries | | | %.2f |\n", n, 1/mean)
 	}
 	for _, f := range r.Failures {
 		fmt.Fprintf(&b, "\nFailed:\n\n```\n%s\n```\n", f)
@@ -132,12 +145,23 @@ func (r *report) tables() string {
 	return b.String()
 }
 
+// pairs writes a table of the lines that have figures for two forms of Millrace, with the second's over the first's.
+func (r *report) pairs(b *strings.Builder, title, first, second string) {
+	head := fmt.Sprintf("\n### %s\n\n| | %s | %s | ratio |\n|---|---:|---:|---:|\n", title, titles[first], titles[second])
+	for _, l := range r.Lines {
+		if l.median(first) > 0 && l.median(second) > 0 {
+			fmt.Fprintf(b, "%s| %s | %s | %s | %.2f |\n", head, l.label(), l.figure(first), l.figure(second), l.median(second)/l.median(first))
+			head = ""
+		}
+	}
+}
+
 func (r *report) part(name string) []*line {
 	return slices.DeleteFunc(slices.Clone(r.Lines), func(l *line) bool { return l.Part != name })
 }
 
 func (l *line) label() string {
-	if l.Part == nexmarkPart {
+	if isNexmark(l.Work) {
 		return l.Work + ": " + l.Title
 	}
 	return l.Title
@@ -158,6 +182,8 @@ func (l *line) figure(side string) string {
 		return ""
 	case l.Unit == milliseconds:
 		return fmt.Sprintf("%.1f ms", l.median(side))
+	case l.median(brokerOf(side)) > 0:
+		return fmt.Sprintf("%.0f + %.0f %s", l.median(side), l.median(brokerOf(side)), l.Unit)
 	}
 	return fmt.Sprintf("%.0f %s", l.median(side), l.Unit)
 }
@@ -170,11 +196,19 @@ func (l *line) ratio(peer string) float64 {
 	return 0
 }
 
+// ratioWithBroker is ratio with the broker's time on both sides, or 0 if the line has none.
+func (l *line) ratioWithBroker(peer string) float64 {
+	if broker := l.median(brokerOf(millrace)); broker > 0 {
+		return (l.median(peer) + l.median(brokerOf(peer))) / (l.median(millrace) + broker)
+	}
+	return 0
+}
+
 // geometricMean returns the mean of the n lines that have a ratio.
-func geometricMean(lines []*line, peer string) (mean float64, n int) {
+func geometricMean(lines []*line, peer string, ratioOf func(*line, string) float64) (mean float64, n int) {
 	sum := 0.0
 	for _, l := range lines {
-		if ratio := l.ratio(peer); ratio > 0 {
+		if ratio := ratioOf(l, peer); ratio > 0 {
 			sum, n = sum+math.Log(ratio), n+1
 		}
 	}
@@ -189,6 +223,13 @@ func ratioText(ratio float64) string {
 		return fmt.Sprintf("%.2f", ratio)
 	}
 	return fmt.Sprintf("%.1f", ratio)
+}
+
+func ratiosCell(ratio, withBroker float64) string {
+	if withBroker == 0 {
+		return ratioCell(ratio)
+	}
+	return fmt.Sprintf("%s (%s)", ratioCell(ratio), ratioCell(withBroker))
 }
 
 func ratioCell(ratio float64) string {

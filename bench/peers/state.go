@@ -28,6 +28,8 @@ type stateJob struct {
 	crowd  *crowd
 	report *report
 	peak   float64 // resident MiB of its processes
+
+	brokerTime time.Duration // for the bids of the current step
 }
 
 // measureState returns the measure of a work that runs a script on each side, and then checks every result.
@@ -58,7 +60,7 @@ func (j *stateJob) run(ctx context.Context, script func(*stateJob, context.Conte
 	}
 	addrs, err := freeAddresses()
 	j.console = addrs[0]
-	if err := cmp.Or(err, j.prepare(ctx, budget), writeFiles(j.dir, map[string][]byte{"token": []byte(consoleToken)})); err != nil {
+	if err := cmp.Or(err, j.prepare(ctx, j.side, budget), writeFiles(j.dir, map[string][]byte{"token": []byte(consoleToken)})); err != nil {
 		return err
 	}
 	defer j.kill()
@@ -109,7 +111,7 @@ func (j *stateJob) note(title, unit string, value float64) {
 // bid feeds bids, deletes them once they are read, and returns the engine's time. For meanwhile, see feed.
 func (j *stateJob) bid(ctx context.Context, bidders iter.Seq[int], meanwhile func() error) (time.Duration, error) {
 	j.work.event = j.crowd.bid
-	cpu, err := j.feed(ctx, bidders, "time", meanwhile)
+	spent, err := j.feed(ctx, bidders, "time", meanwhile)
 	if err != nil {
 		return 0, err
 	}
@@ -118,7 +120,8 @@ func (j *stateJob) bid(ctx context.Context, bidders iter.Seq[int], meanwhile fun
 		return 0, err
 	}
 	_, err = j.broker.admin.DeleteRecords(ctx, read.Offsets())
-	return cpu, err
+	j.brokerTime += spent.broker
+	return spent.engine, err
 }
 
 // fill lets each bidder of a range bid once.
@@ -161,12 +164,14 @@ func (j *stateJob) spill(ctx context.Context) error {
 		if _, err := j.engine.ask(ctx, "measure", fmt.Sprint(".", i)); err != nil {
 			return err
 		}
+		j.brokerTime = 0
 		cpu, err := s.run()
 		if err != nil {
 			return err
 		}
 		if s.events > 0 {
 			j.note(s.title, nsPerEvent, float64(cpu)/float64(s.events))
+			j.report.add(j.work, s.title, nsPerEvent, brokerOf(j.side), float64(j.brokerTime)/float64(s.events))
 		}
 	}
 	_, err := j.engine.ask(ctx, "stop")
@@ -178,8 +183,6 @@ func (j *stateJob) restarts(ctx context.Context) error {
 	if j.side != millrace {
 		return nil
 	}
-	usual := j.commit
-	j.commit = pollEvery / 10 // or the first commit would wait for its interval
 	took, _, err := j.restart(ctx, func() error { return nil })
 	if err != nil {
 		return err
@@ -191,7 +194,6 @@ func (j *stateJob) restarts(ctx context.Context) error {
 	}
 	records := int64(0)
 	ends.Each(func(end kadm.ListedOffset) { records += end.Offset })
-	j.commit = usual
 	_, cpu, err := j.restart(ctx, func() error { return os.RemoveAll(filepath.Join(j.dir, "data")) })
 	if err == nil {
 		j.note("restore from nothing, per record", nsPerEvent, float64(cpu)/float64(records))

@@ -1,14 +1,17 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"embed"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/bench/internal/events"
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/nexmark"
 )
 
@@ -20,6 +23,8 @@ const (
 	workersPart = "workers"
 	queriesPart = "queries"
 	statePart   = "state" // it takes long, and runs only if a flag names it
+
+	processorsPart = "processors" // it needs Linux, and runs only if -parts names it
 )
 
 //go:embed works sides
@@ -36,6 +41,8 @@ type work struct {
 	instances int
 	// alone is set if the results cannot be compared: they go to files, or depend on the clock.
 	alone bool
+	// lz4 is set if the input is compressed.
+	lz4 bool
 }
 
 // A generator appends event i to b. Events with one key go to one partition of their topic.
@@ -56,6 +63,9 @@ func allWorks() (works []work) {
 		works = append(works, work{part: enginesPart, name: name, sides: engines, event: bids, measure: measureEngines})
 	}
 	works = append(works, work{part: enginesPart, name: "orders", sides: engines, event: oneTopic("order", events.Order), measure: measureEngines})
+	works = append(works,
+		work{part: enginesPart, name: "filter", lz4: true, sides: engines[:3], event: bids, measure: measureEngines},
+		work{part: enginesPart, name: "tables", sides: engines[:1], event: auctionSite, measure: measureEngines})
 	works = append(works, work{part: workersPart, name: "tumbling", sides: []string{millrace, streams}, event: bids, measure: measureInstances})
 	for q := range 24 {
 		w := work{part: nexmarkPart, name: fmt.Sprint("q", q), sides: []string{millrace, flink}, event: auctionSite, measure: measureEngines}
@@ -63,6 +73,12 @@ func allWorks() (works []work) {
 			w.sides = w.sides[:1]
 		}
 		works = append(works, w)
+	}
+	for _, w := range works {
+		if w.part != workersPart && !w.alone {
+			w.part, w.sides, w.measure = processorsPart, []string{millrace}, measureProcessors
+			works = append(works, w)
+		}
 	}
 	works = append(works,
 		work{part: statePart, name: "spill", sides: []string{millrace, inMemory, flink}, measure: measureState((*stateJob).spill)},
@@ -94,30 +110,43 @@ func workNames() (names []string) {
 func selected(o options) (works []work) {
 	for _, w := range allWorks() {
 		w.sides = slices.DeleteFunc(slices.Clone(w.sides), func(side string) bool { return !o.sides.has(side) })
-		asked := w.part != statePart || len(o.parts)+len(o.works) > 0
-		if asked && o.parts.has(w.part) && o.works.has(w.name) && len(w.sides) > 0 {
-			works = append(works, w)
+		unasked := len(o.parts) == 0 && (w.part == processorsPart || w.part == statePart && len(o.works) == 0)
+		switch {
+		case unasked || !o.parts.has(w.part) || !o.works.has(w.name) || len(w.sides) == 0:
+			continue
+		case w.part == processorsPart:
+			w.sides = []string{oneProcessor, twoProcessors}
+		case o.against != "" && w.sides[0] == millrace && w.file(".yaml") != "":
+			w.sides = slices.Insert(w.sides, 1, otherRevision)
 		}
+		works = append(works, w)
 	}
 	return works
 }
 
 // file returns the work's file with this extension, or "".
 func (w work) file(ext string) string {
-	part, name := w.part, w.name
-	switch part {
-	case statePart:
-		name = "window"
-	case workersPart:
-		part = enginesPart
+	path := "engines/" + w.name
+	switch {
+	case w.part == statePart:
+		path = "state/window"
+	case w.name == "tables":
+		path = "nexmark/q20.tables"
+	case isNexmark(w.name):
+		path = "nexmark/" + w.name
 	}
-	text, _ := files.ReadFile("works/" + part + "/" + name + ext)
+	text, _ := files.ReadFile("works/" + path + ext)
 	return string(text)
 }
+
+func isNexmark(work string) bool { return strings.HasPrefix(work, "q") }
 
 // title returns the comment in the pipeline's first line.
 func (w work) title() string {
 	line, _, _ := strings.Cut(w.file(".yaml"), "\n")
+	if w.lz4 {
+		line += ", lz4 input"
+	}
 	return strings.TrimPrefix(line, "# ") + [...]string{"", ", one instance", ", two instances"}[w.instances]
 }
 
@@ -135,10 +164,23 @@ func (w work) inputs() (topics []string) {
 }
 
 // pipeline returns the complete pipeline file of a job.
-func (w work) pipeline(id string, stateMiB int) string {
+func (w work) pipeline(id, side string, stateMiB int) string {
+	text := w.file(".yaml")
+	if side == otherRevision { // it may join only tables
+		text = cmp.Or(w.file(".tables.yaml"), text)
+	}
 	options := fmt.Sprintf("state_memory: %dMiB", stateMiB)
 	if w.instances > 1 {
 		options += fmt.Sprint(", workers: ", w.instances)
 	}
-	return fmt.Sprintf("pipeline: %s\noptions: {%s}\n%s", id, options, placeholder.ReplaceAllString(w.file(".yaml"), id+"-$1"))
+	return fmt.Sprintf("pipeline: %s\noptions: {%s}\n%s", id, options, placeholder.ReplaceAllString(text, id+"-$1"))
+}
+
+// checkpointEvery returns the longest time between two of Millrace's checkpoints, or 0 if the work keeps no state.
+func (w work) checkpointEvery() (time.Duration, error) {
+	g, err := dsl.Parse(w.name+".yaml", []byte(w.pipeline("job", millrace, stateMiB)), dsl.Catalog{})
+	if err != nil || !slices.ContainsFunc(g.Nodes, func(n *dsl.Node) bool { return n.Kind == dsl.Operator && n.Op.Key != nil }) {
+		return 0, err
+	}
+	return g.Options.Checkpoint + g.Options.EpochMax, nil
 }

@@ -41,7 +41,7 @@ func (j *streamJob) awaitBoth(ctx context.Context) error {
 }
 
 func (j *streamJob) shared(ctx context.Context) bool {
-	if j.engine.side == millrace {
+	if isMillrace(j.engine.side) {
 		topic := j.id + ".shards"
 		ends, _ := j.broker.admin.ListEndOffsets(ctx, topic) // fails until it exists
 		end, _ := ends.Lookup(topic, 1)

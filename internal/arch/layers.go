@@ -13,7 +13,7 @@ var Layers = []Placement{
 	{"cmd/*", 100},
 
 	// These wire everything.
-	{"bench/internal/events", 0},
+	{"bench/internal/*", 0},
 	{"bench/...", 95},
 	{"examples/*", 95},
 	{"cli/internal/scaffold/starter", 95},
