@@ -52,6 +52,7 @@ func (b *Builder) AppendWithin(limit int, timestampMs int64, key, value []byte, 
 	b.last = max(b.last, timestampMs)
 	b.buf = slices.Grow(b.buf, whole)
 	p := b.buf[at:cap(b.buf)]
+	prefetch(&p[0], min(whole, maxPrefetch))
 	n := putVarint(p, int64(size))
 	p[n] = 0 // attributes
 	n++

@@ -152,6 +152,9 @@ func (r *Reader) Next(rec *Record) bool {
 	return r.nextFast(rec) || r.nextSlow(rec)
 }
 
+// maxPrefetch is the length beyond which the processor reads ahead well enough by itself.
+const maxPrefetch = 1024
+
 // nextFast reads the common record: no headers, varints of at most three bytes, and far
 // enough from the end of the batch to need no bounds check per read. It leaves
 // everything else, including errors, to nextSlow.
@@ -165,6 +168,7 @@ func (r *Reader) nextFast(rec *Record) bool {
 	if p == 0 || length&1 != 0 || p >= end || end+shortBytes > len(b) {
 		return false
 	}
+	prefetch(&b[0], min(end, maxPrefetch))
 	timestamp, p := shortVarint(b, p+1) // after the attributes
 	if p == 0 || p > end {
 		return false
