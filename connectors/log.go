@@ -57,3 +57,9 @@ type HeaderWriter interface {
 	// AppendWithHeaders is like LogWriter.Append, with headers. It copies them.
 	AppendWithHeaders(topic string, partition int32, timestampMs int64, key, value []byte, headers []client.Header) error
 }
+
+// BatchWriter is a LogWriter that takes many records at once, which is faster.
+type BatchWriter interface {
+	// AppendAll appends records in order, and returns how many it has appended. An error is what Append returns for the next one.
+	AppendAll(topic string, messages []client.Message) (int, error)
+}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -88,16 +87,4 @@ func (h *headerEncoder) row(row int32) ([]client.Header, error) {
 		h.headers = append(h.headers, client.Header{Key: c.name, Value: c.buf})
 	}
 	return h.headers, nil
-}
-
-// appendRecord adds a record to the epoch's transaction.
-func appendRecord(out connectors.LogWriter, topic string, partition int32, timestampMs int64, key, value []byte, headers []client.Header) error {
-	if len(headers) == 0 {
-		return out.Append(topic, partition, timestampMs, key, value)
-	}
-	w, ok := out.(connectors.HeaderWriter)
-	if !ok {
-		return fmt.Errorf("write to %s: %T does not support headers", topic, out)
-	}
-	return w.AppendWithHeaders(topic, partition, timestampMs, key, value, headers)
 }

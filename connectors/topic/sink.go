@@ -23,12 +23,11 @@ type sink struct {
 	retention     *retention // nil: records carry the time of writing, not the event time
 	headers       *headerEncoder
 	traces        traceEncoder
-
-	value []byte // reused; never nil, which would make an empty value a tombstone
+	chunk         chunk
 }
 
 func newSink(topic string, e codec.Encoder, headers []headerProgram) *sink {
-	return &sink{topic: topic, encoder: e, headers: newHeaderEncoder(headers), traces: newTraceEncoder(headers), value: []byte{}}
+	return &sink{topic: topic, encoder: e, headers: newHeaderEncoder(headers), traces: newTraceEncoder(headers), chunk: chunk{text: []byte{}}}
 }
 
 // Open implements connectors.LogOpener.
@@ -69,64 +68,99 @@ func (s *sink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(
 	if err := s.headers.begin(b); err != nil {
 		return err
 	}
-	keyless := s.nextPartition % partitions
-	s.nextPartition = keyless + 1
 	now := time.Now()
-	oldest := s.retention.oldest(s.topic, now)
-	_, hasHeaders := out.(connectors.HeaderWriter)
-	write := func(row int32) error {
-		at := now.UnixMilli()
-		if s.retention != nil && b.EventTime != nil {
-			if at = max(b.EventTime[row]/1000, 0); at < oldest { // Kafka has no time before 1970
-				rowError(row, s.retention.expired(s.topic, at))
-				return nil
-			}
-		}
-		var value []byte // nil is a tombstone
-		deleted := b.Back != nil && b.Back[row]
-		if !deleted {
-			if value, err = s.encoder.Encode(s.value[:0], b, row); err != nil {
-				rowError(row, err)
-				return nil
-			}
-			s.value = value
-		}
-		partition, key := keyless, []byte(nil)
-		if s.key != nil {
-			if key, err = s.key.encode(b, row); err != nil {
-				rowError(row, err)
-				return nil
-			}
-			if key != nil {
-				partition = record.Partition(key, partitions)
-			}
-		}
-		var headers []client.Header
-		if !deleted {
-			if headers, err = s.headers.row(row); err != nil {
-				rowError(row, err)
-				return nil
-			}
-		}
-		traced := headers
-		if b.Traces != nil && hasHeaders {
-			traced = s.traces.with(headers, b.Traces.At(row))
-		}
-		err = appendRecord(out, s.topic, partition, at, key, value, traced)
-		if len(traced) > len(headers) && errors.Is(err, client.ErrRecordTooLarge) { // lose the trace rather than the row
-			err = appendRecord(out, s.topic, partition, at, key, value, headers)
-		}
-		if errors.Is(err, connectors.ErrRecordRefused) {
-			rowError(row, err)
-			return nil
-		}
-		return err
+	w := batchWrite{
+		sink: s, batch: b, out: out, rowError: rowError, partitions: partitions, keyless: s.nextPartition % partitions,
+		nowMs: now.UnixMilli(), oldestMs: s.retention.oldest(s.topic, now),
 	}
+	s.nextPartition = w.keyless + 1
+	_, w.takesHeaders = out.(connectors.HeaderWriter)
+	s.chunk.reset() // an encoder may have panicked
 	for row := range b.Selected() {
-		if err := write(row); err != nil {
+		fault := w.encode(row)
+		if fault != nil || w.borrows || s.chunk.full() { // so errors stay in the order of their rows
+			if err := w.flush(); err != nil {
+				return err
+			}
+		}
+		if fault != nil {
+			rowError(row, fault)
+		}
+	}
+	return w.flush()
+}
+
+// batchWrite is one call of Write.
+type batchWrite struct {
+	*sink
+	batch        *columnar.Batch
+	out          connectors.LogWriter
+	takesHeaders bool // out does
+	rowError     func(row int32, err error)
+
+	partitions, keyless int32
+	nowMs, oldestMs     int64
+
+	borrows  bool            // the chunk's last record has headers, which are valid only until the next row
+	untraced []client.Header // those headers without the trace's
+}
+
+// encode adds a row's record to the chunk, or returns what is wrong with the row.
+func (w *batchWrite) encode(row int32) (err error) {
+	b, c := w.batch, &w.chunk
+	m := &c.messages[c.n]
+	*m = client.Message{Partition: w.keyless, TimestampMs: w.nowMs} // a nil value is a tombstone
+	if w.retention != nil && b.EventTime != nil {
+		if m.TimestampMs = max(b.EventTime[row]/1000, 0); m.TimestampMs < w.oldestMs { // Kafka has no time before 1970
+			return w.retention.expired(w.topic, m.TimestampMs)
+		}
+	}
+	deleted := b.Back != nil && b.Back[row]
+	if !deleted {
+		text, err := w.encoder.Encode(c.text, b, row)
+		if err != nil {
+			return err
+		}
+		m.Value = c.extend(text)
+	}
+	if w.key != nil {
+		key, err := w.key.encode(b, row)
+		if err != nil {
+			return err
+		}
+		if key != nil {
+			m.Partition, m.Key = record.Partition(key, w.partitions), c.extend(append(c.text, key...))
+		}
+	}
+	if !deleted && len(w.headers.columns) > 0 {
+		if m.Headers, err = w.headers.row(row); err != nil {
 			return err
 		}
 	}
+	if w.untraced = m.Headers; b.Traces != nil && w.takesHeaders {
+		m.Headers = w.traces.with(m.Headers, b.Traces.At(row))
+	}
+	c.rows[c.n], c.n, w.borrows = row, c.n+1, len(m.Headers) > 0
+	return nil
+}
+
+// flush appends the chunk. A record that the log refuses fails alone.
+func (w *batchWrite) flush() error {
+	c := &w.chunk
+	for next := 0; next < c.n; {
+		n, err := appendAll(w.out, w.topic, c.messages[next:c.n])
+		switch next += n; {
+		case err == nil:
+		case len(c.messages[next].Headers) > len(w.untraced) && errors.Is(err, client.ErrRecordTooLarge):
+			c.messages[next].Headers = w.untraced // lose the trace rather than the row
+		case errors.Is(err, connectors.ErrRecordRefused):
+			w.rowError(c.rows[next], err)
+			next++
+		default:
+			return err
+		}
+	}
+	c.reset()
 	return nil
 }
 

@@ -170,6 +170,29 @@ func TestSinkReportsRefusedRows(t *testing.T) {
 	}
 }
 
+func TestSinkKeepsOrderAcrossChunks(t *testing.T) {
+	s := schema(t, "n:int64", "at:timestamp")
+	const at = `"at":"1970-01-01T00:00:00Z"}`
+	var values [][]any
+	var want []string
+	var wantBad, bad []int32
+	for row := range int32(5 * chunkRecords) {
+		switch row % 101 {
+		case 99:
+			values, wantBad = append(values, []any{-1, 0}), append(wantBad, row)
+		case 100:
+			values, wantBad = append(values, []any{0, 1 << 62}), append(wantBad, row)
+		default:
+			values, want = append(values, []any{int(row), 0}), append(want, fmt.Sprintf(`t/0 now %d {"n":%[1]d,%s`, row, at))
+		}
+	}
+	w := &written{partitions: 1, refuse: `{"n":-1,` + at}
+	err := sinkOf(t, s, "n").Write(rows(s, values...), w, func(row int32, _ error) { bad = append(bad, row) })
+	if err != nil || !slices.Equal(w.records, want) || !slices.Equal(bad, wantBad) {
+		t.Fatalf("wrote %v, bad %v, %v", w.records, bad, err)
+	}
+}
+
 // Results of last year's data were gone minutes after a run: Kafka deletes by the
 // records' timestamps. A user who asks for event times is told which rows cannot be kept.
 func TestEventTimesThatTheTopicKeeps(t *testing.T) {

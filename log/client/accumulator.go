@@ -84,37 +84,61 @@ func newAccumulator(c *Client, o ProducerOptions, txnID *string) *accumulator {
 // field. Brokers have much lower limits.
 const maxRecordBytes = 1<<30 - 1
 
-// append adds one record, copying key, value and headers. ErrRecordRefused affects only
-// this record; others can still be appended.
+// append is appendAll for one record.
 func (a *accumulator) append(topic string, partition int32, timestampMs int64, key, value []byte, headers []Header) error {
+	_, err := a.appendRun(topic, []Message{{partition, timestampMs, key, value, headers}})
+	return err
+}
+
+// appendAll implements Producer.AppendAll.
+func (a *accumulator) appendAll(topic string, messages []Message) (n int, err error) {
+	for run := 0; n < len(messages) && err == nil; n += run {
+		run, err = a.appendRun(topic, messages[n:])
+	}
+	return n, err
+}
+
+// appendRun appends the first message, and under the same lock those that follow it into its partition.
+func (a *accumulator) appendRun(topic string, messages []Message) (n int, err error) {
 	if a.failed.Load() {
-		return a.failure()
+		return 0, a.failure()
 	}
-	q, err := a.queue(topic, partition)
+	q, err := a.queue(topic, messages[0].Partition)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	if err := a.admit(q, timestampMs, key); err != nil {
-		return err
+	first := &messages[0]
+	if err := a.admit(q, first.TimestampMs, first.Key); err != nil {
+		return 0, err
 	}
+	rules, limit := q.limits.rules.Load(), int(q.limits.bytes.Load())
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for {
-		if q.open == nil {
-			if q.open, err = a.builder(); err != nil {
-				return err
+	for i := range messages {
+		m := &messages[i]
+		admitted := m.TimestampMs == first.TimestampMs && (m.Key == nil) == (first.Key == nil)
+		if m.Partition != first.Partition || !admitted && rules != nil && rules.check(m.TimestampMs, m.Key) != nil {
+			return i, nil // admit may send a request, so it judges that message outside the lock
+		}
+		if q.open == nil || !q.open.AppendWithin(limit, m.TimestampMs, m.Key, m.Value, m.Headers) {
+			if err := a.appendToNewBatch(q, m); err != nil {
+				return i, err
 			}
 		}
-		if q.open.AppendWithin(int(q.limits.bytes.Load()), timestampMs, key, value, headers) {
-			return nil
-		}
-		if q.open.Len() == 0 {
-			return a.appendAlone(q, timestampMs, key, value, headers)
-		}
-		if err := a.close(q); err != nil {
-			return err
-		}
 	}
+	return len(messages), nil
+}
+
+// appendToNewBatch closes the open batch, if it has records, and begins the next with m; q.mu is held.
+func (a *accumulator) appendToNewBatch(q *queue, m *Message) error {
+	err := a.close(q)
+	if err == nil && q.open == nil {
+		q.open, err = a.builder()
+	}
+	if err != nil || q.open.AppendWithin(int(q.limits.bytes.Load()), m.TimestampMs, m.Key, m.Value, m.Headers) {
+		return err
+	}
+	return a.appendAlone(q, m.TimestampMs, m.Key, m.Value, m.Headers)
 }
 
 // builder returns an empty builder, blocking while too many bytes are unacknowledged.

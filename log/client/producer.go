@@ -28,6 +28,20 @@ func (p *Producer) Append(topic string, partition int32, timestampMs int64, key,
 	return p.a.append(topic, partition, timestampMs, key, value, headers)
 }
 
+// Message is a record for AppendAll. A nil key or value is null.
+type Message struct {
+	Partition   int32
+	TimestampMs int64
+	Key, Value  []byte
+	Headers     []Header
+}
+
+// AppendAll appends messages in order, and returns how many it has appended. An error belongs to the next message,
+// and ErrRecordRefused affects only that one. It is faster than Append where neighbours go to the same partition.
+func (p *Producer) AppendAll(topic string, messages []Message) (int, error) {
+	return p.a.appendAll(topic, messages)
+}
+
 // Flush sends everything and waits for all acknowledgements. It retries transient
 // errors until ctx ends. Any other error is returned by every later call too, because
 // earlier records may be lost.

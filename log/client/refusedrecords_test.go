@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -56,6 +57,48 @@ func (b blindBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Respon
 func ways(t *testing.T) map[string]Cluster {
 	cluster := openNode(t).Session(log.SessionOptions{ClientID: "test"})
 	return map[string]Cluster{"known": cluster, "unknown": blind{cluster, false}, "unnamed": blind{cluster, true}}
+}
+
+func TestAppendAllStopsAtEachRefusedRecord(t *testing.T) {
+	t.Parallel()
+	c, ctx, rng := newTestClient(ways(t)["known"]), testContext(t), random(t)
+	configs := map[string]string{"max.message.bytes": "2000", "cleanup.policy": "compact", "message.timestamp.after.max.ms": "1000"}
+	if err := c.EnsureTopics(ctx, TopicSpec{Name: "t", Partitions: 2, Configs: configs}); err != nil {
+		t.Fatal(err)
+	}
+	var messages []Message
+	var want [2][]string
+	var bad, refused []int
+	for i := range 500 {
+		m := Message{Partition: int32(i / 7 % 2), TimestampMs: 1000, Key: fmt.Append(nil, i), Value: fmt.Appendf(nil, "%0*d", rng.IntN(400), i)}
+		switch bad = append(bad, i); rng.IntN(20) {
+		case 0:
+			m.Key = nil
+		case 1:
+			m.Value = make([]byte, 2000)
+		case 2:
+			m.TimestampMs = time.Now().Add(time.Hour).UnixMilli()
+		default:
+			bad, want[m.Partition] = bad[:len(bad)-1], append(want[m.Partition], string(m.Value))
+		}
+		messages = append(messages, m)
+	}
+	p := c.NewProducer(ProducerOptions{})
+	defer p.Close()
+	for next := 0; next < len(messages); next++ {
+		n, err := p.AppendAll("t", messages[next:])
+		if next += n; errors.Is(err, ErrRecordRefused) {
+			refused = append(refused, next)
+		}
+	}
+	if err := p.Flush(ctx); err != nil || !slices.Equal(refused, bad) {
+		t.Fatalf("refused %v, want %v: %v", refused, bad, err)
+	}
+	for partition, want := range want {
+		if got, _ := readAll(t, c, ReadCommitted, TopicPartition{"t", int32(partition)}, 0); !slices.Equal(got, want) {
+			t.Errorf("partition %d has %d records, want %d in their order", partition, len(got), len(want))
+		}
+	}
 }
 
 // Records of 16 kB and more overfilled batches, since room was looked at after the

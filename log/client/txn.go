@@ -105,6 +105,11 @@ func (p *TxnProducer) Append(topic string, partition int32, timestampMs int64, k
 	return p.a.append(topic, partition, timestampMs, key, value, headers)
 }
 
+// AppendAll is Producer.AppendAll for the open transaction.
+func (p *TxnProducer) AppendAll(topic string, messages []Message) (int, error) {
+	return p.a.appendAll(topic, messages)
+}
+
 // Written returns the offset after this producer's last acknowledged record in tp, or -1.
 func (p *TxnProducer) Written(tp TopicPartition) int64 { return p.a.written(tp) }
 

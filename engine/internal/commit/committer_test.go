@@ -95,7 +95,7 @@ func (r *rig) Finalize(keep bool) {
 
 // commit writes one changelog record, and commits it.
 func (r *rig) commit(kind Kind) error {
-	r.must(r.c.Txn.NewWriter(r.t.Context()).AppendChange(0, []byte("key"), []byte("value")))
+	r.must(r.c.Txn.NewWriter(r.t.Context()).Append(r.c.Txn.changelog, 0, 0, []byte("key"), []byte("value")))
 	return r.c.Commit(r.t.Context(), Epoch{Kind: kind})
 }
 

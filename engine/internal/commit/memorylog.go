@@ -25,6 +25,16 @@ func (l *MemoryLog) Append(topic string, partition int32, _ int64, key, value []
 	return nil
 }
 
+// AppendAll implements Writer.
+func (l *MemoryLog) AppendAll(topic string, messages []client.Message) (int, error) {
+	for i, r := range messages {
+		if err := l.Append(topic, r.Partition, r.TimestampMs, r.Key, r.Value, r.Headers...); err != nil {
+			return i, err
+		}
+	}
+	return len(messages), nil
+}
+
 func (l *MemoryLog) Commit(context.Context, client.GroupMeta, map[client.TopicPartition]client.Committed) error {
 	l.committed, l.open = append(l.committed, l.open...), nil
 	return nil
@@ -62,3 +72,8 @@ type DiscardLog struct{ MemoryLog }
 
 // Append implements Writer.
 func (*DiscardLog) Append(string, int32, int64, []byte, []byte, ...client.Header) error { return nil }
+
+// AppendAll implements Writer.
+func (*DiscardLog) AppendAll(_ string, messages []client.Message) (int, error) {
+	return len(messages), nil
+}

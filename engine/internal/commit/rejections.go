@@ -51,9 +51,6 @@ func (r *Rejections) Add(e *client.RefusedRecords) bool {
 
 // check returns an ErrRecordRefused if the log has rejected this record.
 func (r *Rejections) check(topic string, key, value []byte, headerCount int) error {
-	if len(r.known) == 0 {
-		return nil
-	}
 	for _, k := range r.known[r.hash(topic, key, value)] {
 		if headerCount < k.record.HeaderCount && errors.Is(k.cause, client.ErrRecordTooLarge) {
 			continue // it may fit without its trace context
@@ -63,6 +60,18 @@ func (r *Rejections) check(topic string, key, value []byte, headerCount int) err
 		}
 	}
 	return nil
+}
+
+// first returns the index and the error of the first message that fails check, or else their number.
+func (r *Rejections) first(topic string, messages []client.Message) (int, error) {
+	if len(r.known) > 0 {
+		for i, m := range messages {
+			if err := r.check(topic, m.Key, m.Value, len(m.Headers)); err != nil {
+				return i, err
+			}
+		}
+	}
+	return len(messages), nil
 }
 
 // Clear forgets all records.

@@ -2,6 +2,7 @@ package commit
 
 import (
 	"context"
+	"time"
 
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
@@ -18,7 +19,7 @@ func (c *Committer) StateWriter(ctx context.Context) committed.RecordFunc {
 				return err
 			}
 		}
-		return w.AppendChange(partition, key, value)
+		return w.Append(c.Txn.changelog, partition, time.Now().UnixMilli(), key, value)
 	}
 }
 

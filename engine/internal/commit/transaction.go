@@ -22,7 +22,6 @@ type Transaction struct {
 	deadline    atomic.Pointer[time.Time] // for the operators' step; nil if there is none
 	Rejected    *Rejections
 	uncommitted atomic.Int64 // see Written
-	changedMs   atomic.Int64 // the timestamp of the epoch's changelog records; 0 before the first
 	Wakeup      wait.Signal  // tells the coordinator that the epoch may be ready to end
 }
 
@@ -59,10 +58,7 @@ func (t *Transaction) Exhausted() bool {
 }
 
 // Reset begins the next epoch. Tasks must be paused.
-func (t *Transaction) Reset() {
-	t.uncommitted.Store(0)
-	t.changedMs.Store(0)
-}
+func (t *Transaction) Reset() { t.uncommitted.Store(0) }
 
 // Close discards what is not committed.
 func (t *Transaction) Close() (err error) {
@@ -84,6 +80,9 @@ type TaskWriter struct {
 	limit     int64
 	appended  int64 // bytes of keys, values and headers
 	uncounted int64 // bytes that are not in txn.uncommitted yet
+
+	one     [1]client.Message // saves Append an allocation
+	changes changeChunk
 }
 
 // countSteps is the number of steps in which writers count up to the limit. The counter is
@@ -102,38 +101,44 @@ func (w *TaskWriter) Append(topic string, partition int32, timestampMs int64, ke
 
 // AppendWithHeaders implements connectors.HeaderWriter.
 func (w *TaskWriter) AppendWithHeaders(topic string, partition int32, timestampMs int64, key, value []byte, headers []client.Header) error {
-	t := w.txn
-	if err := t.Rejected.check(topic, key, value, len(headers)); err != nil {
-		return rejectedRecord{err}
+	w.one[0] = client.Message{Partition: partition, TimestampMs: timestampMs, Key: key, Value: value, Headers: headers}
+	_, err := w.AppendAll(topic, w.one[:])
+	return err
+}
+
+// AppendAll implements connectors.BatchWriter.
+func (w *TaskWriter) AppendAll(topic string, messages []client.Message) (int, error) {
+	acceptable, rejected := w.txn.Rejected.first(topic, messages)
+	n, err := w.txn.Log.AppendAll(topic, messages[:acceptable])
+	w.count(messages[:n])
+	switch {
+	case err == nil && rejected == nil:
+		return n, nil
+	case err == nil:
+		return n, rejectedRecord{rejected}
+	case errors.Is(err, client.ErrRecordRefused) && !errors.As(err, new(*client.RefusedRecords)):
+		return n, rejectedRecord{err}
 	}
+	return n, fmt.Errorf("write to %s/%d: %w", topic, messages[n].Partition, err)
+}
+
+func (w *TaskWriter) count(messages []client.Message) {
 	const overhead = 16 // bytes per record besides key, value and headers
-	size := int64(len(key) + len(value))
-	for _, h := range headers {
-		size += int64(len(h.Key) + len(h.Value))
+	t, size := w.txn, 0
+	for i := range messages {
+		m := &messages[i]
+		size += len(m.Key) + len(m.Value)
+		for _, h := range m.Headers {
+			size += len(h.Key) + len(h.Value)
+		}
 	}
-	if w.uncounted += size + overhead; w.uncounted >= w.limit/countSteps || t.uncommitted.Load() == 0 {
+	w.appended += int64(size)
+	if w.uncounted += int64(size + overhead*len(messages)); w.uncounted >= w.limit/countSteps || t.uncommitted.Load() == 0 {
 		if t.uncommitted.Add(w.uncounted) >= w.limit {
 			t.Wakeup.Notify()
 		}
 		w.uncounted = 0
 	}
-	err := t.Log.Append(topic, partition, timestampMs, key, value, headers...)
-	switch {
-	case err == nil:
-		w.appended += size
-		return nil
-	case errors.Is(err, client.ErrRecordRefused) && !errors.As(err, new(*client.RefusedRecords)):
-		return rejectedRecord{err}
-	}
-	return fmt.Errorf("write to %s/%d: %w", topic, partition, err)
-}
-
-func (w *TaskWriter) AppendChange(partition int32, key, value []byte) error {
-	t := w.txn
-	if t.changedMs.Load() == 0 {
-		t.changedMs.Store(time.Now().UnixMilli())
-	}
-	return w.AppendWithHeaders(t.changelog, partition, t.changedMs.Load(), key, value, nil)
 }
 
 func (w *TaskWriter) TakeAppended() (n int64) {

@@ -11,6 +11,7 @@ import (
 // Writer produces an epoch's records, in a transaction unless the pipeline runs at least once.
 type Writer interface {
 	committed.Writer
+	AppendAll(topic string, messages []client.Message) (int, error)
 	Partitions(ctx context.Context, topic string) (int32, error)
 	Flush(ctx context.Context) error
 	Unacknowledged() int64

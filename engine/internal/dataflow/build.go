@@ -77,8 +77,8 @@ type State interface {
 // Writer adds to the transaction of the open epoch.
 type Writer interface {
 	connectors.LogWriter
-	// AppendChange adds a change of state.
-	AppendChange(partition int32, key, value []byte) error
+	// AppendChanges adds the open epoch's changes of a task's state, and reports whether there are any.
+	AppendChanges(*statestore.Task) (changed bool, err error)
 	// TakeAppended returns the bytes appended since the last call.
 	TakeAppended() int64
 	// TooLarge reports whether a record was refused for its size.

@@ -281,10 +281,7 @@ func (t *task) report(req *barrierRequest) error {
 	if t.temporary {
 		report.changed = t.state.Changed()
 	} else if !req.epoch.EndFlush {
-		err = t.state.Changes(func(partition int32, key, value []byte) error {
-			report.changed = true
-			return t.log.AppendChange(partition, key, value)
-		})
+		report.changed, err = t.log.AppendChanges(t.state)
 	}
 	if errors.Is(err, statestore.ErrDisk) {
 		return fmt.Errorf("operator %s: %w", t.node.Name, err)

@@ -175,16 +175,12 @@ func (l *ledgers) write(ctx context.Context) (changed bool, err error) {
 	if changed, err = l.last.RetireProvisional(l.txn.Log); err != nil {
 		return false, err
 	}
-	w := l.txn.NewWriter(ctx)
-	err = l.state.Changes(func(partition int32, key, value []byte) error {
-		changed = true
-		return w.AppendChange(partition, key, value)
-	})
+	written, err := l.txn.NewWriter(ctx).AppendChanges(l.state)
 	if err != nil {
 		return false, fmt.Errorf("write the sinks' ledgers: %w", err)
 	}
 	l.last.HasLedgers = !l.book.Empty() || l.sweeping()
-	return changed, nil
+	return changed || written, nil
 }
 
 // finalize makes the open epoch's changes to the ledgers final.

@@ -157,12 +157,13 @@ func (s *Shard) newSinkWriter(ctx context.Context, sink *dsl.Node) dataflow.Writ
 		return w
 	}
 	stamp := s.stamp
-	return letterWriter{w.(*commit.TaskWriter), func() client.Header { return stamp.Header(s.Last.Number.Load() + 1) }}
+	return letterWriter{w, w.(*commit.TaskWriter), func() client.Header { return stamp.Header(s.Last.Number.Load() + 1) }}
 }
 
 // letterWriter adds a stamp to each record.
 type letterWriter struct {
-	*commit.TaskWriter
+	dataflow.Writer
+	task  *commit.TaskWriter // not embedded, or its AppendAll would bypass the stamp
 	stamp func() client.Header
 }
 
@@ -173,5 +174,5 @@ func (w letterWriter) Append(topic string, partition int32, timestampMs int64, k
 
 // AppendWithHeaders implements connectors.HeaderWriter.
 func (w letterWriter) AppendWithHeaders(topic string, partition int32, timestampMs int64, key, value []byte, headers []client.Header) error {
-	return w.TaskWriter.AppendWithHeaders(topic, partition, timestampMs, key, value, append(slices.Clip(headers), w.stamp()))
+	return w.task.AppendWithHeaders(topic, partition, timestampMs, key, value, append(slices.Clip(headers), w.stamp()))
 }

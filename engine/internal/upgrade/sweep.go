@@ -46,13 +46,15 @@ type keyTracker struct {
 	stale *topicKeys
 }
 
-// Append implements commit.Writer.
-func (t keyTracker) Append(topic string, partition int32, ms int64, key, value []byte, headers ...client.Header) error {
-	err := t.Writer.Append(topic, partition, ms, key, value, headers...)
-	if err == nil && topic == t.topic {
-		err = t.stale.remove(partition, key)
+// AppendAll implements commit.Writer. Sinks write through no other method.
+func (t keyTracker) AppendAll(topic string, messages []client.Message) (int, error) {
+	n, err := t.Writer.AppendAll(topic, messages)
+	for i := 0; i < n && topic == t.topic; i++ {
+		if err := t.stale.remove(messages[i].Partition, messages[i].Key); err != nil {
+			return i, err
+		}
 	}
-	return err
+	return n, err
 }
 
 // sweepRemote writes a table to a sink with an outbox, and deletes the other keys that the target lists.

@@ -1,0 +1,55 @@
+package commit
+
+import (
+	"time"
+
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/statestore"
+)
+
+// changeChunkBytes is how much a changeChunk collects: a run for each partition, within the processor's cache.
+const changeChunkBytes = 32 << 10
+
+// changeChunk sorts changelog records by partition, since the log appends a run of one partition's under one lock.
+type changeChunk struct {
+	text       []byte // keys and values
+	partitions [][]client.Message
+}
+
+// keep returns a copy of b, or nil for nil.
+func (c *changeChunk) keep(b []byte) []byte {
+	if b == nil {
+		return nil
+	}
+	c.text = append(c.text, b...)
+	return c.text[len(c.text)-len(b):]
+}
+
+// AppendChanges implements dataflow.Writer.
+func (w *TaskWriter) AppendChanges(state *statestore.Task) (changed bool, err error) {
+	c, now := &w.changes, time.Now().UnixMilli()
+	err = state.Changes(func(partition int32, key, value []byte) error {
+		for int(partition) >= len(c.partitions) {
+			c.partitions = append(c.partitions, nil)
+		}
+		c.partitions[partition] = append(c.partitions[partition], client.Message{Partition: partition, TimestampMs: now, Key: c.keep(key), Value: c.keep(value)})
+		if changed = true; len(c.text) < changeChunkBytes {
+			return nil
+		}
+		return w.flushChanges(nil)
+	})
+	return changed, w.flushChanges(err)
+}
+
+// flushChanges empties the chunk, into the log unless there has been an error.
+func (w *TaskWriter) flushChanges(err error) error {
+	c := &w.changes
+	for i, run := range c.partitions {
+		if err == nil && len(run) > 0 {
+			_, err = w.AppendAll(w.txn.changelog, run)
+		}
+		c.partitions[i] = run[:0]
+	}
+	c.text = c.text[:0]
+	return err
+}
