@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"runtime/pprof"
 	"strings"
@@ -61,6 +62,11 @@ func serve(role string) error {
 			if err := profile(work + strings.Join(w[1:], "")); err != nil {
 				return err
 			}
+		case "allocated": // answered in bytes
+			var stats runtime.MemStats
+			runtime.ReadMemStats(&stats)
+			fmt.Println(stats.TotalAlloc)
+			continue
 		case "stop":
 			pprof.StopCPUProfile()
 			stop()
