@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"encoding/binary"
 	"errors"
 	"math/bits"
 	"unsafe"
@@ -37,7 +38,7 @@ func (o *output) array(e *Eval, v *vec, k kind, sel []int32) (arrow.Array, error
 	values[0], nulls = o.packValidity(e, v)
 	switch k.lane() {
 	case laneTri:
-		o.bits = packBits(o.bits, e.n, v.tri, v.mask, 1, triTrue)
+		o.bits = packBits(o.bits, e.n, v.tri, v.mask, 0, 1)
 		values[1] = memory.NewBufferBytes(o.bits)
 	case laneText:
 		if err := o.packText(e, v, sel); err != nil {
@@ -79,9 +80,9 @@ func (e *Eval) spread(v *vec, l lane) vec {
 func (o *output) packValidity(e *Eval, v *vec) (*memory.Buffer, int) {
 	switch {
 	case v.tri != nil:
-		o.validity = packBits(o.validity, e.n, v.tri, v.mask, 2, 0)
+		o.validity = packBits(o.validity, e.n, v.tri, v.mask, 1, 0)
 	case v.nulls != nil:
-		o.validity = packBits(o.validity, e.n, v.nulls, v.mask, 1, 0)
+		o.validity = packBits(o.validity, e.n, v.nulls, v.mask, 0, 0)
 	default:
 		return nil, 0
 	}
@@ -95,13 +96,16 @@ func (o *output) packValidity(e *Eval, v *vec) (*memory.Buffer, int) {
 	return memory.NewBufferBytes(o.validity), e.n - valid
 }
 
-// packBits writes a bitmap of n bits: bit i is set if src[i&mask]&and == want.
-func packBits(dst []byte, n int, src []uint8, mask int32, and, want uint8) []byte {
+// packBits writes a bitmap of n bits: bit i is set if the given bit of src[i&mask] equals want.
+func packBits(dst []byte, n int, src []uint8, mask int32, bit, want uint8) []byte {
+	const lowBits, toTopByte = 0x0101010101010101, 0x0102040810204080
 	dst = append(dst[:0], make([]byte, (n+7)/8)...)
-	for i := range n {
-		if src[int32(i)&mask]&and == want {
-			dst[i>>3] |= 1 << (i & 7)
-		}
+	i, flip := 0, want-1
+	for ; mask != 0 && i+8 <= n; i += 8 { // the product collects the low bits of eight bytes
+		dst[i>>3] = byte((binary.LittleEndian.Uint64(src[i:])>>bit&lowBits)*toTopByte>>56) ^ flip
+	}
+	for ; i < n; i++ {
+		dst[i>>3] |= (src[int32(i)&mask]>>bit ^ flip) & 1 << (i & 7)
 	}
 	return dst
 }

@@ -35,10 +35,10 @@ func (c count) Add(p *Input, arg arrow.Array) error {
 		}
 		return nil
 	}
-	for j, s := range p.Slots {
-		if arg.IsValid(int(p.Rows[j])) {
-			w[s+c.word] += one
-		}
+	valid, offset := arg.NullBitmapBytes(), arg.Data().Offset()
+	for j, s := range p.Slots { // without a branch, which a condition would make unpredictable
+		at := uint(offset + int(p.Rows[j]))
+		w[s+c.word] += one * uint64(valid[at/8]>>(at%8)&1)
 	}
 	return nil
 }
