@@ -43,7 +43,7 @@ func describeWorkers(g *Graph) *workersDescription {
 		if h.To.Kind == Sink {
 			by = "shard_zero"
 		}
-		d.Hops = append(d.Hops, hopDescription{From: h.From.Name, To: h.To.Name, By: by, Combines: isKeyed(h.To) && h.To.Op.Combine != nil})
+		d.Hops = append(d.Hops, hopDescription{From: h.From.Name, To: h.To.Name, By: by, Combines: isKeyed(h.To) && h.To.Op.Combine.BetweenWorkers()})
 		before[h.To] = max(before[h.To], before[h.From]+1)
 		d.LatencyEpochs = max(d.LatencyEpochs, before[h.To]+1)
 	}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -27,7 +29,8 @@ operators:
     aggregate:
       by: [k]
       window: {tumbling: 10s, lateness: 1s}
-      compute: {n: count(), mean: avg(v / 7), high: p90(v %% 200), about: approx_count_distinct(v %% 150), final: last(v), share: 'sum(idiv(1000, v))'}
+      compute: {n: count(), mean: avg(v / 7), high: p90(v %% 200), about: approx_count_distinct(v %% 150), final: last(v), share: 'sum(idiv(1000, v))',
+        kinds: count_distinct(v %% 90), early_kinds: count_distinct(v %% 90) where v < 50}
 sinks:
   o: {from: w, topic: out}
   l: {from: w.late, topic: out}
@@ -98,13 +101,42 @@ func producedBytes(req kmsg.Request, topic string) (bytes int64) {
 	return bytes
 }
 
+// stalled is an operator that takes no rows before resume is closed.
+type stalled struct {
+	operators.Operator
+	operators.PartialProcessor
+	resume <-chan struct{}
+}
+
+func (s stalled) Process(input int, b *columnar.Batch, out operators.Output) error {
+	<-s.resume
+	return s.Operator.Process(input, b, out)
+}
+
+// stallUntilCombined makes an operator's tasks fall behind until a combiner is created.
+func stallUntilCombined(t *testing.T) func(*operators.Plan) {
+	ctx, resume := context.WithCancel(t.Context())
+	return func(p *operators.Plan) {
+		newOperator, newCombiner := p.New, p.Combine.New
+		p.New = func() (operators.Operator, error) {
+			op, err := newOperator()
+			return stalled{op, op.(operators.PartialProcessor), ctx.Done()}, err
+		}
+		p.Combine.New = func(scratch *statestore.View) (operators.Combiner, error) {
+			resume()
+			return newCombiner(scratch)
+		}
+	}
+}
+
 func TestAHotKeyIsCombinedBeforeTheExchange(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	var alone, plain, combined, broken hotRun
+	var alone, local, plain, combined, broken hotRun
 	var failed atomic.Bool
 	t.Run("runs", func(t *testing.T) {
-		t.Run("one worker", func(t *testing.T) { alone = runHotKey(t, 1, func(*operators.Plan) {}) })
+		t.Run("one worker", func(t *testing.T) { alone = runHotKey(t, 1, func(p *operators.Plan) { p.Combine = nil }) })
+		t.Run("one worker combines", func(t *testing.T) { local = runHotKey(t, 1, stallUntilCombined(t)) })
 		t.Run("not combined", func(t *testing.T) { plain = runHotKey(t, 2, func(p *operators.Plan) { p.Combine = nil }) })
 		t.Run("combined", func(t *testing.T) { combined = runHotKey(t, 2, func(*operators.Plan) {}) })
 		t.Run("a combiner panics", func(t *testing.T) {
@@ -119,13 +151,15 @@ func TestAHotKeyIsCombinedBeforeTheExchange(t *testing.T) {
 			})
 		})
 	})
-	for name, run := range map[string]hotRun{"not combined": plain, "combined": combined, "after a panic": broken} {
+	for name, run := range map[string]hotRun{"in one worker": local, "not combined": plain, "combined": combined, "after a panic": broken} {
 		if !slices.Equal(run.results, alone.results) {
 			t.Errorf("%s:\n got %v\nwant %v", name, run.results, alone.results)
 		}
 	}
-	if combined.in != hotRows+5 || combined.late != 1 || combined.failed != 1 {
-		t.Errorf("the aggregate counts %d rows, %d late and %d failed", combined.in, combined.late, combined.failed)
+	for _, run := range []hotRun{local, combined} {
+		if run.in != hotRows+5 || run.late != 1 || run.failed != 1 {
+			t.Errorf("the aggregate counts %d rows, %d late and %d failed", run.in, run.late, run.failed)
+		}
 	}
 	if !failed.Load() {
 		t.Error("no combiner has panicked")

@@ -5,11 +5,11 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// Combining lets a keyed operator with one input reduce its rows before they travel to other workers,
-// so that a hot key does not load one machine. A Combiner turns many rows of a key into a partial
+// Combining lets a keyed operator with one input reduce its rows before they travel to its tasks, so that
+// a hot key does not load one processor or one machine. A Combiner turns many rows of a key into a partial
 // result, and the operator, which must be a PartialProcessor, takes that in their place.
 //
-// The engine combines only in a pipeline that is spread, and only while that halves the rows. It may
+// The engine combines only while that leaves far fewer partials than rows. It may
 // combine any subset of an epoch's rows, in any number of combiners, and delivers partials and the other
 // rows in any order. The operator's results must be the same in all cases. Late rows and rows with a trace
 // context are never combined.
@@ -19,10 +19,16 @@ type Combining struct {
 	// Version identifies the meaning of partials, together with Plan.StateVersion and Plan.StateLayout.
 	// Workers that differ in it do not run together.
 	Version int
+	// Local keeps partials from travelling between workers. So an operator can begin to combine, and still
+	// run together with a version that does not.
+	Local bool
 	// New creates a combiner. It keeps what it has absorbed in scratch, or counts it there with Charge:
 	// the engine flushes and drops a combiner that grows too large.
 	New func(scratch *statestore.View) (Combiner, error)
 }
+
+// BetweenWorkers reports whether a pipeline that is spread combines. c may be nil.
+func (c *Combining) BetweenWorkers() bool { return c != nil && !c.Local }
 
 // Combiner absorbs rows within one epoch. One goroutine at a time calls it, and it needs no closing.
 // After an error or a panic the engine repeats the epoch without combining.

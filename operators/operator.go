@@ -161,7 +161,7 @@ type Plan struct {
 
 	// Timing is set by a keyed operator that uses event time.
 	Timing *Timing
-	// Combine is set by a keyed operator whose rows can be reduced before they travel to other workers.
+	// Combine is set by a keyed operator whose rows can be reduced before they travel to its tasks.
 	Combine *Combining
 
 	// StateVersion and StateLayout identify the state's format: a change of either

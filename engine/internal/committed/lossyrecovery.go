@@ -98,7 +98,7 @@ func inTransit(p *plan.Plan, all []Record) (lost []Loss) {
 		case n == 0:
 		case len(rows) != len(hops): // of another version
 			lost = append(lost, Loss{p.Sources[0].Head, n, fmt.Sprintf("%d rows on their way", n)})
-		case plan.Keyed(hops[hop].To) && hops[hop].To.Op.Combine != nil:
+		case plan.Keyed(hops[hop].To) && hops[hop].To.Op.Combine.BetweenWorkers():
 			lost = append(lost, Loss{hops[hop].To, n, fmt.Sprintf("%d rows or partial results on their way from %s to %s", n, hops[hop].From.Head.Name, hops[hop].To.Name)})
 		default:
 			lost = append(lost, Loss{hops[hop].To, n, fmt.Sprintf("%d rows on their way from %s to %s", n, hops[hop].From.Head.Name, hops[hop].To.Name)})

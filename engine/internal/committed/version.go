@@ -93,7 +93,7 @@ func describeStageShape(w io.Writer, n *dsl.Node) {
 	for _, edges := range n.Inputs {
 		describeSchema(w, edges[0].Schema())
 	}
-	if c := op.Combine; c != nil {
+	if c := op.Combine; c.BetweenWorkers() {
 		fmt.Fprintf(w, "partials %d\n", c.Version)
 		describeSchema(w, c.Partials)
 	}

@@ -8,6 +8,7 @@ import (
 	_ "github.com/millrace/millrace/connectors/webhook"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/operators"
 	_ "github.com/millrace/millrace/operators/builtin"
 )
 
@@ -82,5 +83,9 @@ func TestShapeCoversPartials(t *testing.T) {
 	second := Shape(p)
 	if op.Combine = nil; second == first || Shape(p) == first || Shape(p) == second {
 		t.Errorf("the shapes are %s, with other partials %s, and without any %s", first, second, Shape(p))
+	}
+	without := Shape(p)
+	if op.Combine = (&operators.Combining{Local: true}); Shape(p) != without {
+		t.Error("partials that do not travel change the shape")
 	}
 }

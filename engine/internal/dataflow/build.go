@@ -122,6 +122,7 @@ type Builder struct {
 	readers  findingReaders
 	input    *epochInput // of the open epoch
 
+	combiners   map[plan.Hop]*exchange.Combiners
 	sideChains  []*SideChain
 	errorChains map[*dsl.Node]*chain // see Reject
 
@@ -132,7 +133,7 @@ type Builder struct {
 func NewBuilder(ctx context.Context, env Env) *Builder {
 	return &Builder{
 		env: env, ctx: ctx, pause: &pause{wakeup: env.Wakeup}, throttle: &pause{}, stages: map[*dsl.Node]*stage{},
-		errorChains: map[*dsl.Node]*chain{}, watermarks: map[*dsl.Node][]*monitor.Gauge{},
+		combiners: map[plan.Hop]*exchange.Combiners{}, errorChains: map[*dsl.Node]*chain{}, watermarks: map[*dsl.Node][]*monitor.Gauge{},
 	}
 }
 
@@ -293,11 +294,11 @@ func (b *Builder) sender(c *chain, hop plan.Hop, g *gate) (s *exchange.Sender) {
 	}
 	if st := b.stages[n]; b.link != nil {
 		s = st.exchange.NewRemoteSender(b.link.newOutlet(hop, g), b.link.Placement, c.clock, divert)
-		b.link.combine(s, hop, g)
 	} else {
 		s = st.exchange.NewSender(c.clock, divert)
 		st.registerSender(n, s.Index, hop.From)
 	}
+	b.combine(s, hop, g)
 	c.exchanges = append(c.exchanges, s)
 	return s
 }

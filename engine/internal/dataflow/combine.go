@@ -11,15 +11,15 @@ import (
 
 // combine makes a chain's sender combine its rows, if the operator can. A combiner's failure is that of the
 // operator, so the next attempt sends single rows, and their receiver finds the one that is to blame.
-func (l *Link) combine(s *exchange.Sender, hop plan.Hop, g *gate) {
+func (b *Builder) combine(s *exchange.Sender, hop plan.Hop, g *gate) {
 	n := hop.To
-	if n.Op.Combine == nil {
+	if n.Op.Combine == nil || b.link != nil && n.Op.Combine.Local {
 		return
 	}
-	if l.combiners[hop] == nil {
-		l.combiners[hop] = exchange.NewCombiners(func(run func() error) error { return guard(n, run) }, &l.build.env.Isolation[n].rowByRow)
+	if b.combiners[hop] == nil {
+		b.combiners[hop] = exchange.NewCombiners(func(run func() error) error { return guard(n, run) }, &b.env.Isolation[n].rowByRow)
 	}
-	s.CombineWith(l.combiners[hop], g.pass)
+	s.CombineWith(b.combiners[hop], g.pass)
 }
 
 func (t *task) processPartials(b *columnar.Batch) error {

@@ -61,16 +61,15 @@ func (h *Heard) Seen(source *dsl.Node) int64 {
 // The unexported methods accept a nil receiver, which has no other shards.
 type Link struct {
 	*Peers
-	build     *Builder
-	hops      []plan.Hop
-	outlets   [][]*exchange.Outlet // by hop
-	inlets    []*inlet             // by hop
-	sent      []atomic.Int64       // the rows of the open epoch, by hop
-	combiners map[plan.Hop]*exchange.Combiners
-	splits    []*splitTask
-	aligner   *aligner
-	tallies   atomic.Pointer[[]exchange.Tally] // of the other shards
-	seen      map[*dsl.Node]*atomic.Int64      // see splitPeers
+	build   *Builder
+	hops    []plan.Hop
+	outlets [][]*exchange.Outlet // by hop
+	inlets  []*inlet             // by hop
+	sent    []atomic.Int64       // the rows of the open epoch, by hop
+	splits  []*splitTask
+	aligner *aligner
+	tallies atomic.Pointer[[]exchange.Tally] // of the other shards
+	seen    map[*dsl.Node]*atomic.Int64      // see splitPeers
 
 	// Heard delivers the input of the open epoch, once the tasks have been sent all of it.
 	Heard  chan *Heard
@@ -99,7 +98,7 @@ func (b *Builder) newLink() *Link {
 		return nil
 	}
 	l := &Link{
-		Peers: peers, build: b, hops: b.env.Plan.Hops(), seen: map[*dsl.Node]*atomic.Int64{}, combiners: map[plan.Hop]*exchange.Combiners{},
+		Peers: peers, build: b, hops: b.env.Plan.Hops(), seen: map[*dsl.Node]*atomic.Int64{},
 		Heard: make(chan *Heard, 1), closed: make(chan *Epoch, 1), open: peers.Epoch, input: peers.Last,
 	}
 	if l.input == nil {

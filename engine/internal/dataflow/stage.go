@@ -99,6 +99,7 @@ func (t *task) handle(sender int, m exchange.Message) error {
 	case exchange.RowsKind:
 		defer m.Rows.Release()
 		if m.Input == len(t.node.Inputs) {
+			t.steps.emptied = false
 			return t.processPartials(m.Rows.Batch)
 		}
 		if changes := t.node.Op.Changes; changes == nil || changes[m.Input] {

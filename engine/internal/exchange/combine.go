@@ -1,10 +1,12 @@
 package exchange
 
 import (
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -13,21 +15,42 @@ import (
 const (
 	// combinerBytes is the size at which a combiner is flushed and dropped. It holds about 100 000 small groups.
 	combinerBytes = 16 << 20
-	// bypassFactor is how many rows travel as they are for each row that was combined without halving their
-	// number. So trying costs a few percent at most, and a key that turns hot is noticed within some epochs.
-	bypassFactor = 16
+	// partialBytes is the most that counts as one partial. A sketch or a set costs as much as many counts.
+	partialBytes = 64
+	// combinedBatchRows is the smallest batch that is worth a flush of its own.
+	combinedBatchRows = 64
+)
+
+// payoff says when combining is worth its cost.
+type payoff struct {
+	// reduction is the factor by which the rows must become fewer.
+	reduction int
+	// bypass is how many rows travel as they are for each row that was combined with less reduction. So trying
+	// costs a few percent at most, and a key that turns hot is still noticed.
+	bypass int
+}
+
+var (
+	betweenShards = payoff{reduction: 2, bypass: 16}
+	withinShard   = payoff{reduction: 8, bypass: 64} // a row costs only a copy
 )
 
 // Combiners reduces the rows that the chains of one shard send over one hop; see operators.Combining.
+// The chains share them: each borrows one for a batch, and there are only as many as have been in use at once.
 //
-// With a combiner for each chain, the rows of a key would be divided among all splits. So the chains share
-// them: each borrows one for a batch, and there are only as many as have been in use at once.
+// If the tasks are all in this shard, the aim is to take work off one that falls behind. A chain flushes its
+// combiner after each batch, so no watermark waits for it.
+//
+// Between shards the aim is to send less. Watermarks travel only with the barrier, so combiners keep the rows
+// of a whole epoch:
 //
 //  1. A chain adds rows only after the previous epoch has committed.
 //  2. Of the chains that have added rows in an epoch, the last to reach the barrier flushes all combiners.
 type Combiners struct {
 	guard func(func() error) error
 	off   *atomic.Bool
+	// turns bounds the combiners within a shard, where a chain holds one while it waits for a full inbox.
+	turns chan struct{}
 
 	mu     sync.Mutex
 	idle   []*combiner // the last one was used last
@@ -42,9 +65,11 @@ type combiner struct {
 	offered, sent int
 }
 
+func (c *combiner) full() bool { return c.scratch.MemoryBytes() >= combinerBytes }
+
 // NewCombiners returns combiners that call the operator's code through guard, and rest while off is set.
 func NewCombiners(guard func(func() error) error, off *atomic.Bool) *Combiners {
-	return &Combiners{guard: guard, off: off}
+	return &Combiners{guard: guard, off: off, turns: make(chan struct{}, 4*runtime.GOMAXPROCS(0))}
 }
 
 // combining is a sender's part in its hop's Combiners.
@@ -57,54 +82,78 @@ type combining struct {
 	plain, left []int32
 }
 
-// CombineWith makes a remote sender combine its rows. admit waits until the previous epoch has committed.
+// CombineWith makes a sender combine its rows. admit waits until the previous epoch has committed.
 func (s *Sender) CombineWith(all *Combiners, admit func() error) {
 	s.combining = &combining{Combiners: all, admit: admit}
 }
 
-// combine is like ship, but sends only the rows that no combiner absorbs.
-func (in *Input) combine(b *columnar.Batch) error {
+// combineBatch is like send, but sends partials in the place of rows while a task is behind. Tasks that keep up
+// get the rows, so that a few chains do not take on the work of many tasks.
+func (in *Input) combineBatch(b *columnar.Batch) error {
+	s, with := in.s, in.s.combining
+	if !hasFewKeys(b, &s.keys) || !slices.ContainsFunc(s.to.Inboxes, (*Inbox).behind) || with.bypasses(b.Len()) {
+		return in.send(b)
+	}
+	select {
+	case with.turns <- struct{}{}:
+		defer func() { <-with.turns }()
+	default:
+		return in.send(b)
+	}
+	c := with.borrow()
+	if err := in.absorb(c, b); err != nil {
+		return err
+	}
+	err := s.flush(withinShard, c)
+	if err == nil && !c.full() {
+		with.giveBack(c)
+	}
+	return err
+}
+
+// hasFewKeys estimates whether a batch on its own is worth combining. That costs far less than to try.
+func hasFewKeys(b *columnar.Batch, keys *columnar.Keys) bool {
+	if b.Len() < combinedBatchRows {
+		return false
+	}
+	var seen [4096]uint8 // by hash; 0 or 1
+	room := min(b.Len()/withinShard.reduction, len(seen)/2)
+	for i := range b.Selected() {
+		at := &seen[keys.Hash[i]%uint64(len(seen))]
+		if room, *at = room-1+int(*at), 1; room < 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// combineInEpoch is like send, but keeps the rows that a combiner absorbs until the barrier.
+func (in *Input) combineInEpoch(b *columnar.Batch) error {
 	s, with := in.s, in.s.combining
 	if err := with.admit(); err != nil {
 		return err
 	}
-	c := with.borrow(b.Len())
-	if c == nil {
-		return in.ship(b)
+	if with.bypasses(b.Len()) {
+		return in.send(b)
 	}
-	left, err := in.absorb(c, b)
-	if err == nil && len(left) > 0 {
-		err = in.ship(b.Select(left))
-	}
-	if err != nil {
+	with.join()
+	c := with.borrow()
+	if err := in.absorb(c, b); err != nil {
 		return err
 	}
-	if c.offered, c.sent = c.offered+b.Len(), c.sent+len(left); c.scratch.MemoryBytes() >= combinerBytes {
-		return s.flush(c)
+	if c.full() {
+		return s.flush(betweenShards, c)
 	}
 	with.giveBack(c)
 	return nil
 }
 
-// absorb adds rows of b to c, and returns the others.
-func (in *Input) absorb(c *combiner, b *columnar.Batch) ([]int32, error) {
+// absorb adds rows of b to c, and sends the others.
+func (in *Input) absorb(c *combiner, b *columnar.Batch) error {
 	s, with := in.s, in.s.combining
-	with.offer, with.left = *b, with.left[:0]
+	with.offer = *b
 	offer := &with.offer
-	offer.Keys, offer.Before, offer.Traces = &s.keys, nil, nil
-	if unchecked := s.Node.Op.Timing != nil && b.EventTime != nil && (b.Before == nil || !s.Node.DecidesLate); unchecked || b.Traces != nil {
-		with.plain = resize(with.plain, 0)
-		for i := range b.Selected() {
-			// The operator may reject a row behind the watermark, and must then be able to name it.
-			if b.Traces.At(i) != nil || unchecked && b.EventTime[i] < s.sent {
-				with.left = append(with.left, i)
-			} else {
-				with.plain = append(with.plain, i)
-			}
-		}
-		offer.Sel = with.plain
-	}
-	s.encode.Encode(offer, in.key, int32(len(s.owner)), &s.keys)
+	offer.Sel, offer.Keys, offer.Before, offer.Traces = s.combinable(b), &s.keys, nil, nil
 	err := with.guard(func() (err error) {
 		if c.Combiner == nil {
 			c.scratch = statestore.NewScratch(int32(len(s.owner)))
@@ -119,29 +168,68 @@ func (in *Input) absorb(c *combiner, b *columnar.Batch) ([]int32, error) {
 		with.left = append(with.left, left...)
 		return err
 	})
+	if c.offered, c.sent = c.offered+b.Len(), c.sent+len(with.left); err != nil || len(with.left) == 0 {
+		return err
+	}
 	slices.Sort(with.left)
-	return with.left, err
+	return in.send(b.Select(with.left))
+}
+
+// combinable returns the selection of b that a combiner may absorb, and puts the other rows into left.
+func (s *Sender) combinable(b *columnar.Batch) []int32 {
+	with, timed := s.combining, s.Node.Op.Timing != nil && b.EventTime != nil
+	// The operator may reject a row behind the watermark, and must then be able to name it.
+	unchecked := timed && (b.Before == nil || !s.Node.DecidesLate)
+	newest := int32(-1)
+	if timed && s.Node.Table != nil { // its results have no time, so its task needs that row to know the last window
+		newest = newestRow(b)
+	}
+	if with.left = with.left[:0]; !unchecked && newest < 0 && b.Traces == nil {
+		return b.Sel
+	}
+	with.plain = resize(with.plain, 0)
+	for i := range b.Selected() {
+		if i == newest || b.Traces.At(i) != nil || unchecked && b.EventTime[i] < s.sent {
+			with.left = append(with.left, i)
+		} else {
+			with.plain = append(with.plain, i)
+		}
+	}
+	return with.plain
+}
+
+// newestRow returns the selected row with the highest event time.
+func newestRow(b *columnar.Batch) int32 {
+	newest := int32(-1)
+	for i := range b.Selected() {
+		if newest < 0 || b.EventTime[i] > b.EventTime[newest] {
+			newest = i
+		}
+	}
+	return newest
 }
 
 // endCombining is the sender's barrier. Only the combiners that the epoch has used are kept.
 func (s *Sender) endCombining() error {
 	all := s.combining.leave()
-	if err := s.flush(all...); err != nil {
+	if err := s.flush(betweenShards, all...); err != nil {
 		return err
 	}
 	s.combining.giveBack(all...)
 	return nil
 }
 
-// flush ships the partials of some combiners, and decides whether combining pays.
-func (s *Sender) flush(all ...*combiner) error {
+// flush sends the partials of some combiners, and decides whether combining pays.
+func (s *Sender) flush(pays payoff, all ...*combiner) error {
 	partials, offered, sent := &s.inputs[len(s.Node.Inputs)], 0, 0
 	for _, c := range all {
 		var unsent error // is not the operator's failure
 		err := s.combining.guard(func() error {
 			return c.Flush(func(b *columnar.Batch) error {
-				if c.sent += b.Rows; unsent == nil {
-					unsent = partials.ship(&columnar.Batch{Schema: partials.schema, Cols: b.Cols, Rows: b.Rows, EventTime: b.EventTime})
+				if c.sent += max(b.Rows, preview.Size(b)/partialBytes); unsent == nil {
+					b = &columnar.Batch{Schema: partials.schema, Cols: b.Cols, Rows: b.Rows, EventTime: b.EventTime}
+					partials.encodeKeys(b)
+					unsent = partials.send(b)
 				}
 				return unsent
 			})
@@ -153,31 +241,21 @@ func (s *Sender) flush(all ...*combiner) error {
 		}
 		offered, sent, c.offered, c.sent = offered+c.offered, sent+c.sent, 0, 0
 	}
-	if 2*sent > offered {
-		s.combining.rest(bypassFactor * offered)
+	if pays.reduction*sent > offered {
+		s.combining.rest(pays.bypass * offered)
 	}
 	return nil
 }
 
-// borrow returns a combiner for that many rows, or nil if they are to travel as they are. A new one is empty.
-func (with *combining) borrow(rows int) *combiner {
+// join counts the chain among those that add rows in this epoch.
+func (with *combining) join() {
+	if with.joined {
+		return
+	}
 	with.mu.Lock()
 	defer with.mu.Unlock()
-	if with.bypass > 0 || with.off.Load() {
-		with.bypass = max(with.bypass-rows, 0)
-		return nil
-	}
-	if !with.joined {
-		with.joined = true
-		with.adding++
-	}
-	last := len(with.idle) - 1
-	if last < 0 {
-		return &combiner{}
-	}
-	c := with.idle[last]
-	with.idle = slices.Delete(with.idle, last, last+1)
-	return c
+	with.joined = true
+	with.adding++
 }
 
 // leave returns the combiners that have rows, if no other chain is still adding to them.
@@ -192,6 +270,28 @@ func (with *combining) leave() (all []*combiner) {
 		all, with.idle = with.idle, nil
 	}
 	return slices.DeleteFunc(all, func(c *combiner) bool { return c.offered == 0 })
+}
+
+// bypasses reports whether that many rows are to travel as they are.
+func (all *Combiners) bypasses(rows int) bool {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	resting := all.bypass > 0
+	all.bypass = max(all.bypass-rows, 0)
+	return resting || all.off.Load()
+}
+
+// borrow returns the combiner that was used last, or an empty one.
+func (all *Combiners) borrow() *combiner {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	last := len(all.idle) - 1
+	if last < 0 {
+		return &combiner{}
+	}
+	c := all.idle[last]
+	all.idle = slices.Delete(all.idle, last, last+1)
+	return c
 }
 
 func (all *Combiners) giveBack(some ...*combiner) {

@@ -75,6 +75,14 @@ func newCombineRig(t *testing.T, chains int, keyBytes int64) *combineRig {
 	return r
 }
 
+// newLocalRig returns a rig whose one chain sends straight to the task, which waits for take.
+func newLocalRig(t *testing.T) *combineRig {
+	r := newCombineRig(t, 1, 1)
+	r.receiver.CombineWith(r.senders[0].combining.Combiners, nil)
+	r.senders[0] = r.receiver
+	return r
+}
+
 func (r *combineRig) receive(_ int, message []byte) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -82,6 +90,12 @@ func (r *combineRig) receive(_ int, message []byte) error {
 	if err == nil {
 		err = r.receiver.Receive(a, 1, 1)
 	}
+	r.take()
+	return err
+}
+
+// take empties the task's inbox.
+func (r *combineRig) take() {
 	for m, ok := nextMessage(r.receiver, 0); ok; m, ok = nextMessage(r.receiver, 0) {
 		b := m.Rows.Batch
 		if m.Input == 0 {
@@ -94,7 +108,6 @@ func (r *combineRig) receive(_ int, message []byte) error {
 		}
 		m.Rows.Release()
 	}
-	return err
 }
 
 // push sends n rows of the value 1, with that many different keys.
@@ -150,7 +163,7 @@ func TestCombiningRestsWhereItDoesNotHalveTheRows(t *testing.T) {
 	}
 	epoch(50, 0, 50)
 	epoch(51, 0, 51)
-	for range bypassFactor {
+	for range betweenShards.bypass {
 		epoch(1, 100, 0)
 	}
 	epoch(1, 0, 1)
@@ -210,5 +223,45 @@ func TestChainsLoseNoRowOfSharedCombiners(t *testing.T) {
 		if want := epoch * chains * batches * 10; r.sums["0"] != want || r.sums["1"] != want {
 			t.Fatalf("after epoch %d the sums are %v, want %d each", epoch, r.sums, want)
 		}
+	}
+}
+
+func TestAWindowedTableGetsTheNewestRowItself(t *testing.T) {
+	r := newCombineRig(t, 1, 1)
+	r.receiver.Node.Table = &operators.Table{}
+	must(t, r.senders[0].Input(0).Push(testBatch(testRow{"a", 1, 10}, testRow{"a", 2, 3000}, testRow{"a", 4, 20})))
+	if r.want(1, 0); r.sums["a"] != 2 {
+		t.Errorf("the row with the value %d has arrived", r.sums["a"])
+	}
+}
+
+func TestWithinAShardABatchIsCombinedWhereItPays(t *testing.T) {
+	behind := func(r *combineRig) { r.push(0, 1, 1) }
+	for name, c := range map[string]struct {
+		before                  func(*combineRig)
+		n, keys, rows, partials int
+	}{
+		"the task is behind": {behind, 800, 3, 1, 3},
+		"the task keeps up":  {func(*combineRig) {}, 800, 3, 800, 0},
+		"many keys":          {behind, 800, 200, 801, 0},
+		"few rows":           {behind, 50, 1, 51, 0},
+		"after a failure":    {func(r *combineRig) { behind(r); r.off.Store(true) }, 800, 3, 801, 0},
+		"all combiners are in use": {func(r *combineRig) {
+			behind(r)
+			r.receiver.combining.turns = nil
+		}, 800, 3, 801, 0},
+		"after a large partial": {func(r *combineRig) {
+			behind(r)
+			rows := slices.Repeat([]testRow{{key: strings.Repeat("k", 20*partialBytes)}}, 100)
+			must(r.t, r.receiver.Input(0).Push(testBatch(rows...)))
+		}, 800, 3, 801, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newLocalRig(t)
+			c.before(r)
+			r.push(0, c.n, c.keys)
+			r.take() // without a barrier
+			r.want(c.rows, c.partials)
+		})
 	}
 }

@@ -162,13 +162,22 @@ func (in *Input) Push(b *columnar.Batch) error {
 	default:
 		b = s.monotonicTimes(b)
 	}
-	if s.combining != nil {
-		return in.combine(b)
+	in.encodeKeys(b)
+	switch {
+	case s.combining == nil:
+		return in.send(b)
+	case s.outlet == nil:
+		return in.combineBatch(b)
+	default:
+		return in.combineInEpoch(b)
 	}
-	if s.outlet != nil {
+}
+
+// send passes each row of b to the task or the shard that owns its key in s.keys.
+func (in *Input) send(b *columnar.Batch) error {
+	if in.s.divide(b); in.s.outlet != nil {
 		return in.ship(b)
 	}
-	s.route(b, in.key)
 	return in.deliver(b, 0)
 }
 
@@ -203,10 +212,10 @@ func (in *Input) deliver(b *columnar.Batch, id int64) error {
 	return nil
 }
 
-// route sets s.keys and s.rows from the key columns of b.
-func (s *Sender) route(b *columnar.Batch, key []int) {
-	s.encode.Encode(b, key, int32(len(s.owner)), &s.keys)
-	s.divide(b)
+// encodeKeys sets s.keys from the key columns of b.
+func (in *Input) encodeKeys(b *columnar.Batch) {
+	s := in.s
+	s.encode.Encode(b, in.key, int32(len(s.owner)), &s.keys)
 }
 
 // divide sets s.rows from s.keys.

@@ -77,6 +77,7 @@ type Inbox struct {
 	next      int // the sender after the one that was served last
 	blocked   int // senders whose barrier was taken
 	available int // messages of unblocked senders
+	batches   int // messages with rows, of all senders
 	waiting   int // senders that wait for space
 	woken     int // the sender after the one that was woken last
 	err       error
@@ -138,12 +139,20 @@ func (in *Inbox) put(sender int, m Message) error {
 		in.available++
 	}
 	if m.Rows != nil {
+		in.batches++
 		q.bytes += m.Rows.bytes
 		in.shared.Used.Add(int64(m.Rows.bytes))
 	}
 	in.ready.Signal()
 	in.wake()
 	return nil
+}
+
+// behind reports whether rows wait for the task.
+func (in *Inbox) behind() bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.batches > 0
 }
 
 // admits reports whether a sender may queue rows.
@@ -244,6 +253,7 @@ func (in *Inbox) pop(sender int) Message {
 	in.available--
 	switch m.Kind {
 	case RowsKind:
+		in.batches--
 		q.bytes -= m.Rows.bytes
 		in.shared.Used.Add(-int64(m.Rows.bytes))
 	case BarrierKind:

@@ -62,10 +62,9 @@ func (o *Outlet) Push(b *columnar.Batch) error {
 	return o.rows(0, 0, b, o.selected, Carry{Positions: true})
 }
 
-// ship sends each row of b to the shard that owns its key.
+// ship sends the rows of b to the shards that s.rows names.
 func (in *Input) ship(b *columnar.Batch) error {
 	s := in.s
-	s.route(b, in.key)
 	for shard, rows := range s.rows {
 		if len(rows) == 0 {
 			continue
@@ -163,7 +162,7 @@ func (s *Sender) Receive(a Arrival, epoch uint64, id int64) error {
 	if b.Pos != nil && b.Pos.Reading != 0 {
 		b.Pos.Reading = readingIn(epoch, b.Pos.Reading)
 	}
-	s.encode.Encode(b, in.key, int32(len(s.owner)), &s.keys)
+	in.encodeKeys(b)
 	for _, partition := range s.keys.Partition[:b.Rows] {
 		if s.owner[partition] < 0 {
 			return fmt.Errorf("%w: it has a row of state partition %d, which another shard owns", errMessage, partition)

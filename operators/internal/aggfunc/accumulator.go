@@ -22,6 +22,21 @@ type Accumulator interface {
 	Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(j int, cause error))
 }
 
+// SetCounter is an Accumulator that counts the elements of a set. Counts do not merge, so the elements do.
+type SetCounter interface {
+	// Set returns the index of the table of elements that Add fills.
+	Set() int
+	// AddElements adds the elements of another instance's set to the groups of p, and counts the new ones.
+	AddElements(p *Input, elements []Element) error
+}
+
+// Element is a member of a group's set.
+type Element struct {
+	Row   int    // index in Input.Rows
+	Value []byte // what follows the group's key in the element's
+	Calls uint64 // in a shared set, a bit for each call that counts it
+}
+
 // Validator reports the rows that an accumulator would fail on, before any function has added them.
 type Validator func(args []arrow.Array, rows []int32, fail func(row int32, cause error))
 

@@ -69,6 +69,18 @@ func (d *Distinct) Add(p *Input, arg arrow.Array) error {
 	return d.upsert(&p.Groups, p.Slots)
 }
 
+// Set implements SetCounter.
+func (d *Distinct) Set() int { return d.location.Element }
+
+// AddElements implements SetCounter.
+func (d *Distinct) AddElements(p *Input, elements []Element) error {
+	d.Reset()
+	for _, e := range elements {
+		d.Stage(p, e.Row, e.Value)
+	}
+	return d.upsert(&p.Groups, p.Slots)
+}
+
 // repeats reports whether an earlier row of p is known to have the group and value of the j-th. Frequent
 // values are thus looked up once per batch.
 func (d *Distinct) repeats(p *Input, arg arrow.Array, j int) bool {

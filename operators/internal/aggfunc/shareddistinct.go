@@ -2,6 +2,7 @@ package aggfunc
 
 import (
 	"bytes"
+	"fmt"
 	"math/bits"
 	"slices"
 
@@ -50,6 +51,29 @@ func NewSharedDistinct(calls []Location, element int) Accumulator {
 
 func (d *sharedDistinct) Add(p *Input, _ arrow.Array) error {
 	d.stage(p)
+	return d.upsert(p)
+}
+
+// Set implements SetCounter.
+func (d *sharedDistinct) Set() int { return d.element }
+
+// AddElements implements SetCounter.
+func (d *sharedDistinct) AddElements(p *Input, elements []Element) error {
+	d.keys.Reset()
+	d.staged = d.staged[:0]
+	for _, e := range elements {
+		if bits.Len64(e.Calls) > len(d.calls) {
+			return fmt.Errorf("count_distinct: an element has the bits %b, but only %d calls share its set", e.Calls, len(d.calls))
+		}
+		row := p.Rows[e.Row]
+		d.staged = append(d.staged, stagedElement{calls: e.Calls, group: p.Slots[e.Row]})
+		d.keys.Add(p.Keys.Partition[row], p.Keys.Key(row), e.Value)
+	}
+	return d.upsert(p)
+}
+
+// upsert inserts the staged elements, and counts each for the calls to which it is new.
+func (d *sharedDistinct) upsert(p *Input) error {
 	set := p.Elements[d.element]
 	slots, err := d.keys.Upsert(set)
 	if err != nil {

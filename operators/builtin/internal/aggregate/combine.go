@@ -10,31 +10,39 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// combining returns how an aggregate combines, or nil if a call keeps every value. newFiller returns an
+// combining returns how an aggregate combines, or nil if a call cannot. newFiller returns an
 // instance of the operator that only fills its groups, and the tables that hold them once it is open.
 func (c *computation) combining(by []columnar.Column, newFiller func() (operators.Operator, *windowTables)) *operators.Combining {
-	if slices.ContainsFunc(c.calls, func(k call) bool { return k.plan.Elements || k.plan.KeepsValues || k.plan.InOrder }) {
+	if slices.ContainsFunc(c.calls, c.needsRows) {
 		return nil
 	}
 	partials := &columnar.Schema{Columns: append(slices.Clone(by), columnar.Column{Name: "partial", Type: columnar.Type{Kind: columnar.Bytes}})}
 	return &operators.Combining{
 		Partials: partials,
 		Version:  partialsVersion,
+		// Older workers know no partials with elements. They run together with this one unless it shares a set.
+		Local: c.elements > 0 && c.sharedSets == 0,
 		New: func(scratch *statestore.View) (operators.Combiner, error) {
-			m := &combiner{layout: c.layout, cols: verb.NewBuffers(partials.Columns), batch: columnar.Batch{Schema: partials}}
+			m := &combiner{compute: c, cols: verb.NewBuffers(partials.Columns), batch: columnar.Batch{Schema: partials}}
 			m.filler, m.groups = newFiller()
 			return m, m.filler.Open(&operators.Context{State: scratch})
 		},
 	}
 }
 
+// needsRows reports whether a call cannot take partials. Only the distinct counts of a stream take elements.
+func (c *computation) needsRows(k call) bool {
+	return k.plan.KeepsValues || k.plan.InOrder || k.plan.Elements && (k.counted == "" || c.multisets)
+}
+
 // combiner runs the operator's own Process on scratch state, so rows are accumulated by the same code on
 // both sides of the exchange. Each group of that state becomes a partial; see partials.go.
 type combiner struct {
-	filler operators.Operator
-	groups *windowTables
-	layout statestore.Layout
-	failed failedRows
+	filler   operators.Operator
+	groups   *windowTables
+	compute  *computation
+	elements elementWriter
+	failed   failedRows
 
 	batch  columnar.Batch
 	cols   []*columnar.Buffer
@@ -56,6 +64,7 @@ func (m *combiner) Flush(emit func(*columnar.Batch) error) error {
 	m.labels = m.groups.rows.Namespaces(m.labels[:0])
 	for _, label := range m.labels {
 		t := m.groups.rows.At(label)
+		m.elements.encode(m.compute, m.groups, label)
 		m.slots = t.Slots(m.slots[:0])
 		for _, s := range m.slots {
 			if err := m.queue(label, t, s); err != nil {
@@ -79,7 +88,7 @@ func (m *combiner) queue(label int64, t *statestore.Table, s statestore.Slot) er
 	if err := columnar.DecodeKey(m.buffer, m.cols[:keys]); err != nil {
 		return fmt.Errorf("aggregate: the key %x: %w", m.buffer, err)
 	}
-	m.buffer = appendPartial(m.buffer[:0], m.layout, t, s)
+	m.buffer = m.elements.append(appendPartial(m.buffer[:0], m.compute.layout, t, s), s)
 	m.cols[keys].AppendBytes(m.buffer)
 	m.batch.EventTime = append(m.batch.EventTime, label)
 	return nil

@@ -67,9 +67,10 @@ func tameEvents(rng *rand.Rand, n int) []event {
 // The random runs of operatortest combine most rows, and must equal its plain run, which combines none.
 func TestCombinedRowsGiveTheSameResults(t *testing.T) {
 	names, compute := combiningCalls(t, nil)
-	if len(names) != len(aggfunc.Builtins)-3 || slices.Contains(names, "count_distinct") || slices.Contains(names, "collect") {
+	if len(names) != len(aggfunc.Builtins)-2 || slices.Contains(names, "collect_distinct") || slices.Contains(names, "collect") {
 		t.Errorf("the functions that combine are %v", names)
 	}
+	compute = append(compute, [2]string{"sharing", "count_distinct(ad) where page < 3"})
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for name, config := range map[string]operatortest.Config{
 		"totals":         {},
@@ -125,15 +126,31 @@ func TestMalformedPartialsAreRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	const partial = "\x02" + "\x01" + "\x00" + "\x01" + "\x03ab" // 1, -1, absent, empty, "ab"
-	if err := readPartial([]byte(partial), layout, groups, s); err != nil || groups.Words()[s+1] != math.MaxUint64 {
+	if _, err := readPartial([]byte(partial), layout, groups, s); err != nil || groups.Words()[s+1] != math.MaxUint64 {
 		t.Fatalf("words %v, %v", groups.Words()[s:][:2], err)
 	}
 	if got := appendPartial(nil, layout, groups, s); string(got) != partial {
 		t.Errorf("%q was read and written as %q", partial, got)
 	}
-	for n := range len(partial) + 2 {
-		if err := readPartial([]byte(partial + "x")[:n], layout, groups, s); errors.Is(err, errPartial) == (n == len(partial)) {
+	const element, ofNoSet = "\x00\x05\x02cd", "\x01\x00\x00"
+	for n := range len(partial+element+ofNoSet) + 1 {
+		rest, err := readPartial([]byte(partial + element + ofNoSet)[:n], layout, groups, s)
+		if err == nil {
+			err = make(elementLists, 1).decode(rest, 0)
+		}
+		if errors.Is(err, errPartial) == (n == len(partial) || n == len(partial+element)) {
 			t.Errorf("%d bytes: %v", n, err)
+		}
+	}
+}
+
+// Partials between workers are a part of a pipeline's shape, which must stay that of older workers.
+func TestOnlySharedSetsTravelBetweenWorkers(t *testing.T) {
+	for second, want := range map[string]bool{"count_distinct(ad) where ok": true, "count_distinct(page)": false} {
+		compute := operatortest.Map{{"a", "count_distinct(ad)"}, {"b", second}}
+		c := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, eventSchema), Config: operatortest.Config{"compute": compute}}
+		if plan, err := c.TryPlan(); err != nil || plan.Combine.BetweenWorkers() != want {
+			t.Errorf("with %s, BetweenWorkers is not %t: %v", second, want, err)
 		}
 	}
 }

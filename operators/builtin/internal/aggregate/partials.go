@@ -18,8 +18,9 @@ import (
 // partialsVersion identifies this encoding. A partial is the state of one group: the key columns, the label
 // of its window or pane in the place of the event time, and a column with
 //
-//	words   each as a zigzag varint
-//	blobs   each as a uvarint, 0 if it is absent or else its length plus one, and its bytes
+//	words     each as a zigzag varint
+//	blobs     each as a uvarint, 0 if it is absent or else its length plus one, and its bytes
+//	elements  of its distinct counts, up to the end; see partialelements.go
 const partialsVersion = 1
 
 var errPartial = errors.New("aggregate: a partial result is malformed")
@@ -38,42 +39,41 @@ func appendPartial(dst []byte, l statestore.Layout, t *statestore.Table, s state
 	return dst
 }
 
-// readPartial sets a new group to what appendPartial wrote.
-func readPartial(src []byte, l statestore.Layout, t *statestore.Table, s statestore.Slot) error {
+// readPartial sets a group without blobs to what appendPartial wrote, and returns the rest of src.
+func readPartial(src []byte, l statestore.Layout, t *statestore.Table, s statestore.Slot) ([]byte, error) {
 	words := t.Words()[s:][:l.Words-l.Blobs]
 	for i := range words {
 		word, width := binary.Varint(src)
 		if width <= 0 {
-			return errPartial
+			return nil, errPartial
 		}
 		words[i], src = uint64(word), src[width:]
 	}
 	for i := range l.Blobs {
 		size, width := binary.Uvarint(src)
 		if width <= 0 || size > uint64(len(src)-width)+1 {
-			return errPartial
+			return nil, errPartial
 		}
 		if src = src[width:]; size == 0 {
 			continue
 		}
 		if err := t.SetBlob(s, i, src[:size-1]); err != nil {
-			return err
+			return nil, err
 		}
 		src = src[size-1:]
 	}
-	if len(src) > 0 {
-		return errPartial
-	}
-	return nil
+	return src, nil
 }
 
 // partialReader turns partials back into groups, which the functions can merge. The zero value is ready.
 type partialReader struct {
-	decoded *statestore.Tables // keyed by row number, since a batch can repeat a key
-	numbers statekey.Builder
-	rows    []int32
-	windows []window.Group
-	pairs   aggfunc.Merge
+	decoded  *statestore.Tables // keyed by row number, since a batch can repeat a key
+	slots    []statestore.Slot  // in decoded, by row number
+	numbers  statekey.Builder
+	elements elementLists
+	rows     []int32
+	windows  []window.Group
+	pairs    aggfunc.Merge
 }
 
 // byWindow returns the runs of b's partials that have the same label.
@@ -89,63 +89,95 @@ func (r *partialReader) byWindow(b *columnar.Batch) []window.Group {
 	return r.windows
 }
 
-// read returns the merge of the partials at p.Rows into their groups. It is valid until the next call.
-func (r *partialReader) read(l statestore.Layout, p *aggfunc.Input) (_ *aggfunc.Merge, err error) {
-	if r.decoded == nil {
-		if r.decoded, err = statestore.NewScratch(1).Tables(rowSpace, l); err != nil {
-			return nil, err
-		}
-		r.numbers.Reset()
-	}
-	for n := len(r.numbers.Hash); n < len(p.Rows); n++ {
-		r.numbers.Add(0, binary.AppendUvarint(nil, uint64(n)), nil)
-	}
-	r.decoded.Drop(0)
-	keys, numbers, slots := r.numbers.Args()
-	m := &r.pairs
-	m.Into, m.Dst, m.From.Table, m.Src = p.Groups, p.Slots, r.decoded.At(0), slots[:len(p.Rows)]
-	if err := m.From.Table.Upsert(keys, numbers[:len(p.Rows)], m.Src); err != nil {
+// merge adds the partials at p.Rows to the calls' state in their groups. It returns the pairs of groups, for
+// the words that belong to no call. They are valid until the next call.
+func (r *partialReader) merge(c *computation, accs []aggfunc.Accumulator, p *aggfunc.Input) (*aggfunc.Merge, error) {
+	if err := r.read(c, p); err != nil {
 		return nil, err
 	}
-	partials := p.Batch.Cols[len(p.Batch.Cols)-1].(*array.Binary)
-	for j, row := range p.Rows {
-		if err := readPartial(partials.Value(int(row)), l, m.From.Table, m.Src[j]); err != nil {
+	for i, acc := range accs {
+		var err error
+		switch counter, counts := acc.(aggfunc.SetCounter); {
+		case c.calls[i].shared:
+		case counts:
+			err = counter.AddElements(p, r.elements[counter.Set()])
+		default:
+			err = acc.Merge(&r.pairs)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
-	return m, nil
+	return &r.pairs, nil
+}
+
+// read decodes the partials at p.Rows into r.pairs and r.elements.
+func (r *partialReader) read(c *computation, p *aggfunc.Input) error {
+	if err := r.reserve(c.layout, len(p.Rows)); err != nil {
+		return err
+	}
+	r.elements.reset(c.elements)
+	m := &r.pairs
+	m.Into, m.Dst, m.From.Table, m.Src = p.Groups, p.Slots, r.decoded.At(0), r.slots[:len(p.Rows)]
+	partials := p.Batch.Cols[len(p.Batch.Cols)-1].(*array.Binary)
+	for j, row := range p.Rows {
+		rest, err := readPartial(partials.Value(int(row)), c.layout, m.From.Table, m.Src[j])
+		if err == nil {
+			err = r.elements.decode(rest, j)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reserve provides at least that many groups without blobs in r.slots.
+func (r *partialReader) reserve(l statestore.Layout, groups int) (err error) {
+	if r.decoded == nil {
+		if r.decoded, err = statestore.NewScratch(1).Tables(rowSpace, l); err != nil {
+			return err
+		}
+	}
+	if l.Blobs > 0 {
+		r.decoded.Drop(0)
+		r.slots = r.slots[:0]
+	}
+	r.numbers.Reset()
+	var key [binary.MaxVarintLen64]byte
+	for n := len(r.slots); n < groups; n++ {
+		r.numbers.Add(0, binary.AppendUvarint(key[:0], uint64(n)), nil)
+	}
+	added, err := r.numbers.Upsert(r.decoded.At(0))
+	r.slots = append(r.slots, added...)
+	return err
 }
 
 // ProcessPartials implements operators.PartialProcessor.
 func (a *aggregate) ProcessPartials(b *columnar.Batch, out operators.Output) error {
 	return a.distribute(b, a.partials.byWindow(b), out, func(p *aggfunc.Input) error {
-		m, err := a.partials.read(a.compute.layout, p)
-		if err != nil {
-			return err
-		}
-		if a.windows.Gap > 0 {
+		m, err := a.partials.merge(a.compute, a.accs, p)
+		if err == nil && a.windows.Gap > 0 {
 			mergeSpans(m)
 		}
-		return a.compute.merge(a.accs, m)
+		return err
 	})
 }
 
 // ProcessPartials implements operators.PartialProcessor. The partials of a table are net changes.
 func (t *totals) ProcessPartials(b *columnar.Batch, _ operators.Output) error {
 	p := &t.part
+	t.retracted = t.retracted || t.compute.multisets
 	for _, g := range t.partials.byWindow(b) {
 		t.state.at(g.Label, &p.Groups)
 		if err := p.Locate(b, g.Rows); err != nil {
 			return err
 		}
-		m, err := t.partials.read(t.compute.layout, p)
+		m, err := t.partials.merge(t.compute, t.accs, p)
 		if err != nil {
 			return err
 		}
 		m.CountRows()
-		if err := t.compute.merge(t.accs, m); err != nil {
-			return err
-		}
 	}
 	return nil
 }

@@ -132,7 +132,7 @@ type totals struct {
 	limits     []float64           // by argument: the largest retractable value; 0 means no limit
 
 	silent    bool       // see Silence
-	retracted bool       // this instance has retracted a row, so a key can be without rows
+	retracted bool       // this instance may have retracted a row, so a key can be without rows
 	only      *onlyGroup // nil unless this task has the row for no input
 
 	expires table.ExpiryPlan
