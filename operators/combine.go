@@ -19,16 +19,28 @@ type Combining struct {
 	// Version identifies the meaning of partials, together with Plan.StateVersion and Plan.StateLayout.
 	// Workers that differ in it do not run together.
 	Version int
-	// Local keeps partials from travelling between workers. So an operator can begin to combine, and still
-	// run together with a version that does not.
-	Local bool
+	// Scope says in which pipelines the operator combines.
+	Scope CombineScope
 	// New creates a combiner. It keeps what it has absorbed in scratch, or counts it there with Charge:
 	// the engine flushes and drops a combiner that grows too large.
 	New func(scratch *statestore.View) (Combiner, error)
 }
 
-// BetweenWorkers reports whether a pipeline that is spread combines. c may be nil.
-func (c *Combining) BetweenWorkers() bool { return c != nil && !c.Local }
+// CombineScope is a kind of pipeline, by the number of its workers.
+type CombineScope uint8
+
+// The scopes. An operator that gains OneWorker can still run together with a version that does not combine.
+const (
+	SeveralWorkers CombineScope = iota
+	OneWorker
+	AnyWorkers
+)
+
+// BetweenWorkers reports whether a pipeline on several workers combines. c may be nil.
+func (c *Combining) BetweenWorkers() bool { return c != nil && c.Scope != OneWorker }
+
+// WithinWorker reports whether a pipeline on one worker combines. c may be nil.
+func (c *Combining) WithinWorker() bool { return c != nil && c.Scope != SeveralWorkers }
 
 // Combiner absorbs rows within one epoch. One goroutine at a time calls it, and it needs no closing.
 // After an error or a panic the engine repeats the epoch without combining.

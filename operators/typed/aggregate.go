@@ -106,6 +106,7 @@ func (f *aggregate[In, Acc, Out]) plan(args []columnar.Type) (*aggfunc.Plan, err
 		return nil, fmt.Errorf("in %s(%s), %w", f.name, strings.Join(given.Names(), ", "), err)
 	}
 	plan := &aggfunc.Plan{
+		Custom: true,
 		Result: result, Words: 1 + f.words, Blobs: 1, Layout: " keeping {" + f.layout() + "}", MayFail: true,
 		New:          func(at aggfunc.Location) aggfunc.Accumulator { return f.newAccumulator(match, at) },
 		NewValidator: func() aggfunc.Validator { return f.newAccumulator(match, aggfunc.Location{}).validator },

@@ -85,7 +85,7 @@ func TestShapeCoversPartials(t *testing.T) {
 		t.Errorf("the shapes are %s, with other partials %s, and without any %s", first, second, Shape(p))
 	}
 	without := Shape(p)
-	if op.Combine = (&operators.Combining{Local: true}); Shape(p) != without {
+	if op.Combine = (&operators.Combining{Scope: operators.OneWorker}); Shape(p) != without {
 		t.Error("partials that do not travel change the shape")
 	}
 }

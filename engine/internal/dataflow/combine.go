@@ -13,7 +13,7 @@ import (
 // operator, so the next attempt sends single rows, and their receiver finds the one that is to blame.
 func (b *Builder) combine(s *exchange.Sender, hop plan.Hop, g *gate) {
 	n := hop.To
-	if n.Op.Combine == nil || b.link != nil && n.Op.Combine.Local {
+	if c := n.Op.Combine; b.link == nil && !c.WithinWorker() || b.link != nil && !c.BetweenWorkers() {
 		return
 	}
 	if b.combiners[hop] == nil {

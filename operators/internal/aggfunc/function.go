@@ -151,6 +151,8 @@ type Plan struct {
 	KeepsValues bool
 	// InOrder is set if a retraction must meet the state that has its row, so that rows cannot be combined.
 	InOrder bool
+	// Custom is set for a program's own function.
+	Custom bool
 	// Counts is set if the result is a count, and so 0 for no rows.
 	Counts bool
 	// MayFail is set if a result can fail even though its rows did not.

@@ -13,15 +13,24 @@ import (
 // combining returns how an aggregate combines, or nil if a call cannot. newFiller returns an
 // instance of the operator that only fills its groups, and the tables that hold them once it is open.
 func (c *computation) combining(by []columnar.Column, newFiller func() (operators.Operator, *windowTables)) *operators.Combining {
-	if slices.ContainsFunc(c.calls, c.needsRows) {
+	// Older workers know no partials with elements. They run together with this one unless it shares a set.
+	travels := c.elements == 0 || c.sharedSets > 0
+	// On one worker a program's function has always got a file's rows in order, which decides how floats round.
+	custom := slices.ContainsFunc(c.calls, func(k call) bool { return k.plan.Custom })
+	scope := operators.AnyWorkers
+	switch {
+	case slices.ContainsFunc(c.calls, c.needsRows), custom && !travels:
 		return nil
+	case custom:
+		scope = operators.SeveralWorkers
+	case !travels:
+		scope = operators.OneWorker
 	}
 	partials := &columnar.Schema{Columns: append(slices.Clone(by), columnar.Column{Name: "partial", Type: columnar.Type{Kind: columnar.Bytes}})}
 	return &operators.Combining{
 		Partials: partials,
 		Version:  partialsVersion,
-		// Older workers know no partials with elements. They run together with this one unless it shares a set.
-		Local: c.elements > 0 && c.sharedSets == 0,
+		Scope:    scope,
 		New: func(scratch *statestore.View) (operators.Combiner, error) {
 			m := &combiner{compute: c, cols: verb.NewBuffers(partials.Columns), batch: columnar.Batch{Schema: partials}}
 			m.filler, m.groups = newFiller()
