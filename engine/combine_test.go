@@ -115,7 +115,7 @@ func (s stalled) Process(input int, b *columnar.Batch, out operators.Output) err
 
 // stallUntilCombined makes an operator's tasks fall behind until a combiner is created.
 func stallUntilCombined(t *testing.T) func(*operators.Plan) {
-	ctx, resume := context.WithCancel(t.Context())
+	ctx, resume := context.WithTimeout(t.Context(), 10*time.Second) // an early barrier can keep the next batch away
 	return func(p *operators.Plan) {
 		newOperator, newCombiner := p.New, p.Combine.New
 		p.New = func() (operators.Operator, error) {
