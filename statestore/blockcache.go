@@ -19,6 +19,7 @@ type blockCache struct {
 	yielded   float64 // the part of size that is kept reserved too
 	room      int64   // for memtables
 	memTables int64   // the bytes allowed for those of the open stores
+	indexes   int64   // the bytes taken by reserve
 	unreserve func()
 }
 
@@ -54,6 +55,23 @@ func (c *blockCache) yield(part float64) {
 	defer c.mu.Unlock()
 	if c.yielded = part; c.cache != nil {
 		c.allow(0)
+	}
+}
+
+// reserve takes room for a fileIndex from that for blocks. It returns nil if less than an eighth would be left.
+func (c *blockCache) reserve(bytes int64) (unreserve func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if float64(c.indexes+bytes) > (1-c.yielded)*float64(c.size-c.size/8) {
+		return nil
+	}
+	c.indexes += bytes
+	release := c.cache.Reserve(int(bytes))
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.indexes -= bytes
+		release()
 	}
 }
 

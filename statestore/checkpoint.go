@@ -1,10 +1,13 @@
 package statestore
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -13,7 +16,7 @@ import (
 var errOpenEpoch = errors.New("statestore: called inside an epoch; commit or abort it first")
 
 // checkpoint is an incremental pass over the tables that existed at its start. It
-// writes the rows that are dirty when it reaches them.
+// writes the rows that are dirty at its first slice, in Pebble's order.
 //
 // Writing a million entries at once would stall the task for a third of a second, so it
 // runs in slices between epochs. Entries written late are newer than the positions.
@@ -25,10 +28,18 @@ var errOpenEpoch = errors.New("statestore: called inside an epoch; commit or abo
 type checkpoint struct {
 	positions map[int32]Position
 	tables    []*Table
-	rest      []Slot // of tables[0], sorted, still to be written
-	started   bool   // rest is filled
+	rest      []run // still to be written
+	started   bool  // rest is filled
+	large     bool  // its rows are worth files of their own
 	key       []byte
 	value     []byte
+}
+
+// run is the dirty rows that a table has in one partition, sorted.
+type run struct {
+	table     *Table
+	partition int32
+	slots     []Slot
 }
 
 // Checkpoint writes all committed, dirty entries with the given positions, one per
@@ -78,8 +89,8 @@ func (t *Task) Checkpointing() bool { return t.checkpoint != nil }
 // StepCheckpoint writes about maxBytes more of the running checkpoint. done is true
 // once the positions are written, or if none is running. It stops early if Pebble's
 // memtables are nearly full, since a write stall would block the task, forever if the
-// disk fails. Call it between epochs. An error is permanent: the store stops writing,
-// and the pipeline must restart from the directory.
+// disk fails. A slice of a large checkpoint waits until its files are synced. Call it between
+// epochs. An error is permanent: the store stops writing, and the pipeline must restart from the directory.
 func (t *Task) StepCheckpoint(maxBytes int) (done bool, err error) {
 	if t.Changed() {
 		return false, errOpenEpoch
@@ -103,11 +114,16 @@ func (t *Task) StepCheckpoint(maxBytes int) (done bool, err error) {
 }
 
 // writeNow writes the dirty rows of some tables, without a position, and waits while Pebble is behind.
-func (t *Task) writeNow(tables []*Table) error {
+func (t *Task) writeNow(tables []*Table) (err error) {
+	if running := t.checkpoint; running != nil {
+		defer func() { // the slots of these tables will change; after an error, their flagSorted is misleading
+			running.rest = slices.DeleteFunc(running.rest, func(r run) bool { return r.table.dirty == 0 })
+			running.started = running.started && err == nil
+		}()
+	}
 	c, total := &checkpoint{tables: tables}, 0
 	for done := len(tables) == 0; !done; {
-		err := t.store.awaitRoom()
-		if err != nil {
+		if err := t.store.awaitRoom(); err != nil {
 			return err
 		}
 		written := 0
@@ -116,69 +132,94 @@ func (t *Task) writeNow(tables []*Table) error {
 		}
 		total += written
 	}
-	if running := t.checkpoint; running != nil && len(running.tables) > 0 && slices.Contains(tables, running.tables[0]) {
-		running.rest, running.started = nil, true // they are written, and their slots will change
-	}
-	if total < int(t.store.memTable/4) {
+	if c.large || total < int(t.store.memTable/4) {
 		return nil
 	}
-	_, err := database(t.store).AsyncFlush() // a memtable has no filter, so it slows the look-up of every new key
+	_, err = database(t.store).AsyncFlush() // a memtable has no filter, so it slows the look-up of every new key
 	return t.store.errWrite(err)
 }
 
-// writeSlice writes one batch of a checkpoint.
+// writeSlice deletes what was dropped, and writes the next rows of a checkpoint as one batch or one set of files.
 func (t *Task) writeSlice(c *checkpoint, maxBytes int) (written int, done bool, err error) {
-	err = t.write(func(batch writeBatch) (err error) {
-		done, err = c.step(t, batch, min(maxBytes, int(t.store.memTable/4)))
-		written = batch.Len()
+	if !c.started {
+		c.start(t)
+	}
+	step := func(w entryWriter, limit int) (err error) {
+		done, err = c.step(t, w, min(maxBytes, limit))
+		written = w.Len()
 		return err
-	})
+	}
+	if !c.large || maxBytes < t.store.minFile {
+		err = t.write(func(batch writeBatch) error {
+			return cmp.Or(t.deleteDropped(batch), step(batch, int(t.store.memTable/4)))
+		})
+		return written, done, err
+	}
+	if t.hasDropped() {
+		if err := t.write(t.deleteDropped); err != nil {
+			return 0, false, err
+		}
+	}
+	err = t.ingest(func(files entryWriter) error { return step(files, maxIngestBytes) })
 	return written, done, err
 }
 
-func (c *checkpoint) step(t *Task, batch writeBatch, maxBytes int) (done bool, err error) {
-	t.eachFamily(func(ts *Tables) {
-		err = errors.Join(err, ts.deleteDropped(batch))
-	})
-	if err != nil {
-		return false, err
+// start sorts the dirty rows.
+func (c *checkpoint) start(task *Task) {
+	c.rest, c.started = nil, true
+	size := int64(0)
+	for _, t := range c.tables {
+		if t.dirty == 0 {
+			continue
+		}
+		size += int64(t.dirty) * (8*int64(t.width) + int64(max(t.arena.used-t.arena.dead, 0)/t.idx.used))
+		for slots := sortDirty(t); len(slots) > 0; {
+			p := t.Partition(slots[0])
+			n := sort.Search(len(slots), func(i int) bool { return t.Partition(slots[i]) > p })
+			c.rest, slots = append(c.rest, run{t, p, slots[:n]}), slots[n:]
+		}
 	}
-	for len(c.tables) > 0 {
-		finished, err := c.writeTable(c.tables[0], batch, maxBytes)
-		if err != nil || !finished {
+	slices.SortFunc(c.rest, func(a, b run) int {
+		return cmp.Or(cmp.Compare(a.partition, b.partition), bytes.Compare(a.table.family.prefix, b.table.family.prefix), cmp.Compare(a.table.ns, b.table.ns))
+	})
+	c.large = task.store.worthFiles(size, len(task.partitions))
+}
+
+// step writes rows until w holds maxBytes, and after the last row the positions.
+func (c *checkpoint) step(t *Task, w entryWriter, maxBytes int) (done bool, err error) {
+	for len(c.rest) > 0 {
+		if finished, err := c.writeRun(&c.rest[0], w, maxBytes); err != nil || !finished {
 			return false, err
 		}
-		c.tables, c.rest, c.started = c.tables[1:], nil, false
-		if batch.Len() >= maxBytes && len(c.tables) > 0 {
+		if c.rest = c.rest[1:]; w.Len() >= maxBytes && len(c.rest) > 0 {
 			return false, nil
 		}
 	}
 	for p, position := range c.positions {
-		if err := t.writePosition(batch, p, position); err != nil {
+		if err := t.writePosition(w, p, position); err != nil {
 			return false, err
 		}
 	}
 	return true, nil
 }
 
-// writeTable writes dirty rows of a table until the batch is full.
-func (c *checkpoint) writeTable(t *Table, batch writeBatch, maxBytes int) (finished bool, err error) {
+// writeRun takes rows from a run until w holds maxBytes.
+func (c *checkpoint) writeRun(r *run, w entryWriter, maxBytes int) (finished bool, err error) {
+	t := r.table
 	if t.family.by[t.ns] != t {
 		return true, nil // dropped since
 	}
-	if !c.started && t.dirty > 0 {
-		c.rest, c.started = sortDirty(t), true
-	}
-	for len(c.rest) > 0 {
-		if len(c.rest)%PrefetchRows == 0 {
-			t.Prefetch(c.rest[:PrefetchRows])
+	c.key = t.family.appendEntryKey(c.key[:0], r.partition, t.ns, nil)
+	for n, prefix := 0, len(c.key); len(r.slots) > 0; n++ {
+		if n%PrefetchRows == 0 {
+			t.Prefetch(r.slots[:min(len(r.slots), PrefetchRows)])
 		}
-		slot := c.rest[0]
-		c.rest = c.rest[1:]
-		if err := c.writeRow(t, (slot-rowHeader)/t.width, batch); err != nil {
+		id := (r.slots[0] - rowHeader) / t.width
+		c.key, r.slots = c.key[:prefix], r.slots[1:]
+		if err := c.writeRow(t, id, w); err != nil {
 			return false, err
 		}
-		if batch.Len() >= maxBytes && len(c.rest) > 0 {
+		if w.Len() >= maxBytes && len(r.slots) > 0 {
 			return false, nil
 		}
 	}
@@ -186,21 +227,22 @@ func (c *checkpoint) writeTable(t *Table, batch writeBatch, maxBytes int) (finis
 	return true, nil
 }
 
-func (c *checkpoint) writeRow(t *Table, id uint32, batch writeBatch) error {
+// writeRow writes a row of the run whose prefix is in c.key.
+func (c *checkpoint) writeRow(t *Table, id uint32, w entryWriter) error {
 	row := t.row(id)
-	if row[rowMeta]&flagDirty == 0 {
-		return nil // freed since
+	if row[rowMeta]&flagSorted == 0 {
+		return nil // freed since; a key that has taken the row is newer than the positions, and out of order
 	}
-	c.key = t.appendKey(t.family.appendEntryKey(c.key[:0], rowPartition(row[rowMeta]), t.ns, nil), row)
+	c.key = t.appendKey(c.key, row)
 	t.clean(row)
 	if row[rowMeta]&flagLive == 0 {
 		t.release(id)
-		return batch.Delete(c.key, nil)
+		return w.Delete(c.key, nil)
 	}
 	row[rowMeta] |= flagDisk
 	t.onDisk = true
 	c.value = t.appendValue(c.value[:0], row)
-	return batch.Set(c.key, c.value, nil)
+	return w.Set(c.key, c.value, nil)
 }
 
 // prune detaches a table that has no rows left: live, dead or on disk.
@@ -209,6 +251,22 @@ func (t *Table) prune() {
 		t.family.detach(t)
 		t.family.recycle(t)
 	}
+}
+
+// hasDropped reports whether deleteDropped may have something to delete.
+func (t *Task) hasDropped() (found bool) {
+	t.eachFamily(func(ts *Tables) {
+		found = found || len(ts.toDelete) > 0
+		for _, over := range ts.swept {
+			found = found || over
+		}
+	})
+	return found
+}
+
+func (t *Task) deleteDropped(batch writeBatch) (err error) {
+	t.eachFamily(func(ts *Tables) { err = errors.Join(err, ts.deleteDropped(batch)) })
+	return err
 }
 
 // deleteDropped deletes the namespaces dropped by committed epochs, in ranges that span no existing
@@ -253,13 +311,23 @@ func (ts *Tables) anyBetween(from, to int64) bool {
 
 // write fills and applies one batch.
 func (t *Task) write(fill func(writeBatch) error) error {
-	t.disk.close()
+	t.disk.invalidate()
+	t.flushed = false
 	batch := database(t.store).NewBatch()
 	defer batch.Close()
-	if err := errors.Join(t.writeMeta(batch), fill(batch)); err != nil {
+	if err := errors.Join(t.writeMeta(batch, t.partitions), fill(batch)); err != nil {
 		return t.store.errWrite(t.store.health.fail(err))
 	}
 	return t.store.apply(batch)
+}
+
+// flush waits until the memtables hold nothing of the task's partitions.
+func (t *Task) flush() (err error) {
+	if !t.flushed {
+		err = t.store.Flush()
+		t.flushed = err == nil
+	}
+	return err
 }
 
 // apply writes a batch. After an error memory and disk may disagree, so the store stops writing.

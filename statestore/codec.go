@@ -59,6 +59,9 @@ func appendPartition(dst []byte, partition int32) []byte {
 	return binary.BigEndian.AppendUint32(dst, uint32(partition))
 }
 
+// keyPartition returns the partition of a key in Pebble.
+func keyPartition(key []byte) int32 { return int32(binary.BigEndian.Uint32(key)) }
+
 // recordKey is a parsed key. user aliases the input.
 type recordKey struct {
 	operator []byte

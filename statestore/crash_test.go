@@ -21,11 +21,12 @@ import (
 // give the state of the end.
 func TestCrashLeavesAnEpochPrefix(t *testing.T) {
 	for _, slice := range []int{1 << 20, 3000} {
-		t.Run(fmt.Sprint("slice ", slice), func(t *testing.T) { crashes(t, newRand(t), slice) })
+		t.Run(fmt.Sprint("slice ", slice), func(t *testing.T) { crashes(t, newRand(t), slice, minFileBytes, 8) })
 	}
+	t.Run("files and batches", func(t *testing.T) { crashes(t, newRand(t), 3000, 300, 40) })
 }
 
-func crashes(t *testing.T, rng *rand.Rand, slice int) {
+func crashes(t *testing.T, rng *rand.Rand, slice, minFile, every int) {
 	fsys := vfstest.NewMem()
 	var mu sync.Mutex
 	var clones []*vfstest.Mem
@@ -39,8 +40,8 @@ func crashes(t *testing.T, rng *rand.Rand, slice int) {
 		if !op.Changes() {
 			return nil
 		}
-		if changes%8 == 0 { // one of every eight, so that no seed has too few
-			cutAt = changes + 1 + cutRng.IntN(8)
+		if changes%every == 0 { // one of each stretch, so that no seed has too few
+			cutAt = changes + 1 + cutRng.IntN(every)
 		}
 		if changes++; changes == cutAt {
 			clones = append(clones, fsys.CrashClone(cutRng))
@@ -48,6 +49,7 @@ func crashes(t *testing.T, rng *rand.Rand, slice int) {
 		return nil
 	})
 	s := openStore(t, fsys)
+	s.minFile = minFile
 	log := &changelog{records: map[int32][]logRecord{}}
 	all := []int32{0, 1, 2, 3, 4, 5}
 	a := &actor{t: t, rng: rng, task: restoreTask(t, s, all, log), m: newModel()}
@@ -94,6 +96,7 @@ func checkClone(t *testing.T, a *actor, clone *vfstest.Mem, log *changelog, hist
 	t.Helper()
 	s := openStore(t, clone)
 	defer s.Close()
+	mustHaveNoTemporary(t, clone)
 	all := []int32{0, 1, 2, 3, 4, 5}
 	task, err := s.Task(all)
 	if err != nil {
@@ -105,7 +108,7 @@ func checkClone(t *testing.T, a *actor, clone *vfstest.Mem, log *changelog, hist
 	pos, _ := task.Position(0)
 	for _, p := range all {
 		other, _ := task.Position(p)
-		if other.Epoch != pos.Epoch || string(other.Meta) != string(pos.Meta) {
+		if other.Epoch != pos.Epoch || exact && string(other.Meta) != string(pos.Meta) {
 			t.Fatalf("partition %d is at epoch %d, partition 0 at %d", p, other.Epoch, pos.Epoch)
 		}
 	}

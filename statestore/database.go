@@ -15,12 +15,17 @@ type pebbleCache interface {
 	Unref()
 }
 
-// writeBatch is a *pebble.Batch.
-type writeBatch interface {
+// entryWriter is a writeBatch or *sortedFiles.
+type entryWriter interface {
 	Set(key, value []byte, _ *pebble.WriteOptions) error
 	Delete(key []byte, _ *pebble.WriteOptions) error
+	Len() int // in bytes
+}
+
+// writeBatch is a *pebble.Batch.
+type writeBatch interface {
+	entryWriter
 	DeleteRange(start, end []byte, _ *pebble.WriteOptions) error
-	Len() int
 	Commit(*pebble.WriteOptions) error
 }
 

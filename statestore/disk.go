@@ -53,9 +53,10 @@ func (t *Task) failRead(err error) error {
 // diskReader is a task's view of Pebble. Its iterator must not outlive the task's next write, and ends
 // with the epoch, since it keeps files and memtables alive.
 type diskReader struct {
-	iter   iterator
-	key    []byte // the last one that get was asked for
-	absent bool   // it was not found; a Put often follows its Get
+	direct directReader
+	iter   iterator // for the keys that direct declines
+	key    []byte   // the last one that get was asked for
+	absent bool     // it was not found; a Put often follows its Get
 	misses []miss
 }
 
@@ -64,6 +65,22 @@ func (d *diskReader) close() {
 		_ = d.iter.Close() // get has reported its errors
 	}
 	d.iter, d.absent = nil, false
+}
+
+func (d *diskReader) endEpoch() {
+	d.close()
+	d.direct.endEpoch()
+}
+
+// invalidate must precede each write of the task.
+func (d *diskReader) invalidate() {
+	d.close()
+	d.direct.dropList()
+}
+
+func (d *diskReader) free() {
+	d.close()
+	d.direct.free()
 }
 
 // get returns the value of a key on disk, or nil. It is valid until the next get.
@@ -79,6 +96,11 @@ func (t *Table) get(partition int32, key []byte) (value []byte, err error) {
 	if d.key = d.key[:copy(d.key, d.key[last:])]; again {
 		return nil, nil
 	}
+	task.misses++
+	if value, answered := d.direct.get(task, partition, d.key); answered {
+		d.absent = value == nil
+		return value, nil
+	}
 	if d.iter == nil {
 		task.budget.reading.Store(true)
 		// Most keys that are not in memory are new, and only the last level's filters can say so.
@@ -86,7 +108,6 @@ func (t *Table) get(partition int32, key []byte) (value []byte, err error) {
 			return nil, task.failRead(err)
 		}
 	}
-	task.misses++
 	if d.absent = !d.iter.SeekPrefixGE(d.key); d.absent {
 		err = d.iter.Error()
 	} else {

@@ -139,6 +139,7 @@ func (t *Table) keepYounger(age uint32, n int) {
 	}
 	t.next, t.live = 0, n
 	var buf [inlineKey]byte
+	evicted := make([]uint64, 0, PrefetchRows)
 	for id := range rows {
 		row := from[id*t.width:][:t.width]
 		if row[rowMeta]&flagLive == 0 {
@@ -146,13 +147,17 @@ func (t *Table) keepYounger(age uint32, n int) {
 		}
 		hash := xxh3.Hash(t.keyBytes(row, &buf))
 		if t.family.view.task.age(row) >= age {
-			t.filter.add(hash)
+			if evicted = append(evicted, hash); len(evicted) == cap(evicted) {
+				t.filter.add(evicted)
+				evicted = evicted[:0]
+			}
 			continue
 		}
 		copy(t.row(t.next), row)
 		t.idx.add(uint32(hash), t.next)
 		t.next++
 	}
+	t.filter.add(evicted)
 }
 
 // dropSpares frees the memory pooled for new windows.

@@ -134,8 +134,8 @@ type miss struct {
 	key0      uint64
 }
 
-// loadMisses reads the selected keys that are not in memory. In Pebble's order one iterator finds them
-// in half the time. scratch must be as long as sel.
+// loadMisses reads the selected keys that are not in memory. In Pebble's order, neighbors share their
+// files and blocks. scratch must be as long as sel.
 func (t *Table) loadMisses(k *Keys, sel []int32, scratch []Slot) error {
 	task := t.family.view.task
 	key := func(row int32) []byte { return k.Data[k.Off[row]:k.Off[row+1]] }
@@ -145,11 +145,17 @@ func (t *Table) loadMisses(k *Keys, sel []int32, scratch []Slot) error {
 			t.prefetch(k.Hash, sel[j:], scratch[j:])
 		}
 		p := makeProbe(k.Partition[i], key(i), k.Hash[i])
-		if _, found := t.find(&p); !found && !t.filter.excludes(k.Hash[i]) {
+		if _, found := t.find(&p); !found {
 			misses = append(misses, miss{k.Partition[i], i, p.key0})
 		}
 	}
-	task.disk.misses = misses
+	n := 0
+	for _, m := range misses { // in a loop of its own, the filter's loads overlap
+		if misses[n] = m; !t.filter.excludes(k.Hash[m.row]) {
+			n++
+		}
+	}
+	task.disk.misses, misses = misses, misses[:n]
 	compare := func(a, b miss) int {
 		switch {
 		case a.partition != b.partition:

@@ -34,9 +34,15 @@ func (f *keyFilter) excludes(hash uint64) bool {
 	return least != 0
 }
 
-// add adds a key, for which there must be room.
-func (f *keyFilter) add(hash uint64) {
-	if f.excludes(hash) {
+// add adds up to PrefetchRows keys, for which there must be room. It overwrites the hashes.
+func (f *keyFilter) add(hashes []uint64) {
+	n := 0
+	for _, hash := range hashes { // see prefetch.go
+		if hashes[n] = hash; f.excludes(hash) {
+			n++
+		}
+	}
+	for _, hash := range hashes[:n] {
 		word, mask := filterBits(hash, f.parts[len(f.parts)-1])
 		*word |= mask
 		f.room--

@@ -46,15 +46,16 @@ func (t *Task) Assembling() bool {
 	return false
 }
 
-// SetMeta replaces the Meta of a partition's position, and keeps the slice. It is stored with the task's next write of any
-// kind, so it can describe the rows that eviction or an unfinished checkpoint has written ahead of the position.
+// SetMeta replaces the Meta of a partition's position, and keeps the slice. It is stored with the next write of any kind
+// to the partition, so it can describe the rows that eviction or an unfinished checkpoint has written ahead of the position.
 func (t *Task) SetMeta(partition int32, meta []byte) { t.meta[partition] = meta }
 
-// writeMeta adds the positions whose Meta has changed to a batch.
-func (t *Task) writeMeta(batch writeBatch) error {
-	for partition, meta := range t.meta {
-		if p, ok := t.positions[partition]; ok && !bytes.Equal(p.Meta, meta) {
-			if err := t.writePosition(batch, partition, p); err != nil {
+// writeMeta writes the positions of some partitions again, if their Meta has changed.
+func (t *Task) writeMeta(w entryWriter, partitions []int32) error {
+	for _, partition := range partitions {
+		meta, set := t.meta[partition]
+		if p, ok := t.positions[partition]; ok && set && !bytes.Equal(p.Meta, meta) {
+			if err := t.writePosition(w, partition, p); err != nil {
 				return err
 			}
 		}
@@ -62,11 +63,11 @@ func (t *Task) writeMeta(batch writeBatch) error {
 	return nil
 }
 
-// writePosition adds a position to a batch, with the partition's latest Meta.
-func (t *Task) writePosition(batch writeBatch, partition int32, p Position) error {
+// writePosition writes a position, with the partition's latest Meta.
+func (t *Task) writePosition(w entryWriter, partition int32, p Position) error {
 	p.Meta = t.meta[partition]
-	t.positions[partition] = p // if the batch fails, the store writes no more
-	return batch.Set(append(appendPartition(nil, partition), positionMark), appendPosition(nil, p), nil)
+	t.positions[partition] = p // if the write fails, the store writes no more
+	return w.Set(append(appendPartition(nil, partition), positionMark), appendPosition(nil, p), nil)
 }
 
 // The record of a position in Pebble: version(1)=1, offset(8), epoch(8),

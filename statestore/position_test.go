@@ -8,6 +8,11 @@ import (
 
 // Rows that were evicted after a checkpoint are on the disk under its position, so its Meta must be theirs.
 func TestMetaIsStoredWithEvictedRows(t *testing.T) {
+	t.Run("batch", func(t *testing.T) { metaIsStored(t, minFileBytes) })
+	t.Run("files", func(t *testing.T) { metaIsStored(t, 0) })
+}
+
+func metaIsStored(t *testing.T, minFile int) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -17,6 +22,7 @@ func TestMetaIsStoredWithEvictedRows(t *testing.T) {
 	store, err := Open(Options{FS: vfstest.NewMem(), Dir: "/s", Identity: Identity{Pipeline: "p", Partitions: 1}, MemoryBytes: 1 << 20})
 	must(err)
 	defer store.Close()
+	store.minFile = minFile
 	task, err := store.Task([]int32{0})
 	must(err)
 	must(task.Load())

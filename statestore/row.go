@@ -46,6 +46,7 @@ const (
 
 	flagLoaded = 1 << 59 // read from Pebble and not written since; see unshareBlobs
 	flagBlind  = 1 << 60 // written in the open epoch without asking Pebble, which may hold the key
+	flagSorted = 1 << 63 // has had its key since sortDirty last saw it
 )
 
 // maxPartitions is the number of partitions that meta can represent.

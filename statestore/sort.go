@@ -32,7 +32,7 @@ func (s *Sorter) Sort(t *Table) []Slot {
 }
 
 // sortDirty returns the slots of all dirty rows by (partition, key), as Pebble orders
-// them.
+// them. It gives them flagSorted.
 func sortDirty(t *Table) []Slot {
 	var s Sorter // its memory is outside the budget, and a checkpoint can last long
 	return s.result(t, s.sort(t, flagDirty, false))
@@ -40,13 +40,14 @@ func sortDirty(t *Table) []Slot {
 
 // sort returns refs of the rows that have a flag, by (key, partition) or by (partition, key).
 func (s *Sorter) sort(t *Table, flag uint64, keyFirst bool) []uint64 {
-	n := t.live
+	n, mark := t.live, uint64(0)
 	if flag == flagDirty {
-		n = t.dirty
+		n, mark = t.dirty, flagSorted
 	}
 	s.refs = slices.Grow(s.refs[:0], n)
 	for id := range t.next {
 		if meta := t.rows[id*t.width+rowMeta]; meta&flag != 0 {
+			t.rows[id*t.width+rowMeta] = meta | mark
 			s.refs = append(s.refs, uint64(rowPartition(meta))<<32|uint64(id))
 		}
 	}

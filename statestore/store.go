@@ -27,6 +27,7 @@ import (
 	"path"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -46,6 +47,7 @@ const (
 	// formatVersion pins Pebble's file format, so that a library upgrade does not make a
 	// directory unreadable for the previous release.
 	formatVersion = pebble.FormatValueSeparation
+	filterPolicy  = bloom.FilterPolicy(10) // bits per key
 
 	defaultMemory = 256 << 20
 )
@@ -91,6 +93,8 @@ type Store struct {
 	forked bool  // see Fork
 	// memTable is the size of one Pebble memtable.
 	memTable uint64
+	minFile  int          // minFileBytes, except in tests
+	files    atomic.Int64 // numbers the sortedFiles
 
 	mu sync.Mutex
 	// owned is guarded by mu: the task that owns each partition.
@@ -122,7 +126,7 @@ func Open(o Options) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("state directory %s: %w", o.Dir, err)
 	}
-	s := &Store{lock: lock, fs: o.FS, dir: o.Dir, total: o.Identity.Partitions, memTable: o.MemTableBytes, owned: map[int32]*Task{},
+	s := &Store{lock: lock, fs: o.FS, dir: o.Dir, total: o.Identity.Partitions, memTable: o.MemTableBytes, minFile: minFileBytes, owned: map[int32]*Task{},
 		health: newHealth(o.Logger, o.Fatal), budget: o.Budget, blocks: o.Budget.blocks.open(o.Budget.size.Load(), o.MemTableBytes)}
 	if err := s.open(o); err != nil {
 		s.budget.blocks.close(s.memTable)
@@ -153,7 +157,7 @@ func (s *Store) openDatabase(o Options) (err error) {
 func databaseOptions(s *Store, scheduler pebble.CompactionScheduler) *pebble.Options {
 	const never = 1 << 20 // see stalled
 	o := &pebble.Options{
-		FS:                          backoffFS{pebblefs.New(s.fs), s.health},
+		FS:                          backoffFS{bufferedFS{pebblefs.New(s.fs)}, s.health},
 		Cache:                       s.blocks.(*pebble.Cache),
 		DisableWAL:                  true,
 		MemTableSize:                s.memTable,
@@ -163,7 +167,7 @@ func databaseOptions(s *Store, scheduler pebble.CompactionScheduler) *pebble.Opt
 		Logger:                      s.health,
 		EventListener:               &pebble.EventListener{BackgroundError: s.health.background, DataCorruption: s.health.corrupted},
 	}
-	o.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // the other levels inherit it
+	o.Levels[0].FilterPolicy = filterPolicy // the other levels inherit it
 	o.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionNone })
 	o.Experimental.ReadSamplingMultiplier = -1          // random reads would trigger compactions without end
 	o.Experimental.EnableColumnarBlocks = inVirtualTime // otherwise blocks of rows, which are cheaper to write and to open
@@ -203,6 +207,7 @@ func (s *Store) TaskWithin(budget *Budget, partitions []int32) (*Task, error) {
 func (s *Store) release(t *Task) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	t.disk.free()
 	for _, p := range t.partitions {
 		delete(s.owned, p)
 	}
@@ -283,7 +288,7 @@ func (s *Store) Close() error {
 	}
 	s.closed = true
 	for _, t := range s.owned {
-		t.disk.close()
+		t.disk.free()
 	}
 	err := s.db.Close()
 	s.budget.blocks.close(s.memTable)

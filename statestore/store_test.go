@@ -254,6 +254,7 @@ func TestCheckpointOnADiskThatRefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.minFile = 1 << 30 // files would fail at once; see TestFaultsOfAnIngestion
 	log := &changelog{records: map[int32][]logRecord{}}
 	task := restoreTask(t, s, []int32{0}, log)
 	value := make([]byte, 1<<20)

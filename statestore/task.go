@@ -56,6 +56,8 @@ type Task struct {
 
 	derived    bool        // there are no epochs; see View.Scratch
 	checkpoint *checkpoint // running, or nil
+	broken     error       // rows were taken for written and are not, so no epoch may commit
+	flushed    bool        // every batch that has written to its partitions is durable
 	used       usage       // bytes of the budget
 	restoring  bool        // existing state is being charged; see charge
 	overdraws  bool        // see Overdraw
@@ -216,12 +218,12 @@ func (t *Task) Abort() {
 		v.charged = 0
 	}
 	t.abortSweeps()
-	t.failed = nil
+	t.failed = t.broken
 	t.endEpoch()
 }
 
 func (t *Task) endEpoch() {
-	t.disk.close()
+	t.disk.endEpoch()
 	t.leastUsed = math.MaxInt64
 	clear(t.touched)
 	clear(t.created)

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// flusher syncs checkpoints in the background, so that tasks never wait for the disk.
+// flusher syncs small checkpoints in the background, so that tasks do not wait for the disk.
 type flusher struct {
 	store *statestore.Store
 	want  wait.Signal // a flush of everything written so far
