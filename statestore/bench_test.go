@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"runtime/debug"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -212,4 +214,28 @@ func BenchmarkSpill(b *testing.B) {
 		b.ReportMetric(float64(s.DiskBytes())/size, "bytes/key")
 		must(b, s.Close())
 	}
+}
+
+// BenchmarkGrowth fills a new table from memory that the process has yet to touch, in epochs of 64 batches.
+func BenchmarkGrowth(b *testing.B) {
+	batches, slots, sel := benchBatches(1<<20, false), make([]Slot, benchRows), make([]int32, benchRows)
+	for i := range sel {
+		sel[i] = int32(i)
+	}
+	var spent time.Duration
+	for b.Loop() {
+		s, task := benchTask(b)
+		family, err := task.View("op").Paged(0, Layout{Words: 3})
+		debug.FreeOSMemory()
+		began := cpu()
+		for epoch := range slices.Chunk(batches, 64) {
+			for _, k := range epoch {
+				must(b, err, family.At(0).Upsert(k, sel, slots))
+			}
+			task.Commit()
+		}
+		spent += cpu() - began
+		must(b, s.Close())
+	}
+	b.ReportMetric(float64(spent)/float64(b.N<<20), "cpu-ns/row")
 }

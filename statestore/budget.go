@@ -31,6 +31,7 @@ const (
 	resident                // tables that must fit
 	derived                 // Charge and Scratch, which only the operator can free
 	filters                 // see keyFilter
+	slack                   // unused capacity of rows, which is not part of the total; see slab.go
 	holdings
 )
 
@@ -95,6 +96,11 @@ func (b *Budget) tableBytes() float64 {
 		limit -= limit / 4
 	}
 	return float64(limit)
+}
+
+// freeBytes returns the part of tableBytes that is neither in use nor slack. It can be negative.
+func (b *Budget) freeBytes() float64 {
+	return b.tableBytes() - float64(b.used.total()+b.used[slack].Load())
 }
 
 func (b *Budget) share(operator string) *usage {
@@ -231,7 +237,7 @@ func (v *View) EpochFull() bool {
 	t := v.task
 	used, limit := t.budget.MemoryBytes()
 	t.leastUsed = min(t.leastUsed, used) // ending the epoch frees only what it has added
-	return limit == 0 || used > max(limit, t.leastUsed+limit/16) || t.full != nil && t.full()
+	return limit == 0 || used > max(int64(t.budget.tableBytes()), t.leastUsed+limit/16) || t.full != nil && t.full()
 }
 
 // portion returns how many rows to handle at once: n, or very few under a budget of 0.

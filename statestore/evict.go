@@ -15,6 +15,7 @@ func (t *Task) Evict() error {
 	if t.Changed() {
 		return errOpenEpoch
 	}
+	defer t.trimSlack()
 	keep, due := t.budget.evictionLevel(t)
 	if !due {
 		return nil
@@ -119,7 +120,7 @@ func (t *Table) shrink(age uint32) {
 	}
 	t.family.evictions++
 	t.keepYounger(age, kept)
-	t.free, t.undo, t.order = nil, nil, nil
+	t.free, t.undo, t.images, t.order = nil, nil, nil, nil
 	t.compact()
 	_ = t.account() // only growth can fail, and the next write will
 	t.prune()
@@ -127,14 +128,13 @@ func (t *Table) shrink(age uint32) {
 
 // keepYounger leaves the n rows below an age in the table, and adds the others to its filter.
 //
-// A table that keeps a good part of its rows will soon be as large again. It keeps its memory too, and
-// is charged for the spare rows as it uses them. A copy would need as much again, and make garbage.
+// Most tables will soon be as large again, so the slab stays, with more slack.
 func (t *Table) keepYounger(age uint32, n int) {
-	from, rows, words := t.rows, t.next, (n+n/4)*int(t.width)
-	if words <= cap(from) && 2*words > cap(from) && n < t.idx.limit {
-		t.rows = from[:words]
+	from, rows := t.rows, t.next
+	t.setRows(from[:n*int(t.width)])
+	if 3*n > t.idx.limit {
 		t.idx.clear()
-	} else if t.rows, t.idx = make([]uint64, words), (index{}); n > 0 {
+	} else if t.idx = (index{}); n > 0 {
 		t.idx.reserve(n)
 	}
 	t.next, t.live = 0, n
@@ -171,7 +171,7 @@ func (t *Task) dropSpares() {
 
 func (ts *Tables) dropSpares() {
 	for _, spare := range ts.spare {
-		ts.view.uncharge(ts.holding, spare.size)
+		spare.discard()
 	}
 	ts.spare, ts.large = nil, 0
 }

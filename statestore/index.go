@@ -19,7 +19,9 @@ type index struct {
 const minIndex = 16
 
 func (x *index) init(size int) {
+	collectFor(8 * size)
 	x.entries = make([]uint64, size)
+	clear(x.entries) // a fresh page that is read before it is written faults twice
 	x.mask = uint32(size - 1)
 	x.limit = size / 2
 	x.used = 0

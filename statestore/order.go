@@ -42,7 +42,10 @@ func (b bound) compare(other bound) int {
 	return cmp.Compare(b.partition, other.partition)
 }
 
-const maxChunk = 256
+const (
+	maxChunk   = 256
+	orderBytes = 12 // per row, in chunks that are two thirds full
+)
 
 // newOrder sorts the table's live rows.
 func newOrder(t *Table, together bool) *order {

@@ -60,9 +60,9 @@ func (t *Table) prefetchTouched(undo []uint64) {
 		return
 	}
 	var slots [PrefetchRows]Slot
-	n, stride := 0, t.undoStride()
-	for ; n < len(slots) && n*stride < len(undo); n++ {
-		slots[n] = uint32(undo[n*stride+undoID])*t.width + rowHeader
+	n := min(len(undo), len(slots))
+	for i, entry := range undo[:n] {
+		slots[i] = uint32(entry)*t.width + rowHeader
 	}
 	t.Prefetch(slots[:n])
 }

@@ -31,29 +31,6 @@ func (t *Table) alloc() (id uint32, err error) {
 	return id, nil
 }
 
-// growRows makes room for more rows. It first uses what an eviction has left spare, a little at a time.
-func (t *Table) growRows() {
-	if words := len(t.rows) + int(t.width)*(1+int(t.next)/16); words <= cap(t.rows) {
-		t.rows = t.rows[:words]
-		return
-	}
-	t.rows = t.grow(t.rows, int(t.width), 8)
-}
-
-// grow returns a larger copy of a slab of records that have width words each. It doubles the slab
-// while that is small or memory is plentiful, since adding a quarter copies every record four times.
-func (t *Table) grow(slab []uint64, width, least int) []uint64 {
-	n := len(slab) / width
-	if used, limit := t.family.view.task.budget.MemoryBytes(); n < 1<<16 || used+8*int64(len(slab)) < limit/4 {
-		n *= 2
-	} else {
-		n += n / 4
-	}
-	grown := make([]uint64, max(n, least)*width)
-	copy(grown, slab)
-	return grown
-}
-
 // fill assigns a key to a free row, which starts dead and zeroed.
 func (t *Table) fill(id uint32, p *probe) {
 	row := t.row(id)

@@ -23,7 +23,7 @@ func NewScratch(partitions int32) *View {
 
 // MemoryBytes returns the memory that the view holds, including what it has counted with Charge.
 func (v *View) MemoryBytes() (bytes int64) {
-	for _, used := range v.used {
+	for _, used := range v.used[:slack] {
 		bytes += used
 	}
 	return bytes

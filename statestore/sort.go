@@ -51,6 +51,7 @@ func (s *Sorter) sort(t *Table, flag uint64, keyFirst bool) []uint64 {
 			s.refs = append(s.refs, uint64(rowPartition(meta))<<32|uint64(id))
 		}
 	}
+	collectFor(12 * (n - cap(s.spare))) // with the result
 	s.spare = slices.Grow(s.spare[:0], len(s.refs))[:len(s.refs)]
 	if keyFirst {
 		s.byKey(t, s.refs, 0)

@@ -71,7 +71,7 @@ func (t *Task) sweep(fn recordFunc) error {
 	}
 	left := sweepRows
 	for _, table := range t.touched {
-		left += 2 * len(table.undo) / table.undoStride()
+		left += 2 * len(table.undo)
 	}
 	left = t.budget.portion(left)
 	for _, s := range t.sweeps {

@@ -29,7 +29,7 @@ type Table struct {
 	ns     int64
 	width  uint32 // words per row, header included
 
-	rows  []uint64
+	rows  []uint64 // see slab.go
 	next  uint32   // rows below it have been used
 	free  []uint32 // reusable rows below next
 	idx   index
@@ -37,6 +37,7 @@ type Table struct {
 	live  int
 
 	undo       []uint64 // see undo.go
+	images     []uint64 // that undo refers to
 	dirty      int      // rows with flagDirty
 	order      *order   // nil until the first scan
 	onDisk     bool     // Pebble may hold keys of this namespace
@@ -54,7 +55,8 @@ type Table struct {
 type Slot = uint32
 
 // Words returns the memory that slots point into: the value of slot s is
-// Words()[s : s+Layout.Words]. It is valid until the next Upsert or Fetch.
+// Words()[s : s+Layout.Words]. It is valid until the next Upsert or Fetch, and in a family of
+// View.Paged at most until the epoch ends.
 func (t *Table) Words() []uint64 { return t.rows }
 
 // Len returns the number of keys.
@@ -220,7 +222,7 @@ func (t *Table) insert(p *probe) (at uint32, err error) {
 	t.fill(id, p)
 	row, task := t.row(id), t.family.view.task
 	if !task.derived {
-		t.save(id, row)
+		t.saveNew(id)
 	}
 	row[rowMeta] |= flagLive | uint64(task.mark)
 	t.live++
@@ -257,13 +259,22 @@ func (t *Table) Partition(s Slot) int32 { return rowPartition(t.rows[s-rowHeader
 
 // account charges the change in the table's size to the budget.
 func (t *Table) account() error {
-	size := 8*int64(len(t.rows)+cap(t.undo)+cap(t.idx.entries)) + 4*int64(cap(t.free)) + int64(t.arena.size)
+	size := 8*int64(len(t.rows)+cap(t.undo)+cap(t.images)+cap(t.idx.entries)) + 4*int64(cap(t.free)) + int64(t.arena.size)
+	if t.order != nil {
+		size += orderBytes * int64(len(t.rows)/int(t.width))
+	}
 	delta := size - t.size
 	if delta == 0 {
 		return nil
 	}
 	t.size = size
 	return t.family.view.charge(t.family.holding, delta)
+}
+
+// discard returns the table's memory to the budget.
+func (t *Table) discard() {
+	t.setRows(nil)
+	t.family.view.uncharge(t.family.holding, t.size)
 }
 
 // FindAll looks up the keys selected by sel and stores one slot per element, or 0 for a

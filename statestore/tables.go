@@ -254,17 +254,16 @@ func (ts *Tables) recycle(t *Table) {
 	t.dropFilter()
 	// Clearing a large index for a few keys would slow all windows that follow a burst.
 	worthKeeping := t.size <= smallTable || ts.large < maxLargeSpare && t.idx.limit <= 64*int(t.next)
-	worthKeeping = worthKeeping && len(t.rows) == cap(t.rows) // the budget does not know the rest
 	if len(ts.spare) < maxSpare && worthKeeping {
 		t.idx.clear()
-		spare := &Table{family: ts, rows: t.rows, free: t.free[:0], idx: t.idx, undo: t.undo[:0], arena: t.arena.emptied(), size: t.size}
+		spare := &Table{family: ts, rows: t.rows, free: t.free[:0], idx: t.idx, undo: t.undo[:0], images: t.images[:0], arena: t.arena.emptied(), size: t.size}
 		_ = spare.account() // the next write fails if the budget is exceeded
 		ts.spare = append(ts.spare, spare)
 		if spare.size > smallTable {
 			ts.large++
 		}
 	} else {
-		ts.view.uncharge(ts.holding, t.size)
+		t.discard()
 	}
 	*t = Table{family: ts, ns: t.ns, width: t.width} // the epoch's lists may still refer to it
 }
@@ -309,7 +308,8 @@ func (ts *Tables) decode(l Layout) error {
 func (t *Table) decode() error {
 	old, rows, width := t.drain(kvLayout.Blobs), t.rows, t.width
 	t.width = uint32(rowHeader + t.family.layout.Words)
-	t.rows = make([]uint64, len(rows)/int(width)*int(t.width))
+	collectFor(8 * int(t.next) * int(t.width))
+	t.setRows(make([]uint64, int(t.next)*int(t.width)))
 	for id := range t.next {
 		raw, row := rows[id*width:][:width], t.row(id)
 		copy(row, raw[:rowHeader])

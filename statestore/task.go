@@ -288,7 +288,7 @@ func (t *Task) Stats() Stats {
 		s.Namespaces++
 	})
 	for _, table := range t.touched {
-		s.Uncommitted += 8 * int64(len(table.undo))
+		s.Uncommitted += 8 * int64(len(table.undo)+len(table.images))
 	}
 	return s
 }

@@ -2,26 +2,28 @@ package statestore
 
 import "bytes"
 
-// A table's undo list holds the before-image of every row written in the open epoch:
-// [id, meta, value words...]. The epoch's first write to a row (touch) adds the record
-// and sets the row's mark.
+// A table's undo list has an entry for every row written in the open epoch: offset<<32 | id. At that
+// offset, Table.images holds the row as it was: [meta, value words...]. The epoch's first write to a row
+// (touch) adds the entry and sets the row's mark. New rows share the first image, which is all zeros.
 //
 // Blobs are not copied. The arena never overwrites committed strings, so the old refs suffice.
 
 const (
-	undoID = iota
-	undoMeta
+	undoMeta = iota
 	undoHeader
 )
 
-func (t *Table) undoStride() int { return undoHeader + int(t.width) - rowHeader }
+func (t *Table) imageWords() int { return undoHeader + int(t.width) - rowHeader }
+
+// image returns the image of an entry of the undo list.
+func (t *Table) image(entry uint64) []uint64 { return t.images[entry>>32:][:t.imageWords()] }
 
 // touch prepares a row for writing: it saves an undo record once per epoch, and revives
 // a dead row with a zeroed value.
 func (t *Table) touch(at uint32) error {
 	row := t.rows[at : at+t.width]
 	task := t.family.view.task
-	before := cap(t.undo)
+	before := cap(t.undo) + cap(t.images)
 	if mark := uint64(task.mark); row[rowMeta]&markMask != mark {
 		t.save(at/t.width, row)
 		if row[rowMeta] = row[rowMeta]&^markMask | mark; row[rowMeta]&flagLoaded != 0 {
@@ -32,25 +34,34 @@ func (t *Table) touch(at uint32) error {
 	if row[rowMeta]&flagLive == 0 {
 		t.revive(at / t.width)
 	}
-	if cap(t.undo) != before {
+	if cap(t.undo)+cap(t.images) != before {
 		return t.account()
 	}
 	return nil
 }
 
-// save appends a row's undo record.
+// save adds an existing row to the undo list.
 func (t *Table) save(id uint32, row []uint64) {
-	n, record := len(t.undo), row[rowHeader-undoHeader:]
-	if n == 0 {
+	t.saveNew(id)
+	t.undo[len(t.undo)-1] |= uint64(len(t.images)) << 32
+	image := row[rowMeta:]
+	if len(t.images)+len(image) > cap(t.images) {
+		t.images = t.grow(t.images, 4*len(image))
+	}
+	t.images = append(t.images, image...)
+}
+
+// saveNew adds a row that did not exist to the undo list.
+func (t *Table) saveNew(id uint32) {
+	if len(t.undo) == 0 {
 		task := t.family.view.task
 		task.touched = append(task.touched, t)
+		t.images = append(t.images[:0], make([]uint64, t.imageWords())...)
 	}
-	if n+len(record) > cap(t.undo) {
-		t.undo = t.grow(t.undo, len(record), 8)[:n]
+	if len(t.undo) == cap(t.undo) {
+		t.undo = t.grow(t.undo, 8)
 	}
-	t.undo = t.undo[:n+len(record)]
-	copy(t.undo[n:], record) // meta and the value follow each other in both
-	t.undo[n+undoID] = uint64(id)
+	t.undo = append(t.undo, uint64(id))
 }
 
 // change is what an epoch did to one key.
@@ -64,15 +75,13 @@ const (
 )
 
 // eachTouched calls fn for every row that the epoch wrote to, in the order of first
-// writes. was is its undo record.
+// writes. was is its image.
 func (t *Table) eachTouched(fn func(id uint32, was, row []uint64, what change) error) error {
-	stride := t.undoStride()
-	for n, i := 0, 0; i < len(t.undo); n, i = n+1, i+stride {
-		if n%PrefetchRows == 0 {
+	for i, entry := range t.undo {
+		if i%PrefetchRows == 0 {
 			t.prefetchTouched(t.undo[i:])
 		}
-		rec := t.undo[i : i+stride]
-		id := uint32(rec[undoID])
+		id, rec := uint32(entry), t.image(entry)
 		row := t.row(id)
 		if err := fn(id, rec, row, t.compareUndo(rec, row)); err != nil {
 			return err
@@ -119,7 +128,7 @@ func (t *Table) commitTouched() {
 		}
 		return nil
 	})
-	t.undo = t.undo[:0]
+	t.undo, t.images = t.undo[:0], t.images[:0]
 	t.created = false
 	t.commitArena()
 	_ = t.account() // only growth can fail
@@ -135,10 +144,8 @@ func (t *Table) clean(row []uint64) {
 
 // rollback restores every row to its state before the epoch.
 func (t *Table) rollback() {
-	stride := t.undoStride()
-	for i := 0; i < len(t.undo); i += stride {
-		rec := t.undo[i : i+stride]
-		id := uint32(rec[undoID])
+	for _, entry := range t.undo {
+		id, rec := uint32(entry), t.image(entry)
 		row := t.row(id)
 		was, is := rec[undoMeta]&flagLive != 0, row[rowMeta]&flagLive != 0
 		if is && !was && t.order != nil {
@@ -148,7 +155,7 @@ func (t *Table) rollback() {
 			t.spill.add(0, t.appendKey(nil, row))
 			t.spill.rough = true
 		}
-		row[rowMeta] = rec[undoMeta]
+		row[rowMeta] = row[rowMeta]&identMask | rec[undoMeta]
 		copy(row[rowHeader:], rec[undoHeader:])
 		switch {
 		case was && !is:
@@ -163,7 +170,7 @@ func (t *Table) rollback() {
 			t.release(id)
 		}
 	}
-	t.undo = t.undo[:0]
+	t.undo, t.images = t.undo[:0], t.images[:0]
 	if t.loaded {
 		t.arena.commit() // the loaded rows' strings lie among those of the epoch, which stay as garbage
 	} else {
@@ -184,14 +191,14 @@ type Changed struct {
 // and returns a view of their values before the epoch. The view supports only Words and
 // Blob and is valid until the next write to t.
 func (t *Table) Changed(dst []Changed) (was *Table, all []Changed) {
-	at := Slot(undoHeader)
+	rest := t.undo
 	_ = t.eachTouched(func(id uint32, rec, row []uint64, what change) error {
 		if what == changed || what == removed {
-			dst = append(dst, Changed{Was: at, WasLive: rec[undoMeta]&flagLive != 0, Is: id*t.width + rowHeader, IsLive: row[rowMeta]&flagLive != 0})
+			dst = append(dst, Changed{Was: Slot(rest[0]>>32) + undoHeader, WasLive: rec[undoMeta]&flagLive != 0, Is: id*t.width + rowHeader, IsLive: row[rowMeta]&flagLive != 0})
 		}
-		at += Slot(len(rec))
+		rest = rest[1:]
 		return nil
 	})
-	// An undo record ends with the same words as a row, and the old blobs are still in the arena.
-	return &Table{family: t.family, ns: t.ns, width: t.width, rows: t.undo, arena: t.arena}, dst
+	// An image ends with the same words as a row, and the old blobs are still in the arena.
+	return &Table{family: t.family, ns: t.ns, width: t.width, rows: t.images, arena: t.arena}, dst
 }
