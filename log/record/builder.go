@@ -50,7 +50,9 @@ func (b *Builder) AppendWithin(limit int, timestampMs int64, key, value []byte, 
 		return false
 	}
 	b.last = max(b.last, timestampMs)
-	b.buf = slices.Grow(b.buf, whole)
+	if whole > cap(b.buf)-at { // append would add only a quarter, and pass the limit
+		b.buf = append(make([]byte, 0, min(2*at+whole, limit)), b.buf...)
+	}
 	p := b.buf[at:cap(b.buf)]
 	prefetch(&p[0], min(whole, maxPrefetch))
 	n := putVarint(p, int64(size))
