@@ -51,8 +51,12 @@ func (s *Shard) openWriter(ctx context.Context) error {
 }
 
 func (s *Shard) newProducer(id string) commit.Writer {
-	// The buffers come on top of the budget, so they follow its size.
-	o := client.ProducerOptions{Logger: s.Logger, BufferBytes: min(max(s.Plan.Graph.Options.StateMemory/16, 16<<20), 64<<20)}
+	// The buffers come on top of the budget, so they follow its size. The changelog's open batches take as much again.
+	options := s.Plan.Graph.Options
+	o := client.ProducerOptions{Logger: s.Logger, BufferBytes: min(max(options.StateMemory/16, 4<<20), 64<<20)}
+	if batch := int(o.BufferBytes) / max(int(options.StatePartitions), 1); batch < 1<<20 {
+		o.BatchBytes = max(batch, 256<<10) - 16<<10
+	}
 	return commit.NewWriter(s.Client, client.TxnOptions{TransactionalID: id, Timeout: s.txn.Timeout(), ProducerOptions: o}, s.AtLeastOnce)
 }
 
