@@ -19,6 +19,7 @@ var heapTarget struct {
 	sync.Mutex
 	stateBytes int64 // the sum of their budgets
 	pace       pace
+	live       liveHeap
 }
 
 // usesCgo reports whether Pebble allocates its block cache outside the Go heap.
@@ -41,7 +42,12 @@ func limitHeap(stateBytes int64) {
 	heapTarget.Lock()
 	defer heapTarget.Unlock()
 	heapTarget.stateBytes += stateBytes
-	debug.SetMemoryLimit(heapLimit(heapTarget.stateBytes, uncollectableBytes(), heapTarget.pace.quiet(time.Now(), allocatedBytes())))
+	quiet := heapTarget.pace.quiet(time.Now(), allocatedBytes())
+	live, overhead := uncollectableBytes()
+	if confirmed := heapTarget.live.estimate(live); !quiet { // a quiet process may not collect again for long
+		live = confirmed
+	}
+	debug.SetMemoryLimit(heapLimit(heapTarget.stateBytes, live+overhead, quiet))
 }
 
 // A process is quiet once it has taken quietTime to allocate quietBytes.
@@ -74,16 +80,28 @@ func allocatedBytes() int64 {
 	return int64(sample[0].Value.Uint64())
 }
 
+// liveHeap estimates the live heap. A collection takes all that is allocated while it runs for live, and a
+// table that grows counts twice. So the estimate rises only once a second collection confirms it.
+type liveHeap struct{ last, before int64 }
+
+// estimate takes the result of the latest collection.
+func (h *liveHeap) estimate(marked int64) int64 {
+	if marked != h.last {
+		h.last, h.before = marked, h.last
+	}
+	return min(h.last, h.before)
+}
+
 // uncollectableBytes returns what counts against the limit and no collection can free: the live heap,
-// the gaps between its objects, stacks, and the runtime's own data.
-func uncollectableBytes() int64 {
+// and as overhead the gaps between its objects, stacks, and the runtime's own data.
+func uncollectableBytes() (live, overhead int64) {
 	samples := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/total:bytes"},
 		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/free:bytes"}, {Name: "/memory/classes/heap/released:bytes"},
 	}
 	metrics.Read(samples)
 	bytes := func(i int) int64 { return int64(samples[i].Value.Uint64()) }
-	return bytes(0) + bytes(1) - bytes(2) - bytes(3) - bytes(4)
+	return bytes(0), bytes(1) - bytes(2) - bytes(3) - bytes(4)
 }
 
 // heapLimit stays above what cannot be collected, which an epoch or the built-in log's clients can
@@ -98,7 +116,10 @@ func heapLimit(stateBytes, uncollectable int64, quiet bool) int64 {
 	}
 	limit := stateBytes + stateBytes/2 + heapAllowance
 	if usesCgo() {
-		limit -= stateBytes / 4 // the block cache
+		limit -= stateBytes/3 + 20<<20 // the block cache, memtables, and the gaps that malloc leaves
 	}
-	return max(limit, uncollectable+uncollectable/8+32<<20)
+	// Garbage gets little room while the limit can be met, and more the further it is out of reach.
+	room := uncollectable/16 + 8<<20
+	room += min(max(uncollectable-limit, 0), room+16<<20)
+	return max(limit, uncollectable+room)
 }
