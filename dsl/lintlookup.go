@@ -17,7 +17,7 @@ func (l *linter) ownTable(n *Node) {
 			feeds := func(table *Node) bool { return slices.Contains(sourcesOf(table), source) }
 			if source.Table == nil && slices.ContainsFunc(tables, feeds) {
 				l.warn(n.Pos, "own-table", "%s joins the rows of %s with a table computed from them; if the input grows after a run, earlier rows keep their results", n.Name, source.Name).Hint =
-					"to have them updated, give the rows a key with the table operator, and join the two tables"
+					"to have them updated, add regular: true"
 				return
 			}
 		}

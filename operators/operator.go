@@ -101,6 +101,9 @@ type Plan struct {
 	// Regroups declares that a keyed operator emits the table that it reads, and keeps nothing
 	// beyond an epoch.
 	Regroups bool
+	// FollowsTables declares that a keyed operator which emits a table takes its streams as tables that only grow. It
+	// gets watermarks like an operator that reads only tables, and a rebuild takes its tables from their state.
+	FollowsTables bool
 	// EmitsChanges declares that a keyed operator turns each epoch's changes of a table into a stream, in
 	// FlushEpoch. It needs none of the table's earlier rows, and the watermark is passed on after its own.
 	EmitsChanges bool

@@ -45,7 +45,7 @@ func TestJoinFaults(t *testing.T) {
 		config operatortest.Config
 		want   string
 	}{
-		{operatortest.Config{"on": ids}, "a join of two streams needs a time bound, or it would keep all rows forever; add within: 1h [join-unbounded]"},
+		{operatortest.Config{"on": ids}, "a join of two streams needs a time bound, or it would keep all rows forever; add within: 1h, or regular: true if it should keep them [join-unbounded]"},
 		{operatortest.Config{"on": operatortest.Config{"left": "id", "right": "paid"}, "within": hour}, "on compares id (string) with paid (int64); convert one, for instance set: {id: int(id)} [type-mismatch]"},
 		{operatortest.Config{"on": operatortest.Config{"left": "id"}, "within": hour}, "on has 1 columns of the left input and 0 of the right one; for instance on: {left: id, right: order_id}, or on: id if both have the name [join-on]"},
 		{operatortest.Config{"on": operatortest.Config{"columns": "id"}, "within": hour}, `unknown column "id"; expected one of paid, order_id [unknown-column]`},

@@ -56,6 +56,8 @@ func TestJoinsEmitBurstsInSteps(t *testing.T) {
 	byID, byNumber := &operators.Table{Key: []string{"id"}}, &operators.Table{Key: []string{"number"}}
 	for name, c := range map[string]operatortest.Case{
 		"streams":  {Config: operatortest.Config{"on": on, "within": operatortest.Config{"apart": "1h"}}},
+		"regular":  {Config: operatortest.Config{"on": on, "regular": true}},
+		"mixed":    {Config: operatortest.Config{"on": on, "regular": true}, Tables: []*operators.Table{nil, byNumber}},
 		"temporal": {Config: operatortest.Config{"on": on}, Tables: []*operators.Table{byID, nil}, Changes: true},
 		"lookup":   {Config: operatortest.Config{"on": on}, Tables: []*operators.Table{byID, nil}},
 		"tables":   {Config: operatortest.Config{"on": on}, Tables: []*operators.Table{byID, byNumber}, NoEventTime: true},

@@ -67,7 +67,7 @@ func TestJoinWithTableFaults(t *testing.T) {
 		want   string
 	}{
 		{"keep", "inner", nil, ""},
-		{"keep", "full", nil, "a stream-table join cannot emit unmatched table rows; use keep: left to emit unmatched stream rows [join-keep]"},
+		{"keep", "full", nil, "a stream-table join cannot emit unmatched table rows; use keep: left to emit unmatched stream rows, or add regular: true to keep all rows and get a table [join-keep]"},
 		{"within", operatortest.Config{"apart": "1h"}, nil, "a stream is joined with the table as of each row's event time, so no interval applies; remove within [join-within]"},
 		{"on", operatortest.Config{"left": "user", "right": "name"}, nil, ""},
 		{"on", operatortest.Config{"left": "page", "right": "id"}, nil, "on compares page (int64) with id (string); convert one, for instance set: {page: string(page)} [type-mismatch]"},

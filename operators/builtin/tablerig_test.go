@@ -31,10 +31,11 @@ type tableRig struct {
 	task   *statestore.Task
 	op     operators.Operator
 
-	out    rigOutput
-	offset int64
-	steps  int   // calls that were unfinished
-	peak   int64 // the most memory at the end of an epoch
+	out     rigOutput
+	offset  int64
+	steps   int   // calls that were unfinished
+	written int   // bytes of changelog in the last epoch
+	peak    int64 // the most memory at the end of an epoch
 }
 
 type rigRow struct {
@@ -140,7 +141,11 @@ func (r *tableRig) commit() {
 			r.must(err)
 		}
 		r.peak = max(r.peak, r.used())
-		r.must(r.task.Changes(func(int32, []byte, []byte) error { return nil }))
+		r.written = 0
+		r.must(r.task.Changes(func(_ int32, key, value []byte) error {
+			r.written += len(key) + len(value)
+			return nil
+		}))
 		r.task.Commit()
 		r.must(r.task.Evict())
 	}

@@ -161,7 +161,7 @@ func (t *task) tryFlush(f operators.EpochFlusher) error {
 // table have no time, so they must precede only the end of input.
 func (t *task) awaitsFlush(w int64) bool {
 	if _, flushes := t.op.(operators.EpochFlusher); flushes && w == columnar.MaxTime && t.node.Table != nil {
-		return plan.ReadsOnlyTables(t.node)
+		return plan.ReadsOnlyTables(t.node) || t.node.Op.FollowsTables
 	}
 	return t.node.Op.EmitsChanges || t.node.Op.ByCommit
 }

@@ -19,6 +19,7 @@ type drawer struct {
 	ids   int64
 
 	relational bool // see drawRelational
+	regular    bool // see drawRegularJoin
 }
 
 // draw draws a scenario in which one worker at a time runs the pipeline.
@@ -49,9 +50,12 @@ func (d *drawer) drawRest() {
 	d.evaluate()
 	d.ports = d.model(len(d.history))
 	for range 1 + d.IntN(6) {
-		if d.relational && d.oneIn(2) {
+		switch {
+		case d.relational && d.oneIn(2):
 			d.drawRelational()
-		} else {
+		case d.regular && d.oneIn(2):
+			d.try(8, d.drawRegularJoin)
+		default:
 			d.drawNode()
 		}
 	}

@@ -12,6 +12,9 @@ func (d *drawer) drawEdits() {
 	if behindTables {
 		kinds = []func(int){d.insertTableStep, d.changeTableStep, d.changeTableStep, d.removeTableStep, d.changeOuter, d.addTableSink, d.moveTableSink,
 			d.readHeldColumn, d.retypeHeldColumn}
+		if d.regular {
+			kinds = append(kinds, d.changeRegularJoin, d.changeRegularJoin)
+		}
 		if d.relational {
 			kinds = append(kinds, d.mergeTable, d.mergeTable, d.mergeTable)
 		}

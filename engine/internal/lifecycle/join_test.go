@@ -16,6 +16,7 @@ type join struct {
 	within       *[2]int64  // before and after; only between streams
 	where        *[2]string // a left column that must not exceed a right one
 	lateness     int64
+	regular      bool
 	endless      bool   // the pipeline never reaches the end of its input
 	side         string // the column that names the inputs of a result, if it has one
 }
@@ -28,6 +29,9 @@ func (j join) String() string {
 	if j.where != nil {
 		s += fmt.Sprintf(", where: %s <= %s%s", j.where[left], j.prefix, j.where[right])
 	}
+	if j.regular {
+		s += ", regular: true"
+	}
 	if j.lateness > 0 {
 		s += ", lateness: " + duration(j.lateness)
 	}
@@ -35,6 +39,7 @@ func (j join) String() string {
 }
 
 func (j join) apply(in ...relation) relation {
+	in = j.withRowIDs(in)
 	out := in[left].keyedOutput()
 	out.lineage = out.and(in[right].lineage)
 	for _, name := range without(in[right].names(), j.on[right]...) {
@@ -45,6 +50,8 @@ func (j join) apply(in ...relation) relation {
 	switch in = j.convertKeys(&out, in); {
 	case in[left].table && in[right].table:
 		j.tables(&out, in)
+	case j.regular:
+		j.appendPairs(&out, in)
 	case in[right].table:
 		j.lookUp(&out, in[left], in[right])
 	case in[left].table:

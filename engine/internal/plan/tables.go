@@ -155,13 +155,13 @@ func EmitsChanges(n *dsl.Node) bool { return n.Kind == dsl.Operator && n.Op.Emit
 // IsTable reports whether an edge carries a table that an operator emits.
 func IsTable(e dsl.Edge) bool { return !CarriesRejected(e) && e.From.Table != nil }
 
-// JoinsTable reports whether a node has both a stream and a table as inputs.
+// JoinsTable reports whether a node has both a stream and a table as inputs, and keeps to the stream's time.
 func JoinsTable(n *dsl.Node) bool {
 	tables, streams := len(n.Op.Changes) > 0, false
 	for _, edges := range n.Inputs {
 		tables, streams = tables || IsTable(edges[0]), streams || !IsTable(edges[0])
 	}
-	return tables && streams
+	return tables && streams && !n.Op.FollowsTables
 }
 
 // IsTableInput reports whether an input of a join carries its table.

@@ -16,11 +16,11 @@ import (
 // An operator that reads only tables must end up with exactly the rows that those tables hold, since
 // they will retract them. The input need not yield these again: retention may have deleted some of it,
 // and the way to the table may have been edited. So where a table's state stays and can be scanned,
-// the scan takes the place of everything upstream.
+// the scan takes the place of everything upstream. The same holds for the tables of one with FollowsTables.
 type backfillGraph struct {
 	nodes     []*dsl.Node
 	operators []*dsl.Node             // of the pipeline, whose state is computed
-	copies    map[*dsl.Node]*dsl.Node // of the operators that read only tables
+	copies    map[*dsl.Node]*dsl.Node // of the operators that get their tables that way
 	scans     map[*dsl.Node]*dsl.Node // by source, the operator whose rows it emits; nil for an empty stream
 }
 
@@ -32,7 +32,13 @@ func newBackfillGraph(g *dsl.Graph, rebuilt, reloaded []*dsl.Node) *backfillGrap
 	}
 	var fromInput, wanted []*dsl.Node
 	for _, n := range r.operators {
-		if slices.Contains(rebuilt, n) && !plan.ReadsOnlyTables(n) {
+		switch {
+		case !slices.Contains(rebuilt, n) || plan.ReadsOnlyTables(n):
+		case n.Op.FollowsTables:
+			for _, e := range slices.DeleteFunc(slices.Concat(n.Inputs...), plan.IsTable) {
+				fromInput = append(fromInput, e.From)
+			}
+		default:
 			fromInput = append(fromInput, n)
 			continue
 		}
@@ -46,7 +52,7 @@ func newBackfillGraph(g *dsl.Graph, rebuilt, reloaded []*dsl.Node) *backfillGrap
 	for _, n := range g.Nodes {
 		if slices.Contains(r.operators, n) {
 			if !slices.Contains(fromInput, n) {
-				r.copyOperator(n)
+				r.copyOperator(n, slices.Contains(rebuilt, n))
 			}
 			wanted = append(wanted, r.node(n))
 		}
@@ -77,11 +83,13 @@ func (r *backfillGraph) sources() []*dsl.Node {
 	})
 }
 
-// copyOperator adds a copy of n that reads only its tables.
-func (r *backfillGraph) copyOperator(n *dsl.Node) {
+// copyOperator adds a copy of n that reads its tables, and its streams only if it is rebuilt.
+func (r *backfillGraph) copyOperator(n *dsl.Node, rebuilt bool) {
 	inputs := make([][]dsl.Edge, len(n.Inputs))
 	for i, edges := range n.Inputs {
 		switch e := edges[0]; {
+		case rebuilt && !plan.IsTable(e):
+			inputs[i] = edges
 		case n.ChangeSource(i) == nil && !slices.Contains(n.TableInputs(), e.From):
 			inputs[i] = []dsl.Edge{{From: r.addSource(n.Name+"."+strconv.Itoa(i), e.Schema(), nil)}}
 		case plan.Keyed(plan.PathTo(e).Origin):

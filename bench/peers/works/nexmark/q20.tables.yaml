@@ -1,6 +1,6 @@
 # a join of two tables
 sources:
-  bid: # a join without a time bound takes tables
+  bid:
     topic: ${bid}
     schema: {id: int64, auction: int64, bidder: int64, price: int64, channel: string, url: string, dateTime: int64, extra: string}
     table: id

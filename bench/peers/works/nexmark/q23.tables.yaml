@@ -1,6 +1,6 @@
 # join bids with their bidders and what those sell
 sources:
-  bid: # a join without a time bound takes tables
+  bid:
     topic: ${bid}
     schema: {id: int64, bidder: int64, price: int64}
     table: id

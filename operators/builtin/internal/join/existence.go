@@ -18,7 +18,7 @@ import (
 
 // planExistence plans keep: matched or unmatched for two tables. The result is a part of the left table,
 // so neither side needs to be matched by its key.
-func planExistence(in operators.PlanInput, on [2]verb.Key) (*operators.Plan, error) {
+func planExistence(in operators.PlanInput, on [2]verb.Key, streams [2]bool) (*operators.Plan, error) {
 	left, keep := in.Tables[0], in.Config.Get("keep").Text
 	if left.Key == nil {
 		return nil, errNoKey(in.Config.Pos, keepLeft)
@@ -31,22 +31,29 @@ func planExistence(in operators.PlanInput, on [2]verb.Key) (*operators.Plan, err
 	for _, name := range left.Key {
 		stored = append(stored, in.Inputs[0].Index(name))
 	}
+	key := left.Key
+	if streams[0] {
+		key = slices.Concat(key, on[0].Names)
+	}
 	var read verb.Key
 	for _, c := range values {
 		read.Columns = append(read.Columns, in.Inputs[1].Columns[c])
 	}
 	return where.describe(&operators.Plan{
-		Output: shape.schema, Table: &operators.Table{Key: left.Key}, Class: operators.Convergent, Key: [][]string{on[0].Names, on[1].Names},
+		Output: shape.schema, Table: &operators.Table{Key: key}, Class: operators.Convergent, Key: [][]string{on[0].Names, on[1].Names},
 		StateVersion: 1,
 		StateLayout: fmt.Sprintf("join tables on {%s} {%s}, left by {%s}, of %s and {%s}, keep %s%s", on[0], on[1],
 			strings.Join(left.Key, ", "), in.Inputs[0], read, keep, where.layout()),
-		Keeps:       "the left table; of the right one, the distinct values that on and where read",
+		Keeps:       keptRows(0, streams[0]) + "; of the right one, the distinct values that on and where read",
 		KeepsTraces: true,
 		New: func() (operators.Operator, error) {
 			j := &existenceJoin{matched: keep == keepMatched, columns: verb.AllColumns(in.Inputs[0]), stored: stored, on: on[1].Indexes,
 				element: slices.Concat(on[1].Indexes, values), onKinds: verb.Kinds(on[0].Columns), out: table.NewChanges(shape.schema)}
 			if where != nil {
 				j.where = newEncodedPairs(where, in.Inputs, [2][]int{j.columns, values})
+			}
+			if streams[0] {
+				j.ids = newRowIDs(0, in.Inputs[0], &j.changes, &j.traces)
 			}
 			return j, nil
 		},
@@ -70,6 +77,7 @@ type existenceJoin struct {
 
 	left, right *statestore.Tables
 	changes     table.NetChanges // of the left table
+	ids         *rowIDs          // nil unless that is a stream
 	traces      table.Traces     // of this epoch, with the input as label
 	out         table.Changes
 
@@ -100,10 +108,13 @@ func (j *existenceJoin) Open(ctx *operators.Context) (err error) {
 	}
 	j.counted.Reset()
 	j.burst.view = ctx.State
-	return errors.Join(j.deferred.open(ctx.State, 1), j.traces.Open(ctx.State))
+	return errors.Join(j.deferred.open(ctx.State, 1), j.ids.open(ctx.State, j.left), j.traces.Open(ctx.State))
 }
 
 func (j *existenceJoin) Process(input int, b *columnar.Batch, _ operators.Output) error {
+	if input == 0 && j.ids != nil {
+		return j.ids.insert(b)
+	}
 	if input == 0 {
 		keys := j.keys.KeysOf(b, j.stored)
 		j.rows.Of(b, j.columns)

@@ -1,5 +1,5 @@
 // Package join implements the verb join. Its inputs decide which operator runs: an interval
-// join of two streams, a temporal join or a lookup of a stream in a table, or one of two for two tables.
+// join of two streams, a temporal join or a lookup of a stream in a table, or a regular join, which keeps all rows.
 package join
 
 import (
@@ -35,7 +35,7 @@ var joinDoc string
 
 var joinSpec = &operators.Spec{
 	Name:    "join",
-	Summary: "Joins two streams within a time interval, a stream with a table, or two tables.",
+	Summary: "Joins two streams, a stream with a table, or two tables.",
 	Doc:     joinDoc,
 	Inputs:  []string{"left", "right"},
 	Fields: []spec.Field{
@@ -49,6 +49,7 @@ var joinSpec = &operators.Spec{
 			{Name: "before", Type: spec.Duration, Min: "0s", Doc: "how much earlier the right row may be; 0s if only `after` is set", Example: "5m"},
 			{Name: "after", Type: spec.Duration, Min: "0s", Doc: "how much later the right row may be; 0s if only `before` is set", Example: "1h"},
 		}},
+		{Name: "regular", Type: spec.Boolean, Default: "false", Doc: "keeps a stream's rows forever and joins them regardless of time, as the rows of two tables always are"},
 		{Name: "where", Type: spec.Expr, Doc: "a further condition that a pair must satisfy to be a match, over the columns of both sides", Example: "at <= offer_until"},
 		{Name: "keep", Type: spec.Enum, Values: []string{keepInner, keepLeft, keepRight, keepFull, keepMatched, keepUnmatched}, Default: keepInner,
 			Doc: "the join type: which side's unmatched rows are emitted too; or, instead of pairs, the left rows that have a match or have none"},
@@ -65,8 +66,8 @@ var joinSpec = &operators.Spec{
 
 func planJoin(in operators.PlanInput) (*operators.Plan, error) {
 	switch left, right := in.Tables[0] != nil, in.Tables[1] != nil; {
-	case left && right:
-		return withEqualTypes(in, planTables)
+	case left && right || in.Config.Get("regular").Bool:
+		return withEqualTypes(in, planRegular)
 	case left || right:
 		return planWithTable(in)
 	}
@@ -185,7 +186,7 @@ func planWithin(c spec.Config) (before, after int64, err error) {
 	v := c.Get("within")
 	if !v.Set {
 		e := spec.Errorf(c.Pos, "join-unbounded", "a join of two streams needs a time bound, or it would keep all rows forever")
-		e.Hint = "add within: 1h"
+		e.Hint = "add within: 1h, or regular: true if it should keep them"
 		return 0, 0, e
 	}
 	apart, b, a := v.Sub.Get("apart"), v.Sub.Get("before"), v.Sub.Get("after")

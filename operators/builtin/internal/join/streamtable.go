@@ -35,7 +35,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 			Hint = "make the stream the left input"
 	case !isExistence(keep.Text) && keep.Text != keepInner && keep.Text != side:
 		c.Errorf(keep.Pos, "join-keep", "a stream-table join cannot emit unmatched table rows").
-			Hint = "use keep: " + side + " to emit unmatched stream rows"
+			Hint = "use keep: " + side + " to emit unmatched stream rows, or add regular: true to keep all rows and get a table"
 	}
 	lateness := c.Micros("lateness")
 	if err := c.Err(); err != nil {

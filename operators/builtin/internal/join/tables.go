@@ -26,8 +26,9 @@ type tablesJoin struct {
 	tablesShape
 	tables  [2]*statestore.Tables // by input
 	changes [2]table.NetChanges
-	columns [2][]int // all columns, by input
-	stored  [2][]int // the columns of a many side's key in state
+	ids     [2]*rowIDs // nil for a table
+	columns [2][]int   // all columns, by input
+	stored  [2][]int   // the columns of a many side's key in state
 	onKinds []columnar.Kind
 	matches matchIndex
 	keys    table.Encoded
@@ -66,6 +67,9 @@ func newTablesJoin(s tablesShape) *tablesJoin {
 	for i, schema := range s.inputs {
 		j.columns[i], j.stored[i] = verb.AllColumns(schema), slices.Concat(s.on[i], s.key[i])
 		j.into[i] = make([]*columnar.Buffer, len(schema.Columns))
+		if s.streams[i] {
+			j.ids[i] = newRowIDs(i, schema, &j.changes[i], &j.traces)
+		}
 		if s.counted[i] {
 			j.counts[i] = &pairCounts{fields: table.NewFields(schema.Columns)}
 			j.counts[i].keys.Reset()
@@ -108,17 +112,15 @@ func (j *tablesJoin) Open(ctx *operators.Context) (err error) {
 		if err := j.deferred[i].open(ctx.State, i); err != nil {
 			return err
 		}
+		if err := j.ids[i].open(ctx.State, j.tables[i], j.deferred[i].tables); err != nil {
+			return err
+		}
 	}
 	j.burst.view, j.matches.view, j.matches.family = ctx.State, ctx.State, j.tables[j.many]
 	return j.traces.Open(ctx.State)
 }
 
 func (j *tablesJoin) Process(input int, b *columnar.Batch, _ operators.Output) error {
-	j.rows.Of(b, j.columns[input])
-	keys := *b.Keys
-	if input == j.many || j.bothMany {
-		keys = j.keys.KeysOf(b, j.stored[input])
-	}
 	if input != j.many && !j.full && !j.counted[input] {
 		// Null equals nothing, except in a full join: the two rows alone would have the same key.
 		j.sel = slices.DeleteFunc(slices.AppendSeq(j.sel[:0], b.Selected()), func(i int32) bool { return hasNull(b, j.on[input], i) })
@@ -127,12 +129,20 @@ func (j *tablesJoin) Process(input int, b *columnar.Batch, _ operators.Output) e
 		}
 		b = b.Select(j.sel)
 	}
-	j.changes[input].Add(b, &keys, &j.rows.Keys)
 	if j.counted[1-input] {
 		if err := j.traces.Add(tracesByOn, b, b.Keys, nil); err != nil {
 			return err
 		}
 	}
+	if j.streams[input] {
+		return j.ids[input].insert(b)
+	}
+	keys := *b.Keys
+	if input == j.many || j.bothMany {
+		keys = j.keys.KeysOf(b, j.stored[input])
+	}
+	j.rows.Of(b, j.columns[input])
+	j.changes[input].Add(b, &keys, &j.rows.Keys)
 	return j.traces.Add(int64(input), b, &keys, nil)
 }
 

@@ -23,23 +23,11 @@ var sideNames = [2]string{keepLeft, keepRight}
 // planTables plans a join of two tables. If one is matched by its key, each row of the other has
 // at most one match, and the result has the other's key, unless it keeps the unmatched rows of the first. If both
 // are, a full join without a condition has one row for each key. Any other result has both keys.
-func planTables(in operators.PlanInput) (*operators.Plan, error) {
-	c := verb.Read(in)
-	on := planOn(c, in.Inputs)
-	for _, name := range []string{"within", "lateness"} {
-		if v := c.Get(name); v.Set {
-			c.Errorf(v.Pos, "join-within", "a join of two tables uses their current rows, regardless of time").Hint = "remove " + name
-		}
-	}
-	if err := c.Err(); err != nil {
-		return nil, err
-	}
+func planTables(in operators.PlanInput, on [2]verb.Key, streams [2]bool) (*operators.Plan, error) {
+	c := in.Config
 	keep := c.Get("keep").Text
-	if isExistence(keep) {
-		return planExistence(in, on)
-	}
 	kept := [2]bool{keep == keepLeft || keep == keepFull, keep == keepRight || keep == keepFull}
-	s := tablesShape{inputs: in.Inputs, on: [2][]int{on[0].Indexes, on[1].Indexes}}
+	s := tablesShape{inputs: in.Inputs, streams: streams, on: [2][]int{on[0].Indexes, on[1].Indexes}}
 	switch single := [2]bool{isKey(on[0], in.Tables[0].Key), isKey(on[1], in.Tables[1].Key)}; {
 	case single[1] && !kept[1]:
 		s.outer = kept[0]
@@ -67,11 +55,16 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 	if s.bothMany {
 		layout += " and right by {" + strings.Join(in.Tables[1].Key, ", ") + "}"
 	}
+	var keeps string
+	if streams[0] || streams[1] {
+		keeps = keptRows(0, streams[0]) + "; " + keptRows(1, streams[1])
+	}
 	return s.where.describe(&operators.Plan{
 		Output: s.pairs.schema, Table: &operators.Table{Key: key}, Class: operators.Convergent, Key: [][]string{on[0].Names, on[1].Names},
 		Unordered:    s.pairsShareKeys(),
 		StateVersion: 1,
 		StateLayout:  fmt.Sprintf("join tables on {%s} {%s}, %s, of %s and %s, keep %s%s", on[0], on[1], layout, in.Inputs[0], in.Inputs[1], keep, s.where.layout()),
+		Keeps:        keeps,
 		KeepsTraces:  true,
 		New:          func() (operators.Operator, error) { return newTablesJoin(s), nil },
 	}), nil
@@ -93,6 +86,8 @@ type tablesShape struct {
 	inputs []*columnar.Schema
 	on     [2][]int // columns
 	key    [2][]int // key columns of a many side
+
+	streams [2]bool // the inputs that get their last column, and key, from rowIDs
 
 	bothMany bool    // the result has both keys; see manytomany.go
 	counted  [2]bool // then in place of outer and full: the inputs whose unmatched rows are emitted too
@@ -120,7 +115,7 @@ func (s *tablesShape) planKey(in operators.PlanInput) (key []string, err error) 
 	for _, c := range s.on[0] {
 		switch name := s.pairs.schema.Columns[c].Name; {
 		case slices.Contains(key, name):
-		case s.counted[0] || s.counted[1]:
+		case s.counted[0] || s.counted[1] || s.streams[0] || s.streams[1]:
 			key = append(key, name) // so that no key moves
 		default:
 			s.keysMove = s.bothMany

@@ -1,0 +1,79 @@
+package join
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/verb"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// planRegular plans a join that keeps all rows of both inputs, regardless of time. Only an inner join of two streams
+// never takes a result back. Any other is a join of two tables, to which a stream is a table that only grows.
+func planRegular(in operators.PlanInput) (*operators.Plan, error) {
+	c := verb.Read(in)
+	on, streams := planOn(c, in.Inputs), [2]bool{in.Tables[0] == nil, in.Tables[1] == nil}
+	for _, name := range []string{"within", "lateness"} {
+		switch v := c.Get(name); {
+		case !v.Set:
+		case streams[0] || streams[1]:
+			c.Errorf(v.Pos, "join-within", "a regular join pairs all rows, regardless of time").Hint = "remove either " + name + " or regular"
+		default:
+			c.Errorf(v.Pos, "join-within", "a join of two tables uses their current rows, regardless of time").Hint = "remove " + name
+		}
+	}
+	if err := c.Err(); err != nil {
+		return nil, err
+	}
+	keep := c.Get("keep").Text
+	if streams[0] && streams[1] && keep == keepInner {
+		return planAppending(in, on)
+	}
+	planner, identified := planTables, streams
+	if isExistence(keep) {
+		planner, identified[1] = planExistence, false // right rows are only counted
+	}
+	in, err := withRowIDs(in, identified)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := planner(in, on, identified)
+	if err != nil {
+		return nil, err
+	}
+	for input, side := range sideNames {
+		if streams[input] {
+			plan.FollowsTables = true
+			plan.StateLayout += ", " + side + " is a stream"
+		}
+	}
+	return plan, nil
+}
+
+// withRowIDs returns in as if some streams were tables, with the added column rowIDColumn as their key. That
+// tells apart only the rows with equal `on` values.
+func withRowIDs(in operators.PlanInput, streams [2]bool) (_ operators.PlanInput, err error) {
+	in.Inputs, in.Tables = slices.Clone(in.Inputs), slices.Clone(in.Tables)
+	for input, schema := range in.Inputs {
+		if !streams[input] {
+			continue
+		}
+		id := columnar.Column{Name: rowIDColumn, Type: columnar.Type{Kind: columnar.Int64}}
+		if in.Inputs[input], err = columnar.NewSchema(append(slices.Clone(schema.Columns), id)...); err != nil {
+			e := spec.Errorf(in.Config.Get("regular").Pos, "duplicate", "a regular join adds the column %q to the %s stream, which already has one", id.Name, sideNames[input])
+			e.Hint = "rename that column first"
+			return in, e
+		}
+		in.Tables[input] = &operators.Table{Key: []string{id.Name}}
+	}
+	return in, nil
+}
+
+// keptRows describes, for explain, what a regular join keeps of an input.
+func keptRows(input int, stream bool) string {
+	if stream {
+		return "every row of the " + sideNames[input] + " stream, forever"
+	}
+	return "the " + sideNames[input] + " table"
+}

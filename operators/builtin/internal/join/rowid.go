@@ -1,0 +1,130 @@
+package join
+
+import (
+	"encoding/binary"
+
+	"github.com/millrace/millrace/operators/builtin/internal/table"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
+	"github.com/millrace/millrace/operators/internal/verb"
+	"github.com/millrace/millrace/statestore"
+)
+
+const (
+	rowIDColumn = "row_id"
+	// rowHashBits keeps an ID below 2^53, so that readers of JSON that have only floats get it exactly.
+	rowHashBits = 52
+	// copiesSpace is the state space of the first input's rowIDs.
+	copiesSpace = 4
+)
+
+// rowIDs turns the rows of a stream into inserts into a table, whose key is the `on` values and an ID.
+//
+// A sequence number would depend on the order of arrival, so a rebuild would give the rows other keys than
+// their readers hold. Instead the ID is the hash of the row or, if that is taken, the next free number. It does not matter
+// which of two equal rows gets which. Different rows with one hash stay apart too, but their IDs depend on arrival.
+type rowIDs struct {
+	input   int
+	columns []int                // of the stream
+	changes *table.NetChanges    // gets the inserts
+	traces  *table.Traces        // gets their contexts, with the input as label
+	earlier []*statestore.Tables // hold the keys of earlier epochs
+	copies  *statestore.Tables   // the key with a hash -> how many numbers after it are taken; absent for none
+
+	rows        table.Encoded
+	hashed, one statekey.Builder
+	hashes      []uint64
+	stored      []bool // parallel to them: an earlier epoch has taken it
+	key, row    []byte
+}
+
+// newRowIDs returns the rowIDs of an input. The last column of schema is the ID.
+func newRowIDs(input int, schema *columnar.Schema, changes *table.NetChanges, traces *table.Traces) *rowIDs {
+	return &rowIDs{input: input, columns: verb.AllColumns(schema)[:len(schema.Columns)-1], changes: changes, traces: traces}
+}
+
+// open does nothing if r is nil.
+func (r *rowIDs) open(v *statestore.View, earlier ...*statestore.Tables) (err error) {
+	if r == nil {
+		return nil
+	}
+	r.earlier = earlier
+	r.copies, err = v.Paged(copiesSpace+uint8(r.input), statestore.Layout{Words: 1})
+	return err
+}
+
+// insert adds the rows of a batch to the epoch's changes, each with its ID as a last column.
+func (r *rowIDs) insert(b *columnar.Batch) error {
+	if err := r.hash(b); err != nil {
+		return err
+	}
+	n := int32(0)
+	for i := range b.Selected() {
+		partition, on, key := b.Keys.Partition[i], b.Keys.Key(i), r.hashed.Key(n)
+		if r.stored[n] || r.changes.Find(r.hashed.Hash[n], key) >= 0 {
+			if err := r.findFree(partition, on, r.hashes[n]); err != nil {
+				return err
+			}
+			key = r.key
+		}
+		r.row = append(append(r.row[:0], r.rows.Key(i)...), key[len(on):]...)
+		r.changes.Put(partition, key, r.row)
+		if err := r.traces.Put(int64(r.input), partition, key, b.Traces.At(i)); err != nil {
+			return err
+		}
+		n++
+	}
+	return nil
+}
+
+// hash encodes and hashes the rows of a batch, and looks their hashes up in state.
+func (r *rowIDs) hash(b *columnar.Batch) error {
+	r.rows.Of(b, r.columns)
+	r.hashed.Reset()
+	r.hashes, r.stored = r.hashes[:0], r.stored[:0]
+	for i := range b.Selected() {
+		hash := columnar.HashKey(r.rows.Key(i)) >> (64 - rowHashBits)
+		r.hashed.Add(b.Keys.Partition[i], r.keyOf(b.Keys.Key(i), hash), nil)
+		r.hashes, r.stored = append(r.hashes, hash), append(r.stored, false)
+	}
+	return r.markStored(&r.hashed, r.stored)
+}
+
+// markStored sets the elements of stored whose keys an earlier epoch has taken.
+func (r *rowIDs) markStored(of *statekey.Builder, stored []bool) error {
+	keys, all, slots := of.Args()
+	for _, family := range r.earlier {
+		t := family.Lookup(0)
+		if t == nil {
+			continue
+		}
+		if err := t.Fetch(keys, all, slots); err != nil {
+			return err
+		}
+		for i, s := range slots {
+			stored[i] = stored[i] || s != 0
+		}
+	}
+	return nil
+}
+
+// findFree sets r.key to the first free key after that of a hash.
+func (r *rowIDs) findFree(partition int32, on []byte, hash uint64) error {
+	copies := r.copies.At(0)
+	slot, err := r.one.UpsertOne(copies, partition, r.keyOf(on, hash))
+	for taken := []bool{true}; taken[0] && err == nil; {
+		copies.Words()[slot]++
+		r.one.Reset()
+		r.one.Add(partition, r.keyOf(on, hash+copies.Words()[slot]), nil)
+		taken[0] = changed(r.changes, r.key)
+		err = r.markStored(&r.one, taken)
+	}
+	return err
+}
+
+// keyOf sets r.key to some `on` values and an ID, as columnar.KeyEncoder would, and returns it.
+func (r *rowIDs) keyOf(on []byte, id uint64) []byte {
+	const notNull = 1
+	r.key = binary.BigEndian.AppendUint64(append(append(r.key[:0], on...), notNull), columnar.OrderedInt64(int64(id)))
+	return r.key
+}
