@@ -12,8 +12,8 @@ import (
 
 // streamRanker ranks the rows of a stream. No row is retracted, so a group needs only its top rows.
 //
-// A row that ranks below the last row of a full group is dropped without being encoded. The others
-// are candidates: they wait in memory, and are merged into their groups together, so that a long
+// A row that ranks below the last row of a full group, or below enough rows of its batch, is dropped without being
+// encoded. The others are candidates: they wait in memory, and are merged into their groups together, so that a long
 // ranking is rewritten once for many rows.
 //
 // A group's second blob holds the sort keys of its rows, each after its length as a uvarint. Its
@@ -27,6 +27,8 @@ type streamRanker struct {
 
 	rows         []int32
 	slots        []statestore.Slot
+	inBatch      []uint64 // like byGroup, with indexes into rows
+	best         [][]byte // sort keys
 	group        []candidate
 	keys, ranked []byte
 }
@@ -90,6 +92,7 @@ func (r *streamRanker) add(b *columnar.Batch, sel []int32, order *columnar.Keys)
 	if err := groups.Upsert((*statestore.Keys)(b.Keys), r.rows, r.slots); err != nil {
 		return err
 	}
+	r.dropOutranked(order)
 	r.values.Of(b.Select(r.rows), r.columns)
 	for j, i := range r.rows {
 		r.stage(r.slots[j], order.Key(i), r.values.Key(i))
@@ -98,6 +101,52 @@ func (r *streamRanker) add(b *columnar.Batch, sel []int32, order *columnar.Keys)
 		return nil
 	}
 	return r.rankPending()
+}
+
+// dropOutranked removes from r.rows and r.slots the rows that enough others of their batch and group precede.
+func (r *streamRanker) dropOutranked(order *columnar.Keys) {
+	r.inBatch = r.inBatch[:0]
+	for j := range r.rows {
+		r.inBatch = append(r.inBatch, uint64(r.slots[j])<<32|uint64(j))
+	}
+	slices.Sort(r.inBatch)
+	key := func(entry uint64) []byte { return order.Key(r.rows[uint32(entry)]) }
+	for rest := r.inBatch; len(rest) > 0; {
+		var group []uint64
+		if group, rest = firstGroup(rest); len(group) <= r.limit {
+			continue
+		}
+		best := r.best[:0]
+		for _, entry := range group {
+			if k := key(entry); len(best) < r.limit || bytes.Compare(k, best[r.limit-1]) < 0 {
+				at, _ := slices.BinarySearchFunc(best, k, bytes.Compare)
+				best = slices.Insert(best[:min(len(best), r.limit-1)], at, k)
+			}
+		}
+		for _, entry := range group {
+			if bytes.Compare(key(entry), best[r.limit-1]) > 0 { // their values decide between equal ones
+				r.slots[uint32(entry)] = 0
+			}
+		}
+		r.best = best
+	}
+	kept := 0
+	for j, i := range r.rows {
+		if r.slots[j] != 0 {
+			r.rows[kept], r.slots[kept] = i, r.slots[j]
+			kept++
+		}
+	}
+	r.rows = r.rows[:kept]
+}
+
+// firstGroup splits sorted entries, which have a group's slot in their high half, after those of the first group.
+func firstGroup(entries []uint64) (group, rest []uint64) {
+	n := 1
+	for n < len(entries) && entries[n]>>32 == entries[0]>>32 {
+		n++
+	}
+	return entries[:n], entries[n:]
 }
 
 func (r *streamRanker) stage(group statestore.Slot, order, values []byte) {
@@ -113,12 +162,14 @@ func (r *streamRanker) rankPending() error {
 	slices.Sort(r.byGroup)
 	r.merged = 0
 	for rest := r.byGroup; len(rest) > 0; {
-		group := statestore.Slot(rest[0] >> 32)
-		for r.group = r.group[:0]; len(rest) > 0 && statestore.Slot(rest[0]>>32) == group; rest = rest[1:] {
-			r.group = append(r.group, r.candidates[uint32(rest[0])])
+		var entries []uint64
+		entries, rest = firstGroup(rest)
+		r.group = r.group[:0]
+		for _, entry := range entries {
+			r.group = append(r.group, r.candidates[uint32(entry)])
 		}
 		slices.SortFunc(r.group, func(a, b candidate) int { return bytes.Compare(r.data[a.key:a.end], r.data[b.key:b.end]) })
-		if err := r.merge(groups, group, r.group); err != nil {
+		if err := r.merge(groups, statestore.Slot(entries[0]>>32), r.group); err != nil {
 			return err
 		}
 	}
