@@ -12,8 +12,9 @@ import (
 // ResultBatch is the maximum number of rows in an output batch.
 const ResultBatch = 4096
 
-// ResultBytes is about the most that an operator which repeats values puts into one batch.
-const ResultBytes = 4 << 20
+// ResultBytes is about the most that an operator which repeats values puts into one batch. The batch and
+// the next operator's copy of it should fit the CPU's cache.
+const ResultBytes = 256 << 10
 
 // NoHooks provides no-op defaults for every Operator method except Process.
 type NoHooks struct{}

@@ -12,7 +12,7 @@ import (
 // and append to each of Cols.
 type Changes struct {
 	Cols    []*columnar.Buffer
-	Bytes   int    // of the rows, counted by an operator that repeats values
+	Bytes   int    // of the rows, counted by an operator whose rows can be large
 	Trace   []byte // the trace context of the rows that are added next
 	schema  *columnar.Schema
 	arrs    []arrow.Array

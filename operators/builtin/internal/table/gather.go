@@ -79,6 +79,7 @@ func (g *gather) FlushEpoch(out operators.Output) error {
 				continue
 			}
 			g.out.Begin(i == 0)
+			g.out.Bytes += len(row)
 			if err := columnar.DecodeKey(row, g.out.Cols); err != nil {
 				return err
 			}

@@ -163,7 +163,13 @@ func (l *Latest) Apply(b *columnar.Batch, out operators.Output) error {
 	next, origins := latestRow{byArrival: b.EventTime == nil && b.Pos == nil}, b.Pos.Origins()
 	l.deleted = l.deleted[:0]
 	traced := b.Traces != nil || l.traces.Has(ThisEpoch)
-	for j, i := range sel {
+	// Later rows tend to win. Where the order of offers does not matter, they go first, and the others are never copied.
+	backward := !next.byArrival && !traced && len(b.Unchanged) == 0 && len(l.others) > 0
+	for j := range sel {
+		if backward {
+			j = len(sel) - 1 - j
+		}
+		i := sel[j]
 		next.words[latestKind], next.values, next.rank = holdsRow, l.values.Key(i), nil
 		if b.Back != nil && b.Back[i] || remove != nil && remove.IsValid(int(i)) && remove.Value(int(i)) {
 			next.words[latestKind], next.values = isDeleted, nil
@@ -192,6 +198,7 @@ func (l *Latest) Apply(b *columnar.Batch, out operators.Output) error {
 			l.deleted = append(l.deleted, i)
 		}
 	}
+	slices.Sort(l.deleted)
 	return l.deletes.add(b, l.deleted)
 }
 
@@ -264,6 +271,7 @@ func (l *Latest) FlushEpoch(out operators.Output) error {
 // emit appends the row in slot s of t to the output; l.key is its key.
 func (l *Latest) emit(t *statestore.Table, s statestore.Slot, retract bool) error {
 	l.out.Begin(retract)
+	l.out.Bytes += len(l.key) + len(t.Blob(s, latestValues))
 	if err := columnar.DecodeKey(l.key, l.keyColumns); err != nil {
 		return err
 	}

@@ -152,6 +152,7 @@ func (l *topTable) emit(before, now []byte, out operators.Output) error {
 				continue
 			}
 			l.out.Begin(i == 0)
+			l.out.Bytes += len(values)
 			if err := columnar.DecodeKey(values, l.out.Cols[:len(l.columns)]); err != nil {
 				return fmt.Errorf("top: a row in state: %w", err)
 			}
