@@ -135,12 +135,12 @@ func (j *tablesJoin) resume(input int) error {
 }
 
 // untilFull upserts the changed keys of an input and calls apply with each, until the burst is full. It
-// defers the others, which then count as unchanged; but see keysMove.
+// defers the others, which then count as unchanged; but see mustApply.
 func (j *tablesJoin) untilFull(input int, apply func(k int32, slot statestore.Slot) error) error {
 	d, n, rows := &j.deferred[input], &j.changes[input], j.tables[input].At(0)
 	from := int32(n.Len())
 	d.applied = 0
-	err := j.eachChunk(input, func(keys []int32, slots []statestore.Slot) error {
+	err := j.eachChunk(input, 0, func(keys []int32, slots []statestore.Slot) error {
 		for i, k := range keys {
 			if j.burst.full() {
 				from = k
@@ -161,15 +161,12 @@ func (j *tablesJoin) untilFull(input int, apply func(k int32, slot statestore.Sl
 			continue
 		}
 		c := deferredChange{partition: n.Keys.Partition[k], key: n.Keys.Key(k)}
-		if _, c.row = n.Rows(k); c.row == nil && input == 0 && j.keysMove {
-			slot, err := d.keys.UpsertOne(rows, c.partition, c.key)
-			if err == nil {
-				err = apply(k, slot)
-			}
-			if err != nil {
+		if _, c.row = n.Rows(k); input == 0 && j.bothMany {
+			if now, err := j.mustApply(c); err != nil {
 				return err
+			} else if now {
+				continue
 			}
-			continue
 		}
 		c.trace = j.traces.Get(int64(input), c.partition, c.key)
 		if err := d.put(c); err != nil {
@@ -177,7 +174,7 @@ func (j *tablesJoin) untilFull(input int, apply func(k int32, slot statestore.Sl
 		}
 		n.Forget(k)
 	}
-	return nil
+	return j.eachChanged(input, from, apply)
 }
 
 // removeEmpty removes the keys that were upserted for a row that they have not got.

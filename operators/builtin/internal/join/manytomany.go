@@ -20,14 +20,7 @@ func (j *tablesJoin) applyBoth(out operators.Output) error {
 	if err := j.untilFull(0, func(k int32, slot statestore.Slot) error { return j.applyRow(0, k, slot, out) }); err != nil {
 		return err
 	}
-	return j.eachChunk(1, func(keys []int32, slots []statestore.Slot) error {
-		for i, k := range keys {
-			if err := j.applyRow(1, k, slots[i], out); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	return j.eachChanged(1, 0, func(k int32, slot statestore.Slot) error { return j.applyRow(1, k, slot, out) })
 }
 
 // measureRight adds to the burst what a change of the right side does to the stored left rows.
@@ -40,6 +33,20 @@ func (j *tablesJoin) measureRight(k int32, slot statestore.Slot) error {
 		j.meet(own, page.Blob(s, 0))
 		return nil
 	})
+}
+
+// mustApply reports whether a change of the left side is applied although the burst is full; see keysMove. So is one
+// with a single match or none: it adds nothing to the burst, and deferring it costs more than applying it.
+func (j *tablesJoin) mustApply(c deferredChange) (bool, error) {
+	if c.row == nil && j.keysMove {
+		return true, nil
+	}
+	matches := 0
+	err := j.reader.Each(j.tables[1].At(0), c.partition, c.key[:columnar.KeyLen(c.key, j.onKinds)], 2, func([]byte, *statestore.Table, statestore.Slot) error {
+		matches++
+		return nil
+	})
+	return matches < 2, err
 }
 
 // applyRow stores the change of a key in its slot, and emits what becomes of its pairs. If both rows of a
@@ -67,11 +74,14 @@ func (j *tablesJoin) applyRow(input int, k int32, slot statestore.Slot, out oper
 	if err != nil {
 		return err
 	}
+	if input == 0 {
+		j.matches.update(rows, slot, on, own)
+	}
 	return store(rows, slot, len(on), own.is)
 }
 
 // eachMatch calls fn with the stored rows of an input that have some `on` values. Null matches nothing.
-func (j *tablesJoin) eachMatch(input int, partition int32, on []byte, fn func(key []byte, page *statestore.Table, s statestore.Slot) error) error {
+func (j *tablesJoin) eachMatch(input int, partition int32, on []byte, fn func(key []byte, page *statestore.Table, s statestore.Slot) error) (err error) {
 	rest := on
 	for i := range j.onKinds {
 		size := columnar.KeyLen(rest, j.onKinds[i:i+1])
@@ -80,7 +90,16 @@ func (j *tablesJoin) eachMatch(input int, partition int32, on []byte, fn func(ke
 		}
 		rest = rest[size:]
 	}
-	return j.reader.Each(j.tables[input].At(0), partition, on, 0, fn)
+	rows := j.tables[input].At(0)
+	if input == 1 || rows.Partial() {
+		return j.reader.Each(rows, partition, on, 0, fn)
+	}
+	j.near, err = j.matches.find(j.near[:0], rows, on)
+	for i := 0; i < len(j.near) && err == nil; i++ {
+		j.probe = rows.Key(j.probe[:0], j.near[i])
+		err = fn(j.probe, rows, j.near[i])
+	}
+	return err
 }
 
 // scanBoth emits the unmatched rows in a span of either side, and the pairs of the left rows in it.

@@ -69,6 +69,16 @@ func (x *matchIndex) build(t *statestore.Table) error {
 	return x.view.Charge(int64(matchIndexBytes * size))
 }
 
+// update notes the change of the row in a slot, before it is stored.
+func (x *matchIndex) update(t *statestore.Table, s statestore.Slot, on []byte, row partner) {
+	switch {
+	case row.was == nil && row.is != nil:
+		x.add(t, s, on)
+	case row.was != nil && row.is == nil:
+		x.remove(t, s, on)
+	}
+}
+
 // add notes a new row.
 func (x *matchIndex) add(t *statestore.Table, s statestore.Slot, on []byte) {
 	if t.Number(s) >= len(x.links) {

@@ -188,7 +188,7 @@ func (j *tablesJoin) applyManyToOne(out operators.Output) error {
 			return j.untilFull(1-j.many, func(k int32, slot statestore.Slot) error { return j.emitSingle(k, slot, out) })
 		},
 		func() error {
-			return j.eachChunk(j.many, func(keys []int32, slots []statestore.Slot) error { return j.applyMany(keys, slots, out) })
+			return j.eachChunk(j.many, 0, func(keys []int32, slots []statestore.Slot) error { return j.applyMany(keys, slots, out) })
 		},
 	}
 	if j.full {
@@ -216,13 +216,13 @@ const (
 	diskChunkKeys = 16384
 )
 
-// eachChunk upserts the changed keys of an input, some at a time, and calls apply with their slots.
-func (j *tablesJoin) eachChunk(input int, apply func(keys []int32, slots []statestore.Slot) error) error {
+// eachChunk upserts the changed keys of an input from one on, some at a time, and calls apply with their slots.
+func (j *tablesJoin) eachChunk(input int, from int32, apply func(keys []int32, slots []statestore.Slot) error) error {
 	n, size := &j.changes[input], chunkKeys
 	if j.tables[0].At(0).Partial() || j.tables[1].At(0).Partial() {
 		size = diskChunkKeys
 	}
-	for k := int32(0); k < int32(n.Len()); {
+	for k := from; k < int32(n.Len()); {
 		for j.sel = j.sel[:0]; k < int32(n.Len()) && len(j.sel) < size; k++ {
 			if n.Changed(k) {
 				j.sel = append(j.sel, k)
@@ -237,6 +237,18 @@ func (j *tablesJoin) eachChunk(input int, apply func(keys []int32, slots []state
 		}
 	}
 	return nil
+}
+
+// eachChanged is eachChunk with a call for each key.
+func (j *tablesJoin) eachChanged(input int, from int32, apply func(k int32, slot statestore.Slot) error) error {
+	return j.eachChunk(input, from, func(keys []int32, slots []statestore.Slot) error {
+		for i, k := range keys {
+			if err := apply(k, slots[i]); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // applyMany stores changes of the many side and emits their results.
@@ -271,12 +283,7 @@ func (j *tablesJoin) applyMany(keys []int32, slots []statestore.Slot, out operat
 		if err := j.emit(before, after, p, out); err != nil {
 			return err
 		}
-		switch {
-		case before == nil && after != nil:
-			j.matches.add(many, s, on)
-		case before != nil && after == nil:
-			j.matches.remove(many, s, on)
-		}
+		j.matches.update(many, s, on, partner{before, after})
 		if err := store(many, s, len(on), after); err != nil {
 			return err
 		}
