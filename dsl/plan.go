@@ -123,11 +123,25 @@ func (r *reader) planOperator(d *draft) {
 	r.ports(d, s.Inputs, in)
 	switch {
 	case p.Timing != nil && untimed:
-		r.errorf(d.verbPos, "event-time", "%s needs event time, but its input has none", d.Verb).Hint = "give the source an event_time"
+		r.errorf(d.verbPos, "event-time", "%s needs event time, but its input has none", d.Verb).Hint = eventTimeHint(d.Node)
 	case p.Timing != nil && d.late:
 		r.errorf(d.fromPos, "late-again", "late rows cannot be windowed: their windows are closed").Hint =
 			"raise lateness, or write them to a topic and window that in a separate pipeline"
 	}
+}
+
+// eventTimeHint says how to give event time to the streams that a node reads.
+func eventTimeHint(n *Node) string {
+	for _, e := range slices.Concat(n.Inputs...) {
+		switch from := e.From; {
+		case isErrors(e) || from.Kind != Operator || from.HasEventTime || from.Table != nil:
+		case from.Verb == "join" && !from.Op.KeepsEventTime:
+			return "the pairs of a regular join have none; give " + from.Name + " within instead of regular, or group by a time in its rows"
+		default:
+			return eventTimeHint(from)
+		}
+	}
+	return "give the source an event_time"
 }
 
 // canCombine reports whether a plan's Combine is complete.
