@@ -75,7 +75,7 @@ func TestAppendAllStopsAtEachRefusedRecord(t *testing.T) {
 		case 0:
 			m.Key = nil
 		case 1:
-			m.Value = make([]byte, 2000)
+			m.Key, m.Value, m.Headers = []byte("k"), nil, []Header{{Key: []byte("h"), Value: make([]byte, 1998)}}
 		case 2:
 			m.TimestampMs = time.Now().Add(time.Hour).UnixMilli()
 		default:
@@ -89,6 +89,9 @@ func TestAppendAllStopsAtEachRefusedRecord(t *testing.T) {
 		n, err := p.AppendAll("t", messages[next:])
 		if next += n; errors.Is(err, ErrRecordRefused) {
 			refused = append(refused, next)
+		}
+		if errors.Is(err, ErrRecordTooLarge) && !strings.Contains(err.Error(), "it has 2000 bytes") {
+			t.Errorf("the size is wrong: %v", err)
 		}
 	}
 	if err := p.Flush(ctx); err != nil || !slices.Equal(refused, bad) {

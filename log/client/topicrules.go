@@ -143,7 +143,11 @@ func (a *accumulator) appendAlone(q *queue, timestampMs int64, key, value []byte
 	if q.open.AppendWithin(limit, timestampMs, key, value, headers) {
 		return a.close(q)
 	}
-	return fmt.Errorf("%s: %w: it has %d bytes, and the topic takes batches of up to %d (max.message.bytes)", q.tp, ErrRecordTooLarge, len(key)+len(value), limit)
+	size := len(key) + len(value)
+	for _, h := range headers {
+		size += len(h.Key) + len(h.Value)
+	}
+	return fmt.Errorf("%s: %w: it has %d bytes, and the topic takes batches of up to %d (max.message.bytes)", q.tp, ErrRecordTooLarge, size, limit)
 }
 
 // singleRecordLimit returns the known size limit of a single-record batch.
