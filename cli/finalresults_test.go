@@ -214,7 +214,7 @@ func TestLookupInOwnAggregate(t *testing.T) {
   news: {from: sum, changes: {}}
   result: {from: news, map: {n: string(n)}}`
 	j := newTills(t)
-	millrace(t, "", "lint", j.version(strings.ReplaceAll(rest, "FROM", "sales"))).want(t, exitOK, "[own-table]", "with the table operator")
+	millrace(t, "", "lint", j.version(strings.ReplaceAll(rest, "FROM", "sales"))).want(t, exitOK, "[own-table]", "add regular: true")
 	advised := "  rows: {from: sales, table: {key: at}}" + strings.ReplaceAll(rest, "FROM", "rows")
 	j.write("a.log", saleAt("09:10", 1), saleAt("09:20", 2))
 	j.runLate(advised, "0", "6")
