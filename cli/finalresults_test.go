@@ -215,7 +215,7 @@ func TestLookupInOwnAggregate(t *testing.T) {
   result: {from: news, map: {n: string(n)}}`
 	j := newTills(t)
 	millrace(t, "", "lint", j.version(strings.ReplaceAll(rest, "FROM", "sales"))).want(t, exitOK, "[own-table]", "add regular: true")
-	advised := "  rows: {from: sales, table: {key: at}}" + strings.ReplaceAll(rest, "FROM", "rows")
+	advised := strings.NewReplacer("FROM", "sales", "on: []", "on: [], regular: true").Replace(rest)
 	j.write("a.log", saleAt("09:10", 1), saleAt("09:20", 2))
 	j.runLate(advised, "0", "6")
 	j.write("a.log", saleAt("09:10", 1), saleAt("09:20", 2), saleAt("09:30", 4))
