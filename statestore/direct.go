@@ -62,7 +62,7 @@ type listedFile struct {
 // get returns the value of a key, or nil if it has none, unless it declines. The value is valid until the next call.
 func (d *directReader) get(t *Task, partition int32, key []byte) (value []byte, answered bool) {
 	if d.layers == nil {
-		if d.declined++; d.declined != t.budget.portion(directAfter) || !d.list(t) {
+		if d.declined++; d.declined != directAfter || !d.list(t) {
 			return nil, false
 		}
 	}
