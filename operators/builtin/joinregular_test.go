@@ -23,6 +23,9 @@ func TestRegularJoinAgainstNaiveModel(t *testing.T) {
 		j := naiveJoin{keep: keeps[i%6], where: rng.IntN(2) == 0, cross: rng.IntN(8) == 0}
 		c, side := j.testCase(t), []int{-1, 1, 0}[i/6%3] // of the table
 		table := changingTable{key: [][]string{{"k"}, {"id"}}[rng.IntN(2)]}
+		if side == 0 && strings.HasSuffix(j.keep, "matched") {
+			table.key = []string{"k"} // other keys move between `on` values, and only a gather orders their changes
+		}
 		if c.Config["regular"], c.Tables, c.NoEventTime, c.Want = true, make([]*operators.Table, 2), true, nil; side >= 0 {
 			c.Tables[side] = &operators.Table{Key: table.key}
 		}
