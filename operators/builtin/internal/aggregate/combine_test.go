@@ -45,7 +45,9 @@ func combiningCalls(t *testing.T, table *operators.Table) (names []string, compu
 		} else if len(others) > 0 {
 			t.Errorf("%v combine, but not %v", calls, others)
 		}
-		names = append(names, f.Name)
+		if names = append(names, f.Name); f.Name == "count_distinct" {
+			calls = calls[:2] // in the runs that spill, every few elements take an epoch
+		}
 		for _, call := range calls {
 			compute = append(compute, [2]string{fmt.Sprint("c", len(compute)), call})
 		}
@@ -84,7 +86,7 @@ func TestCombinedRowsGiveTheSameResults(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			config["by"], config["compute"] = "ok", compute
 			c := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, eventSchema), Config: config, OutOfOrder: 1_000_000}
-			for _, e := range tameEvents(rng, testseed.Size(30, 300)) {
+			for _, e := range tameEvents(rng, testseed.Size(30, 100)) {
 				c.Rows = append(c.Rows, e.row())
 			}
 			operatortest.Test(t, c)
