@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -103,7 +104,7 @@ func windowsAgainstModel(t *testing.T, rng *rand.Rand) {
 			t.Fatal(err)
 		}
 		p.shard.ExchangeBytes = []int64{p.shard.ExchangeBytes, 4096, 1}[rng.IntN(3)]
-		if err := p.Run(ctx); err != nil {
+		if err := p.Run(ctx); err != nil && (ctx.Err() == nil || !errors.Is(err, connectors.ErrTransient)) { // a stopping run does not retry
 			t.Errorf("run %d of %d: %v", attempt+1, attempts, err)
 		}
 		cancel()

@@ -205,8 +205,10 @@ func TestAFrozenWorkerIsLost(t *testing.T) {
 	s.awaitOverview(Observe("p"), "both reports", func(o Overview) bool {
 		return len(o.Workers) == 2 && o.Workers[0].Status == StatusRunning && o.Workers[1].Status == StatusStandby
 	})
-	s.must(b.stop()) // the last report is a standby's, and says nothing of the pipeline
+	// The standby leaves after the freeze. If a were rejoining, it could hear of its removal, and join as a
+	// new member once it wakes. The group takes that for a restart, and fences the successor instead.
 	thaw := s.holdUp(a)
+	s.must(b.stop()) // the last report is a standby's, and says nothing of the pipeline
 	s.expel("a")
 	if o := s.expectState(StatusLost); o.Since.IsZero() {
 		t.Errorf("%+v", o)

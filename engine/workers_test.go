@@ -43,7 +43,7 @@ type site struct {
 	opened  func(*Pipeline)      // changes every worker before it runs, if not nil
 	verbs   *connectors.Registry // nil: the default
 
-	syncing sync.Map // by worker, an *atomic.Int32 with its SyncGroup requests in flight
+	inFlight sync.Map // by worker, an *atomic.Int32 with its requests that expel waits for
 }
 
 func newSite(t *testing.T, opts ...kfake.Opt) *site {
@@ -133,21 +133,27 @@ func (c intercepted) Broker(id int32) kmsg.Requestor {
 	return spying{oneBroker{c.Cluster, id}, c.asked}
 }
 
-// countingSyncs counts a SyncGroup request off when it has its answer.
-type countingSyncs struct {
+// delaysExpel reports whether expel waits for a request's answer. If kfake removes a member that waits for its
+// assignment, it miscounts, and the next join takes the whole timeout. A heartbeat would tell a frozen worker of its removal.
+func delaysExpel(req kmsg.Request) bool {
+	return req.Key() == kmsg.SyncGroup.Int16() || req.Key() == kmsg.Heartbeat.Int16()
+}
+
+// countingAnswers counts such a request off when it has its answer.
+type countingAnswers struct {
 	client.Cluster
 	open *atomic.Int32
 }
 
-func (c countingSyncs) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	if req.Key() == kmsg.SyncGroup.Int16() {
+func (c countingAnswers) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if delaysExpel(req) {
 		defer c.open.Add(-1)
 	}
 	return c.Cluster.Request(ctx, req)
 }
 
-func (s *site) syncsOf(worker string) *atomic.Int32 {
-	n, _ := s.syncing.LoadOrStore(worker, new(atomic.Int32))
+func (s *site) inFlightOf(worker string) *atomic.Int32 {
+	n, _ := s.inFlight.LoadOrStore(worker, new(atomic.Int32))
 	return n.(*atomic.Int32)
 }
 
@@ -184,8 +190,8 @@ func (s *site) options(file string, o Options) Options {
 func (s *site) start(file string, o Options) *worker {
 	s.t.Helper()
 	w, o := &worker{paused: make(chanMutex, 1)}, s.options(file, o)
-	syncs := s.syncsOf(o.Worker)
-	o.Cluster = intercepted{spying{countingSyncs{o.Cluster, syncs}, func(req kmsg.Request) {
+	inFlight := s.inFlightOf(o.Worker)
+	o.Cluster = intercepted{spying{countingAnswers{o.Cluster, inFlight}, func(req kmsg.Request) {
 		if f := w.asked.Load(); f != nil {
 			(*f)(req)
 		}
@@ -194,8 +200,8 @@ func (s *site) start(file string, o Options) *worker {
 		}
 		w.paused.Lock()
 		defer w.paused.Unlock()
-		if req.Key() == kmsg.SyncGroup.Int16() {
-			syncs.Add(1)
+		if delaysExpel(req) {
+			inFlight.Add(1)
 		}
 	}}}
 	var err error
@@ -231,8 +237,7 @@ func (s *site) await(w *worker, status Status) {
 // expel ends a worker's session. With a short session instead, a busy machine could keep the worker from ever joining again.
 func (s *site) expel(name string) {
 	s.t.Helper()
-	// If kfake removes a member that waits for its assignment, it miscounts, and the next join takes the whole timeout.
-	s.until("the worker's assignment", func() bool { return s.syncsOf(name).Load() == 0 })
+	s.until("the answers to the worker", func() bool { return s.inFlightOf(name).Load() == 0 })
 	req := kmsg.NewPtrLeaveGroupRequest()
 	req.Group, req.Members = "p", []kmsg.LeaveGroupRequestMember{{InstanceID: new("p/" + name)}}
 	resp, err := req.RequestWith(s.t.Context(), s.cluster)
