@@ -173,3 +173,10 @@ func (l *Log) Producer(id int64) (ProducerState, bool) {
 
 // Reset restarts the log without a horizon.
 func (l *Log) Reset(at int64) error { return l.replica.Restart(at, Horizon{}) }
+
+// syncedEnd returns the end of what a log has in synced segments.
+func syncedEnd(l *Log) int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.commit.synced
+}

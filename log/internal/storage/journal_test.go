@@ -126,8 +126,8 @@ func TestLargeAppendsGoToSegments(t *testing.T) {
 	calls := countJournal(m)
 	large := mustAppend(t, logs[0], plainBatch(strings.Repeat("x", maxStagedAppend)))
 	roundOver(t, logs) // the same round, or the one behind it
-	if logs[0].commit.synced <= large.LastOffset {
-		t.Errorf("synced to %d, the large append is at %d", logs[0].commit.synced, large.LastOffset)
+	if syncedEnd(logs[0]) <= large.LastOffset {
+		t.Errorf("synced to %d, the large append is at %d", syncedEnd(logs[0]), large.LastOffset)
 	}
 	if calls.records.Load() == 0 {
 		t.Error("no record of the others")
@@ -303,7 +303,7 @@ func TestNothingIsAcknowledgedAboveAGap(t *testing.T) {
 	}
 	m.Inject(nil)
 	if got := held.Durable(); got != before {
-		t.Errorf("acknowledged up to %d, the segment is synced up to %d", got, held.commit.synced)
+		t.Errorf("acknowledged up to %d, the segment is synced up to %d", got, syncedEnd(held))
 	}
 	if got := records.Load(); got < 3 {
 		t.Fatalf("%d rounds went to the journal", got)
@@ -341,8 +341,8 @@ func TestSegmentsFollowTheJournal(t *testing.T) {
 			t.Errorf("%d segments synced after eight seconds, of %d", got, len(logs))
 		}
 		for _, l := range logs {
-			if l.commit.synced != l.end || l.commit.journalLag() != 0 {
-				t.Errorf("synced to %d of %d, lag %d", l.commit.synced, l.end, l.commit.journalLag())
+			if syncedEnd(l) != l.end || l.commit.journalLag() != 0 {
+				t.Errorf("synced to %d of %d, lag %d", syncedEnd(l), l.end, l.commit.journalLag())
 			}
 		}
 		if needed := n.journal.Needed(); needed != n.journal.Completed()+1 {
@@ -376,8 +376,8 @@ func TestCheckpointsDoNotWaitForTheJournal(t *testing.T) {
 		if err := logs[0].Checkpoint(); err != nil {
 			t.Fatal(err)
 		}
-		if logs[0].commit.synced != logs[0].end {
-			t.Fatalf("synced to %d of %d", logs[0].commit.synced, logs[0].end)
+		if syncedEnd(logs[0]) != logs[0].end {
+			t.Fatalf("synced to %d of %d", syncedEnd(logs[0]), logs[0].end)
 		}
 	}
 	if n.journal.Completed() == 0 {
