@@ -89,7 +89,10 @@ func produce(ctx context.Context, client *kgo.Client, event generator, numbers i
 			free = text[len(text):]
 		}
 	}
-	return errors.Join(client.Flush(ctx), promise.Err())
+	if err := client.Flush(ctx); err != nil {
+		return err // the promise would wait for a broker that the same signal may have ended
+	}
+	return promise.Err()
 }
 
 // await waits until the engine has committed its input up to ends, and its results. It returns the
