@@ -89,13 +89,17 @@ func (b *Budget) SetShare(bytes int64) {
 // MemoryBytes returns the memory that all stores use, and the limit or the share.
 func (b *Budget) MemoryBytes() (used, limit int64) { return b.used.total(), b.limit.Load() }
 
-// tableBytes returns the part of the budget that the block cache leaves.
+// operatorBytes is about what an operator needs besides its tables: write buffers, and batches on their way.
+const operatorBytes = 4 << 20
+
+// tableBytes returns the part of the budget that is left by the block cache, and by the buffers of all operators but one.
 func (b *Budget) tableBytes() float64 {
 	limit := b.limit.Load()
+	taken := min(max(b.operators.Load()-1, 0)*operatorBytes, limit/4)
 	if b.reading.Load() {
-		limit -= limit / 4
+		taken += limit / 4
 	}
-	return float64(limit)
+	return float64(limit - taken)
 }
 
 // freeBytes returns the part of tableBytes that is neither in use nor slack. It can be negative.

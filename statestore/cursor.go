@@ -15,6 +15,8 @@ type Span struct {
 	From, To  []byte
 	Limit     int  // the most keys to take; 0 means all
 	Reverse   bool // FetchRange begins with the last key
+	// Prefix, if not nil, is what the function of Tables.FilterPrefixes returns for every key of the span.
+	Prefix []byte
 }
 
 // Prefixed returns the span of a partition's keys that begin with prefix.
@@ -70,7 +72,7 @@ type Cursor struct {
 // Open begins to read a span, forwards. Like Under it keeps the table sorted, unless the span is one key.
 func (c *Cursor) Open(t *Table, s Span) {
 	c.from = append(c.from[:0], s.From...)
-	s.From, s.To = c.from, bytes.Clone(s.To)
+	s.From, s.To, s.Prefix = c.from, bytes.Clone(s.To), bytes.Clone(s.Prefix)
 	c.table, c.rest, c.Slots, c.done, c.err = t, s, c.Slots[:0], false, nil
 }
 
@@ -200,7 +202,8 @@ func (t *Table) merge(span Span, memory bool, fn func(*source) (more bool, err e
 	}
 	var all, open sources
 	for _, p := range partitions {
-		if t.hasDisk(p) {
+		if t.hasDisk(p) && !t.excludesPrefix(span) {
+			t.family.view.task.budget.reading.Store(true)
 			all = append(all, &source{partition: p, disk: t.family.scanDisk(t.ns, Span{Partition: p, From: span.From, To: span.To})})
 		}
 		if memory && t.live > 0 && len(*t.sorted().list(p)) > 0 {

@@ -145,9 +145,13 @@ func (t *Table) keepYounger(age uint32, n int) {
 		if row[rowMeta]&flagLive == 0 {
 			continue
 		}
-		hash := xxh3.Hash(t.keyBytes(row, &buf))
+		key := t.keyBytes(row, &buf)
+		hash := xxh3.Hash(key)
 		if t.family.view.task.age(row) >= age {
-			if evicted = append(evicted, hash); len(evicted) == cap(evicted) {
+			if t.filter.hasPrefixes() {
+				evicted = append(evicted, xxh3.Hash(t.family.prefixOf(key)))
+			}
+			if evicted = append(evicted, hash); len(evicted) >= PrefetchRows-1 {
 				t.filter.add(evicted)
 				evicted = evicted[:0]
 			}

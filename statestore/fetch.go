@@ -198,6 +198,7 @@ func (t *Table) read(partition int32, key []byte) error {
 func (t *Table) loadRange(s Span) error {
 	found := 0
 	t.family.view.task.misses++
+	t.family.view.task.budget.reading.Store(true)
 	return t.eachOnDisk(s, func(key, value []byte) (more bool, err error) {
 		row := t.inMemory(s.Partition, key)
 		if row == nil {

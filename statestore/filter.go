@@ -1,6 +1,10 @@
 package statestore
 
-import "math/bits"
+import (
+	"math/bits"
+
+	"github.com/zeebo/xxh3"
+)
 
 // keyFilter is a Bloom filter of the keys that a table has evicted. It recognizes a new key in 50 ns, for which
 // Pebble's filters need some microseconds. It exists only in memory: a table that was partial at the start
@@ -10,7 +14,11 @@ type keyFilter struct {
 	parts [][]uint64
 	room  int // keys
 	bytes int64
+	// prefixes is set if it also has those of Tables.FilterPrefixes. A restore evicts before that is called.
+	prefixes bool
 }
+
+func (f *keyFilter) hasPrefixes() bool { return f != nil && f.prefixes }
 
 // keysPerWord gives one false positive in a hundred, per part.
 const keysPerWord = 5
@@ -49,10 +57,22 @@ func (f *keyFilter) add(hashes []uint64) {
 	}
 }
 
+// FilterPrefixes makes the family remember a prefix of each key that it evicts. A Cursor then leaves the disk
+// alone if its Span.Prefix is a new one. Every call for a family must pass an equivalent function.
+func (ts *Tables) FilterPrefixes(prefixOf func(key []byte) []byte) { ts.prefixOf = prefixOf }
+
+// excludesPrefix reports whether no key of a span was ever evicted.
+func (t *Table) excludesPrefix(s Span) bool {
+	return s.Prefix != nil && t.filter.hasPrefixes() && t.filter.excludes(xxh3.Hash(s.Prefix))
+}
+
 // reserveFilter makes room for keys that are about to be evicted, or gives the filter up.
 func (t *Table) reserveFilter(keys int) {
 	if t.filter == nil && !t.spill.partial {
-		t.filter = &keyFilter{}
+		t.filter = &keyFilter{prefixes: t.family.prefixOf != nil}
+	}
+	if t.filter.hasPrefixes() {
+		keys *= 2
 	}
 	f, v := t.filter, t.family.view
 	if f == nil || keys <= f.room {

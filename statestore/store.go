@@ -167,7 +167,8 @@ func databaseOptions(s *Store, scheduler pebble.CompactionScheduler) *pebble.Opt
 		Logger:                      s.health,
 		EventListener:               &pebble.EventListener{BackgroundError: s.health.background, DataCorruption: s.health.corrupted},
 	}
-	o.Levels[0].FilterPolicy = filterPolicy // the other levels inherit it
+	o.Levels[0].FilterPolicy = filterPolicy          // the other levels inherit it
+	o.AllocatorSizeClasses = []int{3456, 4096, 4864} // Go's: the cache counts a block's size, not what it takes of the heap
 	o.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionNone })
 	o.Experimental.ReadSamplingMultiplier = -1          // random reads would trigger compactions without end
 	o.Experimental.EnableColumnarBlocks = inVirtualTime // otherwise blocks of rows, which are cheaper to write and to open

@@ -46,6 +46,7 @@ type Tables struct {
 
 	swept     map[place]bool // the places that sweeps hide: true once they only await their range delete
 	evictions uint64
+	prefixOf  func(key []byte) []byte // see FilterPrefixes
 }
 
 // These bound the dropped tables pooled for new windows. One batch of a quiet stream opens thousands of

@@ -116,6 +116,9 @@ func (j *tablesJoin) Open(ctx *operators.Context) (err error) {
 			return err
 		}
 	}
+	if kinds := j.onKinds; !j.bothMany {
+		j.tables[j.many].FilterPrefixes(func(key []byte) []byte { return key[:columnar.KeyLen(key, kinds)] })
+	}
 	j.burst.view, j.matches.view, j.matches.family = ctx.State, ctx.State, j.tables[j.many]
 	return j.traces.Open(ctx.State)
 }
@@ -315,8 +318,9 @@ func (j *tablesJoin) emitMatches(many *statestore.Table, partition int32, on []b
 		}
 		return j.emitPage(many, j.near, p, out)
 	}
-	c := &j.cursor
-	for c.Open(many, j.under.Of(partition, on, 0)); c.Next(); {
+	c, span := &j.cursor, j.under.Of(partition, on, 0)
+	span.Prefix = on
+	for c.Open(many, span); c.Next(); {
 		if err := j.emitPage(c.Page, c.Slots, p, out); err != nil {
 			return err
 		}
