@@ -139,11 +139,12 @@ func NewBuilder(ctx context.Context, env Env) *Builder {
 
 // makeStages creates the stages and their inboxes for the given splits.
 func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
-	b.input = &epochInput{limit: epochInputLimit(b.env)}
+	b.input = newEpochInput(b.env)
 	feeding, shared := map[*dsl.Node]int{}, &exchange.Budget{Limit: b.env.ExchangeBytes}
 	if b.inboxes = shared; shared.Limit != exchange.Unbounded {
 		// Queued rows are state to be, which splits do not see when they decide to read ahead.
 		shared.Limit = b.inboxLimit(min(shared.Limit, max(1, b.env.Plan.Graph.Options.StateMemory/8)))
+		shared.Idle = max(b.env.Plan.Graph.Options.StateMemory/16/int64(max(len(b.env.Plan.Stages), 1)), 1<<20)
 	}
 	for _, f := range b.env.Plan.Sources {
 		for _, k := range f.Keyed {

@@ -14,21 +14,30 @@ import (
 // The growth of state ends an epoch too late for that: tables hand their changes on only at the barrier, and on a
 // busy machine the splits read many batches before the coordinator runs. So the splits stop by themselves.
 type epochInput struct {
-	limit int64
-	read  atomic.Int64
+	limit      int64
+	held       heldChanges
+	read, rows atomic.Int64
 }
 
-// epochInputLimit divides a quarter of the memory at which the state store fails an epoch among the operators.
+// newEpochInput divides a quarter of the memory at which the state store fails an epoch among the operators.
 // The rest is for cached state, for the spare capacity of tables, and for the last batch.
-func epochInputLimit(env Env) int64 {
+func newEpochInput(env Env) *epochInput {
 	operators := int64(len(env.Plan.Stages))
 	if operators == 0 || env.ExchangeBytes == exchange.Unbounded {
-		return math.MaxInt64
+		return &epochInput{limit: math.MaxInt64}
 	}
-	return (env.Plan.Graph.Options.StateMemory/2 + 16<<20) / operators
+	return &epochInput{limit: (env.Plan.Graph.Options.StateMemory/2 + 16<<20) / operators, held: newHeldChanges(env)}
 }
 
-func (e *epochInput) full() bool { return e.read.Load() > e.limit }
+// next returns the input of the following epoch.
+func (e *epochInput) next() *epochInput {
+	return &epochInput{limit: e.limit, held: e.held.after(e.rows.Load())}
+}
+
+func (e *epochInput) full() bool {
+	read := e.read.Load()
+	return read > e.limit || e.held.exceeded(read, e.rows.Load())
+}
 
 // InputFull reports whether the splits have read all that the epoch has room for, and wait for its barrier.
 func (ex *Execution) InputFull() bool { return ex.build.input.full() }

@@ -185,7 +185,7 @@ func (ex *Execution) Barrier(e *Epoch) (*Acks, error) {
 
 // BeginBarrier is the first half of Barrier. The splits put no further row into the epoch.
 func (ex *Execution) BeginBarrier(e *Epoch) {
-	ex.build.input = &epochInput{limit: ex.build.input.limit}
+	ex.build.input = ex.build.input.next()
 	acks := newAcks(ex.parties, ex.build.input)
 	acks.EndFlush = e.EndFlush
 	if acks.splits = len(ex.splits); acks.splits == 0 {

@@ -234,6 +234,9 @@ func (s *splitTask) measure(rd *connectors.Read) {
 	}
 	s.stats.RecordBytes.Add(bytes)
 	s.input.read.Add(bytes)
+	if rd.Batch != nil {
+		s.input.rows.Add(int64(rd.Batch.Len()))
+	}
 	if n := len(rd.Timestamps); n > 0 {
 		s.readUpTo = eventtime.Time(min(rd.Timestamps[n-1], time.Now().UnixMicro())) // a producer's clock may be ahead
 	}

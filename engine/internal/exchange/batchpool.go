@@ -98,13 +98,14 @@ func gather[T any](dst, src []T, rows []int32) []T {
 // locality. A sync.Pool would be emptied by every garbage collection, just when load is high.
 type batchPool struct {
 	create func() *pooledBatch
+	limit  int // for bytes
 
 	mu    sync.Mutex
 	idle  []*pooledBatch // guarded by mu
 	bytes int            // total size of idle; guarded by mu
 }
 
-// poolBytes bounds the memory of a pool's idle batches.
+// poolBytes is the highest limit of a pool.
 const poolBytes = 16 << 20
 
 func (s *batchPool) get() *pooledBatch {
@@ -125,7 +126,7 @@ func (s *batchPool) get() *pooledBatch {
 func (s *batchPool) put(c *pooledBatch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.bytes < poolBytes {
+	if s.bytes < s.limit {
 		s.idle = append(s.idle, c)
 		s.bytes += c.message.bytes
 	}

@@ -3,6 +3,7 @@
 package exchange
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 
@@ -25,12 +26,13 @@ type Exchange struct {
 	stats    *monitor.Node
 	rowByRow *atomic.Bool // the operator's failure is being traced to a row
 	pools    []*batchPool // of each input
+	idle     int          // the limit of each pool
 	senders  int          // created so far
 }
 
 // New returns an exchange between that many senders and the tasks that owner names.
 func New(n *dsl.Node, senders int, owner []int32, budget *Budget, stats *monitor.Node, rowByRow *atomic.Bool) *Exchange {
-	x := &Exchange{Floor: columnar.MinTime, node: n, owner: owner, stats: stats, rowByRow: rowByRow}
+	x := &Exchange{Floor: columnar.MinTime, node: n, owner: owner, stats: stats, rowByRow: rowByRow, idle: int(min(cmp.Or(budget.Idle, poolBytes), poolBytes))}
 	for range slices.Max(owner) + 1 {
 		x.Inboxes = append(x.Inboxes, newInbox(senders, budget))
 	}
@@ -121,7 +123,9 @@ func (x *Exchange) newSender(owner []int32, destinations int, clock *stopwatch.T
 func (s *Sender) addInput(in Input) {
 	x := s.to
 	if in.index == len(x.pools) { // the first sender
-		x.pools = append(x.pools, &batchPool{create: func() *pooledBatch { return newPooledBatch(in.schema, in.carry) }})
+		x.pools = append(x.pools, &batchPool{
+			create: func() *pooledBatch { return newPooledBatch(in.schema, in.carry) }, limit: x.idle,
+		})
 	}
 	in.pool = x.pools[in.index]
 	s.inputs = append(s.inputs, in)

@@ -104,6 +104,7 @@ const Unbounded = math.MaxInt64
 type Budget struct {
 	Limit int64
 	Used  atomic.Int64
+	Idle  int64 // if not 0, bounds the batches that each input of an operator keeps for reuse
 }
 
 func (a *Budget) exhausted() bool { return a.Used.Load() >= a.Limit }
