@@ -118,8 +118,8 @@ func heapLimit(stateBytes, uncollectable int64, quiet bool) int64 {
 	if usesCgo() {
 		limit -= stateBytes/3 + 20<<20 // the block cache, memtables, and the gaps that malloc leaves
 	}
-	// Garbage gets little room while the limit can be met, and more the further it is out of reach.
+	// Garbage gets little room while the limit is within reach, and more the further it is out of reach.
 	room := uncollectable/16 + 8<<20
-	room += min(max(uncollectable-limit, 0), room+16<<20)
+	room += min(max(uncollectable-limit-limit/4, 0), room+16<<20)
 	return max(limit, uncollectable+room)
 }
