@@ -24,8 +24,8 @@ operators: {t: {from: s, aggregate: {by: [v], compute: {n: count()}}}}
 sinks: {o: {from: t, topic: out}}
 `
 
-// spilledKeys fill several blocks of a file.
-const spilledKeys = 400
+// spilledKeys fill more blocks of a file than the first and the last, which a start reads into the cache.
+const spilledKeys = 600
 
 // spilledSite is a site whose pipeline keeps all state on a disk that a test can break.
 type spilledSite struct {
