@@ -13,7 +13,9 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/lake"
+	"github.com/millrace/millrace/connectors/internal/s3conf"
 	"github.com/millrace/millrace/connectors/internal/textform"
+	"github.com/millrace/millrace/internal/objectstore"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -38,7 +40,7 @@ var SourceSpec = &connectors.SourceSpec{
 		{Name: "readers", Type: spec.Int, Default: "1", Min: "1", Max: "64", Doc: "how many objects are read at the same time; it cannot change later"},
 		textform.MaxLineField,
 		textform.EncodingField,
-	}, accessFields),
+	}, s3conf.Fields),
 	FormatKinds: codec.Text | codec.Container,
 	Default:     "parquet",
 	FormatFor: func(cfg spec.Config, _ *columnar.Schema) string {
@@ -50,7 +52,7 @@ var SourceSpec = &connectors.SourceSpec{
 	},
 	Example:   `history: {s3: "s3://lake/clicks/**.parquet", format: parquet, schema: {ad: string, at: timestamp}}`,
 	Plan:      planSource,
-	Describer: &connectors.Describer{Schemes: schemes, Describe: describe},
+	Describer: &connectors.Describer{Schemes: objectstore.Schemes, Describe: describe},
 	Fallback:  true,
 }
 
@@ -64,7 +66,7 @@ var SinkSpec = &connectors.SinkSpec{
 	Doc:     sinkDoc,
 	Fields: slices.Concat([]spec.Field{
 		{Name: "url", Type: spec.String, Primary: true, Required: true, Example: "s3://lake/out/", Doc: "the bucket and folder"},
-	}, lake.SinkFields, accessFields),
+	}, lake.SinkFields, s3conf.Fields),
 	FormatKinds: lake.SinkFormats,
 	Default:     "parquet",
 	Example:     `lake: {from: totals, s3: {url: "s3://lake/totals/", roll: {every: 1m}}, format: parquet}`,
@@ -83,7 +85,7 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	}
 	return lake.PlanSource(in, lake.SourceOptions{
 		Readers: int(in.Config.Get("readers").Int), Every: in.Config.Get("every").Duration,
-		Open: func(env connectors.Env) (lake.Store, *lake.Pattern, error) { return newBucket(a, env), pattern, nil },
+		Open: func(env connectors.Env) (lake.Store, *lake.Pattern, error) { return bucket{a.open(env)}, pattern, nil },
 	})
 }
 
@@ -98,30 +100,30 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 		}
 		folder += "/"
 	}
-	p, err := lake.PlanSink(in, scheme+a.bucket+"/"+folder, func(env connectors.Env) (lake.Target, error) {
-		return &target{bucket: newBucket(a, env), folder: folder}, nil
+	p, err := lake.PlanSink(in, "s3://"+a.bucket+"/"+folder, func(env connectors.Env) (lake.Target, error) {
+		return target{a.open(env), folder}, nil
 	})
 	if err != nil {
 		return nil, err
 	}
 	p.Check = func(ctx context.Context, env connectors.Env) error {
-		t := &target{bucket: newBucket(a, env), folder: folder}
+		t := target{a.open(env), folder}
 		defer t.Close()
-		return t.check(ctx)
+		return t.check(ctx, a.Access(env).Credentials == objectstore.Anonymous)
 	}
 	return p, nil
 }
 
 func describe(ctx context.Context, env connectors.Env, url, _ string) (*connectors.Description, error) {
-	name, key, err := parseURL(url)
-	if err != nil {
-		return nil, err
+	name, key, ok := objectstore.ParseURL(url)
+	if !ok {
+		return nil, errURL
 	}
 	pattern, err := lake.ParsePattern(key)
 	if err != nil {
 		return nil, fmt.Errorf("the URL is not a valid pattern: %w", err)
 	}
-	b := newBucket(access{bucket: name}, env)
+	b := bucket{access{bucket: name}.open(env)}
 	defer b.Close()
 	d, narrowed, err := lake.Describe(ctx, b, pattern)
 	if err != nil {
@@ -131,7 +133,7 @@ func describe(ctx context.Context, env connectors.Env, url, _ string) (*connecto
 		url = b.Name(narrowed)
 	}
 	d.Name, d.Options = nameOf(name+"/"+pattern.Prefix), []connectors.Option{{Name: "url", Value: url}}
-	if variable, _ := firstVariable(endpointVariables...); variable != "" {
+	if variable, _ := objectstore.EndpointVariable(); variable != "" {
 		d.Options = append(d.Options, connectors.Option{Name: "endpoint", Variable: variable})
 	}
 	return d, nil

@@ -110,6 +110,7 @@ var Layers = []Placement{
 
 	{"internal/outputs", 55},
 	{"dsl", 50},
+	{"internal/objectstore", 46},
 	{"operators/internal/rowbuffer", 45},
 	{"internal/lookup", 45},
 	{"internal/question", 45},
@@ -205,7 +206,7 @@ var Importers = map[string][]string{
 	"github.com/jackc/pgx/v5":                  {"connectors/internal/pg", "connectors/postgres/...", "connectors/pgsink"},
 	"github.com/bufbuild/protocompile":         {"internal/schemas/protoschema"},
 	"github.com/parquet-go/parquet-go":         {"connectors/codec/parquet"},
-	"github.com/minio/minio-go/v7":             {"connectors/s3"},
+	"github.com/minio/minio-go/v7":             {"internal/objectstore"},
 	"github.com/eclipse/paho.golang":           {"connectors/mqtt"},
 	"github.com/expr-lang/expr":                {"operators/expr"},
 	"go.etcd.io/raft/v3":                       {"log/internal/meta/quorum", "log/internal/meta/raftlog", "log/internal/meta/host"},

@@ -99,6 +99,9 @@ func (t TLS) HTTPClient(dir string) (*http.Client, error) {
 	}, nil
 }
 
+// UntrustedFix is the remedy for a certificate that does not verify.
+const UntrustedFix = "name the server's authority in tls.ca, or its name in tls.server_name"
+
 // Failure classifies the error of a connection or request, and removes the URL, which may be secret. A
 // certificate that does not verify is a wrong setup; everything else is an outage.
 func Failure(err error) error {
@@ -106,7 +109,7 @@ func Failure(err error) error {
 		err = u.Err
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return &connectors.SetupError{Problem: err.Error(), Fix: "name the server's authority in tls.ca, or its name in tls.server_name"}
+		return &connectors.SetupError{Problem: err.Error(), Fix: UntrustedFix}
 	}
 	return connectors.Transient(err)
 }

@@ -1,9 +1,11 @@
-package s3
+package objectstore
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"net/url"
 	"strings"
@@ -11,8 +13,16 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/connectors/internal/netconf"
 )
+
+// ErrChanged means that an object is shorter than a range, or is not the version that was asked for.
+var ErrChanged = errors.New("the object has changed or is too short")
+
+// ErrDenied matches the error for valid credentials that lack a right.
+var ErrDenied = errors.New("access denied")
+
+// callersError carries an error of the caller's own function through the library.
+type callersError struct{ error }
 
 // refusal is a SetupError with the store's code.
 type refusal struct {
@@ -22,6 +32,18 @@ type refusal struct {
 
 func (r refusal) Unwrap() error { return r.error }
 
+func (r refusal) Is(target error) bool {
+	return target == fs.ErrNotExist && r.code == minio.NoSuchKey || target == ErrDenied && r.code == minio.AccessDenied
+}
+
+// withoutURL removes a request's URL, which may be secret, from its error.
+func withoutURL(err error) error {
+	if u, ok := errors.AsType[*url.Error](err); ok {
+		return u.Err
+	}
+	return err
+}
+
 // responseOf returns the store's answer in an error, or the zero value.
 func responseOf(err error) minio.ErrorResponse {
 	r, _ := errors.AsType[minio.ErrorResponse](err)
@@ -30,15 +52,21 @@ func responseOf(err error) minio.ErrorResponse {
 
 // failure classifies the error of a request that needs the right to an action. It shows the store's code
 // and not its text, which can quote keys and signatures.
-func (b *bucket) failure(ctx context.Context, c *connection, err error, action string) error {
+func (b *Bucket) failure(ctx context.Context, c *connection, err error, action string) error {
 	r := responseOf(err)
+	own, isOwn := errors.AsType[callersError](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	switch u, _ := errors.AsType[*url.Error](err); {
 	case ctx.Err() != nil:
 		return ctx.Err()
+	case isOwn:
+		return own.error
+	case untrusted:
+		return &connectors.SetupError{Problem: withoutURL(err).Error(), Fix: b.access.Wording.Untrusted}
 	case u != nil && strings.Contains(u.Err.Error(), u.URL):
 		return connectors.Transient(errors.New("the store closed the connection"))
 	case r.StatusCode == 0:
-		return netconf.Failure(err)
+		return connectors.Transient(errors.New(withoutURL(err).Error())) // only the text: a role's missing token file is no missing object
 	case r.Code == "ExpiredToken" || r.Code == "TokenRefreshRequired":
 		c.credentials.Expire() // a role or a file may have newer ones
 	}
@@ -62,23 +90,25 @@ func isPassing(r minio.ErrorResponse) bool {
 	return r.StatusCode >= 500 && r.StatusCode != http.StatusNotImplemented
 }
 
-func (b *bucket) remedy(r minio.ErrorResponse, action string) string {
+func (b *Bucket) remedy(r minio.ErrorResponse, action string) string {
 	switch {
 	case r.Code == minio.NoSuchBucket:
-		return "create the bucket: aws s3 mb " + scheme + b.bucket
+		return "create the bucket: aws s3 mb s3://" + b.name
 	case r.Code == "InvalidAccessKeyId" || r.Code == "SignatureDoesNotMatch" || r.Code == "InvalidToken":
 		return "correct the access key and its secret"
 	case r.StatusCode == http.StatusMovedPermanently || r.Code == minio.AuthorizationHeaderMalformed || r.Code == minio.InvalidRegion:
 		if r.Region != "" {
-			return fmt.Sprintf("set region: %.64s", r.Region)
+			return fmt.Sprintf("set %s%.64s", b.access.Wording.Region, r.Region)
 		}
-		return "set region to that of the bucket"
+		return "set " + strings.TrimRight(b.access.Wording.Region, ":= ") + " to that of the bucket"
+	case r.Code == minio.NoSuchKey:
+		return "restore the object"
 	case r.Code == "InvalidObjectState":
 		return "restore the object from its archive"
 	case r.Code == "EntityTooLarge":
-		return "raise the store's limit, or lower roll.size and discard the rows that wait"
+		return b.access.Wording.TooLarge
 	case r.StatusCode == http.StatusForbidden:
-		return fmt.Sprintf("allow these credentials %s on the bucket %s", action, b.bucket)
+		return fmt.Sprintf("allow these credentials %s on the bucket %s", action, b.name)
 	}
 	return "check that the endpoint is an S3 store, and see its log messages"
 }

@@ -1,12 +1,10 @@
-package s3
+package objectstore
 
 import (
 	"errors"
 	"net/http"
 	"sync"
 	"time"
-
-	"github.com/millrace/millrace/connectors"
 )
 
 // silenceLimit is how long a store may leave a request unanswered before that is shown as an outage.
@@ -17,7 +15,7 @@ var errSilent = errors.New("the store does not answer")
 // silenceReporter shows a frozen store as an outage, minutes before its requests have timed out.
 type silenceReporter struct {
 	next   http.RoundTripper
-	health connectors.Health
+	outage func(error) // may be nil
 	limit  time.Duration
 
 	mu       sync.Mutex
@@ -45,8 +43,8 @@ func (s *silenceReporter) RoundTrip(r *http.Request) (*http.Response, error) {
 func (s *silenceReporter) report(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.reported || err != nil {
+	if s.outage != nil && (s.reported || err != nil) {
 		s.reported = err != nil
-		s.health.Outage(err)
+		s.outage(err)
 	}
 }

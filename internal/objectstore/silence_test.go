@@ -1,16 +1,13 @@
-package s3
+package objectstore
 
 import (
 	"net/http"
 	"testing"
 	"time"
-
-	"github.com/millrace/millrace/connectors"
 )
 
 // frozen is a store that answers only once it has been reported.
 type frozen struct {
-	connectors.Health
 	outages chan error
 	first   error
 }
@@ -25,7 +22,7 @@ func (f *frozen) RoundTrip(*http.Request) (*http.Response, error) {
 // A frozen store showed nothing until a request had timed out twice.
 func TestASilentStoreIsAnOutageUntilItAnswers(t *testing.T) {
 	store := &frozen{outages: make(chan error, 1)}
-	s := &silenceReporter{next: store, health: store, limit: time.Millisecond}
+	s := &silenceReporter{next: store, outage: store.Outage, limit: time.Millisecond}
 	if _, err := s.RoundTrip(&http.Request{}); err != nil || store.first != errSilent {
 		t.Fatalf("reported %v, returned %v", store.first, err)
 	}

@@ -1,0 +1,124 @@
+package objectstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/millrace/millrace/connectors"
+)
+
+// Object is an entry of a listing.
+type Object struct {
+	Key      string
+	Size     int64
+	ETag     string
+	Modified time.Time
+}
+
+// Listing selects objects.
+type Listing struct {
+	Prefix    string
+	Recursive bool
+	PageSize  int // 0 leaves it to the store
+}
+
+// List calls found for the objects of all pages, in the store's order, until it returns false.
+func (b *Bucket) List(ctx context.Context, l Listing, found func(Object) bool) error {
+	c, err := b.connect()
+	if err != nil {
+		return err
+	}
+	listing, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stalled := time.AfterFunc(2*requestTimeout, cancel)
+	defer stalled.Stop()
+	options := minio.ListObjectsOptions{Prefix: l.Prefix, Recursive: l.Recursive, MaxKeys: l.PageSize, FetchOwner: new(false)}
+	for o := range c.ListObjectsIter(listing, b.name, options) {
+		if o.Err != nil {
+			return b.failure(ctx, c, o.Err, "s3:ListBucket")
+		}
+		if stalled.Reset(2 * requestTimeout); !found(Object{Key: o.Key, Size: o.Size, ETag: o.ETag, Modified: o.LastModified}) {
+			return nil
+		}
+	}
+	if listing.Err() != nil { // the library then ends the listing as if it were complete
+		return b.failure(ctx, c, errors.New("the listing has stalled"), "")
+	}
+	return nil
+}
+
+// Get returns a whole object, which must have at most limit bytes. A missing one is fs.ErrNotExist.
+func (b *Bucket) Get(ctx context.Context, key string, limit int64) ([]byte, error) {
+	c, err := b.connect()
+	if err != nil {
+		return nil, err
+	}
+	request, cancel := withTimeout(ctx, limit)
+	defer cancel()
+	body, _, _, err := c.GetObject(request, b.name, key, minio.GetObjectOptions{})
+	if err != nil {
+		return nil, b.failure(ctx, c, err, "s3:GetObject")
+	}
+	defer body.Close()
+	content, err := io.ReadAll(io.LimitReader(body, limit+1))
+	if err != nil {
+		return nil, b.failure(ctx, c, fmt.Errorf("read the answer: %v", err), "")
+	}
+	if int64(len(content)) > limit {
+		return nil, fmt.Errorf("the object exceeds the limit of %d bytes", limit)
+	}
+	return content, nil
+}
+
+// ReadAt fills p from an object, which must have the ETag unless that is "". The error may be fs.ErrNotExist
+// or ErrChanged. It checks the answer, since a store may ignore the condition or the range.
+func (b *Bucket) ReadAt(ctx context.Context, key, etag string, p []byte, off int64) error {
+	c, err := b.connect()
+	if err != nil || len(p) == 0 {
+		return err
+	}
+	request, cancel := withTimeout(ctx, int64(len(p)))
+	defer cancel()
+	get := func(conditional bool) (io.ReadCloser, minio.ObjectInfo, http.Header, error) {
+		var options minio.GetObjectOptions
+		if _ = options.SetRange(off, off+int64(len(p))-1); conditional { // p is not empty
+			_ = options.SetMatchETag(opaqueTag(etag))
+		}
+		return c.GetObject(request, b.name, key, options)
+	}
+	body, info, header, err := get(etag != "" && !b.weak.Load())
+	if responseOf(err).StatusCode == http.StatusPreconditionFailed {
+		body, info, header, err = get(false)
+	}
+	if responseOf(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
+		return ErrChanged
+	} else if err != nil {
+		return b.failure(ctx, c, err, "s3:GetObject")
+	}
+	defer body.Close()
+	if strings.HasPrefix(info.ETag, "W/") {
+		b.weak.Store(true)
+	}
+	switch {
+	case etag != "" && opaqueTag(info.ETag) != opaqueTag(etag):
+		return ErrChanged
+	case off > 0 && !strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", off)):
+		return &connectors.SetupError{Problem: "the store does not serve ranges of it", Fix: "use an endpoint that passes on the header Range"}
+	case etag == "" && info.Size >= 0 && info.Size < int64(len(p)):
+		return ErrChanged
+	}
+	if _, err := io.ReadFull(body, p); err != nil {
+		return b.failure(ctx, c, fmt.Errorf("read the answer: %v", err), "")
+	}
+	return nil
+}
+
+// opaqueTag returns an ETag without its quotes and its mark of weakness.
+func opaqueTag(etag string) string { return strings.Trim(strings.TrimPrefix(etag, "W/"), `"`) }
