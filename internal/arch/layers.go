@@ -183,6 +183,7 @@ var Layers = []Placement{
 	// Leaves.
 	{"internal/gocall", 12},
 	{"internal/bind", 11},
+	{"internal/dirstore", 11},
 	{"internal/fielddoc", 11},
 	{"internal/vfs/pebblefs", 11},
 	{"internal/vfs/vfstest", 11},

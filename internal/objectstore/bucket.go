@@ -7,7 +7,6 @@ package objectstore
 import (
 	"cmp"
 	"context"
-	"net"
 	"net/http"
 	"strings"
 	"sync"
@@ -97,7 +96,7 @@ func (b *Bucket) newConnection() (*connection, error) {
 		return nil, err
 	}
 	c.transport = &http.Transport{
-		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext,
+		Proxy: http.ProxyFromEnvironment, DialContext: dial,
 		TLSHandshakeTimeout: connectTimeout, ResponseHeaderTimeout: requestTimeout, ForceAttemptHTTP2: true,
 		MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Minute,
 		DisableCompression: true, // a range counts the stored bytes
