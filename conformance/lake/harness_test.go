@@ -7,27 +7,13 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/conformance/install"
 	"github.com/millrace/millrace/conformance/rig"
 )
 
-// TestMain gives every program the test's keys, and none of the developer's.
-func TestMain(m *testing.M) {
-	for _, variable := range os.Environ() {
-		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
-			os.Unsetenv(name)
-		}
-	}
-	for name, value := range map[string]string{"AWS_ACCESS_KEY_ID": "testkey", "AWS_SECRET_ACCESS_KEY": "testsecret", "AWS_REGION": "us-east-1",
-		"AWS_EC2_METADATA_DISABLED": "true", "AWS_CONFIG_FILE": os.DevNull, "AWS_SHARED_CREDENTIALS_FILE": os.DevNull} {
-		os.Setenv(name, value)
-	}
-	rig.Main(m)
-}
+func TestMain(m *testing.M) { rig.Main(m) }
 
 // peers is a process of peers.py.
 type peers struct {
@@ -102,61 +88,27 @@ func filesIn(dir string) string {
 	return fmt.Sprintf("read_parquet('%s/**/*.parquet', union_by_name = true)", dir)
 }
 
-// store is a server with the bucket "lake".
+// store is a server, and the peers that read it.
 type store struct {
-	*rig.Process
+	*rig.Store
 	*peers
-	address string
 }
 
 // onEachStore runs a test on MinIO and on SeaweedFS.
 func onEachStore(t *testing.T, test func(*testing.T, *store)) {
-	for name, command := range map[string]func(t *testing.T, dir, port string) []string{"minio": minio, "seaweedfs": seaweedFS} {
+	for name, start := range rig.Stores {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			dir, port := t.TempDir(), rig.FreePort(t)
-			args := command(t, dir, port)
-			s := &store{peers: startPeers(t), address: "127.0.0.1:" + port}
-			s.Process = rig.Start(t, name, func() *exec.Cmd {
-				cmd := exec.Command(args[0], args[1:]...)
-				cmd.Dir, cmd.Env = dir, append(os.Environ(), "HOME="+dir, "MINIO_ROOT_USER=testkey", "MINIO_ROOT_PASSWORD=testsecret",
-					"MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off")
-				return cmd
-			})
-			s.await()
-			test(t, s)
+			test(t, &store{peers: startPeers(t), Store: start(t)})
 		})
 	}
-}
-
-func minio(t *testing.T, dir, port string) []string {
-	return []string{filepath.Join(install.Conda(t, "minio-server"), "bin", "minio"), "server", filepath.Join(dir, "data"), "--address", "127.0.0.1:" + port}
-}
-
-func seaweedFS(t *testing.T, dir, port string) []string {
-	args := []string{filepath.Join(install.Conda(t, "seaweedfs"), "bin", "weed"), "server", "-dir=" + dir, "-ip=127.0.0.1", "-master.telemetry=false",
-		"-master.volumeSizeLimitMB=64", "-volume.max=100", "-volume.minFreeSpace=0", "-volume.preStopSeconds=0", "-s3", "-s3.port=" + port}
-	for _, flag := range []string{"master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port", "filer.port.grpc", "s3.port.grpc", "s3.port.iceberg"} {
-		args = append(args, "-"+flag+"="+rig.FreePort(t))
-	}
-	return args
-}
-
-// await waits until the store takes writes.
-func (s *store) await() {
-	s.t.Helper()
-	rig.AwaitPort(s.t, s.address)
-	rig.Until(s.t, func() error {
-		_, err := s.try("create_bucket", s.address, "lake")
-		return err
-	})
 }
 
 // copyOf returns DuckDB's table of a local copy of a folder.
 func (s *store) copyOf(folder string) string {
 	s.t.Helper()
 	dir := s.t.TempDir()
-	s.must("download", s.address, "lake/"+folder, dir)
+	s.must("download", s.Address, "lake/"+folder, dir)
 	return filesIn(dir)
 }
 

@@ -23,7 +23,6 @@ def store(endpoint: str) -> Any:
         region="us-east-1",
         endpoint_override=endpoint,
         scheme="http",
-        allow_bucket_creation=True,
         request_timeout=30,
     )
 
@@ -34,14 +33,6 @@ def query(sql: str) -> str:
     if result is None:
         return ""
     return "\n".join(" ".join(map(str, row)) for row in result.fetchall())
-
-
-def create_bucket(endpoint: str, bucket: str) -> str:
-    s3 = store(endpoint)
-    s3.create_dir(bucket)
-    with s3.open_output_stream(f"{bucket}/_ready") as out:
-        out.write(b"it takes writes")
-    return ""
 
 
 def objects(endpoint: str, folder: str) -> str:
@@ -134,7 +125,7 @@ def write_one_group(view: str, path: str) -> str:
     return ""
 
 
-functions: list[Callable[..., str]] = [query, create_bucket, download, upload, load, write_variants, write_one_group]
+functions: list[Callable[..., str]] = [query, download, upload, load, write_variants, write_one_group]
 
 for line in sys.stdin:
     name, *arguments = json.loads(line)

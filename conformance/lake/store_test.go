@@ -21,7 +21,7 @@ func TestStores(t *testing.T) {
 }
 
 func (s *store) verb(key, options string) string {
-	return fmt.Sprintf(`s3: {url: "s3://lake/%s", endpoint: "http://%s", %s}`, key, s.address, options)
+	return fmt.Sprintf(`s3: {url: "s3://lake/%s", endpoint: "http://%s", %s}`, key, s.Address, options)
 }
 
 // keepsValuesInPaths writes awkward partition values, which DuckDB, pyarrow and we must all get back.
@@ -33,16 +33,16 @@ func keepsValuesInPaths(t *testing.T, s *store) {
 	runOnce(t, t.TempDir(), fmt.Sprintf("pipeline: up\nsources:\n  in: {file: %s/in.parquet, format: parquet, %s}\nsinks:\n  out: {from: in, %s}\n  text: {from: in, %s, format: csv}",
 		dir, schema, s.verb("awkward", "partition_by: {k: k}"), s.verb("text", "partition_by: {k: k}")))
 	s.expectSame("select id, k from "+s.copyOf("awkward"), "from awkward")
-	s.must("load", s.address, "lake/awkward", "by_pyarrow")
+	s.must("load", s.Address, "lake/awkward", "by_pyarrow")
 	s.expectSame("select id, k::varchar from by_pyarrow", "from awkward")
 
 	runOnce(t, t.TempDir(), fmt.Sprintf("pipeline: down\nsources:\n  a: {%s, %s}\n  b: {%s, format: csv, %[2]s}\nsinks:\n  x: {from: a, directory: %[4]s/a}\n  y: {from: b, directory: %[4]s/b}",
 		s.verb("awkward/*/*.parquet", "readers: 3"), schema, s.verb("text", ""), dir))
 	s.expectSame("from "+filesIn(dir+"/a"), "from awkward")
 	s.expectSame("from "+filesIn(dir+"/b"), "from awkward")
-	inDir(t, dir, []string{"AWS_ENDPOINT_URL=http://" + s.address}, "query", "s3://lake/awkward/", "--by", "k", "--compute", "total: sum(id)", "--out", "answer.parquet")
+	inDir(t, dir, []string{"AWS_ENDPOINT_URL=http://" + s.Address}, "query", "s3://lake/awkward/", "--by", "k", "--compute", "total: sum(id)", "--out", "answer.parquet")
 	s.expectSame("from '"+dir+"/answer.parquet'", "select k, sum(id) from awkward group by k")
-	if text := createAndRun(t, []string{"AWS_ENDPOINT_URL=http://" + s.address}, "s3://lake/awkward/"); !strings.Contains(text, "k: string|null") || strings.Contains(text, s.address) {
+	if text := createAndRun(t, []string{"AWS_ENDPOINT_URL=http://" + s.Address}, "s3://lake/awkward/"); !strings.Contains(text, "k: string|null") || strings.Contains(text, s.Address) {
 		t.Errorf("create wrote\n%s", text)
 	}
 }
@@ -53,7 +53,7 @@ func readsOnlyWhatIsNew(t *testing.T, s *store) {
 	totals := dir + "/total.json"
 	add := func(key string, from, to int) {
 		s.must("query", fmt.Sprintf("copy (select id from range(%d, %d) t(id)) to '%s/next.json.gz'", from, to, dir))
-		s.must("upload", s.address, dir+"/next.json.gz", "lake/grows/"+key)
+		s.must("upload", s.Address, dir+"/next.json.gz", "lake/grows/"+key)
 	}
 	run := func(compute string, flags ...string) {
 		runOnce(t, data, fmt.Sprintf(`pipeline: grows
@@ -98,7 +98,7 @@ func namesFixes(t *testing.T, s *store) {
 			t.Errorf("lint says %s, want %q", said, fix)
 		}
 	}
-	s.must("create_bucket", s.address, "missing")
+	s.CreateBucket("missing")
 	if said, err := lint(missing); err != nil {
 		t.Errorf("with the bucket, lint says %s", said)
 	}

@@ -57,7 +57,7 @@ func newDetour(t *testing.T, to string) *detour {
 // resumesWithinAnObject kills a worker that has committed a part of an object, and cannot get the rest.
 func resumesWithinAnObject(t *testing.T, s *store) {
 	const rows = "select id, md5(id::varchar) as text from range(300000) t(id)"
-	node, proxy := rig.StartNode(t), httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.address})
+	node, proxy := rig.StartNode(t), httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.Address})
 	var stalled atomic.Bool
 	via := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var from, to int
@@ -71,7 +71,7 @@ func resumesWithinAnObject(t *testing.T, s *store) {
 	for format, options := range map[string]string{"parquet": "compression uncompressed", "csv": "header"} {
 		dir := t.TempDir()
 		s.must("query", fmt.Sprintf("copy (%s) to '%s/in' (format %s, %s)", rows, dir, format, options))
-		s.must("upload", s.address, dir+"/in", "lake/large/"+format)
+		s.must("upload", s.Address, dir+"/in", "lake/large/"+format)
 		stalled.Store(true)
 		worker := node.Run(t, fmt.Sprintf(`pipeline: large-%s
 sources:
@@ -93,7 +93,7 @@ sinks:
 // survives runs numbered rows into the store, and from there into a directory. Both pipelines are killed, and
 // frozen until a successor has committed, and the store restarts under them.
 func survives(t *testing.T, s *store) {
-	node, dir, via := rig.StartNode(t), t.TempDir(), newDetour(t, s.address)
+	node, dir, via := rig.StartNode(t), t.TempDir(), newDetour(t, s.Address)
 	start := func(worker, address string) []*rig.Process {
 		flags := []string{"--worker", worker, "--session-timeout", "6s"}
 		return []*rig.Process{node.Run(t, fmt.Sprintf(`pipeline: up
@@ -117,7 +117,7 @@ sinks:
 		t.Helper()
 		var stored string
 		rig.Until(t, func() (err error) {
-			if _, err = s.try("load", s.address, "lake/flow", "stored"); err == nil {
+			if _, err = s.try("load", s.Address, "lake/flow", "stored"); err == nil {
 				stored, err = s.try("query", "select max(id) from stored")
 			}
 			return err
@@ -130,15 +130,13 @@ sinks:
 	each(first, (*rig.Process).Kill)
 	each(first, (*rig.Process).Start)
 	advance()
-	s.Kill()
-	s.Start()
-	s.await()
+	s.Restart()
 	advance()
 
 	via.hold.Store(true)
 	<-via.held
 	each(first, (*rig.Process).Freeze)
-	second := start("second", s.address)
+	second := start("second", s.Address)
 	advance()
 	close(via.release)
 	if status := <-via.answered; status != http.StatusPreconditionFailed {
