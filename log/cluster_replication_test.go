@@ -310,7 +310,7 @@ func TestFollowerRestartsAfterWhatItMissedIsGone(t *testing.T) {
 	for range 3 {
 		trimmed.commit("x", 10)
 	}
-	if _, err := trimmed.led().DeleteRecords(2); err != nil {
+	if _, err := trimmed.led().DeleteRecords(t.Context(), 2); err != nil {
 		t.Fatal(err)
 	}
 	compacted.commit("deleted key", 0)

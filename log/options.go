@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/group"
+	"github.com/millrace/millrace/log/internal/tier"
 )
 
 // Sync determines when a record counts as durable, and thus is acknowledged and visible.
@@ -44,6 +45,9 @@ const (
 	// JournalOn syncs the journal whenever it has room.
 	JournalOn Journal = "on"
 )
+
+// TierStore is an object store for tiered storage; see docs/guide/tiered-storage.md.
+type TierStore = tier.Store
 
 // Options configures a Node. Only DataDir is required.
 type Options struct {
@@ -76,6 +80,11 @@ type Options struct {
 	// RetentionInterval is how often the node looks for segments to delete
 	// (log.retention.check.interval.ms); 0 means one minute.
 	RetentionInterval time.Duration
+	// Tier is where topics with remote.storage.enable keep their old records; nil means nowhere.
+	// All nodes of a cluster need the same.
+	Tier TierStore
+	// TierReadOnly makes the node read from Tier, but neither upload nor delete there.
+	TierReadOnly bool
 	// NodeID is this node's id, starting at 1. It must match the directory's; 0 means the
 	// directory's id, or for a new directory the cluster's next free one.
 	NodeID int32

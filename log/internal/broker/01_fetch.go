@@ -31,7 +31,7 @@ func init() {
 			{11, "the client's rack (KIP-392)"},
 			{12, "flexible; where the client's log diverges from ours (KIP-595)"},
 			{13, "topic ids instead of names"},
-			{14, "offsets moved to tiered storage, which there is none of"},
+			{14, "offsets moved to tiered storage, an error that only Kafka's followers get"},
 			{15, "replica id and epoch as a tagged field (KIP-903)"},
 			{16, "the new leader in the response, if it has moved (KIP-951)"},
 			{17, "a follower's directory id"},
@@ -98,6 +98,7 @@ type fetchPart struct {
 	follower bool            // source is not the leader
 	next     int64           // the next offset to read
 	unread   *storage.Stored // the records, if resp has only their head
+	loading  context.Context // if not nil, it ends when the tier has the next records ready
 	full     bool            // the next batch does not fit
 }
 

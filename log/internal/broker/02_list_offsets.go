@@ -2,12 +2,13 @@ package broker
 
 import (
 	"context"
+	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/acl"
-	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replica"
 )
 
@@ -28,7 +29,7 @@ func init() {
 			{11, "the earliest offset that is not tiered yet (KIP-1023)"},
 		},
 		deviations: []string{
-			"Nothing is tiered: the earliest local offset is the earliest one, and there is no latest tiered or pending one (-1).",
+			"An offset that is only in the tier comes without its leader epoch (-1). A search there that takes more than 8 s fails with KAFKA_STORAGE_ERROR, whatever the request's timeout.",
 		},
 	}, listOffsets)
 }
@@ -45,19 +46,25 @@ const (
 	timestampUndefined = -1
 )
 
-func listOffsets(_ context.Context, c *call, req *kmsg.ListOffsetsRequest) (kmsg.Response, error) {
+// tierTimeout bounds a request's wait for tiered partitions. Some clients give up after 10 s, and
+// would lose the results of the other partitions.
+const tierTimeout = 8 * time.Second
+
+func listOffsets(ctx context.Context, c *call, req *kmsg.ListOffsetsRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 	resp.Topics = []kmsg.ListOffsetsResponseTopic{}
 	twice := duplicatePartitions(req)
+	var searches sync.WaitGroup
 	for _, rt := range req.Topics {
 		pt := kmsg.NewListOffsetsResponseTopic()
 		pt.Topic = rt.Topic
-		pt.Partitions = []kmsg.ListOffsetsResponseTopicPartition{}
+		pt.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, len(rt.Partitions))
 		t, unknown := c.authorizedTopic(acl.Describe, false, [16]byte{}, rt.Topic)
-		for _, rp := range rt.Partitions {
-			pp := kmsg.NewListOffsetsResponseTopicPartition()
+		for i, rp := range rt.Partitions {
+			pp := &pt.Partitions[i]
 			pp.Partition, pp.Offset, pp.Timestamp, pp.LeaderEpoch = rp.Partition, offsetUnknown, timestampUndefined, noEpoch
 			pp.OldStyleOffsets = []int64{}
+			var p *replica.Partition
 			var err error = unknown
 			switch {
 			case unknown == kerr.TopicAuthorizationFailed:
@@ -65,14 +72,27 @@ func listOffsets(_ context.Context, c *call, req *kmsg.ListOffsetsRequest) (kmsg
 				err = kerr.InvalidRequest
 			case !knownTime(rp.Timestamp, req.Version):
 				err = kerr.UnsupportedVersion
+			case unknown == nil && req.Version < 4:
+				p, err = c.leader(t, rp.Partition, noEpoch)
 			case unknown == nil:
-				err = listOffset(c, req, t, rp, &pp)
+				p, err = c.leader(t, rp.Partition, rp.CurrentLeaderEpoch)
 			}
-			pp.ErrorCode, _ = errorCode(err)
-			pt.Partitions = append(pt.Partitions, pp)
+			switch {
+			case p == nil || err != nil:
+				pp.ErrorCode, _ = errorCode(err)
+			case p.Tiered() && (rp.Timestamp >= 0 || rp.Timestamp == timeMax):
+				searches.Go(func() { // side by side, since they wait for the store
+					ctx, cancel := context.WithTimeout(ctx, tierTimeout)
+					defer cancel()
+					pp.ErrorCode, _ = errorCode(listOffset(ctx, req, p, rp.Timestamp, pp))
+				})
+			default:
+				pp.ErrorCode, _ = errorCode(listOffset(ctx, req, p, rp.Timestamp, pp))
+			}
 		}
 		resp.Topics = append(resp.Topics, pt)
 	}
+	c.uncharged(searches.Wait)
 	return resp, nil
 }
 
@@ -110,38 +130,36 @@ func duplicatePartitions(req *kmsg.ListOffsetsRequest) map[topicPartition]bool {
 	return twice
 }
 
-func listOffset(c *call, req *kmsg.ListOffsetsRequest, t *meta.Topic,
-	rp kmsg.ListOffsetsRequestTopicPartition, pp *kmsg.ListOffsetsResponseTopicPartition,
-) error {
-	epoch := int32(noEpoch)
-	if req.Version >= 4 {
-		epoch = rp.CurrentLeaderEpoch
-	}
-	p, err := c.leader(t, rp.Partition, epoch)
-	if err != nil {
-		return err
-	}
+func listOffset(ctx context.Context, req *kmsg.ListOffsetsRequest, p *replica.Partition, ts int64, pp *kmsg.ListOffsetsResponseTopicPartition) (err error) {
 	isolation := replica.ReadUncommitted
 	if req.IsolationLevel == 1 {
 		isolation = replica.ReadCommitted
 	}
 	available := p.OffsetsAvailable() // before the lookup, which it vouches for
-	switch ts := rp.Timestamp; {
+	switch {
 	case ts >= 0:
-		pp.Offset, pp.Timestamp, err = p.OffsetForTimestamp(ts, isolation)
+		pp.Offset, pp.Timestamp, err = p.OffsetForTimestamp(ctx, ts, isolation)
 	case ts == timeLatest && isolation == replica.ReadCommitted:
 		pp.Offset = p.LastStable()
 	case ts == timeLatest:
 		pp.Offset = p.HighWatermark()
-	case ts == timeEarliest, ts == timeEarliestLocal:
+	case ts == timeEarliest:
 		pp.Offset = p.LogStart()
+	case ts == timeEarliestLocal:
+		pp.Offset = p.LocalStart()
 	case ts == timeMax:
-		pp.Offset, pp.Timestamp, err = p.MaxTimestamp(isolation)
-	default: // nothing is tiered
-		return nil
+		pp.Offset, pp.Timestamp, err = p.MaxTimestamp(ctx, isolation)
+	default:
+		s := p.TierStatus()
+		if s == nil || ts == timeLatestTiered && s.Start == s.End {
+			return nil
+		}
+		if pp.Offset = s.End; ts == timeLatestTiered {
+			pp.Offset--
+		}
 	}
 	// A new leader must not show an end below the one that its predecessor showed (KIP-207).
-	if err == nil && !available && (rp.Timestamp == timeLatest || pp.Offset < 0) {
+	if err == nil && !available && (ts == timeLatest || pp.Offset < 0) {
 		err = kerr.OffsetNotAvailable
 	}
 	if err != nil {
@@ -150,6 +168,9 @@ func listOffset(c *call, req *kmsg.ListOffsetsRequest, t *meta.Topic,
 	}
 	if pp.Offset >= 0 {
 		pp.LeaderEpoch = epochAt(p, pp.Offset)
+	}
+	if p.Tiered() && pp.Offset < p.LocalStart() { // a guess could look like a truncation after a fail-over
+		pp.LeaderEpoch = noEpoch
 	}
 	return nil
 }

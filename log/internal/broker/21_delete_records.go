@@ -30,6 +30,8 @@ func deleteRecords(ctx context.Context, c *call, req *kmsg.DeleteRecordsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
 	resp.Topics = []kmsg.DeleteRecordsResponseTopic{}
 	var deletions []deletion
+	tiered, cancel := context.WithTimeout(ctx, tierTimeout)
+	defer cancel()
 	for _, rt := range req.Topics {
 		pt := kmsg.NewDeleteRecordsResponseTopic()
 		pt.Topic = rt.Topic
@@ -42,14 +44,14 @@ func deleteRecords(ctx context.Context, c *call, req *kmsg.DeleteRecordsRequest)
 				d.leader, d.err = deletableLeader(c, t, rp.Partition)
 			}
 			if d.err == nil {
-				d.result.LowWatermark, d.err = d.leader.DeleteRecords(rp.Offset)
+				d.result.LowWatermark, d.err = d.leader.DeleteRecords(tiered, rp.Offset)
 			}
 			deletions = append(deletions, d)
 		}
 		resp.Topics = append(resp.Topics, pt)
 	}
 	// Wait for the followers, or a fail-over could bring the records back.
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
+	ctx, cancel = context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
 	for _, d := range deletions {
 		if d.err == nil {

@@ -141,6 +141,7 @@ type synonym struct {
 func topicConfigs(t *meta.Topic) []configEntry {
 	var entries []configEntry
 	for _, def := range meta.TopicConfigs() {
+		def.Default = t.BuiltIn(def)
 		var synonyms []synonym
 		if v, ok := t.Config(def.Key); ok {
 			synonyms = append(synonyms, synonym{def.Key, v, kmsg.ConfigSourceDynamicTopicConfig})

@@ -95,21 +95,29 @@ func (f *fetchState) wait(ctx context.Context, d time.Duration, limit int) error
 
 // partitionWatch wakes a long poll when its partition has new records.
 type partitionWatch struct {
-	watch replica.Watch
-	fired atomic.Bool
-	wake  chan<- struct{}
+	watch  replica.Watch
+	cancel func() bool // ends the wait for the tier
+	fired  atomic.Bool
+	wake   chan<- struct{}
 }
 
 func (w *partitionWatch) start(part *fetchPart, isolation replica.Isolation) {
 	w.stop()
 	w.fired.Store(false)
-	if part.source == nil || part.full {
-		return
+	switch {
+	case part.source == nil || part.full:
+	case part.loading != nil:
+		w.cancel = context.AfterFunc(part.loading, w.Wake)
+	default:
+		w.watch.Start(part.source, part.next, isolation, w)
 	}
-	w.watch.Start(part.source, part.next, isolation, w)
 }
 
-func (w *partitionWatch) stop() { w.watch.Stop() }
+func (w *partitionWatch) stop() {
+	if w.watch.Stop(); w.cancel != nil {
+		w.cancel()
+	}
+}
 
 // Wake implements replica.Waker.
 func (w *partitionWatch) Wake() {
@@ -126,6 +134,9 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 	own, all := max(int(part.req.PartitionMaxBytes)-have, 0), max(min(limit-f.bytes, f.available), 0)
 	first := f.bytes == 0
 	r, err := f.fetch(part, min(own, all), first)
+	if r.NeedsBytes > 0 {
+		r, err = f.fetchLarge(part, r)
+	}
 	if err != nil {
 		f.fail(part, err)
 		return
@@ -139,9 +150,11 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 		f.stream(part, r.Unread)
 		return
 	}
-	if len(r.Batches) == 0 {
+	if part.loading = r.Loading; len(r.Batches) == 0 {
 		switch end := f.end(&r); {
-		case part.next >= end:
+		case part.next >= end || r.Loading != nil:
+		case r.NeedsBytes > 0:
+			part.full = true
 		case first: // compaction removed everything up to end
 			part.next = end
 		default:
@@ -149,6 +162,9 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 		}
 		return
 	}
+	// The next object or the local log may lack an abort marker, after an unclean election. Clients
+	// would then hide committed records that follow in the same response.
+	f.complete = f.complete || r.Tiered
 	f.bytes += len(r.Batches)
 	f.available -= cap(r.Batches)
 	part.next = endOf(r.Batches)
@@ -174,6 +190,17 @@ func (f *fetchState) fetch(part *fetchPart, maxBytes int, first bool) (replica.F
 		out.streamFrom = max(minStreamBytes, int(f.req.MinBytes)-f.bytes)
 	}
 	return part.source.FetchInto(out, part.next, maxBytes, f.isolation, first)
+}
+
+// fetchLarge reads a first batch that exceeds the reservation, and has no file to be streamed from.
+// It returns r if memory is short.
+func (f *fetchState) fetchLarge(part *fetchPart, r replica.FetchResult) (replica.FetchResult, error) {
+	l, ok := f.c.server.ResponseMemory.TryReserve(int64(min(r.NeedsBytes, maxFetchBytes)), 0) // a batch can exceed the whole budget
+	if !ok {
+		return r, nil
+	}
+	f.c.Hold(l)
+	return part.source.FetchInto(callerBuffers{}, part.next, 0, f.isolation, true)
 }
 
 // stream adds batches that the server will send from their file. The response is then not

@@ -58,6 +58,7 @@ func (b *batch) topic(id ID) *Topic {
 	}
 	own := *t
 	own.Partitions = slices.Clone(t.Partitions)
+	own.tiers = slices.Clone(t.tiers)
 	own.configs = maps.Clone(t.configs)
 	b.put(&own)
 	return &own

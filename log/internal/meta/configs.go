@@ -151,8 +151,10 @@ var topicConfigs = []TopicConfig{
 	{Key: "follower.replication.throttled.replicas", Type: ConfigList, Form: throttled},
 	{Key: "index.interval.bytes", Type: ConfigInt, Default: "4096", Max: maxInt},
 	{Key: "leader.replication.throttled.replicas", Type: ConfigList, Form: throttled},
-	{Key: "local.retention.bytes", Type: ConfigLong, Default: "-2", Min: -2, Max: maxLong},
-	{Key: "local.retention.ms", Type: ConfigLong, Default: "-2", Min: -2, Max: maxLong},
+	{Key: "local.retention.bytes", Type: ConfigLong, Default: "-2", Min: -2, Max: maxLong,
+		Effect: "how much of a tiered partition stays on the disks once it is uploaded; -1 is no limit, -2 means retention.bytes"},
+	{Key: "local.retention.ms", Type: ConfigLong, Default: "-2", Min: -2, Max: maxLong,
+		Effect: "how old a tiered segment's newest record gets before the segment leaves the disks; -1 is no limit, -2 means retention.ms"},
 	{Key: "max.compaction.lag.ms", Type: ConfigLong, Default: "9223372036854775807", Min: 1, Max: maxLong,
 		Effect: "the longest a record stays uncompacted, regardless of min.cleanable.dirty.ratio; also rolls a segment of a compacted topic at that age"},
 	{Key: "max.message.bytes", Type: ConfigInt, Default: "1048588", Max: maxInt,
@@ -172,16 +174,18 @@ var topicConfigs = []TopicConfig{
 	{Key: "preallocate", Type: ConfigBoolean, Default: "false", OneOf: booleans},
 	{Key: "remote.copy.lag.bytes", Type: ConfigLong, Default: "0", Min: -1, Max: maxLong},
 	{Key: "remote.copy.lag.ms", Type: ConfigLong, Default: "0", Min: -1, Max: maxLong},
-	{Key: "remote.log.copy.disable", Type: ConfigBoolean, Default: "false", OneOf: booleans},
-	{Key: "remote.log.delete.on.disable", Type: ConfigBoolean, Default: "false", OneOf: booleans},
-	{Key: "remote.storage.enable", Type: ConfigBoolean, Default: "false", OneOf: []string{"false"},
-		Effect: "there is no tiered storage, so false is the only value"},
+	{Key: "remote.log.copy.disable", Type: ConfigBoolean, Default: "false", OneOf: booleans,
+		Effect: "uploads cannot be paused, so a tiered topic refuses true"},
+	{Key: "remote.log.delete.on.disable", Type: ConfigBoolean, Default: "false", OneOf: booleans,
+		Effect: "whether remote.storage.enable may be switched off, which deletes the records that are only in the tier"},
+	{Key: "remote.storage.enable", Type: ConfigBoolean, Default: "false", OneOf: booleans,
+		Effect: "whether records are uploaded to the nodes' --tier, and read from there once they have left the disks"},
 	{Key: "retention.bytes", Type: ConfigLong, Default: "-1", Min: minLong, Max: maxLong,
 		Effect: "how large a partition grows before its oldest segments are deleted; 0 keeps nothing, below 0 is no limit"},
 	{Key: "retention.ms", Type: ConfigLong, Default: "604800000", Min: -1, Max: maxLong,
 		Effect: "how old a segment's newest record gets before the segment is deleted; -1 is no limit"},
 	{Key: "segment.bytes", Type: ConfigInt, Default: "1073741824", Min: 1 << 10, Max: maxInt,
-		Effect: "the size at which a segment is rolled"},
+		Effect: "the size at which a segment is rolled; for a tiered topic 128 MiB by default, and also the size of its objects, up to 128 MiB"},
 	{Key: "segment.index.bytes", Type: ConfigInt, Default: "10485760", Min: 4, Max: maxInt},
 	{Key: "segment.jitter.ms", Type: ConfigLong, Default: "0", Max: maxLong},
 	{Key: "segment.ms", Type: ConfigLong, Default: "604800000", Min: 1, Max: maxLong,
@@ -252,11 +256,8 @@ func (c TopicConfig) clean(value string) (string, error) {
 	case ConfigBoolean:
 		value = strings.ToLower(value)
 	}
-	switch {
-	case slices.Contains(c.OneOf, value):
+	if slices.Contains(c.OneOf, value) {
 		return value, nil
-	case len(c.OneOf) == 1:
-		return "", errors.New(c.Effect)
 	}
 	return "", fmt.Errorf("not one of %s", strings.Join(c.OneOf, ", "))
 }
@@ -290,7 +291,7 @@ func (t *Topic) value(key string) string {
 	if !ok {
 		panic("meta: no topic config " + key)
 	}
-	return c.Default
+	return t.BuiltIn(c)
 }
 
 // Number returns the effective value of an integer config.

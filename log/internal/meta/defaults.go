@@ -139,10 +139,10 @@ func (req AlterDefaults) decide(c *Controller) (any, []Record, error) {
 			}
 		}
 	}
-	if req.ValidateOnly {
-		return nil, nil, nil
-	}
 	records, err := reviseConfigured(c.image, records)
+	if req.ValidateOnly {
+		records = nil
+	}
 	return nil, records, err
 }
 

@@ -64,6 +64,9 @@ const FeatureVersion = "millrace.version"
 // ClusterLevel is the first level at which a cluster can have more than one node.
 const ClusterLevel = 2
 
+// TierLevel is the first level with tiered storage.
+const TierLevel = 3
+
 // Level describes one level of millrace.version. It is the same on every node.
 type Level struct {
 	Number int16
@@ -92,6 +95,16 @@ var levels = []Level{
 		},
 		Public: []FeatureRange{{Name: "group.version", Min: 0, Max: 1}, {Name: "transaction.version", Min: 0, Max: 2}},
 	},
+	{
+		Number: TierLevel,
+		Records: map[RecordType]uint16{TypeCluster: 1, TypeFeature: 1, TypeBroker: 2, TypeTopic: 1,
+			TypeTopicRemoval: 1, TypePartition: 2, TypeConfig: 1, TypeProducerIDBlock: 1, TypeClientQuota: 1,
+			TypeScramCredential: 1, TypeACL: 1, TypeGroupConfig: 1,
+			TypeBrokerChange: 1, TypeNode: 1, TypeNodeRemoval: 1, TypeRecovery: 1, TypeAuthority: 1, TypeInvitation: 1,
+			TypeTier: 1, TypeTierState: 1, TypeTierPurge: 1,
+		},
+		Public: []FeatureRange{{Name: "group.version", Min: 0, Max: 1}, {Name: "transaction.version", Min: 0, Max: 2}},
+	},
 }
 
 // LatestLevel returns the highest level that this program supports.
@@ -116,8 +129,9 @@ func checkWritable(im *Image, records []Record) error {
 	level, _ := LevelOf(im.Feature(FeatureVersion))
 	for _, r := range records {
 		if versionOf(r) > level.Records[r.Type()] {
+			first := slices.IndexFunc(levels, func(l Level) bool { return versionOf(r) <= l.Records[r.Type()] })
 			return Errorf(kerr.UnsupportedVersion, `this change needs a higher %s than %d: run "millrace cluster finalize %d" first`,
-				FeatureVersion, level.Number, LatestLevel())
+				FeatureVersion, level.Number, first+1)
 		}
 	}
 	return nil

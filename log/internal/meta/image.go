@@ -39,6 +39,9 @@ type Image struct {
 	authority   *Authority
 	invitations tree[string, *Invitation] // by hash
 
+	tier   *Tier
+	purges []*TierPurge // sorted; replaced, never edited
+
 	// The latest maxRemovals removals, by topic and by sequence; removed is the next sequence.
 	removals   tree[ID, uint64]
 	removalAge tree[uint64, *TopicRemoval]
@@ -55,6 +58,7 @@ type Topic struct {
 	Internal bool
 	// Partitions by number.
 	Partitions []*Partition
+	tiers      []*TierState // by partition; nil unless it is tiered
 	configs    map[string]*Config
 	defaults   map[string]string // shared with the image; nil for an internal topic
 	record     *TopicRecord
@@ -246,10 +250,19 @@ func (im *Image) Records() []Record {
 	}
 	rs = appendValues(rs, im.invitations)
 	rs = appendValues(rs, im.removalAge)
+	if im.tier != nil {
+		rs = append(rs, im.tier)
+	}
+	for _, p := range im.purges { // before the topics, whose states a purge would end
+		rs = append(rs, p)
+	}
 	for _, t := range im.topics.all() {
 		rs = append(rs, t.record)
 		for _, p := range t.Partitions {
 			rs = append(rs, p)
+		}
+		for _, s := range t.tiers {
+			rs = append(rs, s)
 		}
 		for _, key := range slices.Sorted(maps.Keys(t.configs)) {
 			rs = append(rs, t.configs[key])

@@ -57,6 +57,9 @@ func examples() []Record {
 		&Node{NodeID: 2, Directory: testID(5), Address: "b.example:9190"},
 		&NodeRemoval{NodeID: 2},
 		&Recovery{Count: 1, NodeID: 1, Lost: []int32{2, 3}},
+		&Tier{ID: testID(7)},
+		&TierState{Topic: testID(4), Index: 2, Generation: 3, Start: 10, End: 90, Last: 1<<63 + 1, LastEpoch: 8, MaxMs: 5000, UploadedBytes: 700, ExpiredBytes: 60},
+		&TierPurge{Topic: testID(4), Generation: 3, Done: true},
 	}
 }
 

@@ -125,9 +125,14 @@ func reviseConfigured(before *Image, records []Record) ([]Record, error) {
 		return nil, err
 	}
 	for was, t := range im.TopicsSince(before) {
+		switched, err := switchTiering(im, was, t)
+		if err != nil {
+			return nil, err
+		}
+		records = append(records, switched...)
 		for _, p := range t.Partitions {
-			if touch := was.MinInSync(p) != t.MinInSync(p); touch || p.Leader == -1 {
-				records = appendChange(records, revise(im, t, p, func(r *revision) { r.touch = touch }))
+			if touch, restart := was.MinInSync(p) != t.MinInSync(p), switched != nil; touch || restart || p.Leader == -1 {
+				records = appendChange(records, revise(im, t, p, func(r *revision) { r.touch, r.restart = touch, restart }))
 			}
 		}
 	}

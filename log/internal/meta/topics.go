@@ -148,6 +148,9 @@ func (c *Controller) createTopic(t NewTopic, internal bool) (ID, []Record, error
 		records = append(records, &Config{Resource: ResourceTopic, Topic: id, NodeID: -1, Key: v.Key, Value: v.Value})
 	}
 	im, err := c.image.Apply(c.image.Index()+1, records)
+	if err == nil {
+		err = checkTiering(im, im.Topic(id))
+	}
 	if err != nil {
 		return ID{}, nil, err
 	}
@@ -158,7 +161,7 @@ func (c *Controller) createTopic(t NewTopic, internal bool) (ID, []Record, error
 	for i, nodes := range assignments {
 		records = append(records, growing(newPartition(im, im.Topic(id), int32(i), nodes), wanted))
 	}
-	return id, records, nil
+	return id, append(records, emptyTiers(im.Topic(id), 0, len(assignments), 0)...), nil
 }
 
 // newConfigs validates and normalizes the configs of a new topic.
@@ -278,7 +281,7 @@ func (req DeleteTopics) decide(c *Controller) (any, []Record, error) {
 		if t.Internal {
 			return ID{}, nil, Errorf(kerr.InvalidRequest, "topic %q is internal and cannot be deleted", t.Name)
 		}
-		return t.ID, []Record{&TopicRemoval{ID: t.ID}}, nil
+		return t.ID, append(purgeOf(t), &TopicRemoval{ID: t.ID}), nil
 	})
 }
 
@@ -295,6 +298,9 @@ func (req CreatePartitions) decide(c *Controller) (any, []Record, error) {
 		var records []Record
 		for i, nodes := range assignments {
 			records = append(records, growing(newPartition(c.image, t, int32(len(t.Partitions)+i), nodes), t.Partitions[0].growsTo()))
+		}
+		if s := t.Tier(0); s != nil {
+			records = append(records, emptyTiers(t, s.Generation, int(more.Count), 0)...)
 		}
 		return t.ID, records, nil
 	})

@@ -105,7 +105,7 @@ func (p *Partition) append(a *Pending, batches []byte, o AppendOptions) (err err
 		return fmt.Errorf("%s/%d: %w", p.name, p.index, withCode(err))
 	}
 	a.result = Result{BaseOffset: ticket.BaseOffset, LastOffset: ticket.LastOffset,
-		AppendTimeMs: ticket.AppendTimeMs, LogStart: ticket.LogStart, Duplicate: ticket.Duplicate}
+		AppendTimeMs: ticket.AppendTimeMs, LogStart: p.clientStart(ticket.LogStart), Duplicate: ticket.Duplicate}
 	p.produced.Add(int64(len(batches)))
 	p.step(func(l *replication.Leader) {
 		if o.Acks != AcksNone {

@@ -49,6 +49,7 @@ func newFollower(m *Manager, r *local) *follower {
 		machine: replication.NewFollower(replicatedLog{r.log}, m.broker.Epoch, r.log.Replica().HighWatermark())}
 	f.mu.Lock()
 	defer f.drain()
+	f.epoch.Store(r.state.LeaderEpoch)
 	f.machine.Follow(r.state.LeaderEpoch, r.state.Epoch, r.state.UncleanEpoch)
 	f.publish(f.machine.HighWatermark())
 	f.feed = m.transport.Follow(f.leader, transport.Key{Topic: f.topic, Index: f.index}, f)
@@ -134,7 +135,13 @@ func (f *follower) Receive(a replication.Answer, batches []byte) {
 		f.append(batches)
 	case do.RestartAt >= 0:
 		f.publish(0) // nothing can be read until the next answer
-		f.cut(func() error { return f.log.Replica().Restart(do.RestartAt, storage.Horizon(do.Horizon)) })
+		f.cut(func() error {
+			producers, err := f.leadersProducers(do.RestartAt)
+			if err != nil {
+				return err
+			}
+			return f.log.Replica().RestartWith(do.RestartAt, storage.Horizon(do.Horizon), producers)
+		})
 	case do.TruncateTo >= 0:
 		f.cut(func() error { return f.log.Truncate(do.TruncateTo) })
 	}
@@ -145,6 +152,9 @@ func (f *follower) cut(truncate func() error) {
 	f.busy = true
 	f.cuts.Add(1)
 	f.rewrite(truncate, func(err error) {
+		if errors.Is(err, errNoProducers) {
+			f.machine.RestartFailed(f.log.Replica().HighWatermark())
+		}
 		f.publish(min(f.high.Load(), f.log.LogEnd())) // a transaction that lost its marker is open again
 		f.cuts.Add(1)
 		f.finish(err)

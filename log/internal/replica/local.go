@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
+	"github.com/millrace/millrace/log/internal/tier"
 )
 
 // local is this node's replica of a partition. Once in Manager.replicas it is immutable:
@@ -18,8 +19,9 @@ type local struct {
 	topic *meta.Topic
 	state *meta.Partition
 
-	log      *storage.Log // nil unless it is open
-	leader   *Partition   // at most one of leader and follower is set
+	log      *storage.Log    // nil unless it is open
+	tiered   *tier.Partition // nil unless the topic is tiered
+	leader   *Partition      // at most one of leader and follower is set
 	follower *follower
 	err      error // why it is out of service
 
@@ -126,6 +128,7 @@ func (c change) serve() error {
 		return nil
 	}
 	c.err = nil
+	c.tiered = c.m.tier.Partition(c.tiered, c.topic.Name, c.topic.Tier(c.ref.Index))
 	switch {
 	case c.state.Leader == self:
 		return c.lead()
@@ -157,7 +160,8 @@ func (c change) open() (err error) {
 		return err
 	}
 	incomplete := c.log.Replica().Incomplete()
-	if incomplete || c.log.Recovery().Accepted && !c.accepted {
+	s := c.topic.Tier(c.ref.Index) // only committed records are uploaded
+	if incomplete || s != nil && c.log.LogEnd() < s.End || c.log.Recovery().Accepted && !c.accepted {
 		// The last copy may go on if the operator or the sync policy has accepted the loss.
 		c.short = incomplete && c.m.o.SyncPolicy == storage.Always.String()
 		c.m.reporter.report(c.local, fmt.Errorf("its log ends at offset %d and may lack committed records", c.log.LogEnd()))
@@ -189,10 +193,14 @@ func (c change) checkEpoch() error {
 }
 
 func (c change) lead() error {
+	if err := c.yieldToTier(); err != nil {
+		return err
+	}
 	// A leader can resign at any time, on word from a follower. It stays resigned for the rest
 	// of its epoch, and is replaced if the new one is this node's as well.
 	for state := LeaderState(c.image, c.topic, c.state); ; {
 		if c.leader != nil {
+			c.leader.setTier(c.topic, c.tiered)
 			if err := c.leader.lead(c.topic, state); err != nil || c.leader.LeaderEpoch() == state.LeaderEpoch {
 				return err
 			}
@@ -213,6 +221,7 @@ func (c change) follow() error {
 		}
 		c.follower = newFollower(c.m, c.local)
 	}
+	c.follower.tiered.Store(c.tiered)
 	c.follower.follow(c.state)
 	return nil
 }

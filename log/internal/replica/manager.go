@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/log/internal/replica/transport"
 	"github.com/millrace/millrace/log/internal/replication"
 	"github.com/millrace/millrace/log/internal/storage"
+	"github.com/millrace/millrace/log/internal/tier"
 )
 
 const (
@@ -37,6 +38,9 @@ type Options struct {
 	Meta *host.Meta
 	// Peers connects the node to the others; it is nil on a lone node.
 	Peers *peer.Network
+	// Tier is the store for tiered topics, or nil. With TierReadOnly it only serves reads.
+	Tier         tier.Store
+	TierReadOnly bool
 	// MaxLag is how long a follower may be behind and stay in the ISR; 0 means 10 s.
 	MaxLag time.Duration
 	// ClockTrusted reports whether records may be deleted by their age at now; nil means always.
@@ -92,6 +96,7 @@ type Manager struct {
 	deleter    *deleter
 	reporter   *reporter
 	repairer   *repairer
+	tier       *tier.Tier
 	transport  *transport.Transport // nil on a lone node
 	rewriting  chan struct{}        // semaphore for follower.rewrite
 
@@ -100,6 +105,7 @@ type Manager struct {
 
 	clock                                    atomic.Int64 // see now
 	isrShrinks, isrExpands, failedISRUpdates atomic.Int64
+	skipStoreUntil                           atomic.Int64 // Unix seconds; see tieredProducers
 	copyErrors                               tally
 
 	mu       sync.RWMutex
@@ -117,7 +123,7 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 	}
 	m := &Manager{o: o, rewriting: make(chan struct{}, rewriters), replicas: map[meta.PartitionRef]*local{}, advanced: make(chan struct{})}
 	m.reconciler, m.deleter, m.reporter = newReconciler(m), newDeleter(m), newReporter(m)
-	m.repairer = &repairer{m: m}
+	m.repairer, m.tier = &repairer{m: m}, newTier(m)
 	o.Disk.Replicas().SetClockCheck(o.ClockTrusted)
 	if err := m.createUnopened(o.Meta.Image()); err != nil {
 		return nil, err
@@ -136,10 +142,12 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 	}
 	m.start(running)
 	if o.Peers != nil {
+		o.Peers.Handle(methodProducers, m.serveProducers)
 		o.Peers.Handle(methodExcerpt, m.repairer.serveExcerpt)
 		o.Peers.Handle(methodVerify, m.repairer.serveVerify)
 		o.Peers.Handle(methodLogEnds, m.serveLogEnds) // last; see repairer.call
 	}
+	m.startTier(running)
 	return m, nil
 }
 

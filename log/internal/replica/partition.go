@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/log/internal/replica/transport"
 	"github.com/millrace/millrace/log/internal/replication"
 	"github.com/millrace/millrace/log/internal/storage"
+	"github.com/millrace/millrace/log/internal/tier"
 )
 
 // Partition is one partition that this node leads. Once it has resigned it stays so; a
@@ -31,7 +32,8 @@ type Partition struct {
 	gate        chan struct{} // semaphore, held during an append
 	work        sync.WaitGroup
 	compactOnly atomic.Bool
-	produced    atomic.Int64 // bytes appended
+	produced    atomic.Int64                  // bytes appended
+	uploader    atomic.Pointer[tier.Uploader] // nil unless the topic is tiered
 
 	// Guarded by mu.
 	machine   *replication.Leader
@@ -44,8 +46,12 @@ type Partition struct {
 }
 
 func newPartition(m *Manager, r *local) *Partition {
+	high := r.log.Replica().HighWatermark()
+	if r.tiered != nil { // only committed records are uploaded
+		high = max(high, min(r.tiered.State().End, r.log.Durable()))
+	}
 	p := &Partition{View: newView(m, r), m: m, gate: make(chan struct{}, 1), pending: map[uint64]*Pending{}, hold: storage.NoHold,
-		machine: replication.NewLeader(m.o.NodeID, replicatedLog{r.log}, r.log.Replica().HighWatermark(), m.o.MaxLag)}
+		machine: replication.NewLeader(m.o.NodeID, replicatedLog{r.log}, high, m.o.MaxLag)}
 	p.epoch.Store(-1)
 	r.log.OnDurable(func(end int64) { p.step(func(l *replication.Leader) { l.Synced(end) }) })
 	return p

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -20,31 +21,55 @@ func (v *View) Fetch(offset int64, maxBytes int, iso Isolation, atLeastOne bool)
 // FetchInto is Fetch into a buffer from alloc. If alloc has no buffer for the first
 // batch, or is a storage.Streamer, the result may be Unread.
 func (v *View) FetchInto(alloc storage.Allocator, offset int64, maxBytes int, iso Isolation, atLeastOne bool) (FetchResult, error) {
-	cuts := v.cuts.Load()
-	// Load the last stable offset first, so that it cannot exceed the high watermark.
-	r := FetchResult{LastStable: v.stable.Load()}
-	r.HighWatermark = v.high.Load()
-	r.LogStart = v.log.LogStart()
-	end := r.HighWatermark
-	if iso == ReadCommitted {
-		end = r.LastStable
+	q := fetch{alloc, offset, maxBytes, iso, atLeastOne}
+	if p := v.tiered.Load(); p != nil {
+		return v.fetchTiered(p, q)
 	}
+	return v.fetchLocal(q)
+}
+
+// fetch holds the arguments of FetchInto.
+type fetch struct {
+	alloc      storage.Allocator
+	offset     int64
+	maxBytes   int
+	iso        Isolation
+	atLeastOne bool
+}
+
+// bounds returns a result without batches, and the end that is visible at iso.
+func (v *View) bounds(iso Isolation) (r FetchResult, end int64) {
+	r.LastStable = v.stable.Load() // first, so that it cannot exceed the high watermark
+	r.HighWatermark, r.LogStart = v.high.Load(), v.LogStart()
+	if iso == ReadCommitted {
+		return r, r.LastStable
+	}
+	return r, r.HighWatermark
+}
+
+func (v *View) outOfRange(offset int64) error {
+	return meta.Errorf(kerr.OffsetOutOfRange, "%s/%d: offset %d, the log has %d to %d", v.name, v.index, offset, v.LogStart(), v.LogEnd())
+}
+
+func (v *View) fetchLocal(q fetch) (FetchResult, error) {
+	cuts := v.cuts.Load()
+	r, end := v.bounds(q.iso)
 	if v.ended() { // the log may since have been truncated
 		return r, v.closedError()
 	}
-	if offset < r.LogStart || offset > r.HighWatermark && offset > v.log.LogEnd() {
-		return r, meta.Errorf(kerr.OffsetOutOfRange, "%s/%d: offset %d, the log has %d to %d", v.name, v.index, offset, r.LogStart, v.log.LogEnd())
+	if q.offset < r.LogStart || q.offset > r.HighWatermark && q.offset > v.log.LogEnd() {
+		return r, v.outOfRange(q.offset)
 	}
-	if offset >= end || maxBytes <= 0 && !atLeastOne {
+	if q.offset >= end || q.maxBytes <= 0 && !q.atLeastOne {
 		return r, nil
 	}
-	batches, unread, err := v.log.ReadInto(alloc, offset, maxBytes, end)
+	batches, unread, err := v.log.ReadInto(q.alloc, q.offset, q.maxBytes, end)
 	if err != nil {
 		return r, fmt.Errorf("%s/%d: %w", v.name, v.index, withCode(err))
 	}
 	switch {
 	case unread != nil:
-		if unread.Size > maxBytes && !atLeastOne {
+		if unread.Size > q.maxBytes && !q.atLeastOne {
 			unread.Close()
 			return r, nil
 		}
@@ -53,13 +78,16 @@ func (v *View) FetchInto(alloc storage.Allocator, offset int64, maxBytes int, is
 			return r, fmt.Errorf("%s/%d: %w", v.name, v.index, withCode(err))
 		}
 		r.Unread = unread
-	case len(batches) > maxBytes && !atLeastOne:
+	case len(batches) > q.maxBytes && !q.atLeastOne:
 		return r, nil
 	default:
 		r.Batches = batches
 	}
-	if iso == ReadCommitted && (len(batches) > 0 || unread != nil) {
-		r.Aborted, err = v.aborted(offset, r.next())
+	if q.iso == ReadCommitted && (len(batches) > 0 || unread != nil) {
+		r.Aborted, err = v.aborted(q.offset, r.next())
+		if q.offset < v.log.LogStart() { // the list lacks the segments deleted since the read
+			err = v.outOfRange(q.offset)
+		}
 	}
 	// After a truncation, also by a later role, the offsets in r no longer vouch for the batches.
 	if v.ended() {
@@ -150,11 +178,11 @@ type headerOnly struct{}
 func (headerOnly) Buffer(int) []byte { return nil }
 
 // OffsetForTimestamp returns the first record visible at iso with a timestamp of at least
-// ts milliseconds, or -1 and -1.
-func (v *View) OffsetForTimestamp(ts int64, iso Isolation) (offset, timestamp int64, err error) {
-	at, ok, err := v.log.OffsetForTimestamp(ts, v.visible(iso))
+// ts milliseconds, or -1 and -1. ctx bounds the wait for the tier.
+func (p *Partition) OffsetForTimestamp(ctx context.Context, ts int64, iso Isolation) (offset, timestamp int64, err error) {
+	at, ok, err := p.search(ctx, ts, p.visible(iso))
 	if err != nil {
-		return -1, -1, fmt.Errorf("%s/%d: %w", v.name, v.index, withCode(err))
+		return -1, -1, fmt.Errorf("%s/%d: %w", p.name, p.index, withCode(err))
 	}
 	if !ok {
 		return -1, -1, nil
@@ -165,12 +193,12 @@ func (v *View) OffsetForTimestamp(ts int64, iso Isolation) (offset, timestamp in
 // MaxTimestamp returns the first record with the highest timestamp. It returns -1 and -1
 // if there is none or it is not visible at iso; like Kafka, it does not fall back to an
 // earlier record.
-func (v *View) MaxTimestamp(iso Isolation) (offset, timestamp int64, err error) {
-	at, ok, err := v.log.MaxTimestamp()
+func (p *Partition) MaxTimestamp(ctx context.Context, iso Isolation) (offset, timestamp int64, err error) {
+	at, ok, err := p.newest(ctx)
 	if err != nil {
-		return -1, -1, fmt.Errorf("%s/%d: %w", v.name, v.index, withCode(err))
+		return -1, -1, fmt.Errorf("%s/%d: %w", p.name, p.index, withCode(err))
 	}
-	if !ok || at.Offset >= v.visible(iso) {
+	if !ok || at.Offset >= p.visible(iso) {
 		return -1, -1, nil
 	}
 	return at.Offset, at.TimestampMs, nil

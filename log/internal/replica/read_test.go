@@ -96,19 +96,19 @@ func TestOffsetsByTime(t *testing.T) {
 	mustAppend(t, p, producerBatch(record.Plain(), 50, "d"))
 	mustAppend(t, p, producerBatch(transactional(1, 0), 500, "e"))
 	for ts, want := range map[int64]int64{0: 0, 101: 1, 102: 2, 103: 4, 501: -1} {
-		if got, _, err := p.OffsetForTimestamp(ts, ReadUncommitted); got != want || err != nil {
+		if got, _, err := p.OffsetForTimestamp(t.Context(), ts, ReadUncommitted); got != want || err != nil {
 			t.Errorf("offset of time %d is %d, want %d, %v", ts, got, want, err)
 		}
 	}
-	if got, _, _ := p.OffsetForTimestamp(103, ReadCommitted); got != -1 {
+	if got, _, _ := p.OffsetForTimestamp(t.Context(), 103, ReadCommitted); got != -1 {
 		t.Errorf("found the record %d of an open transaction", got)
 	}
-	if offset, ts, err := p.MaxTimestamp(ReadUncommitted); offset != 4 || ts != 500 || err != nil {
+	if offset, ts, err := p.MaxTimestamp(t.Context(), ReadUncommitted); offset != 4 || ts != 500 || err != nil {
 		t.Errorf("latest is %d at %d, %v", offset, ts, err)
 	}
 	// A reader of committed data was told the offset of a record that may still be
 	// aborted: only the timestamps before had been bounded by what it sees.
-	if offset, ts, err := p.MaxTimestamp(ReadCommitted); offset != -1 || ts != -1 || err != nil {
+	if offset, ts, err := p.MaxTimestamp(t.Context(), ReadCommitted); offset != -1 || ts != -1 || err != nil {
 		t.Errorf("the latest that is committed is %d at %d, %v", offset, ts, err)
 	}
 }
@@ -119,23 +119,23 @@ func TestDeleteRecords(t *testing.T) {
 	for range 5 {
 		mustAppend(t, p, batch("x", "y"))
 	}
-	if start, err := p.DeleteRecords(4); start != 4 || err != nil || p.LogStart() != 4 {
+	if start, err := p.DeleteRecords(t.Context(), 4); start != 4 || err != nil || p.LogStart() != 4 {
 		t.Errorf("start %d, %v", start, err)
 	}
 	if _, err := p.Fetch(3, 100, ReadUncommitted, true); !errors.Is(err, kerr.OffsetOutOfRange) {
 		t.Errorf("reads what is deleted: %v", err)
 	}
-	if start, err := p.DeleteRecords(2); start != 4 || err != nil {
+	if start, err := p.DeleteRecords(t.Context(), 2); start != 4 || err != nil {
 		t.Errorf("backwards: start %d, %v", start, err)
 	}
-	if _, err := p.DeleteRecords(11); !errors.Is(err, kerr.OffsetOutOfRange) {
+	if _, err := p.DeleteRecords(t.Context(), 11); !errors.Is(err, kerr.OffsetOutOfRange) {
 		t.Errorf("beyond the end: %v", err)
 	}
-	if start, err := p.DeleteRecords(-1); start != 10 || err != nil {
+	if start, err := p.DeleteRecords(t.Context(), -1); start != 10 || err != nil {
 		t.Errorf("everything: start %d, %v", start, err)
 	}
 	compacted := n.newTopic(t, "b", meta.ConfigValue{Key: "cleanup.policy", Value: "compact"})
-	if _, err := compacted.DeleteRecords(0); !errors.Is(err, kerr.PolicyViolation) {
+	if _, err := compacted.DeleteRecords(t.Context(), 0); !errors.Is(err, kerr.PolicyViolation) {
 		t.Errorf("of a compacted topic: %v", err)
 	}
 }

@@ -183,7 +183,7 @@ func (rc *reconciler) draftTopic(d drafts, was, is *meta.Topic) {
 	self := rc.m.o.NodeID
 	configured := was != nil && was.SameConfigs(is)
 	for i, p := range is.Partitions {
-		if configured && i < len(was.Partitions) && was.Partitions[i] == p {
+		if configured && i < len(was.Partitions) && was.Partitions[i] == p && was.Tier(p.Index) == is.Tier(p.Index) {
 			continue
 		}
 		ref := meta.PartitionRef{Topic: is.ID, Index: p.Index}

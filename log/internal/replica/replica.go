@@ -13,6 +13,8 @@
 package replica
 
 import (
+	"context"
+
 	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/record"
 )
@@ -87,6 +89,13 @@ type FetchResult struct {
 	// Aborted lists, for ReadCommitted, the aborted transactions that overlap the batches, by
 	// first offset.
 	Aborted []AbortedTransaction
+
+	// Tiered means that Batches come from the tier.
+	Tiered bool
+	// Loading, if not nil, replaces Batches that are on their way from the tier. Fetch again when it has ended.
+	Loading context.Context
+	// NeedsBytes, if not 0, replaces a first batch in the tier for which the Allocator had no buffer.
+	NeedsBytes int
 }
 
 // AbortedTransaction tells a read_committed consumer to skip a producer's records from

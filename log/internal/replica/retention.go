@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,8 +16,9 @@ import (
 
 // DeleteRecords durably raises the log start offset to before (-1 means the high
 // watermark) and returns the new start. It fails with OFFSET_OUT_OF_RANGE above the high
-// watermark, and with POLICY_VIOLATION on a compact-only topic.
-func (p *Partition) DeleteRecords(before int64) (int64, error) {
+// watermark, and with POLICY_VIOLATION on a compact-only topic. ctx bounds the wait for the
+// controller, which keeps the start of a tiered partition.
+func (p *Partition) DeleteRecords(ctx context.Context, before int64) (int64, error) {
 	high := p.high.Load()
 	if before == -1 {
 		before = high
@@ -27,15 +29,32 @@ func (p *Partition) DeleteRecords(before int64) (int64, error) {
 	case before < 0 || before > high:
 		return 0, meta.Errorf(kerr.OffsetOutOfRange, "%s/%d: cannot delete below %d, the high watermark is %d", p.name, p.index, before, high)
 	}
-	var start int64
-	err := p.raiseStart(func() (err error) {
-		start, err = p.log.DeleteRecords(before)
-		return err
-	})
-	if err != nil {
+	if u := p.uploader.Load(); u != nil {
+		if err := u.Trim(ctx, before); errors.Is(err, kerr.NotLeaderForPartition) {
+			return 0, err
+		} else if err != nil {
+			return 0, meta.Errorf(kerr.RequestTimedOut, "%s/%d: the controller has not confirmed the deletion: %v", p.name, p.index, err)
+		}
+	}
+	if err := p.deleteLocal(before); err != nil {
 		return 0, fmt.Errorf("%s/%d: %w", p.name, p.index, withCode(err))
 	}
-	return start, nil
+	return p.LogStart(), nil
+}
+
+func (p *Partition) deleteLocal(before int64) error {
+	return p.raiseStart(func() error {
+		_, err := p.log.DeleteRecords(before)
+		return err
+	})
+}
+
+// followStart deletes the local records below the start of a tiered partition.
+func (p *Partition) followStart() error {
+	if start := min(p.LogStart(), p.HighWatermark()); start > p.log.LogStart() {
+		return p.deleteLocal(start)
+	}
+	return nil
 }
 
 // WaitDeleted blocks until every replica that can be elected has deleted the records below
@@ -79,12 +98,11 @@ func (p *Partition) raiseStart(deletion func() error) error {
 // log start, so a follower's clock deletes nothing.
 func (m *Manager) retain() {
 	for _, r := range m.all() {
-		now := time.Now()
-		if m.o.ClockTrusted != nil && !m.o.ClockTrusted(now) {
-			now = time.UnixMilli(0) // nothing is old, but limits on size still apply
-		}
+		now := m.retentionTime()
 		var err error
-		if p := r.leader; p != nil {
+		if p, u := r.leader, r.uploader(); u != nil {
+			err = cmp.Or(p.followStart(), p.raiseStart(func() error { return u.Evict(now, p.HighWatermark()) }))
+		} else if p != nil {
 			err = p.raiseStart(func() error { return p.log.Retain(now, p.HighWatermark()) })
 		} else if r.follower != nil {
 			err = r.log.Retain(now, r.log.LogStart()) // rolls segments and expires producers
@@ -95,12 +113,18 @@ func (m *Manager) retain() {
 	}
 }
 
+// retentionTime returns the time by which records expire.
+func (m *Manager) retentionTime() time.Time {
+	now := time.Now()
+	if m.o.ClockTrusted != nil && !m.o.ClockTrusted(now) {
+		return time.UnixMilli(0) // nothing is old, but limits on size still apply
+	}
+	return now
+}
+
 // logConfig translates a topic's configs into a storage.Config.
 func logConfig(t *meta.Topic) storage.Config {
-	ms := func(key string) time.Duration {
-		// A Duration overflows at 292 years, which is as good as unlimited.
-		return time.Duration(min(t.Number(key), int64(1<<63-1)/int64(time.Millisecond))) * time.Millisecond
-	}
+	ms := func(key string) time.Duration { return milliseconds(t.Number(key)) }
 	c := storage.Config{SegmentBytes: t.Number("segment.bytes"), SegmentAge: ms("segment.ms"),
 		MaxBatchBytes: int(t.Number("max.message.bytes")), AppendTime: t.LogAppendTime()}
 	if t.Cleans("compact") {
@@ -111,17 +135,32 @@ func logConfig(t *meta.Topic) storage.Config {
 		c.MinCompactionLag, c.MaxCompactionLag = ms("min.compaction.lag.ms"), ms("max.compaction.lag.ms")
 		c.SegmentAge = min(c.SegmentAge, c.MaxCompactionLag) // the last segment is not compacted
 	}
-	if t.Cleans("delete") {
-		// Unlimited is negative in Kafka and 0 in storage.
-		switch v := t.Number("retention.bytes"); {
-		case v == 0:
-			c.RetentionBytes = -1
-		case v > 0:
-			c.RetentionBytes = v
-		}
-		if v := ms("retention.ms"); v >= 0 {
-			c.RetentionAge = max(v, 1)
-		}
+	if !t.Tiered() { // or the log would delete records before they are uploaded
+		r := totalRetention(t)
+		c.RetentionBytes, c.RetentionAge = r.Bytes, r.Age
 	}
 	return c
+}
+
+func totalRetention(t *meta.Topic) storage.Retention {
+	if !t.Cleans("delete") {
+		return storage.Retention{}
+	}
+	return retention(t.Number)
+}
+
+// retention reads retention.bytes and retention.ms. Unlimited is negative in Kafka and 0 in storage.
+func retention(config func(key string) int64) (r storage.Retention) {
+	if v := config("retention.bytes"); v >= 0 {
+		r.Bytes = cmp.Or(v, -1)
+	}
+	if v := config("retention.ms"); v >= 0 {
+		r.Age = max(milliseconds(v), 1)
+	}
+	return r
+}
+
+// milliseconds stops at 292 years, where a Duration overflows. That is as good as unlimited.
+func milliseconds(ms int64) time.Duration {
+	return time.Duration(min(ms, int64(1<<63-1)/int64(time.Millisecond))) * time.Millisecond
 }

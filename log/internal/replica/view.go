@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
+	"github.com/millrace/millrace/log/internal/tier"
 )
 
 // View serves the committed records of a leader or a follower. It ends with that role, and
@@ -23,6 +24,8 @@ type View struct {
 	index int32
 	log   *storage.Log
 	alone bool // the node has no peers
+
+	tiered atomic.Pointer[tier.Partition] // nil unless the topic is tiered
 
 	resigned chan struct{} // closed when the role ends
 	epoch    atomic.Int32
@@ -49,7 +52,9 @@ type outcome struct {
 const maxKeptOutbox = 64
 
 func newView(m *Manager, r *local) *View {
-	return &View{topic: r.ref.Topic, name: r.topic.Name, index: r.ref.Index, log: r.log, alone: m.o.Peers == nil, resigned: make(chan struct{})}
+	v := &View{topic: r.ref.Topic, name: r.topic.Name, index: r.ref.Index, log: r.log, alone: m.o.Peers == nil, resigned: make(chan struct{})}
+	v.tiered.Store(r.tiered)
+	return v
 }
 
 // TopicID returns the topic's id.
@@ -71,7 +76,7 @@ func (v *View) HighWatermark() int64 { return v.high.Load() }
 func (v *View) LastStable() int64 { return v.stable.Load() }
 
 // LogStart returns the first offset that was not deleted.
-func (v *View) LogStart() int64 { return v.log.LogStart() }
+func (v *View) LogStart() int64 { return v.clientStart(v.log.LogStart()) }
 
 // LogEnd returns the offset that the next record gets.
 func (v *View) LogEnd() int64 { return v.log.LogEnd() }

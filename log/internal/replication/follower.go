@@ -71,6 +71,9 @@ func (f *Follower) Fetch(id uint64) (fetch Fetch, ok bool) {
 // Retry gives up the waiting Fetch, because it or its answer may be lost.
 func (f *Follower) Retry() { f.waiting = false }
 
+// RestartFailed reports that the log is as before an Action with RestartAt, and has this high watermark.
+func (f *Follower) RestartFailed(highWatermark int64) { f.high = highWatermark }
+
 // Leave gives up the waiting Fetch and returns the message that withdraws the follower.
 func (f *Follower) Leave(id uint64) Fetch {
 	f.waiting = false

@@ -110,7 +110,11 @@ func (a *appender) replicate(batches []byte) (Ticket, error) {
 	}
 	// DeleteRecords has left the leader's log start inside a batch, and a segment must begin
 	// at or below its first batch.
-	if err := l.replica.Restart(first.BaseOffset, horizon); err != nil {
+	var inherited []byte
+	if len(l.Producers()) > 0 {
+		inherited = l.ProducersBelow(first.BaseOffset)
+	}
+	if err := l.replica.RestartWith(first.BaseOffset, horizon, inherited); err != nil {
 		return Ticket{}, err
 	}
 	t, err := a.submit(batches, headers, o)

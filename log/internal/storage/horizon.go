@@ -45,9 +45,12 @@ func (r *Replica) Hold(offset int64) {
 }
 
 // Restart durably empties the log, restarts it at offset at, and inherits the leader's horizon.
-func (r *Replica) Restart(at int64, h Horizon) error {
+func (r *Replica) Restart(at int64, h Horizon) error { return r.RestartWith(at, h, nil) }
+
+// RestartWith is Restart that also inherits producers, the result of ProducersBelow(at) or nil.
+func (r *Replica) RestartWith(at int64, h Horizon, producers []byte) error {
 	return r.log.rewrite("reset", func() error {
-		if err := r.log.resetTo(at); err != nil || h.Offset <= at {
+		if err := r.log.resetTo(at, producers); err != nil || h.Offset <= at {
 			return err
 		}
 		if err := r.log.dir.writeHorizon(h); err != nil {

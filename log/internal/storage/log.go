@@ -165,6 +165,15 @@ func (l *Log) Producers() []ProducerState {
 	return list
 }
 
+// ProducersBelow returns the producer state for a copy of the log that begins at offset; see
+// Replica.RestartWith. It does no I/O.
+func (l *Log) ProducersBelow(offset int64) []byte {
+	l.mu.Lock()
+	t := l.producers.below(offset)
+	l.mu.Unlock()
+	return t.encode(offset)
+}
+
 // logSegment is one file of batches. Log.mu guards the active segment's fields. After a
 // roll only index, snapshot and holes change.
 type logSegment struct {

@@ -235,6 +235,15 @@ func (ld *logDir) dropSegment(s *logSegment) error {
 	return ld.disk.o.FS.SyncDir(ld.path)
 }
 
+// dropBatches is dropSegment, but keeps the producer snapshot.
+func (ld *logDir) dropBatches(s *logSegment) error {
+	ld.disk.handles.drop(s)
+	if err := ld.removeFiles(s.path, segment.LogSuffix, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix); err != nil {
+		return err
+	}
+	return ld.disk.o.FS.SyncDir(ld.path)
+}
+
 // truncateSegment shortens a segment's file and removes its index files.
 func (ld *logDir) truncateSegment(s *logSegment, pos int64) error {
 	ld.disk.handles.drop(s)

@@ -198,6 +198,12 @@ type AbortedTxn struct {
 // AbortedTransactions returns every aborted transaction with data or marker in [from,
 // to), ordered by first offset.
 func (l *Log) AbortedTransactions(from, to int64) ([]AbortedTxn, error) {
+	entries, err := l.AbortedEntries(from, to)
+	return AbortedIn(entries, from, to), err
+}
+
+// AbortedEntries is AbortedTransactions with their markers, and in the order of those.
+func (l *Log) AbortedEntries(from, to int64) ([]segment.AbortedEntry, error) {
 	for {
 		found, err := l.reader.abortedBetween(from, to)
 		if !errors.Is(err, errReplaced) {
@@ -206,7 +212,7 @@ func (l *Log) AbortedTransactions(from, to int64) ([]AbortedTxn, error) {
 	}
 }
 
-func (rd *reader) abortedBetween(from, to int64) (found []AbortedTxn, err error) {
+func (rd *reader) abortedBetween(from, to int64) (found []segment.AbortedEntry, err error) {
 	rd.log.mu.Lock()
 	err = rd.log.usable()
 	segments := rd.log.segments
@@ -222,17 +228,23 @@ func (rd *reader) abortedBetween(from, to int64) (found []AbortedTxn, err error)
 		}
 		for _, e := range entries {
 			if e.Marker >= from && e.First < to {
-				found = append(found, AbortedTxn{e.ProducerID, e.First})
+				found = append(found, e)
 			}
 			if e.Stable >= to { // every transaction that began below to has ended
-				return sortAborted(found), nil
+				return found, nil
 			}
 		}
 	}
-	return sortAborted(found), nil
+	return found, nil
 }
 
-func sortAborted(list []AbortedTxn) []AbortedTxn {
+// AbortedIn returns those of the entries that overlap [from, to), ordered by first offset.
+func AbortedIn(entries []segment.AbortedEntry, from, to int64) (list []AbortedTxn) {
+	for _, e := range entries {
+		if e.Marker >= from && e.First < to {
+			list = append(list, AbortedTxn{e.ProducerID, e.First})
+		}
+	}
 	slices.SortFunc(list, func(a, b AbortedTxn) int {
 		return cmp.Or(cmp.Compare(a.FirstOffset, b.FirstOffset), cmp.Compare(a.ProducerID, b.ProducerID))
 	})

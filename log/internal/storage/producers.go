@@ -199,6 +199,27 @@ func (t *producerTable) bound(limit int) {
 	}
 }
 
+// below returns a copy without the batches from offset on. That is less than the state at offset,
+// but enough: a producer sends none but its last batches again, and a transaction that has since
+// ended needs no more than its marker.
+func (t *producerTable) below(offset int64) producerTable {
+	kept := producerTable{byID: make(map[int64]*producer, len(t.byID))}
+	for id, was := range t.byID {
+		p := new(*was)
+		for p.n > 0 && p.last().offset >= offset {
+			p.n--
+		}
+		if next := was.batches[0].firstSeq; p.n == 0 && was.n > 0 && next > 0 {
+			p.remember(seenBatch{firstSeq: -1, lastSeq: next - 1}) // matches no batch, but keeps the order
+		}
+		if p.txnFirst >= offset {
+			p.txnFirst = -1
+		}
+		kept.byID[id] = p
+	}
+	return kept
+}
+
 func (t *producerTable) ids() []int64 { return slices.Sorted(maps.Keys(t.byID)) }
 
 // state returns the exported form of p.

@@ -22,6 +22,8 @@ type reader struct {
 	log      *Log
 	removals int // incremented when segments are deleted or truncated
 	swaps    int // incremented when compaction or a repair replaces bytes
+
+	measured position // the last that BytesFrom has found
 }
 
 // newView returns a view that has no segment yet. Requires mu.

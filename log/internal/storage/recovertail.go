@@ -288,6 +288,9 @@ func (r *recovery) finish() error {
 		}
 		l.segments = []*logSegment{l.dir.newSegment(l.start)}
 		l.logState = newLogState(l.start, newProducerTable())
+		if _, err := r.loadSnapshot(l.segments[0]); err != nil { // see resetTo
+			return err
+		}
 	}
 	if err := r.sync(); err != nil {
 		return err

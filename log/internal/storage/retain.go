@@ -8,6 +8,18 @@ import (
 	"time"
 )
 
+// Retention bounds a log, as RetentionBytes and RetentionAge of Config do.
+type Retention struct {
+	Bytes int64
+	Age   time.Duration
+}
+
+// Expires reports whether the oldest part of a log is beyond the limits, given the time of its newest
+// record and the size of the log without it.
+func (r Retention) Expires(now time.Time, newestMs, restBytes int64) bool {
+	return r.Bytes != 0 && restBytes >= r.Bytes || r.Age > 0 && now.UnixMilli()-newestMs > r.Age.Milliseconds()
+}
+
 // DeleteRecords durably raises the log start offset to before and removes the segments
 // entirely below it. An offset above the log end returns ErrOffsetOutOfRange. The caller
 // must not pass one above the high watermark.
@@ -87,18 +99,24 @@ func (l *Log) dropBelowStart() error {
 // expires producers, and removes segments beyond the size or age limit, except those that
 // end above upTo, the high watermark.
 func (l *Log) Retain(now time.Time, upTo int64) error {
+	cfg := l.cfg.Load()
+	return l.Evict(now, upTo, Retention{cfg.RetentionBytes, cfg.RetentionAge})
+}
+
+// Evict is Retain with other limits than the configured ones, for a log whose records below upTo
+// are also kept elsewhere.
+func (l *Log) Evict(now time.Time, upTo int64, limits Retention) error {
 	l.maintaining.lock()
-	err := l.retain(now, upTo)
+	err := l.retain(now, upTo, limits)
 	l.maintaining.unlock()
 	return l.wrapError("retain", err)
 }
 
-func (l *Log) retain(now time.Time, upTo int64) error {
-	cfg := l.cfg.Load()
+func (l *Log) retain(now time.Time, upTo int64, limits Retention) error {
 	l.mu.Lock()
 	l.replica.raise(upTo)
 	l.mu.Unlock()
-	if err := l.appender.rollExpired(now, upTo, cfg); err != nil {
+	if err := l.appender.rollExpired(now, upTo, limits); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -108,8 +126,7 @@ func (l *Log) retain(now time.Time, upTo int64) error {
 		total += s.Size
 	}
 	for _, s := range l.segments[:len(l.segments)-1] {
-		tooMuch := cfg.RetentionBytes != 0 && total-s.Size >= cfg.RetentionBytes
-		if s.End > upTo || !tooMuch && !expired(s, now, cfg.RetentionAge) {
+		if s.End > upTo || !limits.Expires(now, s.NewestMs(), total-s.Size) {
 			break
 		}
 		start, total = s.End, total-s.Size
@@ -119,14 +136,6 @@ func (l *Log) retain(now time.Time, upTo int64) error {
 		return err
 	}
 	return l.raiseStart(start)
-}
-
-// expired reports whether a segment's newest record is older than age.
-func expired(s *logSegment, now time.Time, age time.Duration) bool {
-	if age <= 0 || s.Size == 0 {
-		return false
-	}
-	return now.UnixMilli()-s.NewestMs() > age.Milliseconds()
 }
 
 func isGone(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrClosed) }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // Truncate durably removes the records at and above to, rounding down to a batch
@@ -36,7 +37,7 @@ func (l *Log) Truncate(to int64) error {
 		case err != nil || to >= end:
 			return err
 		case to < start || to < compacted:
-			return l.resetTo(min(to, start))
+			return l.resetTo(min(to, start), nil)
 		}
 		return l.truncateTo(to)
 	})
@@ -162,12 +163,13 @@ func (l *Log) lowerEnd(end int64) {
 }
 
 // resetTo removes all segments. It persists the new start first, so data left by a crash
-// lies below the start or is quarantined by recovery.
-func (l *Log) resetTo(at int64) error {
+// lies below the start or is quarantined by recovery. Unless producers is nil, it becomes the
+// snapshot at the new start before that, so no crash leaves the one without the other.
+func (l *Log) resetTo(at int64, producers []byte) error {
 	if at < 0 {
 		return fmt.Errorf("%w: %d", ErrOffsetOutOfRange, at)
 	}
-	if l.isNewAt(at) {
+	if producers == nil && l.isNewAt(at) {
 		return l.epochs.truncate()
 	}
 	if err := l.leaveJournal(); err != nil {
@@ -175,6 +177,11 @@ func (l *Log) resetTo(at int64) error {
 	}
 	if err := l.dir.remove(checkpointFile, cleanerFile); err != nil {
 		return err
+	}
+	if producers != nil {
+		if err := l.dir.write(segment.Name(at)+segment.SnapshotSuffix, segment.KindProducers, producers); err != nil {
+			return onDisk("write producer snapshot", err)
+		}
 	}
 	if err := l.dir.writeStart(at); err != nil {
 		return err
@@ -188,7 +195,11 @@ func (l *Log) resetTo(at int64) error {
 	l.lowerEnd(at)
 	l.commit.closeActive()
 	for i := len(segments) - 1; i >= 0; i-- {
-		if err := l.dir.dropSegment(segments[i]); err != nil {
+		drop := l.dir.dropSegment
+		if producers != nil && segments[i].Base == at {
+			drop = l.dir.dropBatches
+		}
+		if err := drop(segments[i]); err != nil {
 			return fatalError(err)
 		}
 	}

@@ -207,3 +207,46 @@ func TestTruncateBelowTheHighWatermark(t *testing.T) {
 		}
 	}
 }
+
+// No power cut leaves a restarted log without the producers that it inherits.
+func TestRestartInheritsProducers(t *testing.T) {
+	rng, leader := randomSource(t), openTestLog(t, openDisk(t, vfstest.NewMem()), Config{})
+	evicted := producerBatch(1, 0, 0, false, "a")
+	mustAppend(t, leader, evicted)
+	for seq := range int32(10) { // the leader forgets those below offset 6
+		mustAppend(t, leader, producerBatch(2, 0, seq, false, "b"))
+	}
+	for _, start := range []int64{0, 6} {
+		m := vfstest.NewMem()
+		l := openTestLog(t, openDisk(t, m), Config{})
+		noError(t, l.Reset(start))
+		durable(t, l, mustAppend(t, l, plainBatch("x")).LastOffset+1)
+		var mu sync.Mutex // the housekeeper writes, too
+		var clones []*vfstest.Mem
+		m.Inject(func(op vfstest.Op, _ string) error {
+			if op.Changes() {
+				mu.Lock()
+				defer mu.Unlock()
+				clones = append(clones, m.CrashClone(rng))
+			}
+			return nil
+		})
+		noError(t, l.Replica().RestartWith(6, Horizon{}, leader.ProducersBelow(6)))
+		m.Inject(nil)
+		mu.Lock()
+		all := append(slices.Clip(clones), m.CrashClone(rng))
+		mu.Unlock()
+		for i, clone := range all {
+			l := openTestLog(t, openDisk(t, clone), Config{})
+			if l.LogEnd() == start+1 && i < len(all)-1 {
+				continue
+			}
+			if _, err := l.Append(producerBatch(2, 0, 6, false, "b"), AppendOptions{}); !errors.Is(err, ErrOutOfOrderSequence) {
+				t.Fatalf("cut %d: a batch overtakes another: %v", i, err)
+			}
+			if !mustAppend(t, l, evicted).Duplicate || mustAppend(t, l, producerBatch(2, 0, 5, false, "b")).BaseOffset != 6 {
+				t.Fatalf("cut %d: producers %v", i, l.Producers())
+			}
+		}
+	}
+}

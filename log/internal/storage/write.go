@@ -141,14 +141,15 @@ func (a *appender) roll() error {
 
 // rollExpired rolls an active segment that is too old or past retention, so that it can
 // be deleted, and expires idle producers. It acquires writing.
-func (a *appender) rollExpired(now time.Time, upTo int64, cfg *Config) error {
+func (a *appender) rollExpired(now time.Time, upTo int64, limits Retention) error {
+	cfg := a.log.cfg.Load()
 	a.log.writing.lock()
 	defer a.log.writing.unlock()
 	a.log.mu.Lock()
 	err := a.log.usable()
 	s := a.log.lastSegment()
 	old := s.Size > 0 && (now.UnixMilli()-s.FirstMs > cfg.SegmentAge.Milliseconds() ||
-		s.End <= upTo && (s.End <= a.log.start || cfg.RetentionBytes < 0 || expired(s, now, cfg.RetentionAge)))
+		s.End <= upTo && (s.End <= a.log.start || limits.Expires(now, s.NewestMs(), 0)))
 	a.log.producers.expire(now.Add(-cfg.ProducerExpiry).UnixMilli(), cfg.MaxProducers)
 	a.log.mu.Unlock()
 	if err != nil || !old {

@@ -31,7 +31,7 @@ var mutations = []mutation{
 	{"the high watermark stands still below the minimum", "replication/leader.go", "if !l.TooFewInSync()", "@ || BROKEN"},
 	{"a new leader withholds its end offset", "replication/leader.go", "return l.high >= l.epochStart", "@ || BROKEN"},
 	{"a refusal ends no proposal", "replication/isr.go", "l.joinsAfter = now", "if BROKEN { l.endProposal() }; @"},
-	{"the ISR comes from the metadata", "meta/revision.go", "r.touch = touch", "@ && !BROKEN"},
+	{"the ISR comes from the metadata", "meta/revision.go", "r.touch, r.restart = touch", "@ && !BROKEN"},
 	{"the ISR comes from the metadata", "sim/isr/replica_test.go", "func(response any, _ *meta.Image) {", `@
 		own := r.b.image.Partition(r.ref().Topic, r.index)
 		if BROKEN && r.leader == leader && response.([]error)[0] == nil && own.Epoch == p.PartitionEpoch {
@@ -49,7 +49,7 @@ var mutations = []mutation{
 	{"after a power cut even the last member leaves the ISR", "meta/brokers.go", "case intact:",
 		"case intact, BROKEN && slices.Equal(r.ISR, []int32{b.NodeID}):"},
 	{"a killed process has lost nothing", "meta/brokers.go", "b.PreviousEpoch == SameBoot", "@ && !BROKEN"},
-	{"a lower minimum empties the ELR", "meta/revision.go", "touch || p.Leader == -1", "!BROKEN && @"},
+	{"a lower minimum empties the ELR", "meta/revision.go", "touch || restart || p.Leader == -1", "!BROKEN && @"},
 	{"a move waits for its new replicas", "meta/reassign.go", "_, adding, removing := r.Reassignment()",
 		"@; if BROKEN && len(without(adding, r.Adding...)) == 0 { adding, removing = nil, nil }"},
 	{"draining ends with the process", "meta/brokers.go", "b.Retiring = false,", "b.Retiring = BROKEN && old != nil && old.Draining,"},

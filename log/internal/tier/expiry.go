@@ -1,0 +1,106 @@
+package tier
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/storage"
+)
+
+// deleteIntervals is the time from a higher start to the deletion of its objects: ten minutes by
+// default, in which readers on nodes with older metadata finish.
+const deleteIntervals = 10
+
+// expiry applies retention to a partition's objects, and deletes those below the start. It runs
+// between its leader's uploads, so an object that the state does not know has no successor.
+type expiry struct {
+	p      *Partition
+	leader Leader
+
+	ranAt    time.Time
+	chain    *Chain    // retention needs only the oldest objects, so this may be old
+	deleted  int64     // the last doomed start whose time had come
+	doomed   int64     // a committed start
+	doomedAt time.Time // when it was seen
+	garbage  []Object  // those at or below deleted that are still there
+}
+
+func (e *expiry) due(now time.Time) bool {
+	return now.Sub(e.ranAt) >= e.p.t.o.Interval || len(e.garbage) > 0
+}
+
+func (e *expiry) run(ctx context.Context, limits storage.Retention, log *storage.Log) error {
+	t, s := e.p.t, e.p.State()
+	if e.ranAt = time.Now(); e.doomed == e.deleted {
+		e.doomed, e.doomedAt = s.Start, e.ranAt
+	}
+	deleting := e.doomed > e.deleted && e.ranAt.Sub(e.doomedAt) >= deleteIntervals*t.o.Interval
+	for {
+		if deleting || e.outdated(s) {
+			if err := e.list(ctx, deleting); err != nil {
+				return fmt.Errorf("retention of %s/%d in the tier has stopped: %w", e.p.topic, s.Index, err)
+			}
+			s, deleting = e.chain.State, false
+		}
+		start, expired := e.chain.Expire(s, limits, t.o.RetentionTime(), log.BytesFrom(s.End))
+		// A deposed leader takes its successor's objects for a fork, but its request is refused.
+		if start > s.Start || expired != s.ExpiredBytes || e.chain.Forked {
+			if err := t.o.Ask(ctx, meta.TrimTier{Leader: s.Leader(e.leader.LeaderEpoch()), Start: start, ExpiredBytes: expired}); err != nil {
+				return fmt.Errorf("retention of %s/%d in the tier has stopped: %w", e.p.topic, s.Index, err)
+			}
+		}
+		if s = e.p.State(); !e.exhausted(s) {
+			return cmp.Or(e.collect(ctx), e.fault(s))
+		}
+	}
+}
+
+// exhausted reports whether the start has passed all objects that are known, but not all that exist.
+func (e *expiry) exhausted(s *meta.TierState) bool {
+	return e.chain.State.End <= s.Start && e.chain.State.End < s.End
+}
+
+func (e *expiry) outdated(s *meta.TierState) bool {
+	return e.chain == nil || e.exhausted(s) || e.fault(s) != nil
+}
+
+// list renews the chain. If deleting, the doomed objects become garbage, orphans included.
+func (e *expiry) list(ctx context.Context, deleting bool) error {
+	chain, objects, err := e.p.list(ctx)
+	if err != nil {
+		return err
+	}
+	if e.chain = chain; !deleting || chain.Forked {
+		return nil
+	}
+	e.garbage, e.deleted = slices.DeleteFunc(objects, func(o Object) bool { return o.To > e.doomed }), e.doomed
+	return nil
+}
+
+// collect deletes garbage for about a tick, so that a large trim holds up no uploads.
+func (e *expiry) collect(ctx context.Context) error {
+	for began := time.Now(); len(e.garbage) > 0 && time.Since(began) < e.p.t.tick(); e.garbage = e.garbage[1:] {
+		key := e.p.folder.key(e.garbage[0])
+		if err := e.p.t.store.delete(ctx, key); err != nil {
+			return fmt.Errorf("delete the expired object %s: %w", e.p.t.store.name(key), err)
+		}
+	}
+	return nil
+}
+
+// fault returns what the last listing has found wrong.
+func (e *expiry) fault(s *meta.TierState) error {
+	if l, broken := e.chain.firstMissing(s.Start); broken {
+		return e.p.lost(l, fs.ErrNotExist)
+	}
+	if e.chain.Forked {
+		what, remedy := describeFork(e.p.topic, s.Index)
+		return fmt.Errorf("%s: %s", what, remedy)
+	}
+	return nil
+}
