@@ -67,8 +67,8 @@ func TestRunHelpGroupsItsFlags(t *testing.T) {
 func TestFinalizeSaysWhichLevelsThereAre(t *testing.T) {
 	t.Parallel()
 	addr, _ := server(t, t.TempDir())
-	millrace(t, "", "cluster", "finalize", "9", "-b", addr).want(t, 1, "the latest is 2", "(INVALID_UPDATE_VERSION)")
-	millrace(t, "", "cluster", "finalize", "2", "--dry-run", "-b", addr).want(t, 0, "millrace.version 2 can be finalized\n")
+	millrace(t, "", "cluster", "finalize", "9", "-b", addr).want(t, 1, "the latest is 3", "(INVALID_UPDATE_VERSION)")
+	millrace(t, "", "cluster", "finalize", "3", "--dry-run", "-b", addr).want(t, 0, "millrace.version 3 can be finalized\n")
 	millrace(t, "", "--version").want(t, 0, "millrace ")
 	millrace(t, "", "topic", "list", "x").want(t, 2, `takes no argument, not "x"`)
 }

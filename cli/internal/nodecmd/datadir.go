@@ -84,17 +84,17 @@ func printVerified(w io.Writer, r *log.VerifyReport) error {
 	return err
 }
 
-// WithReadOnlyLog runs do on the log in a data directory without modifying any file.
-func WithReadOnlyLog(ctx context.Context, data string, logger *slog.Logger, do func(context.Context, client.Cluster) error) error {
-	return withLog(ctx, data, vfs.Scratch(vfs.OS(), logDir(data)), logger, do)
+// WithReadOnlyLog runs do on the log in a data directory without modifying any file. tier may be nil.
+func WithReadOnlyLog(ctx context.Context, data string, tier log.TierStore, logger *slog.Logger, do func(context.Context, client.Cluster) error) error {
+	return withLog(ctx, data, tier, vfs.Scratch(vfs.OS(), logDir(data)), logger, do)
 }
 
 // WithStoppedLog is WithReadOnlyLog, but what do writes stays.
-func WithStoppedLog(ctx context.Context, data string, logger *slog.Logger, do func(context.Context, client.Cluster) error) error {
-	return withLog(ctx, data, vfs.OS(), logger, do)
+func WithStoppedLog(ctx context.Context, data string, tier log.TierStore, logger *slog.Logger, do func(context.Context, client.Cluster) error) error {
+	return withLog(ctx, data, tier, vfs.OS(), logger, do)
 }
 
-func withLog(ctx context.Context, data string, files vfs.FS, logger *slog.Logger, do func(context.Context, client.Cluster) error) error {
+func withLog(ctx context.Context, data string, tier log.TierStore, files vfs.FS, logger *slog.Logger, do func(context.Context, client.Cluster) error) error {
 	dir := logDir(data)
 	if _, err := os.Stat(dir); err != nil {
 		return term.Usage(err)
@@ -106,7 +106,7 @@ func withLog(ctx context.Context, data string, files vfs.FS, logger *slog.Logger
 	}
 	const never = 365 * 24 * time.Hour // the node's settings are unknown here, so nothing may expire
 	n, err := log.Open(ctx, log.Options{
-		DataDir: dir, FS: files, NoAutoCreate: true, Logger: logger,
+		DataDir: dir, FS: files, NoAutoCreate: true, Logger: logger, Tier: tier, TierReadOnly: true,
 		OffsetsRetention: -1, RetentionInterval: never, CompactionInterval: never,
 	})
 	if errors.Is(err, vfs.ErrLocked) {

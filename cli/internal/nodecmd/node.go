@@ -34,6 +34,7 @@ type Flags struct {
 
 	listen         listenFlags
 	cluster        clusterFlags
+	tier           TierFlags
 	first          firstUser
 	sync           string
 	admin          adminFlags
@@ -47,6 +48,7 @@ func (n *Flags) Add(c *cobra.Command, b Build) {
 	f := c.Flags()
 	n.listen.flags(c)
 	n.cluster.flags(c)
+	n.tier.add(c, "where tiered topics keep their old records: s3://BUCKET/PATH or a shared directory, the same on all nodes")
 	n.first.flags(c)
 	n.admin.flags(c, b)
 	f.StringVar(&n.registryListen, "registry-listen", defaultRegistryListen,
@@ -185,6 +187,7 @@ func (n *Flags) options(dir string, logger *slog.Logger) (log.Options, error) {
 		return log.Options{}, term.Usagef("--offsets-retention 0s: use a positive duration such as 24h, or -1s for forever")
 	}
 	o.DataDir, o.Logger, o.Sync, o.Cluster = launch.LogDir(dir), logger, log.Sync(n.sync), n.cluster.options()
+	o.Tier = n.tier.Store
 	return o, n.settings.apply(&o)
 }
 

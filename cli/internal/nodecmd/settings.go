@@ -65,6 +65,7 @@ var flagOnlySettings = map[string]string{
 	"log.cleaner.io.max.bytes.per.second": "--compaction-rate",
 	"log.flush.interval.messages":         "--sync",
 	"log.flush.interval.ms":               "--sync",
+	"remote.log.storage.system.enable":    "--tier",
 	"sasl.enabled.mechanisms":             "--listen 'sasl_ssl://HOST:PORT?mechanisms=A,B'",
 	"ssl.client.auth":                     "--listen 'ssl://HOST:PORT?client-cert=require'",
 	"ssl.keystore.location":               "--tls-cert and --tls-key",

@@ -60,7 +60,7 @@ func (f *connectFlags) with(c *cobra.Command, t *term.Terminal, do func(checker)
 	case f.remote.Brokers != "":
 		return f.remote.WithConnection(c, func(ctx context.Context, conn *client.Connection) error { return onLog(ctx, conn.Cluster()) })
 	case f.data != "":
-		return nodecmd.WithReadOnlyLog(c.Context(), f.data, t.Logger(), onLog)
+		return nodecmd.WithReadOnlyLog(c.Context(), f.data, nil, t.Logger(), onLog)
 	}
 	return do(connecting(c.Context(), t, noRegistry{}))
 }

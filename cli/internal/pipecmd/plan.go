@@ -22,6 +22,7 @@ import (
 func Plan(t *term.Terminal) *cobra.Command {
 	var data, output string
 	var state stateFlags
+	var tier nodecmd.TierFlags
 	r := remote.New(t)
 	c := &cobra.Command{
 		Use:   "plan FILE",
@@ -65,7 +66,7 @@ a source or sink is broken, or the schema registry would refuse a sink's columns
 			if r.Brokers != "" {
 				err = r.WithConnection(c, func(ctx context.Context, conn *client.Connection) error { return look(ctx, conn.Cluster()) })
 			} else {
-				err = nodecmd.WithReadOnlyLog(c.Context(), data, t.Logger(), look)
+				err = nodecmd.WithReadOnlyLog(c.Context(), data, tier.Store, t.Logger(), look)
 			}
 			if err != nil {
 				return err
@@ -77,6 +78,7 @@ a source or sink is broken, or the schema registry would refuse a sink's columns
 	flags.StringVar(&data, "data", "", "directory for the log and the pipeline's state")
 	flags.StringVarP(&r.Brokers, "brokers", "b", "", "brokers that the pipeline runs on (host:port,...)")
 	state.flags(flags)
+	tier.AddForReading(c)
 	r.Security.AddFlags(c)
 	r.AddRegistryFlags(c)
 	term.OutputFlag(c, &output)

@@ -47,7 +47,7 @@ Workers and performance: worker session-timeout parallelism epoch state-memory
 Console and metrics: admin-listen admin-* query-*
 Connecting to --brokers: profile user password-file sasl-mechanism sasl-extensions token-* credentials-command tls tls-ca tls-cert tls-key tls-server-name at-least-once
 Schema registry: registry*
-Built-in log: listen advertise sync config default-partitions no-auto-create offsets-retention compaction-rate max-*
+Built-in log: listen advertise sync config default-partitions no-auto-create offsets-retention compaction-rate tier* max-*
 Security of the built-in log: first-user* authorize super-user allow-if-no-acl tls-client-ca principal-rules sasl-session insecure
 Built-in log as a node of a cluster: join seeds rack node-*
 Other flags: *`

@@ -60,6 +60,7 @@ again gets a new letter, which a later command can reprocess.`,
 		},
 	}
 	f.addFlags(c)
+	f.tier.AddForReading(c)
 	f.cluster.AddRegistryFlags(c)
 	f.consent.AddFlag(c)
 	term.OutputFlag(c, &f.output)

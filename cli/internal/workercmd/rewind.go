@@ -56,6 +56,7 @@ start them with it.`,
 		},
 	}
 	f.addFlags(c)
+	f.tier.AddForReading(c)
 	f.cluster.AddRegistryFlags(c)
 	f.consent.AddFlag(c)
 	term.OutputFlag(c, &f.output)

@@ -23,6 +23,7 @@ type target struct {
 	term    *term.Terminal
 	cluster *remote.Cluster
 	data    string
+	tier    nodecmd.TierFlags // only commands that read users' topics add these
 	// readOnly keeps the log in a data directory as it is, whatever the command writes.
 	readOnly bool
 }
@@ -45,10 +46,10 @@ func (t *target) withLog(c *cobra.Command, do func(context.Context, client.Clust
 	case !t.inDirectory(c):
 		return t.cluster.WithConnection(c, func(ctx context.Context, conn *client.Connection) error { return do(ctx, conn.Cluster()) })
 	case t.readOnly:
-		return nodecmd.WithReadOnlyLog(c.Context(), t.data, t.term.Logger(), do)
+		return nodecmd.WithReadOnlyLog(c.Context(), t.data, t.tier.Store, t.term.Logger(), do)
 	}
 	t.term.SetGrace(term.StopGrace)
-	return nodecmd.WithStoppedLog(c.Context(), t.data, t.term.Logger(), do)
+	return nodecmd.WithStoppedLog(c.Context(), t.data, t.tier.Store, t.term.Logger(), do)
 }
 
 // pipeline is one on a command's log.
