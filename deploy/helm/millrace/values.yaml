@@ -32,6 +32,15 @@ nodes:
   config: {} # Kafka's broker settings, such as group.max.size: 100
   extraArgs: [] # for millrace server; $(POD) is the pod's name
   storage: {size: 50Gi, className: ""} # cannot change after the installation
+  # Where tiered topics keep their old records; see docs/guide/tiered-storage.md.
+  tier:
+    url: "" # s3://BUCKET/PATH, or the path of a shared volume in extraVolumeMounts
+    endpoint: "" # for a store other than Amazon's
+    region: ""
+    credentials: keys # or role, for that of serviceAccountName or of the machine; or none
+    keysSecret: "" # a Secret with the keys access-key and secret-key
+    caSecret: "" # a Secret with ca.crt; needed for a public CA too, since the image has none
+  serviceAccountName: "" # an existing one
   resources:
     requests: {cpu: 500m, memory: 1Gi}
   # required: one node per machine. preferred: they may share one, and then fail together.

@@ -1,4 +1,5 @@
 # want: requiredDuringSchedulingIgnoredDuringExecution
 # want: helm.sh/resource-policy: keep
 # not: component: worker
+# not: --tier
 {}

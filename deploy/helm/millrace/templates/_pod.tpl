@@ -39,7 +39,7 @@ imagePullSecrets:
   - name: {{ . | quote }}
   {{- end }}
 {{- end }}
-{{- range $key := list "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName" }}
+{{- range $key := list "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName" "serviceAccountName" }}
 {{- with get $values $key }}
 {{ dict $key . | toYaml }}
 {{- end }}
@@ -74,6 +74,21 @@ env:
   # With these, commands in kubectl exec need no connection flags.
   - {name: MILLRACE_CONFIG_DIR, value: /etc/millrace}
   - {name: MILLRACE_PROFILE, value: {{ ternary "admin" "worker" (eq (index . 1) "node") }}}
+  {{- with $values.tier }}
+  {{- with .endpoint }}
+  - {name: AWS_ENDPOINT_URL_S3, value: {{ quote . }}}
+  {{- end }}
+  {{- with .region }}
+  - {name: AWS_REGION, value: {{ quote . }}}
+  {{- end }}
+  {{- with .keysSecret }}
+  - {name: AWS_ACCESS_KEY_ID, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: access-key}}}
+  - {name: AWS_SECRET_ACCESS_KEY, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: secret-key}}}
+  {{- end }}
+  {{- if .caSecret }}
+  - {name: SSL_CERT_FILE, value: /run/secrets/millrace/tier-ca.crt}
+  {{- end }}
+  {{- end }}
   {{- with $values.env }}
   {{- toYaml . | nindent 2 }}
   {{- end }}

@@ -20,6 +20,28 @@
   {{- fail "PLAIN would send the password unencrypted: set kafka.tls.enabled=true, or use SCRAM" -}}
 {{- end -}}
 
+{{- $tier := .Values.nodes.tier | default dict -}}
+{{- $byKeys := eq ($tier.credentials | default "keys") "keys" -}}
+{{- if and $tier.url (not .Values.nodes.enabled) -}}
+  {{- fail "nodes.tier is for the chart's own nodes, which are off: remove it" -}}
+{{- else if hasPrefix "s3://" ($tier.url | default "") -}}
+  {{- if eq $byKeys (empty $tier.keysSecret) -}}
+    {{- fail "set either nodes.tier.keysSecret, a Secret with the keys access-key and secret-key, or nodes.tier.credentials=role" -}}
+  {{- else if not (or $tier.caSecret (hasPrefix "http://" ($tier.endpoint | default ""))) -}}
+    {{- fail "the image trusts no CA, not even Amazon's: set nodes.tier.caSecret to a Secret with the key ca.crt" -}}
+  {{- end -}}
+{{- else if or $tier.endpoint $tier.region $tier.keysSecret $tier.caSecret (not $byKeys) -}}
+  {{- fail "nodes.tier has settings for S3, but no bucket: set nodes.tier.url to s3://BUCKET/PATH" -}}
+{{- else if $tier.url -}}
+  {{- $mounted := false -}}
+  {{- range .Values.nodes.extraVolumeMounts -}}
+    {{- $mounted = or $mounted (hasPrefix (printf "%s/" (clean .mountPath)) (printf "%s/" $tier.url)) -}}
+  {{- end -}}
+  {{- if not $mounted -}}
+    {{- fail "all nodes must share the directory nodes.tier.url: mount a ReadWriteMany volume there with nodes.extraVolumes and nodes.extraVolumeMounts" -}}
+  {{- end -}}
+{{- end -}}
+
 {{- if and $workers.pipelines $workers.pipelinesConfigMap -}}
   {{- fail "set workers.pipelines or workers.pipelinesConfigMap, not both" -}}
 {{- end -}}

@@ -1,6 +1,7 @@
 {{- if .Values.nodes.enabled -}}
 {{- $name := include "millrace.name" . -}}
 {{- $values := .Values.nodes -}}
+{{- $tier := $values.tier | default dict -}}
 {{- $role := list . "node" $values -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -39,6 +40,12 @@ spec:
             - --admin-insecure # metrics and health need no login; the console does
             - --admin-tls-cert=/run/secrets/millrace/tls.crt
             - --admin-tls-key=/run/secrets/millrace/tls.key
+            {{- with $tier.url }}
+            - {{ printf "--tier=%s" . | quote }}
+            {{- end }}
+            {{- if ne ($tier.credentials | default "keys") "keys" }}
+            - --tier-credentials={{ $tier.credentials }}
+            {{- end }}
             {{- range $key, $value := $values.config }}
             {{- /* toJson keeps a large number from becoming 1e+06. */}}
             - {{ printf "--config=%s=%s" $key (ternary (toString $value) (toJson $value) (kindIs "string" $value)) | quote }}
@@ -70,6 +77,9 @@ spec:
             sources:
               {{- include "millrace.keys" (list (include "millrace.authSecret" .) "node-secret" "admin-password") | nindent 14 }}
               {{- include "millrace.keys" (list (include "millrace.tlsSecret" (list . "node")) "tls.crt" "tls.key" "ca.crt") | nindent 14 }}
+              {{- with $tier.caSecret }}
+              - secret: {name: {{ quote . }}, items: [{key: ca.crt, path: tier-ca.crt}]}
+              {{- end }}
         {{- with $values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
