@@ -66,6 +66,7 @@ func growAndShrink(tr *trial) {
 // rollingUpgrade replaces the program node by node with one that supports a further feature level. The way
 // back is open until that level is finalized.
 func rollingUpgrade(tr *trial) {
+	const nextLevel = "4"
 	next, err := install.Build(tr.t.TempDir(), "-tags", "nextlevel")
 	tr.must(err)
 	first, last := tr.Nodes()[0], tr.Nodes()[2]
@@ -82,17 +83,17 @@ func rollingUpgrade(tr *trial) {
 	}
 	tr.awaitProgress()
 	restart("downgrade", last, current)
-	if out, err := first.Try("cluster", "finalize", "3"); err == nil {
+	if out, err := first.Try("cluster", "finalize", nextLevel); err == nil {
 		tr.t.Fatalf("finalized a level that %v does not support: %s", last, out)
 	}
 	tr.awaitProgress()
 	restart("upgrade", last, next)
 	tr.fault("finalize")
-	last.Run("cluster", "finalize", "3")
+	last.Run("cluster", "finalize", nextLevel)
 	tr.awaitProgress()
 	last.Stop()
 	last.Program = current
-	tr.expectRefusal(last, "finalized at millrace.version 3")
+	tr.expectRefusal(last, "finalized at millrace.version "+nextLevel)
 	last.Program = next
 	last.Start()
 }
