@@ -209,6 +209,9 @@ func TestDashboardAndAlertsMatchTheMetrics(t *testing.T) {
 	t.Parallel()
 	broker := ownAddress(t)
 	_, metrics := runMetered(t, broker, "--listen", broker)
+	tiered := startTiered(t, t.TempDir(), "--tier", t.TempDir())
+	tiered.createClicks(t)
+	metrics += tiered.untilMetric(t, "millrace_tier_size_bytes")
 	panels, alerts := dashboardQueries(t), pipelineAlerts(t)
 	if len(panels) == 0 || len(alerts) == 0 {
 		t.Fatalf("%d dashboard queries, %d alerts", len(panels), len(alerts))

@@ -45,6 +45,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	collectRequests(e, c.n.broker.Stats())
 	c.n.collectNode(ctx, e, im)
 	collectStorage(e, c.n.disk.Stats())
+	c.n.collectTier(e)
 	leaders := c.n.collectPartitions(e, im)
 	c.n.collectFollowers(e, leaders)
 	c.n.collectReplication(e, im)

@@ -20,6 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/millrace/millrace/internal/dirstore"
+	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/broker"
 	"github.com/millrace/millrace/log/internal/metrics"
@@ -67,8 +69,11 @@ func value(t testing.TB, scraped map[string]*dto.MetricFamily, name string, pair
 // busyNode has done a little of everything that metrics tell of.
 func busyNode(t *testing.T) (*Node, string) {
 	t.Helper()
-	n, addr := newNode(t)
-	createTopic(t, addr, "orders", 2, nil)
+	n, addr := newNode(t, func(o *Options) { o.Tier = dirstore.New(vfs.OS(), t.TempDir()) })
+	for ctx := within(t); !n.replicas.TierStats().Up && ctx.Err() == nil; {
+		time.Sleep(time.Millisecond)
+	}
+	createTopic(t, addr, "orders", 2, map[string]*string{"remote.storage.enable": new("true")})
 	produce(t, client(t, addr), "orders", "a", "b", "c")
 	consumer := client(t, addr, kgo.ConsumerGroup("shop"), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	consume(t, consumer, 3)

@@ -72,6 +72,7 @@ func (n *Node) collectPartitions(e metrics.Emitter, im *meta.Image) map[partitio
 			collectReplicas(e, p, labels)
 			if at := open[key]; at != nil && at.TopicID() == t.ID {
 				leaders[key] = collectOffsets(e, at, labels)
+				collectTiered(e, at.TierStatus(), labels)
 			} else {
 				offline++
 			}

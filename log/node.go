@@ -64,6 +64,7 @@ type Node struct {
 	gate     *route.Gate
 	requests *route.Requests
 	observer *status.Observer
+	growth   status.Growth
 
 	membership membership
 	peers      *peer.Network     // nil on a lone node

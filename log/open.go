@@ -237,6 +237,7 @@ func (n *Node) followMetadata(ctx context.Context) error {
 	n.follow.Go(func() { n.view.Run(following) })
 	n.follow.Go(func() { n.awaitReady(following) })
 	n.follow.Go(func() { n.observer.Run(following) })
+	n.follow.Go(func() { n.watchGrowth(following) })
 	if n.links != nil {
 		n.follow.Go(func() { n.links.Run(following) })
 	}

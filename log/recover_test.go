@@ -61,7 +61,7 @@ func TestLearnerIsDescribedAndItsDamageExplained(t *testing.T) {
 	c.kill(2)
 	dir := c.machines[2].opts.DataDir
 	advised := func() bool {
-		report, err := verify(within(t), c.disk(2), dir)
+		report, err := verify(within(t), c.disk(2), dir, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -72,7 +72,7 @@ func (o operator) report(ctx context.Context) status.Report {
 			faults = append(faults, fmt.Errorf("its clock is %v off, so it deletes nothing by age: synchronize the clocks", offset.Round(time.Second)))
 		}
 	}
-	r.CutOff = n.view.CutOff()
+	r.CutOff, r.Tier = n.view.CutOff(), n.tierFaults()
 	for _, o := range n.outages(ctx) {
 		r.Silent = append(r.Silent, status.Silence{Node: o.Node, Via: o.Via, For: time.Since(o.Since)})
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/raftlog"
 	"github.com/millrace/millrace/log/internal/storage"
+	"github.com/millrace/millrace/log/internal/tier"
 )
 
 // VerifyReport is the result of Verify, and Finding one of its entries. Both marshal to
@@ -23,10 +24,16 @@ type (
 // Verify checks all topics and metadata in a data directory without changing it. It fails
 // if dir is in use or is not a data directory. Damage is a finding, not an error.
 func Verify(ctx context.Context, dir string) (VerifyReport, error) {
-	return verify(ctx, vfs.OS(), dir)
+	return verify(ctx, vfs.OS(), dir, nil)
 }
 
-func verify(ctx context.Context, fsys vfs.FS, dir string) (VerifyReport, error) {
+// VerifyWithTier is Verify that also reads all objects of the tiered topics, unless store is nil. It
+// fails if the store does not answer, or is not the cluster's tier.
+func VerifyWithTier(ctx context.Context, dir string, store TierStore) (VerifyReport, error) {
+	return verify(ctx, vfs.OS(), dir, store)
+}
+
+func verify(ctx context.Context, fsys vfs.FS, dir string, store TierStore) (VerifyReport, error) {
 	return storage.VerifyDir(ctx, fsys, dir, func(r *VerifyReport) error {
 		if err := join.Verify(fsys, dir); err != nil {
 			r.Add(Finding{Kind: storage.Damaged, File: join.File, What: err.Error(), Do: "restore that file from a backup, or join again with an empty data directory"})
@@ -59,8 +66,21 @@ func verify(ctx context.Context, fsys vfs.FS, dir string) (VerifyReport, error) 
 		case intact:
 			r.Add(Finding{Kind: storage.Unfinished, File: metadataDir, What: "there is no metadata yet", Do: "nothing: the next start creates it"})
 		}
-		return nil
+		return verifyTier(ctx, store, found.Image, r)
 	})
+}
+
+// verifyTier checks the objects that im names, or notes that it cannot. Both store and im may be nil.
+func verifyTier(ctx context.Context, store TierStore, im *meta.Image, r *VerifyReport) error {
+	switch {
+	case store != nil && im != nil:
+		if err := tier.Verify(ctx, store, im, r); err != nil {
+			return fmt.Errorf("verify the tier: %w", err)
+		}
+	case store != nil:
+		r.Add(Finding{Kind: storage.Unknown, File: metadataDir, What: "the tier was not checked, because that needs the metadata", Do: "repair that first, or check another node's directory"})
+	}
+	return nil
 }
 
 // metadataFinding converts a metadata fault to a Finding.

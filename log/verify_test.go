@@ -50,7 +50,7 @@ func lived(t *testing.T) (killed, closed *vfstest.Mem, ids map[string]meta.ID) {
 
 func mustVerify(t *testing.T, fsys vfs.FS) VerifyReport {
 	t.Helper()
-	r, err := verify(t.Context(), fsys, "data")
+	r, err := verify(t.Context(), fsys, "data", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

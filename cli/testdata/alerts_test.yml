@@ -59,3 +59,25 @@ tests:
         eval_time: 390m
         exp_samples:
           - {labels: '{alertname="MillracePipelinePaused", pipeline="paused"}', value: 1}
+  # The tier: a short outage and a lag of an hour are normal.
+  - interval: 1m
+    input_series:
+      - {series: 'millrace_tier_up{instance="healthy"}', values: 1+0x27 0 0 0}
+      - {series: 'millrace_tier_faults{instance="healthy"}', values: 0+0x27 1 1 1}
+      - {series: 'millrace_disk_free_bytes{instance="healthy"}', values: 1000-10x30}
+      - {series: 'millrace_tier_up{instance="down"}', values: 0+0x30}
+      - {series: 'millrace_tier_faults{instance="down"}', values: 1+0x30}
+      - {series: 'millrace_disk_free_bytes{instance="down"}', values: 1000-10x30}
+      - {series: 'millrace_tier_up{instance="damaged"}', values: 1+0x30}
+      - {series: 'millrace_tier_faults{instance="damaged"}', values: 2+0x30}
+      - {series: 'millrace_disk_free_bytes{instance="damaged"}', values: 1000-1x30}
+      - {series: 'millrace_tier_upload_lag_seconds{topic="quiet", partition="0"}', values: 1800+60x30}
+      - {series: 'millrace_tier_upload_lag_seconds{topic="stuck", partition="0"}', values: 7200+60x30}
+    promql_expr_test:
+      - expr: count by (alertname, instance, topic) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="MillraceTierDown", instance="down"}', value: 1}
+          - {labels: '{alertname="MillraceTierFaultFillsDisk", instance="down"}', value: 1}
+          - {labels: '{alertname="MillraceTierFault", instance="damaged"}', value: 1}
+          - {labels: '{alertname="MillraceTierUploadsLag", topic="stuck"}', value: 1}

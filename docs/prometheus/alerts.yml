@@ -93,6 +93,28 @@ groups:
         for: 5m
         annotations:
           summary: "the clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off; beyond a minute the node deletes nothing by age"
+  - name: millrace-tier
+    rules:
+      - alert: MillraceTierDown
+        expr: millrace_tier_up == 0
+        for: 5m
+        annotations:
+          summary: "{{ $labels.instance }} cannot use the tier, so old records cannot be read and its disk fills: millrace cluster info says why"
+      - alert: MillraceTierFault
+        expr: millrace_tier_faults > 0 and millrace_tier_up == 1
+        for: 5m
+        annotations:
+          summary: "{{ $labels.instance }} cannot upload, read or delete some objects of the tier: millrace cluster info says which and why"
+      - alert: MillraceTierUploadsLag
+        expr: max by (job, topic) (millrace_tier_upload_lag_seconds) > 2 * 3600
+        for: 15m
+        annotations:
+          summary: "records of {{ $labels.topic }} have waited {{ $value | humanizeDuration }} for their upload: see millrace cluster info, or raise leader.replication.throttled.rate if it is catching up"
+      - alert: MillraceTierFaultFillsDisk
+        expr: predict_linear(millrace_disk_free_bytes[30m], 6 * 3600) < 0 and millrace_tier_faults > 0
+        for: 5m
+        annotations:
+          summary: "the disk of {{ $labels.instance }} will be full within six hours: repair the tier, grow the disk, or as a last resort give up a topic's history with millrace topic trim"
   - name: millrace-pipelines
     rules:
       - alert: MillracePipelineDown

@@ -1,5 +1,5 @@
 // Package clusterapi defines what the command line asks a node beyond Kafka's protocol: the
-// cluster's status, an invitation, a new authority, and how to retire a node.
+// cluster's status, an invitation, a new authority, how to retire a node, and sizes in the tier.
 //
 // A port of its own would need its own TLS, users and ACLs, and client libraries do not send
 // keys that Kafka has not assigned. So each message is JSON in a tagged field (KIP-482) of a
@@ -9,6 +9,7 @@
 //	UnregisterBroker (64)   RetireRequest
 //	UpdateFeatures (57)     InviteRequest   Invitation
 //	UpdateFeatures (57)     RotateRequest   Rotation
+//	DescribeLogDirs (35)    TierRequest     Tiered, in each tiered partition that the node leads
 //
 // AddRaftVoter would suit an invitation better, but level 1 does not advertise it, and a client
 // keeps the versions that it learned before it finalized level 2.
@@ -68,7 +69,7 @@ type RetireRequest struct {
 
 // Message is the content of the tagged field.
 type Message interface {
-	StatusRequest | Status | InviteRequest | Invitation | RetireRequest | RotateRequest | Rotation
+	StatusRequest | Status | InviteRequest | Invitation | RetireRequest | RotateRequest | Rotation | TierRequest | Tiered
 }
 
 // Put adds m to the tagged fields of a request or response.

@@ -32,12 +32,17 @@ const (
 	Offline         ProblemKind = "offline"
 	UnderReplicated ProblemKind = "under_replicated"
 	UnderMinISR     ProblemKind = "under_min_isr"
+	TierFault       ProblemKind = "tier_fault"
 )
 
 // Problems returns the texts of Diagnose.
-func (s *Status) Problems() []string {
-	var texts []string
-	for _, p := range s.Diagnose() {
+func (s *Status) Problems() []string { return textsOf(s.Diagnose()) }
+
+// Obstacles returns the Problems except those of the tier, which hold up no restart or move.
+func (s *Status) Obstacles() []string { return textsOf(s.diagnoseReplication()) }
+
+func textsOf(problems []Problem) (texts []string) {
+	for _, p := range problems {
 		texts = append(texts, p.Text)
 	}
 	return texts
@@ -46,6 +51,16 @@ func (s *Status) Problems() []string {
 // Diagnose lists what is wrong with a cluster, causes before their effects, except that a lost
 // majority comes first. If there is nothing, every node is ready and every replica in sync.
 func (s *Status) Diagnose() []Problem {
+	all := s.diagnoseReplication()
+	for _, n := range s.Nodes {
+		for _, text := range n.Tier.texts() {
+			all = append(all, Problem{Kind: TierFault, Node: n.ID, Text: fmt.Sprintf("node %d: %s", n.ID, text)})
+		}
+	}
+	return all
+}
+
+func (s *Status) diagnoseReplication() []Problem {
 	var all []Problem
 	add := func(kind ProblemKind, format string, args ...any) {
 		all = append(all, Problem{Kind: kind, Text: fmt.Sprintf(format, args...)})

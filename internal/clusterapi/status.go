@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Status is the cluster as one node sees it. It names no topic, so DESCRIBE on the cluster
-// covers all of it.
+// Status is the cluster as one node sees it. DESCRIBE on the cluster covers all of it, except
+// that a PartitionFault also needs DESCRIBE on its topic.
 type Status struct {
 	// From is the node that answered.
 	From int32 `json:"from"`
@@ -85,7 +85,8 @@ type Node struct {
 	DamagedReplicas int       `json:"damaged_replicas,omitempty"`
 	DamagedSince    time.Time `json:"damaged_since,omitzero"`
 	// Faults are the reasons why a node that answers cannot do all its work.
-	Faults []string `json:"faults,omitempty"`
+	Faults []string   `json:"faults,omitempty"`
+	Tier   TierFaults `json:"tier_faults,omitzero"`
 }
 
 // Answers reports whether Status.From reaches the node.

@@ -154,7 +154,7 @@ func (s *Store) checkRoot() error {
 	case slices.Contains(names, uploadsDir):
 		s.hadUploads.Store(true)
 	case len(names) == 0 || hadUploads:
-		return fmt.Errorf("the directory %s does not hold the tier; mount its volume, or if that is lost, create the folder %s", s.root, s.nameOf(uploadsDir))
+		return fmt.Errorf("the directory %s does not hold the tier; correct the path, mount its volume, or if that is lost, create the folder %s", s.root, s.nameOf(uploadsDir))
 	}
 	return nil
 }

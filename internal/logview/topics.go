@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/clusterapi"
 	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
@@ -26,6 +27,8 @@ type Topic struct {
 	// Records counts offsets, so it includes transaction markers and what compaction removed.
 	Records   *int64 `json:"records"`
 	SizeBytes *int64 `json:"size_bytes"`
+	// TieredBytes is nil if the topic is not tiered, or the sum is unknown.
+	TieredBytes *int64 `json:"tiered_bytes,omitempty"`
 }
 
 // Partition is a partition with its replicas and offsets.
@@ -38,8 +41,14 @@ type Partition struct {
 	ISR       []int32 `json:"isr"`
 	Start     *int64  `json:"start"`
 	End       *int64  `json:"end"`
-	SizeBytes *int64  `json:"size_bytes"` // on the leader; needs DESCRIBE on the cluster
-	Error     string  `json:"error,omitempty"`
+	Size
+	Error string `json:"error,omitempty"`
+}
+
+// Size is the space that a partition takes. It needs DESCRIBE on the cluster.
+type Size struct {
+	SizeBytes *int64             `json:"size_bytes"`     // on the leader
+	Tier      *clusterapi.Tiered `json:"tier,omitempty"` // nil unless it is tiered
 }
 
 // The states of a partition.
@@ -78,12 +87,12 @@ func (v *View) Partitions(ctx context.Context) []Partition {
 	for _, name := range sortedKeys(v.topics) {
 		all = append(all, v.partitionsOf(name)...)
 	}
-	bounds, sizes := v.Bounds(ctx, all, Target{}, client.ReadUncommitted), v.sizes(ctx)
+	bounds, sizes := v.Bounds(ctx, all, Target{}, client.ReadUncommitted), v.Sizes(ctx)
 	partitions := make([]Partition, len(all))
 	for i, tp := range all {
 		m := &v.topics[tp.Topic].Partitions[tp.Partition]
 		p := Partition{Topic: tp.Topic, Partition: tp.Partition, State: partitionState(m), Leader: m.Leader,
-			Replicas: append([]int32{}, m.Replicas...), ISR: append([]int32{}, m.ISR...), SizeBytes: sizes[tp]}
+			Replicas: append([]int32{}, m.Replicas...), ISR: append([]int32{}, m.ISR...), Size: sizes[tp]}
 		if b := bounds[tp]; b.Err != nil {
 			p.Error = b.Err.Error()
 		} else {
@@ -165,8 +174,8 @@ func (v *View) pipelineTopics(ctx context.Context) map[string]bool {
 	return found
 }
 
-// sizes returns the bytes that each partition takes on its leader.
-func (v *View) sizes(ctx context.Context) map[client.TopicPartition]*int64 {
+// Sizes returns the sizes of the partitions whose leaders answer.
+func (v *View) Sizes(ctx context.Context) map[client.TopicPartition]Size {
 	var only []kmsg.DescribeLogDirsRequestTopic
 	if t := v.topics[v.opts.Topic]; t != nil {
 		only = []kmsg.DescribeLogDirsRequestTopic{{Topic: v.opts.Topic}}
@@ -174,15 +183,20 @@ func (v *View) sizes(ctx context.Context) map[client.TopicPartition]*int64 {
 			only[0].Partitions = append(only[0].Partitions, p.Partition)
 		}
 	}
-	requests := toAll(v, func() *kmsg.DescribeLogDirsRequest { return &kmsg.DescribeLogDirsRequest{Topics: only} })
-	sizes := map[client.TopicPartition]*int64{}
+	requests := toAll(v, func() *kmsg.DescribeLogDirsRequest {
+		req := &kmsg.DescribeLogDirsRequest{Topics: only}
+		clusterapi.Put(&req.UnknownTags, clusterapi.TierRequest{})
+		return req
+	})
+	sizes := map[client.TopicPartition]Size{}
 	for node, resp := range askNodes[*kmsg.DescribeLogDirsResponse](ctx, v, requests) {
 		for _, dir := range resp.Dirs {
 			for _, t := range dir.Topics {
 				for _, p := range t.Partitions {
 					tp := client.TopicPartition{Topic: t.Topic, Partition: p.Partition}
 					if leader, _ := v.leader(tp); leader == node && !p.IsFuture {
-						sizes[tp] = &p.Size
+						tiered, _ := clusterapi.Get[clusterapi.Tiered](&p.UnknownTags) // another broker may use the tag otherwise
+						sizes[tp] = Size{&p.Size, tiered}
 					}
 				}
 			}
@@ -203,8 +217,9 @@ func partitionState(p *kmsg.MetadataResponseTopicPartition) string {
 
 // sumUp adds up the partitions of one topic. A sum is unknown if any of its terms is.
 func sumUp(partitions []Partition) Topic {
-	var records, size int64
-	t := Topic{Name: partitions[0].Topic, Partitions: len(partitions), Replicas: len(partitions[0].Replicas), Records: &records, SizeBytes: &size}
+	var records, size, tiered int64
+	t := Topic{Name: partitions[0].Topic, Partitions: len(partitions), Replicas: len(partitions[0].Replicas),
+		Records: &records, SizeBytes: &size, TieredBytes: &tiered}
 	for _, p := range partitions {
 		switch p.State {
 		case offline:
@@ -221,6 +236,11 @@ func sumUp(partitions []Partition) Topic {
 			t.SizeBytes = nil
 		} else {
 			size += *p.SizeBytes
+		}
+		if p.Tier == nil {
+			t.TieredBytes = nil
+		} else {
+			tiered += p.Tier.SizeBytes
 		}
 	}
 	return t

@@ -54,7 +54,7 @@ with status 1. It does so at once if --brokers belong to different clusters.`,
 						return fmt.Sprintf("%d of %d nodes have joined", len(s.Nodes), nodes), nil
 					}
 					moving, err := w.moving(ctx, s, nil)
-					pending := append([]string{moving}, s.Problems()...)
+					pending := append([]string{moving}, s.Obstacles()...)
 					for _, n := range s.Nodes {
 						if n.Retiring {
 							pending = append(pending, fmt.Sprintf("node %d is retiring", n.ID))
@@ -154,7 +154,7 @@ func (w *watcher) moving(ctx context.Context, s *clusterapi.Status, chosen func(
 
 // withObstacle adds the cluster's first problem to pending work, which it may be holding up.
 func withObstacle(pending string, s *clusterapi.Status) string {
-	if problems := s.Problems(); pending != "" && len(problems) > 0 {
+	if problems := s.Obstacles(); pending != "" && len(problems) > 0 {
 		return joinClauses(pending, problems[0])
 	}
 	return pending

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/logview"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -90,6 +91,8 @@ type partitionInfo struct {
 	Adding      []int32 `json:"adding,omitempty"` // by a reassignment
 	Removing    []int32 `json:"removing,omitempty"`
 	Error       string  `json:"error,omitempty"` // why the leader gave no offsets
+
+	*logview.Size // only of a tiered partition
 }
 
 func describeTopic(t *client.Topic) topicInfo {
@@ -150,6 +153,7 @@ func (k topicCommands) describe() *cobra.Command {
 				if err != nil {
 					return err
 				}
+				info.addTier(ctx, conn.Cluster())
 				if output == "json" {
 					return term.PrintJSON(c.OutOrStdout(), info)
 				}
@@ -256,6 +260,9 @@ func printTopic(c *cobra.Command, info topicInfo) error {
 		})
 	}
 	if err := term.PrintTable(out, rows); err != nil {
+		return err
+	}
+	if err := info.printTier(out); err != nil {
 		return err
 	}
 	if info.HiddenConfigs {

@@ -24,21 +24,21 @@ func Log() *cobra.Command {
 	return term.Parent("log", "Inspect a data directory", logVerify())
 }
 
-// errDamaged makes log verify fail after it has printed its findings.
-var errDamaged = errors.New("the data directory is damaged")
-
 func logVerify() *cobra.Command {
 	var output string
+	var tier TierFlags
 	c := &cobra.Command{
 		Use:   "verify DATA-DIR",
 		Short: "Check a stopped node's data for corruption",
 		Long: `Verify the checksum of every record batch, index and metadata entry (topics, users, ACLs)
 in a data directory, and check that the partition directories match the metadata. Each
 finding has a location and a remedy. The command changes nothing but needs exclusive
-access: stop the node first. The exit status is 1 if anything is damaged.`,
+access: stop the node first. The exit status is 1 if anything is damaged.
+
+The objects of tiered topics are checked only with --tier.`,
 		Args: term.ExactArgs("a data directory"),
 		RunE: func(c *cobra.Command, args []string) error {
-			r, err := log.Verify(c.Context(), logDir(args[0]))
+			r, err := log.VerifyWithTier(c.Context(), logDir(args[0]), tier.Store)
 			if err != nil {
 				return err
 			}
@@ -48,11 +48,16 @@ access: stop the node first. The exit status is 1 if anything is damaged.`,
 				err = printVerified(c.OutOrStdout(), &r)
 			}
 			if err == nil && r.Damage() > 0 {
-				err = fmt.Errorf("%w: %s", errDamaged, term.Plural(r.Damage(), "finding", "findings"))
+				checked := "the data directory"
+				if tier.Store != nil {
+					checked += " or its tier"
+				}
+				err = fmt.Errorf("%s is damaged: %s", checked, term.Plural(r.Damage(), "finding", "findings"))
 			}
 			return err
 		},
 	}
+	tier.add(c, "the node's --tier: also download and check all objects of tiered topics")
 	term.OutputFlag(c, &output)
 	return c
 }

@@ -43,6 +43,8 @@ type Options struct {
 	Registry func(caller client.Cluster) codec.Registry
 	// Queries is that of console.Options.
 	Queries console.Queries
+	// Tier is that of log.Options. With it, retention runs many times a second.
+	Tier log.TierStore
 }
 
 // Server is a console and one caller of it.
@@ -62,6 +64,9 @@ func Start(t testing.TB, o Options) *Server {
 	options := log.Options{DataDir: t.TempDir(), Sync: "os", Authorize: o.Authorize, Logger: slog.New(slog.DiscardHandler)}
 	if o.Authorize {
 		options.SuperUsers = []string{"User:ANONYMOUS"}
+	}
+	if o.Tier != nil {
+		options.Tier, options.RetentionInterval = o.Tier, 50*time.Millisecond
 	}
 	node, err := log.Open(t.Context(), options)
 	must(t, err)

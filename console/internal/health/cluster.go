@@ -52,6 +52,9 @@ func (r *Report) addCluster(c logview.Cluster) {
 			p.Advice = "Start the nodes that are down; writes then resume by themselves. If they run, that node is cut off: open another node's console."
 		case found.Kind == clusterapi.NodeDown:
 			p.Cause = "it has stopped sending heartbeats, or was shut down"
+		case found.Kind == clusterapi.TierFault: // names of objects are too long for a title
+			p.Title = fmt.Sprintf("Tiered storage needs attention on node %d", found.Node)
+			_, p.Cause, _ = strings.Cut(found.Text, ": ")
 		case slices.Contains(ofPartitions, found.Kind):
 			p.Cause = strings.Join(absent, "; ")
 		}

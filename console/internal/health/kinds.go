@@ -56,6 +56,8 @@ var kinds = []kind{
 		advice: "Check the node's disk. Its log messages name the partitions, and say whether another replica had a good copy."},
 	{name: string(clusterapi.NodeFault), severity: warning, link: nodesPage,
 		advice: "Read the node's log messages, and check its disk and its clock."},
+	{name: string(clusterapi.TierFault), severity: warning, link: nodesPage,
+		advice: "Remove the cause; the node then continues by itself. Until then old records may be unreadable, and the disks may fill."},
 	{name: held, severity: warning, many: "%d pipelines are held by a command",
 		advice: "It continues when the command is done. If that command has ended, repeat it."},
 	{name: retrying, severity: warning, many: "%d pipelines are retrying",

@@ -95,7 +95,8 @@ func (c *counter) resume(ctx context.Context, cl *client.Client, v *logview.View
 		}
 		w.sizeBytes, work[tp] = max(w.sizeBytes, size), w
 		uncounted[tp.Topic] += max(0, w.end-w.next)
-		if b.Err != nil || rights[tp.Topic].Allowed&client.ReadOperation == 0 {
+		cold := partitions[i].Tier != nil && w.next < partitions[i].Tier.LocalStart // a count is not worth a download
+		if b.Err != nil || cold || rights[tp.Topic].Allowed&client.ReadOperation == 0 {
 			uncounted[tp.Topic] += maxUncounted + 1
 		}
 	}

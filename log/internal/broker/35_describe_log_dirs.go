@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/clusterapi"
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/replica"
 )
@@ -15,8 +16,9 @@ import (
 // DescribeLogDirs (key 35) returns the size of each partition on this node.
 func init() {
 	register(spec{
-		key:    35,
-		levels: []levelRange{{level: 1, min: 1, max: 5}},
+		key:       35,
+		levels:    []levelRange{{level: 1, min: 1, max: 5}},
+		readsTags: true,
 		changes: []change{
 			{1, "the directories of this node, and the size of each partition in them"},
 			{2, "flexible"},
@@ -24,7 +26,8 @@ func init() {
 			{4, "how large the volume is and what is free of it (KIP-827)"},
 			{5, "whether a directory takes no new partitions, which none here says (KIP-1066)"},
 		},
-		deviations: []string{"A node has one data directory. A partition's size is that of its records, without indexes."},
+		deviations: []string{"A node has one data directory. A partition's size is that of its records, without indexes.",
+			"Tagged field 10000 asks for the sizes in the tier that `millrace topic describe` shows."},
 	}, describeLogDirs)
 }
 
@@ -33,6 +36,11 @@ func describeLogDirs(_ context.Context, c *call, req *kmsg.DescribeLogDirsReques
 	resp.Dirs = []kmsg.DescribeLogDirsResponseDir{}
 	if !c.allowedOnCluster(acl.Describe) {
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
+		return resp, nil
+	}
+	withTier, err := tagged[clusterapi.TierRequest](&req.UnknownTags)
+	if err != nil {
+		resp.ErrorCode, _ = errorCode(err)
 		return resp, nil
 	}
 	d := kmsg.NewDescribeLogDirsResponseDir()
@@ -46,7 +54,7 @@ func describeLogDirs(_ context.Context, c *call, req *kmsg.DescribeLogDirsReques
 		d.ErrorCode = kerr.KafkaStorageError.Code
 	}
 	d.TotalBytes, d.UsableBytes = space.Total, space.Free
-	d.Topics = sizesOf(c.opts.Replicas.Replicas(), partitionFilter(req))
+	d.Topics = sizesOf(c.opts.Replicas.Replicas(), partitionFilter(req), withTier != nil)
 	resp.Dirs = append(resp.Dirs, d)
 	return resp, nil
 }
@@ -70,7 +78,7 @@ func partitionFilter(req *kmsg.DescribeLogDirsRequest) func(topic string, partit
 }
 
 // sizesOf returns the sizes of the chosen partitions, which must be ordered by topic.
-func sizesOf(partitions []replica.ReplicaInfo, chosen func(string, int32) bool) []kmsg.DescribeLogDirsResponseDirTopic {
+func sizesOf(partitions []replica.ReplicaInfo, chosen func(string, int32) bool, withTier bool) []kmsg.DescribeLogDirsResponseDirTopic {
 	topics := []kmsg.DescribeLogDirsResponseDirTopic{}
 	for _, p := range partitions {
 		if !chosen(p.Topic, p.Index) {
@@ -83,6 +91,11 @@ func sizesOf(partitions []replica.ReplicaInfo, chosen func(string, int32) bool) 
 		}
 		dp := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
 		dp.Partition, dp.Size, dp.OffsetLag = p.Index, p.SizeBytes, p.Lag
+		if withTier && p.Uploader != nil {
+			s := p.Uploader.Status()
+			clusterapi.Put(&dp.UnknownTags, clusterapi.Tiered{
+				LocalStart: s.LocalStart, End: s.End, SizeBytes: s.Bytes, BacklogBytes: s.BacklogBytes, UploadLagMs: s.Lag.Milliseconds()})
+		}
 		t := &topics[len(topics)-1]
 		t.Partitions = append(t.Partitions, dp)
 	}

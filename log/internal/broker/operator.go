@@ -48,6 +48,9 @@ func addStatus(ctx context.Context, c *call, req *kmsg.DescribeClusterRequest, r
 			n.Faults = append(n.Faults, fmt.Sprintf("it has no listener named %s, so clients of that listener cannot reach its partitions", c.Caller.Listener))
 		}
 	}
+	for i := range s.Nodes {
+		s.Nodes[i].Tier.Restrict(func(topic string) bool { return c.allowedSilently(acl.Describe, acl.Topic, topic) })
+	}
 	clusterapi.Put(&resp.UnknownTags, s)
 	return nil
 }

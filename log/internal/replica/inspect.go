@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/log/internal/storage"
+	"github.com/millrace/millrace/log/internal/tier"
 )
 
 // Producer describes a producer of a partition.
@@ -56,6 +57,8 @@ type ReplicaInfo struct {
 	SizeBytes int64
 	// Lag is how many offsets a follower was behind at the leader's last answer.
 	Lag int64
+	// Uploader is nil unless the replica leads a tiered partition.
+	Uploader *tier.Uploader
 }
 
 // Replicas returns the node's open replicas, sorted by topic and index.
@@ -65,13 +68,19 @@ func (m *Manager) Replicas() []ReplicaInfo {
 		if r.log == nil {
 			continue
 		}
-		info := ReplicaInfo{Topic: r.topic.Name, Index: r.ref.Index, Leader: r.leader != nil, SizeBytes: r.log.Size()}
+		info := ReplicaInfo{Topic: r.topic.Name, Index: r.ref.Index, Leader: r.leader != nil, SizeBytes: r.log.Size(), Uploader: r.uploader()}
 		if r.follower != nil {
 			info.Lag, _ = r.follower.lag()
 		}
 		list = append(list, info)
 	}
 	return list
+}
+
+// TierFault is the error that TierFaults returns for a partition of Topic.
+type TierFault struct {
+	Topic string
+	error
 }
 
 // Stats sums up a node's replication. Counters start at 0 with the process.

@@ -82,7 +82,7 @@ func (m *Manager) TierFaults() (partitions []error, store error) {
 			err = cmp.Or(u.Fault(), err)
 		}
 		if err != nil {
-			partitions = append(partitions, err)
+			partitions = append(partitions, TierFault{r.topic.Name, err})
 		}
 	}
 	return partitions, nil

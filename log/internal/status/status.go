@@ -34,6 +34,7 @@ type Report struct {
 	DamagedSinceMs  int64
 	// Faults are the reasons why it cannot do all its work.
 	Faults []string
+	Tier   clusterapi.TierFaults
 	// CutOff is set while it has no contact with a controller.
 	CutOff bool
 	// Silent lists the nodes that it does not reach.
@@ -208,6 +209,7 @@ func describe(n *clusterapi.Node, b *meta.Broker, r *Report) {
 	n.Rack, n.Retiring = b.Rack, b.Retiring
 	if r != nil {
 		n.DiskUsedBytes, n.DiskTotalBytes, n.BacklogBytes, n.Faults = r.DiskUsedBytes, r.DiskTotalBytes, r.BacklogBytes, r.Faults
+		n.Tier = r.Tier
 		if n.DamagedReplicas = r.DamagedReplicas; r.DamagedSinceMs != 0 {
 			n.DamagedSince = time.UnixMilli(r.DamagedSinceMs)
 		}

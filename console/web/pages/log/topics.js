@@ -23,6 +23,18 @@ const TOPIC_COLUMNS = [
 ];
 
 /** @type {Column[]} */
+const TIERED_PARTITION_COLUMNS = [
+  ...partitionColumns.map((column) => (column.title === "Size" ? { ...column, title: "Local" } : column)),
+  { title: "Tiered", value: (p) => p.tier?.size_bytes, text: (p) => bytes(p.tier?.size_bytes), numeric: true },
+  {
+    title: "Upload lag",
+    value: (p) => p.tier?.upload_lag_ms,
+    text: (p) => duration(p.tier && p.tier.upload_lag_ms / 1000),
+    numeric: true,
+  },
+];
+
+/** @type {Column[]} */
 const SETTING_COLUMNS = [
   { title: "Setting", value: (s) => s.name, cell: settingName, mono: true },
   { title: "Value", value: (s) => s.value, cell: settingValue, grow: true },
@@ -55,9 +67,9 @@ export function topicsPage(page) {
   fill(page.root, header({ title: "Topics" }), live(page, url(["topics"]), table.el, draw));
 }
 
-/** @type {Record<string, (page: Page, topic: string, partitions: number) => Node[]>} */
+/** @type {Record<string, (page: Page, topic: string, partitions: any[]) => Node[]>} */
 const TABS = {
-  Records: (page, topic, partitions) => new Viewer(page, topic, partitions).parts,
+  Records: (page, topic, partitions) => new Viewer(page, topic, partitions.length).parts,
   Partitions: partitionsTab,
   Groups: groupList,
   Settings: settingsTab,
@@ -83,16 +95,17 @@ export async function topicPage(page) {
         "Views of the topic",
         names.map((name) => [name, link(name), name === current]),
       ),
-      ...TABS[current](page, topic, first.partitions.length),
+      ...TABS[current](page, topic, first.partitions),
     );
   } catch (error) {
     if (!page.signal.aborted) fill(page.root, header(head), failure(error));
   }
 }
 
-/** @param {Page} page @param {string} topic */
-function partitionsTab(page, topic) {
-  const table = new Table({ label: "Partitions", columns: partitionColumns, key: (p) => p.partition, page });
+/** @param {Page} page @param {string} topic @param {any[]} partitions */
+function partitionsTab(page, topic, partitions) {
+  const columns = partitions.some((p) => p.tier) ? TIERED_PARTITION_COLUMNS : partitionColumns;
+  const table = new Table({ label: "Partitions", columns, key: (p) => p.partition, page });
   return live(page, url(["topics", topic]), table.el, (data) => table.update(data.partitions), 2000);
 }
 
@@ -115,10 +128,12 @@ function recordCount({ committed_records: counted, records: offsets }) {
 function summary({ partitions, committed_records: counted }) {
   const offsets = sum(partitions.map((p) => difference(p.end, p.start)));
   const size = sum(partitions.map((p) => p.size_bytes));
+  const tiered = sum(partitions.map((p) => p.tier?.size_bytes ?? null));
   const facts = [plural(partitions.length, "partition"), plural(partitions[0].replicas.length, "replica")];
   if (counted != null) facts.push(plural(counted, "record"));
   else if (offsets !== null) facts.push(plural(offsets, "offset"));
-  if (size !== null) facts.push(bytes(size));
+  if (tiered !== null) facts.push(`${bytes(size)} local`, `${bytes(tiered)} tiered`);
+  else if (size !== null) facts.push(bytes(size));
   return facts.map((fact) => fact.replace(" ", "\u00a0")).join(" · ");
 }
 
@@ -129,6 +144,7 @@ function topicName(t) {
     { class: "tagged" },
     h("a", { href: href(["topics", t.name]) }, t.name),
     t.internal && badge("internal"),
+    t.tiered_bytes != null && badge(`${bytes(t.tiered_bytes)} tiered`),
     t.offline > 0 && badge(`${t.offline} offline`, "bad"),
     t.under_replicated > 0 && badge(`${t.under_replicated} under-replicated`, "warn"),
   );

@@ -1,0 +1,55 @@
+package admincmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/millrace/millrace/cli/internal/clusterctl"
+	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/logview"
+	"github.com/millrace/millrace/log/client"
+)
+
+func (t *topicInfo) tiered() bool { return t.Configs["remote.storage.enable"] == "true" }
+
+// addTier adds the sizes of a tiered topic's partitions, as far as their leaders report them.
+func (t *topicInfo) addTier(ctx context.Context, cluster client.Cluster) {
+	if !t.tiered() && !t.HiddenConfigs {
+		return
+	}
+	v, err := logview.Open(ctx, cluster, logview.Options{Topic: t.Name, Timeout: offsetsTimeout})
+	if err != nil {
+		return // printTier says that they are missing
+	}
+	sizes := v.Sizes(ctx)
+	for i, p := range t.Partitions {
+		if size := sizes[client.TopicPartition{Topic: t.Name, Partition: p.Partition}]; size.Tier != nil {
+			t.Partitions[i].Size = &size
+		}
+	}
+}
+
+func (t *topicInfo) printTier(out io.Writer) error {
+	rows, known := [][]string{{"PARTITION", "LOCAL START", "LOCAL", "TIERED", "TO UPLOAD", "UPLOAD LAG"}}, false
+	for _, p := range t.Partitions {
+		if p.Size == nil {
+			rows = append(rows, []string{fmt.Sprint(p.Partition), "-", "-", "-", "-", "-"})
+			continue
+		}
+		known = true
+		lag := time.Duration(p.Tier.UploadLagMs) * time.Millisecond
+		rows = append(rows, []string{fmt.Sprint(p.Partition), fmt.Sprint(p.Tier.LocalStart), clusterctl.Bytes(*p.SizeBytes),
+			clusterctl.Bytes(p.Tier.SizeBytes), clusterctl.Bytes(p.Tier.BacklogBytes), lag.Round(time.Second).String()})
+	}
+	switch {
+	case known:
+		fmt.Fprintln(out)
+		return term.PrintTable(out, rows)
+	case t.tiered():
+		_, err := fmt.Fprintln(out, "\nthe sizes in the tier are not shown: they need DESCRIBE on the cluster, and an answer from a Millrace leader")
+		return err
+	}
+	return nil
+}

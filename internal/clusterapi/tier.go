@@ -1,0 +1,77 @@
+package clusterapi
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// TierRequest asks for Tiered.
+type TierRequest struct{}
+
+// Tiered describes a tiered partition, as its leader sees it.
+type Tiered struct {
+	// LocalStart is the first offset on the leader's disk, and End the first that is not in the tier.
+	LocalStart int64 `json:"local_start"`
+	End        int64 `json:"end"`
+	// SizeBytes is the size of the objects, and BacklogBytes that of the records from End on.
+	SizeBytes    int64 `json:"size_bytes"`
+	BacklogBytes int64 `json:"backlog_bytes"`
+	// UploadLagMs is how long the oldest of those records has waited at most.
+	UploadLagMs int64 `json:"upload_lag_ms"`
+}
+
+// TierFaults is what keeps a node from using the tier. The node stays ready.
+type TierFaults struct {
+	// Store is a fault of the whole store. It hides those of partitions.
+	Store string `json:"store,omitempty"`
+	// Partitions lists the first few faults of partitions, and Unlisted counts the others.
+	Partitions []PartitionFault `json:"partitions,omitempty"`
+	Unlisted   int              `json:"unlisted,omitempty"`
+	// DiskFullInMs estimates the time until the node's disk is full; 0 if there is no cause to warn.
+	DiskFullInMs int64 `json:"disk_full_in_ms,omitempty"`
+}
+
+// PartitionFault is what is wrong with a partition of Topic. Text names both, and the remedy.
+type PartitionFault struct {
+	Topic string `json:"topic"`
+	Text  string `json:"text"`
+}
+
+// Restrict only counts the faults of topics that are not visible.
+func (f *TierFaults) Restrict(visible func(topic string) bool) {
+	listed := len(f.Partitions)
+	f.Partitions = slices.DeleteFunc(f.Partitions, func(p PartitionFault) bool { return !visible(p.Topic) })
+	f.Unlisted += listed - len(f.Partitions)
+}
+
+// texts returns one sentence per problem.
+func (f *TierFaults) texts() (all []string) {
+	if f.Store != "" {
+		all = append(all, f.Store)
+	}
+	for _, p := range f.Partitions {
+		all = append(all, p.Text)
+	}
+	if f.Unlisted > 0 {
+		all = append(all, partitionsHave(f.Unlisted)+" a fault in the tier that is not listed here: see the node's log messages")
+	}
+	if f.DiskFullInMs > 0 {
+		all = append(all, fmt.Sprintf(`its disk will be full in about %s: repair the tier, grow the disk, or as a last resort give up a topic's history with "millrace topic trim"`,
+			roughly(time.Duration(f.DiskFullInMs)*time.Millisecond)))
+	}
+	return all
+}
+
+func roughly(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d >= 2*day:
+		return fmt.Sprintf("%d days", d/day)
+	case d >= 2*time.Hour:
+		return fmt.Sprintf("%d hours", d/time.Hour)
+	case d >= 2*time.Minute:
+		return fmt.Sprintf("%d minutes", d/time.Minute)
+	}
+	return "a minute"
+}
