@@ -86,6 +86,9 @@ func (c *condition) layout() string {
 func errClash(at spec.Pos, column string) error {
 	e := spec.Errorf(at, "duplicate", "both sides have a column %q", column)
 	e.Hint = "add a prefix for the right columns, for instance prefix: right_"
+	if column == rowIDColumn {
+		e.Hint += "; a regular join adds that column to each stream"
+	}
 	return e
 }
 
