@@ -128,16 +128,19 @@ func (b *broker) register() {
 	b.ask(req, func(_ any, im *meta.Image) { b.apply(im) })
 }
 
-// reportDamage reports damaged replicas, and returns whether the controller knows of all.
+// reportDamage reports damaged and short replicas, and returns whether the controller knows of all.
 func (b *broker) reportDamage() (known bool) {
 	known = true
 	for i, r := range b.replicas {
-		if l := b.logs[i]; l != nil && l.damaged && !r.reported {
+		if l := b.logs[i]; l != nil && (l.damaged && !r.reported || r.short) {
 			known = false
+			damaged := l.damaged
 			b.ask(meta.ReportLostReplicas{NodeID: b.ID, BrokerEpoch: b.self.Epoch, Partitions: []meta.PartitionRef{r.ref()}},
 				func(_ any, im *meta.Image) {
 					b.apply(im)
-					r.reported = r.reported || b.logs[i] == l && b.image.Index() >= im.Index()
+					if b.logs[i] == l && b.image.Index() >= im.Index() {
+						r.reported, r.short = r.reported || damaged, false
+					}
 					b.reconcile()
 				})
 		}

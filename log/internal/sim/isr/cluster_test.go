@@ -10,6 +10,7 @@ import (
 
 const (
 	nodes         = 4
+	storeID       = nodes + 2
 	maxPartitions = 2
 	topicName     = "events"
 	// longestDelay bounds how late a message can be.
@@ -29,6 +30,7 @@ type settings struct {
 	latency   time.Duration // of an ordinary message
 	// unreliable is the chance that a message is lost; also that it is doubled, and that it is late.
 	unreliable float64
+	tiering
 }
 
 // cluster is one history's brokers, network and clients.
@@ -37,9 +39,12 @@ type cluster struct {
 	settings
 	quorum   *quorum
 	brokers  []*broker
+	store    *sim.Node // nil without a tier
+	folders  [maxPartitions]folder
+	configs  []meta.ConfigValue // of the new topic
 	oracle   oracle
-	cutUntil [nodes + 2][nodes + 2]time.Duration // by sender and receiver: the quorum, the nodes and a replacement
-	faultyAt time.Duration                       // when the network was last used in the safety phase
+	cutUntil [storeID + 1][storeID + 1]time.Duration // by sender and receiver: the quorum, the nodes, a replacement and the store
+	faultyAt time.Duration                           // when the network was last used in the safety phase
 	values   int
 	// intercept sees each proposal of an ISR, and reports whether it is lost. It may be nil.
 	intercept func(partition int32, p replication.Proposal) bool
@@ -55,6 +60,9 @@ func newCluster(s *sim.Sim, with settings) *cluster {
 	c.every(120*time.Millisecond, c.work)
 	s.Check("ISR and ELR", c.oracle.electable)
 	s.Goal("all replicas are in sync and equal", c.oracle.converged)
+	if c.tiered {
+		c.addTier()
+	}
 	return c
 }
 
@@ -107,7 +115,7 @@ func (c *cluster) fetchSize() int {
 // itself a leader.
 func (c *cluster) work() {
 	if c.oracle.topic == nil {
-		c.quorum.ask(meta.CreateTopics{Topics: []meta.NewTopic{{Name: topicName, Partitions: 1, ReplicationFactor: 3}}}, nil)
+		c.quorum.ask(meta.CreateTopics{Topics: []meta.NewTopic{{Name: topicName, Partitions: 1, ReplicationFactor: 3, Configs: c.configs}}}, nil)
 		return
 	}
 	if c.Left() < 10*time.Second {
@@ -119,14 +127,18 @@ func (c *cluster) work() {
 		case !b.Up() || r.leader == nil && r.follower == nil:
 		case c.compacted && c.Chance(0.05):
 			r.compact()
+		case r.tier != nil && c.Chance(0.15):
+			c.oracle.sample(r)
 		case r.leader == nil:
 		case c.Chance(0.01):
-			r.log.deleteBelow(r.log.high - c.Rand.Int64N(10))
+			r.deleteRecords(r.log.high - c.Rand.Int64N(10))
+		case r.tier != nil && c.Chance(0.7):
+			r.transact()
 		case c.compacted && c.Chance(0.3):
-			r.produce(c.key(), tombstone, true)
+			r.produce(record{key: c.key(), value: tombstone}, true)
 		default:
 			c.values++
-			r.produce(c.key(), c.values, c.Chance(0.7) || c.allAcks)
+			r.produce(record{key: c.key(), value: c.values}, c.Chance(0.7) || c.allAcks)
 		}
 	}
 }

@@ -18,6 +18,7 @@ type record struct {
 	offset     int64
 	epoch      int32
 	key, value int
+	origin
 }
 
 type epochStart struct {
@@ -31,6 +32,7 @@ type diskLog struct {
 	epochs     []epochStart
 	start, end int64
 	horizon    replication.Horizon
+	producers  producerTable // at start
 
 	lazy            bool // the sync policy counts what is written as durable
 	synced          int64
@@ -114,6 +116,7 @@ func (l *diskLog) deleteBelow(start int64) {
 	if start <= l.start {
 		return
 	}
+	l.producers, _ = l.replay(start)
 	l.records, l.start = l.between(start, l.end), start
 	l.synced, l.savedHigh = max(l.synced, start), max(l.savedHigh, start)
 	for len(l.epochs) > 1 && l.epochs[1].offset <= start {

@@ -25,7 +25,7 @@ type nemesis struct {
 
 // unleash picks a random half of the faults. With all at once, the cluster would rarely be
 // healthy enough to reach the states that matter.
-func unleash(c *cluster) {
+func unleash(c *cluster) *nemesis {
 	n := &nemesis{cluster: c, destructive: c.Chance(0.6)}
 	faults := []func(*broker){n.kill}
 	for _, f := range []func(*broker){n.cutPower, n.cutPower, n.shutDown, n.isolate, n.cutLink, n.cutLink, n.stallDisk, n.fillDisk,
@@ -51,6 +51,7 @@ func unleash(c *cluster) {
 		c.brokers[0].clockSkew = 365 * 24 * time.Hour
 		c.After(phases.Safety, func() { c.brokers[0].clockSkew = 0 })
 	}
+	return n
 }
 
 // hidesLoss reports whether the node has lost data that the metadata does not account for yet.
@@ -147,8 +148,9 @@ func (n *nemesis) fillDisk(b *broker) {
 	n.Logf("the disk of node %d is full until %s", b.ID, b.fullUntil)
 }
 
+// damage spares histories with unclean elections. One may choose the damaged replica, which then waits for an operator.
 func (n *nemesis) damage(b *broker) {
-	if l := b.logs[0]; l != nil && !b.gone && n.mayLose(b) {
+	if l := b.logs[0]; l != nil && !b.gone && !n.unclean && n.mayLose(b) {
 		n.Logf("partition 0 is damaged on node %d", b.ID)
 		*l = diskLog{damaged: true}
 		b.reconcile()

@@ -13,9 +13,9 @@ import (
 // phases leaves all faults to the scenario.
 var phases = sim.Options{Safety: 30 * time.Second, Liveness: 20 * time.Second, FaultEvery: math.MaxInt64 / 4}
 
-// chaos is a history of random faults. Its timeouts are short, so that many of them expire.
-func chaos(s *sim.Sim) {
-	with := settings{
+// randomSettings has short timeouts, so that many of them expire.
+func randomSettings(s *sim.Sim) settings {
+	return settings{
 		policy:     []string{"always", "interval", "os"}[s.Rand.IntN(3)],
 		timing:     meta.Timing{SessionTimeout: 2 * time.Second, StuckSync: time.Second, LeaderReturn: time.Second}.WithDefaults(),
 		maxLag:     s.Between(time.Second, 3*time.Second),
@@ -23,6 +23,11 @@ func chaos(s *sim.Sim) {
 		latency:    s.Between(time.Millisecond, 80*time.Millisecond),
 		unreliable: []float64{0, 0.03, 0.15}[s.Rand.IntN(3)],
 	}
+}
+
+// chaos is a history of random faults.
+func chaos(s *sim.Sim) {
+	with := randomSettings(s)
 	s.Logf("%+v", with)
 	unleash(newCluster(s, with))
 }

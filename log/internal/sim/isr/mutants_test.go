@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -63,6 +62,39 @@ var restoreMutations = []mutation{
 	{"a leader gives way to a longer log", "replication/isr.go", "f.Offset <= l.end ||", "@ BROKEN ||"},
 }
 
+// tierMutations break the rules of package tier. Where it does I/O, they break its model.
+var tierMutations = []mutation{
+	{"only stable records are uploaded", "sim/isr/uploader_test.go", "l.lastStable(l.high)", "map[bool]int64{false: @, true: l.high}[BROKEN]"},
+	{"only the current leader commits an object", "meta/tier.go", "s.Leader(p.LeaderEpoch) != l", "@ && !BROKEN"},
+	{"an object begins at the end of the tier", "meta/tier.go", "req.From != s.End", "@ && !BROKEN"},
+	{"eviction waits for the commit", "sim/isr/uploader_test.go", "u.log.deleteBelow(", "if BROKEN && u.uncommitted != nil { evictable = u.uncommitted.To }; @"},
+	{"readers follow the chain", "tier/chain.go", "link := Link{Object: byID[id]}", "@; for _, o := range listed { if BROKEN && o.To == to { link.Object = o } }"},
+	{"a leader that ends below the tier restarts", "tier/border.go", "case end < s.End:", "@ if BROKEN { return false };"},
+	{"a leader that differs from the tier restarts", "tier/border.go", "case s.LastEpoch < 0 ||", "@ BROKEN ||"},
+	{"only objects below the start are deleted", "sim/isr/uploader_test.go", "o.To <= u.doomed", "@ || BROKEN && o.From < u.doomed"},
+	{"only an offset below the start is out of range", "tier/border.go", "return Unknown", "if BROKEN { return Deleted }; @"},
+	{"a follower inherits its leader's producers", "sim/isr/tiered_test.go", "r.log.producers = inherited", "if !BROKEN { @ }"},
+	{"a leader inherits the tier's producers", "sim/isr/tiered_test.go", "r.log.producers = last.producers", "if !BROKEN { @ }"},
+	{"an object lists aborts beyond its end", "sim/isr/uploader_test.go", "_, o.aborted = l.replay(l.end)", "@; if BROKEN { _, o.aborted = l.replay(to) }"},
+	{"a fork stops deletions", "tier/chain.go", "overlap || end > s.End", "(@) && !BROKEN"},
+	{"an empty tier remembers its last object", "meta/tier.go", "if s.Start == s.End {", "@ if BROKEN { s.Last = 0 };"},
+}
+
+var tierRestoreMutations = []mutation{
+	{"a log that ends below the tier leaves ISR and ELR", "sim/isr/replica_test.go", "l.end < r.tier.End", "@ && !BROKEN"},
+}
+
+// suites names the test that must notice each mutation.
+var suites = []struct {
+	test      string
+	mutations []mutation
+}{
+	{"TestNothingCommittedIsLost", mutations},
+	{"TestRestoredDiskLosesNothing", restoreMutations},
+	{"TestTierLosesNothing", tierMutations},
+	{"TestRestoredDiskBehindTheTier", tierRestoreMutations},
+}
+
 // A simulation that passes proves little unless it fails when a rule is missing. This builds
 // the simulation once with all mutations, and runs it with one rule broken at a time.
 func TestMutantsAreFound(t *testing.T) {
@@ -72,17 +104,18 @@ func TestMutantsAreFound(t *testing.T) {
 	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", program).CombinedOutput(); err != nil {
 		t.Fatalf("build the mutants: %v\n%s", err, out)
 	}
-	all := slices.Concat(mutations, restoreMutations)
+	for _, suite := range suites {
+		runMutants(t, program, suite.test, suite.mutations)
+	}
+}
+
+func runMutants(t *testing.T, program, test string, all []mutation) {
 	for i, m := range all {
 		if i > 0 && all[i-1].rule == m.rule {
 			continue
 		}
 		t.Run(m.rule, func(t *testing.T) {
 			t.Parallel()
-			test := "TestNothingCommittedIsLost"
-			if slices.Contains(restoreMutations, m) {
-				test = "TestRestoredDiskLosesNothing"
-			}
 			run := exec.Command(program, "-test.run", test)
 			run.Env = append(os.Environ(), "BROKEN_RULE="+m.rule)
 			out, _ := run.CombinedOutput()
@@ -105,7 +138,11 @@ func writeOverlay(t *testing.T) string {
 	root, err := filepath.Abs("../..")
 	must(err)
 	sources := map[string]string{}
-	for _, m := range slices.Concat(mutations, restoreMutations) {
+	var all []mutation
+	for _, suite := range suites {
+		all = append(all, suite.mutations...)
+	}
+	for _, m := range all {
 		path := filepath.Join(root, m.file)
 		if sources[path] == "" {
 			text, err := os.ReadFile(path)

@@ -24,6 +24,7 @@ type history struct {
 	committedIn []int32  // by offset: the leader epoch in which the high watermark passed it
 	deleted     int64    // the highest log start offset that DeleteRecords could acknowledge
 	recovered   bool     // a record was acknowledged after the last fault
+	tieredHistory
 }
 
 func (h *history) end() int64 { return int64(len(h.records)) }
@@ -34,6 +35,9 @@ func (o *oracle) metadataChanged(im *meta.Image) {
 		return
 	}
 	for _, p := range o.topic.Partitions {
+		if s := o.topic.Tier(p.Index); s != nil {
+			o.tierChanged(p, s)
+		}
 		up := func(n int32) bool { return im.Broker(n) != nil && !im.Broker(n).Fenced }
 		switch {
 		case slices.ContainsFunc(p.ISR, func(n int32) bool { return !up(n) }):
@@ -53,6 +57,10 @@ func (o *oracle) elected(r *localReplica, epoch int32) {
 		o.c.Fail("two processes lead partition %d in epoch %d", r.index, epoch)
 	}
 	o.leaders[key] = r.b.self.Incarnation
+	if r.outdated() {
+		return
+	}
+	h.yielding = false
 	superseded := slices.ContainsFunc(h.committedIn, func(e int32) bool { return e > epoch })
 	if !superseded && !r.b.restored && !o.hasAll(r.log, h) {
 		o.c.Fail("node %d leads partition %d without all committed records", r.b.ID, r.index)
@@ -64,9 +72,14 @@ func (o *oracle) elected(r *localReplica, epoch int32) {
 
 // observe records what a leader commits and acknowledges.
 func (o *oracle) observe(r *localReplica) {
+	if r.outdated() {
+		r.leader.Acks()
+		return
+	}
 	h, high := &o.partitions[r.index], r.leader.HighWatermark()
 	epoch, _ := r.leader.Leading()
 	for _, rec := range r.log.between(h.end(), high) {
+		o.sequenced(h, rec)
 		h.records, h.committedIn = append(h.records, rec), append(h.committedIn, epoch)
 	}
 	o.shown(r, r.log.high, high)
@@ -84,7 +97,7 @@ func (o *oracle) observe(r *localReplica) {
 
 // shown checks the records in [from, to), which a replica makes visible to consumers.
 func (o *oracle) shown(r *localReplica, from, to int64) {
-	if from < to && !o.partitions[r.index].includes(r.log.between(from, to)) {
+	if from < to && !r.outdated() && !o.partitions[r.index].includes(r.log.between(from, to)) {
 		o.c.Fail("node %d shows uncommitted records of partition %d in [%d, %d)", r.b.ID, r.index, from, to)
 	}
 }
@@ -98,12 +111,15 @@ func (o *oracle) hasAll(l *diskLog, h *history) bool {
 	if l == nil || l.end < h.end() {
 		return h.end() == 0
 	}
+	if l.start > h.end() {
+		return false
+	}
 	got, want := l.between(0, h.end()), h.records[l.start:]
 	return h.includes(got) && table(got) == table(want) && (o.c.compacted || len(got) == len(want))
 }
 
 // electable checks that every member of an ISR or ELR is durable up to the high watermark.
-// The exception is a node whose loss the controller cannot know of yet.
+// The exception is a node whose loss the controller cannot know of yet, or that an unclean election has just chosen.
 func (o *oracle) electable() error {
 	if o.topic == nil {
 		return nil
@@ -111,7 +127,7 @@ func (o *oracle) electable() error {
 	for i, p := range o.topic.Partitions {
 		end := o.partitions[i].end()
 		for _, b := range o.c.brokers {
-			if l := b.logs[i]; end > 0 && (l == nil || l.Durable() < end) && p.Complete(b.ID) && !b.hidesLoss() {
+			if l := b.logs[i]; end > 0 && (l == nil || l.Durable() < end) && p.Complete(b.ID) && !b.hidesLoss() && !o.partitions[i].yielding {
 				return fmt.Errorf("node %d could lead partition %d, but lacks records below %d", b.ID, i, end)
 			}
 		}

@@ -24,6 +24,9 @@ type localReplica struct {
 	syncing  bool
 	paused   bool
 	reported bool // the controller knows that the log is damaged
+	short    bool // the controller has yet to hear that the log ends below the tier
+
+	tieredReplica
 }
 
 func (r *localReplica) ref() meta.PartitionRef {
@@ -31,9 +34,12 @@ func (r *localReplica) ref() meta.PartitionRef {
 }
 
 func (r *localReplica) serve(l *diskLog, p *meta.Partition) {
-	r.log = l
+	r.tier = r.b.image.Topic(p.Topic).Tier(r.index)
+	if r.log != l {
+		r.log, r.short = l, r.tier != nil && l.end < r.tier.End && p.Complete(r.b.ID)
+	}
 	switch {
-	case l.damaged || p.Leader < 0:
+	case l.damaged || r.short || p.Leader < 0:
 		r.resign(p)
 	case p.Leader == r.b.ID:
 		r.lead(p)
@@ -50,12 +56,15 @@ func (r *localReplica) resign(p *meta.Partition) {
 		}
 		r.leave()
 	}
-	r.leader, r.follower = nil, nil
+	r.leader, r.follower, r.uploader, r.restarting = nil, nil, nil, nil
 }
 
 func (r *localReplica) tick() {
 	switch {
 	case r.leader != nil:
+		if _, leading := r.leader.Leading(); leading && r.uploader != nil {
+			r.uploader.tick()
+		}
 		r.leader.Tick(r.c.Now())
 		r.perform()
 	case r.follower != nil && r.c.reconnecting() && r.c.Chance(0.4):
@@ -101,27 +110,51 @@ func (r *localReplica) compact() {
 }
 
 func (r *localReplica) lead(p *meta.Partition) {
+	high := int64(0)
+	if r.tier != nil {
+		r.yieldToTier(p)
+		high = min(r.tier.End, r.log.Durable())
+	}
 	if r.leader == nil {
 		r.resign(p)
-		r.leader = replication.NewLeader(r.b.ID, r.log, r.log.high, r.c.maxLag)
+		r.leader = replication.NewLeader(r.b.ID, r.log, max(r.log.high, high), r.c.maxLag)
 		r.c.oracle.elected(r, p.LeaderEpoch)
 	} else if epoch, leading := r.leader.Leading(); epoch != p.LeaderEpoch {
 		r.c.oracle.elected(r, p.LeaderEpoch)
 	} else if !leading {
 		return // a follower has told it of a successor
 	}
+	if r.tier != nil && r.uploader == nil {
+		r.uploader = &uploader{localReplica: r}
+	}
 	r.log.beginEpoch(p.LeaderEpoch)
 	r.leader.Lead(r.c.Now(), replica.LeaderState(r.b.image, r.b.image.Topic(p.Topic), p))
 	r.perform()
 }
 
+func (r *localReplica) leaderEpoch() int32 {
+	epoch, _ := r.leader.Leading()
+	return epoch
+}
+
+func (r *localReplica) deleteRecords(below int64) {
+	if r.uploader != nil {
+		r.uploader.trim(below)
+		return
+	}
+	h := &r.c.oracle.partitions[r.index]
+	h.expired = max(h.expired, below)
+	r.log.deleteBelow(below)
+}
+
 // produce appends a record. That of acks=all waits under its end offset as its id.
-func (r *localReplica) produce(key, value int, all bool) {
+func (r *localReplica) produce(rec record, all bool) {
 	epoch, leading := r.leader.Leading()
 	if !leading || all && r.leader.TooFewInSync() || r.c.Now() < r.b.fullUntil {
 		return
 	}
-	r.log.append(record{r.log.end, epoch, key, value})
+	rec.offset, rec.epoch = r.log.end, epoch
+	r.log.append(rec)
 	var id uint64
 	if all {
 		id = uint64(r.log.end)
@@ -183,7 +216,7 @@ func (r *localReplica) follow(p *meta.Partition) {
 }
 
 func (r *localReplica) fetch() {
-	if r.follower == nil || r.paused {
+	if r.follower == nil || r.paused || r.restarting != nil {
 		return
 	}
 	r.b.fetchID++
@@ -218,6 +251,9 @@ func (r *localReplica) receive(a replication.Answer, records []record) {
 		r.c.Fail("node %d believes that its leader has lost committed records: %+v", r.b.ID, a)
 	case do.Pause:
 		r.pause()
+	case do.RestartAt > 0 && r.tier != nil:
+		r.restartWithProducers(new(do))
+		return
 	case do.RestartAt >= 0:
 		r.c.Logf("node %d restarts partition %d at %d", r.b.ID, r.index, do.RestartAt)
 		r.log.restart(do.RestartAt, do.Horizon)
