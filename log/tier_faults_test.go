@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/host"
@@ -271,4 +272,39 @@ func TestTierFailOverToAReplicaWithOnlyTheLocalPart(t *testing.T) {
 		_, err := host.Ask[any](within(t), c.node(3).meta, meta.TrimTier{Leader: deposed, Start: 3})
 		return errors.Is(err, kerr.NotLeaderForPartition)
 	})
+}
+
+// Node 2 came back with an old log that ended below the tier. It was elected and restarted its log at the
+// end of the tier, and its follower gave up the committed records above that.
+func TestTierExposesARestoredDisk(t *testing.T) {
+	testseed.Long(t)
+	store := newMemStore()
+	c := newCopyingCluster(t, func(o *Options) { o.Tier, o.RetentionInterval = store, 50*time.Millisecond })
+	c.awaitOnAll("the tier", func(n *Node) bool { return n.meta.Image().Tier() != nil })
+	p := newCopies(c, "a", []int32{2, 3}, "remote.storage.enable=true", "segment.bytes=1024")
+	p.commit("fills an object", 1024)
+	c.awaitOnAll("the upload", func(n *Node) bool {
+		topic := n.meta.Image().TopicByName("a")
+		return topic != nil && topic.Tier(0).End == 1
+	})
+	store.before(storeDown)
+	p.commit("local", 10)
+	c.stop(3)
+	c.stop(2)
+	if !p.state().Complete(2) {
+		t.Fatalf("node 2 is not eligible to begin with: %+v", p.state())
+	}
+	names, _ := c.disk(2).List(p.dir())
+	for _, name := range names {
+		if err := c.disk(2).Remove(p.dir() + "/" + name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p.setBack(2, nil)
+	c.start(2)
+	if p.state().Complete(2) {
+		t.Fatalf("the short log can be elected: %+v", p.state())
+	}
+	c.start(3)
+	p.checkEqual(2)
 }
