@@ -19,8 +19,13 @@ const (
 
 // fileWriter writes a container with a schema derived from the columns.
 type fileWriter struct {
+	*blockWriter
+	encode registered.Encode
+}
+
+// blockWriter writes a container of encoded rows.
+type blockWriter struct {
 	out      io.Writer
-	encode   registered.Encode
 	compress transform
 	sync     []byte
 
@@ -42,18 +47,27 @@ func newFileWriter(out io.Writer, schema *columnar.Schema, cfg spec.Config) (cod
 		return nil, err
 	}
 	encode, planErr := (&writer{schema: schema}).Plan(&codec.Schema{Text: text})
-	name, compress, err := compressor(cfg.Values[compressionField.Name].Text)
+	blocks, err := newBlockWriter(out, text, cfg.Values[compressionField.Name].Text)
 	if err := errors.Join(planErr, err); err != nil {
+		return nil, err
+	}
+	return &fileWriter{blocks, encode}, nil
+}
+
+// newBlockWriter takes the schema's text, and further keys and values of the header in turn.
+func newBlockWriter(out io.Writer, text, compression string, meta ...string) (*blockWriter, error) {
+	name, compress, err := compressor(compression)
+	if err != nil {
 		return nil, err
 	}
 	// The marker is usually random, but a delivery that is repeated must give the same bytes.
 	hash := sha256.Sum256([]byte(text))
-	header := appendLong([]byte(magic), 2)
-	for _, s := range []string{schemaKey, text, codecKey, name} {
+	header := appendLong([]byte(magic), 2+len(meta)/2)
+	for _, s := range append([]string{schemaKey, text, codecKey, name}, meta...) {
 		header = appendSized(header, []byte(s))
 	}
 	header = append(append(header, 0), hash[:syncSize]...)
-	return &fileWriter{out: out, encode: encode, compress: compress, sync: hash[:syncSize], pending: header}, nil
+	return &blockWriter{out: out, compress: compress, sync: hash[:syncSize], pending: header}, nil
 }
 
 // Write implements codec.FileWriter.
@@ -67,10 +81,8 @@ func (w *fileWriter) Write(b *columnar.Batch, rowError func(row int32, err error
 			rowError(row, err)
 			continue
 		}
-		if w.block, w.rows = block, w.rows+1; len(w.block) >= blockBytes || w.rows == maxRows {
-			if err := w.flush(); err != nil {
-				return err
-			}
+		if err := w.grow(block); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -79,7 +91,15 @@ func (w *fileWriter) Write(b *columnar.Batch, rowError func(row int32, err error
 // Close implements codec.FileWriter.
 func (w *fileWriter) Close() error { return w.flush() }
 
-func (w *fileWriter) flush() (err error) {
+// grow takes the block with one more row.
+func (w *blockWriter) grow(block []byte) error {
+	if w.block, w.rows = block, w.rows+1; len(w.block) >= blockBytes || w.rows == maxRows {
+		return w.flush()
+	}
+	return nil
+}
+
+func (w *blockWriter) flush() (err error) {
 	if w.rows > 0 {
 		if w.compressed, err = w.compress(w.compressed, w.block); err != nil {
 			return err

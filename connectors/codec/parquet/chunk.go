@@ -1,13 +1,11 @@
 package parquet
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"hash/crc32"
 	"math"
 	"math/bits"
-	"slices"
 
 	"github.com/parquet-go/parquet-go/encoding/rle"
 	"github.com/parquet-go/parquet-go/encoding/thrift"
@@ -21,9 +19,6 @@ const (
 	pageBytes = 1 << 20
 	pageSlots = 1 << 15
 )
-
-// maxBoundBytes is the longest text that statistics hold.
-const maxBoundBytes = 256
 
 // chunkEncoder writes column chunks in the encodings that every reader knows: pages of version 1, with
 // PLAIN or a dictionary.
@@ -44,7 +39,7 @@ func (e *chunkEncoder) write(l *leafBuffer) format.ColumnMetaData {
 	if e.dictionary.build(l.values) {
 		encoding, distinct = format.RLEDictionary, &e.dictionary.entries
 		e.meta.Encoding, e.meta.DictionaryPageOffset = append(e.meta.Encoding, encoding), start
-		e.body = appendPlain(e.body[:0], distinct, 0, distinct.Len())
+		e.body = l.appendPlain(e.body[:0], distinct, 0, distinct.Len())
 		e.writePage(pageHeader{Type: format.DictionaryPage, Dictionary: thrift.New(format.DictionaryPageHeader{NumValues: int32(distinct.Len())})})
 	}
 	e.meta.DataPageOffset = e.out.size
@@ -54,7 +49,7 @@ func (e *chunkEncoder) write(l *leafBuffer) format.ColumnMetaData {
 		from = to
 	}
 	e.meta.Statistics.NullCount = int64(slots - l.values.Len())
-	e.meta.Statistics.MinValue, e.meta.Statistics.MaxValue = bounds(distinct)
+	e.meta.Statistics.MinValue, e.meta.Statistics.MaxValue = l.chunkBounds(distinct)
 	e.meta.TotalCompressedSize = e.out.size - start
 	return e.meta
 }
@@ -85,7 +80,7 @@ func (e *chunkEncoder) writeData(l *leafBuffer, encoding format.Encoding, from, 
 		e.addLevels(l.defs[from.slot:to.slot], l.def)
 	}
 	if encoding == format.Plain {
-		e.body = appendPlain(e.body, l.values, from.value, to.value)
+		e.body = l.appendPlain(e.body, l.values, from.value, to.value)
 	} else {
 		runs := rle.Encoding{BitWidth: max(1, bits.Len(uint(e.dictionary.entries.Len()-1)))}
 		e.part = e.check(runs.EncodeInt32(e.part, e.dictionary.indexes[from.value:to.value]))
@@ -116,21 +111,32 @@ func (e *chunkEncoder) check(b []byte, err error) []byte {
 }
 
 // appendPlain appends the values [from, to).
-func appendPlain(dst []byte, v *columnar.Buffer, from, to int) []byte {
-	switch v.Type.Kind {
-	case columnar.Int64, columnar.Timestamp, columnar.Decimal:
+func (l *leafBuffer) appendPlain(dst []byte, v *columnar.Buffer, from, to int) []byte {
+	switch l.physical {
+	case format.Int64:
 		for _, n := range v.I64[from:to] {
 			dst = binary.LittleEndian.AppendUint64(dst, uint64(n))
 		}
-	case columnar.Date:
+	case format.Int32:
 		for _, n := range v.I64[from:to] {
-			dst = appendDays(dst, n)
+			if v.Type.Kind == columnar.Date {
+				n /= columnar.MillisPerDay
+			}
+			dst = binary.LittleEndian.AppendUint32(dst, uint32(n))
 		}
-	case columnar.Float64:
+	case format.Double:
 		for _, f := range v.F64[from:to] {
 			dst = binary.LittleEndian.AppendUint64(dst, math.Float64bits(f))
 		}
-	case columnar.Bool:
+	case format.Float:
+		for _, f := range v.F64[from:to] {
+			dst = binary.LittleEndian.AppendUint32(dst, math.Float32bits(float32(f)))
+		}
+	case format.FixedLenByteArray:
+		for _, end := range v.Off[from+1 : to+1] {
+			dst = append(dst, v.Data[int(end)-l.given.Width:end]...)
+		}
+	case format.Boolean:
 		for i := from; i < to; i++ {
 			if (i-from)%8 == 0 {
 				dst = append(dst, 0)
@@ -146,49 +152,4 @@ func appendPlain(dst []byte, v *columnar.Buffer, from, to int) []byte {
 	return dst
 }
 
-func appendDays(dst []byte, date int64) []byte {
-	return binary.LittleEndian.AppendUint32(dst, uint32(date/columnar.MillisPerDay))
-}
-
 func bytesAt(v *columnar.Buffer, i int) []byte { return v.Data[v.Off[i]:v.Off[i+1]] }
-
-// bounds returns the lowest and highest value, by which readers skip row groups, or nil.
-func bounds(v *columnar.Buffer) (low, high []byte) {
-	word := func(w uint64) []byte { return binary.LittleEndian.AppendUint64(nil, w) }
-	switch {
-	case len(v.I64) > 0 && v.Type.Kind == columnar.Date:
-		return appendDays(nil, slices.Min(v.I64)), appendDays(nil, slices.Max(v.I64))
-	case len(v.I64) > 0:
-		return word(uint64(slices.Min(v.I64))), word(uint64(slices.Max(v.I64)))
-	case len(v.F64) > 0:
-		lowest, highest := slices.Min(v.F64), slices.Max(v.F64)
-		if math.IsNaN(lowest) {
-			return nil, nil
-		}
-		if lowest == 0 { // the format wants the bounds to include both zeros
-			lowest = math.Copysign(0, -1)
-		}
-		if highest == 0 {
-			highest = 0
-		}
-		return word(math.Float64bits(lowest)), word(math.Float64bits(highest))
-	case v.Type.Kind == columnar.String && v.Len() > 0:
-		return textBounds(v)
-	}
-	return nil, nil
-}
-
-func textBounds(v *columnar.Buffer) (low, high []byte) {
-	low, high = bytesAt(v, 0), bytesAt(v, 0)
-	for i := range v.Len() {
-		if text := bytesAt(v, i); string(text) < string(low) {
-			low = text
-		} else if string(text) > string(high) {
-			high = text
-		}
-	}
-	if max(len(low), len(high)) > maxBoundBytes {
-		return nil, nil
-	}
-	return bytes.Clone(low), bytes.Clone(high)
-}

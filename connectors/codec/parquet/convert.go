@@ -52,7 +52,8 @@ type conversion struct {
 
 // newConversion returns nil if no value of the leaf could fit the type.
 func newConversion(from *leafType, to columnar.Type, zone *time.Location, fitter *fit.Fitter) *conversion {
-	if to.Kind != columnar.JSON && from.meaning != alwaysNull && !slices.Contains(accepted[from.meaning], to.Kind) {
+	asBytes := from.unscaled && to.Kind == columnar.Bytes
+	if to.Kind != columnar.JSON && !asBytes && from.meaning != alwaysNull && !slices.Contains(accepted[from.meaning], to.Kind) {
 		return nil
 	}
 	return &conversion{from: from, to: to, utc: zone == nil || zone == time.UTC, fitter: fitter,
@@ -118,14 +119,24 @@ func (c *conversion) one(dst, src *columnar.Buffer, i int) error {
 }
 
 func (c *conversion) decimal(dst, src *columnar.Buffer, i int) error {
+	var unscaled []byte
 	if src.Type.Kind == columnar.Int64 {
 		c.text = binary.BigEndian.AppendUint64(c.text[:0], uint64(src.I64[i]))
-		return c.fitter.Decimal(dst, c.text, c.from.scale)
+		unscaled = c.text
+	} else {
+		unscaled = bytesAt(src, i)
 	}
-	if n := len(bytesAt(src, i)); n > maxDecimalBytes {
+	switch n := len(unscaled); {
+	case n > maxDecimalBytes:
 		return fmt.Errorf("a decimal has %d bytes, and the limit is %d", n, maxDecimalBytes)
+	case c.to.Kind != columnar.Bytes:
+		return c.fitter.Decimal(dst, unscaled, c.from.scale)
+	case n == 0 || n > WideDecimalBytes:
+		return fmt.Errorf("a decimal has %d bytes, and not 1 to %d", n, WideDecimalBytes)
 	}
-	return c.fitter.Decimal(dst, bytesAt(src, i), c.from.scale)
+	c.quoted = fit.AppendSigned(c.quoted[:0], unscaled, WideDecimalBytes)
+	dst.AppendBytes(c.quoted)
+	return nil
 }
 
 func (c *conversion) time(dst, src *columnar.Buffer, i int) (err error) {

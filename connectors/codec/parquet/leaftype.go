@@ -41,6 +41,7 @@ type leafType struct {
 	meaning  meaning
 	scale    int           // of a decimal
 	digits   int           // of a decimal
+	unscaled bool          // a decimal can be read as bytes; see Field.Digits
 	unit     columnar.Unit // of a timestamp or time of day
 	local    bool          // a timestamp has no zone
 	label    string        // the annotation, if any

@@ -60,6 +60,10 @@ func newReader(in codec.File, schema *columnar.Schema, want []string, cfg spec.C
 	if err != nil {
 		return nil, err
 	}
+	return readFile(f, schema, want, cfg)
+}
+
+func readFile(f *file, schema *columnar.Schema, want []string, cfg spec.Config) (codec.FileReader, error) {
 	r, err := bindReader(f, schema, want, cfg, &workspace{})
 	if err != nil {
 		return nil, err

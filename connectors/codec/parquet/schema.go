@@ -28,6 +28,7 @@ const (
 // list it continues; 0 begins a row.
 type node struct {
 	name     string
+	id       int // 0 if it has no field ID
 	shape    shape
 	optional bool
 	bare     bool    // a list that is only a repeated field
@@ -97,14 +98,14 @@ func (p *schemaParser) next(def, rep uint8, depth int) (*node, error) {
 	}
 	e := &p.rest[0]
 	p.rest = p.rest[1:]
-	n := &node{name: e.Name, def: def, rep: rep}
+	n := &node{name: e.Name, id: int(e.FieldID), def: def, rep: rep}
 	switch e.RepetitionType.V {
 	case format.Optional:
 		n.optional, n.def = true, def+1
 	case format.Repeated:
 		n.def, n.rep = def+1, rep+1
 		// If the field is itself a list, content raises n.rep to that of its elements.
-		return &node{name: e.Name, shape: listShape, bare: true, def: def, rep: rep + 1, children: []*node{n}}, p.content(n, e, depth)
+		return &node{name: e.Name, id: int(e.FieldID), shape: listShape, bare: true, def: def, rep: rep + 1, children: []*node{n}}, p.content(n, e, depth)
 	}
 	return n, p.content(n, e, depth)
 }

@@ -66,6 +66,10 @@ type leafBuffer struct {
 	values     *columnar.Buffer // without nulls
 	defs, reps []uint8          // by slot; empty if the highest is 0
 	picks      []int32
+
+	// Of the row groups that are written:
+	extremes *columnar.Buffer // the lowest and highest value of each
+	nans     int64
 }
 
 func (l *leafBuffer) reset() {
@@ -105,7 +109,7 @@ func (f *field) refuses(col arrow.Array, row int) bool {
 
 func (f *field) add(col arrow.Array, in []slot) {
 	if f.leaf != nil {
-		f.leaf.add(col, in, f.optional)
+		f.leaf.add(col, in)
 		return
 	}
 	lists := col.(*array.List)
@@ -123,17 +127,20 @@ func (f *field) expand(lists *array.List, s slot) {
 		return
 	}
 	from, to := lists.ValueOffsets(int(s.index))
+	if f.optional {
+		s.def++
+	}
 	if from == to {
-		f.slots = append(f.slots, slot{noValue, s.def + 1, s.rep})
+		f.slots = append(f.slots, slot{noValue, s.def, s.rep})
 	}
 	for rep := s.rep; from < to; from, rep = from+1, f.rep {
-		f.slots = append(f.slots, slot{int32(from), s.def + 2, rep})
+		f.slots = append(f.slots, slot{int32(from), s.def + 1, rep})
 	}
 }
 
-func (l *leafBuffer) add(col arrow.Array, in []slot, optional bool) {
+func (l *leafBuffer) add(col arrow.Array, in []slot) {
 	l.picks = slices.Grow(l.picks[:0], len(in))
-	hasNulls := optional && col.NullN() > 0
+	hasNulls := l.optional && col.NullN() > 0
 	for _, s := range in {
 		if s.index != noValue && !(hasNulls && col.IsNull(int(s.index))) {
 			l.picks, s.def = append(l.picks, s.index), l.def

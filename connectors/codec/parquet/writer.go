@@ -40,26 +40,41 @@ func newWriter(w io.Writer, schema *columnar.Schema, cfg spec.Config) (codec.Fil
 	if len(schema.Columns) == 0 {
 		return nil, spec.Errorf(cfg.Pos, "schema-missing", "a Parquet file needs a column")
 	}
-	out := &writer{schema: schema, fields: make([]*field, len(schema.Columns)), meta: format.FileMetaData{Version: 1, CreatedBy: "millrace version 1.0.0"}}
-	out.encoder = chunkEncoder{out: &output{w: w}, compressor: compressors[cmp.Or(cfg.Values[compressionField.Name].Text, compressionField.Default)]}
-	entries := schema.Entries()
-	out.meta.Schema = append(out.meta.Schema, format.SchemaElement{Name: "schema", NumChildren: thrift.New(int32(len(entries)))})
-	out.row = out.addMembers(schema, entries, out.fields, place{})
-	if _, _, err := parseSchema(out.meta.Schema); err != nil {
+	out, err := startFile(w, schema, nil, cfg.Values[compressionField.Name].Text)
+	if err != nil {
 		return nil, spec.Errorf(cfg.Pos, "range", "%v", err)
 	}
-	out.encoder.out.write([]byte(magic))
 	return out, out.encoder.out.err
+}
+
+// startFile derives the file's schema from the columns, unless it is given.
+func startFile(w io.Writer, schema *columnar.Schema, given Fields, compression string) (*writer, error) {
+	out := &writer{schema: schema, fields: make([]*field, len(schema.Columns)), meta: format.FileMetaData{Version: 1, CreatedBy: "millrace version 1.0.0"}}
+	out.encoder = chunkEncoder{out: &output{w: w}, compressor: cmp.Or(compressors[compression], compressors[compressionField.Default])}
+	entries := schema.Entries()
+	out.meta.Schema = append(out.meta.Schema, format.SchemaElement{Name: "schema", NumChildren: thrift.New(int32(len(entries)))})
+	out.row = out.addMembers(schema, entries, out.fields, place{given: Field{Fields: given}})
+	if _, _, err := parseSchema(out.meta.Schema); err != nil {
+		return nil, err
+	}
+	out.encoder.out.write([]byte(magic))
+	return out, nil
 }
 
 // place is where a field lies in the file's schema.
 type place struct {
 	path     []string
 	def, rep uint8
+	optional bool
+	given    Field // zero if the schema is derived
 }
 
 // add appends an element to the schema, and returns the place of what it contains.
 func (w *writer) add(at place, name string, repetition format.FieldRepetitionType, e format.SchemaElement) place {
+	if given, ok := at.given.Fields[name]; ok {
+		at.given, name, e.FieldID, repetition = given, given.Name, int32(given.ID), given.repetition()
+	}
+	at.optional = repetition == format.Optional
 	e.Name, e.RepetitionType = name, thrift.New(repetition)
 	w.meta.Schema = append(w.meta.Schema, e)
 	at.path = append(at.path[:len(at.path):len(at.path)], name)
@@ -97,8 +112,9 @@ func (w *writer) addObject(name string, s *columnar.Schema, entries []columnar.E
 	if rows.Nullable(s, columnar.Entry{Column: -1, Entries: entries}) {
 		repetition = format.Optional
 	}
-	o := w.addMembers(s, entries, byColumn, w.add(at, name, repetition, groupOf(len(entries))))
-	o.optional = repetition == format.Optional
+	at = w.add(at, name, repetition, groupOf(len(entries)))
+	o := w.addMembers(s, entries, byColumn, at)
+	o.optional = at.optional
 	return o
 }
 
@@ -109,21 +125,22 @@ func (w *writer) addField(name string, t columnar.Type, at place) *field {
 	if t.Kind == columnar.List {
 		return w.addList(name, t.Elem, at)
 	}
-	repetition, e := format.Required, leafElement(t)
+	repetition, e := format.Required, at.given.Fields[name].element(t)
 	if t.Nullable {
 		repetition = format.Optional
 	}
-	leaf := &leafBuffer{place: w.add(at, name, repetition, e), physical: e.Type.V, values: columnar.NewBuffer(t, 0)}
+	leaf := &leafBuffer{place: w.add(at, name, repetition, e), physical: e.Type.V, values: columnar.NewBuffer(t, 0), extremes: columnar.NewBuffer(t, 0)}
 	w.leaves = append(w.leaves, leaf)
 	w.meta.ColumnOrders = append(w.meta.ColumnOrders, format.ColumnOrder{Value: &format.TypeDefinedOrder{}})
-	return &field{optional: t.Nullable, leaf: leaf}
+	return &field{optional: leaf.optional, leaf: leaf}
 }
 
 func (w *writer) addList(name string, element *columnar.Schema, at place) *field {
 	list := groupOf(1)
 	list.LogicalType.Value, list.ConvertedType = &format.ListType{}, thrift.New(deprecated.List)
-	at = w.add(w.add(at, name, format.Optional, list), "list", format.Repeated, groupOf(1))
-	f := &field{optional: true, rep: at.rep, elements: make([]*field, len(element.Columns))}
+	outer := w.add(at, name, format.Optional, list)
+	at = w.add(outer, "list", format.Repeated, groupOf(1))
+	f := &field{optional: outer.optional, rep: at.rep, elements: make([]*field, len(element.Columns))}
 	if entries := element.Entries(); element.Plain() {
 		f.elements[0], f.element = w.addField("element", element.Columns[0].Type, at), &object{own: []int{0}}
 	} else {
@@ -135,8 +152,9 @@ func (w *writer) addList(name string, element *columnar.Schema, at place) *field
 func (w *writer) addMap(name string, entry *columnar.Schema, at place) *field {
 	group := groupOf(1)
 	group.LogicalType.Value, group.ConvertedType = &format.MapType{}, thrift.New(deprecated.Map)
-	at = w.add(w.add(at, name, format.Optional, group), "key_value", format.Repeated, groupOf(2))
-	f := &field{optional: true, rep: at.rep, elements: make([]*field, len(entry.Columns))}
+	outer := w.add(at, name, format.Optional, group)
+	at = w.add(outer, "key_value", format.Repeated, groupOf(2))
+	f := &field{optional: outer.optional, rep: at.rep, elements: make([]*field, len(entry.Columns))}
 	f.element = w.addMembers(entry, entry.Entries(), f.elements, at)
 	return f
 }
@@ -185,6 +203,11 @@ func (w *writer) Write(b *columnar.Batch, rowError func(row int32, err error)) e
 			w.slots = append(w.slots, slot{index: row})
 		}
 	}
+	return w.addRows(b)
+}
+
+// addRows adds the rows that slots names.
+func (w *writer) addRows(b *columnar.Batch) error {
 	w.row.add(w.fields, b.Cols, w.slots)
 	w.rows += int64(len(w.slots))
 	size := 0

@@ -32,8 +32,8 @@ func (f *Fitter) Decimal(col *columnar.Buffer, unscaled []byte, scale int) error
 	if err := CheckDecimal(unscaled, scale); err != nil {
 		return err
 	}
-	for len(unscaled) > 8 && unscaled[0] == byte(int8(unscaled[1])>>7) { // it only repeats the sign
-		unscaled = unscaled[1:]
+	if len(unscaled) > 8 {
+		unscaled = TrimSigned(unscaled)
 	}
 	if col.Type.Kind == columnar.Decimal && len(unscaled) <= 8 {
 		units := int64(int8(unscaled[0]))

@@ -89,6 +89,9 @@ type Field struct {
 	oddAliases bool
 }
 
+// Attribute returns another member of the field's definition, as in Type.Attributes, or nil.
+func (f *Field) Attribute(name string) any { return f.attributes[name] }
+
 // String describes the type for a message: "long (timestamp-millis)", "record shop.Order".
 func (t *Type) String() string {
 	switch {
