@@ -12,6 +12,7 @@ import (
 	_ "github.com/millrace/millrace/connectors/generate"
 	_ "github.com/millrace/millrace/connectors/httplookup"
 	_ "github.com/millrace/millrace/connectors/httpsource"
+	_ "github.com/millrace/millrace/connectors/iceberg"
 	_ "github.com/millrace/millrace/connectors/mqtt"
 	_ "github.com/millrace/millrace/connectors/pgsink"
 	_ "github.com/millrace/millrace/connectors/postgres"

@@ -90,6 +90,8 @@ var Layers = []Placement{
 	{"internal/program", 60},
 	{"connectors/file", 59},
 	{"connectors/topic", 59},
+	{"connectors/iceberg/internal/catalog", 58},
+	{"connectors/iceberg/internal/table", 57},
 	{"connectors/internal/lake", 57},
 	{"connectors/internal/*", 56},
 	{"internal/batching", 56},
@@ -105,6 +107,7 @@ var Layers = []Placement{
 	{"operators/internal/verb", 54},
 	{"operators/operatortest", 60},
 	{"connectors/connectortest", 61},
+	{"internal/icebergtest", 61},
 	{"internal/sinktest", 61},
 	{"internal/sourcetest", 61},
 

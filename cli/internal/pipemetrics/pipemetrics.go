@@ -136,6 +136,9 @@ func collectRemote(e emitter, r engine.Remote) {
 	if r.BacklogBytes >= 0 {
 		e.value(backlog, float64(r.BacklogBytes))
 	}
+	if r.RewrittenBytes > 0 {
+		e.value(rewritten, float64(r.RewrittenBytes))
+	}
 	if r.SnapshotTotal > 0 {
 		e.value(snapshotLeft, float64(r.SnapshotTotal-r.SnapshotRows))
 	}
@@ -214,6 +217,7 @@ var (
 	lagTime       = ofNode(gauge, "lag_seconds", "About how long the oldest uncommitted record of a source's topic has waited.")
 	outage        = ofNode(gauge, "outage", "1 while the external system of a source or sink is unavailable, otherwise 0.")
 	backlog       = ofNode(gauge, "backlog_bytes", "What waits in a sink's outbox or a source's intake, or what a source's server retains for it.")
+	rewritten     = ofNode(counter, "rewritten_bytes_total", "The size of the files that an Iceberg mirror has copied in order to change or merge them; absent until it has.")
 	snapshotLeft  = ofNode(gauge, "snapshot_remaining_rows", "About how many rows a source's snapshot has yet to read; absent if none is running.")
 	stateBytes    = ofNode(gauge, "state_bytes", "Memory used by a keyed operator's state. It is a cache, so a sum near state_memory is normal.")
 	stateKeys     = ofNode(gauge, "state_keys", "Keys in a keyed operator's state, counted once per window, with the values that it keeps beside them, as for count_distinct. An estimate if some are only on disk.")

@@ -62,7 +62,7 @@ func TestScrape(t *testing.T) {
 				{Name: "in", Kind: dsl.Source, In: 10, Out: 11, BytesIn: 12, BytesOut: 13, Errors: 14, Lag: engine.Lag{Known: true, Rows: 15, Time: 16 * s}, Watermark: time.Now().Add(-17 * s)},
 				{Name: "sums", Kind: dsl.Operator, Late: 20, Tasks: 21, Busy: 22 * s, Idle: 23 * s, Backpressured: 24 * s, StateBytes: 25, StateKeys: 26,
 					StateDiskBytes: 27, StateKeysOnDisk: 8, StateMisses: 28, StateEvictions: 29, StateStalled: 9 * s},
-				{Name: "sums", Kind: dsl.Sink, In: 30, Remote: engine.Remote{Reported: true, Outage: "down", BacklogBytes: 31, SnapshotRows: 8, SnapshotTotal: 40}},
+				{Name: "sums", Kind: dsl.Sink, In: 30, Remote: engine.Remote{Reported: true, Outage: "down", BacklogBytes: 31, SnapshotRows: 8, SnapshotTotal: 40, RewrittenBytes: 33}},
 			},
 		}
 		r := prometheus.NewPedanticRegistry()

@@ -18,11 +18,11 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// batches passes the rows of one object to take, and stops at its first error.
-type batches func(take func(*columnar.Batch, rowIDs) error) error
+// Batches passes the rows of one object to take, and stops at its first error.
+type Batches func(take func(*columnar.Batch, RowIDs) error) error
 
-// rowIDs finds the rows of a batch in the outbox.
-type rowIDs func(row int32) connectors.RowID
+// RowIDs finds the rows of a batch in the outbox.
+type RowIDs func(row int32) connectors.RowID
 
 // errNoRows keeps an object from being created whose rows were all rejected.
 var errNoRows = errors.New("no rows")
@@ -44,16 +44,16 @@ func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, rowError func
 	if s.delivery != d.ID() {
 		s.delivery, s.created = d.ID(), ""
 	}
-	create := func(folder string, rows batches) error { return s.create(ctx, folder, rows, rowError) }
+	create := func(folder string, rows Batches) error { return s.create(ctx, folder, rows, rowError) }
 	if len(s.partitions) == 0 {
-		return create("", func(take func(*columnar.Batch, rowIDs) error) error {
+		return create("", func(take func(*columnar.Batch, RowIDs) error) error {
 			return eachRecord(ctx, d, func(b connectors.OutboxBatch) error {
 				return take(b.Batch, func(row int32) connectors.RowID { return connectors.RowID{Offset: b.Offset, Row: row} })
 			})
 		})
 	}
-	sorter := newSorter(s.schema)
-	defer sorter.spilled.Close()
+	sorter := NewSorter(s.schema)
+	defer sorter.Close()
 	var all []int32
 	cols := make([]arrow.Array, len(s.kept))
 	err := eachRecord(ctx, d, func(b connectors.OutboxBatch) error {
@@ -61,12 +61,12 @@ func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, rowError func
 			cols[i] = b.Cols[column]
 		}
 		all = slices.AppendSeq(all[:0], b.Selected())
-		return sorter.add(b.Offset, cols, b.Cols[len(b.Cols)-1].(*array.String), all)
+		return sorter.Add(b.Offset, cols, b.Cols[len(b.Cols)-1].(*array.String), all)
 	})
 	if err != nil {
 		return err
 	}
-	return sorter.merge(create)
+	return sorter.Merge(create)
 }
 
 func eachRecord(ctx context.Context, d connectors.Delivery, do func(connectors.OutboxBatch) error) error {
@@ -82,7 +82,7 @@ func eachRecord(ctx context.Context, d connectors.Delivery, do func(connectors.O
 }
 
 // create encodes the rows even if their object exists, since each attempt must report the same rejections.
-func (s *sink) create(ctx context.Context, folder string, rows batches, rowError func(connectors.RowID, error)) (err error) {
+func (s *sink) create(ctx context.Context, folder string, rows Batches, rowError func(connectors.RowID, error)) (err error) {
 	write := func(w io.Writer) error { return s.encode(w, rows, rowError) }
 	if s.created != "" && folder <= s.created {
 		err = write(io.Discard)
@@ -104,13 +104,13 @@ func suffixFor(folder string) string {
 	return fmt.Sprintf("-%016x", xxh3.HashString(folder))
 }
 
-func (s *sink) encode(w io.Writer, rows batches, rowError func(connectors.RowID, error)) error {
+func (s *sink) encode(w io.Writer, rows Batches, rowError func(connectors.RowID, error)) error {
 	out, err := s.newWriter(w)
 	if err != nil {
 		return err
 	}
 	written := 0
-	err = rows(func(b *columnar.Batch, id rowIDs) error {
+	err = rows(func(b *columnar.Batch, id RowIDs) error {
 		written += b.Len()
 		return out.Write(b, func(row int32, err error) {
 			written--

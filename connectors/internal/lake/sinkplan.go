@@ -22,12 +22,17 @@ const SinkFormats = codec.Text | codec.Container
 var SinkFields = []spec.Field{
 	{Name: "partition_by", Type: spec.ExprMap, Example: `{day: 'format_time(at, "2006-01-02")'}`,
 		Doc: "folders such as `day=2026-01-31`, by name: each is a string, int64, date or bool"},
-	{Name: "roll", Type: spec.Mapping, Scalar: "every", Doc: "when the rows that wait are written, as one file in each of their folders", Fields: []spec.Field{
-		{Name: "size", Type: spec.Size, Default: "128MiB", Min: "1KiB", Max: "1GiB", Doc: "once this much waits, before compression"},
-		{Name: "every", Type: spec.Duration, Default: "5m", Min: "100ms", Max: "24h", Doc: "once the oldest row has waited for this long"},
-	}},
+	RollField("when the rows that wait are written, as one file in each of their folders"),
 	{Name: "writers", Type: spec.Int, Default: "1", Min: "1", Max: "64", Doc: "how many series of files are written at the same time; rows with the same `key` stay in one"},
 	connectors.MaxBacklogField,
+}
+
+// RollField declares the option that says when a delivery of files begins.
+func RollField(doc string) spec.Field {
+	return spec.Field{Name: "roll", Type: spec.Mapping, Scalar: "every", Doc: doc, Fields: []spec.Field{
+		{Name: "size", Type: spec.Size, Default: "128MiB", Min: "1KiB", Max: "1GiB", Doc: "once this much waits, before compression"},
+		{Name: "every", Type: spec.Duration, Default: "5m", Min: "100ms", Max: "24h", Doc: "once the oldest row has waited for this long"},
+	}}
 }
 
 type newWriter func(io.Writer) (codec.FileWriter, error)

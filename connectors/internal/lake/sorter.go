@@ -21,7 +21,7 @@ const runBytes = 16 << 20
 // folderBytes is about what a folder takes in a run, beside its name.
 const folderBytes = 100
 
-// sorter groups the rows of a delivery by folder, and keeps their order within each.
+// Sorter groups the rows of a delivery by folder, and keeps their order within each.
 //
 // A writer for each folder would need memory for each. So the rows are spilled in runs that are sorted by
 // folder, and merged: memory holds one run, or a small buffer for each. A run is a series of chunks:
@@ -30,7 +30,7 @@ const folderBytes = 100
 //	4 bytes               4     4                              as Buffer.Encode writes them
 //
 // The last two columns are the rows' IDs.
-type sorter struct {
+type Sorter struct {
 	schema  *columnar.Schema
 	columns []*columnar.Buffer
 	folders map[string]*[]int32 // the rows of the open run
@@ -50,8 +50,9 @@ type run struct {
 	rows, bytes int
 }
 
-func newSorter(schema *columnar.Schema) *sorter {
-	s := &sorter{schema: schema, folders: map[string]*[]int32{}}
+// NewSorter returns a sorter of rows with these columns.
+func NewSorter(schema *columnar.Schema) *Sorter {
+	s := &Sorter{schema: schema, folders: map[string]*[]int32{}}
 	for _, c := range append(slices.Clip(schema.Columns), columnar.Column{Type: idType}, columnar.Column{Type: idType}) {
 		s.columns = append(s.columns, columnar.NewBuffer(c.Type, 0))
 	}
@@ -60,8 +61,8 @@ func newSorter(schema *columnar.Schema) *sorter {
 
 var idType = columnar.Type{Kind: columnar.Int64}
 
-// add copies the columns of the rows of a record. all numbers those rows.
-func (s *sorter) add(offset int64, cols []arrow.Array, folders *array.String, all []int32) error {
+// Add copies the columns of the rows of a record. all numbers those rows.
+func (s *Sorter) Add(offset int64, cols []arrow.Array, folders *array.String, all []int32) error {
 	offsets, rows := s.columns[len(cols)], s.columns[len(cols)+1]
 	var last string
 	var group *[]int32
@@ -84,7 +85,7 @@ func (s *sorter) add(offset int64, cols []arrow.Array, folders *array.String, al
 	return s.spill()
 }
 
-func (s *sorter) group(folder string) *[]int32 {
+func (s *Sorter) group(folder string) *[]int32 {
 	group := s.folders[folder]
 	if group == nil {
 		group = new([]int32)
@@ -93,7 +94,7 @@ func (s *sorter) group(folder string) *[]int32 {
 	return group
 }
 
-func (s *sorter) spill() error {
+func (s *Sorter) spill() error {
 	for _, folder := range slices.Sorted(maps.Keys(s.folders)) {
 		for rows := range slices.Chunk(*s.folders[folder], batchRows) {
 			s.chunk = append(append(s.chunk[:0], make([]byte, 12)...), folder...)
@@ -114,14 +115,14 @@ func (s *sorter) spill() error {
 	return nil
 }
 
-func (s *sorter) empty() {
+func (s *Sorter) empty() {
 	for _, c := range s.columns {
 		c.Reset(c.Type)
 	}
 }
 
-// merge calls write for each folder in order, which must take all of its rows.
-func (s *sorter) merge(write func(folder string, rows batches) error) error {
+// Merge calls write for each folder in order, which must take all of its rows.
+func (s *Sorter) Merge(write func(folder string, rows Batches) error) error {
 	if err := s.spill(); err != nil {
 		return err
 	}
@@ -139,12 +140,15 @@ func (s *sorter) merge(write func(folder string, rows batches) error) error {
 		for _, r := range s.runs {
 			folder = min(folder, r.folder)
 		}
-		err = write(folder, func(take func(*columnar.Batch, rowIDs) error) error { return s.rowsOf(folder, take) })
+		err = write(folder, func(take func(*columnar.Batch, RowIDs) error) error { return s.rowsOf(folder, take) })
 	}
 	return err
 }
 
-func (s *sorter) rowsOf(folder string, take func(*columnar.Batch, rowIDs) error) error {
+// Close discards the rows.
+func (s *Sorter) Close() error { return s.spilled.Close() }
+
+func (s *Sorter) rowsOf(folder string, take func(*columnar.Batch, RowIDs) error) error {
 	offsets, rows := s.columns[len(s.columns)-2], s.columns[len(s.columns)-1]
 	id := func(row int32) connectors.RowID {
 		return connectors.RowID{Offset: offsets.I64[row], Row: int32(rows.I64[row])}
@@ -166,7 +170,7 @@ func (s *sorter) rowsOf(folder string, take func(*columnar.Batch, rowIDs) error)
 }
 
 // load decodes a run's next chunk into the batch.
-func (s *sorter) load(r *run) error {
+func (s *Sorter) load(r *run) error {
 	s.empty()
 	s.chunk = slices.Grow(s.chunk[:0], r.bytes)[:r.bytes]
 	_, err := io.ReadFull(r, s.chunk)

@@ -17,8 +17,8 @@ func TestSorterGroupsAnyNumberOfFoldersInLevelMemory(t *testing.T) {
 	const records, rows, folders = 170, 4000, 20_000
 	folderOf := func(n int64) string { return fmt.Sprintf("k=%d/", n*7919%folders) }
 	schema, _ := columnar.ParseSchema("n: int64")
-	s := newSorter(schema)
-	defer s.spilled.Close()
+	s := NewSorter(schema)
+	defer s.Close()
 	for offset := range int64(records) {
 		numbers, names, all := columnar.NewBuffer(idType, rows), columnar.NewBuffer(columnar.Type{Kind: columnar.String}, rows), []int32(nil)
 		for row := range int64(rows) {
@@ -26,7 +26,7 @@ func TestSorterGroupsAnyNumberOfFoldersInLevelMemory(t *testing.T) {
 			names.AppendString(folderOf(offset*rows + row))
 			all = append(all, int32(row))
 		}
-		if err := s.add(offset, []arrow.Array{numbers.Array()}, names.Array().(*array.String), all); err != nil {
+		if err := s.Add(offset, []arrow.Array{numbers.Array()}, names.Array().(*array.String), all); err != nil {
 			t.Fatal(err)
 		}
 		if len(s.folders) > runBytes/folderBytes {
@@ -35,10 +35,10 @@ func TestSorterGroupsAnyNumberOfFoldersInLevelMemory(t *testing.T) {
 	}
 	var order []string
 	total := 0
-	err := s.merge(func(folder string, batches batches) error {
+	err := s.Merge(func(folder string, batches Batches) error {
 		order = append(order, folder)
 		last := int64(-1)
-		return batches(func(b *columnar.Batch, id rowIDs) error {
+		return batches(func(b *columnar.Batch, id RowIDs) error {
 			for row, n := range columnar.Int64s(b.Cols[0]) {
 				if at := id(int32(row)); n <= last || folderOf(n) != folder || at.Offset*rows+int64(at.Row) != n {
 					return fmt.Errorf("%s has row %d after %d, with the ID %v", folder, n, last, at)
@@ -51,7 +51,7 @@ func TestSorterGroupsAnyNumberOfFoldersInLevelMemory(t *testing.T) {
 	if err != nil || total != records*rows || len(order) != folders || !slices.IsSorted(order) || len(s.ends) < 2 {
 		t.Errorf("%d rows in %d folders from %d runs: %v", total, len(order), len(s.ends), err)
 	}
-	if err := s.spilled.Close(); err != nil {
+	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
 	if left, _ := os.ReadDir(os.TempDir()); len(left) > 0 {

@@ -15,15 +15,18 @@ type Remote struct {
 	BacklogBytes int64
 	// SnapshotRows of about SnapshotTotal have been read, while a snapshot is. Both are 0 at other times.
 	SnapshotRows, SnapshotTotal int64
+	// RewrittenBytes is the size of the files that a sink has copied in order to change or merge them.
+	RewrittenBytes int64
 }
 
 // remote holds a node's Remote, except its outage, which is part of the pipeline's status.
 type remote struct {
 	reported, hasBacklog atomic.Bool
 	backlog, rows, total atomic.Int64
+	rewritten            atomic.Int64
 }
 
-// Health returns the connectors.Health of a node, which is also its connectors.Losses.
+// Health returns the connectors.Health of a node, which is also its connectors.Losses and Rewrites.
 func (p *Progress) Health(n *dsl.Node) connectors.Health { return health{p, n, &p.Node(n).remote} }
 
 type health struct {
@@ -39,6 +42,9 @@ func (h health) Outage(err error) {
 
 // Lose implements connectors.Losses.
 func (h health) Lose(kind string, rows int64, text string) { h.progress.Lose(h.node, kind, rows, text) }
+
+// Rewrote implements connectors.Rewrites.
+func (h health) Rewrote(bytes int64) { h.rewritten.Add(bytes) }
 
 func (h health) Backlog(bytes int64) {
 	h.backlog.Store(bytes)
@@ -58,6 +64,7 @@ func (h health) Snapshot(rows, total int64) {
 func (p *Progress) remoteOf(n *dsl.Node) Remote {
 	r := &p.Node(n).remote
 	s := Remote{Reported: r.reported.Load(), Outage: p.Life.outageOf(n), BacklogBytes: -1, SnapshotRows: r.rows.Load(), SnapshotTotal: r.total.Load()}
+	s.RewrittenBytes = r.rewritten.Load()
 	if r.hasBacklog.Load() {
 		s.BacklogBytes = r.backlog.Load()
 	}

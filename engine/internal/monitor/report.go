@@ -45,7 +45,7 @@ func (s *NodeStats) counts() []*int64 {
 		&s.In, &s.Out, &s.Late, &s.Errors, &s.Outdated, &s.BytesIn, &s.BytesOut,
 		(*int64)(&s.Busy), (*int64)(&s.Idle), (*int64)(&s.Backpressured), &s.Lag.Rows, (*int64)(&s.Lag.Time),
 		&s.StateBytes, &s.StateKeys, &s.StateDiskBytes, &s.StateKeysOnDisk, &s.StateMisses, &s.StateEvictions, (*int64)(&s.StateStalled),
-		&s.Remote.BacklogBytes, &s.Remote.SnapshotRows, &s.Remote.SnapshotTotal,
+		&s.Remote.BacklogBytes, &s.Remote.SnapshotRows, &s.Remote.SnapshotTotal, &s.Remote.RewrittenBytes,
 	}
 }
 

@@ -1,0 +1,115 @@
+package catalog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/iceberg/internal/table"
+)
+
+// Name identifies a table in its warehouse.
+type Name struct {
+	Namespace []string `json:"namespace"`
+	Table     string   `json:"name"`
+}
+
+func (n Name) String() string { return strings.Join(n.Namespace, ".") + "." + n.Table }
+
+// Table is a table as the catalog has sent it.
+type Table struct {
+	table.Metadata `json:"metadata"`
+	Config         Settings `json:"config"`
+	Grants         []Grant  `json:"storage-credentials"`
+}
+
+type object = map[string]any
+
+// Load returns nil if the table does not exist. It refuses other versions of the format.
+func (c *Client) Load(ctx context.Context) (*Table, error) {
+	t, err := c.callTable(ctx, "load", nil)
+	if r, ok := errors.AsType[*Refusal](err); ok && r.Status == http.StatusNotFound && r.typed {
+		return nil, nil
+	}
+	return t, err
+}
+
+// Create creates the table and its namespace, unless they exist. The catalog assigns field IDs of its own.
+func (c *Client) Create(ctx context.Context, schema table.Schema, spec table.Spec, properties map[string]string) error {
+	create := func(what, address string, request object) error {
+		if err := c.call(ctx, "create "+what, address, request, nil); statusOf(err) != http.StatusConflict {
+			return err
+		}
+		return nil
+	}
+	// The namespace comes first, since SeaweedFS answers 500 without it. It may exist although we may not create it.
+	var refused error
+	for i := range c.name.Namespace {
+		levels := c.name.Namespace[:i+1]
+		refused = create("the namespace "+strings.Join(levels, "."), c.namespaces, object{"namespace": levels, "properties": object{}})
+		if refused != nil && statusOf(refused) == 0 {
+			return refused
+		}
+	}
+	err := create(c.name.String(), c.tables, object{"name": c.name.Table, "schema": schema, "partition-spec": spec, "properties": properties, "stage-create": false})
+	if refused != nil && statusOf(err) == http.StatusNotFound {
+		return refused
+	}
+	return err
+}
+
+// AddSnapshot makes a snapshot the current one and sets a property, unless the table has changed since base.
+func (c *Client) AddSnapshot(ctx context.Context, base *Table, s *table.Snapshot, property, value string) (*Table, error) {
+	move := struct {
+		Action string `json:"action"`
+		Name   string `json:"ref-name"`
+		table.Ref
+	}{"set-snapshot-ref", table.Main, base.Refs[table.Main]}
+	move.Type, move.SnapshotID = "branch", s.ID
+	return c.commit(ctx, base, object{"action": "add-snapshot", "snapshot": s}, move, object{"action": "set-properties", "updates": object{property: value}})
+}
+
+// RemoveSnapshots removes snapshots, unless the table has changed since base.
+func (c *Client) RemoveSnapshots(ctx context.Context, base *Table, snapshots []table.Snapshot) (*Table, error) {
+	var updates []any
+	for _, s := range snapshots { // older catalogs take only one in each update
+		updates = append(updates, object{"action": "remove-snapshots", "snapshot-ids": []int64{s.ID}})
+	}
+	return c.commit(ctx, base, updates...)
+}
+
+func (c *Client) commit(ctx context.Context, base *Table, updates ...any) (*Table, error) {
+	var current *int64
+	if s := base.Current(); s != nil {
+		current = &s.ID
+	}
+	return c.callTable(ctx, "commit to", object{"identifier": c.name, "updates": updates, "requirements": []object{
+		{"type": "assert-table-uuid", "uuid": base.UUID},
+		{"type": "assert-ref-snapshot-id", "ref": table.Main, "snapshot-id": current},
+		{"type": "assert-current-schema-id", "current-schema-id": base.SchemaID},
+		{"type": "assert-default-spec-id", "default-spec-id": base.SpecID},
+	}})
+}
+
+func (c *Client) callTable(ctx context.Context, verb string, request any) (*Table, error) {
+	t := &Table{}
+	if err := c.call(ctx, verb+" "+c.name.String(), c.tables+"/"+escape(c.name.Table), request, t); err != nil {
+		return nil, err
+	}
+	switch problem := fmt.Sprintf("%s has format version %d, and the sink writes only version %d", c.name, t.FormatVersion, table.FormatVersion); {
+	case t.FormatVersion == 1:
+		return nil, &connectors.SetupError{Problem: problem, Fix: "ALTER TABLE " + c.name.SQL() + " SET TBLPROPERTIES ('format-version' = '2');"}
+	case t.FormatVersion > table.FormatVersion:
+		return nil, &connectors.SetupError{Problem: problem, Fix: "write to another table, which has 'format-version' = '2'"}
+	case t.UUID == "" || t.Schema(t.SchemaID) == nil || t.Spec(t.SpecID) == nil || t.CurrentID > 0 && t.Current() == nil:
+		return nil, &connectors.SetupError{Problem: fmt.Sprintf("the catalog has sent incomplete metadata for %s", c.name), Fix: checkAddress}
+	}
+	t.Config = merged(c.defaults, c.overrides, t.Config)
+	return t, nil
+}
+
+// SQL returns the name as a statement has it.
+func (n Name) SQL() string { return table.Ident(n.Namespace...) + "." + table.Ident(n.Table) }
