@@ -71,6 +71,7 @@
 //	rewind, rewindcases                           law 8
 //	final                                         law 9
 //	outside, outsidedb                            law 10
+//	iceberg                                       laws 1 to 8 and 10 for that sink, on a catalog in memory
 //	whole, wholecases, wholerebuild               law 11
 //	bank, banktarget                              its database and its target
 //	rest                                          shards without input

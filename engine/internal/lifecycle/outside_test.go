@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/engine/internal/outbox"
+	"github.com/millrace/millrace/internal/icebergtest"
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log"
@@ -129,12 +130,18 @@ var outsideEvents = []outsideEvent{
 
 // TestOutsideChanges holds law 10.
 func TestOutsideChanges(t *testing.T) {
-	for seed := range testseed.Range(testseed.Size(1, 2)) {
-		for i, e := range outsideEvents {
+	playOutside(t, outsideEvents, testseed.Size(1, 2), func(*testing.T) *icebergtest.Server { return nil })
+}
+
+func playOutside(t *testing.T, events []outsideEvent, seeds int, startLake func(*testing.T) *icebergtest.Server) {
+	for seed := range testseed.Range(seeds) {
+		for i, e := range events {
 			t.Run(fmt.Sprintf("%s/seed=%d", e.name, seed), func(t *testing.T) {
 				t.Parallel()
+				lake := startLake(t)
 				v := inWorld(t, scenario{pipeline: pipeline{tasks: 1}}, func(base *world) {
 					w := newOutsideWorld(base, rand.New(rand.NewPCG(seed, uint64(i))))
+					w.lake = lake
 					w.advance()
 					w.checkTargets()
 					w.undergo(e)
@@ -180,7 +187,8 @@ type outsideWorld struct {
 	*world
 	*rand.Rand
 	db       *outside
-	disk     *vfstest.Mem // of the log
+	lake     *icebergtest.Server // nil without a mirror
+	disk     *vfstest.Mem        // of the log
 	machines []*machine
 	stream   bool
 	crew     []*worker
@@ -286,6 +294,9 @@ func (w *outsideWorld) optionsOn(m *machine, l *link) engine.Options {
 	if w.stream {
 		file = strings.ReplaceAll(file, "#", " ")
 	}
+	if w.lake != nil {
+		file += fmt.Sprintf(mirrorSink, w.lake.Options())
+	}
 	return engine.Options{
 		Graph:   w.budget.limit(must(dsl.Parse("outside.yaml", []byte(file), dsl.Catalog{Connectors: w.db.verbs(l)}))),
 		Cluster: l, Worker: m.worker, FS: m.disk, StateDir: "state", State: &policy, Parallelism: 1, Logger: slog.New(slog.DiscardHandler),
@@ -358,6 +369,9 @@ func (w *outsideWorld) target(name string) (t copiedTable) {
 }
 
 func (w *outsideWorld) checkTables() {
+	if w.lake != nil {
+		w.checkMirror()
+	}
 	counts := map[int64]int64{}
 	for _, v := range w.db.rows("u") {
 		counts[v]++

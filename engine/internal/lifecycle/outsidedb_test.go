@@ -88,7 +88,8 @@ func (o *outside) rows(table string) map[int64]int64 {
 
 func (o *outside) verbs(l *link) *connectors.Registry {
 	verbs := &connectors.Registry{}
-	check(errors.Join(verbs.AddSource(topic.SourceSpec), verbs.AddSink(topic.SinkSpec)))
+	iceberg, _ := connectors.Default.Sink("iceberg")
+	check(errors.Join(verbs.AddSource(topic.SourceSpec), verbs.AddSink(topic.SinkSpec), verbs.AddSink(iceberg)))
 	check(verbs.AddSource(&connectors.SourceSpec{Name: "captured", Plan: func(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 		c := captured{outside: o, link: l, in: in}
 		return &connectors.SourcePlan{Schema: in.Schema, Changes: in.Table, ReplaysAhead: in.Table, New: c.open,

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/millrace/millrace/internal/icebergtest"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -16,10 +17,11 @@ const outputDir = "out"
 
 type sink struct {
 	name, from string
-	connector  string // "file", "topic", "stdout" or "remote"
+	connector  string // "file", "topic", "stdout", "remote" or "iceberg"
 	target     string
-	settings   string // of a remote
-	suffix     string // of a topic: the column that chooses it, if any
+	settings   string              // of a remote
+	lake       *icebergtest.Server // of iceberg
+	suffix     string              // of a topic: the column that chooses it, if any
 	// addedBy and movedBy are the edits that add the sink and give it a new target; 0 if none does.
 	addedBy, movedBy int
 }
@@ -37,6 +39,8 @@ func (s sink) yaml() string {
 		target = "{}, format: json"
 	case "remote":
 		target = fmt.Sprintf("{table: %s, %s}", target, s.settings)
+	case "iceberg":
+		target = fmt.Sprintf("{table: lake.%s, create: true, roll: 100ms, %s}", target, s.lake.Options())
 	}
 	return fmt.Sprintf("  %s: {from: %s, %s: %s}\n", s.name, s.from, s.connector, target)
 }
@@ -61,6 +65,8 @@ func (s sink) messages(w *world) (all []message) {
 		return w.readTopic(s.target)
 	case "remote":
 		return w.database.read(s.target)
+	case "iceberg":
+		return s.icebergMessages(w)
 	case "stdout":
 		content = []byte(w.stdout.String())
 	case "file":
@@ -89,7 +95,7 @@ func (s sink) rowsExcept(w *world, r relation, outdated func(message, values) bo
 		if m.value != nil && decoder.Decode(&v) != nil {
 			violated("a sink is damaged", "%s holds %q", s.name, m.value)
 		}
-		if s.connector != "topic" && s.connector != "remote" {
+		if s.connector == "file" || s.connector == "stdout" {
 			m.key = v.format(r.key)
 		}
 		switch {
