@@ -69,7 +69,7 @@ func TestLibrdkafkaStartsDuringAnOutage(t *testing.T) {
 }
 
 func installLibrdkafka(t *testing.T) (dir string) {
-	return install.Once(t, "librdkafka", []string{"librdkafka/requirements.txt", "librdkafka/scenario.py", "librdkafka/outage.py"},
+	return install.Once(t, "librdkafka", []string{"librdkafka/requirements.txt", "librdkafka/scenario.py", "librdkafka/outage.py", "librdkafka/read.py"},
 		[]string{install.Need(t, "python3"), "-m", "venv", "venv"},
 		[]string{filepath.Join("venv", "bin", "pip"), "install", "--quiet", "-r", "requirements.txt"})
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 
@@ -20,12 +21,13 @@ import (
 type committed struct {
 	Partition
 	start, highWatermark int64
-	compacted            bool
+	compacted, tiered    bool
 }
 
 // StopAndCompare waits until all replicas are in sync, stops the nodes and runs `millrace log verify` on each.
 // It then compares the segment files of all replicas, internal topics included, from the log start offset to
-// the high watermark. Clients must have stopped, and retention must have nothing left to delete.
+// the high watermark. Clients must have stopped, and retention must have nothing left to delete. Of a tiered
+// partition it compares what every replica still has, and the first node also verifies the tier.
 func (c *Cluster) StopAndCompare() {
 	c.t.Helper()
 	partitions, size := c.stop(), 0
@@ -54,7 +56,11 @@ func (c *Cluster) stop() (partitions []committed) {
 	for _, n := range nodes {
 		n.process.awaitSuccess()
 		n.up.Store(false)
-		if _, err := output(n.ns, n.Program, "log", "verify", n.data()); err != nil {
+		args := []string{"log", "verify", n.data()}
+		if i := slices.Index(n.Flags, "--tier"); i >= 0 && n == nodes[0] {
+			args = append(args, n.Flags[i:i+2]...)
+		}
+		if _, err := output(n.ns, n.Program, args...); err != nil {
 			c.t.Error(err)
 		}
 	}
@@ -70,9 +76,10 @@ func (c *Cluster) listCommitted(admin *kadm.Client) (partitions []committed, err
 		if err := errors.Join(err1, err2, err3); err != nil {
 			return nil, fmt.Errorf("%v: %w", p, err)
 		}
-		partitions = append(partitions, committed{p, start, end, slices.ContainsFunc(configs[0].Configs, func(c kadm.Config) bool {
-			return c.Key == "cleanup.policy" && strings.Contains(c.MaybeValue(), "compact")
-		})})
+		has := func(key, value string) bool {
+			return slices.ContainsFunc(configs[0].Configs, func(c kadm.Config) bool { return c.Key == key && strings.Contains(c.MaybeValue(), value) })
+		}
+		partitions = append(partitions, committed{p, start, end, has("cleanup.policy", "compact"), has("remote.storage.enable", "true")})
 	}
 	return partitions, v.All(inSync)
 }
@@ -80,6 +87,17 @@ func (c *Cluster) listCommitted(admin *kadm.Client) (partitions []committed, err
 // PartitionDir returns the directory of the node's replica of a partition.
 func (n *Node) PartitionDir(p Partition) string {
 	return filepath.Join(n.Dir(), "topics", uuid(p.TopicID), fmt.Sprint(p.Index))
+}
+
+// FirstSegment returns the base offset of the oldest segment file of the node's replica, or -1 if it has none.
+func (n *Node) FirstSegment(p Partition) int64 {
+	files, _ := os.ReadDir(n.PartitionDir(p))
+	for _, f := range files {
+		if offset, err := strconv.ParseInt(strings.TrimSuffix(f.Name(), ".log"), 10, 64); err == nil {
+			return offset
+		}
+	}
+	return -1
 }
 
 // compare returns the size of a partition's replicas, and their first difference.
@@ -101,7 +119,9 @@ func (c *Cluster) compare(p committed) (size int, err error) {
 			}
 			logs[i] = append(logs[i], segment...)
 		}
-		size += len(logs[i])
+		if size += len(logs[i]); p.tiered {
+			p.start = max(p.start, c.Node(id).FirstSegment(p.Partition))
+		}
 	}
 	return size, p.compare(logs)
 }

@@ -75,7 +75,7 @@ func TestCompare(t *testing.T) {
 		{"an old value", true, "_ _ a=2 _ b=2", "_ a=1 _ _ b=2", `key "a" differs`},
 		{"a missed abort", true, "_ _ _ +b=1 commit", "_ +a=1 _ +b=1 commit", `key "a" differs`},
 	} {
-		p := committed{Partition{Replicas: []int32{1, 2, 3}}, 1, 5, c.compacted}
+		p := committed{Partition{Replicas: []int32{1, 2, 3}}, 1, 5, c.compacted, false}
 		if err := p.compare([][]byte{logOf(c.a), logOf(c.a), logOf(c.b)}); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: got %v, want %s", c.name, err, c.want)
 		}

@@ -175,8 +175,9 @@ func inSync(p Partition) bool { return p.Leader >= 0 && len(p.ISR) == len(p.Repl
 
 // Timestamps for ListOffset.
 const (
-	Latest   = -1
-	Earliest = -2
+	Latest        = -1
+	Earliest      = -2
+	EarliestLocal = -4
 )
 
 // ListOffset asks the partition's leader for an offset. It fails unless that node leads in p's epoch. It is

@@ -22,6 +22,7 @@ type run struct {
 	// connect are the options that lead a client to the node or the cluster.
 	connect []kgo.Opt
 	leaders *leaders // nil for a single node
+	tiered  bool     // reads may fail or stall with the store
 	// ctx ends when the clients should, and hurry some time after, when those that
 	// have not must have their requests cut off.
 	ctx, hurry context.Context

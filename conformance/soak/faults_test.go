@@ -18,7 +18,7 @@ func TestClusterSoak(t *testing.T) {
 	if testing.Short() {
 		t.Skip("most of a minute")
 	}
-	tr := startTrial(t, cluster.Options{}, "")
+	tr := startTrial(t, cluster.Options{Isolated: true}, "")
 	tr.killAndRestart("the controller", tr.Controller())
 	tr.killAndRestart("a leader", tr.Leader("exact", 0))
 	if err := tr.CanCut(); err != nil {
@@ -73,7 +73,7 @@ func TestFaults(t *testing.T) {
 		{name: "pipeline-node", inject: pipelineOnNodes},
 	} {
 		t.Run(f.name, func(t *testing.T) {
-			o := cluster.Options{Disks: f.disks}
+			o := cluster.Options{Isolated: true, Disks: f.disks}
 			if f.clock {
 				o.Program = cluster.BuildWithClock(t)
 			}

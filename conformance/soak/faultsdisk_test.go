@@ -171,6 +171,12 @@ func (tr *trial) expectRefusal(n *cluster.Node, pattern string) {
 func (tr *trial) replace(n *cluster.Node) {
 	tr.t.Helper()
 	tr.awaitWithout(n)
+	tr.rejoin(n)
+}
+
+// rejoin wipes a stopped node, joins it under a new id and retires the old one.
+func (tr *trial) rejoin(n *cluster.Node) {
+	tr.t.Helper()
 	tr.fault("replace %v", n)
 	old := n.ID()
 	n.Wipe()

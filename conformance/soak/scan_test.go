@@ -107,7 +107,7 @@ func (a *actor) cover(ctx context.Context, cl *kgo.Client, s scan, e *scanned) e
 		if at >= end || s.most > 0 && len(e.Seen) > s.most {
 			return nil
 		}
-		if empty > emptyFetches {
+		if empty > emptyFetches && !a.tiered {
 			return fmt.Errorf("nothing comes at %d, and the log ends at %d", at, end)
 		}
 	}
@@ -146,7 +146,7 @@ func (a *actor) fetch(ctx context.Context, cl *kgo.Client, s scan, id [16]byte, 
 		}
 		p := &resp.Topics[0].Partitions[0]
 		if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-			if kerr.IsRetriable(err) && ctx.Err() == nil && !errors.Is(err, kerr.OffsetOutOfRange) && !errors.Is(err, kerr.KafkaStorageError) {
+			if kerr.IsRetriable(err) && ctx.Err() == nil && !errors.Is(err, kerr.OffsetOutOfRange) && (a.tiered || !errors.Is(err, kerr.KafkaStorageError)) {
 				time.Sleep(20 * time.Millisecond)
 				continue
 			}

@@ -41,11 +41,11 @@ type trial struct {
 // startTrial returns once all clients are at work. An empty sync policy means that of -soak.sync.
 func startTrial(t *testing.T, o cluster.Options, policy string) *trial {
 	seed, policy := testseed.Get(t), cmp.Or(policy, *syncFlag)
-	o.Isolated, o.Program, o.Flags = true, cmp.Or(o.Program, *programFlag), append([]string{"--sync", policy}, nodeFlags...)
+	o.Program, o.Flags = cmp.Or(o.Program, *programFlag), slices.Concat([]string{"--sync", policy}, nodeFlags, o.Flags)
 	c := cluster.Start(t, o)
 	h := newHistory(seed, policy)
 	t.Logf("-soak.sync=%s; the history begins at %s", policy, h.began.UTC().Format("15:04:05.000"))
-	r := &run{h: h, seed: seed, slow: *paceFlag, leaders: &leaders{cluster: c, h: h}}
+	r := &run{h: h, seed: seed, slow: *paceFlag, tiered: slices.Contains(o.Flags, "--tier"), leaders: &leaders{cluster: c, h: h}}
 	// With franz-go's defaults, a client waits 20 s for a machine that has gone silent, and retries
 	// AddPartitionsToTxn there until it refreshes its metadata, every 5 minutes.
 	r.connect = []kgo.Opt{
