@@ -50,7 +50,7 @@ func runAll(t *testing.T, wanted []scenario) *report {
 		all.Results, all.Latencies = append(all.Results, p.Results...), append(all.Latencies, p.Latencies...)
 		all.Rounds, all.Footprints = append(all.Rounds, p.Rounds...), append(all.Footprints, p.Footprints...)
 		all.Restarts, all.Steps = append(all.Restarts, p.Restarts...), append(all.Steps, p.Steps...)
-		all.Idle = append(all.Idle, p.Idle...)
+		all.Idle, all.Figures = append(all.Idle, p.Idle...), append(all.Figures, p.Figures...)
 	}
 	return all
 }

@@ -35,6 +35,9 @@ const (
 	childJoinEnv   = "MILLRACE_BENCH_JOIN"
 )
 
+// addTier gives a child the tier that its environment names. tier.go sets it.
+var addTier = func(*log.Options) {}
+
 // childReply is one line of the child's output: first its address, then one reply per command.
 type childReply struct {
 	Addr       string        `json:"addr,omitempty"`
@@ -58,10 +61,12 @@ func child(dir string) error {
 	defer ballast.Load(ballast.Size)()
 	slog.SetLogLoggerLevel(slog.LevelError) // joins and fail-overs are expected
 	ctx := context.Background()
-	node, err := log.Open(ctx, log.Options{
+	o := log.Options{
 		DataDir: dir, Sync: log.Sync(os.Getenv(childSyncEnv)),
 		Cluster: log.ClusterOptions{Listen: os.Getenv(childListenEnv), Join: os.Getenv(childJoinEnv)},
-	})
+	}
+	addTier(&o)
+	node, err := log.Open(ctx, o)
 	if err != nil {
 		return err
 	}

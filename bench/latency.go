@@ -115,12 +115,17 @@ func (b *fixture) latency(ctx context.Context, addr, side, in, out string, n int
 			left--
 		}
 	}
-	took = took[n/10:]
+	b.addLatency(side, took[n/10:], latencyRate)
+	return <-sent
+}
+
+// addLatency reports the percentiles of took, and returns the 99th.
+func (b *fixture) addLatency(side string, took []time.Duration, perSecond int) time.Duration {
 	slices.Sort(took)
 	at := func(q float64) time.Duration { return took[int(q*float64(len(took)-1))].Round(10 * time.Microsecond) }
 	b.report.Latencies = append(b.report.Latencies, latency{
-		Scenario: b.scenario, Side: side, Events: len(took), PerSecond: latencyRate,
+		Scenario: b.scenario, Side: side, Events: len(took), PerSecond: perSecond,
 		P50: at(0.5), P99: at(0.99), P999: at(0.999), Max: at(1),
 	})
-	return <-sent
+	return at(0.99)
 }

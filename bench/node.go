@@ -143,12 +143,16 @@ func (t *target) command(line string) error {
 	return err
 }
 
-// create creates the load's topic.
-func (t *target) create(partitions int) error {
+// create creates the load's topic, with configs of the form key=value.
+func (t *target) create(partitions int, configs ...string) error {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version, req.TimeoutMillis = 5, 60_000
 	rt := kmsg.NewCreateTopicsRequestTopic()
 	rt.Topic, rt.NumPartitions, rt.ReplicationFactor = t.topic, int32(partitions), 1
+	for _, c := range configs {
+		key, value, _ := strings.Cut(c, "=")
+		rt.Configs = append(rt.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
+	}
 	req.Topics = append(req.Topics, rt)
 	_, err := t.wire.ask(req)
 	return err

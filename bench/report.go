@@ -32,8 +32,16 @@ type report struct {
 	Growth      []growth     `json:"growth,omitempty"`
 	Idle        []idleCost   `json:"idle_workers,omitempty"`
 	Folders     []folderCost `json:"idle_folders,omitempty"`
+	Figures     []figure     `json:"figures,omitempty"`
 
 	steal stealClock
+}
+
+// figure is a number that a scenario derives from its measurements.
+type figure struct {
+	Scenario string  `json:"scenario"`
+	What     string  `json:"what"`
+	Value    float64 `json:"value"`
 }
 
 // result is one side of a comparison, with an element per timed run.
@@ -92,6 +100,9 @@ func (r *report) print(w io.Writer) {
 	printFolderCosts(w, r.Folders)
 	printRestarts(w, r.Restarts)
 	printSteps(w, r.Steps)
+	for _, f := range r.Figures {
+		fmt.Fprintf(w, "%-12s %8.2f  %s\n", f.Scenario, f.Value, f.What)
+	}
 	fmt.Fprintln(w)
 }
 

@@ -1,0 +1,16 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
+)
+
+// TestTier is TestRun for the scenarios that wait for uploads.
+func TestTier(t *testing.T) {
+	testseed.Long(t)
+	t.Parallel()
+	if rep := runAll(t, tierScenarios); len(rep.Figures) != 11 {
+		t.Errorf("%d figures, want 11: %v", len(rep.Figures), rep.Figures)
+	}
+}
