@@ -84,6 +84,30 @@ func TestTierEvictsNothingThatTheStoreHasForgotten(t *testing.T) {
 	})
 }
 
+// The index is made from headers that no checksum has vouched for yet.
+func TestTierUploadsNoDamagedBatch(t *testing.T) {
+	for field, at := range map[string]int64{"offset": 7, "length": 11, "checksum": 18, "timestamp": 40, "value": 200} {
+		for segment, records := range map[string]int{"active": 2, "sealed": 4} {
+			t.Run(field+" in the "+segment+" segment", func(t *testing.T) {
+				onTierNode(t, tiering, func(n *tierNode) {
+					n.write(records)
+					f, err := n.disk.OpenWrite("data/topics/" + storage.TopicPartition{TopicID: n.leader().TopicID()}.String() + "/00000000000000000000.log")
+					n.must(err)
+					_, err = f.WriteAt([]byte{1}, at)
+					n.must(errors.Join(err, f.Close()))
+					n.pass(10)
+					n.equal("objects", n.store.keys(), "[]")
+					n.mentions(n.faults(), "a/0 is not uploaded")
+					n.trim(2)
+					n.write(1)
+					n.evict()
+					n.reads(2, offsetsBetween(2, int64(records)+1), nil)
+				})
+			})
+		}
+	}
+}
+
 func TestTierDeletesFromAFullStore(t *testing.T) {
 	onTierNode(t, tiering, func(n *tierNode) {
 		n.write(6)

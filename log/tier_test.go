@@ -104,6 +104,18 @@ func TestTierSendsABatchBeyondTheLimitsOfAFetch(t *testing.T) {
 	})
 }
 
+func TestTierTakesAnObjectOfSeveralBlocks(t *testing.T) {
+	rng := seeded(t)
+	onTierNode(t, "remote.storage.enable=true local.retention.ms=1", func(n *tierNode) {
+		for n.leader().Size() < 5<<20 {
+			n.append(paddedBatch(record.Plain(), strings.Repeat("k", rng.IntN(512<<rng.IntN(11))), time.Now().UnixMilli()))
+		}
+		n.evict()
+		n.equal("objects", len(n.store.keys()), 1)
+		n.reads(0, offsetsBetween(0, n.leader().LogEnd()), nil)
+	})
+}
+
 func TestTierSearchesByTime(t *testing.T) {
 	rng := seeded(t)
 	onTierNode(t, tiering, func(n *tierNode) {

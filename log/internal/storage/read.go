@@ -253,6 +253,10 @@ func (v *view) read(alloc Allocator, offset int64, maxBytes int, upTo int64) (da
 	if end == start {
 		return nil, nil, offset, nil
 	}
+	if h, ok := alloc.(headersOnly); ok {
+		data, err = v.appendHeaders(h.dst, w, start, end)
+		return data, nil, offset, err
+	}
 	if s, ok := alloc.(Streamer); ok && s.Streams(int(end-start)) {
 		if unread = v.streamed(w, start, end); unread != nil {
 			return nil, unread, offset, nil

@@ -36,7 +36,7 @@ const (
 	blockCacheBytes = 64 << 20
 	// indexCacheBytes holds the indexes of some thousand objects.
 	indexCacheBytes = 8 << 20
-	// uploaders is how many partitions upload or delete at once. Each holds one block.
+	// uploaders is how many partitions upload or delete at once.
 	uploaders = 4
 )
 

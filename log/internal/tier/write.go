@@ -2,23 +2,21 @@ package tier
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
 	"math/rand/v2"
+	"slices"
 
-	"github.com/millrace/millrace/internal/buffers"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
-var errLogChanged = errors.New("the log changed during the upload")
-
 // draft is an object that is ready to be uploaded. Its name, size and checksum must be known
-// beforehand. So the log is read twice, which is cheap in the page cache, and no object is held in memory.
+// beforehand, and no object is held in memory. So they are derived from the headers of the batches, and
+// the records are read only once, by the body. If they match that checksum, they match their own too.
 type draft struct {
 	Object
 	log     *storage.Log
@@ -44,33 +42,19 @@ func newDraft(log *storage.Log, topic string, s *meta.TierState, maxBytes, upTo 
 	return d, nil
 }
 
-func (d *draft) addBlocks(maxBytes, upTo int64) error {
-	var buf buffer
-	defer buf.release()
+func (d *draft) addBlocks(maxBytes, upTo int64) (err error) {
+	var headers []byte
 	times := segment.Info{MaxMs: -1}
 	for k := (block{}); d.To < upTo && d.Size < maxBytes; {
-		batches, _, err := d.log.ReadInto(&buf, d.To, int(min(blockBytes, maxBytes-d.Size)), upTo)
-		if err != nil {
+		if headers, err = d.log.AppendHeaders(headers[:0], d.To, int(min(blockBytes, maxBytes-d.Size)), upTo); err != nil {
 			return err
 		}
-		if len(batches) == 0 { // compaction has left nothing
+		if len(headers) == 0 { // compaction has left nothing
 			d.To = upTo
 			break
 		}
-		if d.Size > 0 && d.Size+int64(len(batches)) > maxBytes {
+		if k = k.successor(headers); d.Size > 0 && k.end > maxBytes {
 			break
-		}
-		k = block{end: k.end + int64(len(batches)), maxMs: -1, crc: k.crc}
-		for len(batches) > 0 {
-			h, err := record.ParseHeader(batches)
-			if err != nil || record.Checksum(batches[:h.Size()]) != h.CRC { // storage trusts what it has just written
-				d.log.Suspect(d.To, upTo)
-				return fmt.Errorf("a batch after offset %d is damaged on the disk", d.To)
-			}
-			if h.Count > 0 {
-				k.maxMs = max(k.maxMs, h.MaxTimestamp)
-			}
-			k.next, k.crc, batches = h.LastOffset()+1, crc32.Update(k.crc, segment.Castagnoli, batches[:h.Size()]), batches[h.Size():]
 		}
 		d.index.blocks = append(d.index.blocks, k)
 		d.To, d.Size, times.MaxMs = k.next, k.end, max(times.MaxMs, k.maxMs)
@@ -80,84 +64,40 @@ func (d *draft) addBlocks(maxBytes, upTo int64) error {
 	return nil
 }
 
+// successor returns the next block, whose batches have these headers.
+func (k block) successor(headers []byte) block {
+	k.maxMs = -1
+	for header := range slices.Chunk(headers, record.HeaderSize) {
+		h, _ := record.ParseHeader(header) // storage has checked it
+		if h.Count > 0 {
+			k.maxMs = max(k.maxMs, h.MaxTimestamp)
+		}
+		k.crc = crc32.Update(k.crc, segment.Castagnoli, header[:record.ChecksumFrom])
+		k.crc = combineCRC(k.crc, h.CRC, h.Size()-record.ChecksumFrom)
+		k.next, k.end = h.LastOffset()+1, k.end+int64(h.Size())
+	}
+	return k
+}
+
+var zeros [16 << 10]byte
+
+// combineCRC returns the CRC-32C of two texts in a row from their own. A CRC is linear, so the first
+// contributes what it would before zeros. The complements undo those of crc32.Update.
+func combineCRC(first, second uint32, secondBytes int) uint32 {
+	for ; secondBytes > 0; secondBytes -= len(zeros) {
+		first = ^crc32.Update(^first, segment.Castagnoli, zeros[:min(secondBytes, len(zeros))])
+	}
+	return first ^ second
+}
+
 // upload writes the object, and reads its index back: a store may confirm what it has not kept.
 func (d *draft) upload(ctx context.Context, f folder) error {
 	crc := crc32.Update(d.index.before(len(d.index.blocks)).crc, segment.Castagnoli, d.trailer)
-	if err := f.store.put(ctx, f.key(d.Object), d.Size, crc, func() io.Reader { return &body{d: d} }); err != nil {
+	if err := f.store.put(ctx, f.key(d.Object), d.Size, crc, func() io.Reader { return &body{d: d, offset: d.From} }); err != nil {
 		return err
 	}
 	if _, err := f.readIndex(ctx, d.Object); err != nil {
 		return fmt.Errorf("read %s back: %w", f.store.name(f.key(d.Object)), err)
 	}
 	return nil
-}
-
-// body reads the bytes of a draft.
-type body struct {
-	d    *draft
-	next int // block; the trailer follows the last
-	buf  buffer
-	rest []byte
-}
-
-// fill refills rest if it is empty.
-func (b *body) fill() error {
-	switch x, i := &b.d.index, b.next; {
-	case len(b.rest) > 0:
-		return nil
-	case i > len(x.blocks):
-		return io.EOF
-	case i == len(x.blocks):
-		b.buf.release()
-		b.rest = b.d.trailer
-	default:
-		batches, _, err := b.d.log.ReadInto(&b.buf, max(x.before(i).next, b.d.From), x.size(i), x.blocks[i].next)
-		if err != nil {
-			return err
-		}
-		if !x.matches(i, batches) {
-			return errLogChanged
-		}
-		b.rest = batches
-	}
-	b.next++
-	return nil
-}
-
-func (b *body) Read(p []byte) (int, error) {
-	err := b.fill()
-	n := copy(p, b.rest)
-	b.rest = b.rest[n:]
-	return n, err
-}
-
-// WriteTo saves a copy.
-func (b *body) WriteTo(w io.Writer) (total int64, err error) {
-	for {
-		if err := b.fill(); err == io.EOF {
-			return total, nil
-		} else if err != nil {
-			return total, err
-		}
-		n, err := w.Write(b.rest)
-		if total, b.rest = total+int64(n), b.rest[n:]; err != nil {
-			return total, err
-		}
-	}
-}
-
-// buffer is a storage.Allocator whose reads share one pooled buffer.
-type buffer []byte
-
-func (b *buffer) Buffer(size int) []byte {
-	if cap(*b) < size {
-		b.release()
-		*b = buffers.Get(size)
-	}
-	return (*b)[:size]
-}
-
-func (b *buffer) release() {
-	buffers.Put(*b, false)
-	*b = nil
 }
