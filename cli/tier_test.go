@@ -69,6 +69,10 @@ func TestOutageOfTheTier(t *testing.T) {
 		t.Errorf("/readyz: %d %s", status, body)
 	}
 
+	reader := start(t, n.args("consume clicks")...)
+	reader.until(t, "cannot read from its disk or tier")
+	reader.stop(t)
+
 	// The last remedy for a disk that fills needs no store.
 	millrace(t, "second\n", n.args("produce clicks")...).want(t, 0)
 	millrace(t, "", n.args("topic trim clicks:0 --before 2")...).want(t, 0)

@@ -223,6 +223,9 @@ func (c *Cursor) accept(a *kmsg.FetchResponseTopicPartition, received int, got *
 	switch {
 	case a.ErrorCode == kerr.OffsetOutOfRange.Code:
 		c.fail(&OffsetOutOfRangeError{Partition: c.Partition, Offset: c.next, LogStart: a.LogStartOffset, End: a.HighWatermark})
+	case a.ErrorCode == kerr.KafkaStorageError.Code:
+		c.forgetLeader()
+		c.warnUnreadable()
 	case retriable(a.ErrorCode):
 		c.forgetLeader()
 	case a.ErrorCode != 0:
@@ -238,6 +241,16 @@ func (c *Cursor) accept(a *kmsg.FetchResponseTopicPartition, received int, got *
 		if len(got.Batches) > 0 || got.Next > c.next || len(a.RecordBatches) == 0 {
 			c.push(got)
 		}
+	}
+}
+
+// warnUnreadable reports a storage error that lasts; f.mu is held. The leader answers all other
+// requests meanwhile, so nothing else explains why the reader waits.
+func (c *Cursor) warnUnreadable() {
+	if c.retries.n >= warnAfter && time.Since(c.f.warnedAt) > warnInterval {
+		c.f.warnedAt = time.Now()
+		c.f.c.logger.Warn("the broker cannot read from its disk or tier, still trying: see millrace cluster info, or the broker's log messages",
+			"partition", c.Partition.String(), "offset", c.next)
 	}
 }
 

@@ -27,7 +27,7 @@ const (
 	headerBytes = 128
 )
 
-var errStalled = errors.New("the leader does not answer")
+var errStalled = errors.New("the leader does not answer, or cannot read its disk or tier")
 
 // scan reads lanes in rounds, one window each, until no lane can improve the page.
 type scan struct {
