@@ -38,6 +38,8 @@ type Wording struct {
 	Credentials, Region string // what stands before the setting's value, such as "region: "
 	// The remedies for missing keys, a certificate that does not verify, and an object above the store's limit.
 	NoKeys, Untrusted, TooLarge string
+	// Unreachable, if set, is the remedy for a request that gets no answer.
+	Unreachable string
 }
 
 // ParseURL splits s3://BUCKET/KEY. It takes the key as it is written, as Amazon's tools do: ? and % are characters.

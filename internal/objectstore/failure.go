@@ -64,9 +64,9 @@ func (b *Bucket) failure(ctx context.Context, c *connection, err error, action s
 	case untrusted:
 		return &connectors.SetupError{Problem: withoutURL(err).Error(), Fix: b.access.Wording.Untrusted}
 	case u != nil && strings.Contains(u.Err.Error(), u.URL):
-		return connectors.Transient(errors.New("the store closed the connection"))
+		return b.unreachable("the store closed the connection")
 	case r.StatusCode == 0:
-		return connectors.Transient(errors.New(withoutURL(err).Error())) // only the text: a role's missing token file is no missing object
+		return b.unreachable(withoutURL(err).Error()) // only the text: a role's missing token file is no missing object
 	case r.Code == "ExpiredToken" || r.Code == "TokenRefreshRequired":
 		c.credentials.Expire() // a role or a file may have newer ones
 	}
@@ -75,6 +75,13 @@ func (b *Bucket) failure(ctx context.Context, c *connection, err error, action s
 		return connectors.Transient(errors.New(problem))
 	}
 	return refusal{&connectors.SetupError{Problem: problem, Fix: b.remedy(r, action)}, r.Code}
+}
+
+func (b *Bucket) unreachable(problem string) error {
+	if remedy := b.access.Wording.Unreachable; remedy != "" {
+		problem += "; " + remedy
+	}
+	return connectors.Transient(errors.New(problem))
 }
 
 func isPassing(r minio.ErrorResponse) bool {

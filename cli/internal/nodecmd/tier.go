@@ -23,6 +23,7 @@ var tierWording = objectstore.Wording{
 	NoKeys:      "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or pass --tier-credentials role on AWS",
 	Untrusted:   "use the certificate's name in AWS_ENDPOINT_URL, and add its authority to the system's, or on Linux name it in SSL_CERT_FILE",
 	TooLarge:    "raise the store's limit on the size of an object to 256 MiB",
+	Unreachable: "check the store, the network and AWS_ENDPOINT_URL",
 }
 
 // TierFlags names the store of tiered topics.
