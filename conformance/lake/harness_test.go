@@ -3,9 +3,7 @@
 package lake
 
 import (
-	"encoding/json"
 	"fmt"
-	"os"
 	"os/exec"
 	"testing"
 
@@ -17,37 +15,18 @@ func TestMain(m *testing.M) { rig.Main(m) }
 
 // peers is a process of peers.py.
 type peers struct {
-	t   *testing.T
-	in  *json.Encoder
-	out *json.Decoder
+	t      *testing.T
+	script *rig.Script
 }
 
 func startPeers(t *testing.T) *peers {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), install.Python(t), "peers.py")
-	cmd.Stderr = os.Stderr
-	in, _ := cmd.StdinPipe()
-	out, _ := cmd.StdoutPipe()
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = cmd.Wait() })
-	return &peers{t, json.NewEncoder(in), json.NewDecoder(out)}
+	return &peers{t, rig.StartScript(t, exec.Command(install.Python(t), "peers.py"))}
 }
 
 func (p *peers) try(call ...string) (string, error) {
 	p.t.Helper()
-	var answer struct{ Result, Error string }
-	if err := p.in.Encode(call); err != nil {
-		p.t.Fatal(err)
-	}
-	if err := p.out.Decode(&answer); err != nil {
-		p.t.Fatalf("%q: %v", call, err)
-	}
-	if answer.Error != "" {
-		return "", fmt.Errorf("%q: %s", call, answer.Error)
-	}
-	return answer.Result, nil
+	return p.script.Try(p.t, call...)
 }
 
 func (p *peers) must(call ...string) string {

@@ -61,6 +61,19 @@ func StartMinIO(t testing.TB) *Store {
 // StartSeaweedFS starts SeaweedFS, and waits until it takes writes.
 func StartSeaweedFS(t testing.TB) *Store {
 	t.Helper()
+	return startSeaweedFS(t)
+}
+
+// StartSeaweedCatalog is StartSeaweedFS with the policy without which its Iceberg catalog accepts a wrong signature.
+func StartSeaweedCatalog(t testing.TB) *Store {
+	t.Helper()
+	s := startSeaweedFS(t, "-s3.iam.config="+WriteFile(t, "iam.json", `{"policy": {"defaultEffect": "Deny"}}`))
+	AwaitPort(t, s.Catalog)
+	return s
+}
+
+func startSeaweedFS(t testing.TB, flags ...string) *Store {
+	t.Helper()
 	program := filepath.Join(install.Conda(t, "seaweedfs"), "bin", "weed")
 	dir, port, catalog := t.TempDir(), FreePort(t), FreePort(t)
 	args := []string{"server", "-dir=" + dir, "-ip=127.0.0.1", "-master.telemetry=false", "-master.volumeSizeLimitMB=64", "-volume.max=100",
@@ -69,7 +82,7 @@ func StartSeaweedFS(t testing.TB) *Store {
 		args = append(args, "-"+flag+"="+FreePort(t))
 	}
 	s := &Store{Address: "127.0.0.1:" + port, Catalog: "127.0.0.1:" + catalog}
-	s.start(t, dir, program, args...)
+	s.start(t, dir, program, append(args, flags...)...)
 	return s
 }
 
