@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
-	"github.com/millrace/millrace/operators/spec"
 )
 
 // generatedVersion is the first that can publish generated columns.
@@ -38,7 +37,7 @@ func (c *config) checkNow(ctx context.Context, env connectors.Env) error {
 	}
 	faults := c.faults(f)
 	if c.publication == "" && f.publication != nil && (!f.Owned || !f.MayCreate) {
-		warn(env, "a run without --data or --brokers fails, because the user may not create its temporary publication; set publication: %s", f.publicationName)
+		capture.Warn(env, "a run without --data or --brokers fails, because the user may not create its temporary publication; set publication: %s", f.publicationName)
 	}
 	if faults == nil {
 		c.warnOfPartitions(env, f, nil)
@@ -89,7 +88,7 @@ func (s *source) inspectUnread(ctx context.Context, conn *pg.Conn) (*facts, erro
 type checker struct {
 	*config
 	*facts
-	found []error
+	capture.Faults
 }
 
 // faults returns a SetupError for each fault, joined.
@@ -102,26 +101,22 @@ func (c *config) faults(f *facts) error {
 		k.checkIdentity()
 		k.checkPublication()
 	}
-	return errors.Join(k.found...)
-}
-
-func (k *checker) add(fix, format string, args ...any) {
-	k.found = append(k.found, fault(fmt.Sprintf(format, args...), fix))
+	return errors.Join(k.Faults...)
 }
 
 func (k *checker) checkServer() {
 	if k.Standby {
-		k.add("name the primary in the url", "the server is a standby")
+		k.Add("name the primary in the url", "the server is a standby")
 	}
 	if k.WALLevel != "logical" {
-		k.add("run this and restart the server: ALTER SYSTEM SET wal_level = logical;", "the server's wal_level is %s", k.WALLevel)
+		k.Add("run this and restart the server: ALTER SYSTEM SET wal_level = logical;", "the server's wal_level is %s", k.WALLevel)
 	}
 	switch slot := k.facts.slot; {
 	case slot == nil && k.FreeSlots < 1:
-		k.add(fmt.Sprint("drop one that is unused, or run this and restart the server: ALTER SYSTEM SET max_replication_slots = ", k.Slots+10, ";"),
+		k.Add(fmt.Sprint("drop one that is unused, or run this and restart the server: ALTER SYSTEM SET max_replication_slots = ", k.Slots+10, ";"),
 			"all %d replication slots of the server are taken", k.Slots)
 	case slot != nil && !slot.Usable:
-		k.add("set slot to another name", "the replication slot %s is for another database, or not for pgoutput", k.slotName)
+		k.Add("set slot to another name", "the replication slot %s is for another database, or not for pgoutput", k.slotName)
 	}
 }
 
@@ -129,83 +124,75 @@ func (k *checker) checkServer() {
 func (k *checker) checkTable() bool {
 	switch {
 	case k.table == nil || len(k.Relations) == 0:
-		k.add("create it, or correct the option table", "the database has no table %v", k.Table)
+		k.Add("create it, or correct the option table", "the database has no table %v", k.Table)
 		return false
 	case k.table.Kind != 'r' && k.table.Kind != 'p':
-		k.add("read its underlying tables", "%v is not a table, so it has no changes", k.Table)
+		k.Add("read its underlying tables", "%v is not a table, so it has no changes", k.Table)
 		return false
 	}
 	for _, m := range k.Relations {
 		if m.Kind == "f" {
-			k.add("read the other partitions, each with a source of its own", "the partition %s is a foreign table, which has no changes", m.Name)
+			k.Add("read the other partitions, each with a source of its own", "the partition %s is a foreign table, which has no changes", m.Name)
 		} else if !m.Logged {
-			k.add("ALTER TABLE "+m.Name+" SET LOGGED;", "%s is unlogged, so it has no changes", m.Name)
+			k.Add("ALTER TABLE "+m.Name+" SET LOGGED;", "%s is unlogged, so it has no changes", m.Name)
 		}
 	}
 	if len(k.Heirs) > 0 && !k.only {
-		k.add("set only: true, and read each of those tables with a source of its own",
-			"the source would omit the rows of the tables that inherit from %v: %s", k.Table, shortList(k.Heirs))
+		k.Add("set only: true, and read each of those tables with a source of its own",
+			"the source would omit the rows of the tables that inherit from %v: %s", k.Table, capture.ShortList(k.Heirs))
 	}
-	if !k.MayUseSchema && (k.snapshot || k.facts.publication == nil && k.config.publication == "") {
-		k.add("GRANT USAGE ON SCHEMA "+pg.Ident(k.Table.Schema)+" TO "+pg.Ident(k.User)+";", "the user may not use the schema of %v", k.Table)
+	if !k.MayUseSchema && (k.Snapshot || k.facts.publication == nil && k.config.publication == "") {
+		k.Add("GRANT USAGE ON SCHEMA "+pg.Ident(k.Table.Schema)+" TO "+pg.Ident(k.User)+";", "the user may not use the schema of %v", k.Table)
 	}
-	if !k.snapshot {
+	if !k.Snapshot {
 		return true
 	}
-	read := k.columns(k.table.Key...)
+	read := k.ColumnNames(k.table.Key...)
 	if k.table.Key == nil {
 		read = append(read, "ctid", "xmin", "tableoid") // see unkeyedSnapshot
 	}
 	if slices.ContainsFunc(read, func(name string) bool { return slices.Contains(k.Unreadable, name) }) {
-		k.add("GRANT SELECT ON "+k.Table.SQL()+" TO "+pg.Ident(k.User)+";", "the user may not read %v", k.Table)
+		k.Add("GRANT SELECT ON "+k.Table.SQL()+" TO "+pg.Ident(k.User)+";", "the user may not read %v", k.Table)
 	}
 	if k.Hidden {
-		k.add("ALTER ROLE "+pg.Ident(k.User)+" BYPASSRLS;", "row security may hide rows of %v from the snapshot", k.Table)
+		k.Add("ALTER ROLE "+pg.Ident(k.User)+" BYPASSRLS;", "row security may hide rows of %v from the snapshot", k.Table)
 	}
 	return true
 }
 
-// shortList joins up to maxListed names of tables, for a message.
-func shortList(names []string) string {
-	if len(names) > maxListed {
-		return strings.Join(names[:maxListed], ", ") + ", …"
-	}
-	return strings.Join(names, ", ")
-}
-
 func (k *checker) checkColumns() {
-	for i, name := range k.columns(k.rowKey(k.facts)...) {
+	for i, name := range k.ColumnNames(k.rowKey(k.facts)...) {
 		switch column := k.table.Column(name); {
 		case column == nil:
 			var names []string
 			for _, c := range k.table.Columns {
 				names = append(names, c.Name)
 			}
-			k.add(cmp.Or(spec.DidYouMean(name, names), "its columns are "+strings.Join(names, ", ")), "%v has no column %s", k.Table, name)
+			k.AddUnknownColumn(k.Table, name, names)
 		case !k.sends(*column):
-			k.add("leave it out of the schema, and compute it in the pipeline", "the server does not send the generated column %s", name)
-		case i < len(k.schema.Columns) && !fits(*column, k.schema.Columns[i].Type):
-			k.add("declare it "+naturalType(*column).String(), "the column %s is %s, which cannot be read as %s", name, column.TypeName, k.schema.Columns[i].Type.Values())
+			k.Add("leave it out of the schema, and compute it in the pipeline", "the server does not send the generated column %s", name)
+		case i < len(k.Schema.Columns) && !fits(*column, k.Schema.Columns[i].Type):
+			k.Add("declare it "+naturalType(*column).String(), "the column %s is %s, which cannot be read as %s", name, column.TypeName, k.Schema.Columns[i].Type.Values())
 		}
 	}
 }
 
 func (k *checker) checkKey() {
 	switch primary := k.table.Key; {
-	case k.mode != asTable, primary == nil && !k.snapshot:
+	case k.Mode != capture.AsTable, primary == nil && !k.Snapshot:
 	case primary == nil:
-		k.add("set snapshot: false, or run: ALTER TABLE "+k.Table.SQL()+" ADD PRIMARY KEY ("+pg.Idents(k.key)+");",
+		k.Add("set snapshot: false, or run: ALTER TABLE "+k.Table.SQL()+" ADD PRIMARY KEY ("+pg.Idents(k.Key)+");",
 			"%v has no primary key, and no unique index on the source's key with NOT NULL columns; the snapshot of a table needs one", k.Table)
 	case !k.isKey(primary):
-		k.add("set table: {key: ["+strings.Join(primary, ", ")+"]}", "the source's key is not the primary key of %v", k.Table)
+		k.Add("set table: {key: ["+strings.Join(primary, ", ")+"]}", "the source's key is not the primary key of %v", k.Table)
 	case k.DeferrableKey:
-		k.add("recreate it without DEFERRABLE, or read a stream with changes: all", "the primary key of %v is deferrable, so two rows can have one key for a while", k.Table)
+		k.Add("recreate it without DEFERRABLE, or read a stream with changes: all", "the primary key of %v is deferrable, so two rows can have one key for a while", k.Table)
 	}
 }
 
 // isKey reports whether columns are those of the table's declared key, in any order.
 func (c *config) isKey(columns []string) bool {
-	return len(columns) == len(c.key) && containsAll(columns, c.key)
+	return len(columns) == len(c.Key) && containsAll(columns, c.Key)
 }
 
 func containsAll(all, some []string) bool {
@@ -215,14 +202,14 @@ func containsAll(all, some []string) bool {
 // checkIdentity makes sure that updates and deletes come with the old values that the source needs. It also
 // protects the application, whose updates fail once a table without a valid replica identity is published.
 func (k *checker) checkIdentity() {
-	if k.mode == insertsOnly {
+	if k.Mode == capture.InsertsOnly {
 		return
 	}
 	var why string
 	var statements []string
 	for _, m := range k.Relations {
 		if m.Full && len(k.Virtual) > 0 {
-			k.add("read only its inserts, or make the column STORED", "%s has REPLICA IDENTITY FULL and the virtual column %s, so publishing it would make its updates fail", m.Name, k.Virtual[0])
+			k.Add("read only its inserts, or make the column STORED", "%s has REPLICA IDENTITY FULL and the virtual column %s, so publishing it would make its updates fail", m.Name, k.Virtual[0])
 			return
 		}
 		if reason := k.needsFull(m); reason != "" && !m.Full && !k.isLatePartition(m) {
@@ -239,7 +226,7 @@ func (k *checker) checkIdentity() {
 	case len(k.Narrow) > 0:
 		fix = "first make the publication " + strings.Join(k.Narrow, ", ") + " publish all columns, or the table's updates will fail; then run: " + fix
 	}
-	k.add(fix, "%v needs REPLICA IDENTITY FULL, because %s", k.Table, why)
+	k.Add(fix, "%v needs REPLICA IDENTITY FULL, because %s", k.Table, why)
 }
 
 func (m relation) fullSQL() string { return "ALTER TABLE " + m.Name + " REPLICA IDENTITY FULL;" }
@@ -254,10 +241,10 @@ func (k *checker) needsFull(m relation) string {
 	if !k.identifiesRows(m) {
 		return "its replica identity does not include a key"
 	}
-	for _, name := range k.columns() {
+	for _, name := range k.ColumnNames() {
 		switch column := k.table.Column(name); {
 		case column == nil || slices.Contains(m.Identity, name):
-		case k.mode == allChanges:
+		case k.Mode == capture.AllChanges:
 			return "a delete would lack the column " + name
 		case m.Toast && canBeLarge(*column) && !k.waiveToast:
 			return "an update omits a large value of " + name + " that it leaves unchanged (toast: error accepts that)"
@@ -271,30 +258,30 @@ func (k *checker) checkPublication() {
 	alter := "ALTER PUBLICATION " + pg.Ident(name)
 	switch {
 	case p == nil && k.config.publication != "":
-		k.add(k.publishStatement(k.facts)+";", "the database has no publication %s", name)
+		k.Add(k.publishStatement(k.facts)+";", "the database has no publication %s", name)
 	case p == nil && (!k.Owned || !k.MayCreate):
 		if strings.HasPrefix(name, temporaryPrefix) {
 			k.publicationName = "millrace"
 		}
-		k.add("set publication: "+k.publicationName+", and have the table's owner run: "+k.publishStatement(k.facts)+";",
+		k.Add("set publication: "+k.publicationName+", and have the table's owner run: "+k.publishStatement(k.facts)+";",
 			"the user may not create a publication, which takes owning %v and the right CREATE on the database", k.Table)
 	case p == nil:
 	case k.table.Kind == 'p' && !p.ViaRoot:
-		k.add(alter+" SET (publish_via_partition_root = true);", "the publication %s does not publish partitions as their table", name)
+		k.Add(alter+" SET (publish_via_partition_root = true);", "the publication %s does not publish partitions as their table", name)
 	case p.Columns == nil && k.config.publication == "" && k.Owned: // see member.publish
 	case p.Columns == nil:
-		k.add(alter+" ADD TABLE "+k.Table.SQL()+";", "the publication %s lacks %v", name, k.Table)
-	case !p.Inserts || !p.Rest && k.mode != insertsOnly:
-		k.add(alter+" SET (publish = '"+k.published()+"');", "the publication %s omits some kinds of change", name)
+		k.Add(alter+" ADD TABLE "+k.Table.SQL()+";", "the publication %s lacks %v", name, k.Table)
+	case !p.Inserts || !p.Rest && k.Mode != capture.InsertsOnly:
+		k.Add(alter+" SET (publish = '"+k.published()+"');", "the publication %s omits some kinds of change", name)
 	case p.Filtered:
-		k.add("use a publication without WHERE, and filter in the pipeline", "the publication %s omits rows of %v", name, k.Table)
+		k.Add("use a publication without WHERE, and filter in the pipeline", "the publication %s omits rows of %v", name, k.Table)
 	default:
 		k.checkPublishedColumns(alter)
 	}
 }
 
 func (k *checker) checkPublishedColumns(alter string) {
-	for _, name := range k.columns(k.rowKey(k.facts)...) {
+	for _, name := range k.ColumnNames(k.rowKey(k.facts)...) {
 		column, fix := k.table.Column(name), "use a publication without a list of columns"
 		if column == nil || !k.sends(*column) || slices.Contains(k.facts.publication.Columns, name) {
 			continue
@@ -302,6 +289,6 @@ func (k *checker) checkPublishedColumns(alter string) {
 		if column.Generated {
 			fix = alter + " SET (publish_generated_columns = stored);"
 		}
-		k.add(fix, "the publication %s omits the column %s", k.publicationName, name)
+		k.Add(fix, "the publication %s omits the column %s", k.publicationName, name)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
@@ -45,7 +46,7 @@ func (s *source) remove(ctx context.Context, conn *pg.Conn, name string) (remove
 	case slot.Reader != "":
 		return nil, fault(slot.Reader+" is reading the replication slot "+name, "stop the pipeline first")
 	case s.slot != "" && s.publication != "":
-		warn(s.env, "the replication slot %s remains, and keeps the server's WAL; to drop it, run: %s;", name, drop)
+		capture.Warn(s.env, "the replication slot %s remains, and keeps the server's WAL; to drop it, run: %s;", name, drop)
 	default:
 		if err := conn.Run(ctx, drop); err != nil {
 			return nil, err

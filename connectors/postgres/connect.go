@@ -3,10 +3,9 @@ package postgres
 import (
 	"context"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
@@ -35,21 +34,6 @@ func (c *config) connect(ctx context.Context, s pg.Session) (*pg.Conn, error) {
 	return conn, nil
 }
 
-// maxVisits bounds the checks, verifications and starts of replays that use one database at a time. The engine
-// runs those of all sources at once, but a server has ten WAL senders by default.
-const maxVisits = 3
-
-// visits holds a channel with that capacity for each address.
-var visits sync.Map
-
 func (c *config) inTurn(ctx context.Context, visit func() error) error {
-	found, _ := visits.LoadOrStore(addressOf(c.Target), make(chan struct{}, maxVisits))
-	turns := found.(chan struct{})
-	select {
-	case turns <- struct{}{}:
-		defer func() { <-turns }()
-		return visit()
-	case <-ctx.Done():
-		return connectors.Transient(ctx.Err())
-	}
+	return capture.InTurn(ctx, addressOf(c.Target), visit)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/capture"
 )
 
 // verify implements connectors.Continuity.Verify.
@@ -12,7 +13,7 @@ func (c *config) verify(ctx context.Context, env connectors.Env, pos []byte) (v 
 	at, err := decodePosition(pos)
 	src := c.newSource(env, nil)
 	if err != nil || src.temporary != "" { // only its reader knows a temporary slot
-		return fine, err
+		return capture.Fine, err
 	}
 	err = src.visit(ctx, at, at.Version == separateVersion, func(m *member) error {
 		v = m.verdict()
@@ -30,7 +31,7 @@ func (c *config) renew(ctx context.Context, env connectors.Env, pos []byte) (ren
 	if err != nil || src.temporary != "" {
 		return pos, err
 	}
-	err = src.visit(ctx, at, at.Version == separateVersion && (c.separate || !c.replayable()), func(m *member) error {
+	err = src.visit(ctx, at, at.Version == separateVersion && (c.separate || !c.Replayable()), func(m *member) error {
 		if err := m.session.replaceLost(ctx); err != nil {
 			return err
 		}
@@ -104,10 +105,7 @@ func (m *member) skipGap(ctx context.Context) (err error) {
 		p.Since = to
 	}
 	if lost {
-		p.Ranges = slices.Clone(p.Ranges)
-		for i := range p.Ranges {
-			p.Ranges[i].LSN = min(p.Ranges[i].LSN, to)
-		}
+		p.Ranges = p.Ranges.Cut(func(at lsn) lsn { return min(at, to) })
 	}
 	if lost || to != p.LSN {
 		p.moveTo(to)
@@ -123,19 +121,19 @@ func (m *member) renewPosition() {
 	case p.Version != s.version() && was.Slot == m.slotName(true):
 		p.Retired = was.Slot
 	default:
-		warn(m.env, "the replication slot %s remains, and keeps the server's WAL; if nothing else reads it, run: %s;", was.Slot, dropSlot(was.Slot))
+		capture.Warn(m.env, "the replication slot %s remains, and keeps the server's WAL; if nothing else reads it, run: %s;", was.Slot, dropSlot(was.Slot))
 	}
 	p.Version, p.Origin, p.Last = s.version(), *m.originOf(m.facts, &was), commit{LSN: p.LSN}
-	if m.replayable() {
+	if m.Replayable() {
 		p.Renewed, p.Offset, p.Padding, p.Accepted = true, max(p.Offset, 1), trimmed, 0
 		p.Snapshot, p.Ranges, p.Unkeyed = false, nil, nil
 		return
 	}
 	p.Accepted = s.server.Head
 	verdict, _ := connectors.Service[connectors.Verdict](m.env)
-	if verdict.Reason == unkeyedChanged.Reason || p.Ranges != nil && !slices.Equal(was.Key, p.Origin.Key) {
+	if verdict.Reason == capture.UnkeyedChanged.Reason || p.Ranges != nil && !slices.Equal(was.Key, p.Origin.Key) {
 		if p.Snapshot {
-			warn(m.env, "the rest of the interrupted snapshot is skipped")
+			capture.Warn(m.env, "the rest of the interrupted snapshot is skipped")
 		}
 		p.Snapshot, p.Ranges, p.Unkeyed = false, nil, nil
 	}

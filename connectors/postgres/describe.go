@@ -2,17 +2,14 @@ package postgres
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
 	"github.com/millrace/millrace/operators/columnar"
 )
-
-// maxListed bounds the tables in a message.
-const maxListed = 50
 
 const tablesQuery = `SELECT n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^(pg_|information_schema$)' ORDER BY 1, 2 LIMIT $1`
@@ -42,18 +39,15 @@ func describe(ctx context.Context, env connectors.Env, url, table string) (*conn
 }
 
 func listTables(ctx context.Context, conn *pg.Conn, problem string) error {
-	rows, err := conn.Query(ctx, tablesQuery, fmt.Sprint(maxListed+1))
+	rows, err := conn.Query(ctx, tablesQuery, fmt.Sprint(capture.MaxListed+1))
 	if err != nil {
 		return err
-	}
-	if len(rows) == 0 {
-		return errors.New("the database has no tables")
 	}
 	var names []string
 	for _, row := range rows {
 		names = append(names, pg.Name{Schema: row[0], Table: row[1]}.String())
 	}
-	return fmt.Errorf("%s; its tables are %s", problem, shortList(names))
+	return capture.ChooseTable(problem, names)
 }
 
 // description declares a table if there is a primary key or an index as the replica identity, and otherwise a stream of new rows.
@@ -85,15 +79,15 @@ func (c *config) description(f *facts) (_ *connectors.Description, err error) {
 	}
 	if len(f.Heirs) > 0 {
 		d.Options = append(d.Options, connectors.Option{Name: "only", Value: "true"})
-		note("The source omits the rows of the tables that inherit from this one; read each with a source of its own: %s.", shortList(f.Heirs))
+		note("The source omits the rows of the tables that inherit from this one; read each with a source of its own: %s.", capture.ShortList(f.Heirs))
 	}
-	c.schema, c.key, c.snapshot = d.Schema, d.Key, true
+	c.Schema, c.Key, c.Snapshot = d.Schema, d.Key, true
 	if d.Key == nil {
 		note("The table has no primary key, so the source reads its rows and then the new ones, but no updates or deletes.")
 		return d, nil
 	}
 	// Without a change to the table, the source runs only if it accepts unknown large values.
-	c.mode = asTable
+	c.Mode = capture.AsTable
 	k := &checker{config: c, facts: f}
 	if slices.ContainsFunc(f.Relations, func(m relation) bool { return !m.Full && k.needsFull(m) != "" }) {
 		d.Options = append(d.Options, connectors.Option{Name: "toast", Value: "error"})

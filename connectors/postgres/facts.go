@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
@@ -214,11 +215,11 @@ func (f *facts) readLabels(ctx context.Context, conn *pg.Conn) error {
 // chooseKey lets a unique index stand in for the primary key: for a table the one that it declares as its key, and
 // for a stream any by which its snapshot can resume.
 func (c *config) chooseKey(f *facts) {
-	if c.mode == asTable && c.isKey(f.table.Key) || c.mode != asTable && (f.table.Key != nil || !c.snapshot) {
+	if c.Mode == capture.AsTable && c.isKey(f.table.Key) || c.Mode != capture.AsTable && (f.table.Key != nil || !c.Snapshot) {
 		return
 	}
 	for _, u := range f.Unique {
-		if c.mode != asTable || c.isKey(u.Columns) {
+		if c.Mode != capture.AsTable || c.isKey(u.Columns) {
 			f.table.Key, f.DeferrableKey = u.Columns, false
 			return
 		}
@@ -244,5 +245,5 @@ func (c *config) rowKey(f *facts) []string {
 	if f.table.Key != nil {
 		return f.table.Key
 	}
-	return c.key
+	return c.Key
 }

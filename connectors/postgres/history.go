@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
@@ -71,12 +72,12 @@ func (m *member) judgeHistory() connectors.Verdict {
 	h, o := m.session.history, &m.pos.Origin
 	switch read, end := m.pos.reach(), h.sharedUpTo(o); {
 	case o.System != h.system:
-		return o.shared(reversible("the server is another cluster than the one that the source has been reading"))
+		return o.shared(capture.Reversible("the server is another cluster than the one that the source has been reading"))
 	case read > end:
-		return o.shared(broken("the source has read timeline %d up to %v, but the server has it only up to %v: "+
+		return o.shared(capture.Broken("the source has read timeline %d up to %v, but the server has it only up to %v: "+
 			"it has lost commits in a failover or a restore", o.Timeline, read, end))
 	}
-	return fine
+	return capture.Fine
 }
 
 // rereadFrom returns where a stream can begin that checks the history, and the last commit that was read, if any.
@@ -94,6 +95,6 @@ func (s *session) rereadFrom() (from lsn, last commit) {
 // diverged returns the error for a stream that is not the one that was read.
 func (s *session) diverged(ctx context.Context, at lsn) error {
 	return s.stopIfBroken(ctx, func(m *member) connectors.Verdict {
-		return m.origin.Load().shared(broken("the server's WAL at %v is not what the source has read: the server was restored from a backup or a disk snapshot", at))
+		return m.origin.Load().shared(capture.Broken("the server's WAL at %v is not what the source has read: the server was restored from a backup or a disk snapshot", at))
 	})
 }

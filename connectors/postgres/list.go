@@ -5,18 +5,17 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/spec"
 )
 
 var errNotList = errors.New("not an array of one dimension that starts at 1; declare the column as string")
 
 // appendArray appends an array such as {1,NULL,"a \"b\""} as a list.
-func (p *parser) appendArray(b *columnar.Buffer, f *field, text []byte) error {
+func (f *fieldParser) appendArray(p *capture.Parser, b *columnar.Buffer, text []byte) error {
 	elems := b.Elems[0]
 	had := elems.Len()
-	if err := p.appendElements(elems, f, text); err != nil {
+	if err := f.appendElements(p, elems, text); err != nil {
 		elems.Truncate(had)
 		return fmt.Errorf("%.60q: %w", text, err)
 	}
@@ -24,7 +23,7 @@ func (p *parser) appendArray(b *columnar.Buffer, f *field, text []byte) error {
 	return nil
 }
 
-func (p *parser) appendElements(elems *columnar.Buffer, f *field, text []byte) (err error) {
+func (f *fieldParser) appendElements(p *capture.Parser, elems *columnar.Buffer, text []byte) (err error) {
 	if len(text) < 2 || text[0] != '{' || text[1] == '{' || text[len(text)-1] != '}' {
 		return errNotList
 	}
@@ -32,7 +31,7 @@ func (p *parser) appendElements(elems *columnar.Buffer, f *field, text []byte) (
 		var element []byte
 		quoted := len(rest) > 0 && rest[0] == '"'
 		if quoted {
-			if element, rest = p.unquote(rest); rest == nil {
+			if element, rest = f.unquote(rest); rest == nil {
 				return errNotList
 			}
 			rest, more = bytes.CutPrefix(rest, []byte(","))
@@ -40,9 +39,9 @@ func (p *parser) appendElements(elems *columnar.Buffer, f *field, text []byte) (
 			element, rest, more = bytes.Cut(rest, []byte(","))
 		}
 		if !quoted && string(element) == "NULL" {
-			err = appendNull(elems)
-		} else if err = p.appendScalar(elems, f, element); err != nil {
-			err = fmt.Errorf("%.60q is %w", element, err)
+			err = capture.AppendNull(elems)
+		} else {
+			err = capture.Quote(element, f.appendScalar(p, elems, element))
 		}
 		if err != nil {
 			return err
@@ -52,33 +51,16 @@ func (p *parser) appendElements(elems *columnar.Buffer, f *field, text []byte) (
 }
 
 // unquote returns the quoted element that begins text, and what follows it, or nil if it has no end.
-func (p *parser) unquote(text []byte) (element, rest []byte) {
-	p.element = p.element[:0]
+func (f *fieldParser) unquote(text []byte) (element, rest []byte) {
+	f.element = f.element[:0]
 	for i := 1; i < len(text); i++ {
 		if text[i] == '"' {
-			return p.element, text[i+1:]
+			return f.element, text[i+1:]
 		}
 		if text[i] == '\\' && i+1 < len(text) {
 			i++
 		}
-		p.element = append(p.element, text[i])
+		f.element = append(f.element, text[i])
 	}
 	return nil, nil
-}
-
-// appendJSONList appends a JSON array by the rules of the format json.
-func (p *parser) appendJSONList(b *columnar.Buffer, text []byte) (err error) {
-	if p.lists[b] == nil {
-		format, _ := codec.Lookup("json")
-		schema, _ := columnar.NewSchema(columnar.Column{Name: "list", Type: b.Type}) // one column has no duplicate
-		if p.lists[b], err = format.NewDecoder(schema, nil, spec.Config{Values: map[string]spec.Value{"zone": p.zone}}); err != nil {
-			return err
-		}
-	}
-	p.scratch = append(append(append(p.scratch[:0], `{"list":`...), text...), '}')
-	if err := p.lists[b].Decode(p.scratch); err != nil {
-		return err
-	}
-	b.AppendFrom(p.lists[b].Flush().Cols[0], 0)
-	return nil
 }

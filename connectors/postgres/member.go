@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/capture"
 )
 
 // member is one source in a session.
@@ -25,7 +25,7 @@ type member struct {
 	originJSON []byte
 
 	pos   position // after the rows in chunk, once catchUp has been called
-	chunk *chunk
+	chunk *capture.Chunk
 	tuples
 }
 
@@ -47,9 +47,9 @@ func (m *member) inspect(ctx context.Context, server *facts) (err error) {
 
 func (m *member) selectFields() {
 	key := m.rowKey(m.facts)
-	names, padded := m.columns(key...), m.decidePadding()
+	names, padded := m.ColumnNames(key...), m.decidePadding()
 	for _, name := range names {
-		m.fields = append(m.fields, field{Column: *m.facts.table.Column(name), key: slices.Contains(m.config.key, name), padded: padded})
+		m.fields = append(m.fields, field{Column: *m.facts.table.Column(name), key: slices.Contains(m.Key, name), padded: padded})
 	}
 	for _, name := range key {
 		m.key = append(m.key, slices.Index(names, name))
@@ -57,15 +57,15 @@ func (m *member) selectFields() {
 }
 
 // beginRow adds a row to the chunk. Its values follow.
-func (m *member) beginRow(op op, time int64, commit lsn) {
-	r := row{op: op, offset: m.pos.Offset, time: time, timestamp: m.session.clock, commit: commit}
+func (m *member) beginRow(op capture.Op, time int64, commit lsn) {
+	r := capture.Row{Op: op, Offset: m.pos.Offset, Time: time, Timestamp: m.session.clock, Commit: uint64(commit)}
 	m.pos.Offset++
 	if until := m.session.reader.until; until != nil {
-		r.offset, r.timestamp = min(r.offset, until.Offset-1), until.Time
-	} else if m.session.separate && m.mode != asTable {
-		r.timestamp = time
+		r.Offset, r.Timestamp = min(r.Offset, until.Offset-1), until.Time
+	} else if m.session.separate && m.Mode != capture.AsTable {
+		r.Timestamp = time
 	}
-	m.chunk.begin(r)
+	m.chunk.Begin(r)
 }
 
 // catchUp moves the position to where the session is, unless it is ahead.
@@ -89,10 +89,4 @@ func (m *member) encodePosition() []byte {
 	return m.pos.encodeWith(m.originJSON)
 }
 
-// blame marks an error, if any, as the member's own.
-func (m *member) blame(err error) error {
-	if err == nil {
-		return nil
-	}
-	return &connectors.MemberError{Member: m.index, Err: err}
-}
+func (m *member) blame(err error) error { return capture.Blame(m.index, err) }

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
 // origin identifies what a position refers to. The server reports no error if any of it is replaced. It is never modified.
@@ -48,10 +48,10 @@ func (m *member) originOf(f *facts, was *origin) *origin {
 	o := &origin{
 		System: s.history.system, Timeline: s.history.timeline, Slot: s.slotName, Table: f.table.OID, Key: f.table.Key,
 		Publication: f.publication.Identity, PublicationName: f.publicationName, PublicationVersion: f.publication.Version,
-		AllChanges: m.mode != insertsOnly, NoSnapshot: !m.snapshot && (was.NoSnapshot || was.isOutdated()), Files: f.files(), Zone: m.keyZone(f),
+		AllChanges: m.Mode != capture.InsertsOnly, NoSnapshot: !m.Snapshot && (was.NoSnapshot || was.isOutdated()), Files: f.files(), Zone: m.keyZone(f),
 		Columns: map[string]string{}, Versions: map[string]string{}, Labels: map[string]labels{},
 	}
-	for _, name := range m.columns() {
+	for _, name := range m.ColumnNames() {
 		o.Columns[name], o.Versions[name] = columnIdentity(*f.table.Column(name)), f.Versions[name]
 		if all := f.labels[name]; all != nil {
 			o.Labels[name] = labelsOf(all)
@@ -79,11 +79,8 @@ func (f *facts) files() string {
 
 // keyZone returns the zone in which a table's key is read, or "" if it needs none.
 func (c *config) keyZone(f *facts) string {
-	for _, declared := range c.schema.Columns {
-		name := columnName(declared)
-		if column := f.table.Column(name); column != nil && column.Type != pg.Timestamptz && declared.Type.Kind == columnar.Timestamp && slices.Contains(c.key, name) {
-			return c.zone.Zone.String()
-		}
-	}
-	return ""
+	return c.KeyZone(func(name string) bool {
+		column := f.table.Column(name)
+		return column != nil && column.Type != pg.Timestamptz
+	})
 }

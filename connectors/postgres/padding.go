@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
@@ -25,7 +26,7 @@ const charArrayOID = 1014
 // decidePadding sets the position's padding, and reports whether it is kept.
 func (m *member) decidePadding() bool {
 	var names []string
-	for _, name := range m.columns() {
+	for _, name := range m.ColumnNames() {
 		if m.facts.table.Column(name).Type == pg.Char && m.pos.Origin.Columns[name] != "" {
 			names = append(names, name)
 		}
@@ -35,11 +36,11 @@ func (m *member) decidePadding() bool {
 		return false
 	}
 	fix := "apply trim() before you compare it, or start over under another name"
-	if m.replayable() {
+	if m.Replayable() {
 		fix = "to drop them, run once with --rebuild-state " + m.env.Node
 	}
 	m.warnedOfPadding.Do(func() {
-		warn(m.env, "the trailing spaces of %s are kept, unlike in SQL, because an earlier release has kept them; %s", strings.Join(names, ", "), fix)
+		capture.Warn(m.env, "the trailing spaces of %s are kept, unlike in SQL, because an earlier release has kept them; %s", strings.Join(names, ", "), fix)
 	})
 	m.pos.Padding = padded
 	return true
@@ -51,7 +52,7 @@ func (c *config) outdated(pos []byte) (renewed []byte, how string) {
 		return strings.Contains(identity, fmt.Sprintf(":%d(", pg.Char)) || strings.Contains(identity, fmt.Sprintf(":%d(", charArrayOID))
 	}
 	p, err := decodePosition(pos)
-	if err != nil || !c.replayable() || p.Padding == trimmed || p.Padding != padded && !slices.ContainsFunc(slices.Collect(maps.Values(p.Origin.Columns)), isChar) {
+	if err != nil || !c.Replayable() || p.Padding == trimmed || p.Padding != padded && !slices.ContainsFunc(slices.Collect(maps.Values(p.Origin.Columns)), isChar) {
 		return nil, ""
 	}
 	p.Padding = trimmed

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/capture"
 )
 
 // A partition does not inherit REPLICA IDENTITY FULL. Its changes arrive as those of the root, and claim to have the
@@ -32,14 +33,14 @@ func (p partialIdentities) describe(partition uint32, columns, root []relationCo
 }
 
 // mayLack reports whether a column of an old row can be null only because it was not logged.
-func (p partialIdentities) mayLack(old []value, column int) bool {
-	if old[column].presence != null {
+func (p partialIdentities) mayLack(old []capture.Value, column int) bool {
+	if old[column].Presence != capture.Null {
 		return false
 	}
 	for _, logged := range p {
 		fits := len(logged) == len(old) && !logged[column]
 		for i := 0; fits && i < len(old); i++ {
-			fits = logged[i] || old[i].presence == null
+			fits = logged[i] || old[i].Presence == capture.Null
 		}
 		if fits {
 			return true
@@ -60,7 +61,7 @@ func (c *config) warnOfPartitions(env connectors.Env, f *facts, known []relation
 	var why string
 	var statements []string
 	for _, m := range f.Relations {
-		if c.mode == insertsOnly || m.Full || !k.isLatePartition(m) || slices.ContainsFunc(known, func(n relation) bool { return n.Name == m.Name && !n.Full }) {
+		if c.Mode == capture.InsertsOnly || m.Full || !k.isLatePartition(m) || slices.ContainsFunc(known, func(n relation) bool { return n.Name == m.Name && !n.Full }) {
 			continue
 		}
 		if reason := k.needsFull(m); reason != "" {
@@ -68,26 +69,26 @@ func (c *config) warnOfPartitions(env connectors.Env, f *facts, known []relation
 		}
 	}
 	if why != "" {
-		warn(env, "a partition does not inherit REPLICA IDENTITY FULL, so %s, which can make it an error row; run: %s", why, strings.Join(statements, " "))
+		capture.Warn(env, "a partition does not inherit REPLICA IDENTITY FULL, so %s, which can make it an error row; run: %s", why, strings.Join(statements, " "))
 	}
 }
 
 // warnOfMoves warns that a stream of new rows can have a row twice. The server sends a move as a delete and an insert, exactly as
 // if the application had made those, so dropping such an insert could lose a new row.
 func (c *config) warnOfMoves(env connectors.Env, f *facts) {
-	if c.mode == insertsOnly && !c.statesChanges && f.table != nil && f.table.Kind == 'p' {
-		warn(env, "%v is partitioned, and a row that an update moves to another partition arrives as a new row again; "+
+	if c.Mode == capture.InsertsOnly && !c.statesChanges && f.table != nil && f.table.Kind == 'p' {
+		capture.Warn(env, "%v is partitioned, and a row that an update moves to another partition arrives as a new row again; "+
 			"if that can happen, read it as a table or follow it with dedup, and otherwise set changes: inserts", c.Table)
 	}
 }
 
 func (s *source) warnOfLostPartitions(f *facts, before []relation) {
-	if s.mode == insertsOnly || f.table.Kind != 'p' {
+	if s.Mode == capture.InsertsOnly || f.table.Kind != 'p' {
 		return
 	}
 	for _, m := range before {
 		if !slices.ContainsFunc(f.Relations, func(n relation) bool { return n.File == m.File }) {
-			warn(s.env, "the partition %s was dropped, detached, truncated or rewritten; "+
+			capture.Warn(s.env, "the partition %s was dropped, detached, truncated or rewritten; "+
 				"the server sends no deletes for that, unless the whole table is truncated", m.Name)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"github.com/millrace/millrace/connectors/internal/capture"
 )
 
 // The kinds of message in version 1 of pgoutput's protocol, and the two that the replication protocol wraps
@@ -38,7 +40,7 @@ type message struct {
 	table    uint32
 	tables   []uint32         // truncate
 	columns  []relationColumn // relation
-	old, new []value          // either may be empty
+	old, new []capture.Value  // either may be empty
 	wholeOld bool             // old has more than the replica identity
 }
 
@@ -154,13 +156,13 @@ func (in *input) string() []byte {
 }
 
 // tuple appends a row's values.
-func (in *input) tuple(values []value) []value {
+func (in *input) tuple(values []capture.Value) []capture.Value {
 	for n := in.uint16(); n > 0 && !in.failed; n-- {
-		switch p := presence(in.byte()); p {
-		case present:
-			values = append(values, value{p, in.take(in.uint32())})
-		case null, unchanged:
-			values = append(values, value{presence: p})
+		switch p := capture.Presence(in.byte()); p {
+		case capture.Present:
+			values = append(values, capture.Value{Presence: p, Text: in.take(in.uint32())})
+		case capture.Null, capture.Unchanged:
+			values = append(values, capture.Value{Presence: p})
 		default:
 			in.fail()
 		}

@@ -4,7 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"unicode/utf8"
+
+	"github.com/millrace/millrace/connectors/internal/capture"
 )
 
 // lsn is a place in the server's write-ahead log. As JSON it is a number, which is what subtracting 0/0 gives in SQL.
@@ -18,6 +19,9 @@ func parseLSN(text string) lsn {
 }
 
 func (l lsn) String() string { return fmt.Sprintf("%X/%X", uint32(l>>32), uint32(l)) }
+
+// Covers implements capture.Place.
+func (l lsn) Covers(other lsn) bool { return l >= other }
 
 const maxLSN = ^lsn(0)
 
@@ -33,13 +37,6 @@ const (
 //
 // A row's own LSN would not do: rows share one, and transactions arrive in the order of their commits. So
 // the stream's position is the end of a transaction, and a count of the next one's changes.
-//
-// A snapshot ends with its connection. The next session takes a later one for the remaining keys, so the
-// table is read in ranges, each as of its own LSN:
-//
-//  1. The stream starts at the first range's LSN.
-//  2. A change that committed before the LSN of its key's range is already in that range, and is dropped.
-//  3. The LSNs ascend with the keys, so one comparison decides that; see lastKeyBefore.
 //
 // The members of a changefeed have the same LSN, unless one was added or rebuilt. The stream then starts at the
 // lowest, and each skips the transactions before its own.
@@ -62,51 +59,11 @@ type position struct {
 	Renewed  bool   `json:"renewed,omitempty"`  // the next replay decides where the member continues
 	Retired  string `json:"retired,omitempty"`  // the separate slot that it has left, until that is dropped
 
-	Snapshot bool             `json:"snapshot,omitempty"` // it is unfinished
-	Ranges   []keyRange       `json:"ranges,omitempty"`   // until the stream has passed them
-	Unkeyed  *unkeyedSnapshot `json:"unkeyed,omitempty"`  // in place of Ranges, while it is unfinished
+	Snapshot bool                `json:"snapshot,omitempty"` // it is unfinished
+	Ranges   capture.Ranges[lsn] `json:"ranges,omitempty"`   // until the stream has passed them
+	Unkeyed  *unkeyedSnapshot    `json:"unkeyed,omitempty"`  // in place of Ranges, while it is unfinished
 
 	Padding padding `json:"padding,omitempty"`
-}
-
-// keyRange holds the primary keys after the previous range's, up to Last. The final range has no Last.
-type keyRange struct {
-	Last keyTexts `json:"last,omitempty"`
-	LSN  lsn      `json:"lsn"`
-}
-
-// keyTexts is the values of a key. As JSON each is a string, or if that would change it, an object with its bytes.
-type keyTexts []string
-
-type rawText struct {
-	Bytes []byte `json:"bytes"`
-}
-
-// MarshalJSON implements json.Marshaler.
-func (k keyTexts) MarshalJSON() ([]byte, error) {
-	values := make([]any, len(k))
-	for i, text := range k {
-		if values[i] = text; !utf8.ValidString(text) {
-			values[i] = rawText{[]byte(text)}
-		}
-	}
-	return json.Marshal(values)
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (k *keyTexts) UnmarshalJSON(data []byte) error {
-	var values []json.RawMessage
-	err := json.Unmarshal(data, &values)
-	for i := 0; i < len(values) && err == nil; i++ {
-		var text string
-		if json.Unmarshal(values[i], &text) != nil {
-			var raw rawText
-			err = json.Unmarshal(values[i], &raw)
-			text = string(raw.Bytes)
-		}
-		*k = append(*k, text)
-	}
-	return err
 }
 
 // decodePosition returns the zero position for nil.
@@ -165,29 +122,14 @@ func (p position) started() bool { return p.Version != 0 }
 func (p position) reach() lsn {
 	reach := max(p.LSN, p.Commit, p.Ahead)
 	for _, r := range p.Ranges {
-		reach = max(reach, r.LSN)
+		reach = max(reach, r.At)
 	}
 	return reach
 }
 
 // extend records that the snapshot at an LSN has been read up to a key, or with nil to its end.
 func (p *position) extend(at lsn, last []string) {
-	ranges := p.Ranges
-	if n := len(ranges); n > 0 && ranges[n-1].LSN == at {
-		ranges = ranges[:n-1]
-	}
-	p.Ranges, p.Snapshot = append(slices.Clip(ranges), keyRange{last, at}), last != nil
-}
-
-// lastKeyBefore returns the highest key that the snapshot has read without the changes of a commit, or nil if
-// that is true of all keys.
-func (p position) lastKeyBefore(commit lsn) (last []string) {
-	for _, r := range p.Ranges {
-		if r.LSN <= commit {
-			last = r.Last
-		}
-	}
-	return last
+	p.Ranges, p.Snapshot = p.Ranges.Extend(at, last), last != nil
 }
 
 // dropPassedSnapshots forgets the snapshots that are no longer ahead of the stream.
@@ -195,7 +137,5 @@ func (p *position) dropPassedSnapshots() {
 	if p.LSN >= p.Ahead {
 		p.Ahead = 0
 	}
-	if n := len(p.Ranges); n > 0 && !p.Snapshot && p.LSN >= p.Ranges[n-1].LSN {
-		p.Ranges = nil
-	}
+	p.Ranges = p.Ranges.AheadOf(p.LSN)
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/connectors/internal/capture"
 )
 
 func TestAPositionKeepsAKeyThatIsNotUTF8(t *testing.T) {
@@ -17,7 +19,7 @@ func TestAPositionKeepsAKeyThatIsNotUTF8(t *testing.T) {
 
 // The positions of earlier releases say nothing of padding, but have the type of each column.
 func TestOnlyAPositionThatHasReadPaddingIsOutdated(t *testing.T) {
-	table := &config{mode: asTable, snapshot: true}
+	table := &config{Declaration: capture.Declaration{Mode: capture.AsTable, Snapshot: true}}
 	for identity, want := range map[string]bool{"1:1042(8)": true, "1:1014(8)": true, "1:text": false, "1042:23(-1)": false} {
 		renewed, _ := table.outdated([]byte(`{"version":1,"origin":{"columns":{"id":"` + identity + `"}},"offset":3,"lsn":7}`))
 		again, _ := table.outdated(renewed)

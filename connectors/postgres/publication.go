@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
@@ -14,7 +15,7 @@ const dropTimeout = 5 * time.Second
 
 // published returns the kinds of change that the source needs. Inserts alone ask nothing of the table.
 func (c *config) published() string {
-	if c.mode == insertsOnly {
+	if c.Mode == capture.InsertsOnly {
 		return "insert"
 	}
 	return "insert, update, delete, truncate"
@@ -123,6 +124,6 @@ func (s *source) dropTemporaryPublication(name string) {
 		err = conn.Run(ctx, dropPublication(name))
 	}
 	if err != nil {
-		warn(s.env, "the temporary publication remains (%v); the next such run drops it, or run: %s;", err, dropPublication(name))
+		capture.Warn(s.env, "the temporary publication remains (%v); the next such run drops it, or run: %s;", err, dropPublication(name))
 	}
 }

@@ -5,25 +5,13 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
-// tableSource is a source that can be read again: a table that began with a snapshot.
-//
-// The server no longer has the table as of the committed position, so a replay is a new snapshot, which is
-// ahead of it. The pipeline then streams from that position as usual, and the table converges:
-//
-//  1. A key without later changes has its final row in the snapshot.
-//  2. Every other key gets all of them, and they rank after the snapshot's rows in time and in offset.
-//  3. If the first snapshot is unfinished, the replay ends at its last key. The pipeline reads the other keys
-//     itself, and drops their earlier changes, so it would never delete a row that the replay had added.
-//
-// After a verdict those changes are lost, or have values that the table no longer has. So a renewed position moves
-// to the replay's snapshot instead.
+// tableSource is a source that can be read again; see capture.Declaration.Replayable.
 type tableSource struct{ *source }
 
 // Replay implements connectors.Replayer.
@@ -100,20 +88,14 @@ func (s *session) beginReplay(ctx context.Context, until position) error {
 }
 
 // completeOldChanges reads from the table what the chunk's changes lack because they are older than a column.
-// As error rows they would lose a key that was deleted and inserted again. The values may be ahead of the
-// change, but then a later change follows. So does a delete if the row is gone.
 func (m *member) completeOldChanges(ctx context.Context) error {
-	if !m.replayable() {
+	if !m.Replayable() {
 		return nil
 	}
 	var keys []string
 	c := m.chunk
-	for i, r := range c.rows {
-		lacks := func(field int) bool { return c.value(i, field).presence != present }
-		if r.op != opDelete && slices.ContainsFunc(c.cellsOf(i), cell.isTooNew) && !slices.ContainsFunc(m.key, lacks) {
-			keys = append(keys, fmt.Sprintf("(%d, %s)", i, strings.Join(literals(c.texts(i, m.key)), ", ")))
-			c.rows[i].op, c.rows[i].was = opDelete, r.op // unless it is found
-		}
+	for _, i := range c.Incomplete(m.key) {
+		keys = append(keys, fmt.Sprintf("(%d, %s)", i, strings.Join(literals(c.Texts(i, m.key)), ", ")))
 	}
 	if keys == nil {
 		return nil
@@ -127,7 +109,7 @@ func (m *member) completeOldChanges(ctx context.Context) error {
 	found := conn.ExecParams(ctx, m.lookupQuery(keys), nil, nil, nil, nil)
 	for found.NextRow() {
 		texts := found.Values()
-		c.complete(int(pg.Int(string(texts[0]))), texts[1:])
+		c.Complete(int(pg.Int(string(texts[0]))), texts[1:])
 	}
 	_, err = found.Close()
 	return pg.Classify(err)

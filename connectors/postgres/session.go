@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
@@ -40,8 +41,6 @@ type session struct {
 	cursor       lsn   // the stream has passed every transaction that committed before it
 	begun        lsn   // the commit of the latest transaction that has a stamp
 	clock        int64 // the latest stamp
-	stretch      *stretch
-	sent         progress
 
 	passed   atomic.Uint64 // cursor, as of the last stretch
 	verified atomic.Uint64 // the committed LSN, as of before the last verification
@@ -158,7 +157,7 @@ func (s *session) establish(ctx context.Context) error {
 	for _, m := range s.members {
 		m.selectFields()
 		m.dropRetired(ctx)
-		m.pos.Snapshot = m.pos.Snapshot || !m.pos.started() && m.snapshot
+		m.pos.Snapshot = m.pos.Snapshot || !m.pos.started() && m.Snapshot
 	}
 	at, err := s.newStart(ctx)
 	if err != nil {
@@ -172,7 +171,7 @@ func (s *session) establish(ctx context.Context) error {
 			p.moveTo(at)
 		case p.Snapshot && len(p.Ranges) == 0 && p.Unkeyed == nil:
 			p.moveTo(at)
-		case !p.Origin.isOutdated() && p.Origin.AllChanges != (m.mode != insertsOnly):
+		case !p.Origin.isOutdated() && p.Origin.AllChanges != (m.Mode != capture.InsertsOnly):
 			p.Last = commit{LSN: p.LSN} // other transactions count now
 		}
 		m.follow(m.facts, m.origin.Load())
@@ -204,11 +203,14 @@ func (s *session) newStart(ctx context.Context) (lsn, error) {
 
 // begin ends the outage, and makes the session ready for rows.
 func (s *session) begin(ctx context.Context) error {
-	if err := s.nextStretch(ctx); err != nil {
-		return err
+	columns := make([][]capture.Column, len(s.members))
+	for i, m := range s.members {
+		for _, f := range m.fields {
+			columns[i] = append(columns[i], &fieldParser{field: f})
+		}
+		m.chunk = s.reader.Chunk(i)
 	}
-	s.reader.connected.Store(true)
-	s.reportOutage(nil)
+	s.reader.Begin(columns)
 	return s.lockTables(ctx)
 }
 
@@ -251,54 +253,32 @@ func (s *session) tick(time int64) {
 
 func (s *session) withinTransaction() bool { return s.begun != 0 && s.begun >= s.cursor }
 
-// send passes the stretch to Read, and waits for an empty one.
-func (s *session) send(ctx context.Context, p progress) error {
+// send passes the stretch to Read.
+func (s *session) send(ctx context.Context, p capture.Progress) error {
 	at := make([]position, len(s.members))
 	for i, m := range s.members {
 		m.catchUp()
-		m.chunk.next = m.encodePosition()
+		m.chunk.Next = m.encodePosition()
 		at[i] = m.pos
 	}
-	p.partial, p.clock = s.reader.standing(at)
-	s.stretch.progress = p
-	select {
-	case s.reader.filled <- s.stretch:
-		s.stretch, s.sent, s.reader.sent = nil, p, at
-		s.passed.Store(uint64(s.cursor))
-		return s.nextStretch(ctx)
-	case <-ctx.Done():
-		return ctx.Err()
+	p.Partial, p.Clock = s.reader.standing(at)
+	if err := s.reader.Send(ctx, p); err != nil {
+		return err
 	}
-}
-
-func (s *session) nextStretch(ctx context.Context) error {
-	select {
-	case s.stretch = <-s.reader.free:
-		for i, m := range s.members {
-			m.chunk = &s.stretch.chunks[i]
-			m.chunk.reset(m.fields)
-		}
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+	for i, m := range s.members {
+		m.chunk = s.reader.Chunk(i)
 	}
+	s.reader.sent = at
+	s.passed.Store(uint64(s.cursor))
+	return nil
 }
 
 func (s *session) close() {
-	if s.stretch != nil {
-		s.reader.free <- s.stretch
-	}
 	s.catalog.Close()
 	s.snapshot.Close()
 	s.work.Close()
 	if held, _ := s.lead.held.get(); held != s.replication {
 		s.replication.Close()
-	}
-}
-
-func (s *session) reportOutage(err error) {
-	for _, m := range s.members {
-		m.env.Health().Outage(err)
 	}
 }
 

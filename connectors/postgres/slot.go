@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
 	"github.com/millrace/millrace/internal/wait"
 )
@@ -50,7 +51,7 @@ func (s *session) awaitSlot(ctx context.Context) error {
 			}
 			return fault(slot.Reader+" is reading the replication slot "+s.slot, "stop that reader, or set slot to another name")
 		}
-		_ = wait.For(ctx, backoff.First)
+		_ = wait.For(ctx, capture.Backoff.First)
 		slot = &slotFacts{}
 		if err := queryJSON(ctx, s.catalog, slot, slotQuery, s.slot); err != nil {
 			return err
@@ -60,7 +61,7 @@ func (s *session) awaitSlot(ctx context.Context) error {
 	case f.slot.Lost:
 		return fault("the server has invalidated the replication slot "+s.slot, dropSlot(s.slot)+";")
 	case !s.started():
-		warn(s.lead.env, "taking over the existing replication slot %s, as is normal after an interrupted first start; "+
+		capture.Warn(s.lead.env, "taking over the existing replication slot %s, as is normal after an interrupted first start; "+
 			"if another deployment uses that slot, give one of them another with the option slot", s.slot)
 	}
 	return nil
@@ -126,7 +127,9 @@ func (s *session) awaitLocks(ctx context.Context, conn *pg.Conn, what string, co
 		}
 		if who := strings.Join(blockers, ", "); who != "" && who != told {
 			told = who
-			s.reportOutage(fmt.Errorf("%s waits for the open transaction of %s", what, who))
+			for _, m := range s.members {
+				m.env.Health().Outage(fmt.Errorf("%s waits for the open transaction of %s", what, who))
+			}
 		}
 	}
 }
@@ -184,6 +187,6 @@ func (m *member) dropRetired(ctx context.Context) {
 	if err := m.session.catalog.Run(ctx, drop); err == nil {
 		m.pos.Retired = ""
 	} else if ctx.Err() == nil {
-		warn(m.env, "its former replication slot may remain, and keep the server's WAL (%v); the next start tries again, or run: %s;", err, drop)
+		capture.Warn(m.env, "its former replication slot may remain, and keep the server's WAL (%v); the next start tries again, or run: %s;", err, drop)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
@@ -53,7 +54,7 @@ func (m *member) snapshotDue() lsn {
 	switch {
 	case !m.pos.Snapshot:
 		return maxLSN
-	case m.mode == asTable || !slices.ContainsFunc(m.session.members, func(m *member) bool { return m.mode == asTable }):
+	case m.Mode == capture.AsTable || !slices.ContainsFunc(m.session.members, func(m *member) bool { return m.Mode == capture.AsTable }):
 		return 0
 	case m.pos.Unkeyed != nil:
 		return m.start
@@ -65,7 +66,7 @@ func (m *member) snapshotDue() lsn {
 func (s *session) readSnapshots(ctx context.Context, at lsn) error {
 	for _, tables := range []bool{true, false} {
 		for _, m := range s.members {
-			if m.snapshotDue() > at || (m.mode == asTable) != tables {
+			if m.snapshotDue() > at || (m.Mode == capture.AsTable) != tables {
 				continue
 			}
 			if err := m.readSnapshot(ctx); err != nil {
@@ -87,7 +88,7 @@ func (s *session) needsSnapshot() bool {
 // readSnapshot sends the rows after the position's last key.
 func (m *member) readSnapshot(ctx context.Context) (err error) {
 	s := m.session
-	if s.floor < s.snapshotAt && s.clock > 0 && m.mode == asTable && !s.separate {
+	if s.floor < s.snapshotAt && s.clock > 0 && m.Mode == capture.AsTable && !s.separate {
 		s.tick(0) // the earlier transactions that follow keep their times
 	} else {
 		s.tick(s.snapshotTime)
@@ -102,11 +103,11 @@ func (m *member) readSnapshot(ctx context.Context) (err error) {
 	}
 	// First, since a session that resumes after the last chunk has no snapshot whose end it could report.
 	m.env.Health().Snapshot(m.pos.Offset, 0)
-	return s.send(ctx, progress{})
+	return s.send(ctx, capture.Progress{})
 }
 
 func (m *member) copyByKey(ctx context.Context, at lsn, time int64) error {
-	err := m.copyRows(ctx, m.snapshotQuery(), at, time, func() { m.pos.extend(at, m.chunk.texts(len(m.chunk.rows)-1, m.key)) })
+	err := m.copyRows(ctx, m.snapshotQuery(), at, time, func() { m.pos.extend(at, m.chunk.Texts(len(m.chunk.Rows)-1, m.key)) })
 	m.pos.extend(at, nil)
 	return err
 }
@@ -129,18 +130,12 @@ func (m *member) copyRows(ctx context.Context, query string, at lsn, time int64,
 	report()
 	rows := m.session.snapshot.ExecParams(ctx, query, nil, nil, nil, nil)
 	for rows.NextRow() {
-		m.beginRow(opSnapshot, time, at)
-		for _, text := range rows.Values() {
-			if text == nil {
-				m.chunk.add(value{presence: null})
-			} else {
-				m.chunk.add(value{present, text})
-			}
-		}
-		if !m.chunk.exceeds(2) {
+		m.beginRow(capture.Snapshot, time, at)
+		m.chunk.AddTexts(rows.Values())
+		if !m.chunk.Overfull() {
 			continue
 		}
-		if advance(); m.session.send(ctx, progress{}) != nil {
+		if advance(); m.session.send(ctx, capture.Progress{}) != nil {
 			break // ctx has ended, which also ends the query
 		}
 		report()
@@ -167,14 +162,14 @@ func (m *member) from() string {
 
 func (m *member) snapshotQuery() string {
 	key, where := pg.Idents(m.facts.table.Key), "true"
-	limit := func(comparison string, ranges []keyRange) {
-		if n := len(ranges); n > 0 {
-			where += " AND (" + key + ") " + comparison + " (" + m.typedKey(literals(ranges[n-1].Last)) + ")"
+	limit := func(comparison string, last capture.Key) {
+		if last != nil {
+			where += " AND (" + key + ") " + comparison + " (" + m.typedKey(literals(last)) + ")"
 		}
 	}
-	limit(">", m.pos.Ranges)
+	limit(">", m.pos.Ranges.Last())
 	if until := m.session.reader.until; until != nil && until.Snapshot {
-		limit("<=", until.Ranges)
+		limit("<=", until.Ranges.Last())
 	}
 	return m.selectRows() + " WHERE " + where + " ORDER BY " + key
 }
@@ -200,8 +195,7 @@ func literals(texts []string) []string {
 	return quoted
 }
 
-// dropKnownChanges removes the chunk's changes that a later range of the snapshot includes. The server
-// compares the keys, since only it knows their order.
+// dropKnownChanges removes the chunk's changes that a later range of the snapshot includes.
 func (m *member) dropKnownChanges(ctx context.Context) error {
 	query := m.knownChangesQuery()
 	if query == "" {
@@ -216,16 +210,16 @@ func (m *member) dropKnownChanges(ctx context.Context) error {
 	for i, row := range known {
 		offsets[i] = pg.Int(row[0])
 	}
-	m.chunk.drop(offsets)
+	m.chunk.Drop(offsets)
 	return err
 }
 
 // knownChangesQuery returns a query for the offsets of those changes, or "" if there can be none.
 func (m *member) knownChangesQuery() string {
 	var values []string
-	for i, r := range m.chunk.rows {
-		if last := m.pos.lastKeyBefore(r.commit); last != nil && r.op != opTruncate {
-			values = append(values, fmt.Sprintf("(%d, %s)", r.offset, strings.Join(literals(append(m.chunk.texts(i, m.key), last...)), ", ")))
+	for i, r := range m.chunk.Rows {
+		if last := m.pos.Ranges.LastWithout(func(at lsn) bool { return at > lsn(r.Commit) }); last != nil && r.Op != capture.Truncate {
+			values = append(values, fmt.Sprintf("(%d, %s)", r.Offset, strings.Join(literals(append(m.chunk.Texts(i, m.key), last...)), ", ")))
 		}
 	}
 	if values == nil {

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
@@ -52,7 +53,7 @@ func (s *source) readAlone(ctx context.Context, at position, until *position) (c
 	}
 	r.until = until
 	r.start(ctx)
-	return singleReader{r}, nil
+	return capture.Single{Reader: r.Reader}, nil
 }
 
 // Close implements connectors.Source.

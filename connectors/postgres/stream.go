@@ -6,18 +6,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
-
-// idleEvery is how often the position moves without rows. The server's log also grows through other tables
-// and databases, and the slot keeps all of it until then.
-const idleEvery = 10 * time.Second
-
-// maxDelay is how long a stream that keeps up may take to reach a new end of the server's log.
-const maxDelay = time.Second
 
 // errPublicationDue ends a session whose stream has reached the Since of a member. The next continues with its publication.
 var errPublicationDue = errors.New("the stream needs another publication")
@@ -38,12 +31,9 @@ type stream struct {
 	open    bool // between a transaction's messages
 	current commit
 
-	hasRows, full bool // of the stretch
-	loadedAt      lsn  // the end of the server's log when the stream began
-	state         progress
-	sentLSN       lsn
-	sentAt        time.Time
-	caughtUpAt    time.Time // when a stretch last ended beyond the head
+	pace     capture.Pace
+	loadedAt lsn // the end of the server's log when the stream began
+	sentLSN  lsn
 }
 
 // readStream reads changes until it fails.
@@ -54,11 +44,7 @@ func (s *session) readStream(ctx context.Context) error {
 		return err
 	}
 	for ctx.Err() == nil {
-		wait := connectors.Linger
-		if st.hasRows {
-			wait = quietAfter
-		}
-		data, err := w.next(wait)
+		data, err := w.next(st.pace.Wait())
 		if err != nil {
 			return s.explain(ctx, err)
 		}
@@ -89,7 +75,6 @@ func newStream(s *session) *stream {
 	if last.LSN >= s.cursor {
 		st.expected = last
 	}
-	s.sent.partial, _ = s.reader.standing(s.reader.sent)
 	for _, m := range s.members {
 		if m.pos.Since > s.cursor {
 			st.endsAt = min(st.endsAt, m.pos.Since)
@@ -179,6 +164,7 @@ func (s *stream) pass(ctx context.Context, to lsn) error {
 		if at == s.endsAt {
 			return errPublicationDue
 		}
+		s.pace.Interrupted()
 		s.planPause()
 	}
 }
@@ -209,32 +195,22 @@ func (s *stream) beginTransaction(ctx context.Context, c commit) error {
 		s.tick(c.Time)
 		s.begun = max(s.begun, c.LSN)
 	}
-	s.open, s.current, s.state.atEnd = true, c, false
+	s.open, s.current = true, c
+	s.pace.BeginTransaction()
 	return nil
 }
 
 // becameWhole reports whether the last stretch was Partial, and one that ends here would not be.
 func (s *stream) becameWhole() bool {
-	return s.sent.partial && !s.withinTransaction() && (s.separate || s.cursor >= s.wholeAt && s.snapshot == nil)
+	return s.reader.Partial() && !s.withinTransaction() && (s.separate || s.cursor >= s.wholeAt && s.snapshot == nil)
 }
 
 // settle sends the stretch between transactions, if there is a reason to.
 func (s *stream) settle(ctx context.Context) error {
-	if s.open || s.loadedAt == 0 || s.cursor < s.floor || s.withinTransaction() && !s.hasRows {
+	if s.open || s.loadedAt == 0 || s.cursor < s.floor || s.withinTransaction() && !s.pace.HasRows() {
 		return nil
 	}
-	s.state.loaded = s.cursor >= s.loadedAt
-	s.state.atEnd = s.state.atEnd || s.state.loaded && s.cursor >= lsn(s.head.Load())
-	due := idleEvery
-	switch changed := s.state.atEnd != s.sent.atEnd || s.state.loaded != s.sent.loaded; {
-	case s.full, s.becameWhole():
-		due = 0
-	case s.hasRows, changed:
-		due = quietAfter
-	case s.cursor == s.sentLSN:
-		return nil
-	}
-	if time.Since(s.sentAt) < due {
+	if !s.pace.Due(capture.Stand{Loaded: s.cursor >= s.loadedAt, AtHead: s.atHead(), Moved: s.cursor != s.sentLSN, Whole: s.becameWhole()}) {
 		return nil
 	}
 	return s.flush(ctx)
@@ -261,13 +237,11 @@ func (s *stream) flush(ctx context.Context) error {
 		s.work.Close()
 		s.work = nil
 	}
-	s.hasRows, s.full, s.sentLSN, s.sentAt = false, false, s.cursor, time.Now()
-	if s.state.loaded && s.cursor >= lsn(s.head.Load()) {
-		s.caughtUpAt = s.sentAt
-	}
-	s.state.keepsUp = len(s.members) > 1 && s.sentAt.Sub(s.caughtUpAt) < maxDelay
-	return s.send(ctx, s.state)
+	s.sentLSN = s.cursor
+	return s.send(ctx, s.pace.Sending(s.atHead(), len(s.members)))
 }
+
+func (s *stream) atHead() bool { return s.cursor >= lsn(s.head.Load()) }
 
 // describe records the columns of the tuples that follow.
 func (s *stream) describe() {
@@ -293,7 +267,7 @@ func (s *stream) change(ctx context.Context) error {
 	members := s.byTable[msg.table]
 	if msg.kind == kindTruncate {
 		members = slices.DeleteFunc(slices.Clone(s.members), func(m *member) bool { return !slices.Contains(msg.tables, m.facts.table.OID) })
-		if s.hasRows && slices.ContainsFunc(members, func(m *member) bool { return m.mode == asTable }) {
+		if s.pace.HasRows() && slices.ContainsFunc(members, func(m *member) bool { return m.Mode == capture.AsTable }) {
 			if err := s.flush(ctx); err != nil {
 				return err
 			}
@@ -304,7 +278,8 @@ func (s *stream) change(ctx context.Context) error {
 		if err := m.take(ctx, msg, s.current); err != nil {
 			return err
 		}
-		s.hasRows, s.full, overfull = s.hasRows || !m.chunk.empty(), s.full || m.chunk.exceeds(1), overfull || m.chunk.exceeds(2)
+		s.pace.Grown(m.chunk)
+		overfull = overfull || m.chunk.Overfull()
 	}
 	if overfull {
 		return s.flush(ctx)

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators/columnar"
@@ -50,15 +52,16 @@ func column(t testing.TB, name, typ string) columnar.Column {
 // offline is a stream and its reader, without a server.
 type offline struct {
 	*stream
-	reads []*connectors.Read // without their rows
-	rows  [][]string         // by read
+	reads     []*connectors.Read // without their rows
+	rows      [][]string         // by read
+	clockRead int64
 }
 
-func newOffline(t testing.TB, m mode, at position, columns []columnar.Column, fields []field) *offline {
+func newOffline(t testing.TB, m capture.Mode, at position, columns []columnar.Column, fields []field) *offline {
 	schema, _ := columnar.NewSchema(columns...)
-	src := &source{config: &config{schema: schema, mode: m}}
-	if m == asTable {
-		src.key = []string{"id"}
+	src := &source{config: &config{Declaration: capture.Declaration{Schema: schema, Mode: m}}}
+	if m == capture.AsTable {
+		src.Key = []string{"id"}
 	}
 	src.env = src.env.WithService(connectors.RecordParts{"op"})
 	at.Version = sharedVersion
@@ -67,12 +70,11 @@ func newOffline(t testing.TB, m mode, at position, columns []columnar.Column, fi
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.filled = make(chan *stretch, 1)
 	s := newSession(r.sources, r.sent, false)
 	only := s.members[0]
 	s.reader, s.server, s.floor = r, &facts{}, at.LSN
 	only.facts, only.fields, only.key = &facts{table: &pg.Table{OID: recordedTable}}, fields, []int{0}
-	if err := s.nextStretch(t.Context()); err != nil {
+	if err := s.begin(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	o := &offline{stream: newStream(s)}
@@ -80,7 +82,7 @@ func newOffline(t testing.TB, m mode, at position, columns []columnar.Column, fi
 	return o
 }
 
-func newRecorded(t testing.TB, m mode, at position) *offline {
+func newRecorded(t testing.TB, m capture.Mode, at position) *offline {
 	return newOffline(t, m, at, []columnar.Column{column(t, "id", "int64"), column(t, "body", "string|null")}, []field{
 		{Column: pg.Column{Name: "id", Declared: pg.Int4, DeclaredModifier: -1}, key: true}, {Column: pg.Column{Name: "body", Declared: pg.Text}},
 	})
@@ -88,27 +90,34 @@ func newRecorded(t testing.TB, m mode, at position) *offline {
 
 // feed handles the messages. With eager, it ends a chunk after each change.
 func (o *offline) feed(ctx context.Context, messages [][]byte, eager bool) error {
-	for _, data := range messages {
-		if err := o.step(ctx, data); err != nil {
-			return err
-		}
-		if o.take(); o.hasRows && (eager || !o.open) {
-			if err := o.flush(ctx); err != nil {
+	o.reader.Start(ctx, func(ctx context.Context) error {
+		for _, data := range messages {
+			err := o.step(ctx, data)
+			if err == nil && o.pace.HasRows() && (eager || !o.open) {
+				err = o.flush(ctx)
+			}
+			if err != nil {
 				return err
 			}
-			o.take()
+		}
+		return io.EOF
+	})
+	defer o.reader.Close()
+	for {
+		switch all, err := o.reader.Read(ctx); {
+		case err == io.EOF:
+			return nil
+		case err != nil:
+			return err
+		case all.Members[0].Waited > 0 || all.Members[0].Bytes > 0 || all.Members[0].Truncated: // not a pause
+			o.take(all)
 		}
 	}
-	return nil
 }
 
-func (o *offline) take() {
-	if len(o.reader.filled) == 0 {
-		return
-	}
-	c := <-o.reader.filled
-	read := *o.reader.decode(c, 0).Members[0]
-	read.Partial = c.partial
+func (o *offline) take(all *connectors.ChangefeedRead) {
+	read := *all.Members[0]
+	read.Partial, read.Timestamps, o.clockRead = all.Partial, slices.Clone(read.Timestamps), all.Clock
 	var rows []string
 	if read.Truncated {
 		rows = append(rows, "truncate")
@@ -126,15 +135,14 @@ func (o *offline) take() {
 		rows = append(rows, fmt.Sprintf("%d error %s", e.Offset, e.Raw))
 	}
 	o.reads, o.rows = append(o.reads, &read), append(o.rows, rows)
-	o.reader.free <- c
 }
 
 func TestARecordedStream(t *testing.T) {
-	for m, want := range map[mode][]string{
-		asTable: {"0 insert 1 (null)", "1 update 1 a", "2 delete 1 (null) back", "3 insert 2 a", "4 delete 2 (null) back",
+	for m, want := range map[capture.Mode][]string{
+		capture.AsTable: {"0 insert 1 (null)", "1 update 1 a", "2 delete 1 (null) back", "3 insert 2 a", "4 delete 2 (null) back",
 			"5 update 3 (null) unchanged", "truncate", "6 insert 4 b", "7 update 4 c"},
-		insertsOnly: {"0 insert 1 (null)", "1 insert 4 b"},
-		allChanges: {"0 insert 1 (null)", "1 update 1 a", "3 insert 2 a", `2 error {"id":"1"}`, `4 error {"id":"2"}`,
+		capture.InsertsOnly: {"0 insert 1 (null)", "1 insert 4 b"},
+		capture.AllChanges: {"0 insert 1 (null)", "1 update 1 a", "3 insert 2 a", `2 error {"id":"1"}`, `4 error {"id":"2"}`,
 			"7 insert 4 b", "8 update 4 c", `5 error {"id":"3"}`, "6 error {}"},
 	} {
 		o := newRecorded(t, m, position{})
@@ -149,7 +157,7 @@ func TestARecordedStream(t *testing.T) {
 
 func TestEveryPositionResumes(t *testing.T) {
 	messages := recorded(t)
-	whole := newRecorded(t, asTable, position{})
+	whole := newRecorded(t, capture.AsTable, position{})
 	if err := whole.feed(t.Context(), messages, true); err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +170,7 @@ func TestEveryPositionResumes(t *testing.T) {
 		if at.Last.LSN == second.LSN { // the server describes the table again
 			rest = slices.Concat(messages[2:3], messages[8:])
 		}
-		o := newRecorded(t, asTable, at)
+		o := newRecorded(t, capture.AsTable, at)
 		if err := o.feed(t.Context(), rest, true); err != nil || !slices.Equal(slices.Concat(o.rows...), slices.Concat(whole.rows[i+1:]...)) {
 			t.Errorf("from %s: got %q, %v", read.Next, o.rows, err)
 		}
@@ -173,7 +181,7 @@ func TestEveryPositionResumes(t *testing.T) {
 func TestAnEditWithinATransactionKeepsEachInsert(t *testing.T) {
 	all := recorded(t)
 	messages := slices.Concat(all[:3], slices.Repeat(all[3:5], 3), all[7:8]) // an insert and an update, three times
-	for before, after := range map[mode]mode{allChanges: insertsOnly, insertsOnly: allChanges} {
+	for before, after := range map[capture.Mode]capture.Mode{capture.AllChanges: capture.InsertsOnly, capture.InsertsOnly: capture.AllChanges} {
 		whole := newRecorded(t, before, position{})
 		if err := whole.feed(t.Context(), messages, true); err != nil {
 			t.Fatal(err)
@@ -183,7 +191,7 @@ func TestAnEditWithinATransactionKeepsEachInsert(t *testing.T) {
 			o := newRecorded(t, after, at)
 			err := o.feed(t.Context(), messages, true)
 			if got := fmt.Sprint(whole.rows[:i+1], o.rows); err != nil || strings.Count(got, "insert") != 3 {
-				t.Errorf("from mode %d to %d: got %s, %v", before, after, got, err)
+				t.Errorf("from capture.Mode %d to %d: got %s, %v", before, after, got, err)
 			}
 		}
 	}
@@ -192,7 +200,7 @@ func TestAnEditWithinATransactionKeepsEachInsert(t *testing.T) {
 func TestAKeepaliveMovesThePositionOnlyBetweenTransactions(t *testing.T) {
 	keepalive := append(binary.BigEndian.AppendUint64([]byte{kindKeepalive}, 1<<40), make([]byte, 9)...)
 	for n, want := range map[int]lsn{4: first.LSN, 8: 1 << 40} {
-		o := newRecorded(t, asTable, position{})
+		o := newRecorded(t, capture.AsTable, position{})
 		if err := o.feed(t.Context(), append(recorded(t)[:n], keepalive), false); err != nil || o.cursor != want {
 			t.Errorf("after %d messages: at %v, %v", n, o.cursor, err)
 		}
@@ -213,7 +221,7 @@ func TestTheStreamMustLeadToThePosition(t *testing.T) {
 		"an earlier release's part":    {position{LSN: 7, Commit: first.LSN, Changes: 1}, false},
 		"another than that part's own": {position{Commit: 7, Changes: 1}, true},
 	} {
-		o := newRecorded(t, asTable, c.at)
+		o := newRecorded(t, capture.AsTable, c.at)
 		err := o.feed(t.Context(), recorded(t), false)
 		if errors.Is(err, connectors.ErrOutOfRange) != c.broken || (len(slices.Concat(o.rows...)) == 0) != c.broken {
 			t.Errorf("%s gives %q, %v", name, o.rows, err)
@@ -224,12 +232,12 @@ func TestTheStreamMustLeadToThePosition(t *testing.T) {
 func TestStampsAscendWhileTheServersClockIsBehind(t *testing.T) {
 	later := second.Time + 1000
 	for want, at := range map[int64]position{later + 2: {Time: later}, later + 1: {Time: later, LSN: first.LSN, Commit: first.LSN, Changes: 1}} {
-		o := newRecorded(t, insertsOnly, at)
+		o := newRecorded(t, capture.InsertsOnly, at)
 		if err := o.feed(t.Context(), recorded(t), false); err != nil {
 			t.Fatal(err)
 		}
-		if stamp := o.reads[len(o.reads)-1].Timestamps[0]; stamp != want || o.sent.clock != want+1 {
-			t.Errorf("from %+v: the last stamp is %d and the clock %d, want %d and one more", at, stamp, o.sent.clock, want)
+		if stamp := o.reads[len(o.reads)-1].Timestamps[0]; stamp != want || o.clockRead != want+1 {
+			t.Errorf("from %+v: the last stamp is %d and the clock %d, want %d and one more", at, stamp, o.clockRead, want)
 		}
 	}
 }
@@ -245,7 +253,7 @@ func survive(t *testing.T, messages [][]byte, at uint8, data []byte) {
 	if m.parse(data) == nil && m.kind == kindRelation {
 		return // the stream would consult the catalog
 	}
-	err := newRecorded(t, mode(at%3), position{}).feed(t.Context(), messages, false)
+	err := newRecorded(t, capture.Mode(at%3), position{}).feed(t.Context(), messages, false)
 	if err != nil && !errors.Is(err, errMalformed) && !errors.Is(err, connectors.ErrOutOfRange) {
 		t.Fatalf("%x: %v", data, err)
 	}
@@ -287,26 +295,30 @@ func inserts(t testing.TB) func() {
 		columns, fields = append(columns, column(t, fmt.Sprint("c", i), c[0])), append(fields, field{Column: pg.Column{Type: pg.Timestamptz}})
 		insert = append(binary.BigEndian.AppendUint32(append(insert, 't'), uint32(len(c[1]))), c[1]...)
 	}
-	o, insert := newOffline(t, insertsOnly, position{}, columns, fields), wrap(insert)
+	o, insert := newOffline(t, capture.InsertsOnly, position{}, columns, fields), wrap(insert)
 	o.open, o.current.LSN, o.members[0].described, o.members[0].layout = true, 1, make([]relationColumn, 10), []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}
 	ctx := t.Context()
+	o.reader.Start(ctx, func(ctx context.Context) (err error) {
+		for err == nil {
+			err = o.step(ctx, insert)
+		}
+		return err
+	})
+	t.Cleanup(func() { o.reader.Close() })
 	return func() {
-		for range 2 * chunkRows {
-			if err := o.step(ctx, insert); err != nil {
-				t.Fatal(err)
+		for rows := 0; rows < 2*capture.ChunkRows; {
+			all, err := o.reader.Read(ctx)
+			if err != nil || len(all.Members[0].Errors) > 0 {
+				t.Fatal(all, err)
 			}
+			rows += all.Members[0].Batch.Rows
 		}
-		c := <-o.reader.filled
-		if read := o.reader.decode(c, 0).Members[0]; read.Batch.Rows != 2*chunkRows {
-			t.Fatal(read.Errors[0].Err)
-		}
-		o.reader.free <- c
 	}
 }
 
 func TestRowsAllocateNothing(t *testing.T) {
-	if n := testing.AllocsPerRun(20, inserts(t)); n > chunkRows/10 {
-		t.Errorf("%v allocations for %d rows", n, 2*chunkRows)
+	if n := testing.AllocsPerRun(20, inserts(t)); n > capture.ChunkRows/10 {
+		t.Errorf("%v allocations for %d rows", n, 2*capture.ChunkRows)
 	}
 }
 
@@ -315,5 +327,5 @@ func BenchmarkInserts(b *testing.B) {
 	for b.Loop() {
 		read()
 	}
-	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*2*chunkRows), "ns/row")
+	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*2*capture.ChunkRows), "ns/row")
 }

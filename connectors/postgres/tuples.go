@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+
+	"github.com/millrace/millrace/connectors/internal/capture"
 )
 
 // tuples is what a member knows of its table's messages in the stream.
@@ -21,7 +23,7 @@ type tuples struct {
 
 // take adds a change of the member's table to the chunk, unless it has been read.
 func (m *member) take(ctx context.Context, msg *message, in commit) error {
-	p, wanted := &m.pos, m.mode != insertsOnly || msg.kind == kindInsert
+	p, wanted := &m.pos, m.Mode != capture.InsertsOnly || msg.kind == kindInsert
 	switch {
 	case !wanted && !m.session.separate: // it may be there for another member, so it must not count
 		return nil
@@ -60,7 +62,7 @@ func (m *member) hasReadNext() bool {
 	if m.session.separate {
 		return m.changes < p.Changes
 	}
-	return m.inserts < p.Changes-p.Others || m.mode != insertsOnly && m.changes < p.Changes
+	return m.inserts < p.Changes-p.Others || m.Mode != capture.InsertsOnly && m.changes < p.Changes
 }
 
 // findFields sets the layout. The stream can be behind a widening, or ahead of the session's fields.
@@ -77,7 +79,7 @@ func (m *member) findFields(ctx context.Context, in commit) (err error) {
 		case widens(c.typ, c.modifier, f.Declared, f.DeclaredModifier), widens(f.Declared, f.DeclaredModifier, c.typ, c.modifier):
 			differs = true
 		default:
-			return m.stop(ctx, retyped(f.Name))
+			return m.stop(ctx, capture.Retyped(f.Name))
 		}
 	}
 	if differs {
@@ -88,14 +90,14 @@ func (m *member) findFields(ctx context.Context, in commit) (err error) {
 
 // truncate needs an empty chunk.
 func (m *member) truncate(in commit) {
-	if m.mode == allChanges {
-		m.beginRow(opTruncate, in.Time, in.LSN)
+	if m.Mode == capture.AllChanges {
+		m.beginRow(capture.Truncate, in.Time, in.LSN)
 		for range m.fields {
-			m.chunk.add(value{presence: unsent})
+			m.chunk.Add(capture.Value{Presence: capture.Unsent})
 		}
 		return
 	}
-	m.chunk.truncated, m.chunk.truncatedAt = true, m.session.clock
+	m.chunk.Truncated, m.chunk.TruncatedAt = true, m.session.clock
 	m.pos.Ranges = nil // the table loses the later ranges too, so it needs every change from here on
 }
 
@@ -107,14 +109,14 @@ func (m *member) addRows(msg *message, in commit) error {
 	}
 	switch {
 	case msg.kind == kindInsert:
-		m.addNew(msg, in, opInsert)
+		m.addNew(msg, in, capture.Insert)
 	case msg.kind == kindDelete:
 		m.addOld(msg, in)
 	case m.keyChanged(msg):
 		m.addOld(msg, in)
-		m.addNew(msg, in, opInsert)
+		m.addNew(msg, in, capture.Insert)
 	default:
-		m.addNew(msg, in, opUpdate)
+		m.addNew(msg, in, capture.Update)
 	}
 	return nil
 }
@@ -122,35 +124,35 @@ func (m *member) addRows(msg *message, in commit) error {
 func (m *member) keyChanged(msg *message) bool {
 	return len(msg.old) > 0 && slices.ContainsFunc(m.key, func(field int) bool {
 		i := m.layout[field]
-		return i >= 0 && msg.new[i].presence != unchanged && (msg.old[i].presence != msg.new[i].presence || !bytes.Equal(msg.old[i].text, msg.new[i].text))
+		return i >= 0 && msg.new[i].Presence != capture.Unchanged && (msg.old[i].Presence != msg.new[i].Presence || !bytes.Equal(msg.old[i].Text, msg.new[i].Text))
 	})
 }
 
-func (m *member) addNew(msg *message, in commit, op op) {
+func (m *member) addNew(msg *message, in commit, op capture.Op) {
 	m.beginRow(op, in.Time, in.LSN)
 	for _, i := range m.layout {
 		switch {
 		case i < 0:
-			m.chunk.add(value{presence: tooNew})
+			m.chunk.Add(capture.Value{Presence: capture.TooNew})
 			m.lacking = true
-		case msg.new[i].presence == unchanged && len(msg.old) > 0 && msg.old[i].presence == present:
-			m.chunk.add(msg.old[i])
+		case msg.new[i].Presence == capture.Unchanged && len(msg.old) > 0 && msg.old[i].Presence == capture.Present:
+			m.chunk.Add(msg.old[i])
 		default:
-			m.chunk.add(msg.new[i])
+			m.chunk.Add(msg.new[i])
 		}
 	}
 }
 
 func (m *member) addOld(msg *message, in commit) {
-	m.beginRow(opDelete, in.Time, in.LSN)
+	m.beginRow(capture.Delete, in.Time, in.LSN)
 	for _, i := range m.layout {
 		switch {
 		case i < 0:
-			m.chunk.add(value{presence: tooNew})
+			m.chunk.Add(capture.Value{Presence: capture.TooNew})
 		case (msg.wholeOld || m.described[i].identity) && !m.partial.mayLack(msg.old, i):
-			m.chunk.add(msg.old[i])
+			m.chunk.Add(msg.old[i])
 		default:
-			m.chunk.add(value{presence: unsent})
+			m.chunk.Add(capture.Value{Presence: capture.Unsent})
 		}
 	}
 }

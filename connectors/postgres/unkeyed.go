@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
@@ -31,8 +32,6 @@ const keyOrder = "SET LOCAL enable_indexscan = on; SET LOCAL enable_indexonlysca
 
 const checksumQuery = `SELECT concat(count(*), '/', sum(hashtextextended(concat_ws(' ', tableoid, ctid, xmin), 0))) FROM %s WHERE %s`
 
-var unkeyedChanged = broken("the snapshot was interrupted, and cannot continue because the table has no key, and rows were updated, deleted or moved since")
-
 // unkeyedQuery returns a query for the rows that are left, and the snapshot that they belong to.
 func (m *member) unkeyedQuery(ctx context.Context) (string, *unkeyedSnapshot, error) {
 	now, err := m.session.snapshot.Row(ctx, storageOrder+"; SELECT pg_current_snapshot()")
@@ -50,7 +49,7 @@ func (m *member) unkeyedQuery(ctx context.Context) (string, *unkeyedSnapshot, er
 	case first == nil:
 		first = &unkeyedSnapshot{now[0], sum[0]}
 	case first.Checksum != sum[0]:
-		return "", nil, m.stop(ctx, unkeyedChanged)
+		return "", nil, m.stop(ctx, capture.UnkeyedChanged)
 	}
 	return fmt.Sprintf("%s WHERE %s OFFSET %d", m.selectRows(), where, m.pos.Offset), first, nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators/columnar"
@@ -49,8 +50,8 @@ func TestValues(t *testing.T) {
 		{pg.Numeric, "decimal(2)", "10000000000000000.00", "16 digits before the point; declare the column with fewer decimal places"},
 		{pg.Numeric, "decimal(2)", "1000000000000000000", "of any decimal; declare the column as string"},
 	} {
-		p, b := newParser(spec.Value{Zone: berlin}), columnar.NewBuffer(column(t, "", c.typ).Type, 0)
-		if err := p.append(b, &field{Column: pg.Column{Type: c.oid}, key: true}, []byte(c.text)); err != nil {
+		p, b := capture.NewParser(spec.Value{Zone: berlin}), columnar.NewBuffer(column(t, "", c.typ).Type, 0)
+		if err := (&fieldParser{field: field{Column: pg.Column{Type: c.oid}, key: true}}).Append(p, b, []byte(c.text)); err != nil {
 			if !strings.Contains(err.Error(), c.want) || b.Len() > 0 {
 				t.Errorf("%.40s as %s: %v; want %s", c.text, c.typ, err, c.want)
 			}
@@ -62,11 +63,11 @@ func TestValues(t *testing.T) {
 
 // compareWithPgx reads what pgx prints for the parts of a text between bars, and the text itself as any type.
 func compareWithPgx(t *testing.T, text string) {
-	p := newParser(spec.Value{})
+	p := capture.NewParser(spec.Value{})
 	for _, typ := range append([]string{"[int64]", "[string]", "[timestamp]", "[{a: int64}]"}, columnar.TypeNames...) {
 		typ := column(t, "", typ).Type
 		b, f := columnar.NewBuffer(typ, 0), field{Column: pg.Column{Array: typ.Kind == columnar.List && typ.Elem.Plain()}}
-		if err := p.append(b, &f, []byte(text)); (err == nil) != (b.Len() == 1) {
+		if err := (&fieldParser{field: f}).Append(p, b, []byte(text)); (err == nil) != (b.Len() == 1) {
 			t.Fatalf("%q as %s: %v, and %d values", text, typ, err, b.Len())
 		}
 	}
@@ -77,7 +78,7 @@ func compareWithPgx(t *testing.T, text string) {
 	printed, err := pgtype.NewMap().Encode(pgtype.TextArrayOID, pgtype.TextFormatCode, want, nil)
 	b := columnar.NewBuffer(column(t, "", "[string]").Type, 0)
 	if err == nil {
-		err = p.append(b, &field{Column: pg.Column{Array: true}}, printed)
+		err = (&fieldParser{field: field{Column: pg.Column{Array: true}}}).Append(p, b, printed)
 	}
 	if err != nil {
 		t.Fatalf("%s: %v", printed, err)

@@ -5,16 +5,13 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
 	"github.com/millrace/millrace/internal/wait"
 )
 
-const (
-	// watchEvery is the interval of verifications, and so of confirmations.
-	watchEvery = 2 * time.Second
-	// statusEvery is well below any usable wal_sender_timeout.
-	statusEvery = 500 * time.Millisecond
-)
+// statusEvery is well below any usable wal_sender_timeout.
+const statusEvery = 500 * time.Millisecond
 
 // watch verifies the server again and again, and only then lets the committed position be confirmed. It is
 // also what notices a server that no longer answers.
@@ -23,7 +20,7 @@ func (s *session) watch(ctx context.Context) error {
 	for _, m := range s.members {
 		before = append(before, m.facts)
 	}
-	for wait.For(ctx, watchEvery) == nil {
+	for wait.For(ctx, capture.WatchEvery) == nil {
 		committed := min(s.reader.committed.Load(), s.passed.Load())
 		now, err := s.verify(ctx, s.catalog)
 		if err != nil {

@@ -18,8 +18,6 @@ import (
 const (
 	wireBuffer = 256 << 10
 	maxMessage = 1<<30 + 1<<10 // the server's own limit, and a header
-	// quietAfter is how long a read waits. It bounds the delay of a chunk, and of the end of a session.
-	quietAfter = 10 * time.Millisecond
 )
 
 var errStreamEnded = connectors.Transient(errors.New("the server has ended the replication stream"))

@@ -1,0 +1,119 @@
+// Package capture is what the sources that follow a database's changes have in common.
+//
+// A Reader runs one session at a time, and starts another after an outage. The session is the database's own. It fills a
+// Chunk for each member of the changefeed with rows as text, first from a snapshot and then from the database's log.
+// Reader.Read decodes the chunks into columns. Ranges lets a snapshot continue in the next session.
+package capture
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// Mode is what a source makes of the changes.
+type Mode uint8
+
+// The modes.
+const (
+	InsertsOnly Mode = iota // a stream of new rows
+	AllChanges              // a stream with a row for each change
+	AsTable
+)
+
+// Fields returns the options snapshot and changes of a verb, followed by more. Those must include zone.
+func Fields(verb string, more ...spec.Field) []spec.Field {
+	return append([]spec.Field{
+		{Name: "snapshot", Type: spec.Boolean, Default: "true", Doc: "whether the rows that the table has at the first start are read too"},
+		{Name: "changes", Type: spec.Enum, Values: []string{"inserts", "all"}, Default: "inserts",
+			Doc: "what a source without the key `table` beside `" + verb + "` emits: only new rows, or also a row for each update and delete"},
+	}, more...)
+}
+
+// Declaration is what a pipeline wants of a table.
+type Declaration struct {
+	Schema   *columnar.Schema
+	Key      []string // with AsTable, as the database names its columns
+	Mode     Mode
+	Zone     spec.Value
+	Snapshot bool
+}
+
+// Declare reads the options of Fields.
+func Declare(verb string, in connectors.SourceInput) (Declaration, error) {
+	d := Declaration{Schema: in.Schema, Zone: in.Config.Get("zone"), Snapshot: in.Config.Get("snapshot").Bool}
+	switch changes := in.Config.Get("changes"); {
+	case in.Schema == nil || len(in.Schema.Columns) == 0:
+		e := spec.Errorf(in.Config.Pos, "schema-missing", "the source %s needs a schema", verb)
+		e.Hint = "add schema: {column: type, …}, or let `millrace create` write it from the table"
+		return d, e
+	case in.Table && changes.Set:
+		e := spec.Errorf(changes.Pos, "conflict", "changes applies to a stream, but the source is a table, which follows every change")
+		e.Hint = "remove changes, or the key table beside " + verb
+		return d, e
+	case in.Table:
+		d.Mode = AsTable
+	case changes.Text == "all":
+		d.Mode = AllChanges
+	}
+	for _, name := range in.Key {
+		i := in.Schema.Index(name)
+		if i < 0 {
+			return d, spec.Errorf(in.Config.Pos, "unknown-column", "the schema lacks the table's key column %q", name)
+		}
+		d.Key = append(d.Key, ColumnName(in.Schema.Columns[i]))
+	}
+	return d, nil
+}
+
+// Replayable reports whether the source's rows are all of the table's, so that a snapshot can replace them.
+//
+// The server no longer has the table as of the committed position, so a replay is a new snapshot, which is
+// ahead of it. The pipeline then streams from that position as usual, and the table converges:
+//
+//  1. A key without later changes has its final row in the snapshot.
+//  2. Every other key gets all of them, and they rank after the snapshot's rows in time and in offset.
+//  3. If the first snapshot is unfinished, the replay ends at its last key. The pipeline reads the other keys
+//     itself, and drops their earlier changes, so it would never delete a row that the replay had added.
+//
+// After a verdict those changes are lost, or have values that the table no longer has. So a renewed position moves
+// to the replay's snapshot instead.
+func (d *Declaration) Replayable() bool { return d.Mode == AsTable && d.Snapshot }
+
+// ColumnName returns the database's name of a column: a_b for the member b of the object a.
+func ColumnName(c columnar.Column) string { return cmp.Or(strings.Join(c.Path(), "_"), c.Name) }
+
+// ColumnNames returns the database's names of the schema's columns, followed by those of more that it lacks.
+func (d *Declaration) ColumnNames(more ...string) (names []string) {
+	for _, column := range d.Schema.Columns {
+		names = append(names, ColumnName(column))
+	}
+	for _, name := range more {
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// KeyZone returns the zone in which a table's key is read, or "" if none of its columns holds local times.
+func (d *Declaration) KeyZone(isLocal func(column string) bool) string {
+	for _, declared := range d.Schema.Columns {
+		if name := ColumnName(declared); declared.Type.Kind == columnar.Timestamp && slices.Contains(d.Key, name) && isLocal(name) {
+			return d.Zone.Zone.String()
+		}
+	}
+	return ""
+}
+
+// Warn logs a warning about a source.
+func Warn(env connectors.Env, format string, args ...any) {
+	if logger := env.Logger; logger != nil {
+		logger.Warn("source " + env.Node + ": " + fmt.Sprintf(format, args...))
+	}
+}
