@@ -10,23 +10,31 @@ import (
 	"testing"
 )
 
-// Conda returns the prefix of an environment with packages of conda-forge, such as "mosquitto=2". It lies
-// where every user can read it, since some servers refuse to run as root.
+// Conda returns the prefix of an environment with packages of conda-forge, such as "mosquitto=2".
 func Conda(t testing.TB, packages ...string) string {
 	t.Helper()
-	prefix := filepath.Join("/var/tmp", "millrace-conda-"+strings.NewReplacer("=", "-", ".", "_").Replace(strings.Join(packages, "-")))
-	defer lock(t, prefix)()
-	if _, err := os.Stat(filepath.Join(prefix, "complete")); err == nil {
-		return prefix
+	return Shared(t, "conda-"+strings.Join(packages, "-"), func(prefix string) {
+		run(t, packages[0], "", append([]string{Need(t, "micromamba"), "create", "-y", "-q", "--no-pyc", "-p", prefix, "--override-channels", "-c", "conda-forge"}, packages...))
+	})
+}
+
+// Shared returns the folder of a name, and calls create unless an earlier test has. It lies where every user
+// can reach it, since some servers refuse to run as root.
+func Shared(t testing.TB, name string, create func(dir string)) string {
+	t.Helper()
+	dir := filepath.Join("/var/tmp", "millrace-"+strings.NewReplacer("=", "-", ".", "_").Replace(name))
+	defer lock(t, dir)()
+	if _, err := os.Stat(filepath.Join(dir, "complete")); err == nil {
+		return dir
 	}
-	if err := os.RemoveAll(prefix); err != nil {
+	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}
-	run(t, packages[0], "", append([]string{Need(t, "micromamba"), "create", "-y", "-q", "--no-pyc", "-p", prefix, "--override-channels", "-c", "conda-forge"}, packages...))
-	if err := os.WriteFile(filepath.Join(prefix, "complete"), nil, 0o644); err != nil {
+	create(dir)
+	if err := os.WriteFile(filepath.Join(dir, "complete"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	return prefix
+	return dir
 }
 
 // Python returns an interpreter that has the packages of requirements.txt in this folder.
