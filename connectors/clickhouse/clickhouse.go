@@ -14,8 +14,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/flat"
-	"github.com/millrace/millrace/connectors/internal/netconf"
 	"github.com/millrace/millrace/internal/batching"
+	"github.com/millrace/millrace/internal/netconf"
 	"github.com/millrace/millrace/operators/spec"
 )
 

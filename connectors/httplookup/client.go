@@ -16,8 +16,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/connectors/internal/netconf"
 	"github.com/millrace/millrace/internal/lookup"
+	"github.com/millrace/millrace/internal/netconf"
 	"github.com/millrace/millrace/internal/permanent"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"

@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/millrace/millrace/connectors/internal/netconf"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/lookup"
+	"github.com/millrace/millrace/internal/netconf"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/connectors/internal/netconf"
+	"github.com/millrace/millrace/internal/netconf"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/spec"
 )

@@ -17,8 +17,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/connectors/internal/netconf"
 	"github.com/millrace/millrace/connectors/topic"
+	"github.com/millrace/millrace/internal/netconf"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )

@@ -18,7 +18,7 @@ import (
 	"github.com/eclipse/paho.golang/packets"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/connectors/internal/netconf"
+	"github.com/millrace/millrace/internal/netconf"
 )
 
 const (

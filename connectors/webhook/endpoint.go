@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/connectors/internal/netconf"
+	"github.com/millrace/millrace/internal/netconf"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -5,7 +5,7 @@ import (
 	"crypto/tls"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/connectors/internal/netconf"
+	"github.com/millrace/millrace/internal/netconf"
 	"github.com/millrace/millrace/internal/objectstore"
 	"github.com/millrace/millrace/operators/spec"
 )

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
 
-	"github.com/millrace/millrace/connectors/internal/netconf"
+	"github.com/millrace/millrace/internal/netconf"
 	"github.com/millrace/millrace/operators/spec"
 )
 
