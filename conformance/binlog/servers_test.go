@@ -1,0 +1,105 @@
+//go:build unix
+
+// Package binlog_test tests internal/mysqlconn and internal/binlog on real servers, and against go-mysql.
+package binlog_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/conformance/rig"
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/mysqlconn"
+)
+
+// The tests of a version share a server, and run in turn, since they change its settings and read its whole binlog.
+func TestServers(t *testing.T) {
+	for _, version := range []string{rig.MariaDB, rig.MySQL8, rig.MySQL9} {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			cert := writeCertificate(t)
+			db := rig.StartMySQL(t, version, "--ssl-ca="+cert, "--ssl-cert="+cert, "--ssl-key="+cert, "--max-allowed-packet=128M", "--loose-mysql-native-password=ON")
+			run := func(name string, test func(*server)) {
+				t.Run(name, func(t *testing.T) {
+					s := &server{T: t, db: db, cert: cert}
+					s.root = s.connect("root")
+					test(s)
+				})
+			}
+			run("queries", testQueries)
+			run("catalog", testCatalog)
+			run("TLS", testTLS)
+			run("logins", testLogins)
+		})
+	}
+}
+
+// server is a test's view of a server.
+type server struct {
+	*testing.T
+	db   *rig.MySQL
+	cert string // the file with its certificate and key
+	root *mysqlconn.Conn
+}
+
+func (s *server) url(user string) string { return "mysql://" + user + "@" + s.db.Address() + "/test" }
+
+func (s *server) connect(user string) *mysqlconn.Conn {
+	s.Helper()
+	conn, err := mysqlconn.Target{URL: s.url(user)}.Connect(s.Context(), "")
+	s.check(err)
+	s.Cleanup(conn.Close)
+	return conn
+}
+
+func (s *server) check(err error) {
+	if s.Helper(); err != nil {
+		s.Fatal(err)
+	}
+}
+
+// run runs statements in root's session.
+func (s *server) run(statements ...string) {
+	s.Helper()
+	for _, sql := range statements {
+		if err := s.root.Run(s.Context(), sql); err != nil {
+			s.Fatalf("%.300s: %v", sql, err)
+		}
+	}
+}
+
+func (s *server) row(sql string) []string {
+	s.Helper()
+	row, err := s.root.Row(s.Context(), sql)
+	if err != nil {
+		s.Fatalf("%.300s: %v", sql, err)
+	}
+	return row
+}
+
+// either returns the text for the server's flavour.
+func (s *server) either(mysql, mariaDB string) string {
+	if s.db.MariaDB {
+		return mariaDB
+	}
+	return mysql
+}
+
+func named(table string) mysqlconn.Name { return mysqlconn.Name{Database: "test", Table: table} }
+
+// fault requires a SetupError with a text, and returns its remedy.
+func (s *server) fault(err error, text string) string {
+	s.Helper()
+	setup, ok := errors.AsType[*connectors.SetupError](err)
+	if !ok || !strings.Contains(err.Error(), text) || strings.Contains(err.Error(), "secret") {
+		s.Fatalf("got %v, want a SetupError with %q", err, text)
+	}
+	return setup.Fix
+}
+
+func (s *server) is(err, want error) {
+	if s.Helper(); !errors.Is(err, want) {
+		s.Fatalf("got %v, want %v", err, want)
+	}
+}
