@@ -4,12 +4,15 @@
 package binlog_test
 
 import (
+	"context"
 	"errors"
+	"iter"
 	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/binlog"
 	"github.com/millrace/millrace/internal/mysqlconn"
 )
 
@@ -31,6 +34,9 @@ func TestServers(t *testing.T) {
 			run("catalog", testCatalog)
 			run("TLS", testTLS)
 			run("logins", testLogins)
+			run("types", testTypes)
+			run("order", testOrder)
+			run("large row", testLargeRow)
 		})
 	}
 }
@@ -101,5 +107,33 @@ func (s *server) fault(err error, text string) string {
 func (s *server) is(err, want error) {
 	if s.Helper(); !errors.Is(err, want) {
 		s.Fatalf("got %v, want %v", err, want)
+	}
+}
+
+func (s *server) inspect() *binlog.Server {
+	s.Helper()
+	server, err := binlog.Inspect(s.Context(), s.root)
+	s.check(err)
+	return server
+}
+
+// events yields the binlog from a set up to its present end.
+func (s *server) events(from binlog.Set) iter.Seq2[*binlog.Event, error] {
+	return func(yield func(*binlog.Event, error) bool) {
+		ctx, cancel := context.WithTimeout(s.Context(), rig.Timeout)
+		defer cancel()
+		stream, err := binlog.Dump(ctx, s.connect("root"), from)
+		for read, end := from.Clone(), s.inspect().Executed; !read.Covers(end) || stream == nil; {
+			var e *binlog.Event
+			if stream != nil {
+				e, err = stream.Next(0)
+			}
+			if e != nil && e.Kind == binlog.Commit {
+				read.Add(e.GTID)
+			}
+			if (e != nil || err != nil) && !yield(e, err) || err != nil && !errors.Is(err, binlog.ErrUnreadable) {
+				return
+			}
+		}
 	}
 }

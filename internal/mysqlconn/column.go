@@ -44,6 +44,8 @@ func (c Column) obstacle(inKey bool) string {
 		return "has the character set " + c.charset()
 	case c.Labels != nil && (c.Collation == "" || c.Collation == "binary"):
 		return "has binary labels"
+	case inKey && c.Kind == Set && len(c.Labels) == 64: // the server sorts the last as the highest, but compares it as negative
+		return "is in the key, and has 64 labels"
 	case inKey && len(slices.Compact(slices.Sorted(slices.Values(c.Labels)))) < len(c.Labels):
 		return "is in the key, and has labels that the server's catalog shows as equal"
 	}
