@@ -7,15 +7,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/flat"
 	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/connectors/internal/sqlsink"
 	"github.com/millrace/millrace/operators/columnar"
-)
-
-var (
-	errNullKey = errors.New("the key cannot be null in this table; `millrace lint --connect` says how to allow that")
-	errNull    = errors.New("the column is NOT NULL")
 )
 
 // escapes maps each byte that needs a backslash to the byte that follows it.
@@ -60,25 +55,25 @@ type field struct {
 	column  *pg.Column
 	key     bool
 	escaped bool // its text can hold any byte
-	render  renderer
+	render  sqlsink.Renderer
 }
 
 // newEncoder returns a SetupError for each column that the table lacks or cannot take.
 func (t *target) newEncoder(table *pg.Table) (*encoder, error) {
-	e := &encoder{staged: t.upserts()}
+	e := &encoder{staged: t.Upserts()}
 	var faults []error
-	for _, c := range t.rows.Columns {
+	for _, c := range t.Rows.Columns {
 		f := field{Values: flat.NewValues(c.Type), column: table.Column(c.Name), key: c.Key, escaped: c.Type.Nested() || c.Type.Kind == columnar.String || c.Type.Kind == columnar.Bytes}
 		alter, name, typ := "ALTER TABLE "+t.Table.SQL(), pg.Ident(c.Name), typeName(c.Type)
 		if f.column == nil {
-			faults = append(faults, fault(fmt.Sprintf("%s ADD COLUMN %s %s;", alter, name, typ), "%s has no column %s", t.Table, name))
+			faults = append(faults, sqlsink.Fault(fmt.Sprintf("%s ADD COLUMN %s %s;", alter, name, typ), "%s has no column %s", t.Table, name))
 		} else if f.column.Generated {
-			faults = append(faults, fault(fmt.Sprintf("remove it from the rows, or run: %s ALTER COLUMN %s DROP EXPRESSION;", alter, name), "the column %s of %s is generated", name, t.Table))
-		} else if f.render = rendererOf(f.Values, *f.column, t.zone); f.render == nil {
+			faults = append(faults, sqlsink.Fault(fmt.Sprintf("remove it from the rows, or run: %s ALTER COLUMN %s DROP EXPRESSION;", alter, name), "the column %s of %s is generated", name, t.Table))
+		} else if f.render = rendererOf(f.Values, *f.column, t.Zone); f.render == nil {
 			if f.column.Type == pg.Timestamptz && strings.HasPrefix(typ, "date") { // in another zone, midnight is on another day
-				alter = "SET TIME ZONE " + pg.Literal(t.zone.String()) + "; " + alter
+				alter = "SET TIME ZONE " + pg.Literal(t.Zone.String()) + "; " + alter
 			}
-			faults = append(faults, fault(fmt.Sprintf("%s ALTER COLUMN %s TYPE %s USING %[2]s::text::%[3]s;", alter, name, typ),
+			faults = append(faults, sqlsink.Fault(fmt.Sprintf("%s ALTER COLUMN %s TYPE %s USING %[2]s::text::%[3]s;", alter, name, typ),
 				"the column %s of %s is %s, which does not take values of %s", name, t.Table, f.column.TypeName, c.Type.Values()))
 		} else if c.Key && (f.column.Type == pg.Timestamp || f.column.Type == pg.Date) && c.Type.Kind == columnar.Timestamp {
 			f.render = t.withoutRepeatedTimes(f)
@@ -94,8 +89,8 @@ func (e *encoder) bind(b *columnar.Batch) {
 	}
 }
 
-// encode appends a row's line. After an error dst is as it was.
-func (e *encoder) encode(dst []byte, row int, deleted bool) (_ []byte, err error) {
+// Encode appends a row's line. After an error dst is as it was.
+func (e *encoder) Encode(dst []byte, row int, deleted bool) (_ []byte, err error) {
 	begin := len(dst)
 	for i := range e.fields {
 		f := &e.fields[i]
@@ -114,8 +109,8 @@ func (e *encoder) encode(dst []byte, row int, deleted bool) (_ []byte, err error
 	return append(appendBool(dst, deleted), '\n'), nil
 }
 
-// key returns the key's part of a line.
-func (e *encoder) key(line []byte) string {
+// Key returns the key's part of a line.
+func (e *encoder) Key(line []byte) string {
 	var key []byte
 	for i := range e.fields {
 		end := bytes.IndexByte(line, '\t') + 1
@@ -131,9 +126,9 @@ func (f *field) encode(dst []byte, row int, nullKeys bool) ([]byte, error) {
 	switch {
 	case !f.Null(row):
 	case f.key && !nullKeys:
-		return dst, errNullKey
+		return dst, sqlsink.ErrNullKey
 	case f.column.NotNull:
-		return dst, errNull
+		return dst, sqlsink.ErrNull
 	default:
 		return append(dst, `\N`...), nil
 	}
@@ -142,8 +137,4 @@ func (f *field) encode(dst []byte, row int, nullKeys bool) ([]byte, error) {
 		text = copyEscapes.apply(text, len(dst))
 	}
 	return text, err
-}
-
-func fault(fix, format string, args ...any) error {
-	return &connectors.SetupError{Problem: fmt.Sprintf(format, args...), Fix: fix}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/flat"
 	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/connectors/internal/sqlsink"
 	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/internal/sinktest"
 	"github.com/millrace/millrace/operators/columnar"
@@ -36,7 +37,7 @@ func encoderOf(t testing.TB, b *columnar.Batch, zone *time.Location, columns ...
 	for i := range columns {
 		columns[i].Name = rows.Columns[i].Name
 	}
-	e, err := (&target{rows: rows, zone: zone}).newEncoder(&pg.Table{Columns: columns})
+	e, err := (&target{Config: sqlsink.Config{Rows: rows, Zone: zone}}).newEncoder(&pg.Table{Columns: columns})
 	e.bind(b)
 	return e, err
 }
@@ -108,7 +109,7 @@ func TestValues(t *testing.T) {
 		var line []byte
 		e, err := encoderOf(t, sinktest.Rows(t, "v: "+c.typ, `{"v":`+c.json+`}`), berlin, c.column)
 		if err == nil {
-			line, err = e.encode(nil, 0, false)
+			line, err = e.Encode(nil, 0, false)
 		}
 		if why, fails := strings.CutPrefix(c.want, "! "); fails && (len(line) > 0 || !strings.Contains(fmt.Sprint(err), why)) || !fails && string(line) != c.want+"\n" {
 			t.Errorf("%s %s: got %q, %v; want %s", c.typ, c.json, line, err, c.want)
@@ -133,7 +134,7 @@ func wideRows(t testing.TB, rows int) *encoder {
 func TestEncodingAllocatesNothing(t *testing.T) {
 	e, line := wideRows(t, 10), make([]byte, 0, 1024)
 	if n := testing.AllocsPerRun(10, func() {
-		if _, err := e.encode(line, 7, false); err != nil {
+		if _, err := e.Encode(line, 7, false); err != nil {
 			t.Fatal(err)
 		}
 	}); n > 0 {
@@ -144,6 +145,6 @@ func TestEncodingAllocatesNothing(t *testing.T) {
 func BenchmarkEncode(b *testing.B) {
 	e, line := wideRows(b, 1024), make([]byte, 0, 1024)
 	for i := 0; b.Loop(); i++ {
-		line, _ = e.encode(line[:0], i%1024, false)
+		line, _ = e.Encode(line[:0], i%1024, false)
 	}
 }

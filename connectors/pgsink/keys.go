@@ -9,27 +9,21 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// keyLister reads the keys of a target back into the pipeline's types.
-type keyLister struct {
-	*target
-	schema *columnar.Schema // of the key, in its order
-}
-
-// list implements connectors.OutboxPlan.Keys.
-func (l keyLister) list(ctx context.Context, env connectors.Env, emit func(*columnar.Batch) error) error {
-	conn, err := l.Connect(ctx, pg.Session{Dir: env.Dir})
+// ListKeys implements sqlsink.Database.
+func (t *target) ListKeys(ctx context.Context, env connectors.Env, key *columnar.Schema, emit func(*columnar.Batch) error) error {
+	conn, err := t.Connect(ctx, pg.Session{Dir: env.Dir})
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	table, err := conn.Table(ctx, l.Table)
+	table, err := conn.Table(ctx, t.Table)
 	if err != nil || table == nil {
 		return err
 	}
 	var selected []string
 	var texts []flat.KeyText
-	for i, c := range l.schema.Columns {
-		column := table.Column(l.rows.Key[i])
+	for i, c := range key.Columns {
+		column := table.Column(t.Rows.Key[i])
 		if column == nil {
 			return nil // the first delivery reports it
 		}
@@ -39,7 +33,7 @@ func (l keyLister) list(ctx context.Context, env connectors.Env, emit func(*colu
 		}
 		switch column.Type {
 		case pg.Timestamp, pg.Date:
-			text.Zone = l.zone
+			text.Zone = t.Zone
 		case pg.Char:
 			expression += "::text" // without its padding
 		}
@@ -48,7 +42,7 @@ func (l keyLister) list(ctx context.Context, env connectors.Env, emit func(*colu
 	if err := conn.Run(ctx, "BEGIN READ ONLY; "+pg.LocalSettings+"; SET LOCAL statement_timeout = 0"); err != nil {
 		return err
 	}
-	keys, rows := flat.NewKeys(l.schema, texts, emit), conn.ExecParams(ctx, "SELECT "+list(selected)+" FROM "+l.Table.SQL(), nil, nil, nil, nil)
+	keys, rows := flat.NewKeys(key, texts, emit), conn.ExecParams(ctx, "SELECT "+list(selected)+" FROM "+t.Table.SQL(), nil, nil, nil, nil)
 	for rows.NextRow() {
 		if err := keys.Add(rows.Values()); err != nil {
 			return err

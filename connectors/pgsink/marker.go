@@ -1,7 +1,6 @@
 package pgsink
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/connectors/internal/sqlsink"
 )
 
 // The statements of the table of markers, which has a row for each partition of each outbox.
@@ -26,72 +26,39 @@ ON CONFLICT (outbox, writer) DO UPDATE SET updated = now() RETURNING delivered, 
 	moveMarkerSQL = `UPDATE %s SET delivered = $3, rejected = $4 WHERE outbox = $1 AND writer = $2`
 )
 
-// marker is what the database has committed of one partition.
-type marker struct {
-	delivered int64  // the offset after its last row
-	relation  string // the table that has the rows, as a regclass prints; empty if it is unknown
-	outcome          // of the last delivery, unless that precedes the one at hand
-}
-
-// outcome is the JSON in the column rejected. Earlier releases stored only the list.
-type outcome struct {
-	Nonce    string      `json:"nonce,omitempty"`
-	Rejected []rejection `json:"rows,omitempty"`
-}
-
-// rejection is a row that the table does not take. It is stored as JSON, so that a repeat reports it too.
-type rejection struct {
-	connectors.RowID
-	Error string
-}
-
-// markers names the table of markers. It shares the target's schema, so that they are backed up together.
+// markers names the table of markers.
 func (t *target) markers() pg.Name {
-	return pg.Name{Schema: t.Table.Schema, Table: "millrace_deliveries"}
+	return pg.Name{Schema: t.Table.Schema, Table: sqlsink.MarkersTable}
 }
 
 // lockMarker waits for any other attempt at the partition, and keeps later ones waiting.
-func (s *sink) lockMarker(ctx context.Context, d connectors.Delivery) (m marker, err error) {
+func (s *session) lockMarker(ctx context.Context, d connectors.Delivery) (m sqlsink.Marker, err error) {
 	row, err := s.conn.Row(ctx, fmt.Sprintf(lockMarkerSQL, s.markers().SQL()),
 		d.UID.String(), fmt.Sprint(d.Partition), s.env.Pipeline, s.Table.String(), fmt.Sprint(d.Start), fmt.Sprint(d.From), s.Table.SQL())
 	if err != nil {
 		return m, err
 	}
-	if m.relation = row[3]; m.relation != "" && m.relation != row[2] {
-		return m, s.env.Broken(s.replaced())
+	relation := row[3]
+	if m.Replaced = relation != "" && relation != row[2]; m.Replaced {
+		return m, nil
 	}
-	if m.relation == "" && s.marksRelation {
+	if relation == "" && s.marksRelation {
 		if _, err := s.conn.Query(ctx, fmt.Sprintf(setRelationSQL, s.markers().SQL()), d.UID.String(), fmt.Sprint(d.Partition), s.Table.SQL()); err != nil {
 			return m, err
 		}
 	}
-	m.delivered = pg.Int(row[0])
-	if strings.HasPrefix(row[1], "[") {
+	m.Delivered = pg.Int(row[0])
+	if strings.HasPrefix(row[1], "[") { // earlier releases stored only the list
 		row[1] = `{"rows":` + row[1] + "}"
 	}
-	if err := json.Unmarshal([]byte(row[1]), &m.outcome); err != nil {
+	if err := json.Unmarshal([]byte(row[1]), &m.Outcome); err != nil {
 		return m, fmt.Errorf("read the column rejected of %s: %w", s.markers(), err)
-	}
-	if m.delivered != d.To {
-		m.Rejected = nil
-	}
-	if m.delivered > d.From && m.Nonce != d.Nonce && d.Nonce != "" && !d.Resent {
-		return m, s.markerAhead(ctx)
 	}
 	return m, nil
 }
 
-// markerAhead handles a marker that another delivery has moved past the start of d. Either this worker was replaced, or
-// the log was restored from a backup, and the same offsets now hold other rows.
-func (s *sink) markerAhead(ctx context.Context) error {
-	if _, owned := connectors.Service[connectors.Ownership](s.env); !owned {
-		return nil
-	}
-	return cmp.Or(s.confirm(ctx), s.env.Broken(s.ahead()))
-}
-
-func (s *sink) moveMarker(ctx context.Context, d connectors.Delivery, rejected []rejection) error {
-	text, err := json.Marshal(outcome{d.Nonce, rejected})
+func (s *session) MoveMarker(ctx context.Context, d connectors.Delivery, o sqlsink.Outcome) error {
+	text, err := json.Marshal(o)
 	if err != nil {
 		return err
 	}
@@ -100,14 +67,14 @@ func (s *sink) moveMarker(ctx context.Context, d connectors.Delivery, rejected [
 }
 
 // addRelation adds that column to the markers of an earlier release, and reports whether it could.
-func (s *sink) addRelation(ctx context.Context, conn *pg.Conn) (bool, error) {
+func (s *session) addRelation(ctx context.Context, conn *pg.Conn) (bool, error) {
 	alter := fmt.Sprintf(addRelationSQL, s.markers().SQL())
 	err := conn.Run(ctx, "SET LOCAL lock_timeout = '1s'; "+alter)
 	if pg.Code(err) == "" {
 		return err == nil, err
 	}
 	s.warnedOfMarkers.Do(func() {
-		s.warn("it cannot notice if %s is dropped and created again, because it could not add a column to %s; as the owner of that table, run: %s", s.Table, s.markers(), alter)
+		sqlsink.Warn(s.env, "it cannot notice if %s is dropped and created again, because it could not add a column to %s; as the owner of that table, run: %s", s.Table, s.markers(), alter)
 	})
 	return false, nil
 }

@@ -41,32 +41,22 @@ func uniqueIndexes(ctx context.Context, conn *pg.Conn, table *pg.Table) (all []u
 	return all, err
 }
 
-// nullableKey returns the columns of the key that can be null in the rows.
-func (t *target) nullableKey() (names []string) {
-	for _, c := range t.rows.Columns {
-		if c.Key && c.Type.Nullable {
-			names = append(names, c.Name)
-		}
-	}
-	return names
-}
-
 // takesNullKeys reports whether the table can hold a row whose key has a null, and find it again.
 func (t *target) takesNullKeys(table *pg.Table, indexes []uniqueIndex) bool {
-	return slices.ContainsFunc(indexes, func(i uniqueIndex) bool { return i.nullsEqual && t.rows.IsKey(i.columns) }) &&
-		slices.ContainsFunc(t.nullableKey(), func(name string) bool { c := table.Column(name); return c != nil && !c.NotNull })
+	return slices.ContainsFunc(indexes, func(i uniqueIndex) bool { return i.nullsEqual && t.Rows.IsKey(i.columns) }) &&
+		slices.ContainsFunc(t.NullableKey(), func(name string) bool { c := table.Column(name); return c != nil && !c.NotNull })
 }
 
 // nullKeyWarning returns what to do if rows with a null in their key would fail, or "".
 func (t *target) nullKeyWarning(s *state) string {
-	names := t.nullableKey()
+	names := t.NullableKey()
 	switch {
 	case names == nil, s.table == nil && s.hasNullKeys:
 		return ""
 	case s.table != nil && t.takesNullKeys(s.table.Table, s.table.unique) && t.notNull(s.table) == nil:
 		return ""
 	}
-	warning := fmt.Sprintf("the key (%s) can be null, and such a row fails in %s; replace the null with ??", strings.Join(names, ", "), t.Table)
+	warning := t.NullKeyWarning()
 	if !s.hasNullKeys {
 		return warning
 	}
@@ -82,9 +72,9 @@ func (t *target) nullKeyWarning(s *state) string {
 	return fmt.Sprintf("%s, or run: ALTER TABLE %s %s;", warning, t.Table.SQL(), list(append(steps, "ADD "+t.uniqueKeySQL())))
 }
 
-// notNull returns those of nullableKey that the table declares NOT NULL.
+// notNull returns those of NullableKey that the table declares NOT NULL.
 func (t *target) notNull(r *relation) (names []string) {
-	for _, name := range t.nullableKey() {
+	for _, name := range t.NullableKey() {
 		if c := r.Column(name); c != nil && c.NotNull {
 			names = append(names, name)
 		}
@@ -93,5 +83,5 @@ func (t *target) notNull(r *relation) (names []string) {
 }
 
 func (t *target) uniqueKeySQL() string {
-	return "UNIQUE NULLS NOT DISTINCT (" + pg.Idents(t.rows.Key) + ")"
+	return "UNIQUE NULLS NOT DISTINCT (" + pg.Idents(t.Rows.Key) + ")"
 }

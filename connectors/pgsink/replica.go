@@ -7,12 +7,11 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/connectors/internal/sqlsink"
 )
 
-// No order of two sinks satisfies a foreign key between their tables: inserts need the parent first, and deletes
-// the child. So the option replica skips the check, as PostgreSQL's own subscribers do.
-
 const (
+	// replicaSQL skips foreign keys, as PostgreSQL's own subscribers do.
 	replicaSQL = `SELECT pg_catalog.set_config('session_replication_role', 'replica', true)`
 	// foreignKeysSQL selects the foreign keys of a table, and if it has deletes also those to it, with the other table.
 	foreignKeysSQL = `SELECT k.conname, n.nspname, c.relname FROM pg_catalog.pg_constraint k
@@ -27,7 +26,7 @@ WHERE k.contype = 'f' AND (k.conrelid = $1 OR $2 AND k.confrelid = $1) ORDER BY 
 // inspectReplica notes the fault of a user who may not act as a replica. It tries, since hosted servers allow
 // that in ways of their own.
 func (t *target) inspectReplica(ctx context.Context, conn *pg.Conn, s *state, version int64) error {
-	if !t.replica {
+	if !t.Replica {
 		return nil
 	}
 	if err := conn.Run(ctx, replicaSQL); pg.Code(err) != insufficientPrivilege {
@@ -37,21 +36,20 @@ func (t *target) inspectReplica(ctx context.Context, conn *pg.Conn, s *state, ve
 	if version < parameterGrantsVersion {
 		fix = "connect as a superuser, or drop the foreign keys and remove the option"
 	}
-	s.replicaFault = fault(fix, "%s may not set session_replication_role, which replica needs", pg.Ident(s.user))
+	s.replicaFault = sqlsink.Fault(fix, "%s may not set session_replication_role, which replica needs", pg.Ident(s.user))
 	return nil
 }
 
 // warnOfForeignKeys warns of each foreign key between the table and that of another sink.
 func (t *target) warnOfForeignKeys(ctx context.Context, conn *pg.Conn, env connectors.Env, table *relation) error {
 	others, _ := connectors.Service[connectors.OtherTargets](env)
-	if t.replica || table == nil || len(others) == 0 || env.Logger == nil {
+	if t.Replica || table == nil || len(others) == 0 || env.Logger == nil {
 		return nil
 	}
-	keys, err := conn.Query(ctx, foreignKeysSQL, fmt.Sprint(table.OID), fmt.Sprint(t.rows.Changes))
+	keys, err := conn.Query(ctx, foreignKeysSQL, fmt.Sprint(table.OID), fmt.Sprint(t.Rows.Changes))
 	for _, key := range keys {
 		if other := (pg.Name{Schema: key[1], Table: key[2]}); slices.Contains(others, other.String()) {
-			env.Logger.Warn(fmt.Sprintf("sink %s: the foreign key %s links %s with %s, which another sink writes in transactions of its own, "+
-				"so the server can reject rows; set replica: true, or drop the key", env.Node, key[0], t.Table, other))
+			t.WarnOfForeignKey(env, key[0], other.String())
 		}
 	}
 	return err

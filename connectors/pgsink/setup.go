@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/connectors/internal/sqlsink"
 )
 
 const (
@@ -42,8 +43,8 @@ type relation struct {
 	unique             []uniqueIndex
 }
 
-// check implements connectors.SinkPlan.Check.
-func (t *target) check(ctx context.Context, env connectors.Env) error {
+// Check implements sqlsink.Database.
+func (t *target) Check(ctx context.Context, env connectors.Env) error {
 	conn, err := t.Connect(ctx, pg.Session{Dir: env.Dir})
 	if err != nil {
 		return err
@@ -53,14 +54,14 @@ func (t *target) check(ctx context.Context, env connectors.Env) error {
 	if err != nil {
 		return err
 	}
-	if warning := t.nullKeyWarning(s); warning != "" && env.Logger != nil {
-		env.Logger.Warn("sink " + env.Node + ": " + warning)
+	if warning := t.nullKeyWarning(s); warning != "" {
+		sqlsink.Warn(env, "%s", warning)
 	}
 	return cmp.Or(t.faults(s), t.warnOfForeignKeys(ctx, conn, env, s.table))
 }
 
 // prepare checks the database, and creates the tables that are missing.
-func (s *sink) prepare(ctx context.Context, conn *pg.Conn) error {
+func (s *session) prepare(ctx context.Context, conn *pg.Conn) error {
 	found, err := s.inspect(ctx, conn)
 	if err == nil {
 		err = s.faults(found)
@@ -123,9 +124,9 @@ const upsertRights = "SELECT, INSERT, UPDATE"
 // rights returns those that the sink needs on its table.
 func (t *target) rights() string {
 	switch {
-	case t.rows.Changes:
+	case t.Rows.Changes:
 		return upsertRights + ", DELETE"
-	case t.upserts():
+	case t.Upserts():
 		return upsertRights
 	}
 	return "INSERT"
@@ -137,43 +138,43 @@ func (t *target) faults(s *state) error {
 	user, schema := pg.Ident(s.user), pg.Ident(t.Table.Schema)
 	switch {
 	case !s.hasSchema:
-		return fault(fmt.Sprintf("CREATE SCHEMA %s AUTHORIZATION %s;", schema, user), "the schema %s does not exist", schema)
+		return sqlsink.Fault(fmt.Sprintf("CREATE SCHEMA %s AUTHORIZATION %s;", schema, user), "the schema %s does not exist", schema)
 	case !s.mayUse:
-		faults = append(faults, fault(fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s;", schema, user), "%s may not use the schema %s", user, schema))
+		faults = append(faults, sqlsink.Fault(fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s;", schema, user), "%s may not use the schema %s", user, schema))
 	}
-	if t.upserts() && !s.mayUseTemporary {
-		faults = append(faults, fault(fmt.Sprintf("GRANT TEMPORARY ON DATABASE %s TO %s;", pg.Ident(s.database), user), "%s may not create the temporary table that upserts need", user))
+	if t.Upserts() && !s.mayUseTemporary {
+		faults = append(faults, sqlsink.Fault(fmt.Sprintf("GRANT TEMPORARY ON DATABASE %s TO %s;", pg.Ident(s.database), user), "%s may not create the temporary table that upserts need", user))
 	}
 	switch {
 	case s.table != nil:
 		faults = append(faults, s.table.faults(t.Table, user), t.columnFaults(s.table))
-	case !t.create:
-		faults = append(faults, fault(t.createSQL(s)+" "+grantSQL(t.rights(), t.Table, user), "%s does not exist, and create is not set", t.Table))
+	case !t.Create:
+		faults = append(faults, sqlsink.Fault(t.createSQL(s)+" "+grantSQL(t.rights(), t.Table, user), "%s does not exist, and create is not set", t.Table))
 	case !s.mayMake:
-		faults = append(faults, fault(t.createSQL(s)+" "+grantSQL(t.rights(), t.Table, user), "%s does not exist, and %s may not create it", t.Table, user))
+		faults = append(faults, sqlsink.Fault(t.createSQL(s)+" "+grantSQL(t.rights(), t.Table, user), "%s does not exist, and %s may not create it", t.Table, user))
 	}
 	switch {
 	case s.markers != nil:
 		faults = append(faults, s.markers.faults(t.markers(), user))
 	case !s.mayMake:
-		faults = append(faults, fault(t.createMarkersSQL()+" "+grantSQL(upsertRights, t.markers(), user), "%s may not create %s, where the sink records its progress", user, t.markers()))
+		faults = append(faults, sqlsink.Fault(t.createMarkersSQL()+" "+grantSQL(upsertRights, t.markers(), user), "%s may not create %s, where the sink records its progress", user, t.markers()))
 	}
 	return errors.Join(faults...)
 }
 
 func (r *relation) faults(name pg.Name, user string) error {
 	if r.Kind != 'r' && r.Kind != 'p' {
-		return fault("name an ordinary or partitioned table", "%s is a view, a foreign table or another kind of relation", name)
+		return sqlsink.Fault("name an ordinary or partitioned table", "%s is a view, a foreign table or another kind of relation", name)
 	}
 	var faults []error
 	if r.denied != "" {
-		faults = append(faults, fault(grantSQL(r.denied, name, user), "%s lacks rights on %s", user, name))
+		faults = append(faults, sqlsink.Fault(grantSQL(r.denied, name, user), "%s lacks rights on %s", user, name))
 	}
 	if r.unlogged {
-		faults = append(faults, fault("ALTER TABLE "+name.SQL()+" SET LOGGED;", "%s is unlogged, so a crash of the server would empty it", name))
+		faults = append(faults, sqlsink.Fault("ALTER TABLE "+name.SQL()+" SET LOGGED;", "%s is unlogged, so a crash of the server would empty it", name))
 	}
 	if r.policies {
-		faults = append(faults, fault("ALTER ROLE "+user+" BYPASSRLS;", "row-level security on %s applies to %s", name, user))
+		faults = append(faults, sqlsink.Fault("ALTER ROLE "+user+" BYPASSRLS;", "row-level security on %s applies to %s", name, user))
 	}
 	return errors.Join(faults...)
 }
@@ -182,13 +183,13 @@ func (t *target) columnFaults(r *relation) error {
 	_, err := t.newEncoder(r.Table)
 	faults := []error{err}
 	for _, c := range r.Columns {
-		if name := pg.Ident(c.Name); c.NotNull && !c.Default && t.rows.Index(c.Name) < 0 {
-			faults = append(faults, fault(fmt.Sprintf("ALTER TABLE %s ALTER COLUMN %s DROP NOT NULL;", t.Table.SQL(), name),
+		if name := pg.Ident(c.Name); c.NotNull && !c.Default && t.Rows.Index(c.Name) < 0 {
+			faults = append(faults, sqlsink.Fault(fmt.Sprintf("ALTER TABLE %s ALTER COLUMN %s DROP NOT NULL;", t.Table.SQL(), name),
 				"the column %s of %s needs a value, but has no default and is not in the rows", name, t.Table))
 		}
 	}
-	if key := pg.Idents(t.rows.Key); t.upserts() && !slices.ContainsFunc(r.unique, func(i uniqueIndex) bool { return t.rows.IsKey(i.columns) }) {
-		faults = append(faults, fault(fmt.Sprintf("CREATE UNIQUE INDEX ON %s (%s);", t.Table.SQL(), key), "%s has no unique index on the key (%s)", t.Table, key))
+	if key := pg.Idents(t.Rows.Key); t.Upserts() && !slices.ContainsFunc(r.unique, func(i uniqueIndex) bool { return t.Rows.IsKey(i.columns) }) {
+		faults = append(faults, sqlsink.Fault(fmt.Sprintf("CREATE UNIQUE INDEX ON %s (%s);", t.Table.SQL(), key), "%s has no unique index on the key (%s)", t.Table, key))
 	}
 	return errors.Join(faults...)
 }
@@ -196,15 +197,15 @@ func (t *target) columnFaults(r *relation) error {
 // createSQL declares at most the key NOT NULL, so that an edit can remove a column or make it nullable.
 func (t *target) createSQL(s *state) string {
 	var parts []string
-	for _, c := range t.rows.Columns {
+	for _, c := range t.Rows.Columns {
 		parts = append(parts, pg.Ident(c.Name)+" "+typeName(c.Type))
 	}
 	then := ""
-	if t.nullableKey() != nil && s.hasNullKeys {
+	if t.NullableKey() != nil && s.hasNullKeys {
 		// Without a primary key or that identity, a publication of all tables would make its updates fail.
 		parts, then = append(parts, t.uniqueKeySQL()), " ALTER TABLE "+t.Table.SQL()+" REPLICA IDENTITY FULL;"
-	} else if t.upserts() {
-		parts = append(parts, "PRIMARY KEY ("+pg.Idents(t.rows.Key)+")")
+	} else if t.Upserts() {
+		parts = append(parts, "PRIMARY KEY ("+pg.Idents(t.Rows.Key)+")")
 	}
 	return fmt.Sprintf("CREATE TABLE IF NOT EXISTS %s (%s);%s", t.Table.SQL(), list(parts), then)
 }

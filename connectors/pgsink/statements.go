@@ -25,12 +25,12 @@ type statements struct {
 
 // statements takes whether null is a value of the key like any other.
 func (t *target) statements(nullKeys bool) statements {
-	table, names := t.Table.SQL(), pg.Idents(t.rows.Names())
-	if !t.upserts() {
+	table, names := t.Table.SQL(), pg.Idents(t.Rows.Names())
+	if !t.Upserts() {
 		return statements{copy: fmt.Sprintf("COPY %s (%s) FROM STDIN", table, names)}
 	}
 	var definitions, all, key, equal, match, nulls, set []string
-	for i, c := range t.rows.Columns {
+	for i, c := range t.Rows.Columns {
 		name, staged := pg.Ident(c.Name), fmt.Sprint("c", i)
 		all = append(all, staged)
 		if c.Key {
@@ -64,7 +64,7 @@ func (t *target) statements(nullKeys bool) statements {
 		copy:   "COPY " + stageTable + " FROM STDIN",
 		delete: deletes,
 		upsert: fmt.Sprintf("INSERT INTO %s AS t (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM %s WHERE NOT s.deleted ON CONFLICT (%s) DO %s",
-			table, names, list(all), last, pg.Idents(t.rows.Key), action),
+			table, names, list(all), last, pg.Idents(t.Rows.Key), action),
 	}
 }
 
@@ -73,7 +73,7 @@ func (t *target) statements(nullKeys bool) statements {
 func (t *target) replacement(table *pg.Table, nullKeys bool) (remove string, restoring statements) {
 	var names, values []string
 	for _, c := range table.Columns {
-		if i := t.rows.Index(c.Name); i >= 0 {
+		if i := t.Rows.Index(c.Name); i >= 0 {
 			names, values = append(names, c.Name), append(values, fmt.Sprint("s.c", i))
 		} else if !c.Generated {
 			names, values = append(names, c.Name), append(values, "t."+pg.Ident(c.Name))
@@ -81,7 +81,7 @@ func (t *target) replacement(table *pg.Table, nullKeys bool) (remove string, res
 	}
 	s := t.statements(nullKeys)
 	remove = fmt.Sprintf("TRUNCATE %s; %s; CREATE TEMPORARY TABLE %s ON COMMIT DROP AS WITH gone AS (DELETE FROM %s t USING %[1]s s WHERE %[5]s RETURNING t.*) TABLE gone; "+
-		"CREATE INDEX ON %[3]s (%[6]s)", stageTable, s.copy, removedTable, t.Table.SQL(), s.match, pg.Idents(t.rows.Key))
+		"CREATE INDEX ON %[3]s (%[6]s)", stageTable, s.copy, removedTable, t.Table.SQL(), s.match, pg.Idents(t.Rows.Key))
 	// LIMIT makes the planner use the index. The upsert adds the keys that had no row.
 	s.upsert = fmt.Sprintf("INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM %s s, LATERAL (SELECT * FROM %s t WHERE %s LIMIT 1) t; %s",
 		t.Table.SQL(), pg.Idents(names), list(values), stageTable, removedTable, s.match, s.upsert)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/connectors/internal/flat"
 	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/connectors/internal/sqlsink"
 	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -30,16 +31,8 @@ var (
 	// noText lists the types that take no string, because the server would change some in silence.
 	noText = []uint32{pg.Bytea, pg.Float4, pg.Float8, pg.Date, pg.Timestamp, pg.Timestamptz}
 
-	firstTime = calendar.DayNumber(1, 1, 1) * calendar.Day
-	endTime   = calendar.DayNumber(10000, 1, 1) * calendar.Day
-
-	errNUL       = errors.New("text cannot hold a NUL")
-	errTimeRange = errors.New("the time is outside of the years 1 to 9999")
+	errNUL = errors.New("text cannot hold a NUL")
 )
-
-// renderer appends the text of a value that is not null. It fails where the server would round or cut
-// the value; what the server rejects, such as a number that is too large, is left to it.
-type renderer func(dst []byte, row int) ([]byte, error)
 
 // typeName returns the type of the column that is created for values.
 func typeName(t columnar.Type) string {
@@ -54,7 +47,7 @@ func typeName(t columnar.Type) string {
 }
 
 // rendererOf returns nil if the column takes no values of the type.
-func rendererOf(v *flat.Values, c pg.Column, zone *time.Location) renderer {
+func rendererOf(v *flat.Values, c pg.Column, zone *time.Location) sqlsink.Renderer {
 	if c.Array {
 		return arrayRenderer(v, c, zone)
 	}
@@ -87,7 +80,7 @@ func appendBool(dst []byte, b bool) []byte {
 	return append(dst, 'f')
 }
 
-func numberRenderer(v *flat.Values, c pg.Column) renderer {
+func numberRenderer(v *flat.Values, c pg.Column) sqlsink.Renderer {
 	_, places, limited := c.Numeric()
 	switch c.Type {
 	case pg.Float4:
@@ -100,21 +93,13 @@ func numberRenderer(v *flat.Values, c pg.Column) renderer {
 	default:
 		return nil
 	}
-	if v.Type.Kind != columnar.Float64 && (!limited || int(v.Type.Scale) <= places) {
-		return func(dst []byte, row int) ([]byte, error) {
-			return columnar.AppendDecimal(dst, v.Ints[row], v.Type.Scale), nil
-		}
+	if !limited {
+		places = math.MaxInt
 	}
-	return func(dst []byte, row int) ([]byte, error) {
-		text := v.AppendNumber(dst, row)
-		if limited {
-			return text, checkPlaces(text[len(dst):], places)
-		}
-		return text, nil
-	}
+	return sqlsink.ExactNumbers(v, places)
 }
 
-func floatRenderer(v *flat.Values, bits int) renderer {
+func floatRenderer(v *flat.Values, bits int) sqlsink.Renderer {
 	return func(dst []byte, row int) ([]byte, error) {
 		f, ok := v.AsFloat(row, bits)
 		if !ok {
@@ -124,29 +109,7 @@ func floatRenderer(v *flat.Values, bits int) renderer {
 	}
 }
 
-// checkPlaces fails unless all digits of a number are zero beyond some decimal places, which may be negative.
-func checkPlaces(number []byte, places int) error {
-	digits, exponent := bytes.TrimSpace(number), 0
-	if e := bytes.IndexAny(digits, "eE"); e >= 0 {
-		exponent, _ = strconv.Atoi(string(digits[e+1:])) // the server rejects what is no number
-		digits, exponent = digits[:e], min(max(exponent, math.MinInt32), math.MaxInt32)
-	}
-	point := bytes.IndexByte(digits, '.')
-	if point < 0 {
-		point = len(digits)
-	}
-	last := bytes.LastIndexAny(digits, "123456789")
-	used := last - point
-	if last < point {
-		used++
-	}
-	if last >= 0 && used-exponent > places {
-		return fmt.Errorf("%s would be rounded", number)
-	}
-	return nil
-}
-
-func textRenderer(v *flat.Values, c pg.Column) renderer {
+func textRenderer(v *flat.Values, c pg.Column) sqlsink.Renderer {
 	_, places, limited := c.Numeric()
 	length, exact := math.MaxInt, exactForm(c)
 	switch {
@@ -167,13 +130,13 @@ func textRenderer(v *flat.Values, c pg.Column) renderer {
 		case exact != nil && !exact.Match(text):
 			return dst, fmt.Errorf("%.60q would be rounded or truncated, or is not written as the server prints this type", text)
 		case limited:
-			return append(dst, text...), checkPlaces(text, places)
+			return append(dst, text...), sqlsink.CheckPlaces(text, places)
 		}
 		return append(dst, text...), nil
 	}
 }
 
-func timeRenderer(v *flat.Values, c pg.Column, zone *time.Location) renderer {
+func timeRenderer(v *flat.Values, c pg.Column, zone *time.Location) sqlsink.Renderer {
 	unit, suffix := int64(1), ""
 	if c.Modifier >= 0 && c.Modifier < 6 {
 		unit = columnar.PowersOfTen[6-c.Modifier]
@@ -187,41 +150,19 @@ func timeRenderer(v *flat.Values, c pg.Column, zone *time.Location) renderer {
 	default:
 		return nil
 	}
-	clock := calendar.NewClock(zone)
-	return func(dst []byte, row int) ([]byte, error) {
-		wall := clock.Read(min(max(v.Ints[row], firstTime-calendar.Day), endTime+calendar.Day))
-		if wall < firstTime || wall >= endTime {
-			return dst, errTimeRange
-		}
-		text := time.UnixMicro(wall).UTC().AppendFormat(dst, time.RFC3339Nano)
-		if text = append(text[:len(text)-1], suffix...); wall%unit != 0 {
-			return dst, fmt.Errorf("%s would be rounded", text[len(dst):])
-		}
-		return text, nil
-	}
+	return sqlsink.Times(v, zone, unit, suffix)
 }
 
-// withoutRepeatedTimes returns a renderer for a key without a zone. When the clocks are set back, two times have
-// one text. It stands for the first, so the second fails.
-func (t *target) withoutRepeatedTimes(f field) renderer {
-	clock := calendar.NewClock(t.zone)
-	return func(dst []byte, row int) ([]byte, error) {
-		text, err := f.render(dst, row)
-		if err != nil {
-			return dst, err
-		}
-		later := f.Ints[row] - clock.Instant(clock.Read(f.Ints[row]))
-		if later == 0 {
-			return text, nil
-		}
+func (t *target) withoutRepeatedTimes(f field) sqlsink.Renderer {
+	return sqlsink.WithoutRepeatedTimes(f.render, f.Values, t.Zone, func(seconds int64) string {
 		// By itself, AT TIME ZONE would take the row that the table has for the second of the two.
-		return dst, fmt.Errorf("the clocks of the zone show %s twice, so two keys would be one; run: ALTER TABLE %s ALTER %s TYPE timestamptz USING "+
-			"least(%[3]s::timestamp AT TIME ZONE %s, (%[3]s - interval '%[5]d s') AT TIME ZONE %[4]s + interval '%[5]d s')",
-			text[len(dst):], t.Table.SQL(), pg.Ident(f.column.Name), pg.Literal(t.zone.String()), later/calendar.Second)
-	}
+		return fmt.Sprintf("run: ALTER TABLE %s ALTER %s TYPE timestamptz USING "+
+			"least(%[2]s::timestamp AT TIME ZONE %s, (%[2]s - interval '%[4]d s') AT TIME ZONE %[3]s + interval '%[4]d s')",
+			t.Table.SQL(), pg.Ident(f.column.Name), pg.Literal(t.Zone.String()), seconds)
+	})
 }
 
-func arrayRenderer(v *flat.Values, c pg.Column, zone *time.Location) renderer {
+func arrayRenderer(v *flat.Values, c pg.Column, zone *time.Location) sqlsink.Renderer {
 	if c.Array = false; v.Elem == nil {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/connectors/internal/sqlsink"
 )
 
 const (
@@ -17,18 +18,8 @@ const (
 WHERE outbox = $1 OR $3 AND pipeline = $4 AND target = $5 ORDER BY 1 DESC, outbox DESC LIMIT 1`
 )
 
-// verify implements connectors.OutboxPlan.Verify.
-func (t *target) verify(ctx context.Context, env connectors.Env, d connectors.Delivered) (connectors.Finding, error) {
-	attempt, cancel := context.WithTimeout(ctx, t.timeout)
-	defer cancel()
-	found, err := t.compare(attempt, env, d)
-	if err != nil && attempt.Err() != nil && ctx.Err() == nil {
-		err = t.silence()
-	}
-	return found, err
-}
-
-func (t *target) compare(ctx context.Context, env connectors.Env, d connectors.Delivered) (f connectors.Finding, _ error) {
+// Survey implements sqlsink.Database.
+func (t *target) Survey(ctx context.Context, env connectors.Env, d connectors.Delivered) (f sqlsink.Survey, _ error) {
 	conn, err := t.Connect(ctx, pg.Session{Dir: env.Dir})
 	if err != nil {
 		return f, err
@@ -49,40 +40,11 @@ func (t *target) compare(ctx context.Context, env connectors.Env, d connectors.D
 	if err == nil && len(nearest) > 0 && has[1] == "" { // another writer may have created it just now
 		has, err = conn.Row(ctx, relationsSQL, t.Table.SQL(), t.markers().SQL())
 	}
-	if err != nil {
+	if err != nil || len(nearest) == 0 {
 		return f, err
 	}
-	m, marked, own := marker{delivered: d.Start}, len(nearest) > 0, false
-	if marked {
-		if own, m.relation = nearest[0][0] == "t", nearest[0][3]; own {
-			m.delivered, m.Nonce = pg.Int(nearest[0][1]), nearest[0][2]
-		}
-	}
-	switch {
-	case marked && has[1] == "":
-		// Without the table's identity, a new one would pass for it.
-		f.Verdict = connectors.Verdict{Reason: fmt.Sprintf("%s was dropped or renamed", t.Table), Broken: true, Reversible: m.relation != ""}
-	case m.relation != "" && m.relation != has[1]:
-		f.Verdict = t.replaced()
-	case !d.Resent && (m.delivered > d.Open || m.delivered > d.To && d.Nonce != "" && m.Nonce != d.Nonce):
-		f.Verdict = t.ahead()
-	case m.delivered < d.Held, d.Inherits && (!marked || !own && d.To > d.Start):
-		f.Verdict = t.lostRows()
-	default:
-		f.Behind = m.delivered < d.To
-	}
+	m, relation := nearest[0], nearest[0][3]
+	f = sqlsink.Survey{Marked: true, Own: m[0] == "t", Identified: relation != "", Dropped: has[1] == ""}
+	f.Delivered, f.Nonce, f.Replaced = pg.Int(m[1]), m[2], f.Identified && relation != has[1]
 	return f, nil
-}
-
-func (t *target) replaced() connectors.Verdict {
-	return connectors.Verdict{Broken: true, Reversible: true, Reason: fmt.Sprintf("%s is not the table that the sink has written to: that one was dropped or renamed", t.Table)}
-}
-
-func (t *target) ahead() connectors.Verdict {
-	return connectors.Verdict{Broken: true, Reason: fmt.Sprintf("%s is ahead of the log, which was restored from a backup", t.Table)}
-}
-
-func (t *target) lostRows() connectors.Verdict {
-	return connectors.Verdict{Broken: true, Reversible: true, Reason: fmt.Sprintf("%s lacks rows that were delivered and are no longer in the outbox: "+
-		"the database was restored, the url names another, or rows of %s were deleted", t.Table, t.markers())}
 }

@@ -93,6 +93,7 @@ var Layers = []Placement{
 	{"connectors/iceberg/internal/catalog", 58},
 	{"connectors/iceberg/internal/table", 57},
 	{"connectors/internal/lake", 57},
+	{"connectors/internal/sqlsink", 57},
 	{"internal/binlog", 57},
 	{"internal/mysqlconn", 56},
 	{"connectors/internal/*", 56},

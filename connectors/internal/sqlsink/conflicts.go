@@ -1,13 +1,10 @@
-package pgsink
+package sqlsink
 
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
-
-	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
 // The server checks a unique index row by row, so it can reject changes whose result is valid: a value moves
@@ -15,50 +12,40 @@ import (
 // such changes back until it has written the others, and then:
 //
 //  1. tries them again while that makes progress, which resolves chains;
-//  2. deletes the remaining keys' rows and inserts them again, which resolves cycles, but only if no foreign
-//     key or trigger would act on that.
+//  2. deletes the remaining keys' rows and inserts them again, which resolves cycles, but only with a Replacer.
 
 // maxRetries is the number of retried rows after which neither step begins another round. A round may
 // resolve as little as one row.
 const maxRetries = 10_000
 
-// conflictCodes lists the SQLSTATEs that depend on other rows: a foreign key, a unique index and an exclusion constraint.
-var conflictCodes = []string{"23503", "23505", "23P01"}
-
-// replaceableSQL selects whether the user may delete rows and insert them again without side effects. A foreign
-// key shows as an internal trigger on DELETE (8) of the table that it refers to.
-const replaceableSQL = `SELECT pg_catalog.has_table_privilege(c.oid, 'DELETE') AND NOT c.relhasrules AND (c.relkind = 'p' OR NOT c.relhassubclass)
-	AND NOT EXISTS (SELECT FROM pg_catalog.pg_trigger WHERE (NOT tgisinternal OR tgtype & 8 <> 0)
-		AND (tgrelid = c.oid OR tgrelid IN (SELECT relid FROM pg_catalog.pg_partition_tree(c.oid))))
-FROM pg_catalog.pg_class c WHERE c.oid = $1`
-
 // conflict is the last change of a key that other rows have kept out of the table.
 type conflict struct {
-	row  chunkRow
+	row  Row
 	line []byte
 	// rejected has the rejection of each of the key's changes since one was written.
-	rejected []rejection
+	rejected []Rejection
 }
 
 // conflicts holds them by the text of their keys.
 type conflicts map[string]conflict
 
 // hold keeps a rejected change for later.
-func (l *loader) hold(r chunkRow, why rejection) {
-	line := l.text[r.begin:r.end]
-	key := l.encoder.key(line)
+func (l *loader) hold(r Row, why Rejection) {
+	line := l.text[r.Begin:r.End]
+	key := l.writer.Key(line)
 	l.held[key] = conflict{r, bytes.Clone(line), append(l.held[key].rejected, why)}
 }
 
 // supersede forgets the held changes of the keys of rows, which were written.
-func (l *loader) supersede(rows []chunkRow) {
+func (l *loader) supersede(rows []Row) {
 	for i := 0; i < len(rows) && len(l.held) > 0; i++ {
-		delete(l.held, l.encoder.key(l.text[rows[i].begin:rows[i].end]))
+		delete(l.held, l.writer.Key(l.text[rows[i].Begin:rows[i].End]))
 	}
 }
 
 // resolve writes as many of the held changes as it can, and rejects the others.
 func (l *loader) resolve(ctx context.Context) error {
+	defer l.reset()
 	if err := l.retry(ctx); err != nil {
 		return err
 	}
@@ -76,7 +63,7 @@ func (l *loader) resolve(ctx context.Context) error {
 func (l *loader) retry(ctx context.Context) error {
 	for tried, backward := 0, true; len(l.held) > 0 && tried < maxRetries; backward = !backward {
 		tried += len(l.held)
-		failed, err := l.attempt(ctx, l.held, l.statements, backward)
+		failed, err := l.attempt(ctx, l.held, l.writer, backward)
 		if err != nil || len(failed) == len(l.held) {
 			return err
 		}
@@ -88,18 +75,19 @@ func (l *loader) retry(ctx context.Context) error {
 // replace removes the rows of all held keys before it writes any. A key whose change still fails must keep
 // its row, which can be in the way of others, so the round is then undone and repeated without that key.
 func (l *loader) replace(ctx context.Context) error {
-	if len(l.held) < 2 {
+	r, ok := l.writer.(Replacer)
+	if !ok || len(l.held) < 2 {
 		return nil
 	}
-	if row, err := l.conn.Row(ctx, replaceableSQL, fmt.Sprint(l.table.OID)); err != nil || row[0] != "t" {
+	if ok, err := r.Replaceable(ctx); !ok {
 		return err
 	}
-	remove, restoring := l.target.replacement(l.table, l.encoder.nullKeys)
 	for rest, tried := maps.Clone(l.held), 0; len(rest) > 1 && tried < maxRetries; {
 		tried += len(rest)
 		l.fill(rest, false)
-		if _, err := l.conn.CopyFrom(ctx, bytes.NewReader(l.text), "SAVEPOINT cycle; "+remove); err != nil {
-			return pg.Classify(err)
+		restoring, err := r.Remove(ctx, l.text)
+		if err != nil {
+			return err
 		}
 		failed, err := l.attempt(ctx, rest, restoring, false)
 		if err != nil {
@@ -107,9 +95,9 @@ func (l *loader) replace(ctx context.Context) error {
 		}
 		if len(failed) == 0 {
 			maps.DeleteFunc(l.held, rest.has)
-			return l.conn.Run(ctx, "DROP TABLE "+removedTable+"; RELEASE cycle")
+			return r.EndReplacement(ctx, true)
 		}
-		if err := l.conn.Run(ctx, "ROLLBACK TO cycle; RELEASE cycle"); err != nil {
+		if err := r.EndReplacement(ctx, false); err != nil {
 			return err
 		}
 		maps.DeleteFunc(rest, failed.has)
@@ -120,12 +108,12 @@ func (l *loader) replace(ctx context.Context) error {
 func (c conflicts) has(key string, _ conflict) bool { return c[key].line != nil }
 
 // attempt writes some changes, and returns those that fail again.
-func (l *loader) attempt(ctx context.Context, changes conflicts, s statements, backward bool) (conflicts, error) {
+func (l *loader) attempt(ctx context.Context, changes conflicts, w Writer, backward bool) (conflicts, error) {
 	l.fill(changes, backward)
 	failed := conflicts{}
-	err := l.apply(ctx, s, l.rows, func(rows []chunkRow, fault *rowFault) {
+	err := l.apply(ctx, w, l.rows, func(rows []Row, fault *RowFault) {
 		if fault != nil {
-			key := l.encoder.key(l.text[rows[0].begin:rows[0].end])
+			key := l.writer.Key(l.text[rows[0].Begin:rows[0].End])
 			failed[key] = changes[key]
 		}
 	})
@@ -140,7 +128,7 @@ func (l *loader) fill(changes conflicts, backward bool) {
 	}
 	l.reset()
 	for _, c := range sorted {
-		c.row.begin, c.row.end = len(l.text), len(l.text)+len(c.line)
+		c.row.Begin, c.row.End = len(l.text), len(l.text)+len(c.line)
 		l.text, l.rows = append(l.text, c.line...), append(l.rows, c.row)
 	}
 }

@@ -1,4 +1,4 @@
-package pgsink
+package sqlsink
 
 import (
 	"context"
@@ -10,18 +10,18 @@ import (
 // changes of their keys, which they would otherwise undo.
 type secondTry struct {
 	rejected map[connectors.RowID]bool
-	keys     map[string]bool // of the rejected rows so far; see encoder.key
+	keys     map[string]bool // of the rejected rows so far; see Writer.Key
 }
 
 // writeRejected tries the rejected rows of a committed delivery again, since the table may have been corrected.
 //
 // A successor with another policy may have made dead letters of them, so a replaced worker must not. It confirms
 // its ownership while it holds the marker's lock: any later successor finds the outcome in the marker.
-func (s *sink) writeRejected(ctx context.Context, d connectors.Delivery, rejected []rejection) ([]rejection, error) {
+func (s *sink) writeRejected(ctx context.Context, d connectors.Delivery, rejected []Rejection) ([]Rejection, error) {
 	if err := s.confirm(ctx); err != nil {
 		return nil, err
 	}
-	l, err := s.newLoader(ctx, s.conn, &s.buffer, s.progress)
+	l, err := s.newLoader(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -34,11 +34,11 @@ func (s *sink) writeRejected(ctx context.Context, d connectors.Delivery, rejecte
 }
 
 // takes is called for each row in order, with its line if it has one.
-func (t *secondTry) takes(id connectors.RowID, line []byte, e *encoder) bool {
-	if !e.staged || len(line) == 0 {
+func (t *secondTry) takes(id connectors.RowID, line []byte, l *loader) bool {
+	if !l.upserts || len(line) == 0 {
 		return t.rejected[id]
 	}
-	key := e.key(line)
+	key := l.writer.Key(line)
 	if t.rejected[id] {
 		t.keys[key] = true
 	}
