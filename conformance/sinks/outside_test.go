@@ -69,9 +69,9 @@ sinks: {%s}
 }
 
 // A dropped table came back with only the keys that changed later, and an empty database got one writer's rows.
-func pgOutside(t *testing.T, db postgres) {
-	g := newGrowing(t, fmt.Sprintf(`totals: {from: sums, postgres: {url: %q, table: t, create: true, writers: 2}},
-  events: {from: rows, postgres: {url: %[1]q, table: e, create: true}}, dead: {from: errors, topic: dead}`, db.URL()))
+func sqlOutside[S sqlServer](t *testing.T, db S) {
+	g := newGrowing(t, fmt.Sprintf(`totals: {from: sums, %[2]s: {url: %[1]q, table: t, create: true, writers: 2}},
+  events: {from: rows, %[2]s: {url: %[1]q, table: e, create: true}}, dead: {from: errors, topic: dead}`, db.URL(), verbOf(db)))
 	const both = "SELECT count(*), sum(n) FROM t; SELECT count(*), sum(n) FROM e"
 	g.command("run", true)
 
@@ -82,6 +82,9 @@ func pgOutside(t *testing.T, db postgres) {
 	db.Must("DROP TABLE t")
 	g.command("plan", false, "broken")
 	g.command("run", false, "was dropped or renamed", "--rebuild-state totals")
+	if verbOf(db) == "mysql" {
+		db.Must(nextSecond)
+	}
 	db.Must("CREATE TABLE t (id bigint PRIMARY KEY, n bigint); INSERT INTO t VALUES (9, 9)")
 	g.command("run", false, "is not the table that the sink has written to")
 	g.command("run --rebuild-state totals", true)
@@ -104,10 +107,10 @@ func pgOutside(t *testing.T, db postgres) {
 	g.command("run", true)
 	expect(t, db, both, "4|10", "4|10")
 
-	db.Must("ALTER TABLE t ADD CONSTRAINT small CHECK (n < 50); ALTER TABLE e ADD CONSTRAINT small CHECK (n < 50)")
+	db.Must("ALTER TABLE t ADD CONSTRAINT small CHECK (n < 50); ALTER TABLE e ADD CONSTRAINT little CHECK (n < 50)")
 	g.add("5,50\n5,50")
 	g.command("run", true, "its target has rejected rows")
-	db.Must("ALTER TABLE t DROP CONSTRAINT small; ALTER TABLE e DROP CONSTRAINT small")
+	db.Must("ALTER TABLE t DROP CONSTRAINT small; ALTER TABLE e DROP CONSTRAINT little")
 	g.command("pipeline replay-errors --yes", true, "--rebuild-state totals")
 	g.command("run --rebuild-state totals", true)
 	expect(t, db, both, "5|110", "6|110")
@@ -188,19 +191,23 @@ func pgEarlierMarkers(t *testing.T, db postgres) {
 // Orders overtook their customers, and were all rejected.
 func pgForeignKey(t *testing.T, db postgres) {
 	db.Must(`CREATE TABLE parent (id bigint PRIMARY KEY); CREATE TABLE t (n bigint CONSTRAINT link REFERENCES parent); CREATE ROLE copier LOGIN`)
-	for _, replica := range []bool{false, true} {
-		out, said, err := rig.Millrace(t, "lint", "--connect", rig.WriteFile(t, "p.yaml", fmt.Sprintf(`pipeline: p
-sources: {a: {topic: a, schema: {id: int64}, table: id}, b: {topic: b, schema: {n: int64}}}
-sinks:
-  parents: {from: a, postgres: {url: %q, table: parent, replica: %v}}
-  children: {from: b, postgres: {url: %[1]q, table: t, replica: %[2]v}}
-`, db.URL(), replica)))
-		if got := strings.Count(out+said, "foreign key link"); err != nil || replica && got != 0 || !replica && got != 2 {
-			t.Errorf("replica: %v: %v\n%s%s", replica, err, out, said)
-		}
-	}
+	warnsOfForeignKey(t, db)
 	s := newSubject(t, "postgres", "n: int64", "", fmt.Sprintf("postgres: {url: %q, table: t, replica: true}", strings.Replace(db.URL(), "postgres@", "copier@", 1)))
 	s.repair(db, "GRANT SET ON PARAMETER")
 	s.send(`{"n":1}`)
 	expect(t, db, "TABLE t", "1")
+}
+
+func warnsOfForeignKey(t *testing.T, db sqlServer) {
+	for _, replica := range []bool{false, true} {
+		out, said, err := rig.Millrace(t, "lint", "--connect", rig.WriteFile(t, "p.yaml", fmt.Sprintf(`pipeline: p
+sources: {a: {topic: a, schema: {id: int64}, table: id}, b: {topic: b, schema: {n: int64}}}
+sinks:
+  parents: {from: a, %[3]s: {url: %[1]q, table: parent, replica: %v}}
+  children: {from: b, %[3]s: {url: %[1]q, table: t, replica: %[2]v}}
+`, db.URL(), replica, verbOf(db))))
+		if got := strings.Count(out+said, "foreign key link"); err != nil || replica && got != 0 || !replica && got != 2 {
+			t.Errorf("replica: %v: %v\n%s%s", replica, err, out, said)
+		}
+	}
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/connectors/connectortest"
 	"github.com/millrace/millrace/internal/sinktest"
 )
 
@@ -98,25 +97,4 @@ func pgRepeatedHour(t *testing.T, db postgres) {
 	db.Must(fixIn(t, rejected[0]))
 	s.deliver(d)
 	expect(t, db, "SELECT to_char(at AT TIME ZONE 'UTC', 'HH24:MI'), n FROM t ORDER BY at", "01:30|0", "00:00|1", "01:00|2", "02:00|3")
-}
-
-// After the log was restored from a backup, new rows had offsets that the marker had passed, and were skipped.
-func pgRestored(t *testing.T, db postgres) {
-	s, box := db.sink("n: int64", "", "", "create: true"), connectortest.NewOutbox()
-	sink := s.open(ownership{})
-	send := func(box *connectortest.Outbox, n int) {
-		d := box.Next(connectortest.Rows(n))
-		for range 2 {
-			if _, err := sinktest.Deliver(t, sink, d); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	send(box, 1)
-	backup := box.Backup()
-	send(box, 2)
-	send(box, 3)
-	_, err := sinktest.Deliver(t, sink, backup.Next(connectortest.Rows(4)))
-	expectBroken(t, err, "ahead of the log")
-	expect(t, db, "SELECT n FROM t ORDER BY n", "1", "2", "3")
 }

@@ -6,17 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
-	"math/rand/v2"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/sinktest"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
 // postgres is a server whose schema public is empty at the start of each test.
@@ -53,12 +48,12 @@ func TestPostgres(t *testing.T) {
 	t.Parallel()
 	onPostgres(t, func(t *testing.T, server *rig.Postgres) {
 		for name, test := range map[string]func(*testing.T, postgres){
-			"contract": pgContract, "every type": pgTypes, "hostile names": pgNames, "existing types": pgExistingTypes, "last change wins": pgLastChange,
+			"contract": sqlContract[postgres], "every type": pgTypes, "hostile names": pgNames, "existing types": pgExistingTypes, "last change wins": pgLastChange,
 			"rejections": pgRejections, "many chunks": pgChunks, "fixes": pgFixes, "refusals": pgRefusals, "altered table": pgAltered,
-			"lost commits": pgLostCommits, "racing writers": pgRace, "frozen in COPY": pgFrozen, "no session state": pgSession,
+			"lost commits": sqlLostCommits[postgres], "racing writers": sqlRace[postgres], "frozen in COPY": pgFrozen, "no session state": pgSession,
 			"swaps": pgSwaps, "swaps with a foreign key": pgReferencedSwaps, "old rows": pgOldRows, "silent server": pgSilent, "date keys": pgDateKeys,
-			"corrected table": pgCorrected, "corrected upserts": pgCorrectedUpserts, "null keys": pgNullKeys, "repeated hour": pgRepeatedHour, "restored log": pgRestored,
-			"verdicts": pgVerdicts, "earlier markers": pgEarlierMarkers, "foreign key": pgForeignKey, "outside changes": pgOutside,
+			"corrected table": pgCorrected, "corrected upserts": pgCorrectedUpserts, "null keys": pgNullKeys, "repeated hour": pgRepeatedHour, "restored log": sqlRestored[postgres],
+			"verdicts": pgVerdicts, "earlier markers": pgEarlierMarkers, "foreign key": pgForeignKey, "outside changes": sqlOutside[postgres],
 		} {
 			t.Run(name, func(t *testing.T) {
 				db := postgres{server, t}
@@ -67,11 +62,6 @@ func TestPostgres(t *testing.T) {
 			})
 		}
 	})
-}
-
-func pgContract(_ *testing.T, db postgres) {
-	db.Must("CREATE TABLE t (n bigint CHECK (n % 37 <> 0))")
-	db.sink("n: int64", "", "", "").conforms(db)
 }
 
 func pgTypes(t *testing.T, db postgres) {
@@ -200,58 +190,6 @@ func pgAltered(t *testing.T, db postgres) {
 	if _, err := sinktest.Deliver(t, sink, part(d, 2, 3)); !strings.Contains(fmt.Sprint(fixesOf(t, err)), "ADD COLUMN") {
 		t.Errorf("got %v", err)
 	}
-}
-
-func pgLostCommits(t *testing.T, db postgres) {
-	s := db.sink("n: int64", "", "", "create: true")
-	d := sinktest.Delivery(s.rows(`{"n":0}`), s.rows(`{"n":1}`), s.rows(`{"n":2}`), s.rows(`{"n":3}`))
-	const rewind = "DELETE FROM t WHERE n > 0; UPDATE millrace_deliveries SET delivered = 1"
-	s.deliver(part(d, 0, 1))
-	s.deliver(part(d, 1, 2))
-	db.Must(rewind)
-	s.deliver(part(d, 2, 3))
-	s.deliver(part(d, 0, 1)) // by a replaced worker
-	expect(t, db, "SELECT n FROM t ORDER BY n; "+rewind, "0", "1", "2")
-
-	trimmed := part(d, 3, 4)
-	trimmed.Read = func(ctx context.Context, from, to int64) iter.Seq2[connectors.OutboxBatch, error] {
-		if from < 2 {
-			return func(yield func(connectors.OutboxBatch, error) bool) {
-				yield(connectors.OutboxBatch{}, connectors.ErrOutOfRange)
-			}
-		}
-		return d.Read(ctx, from, to)
-	}
-	_, err := sinktest.Deliver(t, s.open(), trimmed)
-	expectBroken(t, err, "no longer in the outbox")
-	expect(t, db, "SELECT n FROM t ORDER BY n", "0")
-}
-
-// Three workers create the tables and deliver the same rows, and most attempts are cut off at some moment.
-func pgRace(t *testing.T, db postgres) {
-	s := db.sink("n: int64", "", "", "create: true")
-	var batches []*columnar.Batch
-	for n := range 12 {
-		batches = append(batches, s.rows(fmt.Sprintf(`{"n":%d}`, 2*n), fmt.Sprintf(`{"n":%d}`, 2*n+1)))
-	}
-	d := sinktest.Delivery(batches...)
-	var workers sync.WaitGroup
-	for range 3 {
-		sink := s.open()
-		workers.Go(func() {
-			for from, limit := int64(0), time.Millisecond; from < d.To && !t.Failed(); limit *= 2 {
-				ctx, cancel := context.WithTimeout(t.Context(), rand.N(limit))
-				if err := sink.Deliver(ctx, part(d, from, from+1), nil); err == nil {
-					from, limit = from+1, time.Millisecond
-				} else if ctx.Err() == nil && !errors.Is(err, connectors.ErrTransient) || limit > rig.Timeout {
-					t.Error(err)
-				}
-				cancel()
-			}
-		})
-	}
-	workers.Wait()
-	expect(t, db, "SELECT count(*), count(DISTINCT n) FROM t", "24|24")
 }
 
 // ownership answers Confirm with an error, or nil.

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	_ "github.com/millrace/millrace/connectors/clickhouse"
 	"github.com/millrace/millrace/connectors/connectortest"
+	_ "github.com/millrace/millrace/connectors/mysqlsink"
 	_ "github.com/millrace/millrace/connectors/pgsink"
 	"github.com/millrace/millrace/internal/sinktest"
 	"github.com/millrace/millrace/operators/columnar"
