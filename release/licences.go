@@ -23,7 +23,8 @@ func licences(t target) ([]file, error) {
 	if err != nil {
 		return nil, err
 	}
-	others := bytes.NewBufferString("The millrace binary contains the following software.\n")
+	others := bytes.NewBufferString("The millrace binary contains the following software.\n" +
+		"Each module is unmodified, and `go mod download MODULE@VERSION` fetches its source code.\n") // as the MPL requires us to say
 	for _, title := range slices.Sorted(maps.Keys(found)) {
 		text, err := os.ReadFile(found[title])
 		if err != nil {

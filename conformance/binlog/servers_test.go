@@ -35,8 +35,18 @@ func TestServers(t *testing.T) {
 			run("TLS", testTLS)
 			run("logins", testLogins)
 			run("types", testTypes)
+			run("library", testLibrary)
 			run("order", testOrder)
 			run("large row", testLargeRow)
+			run("recording", testRecording)
+			run("transactions", testTransactions)
+			run("statements", testStatements)
+			run("layouts", testLayouts)
+			run("snapshot", testSnapshot)
+			run("lock", testLock)
+			run("history", testHistory)
+			run("remedies", testRemedies)
+			run("replica", (*server).becomeReplica)
 		})
 	}
 }

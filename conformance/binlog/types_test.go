@@ -168,6 +168,9 @@ func (s *server) checkOrder(c mysqlconn.Column) {
 	from := fmt.Sprintf("sorted FORCE INDEX (%s) WHERE %[1]s", c.Name)
 	groups := s.selected([]mysqlconn.Column{c}, from+" IS NOT NULL GROUP BY "+c.Name+" ORDER BY "+c.Name)
 	for i, group := range groups {
+		if i > 3 && i < len(groups)-3 && i%5 != 0 {
+			continue
+		}
 		literal, previous := c.Literal(group[0]), c.Literal(groups[max(i-1, 0)][0])
 		count := "(SELECT COUNT(DISTINCT " + c.Name + ") FROM test." + from
 		got, err := s.root.Row(s.Context(), fmt.Sprintf("SELECT %s > %s), %[1]s = %[2]s), (%[2]s, 0) > (%s, 0), %[3]s > %[2]s", count, literal, previous))

@@ -43,10 +43,11 @@ type printer func(b, value []byte) []byte
 
 // column is a column as a table map describes it.
 type column struct {
-	width    int  // of a value, or of its length
-	prefixed bool // a value begins with its length
-	targets  []int
-	print    printer // nil if a value is its own text
+	width    int     // of a value, or of its length
+	prefixed bool    // a value begins with its length
+	targets  []int   // its indexes among the wanted columns
+	print    printer // nil if it is not wanted, or a value is its own text
+	nthJSON  int     // the number of JSON columns before it
 
 	mysqlconn.Type
 	name    string

@@ -171,7 +171,7 @@ func appendOpaque(b []byte, typ int, value []byte) []byte {
 		}
 		b = base64.StdEncoding.AppendEncode(b, c.rest)
 	}
-	if c.bad {
+	if c.bad || b == nil {
 		return nil
 	}
 	return append(b, '"')

@@ -53,8 +53,8 @@ func (t *Table) Layout(want []mysqlconn.Column) (*Layout, error) {
 		return nil, err
 	}
 	l := &Layout{columns: columns, before: make([][]byte, len(want)), after: make([][]byte, len(want))}
-	for _, c := range columns {
-		if c.typ == typeJSON {
+	for i, c := range columns {
+		if columns[i].nthJSON = l.jsonColumns; c.typ == typeJSON {
 			l.jsonColumns++
 		}
 	}
@@ -113,17 +113,11 @@ func (r *Rows) Next(l *Layout) (before, after [][]byte, ok bool, err error) {
 
 // readImage reads which of the present columns are null, and the others' values. edited has a bit for each JSON column.
 func (l *Layout) readImage(c *cursor, texts [][]byte, present, edited bitmap) error {
-	nulls, nth, nthJSON := c.bitmap(present.count(len(l.columns))), 0, 0
+	nulls, nth := c.bitmap(present.count(len(l.columns))), 0
 	for i := range l.columns {
 		column := &l.columns[i]
-		wanted := column.targets != nil
-		if edited != nil && column.typ == typeJSON {
-			if nthJSON++; wanted && edited.has(nthJSON-1) {
-				return unreadable("only a part of the column %s, because its client's binlog_row_value_options was PARTIAL_JSON", column.name)
-			}
-		}
 		if !present.has(i) {
-			if wanted {
+			if column.targets != nil {
 				return unreadable("a row without the column %s, because its client's binlog_row_image was not FULL", column.name)
 			}
 			continue
@@ -134,11 +128,17 @@ func (l *Layout) readImage(c *cursor, texts [][]byte, present, edited bitmap) er
 				value = c.take(int(littleEndian(value)))
 			}
 		}
-		if start := len(l.text); value != nil && column.print != nil {
+		switch start := len(l.text); {
+		case value == nil, column.print == nil:
+		case column.typ != typeJSON || !edited.has(column.nthJSON):
 			if l.text = column.print(l.text, value); l.text == nil {
 				return unreadable("a malformed value of the column %s", column.name)
 			}
 			value = slices.Clip(l.text[start:])
+		case len(value) == 0: // no edits
+			value = l.before[column.targets[0]]
+		default:
+			return unreadable("only a part of the column %s, because its client's binlog_row_value_options was PARTIAL_JSON", column.name)
 		}
 		for _, target := range column.targets {
 			texts[target] = value

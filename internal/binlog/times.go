@@ -4,6 +4,7 @@ import "time"
 
 // A time is packed into bits: year*13 + month (17), day (5), hour (5), minute (6), second (6) and microsecond (24).
 // A TIME has a sign, and more bits for its hours instead of a date. A column stores only the bytes that its fraction needs.
+// The functions that append one return nil if a field is out of range.
 const (
 	maxFraction  = 6
 	fractionBits = 24
@@ -53,6 +54,9 @@ func microseconds(fraction int64, width int) int64 {
 }
 
 func appendDate(b []byte, year, month, day uint64) []byte {
+	if year > 9999 || month > 12 {
+		return nil
+	}
 	return appendPair(appendPair(appendDigits(b, year, 4), '-', month), '-', day)
 }
 
@@ -66,7 +70,11 @@ func appendPackedDate(b []byte, packed int64) []byte {
 }
 
 func appendDateTime(b []byte, packed int64, scale int) []byte {
-	return appendTime(append(appendPackedDate(b, packed), ' '), packed&(1<<(fractionBits+17)-1), scale)
+	clock := packed & (1<<(fractionBits+17) - 1)
+	if b = appendPackedDate(b, packed); b == nil || clock>>(fractionBits+12) > 23 {
+		return nil
+	}
+	return appendTime(append(b, ' '), clock, scale)
 }
 
 func appendTime(b []byte, packed int64, scale int) []byte {
@@ -74,6 +82,9 @@ func appendTime(b []byte, packed int64, scale int) []byte {
 		b, packed = append(b, '-'), -packed
 	}
 	clock, fraction, hourDigits := uint64(packed)>>fractionBits, uint64(packed)&(1<<fractionBits-1), 2
+	if clock>>12 > 838 || clock>>6&63 > 59 || clock&63 > 59 || fraction >= 1e6 {
+		return nil
+	}
 	if clock>>12 >= 100 {
 		hourDigits = 3
 	}
