@@ -14,6 +14,7 @@ import (
 	_ "github.com/millrace/millrace/connectors/httpsource"
 	_ "github.com/millrace/millrace/connectors/iceberg"
 	_ "github.com/millrace/millrace/connectors/mqtt"
+	_ "github.com/millrace/millrace/connectors/mysql"
 	_ "github.com/millrace/millrace/connectors/mysqlsink"
 	_ "github.com/millrace/millrace/connectors/pgsink"
 	_ "github.com/millrace/millrace/connectors/postgres"

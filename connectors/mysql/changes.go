@@ -1,0 +1,125 @@
+package mysql
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/millrace/millrace/connectors/internal/capture"
+	"github.com/millrace/millrace/internal/binlog"
+)
+
+// changes is what a member knows of its table's events in the stream.
+type changes struct {
+	described *binlog.Table
+	layout    *binlog.Layout // of described
+	warned    string         // the last loss that it has reported
+
+	// Of the chunk:
+	unsure  []unsureRow
+	lacking bool // a row can be completed from the table
+
+	// Of the transaction:
+	skips     bool        // the position has all of it
+	known     int64       // the position has so many of its changes
+	counted   int64       // its changes so far, of all kinds, since the option changes can be edited
+	savepoint int64       // counted at its first savepoint, or -1
+	lastKey   capture.Key // see capture.Ranges.LastWithout
+}
+
+func (m *member) beginTransaction(t *transaction) {
+	m.skips, m.known, m.counted, m.savepoint = m.pos.Read.Contains(t.gtid), m.pos.Begun[string(t.name)], 0, -1
+	m.lastKey = m.pos.Ranges.LastWithout(func(at binlog.Set) bool { return at.Contains(t.gtid) })
+}
+
+// count counts a change, and reports whether it is new.
+func (m *member) count() bool {
+	m.counted++
+	return m.counted > m.known
+}
+
+// takeRows adds an event's rows to a member's chunk. It reads a copy of rows, since sources can share a table.
+func (s *stream) takeRows(ctx context.Context, m *member, rows binlog.Rows) error {
+	if m.skips {
+		return nil
+	}
+	wanted := m.Mode != capture.InsertsOnly || rows.Op == binlog.Insert
+	err := s.describe(ctx, m, rows.Table)
+	for more := true; more && err == nil; {
+		var before, after [][]byte
+		if before, after, more, err = rows.Next(m.layout); !more || !m.count() || !wanted {
+			continue
+		}
+		m.addChange(&s.current, before, after)
+		if s.pace.Grown(m.chunk()); m.chunk().Overfull() {
+			err = s.flush(ctx)
+		}
+	}
+	switch {
+	case !errors.Is(err, binlog.ErrUnreadable):
+		return err
+	case wanted:
+		return s.lose(m, capture.Broken("a change of %v cannot be read: %v", m.Table, err))
+	}
+	return nil
+}
+
+// describe sets the member's layout. The stream can be behind an ALTER TABLE, or ahead of the session's columns.
+func (s *stream) describe(ctx context.Context, m *member, table *binlog.Table) error {
+	if table == m.described {
+		return nil
+	}
+	layout, err := table.Layout(m.columns)
+	if err != nil {
+		return err
+	}
+	if len(layout.Missing)+len(layout.Retyped) > 0 || layout.Widened { // a missing column that exists was added after these changes
+		if err := s.aside(ctx, s.verify); err != nil {
+			return err
+		}
+	}
+	if len(layout.Retyped) > 0 && s.cursor.Covers(m.pos.Accepted) {
+		return m.env.Broken(capture.Retyped(m.columns[layout.Retyped[0]].Name))
+	}
+	m.described, m.layout = table, layout
+	return nil
+}
+
+func (m *member) addChange(t *transaction, before, after [][]byte) {
+	switch {
+	case before == nil:
+		m.addImage(t, capture.Insert, after)
+	case after == nil:
+		m.addImage(t, capture.Delete, before)
+	case slices.ContainsFunc(m.key, func(i int) bool { return !bytes.Equal(before[i], after[i]) || (before[i] == nil) != (after[i] == nil) }):
+		m.addImage(t, capture.Delete, before)
+		m.addImage(t, capture.Insert, after)
+	default:
+		m.addImage(t, capture.Update, after)
+	}
+}
+
+func (m *member) addImage(t *transaction, op capture.Op, texts [][]byte) {
+	if m.lastKey != nil {
+		m.unsure = append(m.unsure, unsureRow{len(m.chunk().Rows), m.lastKey})
+	}
+	m.addRow(op, t.time, texts, t.name)
+	for _, i := range m.layout.Missing {
+		m.chunk().Lack(i, capture.TooNew)
+		m.lacking = m.Replayable()
+	}
+}
+
+// takeRollback stops if rows that the member has taken may not take effect.
+func (s *stream) takeRollback(m *member, kind binlog.Kind) error {
+	switch {
+	case kind == binlog.Savepoint && m.savepoint < 0:
+		m.savepoint = m.counted
+	case kind == binlog.Prepare && m.counted > 0:
+		return s.lose(m, capture.Broken("an XA transaction has changed %v, and the binlog has its rows whether it commits or not", m.Table))
+	case kind == binlog.Rollback && m.counted > 0, kind == binlog.RollbackToSavepoint && m.counted > max(m.savepoint, 0):
+		return s.lose(m, capture.Broken("the binlog has changes of %v that were rolled back, as happens if a transaction also writes a table that is not InnoDB", m.Table))
+	}
+	return nil
+}

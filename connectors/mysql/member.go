@@ -1,0 +1,70 @@
+package mysql
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connectors/internal/capture"
+	"github.com/millrace/millrace/internal/mysqlconn"
+)
+
+// member is one source in a session.
+type member struct {
+	*source
+	session *session
+	index   int
+
+	// These do not change once the watcher runs.
+	facts     facts
+	origin    origin
+	columns   []mysqlconn.Column // the schema's, then the remaining ones of the key
+	key       []int              // the indexes of the columns that identify a row, in their index's order
+	wantsGTID bool
+
+	pos position
+	changes
+}
+
+func (m *member) isTable() bool           { return m.Mode == capture.AsTable }
+func (m *member) pending() bool           { return !m.pos.started() || m.pos.Snapshot }
+func (m *member) withinTransaction() bool { return len(m.pos.Begun) > 0 }
+func (m *member) chunk() *capture.Chunk   { return m.session.reader.Chunk(m.index) }
+func (m *member) blame(err error) error   { return capture.Blame(m.index, err) }
+
+// selectColumns sets the columns and the key, and returns the columns' parsers.
+func (m *member) selectColumns() (parsers []capture.Column) {
+	add := func(name string) {
+		column := *m.facts.table.Column(name)
+		m.columns, parsers = append(m.columns, column), append(parsers, &columnParser{column, slices.Contains(m.Key, name)})
+	}
+	for _, name := range m.ColumnNames() {
+		add(name)
+	}
+	for _, name := range m.rowKey(m.facts.table) {
+		if m.columnIndex(name) < 0 {
+			add(name)
+		}
+		m.key = append(m.key, m.columnIndex(name))
+	}
+	m.wantsGTID = slices.Contains(m.env.Record(), dialect.Place.Name)
+	return parsers
+}
+
+func (m *member) columnIndex(name string) int {
+	return slices.IndexFunc(m.columns, func(c mysqlconn.Column) bool { return strings.EqualFold(c.Name, name) })
+}
+
+// addRow adds a row to the chunk. That of a snapshot has no gtid.
+func (m *member) addRow(op capture.Op, time int64, texts [][]byte, gtid []byte) {
+	r := capture.Row{Op: op, Offset: m.pos.Offset, Time: time, Timestamp: m.session.clock}
+	m.pos.Offset++
+	if until := m.session.until; until != nil {
+		r.Offset, r.Timestamp = min(r.Offset, until.Offset-1), until.Time
+	}
+	c := m.chunk()
+	c.Begin(r)
+	c.AddTexts(texts)
+	if m.wantsGTID {
+		c.Add(capture.Value{Presence: capture.Present, Text: gtid})
+	}
+}

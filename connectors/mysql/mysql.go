@@ -1,0 +1,73 @@
+// Package mysql is the source mysql: it reads a table of MySQL or MariaDB, and then its changes from the binlog.
+// Package mysqlsink has the sink of the same name.
+//
+// The sources of one server are the members of a changefeed, which is read as package capture describes. The server
+// keeps nothing for them, so a crash needs no cleanup and a frozen worker does no harm. See position for how a session
+// resumes, and verdict.go for when it must not.
+package mysql
+
+import (
+	_ "embed"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/capture"
+	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+func init() { connectors.RegisterSource(sourceSpec) }
+
+//go:embed source.md
+var sourceDoc string
+
+var sourceSpec = &connectors.SourceSpec{
+	Name:    "mysql",
+	Summary: "The rows of a MySQL or MariaDB table, and then its changes.",
+	Doc:     sourceDoc,
+	Fields: mysqlconn.Fields(capture.Fields("mysql",
+		spec.Field{Name: "cascades", Type: spec.Enum, Values: []string{"refuse", "ignore"}, Default: "refuse",
+			Doc: "`ignore` accepts a table with a cascading foreign key on a server that does not log what it changes"},
+		spec.Field{Name: "swaps", Type: spec.Enum, Values: []string{"stop", "follow"}, Default: "stop",
+			Doc: "`follow` continues when `RENAME TABLE` puts a copy in the table's place, as tools for online schema changes do"},
+		spec.Field{Name: "zone", Type: spec.Zone, Example: "Europe/Berlin", Doc: "the time zone of `DATETIME` and `DATE` columns; defaults to the pipeline's"},
+	)...),
+	Record: dialect.Parts(),
+	Example: `orders:
+  mysql: {url: "${MYSQL_URL:mysql://root@localhost/shop}", table: orders}
+  schema: {id: int64, status: string, total: decimal(2)}
+  table: {key: id}`,
+	Plan:      planSource,
+	Describer: &connectors.Describer{Schemes: []string{"mysql", "mariadb"}, Describe: describe},
+	Fallback:  true,
+}
+
+// config is a validated source.
+type config struct {
+	mysqlconn.Target
+	capture.Declaration
+	ignoreCascades, followSwaps bool
+}
+
+func planSource(in connectors.SourceInput) (_ *connectors.SourcePlan, err error) {
+	c := &config{ignoreCascades: in.Config.Get("cascades").Text == "ignore", followSwaps: in.Config.Get("swaps").Text == "follow"}
+	if c.Target, err = mysqlconn.Plan(in.Config); err != nil {
+		return nil, err
+	}
+	if c.Declaration, err = capture.Declare("mysql", in); err != nil {
+		return nil, err
+	}
+	return &connectors.SourcePlan{
+		Schema: in.Schema, Changes: in.Table, ReplaysAhead: c.Replayable(), Check: c.check,
+		Guarantee: connectors.ExactlyOnce, Condition: "while the server keeps its binlog",
+		RowOptions: []string{"changes", "zone"},
+		Continuity: &connectors.Continuity{Verify: c.verify, Renew: c.renew, Replayed: replayed},
+		Changefeed: &connectors.ChangefeedPlan{Key: c.Address(), Open: openChangefeed},
+		New: func(env connectors.Env, want []string) (connectors.Source, error) {
+			s := &source{c, env, want}
+			if c.Replayable() {
+				return tableSource{s}, nil
+			}
+			return s, nil
+		},
+	}, nil
+}

@@ -1,0 +1,112 @@
+package mysql
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+
+	"github.com/millrace/millrace/connectors/internal/capture"
+	"github.com/millrace/millrace/internal/binlog"
+	"github.com/millrace/millrace/internal/mysqlconn"
+)
+
+const positionVersion = 1
+
+// position is where a member resumes. It is stored as JSON, and its sets, slices and maps are never modified.
+//
+// It names transactions by GTID, so it also holds on a replica, whose files and offsets differ. The members of a
+// changefeed have the same Read, unless one was added or rebuilt. The stream then starts at what all have read, and
+// each skips the transactions that it has.
+type position struct {
+	Version int    `json:"mysql"`
+	Origin  origin `json:"origin"`
+	Offset  int64  `json:"offset"`           // of the next row
+	Time    int64  `json:"time,omitempty"`   // the latest stamp; see session.tick
+	Latest  int64  `json:"latest,omitempty"` // no transaction in reach has a later commit time; see member.wasRestored
+
+	Read binlog.Set `json:"read"`
+	// Begun counts the changes of a transaction that has been read in part. A replica can send others before its rest.
+	Begun map[string]int64 `json:"begun,omitempty"`
+	Ahead binlog.Set       `json:"ahead,omitzero"` // Begun, and a replay's snapshot, until the stream has passed them
+
+	Accepted binlog.Set `json:"accepted,omitzero"` // the user has accepted that these may be unreadable
+	Renewed  bool       `json:"renewed,omitempty"` // the next replay decides where the member continues
+
+	Snapshot bool                       `json:"snapshot,omitempty"` // it is unfinished
+	Ranges   capture.Ranges[binlog.Set] `json:"ranges,omitempty"`   // until the stream has passed them
+	Checksum uint64                     `json:"checksum,omitempty"` // in place of Ranges; see member.copyUnkeyed
+}
+
+// origin describes the table that a position refers to.
+type origin struct {
+	Table      string                    `json:"table"`
+	Columns    map[string]mysqlconn.Type `json:"columns"`
+	Order      string                    `json:"order,omitempty"`       // the key of Ranges, with all that affects its order
+	Zone       string                    `json:"zone,omitempty"`        // if a table's keys depend on it
+	NoCascades bool                      `json:"no_cascades,omitempty"` // the source has relied on there being no unlogged ones
+	NoSnapshot bool                      `json:"no_snapshot,omitempty"` // it began without one
+}
+
+// decodePosition returns the zero position for nil.
+func decodePosition(data []byte) (p position, err error) {
+	if data != nil && (json.Unmarshal(data, &p) != nil || p.Version != positionVersion) {
+		return p, fmt.Errorf("the position is damaged, or was written by another connector or a later version: %.100q", data)
+	}
+	return p, nil
+}
+
+// encode returns nil for the zero position.
+func (p *position) encode() []byte {
+	if !p.started() {
+		return nil
+	}
+	data, _ := json.Marshal(p) // it holds only strings and numbers
+	return data
+}
+
+func (p *position) started() bool { return p.Version != 0 }
+
+// moveTo puts the position at a place that the stream has not led it to, and that the server had reached at a time.
+func (p *position) moveTo(at binlog.Set, time int64) {
+	p.Read, p.Latest, p.Begun, p.Ahead = at, max(p.Latest, time), nil, binlog.Set{}
+}
+
+// reach returns all transactions whose effects have been read.
+func (p *position) reach() binlog.Set {
+	reach := p.Read.Union(p.Ahead)
+	for _, r := range p.Ranges {
+		reach = reach.Union(r.At)
+	}
+	return reach
+}
+
+// pass records that the stream has read these transactions, and forgets what is no longer ahead of it.
+func (p *position) pass(stream binlog.Set) {
+	p.Read = p.Read.Union(stream)
+	p.Ranges = p.Ranges.AheadOf(p.Read)
+	if p.Read.Covers(p.Ahead) {
+		p.Ahead, p.Begun = binlog.Set{}, nil
+	}
+	if p.Read.Covers(p.Accepted) {
+		p.Accepted = binlog.Set{}
+	}
+}
+
+// stopWithin records that the stream has read so many changes of a transaction.
+func (p *position) stopWithin(g binlog.GTID, changes int64) {
+	begun := map[string]int64{}
+	maps.Copy(begun, p.Begun)
+	begun[g.String()] = changes
+	if p.Begun = begun; !p.Ahead.Contains(g) {
+		p.Ahead = p.Ahead.Clone()
+		p.Ahead.Add(g)
+	}
+}
+
+// finish removes a transaction from Begun.
+func (p *position) finish(g binlog.GTID) {
+	if len(p.Begun) > 0 {
+		p.Begun = maps.Clone(p.Begun)
+		delete(p.Begun, g.String())
+	}
+}

@@ -1,0 +1,273 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/capture"
+	"github.com/millrace/millrace/internal/binlog"
+	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/internal/wait"
+)
+
+// errAltered ends a session whose tables have changed in a way that loses nothing. The next reads them as they are now.
+var errAltered = errors.New("a table was altered")
+
+// session reads from its members' positions until its first error.
+type session struct {
+	members []*member
+	sent    []position // after the last stretch; the next session starts there
+	until   *position  // the pipeline's, if this is a replay
+	reader  *capture.Reader
+
+	catalog  *mysqlconn.Conn // the watcher's, once that runs
+	snapshot *mysqlconn.Conn // nil while there is no need, like work
+	work     *mysqlconn.Conn
+
+	snapshotAt   binlog.Set
+	snapshotTime int64
+	clock        int64                 // the latest stamp
+	commitTimes  map[binlog.GTID]int64 // see commitTime
+
+	server atomic.Pointer[binlog.Server] // as last seen
+	place  atomic.Pointer[binlog.Place]  // of the stream, as last noted
+}
+
+func newSession(sources []*source, at []position, until *position) *session {
+	s := &session{sent: at, until: until, commitTimes: map[binlog.GTID]int64{}}
+	for i, src := range sources {
+		s.members, s.clock = append(s.members, &member{source: src, session: s, index: i, pos: at[i]}), max(s.clock, at[i].Time)
+	}
+	return s
+}
+
+func (s *session) run(ctx context.Context, r *capture.Reader) error {
+	s.reader = r
+	defer s.close()
+	if err := s.establish(ctx); err != nil {
+		return err
+	}
+	ctx, fail := context.WithCancelCause(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() { fail(s.watch(ctx)) })
+	fail(s.read(ctx))
+	watcher.Wait()
+	if err := context.Cause(ctx); !errors.Is(err, errAltered) {
+		return err
+	}
+	return nil
+}
+
+func (s *session) read(ctx context.Context) error {
+	if s.until != nil {
+		return cmp.Or(s.readSnapshots(ctx, s.snapshotAt), io.EOF)
+	}
+	if err := s.readSnapshots(ctx, s.readByAll()); err != nil {
+		return err
+	}
+	return s.readStream(ctx)
+}
+
+// open connects, and sets the members' facts.
+func (s *session) open(ctx context.Context) (err error) {
+	if s.catalog, err = s.connect(ctx); err != nil {
+		return err
+	}
+	all, err := s.inspect(ctx, s.catalog)
+	for i, f := range all {
+		s.members[i].facts = f
+		s.server.Store(f.server)
+	}
+	return err
+}
+
+// inspect returns the facts of each member.
+func (s *session) inspect(ctx context.Context, conn *mysqlconn.Conn) (all []facts, err error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	server, err := binlog.Inspect(ctx, conn)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range s.members {
+		table, err := conn.Table(ctx, m.Table)
+		if err != nil {
+			return nil, m.blame(err)
+		}
+		all = append(all, facts{server, table, conn.Account})
+	}
+	return all, nil
+}
+
+// establish makes sure that the members can continue, gives each a position, and begins a snapshot if one is to be read.
+func (s *session) establish(ctx context.Context) error {
+	if err := s.open(ctx); err != nil {
+		return err
+	}
+	err := s.stopIfUnfit(func(m *member) (facts, connectors.Verdict, error) {
+		v, err := m.verdict(ctx, cmp.Or(s.until, &m.pos))
+		return m.facts, v, err
+	})
+	if err != nil {
+		return err
+	}
+	for _, m := range s.members {
+		m.pos.Snapshot = m.pos.Snapshot || !m.pos.started() && m.Snapshot
+	}
+	if err := s.beginSnapshot(ctx); err != nil {
+		return err
+	}
+	columns := make([][]capture.Column, len(s.members))
+	for i, m := range s.members {
+		p := &m.pos
+		if !p.started() || p.Snapshot && len(p.Ranges) == 0 {
+			p.moveTo(s.snapshotAt, s.snapshotTime)
+		}
+		m.origin = m.originOf(m.facts, p.Origin.NoSnapshot || !p.started())
+		p.Version, p.Origin, p.Renewed, columns[i] = positionVersion, m.origin, false, m.selectColumns()
+	}
+	s.reader.Begin(columns)
+	return nil
+}
+
+// stopIfUnfit returns the errors of the members that are broken, or else the faults of the first that has any.
+func (s *session) stopIfUnfit(examine func(*member) (facts, connectors.Verdict, error)) error {
+	var broken []error
+	var faults error
+	for _, m := range s.members {
+		f, v, err := examine(m)
+		switch {
+		case err != nil:
+			return err
+		case v.Broken:
+			broken = append(broken, m.env.Broken(v))
+		case v != capture.Fine:
+			m.env.Doubt(v.Reason)
+		}
+		if faults == nil {
+			faults = m.blame(m.faults(f))
+		}
+	}
+	if broken != nil {
+		return errors.Join(broken...)
+	}
+	return faults
+}
+
+// watch verifies the server again and again. It is also what notices one that no longer answers during a snapshot.
+func (s *session) watch(ctx context.Context) error {
+	for wait.For(ctx, capture.WatchEvery) == nil {
+		if err := s.verify(ctx, s.catalog); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// verify fails unless the server and the tables are as they were when the session began.
+func (s *session) verify(ctx context.Context, conn *mysqlconn.Conn) error {
+	before := s.server.Load()
+	all, err := s.inspect(ctx, conn)
+	if err != nil {
+		return err
+	}
+	err = s.stopIfUnfit(func(m *member) (facts, connectors.Verdict, error) {
+		return all[m.index], m.judgeTable(all[m.index], &m.origin), nil
+	})
+	if err != nil {
+		return err
+	}
+	server := all[0].server
+	if !server.Executed.Covers(before.Executed) {
+		return errOtherServer
+	}
+	s.server.Store(server)
+	for i, m := range s.members {
+		if !reflect.DeepEqual(m.origin, m.originOf(all[i], m.origin.NoSnapshot)) {
+			return errAltered
+		}
+		if place := s.place.Load(); place != nil {
+			m.env.Health().Backlog(server.BytesAfter(*place))
+		}
+	}
+	return nil
+}
+
+func (s *session) connect(ctx context.Context) (*mysqlconn.Conn, error) {
+	return s.members[0].connect(ctx)
+}
+
+// aside gives the goroutine that reads a connection for a short query.
+func (s *session) aside(ctx context.Context, query func(context.Context, *mysqlconn.Conn) error) (err error) {
+	if s.work == nil {
+		if s.work, err = s.connect(ctx); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	return query(ctx, s.work)
+}
+
+func (s *session) any(is func(*member) bool) bool { return slices.ContainsFunc(s.members, is) }
+
+// readByAll returns the transactions that every member has read.
+func (s *session) readByAll() binlog.Set {
+	read := s.members[0].pos.Read
+	for _, m := range s.members {
+		read = read.Intersect(m.pos.Read)
+	}
+	return read
+}
+
+// reach returns the transactions whose effects any member has read.
+func (s *session) reach() (reach binlog.Set) {
+	for _, m := range s.members {
+		reach = reach.Union(m.pos.reach())
+	}
+	return reach
+}
+
+// tick sets the stamp of a transaction or snapshot. A transaction that was read in part keeps its own.
+func (s *session) tick(time int64) {
+	if !s.any((*member).withinTransaction) {
+		s.clock = max(s.clock+1, time)
+	}
+}
+
+// standing adds Partial and Clock, as of the members' positions.
+func (s *session) standing(p capture.Progress) capture.Progress {
+	p.Partial, p.Clock = s.until == nil && (s.any((*member).pending) || !s.readByAll().Covers(s.reach())), s.clock
+	if !s.any(func(m *member) bool { return m.withinTransaction() || m.pending() && m.isTable() }) {
+		p.Clock++
+	}
+	return p
+}
+
+// send passes the chunks to the reader.
+func (s *session) send(ctx context.Context, p capture.Progress) error {
+	for _, m := range s.members {
+		m.pos.Time = s.clock
+		m.chunk().Next = m.pos.encode()
+	}
+	if err := s.reader.Send(ctx, s.standing(p)); err != nil {
+		return err
+	}
+	for i, m := range s.members {
+		s.sent[i] = m.pos
+	}
+	return nil
+}
+
+func (s *session) close() {
+	s.catalog.Close()
+	s.snapshot.Close()
+	s.work.Close()
+}

@@ -1,0 +1,161 @@
+package mysql
+
+import (
+	"context"
+	"hash/crc64"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connectors/internal/capture"
+	"github.com/millrace/millrace/internal/binlog"
+	"github.com/millrace/millrace/internal/mysqlconn"
+)
+
+// beginSnapshot sets where members begin that have read nothing. It begins a snapshot there if one is to be read.
+func (s *session) beginSnapshot(ctx context.Context) (err error) {
+	var tables []mysqlconn.Name
+	for _, m := range s.members {
+		if m.pos.Snapshot && !slices.Contains(tables, m.Table) {
+			tables = append(tables, m.Table)
+		}
+	}
+	server := s.server.Load()
+	if s.snapshotAt, s.snapshotTime = server.Executed, server.Now; tables == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	if s.snapshot, err = s.connect(ctx); err != nil {
+		return err
+	}
+	if err := s.doubtPrepared(ctx); err != nil {
+		return err
+	}
+	if s.snapshotAt, s.snapshotTime, err = binlog.Snapshot(ctx, s.snapshot, s.connect, tables); err != nil {
+		return err
+	}
+	if !s.snapshotAt.Covers(s.reach()) {
+		return errOtherServer
+	}
+	for _, table := range tables { // so that none is altered or truncated before its turn
+		if _, err := s.snapshot.Query(ctx, "SELECT 1 FROM "+table.SQL()+" LIMIT 1"); err != nil {
+			return err
+		}
+	}
+	return s.doubtPrepared(ctx)
+}
+
+// doubtPrepared warns of prepared XA transactions. Their rows precede the snapshot in the binlog, but it does not see
+// them. On MySQL, the lock waits for those that matter.
+func (s *session) doubtPrepared(ctx context.Context) error {
+	if !s.catalog.MariaDB {
+		return nil
+	}
+	prepared, err := s.catalog.Query(ctx, "XA RECOVER")
+	for _, m := range s.members {
+		if len(prepared) > 0 && m.pos.Snapshot {
+			m.env.Doubt("an XA transaction was prepared when the snapshot began; if it changed " + m.Table.String() + ", the source lacks those changes")
+		}
+	}
+	return err
+}
+
+// readSnapshots reads those that are due once the stream is at a place. A stream's rows are joined once, so they must
+// not get ahead of the tables.
+func (s *session) readSnapshots(ctx context.Context, stream binlog.Set) error {
+	streamsDue := stream.Covers(s.snapshotAt) || !s.any((*member).isTable)
+	for _, tables := range []bool{true, false} {
+		for _, m := range s.members {
+			if !m.pos.Snapshot || m.isTable() != tables || !tables && !streamsDue {
+				continue
+			}
+			if tables && !streamsDue && s.clock > 0 {
+				s.tick(0) // the earlier transactions that follow keep their times
+			} else {
+				s.tick(s.snapshotTime)
+			}
+			if err := m.readSnapshot(ctx); err != nil {
+				return m.blame(err)
+			}
+		}
+	}
+	if !s.any((*member).pending) {
+		s.snapshot.Close()
+		s.snapshot = nil
+	}
+	return nil
+}
+
+// readSnapshot sends the rows that the position lacks.
+func (m *member) readSnapshot(ctx context.Context) error {
+	s, p, read := m.session, &m.pos, m.copyByKey
+	if m.key == nil {
+		read = m.copyUnkeyed
+	}
+	p.Latest = max(p.Latest, s.snapshotTime)
+	m.reportSnapshot()
+	if err := read(ctx); err != nil {
+		return err
+	}
+	p.Snapshot, p.Checksum, p.Ranges = false, 0, p.Ranges.AheadOf(p.Read)
+	// First, since a session that resumes after the last chunk has no snapshot whose end it could report.
+	m.env.Health().Snapshot(p.Offset, 0)
+	return s.send(ctx, capture.Progress{})
+}
+
+func (m *member) reportSnapshot() {
+	m.env.Health().Snapshot(m.pos.Offset, max(m.facts.table.Rows, m.pos.Offset+1))
+}
+
+// copyRow adds a row of the snapshot, and sends the chunk if it is full.
+func (m *member) copyRow(ctx context.Context, row [][]byte) error {
+	s, c := m.session, m.chunk()
+	if m.addRow(capture.Snapshot, s.snapshotTime, row, nil); !c.Overfull() {
+		return nil
+	}
+	if m.key != nil {
+		m.pos.Ranges = m.pos.Ranges.Extend(s.snapshotAt, c.Texts(len(c.Rows)-1, m.key))
+	}
+	m.reportSnapshot()
+	return s.send(ctx, capture.Progress{})
+}
+
+func (m *member) copyByKey(ctx context.Context) error {
+	s, where := m.session, "TRUE"
+	if last := m.pos.Ranges.Last(); last != nil {
+		where = m.keyAbove(last)
+	}
+	if s.until != nil && s.until.Snapshot {
+		where += " AND NOT " + m.keyAbove(s.until.Ranges.Last())
+	}
+	query := "SELECT " + m.selectList() + " WHERE " + where + " ORDER BY " + strings.Join(m.keyColumns(), ", ")
+	err := s.snapshot.Scan(ctx, query, func(row [][]byte) error { return m.copyRow(ctx, row) })
+	m.pos.Ranges = m.pos.Ranges.Extend(s.snapshotAt, nil)
+	return err
+}
+
+// copyUnkeyed reads a table without a key in the order of its storage, which is that of the inserts. If a later
+// snapshot begins with the very rows that an interrupted one has sent, it takes that one's place.
+func (m *member) copyUnkeyed(ctx context.Context) error {
+	p, table := &m.pos, crc64.MakeTable(crc64.ECMA)
+	skip, want := p.Offset, p.Checksum
+	p.Checksum = 0
+	err := m.session.snapshot.Scan(ctx, "SELECT "+m.selectList()+" USE INDEX ()", func(row [][]byte) error {
+		for _, text := range row {
+			if p.Checksum++; text != nil {
+				p.Checksum = crc64.Update(p.Checksum+1, table, text)
+			}
+		}
+		if skip == 0 {
+			return m.copyRow(ctx, row)
+		}
+		if skip--; skip == 0 && p.Checksum != want {
+			return m.env.Broken(capture.UnkeyedChanged)
+		}
+		return nil
+	})
+	if err == nil && skip > 0 {
+		return m.env.Broken(capture.UnkeyedChanged)
+	}
+	return err
+}

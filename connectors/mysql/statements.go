@@ -1,0 +1,83 @@
+package mysql
+
+import (
+	"context"
+	"slices"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/capture"
+	"github.com/millrace/millrace/internal/binlog"
+	"github.com/millrace/millrace/internal/mysqlconn"
+)
+
+// takeStatement handles what the binlog has as SQL, and so without rows.
+func (s *stream) takeStatement(ctx context.Context, m *member, e binlog.Effect) error {
+	if m.Mode == capture.InsertsOnly && (e.AddsNothing || e.Kind == binlog.Truncates) {
+		return nil
+	}
+	switch e.Kind {
+	case binlog.Truncates:
+		return s.truncate(ctx, m)
+	case binlog.Alters:
+		return s.alter(ctx, m, e)
+	case binlog.Swaps:
+		return s.swap(ctx, m)
+	case binlog.Replaces:
+		return s.lose(m, capture.Broken("%s has changed %v, and the server sends no rows for that", e.Verb, m.Table))
+	case binlog.Writes:
+		return s.lose(m, capture.Broken("the binlog has %s on %v as a statement without rows, because its client's binlog_format was not ROW", e.Verb, m.Table))
+	case binlog.WritesElsewhere:
+		m.env.Doubt("the binlog has a write as a statement without rows, because its client's binlog_format was not ROW; " +
+			"if it changed " + m.Table.String() + " through a trigger, view or function, the source lacks those changes")
+	}
+	return nil
+}
+
+func (s *stream) truncate(ctx context.Context, m *member) error {
+	if s.pace.HasRows() { // a truncation precedes all rows of its stretch
+		if err := s.flush(ctx); err != nil {
+			return err
+		}
+	}
+	switch c := m.chunk(); {
+	case !m.count():
+	case m.isTable():
+		c.Truncated, c.TruncatedAt = true, s.clock
+		m.pos.Ranges = nil // the table loses the later ranges too, so it needs every change from here on
+	default:
+		m.addRow(capture.Truncate, s.current.time, make([][]byte, len(m.columns)), s.current.name)
+		for i := range m.columns {
+			c.Lack(i, capture.Unsent)
+		}
+	}
+	s.pace.Grown(m.chunk())
+	return nil
+}
+
+// alter finds what the catalog does not show: a column that was dropped and added again, or narrowed and widened again.
+func (s *stream) alter(ctx context.Context, m *member, e binlog.Effect) error {
+	if err := s.aside(ctx, s.verify); err != nil || !s.cursor.Covers(m.pos.Accepted) {
+		return err
+	}
+	for _, c := range m.columns[:len(m.Schema.Columns)] {
+		switch modified := hasName(e.Modified, c.Name); {
+		case hasName(e.Dropped, c.Name), modified && c.Generated:
+			return m.env.Broken(capture.Retyped(c.Name))
+		case modified && !slices.Contains([]mysqlconn.Kind{mysqlconn.Text, mysqlconn.Enum, mysqlconn.Set}, c.Kind): // the server does not round those
+			m.env.Doubt("the column " + c.Name + " was altered; if that changed values, the server has sent no rows for it")
+		}
+	}
+	return nil
+}
+
+// swap is no verdict, which would be committed: only the user knows whether anything is lost.
+func (s *stream) swap(ctx context.Context, m *member) error {
+	if err := s.aside(ctx, s.verify); err != nil || m.followSwaps || !s.cursor.Covers(m.pos.Accepted) {
+		return err
+	}
+	fix := "to continue with its changes, set swaps: follow"
+	if m.Replayable() {
+		fix = "if it has the same rows, set swaps: follow; otherwise read it again with `millrace pipeline rewind --to earliest`"
+	}
+	return m.blame(&connectors.SetupError{Problem: "RENAME TABLE has put another table in the place of " + m.Table.String(), Fix: fix})
+}
