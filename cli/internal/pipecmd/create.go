@@ -62,7 +62,7 @@ or 8 MiB. For a file it is then checked, and corrected, on up to 2 million rows.
 data leaves open, such as whether the day or the month comes first, is printed for you to check.
 
 Parquet and Avro files, topics with the schemas of a registry (or empty ones with a subject),
-PostgreSQL tables and Parquet on S3 declare their own columns.
+tables of PostgreSQL, MySQL and MariaDB, and Parquet on S3 declare their own columns.
 
 With --go it writes a Go module instead: Millrace with an operator of your own, a pipeline and a
 test. The module builds against a clone of Millrace, which is looked for above the new folder,
@@ -71,6 +71,7 @@ the working directory and this program, and where this program was built.`,
   millrace create 'logs/*.log.gz' --out web.yaml
   millrace create clicks --brokers kafka:9092
   millrace create "$PG_URL" --table public.orders,customers
+  millrace create mysql://root@localhost/shop --table orders
   millrace create 's3://lake/clicks/**.parquet'
   millrace create --demo
   millrace create --go my-operators`,
@@ -107,7 +108,7 @@ func (cr *creator) checkArgs(c *cobra.Command, args []string) error {
 	case cr.out != "" && (isFolder(cr.out) || os.IsPathSeparator(cr.out[len(cr.out)-1])):
 		return term.Usagef("--out %s is a folder; name a file, such as %s", cr.out, filepath.Join(cr.out, "pipeline.yaml"))
 	case cr.tables != nil && (len(args) == 0 || !urlScheme.MatchString(args[0])):
-		return term.Usagef("--table needs the URL of a database, such as postgres://user@host/shop")
+		return term.Usagef("--table needs the URL of a database, such as postgres://user@host/shop or mysql://user@host/shop")
 	case cr.demo && len(args) > 0:
 		return term.Usagef("--demo takes no sample; to name the pipeline file, use --out")
 	case cr.demo:
