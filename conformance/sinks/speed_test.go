@@ -3,9 +3,7 @@
 package sinks
 
 import (
-	"bytes"
 	"fmt"
-	"os/exec"
 	"testing"
 
 	"github.com/millrace/millrace/conformance/rig"
@@ -53,47 +51,5 @@ func BenchmarkPostgres(b *testing.B) {
 			}
 		})
 		measure(mode.table+"/psql", mode.table, func(*testing.B) { db.Must(fmt.Sprintf("\\copy %s FROM '%s'", mode.table, file)) })
-	}
-}
-
-// BenchmarkMySQL compares a delivery with loading a dump of the same rows into the same table.
-func BenchmarkMySQL(b *testing.B) {
-	batches := speedBatches(b)
-	spec, _ := connectors.Default.Sink("mysql")
-	for _, version := range rig.MySQLVersions {
-		db := rig.StartMySQL(b, version)
-		client := func(b *testing.B, input []byte, program string, args ...string) []byte {
-			cmd := exec.Command(program, append([]string{"--no-defaults", "-h127.0.0.1", "-P" + db.Port, "-uroot", "test"}, args...)...)
-			cmd.Stdin, cmd.Stderr = bytes.NewReader(input), b.Output()
-			out, err := cmd.Output()
-			if err != nil {
-				b.Fatal(err)
-			}
-			return out
-		}
-		for _, mode := range []struct{ table, keys string }{{"appended", ""}, {"upserted", "key: id"}} {
-			var dump []byte
-			measure := func(name string, write func(*testing.B)) {
-				b.Run(version+"/"+mode.table+"/"+name, func(b *testing.B) {
-					for b.Loop() {
-						write(b)
-						b.StopTimer()
-						if dump == nil {
-							dump = client(b, nil, "mariadb-dump", "--no-create-info", mode.table)
-						}
-						db.Must("TRUNCATE " + mode.table)
-						b.StartTimer()
-					}
-					b.ReportMetric(float64(b.N*speedRows)/b.Elapsed().Seconds(), "rows/s")
-				})
-			}
-			sink := sinktest.Open(b, spec, connectors.Env{}, "schema: {"+speedSchema+"}", fmt.Sprintf("mysql: {url: %q, table: %s, create: true}, %s", db.URL(), mode.table, mode.keys))
-			measure("sink", func(b *testing.B) {
-				if rejected, err := sinktest.Deliver(b, sink, sinktest.Delivery(batches...)); err != nil || rejected != nil {
-					b.Fatal(rejected, err)
-				}
-			})
-			measure("dump", func(b *testing.B) { client(b, dump, "mariadb") })
-		}
 	}
 }

@@ -4,38 +4,33 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"time"
 )
 
 const (
 	createTable = `CREATE SCHEMA millrace_bench; CREATE TABLE millrace_bench.t (id bigint PRIMARY KEY, customer bigint, quantity int, country text,
 		status text, note text, price numeric(10,2), weight float8, gift bool, at timestamptz); ALTER TABLE millrace_bench.t REPLICA IDENTITY FULL`
-	schema = "schema: {id: int64, customer: int64, quantity: int64, country: string, status: string, note: string, " +
-		"price: decimal(2), weight: float64, gift: bool, at: timestamp}"
+	slot      = "slot: millrace_bench"
 	awaitSlot = `DO $$ BEGIN WHILE EXISTS (SELECT FROM pg_replication_slots WHERE slot_name ^@ 'millrace_bench' AND active)
 		LOOP PERFORM pg_sleep(0.05); END LOOP; END $$`
 	dropAll = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name IN ('millrace_bench', 'millrace_bench_peer');
 		DO $$ DECLARE p name; BEGIN FOR p IN SELECT pubname FROM pg_publication_tables WHERE schemaname = 'millrace_bench' AND pubname ^@ 'millrace_bench'
 		LOOP EXECUTE format('DROP PUBLICATION IF EXISTS %I', p); END LOOP; END $$;
 		DROP SCHEMA IF EXISTS millrace_bench CASCADE`
-
-	writing = `pipeline: bench
-sources:
-  rows: {file: rows.csv, format: csv, ` + schema + `}
-sinks:
-  out: {from: rows, postgres: {url: "${PG_URL}", table: millrace_bench.t}}
-`
 )
 
-// reading returns a pipeline that decodes every column of some tables, and prints the rows with the ids 0 and last.
-func reading(tables []string, last int, options, sourceKeys string) string {
-	var sources, operators, sinks strings.Builder
-	for _, t := range tables {
-		fmt.Fprintf(&sources, "  %s: {postgres: {url: '${PG_URL}', table: millrace_bench.%[1]s, slot: millrace_bench, %s}, %s, %s}\n", t, options, schema, sourceKeys)
-		fmt.Fprintf(&operators, "  last_%s: {from: %[1]s, filter: id == %d || id == 0}\n", t, last)
-		fmt.Fprintf(&sinks, "  out_%s: {from: last_%[1]s, stdout: {}, format: json}\n", t)
+var postgres = &database{
+	verb:   "postgres",
+	create: func(l *lab) { l.psql(dropAll, createTable) },
+	drop:   func(l *lab) { l.psql(awaitSlot, dropAll) },
+	works:  pgWorks,
+}
+
+func (l *lab) psql(commands ...string) (string, result) {
+	args := []string{"-XqAt", "-v", "ON_ERROR_STOP=1", "-d", l.url}
+	for _, command := range commands {
+		args = append(args, "-c", command)
 	}
-	return fmt.Sprintf("pipeline: bench\noptions: {state_memory: 16MiB}\nsources:\n%soperators:\n%ssinks:\n%s", &sources, &operators, &sinks)
+	return l.command("psql", args...)
 }
 
 // transactions returns a statement that commits rows in portions of each, and divides every portion among the tables.
@@ -53,46 +48,34 @@ func insert(table string, first, last any) string {
 		'2026-01-01'::timestamptz + i * interval '1 ms' FROM generate_series(%v, %v) i`, table, first, last)
 }
 
-// A work is a line of the table. Its function returns Millrace's result, and the peer's time if there is one.
-type work struct {
-	title, peer string
-	compared    bool // with the program of -against
-	run         func(*lab) (result, time.Duration)
+var pgWorks = []work{
+	{"sink, from CSV", `psql \copy`, true, pgSink},
+	{"capture, 100 rows a transaction", "pg_recvlogical", true, func(l *lab) (result, result) { return pgCapture(l, 100, 1) }},
+	{"capture, the same in twelve tables", "pg_recvlogical", false, func(l *lab) (result, result) { return pgCapture(l, 100, 12) }},
+	{"capture, one transaction", "pg_recvlogical", true, func(l *lab) (result, result) { return pgCapture(l, l.rows, 1) }},
+	{"snapshot", `psql \copy`, true, pgSnapshot},
+	{"TRUNCATE, with 16 MiB for the table's state", "", true, pgTruncate},
+	{"deliveries, one worker", "", true, func(l *lab) (result, result) { return deliver(l, 1), result{} }},
+	{"deliveries, two workers", "", false, func(l *lab) (result, result) { return deliver(l, 2), result{} }},
 }
 
-var works = []work{
-	{"sink, from CSV", `psql \copy`, true, sink},
-	{"capture, 100 rows a transaction", "pg_recvlogical", true, func(l *lab) (result, time.Duration) { return capture(l, 100, 1) }},
-	{"capture, the same in twelve tables", "pg_recvlogical", false, func(l *lab) (result, time.Duration) { return capture(l, 100, 12) }},
-	{"capture, one transaction", "pg_recvlogical", true, func(l *lab) (result, time.Duration) { return capture(l, l.rows, 1) }},
-	{"snapshot", `psql \copy`, true, snapshot},
-	{"TRUNCATE, with 16 MiB for the table's state", "", true, truncate},
-	{"deliveries, one worker", "", true, func(l *lab) (result, time.Duration) { return deliver(l, 1), 0 }},
-	{"deliveries, two workers", "", false, func(l *lab) (result, time.Duration) { return deliver(l, 2), 0 }},
-}
-
-func sink(l *lab) (result, time.Duration) {
+func pgSink(l *lab) (result, result) {
 	const empty = "TRUNCATE millrace_bench.t; CHECKPOINT"
 	l.psql(insert("t", 1, l.rows), `\copy millrace_bench.t TO rows.csv CSV HEADER`, empty)
 	_, peer := l.psql(`\copy millrace_bench.t FROM rows.csv CSV HEADER`)
 	l.psql(empty)
-	ours := l.millrace(writing, "")
-	if count, _ := l.psql("SELECT count(*) FROM millrace_bench.t"); l.err == nil && count != fmt.Sprint(l.rows) {
-		l.err = fmt.Errorf("the table has %s rows", count)
-	}
+	ours := l.millrace(l.writing(""), "")
+	l.wantAllRows(l.psql)
 	return ours, peer
 }
 
-// lastRow returns the text by which the output shows a row.
-func lastRow(id int) string { return fmt.Sprintf(`"id":%d,`, id) }
-
-func capture(l *lab, each, count int) (result, time.Duration) {
+func pgCapture(l *lab, each, count int) (result, result) {
 	tables := []string{"t"}
 	for i := 1; i < count; i++ {
 		tables = append(tables, fmt.Sprint("t", i))
 		l.psql(fmt.Sprintf("CREATE TABLE millrace_bench.%s (LIKE millrace_bench.t INCLUDING ALL); ALTER TABLE millrace_bench.%[1]s REPLICA IDENTITY FULL", tables[i]))
 	}
-	pipeline := reading(tables, l.rows, "snapshot: false, publication: millrace_bench", "")
+	pipeline := l.reading(tables, l.rows, slot+", snapshot: false, publication: millrace_bench", "")
 	l.psql("CREATE PUBLICATION millrace_bench FOR TABLE millrace_bench."+strings.Join(tables, ", millrace_bench."),
 		"SELECT pg_create_logical_replication_slot(name, 'pgoutput') FROM unnest('{millrace_bench, millrace_bench_peer}'::name[]) name")
 	end, _ := l.psql(transactions(l.rows, each, tables), "CHECKPOINT", "SELECT pg_current_wal_lsn()")
@@ -101,16 +84,16 @@ func capture(l *lab, each, count int) (result, time.Duration) {
 	return l.millrace(pipeline, lastRow(l.rows)), peer
 }
 
-func snapshot(l *lab) (result, time.Duration) {
+func pgSnapshot(l *lab) (result, result) {
 	l.psql(insert("t", 1, l.rows), "VACUUM ANALYZE millrace_bench.t")
 	_, peer := l.psql(`\copy millrace_bench.t TO ` + os.DevNull)
-	return l.millrace(reading([]string{"t"}, l.rows, "", ""), lastRow(l.rows)), peer
+	return l.millrace(l.reading([]string{"t"}, l.rows, slot, ""), lastRow(l.rows)), peer
 }
 
-func truncate(l *lab) (result, time.Duration) {
-	pipeline := reading([]string{"t"}, l.rows, "", "table: {key: id}")
+func pgTruncate(l *lab) (result, result) {
+	pipeline := l.reading([]string{"t"}, l.rows, slot, "table: {key: id}")
 	l.psql(insert("t", 1, l.rows))
 	l.millrace(pipeline, lastRow(l.rows))
 	l.psql("TRUNCATE millrace_bench.t", insert("t", 0, 0))
-	return l.millrace(pipeline, lastRow(0)), 0
+	return l.millrace(pipeline, lastRow(0)), result{}
 }

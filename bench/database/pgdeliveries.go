@@ -9,11 +9,11 @@ import (
 const grouping = `pipeline: bench
 options: {workers: %d}
 sources:
-  rows: {postgres: {url: "${PG_URL}", table: millrace_bench.t, slot: millrace_bench}, ` + schema + `, table: {key: id}}
+  rows: {postgres: {url: "${DATABASE_URL}", table: millrace_bench.t, slot: millrace_bench}, ` + schema + `, table: {key: id}}
 operators:
   groups: {from: rows, aggregate: {by: [%s], compute: {n: count()}}}
 sinks:
-  out: {from: groups, postgres: {url: "${PG_URL}", table: millrace_bench.result, create: true}}
+  out: {from: groups, postgres: {url: "${DATABASE_URL}", table: millrace_bench.result, create: true}}
 `
 
 // keepGroups starts a server and workers that group by a column. It returns the server's address once the result
@@ -36,9 +36,9 @@ func keepGroups(l *lab, workers int, by string) (brokers string) {
 
 // awaitGroups returns how long the result takes to count a number of rows.
 func awaitGroups(l *lab, rows any) time.Duration {
-	_, took := l.psql("SET statement_timeout = '10min'", fmt.Sprintf(
+	_, waited := l.psql("SET statement_timeout = '10min'", fmt.Sprintf(
 		"DO $$ BEGIN WHILE (SELECT sum(n) FROM millrace_bench.result) <> %v LOOP PERFORM pg_sleep(0.05); END LOOP; END $$", rows))
-	return took
+	return waited.took
 }
 
 // deliver measures how fast a result catches up with the transactions of a pause.
@@ -47,11 +47,19 @@ func deliver(l *lab, workers int) result {
 	l.command(l.program, "pipeline", "pause", "bench", "--brokers", brokers)
 	l.psql(transactions(l.rows, 100, []string{"t"}), "CHECKPOINT")
 	_, resuming := l.command(l.program, "pipeline", "resume", "bench", "--brokers", brokers)
-	r := result{took: resuming + awaitGroups(l, l.rows+1)}
+	r := result{took: resuming.took + awaitGroups(l, l.rows+1)}
 	for _, cmd := range l.running {
 		r.peakMiB += peakMiB(cmd.Process.Pid)
 	}
 	return r
+}
+
+func printLatencies(l lab) (err error) {
+	fmt.Println("\n| workers | transactions/s | from commit to result, p50 in ms | p99 | longest |\n|--:|--:|--:|--:|--:|")
+	for workers := 1; workers <= 2 && err == nil; workers++ {
+		err = l.run(func(l *lab) { fmt.Printf("| %d | %s |\n", workers, latency(l, workers)) })
+	}
+	return err
 }
 
 // latency returns the cells of a line: transactions a second, and the p50, p99 and longest time in milliseconds from

@@ -19,6 +19,7 @@ import (
 
 // A lab runs programs in a directory. After the first error it does nothing.
 type lab struct {
+	*database
 	url, dir string
 	program  string // millrace
 	rows     int
@@ -31,7 +32,7 @@ func (l lab) run(f func(*lab)) error {
 	if l.dir, l.err = os.MkdirTemp("", "millrace-bench-"); l.err != nil {
 		return l.err
 	}
-	l.psql(dropAll, createTable)
+	l.create(&l)
 	f(&l)
 	for _, cmd := range l.running {
 		_, _ = cmd.Process.Kill(), cmd.Wait() // their data is of no more use
@@ -39,8 +40,8 @@ func (l lab) run(f func(*lab)) error {
 			l.err = fmt.Errorf("%w\n%s", l.err, cmd.Stderr)
 		}
 	}
-	after := lab{url: l.url}
-	after.psql(awaitSlot, dropAll)
+	after := lab{url: l.url, dir: l.dir}
+	l.drop(&after)
 	return errors.Join(l.err, after.err, os.RemoveAll(l.dir))
 }
 
@@ -60,7 +61,7 @@ func (l *lab) freeAddress() string {
 
 func (l *lab) prepare(name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(name, args...)
-	cmd.Dir, cmd.Stderr, cmd.Env = l.dir, new(bytes.Buffer), append(os.Environ(), roleEnv+"=1", "PG_URL="+l.url)
+	cmd.Dir, cmd.Stderr, cmd.Env = l.dir, new(bytes.Buffer), append(os.Environ(), roleEnv+"=1", "DATABASE_URL="+l.url)
 	return cmd
 }
 
@@ -88,29 +89,26 @@ func (l *lab) await(text, name string, args ...string) {
 }
 
 type result struct {
-	took    time.Duration
-	peakMiB int
+	took, processor time.Duration
+	peakMiB         int
 }
 
 // command returns what a program prints, and how long it takes.
-func (l *lab) command(name string, args ...string) (string, time.Duration) {
+func (l *lab) command(name string, args ...string) (string, result) {
 	if l.err != nil {
-		return "", 0
+		return "", result{}
 	}
 	cmd, began := l.prepare(name, args...), time.Now()
 	out, err := cmd.Output()
 	if err != nil {
 		l.err = fmt.Errorf("%s: %w\n%s", name, err, cmd.Stderr)
+		return "", result{}
 	}
-	return strings.TrimSpace(string(out)), time.Since(began)
+	return strings.TrimSpace(string(out)), result{took: time.Since(began), processor: processorTime(cmd)}
 }
 
-func (l *lab) psql(commands ...string) (string, time.Duration) {
-	args := []string{"-XqAt", "-v", "ON_ERROR_STOP=1", "-d", l.url}
-	for _, command := range commands {
-		args = append(args, "-c", command)
-	}
-	return l.command("psql", args...)
+func processorTime(ended *exec.Cmd) time.Duration {
+	return ended.ProcessState.UserTime() + ended.ProcessState.SystemTime()
 }
 
 // millrace runs a pipeline until it prints a text, or with "" until it ends.
@@ -143,7 +141,9 @@ func (l *lab) millrace(pipeline, until string) (r result) {
 	}
 	if err := cmd.Wait(); err != nil {
 		l.err = fmt.Errorf("millrace: %w\n%s", err, cmd.Stderr)
+		return r
 	}
+	r.processor = processorTime(cmd)
 	return r
 }
 

@@ -1,0 +1,71 @@
+// Command database measures a database's source and sink beside its own clients, on a table of ten flat columns.
+// It takes a superuser's URL of a scratch server:
+//
+//	go run ./bench/database -url postgres://postgres@127.0.0.1/scratch
+//	go run ./bench/database -url mariadb://root@127.0.0.1/scratch
+//
+// PostgreSQL needs psql, pgbench and pg_recvlogical, wal_level = logical and track_commit_timestamp = on.
+// MariaDB needs mariadb, mariadb-dump and mariadb-binlog, and the settings of docs/guide/mysql.md; its binlog keeps the rows.
+//
+// Everything runs with a tenth of the rows and with all of them. Except for deliveries, times include the start of each program.
+// Processor time excludes the server's. Memory is known only on Linux, and includes the built-in log's.
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"strings"
+
+	"github.com/millrace/millrace/cli"
+)
+
+// roleEnv makes this program millrace.
+const roleEnv = "MILLRACE_BENCH_PROGRAM"
+
+var databases = map[string]*database{"postgres": postgres, "postgresql": postgres, "mariadb": mariaDB, "mysql": mariaDB}
+
+func main() {
+	if os.Getenv(roleEnv) != "" {
+		os.Exit(cli.Main(os.Args[1:]))
+	}
+	url := flag.String("url", "", "the database, in which the schema millrace_bench is created and dropped")
+	rows := flag.Int("rows", 5_000_000, "the rows of the larger table")
+	against := flag.String("against", "", "the absolute path of another millrace program, to compare with")
+	only := flag.String("only", "", "measure only the lines that begin with this text, or \"latency\"")
+	flag.Parse()
+	signal.Notify(make(chan os.Signal, 1), os.Interrupt) // Ctrl-C ends the program that runs, and the slots are still dropped
+	if err := run(*url, *rows, *against, *only); err != nil {
+		fmt.Fprintln(os.Stderr, "database:", err)
+		os.Exit(1)
+	}
+}
+
+func run(url string, rows int, against, only string) error {
+	scheme, _, _ := strings.Cut(url, "://")
+	db := databases[scheme]
+	if db == nil || rows < 1000 {
+		return errors.New("give a -url that begins with postgres:// or mariadb://, and at least 1000 -rows")
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	fmt.Println(header)
+	for _, w := range db.works {
+		if !strings.HasPrefix(w.title, only) {
+			continue
+		}
+		for _, n := range []int{rows / 1000 * 100, rows / 1000 * 1000} {
+			if err := w.print(lab{database: db, url: url, program: self, rows: n}, against); err != nil {
+				return fmt.Errorf("%s: %w", w.title, err)
+			}
+		}
+	}
+	if db == postgres && strings.HasPrefix("latency", only) {
+		return printLatencies(lab{database: db, url: url, program: self})
+	}
+	return nil
+}
