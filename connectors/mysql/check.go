@@ -3,8 +3,10 @@ package mysql
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
@@ -24,18 +26,25 @@ func (c *config) check(ctx context.Context, env connectors.Env) error {
 	return c.visit(ctx, env, nil, func(m *member) error {
 		conn, server := m.session.catalog, m.facts.server
 		found := capture.Faults{c.faults(m.facts)}
-		if t := m.facts.table; t != nil && !t.View && c.Snapshot {
+		if c.Snapshot {
 			found = append(found, binlog.CheckSnapshot(ctx, conn, c.Table))
 		}
 		if _, err := binlog.Dump(ctx, conn, server.Executed); len(server.Faults) == 0 || slices.Contains(deniedCodes, mysqlconn.Code(err)) {
 			found = append(found, err)
 		}
 		if env.Logger != nil && len(server.Faults) == 0 {
-			env.Logger.Info("source " + env.Node + ": the server keeps its binlog files " + retention(server) + ", which bounds a pause of the pipeline")
+			level := slog.LevelInfo
+			if server.Retention > 0 && server.Retention < shortRetention {
+				level = slog.LevelWarn
+			}
+			env.Logger.Log(ctx, level, "source "+env.Node+": the server keeps its binlog files "+retention(server)+", which bounds a pause of the pipeline; see binlog_expire_logs_seconds")
 		}
 		return errors.Join(found...)
 	})
 }
+
+// shortRetention is how long a pipeline that fails on a Friday can stay unnoticed.
+const shortRetention = 3 * 24 * time.Hour
 
 // deniedCodes are the server's errors for a missing global right.
 var deniedCodes = []int{1045, 1227}
@@ -63,11 +72,14 @@ func (c *config) faults(f facts) error {
 	return errors.Join(k.Faults...)
 }
 
-const cascadesFix = "remove CASCADE and SET NULL from the key, or set cascades: ignore to accept missing those changes"
+const (
+	cascadesFix = "remove CASCADE and SET NULL from the key, or set cascades: ignore to accept missing those changes"
+	filterFix   = "change binlog_do_db or binlog_ignore_db in the server's configuration, and restart it"
+)
 
 func (k *checker) checkTable() {
 	if !k.server.Logs(k.Table.Database) {
-		k.Add("correct binlog_do_db or binlog_ignore_db in the server's configuration, and restart it", "the binlog omits the database of %v", k.Table)
+		k.Add(filterFix, "the binlog omits the database of %v", k.Table)
 	}
 	if k.table.Engine != "InnoDB" {
 		k.Add("ALTER TABLE "+k.Table.SQL()+" ENGINE = InnoDB;", "%v has the engine %s, but the source needs InnoDB's transactions", k.Table, k.table.Engine)

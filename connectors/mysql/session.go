@@ -179,7 +179,8 @@ func (s *session) verify(ctx context.Context, conn *mysqlconn.Conn) error {
 		return err
 	}
 	err = s.stopIfUnfit(func(m *member) (facts, connectors.Verdict, error) {
-		return all[m.index], m.judgeTable(all[m.index], &m.origin), nil
+		f := all[m.index]
+		return f, cmp.Or(m.judgeSettings(f.server), m.judgeTable(f, &m.origin)), nil
 	})
 	if err != nil {
 		return err

@@ -60,10 +60,11 @@ func (s *stream) alter(ctx context.Context, m *member, e binlog.Effect) error {
 		return err
 	}
 	for _, c := range m.columns[:len(m.Schema.Columns)] {
+		exact := e.Strict && slices.Contains([]mysqlconn.Kind{mysqlconn.Text, mysqlconn.Enum, mysqlconn.Set}, c.Kind) // it rounds others in any mode
 		switch modified := hasName(e.Modified, c.Name); {
 		case hasName(e.Dropped, c.Name), modified && c.Generated:
 			return m.env.Broken(capture.Retyped(c.Name))
-		case modified && !slices.Contains([]mysqlconn.Kind{mysqlconn.Text, mysqlconn.Enum, mysqlconn.Set}, c.Kind): // the server does not round those
+		case modified && !exact:
 			m.env.Doubt("the column " + c.Name + " was altered; if that changed values, the server has sent no rows for it")
 		}
 	}

@@ -56,16 +56,13 @@ func (s *session) readStream(ctx context.Context) error {
 		err = cmp.Or(st.step(ctx), ctx.Err())
 	}
 	if errors.Is(err, binlog.ErrGap) {
-		return st.explainGap(ctx, err)
+		return st.stopAtGap(ctx, err)
 	}
 	return err
 }
 
-// explainGap leaves it to the next session to say which members lack what, unless this one has just verified them.
-func (s *stream) explainGap(ctx context.Context, gap error) error {
-	if s.latest != 0 { // it has got a transaction
-		return connectors.Transient(gap)
-	}
+// stopAtGap does not try again: asked for what follows the cursor, MySQL skips a file whose transactions have no GTIDs.
+func (s *stream) stopAtGap(ctx context.Context, gap error) error {
 	return s.stopIfUnfit(func(m *member) (facts, connectors.Verdict, error) {
 		return m.facts, m.shared(capture.Broken("%v", gap)), ctx.Err()
 	})

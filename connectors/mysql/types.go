@@ -92,6 +92,8 @@ func (c *columnParser) Append(p *capture.Parser, b *columnar.Buffer, text []byte
 			return capture.Quote(text, errNotBool)
 		}
 		b.AppendBool(text[0] == '1')
+	case declared == columnar.Int64 && kind == mysqlconn.Year && string(text) == "0000":
+		b.AppendInt64(0)
 	case declared == columnar.String && (kind == mysqlconn.Float || kind == mysqlconn.Double): // snapshot and binlog spell it differently
 		f, err := strconv.ParseFloat(string(text), 64)
 		if err != nil {

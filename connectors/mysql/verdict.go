@@ -28,8 +28,11 @@ func (m *member) shared(v connectors.Verdict) connectors.Verdict {
 
 // verdict compares a position with what the session has found when it connected.
 func (m *member) verdict(ctx context.Context, p *position) (connectors.Verdict, error) {
-	if !p.started() || len(m.facts.server.Faults) > 0 { // those stop the run, and may hide the history
+	if !p.started() {
 		return capture.Fine, nil
+	}
+	if v := m.judgeSettings(m.facts.server); v.Broken || len(m.facts.server.Faults) > 0 { // those stop the run, and may hide the history
+		return v, nil
 	}
 	if v, err := m.judgeHistory(ctx, p); err != nil || v.Broken {
 		return m.shared(v), err
@@ -41,6 +44,17 @@ func (m *member) verdict(ctx context.Context, p *position) (connectors.Verdict, 
 	return v, nil
 }
 
+// judgeSettings finds those whose losses leave no trace once they are corrected.
+func (m *member) judgeSettings(server *binlog.Server) connectors.Verdict {
+	switch {
+	case server.Off:
+		return m.shared(capture.Broken("the server may have made changes that it cannot send (first correct that: %v)", server.Faults[0]))
+	case !server.Logs(m.Table.Database):
+		return capture.Broken("the binlog has omitted the database of %v (first correct that: %s)", m.Table, filterFix)
+	}
+	return capture.Fine
+}
+
 // judgeHistory finds out whether the server's binlog continues a position. Another server's may, so its verdicts are reversible.
 func (m *member) judgeHistory(ctx context.Context, p *position) (connectors.Verdict, error) {
 	server, reach := m.facts.server, p.reach()
@@ -48,8 +62,11 @@ func (m *member) judgeHistory(ctx context.Context, p *position) (connectors.Verd
 	case has.Covers(reach):
 	case server.Replica:
 		return capture.Fine, connectors.Transient(fmt.Errorf("the server is a replica that has not yet got all that the source has read: %.200s", reach.String()))
-	case has.IsZero():
-		return capture.Reversible("the server has none of the transactions that the source has read: it is another server, or its binlog was reset"), nil
+	case has.Union(server.Committing).Covers(reach):
+		return capture.Fine, connectors.Transient(errors.New("the server is still committing a transaction that the source has read"))
+	case has.IsZero(): // a position on MariaDB names only the latest
+		return capture.Reversible("the server lacks the transactions %.200s, which the source has read: it is another server, has lost them in a failover, or its binlog was reset",
+			reach.String()), nil
 	default:
 		return capture.Reversible("the source has read the transactions %.200s, but the server has only %.200s: it was restored, or has lost them in a failover",
 			reach.String(), has.String()), nil
@@ -113,8 +130,11 @@ func (s *session) commitTime(ctx context.Context, g binlog.GTID, after binlog.Se
 
 // judgeTable compares the catalog with an origin.
 func (m *member) judgeTable(f facts, o *origin) connectors.Verdict {
-	if f.table == nil || o.Table != m.Table.String() {
+	switch {
+	case o.Table != m.Table.String():
 		return capture.OtherTable
+	case f.table == nil:
+		return capture.Reversible("the table %v was dropped or renamed, or the user has lost the right to read it", m.Table)
 	}
 	for _, name := range m.ColumnNames() {
 		was, read := o.Columns[name]

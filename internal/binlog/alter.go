@@ -18,6 +18,7 @@ func (p *parser) alter() Effect {
 	e := effectIf(p.isTable(p.name()), Alters, "ALTER TABLE")
 	clause := p.otherClause
 	if e.Kind == Alters {
+		e.Strict = p.mode&modeStrict != 0
 		if clause = p.ownClause; ignores { // it drops the rows that a new unique index rejects
 			e = Effect{Kind: Replaces, Verb: "ALTER IGNORE TABLE"}
 		}

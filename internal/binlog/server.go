@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,6 +26,9 @@ const (
 
 const selectNow = "SELECT CAST(UNIX_TIMESTAMP(NOW(6)) * 1000000 AS SIGNED)"
 
+// owner follows each transaction in gtid_owned.
+var owner = regexp.MustCompile(`#\d+`)
+
 // Place is an offset in one of a server's binlog files.
 type Place struct {
 	File   string
@@ -34,6 +38,8 @@ type Place struct {
 // Server is what a server says of its binlog at one time.
 type Server struct {
 	Executed, Purged Set
+	Committing       Set           // MySQL sends these before they count as executed: for seconds, if it waits for a replica
+	Off              bool          // its binlog or its GTIDs; the first of Faults says which
 	Now              int64         // in µs, taken after Executed
 	Replica          bool          // it replicates from a primary, so it may only lag
 	Retention        time.Duration // 0 if it keeps its files
@@ -55,7 +61,8 @@ func Inspect(ctx context.Context, conn *mysqlconn.Conn) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{mariaDB: conn.MariaDB, foldsNames: conn.FoldsNames, id: cmp.Or(v["server_uuid"], v["server_id"]),
-		Retention: v.retention(), LogsCascades: v["innodb_native_foreign_keys"] == "OFF"}
+		Retention: v.retention(), LogsCascades: v["innodb_native_foreign_keys"] == "OFF",
+		Off: v["log_bin"] != "ON" || !conn.MariaDB && v["gtid_mode"] != "ON"}
 	if err = s.readRole(ctx, conn); err == nil && v["log_bin"] == "ON" {
 		err = s.readFiles(ctx, conn)
 	}
@@ -120,6 +127,12 @@ func (s *Server) readHistory(ctx context.Context, conn *mysqlconn.Conn) error {
 	if len(s.ends) > 0 {
 		oldest = "BINLOG_GTID_POS(" + mysqlconn.Literal(s.ends[0].File) + ", 4)"
 	}
+	// First, so that no transaction passes unseen from Committing to Executed.
+	owned, err := conn.Row(ctx, "SELECT "+either(conn, "@@global.gtid_owned", "''"))
+	if err != nil {
+		return err
+	}
+	_ = parseSpans(owner.ReplaceAllString(owned[0], ""), s.Committing.add) // without them, a reader stops where it could wait
 	sets, err := conn.Row(ctx, "SELECT "+either(conn, "@@global.gtid_purged, @@global.gtid_executed", oldest+", @@gtid_binlog_pos"))
 	if err != nil {
 		return err

@@ -26,6 +26,7 @@ type Effect struct {
 	Kind              EffectKind
 	Verb              string   // for messages, as in "DROP PARTITION"
 	Dropped, Modified []string // the columns that an ALTER drops or renames, and those that it redefines
+	Strict            bool     // an ALTER would have failed rather than cut a text or replace a null
 	AddsNothing       bool     // a Replaces or Writes adds no row, and keeps the table
 }
 

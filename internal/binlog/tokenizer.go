@@ -6,11 +6,12 @@ import (
 	"unicode/utf8"
 )
 
-// The bits of sql_mode that concern quotes.
+// The bits of sql_mode.
 const (
 	modeANSIQuotes  = 1 << 2
 	modeBrackets    = 1 << 10 // MariaDB's MSSQL
 	modeNoBackslash = 1 << 20
+	modeStrict      = 1<<21 | 1<<22
 )
 
 type tokenKind uint8

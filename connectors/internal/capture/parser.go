@@ -67,7 +67,7 @@ func AppendText(b *columnar.Buffer, text []byte) error {
 	case columnar.Date:
 		return appendDate(b, text)
 	case columnar.JSON:
-		if text = bytes.TrimSpace(text); len(text) == 0 || jsonscan.ValidEnd(text, 0) != len(text) {
+		if text = bytes.TrimSpace(text); !isJSON(text) {
 			return errNotJSON
 		}
 	case columnar.String:
@@ -80,6 +80,8 @@ func AppendText(b *columnar.Buffer, text []byte) error {
 	b.AppendBytes(text)
 	return nil
 }
+
+func isJSON(text []byte) bool { return len(text) > 0 && jsonscan.ValidEnd(text, 0) == len(text) }
 
 // appendExact appends an integer or a decimal, and never rounds.
 func appendExact(b *columnar.Buffer, text []byte) error {
@@ -158,6 +160,9 @@ func (p *Parser) AppendTime(b *columnar.Buffer, text []byte, local, key bool) er
 
 // AppendJSONList appends a JSON array by the rules of the format json.
 func (p *Parser) AppendJSONList(b *columnar.Buffer, text []byte) (err error) {
+	if !isJSON(bytes.TrimSpace(text)) { // it could be valid within the object below
+		return Quote(text, errNotJSON)
+	}
 	if p.lists[b] == nil {
 		format, _ := codec.Lookup("json")
 		schema, _ := columnar.NewSchema(columnar.Column{Name: "list", Type: b.Type}) // one column has no duplicate
