@@ -1,0 +1,102 @@
+//go:build unix
+
+package mysql
+
+import (
+	"fmt"
+)
+
+// snapshotTests interrupt a snapshot after each chunk, and change rows on both sides of its last key.
+func snapshotTests() tests {
+	all := tests{"snapshot: no key": resumesWithoutAKey, "snapshot: truncated": followsATruncateInASnapshot,
+		"snapshot: another order": stopsIfTheOrderChanges, "snapshot: held": holdsAllTablesFirst, "snapshot: replayed": replaysAnUnfinishedSnapshot}
+	for name, c := range map[string]struct{ columns, declared, key, values string }{
+		"text":     {"a varchar(40) PRIMARY KEY", "a: string", "a", "CONCAT(ELT(i % 5 + 1, 'a', 'B', 'é', 'Z', '_'), HEX(CRC32(i)))"},
+		"compound": {"a enum('z', 'a', 'm'), b datetime(1), PRIMARY KEY (a, b DESC)", "a: string, b: string", "[b, a]", "i % 3 + 1, '2024-01-01' + INTERVAL i * 7919 % 20011 SECOND"},
+		"unique":   {"a char(1) CHARSET latin1 NOT NULL, b bigint unsigned NOT NULL, UNIQUE (a, b)", "a: string, b: string", "[a, b]", "ELT(i % 3 + 1, 'ä', 'b', 'B'), ~0 - i * 7919 % 20011"},
+	} {
+		all["snapshot: "+name] = func(db *database) {
+			schema := "schema: {" + c.declared + ", n: int64}"
+			insert := func(from, rows int) {
+				db.must(fmt.Sprintf("INSERT u SELECT %s, i FROM (SELECT i + %d AS i FROM test.numbers WHERE i < %d) s; INSERT t SELECT * FROM u WHERE n >= %[2]d", c.values, from, rows))
+			}
+			db.must("CREATE TABLE t (" + c.columns + ", n int); CREATE TABLE u LIKE t")
+			insert(0, 9000)
+			table, stream := db.feed().add("", schema+", table: {key: "+c.key+"}"), db.feed().add("table: u", schema)
+			for round := range 3 {
+				for _, p := range []*tap{table, stream} {
+					p.readSome()
+					p.interrupt()
+				}
+				insert(9000+200*round, 200)
+				db.must(fmt.Sprintf("DELETE FROM t WHERE n %% 97 = %d; UPDATE t SET n = n + 1 WHERE n %% 89 = %[1]d; UPDATE t SET a = UPPER(a) WHERE n %% 83 = %[1]d", round))
+			}
+			table.catchUp()
+			table.compare("SELECT * FROM t")
+			stream.catchUp()
+			stream.compare("SELECT * FROM u")
+		}
+	}
+	return all
+}
+
+// interruptedSnapshot returns a source that has read the first chunk of the table t.
+func (db *database) interruptedSnapshot(create, keys string) *tap {
+	db.must(create, "INSERT t SELECT i, i % 7 FROM test.numbers WHERE i < 5000")
+	p := db.feed().add("", keys)
+	p.readSome()
+	p.interrupt()
+	return p
+}
+
+func resumesWithoutAKey(db *database) {
+	p := db.interruptedSnapshot("CREATE TABLE t (id int, n int, INDEX (n, id))", plainStream)
+	interrupted := p.pos
+	db.must("INSERT t VALUES (0, 0), (0, 0)")
+	p.catchUp()
+	p.compare("SELECT * FROM t")
+
+	p.interrupt()
+	p.pos, p.events = interrupted, nil
+	db.must("DELETE FROM t WHERE id = 1")
+	p.mend(p.expectGap("the table has no key"))
+	p.expect("insert 0|0", "insert 0|0")
+	db.match(p.reported(), "the rest of the interrupted snapshot is skipped")
+}
+
+func followsATruncateInASnapshot(db *database) {
+	p := db.interruptedSnapshot(createPlain, plainTable)
+	db.must("TRUNCATE t; INSERT t VALUES (1, 1), (4999, 1)")
+	p.catchUp()
+	p.compare("SELECT * FROM t")
+}
+
+// holdsAllTablesFirst: a table that is truncated before its turn would not be in the snapshot.
+func holdsAllTablesFirst(db *database) {
+	db.must(createPlain, "CREATE TABLE u LIKE t; INSERT t SELECT i, 0 FROM test.numbers WHERE i < 5000; INSERT u VALUES (1, 1)")
+	f := db.feed()
+	t, u := f.add("", plainTable), f.add("table: u", plainTable)
+	t.readSome()
+	go func() { _, _ = db.try("TRUNCATE u") }()
+	db.await("SELECT COUNT(*) FROM information_schema.processlist WHERE db = DATABASE() AND state LIKE '%metadata lock'", yes)
+	db.match(u.verdict().Reason, "^$") // which does not queue behind it
+	f.until(func() bool { return len(u.events) == 2 })
+	u.expect("snapshot 1|1", "truncate")
+}
+
+func stopsIfTheOrderChanges(db *database) {
+	p := db.interruptedSnapshot("CREATE TABLE t (id varchar(8) PRIMARY KEY, n int)", "schema: {id: string, n: int64}, table: id")
+	db.must("ALTER TABLE t MODIFY id varchar(8) COLLATE utf8mb4_bin")
+	p.mend(p.expectGap("key has changed during its snapshot"))
+	p.expect()
+	p.compare("SELECT * FROM t")
+}
+
+func replaysAnUnfinishedSnapshot(db *database) {
+	p := db.interruptedSnapshot(createPlain, plainTable)
+	db.must("DELETE FROM t WHERE id = 1")
+	p.replay()
+	db.must("DELETE FROM t WHERE id IN (2, 4999)")
+	p.catchUp()
+	p.compare("SELECT * FROM t")
+}
