@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"testing"
 
+	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/internal/binlog"
 	"github.com/millrace/millrace/internal/testseed"
 )
@@ -127,4 +129,14 @@ func advancesWithOtherTables(db *database) {
 		db.check(json.Unmarshal(p.pos, &at))
 		return at.Read.Covers(written) && p.says("backlog")()
 	})
+}
+
+// Two servers that write to one domain of MariaDB repeat its numbers.
+func TestATransactionOutOfOrder(t *testing.T) {
+	db := newDatabase(t, rig.StartMySQL(t, rig.MariaDB))
+	db.expectLoss("int", "out of order", false, func(f *feed) {
+		f.interrupt()
+		db.must("SET server_id = 5, gtid_seq_no = 2; DELETE FROM t")
+		db.must("CREATE TABLE u LIKE t")
+	}, func() { db.must("SET GLOBAL gtid_strict_mode = ON") })
 }
