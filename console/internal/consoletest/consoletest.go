@@ -156,7 +156,8 @@ func (s *Server) open(method, path string, body any) *http.Response {
 	req, err := http.NewRequestWithContext(s.t.Context(), method, s.URL+path, &content)
 	must(s.t, err)
 	req.Header, req.Host = s.header, s.header.Get("Host")
-	resp, err := (&http.Client{Timeout: time.Minute}).Do(req)
+	// A query has a low priority, so beside other tests two seconds of work can take more than a minute.
+	resp, err := (&http.Client{Timeout: 10 * time.Minute}).Do(req)
 	must(s.t, err)
 	return resp
 }
