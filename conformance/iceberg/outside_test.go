@@ -29,6 +29,13 @@ func noticesAnotherTable(l lake) {
 	j.succeeds("run")
 	l.expect("dropped.events", events(0, 10))
 	l.expect("dropped.totals", totals(10))
+
+	l.py("dropped.totals", "table.append(rows('select 9 as k, 9 as seen, 9 as total'))")
+	j.data = l.TempDir()
+	j.succeeds("run", "has rows from before this fresh start", "--to earliest")
+	j.succeeds("pipeline rewind --to earliest --yes")
+	j.succeeds("run")
+	l.expect("dropped.totals", totals(10))
 }
 
 func noticesLostCommits(l lake) {

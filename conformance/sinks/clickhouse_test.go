@@ -296,7 +296,7 @@ func chKeys(t *testing.T, db clickhouse) {
 }
 
 func chOldRows(t *testing.T, db clickhouse) {
-	warnsOfOldRows(t, func() subject { return db.sink(emails, "table: id", "create: true") }, "TRUNCATE TABLE t;")
+	warnsOfOldRows(t, func() subject { return db.sink(emails, "table: id", "create: true") })
 }
 
 func chRestored(t *testing.T, db clickhouse) {

@@ -251,7 +251,7 @@ func myIdentity(t *testing.T, db mysql) {
 }
 
 func myOldRows(t *testing.T, db mysql) {
-	warnsOfOldRows(t, func() subject { return db.sink(emails, "table: id", "", "create: true") }, "TRUNCATE "+db.name+".t;")
+	warnsOfOldRows(t, func() subject { return db.sink(emails, "table: id", "", "create: true") })
 }
 
 func myForeignKey(t *testing.T, db mysql) {

@@ -29,6 +29,7 @@ type growing struct {
 	t                 *testing.T
 	input, data, rows string
 	sinks             string
+	fresh             bool // the next run finds old rows
 }
 
 func newGrowing(t *testing.T, sinks string) *growing {
@@ -57,7 +58,7 @@ sinks: {%s}
 		args = append(args, "--listen", "none", "--admin-listen", "none")
 	}
 	out, said, err := rig.Millrace(g.t, args...)
-	if said += out; (err == nil) != succeeds || strings.Contains(said, "fresh start") {
+	if said += out; (err == nil) != succeeds || strings.Contains(said, "fresh start") != g.fresh {
 		g.t.Fatalf("%s: %v\n%s", line, err, said)
 	}
 	guide, err := os.ReadFile("../../docs/guide/outside-changes.md")
@@ -66,6 +67,16 @@ sinks: {%s}
 			g.t.Errorf("%s: want %q in the guide (%v), and in:\n%s", line, want, err, said)
 		}
 	}
+}
+
+// startAfresh follows the advice for a target with old rows. It once was to empty the target, which then stayed empty.
+func (g *growing) startAfresh() {
+	g.data, g.rows, g.fresh = g.t.TempDir(), "", true
+	g.add("id,n\n1,7")
+	g.command("run", true, "--to earliest")
+	g.fresh = false
+	g.command("pipeline rewind --to earliest --yes", true)
+	g.command("run", true)
 }
 
 // A dropped table came back with only the keys that changed later, and an empty database got one writer's rows.
@@ -123,6 +134,9 @@ func sqlOutside[S sqlServer](t *testing.T, db S) {
 	g.sinks = all
 	g.command("run --rebuild-state totals", true)
 	expect(t, db, both, "5|110", "6|110")
+
+	g.startAfresh()
+	expect(t, db, "SELECT id, n FROM t", "1|7")
 }
 
 func chDropped(t *testing.T, db clickhouse) {
@@ -135,6 +149,9 @@ func chDropped(t *testing.T, db clickhouse) {
 	g.command("run --rebuild-state totals", true)
 	g.command("plan", true)
 	expect(t, db, "SELECT count(), sum(n) FROM t FINAL", "3|6")
+
+	g.startAfresh()
+	expect(t, db, "SELECT id, n FROM t FINAL", "1|7")
 }
 
 func pgVerdicts(t *testing.T, db postgres) {

@@ -63,12 +63,12 @@ func pgReferencedSwaps(t *testing.T, db postgres) {
 }
 
 func pgOldRows(t *testing.T, db postgres) {
-	warnsOfOldRows(t, func() subject { return db.sink(emails, "table: id", "", "create: true") }, "TRUNCATE public.t;")
+	warnsOfOldRows(t, func() subject { return db.sink(emails, "table: id", "", "create: true") })
 }
 
 // After a fresh start, a copy kept the rows that had been deleted meanwhile, and nothing said so. Later a
 // rebuild was taken for a fresh start.
-func warnsOfOldRows(t *testing.T, plan func() subject, advice string) {
+func warnsOfOldRows(t *testing.T, plan func() subject) {
 	for run, want := range []int{0, 1, 0} {
 		var log strings.Builder
 		s := plan()
@@ -85,7 +85,7 @@ func warnsOfOldRows(t *testing.T, plan func() subject, advice string) {
 				t.Error(err)
 			}
 		}
-		if _ = sink.Close(); strings.Count(log.String(), advice) != want {
+		if _ = sink.Close(); strings.Count(log.String(), "millrace pipeline rewind") != want {
 			t.Errorf("want %d warnings, got %q", want, &log)
 		}
 	}

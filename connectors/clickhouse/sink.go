@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/flat"
 )
 
 // maxViolations bounds the rows of a delivery that may violate a constraint. The server names only the
@@ -112,8 +113,7 @@ func (s *sink) warnOfOldRows(ctx context.Context, d connectors.Delivery) error {
 		return err
 	}
 	if !s.examined.Swap(true) && len(old) > 0 {
-		s.env.Logger.Warn(fmt.Sprintf("sink %s: %s has rows from before this fresh start, and keeps those that were deleted meanwhile; "+
-			"for an exact copy, stop the pipeline and start it afresh after: TRUNCATE TABLE %[2]s;", s.env.Node, s.table))
+		s.env.Logger.Warn("sink " + s.env.Node + ": " + flat.OldRows(s.env, s.table))
 	}
 	return nil
 }

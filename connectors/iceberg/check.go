@@ -25,6 +25,9 @@ func (t *target) check(ctx context.Context, env connectors.Env) error {
 		case !t.vended: // only the table will tell its bucket, but there must be keys
 			_, err = s.access.Signer()
 		}
+		if err == nil {
+			warn(env, "%s does not exist yet, so its store and the keys for it were not tried", t.name)
+		}
 		return err
 	})
 }
@@ -51,6 +54,9 @@ func (t *target) inspect(loaded *catalog.Table, known fieldIDs) (*binding, error
 
 func (t *target) warnOfSpec(env connectors.Env, loaded *catalog.Table) {
 	if has := loaded.Spec(loaded.SpecID).SQL(loaded.Schema(loaded.SchemaID)); len(t.spec.Fields) > 0 && has != t.spec.SQL(&t.schema) {
+		if has == "()" {
+			has = "nothing"
+		}
 		warn(env, "%s exists and is partitioned by %s, so partition_by has no effect; remove it, or alter the table's partition fields", t.name, has)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/iceberg/internal/catalog"
 	"github.com/millrace/millrace/connectors/iceberg/internal/table"
+	"github.com/millrace/millrace/connectors/internal/flat"
 )
 
 // maxDraftAge is well below the days after which a table's maintenance removes files that no snapshot has.
@@ -84,8 +85,7 @@ func (s *sink) reportLosses(d connectors.Delivery, loaded *catalog.Table, at pos
 	case at.Delivery != "" && loaded.RolledBack(at.Sequence):
 		doubt(fmt.Sprintf("%s was rolled back, and the rows that it has lost are not sent again", s.name))
 	case at.Delivery == "" && s.mode != appendMode && !d.Continues && current != nil && current.Summary["total-records"] != "0":
-		warn(s.env, "%s has rows from before this fresh start, and keeps those that were deleted meanwhile; "+
-			"for an exact copy, stop the pipeline and start it afresh after: DELETE FROM %s;", s.name, s.name.SQL())
+		warn(s.env, "%s", flat.OldRows(s.env, s.name))
 	}
 	for _, name := range slices.Sorted(maps.Keys(at.Fields)) {
 		if b.ids[name] != at.Fields[name] {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/flat"
 )
 
 type target struct {
@@ -143,8 +144,7 @@ func (s *sink) warnOfOldRows(ctx context.Context, d connectors.Delivery) error {
 	}
 	old, err := s.session.HasOldRows(ctx, d)
 	if old {
-		Warn(s.env, "%s has rows from before this fresh start, and keeps those that were deleted meanwhile; "+
-			"for an exact copy, stop the pipeline and start it afresh after: TRUNCATE %[1]s;", s.table)
+		Warn(s.env, "%s", flat.OldRows(s.env, s.table))
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -213,7 +214,8 @@ func (p *planner) reportUnusedPolicy(found []OperatorState) {
 		if !slices.ContainsFunc(p.plan.Graph.Nodes, named) {
 			p.logger.Warn(fmt.Sprintf("--rebuild-state %s does nothing: the pipeline has no operator or sink of that name", name))
 		} else if !used {
-			p.logger.Warn(fmt.Sprintf("--rebuild-state %s does nothing: it is not needed", name))
+			p.logger.Warn(fmt.Sprintf("--rebuild-state %s does nothing: it is not needed for any edit or known loss; to compute all results again, run %s",
+				name, shell.Rewind(p.plan.Graph.Name, "earliest")))
 		}
 	}
 }
