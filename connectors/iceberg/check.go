@@ -26,7 +26,7 @@ func (t *target) check(ctx context.Context, env connectors.Env) error {
 			_, err = s.access.Signer()
 		}
 		if err == nil {
-			warn(env, "%s does not exist yet, so its store and the keys for it were not tried", t.name)
+			warn(env, "%s does not exist yet, so access to its store is unchecked until the first delivery creates it", t.name)
 		}
 		return err
 	})
