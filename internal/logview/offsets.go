@@ -109,7 +109,7 @@ type listedOffset struct {
 func (v *View) findTime(ctx context.Context, partitions []client.TopicPartition, ms int64, level client.Isolation) map[client.TopicPartition]listedOffset {
 	timed := v.listOffsets(ctx, partitions, ms, level)
 	answered := slices.DeleteFunc(slices.Clone(partitions), func(tp client.TopicPartition) bool { return timed[tp].err != nil || timed[tp].offset < 0 })
-	found, err := client.New(v.cluster, client.Options{}).FindTime(ctx, ms, answered...)
+	found, err := client.New(client.FailUnreadable(v.cluster), client.Options{}).FindTime(ctx, ms, answered...)
 	if refused, ok := errors.AsType[*client.BrokerError](err); ok && refused.Code == kerr.TopicAuthorizationFailed.Code {
 		return timed
 	}
@@ -143,7 +143,11 @@ func (v *View) listOffsets(ctx context.Context, partitions []client.TopicPartiti
 	for _, resp := range askNodes[*kmsg.ListOffsetsResponse](ctx, v, requests) {
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				found[client.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = listedOffset{p.Offset, kerr.ErrorForCode(p.ErrorCode)}
+				err := kerr.ErrorForCode(p.ErrorCode)
+				if err == kerr.KafkaStorageError {
+					err = explain(err, "%v: see millrace cluster info", client.ErrUnreadable)
+				}
+				found[client.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = listedOffset{p.Offset, err}
 			}
 		}
 	}

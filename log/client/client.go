@@ -8,6 +8,8 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -30,6 +32,8 @@ type Client struct {
 	cluster Cluster
 	logger  *slog.Logger
 	meta    *metadata
+
+	warnedAt atomic.Pointer[time.Time] // of ErrUnreadable
 }
 
 // New returns a client of a cluster.

@@ -40,6 +40,8 @@ type Cursor struct {
 	retries backoff
 	retryAt time.Time // when the locator looks again
 
+	unreadableSince time.Time // when the broker first failed to send the records at next
+
 	end    int64     // highest high watermark since SeekTo
 	seenAt time.Time // time of the last response; zero while fetches fail
 }
@@ -218,6 +220,7 @@ func (c *Cursor) SeekTo(offset int64) {
 	defer c.f.mu.Unlock()
 	c.drop()
 	c.seeks++
+	c.unreadableSince = time.Time{}
 	c.next, c.taken, c.end, c.seenAt = offset, offset, 0, time.Time{}
 	if _, ok := c.err.(*OffsetOutOfRangeError); ok {
 		c.err = nil

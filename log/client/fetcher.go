@@ -85,7 +85,6 @@ type Fetcher struct {
 	loops    map[int32]*fetchLoop
 	buffered int64
 	ready    []*Cursor // cursors with data or an error, in order of arrival
-	warnedAt time.Time
 	closed   bool
 }
 

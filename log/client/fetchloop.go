@@ -225,7 +225,9 @@ func (c *Cursor) accept(a *kmsg.FetchResponseTopicPartition, received int, got *
 		c.fail(&OffsetOutOfRangeError{Partition: c.Partition, Offset: c.next, LogStart: a.LogStartOffset, End: a.HighWatermark})
 	case a.ErrorCode == kerr.KafkaStorageError.Code:
 		c.forgetLeader()
-		c.warnUnreadable()
+		if err := c.f.c.unreadable(c.Partition, &c.unreadableSince); err != nil {
+			c.fail(err)
+		}
 	case retriable(a.ErrorCode):
 		c.forgetLeader()
 	case a.ErrorCode != 0:
@@ -237,20 +239,15 @@ func (c *Cursor) accept(a *kmsg.FetchResponseTopicPartition, received int, got *
 	default:
 		// A new leader's high watermark may briefly be behind its predecessor's.
 		c.end, c.seenAt, c.retries = max(c.end, a.HighWatermark), time.Now(), backoff{}
+		if got.Next > c.next || got.Next >= a.LastStableOffset {
+			c.unreadableSince = time.Time{}
+		} else if c.unreadableSince.IsZero() { // a broker that waits for its tier sends empty responses
+			c.unreadableSince = c.seenAt
+		}
 		c.resize(got, a, received)
 		if len(got.Batches) > 0 || got.Next > c.next || len(a.RecordBatches) == 0 {
 			c.push(got)
 		}
-	}
-}
-
-// warnUnreadable reports a storage error that lasts; f.mu is held. The leader answers all other
-// requests meanwhile, so nothing else explains why the reader waits.
-func (c *Cursor) warnUnreadable() {
-	if c.retries.n >= warnAfter && time.Since(c.f.warnedAt) > warnInterval {
-		c.f.warnedAt = time.Now()
-		c.f.c.logger.Warn("the broker cannot read from its disk or tier, still trying: see millrace cluster info, or the broker's log messages",
-			"partition", c.Partition.String(), "offset", c.next)
 	}
 }
 

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -34,8 +36,9 @@ func AtTimestamp(ms int64) OffsetSpec { return OffsetSpec{timestamp: max(ms, 0)}
 // answered, ctx ends or a partition turns out not to exist.
 func (c *Client) ListOffsets(ctx context.Context, at OffsetSpec, partitions ...TopicPartition) (map[TopicPartition]int64, error) {
 	found := make(map[TopicPartition]int64, len(partitions))
+	var unreadableSince time.Time
 	err := c.perLeader(ctx, partitions, func(leader int32, mine []located) ([]TopicPartition, error) {
-		return c.listOffsetsAt(ctx, leader, at, mine, found)
+		return c.listOffsetsAt(ctx, leader, at, mine, found, &unreadableSince)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("list offsets: %w", err)
@@ -58,7 +61,7 @@ func (c *Client) ListOffsets(ctx context.Context, at OffsetSpec, partitions ...T
 }
 
 // listOffsetsAt queries one leader and returns the partitions to retry.
-func (c *Client) listOffsetsAt(ctx context.Context, leader int32, at OffsetSpec, mine []located, found map[TopicPartition]int64) ([]TopicPartition, error) {
+func (c *Client) listOffsetsAt(ctx context.Context, leader int32, at OffsetSpec, mine []located, found map[TopicPartition]int64, unreadableSince *time.Time) ([]TopicPartition, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1
 	req.IsolationLevel = int8(at.isolation)
@@ -85,6 +88,11 @@ func (c *Client) listOffsetsAt(ctx context.Context, leader int32, at OffsetSpec,
 		for _, p := range t.Partitions {
 			tp := TopicPartition{t.Topic, p.Partition}
 			switch {
+			case p.ErrorCode == kerr.KafkaStorageError.Code:
+				if err := c.unreadable(tp, unreadableSince); err != nil {
+					return nil, fatalError{err}
+				}
+				fallthrough
 			case retriable(p.ErrorCode):
 				repeat = append(repeat, tp)
 			case p.ErrorCode != 0:

@@ -37,6 +37,9 @@ type topicInput struct {
 
 // Topic plans a query of a topic, or of PIPELINE:NAME. It reads no file and no environment variable, whatever q holds.
 func Topic(ctx context.Context, q Query, env Env) (*Plan, error) {
+	if !env.Follow {
+		env.Cluster = client.FailUnreadable(env.Cluster)
+	}
 	p, err := newPlan(q, env)
 	if err != nil {
 		return nil, err
@@ -175,6 +178,8 @@ func (p *Plan) classify(err error) error {
 		return question.Errorf(Forbidden, "not allowed to read the topic %s; an administrator can grant that with: millrace acl create --allow User:NAME --operation read --topic %[1]s", p.topic.name)
 	case errors.Is(err, client.ErrUnknownTopic):
 		return question.Errorf(NotFound, "the topic %s does not exist; see millrace topic list, or write PIPELINE:NAME for a pipeline's sink", p.topic.name)
+	case errors.Is(err, client.ErrUnreadable):
+		return question.Errorf(Unavailable, "the topic %s is unavailable: %v; see millrace cluster info", p.topic.name, client.ErrUnreadable)
 	case trimmed, errors.Is(err, client.ErrTopicRecreated), errors.Is(err, client.ErrRetriable), errors.Is(err, codec.ErrTransient):
 		return question.Errorf(Unavailable, "%v; ask again", err)
 	case setup:
