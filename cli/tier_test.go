@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -54,6 +55,7 @@ func TestOutageOfTheTier(t *testing.T) {
 	n.createClicks(t)
 	millrace(t, "", n.args("topic describe clicks")...).want(t, 0, "TIERED", "UPLOAD LAG")
 	millrace(t, "", n.args("consume clicks")...).want(t, 0, "first")
+	millrace(t, "", n.args("cluster info")...).want(t, 0, store+", ready on 1 of 1 node")
 	n.stop(t)
 
 	n = startTiered(t, data, "--tier", t.TempDir())
@@ -69,14 +71,96 @@ func TestOutageOfTheTier(t *testing.T) {
 		t.Errorf("/readyz: %d %s", status, body)
 	}
 
-	reader := start(t, n.args("consume clicks")...)
-	reader.until(t, "cannot read from its disk or tier")
-	reader.stop(t)
+	const cause = "cannot read from its disk or tier"
+	for _, command := range []string{"consume clicks", "consume clicks --from -1h", "query clicks --follow"} {
+		reader := start(t, n.args(command)...)
+		reader.until(t, cause)
+		reader.stop(t)
+	}
+	millrace(t, "", n.args("query clicks")...).want(t, 1, "clicks is unavailable", cause)
+	millrace(t, "", n.args("group seek readers --topic clicks --to -1h")...).want(t, 1, cause)
 
 	// The last remedy for a disk that fills needs no store.
 	millrace(t, "second\n", n.args("produce clicks")...).want(t, 0)
 	millrace(t, "", n.args("topic trim clicks:0 --before 2")...).want(t, 0)
 	n.untilMetric(t, `millrace_partition_size_bytes{partition="0",topic="clicks"} 0`)
+}
+
+func TestRewindOfAStoppedNodeNeedsItsTier(t *testing.T) {
+	t.Parallel()
+	data, store := t.TempDir(), t.TempDir()
+	n := startTiered(t, data, "--tier", store)
+	n.createClicks(t)
+	pipeline := file(t, "p.yaml", `pipeline: copy
+sources:
+  in: {topic: clicks, format: lines}
+sinks:
+  out: {from: in, topic: out}
+`)
+	worker := start(t, append(n.args("run --admin-listen none"), pipeline)...)
+	untilOutput(t, "first", n.args("consume out")...)
+	worker.stop(t)
+	n.stop(t)
+
+	rewind := []string{"pipeline", "rewind", pipeline, "--to", "-1h", "--yes", "--data", data}
+	millrace(t, "", rewind...).want(t, 1, "add the --tier")
+	millrace(t, "", append(rewind, "--tier", store)...).want(t, 0, "is rewound")
+}
+
+// These are the steps of the guide.
+func TestReplacingALostTier(t *testing.T) {
+	t.Parallel()
+	data, store := t.TempDir(), t.TempDir()
+	n := startTiered(t, data, "--tier", t.TempDir())
+	n.createClicks(t)
+	n.stop(t)
+
+	n = startTiered(t, data, "--tier", store)
+	millrace(t, "second\n", n.args("produce clicks")...).want(t, 0)
+	millrace(t, "", n.args("config set topic/clicks remote.storage.enable=false remote.log.delete.on.disable=true")...).want(t, 0)
+	untilOutput(t, "second", n.args("consume clicks")...)
+
+	named := func(advice string) string {
+		untilOutput(t, advice, n.args("cluster info")...)
+		_, rest, _ := strings.Cut(millrace(t, "", n.args("cluster info")...).stdout, advice)
+		path, _, _ := strings.Cut(rest, "\n")
+		return path
+	}
+	if err := os.Mkdir(named("create the folder "), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	marker := named("create the empty object ")
+	if err := errors.Join(os.MkdirAll(filepath.Dir(marker), 0o700), os.WriteFile(marker, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	untilOutput(t, "ready on 1 of 1", n.args("cluster info")...)
+
+	millrace(t, "", n.args("config set topic/clicks remote.storage.enable=true remote.log.delete.on.disable=false")...).want(t, 0)
+	untilOutput(t, `"local_start": 2`, n.args("topic describe clicks -o json")...)
+	millrace(t, "", n.args("consume clicks")...).want(t, 0, "second")
+	untilOutput(t, "problems    none", n.args("cluster info")...)
+}
+
+func TestLocalRetentionWithoutTiering(t *testing.T) {
+	t.Parallel()
+	n := startTiered(t, t.TempDir(), "--tier", t.TempDir())
+	n.untilMetric(t, "millrace_tier_up 1")
+	for _, step := range []struct {
+		command string
+		warns   bool
+	}{
+		{"topic create plain -c local.retention.ms=1", true},
+		{"config set topic/plain local.retention.bytes=1", true},
+		{"config unset topic/plain local.retention.bytes", false},
+		{"config set topic/plain local.retention.ms=2 remote.storage.enable=true", false},
+		{"topic create tiered -c local.retention.ms=1 -c remote.storage.enable=true", false},
+		{"config set topic/tiered local.retention.ms=2", false},
+	} {
+		o := millrace(t, "", n.args(step.command)...)
+		if o.want(t, 0); strings.Contains(o.stderr, "has no effect") != step.warns {
+			t.Errorf("%s: %q", step.command, o.stderr)
+		}
+	}
 }
 
 func TestLogVerifyWithTier(t *testing.T) {

@@ -20,7 +20,7 @@ func TestLogVerify(t *testing.T) {
 	millrace(t, "", "log", "verify", dir).want(t, 1, "is in use", "stop the node")
 	node.stop(t)
 
-	millrace(t, "", "log", "verify", dir).want(t, 0, "metadata of 3 topics", "0 damaged places")
+	millrace(t, "", "log", "verify", dir).want(t, 0, "metadata of 3 topics", "changes in the metadata log", "0 damaged places")
 	millrace(t, "", "log", "verify", t.TempDir()).want(t, 1, "not a node's data directory")
 	millrace(t, "", "log", "verify").want(t, 2, "a data directory")
 

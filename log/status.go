@@ -73,6 +73,9 @@ func (o operator) report(ctx context.Context) status.Report {
 		}
 	}
 	r.CutOff, r.Tier = n.view.CutOff(), n.tierFaults()
+	if n.replicas.TierStats().Up {
+		r.TierStore = n.opts.Tier.String()
+	}
 	for _, o := range n.outages(ctx) {
 		r.Silent = append(r.Silent, status.Silence{Node: o.Node, Via: o.Via, For: time.Since(o.Since)})
 	}

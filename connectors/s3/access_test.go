@@ -74,6 +74,17 @@ func TestOnlyARoleAsksForMetadata(t *testing.T) {
 	expectKey("credentials: role", "=ofrole/")
 }
 
+func TestRefusalWithoutCredentials(t *testing.T) {
+	t.Parallel()
+	m := newMock(t)
+	m.on(func(w http.ResponseWriter, _ *http.Request) bool {
+		return refuse(w, http.StatusForbidden, "AccessDenied")
+	})
+	verb := fmt.Sprintf(`s3: {url: "s3://lake/", endpoint: %q, credentials: none}`, m.URL)
+	_, err := sinktest.Deliver(t, sinktest.Open(t, SinkSpec, connectors.Env{}, numberRows, verb), sinktest.Delivery(sinktest.Rows(t, "n: int64", `{"n":1}`)))
+	expectStop(t, err, "remove credentials: none, and give keys")
+}
+
 func TestAnswersAreOutagesOrNameTheirRemedy(t *testing.T) {
 	for answer, want := range map[string]string{
 		"404 NoSuchBucket":                 "aws s3 mb s3://lake",

@@ -87,6 +87,8 @@ type Node struct {
 	// Faults are the reasons why a node that answers cannot do all its work.
 	Faults []string   `json:"faults,omitempty"`
 	Tier   TierFaults `json:"tier_faults,omitzero"`
+	// TierStore names its tier, if that has passed the last check.
+	TierStore string `json:"tier,omitempty"`
 }
 
 // Answers reports whether Status.From reaches the node.

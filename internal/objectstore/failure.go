@@ -114,6 +114,8 @@ func (b *Bucket) remedy(r minio.ErrorResponse, action string) string {
 		return "restore the object from its archive"
 	case r.Code == "EntityTooLarge":
 		return b.access.Wording.TooLarge
+	case r.StatusCode == http.StatusForbidden && b.access.Credentials == Anonymous && b.access.Renew == nil:
+		return fmt.Sprintf("the bucket %s needs a login for %s: remove %s%s, and give keys", b.name, action, b.access.Wording.Credentials, Anonymous)
 	case r.StatusCode == http.StatusForbidden:
 		return fmt.Sprintf("allow these credentials %s on the bucket %s", action, b.name)
 	}

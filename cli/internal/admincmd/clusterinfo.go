@@ -216,6 +216,7 @@ func printCluster(c *cobra.Command, info clusterInfo) error {
 		fmt.Fprintf(out, "quorum      leader %s in term %d, voters %v, committed up to %d\n", nodeText(q.Leader), q.LeaderEpoch, q.Voters, q.HighWatermark)
 	}
 	if info.Replication != nil {
+		printTier(out, info.Nodes)
 		printHealth(out, info)
 		fmt.Fprintln(out)
 		if err := printNodes(out, info); err != nil {
@@ -296,6 +297,14 @@ func printNodes(out io.Writer, info clusterInfo) error {
 		rows = append(rows, []string{fmt.Sprint(n.ID), state, votes, leads, fmt.Sprint(n.Replicas), disk, cmp.Or(n.Address, "-"), behind})
 	}
 	return term.PrintTable(out, rows)
+}
+
+// printTier names the tier if any node can use it. The problems say why others cannot.
+func printTier(out io.Writer, nodes []clusterapi.Node) {
+	ready := slices.DeleteFunc(slices.Clone(nodes), func(n clusterapi.Node) bool { return n.TierStore == "" })
+	if len(ready) > 0 {
+		fmt.Fprintf(out, "tier        %s, ready on %d of %s\n", ready[0].TierStore, len(ready), term.Plural(len(nodes), "node", "nodes"))
+	}
 }
 
 // printHealth prints the problems, then what is not wrong but worth knowing.

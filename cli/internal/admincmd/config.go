@@ -23,11 +23,14 @@ import (
 
 const configResources = `RESOURCE is topic/NAME, group/NAME, broker/ID, or broker for the defaults of all brokers.`
 
-type configCommands struct{ remote *remote.Cluster }
+type configCommands struct {
+	term   *term.Terminal
+	remote *remote.Cluster
+}
 
 // Config returns the commands that manage the settings of topics, groups and brokers.
 func Config(t *term.Terminal) *cobra.Command {
-	k := configCommands{remote.New(t)}
+	k := configCommands{t, remote.New(t)}
 	return k.remote.Parent("config", "Show and change the settings of topics, groups and brokers", k.list(), k.set(), k.unset())
 }
 
@@ -243,6 +246,8 @@ func (k configCommands) alterConfigs(c *cobra.Command, name string, changes []ka
 		}
 		if dryRun {
 			done = "would be " + done
+		} else if res.topic != "" && setsOnlyLocalLimit(changes) && isUntiered(ctx, conn.Admin(), res.topic) {
+			warnUntiered(k.term, res.topic)
 		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), "%s: %s %s\n", name, term.Plural(len(changes), "setting", "settings"), done)
 		return err

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -56,6 +57,9 @@ func (k topicCommands) create() *cobra.Command {
 			return k.remote.WithClient(c, func(ctx context.Context, cl *client.Client) error {
 				if err := cl.CreateTopics(ctx, spec); err != nil {
 					return err
+				}
+				if slices.ContainsFunc(configs, isLocalLimit) && !strings.EqualFold(spec.Configs[tieringKey], "true") {
+					warnUntiered(k.term, spec.Name)
 				}
 				_, err := fmt.Fprintf(c.OutOrStdout(), "created %s\n", spec.Name)
 				return err

@@ -4,7 +4,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/term"
@@ -12,7 +16,9 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-func (t *topicInfo) tiered() bool { return t.Configs["remote.storage.enable"] == "true" }
+const tieringKey = "remote.storage.enable"
+
+func (t *topicInfo) tiered() bool { return t.Configs[tieringKey] == "true" }
 
 // addTier adds the sizes of a tiered topic's partitions, as far as their leaders report them.
 func (t *topicInfo) addTier(ctx context.Context, cluster client.Cluster) {
@@ -52,4 +58,25 @@ func (t *topicInfo) printTier(out io.Writer) error {
 		return err
 	}
 	return nil
+}
+
+func isLocalLimit(setting string) bool { return strings.HasPrefix(setting, "local.retention.") }
+
+// setsOnlyLocalLimit is false if changes also switch tiering, which a broker may not show at once.
+func setsOnlyLocalLimit(changes []kadm.AlterConfig) bool {
+	return slices.ContainsFunc(changes, func(c kadm.AlterConfig) bool { return c.Op == kadm.SetConfig && isLocalLimit(c.Name) }) &&
+		!slices.ContainsFunc(changes, func(c kadm.AlterConfig) bool { return c.Name == tieringKey })
+}
+
+// isUntiered is false if the topic's configs cannot be read.
+func isUntiered(ctx context.Context, adm *kadm.Client, topic string) bool {
+	described, _ := adm.DescribeTopicConfigs(ctx, topic)
+	return len(described) == 1 && slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool {
+		return c.Key == tieringKey && c.MaybeValue() == "false"
+	})
+}
+
+// warnUntiered follows a local limit that a broker has accepted and will ignore, as Kafka does.
+func warnUntiered(t *term.Terminal, topic string) {
+	t.Warn("notice", fmt.Sprintf("local.retention.* has no effect, since %s is not tiered: set %s=true, or use retention.ms and retention.bytes", topic, tieringKey))
 }

@@ -83,9 +83,9 @@ func printVerified(w io.Writer, r *log.VerifyReport) error {
 		}
 		fmt.Fprintf(w, "\n  where: %s, byte %d\n  what:  %s\n  do:    %s\n", f.File, f.Position, f.What, f.Do)
 	}
-	_, err := fmt.Fprintf(w, "read %s, %s, %s, metadata of %s (%s in its log), %d bytes: %s\n",
+	_, err := fmt.Fprintf(w, "read %s, %s, %s, metadata of %s (%s in the metadata log), %d bytes: %s\n",
 		term.Plural(r.Partitions, "partition", "partitions"), term.Plural(r.Segments, "segment", "segments"), term.Plural(int(r.Batches), "batch", "batches"),
-		term.Plural(r.Topics, "topic", "topics"), term.Plural(r.MetadataEntries, "entry", "entries"), r.Bytes, term.Plural(r.Damage(), "damaged place", "damaged places"))
+		term.Plural(r.Topics, "topic", "topics"), term.Plural(r.MetadataEntries, "change", "changes"), r.Bytes, term.Plural(r.Damage(), "damaged place", "damaged places"))
 	return err
 }
 
@@ -119,7 +119,10 @@ func withLog(ctx context.Context, data string, tier log.TierStore, files vfs.FS,
 	} else if err != nil {
 		return err
 	}
-	err = do(ctx, n.Session(log.SessionOptions{ClientID: "millrace-cli", Principal: log.EnginePrincipal}))
+	err = do(ctx, client.FailUnreadable(n.Session(log.SessionOptions{ClientID: "millrace-cli", Principal: log.EnginePrincipal})))
+	if errors.Is(err, client.ErrUnreadable) && tier == nil {
+		err = fmt.Errorf("%w; if the topic is tiered, add the --tier that %s was run with", err, data)
+	}
 	return errors.Join(err, n.Close(context.WithoutCancel(ctx)))
 }
 

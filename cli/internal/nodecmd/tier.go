@@ -20,7 +20,7 @@ const maxTierPathBytes = 512
 var tierWording = objectstore.Wording{
 	Credentials: "--tier-credentials ",
 	Region:      "AWS_REGION=",
-	NoKeys:      "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or pass --tier-credentials role on AWS",
+	NoKeys:      "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or pass --tier-credentials role on AWS, or --tier-credentials none for a store without logins",
 	Untrusted:   "use the certificate's name in AWS_ENDPOINT_URL, and add its authority to the system's, or on Linux name it in SSL_CERT_FILE",
 	TooLarge:    "raise the store's limit on the size of an object to 256 MiB",
 	Unreachable: "check the store, the network and AWS_ENDPOINT_URL",

@@ -35,6 +35,8 @@ type Report struct {
 	// Faults are the reasons why it cannot do all its work.
 	Faults []string
 	Tier   clusterapi.TierFaults
+	// TierStore names its tier, if that has passed the last check.
+	TierStore string
 	// CutOff is set while it has no contact with a controller.
 	CutOff bool
 	// Silent lists the nodes that it does not reach.
@@ -209,7 +211,7 @@ func describe(n *clusterapi.Node, b *meta.Broker, r *Report) {
 	n.Rack, n.Retiring = b.Rack, b.Retiring
 	if r != nil {
 		n.DiskUsedBytes, n.DiskTotalBytes, n.BacklogBytes, n.Faults = r.DiskUsedBytes, r.DiskTotalBytes, r.BacklogBytes, r.Faults
-		n.Tier = r.Tier
+		n.Tier, n.TierStore = r.Tier, r.TierStore
 		if n.DamagedReplicas = r.DamagedReplicas; r.DamagedSinceMs != 0 {
 			n.DamagedSince = time.UnixMilli(r.DamagedSinceMs)
 		}
