@@ -13,6 +13,8 @@ type Verdict struct {
 	// Reversible is set if nothing is lost once the cause is undone, as with the url of another server.
 	// Such a verdict is not committed.
 	Reversible bool
+	// Undo says how, where "undo that" would mislead.
+	Undo string
 	// Shared names what a source has lost together with others, such as a replication slot. To rebuild one
 	// table is to rebuild all whose verdicts have the same name here.
 	Shared string

@@ -99,7 +99,7 @@ func continuesWithoutADroppedColumn(db *database) {
 	p := db.feed().add("", plainStream)
 	p.expect()
 	db.must("ALTER TABLE t DROP n; INSERT t VALUES (1)")
-	if v := p.expectGap("remove it from the schema"); !v.Reversible {
+	if v := p.expectGap("was dropped or renamed"); !v.Reversible || v.Undo != "remove it from the schema" {
 		db.Errorf("the verdict is %+v", v)
 	}
 	p.edit("", "schema: {id: int64}")

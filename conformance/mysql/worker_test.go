@@ -160,12 +160,13 @@ func followsRemedies(db *database) {
 
 	const swap = "CREATE TABLE u LIKE t; INSERT u SELECT * FROM t WHERE id <> -2; RENAME TABLE t TO old, u TO t; DROP TABLE old"
 	db.must(swap)
-	db.expectEnd(worker, "pipeline rewind.* --to earliest")
-	db.check(db.command("pipeline rewind", pipeline, "--to", "earliest", "--yes", data).Wait())
-	worker = follow()
-	db.must(swap)
-	db.expectEnd(worker, "set swaps: follow")
+	flags = db.expectEnd(worker, "set swaps: follow")
+	db.expectEnd(db.command("plan", pipeline, data), "has put another table")
 	edit("table: t", "table: t, swaps: follow")
+	db.stop(follow(flags...))
+	db.must(swap)
+	db.stop(follow())
+	db.check(db.command("pipeline rewind", pipeline, "--to", "earliest", "--yes", data).Wait())
 	db.stop(follow())
 
 	db.must("UPDATE t SET n = 7; DELETE FROM t WHERE id = -3; ALTER TABLE t ADD note int DEFAULT 5; ALTER TABLE copy ADD note int")
@@ -182,7 +183,12 @@ sinks:
 	db.must("XA START 'r'; INSERT t VALUES (3, 3, 3); XA END 'r'; XA PREPARE 'r'; XA COMMIT 'r'; INSERT t VALUES (4, 4, 4)")
 	worker = follow(db.expectEnd(worker, "an XA transaction")...)
 	db.await("SELECT * FROM seen", db.must("SELECT id FROM t"), worker)
+
+	// A stream cannot be rewound, which once was the only remedy for a swap.
 	db.stop(worker)
+	edit(", swaps: follow", "")
+	db.must(strings.Replace(swap, "-2", "2", 1))
+	db.stop(follow(db.expectEnd(db.run(pipeline, data), "has put another table")...))
 }
 
 // followsLint runs what create writes, as a user who has only the rights that lint --connect names.

@@ -3,6 +3,7 @@ package mysql
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -157,4 +158,14 @@ func (c *config) isKey(columns []string) bool {
 // hasName compares the names of columns as the server does.
 func hasName(names []string, name string) bool {
 	return slices.ContainsFunc(names, func(other string) bool { return strings.EqualFold(name, other) })
+}
+
+func retention(server *binlog.Server) string {
+	switch hours := int(server.Retention.Hours()); {
+	case server.Retention == 0:
+		return "until someone purges them"
+	case hours >= 48:
+		return fmt.Sprintf("for %d days", hours/24)
+	}
+	return "for " + server.Retention.String()
 }

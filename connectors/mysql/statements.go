@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/internal/binlog"
 	"github.com/millrace/millrace/internal/mysqlconn"
@@ -71,14 +70,10 @@ func (s *stream) alter(ctx context.Context, m *member, e binlog.Effect) error {
 	return nil
 }
 
-// swap is no verdict, which would be committed: only the user knows whether anything is lost.
+// swap is a gap, unless the user has said that such copies have the same rows.
 func (s *stream) swap(ctx context.Context, m *member) error {
 	if err := s.aside(ctx, s.verify); err != nil || m.followSwaps || !s.cursor.Covers(m.pos.Accepted) {
 		return err
 	}
-	fix := "to continue with its changes, set swaps: follow"
-	if m.Replayable() {
-		fix = "if it has the same rows, set swaps: follow; otherwise read it again with `millrace pipeline rewind --to earliest`"
-	}
-	return m.blame(&connectors.SetupError{Problem: "RENAME TABLE has put another table in the place of " + m.Table.String(), Fix: fix})
+	return m.env.Broken(capture.Broken("RENAME TABLE has put another table in the place of %v (if such copies always have the same rows, set swaps: follow for the next)", m.Table))
 }

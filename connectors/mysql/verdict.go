@@ -72,22 +72,14 @@ func (m *member) judgeHistory(ctx context.Context, p *position) (connectors.Verd
 			reach.String(), has.String()), nil
 	}
 	if !p.Read.Covers(server.Purged) {
-		return capture.Reversible("the server has purged binlog files that the source has not read; it keeps them %s", retention(server)), nil
+		v := capture.Reversible("the server has purged binlog files that the source has not read (see binlog_expire_logs_seconds)")
+		v.Undo = "set the url to a replica that has them"
+		return v, nil
 	}
 	if restored, err := m.wasRestored(ctx, p); err != nil || !restored {
 		return capture.Fine, err
 	}
 	return capture.Reversible("the server's binlog is not what the source has read: the server was restored from a backup or a disk snapshot, or its binlog was reset"), nil
-}
-
-func retention(server *binlog.Server) string {
-	switch hours := int(server.Retention.Hours()); {
-	case server.Retention == 0:
-		return "until someone purges them"
-	case hours >= 48:
-		return fmt.Sprintf("for %d days", hours/24)
-	}
-	return "for " + server.Retention.String()
 }
 
 // wasRestored reports whether the server has given a GTID of the position to another transaction, as it does after
@@ -134,14 +126,18 @@ func (m *member) judgeTable(f facts, o *origin) connectors.Verdict {
 	case o.Table != m.Table.String():
 		return capture.OtherTable
 	case f.table == nil:
-		return capture.Reversible("the table %v was dropped or renamed, or the user has lost the right to read it", m.Table)
+		v := capture.Reversible("the table %v was dropped or renamed, or the user has lost the right to read it", m.Table)
+		v.Undo = "if it is the right, grant it again"
+		return v
 	}
 	for _, name := range m.ColumnNames() {
 		was, read := o.Columns[name]
 		switch now := f.table.Column(name); {
 		case !read:
 		case now == nil:
-			return capture.Dropped(name)
+			v := capture.Reversible("the column %s was dropped or renamed, and a rebuild needs a schema that fits", name)
+			v.Undo = "remove it from the schema" // renaming it back leaves the statements in the binlog
+			return v
 		case !was.Continues(now.Type):
 			return capture.Retyped(name)
 		}

@@ -63,7 +63,7 @@ func Inspect(ctx context.Context, conn *mysqlconn.Conn) (*Server, error) {
 	s := &Server{mariaDB: conn.MariaDB, foldsNames: conn.FoldsNames, id: cmp.Or(v["server_uuid"], v["server_id"]),
 		Retention: v.retention(), LogsCascades: v["innodb_native_foreign_keys"] == "OFF",
 		Off: v["log_bin"] != "ON" || !conn.MariaDB && v["gtid_mode"] != "ON"}
-	if err = s.readRole(ctx, conn); err == nil && v["log_bin"] == "ON" {
+	if err = s.readRole(ctx, conn); err == nil {
 		err = s.readFiles(ctx, conn)
 	}
 	if s.Faults = v.faults(conn, s.Replica); mysqlconn.Code(err) == codeDenied {
@@ -109,11 +109,11 @@ func (s *Server) readFiles(ctx context.Context, conn *mysqlconn.Conn) error {
 	if conn.MariaDB || conn.Version < 80200 {
 		query = "SHOW MASTER STATUS"
 	}
-	status, err := conn.Row(ctx, query)
-	if err != nil {
+	status, err := conn.Query(ctx, query)
+	if err != nil || len(status) == 0 { // without a binlog, this only tests the right
 		return err
 	}
-	s.only, s.ignored = status[2], status[3]
+	s.only, s.ignored = status[0][2], status[0][3]
 	files, err := conn.Query(ctx, "SHOW BINARY LOGS")
 	for _, file := range files {
 		size, _ := strconv.ParseInt(file[1], 10, 64)

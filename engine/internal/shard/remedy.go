@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -37,7 +38,7 @@ func Remedy(p *plan.Plan, n *dsl.Node, env connectors.Env, v connectors.Verdict,
 			"if the input can be read again, %s writes all rows again", n.Name, shell.Rewind(env.Pipeline, "earliest"))
 	}
 	if v.Reversible {
-		text = "undo that, or, " + text
+		text = cmp.Or(v.Undo, "undo that") + ", or, " + text
 	}
 	return text
 }
