@@ -13,6 +13,7 @@ var Layers = []Placement{
 	{"cmd/*", 100},
 
 	// These wire everything.
+	{"bench/internal/database", 94},
 	{"bench/internal/*", 0},
 	{"bench/...", 95},
 	{"examples/*", 95},

@@ -1,15 +1,8 @@
-// Command database measures a database's source and sink beside its own clients, on a table of ten flat columns.
-// It takes a superuser's URL of a scratch server:
-//
-//	go run ./bench/database -url postgres://postgres@127.0.0.1/scratch
-//	go run ./bench/database -url mariadb://root@127.0.0.1/scratch
-//
-// PostgreSQL needs psql, pgbench and pg_recvlogical, wal_level = logical and track_commit_timestamp = on.
-// MariaDB needs mariadb, mariadb-dump and mariadb-binlog, and the settings of docs/guide/mysql.md; its binlog keeps the rows.
+// Package database measures a database's source and sink beside its own clients, on a table of ten flat columns.
 //
 // Everything runs with a tenth of the rows and with all of them. Except for deliveries, times include the start of each program.
 // Processor time excludes the server's. Memory is known only on Linux, and includes the built-in log's.
-package main
+package database
 
 import (
 	"errors"
@@ -27,7 +20,8 @@ const roleEnv = "MILLRACE_BENCH_PROGRAM"
 
 var databases = map[string]*database{"postgres": postgres, "postgresql": postgres, "mariadb": mariaDB, "mysql": mariaDB}
 
-func main() {
+// Main runs the command. The scheme of its -url selects the database.
+func Main() {
 	if os.Getenv(roleEnv) != "" {
 		os.Exit(cli.Main(os.Args[1:]))
 	}
