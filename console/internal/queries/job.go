@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/child"
 	"github.com/millrace/millrace/console/internal/logpipe"
@@ -92,7 +93,7 @@ func (j *job) do(ctx context.Context, parent *logpipe.Client) (notes []string, e
 		StateMemory: j.Limits.MemoryBytes / 8, MaxOffsets: j.Limits.Offsets, MaxRows: j.Limits.Rows, MaxSpillBytes: j.SortBytes,
 	}
 	if j.HasRegistry {
-		env.Registry = parent
+		env.Registry = struct{ codec.Registry }{parent} // connectors would take a service that is also a cluster for only that
 	}
 	plan, err := ask.Topic(ctx, j.Query, env)
 	if err != nil {
