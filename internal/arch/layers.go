@@ -166,6 +166,7 @@ var Layers = []Placement{
 	{"log/internal/meta/quorum", 22},
 	{"log/internal/replica/transport", 22},
 	{"log/internal/tier", 22},
+	{"log/internal/share", 22},
 	{"log/internal/meta", 21},
 	{"log/internal/storage", 21},
 	{"log/internal/sim/...", 21},
