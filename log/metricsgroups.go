@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/millrace/millrace/log/internal/broker"
 	"github.com/millrace/millrace/log/internal/group"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/metrics"
@@ -19,11 +20,11 @@ var (
 	kafkaGroupMembers = families.New(metrics.Gauge, "kafka_consumergroup_members",
 		"Members of the group.", "consumergroup")
 	kafkaGroupOffset = families.New(metrics.Gauge, "kafka_consumergroup_current_offset",
-		"Offset that the group has committed; -1 for a partition without one, of a topic of which it has others.", "consumergroup", "topic", "partition")
+		"Offset that the group has committed; -1 for a partition without one, of a topic of which it has others. For a share group, its first unfinished offset.", "consumergroup", "topic", "partition")
 	kafkaGroupOffsetSum = families.New(metrics.Gauge, "kafka_consumergroup_current_offset_sum",
 		"Offsets that the group has committed, of all partitions of the topic together.", "consumergroup", "topic")
 	kafkaGroupLag = families.New(metrics.Gauge, "kafka_consumergroup_lag",
-		"Offsets from the committed one to the end of the partition; -1 where none is committed.", "consumergroup", "topic", "partition")
+		"Offsets from the committed one to the end of the partition; -1 where none is committed. For a share group, its unfinished offsets.", "consumergroup", "topic", "partition")
 	kafkaGroupLagSum = families.New(metrics.Gauge, "kafka_consumergroup_lag_sum",
 		"Lag of the group in all partitions of the topic together.", "consumergroup", "topic")
 
@@ -71,9 +72,11 @@ func (n *Node) collectGroups(ctx context.Context, e metrics.Emitter, im *meta.Im
 // collectLag emits the lag on every partition of a topic for which the group has any
 // offset, as kafka_exporter does by default.
 func collectLag(e metrics.Emitter, id string, t *meta.Topic, offsets []group.Offset, leaders map[partitionKey]partitionOffsets) {
-	committed := make(map[int32]int64, len(offsets))
+	committed := make(map[int32]group.Offset, len(offsets))
 	for _, o := range offsets {
-		committed[o.Partition] = o.Offset
+		if o.Share == nil || o.TopicID == t.ID && o.Offset >= 0 {
+			committed[o.Partition] = o
+		}
 	}
 	var offsetSum, lagSum int64
 	for _, p := range t.Partitions {
@@ -82,21 +85,38 @@ func collectLag(e metrics.Emitter, id string, t *meta.Topic, offsets []group.Off
 			continue
 		}
 		labels := metrics.Label("consumergroup", id, "topic", t.Name, "partition", strconv.Itoa(int(p.Index)))
-		offset, ok := committed[p.Index]
+		o, ok := committed[p.Index]
 		if !ok {
 			e.Value(kafkaGroupOffset, -1, labels)
 			e.Value(kafkaGroupLag, -1, labels)
 			continue
 		}
-		lag := max(at.high-offset, 0) // offsets may be committed beyond the end
+		offset, lag := o.Offset, o.Lag(at.oldest, at.high)
 		offsetSum, lagSum = offsetSum+offset, lagSum+lag
 		e.Value(kafkaGroupOffset, float64(offset), labels)
 		e.Value(kafkaGroupLag, float64(lag), labels)
-		e.Value(groupStableLag, float64(max(at.stable-offset, 0)), labels)
+		e.Value(groupStableLag, float64(o.Lag(at.oldest, at.stable)), labels)
 	}
 	labels := metrics.Label("consumergroup", id, "topic", t.Name)
 	e.Value(kafkaGroupOffsetSum, float64(offsetSum), labels)
 	e.Value(kafkaGroupLagSum, float64(lagSum), labels)
+}
+
+// logRanges implements broker.Options.LogRanges.
+func (n *Node) logRanges(ctx context.Context, topics map[string]bool) broker.LogRanges {
+	offsets := map[partitionKey]partitionOffsets{}
+	for _, p := range n.replicas.Partitions() {
+		if topics[p.Topic()] {
+			offsets[partitionKey{p.Topic(), p.Index()}] = partitionOffsets{oldest: p.LogStart(), high: p.HighWatermark()}
+		}
+	}
+	if n.peers != nil {
+		n.addRemoteOffsets(ctx, n.meta.Image(), topics, offsets)
+	}
+	return func(topic string, partition int32) (start, end int64, known bool) {
+		at, known := offsets[partitionKey{topic, partition}]
+		return at.oldest, at.high, known
+	}
 }
 
 // methodOffsets asks a node where the partitions that it leads end. A group's coordinator
@@ -108,9 +128,9 @@ const offsetsTimeout = 2 * time.Second
 
 // ledOffsets is one partition in the response to methodOffsets.
 type ledOffsets struct {
-	Topic        string
-	Index        int32
-	High, Stable int64
+	Topic                string
+	Index                int32
+	Oldest, High, Stable int64
 }
 
 // serveOffsets answers the scrapes of other nodes. A request lists topics in order.
@@ -123,7 +143,7 @@ func (n *Node) serveOffsets() {
 		var led []ledOffsets
 		for _, p := range n.replicas.Partitions() {
 			if _, wanted := slices.BinarySearch(topics, p.Topic()); wanted {
-				led = append(led, ledOffsets{Topic: p.Topic(), Index: p.Index(), Stable: p.LastStable(), High: p.HighWatermark()})
+				led = append(led, ledOffsets{Topic: p.Topic(), Index: p.Index(), Oldest: p.LogStart(), Stable: p.LastStable(), High: p.HighWatermark()})
 			}
 		}
 		return json.Marshal(led)
@@ -146,7 +166,7 @@ func (n *Node) addRemoteOffsets(ctx context.Context, im *meta.Image, topics map[
 		for _, p := range *led {
 			// During a hand-over two nodes can claim a partition.
 			if key := (partitionKey{p.Topic, p.Index}); p.High >= offsets[key].high {
-				offsets[key] = partitionOffsets{high: p.High, stable: p.Stable}
+				offsets[key] = partitionOffsets{oldest: p.Oldest, high: p.High, stable: p.Stable}
 			}
 		}
 	}

@@ -52,19 +52,20 @@ var (
 // A node never exits the process. If the disk fails, it stops acknowledging writes and
 // calls Options.Fatal; the caller decides what happens next.
 type Node struct {
-	opts     Options
-	disk     *storage.Disk
-	meta     *host.Meta
-	driver   *core.Driver
-	replicas *replica.Manager
-	groups   *group.Coordinator
-	txns     *txn.Coordinator
-	broker   *broker.Broker
-	view     *route.View
-	gate     *route.Gate
-	requests *route.Requests
-	observer *status.Observer
-	growth   status.Growth
+	opts       Options
+	disk       *storage.Disk
+	meta       *host.Meta
+	driver     *core.Driver
+	replicas   *replica.Manager
+	groups     *group.Coordinator
+	txns       *txn.Coordinator
+	broker     *broker.Broker
+	view       *route.View
+	gate       *route.Gate
+	requests   *route.Requests
+	shareStore *route.Shares
+	observer   *status.Observer
+	growth     status.Growth
 
 	membership membership
 	peers      *peer.Network     // nil on a lone node

@@ -173,6 +173,7 @@ func (n *Node) openCoordinators() {
 		view.Peers = n.links
 	}
 	n.view = route.NewView(view)
+	n.shareStore = route.NewShares(n.view, n.groups)
 	n.gate = route.NewGate(n.view, n.replicas, n.groups.WriteMarker)
 	n.txns = txn.NewCoordinator(txn.Options{
 		Partitions: meta.InternalPartitions, OffsetsPartitions: meta.InternalPartitions, Driver: n.driver,
@@ -200,6 +201,7 @@ func (n *Node) openBroker() error {
 		Logger: n.opts.Logger, Authorizer: authorizer, AutoCreate: !n.opts.NoAutoCreate, DefaultPartitions: n.opts.DefaultPartitions,
 		CompactionInterval: n.opts.CompactionInterval, RetentionInterval: n.opts.RetentionInterval,
 		CompactionMemory: n.opts.CompactionMemory, Limits: n.limits(), Strict: n.opts.strict,
+		ShareStore: n.shareStore, LogRanges: n.logRanges,
 	}
 	operator := newOperator(n)
 	o.Operator, n.observer = operator, operator.Observer

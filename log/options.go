@@ -209,6 +209,9 @@ func (o *Options) validate() error {
 	if err := errors.Join(o.Cluster.check(), o.Groups.check(), o.Transactions.check()); err != nil {
 		fault("%w", err)
 	}
+	if err := o.groups.Share.WithDefaults().Check(nil); err != nil {
+		fault("%w", err)
+	}
 	if policy := o.policy(); policy.Check() != nil {
 		fault("%w", policy.Check())
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/buffers"
+	"github.com/millrace/millrace/log/internal/broker"
 	"github.com/millrace/millrace/log/internal/server"
 )
 
@@ -98,6 +99,9 @@ func (b localBroker) Recycle(records []byte) { buffers.Put(records, b.session.no
 func (s *Session) prepare(req kmsg.Request) error {
 	version := s.node.broker.MaxVersion(req.Key())
 	if version < 0 {
+		if level := broker.FirstLevel(req.Key()); level > 0 {
+			return fmt.Errorf(`%s is not served at this feature level: run "millrace cluster finalize %d" first`, kmsg.NameForKey(req.Key()), level)
+		}
 		return fmt.Errorf("%s (key %d) is not served", kmsg.NameForKey(req.Key()), req.Key())
 	}
 	req.SetVersion(version)

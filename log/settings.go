@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/log/internal/group"
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
@@ -50,7 +51,7 @@ func (o *Options) Set(key, value string) error {
 }
 
 // settings is sorted by key.
-var settings = []Setting{
+var settings = withShareSettings([]Setting{
 	{"auto.create.topics.enable", "true", "topics that clients ask for are created", func(o *Options, v string) error {
 		on, err := parseBool(v)
 		o.NoAutoCreate = !on
@@ -80,7 +81,7 @@ var settings = []Setting{
 		return err
 	}},
 	{"group.max.session.timeout.ms", "1800000", "longest session of a member of a classic group", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.MaxSession })},
-	{"group.max.size", "10000", "members of a group, of either kind", intSetting(1, func(o *Options) *int { return &o.Groups.MaxSize })},
+	{"group.max.size", "10000", "members of a classic or consumer group", intSetting(1, func(o *Options) *int { return &o.Groups.MaxSize })},
 	{"group.min.session.timeout.ms", "6000", "shortest session of a member of a classic group", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.MinSession })},
 	{"log.cleaner.backoff.ms", "15000", "how often to look for partitions to compact", durationSetting(1, func(o *Options) *time.Duration { return &o.CompactionInterval })},
 	{"log.cleaner.dedupe.buffer.size", "134217728", "bytes for compaction's key map, 24 a key", func(o *Options, v string) error {
@@ -118,6 +119,20 @@ var settings = []Setting{
 	{"replica.lag.time.max.ms", "10000", "how long a follower may be behind and stay in the ISR", durationSetting(100, func(o *Options) *time.Duration { return &o.Cluster.maxLag })},
 	{"transaction.max.timeout.ms", "900000", "the longest timeout that a transactional producer may ask for", durationSetting(1, func(o *Options) *time.Duration { return &o.Transactions.MaxTimeout })},
 	{"transactional.id.expiration.ms", "604800000", "how long an unused transactional id is kept", durationSetting(1, func(o *Options) *time.Duration { return &o.Transactions.Expiry })},
+})
+
+// withShareSettings adds group.share.* to list, and sorts it.
+func withShareSettings(list []Setting) []Setting {
+	defaults := group.ShareConfig{}.WithDefaults()
+	for i, f := range defaults.Fields() {
+		list = append(list, Setting{f.Key, strconv.Itoa(*f.Value), f.Effect, func(o *Options, v string) error {
+			n, err := parseInt(v, 1, int64(f.Ceiling))
+			*o.groups.Share.Fields()[i].Value = int(n)
+			return err
+		}})
+	}
+	slices.SortFunc(list, func(a, b Setting) int { return strings.Compare(a.Key, b.Key) })
+	return list
 }
 
 // maxDuration is the largest duration that fits Kafka's int configs in milliseconds.

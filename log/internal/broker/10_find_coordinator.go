@@ -23,7 +23,7 @@ func init() {
 			{3, "flexible"},
 			{4, "many keys at once (KIP-699)"},
 			{5, "clients that know TRANSACTION_ABORTABLE (KIP-890)"},
-			{6, "coordinators of share groups, which are refused (KIP-932)"},
+			{6, "coordinators of share state, which only Kafka's brokers ask for; refused (KIP-932)"},
 		},
 	}, findCoordinator)
 }

@@ -33,6 +33,7 @@ import (
 	"github.com/millrace/millrace/log/internal/route"
 	"github.com/millrace/millrace/log/internal/sasl"
 	"github.com/millrace/millrace/log/internal/server"
+	"github.com/millrace/millrace/log/internal/share"
 	"github.com/millrace/millrace/log/internal/txn"
 )
 
@@ -47,6 +48,10 @@ type Options struct {
 	// Groups and Transactions are the coordinators of this node.
 	Groups       *group.Coordinator
 	Transactions *txn.Coordinator
+	// ShareStore keeps the states of share groups.
+	ShareStore share.Store
+	// LogRanges asks the leaders of the topics' partitions, on whichever node.
+	LogRanges func(ctx context.Context, topics map[string]bool) LogRanges
 	// Operator serves the cluster commands.
 	Operator Operator
 	// Gate admits transactional writes.

@@ -48,8 +48,8 @@ A Millrace node speaks Apache Kafka's protocol, as brokers of version 4 do.
 The ranges of versions depend only on the cluster's finalized feature level
 (` + "`millrace.version`" + `), so every node of a cluster gives the same answer; this is the latest level.
 
-ApiVersions also carries the finalized features ` + "`transaction.version=2`" + ` (KIP-890) and
-` + "`group.version=1`" + ` (KIP-848) from version 3 on, which is what makes clients use them.
+ApiVersions also carries the finalized features ` + "`transaction.version=2`" + ` (KIP-890),
+` + "`group.version=1`" + ` (KIP-848) and ` + "`share.version=1`" + ` (KIP-932) from version 3 on, which is what makes clients use them.
 
 An API key that is not listed, or a version outside its range, closes the connection,
 as in Kafka; only ApiVersions is answered in any version.

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"time"
@@ -11,13 +12,14 @@ import (
 	"github.com/millrace/millrace/log/internal/group"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/host"
+	"github.com/millrace/millrace/log/internal/share"
 )
 
 // groupConfigs returns the group coordinator's static configs under Kafka's names.
 func groupConfigs(c group.Config) []configEntry {
 	d := group.Config{}.WithDefaults()
 	number, ms := strconv.Itoa, milliseconds
-	return []configEntry{
+	entries := []configEntry{
 		staticConfig("group.consumer.assignors", meta.ConfigList, group.Assignors(), group.Assignors(), "server-side assignors of consumer groups, the default first"),
 		staticConfig("group.consumer.heartbeat.interval.ms", meta.ConfigInt, ms(c.ConsumerHeartbeat), ms(d.ConsumerHeartbeat), "heartbeat interval of consumer group members"),
 		staticConfig("group.consumer.max.heartbeat.interval.ms", meta.ConfigInt, ms(c.ConsumerMaxHeartbeat), ms(d.ConsumerMaxHeartbeat), "the longest interval that a single consumer group can be given"),
@@ -27,7 +29,7 @@ func groupConfigs(c group.Config) []configEntry {
 		staticConfig("group.consumer.max.size", meta.ConfigInt, number(c.MaxSize), number(d.MaxSize), "members of a consumer group; the same as group.max.size"),
 		staticConfig("group.consumer.migration.policy", meta.ConfigString, "bidirectional", "bidirectional", "groups with members move between the classic and the consumer protocol"),
 		staticConfig("group.consumer.session.timeout.ms", meta.ConfigInt, ms(c.ConsumerSession), ms(d.ConsumerSession), "silence after which a member of a consumer group is removed"),
-		staticConfig("group.coordinator.rebalance.protocols", meta.ConfigList, "classic,consumer", "classic,consumer", "protocols of groups that are served"),
+		staticConfig("group.coordinator.rebalance.protocols", meta.ConfigList, "classic,consumer,share", "classic,consumer,share", "protocols of groups that are served"),
 		staticConfig("group.initial.rebalance.delay.ms", meta.ConfigInt, ms(max(c.InitialDelay, 0)), ms(d.InitialDelay), "quiet time before the first rebalance of a classic group; it waits "+c.InitialDelayMax.String()+" at most"),
 		staticConfig("group.max.session.timeout.ms", meta.ConfigInt, ms(c.MaxSession), ms(d.MaxSession), "longest session of a member of a classic group"),
 		staticConfig("group.max.size", meta.ConfigInt, number(c.MaxSize), number(d.MaxSize), "members of a group"),
@@ -36,6 +38,11 @@ func groupConfigs(c group.Config) []configEntry {
 		staticConfig("offsets.retention.check.interval.ms", meta.ConfigLong, ms(c.OffsetsCheck), ms(d.OffsetsCheck), "how often to look for expired offsets"),
 		staticConfig("offsets.retention.minutes", meta.ConfigInt, minutes(c.OffsetsRetention), minutes(d.OffsetsRetention), "how long unused offsets are kept; -1 for no expiry"),
 	}
+	defaults := d.Share.Fields()
+	for i, f := range c.Share.Fields() {
+		entries = append(entries, staticConfig(f.Key, meta.ConfigInt, number(*f.Value), number(*defaults[i].Value), f.Effect))
+	}
+	return entries
 }
 
 // minutes formats d in minutes; -1 means unlimited.
@@ -44,12 +51,6 @@ func minutes(d time.Duration) string {
 		return "-1"
 	}
 	return strconv.FormatInt(int64(d/time.Minute), 10)
-}
-
-// groupKeys maps each group config to the broker config that is its default.
-var groupKeys = map[string]string{
-	meta.GroupSessionKey:   "group.consumer.session.timeout.ms",
-	meta.GroupHeartbeatKey: "group.consumer.heartbeat.interval.ms",
 }
 
 // groupEntries returns a group's configs, including defaults. The group need not exist.
@@ -64,7 +65,12 @@ func groupEntries(c *call, name string) []configEntry {
 		if v, ok := c.image().GroupConfig(name, def.Key); ok {
 			synonyms = append(synonyms, synonym{def.Key, v, kmsg.ConfigSourceGroupConfig})
 		}
-		entries = append(entries, entryOf(def, append(synonyms, node[groupKeys[def.Key]].sources()...), false))
+		if inherited, ok := node["group."+def.Key]; ok {
+			synonyms = append(synonyms, inherited.sources()...)
+		} else {
+			synonyms = append(synonyms, synonym{def.Key, def.Default, kmsg.ConfigSourceDefaultConfig})
+		}
+		entries = append(entries, entryOf(def, synonyms, false))
 	}
 	return entries
 }
@@ -103,7 +109,7 @@ func checkGroup(c *call, a *alterResource) error {
 	}
 	sets := false
 	for _, ch := range a.changes {
-		value, err := meta.GroupConfigValue(ch)
+		value, err := c.image().GroupConfigValue(ch)
 		if err != nil {
 			return err
 		}
@@ -112,7 +118,8 @@ func checkGroup(c *call, a *alterResource) error {
 	if !sets {
 		return nil // reverting to defaults is always allowed
 	}
-	if err := c.opts.Groups.Config().Check(TimesOf(func(key string) string { return values[key] })); err != nil {
+	node, set := c.opts.Groups.Config(), func(key string) string { return values[key] }
+	if err := cmp.Or(node.Check(TimesOf(set)), node.Share.Check(set)); err != nil {
 		return meta.Errorf(kerr.InvalidConfig, "group %s: %v", a.name, err)
 	}
 	return nil
@@ -125,4 +132,19 @@ func TimesOf(value func(key string) string) group.Times {
 		return time.Duration(n) * time.Millisecond
 	}
 	return group.Times{Session: ms(meta.GroupSessionKey), Heartbeat: ms(meta.GroupHeartbeatKey)}
+}
+
+// shareSettings returns a share group's effective configs.
+func (b *Broker) shareSettings(id string) share.Settings {
+	im := b.image()
+	set := func(key string) string {
+		value, _ := im.GroupConfig(id, key)
+		return value
+	}
+	s, reset := b.opts.Groups.Config().Share.Limits(set), set(meta.ShareResetKey)
+	s.Earliest = reset == "earliest"
+	s.Lookback, _ = meta.Lookback(reset)
+	s.ReadCommitted = set(meta.ShareIsolationKey) == "read_committed"
+	s.Renew = set(meta.ShareRenewKey) != "false"
+	return s
 }

@@ -125,6 +125,14 @@ func Ranges(level int16) []Range {
 	return rs
 }
 
+// FirstLevel returns the feature level from which a key is served, or 0 if it never is.
+func FirstLevel(key int16) int16 {
+	if h := registered[key]; h != nil {
+		return h.levels[0].level
+	}
+	return 0
+}
+
 // at returns the versions advertised at a feature level, or false if there are none.
 func (s *spec) at(level int16) (r levelRange, ok bool) {
 	for _, l := range s.levels {

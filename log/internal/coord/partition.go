@@ -52,6 +52,12 @@ func GroupOf(req kmsg.Request) (string, bool) {
 		return r.Group, true
 	case *kmsg.OffsetDeleteRequest:
 		return r.Group, true
+	case *kmsg.ShareGroupHeartbeatRequest:
+		return r.GroupID, true
+	case *kmsg.AlterShareGroupOffsetsRequest:
+		return r.GroupID, true
+	case *kmsg.DeleteShareGroupOffsetsRequest:
+		return r.GroupID, true
 	}
 	return "", false
 }

@@ -48,6 +48,8 @@ type Config struct {
 	// MaxCommitBytes bounds the records of one commit, keys and values; 0 means 8 MiB: a
 	// member that has all partitions of a large cluster commits them at once.
 	MaxCommitBytes int
+	// Share configures share groups.
+	Share ShareConfig
 }
 
 // WithDefaults returns c with zero fields set to their defaults.
@@ -68,6 +70,7 @@ func (c Config) WithDefaults() Config {
 	c.MaxSize = cmp.Or(c.MaxSize, 10_000)
 	c.MaxMetadataBytes = cmp.Or(c.MaxMetadataBytes, 4096)
 	c.MaxCommitBytes = cmp.Or(c.MaxCommitBytes, 8<<20)
+	c.Share = c.Share.WithDefaults()
 	return c
 }
 
@@ -80,6 +83,7 @@ type Times struct {
 // Settings provides per-group configs. The result of Options.Topics may implement it.
 type Settings interface {
 	GroupTimes(group string) Times
+	GroupConfig(group, key string) (value string, set bool)
 }
 
 // Check validates a group's overrides against the node's bounds.

@@ -1,5 +1,6 @@
 // Package group implements the group coordinator: classic and consumer (KIP-848) groups,
-// their committed offsets, transactional commits and offset expiry.
+// their committed offsets, transactional commits and offset expiry; and share groups (KIP-932),
+// with the states that partition leaders save for them.
 //
 // Core is the state machine of one __consumer_offsets partition. The broker calls
 // Coordinator, which hosts the cores of the partitions that this node leads:

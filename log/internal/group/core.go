@@ -38,15 +38,17 @@ type Core struct {
 	// replayed collects consumer groups during replay, where a compacted log can
 	// interleave the records of both protocols. The first Step installs them and sets
 	// replayed to nil.
-	replayed map[string]*consumerState
-	skipped  int // replayed records of unknown kinds
+	replayed       map[string]*consumerState
+	replayedShares map[string]*shareGroup // likewise
+	skipped        int                    // replayed records of unknown kinds
 }
 
 // NewCore returns an empty core, ready for Replay and then Step. wall is the wall-clock
 // time at now = 0, for record timestamps. rng generates member IDs.
 func NewCore(cfg Config, wall time.Time, rng *rand.Rand) *Core {
 	e := &env{cfg: cfg.WithDefaults(), rng: rng, wallMs: wall.UnixMilli(), latest: emptyCatalog{}}
-	return &Core{env: e, groups: map[string]*group{}, offsets: newOffsetStore(e), replayed: map[string]*consumerState{}}
+	return &Core{env: e, groups: map[string]*group{}, offsets: newOffsetStore(e), replayed: map[string]*consumerState{},
+		replayedShares: map[string]*shareGroup{}}
 }
 
 // WriteMarker is the input that ends a transaction. The core replies with nil or
@@ -67,8 +69,10 @@ func (c *Core) Step(now time.Duration, in core.Input, out *core.Duties) {
 		c.request(in)
 	case WriteMarker:
 		c.writeMarker(in)
+	case updateShare:
+		c.updateShare(in)
 	case listTopics:
-		c.env.out.Add(core.Reply{ID: in.id, Response: c.offsets.topicRefs()})
+		c.env.out.Add(core.Reply{ID: in.id, Response: c.topicRefs()})
 	case topicsDeleted:
 		c.topicsDeleted(in)
 	case listIDs:
@@ -119,6 +123,14 @@ func (c *Core) request(r coord.Request) {
 		c.consumerHeartbeat(r, req)
 	case *kmsg.ConsumerGroupDescribeRequest:
 		c.consumerDescribe(r, req)
+	case *kmsg.ShareGroupHeartbeatRequest:
+		c.shareHeartbeat(r, req)
+	case *kmsg.ShareGroupDescribeRequest:
+		c.shareDescribe(r, req)
+	case *kmsg.AlterShareGroupOffsetsRequest:
+		c.alterShareOffsets(r, req)
+	case *kmsg.DeleteShareGroupOffsetsRequest:
+		c.deleteShareOffsets(r, req)
 	default:
 		panic(fmt.Sprintf("group core: no handler for %T", r.Body))
 	}

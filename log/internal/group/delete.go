@@ -47,7 +47,7 @@ func (c *Core) deleteOffsets(r coord.Request, req *kmsg.OffsetDeleteRequest) {
 	switch {
 	case req.Group == "":
 		resp.ErrorCode = kerr.InvalidGroupID.Code
-	case g == nil:
+	case g == nil, g.share() != nil:
 		resp.ErrorCode = kerr.GroupIDNotFound.Code
 	case !g.membership.empty() && g.membership.summary().ProtocolType != consumerProtocol:
 		resp.ErrorCode = kerr.NonEmptyGroup.Code

@@ -69,6 +69,9 @@ func (c *Coordinator) dropDeletedTopics(ctx context.Context, partition int32) er
 func (c *Core) topicsDeleted(in topicsDeleted) {
 	var changed []*group
 	for _, id := range sortedKeys(c.groups) {
+		if g := c.groups[id].share(); g != nil && g.deleteStates(in.deleted) > 0 {
+			changed = append(changed, g.group)
+		}
 		if c.offsets.deleteFunc(id, func(k offsetKey) bool { return c.offsets.orphaned(k, in.deleted) }) > 0 {
 			changed = append(changed, c.groups[id])
 		}
@@ -78,6 +81,19 @@ func (c *Core) topicsDeleted(in topicsDeleted) {
 		c.removeIfUnused(g)
 	}
 	c.env.replyAfterAll(in.id, nil)
+}
+
+// topicRefs returns the topics of all offsets and share states.
+func (c *Core) topicRefs() map[topicRef]bool {
+	refs := c.offsets.topicRefs()
+	for _, g := range c.groups {
+		if sg := g.share(); sg != nil {
+			for tp, s := range sg.states {
+				refs[topicRef{s.topic, tp.topic}] = true
+			}
+		}
+	}
+	return refs
 }
 
 // topicRefs returns the topics of all visible and pending offsets.

@@ -35,6 +35,17 @@ func errorCode(err error) int16 {
 	return kerr.UnknownServerError.Code
 }
 
+// codeAndMessage returns the two error fields of a response. err may be nil.
+func codeAndMessage(err error) (int16, *string) {
+	if err == nil {
+		return 0, nil
+	}
+	if k, bare := err.(*kerr.Error); bare {
+		return k.Code, new(k.Description)
+	}
+	return errorCode(err), new(err.Error())
+}
+
 // ErrorResponse returns the error response for a request that the broker rejects without calling
 // the coordinator. See errorResponse.
 func ErrorResponse(req kmsg.Request, err *kerr.Error) kmsg.Response {
@@ -80,6 +91,22 @@ func errorResponse(req kmsg.Request, code int16) kmsg.Response {
 	case *kmsg.ConsumerGroupDescribeRequest:
 		resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
 		resp.Groups = []kmsg.ConsumerGroupDescribeResponseGroup{consumerDescribeError(req.Groups[0], code, kerr.ErrorForCode(code).(*kerr.Error).Description)}
+		return resp
+	case *kmsg.ShareGroupHeartbeatRequest:
+		resp := req.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
+		resp.ErrorCode, resp.ErrorMessage = codeAndMessage(kerr.ErrorForCode(code))
+		return resp
+	case *kmsg.AlterShareGroupOffsetsRequest:
+		resp := req.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
+		resp.ErrorCode, resp.ErrorMessage = codeAndMessage(kerr.ErrorForCode(code))
+		return resp
+	case *kmsg.DeleteShareGroupOffsetsRequest:
+		resp := req.ResponseKind().(*kmsg.DeleteShareGroupOffsetsResponse)
+		resp.ErrorCode, resp.ErrorMessage = codeAndMessage(kerr.ErrorForCode(code))
+		return resp
+	case *kmsg.ShareGroupDescribeRequest:
+		resp := req.ResponseKind().(*kmsg.ShareGroupDescribeResponse)
+		resp.Groups = append(resp.Groups, shareDescription(req.GroupIDs[0], kerr.ErrorForCode(code)))
 		return resp
 	case *kmsg.DeleteGroupsRequest:
 		resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)

@@ -31,10 +31,17 @@ func (c *Core) expireOffsets() {
 	c.env.timers.Set(timerKey{kind: expiryTimer}, c.env.now+next)
 }
 
-// expireGroup deletes a group's expired offsets, and the group if nothing is left.
+// expireGroup deletes a group's expired offsets, and the group if nothing is left. A share
+// group expires as a whole.
 func (c *Core) expireGroup(g *group) {
 	expired := c.offsets.deleteFunc(g.id, func(k offsetKey) bool { return c.offsets.expired(k, g.membership) })
 	gone := g.membership.empty() && !c.offsets.has(g.id)
+	if sg := g.share(); gone && sg != nil {
+		if c.env.wall()-sg.beganMs < c.env.cfg.OffsetsRetention.Milliseconds() {
+			return
+		}
+		expired = len(sg.states)
+	}
 	if gone {
 		c.removeGroup(g)
 	}

@@ -18,8 +18,8 @@ type group struct {
 	membership membership // never nil: a group with only offsets is an empty classic group
 }
 
-// membership is a group protocol: *classicGroup or *consumerGroup. Both serve the
-// classic requests, because a consumer group has classic members during a migration.
+// membership is a group protocol: *classicGroup, *consumerGroup or *shareGroup. The first two
+// serve the classic requests, because a consumer group has classic members during a migration.
 // join, leave and expire may migrate the group, which replaces group.membership.
 type membership interface {
 	// join and sync respond to r, in this step or a later one.
@@ -64,6 +64,14 @@ func (g *group) consumer() (cg *consumerGroup) {
 		cg, _ = g.membership.(*consumerGroup)
 	}
 	return cg
+}
+
+// share returns the group as a share group, or nil if it is not one. g may be nil.
+func (g *group) share() (sg *shareGroup) {
+	if g != nil {
+		sg, _ = g.membership.(*shareGroup)
+	}
+	return sg
 }
 
 // resetToClassic replaces the membership with an empty classic group.

@@ -13,7 +13,8 @@ import (
 
 // Handle serves JoinGroup, SyncGroup, Heartbeat, LeaveGroup, DescribeGroups, ListGroups,
 // DeleteGroups, OffsetCommit, OffsetFetch, OffsetDelete, TxnOffsetCommit,
-// ConsumerGroupHeartbeat and ConsumerGroupDescribe. JoinGroup and SyncGroup block during a
+// ConsumerGroupHeartbeat, ConsumerGroupDescribe, ShareGroupHeartbeat, ShareGroupDescribe,
+// AlterShareGroupOffsets and DeleteShareGroupOffsets. JoinGroup and SyncGroup block during a
 // rebalance. An error means that ctx is done; other failures are error codes.
 func (c *Coordinator) Handle(ctx context.Context, meta coord.Meta, req kmsg.Request) (kmsg.Response, error) {
 	if group, ok := coord.GroupOf(req); ok {
@@ -38,6 +39,10 @@ func (c *Coordinator) Handle(ctx context.Context, meta coord.Meta, req kmsg.Requ
 			func(r *kmsg.ConsumerGroupDescribeResponse) *[]kmsg.ConsumerGroupDescribeResponseGroup {
 				return &r.Groups
 			})
+	case *kmsg.ShareGroupDescribeRequest:
+		one := *req
+		return eachGroup(ctx, c, meta, &one, &one.GroupIDs, itself,
+			func(r *kmsg.ShareGroupDescribeResponse) *[]kmsg.ShareGroupDescribeResponseGroup { return &r.Groups })
 	case *kmsg.DeleteGroupsRequest:
 		one := *req
 		return eachGroup(ctx, c, meta, &one, &one.Groups, itself,

@@ -22,6 +22,8 @@ func (c *Config) checkUpgrade(g *group, id string, joining bool) error {
 	switch cl := g.classic(); {
 	case g == nil && !joining:
 		return errorf(kerr.GroupIDNotFound, "Consumer group %s not found.", id)
+	case g.share() != nil:
+		return errorf(kerr.GroupIDNotFound, "Group %s is not a consumer group, but a share group: use another name, or delete that group.", id)
 	case cl == nil || joining && cl.state == Empty:
 		return nil
 	case !joining:

@@ -31,6 +31,8 @@ func (c *Core) Replay(r coord.Record) error {
 		return fmt.Errorf("replay offset %d: %w", r.Offset, err)
 	case isConsumerKey(unknown):
 		k.group, err = c.replayConsumer(unknown, r.Key, r.Value)
+	case isShareKey(unknown):
+		k.group, err = c.replayShare(r.Key, r.Value)
 	case unknown != 0:
 		c.skipped++
 		return nil
@@ -116,7 +118,12 @@ func (c *Core) begin(now time.Duration) {
 			g.membership = &consumerGroup{g, state}
 		}
 	}
-	c.replayed = nil
+	for id, g := range c.replayedShares {
+		if g.epoch != 0 {
+			c.installShare(id, g)
+		}
+	}
+	c.replayed, c.replayedShares = nil, nil
 	for _, id := range sortedKeys(c.groups) {
 		c.groups[id].membership.startTimers()
 	}

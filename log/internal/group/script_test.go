@@ -50,6 +50,8 @@ type view struct {
 
 func (v view) GroupTimes(group string) Times { return v.times[group] }
 
+func (view) GroupConfig(string, string) (string, bool) { return "", false }
+
 // metadata is what requests bring with them.
 func (m *machine) metadata() coord.Topics {
 	if topics, ok := m.topics.(coord.Catalog); ok {

@@ -10,12 +10,13 @@ import (
 
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/core"
+	"github.com/millrace/millrace/log/internal/share"
 )
 
 // Summary describes a group in a Snapshot. The caller owns it.
 type Summary struct {
 	ID string
-	// Type is "classic" or "consumer", as in ListGroups.
+	// Type is "classic", "consumer" or "share", as in ListGroups.
 	Type string
 	// State is the name that Kafka's tools show: Empty, Stable, ...
 	State string
@@ -27,7 +28,8 @@ type Summary struct {
 	Offsets []Offset
 }
 
-// Offset is a committed offset, excluding those pending in open transactions.
+// Offset is a committed offset, excluding those pending in open transactions. For a share
+// group it is share.State.Start.
 type Offset struct {
 	Topic     string
 	Partition int32
@@ -35,6 +37,17 @@ type Offset struct {
 	// LeaderEpoch is -1 if the client sent none.
 	LeaderEpoch int32
 	Metadata    string
+	// TopicID and Share are set only for a share group. The runs are read-only.
+	TopicID [16]byte
+	Share   *share.State
+}
+
+// Lag returns what the group has yet to read of a log with that start and end.
+func (o Offset) Lag(start, end int64) int64 {
+	if o.Share != nil {
+		return o.Share.Lag(start, end)
+	}
+	return max(end-o.Offset, 0) // offsets may be committed beyond the end
 }
 
 // snapshotGroups is how many groups a core copies in one step, so that a scrape of
@@ -108,6 +121,9 @@ func (c *Core) summarize(in summarize) {
 func (g *group) snapshot() Summary {
 	s := g.membership.summary()
 	s.ID = g.id
+	if sg := g.share(); sg != nil {
+		s.Offsets = sg.positions()
+	}
 	for _, topic := range g.offsets.topics(g.id) {
 		for _, p := range g.offsets.partitions(g.id, topic) {
 			o, _ := g.offsets.get(offsetKey{g.id, topic, p})

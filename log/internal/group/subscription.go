@@ -162,9 +162,14 @@ func (cg *consumerState) subscribedIDs(m *consumerMember, topics coord.Topics) [
 // metadataHash returns a hash that changes when a subscribed topic is created, deleted,
 // recreated or expanded, or 0 if none exists. It need not match Kafka's hash.
 func (cg *consumerState) metadataHash(topics coord.Topics) int64 {
+	return topicsHash(cg.topics(), topics)
+}
+
+// topicsHash hashes the IDs and partition counts of those named topics that exist.
+func topicsHash(names []string, topics coord.Topics) int64 {
 	h := fnv.New64a()
 	found := false
-	for _, name := range cg.topics() {
+	for _, name := range names {
 		id, n, ok := topics.Topic(name)
 		if !ok {
 			continue

@@ -255,6 +255,10 @@ func (c TopicConfig) clean(value string) (string, error) {
 		return value, nil
 	case ConfigBoolean:
 		value = strings.ToLower(value)
+	case ConfigString:
+		if _, ok := Lookback(value); ok && c.Key == ShareResetKey {
+			return value, nil
+		}
 	}
 	if slices.Contains(c.OneOf, value) {
 		return value, nil

@@ -67,6 +67,9 @@ const ClusterLevel = 2
 // TierLevel is the first level with tiered storage.
 const TierLevel = 3
 
+// ShareLevel is the first level with share groups.
+const ShareLevel = 3
+
 // Level describes one level of millrace.version. It is the same on every node.
 type Level struct {
 	Number int16
@@ -103,7 +106,7 @@ var levels = []Level{
 			TypeBrokerChange: 1, TypeNode: 1, TypeNodeRemoval: 1, TypeRecovery: 1, TypeAuthority: 1, TypeInvitation: 1,
 			TypeTier: 1, TypeTierState: 1, TypeTierPurge: 1,
 		},
-		Public: []FeatureRange{{Name: "group.version", Min: 0, Max: 1}, {Name: "transaction.version", Min: 0, Max: 2}},
+		Public: []FeatureRange{{Name: "group.version", Min: 0, Max: 1}, {Name: "share.version", Min: 0, Max: 1}, {Name: "transaction.version", Min: 0, Max: 2}},
 	},
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/log/internal/meta/field"
 )
 
-// GroupConfig sets or removes one config of a consumer group. Configs can be set before
+// GroupConfig sets or removes one config of a group. Configs can be set before
 // the group exists, and they outlive it.
 type GroupConfig struct {
 	Group  string
@@ -47,13 +47,29 @@ const (
 	GroupHeartbeatKey = "consumer.heartbeat.interval.ms"
 )
 
-// groupConfigs defines the group configs, sorted by key. Their defaults and bounds come
-// from the coordinator's node.
+// groupConfigs defines the group configs, sorted by key. The defaults and bounds of numbers
+// come from the nodes.
 var groupConfigs = []TopicConfig{
 	{Key: GroupHeartbeatKey, Type: ConfigInt, Min: 1, Max: maxInt,
 		Effect: "the heartbeat interval of a group that uses the consumer protocol"},
 	{Key: GroupSessionKey, Type: ConfigInt, Min: 1, Max: maxInt,
 		Effect: "the session timeout of a group that uses the consumer protocol"},
+	{Key: ShareResetKey, Type: ConfigString, Default: "latest", OneOf: []string{"latest", "earliest", "by_duration:P1DT2H30M"},
+		Effect: "where a share group begins in a topic: latest, earliest, or an age such as by_duration:PT1H"},
+	{Key: "share.delivery.count.limit", Type: ConfigInt, Min: 1, Max: maxInt,
+		Effect: "deliveries after which a share group discards a record"},
+	{Key: "share.heartbeat.interval.ms", Type: ConfigInt, Min: 1, Max: maxInt,
+		Effect: "the heartbeat interval of a share group"},
+	{Key: ShareIsolationKey, Type: ConfigString, Default: "read_uncommitted", OneOf: []string{"read_uncommitted", "read_committed"},
+		Effect: "whether a share group gets the records of open and aborted transactions"},
+	{Key: "share.partition.max.record.locks", Type: ConfigInt, Min: 1, Max: maxInt,
+		Effect: "unfinished records of a share group in one partition"},
+	{Key: "share.record.lock.duration.ms", Type: ConfigInt, Min: 1, Max: maxInt,
+		Effect: "how long a member of a share group has to acknowledge a record"},
+	{Key: ShareRenewKey, Type: ConfigBoolean, Default: "true", OneOf: booleans,
+		Effect: "whether the members of a share group can renew their locks"},
+	{Key: "share.session.timeout.ms", Type: ConfigInt, Min: 1, Max: maxInt,
+		Effect: "the session timeout of a share group"},
 }
 
 // maxGroupConfigs bounds the configs of all groups, so that a client allowed to alter
@@ -169,7 +185,7 @@ func (c *Controller) changedGroup(change GroupConfigChanges) ([]*GroupConfig, er
 			return nil, Errorf(kerr.InvalidRequest, "config %s of group %q is changed twice", ch.Key, change.Group)
 		}
 		named[ch.Key] = true
-		value, err := GroupConfigValue(ch)
+		value, err := c.image.GroupConfigValue(ch)
 		if err != nil {
 			return nil, err
 		}
@@ -194,9 +210,14 @@ func (c *Controller) changedGroup(change GroupConfigChanges) ([]*GroupConfig, er
 // GroupConfigValue returns the value that ch gives a group config, or "" for a removal,
 // which accepts any key. An unknown key or invalid value is an *Error. The caller
 // checks the node's own bounds.
-func GroupConfigValue(ch ConfigChange) (string, error) {
-	if ch.Op == ConfigDelete {
+func (im *Image) GroupConfigValue(ch ConfigChange) (string, error) {
+	switch {
+	case ch.Op == ConfigDelete:
 		return "", nil
+	case strings.HasPrefix(ch.Key, "errors.deadletterqueue."):
+		return "", Errorf(kerr.InvalidConfig, "%s: share groups have no dead-letter topics here: let the consumer write a failed record to a topic before it rejects it", ch.Key)
+	case strings.HasPrefix(ch.Key, "share.") && im.Feature(FeatureVersion) < ShareLevel:
+		return "", Errorf(kerr.InvalidConfig, `%s: this feature level has no share groups: run "millrace cluster finalize %d" first`, ch.Key, ShareLevel)
 	}
 	var known []string
 	for _, def := range groupConfigs {
@@ -205,5 +226,5 @@ func GroupConfigValue(ch ConfigChange) (string, error) {
 		}
 		known = append(known, def.Key)
 	}
-	return "", Errorf(kerr.InvalidConfig, "groups have no config %q, only %s", ch.Key, strings.Join(known, " and "))
+	return "", Errorf(kerr.InvalidConfig, "groups have no config %q, only %s", ch.Key, strings.Join(known, ", "))
 }

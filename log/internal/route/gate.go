@@ -23,7 +23,7 @@ import (
 // transaction.
 var ErrUnverified = errors.New("the partition is not known to be in the transaction")
 
-// callTimeout bounds a verification and an attempt to write markers. Both are repeated.
+// callTimeout bounds a verification, and an attempt to write markers or a share state. All are repeated.
 const callTimeout = 5 * time.Second
 
 // Producer is the author of a transactional batch.

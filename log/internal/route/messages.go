@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/share"
 	"github.com/millrace/millrace/log/internal/txn"
 )
 
@@ -16,12 +17,14 @@ import (
 //	methodIndex    empty                                        metadata index uint64
 //	methodVerify   verifyHeader, []Leadership, transactional ID txn.Stamp, []int16 error codes
 //	methodMarkers  metadata index uint64, []marker              nothing, []int16 error codes
+//	methodShares   shareRequest, []share.Run, group ID          shareResponse, []share.Run
 //	methodRequest  see Requests.forward
 //	methodRelay    see Links.relay
 const (
 	methodIndex       = "metadata-index"
 	methodVerify      = "txn-verify"
 	methodMarkers     = "txn-markers"
+	methodShares      = "share-state"
 	methodRequest     = "session-request"
 	methodRequestFrom = "session-request-from"
 	methodRelay       = "relay"
@@ -50,6 +53,36 @@ type marker struct {
 	ProducerEpoch int16
 	Version       int16
 	Commit        bool
+}
+
+type shareRequest struct {
+	MetadataIndex uint64
+	Load          bool // otherwise a save
+	Topic         [16]byte
+	Partition     int32
+	State         shareHead
+}
+
+type shareResponse struct {
+	Outcome uint8 // see shareOutcomes
+	State   shareHead
+}
+
+// shareHead is a share.State without its runs.
+type shareHead struct {
+	ID          uint64
+	LeaderEpoch int32
+	Sequence    uint64
+	Next        int64
+	NextEpoch   int32
+}
+
+func headOf(s share.State) shareHead {
+	return shareHead{s.ID, s.LeaderEpoch, s.Sequence, s.Next, s.NextEpoch}
+}
+
+func (h shareHead) with(runs []share.Run) share.State {
+	return share.State{ID: h.ID, LeaderEpoch: h.LeaderEpoch, Sequence: h.Sequence, Next: h.Next, NextEpoch: h.NextEpoch, Runs: runs}
 }
 
 // encode returns header, the length of list as a uint32, and list.

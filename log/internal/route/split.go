@@ -45,6 +45,12 @@ func split(im *meta.Image, req kmsg.Request) []part {
 	case *kmsg.ConsumerGroupDescribeRequest:
 		c := *r
 		return partsOf(&c, &c.Groups, byNode(r.Groups, ofGroup))
+	case *kmsg.ShareGroupDescribeRequest:
+		c := *r
+		return partsOf(&c, &c.GroupIDs, byNode(r.GroupIDs, ofGroup))
+	case *kmsg.DescribeShareGroupOffsetsRequest:
+		c := *r
+		return partsOf(&c, &c.Groups, byNode(r.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) int32 { return ofGroup(g.GroupID) }))
 	case *kmsg.DeleteGroupsRequest:
 		c := *r
 		return partsOf(&c, &c.Groups, byNode(r.Groups, ofGroup))
@@ -120,6 +126,10 @@ func merge(into, more kmsg.Response) {
 		r.Groups = append(r.Groups, more.(*kmsg.DescribeGroupsResponse).Groups...)
 	case *kmsg.ConsumerGroupDescribeResponse:
 		r.Groups = append(r.Groups, more.(*kmsg.ConsumerGroupDescribeResponse).Groups...)
+	case *kmsg.ShareGroupDescribeResponse:
+		r.Groups = append(r.Groups, more.(*kmsg.ShareGroupDescribeResponse).Groups...)
+	case *kmsg.DescribeShareGroupOffsetsResponse:
+		r.Groups = append(r.Groups, more.(*kmsg.DescribeShareGroupOffsetsResponse).Groups...)
 	case *kmsg.DeleteGroupsResponse:
 		r.Groups = append(r.Groups, more.(*kmsg.DeleteGroupsResponse).Groups...)
 	case *kmsg.DescribeTransactionsResponse:

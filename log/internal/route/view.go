@@ -4,6 +4,7 @@
 //   - Gate guards the logs that the node leads: it verifies transactional batches with their
 //     coordinator and appends markers.
 //   - Markers takes a coordinator's markers to the Gates of the leaders.
+//   - Shares takes the states of share groups from leaders to coordinators.
 //   - Requests does for in-process clients what a Kafka client does for itself.
 //   - Links carries all of that through a third node while the direct link is broken.
 //

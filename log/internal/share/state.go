@@ -50,6 +50,9 @@ type State struct {
 	Sequence uint64
 	// Next is the first offset never handed out, or Unset or FromStart.
 	Next int64
+	// NextEpoch is the leader epoch of the log to which Next and Runs refer, or -1. It tells a
+	// later leader where an unclean election has cut that log.
+	NextEpoch int32
 	// Runs are sorted, disjoint and below Next.
 	Runs []Run
 }
@@ -83,15 +86,18 @@ func (s State) Accept(next State) error {
 
 // Reset returns the state that replaces s when an operator moves the group to an offset.
 func (s State) Reset(id uint64, offset int64) State {
-	return State{ID: id, LeaderEpoch: s.LeaderEpoch, Next: offset}
+	return State{ID: id, LeaderEpoch: s.LeaderEpoch, Next: offset, NextEpoch: -1}
 }
 
-// Start returns the first unfinished offset, or -1 if the partition has no position yet.
+// Start returns the first unfinished offset, or -1 while the position is Unset.
 func (s State) Start() int64 {
 	if len(s.Runs) > 0 {
 		return s.Runs[0].First
 	}
-	return max(s.Next, -1)
+	if s.Next == FromStart {
+		return 0
+	}
+	return s.Next
 }
 
 // Lag counts the unfinished offsets of a log that reaches from start to just before end. It
