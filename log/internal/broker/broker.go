@@ -88,6 +88,7 @@ type Broker struct {
 	handlers      map[int16]*handler
 	quotas        quota.Limiter
 	fetchSessions fetchSessions
+	shares        *share.Manager
 	firstBatches  firstBatches
 	stats         *stats
 	errorLog      errorLog
@@ -101,6 +102,7 @@ func New(o Options) *Broker {
 		o.View = route.NewView(route.ViewOptions{NodeID: o.NodeID, Meta: o.Meta})
 	}
 	b := &Broker{opts: o, handlers: maps.Clone(registered), stats: newStats(registered)}
+	b.shares = share.NewManager(o.ShareStore, o.Logger)
 	b.server = server.New(server.Options{
 		Handler: b, Logger: o.Logger, Limits: o.Limits, Strict: o.Strict,
 		SASL:    sasl.NewServer(b.credential, b.decoySecret()),
@@ -130,7 +132,13 @@ func (b *Broker) Authenticate(ctx context.Context, user, password, host string) 
 }
 
 // Drain shuts the broker down; see server.Server.Drain.
-func (b *Broker) Drain(ctx context.Context) { b.server.Drain(ctx) }
+func (b *Broker) Drain(ctx context.Context) {
+	b.server.Drain(ctx)
+	b.shares.Close()
+}
+
+// ShareStats describes the share groups in the partitions that this node leads.
+func (b *Broker) ShareStats() share.Stats { return b.shares.Stats() }
 
 // MaxVersion returns the highest client version of a key, or -1 if it is not served.
 func (b *Broker) MaxVersion(key int16) int16 { return maxVersion(b.level(), key) }

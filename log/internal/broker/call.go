@@ -23,7 +23,7 @@ type call struct {
 	result       result
 	freshness    freshness
 	holdsSince   time.Time     // when an OffsetFetch asked for its first group
-	buffers      *fetchBuffers // nil except for a Fetch over a connection
+	buffers      *fetchBuffers // nil except for a Fetch or ShareFetch over a connection
 
 	// Usage for quotas: record bytes moved, and time spent waiting rather than working.
 	produced, fetched int64

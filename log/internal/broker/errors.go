@@ -23,7 +23,7 @@ var expected = codes(
 	kerr.ConcurrentTransactions, kerr.DuplicateSequenceNumber, kerr.UnstableOffsetCommit,
 	kerr.FetchSessionIDNotFound, kerr.InvalidFetchSessionEpoch, kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch, kerr.OffsetNotAvailable,
 	kerr.UnknownTopicID, kerr.InconsistentTopicID, kerr.GroupIDNotFound, kerr.TransactionalIDNotFound, kerr.ResourceNotFound,
-	kerr.ElectionNotNeeded, kerr.NoReassignmentInProgress,
+	kerr.ElectionNotNeeded, kerr.NoReassignmentInProgress, kerr.ShareSessionNotFound, kerr.InvalidShareSessionEpoch,
 )
 
 // alarming are the errors that an operator should see: denied access, corrupt or oversized
@@ -34,7 +34,7 @@ var alarming = codes(
 	kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID, kerr.UnsupportedCompressionType, kerr.UnsupportedForMessageFormat,
 	kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed,
 	kerr.DelegationTokenAuthorizationFailed, kerr.UnsupportedSaslMechanism, kerr.IllegalSaslState,
-	kerr.SecurityDisabled, kerr.PolicyViolation, kerr.BrokerIDNotRegistered, kerr.StaleBrokerEpoch,
+	kerr.SecurityDisabled, kerr.PolicyViolation, kerr.BrokerIDNotRegistered, kerr.StaleBrokerEpoch, kerr.ShareSessionLimitReached,
 )
 
 func codes(errs ...*kerr.Error) map[int16]bool {

@@ -25,6 +25,7 @@ func (callerBuffers) Buffer(size int) []byte { return buffers.Get(size) }
 // In-process callers keep their records and have no fetchBuffers.
 type fetchBuffers struct {
 	resp       *kmsg.FetchResponse // whose records are in buffers
+	shared     [][]byte            // the buffers of a ShareFetch
 	unread     []*storage.Stored   // the streamed batches
 	limit      int                 // maximum size of the next buffer
 	streamFrom int                 // minimum size of the next stream
@@ -48,6 +49,9 @@ func (o *fetchBuffers) release(strict bool) {
 	}
 	for _, s := range o.unread {
 		s.Close()
+	}
+	for _, b := range o.shared {
+		buffers.Put(b, strict)
 	}
 	if o.resp != nil {
 		for i := range o.resp.Topics {

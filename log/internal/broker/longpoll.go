@@ -135,7 +135,7 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 	first := f.bytes == 0
 	r, err := f.fetch(part, min(own, all), first)
 	if r.NeedsBytes > 0 {
-		r, err = f.fetchLarge(part, r)
+		r, err = f.c.fetchLarge(part.source, part.next, f.isolation, r)
 	}
 	if err != nil {
 		f.fail(part, err)
@@ -151,7 +151,7 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 		return
 	}
 	if part.loading = r.Loading; len(r.Batches) == 0 {
-		switch end := f.end(&r); {
+		switch end := visibleEnd(&r, f.isolation); {
 		case part.next >= end || r.Loading != nil:
 		case r.NeedsBytes > 0:
 			part.full = true
@@ -192,15 +192,15 @@ func (f *fetchState) fetch(part *fetchPart, maxBytes int, first bool) (replica.F
 	return part.source.FetchInto(out, part.next, maxBytes, f.isolation, first)
 }
 
-// fetchLarge reads a first batch that exceeds the reservation, and has no file to be streamed from.
+// fetchLarge reads a first batch that exceeds the reservation, and cannot be streamed from a file.
 // It returns r if memory is short.
-func (f *fetchState) fetchLarge(part *fetchPart, r replica.FetchResult) (replica.FetchResult, error) {
-	l, ok := f.c.server.ResponseMemory.TryReserve(int64(min(r.NeedsBytes, maxFetchBytes)), 0) // a batch can exceed the whole budget
+func (c *call) fetchLarge(source *replica.View, offset int64, isolation replica.Isolation, r replica.FetchResult) (replica.FetchResult, error) {
+	l, ok := c.server.ResponseMemory.TryReserve(int64(min(r.NeedsBytes, maxFetchBytes)), 0) // a batch can exceed the whole budget
 	if !ok {
 		return r, nil
 	}
-	f.c.Hold(l)
-	return part.source.FetchInto(callerBuffers{}, part.next, 0, f.isolation, true)
+	c.Hold(l)
+	return source.FetchInto(callerBuffers{}, offset, 0, isolation, true)
 }
 
 // stream adds batches that the server will send from their file. The response is then not
@@ -228,9 +228,9 @@ func (f *fetchState) join(first, second []byte) []byte {
 	return both
 }
 
-// end returns the last stable offset or the high watermark, by isolation level.
-func (f *fetchState) end(r *replica.FetchResult) int64 {
-	if f.isolation == replica.ReadCommitted {
+// visibleEnd returns the last stable offset or the high watermark, by isolation level.
+func visibleEnd(r *replica.FetchResult, isolation replica.Isolation) int64 {
+	if isolation == replica.ReadCommitted {
 		return r.LastStable
 	}
 	return r.HighWatermark

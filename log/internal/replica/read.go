@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"fmt"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -21,17 +22,23 @@ func (v *View) Fetch(offset int64, maxBytes int, iso Isolation, atLeastOne bool)
 // FetchInto is Fetch into a buffer from alloc. If alloc has no buffer for the first
 // batch, or is a storage.Streamer, the result may be Unread.
 func (v *View) FetchInto(alloc storage.Allocator, offset int64, maxBytes int, iso Isolation, atLeastOne bool) (FetchResult, error) {
-	q := fetch{alloc, offset, maxBytes, iso, atLeastOne}
+	return v.FetchThrough(alloc, offset, math.MaxInt64, maxBytes, iso, atLeastOne)
+}
+
+// FetchThrough is FetchInto for a reader that needs no batch after the first that reaches last.
+func (v *View) FetchThrough(alloc storage.Allocator, offset, last int64, maxBytes int, iso Isolation, atLeastOne bool) (FetchResult, error) {
+	q := fetch{alloc, offset, last, maxBytes, iso, atLeastOne}
 	if p := v.tiered.Load(); p != nil {
 		return v.fetchTiered(p, q)
 	}
 	return v.fetchLocal(q)
 }
 
-// fetch holds the arguments of FetchInto.
+// fetch holds the arguments of FetchThrough.
 type fetch struct {
 	alloc      storage.Allocator
 	offset     int64
+	last       int64
 	maxBytes   int
 	iso        Isolation
 	atLeastOne bool
@@ -63,7 +70,7 @@ func (v *View) fetchLocal(q fetch) (FetchResult, error) {
 	if q.offset >= end || q.maxBytes <= 0 && !q.atLeastOne {
 		return r, nil
 	}
-	batches, unread, err := v.log.ReadInto(q.alloc, q.offset, q.maxBytes, end)
+	batches, unread, err := v.readLocal(q, end)
 	if err != nil {
 		return r, fmt.Errorf("%s/%d: %w", v.name, v.index, withCode(err))
 	}
@@ -99,6 +106,19 @@ func (v *View) fetchLocal(q fetch) (FetchResult, error) {
 		unread.Close()
 	}
 	return r, err
+}
+
+// readLocal reads the batches of q. It returns none only if there are none below end.
+func (v *View) readLocal(q fetch, end int64) ([]byte, *storage.Stored, error) {
+	if q.last < end-1 {
+		if h, ok := v.headerAt(max(q.offset, q.last), end); ok {
+			batches, unread, err := v.log.ReadInto(q.alloc, q.offset, q.maxBytes, h.LastOffset()+1)
+			if len(batches) > 0 || unread != nil || err != nil { // otherwise compaction has just removed them
+				return batches, unread, err
+			}
+		}
+	}
+	return v.log.ReadInto(q.alloc, q.offset, q.maxBytes, end)
 }
 
 // next returns the offset after the fetched batches.
@@ -164,12 +184,20 @@ func (v *View) Diverged(epoch int32, offset int64) bool {
 // skipGap returns the end of the gap that compaction has left at offset. It returns offset if
 // there is none, or if the log cannot be read.
 func (v *View) skipGap(offset int64) int64 {
-	_, next, _ := v.log.ReadInto(headerOnly{}, offset, 0, v.log.LogEnd())
-	if next == nil {
-		return offset
+	if h, ok := v.headerAt(offset, v.log.LogEnd()); ok {
+		return max(offset, h.BaseOffset)
 	}
-	defer next.Close()
-	return max(offset, next.Header.BaseOffset)
+	return offset
+}
+
+// headerAt returns the header of the first batch below end that reaches offset, if one can be read.
+func (v *View) headerAt(offset, end int64) (record.Header, bool) {
+	_, batch, _ := v.log.ReadInto(headerOnly{}, offset, 0, end)
+	if batch == nil {
+		return record.Header{}, false
+	}
+	defer batch.Close()
+	return batch.Header, true
 }
 
 // headerOnly is a storage.Allocator that leaves every batch unread.

@@ -62,6 +62,7 @@ func (v *View) fetchTiered(p *tier.Partition, q fetch) (FetchResult, error) {
 		case len(b.Bytes) == 0 && b.Next > q.offset:
 			q.offset = b.Next
 		default:
+			b.CutAfter(q.last)
 			b.Close(r.take(&b, q))
 			return r, nil
 		}

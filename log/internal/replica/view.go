@@ -136,6 +136,9 @@ func (v *View) close(err error) {
 	close(v.resigned)
 }
 
+// Resigned returns a channel that is closed when the role ends.
+func (v *View) Resigned() <-chan struct{} { return v.resigned }
+
 // ended reports whether the View is closed.
 func (v *View) ended() bool { return wait.Ready(v.resigned) }
 

@@ -92,6 +92,8 @@ type Request struct {
 	Connected time.Time // when the connection was accepted; zero in process
 	Received  time.Time // when the last byte was read
 	Size      int       // on the wire
+	// Connection ends once the connection handles no more requests. It is nil in process.
+	Connection context.Context
 
 	// Set by the handler.
 	Throttle time.Duration // delays the client's next request

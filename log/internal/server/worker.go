@@ -72,7 +72,7 @@ func (w *worker) handle(f *frame) (*reply, error) {
 		}
 	}
 	r := &reply{
-		Request:     Request{Caller: *w.caller.Load(), ZeroCopy: w.socket != nil, Connected: w.accepted, Received: f.received, Size: 4 + f.Size, login: w.login},
+		Request:     Request{Caller: *w.caller.Load(), ZeroCopy: w.socket != nil, Connection: w.replying, Connected: w.accepted, Received: f.received, Size: 4 + f.Size, login: w.login},
 		correlation: f.Correlation,
 	}
 	if f.Key == wire.KeyApiVersions && f.Version > f.api.MaxVersion {

@@ -70,6 +70,16 @@ func (p *Partition) Read(offset int64, maxBytes int, upTo int64) (Batches, error
 	return b, nil
 }
 
+// CutAfter drops the batches after the first that reaches offset.
+func (b *Batches) CutAfter(offset int64) {
+	for size := 0; offset < b.Next && size < len(b.Bytes); {
+		h, _ := record.ParseHeader(b.Bytes[size:]) // readBlock has checked it
+		if size += h.Size(); h.LastOffset() >= offset && size < len(b.Bytes) {
+			b.Bytes, b.Next, b.last = b.Bytes[:size], h.LastOffset()+1, false
+		}
+	}
+}
+
 // Aborted returns the aborted transactions that overlap the batches, by first offset.
 func (b *Batches) Aborted() []storage.AbortedTxn {
 	return storage.AbortedIn(b.index.aborted, b.from, b.Next)

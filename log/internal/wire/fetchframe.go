@@ -20,16 +20,20 @@ const spliceBytes = 8 << 10
 // and returns dst, possibly grown, for reuse. A stream contributes only its head, as a
 // separate buffer.
 func Encode(dst []byte, correlation int32, resp kmsg.Response, streams Streams) (frame net.Buffers, kept []byte) {
-	if f, ok := resp.(*kmsg.FetchResponse); ok {
-		e := fetchFrame{b: dst[:0], flexible: f.IsFlexible(), streams: streams}
-		e.response(correlation, f)
-		return e.pieces(), e.b
+	e := fetchFrame{b: dst[:0], flexible: resp.IsFlexible(), streams: streams}
+	switch resp := resp.(type) {
+	case *kmsg.FetchResponse:
+		e.response(correlation, resp)
+	case *kmsg.ShareFetchResponse:
+		e.shareResponse(correlation, resp)
+	default:
+		dst = appendResponse(dst[:0], correlation, resp)
+		return net.Buffers{dst}, dst
 	}
-	dst = appendResponse(dst[:0], correlation, resp)
-	return net.Buffers{dst}, dst
+	return e.pieces(), e.b
 }
 
-// fetchFrame builds the frame of a Fetch response.
+// fetchFrame builds the frame of a Fetch or ShareFetch response.
 type fetchFrame struct {
 	b        []byte // everything except spliced records
 	flexible bool
@@ -93,20 +97,24 @@ func (e *fetchFrame) partition(p *kmsg.FetchResponseTopicPartition, version int1
 	if version >= 11 {
 		e.i32(p.PreferredReadReplica)
 	}
-	size := len(p.RecordBatches)
-	stream := e.streams.Of(p.RecordBatches)
+	e.records(p.RecordBatches)
+	if e.flexible {
+		e.partitionTags(p)
+	}
+}
+
+func (e *fetchFrame) records(batches []byte) {
+	size := len(batches)
+	stream := e.streams.Of(batches)
 	if stream != nil {
 		size = stream.Size
 	}
-	e.length(size, p.RecordBatches == nil)
+	e.length(size, batches == nil)
 	if size < spliceBytes && stream == nil {
-		e.b = append(e.b, p.RecordBatches...)
+		e.b = append(e.b, batches...)
 	} else {
-		e.splices = append(e.splices, splice{len(e.b), p.RecordBatches})
+		e.splices = append(e.splices, splice{len(e.b), batches})
 		e.size += size
-	}
-	if e.flexible {
-		e.partitionTags(p)
 	}
 }
 

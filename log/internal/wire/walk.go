@@ -114,7 +114,7 @@ func (w *walker) array(f *shapeField, flexible bool) bool {
 	}
 	if w.depth == 0 {
 		w.Elements += int64(n)
-	} else {
+	} else if f.elem != nil || f.width != 1 { // a byte, such as a record's acknowledgement, gets no answer of its own
 		w.Inner += int64(n)
 	}
 	w.Cost += int64(n)*f.elemSize*9/8 + costString // size classes waste up to an eighth

@@ -1,21 +1,13 @@
 package isr
 
 import (
-	"encoding/json"
-	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
-	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/log/internal/sim/mutant"
 )
 
-// A mutation replaces a piece of a file under log/internal. In the replacement, @ stands for
-// the original and BROKEN for whether the rule is left out in this run.
-type mutation struct{ rule, file, original, replacement string }
+// A mutation names a file under log/internal.
+type mutation = mutant.Mutation
 
 // mutations break the rules that keep records. Those of one rule apply together.
 var mutations = []mutation{
@@ -84,86 +76,10 @@ var tierRestoreMutations = []mutation{
 	{"a log that ends below the tier leaves ISR and ELR", "sim/isr/replica_test.go", "l.end < r.tier.End", "@ && !BROKEN"},
 }
 
-// suites names the test that must notice each mutation.
-var suites = []struct {
-	test      string
-	mutations []mutation
-}{
-	{"TestNothingCommittedIsLost", mutations},
-	{"TestRestoredDiskLosesNothing", restoreMutations},
-	{"TestTierLosesNothing", tierMutations},
-	{"TestRestoredDiskBehindTheTier", tierRestoreMutations},
-}
-
-// A simulation that passes proves little unless it fails when a rule is missing. This builds
-// the simulation once with all mutations, and runs it with one rule broken at a time.
 func TestMutantsAreFound(t *testing.T) {
-	overlay := writeOverlay(t) // always, to find the mutations that no longer fit the code
-	testseed.Long(t)
-	program := filepath.Join(t.TempDir(), "mutants.test")
-	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", program).CombinedOutput(); err != nil {
-		t.Fatalf("build the mutants: %v\n%s", err, out)
-	}
-	for _, suite := range suites {
-		runMutants(t, program, suite.test, suite.mutations)
-	}
-}
-
-func runMutants(t *testing.T, program, test string, all []mutation) {
-	for i, m := range all {
-		if i > 0 && all[i-1].rule == m.rule {
-			continue
-		}
-		t.Run(m.rule, func(t *testing.T) {
-			t.Parallel()
-			run := exec.Command(program, "-test.run", test)
-			run.Env = append(os.Environ(), "BROKEN_RULE="+m.rule)
-			out, _ := run.CombinedOutput()
-			finding := regexp.MustCompile(`seed \d+: .*`).Find(out)
-			if finding == nil {
-				t.Fatalf("no check fails without this rule:\n%s", out)
-			}
-			t.Logf("%s", finding)
-		})
-	}
-}
-
-// writeOverlay writes the mutated files, and returns the argument for go's -overlay.
-func writeOverlay(t *testing.T) string {
-	must := func(err error) {
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	root, err := filepath.Abs("../..")
-	must(err)
-	sources := map[string]string{}
-	var all []mutation
-	for _, suite := range suites {
-		all = append(all, suite.mutations...)
-	}
-	for _, m := range all {
-		path := filepath.Join(root, m.file)
-		if sources[path] == "" {
-			text, err := os.ReadFile(path)
-			must(err)
-			sources[path] = string(text)
-		}
-		if n := strings.Count(sources[path], m.original); n != 1 {
-			t.Fatalf("%s has %q %d times: adapt the mutation %q to the new code", m.file, m.original, n, m.rule)
-		}
-		mutated := strings.NewReplacer("@", m.original, "BROKEN", fmt.Sprintf("(brokenRule == %q)", m.rule)).Replace(m.replacement)
-		sources[path] = strings.Replace(sources[path], m.original, mutated, 1)
-		pkg := filepath.Dir(path)
-		sources[filepath.Join(pkg, "broken.go")] = "package " + filepath.Base(pkg) + `; import "os"; var brokenRule = os.Getenv("BROKEN_RULE")`
-	}
-	dir, replace := t.TempDir(), map[string]string{}
-	for path, text := range sources {
-		replace[path] = filepath.Join(dir, fmt.Sprint(len(replace), ".go"))
-		must(os.WriteFile(replace[path], []byte(text), 0o600))
-	}
-	overlay, err := json.Marshal(map[string]any{"Replace": replace})
-	must(err)
-	must(os.WriteFile(filepath.Join(dir, "overlay.json"), overlay, 0o600))
-	return filepath.Join(dir, "overlay.json")
+	mutant.Find(t, "../..",
+		mutant.For("TestNothingCommittedIsLost", mutations),
+		mutant.For("TestRestoredDiskLosesNothing", restoreMutations),
+		mutant.For("TestTierLosesNothing", tierMutations),
+		mutant.For("TestRestoredDiskBehindTheTier", tierRestoreMutations))
 }
