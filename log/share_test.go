@@ -3,6 +3,8 @@ package log
 import (
 	"context"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -54,6 +56,38 @@ func TestShareConsumer(t *testing.T) {
 	acceptShared(t, client(t, addr, shareConsumer("jobs")...), numbered("v", 1000))
 	if s := n.broker.ShareStats(); s.Accepted != 1000 {
 		t.Errorf("%+v", s)
+	}
+}
+
+// Members outnumber partitions, and release every record once.
+func TestShareConsumersCompete(t *testing.T) {
+	t.Parallel()
+	const batches, size = 40, 10
+	n, addr := newNode(t)
+	shareTopic(t, n, slices.Repeat([][]byte{sizedBatch(size, 500)}, batches)...)
+	ctx, done := context.WithCancel(within(t))
+	defer done()
+	var accepted [batches * size]atomic.Bool
+	var total atomic.Int32
+	var members sync.WaitGroup
+	for range 4 {
+		cl := client(t, addr, append(shareConsumer("jobs"), kgo.ShareMaxRecords(size))...)
+		members.Go(func() {
+			for ctx.Err() == nil {
+				for _, r := range cl.PollFetches(ctx).Records() {
+					if r.DeliveryCount() == 1 {
+						r.Ack(kgo.AckRelease)
+					} else if r.Ack(kgo.AckAccept); accepted[r.Offset].Swap(true) {
+						t.Errorf("offset %d came after it was accepted", r.Offset)
+					} else if total.Add(1) == batches*size {
+						done()
+					}
+				}
+			}
+		})
+	}
+	if members.Wait(); total.Load() != batches*size {
+		t.Errorf("%d records were accepted: %+v", total.Load(), n.broker.ShareStats())
 	}
 }
 

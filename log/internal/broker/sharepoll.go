@@ -23,6 +23,8 @@ const (
 	// maxSkips bounds a partition's reads in one round, over offsets without records for the group.
 	// Each read covers four times as many as the last.
 	maxSkips = 10
+	// unreservedParts is how many partitions a poll can have however short memory is.
+	unreservedParts = 16
 )
 
 // sharePoll is the long poll of a ShareFetch. It ends with the first round that acquires a record,
@@ -66,13 +68,25 @@ func newSharePoll(r *shareRequest, req *kmsg.ShareFetchRequest, refs []share.Ref
 	if !r.c.InProcess {
 		r.c.buffers = new(fetchBuffers)
 	}
-	for _, ref := range refs {
+	for _, ref := range reserveParts(r.c, refs) {
 		p := r.part(ref.Topic, ref.Partition)
 		p.watch.wake = f.wake
 		p.watch.fired.Store(true)
 		f.fetching = append(f.fetching, p)
 	}
 	return f
+}
+
+// reserveParts returns the first of a session's partitions, as many as there is memory for. The
+// session rotates them, whereas closing it, as a Fetch does, would cost its records an attempt.
+func reserveParts(c *call, refs []share.Ref) []share.Ref {
+	for ; len(refs) > unreservedParts; refs = refs[:len(refs)/2] {
+		if l, ok := c.server.DecodeMemory.TryReserve(int64(len(refs))*sessionResponseBytes, 0); ok {
+			c.Hold(l)
+			break
+		}
+	}
+	return refs
 }
 
 // collect acquires records, and waits for them if necessary.
@@ -111,7 +125,8 @@ func (f *sharePoll) attachAll(ctx context.Context) {
 	defer cancel()
 	f.c.uncharged(func() {
 		for _, p := range loading {
-			for errors.Is(p.check.Wait(ctx), share.ErrStale) && f.attach(p) { // the group was reset
+			if errors.Is(p.check.Wait(ctx), share.ErrStale) && f.attach(p) { // the group was reset
+				_ = p.check.Wait(ctx) // acquire reports the outcome
 			}
 		}
 	})
@@ -234,6 +249,8 @@ func (f *sharePoll) read(p *sharePart, want share.Span) ([]byte, share.Stretch, 
 	if err == nil && r.NeedsBytes > 0 {
 		if r, err = f.c.fetchLarge(p.leader.View, want.From, f.isolation, r); r.NeedsBytes > 0 {
 			p.handle = nil // memory is short: the next request tries again
+		} else {
+			f.complete = true // even if the batch is skipped, since its memory is held until the response
 		}
 	}
 	p.loading = r.Loading
