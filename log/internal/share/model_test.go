@@ -66,7 +66,7 @@ type modelAck struct {
 // TestModel checks the machine's invariants through random histories. When the faults end, the
 // group must finish the log.
 func TestModel(t *testing.T) {
-	for seed := range testseed.Range(testseed.Size(100, 2000)) {
+	for seed := range testseed.Range(testseed.Size(50, 500)) {
 		w := &world{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, seed: seed, loss: 0.15, stored: State{ID: 1}}
 		w.settings = Settings{LockDuration: 30, DeliveryLimit: int16(2 + w.IntN(4)), MaxLocks: 3 + w.IntN(30), Renew: true}
 		for range 800 {

@@ -47,10 +47,10 @@ var olderCodes = func() map[int16]*olderCode {
 }()
 
 // withTopicIDs has the first version of each key that uses topic ids.
-var withTopicIDs = map[int16]int16{0: 13, 1: 13, 3: 12, 8: 10, 9: 10, 20: 6, 28: 6}
+var withTopicIDs = map[int16]int16{0: 13, 1: 13, 3: 12, 8: 10, 9: 10, 20: 6, 28: 6, 78: 0, 79: 0}
 
 // withMemberEpochs has the first version of each key that uses member epochs.
-var withMemberEpochs = map[int16]int16{8: 9, 9: 9, 68: 0}
+var withMemberEpochs = map[int16]int16{8: 9, 9: 9, 68: 0, 76: 0}
 
 // CodeFor returns the equivalent of code that clients of a key and version understand.
 func CodeFor(key, version, code int16) int16 {
