@@ -16,8 +16,9 @@ import (
 // group. It returns whole batches as stored, and the ranges of them that the member has acquired.
 func init() {
 	register(spec{
-		key:    78,
-		levels: []levelRange{{level: meta.ShareLevel, min: 1, max: 2}},
+		key:          78,
+		levels:       []levelRange{{level: meta.ShareLevel, min: 1, max: 2}},
+		elementBytes: 256,
 		changes: []change{
 			{1, "the first stable version (KIP-932)"},
 			{2, "an exact limit on records (KIP-1206); renewing locks (KIP-1222)"},

@@ -37,7 +37,6 @@ type codeFields struct {
 	codes  []int // fields of the struct itself
 	nested []nestedCodes
 	about  []int // fields that identify the subject of an error
-	reason int   // of the error message; -1 if there is none
 }
 
 // nestedCodes is a struct or array field that contains error codes.
@@ -53,14 +52,12 @@ func codesOf(t reflect.Type) *codeFields {
 	if c, ok := codeFieldsByType.Load(t); ok {
 		return c.(*codeFields)
 	}
-	c := &codeFields{reason: -1}
+	c := &codeFields{}
 	for i := range t.NumField() {
 		f := t.Field(i)
 		switch {
-		case f.Name == "ErrorCode" && f.Type.Kind() == reflect.Int16:
+		case (f.Name == "ErrorCode" || f.Name == "AcknowledgeErrorCode") && f.Type.Kind() == reflect.Int16:
 			c.codes = append(c.codes, i)
-		case f.Name == "ErrorMessage":
-			c.reason = i
 		case subjects[f.Name] != "":
 			c.about = append(c.about, i)
 		case f.Type.Kind() == reflect.Struct:
@@ -82,7 +79,7 @@ func (c *codeFields) addNested(field int, t reflect.Type, array bool) {
 // subjects maps the fields that identify an error's subject to their labels in the log.
 var subjects = map[string]string{
 	"Topic": "topic", "TopicID": "topic id", "Partition": "partition",
-	"Group": "group", "TransactionalID": "transactional id", "Key": "key",
+	"Group": "group", "GroupID": "group", "TransactionalID": "transactional id", "Key": "key",
 	"ResourceName": "resource", "User": "user", "MemberID": "member",
 }
 
@@ -138,8 +135,8 @@ type enclosing struct {
 
 func (c *codeFields) collect(v reflect.Value, outer *enclosing, found []ResponseError) []ResponseError {
 	for _, i := range c.codes {
-		if code := v.Field(i).Int(); code != 0 {
-			found = c.add(found, int16(code), v, outer)
+		if v.Field(i).Int() != 0 {
+			found = c.add(found, i, v, outer)
 		}
 	}
 	if len(c.nested) == 0 {
@@ -159,7 +156,8 @@ func (c *codeFields) collect(v reflect.Value, outer *enclosing, found []Response
 	return found
 }
 
-func (c *codeFields) add(found []ResponseError, code int16, v reflect.Value, outer *enclosing) []ResponseError {
+func (c *codeFields) add(found []ResponseError, field int, v reflect.Value, outer *enclosing) []ResponseError {
+	code := int16(v.Field(field).Int())
 	for i := range found {
 		if found[i].Code == code {
 			found[i].Count++
@@ -167,9 +165,7 @@ func (c *codeFields) add(found []ResponseError, code int16, v reflect.Value, out
 		}
 	}
 	f := ResponseError{Code: code, Count: 1, About: (&enclosing{v, c, outer}).String()}
-	if c.reason >= 0 {
-		f.Reason = text(v.Field(c.reason))
-	}
+	f.Reason = text(v.FieldByName(strings.TrimSuffix(v.Type().Field(field).Name, "Code") + "Message"))
 	return append(found, f)
 }
 

@@ -96,3 +96,12 @@ func BenchmarkFaultsOfMetadata(b *testing.B) {
 		ResponseErrors(resp)
 	}
 }
+
+func TestErrorsOfAcknowledgementsInAFetch(t *testing.T) {
+	got := ResponseErrors(&kmsg.ShareFetchResponse{Topics: []kmsg.ShareFetchResponseTopic{{
+		Partitions: []kmsg.ShareFetchResponseTopicPartition{{AcknowledgeErrorCode: 121, AcknowledgeErrorMessage: new("expired")}},
+	}}})
+	if len(got) != 1 || got[0] != (ResponseError{121, 1, "partition 0", "expired"}) {
+		t.Errorf("%+v", got)
+	}
+}
