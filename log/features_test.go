@@ -30,7 +30,7 @@ func TestFeaturesAreUpdated(t *testing.T) {
 		{"one that is none", []update{{"metadata.version", 7, 1}}, kerr.InvalidUpdateVersion},
 		{"a type that is none", []update{{"transaction.version", 2, 9}}, kerr.InvalidUpdateVersion},
 		{"the same one twice", []update{{"millrace.version", 3, 1}, {"millrace.version", 3, 1}}, kerr.InvalidRequest},
-		{"one good, one bad", []update{{"millrace.version", 3, 1}, {"share.version", 1, 1}}, kerr.InvalidUpdateVersion},
+		{"one good, one bad", []update{{"millrace.version", 3, 1}, {"share.version", 2, 1}}, kerr.InvalidUpdateVersion},
 	} {
 		for v := int16(0); v <= 2; v++ {
 			if v == 0 && c.updates[0].kind == 9 {

@@ -100,7 +100,7 @@ func TestGroupConfigsThatCannotBe(t *testing.T) {
 		{"g", "consumer.session.timeout.ms", "60001", kerr.InvalidConfig},
 		{"g", "consumer.heartbeat.interval.ms", "4999", kerr.InvalidConfig},
 		{"g", "consumer.heartbeat.interval.ms", "15001", kerr.InvalidConfig},
-		{"g", "share.session.timeout.ms", "50000", kerr.InvalidConfig},
+		{"g", "streams.session.timeout.ms", "50000", kerr.InvalidConfig},
 		{"g", "retention.ms", "50000", kerr.InvalidConfig},
 	} {
 		if got := change(w, groupResource, c.group, [2]string{c.key, c.value}); got != c.want.Code {

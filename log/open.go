@@ -51,6 +51,9 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		return nil, errors.Join(err, closeErr)
 	}
 	n.opened.Store(true)
+	if level := n.meta.Image().Feature(meta.FeatureVersion); level < meta.ShareLevel { // their clients only see missing API keys
+		opts.Logger.Info(`share groups and tiered storage are off at this feature level: once you need no downgrade, run "millrace cluster finalize"`, "feature_level", level)
+	}
 	if n.peers != nil {
 		n.serveOffsets()
 	}

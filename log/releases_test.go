@@ -261,6 +261,7 @@ func checkReleasedRecords(t *testing.T, addr string) {
 
 // checkRelease compares a node with what every archive holds.
 func checkRelease(t *testing.T, n *Node, addr string) {
+	checkNoShareGroups(t, n)
 	checkReleasedRecords(t, addr)
 
 	// The open transaction has timed out, or the producer's next instance aborts it.

@@ -130,6 +130,26 @@ var adminRequirements = []requirement{
 		shows: func(resp kmsg.Response) bool {
 			return len(resp.(*kmsg.DescribeTopicPartitionsResponse).Topics) == 1
 		}},
+	{key: 76, needs: []need{{{acl.Read, acl.Group, "workers"}}, {onTopic(acl.Describe)}}, request: func(*rights) kmsg.Request {
+		return shareJoinRequest("workers", "m", "orders")
+	}},
+	{key: 77, needs: []need{{{acl.Describe, acl.Group, "workers"}}, {onTopic(acl.Describe)}}, request: func(*rights) kmsg.Request {
+		return &kmsg.ShareGroupDescribeRequest{GroupIDs: []string{"workers"}}
+	}},
+	{key: 90, needs: []need{{{acl.Describe, acl.Group, "workers"}}, {onTopic(acl.Describe)}}, request: func(*rights) kmsg.Request {
+		return startOffsetsRequest("workers", kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: "orders", Partitions: []int32{0}})
+	}},
+	{key: 90, what: "all topics", also: []right{{acl.Describe, acl.Group, "workers"}}, needs: []need{{onTopic(acl.Describe)}}, omitted: "the topic is left out",
+		request: func(*rights) kmsg.Request { return startOffsetsRequest("workers") },
+		shows: func(resp kmsg.Response) bool {
+			return len(resp.(*kmsg.DescribeShareGroupOffsetsResponse).Groups[0].Topics) == 1
+		}},
+	{key: 91, needs: []need{{{acl.Read, acl.Group, "idle"}}, {onTopic(acl.Read)}}, request: func(*rights) kmsg.Request {
+		return startOffsetRequest("idle", "orders", 0)
+	}},
+	{key: 92, needs: []need{{{acl.Delete, acl.Group, "idle"}}, {onTopic(acl.Read)}}, request: func(*rights) kmsg.Request {
+		return &kmsg.DeleteShareGroupOffsetsRequest{GroupID: "idle", Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: "orders"}}}
+	}},
 }
 
 func alterConfigsRequest(kind kmsg.ConfigResourceType, name string) kmsg.Request {

@@ -21,7 +21,7 @@ func init() {
 			{1, "flexible"},
 		},
 		deviations: []string{"Broker configs that are topic defaults can be changed (`log.retention.ms` and the like), for all nodes at once. The rates of replication throttles (`leader.replication.throttled.rate` and the like) are kept and shown, also for one node, and change nothing. All others are static and rejected with INVALID_REQUEST.",
-			"Only the group configs of the consumer protocol exist (`consumer.session.timeout.ms`, `consumer.heartbeat.interval.ms`); those of share and streams groups are refused with INVALID_CONFIG, as names that are unknown.",
+			"Groups have [these configs](groups.md). Others, such as `errors.deadletterqueue.*` and those of streams groups, are refused with INVALID_CONFIG.",
 		},
 	}, incrementalAlterConfigs)
 }

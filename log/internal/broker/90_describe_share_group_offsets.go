@@ -18,9 +18,8 @@ import (
 // partition, and its lag.
 func init() {
 	register(spec{
-		key:          90,
-		levels:       []levelRange{{level: meta.ShareLevel, min: 0, max: 1}},
-		elementBytes: 4 << 10,
+		key:    90,
+		levels: []levelRange{{level: meta.ShareLevel, min: 0, max: 1}},
 		changes: []change{
 			{0, "start offsets of share groups (KIP-932)"},
 			{1, "lag (KIP-1226)"},

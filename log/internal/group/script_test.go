@@ -196,7 +196,7 @@ func (m *machine) request(c coordtest.Command) kmsg.Request {
 		req.Version, req.Groups = 2, c.Words
 		return req
 	}
-	return m.consumerRequest(c)
+	return m.shareRequest(c)
 }
 
 func (m *machine) joinRequest(c coordtest.Command) kmsg.Request {

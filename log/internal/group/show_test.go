@@ -24,6 +24,9 @@ func (m *machine) showRecord(r coord.Record) string {
 	if err != nil {
 		return err.Error()
 	}
+	if isShareKey(version) {
+		return m.showShareRecord(r)
+	}
 	if isConsumerKey(version) {
 		return m.showConsumerRecord(version, r)
 	}
@@ -124,7 +127,7 @@ func (m *machine) showResponse(resp any) string {
 		}
 		return strings.Join(s, " ")
 	}
-	return m.showOffsets(resp)
+	return m.showShareResponse(resp)
 }
 
 func (m *machine) showOffsets(resp any) string {

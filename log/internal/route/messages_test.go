@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/share"
 	"github.com/millrace/millrace/log/internal/txn"
 )
 
@@ -14,10 +15,14 @@ import (
 func TestLayoutsAreFixed(t *testing.T) {
 	l := Leadership{meta.ID{15: 1}, 2, 3}
 	const leadership = "00000000000000000000000000000001 00000002 00000003"
+	const head = "0000000000000001 00000002 0000000000000003 0000000000000004 00000005"
 	for want, got := range map[string][]byte{
 		"0000000000000009 0000000000000006 0007 0002 00000001" + leadership: encode(verifyHeader{9, 6, 7, 2}, []Leadership{l}),
 		"0000000000000009 00000001" + leadership + "00000004 0000000000000005 0000000000000006 0007 0002 01": encode(uint64(9),
 			[]marker{{l, txn.Stamp{CoordinatorEpoch: 4, End: 5}, 6, 7, 2, true}}),
+		"0000000000000009 01" + leadership[:41] + head + "00000001 0000000000000006 0000000000000007 0008": encode(
+			shareRequest{9, true, l.Topic, 2, shareHead{1, 2, 3, 4, 5}}, []share.Run{{First: 6, Last: 7, Deliveries: 8}}),
+		"02" + head + "00000000": encode(shareResponse{2, shareHead{1, 2, 3, 4, 5}}, []share.Run{}),
 	} {
 		if hex.EncodeToString(got) != strings.ReplaceAll(want, " ", "") {
 			t.Errorf("got %x, want %s", got, want)
