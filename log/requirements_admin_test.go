@@ -136,6 +136,16 @@ var adminRequirements = []requirement{
 	{key: 77, needs: []need{{{acl.Describe, acl.Group, "workers"}}, {onTopic(acl.Describe)}}, request: func(*rights) kmsg.Request {
 		return &kmsg.ShareGroupDescribeRequest{GroupIDs: []string{"workers"}}
 	}},
+	{key: 78, needs: []need{{{acl.Read, acl.Group, "workers"}}, {onTopic(acl.Read)}}, request: func(r *rights) kmsg.Request {
+		return &kmsg.ShareFetchRequest{GroupID: new("workers"), MemberID: new("m"), MaxRecords: 1, MaxBytes: 1 << 10,
+			Topics: []kmsg.ShareFetchRequestTopic{{TopicID: r.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}}}
+	}},
+	{key: 79, needs: []need{{{acl.Read, acl.Group, "workers"}}, {onTopic(acl.Read)}}, request: func(r *rights) kmsg.Request {
+		r.ask(r.newestUser(), &kmsg.ShareFetchRequest{GroupID: new("workers"), MemberID: new("m")}) // opens the share session
+		acks := []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{{AcknowledgeTypes: []int8{1}}}
+		return &kmsg.ShareAcknowledgeRequest{GroupID: new("workers"), MemberID: new("m"), ShareSessionEpoch: 1,
+			Topics: []kmsg.ShareAcknowledgeRequestTopic{{TopicID: r.topic, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{AcknowledgementBatches: acks}}}}}
+	}},
 	{key: 90, needs: []need{{{acl.Describe, acl.Group, "workers"}}, {onTopic(acl.Describe)}}, request: func(*rights) kmsg.Request {
 		return startOffsetsRequest("workers", kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: "orders", Partitions: []int32{0}})
 	}},

@@ -99,10 +99,12 @@ func (r *rights) ask(principal string, req kmsg.Request) kmsg.Response {
 func (r *rights) user(granted ...right) string {
 	r.t.Helper()
 	r.users++
-	name := fmt.Sprintf("User:u%d", r.users)
+	name := r.newestUser()
 	r.grant(name, granted...)
 	return name
 }
+
+func (r *rights) newestUser() string { return fmt.Sprintf("User:u%d", r.users) }
 
 // denialOf is the error for whoever has no right on a resource.
 func denialOf(kind acl.ResourceType) *kerr.Error {
