@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
@@ -70,6 +71,11 @@ var told = map[*kerr.Error]map[int16]int16{
 	kerr.EligibleLeadersNotAvailable: {43: 1}, // there is one replica
 	kerr.PreferredLeaderNotAvailable: {43: 0}, //
 	kerr.RebootstrapRequired:         {3: 13}, //
+
+	kerr.InvalidRecordState:       {78: 0, 79: 0},
+	kerr.ShareSessionNotFound:     {78: 0, 79: 0},
+	kerr.InvalidShareSessionEpoch: {78: 0, 79: 0},
+	kerr.ShareSessionLimitReached: {78: 0},
 }
 
 // codesInSources are the error codes that the log's code names: what may leave a
@@ -115,7 +121,7 @@ func codesInSources(t *testing.T) []*kerr.Error {
 func TestClientsKnowTheirErrorCodes(t *testing.T) {
 	all := codesInSources(t)
 	for _, h := range handlers() {
-		r, _ := h.at(1)
+		r, _ := h.at(meta.LatestLevel())
 		for v := max(r.min, h.served); v <= r.max; v++ {
 			knows := lastCodes[spokenBy(h.key, v)]
 			for _, err := range all {
