@@ -104,14 +104,13 @@ func TestUnknownKeysAndVersionsCloseTheConnection(t *testing.T) {
 }
 
 // Every Java, librdkafka and kgo client opens a subscription where telemetry (71, 72) is
-// advertised. Share groups (76 to 79) of version 0 break clients of 4.1, and what is
-// for brokers is no client's business.
+// advertised. What is for brokers is no client's business.
 func TestWhatIsNotServedIsNotAdvertised(t *testing.T) {
 	_, addr := newNode(t)
 	w := dial(t, addr)
 	for _, k := range versions(w) {
 		switch k.ApiKey {
-		case 4, 5, 6, 7, 27, 34, 38, 39, 40, 41, 52, 53, 54, 56, 58, 59, 62, 63, 67, 70, 71, 72, 73, 76, 77, 78, 79:
+		case 4, 5, 6, 7, 27, 34, 38, 39, 40, 41, 52, 53, 54, 56, 58, 59, 62, 63, 67, 70, 71, 72, 73, 83, 84, 85, 86, 87:
 			t.Errorf("%s is advertised", kmsg.NameForKey(k.ApiKey))
 		}
 	}
@@ -127,7 +126,8 @@ var mustRanges = []struct{ key, min, max int16 }{
 	{24, 0, 5}, {25, 0, 4}, {26, 0, 5}, {28, 0, 6}, {29, 1, 3}, {30, 1, 3}, {31, 1, 3}, {32, 1, 4}, {33, 0, 2}, {35, 1, 5},
 	{36, 0, 2}, {37, 0, 3}, {42, 0, 3}, {43, 0, 2}, {44, 0, 1}, {45, 0, 1}, {46, 0, 0}, {47, 0, 0}, {48, 0, 1}, {49, 0, 1},
 	{50, 0, 0}, {51, 0, 0}, {55, 0, 2}, {57, 0, 2}, {60, 0, 2}, {61, 0, 0}, {64, 0, 0}, {65, 0, 0}, {66, 0, 2}, {68, 0, 1},
-	{69, 0, 1}, {74, 0, 1}, {75, 0, 0},
+	{69, 0, 1}, {74, 0, 1}, {75, 0, 0}, {90, 0, 1}, {91, 0, 0}, {92, 0, 0},
+	{76, 1, 1}, {77, 1, 1}, {78, 1, 2}, {79, 1, 2}, // version 0 breaks clients of 4.1
 }
 
 // A range that is narrower than Kafka's locks out somebody's client; one that is wider

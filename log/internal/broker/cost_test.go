@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/wire"
 	"github.com/millrace/millrace/log/internal/wire/wiretest"
@@ -19,7 +20,7 @@ func TestTenThousandTopicsInEveryRequest(t *testing.T) {
 	l := b.opts.Limits
 	for _, h := range handlers() {
 		req := kmsg.RequestForKey(h.key)
-		req.SetVersion(maxVersion(1, h.key))
+		req.SetVersion(maxVersion(meta.LatestLevel(), h.key))
 		if !lengthen(reflect.ValueOf(req).Elem(), 10_000) || h.key == wire.KeyProduce {
 			continue
 		}
