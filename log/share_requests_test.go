@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/replica"
 	"github.com/millrace/millrace/log/internal/share"
 	"github.com/millrace/millrace/log/record"
 )
@@ -149,6 +150,41 @@ func TestShareRemovedRecords(t *testing.T) {
 		n.equal("after compaction", a.fetch(1), "7-7x1")
 		n.equal("lost", n.broker.ShareStats().Lost, 5)
 	})
+}
+
+// The leader takes an empty read for a gap up to the log's end. Neither a hole that is wider than
+// the request, nor a lack of room, nor a store that fails may look like one.
+func TestShareSkipsOnlyWhatIsGone(t *testing.T) {
+	for _, tiered := range []bool{false, true} {
+		onShareNode(t, "segment.bytes=1024 cleanup.policy=compact min.cleanable.dirty.ratio=0", func(n *tierNode, a, _ *sharer) {
+			for _, key := range "xxxabxxxxxxxxcxxxxxxdexxxxxf" {
+				n.append(paddedBatch(record.Plain(), string(key), time.Now().UnixMilli()))
+			}
+			n.pass(5)
+			want, _ := n.read(0)
+			if n.equal("compacted", len(want) < 10, true); tiered {
+				n.must(n.alter(tiering + " cleanup.policy=delete"))
+				n.evict()
+				n.store.before(storeDown)
+				n.equal("the store is down", a.fetch(1, longPoll), "KAFKA_STORAGE_ERROR")
+				n.store.before(storeFrozen)
+				n.pass(10)
+				n.equal("the store hangs", a.fetch(1)+a.fetch(1), "")
+				n.store.before(nil)
+				n.pass(120)
+			}
+			for i, offset := range want {
+				got := a.fetch(1, longPoll, exactRecords, func(r *kmsg.ShareFetchRequest) { r.MaxBytes *= int32(i % 2) })
+				n.equal("the next record", got+a.ack(ackOf(offset, offset, share.Accept)), fmt.Sprintf("%d-%dx1", offset, offset))
+			}
+			deposed := n.leader()
+			n.write(1)
+			n.restart()
+			_, err := deposed.FetchThrough(nil, want[0], want[0], 0, replica.ReadUncommitted, true)
+			n.equal("a former leader's read fails", err != nil, true)
+			n.equal("its successor", n.sharer("a").fetch(1, longPoll), "28-28x1")
+		})
+	}
 }
 
 func TestSharePositions(t *testing.T) {
