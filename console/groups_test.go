@@ -65,6 +65,28 @@ func TestGroupsOfBothProtocols(t *testing.T) {
 	f.refuses("/v1/groups/absent", nil, 404, "group absent does not exist")
 }
 
+func TestShareGroup(t *testing.T) {
+	f := start(t, consoletest.Options{})
+	f.topic("jobs", 2, 10)
+	heartbeat := func(req kmsg.ShareGroupHeartbeatRequest) {
+		t.Helper()
+		req.GroupID, req.MemberID = "workers", "m"
+		resp, err := req.RequestWith(t.Context(), f.Cluster)
+		f.must(err)
+		f.must(kerr.ErrorForCode(resp.ErrorCode))
+	}
+	f.commit("audit", "jobs", 4, 5)
+	heartbeat(kmsg.ShareGroupHeartbeatRequest{SubscribedTopicNames: []string{"jobs"}})
+	g := f.group("workers")
+	f.equal("share Stable map[jobs:[0 1]] <nil>", g.Type, g.State, g.Members[0].Assigned, g.Lag)
+	f.refuses("/v1/groups/workers/reset?to=end", nil, 409, "stop its consumers")
+
+	heartbeat(kmsg.ShareGroupHeartbeatRequest{MemberEpoch: -1})
+	f.equal("200 [2 2]", f.Do("POST", "/v1/groups/workers/reset", f.preview("workers", "to=2&topic=jobs"), nil), f.committed("workers"))
+	listed := f.list("/v1/groups?topic=jobs").Groups
+	f.equal("1 share 6 6", *listed[0].Lag, listed[1].Type, *listed[1].Lag, *f.group("workers").Lag)
+}
+
 func TestResetAppliesExactlyThePreview(t *testing.T) {
 	f := start(t, consoletest.Options{})
 	f.topic("t", 2, 10)

@@ -46,6 +46,7 @@ test("the log's pages", async (t) => {
   await t.test("markup stays text; large, binary and null values say what they are", () => oddRecords(page));
   await t.test("records of a registered schema are shown and searched as JSON", () => framedRecords(page));
   await t.test("a group is reset as previewed, unless it has moved since", () => resetting(page));
+  await t.test("a share group shows its unfinished records, and is reset", () => shareGroup(page));
   await t.test("a user leads to the user's ACLs", () => access(page));
   await t.test("a thousand topics are paged, sorted and filtered", () => manyTopics(page));
   await t.test("with a node gone, pages show the rest and say what is missing", () => nodeGone(page));
@@ -130,6 +131,24 @@ async function oddRecords(page) {
   assert.equal(statSync(await download.path()).size, 10 << 20);
   await page.evaluate(() => scrollTo(0, 0));
   await inspect(page, "odd-records");
+}
+
+/** @param {Page} page */
+async function shareGroup(page) {
+  node.run("config set group/workers share.auto.offset.reset=earliest");
+  node.run("produce jobs", "a\nb\nc\n");
+  node.run("consume jobs --share workers -n 2");
+  await page.goto(`${node.url}/#/topics/jobs/groups`);
+  await follow(page, "workers");
+  await sees(page, "First unfinished");
+  assert.equal(await page.textContent(".figures dd"), "1");
+  await inspectVariant(page, "share-group");
+  await press(page, "Reset offsets…");
+  await sees(page, "finished out of order");
+  await press(page, "Preview");
+  await sees(page, "reread 2 records");
+  await press(page, "Reset 1 partition");
+  await until(async () => (await page.textContent(".figures dd")) === "3");
 }
 
 /** @param {Page} page */

@@ -25,14 +25,14 @@ const (
 // ErrNoGroup means that a group has neither members nor offsets.
 var ErrNoGroup = errors.New("no such group")
 
-// Group describes a classic group (client-side assignment) or a KIP-848 consumer group
-// (assignment by the coordinator).
+// Group describes a classic group (client-side assignment), a KIP-848 consumer group
+// (assignment by the coordinator) or a share group.
 type Group struct {
 	Group       string           `json:"group"`
 	Type        string           `json:"type"`
 	State       string           `json:"state"`
 	Assignor    string           `json:"assignor,omitempty"`
-	Epoch       *int32           `json:"epoch,omitempty"` // KIP-848 only
+	Epoch       *int32           `json:"epoch,omitempty"` // nil in a classic group
 	Coordinator int32            `json:"coordinator"`
 	Members     []Member         `json:"members"`
 	Partitions  []GroupPartition `json:"partitions"`
@@ -48,7 +48,7 @@ type Member struct {
 	InstanceID *string            `json:"instance_id,omitempty"`
 	ClientID   string             `json:"client_id"`
 	Host       string             `json:"host"`
-	Epoch      *int32             `json:"epoch,omitempty"` // KIP-848 only
+	Epoch      *int32             `json:"epoch,omitempty"` // nil in a classic group
 	Assigned   map[string][]int32 `json:"assigned"`
 }
 
@@ -61,7 +61,7 @@ type GroupPartition struct {
 	End       *int64 `json:"end"`
 	Lag       *int64 `json:"lag"` // nil if nothing is committed
 	Metadata  string `json:"metadata,omitempty"`
-	Member    string `json:"member,omitempty"`
+	Member    string `json:"member,omitempty"` // "" in a share group, where a partition has many
 	ClientID  string `json:"client_id,omitempty"`
 	Host      string `json:"host,omitempty"`
 	Error     string `json:"error,omitempty"`
@@ -76,7 +76,7 @@ func (v *View) Group(ctx context.Context, name string) (Group, error) {
 	if g.Coordinator, err = v.coordinator(ctx, name); err != nil {
 		return g, err
 	}
-	committed, err := v.commitsOf(ctx, name)
+	committed, err := v.commitsOf(ctx, g)
 	if err != nil {
 		return g, err
 	}
@@ -94,7 +94,7 @@ func (v *View) Group(ctx context.Context, name string) (Group, error) {
 	bounds := v.Bounds(ctx, order, Target{}, client.ReadUncommitted)
 	g.Partitions = []GroupPartition{}
 	for _, tp := range order {
-		g.add(tp, parts[tp], bounds[tp])
+		g.add(tp, parts[tp], committed[tp], bounds[tp])
 	}
 	slices.SortFunc(g.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
 	return g, nil
@@ -104,19 +104,23 @@ func (v *View) Group(ctx context.Context, name string) (Group, error) {
 func (v *View) assigned(g *Group) map[client.TopicPartition]GroupPartition {
 	parts := map[client.TopicPartition]GroupPartition{}
 	for _, m := range g.Members {
+		var owned GroupPartition
+		if g.Type != Share {
+			owned = GroupPartition{Member: m.ID, ClientID: m.ClientID, Host: m.Host}
+		}
 		for topic, numbers := range m.Assigned {
 			if v.hidden(g.Group, topic) {
 				continue
 			}
 			for _, n := range numbers {
-				parts[client.TopicPartition{Topic: topic, Partition: n}] = GroupPartition{Member: m.ID, ClientID: m.ClientID, Host: m.Host}
+				parts[client.TopicPartition{Topic: topic, Partition: n}] = owned
 			}
 		}
 	}
 	return parts
 }
 
-func (g *Group) add(tp client.TopicPartition, p GroupPartition, b Bounds) {
+func (g *Group) add(tp client.TopicPartition, p GroupPartition, c commit, b Bounds) {
 	p.Topic, p.Partition = tp.Topic, tp.Partition
 	if b.Err != nil {
 		p.Error = b.Err.Error()
@@ -124,7 +128,7 @@ func (g *Group) add(tp client.TopicPartition, p GroupPartition, b Bounds) {
 		p.Start, p.End = &b.Start, &b.End
 	}
 	if p.Committed != nil && p.End != nil {
-		p.Lag, g.Lag = new(max(b.End-*p.Committed, 0)), cmp.Or(g.Lag, new(int64))
+		p.Lag, g.Lag = new(c.lag(b.End)), cmp.Or(g.Lag, new(int64))
 		*g.Lag += *p.Lag
 	}
 	g.Partitions = append(g.Partitions, p)
@@ -199,7 +203,7 @@ func (v *View) consumerMembers(ctx context.Context, name string) (Group, error) 
 	}
 	d := resp.Groups[0]
 	if d.ErrorCode == kerr.GroupIDNotFound.Code || d.ErrorCode == kerr.UnsupportedVersion.Code {
-		return Group{}, ErrNoGroup
+		return v.shareMembers(ctx, name)
 	}
 	g := Group{Group: name, Type: "consumer", State: d.State, Assignor: d.AssignorName, Epoch: &d.Epoch, Members: []Member{}, operations: d.AuthorizedOperations}
 	for _, m := range d.Members {

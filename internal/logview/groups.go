@@ -21,7 +21,7 @@ var ErrIncomplete = errors.New("the list is incomplete")
 // ListedGroup is a group as its coordinator lists it.
 type ListedGroup struct {
 	Group        string `json:"group"`
-	Type         string `json:"type"` // classic or consumer (KIP-848); Kafka has more
+	Type         string `json:"type"` // classic, consumer (KIP-848) or share; Kafka has more
 	State        string `json:"state"`
 	ProtocolType string `json:"protocol_type"`
 	Coordinator  int32  `json:"coordinator"`
@@ -103,7 +103,15 @@ type commits map[client.TopicPartition]commit
 
 type commit struct {
 	client.Committed
-	err error
+	err        error
+	unfinished *int64 // a share group's lag, if the broker reports it
+}
+
+func (c commit) lag(end int64) int64 {
+	if c.unfinished != nil {
+		return *c.unfinished
+	}
+	return max(end-c.Offset, 0)
 }
 
 func (c commits) lag(ends map[client.TopicPartition]listedOffset) (topics []string, lag *int64) {
@@ -111,7 +119,7 @@ func (c commits) lag(ends map[client.TopicPartition]listedOffset) (topics []stri
 	sum, known := int64(0), len(c) > 0
 	for _, tp := range sortedPartitions(c) {
 		topics = append(topics, tp.Topic)
-		sum += max(ends[tp].offset-c[tp].Offset, 0)
+		sum += c[tp].lag(ends[tp].offset)
 		known = known && c[tp].err == nil && ends[tp].err == nil
 	}
 	if known {
@@ -124,11 +132,14 @@ func (c commits) lag(ends map[client.TopicPartition]listedOffset) (topics []stri
 func (v *View) commitsOfAll(ctx context.Context, groups []ListedGroup) map[string]commits {
 	requests := map[int32]*kmsg.OffsetFetchRequest{}
 	for _, g := range groups {
+		if g.Type == Share {
+			continue
+		}
 		req := cmp.Or(requests[g.Coordinator], kmsg.NewPtrOffsetFetchRequest())
 		req.Groups = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: g.Group, MemberEpoch: -1})
 		requests[g.Coordinator] = req
 	}
-	all := map[string]commits{}
+	all := v.shareCommitsOfAll(ctx, groups)
 	for _, resp := range askNodes[*kmsg.OffsetFetchResponse](ctx, v, requests) {
 		for _, g := range resp.Groups {
 			var err error
@@ -140,9 +151,12 @@ func (v *View) commitsOfAll(ctx context.Context, groups []ListedGroup) map[strin
 	return all
 }
 
-func (v *View) commitsOf(ctx context.Context, group string) (commits, error) {
+func (v *View) commitsOf(ctx context.Context, g Group) (commits, error) {
+	if g.Type == Share {
+		return v.shareCommitsOf(ctx, g.Group)
+	}
 	req := kmsg.NewPtrOffsetFetchRequest()
-	req.Groups = []kmsg.OffsetFetchRequestGroup{{Group: group, MemberEpoch: -1}}
+	req.Groups = []kmsg.OffsetFetchRequestGroup{{Group: g.Group, MemberEpoch: -1}}
 	resp, err := req.RequestWith(ctx, v.anyNode())
 	if err != nil || len(resp.Groups) != 1 {
 		return nil, coordinatorError(err)
@@ -161,7 +175,7 @@ func (v *View) readCommits(g kmsg.OffsetFetchResponseGroup) (commits, error) {
 			continue
 		}
 		for _, p := range t.Partitions {
-			c := commit{client.Committed{Offset: p.Offset, LeaderEpoch: p.LeaderEpoch}, kerr.ErrorForCode(p.ErrorCode)}
+			c := commit{Committed: client.Committed{Offset: p.Offset, LeaderEpoch: p.LeaderEpoch}, err: kerr.ErrorForCode(p.ErrorCode)}
 			if p.Metadata != nil {
 				c.Metadata = *p.Metadata
 			}

@@ -51,10 +51,11 @@ func (m *Move) partition() client.TopicPartition {
 
 // Plan returns the moves that a reset needs, in order. It changes nothing.
 func (v *View) Plan(ctx context.Context, r Reset) ([]Move, error) {
-	if _, err := v.emptyGroup(ctx, r.Group); err != nil {
+	g, err := v.emptyGroup(ctx, r.Group)
+	if err != nil {
 		return nil, err
 	}
-	prior, err := v.completeCommits(ctx, r.Group)
+	prior, err := v.completeCommits(ctx, g)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +92,7 @@ func (v *View) Verify(ctx context.Context, group string, moves []Move) error {
 	if err := v.checkRights(ctx, g, moves); err != nil {
 		return err
 	}
-	current, err := v.completeCommits(ctx, group)
+	current, err := v.completeCommits(ctx, g)
 	if err != nil {
 		return err
 	}
@@ -118,7 +119,14 @@ func (v *View) Verify(ctx context.Context, group string, moves []Move) error {
 // Commit stores the new offsets. It sets Error in the moves that the coordinator refuses, and
 // returns their number.
 func (v *View) Commit(ctx context.Context, group string, moves []Move) (failed int, err error) {
+	share, err := v.IsShareGroup(ctx, group)
+	if err != nil {
+		return 0, err
+	}
 	index := byPartition(moves)
+	if share {
+		return v.commitShare(ctx, group, index)
+	}
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = group
 	for _, tp := range sortedPartitions(index) {
@@ -137,7 +145,7 @@ func (v *View) Commit(ctx context.Context, group string, moves []Move) (failed i
 	}
 	resp, err := req.RequestWith(ctx, v.cluster) // no Timeout: giving up leaves the outcome unknown
 	if err != nil {
-		return 0, fmt.Errorf("the reset of group %s was not confirmed, so check its offsets: %w", group, err)
+		return 0, unconfirmed(group, err)
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
@@ -152,6 +160,10 @@ func (v *View) Commit(ctx context.Context, group string, moves []Move) (failed i
 		}
 	}
 	return failed, nil
+}
+
+func unconfirmed(group string, err error) error {
+	return fmt.Errorf("the reset of group %s was not confirmed, so check its offsets: %w", group, err)
 }
 
 // emptyGroup rejects a group with members, which would overwrite the new offsets or be evicted.
@@ -200,19 +212,23 @@ func (v *View) checkRights(ctx context.Context, g Group, moves []Move) error {
 }
 
 // completeCommits is like commitsOf, but fails if any partition's offset is unknown.
-func (v *View) completeCommits(ctx context.Context, group string) (commits, error) {
-	all, err := v.commitsOf(ctx, group)
+func (v *View) completeCommits(ctx context.Context, g Group) (commits, error) {
+	all, err := v.commitsOf(ctx, g)
 	for _, c := range all {
 		err = cmp.Or(err, c.err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("group %s: %w", group, err)
+		return nil, fmt.Errorf("group %s: %w", g.Group, err)
 	}
 	return all, nil
 }
 
 func (v *View) copyOffsets(ctx context.Context, group string, only []client.TopicPartition) (map[client.TopicPartition]Move, error) {
-	offsets, err := v.completeCommits(ctx, group)
+	g, err := v.members(ctx, group)
+	if err != nil && !errors.Is(err, ErrNoGroup) && !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return nil, fmt.Errorf("group %s: %w", group, err)
+	}
+	offsets, err := v.completeCommits(ctx, Group{Group: group, Type: g.Type})
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import { openReset } from "./reset.js";
 /** @import { Page } from "../../lib/router.js" */
 /** @import { Column } from "../../ui/table.js" */
 /** @typedef {{topic: string, partition: number, lag: number | null, error?: string}} GroupPartition */
-/** @typedef {{group: string, state: string, pipeline: boolean, members: unknown[], partitions: GroupPartition[]}} Group */
+/** @typedef {{group: string, type: string, state: string, pipeline: boolean, members: unknown[], partitions: GroupPartition[]}} Group */
 
 const HISTORY_MS = 10 * 60_000;
 
@@ -22,16 +22,6 @@ const GROUP_COLUMNS = [
   { title: "Protocol", value: protocol, optional: true },
   { title: "Topics", value: (g) => g.topics.join(", ") || null, optional: true },
   { title: "Lag", value: (g) => g.lag, numeric: true },
-];
-
-/** @type {Column[]} */
-const OFFSET_COLUMNS = [
-  { title: "Partition", value: (p) => `${p.topic}/${p.partition}`, cell: nextRecordLink, grow: true },
-  { title: "Client", value: (p) => p.client_id, optional: true },
-  { title: "Start", value: (p) => p.start, numeric: true, optional: true },
-  { title: "Committed", value: (p) => p.committed, numeric: true },
-  { title: "End", value: (p) => p.end, numeric: true, optional: true },
-  { title: "Lag", value: (p) => p.lag, numeric: true },
 ];
 
 /** @type {Column[]} */
@@ -85,13 +75,9 @@ export function groupPage(page) {
   ]);
   const chart = new Chart({ label: "Lag by topic" });
   const history = lagHistory();
-  const offsets = new Table({
-    label: "Offsets",
-    columns: OFFSET_COLUMNS,
-    key: (p) => `${p.topic}/${p.partition}`,
-    empty: "No committed offsets",
-    page,
-  });
+  const offsetsBox = h("div");
+  /** @type {Table<any>} */
+  let offsets;
   const members = new Table({
     label: "Members",
     columns: MEMBER_COLUMNS,
@@ -101,6 +87,10 @@ export function groupPage(page) {
 
   /** @param {Group} data */
   function update(data) {
+    if (data.type !== group?.type) {
+      offsets = offsetTable(page, data.type === "share");
+      fill(offsetsBox, offsets.el);
+    }
     group = data;
     reset.hidden = group.partitions.length === 0;
     patch(badges, stateBadge(group), group.pipeline && badge("pipeline"));
@@ -110,13 +100,33 @@ export function groupPage(page) {
     members.update(group.members);
   }
   const lag = section("Lag in records", h("div", { class: "card" }, chart.el));
-  const content = [figures.el, lag, section("Offsets", offsets.el), section("Members", members.el)];
+  const content = [figures.el, lag, section("Offsets", offsetsBox), section("Members", members.el)];
   fill(
     page.root,
     header({ title: page.params.group, crumbs: [["Groups", href(["groups"])]], badges, actions: reset }),
     outcome,
     live(page, url(["groups", page.params.group]), content, update, 1000),
   );
+}
+
+/** A partition of a share group has no single client. @param {Page} page @param {boolean} share */
+function offsetTable(page, share) {
+  /** @type {Column[]} */
+  const columns = [
+    { title: "Partition", value: (p) => `${p.topic}/${p.partition}`, cell: nextRecordLink, grow: true },
+    { title: "Client", value: (p) => p.client_id, optional: true },
+    { title: "Start", value: (p) => p.start, numeric: true, optional: true },
+    { title: share ? "First unfinished" : "Committed", value: (p) => p.committed, numeric: true },
+    { title: "End", value: (p) => p.end, numeric: true, optional: true },
+    { title: "Lag", value: (p) => p.lag, numeric: true },
+  ];
+  return new Table({
+    label: "Offsets",
+    columns: columns.filter((column) => !share || column.title !== "Client"),
+    key: (p) => `${p.topic}/${p.partition}`,
+    empty: "No committed offsets",
+    page,
+  });
 }
 
 /** Returns a function that adds a sample and returns each topic's line, the highest first. */

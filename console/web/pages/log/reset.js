@@ -13,6 +13,9 @@ import { targetFields } from "./target.js";
 const PIPELINE_WARNING =
   "These are a pipeline's positions: its next run skips records or reads them again. After a rewind, a pipeline " +
   "with state refuses to start without --drop-state or --moved-offsets";
+const SHARE_WARNING =
+  "A share group gets every record from the new offsets on, also those that it has finished out of order, which the " +
+  "preview does not count";
 
 /** @type {import("../../ui/table.js").Column<Move>[]} */
 const COLUMNS = [
@@ -86,10 +89,11 @@ function scopeFields(partitions) {
 }
 
 /** @param {import("./groups.js").Group} group */
-function warning({ members, pipeline }) {
+function warning({ members, pipeline, type }) {
   const advice = pipeline ? "Stop the pipeline and let its session expire" : "Stop its consumers";
   return sentences("warn", [
     ...(pipeline ? [PIPELINE_WARNING] : []),
+    ...(type === "share" ? [SHARE_WARNING] : []),
     ...(members.length ? [`The group has ${plural(members.length, "member")}. ${advice} before a reset`] : []),
   ]);
 }
