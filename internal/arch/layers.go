@@ -36,6 +36,7 @@ var Layers = []Placement{
 	{"cli/internal/otlp", 85},
 	{"cli/internal/pipemetrics", 85},
 	{"cli/internal/profile", 85},
+	{"cli/internal/queue", 85},
 	{"cli/internal/recordfmt", 85},
 	{"cli/internal/tokenfile", 85},
 	{"cli/internal/watch", 85},
@@ -208,7 +209,7 @@ var Layers = []Placement{
 var Importers = map[string][]string{
 	"github.com/cockroachdb/pebble/v2":         {"statestore", "log/internal/meta/raftlog", "internal/vfs/pebblefs"},
 	"gopkg.in/yaml.v3":                         {"dsl"},
-	"github.com/twmb/franz-go/pkg/kgo":         {"log/client"},
+	"github.com/twmb/franz-go/pkg/kgo":         {"log/client", "cli/internal/queue"},
 	"github.com/twmb/franz-go/pkg/kadm":        {"log/client", "cli/internal/remote", "cli/internal/admincmd"},
 	"github.com/twmb/franz-go/pkg/sr":          {"connectors/registryclient"},
 	"github.com/twmb/franz-go/pkg/kfake":       {},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -140,6 +141,12 @@ func (c *Connection) Seeds() []kmsg.Requestor {
 
 // Admin returns an admin client that shares the connections and needs no closing.
 func (c *Connection) Admin() *kadm.Client { return kadm.NewClient(c.kgo) }
+
+// NewKgo returns a franz-go client with the same seeds and credentials, for what this package
+// lacks, such as share groups. It has connections of its own, and the caller closes it.
+func (c *Connection) NewKgo(opts ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(slices.Concat(c.kgo.Opts(), opts)...)
+}
 
 // Close closes the connections and fails in-flight requests. It may be called more than once.
 func (c *Connection) Close() { c.kgo.Close() }

@@ -22,6 +22,7 @@ import (
 // consumeFlags holds the flags of consume.
 type consumeFlags struct {
 	remote.Selection
+	share  string // the share group to join, if any
 	output string
 	keys   bool
 	decode bool
@@ -43,6 +44,10 @@ timestamp, key, value and headers; a record that is not UTF-8 is encoded and mar
 --from -10 prints the last ten records of each partition. With a time, --from leaves out every
 record whose timestamp is older, wherever it lies in the topic.
 
+--share reads the topic as a queue: the members of a share group divide its records among them,
+and each record is accepted once it is printed. A new group starts at the topic's end. Without
+--follow the command ends when the group has no records left.
+
 On a terminal, or with --decode, keys and values of a registered schema are printed as JSON.
 
 --format takes the format strings of kcat -f, and adds no newline of its own:
@@ -51,7 +56,8 @@ On a terminal, or with --decode, keys and values of a registered schema are prin
   millrace consume orders --from -1h --keys
   millrace consume orders --format '%p:%o %k %s\n'
   millrace consume orders -f -o json | jq .value
-  millrace consume orders --decode | jq .total`,
+  millrace consume orders --decode | jq .total
+  millrace consume jobs --share workers --follow`,
 		Args: func(c *cobra.Command, args []string) error {
 			if f.Follow && strings.Contains(strings.Join(args, ""), "%") { // no topic's name has one
 				return term.Usagef("-f means --follow here: pass a format string with --format")
@@ -67,11 +73,19 @@ On a terminal, or with --decode, keys and values of a registered schema are prin
 			if err := f.parseFormat(c); err != nil {
 				return err
 			}
-			return r.WithClient(c, func(ctx context.Context, cl *client.Client) error {
+			if err := f.checkShare(c); err != nil {
+				return err
+			}
+			return r.WithConnection(c, func(ctx context.Context, conn *client.Connection) error {
+				cl := client.New(conn.Cluster(), client.Options{Logger: t.Logger()})
 				announceLeaderless(ctx, t.Errors(), cl, args[0], f.Partition)
 				u, err := f.unframer(c, t, r, cl)
 				if err != nil {
 					return err
+				}
+				if f.share != "" {
+					s := shareConsumer{consumeFlags: &f, term: t, conn: conn, topic: args[0], unframer: u, out: bufio.NewWriter(t)}
+					return s.run(ctx)
 				}
 				return f.consume(ctx, t, cl, args[0], u)
 			})
@@ -87,6 +101,8 @@ On a terminal, or with --decode, keys and values of a registered schema are prin
 	flags.BoolVarP(&f.Follow, "follow", "f", false, "keep waiting for new records")
 	flags.BoolVar(&f.Uncommitted, "uncommitted", false, "include records of open and aborted transactions")
 	flags.Int32VarP(&f.Partition, "partition", "p", -1, "only this partition")
+	flags.StringVar(&f.share, "share", "", "take records as a member of this share group")
+	_ = c.RegisterFlagCompletionFunc("share", r.CompleteWith(groupNames))
 	flags.BoolVarP(&f.keys, "keys", "k", false, "print the key and a tab before the value")
 	flags.String("format", "", "print each record by this format string, as kcat -f does")
 	flags.BoolVar(&f.decode, "decode", false, "print Avro, Protobuf and JSON of a registered schema as JSON (default: on a terminal; =false turns it off)")
@@ -106,13 +122,8 @@ func (f *consumeFlags) unframer(c *cobra.Command, t *term.Terminal, r *remote.Cl
 
 func (f *consumeFlags) consume(ctx context.Context, t *term.Terminal, cl *client.Client, topic string, u *unframer) error {
 	out := bufio.NewWriterSize(t, 64<<10)
-	err := f.Scan(ctx, cl, topic, func(tp client.TopicPartition, r *client.Records) (err error) {
-		if u != nil {
-			if r, err = u.decode(ctx, tp, r); err != nil {
-				return err
-			}
-		}
-		return f.print(out, tp, r)
+	err := f.Scan(ctx, cl, topic, func(tp client.TopicPartition, r *client.Records) error {
+		return f.decodeAndPrint(ctx, out, u, tp, r)
 	}, out.Flush)
 	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 		err = nil
@@ -134,6 +145,15 @@ func (f *consumeFlags) parseFormat(c *cobra.Command) (err error) {
 		return term.Usagef("--format: %w", err)
 	}
 	return nil
+}
+
+func (f *consumeFlags) decodeAndPrint(ctx context.Context, out *bufio.Writer, u *unframer, tp client.TopicPartition, r *client.Records) (err error) {
+	if u != nil {
+		if r, err = u.decode(ctx, tp, r); err != nil {
+			return err
+		}
+	}
+	return f.print(out, tp, r)
 }
 
 func (f *consumeFlags) print(out *bufio.Writer, tp client.TopicPartition, r *client.Records) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -23,10 +24,10 @@ type groupCommands struct {
 	remote *remote.Cluster
 }
 
-// Group returns the commands that manage consumer groups.
+// Group returns the commands that manage consumer groups and share groups.
 func Group(t *term.Terminal) *cobra.Command {
 	k := groupCommands{t, remote.New(t)}
-	return k.remote.Parent("group", "List, describe, seek and delete consumer groups",
+	return k.remote.Parent("group", "List, describe, seek and delete consumer groups and share groups",
 		k.list(), k.describe(), k.seek(), k.delete(), k.offsetDelete())
 }
 
@@ -118,14 +119,11 @@ func printGroup(c *cobra.Command, g logview.Group) error {
 		return nil
 	}
 	fmt.Fprintln(out)
-	rows := [][]string{{"TOPIC", "PARTITION", "COMMITTED", "START", "END", "LAG", "MEMBER", "CLIENT", "HOST"}}
-	for _, p := range g.Partitions {
-		rows = append(rows, []string{
-			p.Topic, fmt.Sprint(p.Partition), offsetText(p.Committed), offsetText(p.Start), offsetText(p.End), offsetText(p.Lag),
-			p.Member, p.ClientID, p.Host,
-		})
+	rows := consumerRows
+	if g.Type == logview.Share {
+		rows = shareRows
 	}
-	if err := term.PrintTable(out, rows); err != nil {
+	if err := term.PrintTable(out, rows(g)); err != nil {
 		return err
 	}
 	for _, p := range g.Partitions {
@@ -134,6 +132,33 @@ func printGroup(c *cobra.Command, g logview.Group) error {
 		}
 	}
 	return nil
+}
+
+func consumerRows(g logview.Group) [][]string {
+	rows := [][]string{{"TOPIC", "PARTITION", "COMMITTED", "START", "END", "LAG", "MEMBER", "CLIENT", "HOST"}}
+	for _, p := range g.Partitions {
+		rows = append(rows, []string{
+			p.Topic, fmt.Sprint(p.Partition), offsetText(p.Committed), offsetText(p.Start), offsetText(p.End), offsetText(p.Lag),
+			p.Member, p.ClientID, p.Host,
+		})
+	}
+	return rows
+}
+
+func shareRows(g logview.Group) [][]string {
+	rows := [][]string{{"TOPIC", "PARTITION", "FIRST-UNFINISHED", "START", "END", "LAG", "MEMBERS"}}
+	for _, p := range g.Partitions {
+		members := 0
+		for _, m := range g.Members {
+			if slices.Contains(m.Assigned[p.Topic], p.Partition) {
+				members++
+			}
+		}
+		rows = append(rows, []string{
+			p.Topic, fmt.Sprint(p.Partition), offsetText(p.Committed), offsetText(p.Start), offsetText(p.End), offsetText(p.Lag), fmt.Sprint(members),
+		})
+	}
+	return rows
 }
 
 // offsetText formats an offset or lag, or "-" for nil.
@@ -178,7 +203,7 @@ func (k groupCommands) offsetDelete() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "offset-delete GROUP --topic TOPIC[:PARTITION,...]",
 		Short: "Delete a group's offsets for the given topics",
-		Long:  "Delete a group's offsets for the given topics. The group must not be subscribed to them.",
+		Long:  "Delete a group's offsets for the given topics. The group must not be subscribed to them.\nA share group must have no members, and forgets whole topics.",
 		Args:  term.ExactArgs("a group name"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(topics) == 0 {
@@ -188,22 +213,12 @@ func (k groupCommands) offsetDelete() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return k.remote.WithAdmin(c, func(ctx context.Context, adm *kadm.Client) error {
-				if err := expandPartitions(ctx, adm, chosen); err != nil {
+			return k.remote.WithConnection(c, func(ctx context.Context, conn *client.Connection) error {
+				if err := deleteOffsets(ctx, conn, args[0], chosen); err != nil {
 					return err
 				}
-				responses, err := adm.DeleteOffsets(ctx, args[0], chosen)
-				if err != nil {
-					return err
-				}
-				var errs []error
-				responses.EachError(func(topic string, partition int32, err error) {
-					errs = append(errs, fmt.Errorf("%s/%d: %w", topic, partition, err))
-				})
-				if len(errs) == 0 {
-					fmt.Fprintf(c.OutOrStdout(), "deleted the offsets of %s for %s\n", args[0], term.Plural(len(chosen.IntoList()), "topic", "topics"))
-				}
-				return errors.Join(errs...)
+				_, err := fmt.Fprintf(c.OutOrStdout(), "deleted the offsets of %s for %s\n", args[0], term.Plural(len(chosen), "topic", "topics"))
+				return err
 			})
 		},
 	}
@@ -211,6 +226,33 @@ func (k groupCommands) offsetDelete() *cobra.Command {
 	c.Flags().StringArrayVarP(&topics, "topic", "t", nil, "a topic, or TOPIC:PARTITION,...; repeatable")
 	_ = c.RegisterFlagCompletionFunc("topic", k.remote.CompleteWith(remote.TopicNames))
 	return c
+}
+
+func deleteOffsets(ctx context.Context, conn *client.Connection, group string, chosen kadm.TopicsSet) error {
+	v, err := logview.Open(ctx, conn.Cluster(), logview.Options{})
+	if err != nil {
+		return err
+	}
+	share, err := v.IsShareGroup(ctx, group)
+	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) { // the members' other topics do not matter
+		return err
+	}
+	for topic, partitions := range chosen {
+		if share && len(partitions) > 0 {
+			return term.Usagef("%s is a share group, whose offsets are deleted by topic: write --topic %s", group, topic)
+		}
+	}
+	if err := expandPartitions(ctx, conn.Admin(), chosen); err != nil {
+		return err
+	}
+	if share {
+		return v.DeleteShareOffsets(ctx, group, sortedKeys(chosen))
+	}
+	responses, err := conn.Admin().DeleteOffsets(ctx, group, chosen)
+	responses.EachError(func(topic string, partition int32, failure error) {
+		err = errors.Join(err, fmt.Errorf("%s/%d: %w", topic, partition, failure))
+	})
+	return err
 }
 
 // parsePartitions parses TOPIC and TOPIC:0,1,2. A bare topic gets an empty set, meaning all.

@@ -41,6 +41,9 @@ WHERE is one of
 
 Without --topic it applies to every topic for which the group has committed offsets.
 
+A share group gets every record from the new offsets on, also those that it has finished. A group
+that does not exist is created as a consumer group.
+
 A pipeline's group has the pipeline's name, and its next run continues at the new offsets. To
 reprocess input, use "millrace pipeline rewind", which sets the state back too. After a seek back,
 state would count rows twice: run then needs --drop-state or --moved-offsets.`,
