@@ -81,3 +81,15 @@ tests:
           - {labels: '{alertname="MillraceTierFaultFillsDisk", instance="down"}', value: 1}
           - {labels: '{alertname="MillraceTierFault", instance="damaged"}', value: 1}
           - {labels: '{alertname="MillraceTierUploadsLag", topic="stuck"}', value: 1}
+  # Share groups: one record is enough, and the alert ends by itself.
+  - interval: 1m
+    input_series:
+      - {series: 'millrace_share_discarded_records_total{instance="earlier"}', values: 0 7+0x29}
+      - {series: 'millrace_share_discarded_records_total{instance="failing"}', values: 0+0x25 1+0x4}
+      - {series: 'millrace_share_lost_records_total{instance="slow"}', values: 0+0x25 1+0x4}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="ShareGroupDiscardsRecords", instance="failing"}', value: 1}
+          - {labels: '{alertname="ShareGroupLosesRecords", instance="slow"}', value: 1}

@@ -29,6 +29,14 @@ groups:
         for: 10m
         annotations:
           summary: "group {{ $labels.consumergroup }} is {{ $value }} records behind in {{ $labels.topic }} and the lag is growing"
+      - alert: ShareGroupDiscardsRecords
+        expr: increase(millrace_share_discarded_records_total[15m]) > 0
+        annotations:
+          summary: "a share group has discarded records at their delivery limit: the log of {{ $labels.instance }} names the group and the offsets"
+      - alert: ShareGroupLosesRecords
+        expr: increase(millrace_share_lost_records_total[15m]) > 0
+        annotations:
+          summary: "records were deleted before a share group had finished them: the log of {{ $labels.instance }} names the topic; check its retention"
       - alert: TransactionStuck
         expr: kafka_topic_partition_current_offset - millrace_partition_last_stable_offset > 0 and changes(millrace_partition_last_stable_offset[15m]) == 0
         for: 5m
