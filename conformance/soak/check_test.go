@@ -33,6 +33,8 @@ const faultsOfAKind = 5
 //	start        a log begins later than anybody asked for
 //	skipped      a group's offset is behind a record that none of its members got
 //	outputs      of an input whose offset was committed there is not exactly each output
+//	revived      a shared record came again after an accept or a reject, and not from a deposed leader
+//	dropped      a share group passed a record without accept, reject, delivery limit or deletion
 //	topic        a topic that was deleted is there, or one that was made is not
 //	leaders      two nodes led a partition in one leader epoch
 //	alarm        a client says that data was lost
@@ -46,6 +48,7 @@ func check(h *history) *verdict {
 		c.losses(l)
 		c.order(l)
 		c.marks(l)
+		c.shares(l)
 		if l.topic.Compacted {
 			c.keys(l)
 		}
@@ -75,6 +78,8 @@ type logFacts struct {
 	polls   []*event
 	deletes []*event
 	leaders []*event
+
+	shares, finishes []*event
 
 	byOffset map[int64]seen      // of all readers
 	at       map[int64]*appended // acknowledged
@@ -143,6 +148,12 @@ func (c *checker) gather() {
 		case e.Committed != nil:
 			g := c.group(e.Committed.Group)
 			g.found[e.Committed.In] = append(g.found[e.Committed.In], e)
+		case e.Share != nil:
+			l := c.log(e.Share.In)
+			l.shares = append(l.shares, e)
+		case e.Finished != nil:
+			l := c.log(e.Finished.In)
+			l.finishes = append(l.finishes, e)
 		case e.Lookup != nil:
 			c.v.counts["lookups of topics"]++
 			if e.Lookup.Should != e.Lookup.Found {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // The checker finds nothing in a history of a node that does what it should, and each
@@ -53,6 +55,78 @@ func TestCheckerAcrossLeaders(t *testing.T) {
 		faults := strings.Join(check(w.h).Faults, "\n")
 		if kind, _, _ := strings.Cut(faults, ":"); kind != c.fault {
 			t.Errorf("%s: found %q, want %q", name, faults, c.fault)
+		}
+	}
+}
+
+// Each history is about one record, at offset 0, and the nodes a and b.
+func TestCheckerOfShares(t *testing.T) {
+	type steps = [][]event
+	gets := func(node string) []event {
+		return []event{{Share: &shared{In: logP, Node: node, Acquired: []span{{0, 1}}}}}
+	}
+	acks := func(node string, how kgo.AckStatus, o outcome) []event {
+		return append(gets(node), event{Share: &shared{In: logP, Node: node, Acks: []ack{{0, how}}, Outcome: o}})
+	}
+	// concurrent lets the events begin with the history.
+	concurrent := func(events []event) []event {
+		for i := range events {
+			events[i].Who = "concurrent"
+		}
+		return events
+	}
+	const gap = 0
+	var (
+		accepted, rejected, released = acks("a", kgo.AckAccept, isCommitted), acks("a", kgo.AckReject, isCommitted), acks("a", kgo.AckRelease, isCommitted)
+
+		oneLeft    = slices.Repeat(released, deliveryLimit-1)
+		unanswered = []event{{Share: &shared{In: logP, Unanswered: true}}}
+		passed     = []event{{Finished: &finished{logP, 1}}}
+		trimmed    = []event{{Delete: &deleted{logP, 1, 1}}}
+	)
+	for fault, histories := range map[string]map[string]steps{
+		"": {
+			"released and accepted":          {released, accepted, passed},
+			"rejected":                       {rejected, passed},
+			"unfinished":                     {released, {{Finished: &finished{logP, 0}}}},
+			"a failed accept takes effect":   {acks("a", kgo.AckAccept, isUnknown), passed},
+			"a failed accept is repeated":    {acks("b", kgo.AckAccept, isUnknown), accepted, passed},
+			"a deposed leader delivers":      {accepted, acks("b", kgo.AckAccept, isUnknown), passed},
+			"an earlier owner's answers lag": {accepted, concurrent(acks("a", kgo.AckRelease, isCommitted))},
+			"the limit":                      {oneLeft, gets("a"), passed},
+			"the last delivery is lost":      {oneLeft, unanswered, passed},
+			"deleted":                        {trimmed, passed},
+		},
+		"revived": {
+			"after an accept":          {accepted, gets("a")},
+			"after a reject":           {rejected, gets("a")},
+			"by the accepting fetch":   {gets("a"), {{Share: &shared{In: logP, Acks: []ack{{0, kgo.AckAccept}}, Outcome: isCommitted, Acquired: []span{{0, 1}}}}}},
+			"accepted on another node": {accepted, acks("b", kgo.AckAccept, isCommitted)},
+			"released on another node": {accepted, acks("b", kgo.AckRelease, isCommitted)},
+			"accepted twice at once":   {accepted, concurrent(acks("b", kgo.AckAccept, isCommitted))},
+		},
+		"dropped": {
+			"never delivered":      {passed},
+			"with a dead consumer": {gets("a"), unanswered, passed},
+			"before the limit":     {oneLeft, passed, unanswered},
+			"by a refused accept":  {acks("a", kgo.AckAccept, isAborted), passed},
+			"as a gap":             {acks("a", gap, isCommitted), passed},
+			"before its accept":    {passed, accepted, passed},
+			"before its deletion":  {{{Delete: &deleted{logP, -1, 0}}}, passed, trimmed},
+		},
+	} {
+		for name, steps := range histories {
+			w := &teller{h: newHistory(1, "always"), seqs: map[string]int{}}
+			w.sends("feed", logP, 0)
+			for _, e := range slices.Concat(steps...) {
+				if e := w.tell(e.Who, e); e.Who == "concurrent" {
+					e.Begin = 0
+				}
+			}
+			faults := strings.Join(check(w.h).Faults, "\n")
+			if kind, _, _ := strings.Cut(faults, ":"); kind != fault {
+				t.Errorf("%s: found %q, want %q", name, faults, fault)
+			}
 		}
 	}
 }

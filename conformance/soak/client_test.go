@@ -21,6 +21,7 @@ type run struct {
 	seed uint64
 	// connect are the options that lead a client to the node or the cluster.
 	connect []kgo.Opt
+	dial    dialer
 	leaders *leaders // nil for a single node
 	tiered  bool     // reads may fail or stall with the store
 	// ctx ends when the clients should, and hurry some time after, when those that
@@ -29,9 +30,12 @@ type run struct {
 	clients    sync.WaitGroup
 	streams    atomic.Uint64 // of the seed
 	failed     func(format string, args ...any)
-	slow       time.Duration // the longest pause between two bursts
-	drained    drained
+	slow       time.Duration       // the longest pause between two bursts
+	drained    sync.Map            // of the names of groups that have read all of their input
+	topicNames map[[16]byte]string // by ID; set before the clients start
 }
+
+type dialer = func(ctx context.Context, network, addr string) (net.Conn, error)
 
 // rng is a source of its own for a client. Clients are started in one order.
 func (r *run) rng() *rand.Rand { return rand.New(rand.NewPCG(r.seed, r.streams.Add(1))) }
@@ -84,6 +88,7 @@ func (r *run) retry(done error, request func() error) error {
 // patient are the options of a client that outlives its node many times.
 func (r *run) patient(opts ...kgo.Opt) []kgo.Opt {
 	return slices.Concat([]kgo.Opt{
+		kgo.Dialer(r.dial),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.AlwaysRetryEOF(),
 		kgo.RequestRetries(1 << 20),

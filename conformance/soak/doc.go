@@ -1,8 +1,8 @@
 // Package soak tries to make a node lose something. Real clients append, plainly,
-// idempotently and in transactions, read, commit offsets, delete records and topics,
-// while the process is killed with SIGKILL and started again; what each of them did
-// and saw is a history, and a checker of its own looks in it for what cannot be, as
-// Jepsen does.
+// idempotently and in transactions, read, commit offsets, share partitions, delete
+// records and topics, while the process is killed with SIGKILL and started again; what
+// each of them did and saw is a history, and a checker of its own looks in it for what
+// cannot be, as Jepsen does.
 //
 // It has nothing but tests: TestSoak is the run, TestChecker shows that the checker
 // finds what it is for. The short form is part of `go test`; the long one:

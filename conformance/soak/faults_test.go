@@ -13,18 +13,27 @@ var (
 	paceFlag   = flag.Duration("soak.pace", 600*time.Millisecond, "the longest pause between two bursts of a cluster's client")
 )
 
-// TestClusterSoak is the short form of TestFaults: two kills and a cut.
+// TestClusterSoak is the short form of TestFaults: two kills, a pause, moves and a cut.
 func TestClusterSoak(t *testing.T) {
 	if testing.Short() {
 		t.Skip("most of a minute")
 	}
 	tr := startTrial(t, cluster.Options{Isolated: true}, "")
 	tr.killAndRestart("the controller", tr.Controller())
-	tr.killAndRestart("a leader", tr.Leader("exact", 0))
+	n, state := tr.Leader("exact", 0), tr.shareState()
+	tr.move(state, n)
+	tr.killAndRestart("a leader and share coordinator", n)
+	tr.move(state, n)
+	tr.awaitAcknowledgement()
+	tr.pauseAndResume("the share coordinator", n)
+	tr.move(sharedPartition, n)
+	tr.awaitAcknowledgement()
+	n = tr.Leader("exact", 0)
+	tr.move(sharedPartition, n)
 	if err := tr.CanCut(); err != nil {
 		t.Run("cut", func(t *testing.T) { t.Skipf("needs namespaces and nft: %v", err) })
 	} else {
-		tr.isolate("a leader", tr.Leader("exact", 0))
+		tr.isolate("a leader", n)
 	}
 	tr.finish()
 }
@@ -66,6 +75,7 @@ func TestFaults(t *testing.T) {
 		{name: "recreated-topic", inject: recreatedTopic},
 		{name: "late-endtxn", inject: lateEndTxn},
 		{name: "coordinator-dies", inject: coordinatorDies},
+		{name: "share", inject: strikeShares},
 		{name: "retire-during-cut", inject: retireDuringCut},
 		{name: "grow-and-shrink", inject: growAndShrink},
 		{name: "upgrade", inject: rollingUpgrade},

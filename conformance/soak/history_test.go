@@ -55,6 +55,8 @@ type event struct {
 	Delete    *deleted   `json:",omitempty"`
 	Commit    *committed `json:",omitempty"`
 	Committed *committed `json:",omitempty"`
+	Share     *shared    `json:",omitempty"`
+	Finished  *finished  `json:",omitempty"`
 	Lookup    *lookup    `json:",omitempty"`
 	Alarm     string     `json:",omitempty"` // a client's own verdict that data was lost
 	Killed    bool       `json:",omitempty"`
@@ -154,6 +156,31 @@ type committed struct {
 	Offset int64
 	OK     bool // acknowledged; of one that was found always
 	Final  bool // found when nobody committed any more
+}
+
+// shared is one partition's part of a ShareFetch or a ShareAcknowledge.
+type shared struct {
+	In       partition
+	Node     string  // its address
+	Acks     []ack   `json:",omitempty"`
+	Outcome  outcome // of Acks; aborted if the node has refused them
+	Acquired []span  `json:",omitempty"`
+	// Unanswered marks a fetch that may have acquired any record.
+	Unanswered bool `json:",omitempty"`
+}
+
+type ack struct {
+	Offset int64
+	Type   kgo.AckStatus
+}
+
+// acknowledged reports whether s, which may be nil, has acknowledgements that succeeded.
+func (s *shared) acknowledged() bool { return s != nil && len(s.Acks) > 0 && s.Outcome == isCommitted }
+
+// finished is the coordinator's report that the share group is done with all offsets below Before.
+type finished struct {
+	In     partition
+	Before int64
 }
 
 // lookup is whether a topic was there: one that had been made, or deleted.

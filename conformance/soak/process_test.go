@@ -49,6 +49,7 @@ func newNode(t *testing.T, program, sync string) *node {
 func (n *node) start() error {
 	said, write := io.Pipe()
 	n.cmd = exec.Command(n.program, "server", "--verbose", "--data", n.dir, "--admin-listen", "none", "--listen", n.addr, "--sync", n.sync)
+	n.cmd.Args = append(n.cmd.Args, shareFlags...)
 	n.cmd.Stdout, n.cmd.Stderr = write, write
 	if err := n.cmd.Start(); err != nil {
 		return err
@@ -80,6 +81,7 @@ func (n *node) start() error {
 // begin runs the program without waiting for anything, for a life that is to be short.
 func (n *node) begin() error {
 	n.cmd = exec.Command(n.program, "server", "--data", n.dir, "--admin-listen", "none", "--listen", n.addr, "--sync", n.sync)
+	n.cmd.Args = append(n.cmd.Args, shareFlags...)
 	n.cmd.Stdout, n.cmd.Stderr = n.said, n.said
 	if err := n.cmd.Start(); err != nil {
 		return err

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -98,7 +97,7 @@ func soak(t *testing.T, n *node, h *history) {
 	if err := n.start(); err != nil {
 		t.Fatal(err)
 	}
-	r := &run{h: h, seed: h.Seed, connect: []kgo.Opt{kgo.SeedBrokers(n.addr), kgo.Dialer(dial)}, failed: t.Errorf, slow: pace(*forFlag)}
+	r := &run{h: h, seed: h.Seed, connect: []kgo.Opt{kgo.SeedBrokers(n.addr)}, dial: dial, failed: t.Errorf, slow: pace(*forFlag)}
 	hurry, cut := context.WithCancel(context.Background())
 	defer cut()
 	ctx, over := context.WithCancel(hurry)
@@ -107,6 +106,7 @@ func soak(t *testing.T, n *node, h *history) {
 	boss := &actor{run: r, name: "boss", rng: r.rng(), seqs: map[partition]int{}}
 	cl := boss.client()
 	defer cl.Close()
+	boss.configureShareGroup(t, cl)
 	boss.makeTopics(t, kadm.NewClient(cl))
 	r.startAll()
 	alive := r.killFor(t, n, boss.rng, *forFlag)
@@ -119,6 +119,7 @@ func soak(t *testing.T, n *node, h *history) {
 	for group := range transformed {
 		boss.drain(t, cl, group)
 	}
+	boss.drainShares(t, cl)
 	r.clients.Wait()
 	ended := h.now()
 	if hurry.Err() == nil {
@@ -164,6 +165,7 @@ var (
 )
 
 func (a *actor) makeTopics(t *testing.T, adm *kadm.Client) {
+	a.topicNames = map[[16]byte]string{}
 	for name, is := range topics {
 		configs := map[string]*string{}
 		for _, kv := range strings.Fields(is.configs) {
@@ -174,9 +176,11 @@ func (a *actor) makeTopics(t *testing.T, adm *kadm.Client) {
 			// Each segment costs every replica several syncs, and all share the machine's disk.
 			configs["segment.bytes"] = new("32768")
 		}
-		if _, err := adm.CreateTopic(a.ctx, is.Partitions, -1, configs, name); err != nil {
+		created, err := adm.CreateTopic(a.ctx, is.Partitions, -1, configs, name)
+		if err != nil {
 			t.Fatalf("create %s: %v", name, err)
 		}
+		a.topicNames[created.ID] = name
 		a.h.addTopic(name, is.topic)
 	}
 }
@@ -229,6 +233,10 @@ func (r *run) startAll() {
 	r.start("trimmer", trimmer(all("plain", "exact", "txn")))
 	r.start("churner-a", churner("churn-a", 2))
 	r.start("churner-b", churner("churn-b", 5))
+	for i := range shareMembers {
+		r.start(fmt.Sprint("sharer-", i), sharer)
+	}
+	r.start("share-watcher", shareWatcher)
 }
 
 // life draws how long the node lives: some lives end while it takes over, some last
@@ -294,21 +302,17 @@ func (r *run) kill(t *testing.T, n *node) bool {
 	return true
 }
 
-// drained are the groups that have read all of their input.
-type drained struct{ of [2]atomic.Bool }
-
 // done reports whether a group's member can end: the run is over, and there is no input.
 func (a *actor) done(group string) bool {
-	return a.hurry.Err() != nil || a.over() && a.drained.of[a.drained.index(group)].Load()
+	_, drained := a.drained.Load(group)
+	return a.hurry.Err() != nil || a.over() && drained
 }
-
-func (d *drained) index(group string) int { return strings.Count(group, "modern") }
 
 // drain waits until a group has read all of its input.
 func (a *actor) drain(t *testing.T, cl *kgo.Client, group string) {
 	adm := kadm.NewClient(cl)
 	topic := transformed[group]
-	defer a.drained.of[a.drained.index(group)].Store(true)
+	defer a.drained.Store(group, true)
 	for a.hurry.Err() == nil {
 		ends, err1 := adm.ListEndOffsets(a.hurry, topic)
 		offsets, err2 := adm.FetchOffsetsForTopics(a.hurry, group, topic)

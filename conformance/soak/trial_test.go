@@ -41,15 +41,15 @@ type trial struct {
 // startTrial returns once all clients are at work. An empty sync policy means that of -soak.sync.
 func startTrial(t *testing.T, o cluster.Options, policy string) *trial {
 	seed, policy := testseed.Get(t), cmp.Or(policy, *syncFlag)
-	o.Program, o.Flags = cmp.Or(o.Program, *programFlag), slices.Concat([]string{"--sync", policy}, nodeFlags, o.Flags)
+	o.Program, o.Flags = cmp.Or(o.Program, *programFlag), slices.Concat([]string{"--sync", policy}, nodeFlags, shareFlags, o.Flags)
 	c := cluster.Start(t, o)
 	h := newHistory(seed, policy)
 	t.Logf("-soak.sync=%s; the history begins at %s", policy, h.began.UTC().Format("15:04:05.000"))
-	r := &run{h: h, seed: seed, slow: *paceFlag, tiered: slices.Contains(o.Flags, "--tier"), leaders: &leaders{cluster: c, h: h}}
+	r := &run{h: h, seed: seed, dial: c.Dial, slow: *paceFlag, tiered: slices.Contains(o.Flags, "--tier"), leaders: &leaders{cluster: c, h: h}}
 	// With franz-go's defaults, a client waits 20 s for a machine that has gone silent, and retries
 	// AddPartitionsToTxn there until it refreshes its metadata, every 5 minutes.
 	r.connect = []kgo.Opt{
-		kgo.SeedBrokers(c.Brokers()...), kgo.Dialer(c.Dial), kgo.MetadataMinAge(250 * time.Millisecond), kgo.MetadataMaxAge(3 * time.Second),
+		kgo.SeedBrokers(c.Brokers()...), kgo.MetadataMinAge(250 * time.Millisecond), kgo.MetadataMaxAge(3 * time.Second),
 		kgo.ProduceRequestTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.RebalanceTimeout(10 * time.Second),
 	}
 	r.failed = func(format string, args ...any) {
@@ -67,6 +67,7 @@ func startTrial(t *testing.T, o cluster.Options, policy string) *trial {
 	tr.stopWatch = func() { cancel(); watcher.Wait() }
 	t.Cleanup(tr.close)
 
+	tr.configureShareGroup(t, c.Client())
 	tr.makeTopics(t, kadm.NewClient(c.Client()))
 	r.startAll()
 	tr.awaitRecovery()
@@ -91,7 +92,7 @@ func (tr *trial) events() []event {
 // awaitProgress waits until every kind of client has begun and completed something since the call.
 func (tr *trial) awaitProgress() {
 	tr.t.Helper()
-	tr.awaitWrites("txn-a", "txn-b", "txn-old", "transformer-classic", "transformer-modern", "member-classic", "member-modern")
+	tr.awaitWrites("txn-a", "txn-b", "txn-old", "transformer-classic", "transformer-modern", "member-classic", "member-modern", "sharer")
 }
 
 // awaitWrites is awaitProgress for plain and idempotent writes, and for commits of only the named clients.
@@ -111,8 +112,8 @@ func (tr *trial) awaitWrites(committers ...string) {
 			case e.Begin < since:
 			case e.Append != nil && e.Append.Offset >= 0:
 				delete(waiting, "write to "+e.Append.In.String())
-			case e.Txn != nil && e.Txn.Outcome == isCommitted, e.Commit != nil && e.Commit.OK:
-				delete(waiting, "commit by "+strings.TrimRight(e.Who, "-01"))
+			case e.Txn != nil && e.Txn.Outcome == isCommitted, e.Commit != nil && e.Commit.OK, e.Share.acknowledged():
+				delete(waiting, "commit by "+strings.TrimRight(e.Who, "-0123456789"))
 			}
 		}
 		if len(waiting) > 0 {
@@ -167,6 +168,7 @@ func (tr *trial) finish() {
 	for group := range transformed {
 		tr.drain(t, cl, group)
 	}
+	tr.drainShares(t, cl)
 	tr.clients.Wait()
 	ended := tr.h.now()
 	tr.lastLook(t, cl)
@@ -175,12 +177,7 @@ func (tr *trial) finish() {
 		t.Errorf("the clients and the final reading took over %v", waitTimeout)
 	}
 	tr.stopWatch()
-	v := check(tr.h)
-	t.Logf("%d records acknowledged, %d read, %d transactions committed, %d leader changes",
-		v.counts["records acknowledged"], v.counts["records read"], v.counts["transactions committed"], v.counts["leader changes"])
-	for _, fault := range v.Faults {
-		t.Error(fault)
-	}
+	judge(t, tr.h)
 	tr.StopAndCompare()
 }
 
