@@ -166,7 +166,11 @@ func followsRemedies(db *database) {
 	db.stop(follow(flags...))
 	db.must(swap)
 	db.stop(follow())
-	db.check(db.command("pipeline rewind", pipeline, "--to", "earliest", "--yes", data).Wait())
+	rewind := db.command("pipeline rewind", pipeline, "--to", "earliest", "--yes", data)
+	db.check(rewind.Wait())
+	if preview := rewind.Output(); !strings.Contains(preview, "with their present values") {
+		db.Errorf("the preview promises old values, which no snapshot has:\n%s", preview)
+	}
 	db.stop(follow())
 
 	db.must("UPDATE t SET n = 7; DELETE FROM t WHERE id = -3; ALTER TABLE t ADD note int DEFAULT 5; ALTER TABLE copy ADD note int")

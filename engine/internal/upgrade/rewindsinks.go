@@ -79,11 +79,15 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 		return "the rows that change after that time are written again to " + targetText(n) + "; rows that the pipeline no longer produces stay there"
 	}
 	effect = "all rows in " + targetText(n) + " go back to their values of that time, and then forward again"
+	asOf := "as of that time"
+	if r.onlyFromSnapshots(c.table) {
+		effect, asOf = "all rows in "+targetText(n)+" are written again with their present values", "as it is now"
+	}
 	const staying = "; keys that are new since stay, even if the pipeline no longer produces them"
 	mark := func() { delete(r.last.Fingerprints.Targets, r.last.TargetID(n)) } // the workers take it for new
 	switch {
 	case c.isNew:
-		effect = targetText(n) + " gets the table as of that time, and then its changes"
+		effect = targetText(n) + " gets the table " + asOf + ", and then its changes"
 	case r.plan.ListsOwnKeys(n):
 		mark = func() { r.last.BeginRefresh(n, true) }
 		effect += "; every other key is deleted until it appears again, also one that something else has written"
@@ -97,6 +101,13 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 	}
 	r.refreshes = append(r.refreshes, mark)
 	return effect
+}
+
+// onlyFromSnapshots reports whether all input of a node comes from tables that can only be read as they are now.
+func (r *rewind) onlyFromSnapshots(n *dsl.Node) bool {
+	return !slices.ContainsFunc(plan.UpstreamOf(r.plan.Graph, []*dsl.Node{n}), func(from *dsl.Node) bool {
+		return from.Kind == dsl.Source && !from.Source.ReplaysAhead
+	})
 }
 
 // canEmptyTarget reports whether the workers can delete all keys from the target of a table that does not keep its
