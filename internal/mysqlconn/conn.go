@@ -85,8 +85,8 @@ func (c *Conn) setVersion(text string) error {
 	var major, minor, patch int
 	_, _ = fmt.Sscanf(text, "%d.%d.%d", &major, &minor, &patch) // what is missing counts as 0
 	c.MariaDB, c.Version = strings.Contains(text, "MariaDB"), major*10000+minor*100+patch
-	if c.Version < 80000 || c.MariaDB && c.Version < 100500 {
-		return &connectors.SetupError{Problem: "the server has the version " + text, Fix: "upgrade it to at least MySQL 8.0 or MariaDB 10.5"}
+	if c.Version < 80017 || c.MariaDB && c.Version < 100500 {
+		return &connectors.SetupError{Problem: "the server has the version " + text, Fix: "upgrade it to at least MySQL 8.0.17 or MariaDB 10.5"}
 	}
 	return nil
 }

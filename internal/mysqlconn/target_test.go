@@ -37,7 +37,7 @@ func TestTargets(t *testing.T) {
 }
 
 func TestOldServersAreRefused(t *testing.T) {
-	for version, ok := range map[string]bool{"5.7.44-log": false, "8.0.36": true, "10.4.3-MariaDB": false, "10.5.2-MariaDB-log": true, "": false} {
+	for version, ok := range map[string]bool{"5.7.44-log": false, "8.0.16": false, "8.0.36": true, "10.4.3-MariaDB": false, "10.5.2-MariaDB-log": true, "": false} {
 		if err := new(Conn).setVersion(version); (err == nil) != ok {
 			t.Errorf("%s: %v", version, err)
 		}
