@@ -32,9 +32,9 @@ var titles = map[string]string{
 	millrace: "Millrace",
 	inMemory: "Millrace in memory",
 	flink:    "Flink SQL 2.2",
-	streams:  "Kafka Streams 4.1",
+	streams:  "Kafka Streams 4.4",
 	duckdb:   "DuckDB 2.0",
-	kafka:    "Apache Kafka 4.1",
+	kafka:    "Apache Kafka 4.4",
 
 	otherRevision: "the other revision",
 	oneProcessor:  "one processor",

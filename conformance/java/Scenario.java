@@ -260,8 +260,9 @@ public final class Scenario {
             p.abortTransaction();
             p.beginTransaction();
             p.send(new ProducerRecord<>(TOPIC, 1, "tx", "committed")).get();
-            p.sendOffsetsToTransaction(Map.of(new TopicPartition(TOPIC, 2), new OffsetAndMetadata(5, "in a transaction")),
-                new ConsumerGroupMetadata("java-tx-group"));
+            try (KafkaConsumer<String, String> c = consumer("group.id", "java-tx-group", "enable.auto.commit", "false")) {
+                p.sendOffsetsToTransaction(Map.of(new TopicPartition(TOPIC, 2), new OffsetAndMetadata(5, "in a transaction")), c.groupMetadata());
+            }
             p.commitTransaction();
             p.beginTransaction();
             p.send(new ProducerRecord<>(TOPIC, 1, "tx", "open")).get();

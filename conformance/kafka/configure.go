@@ -50,6 +50,11 @@ func (c *Cluster) configure(o Options, controllers []string) {
 			"transaction.state.log.min.isr":            fmt.Sprint(inSync),
 			"transaction.state.log.num.partitions":     "4",
 			"group.initial.rebalance.delay.ms":         "0",
+
+			"share.coordinator.state.topic.replication.factor": fmt.Sprint(copies),
+			"share.coordinator.state.topic.min.isr":            fmt.Sprint(inSync),
+			"share.coordinator.state.topic.num.partitions":     "1",
+
 			// A killed broker is noticed soon, so that the tests are short.
 			"broker.heartbeat.interval.ms": "500",
 			"broker.session.timeout.ms":    "4000",
@@ -88,9 +93,7 @@ func (c *Cluster) format(i int, features []string) {
 		}
 		return
 	}
-	checkpoint, err := os.ReadFile(filepath.Join(first.Disk(), "data", "bootstrap.checkpoint"))
-	c.must(err)
-	c.write(b, "data/bootstrap.checkpoint", string(checkpoint))
+	c.must(os.CopyFS(filepath.Join(b.Disk(), "data"), os.DirFS(filepath.Join(first.Disk(), "data"))))
 	// A directory is known by 16 bytes. Kafka keeps the first hundred numbers to itself.
 	directory := base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, "directory%07d", i+1))
 	c.write(b, "data/meta.properties", fmt.Sprintf("version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n", clusterID, i+1, directory))
