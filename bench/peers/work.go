@@ -94,7 +94,7 @@ func allWorks() (works []work) {
 	for _, n := range []int{1, 100} { // last, when the other works have warmed Apache Kafka up
 		works = append(works, work{part: logPart, name: fmt.Sprint("log", n), sides: []string{millrace, kafka}, event: bids, measure: measureLog(n)})
 	}
-	return works
+	return append(works, work{part: logPart, name: "share", sides: []string{millrace, kafka}, event: bids, measure: measureShare})
 }
 
 func workNames() (names []string) {
