@@ -31,16 +31,13 @@ func TestMain(m *testing.M) {
 	os.Exit(status)
 }
 
-// atLeast is how many sequences every run asks.
-const atLeast = 16
-
 // Sequences of requests against two empty brokers. A run without flags asks the same
 // ones each time: kfake is not ours, and where a new sequence finds it to differ from
 // Kafka, what is missing is a line in its file of deviations. To look for more:
 //
 //	go test ./differential -seed=$RANDOM -differential.for=10m -timeout 20m
 func TestSameAnswersAsKfake(t *testing.T) {
-	compare(t, "kfake", func(t *testing.T) string {
+	logRequests.compare(t, "kfake", func(t *testing.T) string {
 		fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.DefaultNumPartitions(1))
 		if err != nil {
 			t.Fatal(err)
@@ -58,22 +55,26 @@ func TestSameAnswersAsKafka(t *testing.T) {
 		"log.initial.task.delay.ms":       never,
 		"log.retention.check.interval.ms": never,
 		"log.roll.ms":                     never,
+		// A member gets its partitions at once.
+		"group.share.assignment.interval.ms": "0",
 	}})
-	compare(t, "kafka", func(*testing.T) string { return k.Plain[0] })
+	address := func(*testing.T) string { return k.Plain[0] }
+	t.Run("log", func(t *testing.T) { logRequests.compare(t, "kafka", address) })
+	t.Run("share", func(t *testing.T) { shareRequests.compare(t, "kafka", address) })
 }
 
 // compare runs sequences against nodes and against a peer, at the address that the peer's function returns.
-func compare(t *testing.T, peer string, address func(*testing.T) string) {
+func (m mix) compare(t *testing.T, peer string, address func(*testing.T) string) {
 	known := readDeviations(t, "deviations-"+peer+".txt")
 	asked := map[string]int{}
 	start := time.Now()
 	var seed uint64
 	run := func() {
-		if !t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) { sequence(t, seed, peer, address(t), known, asked) }) {
+		if !t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) { m.sequence(t, seed, peer, address(t), known, asked) }) {
 			t.Fatalf("repeat with -seed=%d", seed)
 		}
 	}
-	for seed = range testseed.Range(atLeast) {
+	for seed = range testseed.Range(m.sequences) {
 		run()
 	}
 	for seed++; time.Since(start) < *forFlag; seed++ {
@@ -84,14 +85,23 @@ func compare(t *testing.T, peer string, address func(*testing.T) string) {
 }
 
 // sequence asks both brokers the same until an answer differs.
-func sequence(t *testing.T, seed uint64, peer, addr string, known *deviations, asked map[string]int) {
+func (m mix) sequence(t *testing.T, seed uint64, peer, addr string, known *deviations, asked map[string]int) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	d := drawer{rand.New(rand.NewPCG(seed, 0)), names{fmt.Sprintf("s%d-", seed)}}
+	d := drawer{rand.New(rand.NewPCG(seed, 0)), names{fmt.Sprintf("%s%d-", m.prefix, seed)}}
 	theirs, ours := newSide(ctx, t, peer, addr, d.names), newSide(ctx, t, "millrace", startNode(t), d.names)
+	if m.prepare != nil {
+		m.prepare(theirs, ctx, seed)
+		m.prepare(ours, ctx, seed)
+	}
 	var steps []string
+	defer func() {
+		if t.Failed() {
+			t.Logf("after\n%s", strings.Join(steps, "\n"))
+		}
+	}()
 	for step := range *lengthOf {
-		op := draw(d)
+		op := m.draw(d)
 		kind, _, _ := strings.Cut(op.name, " ")
 		asked[kind]++
 		want, got := op.run(ctx, theirs), op.run(ctx, ours)
@@ -104,7 +114,7 @@ func sequence(t *testing.T, seed uint64, peer, addr string, known *deviations, a
 		if *allFlag {
 			t.Errorf("step %d, %s | %s | %s", step, op.name, want, got)
 		} else {
-			t.Fatalf("step %d, %s:\n%-8s %s\nmillrace %s\nafter\n%s", step, op.name, peer, want, got, strings.Join(steps, "\n"))
+			t.Fatalf("step %d, %s:\n%-8s %s\nmillrace %s", step, op.name, peer, want, got)
 		}
 	}
 }

@@ -43,24 +43,36 @@ func (d drawer) isolation() int8  { return int8(d.IntN(2)) }
 func (d drawer) producer() string { return fmt.Sprintf("p%d", d.IntN(2)) }
 func (d drawer) recordCount() int { return d.IntN(3) + 1 }
 
-// draw picks a request; those that change data come up more often.
-func draw(d drawer) op {
-	kinds := []struct {
-		weight int
-		draw   func(drawer) op
-	}{
-		{6, createTopic}, {1, deleteTopic}, {2, createPartitions}, {3, deleteRecords}, {3, alterTopic}, {3, describeTopic},
-		{10, produce}, {10, produceIdempotent}, {12, produceInTransaction}, {8, endTransaction}, {3, initProducer}, {3, initTransaction},
-		{5, commitInTransaction}, {12, fetch}, {8, listOffsets}, {3, offsetForEpoch},
-		{6, commit}, {6, fetchOffsets}, {6, join}, {6, syncGroup}, {6, heartbeat}, {3, leave}, {2, deleteGroup}, {2, deleteOffsets},
-		{3, describeGroup}, {2, listGroups}, {2, describeTransaction}, {2, describeProducers},
-	}
+// mix is what a family of sequences draws from.
+type mix struct {
+	prefix    string                                          // of its names
+	sequences int                                             // in a run without flags
+	prepare   func(s *side, ctx context.Context, seed uint64) // may be nil
+	kinds     []kind
+}
+
+type kind struct {
+	weight int
+	draw   func(drawer) op
+}
+
+// logRequests are those of topics, transactions and consumer groups. Those that change data come up more often.
+var logRequests = mix{prefix: "s", sequences: 16, kinds: []kind{
+	{6, createTopic}, {1, deleteTopic}, {2, createPartitions}, {3, deleteRecords}, {3, alterTopic}, {3, describeTopic},
+	{10, produce}, {10, produceIdempotent}, {12, produceInTransaction}, {8, endTransaction}, {3, initProducer}, {3, initTransaction},
+	{5, commitInTransaction}, {12, fetch}, {8, listOffsets}, {3, offsetForEpoch},
+	{6, commit}, {6, fetchOffsets}, {6, join}, {6, syncGroup}, {6, heartbeat}, {3, leave}, {2, deleteGroup}, {2, deleteOffsets},
+	{3, describeGroup}, {2, listGroups}, {2, describeTransaction}, {2, describeProducers},
+}}
+
+// draw picks a request.
+func (m mix) draw(d drawer) op {
 	total := 0
-	for _, k := range kinds {
+	for _, k := range m.kinds {
 		total += k.weight
 	}
 	n := d.IntN(total)
-	for _, k := range kinds {
+	for _, k := range m.kinds {
 		if n -= k.weight; n < 0 {
 			return k.draw(d)
 		}

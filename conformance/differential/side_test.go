@@ -3,6 +3,7 @@ package differential
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -22,8 +23,9 @@ const newest = 4
 // side is one of the brokers, and what the sequence has to remember of its answers.
 type side struct {
 	name    string
+	addr    string
 	t       *testing.T
-	clients []*kgo.Client // by generation
+	clients []*kgo.Client // by generation, then those of share consumers
 	broker  int32
 	names   names
 
@@ -33,6 +35,7 @@ type side struct {
 	pids      map[int64]int      // producer ids in the order in which they appeared
 	written   map[string]bool    // partitions to which an epoch of a producer has written
 	open      map[string]bool    // transactions with something in them
+	queue
 }
 
 type producer struct {
@@ -48,15 +51,10 @@ type member struct {
 
 func newSide(ctx context.Context, t *testing.T, name, addr string, names names) *side {
 	t.Helper()
-	s := &side{name: name, t: t, names: names, topics: map[string][16]byte{}, producers: map[string]*producer{}, members: map[string]*member{}, pids: map[int64]int{},
+	s := &side{name: name, addr: addr, t: t, names: names, topics: map[string][16]byte{}, producers: map[string]*producer{}, members: map[string]*member{}, pids: map[int64]int{},
 		written: map[string]bool{}, open: map[string]bool{}}
 	for _, g := range generations {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.MaxVersions(g), kgo.RequestRetries(0), kgo.ClientID("differential"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(cl.Close)
-		s.clients = append(s.clients, cl)
+		s.connect(g)
 	}
 	meta, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, s.clients[newest])
 	if err != nil {
@@ -69,6 +67,18 @@ func newSide(ctx context.Context, t *testing.T, name, addr string, names names) 
 		s.keep(ctx, g)
 	}
 	return s
+}
+
+// connect adds a client and returns its index. It keeps idle connections, since a share session ends with its own.
+func (s *side) connect(versions *kversion.Versions) int {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(s.addr), kgo.MaxVersions(versions), kgo.RequestRetries(0), kgo.ClientID("differential"),
+		kgo.ConnIdleTimeout(10*time.Minute))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(cl.Close)
+	s.clients = append(s.clients, cl)
+	return len(s.clients) - 1
 }
 
 // coordinators waits until the broker answers for the sequence's groups and transactions. Kafka makes the
@@ -107,6 +117,24 @@ func ask[R kmsg.Response](ctx context.Context, s *side, generation int, req kmsg
 		return resp, err
 	}
 	return r.(R), nil
+}
+
+// mustAsk is like ask, but ends the test unless the broker answers.
+func mustAsk[R kmsg.Response](ctx context.Context, s *side, client int, req kmsg.Request) R {
+	s.t.Helper()
+	resp, err := ask[R](ctx, s, client, req)
+	if err != nil {
+		s.t.Fatalf("%s: %s: %v", s.name, kmsg.NameForKey(req.Key()), err)
+	}
+	return resp
+}
+
+// must ends the test unless an answer is a success.
+func (s *side) must(answer string) {
+	s.t.Helper()
+	if !strings.HasPrefix(answer, "ok") {
+		s.t.Fatalf("%s: %s", s.name, answer)
+	}
 }
 
 // code is an error code's name.

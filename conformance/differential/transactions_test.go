@@ -91,25 +91,31 @@ func endTransaction(d drawer) op {
 		if p.id < 0 || p.epoch+shift < 0 || !s.open[txn] {
 			return "no transaction"
 		}
-		got := s.patiently(func() string {
-			req := kmsg.NewPtrEndTxnRequest()
-			req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = txn, p.id, p.epoch+shift, commit
-			resp, err := ask[*kmsg.EndTxnResponse](ctx, s, newest, req)
-			if err != nil {
-				return err.Error()
-			}
-			if resp.ErrorCode == 0 {
-				*p = producer{resp.ProducerID, resp.ProducerEpoch}
-			}
-			return fmt.Sprint(code(resp.ErrorCode))
-		})
-		if got != "ok" {
-			return got
-		}
-		s.resolve(ctx, txn)
-		delete(s.open, txn)
-		return "ok " + s.pid(p.id)
+		return s.end(ctx, txn, shift, commit)
 	}}
+}
+
+// end ends a transaction, and waits for its markers.
+func (s *side) end(ctx context.Context, txn string, shift int16, commit bool) string {
+	p := s.producer(txn)
+	got := s.patiently(func() string {
+		req := kmsg.NewPtrEndTxnRequest()
+		req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = txn, p.id, p.epoch+shift, commit
+		resp, err := ask[*kmsg.EndTxnResponse](ctx, s, newest, req)
+		if err != nil {
+			return err.Error()
+		}
+		if resp.ErrorCode == 0 {
+			*p = producer{resp.ProducerID, resp.ProducerEpoch}
+		}
+		return fmt.Sprint(code(resp.ErrorCode))
+	})
+	if got != "ok" {
+		return got
+	}
+	s.resolve(ctx, txn)
+	delete(s.open, txn)
+	return "ok " + s.pid(p.id)
 }
 
 // resolve waits until the end of a transaction has reached all of its partitions, which
