@@ -17,20 +17,21 @@ import (
 	"github.com/millrace/millrace/conformance/install"
 )
 
-// The classes behind kafka-reassign-partitions.sh, kafka-leader-election.sh and kafka-metadata-quorum.sh.
+// The classes behind kafka-reassign-partitions.sh, kafka-leader-election.sh, kafka-metadata-quorum.sh,
+// kafka-groups.sh, kafka-share-groups.sh and kafka-console-share-consumer.sh.
 const (
-	reassignTool = "reassign.ReassignPartitionsCommand"
-	electionTool = "LeaderElectionCommand"
-	quorumTool   = "MetadataQuorumCommand"
+	reassignTool      = "reassign.ReassignPartitionsCommand"
+	electionTool      = "LeaderElectionCommand"
+	quorumTool        = "MetadataQuorumCommand"
+	groupsTool        = "GroupsCommand"
+	shareTool         = "consumer.group.ShareGroupCommand"
+	shareConsumerTool = "consumer.ConsoleShareConsumer"
 )
 
 // Apache Kafka's own tools move a partition, cancel a move and elect leaders.
 func TestKafkaToolsOnCluster(t *testing.T) {
 	c := startCluster(t, cluster.Options{})
-	install.Need(t, "java")
-	install.Need(t, "mvn")
-	k := &kafkaTools{t, c, install.Once(t, "kafkatools", []string{"kafkatools/pom.xml"},
-		[]string{"mvn", "--batch-mode", "--quiet", "dependency:copy-dependencies", "-DoutputDirectory=jars"})}
+	k := installTools(t, c)
 	cl := c.Client(kgo.DefaultProduceTopic("moved"))
 	if _, err := kadm.NewClient(cl).CreateTopic(t.Context(), 1, 1, map[string]*string{"min.insync.replicas": new("1")}, "moved"); err != nil {
 		t.Fatal(err)
@@ -93,20 +94,58 @@ func TestKafkaToolsOnCluster(t *testing.T) {
 	c.StopAndCompare()
 }
 
+// Apache Kafka's own tools consume in a share group, and describe, reset and delete it.
+func TestKafkaShareToolsOnCluster(t *testing.T) {
+	c := startCluster(t, cluster.Options{})
+	k, q := installTools(t, c), newQueue(t, endpoint{broker: c.Brokers()[0], nodes: 3}, "jobs")
+	q.create()
+	q.enqueue(10)
+	q.configure("workers", "read_committed")
+	group := func(want string, args ...string) {
+		t.Helper()
+		k.run(want, shareTool, append(args, "--group", "workers")...)
+	}
+	k.run("total of 10 messages", shareConsumerTool, "--group", "workers", "--topic", "jobs", "--max-messages", "10")
+	k.run("workers Share share", groupsTool, "--list")
+	k.run("workers Empty", shareTool, "--list", "--state")
+	q.enqueue(4)
+	group("workers jobs 0 5 2 workers jobs 1 5 2", "--describe")
+	group("workers jobs 1 0", "--reset-offsets", "--topic", "jobs", "--to-earliest", "--execute")
+	group("workers jobs 0 0 7 workers jobs 1 0 7", "--describe")
+
+	member := q.connect(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
+	ctx, cancel := context.WithTimeout(t.Context(), programTime)
+	defer cancel()
+	values(t, ctx, member, len(q.records))
+	group("jobs:0,1", "--describe", "--members")
+	group("Stable 1", "--describe", "--state")
+	member.Close()
+
+	group("jobs Successful", "--delete-offsets", "--topic", "jobs")
+	group("was successful", "--delete")
+}
+
 type kafkaTools struct {
 	t   *testing.T
 	c   *cluster.Cluster
 	dir string
 }
 
-// run runs a tool, which must succeed and print the wanted text.
+func installTools(t *testing.T, c *cluster.Cluster) *kafkaTools {
+	install.Need(t, "java")
+	install.Need(t, "mvn")
+	return &kafkaTools{t, c, install.Once(t, "kafkatools", []string{"kafkatools/pom.xml"},
+		[]string{"mvn", "--batch-mode", "--quiet", "dependency:copy-dependencies", "-DoutputDirectory=jars"})}
+}
+
+// run runs a tool, which must succeed and print the wanted text, in which a space stands for any white space.
 func (k *kafkaTools) run(want, class string, args ...string) {
 	k.t.Helper()
 	ctx, cancel := context.WithTimeout(k.t.Context(), programTime)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, "java", append([]string{"-XX:TieredStopAtLevel=1", "-cp", filepath.Join(k.dir, "jars", "*"),
 		"org.apache.kafka.tools." + class, "--bootstrap-server", strings.Join(k.c.Brokers(), ",")}, args...)...).CombinedOutput()
-	if err != nil || !strings.Contains(string(out), want) {
+	if err != nil || !strings.Contains(strings.Join(strings.Fields(string(out)), " "), want) {
 		k.t.Fatalf("%s %s: %v, want %q in:\n%s", class, strings.Join(args, " "), err, want, tail(strings.SplitAfter(string(out), "\n")))
 	}
 }

@@ -69,7 +69,11 @@ func TestLibrdkafkaStartsDuringAnOutage(t *testing.T) {
 }
 
 func installLibrdkafka(t *testing.T) (dir string) {
-	return install.Once(t, "librdkafka", []string{"librdkafka/requirements.txt", "librdkafka/scenario.py", "librdkafka/outage.py", "librdkafka/read.py"},
+	programs, err := filepath.Glob("librdkafka/*.py")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return install.Once(t, "librdkafka", append(programs, "librdkafka/requirements.txt"),
 		[]string{install.Need(t, "python3"), "-m", "venv", "venv"},
 		[]string{filepath.Join("venv", "bin", "pip"), "install", "--quiet", "-r", "requirements.txt"})
 }

@@ -44,7 +44,7 @@ func TestTieredHistory(t *testing.T) {
 	h.awaitEviction(t)
 	for name, test := range map[string]func(*testing.T){
 		"java": h.readBy(h.java), "librdkafka": h.readBy(h.librdkafka), "kcat": h.readBy(h.kcat), "franz-go": h.readBy(h.franz),
-		"query": h.query, "pipeline": h.pipeline,
+		"query": h.query, "pipeline": h.pipeline, "share groups": h.share,
 	} {
 		t.Run(name, test)
 	}
@@ -156,6 +156,14 @@ func (h *history) output(t *testing.T, dir, program string, args ...string) stri
 		t.Fatalf("%s: %v\n%s", program, err, &problems)
 	}
 	return string(out)
+}
+
+func (h *history) share(t *testing.T) {
+	q := newQueue(t, endpoint{broker: h.Brokers, nodes: 1}, "history")
+	q.records = h.records
+	q.start()
+	q.awaitFinished()
+	q.check(isAborted)
 }
 
 // totals returns the count and the sum of the committed rows from each of the given ones on.

@@ -11,27 +11,13 @@ from confluent_kafka import (Consumer, ConsumerGroupState, ConsumerGroupTopicPar
 from confluent_kafka.admin import (AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic,
                                    OffsetSpec, ResourceType)
 
+from connection import settings
+
 TOPIC = "librdkafka-scenario"
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 PER_CODEC = 200
 PATIENCE = 30
 THEN = int(time.time() * 1000) - 60_000  # the first record's timestamp
-
-
-def settings(**more):
-    """Settings of a client: the broker and its security from the environment, then the rest."""
-    s = {"bootstrap.servers": os.environ["BROKER"]}
-    if "SASL_MECHANISM" in os.environ:
-        s.update({
-            "security.protocol": "SASL_SSL",
-            "ssl.ca.location": os.environ["SSL_CA"],
-            "sasl.mechanism": os.environ["SASL_MECHANISM"],
-            "sasl.username": os.environ["SASL_USER"],
-            "sasl.password": os.environ["SASL_PASSWORD"],
-        })
-    s.update({k.replace("_", "."): v for k, v in more.items()})
-    return s
-
 
 admin = AdminClient(settings())
 
