@@ -88,6 +88,11 @@ func (c *Core) alterShareOffsets(r coord.Request, req *kmsg.AlterShareGroupOffse
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
+	if g.epoch == 0 && len(g.states) == 0 { // a reset that fails creates no group
+		delete(c.groups, g.id)
+		c.env.replyAfterAll(r.ID, resp)
+		return
+	}
 	g.bumpEpoch() // which restarts the retention
 	g.flush()
 	g.reply(r, resp)
