@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/remote"
@@ -111,7 +112,10 @@ millrace cluster info shows the current level.`,
 					return err
 				}
 			}
-			if err := ctl.Finalize(ctx, launch.VersionFeature, level, dryRun); err != nil {
+			err := ctl.Finalize(ctx, launch.VersionFeature, level, dryRun)
+			if errors.Is(err, kerr.InvalidUpdateVersion) {
+				return fmt.Errorf("%w; a level can only rise, and only once every node runs a version that supports it", err)
+			} else if err != nil {
 				return err
 			}
 			verb := "is"
@@ -152,7 +156,8 @@ func offerLatestLevel(ctx context.Context, c *cobra.Command, ctl *clusterctl.Cli
 	}
 	latest := features[i].Supported[1]
 	if latest == features[i].Finalized {
-		return latest, nil
+		_, err := fmt.Fprintf(c.ErrOrStderr(), "millrace: nothing to raise: the node that answered supports no level above %d; for a higher one, upgrade every node first\n", latest)
+		return latest, err
 	}
 	return latest, ask.Confirm(c, finalizeQuestion(latest))
 }
