@@ -3,11 +3,15 @@ package cli
 import (
 	"bufio"
 	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -58,6 +62,7 @@ func TestShareGroups(t *testing.T) {
 	addr, _ := server(t, t.TempDir())
 	for name, test := range map[string]func(queueTest){
 		"commands": shareCommands, "count": shareCount, "file": shareIntoFile, "pipe": shareIntoPipe, "refusals": shareRefusals,
+		"added": shareAddedPartition, "registry": shareWithoutRegistry,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -80,7 +85,7 @@ func shareCommands(q queueTest) {
 	q.want("group describe Q", 0, "members 1")
 	q.want("group seek Q --to end", 1, "stop its consumers")
 	q.want("group offset-delete Q --topic Q", 1, "stop its consumers")
-	q.want("group delete Q", 1, "NON_EMPTY_GROUP")
+	q.want("group delete Q", 1, "has members", "session timeout")
 	outcome{member.stop(q.T), "", member.stderr.String()}.want(q.T, 0)
 
 	q.want("group seek Q --to-group Q-copy", 0)
@@ -165,6 +170,7 @@ func shareRefusals(q queueTest) {
 	q.want("consume Q --share Q --from start", 2, "group seek refusals")
 	q.want("consume Q --share Q -p 0", 2, "assigns the partitions")
 	q.want("consume Q --share Q --uncommitted", 2, "share.isolation.level")
+	q.want("config set group/Q share.record.lock.duration.ms=300000", 1, "--config group.share.max.record.lock.duration.ms=300000 ")
 	q.fill("a")
 	q.want("group seek Q --to start --topic Q", 0)
 	q.want("consume Q --share Q", 1, "a consumer group has this name")
@@ -173,4 +179,54 @@ func shareRefusals(q queueTest) {
 	member.untilRows(q.T)
 	q.want("topic delete Q", 0)
 	outcome{member.status(q.T), "", member.stderr.String()}.want(q.T, 1)
+}
+
+// A partition counts even if no member has seen it.
+func shareAddedPartition(q queueTest) {
+	q.fill("a")
+	q.takes("", "a")
+	q.want("topic add-partitions Q --to 2", 0)
+	millrace(q.T, "b\nc\n", q.args("produce Q --partition 1")...).want(q.T, 0)
+	q.want("group describe Q", 0, "lag 2")
+	q.want("group seek Q --to end", 0)
+	q.takes("")
+}
+
+func shareWithoutRegistry(q queueTest) {
+	var up atomic.Bool
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if !up.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		_, _ = io.WriteString(w, `{"schema": "\"int\""}`)
+	}))
+	defer registry.Close()
+	q.fill("\x00\x00\x00\x00\x01\x54")
+	member := start(q.T, q.args("consume Q --share Q --decode --registry "+registry.URL)...)
+	member.until(q.T, "holding offset 0")
+	up.Store(true)
+	outcome{member.status(q.T), member.stdout.String(), ""}.want(q.T, 0, "42")
+}
+
+func TestShareGroupsWithoutTheTier(t *testing.T) {
+	t.Parallel()
+	data := t.TempDir()
+	n := startTiered(t, data, "--tier", t.TempDir())
+	n.createClicks(t)
+	n.stop(t)
+	n = startTiered(t, data)
+	var members []*background
+	for group, reset := range map[string]string{"all": "earliest", "recent": "by_duration:PT1H"} {
+		millrace(t, "", n.args("config set group/"+group+" share.auto.offset.reset="+reset)...).want(t, 0)
+		members = append(members, start(t, n.args("consume clicks --share "+group)...))
+	}
+	for _, member := range members {
+		member.until(t, "cannot read from its disk or tier")
+	}
+	for _, member := range members {
+		if len(member.done) > 0 {
+			t.Errorf("the command has ended although a record waits:\n%s", member.stderr.String())
+		}
+	}
 }

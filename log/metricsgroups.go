@@ -73,7 +73,7 @@ func (n *Node) collectGroups(ctx context.Context, e metrics.Emitter, im *meta.Im
 // offset, as kafka_exporter does by default.
 func collectLag(e metrics.Emitter, id string, t *meta.Topic, offsets []group.Offset, leaders map[partitionKey]partitionOffsets) {
 	committed := make(map[int32]group.Offset, len(offsets))
-	for _, o := range offsets {
+	for _, o := range group.WithAddedPartitions(offsets, func([16]byte) int { return len(t.Partitions) }) {
 		if o.Share == nil || o.TopicID == t.ID && o.Offset >= 0 {
 			committed[o.Partition] = o
 		}

@@ -24,7 +24,7 @@ var (
 	shareDiscarded = families.New(metrics.Counter, "millrace_share_discarded_records_total",
 		"Records given up at a share group's delivery limit. A warning names the group, partition and offsets.")
 	shareLost = families.New(metrics.Counter, "millrace_share_lost_records_total",
-		"Offsets that left the log before a share group had finished them. A warning names them.")
+		"Offsets that left the log before a share group had finished them. A warning names them. Compacted ones count only if they had been delivered and their whole batch is gone.")
 )
 
 func collectShareLeader(e metrics.Emitter, s share.Stats) {

@@ -177,7 +177,7 @@ func (v *View) emptyGroup(ctx context.Context, name string) (Group, error) {
 	case v.IsPipeline(name):
 		return g, explain(ErrActive, "group %s has members (it is %s): stop the pipeline %[1]s; after a kill, wait until its session has expired", name, g.State)
 	}
-	return g, explain(ErrActive, "group %s has members (it is %s): stop its consumers first", name, g.State)
+	return g, explain(ErrActive, "group %s has members (it is %s): stop its consumers first; after a kill, wait for their session timeout (45 s by default)", name, g.State)
 }
 
 // unknownOperations is what a broker sends if it does not report a user's rights (KIP-430).

@@ -84,7 +84,7 @@ On a terminal, or with --decode, keys and values of a registered schema are prin
 					return err
 				}
 				if f.share != "" {
-					s := shareConsumer{consumeFlags: &f, term: t, conn: conn, topic: args[0], unframer: u, out: bufio.NewWriter(t)}
+					s := shareConsumer{consumeFlags: &f, term: t, conn: conn, client: cl, topic: args[0], unframer: u, out: bufio.NewWriter(t)}
 					return s.run(ctx)
 				}
 				return f.consume(ctx, t, cl, args[0], u)

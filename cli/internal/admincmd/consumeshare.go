@@ -8,16 +8,20 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/cli/internal/queue"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/logview"
 	"github.com/millrace/millrace/internal/shell"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -29,6 +33,8 @@ const (
 	// positionWait is how long a partition must be idle to count as finished if the group has no offset in it.
 	// Apache Kafka stores none before the first acknowledgement.
 	positionWait = 3 * time.Second
+	// registryRetry is the pause before the registry is asked again.
+	registryRetry = time.Second
 )
 
 // checkShare refuses the flags whose choice a share group makes for all its members.
@@ -54,11 +60,13 @@ type shareConsumer struct {
 	*consumeFlags
 	term     *term.Terminal
 	conn     *client.Connection
+	client   *client.Client
 	topic    string
 	unframer *unframer
 	out      *bufio.Writer
 	bounds   map[client.TopicPartition]logview.Bounds // when the command began
 	reset    string                                   // where the group starts in a new topic
+	millrace bool                                     // the brokers store a position as soon as they have found it
 
 	unreachable bool // the user has been told so
 }
@@ -72,6 +80,9 @@ func (s *shareConsumer) run(ctx context.Context) error {
 	defer signal.Stop(closed)
 
 	o := queue.Options{Group: s.share, Topic: s.topic, Batch: 1, Unconfirmed: func(tp client.TopicPartition, err error) {
+		if errors.Is(err, kerr.InvalidRecordState) {
+			err = errors.New("their lock has expired, or was lost with a connection or a leader")
+		}
 		s.term.Warn("notice", fmt.Sprintf("records of %s may be delivered again, since their acknowledgement failed: %v", tp, err))
 	}}
 	if s.Count == 0 && s.term.OutIsFile() {
@@ -99,6 +110,12 @@ func (s *shareConsumer) prepare(ctx context.Context) error {
 		return f.Name == "share.version" && f.MaxVersionLevel > 0
 	}) {
 		return errors.New("the cluster has no share groups: upgrade all nodes and run `millrace cluster finalize`; Apache Kafka needs 4.2 or newer, with the feature share.version")
+	}
+	s.millrace = slices.ContainsFunc(versions.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool { return f.Name == "millrace.version" })
+	if s.term.OutIsFile() { // an unwritable one must not cost the records a delivery
+		if _, err := s.term.Write(nil); err != nil {
+			return err
+		}
 	}
 	v, err := s.view(ctx)
 	if err != nil {
@@ -143,7 +160,7 @@ func (s *shareConsumer) positions(ctx context.Context, v *logview.View) (map[int
 		return nil, nil
 	}
 	if err == nil && g.Type != logview.Share {
-		err = errors.New("a consumer group has this name: choose another, or remove that group with millrace group delete")
+		err = errors.New("a pipeline or a consumer group has this name: choose another")
 	}
 	positions := map[int32]logview.GroupPartition{}
 	for _, p := range g.Partitions {
@@ -157,7 +174,10 @@ func (s *shareConsumer) positions(ctx context.Context, v *logview.View) (map[int
 // take prints records until there is a reason to stop.
 func (s *shareConsumer) take(ctx context.Context, member *queue.Member) error {
 	lingering, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var watching sync.WaitGroup
+	defer watching.Wait()
 	defer cancel()
+	watching.Go(func() { s.explainStalls(lingering) })
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopDelay, cancel) })()
 	for printed := int64(0); ctx.Err() == nil && !s.term.OutIsClosed() && (s.Count == 0 || printed < s.Count); {
 		n, err := member.Take(lingering, func(tp client.TopicPartition, r *client.Records) error { return s.deliver(lingering, tp, r) })
@@ -173,9 +193,21 @@ func (s *shareConsumer) take(ctx context.Context, member *queue.Member) error {
 	return nil
 }
 
-// deliver returns once the record is in the file, on the screen, or with the pipe's reader.
+// deliver returns once the record is in the file, on the screen, or with the pipe's reader. It waits
+// for the registry, since each restart of a command that failed would cost the record a delivery.
 func (s *shareConsumer) deliver(ctx context.Context, tp client.TopicPartition, r *client.Records) error {
-	if err := s.decodeAndPrint(ctx, s.out, s.unframer, tp, r); err != nil {
+	err := s.decodeAndPrint(ctx, s.out, s.unframer, tp, r)
+	if codec.Halts(err) && ctx.Err() == nil {
+		s.term.Warn("notice", fmt.Sprintf("holding offset %d of %s until it can be decoded: %v", r.Offset, tp, err))
+	}
+	for codec.Halts(err) {
+		if wait.For(ctx, registryRetry) != nil {
+			return ctx.Err()
+		}
+		s.unframer.decoder.Forget()
+		err = s.decodeAndPrint(ctx, s.out, s.unframer, tp, r)
+	}
+	if err != nil {
 		return err
 	}
 	if err := s.out.Flush(); err != nil {
@@ -203,7 +235,7 @@ func (s *shareConsumer) finished(ctx context.Context, idle time.Duration) (bool,
 	for tp, b := range s.bounds {
 		p, known := positions[tp.Partition]
 		switch {
-		case !known && idle >= positionWait && b.Err == nil && (s.reset != "earliest" || b.Start == b.End):
+		case !known && idle >= positionWait && b.Err == nil && (!s.millrace && s.reset != "earliest" || b.Start == b.End):
 		case p.Lag != nil && *p.Lag == 0:
 		case p.Committed != nil && b.Err == nil && *p.Committed >= b.End:
 		default:

@@ -183,11 +183,14 @@ func (k groupCommands) delete() *cobra.Command {
 				}
 				var errs []error
 				for _, d := range responses.Sorted() {
-					if d.Err != nil {
+					switch {
+					case errors.Is(d.Err, kerr.NonEmptyGroup):
+						errs = append(errs, fmt.Errorf("group %s has members: stop its consumers or its pipeline first; after a kill, wait for their session timeout", d.Group))
+					case d.Err != nil:
 						errs = append(errs, fmt.Errorf("group %s: %w", d.Group, clusterctl.WithMessage(d.Err, d.ErrMessage)))
-						continue
+					default:
+						fmt.Fprintf(c.OutOrStdout(), "deleted %s\n", d.Group)
 					}
-					fmt.Fprintf(c.OutOrStdout(), "deleted %s\n", d.Group)
 				}
 				return errors.Join(errs...)
 			})

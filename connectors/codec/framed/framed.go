@@ -37,6 +37,12 @@ func NewDecoder(registry codec.Registry, timeout time.Duration) *Decoder {
 	return &Decoder{registry: registry, timeout: timeout, known: map[codec.SchemaID]answer{}}
 }
 
+// Forget makes the decoder ask the registry again, even after an outage.
+func (d *Decoder) Forget() {
+	clear(d.known)
+	d.outage = nil
+}
+
 // Headers returns the headers that name the schemas of a record's key and value, or nil.
 func Headers(r *record.Record) (key, value []byte) {
 	for h := r.Headers(); h.Next(); {

@@ -201,6 +201,8 @@ func (m *Member) join(ctx context.Context) (*client.Generation, error) {
 		switch {
 		case errors.Is(err, kerr.InconsistentGroupProtocol) && !withReleased:
 			withReleased = true
+		case errors.Is(err, kerr.InconsistentGroupProtocol):
+			return nil, fmt.Errorf("the pipeline needs the group %s, but a share group or other consumers have that name: rename the pipeline: %w", m.o.Name, err)
 		case !errors.Is(err, kerr.InvalidSessionTimeout):
 			if err == nil && m.o.Session != asked {
 				m.o.Logger.Warn("the brokers refuse a shorter session, so a standby takes over later", "session", m.o.Session, "wanted", asked)

@@ -73,9 +73,11 @@ func shareOffsets(ctx context.Context, c *call, id string) (offsets []group.Offs
 	if c.uncharged(func() { offsets, err = c.opts.Groups.ShareOffsets(ctx, id) }); err != nil {
 		return nil, cmp.Or(coord.KafkaError(err), kerr.RequestTimedOut)
 	}
-	return slices.DeleteFunc(offsets, func(o group.Offset) bool {
-		return c.image().Topic(o.TopicID) == nil || !c.allowedSilently(acl.Describe, acl.Topic, o.Topic)
-	}), nil
+	im := c.image()
+	offsets = slices.DeleteFunc(offsets, func(o group.Offset) bool {
+		return im.Topic(o.TopicID) == nil || !c.allowedSilently(acl.Describe, acl.Topic, o.Topic)
+	})
+	return group.WithAddedPartitions(offsets, func(id [16]byte) int { return len(im.Topic(id).Partitions) }), nil
 }
 
 // sharedTopics builds a request for all of offsets.

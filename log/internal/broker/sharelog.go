@@ -15,7 +15,7 @@ import (
 type shareLog struct{ *replica.Partition }
 
 // Initial implements share.Log.
-func (l shareLog) Initial(ctx context.Context, s share.Settings) (int64, error) {
+func (l shareLog) Initial(ctx context.Context, s share.Settings, asked time.Time) (int64, error) {
 	if s.Earliest {
 		return l.LogStart(), nil
 	}
@@ -24,7 +24,7 @@ func (l shareLog) Initial(ctx context.Context, s share.Settings) (int64, error) 
 	}
 	end := l.HighWatermark() // before the search, so that no record slips between the two
 	if s.Lookback > 0 {
-		offset, _, err := l.OffsetForTimestamp(ctx, max(time.Now().Add(-s.Lookback).UnixMilli(), 0), replica.ReadUncommitted)
+		offset, _, err := l.OffsetForTimestamp(ctx, max(asked.Add(-s.Lookback).UnixMilli(), 0), replica.ReadUncommitted)
 		if offset >= 0 || err != nil {
 			return offset, err
 		}

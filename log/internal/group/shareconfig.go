@@ -90,9 +90,9 @@ func (c ShareConfig) Check(set Overrides) error {
 	for i, n := range shareNumbers {
 		switch v, b := c.wanted(i, set), c.numbers[i]; {
 		case v < b.min:
-			return fmt.Errorf("%s%s=%d is less than %d, the nodes' group.share.min.%[2]s", prefix, n.name, v, b.min)
+			return fmt.Errorf("%s%s=%d is less than %d, the nodes' group.share.min.%[2]s: to allow it, start every node with --config group.share.min.%[2]s=%[3]d", prefix, n.name, v, b.min)
 		case v > b.max:
-			return fmt.Errorf("%s%s=%d is more than %d, the nodes' group.share.max.%[2]s", prefix, n.name, v, b.max)
+			return fmt.Errorf("%s%s=%d is more than %d, the nodes' group.share.max.%[2]s: to allow it, start every node with --config group.share.max.%[2]s=%[3]d", prefix, n.name, v, b.max)
 		}
 	}
 	if session, heartbeat := c.wanted(shareSession, set), c.wanted(shareHeartbeat, set); session <= heartbeat {

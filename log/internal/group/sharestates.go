@@ -112,3 +112,19 @@ func (g *shareGroup) positions() (list []Offset) {
 	slices.SortStableFunc(list, func(a, b Offset) int { return cmp.Compare(a.Topic, b.Topic) })
 	return list
 }
+
+// WithAddedPartitions completes a share group's sorted positions with the partitions that their topics
+// have gained since the last heartbeat, as addStates will. It leaves other groups' offsets as they are.
+func WithAddedPartitions(offsets []Offset, count func(topic [16]byte) int) []Offset {
+	all := make([]Offset, 0, len(offsets))
+	for i, o := range offsets {
+		all = append(all, o)
+		if o.Share == nil || i+1 < len(offsets) && offsets[i+1].TopicID == o.TopicID {
+			continue
+		}
+		for p := o.Partition + 1; int(p) < count(o.TopicID); p++ {
+			all = append(all, Offset{Topic: o.Topic, Partition: p, TopicID: o.TopicID, Share: &share.State{Next: share.FromStart}})
+		}
+	}
+	return all
+}

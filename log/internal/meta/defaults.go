@@ -162,7 +162,7 @@ func (c *Controller) changedDefault(node int32, ch ConfigChange) (*Config, error
 	key, ok := topicKeys[ch.Key]
 	switch {
 	case rate:
-	case node != clusterNode:
+	case ok && node != clusterNode:
 		return nil, Errorf(kerr.InvalidRequest, "%s of one node cannot be changed while it runs: set it at startup (--config), or omit the node to change a topic default for all nodes", ch.Key)
 	case !ok:
 		return nil, Errorf(kerr.InvalidRequest, "%s cannot be changed while nodes run: only the defaults of topics can, and the rest is set at startup (--config)", ch.Key)

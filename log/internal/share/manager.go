@@ -92,6 +92,7 @@ func (m *Manager) attach(k Key, log Log, s Settings, o owner) (*Handle, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.handles++
+	p.machine.settings = s // for a load that is being retried
 	return &Handle{p: p, owner: o}, nil
 }
 

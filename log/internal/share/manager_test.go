@@ -23,6 +23,7 @@ type fixture struct {
 	t        *testing.T
 	epoch    atomic.Int32
 	down     atomic.Bool
+	tierDown atomic.Bool
 	resigned chan struct{}
 
 	storeMu sync.Mutex
@@ -38,12 +39,22 @@ func onFixture(t *testing.T, test func(*fixture)) {
 	})
 }
 
-func (*fixture) Topic() string                                    { return "jobs" }
-func (f *fixture) LeaderEpoch() int32                             { return f.epoch.Load() }
-func (*fixture) LogStart() int64                                  { return 0 }
-func (f *fixture) Resigned() <-chan struct{}                      { return f.resigned }
-func (*fixture) Initial(context.Context, Settings) (int64, error) { return 50, nil }
-func (*fixture) EpochEnd(epoch int32) int64                       { return 100 * int64(epoch+2) }
+func (*fixture) Topic() string               { return "jobs" }
+func (f *fixture) LeaderEpoch() int32        { return f.epoch.Load() }
+func (*fixture) LogStart() int64             { return 0 }
+func (f *fixture) Resigned() <-chan struct{} { return f.resigned }
+func (*fixture) EpochEnd(epoch int32) int64  { return 100 * int64(epoch+2) }
+
+// Initial looks back in a log that grows by a record a second.
+func (f *fixture) Initial(_ context.Context, s Settings, asked time.Time) (int64, error) {
+	switch {
+	case s.Lookback == 0:
+		return 50, nil
+	case f.tierDown.Load():
+		return 0, errNoAnswer
+	}
+	return 50 + int64((asked.Sub(f.started)-s.Lookback)/time.Second), nil
+}
 
 func (f *fixture) Load(_ context.Context, _ Key, epoch int32) (State, error) {
 	return f.update(func(s State) (State, error) { return s.Claim(epoch) })
@@ -168,6 +179,24 @@ func TestLoadedPositions(t *testing.T) {
 			f.equal(f.fetch(f.join("a"), 3), want)
 		})
 	}
+}
+
+func TestLookbackOutlastsTheTierAndTheMember(t *testing.T) {
+	onFixture(t, func(f *fixture) {
+		f.stored.Next = Unset
+		f.tierDown.Store(true)
+		s := f.join("a")
+		h, err := s.Handle(Ref{}, f, Settings{Lookback: 25 * time.Second})
+		f.is(err, nil)
+		h.Check()
+		time.Sleep(10 * time.Second)
+		s.Close()
+		time.Sleep(10 * time.Second)
+		f.tierDown.Store(false)
+		time.Sleep(10 * time.Second)
+		f.equal(f.Stats().States, "0")
+		f.equal(f.fetch(f.join("a"), 1), "[{25 25 1}]")
+	})
 }
 
 func TestLimitsAndRotation(t *testing.T) {

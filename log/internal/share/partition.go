@@ -28,8 +28,8 @@ type Log interface {
 	LogStart() int64
 	// Resigned is closed when the leadership ends.
 	Resigned() <-chan struct{}
-	// Initial returns the offset at which a group without a position begins.
-	Initial(context.Context, Settings) (int64, error)
+	// Initial returns the offset at which a group without a position begins. A Lookback counts from asked.
+	Initial(ctx context.Context, s Settings, asked time.Time) (int64, error)
 	// EpochEnd returns the offset up to which the log is that of a leader epoch, or its end if epoch is -1.
 	EpochEnd(epoch int32) int64
 }
@@ -42,6 +42,11 @@ type partition struct {
 	log     Log
 	work    chan struct{} // wakes the goroutine
 	reading chan struct{} // semaphore, so that two fetches do not read the same records
+
+	// asked is when the goroutine first looked back for the position of the state askedID. The
+	// partition then stays loaded until that is saved, so an outage of the tier skips no records.
+	asked   time.Time
+	askedID uint64
 
 	mu       sync.Mutex
 	machine  machine
@@ -88,7 +93,7 @@ func (p *partition) retry(ctx context.Context, attempt func(context.Context) err
 		if err == nil || isRefusal(err) {
 			return err
 		}
-		if p.manager.unloadIf(p, func() bool { return p.machine.committed == 0 }) {
+		if p.manager.unloadIf(p, func() bool { return p.machine.committed == 0 && p.asked.IsZero() }) {
 			return errUnused
 		}
 		if !warned && time.Since(began) > reportInterval {
@@ -115,7 +120,10 @@ func (p *partition) load(ctx context.Context) error {
 		p.mu.Lock()
 		settings := p.machine.settings
 		p.mu.Unlock()
-		if s.Next, err = p.log.Initial(ctx, settings); err != nil {
+		if settings.Lookback > 0 && (p.asked.IsZero() || p.askedID != s.ID) {
+			p.asked, p.askedID = time.Now(), s.ID
+		}
+		if s.Next, err = p.log.Initial(ctx, settings, p.asked); err != nil {
 			return err
 		}
 		s.NextEpoch = -1
