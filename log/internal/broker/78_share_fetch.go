@@ -27,7 +27,7 @@ func init() {
 			"A node has at most 10 000 share sessions, with 200 000 partitions together, and serves 20 000 pairs of group and partition.",
 			"The lock limit counts unfinished records, and holds even within a batch. Kafka counts from the first unfinished record on.",
 			"The response is sent as soon as a record is acquired, whatever MinBytes says. Acquired ranges ignore BatchSize, and never include transaction markers.",
-			"A record's last two attempts have a response to themselves, except its very first.",
+			"A record's last two attempts have a response to themselves, except its very first. A member holds one such record per partition.",
 		},
 	}, shareFetch)
 }
