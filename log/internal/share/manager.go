@@ -3,6 +3,8 @@ package share
 import (
 	"context"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -63,6 +65,12 @@ func (m *Manager) Stats() Stats {
 func (m *Manager) Close() {
 	m.stop()
 	m.running.Wait()
+	m.mu.Lock()
+	sessions := slices.Collect(maps.Values(m.sessions))
+	m.mu.Unlock()
+	for _, s := range sessions {
+		s.Close() // or its timer would keep the node in memory
+	}
 }
 
 func (m *Manager) now() time.Duration { return time.Since(m.started) }
