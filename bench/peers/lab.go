@@ -114,6 +114,9 @@ func (l *lab) instance(side, name string) (p *process, cold bool, err error) {
 	case duckdb:
 		cmd = exec.Command("python3", filepath.Join(l.kits[side], "duck.py"))
 	}
+	if isMillrace(side) {
+		cmd.Dir = l.dir // for the files that a work writes
+	}
 	if p, err = startProcess(side, cmd, l.dir); err != nil {
 		return nil, false, err
 	}

@@ -70,7 +70,10 @@ func drive() error {
 	flag.StringVar(&o.against, "against", "", "also run the engine of this git `revision`, in turns with today's")
 	flag.StringVar(&o.out, "out", "peers-result", "write `NAME`.json, NAME.md and NAME.svg")
 	flag.StringVar(&o.cache, "cache", filepath.Join(cache, "millrace-peers"), "the `directory` for jars and Python packages")
-	flag.StringVar(&o.cpuProfile, "cpuprofile", "", "write the profiles of Millrace's engine to `FILE`.WORK")
+	flag.Func("cpuprofile", "write the profiles of Millrace's engine to `FILE`.WORK", func(file string) (err error) {
+		o.cpuProfile, err = filepath.Abs(file)
+		return err
+	})
 	from := flag.String("from", "", "measure nothing; make the tables and the chart from this JSON `file`")
 	flag.Parse()
 	switch {
