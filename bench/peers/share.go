@@ -18,7 +18,7 @@ import (
 const shareConsumers = 4
 
 // shareLoads are the records of a fetch: the clients' default, and a few as for slow jobs.
-var shareLoads = []struct{ perFetch, rowsDivisor int }{{500, 1}, {10, 20}}
+var shareLoads = []struct{ perFetch, rowsDivisor int }{{500, 2}, {10, 100}}
 
 // measureShare measures the brokers' time for a record that a share group gets and accepts.
 func measureShare(ctx context.Context, l *lab, w work, r *report) error {
@@ -78,7 +78,9 @@ func (b *broker) workOff(ctx context.Context, first, end int, opts ...kgo.Opt) (
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	opts = append(opts, kgo.FetchMaxWait(100*time.Millisecond), kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
-		if err := results.Error(); err != nil {
+		if err := results.Error(); errors.Is(err, kerr.InvalidShareSessionEpoch) {
+			fail(fmt.Errorf("franz-go lost its share session, as when a broker stalls for 5 s; measure on an idle machine: %w", err))
+		} else if err != nil {
 			fail(fmt.Errorf("acknowledge: %w", err))
 		}
 	}))
