@@ -167,7 +167,8 @@ func flagRows(c *cobra.Command) (rows []string) {
 		if f.Hidden || f.Name == "help" {
 			return
 		}
-		name, usage := "`--"+f.Name+"`", f.Usage
+		name := "`--" + f.Name + "`"
+		_, usage := pflag.UnquoteUsage(f)
 		if f.Shorthand != "" {
 			name += ", `-" + f.Shorthand + "`"
 		}

@@ -46,7 +46,7 @@ var chartFields = []spec.Field{
 	{Name: "compute", Type: spec.ExprMap, Example: "{revenue: sum(revenue)}", Doc: "Combines the rows of each point, bar or number, as in [`aggregate`](#aggregate)."},
 	{Name: "having", Type: spec.Expr, Doc: "Filters the results of `compute`."},
 	{Name: "order", Type: spec.Names, Example: "revenue desc", Doc: "Sorts by these columns. By default the longest bar and a table's newest row come first."},
-	{Name: "limit", Type: spec.Int, Min: "1", Max: "10000", Doc: "The most bars, or rows of a table; 20 if omitted. A `line` keeps this many of its newest rows, however old they are."},
+	{Name: "limit", Type: spec.Int, Min: "1", Max: "10000", Doc: "The most bars, or rows of a table; 20 if omitted. No more than 50 bars are drawn. A `line` keeps this many of its newest rows, however old they are."},
 }
 
 // Chart is a saved query of a topic sink, and how to draw its answer. X, Y, By and Final are columns of that answer.

@@ -101,6 +101,7 @@ On a terminal, or with --decode, keys and values of a registered schema are prin
 	flags.BoolVarP(&f.Follow, "follow", "f", false, "keep waiting for new records")
 	flags.BoolVar(&f.Uncommitted, "uncommitted", false, "include records of open and aborted transactions")
 	flags.Int32VarP(&f.Partition, "partition", "p", -1, "only this partition")
+	flags.Lookup("partition").DefValue = "0" // so that the help does not show -1, which is refused
 	flags.StringVar(&f.share, "share", "", "take records as a member of this share group")
 	_ = c.RegisterFlagCompletionFunc("share", r.CompleteWith(groupNames))
 	flags.BoolVarP(&f.keys, "keys", "k", false, "print the key and a tab before the value")

@@ -83,6 +83,7 @@ Avro, Protobuf (the file's first message) or JSON, after the ID of a registered 
 	flags.StringVarP(&f.separator, "key-separator", "K", "", "separator between key and value; \\t is a tab")
 	flags.BoolVarP(&f.tombstones, "tombstones", "Z", false, "write an empty value as null, which deletes the key from a compacted topic")
 	flags.Int32VarP(&f.partition, "partition", "p", -1, "partition to write to (default: by key, else round-robin)")
+	flags.Lookup("partition").DefValue = "0" // so that the help does not show -1, which is refused
 	flags.StringVarP(&f.compression, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
 	term.OneOf(c, "compression", &f.compression, "none", "gzip", "snappy", "lz4", "zstd")
 	f.value.addFlags(c, "value", "")

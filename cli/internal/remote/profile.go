@@ -72,7 +72,7 @@ func profileUse(t *term.Terminal) *cobra.Command {
 		Short: "Make a profile, or none, the current one",
 		Long: `Make a profile the current one; the name none returns to ` + DefaultListen + `. Commands use it
 unless a flag, MILLRACE_BROKERS or MILLRACE_PROFILE chooses another cluster.
-run and plan ignore it: they need --profile.`,
+run, plan and lint ignore it: they need --profile.`,
 		Args:              term.ExactArgs("a profile's name, or none"),
 		ValidArgsFunction: completeProfiles,
 		RunE: withProfiles(func(c *cobra.Command, store profile.Store, args []string) error {
