@@ -202,6 +202,7 @@ var Layers = []Placement{
 	{"log/record", 10},
 	{"internal/*", 10},
 	{"internal/testseed", 5},
+	{"internal/testwait", 5},
 	{"internal/typo", 5},
 }
 
