@@ -65,7 +65,7 @@ func TestCreateModule(t *testing.T) {
 
 // TestCreatedModuleBuilds does what create --go suggests.
 func TestCreatedModuleBuilds(t *testing.T) {
-	testseed.Long(t)
+	testseed.Compiler(t)
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "mine")
 	if out, status := createModule(t, "--go", dir); status != 0 {

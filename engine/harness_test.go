@@ -57,7 +57,7 @@ func open(o Options) (*Pipeline, error) {
 // onSeeds runs a random test on new seeds, side by side: quick of them, or full at the gate's size.
 func onSeeds(t *testing.T, quick, full int, run func(*testing.T, *rand.Rand)) {
 	t.Helper()
-	for seed := range testseed.Fresh(testseed.Size(quick, full)) {
+	for seed := range testseed.Explore(testseed.Size(quick, full)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			run(t, rand.New(rand.NewPCG(seed, 0)))

@@ -23,7 +23,7 @@ import (
 // copies, compresses and replaces it, and a pipeline reads, commits, aborts and restarts.
 // Every line has to be committed exactly once, and in order if one split reads them.
 func TestRandomRotation(t *testing.T) {
-	for seed := range testseed.Fresh(testseed.Size(5, 20)) {
+	for seed := range testseed.Explore(testseed.Size(5, 20)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { newWorld(t, seed).live(60) })
 		})

@@ -139,7 +139,7 @@ func (trial *tableTrial) put(path, text string, how int) {
 // TestWholeRandom writes a file again and again while it is read. Every reading that counts
 // has to be what the writer had in the file when it was done.
 func TestWholeRandom(t *testing.T) {
-	for seed := range testseed.Fresh(testseed.Size(15, 40)) {
+	for seed := range testseed.Explore(testseed.Size(15, 40)) {
 		synctest.Test(t, func(t *testing.T) { wholeRandom(t, rand.New(rand.NewPCG(seed, 0))) })
 		if t.Failed() {
 			t.Fatalf("repeat with -seed=%d", seed)

@@ -106,7 +106,7 @@ func FuzzEvents(f *testing.F) {
 
 func TestRandomStreams(t *testing.T) {
 	words := []string{"data", "data: ", "id:", "event:", "retry:", ":", " ", "\n", "\n", "\r", "\r\n", "\n\n", "\ufeff", "\x00", "1", "some text"}
-	for seed := range testseed.Fresh(1) {
+	for seed := range testseed.Explore(1) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		for range testseed.Size(5000, 50_000) {
 			var text strings.Builder

@@ -3,11 +3,17 @@
 //	go test ./pkg -run TestX -seed 7      repeats a run that failed
 //	go test ./pkg -run TestX -seeds 500   tries more seeds
 //	TEST_FULL=1 go test ./...             runs every test at the gate's size
+//	TEST_EXPLORE=1 go test ./...          draws new seeds; by default they are fixed
+//	TEST_COMPILER=1 go test ./...         adds the tests that run the Go compiler
+//
+// The switches are in the environment so that they work for all packages at once, and go test
+// repeats only the packages that look at them.
 package testseed
 
 import (
 	"cmp"
 	"flag"
+	"hash/crc32"
 	"iter"
 	"math/rand/v2"
 	"os"
@@ -19,10 +25,11 @@ var (
 	count = flag.Uint64("seeds", 0, "number of seeds for the tests that try several")
 )
 
-// Get logs and returns the value of -seed, or a new random seed.
+// Get logs and returns a seed: the value of -seed, a new one if the run explores, or else one that
+// depends only on the test's name.
 func Get(t testing.TB) uint64 {
 	t.Helper()
-	seed := cmp.Or(*fixed, rand.Uint64())
+	seed := cmp.Or(*fixed, newSeed(), 1+uint64(crc32.ChecksumIEEE([]byte(t.Name()))))
 	t.Logf("repeat with -seed=%d", seed)
 	return seed
 }
@@ -30,8 +37,16 @@ func Get(t testing.TB) uint64 {
 // Range returns the seeds 1 to n, unless -seed or -seeds choose others.
 func Range(n int) iter.Seq[uint64] { return from(cmp.Or(*fixed, 1), n) }
 
-// Fresh is like Range, but begins at a new random seed in every run.
-func Fresh(n int) iter.Seq[uint64] { return from(cmp.Or(*fixed, 1+uint64(rand.Uint32())), n) }
+// Explore is like Range, but begins at a new seed if the run explores.
+func Explore(n int) iter.Seq[uint64] { return from(cmp.Or(*fixed, newSeed(), 1), n) }
+
+// newSeed returns a random seed if the run explores, and otherwise 0.
+func newSeed() uint64 {
+	if os.Getenv("TEST_EXPLORE") == "" {
+		return 0
+	}
+	return 1 + uint64(rand.Uint32())
+}
 
 func from(first uint64, n int) iter.Seq[uint64] {
 	if *fixed != 0 {
@@ -46,8 +61,7 @@ func from(first uint64, n int) iter.Seq[uint64] {
 	}
 }
 
-// Full reports whether the tests run at the gate's size. The switch is in the environment, so
-// that it works for all packages at once, and go test repeats only those that look at it.
+// Full reports whether the tests run at the gate's size.
 func Full() bool { return os.Getenv("TEST_FULL") != "" }
 
 // Size returns quick, or full at the gate's size.
@@ -64,5 +78,14 @@ func Long(t testing.TB) {
 	t.Helper()
 	if !Full() || testing.Short() {
 		t.Skip("a long simulation: run it with TEST_FULL=1")
+	}
+}
+
+// Compiler skips a test that runs the Go compiler, unless such tests are asked for. They take
+// minutes on an empty cache.
+func Compiler(t testing.TB) {
+	t.Helper()
+	if os.Getenv("TEST_COMPILER") == "" {
+		t.Skip("runs the compiler: run it with TEST_COMPILER=1")
 	}
 }

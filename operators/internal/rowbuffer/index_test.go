@@ -14,7 +14,7 @@ import (
 // TestIndexAgainstModel joins two inputs. Each pair is found once, and each row without a partner is
 // reported once and on time, while small panes end, are halved, overlap, spill and are evicted.
 func TestIndexAgainstModel(t *testing.T) {
-	for seed := range testseed.Fresh(testseed.Size(4, 40)) {
+	for seed := range testseed.Explore(testseed.Size(4, 40)) {
 		f, rng := newFixture(t), rand.New(rand.NewPCG(seed, 0))
 		span := []int64{0, 2000, 3 * second, 60 * second}[rng.IntN(4)]
 		var tasks [][2]*Index

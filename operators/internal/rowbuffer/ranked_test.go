@@ -30,7 +30,7 @@ func offer(f *fixture, r *Ranked, task int, label int64, rows []row) {
 // what is still to come.
 func TestRankedAgainstModel(t *testing.T) {
 	type group struct{ label, key int64 }
-	for seed := range testseed.Fresh(testseed.Size(6, 40)) {
+	for seed := range testseed.Explore(testseed.Size(6, 40)) {
 		f, rng := newFixture(t), rand.New(rand.NewPCG(seed, 0))
 		limit, keys, ties := 1+rng.IntN(4), 1+rng.Int64N(20), rng.IntN(2) == 0
 		var tasks []*Ranked

@@ -14,7 +14,7 @@ import (
 // halved, overlap and spill. A restart regroups the partitions, and sets the watermark back unless it
 // falls between steps.
 func TestRowsAgainstModel(t *testing.T) {
-	for seed := range testseed.Fresh(testseed.Size(4, 40)) {
+	for seed := range testseed.Explore(testseed.Size(4, 40)) {
 		f, rng := newFixture(t), rand.New(rand.NewPCG(seed, 0))
 		var tasks []*Rows
 		restart := func() {

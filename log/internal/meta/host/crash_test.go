@@ -26,7 +26,7 @@ import (
 // that is full from there on.
 func TestCrashIsNoDamage(t *testing.T) {
 	t.Parallel()
-	for seed := range testseed.Fresh(testseed.Size(8, 20)) {
+	for seed := range testseed.Explore(testseed.Size(8, 20)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			crashLives(t, rand.New(rand.NewPCG(seed, 3)))
 		})

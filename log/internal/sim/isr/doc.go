@@ -8,6 +8,6 @@
 // Tiered histories add idempotent producers, transactions, unclean elections and forks. They run
 // tier.Locate, MustRestart and Chain; the store, the uploader and producer state are models.
 //
-//	go test ./log/internal/sim/isr -seeds 100000                # more histories
-//	TEST_FULL=1 go test ./log/internal/sim/isr -run Mutants -v  # which check notices each broken rule
+//	go test ./log/internal/sim/isr -seeds 100000                                # more histories
+//	TEST_FULL=1 TEST_COMPILER=1 go test ./log/internal/sim/isr -run Mutants -v  # which check notices each broken rule
 package isr

@@ -31,7 +31,7 @@ func For(test string, mutations []Mutation) Suite { return Suite{test, mutations
 // runs them with one rule broken at a time.
 func Find(t *testing.T, root string, suites ...Suite) {
 	overlay := writeOverlay(t, root, suites) // always, to find the mutations that no longer fit the code
-	testseed.Long(t)
+	testseed.Compiler(t)
 	program := filepath.Join(t.TempDir(), "mutants.test")
 	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", program).CombinedOutput(); err != nil {
 		t.Fatalf("build the mutants: %v\n%s", err, out)
