@@ -70,7 +70,8 @@ func emptyLake(server *icebergtest.Server, want int) error {
 	server.SetTable("bench.bids", nil)
 	rows := 0
 	for url, content := range server.Objects() {
-		if server.Put(url, nil); !strings.HasSuffix(url, ".parquet") {
+		server.Put(url, nil)
+		if !strings.HasSuffix(url, ".parquet") {
 			continue
 		}
 		file, err := parquet.OpenFile(bytes.NewReader(content), int64(len(content)))

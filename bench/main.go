@@ -161,7 +161,8 @@ func runScenario(ctx context.Context, c config, s scenario, rep *report) (err er
 		return err
 	}
 	defer func() {
-		if cerr := b.close(); err == nil {
+		cerr := b.close()
+		if err == nil {
 			err = cerr
 		}
 	}()

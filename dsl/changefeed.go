@@ -29,7 +29,8 @@ func (g *Graph) Changefeeds() (all []Changefeed) {
 // earlier releases did.
 func (g *Graph) WithChangefeeds(on bool) (*Graph, error) {
 	rules := g.rules
-	if rules.separate = !on; rules == g.rules || g.withLegacy == nil {
+	rules.separate = !on
+	if rules == g.rules || g.withLegacy == nil {
 		return g, nil
 	}
 	other, err := g.reparse(rules)

@@ -224,7 +224,8 @@ func (c *chartDraft) aggregate() {
 	if len(c.Y) == 0 {
 		c.Y = computed
 	}
-	if q.By = c.By; q.Window == "" {
+	q.By = c.By
+	if q.Window == "" {
 		q.By = distinct(append([]string{c.X}, c.By...))
 	}
 	if c.Final != "" && !slices.Contains(computed, c.Final) && !slices.Contains(c.By, c.Final) {

@@ -78,7 +78,8 @@ func (w *fragmentWalk) follow(e Edge) {
 		if w.reached[n] {
 			continue
 		}
-		if w.reached[n] = true; !isKeyed(n) {
+		w.reached[n] = true
+		if !isKeyed(n) {
 			w.leave(n)
 			continue
 		}

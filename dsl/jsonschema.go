@@ -155,7 +155,8 @@ func valueSchema(field spec.Field) object {
 	case spec.Enum:
 		words := make([]any, 0, len(field.Values)+1)
 		for _, w := range field.Values {
-			if words = append(words, w); w == "null" {
+			words = append(words, w)
+			if w == "null" {
 				words = append(words, nil) // as YAML reads it without quotes
 			}
 		}

@@ -203,7 +203,8 @@ func windowBefore(n *Node, seen map[*Node]bool) *Node {
 		if isErrors(e) || e.From.Kind != Operator || e.From.IsLate(e.Port) || seen[e.From] {
 			continue
 		}
-		if seen[e.From] = true; e.From.Op.Timing != nil && !e.From.Op.Lookup && len(e.From.Op.Changes) == 0 {
+		seen[e.From] = true
+		if e.From.Op.Timing != nil && !e.From.Op.Lookup && len(e.From.Op.Changes) == 0 {
 			return e.From
 		}
 		if window := windowBefore(e.From, seen); window != nil {

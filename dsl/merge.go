@@ -38,7 +38,8 @@ func (r *reader) merge(d *draft, input int, edges []Edge) (merged, bool) {
 			continue
 		}
 		wide := widen(m.schema, one.schema)
-		switch first := edges[0]; {
+		first := edges[0]
+		switch {
 		case wide == nil:
 			r.errorf(d.fromPos, "schema-mismatch", "%s merges inputs with different columns: %s", d.Name,
 				schemaDiff(first.String(), m.schema, e.String(), one.schema)).Hint = "align the columns with map first"
@@ -55,7 +56,8 @@ func (r *reader) merge(d *draft, input int, edges []Edge) (merged, bool) {
 			r.errorf(d.fromPos, "schema-mismatch", "%s merges error rows with rows that differ in the order of their columns or in |null", d.Name).Hint = "use a sink for each"
 			return m, false
 		}
-		if m.schema = wide; m.table != nil {
+		m.schema = wide
+		if m.table != nil {
 			m.table = &operators.Table{}
 		}
 		m.decided = m.decided && one.decided
@@ -123,7 +125,8 @@ func (r *reader) arriving(d *draft, e Edge) (merged, bool) {
 	schema, ok := from.Ports[e.Port]
 	if !ok {
 		f := r.errorf(d.fromPos, "unknown-port", "%s has no side output %q", from.Name, e.Port)
-		if f.Hint = spec.DidYouMean(e.Port, slices.Sorted(maps.Keys(from.Ports))); e.Port == latePort {
+		f.Hint = spec.DidYouMean(e.Port, slices.Sorted(maps.Keys(from.Ports)))
+		if e.Port == latePort {
 			f.Hint = "its inputs differ in their columns; name one of " + from.Name + "." + strings.Join(slices.Concat(from.LatePorts...), ", "+from.Name+".")
 		}
 		return merged{}, false

@@ -154,7 +154,8 @@ func (r *reader) unknownKey(d *draft, t *tree, m member, common []string) {
 	}
 	known := append(slices.Clone(common), r.catalog.verbs(d.Kind)...)
 	e := r.errorf(m.pos, "unknown-key", "%q is neither %s type nor a key of %[2]s", m.key, article(d.Kind))
-	if e.Hint = r.verbHint(d.Kind); spec.Nearest(m.key, known) != "" {
+	e.Hint = r.verbHint(d.Kind)
+	if spec.Nearest(m.key, known) != "" {
 		e.Hint = spec.DidYouMean(m.key, known)
 	}
 	e.Hint = cmp.Or(borrowedKeyHint(m.key, known), e.Hint)

@@ -43,7 +43,8 @@ func (f *file) schema(field spec.Field, t *tree, what string) []spec.Entry {
 // SchemaOf returns the columns of a verb's field of the type spec.Schema. The error is a spec.Errors.
 func SchemaOf(v spec.Value) (*columnar.Schema, error) {
 	r := &reader{file: &file{}}
-	if s := r.declaredSchema(v); r.count == 0 {
+	s := r.declaredSchema(v)
+	if r.count == 0 {
 		return s, nil
 	}
 	return nil, r.sorted()

@@ -22,7 +22,8 @@ func (r *testReader) rows(d *draft, list *tree) Rows {
 	columns := make([]testColumn, 0)
 	schema := d.Schema
 	if schema != nil {
-		if schema = d.ChangeSchema(); d.tableOp != nil {
+		schema = d.ChangeSchema()
+		if d.tableOp != nil {
 			schema = withChange(schema)
 		}
 		for _, c := range schema.Columns {

@@ -325,7 +325,8 @@ func rowText(b *columnar.Batch, row int, columns []int) string {
 func entriesText(schema *columnar.Schema, cols []arrow.Array, row int, entries []columnar.Entry) string {
 	parts := make([]string, len(entries))
 	for i, e := range entries {
-		if parts[i] = plainText(e.Name) + ": "; e.Column < 0 {
+		parts[i] = plainText(e.Name) + ": "
+		if e.Column < 0 {
 			parts[i] += entriesText(schema, cols, row, e.Entries)
 		} else {
 			parts[i] += cellText(schema.Columns[e.Column].Type, cols[e.Column], row)

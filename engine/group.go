@@ -90,7 +90,8 @@ func (g *workerGroup) learn(l *layout.Layout) {
 	if layout.Newer(g.layout, l) == g.layout {
 		return
 	}
-	if g.layout = l; g.member != nil {
+	g.layout = l
+	if g.member != nil {
 		g.member.Announce(l)
 	}
 	g.notify()
@@ -148,7 +149,8 @@ func (g *workerGroup) isEngaged() bool {
 func (g *workerGroup) rest() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.engaged = false; wait.Ready(g.leaving) {
+	g.engaged = false
+	if wait.Ready(g.leaving) {
 		g.halt()
 	}
 }

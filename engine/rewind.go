@@ -38,7 +38,8 @@ func PlanRewind(ctx context.Context, o Options, to time.Time) (plan *RewindPlan,
 		if plan, err = upgrade.PlanRewind(ctx, s, to, o.State.AcceptGap); err != nil {
 			return err
 		}
-		if plan.Edited = last.edited; s.Distributed() && !last.running {
+		plan.Edited = last.edited
+		if s.Distributed() && !last.running {
 			return checkDrainable(ctx, s)
 		}
 		return nil

@@ -171,7 +171,8 @@ func (r *runner) cut(ctx context.Context) error {
 	if err != nil {
 		return r.AfterTakeOver(ctx, err)
 	}
-	if r.group.learn(now); r.Index == 0 || !r.group.holds(0) {
+	r.group.learn(now)
+	if r.Index == 0 || !r.group.holds(0) {
 		r.group.rest()
 	}
 	return nil

@@ -247,7 +247,8 @@ func (w *groupMembership) fail(err error) {
 func (w *groupMembership) watchLayout(ctx context.Context) {
 	const pause = 250 * time.Millisecond
 	for ctx.Err() == nil {
-		if err := w.shard.Log.WatchLayout(ctx, w.group.learn); ctx.Err() == nil {
+		err := w.shard.Log.WatchLayout(ctx, w.group.learn)
+		if ctx.Err() == nil {
 			w.shard.Logger.Debug("could not follow the layout", "error", err) // shard 0 fails too, and shows that
 			_ = wait.For(ctx, pause)
 		}

@@ -88,7 +88,8 @@ func needsOf(im *meta.Image, node int32, q quorum.Quorum) (s needs) {
 			if len(p.Replicas) == 1 || !slices.Contains(p.ISR, node) || len(p.ISR) > t.MinInSync(p) {
 				continue
 			}
-			if s.partitions++; s.first == "" {
+			s.partitions++
+			if s.first == "" {
 				s.first = fmt.Sprintf("%s/%d", t.Name, p.Index)
 			}
 			if slices.ContainsFunc(p.Replicas, func(r meta.Replica) bool { return running[r.NodeID] && !slices.Contains(p.ISR, r.NodeID) }) {

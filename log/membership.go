@@ -181,7 +181,8 @@ func (m *membership) guard(ctx context.Context, open func(context.Context) error
 	err := open(ctx)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.abortOpen = nil; m.rejection != nil {
+	m.abortOpen = nil
+	if m.rejection != nil {
 		return m.rejection
 	}
 	return err

@@ -111,7 +111,8 @@ func Run(ctx context.Context, g *dsl.Graph, test *dsl.Test, o Options) (*Report,
 			break // the order of rows may matter
 		}
 		report = &Report{Test: test, Way: way, Seed: o.Seed}
-		if err := report.run(ctx, g); ctx.Err() != nil {
+		err := report.run(ctx, g)
+		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		} else if err != nil {
 			report.Stopped = err

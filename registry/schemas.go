@@ -127,7 +127,8 @@ func (c *call) list() ([]*catalog.Schema, error) {
 			continue
 		}
 		versions, _ := in.Versions(subject, true)
-		if versions = c.selected(versions); latestOnly {
+		versions = c.selected(versions)
+		if latestOnly {
 			versions = versions[max(len(versions)-1, 0):]
 		}
 		all = append(all, versions...)

@@ -48,7 +48,8 @@ func (c *call) setLevel() (any, error) {
 	}
 	answer := map[string]any{}
 	if normalize, ok := body["normalize"].(bool); ok {
-		if answer["normalize"] = normalize; body["compatibility"] == nil {
+		answer["normalize"] = normalize
+		if body["compatibility"] == nil {
 			return answer, nil
 		}
 	}

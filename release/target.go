@@ -30,7 +30,8 @@ func parseTargets(list string) ([]target, error) {
 			return nil, fmt.Errorf("-targets: unknown platform %q: choose from %s", name, allTargets)
 		}
 		var t target
-		if t.os, t.arch, _ = strings.Cut(name, "/"); !slices.Contains(targets, t) {
+		t.os, t.arch, _ = strings.Cut(name, "/")
+		if !slices.Contains(targets, t) {
 			targets = append(targets, t)
 		}
 	}

@@ -105,7 +105,8 @@ func (a *arena) drop(ref uint64) { a.dead += int(ref & maxString) }
 
 func (a *arena) commit() {
 	s := &a.atStart
-	if s.chunks, s.lastLen, s.used, s.dead = len(a.chunks), 0, a.used, a.dead; s.chunks > 0 {
+	s.chunks, s.lastLen, s.used, s.dead = len(a.chunks), 0, a.used, a.dead
+	if s.chunks > 0 {
 		s.lastLen = len(a.chunks[s.chunks-1])
 	}
 	a.start = uint64(s.chunks)<<refChunkShift + uint64(min(s.lastLen, chunkBytes))<<refLenBits

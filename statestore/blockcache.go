@@ -42,7 +42,8 @@ func (c *blockCache) open(limit int64, memTable uint64) pebbleCache {
 func (c *blockCache) close(memTable uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.allow(-int64(memTable)); c.memTables == 0 {
+	c.allow(-int64(memTable))
+	if c.memTables == 0 {
 		c.unreserve()
 		c.cache.Unref()
 		c.cache = nil
@@ -53,7 +54,8 @@ func (c *blockCache) close(memTable uint64) {
 func (c *blockCache) yield(part float64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.yielded = part; c.cache != nil {
+	c.yielded = part
+	if c.cache != nil {
 		c.allow(0)
 	}
 }

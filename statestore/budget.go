@@ -121,7 +121,8 @@ func (b *Budget) share(operator string) *usage {
 func (b *Budget) enroll(t *Task, member bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.tasks[t] = true; !member {
+	b.tasks[t] = true
+	if !member {
 		delete(b.tasks, t)
 	}
 }

@@ -78,7 +78,8 @@ func (c *Cursor) Open(t *Table, s Span) {
 
 // Next reads the next page, which is not empty. After false, Err says whether a read has failed.
 func (c *Cursor) Next() bool {
-	if c.Slots = c.Slots[:0]; c.done {
+	c.Slots = c.Slots[:0]
+	if c.done {
 		return false
 	}
 	c.clearPage()
@@ -101,7 +102,8 @@ func (c *Cursor) Next() bool {
 		return false
 	}
 	c.from = append(append(c.from[:0], c.last...), 0)
-	if c.rest.From, c.done = c.from, c.exhausted; c.rest.Limit > 0 {
+	c.rest.From, c.done = c.from, c.exhausted
+	if c.rest.Limit > 0 {
 		c.rest.Limit -= len(c.Slots)
 		c.done = c.done || c.rest.Limit <= 0
 	}

@@ -103,7 +103,8 @@ func (d *directReader) list(t *Task) bool {
 				continue
 			}
 			number := uint64(info.FileNum)
-			if d.files[number] = known[number]; known[number] == nil {
+			d.files[number] = known[number]
+			if known[number] == nil {
 				d.files[number] = newListedFile(s, info)
 			}
 			delete(known, number)

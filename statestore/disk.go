@@ -93,7 +93,8 @@ func (t *Table) get(partition int32, key []byte) (value []byte, err error) {
 	last := len(d.key)
 	d.key = t.family.appendEntryKey(d.key, partition, t.ns, key)
 	again := d.absent && bytes.Equal(d.key[:last], d.key[last:])
-	if d.key = d.key[:copy(d.key, d.key[last:])]; again {
+	d.key = d.key[:copy(d.key, d.key[last:])]
+	if again {
 		return nil, nil
 	}
 	task.misses++
@@ -159,7 +160,8 @@ func (d *diskScan) next() (found bool) {
 	default:
 		found = d.iter.Next()
 	}
-	if d.started = true; !found {
+	d.started = true
+	if !found {
 		d.err = d.iter.Error()
 		return false
 	}

@@ -56,7 +56,8 @@ func (r *EntryReader) Read(partition int32, key, value []byte) (e Entry, ok bool
 		if !whole { // a later record of the key follows
 			return e, false, nil
 		}
-		if value = content[keyLen:]; keyLen > 0 {
+		value = content[keyLen:]
+		if keyLen > 0 {
 			rec, err = parseKey(content[:keyLen])
 		}
 	}

@@ -134,8 +134,11 @@ func (t *Table) keepYounger(age uint32, n int) {
 	t.setRows(from[:n*int(t.width)])
 	if 3*n > t.idx.limit {
 		t.idx.clear()
-	} else if t.idx = (index{}); n > 0 {
-		t.idx.reserve(n)
+	} else {
+		t.idx = index{}
+		if n > 0 {
+			t.idx.reserve(n)
+		}
 	}
 	t.next, t.live = 0, n
 	var buf [inlineKey]byte

@@ -151,7 +151,8 @@ func (t *Table) loadMisses(k *Keys, sel []int32, scratch []Slot) error {
 	}
 	n := 0
 	for _, m := range misses { // in a loop of its own, the filter's loads overlap
-		if misses[n] = m; !t.filter.excludes(k.Hash[m.row]) {
+		misses[n] = m
+		if !t.filter.excludes(k.Hash[m.row]) {
 			n++
 		}
 	}

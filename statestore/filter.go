@@ -46,7 +46,8 @@ func (f *keyFilter) excludes(hash uint64) bool {
 func (f *keyFilter) add(hashes []uint64) {
 	n := 0
 	for _, hash := range hashes { // see prefetch.go
-		if hashes[n] = hash; f.excludes(hash) {
+		hashes[n] = hash
+		if f.excludes(hash) {
 			n++
 		}
 	}

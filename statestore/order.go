@@ -94,7 +94,8 @@ func (o *order) boundOf(id uint32, buf *[inlineKey]byte) bound {
 
 // setBound makes a chunk's first row its bound.
 func (o *order) setBound(list []chunk, at int) {
-	if list[at].low = (bound{}); at > 0 {
+	list[at].low = bound{}
+	if at > 0 {
 		id := uint32(list[at].refs[0])
 		list[at].low = bound{o.t.appendKey(nil, o.t.row(id)), o.partitionOf(id)}
 	}
@@ -103,7 +104,8 @@ func (o *order) setBound(list []chunk, at int) {
 // setDigits adapts a chunk to its bounds.
 func (o *order) setDigits(list []chunk, at int) {
 	c := &list[at]
-	if c.shared = 0; at+1 < len(list) {
+	c.shared = 0
+	if at+1 < len(list) {
 		for high := list[at+1].low.key; c.shared < min(len(c.low.key), len(high)) && c.low.key[c.shared] == high[c.shared]; {
 			c.shared++
 		}

@@ -154,7 +154,8 @@ func (t *Task) Wipe(partition int32) error {
 		maps.DeleteFunc(ts.swept, func(at place, _ bool) bool { return at.partition == partition })
 	})
 	t.eachTable(func(table *Table) {
-		if table.forget(partition); table.spill.partial && table.isEmpty() {
+		table.forget(partition)
+		if table.spill.partial && table.isEmpty() {
 			table.spill = spill{}
 			table.prune()
 		}

@@ -92,7 +92,8 @@ func (t *Table) scan(s Span, fn func(key, value []byte) bool) error {
 	// fn may read other keys, which changes the table, and often wants only the first. So the pages begin small.
 	var c Cursor
 	for s.Limit = 1; ; s.From, s.Limit = c.Rest(), min(8*s.Limit, pageRows) {
-		if c.Open(t, s); !c.Next() {
+		c.Open(t, s)
+		if !c.Next() {
 			return c.Err()
 		}
 		for _, slot := range c.Slots {

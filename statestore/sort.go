@@ -76,7 +76,8 @@ func (s *Sorter) byKey(t *Table, refs []uint64, depth int) {
 			sortTies(t, refs)
 			return
 		}
-		if depth += equal; equal > 8-digitBytes {
+		depth += equal
+		if equal > 8-digitBytes {
 			continue
 		}
 		for i, word := range words {

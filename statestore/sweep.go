@@ -189,7 +189,8 @@ func (v *View) resumeSweeps() error {
 	if v.resumed {
 		return nil
 	}
-	if v.resumed = true; v.spaces[spaceSweeps] == nil {
+	v.resumed = true
+	if v.spaces[spaceSweeps] == nil {
 		return nil
 	}
 	marks, err := v.tables(spaceSweeps, kvLayout, resident)
@@ -222,7 +223,8 @@ func (s *sweep) resume() error {
 	ts.hide(s.place, false)
 	task.sweeps = append(task.sweeps, s)
 	if t := ts.by[s.ns]; t != nil {
-		if t.spill.rough = true; t.isEmpty() {
+		t.spill.rough = true
+		if t.isEmpty() {
 			ts.detach(t)
 			ts.recycle(t)
 		}

@@ -135,7 +135,8 @@ func (t *Table) loadFirstTimer(upTo int64) error {
 	if err != nil {
 		return err
 	}
-	if t.spill.horizon = next; next == nil {
+	t.spill.horizon = next
+	if next == nil {
 		t.spill = spill{}
 	}
 	return nil

@@ -31,7 +31,8 @@ const (
 // bid is a generator for the next bid of a bidder.
 func (c *crowd) bid(b []byte, bidder int) (event []byte, topic string, key int) {
 	price := uint64(c.events) * scatter >> 20 % 1000
-	if c.events++; c.later == 0 {
+	c.events++
+	if c.later == 0 {
 		c.bids[bidder]++
 		c.total[bidder] += uint32(price)
 	}

@@ -122,7 +122,8 @@ func (j *streamJob) await(ctx context.Context, producer *kgo.Client, ends kadm.L
 			return cost{}, fmt.Errorf("%d records before the end: %w", last.unread, errors.Join(err, failed))
 		}
 		busy := j.work.alone && now.engine-polled > pollEvery/5 // with files, which the log does not show
-		if polled = now.engine; failed == nil && (p != last || busy) {
+		polled = now.engine
+		if failed == nil && (p != last || busy) {
 			last, at, changed = p, now, time.Now()
 		}
 	}

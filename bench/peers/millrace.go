@@ -86,7 +86,8 @@ func background(args []string) (stop func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if status := cli.Run(ctx, args, strings.NewReader(""), os.Stderr, os.Stderr); ctx.Err() == nil {
+		status := cli.Run(ctx, args, strings.NewReader(""), os.Stderr, os.Stderr)
+		if ctx.Err() == nil {
 			os.Exit(status)
 		}
 	}()

@@ -41,7 +41,8 @@ func (r *rows) finish() error {
 	for _, row := range r.latest {
 		r.count(row)
 	}
-	if r.latest = nil; r.err == nil && r.total == 0 {
+	r.latest = nil
+	if r.err == nil && r.total == 0 {
 		return errors.New("no results; try more -rows")
 	}
 	return r.err
@@ -55,7 +56,8 @@ func (r *rows) compare(other *rows) error {
 		differ, least := 0, ""
 		for row, n := range a.counts {
 			if n > b.counts[row] {
-				if differ += n - b.counts[row]; least == "" || row < least {
+				differ += n - b.counts[row]
+				if least == "" || row < least {
 					least = row
 				}
 			}

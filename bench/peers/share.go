@@ -89,7 +89,8 @@ func (b *broker) workOff(ctx context.Context, first, end int, opts ...kgo.Opt) (
 	var count atomic.Int64
 	seen := make([]atomic.Bool, end)
 	accept := func(r *kgo.Record) {
-		if r.Ack(kgo.AckAccept); r.Offset < int64(first) || seen[r.Offset].Swap(true) {
+		r.Ack(kgo.AckAccept)
+		if r.Offset < int64(first) || seen[r.Offset].Swap(true) {
 			fail(fmt.Errorf("offset %d came twice", r.Offset))
 		} else if count.Add(1) == int64(end-first) {
 			done()

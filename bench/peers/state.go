@@ -70,7 +70,8 @@ func (j *stateJob) run(ctx context.Context, script func(*stateJob, context.Conte
 	if err := script(j, ctx); err != nil {
 		return err
 	}
-	if j.kill(); j.peak > 0 && j.side != flink { // whose heap is larger than it needs
+	j.kill()
+	if j.peak > 0 && j.side != flink { // whose heap is larger than it needs
 		j.note(j.work.name+": most resident memory", mebibytes, j.peak)
 	}
 	var wrong error

@@ -114,7 +114,8 @@ func (j *streamJob) feedPiece(ctx context.Context, s stage, k, pieces int, inter
 		mark, j.notBefore = "time", j.fedAt.Add(interval)
 	}
 	spent, err := j.feed(ctx, s.piece(k, pieces), mark, nil)
-	if *sum = (cost{sum.engine + spent.engine, sum.broker + spent.broker, sum.wall + spent.wall}); err != nil || k < pieces-1 {
+	*sum = cost{sum.engine + spent.engine, sum.broker + spent.broker, sum.wall + spent.wall}
+	if err != nil || k < pieces-1 {
 		return err
 	}
 	stopped, err := j.engine.ask(ctx, "stop")

@@ -79,7 +79,8 @@ func (c *column) append(row int) (err error) {
 
 // appendZero adds a null if the column can hold one, and otherwise any valid value.
 func (c *column) appendZero() {
-	if c.rows++; c.nullable {
+	c.rows++
+	if c.nullable {
 		c.nulls = append(c.nulls, 1)
 	}
 	if c.elem != nil {

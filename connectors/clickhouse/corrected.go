@@ -50,7 +50,8 @@ func (s *sink) watchDrop(ctx context.Context, d connectors.Delivery, t *table) (
 		if err != nil {
 			return err
 		}
-		if s.first.inherited = false; after == "" || after != before {
+		s.first.inherited = false
+		if after == "" || after != before {
 			s.env.Lose("repeat_dropped", 0, fmt.Sprintf("%s was altered while the batch of %s was open, and has probably dropped its repeat; "+
 				"if it had rejected rows of that batch and takes them now, they are neither there nor error rows: compare the table with the input of that time",
 				s.table, d.Opened.UTC().Format(time.RFC3339)))

@@ -64,7 +64,8 @@ func (l keyLister) keyText(c columnInfo, kind columnar.Kind) (string, *time.Loca
 	for (typ == "Nullable" || typ == "LowCardinality") && len(args) == 1 {
 		typ, args = call(args[0])
 	}
-	switch name := ident(c.Name); {
+	name := ident(c.Name)
+	switch {
 	case typ == "FixedString": // toString would drop its trailing zeros
 		return name, nil
 	case kind == columnar.Timestamp && (typ == "Date" || typ == "Date32"):

@@ -75,7 +75,8 @@ func (t *table) window() (w window) {
 		w = window{setting: "non_replicated_deduplication_window", lossy: true}
 	}
 	for _, found := range windowSetting.FindAllStringSubmatch(t.Definition, -1) {
-		switch n, _ := strconv.ParseInt(found[2], 10, 32); found[1] {
+		n, _ := strconv.ParseInt(found[2], 10, 32)
+		switch found[1] {
 		case w.setting:
 			w.blocks = n
 		case w.setting + "_seconds":

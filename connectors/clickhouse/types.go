@@ -170,7 +170,8 @@ func exactScalar(v *flat.Values, size, scale int, lowest, highest int64) scalar 
 func appendProduct(dst []byte, n, factor int64, size int) []byte {
 	end, sign := len(dst)+size, uint64(n>>63)
 	high, low := bits.Mul64(uint64(n), uint64(factor))
-	if dst = le.AppendUint64(dst, low); size > 8 {
+	dst = le.AppendUint64(dst, low)
+	if size > 8 {
 		dst = le.AppendUint64(le.AppendUint64(le.AppendUint64(dst, high-sign&uint64(factor)), sign), sign)
 	}
 	return dst[:end]

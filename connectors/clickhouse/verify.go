@@ -22,7 +22,8 @@ func (t *target) verify(ctx context.Context, env connectors.Env, d connectors.De
 	if err != nil {
 		return f, err
 	}
-	if f.Verdict = t.compare(table, d.Target); !f.Broken {
+	f.Verdict = t.compare(table, d.Target)
+	if !f.Broken {
 		f.Target = table.identity()
 	}
 	return f, nil

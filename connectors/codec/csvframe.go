@@ -142,7 +142,9 @@ func (s csvSyntax) rowEnd(text []byte, fields int, whole bool) (end int, found r
 		if lineEnd < p {
 			if lineEnd = bytes.IndexByte(text[p:], '\n'); lineEnd >= 0 {
 				lineEnd += p
-			} else if lineEnd = len(text); !whole {
+			} else if whole {
+				lineEnd = len(text)
+			} else {
 				return 0, rowOpen
 			}
 		}

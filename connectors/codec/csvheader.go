@@ -222,7 +222,8 @@ func (d *csvDecoder) take(h *csvHeader) error {
 		}
 	}
 	d.delimiter, d.spaced = h.delimiter, h.spaced && len(h.names) > 1
-	if d.names = nil; len(h.names) > 1 {
+	d.names = nil
+	if len(h.names) > 1 {
 		d.names = h.text
 	}
 	d.setOrder(h.order, h.lacks)

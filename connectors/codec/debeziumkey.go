@@ -26,7 +26,8 @@ type recordKey struct {
 
 // set moves to a record's key, and reports whether its schema differs from the previous one's.
 func (k *recordKey) set(raw []byte) (changed bool) {
-	if k.raw, k.v = raw, nil; len(raw) == 0 {
+	k.raw, k.v = raw, nil
+	if len(raw) == 0 {
 		return false
 	}
 	v, p, changed, err := k.payload(raw)
@@ -54,7 +55,8 @@ func (k *recordKey) check(schema *columnar.Schema) (same bool, err error) {
 	var names []string
 	declare := ""
 	k.eachName(func(name []byte) {
-		if names = append(names, string(name)); schema.Index(string(name)) < 0 {
+		names = append(names, string(name))
+		if schema.Index(string(name)) < 0 {
 			declare = fmt.Sprintf("add %s to the schema, ", name)
 		}
 	})
@@ -86,7 +88,8 @@ func (k *recordKey) read(j, row int) error {
 		if end, err := d.value(f, k.v, k.p); err == nil && end == len(k.v) {
 			return nil
 		}
-		if d.Rollback(); f.typ.Kind == columnar.String && utf8.Valid(k.raw) {
+		d.Rollback()
+		if f.typ.Kind == columnar.String && utf8.Valid(k.raw) {
 			f.col.AppendBytes(k.raw)
 			return nil
 		}

@@ -122,7 +122,8 @@ func (d *debeziumDecoder) learn() {
 		}
 		// Keys and values have their own converters, and often only values have schemas.
 		for _, s := range []connectschema.Node{key, row, flat} {
-			if d.learnFields(column, s); s.Member(name).Type != "" {
+			d.learnFields(column, s)
+			if s.Member(name).Type != "" {
 				break
 			}
 		}

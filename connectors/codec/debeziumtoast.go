@@ -39,7 +39,8 @@ func placeholderAt(v []byte, p int) int {
 		i, end, inString := 0, p, false
 		for ; i < len(form) && end < len(v) && v[end] == form[i]; i++ {
 			inString = isString || inString != (form[i] == '"')
-			if end++; !inString && i+1 < len(form) {
+			end++
+			if !inString && i+1 < len(form) {
 				end = jsonscan.SkipSpace(v, end)
 			}
 		}

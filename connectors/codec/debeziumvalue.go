@@ -129,7 +129,8 @@ func (d *jsonDecoder) variableDecimal(f *jsonField, v []byte, p int) (int, error
 		if err != nil {
 			return end, err
 		}
-		switch text := v[m.p:end]; string(m.key) {
+		text := v[m.p:end]
+		switch string(m.key) {
 		case "scale":
 			if n, err := d.numbers.Int(text); err == nil {
 				scale = n

@@ -105,7 +105,8 @@ func (e *envelopeDecoder) search(v []byte, p int, path []string, keep bool) (end
 			}
 			return next, nil
 		}
-		if found = true; len(path) > 1 {
+		found = true
+		if len(path) > 1 {
 			return e.search(v, value, path[1:], keep)
 		}
 		e.keep(keep, "null")

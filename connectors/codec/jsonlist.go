@@ -28,7 +28,8 @@ func (d *jsonDecoder) list(f *jsonField, v []byte, p int) (end int, err error) {
 	d.absents = 0 // only the root's count
 	e := f.elems
 	before := f.col.Elems[0].Len()
-	if e.N = before; f.typ.Map != nil {
+	e.N = before
+	if f.typ.Map != nil {
 		end, err = e.entries(f.col.Elems[0], v, p)
 	} else {
 		end, err = e.array(v, p)

@@ -100,7 +100,8 @@ func appendFloat(dst []byte, f float64) ([]byte, error) {
 			if math.Signbit(f) {
 				dst = append(dst, '-')
 			}
-			if dst = appendUint(dst, whole); isWhole {
+			dst = appendUint(dst, whole)
+			if isWhole {
 				return dst, nil
 			}
 			return appendFraction(dst, fraction, places), nil

@@ -113,7 +113,8 @@ func (r *stagedRun) check(when string) {
 
 // crash randomly restarts without closing the sink, and reports whether it did.
 func (r *stagedRun) crash() bool {
-	if r.wake(); r.rng.IntN(12) > 0 {
+	r.wake()
+	if r.rng.IntN(12) > 0 {
 		return false
 	}
 	if r.rng.IntN(3) > 0 {
@@ -150,7 +151,8 @@ func (r *stagedRun) epoch() {
 	if handle == nil && len(rows) > 0 {
 		r.t.Fatalf("no handle for %d rows", len(rows))
 	}
-	if r.progress.prepared = true; r.crash() {
+	r.progress.prepared = true
+	if r.crash() {
 		return
 	}
 	if r.rng.IntN(6) == 0 {

@@ -35,7 +35,8 @@ func resumeMarks(src connectors.Source, split connectors.Split, results []readRe
 	marks := map[string][]byte{}
 	for _, r := range results {
 		for _, m := range r.marks {
-			if marks[m.Key] = m.Value; m.Value == nil {
+			marks[m.Key] = m.Value
+			if m.Value == nil {
 				delete(marks, m.Key)
 			}
 		}

@@ -42,7 +42,8 @@ func (r *reader) bookmark() {
 	if len(b.list) == maxBookmarks {
 		b.list = b.list[1:]
 	}
-	if b.count++; b.in != nil && b.in != r.in {
+	b.count++
+	if b.in != nil && b.in != r.in {
 		b.file++
 	}
 	b.in = r.in
@@ -134,7 +135,8 @@ func (f *finder) seek(ctx context.Context, m bookmark, line int64) bool {
 // Close implements connectors.Finder.
 func (f *finder) Close() error {
 	r := f.reader
-	if f.reader = nil; r == nil {
+	f.reader = nil
+	if r == nil {
 		return nil
 	}
 	return r.Close()

@@ -40,7 +40,8 @@ func (o *originals) full() bool { return len(o.copied) >= originalBytes }
 
 // copy keeps a copy of a passage.
 func (o *originals) copy(p passage) {
-	if n := len(o.copied); p.first < p.end {
+	n := len(o.copied)
+	if p.first < p.end {
 		o.copied = append(o.copied, p.text...)
 		p.text = o.copied[n:]
 		o.borrow(p)

@@ -242,7 +242,8 @@ func (s *sink) Recover(_ context.Context, last []byte) error {
 	if err := s.continueFile(out); err != nil {
 		return err
 	}
-	if s.seen = new(string(last)); fresh && s.last.Path != "" && out.size > 0 && !s.last.isOf(out.File) {
+	s.seen = new(string(last))
+	if fresh && s.last.Path != "" && out.size > 0 && !s.last.isOf(out.File) {
 		s.logger.Warn("this is not the file that the pipeline wrote to last; appending to it", "file", s.path, "bytes", out.size)
 	}
 	return nil

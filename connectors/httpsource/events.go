@@ -50,7 +50,8 @@ func (r *eventReader) next() (event, error) {
 			hasID = hasID || string(name) == "id"
 			continue
 		}
-		if r.id = e.id; e.data != nil || hasID {
+		r.id = e.id
+		if e.data != nil || hasID {
 			return e, nil
 		}
 		e = event{kind: defaultEventType, id: r.id}

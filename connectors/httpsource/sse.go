@@ -122,7 +122,8 @@ func (f *feed) receive(ctx context.Context, env connectors.Env, to connectors.In
 		case err != nil:
 			err = s.failed(ctx, err)
 		default:
-			if s.succeeded(); noIDs {
+			s.succeeded()
+			if noIDs {
 				env.Lose("reconnected", 0, "it has reconnected, and cannot ask for the events since then; make the server send IDs")
 			}
 			err = l.follow(ctx, s, stream)

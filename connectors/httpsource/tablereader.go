@@ -123,7 +123,8 @@ func (r *tableReader) finish() {
 	} else {
 		r.next, r.out.Complete, r.out.KeepsMissing, r.out.AtEnd = r.seen, r.pos.Reading, r.decoded < r.row, true
 	}
-	if r.poll = nil; !replay {
+	r.poll = nil
+	if !replay {
 		r.health.set(&r.health.unfit, unfit)
 	} else if unfit != nil {
 		r.out.Warning = unfit.Error()
@@ -149,7 +150,8 @@ func (r *tableReader) await(ctx context.Context) error {
 
 // begin starts a reading if the rows have changed.
 func (r *tableReader) begin(got *poll) {
-	if r.polled = true; got.unchanged {
+	r.polled = true
+	if got.unchanged {
 		return
 	}
 	if at := got.position(); !bytes.Equal(at, r.seen) {

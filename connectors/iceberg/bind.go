@@ -82,7 +82,8 @@ func (b *binder) members(s scope, entries []columnar.Entry, fields table.Fields)
 		}
 	}
 	for _, f := range rest {
-		if name := table.Ident(s.enter("", f.Name).theirs...); b.mode == mirrorMode {
+		name := table.Ident(s.enter("", f.Name).theirs...)
+		if b.mode == mirrorMode {
 			b.fault("add it to the rows, or: "+b.alter("DROP COLUMN %s", name), "%s has the column %s, which a mirror would lose when it rewrites a file", b.name, name)
 		} else if f.Required {
 			b.fault(b.allowNull(name), "%s requires the column %s, which the rows lack", b.name, name)
@@ -94,7 +95,8 @@ func (b *binder) members(s scope, entries []columnar.Entry, fields table.Fields)
 func (b *binder) member(s scope, e columnar.Entry, f table.Field) parquet.Field {
 	b.ids[table.Ident(s.ours...)] = f.ID
 	stored, fits := b.field(s, e, f)
-	switch name := table.Ident(s.theirs...); {
+	name := table.Ident(s.theirs...)
+	switch {
 	case !fits:
 		want := deriveType(s.source, e).SQL()
 		b.fault("convert it in the pipeline, or replace it and lose its values: "+b.alter("DROP COLUMN %s", name)+" "+b.alter("ADD COLUMN %s %s", name, want),
@@ -141,7 +143,8 @@ func (b *binder) list(s scope, from columnar.Type, c *column) (stored parquet.Fi
 			return nil, false
 		}
 	}
-	if c.stored = columnar.ListOf(retyped(from.Elem, s.columns)); kind == table.Map {
+	c.stored = columnar.ListOf(retyped(from.Elem, s.columns))
+	if kind == table.Map {
 		c.stored = columnar.MapOf(retyped(from.Map, s.columns[1:]))
 	}
 	c.convert = listConversion(s.converter, c.stored)

@@ -33,7 +33,8 @@ func (c *changeSet) add(b *columnar.Batch, offset int64) {
 	keys := c.encoder.encode(b, c.key)
 	for row := range b.Selected() {
 		had := len(c.last)
-		if c.last[string(keys.Key(row))] = (connectors.RowID{Offset: offset, Row: row}); len(c.last) > had {
+		c.last[string(keys.Key(row))] = connectors.RowID{Offset: offset, Row: row}
+		if len(c.last) > had {
 			c.bytes += len(keys.Key(row)) + keyOverhead
 		}
 	}

@@ -39,7 +39,8 @@ func (d *draft) mirror(ctx context.Context) error {
 func (d *draft) collect(ctx context.Context, from int64) (*changeSet, error) {
 	changes := &changeSet{from: from, to: d.delivery.To, key: d.target.key, last: map[string]connectors.RowID{}}
 	err := d.each(ctx, from, changes.to, func(b *columnar.Batch, offset int64) error {
-		if changes.add(b, offset); changes.bytes < mirrorLimits.keyBytes {
+		changes.add(b, offset)
+		if changes.bytes < mirrorLimits.keyBytes {
 			return nil
 		}
 		changes.to = offset + 1

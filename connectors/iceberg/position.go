@@ -70,7 +70,8 @@ func (t *target) knownFields(loaded *catalog.Table, env connectors.Env) fieldIDs
 func (t *target) verify(ctx context.Context, env connectors.Env, d connectors.Delivered) (f connectors.Finding, _ error) {
 	err := t.visit(ctx, env, func(_ *session, loaded *catalog.Table) error {
 		var at position
-		if at, f.Verdict = t.compare(loaded, d); loaded != nil && !f.Broken {
+		at, f.Verdict = t.compare(loaded, d)
+		if loaded != nil && !f.Broken {
 			f.Behind, f.Target = at.To < d.To, loaded.UUID
 		}
 		return nil

@@ -142,7 +142,8 @@ func (s *session) vendedKeys(path string) func(context.Context) (objectstore.Key
 		if t == nil {
 			return keys, cmp.Or(err, connectors.Transient(fmt.Errorf("%s is gone", s.target.name)))
 		}
-		if keys, t = t.GrantFor(path).Keys(), nil; keys.ID == "" || keys.Secret == "" {
+		keys, t = t.GrantFor(path).Keys(), nil
+		if keys.ID == "" || keys.Secret == "" {
 			err = fault("turn on credential vending in the catalog, or set credentials: keys or role", "the catalog vends no keys for %s", s.target.name)
 		}
 		return keys, err

@@ -57,7 +57,8 @@ func storage(f table.Field) (columnar.Type, parquet.Field) {
 	case t.Digits > columnar.DecimalDigits:
 		typ.Kind, stored.Width = columnar.Bytes, t.DecimalBytes()
 	case t.Digits > 0:
-		if typ = (columnar.Type{Kind: columnar.Decimal, Scale: uint8(t.Scale)}); t.DecimalBytes() <= 4 {
+		typ = columnar.Type{Kind: columnar.Decimal, Scale: uint8(t.Scale)}
+		if t.DecimalBytes() <= 4 {
 			stored.Width = 4
 		}
 	}

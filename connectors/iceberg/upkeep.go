@@ -50,7 +50,8 @@ func (s *sink) expire(ctx context.Context, loaded *catalog.Table) error {
 		}
 	}
 	unused, readErr := now.Unused(ctx, s.session, expired)
-	if s.discard(unused...); errors.As(readErr, new(missingFile)) { // another program expires them too
+	s.discard(unused...)
+	if errors.As(readErr, new(missingFile)) { // another program expires them too
 		return err
 	}
 	return cmp.Or(err, readErr)

@@ -85,7 +85,8 @@ func parseMessage(body []byte, qos byte, length int) (p packet, err error) {
 	if idEnd >= len(body) {
 		return p, errMalformed
 	}
-	if p.topic = body[2:topicEnd]; qos == 1 {
+	p.topic = body[2:topicEnd]
+	if qos == 1 {
 		p.id = binary.BigEndian.Uint16(body[topicEnd:])
 	}
 	properties, n := binary.Uvarint(body[idEnd:])

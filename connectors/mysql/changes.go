@@ -52,7 +52,8 @@ func (s *stream) takeRows(ctx context.Context, m *member, rows binlog.Rows) erro
 			continue
 		}
 		m.addChange(&s.current, before, after)
-		if s.pace.Grown(m.chunk()); m.chunk().Overfull() {
+		s.pace.Grown(m.chunk())
+		if m.chunk().Overfull() {
 			err = s.flush(ctx)
 		}
 	}

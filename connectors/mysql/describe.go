@@ -72,8 +72,11 @@ func declare(d *connectors.Description, t *mysqlconn.Table) (err error) {
 	}
 	if keys := keysOf(t); keys == nil {
 		note("The table has no primary key, so the source reads its rows and then the new ones, but no updates or deletes.")
-	} else if d.Key = keys[0]; len(t.Cascades) > 0 {
-		note("The foreign key %s cascades. Only MySQL 9.6 and later log what that changes; on other servers, %s.", t.Cascades[0], cascadesFix)
+	} else {
+		d.Key = keys[0]
+		if len(t.Cascades) > 0 {
+			note("The foreign key %s cascades. Only MySQL 9.6 and later log what that changes; on other servers, %s.", t.Cascades[0], cascadesFix)
+		}
 	}
 	d.Schema, err = columnar.NewSchema(columns...)
 	return err

@@ -97,7 +97,8 @@ func (p *position) stopWithin(g binlog.GTID, changes int64) {
 	begun := map[string]int64{}
 	maps.Copy(begun, p.Begun)
 	begun[g.String()] = changes
-	if p.Begun = begun; !p.Ahead.Contains(g) {
+	p.Begun = begun
+	if !p.Ahead.Contains(g) {
 		p.Ahead = p.Ahead.Clone()
 		p.Ahead.Add(g)
 	}

@@ -20,7 +20,8 @@ func (s *session) beginSnapshot(ctx context.Context) (err error) {
 		}
 	}
 	server := s.server.Load()
-	if s.snapshotAt, s.snapshotTime = server.Executed, server.Now; tables == nil {
+	s.snapshotAt, s.snapshotTime = server.Executed, server.Now
+	if tables == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
@@ -110,7 +111,8 @@ func (m *member) reportSnapshot() {
 // copyRow adds a row of the snapshot, and sends the chunk if it is full.
 func (m *member) copyRow(ctx context.Context, row [][]byte) error {
 	s, c := m.session, m.chunk()
-	if m.addRow(capture.Snapshot, s.snapshotTime, row, nil); !c.Overfull() {
+	m.addRow(capture.Snapshot, s.snapshotTime, row, nil)
+	if !c.Overfull() {
 		return nil
 	}
 	if m.key != nil {
@@ -142,7 +144,8 @@ func (m *member) copyUnkeyed(ctx context.Context) error {
 	p.Checksum = 0
 	err := m.session.snapshot.Scan(ctx, "SELECT "+m.selectList()+" USE INDEX ()", func(row [][]byte) error {
 		for _, text := range row {
-			if p.Checksum++; text != nil {
+			p.Checksum++
+			if text != nil {
 				p.Checksum = crc64.Update(p.Checksum+1, table, text)
 			}
 		}

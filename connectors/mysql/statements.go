@@ -38,7 +38,8 @@ func (s *stream) truncate(ctx context.Context, m *member) error {
 			return err
 		}
 	}
-	switch c := m.chunk(); {
+	c := m.chunk()
+	switch {
 	case !m.count():
 	case m.isTable():
 		c.Truncated, c.TruncatedAt = true, s.clock

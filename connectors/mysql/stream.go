@@ -199,7 +199,8 @@ func (s *stream) flush(ctx context.Context) error {
 			m.pos.stopWithin(s.current.gtid, max(m.counted, m.known))
 		}
 	}
-	if s.moved, s.wholeAt = false, s.reach(); s.atHead() {
+	s.moved, s.wholeAt = false, s.reach()
+	if s.atHead() {
 		s.work.Close()
 		s.work = nil
 	}

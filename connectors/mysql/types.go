@@ -47,7 +47,8 @@ func naturalType(c mysqlconn.Column) columnar.Type {
 	t := columnar.Type{Kind: columnar.String, Nullable: !c.NotNull}
 	switch c.Kind {
 	case mysqlconn.Int, mysqlconn.Bit, mysqlconn.Year:
-		if t.Kind = columnar.Int64; c.TypeName == "tinyint(1)" || c.TypeName == "bit(1)" {
+		t.Kind = columnar.Int64
+		if c.TypeName == "tinyint(1)" || c.TypeName == "bit(1)" {
 			t.Kind = columnar.Bool
 		}
 	case mysqlconn.Decimal:

@@ -113,7 +113,8 @@ func (s *session) commitTime(ctx context.Context, g binlog.GTID, after binlog.Se
 		if e, err = events.Next(time.Second); e == nil || e.Kind != binlog.Begin {
 			continue
 		}
-		if passed.Add(e.GTID); passed.Contains(g) {
+		passed.Add(e.GTID)
+		if passed.Contains(g) {
 			return e.Time, nil
 		}
 	}

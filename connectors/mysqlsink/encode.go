@@ -38,7 +38,8 @@ func (t *target) newEncoder(table *table) (*encoder, error) {
 	var faults []error
 	for i, c := range t.Rows.Columns {
 		f := field{Values: flat.NewValues(c.Type), index: i, name: mysqlconn.Ident(c.Name), column: table.Column(c.Name)}
-		if faults = append(faults, t.match(&f, c, table.mariaDB)); c.Key {
+		faults = append(faults, t.match(&f, c, table.mariaDB))
+		if c.Key {
 			e.fields, e.keys = slices.Insert(e.fields, e.keys, f), e.keys+1
 		} else {
 			e.fields = append(e.fields, f)

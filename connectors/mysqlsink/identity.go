@@ -87,7 +87,8 @@ func (w *writer) witnesses() []string {
 	var all, keys []string
 	for i, value := range strings.Split(string(w.written), ",") {
 		f := w.fields[i]
-		if same := f.name + " <=> " + value; hasName(key, f.column.Name) {
+		same := f.name + " <=> " + value
+		if hasName(key, f.column.Name) {
 			all, keys = append(all, same), append(keys, same)
 		} else if len(value) <= maxWitnessValue && f.column.Kind != mysqlconn.JSON && !f.Type.Nested() {
 			all = append(all, same)

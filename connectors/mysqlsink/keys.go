@@ -28,7 +28,8 @@ func (t *target) ListKeys(ctx context.Context, env connectors.Env, key *columnar
 		if column == nil {
 			return nil // the first delivery reports it
 		}
-		if selected[i] = column.Select(); c.Type.Kind == columnar.Timestamp {
+		selected[i] = column.Select()
+		if c.Type.Kind == columnar.Timestamp {
 			selected[i] = "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', " + selected[i] + ")"
 		}
 		if column.Kind == mysqlconn.DateTime || column.Kind == mysqlconn.Date {

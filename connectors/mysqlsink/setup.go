@@ -131,7 +131,8 @@ func (s *session) denied(ctx context.Context, name mysqlconn.Name, column string
 // faults returns a SetupError for everything that the sink cannot work with or create.
 func (s *session) faults(found state) error {
 	var faults []error
-	if database := mysqlconn.Ident(s.Table.Database); !found.hasDatabase {
+	database := mysqlconn.Ident(s.Table.Database)
+	if !found.hasDatabase {
 		faults = append(faults, sqlsink.Fault("CREATE DATABASE IF NOT EXISTS "+database+";", "the database %s does not exist, or %s has no right in it", database, s.conn.Account))
 	}
 	switch {

@@ -100,9 +100,11 @@ func labelCheck(c mysqlconn.Column) func([]byte) error {
 		numbers[label] = i + 1
 	}
 	return func(text []byte) error {
-		for rest, last, more := text, 0, c.Kind == mysqlconn.Enum || len(text) > 0; more; {
+		rest, last := text, 0
+		for more := c.Kind == mysqlconn.Enum || len(text) > 0; more; {
 			label := rest
-			if more = false; c.Kind == mysqlconn.Set {
+			more = false
+			if c.Kind == mysqlconn.Set {
 				label, rest, more = bytes.Cut(rest, []byte(","))
 			}
 			if n := numbers[string(label)]; n > last {
@@ -127,7 +129,8 @@ func checkJSONNumbers(text []byte) error {
 			}
 		case c == '-' || '0' <= c && c <= '9':
 			number := text[i : len(text)-len(bytes.TrimLeft(text[i:], "0123456789.eE+-"))]
-			if i += len(number) - 1; len(number) > safeDigits && !survives(number) {
+			i += len(number) - 1
+			if len(number) > safeDigits && !survives(number) {
 				return fmt.Errorf("%.60s would be rounded; a LONGTEXT column keeps it", number)
 			}
 		}

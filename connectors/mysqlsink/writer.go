@@ -81,7 +81,8 @@ func (w *writer) byKey() string {
 }
 
 func (w *writer) Bind(ctx context.Context, b *columnar.Batch) error {
-	if w.bind(b); time.Since(w.pinged) < pingEvery {
+	w.bind(b)
+	if time.Since(w.pinged) < pingEvery {
 		return nil
 	}
 	w.pinged = time.Now()
@@ -112,7 +113,8 @@ func (w *writer) lastChanges(text []byte, rows []sqlsink.Row) []sqlsink.Row {
 	lines, seen := string(text[first:rows[len(rows)-1].End]), make(map[string]struct{}, len(rows)) // one copy for all keys
 	w.changes = w.changes[:0]
 	for _, r := range slices.Backward(rows) {
-		if seen[lines[r.Begin-first:][:len(w.keyOf(text[r.Begin:r.End]))]] = (struct{}{}); len(seen) > len(w.changes) {
+		seen[lines[r.Begin-first:][:len(w.keyOf(text[r.Begin:r.End]))]] = struct{}{}
+		if len(seen) > len(w.changes) {
 			w.changes = append(w.changes, r)
 		}
 	}

@@ -183,12 +183,14 @@ func (t *target) columnFaults(r *relation) error {
 	_, err := t.newEncoder(r.Table)
 	faults := []error{err}
 	for _, c := range r.Columns {
-		if name := pg.Ident(c.Name); c.NotNull && !c.Default && t.Rows.Index(c.Name) < 0 {
+		name := pg.Ident(c.Name)
+		if c.NotNull && !c.Default && t.Rows.Index(c.Name) < 0 {
 			faults = append(faults, sqlsink.Fault(fmt.Sprintf("ALTER TABLE %s ALTER COLUMN %s DROP NOT NULL;", t.Table.SQL(), name),
 				"the column %s of %s needs a value, but has no default and is not in the rows", name, t.Table))
 		}
 	}
-	if key := pg.Idents(t.Rows.Key); t.Upserts() && !slices.ContainsFunc(r.unique, func(i uniqueIndex) bool { return t.Rows.IsKey(i.columns) }) {
+	key := pg.Idents(t.Rows.Key)
+	if t.Upserts() && !slices.ContainsFunc(r.unique, func(i uniqueIndex) bool { return t.Rows.IsKey(i.columns) }) {
 		faults = append(faults, sqlsink.Fault(fmt.Sprintf("CREATE UNIQUE INDEX ON %s (%s);", t.Table.SQL(), key), "%s has no unique index on the key (%s)", t.Table, key))
 	}
 	return errors.Join(faults...)

@@ -163,7 +163,8 @@ func (t *target) withoutRepeatedTimes(f field) sqlsink.Renderer {
 }
 
 func arrayRenderer(v *flat.Values, c pg.Column, zone *time.Location) sqlsink.Renderer {
-	if c.Array = false; v.Elem == nil {
+	c.Array = false
+	if v.Elem == nil {
 		return nil
 	}
 	render := rendererOf(v.Elem, c, zone)

@@ -27,7 +27,8 @@ func (c *config) cleanup(ctx context.Context, env connectors.Env) (removed []str
 	s := c.newSource(env, nil)
 	for _, slot := range slices.Compact([]string{s.slotName(false), s.slotName(true)}) {
 		dropped, err := s.remove(ctx, conn, slot)
-		if removed = append(removed, dropped...); err != nil {
+		removed = append(removed, dropped...)
+		if err != nil {
 			return removed, err
 		}
 	}
@@ -41,7 +42,8 @@ func (s *source) remove(ctx context.Context, conn *pg.Conn, name string) (remove
 	if err := queryJSON(ctx, conn, &slot, slotQuery, name); err != nil {
 		return nil, err
 	}
-	switch drop := dropSlot(name); {
+	drop := dropSlot(name)
+	switch {
 	case slot == nil || !slot.Usable:
 	case slot.Reader != "":
 		return nil, fault(slot.Reader+" is reading the replication slot "+name, "stop the pipeline first")

@@ -194,7 +194,8 @@ const firstUserOID = 16384
 func (f *facts) readLabels(ctx context.Context, conn *pg.Conn) error {
 	columns := map[string][]string{} // by type
 	for _, c := range f.table.Columns {
-		if oid := fmt.Sprint(c.Type); c.Type >= firstUserOID {
+		oid := fmt.Sprint(c.Type)
+		if c.Type >= firstUserOID {
 			columns[oid] = append(columns[oid], c.Name)
 		}
 	}

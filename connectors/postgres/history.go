@@ -85,7 +85,8 @@ func (s *session) rereadFrom() (from lsn, last commit) {
 	from = maxLSN
 	for _, m := range s.members {
 		own := m.pos.Last
-		if from = min(from, own.LSN); own.Time != 0 && own.LSN > last.LSN {
+		from = min(from, own.LSN)
+		if own.Time != 0 && own.LSN > last.LSN {
 			last = own
 		}
 	}

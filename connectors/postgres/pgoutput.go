@@ -110,8 +110,10 @@ func (m *message) parseRelation(in *input) {
 func (m *message) parseChange(in *input) {
 	m.table, m.old, m.new = in.uint32(), m.old[:0], m.new[:0]
 	tag := in.byte()
-	if m.wholeOld = tag == 'O'; m.kind != kindInsert && (tag == 'K' || tag == 'O') {
-		if m.old = in.tuple(m.old); m.kind == kindDelete {
+	m.wholeOld = tag == 'O'
+	if m.kind != kindInsert && (tag == 'K' || tag == 'O') {
+		m.old = in.tuple(m.old)
+		if m.kind == kindDelete {
 			return
 		}
 		tag = in.byte()
@@ -149,7 +151,8 @@ func (in *input) uint64() uint64 { return binary.BigEndian.Uint64(in.take(8)) }
 
 func (in *input) string() []byte {
 	text, rest, ended := bytes.Cut(in.rest, zeros[:1])
-	if in.rest = rest; !ended {
+	in.rest = rest
+	if !ended {
 		in.fail()
 	}
 	return text

@@ -75,7 +75,8 @@ func decodePosition(data []byte) (p position, err error) {
 		return p, fmt.Errorf("the position is damaged, or was written by another connector or a later version: %.100q", data)
 	}
 	if p.Last.LSN == 0 { // an earlier release has not recorded it
-		if p.Last.LSN = p.LSN; p.Commit != 0 {
+		p.Last.LSN = p.LSN
+		if p.Commit != 0 {
 			p.Last = commit{p.Commit, anyTime}
 		}
 	}

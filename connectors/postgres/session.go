@@ -114,7 +114,8 @@ func (s *session) open(ctx context.Context) (err error) {
 
 // nameConnections uses the first member's UID, unless the positions have that of an earlier one.
 func (s *session) nameConnections(uid string) {
-	if s.application = "millrace " + uid; s.separate {
+	s.application = "millrace " + uid
+	if s.separate {
 		return
 	}
 	for _, m := range s.members {

@@ -135,7 +135,8 @@ func (m *member) copyRows(ctx context.Context, query string, at lsn, time int64,
 		if !m.chunk.Overfull() {
 			continue
 		}
-		if advance(); m.session.send(ctx, capture.Progress{}) != nil {
+		advance()
+		if m.session.send(ctx, capture.Progress{}) != nil {
 			break // ctx has ended, which also ends the query
 		}
 		report()

@@ -118,7 +118,8 @@ func (s *stream) step(ctx context.Context, data []byte) error {
 		if err != nil {
 			return err
 		}
-		if s.loadedAt = found[0].Head; found[0].slot.Confirmed > s.expected.LSN {
+		s.loadedAt = found[0].Head
+		if found[0].slot.Confirmed > s.expected.LSN {
 			s.expected = commit{}
 		}
 	}
@@ -152,7 +153,8 @@ func (s *stream) pass(ctx context.Context, to lsn) error {
 		if s.expected.LSN != 0 && at > s.expected.LSN {
 			return s.diverged(ctx, s.expected.LSN)
 		}
-		if s.cursor = max(s.cursor, at); at < s.pausesAt || at == maxLSN {
+		s.cursor = max(s.cursor, at)
+		if at < s.pausesAt || at == maxLSN {
 			return nil
 		}
 		if err := s.flush(ctx); err != nil {
@@ -253,7 +255,8 @@ func (s *stream) describe() {
 	}
 	s.afterRoot = nil
 	for _, m := range s.byTable[msg.table] {
-		if m.described, m.layout = slices.Clone(msg.columns), m.layout[:0]; m.facts.table.Kind == 'p' {
+		m.described, m.layout = slices.Clone(msg.columns), m.layout[:0]
+		if m.facts.table.Kind == 'p' {
 			s.afterRoot = s.byTable[msg.table]
 		}
 	}
@@ -261,7 +264,8 @@ func (s *stream) describe() {
 
 func (s *stream) change(ctx context.Context) error {
 	msg := &s.message
-	if s.afterRoot = nil; !s.open {
+	s.afterRoot = nil
+	if !s.open {
 		return fmt.Errorf("%w: a change outside a transaction", errMalformed)
 	}
 	members := s.byTable[msg.table]

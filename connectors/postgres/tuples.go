@@ -35,13 +35,15 @@ func (m *member) take(ctx context.Context, msg *message, in commit) error {
 		m.counted, m.changes, m.inserts = in.LSN, 0, 0
 	}
 	known := in.LSN == p.Commit && m.hasReadNext()
-	if m.changes++; msg.kind == kindInsert {
+	m.changes++
+	if msg.kind == kindInsert {
 		m.inserts++
 	}
 	if known {
 		return nil
 	}
-	switch p.Commit, p.Changes, p.Others, p.Last = in.LSN, m.changes, m.changes-m.inserts, in; {
+	p.Commit, p.Changes, p.Others, p.Last = in.LSN, m.changes, m.changes-m.inserts, in
+	switch {
 	case !wanted:
 		return nil
 	case msg.kind == kindTruncate:
@@ -70,7 +72,8 @@ func (m *member) findFields(ctx context.Context, in commit) (err error) {
 	differs := false
 	for _, f := range m.fields {
 		i := slices.IndexFunc(m.described, func(c relationColumn) bool { return c.name == f.Name })
-		if m.layout = append(m.layout, i); i < 0 {
+		m.layout = append(m.layout, i)
+		if i < 0 {
 			differs = true // if the column still exists, it was added after these changes
 			continue
 		}

@@ -47,7 +47,8 @@ func fits(c pg.Column, t columnar.Type) bool {
 // naturalType returns the type to declare a column with.
 func naturalType(c pg.Column) columnar.Type {
 	t := columnar.Type{Kind: columnar.String, Nullable: !c.NotNull}
-	switch _, scale, scaled := c.Numeric(); {
+	_, scale, scaled := c.Numeric()
+	switch {
 	case c.Array && c.Type == boxOID:
 	case c.Array:
 		c.Array, c.NotNull = false, false
@@ -60,7 +61,8 @@ func naturalType(c pg.Column) columnar.Type {
 	default:
 		for _, kind := range []columnar.Kind{columnar.Bool, columnar.Int64, columnar.Float64, columnar.Bytes, columnar.Date, columnar.Timestamp, columnar.JSON} {
 			if slices.Contains(readable[kind], c.Type) {
-				if t.Kind = kind; kind == columnar.Timestamp {
+				t.Kind = kind
+				if kind == columnar.Timestamp {
 					t.Unit = columnar.Microsecond
 				}
 				break

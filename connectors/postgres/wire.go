@@ -104,7 +104,8 @@ func (w *wire) fill(wait time.Duration) error {
 		return err
 	}
 	n, err := w.conn.Read(w.unread[len(w.unread):cap(w.unread)])
-	if w.unread = w.unread[:len(w.unread)+n]; n > 0 {
+	w.unread = w.unread[:len(w.unread)+n]
+	if n > 0 {
 		return nil
 	}
 	return err

@@ -50,7 +50,8 @@ type sortValue struct {
 // key returns the values by which a row is sorted. cells are its values as text.
 func (o order) key(b *columnar.Batch, row int32, cells []string) (key []sortValue) {
 	if o.byEventTime {
-		if key = append(key, sortValue{}); b.EventTime != nil {
+		key = append(key, sortValue{})
+		if b.EventTime != nil {
 			key[0].integer = b.EventTime[row]
 		}
 	}

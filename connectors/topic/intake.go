@@ -29,7 +29,8 @@ func PlanIntake(in connectors.SourceInput, p connectors.SourcePlan) (*connectors
 	}
 	p.Schema, p.Changes, p.Guarantee = d.row, d.changes, connectors.AtLeastOnce
 	p.Intake.MaxBacklog, p.Intake.Keep = in.Config.Get("max_backlog").Int, in.Config.Get("keep").Duration
-	if own := p.Check; d.opens {
+	own := p.Check
+	if d.opens {
 		p.Check = func(ctx context.Context, env connectors.Env) error {
 			_, _, err := d.prepared(ctx, env.Codec(""), nil, codec.Check)
 			if own != nil {

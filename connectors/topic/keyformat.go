@@ -152,7 +152,8 @@ func (k *keyColumns) join(values *columnar.Batch) *columnar.Batch {
 	keys, rest := k.decoder.Flush(), values.Cols
 	cols := make([]arrow.Array, len(k.row.Columns))
 	for i, c := range k.columns {
-		if cols[c] = keys.Cols[i]; len(k.kept) < keys.Rows {
+		cols[c] = keys.Cols[i]
+		if len(k.kept) < keys.Rows {
 			b := k.buffers[i]
 			b.Reset(b.Type)
 			b.Gather(keys.Cols[i], k.kept)

@@ -38,7 +38,8 @@ func (s *source) Extent(ctx context.Context, split connectors.Split, until []byt
 			return e, fmt.Errorf("look at the first record of %s: %w", split.ID, wrapError(err))
 		}
 		var records client.Records
-		if records.Reset(got); records.Next() {
+		records.Reset(got)
+		if records.Next() {
 			e.Rows, e.From = r.until-r.from, time.UnixMilli(records.Timestamp).UTC()
 			return e, nil
 		}

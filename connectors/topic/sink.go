@@ -137,7 +137,8 @@ func (w *batchWrite) encode(row int32) (err error) {
 			return err
 		}
 	}
-	if w.untraced = m.Headers; b.Traces != nil && w.takesHeaders {
+	w.untraced = m.Headers
+	if b.Traces != nil && w.takesHeaders {
 		m.Headers = w.traces.with(m.Headers, b.Traces.At(row))
 	}
 	c.rows[c.n], c.n, w.borrows = row, c.n+1, len(m.Headers) > 0

@@ -32,7 +32,8 @@ func (l *Layout) Cells() []Cell {
 	cells := make([]Cell, len(l.fields))
 	for i := range cells {
 		f := &l.fields[i]
-		if cells[i] = (Cell{field: f, slab: newSlab(f.typ)}); f.elem != nil {
+		cells[i] = Cell{field: f, slab: newSlab(f.typ)}
+		if f.elem != nil {
 			cells[i].Elems = f.elem.Cells()
 		}
 	}
@@ -71,7 +72,8 @@ func (c *Cell) SetNull(base unsafe.Pointer) error {
 
 // Set copies a value that is not null into the field, unless that is a list.
 func (c *Cell) Set(base unsafe.Pointer, v Scalar) error {
-	switch p := c.place(base); c.Kind() {
+	p := c.place(base)
+	switch c.Kind() {
 	case columnar.Int64:
 		if least, greatest := c.integer.bounds(); v.Int < least || v.Int > greatest {
 			return c.where.errorf("%d does not fit %s", v.Int, c.typ)
@@ -138,7 +140,8 @@ func (c *Cell) Get(base unsafe.Pointer, scale uint8) (v Scalar, err error) {
 		v.Int, err = (*Decimal)(p).unitsAt(scale)
 	default:
 		v.Text = *(*string)(p) // a slice of bytes begins like a string
-		if v.Text, err = checkText(c.Kind(), v.Text); c.Kind() == columnar.JSON {
+		v.Text, err = checkText(c.Kind(), v.Text)
+		if c.Kind() == columnar.JSON {
 			v.Null = v.Text == "" || v.Text == "null"
 		}
 	}

@@ -75,11 +75,13 @@ func keyOf(m member, at place) (f spec.Field, err error) {
 		f.Type = spec.Duration
 	case whole && t != dateType:
 		f.Type = spec.Int
-		if least, greatest := number.bounds(); !number.signed || number.size < 8 {
+		least, greatest := number.bounds()
+		if !number.signed || number.size < 8 {
 			f.Min, f.Max = strconv.FormatInt(least, 10), strconv.FormatInt(greatest, 10)
 		}
 	case k == reflect.Float32, k == reflect.Float64:
-		if f.Type = spec.Float; k == reflect.Float32 {
+		f.Type = spec.Float
+		if k == reflect.Float32 {
 			f.Min, f.Max = "-3.4e38", "3.4e38"
 		}
 	case k == reflect.String:

@@ -39,7 +39,8 @@ func (n integer) load(p unsafe.Pointer) int64 {
 	default:
 		v = int64(*(*uint8)(p))
 	}
-	if unused := 64 - 8*n.size; n.signed {
+	unused := 64 - 8*n.size
+	if n.signed {
 		return v << unused >> unused
 	}
 	return v

@@ -108,7 +108,8 @@ func (s *State[T]) Decode(src []byte, dst *T) error {
 	var zero T
 	*dst = zero
 	d := decoder{rest: src}
-	if d.decode(s.root, unsafe.Pointer(dst)); d.failed || len(d.rest) > 0 {
+	d.decode(s.root, unsafe.Pointer(dst))
+	if d.failed || len(d.rest) > 0 {
 		return errState
 	}
 	return nil
@@ -149,7 +150,8 @@ func (in *stateInspector) inspect(t reflect.Type, path string, at place) (p *par
 	case isTime(t):
 		leaf(timePart, "time")
 	case k == reflect.Struct:
-		if err = in.inspectFields(p, path, at); len(p.fields) == 0 && path != "" {
+		err = in.inspectFields(p, path, at)
+		if len(p.fields) == 0 && path != "" {
 			leaf(structPart, "{}")
 		}
 	case k == reflect.Pointer:

@@ -11,7 +11,8 @@ var wholesale = map[string]bool{
 func (p *parser) alter() Effect {
 	p.skip("ONLINE")
 	ignores := p.accept("IGNORE")
-	if p.skip("ONLINE"); !p.accept("TABLE") {
+	p.skip("ONLINE")
+	if !p.accept("TABLE") {
 		return Effect{}
 	}
 	p.accept("IF", "EXISTS")
@@ -19,11 +20,13 @@ func (p *parser) alter() Effect {
 	clause := p.otherClause
 	if e.Kind == Alters {
 		e.Strict = p.mode&modeStrict != 0
-		if clause = p.ownClause; ignores { // it drops the rows that a new unique index rejects
+		clause = p.ownClause
+		if ignores { // it drops the rows that a new unique index rejects
 			e = Effect{Kind: Replaces, Verb: "ALTER IGNORE TABLE"}
 		}
 	}
-	if p.skip("NOWAIT"); p.accept("WAIT") {
+	p.skip("NOWAIT")
+	if p.accept("WAIT") {
 		p.next()
 	}
 	for clause(&e); p.seek(","); clause(&e) {

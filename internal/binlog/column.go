@@ -110,7 +110,8 @@ func newColumn(typ byte, parameters *cursor) (c column) {
 func lengthWidth(maxLength int) int { return 1 + min(maxLength>>8, 1) }
 
 func (c *column) setCharset(charset Charset) {
-	switch c.charset = charset; c.Kind {
+	c.charset = charset
+	switch c.Kind {
 	case mysqlconn.Binary:
 		c.Kind = mysqlconn.Char
 	case mysqlconn.Blob:

@@ -29,11 +29,13 @@ func (p *payload) open(c *cursor) (err error) {
 	const methodField, compressed, plain = 2, 0, 255
 	method := plain
 	for field := c.packed(); field != 0; field = c.packed() {
-		if value := (cursor{rest: c.field()}); field == methodField {
+		value := cursor{rest: c.field()}
+		if field == methodField {
 			method = value.packed()
 		}
 	}
-	if p.source.Reset(c.rest); method == plain {
+	p.source.Reset(c.rest)
+	if method == plain {
 		p.events = &p.source
 		return nil
 	}
@@ -53,7 +55,8 @@ func (p *payload) next() (h header, body []byte, err error) {
 		p.events = nil
 		return h, nil, nil
 	}
-	if h = readHeader(&cursor{rest: p.buffer}); err == nil {
+	h = readHeader(&cursor{rest: p.buffer})
+	if err == nil {
 		p.buffer, err = readExactly(p.events, p.buffer, h.size-headerSize)
 	}
 	if err != nil {
@@ -75,7 +78,8 @@ func (f *inflater) inflate(data []byte) []byte {
 	var err error
 	c := cursor{rest: data}
 	size := bigEndian(c.take(c.int(1) ^ 0x80))
-	if f.source.Reset(c.rest); f.zlib == nil {
+	f.source.Reset(c.rest)
+	if f.zlib == nil {
 		f.zlib, err = zlib.NewReader(&f.source)
 	} else {
 		err = f.zlib.(zlib.Resetter).Reset(&f.source, nil)

@@ -33,7 +33,8 @@ func (c *cursor) int(n int) int     { return int(c.uint(n)) }
 // packed reads a length-encoded number.
 func (c *cursor) packed() int {
 	n, size := mysqlconn.PackedInt(c.rest)
-	if c.take(size); size == 0 || n >= 1<<62 {
+	c.take(size)
+	if size == 0 || n >= 1<<62 {
 		c.fail()
 		return 0
 	}

@@ -63,7 +63,8 @@ func (d *Decoder) decodeFed() (err error) {
 		d.event.Kind, d.ending = Rollback, true
 		return nil
 	}
-	if d.fed = nil; h.end != 0 {
+	d.fed = nil
+	if h.end != 0 {
 		d.place.Offset = int64(h.end)
 	}
 	switch {
@@ -119,7 +120,8 @@ func (d *Decoder) verify(h header, raw []byte, body *cursor) bool {
 func (d *Decoder) begin(h header, c *cursor) {
 	const standalone, hasOriginal = 1, 1 << 55
 	g, time := GTID{series: series{domain: noDomain}}, uint64(0)
-	switch d.single = true; h.typ {
+	d.single = true
+	switch h.typ {
 	case mariaDBGTIDEvent:
 		g.number, g.domain, g.server = c.uint(8), int64(c.uint(4)), uint32(h.server)
 		d.single = c.int(1)&standalone != 0
@@ -142,7 +144,9 @@ func (d *Decoder) begin(h header, c *cursor) {
 // readTagged reads a version, a size, the last field that must be understood, and then numbered fields.
 func (d *Decoder) readTagged(c *cursor, g *GTID) (time uint64) {
 	const uuid, number, tag, committed, originallyCommitted, lastKnown = 1, 2, 3, 6, 7, 11
-	if _, _, needed := c.varint(), c.varint(), c.varint(); needed > lastKnown+1 {
+	c.varint() // the version
+	c.varint() // the size
+	if needed := c.varint(); needed > lastKnown+1 {
 		c.fail()
 	}
 	for field := c.varint(); field <= originallyCommitted && !c.bad; field = c.varint() {
@@ -186,7 +190,8 @@ func (d *Decoder) decode(h header, c *cursor) (err error) {
 	case xidEvent:
 		d.ending = true
 	case prepareEvent:
-		if d.ending = true; c.int(1) == 0 { // not in one phase
+		d.ending = true
+		if c.int(1) == 0 { // not in one phase
 			d.event.Kind = Prepare
 		}
 	case anonymousEvent:
@@ -213,13 +218,15 @@ func (d *Decoder) change(c *cursor, rows Rows, hasExtras bool) error {
 	if hasExtras {
 		c.take(c.int(2) - 2)
 	}
-	if rows.width = c.packed(); rows.Op != Insert {
+	rows.width = c.packed()
+	if rows.Op != Insert {
 		rows.inBefore = c.bitmap(rows.width)
 	}
 	if rows.Op != Delete {
 		rows.inAfter = c.bitmap(rows.width)
 	}
-	if rows.Table, rows.data = d.tables.byID[id], c.rest; flags&endsStatement != 0 {
+	rows.Table, rows.data = d.tables.byID[id], c.rest
+	if flags&endsStatement != 0 {
 		d.tables.release()
 	}
 	switch {
@@ -240,7 +247,8 @@ func (d *Decoder) readStatement(h header, c *cursor) (s Statement) {
 	}
 	s.status, s.database, s.dialect = c.take(statusSize), c.take(databaseSize), &d.dialect
 	c.take(1)
-	if s.text = c.rest; h.typ == deflatedQueryEvent {
+	s.text = c.rest
+	if h.typ == deflatedQueryEvent {
 		if s.text = d.inflater.inflate(c.rest); s.text == nil {
 			c.fail()
 		}

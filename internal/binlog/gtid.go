@@ -44,8 +44,11 @@ func (g GTID) Append(b []byte) []byte {
 	if g.mariaDB() {
 		b = append(strconv.AppendInt(b, g.domain, 10), '-')
 		b = append(strconv.AppendUint(b, uint64(g.server), 10), '-')
-	} else if b = append(appendUUID(b, g.uuid), ':'); g.tag != "" {
-		b = append(append(b, g.tag...), ':')
+	} else {
+		b = append(appendUUID(b, g.uuid), ':')
+		if g.tag != "" {
+			b = append(append(b, g.tag...), ':')
+		}
 	}
 	return strconv.AppendUint(b, g.number, 10)
 }
@@ -105,7 +108,8 @@ func (s *Set) add(p span) {
 	from := s.search(p.series, max(p.first, 1)-1)
 	to := from
 	for ; s.beginsBy(to, p.series, p.number+1); to++ {
-		if p.first = min(p.first, s.spans[to].first); s.spans[to].number >= p.number {
+		p.first = min(p.first, s.spans[to].first)
+		if s.spans[to].number >= p.number {
 			p.GTID = s.spans[to].GTID
 		}
 	}
@@ -227,7 +231,8 @@ func (s Set) encode() []byte {
 	b, count, le := make([]byte, 8), uint64(0), binary.LittleEndian
 	for i := 0; i < len(s.spans); count++ {
 		in := s.spans[i].series
-		if b = append(b, in.uuid[:]...); tagged {
+		b = append(b, in.uuid[:]...)
+		if tagged {
 			b = append(append(b, byte(len(in.tag)<<1)), in.tag...)
 		}
 		end := max(s.search(in, 1<<63), i+1)

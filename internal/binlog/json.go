@@ -115,7 +115,8 @@ func (p *jsonPrinter) container(typ int, data []byte, depth int) (ok bool) {
 
 func readJSONBytes(c *cursor) []byte {
 	length, size := binary.Uvarint(c.rest)
-	if c.take(size); size <= 0 {
+	c.take(size)
+	if size <= 0 {
 		c.fail()
 	}
 	return c.take(int(length))

@@ -70,7 +70,8 @@ func appendDecimal(b, value []byte, digits, scale int) []byte {
 	for len(text) > scale+1 && text[0] == '0' {
 		text = text[1:]
 	}
-	if b = append(b, text[:len(text)-scale]...); scale > 0 {
+	b = append(b, text[:len(text)-scale]...)
+	if scale > 0 {
 		b = append(append(b, '.'), text[len(text)-scale:]...)
 	}
 	return b

@@ -54,7 +54,8 @@ func (t *Table) Layout(want []mysqlconn.Column) (*Layout, error) {
 	}
 	l := &Layout{columns: columns, before: make([][]byte, len(want)), after: make([][]byte, len(want))}
 	for i, c := range columns {
-		if columns[i].nthJSON = l.jsonColumns; c.typ == typeJSON {
+		columns[i].nthJSON = l.jsonColumns
+		if c.typ == typeJSON {
 			l.jsonColumns++
 		}
 	}
@@ -68,7 +69,8 @@ func (t *Table) Layout(want []mysqlconn.Column) (*Layout, error) {
 		if c.targets == nil && !c.prepare(w.Kind, t.dialect.MariaDB) {
 			return nil, unreadable("the column %s compressed, or in a character set that is not supported", c.name)
 		}
-		switch c.targets = append(c.targets, i); {
+		c.targets = append(c.targets, i)
+		switch {
 		case c.Continues(w.Type):
 		case w.Continues(c.Type):
 			l.Widened = true
@@ -83,12 +85,14 @@ func (t *Table) Layout(want []mysqlconn.Column) (*Layout, error) {
 // valid until the next row or event. An Insert has no before, and a Delete no after. The error is ErrUnreadable.
 func (r *Rows) Next(l *Layout) (before, after [][]byte, ok bool, err error) {
 	if r.deflated {
-		if r.data, r.deflated = l.inflater.inflate(r.data), false; r.data == nil {
+		r.data, r.deflated = l.inflater.inflate(r.data), false
+		if r.data == nil {
 			return nil, nil, false, errRow
 		}
 	}
 	c := cursor{rest: r.data}
-	if l.text = reuse(l.text); !c.more() {
+	l.text = reuse(l.text)
+	if !c.more() {
 		return nil, nil, false, nil
 	}
 	if r.Op != Insert {
@@ -124,11 +128,13 @@ func (l *Layout) readImage(c *cursor, texts [][]byte, present, edited bitmap) er
 		}
 		var value []byte
 		if nth++; !nulls.has(nth - 1) {
-			if value = c.take(column.width); column.prefixed {
+			value = c.take(column.width)
+			if column.prefixed {
 				value = c.take(int(littleEndian(value)))
 			}
 		}
-		switch start := len(l.text); {
+		start := len(l.text)
+		switch {
 		case value == nil, column.print == nil:
 		case column.typ != typeJSON || !edited.has(column.nthJSON):
 			if l.text = column.print(l.text, value); l.text == nil {

@@ -66,7 +66,8 @@ func Inspect(ctx context.Context, conn *mysqlconn.Conn) (*Server, error) {
 	if err = s.readRole(ctx, conn); err == nil {
 		err = s.readFiles(ctx, conn)
 	}
-	if s.Faults = v.faults(conn, s.Replica); mysqlconn.Code(err) == codeDenied {
+	s.Faults = v.faults(conn, s.Replica)
+	if mysqlconn.Code(err) == codeDenied {
 		s.Faults = append(s.Faults, denied(conn, err, "list the binlog's files", either(conn, "REPLICATION CLIENT", "BINLOG MONITOR")+" ON *.*"))
 	} else if err != nil {
 		return nil, err
@@ -188,7 +189,8 @@ func (s *Server) Logs(database string) bool {
 // BytesAfter returns the size of the binlog after a place, or 0 if the server has not listed its file.
 func (s *Server) BytesAfter(p Place) (size int64) {
 	for _, end := range slices.Backward(s.ends) {
-		if size += end.Offset; end.File == p.File {
+		size += end.Offset
+		if end.File == p.File {
 			return max(size-p.Offset, 0)
 		}
 	}

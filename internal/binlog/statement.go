@@ -39,7 +39,8 @@ type Statement struct {
 // Effect returns what the statement does to a table. foldsNames is that of mysqlconn.Conn.
 func (s Statement) Effect(table mysqlconn.Name, foldsNames bool) Effect {
 	p := parser{tokenizer: s.tokenizer(), table: table, database: string(s.database), foldsNames: foldsNames}
-	if generated := p; p.is("DROP", "CREATE") { // the server spells some of those itself, in UTF-8 whatever the event says
+	generated := p
+	if p.is("DROP", "CREATE") { // the server spells some of those itself, in UTF-8 whatever the event says
 		generated.charset = Charset{Name: "utf8"}
 		if e := generated.statement(); e.Kind != None {
 			return e
@@ -171,7 +172,8 @@ func (p *parser) write(verb string) Effect {
 		verb = "LOAD DATA"
 		p.seek("INTO")
 	}
-	if p.skip("LOW_PRIORITY", "HIGH_PRIORITY", "DELAYED"); verb == "DELETE" {
+	p.skip("LOW_PRIORITY", "HIGH_PRIORITY", "DELAYED")
+	if verb == "DELETE" {
 		p.skip("QUICK")
 	}
 	p.skip("IGNORE", "INTO", "TABLE", "FROM")

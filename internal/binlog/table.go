@@ -47,7 +47,8 @@ func (tc *tableCache) define(c *cursor, dialect *Dialect) error {
 	if known := tc.byID[id]; known != nil && bytes.Equal(known.raw, c.rest) {
 		return nil
 	}
-	if delete(tc.byID, id); tc.byID == nil {
+	delete(tc.byID, id)
+	if tc.byID == nil {
 		tc.byID = map[uint64]*Table{}
 	}
 	if tc.size += len(c.rest) + mapOverhead; tc.size > maxMaps {

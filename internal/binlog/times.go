@@ -88,7 +88,8 @@ func appendTime(b []byte, packed int64, scale int) []byte {
 	if clock>>12 >= 100 {
 		hourDigits = 3
 	}
-	if b = appendPair(appendPair(appendDigits(b, clock>>12, hourDigits), ':', clock>>6&63), ':', clock&63); scale > 0 {
+	b = appendPair(appendPair(appendDigits(b, clock>>12, hourDigits), ':', clock>>6&63), ':', clock&63)
+	if scale > 0 {
 		b = appendDigits(append(b, '.'), fraction/powersOfTen[maxFraction-scale], scale)
 	}
 	return b

@@ -144,7 +144,8 @@ func call0[R any](f *Frame) (err error) {
 }
 
 func call1[R, A any](f *Frame) (err error) {
-	if a := *(*A)(f.Args[0]); f.fails {
+	a := *(*A)(f.Args[0])
+	if f.fails {
 		*(*R)(f.Result), err = (*(*func(A) (R, error))(f.fn))(a)
 	} else {
 		*(*R)(f.Result) = (*(*func(A) R)(f.fn))(a)
@@ -153,7 +154,8 @@ func call1[R, A any](f *Frame) (err error) {
 }
 
 func call2[R, A, B any](f *Frame) (err error) {
-	if a, b := *(*A)(f.Args[0]), *(*B)(f.Args[1]); f.fails {
+	a, b := *(*A)(f.Args[0]), *(*B)(f.Args[1])
+	if f.fails {
 		*(*R)(f.Result), err = (*(*func(A, B) (R, error))(f.fn))(a, b)
 	} else {
 		*(*R)(f.Result) = (*(*func(A, B) R)(f.fn))(a, b)
@@ -162,7 +164,8 @@ func call2[R, A, B any](f *Frame) (err error) {
 }
 
 func call3[R, A, B, C any](f *Frame) (err error) {
-	if a, b, c := *(*A)(f.Args[0]), *(*B)(f.Args[1]), *(*C)(f.Args[2]); f.fails {
+	a, b, c := *(*A)(f.Args[0]), *(*B)(f.Args[1]), *(*C)(f.Args[2])
+	if f.fails {
 		*(*R)(f.Result), err = (*(*func(A, B, C) (R, error))(f.fn))(a, b, c)
 	} else {
 		*(*R)(f.Result) = (*(*func(A, B, C) R)(f.fn))(a, b, c)
@@ -171,7 +174,8 @@ func call3[R, A, B, C any](f *Frame) (err error) {
 }
 
 func callFloats[R any](f *Frame) (err error) {
-	if a, b, c, d := floatAt(f.Args[0]), floatAt(f.Args[1]), floatAt(f.Args[2]), floatAt(f.Args[3]); f.fails {
+	a, b, c, d := floatAt(f.Args[0]), floatAt(f.Args[1]), floatAt(f.Args[2]), floatAt(f.Args[3])
+	if f.fails {
 		*(*R)(f.Result), err = (*(*func(a, b, c, d float64) (R, error))(f.fn))(a, b, c, d)
 	} else {
 		*(*R)(f.Result) = (*(*func(a, b, c, d float64) R)(f.fn))(a, b, c, d)

@@ -41,7 +41,8 @@ func NewFrame(fn reflect.Value) *Frame {
 	if f.call == nil {
 		f.call = func(*Frame) (err error) {
 			out := fn.Call(args)
-			if result.Elem().Set(out[0]); f.fails {
+			result.Elem().Set(out[0])
+			if f.fails {
 				err, _ = out[1].Interface().(error)
 			}
 			return err

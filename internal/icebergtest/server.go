@@ -72,7 +72,8 @@ func (s *Server) Objects() map[string][]byte {
 func (s *Server) Put(url string, content []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.objects[url] = content; content == nil {
+	s.objects[url] = content
+	if content == nil {
 		delete(s.objects, url)
 	}
 }

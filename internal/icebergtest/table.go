@@ -64,7 +64,8 @@ func (s *Server) Table(name string) *Table {
 func (s *Server) SetTable(name string, t *Table) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if delete(s.tables, name); t != nil {
+	delete(s.tables, name)
+	if t != nil {
 		s.tables[name] = t.encode()
 	}
 }
@@ -84,7 +85,8 @@ func (s *Server) Files(of Snapshot) (files []DataFile) {
 	const manifestPath, status, deleted, dataFile, filePath, recordCount = 500, 0, int64(2), 2, 100, 103
 	check(avro.ReadRecords(s.existing(of.ManifestList), func(manifest avro.Record) error {
 		return avro.ReadRecords(s.existing(manifest[manifestPath].(string)), func(entry avro.Record) error {
-			if f := entry[dataFile].(avro.Record); entry[status] != deleted {
+			f := entry[dataFile].(avro.Record)
+			if entry[status] != deleted {
 				content := bytes.NewReader(s.existing(f[filePath].(string)))
 				files = append(files, DataFile{codec.File{ReaderAt: content, Size: content.Size()}, f[filePath].(string), f[recordCount].(int64)})
 			}

@@ -307,7 +307,8 @@ func SkipDeepValue(v []byte, p, maxDepth int) (int, error) {
 // SkipPlain is a quicker SkipValue for most strings, numbers and words. It returns 0 for other values.
 func SkipPlain(v []byte, p int) int {
 	if v[p] == '"' {
-		if p++; vectorized && len(v) >= vectorBytes { // SkipString, without the call
+		p++
+		if vectorized && len(v) >= vectorBytes { // SkipString, without the call
 			if p = vectorPlainEnd(v, p); is(v, p, '"') {
 				return p + 1
 			}

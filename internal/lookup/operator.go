@@ -216,7 +216,8 @@ func (o *operator) add(row int32, answer Answer) (err error) {
 		}
 		size += c.Bytes()
 	}
-	if o.sel = append(o.sel, row); size < emitBytes {
+	o.sel = append(o.sel, row)
+	if size < emitBytes {
 		return nil
 	}
 	return o.emit()

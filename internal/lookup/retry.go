@@ -39,7 +39,8 @@ func (s *session) run(c *call, do Call) {
 	}
 	for n := 0; ; n++ {
 		if cause := s.awaitTurn(next, deadline); cause != nil {
-			if c.outage = true; n == 0 {
+			c.outage = true
+			if n == 0 {
 				c.err = cause
 			} else if s.ctx.Err() == nil {
 				s.health.gaveUp(c.err, s.concurrency)

@@ -16,7 +16,12 @@ func Judge(floor int64, following []int64) (back int64, misdated bool) {
 	for _, t := range following[:min(len(following), Following)] {
 		if t >= floor {
 			stayed, inARow = stayed+1, 0
-		} else if back, dropped, inARow = t, dropped+1, inARow+1; dropped > stayed {
+			continue
+		}
+		back = t
+		dropped++
+		inARow++
+		if dropped > stayed {
 			return back, true
 		}
 	}

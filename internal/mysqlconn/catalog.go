@@ -50,7 +50,8 @@ func (c *Conn) Table(ctx context.Context, name Name) (*Table, error) {
 		return nil, err
 	}
 	t := &Table{View: strings.HasSuffix(rows[0][0], "VIEW"), Versioned: rows[0][0] == "SYSTEM VERSIONED", Engine: rows[0][1]}
-	if t.Rows, _ = strconv.ParseInt(rows[0][2], 10, 64); t.View {
+	t.Rows, _ = strconv.ParseInt(rows[0][2], 10, 64)
+	if t.View {
 		return t, nil
 	}
 	for _, read := range []func(context.Context, *Conn, Name) error{t.readColumns, t.readIndexes, t.readDefinition} {
@@ -77,7 +78,8 @@ func (t *Table) readColumns(ctx context.Context, conn *Conn, name Name) error {
 func (t *Table) readIndexes(ctx context.Context, conn *Conn, name Name) error {
 	return conn.Scan(ctx, "SHOW INDEX FROM "+name.SQL(), func(row [][]byte) error {
 		unique, index, column := string(row[1]) == "0", string(row[2]), string(row[4])
-		switch partial := column == "" || row[7] != nil || string(row[10]) == "HASH"; {
+		partial := column == "" || row[7] != nil || string(row[10]) == "HASH"
+		switch {
 		case index == "PRIMARY":
 			t.Key, t.PartialKey = append(t.Key, column), t.PartialKey || partial
 		case unique:

@@ -54,7 +54,8 @@ func (c Column) obstacle(inKey bool) string {
 
 // Select returns the expression for the column's canonical text.
 func (c Column) Select() string {
-	switch name := Ident(c.Name); {
+	name := Ident(c.Name)
+	switch {
 	case c.Kind == Float, c.Kind == Double: // the server would round to 6 digits, or to the declared ones
 		return name + " * 1e0"
 	case c.Kind == Bit:

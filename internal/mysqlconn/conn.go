@@ -139,7 +139,8 @@ func (c *Conn) Scan(ctx context.Context, sql string, each func(row [][]byte) err
 	if err == nil {
 		err = p.readResult(each)
 	}
-	if c.packets.unwatch(); err != nil && !c.packets.refused {
+	c.packets.unwatch()
+	if err != nil && !c.packets.refused {
 		c.Close()
 	}
 	return err

@@ -61,7 +61,8 @@ type Packets struct {
 }
 
 func (p *Packets) send(ctx context.Context, command []byte) error {
-	if p.ended, p.refused = ctx.Err, false; ctx.Err() != nil {
+	p.ended, p.refused = ctx.Err, false
+	if ctx.Err() != nil {
 		return classify(ctx.Err())
 	}
 	p.stop = context.AfterFunc(ctx, func() { _ = p.socket.Close() })
@@ -95,7 +96,8 @@ func (p *Packets) Next(wait time.Duration) ([]byte, error) {
 			continue
 		}
 		packet, full := p.unread[frameHeader:size:size], size == frameHeader+fullFrame
-		if p.unread = p.unread[size:]; len(p.joined)+len(packet) > MaxPacket {
+		p.unread = p.unread[size:]
+		if len(p.joined)+len(packet) > MaxPacket {
 			return nil, &connectors.SetupError{Problem: "the server has sent a row of more than 1 GiB", Fix: "store less in one row"}
 		}
 		if full || p.joined != nil {

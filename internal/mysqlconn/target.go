@@ -71,7 +71,8 @@ func Plan(cfg spec.Config) (t Target, err error) {
 func ParseTarget(url, table string) (Target, error) {
 	t := Target{URL: url}
 	e, err := t.endpoint()
-	if t.Table.Database = e.database; err != nil || table == "" {
+	t.Table.Database = e.database
+	if err != nil || table == "" {
 		return t, err
 	}
 	if t.Table, err = parseName(table, e.database); err != nil {

@@ -44,7 +44,8 @@ func (b *Bucket) List(ctx context.Context, l Listing, found func(Object) bool) e
 		if o.Err != nil {
 			return b.failure(ctx, c, o.Err, "s3:ListBucket")
 		}
-		if stalled.Reset(2 * requestTimeout); !found(Object{Key: o.Key, Size: o.Size, ETag: o.ETag, Modified: o.LastModified}) {
+		stalled.Reset(2 * requestTimeout)
+		if !found(Object{Key: o.Key, Size: o.Size, ETag: o.ETag, Modified: o.LastModified}) {
 			return nil
 		}
 	}
@@ -88,7 +89,8 @@ func (b *Bucket) ReadAt(ctx context.Context, key, etag string, p []byte, off int
 	defer cancel()
 	get := func(conditional bool) (io.ReadCloser, minio.ObjectInfo, http.Header, error) {
 		var options minio.GetObjectOptions
-		if _ = options.SetRange(off, off+int64(len(p))-1); conditional { // p is not empty
+		_ = options.SetRange(off, off+int64(len(p))-1) // p is not empty
+		if conditional {
 			_ = options.SetMatchETag(opaqueTag(etag))
 		}
 		return c.GetObject(request, b.name, key, options)

@@ -28,7 +28,8 @@ func (b *Bucket) Create(ctx context.Context, key string, write func(io.Writer) e
 	}
 	body := bodies.Get().(*spill.File)
 	defer func() {
-		if _ = body.Close(); err == nil { // after a failure the transport may still be reading
+		_ = body.Close()
+		if err == nil { // after a failure the transport may still be reading
 			bodies.Put(body)
 		}
 	}()

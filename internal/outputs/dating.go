@@ -75,7 +75,8 @@ func (d Dating) through(n *dsl.Node, input int) Dating {
 		return d
 	}
 	byWatermark := op.Class == operators.Exact && op.Timing != nil && op.Timing.Hold == op.Timing.Lateness && slices.Contains([]string{"aggregate", "dedup", "top"}, n.Verb)
-	if d.Holder = nil; byWatermark && !d.redated {
+	d.Holder = nil
+	if byWatermark && !d.redated {
 		d.Holder = n
 	}
 	d.redated = d.Holder == nil || n.Verb == "top" && !n.Config.Values["window"].Sub.Values["of"].Set

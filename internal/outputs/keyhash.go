@@ -36,7 +36,8 @@ func describe(w io.Writer, seen map[origin]bool, input []dsl.Edge, column string
 		if seen[origin{n, column}] {
 			continue
 		}
-		if seen[origin{n, column}] = true; n != nil && n.Kind == dsl.Operator {
+		seen[origin{n, column}] = true
+		if n != nil && n.Kind == dsl.Operator {
 			describeOutput(w, seen, n, column, isKey)
 		} else if isKey {
 			fmt.Fprintf(w, "%q\n", column)

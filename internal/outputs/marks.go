@@ -63,7 +63,8 @@ func (m Mark) After(earlier []Mark) []Mark {
 		return all
 	}
 	first, joined := all[0], &all[1]
-	if joined.Inexact, joined.From = true, first.From; joined.Column != first.Column {
+	joined.Inexact, joined.From = true, first.From
+	if joined.Column != first.Column {
 		joined.From, joined.Column = nil, ""
 	}
 	return all[1:]
@@ -92,7 +93,8 @@ func Succeed(ctx context.Context, c *client.Client, last, next []byte, rewinds R
 		if old == nil {
 			continue
 		}
-		if s.Since = old.Since; s.continues(old) && !s.rekeys(old) {
+		s.Since = old.Since
+		if s.continues(old) && !s.rekeys(old) {
 			continue
 		}
 		end, err := MarkEnd(ctx, c, s.Topic)

@@ -72,7 +72,8 @@ func (o *Output[T]) changes(ctx context.Context, d connectors.Delivery) (*attemp
 			return nil, nil, err
 		}
 		o.Each(b.Batch, func(row int32, v T, err error) {
-			if at := (connectors.RowID{Offset: b.Offset, Row: row}); err != nil {
+			at := connectors.RowID{Offset: b.Offset, Row: row}
+			if err != nil {
 				a.reject(at, err)
 			} else {
 				changes = append(changes, Change[T]{v, isDelete(b.Batch, row), a, at})

@@ -62,7 +62,8 @@ func (o *Output[T]) readKey(b *columnar.Batch, row int, dst *T) error {
 // All returns the values of the selected rows of b, or the first error.
 func (o *Output[T]) All(b *columnar.Batch) (values []T, failed error) {
 	o.Each(b, func(_ int32, v T, err error) {
-		if values = append(values, v); failed == nil {
+		values = append(values, v)
+		if failed == nil {
 			failed = err
 		}
 	})

@@ -211,7 +211,8 @@ func Check(q Query, in *columnar.Schema, key []string, timeColumn string, ops *o
 		if in.Find(c.Name) != nil {
 			continue
 		}
-		if columns = append(columns, c); !q.Mentions(c.Name) {
+		columns = append(columns, c)
+		if !q.Mentions(c.Name) {
 			input.Hidden = append(input.Hidden, c.Name)
 		}
 	}

@@ -45,7 +45,8 @@ type sieving struct {
 func (s *sieving) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	sel := s.Select(b, s.batch.Sel[:0])
 	s.batch = *b
-	if s.batch.Sel = sel; len(sel) == 0 {
+	s.batch.Sel = sel
+	if len(sel) == 0 {
 		return nil
 	}
 	return out.Emit(&s.batch)

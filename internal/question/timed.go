@@ -12,7 +12,8 @@ import (
 // event_time would make such rows fail. With watch, only that sees the times, and can read the named columns.
 // Without a program all rows get the same time.
 func timed(name string, schema *columnar.Schema, program *expr.Program, columns []string, watch func(*columnar.Batch)) Step {
-	if columns = append([]string{}, columns...); program != nil {
+	columns = append([]string{}, columns...)
+	if program != nil {
 		columns = append(columns, program.Columns()...)
 	}
 	return Step{Name: name, Plan: &operators.Plan{
@@ -49,7 +50,8 @@ func (t *timing) Process(_ int, b *columnar.Batch, out operators.Output) error {
 		}
 	}
 	t.batch = *b
-	if t.batch.EventTime = times; t.watch == nil {
+	t.batch.EventTime = times
+	if t.watch == nil {
 		return out.Emit(&t.batch)
 	}
 	t.watch(&t.batch)

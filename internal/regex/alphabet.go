@@ -40,7 +40,8 @@ func newAlphabet(prog *syntax.Prog) alphabet {
 		a.ofRange = append(a.ofRange, class)
 	}
 	for b := range rune(256) {
-		if a.ofByte[b] = multibyte; b < utf8.RuneSelf {
+		a.ofByte[b] = multibyte
+		if b < utf8.RuneSelf {
 			a.ofByte[b] = a.classOf(b)
 		}
 	}

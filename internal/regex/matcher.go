@@ -103,7 +103,8 @@ func (m *Matcher) run(s string, trail []uint32) (end int) {
 			}
 		}
 		if next&matches != 0 {
-			if end = i; trail == nil {
+			end = i
+			if trail == nil {
 				return end
 			}
 		}
@@ -127,7 +128,8 @@ func (m *Matcher) advance(s string, i int, row uint32, end int, trail []uint32) 
 			}
 			next, end = next&rowMask, i
 		}
-		if row = next; uint(i) < uint(len(trail)) {
+		row = next
+		if uint(i) < uint(len(trail)) {
 			trail[i] = at
 		}
 	}

@@ -86,7 +86,8 @@ func (sc *Scanner) All(text string, limit int) []Match {
 		}
 		from := int(uintptr(unsafe.Pointer(unsafe.StringData(found))) - uintptr(unsafe.Pointer(unsafe.StringData(text))))
 		at = from + len(found)
-		if sc.add(from, at); sc.series.anchored {
+		sc.add(from, at)
+		if sc.series.anchored {
 			break
 		}
 	}

@@ -169,12 +169,14 @@ type strptime struct {
 func parseStrftime(parts []directive, s string) (_ time.Time, eastSeconds int, _ error) {
 	p := strptime{rest: s, month: 1, day: 1}
 	for i := range parts {
-		if p.read(&parts[i]); p.failed {
+		p.read(&parts[i])
+		if p.failed {
 			return time.Time{}, 0, errMisfit
 		}
 	}
 	if p.twelve {
-		if p.hour %= 12; p.afternoon {
+		p.hour %= 12
+		if p.afternoon {
 			p.hour += 12
 		}
 	}
@@ -302,7 +304,8 @@ func (p *strptime) zone() {
 // seconds reads the seconds since 1970. Eleven digits reach the year 5138.
 func (p *strptime) seconds() {
 	negative := p.skip("-")
-	if p.unix, p.sinceZero = int64(p.number(1, 11, 0, 1e11)), true; negative {
+	p.unix, p.sinceZero = int64(p.number(1, 11, 0, 1e11)), true
+	if negative {
 		p.unix = -p.unix
 	}
 }

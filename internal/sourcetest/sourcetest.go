@@ -173,7 +173,8 @@ func (r *Run) readEach(ctx context.Context, rows []string) ([]string, error) {
 			err = reader.Close()
 		} else if err == nil {
 			rows = append(rows, rowsOf(got)...)
-			if r.commit(split.ID, got); got.Warning != "" {
+			r.commit(split.ID, got)
+			if got.Warning != "" {
 				r.Env.Logger.Warn(got.Warning)
 			}
 		}
@@ -190,7 +191,8 @@ func (r *Run) commit(split string, got *connectors.Read) {
 		if r.marks[split] == nil {
 			r.marks[split] = map[string][]byte{}
 		}
-		if r.marks[split][m.Key] = slices.Clone(m.Value); m.Value == nil {
+		r.marks[split][m.Key] = slices.Clone(m.Value)
+		if m.Value == nil {
 			delete(r.marks[split], m.Key)
 		}
 	}

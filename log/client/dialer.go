@@ -51,7 +51,8 @@ func (d *dialer) dial(ctx context.Context, network, addr string) (net.Conn, erro
 	}
 	conn, err := dial(dialing, network, addr)
 	if err != nil {
-		if d.links.Delete(l); alive.Err() != nil { // after a timeout, kgo tries another broker
+		d.links.Delete(l)
+		if alive.Err() != nil { // after a timeout, kgo tries another broker
 			err = &net.OpError{Op: "dial", Net: network, Err: os.ErrDeadlineExceeded}
 		}
 		return nil, err

@@ -83,7 +83,8 @@ func (c *fetchConn) Read(p []byte) (n int, err error) {
 		if n, err = c.unread.Read(p); err != io.EOF {
 			return n, err
 		}
-		if c.unread = nil; n > 0 {
+		c.unread = nil
+		if n > 0 {
 			return n, nil
 		}
 	}

@@ -176,7 +176,8 @@ func (l *fetchLoop) deliver(resp *kmsg.FetchResponse, parts []fetching, memory *
 	for _, a := range answers {
 		received += len(a.RecordBatches)
 	}
-	if l.quiet++; received > 0 {
+	l.quiet++
+	if received > 0 {
 		l.quiet = 0
 	}
 	for _, p := range parts {

@@ -42,7 +42,8 @@ func (c *Client) FindTime(ctx context.Context, ms int64, partitions ...TopicPart
 		if err := records.Err(); err != nil {
 			return nil, fmt.Errorf("find a record of %s by its time: %w", tp, err)
 		}
-		if found[tp] = cursor.Position(); matched {
+		found[tp] = cursor.Position()
+		if matched {
 			found[tp] = records.Offset
 		}
 		if matched || found[tp] >= ends[tp] {

@@ -113,7 +113,8 @@ func (b *Batch) Selected() iter.Seq[int32] {
 // copies neither the columns nor sel.
 func (b *Batch) Select(sel []int32) *Batch {
 	c := *b
-	if c.Sel = sel; sel == nil {
+	c.Sel = sel
+	if sel == nil {
 		c.Sel = noRows
 	}
 	return &c

@@ -146,7 +146,8 @@ func (s *Schema) entries(columns []int, depth int) []Entry {
 	objects := map[string][]int{}
 	for _, i := range columns {
 		path := s.Columns[i].fullPath()
-		if name := path[depth]; len(path) == depth+1 {
+		name := path[depth]
+		if len(path) == depth+1 {
 			out = append(out, Entry{Name: name, Column: i})
 		} else {
 			if objects[name] == nil {

@@ -260,9 +260,13 @@ func (f fnValues) columns(e *Eval, n *apply, args []vec, sel []int32) vec {
 		for k := range args {
 			values[k] = args[k].scalarAt(i)
 		}
-		if v, err := f(e, values); err != nil {
+		v, err := f(e, values)
+		if err != nil {
 			n.reject(e, &out, i, err)
-		} else if e.set(&out, i, v); e.tooMuch {
+			continue
+		}
+		e.set(&out, i, v)
+		if e.tooMuch {
 			break
 		}
 	}

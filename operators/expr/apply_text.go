@@ -19,7 +19,8 @@ func (f text1[A]) columns(e *Eval, n *apply, args []vec, sel []int32) vec {
 	a, am := operand[A](e, &args[0], rows)
 	for _, i := range rows {
 		dst, err := f(e.arena, a[i&am])
-		if n.keep(e, &out, i, dst, err); e.tooMuch {
+		n.keep(e, &out, i, dst, err)
+		if e.tooMuch {
 			break
 		}
 	}
@@ -45,7 +46,8 @@ func (f text2[A, B]) columns(e *Eval, n *apply, args []vec, sel []int32) vec {
 	b, bm := operand[B](e, &args[1], rows)
 	for _, i := range rows {
 		dst, err := f(e.arena, a[i&am], b[i&bm])
-		if n.keep(e, &out, i, dst, err); e.tooMuch {
+		n.keep(e, &out, i, dst, err)
+		if e.tooMuch {
 			break
 		}
 	}
@@ -72,7 +74,8 @@ func (f text3[A, B, C]) columns(e *Eval, n *apply, args []vec, sel []int32) vec 
 	c, cm := operand[C](e, &args[2], rows)
 	for _, i := range rows {
 		dst, err := f(e.arena, a[i&am], b[i&bm], c[i&cm])
-		if n.keep(e, &out, i, dst, err); e.tooMuch {
+		n.keep(e, &out, i, dst, err)
+		if e.tooMuch {
 			break
 		}
 	}

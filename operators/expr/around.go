@@ -139,7 +139,8 @@ func (o Options) callOf(column string, at ast.Node) (found *Call) {
 
 // result reads the result of a call from column k.
 func (c *checker) result(call *Call, k int, at ast.Node) (out node, err *Error) {
-	if out = c.column(k, at); call.Object {
+	out = c.column(k, at)
+	if call.Object {
 		out = c.unbox(k, at)
 	}
 	where := spanOf(at)

@@ -68,7 +68,8 @@ func (e *Eval) attemptColumns(sel []int32) (v vec, marked []int32) {
 	v = e.hold(e.p.root.columns(e, sel))
 	e.attempting = false
 	failed := e.failed
-	if e.failed = nil; failed != nil {
+	e.failed = nil
+	if failed != nil {
 		defer e.bytes.put(failed)
 	}
 	if e.abandoned || e.tooMuch {

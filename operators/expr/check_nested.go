@@ -57,7 +57,8 @@ func (c *checker) checkObjectLiteral(n *ast.MapNode) (node, *Error) {
 			return nil, err
 		}
 		name, ok := constOf(args[i])
-		if computed = computed || !ok; first[name.s] == 0 {
+		computed = computed || !ok
+		if first[name.s] == 0 {
 			fields, first[name.s] = append(fields, field{name: name.s, shape: s}), len(keys)+i
 		}
 	}

@@ -45,7 +45,8 @@ func (c *checker) objectIsNull(n *ast.BinaryNode) (out node) {
 	}
 	at, not := spanOf(n), n.Operator == "!="
 	for _, k := range c.schema.Find(strings.Join(path, ".")) {
-		if test := c.checkIsNull(c.column(k, object), not, at); out == nil {
+		test := c.checkIsNull(c.column(k, object), not, at)
+		if out == nil {
 			out = test
 		} else {
 			out = newLogic(not, out, test, at.from, at.to)
@@ -100,7 +101,8 @@ func (c *checker) box(object node, syntax ast.Node) (node, *Error) {
 	}, object), func(e *Eval, _ *rowCall, args []vec, sel []int32) vec {
 		out := listVec(e.positions(e.n), e.positions(e.n), args[0])
 		for _, i := range e.rows(sel) {
-			if out.parts.from[i], out.parts.to[i] = i, i+1; args[0].isNull(i) {
+			out.parts.from[i], out.parts.to[i] = i, i+1
+			if args[0].isNull(i) {
 				e.setNull(&out, i)
 			}
 		}

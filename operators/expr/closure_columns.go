@@ -200,7 +200,8 @@ func sumColumns(e *Eval, n *closureCall, f *flatLists) vec {
 			}
 			over |= o
 		}
-		if e.set(&out, i, sum); over != 0 {
+		e.set(&out, i, sum)
+		if over != 0 {
 			e.mark(i)
 		}
 	}

@@ -18,7 +18,8 @@ type column struct {
 
 func (c *column) columns(e *Eval, _ []int32) vec {
 	if !e.have[c.index] {
-		if arr := e.b.Cols[c.index]; c.t.kind == kList {
+		arr := e.b.Cols[c.index]
+		if c.t.kind == kList {
 			e.cols[c.index] = e.loadPart(arr, c.shape)
 		} else {
 			e.cols[c.index] = e.load(arr)

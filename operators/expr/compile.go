@@ -84,7 +84,8 @@ func compileTree(text string, schema *columnar.Schema, opts Options) (*Program, 
 		}
 	}
 	unit := finestUnit(schema, prog.reads)
-	if prog.typ = shapeOf(root).columnType(unit); isObject {
+	prog.typ = shapeOf(root).columnType(unit)
+	if isObject {
 		prog.members = result.memberColumns(nil, unit)
 	}
 	if column, ok := root.(*column); ok {

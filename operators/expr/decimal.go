@@ -40,7 +40,8 @@ func readNumeral(s string) (n numeral, ok bool) {
 	if n.whole < 0 {
 		n.whole = count
 	}
-	if n.digits = s[:end]; end == len(s) {
+	n.digits = s[:end]
+	if end == len(s) {
 		return n, count > 0
 	}
 	exponent, err := strconv.Atoi(s[end+1:])
@@ -93,7 +94,8 @@ func (n numeral) fractionDigits() int {
 		if c == '.' {
 			continue
 		}
-		if i++; c != '0' {
+		i++
+		if c != '0' {
 			last = i
 		}
 	}

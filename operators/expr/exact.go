@@ -50,7 +50,8 @@ func (c *checker) addExactForm(n ast.Node, out node) {
 	if err == nil {
 		exact, err = c.fold(exact)
 	}
-	if c.retyping = false; err == nil && !shapeOf(exact).has(isInexact) {
+	c.retyping = false
+	if err == nil && !shapeOf(exact).has(isInexact) {
 		out.info().exact = exact
 	}
 }

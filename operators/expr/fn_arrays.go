@@ -332,7 +332,8 @@ next:
 		if err := e.work(len(b.text)); err != nil {
 			return nil, err
 		}
-		if kept, e.order = append(kept, v), append(e.order, 0); last == 0 {
+		kept, e.order = append(kept, v), append(e.order, 0)
+		if last == 0 {
 			e.buckets[b] = len(kept)
 		} else {
 			e.order[last-1] = len(kept)
@@ -422,7 +423,8 @@ func average(of func(numbers []float64) (sum float64, count int)) func(*checker,
 				if v, err = v.as(k); err != nil || v.null {
 					return nullValue, err
 				}
-				if numbers[i] = v.f; k != kFloat {
+				numbers[i] = v.f
+				if k != kFloat {
 					numbers[i] = float64(v.i)
 				}
 			}

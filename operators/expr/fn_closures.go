@@ -82,7 +82,8 @@ func quantifier(name, doc, example string, decided func(holds, fails int) bool, 
 			var seen [3]int
 			for i := range elems {
 				v, ok := each(i)
-				if seen[triOf(v)]++; !ok || decided(seen[triTrue], seen[triFalse]) {
+				seen[triOf(v)]++
+				if !ok || decided(seen[triTrue], seen[triFalse]) {
 					break
 				}
 			}

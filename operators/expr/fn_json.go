@@ -43,12 +43,14 @@ func validJSON(s string) (string, error) {
 // is null, or j is not an object.
 func member(j, name string) (string, error) {
 	sc := jsonCursor{text: j}
-	if sc.space(); !sc.take('{') {
+	sc.space()
+	if !sc.take('{') {
 		return "", errNull
 	}
 	for sc.more('}') {
 		key, ok := sc.str()
-		if sc.space(); !ok || !sc.take(':') {
+		sc.space()
+		if !ok || !sc.take(':') {
 			return "", errBadJSON
 		}
 		sc.space()
@@ -74,7 +76,8 @@ func element(j string, i int64) (string, error) {
 		i += n
 	}
 	sc := jsonCursor{text: j}
-	if sc.space(); !sc.take('[') {
+	sc.space()
+	if !sc.take('[') {
 		return "", errNull
 	}
 	for ; sc.more(']'); i-- {
@@ -100,13 +103,15 @@ func notJSONNull(val string) (string, error) {
 // false if j is not one.
 func jsonCount(j string, open, end byte) (n int64, ok bool, err error) {
 	sc := jsonCursor{text: j}
-	if sc.space(); !sc.take(open) {
+	sc.space()
+	if !sc.take(open) {
 		return 0, false, nil
 	}
 	for ; sc.more(end); n++ {
 		if end == '}' {
 			_, ok := sc.str()
-			if sc.space(); !ok || !sc.take(':') {
+			sc.space()
+			if !ok || !sc.take(':') {
 				return 0, true, errBadJSON
 			}
 			sc.space()

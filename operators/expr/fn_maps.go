@@ -134,7 +134,8 @@ func toMap(e *Eval, args []value) (value, error) {
 		if !named || !key.null && key.k != kString {
 			return nullValue, errEntries
 		}
-		if v, _ := entry.member("value"); !key.null {
+		v, _ := entry.member("value")
+		if !key.null {
 			names, values = append(names, key.s), append(values, v)
 		}
 	}

@@ -43,13 +43,15 @@ func parsePairs(e *Eval, args []value) (value, error) {
 		part, rest, _ := strings.Cut(s, between)
 		key, text, ok := strings.Cut(part, assign)
 		text = strings.TrimLeft(text, " \t")
-		if quoted := s[len(part)-len(text):]; strings.HasPrefix(text, `"`) {
+		quoted := s[len(part)-len(text):]
+		if strings.HasPrefix(text, `"`) {
 			text, rest = e.unquote(quoted[1:])
 			_, rest, _ = strings.Cut(rest, between)
 		} else {
 			text = strings.TrimSpace(text)
 		}
-		if key, s = strings.TrimSpace(key), rest; ok && key != "" {
+		key, s = strings.TrimSpace(key), rest
+		if ok && key != "" {
 			names, values = append(names, key), append(values, value{k: kString, s: text})
 		}
 	}

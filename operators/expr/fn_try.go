@@ -12,7 +12,8 @@ func init() {
 func checkTry(c *checker, cl *call) (node, *Error) {
 	c.tries++
 	args, err := c.checkKinds(cl, 1, kAny)
-	if c.tries--; err != nil {
+	c.tries--
+	if err != nil {
 		return nil, err
 	}
 	x, at := args[0], spanOf(cl.at)
@@ -69,7 +70,8 @@ func (n *try) columns(e *Eval, sel []int32) vec {
 	e.failed, e.attempting = nil, true // faults only mark their rows
 	v := n.arg.columns(e, sel)
 	failed := e.failed
-	if e.failed, e.attempting = outer, false; failed == nil {
+	e.failed, e.attempting = outer, false
+	if failed == nil {
 		return v
 	}
 	out, rows := e.newVec(n.t.kind.lane()), e.rows(sel)

@@ -44,7 +44,8 @@ func (s *jsonCursor) decodeParts(m *rowMemory, end byte, depth int) (value, erro
 	for s.begun = false; s.more(end); s.begun = true {
 		if end == '}' {
 			key, ok := s.str()
-			if s.space(); !ok || !s.take(':') {
+			s.space()
+			if !ok || !s.take(':') {
 				return nullValue, errBadJSON
 			}
 			name, err := decodeScalar(key)

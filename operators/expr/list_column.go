@@ -55,7 +55,8 @@ func (e *Eval) readPart(arr arrow.Array, s *shape, row int) (_ value, err error)
 func (e *Eval) elementsOf(lists *array.List) []arrow.Array {
 	columns := e.elements[lists]
 	if columns == nil {
-		if columns = columnar.Elements(lists); e.elements == nil {
+		columns = columnar.Elements(lists)
+		if e.elements == nil {
 			e.elements = map[*array.List][]arrow.Array{}
 		}
 		e.elements[lists] = columns

@@ -118,10 +118,12 @@ func (n *mapLookup) columns(e *Eval, sel []int32) vec {
 	maps, entries := n.entries(e)
 	key, at := e.hold(n.key.columns(e, sel)), e.positions(e.n)
 	for _, i := range e.rows(sel) {
-		if at[i] = absent; key.isNull(i) || maps.IsNull(int(i)) {
+		at[i] = absent
+		if key.isNull(i) || maps.IsNull(int(i)) {
 			continue
 		}
-		if at[i] = n.find(e, i, key.str(i)); n.test {
+		at[i] = n.find(e, i, key.str(i))
+		if n.test {
 			at[i] = int32(b2i(at[i] != absent))
 		}
 	}

@@ -127,7 +127,8 @@ func (e *Eval) take(v *vec, k kind, at, sel []int32) vec {
 	case k == kObject:
 		out = vec{mask: -1, parts: &parts{of: v.parts.of, rows: e.positions(e.n)}}
 		for _, i := range rows {
-			if out.parts.rows[i] = at[i]; v.parts.rows != nil && at[i] != absent {
+			out.parts.rows[i] = at[i]
+			if v.parts.rows != nil && at[i] != absent {
 				out.parts.rows[i] = v.parts.rows[at[i]]
 			}
 		}

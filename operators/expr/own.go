@@ -110,8 +110,11 @@ func goTypeOf(t reflect.Type) (goType, error) {
 	g, schema := goType{layout: layout, pointer: t.Kind() == reflect.Pointer}, layout.Schema()
 	if layout.Single() {
 		g.shape = columnShape(schema.Columns[0].Type)
-	} else if g.shape = entriesShape(schema, schema.Entries()); len(schema.Columns) == 0 {
-		return g, fmt.Errorf("%s has no field", t)
+	} else {
+		g.shape = entriesShape(schema, schema.Entries())
+		if len(schema.Columns) == 0 {
+			return g, fmt.Errorf("%s has no field", t)
+		}
 	}
 	g.shape.null = g.pointer
 	return g, nil

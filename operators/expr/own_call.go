@@ -119,7 +119,8 @@ func (e *Eval) toGo(cells []bind.Cell, s *shape, column int, dst unsafe.Pointer,
 		scalar.Float = v.float()
 	case cell.Kind() == columnar.JSON:
 		text, err := appendOriginalJSON(nil, v)
-		if scalar.Text = string(text); err != nil {
+		scalar.Text = string(text)
+		if err != nil {
 			return err
 		}
 	}

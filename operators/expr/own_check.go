@@ -92,7 +92,8 @@ func misfit(want, have *shape) (where string, part, got *shape) {
 			if have.isMap() {
 				member = have.elem
 			}
-			if where, part, got = "", f.shape, plain(kNull); member != nil {
+			where, part, got = "", f.shape, plain(kNull)
+			if member != nil {
 				where, part, got = misfit(f.shape, member)
 			}
 			if part != nil {

@@ -193,7 +193,8 @@ func endColumns(last bool) columnFunc {
 func (e *Eval) pickElements(list *vec, k kind, sel []int32, choose func(i, size int32) int32) vec {
 	at := e.positions(e.n)
 	for _, i := range e.rows(sel) {
-		if at[i] = absent; !list.isNull(i) {
+		at[i] = absent
+		if !list.isNull(i) {
 			from, to := list.bounds(i)
 			if j := choose(i, to-from); j != absent {
 				at[i] = from + j

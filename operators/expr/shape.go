@@ -162,7 +162,8 @@ func elementShape(t columnar.Type) *shape {
 func entriesShape(schema *columnar.Schema, entries []columnar.Entry) *shape {
 	fields := make([]field, len(entries))
 	for i, e := range entries {
-		if fields[i] = (field{name: e.Name, column: e.Column}); e.Column >= 0 {
+		fields[i] = field{name: e.Name, column: e.Column}
+		if e.Column >= 0 {
 			fields[i].shape = elementShape(schema.Columns[e.Column].Type)
 			continue
 		}

@@ -18,7 +18,8 @@ func sqlHint(toks []lexer.Token, i int) string {
 		}
 		return strings.ToLower(toks[k].Value)
 	}
-	switch before, at, after := word(i-1), word(i), word(i+1); {
+	before, at, after := word(i-1), word(i), word(i+1)
+	switch {
 	case at == "*" && (i == 0 && after == "" || before == "(" && after == ")"): // an aggregate compiles its argument alone
 		return "to count rows write count()"
 	case before == "date" && toks[i].Kind == lexer.String:

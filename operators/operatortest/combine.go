@@ -64,7 +64,8 @@ func (tr *trial) processPartials(emitted *columnar.Batch) error {
 			tr.t.Fatalf("the plan has Combine, but the operator is no PartialProcessor")
 		}
 		b := &columnar.Batch{Schema: emitted.Schema, Cols: emitted.Cols, Rows: emitted.Rows, EventTime: emitted.EventTime}
-		if tr.exchange(inst, key, b); b.Len() == 0 {
+		tr.exchange(inst, key, b)
+		if b.Len() == 0 {
 			continue
 		}
 		if err := op.ProcessPartials(b, tr.out); err != nil {

@@ -153,7 +153,8 @@ func (o *output) abort() { o.open = o.open[:0] }
 func (o *output) texts() []string {
 	texts := make([]string, len(o.committed))
 	for i, e := range o.committed {
-		if texts[i] = e.text; e.retract {
+		texts[i] = e.text
+		if e.retract {
 			texts[i] = "back: " + e.text
 		}
 	}

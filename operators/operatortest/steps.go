@@ -20,7 +20,8 @@ const (
 const ampleBudget = 256 << 20
 
 func (tr *trial) chooseBudget() {
-	if tr.budget = statestore.NewBudget(ampleBudget); tr.rng != nil {
+	tr.budget = statestore.NewBudget(ampleBudget)
+	if tr.rng != nil {
 		tr.spills = spilling(tr.rng.IntN(3))
 	}
 	tr.changeBudget()
@@ -84,7 +85,8 @@ func (tr *trial) checkForecast() {
 	}
 	had := len(tr.out.committed)
 	tr.attempt(t)
-	if tr.commitOne(); len(tr.out.committed) > had {
+	tr.commitOne()
+	if len(tr.out.committed) > had {
 		tr.t.Errorf("row %q was emitted at the watermark %d, which is below NextDue", tr.out.committed[had].text, t)
 	}
 }

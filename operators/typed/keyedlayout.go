@@ -29,7 +29,8 @@ func newKeyedLayout(key string, c keyed.Config, in *columnar.Schema, state keyed
 		if slices.Contains(c.By.Names, name) {
 			continue
 		}
-		if l.columns = append(l.columns, describe(name)); !in.Columns[i].Type.Nullable {
+		l.columns = append(l.columns, describe(name))
+		if !in.Columns[i].Type.Nullable {
 			l.required = append(l.required, describe(name))
 		}
 	}

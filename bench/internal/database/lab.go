@@ -131,7 +131,8 @@ func (l *lab) millrace(pipeline, until string) (r result) {
 	for waiting := true; waiting; r.peakMiB = max(r.peakMiB, peakMiB(cmd.Process.Pid)) {
 		select {
 		case ok := <-found:
-			if r.took, waiting = time.Since(began), false; ok {
+			r.took, waiting = time.Since(began), false
+			if ok {
 				_ = cmd.Process.Signal(os.Interrupt) // Wait reports how it ends
 			} else if until != "" {
 				l.err = errors.New("millrace has ended before the last row")

@@ -60,7 +60,8 @@ const header = "| | rows | Millrace, rows/s | most resident memory | over the da
 func (w work) print(l lab, against string) error {
 	var ours, peer, other result
 	err := l.run(func(l *lab) { ours, peer = w.run(l) })
-	if l.program = against; err == nil && against != "" && w.compared {
+	l.program = against
+	if err == nil && against != "" && w.compared {
 		err = l.run(func(l *lab) { other, _ = w.run(l) })
 	}
 	if err != nil {

@@ -269,7 +269,8 @@ type nodeLoads map[int32]struct{ leads, replicas int }
 func (l nodeLoads) add(replicas []int32, count int) {
 	for i, node := range replicas {
 		load := l[node]
-		if load.replicas += count; i == 0 {
+		load.replicas += count
+		if i == 0 {
 			load.leads += count
 		}
 		l[node] = load

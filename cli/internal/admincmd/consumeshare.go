@@ -184,7 +184,8 @@ func (s *shareConsumer) take(ctx context.Context, member *queue.Member) error {
 		if err != nil {
 			return err
 		}
-		if printed += int64(n); n == 0 {
+		printed += int64(n)
+		if n == 0 {
 			if done, err := s.finished(ctx, member.Idle()); done || err != nil {
 				return err
 			}

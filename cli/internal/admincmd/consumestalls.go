@@ -45,7 +45,8 @@ func (s *shareConsumer) explainStalls(ctx context.Context) {
 			if last := places[tp.Partition]; last.offset == at.offset {
 				at.checks += last.checks
 			}
-			switch places[tp.Partition] = at; {
+			places[tp.Partition] = at
+			switch {
 			case known && at.checks == 2:
 				first := remote.Selection{From: strconv.FormatInt(at.offset, 10), Partition: tp.Partition, Count: 1, Uncommitted: true}
 				_ = first.Scan(ctx, s.client, s.topic, func(client.TopicPartition, *client.Records) error { return nil }, func() error { return nil })

@@ -67,7 +67,8 @@ func (f *framer) open(ctx context.Context, registry codec.Registry, topic string
 		return nil
 	}
 	var s *codec.Schema
-	if subject := cmp.Or(f.subject, topic+"-"+f.part); f.schemaType != "" {
+	subject := cmp.Or(f.subject, topic+"-"+f.part)
+	if f.schemaType != "" {
 		s, err = registry.Register(ctx, subject, f.schemaType, f.text)
 	} else if s, err = registry.Version(ctx, subject, f.version); errors.Is(err, codec.ErrNoSubject) {
 		err = fmt.Errorf("%w; register one with --%sschema FILE", err, f.prefix)

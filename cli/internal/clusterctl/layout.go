@@ -142,7 +142,8 @@ type failures struct {
 }
 
 func (f *failures) add(topic string, partition int32, err error) {
-	if f.count++; f.first == nil {
+	f.count++
+	if f.first == nil {
 		f.first = fmt.Errorf("%s/%d: %w", topic, partition, err)
 	}
 }

@@ -44,7 +44,8 @@ func limitHeap(stateBytes int64) {
 	heapTarget.stateBytes += stateBytes
 	quiet := heapTarget.pace.quiet(time.Now(), allocatedBytes())
 	live, overhead := uncollectableBytes()
-	if confirmed := heapTarget.live.estimate(live); !quiet { // a quiet process may not collect again for long
+	confirmed := heapTarget.live.estimate(live)
+	if !quiet { // a quiet process may not collect again for long
 		live = confirmed
 	}
 	debug.SetMemoryLimit(heapLimit(heapTarget.stateBytes, live+overhead, quiet))

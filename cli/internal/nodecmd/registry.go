@@ -86,7 +86,8 @@ func (n *Flags) planRegistry(listeners []log.ListenerOptions, logger *slog.Logge
 func admitsAnonymous(listeners []log.ListenerOptions, exposed bool) (anonymous, public bool) {
 	anonymous = len(listeners) == 0
 	for _, o := range listeners {
-		if host, _, _ := net.SplitHostPort(o.Address); o.SASL == nil && !requiresCertificate(o) {
+		host, _, _ := net.SplitHostPort(o.Address)
+		if o.SASL == nil && !requiresCertificate(o) {
 			anonymous, public = true, public || !httpguard.Local(host)
 		}
 	}

@@ -69,7 +69,8 @@ func connecting(ctx context.Context, t *term.Terminal, registry codec.Registry) 
 	return func(g *dsl.Graph) (errs, warnings spec.Errors) {
 		for _, f := range engine.Check(ctx, engine.Options{Graph: g, Logger: t.Logger(), Services: launch.Services{registry}}) {
 			e := spec.Errorf(f.Node.Pos, "setup", "%s %s: %s", f.Node.Kind, f.Node.Name, f.Problem)
-			switch e.Hint = f.Fix; {
+			e.Hint = f.Fix
+			switch {
 			case strings.Contains(f.Problem, errNoRegistry.Error()):
 				e.Hint = "name the registry with --registry, --brokers or --data"
 				warnings = append(warnings, e)

@@ -178,7 +178,8 @@ func (o *evalOptions) file(ctx context.Context, out io.Writer, text, path string
 	var failed error
 	err = source.Read(ctx, o.zone, func(b *columnar.Batch, undecoded []connectors.DecodeError) bool {
 		values, errs, err := ev.Run(b)
-		if failed = err; err != nil {
+		failed = err
+		if err != nil {
 			return false
 		}
 		for i := range b.Rows {

@@ -69,7 +69,8 @@ func pagesNamed(pages []manual.Page, name string) (found []manual.Page, err erro
 	}
 	known := slices.Clone(listKinds)
 	for _, p := range pages {
-		if known = append(known, p.Name); p.Name == name {
+		known = append(known, p.Name)
+		if p.Name == name {
 			found = append(found, p)
 		}
 	}

@@ -124,7 +124,8 @@ func showPlan(t *term.Terminal, g *dsl.Graph, states []engine.OperatorState, out
 		if s.Sink {
 			name, entries = "sink "+name, "-"
 		} else if s.Source {
-			if name = "source " + name; s.Entries == 0 {
+			name = "source " + name
+			if s.Entries == 0 {
 				entries = "-"
 			}
 		}

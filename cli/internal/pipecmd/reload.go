@@ -175,7 +175,8 @@ func (s *supervisor) update(ctx context.Context, old *job, v *version, which res
 	case same && (phase == running || last.err == nil && (which == restartFailed || fromScratch)):
 		return old, unchanged
 	case same:
-		if old.stop(); last.started && s.savesNoState(was) {
+		old.stop()
+		if last.started && s.savesNoState(was) {
 			s.prepareRestart(ctx, old, v, "the failed run has saved no state")
 		}
 		return s.start(ctx, v, nil), started
@@ -191,7 +192,8 @@ func (s *supervisor) update(ctx context.Context, old *job, v *version, which res
 		s.refuse(ctx, v, err, was)
 		return old, refused
 	}
-	if old.stop(); ctx.Err() != nil {
+	old.stop()
+	if ctx.Err() != nil {
 		return old, unchanged
 	}
 	if v.name != was.name {

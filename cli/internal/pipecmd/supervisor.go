@@ -149,7 +149,8 @@ func (s *supervisor) result(stopped bool) error {
 // outcomes returns the latest outcome of each job whose pipeline was ever opened.
 func (s *supervisor) outcomes() (all []outcome) {
 	for _, j := range s.jobs {
-		if _, _, last := j.look(); j.everOpened.Load() {
+		_, _, last := j.look()
+		if j.everOpened.Load() {
 			all = append(all, last)
 		}
 	}

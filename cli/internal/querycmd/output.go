@@ -73,7 +73,8 @@ func (cmd *command) answer(ctx context.Context, plan *ask.Plan) error {
 		summary, err = plan.Run(ctx, cmd.writer(w))
 		return err
 	})
-	if cmd.term.Clear(); err != nil {
+	cmd.term.Clear()
+	if err != nil {
 		return err
 	}
 	if !cmd.env.Follow {

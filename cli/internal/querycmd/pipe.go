@@ -131,7 +131,8 @@ func (c *chunks) sample(ctx context.Context) (head []byte, ended bool) {
 			if !ok {
 				return head, true
 			}
-			if head = append(head, chunk...); enough == nil && bytes.Contains(chunk, []byte("\n")) {
+			head = append(head, chunk...)
+			if enough == nil && bytes.Contains(chunk, []byte("\n")) {
 				enough = time.After(sampleTime)
 			}
 		case <-enough:

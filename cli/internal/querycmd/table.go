@@ -114,7 +114,8 @@ func (s *screen) Height() int { return max(s.term.OutHeight()-3, 1) }
 func (s *screen) Redraw(total int64) error {
 	more := total - int64(len(s.rows))
 	lines, _ := s.take()
-	if s.printed = true; more > 0 {
+	s.printed = true
+	if more > 0 {
 		lines = append(lines, "and "+term.Quantity(more, "more row"))
 	}
 	return s.term.Redraw(lines)

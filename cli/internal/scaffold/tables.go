@@ -34,7 +34,8 @@ func Tables(name string, sources []*infer.Source) (string, error) {
 		all = append(all, &table{plan: newPlan(name, s), Node: unique(s.Name)})
 	}
 	for _, t := range all {
-		if t.Rows, t.Sink = t.Node, unique("print_"+t.Node); t.Change != "" {
+		t.Rows, t.Sink = t.Node, unique("print_"+t.Node)
+		if t.Change != "" {
 			t.Rows, renamed = unique("renamed_"+t.Node), append(renamed, t)
 		}
 	}

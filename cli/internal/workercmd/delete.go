@@ -130,7 +130,8 @@ func (f *deleteFlags) preview(name string, r removal) [][]string {
 	add("state", "deleted", r.log.Operators...)
 	add("internal topics", "deleted", r.log.Topics...)
 	add("group", "deleted", name)
-	if slots := prefixed("of source ", r.log.Connected); f.keepSlots {
+	slots := prefixed("of source ", r.log.Connected)
+	if f.keepSlots {
 		add("replication slots", "kept", slots...)
 	} else {
 		add("replication slots", "deleted", slots...)

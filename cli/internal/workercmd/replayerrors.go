@@ -128,7 +128,8 @@ func (f *replayFlags) replay(ctx context.Context, c *cobra.Command, p *pipeline)
 		return err
 	}
 	outcomes, err := f.await(ctx, p, r, observer)
-	if report.Outcomes = outcomes; outcomes == nil {
+	report.Outcomes = outcomes
+	if outcomes == nil {
 		return err
 	}
 	return errors.Join(f.printReport(report), err)

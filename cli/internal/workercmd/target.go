@@ -103,16 +103,18 @@ func (p *pipeline) options(ctx context.Context) (o engine.Options, err error) {
 	needsFile := func(why string) (engine.Options, error) {
 		return o, fmt.Errorf("this needs the file of pipeline %s, and %s: give the file in place of the name", p.Name, why)
 	}
-	if info, err := os.Stat(ran.File); ran.File == "" {
+	if ran.File == "" {
 		return needsFile("its workers have not reported one")
-	} else if err != nil || !info.Mode().IsRegular() {
+	}
+	if info, err := os.Stat(ran.File); err != nil || !info.Mode().IsRegular() {
 		return needsFile(ran.File + " is not here")
 	}
 	// The path comes from the log, so no error may quote what it leads to.
 	if o.Graph, err = pipefile.Load(t.term, ran.File); err != nil || o.Graph.Name != p.Name {
 		return needsFile(ran.File + " is not valid here, or is another pipeline's")
 	}
-	if o.Graph, o.Dir = pipefile.ForState(ctx, t.term, o), ran.Dir; engine.Version(o.Graph) != ran.Version {
+	o.Graph, o.Dir = pipefile.ForState(ctx, t.term, o), ran.Dir
+	if engine.Version(o.Graph) != ran.Version {
 		return o, fmt.Errorf("this needs the file of pipeline %s, and %s is not the version that has run: %sgive the file of version %s in place of the name, or deploy the edit first",
 			p.Name, ran.File, variablesAdvice(o.Graph), ran.Version)
 	}

@@ -128,7 +128,8 @@ func (d *decoder) Warning() string { return cmp.Or(d.absent.Warning(), d.fitter.
 func (d *decoder) run(steps []step) error {
 	for {
 		done, next := runUsual(steps, d.in.buf, d.in.p)
-		if d.in.p = next; done == len(steps) {
+		d.in.p = next
+		if done == len(steps) {
 			return nil
 		}
 		if err := d.runStep(&steps[done]); err != nil {
@@ -154,7 +155,8 @@ func (d *decoder) runStep(s *step) (err error) {
 	case opNull:
 		err = fit.Null(s.col)
 	case opJSON:
-		if d.text = d.printer.branch(d.text[:0], &d.in, s.union, s.typ); d.in.err == nil {
+		d.text = d.printer.branch(d.text[:0], &d.in, s.union, s.typ)
+		if d.in.err == nil {
 			s.col.AppendBytes(d.text)
 		}
 	case opFail:

@@ -300,7 +300,8 @@ func each[A arrow.Array](column int, f func(dst []byte, a A, row int) ([]byte, e
 
 func (w *writer) list(column int, elem *columnar.Schema, t *avroschema.Type) (put, error) {
 	item, err := w.part(elem, rows.Element(elem), t.Elem)
-	if values := item; t.Kind == avroschema.Map {
+	values := item
+	if t.Kind == avroschema.Map {
 		item = func(dst []byte, entries []arrow.Array, i int) ([]byte, error) {
 			return values(appendSized(dst, scalar.Text(entries[0].(*array.String).Value(i))), entries[1:], i)
 		}

@@ -186,7 +186,8 @@ func (r *fileReader) skip() {
 		return
 	}
 	in := cursor{buf: r.rest}
-	if in.skip(r.file.root); in.err != nil {
+	in.skip(r.file.root)
+	if in.err != nil {
 		r.damaged = fmt.Errorf("the row's block is damaged from row %d on: %w", r.row, in.err)
 	}
 	r.rest = r.rest[in.p:]

@@ -147,7 +147,8 @@ func NewRecordWriter(out io.Writer, schema string, meta ...string) (*RecordWrite
 // Write adds a record, without the values for which the schema has no field.
 func (w *RecordWriter) Write(r Record) error {
 	e := recordEncoder{out: w.blocks.block}
-	if e.value("the record", w.root, r); e.err != nil {
+	e.value("the record", w.root, r)
+	if e.err != nil {
 		return e.err
 	}
 	return w.blocks.grow(e.out)
@@ -179,7 +180,8 @@ func (e *recordEncoder) value(name string, t *avroschema.Type, v any) {
 func (e *recordEncoder) fits(name string, t *avroschema.Type, v any) bool {
 	switch v := v.(type) {
 	case bool:
-		if e.out = append(e.out, 0); v {
+		e.out = append(e.out, 0)
+		if v {
 			e.out[len(e.out)-1] = 1
 		}
 		return t.Kind == avroschema.Boolean

@@ -85,7 +85,8 @@ func appendDigits(dst []byte, t *avroschema.Type, text string) ([]byte, error) {
 	}
 	if ok && scale <= maxDigits {
 		x.Mul(x, new(big.Rat).SetInt(new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(scale)), nil)))
-		switch unscaled := fit.TwosComplement(x.Num()); {
+		unscaled := fit.TwosComplement(x.Num())
+		switch {
 		case t.Logical == avroschema.BigDecimal:
 			return appendSized(dst, appendLong(appendSized(nil, unscaled), scale)), nil
 		case x.IsInt() && len(new(big.Int).Abs(x.Num()).String()) <= t.Precision:

@@ -64,7 +64,8 @@ func countObjects(t *avroschema.Type) (n int) {
 // branch prints a value of b, which is a branch of union or the same type.
 func (p *printer) branch(dst []byte, in *cursor, union, b *avroschema.Type) []byte {
 	start := len(dst)
-	if dst = p.value(dst, in, b); in.err != nil || len(union.Branches) < 2 {
+	dst = p.value(dst, in, b)
+	if in.err != nil || len(union.Branches) < 2 {
 		return dst
 	}
 	rivalled := b.Kind == avroschema.Record && countObjects(union) > 1

@@ -78,7 +78,8 @@ func (w *writer) Derive(name string, earlier []*codec.Schema) (string, error) {
 		before = earlierOf(json.RawMessage(earlier[len(earlier)-1].Text))
 	}
 	root := derive(w.schema, rows.Object(w.schema), false, before)
-	if root.Draft, root.Title = draft7, name; before != nil && before.Title != "" {
+	root.Draft, root.Title = draft7, name
+	if before != nil && before.Title != "" {
 		root.Title = before.Title
 	}
 	text, err := json.Marshal(root)
@@ -117,7 +118,8 @@ func deriveColumn(t columnar.Type, before *earlierNode) *node {
 	case columnar.Decimal: // not multipleOf, which validators that compute with floats get wrong
 		n.Title = decimalTitle(t.Scale)
 	case columnar.List:
-		if before = cmp.Or(before, &earlierNode{}); t.Map != nil {
+		before = cmp.Or(before, &earlierNode{})
+		if t.Map != nil {
 			n.Additional = deriveElement(t.Map, before.Additional)
 		} else {
 			n.Items = deriveElement(t.Elem, before.Items)

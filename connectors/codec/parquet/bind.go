@@ -109,7 +109,8 @@ func (b *binder) list(name string, t columnar.Type, n *node) (assembler, error) 
 		}
 		a.columns = append(a.columns, column)
 	}
-	if a.branch = b.branchFrom(n, first); len(a.cursors) == 0 {
+	a.branch = b.branchFrom(n, first)
+	if len(a.cursors) == 0 {
 		return nil, mismatch(name, t.String(), n)
 	}
 	return a, nil

@@ -17,7 +17,8 @@ const maxBoundBytes = 256
 // chunkBounds returns the bounds by which readers skip a row group, or nil, and keeps them for those of the file.
 func (l *leafBuffer) chunkBounds(v *columnar.Buffer) (low, high []byte) {
 	low, high, nans := l.bounds(v, l.extremes)
-	if l.nans += nans; nans > 0 || max(len(low), len(high)) > maxBoundBytes {
+	l.nans += nans
+	if nans > 0 || max(len(low), len(high)) > maxBoundBytes {
 		return nil, nil
 	}
 	return low, high

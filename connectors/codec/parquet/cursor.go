@@ -204,7 +204,8 @@ func (c *cursor) decodePage(p page) (err error) {
 	if err != nil {
 		return err
 	}
-	if c.at = 0; c.values.setNull(n < p.slots) {
+	c.at = 0
+	if c.values.setNull(n < p.slots) {
 		c.spread(p.slots)
 	}
 	return nil
@@ -235,7 +236,8 @@ func allBelow(numbers []int32, end int) bool {
 
 func (c *cursor) decodeIndexes(src []byte, n int) error {
 	c.ownPicks = sized(c.ownPicks, n)
-	if c.picks = c.ownPicks; n == 0 {
+	c.picks = c.ownPicks
+	if n == 0 {
 		return nil
 	}
 	if len(src) == 0 {

@@ -34,7 +34,8 @@ func (d *decoder) deltas(dst []int64, src []byte, bits int) (rest []byte, err er
 			if w.err != nil || width > 64 {
 				return nil, errShortPage
 			}
-			if clear(part); width > 0 {
+			clear(part)
+			if width > 0 {
 				bitpack.Unpack(part, packed[:cap(packed)], uint(width))
 			}
 			for i, above := range part {

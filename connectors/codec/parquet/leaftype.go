@@ -69,7 +69,8 @@ func leafTypeOf(e *format.SchemaElement) (leafType, error) {
 		return leafType{}, damaged("column %s has no valid type", e.Name)
 	}
 	t := plainTypes[physical]
-	if t.physical = physical; physical == format.FixedLenByteArray {
+	t.physical = physical
+	if physical == format.FixedLenByteArray {
 		t.width = int(e.TypeLength.V)
 	}
 	annotation := e.LogicalType.Value

@@ -92,7 +92,8 @@ type listAssembler struct {
 }
 
 func (a *listAssembler) read(out *columnar.Buffer, row *nestedRow) {
-	if row.bytes += 8; a.null() {
+	row.bytes += 8
+	if a.null() {
 		out.AppendNull()
 		return
 	}
@@ -119,7 +120,8 @@ func (a *jsonAssembler) read(out *columnar.Buffer, row *nestedRow) {
 		out.AppendBytes(a.text)
 		return
 	}
-	if out.AppendNull(); !out.Type.Nullable {
+	out.AppendNull()
+	if !out.Type.Nullable {
 		row.fail(0, fmt.Errorf("column %s: %w", a.name, checkNull(out.Type)))
 	}
 }

@@ -128,7 +128,8 @@ func (p *pager) inflate(scratch *[]byte, body []byte, size int) ([]byte, error) 
 	if p.codec == format.Uncompressed {
 		return body, nil
 	}
-	if *scratch = sized(*scratch, size); size == 0 { // a page of nulls can have no bytes, which no codec accepts
+	*scratch = sized(*scratch, size)
+	if size == 0 { // a page of nulls can have no bytes, which no codec accepts
 		return nil, nil
 	}
 	return *scratch, decompress(p.codec, *scratch, body)

@@ -50,7 +50,8 @@ func (r *reader) enqueue(limit int) {
 		return
 	}
 	g := q.spare
-	if q.spare = nil; g == nil {
+	q.spare = nil
+	if g == nil {
 		g = &queuedGroup{reader: r.clone()}
 	}
 	g.index, g.rows, g.taken = index, g.rows[:0], 0
@@ -99,7 +100,8 @@ func (r *reader) takeQueued(limit int) (rows int) {
 		return 0
 	}
 	g := q.groups[0]
-	if g.done.Wait(); g.taken == len(g.rows) || g.rows[g.taken] > limit {
+	g.done.Wait()
+	if g.taken == len(g.rows) || g.rows[g.taken] > limit {
 		q.stop()
 		return 0
 	}
@@ -107,7 +109,8 @@ func (r *reader) takeQueued(limit int) (rows int) {
 	rows, r.faults = g.rows[g.taken], r.faults[:0]
 	g.taken++
 	r.inGroup += int64(rows)
-	if r.passFinishedGroups(); r.group != g.index {
+	r.passFinishedGroups()
+	if r.group != g.index {
 		q.groups, q.spare = slices.Delete(q.groups, 0, 1), g
 	}
 	return rows

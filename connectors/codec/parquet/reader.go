@@ -215,7 +215,8 @@ func (r *reader) enter() error {
 	}
 	for _, c := range r.cursors {
 		c.enter(r.fetcher, r.group)
-		if c.skipRows(r.inGroup); !c.need() {
+		c.skipRows(r.inGroup)
+		if !c.need() {
 			return c.err
 		}
 	}
@@ -239,7 +240,8 @@ func (r *reader) readNested(first, n int) (rows int) {
 		for _, c := range r.nested {
 			c.assembler.read(c.out, &r.state)
 		}
-		if bytes += r.state.bytes; r.state.fault != nil {
+		bytes += r.state.bytes
+		if r.state.fault != nil {
 			r.fail(first+rows, r.state.fault)
 		}
 	}

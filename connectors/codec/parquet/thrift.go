@@ -25,7 +25,8 @@ var (
 // error is io.ErrUnexpectedEOF.
 func unmarshal(b []byte, into any) (int, error) {
 	w := thriftWalker{rest: b}
-	if w.value(thrift.STRUCT, 0); w.err != nil {
+	w.value(thrift.STRUCT, 0)
+	if w.err != nil {
 		return 0, w.err
 	}
 	n := len(b) - len(w.rest)
@@ -119,7 +120,8 @@ func (w *thriftWalker) take(n uint64) (taken []byte) {
 }
 
 func (w *thriftWalker) fail(err error) {
-	if w.rest = nil; w.err == nil {
+	w.rest = nil
+	if w.err == nil {
 		w.err = err
 	}
 }

@@ -77,7 +77,8 @@ func (v *values) convert() error {
 
 // setNull provides the null, if a page needs it, and returns needed. Take is faster without.
 func (v *values) setNull(needed bool) bool {
-	if v.typed.Truncate(v.count); needed {
+	v.typed.Truncate(v.count)
+	if needed {
 		v.typed.AppendNull()
 	}
 	v.faulty = len(v.failed) > 0 || needed && !v.conversion.to.Nullable

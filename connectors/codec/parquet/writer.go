@@ -141,7 +141,8 @@ func (w *writer) addList(name string, element *columnar.Schema, at place) *field
 	outer := w.add(at, name, format.Optional, list)
 	at = w.add(outer, "list", format.Repeated, groupOf(1))
 	f := &field{optional: outer.optional, rep: at.rep, elements: make([]*field, len(element.Columns))}
-	if entries := element.Entries(); element.Plain() {
+	entries := element.Entries()
+	if element.Plain() {
 		f.elements[0], f.element = w.addField("element", element.Columns[0].Type, at), &object{own: []int{0}}
 	} else {
 		f.element = w.addObject("element", element, entries, f.elements, at)
@@ -263,7 +264,8 @@ type output struct {
 }
 
 func (o *output) write(p []byte) {
-	if o.size += int64(len(p)); o.err == nil {
+	o.size += int64(len(p))
+	if o.err == nil {
 		_, o.err = o.w.Write(p)
 	}
 }

@@ -115,7 +115,8 @@ func (d *deriver) field(e columnar.Entry, number protowire.Number, past history,
 	if e.Column >= 0 {
 		t := schema.Columns[e.Column].Type
 		if t.Kind == columnar.List {
-			if form, schema = repeated, t.Elem; t.Map != nil {
+			form, schema = repeated, t.Elem
+			if t.Map != nil {
 				form, schema = mapped, t.Map
 			}
 			t, entries = schema.Columns[0].Type, schema.Entries()

@@ -72,7 +72,8 @@ func (r *reader) decode(row *rowPlan, payload []byte) error {
 	}
 	r.Begin()
 	if row.shortcut != nil {
-		if r.depth = 1; row.shortcut.read() {
+		r.depth = 1
+		if row.shortcut.read() {
 			return r.End(nil)
 		}
 		r.Rollback()

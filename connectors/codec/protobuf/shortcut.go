@@ -53,7 +53,8 @@ func newInOrder(s *scanner, t *table, steps []step) *inOrder {
 	for _, st := range steps {
 		ordered := orderedStep{step: st}
 		if f := st.field; f != nil {
-			if fields++; f.repeated || f.oneof != nil {
+			fields++
+			if f.repeated || f.oneof != nil {
 				return nil
 			}
 			ordered.tag = protowire.EncodeTag(f.number, f.wire)
@@ -123,7 +124,8 @@ func (o *inOrder) read() bool {
 			}
 			fallthrough
 		default:
-			if o.slot[0] = v; st.set(o.slot[:]) != nil {
+			o.slot[0] = v
+			if st.set(o.slot[:]) != nil {
 				return false
 			}
 		}

@@ -177,7 +177,8 @@ func (d *decoder) rollback() {
 func (d *decoder) part(c *Chunk, name string, b *columnar.Buffer) arrow.Array {
 	b.Reset(b.Type)
 	for _, i := range d.kept {
-		switch r := &c.Rows[i]; name {
+		r := &c.Rows[i]
+		switch name {
 		case "op":
 			b.AppendString(opNames[r.Op])
 		case "time":

@@ -149,7 +149,8 @@ func (p *Parser) AppendTime(b *columnar.Buffer, text []byte, local, key bool) er
 	if err != nil {
 		return errNoYear
 	}
-	if wall := at; local {
+	wall := at
+	if local {
 		if at = p.clock.Instant(wall); key && !isDate && p.clock.Read(at) != wall {
 			return errSkippedTime
 		}

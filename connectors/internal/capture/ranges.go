@@ -83,7 +83,8 @@ type rawText struct {
 func (k Key) MarshalJSON() ([]byte, error) {
 	values := make([]any, len(k))
 	for i, text := range k {
-		if values[i] = text; !utf8.ValidString(text) {
+		values[i] = text
+		if !utf8.ValidString(text) {
 			values[i] = rawText{[]byte(text)}
 		}
 	}

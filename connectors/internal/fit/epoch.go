@@ -54,7 +54,8 @@ func (e *Epochs) Read(d scalar.Number, unit columnar.Unit) (micros int64, local 
 		e.Warning = fmt.Sprintf("numbers in a column of %s are times of 1970; if a spreadsheet wrote its dates as numbers of days, give those cells a date format", unitType(unit))
 	}
 	right, year := likelyUnit(d)
-	switch declared, likely := unitType(unit), unitType(right); {
+	declared, likely := unitType(unit), unitType(right)
+	switch {
 	case year == 0 || right == unit:
 		return micros, false, err
 	case err == nil && micros < calendar.Hour: // could be test data counting up from 0

@@ -91,7 +91,8 @@ func (*background) Committed(context.Context, []byte) error { return nil }
 
 // Close implements connectors.Reader.
 func (b *background) Close() error {
-	if b.stop(); b.running {
+	b.stop()
+	if b.running {
 		<-b.done
 		b.running = false
 	}

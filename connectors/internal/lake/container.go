@@ -94,7 +94,8 @@ func (r *rawRows) get(number int64) []byte {
 		if err == nil {
 			r.text, err = printRow(r.text[:0], number-1)
 		}
-		if r.number = number; err != nil {
+		r.number = number
+		if err != nil {
 			r.text = nil
 		}
 	}

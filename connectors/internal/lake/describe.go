@@ -125,7 +125,8 @@ func (d *description) add(ctx context.Context, o Object) error {
 		d.others = append(d.others, o)
 		return errors.Join(err, content.Close())
 	}
-	if d.own = append(d.own, o); slices.ContainsFunc(d.variants, func(newer variant) bool { return newer.schema.Equal(v.schema) }) {
+	d.own = append(d.own, o)
+	if slices.ContainsFunc(d.variants, func(newer variant) bool { return newer.schema.Equal(v.schema) }) {
 		return content.Close()
 	}
 	d.variants = append(d.variants, v)
@@ -182,7 +183,8 @@ func (d *description) withFolders(p *Pattern, objects []Object, columns []column
 			if seen[v.name] {
 				continue
 			}
-			switch seen[v.name] = true; {
+			seen[v.name] = true
+			switch {
 			case !slices.ContainsFunc(columns, func(c columnar.Column) bool { return topName(c) == v.name }):
 				columns = append(columns, columnar.Column{Name: v.name, Type: columnar.Type{Kind: columnar.String, Nullable: true}})
 				d.notef("Column %s is in the names of folders, and can also be declared as a number, date or timestamp.", v.name)

@@ -82,7 +82,8 @@ func (f *finder) passageAt(offset int64) (p passage, ok bool) {
 // Close implements connectors.Finder.
 func (f *finder) Close() error {
 	content := f.content
-	if f.content = nil; content == nil {
+	f.content = nil
+	if content == nil {
 		return nil
 	}
 	return content.Close()

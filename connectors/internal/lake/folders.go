@@ -56,7 +56,8 @@ func (s *source) folderColumns(key string, has func(c columnar.Column, forWarnin
 		value, err := v.constant(c, s.in.Format.Config)
 		switch spelled := v.end <= s.pattern.spelled(key); {
 		case spelled && has(c, false):
-			if inside = append(inside, c); used {
+			inside = append(inside, c)
+			if used {
 				f.overruled = append(f.overruled, overruledFolder{i, value})
 			}
 			continue

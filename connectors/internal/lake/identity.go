@@ -36,7 +36,8 @@ func identityOf(o Object, sum int64) identity {
 }
 
 func (id identity) append(b []byte) []byte {
-	if b = append(b, id.version...); id.size == 0 {
+	b = append(b, id.version...)
+	if id.size == 0 {
 		return b
 	}
 	return appendVarints(append(b, 0), id.size, id.sum, id.inode, id.touched)
@@ -44,7 +45,8 @@ func (id identity) append(b []byte) []byte {
 
 func cutIdentity(b []byte) (id identity, rest []byte, ok bool) {
 	version, more, found := strings.Cut(string(b), "\x00")
-	if id.version = version; !found {
+	id.version = version
+	if !found {
 		return id, nil, true
 	}
 	rest, ok = cutVarints([]byte(more), &id.size, &id.sum, &id.inode, &id.touched)

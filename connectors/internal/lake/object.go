@@ -157,7 +157,8 @@ func (r *objectReader) enter(ctx context.Context, o Object) (err error) {
 	}
 	r.content = &watched{Content: content}
 	file, open := codec.File{ReaderAt: r.content, Size: o.Size}, r.openText
-	if r.opened = (identity{version: o.Version}); r.format.Reads(codec.Container) {
+	r.opened = identity{version: o.Version}
+	if r.format.Reads(codec.Container) {
 		end, err := withTail(r.content, o.Size)
 		if err != nil {
 			r.content.err = err

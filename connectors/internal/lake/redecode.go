@@ -107,7 +107,8 @@ func (d *redecoder) readAgain(ctx context.Context, p passage, r *redecode.Record
 	} else if err != nil {
 		return nil, err
 	}
-	if raw := d.rows.(container).raws.get(number); d.content.err != nil {
+	raw := d.rows.(container).raws.get(number)
+	if d.content.err != nil {
 		return nil, errors.Join(d.content.err, d.Close())
 	} else if !bytes.HasPrefix(raw, r.Value) {
 		return nil, fmt.Errorf("the record cannot be reprocessed, because row %d of %s is not the one in its letter", number, d.at.name)

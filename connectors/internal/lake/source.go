@@ -138,7 +138,8 @@ func (s *source) resume(split connectors.Split, pos []byte) (at position, marks 
 		return at, nil, &connectors.SetupError{Problem: fmt.Sprintf("the objects were shared among %d readers, and %d would read some of them again", at.readers, s.Readers),
 			Fix: fmt.Sprintf("set readers: %d, or give the source another name to read everything again", at.readers)}
 	}
-	if at.readers = int64(s.Readers); pos == nil {
+	at.readers = int64(s.Readers)
+	if pos == nil {
 		return at, map[string]mark{}, nil
 	}
 	s.mu.Lock()

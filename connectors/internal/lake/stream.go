@@ -180,7 +180,8 @@ func (r *streamReader) compare(ctx context.Context, objects []Object) error {
 	r.moveMarks(own)
 	listed := map[string]bool{}
 	for i, f := range own {
-		if listed[r.store.Name(f.Key)] = true; i != open && r.isDue(f) {
+		listed[r.store.Name(f.Key)] = true
+		if i != open && r.isDue(f) {
 			r.queue = append(r.queue, f.Object)
 		}
 	}
@@ -225,7 +226,8 @@ func (r *streamReader) moveMarks(findings []finding) {
 		if m.identity == f.was.identity {
 			m.identity = f.now
 		}
-		if set[name] = m; name != f.was.name {
+		set[name] = m
+		if name != f.was.name {
 			drop = append(drop, f.was.name)
 		}
 	}

@@ -125,7 +125,8 @@ func (r *tableReader) keepsTable(ctx context.Context, err error) bool {
 		r.done = r.fingerprint
 	}
 	_ = r.Close() // it was only read
-	if r.fingerprint = ""; changed {
+	r.fingerprint = ""
+	if changed {
 		r.due = time.Time{}
 	} else if err.Error() != r.warned {
 		r.warned = err.Error()

@@ -58,7 +58,8 @@ func (s *source) openText(f codec.File, schema *columnar.Schema, want []string, 
 	if err != nil || from.offset <= t.offset {
 		return t, err
 	}
-	if start := int64(form.Mark) + from.offset; t.from == raw {
+	start := int64(form.Mark) + from.offset
+	if t.from == raw {
 		raw.Reset(io.NewSectionReader(f, start, f.Size-start))
 		t.unread, t.end, t.err = nil, false, nil
 	} else {
@@ -87,7 +88,8 @@ func (t *text) detect(r *bufio.Reader, s *source) (form textform.Form, err error
 	}
 	form, _ = textform.Of(head, true, s.encoding)
 	_, err = r.Discard(form.Mark)
-	if t.from, t.onlyCR = r, form.OnlyCR; form.Decoder != nil {
+	t.from, t.onlyCR = r, form.OnlyCR
+	if form.Decoder != nil {
 		t.from = transform.NewReader(r, form.Decoder)
 	}
 	return form, err
@@ -119,7 +121,8 @@ func (t *text) fill() error {
 		}
 		t.buf = t.buf[:len(t.buf)+n]
 	}
-	if t.unread, t.end = t.buf, err == io.EOF; t.end {
+	t.unread, t.end = t.buf, err == io.EOF
+	if t.end {
 		return nil
 	}
 	return err
@@ -266,7 +269,8 @@ func (t *text) number(line int64) {
 func (t *text) skip() error {
 	for over := t.framer.Skip(); ; {
 		n, done := over(t.unread)
-		if t.take(n); done || t.end {
+		t.take(n)
+		if done || t.end {
 			return nil
 		}
 		if err := t.fill(); err != nil {
@@ -282,7 +286,8 @@ func (t *text) count() int64 { return t.row + 1 }
 func (t *text) warning() string { return codec.Warning(t.decoder) }
 
 func (t *text) Close() error {
-	if t.queue.Stop(); t.unpacked == nil {
+	t.queue.Stop()
+	if t.unpacked == nil {
 		return nil
 	}
 	return t.unpacked.Close()

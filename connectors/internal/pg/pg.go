@@ -93,7 +93,8 @@ func (t Target) config(s Session) (*pgconn.Config, error) {
 	maps.DeleteFunc(config.RuntimeParams, func(name, _ string) bool { return startupSettings[strings.ToLower(name)] != "" })
 	maps.Copy(config.RuntimeParams, startupSettings)
 	config.RuntimeParams["application_name"] = cmp.Or(s.Application, "millrace")
-	if delete(config.RuntimeParams, "replication"); s.Replication {
+	delete(config.RuntimeParams, "replication")
+	if s.Replication {
 		config.RuntimeParams["replication"] = "database"
 	}
 	if t.TLS.Set {

@@ -103,7 +103,8 @@ func (q *Queue) Next(offset int64, unread []byte) *Rows {
 	}
 	if len(q.chunks) > 0 {
 		c := q.chunks[0]
-		if c.done.Wait(); c.Batch != nil && q.Decoder.(cloner).Covers(c.decoder) {
+		c.done.Wait()
+		if c.Batch != nil && q.Decoder.(cloner).Covers(c.decoder) {
 			q.current, q.chunks, q.used = c, slices.Delete(q.chunks, 0, 1), q.used+1
 			return &c.Rows
 		}
@@ -142,7 +143,8 @@ func (q *Queue) from(offset int64) []byte {
 // add starts to decode another chunk, if there is enough text.
 func (q *Queue) add() {
 	c := q.current
-	if q.current = nil; c == nil {
+	q.current = nil
+	if c == nil {
 		c = &chunk{decoder: q.Decoder.(cloner).Clone()}
 		c.Text = make([]byte, 0, chunkBytes+stepBytes)
 	}

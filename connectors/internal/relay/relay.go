@@ -60,11 +60,13 @@ func (q *queue[T]) fill(ctx context.Context, read func() (T, int, error)) {
 	for {
 		message, size, err := read()
 		q.mu.Lock()
-		if q.ended = err; err == nil {
+		q.ended = err
+		if err == nil {
 			q.messages, q.bytes = append(q.messages, message), q.bytes+size
 		}
 		q.mu.Unlock()
-		if q.filled.Notify(); err != nil {
+		q.filled.Notify()
+		if err != nil {
 			return
 		}
 		for q.full() {

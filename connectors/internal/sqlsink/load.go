@@ -56,7 +56,8 @@ func (l *loader) load(ctx context.Context, batches iter.Seq2[connectors.OutboxBa
 		}
 		for i := range b.Rows {
 			r := Row{id: connectors.RowID{Offset: b.Offset, Row: int32(i)}, Deleted: b.Back != nil && b.Back[i]}
-			if l.add(r); len(l.text) >= chunkBytes {
+			l.add(r)
+			if len(l.text) >= chunkBytes {
 				if err := l.flush(ctx); err != nil {
 					return err
 				}
@@ -73,7 +74,8 @@ func (l *loader) load(ctx context.Context, batches iter.Seq2[connectors.OutboxBa
 func (l *loader) add(r Row) {
 	r.Begin = len(l.text)
 	text, err := l.writer.Encode(l.text, int(r.id.Row), r.Deleted)
-	switch r.End = len(text); {
+	r.End = len(text)
+	switch {
 	case l.only != nil && !l.only.takes(r.id, text[r.Begin:], l):
 	case err == nil:
 		l.text, l.rows = text, append(l.rows, r)

@@ -75,7 +75,8 @@ func Times(v *flat.Values, zone *time.Location, unit int64, suffix string) Rende
 			return dst, errTimeRange
 		}
 		text := time.UnixMicro(wall).UTC().AppendFormat(dst, time.RFC3339Nano)
-		if text = append(text[:len(text)-1], suffix...); wall%unit != 0 {
+		text = append(text[:len(text)-1], suffix...)
+		if wall%unit != 0 {
 			return dst, fmt.Errorf("%s would be rounded", text[len(dst):])
 		}
 		return text, nil

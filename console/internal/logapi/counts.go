@@ -139,8 +139,10 @@ func readOn(ctx context.Context, cl *client.Client, work map[client.TopicPartiti
 			for records.Reset(got); records.Next(); n++ {
 				bytes += len(records.Key) + len(records.Value)
 			}
-			if w := work[got.Partition]; records.Err() == nil {
-				if w.next, w.records = got.Next, w.records+n; w.next < w.end {
+			w := work[got.Partition]
+			if records.Err() == nil {
+				w.next, w.records = got.Next, w.records+n
+				if w.next < w.end {
 					continue
 				}
 			}

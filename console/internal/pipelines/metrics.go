@@ -17,7 +17,8 @@ const (
 // scrapeTables serves tables to Prometheus.
 func scrapeTables(r *api.Request, p *engine.Pipeline) (any, error) {
 	query, err := url.ParseQuery(r.URL.RawQuery)
-	if query.Del("limit"); err != nil || len(query) != 1 || !query.Has("table") {
+	query.Del("limit")
+	if err != nil || len(query) != 1 || !query.Has("table") {
 		return nil, api.Errorf(http.StatusBadRequest, "give table=NAME for each table, and no other parameter than limit; /v1/pipelines/%s/tables lists the tables", r.PathValue("name"))
 	}
 	limit, err := r.Int("limit", defaultSeries, 1, maxSeries)

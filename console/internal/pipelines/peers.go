@@ -101,7 +101,8 @@ func (p *peers) look(ctx context.Context) sighting {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	o, err := p.observer.Overview(ctx, cluster)
-	if s.sharing, s.err = pipeview.SharingOf(o), err; o.Stats == nil {
+	s.sharing, s.err = pipeview.SharingOf(o), err
+	if o.Stats == nil {
 		return s
 	}
 	now := &reading{*o.Stats, time.Now()}

@@ -62,7 +62,8 @@ func Read(ctx context.Context, cl *client.Client, tp client.TopicPartition, offs
 		return nil, err
 	}
 	var records client.Records
-	if records.Reset(got); records.Next() && records.Offset == offset {
+	records.Reset(got)
+	if records.Next() && records.Offset == offset {
 		return &records.Record, nil
 	}
 	if err := records.Err(); err != nil {

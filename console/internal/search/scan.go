@@ -126,7 +126,8 @@ func (s *scan) round(ctx context.Context, fetcher *client.Fetcher, lanes []*lane
 			return nil
 		}
 		l := reading[c]
-		if l.err = err; err != nil || s.advance(ctx, l, c, got) {
+		l.err = err
+		if err != nil || s.advance(ctx, l, c, got) {
 			c.Close()
 			delete(reading, c)
 		}
@@ -211,7 +212,8 @@ func (s *scan) readBatch(ctx context.Context, l *lane, batch []byte, from int64)
 			s.chunk = append(s.chunk, e)
 		}
 		if len(s.chunk) == chunkRecords || s.Key != nil && s.records%checkRecords == 0 {
-			if s.flush(ctx, l); s.atLimit() || ctx.Err() != nil {
+			s.flush(ctx, l)
+			if s.atLimit() || ctx.Err() != nil {
 				return ctx.Err()
 			}
 		}

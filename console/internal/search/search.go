@@ -88,7 +88,8 @@ func Run(ctx context.Context, cl *client.Client, v *logview.View, q Query) (*Pag
 			next[l.Partition] = rest
 		}
 	}
-	if page.Newer = newer.encode(v.TopicID(topic)); len(next) > 0 {
+	page.Newer = newer.encode(v.TopicID(topic))
+	if len(next) > 0 {
 		page.Next = next.encode(v.TopicID(topic))
 	}
 	return page, nil

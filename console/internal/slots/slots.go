@@ -81,7 +81,8 @@ func (p *Pool) join(user string, turn chan error) {
 	p.queues[i].waiting = append(p.queues[i].waiting, turn)
 	longest, total := p.queues[i], 0
 	for _, q := range p.queues {
-		if total += len(q.waiting); len(q.waiting) > len(longest.waiting) {
+		total += len(q.waiting)
+		if len(q.waiting) > len(longest.waiting) {
 			longest = q
 		}
 	}

@@ -33,7 +33,8 @@ func (w *TaskWriter) AppendChanges(state *statestore.Task) (changed bool, err er
 			c.partitions = append(c.partitions, nil)
 		}
 		c.partitions[partition] = append(c.partitions[partition], client.Message{Partition: partition, TimestampMs: now, Key: c.keep(key), Value: c.keep(value)})
-		if changed = true; len(c.text) < changeChunkBytes {
+		changed = true
+		if len(c.text) < changeChunkBytes {
 			return nil
 		}
 		return w.flushChanges(nil)

@@ -83,7 +83,8 @@ func (l *Log) findLostRecords(ctx context.Context, of *layout.Layout, offsets ma
 	if err != nil {
 		return nil, "", err
 	}
-	if all = make([]Record, 1); l.readOnly {
+	all = make([]Record, 1)
+	if l.readOnly {
 		all, err = l.readShards(ctx, of, offsets)
 	} else {
 		all[0], err = l.readShard(ctx, of, l.shard, offsets)

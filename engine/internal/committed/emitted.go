@@ -88,7 +88,8 @@ func (c *Epoch) endedAfter(watermarks map[*dsl.Node]int64) map[string]bool {
 // that is not as far as the old state was, the rest is open again, and must accept the rows that are held upstream.
 func (c *Epoch) Backfilled(n *dsl.Node, watermark int64) {
 	t, as := n.Op.Timing, c.StableName(n)
-	switch was, known := c.emitted[as]; {
+	was, known := c.emitted[as]
+	switch {
 	case t == nil || watermark == columnar.MaxTime:
 	case watermark == columnar.MinTime:
 		if known {

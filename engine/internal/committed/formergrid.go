@@ -23,7 +23,8 @@ func (c *Epoch) loadFormerGrids(log *Recorded) {
 			continue
 		}
 		latest := c.formerReach(n, &log.Epoch)
-		if n.Op.Timing.KeepFormer(latest); latest != columnar.MinTime {
+		n.Op.Timing.KeepFormer(latest)
+		if latest != columnar.MinTime {
 			c.formerGrids[c.StableName(n)] = latest
 		}
 	}

@@ -106,7 +106,8 @@ func (f *Follower) Load(ctx context.Context, into *Epoch, changelogID [16]byte) 
 	if err != nil {
 		return err
 	}
-	if into.Number.Store(last.Epoch); f.layout.Distributed() {
+	into.Number.Store(last.Epoch)
+	if f.layout.Distributed() {
 		into.Number.Store(max(last.Epoch-1, f.layout.Epoch))
 	}
 	into.Names, into.HasLedgers, into.Layout = names, last.Ledgers, f.layout
@@ -147,7 +148,8 @@ func (f *Follower) catchUp(ctx context.Context) error {
 		}
 	}
 	err := f.log.ReadWithOffsets(ctx, topic, []int64{f.next}, func(_ int32, offset int64, key, value []byte) error {
-		switch f.next = offset + 1; {
+		f.next = offset + 1
+		switch {
 		case value == nil:
 		case string(key) == EpochKey:
 			f.text = append(f.text[:0], value...)
@@ -164,7 +166,8 @@ func (f *Follower) catchUp(ctx context.Context) error {
 	if err := json.Unmarshal(f.text, &f.last); err != nil {
 		return err
 	}
-	if f.before = f.last.History(); !f.layout.Distributed() {
+	f.before = f.last.History()
+	if !f.layout.Distributed() {
 		return nil
 	}
 	first, err := f.log.readShard(ctx, f.layout, 0, nil) // it reads all intakes

@@ -52,7 +52,8 @@ func (l *Log) LossyRecovery(ctx context.Context, b *BrokenLayout) (*LossyRecover
 	s := &LossyRecovery{broken: b, pipeline: l.plan.Graph.Name, record: recorded.Epoch}
 	emitted := leastEmitted(s.record.Emitted, all)
 	for shard, r := range all {
-		if blind = blind || l.lacksRecord(of, shard, &r, offsets); r.Epoch > 0 {
+		blind = blind || l.lacksRecord(of, shard, &r, offsets)
+		if r.Epoch > 0 {
 			s.record.overlay(&r, shard == 0)
 		}
 	}
@@ -126,10 +127,12 @@ func (l *Log) followGroup(ctx context.Context, r *Record, of *layout.Layout, off
 	r.Offsets, r.Watermarks, r.Emitted = merged(r.Offsets, nil), merged(r.Watermarks, nil), nil
 	for tp, at := range offsets {
 		epoch, watermark, _ := offsetmeta.Parse(at.Metadata)
-		if r.Epoch = max(r.Epoch, epoch); epoch <= of.Epoch || tp.Topic == l.plan.ShardsTopic() {
+		r.Epoch = max(r.Epoch, epoch)
+		if epoch <= of.Epoch || tp.Topic == l.plan.ShardsTopic() {
 			continue
 		}
-		if r.Offsets[tp.String()] = at.Offset; watermark != columnar.MinTime {
+		r.Offsets[tp.String()] = at.Offset
+		if watermark != columnar.MinTime {
 			r.Watermarks[tp.String()] = watermark
 		}
 	}

@@ -162,7 +162,8 @@ func (c *Epoch) Advance(o *Outcome) {
 	c.versioned, c.Changelog, c.renamed = o.versioned, o.changelog, false
 	c.advanceMarks(o)
 	c.advanceVerdicts(o)
-	if c.Lockstep = o.lockstep; o.layout != nil {
+	c.Lockstep = o.lockstep
+	if o.layout != nil {
 		c.Layout, c.nextLayout = o.layout, nil
 	}
 	c.Number.Store(o.Epoch)

@@ -161,7 +161,8 @@ func (r *Resumption) DescribeMoves() string { return r.Moved.describe() }
 
 // Report warns about rows that the run skips or reads again.
 func (r *Resumption) Report(logger *slog.Logger) {
-	if r.ReportMoved(logger); len(r.Gaps) > 0 {
+	r.ReportMoved(logger)
+	if len(r.Gaps) > 0 {
 		logger.Warn("continuing without unread records that are gone: " + firstOf(textsOf(r.Gaps)))
 	}
 }

@@ -67,7 +67,8 @@ func (c *Epoch) ChangeLayout(next *layout.Layout) { c.nextLayout, c.renamed = ne
 
 // AddShard records where a shard stands in the exchange, and its counters unless they are nil.
 func (o *Outcome) AddShard(at *Lockstep, stats []byte) error {
-	if o.lockstep = at; stats == nil {
+	o.lockstep = at
+	if stats == nil {
 		return nil
 	}
 	tp := o.last.Home()

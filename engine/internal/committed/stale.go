@@ -36,7 +36,8 @@ func (c *Epoch) MarkStale(n *dsl.Node, v Verdict) {
 
 func (c *Epoch) clearVerdict(n *dsl.Node) {
 	kind := n.Kind.String()
-	if delete(c.stale[kind], c.StableName(n)); len(c.stale[kind]) == 0 {
+	delete(c.stale[kind], c.StableName(n))
+	if len(c.stale[kind]) == 0 {
 		delete(c.stale, kind)
 	}
 }

@@ -36,7 +36,8 @@ func describeNode(w io.Writer, n *dsl.Node) {
 	fmt.Fprintf(w, "\n%s %q %q was %q %v %t format %q\n", n.Kind, n.Name, n.Verb, n.Was, n.OnError, n.History, n.Format.Name)
 	for i, edges := range n.Inputs {
 		for _, e := range edges {
-			if fmt.Fprintf(w, "input %d port %q\n", i, e.Port); e.From != nil {
+			fmt.Fprintf(w, "input %d port %q\n", i, e.Port)
+			if e.From != nil {
 				fmt.Fprintf(w, "of %q\n", e.From.Name)
 			}
 		}

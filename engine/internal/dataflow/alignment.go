@@ -96,7 +96,8 @@ func (a *aligner) admit() {
 	free := !pressure && a.maxSkew == 0
 	if !free {
 		for _, g := range a.groups {
-			if g.measure(used, a.queued.Load(), limit); spilled {
+			g.measure(used, a.queued.Load(), limit)
+			if spilled {
 				g.stalled = columnar.MaxTime
 			}
 		}

@@ -141,7 +141,8 @@ func NewBuilder(ctx context.Context, env Env) *Builder {
 func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 	b.input = newEpochInput(b.env)
 	feeding, shared := map[*dsl.Node]int{}, &exchange.Budget{Limit: b.env.ExchangeBytes}
-	if b.inboxes = shared; shared.Limit != exchange.Unbounded {
+	b.inboxes = shared
+	if shared.Limit != exchange.Unbounded {
 		// Queued rows are state to be, which splits do not see when they decide to read ahead.
 		shared.Limit = b.inboxLimit(min(shared.Limit, max(1, b.env.Plan.Graph.Options.StateMemory/8)))
 		shared.Idle = max(b.env.Plan.Graph.Options.StateMemory/16/int64(max(len(b.env.Plan.Stages), 1)), 1<<20)
@@ -293,7 +294,8 @@ func (b *Builder) sender(c *chain, hop plan.Hop, g *gate) (s *exchange.Sender) {
 		}
 		return nil
 	}
-	if st := b.stages[n]; b.link != nil {
+	st := b.stages[n]
+	if b.link != nil {
 		s = st.exchange.NewRemoteSender(b.link.newOutlet(hop, g), b.link.Placement, c.clock, divert)
 	} else {
 		s = st.exchange.NewSender(c.clock, divert)

@@ -61,7 +61,8 @@ func (ex *Execution) addChangefeed(feed dsl.Changefeed, splits map[*dsl.Node][]S
 	}
 	b.closers = append(b.closers, f.reader.Close)
 	for i, m := range f.members {
-		if m.originals = (memberOriginals{f.reader, i}); len(f.members) > 1 {
+		m.originals = memberOriginals{f.reader, i}
+		if len(f.members) > 1 {
 			m.awaits, m.neverWaits = nil, true
 		}
 		if m.table != nil {
@@ -70,7 +71,8 @@ func (ex *Execution) addChangefeed(feed dsl.Changefeed, splits map[*dsl.Node][]S
 			f.order = append(f.order, i)
 		}
 	}
-	if ex.loops = append(ex.loops, &readLoop{task: f}); len(feed.Sinks) > 0 {
+	ex.loops = append(ex.loops, &readLoop{task: f})
+	if len(feed.Sinks) > 0 {
 		ex.wholes = append(ex.wholes, f.whole)
 	}
 	return nil
@@ -94,7 +96,8 @@ func (f *feedTask) each(do func(i int, m *splitTask) error) error {
 		m := f.members[i]
 		m.chain.clock.Set(stopwatch.Busy)
 		err := do(i, m)
-		if m.chain.clock.Set(stopwatch.Idle); err != nil {
+		m.chain.clock.Set(stopwatch.Idle)
+		if err != nil {
 			return err
 		}
 	}
@@ -201,7 +204,8 @@ func (f *feedTask) read(ctx, readCtx context.Context) error {
 	for i, m := range f.members {
 		f.reads = append(f.reads, *rd.Members[i])
 		own := &f.reads[i]
-		if own.Partial = rd.Partial && busy >= 0; hasChanges(own) { // no epoch waits for the rows of an outage
+		own.Partial = rd.Partial && busy >= 0 // no epoch waits for the rows of an outage
+		if hasChanges(own) {
 			m.measure(own)
 		}
 		if err := m.startWatermark(ctx, own); err != nil {

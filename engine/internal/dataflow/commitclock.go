@@ -48,10 +48,12 @@ func (c *chain) pushStamped(source *dsl.Node, b *columnar.Batch, stamps []int64)
 	if k == nil || k.fixed || len(stamps) == 0 {
 		return c.pushRead(source, b)
 	}
-	if k.newest = max(k.newest, stamps[len(stamps)-1]); !k.moves {
+	k.newest = max(k.newest, stamps[len(stamps)-1])
+	if !k.moves {
 		k.stamps.ByRow = stamps
 		err := c.pushRead(source, b)
-		if k.stamps.ByRow = nil; err != nil || !k.table {
+		k.stamps.ByRow = nil
+		if err != nil || !k.table {
 			return err
 		}
 		return k.advance(stamps[len(stamps)-1], true) // a replay has no other clock
@@ -75,7 +77,8 @@ func (k *commitClock) advance(to int64, partial bool) error {
 	if k == nil {
 		return nil
 	}
-	if k.now = max(k.now, to); !partial {
+	k.now = max(k.now, to)
+	if !partial {
 		k.newest = columnar.MinTime
 	}
 	return k.send()

@@ -95,7 +95,8 @@ func (ex *Execution) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error 
 				return err
 			}
 			t.file = files.join(s)
-			if ex.splits = append(ex.splits, t); t.reader != nil {
+			ex.splits = append(ex.splits, t)
+			if t.reader != nil {
 				ex.loops = append(ex.loops, &readLoop{task: t})
 			}
 		}

@@ -49,7 +49,8 @@ func (f *finalRows) add(at *dsl.Node, b *columnar.Batch, rows []int32) {
 		if f.rows++; f.rows > 1 && b.EventTime[i] >= f.time {
 			continue
 		}
-		if f.at, f.time, f.split = at, b.EventTime[i], ""; b.Pos != nil && b.Pos.From == nil {
+		f.at, f.time, f.split = at, b.EventTime[i], ""
+		if b.Pos != nil && b.Pos.From == nil {
 			f.split = b.Pos.Split
 		}
 	}

@@ -88,7 +88,8 @@ func (l *Link) run(ctx context.Context) error {
 			return err
 		}
 		heard.Offsets, heard.taken = offsets, r.taken
-		if r.publish(heard); heard.All&exchange.Quiet != 0 {
+		r.publish(heard)
+		if heard.All&exchange.Quiet != 0 {
 			return nil // what follows is of another layout
 		}
 	}
@@ -164,7 +165,8 @@ func (r *receiver) hear(barriers [][]byte) (*Heard, error) {
 			h.Fronts[hop] = h.Fronts[hop].Behind(front)
 		}
 		for i, times := range b.Times {
-			if source := sources[i].Head; shard != r.Shard {
+			source := sources[i].Head
+			if shard != r.Shard {
 				h.times[source] = h.times[source].With(times)
 			}
 		}

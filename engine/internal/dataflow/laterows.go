@@ -88,7 +88,8 @@ func (l *lateRows) endBatch(b *columnar.Batch) {
 		}
 		l.blame(row, b)
 	}
-	if l.batch = l.batch[:0]; l.late > late {
+	l.batch = l.batch[:0]
+	if l.late > late {
 		l.total.Add(l.late - late)
 	}
 }

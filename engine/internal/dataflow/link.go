@@ -163,7 +163,8 @@ func (l *Link) resume(splits []*splitTask, a *aligner) {
 		}
 		front := l.input.Fronts[hop]
 		for _, t := range l.build.stages[in.sender.Node].tasks {
-			if t.senderReached(in.sender.Index, front.Watermark); front.Loaded {
+			t.senderReached(in.sender.Index, front.Watermark)
+			if front.Loaded {
 				t.senderLoaded(in.sender.Index)
 			}
 		}
@@ -233,7 +234,8 @@ func (l *Link) Barrier() (b exchange.Barrier, news bool) {
 		}
 	}
 	for _, n := range l.build.env.Plan.Graph.Nodes {
-		if stats := l.build.env.Progress.Node(n); n.OnError.MaxRate > 0 {
+		stats := l.build.env.Progress.Node(n)
+		if n.OnError.MaxRate > 0 {
 			b.Tallies = append(b.Tallies, exchange.Tally{Node: tallyName(n), Rows: stats.In.Load(), Failed: stats.Errors.Load() - stats.RedriveErrors.Load()})
 		}
 	}

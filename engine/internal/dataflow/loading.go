@@ -51,7 +51,8 @@ func (b *Builder) prepareLoading(n *dsl.Node, st *stage) {
 
 // expect registers a sender that is not loaded yet.
 func (l *loadProgress) expect(sender int, table bool) {
-	if l.unloaded[sender] = table; table {
+	l.unloaded[sender] = table
+	if table {
 		l.tableSenders++
 	}
 }

@@ -100,7 +100,8 @@ func (s *splitTask) enter(ctx context.Context, e *redrive.Entry, rd *connectors.
 		rows += int64(rd.Batch.Rows)
 	}
 	s.rows += rows
-	if s.stats.In.Add(rows); hasRows(rd) {
+	s.stats.In.Add(rows)
+	if hasRows(rd) {
 		if err := s.enterRows(ctx, e, rd, redriveFilter); err != nil {
 			return err
 		}
@@ -137,7 +138,8 @@ func (s *splitTask) timeOfEntry(ctx context.Context, rd *connectors.Read) (*colu
 	clock, open := *s.clock, s.event.open
 	s.event.open = nil // no rows follow it
 	b, err = s.event.assign(ctx, b, rd, &clock, s.chain.fails)
-	if s.event.open = open; err != nil {
+	s.event.open = open
+	if err != nil {
 		return nil, err
 	}
 	for i := range b.Before {
@@ -170,7 +172,8 @@ func (c *chain) follow(e *redrive.Entry, redriveFilter *redriveFilter, newest bo
 	for key, p := range c.ports {
 		all[p], p.outs = p.outs, nil
 		for i, to := range p.readers {
-			switch out := all[p][i]; {
+			out := all[p][i]
+			switch {
 			case !e.Route.Takes(key, to):
 			case redriveFilter != nil && to == e.Route.Filtered && key.Name != plan.ErrorsPort:
 				p.outs = append(p.outs, redriveFilter.before(out))

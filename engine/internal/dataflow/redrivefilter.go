@@ -68,7 +68,8 @@ func (f *redriveFilter) missed() bool {
 
 func decodeRow(text []byte) (row any) {
 	d := json.NewDecoder(bytes.NewReader(text))
-	if d.UseNumber(); d.Decode(&row) != nil {
+	d.UseNumber()
+	if d.Decode(&row) != nil {
 		return nil
 	}
 	return row

@@ -100,7 +100,8 @@ func (s *trialSource) append(partition int, number *int, rows *columnar.Batch, r
 	before := int64(0)
 	if chunks := s.partitions[partition]; len(chunks) > 0 {
 		last := chunks[len(chunks)-1]
-		if before = last.first; last.rows != nil {
+		before = last.first
+		if last.rows != nil {
 			before += int64(last.rows.Rows)
 		}
 	}

@@ -116,7 +116,8 @@ func (a *aligner) hear(elsewhere map[*dsl.Node]exchange.Times) {
 // times returns what other shards must know of the split. seen is splitTask.seen.
 func (sp *splitProgress) times(seen int64) exchange.Times {
 	t := exchange.NoTimes
-	if t.Seen = seen; sp == nil {
+	t.Seen = seen
+	if sp == nil {
 		return t
 	}
 	sp.aligner.mu.Lock()

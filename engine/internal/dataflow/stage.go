@@ -141,7 +141,8 @@ func (t *task) senderReached(sender int, watermark int64) {
 	if t.tables != nil {
 		t.tables.set(sender, watermark)
 	}
-	if t.min.set(sender, watermark); t.feedsExpiry && watermark != columnar.MaxTime {
+	t.min.set(sender, watermark)
+	if t.feedsExpiry && watermark != columnar.MaxTime {
 		t.highest = max(t.highest, watermark)
 	}
 }

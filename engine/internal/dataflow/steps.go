@@ -169,7 +169,8 @@ func (t *task) awaitsFlush(w int64) bool {
 // advance lets timers and windows up to w fire, then passes the watermark on.
 func (t *task) advance(w int64) error {
 	if w == columnar.MaxTime {
-		if t.out.latest = &t.closed; t.newest != columnar.MinTime {
+		t.out.latest = &t.closed
+		if t.newest != columnar.MinTime {
 			t.closed = max(t.closed, t.node.Op.Timing.FirstEnd(t.newest))
 		}
 	}
@@ -184,7 +185,8 @@ func (t *task) advance(w int64) error {
 	if err := t.try(timeCall{watermarkCall, given}, func() error { return t.op.Watermark(given, t.out) }); err != nil || t.steps.spent {
 		return err
 	}
-	if t.steps.watermark = w; t.awaitsFlush(w) {
+	t.steps.watermark = w
+	if t.awaitsFlush(w) {
 		return nil // see flushOperator
 	}
 	if timing := t.node.Op.Timing; timing != nil {

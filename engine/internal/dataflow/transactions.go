@@ -72,7 +72,8 @@ func (s *splitTask) beginTruncation(rd *connectors.Read) error {
 	s.clock.tick(time.Now(), false)
 	s.truncatedAt = max(rd.TruncatedAt, eventtime.Add(s.clock.watermark, 1))
 	s.truncation = exchange.NewTruncation(rd.TruncatedAt)
-	if s.truncation.At = s.truncatedAt; s.table != nil && s.table.snapshot {
+	s.truncation.At = s.truncatedAt
+	if s.table != nil && s.table.snapshot {
 		s.truncation.At -= operators.Ever
 	}
 	s.dirty.Store(true)

@@ -75,7 +75,8 @@ func (w *wholeEpochs) judge(acks *Acks, link *Link) bool {
 		w.left--
 	}
 	whole := !w.partial && w.left == 0
-	if w.changed = false; w.wanted.Swap(!whole) && whole {
+	w.changed = false
+	if w.wanted.Swap(!whole) && whole {
 		w.reached.Notify()
 	}
 	return whole

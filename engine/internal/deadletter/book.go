@@ -74,7 +74,8 @@ func (b *Book) apply(r *record.Record) error {
 	} else if key, ok := strings.CutPrefix(string(r.Key), requestPrefix); ok && !b.Has(key) {
 		q := &redrive.Request{Key: key}
 		if head, value, hasValue := bytes.Cut(r.Value, []byte{'\n'}); json.Unmarshal(head, q) == nil {
-			if b.requests[key] = q; hasValue {
+			b.requests[key] = q
+			if hasValue {
 				q.Record.Value = append([]byte{}, value...)
 			}
 		}

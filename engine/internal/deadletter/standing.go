@@ -27,7 +27,8 @@ func Standing(ctx context.Context, c *client.Client, p *plan.Plan, env func(*dsl
 	}
 	redriven := map[redrive.Place]uint64{} // the last epoch in which each record has entered
 	for _, o := range book.Outcomes {
-		if at := (redrive.Place{Split: o.Split, Offset: o.Offset}); o.Result != redrive.Refused {
+		at := redrive.Place{Split: o.Split, Offset: o.Offset}
+		if o.Result != redrive.Refused {
 			redriven[at] = max(redriven[at], o.Epoch)
 		}
 	}

@@ -39,7 +39,8 @@ func sum(all []redrive.Outcome) (s Outcomes) {
 	for _, o := range all {
 		if at := (attempt{o.RecordID, o.Epoch, o.Result}); !seen[at] && counters[o.Result] != nil {
 			seen[at] = true
-			if *counters[o.Result]++; o.Why != "" {
+			*counters[o.Result]++
+			if o.Why != "" {
 				reasons.add("", "", reasonPrefixes[o.Result]+o.Why, 1)
 			}
 		}
@@ -74,7 +75,8 @@ func (r *Replay) Outcomes(ctx context.Context) (Outcomes, error) {
 	}
 	all := make([]redrive.Outcome, len(r.awaited))
 	for i, q := range r.awaited {
-		if all[i] = r.book.Outcomes[q.Key]; r.tooLarge[q.Key] {
+		all[i] = r.book.Outcomes[q.Key]
+		if r.tooLarge[q.Key] {
 			all[i] = redrive.Outcome{Result: redrive.Refused, Why: "the record is too large for the topic " + r.options.Plan.RedriveTopic()}
 		}
 		all[i].RecordID = q.RecordID

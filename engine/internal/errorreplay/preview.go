@@ -30,8 +30,10 @@ func (r *Replay) describe(s *selection) {
 	}
 	reached, rebuilt := map[*dsl.Node]int{}, map[*dsl.Node]bool{}
 	for _, e := range r.router.Entries(r.requests) {
-		if r.Records++; e.Sink != nil {
-			if reached[e.Sink]++; r.router.Rereads.RewoundSince(e.Requests[0].Epoch) {
+		r.Records++
+		if e.Sink != nil {
+			reached[e.Sink]++
+			if r.router.Rereads.RewoundSince(e.Requests[0].Epoch) {
 				warnings["may arrive twice: the pipeline was rewound since their target rejected them"]++
 			}
 			continue

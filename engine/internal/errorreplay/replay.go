@@ -87,7 +87,8 @@ func Plan(ctx context.Context, o Options) (*Replay, error) {
 	r.awaited, r.Earlier = r.book.Waiting(), r.earlier()
 	s := r.newSelection()
 	for _, t := range r.topics {
-		if r.Topics = append(r.Topics, t.Name); have[t.Name].Missing {
+		r.Topics = append(r.Topics, t.Name)
+		if have[t.Name].Missing {
 			continue
 		}
 		clear(s.equal)

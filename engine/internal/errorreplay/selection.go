@@ -57,7 +57,8 @@ func (r *Replay) newSelection() *selection {
 		s.records[q.RecordID], s.bytes = true, s.bytes+len(q.Record.Value)
 	}
 	for _, o := range r.book.Outcomes {
-		if at := (failure{o.Split, o.Offset, o.Epoch}); o.Result == redrive.Failed {
+		at := failure{o.Split, o.Offset, o.Epoch}
+		if o.Result == redrive.Failed {
 			s.retried[at] = append(s.retried[at], o.Towards...)
 		}
 	}
@@ -108,7 +109,8 @@ func (s *selection) selects(l *deadletter.Letter) bool {
 	if l.Stamp.Pipeline != "" {
 		return s.stamp.SamePipeline(l.Stamp)
 	}
-	if source := s.router.Source(l.Source, l.Split); l.Source != "" {
+	source := s.router.Source(l.Source, l.Split)
+	if l.Source != "" {
 		return source != nil && slices.Contains([]string{source.Name, source.Was, s.router.StableName(source)}, l.Source)
 	}
 	return slices.ContainsFunc(s.options.Plan.Graph.Nodes, func(n *dsl.Node) bool { return n.Name == l.Node })

@@ -40,7 +40,8 @@ func (t *tally) add(source, node, reason string, n int) {
 		t.byKind[kind] = &Count{Source: source, Node: node, Reason: reason}
 	}
 	c := t.byKind[kind]
-	if c.Count += n; c.Reason != reason && !strings.HasSuffix(c.Reason, example) {
+	c.Count += n
+	if c.Reason != reason && !strings.HasSuffix(c.Reason, example) {
 		c.Reason += example
 	}
 }

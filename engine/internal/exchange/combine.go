@@ -120,7 +120,8 @@ func hasFewKeys(b *columnar.Batch, keys *columnar.Keys) bool {
 	room := min(b.Len()/withinShard.reduction, len(seen)/2)
 	for i := range b.Selected() {
 		at := &seen[keys.Hash[i]%uint64(len(seen))]
-		if room, *at = room-1+int(*at), 1; room < 0 {
+		room, *at = room-1+int(*at), 1
+		if room < 0 {
 			return false
 		}
 	}
@@ -168,7 +169,8 @@ func (in *Input) absorb(c *combiner, b *columnar.Batch) error {
 		with.left = append(with.left, left...)
 		return err
 	})
-	if c.offered, c.sent = c.offered+b.Len(), c.sent+len(with.left); err != nil || len(with.left) == 0 {
+	c.offered, c.sent = c.offered+b.Len(), c.sent+len(with.left)
+	if err != nil || len(with.left) == 0 {
 		return err
 	}
 	slices.Sort(with.left)
@@ -184,7 +186,8 @@ func (s *Sender) combinable(b *columnar.Batch) []int32 {
 	if timed && s.Node.Table != nil { // its results have no time, so its task needs that row to know the last window
 		newest = newestRow(b)
 	}
-	if with.left = with.left[:0]; !unchecked && newest < 0 && b.Traces == nil {
+	with.left = with.left[:0]
+	if !unchecked && newest < 0 && b.Traces == nil {
 		return b.Sel
 	}
 	with.plain = resize(with.plain, 0)
@@ -226,7 +229,8 @@ func (s *Sender) flush(pays payoff, all ...*combiner) error {
 		var unsent error // is not the operator's failure
 		err := s.combining.guard(func() error {
 			return c.Flush(func(b *columnar.Batch) error {
-				if c.sent += max(b.Rows, preview.Size(b)/partialBytes); unsent == nil {
+				c.sent += max(b.Rows, preview.Size(b)/partialBytes)
+				if unsent == nil {
 					b = &columnar.Batch{Schema: partials.schema, Cols: b.Cols, Rows: b.Rows, EventTime: b.EventTime}
 					partials.encodeKeys(b)
 					unsent = partials.send(b)

@@ -179,7 +179,8 @@ func (in *Input) Push(b *columnar.Batch) error {
 
 // send passes each row of b to the task or the shard that owns its key in s.keys.
 func (in *Input) send(b *columnar.Batch) error {
-	if in.s.divide(b); in.s.outlet != nil {
+	in.s.divide(b)
+	if in.s.outlet != nil {
 		return in.ship(b)
 	}
 	return in.deliver(b, 0)

@@ -84,7 +84,8 @@ func (o *Outlet) broadcast(m Message, watermark int64) error {
 	case TruncateKind:
 		o.truncation = m.Truncation
 	case CompleteKind:
-		if o.message = append(o.begin(CompleteKind, uint64(m.Reading)), 0); m.KeepsMissing {
+		o.message = append(o.begin(CompleteKind, uint64(m.Reading)), 0)
+		if m.KeepsMissing {
 			o.message[len(o.message)-1] = 1
 		}
 		for shard := range o.shards {

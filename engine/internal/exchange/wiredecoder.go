@@ -187,7 +187,8 @@ type wireReader struct {
 var errTruncated = errors.New("truncated")
 
 func (r *wireReader) fail(err error) {
-	if r.rest = nil; r.err == nil {
+	r.rest = nil
+	if r.err == nil {
 		r.err = err
 	}
 }

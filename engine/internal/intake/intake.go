@@ -107,7 +107,8 @@ func (s *Set) Start(ctx context.Context) (stop context.Context, finish func() er
 	all.Go(func() { s.follow(stop) })
 	all.Go(func() {
 		defer stopped()
-		if receivers.Wait(); active {
+		receivers.Wait()
+		if active {
 			s.drain(stop)
 		}
 	})

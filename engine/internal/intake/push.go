@@ -154,7 +154,8 @@ func (p *pusher) store(ctx context.Context, batch []*request) (err error) {
 	if err == nil {
 		err = p.out.Flush(ctx)
 	}
-	if stored.end = p.out.end(); !stop() || err != nil {
+	stored.end = p.out.end()
+	if !stop() || err != nil {
 		p.closeProducer()
 	}
 	switch {

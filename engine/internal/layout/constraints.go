@@ -49,7 +49,8 @@ func decide(workers []Worker, l *Layout) Constraints {
 		preferred = append(preferred, w.Version)
 	}
 	c.Version = slices.MaxFunc(preferred, func(a, b string) int { return votes[a] - votes[b] }) // the first in a tie
-	if c.Runner = c.Version; stays {
+	c.Runner = c.Version
+	if stays {
 		c.Runner = laidOut
 	}
 	voters := slices.DeleteFunc(current, func(w Worker) bool { return w.Version != c.Version })

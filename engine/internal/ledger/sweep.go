@@ -40,7 +40,8 @@ func (e *entries) sweep(words int, visit func(page *statestore.Table, at statest
 			if err != nil {
 				return false, err
 			}
-			if p.kept = p.kept || f != remove; f != keep {
+			p.kept = p.kept || f != remove
+			if f != keep {
 				changed, fates = append(changed, at), append(fates, f)
 			}
 		}
@@ -55,7 +56,8 @@ func (e *entries) sweep(words int, visit func(page *statestore.Table, at statest
 	if err := c.Err(); err != nil {
 		return false, err
 	}
-	if p.done = true; !p.kept {
+	p.done = true
+	if !p.kept {
 		e.drop() // a table that has spilled does not know that it is empty
 	}
 	return true, nil

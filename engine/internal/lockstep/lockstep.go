@@ -151,7 +151,8 @@ func (p *Peers) SendBarrier(ctx context.Context, link *dataflow.Link, acks *data
 			b.Flags |= flag
 		}
 	}
-	if p.rest = nil; !changed(acks) && (b.Flags|heard.Any)&passing == 0 && !acks.Sweeping && !c.Pausing {
+	p.rest = nil
+	if !changed(acks) && (b.Flags|heard.Any)&passing == 0 && !acks.Sweeping && !c.Pausing {
 		p.rest = &rest{b.Flags, heard.Any, link.Slack(acks, p.longestRest())}
 	}
 	p.next = &committed.Lockstep{Offsets: p.next.Offsets, Fronts: heard.Fronts, Balance: link.Balance(), Draining: p.draining, Quiet: quiet}

@@ -137,7 +137,8 @@ func (m *Member) Leave(ctx context.Context) error {
 	m.update(func() { m.left, r = true, m.run })
 	if r != nil {
 		r.stop()
-		if <-r.done; errors.Is(r.err, client.ErrFenced) {
+		<-r.done
+		if errors.Is(r.err, client.ErrFenced) {
 			return r.err
 		}
 	}

@@ -222,7 +222,8 @@ func (p *Progress) advanceWindow(now time.Time) (read bool) {
 			s.inBefore[n] = [2]int64{s.inBefore[n][1], s.in[n]}
 		}
 		for key, rows := range s.recent {
-			if s.recent[key] = [2]int64{rows[1], 0}; rows[1] == 0 {
+			s.recent[key] = [2]int64{rows[1], 0}
+			if rows[1] == 0 {
 				delete(s.recent, key)
 			}
 		}

@@ -200,7 +200,8 @@ func (w *worker) Status() Status {
 	status := StatusStandby
 	for _, shard := range w.all() {
 		var s Stats
-		if shard.Life.report(&s); Outranks(s.Status, status) {
+		shard.Life.report(&s)
+		if Outranks(s.Status, status) {
 			status = s.Status
 		}
 	}

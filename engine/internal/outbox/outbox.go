@@ -76,7 +76,8 @@ func (s *Set) Start(ctx context.Context, last *committed.Epoch) error {
 	for _, n := range s.Plan.Outboxes() {
 		name := last.StableName(n)
 		b, err := openBox(s, n, name, last.Outboxes[name])
-		if s.boxes = append(s.boxes, b); err != nil {
+		s.boxes = append(s.boxes, b)
+		if err != nil {
 			return s.fail(fmt.Errorf("open sink %s: %w", n.Name, err))
 		}
 		if b.suspended {
@@ -85,7 +86,8 @@ func (s *Set) Start(ctx context.Context, last *committed.Epoch) error {
 		for _, p := range b.partitions {
 			p.unverified.Store(b.plan.Verify != nil)
 			s.running.Go(func() {
-				if err := p.run(ctx); ctx.Err() == nil {
+				err := p.run(ctx)
+				if ctx.Err() == nil {
 					s.fail(&SinkError{n, withRemedy(err, n)})
 				}
 			})

@@ -103,7 +103,8 @@ func (p *partition) retry(ctx context.Context, try func() error) error {
 		if err != nil && (ctx.Err() != nil || !transient(err)) {
 			return err
 		}
-		if p.box.setOutage(p, err); err == nil {
+		p.box.setOutage(p, err)
+		if err == nil {
 			return nil
 		}
 		pause := backoff.Delay(n)
@@ -214,7 +215,8 @@ func (p *partition) commit(at committed.OutboxProgress) {
 	if p.completing {
 		p.done = nil
 	}
-	if p.reset(); at != p.at {
+	p.reset()
+	if at != p.at {
 		p.at = at
 		p.changed.Notify()
 	}

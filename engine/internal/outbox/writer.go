@@ -93,13 +93,15 @@ func (w *writer) gather(b *columnar.Batch, extra []arrow.Array) {
 		sel = nil
 	}
 	for i, c := range w.cols {
-		if c.Reset(c.Type); i < len(b.Cols) {
+		c.Reset(c.Type)
+		if i < len(b.Cols) {
 			c.Gather(b.Cols[i], sel)
 		} else {
 			c.Gather(extra[i-len(b.Cols)], sel)
 		}
 	}
-	if w.back = w.back[:0]; b.Back != nil {
+	w.back = w.back[:0]
+	if b.Back != nil {
 		for _, row := range w.selected {
 			w.back = append(w.back, b.Back[row])
 		}

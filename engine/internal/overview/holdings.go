@@ -89,7 +89,8 @@ func (o *Observer) lastEpoch(ctx context.Context, c *client.Client) (last *commi
 		return last, true, err
 	}
 	var first committed.Record // shard 0 has the outboxes and intakes
-	if err = shards.decode(0, committed.EpochKey, &first); first.Epoch > l.Epoch {
+	err = shards.decode(0, committed.EpochKey, &first)
+	if first.Epoch > l.Epoch {
 		last.Outboxes, last.Offsets = first.Outboxes, first.Offsets
 	}
 	return last, true, err

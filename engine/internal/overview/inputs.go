@@ -37,7 +37,8 @@ func (r *lastRecord) catchUp(ctx context.Context, c *client.Client, name string)
 	if err == nil && time.Since(r.readAt) < recordEvery && r.tail.topic != nil && r.tail.topic.ID == topic.ID {
 		return nil
 	}
-	if r.Record = (committed.Record{}); err == nil {
+	r.Record = committed.Record{}
+	if err == nil {
 		if err = r.tail.catchUp(ctx, c, topic, 1); err == nil {
 			err = r.tail.decode(0, committed.EpochKey, &r.Record)
 		}
@@ -57,7 +58,8 @@ func (o *Observer) readOffsets(ctx context.Context, c *client.Client, f *facts) 
 	}
 	f.inputs = map[client.TopicPartition]input{}
 	for tp, at := range offsets {
-		switch epoch, watermark, _ := offsetmeta.Parse(at.Metadata); tp.Topic {
+		epoch, watermark, _ := offsetmeta.Parse(at.Metadata)
+		switch tp.Topic {
 		case o.name + topicname.SplitsSuffix:
 			f.shards[0].epoch = epoch
 		case o.name + topicname.ShardsSuffix:

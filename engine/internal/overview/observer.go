@@ -100,7 +100,8 @@ func (o *Observer) read(ctx context.Context, c *client.Client) (_ Overview, err 
 	}
 	f.now = time.Now()
 	all := f.overview()
-	if all.Warning = warning; o.own != nil {
+	all.Warning = warning
+	if o.own != nil {
 		all.Stats = nil
 	}
 	if stats, ok := o.reports.Sum(o.own); ok && f.layout != nil {

@@ -17,7 +17,8 @@ type Silencer interface {
 // NewTemporary returns a plan whose state ends with the run.
 func NewTemporary(g *dsl.Graph) *Plan {
 	p := New(g)
-	if p.Temporary = true; !g.Bounded() {
+	p.Temporary = true
+	if !g.Bounded() {
 		return p
 	}
 	needsChanges := map[*dsl.Node]bool{}

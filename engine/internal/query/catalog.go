@@ -279,7 +279,8 @@ func (c *catalog) find(name string) (*table, error) {
 		e.Message, e.Suggestions = e.Message+"; did you mean "+near+"?", []string{near}
 		return nil, e
 	}
-	if e.Suggestions = all; len(all) > 0 {
+	e.Suggestions = all
+	if len(all) > 0 {
 		e.Message += "; you can read " + strings.Join(all, ", ")
 	}
 	return nil, e

@@ -45,7 +45,8 @@ func (q *Queue) Answer(op operators.Operator, budget time.Duration) (more bool) 
 	for _, list := range [...]*[]*request{&q.gets, &q.scans} {
 		deadline := time.Now().Add(budget / 2)
 		for r, s := q.take(list); r != nil; r, s = q.take(list) {
-			if r.err = errClosed; !s.lost() {
+			r.err = errClosed
+			if !s.lost() {
 				r.epoch, r.err = s.epoch(), r.run(op, deadline)
 			}
 			close(r.done)

@@ -91,7 +91,8 @@ func (f *Failures) keep(row Failure) {
 	t := f.tallies[row.Node]
 	if t == nil {
 		t = &Tally{Places: map[Place]int64{}, First: row.Cause.Error()}
-		if f.tallies[row.Node] = t; row.Place.Split != "" {
+		f.tallies[row.Node] = t
+		if row.Place.Split != "" {
 			t.First = fmt.Sprintf("row %s:%d: %s", row.Place.Split, row.Place.Offset, t.First)
 		}
 	}

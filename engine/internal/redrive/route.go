@@ -78,7 +78,8 @@ func (r *Route) TimesAt(source *dsl.Node, t int64) map[*dsl.Node]int64 {
 			continue
 		}
 		at := slices.Min(times)
-		if arrives[n], leaves[n] = at, at; plan.EmitsByWatermark(n) {
+		arrives[n], leaves[n] = at, at
+		if plan.EmitsByWatermark(n) {
 			leaves[n] = n.Op.Timing.FirstEnd(at) - 1
 		}
 	}
@@ -91,7 +92,8 @@ func (r *Route) avoid(p *plan.Plan, source *dsl.Node, rebuilt []*dsl.Node) {
 		after := plan.DownstreamOf(p.Graph, first)
 		for _, n := range rebuilt {
 			if after[n] && (r.before[first] || r.behind[first]) {
-				if r.avoided[first] = true; !slices.Contains(r.Rebuilt, n) {
+				r.avoided[first] = true
+				if !slices.Contains(r.Rebuilt, n) {
 					r.Rebuilt = append(r.Rebuilt, n)
 				}
 			}
@@ -109,7 +111,8 @@ func (r *Route) walk(p *plan.Plan, source *dsl.Node) (several string, direct boo
 			if !reached[e.From] || e.Port == plan.ErrorsPort || !r.Takes(plan.PortOf(e), n) {
 				continue
 			}
-			if reached[n] = true; !r.behind[e.From] {
+			reached[n] = true
+			if !r.behind[e.From] {
 				ways++
 			}
 		}
@@ -119,7 +122,8 @@ func (r *Route) walk(p *plan.Plan, source *dsl.Node) (several string, direct boo
 		if (n.DecidesLate || plan.EmitsByWatermark(n)) && !slices.Contains(p.SourceFragment(source).Keyed, n) {
 			r.Distant = append(r.Distant, n)
 		}
-		switch r.Nodes = append(r.Nodes, n); {
+		r.Nodes = append(r.Nodes, n)
+		switch {
 		case ways > 1:
 			several = "a record's rows reach " + n.Name + " on several ways"
 		case r.behind[n] || plan.Keyed(n):

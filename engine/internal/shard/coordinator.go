@@ -108,7 +108,8 @@ func (s *Shard) newExecution(ctx context.Context) (*dataflow.Execution, Splits, 
 	g.Throttle(s.Outboxes.Full())
 	s.txn.StartDeadline(s.EpochMax)
 	s.pause = pausing{}
-	if s.followPause(g); !s.pause.on {
+	s.followPause(g)
+	if !s.pause.on {
 		s.Progress.Life.Attempt(monitor.StatusRunning)
 	}
 	return g, splits, nil
@@ -163,7 +164,8 @@ func (s *Shard) NextEpoch() *dataflow.Epoch { return dataflow.NewEpoch(s.Last.Nu
 // runEpoch runs and commits one epoch, and reports whether it was the last.
 func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool, err error) {
 	s.Commits.Begin()
-	if s.open.waited = 0; s.peers.Draining() {
+	s.open.waited = 0
+	if s.peers.Draining() {
 		ex.StopReading()
 	}
 	if err := s.awaitEpochEnd(ctx, ex); err != nil {

@@ -67,7 +67,8 @@ func (s *Shard) deliversFirst() bool {
 	case !s.group.Alone():
 		grace = min(grace, handOverGrace)
 	}
-	if s.Outboxes.Hurry = true; s.cuts.delivering.IsZero() {
+	s.Outboxes.Hurry = true
+	if s.cuts.delivering.IsZero() {
 		s.cuts.delivering = time.Now()
 	}
 	return s.open.awaitsWhole || (s.Outboxes.Waiting() || s.Outboxes.Written()) && time.Since(s.cuts.delivering) < grace

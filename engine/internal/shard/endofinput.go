@@ -140,7 +140,8 @@ func (s *Shard) endFlushStep(ctx context.Context, ex *dataflow.Execution, e *dat
 // all of that, it must be restored.
 func (s *Shard) endFork() error {
 	loaded, err := s.State.EndFork(s.endFlush.number)
-	if s.endFlush.forked = false; !loaded {
+	s.endFlush.forked = false
+	if !loaded {
 		s.disown()
 	}
 	return err

@@ -41,7 +41,8 @@ func (f *finalFlush) Committed(_ context.Context, e *commit.Epoch) error {
 	if !e.Acks.EndFlush || e.Tentative {
 		return nil
 	}
-	if f.begun, f.scanned = true, e.Acks.Scanned; len(e.Acks.Unfinished) == 0 {
+	f.begun, f.scanned = true, e.Acks.Scanned
+	if len(e.Acks.Unfinished) == 0 {
 		f.parts++
 	}
 	return nil

@@ -48,7 +48,8 @@ func (s *Shard) NextLayout(ctx context.Context) (*layout.Layout, error) {
 	if retriable(err) && !is[*access.RightsMissing](err) || ctx.Err() != nil {
 		return nil, err
 	}
-	if s.cuts.refused = time.Now(); err.Error() != s.cuts.refusal {
+	s.cuts.refused = time.Now()
+	if err.Error() != s.cuts.refusal {
 		s.cuts.refusal = err.Error()
 		s.Logger.Warn("one worker runs the whole pipeline, because " + oneLine.Replace(s.cuts.refusal))
 	}
@@ -106,7 +107,8 @@ func (s *Shard) CommitLayout(ctx context.Context, next *layout.Layout) error {
 	for _, f := range s.Plan.Sources {
 		for _, at := range splits[f.Head] {
 			acks.Splits = append(acks.Splits, dataflow.SplitReport{Node: f.Head, Split: at.Split, Position: at.From, Watermark: at.Watermark})
-			if topic := s.Plan.SourceTopic(f.Head); !plan.InShardZero(f.Head) {
+			topic := s.Plan.SourceTopic(f.Head)
+			if !plan.InShardZero(f.Head) {
 				next.Input[topic] = append(next.Input[topic], int32(turn%next.Shards))
 				turn++
 			}

@@ -60,7 +60,8 @@ func (s *Shard) AfterFailure(ctx context.Context, err error) error {
 // take takes an action after err. written is how many of the epoch's bytes the log has acknowledged.
 func (s *Shard) take(ctx context.Context, next action, err error, written int64) error {
 	joined := s.lease != nil && s.txn.Log != nil
-	switch name := s.Plan.Graph.Name; next {
+	name := s.Plan.Graph.Name
+	switch next {
 	case giveUp:
 		return err
 	case giveUpTakeOver:
@@ -116,7 +117,8 @@ func (s *Shard) take(ctx context.Context, next action, err error, written int64)
 		return s.State.SetDamagedAside(err)
 	case rewriteState:
 		if err := s.rewriteChangelog(ctx, as[*committed.ChangelogLoss](err)); err != nil {
-			if s.disown(); errors.Is(err, statestore.ErrDisk) {
+			s.disown()
+			if errors.Is(err, statestore.ErrDisk) {
 				return s.take(ctx, afterDiskFault(err), err, 0)
 			}
 			return s.backOff(ctx, err)

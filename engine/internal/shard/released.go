@@ -46,7 +46,8 @@ func (s *releasedSplits) advance(acks *dataflow.Acks, due bool) {
 		}
 	}
 	for _, f := range s.plan.Sources {
-		if group := s.plan.Groups[f.Head]; acks.Elsewhere != nil && !s.plan.Tables[f.Head] {
+		group := s.plan.Groups[f.Head]
+		if acks.Elsewhere != nil && !s.plan.Tables[f.Head] {
 			if to, ok := least[group]; acks.Elsewhere(f.Head) != columnar.MaxTime && (!ok || acks.Elsewhere(f.Head) < to) {
 				least[group] = acks.Elsewhere(f.Head)
 			}

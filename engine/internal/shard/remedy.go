@@ -21,7 +21,8 @@ func Remedy(p *plan.Plan, n *dsl.Node, env connectors.Env, v connectors.Verdict,
 		return "a run without --data begins afresh, so start it again"
 	case n.Kind == dsl.Source && n.Source.ReplaysAhead:
 		flags, caveat := rebuildFlags(p, n, tables)
-		if text = "to read its table again" + caveat + ", run with " + flags; gap {
+		text = "to read its table again" + caveat + ", run with " + flags
+		if gap {
 			text += " --accept-gap"
 		}
 	case n.Kind == dsl.Source && v.Broken && len(tables) > 0:

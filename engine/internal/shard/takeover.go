@@ -99,7 +99,8 @@ func (s *Shard) LoadEpoch(recorded *committed.Recorded) error {
 	}
 	s.doubts.take() // they concern what was not committed
 	s.ledgers.close()
-	if s.State.Partitions = nil; s.Distributed() {
+	s.State.Partitions = nil
+	if s.Distributed() {
 		s.State.Partitions = layout.Partitions(s.Last.Layout.State, s.Index)
 	}
 	return s.State.Follow(renamed)
@@ -145,7 +146,8 @@ func (s *Shard) Resume(ctx context.Context, found *committed.RecoveryScan) error
 // Restore loads the state, which completes the take-over.
 func (s *Shard) Restore(ctx context.Context) error {
 	err := s.State.Load(ctx)
-	if s.cuts.parked = false; err == nil {
+	s.cuts.parked = false
+	if err == nil {
 		s.becomeOwner()
 	}
 	return err

@@ -124,7 +124,8 @@ func (d *doubts) take() map[*dsl.Node]string {
 // collect warns of each node that has become doubtful, and hands its verdict to the next epoch.
 func (d *doubts) collect() {
 	for n, reason := range d.take() {
-		if v := (connectors.Verdict{Reason: reason}); d.last.OutsideVerdict(n).Reason == "" {
+		v := connectors.Verdict{Reason: reason}
+		if d.last.OutsideVerdict(n).Reason == "" {
 			d.last.SetOutsideVerdict(n, v)
 			d.Logger.Warn(d.Plan.Graph.Hide(fmt.Sprintf("%s %s: %s; %s", n.Kind, n.Name, reason, Remedy(d.Plan, n, d.Connector(n), v, nil))))
 		}

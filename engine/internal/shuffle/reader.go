@@ -94,7 +94,8 @@ func (n *round) take(tp client.TopicPartition, offset int64, value []byte) error
 		}
 		n.begun = true
 	}
-	if parts := &n.parts[h.sender]; h.flags&continues != 0 {
+	parts := &n.parts[h.sender]
+	if h.flags&continues != 0 {
 		*parts = append(*parts, message...)
 		return nil
 	} else if *parts != nil {

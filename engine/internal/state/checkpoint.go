@@ -75,7 +75,8 @@ func (b *Backend) ScheduleCheckpoint() {
 		every = max(every, idleCheckpointEvery)
 	}
 	due := every > 0 && time.Since(b.lastCheckpoint) >= every
-	if b.checkpointDue.Store(due); !due {
+	b.checkpointDue.Store(due)
+	if !due {
 		return
 	}
 	b.lastCheckpoint, b.checkpointed = time.Now(), epoch+1

@@ -57,7 +57,8 @@ func (s *Stores) tryTake(h *hold, identity statestore.Identity) (yields []func()
 	broken := s.Err() != nil
 	for partition, p := range s.slots {
 		if p.holder != nil && (broken || slices.Contains(h.partitions, int32(partition))) {
-			if changed = s.changed; p.holder.yield != nil {
+			changed = s.changed
+			if p.holder.yield != nil {
 				yields = append(yields, p.holder.yield)
 			}
 		}

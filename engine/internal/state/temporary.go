@@ -39,7 +39,8 @@ func (b *Backend) RemoveTemporary() error {
 	s := b.stores()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if delete(s.temporaryUsers, b); len(s.open) == 0 || len(s.temporaryUsers) > 0 {
+	delete(s.temporaryUsers, b)
+	if len(s.open) == 0 || len(s.temporaryUsers) > 0 {
 		return nil
 	}
 	return s.options.FS.RemoveAll(path.Join(s.options.Dir, temporaryDir))

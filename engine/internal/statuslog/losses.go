@@ -108,7 +108,8 @@ func (t *lossTotals) update(b Board, worker string, p *monitor.Progress, s monit
 	var earlier []monitor.Loss
 	for _, l := range t.earlier {
 		if state.reopened && l.Provisional > 0 {
-			if l.Rows, l.Provisional = l.Rows-l.Provisional, 0; l.Rows == 0 {
+			l.Rows, l.Provisional = l.Rows-l.Provisional, 0
+			if l.Rows == 0 {
 				continue
 			}
 		}

@@ -93,7 +93,8 @@ type gist struct {
 // Start returns a reporter that works in the background, until Finish.
 func Start(ctx context.Context, o ReporterOptions) *Reporter {
 	r := &Reporter{ReporterOptions: o, Topic: NewTopic(o.Pipeline), key: reportKey + rand.Text(), readable: wait.NewSignal(), turn: wait.NewLock()}
-	if ctx, r.stop = context.WithCancel(ctx); !o.Mute {
+	ctx, r.stop = context.WithCancel(ctx)
+	if !o.Mute {
 		r.background.Go(func() { r.follow(ctx) })
 		r.background.Go(func() { r.keepReporting(ctx) })
 	}
@@ -273,7 +274,8 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 	}
 	board, report := r.Board(), r.Self
 	report.Began, report.Led, report.Obeys = began, led, board.Pause.Offset
-	if report.Status, report.Since = stats.Status, stats.StatusSince; status != "" && status != stats.Status {
+	report.Status, report.Since = stats.Status, stats.StatusSince
+	if status != "" && status != stats.Status {
 		report.Status, report.Since, stats.Cause = status, time.Now(), cause
 	}
 	r.noteRecovery(stats)

@@ -154,7 +154,8 @@ func (w *Work) scanTables(ctx context.Context, s *shard.Shard, graph *backfillGr
 	scans := map[*dsl.Node]*tablerows.Copy{}
 	for source, table := range graph.scans {
 		rows := w.newCopy(s, source.Schema)
-		if scans[source] = rows; table == nil {
+		scans[source] = rows
+		if table == nil {
 			continue
 		}
 		err := dataflow.ScanTable(s.State, table, func(b *columnar.Batch) error {

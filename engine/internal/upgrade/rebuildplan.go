@@ -114,7 +114,8 @@ func (p *planner) planRebuilds(ctx context.Context, all []OperatorState) error {
 func rebuildRefused(all []OperatorState, operator string) (refused bool) {
 	for _, s := range all {
 		if slices.ContainsFunc(s.rebuilds, func(n *dsl.Node) bool { return n.Name == operator }) {
-			if refused = true; !s.Refused {
+			refused = true
+			if !s.Refused {
 				return false
 			}
 		}
@@ -133,7 +134,8 @@ func (s *OperatorState) follow(upstream *OperatorState) {
 }
 
 func (p *planner) planRebuild(ctx context.Context, s *OperatorState) error {
-	if s.Remedy = p.remedy(); p.interrupted(s.unreadable) {
+	s.Remedy = p.remedy()
+	if p.interrupted(s.unreadable) {
 		s.Remedy = "nothing can bring its old state back"
 	}
 	with := p.withKeptAhead(p.plan.KeyedFrom(append(p.withNewTables(s.unreadable), p.renewedSources(s.unreadable)...)...))

@@ -104,7 +104,8 @@ func (s store) replaceState(ctx context.Context, owners []*dsl.Node, write func(
 	}
 	s.commits.Last.BeginReplacing(names)
 	err = s.replaceRecords(ctx, stale, write)
-	if s.commits.Last.EndReplacing(); err == nil {
+	s.commits.Last.EndReplacing()
+	if err == nil {
 		err = finish()
 	}
 	if err != nil && s.commits.TimedOut() {

@@ -83,7 +83,8 @@ func Rewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap bool) (
 	if err != nil && unfinished {
 		return nil, fmt.Errorf("%w: %w", ErrUnfinishedRewind, err)
 	}
-	if s.AwaitVisible(ctx); err != nil {
+	s.AwaitVisible(ctx)
+	if err != nil {
 		return nil, err
 	}
 	return r.recount(), nil

@@ -71,7 +71,8 @@ func (r *rewind) narrow(ctx context.Context, sink *dsl.Node, m *outputs.Mark) (r
 			m.Column, m.From = column, &from
 		}
 	}
-	if m.Inexact = true; m.From == nil && r.to != columnar.MinTime && !slices.ContainsFunc(upstream, plan.EmitsByWatermark) {
+	m.Inexact = true
+	if m.From == nil && r.to != columnar.MinTime && !slices.ContainsFunc(upstream, plan.EmitsByWatermark) {
 		m.From = &r.to // a result is not written before its input
 	}
 	return true, nil

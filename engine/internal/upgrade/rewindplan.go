@@ -69,7 +69,8 @@ func (p *planner) planRewind(ctx context.Context, s *shard.Shard, to time.Time) 
 	if !to.IsZero() {
 		at = max(to.UnixMilli(), 0) * 1000 // as precise as a record's timestamp
 	}
-	switch name := p.plan.Graph.Name; {
+	name := p.plan.Graph.Name
+	switch {
 	case to.After(time.Now()):
 		return nil, fmt.Errorf("pipeline %s cannot be rewound to %s, which is in the future", name, timeText(at))
 	case p.Recorded.Epoch.Epoch == 0:

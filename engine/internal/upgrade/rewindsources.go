@@ -77,7 +77,8 @@ func (r *rewind) planSources(ctx context.Context, splits shard.Splits) error {
 
 // gap refuses a rewind for which a source's input is not as it was, unless the user accepts that.
 func (r *rewind) gap(s *sourcePlan, problem, remedy string) {
-	if r.lacking[s.node] = true; r.policy.AcceptGap {
+	r.lacking[s.node] = true
+	if r.policy.AcceptGap {
 		s.effect.Effect += "; " + problem
 		r.accepted = append(r.accepted, fmt.Sprintf("source %s: %s", s.node.Name, problem))
 		return

@@ -61,12 +61,14 @@ func (r *rewind) positionTopic(ctx context.Context, s *sourcePlan) error {
 		if err := r.positionPartition(ctx, t, p); err != nil {
 			return err
 		}
-		if r.positions[p.key()] = p.targetPosition; p.at < p.end {
+		r.positions[p.key()] = p.targetPosition
+		if p.at < p.end {
 			s.effect.Rows += p.end - p.at
 			moves = append(moves, fmt.Sprintf("%s from offset %d to %d", p.tp, p.end, p.at))
 		}
 	}
-	if s.topic, s.effect.Effect = t, "it goes back in "+someOf(moves); moves == nil {
+	s.topic, s.effect.Effect = t, "it goes back in "+someOf(moves)
+	if moves == nil {
 		s.effect.Effect = "it keeps its position"
 	}
 	return nil
@@ -92,7 +94,8 @@ func (r *rewind) positionPartition(ctx context.Context, t *topicPlan, p *partiti
 		if err != nil {
 			return err
 		}
-		if t.unknownStart = moves; !moves && first > p.logStart {
+		t.unknownStart = moves
+		if !moves && first > p.logStart {
 			origin.First = first
 		}
 	}

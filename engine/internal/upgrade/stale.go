@@ -26,7 +26,8 @@ func (p *planner) planAdded(all []OperatorState) []OperatorState {
 		if all, s = p.stateOf(all, n); s.unreadable != nil {
 			continue
 		}
-		if s.mixed, s.stale, s.verdict = n, []*dsl.Node{n}, addedLate; s.Reason == "" {
+		s.mixed, s.stale, s.verdict = n, []*dsl.Node{n}, addedLate
+		if s.Reason == "" {
 			s.Reason, s.absent = addedLate, true
 		}
 	}

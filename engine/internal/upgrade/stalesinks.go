@@ -30,7 +30,8 @@ func (p *planner) planStaleSinks(refreshes []OperatorState) []OperatorState {
 //
 // A doubtful sink keeps its UID, by which the target still recognizes the deliveries of a replaced worker.
 func (p *planner) restartSink(n *dsl.Node, rewritten bool) {
-	if p.last.SetOutsideVerdict(n, connectors.Verdict{}); p.verdicts[n].Broken {
+	p.last.SetOutsideVerdict(n, connectors.Verdict{})
+	if p.verdicts[n].Broken {
 		p.RestartOutbox(p.last.StableName(n), !rewritten)
 	}
 }

@@ -237,7 +237,8 @@ func (p *planner) scanChangelog(ctx context.Context) (map[string]*storedState, e
 		case value == nil:
 			delete(s.keys, h)
 		default:
-			if s.keys[h] = struct{}{}; len(s.keys) >= MaxEntries {
+			s.keys[h] = struct{}{}
+			if len(s.keys) >= MaxEntries {
 				s.keys, s.overflowed = nil, true
 			}
 		}

@@ -27,7 +27,8 @@ func (r *refresher) sweepTopic(ctx context.Context, side *dataflow.SideChain) (e
 	r.commits.Txn.Log = keyTracker{log, topic, stale}
 	r.commits.Begin()
 	err = r.scan(r.counted(ctx, side.Push))
-	if r.commits.Txn.Log = log; err != nil {
+	r.commits.Txn.Log = log
+	if err != nil {
 		return err
 	}
 	out := r.commits.Txn.NewWriter(ctx)

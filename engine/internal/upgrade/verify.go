@@ -119,7 +119,8 @@ func (p *planner) isNewlyBroken(n *dsl.Node) bool {
 // verifyPreview is verify beside a worker that may be running. The other side can then be ahead of the records
 // that were read. So a new verdict counts only if those have not moved; otherwise that worker verifies.
 func (p *planner) verifyPreview(ctx context.Context) error {
-	if p.verify(ctx); !slices.ContainsFunc(p.plan.Graph.Nodes, p.isNewlyBroken) {
+	p.verify(ctx)
+	if !slices.ContainsFunc(p.plan.Graph.Nodes, p.isNewlyBroken) {
 		return nil
 	}
 	now, err := p.topics.RecoveryScan(ctx, Resumes(p.policy))

@@ -63,7 +63,8 @@ func (r *run) failed(b *columnar.Batch) error {
 		if r.source != nil && slices.Contains(r.source.NonRows, e.text("raw")) {
 			continue // a note of the guess names them
 		}
-		if r.summary.Skipped++; first.batch == nil {
+		r.summary.Skipped++
+		if first.batch == nil {
 			first = e
 		}
 		if r.source != nil && r.refits > 0 && e.text("node") == sourceName && e.text("raw") != "" {

@@ -39,7 +39,8 @@ func (p *Plan) build() error {
 		p.declareTopic(s, &in)
 	}
 	untimed := *s // an event time would cost every query its column, and fail the rows without one
-	if untimed.Time = nil; in.Sieve != nil && in.Sieve.Key != nil {
+	untimed.Time = nil
+	if in.Sieve != nil && in.Sieve.Key != nil {
 		untimed.Key = nil
 	}
 	text := fmt.Sprintf("pipeline: query\nzone: %s\nsources:\n  %s:\n%s", infer.Scalar(cmp.Or(p.q.Zone, "UTC")), sourceName, infer.Indent(untimed.YAML(), 4))
@@ -93,7 +94,8 @@ func (p *Plan) parse(name string, text []byte, catalog dsl.Catalog, component st
 		}
 	}
 	o := &p.graph.Options
-	if o.StateMemory = cmp.Or(p.env.StateMemory, o.StateMemory); p.env.Follow {
+	o.StateMemory = cmp.Or(p.env.StateMemory, o.StateMemory)
+	if p.env.Follow {
 		o.EpochMin = o.EpochMax // nobody reads faster
 	}
 	return nil

@@ -43,7 +43,8 @@ func (p *Plan) whyGuessed(fault *Error) string {
 	}
 	for _, note := range p.source.Notes {
 		for _, c := range p.source.Columns {
-			if fact, _, _ := strings.Cut(note, "; "); strings.HasPrefix(note, c.Name()+" ") && (Query{Where: fault.Text}).Mentions(c.Name()) {
+			fact, _, _ := strings.Cut(note, "; ")
+			if strings.HasPrefix(note, c.Name()+" ") && (Query{Where: fault.Text}).Mentions(c.Name()) {
 				return fmt.Sprintf("; %s; to leave out such rows, add %s and %s", fact, p.spell("schema", c.Name()+": TYPE"), p.spell("skip-errors", ""))
 			}
 		}

@@ -18,7 +18,8 @@ func (r *run) note(text string) {
 	if text = r.graph.Hide(text); slices.Contains(r.summary.Notes, text) {
 		return
 	}
-	if r.summary.Notes = append(r.summary.Notes, text); r.env.Note != nil {
+	r.summary.Notes = append(r.summary.Notes, text)
+	if r.env.Note != nil {
 		r.env.Note(text)
 	}
 }

@@ -91,7 +91,8 @@ func (t *topicInput) leaveOut(m *outputs.Mark, described *client.Topic) (applies
 	o := outdated{before: make([]int64, len(described.Partitions)), column: m.Column}
 	for tp, end := range t.ends {
 		at := min(m.Offset(described, tp.Partition), end)
-		if applies = applies || t.from[tp] < at; m.From == nil {
+		applies = applies || t.from[tp] < at
+		if m.From == nil {
 			t.starts[tp], t.from[tp] = max(t.starts[tp], at), max(t.from[tp], at)
 		} else if int(tp.Partition) < len(o.before) {
 			o.before[tp.Partition] = at

@@ -47,7 +47,8 @@ func (e *rowEncoder) begin(b *columnar.Batch) {
 func (e *rowEncoder) appendKey(dst []byte, i int) []byte {
 	for term, t := range e.order {
 		key, at := e.keys[term].Key(e.rows[i]), len(dst)
-		if dst = append(dst, key...); t.Descending || key[0] == 0 {
+		dst = append(dst, key...)
+		if t.Descending || key[0] == 0 {
 			for ; at < len(dst); at++ {
 				dst[at] = ^dst[at]
 			}

@@ -24,7 +24,8 @@ func (p *Plan) guessTopic(ctx context.Context) error {
 	if err != nil && !policyHidden {
 		return err
 	}
-	if t.byRecordKey = compacted; compacted {
+	t.byRecordKey = compacted
+	if compacted {
 		t.from = t.starts
 	}
 	err = p.guess(func(thorough bool) (*infer.Source, error) { return p.sampleTopic(ctx, thorough) })

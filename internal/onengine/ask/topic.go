@@ -84,7 +84,8 @@ func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) 
 		return question.Errorf(NotFound, "%v", err)
 	}
 	p.topic.name, p.topic.sink, p.topic.byRecordKey = sink.Topic, sink, sink.Table
-	if p.source = infer.Declared(sink.Topic, sink.Format, sink.Options, sink.Schema()); sink.Time != "" {
+	p.source = infer.Declared(sink.Topic, sink.Format, sink.Options, sink.Schema())
+	if sink.Time != "" {
 		p.source.SetTime(sink.Time, "")
 	}
 	if !sink.Table && len(sink.Key) > 0 {
@@ -106,7 +107,8 @@ func (p *Plan) openTopic(ctx context.Context) (err error) {
 	if t.starts, t.ends, err = infer.Bounds(ctx, t.client, t.name); err != nil {
 		return err
 	}
-	if t.from = t.starts; !p.seekTime().IsZero() {
+	t.from = t.starts
+	if !p.seekTime().IsZero() {
 		// A transaction marker can make this too early, but never too late.
 		if t.from, err = t.client.ListOffsets(ctx, client.AtTimestamp(p.seekTime().UnixMilli()), slices.Collect(maps.Keys(t.starts))...); err != nil {
 			return err
@@ -132,7 +134,8 @@ func (p *Plan) declareTopic(s *infer.Source, in *question.Input) {
 	part := func(name string) string {
 		column := s.FreeName(question.RecordPrefix + name)
 		if o := (connectors.Option{Name: column, Value: name}); !slices.Contains(s.Record, o) {
-			if s.Record = append(s.Record, o); !p.q.Mentions(column) {
+			s.Record = append(s.Record, o)
+			if !p.q.Mentions(column) {
 				in.Hidden = append(in.Hidden, column)
 			}
 		}
@@ -153,12 +156,14 @@ func (p *Plan) declareTopic(s *infer.Source, in *question.Input) {
 		s.Key = []string{part("key_bytes")}
 	}
 	if t.outdated != nil {
-		if in.Sieve = t.sieve(part); !t.byRecordKey {
+		in.Sieve = t.sieve(part)
+		if !t.byRecordKey {
 			in.Sieve.Key = s.Key
 		}
 	}
 	if t.sink != nil && s.Key != nil {
-		if in.Order = t.sink.Key; slices.Contains(t.sink.Key, t.sink.Time) {
+		in.Order = t.sink.Key
+		if slices.Contains(t.sink.Key, t.sink.Time) {
 			in.Order = append([]string{t.sink.Time}, t.sink.Key...)
 		}
 	}

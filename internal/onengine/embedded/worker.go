@@ -126,7 +126,8 @@ func (w *Worker) connect(ctx context.Context, o Options, e *engine.Options) erro
 		return err
 	}
 	w.closers = append(w.closers, func() error { conn.Close(); return nil })
-	if e.Cluster = conn.Cluster(); o.Security.User != "" {
+	e.Cluster = conn.Cluster()
+	if o.Security.User != "" {
 		e.Principal = "User:" + o.Security.User
 	}
 	return nil

@@ -163,7 +163,8 @@ func (c *check) fail(place string, offset int64, cause error) {
 // finish adds the check's notes, or returns an error if no row fits.
 func (c *check) finish() error {
 	if c.query { // it reports the rows that fail itself, and none is late in it
-		if notes := c.Notes; c.Time != nil {
+		notes := c.Notes
+		if c.Time != nil {
 			c.fitTimes(&c.times)
 			c.Notes = notes
 		}

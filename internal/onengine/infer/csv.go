@@ -83,7 +83,8 @@ func tabulate(head []string, delimiter rune, minWidth int) dialect {
 		return d
 	}
 	titles := slices.IndexFunc(records, func(r []string) bool { return len(r) == width })
-	if d.others = len(records) - d.rows; titles < maxTitles && titles <= d.rows {
+	d.others = len(records) - d.rows
+	if titles < maxTitles && titles <= d.rows {
 		d.others -= titles
 	}
 	d.first, d.header = findHeader(byWidth[width][:min(d.rows, maxTitles)])

@@ -42,7 +42,8 @@ func (all changes) read(c *Column, typ columnar.Type) (values []string, ok bool)
 // adopt gives c the type if all changes fit it.
 func (all changes) adopt(c *Column, typ columnar.Type) bool {
 	_, ok := all.read(c, typ)
-	if typ.Nullable = c.Type.Nullable; ok {
+	typ.Nullable = c.Type.Nullable
+	if ok {
 		c.Type = typ
 	}
 	return ok
@@ -76,7 +77,8 @@ func (s *Source) typeChanged(all changes, c *Column, f connectschema.Node) {
 	case f.Field == "" && 2*count(c.Values, shortBase64.MatchString) > len(c.Values):
 		s.notef("%s looks like a decimal in Base64, whose scale only the database knows; if so, declare it, as in decimal(2)", c.Name())
 	case isText && len(c.Values) > 0:
-		if c.Type.Kind = columnar.String; !slices.ContainsFunc(c.Values, isNumber) {
+		c.Type.Kind = columnar.String
+		if !slices.ContainsFunc(c.Values, isNumber) {
 			if slices.ContainsFunc(c.Values, withClock.MatchString) || !all.adopt(c, dateType) {
 				all.adopt(c, timestamp)
 			}

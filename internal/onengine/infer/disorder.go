@@ -118,7 +118,8 @@ func (s *Source) usualStep(sorted []int64) (step time.Duration) {
 			steps = append(steps, at-sorted[i])
 		}
 	}
-	if slices.Sort(steps); len(steps) > 0 {
+	slices.Sort(steps)
+	if len(steps) > 0 {
 		step = micros(steps[(len(steps)-1)/2])
 	}
 	if s.Time.clock == nil && slices.ContainsFunc(s.Columns, func(c *Column) bool { return s.InEventTime(c) && c.Type.Kind == dateType.Kind }) {

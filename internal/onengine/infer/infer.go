@@ -101,7 +101,8 @@ func guessChecked(ctx context.Context, in *sample) (*Source, error) {
 		if best != nil && s.Failed >= best.Failed {
 			break
 		}
-		if best = s; in.whole || len(misfits) == 0 {
+		best = s
+		if in.whole || len(misfits) == 0 {
 			break
 		}
 		in.addMisfits(s, misfits)

@@ -137,7 +137,8 @@ func (f logField) column(lines []string) *Column {
 	for _, v := range extract(lines, f.pattern) {
 		c.add(v, literalKind(v), columnar.String)
 	}
-	switch c.Expr = extraction(f.pattern); {
+	c.Expr = extraction(f.pattern)
+	switch {
 	case c.Type.Kind == columnar.Int64:
 		c.Expr = "int(" + c.Expr + ")"
 	case c.Type.Kind == columnar.Float64:

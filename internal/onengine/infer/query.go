@@ -183,7 +183,8 @@ func (t *Time) Text() string { return cmp.Or(t.expr, t.Field) }
 // SetTime takes the event time from a column or else an expression. It keeps the disorder that was seen.
 func (s *Source) SetTime(column, expression string) {
 	t := *cmp.Or(s.Time, &Time{})
-	if t.Field, t.expr = column, ""; column == "" {
+	t.Field, t.expr = column, ""
+	if column == "" {
 		t.expr = expression
 	}
 	if s.Time == nil || s.Time.Text() != t.Text() && s.Time.Text() != expression {

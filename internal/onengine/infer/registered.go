@@ -125,7 +125,8 @@ func (s *Source) declareRegistered(ctx context.Context, env codec.Env, records [
 		}
 		types[v.typeName] = true
 	}
-	if delete(types, ""); len(types) < 2 {
+	delete(types, "")
+	if len(types) < 2 {
 		s.pin(variants[0].schema, versions, position(variants[0]))
 	} else if s.column(codec.TypeColumn) == nil {
 		s.Columns = slices.Insert(s.Columns, 0, &Column{Path: []string{codec.TypeColumn}, Type: columnar.Type{Kind: columnar.String}})

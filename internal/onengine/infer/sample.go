@@ -44,7 +44,8 @@ func (in *sample) readFile(ctx context.Context) error {
 	if err := in.readLines(ctx); err != nil {
 		return err
 	}
-	if in.findEncoding(); in.encoding != "" {
+	in.findEncoding()
+	if in.encoding != "" {
 		return in.readLines(ctx)
 	}
 	return nil

@@ -37,7 +37,8 @@ func (in *sample) endsLikeSpreadsheet(ctx context.Context) bool {
 	mustRead := len(paths) == 0
 	for _, path := range paths {
 		tail := tailOf(path)
-		if _, lines, _ := bytes.Cut(tail, []byte("\n")); bytes.ContainsFunc(tail, func(r rune) bool { return r < '\t' }) {
+		_, lines, _ := bytes.Cut(tail, []byte("\n"))
+		if bytes.ContainsFunc(tail, func(r rune) bool { return r < '\t' }) {
 			mustRead = true
 		} else if closingLine.Match(lines) {
 			return true

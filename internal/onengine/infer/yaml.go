@@ -95,7 +95,8 @@ func (s *Source) writeFormat(b *strings.Builder) {
 	}
 	fmt.Fprintf(b, "format:\n  %s: # see: millrace list %[1]s\n", s.Format)
 	for _, name := range slices.Sorted(maps.Keys(s.options)) {
-		switch value := s.options[name]; name {
+		value := s.options[name]
+		switch name {
 		case "header", "quotes", "extra_field":
 			if !plainText.MatchString(value) {
 				value = Scalar(value)

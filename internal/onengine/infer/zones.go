@@ -48,7 +48,8 @@ func findZones(times []string) (z namedZones, ok bool) {
 		if i < 0 {
 			continue
 		}
-		if named++; !slices.Contains(z.replacements, " "+m[1]) {
+		named++
+		if !slices.Contains(z.replacements, " "+m[1]) {
 			for _, word := range zoneNames[i] {
 				z.replacements = append(z.replacements, " "+word)
 			}

@@ -184,7 +184,8 @@ func NodeID(kind dsl.Kind, name string) string {
 // lagOf returns a lag's rows and, if it is timed, its seconds. Both are nil if it is unknown.
 func lagOf(l engine.Lag, timed bool) (rows *int64, seconds *float64) {
 	if l.Known {
-		if rows = &l.Rows; timed {
+		rows = &l.Rows
+		if timed {
 			seconds = new(l.Time.Round(time.Millisecond).Seconds())
 		}
 	}

@@ -60,7 +60,8 @@ func SharingOf(o engine.Overview) (s Sharing) {
 			Epoch: from.Epoch, LastCommit: Time(from.LastCommit), Draining: from.Draining, Watermark: Time(from.Watermark),
 		}
 		spread := len(o.Shards) > 1
-		if shard.LagRows, shard.LagSeconds = lagOf(from.Lag, spread); spread {
+		shard.LagRows, shard.LagSeconds = lagOf(from.Lag, spread)
+		if spread {
 			shard.RowsIn = &from.Rows
 		}
 		s.Shards = append(s.Shards, shard)

@@ -20,7 +20,8 @@ func encodeDefaults(fields []*Field) {
 	e := defaultEncoder{budget: maxDefaults}
 	for _, f := range fields {
 		if v, ok := f.attributes["default"]; ok {
-			if e.out = []byte{}; e.value(f.Type, v, 0) {
+			e.out = []byte{}
+			if e.value(f.Type, v, 0) {
 				f.Default = e.out
 			}
 		}
@@ -152,7 +153,8 @@ func (e *defaultEncoder) bytes(t *Type, text string) bool {
 func (e *defaultEncoder) union(t *Type, v any, depth int) bool {
 	start := len(e.out)
 	for i, b := range t.Branches {
-		if e.long(i); e.value(b, v, depth) {
+		e.long(i)
+		if e.value(b, v, depth) {
 			return true
 		}
 		e.out = e.out[:start]

@@ -62,7 +62,8 @@ func (f *faults) add(more []string) {
 
 func (c *comparison) compare(at string, r, w *js.Schema) []string {
 	pair := [2]*js.Schema{r, w}
-	if c.steps++; len(c.open) > maxNesting {
+	c.steps++
+	if len(c.open) > maxNesting {
 		c.steps += maxSteps
 	}
 	if c.open[pair] || c.steps > maxSteps || isFalse(w) || r == anything {
@@ -72,7 +73,8 @@ func (c *comparison) compare(at string, r, w *js.Schema) []string {
 	defer delete(c.open, pair)
 	f := &faults{at: at}
 	if !c.plain[r] && len(evaluating(w)) > 0 {
-		if c.unevaluated(f, r, w); f.list != nil {
+		c.unevaluated(f, r, w)
+		if f.list != nil {
 			return f.list
 		}
 	}

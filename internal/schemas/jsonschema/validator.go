@@ -52,7 +52,8 @@ func (s *Schema) NewValidator() *Validator {
 // Validate returns nil, ErrTooComplex or a *js.ValidationError. bytes is the length of the value's text.
 func (v *Validator) Validate(value any, bytes int) error {
 	v.steps = min(freeSteps+stepsPerByte*bytes, mostSteps) / (1 + depth(value)/levelsPerStep)
-	if err := v.root.Validate(value); v.steps >= 0 {
+	err := v.root.Validate(value)
+	if v.steps >= 0 {
 		return err
 	}
 	return ErrTooComplex

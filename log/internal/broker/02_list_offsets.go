@@ -154,7 +154,8 @@ func listOffset(ctx context.Context, req *kmsg.ListOffsetsRequest, p *replica.Pa
 		if s == nil || ts == timeLatestTiered && s.Start == s.End {
 			return nil
 		}
-		if pp.Offset = s.End; ts == timeLatestTiered {
+		pp.Offset = s.End
+		if ts == timeLatestTiered {
 			pp.Offset--
 		}
 	}

@@ -170,7 +170,8 @@ func lookUpTopic(c *call, im *meta.Image, brokers roster, version int16, rt kmsg
 	case !byID && rt.Topic == nil:
 		return invalidTopic(version, rt)
 	case byID:
-		if t, code = im.Topic(rt.TopicID), kerr.UnknownTopicID.Code; t != nil && !c.allowed(acl.Describe, acl.Topic, t.Name) {
+		t, code = im.Topic(rt.TopicID), kerr.UnknownTopicID.Code
+		if t != nil && !c.allowed(acl.Describe, acl.Topic, t.Name) {
 			t, code = nil, kerr.TopicAuthorizationFailed.Code
 		}
 	case !c.allowed(acl.Describe, acl.Topic, *rt.Topic):

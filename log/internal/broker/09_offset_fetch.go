@@ -91,7 +91,8 @@ func askCoordinator(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest) 
 func fetchOffsetsV1(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest) (kmsg.Response, error) {
 	allowed, denied := splitAuthorized(c, acl.Describe, req.Topics, func(t kmsg.OffsetFetchRequestTopic) (string, bool) { return t.Topic, true })
 	part := *req
-	if part.Topics = allowed; req.Topics != nil && allowed == nil {
+	part.Topics = allowed
+	if req.Topics != nil && allowed == nil {
 		part.Topics = []kmsg.OffsetFetchRequestTopic{} // null means all topics
 	}
 	r, err := askCoordinator(ctx, c, &part)
@@ -130,7 +131,8 @@ func fetchOffsetsV8(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest) 
 	allowed, denied := splitAuthorized(c, acl.Describe, g.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) (string, bool) {
 		return c.topicName(byID, t.TopicID, t.Topic)
 	})
-	if g.Topics = allowed; !all && allowed == nil {
+	g.Topics = allowed
+	if !all && allowed == nil {
 		g.Topics = []kmsg.OffsetFetchRequestGroupTopic{} // null means all topics
 	}
 	part := *req

@@ -84,7 +84,8 @@ func denyDeletion(c *call, ref meta.TopicRef) (rt kmsg.DeleteTopicsResponseTopic
 	}
 	rt.ErrorCode, rt.ErrorMessage = kerr.TopicAuthorizationFailed.Code, new("not authorized to delete the topic")
 	if ref.ID.IsZero() {
-		if rt.Topic = &ref.Name; !c.allowed(acl.Describe, acl.Topic, ref.Name) {
+		rt.Topic = &ref.Name
+		if !c.allowed(acl.Describe, acl.Topic, ref.Name) {
 			return rt, true
 		}
 	}
@@ -96,7 +97,8 @@ func denyDeletion(c *call, ref meta.TopicRef) (rt kmsg.DeleteTopicsResponseTopic
 	if c.allowed(acl.Delete, acl.Topic, t.Name) {
 		return rt, false
 	}
-	if rt.TopicID = ref.ID; c.allowedSilently(acl.Describe, acl.Topic, t.Name) {
+	rt.TopicID = ref.ID
+	if c.allowedSilently(acl.Describe, acl.Topic, t.Name) {
 		rt.Topic = &t.Name
 	}
 	return rt, true
@@ -118,7 +120,8 @@ func invalidTopicRef(ref meta.TopicRef, count map[meta.TopicRef]int) (rt kmsg.De
 	}
 	rt = kmsg.NewDeleteTopicsResponseTopic()
 	rt.TopicID, rt.ErrorCode, rt.ErrorMessage = ref.ID, kerr.InvalidRequest.Code, &reason
-	if rt.Topic = &ref.Name; ref.Name == "" && !ref.ID.IsZero() {
+	rt.Topic = &ref.Name
+	if ref.Name == "" && !ref.ID.IsZero() {
 		rt.Topic = nil
 	}
 	return rt, true

@@ -111,7 +111,8 @@ func applyConfigChanges(ctx context.Context, c *call, alters []alterResource, va
 	}
 	results, err := c.opts.Meta.AlterConfigs(ctx, change)
 	for i, a := range pending {
-		if a.err = err; err == nil {
+		a.err = err
+		if err == nil {
 			a.err = results[i].Err
 		}
 	}

@@ -70,7 +70,8 @@ func shareOffsets(ctx context.Context, c *call, id string) (offsets []group.Offs
 		return nil, kerr.GroupAuthorizationFailed
 	}
 	var err error
-	if c.uncharged(func() { offsets, err = c.opts.Groups.ShareOffsets(ctx, id) }); err != nil {
+	c.uncharged(func() { offsets, err = c.opts.Groups.ShareOffsets(ctx, id) })
+	if err != nil {
 		return nil, cmp.Or(coord.KafkaError(err), kerr.RequestTimedOut)
 	}
 	im := c.image()

@@ -97,7 +97,8 @@ func (s *fetchSessions) begin(c *call, req *kmsg.FetchRequest) (*fetchSession, *
 		return nil, kerr.FetchSessionIDNotFound
 	}
 	c.Hold(l)
-	if req.Topics = fs.topics(); len(fs.parts) == 0 {
+	req.Topics = fs.topics()
+	if len(fs.parts) == 0 {
 		s.abandon(fs)
 		return nil, nil
 	}
@@ -319,7 +320,8 @@ func (fs *fetchSession) dropUnchanged(resp *kmsg.FetchResponse) {
 			}
 			i++
 		}
-		if t.Partitions = kept; len(kept) > 0 {
+		t.Partitions = kept
+		if len(kept) > 0 {
 			topics = append(topics, t)
 		}
 	}

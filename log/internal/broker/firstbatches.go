@@ -48,7 +48,8 @@ func (f *firstBatches) refuse(topic meta.ID, partition int32, batch []byte, err 
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.prune(); f.refused == nil {
+	f.prune()
+	if f.refused == nil {
 		f.refused = map[firstBatch]time.Time{}
 	}
 	if len(f.refused) < maxFirstBatches {

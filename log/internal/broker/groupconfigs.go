@@ -90,7 +90,8 @@ func alterGroups(ctx context.Context, c *call, alters []*alterResource, validate
 	}
 	results, err := host.Ask[[]error](ctx, c.opts.Meta, req)
 	for i, a := range pending {
-		if a.err = err; err == nil {
+		a.err = err
+		if err == nil {
 			a.err = results[i]
 		}
 	}

@@ -114,7 +114,8 @@ func (w *partitionWatch) start(part *fetchPart, isolation replica.Isolation) {
 }
 
 func (w *partitionWatch) stop() {
-	if w.watch.Stop(); w.cancel != nil {
+	w.watch.Stop()
+	if w.cancel != nil {
 		w.cancel()
 	}
 }
@@ -150,7 +151,8 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 		f.stream(part, r.Unread)
 		return
 	}
-	if part.loading = r.Loading; len(r.Batches) == 0 {
+	part.loading = r.Loading
+	if len(r.Batches) == 0 {
 		switch end := visibleEnd(&r, f.isolation); {
 		case part.next >= end || r.Loading != nil:
 		case r.NeedsBytes > 0:

@@ -44,7 +44,8 @@ func (b *partitionBatch) send(ctx context.Context, c *call, req meta.RequestBody
 
 // next returns the outcome of the next partition, after send has succeeded.
 func (b *partitionBatch) next() (err error) {
-	if err, b.refusals = b.refusals[0], b.refusals[1:]; err == nil {
+	err, b.refusals = b.refusals[0], b.refusals[1:]
+	if err == nil {
 		err, b.answers = b.answers[0], b.answers[1:]
 	}
 	return err

@@ -138,7 +138,8 @@ func (f *sharePoll) attach(p *sharePart) (began bool) {
 	if err == nil {
 		p.handle, err = f.session.Handle(p.Ref, shareLog{p.leader}, f.settings)
 	}
-	if f.fail(p, err); p.handle != nil {
+	f.fail(p, err)
+	if p.handle != nil {
 		p.check, began = p.handle.Check()
 	}
 	return began
@@ -176,8 +177,10 @@ func (f *sharePoll) round(ctx context.Context) (tried []*sharePart) {
 
 // watch arranges for a partition without records to wake the poll.
 func (f *sharePoll) watch(p *sharePart) {
-	if p.watch.stop(); p.handle == nil || p.loading != nil {
-		if p.waiter.Leave(); p.loading != nil {
+	p.watch.stop()
+	if p.handle == nil || p.loading != nil {
+		p.waiter.Leave()
+		if p.loading != nil {
 			p.watch.cancel = context.AfterFunc(p.loading, p.watch.Wake)
 		}
 		return

@@ -83,7 +83,8 @@ func (r *shareRequest) locate(p *sharePart) (err error) {
 	if unknown != nil {
 		return unknown
 	}
-	if p.topic = t; r.c.inDoubt(t, p.Partition) {
+	p.topic = t
+	if r.c.inDoubt(t, p.Partition) {
 		return errInDoubt
 	}
 	p.leader, err = r.c.leader(t, p.Partition, noEpoch)

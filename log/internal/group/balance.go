@@ -104,7 +104,8 @@ func (b *balance) take(from int, topic [16]byte) topicPartition {
 	h := b.held[topic]
 	tps := h.byMember[from]
 	tp := tps[len(tps)-1]
-	if h.byMember[from] = tps[:len(tps)-1]; len(tps) == 1 {
+	h.byMember[from] = tps[:len(tps)-1]
+	if len(tps) == 1 {
 		at, _ := slices.BinarySearch(h.members, from)
 		h.members = slices.Delete(h.members, at, at+1)
 	}

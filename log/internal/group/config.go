@@ -97,7 +97,8 @@ func (c Config) Check(set Times) error {
 		{"consumer.session.timeout.ms", set.Session, c.ConsumerMinSession, c.ConsumerMaxSession, "session.timeout.ms"},
 		{"consumer.heartbeat.interval.ms", set.Heartbeat, c.ConsumerMinHeartbeat, c.ConsumerMaxHeartbeat, "heartbeat.interval.ms"},
 	} {
-		switch v := b.value.Milliseconds(); {
+		v := b.value.Milliseconds()
+		switch {
 		case b.value < b.min:
 			return fmt.Errorf("%s=%d is less than %d, the nodes' group.consumer.min.%s", b.key, v, b.min.Milliseconds(), b.bounds)
 		case b.value > b.max:

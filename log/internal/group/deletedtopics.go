@@ -52,7 +52,8 @@ func (c *Coordinator) dropDeletedTopics(ctx context.Context, partition int32) er
 		id, _, ok := c.opts.Topics().Topic(t.name)
 		return ok && (id == t.id || t.id == [16]byte{})
 	}
-	if maps.DeleteFunc(deleted, exists); len(deleted) == 0 {
+	maps.DeleteFunc(deleted, exists)
+	if len(deleted) == 0 {
 		return nil
 	}
 	// The previous coordinator may have known topics that this node has yet to hear of.

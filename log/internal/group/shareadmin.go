@@ -74,7 +74,8 @@ func (g *shareGroup) describe(d *kmsg.ShareGroupDescribeResponseGroup, topics co
 func (c *Core) alterShareOffsets(r coord.Request, req *kmsg.AlterShareGroupOffsetsRequest) {
 	resp := req.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
 	g, err := c.emptyShareGroup(req.GroupID, true)
-	if resp.ErrorCode, resp.ErrorMessage = codeAndMessage(err); err != nil {
+	resp.ErrorCode, resp.ErrorMessage = codeAndMessage(err)
+	if err != nil {
 		c.env.replyAfterAll(r.ID, resp)
 		return
 	}
@@ -117,7 +118,8 @@ func (g *shareGroup) reset(t topicInfo, index int32, offset int64) error {
 func (c *Core) deleteShareOffsets(r coord.Request, req *kmsg.DeleteShareGroupOffsetsRequest) {
 	resp := req.ResponseKind().(*kmsg.DeleteShareGroupOffsetsResponse)
 	g, err := c.emptyShareGroup(req.GroupID, false)
-	if resp.ErrorCode, resp.ErrorMessage = codeAndMessage(err); err != nil {
+	resp.ErrorCode, resp.ErrorMessage = codeAndMessage(err)
+	if err != nil {
 		c.env.replyAfterAll(r.ID, resp)
 		return
 	}

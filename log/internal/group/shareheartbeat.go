@@ -22,7 +22,8 @@ func (c *Core) shareHeartbeat(r coord.Request, req *kmsg.ShareGroupHeartbeatRequ
 		return
 	}
 	resp.MemberID, resp.MemberEpoch = &req.MemberID, req.MemberEpoch
-	if topics := c.env.catalog(r); req.MemberEpoch < joiningEpoch {
+	topics := c.env.catalog(r)
+	if req.MemberEpoch < joiningEpoch {
 		g.removeMember(req.MemberID)
 	} else {
 		g.updateMember(req, r.Meta, topics)

@@ -66,7 +66,8 @@ func (r *revision) favourBestLogs(ends []LogEnd) error {
 		if i < 0 {
 			return Errorf(kerr.EligibleLeadersNotAvailable, "node %d may have the most records but has not answered: try again, or stop that node", node)
 		}
-		if live = append(live, ends[i]); ends[i].LastEpoch < 0 {
+		live = append(live, ends[i])
+		if ends[i].LastEpoch < 0 {
 			deleted = max(deleted, ends[i].Offset)
 		}
 	}

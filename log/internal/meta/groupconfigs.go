@@ -103,7 +103,8 @@ func (im *Image) ConfiguredGroups() iter.Seq[string] {
 			if any && k.group == last {
 				continue
 			}
-			if last, any = k.group, true; !yield(k.group) {
+			last, any = k.group, true
+			if !yield(k.group) {
 				return
 			}
 		}

@@ -149,7 +149,8 @@ func (c *Controller) startMoves() ([]Record, error) {
 		if p.Target == nil {
 			continue
 		}
-		if unfinished++; p.Leader != -1 {
+		unfinished++
+		if p.Leader != -1 {
 			moving = append(moving, p)
 			for _, n := range without(p.Adding, p.ISR...) {
 				incoming[n]++

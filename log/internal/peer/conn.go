@@ -184,7 +184,8 @@ func (c *Conn) watch(timeout time.Duration) {
 				_, _ = c.peekLength()
 			})
 		}
-		if silent++; c.socket.received.Swap(false) || !c.socket.waiting.Load() {
+		silent++
+		if c.socket.received.Swap(false) || !c.socket.waiting.Load() {
 			silent = 0
 		}
 	}

@@ -55,7 +55,8 @@ func (s *socket) Write(p []byte) (int, error) {
 func (s *socket) cork() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.corked = true; s.out == nil {
+	s.corked = true
+	if s.out == nil {
 		s.out = bufio.NewWriterSize(s.Conn, bulkBytes)
 	}
 }

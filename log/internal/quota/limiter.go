@@ -150,7 +150,8 @@ func (l *Limiter) sweep(now time.Time) bool {
 	if now.Sub(l.swept) >= time.Second {
 		l.swept = now
 		for k, b := range l.buckets {
-			if b.refill(now, b.rate); b.tokens >= burst*b.rate {
+			b.refill(now, b.rate)
+			if b.tokens >= burst*b.rate {
 				delete(l.buckets, k)
 			}
 		}

@@ -158,7 +158,8 @@ func (t *Table) With(changes ...Change) *Table {
 		default:
 			values[c.Key] = c.Value
 		}
-		if next.entities[c.Entity] = values; len(values) == 0 {
+		next.entities[c.Entity] = values
+		if len(values) == 0 {
 			delete(next.entities, c.Entity)
 		}
 	}

@@ -360,7 +360,8 @@ func (m *Manager) Close(ctx context.Context) error {
 	}
 	var errs []error
 	for _, r := range replicas {
-		if r.wait(); r.log == nil {
+		r.wait()
+		if r.log == nil {
 			continue
 		}
 		if err := r.log.Close(); err != nil {

@@ -82,7 +82,8 @@ func (rp *repairer) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if again = nil; rp.round(ctx) && rp.m.o.Peers != nil {
+		again = nil
+		if rp.round(ctx) && rp.m.o.Peers != nil {
 			again = time.After(backoff.Delay(n))
 		}
 	}
@@ -102,14 +103,16 @@ func (rp *repairer) round(ctx context.Context) (found bool) {
 				break
 			}
 			if err != nil {
-				if left[h] = true; !rp.reported[h] {
+				left[h] = true
+				if !rp.reported[h] {
 					rp.m.o.Logger.Error(`records are damaged and cannot be read until an intact copy is found; all others can. Check the disk, and see "Data is damaged" in docs/guide/troubleshooting.md`,
 						append(describeHole(r, h), "copies", err)...)
 				}
 			}
 		}
 	}
-	if rp.reported = left; len(left) == 0 {
+	rp.reported = left
+	if len(left) == 0 {
 		rp.sinceMs.Store(0)
 	} else {
 		rp.sinceMs.CompareAndSwap(0, time.Now().UnixMilli())

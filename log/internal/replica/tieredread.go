@@ -83,7 +83,8 @@ func (r *FetchResult) take(b *tier.Batches, q fetch) bool {
 		}
 	}
 	copy(r.Batches, b.Bytes)
-	if r.Tiered = true; q.iso == ReadCommitted {
+	r.Tiered = true
+	if q.iso == ReadCommitted {
 		r.Aborted = b.Aborted()
 	}
 	return true
@@ -103,7 +104,8 @@ func (p *Partition) search(ctx context.Context, timestampMs, upTo int64) (at sto
 		if at, ok, err = tiered.Search(ctx, timestampMs, min(localStart, tiered.State().End, upTo)); ok || err != nil {
 			return at, ok, err
 		}
-		if at, ok, err = p.log.OffsetForTimestamp(timestampMs, upTo); p.log.LogStart() == localStart {
+		at, ok, err = p.log.OffsetForTimestamp(timestampMs, upTo)
+		if p.log.LogStart() == localStart {
 			return at, ok, err
 		}
 	}

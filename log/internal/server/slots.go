@@ -200,7 +200,8 @@ func (s *slots) remove(p *slot) {
 	}
 	s.removeUnauthenticated(p)
 	if p.user != "" {
-		if delete(s.byUser[p.user], p); len(s.byUser[p.user]) == 0 {
+		delete(s.byUser[p.user], p)
+		if len(s.byUser[p.user]) == 0 {
 			delete(s.byUser, p.user)
 		}
 	}

@@ -121,7 +121,8 @@ func (c *conn) sendStream(s *wire.Stream, p *progress) error {
 		want := min(ChunkBytes, size-at)
 		n, err := sendFile(c.socket, file, start+at, want, size-at)
 		p.add(n)
-		if at += n; err != nil {
+		at += n
+		if err != nil {
 			return err
 		}
 		if n < want {

@@ -62,7 +62,8 @@ func (h *Handle) Acquire(ctx context.Context, s Settings, b *Budget, read func(S
 		return nil, err
 	}
 	err = p.step(func(m *machine) {
-		if now := p.manager.now(); !h.closed {
+		now := p.manager.now()
+		if !h.closed {
 			if got = m.acquire(h.owner, stretch, b, now); len(got) > 0 {
 				h.acquired = now
 			}
@@ -134,7 +135,8 @@ func (w *Waiter) Leave() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	first := p.line.Front() == w.place
-	if p.line.Remove(w.place); first {
+	p.line.Remove(w.place)
+	if first {
 		p.wakeFirst()
 	}
 	*w = Waiter{}

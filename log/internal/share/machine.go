@@ -112,7 +112,8 @@ func (m *machine) save(logEpoch int32) (State, bool) {
 
 // saved takes the outcome of a save. After a refusal, the caller must drop the machine.
 func (m *machine) saved(err error) {
-	if m.saving = false; err == nil {
+	m.saving = false
+	if err == nil {
 		m.committed = m.sent
 	} else {
 		m.sync()

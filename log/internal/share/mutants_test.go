@@ -14,7 +14,7 @@ var mutations = []mutation{
 	{"1 only the owner acknowledges", "acknowledge.go", "r.owner != o", "@ && !BROKEN"},
 	{"1 an expired lock does not count", "acknowledge.go", "m.expire(now)", "if !BROKEN { @ }"},
 	{"2 the save in flight confirms no later change", "machine.go", "return m.sent + 1", "if BROKEN && m.saving && m.committed > 0 { return m.sent }; @"},
-	{"2 an unknown outcome confirms nothing", "machine.go", "m.saving = false; err == nil", "@ || BROKEN && m.committed > 0"},
+	{"2 an unknown outcome confirms nothing", "machine.go", "m.saving = false\n\tif err == nil", "@ || BROKEN && m.committed > 0"},
 	{"3 a record gets all its attempts", "machine.go", "r.Deliveries >= m.settings.DeliveryLimit", "@ || BROKEN && r.Deliveries > 1"},
 	{"3 a save includes locked records", "machine.go", "s.Runs = appendRun(s.Runs, r.Run)", "if !BROKEN || r.owner == 0 { @ }"},
 	{"3 the rest of a batch is not skipped", "acquire.go", "return a.next >= batch.To", "@ || BROKEN"},

@@ -142,7 +142,8 @@ func (p *partition) save(ctx context.Context) error {
 	err := p.manager.store.Save(ctx, p.key, s)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.machine.saved(err); err == nil {
+	p.machine.saved(err)
+	if err == nil {
 		p.advance()
 		p.progress, p.advance = context.WithCancel(context.Background())
 	}
@@ -207,7 +208,8 @@ func (p *partition) setTimer(at time.Duration) {
 	if p.timer != nil {
 		p.timer.Stop()
 	}
-	if p.timerAt = at; at != 0 {
+	p.timerAt = at
+	if at != 0 {
 		p.timer = time.AfterFunc(at-p.manager.now(), p.tick)
 	}
 }

@@ -101,7 +101,8 @@ func (s *Session) start() bool {
 	}
 	s.advance(OpenEpoch)
 	for _, e := range s.order {
-		if e.forgotten = true; e.handle != nil {
+		e.forgotten = true
+		if e.handle != nil {
 			_ = e.handle.p.step(func(*machine) { e.handle.check = 0 })
 		}
 	}
@@ -130,7 +131,8 @@ func (m *Manager) Resume(member Member, epoch int32) (*Session, error) {
 
 // advance counts a request. Requires mu.
 func (s *Session) advance(epoch int32) {
-	if s.epoch = epoch%math.MaxInt32 + 1; s.idle != nil {
+	s.epoch = epoch%math.MaxInt32 + 1
+	if s.idle != nil {
 		s.idle.Reset(maxIdle)
 	}
 }
@@ -234,7 +236,8 @@ func (s *Session) Close() {
 	if wait.Ready(s.closed) {
 		return
 	}
-	if close(s.closed); s.unwatch != nil {
+	close(s.closed)
+	if s.unwatch != nil {
 		s.unwatch()
 	}
 	for _, e := range s.order {

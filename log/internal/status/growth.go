@@ -28,7 +28,8 @@ type usage struct {
 func (g *Growth) Observe(now time.Time, usedBytes int64, restart bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	switch u := (usage{now, usedBytes}); {
+	u := usage{now, usedBytes}
+	switch {
 	case restart || g.older.bytes == 0 || usedBytes < g.older.bytes:
 		g.older, g.newer = u, u
 	case now.Sub(g.newer.at) >= growthWindow:

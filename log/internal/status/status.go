@@ -212,7 +212,8 @@ func describe(n *clusterapi.Node, b *meta.Broker, r *Report) {
 	if r != nil {
 		n.DiskUsedBytes, n.DiskTotalBytes, n.BacklogBytes, n.Faults = r.DiskUsedBytes, r.DiskTotalBytes, r.BacklogBytes, r.Faults
 		n.Tier, n.TierStore = r.Tier, r.TierStore
-		if n.DamagedReplicas = r.DamagedReplicas; r.DamagedSinceMs != 0 {
+		n.DamagedReplicas = r.DamagedReplicas
+		if r.DamagedSinceMs != 0 {
 			n.DamagedSince = time.UnixMilli(r.DamagedSinceMs)
 		}
 	}

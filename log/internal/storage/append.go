@@ -244,7 +244,8 @@ func (a *appender) append(batches []byte, headers []record.Header, o AppendOptio
 	if err := a.write(batches, o.Origin); err != nil {
 		return t, err
 	}
-	if base := a.publish(now.UnixMilli()); a.log.disk.waitsForSync() {
+	base := a.publish(now.UnixMilli())
+	if a.log.disk.waitsForSync() {
 		a.log.disk.commit.stage(a.log, a.planned, batches, o.Origin, base)
 	}
 	a.log.disk.space.consume(len(batches))

@@ -181,7 +181,8 @@ func (w *cleanWriter) finish() error {
 	if err == nil {
 		err = w.sync()
 	}
-	if cerr := w.file.Close(); err == nil {
+	cerr := w.file.Close()
+	if err == nil {
 		err = onDisk("write compacted segment", cerr)
 	}
 	w.file = nil

@@ -81,7 +81,8 @@ func (in *inspection) walk(at, end border) (bad border, last int64, err error) {
 		case err != nil:
 			return at, at.pos, err
 		case h.BaseOffset < at.offset && gap > 0: // either of the two offsets is wrong
-			if last = at.pos; h.BaseOffset == at.offset-gap {
+			last = at.pos
+			if h.BaseOffset == at.offset-gap {
 				last = before.pos
 			}
 			return before, last, fmt.Errorf("%w: offset %d follows offset %d", segment.ErrBadBatch, h.BaseOffset, at.offset-1)

@@ -288,7 +288,8 @@ func (v *view) seek(w *walker, offset int64) (int64, error) {
 		}
 	}
 	e, i := segment.FloorOffset(v.entries, offset-v.handle.seg.Base)
-	if v.sought = int64(e.Pos); i >= 0 && int64(e.Rel) == offset-v.handle.seg.Base {
+	v.sought = int64(e.Pos)
+	if i >= 0 && int64(e.Rel) == offset-v.handle.seg.Base {
 		return v.sought, nil
 	}
 	v.lowest = v.handle.seg.Base + int64(e.Rel)

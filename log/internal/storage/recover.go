@@ -375,7 +375,8 @@ func (r *recovery) removeAcceptFile() error {
 	if !r.report.Accepted {
 		return nil
 	}
-	if rs := &r.l.disk.replicas; !r.l.reloading { // first, or a crash would undo the acceptance
+	rs := &r.l.disk.replicas
+	if !r.l.reloading { // first, or a crash would undo the acceptance
 		rs.forget(r.l.id)
 		if err := rs.save(); err != nil {
 			return err

@@ -43,7 +43,9 @@ func (l *Log) Verify(ctx context.Context) error {
 // scrub examines the segments up to the present log end.
 func (l *Log) scrub(ctx context.Context, limit *throttle) error {
 	var current *logSegment
-	for offset, end, pos := int64(0), l.LogEnd(), int64(0); ; {
+	var offset, pos int64
+	end := l.LogEnd()
+	for {
 		l.mu.Lock()
 		s := l.segments[segmentAt(l.segments, offset)]
 		info, err := s.Info, l.usable()

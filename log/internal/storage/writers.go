@@ -76,7 +76,8 @@ func (w *writers) exhausted() bool {
 func (w *writers) closeOne(closeFile func(*appender)) bool {
 	before := w.count()
 	for _, l := range w.logs() {
-		if closeFile(&l.appender); w.count() < before {
+		closeFile(&l.appender)
+		if w.count() < before {
 			return true
 		}
 	}

@@ -116,7 +116,8 @@ func (c *cache) release(e *entry, keep time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e.readers--
-	if e.keep = time.Now().Add(keep); keep == 0 && c.queued.Len() > 0 {
+	e.keep = time.Now().Add(keep)
+	if keep == 0 && c.queued.Len() > 0 {
 		c.work.Notify()
 	}
 }
@@ -155,7 +156,8 @@ func (c *cache) enqueue(l load, ahead bool) *entry {
 func (c *cache) makeRoom(bytes int, since time.Time) bool {
 	for at := c.started.Front(); at != nil && c.bytes+bytes > c.budget; {
 		e := at.Value.(*entry)
-		if at = at.Next(); e.loaded && e.readers == 0 && !e.keep.After(since) {
+		at = at.Next()
+		if e.loaded && e.readers == 0 && !e.keep.After(since) {
 			c.evict(e)
 		}
 	}
@@ -208,7 +210,8 @@ func (c *cache) next() (e *entry, blocked bool) {
 		if !abandoned && !c.makeRoom(min(e.bytes, c.budget), now) {
 			return nil, true
 		}
-		if c.queued.Remove(e.place); !abandoned {
+		c.queued.Remove(e.place)
+		if !abandoned {
 			e.place, c.bytes, c.loads = c.started.PushBack(e), c.bytes+e.bytes, c.loads+1
 			return e, false
 		}

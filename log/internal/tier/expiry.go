@@ -36,7 +36,8 @@ func (e *expiry) due(now time.Time) bool {
 
 func (e *expiry) run(ctx context.Context, limits storage.Retention, log *storage.Log) error {
 	t, s := e.p.t, e.p.State()
-	if e.ranAt = time.Now(); e.doomed == e.deleted {
+	e.ranAt = time.Now()
+	if e.doomed == e.deleted {
 		e.doomed, e.doomedAt = s.Start, e.ranAt
 	}
 	deleting := e.doomed > e.deleted && e.ranAt.Sub(e.doomedAt) >= deleteIntervals*t.o.Interval
@@ -75,7 +76,8 @@ func (e *expiry) list(ctx context.Context, deleting bool) error {
 	if err != nil {
 		return err
 	}
-	if e.chain = chain; !deleting || chain.Forked {
+	e.chain = chain
+	if !deleting || chain.Forked {
 		return nil
 	}
 	e.garbage, e.deleted = slices.DeleteFunc(objects, func(o Object) bool { return o.To > e.doomed }), e.doomed

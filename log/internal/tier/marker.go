@@ -46,7 +46,8 @@ func (t *Tier) Check(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
-	if was := t.verified.Swap(err == nil); err != nil {
+	was := t.verified.Swap(err == nil)
+	if err != nil {
 		err = fmt.Errorf("it cannot use the tier: %w", err)
 	} else if !was {
 		t.o.Logger.Info("the tier is ready", "tier", t.o.Store.String())

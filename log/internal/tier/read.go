@@ -181,7 +181,8 @@ func (p *Partition) searchOn(at *storage.TimestampOffset, timestampMs, upTo int6
 				return !found
 			})
 		}
-		if rest = rest[h.Size():]; found || err != nil {
+		rest = rest[h.Size():]
+		if found || err != nil {
 			return found, err
 		}
 	}

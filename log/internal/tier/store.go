@@ -54,7 +54,8 @@ func (s *meteredStore) do(ctx context.Context, bytes int64, request func(ctx con
 	if err == nil {
 		return nil
 	}
-	if s.failed.Add(1); ctx.Err() != nil {
+	s.failed.Add(1)
+	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	return err

@@ -124,7 +124,8 @@ func (t *Tier) runUploaders(ctx context.Context) {
 			work.Go(func() {
 				more := u.step(ctx)
 				u.busy.Store(false)
-				if <-slots; more {
+				<-slots
+				if more {
 					t.again.Notify()
 				}
 			})

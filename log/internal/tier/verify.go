@@ -56,7 +56,8 @@ func (f folder) verify(ctx context.Context, topic string, s *meta.TierState, r *
 	for _, o := range objects {
 		switch links := chain.From(o.To - 1); {
 		case o.From >= s.End && later[o.Previous]:
-			if later[o.ID] = true; o.From == s.End {
+			later[o.ID] = true
+			if o.From == s.End {
 				add(storage.Unfinished, f.key(o), "this node's metadata ends before this object, so it and its successors were not checked", "nothing")
 			}
 		case len(links) > 0 && links[0].ID == o.ID:

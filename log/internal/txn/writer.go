@@ -81,7 +81,8 @@ func (w *writer) next(id string) (writeJob, bool) {
 func (w *writer) write(j writeJob) {
 	result := MarkersWritten{TransactionalID: j.TransactionalID, ProducerID: j.ProducerID, ProducerEpoch: j.ProducerEpoch}
 	for i, err := range w.markers.WriteMarkers(w.ctx, j.Markers) {
-		switch p := j.Partitions[i]; {
+		p := j.Partitions[i]
+		switch {
 		case err == nil, errors.Is(err, coord.ErrNoPartition):
 		case errors.Is(err, coord.ErrMarkerFenced):
 			w.warn("transaction marker fenced by a newer epoch", j, p, err)

@@ -78,7 +78,8 @@ func nullOnTheWire(resp kmsg.Response, name string, path []int) bool {
 				v = v.Index(0)
 			}
 		}
-		if f := v.Field(path[len(path)-1]); empty {
+		f := v.Field(path[len(path)-1])
+		if empty {
 			f.Set(reflect.MakeSlice(f.Type(), 0, 0))
 		}
 		return r.AppendTo(nil)

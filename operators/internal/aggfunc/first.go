@@ -168,7 +168,8 @@ func (c *firstByRank) offer(t *statestore.Table, s statestore.Slot, rank []uint6
 	if w[s+c.count] != 0 {
 		order := slices.Compare(rank, have)
 		if order == 0 && c.blob >= 0 {
-			if order = bytes.Compare(text, t.Blob(s, c.blob)); !c.by && c.flip != 0 {
+			order = bytes.Compare(text, t.Blob(s, c.blob))
+			if !c.by && c.flip != 0 {
 				order = -order
 			}
 		}

@@ -249,7 +249,8 @@ func shifted(window [3]uint64, by int) ([3]uint64, bool) {
 	negative := absolute(window[:])
 	length := bits.Len64(window[2]) + 128
 	if window[2] == 0 {
-		if length = bits.Len64(window[1]) + 64; window[1] == 0 {
+		length = bits.Len64(window[1]) + 64
+		if window[1] == 0 {
 			length = bits.Len64(window[0])
 		}
 	}

@@ -133,7 +133,8 @@ func (f *Function) Plan(args []Argument) (*Plan, error) {
 func (f *Function) planOwn(args []Argument) (*Plan, error) {
 	types := make([]columnar.Type, len(args))
 	for i, a := range args {
-		if types[i] = a.Type; a.Text == "" {
+		types[i] = a.Type
+		if a.Text == "" {
 			return nil, fmt.Errorf("%s needs the argument %s; write %s(%s)", f.Name, f.ArgNames[i], f.Name, f.Params())
 		}
 	}

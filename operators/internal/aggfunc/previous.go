@@ -89,7 +89,8 @@ func (c *previous) Emit(t *statestore.Table, slots []statestore.Slot, out *colum
 
 // AppendEncoded appends one value that columnar.Buffer.Encode wrote. It appends null for nil, and if it fails.
 func AppendEncoded(out *columnar.Buffer, value []byte) (err error) {
-	if n := out.Len(); value != nil {
+	n := out.Len()
+	if value != nil {
 		if _, err = out.Decode(value, 1); err == nil {
 			return nil
 		}
@@ -125,7 +126,8 @@ func (t *trailingPrevious) Take(row int32, r *TrackedRow) error {
 		return err
 	}
 	memory, list := t.rows[row].value[:0], r.Table.Blob(r.Partial, t.blob)
-	if t.rows[row] = (linkedValue{value: memory}); len(list) == 0 {
+	t.rows[row] = linkedValue{value: memory}
+	if len(list) == 0 {
 		return nil
 	}
 	value, _ := cutValue(list)

@@ -138,7 +138,8 @@ func (d *TrailingDistinct) Lift(p *Input, arg arrow.Array) (err error) {
 // Next selects the element of the next row, given its index among the lifted rows and its key. It
 // returns the encoded value, or nil for null.
 func (d *TrailingDistinct) Next(row int32, key []byte) []byte {
-	if d.next = 0; d.passed == len(d.slots) || d.staged.from[d.passed] != row {
+	d.next = 0
+	if d.passed == len(d.slots) || d.staged.from[d.passed] != row {
 		return nil
 	}
 	d.next = d.slots[d.passed]

@@ -39,7 +39,8 @@ func (c *trailingPercentile) Take(row int32, r *TrackedRow) error {
 		return err
 	}
 	r.Table.Words()[r.Partial+c.of.tally.word] = 0
-	if c.nodes[row] = (rankNode{}); found {
+	c.nodes[row] = rankNode{}
+	if found {
 		c.nodes[row] = rankNode{sortKey: sortKey, size: 1, priority: rand.Uint32()}
 	}
 	return nil

@@ -84,7 +84,8 @@ func (o *operator) rescue(failure *error) {
 	if cause == nil {
 		return
 	}
-	if *failure = gocall.Recovered(cause); !o.panicked {
+	*failure = gocall.Recovered(cause)
+	if !o.panicked {
 		o.panicked = true
 		o.ctx.Log().Warn("a callback has panicked", "error", *failure)
 	}

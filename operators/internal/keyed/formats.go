@@ -155,7 +155,8 @@ func (o *operator) tryMigrate(e entry) (state []byte, failure error) {
 // endSweep forgets the earlier formats, unless a key still has one.
 func (o *operator) endSweep() error {
 	f, logger := &o.formats, o.ctx.Log()
-	switch f.sweeping = false; {
+	f.sweeping = false
+	switch {
 	case f.failed != nil:
 		logger.Warn("the migration fails for some keys, whose rows are error rows until it is corrected", "err", f.failed)
 	case len(f.known) > 1:

@@ -59,7 +59,8 @@ type operator struct {
 }
 
 func (o *operator) Open(ctx *operators.Context) (err error) {
-	if o.ctx = ctx; ctx.State == nil {
+	o.ctx = ctx
+	if ctx.State == nil {
 		return errors.New("opened without state")
 	}
 	var key []int

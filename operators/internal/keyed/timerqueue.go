@@ -96,7 +96,8 @@ func (a *timerQueue) next(t int64) ([]statestore.Slot, error) {
 // seek finds the least item that is not below from.
 func (a *timerQueue) seek(from []byte) error {
 	a.cursor.Open(a.items.At(0), statestore.Span{Partition: statestore.AllPartitions, From: from, Limit: 1})
-	if a.unread = a.unread[:0]; a.cursor.Next() {
+	a.unread = a.unread[:0]
+	if a.cursor.Next() {
 		a.unread = a.cursor.Page.Key(a.unread, a.cursor.Slots[0])
 	}
 	return a.cursor.Err()

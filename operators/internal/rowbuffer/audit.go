@@ -116,7 +116,8 @@ func (a *audit) Read(e statestore.Entry) error {
 		if err != nil || blob == nil {
 			return err
 		}
-		switch b.block.reset(); {
+		b.block.reset()
+		switch {
 		case e.Space == b.Space+shapeSpace:
 			b.shapes[string(e.Key)], err = parseShape(blob, b.schema)
 			return err
@@ -179,7 +180,8 @@ func (b *audited) lacks() (l lacking, found bool) {
 		if latest == columnar.MinTime {
 			continue
 		}
-		if l, found = (lacking{finding: finding{b, i, !missing}, latest: latest}), true; !l.optional() {
+		l, found = lacking{finding: finding{b, i, !missing}, latest: latest}, true
+		if !l.optional() {
 			break
 		}
 	}

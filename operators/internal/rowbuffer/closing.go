@@ -75,7 +75,8 @@ func (r *Ranked) closeInMemory(c *closing) error {
 	w := r.windows[0]
 	if len(w.unemitted) == 0 {
 		r.sorted = w.sortKeys(r.sorted[:0])
-		if w.unemitted = r.sorted; c.resume != nil {
+		w.unemitted = r.sorted
+		if c.resume != nil {
 			w.unemitted = slices.DeleteFunc(r.sorted, func(k place) bool { return c.emitted(w.partitionOf(k.row), w.keys.Key(k.row)) })
 		}
 	}

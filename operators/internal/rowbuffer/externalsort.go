@@ -114,7 +114,8 @@ func (s *externalSort) take(t int64, into *Block) ([]int32, error) {
 // seek finds the least key, which is not below from.
 func (s *externalSort) seek(from []byte) error {
 	s.cursor.Open(s.tables.At(0), statestore.Span{Partition: statestore.AllPartitions, From: from, Limit: 1})
-	if s.least = s.least[:0]; s.cursor.Next() {
+	s.least = s.least[:0]
+	if s.cursor.Next() {
 		s.least = s.cursor.Page.Key(s.least, s.cursor.Slots[0])
 	} else if s.cursor.Err() == nil {
 		s.tables.Drop(0)

@@ -102,7 +102,8 @@ func (x *Index) load() error {
 		}
 		// The budget may have been lowered. The rows must be in memory until they have moved, but if
 		// they used up the budget, they could not move.
-		if x.checkPressure(); x.spilling {
+		x.checkPressure()
+		if x.spilling {
 			x.state.release(p.Block)
 		}
 	}
@@ -123,7 +124,8 @@ func (x *Index) Add(b *columnar.Batch, fn func(p *Pane, from int) error) error {
 		return errors.New("a batch without event time or keys")
 	}
 	x.rows = slices.AppendSeq(x.rows[:0], b.Selected())
-	if x.checkPressure(); x.spilling {
+	x.checkPressure()
+	if x.spilling {
 		return x.addKeyed(b, x.rows, fn)
 	}
 	for rows := x.rows; len(rows) > 0; {

@@ -31,7 +31,8 @@ func (x *Index) addKeyed(b *columnar.Batch, rows []int32, fn func(p *Pane, from 
 	if err := p.add(b, rows, x.state.origins); err != nil {
 		return err
 	}
-	if x.arrived += p.bytes(); x.outer {
+	x.arrived += p.bytes()
+	if x.outer {
 		p.clearResolved()
 	}
 	if err := fn(p, 0); err != nil {
@@ -66,7 +67,8 @@ func (x *Index) FindSpilled(of *Pane, from int, r Reach, fn func(q *Pane, owners
 // meanwhile. Spilling stops once the rows would take half the memory that has proved too much.
 func (x *Index) spill() error {
 	quota := moveBytes
-	if x.checkPressure(); x.spilling && x.state.view.EpochFull() {
+	x.checkPressure()
+	if x.spilling && x.state.view.EpochFull() {
 		quota = min(quota, max(1, x.arrived))
 	}
 	for x.arrived = 0; x.spilling && len(x.panes) > 0 && quota > 0; {

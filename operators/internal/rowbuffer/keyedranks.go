@@ -144,7 +144,8 @@ func (k *keyedRanks) trimTied(keys *statestore.Table, slot statestore.Slot, entr
 		}
 	}
 	bar := statestore.AfterPrefix(k.tiedOrder(k.rank[len(k.key):])) // nil if no sort key is worse
-	if keys.Words()[slot] = k.limit; bar == nil || bytes.Equal(bar, keys.Blob(slot, 0)) {
+	keys.Words()[slot] = k.limit
+	if bar == nil || bytes.Equal(bar, keys.Blob(slot, 0)) {
 		return nil
 	}
 	span.From, span.Limit = slices.Concat(k.key, bar), batchRows+2*int(k.limit)

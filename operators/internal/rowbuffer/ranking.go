@@ -104,7 +104,8 @@ func (w *ranking) rank(row, k int32, order []byte, r *Ranked) {
 		k = w.addKey(row)
 	}
 	if r.ties {
-		if w.nextTied = append(w.nextTied, 0); int(k) == len(w.firstTied) {
+		w.nextTied = append(w.nextTied, 0)
+		if int(k) == len(w.firstTied) {
 			w.firstTied = append(w.firstTied, 0)
 		}
 	}
@@ -129,7 +130,8 @@ func (w *ranking) offerTied(k int32, p place, r *Ranked) {
 		w.live++
 		return
 	}
-	if w.evicted[loser] = true; loser == p.row {
+	w.evicted[loser] = true
+	if loser == p.row {
 		return
 	}
 	for row := w.firstTied[k]; row > 0; row = w.nextTied[row-1] { // they tied with the loser

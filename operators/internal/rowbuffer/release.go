@@ -124,12 +124,14 @@ func (r *Rows) releasePane(t int64, emit func(b *Block, rows []int32) error) err
 		if err := emit(c.Block, rows[:n]); err != nil {
 			return err
 		}
-		if rows = rows[n:]; full {
+		rows = rows[n:]
+		if full {
 			c.pending, r.released = append(c.pending, rows...), c.Times[rows[0]]
 			return operators.ErrUnfinished
 		}
 	}
-	if r.released = max(r.released, end); end == t && len(c.pending) > 0 {
+	r.released = max(r.released, end)
+	if end == t && len(c.pending) > 0 {
 		return nil
 	}
 	return r.dropFirst()

@@ -66,7 +66,8 @@ func (c *rowCodec) put(t *statestore.Table, slot statestore.Slot, b *Block, row 
 		dst = column.Encode(dst, c.one[:])
 	}
 	dst = appendText(binary.AppendVarint(dst, b.Times[row]), b.Traces.At(row))
-	if c.split = c.split[:0]; b.from[row] > 0 {
+	c.split = c.split[:0]
+	if b.from[row] > 0 {
 		origin := c.state.origins.list[b.from[row]]
 		c.split = append(binary.AppendVarint(c.split, int64(origin.Partition())), origin.Source()...)
 	}

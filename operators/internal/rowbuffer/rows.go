@@ -202,7 +202,8 @@ const maxSpare = 4
 
 // free drops a pane's rows from memory.
 func (r *Rows) free(p *pane) {
-	if c := p.rows; len(r.spare) < maxSpare && !r.state.view.Pressed() {
+	c := p.rows
+	if len(r.spare) < maxSpare && !r.state.view.Pressed() {
 		c.reset()
 		c.pending, c.dirty = c.pending[:0], c.dirty[:0]
 		r.spare = append(r.spare, c)

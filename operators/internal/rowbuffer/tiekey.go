@@ -56,7 +56,8 @@ func appendOrdered(dst []byte, v int64) []byte {
 func appendEscaped(dst, text []byte) []byte {
 	for {
 		before, after, found := bytes.Cut(text, []byte{0})
-		if dst = append(dst, before...); !found {
+		dst = append(dst, before...)
+		if !found {
 			return append(dst, 0, 1)
 		}
 		dst, text = append(dst, 0, 0xff), after

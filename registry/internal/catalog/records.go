@@ -81,7 +81,8 @@ func (c *Catalog) apply(r Record) {
 	if err == nil && r.Value != nil && at.Type != schemaKey {
 		err = json.Unmarshal(r.Value, &v)
 	}
-	if c.foreign = at != sealSlot; err != nil || inContext(at.Subject) { // a context has IDs of its own
+	c.foreign = at != sealSlot
+	if err != nil || inContext(at.Subject) { // a context has IDs of its own
 		return
 	}
 	switch at.Type {
@@ -170,7 +171,8 @@ func (c *Catalog) replace(at slot, s *Schema) {
 }
 
 func set[K comparable, V any](m map[K][]V, key K, list []V) {
-	if m[key] = list; len(list) == 0 {
+	m[key] = list
+	if len(list) == 0 {
 		delete(m, key)
 	}
 }

@@ -99,7 +99,8 @@ func (c *Client) callTable(ctx context.Context, verb string, request any) (*Tabl
 	if err := c.call(ctx, verb+" "+c.name.String(), c.tables+"/"+escape(c.name.Table), request, t); err != nil {
 		return nil, err
 	}
-	switch problem := fmt.Sprintf("%s has format version %d, and the sink writes only version %d", c.name, t.FormatVersion, table.FormatVersion); {
+	problem := fmt.Sprintf("%s has format version %d, and the sink writes only version %d", c.name, t.FormatVersion, table.FormatVersion)
+	switch {
 	case t.FormatVersion == 1:
 		return nil, &connectors.SetupError{Problem: problem, Fix: "ALTER TABLE " + c.name.SQL() + " SET TBLPROPERTIES ('format-version' = '2');"}
 	case t.FormatVersion > table.FormatVersion:

@@ -120,7 +120,8 @@ func (t *Type) UnmarshalJSON(text []byte) error {
 		ValueRequired       bool `json:"value-required"`
 	}
 	err := json.Unmarshal(text, &n)
-	switch *t = (Type{Kind: n.Type, Fields: n.Fields}); t.Kind {
+	*t = Type{Kind: n.Type, Fields: n.Fields}
+	switch t.Kind {
 	case List:
 		t.Fields = Fields{{n.ElementID, "element", n.ElementRequired, n.Element}}
 	case Map:

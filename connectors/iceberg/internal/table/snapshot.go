@@ -97,7 +97,8 @@ func toMerge(manifests []Manifest, specID int) map[string]bool {
 		if m.SpecID() != specID || m.HasDeletes() || m.bytes() >= smallManifestBytes || !strings.HasPrefix(path.Base(m.path()), ownMark) {
 			continue
 		}
-		if count, bytes = count+1, bytes+m.bytes(); bytes <= mergeBytes {
+		count, bytes = count+1, bytes+m.bytes()
+		if bytes <= mergeBytes {
 			paths[m.path()] = true
 		}
 	}

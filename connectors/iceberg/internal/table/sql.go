@@ -8,7 +8,8 @@ import "strings"
 func Ident(path ...string) string {
 	quoted := make([]string, len(path))
 	for i, name := range path {
-		if quoted[i] = name; FileName(name) != name {
+		quoted[i] = name
+		if FileName(name) != name {
 			quoted[i] = "`" + strings.ReplaceAll(name, "`", "``") + "`"
 		}
 	}
@@ -19,7 +20,8 @@ func Ident(path ...string) string {
 func (t Type) SQL() string {
 	inner := make([]string, len(t.Fields))
 	for i, f := range t.Fields {
-		if inner[i] = f.Type.SQL(); t.Kind == Struct {
+		inner[i] = f.Type.SQL()
+		if t.Kind == Struct {
 			inner[i] = Ident(f.Name) + ": " + inner[i]
 		}
 	}

@@ -165,7 +165,8 @@ func (x *benchExecutor) Reply(r core.Reply, err error) {
 
 // Do implements core.Executor.
 func (x *benchExecutor) Do(duty any) {
-	if i := duty.(core.Install); x.OnInstall != nil {
+	i := duty.(core.Install)
+	if x.OnInstall != nil {
 		x.OnInstall(i)
 	}
 }

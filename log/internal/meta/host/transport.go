@@ -140,7 +140,8 @@ func (t *transport) receive(_ context.Context, c *peer.Conn) {
 
 func decodeRaftFrame(frame []byte, from, to uint64) (saves uint64, message *raftpb.Message, err error) {
 	d := field.Decoder{B: frame}
-	if saves = d.Uvarint(); len(d.B) == 0 {
+	saves = d.Uvarint()
+	if len(d.B) == 0 {
 		return saves, nil, d.Err
 	}
 	message = new(raftpb.Message)

@@ -206,7 +206,8 @@ func (m *Member) Deliver(msg *raftpb.Message) {
 // provesLoss reports whether a message names an entry that this member had synced and no longer
 // has. Raft would panic. A running machine that was reset to a snapshot passes the hello.
 func (m *Member) provesLoss(msg *raftpb.Message) bool {
-	switch s := m.raw.BasicStatus(); msg.GetType() {
+	s := m.raw.BasicStatus()
+	switch msg.GetType() {
 	case raftpb.MsgHeartbeat:
 		return msg.GetTerm() >= s.HardState.GetTerm() && msg.GetCommit() > m.lastIndex()
 	case raftpb.MsgAppResp:
@@ -264,7 +265,8 @@ func (m *Member) Advance() (Effects, error) {
 		}
 		m.checkLead(&out)
 		m.lead(&out)
-		if m.steer(); !m.raw.HasReady() {
+		m.steer()
+		if !m.raw.HasReady() {
 			break
 		}
 	}

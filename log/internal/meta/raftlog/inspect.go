@@ -264,7 +264,8 @@ func (in *inspection) checkConsistency() error {
 		if index > want || i > 0 && index < want {
 			return in.incomplete(fmt.Errorf("%w: entry %d follows where %d should", meta.ErrCorrupt, index, want))
 		}
-		if want = index + 1; index > snapshot {
+		want = index + 1
+		if index > snapshot {
 			w.Entries = append(w.Entries, e)
 			last, term = index, e.GetTerm()
 		}

@@ -122,7 +122,8 @@ func (plan *RecoveryPlan) findLosses(im *meta.Image) {
 	survivors := append([]int32{plan.NodeID}, plan.Kept...)
 	for t := range im.Topics() {
 		for _, p := range t.Partitions {
-			switch name := fmt.Sprintf("%s/%d", t.Name, p.Index); {
+			name := fmt.Sprintf("%s/%d", t.Name, p.Index)
+			switch {
 			case !slices.ContainsFunc(survivors, p.HasReplica):
 				plan.Gone = append(plan.Gone, name)
 			case !slices.ContainsFunc(survivors, p.Complete):

@@ -83,7 +83,8 @@ func (d *decoder) fetch() (key Key, f replication.Fetch, err error) {
 	f = replication.Fetch{BrokerEpoch: d.int64(), ID: uint64(d.int64()), LeaderEpoch: d.int32(), PartitionEpoch: d.int32(),
 		Offset: d.int64(), LastEpoch: d.int32(), LogStart: d.int64(), HighWatermark: d.int64(), HorizonStamp: d.int64()}
 	leave := d.byte()
-	if f.Leave = leave == 1; leave > 1 || f.Offset < 0 {
+	f.Leave = leave == 1
+	if leave > 1 || f.Offset < 0 {
 		return key, f, errMalformed
 	}
 	return key, f, nil

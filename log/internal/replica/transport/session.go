@@ -119,7 +119,8 @@ func (s *session) sendInSync() {
 	var frame Frame
 	send := func(u replication.Urgency) {
 		for _, sub := range s.due[u].Take() {
-			if s.answer(sub, u, &frame, maxReadBytes); len(frame.bytes) >= fullFrameBytes {
+			s.answer(sub, u, &frame, maxReadBytes)
+			if len(frame.bytes) >= fullFrameBytes {
 				flush(s.conn, &frame)
 			}
 		}

@@ -116,7 +116,8 @@ func fill(fsys vfs.FS, name string, header []byte, size int64) error {
 	if err == nil {
 		err = f.SyncData()
 	}
-	if cerr := f.Close(); err == nil {
+	cerr := f.Close()
+	if err == nil {
 		err = cerr
 	}
 	return err

@@ -198,7 +198,8 @@ func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.
 		}
 	}
 	for i, a := range parsed.Args {
-		if args[i].Text = a.Text; i == 1 && f.TakesConstant() {
+		args[i].Text = a.Text
+		if i == 1 && f.TakesConstant() {
 			break // a number
 		}
 		opts := verb.Options(v)
@@ -207,7 +208,8 @@ func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.
 		if err != nil {
 			return args, verb.WithPosition(v, a.From, err)
 		}
-		if args[i].Type, args[i].Object = p.Type(), p.Members() != nil; args[i].Object {
+		args[i].Type, args[i].Object = p.Type(), p.Members() != nil
+		if args[i].Object {
 			args[i].Type.Nullable = !slices.ContainsFunc(p.Members(), func(c columnar.Column) bool { return !c.Type.Nullable })
 		}
 		if parsed.Where.Text != "" {
@@ -328,7 +330,8 @@ func (c *computation) openTraces(v *statestore.View, t *table.Traces) error {
 func (c *computation) accumulators() []aggfunc.Accumulator {
 	accs := make([]aggfunc.Accumulator, len(c.calls))
 	for i, call := range c.calls {
-		if accs[i] = call.plan.New(call.location); call.tried {
+		accs[i] = call.plan.New(call.location)
+		if call.tried {
 			accs[i] = tolerant{accs[i]}
 		}
 	}

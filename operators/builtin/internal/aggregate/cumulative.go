@@ -100,7 +100,8 @@ func (c *cumulative) close(label int64, out operators.Output, emitter *resultEmi
 	if err != nil {
 		return err
 	}
-	if reached.reach(label); !last {
+	reached.reach(label)
+	if !last {
 		return nil
 	}
 	c.sums.drop(whole.Label)

@@ -118,7 +118,8 @@ func (e *earlyTumbling) close(label int64, out operators.Output) error {
 	groups := e.panes.rows.At(label)
 	var was *statestore.Table
 	was, e.changed = groups.Changed(e.changed[:0])
-	if e.changeAt = e.changeAt[:0]; len(e.changed) > 0 {
+	e.changeAt = e.changeAt[:0]
+	if len(e.changed) > 0 {
 		e.changeAt = append(e.changeAt, make([]int32, len(groups.Words()))...)
 	}
 	for i, c := range e.changed {
@@ -265,7 +266,8 @@ func (e *earlyTumbling) replaceFromUndo(was *statestore.Table, rows []statestore
 		if ok && old >= 0 && !final && bytes.Equal(e.text.Key(old), e.text.Key(row)) {
 			continue
 		}
-		if e.out.Trace = e.contexts.At(row); old >= 0 {
+		e.out.Trace = e.contexts.At(row)
+		if old >= 0 {
 			e.out.Begin(true)
 			e.keyRows, e.valueRows = append(e.keyRows, row), append(e.valueRows, old)
 			finals.AppendBool(false)

@@ -120,7 +120,8 @@ func newAggregate(output *columnar.Schema, keys int, w window.Assigner, f *fill,
 
 // Silence leaves out the early results. The engine calls it if only the final table is needed.
 func (a *aggregate) Silence() {
-	if a.strategy, a.early, a.emitter.final = nil, nil, true; a.sessions != nil {
+	a.strategy, a.early, a.emitter.final = nil, nil, true
+	if a.sessions != nil {
 		a.sessions = &sessions{windowState: a.windowState}
 		a.strategy = a.sessions
 	}

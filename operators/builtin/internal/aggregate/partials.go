@@ -54,7 +54,8 @@ func readPartial(src []byte, l statestore.Layout, t *statestore.Table, s statest
 		if width <= 0 || size > uint64(len(src)-width)+1 {
 			return nil, errPartial
 		}
-		if src = src[width:]; size == 0 {
+		src = src[width:]
+		if size == 0 {
 			continue
 		}
 		if err := t.SetBlob(s, i, src[:size-1]); err != nil {

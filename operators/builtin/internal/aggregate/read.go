@@ -180,7 +180,8 @@ type openResults struct {
 }
 
 func (o *openResults) Emit(b *columnar.Batch) error {
-	if o.any = true; o.early == nil {
+	o.any = true
+	if o.early == nil {
 		return o.Output.Emit(b)
 	}
 	final := columnar.NewConstant(columnar.Type{Kind: columnar.Bool}, (*columnar.Buffer).AppendZero)

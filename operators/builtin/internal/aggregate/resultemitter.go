@@ -61,7 +61,8 @@ func (c *resultEmitter) emitSlots(t *statestore.Table, label int64, slots []stat
 		if err := c.add(t, slots[:n], bounds, accs); err != nil {
 			return err
 		}
-		if slots = slots[n:]; c.full() {
+		slots = slots[n:]
+		if c.full() {
 			if err := c.flush(out); err != nil {
 				return err
 			}

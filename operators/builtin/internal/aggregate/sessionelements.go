@@ -265,7 +265,8 @@ func (e *sessionElements) sweepUnder(partition int32, name []byte) (err error) {
 // page appends to dst the first page of the elements in a namespace that begin with prefix.
 func (e *sessionElements) page(ns int64, partition int32, prefix []byte, dst []statestore.Slot) ([]statestore.Slot, error) {
 	span := statestore.Prefixed(partition, prefix)
-	if span.Limit = sessionPage; ns == e.removedIn && bytes.HasPrefix(e.removedTo, prefix) {
+	span.Limit = sessionPage
+	if ns == e.removedIn && bytes.HasPrefix(e.removedTo, prefix) {
 		span.From = e.removedTo
 	}
 	return e.elements.At(ns).FetchRange(span, dst)

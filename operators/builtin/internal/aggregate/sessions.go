@@ -187,7 +187,8 @@ func (s *sessions) classify(pane int64, slots []statestore.Slot) (n int, err err
 		if err := s.carryOrCount(f, into, merges); err != nil {
 			return i, err
 		}
-		if s.closing.progressed = true; merges {
+		s.closing.progressed = true
+		if merges {
 			m.Src = append(m.Src, slot)
 		} else {
 			s.over = append(s.over, slot)

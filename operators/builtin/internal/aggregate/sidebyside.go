@@ -74,7 +74,8 @@ func (s *sideBySide) next(visit visitor) error {
 			n = countBefore(page, r.rest, end, &s.key)
 		}
 		slots := r.rest[:n]
-		if r.rest = r.rest[n:]; r.skip != nil {
+		r.rest = r.rest[n:]
+		if r.skip != nil {
 			slots = slices.DeleteFunc(slots, func(s statestore.Slot) bool { return r.skip(page.Partition(s)) })
 		}
 		if len(slots) == 0 {
@@ -90,7 +91,8 @@ func (s *sideBySide) next(visit visitor) error {
 // fill reads a page of about the given size in bytes.
 func (r *tableReader) fill(from, to []byte, size int) error {
 	r.cursor.Open(r.table, statestore.Span{Partition: statestore.AllPartitions, From: from, To: to, Limit: r.limit})
-	if r.rest, r.end = nil, nil; !r.cursor.Next() {
+	r.rest, r.end = nil, nil
+	if !r.cursor.Next() {
 		return r.cursor.Err()
 	}
 	r.rest, r.read = r.cursor.Slots, len(r.cursor.Slots)

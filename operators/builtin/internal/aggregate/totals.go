@@ -54,7 +54,8 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators
 				Hint = "order by a column instead, for instance max_by(status, changed_at)"
 		case ofTable && !f.Retractable && !f.Elements:
 			err := c.Errorf(call.pos, "table-function", "%s cannot retract a row when a table replaces it", name)
-			if err.Hint = "count_distinct can, and is exact"; call.function.PlanArgs != nil {
+			err.Hint = "count_distinct can, and is exact"
+			if call.function.PlanArgs != nil {
 				err.Hint = "give it a Retract function where the program registers it"
 			}
 		case f.Positions && !in.EventTime[0]:
@@ -425,7 +426,8 @@ func (r *results) next(keys []statestore.Slot, first int, at *int, key statestor
 		return -1
 	}
 	row := first + *at
-	if *at++; r.causes[row] != nil {
+	*at++
+	if r.causes[row] != nil {
 		return -1
 	}
 	return int32(row)

@@ -250,12 +250,14 @@ func (t *trail) lift(rows []int32) (err error) {
 // place returns the time or number of a row of the batch, and restores the stored rows before it.
 func (t *trail) place(key statestore.Slot, row int32) (at int64, err error) {
 	if t.window.Rows {
-		if at = int64(t.keys.Words()[key+trailAt]) + 1; t.restarts != nil && t.restarts[row] {
+		at = int64(t.keys.Words()[key+trailAt]) + 1
+		if t.restarts != nil && t.restarts[row] {
 			at += t.window.Size // beyond the reach of all earlier rows
 		}
 		return at, nil
 	}
-	if at = t.batch.EventTime[row]; len(t.queued.records) > 0 {
+	at = t.batch.EventTime[row]
+	if len(t.queued.records) > 0 {
 		err = t.restore(at-t.window.Size, at)
 	}
 	return at, err
@@ -394,7 +396,8 @@ func (t *trail) older(from, split int32) (statestore.Slot, error) {
 			behind = t.rows[row].state
 			break
 		}
-		if t.walk = append(t.walk, row); row == split {
+		t.walk = append(t.walk, row)
+		if row == split {
 			break
 		}
 	}

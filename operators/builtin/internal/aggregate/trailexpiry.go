@@ -42,7 +42,8 @@ func (e *trailExpiry) open(v *statestore.View) error {
 			return err
 		}
 		f := trailFloors{steps: []trailStep{{0, math.MinInt64}}}
-		if src := (unpack.Reader{Src: stored}); len(stored) > 0 {
+		src := unpack.Reader{Src: stored}
+		if len(stored) > 0 {
 			for f = (trailFloors{current: src.Uvarint()}); len(f.steps) == 0 || len(src.Src) > 0 && src.Err == nil; {
 				f.steps = append(f.steps, trailStep{src.Uvarint(), src.Varint()})
 			}

@@ -209,7 +209,8 @@ func (h *trailHistory) processPane(b *columnar.Batch, pane int64, rows []int32, 
 			return err
 		}
 		err := h.cache(b, h.rows[from:to], pane, head, earlier)
-		if h.keyed.begin(pane, head); err == nil {
+		h.keyed.begin(pane, head)
+		if err == nil {
 			err = h.trail.process(h.rows[from:to], h.keyed.write, out)
 		}
 		if errors.Is(err, statestore.ErrMemory) {
@@ -235,7 +236,8 @@ func (h *trailHistory) group(keys *statestore.Keys, pane int64, rows []int32) er
 	}
 	slices.Sort(h.order)
 	for j, o := range h.order {
-		if h.rows = append(h.rows, int32(o)); j == 0 || o>>32 != h.order[j-1]>>32 {
+		h.rows = append(h.rows, int32(o))
+		if j == 0 || o>>32 != h.order[j-1]>>32 {
 			h.firsts, h.earlier = append(h.firsts, int32(o)), append(h.earlier, 0)
 		}
 	}
@@ -295,7 +297,8 @@ func (h *trailHistory) evict(now int64) error {
 	}
 	upTo := now - h.window.Size
 	dropPanes(h.batches.tables, h.batches.length, upTo)
-	if h.keyed.evict(upTo); h.byKey {
+	h.keyed.evict(upTo)
+	if h.byKey {
 		if err := h.keyed.expiry.raise(paneOf(upTo, h.batches.length)); err != nil {
 			return err
 		}

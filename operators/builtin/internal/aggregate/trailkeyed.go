@@ -64,7 +64,8 @@ const chunkBytes = 512
 // open opens the heads in a space and the chunks in the next. Each of the panes of unit microseconds
 // will lie within one pane of its own.
 func (k *trailKeyed) open(v *statestore.View, space uint8, w window.Trailing, unit int64) (err error) {
-	if k.window = w; !w.Rows {
+	k.window = w
+	if !w.Rows {
 		k.length = (w.Size + unit - 1) / unit * unit
 	}
 	if k.heads, err = v.Paged(space, statestore.Layout{Words: headWords + 1, Blobs: 1}); err != nil {
@@ -102,7 +103,8 @@ func (k *trailKeyed) read(pane int64, head statestore.Slot, after, upTo int64, f
 			if err != nil {
 				return err
 			}
-			if rows = rest; after < at && at <= upTo && !k.expiry.expired(heads.Partition(head), generation, at) {
+			rows = rest
+			if after < at && at <= upTo && !k.expiry.expired(heads.Partition(head), generation, at) {
 				fn(at, entry)
 			}
 		}

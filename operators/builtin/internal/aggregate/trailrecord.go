@@ -73,7 +73,8 @@ func (t *trail) restore(after, upTo int64) error {
 	q := &t.queued
 	for ; q.passed < len(q.records) && q.records[q.passed].at <= upTo; q.passed++ {
 		r := &q.records[q.passed]
-		if q.owed -= t.cost(r); r.at <= after {
+		q.owed -= t.cost(r)
+		if r.at <= after {
 			continue
 		}
 		if err := t.restoreRow(r); err != nil {
@@ -83,7 +84,8 @@ func (t *trail) restore(after, upTo int64) error {
 	if q.passed == len(q.records) {
 		const worthKeeping = 256
 		clear(q.records)
-		if q.records, q.passed = q.records[:0], 0; cap(q.records) > worthKeeping {
+		q.records, q.passed = q.records[:0], 0
+		if cap(q.records) > worthKeeping {
 			q.records = nil
 		}
 	}

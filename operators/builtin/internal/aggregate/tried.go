@@ -47,7 +47,8 @@ func (c *computation) tried(p *expr.Program, parsed *expr.Call, v spec.Value, sc
 func (c *computation) countFailures(r *verb.Reader, e *entry, guarded []string) (columns []string) {
 	for _, text := range guarded {
 		name := freeName("failures of "+expr.Redact(text), r.Schema)
-		if columns = append(columns, name); slices.ContainsFunc(c.columns, func(o columnar.Column) bool { return o.Name == name }) {
+		columns = append(columns, name)
+		if slices.ContainsFunc(c.columns, func(o columnar.Column) bool { return o.Name == name }) {
 			continue
 		}
 		counter := &expr.Call{Name: aggfunc.Count.Name, Where: expr.Arg{Text: fmt.Sprintf("try((%s) == nil) == nil", text)}}

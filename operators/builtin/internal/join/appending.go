@@ -107,7 +107,8 @@ func (j *appendingJoin) add(input int, b *columnar.Batch, out operators.Output) 
 	j.rows.Of(b, own.columns)
 	partners, err := j.sides[1-input].lists.find(b.Keys, j.sel)
 	for full := false; n < len(j.sel) && !full && err == nil; n++ {
-		if i, before := j.sel[n], j.burst.bytes; partners[n] != 0 {
+		i, before := j.sel[n], j.burst.bytes
+		if partners[n] != 0 {
 			j.pairs.Trace = b.Traces.At(i)
 			err = j.pair(input, j.rows.Key(i), partners[n])
 			full = j.burst.bytes > before && j.burst.full()
@@ -173,7 +174,8 @@ type pairStream struct {
 
 func (s *pairStream) Emit(inserts *columnar.Batch) error {
 	b := *inserts
-	if b.Back = nil; s.where == nil {
+	b.Back = nil
+	if s.where == nil {
 		return s.Output.Emit(&b)
 	}
 	passed, err := s.where.pass(&b, s.Output)

@@ -161,7 +161,8 @@ func (j *tablesJoin) untilFull(input int, apply func(k int32, slot statestore.Sl
 			continue
 		}
 		c := deferredChange{partition: n.Keys.Partition[k], key: n.Keys.Key(k)}
-		if _, c.row = n.Rows(k); input == 0 && j.bothMany {
+		_, c.row = n.Rows(k)
+		if input == 0 && j.bothMany {
 			if now, err := j.mustApply(c); err != nil {
 				return err
 			} else if now {

@@ -32,7 +32,8 @@ type candidates struct {
 // useCandidates makes the matcher go through candidates. Its index must be set.
 func (j *matcher) useCandidates(keep string, where *condition) {
 	c := &candidates{pairs: !isExistence(keep), matched: keep == keepMatched}
-	if j.candidates = c; where != nil {
+	j.candidates = c
+	if where != nil {
 		checker := where.checker()
 		c.where, c.probe = &checker, newMatches(where.pairs, j.stream)
 	}
@@ -44,7 +45,8 @@ func (j *matcher) useCandidates(keep string, where *condition) {
 			c.variable = append(c.variable, i)
 		}
 	}
-	if c.probe.repeated = &c.sizes; c.pairs {
+	c.probe.repeated = &c.sizes
+	if c.pairs {
 		j.out.repeated = &c.sizes
 	}
 }
@@ -54,11 +56,13 @@ func (j *matcher) joinCandidates(b *columnar.Batch, out operators.Output) (int, 
 	c := j.candidates
 	c.rows, c.keyed = c.rows[:0], c.keyed[:0]
 	for i := range b.Selected() {
-		if c.rows = append(c.rows, i); !hasNull(b, j.on, i) {
+		c.rows = append(c.rows, i)
+		if !hasNull(b, j.on, i) {
 			c.keyed = append(c.keyed, i)
 		}
 	}
-	if c.open, c.met = c.rows, false; j.index != nil {
+	c.open, c.met = c.rows, false
+	if j.index != nil {
 		c.sizes.Of(b, c.variable)
 	}
 	last, end := int32(-1), int32(math.MaxInt32)
@@ -141,7 +145,8 @@ func (j *matcher) accept(b *columnar.Batch, row int32, partner []byte, out opera
 	if c.met && c.pairs { // only with an index can a row have a second match
 		j.burst.add(len(partner) + len(c.sizes.Key(row)))
 	}
-	if c.met = true; !c.pairs {
+	c.met = true
+	if !c.pairs {
 		return nil
 	}
 	return j.out.add(b, row, partner, true, out)

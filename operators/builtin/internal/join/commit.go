@@ -42,7 +42,8 @@ func planByCommit(plan *operators.Plan, in operators.PlanInput, stream int) (*co
 }
 
 func newCommitJoin(j *temporalJoin) *commitJoin {
-	if j.out.stamped = true; j.candidates != nil {
+	j.out.stamped = true
+	if j.candidates != nil {
 		j.candidates.probe.stamped = true
 	}
 	return &commitJoin{temporalJoin: j}
@@ -80,7 +81,8 @@ func ownTimes(b *columnar.Batch) (times, before []int64) {
 
 // Truncate implements operators.Truncater.
 func (j *commitJoin) Truncate(at int64) error {
-	if j.truncating = true; !j.voided {
+	j.truncating = true
+	if !j.voided {
 		if err := j.versions.Void(at); err != nil {
 			return err
 		}

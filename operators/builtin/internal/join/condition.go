@@ -104,7 +104,8 @@ func (c *condition) checker() checker { return checker{eval: c.program.New()} }
 // no match. It is reported to out, unless that is nil or the pair is a retraction.
 func (c *checker) pass(b *columnar.Batch, out operators.Output) ([]int32, error) {
 	passed, failed, err := c.eval.Filter(b, c.passed)
-	if c.passed = passed; err != nil || out == nil || failed.Len() == 0 {
+	c.passed = passed
+	if err != nil || out == nil || failed.Len() == 0 {
 		return passed, err
 	}
 	for _, f := range failed.List {

@@ -238,7 +238,8 @@ func (j *existenceJoin) applyLeft(out operators.Output) error {
 // offer notes that a pair of a left row and an element has appeared or, with retract, vanished.
 func (j *existenceJoin) offer(partition int32, key []byte, pair [2][]byte, retract bool, out operators.Output) error {
 	j.counted.Add(partition, key, nil)
-	if j.deltas = append(j.deltas, 1); retract {
+	j.deltas = append(j.deltas, 1)
+	if retract {
 		j.deltas[len(j.deltas)-1] = -1
 	}
 	if j.where != nil {

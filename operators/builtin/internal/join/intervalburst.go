@@ -56,7 +56,8 @@ func (j *join) addPieces(input int, b *columnar.Batch, out operators.Output) (n 
 // measure adds pairs to the burst, except as many as the piece has rows. The first stands for the size of all.
 func (j *join) measure(panes [2]*rowbuffer.Pane, rows [2][]int32) {
 	more := len(rows[0]) - j.uncounted
-	if j.uncounted = max(0, -more); more > 0 {
+	j.uncounted = max(0, -more)
+	if more > 0 {
 		j.burst.bytes += more * (paneBytes(panes[0], rows[0][:1]) + paneBytes(panes[1], rows[1][:1]) + resultOverhead)
 	}
 }

@@ -215,7 +215,8 @@ type pairShape struct {
 // planShape plans a join's output columns and its condition. kept says whose unmatched rows are emitted.
 func planShape(in operators.PlanInput, on [2]verb.Key, kept [2]bool) (*pairShape, *condition, error) {
 	shape, clashes, err := pairColumns(in.Config, in.Inputs, on, kept)
-	switch n := len(in.Inputs[0].Columns); {
+	n := len(in.Inputs[0].Columns)
+	switch {
 	case err != nil:
 		return nil, nil, err
 	case isExistence(in.Config.Get("keep").Text):

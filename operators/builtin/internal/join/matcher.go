@@ -139,7 +139,8 @@ func (m *matches) add(b *columnar.Batch, row int32, partner []byte, met bool, ou
 func (m *matches) full() bool { return len(m.rows) == verb.ResultBatch || m.bytes >= verb.ResultBytes }
 
 func (m *matches) append(row int32, partner []byte, met bool) error {
-	if m.rows, m.bytes = append(m.rows, row), m.bytes+len(partner); m.repeated != nil {
+	m.rows, m.bytes = append(m.rows, row), m.bytes+len(partner)
+	if m.repeated != nil {
 		m.bytes += len(m.repeated.Key(row))
 	}
 	if met {

@@ -88,7 +88,8 @@ func (x *matchIndex) add(t *statestore.Table, s statestore.Slot, on []byte) {
 		return
 	}
 	head := x.head(on)
-	if x.links[t.Number(s)] = (matchLink{next: *head}); *head != 0 {
+	x.links[t.Number(s)] = matchLink{next: *head}
+	if *head != 0 {
 		x.links[t.Number(*head)].previous = s
 	}
 	*head = s

@@ -193,7 +193,8 @@ func (v *converter) Process(_ int, b *columnar.Batch, out operators.Output) (err
 	if len(v.sel) == 0 {
 		return nil
 	}
-	if v.batch = *b; len(v.sel) < b.Len() {
+	v.batch = *b
+	if len(v.sel) < b.Len() {
 		v.batch = *b.Select(v.sel)
 	}
 	v.batch.Schema, v.batch.Cols = v.schema, v.cols

@@ -116,7 +116,8 @@ func (j *tablesJoin) Open(ctx *operators.Context) (err error) {
 			return err
 		}
 	}
-	if kinds := j.onKinds; !j.bothMany {
+	kinds := j.onKinds
+	if !j.bothMany {
 		j.tables[j.many].FilterPrefixes(func(key []byte) []byte { return key[:columnar.KeyLen(key, kinds)] })
 	}
 	j.burst.view, j.matches.view, j.matches.family = ctx.State, ctx.State, j.tables[j.many]
@@ -296,7 +297,8 @@ func (j *tablesJoin) applyMany(keys []int32, slots []statestore.Slot, out operat
 
 // emitSingle emits what a change of the single side does to the many-side rows that have not changed themselves.
 func (j *tablesJoin) emitSingle(k int32, slot statestore.Slot, out operators.Output) error {
-	if j.singles[k] = slot; j.done[k] {
+	j.singles[k] = slot
+	if j.done[k] {
 		return nil
 	}
 	n, many := &j.changes[1-j.many], j.tables[j.many].At(0)

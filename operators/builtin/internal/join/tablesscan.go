@@ -18,7 +18,8 @@ func (j *tablesJoin) ScanTable(out operators.Output) error {
 // stored in the order of those values, so it merges them and keeps neither in memory.
 func (j *tablesJoin) scan(ofMany, ofSingle statestore.Span, out operators.Output) error {
 	j.out.Trace = nil
-	if j.begin(true); j.bothMany {
+	j.begin(true)
+	if j.bothMany {
 		return j.scanBoth(ofMany, out)
 	}
 	var many, single sideReader

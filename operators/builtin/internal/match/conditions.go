@@ -34,7 +34,8 @@ type conditions struct {
 func newConditions(p *pattern) *conditions {
 	c := &conditions{pattern: p, failures: map[int32]error{}, earlier: newKeptRows(p), scope: newScope(p), repeated: make([]*columnar.Buffer, len(p.input.Columns))}
 	for i, s := range p.steps {
-		if c.evals = append(c.evals, s.condition.New()); !s.related {
+		c.evals = append(c.evals, s.condition.New())
+		if !s.related {
 			continue
 		}
 		c.related |= 1 << i

@@ -109,7 +109,8 @@ func (m *matcher) conclude(c *keyed.Call, partials []partial) error {
 		if err := m.matched.decode(p.values, len(pattern.steps)); err != nil {
 			return err
 		}
-		if m.starts = append(m.starts, p.start); !pattern.overlap {
+		m.starts = append(m.starts, p.start)
+		if !pattern.overlap {
 			overlapped = p.last
 		}
 	}

@@ -33,7 +33,8 @@ func appendPartials(dst []partial, state []byte, steps int) ([]partial, error) {
 	r := unpack.Reader{Src: state}
 	for len(r.Src) > 0 {
 		p := partial{start: r.Varint(), step: int(r.Uvarint()), count: int(r.Uvarint()), first: r.Uvarint(), last: r.Uvarint()}
-		if p.values = r.Bytes(r.Uvarint()); uint(p.step) > uint(steps) {
+		p.values = r.Bytes(r.Uvarint())
+		if uint(p.step) > uint(steps) {
 			r.Fail()
 		}
 		dst = append(dst, p)

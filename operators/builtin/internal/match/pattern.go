@@ -119,7 +119,8 @@ func (p *pattern) inScope(step, column int) int { return (step+1)*len(p.input.Co
 // reads from earlier steps.
 func (p *pattern) compile(c *verb.Reader, name string, v spec.Value, step int) (program *expr.Program, related bool) {
 	computed, opts := step == len(p.steps), verb.Options(v)
-	if opts.Objects = computed; !computed {
+	opts.Objects = computed
+	if !computed {
 		opts.Want = columnar.Bool
 	}
 	program, err := expr.Compile(v.Text, p.scope, opts)
@@ -195,7 +196,8 @@ func (p *pattern) String() string {
 		for _, column := range s.kept {
 			kept = append(kept, p.input.Columns[column].Name)
 		}
-		if parts[i] = fmt.Sprintf("%d %s {%s}", s.times, s.name, p.describe(kept)); s.absent {
+		parts[i] = fmt.Sprintf("%d %s {%s}", s.times, s.name, p.describe(kept))
+		if s.absent {
 			parts[i] = "no " + s.name
 		}
 	}

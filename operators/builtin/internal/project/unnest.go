@@ -220,7 +220,8 @@ func (u *unnest) emit(b *columnar.Batch, lists *array.List, out operators.Output
 		u.arrs = append(u.arrs, u.values[i].Array())
 	}
 	c := u.repeater.Repeat(b, u.rows, u.kept)
-	if u.cols = arrange(u.unnesting, u.cols[:0], c.Cols, u.arrs); u.indexed {
+	u.cols = arrange(u.unnesting, u.cols[:0], c.Cols, u.arrs)
+	if u.indexed {
 		u.cols = append(u.cols, u.positions(lists))
 	}
 	c.Schema, c.Cols = u.schema, u.cols
@@ -245,7 +246,8 @@ func (u *unnest) gather(to *columnar.Buffer, column arrow.Array) {
 func (u *unnest) positions(lists *array.List) arrow.Array {
 	u.indexes.Reset(columnar.Type{Kind: columnar.Int64})
 	for j, element := range u.elements {
-		if first, _ := lists.ValueOffsets(int(u.rows[j])); element == noElement {
+		first, _ := lists.ValueOffsets(int(u.rows[j]))
+		if element == noElement {
 			u.indexes.AppendNull()
 		} else {
 			u.indexes.AppendInt64(int64(element) - first)

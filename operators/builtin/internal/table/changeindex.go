@@ -67,7 +67,8 @@ func (x *changeIndex) oldest(t int64) (change, bool) {
 // removeOldest removes the oldest change, which applies to the given key.
 func (x *changeIndex) removeOldest(key []byte) {
 	c, h := x.queue.pop(), x.by[string(key)]
-	if h.DropFirst(change.compare); h.lastRead == c {
+	h.DropFirst(change.compare)
+	if h.lastRead == c {
 		h.lastRead.slot = 0
 	}
 	if h.Len() > 0 {

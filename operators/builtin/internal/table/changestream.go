@@ -273,7 +273,8 @@ func (s *changeStream) flush(out operators.Output) (err error) {
 // stamp returns results as they are emitted.
 func (s *changeStream) stamp(results *columnar.Batch) *columnar.Batch {
 	b := *results
-	if b.Keys = nil; s.timed {
+	b.Keys = nil
+	if s.timed {
 		s.times = s.times[:0]
 		for range b.Rows {
 			s.times = append(s.times, s.watermark)

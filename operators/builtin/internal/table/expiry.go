@@ -130,7 +130,8 @@ func (e *Expiry) Process(b *columnar.Batch, out operators.Output) error {
 	}
 	e.at = slices.Grow(e.at[:0], b.Rows)[:b.Rows]
 	for i := range b.Selected() {
-		if e.at[i] = max(b.EventTime[i], e.watermark); b.Before != nil {
+		e.at[i] = max(b.EventTime[i], e.watermark)
+		if b.Before != nil {
 			e.at[i] = max(e.at[i], b.Before[i])
 		}
 	}
@@ -209,7 +210,8 @@ func (e *Expiry) Watermark(t int64, out operators.Output) error {
 	if err := e.times.expire(verb.Cutoff(t, e.after)); err != nil {
 		return err
 	}
-	if e.watermark, e.horizon = t, max(t, t+e.after); !e.ordered {
+	e.watermark, e.horizon = t, max(t, t+e.after)
+	if !e.ordered {
 		return nil
 	}
 	return e.ahead.release(e.horizon, func(b *columnar.Batch, at []int64) error { return e.admit(b, at, out) })
@@ -261,7 +263,8 @@ func (e *Expiry) applyInOrder(b *columnar.Batch, at []int64, out operators.Outpu
 			e.early = append(e.early, i)
 			continue
 		}
-		if e.now = append(e.now, i); restarts && i == first {
+		e.now = append(e.now, i)
+		if restarts && i == first {
 			e.gone.Add(b.Keys.Partition[i], b.Keys.Key(i), nil)
 		}
 	}

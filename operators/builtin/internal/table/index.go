@@ -121,7 +121,8 @@ func (x *Index) Flush() error {
 func (x *Index) upsertChanged() ([]statestore.Slot, error) {
 	x.pending.Reset()
 	x.deltas = x.deltas[:0]
-	if x.listChanged(x.rows.state.At(0), 0); x.versions != nil {
+	x.listChanged(x.rows.state.At(0), 0)
+	if x.versions != nil {
 		x.listChanged(x.versions.state.At(0), changeOrder)
 	}
 	return x.pending.Upsert(x.entries.At(0))
@@ -166,7 +167,8 @@ func (x *Index) Each(b *columnar.Batch, on []int, fn func(row int32, match []byt
 		partition, values := b.Keys.Partition[i], x.values.Key(i)
 		err := x.reader.Each(x.entries.At(0), partition, values, 0, func(entry []byte, _ *statestore.Table, _ statestore.Slot) error {
 			x.nominated.Add(partition, entry[len(values):], nil)
-			if x.owners = append(x.owners, i); x.versions != nil {
+			x.owners = append(x.owners, i)
+			if x.versions != nil {
 				x.times = append(x.times, b.EventTime[i])
 			}
 			if len(x.owners) < pageRows {

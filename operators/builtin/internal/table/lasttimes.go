@@ -187,7 +187,8 @@ func (l *lastTimes) expire(cutoff int64) error {
 		return c.Err()
 	}
 	l.earliest = columnar.MaxTime
-	if c.Open(due, statestore.Span{Partition: statestore.AllPartitions, From: timeKey(cutoff + 1), Limit: 1}); c.Next() {
+	c.Open(due, statestore.Span{Partition: statestore.AllPartitions, From: timeKey(cutoff + 1), Limit: 1})
+	if c.Next() {
 		l.earliest = l.timeIn(c.Page, c.Slots[0])
 	}
 	return c.Err()
@@ -213,7 +214,10 @@ func (l *lastTimes) visit(page *statestore.Table, entries []statestore.Slot, cut
 		partition, key := l.keys.Partition[i], l.keys.Key(int32(i))
 		if t := l.of(s); t > cutoff {
 			l.enter(partition, t, key)
-		} else if l.gone.Add(partition, key, nil); err == nil {
+			continue
+		}
+		l.gone.Add(partition, key, nil)
+		if err == nil {
 			err = l.last.At(0).Remove(s)
 		}
 	}

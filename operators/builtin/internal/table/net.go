@@ -118,7 +118,8 @@ func (n *NetChanges) probe(hash uint64, key []byte) *uint64 {
 // count adds delta to the sum of a row of key k.
 func (n *NetChanges) count(k int32, row []byte, delta int32) {
 	for link := &n.newest[k]; *link > 0; link = &n.sums[*link-1].older {
-		if s := &n.sums[*link-1]; bytes.Equal(n.rows.get(int(*link-1)), row) {
+		s := &n.sums[*link-1]
+		if bytes.Equal(n.rows.get(int(*link-1)), row) {
 			if s.sum += delta; s.sum == 0 {
 				*link = s.older
 			}

@@ -46,7 +46,8 @@ func (g *Traces) Add(label int64, b *columnar.Batch, keys *columnar.Keys, rows [
 	if b.Traces == nil || g.tables == nil {
 		return nil
 	}
-	if g.rows = append(g.rows[:0], rows...); rows == nil {
+	g.rows = append(g.rows[:0], rows...)
+	if rows == nil {
 		g.rows = slices.AppendSeq(g.rows, b.Selected())
 	}
 	g.rows = slices.DeleteFunc(g.rows, func(row int32) bool { return b.Traces.At(row) == nil })

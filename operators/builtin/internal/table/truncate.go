@@ -105,7 +105,8 @@ func (p *Versioned) deleteAt(at int64, skip int) func(*statestore.Table, []state
 		}
 		for _, slot := range deletes {
 			if kind := &p.later.Words()[slot]; *kind == 0 {
-				if *kind = isDeleted; p.indexed {
+				*kind = isDeleted
+				if p.indexed {
 					p.index.add(p.read(slot))
 				}
 			}

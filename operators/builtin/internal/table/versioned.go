@@ -206,7 +206,8 @@ func (p *Versioned) keep(b *columnar.Batch, out operators.Output) error {
 	p.keys.Reset()
 	for _, i := range p.ahead {
 		order := changeAt(i, 0).order()
-		if p.keys.Add(b.Keys.Partition[i], order[:], b.Keys.Key(i)); bytes.Compare(order[:], p.scan.floor) < 0 {
+		p.keys.Add(b.Keys.Partition[i], order[:], b.Keys.Key(i))
+		if bytes.Compare(order[:], p.scan.floor) < 0 {
 			p.scan.floor = nil
 		}
 	}

@@ -76,7 +76,8 @@ func newTopTable(output *columnar.Schema, by []columnar.Column, limit int, ofTab
 	l := &topTable{eval: verb.NewEvaluator(order.programs), order: order.sorter(), out: table.NewChanges(output)}
 	rank := len(output.Columns) - 1
 	l.topRows = topRows{limit: limit, keyKinds: verb.Kinds(by), columns: verb.AllColumns(output)[:rank], kinds: verb.Kinds(output.Columns[:rank])}
-	if l.ranker = (&streamRanker{topRows: &l.topRows}); ofTable {
+	l.ranker = &streamRanker{topRows: &l.topRows}
+	if ofTable {
 		l.ranker = &tableRanker{topRows: &l.topRows}
 	}
 	return l

@@ -75,7 +75,8 @@ func (t *tiedTable) listChanges(elements *statestore.Table) {
 		if c.WasLive {
 			change.was = int64(was.Words()[c.Was])
 		}
-		if at := len(t.data); change.was != change.is {
+		at := len(t.data)
+		if change.was != change.is {
 			t.data = elements.Key(t.data, c.Is)
 			change.key = t.data[at:]
 			t.changes = append(t.changes, change)

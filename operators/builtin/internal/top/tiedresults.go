@@ -43,7 +43,8 @@ func (t *tiedResults) record(last *result, values []byte, copies int64) {
 	}
 	at := len(t.data)
 	t.data = append(t.data, values...)
-	if last.values = t.data[at:]; !t.numbered {
+	last.values = t.data[at:]
+	if !t.numbered {
 		t.fields.Split(values, t.columns)
 		t.data = t.fields.Append(t.data, t.identity)
 		last.identity = t.data[at+len(values):]
@@ -70,7 +71,8 @@ func (t *tiedResults) flush(out operators.Output) error {
 	for len(list) > 0 {
 		change := list[:1]
 		if len(list) > 1 && t.compareKeys(list[0], list[1]) == 0 {
-			if change = list[:2]; list[1].retract {
+			change = list[:2]
+			if list[1].retract {
 				list[0], list[1] = list[1], list[0]
 			}
 		}
@@ -97,7 +99,8 @@ func (t *tiedResults) emit(out operators.Output, results ...result) error {
 		if err := columnar.DecodeKey(r.values, t.out.Cols[:n]); err != nil {
 			return fmt.Errorf("top: a row in state: %w", err)
 		}
-		if t.out.Cols[n].AppendInt64(r.rank); t.numbered {
+		t.out.Cols[n].AppendInt64(r.rank)
+		if t.numbered {
 			t.out.Cols[n+1].AppendInt64(r.tie)
 		}
 	}

@@ -47,7 +47,8 @@ func planWindows(c *verb.Reader, v spec.Value) windows {
 	}
 	if !of.Set {
 		w, err := window.Plan(v)
-		if c.Add(err); err != nil {
+		c.Add(err)
+		if err != nil {
 			return windows{}
 		}
 		return windows{w, -1, window.Warnings(v)}

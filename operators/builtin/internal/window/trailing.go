@@ -48,7 +48,8 @@ func (w Trailing) KeepsKeys() bool { return w.Rows || w.Unlimited }
 // PlanTrailing reads a `window` mapping for which IsTrailing is true.
 func PlanTrailing(v spec.Value) (w Trailing, err error) {
 	kind, length, err := windowKind(v)
-	switch given := v.Sub.Get(next); {
+	given := v.Sub.Get(next)
+	switch {
 	case !slices.ContainsFunc(windowKinds, func(k string) bool { return v.Sub.Get(k).Set }):
 		kind, length = next, spec.Value{}
 	case err != nil:
