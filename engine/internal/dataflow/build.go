@@ -7,104 +7,17 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/exchange"
-	"github.com/millrace/millrace/engine/internal/ledger"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/engine/internal/redrive"
-	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
-	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
-
-// Env is all that an execution is given. Positions come with its splits.
-type Env struct {
-	Plan     *plan.Plan
-	Progress *monitor.Progress
-	Spans    *spans.Recorder // nil records none
-
-	State State
-	// Emitted returns the event time up to which an operator's results have been committed.
-	Emitted func(*dsl.Node) (at int64, known bool)
-
-	// NewWriter returns a writer to the open epoch, for one goroutine.
-	NewWriter func(context.Context) Writer
-	// NewSinkWriter is NewWriter for the records of a sink.
-	NewSinkWriter func(ctx context.Context, sink *dsl.Node) Writer
-
-	Connector func(*dsl.Node) connectors.Env
-	Sinks     Sinks
-	// Outbox returns a writer to a sink's outbox, for one goroutine.
-	Outbox func(sink *dsl.Node) (connectors.LogSink, error)
-	// Ledger returns the ledger of a stream's or of a table's sink, if it has one.
-	Ledger func(sink *dsl.Node) (*ledger.Stream, *ledger.Table)
-
-	// EpochFull reports whether the open transaction has reached its size or its time.
-	EpochFull func() bool
-	// EpochBegan returns when the first attempt at the open epoch began.
-	EpochBegan func() time.Time
-	// AwaitStopGrace returns an error once a run that was asked to end has waited enough for calls, or nil when ctx ends.
-	AwaitStopGrace func(ctx context.Context) error
-
-	Isolation     Isolations
-	Wakeup        wait.Signal // the epoch may be ready to end
-	ExchangeBytes int64       // the memory budget of all inboxes
-
-	Changefeeds []dsl.Changefeed // none if the sources are replayed, or stand for others
-
-	Peers    *Peers            // nil unless the pipeline is distributed
-	Redrives *RedriveIndex     // nil unless dead letters are redriven
-	Failures *redrive.Failures // nil unless state is rebuilt
-}
-
-// State holds the state of the keyed operators.
-type State interface {
-	// Of returns the name of an operator's state, its tasks, and the task of each state partition.
-	Of(n *dsl.Node) (name string, tasks []*statestore.Task, owner []int32)
-	// Memory returns the bytes that all operators use, and their limit.
-	Memory() (used, limit int64)
-	// Checkpoint runs on a task's goroutine after each committed epoch.
-	Checkpoint(n *dsl.Node, t *statestore.Task, epoch uint64) error
-}
-
-// Writer adds to the transaction of the open epoch.
-type Writer interface {
-	connectors.LogWriter
-	// AppendChanges adds the open epoch's changes of a task's state, and reports whether there are any.
-	AppendChanges(*statestore.Task) (changed bool, err error)
-	// TakeAppended returns the bytes appended since the last call.
-	TakeAppended() int64
-	// TooLarge reports whether a record was refused for its size.
-	TooLarge(err error) bool
-}
-
-// Split is a split, and where an execution begins to read it.
-type Split struct {
-	connectors.Split
-	Source    connectors.Source
-	From      []byte // the position to open it at; nil for the source's configured start
-	Position  []byte // the committed one; nil if there is none
-	Watermark int64
-	Marks     map[string][]byte // the committed ones
-	Entries   []*redrive.Entry  // the records of dead letters that enter before it is read
-
-	Known      bool // an epoch has committed it
-	Superseded bool // see succession
-}
-
-func (s Split) open(ctx context.Context) (connectors.Reader, error) {
-	if m, ok := s.Source.(connectors.Marker); ok {
-		m.ResumeMarks(s.ID, s.Marks)
-	}
-	return s.Source.Open(ctx, s.Split, s.From)
-}
 
 // Builder instantiates fragments of the plan. Close releases all that it has built.
 type Builder struct {
