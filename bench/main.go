@@ -104,7 +104,9 @@ type scenario struct {
 // run runs each selected scenario on its own node and prints the results.
 func run(ctx context.Context, c config) error {
 	if c.quick {
-		c.rows, c.naiveRows, c.pairs = min(c.rows, 500_000), min(c.naiveRows, 150_000), 1
+		c.rows = min(c.rows, 500_000)
+		c.naiveRows = min(c.naiveRows, 150_000)
+		c.pairs = 1
 	}
 	defer ballast.Load(ballast.Size)() // as the millrace command does; the naive program has it too
 	if name := os.Getenv(twinEnv); name != "" {

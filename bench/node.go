@@ -148,7 +148,9 @@ func (t *target) create(partitions int, configs ...string) error {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version, req.TimeoutMillis = 5, 60_000
 	rt := kmsg.NewCreateTopicsRequestTopic()
-	rt.Topic, rt.NumPartitions, rt.ReplicationFactor = t.topic, int32(partitions), 1
+	rt.Topic = t.topic
+	rt.NumPartitions = int32(partitions)
+	rt.ReplicationFactor = 1
 	for _, c := range configs {
 		key, value, _ := strings.Cut(c, "=")
 		rt.Configs = append(rt.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
@@ -192,13 +194,18 @@ func produceRequest(topic string, partitions []int32, records []byte) *kmsg.Prod
 // fetch builds a request for up to partitionBytes from each partition's offset.
 func (t *target) fetch(offsets []int64, partitionBytes, waitMillis int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = 12, waitMillis, 1, 64<<20
+	req.Version = 12
+	req.MaxWaitMillis = waitMillis
+	req.MinBytes = 1
+	req.MaxBytes = 64 << 20
 	req.ReplicaID, req.SessionEpoch = -1, -1
 	rt := kmsg.NewFetchRequestTopic()
 	rt.Topic = t.topic
 	for p, offset := range offsets {
 		rp := kmsg.NewFetchRequestTopicPartition()
-		rp.Partition, rp.FetchOffset, rp.PartitionMaxBytes = int32(p), offset, partitionBytes
+		rp.Partition = int32(p)
+		rp.FetchOffset = offset
+		rp.PartitionMaxBytes = partitionBytes
 		rt.Partitions = append(rt.Partitions, rp)
 	}
 	req.Topics = append(req.Topics, rt)
@@ -351,7 +358,9 @@ func heartbeats(name string, rounds int) load {
 // join creates a single-member group and returns its heartbeat request.
 func (t *target) join(group string) (*kmsg.HeartbeatRequest, error) {
 	req := kmsg.NewPtrJoinGroupRequest()
-	req.Version, req.Group, req.ProtocolType = 3, group, "consumer"
+	req.Version = 3
+	req.Group = group
+	req.ProtocolType = "consumer"
 	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = 300_000, 300_000
 	p := kmsg.NewJoinGroupRequestProtocol()
 	p.Name, p.Metadata = "range", []byte{}
@@ -362,12 +371,18 @@ func (t *target) join(group string) (*kmsg.HeartbeatRequest, error) {
 	}
 	joined := resp.(*kmsg.JoinGroupResponse)
 	sync := kmsg.NewPtrSyncGroupRequest()
-	sync.Version, sync.Group, sync.Generation, sync.MemberID = 2, group, joined.Generation, joined.MemberID
+	sync.Version = 2
+	sync.Group = group
+	sync.Generation = joined.Generation
+	sync.MemberID = joined.MemberID
 	if _, err := t.wire.ask(sync); err != nil {
 		return nil, err
 	}
 	beat := kmsg.NewPtrHeartbeatRequest()
-	beat.Version, beat.Group, beat.Generation, beat.MemberID = 2, group, joined.Generation, joined.MemberID
+	beat.Version = 2
+	beat.Group = group
+	beat.Generation = joined.Generation
+	beat.MemberID = joined.MemberID
 	return beat, nil
 }
 

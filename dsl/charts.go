@@ -111,7 +111,9 @@ func (r *reader) chart(name string, config spec.Config) (Chart, *spec.Error) {
 	if err != nil {
 		return Chart{}, err
 	}
-	c.Sink, c.in, c.rows = sink.Name, sink.Schema, r.graph.Results(sink)
+	c.Sink = sink.Name
+	c.in = sink.Schema
+	c.rows = r.graph.Results(sink)
 	if err := c.checkKeys(); err != nil {
 		return Chart{}, err
 	}
@@ -187,7 +189,9 @@ func (c *chartDraft) buildQuery() {
 	case q.Window != "":
 		c.X, c.Step = windowStart, q.Window
 	case c.Show == showLine || !c.groups && c.Show != showBar:
-		c.X, c.Step, c.Final = c.time(), c.rows.Step, c.rows.Final
+		c.X = c.time()
+		c.Step = c.rows.Step
+		c.Final = c.rows.Final
 	}
 	if c.groups {
 		c.aggregate()

@@ -145,7 +145,9 @@ func parseDefault(text string, at spec.Pos) *tree {
 				t.entries = append(t.entries, member{n.Content[i].Value, at, convert(n.Content[i+1])})
 			}
 		default:
-			t.shape, t.text, t.locate = isScalar, n.Value, func(int) spec.Pos { return at }
+			t.shape = isScalar
+			t.text = n.Value
+			t.locate = func(int) spec.Pos { return at }
 		}
 		return t
 	}

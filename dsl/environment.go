@@ -148,7 +148,9 @@ func (s *substitution) keep(end int) {
 	s.parts = append(s.parts, part{to: s.size, from: s.runes})
 	s.text.WriteString(kept)
 	n := utf8.RuneCountInString(kept)
-	s.done, s.runes, s.size = end, s.runes+n, s.size+n
+	s.done = end
+	s.runes += n
+	s.size += n
 }
 
 // replace writes value for the old text up to a byte offset.

@@ -124,7 +124,9 @@ func (s *scanner) skipProperties() {
 // plain reads an unquoted scalar. Its end depends on context, so value gives the length.
 func (s *scanner) plain(value []rune) {
 	for len(s.out) < len(value) {
-		r, line, col := s.peek(), s.line, s.col
+		r := s.peek()
+		line := s.line
+		col := s.col
 		switch r {
 		case eof:
 			return
@@ -167,7 +169,9 @@ func (s *scanner) quoted(quote rune) {
 		return
 	}
 	for {
-		r, line, col := s.peek(), s.line, s.col
+		r := s.peek()
+		line := s.line
+		col := s.col
 		switch {
 		case r == eof:
 			return

@@ -281,7 +281,9 @@ func (r *reader) readFormat(d *draft, v verb) {
 			name = cmp.Or(s.FormatFor(d.Config, d.schema), name)
 		}
 	case t.shape == isMapping && len(t.entries) == 1:
-		name, pos, at = t.entries[0].key, t.entries[0].pos, t.entries[0].value
+		name = t.entries[0].key
+		pos = t.entries[0].pos
+		at = t.entries[0].value
 	case t.shape == isScalar:
 		name, pos = t.text, t.pos
 	default:

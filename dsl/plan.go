@@ -72,7 +72,7 @@ func (r *reader) checkSingleSource(d *draft) {
 func (r *reader) planOperator(d *draft) {
 	s, _ := r.catalog.Operators.Lookup(d.Verb)
 	in := operators.PlanInput{Name: d.Name, Config: d.Config, ByCommit: r.byCommit(d)}
-	timed, untimed, undecided := false, false, false // stream inputs only
+	var timed, untimed, undecided bool // stream inputs only
 	for i, edges := range d.Inputs {
 		m, ok := r.merge(d, i, edges)
 		if !ok {
@@ -109,7 +109,9 @@ func (r *reader) planOperator(d *draft) {
 		r.reportPlanError(d, err)
 		return
 	}
-	d.Op, d.Schema, p.Class = p, p.Output, derivedClass(p)
+	d.Op = p
+	d.Schema = p.Output
+	p.Class = derivedClass(p)
 	if p.After != nil {
 		d.Schema = p.After.Output // until insertStages
 	}
@@ -222,7 +224,10 @@ func (r *reader) planSink(d *draft) {
 	if p.AfterCommit != nil && p.Guarantee == connectors.ExactlyOnce { // the zero value, which it cannot keep
 		p.Guarantee = connectors.AtMostOnce
 	}
-	d.Sink, d.Schema, d.HasEventTime, d.Table = p, m.schema, m.eventTime, m.table
+	d.Sink = p
+	d.Schema = m.schema
+	d.HasEventTime = m.eventTime
+	d.Table = m.table
 }
 
 // derivedClass returns an operator's class. Exact is the zero value, so it may have been left out:

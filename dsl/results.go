@@ -80,7 +80,9 @@ func resultsOf(input []Edge) Results {
 	kept := func(names ...string) []string {
 		return outputTable(&operators.Plan{PassesThrough: n.Op.PassesThrough, Through: n.Op.Through}, []*operators.Table{{Key: names}}).Key
 	}
-	r.Key, r.Time, r.Final = kept(r.Key...), cmp.Or(kept(r.Time)...), cmp.Or(kept(r.Final)...)
+	r.Key = kept(r.Key...)
+	r.Time = cmp.Or(kept(r.Time)...)
+	r.Final = cmp.Or(kept(r.Final)...)
 	if n.Op.Key != nil || !n.Op.InPlace && !n.Op.PassesThrough {
 		r.Key = nil
 	}

@@ -65,7 +65,9 @@ func (r *reader) insertStages() {
 			d.Schema = d.Op.Output
 			rows, _ := r.arriving(d, Edge{From: d.Node})
 			s := r.stage(d, resultsSuffix, d.Op.After, []Edge{{From: d.Node}}, rows)
-			drafts, stages[d.Node], results[d.Node] = append(drafts, s), append(stages[d.Node], s), s.Node
+			drafts = append(drafts, s)
+			stages[d.Node] = append(stages[d.Node], s)
+			results[d.Node] = s.Node
 		}
 	}
 	for _, d := range drafts {

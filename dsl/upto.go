@@ -105,11 +105,16 @@ func (r *reader) continuePart(p *pipelinePart) {
 	last := p.edge
 	for _, n := range nodes {
 		d := r.stage(&draft{Node: n, own: &Policy{Action: Route}}, "", n.Op, []Edge{last}, rows)
-		d.Config, d.Schema, d.HasEventTime = n.Config, cmp.Or(n.Op.After, n.Op).Output, rows.eventTime && n.Op.KeepsEventTime
+		d.Config = n.Config
+		d.Schema = cmp.Or(n.Op.After, n.Op).Output
+		d.HasEventTime = rows.eventTime && n.Op.KeepsEventTime
 		r.drafts, last = append(r.drafts, d), Edge{From: d.Node}
 		rows, _ = r.arriving(sink, last)
 	}
-	sink.Inputs, sink.Schema, sink.Table, sink.HasEventTime = [][]Edge{{last}}, rows.schema, rows.table, rows.eventTime
+	sink.Inputs = [][]Edge{{last}}
+	sink.Schema = rows.schema
+	sink.Table = rows.table
+	sink.HasEventTime = rows.eventTime
 	if rows.table != nil {
 		for _, name := range rows.table.Key {
 			sink.Key = append(sink.Key, spec.Value{Text: name})

@@ -167,7 +167,9 @@ func (o Options) drain(ctx context.Context, s *shard.Shard) error {
 	if err := checkDrainable(ctx, s); err != nil {
 		return err
 	}
-	o.Worker, o.StateDir, o.unreported = rewindWorker, path.Join(o.StateDir, ".drain"), true
+	o.Worker = rewindWorker
+	o.StateDir = path.Join(o.StateDir, ".drain")
+	o.unreported = true
 	p, err := Open(o)
 	if err != nil {
 		return err

@@ -98,7 +98,9 @@ func (m *membership) open(ctx context.Context, n *Node, disk *storage.Options) (
 	if disk.NodeID != 0 && disk.NodeID != id.NodeID {
 		return fmt.Errorf("%s belongs to node %d, not %d: use another directory", o.DataDir, id.NodeID, disk.NodeID)
 	}
-	disk.ClusterID, disk.DirectoryID, disk.NodeID = id.ClusterID, id.DirectoryID, id.NodeID
+	disk.ClusterID = id.ClusterID
+	disk.DirectoryID = id.DirectoryID
+	disk.NodeID = id.NodeID
 	return nil
 }
 

@@ -57,7 +57,9 @@ func (o operator) report(ctx context.Context) status.Report {
 	}
 	faults := append(n.failures(), n.loadingCoordinators()...)
 	replicas := n.replicas.Stats()
-	r.BacklogBytes, r.DamagedReplicas, r.DamagedSinceMs = replicas.BacklogBytes, replicas.WithHoles, replicas.HolesSinceMs
+	r.BacklogBytes = replicas.BacklogBytes
+	r.DamagedReplicas = replicas.WithHoles
+	r.DamagedSinceMs = replicas.HolesSinceMs
 	if replicas.OutOfService > 0 {
 		faults = append(faults, fmt.Errorf("%d of its replicas are out of service: its log says which and why", replicas.OutOfService))
 	}

@@ -110,7 +110,9 @@ func compareMetadata(r *VerifyReport, im *meta.Image) {
 		f := Finding{Kind: storage.Unknown, Partition: tp.String(), File: partitionDir(tp), What: "the metadata knows no such partition, nor that it was deleted",
 			Do: "if its records are missed, restore the metadata that knows it; else nothing: the next start moves it to quarantine/"}
 		if im.Removed(tp.TopicID) {
-			f.Kind, f.What, f.Do = storage.Unfinished, "its topic was deleted", "nothing: the next start removes it"
+			f.Kind = storage.Unfinished
+			f.What = "its topic was deleted"
+			f.Do = "nothing: the next start removes it"
 		}
 		r.Add(f)
 	}

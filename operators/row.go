@@ -228,7 +228,9 @@ func (o *perRow) Process(_ int, b *columnar.Batch, out Output) error {
 		o.arrs = append(o.arrs, c.Array())
 	}
 	c := b.Select(o.sel)
-	c.Schema, c.Cols, c.Keys = o.schema, o.arrs, nil
+	c.Schema = o.schema
+	c.Cols = o.arrs
+	c.Keys = nil
 	return out.Emit(c)
 }
 

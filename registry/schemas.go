@@ -81,7 +81,9 @@ func (c *call) getSchema() (any, error) {
 		return nil, err
 	}
 	s := *usages[0]
-	s.Subject, s.Version, s.Deleted = "", 0, false
+	s.Subject = ""
+	s.Version = 0
+	s.Deleted = false
 	return c.present(in, s)
 }
 
@@ -120,7 +122,9 @@ func (c *call) list() ([]*catalog.Schema, error) {
 		return nil, err
 	}
 	var all []*catalog.Schema
-	prefix, latestOnly, deletedOnly := c.URL.Query().Get("subjectPrefix"), c.flag("latestOnly"), c.deletedOnly()
+	prefix := c.URL.Query().Get("subjectPrefix")
+	latestOnly := c.flag("latestOnly")
+	deletedOnly := c.deletedOnly()
 	prefix = strings.TrimPrefix(prefix, ":*:") // "in all contexts", the default of Confluent's Java client
 	for _, subject := range in.Subjects() {
 		if _, err := in.Versions(subject, false); !strings.HasPrefix(subject, prefix) || deletedOnly && err == nil {

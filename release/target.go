@@ -65,7 +65,9 @@ func (t target) runGo(args ...string) (string, error) {
 func output(dir string, env []string, program string, args ...string) (string, error) {
 	var stderr bytes.Buffer
 	c := exec.Command(program, args...)
-	c.Dir, c.Env, c.Stderr = dir, append(os.Environ(), env...), &stderr
+	c.Dir = dir
+	c.Env = append(os.Environ(), env...)
+	c.Stderr = &stderr
 	out, err := c.Output()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w\n%s", c, err, bytes.TrimSpace(stderr.Bytes()))

@@ -105,7 +105,10 @@ func (a *arena) drop(ref uint64) { a.dead += int(ref & maxString) }
 
 func (a *arena) commit() {
 	s := &a.atStart
-	s.chunks, s.lastLen, s.used, s.dead = len(a.chunks), 0, a.used, a.dead
+	s.chunks = len(a.chunks)
+	s.lastLen = 0
+	s.used = a.used
+	s.dead = a.dead
 	if s.chunks > 0 {
 		s.lastLen = len(a.chunks[s.chunks-1])
 	}
@@ -117,7 +120,9 @@ func (a *arena) abort() {
 	for _, c := range a.chunks[s.chunks:] {
 		a.size -= cap(c)
 	}
-	a.chunks, a.used, a.dead = slices.Delete(a.chunks, s.chunks, len(a.chunks)), s.used, s.dead
+	a.chunks = slices.Delete(a.chunks, s.chunks, len(a.chunks))
+	a.used = s.used
+	a.dead = s.dead
 	if s.chunks > 0 {
 		a.chunks[s.chunks-1] = a.chunks[s.chunks-1][:s.lastLen]
 	}

@@ -94,7 +94,9 @@ func (b *Bag) Each(from []byte, fn func(key []byte) bool) error {
 
 // Close empties the bag and removes its directory. It may be called twice.
 func (b *Bag) Close() error {
-	b.pending, b.bytes, b.sorted = map[string]bagChange{}, 0, nil
+	b.pending = map[string]bagChange{}
+	b.bytes = 0
+	b.sorted = nil
 	if b.store == nil {
 		return nil
 	}

@@ -72,8 +72,14 @@ type Cursor struct {
 // Open begins to read a span, forwards. Like Under it keeps the table sorted, unless the span is one key.
 func (c *Cursor) Open(t *Table, s Span) {
 	c.from = append(c.from[:0], s.From...)
-	s.From, s.To, s.Prefix = c.from, bytes.Clone(s.To), bytes.Clone(s.Prefix)
-	c.table, c.rest, c.Slots, c.done, c.err = t, s, c.Slots[:0], false, nil
+	s.From = c.from
+	s.To = bytes.Clone(s.To)
+	s.Prefix = bytes.Clone(s.Prefix)
+	c.table = t
+	c.rest = s
+	c.Slots = c.Slots[:0]
+	c.done = false
+	c.err = nil
 }
 
 // Next reads the next page, which is not empty. After false, Err says whether a read has failed.
@@ -127,7 +133,12 @@ func (c *Cursor) clearPage() {
 	of := c.table.family
 	if t := c.Page; t != nil && t.family.layout == of.layout {
 		t.idx.clear()
-		t.next, t.live, t.free, t.order, t.arena, t.ns = 0, 0, t.free[:0], nil, t.arena.emptied(), c.table.ns
+		t.next = 0
+		t.live = 0
+		t.free = t.free[:0]
+		t.order = nil
+		t.arena = t.arena.emptied()
+		t.ns = c.table.ns
 		return
 	}
 	task := newTask(of.view.task.store, NewBudget(unlimited), of.view.task.partitions)

@@ -94,7 +94,9 @@ func (d *directReader) list(t *Task) bool {
 		return false
 	}
 	known := d.files
-	d.layers, d.files, d.tooLarge = map[int32][]layer{}, map[uint64]*listedFile{}, 0
+	d.layers = map[int32][]layer{}
+	d.files = map[uint64]*listedFile{}
+	d.tooLarge = 0
 	for _, level := range levels {
 		for _, info := range slices.Backward(level) { // level 0 ascends by time, the others by key
 			from, _ := slices.BinarySearch(t.partitions, keyPartition(info.Smallest.UserKey))

@@ -120,7 +120,10 @@ func (t *Table) shrink(age uint32) {
 	}
 	t.family.evictions++
 	t.keepYounger(age, kept)
-	t.free, t.undo, t.images, t.order = nil, nil, nil, nil
+	t.free = nil
+	t.undo = nil
+	t.images = nil
+	t.order = nil
 	t.compact()
 	_ = t.account() // only growth can fail, and the next write will
 	t.prune()

@@ -84,7 +84,9 @@ func (t *Table) reserveFilter(keys int) {
 		t.dropFilter()
 		return
 	}
-	f.parts, f.room, f.bytes = append(f.parts, make([]uint64, bytes/8)), int(bytes/8)*keysPerWord, f.bytes+bytes
+	f.parts = append(f.parts, make([]uint64, bytes/8))
+	f.room = int(bytes/8) * keysPerWord
+	f.bytes += bytes
 	v.uncharge(filters, -bytes)
 }
 

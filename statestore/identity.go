@@ -100,7 +100,9 @@ func (id *Identity) set(name, value string) (err error) {
 // checkIdentity compares the directory's identity with o.Identity, or records that in a
 // new directory.
 func checkIdentity(o Options) error {
-	fsys, dir, want := o.FS, o.Dir, o.Identity
+	fsys := o.FS
+	dir := o.Dir
+	want := o.Identity
 	name := path.Join(dir, identityFile)
 	b, err := vfs.ReadFile(fsys, name, identityMax)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -69,13 +69,17 @@ func writeEntry(fn recordFunc, partition int32, key, value []byte, wasLen int) e
 	if len(key)+max(len(value), wasLen) <= pieceBytes {
 		return fn(partition, key, value)
 	}
-	n, content, keyLen := pieces(len(key), len(value)), value, 0
+	n := pieces(len(key), len(value))
+	content := value
+	keyLen := 0
 	if err := deletePieces(fn, partition, key, n, wasLen); err != nil {
 		return err
 	}
 	head := key
 	if len(key) > maxRecordKey {
-		head, content, keyLen = standIn(key), slices.Concat(key, value), len(key)
+		head = standIn(key)
+		content = slices.Concat(key, value)
+		keyLen = len(key)
 	}
 	if n == 0 {
 		return fn(partition, head, value)

@@ -35,7 +35,9 @@ func (t *Table) alloc() (id uint32, err error) {
 func (t *Table) fill(id uint32, p *probe) {
 	row := t.row(id)
 	clear(row[rowHeader:])
-	row[rowKey0], row[rowKey1], row[rowMeta] = p.key0, p.key1, p.ident
+	row[rowKey0] = p.key0
+	row[rowKey1] = p.key1
+	row[rowMeta] = p.ident
 	if p.long != nil {
 		row[rowKey1] = t.arena.add(p.long)
 	}

@@ -42,7 +42,9 @@ func (t *Table) CopyFrom(from *Table) error {
 		t.rows = make([]uint64, len(from.rows))
 	}
 	copy(t.rows, from.rows[:from.next*from.width])
-	t.next, t.live, t.free = from.next, from.live, append(t.free[:0], from.free...)
+	t.next = from.next
+	t.live = from.live
+	t.free = append(t.free[:0], from.free...)
 	entries := append(t.idx.entries[:0], from.idx.entries...)
 	t.idx = from.idx
 	t.idx.entries = entries

@@ -86,7 +86,10 @@ func (t *Table) upsert(k *Keys, sel []int32, slots []Slot, fresh []int32, track 
 			return fresh, err
 		}
 	}
-	data, off, hashes, partitions := k.Data[:cap(k.Data)], k.Off, k.Hash, k.Partition
+	data := k.Data[:cap(k.Data)]
+	off := k.Off
+	hashes := k.Hash
+	partitions := k.Partition
 	written := flagLive | uint64(t.family.view.task.mark)
 	rows, width := t.rows, t.width
 	entries, mask := t.idx.entries, t.idx.mask
@@ -106,7 +109,9 @@ func (t *Table) upsert(k *Keys, sel []int32, slots []Slot, fresh []int32, track 
 			if track && t.live > live {
 				fresh = append(fresh, int32(j))
 			}
-			rows, entries, mask = t.rows, t.idx.entries, t.idx.mask
+			rows = t.rows
+			entries = t.idx.entries
+			mask = t.idx.mask
 			continue
 		}
 		raw := data[from : from+inlineKey : from+inlineKey]
@@ -153,7 +158,9 @@ func (t *Table) upsert(k *Keys, sel []int32, slots []Slot, fresh []int32, track 
 					fresh = append(fresh, int32(j))
 				}
 				slots[j] = at + rowHeader
-				rows, entries, mask = t.rows, t.idx.entries, t.idx.mask
+				rows = t.rows
+				entries = t.idx.entries
+				mask = t.idx.mask
 				break
 			}
 			pos = (pos + 1) & mask
@@ -348,7 +355,10 @@ type movingKeys struct {
 // returns their number.
 func (k *movingKeys) load(t *Table, slots []Slot) int {
 	const maxKeys, maxBytes = 512, 32 << 10
-	k.Off, k.Data, k.Hash, k.Partition = append(k.Off[:0], 0), k.Data[:0], k.Hash[:0], k.Partition[:0]
+	k.Off = append(k.Off[:0], 0)
+	k.Data = k.Data[:0]
+	k.Hash = k.Hash[:0]
+	k.Partition = k.Partition[:0]
 	for _, s := range slots[:min(len(slots), maxKeys)] {
 		k.Data = t.Key(k.Data, s)
 		k.Off, k.Partition = append(k.Off, int32(len(k.Data))), append(k.Partition, t.Partition(s))

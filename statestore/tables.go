@@ -225,7 +225,9 @@ func (ts *Tables) make(ns int64) *Table {
 	} else {
 		t = &Table{}
 	}
-	t.family, t.ns, t.width = ts, ns, uint32(rowHeader+ts.layout.Words)
+	t.family = ts
+	t.ns = ns
+	t.width = uint32(rowHeader + ts.layout.Words)
 	ts.attach(t)
 	return t
 }
@@ -307,7 +309,9 @@ func (ts *Tables) decode(l Layout) error {
 
 // decode gives a raw table its family's layout. Rows keep their ids, so the index stays.
 func (t *Table) decode() error {
-	old, rows, width := t.drain(kvLayout.Blobs), t.rows, t.width
+	old := t.drain(kvLayout.Blobs)
+	rows := t.rows
+	width := t.width
 	t.width = uint32(rowHeader + t.family.layout.Words)
 	collectFor(8 * int(t.next) * int(t.width))
 	t.setRows(make([]uint64, int(t.next)*int(t.width)))

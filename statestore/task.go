@@ -228,7 +228,9 @@ func (t *Task) endEpoch() {
 	clear(t.touched)
 	clear(t.created)
 	clear(t.dropped)
-	t.touched, t.created, t.dropped = t.touched[:0], t.created[:0], t.dropped[:0]
+	t.touched = t.touched[:0]
+	t.created = t.created[:0]
+	t.dropped = t.dropped[:0]
 	t.mark++
 	if t.mark == 0 { // after 2^32 epochs, old marks would look current
 		t.mark = 1
@@ -338,7 +340,9 @@ func (t *Task) Release() {
 	for _, v := range t.views {
 		v.unchargeAll()
 	}
-	t.views, t.checkpoint, t.sweeps = map[string]*View{}, nil, nil
+	t.views = map[string]*View{}
+	t.checkpoint = nil
+	t.sweeps = nil
 	t.budget.enroll(t, false)
 	t.store.release(t)
 }

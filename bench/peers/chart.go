@@ -95,7 +95,9 @@ func (r *report) chart() string {
 			text(4, top+12, "start", true, b.label)
 			continue
 		}
-		one, end, colour := x(0), x(math.Log2(b.ratio)), winColour
+		one := x(0)
+		end := x(math.Log2(b.ratio))
+		colour := winColour
 		if b.ratio < 1 {
 			colour = lossColour
 		}

@@ -124,7 +124,9 @@ func (j *streamJob) await(ctx context.Context, producer *kgo.Client, ends kadm.L
 		busy := j.work.alone && now.engine-polled > pollEvery/5 // with files, which the log does not show
 		polled = now.engine
 		if failed == nil && (p != last || busy) {
-			last, at, changed = p, now, time.Now()
+			last = p
+			at = now
+			changed = time.Now()
 		}
 	}
 	return at, nil

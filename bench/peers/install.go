@@ -109,7 +109,9 @@ func (k kit) install(ctx context.Context, cache string) (string, error) {
 	}
 	for _, step := range k.steps {
 		cmd := exec.CommandContext(ctx, step[0], step[1:]...)
-		cmd.Dir, cmd.Stdout, cmd.Stderr = dir, os.Stderr, os.Stderr
+		cmd.Dir = dir
+		cmd.Stdout = os.Stderr
+		cmd.Stderr = os.Stderr
 		if err := cmd.Run(); err != nil {
 			return "", fmt.Errorf("install %s: %s: %w", dir, step[0], err)
 		}

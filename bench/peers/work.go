@@ -76,7 +76,9 @@ func allWorks() (works []work) {
 	}
 	for _, w := range works {
 		if w.part != workersPart && !w.alone {
-			w.part, w.sides, w.measure = processorsPart, []string{millrace}, measureProcessors
+			w.part = processorsPart
+			w.sides = []string{millrace}
+			w.measure = measureProcessors
 			works = append(works, w)
 		}
 	}

@@ -215,7 +215,9 @@ func (in *inspection) checkReplacing(ctx context.Context, t *table) error {
 // createSQL turns on fsync, since an insert that was answered is never repeated.
 func (t *target) createSQL() string {
 	var columns []string
-	engine, order, settings := "MergeTree", "tuple()", fmt.Sprintf("non_replicated_deduplication_window = %d, fsync_after_insert = 1, fsync_part_directory = 1", ownWindow)
+	engine := "MergeTree"
+	order := "tuple()"
+	settings := fmt.Sprintf("non_replicated_deduplication_window = %d, fsync_after_insert = 1, fsync_part_directory = 1", ownWindow)
 	for _, c := range t.rows.Columns {
 		columns = append(columns, ident(c.Name)+" "+typeName(c.Type))
 	}

@@ -187,7 +187,9 @@ func (s *sink) watchRepeat(d connectors.Delivery, t *table) {
 		s.first = attempt{delivery: d.ID(), at: time.Now(), inserts: s.inserts.Load(), inherited: s.first.delivery == ""}
 		return
 	}
-	logger, w, age := s.env.Logger, t.window(), time.Since(s.first.at)
+	logger := s.env.Logger
+	w := t.window()
+	age := time.Since(s.first.at)
 	var warning string
 	switch {
 	case logger == nil || s.first.warned || !s.needsToken(t) || w.blocks == 0:

@@ -110,7 +110,9 @@ func argument(args []string, i, limit int) int {
 }
 
 func numberScalar(v *flat.Values, name string, args []string) scalar {
-	precision, scale, integer := argument(args, 0, 76), argument(args, 1, int(v.Type.Scale)+columnar.DecimalDigits), integerType.FindStringSubmatch(name)
+	precision := argument(args, 0, 76)
+	scale := argument(args, 1, int(v.Type.Scale)+columnar.DecimalDigits)
+	integer := integerType.FindStringSubmatch(name)
 	switch {
 	case name == "Float32":
 		return floatScalar(v, 32)

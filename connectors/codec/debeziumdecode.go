@@ -241,7 +241,7 @@ type envelope struct {
 // scanEvent locates the parts of a change event and decodes its new row. A table can have columns
 // named as those parts, but their values are no objects.
 func (d *debeziumDecoder) scanEvent(v []byte, p int) (e envelope, err error) {
-	hasObject, hasNull, hasColumn := false, false, false
+	var hasObject, hasNull, hasColumn bool
 	m := members{v: v, p: p}
 	for first := true; m.next(); first = false {
 		from, isObject := m.p, v[m.p] == '{'
@@ -419,7 +419,10 @@ func (d *debeziumDecoder) Rows() int { return d.into.Rows() }
 func (d *debeziumDecoder) Flush() *columnar.Batch {
 	d.begin()
 	b := d.into.Flush()
-	b.Schema, b.Cols, b.Back, b.Unchanged = d.schema, b.Cols[:len(d.schema.Columns)], d.retracted, d.unchanged
+	b.Schema = d.schema
+	b.Cols = b.Cols[:len(d.schema.Columns)]
+	b.Back = d.retracted
+	b.Unchanged = d.unchanged
 	return b
 }
 

@@ -36,7 +36,9 @@ func placeholderAt(v []byte, p int) int {
 		return 0
 	}
 	for _, form := range placeholders {
-		i, end, inString := 0, p, false
+		i := 0
+		end := p
+		inString := false
 		for ; i < len(form) && end < len(v) && v[end] == form[i]; i++ {
 			inString = isString || inString != (form[i] == '"')
 			end++

@@ -172,7 +172,9 @@ func (w *valueWriter) bind(col arrow.Array) {
 }
 
 func (w *valueWriter) rebind(col arrow.Array) {
-	w.col, w.only, w.plainTo = col, w.typ.Kind, 0
+	w.col = col
+	w.only = w.typ.Kind
+	w.plainTo = 0
 	if col.NullN() > 0 {
 		w.only = columnar.Invalid
 	}

@@ -85,7 +85,9 @@ func (e *envelopeDecoder) search(v []byte, p int, path []string, keep bool) (end
 	if p == len(v) || v[p] != '{' {
 		return 0, at(p, fmt.Errorf("expected an object with the member %s, found %s", path[0], quoted(v[p:])))
 	}
-	top, found, separator := len(path) == len(e.path), false, ""
+	top := len(path) == len(e.path)
+	found := false
+	separator := ""
 	e.keep(keep, "{")
 	end, err = eachItem(v, p, '}', func(p int) (next int, err error) {
 		name, value, err := e.memberName(v, p)

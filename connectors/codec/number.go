@@ -38,7 +38,9 @@ func appendUint(dst []byte, n uint64) []byte {
 // appendPadded appends n as exactly count digits.
 func appendPadded(dst []byte, n uint64, count int) []byte {
 	if count > 8 {
-		dst, n, count = appendPadded(dst, n/1e8, count-8), n%1e8, 8
+		dst = appendPadded(dst, n/1e8, count-8)
+		n = n % 1e8
+		count = 8
 	}
 	return appendDigits(dst, spread(n), count)
 }
@@ -80,7 +82,9 @@ func appendFraction(dst []byte, n uint64, count int) []byte {
 		n, count = n/1e8, count-8
 	}
 	if count > 8 {
-		dst, n, count = appendPadded(dst, n/1e8, count-8), n%1e8, 8
+		dst = appendPadded(dst, n/1e8, count-8)
+		n = n % 1e8
+		count = 8
 	}
 	x := spread(n)
 	dst = appendDigits(dst, x, count)
@@ -91,7 +95,9 @@ func appendFraction(dst []byte, n uint64, count int) []byte {
 func appendFloat(dst []byte, f float64) ([]byte, error) {
 	a := math.Abs(f)
 	if a < 1e15 {
-		whole, fraction, places := uint64(int64(a)), uint64(0), 0
+		whole := uint64(int64(a))
+		fraction := uint64(0)
+		places := 0
 		isWhole := float64(int64(a)) == a
 		if !isWhole {
 			fraction, places = shortestFraction(a)

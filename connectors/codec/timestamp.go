@@ -52,7 +52,10 @@ func (w *timeWriter) remember(micros int64) {
 		year, month, dom := calendar.Date(day)
 		const dashes = ('0'-'-')<<32 | ('0'-'-')<<56
 		binary.LittleEndian.PutUint64(w.text[:], spread(uint64(year*1e4+month*10))+asciiZeros-dashes) // yyyy0mm0
-		w.day, w.text[8], w.text[9], w.text[10] = day, byte('0'+dom/10), byte('0'+dom%10), 'T'
+		w.day = day
+		w.text[8] = byte('0' + dom/10)
+		w.text[9] = byte('0' + dom%10)
+		w.text[10] = 'T'
 	}
 	second := uint32((micros - day*microsPerDay) / microsPerSecond)
 	const colons = ':'<<16 | ':'<<40

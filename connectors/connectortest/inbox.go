@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/wait"
 )
 
@@ -113,20 +113,17 @@ func (r *Receiver) AwaitOutage() (outage error) {
 // until calls holds with the lock held.
 func (r *Receiver) until(what string, holds func() bool) {
 	r.t.Helper()
-	for deadline := time.Now().Add(readTimeout); ; time.Sleep(time.Millisecond) {
+	testwait.Until(r.t, what, func() bool {
+		r.t.Helper()
 		ended := r.hasEnded()
 		r.box.mu.Lock()
 		ok := holds()
 		r.box.mu.Unlock()
-		switch {
-		case ok:
-			return
-		case ended:
+		if ended && !ok {
 			r.t.Fatalf("Receive has returned while the test waits for %s: %v", what, r.err)
-		case time.Now().After(deadline):
-			r.t.Fatalf("still waiting for %s", what)
 		}
-	}
+		return ok
+	})
 }
 
 func (r *Receiver) hasEnded() bool { return wait.Ready(r.ended) }
@@ -134,11 +131,7 @@ func (r *Receiver) hasEnded() bool { return wait.Ready(r.ended) }
 // Wait returns the result of Receive.
 func (r *Receiver) Wait() error {
 	r.t.Helper()
-	select {
-	case <-r.ended:
-	case <-time.After(readTimeout):
-		r.t.Fatal("Receive does not return")
-	}
+	testwait.Receive(r.t, "Receive to return", r.ended)
 	return r.err
 }
 

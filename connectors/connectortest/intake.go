@@ -6,9 +6,9 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // Intake is a source with an intake under test.
@@ -65,22 +65,23 @@ func (e *exchange) sendMore(n int) {
 // settle waits until all that was sent is stored. Like the engine, it calls Receive again after an outage.
 func (e *exchange) settle() {
 	e.t.Helper()
-	for deadline := time.Now().Add(readTimeout); ; time.Sleep(time.Millisecond) {
-		stored := e.box.Values()
-		first := firstOccurrences(stored)
+	var stored, first []string
+	testwait.For(e.t, func() error {
+		e.t.Helper()
+		stored = e.box.Values()
+		first = firstOccurrences(stored)
 		switch {
 		case len(first) >= len(e.sent):
-			e.compare(stored, first)
-			return
-		case time.Now().After(deadline):
-			e.t.Fatalf("only %d of %d messages are stored: %v", len(first), len(e.sent), first)
+			return nil
 		case !e.receiver.hasEnded():
 		case errors.Is(e.receiver.err, connectors.ErrTransient):
 			e.receiver = e.box.Start(e.t, e.plan, e.Env)
 		default:
 			e.t.Fatalf("Receive has returned %v, which would end the run", e.receiver.err)
 		}
-	}
+		return fmt.Errorf("only %d of %d messages are stored: %v", len(first), len(e.sent), first)
+	})
+	e.compare(stored, first)
 }
 
 func firstOccurrences(values []string) (first []string) {
@@ -141,7 +142,9 @@ func (s Intake) survivesZombie(t *testing.T) {
 	if e.plan.Push {
 		return // all workers receive at once, so none is ever replaced
 	}
-	zombie, frozen, wake := e.receiver, make(chan struct{}), make(chan struct{})
+	zombie := e.receiver
+	frozen := make(chan struct{})
+	wake := make(chan struct{})
 	freeze, release := sync.OnceFunc(func() { close(frozen) }), sync.OnceFunc(func() { close(wake) })
 	defer release()
 	e.box.Around(func(r *Receiver, store func() error) error {
@@ -152,11 +155,7 @@ func (s Intake) survivesZombie(t *testing.T) {
 		return store()
 	})
 	e.sendMore(10)
-	select {
-	case <-frozen:
-	case <-time.After(readTimeout):
-		t.Fatal("the source appends nothing")
-	}
+	testwait.Receive(t, "the source to append", frozen)
 	e.receiver = e.box.Start(t, e.plan, e.Env)
 	e.sendMore(10)
 	e.settle()

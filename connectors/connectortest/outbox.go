@@ -259,7 +259,10 @@ type frozenDelivery struct {
 
 // freeze begins an attempt that stops before or while it reads, and replaces its worker.
 func (r *outboxRun) freeze(d connectors.Delivery) {
-	sink, stopped, thawed, done := r.worker.sink, make(chan struct{}), make(chan struct{}), make(chan struct{})
+	sink := r.worker.sink
+	stopped := make(chan struct{})
+	thawed := make(chan struct{})
+	done := make(chan struct{})
 	stop := sync.OnceFunc(func() { close(stopped); <-thawed })
 	d, early := r.interrupted(d, func() error { stop(); return nil }), r.rng.IntN(2) == 0
 	go func() {

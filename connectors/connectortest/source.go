@@ -7,9 +7,9 @@ import (
 	"io"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // Source is a source under test. What it reads must not change meanwhile.
@@ -19,9 +19,6 @@ type Source struct {
 	// Rows is the total number of rows and decode errors in all splits; at least 1.
 	Rows int
 }
-
-// readTimeout bounds every wait for a source.
-const readTimeout = 20 * time.Second
 
 // readResult holds the rows of one Read and the position after them.
 type readResult struct {
@@ -89,7 +86,7 @@ func (s Source) splits(t *testing.T, src connectors.Source) []connectors.Split {
 // readAll reads to the end of a split.
 func (s Source) readAll(t *testing.T, r connectors.Reader) []readResult {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), readTimeout)
+	ctx, cancel := context.WithCancel(testwait.Context(t))
 	defer cancel()
 	var results []readResult
 	for {

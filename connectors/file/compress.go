@@ -87,7 +87,9 @@ func (s *sink) checkCompression(out *output) (compressed bool, last string, err 
 		}
 		return false, "", err
 	}
-	s.packer.inode, s.packer.size, s.packer.last = out.inode, out.size, end.text
+	s.packer.inode = out.inode
+	s.packer.size = out.size
+	s.packer.last = end.text
 	return true, end.text, nil
 }
 

@@ -173,7 +173,10 @@ func (p *decompressor) begin() error {
 	if err != nil {
 		return err
 	}
-	p.size, p.at, p.err, p.took = info.Size(), 0, nil, 0
+	p.size = info.Size()
+	p.at = 0
+	p.err = nil
+	p.took = 0
 	from, err := p.Decompress(io.NewSectionReader(p.file, 0, 1<<62))
 	if err != nil {
 		p.end(err)

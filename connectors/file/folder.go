@@ -227,7 +227,9 @@ func (u *probeCache) ask(path string, key probeKey, answer func(io.ReaderAt) boo
 	if _, ok := in.content.(*decompressor); !ok {
 		return answer(in)
 	}
-	key.inode, key.size, key.mtime = inodeOf(in.info), in.info.Size(), in.info.ModTime().UnixMicro()
+	key.inode = inodeOf(in.info)
+	key.size = in.info.Size()
+	key.mtime = in.info.ModTime().UnixMicro()
 	if key.inode == 0 {
 		key.path = in.path
 	}

@@ -97,7 +97,9 @@ func parseIdentity(b *[]byte, size int) identity {
 	if size == identityBytes {
 		id.birthTime = int64(next(b))
 	}
-	id.mtime, id.head, id.tail = int64(next(b)), next(b), next(b)
+	id.mtime = int64(next(b))
+	id.head = next(b)
+	id.tail = next(b)
 	return id
 }
 

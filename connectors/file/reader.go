@@ -138,7 +138,12 @@ func (r *reader) begin(in *input, at position) error {
 		_ = r.in.Close() // it was only read
 	}
 	r.textReader.begin(in, at)
-	r.singleLine, r.headRead, r.over, r.final, r.last, r.moved = false, false, false, nil, false, time.Time{}
+	r.singleLine = false
+	r.headRead = false
+	r.over = false
+	r.final = nil
+	r.last = false
+	r.moved = time.Time{}
 	err := r.readHead()
 	r.claim()
 	if errors.Is(err, errReplaced) {
@@ -160,7 +165,9 @@ func (r *reader) claim() {
 
 // Read implements connectors.Reader.
 func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
-	r.pos.Offset, r.errs, r.rowBytes = r.pos.Offset[:0], r.errs[:0], 0
+	r.pos.Offset = r.pos.Offset[:0]
+	r.errs = r.errs[:0]
+	r.rowBytes = 0
 	r.originals.reset()
 	if b := r.takeQueued(); b != nil {
 		return r.report(b, r.history.prepend(r.position())), nil

@@ -258,7 +258,9 @@ func (r *tableReader) finish(ctx context.Context) (*connectors.Read, error) {
 	if now, err := r.look(); r.canWait() && (err != nil || now.fingerprint != r.now.fingerprint) {
 		return r.wait(ctx)
 	}
-	r.read, r.next, r.warned = r.now.fingerprint, tablePosition(r.now.fingerprint), ""
+	r.read = r.now.fingerprint
+	r.next = tablePosition(r.now.fingerprint)
+	r.warned = ""
 	r.out = connectors.Read{Next: r.next, Complete: r.reading, AtEnd: true}
 	return &r.out, nil
 }

@@ -61,9 +61,14 @@ func (t *textReader) seek(at position) error {
 	if !readFull(t.in, near, at.offset-int64(len(near))) {
 		return errReplaced
 	}
-	t.ahead, t.recent, t.end, t.broken = at.offset, near, false, nil
+	t.ahead = at.offset
+	t.recent = near
+	t.end = false
+	t.broken = nil
 	t.undecoded, t.pieces = t.undecoded[:0], nil
-	t.buf, t.took, t.at = t.buf[:0], 0, at
+	t.buf = t.buf[:0]
+	t.took = 0
+	t.at = at
 	if t.in.form.Decoder == nil {
 		return nil
 	}
@@ -93,7 +98,9 @@ func (t *textReader) takeLines(n int, lines int64) {
 	t.at.skip += int64(n)
 	for len(t.pieces) > 0 && t.at.skip >= t.pieces[0].text {
 		p := t.pieces[0]
-		t.at.skip, t.at.offset, t.pieces = t.at.skip-p.text, t.at.offset+p.content, t.pieces[1:]
+		t.at.skip -= p.text
+		t.at.offset += p.content
+		t.pieces = t.pieces[1:]
 	}
 }
 

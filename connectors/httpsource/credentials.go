@@ -31,7 +31,9 @@ type credentials struct {
 }
 
 func planCredentials(cfg spec.Config) (c credentials, err error) {
-	token, secret, header := cfg.Get("token"), cfg.Get("secret"), cfg.Get("signature_header")
+	token := cfg.Get("token")
+	secret := cfg.Get("secret")
+	header := cfg.Get("signature_header")
 	for _, v := range []spec.Value{token, secret} {
 		if v.Set && v.Text == "" {
 			return c, spec.Errorf(v.Pos, "type-mismatch", "an empty token or secret would let everybody in")

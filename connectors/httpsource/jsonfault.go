@@ -24,7 +24,9 @@ func jsonFault(text []byte, p int) error {
 			problem = "JSON has no NaN or Infinity; use null or a string"
 		}
 	} else if err != nil {
-		at, read, problem = len(text), len(text), "it ends within a value"
+		at = len(text)
+		read = len(text)
+		problem = "it ends within a value"
 	}
 	for i := p; i < read; {
 		c, size := utf8.DecodeRune(text[i:])

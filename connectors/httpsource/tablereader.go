@@ -80,7 +80,9 @@ func (t *tableSource) newReader(ctx context.Context, pos []byte) (*tableReader, 
 // start runs a loop of polls until Close.
 func (r *tableReader) start(loop func(ctx context.Context, take func(*poll) error) error) {
 	ctx, cancel := context.WithCancel(context.Background())
-	r.polls, r.stop, r.stopped = make(chan *poll), cancel, make(chan struct{})
+	r.polls = make(chan *poll)
+	r.stop = cancel
+	r.stopped = make(chan struct{})
 	go func() {
 		defer close(r.stopped)
 		r.cause = loop(ctx, func(got *poll) error {
@@ -121,7 +123,10 @@ func (r *tableReader) finish() {
 	if r.row > 0 && r.decoded == 0 {
 		unfit = fmt.Errorf("the table stays as it is, since none of a poll's %d rows fits the schema", r.row)
 	} else {
-		r.next, r.out.Complete, r.out.KeepsMissing, r.out.AtEnd = r.seen, r.pos.Reading, r.decoded < r.row, true
+		r.next = r.seen
+		r.out.Complete = r.pos.Reading
+		r.out.KeepsMissing = r.decoded < r.row
+		r.out.AtEnd = true
 	}
 	r.poll = nil
 	if !replay {
@@ -155,7 +160,10 @@ func (r *tableReader) begin(got *poll) {
 		return
 	}
 	if at := got.position(); !bytes.Equal(at, r.seen) {
-		r.poll, r.seen, r.row, r.decoded = got, at, 0, 0
+		r.poll = got
+		r.seen = at
+		r.row = 0
+		r.decoded = 0
 		r.pos.Reading++
 	}
 }

@@ -137,7 +137,9 @@ func (b *binder) list(s scope, from columnar.Type, c *column) (stored parquet.Fi
 	if to.Kind != kind || len(to.Fields) != len(parts) || kind == table.Map && to.Fields[0].Type.Kind != table.String {
 		return nil, false
 	}
-	s.converter, s.optional, stored = newConverter(from.Elem), nil, parquet.Fields{}
+	s.converter = newConverter(from.Elem)
+	s.optional = nil
+	stored = parquet.Fields{}
 	for i, e := range parts {
 		if stored[e.Name], fits = b.field(s.enter(e.Name, e.Name), e, to.Fields[i]); !fits {
 			return nil, false

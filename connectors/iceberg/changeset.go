@@ -75,7 +75,9 @@ func (c *changeSet) overlaps(f table.DataFile, first *column) bool {
 	}
 	values.AppendNull()
 	encoded := c.encoder.encode(&columnar.Batch{Rows: 3, Cols: []arrow.Array{values.Array()}}, nil)
-	low, high, null := string(encoded.Key(0)), string(encoded.Key(1)), string(encoded.Key(2))
+	low := string(encoded.Key(0))
+	high := string(encoded.Key(1))
+	null := string(encoded.Key(2))
 	if c.sorted == nil {
 		c.sorted = slices.Sorted(maps.Keys(c.last))
 	}

@@ -198,7 +198,9 @@ func setUnits(units *big.Int, v *flat.Values, row int, to table.Type) error {
 	if parts == nil {
 		return errNumber
 	}
-	sign, whole, fraction := parts[1], bytes.TrimLeft(parts[2], "0"), bytes.TrimRight(parts[3], "0")
+	sign := parts[1]
+	whole := bytes.TrimLeft(parts[2], "0")
+	fraction := bytes.TrimRight(parts[3], "0")
 	switch {
 	case len(whole) > to.Digits:
 		return errRange

@@ -92,7 +92,9 @@ func (s *session) setCursor(ctx context.Context, filters []string) error {
 
 // store appends a batch's messages, and then acknowledges them in their order.
 func (s *session) store(ctx context.Context, batch []packet) error {
-	s.records, s.parts, s.acks = s.records[:0], s.parts[:0], s.acks[:0]
+	s.records = s.records[:0]
+	s.parts = s.parts[:0]
+	s.acks = s.acks[:0]
 	for _, p := range batch {
 		if p.control != nil {
 			if err := s.handle(ctx, p.control); err != nil {

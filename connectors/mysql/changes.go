@@ -29,7 +29,10 @@ type changes struct {
 }
 
 func (m *member) beginTransaction(t *transaction) {
-	m.skips, m.known, m.counted, m.savepoint = m.pos.Read.Contains(t.gtid), m.pos.Begun[string(t.name)], 0, -1
+	m.skips = m.pos.Read.Contains(t.gtid)
+	m.known = m.pos.Begun[string(t.name)]
+	m.counted = 0
+	m.savepoint = -1
 	m.lastKey = m.pos.Ranges.LastWithout(func(at binlog.Set) bool { return at.Contains(t.gtid) })
 }
 

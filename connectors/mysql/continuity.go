@@ -40,11 +40,17 @@ func (c *config) renew(ctx context.Context, env connectors.Env, pos []byte) (ren
 		if err := m.faults(m.facts); err != nil {
 			return err
 		}
-		p, server, was := &m.pos, m.facts.server, m.pos.Origin
+		p := &m.pos
+		server := m.facts.server
+		was := m.pos.Origin
 		p.Origin, p.Latest = m.originOf(m.facts, was.NoSnapshot), max(p.Latest, server.Now)
 		if m.Replayable() {
 			p.moveTo(server.Executed, server.Now)
-			p.Renewed, p.Offset, p.Snapshot, p.Ranges, p.Accepted = true, max(p.Offset, 1), false, nil, binlog.Set{}
+			p.Renewed = true
+			p.Offset = max(p.Offset, 1)
+			p.Snapshot = false
+			p.Ranges = nil
+			p.Accepted = binlog.Set{}
 		} else {
 			m.skipGap(&was)
 		}
@@ -72,7 +78,9 @@ func (m *member) skipGap(was *origin) {
 		if p.Snapshot {
 			capture.Warn(m.env, "the rest of the interrupted snapshot is skipped")
 		}
-		p.Snapshot, p.Ranges, p.Checksum = false, nil, 0
+		p.Snapshot = false
+		p.Ranges = nil
+		p.Checksum = 0
 	}
 }
 

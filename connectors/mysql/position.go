@@ -68,7 +68,10 @@ func (p *position) started() bool { return p.Version != 0 }
 
 // moveTo puts the position at a place that the stream has not led it to, and that the server had reached at a time.
 func (p *position) moveTo(at binlog.Set, time int64) {
-	p.Read, p.Latest, p.Begun, p.Ahead = at, max(p.Latest, time), nil, binlog.Set{}
+	p.Read = at
+	p.Latest = max(p.Latest, time)
+	p.Begun = nil
+	p.Ahead = binlog.Set{}
 }
 
 // reach returns all transactions whose effects have been read.

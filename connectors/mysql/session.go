@@ -131,7 +131,10 @@ func (s *session) establish(ctx context.Context) error {
 			p.moveTo(s.snapshotAt, s.snapshotTime)
 		}
 		m.origin = m.originOf(m.facts, p.Origin.NoSnapshot || !p.started())
-		p.Version, p.Origin, p.Renewed, columns[i] = positionVersion, m.origin, false, m.selectColumns()
+		p.Version = positionVersion
+		p.Origin = m.origin
+		p.Renewed = false
+		columns[i] = m.selectColumns()
 	}
 	s.reader.Begin(columns)
 	return nil

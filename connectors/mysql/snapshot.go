@@ -89,7 +89,9 @@ func (s *session) readSnapshots(ctx context.Context, stream binlog.Set) error {
 
 // readSnapshot sends the rows that the position lacks.
 func (m *member) readSnapshot(ctx context.Context) error {
-	s, p, read := m.session, &m.pos, m.copyByKey
+	s := m.session
+	p := &m.pos
+	read := m.copyByKey
 	if m.key == nil {
 		read = m.copyUnkeyed
 	}
@@ -98,7 +100,9 @@ func (m *member) readSnapshot(ctx context.Context) error {
 	if err := read(ctx); err != nil {
 		return err
 	}
-	p.Snapshot, p.Checksum, p.Ranges = false, 0, p.Ranges.AheadOf(p.Read)
+	p.Snapshot = false
+	p.Checksum = 0
+	p.Ranges = p.Ranges.AheadOf(p.Read)
 	// First, since a session that resumes after the last chunk has no snapshot whose end it could report.
 	m.env.Health().Snapshot(p.Offset, 0)
 	return s.send(ctx, capture.Progress{})

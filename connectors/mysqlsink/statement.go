@@ -24,7 +24,11 @@ type statement struct {
 	items    int
 }
 
-func (s *statement) begin(f form) { s.form, s.text, s.items = f, append(s.text[:0], f.head...), 0 }
+func (s *statement) begin(f form) {
+	s.form = f
+	s.text = append(s.text[:0], f.head...)
+	s.items = 0
+}
 
 func (s *statement) add(ctx context.Context, item []byte) error {
 	if s.items == s.maxItems || len(s.text)+len(s.separator)+len(item)+len("()")+len(s.tail) > s.maxBytes {

@@ -126,7 +126,9 @@ func quoted(render sqlsink.Renderer) sqlsink.Renderer {
 }
 
 func textRenderer(c mysqlconn.Column, key bool, value func(row int) ([]byte, error)) sqlsink.Renderer {
-	check, prefix, bare := textCheck(c, key), "_utf8mb4 X'", isExact(c)
+	check := textCheck(c, key)
+	prefix := "_utf8mb4 X'"
+	bare := isExact(c)
 	if check == nil {
 		return nil
 	}

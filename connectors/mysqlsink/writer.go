@@ -71,7 +71,9 @@ func (s *session) NewWriter(ctx context.Context) (sqlsink.Writer, error) {
 		w.delete = form{head: "DELETE " + s.Table.SQL() + " FROM " + w.byKey() + " WHERE ", separator: " OR ", maxItems: keysPerDelete}
 	}
 	e.maxLine = s.maxPacket - packetSlack - len(w.insert.head) - len(w.insert.tail)
-	s.writer, s.statement.conn, s.statement.maxBytes = w, s.conn, min(statementBytes, s.maxPacket-packetSlack)
+	s.writer = w
+	s.statement.conn = s.conn
+	s.statement.maxBytes = min(statementBytes, s.maxPacket-packetSlack)
 	return w, nil
 }
 

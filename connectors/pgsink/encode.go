@@ -64,7 +64,9 @@ func (t *target) newEncoder(table *pg.Table) (*encoder, error) {
 	var faults []error
 	for _, c := range t.Rows.Columns {
 		f := field{Values: flat.NewValues(c.Type), column: table.Column(c.Name), key: c.Key, escaped: c.Type.Nested() || c.Type.Kind == columnar.String || c.Type.Kind == columnar.Bytes}
-		alter, name, typ := "ALTER TABLE "+t.Table.SQL(), pg.Ident(c.Name), typeName(c.Type)
+		alter := "ALTER TABLE " + t.Table.SQL()
+		name := pg.Ident(c.Name)
+		typ := typeName(c.Type)
 		if f.column == nil {
 			faults = append(faults, sqlsink.Fault(fmt.Sprintf("%s ADD COLUMN %s %s;", alter, name, typ), "%s has no column %s", t.Table, name))
 		} else if f.column.Generated {

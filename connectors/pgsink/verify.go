@@ -45,6 +45,8 @@ func (t *target) Survey(ctx context.Context, env connectors.Env, d connectors.De
 	}
 	m, relation := nearest[0], nearest[0][3]
 	f = sqlsink.Survey{Marked: true, Own: m[0] == "t", Identified: relation != "", Dropped: has[1] == ""}
-	f.Delivered, f.Nonce, f.Replaced = pg.Int(m[1]), m[2], f.Identified && relation != has[1]
+	f.Delivered = pg.Int(m[1])
+	f.Nonce = m[2]
+	f.Replaced = f.Identified && relation != has[1]
 	return f, nil
 }

@@ -115,7 +115,9 @@ func (m *member) skipGap(ctx context.Context) (err error) {
 
 // renewPosition makes the position refer to the server as it is now.
 func (m *member) renewPosition() {
-	s, p, was := m.session, &m.pos, m.pos.Origin
+	s := m.session
+	p := &m.pos
+	was := m.pos.Origin
 	switch {
 	case was.Slot == s.slotName || was.System != s.history.system:
 	case p.Version != s.version() && was.Slot == m.slotName(true):
@@ -123,10 +125,17 @@ func (m *member) renewPosition() {
 	default:
 		capture.Warn(m.env, "the replication slot %s remains, and keeps the server's WAL; if nothing else reads it, run: %s;", was.Slot, dropSlot(was.Slot))
 	}
-	p.Version, p.Origin, p.Last = s.version(), *m.originOf(m.facts, &was), commit{LSN: p.LSN}
+	p.Version = s.version()
+	p.Origin = *m.originOf(m.facts, &was)
+	p.Last = commit{LSN: p.LSN}
 	if m.Replayable() {
-		p.Renewed, p.Offset, p.Padding, p.Accepted = true, max(p.Offset, 1), trimmed, 0
-		p.Snapshot, p.Ranges, p.Unkeyed = false, nil, nil
+		p.Renewed = true
+		p.Offset = max(p.Offset, 1)
+		p.Padding = trimmed
+		p.Accepted = 0
+		p.Snapshot = false
+		p.Ranges = nil
+		p.Unkeyed = nil
 		return
 	}
 	p.Accepted = s.server.Head
@@ -135,6 +144,8 @@ func (m *member) renewPosition() {
 		if p.Snapshot {
 			capture.Warn(m.env, "the rest of the interrupted snapshot is skipped")
 		}
-		p.Snapshot, p.Ranges, p.Unkeyed = false, nil, nil
+		p.Snapshot = false
+		p.Ranges = nil
+		p.Unkeyed = nil
 	}
 }

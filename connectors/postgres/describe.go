@@ -81,7 +81,9 @@ func (c *config) description(f *facts) (_ *connectors.Description, err error) {
 		d.Options = append(d.Options, connectors.Option{Name: "only", Value: "true"})
 		note("The source omits the rows of the tables that inherit from this one; read each with a source of its own: %s.", capture.ShortList(f.Heirs))
 	}
-	c.Schema, c.Key, c.Snapshot = d.Schema, d.Key, true
+	c.Schema = d.Schema
+	c.Key = d.Key
+	c.Snapshot = true
 	if d.Key == nil {
 		note("The table has no primary key, so the source reads its rows and then the new ones, but no updates or deletes.")
 		return d, nil

@@ -73,7 +73,9 @@ func (m *member) catchUp() {
 	s, p := m.session, &m.pos
 	p.LSN, p.Time = max(p.LSN, s.cursor), s.clock
 	if p.Commit < p.LSN {
-		p.Commit, p.Changes, p.Others = 0, 0, 0
+		p.Commit = 0
+		p.Changes = 0
+		p.Others = 0
 	}
 	if p.Commit == 0 && p.LSN == s.begun { // also without a change, since the members that have one may be removed
 		p.Commit = s.begun
@@ -84,7 +86,9 @@ func (m *member) catchUp() {
 // encodePosition encodes the origin, which is most of a position, only if it has been verified anew.
 func (m *member) encodePosition() []byte {
 	if o := m.origin.Load(); o != m.encoded {
-		m.pos.Origin, m.encoded, m.originJSON = *o, o, o.encode()
+		m.pos.Origin = *o
+		m.encoded = o
+		m.originJSON = o.encode()
 	}
 	return m.pos.encodeWith(m.originJSON)
 }

@@ -108,7 +108,9 @@ func (m *message) parseRelation(in *input) {
 }
 
 func (m *message) parseChange(in *input) {
-	m.table, m.old, m.new = in.uint32(), m.old[:0], m.new[:0]
+	m.table = in.uint32()
+	m.old = m.old[:0]
+	m.new = m.new[:0]
 	tag := in.byte()
 	m.wholeOld = tag == 'O'
 	if m.kind != kindInsert && (tag == 'K' || tag == 'O') {

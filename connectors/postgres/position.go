@@ -114,7 +114,13 @@ func lowestLSN(all []position) lsn {
 
 // moveTo puts the position at an LSN that the stream has not led it to. Its publication must exist there.
 func (p *position) moveTo(at lsn) {
-	p.LSN, p.Commit, p.Changes, p.Others, p.Last, p.Ahead, p.Since = at, 0, 0, 0, commit{LSN: at}, 0, min(p.Since, at)
+	p.LSN = at
+	p.Commit = 0
+	p.Changes = 0
+	p.Others = 0
+	p.Last = commit{LSN: at}
+	p.Ahead = 0
+	p.Since = min(p.Since, at)
 }
 
 func (p position) started() bool { return p.Version != 0 }

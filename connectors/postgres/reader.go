@@ -75,7 +75,9 @@ func (r *reader) commit(positions [][]byte) (err error) {
 
 func (r *reader) runSession(ctx context.Context) error {
 	s := newSession(r.sources, r.sent, r.separate)
-	s.reader, s.cursor, r.from = r, r.from, 0
+	s.reader = r
+	s.cursor = r.from
+	r.from = 0
 	if err := s.run(ctx); !errors.Is(err, errPublicationDue) {
 		return err
 	}

@@ -55,7 +55,9 @@ func newSession(sources []*source, at []position, separate bool) *session {
 	for i, src := range sources {
 		m := &member{source: src, session: s, index: i, pos: at[i], tuples: tuples{partial: partialIdentities{}}}
 		m.origin.Store(new(m.pos.Origin))
-		s.members, s.clock, s.begun = append(s.members, m), max(s.clock, m.pos.Time), max(s.begun, m.pos.Commit)
+		s.members = append(s.members, m)
+		s.clock = max(s.clock, m.pos.Time)
+		s.begun = max(s.begun, m.pos.Commit)
 	}
 	return s
 }
@@ -176,7 +178,10 @@ func (s *session) establish(ctx context.Context) error {
 			p.Last = commit{LSN: p.LSN} // other transactions count now
 		}
 		m.follow(m.facts, m.origin.Load())
-		m.pos.Version, m.pos.Renewed, m.start, s.floor = s.version(), false, m.pos.LSN, min(s.floor, m.pos.LSN)
+		m.pos.Version = s.version()
+		m.pos.Renewed = false
+		m.start = m.pos.LSN
+		s.floor = min(s.floor, m.pos.LSN)
 	}
 	return nil
 }

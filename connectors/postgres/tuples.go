@@ -32,7 +32,9 @@ func (m *member) take(ctx context.Context, msg *message, in commit) error {
 	case in.LSN < p.LSN:
 		return nil
 	case in.LSN != m.counted:
-		m.counted, m.changes, m.inserts = in.LSN, 0, 0
+		m.counted = in.LSN
+		m.changes = 0
+		m.inserts = 0
 	}
 	known := in.LSN == p.Commit && m.hasReadNext()
 	m.changes++
@@ -42,7 +44,10 @@ func (m *member) take(ctx context.Context, msg *message, in commit) error {
 	if known {
 		return nil
 	}
-	p.Commit, p.Changes, p.Others, p.Last = in.LSN, m.changes, m.changes-m.inserts, in
+	p.Commit = in.LSN
+	p.Changes = m.changes
+	p.Others = m.changes - m.inserts
+	p.Last = in
 	switch {
 	case !wanted:
 		return nil

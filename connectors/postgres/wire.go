@@ -85,7 +85,9 @@ func (w *wire) frame(wait time.Duration) (kind byte, body []byte, err error) {
 			return 0, nil, fmt.Errorf("%w of %d bytes", errMalformed, size)
 		}
 		if end := 1 + int(size); end <= len(w.unread) {
-			kind, body, w.unread = w.unread[0], w.unread[5:end], w.unread[end:]
+			kind = w.unread[0]
+			body = w.unread[5:end]
+			w.unread = w.unread[end:]
 			return kind, body, nil
 		}
 	}

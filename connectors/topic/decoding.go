@@ -109,7 +109,10 @@ func (d *decoding) prepared(ctx context.Context, env codec.Env, want []string, d
 
 // setMessage describes a record to a codec.MessageDecoder. Of several headers with a name, the last counts.
 func setMessage(m *codec.Message, rec *record.Record) error {
-	m.Key, m.Value, m.KeySchema, m.ValueSchema = rec.Key, rec.Value, nil, nil
+	m.Key = rec.Key
+	m.Value = rec.Value
+	m.KeySchema = nil
+	m.ValueSchema = nil
 	if rec.HeaderCount == 0 {
 		return nil
 	}

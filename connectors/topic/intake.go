@@ -27,7 +27,9 @@ func PlanIntake(in connectors.SourceInput, p connectors.SourcePlan) (*connectors
 	if err != nil {
 		return nil, err
 	}
-	p.Schema, p.Changes, p.Guarantee = d.row, d.changes, connectors.AtLeastOnce
+	p.Schema = d.row
+	p.Changes = d.changes
+	p.Guarantee = connectors.AtLeastOnce
 	p.Intake.MaxBacklog, p.Intake.Keep = in.Config.Get("max_backlog").Int, in.Config.Get("keep").Duration
 	own := p.Check
 	if d.opens {

@@ -34,7 +34,10 @@ func (r splitReader) Lookahead(ctx context.Context, pos []byte) (connectors.Read
 	}
 	// A fetcher has one cursor for each partition.
 	f := s.refetcher.connect().NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, PartitionMaxBytes: lookaheadBytes, BufferBytes: 2 * lookaheadBytes})
-	ahead.cursor, ahead.next, ahead.until, ahead.batchRows = f.Open(tp, offset), offset, math.MaxInt64, misdated.Following
+	ahead.cursor = f.Open(tp, offset)
+	ahead.next = offset
+	ahead.until = math.MaxInt64
+	ahead.batchRows = misdated.Following
 	return lookahead{ahead, f}, nil
 }
 

@@ -79,8 +79,12 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 
 // reset begins the next result.
 func (r *reader) reset() {
-	r.out.Errors, r.out.Timestamps, r.pos.Offset = r.out.Errors[:0], r.out.Timestamps[:0], r.pos.Offset[:0]
-	r.back, r.out.Bytes, r.out.Waited = r.back[:0], 0, 0
+	r.out.Errors = r.out.Errors[:0]
+	r.out.Timestamps = r.out.Timestamps[:0]
+	r.pos.Offset = r.pos.Offset[:0]
+	r.back = r.back[:0]
+	r.out.Bytes = 0
+	r.out.Waited = 0
 	r.parts.reset()
 	r.traces.Reset()
 }

@@ -141,7 +141,9 @@ func (w *batchWrite) encode(row int32) (err error) {
 	if b.Traces != nil && w.takesHeaders {
 		m.Headers = w.traces.with(m.Headers, b.Traces.At(row))
 	}
-	c.rows[c.n], c.n, w.borrows = row, c.n+1, len(m.Headers) > 0
+	c.rows[c.n] = row
+	c.n++
+	w.borrows = len(m.Headers) > 0
 	return nil
 }
 

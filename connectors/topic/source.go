@@ -119,7 +119,9 @@ func (s *source) read(ctx context.Context, split connectors.Split, offset, until
 	if err != nil {
 		return splitReader{}, err
 	}
-	r.cursor, r.next, r.until = s.fetcher.Open(client.TopicPartition{Topic: s.topic, Partition: split.Partition}, offset), offset, until
+	r.cursor = s.fetcher.Open(client.TopicPartition{Topic: s.topic, Partition: split.Partition}, offset)
+	r.next = offset
+	r.until = until
 	return splitReader{r, s}, nil
 }
 

@@ -131,7 +131,9 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 				return d.prepared(ctx, env.Codec(name), want, codec.Open)
 			}
 			s := newSource(env, in.Name, name, start, int(in.Config.Get("batch_rows").Int), open)
-			s.table, s.undeletable, s.bounded = in.Table, d.undeletable, bounded
+			s.table = in.Table
+			s.undeletable = d.undeletable
+			s.bounded = bounded
 			if s.within, _ = connectors.Service[Range](env); bounded && s.within.Until != nil {
 				s.ends.Store(&s.within.Until)
 			}

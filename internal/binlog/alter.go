@@ -39,7 +39,9 @@ func (p *parser) alter() Effect {
 func (p *parser) ownClause(e *Effect) {
 	for verb, removes := range wholesale {
 		if p.accept(strings.Fields(verb)...) {
-			e.Kind, e.Verb, e.AddsNothing = Replaces, verb, removes
+			e.Kind = Replaces
+			e.Verb = verb
+			e.AddsNothing = removes
 			return
 		}
 	}

@@ -65,13 +65,17 @@ func newColumn(typ byte, parameters *cursor) (c column) {
 	}
 	switch typ {
 	case typeTiny, typeShort, typeInt24, typeLong, typeLongLong:
-		c.Kind, c.Size, c.width = mysqlconn.Int, intSizes[typ], intSizes[typ]
+		c.Kind = mysqlconn.Int
+		c.Size = intSizes[typ]
+		c.width = intSizes[typ]
 	case typeFloat:
 		c.Kind, c.width = mysqlconn.Float, parameters.int(1)
 	case typeDouble:
 		c.Kind, c.width = mysqlconn.Double, parameters.int(1)
 	case typeDecimal:
-		c.Kind, c.Size, c.Scale = mysqlconn.Decimal, parameters.int(1), parameters.int(1)
+		c.Kind = mysqlconn.Decimal
+		c.Size = parameters.int(1)
+		c.Scale = parameters.int(1)
 		c.width = decimalWidth(c.Size, c.Scale)
 	case typeBit:
 		c.Kind, c.Size = mysqlconn.Bit, parameters.int(1)+8*parameters.int(1)
@@ -87,11 +91,17 @@ func newColumn(typ byte, parameters *cursor) (c column) {
 	case typeDateTime:
 		temporal(mysqlconn.DateTime, 5)
 	case typeVarchar, typeCompressedVarchar:
-		c.Kind, c.prefixed, c.width = mysqlconn.Blob, true, lengthWidth(parameters.int(2))
+		c.Kind = mysqlconn.Blob
+		c.prefixed = true
+		c.width = lengthWidth(parameters.int(2))
 	case typeBlob, typeCompressedBlob, typeGeometry, typeVector:
-		c.Kind, c.prefixed, c.width = mysqlconn.Blob, true, parameters.int(1)
+		c.Kind = mysqlconn.Blob
+		c.prefixed = true
+		c.width = parameters.int(1)
 	case typeJSON:
-		c.Kind, c.prefixed, c.width = mysqlconn.JSON, true, parameters.int(1)
+		c.Kind = mysqlconn.JSON
+		c.prefixed = true
+		c.width = parameters.int(1)
 	case typeString:
 		const highBits = 0x30 // of the size, inverted, within the real type
 		switch real, size := parameters.int(1), parameters.int(1); real | highBits {
@@ -101,7 +111,9 @@ func newColumn(typ byte, parameters *cursor) (c column) {
 			c.Kind, c.width = mysqlconn.Set, size
 		case typeString:
 			c.Size = (highBits&^real)<<4 | size
-			c.Kind, c.prefixed, c.width = mysqlconn.Binary, true, lengthWidth(c.Size)
+			c.Kind = mysqlconn.Binary
+			c.prefixed = true
+			c.width = lengthWidth(c.Size)
 		}
 	}
 	return c

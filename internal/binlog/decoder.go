@@ -39,7 +39,9 @@ func (d *Decoder) Next() (_ *Event, err error) {
 	for d.event.Kind = 0; d.event.Kind == 0 && err == nil; {
 		switch {
 		case d.ending:
-			d.event.Kind, d.ending, d.open = Commit, false, false
+			d.event.Kind = Commit
+			d.ending = false
+			d.open = false
 		case d.payload.events != nil:
 			err = d.decodePayload()
 		case d.fed != nil:
@@ -123,7 +125,9 @@ func (d *Decoder) begin(h header, c *cursor) {
 	d.single = true
 	switch h.typ {
 	case mariaDBGTIDEvent:
-		g.number, g.domain, g.server = c.uint(8), int64(c.uint(4)), uint32(h.server)
+		g.number = c.uint(8)
+		g.domain = int64(c.uint(4))
+		g.server = uint32(h.server)
 		d.single = c.int(1)&standalone != 0
 	case gtidEvent:
 		c.take(1) // flags
@@ -241,11 +245,15 @@ func (d *Decoder) change(c *cursor, rows Rows, hasExtras bool) error {
 
 func (d *Decoder) readStatement(h header, c *cursor) (s Statement) {
 	c.take(8) // thread and duration
-	databaseSize, _, statusSize := c.int(1), c.take(2), c.int(2)
+	databaseSize := c.int(1)
+	_ = c.take(2)
+	statusSize := c.int(2)
 	if h.typ == loadQueryEvent {
 		c.take(13)
 	}
-	s.status, s.database, s.dialect = c.take(statusSize), c.take(databaseSize), &d.dialect
+	s.status = c.take(statusSize)
+	s.database = c.take(databaseSize)
+	s.dialect = &d.dialect
 	c.take(1)
 	s.text = c.rest
 	if h.typ == deflatedQueryEvent {
@@ -271,6 +279,8 @@ func (d *Decoder) query(s Statement) {
 	case begins("ROLLBACK TO "):
 		d.event.Kind = RollbackToSavepoint
 	default:
-		d.event.Kind, d.event.Statement, d.ending = Query, s, d.single
+		d.event.Kind = Query
+		d.event.Statement = s
+		d.ending = d.single
 	}
 }

@@ -228,7 +228,9 @@ func parseMySQL(text string, add func(span)) bool {
 func (s Set) encode() []byte {
 	const tagFormat = 1<<56 | 1
 	tagged := slices.ContainsFunc(s.spans, func(p span) bool { return p.tag != "" })
-	b, count, le := make([]byte, 8), uint64(0), binary.LittleEndian
+	b := make([]byte, 8)
+	count := uint64(0)
+	le := binary.LittleEndian
 	for i := 0; i < len(s.spans); count++ {
 		in := s.spans[i].series
 		b = append(b, in.uuid[:]...)

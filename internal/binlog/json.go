@@ -83,7 +83,10 @@ func (p *jsonPrinter) value(typ int, data []byte, depth int) (ok bool) {
 // container prints a count, a size, each key's offset and length, and each value's type and offset. A value that fits
 // takes the place of its offset.
 func (p *jsonPrinter) container(typ int, data []byte, depth int) (ok bool) {
-	width, brackets, entries, keys := 2<<(typ&1), "[]", cursor{rest: data}, cursor{}
+	width := 2 << (typ & 1)
+	brackets := "[]"
+	entries := cursor{rest: data}
+	keys := cursor{}
 	count, size := entries.int(width), entries.int(width)
 	if typ < jsonArray {
 		brackets, keys.rest = "{}", entries.take(count*(width+2))

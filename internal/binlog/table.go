@@ -140,7 +140,9 @@ func readLabels(c *cursor) (labels [][]byte) {
 }
 
 func (f *optionalFields) applyCollations(field int, columns []*column, dialect *Dialect) {
-	usual, exceptions, each := 0, map[int]int{}, &f[field+1]
+	usual := 0
+	exceptions := map[int]int{}
+	each := &f[field+1]
 	if c := &f[field]; c.more() {
 		for usual = c.packed(); c.more(); {
 			i := c.packed()

@@ -41,7 +41,9 @@ func (c *column) printTimestamp(b, value []byte) []byte {
 
 // packTime reads a big-endian number to which half its range was added, and widens its fraction.
 func (c *column) packTime(value []byte) int64 {
-	n, sign, width := int64(bigEndian(value)-1<<(8*len(value)-1)), int64(1), (c.Scale+1)/2
+	n := int64(bigEndian(value) - 1<<(8*len(value)-1))
+	sign := int64(1)
+	width := (c.Scale + 1) / 2
 	if n < 0 {
 		n, sign = -n, -1
 	}
@@ -81,7 +83,9 @@ func appendTime(b []byte, packed int64, scale int) []byte {
 	if packed < 0 {
 		b, packed = append(b, '-'), -packed
 	}
-	clock, fraction, hourDigits := uint64(packed)>>fractionBits, uint64(packed)&(1<<fractionBits-1), 2
+	clock := uint64(packed) >> fractionBits
+	fraction := uint64(packed) & (1<<fractionBits - 1)
+	hourDigits := 2
 	if clock>>12 > 838 || clock>>6&63 > 59 || clock&63 > 59 || fraction >= 1e6 {
 		return nil
 	}

@@ -98,11 +98,17 @@ func (t *tokenizer) next() string {
 		t.quoted(first[0], t.mode&modeNoBackslash == 0)
 		t.kind, t.text = stringToken, ""
 	case size == 0:
-		t.kind, t.text, t.rest = signToken, first, t.rest[1:]
+		t.kind = signToken
+		t.text = first
+		t.rest = t.rest[1:]
 	case afterDot:
-		t.kind, t.text, t.rest = nameToken, t.rest[:size], t.rest[size:]
+		t.kind = nameToken
+		t.text = t.rest[:size]
+		t.rest = t.rest[size:]
 	default:
-		t.kind, t.text, t.rest = wordToken, t.rest[:size], t.rest[size:]
+		t.kind = wordToken
+		t.text = t.rest[:size]
+		t.rest = t.rest[size:]
 	}
 	return passed
 }

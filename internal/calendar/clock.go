@@ -39,10 +39,14 @@ func (c *Clock) find(t int64) {
 	from, end := int64(-farthest), int64(farthest)
 	switch {
 	case t < from:
-		c.from, c.length, c.offset = math.MinInt64, uint64(from)-1<<63, 0
+		c.from = math.MinInt64
+		c.length = uint64(from) - 1<<63
+		c.offset = 0
 		return
 	case t >= end:
-		c.from, c.length, c.offset = end, math.MaxInt64-uint64(end)+1, 0
+		c.from = end
+		c.length = math.MaxInt64 - uint64(end) + 1
+		c.offset = 0
 		return
 	case c.zone == nil:
 		c.zone = time.UTC
@@ -59,7 +63,9 @@ func (c *Clock) find(t int64) {
 		end += Day
 	}
 	_, seconds := at.Zone()
-	c.from, c.length, c.offset = from, uint64(end)-uint64(from), int64(seconds)*Second
+	c.from = from
+	c.length = uint64(end) - uint64(from)
+	c.offset = int64(seconds) * Second
 }
 
 // HasOffset reports whether a Go layout includes the UTC offset.

@@ -79,7 +79,9 @@ func (s *Store) List(ctx context.Context, prefix string, found func(key string, 
 		key  string
 		size int64
 	}
-	objects, done, folder := make(chan object), make(chan error, 1), path.Clean(prefix)
+	objects := make(chan object)
+	done := make(chan error, 1)
+	folder := path.Clean(prefix)
 	send := func(key string, size int64) error {
 		select {
 		case objects <- object{key, size}:

@@ -164,7 +164,9 @@ func call2[R, A, B any](f *Frame) (err error) {
 }
 
 func call3[R, A, B, C any](f *Frame) (err error) {
-	a, b, c := *(*A)(f.Args[0]), *(*B)(f.Args[1]), *(*C)(f.Args[2])
+	a := *(*A)(f.Args[0])
+	b := *(*B)(f.Args[1])
+	c := *(*C)(f.Args[2])
 	if f.fails {
 		*(*R)(f.Result), err = (*(*func(A, B, C) (R, error))(f.fn))(a, b, c)
 	} else {
@@ -174,7 +176,10 @@ func call3[R, A, B, C any](f *Frame) (err error) {
 }
 
 func callFloats[R any](f *Frame) (err error) {
-	a, b, c, d := floatAt(f.Args[0]), floatAt(f.Args[1]), floatAt(f.Args[2]), floatAt(f.Args[3])
+	a := floatAt(f.Args[0])
+	b := floatAt(f.Args[1])
+	c := floatAt(f.Args[2])
+	d := floatAt(f.Args[3])
 	if f.fails {
 		*(*R)(f.Result), err = (*(*func(a, b, c, d float64) (R, error))(f.fn))(a, b, c, d)
 	} else {

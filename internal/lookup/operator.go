@@ -80,7 +80,9 @@ func newOperator(n *node, output *columnar.Schema) *operator {
 func (o *operator) Connect(ctx context.Context, env operators.CallEnv) { o.ctx, o.env = ctx, env }
 
 func (o *operator) Open(ctx *operators.Context) (err error) {
-	o.logger, o.hits, o.misses = ctx.Log(), ctx.Counter("shared_answers"), ctx.Counter("not_found")
+	o.logger = ctx.Log()
+	o.hits = ctx.Counter("shared_answers")
+	o.misses = ctx.Counter("not_found")
 	o.session, err = o.node.join(ctx, o.env.Dir)
 	return err
 }
@@ -115,14 +117,19 @@ func (o *operator) Process(_ int, b *columnar.Batch, out operators.Output) error
 func (o *operator) reset() {
 	clear(o.queue)
 	clear(o.awaited)
-	o.batch, o.out, o.queue, o.taken = nil, nil, o.queue[:0], 0
+	o.batch = nil
+	o.out = nil
+	o.queue = o.queue[:0]
+	o.taken = 0
 	o.dropAnswers()
 }
 
 // evaluate sets args and keys, for the rows on which no argument fails.
 func (o *operator) evaluate() error {
 	a := &o.args
-	a.Cols, a.Rows, a.Sel = a.Cols[:0], o.batch.Rows, slices.AppendSeq(a.Sel[:0], o.batch.Selected())
+	a.Cols = a.Cols[:0]
+	a.Rows = o.batch.Rows
+	a.Sel = slices.AppendSeq(a.Sel[:0], o.batch.Selected())
 	for _, eval := range o.evals {
 		if len(a.Sel) == 0 {
 			return nil

@@ -12,7 +12,9 @@ const Following = 1000
 // point most rows have dropped, or in the end half, or the last tenth without exception. back is the time of the
 // last row that has dropped.
 func Judge(floor int64, following []int64) (back int64, misdated bool) {
-	stayed, dropped, inARow := 1, 0, 0
+	stayed := 1
+	dropped := 0
+	inARow := 0
 	for _, t := range following[:min(len(following), Following)] {
 		if t >= floor {
 			stayed, inARow = stayed+1, 0

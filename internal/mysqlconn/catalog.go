@@ -77,7 +77,9 @@ func (t *Table) readColumns(ctx context.Context, conn *Conn, name Name) error {
 
 func (t *Table) readIndexes(ctx context.Context, conn *Conn, name Name) error {
 	return conn.Scan(ctx, "SHOW INDEX FROM "+name.SQL(), func(row [][]byte) error {
-		unique, index, column := string(row[1]) == "0", string(row[2]), string(row[4])
+		unique := string(row[1]) == "0"
+		index := string(row[2])
+		column := string(row[4])
 		partial := column == "" || row[7] != nil || string(row[10]) == "HASH"
 		switch {
 		case index == "PRIMARY":

@@ -146,7 +146,10 @@ func (t Target) config(dir string) (*mysql.Config, error) {
 		return nil, &connectors.SetupError{Problem: err.Error(), Fix: "correct the url"}
 	}
 	c := mysql.NewConfig()
-	c.User, c.Passwd, c.Net, c.Addr = e.user, e.password, "tcp", net.JoinHostPort(e.host, e.port)
+	c.User = e.user
+	c.Passwd = e.password
+	c.Net = "tcp"
+	c.Addr = net.JoinHostPort(e.host, e.port)
 	c.Logger, c.ConnectionAttributes = &mysql.NopLogger{}, "program_name:millrace"
 	c.MaxAllowedPacket = 0 // the server's
 	c.AllowFallbackToPlaintext, c.AllowCleartextPasswords = e.mode == preferred, e.mode >= verifyCA

@@ -70,7 +70,9 @@ func datingOf(input []dsl.Edge) Dating {
 // through returns the Dating of an operator's rows, given that of one of its inputs.
 func (d Dating) through(n *dsl.Node, input int) Dating {
 	op := n.Op
-	d.event, d.start, d.end = nameAfter(n, input, d.event), nameAfter(n, input, d.start), nameAfter(n, input, d.end)
+	d.event = nameAfter(n, input, d.event)
+	d.start = nameAfter(n, input, d.start)
+	d.end = nameAfter(n, input, d.end)
 	if op.Key == nil || op.Regroups || op.Lookup && input == 0 {
 		return d
 	}

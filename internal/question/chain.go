@@ -209,6 +209,8 @@ func (p *planner) planGroups() error {
 	if plan.Positions && p.Table == nil && (!p.EventTime || p.q.Time != "") { // first, last and the like
 		p.chain.Steps, p.chain.Timed = slices.Insert(p.chain.Steps, at, timed(TimedStep, rows, p.time, nil, nil)), true
 	}
-	p.Table, p.Hidden, p.Order = plan.Table, nil, nil
+	p.Table = plan.Table
+	p.Hidden = nil
+	p.Order = nil
 	return p.filter(HavingStep, single("having", p.q.Having))
 }

@@ -81,7 +81,9 @@ func itemEnd(text string, schema *columnar.Schema) int {
 func (it *item) cutName(form *regexp.Regexp) bool {
 	m := form.FindStringSubmatch(it.text)
 	if m != nil {
-		it.name, it.text, it.at = m[1]+m[2], it.text[len(m[0]):], it.at+utf8.RuneCountInString(m[0])
+		it.name = m[1] + m[2]
+		it.text = it.text[len(m[0]):]
+		it.at += utf8.RuneCountInString(m[0])
 	}
 	return m != nil
 }

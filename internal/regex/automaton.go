@@ -135,12 +135,17 @@ type step struct {
 }
 
 func (s *step) begin(p *Pattern, before, r rune) {
-	s.Pattern, s.r, s.holds, s.whole = p, r, syntax.EmptyOpContext(before, r), 0
+	s.Pattern = p
+	s.r = r
+	s.holds = syntax.EmptyOpContext(before, r)
+	s.whole = 0
 	if p.group == 0 {
 		s.whole = opens | closes
 	}
 	s.visited = append(s.visited[:0], make([]bool, len(p.prog.Inst))...)
-	s.matched, s.threads, s.links = false, s.threads[:0], append(s.links[:0], 0)
+	s.matched = false
+	s.threads = s.threads[:0]
+	s.links = append(s.links[:0], 0)
 }
 
 // follow runs a thread until it consumes the rune, matches or fails. It yields to any thread that has

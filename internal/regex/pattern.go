@@ -43,7 +43,9 @@ func New(re *regexp.Regexp, group int) *Pattern {
 	if err != nil || len(prog.Inst) > maxInstructions {
 		return p
 	}
-	p.prog, p.alphabet, p.shortcuts = prog, newAlphabet(prog), newShortcuts(tree, prog)
+	p.prog = prog
+	p.alphabet = newAlphabet(prog)
+	p.shortcuts = newShortcuts(tree, prog)
 	for _, inst := range prog.Inst {
 		if inst.Op == syntax.InstEmptyWidth {
 			p.assertions |= syntax.EmptyOp(inst.Arg)

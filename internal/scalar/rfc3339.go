@@ -8,8 +8,12 @@ func parseRFC3339(s []byte) (micros int64, ok bool) {
 	if len(s) < len("2006-01-02T15:04:05Z") || s[4] != '-' || s[7] != '-' || s[10]|0x20 != 't' && s[10] != ' ' || s[13] != ':' || s[16] != ':' {
 		return 0, false
 	}
-	year, month, day := digits(s[0:4]), digits(s[5:7]), digits(s[8:10])
-	hour, minute, second := digits(s[11:13]), digits(s[14:16]), digits(s[17:19])
+	year := digits(s[0:4])
+	month := digits(s[5:7])
+	day := digits(s[8:10])
+	hour := digits(s[11:13])
+	minute := digits(s[14:16])
+	second := digits(s[17:19])
 	if year < 0 || month < 1 || month > 12 || day < 1 || day > daysIn(year, month) || uint(hour) > 23 || uint(minute) > 59 || uint(second) > 59 {
 		return 0, false
 	}

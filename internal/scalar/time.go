@@ -60,8 +60,12 @@ func Date(n uint64) (micros int64, ok bool) {
 	if n > 1e8 {
 		clock, n = int64(n%1e6), n/1e6
 	}
-	year, month, day := int(n/1e4), int(n/100%100), int(n%100)
-	hour, minute, second := clock/1e4, clock/100%100, clock%100
+	year := int(n / 1e4)
+	month := int(n / 100 % 100)
+	day := int(n % 100)
+	hour := clock / 1e4
+	minute := clock / 100 % 100
+	second := clock % 100
 	if month < 1 || month > 12 || day < 1 || day > daysIn(year, month) || hour > 23 || minute > 59 || second > 59 {
 		return 0, false
 	}
@@ -135,7 +139,9 @@ func (p *timeParser) clock() int64 {
 	if p.take("Tt ") == 0 {
 		p.bad = true
 	}
-	hour, second, micros := p.number(2, 2), 0, int64(0)
+	hour := p.number(2, 2)
+	second := 0
+	micros := int64(0)
 	colon := p.take(":")
 	minute := p.number(2, 2)
 	if len(p.rest) > 0 && (colon == 0 && p.rest[0]-'0' <= 9 || colon != 0 && p.take(":") != 0) {

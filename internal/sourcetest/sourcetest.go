@@ -14,19 +14,16 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/redecode"
+	"github.com/millrace/millrace/internal/testwait"
 	_ "github.com/millrace/millrace/operators/builtin" // a table needs its verb
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
-
-// timeout bounds the wait for something that comes by itself.
-const timeout = time.Minute
 
 // Plan plans a source from its keys in YAML.
 func Plan(s *connectors.SourceSpec, keys string) (*connectors.SourcePlan, error) {
@@ -150,7 +147,7 @@ func (r *Run) Stop() {
 // Read returns rows until enough reports true, or until the run ends or fails. A row is its values with
 // spaces between them, an error row is "!" and its cause, and the end of a table's reading is "complete".
 func (r *Run) Read(enough func(rows []string) bool) (rows []string, err error) {
-	ctx, cancel := context.WithTimeout(r.T.Context(), timeout)
+	ctx, cancel := context.WithCancel(testwait.Context(r.T))
 	defer cancel()
 	if r.source == nil {
 		err = r.start()

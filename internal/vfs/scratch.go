@@ -326,7 +326,9 @@ func (n *scratchNode) truncate(size int64) {
 			clear(page[size-begin:])
 		}
 	}
-	n.size, n.kept, n.mod = size, min(n.kept, size), time.Now()
+	n.size = size
+	n.kept = min(n.kept, size)
+	n.mod = time.Now()
 }
 
 // scratchFile is an open file of a scratch.

@@ -76,7 +76,9 @@ func (roundRobin) Assign(members []GroupMember, partitions map[string]int32) (ma
 // subscription encodes a member's JoinGroup metadata.
 func subscription(topics []string, owned []TopicPartition, userData []byte) []byte {
 	m := kmsg.NewConsumerMemberMetadata()
-	m.Version, m.Topics, m.UserData = 1, topics, userData
+	m.Version = 1
+	m.Topics = topics
+	m.UserData = userData
 	for topic, parts := range byTopic(owned) {
 		o := kmsg.NewConsumerMemberMetadataOwnedPartition()
 		o.Topic, o.Partitions = topic, parts

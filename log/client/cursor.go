@@ -72,7 +72,9 @@ func (f *Fetched) Release() {
 	if f.recycler != nil {
 		f.recycler.Recycle(f.buffer)
 	}
-	f.Batches, f.buffer, f.recycler = nil, nil, nil
+	f.Batches = nil
+	f.buffer = nil
+	f.recycler = nil
 }
 
 // Next waits for the next range of the partition, or for ctx. A result holds no records if the
@@ -221,7 +223,10 @@ func (c *Cursor) SeekTo(offset int64) {
 	c.drop()
 	c.seeks++
 	c.unreadableSince = time.Time{}
-	c.next, c.taken, c.end, c.seenAt = offset, offset, 0, time.Time{}
+	c.next = offset
+	c.taken = offset
+	c.end = 0
+	c.seenAt = time.Time{}
 	if _, ok := c.err.(*OffsetOutOfRangeError); ok {
 		c.err = nil
 	}

@@ -103,7 +103,9 @@ func (c *fetchConn) oldest() (f *pooledFetch) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.waiting) > 0 {
-		f, c.waiting[0], c.waiting = c.waiting[0], nil, c.waiting[1:]
+		f = c.waiting[0]
+		c.waiting[0] = nil
+		c.waiting = c.waiting[1:]
 	}
 	return f
 }

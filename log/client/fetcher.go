@@ -268,7 +268,10 @@ func (f *Fetcher) assignLeader(c *Cursor, t *Topic) bool {
 		c.stale = t
 		return false
 	}
-	c.topicID, c.leader, c.epoch, c.stale = t.ID, p.Leader, p.LeaderEpoch, t
+	c.topicID = t.ID
+	c.leader = p.Leader
+	c.epoch = p.LeaderEpoch
+	c.stale = t
 	loop := f.loops[p.Leader]
 	if loop == nil {
 		loop = &fetchLoop{f: f, broker: p.Leader, wake: wait.NewSignal()}

@@ -139,7 +139,9 @@ func appendPartition(req *kmsg.FetchRequest, c *Cursor) {
 		n++
 	}
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.CurrentLeaderEpoch, p.FetchOffset = c.Partition.Partition, c.epoch, c.next
+	p.Partition = c.Partition.Partition
+	p.CurrentLeaderEpoch = c.epoch
+	p.FetchOffset = c.next
 	p.PartitionMaxBytes = c.fetchBytes()
 	p.LogStartOffset = -1
 	req.Topics[n-1].Partitions = append(req.Topics[n-1].Partitions, p)
@@ -239,7 +241,9 @@ func (c *Cursor) accept(a *kmsg.FetchResponseTopicPartition, received int, got *
 		c.fail(fmt.Errorf("fetch %s at offset %d: %w", c.Partition, c.next, err))
 	default:
 		// A new leader's high watermark may briefly be behind its predecessor's.
-		c.end, c.seenAt, c.retries = max(c.end, a.HighWatermark), time.Now(), backoff{}
+		c.end = max(c.end, a.HighWatermark)
+		c.seenAt = time.Now()
+		c.retries = backoff{}
 		if got.Next > c.next || got.Next >= a.LastStableOffset {
 			c.unreadableSince = time.Time{}
 		} else if c.unreadableSince.IsZero() { // a broker that waits for its tier sends empty responses

@@ -95,7 +95,9 @@ func (g *Group) Confirm(ctx context.Context, gen *Generation) error {
 func (g *Group) begin(gen *Generation) {
 	gen.lost, gen.expires = make(chan struct{}), time.Now().Add(g.o.SessionTimeout)
 	ctx, stop := context.WithCancel(context.Background())
-	g.current, g.stop, g.done = gen, stop, make(chan struct{})
+	g.current = gen
+	g.stop = stop
+	g.done = make(chan struct{})
 	g.owned = gen.Partitions
 	go func(done chan struct{}) {
 		defer close(done)
@@ -156,7 +158,10 @@ func (g *Group) heartbeat(ctx context.Context, gen *Generation, timeout time.Dur
 	ctx, cancel := context.WithTimeout(ctx, max(timeout, g.o.Heartbeat))
 	defer cancel()
 	req := kmsg.NewPtrHeartbeatRequest()
-	req.Group, req.Generation, req.MemberID, req.InstanceID = gen.Group, gen.GroupMeta.Generation, gen.Member, optional(gen.Instance)
+	req.Group = gen.Group
+	req.Generation = gen.GroupMeta.Generation
+	req.MemberID = gen.Member
+	req.InstanceID = optional(gen.Instance)
 	resp, err := req.RequestWith(ctx, g.c.cluster)
 	if err != nil {
 		return err

@@ -103,7 +103,10 @@ func (g *Group) round(ctx context.Context) (*Generation, error) {
 		Leader:    join.LeaderID == join.MemberID,
 	}
 	sync := kmsg.NewPtrSyncGroupRequest()
-	sync.Group, sync.Generation, sync.MemberID, sync.InstanceID = g.o.Group, join.Generation, g.member, optional(g.o.Instance)
+	sync.Group = g.o.Group
+	sync.Generation = join.Generation
+	sync.MemberID = g.member
+	sync.InstanceID = optional(g.o.Instance)
 	sync.ProtocolType, sync.Protocol = kmsg.StringPtr("consumer"), join.Protocol
 	if gen.Leader {
 		members := make([]GroupMember, len(join.Members))
@@ -150,7 +153,9 @@ func (g *Group) joinError(code int16, what string) error {
 
 func (g *Group) joinRequest() *kmsg.JoinGroupRequest {
 	req := kmsg.NewPtrJoinGroupRequest()
-	req.Group, req.MemberID, req.InstanceID = g.o.Group, g.member, optional(g.o.Instance)
+	req.Group = g.o.Group
+	req.MemberID = g.member
+	req.InstanceID = optional(g.o.Instance)
 	req.SessionTimeoutMillis = int32(g.o.SessionTimeout.Milliseconds())
 	req.RebalanceTimeoutMillis = int32(g.o.RebalanceTimeout.Milliseconds())
 	req.ProtocolType = "consumer"

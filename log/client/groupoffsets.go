@@ -57,7 +57,9 @@ func (c *Client) fetchOffsetsOnce(ctx context.Context, group string, requireStab
 		old.Topic, old.Partitions = topic, parts
 		req.Topics = append(req.Topics, old)
 		t := kmsg.NewOffsetFetchRequestGroupTopic()
-		t.Topic, t.TopicID, t.Partitions = topic, id, parts
+		t.Topic = topic
+		t.TopicID = id
+		t.Partitions = parts
 		g.Topics = append(g.Topics, t)
 	}
 	req.Groups = append(req.Groups, g)
@@ -146,7 +148,10 @@ func (c *Client) CommitOffsets(ctx context.Context, g GroupMeta, offsets map[Top
 
 func (c *Client) commitOffsetsOnce(ctx context.Context, g GroupMeta, offsets map[TopicPartition]Committed) error {
 	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Group, req.Generation, req.MemberID, req.InstanceID = g.Group, g.Generation, g.Member, optional(g.Instance)
+	req.Group = g.Group
+	req.Generation = g.Generation
+	req.MemberID = g.Member
+	req.InstanceID = optional(g.Instance)
 	for topic, parts := range byTopic(slices.Collect(maps.Keys(offsets))) {
 		id, err := c.topicID(ctx, topic)
 		if err != nil {
@@ -157,7 +162,10 @@ func (c *Client) commitOffsetsOnce(ctx context.Context, g GroupMeta, offsets map
 		for _, n := range parts {
 			o := offsets[TopicPartition{topic, n}]
 			p := kmsg.NewOffsetCommitRequestTopicPartition()
-			p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = n, o.Offset, o.LeaderEpoch, &o.Metadata
+			p.Partition = n
+			p.Offset = o.Offset
+			p.LeaderEpoch = o.LeaderEpoch
+			p.Metadata = &o.Metadata
 			t.Partitions = append(t.Partitions, p)
 		}
 		req.Topics = append(req.Topics, t)

@@ -130,7 +130,9 @@ const groupCoordinator, txnCoordinator = 0, 1
 // that it knows, and only over its own connections.
 func (k *kgoCluster) atKey(ctx context.Context, kind int8, key string, req kmsg.Request) (kmsg.Response, error) {
 	find := kmsg.NewPtrFindCoordinatorRequest()
-	find.CoordinatorType, find.CoordinatorKey, find.CoordinatorKeys = kind, key, []string{key}
+	find.CoordinatorType = kind
+	find.CoordinatorKey = key
+	find.CoordinatorKeys = []string{key}
 	resp, err := find.RequestWith(ctx, k)
 	if err != nil {
 		return nil, err

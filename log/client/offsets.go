@@ -76,7 +76,9 @@ func (c *Client) listOffsetsAt(ctx context.Context, leader int32, at OffsetSpec,
 			req.Topics = append(req.Topics, t)
 		}
 		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.CurrentLeaderEpoch, p.Timestamp = l.tp.Partition, l.epoch, at.timestamp
+		p.Partition = l.tp.Partition
+		p.CurrentLeaderEpoch = l.epoch
+		p.Timestamp = at.timestamp
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
 	}
 	kresp, err := c.cluster.Broker(leader).Request(ctx, req)

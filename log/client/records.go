@@ -30,7 +30,10 @@ type Records struct {
 
 // Reset starts over with f.
 func (r *Records) Reset(f *Fetched) {
-	r.batches, r.from, r.inBatch, r.err = f.Batches, f.From, false, nil
+	r.batches = f.Batches
+	r.from = f.From
+	r.inBatch = false
+	r.err = nil
 	r.reader.MaxBytes = int(f.decompressBytes)
 }
 
@@ -59,7 +62,9 @@ func (r *Records) Next() bool {
 // invalidates the current record.
 func (r *Records) Release() {
 	r.reader.Release()
-	r.Record, r.batches, r.inBatch = record.Record{}, nil, false
+	r.Record = record.Record{}
+	r.batches = nil
+	r.inBatch = false
 }
 
 // Err returns the error that stopped Next, or nil at the end.

@@ -224,7 +224,9 @@ func (a *accumulator) send(ctx context.Context, leader int32, out []outgoing) {
 
 func (a *accumulator) request(out []outgoing) *kmsg.ProduceRequest {
 	req := kmsg.NewPtrProduceRequest()
-	req.TransactionID, req.Acks, req.TimeoutMillis = a.txnID, -1, produceTimeoutMs
+	req.TransactionID = a.txnID
+	req.Acks = -1
+	req.TimeoutMillis = produceTimeoutMs
 	for _, o := range out {
 		n := len(req.Topics)
 		if n == 0 || req.Topics[n-1].Topic != o.q.tp.Topic {

@@ -166,7 +166,9 @@ func (c *Client) createTopics(ctx context.Context, validateOnly bool, specs ...T
 
 func (s TopicSpec) wire() kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = s.Name, cmp.Or(s.Partitions, -1), cmp.Or(s.ReplicationFactor, -1)
+	t.Topic = s.Name
+	t.NumPartitions = cmp.Or(s.Partitions, -1)
+	t.ReplicationFactor = cmp.Or(s.ReplicationFactor, -1)
 	for _, configs := range []map[string]string{s.Configs, s.Tuning} {
 		for k, v := range configs {
 			cfg := kmsg.NewCreateTopicsRequestTopicConfig()

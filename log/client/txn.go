@@ -88,7 +88,9 @@ func (p *TxnProducer) Init(ctx context.Context) error {
 
 // resetTxn clears the per-transaction state.
 func (p *TxnProducer) resetTxn() {
-	p.began, p.groups, p.poisoned = false, map[string]bool{}, nil
+	p.began = false
+	p.groups = map[string]bool{}
+	p.poisoned = nil
 }
 
 // Version returns the transaction protocol in use, 1 or 2; 0 before Init.

@@ -89,7 +89,10 @@ func (p *TxnProducer) endTxn(ctx context.Context, commit bool) (identity, error)
 	next := id
 	err := p.retry(ctx, func() error {
 		req := kmsg.NewPtrEndTxnRequest()
-		req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = p.o.TransactionalID, id.id, id.epoch, commit
+		req.TransactionalID = p.o.TransactionalID
+		req.ProducerID = id.id
+		req.ProducerEpoch = id.epoch
+		req.Commit = commit
 		resp, err := req.RequestWith(ctx, p.c.cluster)
 		if err != nil {
 			return err
@@ -112,7 +115,10 @@ func (p *TxnProducer) endTxn(ctx context.Context, commit bool) (identity, error)
 func (p *TxnProducer) addOffsets(ctx context.Context, group string) error {
 	id := p.a.identity()
 	req := kmsg.NewPtrAddOffsetsToTxnRequest()
-	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = p.o.TransactionalID, id.id, id.epoch, group
+	req.TransactionalID = p.o.TransactionalID
+	req.ProducerID = id.id
+	req.ProducerEpoch = id.epoch
+	req.Group = group
 	resp, err := req.RequestWith(ctx, p.c.cluster)
 	if err != nil {
 		return err
@@ -123,8 +129,13 @@ func (p *TxnProducer) addOffsets(ctx context.Context, group string) error {
 func (p *TxnProducer) sendOffsets(ctx context.Context, g GroupMeta, offsets map[TopicPartition]Committed) error {
 	id := p.a.identity()
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
-	req.TransactionalID, req.ProducerID, req.ProducerEpoch = p.o.TransactionalID, id.id, id.epoch
-	req.Group, req.Generation, req.MemberID, req.InstanceID = g.Group, g.Generation, g.Member, optional(g.Instance)
+	req.TransactionalID = p.o.TransactionalID
+	req.ProducerID = id.id
+	req.ProducerEpoch = id.epoch
+	req.Group = g.Group
+	req.Generation = g.Generation
+	req.MemberID = g.Member
+	req.InstanceID = optional(g.Instance)
 	for topic, parts := range byTopic(slices.Collect(maps.Keys(offsets))) {
 		topicID, err := p.c.topicID(ctx, topic)
 		if err != nil {
@@ -135,7 +146,10 @@ func (p *TxnProducer) sendOffsets(ctx context.Context, g GroupMeta, offsets map[
 		for _, n := range parts {
 			o := offsets[TopicPartition{topic, n}]
 			tp := kmsg.NewTxnOffsetCommitRequestTopicPartition()
-			tp.Partition, tp.Offset, tp.LeaderEpoch, tp.Metadata = n, o.Offset, o.LeaderEpoch, &o.Metadata
+			tp.Partition = n
+			tp.Offset = o.Offset
+			tp.LeaderEpoch = o.LeaderEpoch
+			tp.Metadata = &o.Metadata
 			t.Partitions = append(t.Partitions, tp)
 		}
 		req.Topics = append(req.Topics, t)
@@ -158,7 +172,9 @@ func (p *TxnProducer) sendOffsets(ctx context.Context, g GroupMeta, offsets map[
 // format of the request (up to v3).
 func (c *Client) addPartitionsToTxn(ctx context.Context, txnID string, id identity, queues []*queue) error {
 	req := kmsg.NewPtrAddPartitionsToTxnRequest()
-	req.TransactionalID, req.ProducerID, req.ProducerEpoch = txnID, id.id, id.epoch
+	req.TransactionalID = txnID
+	req.ProducerID = id.id
+	req.ProducerEpoch = id.epoch
 	at := map[string]int{}
 	for _, q := range queues {
 		i, ok := at[q.tp.Topic]

@@ -96,7 +96,10 @@ const keptBytes = 4 << 20
 // Reset starts reading a batch and decompresses it. It checks lengths and counts but
 // leaves the checksum to Check. batch must not change until the next Reset.
 func (r *Reader) Reset(batch []byte) error {
-	r.rest, r.left, r.lastDelta, r.err = nil, 0, -1, nil
+	r.rest = nil
+	r.left = 0
+	r.lastDelta = -1
+	r.err = nil
 	h, err := ParseHeader(batch)
 	if err == nil && h.Size() > len(batch) {
 		err = errTruncated(h.Size(), len(batch))
@@ -127,7 +130,9 @@ func (r *Reader) Reset(batch []byte) error {
 		err = fmt.Errorf("%w: %d records in %d bytes", ErrCorrupt, h.Count, len(records))
 	}
 	if err != nil {
-		r.rest, r.left, r.err = nil, 0, fmt.Errorf("batch at offset %d: %w", h.BaseOffset, err)
+		r.rest = nil
+		r.left = 0
+		r.err = fmt.Errorf("batch at offset %d: %w", h.BaseOffset, err)
 		return r.err
 	}
 	r.rest = records
@@ -200,7 +205,10 @@ func (r *Reader) nextFast(rec *Record) bool {
 	}
 	r.rest, r.lastDelta = b[end:], delta
 	r.left--
-	rec.Key, rec.Value, rec.HeaderCount, rec.headers = key, value, 0, nil
+	rec.Key = key
+	rec.Value = value
+	rec.HeaderCount = 0
+	rec.headers = nil
 	rec.Offset = r.header.BaseOffset + delta
 	rec.Timestamp = r.header.BaseTimestamp + (int64(timestamp>>1) ^ -int64(timestamp&1))
 	if r.header.Attributes&AttrAppendTime != 0 {

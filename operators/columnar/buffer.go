@@ -54,9 +54,14 @@ func NewBuffer(t Type, rows int) *Buffer {
 // Reset empties the column, which may change its type, and keeps its memory.
 func (b *Buffer) Reset(t Type) {
 	b.Type = t
-	b.I64, b.F64, b.Bits, b.Data = b.I64[:0], b.F64[:0], b.Bits[:0], b.Data[:0]
+	b.I64 = b.I64[:0]
+	b.F64 = b.F64[:0]
+	b.Bits = b.Bits[:0]
+	b.Data = b.Data[:0]
 	b.Off = append(b.Off[:0], 0)
-	b.n, b.nulls, b.valid = 0, 0, b.valid[:0]
+	b.n = 0
+	b.nulls = 0
+	b.valid = b.valid[:0]
 	if t.Kind == List {
 		b.resetElems()
 	}

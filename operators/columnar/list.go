@@ -176,7 +176,9 @@ func listsAsBytes(b *Batch, cols []int, rows []int32) *Batch {
 
 // encodeEach returns the encoding of each list in rows, and null elsewhere.
 func encodeEach(t Type, lists *array.List, rows []int32) arrow.Array {
-	all, one, text := NewBuffer(t, 0), &Buffer{}, NewBuffer(Type{Kind: Bytes}, lists.Len())
+	all := NewBuffer(t, 0)
+	one := &Buffer{}
+	text := NewBuffer(Type{Kind: Bytes}, lists.Len())
 	all.gatherLists(lists, rows)
 	for j, i := range rows {
 		if all.IsNull(j) {

@@ -34,7 +34,9 @@ func encodeOne(col arrow.Array, rows []int32, n int, statePartitions int32, into
 
 func (k *Keys) oneWord(values []int64, rows []int32, n int, statePartitions int32) {
 	k.reserve(9 * len(rows))
-	k.Off, k.Hash, k.Partition = resize(k.Off, n+1), resize(k.Hash, n), resize(k.Partition, n)
+	k.Off = resize(k.Off, n+1)
+	k.Hash = resize(k.Hash, n)
+	k.Partition = resize(k.Partition, n)
 	at, next := 0, int32(0)
 	for _, i := range rows {
 		for ; next <= i; next++ {
@@ -57,7 +59,9 @@ func (k *Keys) oneText(off []int32, src []byte, rows []int32, n int, statePartit
 		size += int(off[i+1] - off[i])
 	}
 	k.reserve(size)
-	k.Off, k.Hash, k.Partition = resize(k.Off, n+1), resize(k.Hash, n), resize(k.Partition, n)
+	k.Off = resize(k.Off, n+1)
+	k.Hash = resize(k.Hash, n)
+	k.Partition = resize(k.Partition, n)
 	at, next := 0, int32(0)
 	for _, i := range rows {
 		for ; next <= i; next++ {

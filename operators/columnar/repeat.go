@@ -32,7 +32,10 @@ func (r *Repeater) Repeat(b *Batch, rows []int32, with []bool) *Batch {
 		r.arrs[i] = r.cols[i].Array()
 	}
 	r.batch = *b
-	r.batch.Cols, r.batch.Rows, r.batch.Sel, r.batch.Keys = r.arrs, len(rows), nil, nil
+	r.batch.Cols = r.arrs
+	r.batch.Rows = len(rows)
+	r.batch.Sel = nil
+	r.batch.Keys = nil
 	r.batch.EventTime = repeat(&r.eventTime, b.EventTime, rows)
 	r.batch.Before = repeat(&r.before, b.Before, rows)
 	r.batch.Back = repeat(&r.back, b.Back, rows)

@@ -163,7 +163,9 @@ func (e *Eval) views(v *vec, rows []int32) {
 	for _, i := range rows {
 		text[i] = view(v.data, v.off[i], v.off[i+1])
 	}
-	v.text, v.off, v.data = text, nil, nil
+	v.text = text
+	v.off = nil
+	v.data = nil
 	v.own |= ownValues
 }
 

@@ -77,7 +77,10 @@ func endOfPlace(toks []lexer.Token, i int, separators bool) int {
 }
 
 func (c *Call) shift(by int) {
-	c.From, c.To, c.OpenAt, c.Where.From = c.From+by, c.To+by, c.OpenAt+by, c.Where.From+by
+	c.From += by
+	c.To += by
+	c.OpenAt += by
+	c.Where.From += by
 	for i := range c.Args {
 		c.Args[i].From += by
 	}

@@ -167,7 +167,9 @@ func (p param) takes(k kind) bool { return k == p.kind || p.kind == kDecimal && 
 
 // bind makes the node of a call to an overload that fits.
 func (c *checker) bind(o *overload, at span, args []node) (node, *Error) {
-	fn, result, fails := o.fn, o.result, o.fails
+	fn := o.fn
+	result := o.result
+	fails := o.fails
 	operands := args
 	if o.bind != nil || o.local != nil || o.typed != nil {
 		consts := make([]value, len(args))

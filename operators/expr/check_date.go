@@ -35,7 +35,9 @@ func (c *checker) alignDates(nodes ...node) (_ []node, err *Error) {
 
 // dateArith types arithmetic with a date on either side.
 func (c *checker) dateArith(n *ast.BinaryNode, l, r node) (node, *Error) {
-	lk, rk, at := l.info().t.kind, r.info().t.kind, spanOf(n)
+	lk := l.info().t.kind
+	rk := r.info().t.kind
+	at := spanOf(n)
 	sign := map[string]int64{"+": 1, "-": -1}[n.Operator]
 	switch {
 	case sign > 0 && (lk == kInt || lk == kDuration):

@@ -168,7 +168,8 @@ func (c *checker) quotient(l, r node, at span) (node, *Error) {
 // compareExact types a comparison of exact numbers, one of which is a decimal.
 func (c *checker) compareExact(op cmpOp, l, r node, at span) node {
 	if isConst(l) {
-		l, r, op = r, l, op.flip()
+		l, r = r, l
+		op = op.flip()
 	}
 	a, b := scaleOf(l), scaleOf(r)
 	if a == b {
@@ -180,7 +181,9 @@ func (c *checker) compareExact(op cmpOp, l, r node, at span) node {
 		}
 	}
 	if a > b {
-		l, r, a, b, op = r, l, b, a, op.flip()
+		l, r = r, l
+		a, b = b, a
+		op = op.flip()
 	}
 	power := columnar.PowersOfTen[b-a]
 	kern := fn2[int64, int64, uint8](func(x, y int64) (uint8, error) { return uint8(b2i(holds(op, saturated(x, power), y))), nil })

@@ -113,7 +113,9 @@ func (c *checker) constSet(x node, items []node, at span) (out node, ok bool, er
 	if len(items) == 0 {
 		return newConstant(typ{kind: kBool}, at.from, at.to, boolValue(false)), true, nil
 	}
-	ints, texts, list := map[int64]struct{}{}, map[string]struct{}{}, []string(nil)
+	ints := map[int64]struct{}{}
+	texts := map[string]struct{}{}
+	list := []string(nil)
 	for _, item := range items {
 		v, isConst := constOf(item)
 		if !isConst || item.info().t.kind != i.t.kind {

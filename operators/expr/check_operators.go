@@ -251,7 +251,8 @@ func incomparable(l, r kind, at span) *Error {
 
 func (c *checker) compareText(op cmpOp, l, r node, at span) node {
 	if _, ok := constOf(l); ok {
-		l, r, op = r, l, op.flip()
+		l, r = r, l
+		op = op.flip()
 	}
 	if want, ok := constOf(r); ok && op <= cmpNe {
 		return newEqualText(l, want.s, op == cmpNe, at.from, at.to)
@@ -267,7 +268,8 @@ func compareCells[T uint8 | string](op cmpOp) kernel {
 // where one of them is a constant that allows it.
 func (c *checker) compareMixed(op cmpOp, l, r node, at span) node {
 	if l.info().t.kind == kFloat {
-		l, r, op = r, l, op.flip()
+		l, r = r, l
+		op = op.flip()
 	}
 	if f, ok := constOf(r); ok {
 		if op, i, ok := mixedConst(op, f.f); ok {
@@ -286,7 +288,9 @@ var arithOps = map[string]arithOp{"+": opAdd, "-": opSub, "*": opMul, "/": opDiv
 
 // checkArith types + - * / % ^ and **.
 func (c *checker) checkArith(n *ast.BinaryNode, l, r node) (node, *Error) {
-	lk, rk, at := l.info().t.kind, r.info().t.kind, spanOf(n)
+	lk := l.info().t.kind
+	rk := r.info().t.kind
+	at := spanOf(n)
 	if lk == kNull || rk == kNull {
 		return nil, errorAt(n, "always-null", "", "%s with nil is always null", n.Operator)
 	}

@@ -110,11 +110,15 @@ func (c *checker) hoist(n ast.Node) (node, *Error) {
 	}
 	v, f := c.addOuter(x, false), closures[len(closures)-1]
 	if f.condition && needed {
-		f.needs, v.shape.null, v.t.null = append(f.needs, &v.variable), false, false
+		f.needs = append(f.needs, &v.variable)
+		v.shape.null = false
+		v.t.null = false
 	}
 	if exact := x.info().exact; exact != nil {
 		e := c.addOuter(exact, true)
-		v.exact, e.shape.null, e.t.null = e, v.t.null, v.t.null
+		v.exact = e
+		e.shape.null = v.t.null
+		e.t.null = v.t.null
 	}
 	return v, nil
 }

@@ -54,7 +54,9 @@ func (n *closureCall) columns(e *Eval, sel []int32) vec {
 		total, longest = min(total+int(to-from), maxCells), max(longest, int(to-from))
 	}
 	if !e.charge(longest, min(total, maxCells/(2+len(n.inputs))+1)*(2+len(n.inputs))) {
-		f.rows, total, longest = f.rows[:0], 0, 1
+		f.rows = f.rows[:0]
+		total = 0
+		longest = 1
 	}
 	text, maxText := len(e.arena), e.maxText
 	e.fanout, e.maxText = e.fanout*longest, min(maxText, text+MaxSteps*bytesPerStep)
@@ -102,7 +104,9 @@ func (n *closureCall) evaluate(e *Eval, list *vec, f *flatLists) {
 		f.to[i] = k
 	}
 
-	rows, failed, inputs := e.n, e.failed, make([]vec, len(n.inputs))
+	rows := e.n
+	failed := e.failed
+	inputs := make([]vec, len(n.inputs))
 	e.n, e.failed = f.total, nil
 	for k, v := range n.inputs {
 		inputs[k] = e.vars[v.slot]
@@ -121,7 +125,8 @@ func (n *closureCall) evaluate(e *Eval, list *vec, f *flatLists) {
 	for k, v := range n.inputs {
 		e.vars[v.slot] = inputs[k]
 	}
-	e.n, e.failed, failed = rows, failed, e.failed
+	e.n = rows
+	e.failed, failed = failed, e.failed
 
 	if failed != nil {
 		for k, i := range owners {

@@ -63,7 +63,8 @@ type compare[T number] struct {
 
 func newCompare[T number](op cmpOp, l, r node, from, to int) *compare[T] {
 	if _, ok := l.(*constant); ok {
-		l, r, op = r, l, op.flip()
+		l, r = r, l
+		op = op.flip()
 	}
 	return &compare[T]{base: newBase(typ{kBool, nullable(l, r)}, from, to, costLoop, l, r), op: op, l: l, r: r}
 }

@@ -105,7 +105,9 @@ func (n *equalText) filter(e *Eval, sel []int32) []int32 {
 	a := n.arg.columns(e, sel)
 	rows := e.rows(sel)
 	out := e.sels.get(len(rows) + 1)
-	key, k, flip := n.key, 0, b2i(n.not)
+	key := n.key
+	k := 0
+	flip := b2i(n.not)
 	switch {
 	case a.off == nil:
 		for _, i := range rows {
@@ -135,7 +137,9 @@ func (n *equalText) filter(e *Eval, sel []int32) []int32 {
 // filterAll is filter by a short key over all rows, where each offset is loaded
 // once.
 func (n *equalText) filterAll(out []int32, a *vec) int {
-	k, flip, key := 0, b2i(n.not), n.key
+	k := 0
+	flip := b2i(n.not)
+	key := n.key
 	from := a.off[0]
 	for i, to := range a.off[1:len(out)] {
 		out[k] = int32(i)

@@ -27,13 +27,17 @@ func newConcat(from, to int, parts ...node) *concat {
 
 func (n *concat) row(e *Eval, i int32) (value, *Fault) {
 	var buf [8]string
-	texts, size, null := buf[:0], 0, false
+	texts := buf[:0]
+	size := 0
+	null := false
 	for _, p := range n.parts {
 		v, fault := p.row(e, i)
 		if fault != nil {
 			return nullValue, fault
 		}
-		texts, size, null = append(texts, v.s), size+len(v.s), null || v.null
+		texts = append(texts, v.s)
+		size += len(v.s)
+		null = null || v.null
 	}
 	switch {
 	case null:

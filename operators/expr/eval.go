@@ -170,7 +170,10 @@ func (e *Eval) begin(b *columnar.Batch) error {
 	e.out.release(e)
 	e.releaseHeld()
 	clear(e.elements)
-	e.b, e.n, e.now, e.tooMuch = b, b.Rows, 0, false
+	e.b = b
+	e.n = b.Rows
+	e.now = 0
+	e.tooMuch = false
 	e.sels.minCap = b.Rows + 1
 	if e.arena = e.arena[:0]; cap(e.arena) > maxKeptText {
 		e.arena = nil

@@ -47,7 +47,9 @@ type replacement struct {
 var groupReference = regexp.MustCompile(`\$(\$|\d+|\{\w+\}|[A-Za-z_]\w*)|\\[1-9]`)
 
 func parseReplacement(re *regexp.Regexp, with string) (*replacement, *argError) {
-	r, text, done := &replacement{}, "", 0
+	r := &replacement{}
+	text := ""
+	done := 0
 	for _, m := range groupReference.FindAllStringIndex(with, -1) {
 		reference := with[m[0]:m[1]]
 		text, done = text+with[done:m[0]], m[1]
@@ -66,7 +68,9 @@ func parseReplacement(re *regexp.Regexp, with string) (*replacement, *argError) 
 		case !exists:
 			return nil, &argError{2, "the pattern has no group " + name, "for a dollar sign write $$"}
 		default:
-			r.texts, r.groups, text = append(r.texts, text), append(r.groups, group), ""
+			r.texts = append(r.texts, text)
+			r.groups = append(r.groups, group)
+			text = ""
 		}
 	}
 	r.texts = append(r.texts, text+with[done:])

@@ -68,7 +68,10 @@ var errLatitude = errors.New("geo_distance: a latitude is outside -90 to 90; the
 
 // geoDistance is the haversine formula.
 func geoDistance(_ *Eval, args []value) (value, error) {
-	lat1, lon1, lat2, lon2 := args[0].f, args[1].f, args[2].f, args[3].f
+	lat1 := args[0].f
+	lon1 := args[1].f
+	lat2 := args[2].f
+	lon2 := args[3].f
 	if math.Abs(lat1) > 90 || math.Abs(lat2) > 90 {
 		return nullValue, errLatitude
 	}

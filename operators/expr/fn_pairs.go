@@ -30,7 +30,9 @@ func parsePairs(e *Eval, args []value) (value, error) {
 	for i := range args {
 		texts[i] = args[i].s
 	}
-	s, between, assign := texts[0], texts[1], texts[2]
+	s := texts[0]
+	between := texts[1]
+	assign := texts[2]
 	if between == "" || assign == "" {
 		return nullValue, errNoSeparator
 	}

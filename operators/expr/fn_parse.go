@@ -53,7 +53,9 @@ func bindFormatTime(consts []value, zone *time.Location, _ bool) (kernel, *argEr
 		return text1[int64](func(dst []byte, t int64) ([]byte, error) {
 			wall := clock.Read(t)
 			if p := calendar.FloorDiv(wall, unit); text == nil || p != period || wall-t != offset || t < scalar.EarliestTime || t > scalar.LatestTime {
-				text, period, offset = layout.Append(text[:0], time.UnixMicro(t).In(zone)), p, wall-t
+				text = layout.Append(text[:0], time.UnixMicro(t).In(zone))
+				period = p
+				offset = wall - t
 			}
 			return append(dst, text...), nil
 		})

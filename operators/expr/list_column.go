@@ -109,7 +109,9 @@ func (e *Eval) runLists(sel []int32, mode Mode) (arrow.Array, error) {
 			w.column.AppendNull()
 		}
 	}
-	lists, s, byRow := vec{}, shapeOf(e.p.root), e.rows(sel)
+	lists := vec{}
+	s := shapeOf(e.p.root)
+	byRow := e.rows(sel)
 	if mode == Columns {
 		lists, byRow = e.attemptColumns(sel)
 	}

@@ -41,9 +41,13 @@ func (n *isNull) filter(e *Eval, sel []int32) []int32 {
 	a := n.arg.columns(e, sel)
 	rows := e.rows(sel)
 	out := e.sels.get(len(rows) + 1)
-	nulls, mask, own := a.nulls, a.mask, false
+	nulls := a.nulls
+	mask := a.mask
+	own := false
 	if a.tri != nil {
-		nulls, mask, own = e.nullsOf(&a), -1, true
+		nulls = e.nullsOf(&a)
+		mask = -1
+		own = true
 	}
 	k := 0
 	switch {

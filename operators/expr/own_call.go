@@ -36,7 +36,9 @@ func (n *ownCall) row(e *Eval, i int32) (value, *Fault) {
 }
 
 func (n *ownCall) columns(e *Eval, sel []int32) vec {
-	args, shapes, values := make([]vec, len(n.children)), make([]shape, len(n.children)), make([]value, len(n.children))
+	args := make([]vec, len(n.children))
+	shapes := make([]shape, len(n.children))
+	values := make([]value, len(n.children))
 	for k, a := range n.children {
 		args[k], shapes[k].typ = a.columns(e, sel), a.info().t
 	}

@@ -92,7 +92,9 @@ func misfit(want, have *shape) (where string, part, got *shape) {
 			if have.isMap() {
 				member = have.elem
 			}
-			where, part, got = "", f.shape, plain(kNull)
+			where = ""
+			part = f.shape
+			got = plain(kNull)
 			if member != nil {
 				where, part, got = misfit(f.shape, member)
 			}

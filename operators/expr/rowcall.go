@@ -6,7 +6,9 @@ type rowOnly struct{ base }
 
 func newRowOnly(s *shape, at span, children ...node) rowOnly {
 	b := newBase(s.typ, at.from, at.to, costHeavy, children...)
-	b.shape, b.fails, b.opaque = s, true, true
+	b.shape = s
+	b.fails = true
+	b.opaque = true
 	return rowOnly{b}
 }
 

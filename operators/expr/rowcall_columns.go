@@ -39,7 +39,9 @@ func (n *rowCall) columns(e *Eval, sel []int32) vec {
 
 // eachRow calls the rowFunc for rows, and passes the results to store.
 func (n *rowCall) eachRow(e *Eval, args []vec, rows []int32, store func(i int32, v value)) {
-	shapes, values, most := make([]*shape, len(args)), make([]value, len(args)), 0
+	shapes := make([]*shape, len(args))
+	values := make([]value, len(args))
+	most := 0
 	for k, a := range n.children {
 		shapes[k] = shapeOf(a)
 	}
@@ -78,7 +80,10 @@ func (n *rowCall) listsByRow(e *Eval, args []vec, sel []int32) vec {
 	k, rows := n.shape.elem.kind, e.rows(sel)
 	out := listVec(e.positions(e.n), e.positions(e.n), e.newVec(k.lane()))
 	elems, count := &out.parts.of[0], int32(0)
-	elems.ints, elems.floats, elems.tri, elems.text = elems.ints[:0], elems.floats[:0], elems.tri[:0], elems.text[:0]
+	elems.ints = elems.ints[:0]
+	elems.floats = elems.floats[:0]
+	elems.tri = elems.tri[:0]
+	elems.text = elems.text[:0]
 	if k != kBool {
 		elems.nulls, elems.own = e.bytes.get(0), elems.own|ownNulls
 	}

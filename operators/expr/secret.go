@@ -51,7 +51,9 @@ func Redact(text string) string {
 		return digest(text)
 	}
 	var out strings.Builder
-	runes, done, keyed := []rune(text), 0, false
+	runes := []rune(text)
+	done := 0
+	keyed := false
 	for i, t := range toks {
 		keyed = keyed || t.Is(lexer.Identifier, "hmac") && toks[i+1].Is(lexer.Bracket, "(")
 		if t.Kind == lexer.String || t.Kind == lexer.Bytes {

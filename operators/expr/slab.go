@@ -42,11 +42,16 @@ type rowMemory struct {
 
 // beginRow resets the limits and the memory of a row.
 func (e *Eval) beginRow() {
-	e.closures, e.steps, e.built, e.worked = 0, 0, 0, 0
+	e.closures = 0
+	e.steps = 0
+	e.built = 0
+	e.worked = 0
 	e.values.reset()
 	e.names.reset()
 	e.composites.reset()
 	if cap(e.flat)+cap(e.openValues) > maxSlabChunk {
-		e.flat, e.openValues, e.openNames = nil, nil, nil
+		e.flat = nil
+		e.openValues = nil
+		e.openNames = nil
 	}
 }

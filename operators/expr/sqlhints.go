@@ -18,7 +18,9 @@ func sqlHint(toks []lexer.Token, i int) string {
 		}
 		return strings.ToLower(toks[k].Value)
 	}
-	before, at, after := word(i-1), word(i), word(i+1)
+	before := word(i - 1)
+	at := word(i)
+	after := word(i + 1)
 	switch {
 	case at == "*" && (i == 0 && after == "" || before == "(" && after == ")"): // an aggregate compiles its argument alone
 		return "to count rows write count()"

@@ -137,7 +137,9 @@ func (a *accumulator[In, Acc, Out]) Add(p *aggfunc.Input, _ arrow.Array) error {
 
 // sortByGroup sets a.rows and a.slots to those of p that are not skipped.
 func (a *accumulator[In, Acc, Out]) sortByGroup(p *aggfunc.Input) {
-	a.order, a.rows, a.slots = a.order[:0], a.rows[:0], a.slots[:0]
+	a.order = a.order[:0]
+	a.rows = a.rows[:0]
+	a.slots = a.slots[:0]
 	for j, row := range p.Rows {
 		if !a.skips(row) {
 			a.order = append(a.order, uint64(p.Slots[j])<<32|uint64(row))
@@ -169,12 +171,18 @@ func (a *accumulator[In, Acc, Out]) addRows(p *aggfunc.Input, rows []int32, slot
 
 // addUntilFailure returns the index of the row that has failed, if one has.
 func (a *accumulator[In, Acc, Out]) addUntilFailure(p *aggfunc.Input, rows []int32, slots []statestore.Slot) (j int, err error) {
-	update, function, step := a.Agg.Add, "Add", uint64(1)
+	update := a.Agg.Add
+	function := "Add"
+	step := uint64(1)
 	if p.Retract {
-		update, function, step = a.Retract, "Retract", ^uint64(0)
+		update = a.Retract
+		function = "Retract"
+		step = ^uint64(0)
 	}
 	defer a.recovered(function, &err)
-	words, acc, nulls := p.Table.Words(), &a.acc, len(a.nulls) > 0
+	words := p.Table.Words()
+	acc := &a.acc
+	nulls := len(a.nulls) > 0
 	for j = 0; j < len(rows); j++ {
 		if nulls && a.skips(rows[j]) {
 			continue

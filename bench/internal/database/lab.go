@@ -61,7 +61,9 @@ func (l *lab) freeAddress() string {
 
 func (l *lab) prepare(name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(name, args...)
-	cmd.Dir, cmd.Stderr, cmd.Env = l.dir, new(bytes.Buffer), append(os.Environ(), roleEnv+"=1", "DATABASE_URL="+l.url)
+	cmd.Dir = l.dir
+	cmd.Stderr = new(bytes.Buffer)
+	cmd.Env = append(os.Environ(), roleEnv+"=1", "DATABASE_URL="+l.url)
 	return cmd
 }
 

@@ -114,8 +114,13 @@ func describeCluster(ctx context.Context, ctl *clusterctl.Client) (info clusterI
 	if slices.ContainsFunc(info.Features, func(f featureInfo) bool { return f.Name == launch.VersionFeature }) {
 		switch s, err := ctl.Status(ctx); {
 		case err == nil:
-			info.Controller, info.Nodes, info.Replication, info.Problems = s.Controller, s.Nodes, &s.Replication, s.Problems()
-			info.Cuts, info.Stale, info.since = s.Cuts, s.LacksMajority(), map[string]time.Time{}
+			info.Controller = s.Controller
+			info.Nodes = s.Nodes
+			info.Replication = &s.Replication
+			info.Problems = s.Problems()
+			info.Cuts = s.Cuts
+			info.Stale = s.LacksMajority()
+			info.since = map[string]time.Time{}
 			for _, p := range s.Diagnose() {
 				info.since[p.Text] = p.Since
 			}
@@ -271,7 +276,11 @@ func nodeText(id int32) string {
 func printNodes(out io.Writer, info clusterInfo) error {
 	rows := [][]string{{"NODE", "STATUS", "VOTES", "LEADS", "REPLICAS", "DISK", "ADDRESS", "CATCHING UP"}}
 	for _, n := range info.Nodes {
-		state, votes, leads, disk, behind := string(n.State), "no", fmt.Sprint(n.Leads), "-", "-"
+		state := string(n.State)
+		votes := "no"
+		leads := fmt.Sprint(n.Leads)
+		disk := "-"
+		behind := "-"
 		if n.State == clusterapi.Up && n.ID == info.Controller {
 			state = "controller"
 		} else if n.State == clusterapi.Down && n.SilenceMs >= 1000 {

@@ -244,7 +244,10 @@ func (p *movePlan) print(out io.Writer, sizes clusterctl.Sizes, detailed bool) e
 	}
 	rows = [][]string{{"NODE", "LEADS", "REPLICAS", "RECEIVES", "FREE", ""}}
 	for _, n := range p.status.Nodes {
-		b, a, free, note := before[n.ID], after[n.ID], "-", ""
+		b := before[n.ID]
+		a := after[n.ID]
+		free := "-"
+		note := ""
 		if n.DiskTotalBytes > 0 {
 			free = clusterctl.Bytes(n.DiskTotalBytes - n.DiskUsedBytes)
 			if n.DiskUsedBytes+receives[n.ID] > n.DiskTotalBytes {

@@ -174,7 +174,9 @@ func (c *Client) Finalize(ctx context.Context, feature string, level int16, vali
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.ValidateOnly = validateOnly
 	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-	u.Feature, u.MaxVersionLevel, u.UpgradeType = feature, level, 1
+	u.Feature = feature
+	u.MaxVersionLevel = level
+	u.UpgradeType = 1
 	req.FeatureUpdates = append(req.FeatureUpdates, u)
 	resp, err := req.RequestWith(ctx, c.cluster)
 	if err != nil {

@@ -137,7 +137,9 @@ func (f *adminFlags) open(logger *slog.Logger) (*Admin, error) {
 		return nil, err
 	}
 	a := &Admin{listener: l, certificates: certificates, readTokens: readTokens, done: make(chan struct{})}
-	a.token, a.sharedToken, a.advertise = login, login != "", pipeview.Origin(f.advertise)
+	a.token = login
+	a.sharedToken = login != ""
+	a.advertise = pipeview.Origin(f.advertise)
 	o := console.Options{Version: f.build.Version, Command: f.command, Exposed: a.exposed(), AllowedOrigins: origins, Queries: queries}
 	if certificates != nil {
 		o.Certificate = certificates.Leaf

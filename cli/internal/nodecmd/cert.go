@@ -108,7 +108,9 @@ func template(name string, life time.Duration, use x509.ExtKeyUsage) *x509.Certi
 		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(life), // allow for clock skew
 	}
 	if use == 0 {
-		t.IsCA, t.MaxPathLenZero, t.KeyUsage = true, true, x509.KeyUsageCertSign|x509.KeyUsageCRLSign
+		t.IsCA = true
+		t.MaxPathLenZero = true
+		t.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageCRLSign
 		return t
 	}
 	t.KeyUsage, t.ExtKeyUsage = x509.KeyUsageDigitalSignature, []x509.ExtKeyUsage{use}

@@ -141,7 +141,9 @@ func (l *listenFlags) parse(text string) (log.ListenerOptions, error) {
 		o.SASL.Session = l.session
 	}
 	if o.TLS != nil {
-		o.TLS.CertFile, o.TLS.KeyFile, o.TLS.PrincipalRules = l.pair.Cert, l.pair.Key, l.principalRules
+		o.TLS.CertFile = l.pair.Cert
+		o.TLS.KeyFile = l.pair.Key
+		o.TLS.PrincipalRules = l.principalRules
 		if l.clientCA != "" && o.SASL == nil {
 			o.TLS.ClientCertificates = log.CertificatesRequire
 		}

@@ -186,7 +186,10 @@ func (n *Flags) options(dir string, logger *slog.Logger) (log.Options, error) {
 	if o.OffsetsRetention == 0 && n.settings.changed("offsets-retention") {
 		return log.Options{}, term.Usagef("--offsets-retention 0s: use a positive duration such as 24h, or -1s for forever")
 	}
-	o.DataDir, o.Logger, o.Sync, o.Cluster = launch.LogDir(dir), logger, log.Sync(n.sync), n.cluster.options()
+	o.DataDir = launch.LogDir(dir)
+	o.Logger = logger
+	o.Sync = log.Sync(n.sync)
+	o.Cluster = n.cluster.options()
 	o.Tier = n.tier.Store
 	return o, n.settings.apply(&o)
 }

@@ -46,7 +46,9 @@ func (r *runner) announce(g *dsl.Graph, p *engine.Pipeline, worker string) (stop
 	if f.quiet || !shared {
 		return func() bool { return false }
 	}
-	was, hadShares, interval := "", false, roleEvery
+	was := ""
+	hadShares := false
+	interval := roleEvery
 	if f.folder {
 		interval = folderRoleEvery
 	}

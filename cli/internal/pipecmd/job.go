@@ -60,7 +60,9 @@ func (s *supervisor) start(ctx context.Context, v, fallback *version) *job {
 
 // keep executes a job's pipeline again and again, as long as there is a reason to.
 func (s *supervisor) keep(ctx context.Context, j *job) {
-	v, fallback, restarts := j.version(), j.fallback, 0
+	v := j.version()
+	fallback := j.fallback
+	restarts := 0
 	for ; ; fallback = nil {
 		began := time.Now()
 		last := s.execute(ctx, v, j.subjects)
@@ -142,7 +144,9 @@ func (j *job) stop() {
 func (j *job) enter(v *version, p phase, last outcome) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.current, j.phase, j.last = v, p, last
+	j.current = v
+	j.phase = p
+	j.last = last
 }
 
 func (j *job) look() (*version, phase, outcome) {

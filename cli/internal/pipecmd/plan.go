@@ -103,7 +103,7 @@ func checkSubjects(ctx context.Context, o engine.Options) error {
 // showPlan prints the plan. It returns an error if run would refuse to start.
 func showPlan(t *term.Terminal, g *dsl.Graph, states []engine.OperatorState, output string) error {
 	rows := [][]string{{"OPERATOR", "STATE", "ENTRIES", "WHY"}}
-	losing, undelivered, stale, unread, broken := 0, 0, 0, 0, 0 // operators, sinks and sources that refuse
+	var losing, undelivered, stale, unread, broken int // operators, sinks and sources that refuse
 	for i := range states {
 		s := &states[i]
 		s.Reason, s.Remedy = g.Hide(s.Reason), g.Hide(s.Remedy)

@@ -62,7 +62,9 @@ func (r *runner) open(ctx context.Context, cancel context.CancelFunc) (err error
 		n.PrintMembership(r.term.Errors())
 		n.PrintRegistry(r.term)
 	}
-	r.admin, r.addr, r.where = n.Admin, n.Addr, "not listening"
+	r.admin = n.Admin
+	r.addr = n.Addr
+	r.where = "not listening"
 	if n.Addr != "" {
 		r.where = "Kafka clients can connect to " + n.Addr
 	}

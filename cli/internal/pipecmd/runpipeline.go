@@ -66,7 +66,9 @@ func (r *runner) execute(ctx context.Context, v *version, subjects *watch.Subjec
 
 // drive runs an open pipeline in view of the terminal and the console, and closes it.
 func (r *runner) drive(ctx context.Context, o engine.Options, p *engine.Pipeline, worker *launch.Worker) outcome {
-	f, g, began := r.flags, o.Graph, time.Now()
+	f := r.flags
+	g := o.Graph
+	began := time.Now()
 	ended := r.admin.Show(g, p)
 	announced := r.announce(g, p, worker.Name)
 	stopProgress := showProgress(r.term, p, began, f.quiet || f.folder)

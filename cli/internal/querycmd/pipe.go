@@ -25,14 +25,18 @@ const (
 // askPipe answers a query of standard input or a named pipe. A guess needs a file, and so does a second attempt,
 // so it copies the input to one. If the query need not wait for the end, it copies only a sample.
 func (cmd *command) askPipe(ctx context.Context) error {
-	in, name, path := cmd.term.In, "standard input", "/dev/stdin"
+	in := cmd.term.In
+	name := "standard input"
+	path := "/dev/stdin"
 	if cmd.q.Source != "-" {
 		f, err := os.Open(cmd.q.Source)
 		if err != nil {
 			return err
 		}
 		defer f.Close()
-		in, name, path = f, cmd.q.Source, cmd.q.Source
+		in = f
+		name = cmd.q.Source
+		path = cmd.q.Source
 	}
 	copied, err := os.CreateTemp("", "millrace-input-")
 	if err != nil {

@@ -134,7 +134,9 @@ func (cmd *command) run(c *cobra.Command) error {
 	signal.Notify(closed, syscall.SIGPIPE)
 	defer signal.Stop(closed)
 	cmd.term.SetGrace(term.StopGrace)
-	cmd.env.Flags, cmd.env.Thorough, cmd.env.Logger = true, cmd.asPipeline, cmd.term.Logger()
+	cmd.env.Flags = true
+	cmd.env.Thorough = cmd.asPipeline
+	cmd.env.Logger = cmd.term.Logger()
 	if cmd.env.Follow {
 		cmd.env.Note = cmd.note
 	} else {

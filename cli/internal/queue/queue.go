@@ -122,7 +122,10 @@ func (m *Member) convert(r *kgo.Record) *client.Records {
 	c := &m.records
 	c.Reset(&client.Fetched{Batches: [][]byte{m.builder.Finish(record.Plain())}})
 	c.Next()
-	c.Offset, c.Timestamp, c.Key, c.Value = r.Offset, r.Timestamp.UnixMilli(), r.Key, r.Value
+	c.Offset = r.Offset
+	c.Timestamp = r.Timestamp.UnixMilli()
+	c.Key = r.Key
+	c.Value = r.Value
 	return c
 }
 

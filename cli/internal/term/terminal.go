@@ -57,7 +57,11 @@ func New(in io.Reader, out, err io.Writer) *Terminal {
 }
 
 // UseJSON switches standard error to JSON. It must precede all output.
-func (t *Terminal) UseJSON() { t.JSON, t.Live, t.errColour = true, false, false }
+func (t *Terminal) UseJSON() {
+	t.JSON = true
+	t.Live = false
+	t.errColour = false
+}
 
 // fit truncates s to width (0 if unknown), because a wrapped line cannot be redrawn.
 func fit(s string, width int) string {

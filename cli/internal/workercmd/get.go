@@ -130,7 +130,9 @@ func (f *getFlags) printPages(ctx context.Context, api *console, table string, q
 		if f.limit > 0 && all.rows+len(p.Rows) >= f.limit {
 			p.Rows, p.Next = p.Rows[:f.limit-all.rows], ""
 		}
-		all.rows, all.epoch, all.truncated = all.rows+len(p.Rows), p.Epoch, all.truncated || p.Truncated
+		all.rows += len(p.Rows)
+		all.epoch = p.Epoch
+		all.truncated = all.truncated || p.Truncated
 		if err := out.add(p.Rows); err != nil {
 			return err
 		}

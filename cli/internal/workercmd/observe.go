@@ -21,7 +21,10 @@ func (t *target) overview(ctx context.Context, c *cobra.Command, cluster client.
 		return o, fmt.Errorf("the brokers did not answer within %v (see millrace cluster info): %w", requestTimeout, err)
 	}
 	if t.inDirectory(c) && len(o.Workers) > 0 { // they have died with their log, before their sessions could expire
-		o.Status, o.Since, o.Workers, o.Awaited = engine.StatusLost, o.LastCommit, nil, nil
+		o.Status = engine.StatusLost
+		o.Since = o.LastCommit
+		o.Workers = nil
+		o.Awaited = nil
 		for k := range o.Shards {
 			o.Shards[k].Worker, o.Shards[k].Standbys = "", nil
 		}

@@ -47,7 +47,9 @@ func shardRows(p pipeview.Pipeline) [][]string {
 	}
 	rows := [][]string{{"SHARD", "WORKER", "EPOCH", "STATE", "INPUT", "ROWS IN", "LAG", "BEHIND", "WATERMARK", "STANDBYS"}}
 	for _, s := range p.Shards {
-		stateShare, behind, watermark := "all", none, none
+		stateShare := "all"
+		behind := none
+		watermark := none
 		if state > 0 {
 			stateShare = fmt.Sprintf("%d/%d", s.StatePartitions, state)
 		}

@@ -74,7 +74,9 @@ func (f *statusFlags) read(t *term.Terminal, c *cobra.Command, name string) (p p
 		return f.readLog(c, name)
 	}
 	value := func(flag string) string { return flags.Lookup(flag).Value.String() }
-	f.console.user, f.console.tokenFile, f.console.ca = value("user"), value("token-file"), value("tls-ca")
+	f.console.user = value("user")
+	f.console.tokenFile = value("token-file")
+	f.console.ca = value("tls-ca")
 	f.console.password = remote.PasswordFile{Name: "password-file", Path: value("password-file")}
 	api, err := f.console.open(t, name)
 	if err != nil {

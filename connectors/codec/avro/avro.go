@@ -35,7 +35,10 @@ func init() {
 	f := language.Format()
 	f.Kinds |= codec.Container
 	f.Magic, f.Extension = magic, ".avro"
-	f.OpenFile, f.DescribeFile, f.PrintFile, f.NewFileWriter = openFile, describeFile, printFile, newFileWriter
+	f.OpenFile = openFile
+	f.DescribeFile = describeFile
+	f.PrintFile = printFile
+	f.NewFileWriter = newFileWriter
 	language.Register(f)
 }
 

@@ -88,7 +88,9 @@ func refuseSchemaOptions(cfg spec.Config) error {
 // It continues from the current row if it can.
 func (r *fileReader) SeekRow(row int64) error {
 	if row < r.row {
-		r.row, r.next, r.left = 0, r.file.first, 0
+		r.row = 0
+		r.next = r.file.first
+		r.left = 0
 	} else if row >= r.row+r.left {
 		r.row, r.left = r.row+r.left, 0
 	}
@@ -157,7 +159,9 @@ func (r *fileReader) load(b block) error {
 	if r.memory, r.damaged = r.file.decompress(r.memory, data); r.damaged != nil {
 		r.damaged = fmt.Errorf("the row's block cannot be decompressed: %w", r.damaged)
 	}
-	r.rest, r.left, r.next = r.memory, b.rows, b.end()
+	r.rest = r.memory
+	r.left = b.rows
+	r.next = b.end()
 	return nil
 }
 

@@ -107,6 +107,8 @@ func (w *blockWriter) flush() (err error) {
 		w.pending = append(appendSized(appendLong(w.pending, w.rows), w.compressed), w.sync...)
 	}
 	_, err = w.out.Write(w.pending)
-	w.pending, w.block, w.rows = w.pending[:0], w.block[:0], 0
+	w.pending = w.pending[:0]
+	w.block = w.block[:0]
+	w.rows = 0
 	return err
 }

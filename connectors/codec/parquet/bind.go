@@ -90,14 +90,18 @@ func (b *binder) branchFrom(n *node, first int) branch {
 }
 
 func (b *binder) list(name string, t columnar.Type, n *node) (assembler, error) {
-	a, first, prefix := &listAssembler{}, len(b.cursors), name+"[]"
+	a := &listAssembler{}
+	first := len(b.cursors)
+	prefix := name + "[]"
 	element, within := t.Elem, n.children[0]
 	if t.Map != nil { // writers name the key and the value as they like
 		key, err := b.value(name+"[].key", element.Columns[0].Type, within.children[0])
 		if err != nil {
 			return nil, err
 		}
-		a.columns, element, within = []assembler{key}, t.Map, within.children[1]
+		a.columns = []assembler{key}
+		element = t.Map
+		within = within.children[1]
 	}
 	if !element.Plain() {
 		prefix += "."

@@ -97,7 +97,9 @@ func (e *chunkEncoder) addLevels(levels []uint8, highest uint8) {
 
 func (e *chunkEncoder) writePage(h pageHeader) {
 	e.packed = e.check(e.compressor.Encode(e.packed[:cap(e.packed)], e.body))
-	h.Bytes, h.StoredBytes, h.CRC = int32(len(e.body)), int32(len(e.packed)), thrift.New(int32(crc32.ChecksumIEEE(e.packed)))
+	h.Bytes = int32(len(e.body))
+	h.StoredBytes = int32(len(e.packed))
+	h.CRC = thrift.New(int32(crc32.ChecksumIEEE(e.packed)))
 	header := e.check(thrift.Marshal(compact, &h))
 	e.out.write(header)
 	e.out.write(e.packed)

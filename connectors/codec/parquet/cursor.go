@@ -72,13 +72,19 @@ func newCursor(w *workspace, name string, leaf *node, c *conversion) *cursor {
 // enter begins a row group.
 func (c *cursor) enter(f *fetcher, group int) {
 	c.codec = f.groups[group].Chunks[c.leaf.column].Meta.Codec
-	c.begun, c.hasDictionary, c.picks, c.at, c.err = false, false, nil, 0, nil
+	c.begun = false
+	c.hasDictionary = false
+	c.picks = nil
+	c.at = 0
+	c.err = nil
 	c.fail(f.open(&c.stream, group, c.leaf.column))
 }
 
 func (c *cursor) fail(err error) {
 	if err != nil && c.err == nil {
-		c.picks, c.at, c.err = nil, 0, fmt.Errorf("column %s: %w", c.name, err)
+		c.picks = nil
+		c.at = 0
+		c.err = fmt.Errorf("column %s: %w", c.name, err)
 	}
 }
 
@@ -254,7 +260,9 @@ func (c *cursor) decodeIndexes(src []byte, n int) error {
 
 // spread turns the picks of the values into those of all slots. It goes backwards, so it can work in place.
 func (c *cursor) spread(slots int) {
-	from, null, present := c.picks, int32(c.values.count), int32(c.leaf.def)
+	from := c.picks
+	null := int32(c.values.count)
+	present := int32(c.leaf.def)
 	c.ownPicks = sized(c.ownPicks, slots)
 	c.picks = c.ownPicks
 	for i, j := slots-1, len(from)-1; i >= 0; i-- {

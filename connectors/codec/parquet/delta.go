@@ -18,7 +18,10 @@ const maxDeltaBlock = 1 << 16
 func (d *decoder) deltas(dst []int64, src []byte, bits int) (rest []byte, err error) {
 	d.padded = append(append(d.padded[:0], src...), make([]byte, 2*bitpack.PaddingInt64)...)
 	w := thriftWalker{rest: d.padded[:len(src)]} // it has the same varints
-	block, parts, count, last := w.uvarint(), w.uvarint(), w.uvarint(), unzigzag(w.uvarint())
+	block := w.uvarint()
+	parts := w.uvarint()
+	count := w.uvarint()
+	last := unzigzag(w.uvarint())
 	if count != uint64(len(dst)) || parts == 0 || block == 0 || block > maxDeltaBlock || parts > block || block%(8*parts) != 0 {
 		return nil, errShortPage
 	}

@@ -111,7 +111,9 @@ func plainFloats(dst []float64, src []byte, width int) {
 
 // plainByteArrays reads as many values as dst has offsets for.
 func plainByteArrays(dst *columnar.Buffer, src []byte) error {
-	data, ends, end := sized(dst.Data, len(src)), dst.Off[1:], 0
+	data := sized(dst.Data, len(src))
+	ends := dst.Off[1:]
+	end := 0
 	for i := range ends {
 		if len(src) < 4 || int64(binary.LittleEndian.Uint32(src)) > int64(len(src)-4) {
 			return errShortPage
@@ -177,7 +179,9 @@ func (d *decoder) runs(dst []int32, src []byte, width int) error {
 		}
 		src = src[size:]
 		count, packed := int(head>>1), head&1 == 1
-		n, used, needed := min(count, len(dst)), (width+7)/8, (width+7)/8
+		n := min(count, len(dst))
+		used := (width + 7) / 8
+		needed := (width + 7) / 8
 		if packed { // in groups of 8; writers may cut the last one short
 			n = min(8*count, len(dst))
 			used, needed = min(count*width, len(src)), (n*width+7)/8

@@ -109,7 +109,9 @@ func (t *leafType) annotate(annotation format.LogicalTypeValue) bool {
 		}
 		return integer
 	case *format.DecimalType:
-		t.meaning, t.scale, t.digits = decimal, int(a.Scale), int(a.Precision)
+		t.meaning = decimal
+		t.scale = int(a.Scale)
+		t.digits = int(a.Precision)
 		return (integer || bytes) && 0 <= a.Scale && a.Scale <= maxScale
 	case *format.DateType:
 		t.meaning = date

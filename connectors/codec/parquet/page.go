@@ -114,7 +114,9 @@ func (p *pager) header() (h pageHeader, err error) {
 }
 
 func (h *pageHeader) check() error {
-	v1, v2, entries := h.V1.V.Slots, h.V2.V.Slots, h.Dictionary.V.NumValues
+	v1 := h.V1.V.Slots
+	v2 := h.V2.V.Slots
+	entries := h.Dictionary.V.NumValues
 	switch {
 	case min(h.Bytes, h.StoredBytes, v1, v2, entries, h.V2.V.DefBytes, h.V2.V.RepBytes) < 0:
 		return damaged("a page has a negative size")

@@ -54,8 +54,12 @@ func (r *reader) enqueue(limit int) {
 	if g == nil {
 		g = &queuedGroup{reader: r.clone()}
 	}
-	g.index, g.rows, g.taken = index, g.rows[:0], 0
-	g.reader.group, g.reader.inGroup, g.reader.entered = index, 0, true
+	g.index = index
+	g.rows = g.rows[:0]
+	g.taken = 0
+	g.reader.group = index
+	g.reader.inGroup = 0
+	g.reader.entered = true
 	for _, c := range g.reader.cursors {
 		c.enter(r.fetcher, index)
 	}

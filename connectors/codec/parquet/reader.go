@@ -118,7 +118,10 @@ func (r *reader) add(a assembler, t columnar.Type) {
 // SeekRow implements codec.FileReader. The next Read decodes the row's group up to the row.
 func (r *reader) SeekRow(row int64) error {
 	r.queue.stop()
-	r.row, r.group, r.inGroup, r.entered = row, 0, row, false
+	r.row = row
+	r.group = 0
+	r.inGroup = row
+	r.entered = false
 	r.passFinishedGroups()
 	if row < 0 || r.group == len(r.fetcher.groups) && r.inGroup > 0 {
 		return fmt.Errorf("the Parquet file has no row %d", row)
@@ -267,7 +270,10 @@ func (r *reader) finish(rows int, rowError func(row int64, err error)) {
 			kept, offsets = append(kept, int32(i)), append(offsets, r.row+int64(i))
 		}
 	}
-	r.kept, r.pos.Offset, r.batch.Rows, r.batch.Pos = kept, offsets, len(kept), &r.pos
+	r.kept = kept
+	r.pos.Offset = offsets
+	r.batch.Rows = len(kept)
+	r.batch.Pos = &r.pos
 	for i, c := range r.columns {
 		switch {
 		case c.null != nil:

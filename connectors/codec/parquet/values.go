@@ -41,7 +41,9 @@ func (v *values) decode(w *workspace, p page, n int) error {
 	if err := w.values(v.stored, v.leaf, p.encoding, p.values, n); err != nil {
 		return err
 	}
-	v.count, v.failed, v.typed = n, v.failed[:0], v.stored
+	v.count = n
+	v.failed = v.failed[:0]
+	v.typed = v.stored
 	if !v.conversion.unchanged(v.stored) {
 		if err := v.convert(); err != nil {
 			return err
@@ -87,7 +89,9 @@ func (v *values) setNull(needed bool) bool {
 
 // appendTo appends the values that picks name. In a page without a dictionary or nulls they are consecutive.
 func (v *values) appendTo(out *columnar.Buffer, picks []int32, consecutive bool) {
-	src, from, to := v.typed, int(picks[0]), int(picks[0])+len(picks)
+	src := v.typed
+	from := int(picks[0])
+	to := int(picks[0]) + len(picks)
 	switch kind := out.Type.Kind; {
 	case kind == columnar.Bool:
 		v.appendBools(out, picks)
@@ -143,7 +147,9 @@ func appendShort(out, src *columnar.Buffer, picks []int32) {
 	src.Data = slices.Grow(src.Data, shortBytes)
 	at, had := len(out.Data), len(out.Off)
 	out.Off = slices.Grow(out.Off, len(picks))[:had+len(picks)]
-	from, to, ends := src.Data[:cap(src.Data)], slices.Grow(out.Data, shortBytes*len(picks)), out.Off[had:]
+	from := src.Data[:cap(src.Data)]
+	to := slices.Grow(out.Data, shortBytes*len(picks))
+	ends := out.Off[had:]
 	for i, pick := range picks {
 		start := int(src.Off[pick])
 		*(*[shortBytes]byte)(to[at : at+shortBytes]) = *(*[shortBytes]byte)(from[start:])

@@ -72,7 +72,10 @@ type place struct {
 // add appends an element to the schema, and returns the place of what it contains.
 func (w *writer) add(at place, name string, repetition format.FieldRepetitionType, e format.SchemaElement) place {
 	if given, ok := at.given.Fields[name]; ok {
-		at.given, name, e.FieldID, repetition = given, given.Name, int32(given.ID), given.repetition()
+		at.given = given
+		name = given.Name
+		e.FieldID = int32(given.ID)
+		repetition = given.repetition()
 	}
 	at.optional = repetition == format.Optional
 	e.Name, e.RepetitionType = name, thrift.New(repetition)
@@ -242,7 +245,9 @@ func (w *writer) flush() {
 		g.TotalCompressedSize += meta.TotalCompressedSize
 		leaf.reset()
 	}
-	w.meta.RowGroups, w.meta.NumRows, w.rows = append(w.meta.RowGroups, g), w.meta.NumRows+w.rows, 0
+	w.meta.RowGroups = append(w.meta.RowGroups, g)
+	w.meta.NumRows += w.rows
+	w.rows = 0
 }
 
 // Close implements codec.FileWriter.

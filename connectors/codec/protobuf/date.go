@@ -27,7 +27,9 @@ func (s *scanner) date(m *message, parts []value) (int64, error) {
 		return 0, err
 	}
 	s.leave()
-	year, month, day := int64(orZero(slots[yearField])), int64(orZero(slots[monthField])), int64(orZero(slots[dayField]))
+	year := int64(orZero(slots[yearField]))
+	month := int64(orZero(slots[monthField]))
+	day := int64(orZero(slots[dayField]))
 	date, ok := scalar.MakeDate(year, month, day)
 	if !ok {
 		return 0, fmt.Errorf("%04d-%02d-%02d is %w; to read its parts, declare it {year: int64, month: int64, day: int64}", year, month, day, columnar.ErrDateRange)

@@ -152,7 +152,9 @@ func (d *deriver) scalar(form form, t columnar.Type, name string, number protowi
 	case t.Kind == columnar.Date:
 		typ, d.imports["google/type/date.proto"] = ".google.type.Date", true
 	case t.Kind == columnar.Decimal: // the options are those of Kafka Connect
-		typ, d.imports["confluent/type/decimal.proto"], d.imports["confluent/meta.proto"] = ".confluent.type.Decimal", true, true
+		typ = ".confluent.type.Decimal"
+		d.imports["confluent/type/decimal.proto"] = true
+		d.imports["confluent/meta.proto"] = true
 		options = fmt.Sprintf(`[(confluent.field_meta) = {params: {key: "precision", value: "%d"}, params: {key: "scale", value: "%d"}}]`, columnar.DecimalDigits, t.Scale)
 	case t.Nullable && form == single:
 		form = optional

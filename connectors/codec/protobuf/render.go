@@ -188,7 +188,9 @@ func (r *renderer) appendEntry(dst []byte, entry *message, part value) ([]byte, 
 		return dst, err
 	}
 	defer r.leave()
-	key, val, quote := entry.whole.find(1), entry.whole.find(2), `"`
+	key := entry.whole.find(1)
+	val := entry.whole.find(2)
+	quote := `"`
 	if key.isText() {
 		quote = ""
 	}

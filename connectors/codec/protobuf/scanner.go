@@ -99,7 +99,9 @@ func (s *scanner) begin(data []byte) ([]value, error) {
 	if len(data) > math.MaxInt32 {
 		return nil, errTooLarge
 	}
-	s.data, s.depth, s.root[0] = data, 0, span(0, len(data))
+	s.data = data
+	s.depth = 0
+	s.root[0] = span(0, len(data))
 	return s.root[:], nil
 }
 

@@ -139,7 +139,9 @@ func (c *Chunk) Incomplete(key []int) (rows []int) {
 	for i, r := range c.Rows {
 		lacks := func(column int) bool { return c.Value(i, column).Presence != Present }
 		if r.Op != Delete && slices.ContainsFunc(c.cellsOf(i), tooNew) && !slices.ContainsFunc(key, lacks) {
-			rows, c.Rows[i].Op, c.Rows[i].was = append(rows, i), Delete, r.Op
+			rows = append(rows, i)
+			c.Rows[i].Op = Delete
+			c.Rows[i].was = r.Op
 		}
 	}
 	return rows

@@ -121,7 +121,9 @@ func (d *decoder) reset(c *Chunk) {
 	for _, w := range d.wanted {
 		w.buffer.Reset(w.buffer.Type)
 	}
-	d.kept, d.back, d.pos.Offset = d.kept[:0], d.back[:0], d.pos.Offset[:0]
+	d.kept = d.kept[:0]
+	d.back = d.back[:0]
+	d.pos.Offset = d.pos.Offset[:0]
 	d.batch = columnar.Batch{Schema: d.schema, Cols: make([]arrow.Array, len(d.nulls)), Pos: &d.pos, Unchanged: d.batch.Unchanged[:0]}
 	d.read = connectors.Read{
 		Batch: &d.batch, Timestamps: d.read.Timestamps[:0], Record: d.read.Record[:0], Bytes: len(c.data),

@@ -64,7 +64,9 @@ func (p *Pace) Due(at Stand) bool {
 
 // Sending notes that the chunks are being sent. It returns their Progress, apart from Partial and Clock.
 func (p *Pace) Sending(atHead bool, members int) Progress {
-	p.hasRows, p.full, p.sentAt = false, false, time.Now()
+	p.hasRows = false
+	p.full = false
+	p.sentAt = time.Now()
 	if p.state.loaded && atHead {
 		p.caughtUpAt = p.sentAt
 	}

@@ -166,7 +166,9 @@ func (r *Reader) decode(s *stretch, waited time.Duration) *connectors.Changefeed
 	r.result = connectors.ChangefeedRead{Members: r.result.Members[:0], Partial: s.Partial, Clock: s.Clock}
 	for i, d := range r.decoders {
 		read := d.decode(&s.chunks[i])
-		read.AtEnd, read.Loaded, read.Waited = s.atEnd || s.keepsUp && s.chunks[i].Empty(), s.loaded, waited
+		read.AtEnd = s.atEnd || s.keepsUp && s.chunks[i].Empty()
+		read.Loaded = s.loaded
+		read.Waited = waited
 		r.result.Members, r.last.chunks[i].Next = append(r.result.Members, read), read.Next
 		if r.Replay && len(read.Errors) > 0 && !r.warned {
 			r.warned = true

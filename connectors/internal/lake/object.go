@@ -99,7 +99,10 @@ func (r *objectReader) read(ctx context.Context, o Object, until int64) (*connec
 	got, err := r.decode(ctx, o, name, until)
 	switch {
 	case err == nil:
-		r.at.name, r.at.identity, r.at.progress, r.refusals = name, r.opened, r.rows.at(), 0
+		r.at.name = name
+		r.at.identity = r.opened
+		r.at.progress = r.rows.at()
+		r.refusals = 0
 		return got, nil
 	case err == io.EOF:
 		return nil, err
@@ -164,7 +167,9 @@ func (r *objectReader) enter(ctx context.Context, o Object) (err error) {
 			r.content.err = err
 			return err
 		}
-		file.ReaderAt, open, r.opened = end, r.openContainer, identityOf(o, checksum(end.tail))
+		file.ReaderAt = end
+		open = r.openContainer
+		r.opened = identityOf(o, checksum(end.tail))
 	}
 	if r.folders, err = r.folderColumns(o.Key, r.columnsIn(file)); err != nil || r.content.err != nil {
 		return cmp.Or(r.content.err, err)

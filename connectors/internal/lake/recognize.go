@@ -93,7 +93,9 @@ func (s *source) findUntouched(objects []Object, split string, own *memory) (fin
 	}
 	look := func(k known) {
 		if f := byName[k.name]; f != nil && f.verdict == unknown && k.untouched(f.Object) {
-			f.verdict, f.was, f.now = same, k, k.identity
+			f.verdict = same
+			f.was = k
+			f.now = k.identity
 		} else {
 			left = append(left, new(k))
 		}

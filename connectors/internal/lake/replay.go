@@ -30,7 +30,9 @@ func (m *memory) passagesOf(name string, o Object) (passages []passage) {
 	spans, last := finished.earlier, passage{Object: o, span: finished.span, until: toTheEnd}
 	switch {
 	case name == m.at.name:
-		spans, last.span, last.until = finished.spansBefore(m.at.first), span{m.at.first, m.at.row}, m.at.offset
+		spans = finished.spansBefore(m.at.first)
+		last.span = span{m.at.first, m.at.row}
+		last.until = m.at.offset
 	case !marked:
 		return nil
 	case finished.size > 0: // a container may have grown

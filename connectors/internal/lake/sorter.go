@@ -195,6 +195,8 @@ func (r *run) advance() error {
 	}
 	folder := make([]byte, binary.BigEndian.Uint32(head[:]))
 	_, err := io.ReadFull(r, folder)
-	r.folder, r.rows, r.bytes = string(folder), int(binary.BigEndian.Uint32(head[4:])), int(binary.BigEndian.Uint32(head[8:]))
+	r.folder = string(folder)
+	r.rows = int(binary.BigEndian.Uint32(head[4:]))
+	r.bytes = int(binary.BigEndian.Uint32(head[8:]))
 	return spill.Outage(err)
 }

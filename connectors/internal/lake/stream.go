@@ -55,7 +55,9 @@ func (r *streamReader) step(ctx context.Context) (*connectors.Read, error) {
 		case err == io.EOF:
 			r.finish(o)
 		case errors.Is(err, ErrChanged):
-			r.queue, r.listed, r.since = nil, false, time.Now()
+			r.queue = nil
+			r.listed = false
+			r.since = time.Now()
 			return nil, err
 		case !r.mayBeIncomplete(o, err):
 			return nil, err
@@ -86,7 +88,10 @@ func (r *streamReader) report(got *connectors.Read) *connectors.Read {
 	r.mu.Lock()
 	r.memory.at = r.at
 	r.mu.Unlock()
-	got.Next, got.Marks, r.changed, r.atEnd = r.at.append(nil), r.changed, nil, got.AtEnd
+	got.Next = r.at.append(nil)
+	got.Marks = r.changed
+	r.changed = nil
+	r.atEnd = got.AtEnd
 	return got
 }
 
@@ -134,7 +139,9 @@ func (r *streamReader) refresh(ctx context.Context) error {
 		err = r.compare(ctx, objects)
 	}
 	if err == nil {
-		r.listed, r.since, r.due = true, time.Now(), time.Now().Add(r.Every)
+		r.listed = true
+		r.since = time.Now()
+		r.due = time.Now().Add(r.Every)
 	}
 	return err
 }
@@ -175,7 +182,9 @@ func (r *streamReader) compare(ctx context.Context, objects []Object) error {
 		return &connectors.SetupError{Problem: fmt.Sprintf("%s was replaced after a part of it was read", r.at.name),
 			Fix: "restore it; or rename it, to read the new one from its start; or remove it"}
 	default:
-		r.at.name, r.at.identity, r.queue = r.store.Name(own[open].Key), own[open].now, []Object{own[open].Object}
+		r.at.name = r.store.Name(own[open].Key)
+		r.at.identity = own[open].now
+		r.queue = []Object{own[open].Object}
 	}
 	r.moveMarks(own)
 	listed := map[string]bool{}

@@ -89,7 +89,9 @@ func (r *tableReader) advance(ctx context.Context) (*connectors.Read, error) {
 			return nil, ErrChanged
 		}
 	}
-	r.done, r.fingerprint, r.warned = r.fingerprint, "", ""
+	r.done = r.fingerprint
+	r.fingerprint = ""
+	r.warned = ""
 	r.next = position{readers: 1, identity: identity{version: r.done}}.append(nil)
 	return &connectors.Read{Complete: r.reading, AtEnd: true}, nil
 }
@@ -107,7 +109,10 @@ func (r *tableReader) begin(ctx context.Context) error {
 	}
 	if now := fingerprintOf(objects); err == nil && now != r.done && !(r.canWait() && slices.ContainsFunc(objects, r.unsettled)) {
 		r.reading++
-		r.fingerprint, r.queue, r.at, r.pos.Reading = now, objects, position{}, r.reading
+		r.fingerprint = now
+		r.queue = objects
+		r.at = position{}
+		r.pos.Reading = r.reading
 	}
 	return err
 }

@@ -61,7 +61,9 @@ func (s *source) openText(f codec.File, schema *columnar.Schema, want []string, 
 	start := int64(form.Mark) + from.offset
 	if t.from == raw {
 		raw.Reset(io.NewSectionReader(f, start, f.Size-start))
-		t.unread, t.end, t.err = nil, false, nil
+		t.unread = nil
+		t.end = false
+		t.err = nil
 	} else {
 		err = t.discard(from.offset - t.offset)
 	}
@@ -200,7 +202,9 @@ func (t *text) tryLine() bool {
 	if row := t.framer.Line(t.unread[:n]); row == nil || t.decoder.Decode(row) != nil {
 		return false
 	}
-	t.row, t.offset, t.unread = t.row+1, t.offset+int64(n), t.unread[n:]
+	t.row++
+	t.offset += int64(n)
+	t.unread = t.unread[n:]
 	t.number(t.row)
 	return true
 }

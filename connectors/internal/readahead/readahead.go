@@ -105,7 +105,9 @@ func (q *Queue) Next(offset int64, unread []byte) *Rows {
 		c := q.chunks[0]
 		c.done.Wait()
 		if c.Batch != nil && q.Decoder.(cloner).Covers(c.decoder) {
-			q.current, q.chunks, q.used = c, slices.Delete(q.chunks, 0, 1), q.used+1
+			q.current = c
+			q.chunks = slices.Delete(q.chunks, 0, 1)
+			q.used++
 			return &c.Rows
 		}
 	}
@@ -123,7 +125,11 @@ func (q *Queue) Stop() {
 	if texts != nil {
 		q.rest = slices.Concat(append(texts, q.rest)...)
 	}
-	q.chunks, q.current, q.used, q.plain, q.drained = nil, nil, 0, false, false
+	q.chunks = nil
+	q.current = nil
+	q.used = 0
+	q.plain = false
+	q.drained = false
 }
 
 // Buffered copies text at offset that was read ahead, and returns its length. If that is 0, the reader reads Text itself.

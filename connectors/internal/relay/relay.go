@@ -98,7 +98,9 @@ func (q *queue[T]) swap(last []T) (batch []T, ended error) {
 	clear(last)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	batch, q.messages, q.bytes = q.messages, last[:0], 0
+	batch = q.messages
+	q.messages = last[:0]
+	q.bytes = 0
 	q.emptied.Notify()
 	return batch, q.ended
 }

@@ -62,7 +62,9 @@ func Configure(in connectors.SinkInput, table, markers string) (c Config, err er
 // Plan returns the sink. key lists the key's columns as the database quotes them.
 func (c *Config) Plan(in connectors.SinkInput, db Database, key string) *connectors.SinkPlan {
 	t, outbox := target{c, db}, batching.Plan(in.Config)
-	outbox.Atomic, outbox.Layout, outbox.Verify = true, "key ("+key+")", t.verify
+	outbox.Atomic = true
+	outbox.Layout = "key (" + key + ")"
+	outbox.Verify = t.verify
 	if schema := c.Rows.KeySchema(in); schema != nil {
 		outbox.Keys = func(ctx context.Context, env connectors.Env, emit func(*columnar.Batch) error) error {
 			return db.ListKeys(ctx, env, schema, emit)

@@ -130,7 +130,9 @@ func start(ctx context.Context, dir *Dir, limits Limits) (*process, error) {
 			cmd.Env = append(cmd.Env, name+"="+value)
 		}
 	}
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &p.output, &p.output, time.Second
+	cmd.Stdout = &p.output
+	cmd.Stderr = &p.output
+	cmd.WaitDelay = time.Second
 	if p.Writer, err = cmd.StdinPipe(); err == nil {
 		err = cmd.Start()
 	}

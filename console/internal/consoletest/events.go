@@ -31,7 +31,9 @@ func (s *Server) Events(path string) *Events {
 // Next returns the next event's name and data.
 func (e *Events) Next() (string, []byte) {
 	e.t.Helper()
-	name, data, _ := e.line("event: "), []byte(e.line("data: ")), e.line("\n")
+	name := e.line("event: ")
+	data := []byte(e.line("data: "))
+	_ = e.line("\n")
 	must(e.t, check(e.request, data, "200", "content", "text/event-stream", "x-events", name))
 	return name, data
 }

@@ -93,7 +93,9 @@ func check(ctx context.Context, r *api.Request, all *pipelines.Resource, seen *m
 // add adds a problem of one of the kinds. It keeps advice that p has.
 func (r *Report) add(p Problem) {
 	k := kinds[rankOf(p.Kind)]
-	p.Severity, p.Advice, p.Link = k.severity, cmp.Or(p.Advice, k.advice), cmp.Or(p.Link, k.link)
+	p.Severity = k.severity
+	p.Advice = cmp.Or(p.Advice, k.advice)
+	p.Link = cmp.Or(p.Link, k.link)
 	r.Problems = append(r.Problems, p)
 }
 

@@ -68,7 +68,9 @@ func (s *Resource) watch(r *api.Request) (any, error) {
 
 func (w *watcher) parseQuery() (err error) {
 	query := w.caller.URL.Query()
-	edgeID, nodeID, rejected := query.Get("tap"), query.Get("results"), query.Get("rejected")
+	edgeID := query.Get("tap")
+	nodeID := query.Get("results")
+	rejected := query.Get("rejected")
 	if w.rejected, err = strconv.ParseBool(cmp.Or(rejected, "false")); err != nil {
 		return api.Errorf(http.StatusBadRequest, "rejected is %.40q: use true or false", rejected)
 	}

@@ -39,7 +39,10 @@ func (s *Resource) list(ctx context.Context, r *api.Request) List {
 	list := s.collect(ctx, r, withReports)
 	for i := range list.Pipelines {
 		p := &list.Pipelines[i]
-		p.History, p.Nodes, p.Edges, p.Shards = last(p.History, listPoints), nil, nil, nil
+		p.History = last(p.History, listPoints)
+		p.Nodes = nil
+		p.Edges = nil
+		p.Shards = nil
 	}
 	return list
 }
@@ -101,7 +104,9 @@ func (s *Resource) get(ctx context.Context, r *api.Request) (Pipeline, error) {
 
 // withReports adds to a local pipeline what only its status topic has. logged was read with the caller's rights.
 func withReports(own, logged Pipeline) Pipeline {
-	own.Version, own.LastError, own.Pause = logged.Version, logged.LastError, logged.Pause
+	own.Version = logged.Version
+	own.LastError = logged.LastError
+	own.Pause = logged.Pause
 	if logged.State != StatusUnknown {
 		own.Warning = cmp.Or(own.Warning, logged.Warning)
 	}

@@ -61,6 +61,12 @@ func addPart(box *pipeview.Node, part pipeview.Node) {
 		return
 	}
 	s, o := box.State, part.State
-	s.Bytes, s.Keys, s.DiskBytes, s.KeysOnDisk = s.Bytes+o.Bytes, s.Keys+o.Keys, s.DiskBytes+o.DiskBytes, s.KeysOnDisk+o.KeysOnDisk
-	s.Misses, s.MissRate, s.Evictions, s.StalledSeconds = s.Misses+o.Misses, s.MissRate+o.MissRate, s.Evictions+o.Evictions, s.StalledSeconds+o.StalledSeconds
+	s.Bytes += o.Bytes
+	s.Keys += o.Keys
+	s.DiskBytes += o.DiskBytes
+	s.KeysOnDisk += o.KeysOnDisk
+	s.Misses += o.Misses
+	s.MissRate += o.MissRate
+	s.Evictions += o.Evictions
+	s.StalledSeconds += o.StalledSeconds
 }

@@ -86,7 +86,9 @@ func newRejected(rows []engine.RejectedRow) Rejected {
 			d.Source, d.Position = r.Source, fmt.Sprintf("%s:%d", r.Split, r.Offset)
 		}
 		if r.Topic != "" {
-			d.Topic, d.Partition, d.Offset = r.Topic, &r.Partition, strconv.FormatInt(r.Offset, 10)
+			d.Topic = r.Topic
+			d.Partition = &r.Partition
+			d.Offset = strconv.FormatInt(r.Offset, 10)
 		}
 		if d.Decoded {
 			d.Original = string(r.Record)

@@ -86,7 +86,10 @@ func (r *run) describeFor(ctx context.Context, caller *api.Request) (Pipeline, e
 		return Pipeline{}, err
 	}
 	p := r.describe(ctx)
-	p.Description, p.Error, p.Warning, p.Losses = "", "", "", nil
+	p.Description = ""
+	p.Error = ""
+	p.Warning = ""
+	p.Losses = nil
 	for i := range p.Nodes {
 		p.Nodes[i].LastError = ""
 	}
@@ -112,7 +115,9 @@ func (r *run) describe(ctx context.Context) Pipeline {
 	case slices.Contains([]engine.Status{engine.StatusEnded, engine.StatusStopped, engine.StatusFailed}, now.Status):
 		p.Ended, from = pipeview.Time(now.StatusSince), now // all rates are zero
 	case seen.whole.to != nil:
-		from, now, p.History = seen.whole.from, seen.whole.to, seen.history
+		from = seen.whole.from
+		now = seen.whole.to
+		p.History = seen.history
 	case seen.err != nil && r.graph.Options.Workers > 1:
 		p.Warning = r.graph.Hide("these figures are only this worker's: " + seen.err.Error())
 	}
@@ -126,13 +131,21 @@ func (r *run) describe(ctx context.Context) Pipeline {
 // fill sets a pipeline's counters and rates.
 func (r *run) fill(p *Pipeline, recent interval) {
 	now := recent.to
-	p.RowsIn, p.RowsOut, p.Late, p.Errors = new(pipeview.RowsRead(now.Stats)), &now.RowsOut, &now.Late, &now.Errors
-	p.Watermark, p.Epoch, p.LastCommit = pipeview.Time(now.Watermark), now.Epoch, pipeview.Time(now.LastCommit)
+	p.RowsIn = new(pipeview.RowsRead(now.Stats))
+	p.RowsOut = &now.RowsOut
+	p.Late = &now.Late
+	p.Errors = &now.Errors
+	p.Watermark = pipeview.Time(now.Watermark)
+	p.Epoch = now.Epoch
+	p.LastCommit = pipeview.Time(now.LastCommit)
 	if now.Lag.Known {
 		p.LagRows, p.LagSeconds = &now.Lag.Rows, new(now.Lag.Time.Seconds())
 	}
 	rates := recent.point()
-	p.RateIn, p.RateOut, p.Nodes, p.Edges = &rates.In, &rates.Out, recent.nodes(r.graph), recent.edges(r.edges)
+	p.RateIn = &rates.In
+	p.RateOut = &rates.Out
+	p.Nodes = recent.nodes(r.graph)
+	p.Edges = recent.edges(r.edges)
 	if i := slices.IndexFunc(r.edges, edge.fromErrors); i >= 0 {
 		e := p.Edges[i]
 		p.Nodes = slices.Insert(p.Nodes, 0, pipeview.Node{ID: errorsID, RowsIn: e.Rows, RowsOut: e.Rows, RateIn: e.Rate, RateOut: e.Rate})

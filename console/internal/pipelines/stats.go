@@ -57,7 +57,9 @@ func (v interval) nodes(g *dsl.Graph) []pipeview.Node {
 		total := (busy + waiting + max(0, now.Idle-was.Idle)).Seconds()
 		node := pipeview.NodeOf(now, n.Kind == dsl.Operator && n.Op.Key != nil)
 		node.RateIn, node.RateOut = v.rate(now.In-was.In), v.rate(now.Out-was.Out)
-		node.Busy, node.Waiting, node.LastError = ratio(busy.Seconds(), total), ratio(waiting.Seconds(), total), g.Hide(now.LastError)
+		node.Busy = ratio(busy.Seconds(), total)
+		node.Waiting = ratio(waiting.Seconds(), total)
+		node.LastError = g.Hide(now.LastError)
 		if node.State != nil {
 			node.MissRate = v.rate(now.StateMisses - was.StateMisses)
 		}

@@ -93,7 +93,9 @@ func (r *Runner) run(ctx context.Context, q *query) (dir *child.Dir, notes []str
 	if dir, err = child.NewDir(r.dir); err != nil {
 		return nil, nil, r.problem(err)
 	}
-	q.job.Dir, q.job.Limits, q.job.SortBytes = dir.Path, r.Limits, dir.Room(r.Limits.Limits)
+	q.job.Dir = dir.Path
+	q.job.Limits = r.Limits
+	q.job.SortBytes = dir.Room(r.Limits.Limits)
 	var result outcome
 	err = child.Run(ctx, dir, r.Limits.Limits, func(ctx context.Context, in io.Reader, out io.WriteCloser) error {
 		return q.log.Serve(ctx, in, out, q.job, &result)

@@ -61,7 +61,9 @@ func (w *window) count(timestampMs int64, bytes int) {
 	if w.records == 0 {
 		w.firstMs = timestampMs
 	}
-	w.records, w.bytes, w.lastMs = w.records+1, w.bytes+bytes, timestampMs
+	w.records++
+	w.bytes += bytes
+	w.lastMs = timestampMs
 }
 
 // keep adds a match. If the lane has enough, the window shrinks to leave the rest unread.

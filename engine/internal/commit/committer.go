@@ -127,7 +127,10 @@ func (c *Committer) HasChanges(acks *dataflow.Acks) bool {
 // Commit commits the open epoch. After an error the caller must call Resolve, or take the shard over again.
 func (c *Committer) Commit(ctx context.Context, e Epoch) error {
 	e.Acks = cmp.Or(e.Acks, &dataflow.Acks{})
-	e.Outcome, e.Tentative, e.began, e.commitBegan = c.Last.Next(c.Txn.Log, c.Attempt), c.Tentative, c.began, time.Now()
+	e.Outcome = c.Last.Next(c.Txn.Log, c.Attempt)
+	e.Tentative = c.Tentative
+	e.began = c.began
+	e.commitBegan = time.Now()
 	if err := c.record(ctx, &e); err != nil {
 		return err
 	}

@@ -153,7 +153,9 @@ func offsetRange(tp client.TopicPartition, from, until int64) string {
 
 // AcceptChangelog makes the next epoch record the changelog as it is now.
 func (c *Epoch) AcceptChangelog(loss *ChangelogLoss) {
-	c.Changelog.Starts, c.Changelog.Renewed, c.renamed = loss.starts, c.Number.Load()+1, true
+	c.Changelog.Starts = loss.starts
+	c.Changelog.Renewed = c.Number.Load() + 1
+	c.renamed = true
 }
 
 func changelogPartitions(p *plan.Plan) []client.TopicPartition {

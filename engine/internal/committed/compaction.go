@@ -52,9 +52,13 @@ func (l *Log) Compacted(ctx context.Context, tp client.TopicPartition, from, unt
 // look like gaps.
 func (l *Log) fetchBatches(ctx context.Context, t *client.Topic, partition int32, offset int64) ([]byte, error) {
 	at := kmsg.NewFetchRequestTopicPartition()
-	at.Partition, at.FetchOffset, at.PartitionMaxBytes = partition, offset, readAheadBytes/2
+	at.Partition = partition
+	at.FetchOffset = offset
+	at.PartitionMaxBytes = readAheadBytes / 2
 	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.SessionEpoch, req.MaxBytes = -1, -1, at.PartitionMaxBytes
+	req.ReplicaID = -1
+	req.SessionEpoch = -1
+	req.MaxBytes = at.PartitionMaxBytes
 	req.MinBytes, req.MaxWaitMillis = 1, int32(LookUpTimeout.Milliseconds())
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{at}}}
 	resp, err := req.RequestWith(ctx, l.client.Cluster().Broker(t.Partitions[partition].Leader))

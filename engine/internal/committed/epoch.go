@@ -108,8 +108,13 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	for _, f := range c.plan.Stages {
 		moved = moved || c.StableName(f.Head) != names[dsl.Operator.String()][f.Head.Name].As
 	}
-	c.Names, c.loaded, c.interim, c.history = names, log.Epoch, nil, log.Epoch.History()
-	c.Layout, c.Lockstep, c.nextLayout = log.Layout, log.Epoch.Lockstep, nil
+	c.Names = names
+	c.loaded = log.Epoch
+	c.interim = nil
+	c.history = log.Epoch.History()
+	c.Layout = log.Layout
+	c.Lockstep = log.Epoch.Lockstep
+	c.nextLayout = nil
 	c.Fingerprints = c.presentFingerprints(log)
 	c.renamed = log.Epoch.Epoch > 0 && (!maps.EqualFunc(names, log.Epoch.Names, maps.Equal) ||
 		len(c.Dropped) > len(log.Epoch.Dropped) || len(c.RemovedIntakes(&log.Epoch)) > 0 || !c.Fingerprints.Equal(log.Epoch.Fingerprints))
@@ -136,14 +141,18 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.rereads.Missed = log.misses
 	c.loadMarks(log)
 	c.loadUnusedTopics(&log.Epoch)
-	c.origins, c.Rewinds, c.Reopened = log.Epoch.Origins, log.Epoch.Rewinds, log.Epoch.Reopened
+	c.origins = log.Epoch.Origins
+	c.Rewinds = log.Epoch.Rewinds
+	c.Reopened = log.Epoch.Reopened
 	return moved, nil
 }
 
 // ResumeAt continues from the epoch that a recovery scan has found, and that load has read.
 func (c *Epoch) ResumeAt(s *RecoveryScan, changelogID [16]byte) error {
 	c.Number.Store(s.Recorded.Epoch.Epoch)
-	c.CommitID, c.refreshed, c.Changelog = s.offsets[c.Home()].Metadata, time.Time{}, s.Recorded.Epoch.Changelog
+	c.CommitID = s.offsets[c.Home()].Metadata
+	c.refreshed = time.Time{}
+	c.Changelog = s.Recorded.Epoch.Changelog
 	if len(s.Changelog.Lost) > 0 && !s.Changelog.Covered {
 		c.Changelog.Ends = nil
 		c.AcceptChangelog(&s.Changelog) // the review has dropped all state, or rebuilds it

@@ -110,7 +110,9 @@ func (f *Follower) Load(ctx context.Context, into *Epoch, changelogID [16]byte) 
 	if f.layout.Distributed() {
 		into.Number.Store(max(last.Epoch-1, f.layout.Epoch))
 	}
-	into.Names, into.HasLedgers, into.Layout = names, last.Ledgers, f.layout
+	into.Names = names
+	into.HasLedgers = last.Ledgers
+	into.Layout = f.layout
 	into.Changelog.Starts, into.Changelog.Renewed = last.Changelog.Starts, last.Changelog.Renewed
 	if err := f.loadHistory(ctx, into); err != nil {
 		return err

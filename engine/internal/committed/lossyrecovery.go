@@ -124,7 +124,9 @@ const unseenEpochs = 1 << 20
 // followGroup brings a record up to date without the shards' own. The group's offsets were committed with
 // the state, so they say how far the sources are read. The outboxes deliver again what may not have arrived.
 func (l *Log) followGroup(ctx context.Context, r *Record, of *layout.Layout, offsets map[client.TopicPartition]client.Committed) error {
-	r.Offsets, r.Watermarks, r.Emitted = merged(r.Offsets, nil), merged(r.Watermarks, nil), nil
+	r.Offsets = merged(r.Offsets, nil)
+	r.Watermarks = merged(r.Watermarks, nil)
+	r.Emitted = nil
 	for tp, at := range offsets {
 		epoch, watermark, _ := offsetmeta.Parse(at.Metadata)
 		r.Epoch = max(r.Epoch, epoch)

@@ -105,10 +105,16 @@ func (o *Outbox) succeed(earlier Outbox) {
 
 // restarted returns the outbox under a new UID that expects nothing of the target. Its rows still wait.
 func (o Outbox) restarted() Outbox {
-	o.UID, o.Continues, o.Inherits, o.Partitions = UID(connectors.NewUID()), true, false, slices.Clone(o.Partitions)
+	o.UID = UID(connectors.NewUID())
+	o.Continues = true
+	o.Inherits = false
+	o.Partitions = slices.Clone(o.Partitions)
 	for i := range o.Partitions {
 		p := &o.Partitions[i]
-		p.Start, p.Kept, p.Target, p.OpenedMs = p.Done, p.Done, "", max(p.OpenedMs, connectors.UID(o.UID).Time().UnixMilli())
+		p.Start = p.Done
+		p.Kept = p.Done
+		p.Target = ""
+		p.OpenedMs = max(p.OpenedMs, connectors.UID(o.UID).Time().UnixMilli())
 	}
 	return o
 }

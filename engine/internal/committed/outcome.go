@@ -118,7 +118,9 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},
 		Outboxes: o.Outboxes, UIDs: o.sourceUIDs, FormerGrids: c.formerGrids, Rereads: c.rereads, Origins: c.origins, Temporary: c.plan.Temporary,
 	}
-	r.UnusedTopics, r.Rewinds, r.Reopened = c.unusedTopics, c.Rewinds, c.Reopened
+	r.UnusedTopics = c.unusedTopics
+	r.Rewinds = c.Rewinds
+	r.Reopened = c.Reopened
 	if id := c.topicIDs[c.plan.ChangelogTopic()]; id != "" && len(c.plan.Stages) > 0 {
 		r.TopicIDs[c.plan.ChangelogTopic()] = id
 	}
@@ -159,7 +161,9 @@ func (o *Outcome) Seal() map[client.TopicPartition]client.Committed {
 
 // Advance moves on to an epoch that has just committed.
 func (c *Epoch) Advance(o *Outcome) {
-	c.versioned, c.Changelog, c.renamed = o.versioned, o.changelog, false
+	c.versioned = o.versioned
+	c.Changelog = o.changelog
+	c.renamed = false
 	c.advanceMarks(o)
 	c.advanceVerdicts(o)
 	c.Lockstep = o.lockstep

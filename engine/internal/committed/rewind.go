@@ -44,7 +44,9 @@ func (c *Epoch) EndRewind(w Writer, backfill *Epoch, limit func(*dsl.Node) int64
 		}
 		c.emitted[c.StableName(n)] = at
 	}
-	c.Unfinished, c.EndFlush, c.HasLedgers = nil, false, false
+	c.Unfinished = nil
+	c.EndFlush = false
+	c.HasLedgers = false
 	_, err := c.RetireProvisional(w)
 	return err
 }

@@ -108,9 +108,14 @@ func (r *Record) overlay(shard *Record, first bool) {
 		}
 	}
 	x, own := &r.Changelog, &shard.Changelog
-	x.Starts, x.Ends, x.Renewed = highest(x.Starts, own.Starts), highest(x.Ends, own.Ends), max(x.Renewed, own.Renewed)
+	x.Starts = highest(x.Starts, own.Starts)
+	x.Ends = highest(x.Ends, own.Ends)
+	x.Renewed = max(x.Renewed, own.Renewed)
 	if first {
-		r.Outboxes, r.UIDs, r.Records, r.Ended = shard.Outboxes, shard.UIDs, shard.Records, shard.Ended
+		r.Outboxes = shard.Outboxes
+		r.UIDs = shard.UIDs
+		r.Records = shard.Records
+		r.Ended = shard.Ended
 	}
 	r.Ended = maps.Clone(r.Ended)
 	maps.DeleteFunc(r.Ended, func(as string, _ bool) bool { return !shard.Ended[as] })

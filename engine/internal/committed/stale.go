@@ -44,7 +44,9 @@ func (c *Epoch) clearVerdict(n *dsl.Node) {
 
 // loadVerdicts restores the verdicts on the nodes that still exist.
 func (c *Epoch) loadVerdicts(log *Recorded) {
-	c.stale, c.verdicts, c.newVerdicts = Verdicts{}, log.verdicts, nil
+	c.stale = Verdicts{}
+	c.verdicts = log.verdicts
+	c.newVerdicts = nil
 	for _, kind := range []dsl.Kind{dsl.Source, dsl.Operator, dsl.Sink} {
 		if kept := owned(log.Epoch.Stale[kind.String()], c.Names, kind); len(kept) > 0 {
 			c.stale[kind.String()] = kept

@@ -358,7 +358,9 @@ func (b *Builder) openSplit(n *dsl.Node, at Split) (connectors.Reader, error) {
 
 // split creates a split's task.
 func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTask, error) {
-	n, src, s := f.Head, at.Source, at.Split
+	n := f.Head
+	src := at.Source
+	s := at.Split
 	reader, err := b.openSplit(n, at)
 	if err != nil {
 		return nil, err
@@ -374,7 +376,9 @@ func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTa
 		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime, epochFull: b.env.EpochFull,
 	}
 	t.originals, _ = reader.(connectors.OriginalReader)
-	t.distributed, t.over, t.reading = b.link != nil, b.link.hasReleased(f), b.link.newReading(n)
+	t.distributed = b.link != nil
+	t.over = b.link.hasReleased(f)
+	t.reading = b.link.newReading(n)
 	t.redriveQueue = redriveQueue{source: src, table: b.env.Plan.TableKey(n) != nil, stages: b.stages, waiting: at.Entries}
 	t.table = newTableSplit(b.env.Plan, n, peers, at.Watermark)
 	watermark := fromCommitted(at.Watermark)

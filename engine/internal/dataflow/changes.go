@@ -81,7 +81,10 @@ func (d *derivedChanges) end() error {
 // send passes on the next n pending rows.
 func (d *derivedChanges) send(cols []arrow.Array, n int) error {
 	b := d.read.Select(d.pending[:n])
-	b.Schema, b.Cols, b.Back, b.Unchanged = d.schema, cols, d.back, d.cells
+	b.Schema = d.schema
+	b.Cols = cols
+	b.Back = d.back
+	b.Unchanged = d.cells
 	d.pending = d.pending[n:]
 	return d.to.Push(b)
 }

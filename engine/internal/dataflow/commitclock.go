@@ -32,7 +32,9 @@ func (c *chain) addCommitJoin(source *dsl.Node, s *exchange.Sender) {
 		c.commits = &commitClock{stamps: exchange.Stamps{All: operators.SinceEver}, now: columnar.MinTime, newest: columnar.MaxTime, watermark: columnar.MinTime}
 	}
 	k := c.commits
-	k.senders, k.table, s.Stamps = append(k.senders, s), s.Node.ReadsChanges(source), &k.stamps
+	k.senders = append(k.senders, s)
+	k.table = s.Node.ReadsChanges(source)
+	s.Stamps = &k.stamps
 	k.moves = k.moves || !k.table && movedBefore(s.Node)
 }
 

@@ -49,7 +49,9 @@ func (f *finalRows) add(at *dsl.Node, b *columnar.Batch, rows []int32) {
 		if f.rows++; f.rows > 1 && b.EventTime[i] >= f.time {
 			continue
 		}
-		f.at, f.time, f.split = at, b.EventTime[i], ""
+		f.at = at
+		f.time = b.EventTime[i]
+		f.split = ""
 		if b.Pos != nil && b.Pos.From == nil {
 			f.split = b.Pos.Split
 		}

@@ -146,7 +146,10 @@ func (l *lateRows) report(lose func(monitor.Lost)) {
 	} else if most && l.worst.late > 0 {
 		lose(monitor.Lost{Node: l.head, Kind: monitor.LossLateKept, Text: "most rows are late; " + l.explain(), Blamed: l.worst.late})
 	}
-	l.lost, l.kept, l.worst, l.final = 0, 0, mover{}, finalRows{}
+	l.lost = 0
+	l.kept = 0
+	l.worst = mover{}
+	l.final = finalRows{}
 }
 
 // explain names the worst mover, and the remedies.

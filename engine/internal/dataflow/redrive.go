@@ -46,7 +46,9 @@ func (s *splitTask) enterNext(ctx context.Context) error {
 			return fmt.Errorf("source %s: reprocess %s:%d: %w", s.node.Name, e.Record.Split, e.Record.Offset, err)
 		}
 	}
-	in.waiting[0], in.waiting, in.entered = nil, in.waiting[1:], append(in.entered, e)
+	in.waiting[0] = nil
+	in.waiting = in.waiting[1:]
+	in.entered = append(in.entered, e)
 	s.dirty.Store(true)
 	return nil
 }

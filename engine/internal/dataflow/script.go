@@ -47,7 +47,9 @@ func (t *Script) copyGraph(of *dsl.Graph, sink func(*dsl.Node) connectors.AfterC
 	g := *of
 	g.Options.Checkpoint, g.Options.MaxSkew = 0, 0
 	g.Nodes = nil
-	copies, rising, tables := map[*dsl.Node]*dsl.Node{nil: nil}, needRising(of), plan.New(of).Tables
+	copies := map[*dsl.Node]*dsl.Node{nil: nil}
+	rising := needRising(of)
+	tables := plan.New(of).Tables
 	for _, original := range of.Nodes {
 		n := *original
 		n.Inputs = make([][]dsl.Edge, len(original.Inputs))
@@ -115,7 +117,11 @@ func (t *Script) Begin(ex *Execution, loaded bool) error {
 		}
 	}
 	for _, s := range ex.splits {
-		s.splitProgress, s.awaits, s.pause, s.chain.loaded = nil, nil, &pause{}, true // nothing waits, and an epoch reads all
+		// Nothing waits, and an epoch reads all.
+		s.splitProgress = nil
+		s.awaits = nil
+		s.pause = &pause{}
+		s.chain.loaded = true
 		if s.event != nil {
 			s.event.arrival = nil
 		}

@@ -447,7 +447,9 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 		report.Position = append([]byte(nil), s.position...)
 		s.committed = report.Position
 	}
-	report.Marks, s.marks, s.rows = s.marks, nil, 0
+	report.Marks = s.marks
+	s.marks = nil
+	s.rows = 0
 	s.dirty.Store(false)
 	s.gate.prev, s.input = req.epoch, req.acks.nextInput
 	req.acks.split(report, s.redriveQueue.entered)

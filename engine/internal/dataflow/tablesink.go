@@ -67,6 +67,8 @@ func (t *tableRows) withChangeColumn(b *columnar.Batch) *columnar.Batch {
 	}
 	c := *b
 	t.cols = append(append(t.cols[:0], t.change.Array()), b.Cols...)
-	c.Schema, c.Cols, c.Back = t.schema, t.cols, nil
+	c.Schema = t.schema
+	c.Cols = t.cols
+	c.Back = nil
 	return &c
 }

@@ -70,7 +70,11 @@ func (c *splitClock) tick(now time.Time, atEnd bool) {
 	c.isIdle = c.idle > 0 && now.Sub(c.atEndSince) >= c.idle
 }
 
-func (c *splitClock) wake() { c.atEndSince, c.sampled, c.isIdle = time.Time{}, time.Time{}, false }
+func (c *splitClock) wake() {
+	c.atEndSince = time.Time{}
+	c.sampled = time.Time{}
+	c.isIdle = false
+}
 
 // skip leaves out the time since the split was paused: nobody has looked for its rows meanwhile.
 func (c *splitClock) skip(paused time.Time) {

@@ -132,8 +132,14 @@ func (t *Topic) decode(ctx context.Context, r *record.Record) (_ *Letter, err er
 	if l.Unreadable = err != nil || b.Rows != 1; l.Unreadable {
 		return l, nil
 	}
-	l.Node, l.Cause, l.Source, l.Split = text(b, "node"), text(b, "cause"), text(b, "source"), text(b, "split")
-	l.Key, l.Raw, l.Row, l.Time = binary(b, "key"), binary(b, "raw"), text(b, "row"), integer(b, "time")
+	l.Node = text(b, "node")
+	l.Cause = text(b, "cause")
+	l.Source = text(b, "source")
+	l.Split = text(b, "split")
+	l.Key = binary(b, "key")
+	l.Raw = binary(b, "raw")
+	l.Row = text(b, "row")
+	l.Time = integer(b, "time")
 	if offset := integer(b, "offset"); offset != nil {
 		l.Offset = *offset
 	}

@@ -56,7 +56,9 @@ func (s *selection) useOriginal(c *choice, original *record.Record) bool {
 	case cutOff(c.letter) || !redrive.Unpacks(c.source) || !plan.HasIntake(c.source) && !bytes.Equal(c.letter.Key, original.Key):
 		return false
 	} // Otherwise the letter holds one row of the record.
-	r.Key, r.TimestampMs, r.Bare = bytes.Clone(original.Key), original.Timestamp, false
+	r.Key = bytes.Clone(original.Key)
+	r.TimestampMs = original.Timestamp
+	r.Bare = false
 	for h := original.Headers(); h.Next(); {
 		r.Headers = append(r.Headers, record.KV{Key: append([]byte{}, h.Key...), Value: bytes.Clone(h.Value)})
 	}

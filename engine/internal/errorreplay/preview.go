@@ -48,7 +48,9 @@ func (r *Replay) describe(s *selection) {
 			warnings[text]++
 		}
 	}
-	r.Letters, r.Unreplayable, r.Warnings = causes.counts(), s.refusals(), []string{}
+	r.Letters = causes.counts()
+	r.Unreplayable = s.refusals()
+	r.Warnings = []string{}
 	for _, text := range slices.Sorted(maps.Keys(warnings)) {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("%d of the records %s", warnings[text], text))
 	}

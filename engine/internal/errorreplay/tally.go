@@ -33,7 +33,9 @@ func (t *tally) add(source, node, reason string, n int) {
 	}
 	kind := Count{Source: source, Node: node, Reason: values.ReplaceAllLiteralString(reason, "_")}
 	if t.byKind[kind] == nil && len(t.byKind) >= maxReasons {
-		source, node, reason = "", "", "other reasons"
+		source = ""
+		node = ""
+		reason = "other reasons"
 		kind = Count{Reason: reason}
 	}
 	if t.byKind[kind] == nil {

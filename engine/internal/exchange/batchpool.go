@@ -46,7 +46,9 @@ func (c *pooledBatch) fill(b *columnar.Batch, keys *columnar.Keys, rows []int32,
 			c.batch.Cols[i] = col.Array()
 		}
 	}
-	c.batch.Rows, c.batch.Sel, c.batch.Before = len(rows), nil, nil
+	c.batch.Rows = len(rows)
+	c.batch.Sel = nil
+	c.batch.Before = nil
 	c.batch.EventTime = nil
 	if b.EventTime != nil {
 		c.times = gather(c.times, b.EventTime, rows)

@@ -154,7 +154,10 @@ func (in *Input) absorb(c *combiner, b *columnar.Batch) error {
 	s, with := in.s, in.s.combining
 	with.offer = *b
 	offer := &with.offer
-	offer.Sel, offer.Keys, offer.Before, offer.Traces = s.combinable(b), &s.keys, nil, nil
+	offer.Sel = s.combinable(b)
+	offer.Keys = &s.keys
+	offer.Before = nil
+	offer.Traces = nil
 	err := with.guard(func() (err error) {
 		if c.Combiner == nil {
 			c.scratch = statestore.NewScratch(int32(len(s.owner)))
@@ -224,7 +227,9 @@ func (s *Sender) endCombining() error {
 
 // flush sends the partials of some combiners, and decides whether combining pays.
 func (s *Sender) flush(pays payoff, all ...*combiner) error {
-	partials, offered, sent := &s.inputs[len(s.Node.Inputs)], 0, 0
+	partials := &s.inputs[len(s.Node.Inputs)]
+	offered := 0
+	sent := 0
 	for _, c := range all {
 		var unsent error // is not the operator's failure
 		err := s.combining.guard(func() error {
@@ -243,7 +248,10 @@ func (s *Sender) flush(pays payoff, all ...*combiner) error {
 		} else if err != nil {
 			return err
 		}
-		offered, sent, c.offered, c.sent = offered+c.offered, sent+c.sent, 0, 0
+		offered += c.offered
+		sent += c.sent
+		c.offered = 0
+		c.sent = 0
 	}
 	if pays.reduction*sent > offered {
 		s.combining.rest(pays.bypass * offered)

@@ -232,7 +232,9 @@ func (s *Sender) divide(b *columnar.Batch) {
 		}
 		sel = s.all[:b.Rows]
 	}
-	rows, owner, partitions := s.rows, s.owner, s.keys.Partition
+	rows := s.rows
+	owner := s.owner
+	partitions := s.keys.Partition
 	if len(rows) == 1 {
 		rows[0] = sel
 		return

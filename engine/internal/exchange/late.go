@@ -44,7 +44,9 @@ func (in *Input) divertLate(b *columnar.Batch) (*columnar.Batch, error) {
 	if (!decides || inOrder(b)) && !anyBefore(b, s.to.Floor) {
 		return b, nil
 	}
-	s.keep, s.drop, s.final = s.keep[:0], s.drop[:0], s.final[:0]
+	s.keep = s.keep[:0]
+	s.drop = s.drop[:0]
+	s.final = s.final[:0]
 	for i := range b.Selected() {
 		// FirstEnd(t) > t, so comparing the times first spares most rows the division in FirstEnd.
 		switch t := b.EventTime[i]; {

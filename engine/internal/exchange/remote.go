@@ -80,7 +80,9 @@ func (in *Input) ship(b *columnar.Batch) error {
 func (o *Outlet) broadcast(m Message, watermark int64) error {
 	switch m.Kind {
 	case BarrierKind:
-		o.Front, o.Truncation, o.truncation = Front{watermark, m.Loaded}, o.truncation, nil
+		o.Front = Front{watermark, m.Loaded}
+		o.Truncation = o.truncation
+		o.truncation = nil
 	case TruncateKind:
 		o.truncation = m.Truncation
 	case CompleteKind:

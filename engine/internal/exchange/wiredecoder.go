@@ -95,7 +95,9 @@ func (d *Decoder) readColumns(r *wireReader) {
 			r.fail(fmt.Errorf("column %q: %w", c.Name, err))
 			return
 		}
-		r.rest, b.Cols[i], none = rest, d.cols[i].Array(), false
+		r.rest = rest
+		b.Cols[i] = d.cols[i].Array()
+		none = false
 	}
 	if none {
 		r.bits(b.Rows)

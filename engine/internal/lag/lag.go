@@ -137,7 +137,9 @@ func (m *Meter) measure(ctx context.Context) (tried bool, err error) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.known, m.rows, m.age = err == nil && m.splits != nil, 0, 0
+	m.known = err == nil && m.splits != nil
+	m.rows = 0
+	m.age = 0
 	if !m.known {
 		return true, err
 	}

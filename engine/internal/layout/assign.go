@@ -104,7 +104,11 @@ func (d *draft) relieve() bool {
 			}
 			j := d.best(s)
 			if g, warm := len(w.Assigned)-len(d.Workers[j].Assigned), d.warmth(j, s); cmp.Or(g-gap, warm-warmth) >= 0 {
-				shard, from, to, gap, warmth = s, i, j, g, warm
+				shard = s
+				from = i
+				to = j
+				gap = g
+				warmth = warm
 			}
 		}
 	}

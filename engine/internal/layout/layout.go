@@ -89,7 +89,9 @@ func Place(partitions, shards int) []int32 {
 			}
 			last := len(own[richest]) - 1
 			moved := own[richest][last]
-			own[richest], own[added], placement[moved] = own[richest][:last], append(own[added], moved), int32(added)
+			own[richest] = own[richest][:last]
+			own[added] = append(own[added], moved)
+			placement[moved] = int32(added)
 		}
 	}
 	return placement

@@ -122,7 +122,11 @@ func (s *Stream) encode(b *columnar.Batch) {
 
 func (s *Stream) resetKeys() {
 	k := &s.keys
-	s.sel, k.Off, k.Data, k.Hash, k.Partition = s.sel[:0], append(k.Off[:0], 0), k.Data[:0], k.Hash[:0], k.Partition[:0]
+	s.sel = s.sel[:0]
+	k.Off = append(k.Off[:0], 0)
+	k.Data = k.Data[:0]
+	k.Hash = k.Hash[:0]
+	k.Partition = k.Partition[:0]
 }
 
 func (s *Stream) addKey(rowHash uint64) {
@@ -130,7 +134,9 @@ func (s *Stream) addKey(rowHash uint64) {
 	k.Data = binary.LittleEndian.AppendUint64(k.Data, rowHash)
 	h := columnar.HashKey(k.Data[len(k.Data)-8:])
 	s.sel = append(s.sel, int32(len(k.Hash)))
-	k.Off, k.Hash, k.Partition = append(k.Off, int32(len(k.Data))), append(k.Hash, h), append(k.Partition, columnar.PartitionOf(h, s.book.partitions))
+	k.Off = append(k.Off, int32(len(k.Data)))
+	k.Hash = append(k.Hash, h)
+	k.Partition = append(k.Partition, columnar.PartitionOf(h, s.book.partitions))
 }
 
 // Adopt adds entries for rows that an older program recorded: copies by hash.
@@ -144,7 +150,9 @@ func (s *Stream) Adopt(rows map[uint64]int) error {
 			return err
 		}
 		entry := t.Words()[slot[0]:]
-		entry[copiesWritten], entry[eventTime], s.inherited = uint64(copies), uint64(columnar.MaxTime), true
+		entry[copiesWritten] = uint64(copies)
+		entry[eventTime] = uint64(columnar.MaxTime)
+		s.inherited = true
 	}
 	return nil
 }
@@ -188,7 +196,9 @@ func (s *Stream) Expire(watermark int64) (outdated int64, done bool, err error) 
 		return remove, nil
 	})
 	if done {
-		s.earliest, s.keeps, s.pass = s.keeps, columnar.MaxTime, pass{}
+		s.earliest = s.keeps
+		s.keeps = columnar.MaxTime
+		s.pass = pass{}
 	}
 	return outdated, done, err
 }

@@ -81,16 +81,22 @@ type Peers struct {
 
 // Start continues the exchange after the last epoch. It returns nil if the layout has only one shard.
 func (p *Peers) Start(cutNeeded bool) *dataflow.Peers {
-	of, topic, last := p.Last.Layout, p.Plan.ExchangeTopic(), p.Last.Lockstep
+	of := p.Last.Layout
+	topic := p.Plan.ExchangeTopic()
+	last := p.Last.Lockstep
 	if !of.Distributed() {
 		return nil
 	}
 	peers := &dataflow.Peers{Shard: p.Index, Shards: of.Shards, Placement: of.State, Epoch: p.Last.Number.Load() + 1}
 	from := shuffle.Offsets(of.Exchange[2*p.Index:])
 	if last != nil {
-		from, p.draining, peers.Last = last.Offsets, last.Draining || cutNeeded, &dataflow.Heard{Fronts: last.Fronts}
+		from = last.Offsets
+		p.draining = last.Draining || cutNeeded
+		peers.Last = &dataflow.Heard{Fronts: last.Fronts}
 	}
-	p.shards, p.next, p.trimmed = of.Shards, &committed.Lockstep{Offsets: from}, time.Now()
+	p.shards = of.Shards
+	p.next = &committed.Lockstep{Offsets: from}
+	p.trimmed = time.Now()
 	p.reader, p.writer = shuffle.NewReader(p.Client, topic, p.Index, of.Shards, from), shuffle.NewWriter(topic, p.Index, of.Shards)
 	peers.Read, peers.Send = p.reader.Read, func(out connectors.LogWriter, shard int, message []byte) error {
 		return p.writer.Send(out, p.Last.Number.Load()+1, shard, message)

@@ -32,7 +32,10 @@ func (a *Assignment) Acquire(ctx context.Context, standBy func()) (*Lease, error
 	run := m.start()
 	for standingBy := false; ; {
 		m.mu.Lock()
-		gen, t, group, published := m.current, m.leases[a.shard], m.group, m.published
+		gen := m.current
+		t := m.leases[a.shard]
+		group := m.group
+		published := m.published
 		m.mu.Unlock()
 		switch {
 		case gen == nil:

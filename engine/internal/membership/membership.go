@@ -222,7 +222,9 @@ func (m *Member) join(ctx context.Context) (*client.Generation, error) {
 // released workers out of the group, unless one is in it already: as its leader it would assign no shards.
 func (m *Member) assignors(withReleased bool) []client.Assignor {
 	m.mu.Lock()
-	m.claim.Setup, m.claim.Warm, m.claim.Layout = m.setup, m.warm, m.layout
+	m.claim.Setup = m.setup
+	m.claim.Warm = m.warm
+	m.claim.Layout = m.layout
 	m.mu.Unlock()
 	own := assignor{protocol: protocol, group: m.o.Name, topic: m.o.Topic, claim: encode(m.claim)}
 	if m.claim.Layout != nil && !withReleased {

@@ -161,7 +161,9 @@ func (p *Progress) LoseInEpoch(l Lost) {
 
 // CommitLosses counts the losses of an epoch that has succeeded. provisional is set if it is part of an end-of-input flush.
 func (p *Progress) CommitLosses(provisional bool) {
-	s, b, now := &p.lost, &p.losses, time.Now()
+	s := &p.lost
+	b := &p.losses
+	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b.mu.Lock()

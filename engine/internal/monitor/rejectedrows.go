@@ -162,7 +162,10 @@ func (l *rejectedList) decoded(n *dsl.Node, b *columnar.Batch, i int32, read Ori
 	row := &RejectedRow{Node: n, EventTime: eventTimeOf(b, int(i))}
 	row.Row, row.Truncated = l.render.Object(b, int(i))
 	if p := b.Pos; p != nil {
-		row.Source, row.Split, row.Partition, row.Offset = p.Source, p.Split, p.Partition, p.Offset[i]
+		row.Source = p.Source
+		row.Split = p.Split
+		row.Partition = p.Partition
+		row.Offset = p.Offset[i]
 		record, cut := l.render.Bytes(read.Original(p, i), ErrorPartBytes)
 		row.Record, row.Truncated = record, row.Truncated || cut
 	}
@@ -172,7 +175,10 @@ func (l *rejectedList) decoded(n *dsl.Node, b *columnar.Batch, i int32, read Ori
 // add completes a row and appends it to l, unless an earlier attempt at its epoch already has.
 func (r *Rejections) add(l *rejectedList, row *RejectedRow, cause string) {
 	cause, _ = l.render.Text(cause, ErrorPartBytes)
-	row.At, row.Cause, row.Split, row.Topic = time.Now(), strings.Clone(cause), r.graph.Hide(row.Split), r.topicOf(row.Source)
+	row.At = time.Now()
+	row.Cause = strings.Clone(cause)
+	row.Split = r.graph.Hide(row.Split)
+	row.Topic = r.topicOf(row.Source)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if row.Source != "" && slices.ContainsFunc(l.rows, row.repeats) {

@@ -122,9 +122,13 @@ type Lag struct {
 func (p *Progress) measure() tally {
 	s := tally{metered: make([]bool, len(p.stats))}
 	p.Life.report(&s.Stats) // first, so that a final status comes with final counters
-	s.Ended, s.RowsIn, s.RowsWritten = p.Ended.Load(), p.RowsIn.Load(), p.RowsWritten.Load()
+	s.Ended = p.Ended.Load()
+	s.RowsIn = p.RowsIn.Load()
+	s.RowsWritten = p.RowsWritten.Load()
 	s.Late = p.LateRows.Load()
-	s.Commits, s.Aborts, s.CommitMedian = p.Commits.Load(), p.Aborts.Load(), time.Duration(p.CommitMedian.Load())
+	s.Commits = p.Commits.Load()
+	s.Aborts = p.Aborts.Load()
+	s.CommitMedian = time.Duration(p.CommitMedian.Load())
 	s.Restored, s.ToRestore = p.Restored.Load(), p.ToRestore.Load()
 	if r := p.Backfill.Load(); r != nil {
 		s.Reread = r.RowsIn.Load()

@@ -138,7 +138,10 @@ func (l *Lifecycle) Committed(epoch, commit time.Time) {
 func (l *Lifecycle) report(s *Stats) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.Status, s.Cause, s.StatusSince, s.LastCommit = l.status, l.cause, l.since, l.lastCommit
+	s.Status = l.status
+	s.Cause = l.cause
+	s.StatusSince = l.since
+	s.LastCommit = l.lastCommit
 	if l.status == StatusRunning && len(l.outages) > 0 {
 		s.Status, s.Cause = StatusRetrying, slices.Min(slices.Collect(maps.Values(l.outages)))
 	}

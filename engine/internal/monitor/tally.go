@@ -24,7 +24,9 @@ func (t *tally) add(o tally) {
 		}
 	}
 	if Outranks(o.Status, t.Status) || o.Status == t.Status && o.StatusSince.After(t.StatusSince) {
-		t.Status, t.StatusSince, t.Cause = o.Status, o.StatusSince, o.Cause
+		t.Status = o.Status
+		t.StatusSince = o.StatusSince
+		t.Cause = o.Cause
 	}
 	if o.HasTime && (!t.HasTime || o.Watermark.Before(t.Watermark)) {
 		t.Watermark, t.HasTime = o.Watermark, true
@@ -32,7 +34,9 @@ func (t *tally) add(o tally) {
 	if o.LastCommit.After(t.LastCommit) {
 		t.LastCommit = o.LastCommit
 	}
-	t.Epoch, t.CommitMedian, t.Ended = max(t.Epoch, o.Epoch), max(t.CommitMedian, o.CommitMedian), t.Ended || o.Ended
+	t.Epoch = max(t.Epoch, o.Epoch)
+	t.CommitMedian = max(t.CommitMedian, o.CommitMedian)
+	t.Ended = t.Ended || o.Ended
 	t.RowsIn += o.RowsIn
 	t.RowsWritten += o.RowsWritten
 	t.Late += o.Late
@@ -62,7 +66,9 @@ func (t *tally) add(o tally) {
 
 // total computes the sums over nodes.
 func (t *tally) total() {
-	t.RowsOut, t.Errors, t.Lag = 0, 0, Lag{}
+	t.RowsOut = 0
+	t.Errors = 0
+	t.Lag = Lag{}
 	metered := false
 	for i, n := range t.Nodes {
 		if n.Kind == dsl.Sink {
@@ -78,12 +84,20 @@ func (t *tally) total() {
 
 // dropLevels leaves the counters, and what connectors have reported: an intake also runs on a standby.
 func (t *tally) dropLevels() {
-	t.Watermark, t.HasTime, t.CommitMedian, t.Lag = time.Time{}, false, 0, Lag{}
+	t.Watermark = time.Time{}
+	t.HasTime = false
+	t.CommitMedian = 0
+	t.Lag = Lag{}
 	clear(t.metered)
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
-		n.Tasks, n.Watermark, n.Lag = 0, time.Time{}, Lag{}
-		n.StateBytes, n.StateKeys, n.StateDiskBytes, n.StateKeysOnDisk = 0, 0, 0, 0
+		n.Tasks = 0
+		n.Watermark = time.Time{}
+		n.Lag = Lag{}
+		n.StateBytes = 0
+		n.StateKeys = 0
+		n.StateDiskBytes = 0
+		n.StateKeysOnDisk = 0
 	}
 }
 

@@ -55,7 +55,10 @@ type completion struct{ rejected []rejectedRows }
 func (p *partition) run(ctx context.Context) error {
 	for {
 		p.mu.Lock()
-		at, done, boundary, trimmed := p.at, p.done, p.boundary, p.trimmed
+		at := p.at
+		done := p.done
+		boundary := p.boundary
+		trimmed := p.trimmed
 		p.mu.Unlock()
 		now, trimAt := time.Now(), time.UnixMilli(at.KeptMs).Add(p.box.set.Keep)
 		var err error
@@ -198,7 +201,10 @@ func (p *partition) next(w committed.Writer, hurry bool) committed.OutboxProgres
 	n := news{written: committed.Tally{Rows: p.writtenRows.Load(), Bytes: p.writtenBytes.Load()}, end: w.EndOffset(p.id), delivered: p.completing}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n.boundary, n.trimmed, n.partial, n.target = p.boundary, p.trimmed, p.box.holdsBack(), p.target
+	n.boundary = p.boundary
+	n.trimmed = p.trimmed
+	n.partial = p.box.holdsBack()
+	n.target = p.target
 	now := time.Now()
 	next := p.box.limits.advance(p.at, n, now, hurry)
 	if next.To != p.at.To {

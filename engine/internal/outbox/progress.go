@@ -74,10 +74,15 @@ func (l limits) advance(at committed.OutboxProgress, n news, now time.Time, hurr
 		return at
 	case c != nil && c.from == at.To:
 		// Without transactions a boundary can hold rows that were never counted.
-		at.To, at.Open, at.Waiting, at.SinceMs = c.to, c.size, at.Waiting.Minus(c.size), c.restMs
+		at.To = c.to
+		at.Open = c.size
+		at.Waiting = at.Waiting.Minus(c.size)
+		at.SinceMs = c.restMs
 	case l.exceeded(at.Waiting):
 	case hurry || l.Every == 0 || l.reached(at.Waiting) || !now.Before(l.dueAt(at)):
-		at.To, at.Open, at.Waiting = at.Deliverable(), at.Waiting.Minus(at.Partial), at.Partial
+		at.To = at.Deliverable()
+		at.Open = at.Waiting.Minus(at.Partial)
+		at.Waiting = at.Partial
 	}
 	if at.To == at.End {
 		at.Waiting, at.SinceMs = committed.Tally{}, 0

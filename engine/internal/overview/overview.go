@@ -116,7 +116,9 @@ func (f *facts) overview() Overview {
 		if s.Worker == "" {
 			o.Status = monitor.StatusStarting
 		}
-		o.Epoch, o.LastCommit, o.Watermark = min(o.Epoch, s.Epoch), earlier(o.LastCommit, s.LastCommit), earlier(o.Watermark, s.Watermark)
+		o.Epoch = min(o.Epoch, s.Epoch)
+		o.LastCommit = earlier(o.LastCommit, s.LastCommit)
+		o.Watermark = earlier(o.Watermark, s.Watermark)
 		o.Lag = monitor.Lag{Known: o.Lag.Known || s.Lag.Known, Rows: o.Lag.Rows + s.Lag.Rows, Time: max(o.Lag.Time, s.Lag.Time)}
 		o.Shards = append(o.Shards, s)
 	}

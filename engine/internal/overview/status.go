@@ -37,7 +37,9 @@ func (f *facts) addReports(o *Overview) {
 	o.LastError = LastError{b.Failure.Text, b.Failure.Worker, b.Failure.At, b.Failure.Refused && len(f.workers) > 0 && !b.BegunSince(b.Failure.Offset)}
 	o.Losses = b.Losses(f.now)
 	leader, reported := f.leader()
-	o.Version, o.File, o.Dir = leader.Version, leader.File, leader.Dir
+	o.Version = leader.Version
+	o.File = leader.File
+	o.Dir = leader.Dir
 	if len(f.workers) > 0 {
 		f.addWorkers(o)
 	} else {

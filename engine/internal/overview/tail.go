@@ -45,7 +45,9 @@ func (t *tail) last(partition int, key string) record { return t.records[slot{in
 // worker's open transaction.
 func (t *tail) catchUp(ctx context.Context, c *client.Client, topic *client.Topic, partitions int) error {
 	if t.topic == nil || t.topic.ID != topic.ID {
-		t.topic, t.next, t.records = topic, map[int32]int64{}, map[slot]record{}
+		t.topic = topic
+		t.next = map[int32]int64{}
+		t.records = map[slot]record{}
 	}
 	all := logrange.Partitions(topic.Name, partitions)
 	starts, ends, err := logrange.Bounds(ctx, c, client.LastStable, all...)

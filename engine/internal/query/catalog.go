@@ -188,7 +188,10 @@ func (r route) through(e dsl.Edge) (next route, why string) {
 		return r, fmt.Sprintf("%s has several inputs", e)
 	}
 	next = r
-	next.steps, next.schema, next.key, next.stored = append(slices.Clone(r.steps), e), e.Schema(), nil, map[string]bool{}
+	next.steps = append(slices.Clone(r.steps), e)
+	next.schema = e.Schema()
+	next.key = nil
+	next.stored = map[string]bool{}
 	next.unique = r.unique && (n.Op.InPlace || n.Op.PassesThrough)
 	copies := map[string]string{} // by input column
 	for _, col := range next.schema.Columns {

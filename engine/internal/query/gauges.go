@@ -44,9 +44,13 @@ func gaugesOf(pipeline string, t *table) (*gauges, error) {
 	g := &gauges{}
 	for i, at := range t.shown {
 		c := t.schema.Columns[at]
-		name, names, places := metricName(pipeline+"_"+t.Name+"_"+c.Name), &g.names, &g.values
+		name := metricName(pipeline + "_" + t.Name + "_" + c.Name)
+		names := &g.names
+		places := &g.values
 		if slices.Contains(t.key, c.Name) {
-			name, names, places = metricName(c.Name), &g.labels, &g.keys
+			name = metricName(c.Name)
+			names = &g.labels
+			places = &g.keys
 		} else if !slices.Contains([]columnar.Kind{columnar.Bool, columnar.Int64, columnar.Float64, columnar.Decimal}, c.Type.Kind) {
 			continue
 		}

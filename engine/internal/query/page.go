@@ -106,7 +106,9 @@ func (r *reading) close() error {
 
 // key adds the rows of one key.
 func (r *reading) key(partition int32, key []byte) error {
-	r.keys, r.keyRows, r.keyBytes = r.keys+1, 0, 0
+	r.keys++
+	r.keyRows = 0
+	r.keyBytes = 0
 	err := r.reader.ReadKey(partition, key, r.out)
 	if errors.Is(err, errKeyFull) {
 		r.truncated = true
@@ -119,7 +121,9 @@ func (r *reading) key(partition int32, key []byte) error {
 // It always makes progress.
 func (r *reading) scan(end int32, deadline time.Time) error {
 	for r.at.partition < end {
-		partition, want, start := r.at.partition, min(listedKeys, r.limit), time.Now()
+		partition := r.at.partition
+		want := min(listedKeys, r.limit)
+		start := time.Now()
 		keys, err := r.reader.ListKeys(partition, r.at.from, want)
 		if err != nil {
 			return err

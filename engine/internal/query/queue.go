@@ -104,5 +104,7 @@ func (q *Queue) attach(s *session) {
 		r.err = errClosed
 		close(r.done)
 	}
-	q.session, q.gets, q.scans = s, nil, nil
+	q.session = s
+	q.gets = nil
+	q.scans = nil
 }

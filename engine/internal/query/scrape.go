@@ -81,7 +81,9 @@ func (s *scrape) begin(table string, g *gauges) error {
 // add adds a row of the last table, as g has encoded it. seen has the labels of the table's earlier rows.
 func (s *scrape) add(table string, g *gauges, row []byte, seen map[string]bool) error {
 	lines := bytes.Split(row, []byte("\n"))
-	labels, before, texts := lines[0], s.series, s.gauges[len(s.gauges)-len(g.names):]
+	labels := lines[0]
+	before := s.series
+	texts := s.gauges[len(s.gauges)-len(g.names):]
 	for i, value := range lines[1:] {
 		if len(value) == 0 {
 			continue

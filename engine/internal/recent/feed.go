@@ -88,7 +88,9 @@ func (wr *Writer[T]) Offer(n int, build func(i int) (item T, bytes int)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	w, now := &wr.pending, time.Now()
-	available, taken, had := max(0, f.limit.Available(now), f.flood.Available(now)), 0, len(w.entries)
+	available := max(0, f.limit.Available(now), f.flood.Available(now))
+	taken := 0
+	had := len(w.entries)
 	for i := n - 1; i >= 0 && taken < available; i-- {
 		item, bytes := build(i)
 		w.entries = append(w.entries, entry[T]{item, w.end + uint64(i), units(bytes)})

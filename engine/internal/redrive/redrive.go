@@ -68,7 +68,11 @@ type Entry struct {
 }
 
 // Refuse keeps the record from entering. It must not run concurrently with other methods.
-func (e *Entry) Refuse(why string) { e.Route, e.result, e.why = nil, Refused, why }
+func (e *Entry) Refuse(why string) {
+	e.Route = nil
+	e.result = Refused
+	e.why = why
+}
 
 // WasLate notes that a row of the record was late at an operator. A nil entry ignores it.
 func (e *Entry) WasLate(at *dsl.Node) {

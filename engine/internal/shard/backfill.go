@@ -16,11 +16,16 @@ import (
 // discards what it writes to the log. The caller must give it sources, and close its state.
 func (s *Shard) NewBackfill(g *dsl.Graph, sinks dataflow.Sinks) *Shard {
 	o := s.Options
-	o.Plan, o.Progress, o.Spans, o.StateDir = plan.New(g), s.Progress.NewBackfill(g), nil, s.State.TemporaryDir()
+	o.Plan = plan.New(g)
+	o.Progress = s.Progress.NewBackfill(g)
+	o.Spans = nil
+	o.StateDir = s.State.TemporaryDir()
 	o.Stores = nil
 	r := New(o)
 	r.becomePrivate(&commit.DiscardLog{}, s.lease)
-	r.Last.Names, r.sinks.All, r.failedRows = s.Last.Names, sinks, redrive.NewFailures()
+	r.Last.Names = s.Last.Names
+	r.sinks.All = sinks
+	r.failedRows = redrive.NewFailures()
 	return r
 }
 

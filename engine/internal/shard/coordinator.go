@@ -173,7 +173,9 @@ func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool
 	}
 	s.followPause(ex)
 	alone := !s.peers.Active() // among others, a shard ends only at a cut
-	stopping, ended, e := alone && s.stopped(ctx), alone && ex.Ended(), s.NextEpoch()
+	stopping := alone && s.stopped(ctx)
+	ended := alone && ex.Ended()
+	e := s.NextEpoch()
 	if stopping {
 		ex.StopReading()
 	}

@@ -79,7 +79,9 @@ func (s *Shard) deliversFirst() bool {
 func (s *Shard) AfterCut(ctx context.Context) (*layout.Layout, error) {
 	ended := s.Last.Layout
 	s.disown()
-	s.Outboxes.Hurry, s.cuts.needed, s.cuts.delivering = false, false, time.Time{}
+	s.Outboxes.Hurry = false
+	s.cuts.needed = false
+	s.cuts.delivering = time.Time{}
 	s.State.Abort()
 	s.cuts.parked = true
 	if err := errors.Join(s.endLeadership(), s.State.Park()); err != nil {

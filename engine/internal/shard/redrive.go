@@ -92,7 +92,10 @@ func (r *redriver) hostOf(e *redrive.Entry, listed Splits) (source *dsl.Node, sp
 
 // waitingRequests reads the redrive topic, if there is one and the worker may use it.
 func (r *redriver) waitingRequests(ctx context.Context) ([]*redrive.Request, error) {
-	r.asked, r.index, r.left, r.rows = 0, nil, 0, map[*dsl.Node][]*redrive.Entry{}
+	r.asked = 0
+	r.index = nil
+	r.left = 0
+	r.rows = map[*dsl.Node][]*redrive.Entry{}
 	if r.latest != nil {
 		r.asked = r.latest()
 	}

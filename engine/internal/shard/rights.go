@@ -138,7 +138,9 @@ func (r Rights) deniesGroup(ctx context.Context) bool {
 func (r Rights) deniesID(ctx context.Context, id string) bool {
 	const txnCoordinator = 1
 	req := kmsg.NewPtrFindCoordinatorRequest()
-	req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = txnCoordinator, id, []string{id}
+	req.CoordinatorType = txnCoordinator
+	req.CoordinatorKey = id
+	req.CoordinatorKeys = []string{id}
 	resp, err := req.RequestWith(ctx, r.Client.Cluster())
 	if err != nil {
 		return errors.Is(err, kerr.TransactionalIDAuthorizationFailed)

@@ -40,7 +40,10 @@ type Orders struct {
 
 // Join makes the shard part of a worker that enters the group. Shard 0 joins again after each hold.
 func (s *Shard) Join(group Group, o Orders) {
-	s.group, s.stop, s.paused, s.redriver.latest = group, o.Stop, o.Paused, o.Redrives
+	s.group = group
+	s.stop = o.Stop
+	s.paused = o.Paused
+	s.redriver.latest = o.Redrives
 }
 
 // becomePrivate makes the shard the owner of a log that nobody else uses.

@@ -120,7 +120,9 @@ func New(o Options) *Shard {
 		isolation: dataflow.NewIsolations(o.Plan.Graph), Reads: query.NewService(o.Plan.Graph, o.Progress.Status),
 	}
 	committed.AsShard(s.Last, s.Log, o.Index)
-	s.Owner, s.Rights, s.released = ownership.New(s.txn.Wakeup), Rights{&s.Options, s.Last}, releasedSplits{plan: o.Plan, last: s.Last}
+	s.Owner = ownership.New(s.txn.Wakeup)
+	s.Rights = Rights{&s.Options, s.Last}
+	s.released = releasedSplits{plan: o.Plan, last: s.Last}
 	s.Outboxes = &outbox.Set{Options: outbox.Options{
 		Plan: o.Plan, Client: o.Client, Logger: o.Logger, Env: s.Env, Wakeup: s.txn.Wakeup, Keep: outbox.DefaultKeep,
 		Count: func(sink *dsl.Node, counter string) { o.Progress.Context(sink).Counter(counter).Add(1) },
@@ -145,7 +147,10 @@ func New(o Options) *Shard {
 // NewSibling returns another shard of the same worker. env returns the environment of its connectors.
 func (s *Shard) NewSibling(index int, recorder *spans.Recorder, env func(*monitor.Progress, *dsl.Node) connectors.Env) *Shard {
 	o := s.Options
-	o.Index, o.Spans, o.Logger, o.Progress = index, recorder, o.Logger.With("shard", index), o.Progress.Shard(index)
+	o.Index = index
+	o.Spans = recorder
+	o.Logger = o.Logger.With("shard", index)
+	o.Progress = o.Progress.Shard(index)
 	o.Connector = func(n *dsl.Node) connectors.Env { return env(o.Progress, n) }
 	sibling := New(o)
 	sibling.Reads, sibling.ExchangeBytes = s.Reads, s.ExchangeBytes
@@ -245,7 +250,9 @@ func (s *Shard) build(ctx context.Context, splits map[*dsl.Node][]dataflow.Split
 	if err != nil {
 		return nil, err
 	}
-	env.Peers, env.Redrives, env.Failures = s.peers.Start(s.cuts.needed), s.redriver.index, s.failedRows
+	env.Peers = s.peers.Start(s.cuts.needed)
+	env.Redrives = s.redriver.index
+	env.Failures = s.failedRows
 	if s.Index == 0 {
 		env.Changefeeds = feeds
 	}

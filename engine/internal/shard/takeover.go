@@ -85,7 +85,9 @@ func (s *Shard) StandBy(ctx context.Context) {
 
 // Fence makes the holder of a lease the only worker that can commit, and ends the last one's transaction.
 func (s *Shard) Fence(ctx context.Context, assignment *membership.Assignment, l *membership.Lease) error {
-	s.assignment, s.lease, s.Commits.Attempt = assignment, l, rand.Uint64()
+	s.assignment = assignment
+	s.lease = l
+	s.Commits.Attempt = rand.Uint64()
 	s.Progress.Life.Attempt(monitor.StatusRestoring)
 	s.Progress.DiscardResults() // or the commit of a rebuild would show an abandoned epoch
 	return s.openWriter(ctx)

@@ -36,7 +36,9 @@ func (b *Backend) Park() error {
 	b.Abort() // returns the memory of the operators
 	err := b.flushFailure()
 	p := &parked{hold: b.hold, states: b.states, at: b.checkpointPositions(b.hold.partitions, b.Last.Number.Load()+1)}
-	stores, logger, checkpoints := b.stores(), b.Logger, b.mayCheckpoint()
+	stores := b.stores()
+	logger := b.Logger
+	checkpoints := b.mayCheckpoint()
 	p.giveUp = func() {
 		for _, k := range p.states {
 			if checkpoints {
@@ -48,7 +50,10 @@ func (b *Backend) Park() error {
 		}
 		stores.letGo(p.hold)
 	}
-	b.parked, b.hold, b.states, b.loaded = p, nil, nil, false
+	b.parked = p
+	b.hold = nil
+	b.states = nil
+	b.loaded = false
 	stores.setYield(p.hold, p.yield)
 	return err
 }
@@ -73,7 +78,10 @@ func (b *Backend) unpark(ctx context.Context) (resumed bool, err error) {
 	}
 	p.once.Do(func() {
 		b.stores().setYield(p.hold, nil)
-		b.parked, b.hold, b.states, resumed = nil, p.hold, p.states, true
+		b.parked = nil
+		b.hold = p.hold
+		b.states = p.states
+		resumed = true
 	})
 	return resumed, nil
 }

@@ -269,5 +269,8 @@ func (b *Backend) Release() {
 	if b.hold != nil {
 		b.stores().letGo(b.hold)
 	}
-	b.parked, b.hold, b.states, b.loaded = nil, nil, nil, false
+	b.parked = nil
+	b.hold = nil
+	b.states = nil
+	b.loaded = false
 }

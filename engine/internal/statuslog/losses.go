@@ -97,7 +97,9 @@ type lossState struct {
 func (t *lossTotals) update(b Board, worker string, p *monitor.Progress, s monitor.Stats) ([]Entry, lossState) {
 	key := lossesKey + worker
 	if !t.loaded {
-		t.earlier, t.recounted, t.loaded = current(b.losses[key], time.Now()), b.recount.next, true
+		t.earlier = current(b.losses[key], time.Now())
+		t.recounted = b.recount.next
+		t.loaded = true
 	}
 	own, revision := p.Losses()
 	provisional := slices.ContainsFunc(t.earlier, func(l monitor.Loss) bool { return l.Provisional > 0 })

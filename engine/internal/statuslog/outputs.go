@@ -55,7 +55,9 @@ func (r *Reporter) succeed(ctx context.Context, last outputsRecord, rewinds outp
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.succeeds, r.rewinds, r.described = &last, rewinds, value
+	r.succeeds = &last
+	r.rewinds = rewinds
+	r.described = value
 	return nil
 }
 

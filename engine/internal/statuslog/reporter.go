@@ -262,7 +262,10 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 	}
 	defer r.turn.Release()
 	r.mu.Lock()
-	began, led, usable, untidy := r.began, r.led, r.usable, r.untidy
+	began := r.began
+	led := r.led
+	usable := r.usable
+	untidy := r.untidy
 	r.mu.Unlock()
 	if began == 0 || !usable || time.Since(r.deniedAt) < backoff.Max {
 		return
@@ -273,10 +276,14 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 		return // the run is ending
 	}
 	board, report := r.Board(), r.Self
-	report.Began, report.Led, report.Obeys = began, led, board.Pause.Offset
+	report.Began = began
+	report.Led = led
+	report.Obeys = board.Pause.Offset
 	report.Status, report.Since = stats.Status, stats.StatusSince
 	if status != "" && status != stats.Status {
-		report.Status, report.Since, stats.Cause = status, time.Now(), cause
+		report.Status = status
+		report.Since = time.Now()
+		stats.Cause = cause
 	}
 	r.noteRecovery(stats)
 	report.Since = r.date(report.Status, stats.Cause, report.Since)
@@ -299,7 +306,9 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 	}
 	if r.send(ctx, append(entries, losses...)) {
 		r.losses.written = lossState
-		r.last, r.lastAt, r.since = now, time.Now(), report.Since
+		r.last = now
+		r.lastAt = time.Now()
+		r.since = report.Since
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.untidy = r.began != began || r.led != led

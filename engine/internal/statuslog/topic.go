@@ -105,7 +105,9 @@ func (t *Topic) resume(id [16]byte, forget bool) (resets int, from int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.id != id || forget {
-		t.id, t.resets, t.board = id, t.resets+1, newBoard()
+		t.id = id
+		t.resets++
+		t.board = newBoard()
 	}
 	return t.resets, t.board.next
 }
@@ -162,7 +164,9 @@ func (t *Topic) publish() {
 	defer t.mu.Unlock()
 	if t.pause != t.board.Pause || t.hold != t.board.Hold {
 		close(t.changed)
-		t.pause, t.hold, t.changed = t.board.Pause, t.board.Hold, make(chan struct{})
+		t.pause = t.board.Pause
+		t.hold = t.board.Hold
+		t.changed = make(chan struct{})
 	}
 }
 
@@ -215,7 +219,9 @@ func (t *Topic) Fail(ctx context.Context, c *client.Client, f Failure, joined bo
 		f.At = t.Board().standing().firstTime(f.Text, f.At)
 	}
 	others, _ := membership.Describe(ctx, c, t.pipeline) // if it is denied, so were the workers
-	f.Text, f.Fatal, f.Refused = Shorten(f.Text), len(others) == 0, len(others) > 0 && !joined
+	f.Text = Shorten(f.Text)
+	f.Fatal = len(others) == 0
+	f.Refused = len(others) > 0 && !joined
 	return t.Write(ctx, c, Entry{FailureKey, f})
 }
 

@@ -75,9 +75,13 @@ func (p *planner) planHeldRows(s *OperatorState, n *dsl.Node) {
 	switch lack := p.lacks[n]; {
 	case lack == nil || s.unreadable != nil:
 	case lack.Optional:
-		s.Reason, s.mixed, s.warn = lack.Text+"; it is null in them", n, true
+		s.Reason = lack.Text + "; it is null in them"
+		s.mixed = n
+		s.warn = true
 		s.stale, s.verdict = []*dsl.Node{n}, "it has taken buffered rows without a column that was added to its input"
 	default:
-		s.Reason, s.unreadable, s.mixed = lack.Text, n, nil
+		s.Reason = lack.Text
+		s.unreadable = n
+		s.mixed = nil
 	}
 }

@@ -29,7 +29,10 @@ func (p *planner) incompleteStates() []OperatorState {
 		case p.retractsOtherRows(n):
 			s.Reason = "its expressions or the way from its table have changed, so updates and deletes would not match the rows that it holds"
 		case p.existed(n) && p.LostRows && p.rebuildRequested(n):
-			s.Fate, s.Reason, s.unreadable, s.mixed = StateKept, "it may lack rows that were lost between shards", nil, n
+			s.Fate = StateKept
+			s.Reason = "it may lack rows that were lost between shards"
+			s.unreadable = nil
+			s.mixed = n
 		case p.existed(n):
 			continue
 		case p.hadInput(p.olderTables(n)...):

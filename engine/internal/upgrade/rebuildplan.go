@@ -126,7 +126,9 @@ func rebuildRefused(all []OperatorState, operator string) (refused bool) {
 // follow marks s as rebuilt together with an upstream operator.
 func (s *OperatorState) follow(upstream *OperatorState) {
 	if s.unreadable == nil {
-		s.Fate, s.Reason, s.Remedy = StateRebuilt, "it depends on results of "+upstream.Operator, ""
+		s.Fate = StateRebuilt
+		s.Reason = "it depends on results of " + upstream.Operator
+		s.Remedy = ""
 	}
 	if s.Fate == StateRebuilt && !upstream.Refused {
 		s.Refused, s.Remedy = false, ""
@@ -145,7 +147,9 @@ func (p *planner) planRebuild(ctx context.Context, s *OperatorState) error {
 	}
 	var cannot notRebuildable
 	if errors.As(err, &cannot) && s.mixed != nil {
-		s.Reason, s.Remedy, s.warn = s.Reason+"; it cannot be rebuilt, because "+string(cannot), "", true
+		s.Reason = s.Reason + "; it cannot be rebuilt, because " + string(cannot)
+		s.Remedy = ""
+		s.warn = true
 		return nil
 	}
 	if errors.As(err, &cannot) {
@@ -160,7 +164,9 @@ func (p *planner) planRebuild(ctx context.Context, s *OperatorState) error {
 		p.markLost(s)
 		return nil
 	}
-	s.Fate, s.Reads, s.rebuilds = StateRebuilt, reads, with
+	s.Fate = StateRebuilt
+	s.Reads = reads
+	s.rebuilds = with
 	again := s.describeReads()
 	if p.rebuildRequested(s.unreadable) {
 		s.Remedy, s.Reason = "", s.Reason+"; the run reads "+again
@@ -385,7 +391,9 @@ func (p *planner) planReloads(ctx context.Context, all []OperatorState) error {
 // followReload handles the state of an operator that holds rows of a reloaded table. If it holds rows
 // of a stream too, the user must decide.
 func (p *planner) followReload(ctx context.Context, s *OperatorState, n *dsl.Node) error {
-	s.Reason, s.Remedy, s.mixed = "it holds rows of a table whose state is dropped", "", nil
+	s.Reason = "it holds rows of a table whose state is dropped"
+	s.Remedy = ""
+	s.mixed = nil
 	if plan.ReadsOnlyTables(n) || s.as == "" {
 		s.Fate = StateRebuilt
 		return nil

@@ -58,7 +58,9 @@ func (r *rewind) narrow(ctx context.Context, sink *dsl.Node, m *outputs.Mark) (r
 		}
 		if at != columnar.MinTime {
 			column, from, exact := dating.Bound(at)
-			m.Column, m.From, m.Inexact = column, &from, m.Inexact || !exact
+			m.Column = column
+			m.From = &from
+			m.Inexact = m.Inexact || !exact
 		}
 		return true, nil
 	}

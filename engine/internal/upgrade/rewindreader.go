@@ -62,6 +62,8 @@ func (r *snapshotReader) Read(ctx context.Context) (*connectors.Read, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.Reader, r.changes, r.caughtUp = changes, nil, true
+	r.Reader = changes
+	r.changes = nil
+	r.caughtUp = true
 	return &connectors.Read{Next: r.end, AtEnd: true}, nil
 }

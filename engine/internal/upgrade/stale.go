@@ -26,7 +26,9 @@ func (p *planner) planAdded(all []OperatorState) []OperatorState {
 		if all, s = p.stateOf(all, n); s.unreadable != nil {
 			continue
 		}
-		s.mixed, s.stale, s.verdict = n, []*dsl.Node{n}, addedLate
+		s.mixed = n
+		s.stale = []*dsl.Node{n}
+		s.verdict = addedLate
 		if s.Reason == "" {
 			s.Reason, s.absent = addedLate, true
 		}

@@ -15,7 +15,10 @@ func (p *planner) planStaleSinks(refreshes []OperatorState) []OperatorState {
 		}
 		s := p.staleState(n)
 		if p.mayDrop(&s) {
-			s.Fate, s.Refused, s.Remedy, s.warn = StateLost, false, "", true
+			s.Fate = StateLost
+			s.Refused = false
+			s.Remedy = ""
+			s.warn = true
 			s.Reason += "; it continues with the target as it is"
 		} else if p.remedyRequested(n) {
 			s.Remedy = "its table cannot be computed again; to continue with the target as it is, run with --drop-state " + n.Name

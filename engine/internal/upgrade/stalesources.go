@@ -26,7 +26,9 @@ func (p *planner) planStaleSources(ctx context.Context, operators []OperatorStat
 				return nil, err
 			}
 		case p.remedyRequested(n):
-			s.Fate, s.Refused, s.Remedy = StateLost, false, ""
+			s.Fate = StateLost
+			s.Refused = false
+			s.Remedy = ""
 			s.Reason += "; it continues without the changes that it has missed"
 		}
 		for i := range operators {
@@ -64,7 +66,12 @@ func (p *planner) planSnapshot(ctx context.Context, s *OperatorState, n *dsl.Nod
 	case err != nil:
 		return err
 	default:
-		s.Fate, s.Refused, s.Remedy, s.Reads, s.rebuilds, s.reloads = StateRebuilt, false, "", reads, rebuilt, reloaded
+		s.Fate = StateRebuilt
+		s.Refused = false
+		s.Remedy = ""
+		s.Reads = reads
+		s.rebuilds = rebuilt
+		s.reloads = reloaded
 		s.Reason += "; the run reads " + s.describeReads()
 		if len(reloaded) > 0 {
 			s.Reason, s.warn = s.Reason+"; "+describeReloads(reloaded), true

@@ -124,7 +124,9 @@ func (p *planner) planFates(ctx context.Context) ([]OperatorState, error) {
 // the state may be from an older run. That only warns: an unchanged pipeline must start.
 func (p *planner) planOrphaned(s *OperatorState, recorded bool) {
 	if p.joinTookOver(s.Operator) {
-		s.Fate, s.Reason, s.dropped = StateMigrated, "the join that reads this table holds it now", true
+		s.Fate = StateMigrated
+		s.Reason = "the join that reads this table holds it now"
+		s.dropped = true
 		return
 	}
 	s.Reason = "no operator in the file uses its state"
@@ -215,7 +217,9 @@ func (p *planner) scanChangelog(ctx context.Context) (map[string]*storedState, e
 	if err != nil {
 		return nil, err
 	}
-	found, seed, audits := map[string]*storedState{}, maphash.MakeSeed(), p.newHeldAudits()
+	found := map[string]*storedState{}
+	seed := maphash.MakeSeed()
+	audits := p.newHeldAudits()
 	err = p.topics.ReadTopic(ctx, p.plan.ChangelogTopic(), make([]int64, n), func(partition int32, key, value []byte) error {
 		operator, own, err := statestore.Owner(key)
 		if err != nil {

@@ -32,7 +32,9 @@ func (p *planner) refuseUnfinished(all []OperatorState) []OperatorState {
 		if s.dropped {
 			continue
 		}
-		s.Fate, s.Refused, s.Reads = StateLost, true, nil
+		s.Fate = StateLost
+		s.Refused = true
+		s.Reads = nil
 		s.Reason = "the last run ended when it had emitted only a part of the results that were due"
 		s.Remedy = "first run the previous version of the file, at the offsets where it stopped, until it has emitted the rest"
 		if len(p.Changelog.Lost) > 0 && !p.Changelog.Covered {

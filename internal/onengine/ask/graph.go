@@ -70,7 +70,9 @@ func (p *Plan) names(column string) bool { return p.q.ShowsAll() || p.q.Mentions
 func (p *Plan) parse(name string, text []byte, catalog dsl.Catalog, component string, describe func(dsl.Edge) question.Input) (err error) {
 	then := func(from dsl.Edge, table *operators.Table, eventTime bool) (nodes []*dsl.Node, err error) {
 		in := describe(from)
-		in.Schema, in.Table, in.EventTime = from.Schema(), table, eventTime
+		in.Schema = from.Schema()
+		in.Table = table
+		in.EventTime = eventTime
 		if p.q.From != "" || p.q.To != "" {
 			in.Watch = p.times.observe
 		}

@@ -104,7 +104,9 @@ func (t *topicInput) bothEnds(from logrange.Offsets, size int64) (headEnds, tail
 			filled++
 		}
 	}
-	headEnds, tailStarts, size = logrange.Offsets{}, logrange.Offsets{}, max(size/max(filled, 1), 4)
+	headEnds = logrange.Offsets{}
+	tailStarts = logrange.Offsets{}
+	size = max(size/max(filled, 1), 4)
 	for tp, end := range t.ends {
 		headEnds[tp] = min(from[tp]+size, end)
 		tailStarts[tp] = max(end-size, headEnds[tp])

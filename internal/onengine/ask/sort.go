@@ -109,7 +109,8 @@ func (s *sorter) keepBest() {
 		kept, s.entries[i] = append(kept, s.data[e.at:e.end]...), entry{e.prefix, at, at + e.values - e.at, at + e.end - e.at}
 	}
 	last := s.entries[s.limit-1]
-	s.data, s.spare, s.worst = kept, s.data, append(s.worst[:0], kept[last.at:last.values]...)
+	s.data, s.spare = kept, s.data
+	s.worst = append(s.worst[:0], kept[last.at:last.values]...)
 }
 
 func (s *sorter) spill() error {
@@ -124,7 +125,9 @@ func (s *sorter) spill() error {
 			return err
 		}
 	}
-	s.ends, s.data, s.entries = append(s.ends, s.spilled.Size()), s.data[:0], s.entries[:0]
+	s.ends = append(s.ends, s.spilled.Size())
+	s.data = s.data[:0]
+	s.entries = s.entries[:0]
 	return nil
 }
 

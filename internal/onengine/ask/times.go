@@ -52,7 +52,9 @@ const maxRereadRows = 200_000
 func (p *Plan) observeSource(ctx context.Context, read int64) {
 	observe := func(t *topicInput) {
 		probe := *p
-		probe.topic, probe.env.Progress, probe.env.Note = t, nil, nil
+		probe.topic = t
+		probe.env.Progress = nil
+		probe.env.Note = nil
 		probe.q = Query{Source: p.q.Source, Time: p.q.Time, Zone: p.q.Zone, Skew: p.q.Skew, From: "0", Where: "false", Select: []string{"1"}, SkipErrors: true}
 		probe.settings.To = time.Time{}
 		if probe.build() == nil {

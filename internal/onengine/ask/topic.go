@@ -83,7 +83,9 @@ func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) 
 	if err != nil {
 		return question.Errorf(NotFound, "%v", err)
 	}
-	p.topic.name, p.topic.sink, p.topic.byRecordKey = sink.Topic, sink, sink.Table
+	p.topic.name = sink.Topic
+	p.topic.sink = sink
+	p.topic.byRecordKey = sink.Table
 	p.source = infer.Declared(sink.Topic, sink.Format, sink.Options, sink.Schema())
 	if sink.Time != "" {
 		p.source.SetTime(sink.Time, "")

@@ -138,7 +138,9 @@ func (w *Worker) openEngine(ctx context.Context, data string, e engine.Options, 
 		return err
 	}
 	w.closers = append(w.closers, func() error { w.name.Release(); return nil })
-	e.Worker, e.StateDir, e.Services = w.name.Name, launch.StateDir(data, w.graph), services
+	e.Worker = w.name.Name
+	e.StateDir = launch.StateDir(data, w.graph)
+	e.Services = services
 	var notice string
 	if w.graph, notice = launch.GraphForState(ctx, e); notice != "" {
 		e.Logger.Warn(notice)

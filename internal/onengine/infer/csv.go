@@ -106,16 +106,23 @@ func (d *dialect) findShortHeader(above []string, rows [][]string) {
 	}
 	switch {
 	case !slices.ContainsFunc(rows, func(r []string) bool { return r[len(above)] != "" }):
-		d.first, d.header, d.extra = above, true, "last"
+		d.first = above
+		d.header = true
+		d.extra = "last"
 	case len(firsts) == len(rows):
-		d.first, d.header, d.extra = above, true, "first"
+		d.first = above
+		d.header = true
+		d.extra = "first"
 	}
 }
 
 // split cuts lines into trimmed fields.
 func split(lines []string, delimiter rune) [][]string {
 	r := csv.NewReader(strings.NewReader(strings.Join(lines, "\n")))
-	r.Comma, r.LazyQuotes, r.FieldsPerRecord, r.TrimLeadingSpace = delimiter, true, -1, delimiter > ' '
+	r.Comma = delimiter
+	r.LazyQuotes = true
+	r.FieldsPerRecord = -1
+	r.TrimLeadingSpace = delimiter > ' '
 	records, _ := r.ReadAll() // with these settings no text is an error
 	for _, fields := range records {
 		for i, f := range fields {

@@ -43,7 +43,9 @@ func described(verb, path string, d *connectors.Description) *Source {
 	s := &Source{Format: d.Format, Key: d.Key, Notes: d.Notes, several: d.Several}
 	switch s.binary = verb == "file"; {
 	case !s.binary:
-		s.Verb, s.Name, s.Options = verb, d.Name, d.Options
+		s.Verb = verb
+		s.Name = d.Name
+		s.Options = d.Options
 	case len(d.Options) > 0:
 		s.Path = d.Options[0].Value
 	default:

@@ -45,7 +45,9 @@ func (t *timelines) observe(partition int32, place string, offset, at, written i
 		l = &timeline{partition: partition, place: place, highest: at}
 		t.lines = append(t.lines, l)
 	}
-	l.times, l.offsets, l.highest = append(l.times, at), append(l.offsets, offset), max(l.highest, at)
+	l.times = append(l.times, at)
+	l.offsets = append(l.offsets, offset)
+	l.highest = max(l.highest, at)
 	if written != 0 {
 		l.written = append(l.written, written)
 	}
@@ -100,7 +102,10 @@ func (s *Source) fitTimes(t *timelines) {
 			limit = wide
 		}
 	}
-	s.Time.First, s.Time.Last, s.Time.Disorder, s.maxAhead = time.UnixMicro(f.first), time.UnixMicro(f.last), micros(f.disorder), limit
+	s.Time.First = time.UnixMicro(f.first)
+	s.Time.Last = time.UnixMicro(f.last)
+	s.Time.Disorder = micros(f.disorder)
+	s.maxAhead = limit
 	if o := f.ahead; o.rows > 0 {
 		s.notef("%d of %d rows lie far ahead of those around them, such as %s; max_ahead makes them error rows", o.rows, len(all), o.example)
 	}

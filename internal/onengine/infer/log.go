@@ -82,7 +82,10 @@ func (s *Source) readLog(in *sample) {
 // traces. It returns the lines of head with a time, or else head.
 func (s *Source) findStamp(head, all []string) []string {
 	unindented := count(head, func(line string) bool { return line[0] != ' ' && line[0] != '\t' })
-	lines, most, layout, pattern := head, unindented/5, "", ""
+	lines := head
+	most := unindented / 5
+	layout := ""
+	pattern := ""
 	for _, stamp := range stamps {
 		var timed []string
 		re := regexp.MustCompile(stamp.pattern)
@@ -94,7 +97,10 @@ func (s *Source) findStamp(head, all []string) []string {
 			}
 		}
 		if len(timed) > most {
-			lines, most, layout, pattern = timed, len(timed), stamp.layout, stamp.pattern
+			lines = timed
+			most = len(timed)
+			layout = stamp.layout
+			pattern = stamp.pattern
 		}
 	}
 	if layout == "" {

@@ -90,7 +90,10 @@ func (s *Source) findQuotedNumbers(c *Column) bool {
 // as 1,249 does, it follows the delimiter: semicolons are customary beside decimal commas.
 func (s *Source) findDecimalMark(columns []*Column) string {
 	semicolons := s.options["delimiter"] == ";"
-	points, commas, grouped, doubt := 0, 0, false, ""
+	points := 0
+	commas := 0
+	grouped := false
+	doubt := ""
 	for _, c := range columns {
 		example := anyHas(c.Values, ".,")
 		if example == "" {

@@ -53,7 +53,9 @@ func FilesForQuery(ctx context.Context, env connectors.Env, path string, thoroug
 	}
 	in := &sample{path: path, query: true, maxLines: SampleRecords, maxBytes: SampleBytes, checkRows: checkRows}
 	if !thorough {
-		in.maxLines, in.maxBytes, in.checkRows = QueryRecords, queryBytes, queryCheckRows
+		in.maxLines = QueryRecords
+		in.maxBytes = queryBytes
+		in.checkRows = queryCheckRows
 	}
 	return guessChecked(ctx, in)
 }
@@ -127,7 +129,10 @@ func (s *Source) Refit(misfits [][]byte) *Source {
 	if err != nil || next.Format != s.Format || next.encoding == s.encoding && maps.Equal(next.options, s.options) && slices.EqualFunc(next.Columns, s.Columns, same) {
 		return nil
 	}
-	next.Filter, next.NonRows, next.Notes, next.checkNotes = s.Filter, s.NonRows, append(next.Notes, s.checkNotes...), s.checkNotes
+	next.Filter = s.Filter
+	next.NonRows = s.NonRows
+	next.Notes = append(next.Notes, s.checkNotes...)
+	next.checkNotes = s.checkNotes
 	return next
 }
 

@@ -206,7 +206,9 @@ func (s *Source) unwrapChanges(ctx context.Context, env codec.Env, records []Rec
 	if err != nil {
 		return err
 	}
-	s.Format, s.options, s.Key = "debezium", map[string]string{"encoding": "avro"}, key.Names()
+	s.Format = "debezium"
+	s.options = map[string]string{"encoding": "avro"}
+	s.Key = key.Names()
 	s.Columns = slices.DeleteFunc(s.Columns, func(c *Column) bool { return c.Path[0] != "after" || len(c.Path) == 1 })
 	for _, c := range s.Columns {
 		c.Path = c.Path[1:]

@@ -133,7 +133,9 @@ func (s *Source) findUnixTime(c *Column) {
 	if len(c.Values) == 0 || !c.Named(timeWords...) || c.Named("id") {
 		return
 	}
-	first, typ, layout := c.Values[0], timestamp, s.options["time_format"]
+	first := c.Values[0]
+	typ := timestamp
+	layout := s.options["time_format"]
 	if unit, ok := unixUnit(first); ok {
 		typ.Unit = unit
 	} else if !compactDate.MatchString(first) {
@@ -169,7 +171,9 @@ func (s *Source) findTextTime(c *Column, tolerant bool) {
 	if layout == "" && !best.fits() {
 		for _, l := range likelyLayouts(c.Values) {
 			if t := s.try(c, timestamp, "time_format", l); t.decoded > best.decoded {
-				best, layout, rival = t, l, ""
+				best = t
+				layout = l
+				rival = ""
 			} else if t.decoded == best.decoded && layout != "" {
 				rival = l
 			}

@@ -65,7 +65,11 @@ func (t *totalsFinder) add(file string, b *columnar.Batch) {
 	}
 	if file != t.file {
 		t.endFile()
-		t.file, t.rows, t.closed, t.sums, t.last = file, 0, nil, make([]float64, len(b.Cols)), make([]float64, len(b.Cols))
+		t.file = file
+		t.rows = 0
+		t.closed = nil
+		t.sums = make([]float64, len(b.Cols))
+		t.last = make([]float64, len(b.Cols))
 		for _, l := range t.labels {
 			l.sums = nil
 		}
@@ -75,7 +79,10 @@ func (t *totalsFinder) add(file string, b *columnar.Batch) {
 			t.empty = true
 			continue
 		}
-		t.rows, t.scanned, t.line, t.lastLabel = t.rows+1, t.scanned+1, b.Pos.Offset[row], nil
+		t.rows++
+		t.scanned++
+		t.line = b.Pos.Offset[row]
+		t.lastLabel = nil
 		for i, c := range b.Cols {
 			t.last[i] = numberAt(c, row)
 		}

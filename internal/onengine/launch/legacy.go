@@ -56,7 +56,9 @@ func GraphForState(ctx context.Context, o engine.Options) (best *dsl.Graph, noti
 			return slices.Contains(stillLost, s) || s.mixed && !valuesDiffer(o.Graph, old.Graph, s.name)
 		})
 		if ok && len(kept) > most {
-			best, most, notice = old.Graph, len(kept), legacyNotice(kept, choice)
+			best = old.Graph
+			most = len(kept)
+			notice = legacyNotice(kept, choice)
 		}
 	}
 	return best, notice

@@ -139,7 +139,10 @@ func Of(name string, o engine.Overview) Pipeline {
 	}
 	p.LagRows, p.LagSeconds = lagOf(o.Lag, o.Stats != nil && (o.Stats.Lag.Known || len(o.Shards) > 1))
 	if s := o.Stats; s != nil {
-		p.RowsIn, p.RowsOut, p.Late, p.Errors = &s.RowsIn, &s.RowsWritten, &s.Late, &s.Errors
+		p.RowsIn = &s.RowsIn
+		p.RowsOut = &s.RowsWritten
+		p.Late = &s.Late
+		p.Errors = &s.Errors
 		for _, n := range s.Nodes {
 			p.Nodes = append(p.Nodes, NodeOf(n, n.StateBytes > 0 || n.StateKeys > 0))
 		}

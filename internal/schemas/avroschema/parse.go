@@ -220,7 +220,9 @@ func (p *parser) record(t *Type, namespace string) (err error) {
 			return fmt.Errorf("field %.200s: %w", f.Name, err)
 		}
 		f.Aliases, f.oddAliases = takeAliases(def)
-		seen[f.Name], t.Fields, p.fields = true, append(t.Fields, f), append(p.fields, f)
+		seen[f.Name] = true
+		t.Fields = append(t.Fields, f)
+		p.fields = append(p.fields, f)
 	}
 	return nil
 }

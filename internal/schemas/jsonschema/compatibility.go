@@ -108,7 +108,12 @@ func (c *comparison) demands(r *js.Schema) []*js.Schema {
 		return nil
 	}
 	plain := *r
-	plain.Ref, plain.RecursiveRef, plain.DynamicRef, plain.AllOf, plain.AnyOf, plain.OneOf = nil, nil, nil, nil, nil, nil
+	plain.Ref = nil
+	plain.RecursiveRef = nil
+	plain.DynamicRef = nil
+	plain.AllOf = nil
+	plain.AnyOf = nil
+	plain.OneOf = nil
 	c.split[r], c.plain[&plain] = append(all, &plain), true
 	return c.split[r]
 }

@@ -71,7 +71,9 @@ func Reachable(roots []*js.Schema, next func(*js.Schema) []*js.Schema) (all []*j
 	seen := map[*js.Schema]bool{}
 	for todo := slices.Clone(roots); len(todo) > 0; todo = todo[1:] {
 		if s := todo[0]; !seen[s] {
-			seen[s], all, todo = true, append(all, s), append(todo, next(s)...)
+			seen[s] = true
+			all = append(all, s)
+			todo = append(todo, next(s)...)
 		}
 	}
 	return all

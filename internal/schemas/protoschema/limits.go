@@ -27,11 +27,13 @@ var (
 
 // checkText checks the limits whose breach would cost the parser a gigabyte for each megabyte of text.
 func checkText(text string) error {
-	depth, brackets, dots := 0, 0, 0
+	var depth, brackets, dots int
 	for i := 0; i < len(text); i = tokenEnd(text, i) {
 		switch text[i] {
 		case '{', '[', '<':
-			depth, brackets, dots = depth+1, brackets+1, 0
+			depth++
+			brackets++
+			dots = 0
 		case '(': // it encloses a part of an option's name
 			depth++
 		case '}', ']', '>', ')':

@@ -144,7 +144,9 @@ func denyProduce(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) (result, 
 	err := meta.Errorf(kerr.TransactionalIDAuthorizationFailed, "not authorized to use this transactional id")
 	for _, rt := range req.Topics {
 		pt := kmsg.NewProduceResponseTopic()
-		pt.Topic, pt.TopicID, pt.Partitions = rt.Topic, rt.TopicID, []kmsg.ProduceResponseTopicPartition{}
+		pt.Topic = rt.Topic
+		pt.TopicID = rt.TopicID
+		pt.Partitions = []kmsg.ProduceResponseTopicPartition{}
 		for _, rp := range rt.Partitions {
 			pp := newProduceResponsePartition(rp.Partition)
 			failProduce(&pp, err)
@@ -161,7 +163,10 @@ func denyProduce(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) (result, 
 // newProduceResponsePartition returns a result without offsets or an error.
 func newProduceResponsePartition(index int32) kmsg.ProduceResponseTopicPartition {
 	p := kmsg.NewProduceResponseTopicPartition()
-	p.Partition, p.BaseOffset, p.LogAppendTime, p.LogStartOffset = index, -1, -1, -1
+	p.Partition = index
+	p.BaseOffset = -1
+	p.LogAppendTime = -1
+	p.LogStartOffset = -1
 	p.ErrorRecords = []kmsg.ProduceResponseTopicPartitionErrorRecord{}
 	return p
 }
@@ -321,7 +326,9 @@ func (a *appended) acknowledge(ctx context.Context) {
 		failProduce(a.resp, err)
 		return
 	}
-	a.resp.BaseOffset, a.resp.LogAppendTime, a.resp.LogStartOffset = r.BaseOffset, r.AppendTimeMs, r.LogStart
+	a.resp.BaseOffset = r.BaseOffset
+	a.resp.LogAppendTime = r.AppendTimeMs
+	a.resp.LogStartOffset = r.LogStart
 }
 
 // failProduce fills in an error.

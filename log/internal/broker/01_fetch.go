@@ -136,7 +136,10 @@ func newFetchState(c *call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) *f
 func newFetchResponsePartition(index int32) kmsg.FetchResponseTopicPartition {
 	p := kmsg.NewFetchResponseTopicPartition()
 	p.Partition = index
-	p.HighWatermark, p.LastStableOffset, p.LogStartOffset, p.PreferredReadReplica = -1, -1, -1, -1
+	p.HighWatermark = -1
+	p.LastStableOffset = -1
+	p.LogStartOffset = -1
+	p.PreferredReadReplica = -1
 	p.RecordBatches = []byte{} // librdkafka cannot read null
 	return p
 }
@@ -181,7 +184,9 @@ func (f *fetchState) open(part *fetchPart) {
 // skip answers for a partition at once, with its offsets and no records.
 func (f *fetchState) skip(part *fetchPart) {
 	v := part.source
-	part.resp.LastStableOffset, part.resp.HighWatermark, part.resp.LogStartOffset = v.LastStable(), v.HighWatermark(), v.LogStart()
+	part.resp.LastStableOffset = v.LastStable()
+	part.resp.HighWatermark = v.HighWatermark()
+	part.resp.LogStartOffset = v.LogStart()
 	part.source, f.complete = nil, true
 }
 

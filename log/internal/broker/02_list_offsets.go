@@ -62,7 +62,10 @@ func listOffsets(ctx context.Context, c *call, req *kmsg.ListOffsetsRequest) (km
 		t, unknown := c.authorizedTopic(acl.Describe, false, [16]byte{}, rt.Topic)
 		for i, rp := range rt.Partitions {
 			pp := &pt.Partitions[i]
-			pp.Partition, pp.Offset, pp.Timestamp, pp.LeaderEpoch = rp.Partition, offsetUnknown, timestampUndefined, noEpoch
+			pp.Partition = rp.Partition
+			pp.Offset = offsetUnknown
+			pp.Timestamp = timestampUndefined
+			pp.LeaderEpoch = noEpoch
 			pp.OldStyleOffsets = []int64{}
 			var p *replica.Partition
 			var err error = unknown

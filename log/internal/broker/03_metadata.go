@@ -197,7 +197,9 @@ func lookUpTopic(c *call, im *meta.Image, brokers roster, version int16, rt kmsg
 // invalidTopic returns INVALID_REQUEST for a topic that the request does not identify.
 func invalidTopic(version int16, rt kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
 	mt := kmsg.NewMetadataResponseTopic()
-	mt.ErrorCode, mt.Topic, mt.TopicID = kerr.InvalidRequest.Code, rt.Topic, rt.TopicID
+	mt.ErrorCode = kerr.InvalidRequest.Code
+	mt.Topic = rt.Topic
+	mt.TopicID = rt.TopicID
 	if mt.Topic == nil && version < 12 {
 		mt.Topic = new("")
 	}
@@ -207,7 +209,9 @@ func invalidTopic(version int16, rt kmsg.MetadataRequestTopic) kmsg.MetadataResp
 
 func describeTopic(t *meta.Topic, brokers roster) kmsg.MetadataResponseTopic {
 	mt := kmsg.NewMetadataResponseTopic()
-	mt.Topic, mt.TopicID, mt.IsInternal = &t.Name, t.ID, t.Internal
+	mt.Topic = &t.Name
+	mt.TopicID = t.ID
+	mt.IsInternal = t.Internal
 	mt.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, len(t.Partitions))
 	for _, p := range t.Partitions {
 		mp := kmsg.NewMetadataResponseTopicPartition()

@@ -111,7 +111,10 @@ func fetchOffsetsV1(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest) 
 		rt.Topic, rt.Partitions = t.Topic, []kmsg.OffsetFetchResponseTopicPartition{}
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetFetchResponseTopicPartition()
-			rp.Partition, rp.Offset, rp.LeaderEpoch, rp.Metadata = p, offsetUnknown, noEpoch, new("")
+			rp.Partition = p
+			rp.Offset = offsetUnknown
+			rp.LeaderEpoch = noEpoch
+			rp.Metadata = new("")
 			rp.ErrorCode = kerr.TopicAuthorizationFailed.Code
 			rt.Partitions = append(rt.Partitions, rp)
 		}
@@ -153,10 +156,15 @@ func fetchOffsetsV8(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest) 
 	}
 	for _, t := range denied {
 		rt := kmsg.NewOffsetFetchResponseGroupTopic()
-		rt.Topic, rt.TopicID, rt.Partitions = t.Topic, t.TopicID, []kmsg.OffsetFetchResponseGroupTopicPartition{}
+		rt.Topic = t.Topic
+		rt.TopicID = t.TopicID
+		rt.Partitions = []kmsg.OffsetFetchResponseGroupTopicPartition{}
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-			rp.Partition, rp.Offset, rp.LeaderEpoch, rp.Metadata = p, offsetUnknown, noEpoch, new("")
+			rp.Partition = p
+			rp.Offset = offsetUnknown
+			rp.LeaderEpoch = noEpoch
+			rp.Metadata = new("")
 			rp.ErrorCode = kerr.TopicAuthorizationFailed.Code
 			rt.Partitions = append(rt.Partitions, rp)
 		}

@@ -42,7 +42,9 @@ func findCoordinator(_ context.Context, c *call, req *kmsg.FindCoordinatorReques
 	if req.Version < 4 {
 		f := coordinatorOf(c, kind, req.CoordinatorKey)
 		resp.ErrorCode, resp.ErrorMessage = f.ErrorCode, f.ErrorMessage
-		resp.NodeID, resp.Host, resp.Port = f.NodeID, f.Host, f.Port
+		resp.NodeID = f.NodeID
+		resp.Host = f.Host
+		resp.Port = f.Port
 		return resp, nil
 	}
 	resp.Coordinators = []kmsg.FindCoordinatorResponseCoordinator{}
@@ -54,7 +56,9 @@ func findCoordinator(_ context.Context, c *call, req *kmsg.FindCoordinatorReques
 
 func coordinatorOf(c *call, kind int8, key string) kmsg.FindCoordinatorResponseCoordinator {
 	f := kmsg.NewFindCoordinatorResponseCoordinator()
-	f.Key, f.NodeID, f.Port = key, -1, -1
+	f.Key = key
+	f.NodeID = -1
+	f.Port = -1
 	fail := func(err *kerr.Error, reason string) kmsg.FindCoordinatorResponseCoordinator {
 		f.ErrorCode, f.ErrorMessage = err.Code, &reason
 		return f
@@ -91,6 +95,8 @@ func coordinatorOf(c *call, kind int8, key string) kmsg.FindCoordinatorResponseC
 	if !ok {
 		return fail(kerr.CoordinatorNotAvailable, "the coordinator has no listener of this name")
 	}
-	f.NodeID, f.Host, f.Port = b.NodeID, e.Host, e.Port
+	f.NodeID = b.NodeID
+	f.Host = e.Host
+	f.Port = e.Port
 	return f
 }

@@ -42,11 +42,15 @@ func apiVersions(_ context.Context, c *call, req *kmsg.ApiVersionsRequest) (kmsg
 	for _, public := range publicFeatures(c.level()) {
 		if public.Min > 0 || req.Version >= 4 { // older clients fail on a minimum of 0
 			f := kmsg.NewApiVersionsResponseSupportedFeature()
-			f.Name, f.MinVersion, f.MaxVersion = public.Name, public.Min, public.Max
+			f.Name = public.Name
+			f.MinVersion = public.Min
+			f.MaxVersion = public.Max
 			resp.SupportedFeatures = append(resp.SupportedFeatures, f)
 		}
 		f := kmsg.NewApiVersionsResponseFinalizedFeature()
-		f.Name, f.MinVersionLevel, f.MaxVersionLevel = public.Name, public.finalized, public.finalized
+		f.Name = public.Name
+		f.MinVersionLevel = public.finalized
+		f.MaxVersionLevel = public.finalized
 		resp.FinalizedFeatures = append(resp.FinalizedFeatures, f)
 	}
 	resp.FinalizedFeaturesEpoch = int64(c.image().Index())
@@ -57,7 +61,9 @@ func apiKeys(level int16) []kmsg.ApiVersionsResponseApiKey {
 	keys := []kmsg.ApiVersionsResponseApiKey{}
 	for _, r := range Ranges(level) {
 		k := kmsg.NewApiVersionsResponseApiKey()
-		k.ApiKey, k.MinVersion, k.MaxVersion = r.Key, r.Min, r.Max
+		k.ApiKey = r.Key
+		k.MinVersion = r.Min
+		k.MaxVersion = r.Max
 		keys = append(keys, k)
 	}
 	return keys

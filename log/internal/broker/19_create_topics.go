@@ -123,7 +123,9 @@ func describeCreated(c *call, rt *kmsg.CreateTopicsResponseTopic, t *meta.Topic)
 	rt.Configs = make([]kmsg.CreateTopicsResponseTopicConfig, 0, len(configs))
 	for _, cfg := range configs {
 		rc := kmsg.NewCreateTopicsResponseTopicConfig()
-		rc.Name, rc.Value, rc.Source = cfg.Key, new(cfg.value), int8(cfg.source)
+		rc.Name = cfg.Key
+		rc.Value = new(cfg.value)
+		rc.Source = int8(cfg.source)
 		rt.Configs = append(rt.Configs, rc)
 	}
 }

@@ -91,7 +91,9 @@ func denyDeletion(c *call, ref meta.TopicRef) (rt kmsg.DeleteTopicsResponseTopic
 	}
 	t, unknown := c.topic(!ref.ID.IsZero(), ref.ID, ref.Name)
 	if unknown != nil { // the controller may know it, and would delete it unchecked
-		rt.TopicID, rt.ErrorCode, rt.ErrorMessage = ref.ID, unknown.Code, new("there is no such topic")
+		rt.TopicID = ref.ID
+		rt.ErrorCode = unknown.Code
+		rt.ErrorMessage = new("there is no such topic")
 		return rt, true
 	}
 	if c.allowed(acl.Delete, acl.Topic, t.Name) {
@@ -119,7 +121,9 @@ func invalidTopicRef(ref meta.TopicRef, count map[meta.TopicRef]int) (rt kmsg.De
 		return rt, false
 	}
 	rt = kmsg.NewDeleteTopicsResponseTopic()
-	rt.TopicID, rt.ErrorCode, rt.ErrorMessage = ref.ID, kerr.InvalidRequest.Code, &reason
+	rt.TopicID = ref.ID
+	rt.ErrorCode = kerr.InvalidRequest.Code
+	rt.ErrorMessage = &reason
 	rt.Topic = &ref.Name
 	if ref.Name == "" && !ref.ID.IsZero() {
 		rt.Topic = nil

@@ -41,6 +41,8 @@ func initProducerID(ctx context.Context, c *call, req *kmsg.InitProducerIDReques
 		return c.transactions(ctx, req)
 	}
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
-	resp.ProducerID, resp.ProducerEpoch, resp.ErrorCode = -1, -1, denied.Code
+	resp.ProducerID = -1
+	resp.ProducerEpoch = -1
+	resp.ErrorCode = denied.Code
 	return resp, nil
 }

@@ -41,7 +41,9 @@ func offsetForLeaderEpoch(_ context.Context, c *call, req *kmsg.OffsetForLeaderE
 		t, unknown := find(false, [16]byte{}, rt.Topic)
 		for _, rp := range rt.Partitions {
 			pp := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-			pp.Partition, pp.LeaderEpoch, pp.EndOffset = rp.Partition, noEpoch, offsetUnknown
+			pp.Partition = rp.Partition
+			pp.LeaderEpoch = noEpoch
+			pp.EndOffset = offsetUnknown
 			var err error = unknown
 			if unknown == nil {
 				err = epochEnd(c, t, rp, &pp)

@@ -32,7 +32,9 @@ func init() {
 func endTxn(ctx context.Context, c *call, req *kmsg.EndTxnRequest) (kmsg.Response, error) {
 	if !c.allowed(acl.Write, acl.TransactionalID, req.TransactionalID) {
 		resp := req.ResponseKind().(*kmsg.EndTxnResponse)
-		resp.ProducerID, resp.ProducerEpoch, resp.ErrorCode = -1, -1, kerr.TransactionalIDAuthorizationFailed.Code
+		resp.ProducerID = -1
+		resp.ProducerEpoch = -1
+		resp.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
 		return resp, nil
 	}
 	return c.transactions(ctx, req)

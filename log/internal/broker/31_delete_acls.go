@@ -55,7 +55,9 @@ func deleteACLs(ctx context.Context, c *call, req *kmsg.DeleteACLsRequest) (kmsg
 
 func deletedACL(e acl.Entry) kmsg.DeleteACLsResponseResultMatchingACL {
 	m := kmsg.NewDeleteACLsResponseResultMatchingACL()
-	m.ResourceType, m.ResourceName, m.ResourcePatternType = kmsg.ACLResourceType(e.Resource), e.Name, kmsg.ACLResourcePatternType(e.Pattern)
+	m.ResourceType = kmsg.ACLResourceType(e.Resource)
+	m.ResourceName = e.Name
+	m.ResourcePatternType = kmsg.ACLResourcePatternType(e.Pattern)
 	m.Principal, m.Host = e.Principal, e.Host
 	m.Operation, m.PermissionType = kmsg.ACLOperation(e.Operation), kmsg.ACLPermissionType(e.Permission)
 	return m

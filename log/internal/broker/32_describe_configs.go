@@ -51,7 +51,9 @@ func describeConfigs(_ context.Context, c *call, req *kmsg.DescribeConfigsReques
 		r.ResourceType, r.ResourceName = rr.ResourceType, rr.ResourceName
 		entries, err, reason := configsOf(c, rr.ResourceType, rr.ResourceName)
 		if explain && len(seen) > maxExplained {
-			entries, err, reason = nil, kerr.InvalidRequest, fmt.Sprintf("a request has synonyms or documentation for %d resources at most: ask for fewer at once", maxExplained)
+			entries = nil
+			err = kerr.InvalidRequest
+			reason = fmt.Sprintf("a request has synonyms or documentation for %d resources at most: ask for fewer at once", maxExplained)
 		}
 		if err != nil {
 			r.ErrorCode, r.ErrorMessage = err.Code, &reason
@@ -109,14 +111,19 @@ func configsOf(c *call, kind kmsg.ConfigResourceType, name string) ([]configEntr
 
 func (e configEntry) describe(synonyms, documentation bool) kmsg.DescribeConfigsResponseResourceConfig {
 	r := kmsg.NewDescribeConfigsResponseResourceConfig()
-	r.Name, r.Value, r.ReadOnly, r.Source = e.Key, new(e.value), e.readOnly, e.source
+	r.Name = e.Key
+	r.Value = new(e.value)
+	r.ReadOnly = e.readOnly
+	r.Source = e.source
 	r.IsDefault = e.source == kmsg.ConfigSourceDefaultConfig
 	r.ConfigType = kmsg.ConfigType(e.Type)
 	r.ConfigSynonyms = []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{}
 	if synonyms {
 		for _, from := range e.sources() {
 			s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
-			s.Name, s.Value, s.Source = from.key, new(from.value), from.source
+			s.Name = from.key
+			s.Value = new(from.value)
+			s.Source = from.source
 			r.ConfigSynonyms = append(r.ConfigSynonyms, s)
 		}
 	}

@@ -90,7 +90,9 @@ func sizesOf(partitions []replica.ReplicaInfo, chosen func(string, int32) bool, 
 			topics = append(topics, t)
 		}
 		dp := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-		dp.Partition, dp.Size, dp.OffsetLag = p.Index, p.SizeBytes, p.Lag
+		dp.Partition = p.Index
+		dp.Size = p.SizeBytes
+		dp.OffsetLag = p.Lag
 		if withTier && p.Uploader != nil {
 			s := p.Uploader.Status()
 			clusterapi.Put(&dp.UnknownTags, clusterapi.Tiered{

@@ -60,12 +60,16 @@ func createPartitions(ctx context.Context, c *call, req *kmsg.CreatePartitionsRe
 	resp.Topics = []kmsg.CreatePartitionsResponseTopic{}
 	for _, name := range slices.Sorted(maps.Keys(twice)) {
 		rt := kmsg.NewCreatePartitionsResponseTopic()
-		rt.Topic, rt.ErrorCode, rt.ErrorMessage = name, kerr.InvalidRequest.Code, new("the topic is named more than once")
+		rt.Topic = name
+		rt.ErrorCode = kerr.InvalidRequest.Code
+		rt.ErrorMessage = new("the topic is named more than once")
 		resp.Topics = append(resp.Topics, rt)
 	}
 	for _, name := range denied {
 		rt := kmsg.NewCreatePartitionsResponseTopic()
-		rt.Topic, rt.ErrorCode, rt.ErrorMessage = name, kerr.TopicAuthorizationFailed.Code, new("not authorized to alter the topic")
+		rt.Topic = name
+		rt.ErrorCode = kerr.TopicAuthorizationFailed.Code
+		rt.ErrorMessage = new("not authorized to alter the topic")
 		resp.Topics = append(resp.Topics, rt)
 	}
 	for i, t := range change.Topics {

@@ -54,7 +54,9 @@ func reassign(ctx context.Context, c *call, topics []kmsg.AlterPartitionAssignme
 	if err := c.opts.Meta.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	im, batch, req := c.image(), new(partitionBatch), meta.Reassign{KeepFactor: keepFactor}
+	im := c.image()
+	batch := new(partitionBatch)
+	req := meta.Reassign{KeepFactor: keepFactor}
 	for _, rt := range topics {
 		for _, rp := range rt.Partitions {
 			if rp.Replicas != nil && len(rp.Replicas) == 0 { // only null cancels

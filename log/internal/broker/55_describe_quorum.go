@@ -63,7 +63,9 @@ func describeQuorum(ctx context.Context, c *call, req *kmsg.DescribeQuorumReques
 
 func newQuorumPartition(index int32) kmsg.DescribeQuorumResponseTopicPartition {
 	p := kmsg.NewDescribeQuorumResponseTopicPartition()
-	p.Partition, p.LeaderID, p.HighWatermark = index, -1, -1
+	p.Partition = index
+	p.LeaderID = -1
+	p.HighWatermark = -1
 	p.CurrentVoters = []kmsg.DescribeQuorumResponseTopicPartitionReplicaState{}
 	p.Observers = []kmsg.DescribeQuorumResponseTopicPartitionReplicaState{}
 	return p
@@ -71,7 +73,9 @@ func newQuorumPartition(index int32) kmsg.DescribeQuorumResponseTopicPartition {
 
 // fillQuorum maps raft indexes to Kafka's exclusive log end offset and high watermark.
 func fillQuorum(q quorum.Quorum, p *kmsg.DescribeQuorumResponseTopicPartition) {
-	p.LeaderID, p.LeaderEpoch, p.HighWatermark = q.LeaderNode, int32(min(q.Term, 1<<31-1)), int64(q.Committed)+1
+	p.LeaderID = q.LeaderNode
+	p.LeaderEpoch = int32(min(q.Term, 1<<31-1))
+	p.HighWatermark = int64(q.Committed) + 1
 	if err := q.Err(); err != nil {
 		p.ErrorCode, p.ErrorMessage = kerr.NotLeaderForPartition.Code, new(err.Error())
 	}
@@ -79,7 +83,9 @@ func fillQuorum(q quorum.Quorum, p *kmsg.DescribeQuorumResponseTopicPartition) {
 	for _, m := range q.Members {
 		v := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
 		v.ReplicaID, v.ReplicaDirectoryID = m.NodeID, m.Directory
-		v.LogEndOffset, v.LastFetchTimestamp, v.LastCaughtUpTimestamp = -1, -1, -1
+		v.LogEndOffset = -1
+		v.LastFetchTimestamp = -1
+		v.LastCaughtUpTimestamp = -1
 		if m.Match > 0 {
 			v.LogEndOffset = int64(m.Match) + 1
 		}
@@ -116,7 +122,9 @@ func quorumListeners(c *call, b *meta.Broker) []kmsg.DescribeQuorumResponseNodeL
 	listeners := []kmsg.DescribeQuorumResponseNodeListener{}
 	if e, ok := c.endpoint(b); ok {
 		l := kmsg.NewDescribeQuorumResponseNodeListener()
-		l.Name, l.Host, l.Port = c.Caller.Listener, e.Host, uint16(e.Port)
+		l.Name = c.Caller.Listener
+		l.Host = e.Host
+		l.Port = uint16(e.Port)
 		listeners = append(listeners, l)
 	}
 	return listeners

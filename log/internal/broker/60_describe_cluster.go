@@ -55,7 +55,10 @@ func describeCluster(ctx context.Context, c *call, req *kmsg.DescribeClusterRequ
 	}
 	for _, b := range brokers {
 		db := kmsg.NewDescribeClusterResponseBroker()
-		db.NodeID, db.Host, db.Port, db.Rack = b.NodeID, b.Host, b.Port, b.Rack
+		db.NodeID = b.NodeID
+		db.Host = b.Host
+		db.Port = b.Port
+		db.Rack = b.Rack
 		db.IsFenced = im.Broker(b.NodeID).Fenced
 		resp.Brokers = append(resp.Brokers, db)
 	}

@@ -46,7 +46,9 @@ func describeTransactions(ctx context.Context, c *call, req *kmsg.DescribeTransa
 	for _, id := range forbidden {
 		d := kmsg.NewDescribeTransactionsResponseTransactionState()
 		d.TransactionalID, d.ErrorCode = id, kerr.TransactionalIDAuthorizationFailed.Code
-		d.ProducerID, d.ProducerEpoch, d.StartTimestamp = -1, -1, -1
+		d.ProducerID = -1
+		d.ProducerEpoch = -1
+		d.StartTimestamp = -1
 		d.Topics = []kmsg.DescribeTransactionsResponseTransactionStateTopic{}
 		resp.TransactionStates = append(resp.TransactionStates, d)
 	}

@@ -106,7 +106,9 @@ func (p *page) add(name string, first int32) bool {
 		return true
 	}
 	dt := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	dt.Topic, dt.TopicID, dt.IsInternal = &t.Name, t.ID, t.Internal
+	dt.Topic = &t.Name
+	dt.TopicID = t.ID
+	dt.IsInternal = t.Internal
 	dt.AuthorizedOperations = p.authorizedOperations(acl.Topic, t.Name)
 	dt.Partitions = []kmsg.DescribeTopicPartitionsResponseTopicPartition{}
 	from := min(int(first), len(t.Partitions))

@@ -77,7 +77,9 @@ func (c *call) subject() acl.Subject {
 
 // audit logs grants at debug and denials at info, rate-limited because clients retry.
 func (c *call) audit(ok bool, op acl.Operation, kind acl.ResourceType, name string) {
-	level, text, suppressed := slog.LevelDebug, "access allowed", 0
+	level := slog.LevelDebug
+	text := "access allowed"
+	suppressed := 0
 	if !ok {
 		level, text = slog.LevelInfo, "access denied"
 	}

@@ -202,7 +202,9 @@ func throttleRates(im *meta.Image, node int32) []configEntry {
 func entryOf(def meta.TopicConfig, synonyms []synonym, readOnly bool) configEntry {
 	e := configEntry{TopicConfig: def, value: def.Default, source: kmsg.ConfigSourceDefaultConfig, synonyms: []synonym{}, readOnly: readOnly}
 	if len(synonyms) > 0 {
-		e.value, e.source, e.synonyms = synonyms[0].value, synonyms[0].source, synonyms
+		e.value = synonyms[0].value
+		e.source = synonyms[0].source
+		e.synonyms = synonyms
 	}
 	return e
 }

@@ -131,7 +131,9 @@ func (s *fetchSessions) acquire(owner string, req *kmsg.FetchRequest) (*fetchSes
 	case fs.byID != (req.Version >= 13):
 		return nil, kerr.FetchSessionTopicIDError
 	}
-	fs.busy, fs.epoch, fs.used = true, nextSessionEpoch(fs.epoch), time.Now()
+	fs.busy = true
+	fs.epoch = nextSessionEpoch(fs.epoch)
+	fs.used = time.Now()
 	return fs, nil
 }
 
@@ -299,7 +301,9 @@ func (fs *fetchSession) topics() []kmsg.FetchRequestTopic {
 		wants[i] = p.want
 		if n := len(topics); n == 0 || topics[n-1].Topic != p.key.topic || topics[n-1].TopicID != p.key.id {
 			t := kmsg.NewFetchRequestTopic()
-			t.Topic, t.TopicID, t.Partitions = p.key.topic, p.key.id, wants[i:i]
+			t.Topic = p.key.topic
+			t.TopicID = p.key.id
+			t.Partitions = wants[i:i]
 			topics = append(topics, t)
 		}
 		t := &topics[len(topics)-1]
@@ -351,6 +355,8 @@ func (p *sessionPartition) record(r *kmsg.FetchResponseTopicPartition) bool {
 	p.hadRecords = len(r.RecordBatches) > 0
 	changed := p.hadRecords || r.ErrorCode != 0 || r.DivergingEpoch.Epoch != -1 || r.DivergingEpoch.EndOffset != -1 ||
 		r.PreferredReadReplica >= 0 || r.HighWatermark != p.high || r.LastStableOffset != p.stable || r.LogStartOffset != p.start
-	p.high, p.stable, p.start = r.HighWatermark, r.LastStableOffset, r.LogStartOffset
+	p.high = r.HighWatermark
+	p.stable = r.LastStableOffset
+	p.start = r.LogStartOffset
 	return changed
 }

@@ -143,7 +143,9 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 		return
 	}
 	resp := part.resp
-	resp.HighWatermark, resp.LastStableOffset, resp.LogStartOffset = r.HighWatermark, r.LastStable, r.LogStart
+	resp.HighWatermark = r.HighWatermark
+	resp.LastStableOffset = r.LastStable
+	resp.LogStartOffset = r.LogStart
 	if f.isolation == replica.ReadCommitted {
 		resp.AbortedTransactions = addAborted(resp.AbortedTransactions, r.Aborted)
 	}
@@ -211,7 +213,9 @@ func (f *fetchState) stream(part *fetchPart, unread *storage.Stored) {
 	head := make([]byte, record.HeaderSize)
 	unread.Header.Put(head)
 	f.c.Streams.Add(&wire.Stream{Head: head, Size: unread.Size, Source: unread})
-	part.resp.RecordBatches, part.next, part.unread = head, unread.Next, unread
+	part.resp.RecordBatches = head
+	part.next = unread.Next
+	part.unread = unread
 	f.c.buffers.unread = append(f.c.buffers.unread, unread)
 	f.bytes += unread.Size
 	if unread.Size > f.c.buffers.limit {

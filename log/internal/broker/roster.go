@@ -29,7 +29,10 @@ func listBrokers(c *call, im *meta.Image, include func(*meta.Broker) bool) []kms
 	for b := range im.Brokers() {
 		if e, ok := c.endpoint(b); ok && include(b) {
 			mb := kmsg.NewMetadataResponseBroker()
-			mb.NodeID, mb.Host, mb.Port, mb.Rack = b.NodeID, e.Host, e.Port, rackOf(b)
+			mb.NodeID = b.NodeID
+			mb.Host = e.Host
+			mb.Port = e.Port
+			mb.Rack = rackOf(b)
 			brokers = append(brokers, mb)
 		}
 	}

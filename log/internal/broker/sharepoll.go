@@ -148,7 +148,9 @@ func (f *sharePoll) attach(p *sharePart) (began bool) {
 // fail sets a partition's error, unless err is nil.
 func (f *sharePoll) fail(p *sharePart, err error) {
 	if err != nil {
-		p.handle, p.err, f.complete = nil, err, true
+		p.handle = nil
+		p.err = err
+		f.complete = true
 	}
 }
 
@@ -229,7 +231,9 @@ func (f *sharePoll) acquire(ctx context.Context, p *sharePart) (err error) {
 			continue
 		}
 		p.batches = keepAcquired(batches, p.acquired)
-		f.bytes, f.available, f.complete = f.bytes+len(p.batches), f.available-cap(batches), true
+		f.bytes += len(p.batches)
+		f.available -= cap(batches)
+		f.complete = true
 		if out := f.c.buffers; out != nil {
 			out.shared = append(out.shared, batches)
 		}

@@ -119,7 +119,9 @@ func withMutationQuota[T any](c *call, all []T, strict, validateOnly bool, count
 	for i, change := range all {
 		n := count(change) // count first: a deleted topic has no partitions
 		if results[i].Err = c.chargeMutation(n, strict); results[i].Err == nil {
-			granted, at, charged = append(granted, change), append(at, i), append(charged, n)
+			granted = append(granted, change)
+			at = append(at, i)
+			charged = append(charged, n)
 		}
 	}
 	if len(granted) == 0 {

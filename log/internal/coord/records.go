@@ -54,7 +54,9 @@ func (b *Batch) encode(records []KV) []byte {
 		w.Append(b.TimestampMs, r.Key, r.Value, nil)
 	}
 	h := record.Plain()
-	h.ProducerID, h.ProducerEpoch, h.BaseSequence = b.ProducerID, b.ProducerEpoch, -1
+	h.ProducerID = b.ProducerID
+	h.ProducerEpoch = b.ProducerEpoch
+	h.BaseSequence = -1
 	if b.Transactional {
 		h.Attributes |= record.AttrTransactional
 	}

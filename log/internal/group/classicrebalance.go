@@ -75,7 +75,9 @@ func (g *classicGroup) completeJoin() {
 	g.protocol = g.selectProtocol()
 	g.transitionTo(CompletingRebalance)
 	for _, m := range g.members {
-		m.isNew, m.needsSync, m.assignment = false, true, nil
+		m.isNew = false
+		m.needsSync = true
+		m.assignment = nil
 		if m.joining == nil {
 			continue
 		}
@@ -103,7 +105,9 @@ func (g *classicState) electLeader() bool {
 // becomeEmpty ends the generation after the last member has left.
 func (g *classicGroup) becomeEmpty() {
 	g.generation++
-	g.protocol, g.leader, g.initialDeadline = "", "", 0
+	g.protocol = ""
+	g.leader = ""
+	g.initialDeadline = 0
 	g.clearTimer(syncTimer, "")
 	g.transitionTo(Empty)
 	if g.written || g.offsets.hasCommitted(g.id) {

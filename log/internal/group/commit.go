@@ -43,7 +43,9 @@ func commitResponse(req *kmsg.OffsetCommitRequest, topics coord.Topics, one func
 	resp.Topics = []kmsg.OffsetCommitResponseTopic{}
 	for _, t := range req.Topics {
 		rt := kmsg.NewOffsetCommitResponseTopic()
-		rt.Topic, rt.TopicID, rt.Partitions = t.Topic, t.TopicID, []kmsg.OffsetCommitResponseTopicPartition{}
+		rt.Topic = t.Topic
+		rt.TopicID = t.TopicID
+		rt.Partitions = []kmsg.OffsetCommitResponseTopicPartition{}
 		known := resolve(topics, req.Version >= 10, t.Topic, t.TopicID)
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetCommitResponseTopicPartition()

@@ -50,7 +50,11 @@ func (g *consumerGroup) joinClassicMember(r coord.Request, req *kmsg.JoinGroupRe
 	m := g.ensureClassicMember(r, req)
 	topics := g.env.catalog(r)
 	p := m.memberMetadata
-	p.clientID, p.host, p.topics, p.regex, p.assignor = r.Meta.ClientID, r.Meta.ClientHost, names(sub.Topics), "", nil
+	p.clientID = r.Meta.ClientID
+	p.host = r.Meta.ClientHost
+	p.topics = names(sub.Topics)
+	p.regex = ""
+	p.assignor = nil
 	p.instance, p.rack = cmp.Or(req.InstanceID, p.instance), cmp.Or(sub.Rack, p.rack)
 	p.classic = &classicMetadata{millis(req.SessionTimeoutMillis), req.Protocols}
 	p.rebalanceTimeout = p.classic.session

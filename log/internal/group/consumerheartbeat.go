@@ -173,7 +173,9 @@ func (g *consumerGroup) consumerHeartbeat(r coord.Request, req *kmsg.ConsumerGro
 	g.clearTimer(rejoinTimer, m.id)
 	g.clearTimer(memberSyncTimer, m.id)
 	p := m.memberMetadata
-	p.clientID, p.host, p.classic = r.Meta.ClientID, r.Meta.ClientHost, nil
+	p.clientID = r.Meta.ClientID
+	p.host = r.Meta.ClientHost
+	p.classic = nil
 	p.instance = cmp.Or(req.InstanceID, p.instance)
 	p.rack = cmp.Or(req.RackID, p.rack)
 	p.assignor = cmp.Or(req.ServerAssignor, p.assignor)

@@ -273,7 +273,9 @@ func decodeTarget(value []byte) (partitions, error) {
 
 func decodeCurrentAssignment(value []byte) (currentAssignment, error) {
 	return decodeValue(value, func(b *valueReader) (s currentAssignment) {
-		s.epoch, s.previous, s.state = b.Int32(), b.Int32(), memberState(b.Int8())
+		s.epoch = b.Int32()
+		s.previous = b.Int32()
+		s.state = memberState(b.Int8())
 		s.assigned, s.revoking = b.partitions(), b.partitions()
 		return s
 	})

@@ -101,13 +101,18 @@ func describeConsumers(g *group, id string, topics coord.Topics) kmsg.ConsumerGr
 		return consumerDescribeError(id, kerr.GroupIDNotFound.Code, "Group "+id+" is not a consumer group.")
 	}
 	d := kmsg.NewConsumerGroupDescribeResponseGroup()
-	d.Group, d.State, d.Epoch = id, cg.state(), cg.epoch
+	d.Group = id
+	d.State = cg.state()
+	d.Epoch = cg.epoch
 	d.AssignmentEpoch, d.AssignorName = cg.targetEpoch, cg.assignorName()
 	d.Members = []kmsg.ConsumerGroupDescribeResponseGroupMember{}
 	for _, mid := range cg.sortedIDs() {
 		m := cg.members[mid]
 		dm := kmsg.NewConsumerGroupDescribeResponseGroupMember()
-		dm.MemberID, dm.InstanceID, dm.RackID, dm.MemberEpoch = mid, m.instance, m.rack, m.epoch
+		dm.MemberID = mid
+		dm.InstanceID = m.instance
+		dm.RackID = m.rack
+		dm.MemberEpoch = m.epoch
 		dm.ClientID, dm.ClientHost = m.clientID, m.host
 		dm.SubscribedTopics = append([]string{}, m.topics...)
 		if m.regex != "" {
@@ -130,7 +135,9 @@ func describeAssignment(p partitions, topics coord.Topics) kmsg.Assignment {
 	for _, t := range byTopic(p) {
 		if name, ok := topics.Name(t.id); ok {
 			at := kmsg.NewAssignmentTopicPartition()
-			at.TopicID, at.Topic, at.Partitions = t.id, name, t.partitions
+			at.TopicID = t.id
+			at.Topic = name
+			at.Partitions = t.partitions
 			a.TopicPartitions = append(a.TopicPartitions, at)
 		}
 	}
@@ -140,7 +147,9 @@ func describeAssignment(p partitions, topics coord.Topics) kmsg.Assignment {
 // consumerDescribeError returns a group description that holds only an error.
 func consumerDescribeError(id string, code int16, reason string) kmsg.ConsumerGroupDescribeResponseGroup {
 	d := kmsg.NewConsumerGroupDescribeResponseGroup()
-	d.Group, d.ErrorCode, d.ErrorMessage = id, code, &reason
+	d.Group = id
+	d.ErrorCode = code
+	d.ErrorMessage = &reason
 	d.Members = []kmsg.ConsumerGroupDescribeResponseGroupMember{}
 	return d
 }

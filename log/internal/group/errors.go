@@ -83,7 +83,9 @@ func errorResponse(req kmsg.Request, code int16) kmsg.Response {
 	case *kmsg.DescribeGroupsRequest:
 		resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
 		d := kmsg.NewDescribeGroupsResponseGroup()
-		d.ErrorCode, d.Group, d.Members = code, req.Groups[0], []kmsg.DescribeGroupsResponseGroupMember{}
+		d.ErrorCode = code
+		d.Group = req.Groups[0]
+		d.Members = []kmsg.DescribeGroupsResponseGroupMember{}
 		resp.Groups = []kmsg.DescribeGroupsResponseGroup{d}
 		return resp
 	case *kmsg.ConsumerGroupHeartbeatRequest:
@@ -136,7 +138,9 @@ func fetchErrorResponse(req *kmsg.OffsetFetchRequest, err *kerr.Error) *kmsg.Off
 	resp.Topics, resp.ErrorCode = []kmsg.OffsetFetchResponseTopic{}, err.Code
 	if req.Version >= 8 {
 		g := kmsg.NewOffsetFetchResponseGroup()
-		g.Group, g.ErrorCode, g.Topics = req.Groups[0].Group, err.Code, []kmsg.OffsetFetchResponseGroupTopic{}
+		g.Group = req.Groups[0].Group
+		g.ErrorCode = err.Code
+		g.Topics = []kmsg.OffsetFetchResponseGroupTopic{}
 		resp.Groups = []kmsg.OffsetFetchResponseGroup{g}
 		return resp
 	}
@@ -148,7 +152,9 @@ func fetchErrorResponse(req *kmsg.OffsetFetchRequest, err *kerr.Error) *kmsg.Off
 		rt.Topic, rt.Partitions = t.Topic, []kmsg.OffsetFetchResponseTopicPartition{}
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetFetchResponseTopicPartition()
-			rp.Partition, rp.Offset, rp.LeaderEpoch = p, -1, -1
+			rp.Partition = p
+			rp.Offset = -1
+			rp.LeaderEpoch = -1
 			rp.Metadata, rp.ErrorCode = new(""), err.Code
 			rt.Partitions = append(rt.Partitions, rp)
 		}

@@ -36,7 +36,11 @@ func (c *Core) fetch(r coord.Request, req *kmsg.OffsetFetchRequest) {
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetFetchResponseTopicPartition()
 			a := c.offsets.fetch(offsetKey{req.Group, t.Topic, p}, req.RequireStable, r.Topics)
-			rp.Partition, rp.Offset, rp.LeaderEpoch, rp.Metadata, rp.ErrorCode = p, a.offset, a.leaderEpoch, &a.metadata, a.code
+			rp.Partition = p
+			rp.Offset = a.offset
+			rp.LeaderEpoch = a.leaderEpoch
+			rp.Metadata = &a.metadata
+			rp.ErrorCode = a.code
 			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)
@@ -72,7 +76,9 @@ func (c *Core) fetchGroups(r coord.Request, req *kmsg.OffsetFetchRequest, resp *
 
 func (s *offsetStore) fetchTopic(group string, t kmsg.OffsetFetchRequestGroupTopic, req *kmsg.OffsetFetchRequest, topics coord.Topics) kmsg.OffsetFetchResponseGroupTopic {
 	rt := kmsg.NewOffsetFetchResponseGroupTopic()
-	rt.Topic, rt.TopicID, rt.Partitions = t.Topic, t.TopicID, []kmsg.OffsetFetchResponseGroupTopicPartition{}
+	rt.Topic = t.Topic
+	rt.TopicID = t.TopicID
+	rt.Partitions = []kmsg.OffsetFetchResponseGroupTopicPartition{}
 	name, unknown := t.Topic, int16(0)
 	if req.Version >= 10 {
 		known := resolve(topics, true, "", t.TopicID)
@@ -86,7 +92,11 @@ func (s *offsetStore) fetchTopic(group string, t kmsg.OffsetFetchRequestGroupTop
 		} else {
 			a.code = unknown
 		}
-		rp.Partition, rp.Offset, rp.LeaderEpoch, rp.Metadata, rp.ErrorCode = p, a.offset, a.leaderEpoch, &a.metadata, a.code
+		rp.Partition = p
+		rp.Offset = a.offset
+		rp.LeaderEpoch = a.leaderEpoch
+		rp.Metadata = &a.metadata
+		rp.ErrorCode = a.code
 		rt.Partitions = append(rt.Partitions, rp)
 	}
 	return rt

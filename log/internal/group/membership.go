@@ -102,7 +102,9 @@ func (c *Core) leave(r coord.Request, req *kmsg.LeaveGroupRequest) {
 	}
 	for i, l := range leaving {
 		m := kmsg.NewLeaveGroupResponseMember()
-		m.MemberID, m.InstanceID, m.ErrorCode = l.MemberID, l.InstanceID, errorCode(errs[i])
+		m.MemberID = l.MemberID
+		m.InstanceID = l.InstanceID
+		m.ErrorCode = errorCode(errs[i])
 		resp.Members = append(resp.Members, m)
 	}
 	if req.Version < 3 {

@@ -103,7 +103,9 @@ func (c *Core) writeMarker(in WriteMarker) {
 // completeTxn commits or drops a producer's pending offsets and returns their group IDs.
 func (s *offsetStore) completeTxn(id int64, epoch int16, coordinatorEpoch int32, commit bool) map[string]bool {
 	p := s.producer(id)
-	p.epoch, p.coordinatorEpoch, p.open = max(p.epoch, epoch), max(p.coordinatorEpoch, coordinatorEpoch), false
+	p.epoch = max(p.epoch, epoch)
+	p.coordinatorEpoch = max(p.coordinatorEpoch, coordinatorEpoch)
+	p.open = false
 	changed := map[string]bool{}
 	for k, o := range p.offsets {
 		s.uncountPending(k)

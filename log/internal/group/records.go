@@ -35,7 +35,10 @@ type Formats interface {
 
 func offsetRecordKey(k offsetKey) []byte {
 	key := kmsg.NewOffsetCommitKey()
-	key.Version, key.Group, key.Topic, key.Partition = offsetKeyVersion, k.group, k.topic, k.partition
+	key.Version = offsetKeyVersion
+	key.Group = k.group
+	key.Topic = k.topic
+	key.Partition = k.partition
 	return key.AppendTo(nil)
 }
 
@@ -49,8 +52,12 @@ func offsetRecordValue(o *committed) []byte {
 	default:
 		v.UnknownTags.Set(expireTag, binary.BigEndian.AppendUint64(nil, uint64(o.expireMs)))
 	}
-	v.Offset, v.LeaderEpoch, v.Metadata = o.offset, o.leaderEpoch, o.metadata
-	v.CommitTimestamp, v.ExpireTimestamp, v.TopicID = o.commitMs, o.expireMs, o.topicID
+	v.Offset = o.offset
+	v.LeaderEpoch = o.leaderEpoch
+	v.Metadata = o.metadata
+	v.CommitTimestamp = o.commitMs
+	v.ExpireTimestamp = o.expireMs
+	v.TopicID = o.topicID
 	return v.AppendTo(nil)
 }
 

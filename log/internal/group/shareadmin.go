@@ -56,7 +56,10 @@ func shareDescription(id string, err error) kmsg.ShareGroupDescribeResponseGroup
 }
 
 func (g *shareGroup) describe(d *kmsg.ShareGroupDescribeResponseGroup, topics coord.Topics) {
-	d.GroupState, d.GroupEpoch, d.AssignmentEpoch, d.Assignor = g.summary().State, g.epoch, g.epoch, shareAssignor
+	d.GroupState = g.summary().State
+	d.GroupEpoch = g.epoch
+	d.AssignmentEpoch = g.epoch
+	d.Assignor = shareAssignor
 	assigned := assignShares(g.subscribers(), topics)
 	for _, id := range sortedKeys(g.members) {
 		m := g.members[id]

@@ -79,7 +79,9 @@ func (c *Core) installShare(id string, g *shareGroup) *shareGroup {
 }
 
 func (g *shareGroup) bumpEpoch() {
-	g.epoch, g.beganMs, g.assigned = g.epoch+1, g.env.wall(), nil
+	g.epoch++
+	g.beganMs = g.env.wall()
+	g.assigned = nil
 	g.env.stage(shareKey{kind: shareEpochKey, group: g.id}.encode(), g.shareEpoch.encode())
 }
 

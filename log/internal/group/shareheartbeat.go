@@ -73,7 +73,9 @@ func (g *shareGroup) updateMember(req *kmsg.ShareGroupHeartbeatRequest, meta coo
 	m := cmp.Or(g.members[req.MemberID], &shareMember{})
 	g.members[req.MemberID] = m
 	before := *m
-	m.rack, m.clientID, m.host = cmp.Or(req.RackID, m.rack), meta.ClientID, meta.ClientHost
+	m.rack = cmp.Or(req.RackID, m.rack)
+	m.clientID = meta.ClientID
+	m.host = meta.ClientHost
 	if req.SubscribedTopicNames != nil {
 		m.topics = names(req.SubscribedTopicNames)
 	}

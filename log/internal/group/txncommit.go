@@ -38,7 +38,9 @@ func txnCommitResponse(req *kmsg.TxnOffsetCommitRequest, topics coord.Topics, on
 	resp.Topics = []kmsg.TxnOffsetCommitResponseTopic{}
 	for _, t := range req.Topics {
 		rt := kmsg.NewTxnOffsetCommitResponseTopic()
-		rt.Topic, rt.TopicID, rt.Partitions = t.Topic, t.TopicID, []kmsg.TxnOffsetCommitResponseTopicPartition{}
+		rt.Topic = t.Topic
+		rt.TopicID = t.TopicID
+		rt.Partitions = []kmsg.TxnOffsetCommitResponseTopicPartition{}
 		known := resolve(topics, req.Version >= 6, t.Topic, t.TopicID)
 		for _, p := range t.Partitions {
 			rp := kmsg.NewTxnOffsetCommitResponseTopicPartition()

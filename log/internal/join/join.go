@@ -95,7 +95,11 @@ func (m *Member) redeem(ctx context.Context, i invitation) error {
 		return err
 	}
 	if err := m.update(func(s *state) {
-		s.Cluster, s.NodeID, s.Chain, s.AlsoTrusted, s.Seeds = i.cluster, resp.NodeID, resp.Chain, resp.AlsoTrusted, resp.Members
+		s.Cluster = i.cluster
+		s.NodeID = resp.NodeID
+		s.Chain = resp.Chain
+		s.AlsoTrusted = resp.AlsoTrusted
+		s.Seeds = resp.Members
 	}); err != nil {
 		return err
 	}

@@ -186,8 +186,14 @@ func (m *Member) Connect(id storage.Identity, o peer.Options) (*peer.Network, er
 		return nil, err
 	}
 	s := m.state.Load()
-	o.Listener, o.Address, o.Seeds, o.Now, o.Logger = m.listener, m.address, s.Seeds, m.opts.Now, m.opts.Logger
-	o.Cluster, o.Directory, o.NodeID = id.ClusterID, id.DirectoryID, id.NodeID
+	o.Listener = m.listener
+	o.Address = m.address
+	o.Seeds = s.Seeds
+	o.Now = m.opts.Now
+	o.Logger = m.opts.Logger
+	o.Cluster = id.ClusterID
+	o.Directory = id.DirectoryID
+	o.NodeID = id.NodeID
 	if o.Credentials = m.opts.External; o.Credentials == nil {
 		o.Credentials = m.issued.Load
 	}
@@ -262,7 +268,9 @@ func (m *Member) bind() (err error) {
 	if m.listener != nil {
 		return nil
 	}
-	s, listen, address := m.state.Load(), m.opts.Listen, m.opts.Advertised
+	s := m.state.Load()
+	listen := m.opts.Listen
+	address := m.opts.Advertised
 	if listen == "" {
 		listen, address = s.Listen, cmp.Or(address, s.Address)
 	}

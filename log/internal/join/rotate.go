@@ -162,7 +162,11 @@ func (s *Sponsor) adopt() error {
 	} else if bytes.Equal(have.AlsoTrusted, a.AlsoTrusted()) {
 		return nil
 	}
-	if err := m.update(func(s *state) { s.Chain, s.CertificateKey, s.AlsoTrusted = chain, key, a.AlsoTrusted() }); err != nil {
+	if err := m.update(func(s *state) {
+		s.Chain = chain
+		s.CertificateKey = key
+		s.AlsoTrusted = a.AlsoTrusted()
+	}); err != nil {
 		return err
 	}
 	m.network.DisconnectUntrusted()

@@ -232,7 +232,9 @@ func (s *seeder) join(ctx context.Context, occupied []seedAnswer, round int) err
 		if err != nil {
 			return postponed{err}
 		}
-		s.invitation, s.inviter, s.invitedAt = a.Invitation, a.Process, time.Now()
+		s.invitation = a.Invitation
+		s.inviter = a.Process
+		s.invitedAt = time.Now()
 	}
 	i, err := s.member.checkInvitation(s.invitation)
 	if err != nil {

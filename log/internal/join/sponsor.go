@@ -82,7 +82,11 @@ func (s *Sponsor) found(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := m.update(func(s *state) { s.Cluster, s.NodeID, s.Chain = id.ClusterID, id.NodeID, chain }); err != nil {
+	if err := m.update(func(s *state) {
+		s.Cluster = id.ClusterID
+		s.NodeID = id.NodeID
+		s.Chain = chain
+	}); err != nil {
 		return err
 	}
 	return s.meta.Propose(ctx, &meta.Node{NodeID: id.NodeID, Directory: id.DirectoryID, Address: m.address})

@@ -120,7 +120,11 @@ func (r *Broker) decode(d *field.Decoder) {
 	})
 	r.SyncPolicy = d.Text()
 	if d.Extended {
-		r.Fenced, r.Draining, r.Impaired, r.Retiring, r.Skewed = d.Bool(), d.Bool(), d.Bool(), d.Bool(), d.Bool()
+		r.Fenced = d.Bool()
+		r.Draining = d.Bool()
+		r.Impaired = d.Bool()
+		r.Retiring = d.Bool()
+		r.Skewed = d.Bool()
 	}
 	r.Tags = d.Tags()
 }
@@ -147,7 +151,10 @@ func (req RegisterBroker) decide(c *Controller) (any, []Record, error) {
 		return nil, nil, err
 	}
 	b.Epoch, b.Fenced = 0, b.Fenced && c.clustered()
-	b.Draining, b.Impaired, b.Skewed, b.Retiring = false, false, false, old != nil && old.Retiring
+	b.Draining = false
+	b.Impaired = false
+	b.Skewed = false
+	b.Retiring = old != nil && old.Retiring
 	intact := old == nil || b.PreviousEpoch == old.Epoch || b.PreviousEpoch == SameBoot || old.SyncPolicy == "always"
 	if b.Fenced && intact {
 		c.report.info("node is starting", "node", b.NodeID)

@@ -33,7 +33,11 @@ func (r *BrokerChange) encode(e *field.Encoder) {
 
 func (r *BrokerChange) decode(d *field.Decoder) {
 	r.NodeID = d.Int32()
-	r.Fenced, r.Draining, r.Impaired, r.Retiring, r.Skewed = d.Bool(), d.Bool(), d.Bool(), d.Bool(), d.Bool()
+	r.Fenced = d.Bool()
+	r.Draining = d.Bool()
+	r.Impaired = d.Bool()
+	r.Retiring = d.Bool()
+	r.Skewed = d.Bool()
 	r.Tags = d.Tags()
 }
 
@@ -43,7 +47,11 @@ func (r *BrokerChange) apply(b *batch) error {
 		return fmt.Errorf("%w: change of unknown broker %d", ErrInvalidRecord, r.NodeID)
 	}
 	next := *old
-	next.Fenced, next.Draining, next.Impaired, next.Retiring, next.Skewed = r.Fenced, r.Draining, r.Impaired, r.Retiring, r.Skewed
+	next.Fenced = r.Fenced
+	next.Draining = r.Draining
+	next.Impaired = r.Impaired
+	next.Retiring = r.Retiring
+	next.Skewed = r.Skewed
 	b.brokers = b.brokers.set(r.NodeID, &next)
 	return nil
 }

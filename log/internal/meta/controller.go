@@ -96,9 +96,15 @@ func (c *Controller) Step(now time.Duration, in core.Input, out *core.Duties) {
 	case Resign:
 		c.leading = false
 	case Lead:
-		c.leading, c.generation, c.sequence, c.image = true, in.Generation, 0, in.Image
+		c.leading = true
+		c.generation = in.Generation
+		c.sequence = 0
+		c.image = in.Image
 		clear(c.registering)
-		c.committed, c.tickAt, c.reviewAt, c.moving = in.Image.Index(), now, 0, false
+		c.committed = in.Image.Index()
+		c.tickAt = now
+		c.reviewAt = 0
+		c.moving = false
 		c.sessions.reset(in.Image)
 		if c.image.ClusterID().IsZero() {
 			c.propose(out, c.bootstrap())

@@ -50,7 +50,11 @@ func init() { registerRecord(func() Record { return new(Feature) }) }
 func (*Feature) Type() RecordType { return TypeFeature }
 
 func (r *Feature) encode(e *field.Encoder) { e.Text(r.Name); e.Varint(int64(r.Level)); e.Tags(r.Tags) }
-func (r *Feature) decode(d *field.Decoder) { r.Name, r.Level, r.Tags = d.Text(), d.Int16(), d.Tags() }
+func (r *Feature) decode(d *field.Decoder) {
+	r.Name = d.Text()
+	r.Level = d.Int16()
+	r.Tags = d.Tags()
+}
 
 func (r *Feature) apply(b *batch) error {
 	b.features = b.features.set(r.Name, r)

@@ -38,7 +38,11 @@ func (r *GroupConfig) encode(e *field.Encoder) {
 }
 
 func (r *GroupConfig) decode(d *field.Decoder) {
-	r.Group, r.Key, r.Value, r.Remove, r.Tags = d.Text(), d.Text(), d.Text(), d.Bool(), d.Tags()
+	r.Group = d.Text()
+	r.Key = d.Text()
+	r.Value = d.Text()
+	r.Remove = d.Bool()
+	r.Tags = d.Tags()
 }
 
 // The configs that a group can have, by Kafka's names.

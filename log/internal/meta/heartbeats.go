@@ -156,7 +156,9 @@ func (DescribeNodes) decide(c *Controller) (any, []Record, error) {
 	for b := range c.image.Brokers() {
 		n := NodeStatus{NodeID: b.NodeID, Silence: c.sessions.silence(b.NodeID)}
 		if last := c.sessions.of(b.NodeID).last; last != nil {
-			n.Heard, n.Applied, n.Health = true, last.Applied, last.Health
+			n.Heard = true
+			n.Applied = last.Applied
+			n.Health = last.Health
 			n.ClockOffset = c.sessions.judgeClock(c.image, b.NodeID).ClockOffset
 		}
 		nodes = append(nodes, n)

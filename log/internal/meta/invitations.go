@@ -55,7 +55,11 @@ func (r *Invitation) encode(e *field.Encoder) {
 }
 
 func (r *Invitation) decode(d *field.Decoder) {
-	r.Hash, r.ExpiresMs, r.UsedBy, r.Remove, r.Tags = d.Text(), d.Varint(), d.Int32(), d.Bool(), d.Tags()
+	r.Hash = d.Text()
+	r.ExpiresMs = d.Varint()
+	r.UsedBy = d.Int32()
+	r.Remove = d.Bool()
+	r.Tags = d.Tags()
 }
 
 func (r *Invitation) apply(b *batch) error {

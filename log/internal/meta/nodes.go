@@ -63,7 +63,10 @@ func (r *Node) encode(e *field.Encoder) {
 }
 
 func (r *Node) decode(d *field.Decoder) {
-	r.NodeID, r.Directory, r.Address, r.Tags = d.Int32(), d.ID(), d.Text(), d.Tags()
+	r.NodeID = d.Int32()
+	r.Directory = d.ID()
+	r.Address = d.Text()
+	r.Tags = d.Tags()
 }
 
 func (r *Node) apply(b *batch) error {
@@ -106,7 +109,10 @@ func (r *Recovery) encode(e *field.Encoder) {
 }
 
 func (r *Recovery) decode(d *field.Decoder) {
-	r.Count, r.NodeID, r.Lost, r.Tags = d.Int32(), d.Int32(), d.Int32s(), d.Tags()
+	r.Count = d.Int32()
+	r.NodeID = d.Int32()
+	r.Lost = d.Int32s()
+	r.Tags = d.Tags()
 }
 
 func (r *Recovery) apply(b *batch) error {

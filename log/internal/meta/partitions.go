@@ -117,7 +117,10 @@ func (r *Partition) decode(d *field.Decoder) {
 	r.LeaderEpoch = d.Int32()
 	r.Epoch = d.Int32()
 	if d.Extended {
-		r.UncleanEpoch, r.Target, r.Adding, r.Fresh = d.Int32(), d.Int32s(), d.Int32s(), d.Bool()
+		r.UncleanEpoch = d.Int32()
+		r.Target = d.Int32s()
+		r.Adding = d.Int32s()
+		r.Fresh = d.Bool()
 	}
 	r.Tags = d.Tags()
 }

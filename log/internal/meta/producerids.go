@@ -37,7 +37,10 @@ func (r *ProducerIDBlock) encode(e *field.Encoder) {
 }
 
 func (r *ProducerIDBlock) decode(d *field.Decoder) {
-	r.Next, r.NodeID, r.BrokerEpoch, r.Tags = d.Varint(), d.Int32(), d.Varint(), d.Tags()
+	r.Next = d.Varint()
+	r.NodeID = d.Int32()
+	r.BrokerEpoch = d.Varint()
+	r.Tags = d.Tags()
 }
 
 func (r *ProducerIDBlock) apply(b *batch) error {

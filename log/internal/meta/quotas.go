@@ -43,7 +43,9 @@ func (r *ClientQuota) encode(e *field.Encoder) {
 
 func (r *ClientQuota) decode(d *field.Decoder) {
 	field.DecodeList(d, 3, func() struct{} {
-		kind, standard, name := d.Text(), d.Bool(), d.Text()
+		kind := d.Text()
+		standard := d.Bool()
+		name := d.Text()
 		part := r.Entity.Part(kind)
 		switch {
 		case part == nil || part.IsSet() || standard && name != "":

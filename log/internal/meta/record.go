@@ -79,7 +79,9 @@ func AppendRecord(dst []byte, r Record) []byte {
 // alias b. An error wraps ErrUnknownRecord or field.ErrMalformed.
 func DecodeRecord(b []byte) (Record, []byte, error) {
 	d := field.Decoder{B: b}
-	kind, version, length := d.Uvarint(), d.Uvarint(), d.Uvarint()
+	kind := d.Uvarint()
+	version := d.Uvarint()
+	length := d.Uvarint()
 	if d.Err != nil {
 		return nil, nil, d.Err
 	}

@@ -174,6 +174,8 @@ func (r *revision) stopMovingTo(node int32) {
 // restartEmpty puts a partition whose nodes were all removed on home, in place of its first replica.
 func (r *revision) restartEmpty(home []int32) {
 	r.Replicas = slices.Concat(replicasOn(r.image, home), r.Replicas[1:])
-	r.ISR, r.Target, r.Fresh = home, nil, true
+	r.ISR = home
+	r.Target = nil
+	r.Fresh = true
 	r.forgetCommitted()
 }

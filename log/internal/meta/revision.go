@@ -170,7 +170,9 @@ func (r *revision) elect() {
 
 // forgetCommitted begins a leader epoch in which the leader's log defines what is committed.
 func (r *revision) forgetCommitted() {
-	r.ELR, r.UncleanEpoch, r.restart = nil, r.LeaderEpoch+1, true
+	r.ELR = nil
+	r.UncleanEpoch = r.LeaderEpoch + 1
+	r.restart = true
 }
 
 // fittest returns the candidate that should lead, or -1 if all are fenced. Among equals it

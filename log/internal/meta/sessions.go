@@ -92,7 +92,9 @@ func (s *sessions) renew(node int32) *session {
 	n := s.of(node)
 	s.contacts++
 	s.heard = s.clock
-	n.contact, n.heard, n.probeAt = s.contacts, s.clock, s.clock+2*s.timing.HeartbeatInterval
+	n.contact = s.contacts
+	n.heard = s.clock
+	n.probeAt = s.clock + 2*s.timing.HeartbeatInterval
 	return n
 }
 

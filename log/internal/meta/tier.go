@@ -98,9 +98,17 @@ func (r *TierState) encode(e *field.Encoder) {
 }
 
 func (r *TierState) decode(d *field.Decoder) {
-	r.Topic, r.Index, r.Generation = d.ID(), int32(d.Ranged(0, maxPartitionIndex)), d.Int32()
-	r.Start, r.End, r.Last, r.LastEpoch = d.Varint(), d.Varint(), d.Uvarint(), d.Int32()
-	r.MaxMs, r.UploadedBytes, r.ExpiredBytes, r.Tags = d.Varint(), d.Varint(), d.Varint(), d.Tags()
+	r.Topic = d.ID()
+	r.Index = int32(d.Ranged(0, maxPartitionIndex))
+	r.Generation = d.Int32()
+	r.Start = d.Varint()
+	r.End = d.Varint()
+	r.Last = d.Uvarint()
+	r.LastEpoch = d.Int32()
+	r.MaxMs = d.Varint()
+	r.UploadedBytes = d.Varint()
+	r.ExpiredBytes = d.Varint()
+	r.Tags = d.Tags()
 }
 
 func (r *TierState) apply(b *batch) error {
@@ -165,7 +173,10 @@ func (req ExtendTier) decide(c *Controller) (any, []Record, error) {
 	if req.From != s.End || req.To <= req.From {
 		return nil, nil, Errorf(kerr.InvalidUpdateVersion, "offsets %d to %d do not continue the tier, which ends at %d", req.From, req.To, s.End)
 	}
-	s.End, s.Last, s.LastEpoch, s.MaxMs = req.To, req.Object, req.LastEpoch, max(s.MaxMs, req.MaxMs)
+	s.End = req.To
+	s.Last = req.Object
+	s.LastEpoch = req.LastEpoch
+	s.MaxMs = max(s.MaxMs, req.MaxMs)
 	s.UploadedBytes += req.Bytes
 	return nil, []Record{s}, nil
 }
@@ -214,7 +225,10 @@ func (r *TierPurge) encode(e *field.Encoder) {
 }
 
 func (r *TierPurge) decode(d *field.Decoder) {
-	r.Topic, r.Generation, r.Done, r.Tags = d.ID(), d.Int32(), d.Bool(), d.Tags()
+	r.Topic = d.ID()
+	r.Generation = d.Int32()
+	r.Done = d.Bool()
+	r.Tags = d.Tags()
 }
 
 func (r *TierPurge) apply(b *batch) error {

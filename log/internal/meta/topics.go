@@ -35,7 +35,10 @@ func (r *TopicRecord) encode(e *field.Encoder) {
 }
 
 func (r *TopicRecord) decode(d *field.Decoder) {
-	r.ID, r.Name, r.Internal, r.Tags = d.ID(), d.Text(), d.Bool(), d.Tags()
+	r.ID = d.ID()
+	r.Name = d.Text()
+	r.Internal = d.Bool()
+	r.Tags = d.Tags()
 }
 
 func (r *TopicRecord) apply(b *batch) error {

@@ -101,11 +101,15 @@ func difference[K any, V comparable](from, to tree[K, V]) iter.Seq2[K, change[V]
 			var key K
 			var c change[V]
 			if order <= 0 {
-				key, c.old, c.had = x.node.key, x.node.value, true
+				key = x.node.key
+				c.old = x.node.value
+				c.had = true
 				a.pop()
 			}
 			if order >= 0 {
-				key, c.new, c.has = y.node.key, y.node.value, true
+				key = y.node.key
+				c.new = y.node.value
+				c.has = true
 				b.pop()
 			}
 			if (c.had != c.has || c.old != c.new) && !yield(key, c) {

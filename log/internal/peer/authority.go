@@ -44,7 +44,9 @@ type Authority struct {
 // NewAuthority returns an authority with the given key.
 func NewAuthority(key Key) (Authority, error) {
 	t := template("Millrace cluster authority")
-	t.IsCA, t.MaxPathLenZero, t.KeyUsage = true, true, x509.KeyUsageCertSign
+	t.IsCA = true
+	t.MaxPathLenZero = true
+	t.KeyUsage = x509.KeyUsageCertSign
 	certificate, err := x509.CreateCertificate(rand.Reader, t, t, key.Public(), key.signer())
 	return Authority{Certificate: certificate, Key: key}, err
 }

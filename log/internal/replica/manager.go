@@ -122,7 +122,9 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 		return nil, err
 	}
 	m := &Manager{o: o, rewriting: make(chan struct{}, rewriters), replicas: map[meta.PartitionRef]*local{}, advanced: make(chan struct{})}
-	m.reconciler, m.deleter, m.reporter = newReconciler(m), newDeleter(m), newReporter(m)
+	m.reconciler = newReconciler(m)
+	m.deleter = newDeleter(m)
+	m.reporter = newReporter(m)
 	m.repairer, m.tier = &repairer{m: m}, newTier(m)
 	o.Disk.Replicas().SetClockCheck(o.ClockTrusted)
 	if err := m.createUnopened(o.Meta.Image()); err != nil {
@@ -312,7 +314,9 @@ func (m *Manager) PartitionByName(name string, index int32) (*Partition, error) 
 func (m *Manager) Sync(ctx context.Context, index uint64) error {
 	for {
 		m.mu.RLock()
-		applied, moved, closed := m.applied, m.advanced, m.closed
+		applied := m.applied
+		moved := m.advanced
+		closed := m.closed
 		m.mu.RUnlock()
 		if applied >= index {
 			return nil

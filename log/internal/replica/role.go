@@ -14,7 +14,9 @@ func LeaderState(im *meta.Image, t *meta.Topic, p *meta.Partition) replication.S
 	for _, assigned := range p.Replicas {
 		r := replication.Replica{Member: replication.Member{Node: assigned.NodeID}, Fenced: true}
 		if b := im.Broker(r.Node); b != nil {
-			r.BrokerEpoch, r.Fenced, r.Eligible = b.Epoch, b.Fenced, b.Eligible()
+			r.BrokerEpoch = b.Epoch
+			r.Fenced = b.Fenced
+			r.Eligible = b.Eligible()
 		}
 		s.Replicas = append(s.Replicas, r)
 	}

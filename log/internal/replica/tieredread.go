@@ -128,7 +128,9 @@ func (p *Partition) newest(ctx context.Context) (at storage.TimestampOffset, ok 
 		case err != nil || found && next.TimestampMs >= high:
 			return next, found, err
 		case found:
-			at, ok, low = next, true, next.TimestampMs+1
+			at = next
+			ok = true
+			low = next.TimestampMs + 1
 		default:
 			high = try - 1
 		}

@@ -28,7 +28,10 @@ func (f wakeFunc) Wake() { f() }
 // Start and Stop therefore take constant time and do not allocate, and an advance does
 // constant work per watch that it wakes.
 func (w *Watch) Start(v *View, offset int64, iso Isolation, waker Waker) {
-	w.v, w.list, w.offset, w.waker = v, &v.watches[iso], offset, waker
+	w.v = v
+	w.list = &v.watches[iso]
+	w.offset = offset
+	w.waker = waker
 	v.mu.Lock()
 	if v.closed != nil || v.visible(iso) > offset {
 		v.outbox = append(v.outbox, outcome{waker: waker})
@@ -79,7 +82,9 @@ func (l *watchList) remove(w *Watch) {
 	if w.next != nil {
 		w.next.prev = w.prev
 	}
-	w.prev, w.next, w.linked = nil, nil, false
+	w.prev = nil
+	w.next = nil
+	w.linked = false
 }
 
 // wake moves the watches below end to the outbox.

@@ -79,7 +79,9 @@ func (l *Leader) Fetched(now time.Duration, node int32, f Fetch) bool {
 // locate takes a follower's position from its newest fetch.
 func (l *Leader) locate(now time.Duration, r *follower) {
 	f := &r.fetch
-	r.connected, r.waiting, r.seenAt = true, true, now
+	r.connected = true
+	r.waiting = true
+	r.seenAt = now
 	r.toldStart, r.toldHigh = f.LogStart, f.HighWatermark
 	r.unfit = r.inSync && f.Offset < l.high
 	if l.check(r).Verdict != Records {
@@ -123,7 +125,9 @@ func (l *Leader) check(r *follower) Answer {
 		// No common record remains to vouch for what the follower would keep.
 		a.Verdict = Restart
 	default:
-		a.Verdict, a.DivergingEpoch, a.DivergingEnd = Diverged, epoch, end
+		a.Verdict = Diverged
+		a.DivergingEpoch = epoch
+		a.DivergingEnd = end
 	}
 	return a
 }
@@ -131,7 +135,9 @@ func (l *Leader) check(r *follower) Answer {
 // Disconnected reports that the waiting fetch of node can no longer be answered.
 func (l *Leader) Disconnected(node int32) {
 	if r := l.follower(node); r != nil {
-		r.connected, r.waiting, r.joining = false, false, false
+		r.connected = false
+		r.waiting = false
+		r.joining = false
 		l.advance()
 	}
 }

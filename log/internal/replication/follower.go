@@ -47,7 +47,9 @@ func NewFollower(log Log, brokerEpoch, highWatermark int64) *Follower {
 func (f *Follower) Follow(leaderEpoch, partitionEpoch, uncleanEpoch int32) {
 	f.uncleanEpoch = uncleanEpoch
 	if leaderEpoch != f.fetch.LeaderEpoch || partitionEpoch != f.fetch.PartitionEpoch {
-		f.fetch.LeaderEpoch, f.fetch.PartitionEpoch, f.waiting = leaderEpoch, partitionEpoch, false
+		f.fetch.LeaderEpoch = leaderEpoch
+		f.fetch.PartitionEpoch = partitionEpoch
+		f.waiting = false
 	}
 }
 
@@ -59,7 +61,10 @@ func (f *Follower) Fetch(id uint64) (fetch Fetch, ok bool) {
 		return Fetch{}, false
 	}
 	f.high = min(f.high, end) // truncation rounds down to a batch
-	f.fetch.ID, f.fetch.Offset, f.fetch.LogStart, f.fetch.HighWatermark = id, end, start, f.high
+	f.fetch.ID = id
+	f.fetch.Offset = end
+	f.fetch.LogStart = start
+	f.fetch.HighWatermark = f.high
 	f.fetch.LastEpoch, f.fetch.HorizonStamp = -1, f.log.Horizon().Stamp
 	if start < end {
 		f.fetch.LastEpoch = f.log.EpochBefore(end)
@@ -102,7 +107,9 @@ func (f *Follower) Receive(a Answer) (do Action, ok bool) {
 		fallthrough
 	case Restart:
 		if do.Dispute = f.high > a.LogStart && offset >= a.Horizon.Offset && f.mustKeep(&a); !do.Dispute {
-			do.RestartAt, do.Horizon, f.high = a.LogStart, a.Horizon, a.LogStart
+			do.RestartAt = a.LogStart
+			do.Horizon = a.Horizon
+			f.high = a.LogStart
 		}
 	case Records, Notice:
 		do.Append, f.high = a.Verdict == Records, max(f.high, min(a.HighWatermark, offset))

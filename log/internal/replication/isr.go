@@ -130,7 +130,9 @@ func (l *Leader) members(chosen func(*follower) bool) []Member {
 }
 
 func (l *Leader) endProposal() {
-	l.proposal, l.successor, l.unsent = nil, 0, false
+	l.proposal = nil
+	l.successor = 0
+	l.unsent = false
 	for i := range l.followers {
 		l.followers[i].proposed = false
 	}

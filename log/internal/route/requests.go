@@ -111,7 +111,9 @@ func (r *Requests) serveFrom(ctx context.Context, _ int32, request []byte) ([]by
 }
 
 func (r *Requests) answer(ctx context.Context, host string, b *kbin.Reader) ([]byte, error) {
-	index, req, version := uint64(b.Int64()), kmsg.RequestForKey(b.Int16()), b.Int16()
+	index := uint64(b.Int64())
+	req := kmsg.RequestForKey(b.Int16())
+	version := b.Int16()
 	caller := server.Caller{Principal: b.CompactString(), ClientID: b.CompactString(), Listener: b.CompactString(), Host: host}
 	if !b.Ok() || req == nil {
 		return nil, errMalformed

@@ -18,7 +18,9 @@ func (e *Exchange) plain(ctx context.Context, token []byte) ([]byte, error) {
 	if len(parts) != 3 || !utf8.Valid(token) {
 		return nil, fmt.Errorf("%w: PLAIN has three parts, separated by NUL", ErrMalformed)
 	}
-	as, user, password := string(parts[0]), string(parts[1]), string(parts[2])
+	as := string(parts[0])
+	user := string(parts[1])
+	password := string(parts[2])
 	e.user = user
 	switch {
 	case user == "" || password == "":

@@ -39,7 +39,9 @@ func (e *Exchange) scramFirst(_ context.Context, token []byte) ([]byte, error) {
 	}
 	c := e.server.find(first.user, e.mechanism)
 	st := &e.scram
-	st.first, st.credential, st.nonce = first, c, first.nonce+e.server.nonce()
+	st.first = first
+	st.credential = c
+	st.nonce = first.nonce + e.server.nonce()
 	st.challenge = fmt.Sprintf("r=%s,s=%s,i=%d", st.nonce, base64.StdEncoding.EncodeToString(c.Salt), c.Iterations)
 	e.next = e.scramFinal
 	return []byte(st.challenge), nil

@@ -60,9 +60,13 @@ func (s *Server) logClose(caller *Caller, err error) {
 // logLogin logs a login, which failed if cause is not nil. Successes and failures have
 // separate rate limits, so that a flood of one does not hide the other.
 func (s *Server) logLogin(caller *Caller, cause error, args ...any) {
-	lines, level, what := &s.loginLog, slog.LevelInfo, "client authenticated"
+	lines := &s.loginLog
+	level := slog.LevelInfo
+	what := "client authenticated"
 	if cause != nil {
-		lines, level, what = &s.failedLoginLog, slog.LevelWarn, "authentication failed"
+		lines = &s.failedLoginLog
+		level = slog.LevelWarn
+		what = "authentication failed"
 		args = append(args, "error", cause)
 	}
 	suppressed, ok := lines.Allow(time.Now())

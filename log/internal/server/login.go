@@ -189,7 +189,9 @@ func (l *login) handshake(version int16, name, host string, now time.Time) *kerr
 	if err != nil || !slices.Contains(l.listener.Mechanisms, m) || l.user != "" && m != l.mechanism {
 		return kerr.UnsupportedSaslMechanism
 	}
-	l.state, l.raw, l.exchange = loginExchanging, version == 0, l.srv.opts.SASL.BeginFrom(host, m)
+	l.state = loginExchanging
+	l.raw = version == 0
+	l.exchange = l.srv.opts.SASL.BeginFrom(host, m)
 	l.subnet, l.before = subnetOf(host), nil
 	return nil
 }
@@ -216,7 +218,10 @@ func (l *login) step(ctx context.Context, token []byte, now time.Time) (challeng
 	l.state, l.since = loginDone, now
 	l.user, l.mechanism = l.exchange.User(), l.exchange.Mechanism()
 	l.created = l.before.UserSince(l.user)
-	l.exchange, l.before, l.checked, l.expires = nil, nil, nil, time.Time{}
+	l.exchange = nil
+	l.before = nil
+	l.checked = nil
+	l.expires = time.Time{}
 	if l.listener.Session > 0 {
 		l.expires = now.Add(l.listener.Session)
 	}

@@ -197,7 +197,9 @@ func (m *Memory) nearest() int {
 // share, then started transfers by fewest remaining bytes, then order of arrival. It skips
 // transfers with unsafe or more bytes remaining. The caller holds mu.
 func (m *Memory) next(unsafe int64) int {
-	found, foundOver, foundRemaining := -1, false, int64(0)
+	found := -1
+	foundOver := false
+	foundRemaining := int64(0)
 	for i, w := range m.waiting {
 		over, remaining := false, int64(math.MaxInt64)
 		if t := w.transfer; t != nil {
@@ -210,7 +212,9 @@ func (m *Memory) next(unsafe int64) int {
 			}
 		}
 		if found < 0 || !over && foundOver || over == foundOver && remaining < foundRemaining {
-			found, foundOver, foundRemaining = i, over, remaining
+			found = i
+			foundOver = over
+			foundRemaining = remaining
 		}
 	}
 	return found
@@ -231,7 +235,9 @@ func (m *Memory) serve(i int) {
 
 // hold adds bytes to a transfer's reservation. The caller holds mu.
 func (m *Memory) hold(t *transfer, more int64) {
-	t.held, t.remaining, m.remaining = t.held+more, t.remaining-more, m.remaining-more
+	t.held += more
+	t.remaining -= more
+	m.remaining -= more
 	m.count(t.client, more)
 }
 

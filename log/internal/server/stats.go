@@ -75,7 +75,9 @@ func (s *Server) Budgets() []Budget {
 // requestBudget sums the budgets for small and large frames.
 func (s *Server) requestBudget() Budget {
 	all, small := s.requestMemory.budget("request"), s.smallRequestMemory.budget("")
-	all.Used, all.Capacity, all.Waiting = all.Used+small.Used, all.Capacity+small.Capacity, all.Waiting+small.Waiting
+	all.Used += small.Used
+	all.Capacity += small.Capacity
+	all.Waiting += small.Waiting
 	return all
 }
 

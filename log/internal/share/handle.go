@@ -30,7 +30,9 @@ func (h *Handle) Check() (c Commit, started bool) {
 	c = Commit{h.p, math.MaxUint64} // fails if the partition has ended
 	_ = h.p.step(func(m *machine) {
 		if epoch := h.p.log.LeaderEpoch(); h.check == 0 || epoch != h.epoch {
-			h.check, h.epoch, started = m.sync(), epoch, true
+			h.check = m.sync()
+			h.epoch = epoch
+			started = true
 		}
 		c.ticket = h.check
 	})

@@ -67,7 +67,9 @@ func (c *casualties) add(r Run) {
 	if c.count == 0 {
 		c.first = r.First
 	}
-	c.count, c.first, c.last = c.count+r.count(), min(c.first, r.First), max(c.last, r.Last)
+	c.count += r.count()
+	c.first = min(c.first, r.First)
+	c.last = max(c.last, r.Last)
 }
 
 // load starts from s, which has a position. From end on, the log no longer has the records that s refers to.
@@ -149,7 +151,9 @@ func (m *machine) unlockIf(due func(*run) bool) (count int64) {
 
 // unlock ends a failed attempt.
 func (m *machine) unlock(r *run) {
-	r.owner, r.deadline, m.dirty = 0, 0, true
+	r.owner = 0
+	r.deadline = 0
+	m.dirty = true
 	if r.Deliveries >= m.settings.DeliveryLimit {
 		r.finished = true
 		m.counts.Discarded += r.count()

@@ -229,7 +229,8 @@ func (p *partition) dueCasualties() (discarded, lost casualties) {
 		p.wakeAt(p.reportAt)
 	default:
 		p.reportAt = p.manager.now() + reportInterval
-		discarded, lost, m.discarded, m.lost = m.discarded, m.lost, discarded, lost
+		discarded, m.discarded = m.discarded, discarded
+		lost, m.lost = m.lost, lost
 	}
 	return discarded, lost
 }

@@ -61,7 +61,9 @@ func (l *Log) sync() {
 func (l *Log) Crash() {
 	kept := l.durable + l.sim.Rand.IntN(len(l.batches)-l.durable+1)
 	l.batches = l.batches[:kept]
-	l.durable, l.syncing, l.waiting = kept, false, nil
+	l.durable = kept
+	l.syncing = false
+	l.waiting = nil
 	l.end = 0
 	if kept > 0 {
 		last := l.batches[kept-1]

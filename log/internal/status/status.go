@@ -114,7 +114,9 @@ func (o *Observer) Status(ctx context.Context) clusterapi.Status {
 	}
 	for _, h := range heartbeats {
 		if n := s.Node(h.NodeID); n != nil {
-			n.SilenceMs, n.DiskUsedBytes, n.DiskTotalBytes = h.Silence.Milliseconds(), h.Health.DiskUsedBytes, h.Health.DiskTotalBytes
+			n.SilenceMs = h.Silence.Milliseconds()
+			n.DiskUsedBytes = h.Health.DiskUsedBytes
+			n.DiskTotalBytes = h.Health.DiskTotalBytes
 		}
 	}
 	for i := range s.Nodes {
@@ -210,7 +212,10 @@ func describe(n *clusterapi.Node, b *meta.Broker, r *Report) {
 	}
 	n.Rack, n.Retiring = b.Rack, b.Retiring
 	if r != nil {
-		n.DiskUsedBytes, n.DiskTotalBytes, n.BacklogBytes, n.Faults = r.DiskUsedBytes, r.DiskTotalBytes, r.BacklogBytes, r.Faults
+		n.DiskUsedBytes = r.DiskUsedBytes
+		n.DiskTotalBytes = r.DiskTotalBytes
+		n.BacklogBytes = r.BacklogBytes
+		n.Faults = r.Faults
 		n.Tier, n.TierStore = r.Tier, r.TierStore
 		n.DamagedReplicas = r.DamagedReplicas
 		if r.DamagedSinceMs != 0 {

@@ -284,7 +284,9 @@ func (a *appender) plan(batches []byte, headers []record.Header, o AppendOptions
 			return t, false, err
 		}
 		if seen != nil {
-			t.BaseOffset, t.LastOffset, t.Duplicate = seen.firstOffset, seen.offset, true
+			t.BaseOffset = seen.firstOffset
+			t.LastOffset = seen.offset
+			t.Duplicate = true
 			if appendTime {
 				t.AppendTimeMs = seen.timestampMs
 			}
@@ -320,7 +322,9 @@ func checkPosition(h *record.Header, next int64, epoch int32) error {
 // feature level 1 requires.
 func (a *appender) beginEpochs() error {
 	a.log.mu.Lock()
-	was, unsaved, end := a.log.epochs.history, a.log.epochs.unsaved, a.log.end
+	was := a.log.epochs.history
+	unsaved := a.log.epochs.unsaved
+	end := a.log.end
 	a.log.mu.Unlock()
 	if !unsaved && a.log.disk.replicas.enabled.Load() {
 		return nil

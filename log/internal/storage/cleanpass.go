@@ -124,7 +124,9 @@ func (p *cleanPass) groups() (groups [][]*logSegment) {
 			break
 		}
 		if n := len(group); n > 0 && (n == maxGroup || size+s.Size > p.cfg.SegmentBytes || s.End-group[0].Base > math.MaxInt32) {
-			groups, group, size = append(groups, group), nil, 0
+			groups = append(groups, group)
+			group = nil
+			size = 0
 		}
 		group, size = append(group, s), size+s.Size
 	}

@@ -38,7 +38,9 @@ type cleanWriter struct {
 func newCleanWriter(p *cleanPass, group []*logSegment) (*cleanWriter, error) {
 	first, last := group[0], group[len(group)-1]
 	s := p.l.dir.newSegment(first.Base)
-	s.FirstMs, s.LastMs, s.End = first.FirstMs, last.LastMs, last.End
+	s.FirstMs = first.FirstMs
+	s.LastMs = last.LastMs
+	s.End = last.End
 	w := &cleanWriter{p: p, group: group, seg: s, aborted: map[int64]segment.AbortedEntry{}}
 	p.l.mu.Lock()
 	v := p.l.reader.newView()

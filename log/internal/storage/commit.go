@@ -137,10 +137,15 @@ func (c *committer) take() round {
 	}
 	for _, l := range c.queue {
 		r.logs = append(r.logs, roundLog{l, l.commit.stagedBase, l.commit.stagedEnd, l.commit.unstaged})
-		l.commit.queued, l.commit.stagedEnd, l.commit.unstaged = false, -1, false
+		l.commit.queued = false
+		l.commit.stagedEnd = -1
+		l.commit.unstaged = false
 	}
 	clear(c.queue)
-	c.queue, c.voids, c.staged, c.spare = c.queue[:0], nil, c.spare, journal.Record{}
+	c.queue = c.queue[:0]
+	c.voids = nil
+	c.staged = c.spare
+	c.spare = journal.Record{}
 	return r
 }
 

@@ -60,7 +60,9 @@ func (l *Log) WaitDurable(ctx context.Context, offset int64) error {
 
 // reset marks the log as synced up to end, after recovery. Requires mu.
 func (cs *commitState) reset(end int64) {
-	cs.durable, cs.synced, cs.announced = end, end, end
+	cs.durable = end
+	cs.synced = end
+	cs.announced = end
 	cs.activeDirty, cs.dirDirty = false, false
 	cs.journaled, cs.journalRound = 0, 0
 }
@@ -85,12 +87,16 @@ func (cs *commitState) rollTo(f vfs.File) {
 	if cs.active != nil {
 		cs.rolled = append(cs.rolled, cs.active)
 	}
-	cs.active, cs.activeDirty, cs.dirDirty = f, false, true
+	cs.active = f
+	cs.activeDirty = false
+	cs.dirDirty = true
 }
 
 // truncate lowers the offsets to end and fails the waiters above it. Requires mu.
 func (cs *commitState) truncate(end int64) {
-	cs.durable, cs.synced, cs.announced = min(cs.durable, end), min(cs.synced, end), min(cs.announced, end)
+	cs.durable = min(cs.durable, end)
+	cs.synced = min(cs.synced, end)
+	cs.announced = min(cs.announced, end)
 	err := fmt.Errorf("%v was truncated to offset %d: %w", cs.log.id, end, ErrOffsetOutOfRange)
 	above := func(offset int64) bool { return offset > end }
 	cs.durableWaits.wake(err, above)
@@ -103,7 +109,10 @@ func (cs *commitState) takeFiles() []vfs.File {
 	if cs.active != nil {
 		files = append(files, cs.active)
 	}
-	cs.active, cs.activeDirty, cs.dirDirty, cs.rolled = nil, false, false, nil
+	cs.active = nil
+	cs.activeDirty = false
+	cs.dirDirty = false
+	cs.rolled = nil
 	return files
 }
 
@@ -170,14 +179,19 @@ func (cs *commitState) takeDirty() syncJob {
 	if !cs.log.disk.waitsForSync() && !cs.syncWanted {
 		return j
 	}
-	j.target, j.finished, j.dir = cs.log.end, cs.rolled, cs.dirDirty
+	j.target = cs.log.end
+	j.finished = cs.rolled
+	j.dir = cs.dirDirty
 	if cs.log.disk.journal != nil {
 		j.round = cs.log.disk.journal.Completed() + 1
 	}
 	if cs.activeDirty {
 		j.active = cs.active
 	}
-	cs.syncWanted, cs.activeDirty, cs.dirDirty, cs.rolled = false, false, false, nil
+	cs.syncWanted = false
+	cs.activeDirty = false
+	cs.dirDirty = false
+	cs.rolled = nil
 	return j
 }
 

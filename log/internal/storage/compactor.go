@@ -99,7 +99,9 @@ func (r *cleanRange) due(cfg *Config) bool {
 // it the whole log counts as dirty.
 func (lc *compactor) firstDirty() (int64, error) {
 	lc.log.mu.Lock()
-	at, known, end := lc.dirty, lc.dirtyKnown, lc.log.end
+	at := lc.dirty
+	known := lc.dirtyKnown
+	end := lc.log.end
 	lc.log.mu.Unlock()
 	if known {
 		return at, nil

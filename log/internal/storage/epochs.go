@@ -176,7 +176,9 @@ func (le *leaderEpochs) store(c epochCache) error {
 	}
 	le.log.mu.Lock()
 	defer le.log.mu.Unlock()
-	le.history, le.inFile, le.unsaved = c, c.latest(), false
+	le.history = c
+	le.inFile = c.latest()
+	le.unsaved = false
 	return nil
 }
 

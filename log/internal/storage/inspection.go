@@ -92,7 +92,9 @@ func (in *inspection) walk(at, end border) (bad border, last int64, err error) {
 		if err := in.checkEpoch(&h); err != nil {
 			return at, at.pos, err
 		}
-		before, gap, at = at, h.BaseOffset-at.offset, border{sc.Pos, h.LastOffset() + 1}
+		before = at
+		gap = h.BaseOffset - at.offset
+		at = border{sc.Pos, h.LastOffset() + 1}
 	}
 }
 

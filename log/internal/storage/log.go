@@ -59,7 +59,9 @@ func newLog(d *Disk, id TopicPartition, c Config) *Log {
 	l.checkpointer = checkpointer{log: l, lastEnd: -1}
 	l.epochs = leaderEpochs{log: l, inFile: -1}
 	l.replica = Replica{log: l, hold: NoHold}
-	l.appender.log, l.reader.log, l.compactor.log = l, l, l
+	l.appender.log = l
+	l.reader.log = l
+	l.compactor.log = l
 	l.cfg.Store(&c)
 	return l
 }

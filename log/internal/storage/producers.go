@@ -156,7 +156,9 @@ func (t *producerTable) apply(h *record.Header, marker record.Control, nowMs int
 	if h.ProducerEpoch != p.epoch {
 		p.epoch, p.n = h.ProducerEpoch, 0
 	}
-	p.timestampMs, p.touchedMs, p.written = h.MaxTimestamp, nowMs, h.LastOffset()
+	p.timestampMs = h.MaxTimestamp
+	p.touchedMs = nowMs
+	p.written = h.LastOffset()
 	if h.Control() {
 		ended, p.txnFirst = p.txnFirst, -1
 		p.coordinator = max(p.coordinator, marker.CoordinatorEpoch)

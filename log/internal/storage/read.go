@@ -125,7 +125,10 @@ func (rd *reader) tryView(offset, upTo int64, atEnd bool) (*view, error) {
 	v := rd.newView()
 	if err == nil && offset >= start && offset < end {
 		s = rd.log.segments[segmentAt(rd.log.segments, offset)]
-		v.size, v.end, v.verifyBelow, v.holes = s.Size, s.End, s.Size, s.holes
+		v.size = s.Size
+		v.end = s.End
+		v.verifyBelow = s.Size
+		v.holes = s.holes
 		if s == rd.log.lastSegment() {
 			v.verifyBelow, v.recent = s.trustedFrom, s.recent
 			if atEnd && rd.log.commit.active != nil {
@@ -378,7 +381,9 @@ func (v *view) verify(data []byte, pos int64) error {
 				return v.badBatch(pos, "checksum %08x at offset %d, the header says %08x", sum, base, want)
 			}
 		}
-		v.lowest, data, pos = last+1, data[size:], pos+size
+		v.lowest = last + 1
+		data = data[size:]
+		pos += size
 	}
 	return v.checkFollowing(pos, v.lowest)
 }

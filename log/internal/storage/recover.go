@@ -214,7 +214,9 @@ func (r *recovery) create(base int64) error {
 	if err := r.fsys.SyncDir(r.l.dir.path); err != nil {
 		return onDisk("create segment", err)
 	}
-	r.bases, r.sizes[base], r.created = []int64{base}, 0, true
+	r.bases = []int64{base}
+	r.sizes[base] = 0
+	r.created = true
 	return nil
 }
 
@@ -309,7 +311,9 @@ func (r *recovery) summarize(s *logSegment) error {
 			return err
 		}
 	}
-	s.MaxMs, s.Aborted, s.index = x.MaxMs, len(x.Aborted), nil
+	s.MaxMs = x.MaxMs
+	s.Aborted = len(x.Aborted)
+	s.index = nil
 	return nil
 }
 
@@ -363,7 +367,9 @@ func (r *recovery) acceptLoss() error {
 	if !r.l.reloading {
 		r.l.disk.o.Logger.Warn("a partition whose segments are missing begins empty, as the file "+acceptFile+" in it says", "log", r.l.id.String())
 	}
-	r.cp, r.journalDurable, r.durable = nil, 0, 0
+	r.cp = nil
+	r.journalDurable = 0
+	r.durable = 0
 	if err := r.fsys.Remove(r.l.dir.file(durableFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return onDisk("remove "+durableFile, err)
 	}

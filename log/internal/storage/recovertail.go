@@ -76,8 +76,13 @@ func (r *recovery) keepWithHoles(i int) (kept bool, err error) {
 	if found, err := r.loadSnapshot(next); !found {
 		return false, err
 	}
-	s.MaxMs, s.Aborted, s.index, s.LastMs = x.MaxMs, len(x.Aborted), nil, time.Now().UnixMilli()
-	*l.segments[i], l.end, r.producersPartial = s, next.Base, false
+	s.MaxMs = x.MaxMs
+	s.Aborted = len(x.Aborted)
+	s.index = nil
+	s.LastMs = time.Now().UnixMilli()
+	*l.segments[i] = s
+	l.end = next.Base
+	r.producersPartial = false
 	l.disk.signalHole()
 	return true, nil
 }
@@ -113,7 +118,11 @@ func (r *recovery) scanStart() (first int, err error) {
 		first, r.producersPartial = 0, l.segments[0].Base > 0
 	}
 	for _, s := range l.segments[first:] { // the scan rebuilds these
-		s.End, s.Size, s.MaxMs, s.Aborted, s.index = s.Base, 0, -1, 0, segment.NewIndex()
+		s.End = s.Base
+		s.Size = 0
+		s.MaxMs = -1
+		s.Aborted = 0
+		s.index = segment.NewIndex()
 	}
 	l.end = l.segments[first].Base
 	return first, nil

@@ -74,7 +74,9 @@ func (l *Log) repair(h Hole, e Excerpt) error {
 	}
 	l.mu.Lock()
 	s := l.segments[segmentAt(l.segments, h.First)]
-	known, size, horizon := slices.Contains(s.holes, h), s.Size, max(e.Horizon, l.replica.horizon.Offset)
+	known := slices.Contains(s.holes, h)
+	size := s.Size
+	horizon := max(e.Horizon, l.replica.horizon.Offset)
 	in := inspection{start: l.start, epochs: slices.Clone(l.epochs.history)}
 	l.mu.Unlock()
 	if !known {
@@ -194,7 +196,10 @@ func (l *Log) splice(old *handle, h Hole, batches []byte, headers []record.Heade
 	l.mu.Lock()
 	fresh := &logSegment{Info: s.Info, path: s.path, holes: s.holes}
 	filler := record.Plain()
-	filler.Magic, filler.BaseOffset, filler.LeaderEpoch, filler.MaxTimestamp = record.Magic, h.Next-1, l.epochs.history.at(h.Next-1), -1
+	filler.Magic = record.Magic
+	filler.BaseOffset = h.Next - 1
+	filler.LeaderEpoch = l.epochs.history.at(h.Next - 1)
+	filler.MaxTimestamp = -1
 	truncations := l.compactor.truncations
 	l.mu.Unlock()
 	// An index entry needs a batch, and a segment one that ends where the next segment begins.

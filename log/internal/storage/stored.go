@@ -87,7 +87,10 @@ func (v *view) streamed(w *walker, start, end int64) *Stored {
 		return nil
 	}
 	// Trusted batches have a record for each offset; see logSegment.
-	s.Size, s.Records, s.Next, s.borrowed = int(end-start), next-s.Header.BaseOffset, next, true
+	s.Size = int(end - start)
+	s.Records = next - s.Header.BaseOffset
+	s.Next = next
+	s.borrowed = true
 	return s
 }
 

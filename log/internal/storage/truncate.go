@@ -77,7 +77,9 @@ func (l *Log) truncateTo(to int64) error {
 		return err
 	}
 	l.mu.Lock()
-	segments, checkpoint, served := slices.Clone(l.segments), l.checkpointer.lastEnd, newEnd < l.replica.highWatermark
+	segments := slices.Clone(l.segments)
+	checkpoint := l.checkpointer.lastEnd
+	served := newEnd < l.replica.highWatermark
 	l.mu.Unlock()
 	if err := l.refuseTruncation(segments, slices.Index(segments, s), pos); err != nil {
 		return err
@@ -227,8 +229,12 @@ func (l *Log) reload() error {
 	defer l.mu.Unlock()
 	l.reader.removals++
 	inheritHoles(fresh.segments, l.segments)
-	l.segments, l.start, l.logState = fresh.segments, fresh.start, fresh.logState
-	l.epochs.history, l.epochs.inFile, l.epochs.unsaved = fresh.epochs.history, fresh.epochs.inFile, fresh.epochs.unsaved
+	l.segments = fresh.segments
+	l.start = fresh.start
+	l.logState = fresh.logState
+	l.epochs.history = fresh.epochs.history
+	l.epochs.inFile = fresh.epochs.inFile
+	l.epochs.unsaved = fresh.epochs.unsaved
 	l.replica.horizon = fresh.replica.horizon
 	l.replica.truncate(fresh.end) // below the cut if that was in a gap
 	l.commit.reset(fresh.end)

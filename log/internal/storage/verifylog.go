@@ -40,7 +40,9 @@ const (
 )
 
 func (p *logVerifier) run() error {
-	p.files, p.sizes, p.epoch = map[int64]string{}, map[int64]int64{}, -1
+	p.files = map[int64]string{}
+	p.sizes = map[int64]int64{}
+	p.epoch = -1
 	for _, step := range []func() error{p.list, p.swap, p.startAndEpochs, p.checkpoint} {
 		if err := step(); err != nil {
 			return err

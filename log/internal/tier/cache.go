@@ -212,7 +212,9 @@ func (c *cache) next() (e *entry, blocked bool) {
 		}
 		c.queued.Remove(e.place)
 		if !abandoned {
-			e.place, c.bytes, c.loads = c.started.PushBack(e), c.bytes+e.bytes, c.loads+1
+			e.place = c.started.PushBack(e)
+			c.bytes += e.bytes
+			c.loads++
 			return e, false
 		}
 		delete(c.entries, e.part)
@@ -225,7 +227,11 @@ func (c *cache) fill(ctx context.Context, e *entry) {
 	value, bytes, err := e.run(ctx)
 	c.mu.Lock()
 	c.bytes, c.loads = c.bytes-e.bytes+bytes+entryBytes, c.loads-1
-	e.loaded, e.value, e.bytes, e.err, e.keep = true, value, bytes+entryBytes, err, time.Now().Add(firstUseTime)
+	e.loaded = true
+	e.value = value
+	e.bytes = bytes + entryBytes
+	e.err = err
+	e.keep = time.Now().Add(firstUseTime)
 	e.run = nil // it refers to an index or a chain
 	c.mu.Unlock()
 	e.finish()

@@ -56,7 +56,9 @@ func (p *Partition) Read(offset int64, maxBytes int, upTo int64) (Batches, error
 		p.prefetch(links, i+1, 1)
 	}
 	b := Batches{Next: offset, from: offset, index: x, cache: p.t.blocks, block: e}
-	all, start, end := e.value.([]byte), 0, 0
+	all := e.value.([]byte)
+	start := 0
+	end := 0
 	for end < len(all) {
 		h, _ := record.ParseHeader(all[end:]) // readBlock has checked it
 		if h.LastOffset() < offset {
@@ -75,7 +77,9 @@ func (b *Batches) CutAfter(offset int64) {
 	for size := 0; offset < b.Next && size < len(b.Bytes); {
 		h, _ := record.ParseHeader(b.Bytes[size:]) // readBlock has checked it
 		if size += h.Size(); h.LastOffset() >= offset && size < len(b.Bytes) {
-			b.Bytes, b.Next, b.last = b.Bytes[:size], h.LastOffset()+1, false
+			b.Bytes = b.Bytes[:size]
+			b.Next = h.LastOffset() + 1
+			b.last = false
 		}
 	}
 }

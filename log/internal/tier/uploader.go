@@ -115,7 +115,9 @@ func (u *Uploader) Evict(now time.Time, highWatermark int64) error {
 
 // step uploads at most one object, and reports whether another is ready.
 func (u *Uploader) step(ctx context.Context) (more bool) {
-	t, policy, now := u.p.t, u.policy.Load(), time.Now()
+	t := u.p.t
+	policy := u.policy.Load()
+	now := time.Now()
 	if u.log.LogEnd() <= u.p.State().End {
 		u.cutMs.Store(now.UnixMilli())
 	}
@@ -149,12 +151,16 @@ func (u *Uploader) report(ctx context.Context, f *fault, err error) {
 }
 
 func (u *Uploader) upload(ctx context.Context, policy *Policy) (more bool, err error) {
-	t, s, now := u.p.t, u.p.State(), time.Now()
+	t := u.p.t
+	s := u.p.State()
+	now := time.Now()
 	leader := s.Leader(u.leader.LeaderEpoch()) // before the log is read, for which it vouches
 	if c := u.uncommitted; c != nil && c.From == s.End && c.Leader == leader {
 		return false, t.o.Ask(ctx, *c)
 	}
-	status, stable, size := u.Status(), u.leader.LastStable(), min(policy.SegmentBytes, maxObjectBytes)
+	status := u.Status()
+	stable := u.leader.LastStable()
+	size := min(policy.SegmentBytes, maxObjectBytes)
 	wait := min(maxWait, max(cmp.Or(policy.Local.Age, maxWait), t.o.Interval))
 	switch gap := status.LocalStart > s.End; {
 	case gap:

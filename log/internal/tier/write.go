@@ -57,7 +57,9 @@ func (d *draft) addBlocks(maxBytes, upTo int64) (err error) {
 			break
 		}
 		d.index.blocks = append(d.index.blocks, k)
-		d.To, d.Size, times.MaxMs = k.next, k.end, max(times.MaxMs, k.maxMs)
+		d.To = k.next
+		d.Size = k.end
+		times.MaxMs = max(times.MaxMs, k.maxMs)
 	}
 	times.LastMs = d.log.SegmentAt(d.To - 1).LastMs
 	d.MaxMs, d.NewestMs = max(times.MaxMs, 0), times.NewestMs()

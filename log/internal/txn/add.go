@@ -78,7 +78,9 @@ func checkAdd(t *transaction, in Add) error {
 // enlist adds the partitions and begins a transaction if there is none.
 func (c *Core) enlist(t *transaction, in Add) {
 	if t.state != Ongoing {
-		t.state, t.startMs, t.partitions = Ongoing, c.wall(), nil
+		t.state = Ongoing
+		t.startMs = c.wall()
+		t.partitions = nil
 		c.timers.Set(timerKey{abortTimer, t.id}, c.now+time.Duration(t.timeoutMs)*time.Millisecond)
 	}
 	t.version = in.Version

@@ -35,7 +35,9 @@ func (c *Core) describeOne(id string) kmsg.DescribeTransactionsResponseTransacti
 		d.ErrorCode = kerr.TransactionalIDNotFound.Code
 		return d
 	}
-	d.State, d.TimeoutMillis, d.StartTimestamp = t.state.String(), t.timeoutMs, t.startMs
+	d.State = t.state.String()
+	d.TimeoutMillis = t.timeoutMs
+	d.StartTimestamp = t.startMs
 	d.ProducerID, d.ProducerEpoch = t.pid, t.epoch
 	for _, p := range t.partitions {
 		n := len(d.Topics)
@@ -77,7 +79,9 @@ func (c *Core) list(r coord.Request, req *kmsg.ListTransactionsRequest) {
 			continue
 		}
 		l := kmsg.NewListTransactionsResponseTransactionState()
-		l.TransactionalID, l.ProducerID, l.TransactionState = id, t.pid, t.state.String()
+		l.TransactionalID = id
+		l.ProducerID = t.pid
+		l.TransactionState = t.state.String()
 		resp.TransactionStates = append(resp.TransactionStates, l)
 	}
 	c.out.AddAfter(c.appended, core.Reply{ID: r.ID, Response: resp})

@@ -195,7 +195,9 @@ func (c *Core) rotate(t *transaction) {
 	if t.nextPid == none {
 		return
 	}
-	t.prevPid, t.pid, t.nextPid = t.pid, t.nextPid, none
+	t.prevPid = t.pid
+	t.pid = t.nextPid
+	t.nextPid = none
 	// lastEpoch stays at the last epoch that the client has seen.
 	t.epoch = 0
 }

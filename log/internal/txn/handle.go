@@ -45,7 +45,9 @@ func (c *Coordinator) initProducerID(ctx context.Context, meta coord.Meta, req *
 		return resp, setErrorCode(err, &resp.ErrorCode)
 	}
 	if (req.ProducerID == none) != (req.ProducerEpoch == none) {
-		resp.ProducerID, resp.ProducerEpoch, resp.ErrorCode = none, none, kerr.InvalidRequest.Code
+		resp.ProducerID = none
+		resp.ProducerEpoch = none
+		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp, nil
 	}
 	id, _, err := c.ids.take(ctx, 1)

@@ -190,7 +190,9 @@ func (p prober) probeArray(t reflect.Type, path []int, i int, with func(func(ref
 			}
 		})
 	}
-	zero, one, two := elements(0), elements(1), elements(2)
+	zero := elements(0)
+	one := elements(1)
+	two := elements(2)
 	if bytes.Equal(zero, one) {
 		return shapeField{}, absent
 	}

@@ -84,7 +84,9 @@ func (p *Input) Split(rows []int32) {
 
 // Locate sets the input to rows of b and finds or inserts the group of each.
 func (p *Input) Locate(b *columnar.Batch, rows []int32) error {
-	p.Batch, p.Keys, p.Rows = b, b.Keys, rows
+	p.Batch = b
+	p.Keys = b.Keys
+	p.Rows = rows
 	p.Slots = slices.Grow(p.Slots[:0], len(rows))[:len(rows)]
 	return p.Table.Upsert((*statestore.Keys)(b.Keys), rows, p.Slots)
 }

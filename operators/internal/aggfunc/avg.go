@@ -21,7 +21,9 @@ func planAvg(arg columnar.Type) (*Plan, error) {
 	}
 	f := &Plan{Retractable: true, Result: columnar.Type{Kind: columnar.Float64, Nullable: arg.Nullable}}
 	if arg.Kind == columnar.Float64 {
-		f.Words, f.Blobs, f.MaxRetractable = 1+floatSumWords, 1, math.MaxFloat64
+		f.Words = 1 + floatSumWords
+		f.Blobs = 1
+		f.MaxRetractable = math.MaxFloat64
 		f.New = func(p Location) Accumulator { return avgFloats{sumFloats{tally{p.Word}, floatSum{p.Word + 1, p.Blob}}} }
 	} else {
 		f.Words = 1 + intSumWords

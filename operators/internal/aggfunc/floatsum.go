@@ -162,7 +162,9 @@ func (c floatSum) addSlow(t *statestore.Table, s statestore.Slot, v float64) err
 	if v < 0 {
 		negate(wide[:])
 	}
-	cell[1], cell[2], cell[3] = wide[0], wide[1], wide[2]
+	cell[1] = wide[0]
+	cell[2] = wide[1]
+	cell[3] = wide[2]
 	return nil
 }
 
@@ -182,7 +184,9 @@ func (c floatSum) spill(t *statestore.Table, s statestore.Slot) error {
 	cell := t.Words()[s+c.word:][:floatSumWords]
 	addWindow(&wide, cell)
 	storeSpill(b, &wide)
-	cell[1], cell[2], cell[3] = 0, 0, 0
+	cell[1] = 0
+	cell[2] = 0
+	cell[3] = 0
 	return nil
 }
 

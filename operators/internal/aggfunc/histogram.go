@@ -60,7 +60,9 @@ func (h *histogram) decode(list packed) {
 		if edge>>63 == 0 { // negative: the edge closer to zero is the upper one
 			edge |= lowBits
 		}
-		h.shift, h.greatest, h.buckets = widestShift, edge, append(h.buckets, bucket{edge, list.at(i)&lowBits | guessed})
+		h.shift = widestShift
+		h.greatest = edge
+		h.buckets = append(h.buckets, bucket{edge, list.at(i)&lowBits | guessed})
 	}
 }
 

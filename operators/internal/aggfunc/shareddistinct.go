@@ -113,7 +113,9 @@ func (d *sharedDistinct) stage(p *Input) {
 			encoded |= 1 << i
 		}
 		row, values := p.Rows[j], &d.values[bits.TrailingZeros64(calls&encoded)]
-		key, value, hash := p.Keys.Key(row), values.Key(row), values.Hash[row]+p.Keys.Hash[row]
+		key := p.Keys.Key(row)
+		value := values.Key(row)
+		hash := values.Hash[row] + p.Keys.Hash[row]
 		entry := &d.recent[hash%uint64(len(d.recent))]
 		if int(*entry) < len(d.staged) {
 			if e := &d.staged[*entry]; e.hash == hash && e.group == p.Slots[j] && bytes.Equal(d.keys.Key(*entry)[len(key):], value) {

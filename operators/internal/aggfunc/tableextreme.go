@@ -57,7 +57,9 @@ func (k *tableExtreme) Add(p *Input, arg arrow.Array) error {
 	if k.by > 0 {
 		k.cols[0], cols = p.By, []int{0, 1}
 	}
-	k.selected.Cols, k.selected.Rows, k.selected.Sel = k.cols[:], arg.Len(), p.Rows
+	k.selected.Cols = k.cols[:]
+	k.selected.Rows = arg.Len()
+	k.selected.Sel = p.Rows
 	k.encoder.Encode(&k.selected, cols, 1, &k.elements)
 	k.Reset()
 	for j, row := range p.Rows {

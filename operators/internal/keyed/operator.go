@@ -100,7 +100,10 @@ func (o *operator) Process(_ int, b *columnar.Batch, out operators.Output) error
 }
 
 func (o *operator) Watermark(t int64, out operators.Output) error {
-	o.out, o.ended, o.fired, o.stopped = out, t == columnar.MaxTime, 0, false
+	o.out = out
+	o.ended = t == columnar.MaxTime
+	o.fired = 0
+	o.stopped = false
 	t = verb.Cutoff(t, o.config.Lateness)
 	err := o.rows.ReleaseWhile(t, o.deliver)
 	for err == nil && o.timerQueue.due(t) {

@@ -80,19 +80,32 @@ func (b *Block) reset() {
 		c.Reset(c.Type)
 	}
 	b.Traces.Reset()
-	b.Times, b.from, b.offset = b.Times[:0], b.from[:0], b.offset[:0]
-	b.Keys.Off, b.Keys.Data, b.Keys.Hash, b.Keys.Partition = b.Keys.Off[:1], b.Keys.Data[:0], b.Keys.Hash[:0], b.Keys.Partition[:0]
+	b.Times = b.Times[:0]
+	b.from = b.from[:0]
+	b.offset = b.offset[:0]
+	b.Keys.Off = b.Keys.Off[:1]
+	b.Keys.Data = b.Keys.Data[:0]
+	b.Keys.Hash = b.Keys.Hash[:0]
+	b.Keys.Partition = b.Keys.Partition[:0]
 }
 
 // reserveLike gives an empty block room for a little more than another block holds.
 func (b *Block) reserveLike(other *Block) {
 	for i, c := range b.Cols {
 		o := other.Cols[i]
-		c.I64, c.F64, c.Off, c.Data = growLike(c.I64, o.I64), growLike(c.F64, o.F64), growLike(c.Off, o.Off), growLike(c.Data, o.Data)
+		c.I64 = growLike(c.I64, o.I64)
+		c.F64 = growLike(c.F64, o.F64)
+		c.Off = growLike(c.Off, o.Off)
+		c.Data = growLike(c.Data, o.Data)
 	}
-	b.Times, b.from, b.offset = growLike(b.Times, other.Times), growLike(b.from, other.from), growLike(b.offset, other.offset)
+	b.Times = growLike(b.Times, other.Times)
+	b.from = growLike(b.from, other.from)
+	b.offset = growLike(b.offset, other.offset)
 	k, o := &b.Keys, &other.Keys
-	k.Off, k.Data, k.Hash, k.Partition = growLike(k.Off, o.Off), growLike(k.Data, o.Data), growLike(k.Hash, o.Hash), growLike(k.Partition, o.Partition)
+	k.Off = growLike(k.Off, o.Off)
+	k.Data = growLike(k.Data, o.Data)
+	k.Hash = growLike(k.Hash, o.Hash)
+	k.Partition = growLike(k.Partition, o.Partition)
 }
 
 func growLike[T any](s, other []T) []T { return slices.Grow(s, len(other)+len(other)/16) }
@@ -282,5 +295,7 @@ func (b *Block) takeValues(src *Block, rows []int32) {
 		c.Take(src.Cols[i], rows)
 	}
 	b.addTraces(src.Traces.OrNil(), rows)
-	b.Times, b.from, b.offset = gather(b.Times, src.Times, rows), gather(b.from, src.from, rows), gather(b.offset, src.offset, rows)
+	b.Times = gather(b.Times, src.Times, rows)
+	b.from = gather(b.from, src.from, rows)
+	b.offset = gather(b.offset, src.offset, rows)
 }

@@ -207,7 +207,10 @@ func (r *Ranked) collectKeyed(c *closing) error {
 				if mayPause && r.state.view.EpochFull() {
 					return r.pause(c, next)
 				}
-				key, ranks.rows, begun, mayPause = append(key[:0], next...), 0, true, false
+				key = append(key[:0], next...)
+				ranks.rows = 0
+				begun = true
+				mayPause = false
 			}
 			for range page.Words()[slot] {
 				rank := ranks.next(r.keyed.tiedOrder(entry[len(key):]))

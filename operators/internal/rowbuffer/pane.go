@@ -65,7 +65,9 @@ func (p *Pane) link(key []int) {
 	if p.Len() > len(p.heads) {
 		room := cap(p.Times)
 		p.heads = make([]int32, max(64, 1<<bits.Len(uint(room-1))))
-		p.links, p.busy, p.busyRows = slices.Grow(p.links[:0], room), nil, 0
+		p.links = slices.Grow(p.links[:0], room)
+		p.busy = nil
+		p.busyRows = 0
 	}
 	from := len(p.links)
 	p.links = slices.Grow(p.links, p.Len()-from)[:p.Len()]
@@ -99,7 +101,9 @@ func (p *Pane) hasNull(columns []int, row int) bool {
 // branch depends on a load here, so the CPU waits for many at once.
 func (p *Pane) Candidates(into []int32, of *Pane, from int, r Reach) []int32 {
 	into = slices.Grow(into[:0], of.Len()-from)[:of.Len()-from]
-	n, low, high := 0, p.start-r.Ahead, p.last+r.Back
+	n := 0
+	low := p.start - r.Ahead
+	high := p.last + r.Back
 	for row := from; row < of.Len(); row++ {
 		if t := of.Times[row]; t >= low && t <= high {
 			into[n] = int32(row)

@@ -56,7 +56,9 @@ func OpenQueue(v *statestore.View, space uint8, schema *columnar.Schema, key []i
 // findNext sets next above the numbers of all stored rows. It reads them only in state partitions that
 // have not recorded it, as earlier versions did not.
 func (q *Queue) findNext() error {
-	state, table, recorded := q.rows.state, q.numbered.Lookup(0), map[int32]bool{}
+	state := q.rows.state
+	table := q.numbered.Lookup(0)
+	recorded := map[int32]bool{}
 	err := state.readEach(table, func(partition int32, slot statestore.Slot) {
 		q.next, recorded[partition] = max(q.next, int64(table.Words()[slot])), true
 	})

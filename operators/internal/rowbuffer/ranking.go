@@ -50,11 +50,20 @@ func newRanking(b *Block, label int64) *ranking {
 // reset empties the window and keeps its memory.
 func (w *ranking) reset(label int64) {
 	w.Block.reset()
-	w.label, w.live, w.saved, w.unemitted = label, 0, 0, nil
-	w.order.Off, w.order.Data, w.evicted = w.order.Off[:1], w.order.Data[:0], w.evicted[:0]
-	w.keys.Off, w.keys.Data, w.keys.Hash = w.keys.Off[:1], w.keys.Data[:0], w.keys.Hash[:0]
+	w.label = label
+	w.live = 0
+	w.saved = 0
+	w.unemitted = nil
+	w.order.Off = w.order.Off[:1]
+	w.order.Data = w.order.Data[:0]
+	w.evicted = w.evicted[:0]
+	w.keys.Off = w.keys.Off[:1]
+	w.keys.Data = w.keys.Data[:0]
+	w.keys.Hash = w.keys.Hash[:0]
 	clear(w.heads)
-	w.next, w.heaps, w.places = w.next[:0], w.heaps[:0], w.places[:0]
+	w.next = w.next[:0]
+	w.heaps = w.heaps[:0]
+	w.places = w.places[:0]
 	w.firstTied, w.nextTied = w.firstTied[:0], w.nextTied[:0]
 }
 

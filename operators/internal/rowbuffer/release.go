@@ -176,7 +176,9 @@ func (r *Rows) due(c *cached, t int64) []int32 {
 	low, high := columnar.MaxTime, columnar.MinTime
 	for _, i := range c.pending {
 		if at := c.Times[i]; at < t {
-			rows, low, high = append(rows, i), min(low, at), max(high, at)
+			rows = append(rows, i)
+			low = min(low, at)
+			high = max(high, at)
 		} else {
 			rest = append(rest, i)
 		}

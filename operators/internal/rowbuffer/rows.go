@@ -93,7 +93,9 @@ func Open(v *statestore.View, space uint8, schema *columnar.Schema, key []int) (
 	r.timeline = timeline[*pane]{unit: second, full: paneBytes, create: newPane}
 	for _, start := range state.tables.Namespaces(nil) {
 		p := newPane(start)
-		p.stored, p.marked, p.size = true, columnar.MaxTime, paneBytes
+		p.stored = true
+		p.marked = columnar.MaxTime
+		p.size = paneBytes
 		if size, known := state.size(start); known {
 			p.size = size
 		}

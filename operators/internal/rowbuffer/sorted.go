@@ -40,7 +40,9 @@ func (s *sorted) take(b *Block, rows []int32, o *origins) *columnar.Batch {
 		s.batch.Cols[i] = c.Array()
 	}
 	d := s.describe(b, rows)
-	s.batch.Rows, s.batch.EventTime, s.batch.Keys = d.Rows, d.EventTime, d.Keys
+	s.batch.Rows = d.Rows
+	s.batch.EventTime = d.EventTime
+	s.batch.Keys = d.Keys
 	s.batch.Traces = s.traces.Gather(&b.Traces, rows)
 	s.batch.Pos = b.positions(&s.pos, rows, o)
 	return &s.batch

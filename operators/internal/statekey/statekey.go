@@ -22,7 +22,10 @@ type Builder struct {
 
 // Reset removes all keys.
 func (b *Builder) Reset() {
-	b.Off, b.Data, b.Hash, b.Partition = append(b.Off[:0], 0), b.Data[:0], b.Hash[:0], b.Partition[:0]
+	b.Off = append(b.Off[:0], 0)
+	b.Data = b.Data[:0]
+	b.Hash = b.Hash[:0]
+	b.Partition = b.Partition[:0]
 }
 
 // Add appends the concatenation of prefix and suffix as one key.

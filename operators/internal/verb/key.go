@@ -43,7 +43,9 @@ func (r *Reader) Key(field string) Key {
 
 // ReplacingKey is like Key for a verb that emits no input rows, so that a key can have the name of a column.
 func (r *Reader) ReplacingKey(field string) Key {
-	v, input, errs := r.Get(field), r.Schema, r.ErrorCount()
+	v := r.Get(field)
+	input := r.Schema
+	errs := r.ErrorCount()
 	columns := PassThrough(input)
 	var notes []operators.Note
 	formulas := map[string]string{}
@@ -80,7 +82,9 @@ func (r *Reader) ReplacingKey(field string) Key {
 	}
 	r.Schema = before.Output
 	k := r.keyOf(v, r.Schema, true)
-	k.Replaced, k.before, k.formulas = replaced, before, formulas
+	k.Replaced = replaced
+	k.before = before
+	k.formulas = formulas
 	return k
 }
 
@@ -112,7 +116,9 @@ func (r *Reader) keyOf(v spec.Value, schema *columnar.Schema, computable bool) K
 			r.Errorf(name.Pos, "type-mismatch", "column %q is %s, which is not comparable and cannot be a key", name.Text, schema.Columns[i].Type.Values()).
 				Hint = "extract a value from it with map first"
 		default:
-			k.Columns, k.Names, k.Indexes = append(k.Columns, schema.Columns[i]), append(k.Names, schema.Columns[i].Name), append(k.Indexes, i)
+			k.Columns = append(k.Columns, schema.Columns[i])
+			k.Names = append(k.Names, schema.Columns[i].Name)
+			k.Indexes = append(k.Indexes, i)
 		}
 		seen[name.Text] = true
 	}

@@ -114,7 +114,10 @@ func (c *Catalog) candidate(s Schema) (*candidate, error) {
 	case s.Type == "":
 		s.Type = avro
 	}
-	s.Metadata, s.RuleSet, s.Deleted, s.References = nil, nil, false, slices.Clone(s.References)
+	s.Metadata = nil
+	s.RuleSet = nil
+	s.Deleted = false
+	s.References = slices.Clone(s.References)
 	for i, ref := range s.References {
 		target, err := c.Version(ref.Subject, ref.Version, false)
 		if err != nil {

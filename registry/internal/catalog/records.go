@@ -58,7 +58,9 @@ func (c *Catalog) Apply(records []Record) *Catalog {
 		return c
 	}
 	next := *c
-	next.subjects, next.byID, next.byGUID = clone(c.subjects), clone(c.byID), clone(c.byGUID)
+	next.subjects = clone(c.subjects)
+	next.byID = clone(c.byID)
+	next.byGUID = clone(c.byGUID)
 	next.settings, next.keys = clone(c.settings), clone(c.keys)
 	for _, r := range records {
 		next.apply(r)
@@ -120,7 +122,10 @@ func (c *Catalog) applySchema(at slot, r Record) {
 	if r.Value == nil {
 		c.replace(at, nil)
 	} else if json.Unmarshal(r.Value, s) == nil {
-		s.Subject, s.Version, s.Type, s.GUID = at.Subject, at.Version, cmp.Or(s.Type, avro), strings.ToLower(s.GUID)
+		s.Subject = at.Subject
+		s.Version = at.Version
+		s.Type = cmp.Or(s.Type, avro)
+		s.GUID = strings.ToLower(s.GUID)
 		s.Metadata, s.RuleSet = unlessEmpty(s.Metadata), unlessEmpty(s.RuleSet)
 		if s.GUID == "" {
 			s.GUID = s.defaultGUID()

@@ -128,7 +128,9 @@ func (s *Store) fetch(ctx context.Context, v *view, end int64) error {
 		if err := records.Err(); err != nil {
 			return err
 		}
-		v.catalog, v.next, end = v.catalog.Apply(batch), got.Next, max(end, got.LastStable)
+		v.catalog = v.catalog.Apply(batch)
+		v.next = got.Next
+		end = max(end, got.LastStable)
 	}
 	return nil
 }

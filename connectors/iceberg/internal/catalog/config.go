@@ -52,7 +52,9 @@ func Plan(verb spec.Config) (c Config, err error) {
 		return c, err
 	}
 	c.url = strings.TrimRight(cfg.Get("url").Text, "/") + "/v1"
-	c.warehouse, c.prefix, c.token = cfg.Get("warehouse").Text, cfg.Get("prefix").Text, strings.TrimSpace(cfg.Get("token").Text)
+	c.warehouse = cfg.Get("warehouse").Text
+	c.prefix = cfg.Get("prefix").Text
+	c.token = strings.TrimSpace(cfg.Get("token").Text)
 	client, signed := cfg.Get("oauth"), cfg.Get("sigv4")
 	switch {
 	case client.Set && signed.Set, c.token != "" && (client.Set || signed.Set):

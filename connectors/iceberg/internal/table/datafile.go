@@ -25,9 +25,16 @@ func NewDataFile(path string, schema *Schema, p Partition, s parquet.Summary) Da
 	for _, offset := range s.Groups {
 		splits = append(splits, offset)
 	}
-	sizes, values, nulls, nans, lows, highs := avro.Record{}, avro.Record{}, avro.Record{}, avro.Record{}, avro.Record{}, avro.Record{}
+	sizes := avro.Record{}
+	values := avro.Record{}
+	nulls := avro.Record{}
+	nans := avro.Record{}
+	lows := avro.Record{}
+	highs := avro.Record{}
 	for _, c := range s.Columns {
-		sizes[c.ID], values[c.ID], nulls[c.ID] = c.Bytes, s.Rows, c.Nulls
+		sizes[c.ID] = c.Bytes
+		values[c.ID] = s.Rows
+		nulls[c.ID] = c.Nulls
 		t := schema.Fields.Find(c.ID).Type
 		if t.Kind == Float || t.Kind == Double {
 			nans[c.ID] = c.NaNs

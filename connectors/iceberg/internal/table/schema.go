@@ -93,7 +93,9 @@ func (t Type) MarshalJSON() ([]byte, error) {
 		nested["fields"] = t.Fields
 	case List, Map:
 		for _, f := range t.Fields {
-			nested[f.Name], nested[f.Name+"-id"], nested[f.Name+"-required"] = f.Type, f.ID, f.Required
+			nested[f.Name] = f.Type
+			nested[f.Name+"-id"] = f.ID
+			nested[f.Name+"-required"] = f.Required
 		}
 		delete(nested, "key-required")
 	default:

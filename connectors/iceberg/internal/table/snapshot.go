@@ -92,7 +92,9 @@ func (w *manifestWriter) apply(ctx context.Context, store Storage, c Change, man
 
 // toMerge returns the paths of the manifests that are due to be merged.
 func toMerge(manifests []Manifest, specID int) map[string]bool {
-	paths, count, bytes := map[string]bool{}, 0, int64(0)
+	paths := map[string]bool{}
+	count := 0
+	bytes := int64(0)
 	for _, m := range slices.Backward(manifests) {
 		if m.SpecID() != specID || m.HasDeletes() || m.bytes() >= smallManifestBytes || !strings.HasPrefix(path.Base(m.path()), ownMark) {
 			continue

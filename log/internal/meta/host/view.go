@@ -72,7 +72,10 @@ func (l *loop) publish() {
 func (l *loop) quorum() quorum.Quorum {
 	q := l.view.Load().Quorum
 	if l.stalled.Load() {
-		q.Leader, q.LeaderNode, q.Stalled, q.DiskFull = 0, -1, true, l.log.Waiting()
+		q.Leader = 0
+		q.LeaderNode = -1
+		q.Stalled = true
+		q.DiskFull = l.log.Waiting()
 	}
 	return q
 }

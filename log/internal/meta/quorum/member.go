@@ -368,7 +368,9 @@ func (m *Member) reconfigure(e *raftpb.Entry) error {
 	if err := proto.Unmarshal(e.GetData(), change); err != nil {
 		return fmt.Errorf("%w: entry %d: %w", meta.ErrCorrupt, e.GetIndex(), err)
 	}
-	m.conf, m.reconfigured, m.steering.changing = m.raw.ApplyConfChange(change), true, false
+	m.conf = m.raw.ApplyConfChange(change)
+	m.reconfigured = true
+	m.steering.changing = false
 	return nil
 }
 
@@ -406,7 +408,9 @@ func (m *Member) lead(out *Effects) {
 		m.steering.since, m.steering.changing = m.contacts.now, false
 	}
 	m.generation++
-	m.leading, m.dropped, m.term = true, false, s.HardState.GetTerm()
+	m.leading = true
+	m.dropped = false
+	m.term = s.HardState.GetTerm()
 	out.Lead = &meta.Lead{Generation: m.generation, Image: m.image}
 }
 
@@ -430,6 +434,8 @@ func (m *Member) snapshot() error {
 	if err := m.opts.Store.Save(w); err != nil {
 		return fmt.Errorf("snapshot metadata: %w", err)
 	}
-	m.snapshotIndex, m.snapshotBytes, m.reconfigured = applied, 0, false
+	m.snapshotIndex = applied
+	m.snapshotBytes = 0
+	m.reconfigured = false
 	return nil
 }

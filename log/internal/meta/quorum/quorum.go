@@ -107,7 +107,9 @@ func (m *Member) Quorum() Quorum {
 			qm.Silence = time.Duration(m.contacts.now-at) * TickInterval
 		}
 		if id == m.opts.RaftID {
-			qm.Reachable, qm.Silence, qm.Match = true, 0, q.Last
+			qm.Reachable = true
+			qm.Silence = 0
+			qm.Match = q.Last
 		}
 		if id == q.Leader {
 			q.LeaderNode = qm.NodeID

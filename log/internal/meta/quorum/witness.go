@@ -44,7 +44,9 @@ func (w *Witness) Saw(node int32, h History, saves uint64, message *raftpb.Messa
 	}
 	s, stamp := w.seen[node], Stamp{h.Incarnation(), saves}
 	if saves > s.Saves {
-		s.Stamp, s.history, w.changed = stamp, h, true
+		s.Stamp = stamp
+		s.history = h
+		w.changed = true
 	}
 	switch message.GetType() {
 	case raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgSnap:
@@ -98,7 +100,9 @@ func (w *Witness) noteRecoveries(count int32) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if count > w.recoveries {
-		w.recoveries, w.seen, w.changed = count, nil, true
+		w.recoveries = count
+		w.seen = nil
+		w.changed = true
 	}
 }
 

@@ -104,7 +104,9 @@ func (in *inspection) fault(err error) bool {
 		return false
 	}
 	if have, ok := errors.AsType[*fileError](err); ok {
-		f.File, f.Position, f.What = have.file, have.position, oneLine(have.cause)
+		f.File = have.file
+		f.Position = have.position
+		f.What = oneLine(have.cause)
 	}
 	in.add(f)
 	return true

@@ -28,7 +28,9 @@ func encodeHardState(s *raftpb.HardState) []byte {
 
 func decodeHardState(b []byte) (*raftpb.HardState, error) {
 	d := field.Decoder{B: b}
-	term, vote, commit := d.Uvarint(), d.Uvarint(), d.Uvarint()
+	term := d.Uvarint()
+	vote := d.Uvarint()
+	commit := d.Uvarint()
 	return &raftpb.HardState{Term: &term, Vote: &vote, Commit: &commit}, d.Err
 }
 
@@ -67,7 +69,9 @@ func decodeSnapshot(b []byte) (*raftpb.Snapshot, error) {
 	d.B, several = bytes.CutPrefix(d.B, []byte(severalMembers))
 	conf := &raftpb.ConfState{Voters: list()}
 	if several {
-		conf.Learners, conf.VotersOutgoing, conf.LearnersNext = list(), list(), list()
+		conf.Learners = list()
+		conf.VotersOutgoing = list()
+		conf.LearnersNext = list()
 	}
 	return &raftpb.Snapshot{Data: d.B, Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: &term, ConfState: conf}}, d.Err
 }

@@ -43,7 +43,7 @@ var mutations = []mutation{
 	{"a lower minimum empties the ELR", "meta/revision.go", "touch || restart || p.Leader == -1", "!BROKEN && @"},
 	{"a move waits for its new replicas", "meta/reassign.go", "_, adding, removing := r.Reassignment()",
 		"@; if BROKEN && len(without(adding, r.Adding...)) == 0 { adding, removing = nil, nil }"},
-	{"draining ends with the process", "meta/brokers.go", "b.Retiring = false,", "b.Retiring = BROKEN && old != nil && old.Draining,"},
+	{"draining ends with the process", "meta/brokers.go", "b.Draining = false", "b.Draining = BROKEN && old != nil && old.Draining"},
 	{"old metadata removes no directory", "replica/role.go", "b == nil || b.Epoch != self.Epoch", "(@) && !BROKEN"},
 }
 

@@ -284,7 +284,9 @@ func (j *Journal) Close(flushed bool) error {
 	if j.spare != nil {
 		files = append(files, j.spare)
 	}
-	j.files, j.active, j.spare = nil, nil, nil
+	j.files = nil
+	j.active = nil
+	j.spare = nil
 	j.mu.Unlock()
 	for _, f := range files {
 		_ = f.f.Close() // acknowledged records are already synced

@@ -146,7 +146,9 @@ func (x *Index) AppendAborted(b []byte) []byte {
 // size of s.
 func (x *Index) DecodeOffsets(payload []byte, s *Info) (aborted int, err error) {
 	d := Decoder{Rest: payload}
-	base, end, size := d.Int64(), d.Int64(), int64(d.Uint32())
+	base := d.Int64()
+	end := d.Int64()
+	size := int64(d.Uint32())
 	x.MaxMs, x.MaxRel = d.Int64(), d.Uint32()
 	aborted = int(d.Uint32())
 	x.ReadOffsets(&d, size)

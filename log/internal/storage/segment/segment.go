@@ -36,7 +36,9 @@ func (s *Info) Add(end, sizeBytes, maxMs, nowMs int64) {
 	if s.Size == 0 {
 		s.FirstMs = nowMs
 	}
-	s.End, s.Size, s.LastMs = end, s.Size+sizeBytes, nowMs
+	s.End = end
+	s.Size += sizeBytes
+	s.LastMs = nowMs
 	s.MaxMs = max(s.MaxMs, maxMs)
 }
 

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // Client sends exactly the bytes that it is given. Any error ends its test.
@@ -26,7 +28,7 @@ func Dial(t testing.TB, addr string) *Client {
 	c := &Client{t, nc}
 	c.must(err)
 	t.Cleanup(func() { _ = nc.Close() })
-	_ = nc.SetDeadline(time.Now().Add(30 * time.Second)) // a broken server must not hang the test
+	_ = nc.SetDeadline(time.Now().Add(testwait.Limit)) // a broken server must not hang the test
 	return c
 }
 
@@ -86,6 +88,8 @@ func (c *Client) LogIn(user, password string) int16 {
 // AwaitClose fails if the server sends something or keeps the connection open.
 func (c *Client) AwaitClose() {
 	c.T.Helper()
+	// After 30 seconds, the server's default frame timeout would close it for another reason.
+	_ = c.SetReadDeadline(time.Now().Add(25 * time.Second))
 	if n, err := c.Read(make([]byte, 1)); n != 0 || errors.Is(err, os.ErrDeadlineExceeded) {
 		c.T.Fatalf("the connection is open: read %d bytes, %v", n, err)
 	}

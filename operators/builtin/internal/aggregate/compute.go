@@ -281,7 +281,9 @@ func (c *computation) program(p *expr.Program, shown string) int {
 
 // assignState gives every call its words and blobs.
 func (c *computation) assignState() {
-	words, blobs, elements := c.reserved, 0, 0
+	words := c.reserved
+	blobs := 0
+	elements := 0
 	for i := range c.calls {
 		f := c.calls[i].plan
 		if known := c.sharedWith(i); known >= 0 {

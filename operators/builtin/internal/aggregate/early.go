@@ -144,7 +144,9 @@ func (e *early) fail(row int32, cause error, out operators.Output) {
 
 // wrap sets e.now to the pending results.
 func (e *early) wrap() {
-	e.now.Cols, e.now.Rows, e.now.Traces = e.now.Cols[:0], len(e.pending), e.contexts.OrNil()
+	e.now.Cols = e.now.Cols[:0]
+	e.now.Rows = len(e.pending)
+	e.now.Traces = e.contexts.OrNil()
 	for _, c := range e.cols {
 		e.now.Cols = append(e.now.Cols, c.Array())
 	}

@@ -35,7 +35,9 @@ func (e *earlySessions) open(v *statestore.View) (err error) {
 	if err := e.sessions.open(v); err != nil {
 		return err
 	}
-	e.emitted, e.done, e.absent = v, map[fragment]struct{}{}, map[neighbor]struct{}{}
+	e.emitted = v
+	e.done = map[fragment]struct{}{}
+	e.absent = map[neighbor]struct{}{}
 	e.whole, err = e.sessions.scratch.Tables(rowSpace, e.compute.layout)
 	return err
 }

@@ -291,7 +291,9 @@ func (e *earlyTumbling) replaceFromUndo(was *statestore.Table, rows []statestore
 // appendOld appends the results that rows had before the epoch to the computed columns, and sets e.old.
 // It reports whether it appended any. A result that failed was not emitted.
 func (e *earlyTumbling) appendOld(was *statestore.Table, rows []statestore.Changed, values []*columnar.Buffer) bool {
-	e.old, e.slots, e.keyRows = e.old[:0], e.slots[:0], e.keyRows[:0]
+	e.old = e.old[:0]
+	e.slots = e.slots[:0]
+	e.keyRows = e.keyRows[:0]
 	for i, c := range rows {
 		old := -1
 		switch {

@@ -259,7 +259,9 @@ func (f *filling) carryLastResult(acc aggfunc.Accumulator, result columnar.Type,
 	if err := acc.Merge(m); err != nil {
 		return err
 	}
-	m.From.Table, m.Src, m.Dst = earlier, m.Src[:0], m.Dst[:0]
+	m.From.Table = earlier
+	m.Src = m.Src[:0]
+	m.Dst = m.Dst[:0]
 	for i, s := range before {
 		if s != 0 && f.result.IsNull(i) {
 			m.Src, m.Dst = append(m.Src, s), append(m.Dst, all.Dst[i])

@@ -107,7 +107,9 @@ func newAggregate(output *columnar.Schema, keys int, w window.Assigner, f *fill,
 	case w.Gap > 0 && emit == onChange:
 		e := &earlySessions{early: *newEarly(output, keys, state)}
 		e.sessions = sessions{windowState: state, finished: e.end}
-		a.strategy, a.early, a.sessions = e, e, &e.sessions
+		a.strategy = e
+		a.early = e
+		a.sessions = &e.sessions
 	case w.Gap > 0:
 		a.sessions = &sessions{windowState: state}
 		a.strategy = a.sessions
@@ -120,7 +122,9 @@ func newAggregate(output *columnar.Schema, keys int, w window.Assigner, f *fill,
 
 // Silence leaves out the early results. The engine calls it if only the final table is needed.
 func (a *aggregate) Silence() {
-	a.strategy, a.early, a.emitter.final = nil, nil, true
+	a.strategy = nil
+	a.early = nil
+	a.emitter.final = true
 	if a.sessions != nil {
 		a.sessions = &sessions{windowState: a.windowState}
 		a.strategy = a.sessions

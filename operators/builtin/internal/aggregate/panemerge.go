@@ -69,7 +69,9 @@ func (m *paneMerge) pages(label int64, parts []windowPart) pager {
 
 func (m *paneMerge) mergeGroups(t *statestore.Table, slots []statestore.Slot) error {
 	p := &m.pairs
-	p.Into.Table, p.From.Table, p.Src = m.merged.rows.At(0), t, slots
+	p.Into.Table = m.merged.rows.At(0)
+	p.From.Table = t
+	p.Src = slots
 	if err := p.Locate(); err != nil {
 		return err
 	}

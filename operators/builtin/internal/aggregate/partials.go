@@ -119,7 +119,10 @@ func (r *partialReader) read(c *computation, p *aggfunc.Input) error {
 	}
 	r.elements.reset(c.elements)
 	m := &r.pairs
-	m.Into, m.Dst, m.From.Table, m.Src = p.Groups, p.Slots, r.decoded.At(0), r.slots[:len(p.Rows)]
+	m.Into = p.Groups
+	m.Dst = p.Slots
+	m.From.Table = r.decoded.At(0)
+	m.Src = r.slots[:len(p.Rows)]
 	partials := p.Batch.Cols[len(p.Batch.Cols)-1].(*array.Binary)
 	for j, row := range p.Rows {
 		rest, err := readPartial(partials.Value(int(row)), c.layout, m.From.Table, m.Src[j])

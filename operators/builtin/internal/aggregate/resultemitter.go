@@ -72,7 +72,10 @@ func (c *resultEmitter) emitSlots(t *statestore.Table, label int64, slots []stat
 }
 
 func (c *resultEmitter) add(t *statestore.Table, slots []statestore.Slot, bounds func(statestore.Slot) (start, end int64), accs []aggfunc.Accumulator) error {
-	key, start, rest, first := c.cols[:c.keys], c.cols[c.keys], c.cols[c.keys+1:], len(c.times)
+	key := c.cols[:c.keys]
+	start := c.cols[c.keys]
+	rest := c.cols[c.keys+1:]
+	first := len(c.times)
 	t.Prefetch(slots)
 	for _, s := range slots {
 		c.key = t.Key(c.key[:0], s)

@@ -51,7 +51,9 @@ func (r *running) process(b *columnar.Batch, values []arrow.Array, restarts []bo
 	}
 	r.ranks.Offset = slices.Grow(r.ranks.Offset[:0], b.Rows)[:b.Rows]
 	r.batch = *b
-	r.batch.Pos, p.Batch, p.Keys = &r.ranks, &r.batch, b.Keys
+	r.batch.Pos = &r.ranks
+	p.Batch = &r.batch
+	p.Keys = b.Keys
 	p.Split(r.all[:b.Rows])
 	var call int
 	failed := func(j int, cause error) { out.fail(p.Rows[j], call, cause) }

@@ -64,7 +64,10 @@ var scanKey = bytes.Repeat([]byte{0xff}, 8)
 type decider func(slots []statestore.Slot) (n int, err error)
 
 func (o *sessionOrder) open(s *windowState, v *statestore.View) (err error) {
-	o.view, o.rows, o.closing, o.pane = v, s.panes.rows, s.closing, columnar.MinTime
+	o.view = v
+	o.rows = s.panes.rows
+	o.closing = s.closing
+	o.pane = columnar.MinTime
 	o.partitions = make([]partitionOrder, len(v.Partitions()))
 	if elementSpace+s.compute.elements <= orderSpace {
 		o.index, err = v.Paged(orderSpace, statestore.Layout{Words: 1, Blobs: 1})

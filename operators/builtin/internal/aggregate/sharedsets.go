@@ -25,7 +25,9 @@ func (c *computation) shareSets() {
 		locations := []aggfunc.Location{first.location}
 		for j := i + 1; j < len(c.calls); j++ {
 			if k := &c.calls[j]; k.counted == first.counted {
-				k.shared, locations, first.args = true, append(locations, k.location), append(first.args, k.arg)
+				k.shared = true
+				locations = append(locations, k.location)
+				first.args = append(first.args, k.arg)
 			}
 		}
 		plan, set := *first.plan, c.elements

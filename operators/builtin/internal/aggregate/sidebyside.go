@@ -37,7 +37,12 @@ const (
 )
 
 // open starts over with no tables, for the keys in [from, to).
-func (s *sideBySide) open(from, to []byte) { s.used, s.from, s.to, s.done = 0, from, to, false }
+func (s *sideBySide) open(from, to []byte) {
+	s.used = 0
+	s.from = from
+	s.to = to
+	s.done = false
+}
 
 // add includes a table, unless it is nil, without the partitions that skip selects.
 func (s *sideBySide) add(t *statestore.Table, skip func(partition int32) bool) {
@@ -48,7 +53,11 @@ func (s *sideBySide) add(t *statestore.Table, skip func(partition int32) bool) {
 		s.readers = append(s.readers, &tableReader{limit: firstPageRows})
 	}
 	r := s.readers[s.used]
-	r.table, r.skip, r.rest, r.read, r.end = t, skip, nil, 0, []byte{}
+	r.table = t
+	r.skip = skip
+	r.rest = nil
+	r.read = 0
+	r.end = []byte{}
 	s.used++
 }
 

@@ -43,7 +43,9 @@ func (s *sliding) open(v *statestore.View) (err error) {
 	if s.closed, err = openLastEmitted(v, 0); err != nil {
 		return err
 	}
-	s.view, s.spilled, s.evictions = v, columnar.MinTime, math.MaxUint64
+	s.view = v
+	s.spilled = columnar.MinTime
+	s.evictions = math.MaxUint64
 	return s.catchUp()
 }
 

@@ -94,7 +94,9 @@ func (e *slidingElements) move(f *windowTables, label int64, by int64) error {
 }
 
 func (e *slidingElements) moveElements(i int, by int64) error {
-	elements, seen, groups := e.pane.Elements[i], e.seen[i].At(0), e.groups.At(0)
+	elements := e.pane.Elements[i]
+	seen := e.seen[i].At(0)
+	groups := e.groups.At(0)
 	e.src = elements.Slots(e.src[:0])
 	e.dst = slices.Grow(e.dst[:0], len(e.src))[:len(e.src)]
 	if err := seen.UpsertFrom(elements, e.src, e.dst); err != nil {

@@ -283,7 +283,9 @@ func (t *totals) hasResult(groups *statestore.Table, s statestore.Slot) bool {
 }
 
 func (t *totals) emit(was, groups *statestore.Table, changed []statestore.Changed, out operators.Output) error {
-	t.old, t.oldKeys, t.now = t.old[:0], t.oldKeys[:0], t.now[:0]
+	t.old = t.old[:0]
+	t.oldKeys = t.oldKeys[:0]
+	t.now = t.now[:0]
 	for _, c := range changed {
 		if c.WasLive && t.hasResult(was, c.Was) {
 			t.old, t.oldKeys = append(t.old, c.Was), append(t.oldKeys, c.Is)

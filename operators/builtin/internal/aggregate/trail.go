@@ -193,7 +193,9 @@ func (t *trail) last(partition int32, key []byte) (at int64, found bool) {
 // begin announces the dense batch that process reads from. rows lists its rows, values holds the
 // programs' results, and first and last break ties by ranks.
 func (t *trail) begin(b *columnar.Batch, rows []int32, values []arrow.Array, restarts []bool, ranks *columnar.Positions) {
-	t.batch, t.values, t.restarts = *b, values, restarts
+	t.batch = *b
+	t.values = values
+	t.restarts = restarts
 	t.batch.Pos = ranks
 	t.states.part.Split(rows)
 }
@@ -436,7 +438,9 @@ func (t *trail) older(from, split int32) (statestore.Slot, error) {
 				return 0, err
 			}
 		}
-		behind, own, r.merged = r.state, false, true
+		behind = r.state
+		own = false
+		r.merged = true
 	}
 	return behind, nil
 }

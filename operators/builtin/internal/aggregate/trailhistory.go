@@ -230,7 +230,10 @@ func (h *trailHistory) group(keys *statestore.Keys, pane int64, rows []int32) er
 	if err := h.keyed.heads.At(pane).Upsert(keys, rows, h.heads); err != nil {
 		return err
 	}
-	h.order, h.rows, h.firsts, h.earlier = h.order[:0], h.rows[:0], h.firsts[:0], h.earlier[:0]
+	h.order = h.order[:0]
+	h.rows = h.rows[:0]
+	h.firsts = h.firsts[:0]
+	h.earlier = h.earlier[:0]
 	for j, row := range rows {
 		h.order = append(h.order, uint64(h.heads[j])<<32|uint64(row))
 	}
@@ -254,7 +257,9 @@ func (h *trailHistory) cache(b *columnar.Batch, rows []int32, pane int64, head, 
 	if h.window.Rows {
 		after, upTo = max(h.keyed.last(pane, head), 0)-h.window.Size, math.MaxInt64
 	}
-	partition, key, n := b.Keys.Partition[rows[0]], b.Keys.Key(rows[0]), 0
+	partition := b.Keys.Partition[rows[0]]
+	key := b.Keys.Key(rows[0])
+	n := 0
 	if last, cached := h.trail.last(partition, key); cached {
 		after = max(after, last)
 	}

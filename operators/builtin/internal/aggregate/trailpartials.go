@@ -100,7 +100,11 @@ func (s *partials) lift(b *columnar.Batch, rows []int32, values []arrow.Array, d
 		return dst, err
 	}
 	p := &s.part
-	p.Table, p.Batch, p.Keys, p.Rows, p.Slots = s.table, b, b.Keys, rows, dst
+	p.Table = s.table
+	p.Batch = b
+	p.Keys = b.Keys
+	p.Rows = rows
+	p.Slots = dst
 	return dst, s.compute.addTo(s.accs, p, values)
 }
 

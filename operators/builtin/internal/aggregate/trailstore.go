@@ -98,7 +98,9 @@ func (s *trailStore) load(fn func([]trailRecord) error) error {
 		for ; len(s.sizes) > 0 && s.current+1 < pane; s.current++ {
 			s.sizes = append(s.sizes, 0)
 		}
-		s.sizes, s.current, s.all = append(s.sizes, rows), pane, s.all+rows
+		s.sizes = append(s.sizes, rows)
+		s.current = pane
+		s.all += rows
 	}
 	return nil
 }

@@ -139,7 +139,9 @@ func (s *seen) prefilter(b *columnar.Batch) (*columnar.Batch, error) {
 	if s.probed > probeHistory {
 		s.probed, s.repeated = s.probed/2, s.repeated/2
 	}
-	s.probed, s.repeated, s.skipped = s.probed+b.Len(), s.repeated+b.Len()-len(s.pass), 0
+	s.probed += b.Len()
+	s.repeated = s.repeated + b.Len() - len(s.pass)
+	s.skipped = 0
 	return b.Select(s.pass), err
 }
 

@@ -126,7 +126,9 @@ func (j *appendingJoin) add(input int, b *columnar.Batch, out operators.Output) 
 
 // pair emits a row with each row in a list of the other side.
 func (j *appendingJoin) pair(input int, row []byte, partners statestore.Slot) error {
-	own, other, met := &j.sides[input], &j.sides[1-input], false
+	own := &j.sides[input]
+	other := &j.sides[1-input]
+	met := false
 	return other.lists.each(partners, func(partner []byte) error {
 		if met {
 			j.burst.add(len(row) + len(partner))

@@ -96,7 +96,9 @@ func (d *deferred) take(keys *statestore.Keys, sel []int32, fn func(i int, delta
 
 // resume removes the changes for one epoch, and calls fn with each. A change is valid during the call.
 func (d *deferred) resume(fn func(deferredChange) error) error {
-	t, c, taken := d.tables.At(0), &d.cursor, 0
+	t := d.tables.At(0)
+	c := &d.cursor
+	taken := 0
 	d.left = false
 	for c.Open(t, statestore.Span{Partition: statestore.AllPartitions, Limit: max(leastResumed, 2*d.applied)}); !d.view.OutputFull(taken) && c.Next(); {
 		d.slots = slices.Grow(d.slots[:0], len(c.Slots))[:len(c.Slots)]
@@ -137,7 +139,9 @@ func (j *tablesJoin) resume(input int) error {
 // untilFull upserts the changed keys of an input and calls apply with each, until the burst is full. It
 // defers the others, which then count as unchanged; but see mustApply.
 func (j *tablesJoin) untilFull(input int, apply func(k int32, slot statestore.Slot) error) error {
-	d, n, rows := &j.deferred[input], &j.changes[input], j.tables[input].At(0)
+	d := &j.deferred[input]
+	n := &j.changes[input]
+	rows := j.tables[input].At(0)
 	from := int32(n.Len())
 	d.applied = 0
 	err := j.eachChunk(input, 0, func(keys []int32, slots []statestore.Slot) error {

@@ -56,7 +56,10 @@ func (j *commitJoin) Process(input int, b *columnar.Batch, out operators.Output)
 	last := len(b.Cols) - 1
 	j.cols = append(append(j.cols[:0], b.Cols[:last]...), j.column(b.EventTime, b.Rows), j.column(b.Before, b.Rows))
 	c := *b
-	c.Schema, c.Cols, c.EventTime, c.Before = j.schema, j.cols, arrow.GetValues[int64](b.Cols[last].Data(), 1), nil
+	c.Schema = j.schema
+	c.Cols = j.cols
+	c.EventTime = arrow.GetValues[int64](b.Cols[last].Data(), 1)
+	c.Before = nil
 	return j.temporalJoin.Process(input, &c, out)
 }
 

@@ -100,7 +100,9 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 		if kept[i] {
 			behind = max(behind, sides[i].reach.Ahead)
 		}
-		sides[i].schema, sides[i].on, sides[i].reads = in.Inputs[i], on[i], slices.Clone(on[i].Names)
+		sides[i].schema = in.Inputs[i]
+		sides[i].on = on[i]
+		sides[i].reads = slices.Clone(on[i].Names)
 		for _, column := range where.columns(i) {
 			if !slices.Contains(on[i].Indexes, column) {
 				sides[i].reads = append(sides[i].reads, in.Inputs[i].Columns[column].Name)
@@ -189,7 +191,9 @@ func planWithin(c spec.Config) (before, after int64, err error) {
 		e.Hint = "add within: 1h, or regular: true if it should keep them"
 		return 0, 0, e
 	}
-	apart, b, a := v.Sub.Get("apart"), v.Sub.Get("before"), v.Sub.Get("after")
+	apart := v.Sub.Get("apart")
+	b := v.Sub.Get("before")
+	a := v.Sub.Get("after")
 	switch {
 	case apart.Set && (b.Set || a.Set):
 		return 0, 0, spec.Errorf(apart.Pos, "range", "set either apart, or before and after")

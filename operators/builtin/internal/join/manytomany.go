@@ -52,7 +52,9 @@ func (j *tablesJoin) mustApply(c deferredChange) (bool, error) {
 // applyRow stores the change of a key in its slot, and emits what becomes of its pairs. If both rows of a
 // pair have changed, that is done for the left one.
 func (j *tablesJoin) applyRow(input int, k int32, slot statestore.Slot, out operators.Output) error {
-	rows, changes, others := j.tables[input].At(0), &j.changes[input], &j.changes[1-input]
+	rows := j.tables[input].At(0)
+	changes := &j.changes[input]
+	others := &j.changes[1-input]
 	key, partition := changes.Keys.Key(k), changes.Keys.Partition[k]
 	on, own := key[:columnar.KeyLen(key, j.onKinds)], partner{was: rows.Blob(slot, 0)}
 	_, own.is = changes.Rows(k)

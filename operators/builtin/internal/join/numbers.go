@@ -42,7 +42,9 @@ func precedence(t columnar.Type) int {
 // withEqualTypes plans a join of two streams or of two tables, over inputs whose `on` columns have equal types.
 func withEqualTypes(in operators.PlanInput, planEqual func(operators.PlanInput) (*operators.Plan, error)) (*operators.Plan, error) {
 	c := verb.Read(in)
-	on, keep, policy := planOn(c, in.Inputs), c.Get("keep").Text, dropInexact
+	on := planOn(c, in.Inputs)
+	keep := c.Get("keep").Text
+	policy := dropInexact
 	if c.Err() != nil {
 		return planEqual(in) // it reports these errors, and its own
 	}
@@ -101,7 +103,9 @@ func convertKey(in *operators.PlanInput, input int, key *verb.Key, like []column
 		if err != nil {
 			return nil, err
 		}
-		c.from, c.to, to.Type.Nullable = key.Indexes[i], key.Indexes[i], from.Type.Nullable || policy == nullInexact
+		c.from = key.Indexes[i]
+		c.to = key.Indexes[i]
+		to.Type.Nullable = from.Type.Nullable || policy == nullInexact
 		text := from.Name + " as " + to.Type.Values()
 		if policy == nullInexact {
 			to = columnar.Column{Name: text, Type: to.Type}
@@ -110,7 +114,9 @@ func convertKey(in *operators.PlanInput, input int, key *verb.Key, like []column
 			columns[c.to] = to
 			delete(stage.Through[0], from.Name)
 		}
-		key.Columns[i], key.Names[i], key.Indexes[i] = to, to.Name, c.to
+		key.Columns[i] = to
+		key.Names[i] = to.Name
+		key.Indexes[i] = c.to
 		all, stage.Columns[0] = append(all, c), append(stage.Columns[0], from.Name)
 		stage.Notes = append(stage.Notes, operators.Note{Text: "on: " + text, Mode: string(c.program.Mode()), Zone: "UTC"})
 	}

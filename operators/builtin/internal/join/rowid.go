@@ -60,7 +60,9 @@ func (r *rowIDs) insert(b *columnar.Batch) error {
 	}
 	n := int32(0)
 	for i := range b.Selected() {
-		partition, on, key := b.Keys.Partition[i], b.Keys.Key(i), r.hashed.Key(n)
+		partition := b.Keys.Partition[i]
+		on := b.Keys.Key(i)
+		key := r.hashed.Key(n)
 		if r.stored[n] || r.changes.Find(r.hashed.Hash[n], key) >= 0 {
 			if err := r.findFree(partition, on, r.hashes[n]); err != nil {
 				return err

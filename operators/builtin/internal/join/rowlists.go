@@ -111,7 +111,9 @@ func (l *rowLists) each(list statestore.Slot, fn func(row []byte) error) error {
 // eachInBlocks is each without the tail. A list's only block is fetched, for the rows that will ask for it next. Longer
 // lists stay on disk, so they can have any size.
 func (l *rowLists) eachInBlocks(tails *statestore.Table, list statestore.Slot, fn func(row []byte) error) error {
-	blocks, partition, count := l.blocks.At(0), tails.Partition(list), tails.Words()[list]
+	blocks := l.blocks.At(0)
+	partition := tails.Partition(list)
+	count := tails.Words()[list]
 	if blocks.Partial() && count > 1 {
 		l.key = tails.Key(l.key[:0], list)
 		return l.reader.Each(blocks, partition, l.key, 0, func(_ []byte, page *statestore.Table, s statestore.Slot) error {

@@ -52,7 +52,9 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		return nil, err
 	}
 	timed, changes := in.EventTime[stream] || in.ByCommit, in.Changes[other]
-	keyed, key, routed := isKey(on[other], in.Tables[other].Key), on[other].Indexes, on
+	keyed := isKey(on[other], in.Tables[other].Key)
+	key := on[other].Indexes
+	routed := on
 	if !keyed {
 		key = nil
 		for _, name := range in.Tables[other].Key {
@@ -161,7 +163,9 @@ func withinKey(on [2]verb.Key, table int, key []string) [2]verb.Key {
 		}
 		for side, k := range on {
 			w := &within[side]
-			w.Columns, w.Names, w.Indexes = append(w.Columns, k.Columns[i]), append(w.Names, k.Names[i]), append(w.Indexes, k.Indexes[i])
+			w.Columns = append(w.Columns, k.Columns[i])
+			w.Names = append(w.Names, k.Names[i])
+			w.Indexes = append(w.Indexes, k.Indexes[i])
 		}
 	}
 	return within

@@ -120,7 +120,9 @@ func (j *tablesJoin) Open(ctx *operators.Context) (err error) {
 	if !j.bothMany {
 		j.tables[j.many].FilterPrefixes(func(key []byte) []byte { return key[:columnar.KeyLen(key, kinds)] })
 	}
-	j.burst.view, j.matches.view, j.matches.family = ctx.State, ctx.State, j.tables[j.many]
+	j.burst.view = ctx.State
+	j.matches.view = ctx.State
+	j.matches.family = j.tables[j.many]
 	return j.traces.Open(ctx.State)
 }
 

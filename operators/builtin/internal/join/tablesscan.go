@@ -89,5 +89,7 @@ func (r *sideReader) next() {
 		}
 	}
 	s := r.left[0]
-	r.on, r.row, r.left = r.Page.Key(r.on[:0], s)[:r.Page.Words()[s]], r.Page.Blob(s, 0), r.left[1:]
+	r.on = r.Page.Key(r.on[:0], s)[:r.Page.Words()[s]]
+	r.row = r.Page.Blob(s, 0)
+	r.left = r.left[1:]
 }

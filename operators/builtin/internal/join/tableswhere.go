@@ -66,7 +66,9 @@ func (j *tablesJoin) check(out operators.Output) error {
 		j.out.Trace = c.trace
 		err = j.emitChecked(c.before, c.after, partner{matching(c.before, c.was), matching(c.after, c.is)}, out)
 	}
-	w.list, w.data, j.out.Trace = w.list[:0], w.data[:0], trace
+	w.list = w.list[:0]
+	w.data = w.data[:0]
+	j.out.Trace = trace
 	return err
 }
 

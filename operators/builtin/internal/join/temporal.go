@@ -51,7 +51,9 @@ func (j *temporalJoin) Open(ctx *operators.Context) (err error) {
 	if j.released, err = ctx.State.Paged(releasedSpace, statestore.Layout{Words: 1}); err != nil {
 		return err
 	}
-	j.known, j.saved, j.before = columnar.MinTime, columnar.MinTime, map[int32]int64{}
+	j.known = columnar.MinTime
+	j.saved = columnar.MinTime
+	j.before = map[int32]int64{}
 	left := j.released.At(0)
 	for _, p := range ctx.State.Partitions() {
 		slot, ok, err := left.FetchKey(p, nil)

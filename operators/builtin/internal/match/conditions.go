@@ -54,7 +54,9 @@ func newScope(p *pattern) columnar.Batch {
 
 // evaluate finds the unrelated steps that each row of an input batch satisfies, or its first failure.
 func (c *conditions) evaluate(b *columnar.Batch) (err error) {
-	c.input, c.scope.Rows, c.scope.Sel = b.Cols, b.Rows, b.Sel
+	c.input = b.Cols
+	c.scope.Rows = b.Rows
+	c.scope.Sel = b.Sel
 	copy(c.scope.Cols, b.Cols)
 	c.holds = append(c.holds[:0], make([]stepSet, b.Rows)...)
 	clear(c.failures)

@@ -88,7 +88,9 @@ func (m *matcher) take(p *partial, row int32) {
 	}
 	from := len(m.values)
 	m.values = m.rows.encode(append(m.values, p.values...), p.step, row)
-	p.values, p.step, p.count = m.values[from:], m.pattern.after(p.step), 0
+	p.values = m.values[from:]
+	p.step = m.pattern.after(p.step)
+	p.count = 0
 }
 
 func (m *matcher) Timer(c *keyed.Call) (err error) {

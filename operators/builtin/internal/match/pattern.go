@@ -78,7 +78,9 @@ func readPattern(c *verb.Reader) *pattern {
 }
 
 func readStep(c *verb.Reader, e spec.Entry, first bool) step {
-	where, absent, times := e.Value.Sub.Get("where"), e.Value.Sub.Get("absent"), e.Value.Sub.Get("times")
+	where := e.Value.Sub.Get("where")
+	absent := e.Value.Sub.Get("absent")
+	times := e.Value.Sub.Get("times")
 	switch {
 	case !identifier.MatchString(e.Key):
 		c.Errorf(e.Pos, "match-step", "%q cannot name a step", e.Key).Hint = "use letters, digits and _, as expressions do"

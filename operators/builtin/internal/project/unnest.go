@@ -110,7 +110,9 @@ func compileList(c *verb.Reader) (_ *expr.Program, column int, err error) {
 }
 
 func newUnnesting(c *verb.Reader, elem *columnar.Schema, column int) (*unnesting, error) {
-	in, name, index := c.Schema, c.Get("as"), c.Get("index")
+	in := c.Schema
+	name := c.Get("as")
+	index := c.Get("index")
 	if !name.Set {
 		name = c.Get("list")
 	}
@@ -192,7 +194,9 @@ func (u *unnest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 			if err := u.emit(b, lists, out); err != nil {
 				return err
 			}
-			u.rows, u.elements, size = u.rows[:0], u.elements[:0], 0
+			u.rows = u.rows[:0]
+			u.elements = u.elements[:0]
+			size = 0
 		}
 	}
 	return u.emit(b, lists, out)

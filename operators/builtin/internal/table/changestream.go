@@ -136,7 +136,9 @@ func (s *changeStream) Open(ctx *operators.Context) (err error) {
 	if ctx.State == nil {
 		return errors.New("changes: opened without state")
 	}
-	s.view, s.origin, s.numbered = ctx.State, columnar.NewOrigin(ctx.Name, 0), map[int32]bool{}
+	s.view = ctx.State
+	s.origin = columnar.NewOrigin(ctx.Name, 0)
+	s.numbered = map[int32]bool{}
 	for _, p := range s.view.Partitions() {
 		stored, err := s.view.Get(p, 0, nil)
 		if err != nil {
@@ -229,7 +231,9 @@ func (s *changeStream) add(k int32, old, now []byte) error {
 	partition, key := s.changes.Keys.Partition[k], s.changes.Keys.Key(k)
 	s.contexts.Add(len(s.keys.Hash), s.traces.Get(ThisEpoch, partition, key))
 	s.keys.Add(partition, key, nil)
-	s.pos.From, s.pos.Offset, s.numbered[partition] = append(s.pos.From, s.origin), append(s.pos.Offset, s.number), true
+	s.pos.From = append(s.pos.From, s.origin)
+	s.pos.Offset = append(s.pos.Offset, s.number)
+	s.numbered[partition] = true
 	switch {
 	case old == nil:
 		s.cols[0].AppendString("insert")
@@ -252,7 +256,11 @@ func (s *changeStream) flush(out operators.Output) (err error) {
 	if b.Rows = len(s.keys.Hash); b.Rows == 0 {
 		return nil
 	}
-	b.Schema, b.Cols, b.Keys, b.Pos, b.Traces = s.output, b.Cols[:0], &s.keys.Keys, &s.pos, s.contexts.OrNil()
+	b.Schema = s.output
+	b.Cols = b.Cols[:0]
+	b.Keys = &s.keys.Keys
+	b.Pos = &s.pos
+	b.Traces = s.contexts.OrNil()
 	for _, col := range s.cols {
 		b.Cols = append(b.Cols, col.Array())
 	}

@@ -163,7 +163,9 @@ func (e *Expiry) setAside(b *columnar.Batch, at []int64) error {
 		return err
 	}
 	rows := e.now
-	e.now, e.early, e.wait = e.now[:0], e.early[:0], e.wait[:0]
+	e.now = e.now[:0]
+	e.early = e.early[:0]
+	e.wait = e.wait[:0]
 	for j, i := range rows {
 		switch known := slots[j] != 0; {
 		case known && !e.expired(slots[j], at[i]), !known && at[i] < e.horizon:

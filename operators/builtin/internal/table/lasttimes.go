@@ -57,7 +57,9 @@ func hasLastTimes(v *statestore.View) (bool, error) {
 }
 
 func (l *lastTimes) open(v *statestore.View, owner Forgetful) (err error) {
-	l.view, l.owner, l.earliest = v, owner, columnar.MinTime
+	l.view = v
+	l.owner = owner
+	l.earliest = columnar.MinTime
 	if l.last, err = v.Paged(lastSpace, statestore.Layout{Words: 1}); err == nil {
 		l.due, err = v.Paged(dueSpace, statestore.Layout{})
 	}

@@ -170,7 +170,9 @@ func (l *Latest) Apply(b *columnar.Batch, out operators.Output) error {
 			j = len(sel) - 1 - j
 		}
 		i := sel[j]
-		next.words[latestKind], next.values, next.rank = holdsRow, l.values.Key(i), nil
+		next.words[latestKind] = holdsRow
+		next.values = l.values.Key(i)
+		next.rank = nil
 		if b.Back != nil && b.Back[i] || remove != nil && remove.IsValid(int(i)) && remove.Value(int(i)) {
 			next.words[latestKind], next.values = isDeleted, nil
 		}

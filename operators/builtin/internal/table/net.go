@@ -69,7 +69,9 @@ func (n *NetChanges) Put(partition int32, key, row []byte) {
 func (n *NetChanges) addKey(partition int32, hash uint64, key []byte) uint64 {
 	k := &n.Keys
 	k.Data = append(k.Data, key...)
-	k.Off, k.Hash, k.Partition = append(k.Off, int32(len(k.Data))), append(k.Hash, hash), append(k.Partition, partition)
+	k.Off = append(k.Off, int32(len(k.Data)))
+	k.Hash = append(k.Hash, hash)
+	k.Partition = append(k.Partition, partition)
 	n.newest = append(n.newest, 0)
 	return hash<<32 | uint64(len(n.newest))
 }
@@ -80,8 +82,14 @@ func (n *NetChanges) reserve(more, keyBytes, rowBytes int) {
 	if len(k.Off) == 0 {
 		k.Off = append(k.Off, 0)
 	}
-	k.Off, k.Data, k.Hash, k.Partition = double(k.Off, more), double(k.Data, keyBytes), double(k.Hash, more), double(k.Partition, more)
-	n.newest, n.sums, n.rows.ends, n.rows.data = double(n.newest, more), double(n.sums, more), double(n.rows.ends, more), double(n.rows.data, rowBytes)
+	k.Off = double(k.Off, more)
+	k.Data = double(k.Data, keyBytes)
+	k.Hash = double(k.Hash, more)
+	k.Partition = double(k.Partition, more)
+	n.newest = double(n.newest, more)
+	n.sums = double(n.sums, more)
+	n.rows.ends = double(n.rows.ends, more)
+	n.rows.data = double(n.rows.data, rowBytes)
 	size := max(len(n.index), 16)
 	for size < 2*(n.Len()+more) {
 		size *= 2
@@ -176,8 +184,15 @@ func (n *NetChanges) Rows(k int32) (old, now []byte) {
 // Reset removes all changes and keeps the memory.
 func (n *NetChanges) Reset() {
 	k := &n.Keys
-	k.Off, k.Data, k.Hash, k.Partition = k.Off[:0], k.Data[:0], k.Hash[:0], k.Partition[:0]
-	n.index, n.newest, n.sums, n.rows.ends, n.rows.data = n.index[:0], n.newest[:0], n.sums[:0], n.rows.ends[:0], n.rows.data[:0]
+	k.Off = k.Off[:0]
+	k.Data = k.Data[:0]
+	k.Hash = k.Hash[:0]
+	k.Partition = k.Partition[:0]
+	n.index = n.index[:0]
+	n.newest = n.newest[:0]
+	n.sums = n.sums[:0]
+	n.rows.ends = n.rows.ends[:0]
+	n.rows.data = n.rows.data[:0]
 }
 
 // byteStrings packs many strings into one buffer.

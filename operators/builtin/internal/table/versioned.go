@@ -218,7 +218,9 @@ func (p *Versioned) keep(b *columnar.Batch, out operators.Output) error {
 	p.rows.values.Of(b, p.rows.others)
 	words, omits := p.later.Words(), len(b.Unchanged) > 0
 	for n, i := range p.ahead {
-		slot, kind, row := slots[n], uint64(holdsRow), p.rows.values.Key(i)
+		slot := slots[n]
+		kind := uint64(holdsRow)
+		row := p.rows.values.Key(i)
 		if b.Back != nil && b.Back[i] {
 			kind, row = isDeleted, nil
 		} else if omits {

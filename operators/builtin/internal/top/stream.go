@@ -173,7 +173,9 @@ func (r *streamRanker) rankPending() error {
 			return err
 		}
 	}
-	r.candidates, r.data, r.byGroup = r.candidates[:0], r.data[:0], r.byGroup[:0]
+	r.candidates = r.candidates[:0]
+	r.data = r.data[:0]
+	r.byGroup = r.byGroup[:0]
 	return nil
 }
 

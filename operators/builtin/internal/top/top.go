@@ -141,7 +141,9 @@ func (o *rowOrder) add(v spec.Value, schema *columnar.Schema) error {
 	if p.Type().Kind == columnar.List {
 		return spec.Errorf(v.Pos, "type-mismatch", "cannot order by a list; extract a value, for instance with len(...)")
 	}
-	o.programs, o.desc, o.texts = append(o.programs, p), append(o.desc, desc), append(o.texts, verb.Unspaced(text))
+	o.programs = append(o.programs, p)
+	o.desc = append(o.desc, desc)
+	o.texts = append(o.texts, verb.Unspaced(text))
 	o.notes = append(o.notes, verb.Note("order", p))
 	return nil
 }

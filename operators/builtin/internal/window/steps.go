@@ -32,7 +32,9 @@ func planSteps(v spec.Value, whole *calendar.Grid, size, offset calendar.Period,
 		if err != nil {
 			return nil, spec.Errorf(v.Pos, "range", "%s", err)
 		}
-		s.length, s.days, length = 0, days, days.Longest()
+		s.length = 0
+		s.days = days
+		length = days.Longest()
 	}
 	switch count := whole.Length() / length; {
 	case count < 1, all.Unit == part.Unit && all.Count%part.Count != 0:
