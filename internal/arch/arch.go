@@ -1,5 +1,5 @@
 // Package arch checks the repository's structure in a test: the direction of imports, where heavy
-// modules are used, and the length of files. The rules are the tables in layers.go.
+// modules are used, the length of files, and one statement on a line. The rules are the tables in layers.go.
 package arch
 
 import (
@@ -25,9 +25,10 @@ import (
 //  5. A file is not longer than its limit.
 //  6. A package has a comment that begins "Package x", or "Command x" for a main.
 //  7. No file puts work off with a TODO or a FIXME.
+//  8. An if or a switch holds only a statement that it tests, and no assignment has more than two values.
 //
 // Test files may import anything but the standard log: they wire packages together
-// to see them work.
+// to see them work. Rule 8 does not apply to them.
 func Check(repository fs.FS) ([]string, error) {
 	c := checker{packages: map[string]*pkg{}}
 	err := fs.WalkDir(repository, ".", func(name string, d fs.DirEntry, err error) error {
@@ -85,11 +86,16 @@ func (c *checker) enter(repository fs.FS, name string) error {
 }
 
 func (c *checker) file(name string, text []byte) error {
-	f, err := parser.ParseFile(token.NewFileSet(), name, text, parser.ImportsOnly|parser.ParseComments)
+	dir, test := path.Dir(name), strings.HasSuffix(name, "_test.go")
+	mode := parser.ParseComments | parser.SkipObjectResolution
+	if test {
+		mode |= parser.ImportsOnly
+	}
+	positions := token.NewFileSet()
+	f, err := parser.ParseFile(positions, name, text, mode)
 	if err != nil {
 		return fmt.Errorf("arch: %w", err)
 	}
-	dir, test := path.Dir(name), strings.HasSuffix(name, "_test.go")
 	c.length(name, text, test)
 	for _, spec := range f.Imports {
 		imported, err := strconv.Unquote(spec.Path.Value)
@@ -106,6 +112,7 @@ func (c *checker) file(name string, text []byte) error {
 	if test {
 		return nil
 	}
+	c.statements(f, positions)
 	p := c.packages[dir]
 	if p == nil {
 		p = &pkg{name: f.Name.Name}
