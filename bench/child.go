@@ -20,7 +20,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/ballast"
+	"github.com/millrace/millrace/bench/internal/ballast"
 	"github.com/millrace/millrace/log"
 )
 

@@ -27,9 +27,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/bench/internal/ballast"
 	"github.com/millrace/millrace/bench/internal/revision"
 	"github.com/millrace/millrace/cli"
-	"github.com/millrace/millrace/internal/ballast"
 )
 
 // config holds the flags.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/buffers"
 	"github.com/millrace/millrace/log/internal/broker"
+	"github.com/millrace/millrace/log/internal/buffers"
 	"github.com/millrace/millrace/log/internal/server"
 )
 

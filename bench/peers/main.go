@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/millrace/millrace/internal/ballast"
+	"github.com/millrace/millrace/bench/internal/ballast"
 )
 
 // options are the flags.

@@ -200,10 +200,12 @@ var Layers = []Placement{
 	{"operators/columnar", 10},
 	{"operators/spec", 10},
 	{"log/record", 10},
+	{"log/internal/buffers", 10},
+	{"operators/internal/regex", 10},
 	{"internal/*", 10},
 	{"internal/testseed", 5},
 	{"internal/testwait", 5},
-	{"internal/typo", 5},
+	{"operators/internal/typo", 5},
 }
 
 // Importers restricts heavy or replaceable modules to a few packages. Tests are exempt.

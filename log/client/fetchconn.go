@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/buffers"
+	"github.com/millrace/millrace/log/internal/buffers"
 )
 
 // fetchConn is a spare's connection, which reads the responses to Fetch into pooled memory.

@@ -17,7 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/buffers"
+	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/log/internal/buffers"
 )
 
 // Each fetch must come through the pool, also after the connection has authenticated again.
@@ -34,7 +35,7 @@ func TestFetchesArePooledOnSecureConnections(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Cleanup(fake.Close)
-			ctx := testContext(t)
+			ctx := testwait.Context(t)
 			conn, err := Connect(ctx, ConnectOptions{Seeds: fake.ListenAddrs(), Security: Security{TLS: trusting, Mechanism: mechanism, User: "u", Password: "p"}})
 			if err != nil {
 				t.Fatal(err)

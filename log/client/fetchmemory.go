@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/buffers"
+	"github.com/millrace/millrace/log/internal/buffers"
 )
 
 // maxPinned is how many times its own size a partition's records may keep in memory. A smaller part

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/millrace/millrace/internal/regex"
+	"github.com/millrace/millrace/operators/internal/regex"
 )
 
 var regexFunctions = []builtin{

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/millrace/millrace/internal/typo"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/typo"
 )
 
 // oddColumn returns the column whose name covers rune at of text, if that name is not an

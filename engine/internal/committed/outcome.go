@@ -9,8 +9,8 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/engine/internal/offsetmeta"
 	"github.com/millrace/millrace/internal/logrange"
-	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )

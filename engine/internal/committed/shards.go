@@ -15,10 +15,10 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/engine/internal/offsetmeta"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shuffle"
 	"github.com/millrace/millrace/internal/logrange"
-	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/committed"
-	"github.com/millrace/millrace/internal/offsetmeta"
+	"github.com/millrace/millrace/engine/internal/offsetmeta"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"

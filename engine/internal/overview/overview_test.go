@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
-	"github.com/millrace/millrace/internal/offsetmeta"
+	"github.com/millrace/millrace/engine/internal/offsetmeta"
 	"github.com/millrace/millrace/log/client"
 )
 

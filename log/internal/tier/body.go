@@ -5,7 +5,7 @@ import (
 	"hash/crc32"
 	"io"
 
-	"github.com/millrace/millrace/internal/buffers"
+	"github.com/millrace/millrace/log/internal/buffers"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )

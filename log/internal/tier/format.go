@@ -10,7 +10,7 @@ import (
 	"io/fs"
 	"sort"
 
-	"github.com/millrace/millrace/internal/buffers"
+	"github.com/millrace/millrace/log/internal/buffers"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
