@@ -14,8 +14,8 @@ const (
 	allTargets  = "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64,windows/amd64,windows/arm64"
 	mainPackage = module + "/cmd/millrace"
 
-	// buildFlags are also those of .ci/run, so the gate compiles each package once.
-	buildFlags = "-buildvcs=false -trimpath -gcflags=all=-dwarf=false"
+	// buildFlags are also those of .ci/env, so the tests run the packages that are released.
+	buildFlags = "-buildvcs=false -trimpath -gcflags=all=-dwarf=false -tags=arrow_json_stdlib"
 )
 
 // A target is a GOOS and a GOARCH.
