@@ -112,7 +112,7 @@ func (c *checker) file(name string, text []byte) error {
 	if test {
 		return nil
 	}
-	c.statements(f, positions)
+	c.statements(f, source{positions.File(f.Pos()), text})
 	p := c.packages[dir]
 	if p == nil {
 		p = &pkg{name: f.Name.Name}
