@@ -23,7 +23,7 @@ type guide struct {
 	dir    string
 }
 
-// The events that the page cannot show as SQL, by heading. Each begins and ends with the pipeline stopped.
+// The events that the page cannot show as SQL, by their cell in its table. Each begins and ends with the pipeline stopped.
 var guideEvents = map[string]func(*guide){
 	"The server fails over":      func(g *guide) { g.setServerBack(true) },
 	"The server is restored":     func(g *guide) { g.setServerBack(false) },
@@ -32,35 +32,40 @@ var guideEvents = map[string]func(*guide){
 
 const plainRun = "millrace run shop.yaml --data shop.data"
 
-// TestTheGuideToOutsideChanges takes one pipeline through each section's event, message and remedy.
+// TestTheGuideToOutsideChanges takes one pipeline through each event, message and remedy of the page's table.
 func TestTheGuideToOutsideChanges(t *testing.T) {
 	page, err := os.ReadFile("../../docs/guide/outside-changes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	sections := strings.Split(string(page), "\n### ")
+	setup, section, _ := strings.Cut(string(page), "\n## Events and remedies\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	rows := tableRows(section)
+	if len(rows) < 9 {
+		t.Fatalf("the page has only %d events", len(rows))
+	}
+	if example := plainRun + " " + lastCode(rows[0][2]); block(section, "sh") != example {
+		t.Errorf("the page's example is not %q", example)
+	}
 	t.Parallel()
 	db, target := startDatabase(t, slices.Max(rig.PostgresVersions)), startDatabase(t, slices.Min(rig.PostgresVersions))
-	g := &guide{db, target, filepath.Dir(rig.WriteFile(t, "shop.yaml", block(sections[0], "yaml")))}
-	db.must(block(sections[0], "sql"), "insert into orders (status, total) select 'paid', generate_series(1, 100)")
+	g := &guide{db, target, filepath.Dir(rig.WriteFile(t, "shop.yaml", block(setup, "yaml")))}
+	db.must(block(setup, "sql"), "insert into orders (status, total) select 'paid', generate_series(1, 100)")
 	g.follow(plainRun)
-	for _, section := range sections[1:] {
-		heading, _, _ := strings.Cut(section, "\n")
-		if block(section, "text") == "" {
-			continue
-		}
-		t.Log(heading)
-		switch sql := block(section, "sql"); {
+	for _, row := range rows {
+		event, message := row[0], row[1]
+		t.Log(event)
+		switch sql := lastCode(event); {
 		case sql == "":
-			guideEvents[heading](g)
+			guideEvents[event](g)
 		case strings.Contains(sql, "orders_copy"):
 			target.must(sql)
 		default:
 			db.must(sql)
 		}
 		g.write()
-		g.expectMessage(block(section, "text"), strings.Contains(section, "The pipeline continues."))
-		g.follow(block(section, "sh"))
+		g.expectMessage(lastCode(message), strings.HasPrefix(message, "Only a warning"))
+		g.remedy(row[2])
 	}
 	if out := g.follow(plainRun); strings.Contains(out, "--rebuild-state") {
 		t.Errorf("a verdict has outlasted its remedy:\n%s", out)
@@ -74,13 +79,50 @@ func block(text, language string) string {
 	return text
 }
 
-// shell runs commands, of which the last is millrace run.
-func (g *guide) shell(commands string) *rig.Process {
-	commands = strings.Replace(commands, "millrace run", `exec "$0" run --listen none --admin-listen none`, 1)
+// tableRows returns the cells of the first table, without its head.
+func tableRows(text string) (rows [][]string) {
+	_, text, _ = strings.Cut(text, "---|\n")
+	text, _, _ = strings.Cut(text, "\n\n")
+	for line := range strings.Lines(text) {
+		rows = append(rows, strings.Split(strings.Trim(line, "| \n"), " | "))
+	}
+	return rows
+}
+
+// codes returns the spans of code in a cell.
+func codes(cell string) (spans []string) {
+	for _, m := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(cell, -1) {
+		spans = append(spans, m[1])
+	}
+	return spans
+}
+
+// lastCode returns the last span of code in a cell, or "".
+func lastCode(cell string) string {
+	spans := codes(cell)
+	if len(spans) == 0 {
+		return ""
+	}
+	return spans[len(spans)-1]
+}
+
+// remedy follows a cell whose last span of code holds flags of millrace run. Earlier spans are SQL.
+func (g *guide) remedy(cell string) {
+	g.t.Helper()
+	spans := codes(cell)
+	for _, sql := range spans[:len(spans)-1] {
+		g.must(sql)
+	}
+	g.follow(plainRun + " " + lastCode(cell))
+}
+
+// shell starts a command line of millrace run.
+func (g *guide) shell(command string) *rig.Process {
+	command = strings.Replace(command, "millrace run", `exec "$0" run --listen none --admin-listen none`, 1)
 	return rig.Start(g.t, "millrace", func() *exec.Cmd {
-		cmd := exec.Command("sh", "-ec", commands, rig.Program(g.t))
+		cmd := exec.Command("sh", "-ec", command, rig.Program(g.t))
 		cmd.Dir = g.dir
-		cmd.Env = append(os.Environ(), "PG_URL="+g.urlOf("postgres"), "COPY_URL="+g.target.urlOf("postgres"), "PATH="+g.server.Bin+":"+os.Getenv("PATH"))
+		cmd.Env = append(os.Environ(), "PG_URL="+g.urlOf("postgres"), "COPY_URL="+g.target.urlOf("postgres"))
 		return cmd
 	})
 }
@@ -101,10 +143,10 @@ func (g *guide) stop(worker *rig.Process) {
 	g.await(slotsIdle)
 }
 
-// follow runs commands until the copy is right and has followed a change. It returns their output.
-func (g *guide) follow(commands string) string {
+// follow runs a command until the copy is right and has followed a change. It returns the output.
+func (g *guide) follow(command string) string {
 	g.t.Helper()
-	worker := g.shell(commands)
+	worker := g.shell(command)
 	g.await("select count(*) = 1 from pg_stat_replication where state = 'streaming'", worker)
 	g.write()
 	g.awaitCopy(worker)
@@ -114,6 +156,9 @@ func (g *guide) follow(commands string) string {
 
 func (g *guide) expectMessage(message string, continues bool) {
 	g.t.Helper()
+	if message == "" {
+		g.t.Fatal("the page shows no message")
+	}
 	worker := g.shell(plainRun)
 	if continues {
 		g.awaitCopy(worker)
