@@ -30,7 +30,7 @@ func Docs(catalog Catalog) []byte {
 	w.section("Sinks", Sink)
 	w.formats()
 	w.rules("Messages", "Every validation error ends with its rule in brackets. Operators and connectors add their own rules.", rules)
-	w.rules("Warnings", "`millrace lint` also warns about pipelines that are valid but risky. It no longer reports `idle`, `lateness` and `late-early`, which only said that a setting has its default.", warnings)
+	w.rules("Warnings", "`millrace lint` also warns about pipelines that are valid but risky.", warnings)
 	return []byte(w.b.String())
 }
 
