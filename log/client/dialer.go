@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"crypto/tls"
+	"maps"
 	"net"
 	"os"
 	"slices"
@@ -23,7 +24,8 @@ import (
 type dialer struct {
 	tls *tls.Config // nil for plaintext
 
-	links sync.Map // of *link: those that are open, or being opened
+	mu    sync.Mutex
+	links map[*link]bool // those that are open, or being opened
 }
 
 // link is a connection that knows whether the broker owes it an answer.
@@ -39,7 +41,7 @@ func (d *dialer) dial(ctx context.Context, network, addr string) (net.Conn, erro
 	alive, end := context.WithCancel(context.Background())
 	l := &link{d: d, addr: addr, end: end}
 	l.owedSince.Store(new(time.Now()))
-	d.links.Store(l, nil)
+	d.add(l)
 	dialing, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(alive, cancel)()
@@ -51,7 +53,7 @@ func (d *dialer) dial(ctx context.Context, network, addr string) (net.Conn, erro
 	}
 	conn, err := dial(dialing, network, addr)
 	if err != nil {
-		d.links.Delete(l)
+		d.remove(l)
 		if alive.Err() != nil { // after a timeout, kgo tries another broker
 			err = &net.OpError{Op: "dial", Net: network, Err: os.ErrDeadlineExceeded}
 		}
@@ -68,13 +70,30 @@ func (d *dialer) hangUp(before time.Time, except []kmsg.MetadataResponseBroker) 
 	if d == nil {
 		return
 	}
-	for key := range d.links.Range {
-		l := key.(*link)
+	d.mu.Lock()
+	links := slices.Collect(maps.Keys(d.links))
+	d.mu.Unlock()
+	for _, l := range links {
 		listed := slices.ContainsFunc(except, func(b kmsg.MetadataResponseBroker) bool { return address(b.Host, b.Port) == l.addr })
 		if since := l.owedSince.Load(); !listed && since != nil && since.Before(before) {
 			l.end()
 		}
 	}
+}
+
+func (d *dialer) add(l *link) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.links == nil {
+		d.links = map[*link]bool{}
+	}
+	d.links[l] = true
+}
+
+func (d *dialer) remove(l *link) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.links, l)
 }
 
 func address(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }
@@ -93,6 +112,6 @@ func (l *link) Read(p []byte) (int, error) {
 }
 
 func (l *link) Close() error {
-	l.d.links.Delete(l)
+	l.d.remove(l)
 	return l.Conn.Close()
 }

@@ -132,7 +132,7 @@ func (n *apply) prepare(e *Eval, args []vec, sel []int32) (out vec, rows []int32
 	if nulls == nil {
 		return out, rows, false
 	}
-	keep := e.sels.get(len(rows) + 1)
+	keep := fromPool(&e.sels, len(rows)+1)
 	k := 0
 	for _, i := range rows {
 		keep[k] = i
@@ -142,7 +142,7 @@ func (n *apply) prepare(e *Eval, args []vec, sel []int32) (out vec, rows []int32
 		for i, x := range nulls {
 			out.tri[i] = x << 1
 		}
-		e.bytes.put(nulls)
+		toPool(&e.bytes, nulls)
 	} else {
 		out.nulls, out.own = nulls, out.own|ownNulls
 	}
@@ -159,7 +159,7 @@ func operand[T cell](e *Eval, v *vec, rows []int32) ([]T, int32) {
 
 // views turns Arrow's text layout into one string header per row.
 func (e *Eval) views(v *vec, rows []int32) {
-	text := e.texts.get(e.n)
+	text := fromPool(&e.texts, e.n)
 	for _, i := range rows {
 		text[i] = view(v.data, v.off[i], v.off[i+1])
 	}
@@ -190,7 +190,7 @@ func (f fn1[A, R]) columns(e *Eval, n *apply, args []vec, sel []int32) vec {
 		dst[i] = r
 	}
 	if owned {
-		e.sels.put(rows)
+		toPool(&e.sels, rows)
 	}
 	return out
 }
@@ -217,7 +217,7 @@ func (f fn2[A, B, R]) columns(e *Eval, n *apply, args []vec, sel []int32) vec {
 		dst[i] = r
 	}
 	if owned {
-		e.sels.put(rows)
+		toPool(&e.sels, rows)
 	}
 	return out
 }
@@ -245,7 +245,7 @@ func (f fn3[A, B, C, R]) columns(e *Eval, n *apply, args []vec, sel []int32) vec
 		dst[i] = r
 	}
 	if owned {
-		e.sels.put(rows)
+		toPool(&e.sels, rows)
 	}
 	return out
 }
@@ -273,7 +273,7 @@ func (f fnValues) columns(e *Eval, n *apply, args []vec, sel []int32) vec {
 		}
 	}
 	if owned {
-		e.sels.put(rows)
+		toPool(&e.sels, rows)
 	}
 	return out
 }

@@ -25,7 +25,7 @@ func (f text1[A]) columns(e *Eval, n *apply, args []vec, sel []int32) vec {
 		}
 	}
 	if owned {
-		e.sels.put(rows)
+		toPool(&e.sels, rows)
 	}
 	return out
 }
@@ -52,7 +52,7 @@ func (f text2[A, B]) columns(e *Eval, n *apply, args []vec, sel []int32) vec {
 		}
 	}
 	if owned {
-		e.sels.put(rows)
+		toPool(&e.sels, rows)
 	}
 	return out
 }
@@ -80,7 +80,7 @@ func (f text3[A, B, C]) columns(e *Eval, n *apply, args []vec, sel []int32) vec 
 		}
 	}
 	if owned {
-		e.sels.put(rows)
+		toPool(&e.sels, rows)
 	}
 	return out
 }

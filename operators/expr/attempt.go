@@ -70,7 +70,7 @@ func (e *Eval) attemptColumns(sel []int32) (v vec, marked []int32) {
 	failed := e.failed
 	e.failed = nil
 	if failed != nil {
-		defer e.bytes.put(failed)
+		defer toPool(&e.bytes, failed)
 	}
 	if e.abandoned || e.tooMuch {
 		e.arena, e.tooMuch = e.arena[:0], false

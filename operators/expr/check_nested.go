@@ -37,7 +37,7 @@ func (c *checker) checkListLiteral(n *ast.ArrayNode) (node, *Error) {
 func (c *checker) listLiteral(at span, elems []node) node {
 	elems, _ = c.promoteLiterals(elems)
 	return lenientCall(listOf(commonOf(partShapes(elems))), at, func(e *Eval, args []value) (value, error) {
-		return e.listValue(e.values.clone(args)), e.build(len(args))
+		return e.listValue(cloneInSlab(&e.values, args)), e.build(len(args))
 	}, elems...)
 }
 
@@ -74,7 +74,7 @@ func (c *checker) checkObjectLiteral(n *ast.MapNode) (node, *Error) {
 
 // buildObject takes the names and then the values. It is null if a name is.
 func buildObject(e *Eval, args []value) (value, error) {
-	names := e.names.get(len(args) / 2)
+	names := fromSlab(&e.names, len(args)/2)
 	for i := range names {
 		if args[i].null {
 			return nullValue, nil
@@ -100,7 +100,7 @@ func (c *checker) checkRange(at span, lo, hi node) (_ node, err *Error) {
 		if err := e.build(n); err != nil {
 			return nullValue, err
 		}
-		elems := e.values.get(n)
+		elems := fromSlab(&e.values, n)
 		for i := range elems {
 			elems[i] = value{k: kInt, i: lo + int64(i)}
 		}

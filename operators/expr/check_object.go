@@ -79,7 +79,7 @@ func (c *checker) object(path []string, at ast.Node) node {
 		if null && !slices.ContainsFunc(members, func(v value) bool { return !v.null }) {
 			return nullValue, nil
 		}
-		return e.compositeValue(kObject, s.names, e.values.clone(members)), nil
+		return e.compositeValue(kObject, s.names, cloneInSlab(&e.values, members)), nil
 	}, sorted...), func(e *Eval, _ *rowCall, members []vec, sel []int32) vec {
 		return e.objectsOf(members, null, sel)
 	})
@@ -97,7 +97,7 @@ func (c *checker) box(object node, syntax ast.Node) (node, *Error) {
 	}
 	s.null = false // the list is null instead
 	return withColumns(exactCall(listOf(s), span{i.from, i.to}, func(e *Eval, args []value) (value, error) {
-		return e.listValue(e.values.clone(args)), nil
+		return e.listValue(cloneInSlab(&e.values, args)), nil
 	}, object), func(e *Eval, _ *rowCall, args []vec, sel []int32) vec {
 		out := listVec(e.positions(e.n), e.positions(e.n), args[0])
 		for _, i := range e.rows(sel) {

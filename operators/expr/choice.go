@@ -28,7 +28,7 @@ func (n *choice) row(e *Eval, i int32) (value, *Fault) {
 func (n *choice) columns(e *Eval, sel []int32) vec {
 	c := n.cond.columns(e, sel)
 	rows := e.rows(sel)
-	yes, no := e.sels.get(len(rows)+1), e.sels.get(len(rows)+1)
+	yes, no := fromPool(&e.sels, len(rows)+1), fromPool(&e.sels, len(rows)+1)
 	y, f := 0, 0
 	for _, i := range rows {
 		holds := int(c.tri[i&c.mask] & 1)
@@ -44,7 +44,7 @@ func (n *choice) columns(e *Eval, sel []int32) vec {
 	b := n.no.columns(e, no[:f])
 	e.scatter(&out, &b, no[:f])
 	e.release(&b)
-	e.sels.put(yes)
-	e.sels.put(no)
+	toPool(&e.sels, yes)
+	toPool(&e.sels, no)
 	return out
 }

@@ -134,7 +134,7 @@ func (n *closureCall) evaluate(e *Eval, list *vec, f *flatLists) {
 				e.mark(i)
 			}
 		}
-		e.bytes.put(failed)
+		toPool(&e.bytes, failed)
 	}
 }
 

@@ -84,7 +84,7 @@ func (e *Eval) load(arr arrow.Array) vec {
 
 func (e *Eval) loadNulls(v *vec, arr arrow.Array) {
 	if arr.NullN() > 0 {
-		v.nulls = e.bytes.get(e.n)
+		v.nulls = fromPool(&e.bytes, e.n)
 		v.own = ownNulls
 		unpack(v.nulls, arr.NullBitmapBytes(), arr.Data().Offset(), 1)
 	}
@@ -99,7 +99,7 @@ func bufferBytes(a arrow.Array, which int) []byte {
 }
 
 func (e *Eval) loadBool(v *vec, a *array.Boolean) {
-	v.tri = e.bytes.get(e.n)
+	v.tri = fromPool(&e.bytes, e.n)
 	v.own = ownValues
 	off := a.Data().Offset()
 	unpack(v.tri, bufferBytes(a, 1), off, 0)

@@ -106,7 +106,7 @@ func (e *Eval) nullTri(out *vec, args ...*vec) {
 	for i, isNull := range nulls {
 		out.tri[i] = out.tri[i]&^-isNull | isNull<<1
 	}
-	e.bytes.put(nulls)
+	toPool(&e.bytes, nulls)
 }
 
 func triLoop[T number](op cmpOp, out []uint8, x, y []T) {

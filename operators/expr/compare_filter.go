@@ -5,7 +5,7 @@ package expr
 func (n *compare[T]) filter(e *Eval, sel []int32) []int32 {
 	a, b := n.l.columns(e, sel), n.r.columns(e, sel)
 	rows := e.rows(sel)
-	out := e.sels.get(len(rows) + 1)
+	out := fromPool(&e.sels, len(rows)+1)
 	x, y := *laneOf[T](&a), *laneOf[T](&b)
 	k := 0
 	switch {

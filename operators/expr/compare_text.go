@@ -104,7 +104,7 @@ func (n *equalText) columns(e *Eval, sel []int32) vec {
 func (n *equalText) filter(e *Eval, sel []int32) []int32 {
 	a := n.arg.columns(e, sel)
 	rows := e.rows(sel)
-	out := e.sels.get(len(rows) + 1)
+	out := fromPool(&e.sels, len(rows)+1)
 	key := n.key
 	k := 0
 	flip := b2i(n.not)

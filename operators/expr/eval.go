@@ -144,7 +144,7 @@ func (e *Eval) runFilter(b *columnar.Batch, into []int32, mode Mode) ([]int32, *
 	if into = append(into[:0], e.dropFailed(sel)...); into == nil {
 		into = []int32{} // as Batch.Sel, nil would be all rows
 	}
-	e.sels.put(sel)
+	toPool(&e.sels, sel)
 	if e.tooMuch {
 		return nil, nil, e.wrap(errTooMuchText)
 	}
@@ -180,7 +180,7 @@ func (e *Eval) begin(b *columnar.Batch) error {
 	}
 	e.errs.List = e.errs.List[:0]
 	if e.failed != nil {
-		e.bytes.put(e.failed)
+		toPool(&e.bytes, e.failed)
 		e.failed = nil
 	}
 	return nil
@@ -294,7 +294,7 @@ func (e *Eval) filter(n node, sel []int32) []int32 {
 // whereTrue returns the rows of sel where a boolean column is true.
 func (e *Eval) whereTrue(v *vec, sel []int32) []int32 {
 	rows := e.rows(sel)
-	out := e.sels.get(len(rows) + 1)
+	out := fromPool(&e.sels, len(rows)+1)
 	k := 0
 	for _, i := range rows {
 		out[k] = i

@@ -98,7 +98,7 @@ func split(e *Eval, args []value) (value, error) {
 	if err := cmp.Or(e.step(n), e.build(n), e.work(len(s))); err != nil {
 		return nullValue, err
 	}
-	elems := e.values.get(n)
+	elems := fromSlab(&e.values, n)
 	for i := range elems {
 		part := s
 		switch {
@@ -230,7 +230,7 @@ func rearrange(change func(e *Eval, elems, more []value) ([]value, error)) rowFu
 		if err := cmp.Or(e.step(len(elems)), e.build(len(elems))); err != nil {
 			return nullValue, err
 		}
-		elems, err := change(e, e.values.clone(elems), args[1:])
+		elems, err := change(e, cloneInSlab(&e.values, elems), args[1:])
 		return e.listValue(elems), err
 	}
 }
@@ -417,8 +417,8 @@ func average(of func(numbers []float64) (sum float64, count int)) func(*checker,
 			if err != nil || len(values) == 0 {
 				return value{k: kFloat}, err
 			}
-			numbers := e.floats.get(len(values))
-			defer e.floats.put(numbers)
+			numbers := fromPool(&e.floats, len(values))
+			defer toPool(&e.floats, numbers)
 			for i, v := range values {
 				if v, err = v.as(k); err != nil || v.null {
 					return nullValue, err

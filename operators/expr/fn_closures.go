@@ -109,7 +109,7 @@ func one(e *Eval, elems []value, each func(int) (value, bool)) (value, error) {
 }
 
 func filterElements(e *Eval, elems []value, each func(int) (value, bool)) (value, error) {
-	kept := e.values.get(len(elems))[:0]
+	kept := fromSlab(&e.values, len(elems))[:0]
 	for i := range elems {
 		v, ok := each(i)
 		if !ok {
@@ -136,7 +136,7 @@ func checkMap(_ *checker, at span, list node, f *closure) (node, *Error) {
 		if err := e.build(len(elems)); err != nil {
 			return nullValue, err
 		}
-		out, ok := e.values.get(len(elems)), true
+		out, ok := fromSlab(&e.values, len(elems)), true
 		for i := 0; i < len(elems) && ok; i++ {
 			out[i], ok = each(i)
 		}

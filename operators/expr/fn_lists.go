@@ -61,7 +61,7 @@ func concatenate(e *Eval, args []value) (value, error) {
 	if err := cmp.Or(e.step(len(lists)+n), e.build(n)); err != nil {
 		return nullValue, err
 	}
-	elems := e.values.get(n)[:0]
+	elems := fromSlab(&e.values, n)[:0]
 	for _, list := range lists {
 		if !list.null {
 			elems = append(elems, list.elems()...)

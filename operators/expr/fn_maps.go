@@ -71,7 +71,7 @@ func listing(elem func(*shape) *shape, of func(e *Eval, key, v value) value) fun
 			if err := cmp.Or(e.step(len(m.names)), e.build(len(m.names))); err != nil {
 				return nullValue, err
 			}
-			elems := e.values.get(len(m.names))
+			elems := fromSlab(&e.values, len(m.names))
 			for i, name := range m.names {
 				elems[i] = of(e, value{k: kString, s: name}, m.values[i])
 			}
@@ -87,7 +87,7 @@ func entryShape(values *shape) *shape {
 }
 
 func entry(e *Eval, key, v value) value {
-	return e.compositeValue(kObject, entryNames, append(e.values.get(2)[:0], key, v))
+	return e.compositeValue(kObject, entryNames, append(fromSlab(&e.values, 2)[:0], key, v))
 }
 
 func checkToMap(c *checker, cl *call) (node, *Error) {
@@ -122,7 +122,7 @@ func toMap(e *Eval, args []value) (value, error) {
 	if err := cmp.Or(e.step(len(entries)), e.build(len(entries))); err != nil {
 		return nullValue, err
 	}
-	names, values := e.names.get(len(entries))[:0], e.values.get(len(entries))[:0]
+	names, values := fromSlab(&e.names, len(entries))[:0], fromSlab(&e.values, len(entries))[:0]
 	for _, entry := range slices.Backward(entries) {
 		if entry.null {
 			continue
@@ -190,7 +190,7 @@ func (e *Eval) merge(always []string, objects []value) (value, error) {
 	if err := cmp.Or(e.step(n), e.build(n)); err != nil {
 		return nullValue, err
 	}
-	names, values := e.names.get(n)[:0], e.values.get(n)[:0]
+	names, values := fromSlab(&e.names, n)[:0], fromSlab(&e.values, n)[:0]
 	for _, o := range slices.Backward(objects) {
 		if !o.null {
 			names, values = append(names, o.x.names...), append(values, o.x.values...)
@@ -236,7 +236,7 @@ func without(e *Eval, args []value) (value, error) {
 	if err := cmp.Or(e.step(len(m.names)*len(keys)), e.build(len(m.names))); err != nil {
 		return nullValue, err
 	}
-	names, values := e.names.get(len(m.names))[:0], e.values.get(len(m.names))[:0]
+	names, values := fromSlab(&e.names, len(m.names))[:0], fromSlab(&e.values, len(m.names))[:0]
 	for i, name := range m.names {
 		if !slices.ContainsFunc(keys, func(key value) bool { return key.s == name }) {
 			names, values = append(names, name), append(values, m.values[i])

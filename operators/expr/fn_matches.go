@@ -139,7 +139,7 @@ func checkExtractAll(c *checker, cl *call) (node, *Error) {
 			if err := cmp.Or(e.step(len(matches)), e.build(len(matches))); err != nil {
 				return nullValue, err
 			}
-			elems := e.values.get(len(matches))
+			elems := fromSlab(&e.values, len(matches))
 			for i, m := range matches {
 				elems[i] = value{k: kString, s: m.Groups[0]}
 			}

@@ -40,7 +40,7 @@ func parsePairs(e *Eval, args []value) (value, error) {
 	if err := cmp.Or(e.step(most), e.build(most), e.work(len(s))); err != nil {
 		return nullValue, err
 	}
-	names, values := e.names.get(most)[:0], e.values.get(most)[:0]
+	names, values := fromSlab(&e.names, most)[:0], fromSlab(&e.values, most)[:0]
 	for s != "" {
 		part, rest, _ := strings.Cut(s, between)
 		key, text, ok := strings.Cut(part, assign)

@@ -82,6 +82,6 @@ func (n *try) columns(e *Eval, sel []int32) vec {
 		}
 	}
 	e.release(&v)
-	e.bytes.put(failed)
+	toPool(&e.bytes, failed)
 	return out
 }

@@ -68,7 +68,7 @@ func (s *jsonCursor) decodeParts(m *rowMemory, end byte, depth int) (value, erro
 	case end == '}':
 		return m.objectValue(names, values), nil
 	}
-	return m.listValue(m.values.clone(values)), nil
+	return m.listValue(cloneInSlab(&m.values, values)), nil
 }
 
 func decodeScalar(text string) (value, error) {

@@ -42,7 +42,7 @@ func (e *Eval) readPart(arr arrow.Array, s *shape, row int) (_ value, err error)
 	}
 	lists := arr.(*array.List)
 	from, to := lists.ValueOffsets(row)
-	columns, elems := e.elementsOf(lists), e.values.get(int(to-from))
+	columns, elems := e.elementsOf(lists), fromSlab(&e.values, int(to-from))
 	for i := range elems {
 		if elems[i], err = e.readElement(columns, s.elem, int(from)+i); err != nil {
 			return nullValue, err
@@ -72,7 +72,7 @@ func (e *Eval) readElement(columns []arrow.Array, s *shape, row int) (value, err
 }
 
 func (e *Eval) readObject(columns []arrow.Array, s *shape, row int) (_ value, err error) {
-	o, null := e.compositeValue(kObject, s.names, e.values.get(len(s.names))), s.null
+	o, null := e.compositeValue(kObject, s.names, fromSlab(&e.values, len(s.names))), s.null
 	for _, f := range s.fields {
 		member := &o.x.values[f.place]
 		if f.column < 0 {

@@ -89,7 +89,7 @@ func (n *logic) columns(e *Eval, sel []int32) vec {
 		return out
 	}
 	rows := e.rows(sel)
-	open := e.sels.get(len(rows) + 1)
+	open := fromPool(&e.sels, len(rows)+1)
 	k, decided := 0, n.decides()
 	for _, i := range rows {
 		x := a.tri[i&a.mask]
@@ -103,7 +103,7 @@ func (n *logic) columns(e *Eval, sel []int32) vec {
 	}
 	e.release(&b)
 	e.release(&a)
-	e.sels.put(open)
+	toPool(&e.sels, open)
 	return out
 }
 
@@ -122,7 +122,7 @@ func (n *logic) filter(e *Eval, sel []int32) []int32 {
 	}
 	left := e.filter(n.l, sel)
 	out := e.filter(n.r, left)
-	e.sels.put(left)
+	toPool(&e.sels, left)
 	return out
 }
 
@@ -135,7 +135,7 @@ func (n *logic) filterOr(e *Eval, sel []int32) []int32 {
 	}
 	left := e.filter(n.l, sel)
 	rows := e.rows(sel)
-	rest := e.sels.get(len(rows) + 1)
+	rest := fromPool(&e.sels, len(rows)+1)
 	k, l := 0, 0
 	for _, i := range rows {
 		if l < len(left) && left[l] == i {
@@ -146,10 +146,10 @@ func (n *logic) filterOr(e *Eval, sel []int32) []int32 {
 		k++
 	}
 	right := e.filter(n.r, rest[:k])
-	out := mergeRows(e.sels.get(len(rows) + 1)[:0], left, right)
-	e.sels.put(left)
-	e.sels.put(rest)
-	e.sels.put(right)
+	out := mergeRows(fromPool(&e.sels, len(rows)+1)[:0], left, right)
+	toPool(&e.sels, left)
+	toPool(&e.sels, rest)
+	toPool(&e.sels, right)
 	return out
 }
 

@@ -33,7 +33,7 @@ func (s *shape) anyMember() *shape {
 func (e *Eval) readMap(maps *array.List, s *shape, row int) (_ value, err error) {
 	from, to := maps.ValueOffsets(row)
 	columns := e.elementsOf(maps)
-	names, values := e.names.get(int(to-from)), e.values.get(int(to-from))
+	names, values := fromSlab(&e.names, int(to-from)), fromSlab(&e.values, int(to-from))
 	for i := range names {
 		names[i] = cellAt(columns[0], int(from)+i).s
 		if values[i], err = e.readElement(columns[1:], s.elem, int(from)+i); err != nil {

@@ -20,7 +20,7 @@ type composite struct {
 }
 
 func (m *rowMemory) compositeValue(k kind, names []string, values []value) value {
-	c := &m.composites.get(1)[0]
+	c := &fromSlab(&m.composites, 1)[0]
 	c.names, c.values = names, values
 	return value{k: k, x: c}
 }
@@ -46,7 +46,7 @@ func (m *rowMemory) objectValue(names []string, values []value) value {
 	}
 	slices.SortStableFunc(m.order, func(a, b int) int { return strings.Compare(names[a], names[b]) })
 	order := slices.CompactFunc(m.order, func(a, b int) bool { return names[a] == names[b] })
-	o := m.compositeValue(kObject, m.names.get(len(order)), m.values.get(len(order)))
+	o := m.compositeValue(kObject, fromSlab(&m.names, len(order)), fromSlab(&m.values, len(order)))
 	for to, from := range order {
 		o.x.names[to], o.x.values[to] = names[from], values[from]
 	}

@@ -46,7 +46,7 @@ func (e *Eval) hold(v vec) vec {
 
 // positions returns n undefined positions that are valid until the next call.
 func (e *Eval) positions(n int) []int32 {
-	at := e.sels.get(n)
+	at := fromPool(&e.sels, n)
 	e.heldSels = append(e.heldSels, at)
 	return at
 }
@@ -56,7 +56,7 @@ func (e *Eval) releaseHeld() {
 		e.release(&e.held[i])
 	}
 	for _, at := range e.heldSels {
-		e.sels.put(at)
+		toPool(&e.sels, at)
 	}
 	e.held, e.heldSels = e.held[:0], e.heldSels[:0]
 }
@@ -186,7 +186,7 @@ func (e *Eval) valueAt(to *value, v *vec, s *shape, i int32) {
 			*to = nullValue
 			return
 		}
-		elems := e.values.get(int(end - from))
+		elems := fromSlab(&e.values, int(end-from))
 		for j := range elems {
 			e.valueAt(&elems[j], &v.parts.of[0], s.elem, from+int32(j))
 		}
@@ -195,7 +195,7 @@ func (e *Eval) valueAt(to *value, v *vec, s *shape, i int32) {
 		if v.parts.rows != nil {
 			i = v.parts.rows[i]
 		}
-		members := e.values.get(len(s.fields))
+		members := fromSlab(&e.values, len(s.fields))
 		for _, f := range s.fields {
 			e.valueAt(&members[f.place], &v.parts.of[f.place], f.shape, i)
 		}

@@ -31,7 +31,7 @@ func (n *isNull) columns(e *Eval, sel []int32) vec {
 		out.tri[i] = x ^ flip
 	}
 	if nulls != nil {
-		e.bytes.put(nulls)
+		toPool(&e.bytes, nulls)
 	}
 	e.release(&a)
 	return out
@@ -40,7 +40,7 @@ func (n *isNull) columns(e *Eval, sel []int32) vec {
 func (n *isNull) filter(e *Eval, sel []int32) []int32 {
 	a := n.arg.columns(e, sel)
 	rows := e.rows(sel)
-	out := e.sels.get(len(rows) + 1)
+	out := fromPool(&e.sels, len(rows)+1)
 	nulls := a.nulls
 	mask := a.mask
 	own := false
@@ -61,7 +61,7 @@ func (n *isNull) filter(e *Eval, sel []int32) []int32 {
 		k = copy(out, rows)
 	}
 	if own && nulls != nil {
-		e.bytes.put(nulls)
+		toPool(&e.bytes, nulls)
 	}
 	e.release(&a)
 	return out[:k]
@@ -95,18 +95,18 @@ func (n *coalesce) columns(e *Eval, sel []int32) vec {
 		return a
 	}
 	rows := e.rows(sel)
-	absent := e.sels.get(len(rows) + 1)
+	absent := fromPool(&e.sels, len(rows)+1)
 	k := 0
 	for _, i := range rows {
 		absent[k] = i
 		k += int(nulls[i])
 	}
-	e.bytes.put(nulls)
+	toPool(&e.bytes, nulls)
 	out := e.newVec(n.t.kind.lane())
 	b := n.r.columns(e, absent[:k])
 	e.scatter(&out, &a, rows)
 	e.scatter(&out, &b, absent[:k])
-	e.sels.put(absent)
+	toPool(&e.sels, absent)
 	e.release(&a)
 	e.release(&b)
 	return out

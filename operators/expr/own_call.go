@@ -183,7 +183,7 @@ func (e *Eval) fromGo(cells []bind.Cell, s *shape, column int, src unsafe.Pointe
 	case s.isMap():
 		return e.mapFromGo(&cells[column], s, src)
 	case s.kind == kObject:
-		members := e.values.get(len(s.fields))
+		members := fromSlab(&e.values, len(s.fields))
 		for _, f := range s.fields {
 			if members[f.place], err = e.fromGo(cells, f.shape, f.column, src); err != nil {
 				return nullValue, err
@@ -213,7 +213,7 @@ func (e *Eval) listFromGo(cell *bind.Cell, s *shape, src unsafe.Pointer) (value,
 	if !ok || err != nil {
 		return nullValue, err
 	}
-	elems := e.values.get(list.Len())
+	elems := fromSlab(&e.values, list.Len())
 	for i := range elems {
 		if elems[i], err = e.fromGo(cell.Elems, s.elem, 0, list.At(i)); err != nil {
 			return nullValue, err
@@ -227,7 +227,7 @@ func (e *Eval) mapFromGo(cell *bind.Cell, s *shape, src unsafe.Pointer) (value, 
 	if err := e.build(entries.Len()); !ok || err != nil {
 		return nullValue, err
 	}
-	names, values := e.names.get(entries.Len()), e.values.get(entries.Len())
+	names, values := fromSlab(&e.names, entries.Len()), fromSlab(&e.values, entries.Len())
 	for i := range names {
 		key, err := e.fromGo(cell.Elems, keyShape, 0, entries.At(i))
 		if err != nil {

@@ -85,7 +85,7 @@ func (n *rowCall) listsByRow(e *Eval, args []vec, sel []int32) vec {
 	elems.tri = elems.tri[:0]
 	elems.text = elems.text[:0]
 	if k != kBool {
-		elems.nulls, elems.own = e.bytes.get(0), elems.own|ownNulls
+		elems.nulls, elems.own = fromPool(&e.bytes, 0), elems.own|ownNulls
 	}
 	if len(rows) > 0 && !slices.ContainsFunc(args, func(a vec) bool { return a.mask != 0 }) {
 		rows, out.mask = e.rows(nil)[:1], 0 // such as the literal in .sku in ["a", "b"]

@@ -40,13 +40,13 @@ func (e *Eval) newVec(l lane) vec {
 	v := vec{mask: -1, own: ownValues}
 	switch l {
 	case laneInt:
-		v.ints = e.ints.get(e.n)
+		v.ints = fromPool(&e.ints, e.n)
 	case laneFloat:
-		v.floats = e.floats.get(e.n)
+		v.floats = fromPool(&e.floats, e.n)
 	case laneTri:
-		v.tri = e.bytes.get(e.n)
+		v.tri = fromPool(&e.bytes, e.n)
 	case laneText:
-		v.text = e.texts.get(e.n)
+		v.text = fromPool(&e.texts, e.n)
 	}
 	return v
 }
@@ -56,17 +56,17 @@ func (e *Eval) release(v *vec) {
 	if v.own&ownValues != 0 {
 		switch {
 		case v.ints != nil:
-			e.ints.put(v.ints)
+			toPool(&e.ints, v.ints)
 		case v.floats != nil:
-			e.floats.put(v.floats)
+			toPool(&e.floats, v.floats)
 		case v.tri != nil:
-			e.bytes.put(v.tri)
+			toPool(&e.bytes, v.tri)
 		case v.text != nil:
-			e.texts.put(v.text)
+			toPool(&e.texts, v.text)
 		}
 	}
 	if v.own&ownNulls != 0 {
-		e.bytes.put(v.nulls)
+		toPool(&e.bytes, v.nulls)
 	}
 	v.own = 0
 }
@@ -87,7 +87,7 @@ func (e *Eval) setNull(v *vec, i int32) {
 
 // zeroed returns a mask without nulls.
 func (e *Eval) zeroed() []uint8 {
-	m := e.bytes.get(e.n)
+	m := fromPool(&e.bytes, e.n)
 	clear(m)
 	return m
 }

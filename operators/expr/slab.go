@@ -4,11 +4,11 @@ package expr
 const maxSlabChunk = 4096
 
 // slab hands out slices that live for one row, so that the row interpreter does not allocate each
-// list and object.
+// list and object. Like pool, it has no methods.
 type slab[T any] struct{ chunk []T }
 
-// get returns n elements with undefined contents.
-func (s *slab[T]) get(n int) []T {
+// fromSlab returns n elements with undefined contents.
+func fromSlab[T any](s *slab[T], n int) []T {
 	if len(s.chunk)+n > cap(s.chunk) {
 		if n > maxSlabChunk/4 {
 			return make([]T, n)
@@ -20,10 +20,10 @@ func (s *slab[T]) get(n int) []T {
 	return s.chunk[from : from+n : from+n]
 }
 
-func (s *slab[T]) clone(from []T) []T { return append(s.get(len(from))[:0], from...) }
+func cloneInSlab[T any](s *slab[T], from []T) []T { return append(fromSlab(s, len(from))[:0], from...) }
 
-// reset ends the life of all slices.
-func (s *slab[T]) reset() { s.chunk = s.chunk[:0] }
+// resetSlab ends the life of all slices.
+func resetSlab[T any](s *slab[T]) { s.chunk = s.chunk[:0] }
 
 // rowMemory holds the lists and objects of the current row.
 type rowMemory struct {
@@ -46,9 +46,9 @@ func (e *Eval) beginRow() {
 	e.steps = 0
 	e.built = 0
 	e.worked = 0
-	e.values.reset()
-	e.names.reset()
-	e.composites.reset()
+	resetSlab(&e.values)
+	resetSlab(&e.names)
+	resetSlab(&e.composites)
 	if cap(e.flat)+cap(e.openValues) > maxSlabChunk {
 		e.flat = nil
 		e.openValues = nil

@@ -98,14 +98,15 @@ func laneOf[T cell](v *vec) *[]T {
 	}
 }
 
-// pool recycles slices of one type without clearing them.
+// pool recycles slices of one type without clearing them. It has no methods, which every package that sees an
+// Eval would compile again (ADR 30).
 type pool[T any] struct {
 	free   [][]T
 	minCap int // minimum capacity of new slices, so that each can serve any request
 }
 
-// get returns a slice of length n, never nil.
-func (p *pool[T]) get(n int) []T {
+// fromPool returns a slice of length n, never nil.
+func fromPool[T any](p *pool[T], n int) []T {
 	if k := len(p.free) - 1; k >= 0 {
 		s := p.free[k]
 		p.free = p.free[:k]
@@ -117,4 +118,4 @@ func (p *pool[T]) get(n int) []T {
 	return make([]T, n, size+size/4+8)
 }
 
-func (p *pool[T]) put(s []T) { p.free = append(p.free, s) }
+func toPool[T any](p *pool[T], s []T) { p.free = append(p.free, s) }

@@ -27,12 +27,27 @@ type Log struct {
 	readOnly    bool // set in a preview
 	shard       int
 
-	warnedTopics *sync.Map // set of the topics whose cleanup policy was reported
+	seen *seenSet // the topics whose configs were reported or adjusted; shared with copies of the Log
+}
+
+// seenSet remembers keys. It is safe for concurrent use.
+type seenSet struct {
+	mu   sync.Mutex
+	keys map[string]bool
+}
+
+// add adds a key, and reports whether it is new.
+func (s *seenSet) add(key string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	isNew := !s.keys[key]
+	s.keys[key] = true
+	return isNew
 }
 
 // NewLog returns the log of the worker that runs the pipeline.
 func NewLog(c *client.Client, p *plan.Plan, atLeastOnce bool, logger *slog.Logger) *Log {
-	return &Log{client: c, plan: p, logger: logger, atLeastOnce: atLeastOnce, warnedTopics: &sync.Map{}}
+	return &Log{client: c, plan: p, logger: logger, atLeastOnce: atLeastOnce, seen: &seenSet{keys: map[string]bool{}}}
 }
 
 // Preview returns a log that is safe to read while another process runs the pipeline.

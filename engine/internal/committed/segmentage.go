@@ -15,7 +15,7 @@ const segmentAgeConfig = "segment.ms"
 // time, so if the cluster refuses, the run continues and says how to set it.
 func (l *Log) limitSegmentAge(ctx context.Context) {
 	topic, age := l.plan.ChangelogTopic(), milliseconds(changelogSegmentAge)
-	if _, tried := l.warnedTopics.LoadOrStore(topic+" "+segmentAgeConfig, true); tried || !l.inheritsLongSegments(ctx, topic) {
+	if !l.seen.add(topic+" "+segmentAgeConfig) || !l.inheritsLongSegments(ctx, topic) {
 		return
 	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()

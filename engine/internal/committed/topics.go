@@ -85,7 +85,7 @@ func (l *Log) checkCleanupPolicy(ctx context.Context, topic string, hasRun bool)
 	if !hasRun {
 		return err
 	}
-	if _, warned := l.warnedTopics.LoadOrStore(topic, true); !warned {
+	if l.seen.add(topic) {
 		l.logger.Warn(err.Error())
 	}
 	return nil

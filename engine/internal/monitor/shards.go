@@ -22,10 +22,10 @@ type worker struct {
 	logger     *slog.Logger
 	losses     lossBook
 	backfillOf *Progress // nil unless this is a backfill, whose losses are named at its end
-	warned     sync.Map  // set of the sourceWarnings already logged
 
 	mu     sync.Mutex
-	shards map[int]*Progress // at most one per state partition
+	shards map[int]*Progress      // at most one per state partition
+	warned map[sourceWarning]bool // already logged
 }
 
 // Shard returns the progress of a shard. That of a shard other than 0 begins as StatusStandby.

@@ -192,9 +192,14 @@ func (p *Progress) ForgetOutage(n *dsl.Node) { p.Life.setOutage(outageKey{n, fal
 type sourceWarning struct{ source, text string }
 
 // WarnOnce logs each distinct warning once per run.
-func (p *Progress) WarnOnce(source, text string) {
-	if _, known := p.warned.LoadOrStore(sourceWarning{source, text}, true); !known {
-		p.logger.Warn("the rows of a source look wrong", "source", source, "error", text)
+func (w *worker) WarnOnce(source, text string) {
+	warning := sourceWarning{source, text}
+	w.mu.Lock()
+	known := w.warned[warning]
+	w.warned[warning] = true
+	w.mu.Unlock()
+	if !known {
+		w.logger.Warn("the rows of a source look wrong", "source", source, "error", text)
 	}
 }
 

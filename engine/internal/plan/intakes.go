@@ -43,8 +43,10 @@ func (p *Plan) IntakeID(source *dsl.Node) string {
 }
 
 func (p *Plan) intakeName(source *dsl.Node) string {
-	if name, ok := p.intakes.Load(source); ok {
-		return name.(string)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if name, ok := p.intakes[source]; ok {
+		return name
 	}
 	return cmp.Or(source.Was, source.Name)
 }
@@ -52,6 +54,8 @@ func (p *Plan) intakeName(source *dsl.Node) string {
 // NameIntake sets the stable name of a source with an intake, and reports whether its topic has changed.
 func (p *Plan) NameIntake(source *dsl.Node, stableName string) (changed bool) {
 	changed = p.intakeName(source) != stableName
-	p.intakes.Store(source, stableName)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.intakes[source] = stableName
 	return changed
 }

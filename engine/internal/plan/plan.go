@@ -24,13 +24,15 @@ type Plan struct {
 	Groups    map[*dsl.Node]*dsl.Node
 	hasErrors bool               // something reads the pipeline's own error port
 	Tables    map[*dsl.Node]bool // sources that an operator reads as raw table changes
-	intakes   sync.Map           // the stable names of sources with an intake, by node
 
 	// Temporary is set if the state ends with the run. It then has no changelog and no checkpoints, and the end
 	// of bounded input is final.
 	Temporary bool
 	// Silent lists the operators that then emit only the final rows of their tables, in topological order.
 	Silent []*dsl.Node
+
+	mu      sync.Mutex
+	intakes map[*dsl.Node]string // the stable names of sources with an intake
 }
 
 // Input is one input of a node.
@@ -52,7 +54,7 @@ func Keyed(n *dsl.Node) bool { return n.Kind == dsl.Operator && n.Op.Key != nil 
 
 // New divides a graph into fragments.
 func New(g *dsl.Graph) *Plan {
-	p := &Plan{Graph: g, Consumers: map[Port][]Input{}, Tables: map[*dsl.Node]bool{}}
+	p := &Plan{Graph: g, Consumers: map[Port][]Input{}, Tables: map[*dsl.Node]bool{}, intakes: map[*dsl.Node]string{}}
 	for _, n := range g.Nodes {
 		for i, edges := range n.Inputs {
 			for _, e := range edges {

@@ -69,19 +69,19 @@ func newACLSet() *aclSet {
 
 // with returns a copy of s that includes r.
 func (s *aclSet) with(r *ACL) *aclSet {
-	return &aclSet{ids: s.ids.set(r.ID, r), entries: s.entries.set(r.Entry, r)}
+	return &aclSet{ids: treeSet(s.ids, r.ID, r), entries: treeSet(s.entries, r.Entry, r)}
 }
 
 func (s *aclSet) without(r *ACL) *aclSet {
-	return &aclSet{ids: s.ids.remove(r.ID), entries: s.entries.remove(r.Entry)}
+	return &aclSet{ids: treeRemove(s.ids, r.ID), entries: treeRemove(s.entries, r.Entry)}
 }
 
 // ACLs returns the index of all access control entries.
 func (im *Image) ACLs() *acl.Index {
 	s := im.acls
 	s.once.Do(func() {
-		entries := make([]acl.Entry, 0, s.entries.len())
-		for e := range s.entries.all() {
+		entries := make([]acl.Entry, 0, s.entries.count)
+		for e := range treeAll(s.entries) {
 			entries = append(entries, e)
 		}
 		s.index = acl.NewIndex(entries)
@@ -90,7 +90,7 @@ func (im *Image) ACLs() *acl.Index {
 }
 
 func (r *ACL) apply(b *batch) error {
-	old, known := b.acls.ids.get(r.ID)
+	old, known := treeGet(b.acls.ids, r.ID)
 	if r.Remove {
 		if !known {
 			return fmt.Errorf("%w: unknown ACL %s is removed", ErrInvalidRecord, r.ID)
@@ -101,7 +101,7 @@ func (r *ACL) apply(b *batch) error {
 	if err := r.Entry.Check(); err != nil {
 		return fmt.Errorf("%w: ACL %s: %w", ErrInvalidRecord, r.ID, err)
 	}
-	if _, twice := b.acls.entries.get(r.Entry); known || twice {
+	if _, twice := treeGet(b.acls.entries, r.Entry); known || twice {
 		return fmt.Errorf("%w: ACL %s is added twice", ErrInvalidRecord, r.ID)
 	}
 	b.acls = b.acls.with(r)
@@ -136,11 +136,11 @@ func (req CreateACLs) decide(c *Controller) (any, []Record, error) {
 			results[i] = Errorf(kerr.InvalidRequest, "%v", err)
 			continue
 		}
-		if _, exists := acls.entries.get(e); exists {
+		if _, exists := treeGet(acls.entries, e); exists {
 			continue
 		}
-		if acls.entries.len() >= c.opts.MaxACLs {
-			results[i] = Errorf(kerr.PolicyViolation, "there are %d ACLs already: delete some, or use prefixes", acls.entries.len())
+		if acls.entries.count >= c.opts.MaxACLs {
+			results[i] = Errorf(kerr.PolicyViolation, "there are %d ACLs already: delete some, or use prefixes", acls.entries.count)
 			continue
 		}
 		r := &ACL{ID: NewID(c.opts.Source), Entry: e}
@@ -160,7 +160,7 @@ func (req DeleteACLs) decide(c *Controller) (any, []Record, error) {
 			results[i].Err = Errorf(kerr.InvalidRequest, "%v", err)
 			continue
 		}
-		for e, r := range c.image.acls.entries.all() {
+		for e, r := range treeAll(c.image.acls.entries) {
 			if !f.Matches(e) {
 				continue
 			}

@@ -35,7 +35,7 @@ func (im *Image) withBrokerEpoch(node int32, epoch int64) *Image {
 	next := *im
 	registered := *im.Broker(node)
 	registered.Epoch = epoch
-	next.brokers = im.brokers.set(node, &registered)
+	next.brokers = treeSet(im.brokers, node, &registered)
 	return &next
 }
 
@@ -66,5 +66,5 @@ func (b *batch) topic(id ID) *Topic {
 
 func (b *batch) put(t *Topic) {
 	b.own[t.ID] = t
-	b.topics = b.topics.set(t.ID, t)
+	b.topics = treeSet(b.topics, t.ID, t)
 }

@@ -135,7 +135,7 @@ func (r *Broker) apply(b *batch) error {
 		registered.Epoch = int64(b.index)
 		r = &registered
 	}
-	b.brokers = b.brokers.set(r.NodeID, r)
+	b.brokers = treeSet(b.brokers, r.NodeID, r)
 	return nil
 }
 

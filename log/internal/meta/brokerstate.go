@@ -52,7 +52,7 @@ func (r *BrokerChange) apply(b *batch) error {
 	next.Impaired = r.Impaired
 	next.Retiring = r.Retiring
 	next.Skewed = r.Skewed
-	b.brokers = b.brokers.set(r.NodeID, &next)
+	b.brokers = treeSet(b.brokers, r.NodeID, &next)
 	return nil
 }
 

@@ -80,9 +80,9 @@ func (r *Config) apply(b *batch) error {
 	case ResourceBroker:
 		key := configKey{r.NodeID, r.Key}
 		if r.Remove {
-			b.configs = b.configs.remove(key)
+			b.configs = treeRemove(b.configs, key)
 		} else {
-			b.configs = b.configs.set(key, r)
+			b.configs = treeSet(b.configs, key, r)
 		}
 		if r.NodeID == clusterNode {
 			b.applyDefault(r)

@@ -344,7 +344,7 @@ func (b *bench) describe(r Record, all []Record) string {
 		return fmt.Sprintf("%v credential of %q, %d iterations", r.Mechanism, r.User, r.Iterations)
 	case *ACL:
 		if r.Remove {
-			entry, _ := b.committed.acls.ids.get(r.ID)
+			entry, _ := treeGet(b.committed.acls.ids, r.ID)
 			return fmt.Sprintf("no acl: %s", entry.Entry)
 		}
 		return fmt.Sprintf("acl: %s", r.Entry)

@@ -71,7 +71,7 @@ func (im *Image) Defaults() iter.Seq2[string, string] { return im.NodeConfigs(cl
 // NodeConfigs returns the dynamic configs of one node in key order.
 func (im *Image) NodeConfigs(node int32) iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
-		for k, c := range im.configs.all() {
+		for k, c := range treeAll(im.configs) {
 			_, rate := findThrottleRate(k.key)
 			if k.node == node && (rate || topicKeys[k.key] != "") && !yield(k.key, c.Value) {
 				return
@@ -206,7 +206,7 @@ func ThrottleRates() []TopicConfig { return slices.Clone(throttleRates) }
 // either is set.
 func ThrottleRate(im *Image, node int32, key string) (bytesPerSecond int64, ok bool) {
 	for _, n := range []int32{node, clusterNode} {
-		if c, ok := im.configs.get(configKey{n, key}); ok {
+		if c, ok := treeGet(im.configs, configKey{n, key}); ok {
 			rate, err := strconv.ParseInt(c.Value, 10, 64)
 			return rate, err == nil
 		}

@@ -57,7 +57,7 @@ func (r *Feature) decode(d *field.Decoder) {
 }
 
 func (r *Feature) apply(b *batch) error {
-	b.features = b.features.set(r.Name, r)
+	b.features = treeSet(b.features, r.Name, r)
 	return nil
 }
 

@@ -92,7 +92,7 @@ func compareGroupConfigKeys(a, b groupConfigKey) int {
 
 // GroupConfig returns the value of a group's config, and whether it is set.
 func (im *Image) GroupConfig(group, key string) (string, bool) {
-	r, ok := im.groups.get(groupConfigKey{group, key})
+	r, ok := treeGet(im.groups, groupConfigKey{group, key})
 	if !ok {
 		return "", false
 	}
@@ -103,7 +103,7 @@ func (im *Image) GroupConfig(group, key string) (string, bool) {
 func (im *Image) ConfiguredGroups() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		last, any := "", false
-		for k := range im.groups.all() {
+		for k := range treeAll(im.groups) {
 			if any && k.group == last {
 				continue
 			}
@@ -118,13 +118,13 @@ func (im *Image) ConfiguredGroups() iter.Seq[string] {
 func (r *GroupConfig) apply(b *batch) error {
 	key := groupConfigKey{r.Group, r.Key}
 	if !r.Remove {
-		b.groups = b.groups.set(key, r)
+		b.groups = treeSet(b.groups, key, r)
 		return nil
 	}
-	if _, ok := b.groups.get(key); !ok {
+	if _, ok := treeGet(b.groups, key); !ok {
 		return fmt.Errorf("%w: group %q has no config %s to remove", ErrInvalidRecord, r.Group, r.Key)
 	}
-	b.groups = b.groups.remove(key)
+	b.groups = treeRemove(b.groups, key)
 	return nil
 }
 
@@ -147,7 +147,7 @@ type GroupConfigChanges struct {
 
 func (req AlterGroupConfigs) decide(c *Controller) (any, []Record, error) {
 	results := make([]error, len(req.Groups))
-	count := c.image.groups.len()
+	count := c.image.groups.count
 	var all []Record
 	for i, change := range req.Groups {
 		records, err := c.changedGroup(change)

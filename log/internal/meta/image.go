@@ -131,7 +131,7 @@ func (im *Image) ClusterID() ID {
 
 // Feature returns the finalized level of a feature, or 0.
 func (im *Image) Feature(name string) int16 {
-	if f, ok := im.features.get(name); ok {
+	if f, ok := treeGet(im.features, name); ok {
 		return f.Level
 	}
 	return 0
@@ -139,7 +139,7 @@ func (im *Image) Feature(name string) int16 {
 
 // Broker returns a node's registration, or nil.
 func (im *Image) Broker(node int32) *Broker {
-	b, _ := im.brokers.get(node)
+	b, _ := treeGet(im.brokers, node)
 	return b
 }
 
@@ -148,13 +148,13 @@ func (im *Image) Brokers() iter.Seq[*Broker] { return values(im.brokers) }
 
 // Topic returns the topic with the given id, or nil.
 func (im *Image) Topic(id ID) *Topic {
-	t, _ := im.topics.get(id)
+	t, _ := treeGet(im.topics, id)
 	return t
 }
 
 // TopicByName returns the topic that currently has the name, or nil.
 func (im *Image) TopicByName(name string) *Topic {
-	id, ok := im.names.get(name)
+	id, ok := treeGet(im.names, name)
 	if !ok {
 		return nil
 	}
@@ -164,7 +164,7 @@ func (im *Image) TopicByName(name string) *Topic {
 // Topics returns all topics in name order.
 func (im *Image) Topics() iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
-		for _, id := range im.names.all() {
+		for _, id := range treeAll(im.names) {
 			if !yield(im.Topic(id)) {
 				return
 			}
@@ -189,7 +189,7 @@ func (im *Image) TopicsSince(older *Image) iter.Seq2[*Topic, *Topic] {
 }
 
 // TopicCount returns the number of topics.
-func (im *Image) TopicCount() int { return im.topics.len() }
+func (im *Image) TopicCount() int { return im.topics.count }
 
 // PartitionCount returns the number of partitions of all topics.
 func (im *Image) PartitionCount() int { return im.partitions }
@@ -205,7 +205,7 @@ func (im *Image) Partition(topic ID, index int32) *Partition {
 
 // Removed reports whether the topic is known to be deleted, so its files can be removed.
 func (im *Image) Removed(topic ID) bool {
-	_, ok := im.removals.get(topic)
+	_, ok := treeGet(im.removals, topic)
 	return ok
 }
 
@@ -219,7 +219,7 @@ func (im *Image) NextProducerID() int64 {
 
 func values[K, V any](t tree[K, V]) iter.Seq[V] {
 	return func(yield func(V) bool) {
-		for _, v := range t.all() {
+		for _, v := range treeAll(t) {
 			if !yield(v) {
 				return
 			}
@@ -256,7 +256,7 @@ func (im *Image) Records() []Record {
 	for _, p := range im.purges { // before the topics, whose states a purge would end
 		rs = append(rs, p)
 	}
-	for _, t := range im.topics.all() {
+	for _, t := range treeAll(im.topics) {
 		rs = append(rs, t.record)
 		for _, p := range t.Partitions {
 			rs = append(rs, p)
@@ -272,7 +272,7 @@ func (im *Image) Records() []Record {
 }
 
 func appendValues[K any, R Record](rs []Record, t tree[K, R]) []Record {
-	for _, r := range t.all() {
+	for _, r := range treeAll(t) {
 		rs = append(rs, r)
 	}
 	return rs

@@ -119,8 +119,8 @@ func TestRemovalsAreRemembered(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, im := range []*Image{im, again} {
-		if im.Removed(ids[0]) || im.Removed(ids[15]) || !im.Removed(ids[16]) || !im.Removed(ids[len(ids)-1]) || im.removals.len() != maxRemovals {
-			t.Errorf("of %d removals %d are remembered", len(ids), im.removals.len())
+		if im.Removed(ids[0]) || im.Removed(ids[15]) || !im.Removed(ids[16]) || !im.Removed(ids[len(ids)-1]) || im.removals.count != maxRemovals {
+			t.Errorf("of %d removals %d are remembered", len(ids), im.removals.count)
 		}
 	}
 }

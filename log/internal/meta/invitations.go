@@ -64,9 +64,9 @@ func (r *Invitation) decode(d *field.Decoder) {
 
 func (r *Invitation) apply(b *batch) error {
 	if r.Remove {
-		b.invitations = b.invitations.remove(r.Hash)
+		b.invitations = treeRemove(b.invitations, r.Hash)
 	} else {
-		b.invitations = b.invitations.set(r.Hash, r)
+		b.invitations = treeSet(b.invitations, r.Hash, r)
 	}
 	return nil
 }
@@ -81,11 +81,11 @@ type CreateInvitation struct {
 
 func (req CreateInvitation) decide(c *Controller) (any, []Record, error) {
 	all := c.image.invitations
-	if known, ok := all.get(req.Hash); ok {
+	if known, ok := treeGet(all, req.Hash); ok {
 		return nil, []Record{known}, nil // a late duplicate must not make it unused again
 	}
 	records := []Record{&Invitation{Hash: req.Hash, ExpiresMs: req.TimeMs + InvitationLifetime.Milliseconds()}}
-	if all.len() < maxInvitations {
+	if all.count < maxInvitations {
 		return nil, records, nil
 	}
 	oldest := slices.MinFunc(slices.Collect(values(all)), func(a, b *Invitation) int { return cmp.Compare(a.ExpiresMs, b.ExpiresMs) })
@@ -115,7 +115,7 @@ func (req AdmitNode) decide(c *Controller) (any, []Record, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	invitation, _ := c.image.invitations.get(req.Hash)
+	invitation, _ := treeGet(c.image.invitations, req.Hash)
 	used := *invitation
 	used.UsedBy = id
 	return id, []Record{&used, &Node{NodeID: id, Directory: req.Directory, Address: req.Address}}, nil
@@ -151,7 +151,7 @@ func (req AdmitNode) Check(im *Image) (int32, error) {
 
 // checkInvitation checks the invitation for a directory that is node member, or new if that is 0.
 func (req AdmitNode) checkInvitation(im *Image, member int32) error {
-	switch i, ok := im.invitations.get(req.Hash); {
+	switch i, ok := treeGet(im.invitations, req.Hash); {
 	case !ok:
 		return Errorf(kerr.ClusterAuthorizationFailed, "the cluster does not know this invitation: %s", inviteAgain)
 	case i.UsedBy != 0 && (i.UsedBy != member || im.Broker(member) != nil):

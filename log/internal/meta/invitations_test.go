@@ -49,7 +49,7 @@ func TestInvitations(t *testing.T) {
 	propose(many...)
 	expect(CreateInvitation{Hash: "c"}, "wait until one expires")
 	expect(CreateInvitation{Hash: "c", TimeMs: hour}, "<nil>")
-	if n := c.image.invitations.len(); n != maxInvitations || c.image.Authority().Key[0] != 1 {
+	if n := c.image.invitations.count; n != maxInvitations || c.image.Authority().Key[0] != 1 {
 		t.Errorf("%d invitations, authority %v", n, c.image.Authority())
 	}
 }

@@ -81,8 +81,8 @@ func (r *Node) apply(b *batch) error {
 	if other := b.roster.ByRaftID(r.Directory.RaftID()); other != nil && other.NodeID != r.NodeID {
 		return fmt.Errorf("%w: directory %s belongs to node %d", ErrInvalidRecord, r.Directory, other.NodeID)
 	}
-	b.roster.nodes = b.roster.nodes.set(r.NodeID, r)
-	b.roster.raftIDs = b.roster.raftIDs.set(r.Directory.RaftID(), r)
+	b.roster.nodes = treeSet(b.roster.nodes, r.NodeID, r)
+	b.roster.raftIDs = treeSet(b.roster.raftIDs, r.Directory.RaftID(), r)
 	return nil
 }
 
@@ -93,8 +93,8 @@ func (r *NodeRemoval) encode(e *field.Encoder) { e.Varint(int64(r.NodeID)); e.Ta
 func (r *NodeRemoval) decode(d *field.Decoder) { r.NodeID, r.Tags = d.Int32(), d.Tags() }
 
 func (r *NodeRemoval) apply(b *batch) error {
-	b.roster.removals = b.roster.removals.set(r.NodeID, r)
-	b.brokers = b.brokers.remove(r.NodeID)
+	b.roster.removals = treeSet(b.roster.removals, r.NodeID, r)
+	b.brokers = treeRemove(b.brokers, r.NodeID)
 	return nil
 }
 
@@ -138,20 +138,20 @@ func newRoster() Roster {
 func (im *Image) Roster() *Roster { return &im.roster }
 
 // All returns the nodes in id order.
-func (r *Roster) All() iter.Seq2[int32, *Node] { return r.nodes.all() }
+func (r *Roster) All() iter.Seq2[int32, *Node] { return treeAll(r.nodes) }
 
 // Recovery returns the latest recovery, or one with Count 0.
 func (r *Roster) Recovery() *Recovery { return r.recovery }
 
 // ByID returns a node, even if it is retired, or nil.
 func (r *Roster) ByID(id int32) *Node {
-	n, _ := r.nodes.get(id)
+	n, _ := treeGet(r.nodes, id)
 	return n
 }
 
 // ByRaftID returns the node with a raft id, even if it is retired, or nil.
 func (r *Roster) ByRaftID(raftID uint64) *Node {
-	n, _ := r.raftIDs.get(raftID)
+	n, _ := treeGet(r.raftIDs, raftID)
 	return n
 }
 
@@ -179,7 +179,7 @@ func (im *Image) Node(id int32) *Node {
 // Nodes returns the members of the cluster in id order.
 func (im *Image) Nodes() iter.Seq[*Node] {
 	return func(yield func(*Node) bool) {
-		for id, n := range im.roster.nodes.all() {
+		for id, n := range treeAll(im.roster.nodes) {
 			if !im.Retired(id) && !yield(n) {
 				return
 			}
@@ -189,12 +189,12 @@ func (im *Image) Nodes() iter.Seq[*Node] {
 
 // Retired reports whether the node was removed from the cluster.
 func (im *Image) Retired(id int32) bool {
-	_, ok := im.roster.removals.get(id)
+	_, ok := treeGet(im.roster.removals, id)
 	return ok
 }
 
 // CountRegistered returns how many nodes have registered as brokers, or were retired.
-func (im *Image) CountRegistered() int { return im.brokers.len() + im.roster.removals.len() }
+func (im *Image) CountRegistered() int { return im.brokers.count + im.roster.removals.count }
 
 // NextNodeID returns an id above all that were ever used.
 func (im *Image) NextNodeID() int32 {
@@ -202,7 +202,7 @@ func (im *Image) NextNodeID() int32 {
 }
 
 func highestKey[V any](t tree[int32, V]) (highest int32) {
-	for key := range t.all() {
+	for key := range treeAll(t) {
 		highest = key
 	}
 	return highest

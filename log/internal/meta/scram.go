@@ -73,7 +73,7 @@ func compareCredentialKeys(a, b credentialKey) int {
 
 // ScramCredential returns a user's credential for a mechanism, or nil.
 func (im *Image) ScramCredential(user string, m sasl.Mechanism) *ScramCredential {
-	r, _ := im.credentials.get(credentialKey{user, m})
+	r, _ := treeGet(im.credentials, credentialKey{user, m})
 	return r
 }
 
@@ -86,7 +86,7 @@ func (im *Image) HasUser(user string) bool { return im.UserSince(user) != 0 }
 // UserSince returns the index of the entry that created the user, or 0. A recreated user has a
 // new index. Compare it only within one process: loading a snapshot recreates all users.
 func (im *Image) UserSince(user string) uint64 {
-	since, _ := im.users.get(user)
+	since, _ := treeGet(im.users, user)
 	return since
 }
 
@@ -96,18 +96,18 @@ func (im *Image) SameUsers(other *Image) bool { return im.credentials.root == ot
 func (r *ScramCredential) apply(b *batch) error {
 	key := credentialKey{r.User, r.Mechanism}
 	if !r.Remove {
-		b.credentials = b.credentials.set(key, r)
+		b.credentials = treeSet(b.credentials, key, r)
 		if !b.HasUser(r.User) {
-			b.users = b.users.set(r.User, b.index)
+			b.users = treeSet(b.users, r.User, b.index)
 		}
 		return nil
 	}
-	if _, ok := b.credentials.get(key); !ok {
+	if _, ok := treeGet(b.credentials, key); !ok {
 		return fmt.Errorf("%w: user %q has no credential to remove", ErrInvalidRecord, r.User)
 	}
-	b.credentials = b.credentials.remove(key)
+	b.credentials = treeRemove(b.credentials, key)
 	if b.ScramCredential(r.User, sasl.ScramSHA512) == nil && b.ScramCredential(r.User, sasl.ScramSHA256) == nil {
-		b.users = b.users.remove(r.User)
+		b.users = treeRemove(b.users, r.User)
 	}
 	return nil
 }
@@ -180,9 +180,9 @@ func (req AlterUserScramCredentials) decide(c *Controller) (any, []Record, error
 	for _, up := range req.Upsertions {
 		key := credentialKey{up.User, up.Mechanism}
 		credential, err := checkScramUpsertion(up)
-		if _, exists := c.image.credentials.get(key); !exists {
-			if added++; err == nil && c.image.credentials.len()+added > maxCredentials {
-				err = Errorf(kerr.PolicyViolation, "there are %d credentials already: delete some", c.image.credentials.len())
+		if _, exists := treeGet(c.image.credentials, key); !exists {
+			if added++; err == nil && c.image.credentials.count+added > maxCredentials {
+				err = Errorf(kerr.PolicyViolation, "there are %d credentials already: delete some", c.image.credentials.count)
 			}
 		}
 		u.add(key, &ScramCredential{User: up.User, Mechanism: up.Mechanism, Credential: credential}, err)
@@ -199,7 +199,7 @@ func (req AlterUserScramCredentials) decide(c *Controller) (any, []Record, error
 }
 
 func (c *Controller) checkScramDeletion(key credentialKey) *Error {
-	_, exists := c.image.credentials.get(key)
+	_, exists := treeGet(c.image.credentials, key)
 	switch {
 	case key.user == "":
 		return Errorf(kerr.UnacceptableCredential, "the user name is empty")
@@ -232,7 +232,7 @@ const decoyKey = "millrace.decoy.secret"
 // DecoySecret returns the secret from which the fake salts of unknown users are
 // derived. No request exposes it. It is nil until the first node registers.
 func (im *Image) DecoySecret() []byte {
-	c, ok := im.configs.get(configKey{clusterNode, decoyKey})
+	c, ok := treeGet(im.configs, configKey{clusterNode, decoyKey})
 	if !ok {
 		return nil
 	}

@@ -143,7 +143,7 @@ func (s *sessions) judgeClock(im *Image, node int32) HeartbeatResponse {
 	slices.SortStableFunc(offsets, func(a, b time.Duration) int { return cmp.Compare(a.Abs(), b.Abs()) })
 	return HeartbeatResponse{
 		ClockOffset:  offsets[len(offsets)/2],
-		ClockTrusted: 2*agreeing > len(offsets) && agreeing >= min(2, im.brokers.len()),
+		ClockTrusted: 2*agreeing > len(offsets) && agreeing >= min(2, im.brokers.count),
 	}
 }
 

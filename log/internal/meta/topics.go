@@ -42,7 +42,7 @@ func (r *TopicRecord) decode(d *field.Decoder) {
 }
 
 func (r *TopicRecord) apply(b *batch) error {
-	if _, taken := b.names.get(r.Name); taken {
+	if _, taken := treeGet(b.names, r.Name); taken {
 		return fmt.Errorf("%w: two topics named %q", ErrInvalidRecord, r.Name)
 	}
 	if b.Topic(r.ID) != nil || b.Removed(r.ID) {
@@ -53,9 +53,9 @@ func (r *TopicRecord) apply(b *batch) error {
 		t.defaults = b.defaults
 	}
 	b.put(t)
-	b.names = b.names.set(r.Name, r.ID)
+	b.names = treeSet(b.names, r.Name, r.ID)
 	if key, ok := collisionKey(r.Name); ok {
-		b.collisions = b.collisions.set(key, r.ID)
+		b.collisions = treeSet(b.collisions, key, r.ID)
 	}
 	return nil
 }
@@ -89,21 +89,21 @@ func (r *TopicRemoval) apply(b *batch) error {
 	}
 	if t := b.Topic(r.ID); t != nil {
 		b.partitions -= len(t.Partitions)
-		b.topics = b.topics.remove(r.ID)
-		b.names = b.names.remove(t.Name)
+		b.topics = treeRemove(b.topics, r.ID)
+		b.names = treeRemove(b.names, t.Name)
 		if key, ok := collisionKey(t.Name); ok {
-			b.collisions = b.collisions.remove(key)
+			b.collisions = treeRemove(b.collisions, key)
 		}
 		delete(b.own, r.ID)
 	}
-	b.removals = b.removals.set(r.ID, b.removed)
-	b.removalAge = b.removalAge.set(b.removed, r)
+	b.removals = treeSet(b.removals, r.ID, b.removed)
+	b.removalAge = treeSet(b.removalAge, b.removed, r)
 	b.removed++
-	if b.removals.len() > maxRemovals {
+	if b.removals.count > maxRemovals {
 		oldest := b.removed - maxRemovals - 1
-		old, _ := b.removalAge.get(oldest)
-		b.removalAge = b.removalAge.remove(oldest)
-		b.removals = b.removals.remove(old.ID)
+		old, _ := treeGet(b.removalAge, oldest)
+		b.removalAge = treeRemove(b.removalAge, oldest)
+		b.removals = treeRemove(b.removals, old.ID)
 	}
 	return nil
 }
@@ -133,7 +133,7 @@ func (c *Controller) createTopic(t NewTopic, internal bool) (ID, []Record, error
 		return ID{}, nil, Errorf(kerr.TopicAlreadyExists, "topic %q exists, with id %s", t.Name, old.ID)
 	}
 	if key, ok := collisionKey(t.Name); ok {
-		if id, taken := c.image.collisions.get(key); taken {
+		if id, taken := treeGet(c.image.collisions, key); taken {
 			return ID{}, nil, Errorf(kerr.InvalidTopicException, "topic %q collides with %q: '.' and '_' count as the same", t.Name, c.image.Topic(id).Name)
 		}
 	}

@@ -2,11 +2,13 @@ package meta
 
 import "iter"
 
-// tree is a persistent ordered map: set and remove return a new tree that shares
+// tree is a persistent ordered map: treeSet and treeRemove return a new tree that shares
 // all but the changed path with the old one, which stays as it was. So an image of
 // ten thousand partitions costs a few nodes per change, and is walked in key order,
 // the same on every node. It is an AVL tree: heights of siblings differ by one at
 // most. The zero value is empty; any number of goroutines may read.
+//
+// A tree and its nodes have no methods, which every package that sees an Image would compile again (ADR 30).
 type tree[K, V any] struct {
 	root    *node[K, V]
 	count   int
@@ -24,9 +26,7 @@ func newTree[K, V any](compare func(a, b K) int) tree[K, V] {
 	return tree[K, V]{compare: compare}
 }
 
-func (t tree[K, V]) len() int { return t.count }
-
-func (t tree[K, V]) get(key K) (V, bool) {
+func treeGet[K, V any](t tree[K, V], key K) (V, bool) {
 	for n := t.root; n != nil; {
 		c := t.compare(key, n.key)
 		switch {
@@ -42,32 +42,32 @@ func (t tree[K, V]) get(key K) (V, bool) {
 	return none, false
 }
 
-// set returns t with key at value.
-func (t tree[K, V]) set(key K, value V) tree[K, V] {
-	if _, old := t.get(key); !old {
+// treeSet returns t with key at value.
+func treeSet[K, V any](t tree[K, V], key K, value V) tree[K, V] {
+	if _, old := treeGet(t, key); !old {
 		t.count++
 	}
-	t.root = t.insert(t.root, key, value)
+	t.root = insertNode(t, t.root, key, value)
 	return t
 }
 
-// remove returns t without key.
-func (t tree[K, V]) remove(key K) tree[K, V] {
-	if _, exists := t.get(key); !exists {
+// treeRemove returns t without key.
+func treeRemove[K, V any](t tree[K, V], key K) tree[K, V] {
+	if _, exists := treeGet(t, key); !exists {
 		return t
 	}
 	t.count--
-	t.root = t.delete(t.root, key)
+	t.root = deleteNode(t, t.root, key)
 	return t
 }
 
-// all walks the tree in key order.
-func (t tree[K, V]) all() iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) { t.root.walk(yield) }
+// treeAll walks the tree in key order.
+func treeAll[K, V any](t tree[K, V]) iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) { walk(t.root, yield) }
 }
 
-func (n *node[K, V]) walk(yield func(K, V) bool) bool {
-	return n == nil || n.left.walk(yield) && yield(n.key, n.value) && n.right.walk(yield)
+func walk[K, V any](n *node[K, V], yield func(K, V) bool) bool {
+	return n == nil || walk(n.left, yield) && yield(n.key, n.value) && walk(n.right, yield)
 }
 
 // difference yields each key that differs between from and to, with its old and new value. It
@@ -82,7 +82,7 @@ func difference[K any, V comparable](from, to tree[K, V]) iter.Seq2[K, change[V]
 				a.pop()
 				b.pop()
 				continue
-			case x.whole && (!y.whole || x.node.h() >= y.node.h()):
+			case x.whole && (!y.whole || heightOf(x.node) >= heightOf(y.node)):
 				a.open()
 				continue
 			case y.whole:
@@ -165,27 +165,27 @@ func (c *cursor[K, V]) open() {
 	c.push(n.left)
 }
 
-func (t tree[K, V]) insert(n *node[K, V], key K, value V) *node[K, V] {
+func insertNode[K, V any](t tree[K, V], n *node[K, V], key K, value V) *node[K, V] {
 	if n == nil {
 		return &node[K, V]{key: key, value: value, height: 1}
 	}
 	c := t.compare(key, n.key)
 	switch {
 	case c < 0:
-		return n.with(t.insert(n.left, key, value), n.right)
+		return rebalanced(n, insertNode(t, n.left, key, value), n.right)
 	case c > 0:
-		return n.with(n.left, t.insert(n.right, key, value))
+		return rebalanced(n, n.left, insertNode(t, n.right, key, value))
 	}
 	return &node[K, V]{key: key, value: value, left: n.left, right: n.right, height: n.height}
 }
 
-func (t tree[K, V]) delete(n *node[K, V], key K) *node[K, V] {
+func deleteNode[K, V any](t tree[K, V], n *node[K, V], key K) *node[K, V] {
 	c := t.compare(key, n.key)
 	switch {
 	case c < 0:
-		return n.with(t.delete(n.left, key), n.right)
+		return rebalanced(n, deleteNode(t, n.left, key), n.right)
 	case c > 0:
-		return n.with(n.left, t.delete(n.right, key))
+		return rebalanced(n, n.left, deleteNode(t, n.right, key))
 	case n.left == nil:
 		return n.right
 	case n.right == nil:
@@ -195,33 +195,33 @@ func (t tree[K, V]) delete(n *node[K, V], key K) *node[K, V] {
 	for next.left != nil {
 		next = next.left
 	}
-	return next.with(n.left, t.delete(n.right, next.key))
+	return rebalanced(next, n.left, deleteNode(t, n.right, next.key))
 }
 
-// with returns a rebalanced copy of n with new children.
-func (n *node[K, V]) with(left, right *node[K, V]) *node[K, V] {
-	switch d := left.h() - right.h(); {
+// rebalanced returns a rebalanced copy of n with new children.
+func rebalanced[K, V any](n *node[K, V], left, right *node[K, V]) *node[K, V] {
+	switch d := heightOf(left) - heightOf(right); {
 	case d > 1:
-		if left.left.h() < left.right.h() {
-			left = left.right.join(left.join(left.left, left.right.left), left.right.right)
+		if heightOf(left.left) < heightOf(left.right) {
+			left = joined(left.right, joined(left, left.left, left.right.left), left.right.right)
 		}
-		return left.join(left.left, n.join(left.right, right))
+		return joined(left, left.left, joined(n, left.right, right))
 	case d < -1:
-		if right.right.h() < right.left.h() {
-			right = right.left.join(right.left.left, right.join(right.left.right, right.right))
+		if heightOf(right.right) < heightOf(right.left) {
+			right = joined(right.left, right.left.left, joined(right, right.left.right, right.right))
 		}
-		return right.join(n.join(left, right.left), right.right)
+		return joined(right, joined(n, left, right.left), right.right)
 	}
-	return n.join(left, right)
+	return joined(n, left, right)
 }
 
-// join returns a copy of n with new children whose heights are already balanced.
-func (n *node[K, V]) join(left, right *node[K, V]) *node[K, V] {
+// joined returns a copy of n with new children whose heights are already balanced.
+func joined[K, V any](n *node[K, V], left, right *node[K, V]) *node[K, V] {
 	return &node[K, V]{key: n.key, value: n.value, left: left, right: right,
-		height: 1 + max(left.h(), right.h())}
+		height: 1 + max(heightOf(left), heightOf(right))}
 }
 
-func (n *node[K, V]) h() int {
+func heightOf[K, V any](n *node[K, V]) int {
 	if n == nil {
 		return 0
 	}

@@ -27,23 +27,23 @@ func TestTreeAgainstMap(t *testing.T) {
 			kept = append(kept, version{now.tree, maps.Clone(now.model)})
 		}
 		if rng.IntN(5) < 3 {
-			now.tree = now.tree.set(key, i)
+			now.tree = treeSet(now.tree, key, i)
 			now.model[key] = i
 		} else {
-			now.tree = now.tree.remove(key)
+			now.tree = treeRemove(now.tree, key)
 			delete(now.model, key)
 		}
 	}
 	for _, v := range append(kept, now) {
 		var keys []int
-		for k, got := range v.tree.all() {
+		for k, got := range treeAll(v.tree) {
 			keys = append(keys, k)
 			if want := v.model[k]; got != want {
 				t.Fatalf("key %d has %d, want %d", k, got, want)
 			}
 		}
-		if want := slices.Sorted(maps.Keys(v.model)); !slices.Equal(keys, want) || v.tree.len() != len(want) {
-			t.Fatalf("%d keys in a tree of %d, want %d", len(keys), v.tree.len(), len(want))
+		if want := slices.Sorted(maps.Keys(v.model)); !slices.Equal(keys, want) || v.tree.count != len(want) {
+			t.Fatalf("%d keys in a tree of %d, want %d", len(keys), v.tree.count, len(want))
 		}
 		checkBalance(t, v.tree.root)
 	}
@@ -63,9 +63,9 @@ func TestTreeDifference(t *testing.T) {
 	versions := []version{{now.tree, map[int]int{}}}
 	for i := range 3000 {
 		if key := rng.IntN(400); rng.IntN(5) < 3 {
-			now.tree, now.model[key] = now.tree.set(key, i), i
+			now.tree, now.model[key] = treeSet(now.tree, key, i), i
 		} else {
-			now.tree = now.tree.remove(key)
+			now.tree = treeRemove(now.tree, key)
 			delete(now.model, key)
 		}
 		if rng.IntN(30) == 0 {
@@ -93,9 +93,9 @@ func TestTreeDifference(t *testing.T) {
 	compared := 0
 	large := newTree[int, int](func(a, b int) int { compared++; return cmp.Compare(a, b) })
 	for i := range 100_000 {
-		large = large.set(i, i)
+		large = treeSet(large, i, i)
 	}
-	changed := large.set(500, -1).remove(70_000).set(200_000, 1)
+	changed := treeSet(treeRemove(treeSet(large, 500, -1), 70_000), 200_000, 1)
 	compared = 0
 	var keys []int
 	for k := range difference(large, changed) {
@@ -120,10 +120,10 @@ func checkBalance[K, V any](t *testing.T, n *node[K, V]) int {
 func TestTreeWalkStops(t *testing.T) {
 	tr := newTree[int, int](cmp.Compare)
 	for i := range 100 {
-		tr = tr.set(i, i)
+		tr = treeSet(tr, i, i)
 	}
 	seen := 0
-	for k := range tr.all() {
+	for k := range treeAll(tr) {
 		if seen++; k == 41 {
 			break
 		}
