@@ -1,4 +1,4 @@
-// Package spill keeps bytes that may not fit in memory.
+// Package spill keeps bytes that may not fit in memory, and merges sorted runs of them.
 package spill
 
 import (

@@ -1,9 +1,7 @@
 package lake
 
 import (
-	"bufio"
 	"encoding/binary"
-	"io"
 	"maps"
 	"slices"
 
@@ -24,10 +22,11 @@ const folderBytes = 100
 // Sorter groups the rows of a delivery by folder, and keeps their order within each.
 //
 // A writer for each folder would need memory for each. So the rows are spilled in runs that are sorted by
-// folder, and merged: memory holds one run, or a small buffer for each. A run is a series of chunks:
+// folder, and merged: memory holds one run, or a small buffer for each. A record of a run has the folder as its
+// key, and a chunk of its rows as the value:
 //
-//	length of the folder  rows  length of the columns  folder  columns
-//	4 bytes               4     4                              as Buffer.Encode writes them
+//	rows     columns
+//	4 bytes  as Buffer.Encode writes them
 //
 // The last two columns are the rows' IDs.
 type Sorter struct {
@@ -36,23 +35,14 @@ type Sorter struct {
 	folders map[string]*[]int32 // the rows of the open run
 	extra   int                 // bytes of folders
 
-	spilled spill.File
-	ends    []int64 // of the runs
-	runs    []*run  // while merging; those with chunks left
-	chunk   []byte
-	batch   columnar.Batch
-}
-
-// run reads the chunks of one.
-type run struct {
-	*bufio.Reader
-	folder      string // of the next chunk
-	rows, bytes int
+	runs  *spill.Runs
+	chunk []byte // scratch of spill
+	batch columnar.Batch
 }
 
 // NewSorter returns a sorter of rows with these columns.
 func NewSorter(schema *columnar.Schema) *Sorter {
-	s := &Sorter{schema: schema, folders: map[string]*[]int32{}}
+	s := &Sorter{schema: schema, folders: map[string]*[]int32{}, runs: spill.NewRuns("")}
 	for _, c := range append(slices.Clip(schema.Columns), columnar.Column{Type: idType}, columnar.Column{Type: idType}) {
 		s.columns = append(s.columns, columnar.NewBuffer(c.Type, 0))
 	}
@@ -97,19 +87,17 @@ func (s *Sorter) group(folder string) *[]int32 {
 func (s *Sorter) spill() error {
 	for _, folder := range slices.Sorted(maps.Keys(s.folders)) {
 		for rows := range slices.Chunk(*s.folders[folder], batchRows) {
-			s.chunk = append(append(s.chunk[:0], make([]byte, 12)...), folder...)
+			s.chunk = binary.BigEndian.AppendUint32(s.chunk[:0], uint32(len(rows)))
 			for _, c := range s.columns {
 				s.chunk = c.Encode(s.chunk, rows)
 			}
-			for i, n := range [...]int{len(folder), len(rows), len(s.chunk) - 12 - len(folder)} {
-				binary.BigEndian.PutUint32(s.chunk[4*i:], uint32(n))
-			}
-			if _, err := s.spilled.Write(s.chunk); err != nil {
+			if err := s.runs.Add([]byte(folder), s.chunk); err != nil {
 				return err
 			}
 		}
 	}
-	s.ends, s.extra = append(s.ends, s.spilled.Size()), 0
+	s.runs.EndRun()
+	s.extra = 0
 	clear(s.folders)
 	s.empty()
 	return nil
@@ -126,77 +114,50 @@ func (s *Sorter) Merge(write func(folder string, rows Batches) error) error {
 	if err := s.spill(); err != nil {
 		return err
 	}
-	all, err := s.spilled.Reader()
-	for from, i := int64(0), 0; i < len(s.ends) && err == nil; from, i = s.ends[i], i+1 {
-		r := &run{Reader: bufio.NewReaderSize(io.NewSectionReader(all, from, s.ends[i]-from), 32<<10)}
-		s.runs = append(s.runs, r)
-		err = r.advance()
-	}
-	for err == nil {
-		if s.runs = slices.DeleteFunc(s.runs, func(r *run) bool { return r.rows == 0 }); len(s.runs) == 0 {
-			break
-		}
-		folder := s.runs[0].folder
-		for _, r := range s.runs {
-			folder = min(folder, r.folder)
-		}
-		err = write(folder, func(take func(*columnar.Batch, RowIDs) error) error { return s.rowsOf(folder, take) })
+	s.chunk = nil // the merge has its own
+	merged, err := s.runs.Merge()
+	for err == nil && merged.More() {
+		folder := string(merged.Key())
+		err = write(folder, func(take func(*columnar.Batch, RowIDs) error) error { return s.rowsOf(merged, folder, take) })
 	}
 	return err
 }
 
 // Close discards the rows.
-func (s *Sorter) Close() error { return s.spilled.Close() }
+func (s *Sorter) Close() error { return s.runs.Close() }
 
-func (s *Sorter) rowsOf(folder string, take func(*columnar.Batch, RowIDs) error) error {
+func (s *Sorter) rowsOf(merged *spill.Merger, folder string, take func(*columnar.Batch, RowIDs) error) error {
 	offsets, rows := s.columns[len(s.columns)-2], s.columns[len(s.columns)-1]
 	id := func(row int32) connectors.RowID {
 		return connectors.RowID{Offset: offsets.I64[row], Row: int32(rows.I64[row])}
 	}
-	for _, r := range s.runs {
-		for r.rows > 0 && r.folder == folder {
-			if err := s.load(r); err != nil {
-				return spill.Outage(err)
-			}
-			if err := take(&s.batch, id); err != nil {
-				return err
-			}
-			if err := r.advance(); err != nil {
-				return err
-			}
+	for merged.More() && string(merged.Key()) == folder {
+		chunk, err := merged.Take()
+		if err != nil {
+			return err
+		}
+		if err := s.load(chunk); err != nil {
+			return spill.Outage(err)
+		}
+		if err := take(&s.batch, id); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// load decodes a run's next chunk into the batch.
-func (s *Sorter) load(r *run) error {
+// load decodes a chunk into the batch.
+func (s *Sorter) load(chunk []byte) (err error) {
 	s.empty()
-	s.chunk = slices.Grow(s.chunk[:0], r.bytes)[:r.bytes]
-	_, err := io.ReadFull(r, s.chunk)
-	for rest, i := s.chunk, 0; i < len(s.columns) && err == nil; i++ {
-		rest, err = s.columns[i].Decode(rest, r.rows)
+	rows, rest := int(binary.BigEndian.Uint32(chunk)), chunk[4:]
+	for _, c := range s.columns {
+		if rest, err = c.Decode(rest, rows); err != nil {
+			return err
+		}
 	}
-	s.batch = columnar.Batch{Schema: s.schema, Rows: r.rows, Cols: s.batch.Cols[:0]}
-	for i := 0; i < len(s.schema.Columns) && err == nil; i++ {
+	s.batch = columnar.Batch{Schema: s.schema, Rows: rows, Cols: s.batch.Cols[:0]}
+	for i := range s.schema.Columns {
 		s.batch.Cols = append(s.batch.Cols, s.columns[i].Array())
 	}
-	return err
-}
-
-// advance reads the head of the next chunk. After the last one, rows is 0.
-func (r *run) advance() error {
-	var head [12]byte
-	if _, err := io.ReadFull(r, head[:]); err == io.EOF {
-		r.rows = 0
-		return nil
-	} else if err != nil {
-		return spill.Outage(err)
-	}
-	folder := make([]byte, binary.BigEndian.Uint32(head[:]))
-	_, err := io.ReadFull(r, folder)
-	r.folder = string(folder)
-	r.rows = int(binary.BigEndian.Uint32(head[4:]))
-	r.bytes = int(binary.BigEndian.Uint32(head[8:]))
-	return spill.Outage(err)
+	return nil
 }

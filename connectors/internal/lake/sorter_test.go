@@ -48,8 +48,8 @@ func TestSorterGroupsAnyNumberOfFoldersInLevelMemory(t *testing.T) {
 			return nil
 		})
 	})
-	if err != nil || total != records*rows || len(order) != folders || !slices.IsSorted(order) || len(s.ends) < 2 {
-		t.Errorf("%d rows in %d folders from %d runs: %v", total, len(order), len(s.ends), err)
+	if err != nil || total != records*rows || len(order) != folders || !slices.IsSorted(order) || s.runs.Count() < 2 {
+		t.Errorf("%d rows in %d folders from %d runs: %v", total, len(order), s.runs.Count(), err)
 	}
 	if err := s.Close(); err != nil {
 		t.Error(err)

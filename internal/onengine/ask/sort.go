@@ -1,11 +1,9 @@
 package ask
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"encoding/binary"
-	"io"
 	"slices"
 
 	"github.com/millrace/millrace/internal/question"
@@ -22,10 +20,7 @@ const (
 // sorter sorts any number of rows in bounded memory. Rows with equal keys keep their order.
 //
 // With a limit it keeps only the best rows so far, and refuses the others by their key. What does not fit in
-// memory is spilled in sorted runs, which are merged. In a run a row is:
-//
-//	length of the key  length of both  key  values
-//	4 bytes            4
+// memory is spilled in sorted runs, which are merged.
 type sorter struct {
 	schema          *columnar.Schema
 	encoder         *rowEncoder
@@ -37,8 +32,7 @@ type sorter struct {
 	worst       []byte // no key from this one on is within the limit; nil until that is known
 	touched     byte   // keeps the compiler from dropping loads
 
-	spilled spill.File
-	ends    []int64 // of the runs
+	runs *spill.Runs
 }
 
 // entry locates a row in data. prefix is the start of its key, which decides most comparisons without a cache miss.
@@ -48,7 +42,7 @@ type entry struct {
 }
 
 func newSorter(c *question.Chain, limit int64, env Env) *sorter {
-	return &sorter{schema: c.Answer, encoder: newRowEncoder(c), limit: limit, spilled: spill.File{Dir: env.TempDir},
+	return &sorter{schema: c.Answer, encoder: newRowEncoder(c), limit: limit, runs: spill.NewRuns(env.TempDir),
 		memory: min(runBytes, cmp.Or(env.StateMemory, runBytes)), maxSize: env.MaxSpillBytes}
 }
 
@@ -114,18 +108,16 @@ func (s *sorter) keepBest() {
 }
 
 func (s *sorter) spill() error {
-	if s.maxSize > 0 && s.spilled.Size()+int64(len(s.data)) > s.maxSize {
+	if s.maxSize > 0 && s.runs.Size()+int64(len(s.data)) > s.maxSize {
 		return question.Errorf(OverLimit, "sorting needs more than the limit of %d MiB of temporary files; select fewer columns, set limit, or use millrace query", s.maxSize>>20)
 	}
 	s.sort()
 	for _, e := range s.entries {
-		s.spare = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(s.spare[:0], e.values-e.at), e.end-e.at)
-		s.spare = append(s.spare, s.data[e.at:e.end]...)
-		if _, err := s.spilled.Write(s.spare); err != nil {
+		if err := s.runs.Add(s.data[e.at:e.values], s.data[e.values:e.end]); err != nil {
 			return err
 		}
 	}
-	s.ends = append(s.ends, s.spilled.Size())
+	s.runs.EndRun()
 	s.data = s.data[:0]
 	s.entries = s.entries[:0]
 	return nil
@@ -134,7 +126,7 @@ func (s *sorter) spill() error {
 // drain emits the rows in order. Those beyond the limit may be among them.
 func (s *sorter) drain(emit func(*columnar.Batch) error) error {
 	out := newRowDecoder(s.schema, emit)
-	if s.ends != nil {
+	if s.runs.Count() > 0 {
 		return s.merge(out)
 	}
 	s.sort()
@@ -155,50 +147,20 @@ func (s *sorter) merge(out *rowDecoder) error {
 	if err := s.spill(); err != nil {
 		return err
 	}
-	all, err := s.spilled.Reader()
-	var runs []*sortedRun // by their next row, the first last
-	advance := func(r *sortedRun) error {
-		if more, err := r.next(); !more {
-			return err
-		}
-		at, _ := slices.BinarySearchFunc(runs, r, func(a, b *sortedRun) int { return cmp.Or(bytes.Compare(b.key, a.key), b.number-a.number) })
-		runs = slices.Insert(runs, at, r)
-		return nil
-	}
-	for from, i := int64(0), 0; i < len(s.ends) && err == nil; from, i = s.ends[i], i+1 {
-		err = advance(&sortedRun{number: i, reader: bufio.NewReaderSize(io.NewSectionReader(all, from, s.ends[i]-from), 32<<10)})
-	}
-	for err == nil && len(runs) > 0 {
-		r := runs[len(runs)-1]
-		runs = runs[:len(runs)-1]
-		if err = out.add(r.row[len(r.key):]); err == nil {
-			err = advance(r)
-		}
-	}
+	merged, err := s.runs.Merge()
 	if err != nil {
 		return err
+	}
+	for merged.More() {
+		values, err := merged.Take()
+		if err != nil {
+			return err
+		}
+		if err := out.add(values); err != nil {
+			return err
+		}
 	}
 	return out.flush()
 }
 
-func (s *sorter) close() { _ = s.spilled.Close() } // nothing in the file is needed any more
-
-// sortedRun reads the rows of a run.
-type sortedRun struct {
-	number   int
-	reader   *bufio.Reader
-	head     [8]byte
-	row, key []byte
-}
-
-func (r *sortedRun) next() (more bool, err error) {
-	if _, err = io.ReadFull(r.reader, r.head[:]); err == io.EOF {
-		return false, nil
-	} else if err == nil {
-		size := int(binary.BigEndian.Uint32(r.head[4:]))
-		r.row = slices.Grow(r.row[:0], size)[:size]
-		r.key = r.row[:binary.BigEndian.Uint32(r.head[:])]
-		_, err = io.ReadFull(r.reader, r.row)
-	}
-	return err == nil, spill.Outage(err)
-}
+func (s *sorter) close() { _ = s.runs.Close() } // nothing in the file is needed any more
