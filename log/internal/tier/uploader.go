@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
 )
@@ -22,6 +23,8 @@ const (
 	// holdIntervals is how long an open transaction may hold up an upload without a warning: by default
 	// the longest timeout of a transaction.
 	holdIntervals = 15
+	// maxRetryTicks is the longest delay after a failed upload.
+	maxRetryTicks = 32
 )
 
 // Leader is a partition's leader, as far as its Uploader needs it.
@@ -130,7 +133,9 @@ func (u *Uploader) step(ctx context.Context) (more bool) {
 			u.failures = 0
 		} else {
 			err = fmt.Errorf("%s/%d is not uploaded to the tier: %w", u.p.topic, u.p.State().Index, err)
-			u.retryAt, u.failures = time.Now().Add(t.tick()<<min(u.failures, 5)), u.failures+1
+			backoff := wait.Backoff{First: t.tick(), Max: maxRetryTicks * t.tick()}
+			u.retryAt = time.Now().Add(backoff.Delay(u.failures))
+			u.failures++
 		}
 		if u.failures != 1 { // a single failure is routine for an object store
 			u.report(ctx, &u.uploadFault, err)
@@ -161,10 +166,10 @@ func (u *Uploader) upload(ctx context.Context, policy *Policy) (more bool, err e
 	status := u.Status()
 	stable := u.leader.LastStable()
 	size := min(policy.SegmentBytes, maxObjectBytes)
-	wait := min(maxWait, max(cmp.Or(policy.Local.Age, maxWait), t.o.Interval))
+	maxLag := min(maxWait, max(cmp.Or(policy.Local.Age, maxWait), t.o.Interval))
 	switch gap := status.LocalStart > s.End; {
 	case gap:
-	case status.BacklogBytes < size && status.Lag < wait:
+	case status.BacklogBytes < size && status.Lag < maxLag:
 		return false, nil
 	case stable <= s.End:
 		return false, u.held(now)
