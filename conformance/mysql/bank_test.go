@@ -5,6 +5,7 @@ package mysql
 import (
 	"fmt"
 
+	"github.com/millrace/millrace/conformance/changefeed"
 	"github.com/millrace/millrace/conformance/rig"
 )
 
@@ -62,8 +63,8 @@ func keepsABankInBalance(target *database) {
 	b.awaitALaggingReplica(second)
 	b.failOver(second)
 	// The results have only had states of the database, and each booking has seen the branch as of its commit.
-	b.check(difference(target.must("SELECT * FROM versions WHERE accounts <> 10000 OR balance <> total"), nil))
-	b.check(difference(target.must("SELECT * FROM statement WHERE total IS NULL OR total <> expected AND n > (SELECT n FROM streamed)"), nil))
+	b.check(changefeed.Difference(target.must("SELECT * FROM versions WHERE accounts <> 10000 OR balance <> total"), nil))
+	b.check(changefeed.Difference(target.must("SELECT * FROM statement WHERE total IS NULL OR total <> expected AND n > (SELECT n FROM streamed)"), nil))
 	b.loseAFailover(first)
 	b.losePurgedFiles()
 }

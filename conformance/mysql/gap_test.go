@@ -5,6 +5,7 @@ package mysql
 import (
 	"strings"
 
+	"github.com/millrace/millrace/conformance/changefeed"
 	"github.com/millrace/millrace/conformance/rig"
 )
 
@@ -24,13 +25,13 @@ func migrationTests() tests {
 			db.must("CREATE TABLE t (id int PRIMARY KEY, unused int, d decimal(4,2) DEFAULT 1.25, s varchar(3) DEFAULT 'abc', m enum('glad') DEFAULT 'glad')")
 			running, stopped := db.feed().add("swaps: follow", keys), db.feed().add("swaps: follow", keys)
 			running.expect()
-			stopped.pos = running.pos
+			stopped.Pos = running.Pos
 			db.must("INSERT t (id) VALUES (1)", c.sql, "INSERT t (id) VALUES (2)")
 			for _, p := range []*tap{running, stopped} {
-				p.until(func() bool { return len(p.events) >= 2 })
-				db.check(difference(p.events, []string{"insert 1|1.25|abc|glad", "insert 2|1.25|abc|glad"}))
-				if !p.says(c.doubt)() || p.says("WARN")() != (c.doubt != "") {
-					db.Errorf("the source has reported %q", p.reported())
+				p.Until(func() bool { return len(p.Events) >= 2 })
+				db.check(changefeed.Difference(p.Events, []string{"insert 1|1.25|abc|glad", "insert 2|1.25|abc|glad"}))
+				if !p.Says(c.doubt)() || p.Says("WARN")() != (c.doubt != "") {
+					db.Errorf("the source has reported %q", p.Reported())
 				}
 			}
 		}
@@ -76,9 +77,9 @@ func (db *database) expectLoss(sqlType, reason string, planned bool, event func(
 	db.must("CREATE TABLE t (id int PRIMARY KEY, n " + sqlType + "); INSERT t VALUES (1, '1')")
 	f := db.feed()
 	table, stream := f.add("", schema+", table: id"), f.add("changes: all", schema)
-	f.catchUp()
+	f.CatchUp()
 	event(f)
-	if f.reader != nil { // first while it runs
+	if f.IsOpen() { // first while it runs
 		f.expectGap(reason)
 	}
 	v := f.expectGap(reason)
@@ -89,9 +90,9 @@ func (db *database) expectLoss(sqlType, reason string, planned bool, event func(
 	table.mend(v)
 	stream.mend(v)
 	db.must("INSERT t VALUES (9, '9')")
-	f.catchUp()
+	f.CatchUp()
 	table.compare("SELECT * FROM t")
-	db.match(strings.Join(stream.events, ","), `^snapshot 1[^9]*insert 9\|9$`)
+	db.match(strings.Join(stream.Events, ","), `^snapshot 1[^9]*insert 9\|9$`)
 }
 
 func continuesWithoutADroppedColumn(db *database) {
@@ -112,7 +113,7 @@ func doubtsAStatementOnAnotherTable(db *database) {
 	p.expect()
 	db.must("SET binlog_format = STATEMENT; INSERT u VALUES (1)")
 	p.expect()
-	db.match(p.reported(), "through a trigger")
+	db.match(p.Reported(), "through a trigger")
 }
 
 // noticesAPreparedTransaction: its rows precede the snapshot in the binlog, but the snapshot does not see them.
@@ -120,7 +121,7 @@ func noticesAPreparedTransaction(db *database) {
 	db.must(createPlain)
 	run, p := db.session(), db.feed().add("", plainTable)
 	run("XA START 'p'; INSERT t VALUES (1, 1); XA END 'p'; XA PREPARE 'p'")
-	p.until(p.says(db.either("waits for an open transaction", "an XA transaction was prepared")))
+	p.Until(p.Says(db.either("waits for an open transaction", "an XA transaction was prepared")))
 	if run("XA COMMIT 'p'"); !db.server.MariaDB {
 		p.expect("snapshot 1|1")
 	}

@@ -26,7 +26,7 @@ func noticesARestoredDisk(db *database) {
 	db.expectLoss("int", "restored from a backup or a disk snapshot", true, func(f *feed) {
 		restore := db.server.Backup()
 		db.must("INSERT t VALUES (2, 2)")
-		f.members[0].readSome()
+		f.Members[0].readSome()
 		read := db.must("SELECT UNIX_TIMESTAMP()")[0]
 		restore()
 		f.expectGap("it was restored")
@@ -37,7 +37,7 @@ func noticesARestoredDisk(db *database) {
 
 func noticesAResetBinlog(db *database) {
 	db.expectLoss("int", "its binlog was reset", true, func(f *feed) {
-		f.interrupt()
+		f.Interrupt()
 		db.await("DELETE FROM t; "+db.either("RESET BINARY LOGS AND GTIDS", "RESET MASTER"), nil) // MariaDB refuses while it has readers
 	}, func() {})
 }
@@ -45,16 +45,16 @@ func noticesAResetBinlog(db *database) {
 // remembersAWrongSetting: the printed remedy must not hide what was lost before it.
 func remembersAWrongSetting(db *database) {
 	db.expectLoss("int", "binlog_row_metadata was not FULL", false, func(f *feed) {
-		f.interrupt()
+		f.Interrupt()
 		db.must("SET GLOBAL binlog_row_metadata = MINIMAL; DELETE FROM t")
-		db.obey(fmt.Sprint(f.readUntil(f.caughtUp)))
+		db.obey(fmt.Sprint(f.ReadUntil(f.CaughtUp)))
 	}, func() {})
 }
 
 // stopsAtWhatHasNoRows: the source reconnected at a transaction without a GTID, and MySQL then skipped it.
 func stopsAtWhatHasNoRows(db *database) {
 	db.expectLoss("int", db.either("anonymous transaction", "an incident"), false, func(f *feed) {
-		f.interrupt()
+		f.Interrupt()
 		db.must("CREATE TABLE u (n int) ENGINE MyISAM")
 		if !db.server.MariaDB {
 			db.must("SET GLOBAL gtid_mode = ON_PERMISSIVE; SET gtid_next = ANONYMOUS; DELETE FROM t; SET gtid_next = AUTOMATIC; SET GLOBAL gtid_mode = ON; DROP TABLE u")
@@ -110,7 +110,7 @@ func reconnectsAfterSilence(db *database) {
 	p.expect()
 	db.server.Freeze()
 	defer db.server.Wake()
-	p.until(p.says("has not answered in time"))
+	p.Until(p.Says("has not answered in time"))
 	db.server.Wake()
 	db.must("INSERT t VALUES (1, 1)")
 	p.readSome()
@@ -124,10 +124,10 @@ func advancesWithOtherTables(db *database) {
 	p.expect()
 	var written binlog.Set
 	db.check(written.UnmarshalText([]byte(db.must("CREATE TABLE u LIKE t; INSERT u VALUES (1, 1)", db.either(`SELECT REPLACE(@@global.gtid_executed, "\n", "")`, "SELECT @@gtid_binlog_pos"))[0])))
-	p.until(func() bool {
+	p.Until(func() bool {
 		var at struct{ Read binlog.Set }
-		db.check(json.Unmarshal(p.pos, &at))
-		return at.Read.Covers(written) && p.says("backlog")()
+		db.check(json.Unmarshal(p.Pos, &at))
+		return at.Read.Covers(written) && p.Says("backlog")()
 	})
 }
 
@@ -135,7 +135,7 @@ func advancesWithOtherTables(db *database) {
 func TestATransactionOutOfOrder(t *testing.T) {
 	db := newDatabase(t, rig.StartMySQL(t, rig.MariaDB))
 	db.expectLoss("int", "out of order", false, func(f *feed) {
-		f.interrupt()
+		f.Interrupt()
 		db.must("SET server_id = 5, gtid_seq_no = 2; DELETE FROM t")
 		db.must("CREATE TABLE u LIKE t")
 	}, func() { db.must("SET GLOBAL gtid_strict_mode = ON") })

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/conformance/changefeed"
 	"github.com/millrace/millrace/conformance/rig"
 )
 
@@ -142,7 +143,7 @@ func (db *database) await(query string, want []string, workers ...*rig.Process) 
 	db.Helper()
 	rig.Until(db.T, func() error {
 		got, err := db.try(query)
-		if err = cmp.Or(err, difference(got, want)); err != nil {
+		if err = cmp.Or(err, changefeed.Difference(got, want)); err != nil {
 			err = fmt.Errorf("%s: %w", query, err)
 		}
 		if slices.ContainsFunc(workers, (*rig.Process).Ended) {
@@ -153,17 +154,6 @@ func (db *database) await(query string, want []string, workers ...*rig.Process) 
 }
 
 var yes = []string{"1"}
-
-// difference compares rows in any order.
-func difference(got, want []string) error {
-	got, want = slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))
-	for i := range max(len(got), len(want)) {
-		if i >= min(len(got), len(want)) || got[i] != want[i] {
-			return fmt.Errorf("got %d rows, want %d; they differ from %q, which should be %q", len(got), len(want), got[i:min(i+1, len(got))], want[i:min(i+1, len(want))])
-		}
-	}
-	return nil
-}
 
 // churn repeats a transaction in two sessions, whatever its outcome, until the function that it returns is called.
 func (db *database) churn(transaction string) (stop func()) {

@@ -26,14 +26,14 @@ func snapshotTests() tests {
 			for round := range 3 {
 				for _, p := range []*tap{table, stream} {
 					p.readSome()
-					p.interrupt()
+					p.Interrupt()
 				}
 				insert(9000+200*round, 200)
 				db.must(fmt.Sprintf("DELETE FROM t WHERE n %% 97 = %d; UPDATE t SET n = n + 1 WHERE n %% 89 = %[1]d; UPDATE t SET a = UPPER(a) WHERE n %% 83 = %[1]d", round))
 			}
-			table.catchUp()
+			table.CatchUp()
 			table.compare("SELECT * FROM t")
-			stream.catchUp()
+			stream.CatchUp()
 			stream.compare("SELECT * FROM u")
 		}
 	}
@@ -45,29 +45,29 @@ func (db *database) interruptedSnapshot(create, keys string) *tap {
 	db.must(create, "INSERT t SELECT i, i % 7 FROM test.numbers WHERE i < 5000")
 	p := db.feed().add("", keys)
 	p.readSome()
-	p.interrupt()
+	p.Interrupt()
 	return p
 }
 
 func resumesWithoutAKey(db *database) {
 	p := db.interruptedSnapshot("CREATE TABLE t (id int, n int, INDEX (n, id))", plainStream)
-	interrupted := p.pos
+	interrupted := p.Pos
 	db.must("INSERT t VALUES (0, 0), (0, 0)")
-	p.catchUp()
+	p.CatchUp()
 	p.compare("SELECT * FROM t")
 
-	p.interrupt()
-	p.pos, p.events = interrupted, nil
+	p.Interrupt()
+	p.Pos, p.Events = interrupted, nil
 	db.must("DELETE FROM t WHERE id = 1")
 	p.mend(p.expectGap("the table has no key"))
 	p.expect("insert 0|0", "insert 0|0")
-	db.match(p.reported(), "the rest of the interrupted snapshot is skipped")
+	db.match(p.Reported(), "the rest of the interrupted snapshot is skipped")
 }
 
 func followsATruncateInASnapshot(db *database) {
 	p := db.interruptedSnapshot(createPlain, plainTable)
 	db.must("TRUNCATE t; INSERT t VALUES (1, 1), (4999, 1)")
-	p.catchUp()
+	p.CatchUp()
 	p.compare("SELECT * FROM t")
 }
 
@@ -80,7 +80,7 @@ func holdsAllTablesFirst(db *database) {
 	go func() { _, _ = db.try("TRUNCATE u") }()
 	db.await("SELECT COUNT(*) FROM information_schema.processlist WHERE db = DATABASE() AND state LIKE '%metadata lock'", yes)
 	db.match(u.verdict().Reason, "^$") // which does not queue behind it
-	f.until(func() bool { return len(u.events) == 2 })
+	f.Until(func() bool { return len(u.Events) == 2 })
 	u.expect("snapshot 1|1", "truncate")
 }
 
@@ -97,6 +97,6 @@ func replaysAnUnfinishedSnapshot(db *database) {
 	db.must("DELETE FROM t WHERE id = 1")
 	p.replay()
 	db.must("DELETE FROM t WHERE id IN (2, 4999)")
-	p.catchUp()
+	p.CatchUp()
 	p.compare("SELECT * FROM t")
 }

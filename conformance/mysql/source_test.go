@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/millrace/millrace/conformance/changefeed"
 	"github.com/millrace/millrace/conformance/rig"
 )
 
@@ -21,14 +22,14 @@ func readsEachKindOfChange(db *database) {
 	db.must("CREATE TABLE t (id varchar(8) PRIMARY KEY, n int); INSERT t VALUES ('a', 1)")
 	f := db.feed()
 	table, inserts, all := f.add("", schema+", table: id"), f.add("", schema), f.add("changes: all, snapshot: false", schema)
-	f.catchUp()
+	f.CatchUp()
 	db.must("UPDATE t SET n = 2; UPDATE t SET id = 'A'; BEGIN; INSERT t VALUES ('b', 3); SAVEPOINT s; DELETE FROM t; ROLLBACK TO s; COMMIT",
 		"/* nightly */ TRUNCATE t; INSERT t VALUES ('c', 4)")
 	table.expect("snapshot a|1", "update a|2", "delete a|(null)", "insert A|2", "insert b|3", "truncate", "insert c|4")
 	inserts.expect("snapshot a|1", "insert b|3", "insert c|4")
-	db.check(difference(all.events, []string{"update a|2", "delete a|2", "insert A|2", "insert b|3", "insert c|4",
+	db.check(changefeed.Difference(all.Events, []string{"update a|2", "delete a|2", "insert A|2", "insert b|3", "insert c|4",
 		"error {}: the table was truncated, and the server does not send the rows that it had"}))
-	db.match(table.reported(), "snapshot 1 of 0")
+	db.match(table.Reported(), "snapshot 1 of 0")
 }
 
 // resumesWithinATransaction also loses its connections under backpressure, as at the server's net_write_timeout.
@@ -36,17 +37,17 @@ func resumesWithinATransaction(db *database) {
 	db.must(createPlain, "CREATE TABLE u LIKE t")
 	f := db.feed()
 	t, u := f.add("", plainStream), f.add("table: u", plainStream)
-	f.catchUp()
+	f.CatchUp()
 	db.must(db.either("SET binlog_transaction_compression = ON; BEGIN", "BEGIN"),
 		"INSERT u VALUES (-1, 0); INSERT t SELECT i, 0 FROM test.numbers; INSERT u SELECT * FROM t; COMMIT")
-	for _, interrupt := range []func(){f.interrupt, db.disconnect} {
-		if t.readSome(); !f.partial {
+	for _, interrupt := range []func(){f.Interrupt, db.disconnect} {
+		if t.readSome(); !f.Partial {
 			db.Fatal("a part of a transaction is whole")
 		}
 		interrupt()
 	}
 	db.must("INSERT t VALUES (-1, 0)")
-	f.until(func() bool { return t.rows["-1"] != "" })
+	f.Until(func() bool { return t.Rows["-1"] != "" })
 	t.compare("SELECT * FROM t")
 	u.compare("SELECT * FROM u")
 }
@@ -64,11 +65,11 @@ func readsAMovedRowOnce(db *database) {
 	db.must(createPlain + " PARTITION BY RANGE (id) (PARTITION a VALUES LESS THAN (10))")
 	f := db.feed()
 	inserts, all := f.add("", plainStream), f.add("changes: all", plainStream)
-	f.catchUp()
+	f.CatchUp()
 	db.must("INSERT t VALUES (1, 50); ALTER TABLE t ADD PARTITION (PARTITION b VALUES LESS THAN (20)); UPDATE t SET id = 11; DELETE FROM t")
 	all.expect("insert 1|50", "delete 1|50", "insert 11|50", "delete 11|50")
-	f.interrupt()
-	f.members = f.members[:1]
+	f.Interrupt()
+	f.Members = f.Members[:1]
 	db.must("ALTER TABLE t DROP PARTITION a") // which a stream of new rows does not miss
 	inserts.expect("insert 1|50")
 }
@@ -77,22 +78,22 @@ func addsAndRemovesSources(db *database) {
 	db.must(createPlain)
 	f := db.feed()
 	first := f.add("", plainTable)
-	f.catchUp()
+	f.CatchUp()
 	db.must("INSERT t VALUES (1, 1); CREATE TABLE u (id text); INSERT u VALUES ('old'); DROP TABLE u; CREATE TABLE u LIKE t; INSERT u VALUES (2, 2)")
 	table, stream := f.add("table: u", plainTable), f.add("table: u", plainStream)
-	f.onWhole = func() {
-		if len(first.rows) == 0 || len(table.rows) == 0 || len(stream.rows) == 0 {
+	f.OnWhole = func() {
+		if len(first.Rows) == 0 || len(table.Rows) == 0 || len(stream.Rows) == 0 {
 			db.Fatal("the changefeed is whole before all sources are at one place")
 		}
 	}
 	first.expect("insert 1|1")
-	f.interrupt()
-	f.members = []*tap{stream}
+	f.Interrupt()
+	f.Members = []*tap{stream}
 	db.must("INSERT t VALUES (3, 3); INSERT u VALUES (4, 4)")
 	stream.expect("snapshot 2|2", "insert 4|4")
-	f.members = []*tap{stream, table, first}
+	f.Members = []*tap{stream, table, first}
 	table.expect("snapshot 2|2", "insert 4|4")
-	db.check(difference(append(first.events, stream.events...), []string{"insert 3|3"}))
+	db.check(changefeed.Difference(append(first.Events, stream.Events...), []string{"insert 3|3"}))
 }
 
 // readsAnAddedColumn: the changes that are older than the column take its present value, or are error rows in a stream.
@@ -100,14 +101,14 @@ func readsAnAddedColumn(db *database) {
 	db.must("CREATE TABLE t (id int PRIMARY KEY); INSERT t VALUES (1), (2)")
 	f := db.feed()
 	table, stream := f.add("", "schema: {id: int64}, table: id"), f.add("snapshot: false", "schema: {id: int64}")
-	f.catchUp()
+	f.CatchUp()
 	db.must("DELETE FROM t; INSERT t VALUES (1), (3); DELETE FROM t WHERE id = 3; ALTER TABLE t ADD n int DEFAULT 7 FIRST; INSERT t VALUES (8, 4)")
 	table.edit("", plainTable)
 	stream.edit("snapshot: false", plainStream)
 	table.replay()
-	f.catchUp()
+	f.CatchUp()
 	table.compare("SELECT id, n FROM t")
-	db.check(difference(stream.events, []string{"insert 4|8",
+	db.check(changefeed.Difference(stream.Events, []string{"insert 4|8",
 		`error {"id":"1"}: column n: the change is older than the column`, `error {"id":"3"}: column n: the change is older than the column`}))
 }
 
@@ -144,12 +145,12 @@ func namesFaults(db *database) {
 	} {
 		p := db.feed().add(c[0], c[1])
 		db.match(p.lint(), c[2])
-		db.match(fmt.Sprint(p.readUntil(p.caughtUp)), c[2])
+		db.match(fmt.Sprint(p.ReadUntil(p.CaughtUp)), c[2])
 	}
 	p := db.feed().add("table: heap", plainTable)
 	db.obey(p.lint())
 	db.match(p.lint(), "<nil>")
-	db.match(p.reported(), "keeps its binlog files (for 30 days|until someone purges them)")
+	db.match(p.Reported(), "keeps its binlog files (for 30 days|until someone purges them)")
 	p.expect()
 }
 
@@ -161,7 +162,7 @@ func TestCascadesBeforeMySQL9(t *testing.T) {
 func followsOrRefusesCascades(db *database) {
 	db.must(createPlain, "CREATE TABLE parent (id int PRIMARY KEY); INSERT parent VALUES (1), (2); INSERT t VALUES (1, 1), (2, 2)")
 	p := db.feed().add("", plainTable)
-	p.catchUp()
+	p.CatchUp()
 	db.must("ALTER TABLE t ADD CONSTRAINT owner FOREIGN KEY (n) REFERENCES parent (id) ON DELETE CASCADE ON UPDATE CASCADE",
 		"DELETE FROM parent WHERE id = 1; UPDATE parent SET id = 3")
 	if db.server.Version != rig.MySQL9 {
@@ -171,7 +172,7 @@ func followsOrRefusesCascades(db *database) {
 		p.edit("cascades: ignore", plainTable)
 		p.mend(v)
 	}
-	p.catchUp()
+	p.CatchUp()
 	p.compare("SELECT * FROM t")
 }
 
@@ -181,28 +182,28 @@ func showsOnlyRealStates(db *database) {
 	f := db.feed()
 	log, t, u := f.add("table: log", plainStream), f.add("", plainTable), f.add("table: u", plainTable)
 	sum := func(p *tap) (sum int) {
-		for key, row := range p.rows {
+		for key, row := range p.Rows {
 			n, _ := strconv.Atoi(row[len(key)+1:])
 			sum += n
 		}
 		return sum
 	}
 	states := map[int]bool{}
-	f.onWhole = func() {
-		if states[sum(u)] = true; len(t.rows) != 10000 || sum(t) != sum(u) || sum(log) != sum(u) {
-			db.Fatalf("a whole state has %d rows, and the sums %d, %d and %d", len(t.rows), sum(t), sum(u), sum(log))
+	f.OnWhole = func() {
+		if states[sum(u)] = true; len(t.Rows) != 10000 || sum(t) != sum(u) || sum(log) != sum(u) {
+			db.Fatalf("a whole state has %d rows, and the sums %d, %d and %d", len(t.Rows), sum(t), sum(u), sum(log))
 		}
 	}
 	stop := db.churn(`SET @id = FLOOR(RAND() * 10000), @n = CEIL(RAND() * 99);
 		UPDATE t SET n = n + @n, id = -id WHERE id IN (@id, -@id); INSERT log (n) VALUES (@n); UPDATE u SET n = n + @n`)
 	for range 10 {
-		had := len(t.events) + len(log.events)
-		f.until(func() bool { return len(t.events)+len(log.events) > had })
-		f.interrupt()
+		had := len(t.Events) + len(log.Events)
+		f.Until(func() bool { return len(t.Events)+len(log.Events) > had })
+		f.Interrupt()
 	}
-	f.until(func() bool { return len(states) >= 5 })
+	f.Until(func() bool { return len(states) >= 5 })
 	stop()
-	f.catchUp()
+	f.CatchUp()
 	t.compare("SELECT * FROM t")
 	log.compare("SELECT * FROM log")
 }

@@ -69,15 +69,15 @@ func readsEveryType(db *database) {
 	}
 	insert := "SET sql_mode = ALLOW_INVALID_DATES; INSERT t VALUES (" + strings.Join(literals, ", ") + ")"
 	db.must("CREATE TABLE t ("+strings.Join(columns, ", ")+")", insert)
-	f.catchUp()
+	f.CatchUp()
 	db.must(insert)
-	f.members[0].readSome()
+	f.Members[0].readSome()
 	for i, s := range samples {
 		want := fmt.Sprintf("^snapshot %s\ninsert %[1]s$", regexp.QuoteMeta(s.want))
 		if cause, fails := strings.CutPrefix(s.want, "!"); fails {
 			want = fmt.Sprintf("^error .*%s.*\nerror .*%[1]s.*$", cause)
 		}
-		if got := strings.Join(f.members[i].events, "\n"); !regexp.MustCompile(want).MatchString(got) {
+		if got := strings.Join(f.Members[i].Events, "\n"); !regexp.MustCompile(want).MatchString(got) {
 			db.Errorf("%v: got %q", s, got)
 		}
 	}

@@ -3,7 +3,6 @@
 package postgres
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -12,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/millrace/millrace/conformance/rig"
+	"github.com/millrace/millrace/conformance/changefeed"
 	"github.com/millrace/millrace/connectors"
 )
 
@@ -24,96 +23,30 @@ var changefeedTests = map[string]func(*testing.T, *database){
 
 const createTwo = createPlain + "; create table u (like t including all)"
 
-// feed plays the engine's part for a changefeed, and checks its promises about stamps.
+// feed is a changefeed of the test's database.
 type feed struct {
-	t       *testing.T
-	members []*tap
-	reader  connectors.ChangefeedReader
-	last    connectors.ChangefeedRead
-	events  []string // of all members, in the order of the reads
-	onWhole func()
+	*changefeed.Feed[*tap]
+	t *testing.T
 }
 
 func (db *database) feed(members ...*tap) *feed {
-	f := &feed{t: db.t, members: members, onWhole: func() {}}
-	db.t.Cleanup(f.interrupt)
-	return f
-}
-
-func (f *feed) interrupt() {
-	if f.reader != nil {
-		_ = f.reader.Close()
-		f.reader = nil
-	}
-}
-
-func (f *feed) step(ctx context.Context) (err error) {
-	if f.reader == nil {
-		var members []connectors.Member
-		for _, p := range f.members {
-			members = append(members, connectors.Member{Source: p.source, Position: p.pos})
-		}
-		if f.reader, err = f.members[0].plan.Changefeed.Open(ctx, members); err != nil {
-			return err
-		}
-	}
-	read, err := f.reader.Read(ctx)
-	if err != nil {
-		return err
-	}
-	var positions [][]byte
-	for i, p := range f.members {
-		had := len(p.events)
-		p.record(read.Members[i])
-		positions, f.events = append(positions, p.pos), append(f.events, p.events[had:]...)
-		for _, stamp := range p.last.Timestamps {
-			if p.plan.Changes && stamp < f.last.Clock || !read.Partial && stamp >= read.Clock {
-				f.t.Fatalf("member %d has the stamp %d, between the clocks %d and %d", i, stamp, f.last.Clock, read.Clock)
-			}
-		}
-	}
-	if f.last.Partial, f.last.Clock = read.Partial, max(f.last.Clock, read.Clock); !read.Partial {
-		f.onWhole()
-	}
-	return f.reader.Committed(ctx, positions)
-}
-
-func (f *feed) readUntil(done func() bool) error {
-	ctx, cancel := context.WithTimeout(f.t.Context(), rig.Timeout)
-	defer cancel()
-	for {
-		if err := f.step(ctx); err != nil || done() {
-			return err
-		}
-	}
-}
-
-func (f *feed) until(done func() bool) {
-	f.t.Helper()
-	if err := f.readUntil(done); err != nil {
-		f.t.Fatalf("%v; reported: %s", err, f.members[0].reported())
-	}
-}
-
-func (f *feed) catchUp() {
-	f.t.Helper()
-	f.interrupt()
-	f.until(func() bool { return f.members[0].last.Loaded && !f.last.Partial })
+	return &feed{changefeed.NewFeed(db.t, members...), db.t}
 }
 
 // expect catches up, stops, and compares the events since its last call.
 func (f *feed) expect(want ...string) {
 	f.t.Helper()
-	f.catchUp()
-	if f.interrupt(); !slices.Equal(f.events, want) {
-		f.t.Fatalf("got %.2000s, want %s", fmt.Sprint(f.events), want)
+	f.CatchUp()
+	f.Interrupt()
+	if !slices.Equal(f.Events, want) {
+		f.t.Fatalf("got %.2000s, want %s", fmt.Sprint(f.Events), want)
 	}
-	f.events = nil
+	f.Events = nil
 }
 
 func (p *tap) verdict() connectors.Verdict {
 	p.t.Helper()
-	v, err := p.plan.Continuity.Verify(p.t.Context(), p.env, p.pos)
+	v, err := p.Plan.Continuity.Verify(p.t.Context(), p.Env, p.Pos)
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -124,9 +57,9 @@ func (p *tap) verdict() connectors.Verdict {
 func (p *tap) renew() {
 	p.t.Helper()
 	p.interrupt()
-	for _, old := range [][]byte{p.pos, p.pos} {
+	for _, old := range [][]byte{p.Pos, p.Pos} {
 		var err error
-		if p.pos, err = p.plan.Continuity.Renew(p.t.Context(), p.env, old); err != nil {
+		if p.Pos, err = p.Plan.Continuity.Renew(p.t.Context(), p.Env, old); err != nil {
 			p.t.Fatal(err)
 		}
 	}
@@ -139,13 +72,13 @@ func (p *tap) renew() {
 func (p *tap) rebuild() {
 	p.t.Helper()
 	p.renew()
-	renewed := p.pos
-	reader, err := p.source.(connectors.Replayer).Replay(p.t.Context(), connectors.Split{}, nil, renewed)
-	if p.reader, p.events = reader, nil; err == nil {
+	renewed := p.Pos
+	reader, err := p.Source.(connectors.Replayer).Replay(p.t.Context(), connectors.Split{}, nil, renewed)
+	if p.reader, p.Events = reader, nil; err == nil {
 		err = p.readUntil(func() bool { return false })
 	}
 	if p.interrupt(); errors.Is(err, io.EOF) {
-		p.pos, err = p.plan.Continuity.Replayed(renewed, p.pos)
+		p.Pos, err = p.Plan.Continuity.Replayed(renewed, p.Pos)
 	}
 	if err != nil {
 		p.t.Fatal(err)
@@ -164,10 +97,10 @@ func addsMembers(t *testing.T, db *database) {
 	f := db.feed(db.tap("", plainTable))
 	f.expect()
 	db.must("insert into t values (1, 1); insert into u values (2, 1); insert into v values (3, 1)")
-	f.members = []*tap{db.tap("table: v", plainStream), f.members[0], db.tap("table: u", plainTable), db.tap("snapshot: false", plainStream)}
-	f.onWhole = func() {
-		if len(f.members[0].events) == 0 {
-			t.Fatalf("the changefeed is not Partial after %q", f.events)
+	f.Members = []*tap{db.tap("table: v", plainStream), f.Members[0], db.tap("table: u", plainTable), db.tap("snapshot: false", plainStream)}
+	f.OnWhole = func() {
+		if len(f.Members[0].Events) == 0 {
+			t.Fatalf("the changefeed is not Partial after %q", f.Events)
 		}
 	}
 	f.expect("snapshot 2|1", "insert 1|1", "snapshot 3|1")
@@ -184,18 +117,18 @@ func removesAMember(t *testing.T, db *database) {
 	frozen := db.feed(gone, kept)
 	frozen.expect()
 	db.must("insert into u values (1, 1); insert into t select i, 0 from generate_series(1, 9000) i; insert into u values (2, 1)")
-	frozen.until(func() bool { return len(gone.events) > 0 })
+	frozen.Until(func() bool { return len(gone.Events) > 0 })
 	gone.replaced.Store(true)
-	kept.env.Node = "renamed"
+	kept.Env.Node = "renamed"
 	kept.edit("table: u", plainTable)
 	f := db.feed(kept)
-	f.onWhole = func() { sameRows(t, kept.events, []string{"insert 1|1", "insert 2|1"}) }
-	f.catchUp()
-	frozen.interrupt()
-	f.until(func() bool { return gone.verdict().Broken })
-	f.interrupt()
+	f.OnWhole = func() { sameRows(t, kept.Events, []string{"insert 1|1", "insert 2|1"}) }
+	f.CatchUp()
+	frozen.Interrupt()
+	f.Until(func() bool { return gone.verdict().Broken })
+	f.Interrupt()
 	db.await(slotsIdle)
-	if _, err := kept.plan.Cleanup(t.Context(), kept.env); err != nil {
+	if _, err := kept.Plan.Cleanup(t.Context(), kept.Env); err != nil {
 		t.Fatal(err)
 	}
 	db.await(nothingLeft)
@@ -207,12 +140,12 @@ func locksAllTablesFirst(t *testing.T, db *database) {
 	large, small := db.tap("", plainTable), db.tap("table: u", plainTable)
 	small.onConnect = sync.OnceFunc(func() { _, _ = db.try("truncate u; insert into u values (1, 1)") })
 	f := db.feed(large, small)
-	f.until(func() bool { return len(large.events) > 0 })
+	f.Until(func() bool { return len(large.Events) > 0 })
 	if _, err := db.try("do 'begin lock u nowait; end'"); !strings.Contains(fmt.Sprint(err), "could not obtain lock") {
 		t.Errorf("the second table is not locked while the first is read: %v", err)
 	}
-	f.until(func() bool { return !f.last.Partial })
-	sameRows(t, small.events, []string{"snapshot 1|1"})
+	f.Until(func() bool { return !f.Partial })
+	sameRows(t, small.Events, []string{"snapshot 1|1"})
 }
 
 func truncatesSeveralMembers(t *testing.T, db *database) {
@@ -220,9 +153,9 @@ func truncatesSeveralMembers(t *testing.T, db *database) {
 	f := db.feed(db.tap("", plainTable), db.tap("table: u", plainTable))
 	f.expect()
 	db.must("insert into u values (1, 1); truncate t, u; insert into t values (2, 2); insert into u values (3, 3)")
-	f.onWhole = func() {
-		if len(f.events)%5 != 0 {
-			t.Errorf("the changefeed is not Partial after %q", f.events)
+	f.OnWhole = func() {
+		if len(f.Events)%5 != 0 {
+			t.Errorf("the changefeed is not Partial after %q", f.Events)
 		}
 	}
 	f.expect("insert 1|1", "truncate", "insert 2|2", "truncate", "insert 3|3")
@@ -241,7 +174,7 @@ func renewsAllMembers(t *testing.T, db *database) {
 	stream.renew()
 	db.must("insert into t values (2, 1); insert into u values (3, 1)")
 	table.rebuild()
-	sameRows(t, table.events, []string{"snapshot 2|1"})
+	sameRows(t, table.Events, []string{"snapshot 2|1"})
 	f.expect("insert 3|1")
 	db.must("update t set n = 2")
 	f.expect("update 2|2")
@@ -272,11 +205,11 @@ func showsOnlyRealStates(t *testing.T, db *database) {
 	stop := db.churn(`update t set n = n + 1 where id = (select 1 + (random() * 8999)::int); update u set n = n + 1 where id = (select 1 + (random() * 8999)::int);
 		insert into keyed (n) values (1); insert into log values (0, 1)`)
 	f := db.feed(db.tap("table: keyed", plainStream), db.tap("table: log", plainStream), db.tap("", plainTable), db.tap("table: u", plainTable))
-	f.onWhole = func() {
+	f.OnWhole = func() {
 		var sums []int
-		for _, p := range f.members {
+		for _, p := range f.Members {
 			sum := 0
-			for _, event := range p.events {
+			for _, event := range p.Events {
 				n := 1
 				if strings.HasPrefix(event, "snapshot") {
 					_, _ = fmt.Sscan(event[strings.IndexByte(event, '|')+1:], &n)
@@ -289,18 +222,18 @@ func showsOnlyRealStates(t *testing.T, db *database) {
 			t.Fatalf("the changefeed is not Partial at the sums %v", sums)
 		}
 	}
-	for f.last.Partial = true; f.last.Partial; f.interrupt() {
-		f.until(func() bool { // not within the backlog, which can grow faster than short sessions read it
-			inSnapshot := len(f.events) > 0 && strings.HasPrefix(f.events[0], "snapshot")
-			f.events = nil
-			return inSnapshot || !f.last.Partial
+	for f.Partial = true; f.Partial; f.Interrupt() {
+		f.Until(func() bool { // not within the backlog, which can grow faster than short sessions read it
+			inSnapshot := len(f.Events) > 0 && strings.HasPrefix(f.Events[0], "snapshot")
+			f.Events = nil
+			return inSnapshot || !f.Partial
 		})
 	}
 	stop()
-	f.catchUp()
-	sameRows(t, replay(t, f.members[0].events), db.must("table keyed"))
-	sameRows(t, []string{fmt.Sprint(len(f.members[1].events))}, db.must("select count(*) from log"))
-	sameRows(t, replay(t, f.members[2].events), db.must("table t"))
+	f.CatchUp()
+	sameRows(t, replay(t, f.Members[0].Events), db.must("table keyed"))
+	sameRows(t, []string{fmt.Sprint(len(f.Members[1].Events))}, db.must("select count(*) from log"))
+	sameRows(t, replay(t, f.Members[2].Events), db.must("table t"))
 }
 
 // judgesEdits: a zone over a date key doubled the rows, and a snapshot could not be turned on. Undoing an edit costs nothing.
@@ -320,7 +253,7 @@ func judgesEdits(t *testing.T, db *database) {
 		t.Errorf("the verdict is %+v", v)
 	}
 	p.rebuild()
-	sameRows(t, p.events, []string{"snapshot 2026-01-02T00:00:00Z"})
+	sameRows(t, p.Events, []string{"snapshot 2026-01-02T00:00:00Z"})
 }
 
 // followsAWidening: int to bigint ended a running pipeline for good.
@@ -328,13 +261,13 @@ func followsAWidening(t *testing.T, db *database) {
 	db.must(createPlain)
 	p := db.tap("", plainTable)
 	f := db.feed(p)
-	f.catchUp()
+	f.CatchUp()
 	db.must("insert into t values (1, 1); alter table t alter id type bigint; insert into t values (3000000000, 1)")
-	f.until(func() bool { return len(p.events) == 2 && p.says("the column id was altered")() })
-	sameRows(t, p.events, []string{"insert 1|1", "insert 3000000000|1"})
+	f.Until(func() bool { return len(p.Events) == 2 && p.Says("the column id was altered")() })
+	sameRows(t, p.Events, []string{"insert 1|1", "insert 3000000000|1"})
 
-	f.interrupt() // the next session knows only the new type, and its stream begins with the old
-	f.events = nil
+	f.Interrupt() // the next session knows only the new type, and its stream begins with the old
+	f.Events = nil
 	db.must("insert into t values (2, 1)", "alter table t alter n type bigint", "insert into t values (3, 3000000000)")
 	f.expect("insert 2|1", "insert 3|3000000000")
 }

@@ -25,7 +25,7 @@ func needsFewRights(t *testing.T, db *database) {
 	p.expect("snapshot 1|1")
 	successor := db.tap("publication: "+db.slot(), plainTable)
 	p.replaced.Store(true)
-	successor.uid, successor.pos = p.uid, p.pos
+	successor.uid, successor.Pos = p.uid, p.Pos
 	db.must("delete from t")
 	successor.expect("delete 1|(null)")
 }

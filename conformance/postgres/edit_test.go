@@ -173,19 +173,19 @@ func reloadsAJoinedTable(t *testing.T, db *database) {
 func replaysAnUnfinishedSnapshot(t *testing.T, db *database) {
 	db.must(createPlain, "insert into t select i, 0 from generate_series(1, 10000) i")
 	p := db.tap("", plainTable)
-	p.until(func() bool { return len(p.events) > 0 })
+	p.until(func() bool { return len(p.Events) > 0 })
 	p.interrupt()
 	db.must("delete from t where id = 1")
-	replay, err := p.source.(connectors.Replayer).Replay(t.Context(), connectors.Split{}, nil, p.pos)
+	replay, err := p.Source.(connectors.Replayer).Replay(t.Context(), connectors.Split{}, nil, p.Pos)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := p.events[1:]
-	p.reader, p.events = replay, nil
+	want := p.Events[1:]
+	p.reader, p.Events = replay, nil
 	if err := p.readUntil(func() bool { return false }); !errors.Is(err, io.EOF) {
 		t.Fatal(err)
 	}
-	sameRows(t, p.events, want)
+	sameRows(t, p.Events, want)
 }
 
 // namesLeftovers: the slot of a renamed source kept the server's log after a cleanup that reported no problem.
@@ -193,7 +193,7 @@ func namesLeftovers(t *testing.T, db *database) {
 	db.must(createPlain)
 	for _, env := range [][2]string{{"shop", "old"}, {"shop", "new"}, {"shop_eu", "old"}, {"shops", "old"}} {
 		p := db.tap("", plainTable)
-		p.env.Pipeline, p.env.Node = env[0], env[1]
+		p.Env.Pipeline, p.Env.Node = env[0], env[1]
 		p.edit("", plainTable)
 		p.expect()
 		p.stop()

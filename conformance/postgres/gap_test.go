@@ -35,8 +35,8 @@ func gapTests() map[string]func(*testing.T, *database) {
 					db.await("select not active from pg_replication_slots where database = current_database()")
 				}
 				db.must(strings.ReplaceAll(c.sql, "NAME", db.slot()))
-				if p.expectGap(c.want); p.events != nil {
-					t.Errorf("the source has read %q", p.events)
+				if p.expectGap(c.want); p.Events != nil {
+					t.Errorf("the source has read %q", p.Events)
 				}
 				if v := p.verdict(); !v.Broken || !strings.Contains(v.Reason, c.want) {
 					t.Errorf("the verdict is %+v", v)
@@ -67,8 +67,8 @@ func migrationTests() map[string]func(*testing.T, *database) {
 			if v := p.verdict(); v.Broken || (v.Reason == "") != (c.doubt == "") || !strings.Contains(v.Reason, c.doubt) {
 				t.Errorf("the verdict is %+v", v)
 			}
-			if p.expect("insert 1|1|a|glad", "insert 2|1|a|glad"); !p.says(c.doubt)() || p.verdict().Reason != "" {
-				t.Errorf("the source has reported %q, and its verdict is %+v", p.reported(), p.verdict())
+			if p.expect("insert 1|1|a|glad", "insert 2|1|a|glad"); !p.Says(c.doubt)() || p.verdict().Reason != "" {
+				t.Errorf("the source has reported %q, and its verdict is %+v", p.Reported(), p.verdict())
 			}
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
+	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -16,12 +16,11 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/millrace/millrace/conformance/changefeed"
 	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/connectors"
 	_ "github.com/millrace/millrace/connectors/postgres"
-	_ "github.com/millrace/millrace/connectors/stdout"
-	"github.com/millrace/millrace/dsl"
-	_ "github.com/millrace/millrace/operators/builtin"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 func TestMain(m *testing.M) { rig.Main(m) }
@@ -165,26 +164,20 @@ func (db *database) churn(sql string) (stop func()) {
 
 // tap plays the engine's part for a source of the table t that is read by itself.
 type tap struct {
+	*changefeed.Tap
+	*observer
 	t      *testing.T
 	db     *database
-	plan   *connectors.SourcePlan
-	env    connectors.Env
-	source connectors.Source
 	reader connectors.Reader
-	*observer
-
-	pos    []byte
-	last   connectors.Read // its flags
-	events []string        // "insert 1|a", "truncate" or "error RAW: CAUSE"
 }
 
 // tap plans a source from more options of the verb, and the keys beside it.
 func (db *database) tap(options, keys string, services ...any) *tap {
 	db.t.Helper()
-	p := &tap{t: db.t, db: db, observer: &observer{uid: connectors.NewUID()}}
-	p.env = connectors.Env{Pipeline: db.name, Node: "rows", Logger: slog.New(slog.NewTextHandler(p.observer, nil))}
-	for _, service := range append(services, p.observer, connectors.RecordParts{"op"}) {
-		p.env = p.env.WithService(service)
+	p := &tap{Tap: changefeed.NewTap(db.name), t: db.t, db: db}
+	p.observer = &observer{log: p.Tap, uid: connectors.NewUID()}
+	for _, service := range append(services, p.observer) {
+		p.Env = p.Env.WithService(service)
 	}
 	p.edit(options, keys)
 	db.t.Cleanup(p.stop)
@@ -195,21 +188,12 @@ func (db *database) tap(options, keys string, services ...any) *tap {
 func (p *tap) edit(options, keys string) {
 	p.t.Helper()
 	p.stop()
-	if !strings.Contains(options, "table:") {
-		options = "table: t, " + options
-	}
-	text := fmt.Sprintf("pipeline: p\nsources:\n  rows: {postgres: {url: %q, %s}, %s}\nsinks:\n  out: {from: rows, stdout: {}}\n", p.db.urlOf(p.db.user), options, keys)
-	graph, err := dsl.Parse("pipeline.yaml", []byte(text), dsl.Catalog{})
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	p.plan = graph.Nodes[0].Source
-	if p.source, err = p.plan.New(p.env, nil); err != nil {
+	if err := p.Declare("postgres", p.db.urlOf(p.db.user), options, keys); err != nil {
 		p.t.Fatal(err)
 	}
 }
 
-func (p *tap) check() error { return p.plan.Check(p.t.Context(), p.env) }
+func (p *tap) check() error { return p.Plan.Check(p.t.Context(), p.Env) }
 
 // interrupt closes the reader. The next read opens another at the position.
 func (p *tap) interrupt() {
@@ -220,8 +204,8 @@ func (p *tap) interrupt() {
 }
 
 func (p *tap) stop() {
-	if p.interrupt(); p.source != nil {
-		_ = p.source.Close()
+	if p.interrupt(); p.Source != nil {
+		_ = p.Source.Close()
 	}
 }
 
@@ -229,7 +213,7 @@ func (p *tap) stop() {
 func (p *tap) step() (err error) {
 	ctx := p.t.Context()
 	if p.reader == nil {
-		if p.reader, err = p.source.Open(ctx, connectors.Split{}, p.pos); err != nil {
+		if p.reader, err = p.Source.Open(ctx, connectors.Split{}, p.Pos); err != nil {
 			return err
 		}
 	}
@@ -237,41 +221,21 @@ func (p *tap) step() (err error) {
 	if err != nil {
 		return err
 	}
-	p.record(read)
-	return p.reader.Committed(ctx, p.pos)
-}
-
-func (p *tap) record(read *connectors.Read) {
-	if read.Truncated {
-		p.events = append(p.events, "truncate")
-	}
-	for row := range read.Batch.Rows {
-		var values []string
-		for _, column := range read.Batch.Cols {
-			values = append(values, column.ValueStr(row))
-		}
-		for _, cell := range read.Batch.Unchanged.Of(int32(row)) {
-			values[cell.Column] = "(unchanged)"
-		}
-		p.events = append(p.events, read.Record[0].ValueStr(row)+" "+strings.Join(values, "|"))
-	}
-	for _, e := range read.Errors {
-		p.events = append(p.events, fmt.Sprintf("error %s: %v", e.Raw, e.Err))
-	}
-	p.pos, p.last = slices.Clone(read.Next), *read
+	p.Record(read)
+	return p.reader.Committed(ctx, p.Pos)
 }
 
 // readUntil reads until done, or the first error.
 func (p *tap) readUntil(done func() bool) error {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.t.Context(), rig.Timeout)
+	ctx, cancel := context.WithTimeout(p.t.Context(), testwait.Limit)
 	defer cancel()
 	for ctx.Err() == nil {
 		if err := p.step(); err != nil || done() {
 			return err
 		}
 	}
-	p.t.Fatalf("still waiting after %d events, at %s; reported: %s", len(p.events), p.pos, p.reported())
+	p.t.Fatalf("still waiting after %d events, at %s; reported: %s", len(p.Events), p.Pos, p.Reported())
 	return nil
 }
 
@@ -286,16 +250,16 @@ func (p *tap) until(done func() bool) {
 func (p *tap) catchUp() {
 	p.t.Helper()
 	p.interrupt()
-	p.until(func() bool { return p.last.Loaded })
+	p.until(func() bool { return p.Last.Loaded })
 }
 
 // expect catches up, and compares the events since its last call.
 func (p *tap) expect(want ...string) {
 	p.t.Helper()
-	if p.catchUp(); !slices.Equal(p.events, want) {
-		p.t.Fatalf("got\n%.3000s\nwant\n%.3000s", strings.Join(p.events, "\n"), strings.Join(want, "\n"))
+	if p.catchUp(); !slices.Equal(p.Events, want) {
+		p.t.Fatalf("got\n%.3000s\nwant\n%.3000s", strings.Join(p.Events, "\n"), strings.Join(want, "\n"))
 	}
-	p.events = nil
+	p.Events = nil
 }
 
 // expectGap reads until the source stops with a text.
@@ -306,44 +270,27 @@ func (p *tap) expectGap(text string) {
 	}
 }
 
-// observer is a tap's Health, Ownership and log.
+// observer is a tap's Health and Ownership.
 type observer struct {
+	log       io.Writer
 	uid       connectors.UID
 	replaced  atomic.Bool
 	backlog   atomic.Int64
 	onConnect func() // runs once a session has its snapshot, and before it reads from it
-
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (o *observer) Write(text []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.text.Write(text)
-}
-
-func (o *observer) reported() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.text.String()
-}
-
-// says returns a condition for until.
-func (o *observer) says(text string) func() bool {
-	return func() bool { return strings.Contains(o.reported(), text) }
 }
 
 func (o *observer) Outage(err error) {
 	if err != nil {
-		fmt.Fprintln(o, "outage:", err)
+		fmt.Fprintln(o.log, "outage:", err)
 	} else if o.onConnect != nil {
 		o.onConnect()
 	}
 }
 
-func (o *observer) Backlog(bytes int64)                         { o.backlog.Store(bytes) }
-func (o *observer) Snapshot(rows, total int64)                  { fmt.Fprintf(o, "snapshot %d of %d\n", rows, total) }
+func (o *observer) Backlog(bytes int64) { o.backlog.Store(bytes) }
+func (o *observer) Snapshot(rows, total int64) {
+	fmt.Fprintf(o.log, "snapshot %d of %d\n", rows, total)
+}
 func (o *observer) UID(context.Context) (connectors.UID, error) { return o.uid, nil }
 
 func (o *observer) Confirm(context.Context) error {
@@ -355,11 +302,7 @@ func (o *observer) Confirm(context.Context) error {
 
 func sameRows(t *testing.T, got, want []string) {
 	t.Helper()
-	slices.Sort(got)
-	slices.Sort(want)
-	for i := range max(len(got), len(want)) {
-		if i >= min(len(got), len(want)) || got[i] != want[i] {
-			t.Fatalf("got %d rows, want %d; they differ from %q, which should be %q", len(got), len(want), got[i:min(i+1, len(got))], want[i:min(i+1, len(want))])
-		}
+	if err := changefeed.Difference(got, want); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -35,7 +35,7 @@ func namesOpenTransactions(t *testing.T, db *database) {
 		t.Fatal(err)
 	}
 	p := db.tap("", plainTable)
-	p.until(p.says(fmt.Sprintf("waits for the open transaction of process %d (user postgres", open.PID())))
+	p.until(p.Says(fmt.Sprintf("waits for the open transaction of process %d (user postgres", open.PID())))
 	if err := open.Exec(t.Context(), "commit").Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func usesTLS(t *testing.T, db *database) {
 	p := db.tap(trusting, plainTable)
 	p.expect()
 	db.must("insert into t select i, 0 from generate_series(1, 9000) i")
-	p.until(func() bool { return len(p.events) == 9000 })
+	p.until(func() bool { return len(p.Events) == 9000 })
 	db.await("select ssl from pg_stat_ssl join pg_stat_replication using (pid)")
 	p.stop()
 }
@@ -93,16 +93,16 @@ func noticesLostCommits(t *testing.T, db *database) {
 	db.must(createPlain)
 	p := db.tap("", plainTable)
 	p.expect()
-	early, server := p.pos, db.server
+	early, server := p.Pos, db.server
 	_ = server.Stop(syscall.SIGINT) // a clean shutdown must not wait for the source
-	p.until(p.says("outage"))
+	p.until(p.Says("outage"))
 	if err := p.check(); !errors.Is(err, connectors.ErrTransient) || strings.Contains(err.Error(), "postgres://") {
 		t.Errorf("a check during the outage gives %v", err)
 	}
 	restore := backUp(t, server.Dir)
 	server.Restart()
 	db.must("insert into t select i, 0 from generate_series(1, 3000) i")
-	p.until(func() bool { return len(p.events) == 3000 })
+	p.until(func() bool { return len(p.Events) == 3000 })
 	p.interrupt()
 
 	_ = server.Stop(syscall.SIGQUIT)
@@ -118,7 +118,7 @@ func noticesLostCommits(t *testing.T, db *database) {
 	expectFault(t, p.check(), "the server is a standby")
 	db.must("select pg_promote()", "create table noise as select generate_series(1, 50000)", "insert into t values (0, 0)")
 	p.expectGap("it has lost commits")
-	p.pos, p.events = early, nil
+	p.Pos, p.Events = early, nil
 	p.expect("insert 0|0")
 	p.stop()
 }
@@ -140,7 +140,7 @@ func noticesAnInvalidatedSlot(t *testing.T, db *database) {
 	p.rebuild()
 	db.must("insert into t values (-1, 0)")
 	p.catchUp()
-	sameRows(t, replay(t, p.events), db.must("table t"))
+	sameRows(t, replay(t, p.Events), db.must("table t"))
 }
 
 func checksTheServer(t *testing.T, db *database) {

@@ -38,25 +38,25 @@ func snapshotTests() map[string]func(*testing.T, *database) {
 			p := db.tap("changes: all", "schema: {"+c.schema+", n: int64}")
 			stop := db.churn(write)
 			for range 4 {
-				had := len(p.events)
-				p.until(func() bool { return len(p.events) > had })
-				if p.interrupt(); p.last.Loaded || p.last.AtEnd {
+				had := len(p.Events)
+				p.until(func() bool { return len(p.Events) > had })
+				if p.interrupt(); p.Last.Loaded || p.Last.AtEnd {
 					t.Fatal("the source claims to be loaded during its snapshot")
 				}
 				db.must(inTurn + fmt.Sprintf("update t set n = n + 1 where id %% 50 = %d", had%50))
 			}
-			for seen := 0; !p.last.Loaded; p.interrupt() { // also while the stream passes the ranges
-				p.until(func() bool { return len(p.events) > seen+1000 || p.last.Loaded })
-				seen = len(p.events)
-				if p.says(" of 0\n")() { // the snapshot is read, and the backlog could grow faster than short sessions read it
+			for seen := 0; !p.Last.Loaded; p.interrupt() { // also while the stream passes the ranges
+				p.until(func() bool { return len(p.Events) > seen+1000 || p.Last.Loaded })
+				seen = len(p.Events)
+				if p.Says(" of 0\n")() { // the snapshot is read, and the backlog could grow faster than short sessions read it
 					stop()
 				}
 			}
 			stop()
 			p.catchUp()
-			sameRows(t, replay(t, p.events), db.must("select "+columns+", n from t"))
-			if strings.Contains(string(p.pos), "ranges") || !p.says("snapshot 0 of 22")() || !p.says(" of 0\n")() {
-				t.Errorf("at %s, the source has reported %s", p.pos, p.reported())
+			sameRows(t, replay(t, p.Events), db.must("select "+columns+", n from t"))
+			if strings.Contains(string(p.Pos), "ranges") || !p.Says("snapshot 0 of 22")() || !p.Says(" of 0\n")() {
+				t.Errorf("at %s, the source has reported %s", p.Pos, p.Reported())
 			}
 		}
 	}
@@ -89,11 +89,11 @@ func replay(t *testing.T, events []string) (rows []string) {
 func resumesATemporarySnapshot(t *testing.T, db *database) {
 	db.must(createPlain, "insert into t select i, 0 from generate_series(1, 9000) i")
 	p := db.tap("", plainTable, connectors.TemporaryLog{})
-	p.until(func() bool { return len(p.events) > 0 })
+	p.until(func() bool { return len(p.Events) > 0 })
 	p.interrupt()
 	db.must("update t set n = 1 where id in (1, 9000)")
 	p.catchUp()
-	sameRows(t, replay(t, p.events), db.must("table t"))
+	sameRows(t, replay(t, p.Events), db.must("table t"))
 }
 
 // retriesAfterARewrite: a snapshot that is older than a table's rewrite sees none of its rows.
@@ -105,8 +105,8 @@ func retriesAfterARewrite(t *testing.T, db *database) {
 		_, err := db.try("alter table t add noise float default random()")
 		rewritten <- err
 	})
-	if p.expect("snapshot 1|1"); <-rewritten != nil || !p.says("was rewritten")() {
-		t.Errorf("the source has reported %s", p.reported())
+	if p.expect("snapshot 1|1"); <-rewritten != nil || !p.Says("was rewritten")() {
+		t.Errorf("the source has reported %s", p.Reported())
 	}
 }
 
@@ -114,9 +114,9 @@ func retriesAfterARewrite(t *testing.T, db *database) {
 func truncatesDuringASnapshot(t *testing.T, db *database) {
 	db.must(createPlain, "insert into t select i, 0 from generate_series(1, 9000) i")
 	p := db.tap("", plainTable)
-	p.until(func() bool { return len(p.events) > 0 })
+	p.until(func() bool { return len(p.Events) > 0 })
 	p.interrupt()
-	p.events = nil
+	p.Events = nil
 	db.must("update t set n = 1 where id in (1, 9000)", "truncate t", "insert into t values (1, 2), (9000, 2)")
 	p.expect("snapshot 9000|2", "update 1|1", "truncate", "insert 1|2", "insert 9000|2")
 }
@@ -126,11 +126,11 @@ func readsByAUniqueIndex(t *testing.T, db *database) {
 	db.must("create table t (id int not null, n int, other int unique); create unique index k on t (id); alter table t replica identity using index k",
 		"insert into t select i, 0 from generate_series(9000, 1, -1) i")
 	p := db.tap("", plainTable)
-	p.until(func() bool { return len(p.events) > 0 })
+	p.until(func() bool { return len(p.Events) > 0 })
 	p.interrupt()
 	db.must("update t set n = 1 where id in (1, 9000)")
 	p.catchUp()
-	sameRows(t, replay(t, p.events), db.must("select id, n from t"))
+	sameRows(t, replay(t, p.Events), db.must("select id, n from t"))
 }
 
 // resumesWithoutAKey: a table without a key had no snapshot. New rows fill the holes among those that were read.
@@ -140,23 +140,23 @@ func resumesWithoutAKey(t *testing.T, db *database) {
 	p := db.tap("", plainStream)
 	stop := db.churn("begin; insert into t values (1, 1); savepoint s; insert into t values (2, 0); select pg_sleep(0.02); commit")
 	for range 3 {
-		had := len(p.events)
-		p.until(func() bool { return len(p.events) > had })
+		had := len(p.Events)
+		p.until(func() bool { return len(p.Events) > had })
 		p.interrupt()
 		db.must("insert into t select i, i % 2 from generate_series(1, 50) i", "vacuum freeze t")
 	}
 	stop()
 	p.catchUp()
-	for i, event := range p.events {
-		_, p.events[i], _ = strings.Cut(event, " ")
+	for i, event := range p.Events {
+		_, p.Events[i], _ = strings.Cut(event, " ")
 	}
-	sameRows(t, p.events, db.must("table t"))
+	sameRows(t, p.Events, db.must("table t"))
 }
 
 func noticesChangesWithoutAKey(t *testing.T, db *database) {
 	db.must("create table t (id int, n int); insert into t select i, 0 from generate_series(1, 9000) i")
 	p := db.tap("", plainStream)
-	p.until(func() bool { return len(p.events) > 0 })
+	p.until(func() bool { return len(p.Events) > 0 })
 	p.interrupt()
 	db.must("update t set n = 1 where id = 9000")
 	p.expectGap("the table has no key")

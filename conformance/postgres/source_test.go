@@ -56,7 +56,7 @@ func followsATable(t *testing.T, db *database) {
 	db.must("insert into t values (3, 30)", "update t set n = 11 where id = 1", "update t set id = 4 where id = 2", "delete from t where id = 3",
 		"begin; insert into t values (9, 9); rollback", "insert into child values (8, 8)", "insert into t values (5, 50); truncate t; insert into t values (6, 60)")
 	p.expect("insert 3|30", "update 1|11", "delete 2|(null)", "insert 4|20", "delete 3|(null)", "insert 5|50", "truncate", "insert 6|60")
-	p.until(func() bool { return p.last.AtEnd })
+	p.until(func() bool { return p.Last.AtEnd })
 	p.expect()
 }
 
@@ -70,7 +70,7 @@ func followsStreams(t *testing.T, db *database) {
 	db.must("update t set n = 22 where id = 2", "delete from t where id = 1", "truncate t", "insert into t values (3, 30)")
 	inserts.expect("insert 2|20", "insert 3|30")
 	all.catchUp()
-	sameRows(t, all.events, []string{"update 2|22", "delete 1|11", "insert 3|30", "error {}: the table was truncated, and the server does not send the rows that it had"})
+	sameRows(t, all.Events, []string{"update 2|22", "delete 1|11", "insert 3|30", "error {}: the table was truncated, and the server does not send the rows that it had"})
 }
 
 // readsTypes: the snapshot and the stream give the same values, whatever the server's settings.
@@ -124,10 +124,10 @@ func reportsBadValues(t *testing.T, db *database) {
 		{"l", "{{1},{2}}", "one dimension"}, {"l", "[0:0]={1}", "starts at 1"}, {"l", "{1,NULL}", "int64|null"},
 	} {
 		db.must(fmt.Sprintf("insert into t (%s) values ('%s'), (default)", c[0], c[1]))
-		p.events = nil
-		p.until(func() bool { return len(p.events) == 2 })
-		if got := p.events[1]; p.events[0] != "insert 1|1970-01-01T00:00:00Z|[]" || !strings.Contains(got, fmt.Sprintf("%q:%q", c[0], c[1])) || !strings.Contains(got, c[2]) {
-			t.Errorf("%s gives %q", c[1], p.events)
+		p.Events = nil
+		p.until(func() bool { return len(p.Events) == 2 })
+		if got := p.Events[1]; p.Events[0] != "insert 1|1970-01-01T00:00:00Z|[]" || !strings.Contains(got, fmt.Sprintf("%q:%q", c[0], c[1])) || !strings.Contains(got, c[2]) {
+			t.Errorf("%s gives %q", c[1], p.Events)
 		}
 	}
 }
@@ -149,14 +149,14 @@ func resumesWithinATransaction(t *testing.T, db *database) {
 	p.expect()
 	db.must(fmt.Sprintf("copy t (id, n) from program 'seq %d | sed s/$/,0/' csv", rows))
 	for range 3 {
-		had := len(p.events)
-		if p.until(func() bool { return len(p.events) > had }); !p.last.Partial || p.last.AtEnd {
-			t.Fatalf("after %d rows: Partial %v, AtEnd %v", len(p.events), p.last.Partial, p.last.AtEnd)
+		had := len(p.Events)
+		if p.until(func() bool { return len(p.Events) > had }); !p.Last.Partial || p.Last.AtEnd {
+			t.Fatalf("after %d rows: Partial %v, AtEnd %v", len(p.Events), p.Last.Partial, p.Last.AtEnd)
 		}
 		p.interrupt()
 	}
 	p.expect(db.must("select format('insert %s|0', id) from t order by id")...)
-	if p.last.Partial {
+	if p.Last.Partial {
 		t.Error("the transaction's end is Partial")
 	}
 }
@@ -189,14 +189,14 @@ func readsPartitions(t *testing.T, db *database) {
 	p.expect("snapshot 1|1", "snapshot 11|1")
 	for options, warns := range map[string]bool{"": true, "changes: inserts": false} {
 		stream := db.tap("slot: other_"+db.name+", "+options, plainStream)
-		if err := stream.check(); err != nil || stream.says("moves to another partition")() != warns {
-			t.Errorf("%q: %v; reported: %s", options, err, stream.reported())
+		if err := stream.check(); err != nil || stream.Says("moves to another partition")() != warns {
+			t.Errorf("%q: %v; reported: %s", options, err, stream.Reported())
 		}
 	}
 	db.must("update t set id = 12 where id = 1", "update high set n = 2 where id = 11")
 	p.expect("delete 1|(null)", "insert 12|1", "update 11|2")
 	db.must("truncate high")
-	p.until(p.says("the partition public.high was dropped, detached, truncated"))
+	p.until(p.Says("the partition public.high was dropped, detached, truncated"))
 	db.must("truncate t")
 	p.expect("truncate")
 }
@@ -211,21 +211,21 @@ func followsANewPartition(t *testing.T, db *database) {
 	}
 	p.expect()
 	db.must("create table high (m int, n int, id int not null); alter table t attach partition high for values from (10) to (20)")
-	p.until(p.says("run: ALTER TABLE public.high REPLICA IDENTITY FULL;"))
+	p.until(p.Says("run: ALTER TABLE public.high REPLICA IDENTITY FULL;"))
 	db.must("insert into t values (11, 50), (12, 50), (13, 50)", "delete from t where id = 1", "delete from t where id = 11")
 	p.catchUp()
-	sameRows(t, p.events, []string{"insert 11|50", "insert 12|50", "insert 13|50", "delete 1|(null)", lacking("11")})
+	sameRows(t, p.Events, []string{"insert 11|50", "insert 12|50", "insert 13|50", "delete 1|(null)", lacking("11")})
 	if err := p.check(); err != nil {
 		t.Error(err)
 	}
 
 	p.interrupt()
-	p.events = nil
+	p.Events = nil
 	db.must("delete from t where id = 12", "alter table high replica identity full")
 	p.expect(lacking("12"))
 	db.must("delete from t where id = 2", "delete from t where id = 13")
-	p.until(func() bool { return len(p.events) == 2 })
-	sameRows(t, p.events, []string{"delete 2|(null)", "delete 13|50"})
+	p.until(func() bool { return len(p.Events) == 2 })
+	sameRows(t, p.Events, []string{"delete 2|(null)", "delete 13|50"})
 }
 
 // readsSQLASCII: one byte that is not UTF-8 stopped the source, although an errors sink would have taken its row.
@@ -246,13 +246,13 @@ func keepsOldPadding(t *testing.T, db *database) {
 	p := db.tap("", "schema: {id: string}, table: {key: id}")
 	p.expect()
 	p.interrupt()
-	p.pos = []byte(strings.Replace(string(p.pos), `,"padding":"trimmed"`, "", 1))
+	p.Pos = []byte(strings.Replace(string(p.Pos), `,"padding":"trimmed"`, "", 1))
 	db.must("insert into t values ('a')")
-	if p.expect("insert a  "); !p.says("run once with --rebuild-state rows")() {
-		t.Errorf("the source has reported %s", p.reported())
+	if p.expect("insert a  "); !p.Says("run once with --rebuild-state rows")() {
+		t.Errorf("the source has reported %s", p.Reported())
 	}
 	p.interrupt()
-	p.pos, _ = p.plan.Outdated(p.pos)
+	p.Pos, _ = p.Plan.Outdated(p.Pos)
 	db.must("insert into t values ('b')")
 	p.expect("insert b")
 }
@@ -287,7 +287,7 @@ func followsNewColumns(t *testing.T, db *database) {
 	p.edit("", "schema: {id: int64, n: int64}")
 	db.must("insert into t values (3, 'c')", "alter table t add n int default 7", "insert into t values (4, 'd')")
 	p.catchUp()
-	sameRows(t, p.events, []string{`error {"id":"3"}: column n: the change is older than the column`, "insert 4|7"})
+	sameRows(t, p.Events, []string{`error {"id":"3"}: column n: the change is older than the column`, "insert 4|7"})
 }
 
 // releasesTheLog: what other databases write reaches the source only as keepalives.
@@ -312,8 +312,8 @@ func survivesBackpressure(t *testing.T, db *database) {
 	p := db.tap("", plainStream)
 	p.expect()
 	db.must("insert into t select i, 0, repeat('x', 500) from generate_series(1, 40000) i", "select pg_sleep(7)")
-	if p.until(func() bool { return len(p.events) == 40000 }); p.says("outage")() {
-		t.Error(p.reported())
+	if p.until(func() bool { return len(p.Events) == 40000 }); p.Says("outage")() {
+		t.Error(p.Reported())
 	}
 }
 
@@ -322,14 +322,14 @@ func evictsAFrozenWorker(t *testing.T, db *database) {
 	frozen, successor := db.tap("", plainTable), db.tap("", plainTable)
 	frozen.expect()
 	frozen.replaced.Store(true)
-	successor.uid, successor.pos = frozen.uid, frozen.pos
+	successor.uid, successor.Pos = frozen.uid, frozen.Pos
 	successor.expect()
 	db.must("insert into t values (1, 1)")
-	successor.until(func() bool { return len(successor.events) == 1 })
-	frozen.until(frozen.says("replaced"))
+	successor.until(func() bool { return len(successor.Events) == 1 })
+	frozen.until(frozen.Says("replaced"))
 	db.must("insert into t values (2, 2)")
-	if successor.until(func() bool { return len(successor.events) == 2 }); successor.says("outage")() || frozen.events != nil {
-		t.Errorf("the successor reports %q, and the frozen worker has read %q", successor.reported(), frozen.events)
+	if successor.until(func() bool { return len(successor.Events) == 2 }); successor.Says("outage")() || frozen.Events != nil {
+		t.Errorf("the successor reports %q, and the frozen worker has read %q", successor.Reported(), frozen.Events)
 	}
 }
 
@@ -342,7 +342,7 @@ func leavesAnotherReaderAlone(t *testing.T, db *database) {
 
 	db.must("insert into t values (1, 1)")
 	second.expect("snapshot 1|1")
-	second.until(second.says("taking over"))
+	second.until(second.Says("taking over"))
 	had := strings.Join(db.must("select pg_current_wal_lsn()"), "")
 	db.must("insert into t values (2, 2)")
 	second.until(func() bool {
@@ -375,7 +375,7 @@ func cleansUp(t *testing.T, db *database) {
 	db.must(createPlain)
 	p := db.tap("", plainTable)
 	p.expect()
-	_, err := p.plan.Cleanup(t.Context(), p.env)
+	_, err := p.Plan.Cleanup(t.Context(), p.Env)
 	expectFault(t, err, "stop the pipeline first")
 	p.stop()
 	db.await("select not active from pg_replication_slots where database = current_database()")
@@ -384,7 +384,7 @@ func cleansUp(t *testing.T, db *database) {
 		*tap
 		want int
 	}{{theirs, 0}, {p, 2}, {p, 0}} {
-		if removed, err := c.plan.Cleanup(t.Context(), c.env); err != nil || len(removed) != c.want {
+		if removed, err := c.Plan.Cleanup(t.Context(), c.Env); err != nil || len(removed) != c.want {
 			t.Fatalf("removed %q, %v; want %d things", removed, err, c.want)
 		}
 	}
