@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // franz is a scenario of franz-go at an endpoint.
@@ -35,11 +37,7 @@ func TestFranzGoScenario(t *testing.T) {
 			{"topics", s.topics}, {"produce and consume", s.produceAndConsume}, {"group", s.group}, {"transactions", s.transactions},
 			{"users", s.users}, {"acls", s.acls}, {"clean up", s.cleanUp},
 		} {
-			t.Run(step.name, func(t *testing.T) {
-				ctx, cancel := context.WithTimeout(t.Context(), programTime)
-				defer cancel()
-				step.run(t, ctx)
-			})
+			t.Run(step.name, func(t *testing.T) { step.run(t, testwait.Context(t)) })
 		}
 	})
 }

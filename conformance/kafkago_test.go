@@ -13,6 +13,8 @@ import (
 	"github.com/segmentio/kafka-go"
 	"github.com/segmentio/kafka-go/sasl"
 	kafkascram "github.com/segmentio/kafka-go/sasl/scram"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // kafkaGo is a scenario of kafka-go at an endpoint.
@@ -45,11 +47,7 @@ func TestKafkaGoScenario(t *testing.T) {
 			{"topics", s.topics}, {"produce and consume", s.produceAndConsume}, {"group", s.group}, {"transactions", s.transactions},
 			{"one connection", s.oneConnection}, {"clean up", s.cleanUp},
 		} {
-			t.Run(step.name, func(t *testing.T) {
-				ctx, cancel := context.WithTimeout(t.Context(), programTime)
-				defer cancel()
-				step.run(t, ctx)
-			})
+			t.Run(step.name, func(t *testing.T) { step.run(t, testwait.Context(t)) })
 		}
 	})
 }
@@ -231,14 +229,12 @@ func (s *kafkaGo) cleanUp(t *testing.T, ctx context.Context) {
 // has kept, for a while.
 func (s *kafkaGo) awaitPartitions(t *testing.T, ctx context.Context, n int) {
 	t.Helper()
-	for {
+	testwait.Until(t, fmt.Sprintf("%d partitions of %s", n, s.topic), func() bool {
 		m, err := s.client.Metadata(ctx, &kafka.MetadataRequest{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		i := slices.IndexFunc(m.Topics, func(t kafka.Topic) bool { return t.Name == s.topic })
-		if i < 0 && n == 0 || i >= 0 && len(m.Topics[i].Partitions) == n {
-			return
-		}
-	}
+		return i < 0 && n == 0 || i >= 0 && len(m.Topics[i].Partitions) == n
+	})
 }

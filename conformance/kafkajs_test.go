@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/install"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // tutorial is a kafkajs producer and consumer as a Kafka tutorial prints them. They
@@ -43,7 +44,7 @@ func TestKafkajsTutorial(t *testing.T) {
 	}
 	dir := installNode(t, "kafkajs", tutorial+"/producer.js", tutorial+"/consumer.js")
 	broker := plain(t).broker
-	ctx, cancel := context.WithTimeout(t.Context(), programTime)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Limit)
 	defer cancel()
 
 	consumer := node(ctx, dir, "consumer.js", broker)

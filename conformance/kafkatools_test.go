@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/conformance/cluster"
 	"github.com/millrace/millrace/conformance/install"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // The classes behind kafka-reassign-partitions.sh, kafka-leader-election.sh, kafka-metadata-quorum.sh,
@@ -86,7 +87,7 @@ func TestKafkaToolsOnCluster(t *testing.T) {
 	produce("after")
 	b.Start()
 	c.AwaitInSync()
-	ctx, cancel := context.WithTimeout(t.Context(), programTime)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Limit)
 	defer cancel()
 	if got := values(t, ctx, c.Client(kgo.ConsumeTopics("moved")), ballastRecords+2)[ballastRecords:]; !slices.Equal(got, []string{"after", "before"}) {
 		t.Errorf("the topic has %.20q", got)
@@ -114,7 +115,7 @@ func TestKafkaShareToolsOnCluster(t *testing.T) {
 	group("workers jobs 0 0 7 workers jobs 1 0 7", "--describe")
 
 	member := q.connect(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
-	ctx, cancel := context.WithTimeout(t.Context(), programTime)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Limit)
 	defer cancel()
 	values(t, ctx, member, len(q.records))
 	group("jobs:0,1", "--describe", "--members")
@@ -141,7 +142,7 @@ func installTools(t *testing.T, c *cluster.Cluster) *kafkaTools {
 // run runs a tool, which must succeed and print the wanted text, in which a space stands for any white space.
 func (k *kafkaTools) run(want, class string, args ...string) {
 	k.t.Helper()
-	ctx, cancel := context.WithTimeout(k.t.Context(), programTime)
+	ctx, cancel := context.WithTimeout(k.t.Context(), testwait.Limit)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, "java", append([]string{"-XX:TieredStopAtLevel=1", "-cp", filepath.Join(k.dir, "jars", "*"),
 		"org.apache.kafka.tools." + class, "--bootstrap-server", strings.Join(k.c.Brokers(), ",")}, args...)...).CombinedOutput()

@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/install"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // kcat runs kcat (librdkafka) with something on its standard input.
 func kcat(t *testing.T, broker, input string, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), programTime)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, install.Need(t, "kcat"), append([]string{"-b", broker, "-q"}, args...)...)
 	cmd.Stdin = strings.NewReader(input)
@@ -127,7 +128,7 @@ func TestKcatOverTLS(t *testing.T) {
 	}
 
 	// Whoever mistypes the password must be told, not left to wait.
-	ctx, cancel := context.WithTimeout(t.Context(), programTime)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Limit)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, "kcat", append([]string{"-b", at.broker, "-m", "10"}, as("not "+password, "-L")...)...).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "SASL authentication error") || strings.Contains(string(out), "kcat-tls") {

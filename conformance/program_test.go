@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// programTime bounds one run of a client's program, and a step of one in Go.
+// programTime bounds a client's program, which runs a whole suite of steps.
 const programTime = 6 * time.Minute
 
 // runSteps runs a client's program against an endpoint. It prints "ok NAME" or

@@ -10,6 +10,8 @@ import (
 
 	"github.com/IBM/sarama"
 	"github.com/xdg-go/scram"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // saramaScenario is a scenario of Sarama at an endpoint.
@@ -160,7 +162,7 @@ func (s *saramaScenario) read(t *testing.T, c *sarama.Config, group string, n in
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), programTime)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Limit)
 	defer cancel()
 	values, ended := make(chan string, 10_000), make(chan error, 1)
 	go func() { ended <- g.Consume(ctx, []string{s.topic}, collecting{values}) }()

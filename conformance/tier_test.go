@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/conformance/rig"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // The topic "history" has a row for each second from historyStart on.
@@ -133,7 +134,7 @@ func (h *history) franz(t *testing.T, isolation string, fromMs int64) string {
 		level = kgo.ReadCommitted()
 	}
 	cl := h.client(t, kgo.ConsumeTopics("history"), kgo.FetchIsolationLevel(level), kgo.ConsumeResetOffset(kgo.NewOffset().AfterMilli(fromMs)))
-	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Limit)
 	defer cancel()
 	var lines strings.Builder
 	for last := int64(0); last < h.records[historyRows-1].Offset && ctx.Err() == nil; {
@@ -146,7 +147,7 @@ func (h *history) franz(t *testing.T, isolation string, fromMs int64) string {
 }
 
 func (h *history) output(t *testing.T, dir, program string, args ...string) string {
-	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Limit)
 	defer cancel()
 	var problems strings.Builder
 	cmd := exec.CommandContext(ctx, program, args...)

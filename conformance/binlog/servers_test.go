@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/binlog"
 	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // The tests of a version share a server, and run in turn, since they change its settings and read its whole binlog.
@@ -130,7 +131,7 @@ func (s *server) inspect() *binlog.Server {
 // events yields the binlog from a set up to its present end.
 func (s *server) events(from binlog.Set) iter.Seq2[*binlog.Event, error] {
 	return func(yield func(*binlog.Event, error) bool) {
-		ctx, cancel := context.WithTimeout(s.Context(), rig.Timeout)
+		ctx, cancel := context.WithTimeout(s.Context(), testwait.Limit)
 		defer cancel()
 		stream, err := binlog.Dump(ctx, s.connect("root"), from)
 		for read, end := from.Clone(), s.inspect().Executed; !read.Covers(end) || stream == nil; {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/internal/binlog"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 var (
@@ -129,13 +130,13 @@ func testHistory(s *server) {
 	stream, err := binlog.Dump(s.Context(), s.connect("root"), before)
 	s.check(err)
 	for e := (*binlog.Event)(nil); e == nil || e.Kind != binlog.Commit; {
-		e, err = stream.Next(rig.Timeout)
+		e, err = stream.Next(testwait.Limit)
 		left := server.BytesAfter(stream.Place()) // MariaDB can add a checkpoint at any time
 		if s.check(err); e != nil && (e.GTID != last || left > 1000 || left == 0 && e.Kind != binlog.Commit) {
 			s.Errorf("%s of %v is at %v", kindNames[e.Kind], e.GTID, stream.Place())
 		}
 	}
-	if e, err := stream.Next(10 * rig.Timeout); e != nil || err != nil {
+	if e, err := stream.Next(10 * testwait.Limit); e != nil || err != nil {
 		s.Errorf("got %v, %v, want a heartbeat", e, err)
 	}
 

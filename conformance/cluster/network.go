@@ -17,13 +17,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/conformance/install"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // subnet begins the addresses inside the namespaces, which have no route to anywhere else.
 const subnet = "192.0.2." // reserved for documentation (RFC 5737)
 
-// timeout bounds every command, and by default every wait. It is generous because the machine may be busy.
-const timeout = 90 * time.Second
+// retryPause is added to testwait's pause between two tries of Await. Most tries ask every node, and the nodes
+// need the processors for the test's load.
+const retryPause = 100 * time.Millisecond
 
 // Network is a set of machines on one bridge, with the test's clients beside them. Dial and ClientOf are safe
 // for concurrent use. All other methods, and those of its machines, belong to the test's goroutine, and end
@@ -33,9 +35,6 @@ const timeout = 90 * time.Second
 // or mounts. Its namespaces have no names: threads of the test hold them. When those threads end, the kernel
 // kills the processes and removes the interfaces, filter rules, mounts and loop devices.
 type Network struct {
-	// Timeout bounds Await, and the wait for a process to end.
-	Timeout time.Duration
-
 	t   testing.TB
 	dir string
 	// hub holds the bridge and the clients. On loopback it is nil, and noHub is the reason.
@@ -50,7 +49,7 @@ type Network struct {
 // skips the test. The end of the test kills all processes.
 func NewNetwork(t testing.TB, isolated bool) *Network {
 	t.Helper()
-	nw := &Network{Timeout: timeout, t: t, dir: t.TempDir(), noHub: errors.New("the network is not isolated")}
+	nw := &Network{t: t, dir: t.TempDir(), noHub: errors.New("the network is not isolated")}
 	t.Cleanup(nw.close)
 	if isolated {
 		nw.noHub = nw.createHub()
@@ -89,25 +88,27 @@ func (nw *Network) ClientOf(brokers []string, opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
-// Await polls until the condition returns nil. It fails the test with the condition's last error after
-// Timeout, and at once if a process has ended unexpectedly.
+// Await polls until the condition returns nil. It fails the test with the condition's last error at
+// testwait.Limit, and at once if a process has ended unexpectedly.
 func (nw *Network) Await(what string, condition func() error) {
 	nw.t.Helper()
 	var last error
-	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
+	began := time.Now()
+	testwait.For(nw.t, func() error {
+		nw.t.Helper()
 		for _, p := range nw.processes {
 			p.checkAlive()
 		}
 		err := condition()
 		if err == nil {
-			if took := time.Since(began); took > 10*time.Second && last != nil {
-				nw.t.Logf("waited %.0f s for %s, last because: %v", took.Seconds(), what, last)
-			}
-			return
+			return nil
 		}
-		if last = err; time.Since(began) > nw.Timeout {
-			nw.t.Fatalf("waited %v for %s: %v", nw.Timeout, what, err)
-		}
+		last = err
+		time.Sleep(retryPause)
+		return fmt.Errorf("%s: %w", what, err)
+	})
+	if took := time.Since(began); took > 10*time.Second && last != nil {
+		nw.t.Logf("waited %.0f s for %s, last because: %v", took.Seconds(), what, last)
 	}
 }
 
@@ -165,7 +166,7 @@ func (nw *Network) close() {
 
 // output runs a command in a namespace and returns its standard output.
 func output(ns *namespace, program string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), testwait.Limit)
 	defer cancel()
 	var stdout, stderr strings.Builder
 	cmd := exec.CommandContext(ctx, program, args...)

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // Process is one run of a program. The test fails if it ends without Kill, Stop or Wait.
@@ -62,10 +64,10 @@ func (p *Process) Wait() int {
 	p.mayEnd = true
 	select {
 	case <-p.ended:
-	case <-time.After(p.nw.Timeout):
+	case <-time.After(testwait.Limit):
 		p.signal(syscall.SIGQUIT) // writes the goroutines to the log
 		time.Sleep(time.Second)
-		p.nw.t.Fatalf("%s did not end within %v", p.name, p.nw.Timeout)
+		p.nw.t.Fatalf("%s did not end within %v", p.name, testwait.Limit)
 	}
 	return p.cmd.ProcessState.ExitCode()
 }

@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/rig"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 const chart = "../../deploy/helm/millrace"
@@ -35,7 +36,7 @@ func startControlPlane(t *testing.T) *controlPlane {
 	rig.Must(t, "cert", "init", "--dir", home)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(read(t, in("ca.pem"))))
-	p := &controlPlane{home, "https://127.0.0.1:" + port, &http.Client{Timeout: rig.Timeout, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}}
+	p := &controlPlane{home, "https://127.0.0.1:" + port, &http.Client{Timeout: testwait.Limit, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}}
 	must(t, os.WriteFile(in("tokens.csv"), []byte("test,admin,1,system:masters\n"), 0o600))
 	must(t, os.WriteFile(in("kubeconfig"), fmt.Appendf(nil, `{"apiVersion": "v1", "kind": "Config", "current-context": "test",
 		"clusters": [{"name": "test", "cluster": {"server": %q, "certificate-authority": "ca.pem"}}],

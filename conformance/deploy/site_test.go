@@ -55,7 +55,6 @@ func newSite(t *testing.T) *site {
 	if err := s.CanIsolate(); err != nil {
 		install.Missing(t, "containers need namespaces: %v", err)
 	}
-	s.Timeout = rig.Timeout
 	s.root, s.dns = s.mkdir(0o755, 0, 0), s.mkdir(0o755, 0, 0)
 	s.publish(nil)
 	t.Cleanup(func() {

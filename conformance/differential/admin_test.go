@@ -42,13 +42,13 @@ func (s *side) create(ctx context.Context, gen int, topic string, partitions int
 
 // learn waits until the broker serves the partitions of a topic, and keeps the topic's id.
 func (s *side) learn(ctx context.Context, topic string, partitions int32) {
-	s.await(ctx, fmt.Sprintf("%d partitions of %s", partitions, topic), func() bool {
+	s.await(fmt.Sprintf("%d partitions of %s", partitions, topic), func() bool {
 		mt := s.metadata(ctx, topic)
 		s.topics[topic] = mt.TopicID
 		return mt.ErrorCode == 0 && len(mt.Partitions) == int(partitions)
 	})
 	for p := range partitions {
-		s.await(ctx, fmt.Sprintf("leader of %s/%d", topic, p), func() bool {
+		s.await(fmt.Sprintf("leader of %s/%d", topic, p), func() bool {
 			return strings.HasPrefix(s.offsetAt(ctx, newest, topic, p, -2, 0), "ok")
 		})
 	}
@@ -80,7 +80,7 @@ func deleteTopic(d drawer) op {
 			return err.Error()
 		}
 		if resp.Topics[0].ErrorCode == 0 {
-			s.await(ctx, "end of "+topic, func() bool { return s.metadata(ctx, topic).ErrorCode != 0 })
+			s.await("end of "+topic, func() bool { return s.metadata(ctx, topic).ErrorCode != 0 })
 		}
 		return code(resp.Topics[0].ErrorCode)
 	}}
@@ -162,7 +162,7 @@ func alterTopic(d drawer) op {
 			if remove {
 				want = "ok"
 			}
-			s.await(ctx, want, func() bool { return s.config(ctx, newest, topic, c.name) == want })
+			s.await(want, func() bool { return s.config(ctx, newest, topic, c.name) == want })
 		}
 		return code(resp.Resources[0].ErrorCode)
 	}}

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/conformance/install"
 	"github.com/millrace/millrace/conformance/kafka"
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log"
 )
 
@@ -86,7 +87,7 @@ func (m mix) compare(t *testing.T, peer string, address func(*testing.T) string)
 
 // sequence asks both brokers the same until an answer differs.
 func (m mix) sequence(t *testing.T, seed uint64, peer, addr string, known *deviations, asked map[string]int) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Limit)
 	defer cancel()
 	d := drawer{rand.New(rand.NewPCG(seed, 0)), names{fmt.Sprintf("%s%d-", m.prefix, seed)}}
 	theirs, ours := newSide(ctx, t, peer, addr, d.names), newSide(ctx, t, "millrace", startNode(t), d.names)
@@ -133,7 +134,7 @@ func startNode(t *testing.T) string {
 	served := make(chan error, 1)
 	go func() { served <- l.Serve(context.Background()) }()
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), testwait.Limit)
 		defer cancel()
 		if err := n.Close(ctx); err != nil {
 			t.Error(err)

@@ -110,7 +110,7 @@ func shareLimit(d drawer) op {
 			s.expect(0, n, s.send(ctx, newest, s.names.jobs(), 0, nil, batch(record.Plain(), n, 0)))
 		}
 		before := s.owned(nil)
-		s.await(ctx, "delivery", func() bool {
+		s.await("delivery", func() bool {
 			answer, _ = c.fetch(ctx, c.epoch, acks{}, maxRecords, mode)
 			return answer != "ok" || s.owned(nil) != before
 		})
@@ -241,7 +241,7 @@ func badEpoch(d drawer) op {
 func shareLag(drawer) op {
 	return op{"lag", func(ctx context.Context, s *side) string {
 		want := int64(len(s.unfinished[0]))
-		s.await(ctx, fmt.Sprint("lag of ", want), func() bool {
+		s.await(fmt.Sprint("lag of ", want), func() bool {
 			got := s.shareOffset(ctx, s.names.workers(), 0)
 			return got.Lag == want || s.name == "kafka" && got.Lag == -1 // it has none before the first acknowledgement
 		})

@@ -38,7 +38,7 @@ func (c *consumer) heartbeat(ctx context.Context, group string, epoch int32, top
 func (c *consumer) join(ctx context.Context, group string) string {
 	resp := new(kmsg.ShareGroupHeartbeatResponse)
 	return c.patiently(func() string {
-		c.await(ctx, "assignment", func() bool {
+		c.await("assignment", func() bool {
 			resp = c.heartbeat(ctx, group, resp.MemberEpoch, c.names.jobs())
 			return resp.ErrorCode != 0 || resp.Assignment != nil && len(resp.Assignment.TopicPartitions) > 0
 		})
@@ -109,7 +109,7 @@ func alterShareOffsets(d drawer) op {
 		if got := resp.Topics[0].Partitions[0].ErrorCode; got != 0 {
 			return code(got)
 		}
-		s.await(ctx, "new start offset", func() bool { return s.shareOffset(ctx, group, partition).StartOffset == offset })
+		s.await("new start offset", func() bool { return s.shareOffset(ctx, group, partition).StartOffset == offset })
 		return fmt.Sprint("ok lag=", s.shareOffset(ctx, group, partition).Lag)
 	}}
 }

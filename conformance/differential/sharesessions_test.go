@@ -127,7 +127,7 @@ func (c *consumer) acquire(p kmsg.ShareFetchResponseTopicPartition) (unkept []ac
 
 // drain fetches until every unfinished record has an owner, and the broker has no more.
 func (c *consumer) drain(ctx context.Context, maxRecords int32, mode int8) (answer string) {
-	c.await(ctx, "delivery of "+c.owned(nil), func() bool {
+	c.await("delivery of "+c.owned(nil), func() bool {
 		var acquired int
 		answer, acquired = c.fetch(ctx, c.epoch, acks{}, maxRecords, mode)
 		return answer != "ok" || acquired == 0 && c.owned(nil) == ""

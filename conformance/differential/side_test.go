@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // generations are clients of several years: one speaks the encodings that another has
@@ -85,7 +87,7 @@ func (s *side) connect(versions *kversion.Versions) int {
 // topics behind them when somebody first asks.
 func (s *side) coordinators(ctx context.Context) {
 	for kind, key := range []string{s.names.groups()[0], s.names.prefix + "x0"} {
-		s.await(ctx, "coordinator of "+key, func() bool {
+		s.await("coordinator of "+key, func() bool {
 			req := kmsg.NewPtrFindCoordinatorRequest()
 			req.CoordinatorType, req.CoordinatorKeys = int8(kind), []string{key}
 			resp, err := ask[*kmsg.FindCoordinatorResponse](ctx, s, newest, req)
@@ -96,15 +98,9 @@ func (s *side) coordinators(ctx context.Context) {
 
 // await asks until a change that the broker has acknowledged is seen there. Kafka answers when its
 // controller has the change; its brokers learn of it a little later.
-func (s *side) await(ctx context.Context, what string, seen func() bool) {
+func (s *side) await(what string, seen func() bool) {
 	s.t.Helper()
-	for !seen() {
-		select {
-		case <-ctx.Done():
-			s.t.Fatalf("%s: no %s", s.name, what)
-		case <-time.After(5 * time.Millisecond):
-		}
-	}
+	testwait.Until(s.t, s.name+": "+what, seen)
 }
 
 // ask sends a request to the broker as a client of a generation does.

@@ -12,9 +12,8 @@ import (
 	"path"
 	"sync"
 	"testing"
-	"time"
 
-	"github.com/millrace/millrace/conformance/rig"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // noAnswer is the status with which the proxy closes a connection.
@@ -77,14 +76,9 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (p *proxy) trap(table string) func() *commit {
 	caught := make(chan *commit, 1)
 	p.traps.Store(table, caught)
-	return func() (c *commit) {
+	return func() *commit {
 		p.t.Helper()
-		select {
-		case c = <-caught:
-		case <-time.After(rig.Timeout):
-			p.t.Fatalf("no commit to %s", table)
-		}
-		return c
+		return testwait.Receive(p.t, "a commit to "+table, caught)
 	}
 }
 

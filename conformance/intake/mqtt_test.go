@@ -16,6 +16,7 @@ import (
 
 	"github.com/millrace/millrace/conformance/install"
 	"github.com/millrace/millrace/conformance/rig"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // mosquitto is a broker with the default limits, unless a test sets others.
@@ -65,7 +66,7 @@ func (m *mosquitto) tryPublish(timeout time.Duration, topic string, first, last 
 
 func (m *mosquitto) publish(topic string, first, last int, flags ...string) {
 	m.t.Helper()
-	if err := m.tryPublish(rig.Timeout, topic, first, last, flags...); err != nil {
+	if err := m.tryPublish(testwait.Limit, topic, first, last, flags...); err != nil {
 		m.t.Fatal(err)
 	}
 }
@@ -169,7 +170,7 @@ func TestCleanStopsRepeatNothing(t *testing.T) {
 	for round := range 2 {
 		w := s.subscribed(m, m.pipeline("a"), "a")
 		published := make(chan error)
-		go func() { published <- m.tryPublish(rig.Timeout, "a", round*burst+1, (round+1)*burst) }()
+		go func() { published <- m.tryPublish(testwait.Limit, "a", round*burst+1, (round+1)*burst) }()
 		s.await(round*burst + 1)
 		s.stop(w)
 		if err := <-published; err != nil {

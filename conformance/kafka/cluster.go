@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -48,9 +47,6 @@ type Cluster struct {
 	dir  string
 }
 
-// startTime is how long brokers may take to answer. It is generous: the machine may be busy.
-const startTime = 5 * time.Minute
-
 // Start starts a cluster and waits until all brokers have joined it. The test's end stops it. The test is
 // skipped where Java or Maven is absent.
 func Start(t testing.TB, o Options) *Cluster {
@@ -63,7 +59,6 @@ func Start(t testing.TB, o Options) *Cluster {
 	if c.nw == nil {
 		c.nw = cluster.NewNetwork(t, false)
 	}
-	c.nw.Timeout = startTime
 	var controllers []string
 	for i := range o.Brokers {
 		m := c.nw.AddMachine(fmt.Sprint("broker", i+1))

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/kafka"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // Every example that ends gives the same rows over Apache Kafka as over Millrace's own log.
@@ -58,7 +59,7 @@ func programOf(t *testing.T, dir string) string {
 // one space between columns: how wide a table is depends on which rows came together.
 func runExample(t *testing.T, program, file, brokers string) []string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, "run", filepath.Base(file), "--admin-listen", "none", "--brokers", brokers, "--data", t.TempDir())
 	cmd.Dir = filepath.Dir(file)

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/kafka"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -72,7 +73,7 @@ sinks:
 	expect := func(rows []string) {
 		t.Helper()
 		want = append(want, rows...)
-		until(t, "deliveries", func() bool { return len(r.rows()) >= len(want) })
+		testwait.Until(t, "deliveries", func() bool { return len(r.rows()) >= len(want) })
 		if got := r.rows(); !slices.Equal(got, want) {
 			t.Fatalf("the receiver has %v, want %v", got, want)
 		}
@@ -80,7 +81,7 @@ sinks:
 	killInOutage := func(p *pipeline, n int) []string {
 		r.down.Store(true)
 		refused, rows := r.refused.Load(), write(n)
-		until(t, "backlog", func() bool {
+		testwait.Until(t, "backlog", func() bool {
 			return r.refused.Load() > refused && ts.committed("sending", "sending-in") == int64(len(written))
 		})
 		_ = p.stop(syscall.SIGKILL)

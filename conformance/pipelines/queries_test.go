@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/conformance/kafka"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // A query seeks by time, skips aborted records, recognizes a compacted topic, and finds a pipeline's sink.
@@ -43,7 +44,7 @@ func queries(t *testing.T, k *kafka.Cluster) {
 	_, text, _ = strings.Cut(text, "\nsources:")
 	startPipeline(t, "pipeline: asked_query\nsources:"+strings.Replace(text, "stdout: {}", "topic: answers", 1), "--brokers", k.Brokers())
 	await := func(rows string) {
-		until(t, "the totals "+rows, func() bool {
+		testwait.Until(t, "the totals "+rows, func() bool {
 			got, _, _ := millrace(t, "query", "asked_query:groups", "--brokers", k.Brokers(), "-o", "csv")
 			return got == "city,n\n"+rows
 		})

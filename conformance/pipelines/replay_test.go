@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/kafka"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // A sink's topic rejects rows for their size. Once it takes them, their letters are replayed by two commands at once,
@@ -47,7 +48,7 @@ sinks:
 	fixed := startPipeline(t, fmt.Sprintf(file, "len(text)"), "--brokers", k.Brokers())
 	ts.write("replay-in", 0, fmt.Sprintf(`{"id":%d,"text":""}`, records))
 	want = append(want, strconv.Itoa(records))
-	until(t, "the fixed version", func() bool { return len(ts.rows("replay-copy")) > records })
+	testwait.Until(t, "the fixed version", func() bool { return len(ts.rows("replay-copy")) > records })
 
 	path := fixed.args[slices.IndexFunc(fixed.args, func(arg string) bool { return strings.HasSuffix(arg, ".yaml") })]
 	command := []string{"pipeline", "replay-errors", path, "--brokers", k.Brokers(), "--yes"}
@@ -60,8 +61,8 @@ sinks:
 	_ = rival.Wait() // it was killed, or had ended
 	fixed.start()
 	done := fmt.Sprintf("Earlier commands: %d replayed, 0 late, 0 failed again, 0 not replayable.", records/2)
-	until(t, "the outcomes", func() bool { return strings.Contains(must(t, command...), done) })
-	until(t, "the rows", func() bool { return len(ts.rows("replay-out")) >= len(want) })
+	testwait.Until(t, "the outcomes", func() bool { return strings.Contains(must(t, command...), done) })
+	testwait.Until(t, "the rows", func() bool { return len(ts.rows("replay-out")) >= len(want) })
 	slices.Sort(want)
 	for _, topic := range []string{"replay-in", "replay-out", "replay-copy"} {
 		if got := slices.Sorted(slices.Values(column(t, ts.rows(topic), "id"))); !slices.Equal(got, want) {

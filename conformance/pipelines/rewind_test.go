@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/conformance/kafka"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 const rewinding = `
@@ -47,19 +48,19 @@ func rewound(t *testing.T, k *kafka.Cluster) {
 	}
 	write(0, 30, 60, 70, 80, 120)
 	p := startPipeline(t, rewinding, "--brokers", k.Brokers(), "--epoch", "50ms")
-	until(t, "two windows", func() bool { return len(ts.rows("rewinding-minutes")) == 2 })
+	testwait.Until(t, "two windows", func() bool { return len(ts.rows("rewinding-minutes")) == 2 })
 
 	preview := must(t, "pipeline", "rewind", p.args[1], "--to", start.Add(75*time.Second).Format(time.RFC3339), "--brokers", k.Brokers(), "--yes")
 	if !strings.Contains(strings.Join(strings.Fields(preview), " "), "rewinding-in/0 from offset 6 to 4") {
 		t.Errorf("the preview lacks the offsets:\n%s", preview)
 	}
-	until(t, "the second window again", func() bool { return len(ts.rows("rewinding-minutes")) >= 3 })
+	testwait.Until(t, "the second window again", func() bool { return len(ts.rows("rewinding-minutes")) >= 3 })
 	write(130)
-	until(t, "the last row", func() bool { return ts.committed("rewinding", "rewinding-in") == 7 })
+	testwait.Until(t, "the last row", func() bool { return ts.committed("rewinding", "rewinding-in") == 7 })
 	if got := column(t, ts.rows("rewinding-minutes"), "n"); !slices.Equal(got, []string{"2", "3", "3"}) {
 		t.Errorf("the windows have %v rows", got)
 	}
-	until(t, "a total of 7", func() bool {
+	testwait.Until(t, "a total of 7", func() bool {
 		totals := ts.records("rewinding-totals")
 		return strings.Contains(string(totals[len(totals)-1].Value), `"n":7`)
 	})

@@ -1,15 +1,16 @@
 package pipelines
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/conformance/kafka"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // A user of a cluster with TLS, passwords and ACLs, which creates no topic by itself. What the pipeline
@@ -22,7 +23,7 @@ func rightsOfAUser(t *testing.T, k *kafka.Cluster) {
 	must(t, "user", "create", "etl", "--new-password-file", password, "--brokers", k.Brokers())
 	login := []string{"--tls-ca", k.CA, "--user", "etl", "--password-file", password}
 	for _, broker := range k.Secure { // they hear of the user one after the other
-		until(t, "login at "+broker, func() bool {
+		testwait.Until(t, "login at "+broker, func() bool {
 			_, _, err := millrace(t, append([]string{"topic", "list", "--brokers", broker}, login...)...)
 			return err == nil
 		})
@@ -48,9 +49,10 @@ sinks:
   out: {from: counted, topic: rights-out}
 `, append(login, "--brokers", strings.Join(k.Secure, ","))...)
 	given := map[string]bool{}
-	for read, deadline := 0, time.Now().Add(waitTimeout); ; {
+	read := 0
+	testwait.For(t, func() error {
 		if ended := p.endedOr(func() bool { return len(ts.rows("rights-out")) > 0 }); !ended {
-			break
+			return nil
 		}
 		said := p.said.String()[read:]
 		read += len(said)
@@ -66,11 +68,12 @@ sinks:
 				must(t, append(args[1:], "--brokers", k.Brokers())...)
 			}
 		}
-		if !named || time.Now().After(deadline) {
-			t.Fatal("the pipeline ended, and the commands that it named do not help")
+		if !named {
+			t.Fatal("the pipeline ended, and named no command")
 		}
 		p.start()
-	}
+		return errors.New("the commands that the pipeline named do not help")
+	})
 	if len(given) == 0 {
 		t.Error("a user without rights ran a pipeline")
 	}
@@ -85,7 +88,7 @@ sinks:
 // endedOr waits until the process has ended by itself (true) or ok says yes (false).
 func (p *pipeline) endedOr(ok func() bool) (ended bool) {
 	p.t.Helper()
-	until(p.t, "end of the pipeline, or what it is to do", func() bool {
+	testwait.Until(p.t, "end of the pipeline, or what it is to do", func() bool {
 		select {
 		case <-p.done:
 			p.cmd, ended = nil, true

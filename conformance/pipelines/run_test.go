@@ -12,13 +12,10 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/conformance/install"
+	"github.com/millrace/millrace/internal/testwait"
 )
-
-// waitTimeout bounds every wait for something that comes by itself. A busy machine may need most of it.
-const waitTimeout = 5 * time.Minute
 
 func TestMain(m *testing.M) {
 	status := m.Run()
@@ -39,7 +36,7 @@ func program(t *testing.T) string {
 // millrace runs a command to its end and returns what it printed.
 func millrace(t *testing.T, args ...string) (stdout, stderr string, err error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program(t), args...)
 	var out, said bytes.Buffer
@@ -108,17 +105,10 @@ func (p *pipeline) stop(how syscall.Signal) error {
 
 // wait returns when the process has ended by itself.
 func (p *pipeline) wait() error {
-	select {
-	case err := <-p.done:
-		p.cmd = nil
-		return err
-	case <-time.After(waitTimeout):
-		_ = p.cmd.Process.Kill()
-		<-p.done
-		p.cmd = nil
-		p.t.Fatalf("the pipeline did not end within %v", waitTimeout)
-		return nil
-	}
+	p.t.Helper()
+	err := testwait.Receive(p.t, "the end of the pipeline", p.done)
+	p.cmd = nil
+	return err
 }
 
 // safeBuffer is a buffer that a process writes to while the test reads it.
@@ -140,22 +130,6 @@ func (s *safeBuffer) String() string {
 }
 
 func tail(s string) string { return s[max(0, len(s)-3000):] }
-
-// until asks every 100 ms until ok says yes.
-func until(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	again := time.NewTicker(100 * time.Millisecond)
-	defer again.Stop()
-	for end := time.After(waitTimeout); !ok(); {
-		select {
-		case <-again.C:
-		case <-end:
-			t.Fatalf("no %s within %v", what, waitTimeout)
-		case <-t.Context().Done():
-			t.FailNow()
-		}
-	}
-}
 
 // column returns a field of each JSON row, sorted.
 func column(t *testing.T, rows []string, name string) []string {

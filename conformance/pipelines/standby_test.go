@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/conformance/kafka"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // Workers replace each other after a kill, a clean stop and a freeze, and the total stays right.
@@ -37,7 +38,7 @@ sinks:
 	}
 	standsBy := func(p *pipeline, times int) {
 		t.Helper()
-		until(t, "standby", func() bool { return strings.Count(p.said.String(), "is standing by") >= times })
+		testwait.Until(t, "standby", func() bool { return strings.Count(p.said.String(), "is standing by") >= times })
 	}
 	b := startPipeline(t, text, "--brokers", k.Brokers(), "--worker", "b")
 	count("the start")

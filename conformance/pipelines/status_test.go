@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/kafka"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // The log tells how a run has ended, and a pause outlives the worker's death.
@@ -18,7 +19,7 @@ func statuses(t *testing.T, k *kafka.Cluster) {
 	}
 	becomes := func(state string) {
 		t.Helper()
-		until(t, state, func() bool { return strings.HasPrefix(ask("status", "status"), "status: "+state) })
+		testwait.Until(t, state, func() bool { return strings.HasPrefix(ask("status", "status"), "status: "+state) })
 	}
 	p := startPipeline(t, `
 pipeline: status

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/conformance/kafka"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // copyRows is a pipeline that copies the rows of one topic to another.
@@ -35,7 +36,7 @@ func (ts *topics) hasRows(name string, want []string) {
 	ts.t.Helper()
 	want = slices.Sorted(slices.Values(want))
 	var got []string
-	until(ts.t, fmt.Sprintf("%d rows in %s", len(want), name), func() bool {
+	testwait.Until(ts.t, fmt.Sprintf("%d rows in %s", len(want), name), func() bool {
 		got = ts.rows(name)
 		return len(got) >= len(want)
 	})
@@ -55,7 +56,7 @@ func addedPartition(t *testing.T, k *kafka.Cluster) {
 	if _, err := ts.admin.UpdatePartitions(t.Context(), 3, "added-in"); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "leader of the new partition", func() bool {
+	testwait.Until(t, "leader of the new partition", func() bool {
 		topics, err := ts.admin.ListTopics(t.Context(), "added-in")
 		return err == nil && len(topics["added-in"].Partitions) == 3 && topics["added-in"].Partitions[2].Leader >= 0
 	})
@@ -80,7 +81,7 @@ func recreatedTopic(t *testing.T, k *kafka.Cluster) {
 		t.Fatalf("the pipeline ended with %v", err)
 	}
 	ts.remove("again-in")
-	until(t, "new topic", func() bool {
+	testwait.Until(t, "new topic", func() bool {
 		_, err := ts.admin.CreateTopic(t.Context(), 1, -1, nil, "again-in")
 		return err == nil
 	})
@@ -119,7 +120,7 @@ func (s *silence) end(t *testing.T) {
 	if err := s.p.stop(syscall.SIGTERM); err != nil {
 		t.Fatalf("the pipeline ended with %v", err)
 	}
-	until(t, "end of the group's offsets", func() bool {
+	testwait.Until(t, "end of the group's offsets", func() bool {
 		offsets, err := s.ts.admin.FetchOffsets(t.Context(), "silent")
 		_, kept := offsets.Lookup("silent-in", 0)
 		return err == nil && !kept

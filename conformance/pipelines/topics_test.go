@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/conformance/kafka"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // topics is a test's view of a cluster's topics, through a client that is not Millrace's.
@@ -68,7 +69,7 @@ func (ts *topics) write(name string, partition int32, values ...string) {
 // committed returns how many records of a topic a group has committed.
 func (ts *topics) committed(group, topic string) (n int64) {
 	ts.t.Helper()
-	until(ts.t, "committed offsets", func() bool {
+	testwait.Until(ts.t, "committed offsets", func() bool {
 		offsets, err := ts.admin.FetchOffsets(ts.t.Context(), group)
 		n = 0
 		for _, o := range offsets[topic] {
@@ -93,10 +94,10 @@ func (ts *topics) rows(name string) []string {
 // records returns a topic's committed records as it ends now.
 func (ts *topics) records(name string) []*kgo.Record {
 	ts.t.Helper()
-	ctx, cancel := context.WithTimeout(ts.t.Context(), waitTimeout)
+	ctx, cancel := context.WithTimeout(ts.t.Context(), testwait.Limit)
 	defer cancel()
 	var ends kadm.ListedOffsets
-	until(ts.t, "end of "+name, func() bool {
+	testwait.Until(ts.t, "end of "+name, func() bool {
 		var err error
 		ends, err = ts.admin.ListCommittedOffsets(ctx, name)
 		return err == nil && ends.Error() == nil

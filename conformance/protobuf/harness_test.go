@@ -16,6 +16,7 @@ import (
 
 	"github.com/millrace/millrace/conformance/install"
 	"github.com/millrace/millrace/conformance/rig"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 func TestMain(m *testing.M) { rig.Main(m) }
@@ -39,7 +40,7 @@ func start(t *testing.T) node {
 // python runs client.py with lines as its input, and returns what it prints.
 func (n node) python(args []string, lines ...string) string {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(n.t.Context(), rig.Timeout)
+	ctx, cancel := context.WithTimeout(n.t.Context(), testwait.Limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, install.Python(n.t), append([]string{"client.py", n.Brokers, n.registry}, args...)...)
 	var said bytes.Buffer

@@ -21,6 +21,7 @@ import (
 
 	"github.com/millrace/millrace/conformance/install"
 	"github.com/millrace/millrace/conformance/rig"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // httpPrelude gives DuckDB conda-forge's build of httpfs, which it would otherwise download.
@@ -64,7 +65,7 @@ func (g *httpGuide) command(ctx context.Context, args ...string) *exec.Cmd {
 
 // prints returns an error unless a command succeeds, and its output contains want.
 func (g *httpGuide) prints(t *testing.T, want string, args ...string) error {
-	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Limit)
 	defer cancel()
 	if out, err := g.command(ctx, args...).CombinedOutput(); err != nil || !strings.Contains(string(out), want) {
 		return fmt.Errorf("%s: %v\n%s\nwant:\n%s", args[0], err, out, want)
@@ -91,7 +92,7 @@ func TestHTTPRecipes(t *testing.T) {
 	httpMust(t, os.WriteFile(file, []byte(setup[0]), 0o644))
 	run := func(t *testing.T) *rig.Process {
 		line := fmt.Sprintf("unset MILLRACE_BROKERS; exec %s --listen %s --admin-listen %s --admin-token-file tokens --query-timeout %v",
-			strings.TrimSpace(setup[1]), brokers, console, rig.Timeout)
+			strings.TrimSpace(setup[1]), brokers, console, testwait.Limit)
 		return rig.Start(t, "the pipeline", func() *exec.Cmd { return g.command(t.Context(), "sh", "-c", line) })
 	}
 	shop := run(t)
@@ -157,7 +158,7 @@ func httpMust(t *testing.T, err error) {
 
 // httpGet returns an error unless a response has a status, and its body contains want.
 func httpGet(address string, status int, want string) error {
-	resp, err := (&http.Client{Timeout: rig.Timeout}).Get(address)
+	resp, err := (&http.Client{Timeout: testwait.Limit}).Get(address)
 	if err != nil {
 		return err
 	}

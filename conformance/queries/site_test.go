@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/conformance/rig"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 func TestQueries(t *testing.T) {
@@ -52,7 +53,7 @@ type site struct {
 
 func startSite(t *testing.T) *site {
 	s := &site{console: "127.0.0.1:" + rig.FreePort(t), dir: t.TempDir(), temp: t.TempDir()}
-	s.Node = rig.StartNode(t, "--admin-listen", s.console, "--registry-listen", "none", "--query-timeout", rig.Timeout.String())
+	s.Node = rig.StartNode(t, "--admin-listen", s.console, "--registry-listen", "none", "--query-timeout", testwait.Limit.String())
 	s.client = s.connect(t)
 	s.admin = kadm.NewClient(s.client)
 	return s
@@ -78,7 +79,7 @@ func (s *site) write(t *testing.T, name, text string) {
 
 // command returns a command of millrace, with a TMPDIR that only such commands use.
 func (s *site) command(t *testing.T, args ...string) *exec.Cmd {
-	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Limit)
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, rig.Program(t), args...)
 	cmd.Dir, cmd.Env, cmd.Stderr = s.dir, append(os.Environ(), "TMPDIR="+s.temp), &strings.Builder{}
@@ -132,7 +133,7 @@ func (s *site) holdings(t *testing.T) string {
 
 // get returns the body of a response, which must have the status 200.
 func get(address string) (string, error) {
-	resp, err := (&http.Client{Timeout: rig.Timeout}).Get("http://" + address)
+	resp, err := (&http.Client{Timeout: testwait.Limit}).Get("http://" + address)
 	if err != nil {
 		return "", err
 	}

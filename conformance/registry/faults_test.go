@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/conformance/cluster"
 	"github.com/millrace/millrace/conformance/rig"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 type version struct {
@@ -29,7 +30,7 @@ func call(address, request, body string, v any) error {
 	if err != nil {
 		return err
 	}
-	resp, err := (&http.Client{Timeout: rig.Timeout}).Do(req)
+	resp, err := (&http.Client{Timeout: testwait.Limit}).Do(req)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/conformance/install"
 	"github.com/millrace/millrace/conformance/rig"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 func TestMain(m *testing.M) { rig.Main(m) }
@@ -27,7 +28,7 @@ func startNode(t *testing.T, flags ...string) (*rig.Node, string) {
 func python(t *testing.T, args ...string) string {
 	t.Helper()
 	program := install.Python(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*rig.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*testwait.Limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Stderr = t.Output()

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/install"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // Main is the TestMain of a package that uses the rig.
@@ -34,7 +35,7 @@ func Program(t testing.TB) string {
 // Millrace runs a command to its end, and returns its standard output and error.
 func Millrace(t testing.TB, args ...string) (stdout, stderr string, err error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, Program(t), args...)
 	var out, said strings.Builder

@@ -18,6 +18,7 @@ import (
 
 	"github.com/millrace/millrace/conformance/install"
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // The versions that StartMySQL takes: Debian's MariaDB, and conda-forge's MySQL.
@@ -167,7 +168,7 @@ func (db *MySQL) CatchUp(primary *MySQL) {
 	if db.MariaDB {
 		position, wait = "SELECT @@gtid_binlog_pos", "SELECT MASTER_GTID_WAIT('%s', %.0f)"
 	}
-	if db.Must(fmt.Sprintf(wait, strings.TrimSpace(primary.Must(position)), Timeout.Seconds())) != "0\n" {
+	if db.Must(fmt.Sprintf(wait, strings.TrimSpace(primary.Must(position)), testwait.Limit.Seconds())) != "0\n" {
 		db.t.Fatalf("the replica does not catch up: %s", db.Must("SHOW REPLICA STATUS"))
 	}
 }
@@ -184,7 +185,7 @@ func (db *MySQL) URL() string { return "mysql://root@" + db.Address() + "/test" 
 // Query runs statements in a new session. It returns a line for each row that they select, with | between
 // the values and nothing for null.
 func (db *MySQL) Query(statements string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), testwait.Limit)
 	defer cancel()
 	rows, err := db.DB.QueryContext(ctx, statements)
 	if err != nil {

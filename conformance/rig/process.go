@@ -13,10 +13,12 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
-// Timeout bounds every wait for something that comes by itself. A busy machine may need most of it.
-const Timeout = 3 * time.Minute
+// retryPause is added to testwait's pause between two tries. A try costs a server processor time, and
+// the tests of many servers run at once.
+const retryPause = 50 * time.Millisecond
 
 // Process is a program that a test can stop and start again. It is killed when the test ends, and what
 // it has printed is shown if the test failed.
@@ -86,11 +88,7 @@ func (p *Process) Ended() bool {
 // Wait returns how the process has ended.
 func (p *Process) Wait() error {
 	p.t.Helper()
-	select {
-	case <-p.ended:
-	case <-time.After(Timeout):
-		p.t.Fatalf("%s did not end within %v", p.name, Timeout)
-	}
+	testwait.Receive(p.t, p.name+" to end", p.ended)
 	return p.err
 }
 
@@ -110,18 +108,22 @@ func (p *Process) Freeze() { _ = p.cmd.Process.Signal(syscall.SIGSTOP) }
 // Wake resumes a frozen process.
 func (p *Process) Wake() { _ = p.cmd.Process.Signal(syscall.SIGCONT) }
 
-// Until calls try until it succeeds. After Timeout, the test fails with its last error.
+// Until is testwait.For for a try that asks another process. A test that has already failed ends at the
+// first error.
 func Until(t testing.TB, try func() error) {
 	t.Helper()
-	for end := time.Now().Add(Timeout); ; time.Sleep(100 * time.Millisecond) {
+	testwait.For(t, func() error {
+		t.Helper()
 		err := try()
 		if err == nil {
-			return
+			return nil
 		}
-		if t.Failed() || time.Now().After(end) {
+		if t.Failed() {
 			t.Fatal(err)
 		}
-	}
+		time.Sleep(retryPause)
+		return err
+	})
 }
 
 // FreePort returns a port of 127.0.0.1 that was free a moment ago.

@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
 	"github.com/millrace/millrace/internal/sinktest"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -80,7 +80,7 @@ func sqlRace[S sqlServer](t *testing.T, db S) {
 				ctx, cancel := context.WithTimeout(t.Context(), rand.N(limit))
 				if err := sink.Deliver(ctx, part(d, from, from+1), nil); err == nil {
 					from, limit = from+1, time.Millisecond
-				} else if ctx.Err() == nil && !errors.Is(err, connectors.ErrTransient) || limit > rig.Timeout {
+				} else if ctx.Err() == nil && !errors.Is(err, connectors.ErrTransient) || limit > testwait.Limit {
 					t.Error(err)
 				}
 				cancel()

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/conformance/cluster"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // recreated names two topics, whose leader epochs are unrelated.
@@ -115,7 +116,7 @@ func (tr *trial) createOn(name string, nodes []*cluster.Node, configs ...string)
 // produce writes records that are not part of the history.
 func (tr *trial) produce(cl *kgo.Client, records ...*kgo.Record) {
 	tr.t.Helper()
-	defer time.AfterFunc(waitTimeout, cl.Close).Stop() // a context does not end an idempotent write
+	defer time.AfterFunc(testwait.Limit, cl.Close).Stop() // a context does not end an idempotent write
 	tr.must(cl.ProduceSync(tr.ctx, records...).FirstErr())
 }
 

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 const (
@@ -158,5 +160,5 @@ func (a *actor) drainShares(t *testing.T, cl *kgo.Client) {
 			return
 		}
 	}
-	t.Errorf("the share group has not finished within %v: %q", waitTimeout, behind)
+	t.Errorf("the share group has not finished within %v: %q", testwait.Limit, behind)
 }

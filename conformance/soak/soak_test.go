@@ -21,6 +21,7 @@ import (
 
 	"github.com/millrace/millrace/conformance/install"
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 var (
@@ -30,9 +31,6 @@ var (
 	programFlag = flag.String("soak.program", "", "the millrace program to run (default: one that is built now)")
 	checkFlag   = flag.String("soak.check", "", "instead of a run check the history in this file")
 )
-
-// waitTimeout is how long clients may take to end, once the node is not killed any more.
-const waitTimeout = 2 * time.Minute
 
 func TestMain(m *testing.M) {
 	defer install.Remove()
@@ -112,7 +110,7 @@ func soak(t *testing.T, n *node, h *history) {
 	alive := r.killFor(t, n, boss.rng, *forFlag)
 	over()
 	if alive {
-		defer time.AfterFunc(waitTimeout, cut).Stop()
+		defer time.AfterFunc(testwait.Limit, cut).Stop()
 	} else {
 		cut()
 	}
@@ -327,7 +325,7 @@ func (a *actor) drain(t *testing.T, cl *kgo.Client, group string) {
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
-	t.Errorf("group %s did not come to the end of its input within %v after the last kill", group, waitTimeout)
+	t.Errorf("group %s did not come to the end of its input within %v after the last kill", group, testwait.Limit)
 }
 
 // awaitStable waits until a topic has no open transaction. A client may have abandoned one just
@@ -342,7 +340,7 @@ func (a *actor) awaitStable(t *testing.T, cl *kgo.Client, topic string) {
 			return
 		}
 	}
-	t.Errorf("a transaction in %s has not ended within %v", topic, waitTimeout)
+	t.Errorf("a transaction in %s has not ended within %v", topic, testwait.Limit)
 }
 
 // lastLook reads everything when nobody writes any more.

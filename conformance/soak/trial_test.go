@@ -17,6 +17,7 @@ import (
 
 	"github.com/millrace/millrace/conformance/cluster"
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // nodeFlags make compaction, retention and the expiry of group members happen within a short test. The timing
@@ -162,7 +163,7 @@ func (tr *trial) finish() {
 	tr.awaitProgress()
 	tr.stopClients()
 	stopped := tr.h.now()
-	defer time.AfterFunc(waitTimeout, tr.cutClients).Stop()
+	defer time.AfterFunc(testwait.Limit, tr.cutClients).Stop()
 	cl := tr.client()
 	defer cl.Close()
 	for group := range transformed {
@@ -174,7 +175,7 @@ func (tr *trial) finish() {
 	tr.lastLook(t, cl)
 	t.Logf("the load stopped at %.0f s, the last client at %.0f s, the final reading at %.0f s", stopped.Seconds(), ended.Seconds(), tr.h.now().Seconds())
 	if tr.hurry.Err() != nil {
-		t.Errorf("the clients and the final reading took over %v", waitTimeout)
+		t.Errorf("the clients and the final reading took over %v", testwait.Limit)
 	}
 	tr.stopWatch()
 	judge(t, tr.h)

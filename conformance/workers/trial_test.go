@@ -59,7 +59,6 @@ type trial struct {
 // startTrial starts the input, and no worker yet.
 func startTrial(t *testing.T, nw *cluster.Network, brokers []*cluster.Machine, addrs []string) *trial {
 	seed := testseed.Get(t)
-	nw.Timeout = 3 * time.Minute
 	tr := &trial{
 		Network: nw, t: t, rng: rand.New(rand.NewPCG(seed, 0)), began: time.Now(), addrs: addrs, brokers: brokers,
 		file: deployment{name: "rough", workers: 3, version: 1}, pauses: map[string][]time.Duration{},
