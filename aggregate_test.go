@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 func init() {
@@ -63,9 +64,9 @@ sinks:
 	results, failures := listen[result](t, p, "out"), listen[errorRow](t, p, "bad")
 	start(t, p)
 	succeeds(t, millrace.Send(t.Context(), p, "orders", sale{"a", 3}, sale{"a", 0}, sale{"b", 0}, sale{"c", 6}))
-	same(t, receive(t, results).Row, result{2, 6})
+	same(t, testwait.Receive(t, "a result", results).Row, result{2, 6})
 	for range 2 {
-		got := receive(t, failures).Row
+		got := testwait.Receive(t, "an error row", failures).Row
 		got.Cause = lineNumbers.ReplaceAllString(got.Cause, "")
 		same(t, got, errorRow{"total", "shares: Add: panic at aggregate_test.go, called from aggregate_test.go: runtime error: integer divide by zero"})
 	}

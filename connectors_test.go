@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 type number struct{ N int }
@@ -112,7 +113,7 @@ func TestSinkRetriesAndRejects(t *testing.T) {
 	stop := start(t, p)
 	const never, panicked = "wrapped: write: never", "panic at connectors_test.go:"
 	for _, want := range []string{"two", never, never, never, panicked, panicked, panicked} {
-		failsWith(t, errors.New(receive(t, failed).Row.Cause), want)
+		failsWith(t, errors.New(testwait.Receive(t, "an error row", failed).Row.Cause), want)
 	}
 	stop()
 	same(t, batches, []string{"1 3", "1 3", "4 3", "7 3"})
@@ -133,7 +134,7 @@ func TestSourceResumesAfterAnError(t *testing.T) {
 	}, into(numbers)))
 	stop := start(t, p)
 	for want := 1; want <= 6; want++ {
-		same(t, receive(t, numbers), want)
+		same(t, testwait.Receive(t, "a number", numbers), want)
 	}
 	stop()
 	same(t, len(numbers), 0)
@@ -171,8 +172,8 @@ func TestSourceRowThatJSONLacks(t *testing.T) {
 	p := open(t, "pipeline: p\nsources: {in: {measures: {}}}\nsinks: {out: {from: in, app: {}}, failed: {from: errors, app: {}}}")
 	values, failed := listen[float64](t, p, "out"), listen[errorRow](t, p, "failed")
 	start(t, p)
-	same(t, receive(t, values).Row, 1.5)
-	failsWith(t, errors.New(receive(t, failed).Row.Cause), "column value")
+	same(t, testwait.Receive(t, "a value", values).Row, 1.5)
+	failsWith(t, errors.New(testwait.Receive(t, "an error row", failed).Row.Cause), "column value")
 }
 
 // crashDir is the variable that makes TestConnectorsSurviveACrash the process that crashes.
@@ -208,7 +209,7 @@ func TestConnectorsSurviveACrash(t *testing.T) {
 		return nil
 	})), millrace.Data(filepath.Join(dir, "data")))
 	stop := start(t, p)
-	receive(t, done)
+	testwait.Receive(t, "the end", done)
 	stop()
 
 	text, err := os.ReadFile(target.Name())
@@ -238,7 +239,7 @@ func TestConnectorsOnWorkers(t *testing.T) {
 	cluster, highest := brokers(t), 0
 	await := func(last int) {
 		for highest < last {
-			n := receive(t, numbers)
+			n := testwait.Receive(t, "a number", numbers)
 			if n > highest+1 {
 				t.Fatalf("%d follows %d", n, highest)
 			}

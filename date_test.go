@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 func init() {
@@ -33,7 +34,7 @@ zone: `
 		stop := start(t, p)
 		sent := due + millrace.Date(i)
 		succeeds(t, millrace.Send(t.Context(), p, "in", invoice{sent, &sent}, invoice{sent, nil}))
-		for receive(t, changes).Row.Due != sent {
+		for testwait.Receive(t, "a change", changes).Row.Due != sent {
 		}
 		rows, err := millrace.Get[invoice](t.Context(), p, "latest", due)
 		succeeds(t, err)

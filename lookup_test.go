@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -67,7 +68,7 @@ func TestLookupWaitsOutAnOutage(t *testing.T) {
 	start(t, p)
 	succeeds(t, millrace.Send(t.Context(), p, "orders", sales...))
 	for cents := range 32 {
-		same(t, receive(t, rows).Row, taxed{cents, 2 * cents})
+		same(t, testwait.Receive(t, "a row", rows).Row, taxed{cents, 2 * cents})
 	}
 }
 
@@ -84,14 +85,14 @@ func TestStopLeavesUnansweredRowsToTheNextRun(t *testing.T) {
 	listen[taxed](t, p, "out")
 	stop := start(t, p)
 	succeeds(t, millrace.Send(t.Context(), p, "orders", sale{t.Name(), 1}))
-	receive(t, asked)
+	testwait.Receive(t, "the request", asked)
 	stop()
 
 	services.Store(t.Name(), service(func(context.Context, int) (int, error) { return 2, nil }))
 	p = open(t, taxYAML("timeout: 5m"), data)
 	rows := listen[taxed](t, p, "out")
 	start(t, p)
-	same(t, receive(t, rows).Row, taxed{1, 2})
+	same(t, testwait.Receive(t, "a row", rows).Row, taxed{1, 2})
 }
 
 func TestLookupArguments(t *testing.T) {
@@ -175,6 +176,6 @@ sinks:
 	start(t, p)
 	succeeds(t, millrace.Send(t.Context(), p, "sent", make([]row, 200)...))
 	for range 600 {
-		receive(t, rows)
+		testwait.Receive(t, "a row", rows)
 	}
 }

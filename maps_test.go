@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 type stock struct {
@@ -97,9 +98,9 @@ sinks:
 	changes := listen[tagged](t, p, "out")
 	start(t, p)
 	succeeds(t, millrace.Send(t.Context(), p, "in", sent))
-	same(t, receive(t, changes).Row, want)
+	same(t, testwait.Receive(t, "a change", changes).Row, want)
 	got, err := millrace.Get[tagged](t.Context(), p, "latest", 1)
 	succeeds(t, err)
 	same(t, got, []tagged{want})
-	same(t, receive(t, storedTags), tagged{2, map[string]int{"z": 1, "y": 2}})
+	same(t, testwait.Receive(t, "the stored tags", storedTags), tagged{2, map[string]int{"z": 1, "y": 2}})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/cli"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -64,16 +65,6 @@ func listen[T any](t *testing.T, p *millrace.Pipeline, sink string) chan millrac
 	return rows
 }
 
-func receive[T any](t *testing.T, from <-chan T) (v T) {
-	t.Helper()
-	select {
-	case v = <-from:
-	case <-time.After(2 * time.Minute):
-		t.Fatal("nothing arrives")
-	}
-	return v
-}
-
 func succeeds(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -103,7 +94,7 @@ func TestOpenResumes(t *testing.T) {
 		totals := listen[sale](t, p, "changed")
 		stop := start(t, p)
 		succeeds(t, millrace.Send(t.Context(), p, "orders", sale{"a", 2}, sale{"a", 3}))
-		same(t, receive(t, totals).Row, sale{"a", want})
+		same(t, testwait.Receive(t, "a total", totals).Row, sale{"a", want})
 		_, err := millrace.Open(shopTotals, data)
 		failsWith(t, err, "is in use by another pipeline")
 		stop()
@@ -144,7 +135,7 @@ sinks:
 	stop := start(t, p)
 	expect := func(row sale, deleted bool) {
 		t.Helper()
-		c := receive(t, changes)
+		c := testwait.Receive(t, "a change", changes)
 		same(t, fmt.Sprint(c.Row, c.Deleted), fmt.Sprint(row, deleted))
 	}
 	for _, s := range []sale{{"a", 1}, {"a", 2}, {"b", 3}} {
@@ -159,7 +150,7 @@ sinks:
 	p = open(t, strings.Replace(yaml, "cents > 0", "cents > 5", 1), data)
 	changes = listen[sale](t, p, "out")
 	start(t, p)
-	c := receive(t, changes)
+	c := testwait.Receive(t, "a change", changes)
 	same(t, fmt.Sprint(c.Row.Shop, c.Deleted), "btrue")
 }
 
@@ -193,7 +184,7 @@ sinks:
 	sent := row{time.UnixMicro(1_700_000_000_123_456).UTC(), []byte{0, 255}, millrace.Decimal{Units: 1230, Scale: 2}, true, nil, -8, 0.1,
 		millrace.JSON(`{"a":[1]}`), []string{"x", "\"y\n"}, struct{ City string }{"Köln"}}
 	succeeds(t, millrace.Send(t.Context(), p, "in", sent))
-	same(t, receive(t, rows).Row, sent)
+	same(t, testwait.Receive(t, "a row", rows).Row, sent)
 	got, err := millrace.Get[row](t.Context(), p, "out", sent.At.Local(), sent.Raw, sent.Price, sent.OK, sent.Note, sent.Small)
 	succeeds(t, err)
 	same(t, got, []row{sent})
@@ -218,7 +209,7 @@ sinks:
 	rows, ran := listen[int](t, p, "out"), make(chan error)
 	go func() { ran <- p.Run(t.Context()) }()
 	succeeds(t, millrace.Send(t.Context(), p, "in", 1, 0))
-	failsWith(t, receive(t, ran), "zero")
+	failsWith(t, testwait.Receive(t, "the end of the run", ran), "zero")
 	same(t, len(rows), 0)
 }
 
@@ -251,7 +242,7 @@ sinks:
 	stop := start(t, p)
 	succeeds(t, millrace.Send(t.Context(), p, "in", 1, 2, 3, 4, 500, 6))
 	for _, want := range []string{"panic at open_test.go:", "never", "500, which does not fit"} {
-		failsWith(t, errors.New(receive(t, failed).Row.Cause), want)
+		failsWith(t, errors.New(testwait.Receive(t, "an error row", failed).Row.Cause), want)
 	}
 	stop()
 	same(t, seen, []int8{1, 2, 3, 3, 4, 6})
@@ -314,7 +305,7 @@ func TestLifeOfAPipeline(t *testing.T) {
 		senders.Go(func() { same(t, millrace.Send(t.Context(), p, "orders", sale{"a", 1}), nil) })
 	}
 	senders.Wait()
-	for receive(t, totals).Row.Cents != 20 {
+	for testwait.Receive(t, "a total", totals).Row.Cents != 20 {
 	}
 	failsWith(t, millrace.Send(t.Context(), p, "orders", sale{strings.Repeat("x", 17<<20), 1}), "has at most")
 	failsWith(t, p.Run(t.Context()), "runs once")
@@ -344,7 +335,7 @@ func TestSecretsStayHidden(t *testing.T) {
 	ran := make(chan error)
 	go func() { ran <- p.Run(t.Context()) }()
 	succeeds(t, millrace.Send(t.Context(), p, "orders", sale{"a", 1}))
-	failsWith(t, receive(t, ran), "${MILLRACE_TEST_SHOP} is closed")
+	failsWith(t, testwait.Receive(t, "the end of the run", ran), "${MILLRACE_TEST_SHOP} is closed")
 	succeeds(t, p.Close())
 	if text := logged.String(); strings.Contains(text, "hunter2") || !strings.Contains(text, "${MILLRACE_TEST_SHOP} is away") {
 		t.Error(text)
@@ -387,20 +378,21 @@ func TestWorkersOnBrokers(t *testing.T) {
 		succeeds(t, millrace.Send(t.Context(), p, "orders", sales...))
 	}
 	for waiting := slices.Clone(sales); len(waiting) > 0; {
-		total := receive(t, totals)
+		total := testwait.Receive(t, "a total", totals)
 		waiting = slices.DeleteFunc(waiting, func(s sale) bool { return total == sale{s.Shop, 2} })
 	}
 	for _, p := range workers { // once the pipeline has spread, each has some keys
-		for i := 0; ; i++ {
-			shop := sales[i%len(sales)].Shop
+		tries := 0
+		testwait.For(t, func() error {
+			shop := sales[tries%len(sales)].Shop
+			tries++
 			got, err := millrace.Get[sale](t.Context(), p, "totals", shop)
 			if !errors.Is(err, engine.ErrUnavailable) {
 				succeeds(t, err)
 				same(t, got, []sale{{shop, 2}})
-				break
 			}
-			time.Sleep(time.Millisecond)
-		}
+			return err
+		})
 	}
 }
 
