@@ -24,7 +24,7 @@ func TestExamples(t *testing.T) {
 		t.Fatalf("only these examples read files: %v", paths)
 	}
 	for i, path := range paths {
-		if !testseed.Full() && uint64(i%3) != seed%3 {
+		if !testseed.Full() && uint64(i) != seed%uint64(len(paths)) {
 			continue
 		}
 		t.Run(filepath.Base(filepath.Dir(path)), func(t *testing.T) {

@@ -23,7 +23,7 @@ import (
 
 // TestFinality holds law 9.
 func TestFinality(t *testing.T) {
-	playSeeds(t, func(seed uint64) scenario { return drawFinality(seed, (*drawer).drawFiles) }, testseed.Size(10, 100))
+	playSeeds(t, func(seed uint64) scenario { return drawFinality(seed, (*drawer).drawFiles) }, testseed.Size(3, 100))
 }
 
 func TestFinalityOnShards(t *testing.T) {

@@ -137,7 +137,7 @@ func TestIcebergOutsideChanges(t *testing.T) {
 		return !slices.Contains([]string{"restored source", "restored log", "frozen worker"}, e.name)
 	})
 	events := slices.Concat(icebergEvents, common)
-	playOutside(t, events[:testseed.Size(3, len(events))], 1, startLake)
+	playOutside(t, events[:testseed.Size(1, len(events))], 1, startLake)
 }
 
 func (w *outsideWorld) checkMirror() {

@@ -16,10 +16,10 @@ import (
 
 var shrinking = flag.Bool("shrink", true, "shrink a scenario that fails")
 
-func TestLaws(t *testing.T) { playSeeds(t, draw, testseed.Size(12, 150)) }
+func TestLaws(t *testing.T) { playSeeds(t, draw, testseed.Size(5, 150)) }
 
 // TestShards holds the same laws for a pipeline that several workers share.
-func TestShards(t *testing.T) { playSeeds(t, drawShared, testseed.Size(4, 20)) }
+func TestShards(t *testing.T) { playSeeds(t, drawShared, testseed.Size(1, 20)) }
 
 func playSeeds(t *testing.T, draw func(seed uint64) scenario, seeds int) {
 	for seed := range testseed.Range(seeds) {

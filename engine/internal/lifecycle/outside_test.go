@@ -130,7 +130,7 @@ var outsideEvents = []outsideEvent{
 
 // TestOutsideChanges holds law 10.
 func TestOutsideChanges(t *testing.T) {
-	playOutside(t, outsideEvents, testseed.Size(1, 2), func(*testing.T) *icebergtest.Server { return nil })
+	playOutside(t, outsideEvents[:testseed.Size(3, len(outsideEvents))], testseed.Size(1, 2), func(*testing.T) *icebergtest.Server { return nil })
 }
 
 func playOutside(t *testing.T, events []outsideEvent, seeds int, startLake func(*testing.T) *icebergtest.Server) {

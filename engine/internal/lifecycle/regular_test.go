@@ -8,7 +8,7 @@ import (
 )
 
 // TestRegularJoinLaws plays scenarios in which half of the operators are regular joins with a stream.
-func TestRegularJoinLaws(t *testing.T) { playSeeds(t, regularScenario, testseed.Size(4, 30)) }
+func TestRegularJoinLaws(t *testing.T) { playSeeds(t, regularScenario, testseed.Size(2, 30)) }
 
 func TestRewindsOfRegularJoins(t *testing.T) {
 	playSeeds(t, withRewinds(regularScenario), testseed.Size(1, 6))

@@ -12,7 +12,7 @@ import (
 // Unions of tables, their outer joins, and joins of different numeric types need inputs that chance seldom gives.
 // So they have scenarios of their own, which draw those inputs too.
 
-func TestRelationalLaws(t *testing.T) { playSeeds(t, relationalScenario, testseed.Size(3, 30)) }
+func TestRelationalLaws(t *testing.T) { playSeeds(t, relationalScenario, testseed.Size(2, 30)) }
 
 func relationalScenario(seed uint64) scenario {
 	return drawWith(seed, func(d *drawer) {

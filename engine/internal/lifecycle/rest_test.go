@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/client"
 )
@@ -115,6 +116,7 @@ func TestShardsRest(t *testing.T) {
 		})
 	})
 	t.Run("a window that the clock closes", func(t *testing.T) {
+		testseed.Long(t)
 		withPair(t, ticking, "from: in, aggregate: {by: [k], window: {tumbling: 5m}, compute: {n: sum(v)}}", func(p *pair) {
 			p.write("in", origin)
 			p.wantRest(4)
@@ -132,6 +134,7 @@ func TestShardsRest(t *testing.T) {
 		})
 	})
 	t.Run("time of arrival", func(t *testing.T) {
+		testseed.Long(t)
 		withPair(t, "{arrival: true}", "from: in, aggregate: {by: [k], window: {tumbling: 10s}, compute: {n: sum(v)}}", func(p *pair) {
 			p.wantRest(1)
 			p.write("in", origin)
@@ -140,6 +143,7 @@ func TestShardsRest(t *testing.T) {
 		})
 	})
 	t.Run("a join with a quiet table", func(t *testing.T) {
+		testseed.Long(t)
 		withPair(t, ticking, "from: {left: in, right: names}, join: {on: k, prefix: t_}", func(p *pair) {
 			p.write("names", origin)
 			p.write("in", minute(1))
@@ -177,6 +181,9 @@ func TestShardsRestUntilAResultIsDue(t *testing.T) {
 		"left join":         {ticking, join + ", keep: left}", 0, 6},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "dedup, waiting" {
+				testseed.Long(t)
+			}
 			withPair(t, c.eventTime, c.operator, func(p *pair) {
 				due := time.Now().Add(5 * time.Minute)
 				p.write("in", origin)

@@ -18,9 +18,12 @@ import (
 )
 
 // TestRewinds holds law 8.
-func TestRewinds(t *testing.T) { playSeeds(t, withRewinds(draw), testseed.Size(6, 40)) }
+func TestRewinds(t *testing.T) { playSeeds(t, withRewinds(draw), testseed.Size(2, 40)) }
 
-func TestRewindsOfShards(t *testing.T) { playSeeds(t, withRewinds(drawShared), testseed.Size(1, 4)) }
+func TestRewindsOfShards(t *testing.T) {
+	testseed.Long(t)
+	playSeeds(t, withRewinds(drawShared), 4)
+}
 
 // withRewinds adds rewinds to scenarios whose input stays whole, and whose edits do not apply to later rows only.
 func withRewinds(draw func(seed uint64) scenario) func(seed uint64) scenario {

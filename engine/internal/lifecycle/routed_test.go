@@ -15,9 +15,12 @@ import (
 )
 
 // TestRouted holds the laws for sinks whose rows choose their topics.
-func TestRouted(t *testing.T) { playSeeds(t, routed(draw), testseed.Size(4, 30)) }
+func TestRouted(t *testing.T) { playSeeds(t, routed(draw), testseed.Size(1, 30)) }
 
-func TestRoutedShards(t *testing.T) { playSeeds(t, routed(drawShared), testseed.Size(1, 4)) }
+func TestRoutedShards(t *testing.T) {
+	testseed.Long(t)
+	playSeeds(t, routed(drawShared), 4)
+}
 
 // routed gives each sink a suffix, if one of its columns always makes a name.
 func routed(draw func(seed uint64) scenario) func(seed uint64) scenario {

@@ -17,7 +17,7 @@ import (
 )
 
 // TestTemporaryState holds laws 1 and 6 for one run over bounded input without --data.
-func TestTemporaryState(t *testing.T) { playSeeds(t, drawTemporary, testseed.Size(4, 40)) }
+func TestTemporaryState(t *testing.T) { playSeeds(t, drawTemporary, testseed.Size(2, 40)) }
 
 // drawTemporary keeps only the input and the budgets of another test's history.
 func drawTemporary(seed uint64) scenario {

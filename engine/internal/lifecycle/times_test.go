@@ -13,11 +13,12 @@ import (
 // What these verbs emit on the way depends on watermarks and epochs, which the model does not know. So
 // they stand in short pipelines whose last table it does know, under any history.
 func TestTimes(t *testing.T) {
-	playSeeds(t, func(seed uint64) scenario { return drawTimes(seed, (*drawer).drawSingle) }, testseed.Size(6, 60))
+	playSeeds(t, func(seed uint64) scenario { return drawTimes(seed, (*drawer).drawSingle) }, testseed.Size(3, 60))
 }
 
 func TestTimesOnShards(t *testing.T) {
-	playSeeds(t, func(seed uint64) scenario { return drawTimes(seed, (*drawer).drawFleet) }, testseed.Size(1, 8))
+	testseed.Long(t)
+	playSeeds(t, func(seed uint64) scenario { return drawTimes(seed, (*drawer).drawFleet) }, 8)
 }
 
 func drawTimes(seed uint64, begin func(*drawer)) scenario {

@@ -224,7 +224,7 @@ func (b *banking) checkVersions() {
 
 // TestWholeTransactions holds law 11.
 func TestWholeTransactions(t *testing.T) {
-	for seed := range testseed.Range(testseed.Size(2, 16)) {
+	for seed := range testseed.Range(testseed.Size(1, 16)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			d, workers := &drawer{Rand: rand.New(rand.NewPCG(seed, 0))}, 1+int(seed%2)
 			queries := []bankQuery{pick(d, withBranches, sumsOfBranches), pick(d, withAccounts, withNeighbours), pick(d, windowsOfPairs, copyOf("history"))}
