@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/pebblefs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
@@ -55,7 +56,7 @@ func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 	disk := slowTables{vfstest.NewMem(), make(chan struct{})}
 	leaveCompactionDue(t, disk.FS, tables)
 
-	giveUp := time.AfterFunc(time.Minute, func() { close(disk.ready) }) // instead of hanging
+	giveUp := time.AfterFunc(testwait.Limit, func() { close(disk.ready) }) // instead of hanging
 	s, err := Open(Options{FS: disk, Dir: "/state", Identity: testIdentity})
 	if err != nil {
 		t.Fatal(err)

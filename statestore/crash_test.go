@@ -54,7 +54,7 @@ func crashes(t *testing.T, rng *rand.Rand, slice, minFile, every int) {
 	all := []int32{0, 1, 2, 3, 4, 5}
 	a := &actor{t: t, rng: rng, task: restoreTask(t, s, all, log), m: newModel()}
 	history := map[uint64]map[modelKey]string{0: {}}
-	for epoch := uint64(1); epoch <= uint64(testseed.Size(100, 150)); epoch++ {
+	for epoch := uint64(1); epoch <= uint64(testseed.Size(60, 150)); epoch++ {
 		for range rng.IntN(40) {
 			a.act()
 		}

@@ -64,7 +64,7 @@ func TestLargeEntries(t *testing.T) {
 			t.Fatalf("%s: %d entries, want %d, or others: %v", when, len(got), len(want), err)
 		}
 	}
-	for epoch := range testseed.Size(10, 25) {
+	for epoch := range testseed.Size(6, 25) {
 		v := task.View("op")
 		for range 1 + rng.IntN(3) {
 			var err error

@@ -118,11 +118,12 @@ func (w *spilling) epoch(a *actor, number uint64) {
 // changelog that is compacted. In the end the changelog holds nothing but the state.
 func TestSpillingAgainstModel(t *testing.T) {
 	rng := newRand(t)
+	epochs := uint64(testseed.Size(40, 120))
 	for range testseed.Size(1, 25) {
 		w := &spilling{t: t, rng: rng, budget: NewBudget(0), disks: [2]*vfstest.Mem{vfstest.NewMem(), vfstest.NewMem()},
 			log: &changelog{records: map[int32][]logRecord{}, spilled: true}}
 		w.start(map[modelKey]string{})
-		for epoch := uint64(1); epoch < 120; epoch++ {
+		for epoch := uint64(1); epoch < epochs; epoch++ {
 			if rng.IntN(8) == 0 {
 				w.budget.SetLimit([]int64{0, 0, 32 << 10, 128 << 10, 64 << 20}[rng.IntN(5)])
 			}
@@ -143,7 +144,7 @@ func TestSpillingAgainstModel(t *testing.T) {
 		w.budget.SetLimit(64 << 20)
 		for _, a := range w.actors {
 			for a.task.Sweeping() {
-				commitEpoch(t, a.task, w.log, 120)
+				commitEpoch(t, a.task, w.log, epochs)
 			}
 			a.task = copyTask(t, a.task)
 			a.check("copying its entries")

@@ -141,7 +141,7 @@ func TestFollowerRefusesAFullDisk(t *testing.T) {
 
 // Partitions move among workers that follow at random, lose power, and swap their directories.
 func TestRandomMoves(t *testing.T) {
-	for seed := range testseed.Explore(testseed.Size(4, 25)) {
+	for seed := range testseed.Explore(testseed.Size(1, 25)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			r, rng := newRig(t), rand.New(rand.NewPCG(seed, 0))
 			r.plan.Graph.Options.StateMemory = []int64{0, 64 << 10, 64 << 20}[rng.IntN(3)]

@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/client"
 	_ "github.com/millrace/millrace/operators/builtin"
@@ -79,15 +80,6 @@ func (r *rig) must(err error) {
 	r.Helper()
 	if err != nil {
 		r.Fatal(err)
-	}
-}
-
-func (r *rig) until(what string, holds func() bool) {
-	r.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !holds(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			r.Fatalf("still waiting for %s", what)
-		}
 	}
 }
 
@@ -298,7 +290,7 @@ func (f *testFollower) setWant(partitions ...int32) {
 
 func (f *testFollower) awaitWarm(partitions ...int32) *testFollower {
 	f.r.Helper()
-	f.r.until(fmt.Sprint("warm partitions ", partitions), func() bool {
+	testwait.Until(f.r.T, fmt.Sprint("warm partitions ", partitions), func() bool {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		return slices.Equal(f.warm, partitions)
