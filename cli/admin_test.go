@@ -6,7 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // get asks an admin server, as host.
@@ -51,13 +52,12 @@ func TestServerIsWatched(t *testing.T) {
 		}
 	}
 	// The coordinators may be reading their logs yet, and say so.
-	status, body := get(t, addr, "/readyz", addr)
-	for ; status == http.StatusServiceUnavailable; status, body = get(t, addr, "/readyz", addr) {
-		if !strings.Contains(body, "coordinators are reading their logs") {
-			t.Fatalf("not ready: %s", body)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
+	var status int
+	var body string
+	testwait.Until(t, "the coordinators", func() bool {
+		status, body = get(t, addr, "/readyz", addr)
+		return status != http.StatusServiceUnavailable || !strings.Contains(body, "coordinators are reading their logs")
+	})
 	if status != http.StatusOK || body != "ready\n" {
 		t.Errorf("/readyz: %d %s", status, body)
 	}

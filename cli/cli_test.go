@@ -206,13 +206,7 @@ func TestStopClosesTheEpoch(t *testing.T) {
 	dir := t.TempDir()
 	b := start(t, "run", path, "--data", dir, "--listen", "none")
 	b.until(t, "running counts")
-	for strings.Count(b.stdout.String(), "\n") < 20 {
-		select {
-		case status := <-b.done:
-			t.Fatalf("ended with %d: %s", status, b.stderr.String())
-		default:
-		}
-	}
+	b.waitFor(t, "20 rows", func() bool { return strings.Count(b.stdout.String(), "\n") >= 20 })
 	if status := b.stop(t); status != 0 {
 		t.Fatalf("status %d: %s", status, b.stderr.String())
 	}

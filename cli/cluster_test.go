@@ -13,9 +13,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // member is a node of a cluster that a test runs through the command line.
@@ -76,17 +76,15 @@ func (m *member) info(t *testing.T) (info clusterReport) {
 // untilPage waits until a page of the member's admin server holds all texts.
 func (m *member) untilPage(t *testing.T, path string, texts ...string) {
 	t.Helper()
-	var page []byte
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-		if resp, err := http.Get("http://" + m.admin + path); err == nil {
-			page, _ = io.ReadAll(resp.Body)
-			resp.Body.Close()
+	testwait.For(t, func() error {
+		resp, err := http.Get("http://" + m.admin + path)
+		if err != nil {
+			return err
 		}
-		if !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(string(page), text) }) {
-			return
-		}
-	}
-	t.Fatalf("%s never held %q:\n%s", path, texts, page)
+		defer resp.Body.Close()
+		page, _ := io.ReadAll(resp.Body)
+		return holdsAll(string(page), texts...)
+	})
 }
 
 // guideCluster runs the guide's commands for a cluster, with other addresses and directories. It
@@ -146,11 +144,7 @@ func TestGuideClusterLosesNodes(t *testing.T) {
 	if status := nodes[0].stop(t); status != 0 {
 		t.Fatalf("node 1 ended with %d", status)
 	}
-	for deadline := time.Now().Add(time.Minute); len(last.info(t).Brokers) != 2; time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("node 1 was never fenced")
-		}
-	}
+	testwait.Until(t, "node 1 to be fenced", func() bool { return len(last.info(t).Brokers) == 2 })
 	last.untilPage(t, "/readyz", "ready\n")
 	last.ask(t, "after\n", "produce orders").want(t, 0)
 	for _, step := range [][]string{
@@ -273,8 +267,10 @@ func TestCanceledMoveAndOfflinePartition(t *testing.T) {
 	parallelCluster(t)
 	first := startMember(t, t.TempDir(), "server", "--node-listen", ownAddress(t))
 	var records strings.Builder
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for i := range 1 << 19 { // several fetches' worth, also if compressed
-		if fmt.Fprintf(&records, "%016x", rand.Uint64()); i%64 == 63 {
+		fmt.Fprintf(&records, "%016x", rng.Uint64())
+		if i%64 == 63 {
 			records.WriteByte('\n')
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // correctedArchive holds what the third release wrote for each of corrections, over its first input.
@@ -106,7 +108,7 @@ func TestCorrectionsOnReleasedState(t *testing.T) {
 		t.Chdir(t.TempDir())
 	}
 	unpack(t, archive, ".")
-	for _, c := range corrections {
+	for _, c := range corrections[:testseed.Size(1, len(corrections))] {
 		run := c.write(t, c.first, c.second)
 		got := millrace(t, "", run...)
 		got.want(t, 0)

@@ -7,7 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // failingAt holds operators whose last, n, fails on a qty that is no number.
@@ -65,13 +66,10 @@ sources: {dead: {topic: dead, format: json, schema: {key: bytes|null, raw: bytes
 sinks: {again: {from: dead, topic: again, format: lines, key: key}}
 `)
 	want := strings.Repeat("k2|"+badOrder+"\n", n)
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		got := millrace(t, "", "consume", "again", "-b", addr, "--format", `%k|%s\n`).stdout
-		if got == want {
-			return
+	testwait.For(t, func() error {
+		if got := millrace(t, "", "consume", "again", "-b", addr, "--format", `%k|%s\n`).stdout; got != want {
+			return fmt.Errorf("the replayed records are\n%s", got)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the replayed records are\n%s", got)
-		}
-	}
+		return nil
+	})
 }

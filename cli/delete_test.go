@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 const cityCounts = `pipeline: shop
@@ -87,6 +89,7 @@ func TestDeleteInADataDirectory(t *testing.T) {
 
 // The outbox of a sink that an edit had removed outlived the pipeline, and so did the intake of a source.
 func TestDeleteRemovesTheTopicsOfRemovedComponents(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	const text = `pipeline: shop

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sinktest"
 	"github.com/millrace/millrace/internal/sourcetest"
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // putContainer writes rows to a file in the format of its extension, with a fixed modification time.
@@ -105,6 +106,7 @@ func TestAFileSinkNamesDirectoryForParquet(t *testing.T) {
 
 // An error row from Parquet or Avro had no values, and replay-errors said that its letter "does not hold the record".
 func TestReplayErrorsOfContainers(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	for _, format := range []string{"parquet", "avro"} {
 		dir := t.TempDir()

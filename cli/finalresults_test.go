@@ -7,7 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 const tillSales = `pipeline: tills
@@ -73,6 +74,7 @@ func TestNewFileLeavesFinalResults(t *testing.T) {
 
 // Late rows made the user raise lateness, and the next row for a final hour was written as all of that hour.
 func TestLongerWaitLeavesFinalResults(t *testing.T) {
+	testseed.Long(t)
 	inFront := "  once: {from: sales, dedup: {by: [amount], within: 1m, lateness: 2h}}\n" + strings.Replace(hourlySums, "from: sales", "from: once", 1)
 	for name, edited := range map[string]string{"lateness": strings.Replace(hourlySums, "1m", "2h", 1), "a dedup in front": inFront} {
 		t.Run(name, func(t *testing.T) {
@@ -108,6 +110,7 @@ func TestRebuildOpensWindows(t *testing.T) {
 // The first day's file held all windows open, so the sink of their changes stayed empty.
 func TestSupersededFiles(t *testing.T) {
 	t.Run("one after another", func(t *testing.T) {
+		testseed.Long(t)
 		j := newTills(t)
 		j.must(os.WriteFile(j.path("0.log"), nil, 0o644))
 		j.write("1.log", saleAt("01:10", 1))
@@ -133,6 +136,7 @@ func TestSupersededFiles(t *testing.T) {
 		j.runLate(sumChanges, "0", "111")
 	})
 	t.Run("the successor is deleted", func(t *testing.T) {
+		testseed.Long(t)
 		j := newTills(t)
 		j.write("1.log", saleAt("01:10", 1))
 		j.runLate(sumChanges, "0", "")
@@ -163,9 +167,7 @@ sinks:
 		j.dir = t.TempDir()
 		runUntil := func(done func(*background) bool) string {
 			b := start(t, "run", j.version(emit), "--data", j.path("data"), "--listen", "none", "--admin-listen", "none")
-			for deadline := time.Now().Add(time.Minute); !done(b) && time.Now().Before(deadline); {
-				time.Sleep(10 * time.Millisecond)
-			}
+			b.waitFor(t, "results or late rows", func() bool { return done(b) })
 			b.stop(t)
 			return b.stdout.String()
 		}

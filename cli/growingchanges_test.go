@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 const hourlyChanges = `operators:
@@ -36,6 +38,7 @@ func (j editedJob) wantLines(name string, want ...string) {
 // TestChangesOfGrowingInput: each run inserted the open window's row again, and a row that had left
 // the table was never deleted.
 func TestChangesOfGrowingInput(t *testing.T) {
+	testseed.Long(t)
 	j := newEditedJob(t)
 	var sales []string
 	for _, step := range []struct {

@@ -11,13 +11,14 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // asProgram is the variable that makes the test binary run the command line instead of the tests.
@@ -86,26 +87,29 @@ func withTestDefaults(args []string) []string {
 // millrace runs the command line in this process.
 func millrace(t *testing.T, stdin string, args ...string) outcome {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute) // only against hangs: on a busy machine, a command gets little of a core
-	defer cancel()
-	var stdout, stderr lockedBuffer
-	status := Run(ctx, withTestDefaults(args), strings.NewReader(stdin), &stdout, &stderr)
-	return outcome{status, stdout.String(), stderr.String()}
+	b := launch(stdin, args)
+	defer b.cancel()
+	return outcome{b.status(t), b.stdout.String(), b.stderr.String()}
 }
 
 // background is a command that runs until the test ends it.
 type background struct {
 	stdout, stderr lockedBuffer
 	cancel         context.CancelFunc
-	done           chan int
+	done           chan int // holds the status once the command has ended
 }
 
 func start(t *testing.T, args ...string) *background {
-	t.Helper()
+	b := launch("", args)
+	t.Cleanup(func() { b.stop(t) })
+	return b
+}
+
+// launch starts a command, which the caller must cancel.
+func launch(stdin string, args []string) *background {
 	ctx, cancel := context.WithCancel(context.Background())
 	b := &background{cancel: cancel, done: make(chan int, 1)}
-	go func() { b.done <- Run(ctx, withTestDefaults(args), strings.NewReader(""), &b.stdout, &b.stderr) }()
-	t.Cleanup(func() { b.stop(t) })
+	go func() { b.done <- Run(ctx, withTestDefaults(args), strings.NewReader(stdin), &b.stdout, &b.stderr) }()
 	return b
 }
 
@@ -113,30 +117,61 @@ func start(t *testing.T, args ...string) *background {
 func (b *background) stop(t *testing.T) int {
 	t.Helper()
 	b.cancel()
-	select {
-	case status := <-b.done:
-		b.done <- status
-		return status
-	case <-time.After(time.Minute):
-		t.Fatalf("the command does not end; it said:\n%s", b.stderr.String())
-		return -1
+	return b.status(t)
+}
+
+// status waits for the command to end by itself.
+func (b *background) status(t *testing.T) int {
+	t.Helper()
+	defer func() {
+		if len(b.done) == 0 {
+			t.Logf("the command said:\n%s", &b.stderr)
+		}
+	}()
+	status := testwait.Receive(t, "the command to end", b.done)
+	b.done <- status
+	return status
+}
+
+// waitFor waits for a condition that the command brings about. It ends the test if the command ends first.
+func (b *background) waitFor(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	held := false
+	defer func() {
+		if !held {
+			t.Logf("stdout:\n%s\nstderr:\n%s", &b.stdout, &b.stderr)
+		}
+	}()
+	testwait.Until(t, what, func() bool {
+		ended := len(b.done) > 0 // read first: the command's last words can be the ones awaited
+		held = holds()
+		return held || ended
+	})
+	if !held {
+		t.Fatalf("the command ended with %d while the test waited for %s", b.status(t), what)
 	}
 }
 
 // until waits until the command has written text to standard error.
 func (b *background) until(t *testing.T, text string) {
 	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for !strings.Contains(b.stderr.String(), text) {
-		select {
-		case status := <-b.done:
-			t.Fatalf("the command ended with %d before it said %q:\n%s", status, text, b.stderr.String())
-		case <-time.After(5 * time.Millisecond):
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the command never said %q:\n%s", text, b.stderr.String())
+	b.waitFor(t, strconv.Quote(text), func() bool { return strings.Contains(b.stderr.String(), text) })
+}
+
+// untilRows waits until the command has printed rows.
+func (b *background) untilRows(t *testing.T) {
+	t.Helper()
+	b.waitFor(t, "rows", func() bool { return b.stdout.String() != "" })
+}
+
+// holdsAll returns an error that shows the text, unless it holds all parts.
+func holdsAll(text string, parts ...string) error {
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			return fmt.Errorf("no %q in\n%s", part, text)
 		}
 	}
+	return nil
 }
 
 // ownAddress returns a free loopback address. Where the system allows it the host is unique, so
@@ -182,31 +217,11 @@ func (o outcome) want(t *testing.T, status int, texts ...string) {
 	}
 }
 
-// status waits for the command to end by itself.
-func (b *background) status(t *testing.T) int {
+// longUnless leaves all cases of a test but one to the gate: each starts the program several times.
+func longUnless(t *testing.T, quick bool) {
 	t.Helper()
-	select {
-	case status := <-b.done:
-		b.done <- status
-		return status
-	case <-time.After(time.Minute):
-		t.Fatalf("the command does not end; it said:\n%s", b.stderr.String())
-		return -1
-	}
-}
-
-// untilRows waits until the command has printed rows.
-func (b *background) untilRows(t *testing.T) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); b.stdout.String() == ""; time.Sleep(5 * time.Millisecond) {
-		select {
-		case status := <-b.done:
-			t.Fatalf("the command ended with %d before it printed anything:\n%s", status, b.stderr.String())
-		default:
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the command printed nothing:\n%s", b.stderr.String())
-		}
+	if !quick {
+		testseed.Long(t)
 	}
 }
 

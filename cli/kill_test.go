@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
 )
@@ -84,8 +85,8 @@ const (
 var (
 	killEvents  = int64(testseed.Size(allKillEvents/10, allKillEvents))
 	killPortion = killEvents / int64(testseed.Size(12, 50))
-	killTimes   = testseed.Size(6, 20)
-	lookEvery   = testseed.Size(2, 4)
+	killTimes   = testseed.Size(3, 20)
+	lookEvery   = testseed.Size(3, 4)
 )
 
 // TestKilledAgainAndAgain kills the real process with SIGKILL at random moments,
@@ -202,7 +203,7 @@ func (l *life) run(t *testing.T, kill moment) {
 	}
 	l.await(t, l.connect(t, addr), func(offsets []int64) bool { return sumOf(offsets) == killEvents })
 	_ = cmd.Process.Signal(syscall.SIGTERM)
-	if err := <-l.exited; err != nil {
+	if err := testwait.Receive(t, "the process to end", l.exited); err != nil {
 		t.Fatalf("SIGTERM: %v\n%s", err, l.stderr.String())
 	}
 }
@@ -210,23 +211,22 @@ func (l *life) run(t *testing.T, kill moment) {
 // until waits for a condition, and ends the test if the process ends or hangs.
 func (l *life) until(t *testing.T, holds func() bool) {
 	t.Helper()
-	for hung := time.After(3 * time.Minute); !holds(); {
-		select {
-		case err := <-l.exited:
-			t.Fatalf("the process ended: %v\n%s", err, l.stderr.String())
-		case <-hung:
-			t.Fatalf("the process hangs:\n%s", l.stderr.String())
-		case <-time.After(5 * time.Millisecond):
+	testwait.For(t, func() error {
+		if holds() {
+			return nil
 		}
-	}
+		if len(l.exited) > 0 {
+			t.Fatalf("the process ended: %v\n%s", <-l.exited, &l.stderr)
+		}
+		return fmt.Errorf("the process said:\n%s", &l.stderr)
+	})
 }
 
 // await waits until the committed offsets of the input satisfy a condition.
 func (l *life) await(t *testing.T, cl *client.Client, holds func(offsets []int64) bool) {
 	t.Helper()
+	ctx := testwait.Context(t)
 	l.until(t, func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-		defer cancel()
 		offsets, err := committedOffsets(ctx, cl, "survivors", "events")
 		return err == nil && holds(offsets)
 	})
@@ -235,9 +235,7 @@ func (l *life) await(t *testing.T, cl *client.Client, holds func(offsets []int64
 // connect returns a client of the process.
 func (l *life) connect(t *testing.T, addr string) *client.Client {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
-	conn, err := client.Connect(ctx, client.ConnectOptions{ClientID: "kill-test", Seeds: []string{addr}})
+	conn, err := client.Connect(testwait.Context(t), client.ConnectOptions{ClientID: "kill-test", Seeds: []string{addr}})
 	if err != nil {
 		t.Fatalf("%v\n%s", err, l.stderr.String())
 	}

@@ -2,13 +2,14 @@ package cli
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 const (
@@ -37,14 +38,12 @@ func privateFile(t *testing.T, text string) string {
 // untilOutput repeats a command until its output holds text.
 func untilOutput(t *testing.T, text string, args ...string) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		o := millrace(t, "", args...)
-		if strings.Contains(o.stdout+o.stderr, text) {
-			return
-		} else if time.Now().After(deadline) {
-			t.Fatalf("%v never said %q: %+v", args, text, o)
+	testwait.For(t, func() error {
+		if o := millrace(t, "", args...); !strings.Contains(o.stdout+o.stderr, text) {
+			return fmt.Errorf("%v does not say %q: %+v", args, text, o)
 		}
-	}
+		return nil
+	})
 }
 
 func TestPipelineGetFromWorkersOverBrokers(t *testing.T) {

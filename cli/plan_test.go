@@ -7,7 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 const countedPipeline = `pipeline: counted
@@ -38,15 +39,11 @@ func TestPlan(t *testing.T) {
 	b := start(t, "run", pipeline, "--data", dir, "--listen", addr, "--admin-listen", "none")
 	b.until(t, "running counted")
 	millrace(t, `{"user": "ann", "at": 1767225600000}`+"\n"+`{"user": "bob", "at": 1767225600000}`+"\n", "produce", "clicks", "--brokers", addr).want(t, 0)
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+	testwait.For(t, func() error {
 		o := millrace(t, "", "plan", pipeline, "--brokers", addr)
-		if o.want(t, 0); strings.Contains(o.stdout, "kept") {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the running pipeline has no state:\n%s", o.stdout)
-		}
-	}
+		o.want(t, 0)
+		return holdsAll(o.stdout, "kept")
+	})
 	millrace(t, "", "plan", pipeline, "--data", dir).want(t, exitFailed, "in use by another process", "--brokers")
 	b.stop(t)
 

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/internal/onengine/ask"
 )
@@ -218,11 +217,7 @@ func TestQueryOfTopics(t *testing.T) {
 
 	following := start(t, "query", "stock", "-b", addr, "--by", "n", "--follow", "-o", "csv")
 	await := func(line string) {
-		for deadline := time.Now().Add(time.Minute); !strings.Contains(following.stdout.String(), line); time.Sleep(5 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("no line %s in %s%s", line, following.stdout.String(), following.stderr.String())
-			}
-		}
+		following.waitFor(t, line, func() bool { return strings.Contains(following.stdout.String(), line) })
 	}
 	await("set,2,1")
 	produce("stock", "c\n")

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // changingJob is a pipeline over the files of a directory (DIR) whose function (COMPUTE) changes.
@@ -86,6 +88,7 @@ func TestRebuildFromFiles(t *testing.T) {
 }
 
 func TestRebuildWithReferenceFile(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	j := changingJob{t, t.TempDir(), `pipeline: sales
 sources:
@@ -124,6 +127,7 @@ sinks:
 // TestRebuildTotalsOfReferenceFile: totals are rebuilt from the version that was read, which
 // the table still holds, because the difference to a newer one is still to come.
 func TestRebuildTotalsOfReferenceFile(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	j := changingJob{t, t.TempDir(), `pipeline: staff
 sources:

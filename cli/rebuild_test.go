@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -23,7 +22,7 @@ sources:
     schema: {user: string, amount: float64, at: timestamp(ms)}
     event_time: {field: at, out_of_order: 2s, idle: never}
 operators:
-  per_user: {from: events, aggregate: {by: [user], window: {tumbling: WINDOW}, compute: {n: FUNCTION}}}
+  per_user: {from: events, aggregate: {by: [user], window: {tumbling: 10s}, compute: {n: FUNCTION}}}
   others: {from: events, aggregate: {by: [user], window: {tumbling: 7s}, compute: {n: count()}}}
 sinks:
   totals: {from: per_user, topic: totals, key: user}
@@ -34,15 +33,12 @@ sinks:
 // again. Windows that had closed stay as the old version has written them, all others are as
 // if the new one had read everything, and the operator beside notices nothing.
 func TestKilledWhileItRebuilds(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("kills processes")
-	}
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	bin := program(t)
-	text := strings.Replace(regrown, "WINDOW", fmt.Sprint(testseed.Size(1, 10), "s"), 1) // enough windows for either size
-	was := file(t, "was.yaml", strings.Replace(text, "FUNCTION", "sum(amount)", 1))
-	is := file(t, "is.yaml", strings.Replace(text, "FUNCTION", "max(amount)", 1))
+	was := file(t, "was.yaml", strings.Replace(regrown, "FUNCTION", "sum(amount)", 1))
+	is := file(t, "is.yaml", strings.Replace(regrown, "FUNCTION", "max(amount)", 1))
 	newLife := func(yaml, dir string, args ...string) *life {
 		return &life{bin: bin, yaml: yaml, dir: dir, epoch: time.Duration(5+rng.IntN(60)) * time.Millisecond, read: "512", args: args}
 	}
@@ -56,20 +52,21 @@ func TestKilledWhileItRebuilds(t *testing.T) {
 	l := newLife(was, rough)
 	l.read = "8"
 	l.run(t, l.reached(t, killEvents/3/killPartitions))
-	fixed := strings.NewReplacer("FUNCTION", "max(amount)", "${EPOCH}", "20ms", `"${READ}"`, "512").Replace(text)
+	fixed := strings.NewReplacer("FUNCTION", "max(amount)", "${EPOCH}", "20ms", `"${READ}"`, "512").Replace(regrown)
 	millrace(t, "", "run", file(t, "is.yaml", fixed), "--data", rough, "--listen", "none").want(t, exitFailed, "operator per_user", "--rebuild-state per_user")
 	// That run has also resolved the last transaction, whose results may not have been visible.
 	before := readOutput(t, rough, "totals")["totals"]
 	withNode(t, rough, func(_ context.Context, cl *client.Client) { addEvents(t, cl, input, killEvents) })
-	for range testseed.Size(2, 4) {
+	for range 4 {
 		l := newLife(is, rough, "--rebuild-state", "per_user")
+		rebuilt := func() bool { // by this life, or by one that was killed before it could say so
+			return strings.Contains(l.stderr.String(), "has been rebuilt") || strings.Contains(l.stderr.String(), "it is not needed")
+		}
 		l.run(t, func(string) {
-			for deadline := time.Now().Add(time.Minute); !strings.Contains(l.stderr.String(), "reading the input again") && time.Now().Before(deadline); {
-				time.Sleep(time.Millisecond)
-			}
+			l.until(t, func() bool { return strings.Contains(l.stderr.String(), "reading the input again") || rebuilt() })
 			time.Sleep(time.Duration(rng.IntN(60)) * time.Millisecond)
 		})
-		if strings.Contains(l.stderr.String(), "has been rebuilt") {
+		if rebuilt() {
 			t.Log("the kill came after the rebuild")
 			break
 		}

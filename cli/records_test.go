@@ -6,9 +6,10 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // TestProduceSendsWhatItHas: a user who pipes a slow program into produce sees its lines
@@ -16,7 +17,7 @@ import (
 func TestProduceSendsWhatItHas(t *testing.T) {
 	t.Parallel()
 	addr, _ := server(t, t.TempDir())
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	input, w := io.Pipe()
 	defer w.Close()
@@ -28,15 +29,16 @@ func TestProduceSendsWhatItHas(t *testing.T) {
 	if _, err := io.WriteString(w, "one\ntwo\n"); err != nil {
 		t.Fatal(err)
 	}
-	follower := start(t, "consume", "slow", "--follow", "--count", "2", "--brokers", addr)
-	for follower.status(t) == 1 { // until the topic is there
-		follower = start(t, "consume", "slow", "--follow", "--count", "2", "--brokers", addr)
-	}
-	if got := follower.stdout.String(); got != "one\ntwo\n" {
+	var followed outcome
+	testwait.Until(t, "the topic", func() bool {
+		followed = millrace(t, "", "consume", "slow", "--follow", "--count", "2", "--brokers", addr)
+		return followed.status != 1
+	})
+	if got := followed.stdout; got != "one\ntwo\n" {
 		t.Errorf("consume printed %q while produce waits", got)
 	}
 	cancel()
-	if got := <-status; got != 0 || !strings.Contains(stderr.String(), "wrote 2 records") {
+	if got := testwait.Receive(t, "produce to end", status); got != 0 || !strings.Contains(stderr.String(), "wrote 2 records") {
 		t.Errorf("interrupted, produce ended with %d:\n%s", got, stderr.String())
 	}
 }

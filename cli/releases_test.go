@@ -119,11 +119,7 @@ func feedClicks(t *testing.T, b *background, addr string, rows []string, total i
 	}
 	defer conn.Close()
 	cl := client.New(conn.Cluster(), client.Options{})
-	for deadline := time.Now().Add(time.Minute); committed(t.Context(), cl, "released", "clicks") != int64(total); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("the pipeline does not get to the end:\n%s", b.stderr.String())
-		}
-	}
+	b.waitFor(t, "all clicks to be committed", func() bool { return committed(t.Context(), cl, "released", "clicks") == int64(total) })
 }
 
 // readTopics is what a read_committed consumer sees, by topic.

@@ -7,7 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // The letters of a CSV file hold rows without their header, and a finished pipeline has no worker to ask.
@@ -52,21 +53,13 @@ operators: {n: {from: s, map: {shop: shop, n: '%s'}}}
 sinks: {o: {from: n, topic: out}, dead: {from: errors, topic: dead}}
 `, listen, number))
 	}
-	until := func(holds func() bool) {
-		t.Helper()
-		for deadline := time.Now().Add(2 * time.Minute); !holds(); time.Sleep(20 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatal("still waiting")
-			}
-		}
-	}
 	postAndRead := func(row, topic, want string) {
 		t.Helper()
-		until(func() bool {
+		testwait.Until(t, "the source to accept a row", func() bool {
 			resp, err := http.Post("http://"+listen, "text/csv", strings.NewReader("qty,shop\n"+row+"\n"))
 			return err == nil && resp.Body.Close() == nil && resp.StatusCode < 300
 		})
-		until(func() bool { return strings.Contains(millrace(t, "", "consume", topic, "-b", addr).stdout, want) })
+		untilOutput(t, want, "consume", topic, "-b", addr)
 	}
 	broken, fixed := version("int(qty)"), version(`int(replace(qty, " kg", ""))`)
 	worker := start(t, "run", broken, "-b", addr, "--data", t.TempDir(), "--listen", "none")
@@ -76,8 +69,6 @@ sinks: {o: {from: n, topic: out}, dead: {from: errors, topic: dead}}
 	start(t, "run", fixed, "-b", addr, "--data", t.TempDir(), "--listen", "none")
 	postAndRead("1,oslo", "out", "oslo")
 	millrace(t, "", "pipeline", "replay-errors", fixed, "-b", addr, "--yes").want(t, 0, "Records: 1 replayed, 0 late")
-	until(func() bool {
-		return strings.Contains(millrace(t, "", "consume", "out", "-b", addr).stdout, `{"shop":"lima","n":2}`)
-	})
+	untilOutput(t, `{"shop":"lima","n":2}`, "consume", "out", "-b", addr)
 	millrace(t, "", "pipeline", "replay-errors", fixed, "-b", addr, "-o", "json").want(t, 0, `"records": 0`, `"outcomes": null`)
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // restorable is a pipeline over the file in.jsonl, which is backed up and restored together with the log.
@@ -98,6 +100,7 @@ sinks:
 // A worker returned with its directory from before a restore, once the restored log had passed its offset and
 // epoch again. Its total had rows that this log never had.
 func TestCheckpointFromBeforeARestoreIsDiscarded(t *testing.T) {
+	testseed.Long(t)
 	r := newRestorable(t, `pipeline: p
 options: {state_partitions: 1}
 sources: {in: {file: DIR/live/in.jsonl, format: json, schema: {k: string, v: int64}}}

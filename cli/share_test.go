@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bufio"
-	"context"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -16,6 +15,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // queueTest has a topic and a share group of one name, for which Q stands in commands.
@@ -105,8 +107,7 @@ func shareCount(q queueTest) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(q.addr), kgo.ShareGroup(q.name), kgo.ConsumeTopics(q.name), kgo.FetchMaxWait(50*time.Millisecond))
 	q.must(err)
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(q.Context(), 3*time.Minute)
-	defer cancel()
+	ctx := testwait.Context(q)
 	for offset := int64(0); offset < 5; {
 		fetched := cl.PollFetches(ctx)
 		q.must(fetched.Err())
@@ -148,9 +149,7 @@ func shareIntoPipe(q queueTest) {
 		q.Skip("only Linux shows whether a pipe has been read")
 	}
 	q.fill("a", "bb", "c", "d")
-	ctx, cancel := context.WithTimeout(q.Context(), 3*time.Minute)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, program(q.T), q.args("consume Q --share Q --follow")...)
+	cmd := exec.CommandContext(testwait.Context(q), program(q.T), q.args("consume Q --share Q --follow")...)
 	pipe, err := cmd.StdoutPipe()
 	q.must(err)
 	q.must(cmd.Start())
@@ -210,6 +209,7 @@ func shareWithoutRegistry(q queueTest) {
 }
 
 func TestShareGroupsWithoutTheTier(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	data := t.TempDir()
 	n := startTiered(t, data, "--tier", t.TempDir())

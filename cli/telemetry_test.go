@@ -11,12 +11,14 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 	"gopkg.in/yaml.v3"
+
+	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 const meteredPipeline = `pipeline: metered
@@ -39,11 +41,13 @@ func runMetered(t *testing.T, broker string, flags ...string) (run *background, 
 	run.until(t, "running metered")
 	await := func(text string) {
 		t.Helper()
-		for deadline := time.Now().Add(time.Minute); !strings.Contains(metrics, text); time.Sleep(20 * time.Millisecond) {
-			if _, metrics = get(t, admin, "/metrics", ""); time.Now().After(deadline) {
-				t.Fatalf("no %s in\n%s\n%s", text, metrics, run.stderr.String())
+		testwait.For(t, func() error {
+			_, metrics = get(t, admin, "/metrics", "")
+			if err := holdsAll(metrics, text); err != nil {
+				return fmt.Errorf("%w\n%s", err, &run.stderr)
 			}
-		}
+			return nil
+		})
 	}
 	await(`millrace_pipeline_status{pipeline="metered",status="running"} 1`)
 	producer, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.DefaultProduceTopic("in"))
@@ -86,13 +90,9 @@ func TestMetricsAndSpansWithBrokers(t *testing.T) {
 	broker, _ := server(t, t.TempDir())
 	run, _ := runMetered(t, broker, "--brokers", broker)
 	parent := func(n int) string { return fmt.Sprintf("%032d-%016d", n, n) }
-	for _, want := range []string{"checkout", "epoch: ", "commit: ", "process in: " + parent(1), "send out: " + parent(1), "fail in: " + parent(4), "send failed: " + parent(4)} {
-		for deadline := time.Now().Add(time.Minute); !strings.Contains(spans.String(), want); time.Sleep(5 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("no %q in\n%s", want, spans.String())
-			}
-		}
-	}
+	testwait.For(t, func() error {
+		return holdsAll(spans.String(), "checkout", "epoch: ", "commit: ", "process in: "+parent(1), "send out: "+parent(1), "fail in: "+parent(4), "send failed: "+parent(4))
+	})
 	if status := run.stop(t); status != 0 || strings.Contains(spans.String(), parent(2)) {
 		t.Errorf("status %d; an unsampled record must have no span:\n%s", status, spans.String())
 	}
@@ -228,6 +228,7 @@ func TestDashboardAndAlertsMatchTheMetrics(t *testing.T) {
 }
 
 func TestPromtoolAcceptsDashboardAndAlerts(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	if _, err := exec.LookPath("promtool"); err != nil {
 		t.Skip("promtool is not installed")

@@ -7,7 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // tieredNode is a server that uploads and evicts at once.
@@ -31,11 +33,10 @@ func (n tieredNode) args(command string) []string {
 
 func (n tieredNode) untilMetric(t *testing.T, prefix string) (metrics string) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !strings.Contains(metrics, "\n"+prefix); time.Sleep(20 * time.Millisecond) {
-		if _, metrics = get(t, n.admin, "/metrics", ""); time.Now().After(deadline) {
-			t.Fatalf("no %s in\n%s", prefix, metrics)
-		}
-	}
+	testwait.For(t, func() error {
+		_, metrics = get(t, n.admin, "/metrics", "")
+		return holdsAll(metrics, "\n"+prefix)
+	})
 	return metrics
 }
 
@@ -49,6 +50,7 @@ func (n tieredNode) createClicks(t *testing.T) {
 }
 
 func TestOutageOfTheTier(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	data, store := t.TempDir(), t.TempDir()
 	n := startTiered(t, data, "--tier", store)
@@ -87,6 +89,7 @@ func TestOutageOfTheTier(t *testing.T) {
 }
 
 func TestRewindOfAStoppedNodeNeedsItsTier(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	data, store := t.TempDir(), t.TempDir()
 	n := startTiered(t, data, "--tier", store)
@@ -109,6 +112,7 @@ sinks:
 
 // These are the steps of the guide.
 func TestReplacingALostTier(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	data, store := t.TempDir(), t.TempDir()
 	n := startTiered(t, data, "--tier", t.TempDir())

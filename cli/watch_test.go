@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 )
 
 // watched is a run --watch with JSON logs.
@@ -36,11 +35,7 @@ func (w *watched) events(name string) []map[string]any { return jsonLog(w.t, w.s
 
 func (w *watched) await(what string, done func() bool) {
 	w.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(10 * time.Millisecond) {
-		if len(w.done) > 0 || time.Now().After(deadline) {
-			w.t.Fatalf("no %s\nstdout:\n%s\nstderr:\n%s", what, w.stdout.String(), w.stderr.String())
-		}
-	}
+	w.waitFor(w.t, what, done)
 }
 
 // save replaces the pipeline file by a rename, as editors do, and waits for one more event.
@@ -137,6 +132,7 @@ func TestWatchSaveDuringStart(t *testing.T) {
 func TestWatchKeepsState(t *testing.T) {
 	for _, flag := range []string{"--data", "--brokers"} {
 		t.Run(flag, func(t *testing.T) {
+			longUnless(t, flag == "--data")
 			value := t.TempDir()
 			if flag == "--brokers" {
 				value, _ = server(t, value)

@@ -8,6 +8,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // setEnv replaces the OTEL_* variables with NAME=VALUE pairs that lack the prefix.
@@ -72,7 +74,7 @@ func TestFailuresAreLoggedOnceAndWithoutSecrets(t *testing.T) {
 	logged := make(lines, 200)
 	export(t, slog.New(slog.NewTextHandler(logged, nil)))
 	for _, want := range []string{"parse headers", "could not export traces"} {
-		if line := <-logged; !strings.Contains(line, want) || strings.Contains(line, "secret") {
+		if line := testwait.Receive(t, want, logged); !strings.Contains(line, want) || strings.Contains(line, "secret") {
 			t.Errorf("logged %s, want %q and no secret", line, want)
 		}
 	}
@@ -89,7 +91,7 @@ func TestHangingCollectorBlocksNothing(t *testing.T) {
 	setEnv(t, "EXPORTER_OTLP_TIMEOUT=3600000 BSP_EXPORT_TIMEOUT=3600000 EXPORTER_OTLP_ENDPOINT="+collector.URL+smallQueue)
 	logged := make(lines, 200)
 	export(t, slog.New(slog.NewTextHandler(logged, nil)))
-	if line := <-logged; !strings.Contains(line, "could not export traces") {
+	if line := testwait.Receive(t, "a warning", logged); !strings.Contains(line, "could not export traces") {
 		t.Errorf("logged %s", line)
 	}
 }
@@ -106,7 +108,7 @@ func TestProtocolIgnoresCase(t *testing.T) {
 	}
 	_, s := provider.Tracer("test").Start(t.Context(), "span")
 	s.End()
-	if got := <-types; got != "application/json" {
+	if got := testwait.Receive(t, "an export", types); got != "application/json" {
 		t.Errorf("sent %s", got)
 	}
 }
