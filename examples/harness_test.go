@@ -17,10 +17,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/cli"
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // TestMain keeps the developer's own cluster and profiles out of the tests and their child processes.
@@ -45,10 +45,8 @@ func TestMain(m *testing.M) {
 // millrace runs a command to its end and fails the test if that is not a good one.
 func millrace(t *testing.T, args ...string) (stdout, stderr string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
 	var out, msg bytes.Buffer
-	if status := cli.Run(ctx, args, strings.NewReader(""), &out, &msg); status != 0 {
+	if status := cli.Run(testwait.Context(t), args, strings.NewReader(""), &out, &msg); status != 0 {
 		t.Fatalf("millrace %s: status %d\n%s", strings.Join(args, " "), status, msg.String())
 	}
 	return out.String(), msg.String()
@@ -61,10 +59,8 @@ func millraceIn(t *testing.T, dir string, args ...string) (stdout, stderr string
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
 	var out, msg bytes.Buffer
-	cmd := exec.CommandContext(ctx, self, args...)
+	cmd := exec.CommandContext(testwait.Context(t), self, args...)
 	cmd.Args[0], cmd.Dir, cmd.Stdout, cmd.Stderr = "millrace", dir, &out, &msg
 	if err := cmd.Run(); err != nil {
 		t.Fatalf("millrace %s: %v\n%s", strings.Join(args, " "), err, msg.String())
@@ -104,7 +100,7 @@ func topics(t *testing.T, data string, names ...string) map[string][]map[string]
 		}
 	}
 	cancel()
-	if status := <-ended; status != 0 {
+	if status := testwait.Receive(t, "the node to end", ended); status != 0 {
 		t.Errorf("the node ended with %d", status)
 	}
 	return all

@@ -3,15 +3,16 @@ package examples
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/cli"
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // transcript is what commands in the background have said.
@@ -34,6 +35,7 @@ func (s *transcript) String() string {
 
 // TestManyWorkers runs the commands of the example's README on a free port, and expects the rows that it shows.
 func TestManyWorkers(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	shown, address, dir, said := blocks(t, "many-workers/README.md", ""), testseed.FreeAddress(t), t.TempDir(), &transcript{}
 	local := strings.NewReplacer("--data ", "--data "+dir+"/", "run ", "run many-workers/", " --brokers 127.0.0.1:9092", "", " &", " --admin-listen none")
@@ -50,18 +52,20 @@ func TestManyWorkers(t *testing.T) {
 		ended := make(chan int)
 		go func() { ended <- cli.Run(ctx, args, strings.NewReader(""), io.Discard, said) }()
 		t.Cleanup(func() {
-			if cancel(); <-ended != 0 {
+			cancel()
+			if testwait.Receive(t, command+" to end", ended) != 0 {
 				t.Errorf("%s has failed:\n%s", command, said)
 			}
 		})
 		return ""
 	}
 	until := func(what string, holds func() bool) {
-		for deadline := time.Now().Add(2 * time.Minute); !holds(); time.Sleep(50 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("still waiting for %s:\n%s", what, said)
+		testwait.For(t, func() error {
+			if holds() {
+				return nil
 			}
-		}
+			return fmt.Errorf("%s:\n%s", what, said)
+		})
 	}
 	for _, command := range shown[0][1:] {
 		run(command)

@@ -18,6 +18,7 @@ import (
 var onlyLooks = regexp.MustCompile(`^(grep |millrace (consume|plan|pipeline (list|status))\b)|--dry-run$`)
 
 func TestOperating(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	follow(t, guidePage(t, "operating"))
 }
@@ -28,6 +29,9 @@ func TestGuideExamples(t *testing.T) {
 	example := regexp.MustCompile("(?s).*```console\n.*?```")
 	for _, name := range []string{"pipelines", "sql", "testing", "changing", "state", "workers", "troubleshooting-pipelines"} {
 		t.Run(name, func(t *testing.T) {
+			if name != "pipelines" { // each page starts the program many times
+				testseed.Long(t)
+			}
 			t.Parallel()
 			follow(t, example.FindString(guidePage(t, name)))
 		})
@@ -54,15 +58,13 @@ func follow(t *testing.T, page string) {
 		}
 		for _, step := range strings.Split("\n"+text, "\n$ ")[1:] {
 			command, shown, _ := strings.Cut(step, "\n")
-			var printed string
-			var ok bool
-			same := func() bool {
-				printed, ok = s.enter(command)
-				return ok && likeness(shown).MatchString(squeeze(printed))
-			}
-			if !same() && !(onlyLooks.MatchString(command) && eventually(same)) {
-				t.Fatalf("$ %s\nprinted\n%s\nthe page shows\n%s\nthe workers said\n%s%s", command, printed, shown, s.read("a.log"), s.read("b.log"))
-			}
+			check(t, onlyLooks.MatchString(command), func() error {
+				printed, ok := s.enter(command)
+				if ok && likeness(shown).MatchString(squeeze(printed)) {
+					return nil
+				}
+				return fmt.Errorf("$ %s\nprinted\n%s\nthe page shows\n%s\nthe workers said\n%s%s", command, printed, shown, s.read("a.log"), s.read("b.log"))
+			})
 			typed++
 		}
 	}

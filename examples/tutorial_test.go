@@ -1,6 +1,7 @@
 package examples
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -8,7 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 var (
@@ -108,15 +110,13 @@ func (r *reader) enter(command, shown string) {
 	// A reader is slower than the pipeline, so a command that only looks can be repeated.
 	looks := strings.HasPrefix(command, "millrace consume ") || strings.HasPrefix(command, "millrace query ") || strings.HasPrefix(command, "head ")
 	normal := func(s string) string { return varying.ReplaceAllString(strings.TrimSpace(s), "") }
-	var printed []byte
-	var err error
-	same := func() bool {
-		printed, err = r.shell(command).CombinedOutput()
-		return err == nil && normal(string(printed)) == normal(shown)
-	}
-	if !same() && !(looks && eventually(same)) {
-		r.t.Fatalf("$ %s\nprinted (%v)\n%s\nthe page shows\n%s\nrun.log:\n%s", command, err, printed, shown, r.read("run.log"))
-	}
+	check(r.t, looks, func() error {
+		printed, err := r.shell(command).CombinedOutput()
+		if err == nil && normal(string(printed)) == normal(shown) {
+			return nil
+		}
+		return fmt.Errorf("$ %s\nprinted (%v)\n%s\nthe page shows\n%s\nrun.log:\n%s", command, err, printed, shown, r.read("run.log"))
+	})
 	if strings.HasPrefix(command, "kill ") {
 		err := r.job.Wait()
 		r.job = nil
@@ -132,9 +132,12 @@ func (r *reader) start(command string) {
 	job := r.shell("exec " + command)
 	r.must(job.Start())
 	r.job = job
-	if !eventually(func() bool { return brokers.MatchString(r.read("run.log")) }) {
-		r.t.Fatalf("%s did not start:\n%s", command, r.read("run.log"))
-	}
+	testwait.For(r.t, func() error {
+		if said := r.read("run.log"); !brokers.MatchString(said) {
+			return fmt.Errorf("%s has not started:\n%s", command, said)
+		}
+		return nil
+	})
 	r.brokers = brokers.FindStringSubmatch(r.read("run.log"))[1]
 }
 
@@ -169,12 +172,12 @@ func (r *reader) must(err error) {
 	}
 }
 
-// eventually reports whether done returns true within a minute.
-func eventually(done func() bool) bool {
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		if done() {
-			return true
-		}
+// check ends the test unless a command prints what its page shows. One that only looks is repeated until it does.
+func check(t *testing.T, looks bool, command func() error) {
+	t.Helper()
+	if looks {
+		testwait.For(t, command)
+	} else if err := command(); err != nil {
+		t.Fatal(err)
 	}
-	return false
 }

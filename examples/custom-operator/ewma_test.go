@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
@@ -33,7 +34,7 @@ func TestEwmaKeepsItsPromises(t *testing.T) {
 		Schema: operatortest.Schema(t, "ad: string, user: string|null, price: float64"),
 	}
 	rng := rand.New(rand.NewPCG(1, 1))
-	for i := range 300 {
+	for i := range testseed.Size(40, 300) {
 		var user any
 		if rng.IntN(3) > 0 {
 			user = string(rune('a' + rng.IntN(3)))

@@ -2,16 +2,15 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"math"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/cli"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // TestPipelineKnowsEwma: a registered operator is a verb like any other.
@@ -36,11 +35,9 @@ func TestPipelinePassesItsTests(t *testing.T) { millrace.RunTests(t, "pipeline.y
 // TestPipelineRuns runs this program's command line and works the averages out
 // again from the prices that it printed.
 func TestPipelineRuns(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
 	var stdout, stderr bytes.Buffer
-	args := []string{"run", "pipeline.yaml", "--data", t.TempDir(), "--listen", "none", "--admin-listen", "none"}
-	if status := cli.Run(ctx, args, strings.NewReader(""), &stdout, &stderr); status != 0 {
+	args := []string{"run", "pipeline.yaml", "--data", t.TempDir(), "--sync", "os", "--listen", "none", "--admin-listen", "none"}
+	if status := cli.Run(testwait.Context(t), args, strings.NewReader(""), &stdout, &stderr); status != 0 {
 		t.Fatalf("status %d\n%s", status, stderr.String())
 	}
 	rows, averages := 0, map[string]float64{}
