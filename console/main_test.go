@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"flag"
 	"os"
 	"runtime/debug"
 	"testing"
@@ -17,6 +18,7 @@ func TestMain(m *testing.M) {
 		defer os.RemoveAll(dir)
 		os.Setenv("TMPDIR", dir)
 	}
-	debug.SetGCPercent(400) // every node allocates its buffers
+	debug.SetGCPercent(400)            // every node allocates its buffers
+	_ = flag.Set("test.parallel", "8") // the tests mostly wait; -parallel still overrides this
 	m.Run()
 }

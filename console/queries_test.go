@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/console/internal/consoletest"
 	"github.com/millrace/millrace/console/internal/slots"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/registry"
@@ -164,7 +165,7 @@ func TestQueriesWaitAndAreEnded(t *testing.T) {
 	for range slots.MaxWaiting + 1 {
 		go send(t.Context())
 	}
-	f.equal("429", <-statuses)
+	f.equal("429", testwait.Receive(t, "the refusal of one query", statuses))
 
 	old := filepath.Dir(files[0])
 	disconnect()
@@ -174,7 +175,7 @@ func TestQueriesWaitAndAreEnded(t *testing.T) {
 	})
 	f.Console.Close()
 	for range slots.MaxWaiting {
-		f.equal("503", <-statuses)
+		f.equal("503", testwait.Receive(t, "the end of a waiting query", statuses))
 	}
 }
 

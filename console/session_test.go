@@ -22,6 +22,7 @@ func logIn(t *testing.T, s *consoletest.Server, user string) *consoletest.Server
 }
 
 func TestLogoutAndDeletionEndALoginAndItsStreams(t *testing.T) {
+	t.Parallel()
 	s := consoletest.Start(t, consoletest.Options{Login: true})
 	alice, bob, carol := logIn(t, s, "alice"), logIn(t, s, "bob"), logIn(t, s, "carol")
 	streams := []*consoletest.Events{alice.Events("/v1/events"), bob.Events("/v1/events"), s.As("bob").Events("/v1/events")}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/console"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
 )
@@ -138,11 +139,7 @@ func (s *Server) Send(method, path string, body any) (*http.Response, []byte) {
 // Until waits for a condition.
 func (s *Server) Until(what string, holds func() bool) {
 	s.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !holds(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			s.t.Fatalf("timed out waiting until %s", what)
-		}
-	}
+	testwait.Until(s.t, what, holds)
 }
 
 func (s *Server) open(method, path string, body any) *http.Response {
