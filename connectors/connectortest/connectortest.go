@@ -18,13 +18,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/suiteseed"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
 var seedFlag = flag.Uint64("connectortest.seed", 0, "seed of the conformance suite; 0 draws one")
 
 func random(t *testing.T) *rand.Rand {
-	seed := cmp.Or(*seedFlag, rand.Uint64())
+	seed := cmp.Or(*seedFlag, suiteseed.Get(t, 0))
 	t.Logf("seed %d (run with -connectortest.seed %d to repeat)", seed, seed)
 	return rand.New(rand.NewPCG(seed, 0))
 }

@@ -203,6 +203,7 @@ var Layers = []Placement{
 	{"log/internal/buffers", 10},
 	{"operators/internal/regex", 10},
 	{"internal/*", 10},
+	{"internal/suiteseed", 5},
 	{"internal/testseed", 5},
 	{"internal/testwait", 5},
 	{"operators/internal/typo", 5},

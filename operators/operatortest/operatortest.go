@@ -37,6 +37,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/suiteseed"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -94,7 +95,7 @@ func Test(t testing.TB, c Case) {
 	if c.Want != nil {
 		compareWant(t, plain, c.Want)
 	}
-	seed := cmp.Or(*seedFlag, rand.Uint64())
+	seed := cmp.Or(*seedFlag, suiteseed.Get(t, len(c.Rows)))
 	for i := range *trialsFlag {
 		rng := rand.New(rand.NewPCG(seed, uint64(i)))
 		got := newTrial(t, c, plan, rng).run()
