@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/meta"
 )
@@ -23,6 +24,7 @@ func TestAdvertisedHost(t *testing.T) {
 }
 
 func TestListenerIsRegisteredOnceThereIsAMajority(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	c := newCluster(t, 1)
 	leaderEpoch := func() int32 { return c.image().TopicByName(topicname.ConsumerOffsets).Partitions[0].LeaderEpoch }

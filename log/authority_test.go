@@ -9,6 +9,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"fmt"
 	"log/slog"
 	"math/big"
 	"net"
@@ -17,6 +18,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // authority signs certificates for tests.
@@ -132,12 +135,11 @@ func serveOn(t testing.TB, n *Node, o ListenerOptions) string {
 
 // logged is a log that a test reads.
 type logged struct {
-	mu      sync.Mutex
-	text    bytes.Buffer // guarded by mu
-	changed chan struct{}
+	mu   sync.Mutex
+	text bytes.Buffer // guarded by mu
 }
 
-func newLogged() *logged { return &logged{changed: make(chan struct{}, 1)} }
+func newLogged() *logged { return &logged{} }
 
 func (l *logged) logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{Level: slog.LevelInfo}))
@@ -146,10 +148,6 @@ func (l *logged) logger() *slog.Logger {
 func (l *logged) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	select {
-	case l.changed <- struct{}{}:
-	default:
-	}
 	return l.text.Write(p)
 }
 
@@ -176,12 +174,10 @@ func (l *logged) has(texts ...string) bool {
 // until waits for a line that has all texts.
 func (l *logged) until(t testing.TB, texts ...string) {
 	t.Helper()
-	ctx := within(t)
-	for !l.has(texts...) {
-		select {
-		case <-l.changed:
-		case <-ctx.Done():
-			t.Fatalf("no line with %q in:\n%s", texts, l)
+	testwait.For(t, func() error {
+		if !l.has(texts...) {
+			return fmt.Errorf("no line with %q in:\n%s", texts, l)
 		}
-	}
+		return nil
+	})
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 func TestProduceAndConsumeWithEachCodec(t *testing.T) {
@@ -104,13 +106,13 @@ func TestAGroupOfTwoSharesAndGoesOn(t *testing.T) {
 	second := join()
 	// Both have partitions once the group has rebalanced.
 	adm := admin(t, addr)
-	for ; ; time.Sleep(10 * time.Millisecond) {
+	testwait.Until(t, "both members to have partitions", func() bool {
 		groups, err := adm.DescribeGroups(ctx, "g")
 		if err != nil {
 			t.Fatal(err)
 		}
 		if g := groups["g"]; g.State == "Stable" && len(g.Members) == 2 && sharedByAll(g) {
-			break
+			return true
 		}
 		// The members only rebalance while they poll.
 		for _, cl := range []*kgo.Client{first, second} {
@@ -118,7 +120,8 @@ func TestAGroupOfTwoSharesAndGoesOn(t *testing.T) {
 			cancel()
 			cl.PollFetches(poll)
 		}
-	}
+		return false
+	})
 	produce(t, producer, "shared", numbered("b", 100)...)
 	seen := make(chan []string, 2)
 	for _, cl := range []*kgo.Client{first, second} {

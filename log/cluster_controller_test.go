@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/host"
 )
@@ -134,11 +135,7 @@ func TestPartitionsMoveAndNodesLeave(t *testing.T) {
 	if _, err := host.Ask[any](within(t), s.node(2).meta, meta.RetireNode{NodeID: 1}); err != nil {
 		t.Fatal(err)
 	}
-	select {
-	case <-s.node(1).Retired():
-	case <-within(t).Done():
-		t.Fatal("node 1 was not retired")
-	}
+	testwait.Receive(t, "node 1 to be retired", s.node(1).Retired())
 	s.stop(1)
 	s.awaitReplicas(2, 4)
 	s.checkRecords()

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/quorum"
@@ -365,11 +366,7 @@ func (c *testCluster) awaitLog(id int32, text string) {
 // await polls a condition, and ends the test if it does not come true.
 func (c *testCluster) await(what string, ok func() bool) {
 	c.t.Helper()
-	for ctx := within(c.t); !ok(); time.Sleep(10 * time.Millisecond) {
-		if ctx.Err() != nil {
-			c.t.Fatalf("timed out waiting for %s", what)
-		}
-	}
+	testwait.Until(c.t, what, ok)
 }
 
 // machineLog keeps a node's log and copies it to the test's.

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/topicname"
 	logclient "github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/internal/coord"
@@ -282,6 +283,7 @@ func checkLateMarkers(t *testing.T, c *testCluster, version int16) {
 
 // Clients still reach a node that the others have replaced. It never hears of that.
 func TestACutOffNodeLetsItsClientsGo(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3, shortSessions, spreadLeaders)
 	id := createLedBy(c, "t", 3, 2, 1)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/meta"
@@ -20,18 +21,15 @@ import (
 // again repeats a request as long as the coordinator asks for it.
 func again(t *testing.T, ask func() int16) {
 	t.Helper()
-	for ctx := within(t); ; time.Sleep(time.Millisecond) {
-		switch code := ask(); code {
-		case 0:
-			return
-		case kerr.CoordinatorLoadInProgress.Code, kerr.ConcurrentTransactions.Code, kerr.CoordinatorNotAvailable.Code:
-			if ctx.Err() != nil {
-				t.Fatal(ctx.Err())
-			}
+	testwait.For(t, func() error {
+		code := ask()
+		switch code {
+		case 0, kerr.CoordinatorLoadInProgress.Code, kerr.ConcurrentTransactions.Code, kerr.CoordinatorNotAvailable.Code:
 		default:
 			t.Fatal(kerr.ErrorForCode(code))
 		}
-	}
+		return kerr.ErrorForCode(code)
+	})
 }
 
 // txnOffset commits an offset of group at t/0 in a transaction that stays open.
@@ -129,14 +127,10 @@ func smallSegments(t *testing.T, n *Node) {
 	unknown := func(topic *meta.Topic) bool {
 		return slices.ContainsFunc(topic.Partitions, func(p *meta.Partition) bool { return !p.Opened() })
 	}
-	ctx := within(t)
-	for slices.ContainsFunc(slices.Collect(n.meta.Image().Topics()), unknown) {
-		if ctx.Err() != nil {
-			t.Fatal("the metadata does not know which partitions have files")
-		}
-		time.Sleep(time.Millisecond)
-	}
-	if err := n.replicas.Sync(ctx, n.meta.Image().Index()); err != nil {
+	testwait.Until(t, "the metadata to know which partitions have files", func() bool {
+		return !slices.ContainsFunc(slices.Collect(n.meta.Image().Topics()), unknown)
+	})
+	if err := n.replicas.Sync(within(t), n.meta.Image().Index()); err != nil {
 		t.Fatal(err)
 	}
 	for _, l := range n.disk.Logs() {

@@ -2,6 +2,7 @@ package log
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
@@ -10,6 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // briskGroups has members of consumer groups heard of often, so that a test need not
@@ -22,28 +26,21 @@ func briskGroups(o *Options) {
 func consumerGroup(t *testing.T, cl *kgo.Client, group string, wanted func(kmsg.ConsumerGroupDescribeResponseGroup) bool) kmsg.ConsumerGroupDescribeResponseGroup {
 	t.Helper()
 	ctx := within(t)
-	for {
+	var g kmsg.ConsumerGroupDescribeResponseGroup
+	testwait.For(t, func() error {
 		req := kmsg.NewPtrConsumerGroupDescribeRequest()
 		req.Groups = []string{group}
 		resp, err := req.RequestWith(ctx, cl)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if g := resp.Groups[0]; g.ErrorCode == 0 && wanted(g) {
-			return g
+		g = resp.Groups[0]
+		if g.ErrorCode != 0 || !wanted(g) {
+			return fmt.Errorf("the group is %+v", g)
 		}
-		if ctx.Err() != nil {
-			t.Fatalf("the group is %+v", resp.Groups[0])
-		}
-		pause(ctx)
-	}
-}
-
-func pause(ctx context.Context) {
-	select {
-	case <-time.After(10 * time.Millisecond):
-	case <-ctx.Done():
-	}
+		return nil
+	})
+	return g
 }
 
 // evenly is a stable group of some members with so many partitions each.
@@ -198,6 +195,7 @@ func byInstance(g kmsg.ConsumerGroupDescribeResponseGroup) map[string][]int32 {
 // moves when the first of the new ones comes and, when they are taken back, when the
 // last of them goes. Everything is read on the way.
 func TestGroupMovesBetweenProtocols(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	_, addr := newNode(t, briskGroups)
 	createTopic(t, addr, "t", 4, nil)
@@ -228,16 +226,14 @@ func TestGroupMovesBetweenProtocols(t *testing.T) {
 
 	modern.Close()
 	ctx := within(t)
-	for {
+	testwait.Until(t, "a stable group of one member", func() bool {
 		described, err := kadm.NewClient(watcher).DescribeGroups(ctx, "g")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if d := described["g"]; d.Err == nil && d.State == "Stable" && len(d.Members) == 1 {
-			break
-		}
-		pause(ctx)
-	}
+		d := described["g"]
+		return d.Err == nil && d.State == "Stable" && len(d.Members) == 1
+	})
 	produce(t, watcher, "t", numbered("c", 40)...)
 	receive(t, polled, 'c', 40)
 }

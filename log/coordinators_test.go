@@ -1,12 +1,13 @@
 package log
 
 import (
+	"fmt"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/meta"
@@ -15,7 +16,8 @@ import (
 // commit puts a group at an offset of a topic's first partition.
 func commit(t *testing.T, s *Session, id [16]byte, offset int64) {
 	t.Helper()
-	for ctx := within(t); ; time.Sleep(time.Millisecond) {
+	ctx := within(t)
+	testwait.Until(t, "the coordinator to load", func() bool {
 		req := kmsg.NewPtrOffsetCommitRequest()
 		req.Group, req.Generation = "g", -1
 		rt := kmsg.NewOffsetCommitRequestTopic()
@@ -28,37 +30,35 @@ func commit(t *testing.T, s *Session, id [16]byte, offset int64) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		switch code := resp.Topics[0].Partitions[0].ErrorCode; code {
-		case 0:
-			return
-		case kerr.CoordinatorLoadInProgress.Code:
-		default:
+		code := resp.Topics[0].Partitions[0].ErrorCode
+		if code != 0 && code != kerr.CoordinatorLoadInProgress.Code {
 			t.Fatalf("commit: error %d", code)
 		}
-	}
+		return code == 0
+	})
 }
 
 // remembered are the topics for which the group has offsets. It asks the coordinator
 // by name: by id it would not be told of a topic that is gone.
 func remembered(t *testing.T, n *Node) []string {
 	t.Helper()
-	for ctx := within(t); ; time.Sleep(time.Millisecond) {
+	ctx := within(t)
+	var r *kmsg.OffsetFetchResponse
+	testwait.Until(t, "the coordinator to load", func() bool {
 		req := kmsg.NewPtrOffsetFetchRequest()
 		req.Version, req.Group = 7, "g"
 		resp, err := n.groups.Handle(ctx, coord.Meta{}, req)
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := resp.(*kmsg.OffsetFetchResponse)
-		if r.ErrorCode == kerr.CoordinatorLoadInProgress.Code {
-			continue
-		}
-		names := []string{}
-		for _, topic := range r.Topics {
-			names = append(names, topic.Topic)
-		}
-		return names
+		r = resp.(*kmsg.OffsetFetchResponse)
+		return r.ErrorCode != kerr.CoordinatorLoadInProgress.Code
+	})
+	names := []string{}
+	for _, topic := range r.Topics {
+		names = append(names, topic.Topic)
 	}
+	return names
 }
 
 // A topic that gets the name of one that was deleted starts without a past, and keeps
@@ -100,11 +100,10 @@ func TestOffsetsOfATopicThatIsGoneAtTheStart(t *testing.T) {
 		t.Fatalf("the group has offsets of %v", names)
 	}
 	after := openNode(t, fs.CrashClone(seeded(t)))
-	ctx := within(t)
-	for len(remembered(t, after)) > 0 && ctx.Err() == nil {
-		time.Sleep(time.Millisecond)
-	}
-	if names := remembered(t, after); len(names) > 0 {
-		t.Fatalf("after the start the group has offsets of %v", names)
-	}
+	testwait.For(t, func() error {
+		if names := remembered(t, after); len(names) > 0 {
+			return fmt.Errorf("after the start the group has offsets of %v", names)
+		}
+		return nil
+	})
 }

@@ -8,11 +8,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
@@ -87,6 +88,7 @@ func liveAndCut(t *testing.T, n *Node, fs *vfstest.Mem, l *ledger, life int, eno
 		wg.Go(func() { readForever(ctx, n, p, l) })
 	}
 	wg.Go(func() { commitForever(ctx, n, l) })
+	// A pause between the checks would let the writers run far beyond the chosen append.
 	for done.Load() < enough && ctx.Err() == nil {
 		runtime.Gosched()
 	}
@@ -169,20 +171,20 @@ func committedOffset(t *testing.T, s *Session) int64 {
 	g := kmsg.NewOffsetFetchRequestGroup()
 	g.Group = "g"
 	req.Groups = append(req.Groups, g)
-	for {
-		resp, err := req.RequestWith(within(t), s)
+	ctx := within(t)
+	var got kmsg.OffsetFetchResponseGroup
+	testwait.Until(t, "the coordinator to load", func() bool {
+		resp, err := req.RequestWith(ctx, s)
 		if err != nil {
 			t.Fatal(err)
 		}
-		switch g := resp.Groups[0]; {
-		case g.ErrorCode == 14: // the coordinator is loading
-			time.Sleep(time.Millisecond)
-			continue
-		case len(g.Topics) > 0:
-			return g.Topics[0].Partitions[0].Offset
-		}
+		got = resp.Groups[0]
+		return got.ErrorCode != kerr.CoordinatorLoadInProgress.Code
+	})
+	if len(got.Topics) == 0 {
 		return -1
 	}
+	return got.Topics[0].Partitions[0].Offset
 }
 
 func writeForever(ctx context.Context, n *Node, partition int32, life int, l *ledger, done *atomic.Int64) {

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
@@ -211,20 +211,21 @@ func takeOver(t *testing.T, s *Session) *kmsg.InitProducerIDResponse {
 	t.Helper()
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis, req.ProducerID, req.ProducerEpoch = new("tx"), 60_000, -1, -1
-	for ctx := within(t); ; {
-		resp, err := req.RequestWith(ctx, s)
+	ctx := within(t)
+	var resp *kmsg.InitProducerIDResponse
+	testwait.For(t, func() (err error) {
+		resp, err = req.RequestWith(ctx, s)
 		if err != nil {
 			t.Fatal(err)
 		}
 		switch resp.ErrorCode {
-		case 0:
-			return resp
-		case kerr.ConcurrentTransactions.Code, kerr.CoordinatorLoadInProgress.Code, kerr.NotCoordinator.Code, kerr.CoordinatorNotAvailable.Code:
-			time.Sleep(time.Millisecond)
+		case 0, kerr.ConcurrentTransactions.Code, kerr.CoordinatorLoadInProgress.Code, kerr.NotCoordinator.Code, kerr.CoordinatorNotAvailable.Code:
 		default:
 			t.Fatalf("InitProducerId: error %d", resp.ErrorCode)
 		}
-	}
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+	return resp
 }
 
 func (w *cutWorkload) transaction(i int, commit bool) {

@@ -8,10 +8,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/record"
 )
@@ -35,6 +36,7 @@ func mountSmall(t *testing.T, sizeBytes int) string {
 // Producers get KAFKA_STORAGE_ERROR, the log has one line, everything acknowledged
 // can be read, and with room the node continues, without a restart and after one.
 func TestARealDiskFillsUp(t *testing.T) {
+	testseed.Long(t)
 	dir := mountSmall(t, 112<<20)
 	out := newLogged()
 	open := func() *Node {
@@ -59,27 +61,29 @@ func TestARealDiskFillsUp(t *testing.T) {
 		}
 		return p.ErrorCode
 	}
-	until := func(refused bool, sizeBytes int) {
+	refuses := func(sizeBytes int) bool {
+		t.Helper()
+		code := send(sizeBytes)
+		if code != 0 && code != kerr.KafkaStorageError.Code {
+			t.Fatalf("error %d", code)
+		}
+		return code != 0
+	}
+	fill := func(sizeBytes int) {
 		t.Helper()
 		for range 1000 {
-			switch code := send(sizeBytes); {
-			case code != 0 && code != kerr.KafkaStorageError.Code:
-				t.Fatalf("error %d", code)
-			case (code != 0) == refused:
+			if refuses(sizeBytes) {
 				return
 			}
-			if !refused {
-				time.Sleep(time.Millisecond) // of real disks nobody is told
-			}
 		}
-		t.Fatalf("refused=%v never happened", refused)
+		t.Fatal("no write was refused")
 	}
-	until(true, 900_000)
+	fill(900_000)
 	junk := filepath.Join(dir, "junk")
 	if err := fillDisk(junk); err != nil {
 		t.Fatal(err)
 	}
-	until(true, 1000) // what is left of the last page may take some
+	fill(1000) // what is left of the last page may take some
 	for range 100 {
 		if code := send(1000); code != kerr.KafkaStorageError.Code {
 			t.Fatalf("error %d on a disk without a byte of room", code)
@@ -97,7 +101,7 @@ func TestARealDiskFillsUp(t *testing.T) {
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", syscall.MS_REMOUNT, fmt.Sprintf("size=%d", 256<<20)); err != nil {
 		t.Fatal(err)
 	}
-	until(false, 1000)
+	testwait.Until(t, "the node to notice the room", func() bool { return !refuses(1000) })
 	closeNode(t, n)
 	n = open()
 	defer closeNode(t, n)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/share"
@@ -30,6 +31,7 @@ func startOffsetsRequest(group string, topics ...kmsg.DescribeShareGroupOffsetsR
 
 // The test acts as the leader on node 1, while the coordinator is on node 3 and then moves.
 func TestCoordinatorKeepsShareStates(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3, spreadLeaders)
 	awaitPreferredLeaders(c)

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
@@ -65,7 +66,7 @@ func openNode(t testing.TB, fs vfs.FS, change ...func(*Options)) *Node {
 
 func closeNode(t testing.TB, n *Node) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), testwait.Limit)
 	defer cancel()
 	if err := n.Close(ctx); err != nil {
 		t.Error(err)
@@ -112,11 +113,7 @@ func client(t testing.TB, addr string, opts ...kgo.Opt) *kgo.Client {
 func admin(t testing.TB, addr string) *kadm.Client { return kadm.NewClient(client(t, addr)) }
 
 // within is a context that ends a test that hangs.
-func within(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute) // under the race detector, a few SCRAM logins take half a minute
-	t.Cleanup(cancel)
-	return ctx
-}
+func within(t testing.TB) context.Context { return testwait.Context(t) }
 
 func createTopic(t testing.TB, addr, topic string, partitions int32, configs map[string]*string) {
 	t.Helper()

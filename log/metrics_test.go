@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
@@ -21,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/millrace/millrace/internal/dirstore"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/broker"
@@ -70,9 +70,7 @@ func value(t testing.TB, scraped map[string]*dto.MetricFamily, name string, pair
 func busyNode(t *testing.T) (*Node, string) {
 	t.Helper()
 	n, addr := newNode(t, func(o *Options) { o.Tier = dirstore.New(vfs.OS(), t.TempDir()) })
-	for ctx := within(t); !n.replicas.TierStats().Up && ctx.Err() == nil; {
-		time.Sleep(time.Millisecond)
-	}
+	testwait.Until(t, "the tier", func() bool { return n.replicas.TierStats().Up })
 	createTopic(t, addr, "orders", 2, map[string]*string{"remote.storage.enable": new("true")})
 	produce(t, client(t, addr), "orders", "a", "b", "c")
 	consumer := client(t, addr, kgo.ConsumerGroup("shop"), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
@@ -89,11 +87,7 @@ func busyNode(t *testing.T) (*Node, string) {
 		return slices.ContainsFunc(keys, func(k broker.KeyStats) bool { return k.Key == 19 && len(k.Errors) > 0 }) &&
 			slices.ContainsFunc(keys, func(k broker.KeyStats) bool { return k.Key == 1 && k.BytesOut > 0 })
 	}
-	for ctx := within(t); !counted(); time.Sleep(time.Millisecond) {
-		if ctx.Err() != nil {
-			t.Fatal("the last answers were not counted")
-		}
-	}
+	testwait.Until(t, "the last answers to be counted", counted)
 	return n, addr
 }
 
@@ -191,14 +185,17 @@ func TestRequestsAreCounted(t *testing.T) {
 	if appended == 0 || stored < appended || syncs == 0 || value(t, scraped, "millrace_storage_segments") < 2 {
 		t.Errorf("appended %v, stored %v, %v rounds", appended, stored, syncs)
 	}
-	in, out := value(t, scraped, "millrace_request_bytes_total", "api", "Produce"), value(t, scraped, "millrace_response_bytes_total", "api", "Fetch")
+	in := value(t, scraped, "millrace_request_bytes_total", "api", "Produce")
 	stored = value(t, scraped, "millrace_topic_produced_bytes_total", "topic", "orders")
-	for ctx := within(t); out <= stored && ctx.Err() == nil; time.Sleep(time.Millisecond) { // the last fetch may not be counted yet
-		out = value(t, scrape(t, n), "millrace_response_bytes_total", "api", "Fetch")
+	if in <= stored {
+		t.Errorf("of %v bytes of batches, Produce requests had %v", stored, in)
 	}
-	if in <= stored || out <= stored {
-		t.Errorf("of %v bytes of batches, Produce requests had %v and Fetch responses %v", stored, in, out)
-	}
+	testwait.For(t, func() error { // the last fetch may not be counted yet
+		if out := value(t, scrape(t, n), "millrace_response_bytes_total", "api", "Fetch"); out <= stored {
+			return fmt.Errorf("of %v bytes of batches, Fetch responses had %v", stored, out)
+		}
+		return nil
+	})
 	if open := value(t, scraped, "millrace_connections", "listener", "PLAINTEXT"); open < 1 {
 		t.Errorf("%v connections are open", open)
 	}
@@ -271,9 +268,9 @@ func TestLag(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The marker follows the answer.
-	for ctx := within(t); ctx.Err() == nil && value(t, scrape(t, n), "millrace_consumergroup_stable_lag", "consumergroup", "shop", "topic", "orders", "partition", "0") != 5; {
-		time.Sleep(time.Millisecond)
-	}
+	testwait.Until(t, "a stable lag of 5", func() bool {
+		return value(t, scrape(t, n), "millrace_consumergroup_stable_lag", "consumergroup", "shop", "topic", "orders", "partition", "0") == 5
+	})
 	want("it is committed, its marker counts", 5, 5, 5)
 	commit(10)
 	want("all is read", 0, 0, 0)
@@ -351,10 +348,7 @@ func TestFailedAuthenticationIsCounted(t *testing.T) {
 	if err := unknownUser.Ping(within(t)); err == nil {
 		t.Fatal("nobody was let in")
 	}
-	for ctx := within(t); value(t, scrape(t, n), "millrace_authentication_failures_total") < 1; {
-		if ctx.Err() != nil {
-			t.Fatal("a failed authentication was not counted")
-		}
-		time.Sleep(time.Millisecond)
-	}
+	testwait.Until(t, "the failed authentication to be counted", func() bool {
+		return value(t, scrape(t, n), "millrace_authentication_failures_total") >= 1
+	})
 }

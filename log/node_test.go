@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
@@ -154,11 +155,7 @@ func TestAFailedSyncIsFatalOnce(t *testing.T) {
 		}
 	}
 	fs.Inject(nil)
-	select {
-	case <-told: // clients may hear of it before the owner does
-	case <-within(t).Done():
-		t.Fatal("Fatal was not called")
-	}
+	testwait.Receive(t, "the call of Fatal", told) // clients may hear of it before the owner does
 	if p, err := sessionProduce(within(t), s, produceRequest("t", id, batchOf(record.Plain(), [2]string{"k", "v"}))); err != nil || p.ErrorCode == 0 {
 		t.Errorf("a disk that failed once is trusted again: %v, error %d", err, p.ErrorCode)
 	}

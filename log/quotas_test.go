@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // setQuota sets a quota of all client ids.
@@ -158,17 +160,9 @@ func TestClientsSeeThrottling(t *testing.T) {
 		hook := &throttled{some: make(chan struct{})}
 		c.use(client(t, addr, kgo.WithHooks(hook), kgo.ClientID("heavy"), plain,
 			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())))
-		select {
-		case <-hook.some:
-		case <-within(t).Done():
-			t.Fatalf("%s: the client was never told to wait", c.quota)
-		}
+		testwait.Receive(t, c.quota+" to tell the client to wait", hook.some)
 		// The counter moves once the answer has left, so a scrape may come before it.
-		for ctx := within(t); countThrottled(scrape(t, n), c.api) == 0; time.Sleep(time.Millisecond) {
-			if ctx.Err() != nil {
-				t.Fatalf("%s: no request was counted as throttled", c.quota)
-			}
-		}
+		testwait.Until(t, c.quota+" to count a throttled request", func() bool { return countThrottled(scrape(t, n), c.api) > 0 })
 	}
 }
 

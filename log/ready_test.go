@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
@@ -72,6 +73,7 @@ func TestRollingRestartByReadiness(t *testing.T) {
 }
 
 func TestReadinessDoesNotWaitForWhatCannotCome(t *testing.T) {
+	testseed.Long(t)
 	c := newCopyingCluster(t, shortLag)
 	orphan, busy := newCopies(c, "orphan", []int32{3, 2}, "min.insync.replicas=1"), newCopies(c, "busy", []int32{1, 2, 3})
 	c.stop(2)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/meta/raftlog"
 )
@@ -43,6 +44,7 @@ func TestRecoveredNodeServesItsRecords(t *testing.T) {
 }
 
 func TestLearnerIsDescribedAndItsDamageExplained(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	c := newCluster(t, 2)
 	req := kmsg.NewPtrDescribeQuorumRequest()

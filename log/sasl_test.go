@@ -1,7 +1,6 @@
 package log
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -363,6 +362,7 @@ func TestUsersNeedRights(t *testing.T) {
 
 // TestKcat: the client of Debian, with librdkafka 2.0.2 and its doubled nonce.
 func TestKcat(t *testing.T) {
+	testseed.Long(t)
 	kcat, err := exec.LookPath("kcat")
 	if err != nil {
 		t.Skip("kcat is not installed")
@@ -371,9 +371,7 @@ func TestKcat(t *testing.T) {
 	n, _ := saslNode(t)
 	addr := serveOn(t, n, ListenerOptions{SASL: &SASLOptions{}, TLS: a.server()})
 	run := func(mechanism, password, stdin string, args ...string) (string, error) {
-		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-		defer cancel()
-		c := exec.CommandContext(ctx, kcat, append(args, "-b", addr, "-X", "security.protocol=sasl_ssl", "-X", "ssl.ca.location="+a.path("ca.pem"),
+		c := exec.CommandContext(within(t), kcat, append(args, "-b", addr, "-X", "security.protocol=sasl_ssl", "-X", "ssl.ca.location="+a.path("ca.pem"),
 			"-X", "sasl.mechanism="+mechanism, "-X", "sasl.username=anna", "-X", "sasl.password="+password)...)
 		c.Stdin = strings.NewReader(stdin)
 		out, err := c.CombinedOutput()

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
@@ -43,17 +43,16 @@ func create(t testing.TB, s *Session, topic string, partitions int32) [16]byte {
 // after the start clients are told to ask again.
 func awaitCoordinator(t testing.TB, s *Session, group string) {
 	t.Helper()
-	for ctx := within(t); ; time.Sleep(time.Millisecond) {
+	ctx := within(t)
+	testwait.Until(t, "the coordinator to load", func() bool {
 		req := kmsg.NewPtrDescribeGroupsRequest()
 		req.Groups = []string{group}
 		resp, err := req.RequestWith(ctx, s)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if resp.Groups[0].ErrorCode != kerr.CoordinatorLoadInProgress.Code {
-			return
-		}
-	}
+		return resp.Groups[0].ErrorCode != kerr.CoordinatorLoadInProgress.Code
+	})
 }
 
 func sessionProduce(ctx context.Context, s *Session, req *kmsg.ProduceRequest) (kmsg.ProduceResponseTopicPartition, error) {

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
@@ -102,15 +102,12 @@ func describeTxn(w *wire, id string) kmsg.DescribeTransactionsResponseTransactio
 // awaitState waits until a transactional id is in a state.
 func awaitState(w *wire, id, state string) {
 	w.t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); ; {
-		d := describeTxn(w, id)
-		if d.ErrorCode == 0 && d.State == state {
-			return
+	testwait.For(w.t, func() error {
+		if d := describeTxn(w, id); d.ErrorCode != 0 || d.State != state {
+			return fmt.Errorf("%q is in %q with error %d, not in %q", id, d.State, d.ErrorCode, state)
 		}
-		if time.Now().After(deadline) {
-			w.t.Fatalf("%q is in %q with error %d, not in %q", id, d.State, d.ErrorCode, state)
-		}
-	}
+		return nil
+	})
 }
 
 // A producer died in its transaction, with a timeout of 15 minutes, and readers of

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // wire is a client that sends exactly what it is told to, on one connection.
@@ -25,7 +27,7 @@ func dial(t testing.TB, addr string) *wire {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = nc.Close() })
-	_ = nc.SetDeadline(time.Now().Add(3 * time.Minute)) // a node that hangs must not hang the test
+	_ = nc.SetDeadline(time.Now().Add(testwait.Limit)) // a node that hangs must not hang the test
 	return &wire{t: t, Conn: nc}
 }
 

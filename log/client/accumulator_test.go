@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -88,7 +89,7 @@ func (b watchedBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Resp
 func TestBatchesStandStillWhileLent(t *testing.T) {
 	eachCluster(t, topics{"out": 2}, func(t *testing.T, cluster Cluster) {
 		p := newTxn(t, newTestClient(watched{cluster, t}), "txn")
-		ctx := testContext(t)
+		ctx := testwait.Context(t)
 		for round := range 30 {
 			for i := range 200 {
 				if err := p.Append("out", int32(i%2), 0, nil, []byte("some value")); err != nil {

@@ -1,16 +1,16 @@
 package client
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"io"
 	"net"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // TestConnect tells apart why a broker is of no use, each of which a person mends in
@@ -47,7 +47,7 @@ func TestConnect(t *testing.T) {
 		"hangs up":        {[]string{closing.Addr().String()}, Security{}, ErrHungUpOnPlaintext},
 		"hangs up on TLS": {[]string{closing.Addr().String()}, Security{TLS: &tls.Config{}}, ErrHungUpOnTLS},
 	} {
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		ctx := testwait.Context(t)
 		conn, err := Connect(ctx, ConnectOptions{Seeds: c.seeds, Security: c.security})
 		if !errors.Is(err, c.want) || ctx.Err() != nil {
 			t.Errorf("%s: %v", name, err)
@@ -59,7 +59,6 @@ func TestConnect(t *testing.T) {
 			conn.Close()
 			conn.Close()
 		}
-		cancel()
 	}
 }
 

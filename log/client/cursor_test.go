@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -48,7 +49,7 @@ func TestOffsetOutOfRange(t *testing.T) {
 // said that the log "holds -1 to -1".
 func TestOffsetOutOfRangeNamesWhatIsLost(t *testing.T) {
 	eachCluster(t, topics{"t": 1}, func(t *testing.T, cluster Cluster) {
-		c, ctx := newTestClient(cluster), testContext(t)
+		c, ctx := newTestClient(cluster), testwait.Context(t)
 		p := c.NewProducer(ProducerOptions{})
 		defer p.Close()
 		for range 20 {

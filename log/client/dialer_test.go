@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // With a frozen broker among its seeds, a client stood still for a minute after the cluster had recovered.
@@ -37,7 +39,7 @@ func TestHangUpEndsOnlySilentConnectionsToUnlistedAddresses(t *testing.T) {
 	silent, _ := connect()
 	answered, broker := connect()
 	_, _ = broker.Write([]byte{1})
-	if err := read(answered, time.Minute); err != nil {
+	if err := read(answered, testwait.Limit); err != nil {
 		t.Fatal(err)
 	}
 
@@ -48,7 +50,7 @@ func TestHangUpEndsOnlySilentConnectionsToUnlistedAddresses(t *testing.T) {
 		t.Errorf("a connection that is recent, or to a listed broker: %v", err)
 	}
 	d.hangUp(soon, nil)
-	if err := read(silent, time.Minute); !errors.Is(err, net.ErrClosed) {
+	if err := read(silent, testwait.Limit); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("a silent connection: %v", err)
 	}
 	if err := read(answered, 20*time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // Releasing a range must not touch those that are still held, of the same response or of earlier ones.
@@ -13,7 +15,7 @@ func TestReleaseLeavesOtherRangesIntact(t *testing.T) {
 		return strings.Repeat(fmt.Sprintf("%02d/%02d ", partition, offset), 700*int(partition+1))
 	}
 	eachCluster(t, topics{"t": partitions}, func(t *testing.T, cluster Cluster) {
-		ctx, c := testContext(t), newTestClient(cluster)
+		ctx, c := testwait.Context(t), newTestClient(cluster)
 		p := c.NewProducer(ProducerOptions{BatchBytes: 8 << 10})
 		defer p.Close()
 		for i := range int32(partitions * each) {

@@ -1,12 +1,16 @@
 package client
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/millrace/millrace/internal/testwait"
+)
 
 // A start, seek or rewind by time went back to the first commit marker of a topic whose records
 // carry event time: markers have the clock's time, which is later than all of them.
 func TestFindTimePassesOverMarkers(t *testing.T) {
 	eachVersion(t, func(t *testing.T, _ int, cluster Cluster) {
-		c, ctx := newTestClient(cluster), testContext(t)
+		c, ctx := newTestClient(cluster), testwait.Context(t)
 		p := newTxn(t, c, "txn")
 		for _, ms := range []int64{1000, 2000, 9000, 3000, 4000} { // each takes two offsets
 			if err := p.Append("out", 0, ms, nil, []byte("v")); err != nil {

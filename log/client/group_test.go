@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log"
 )
 
@@ -34,7 +35,7 @@ func TestGroupAlone(t *testing.T) {
 }
 
 func groupAlone(t *testing.T, cluster Cluster) {
-	c, ctx := newTestClient(cluster), testContext(t)
+	c, ctx := newTestClient(cluster), testwait.Context(t)
 	for _, instance := range []string{"", "one"} {
 		t.Run("instance "+instance, func(t *testing.T) {
 			g := newTestGroup(c, instance)
@@ -73,7 +74,7 @@ func TestStaticMemberReturns(t *testing.T) {
 }
 
 func staticMemberReturns(t *testing.T, cluster Cluster) {
-	c, ctx := newTestClient(cluster), testContext(t)
+	c, ctx := newTestClient(cluster), testwait.Context(t)
 	first := newTestGroup(c, "worker")
 	gen, err := first.Join(ctx)
 	if err != nil {
@@ -121,7 +122,7 @@ func TestGroupRebalances(t *testing.T) {
 	})
 	t.Run("session", func(t *testing.T) {
 		c := newTestClient(openNode(t).Session(log.SessionOptions{}))
-		if err := c.EnsureTopics(testContext(t), TopicSpec{Name: "in", Partitions: 5}); err != nil {
+		if err := c.EnsureTopics(testwait.Context(t), TopicSpec{Name: "in", Partitions: 5}); err != nil {
 			t.Fatal(err)
 		}
 		groupRebalances(t, c, c)
@@ -129,7 +130,7 @@ func TestGroupRebalances(t *testing.T) {
 }
 
 func groupRebalances(t *testing.T, c, other *Client) {
-	ctx := testContext(t)
+	ctx := testwait.Context(t)
 	a, b := newTestGroup(c, ""), newTestGroup(other, "")
 	alone, err := a.Join(ctx)
 	if err != nil {
@@ -171,11 +172,7 @@ func joinBoth(t *testing.T, ctx context.Context, alone *Generation, a, b *Group)
 		})
 	}
 	enter(1, b)
-	select {
-	case <-alone.Lost():
-	case <-ctx.Done():
-		t.Fatal("the newcomer caused no rebalance")
-	}
+	testwait.Receive(t, "the newcomer to cause a rebalance", alone.Lost())
 	enter(0, a)
 	joins.Wait()
 	if t.Failed() {

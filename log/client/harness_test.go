@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log"
 )
@@ -34,12 +35,6 @@ func TestMain(m *testing.M) {
 }
 
 func random(t *testing.T) *rand.Rand { return rand.New(rand.NewPCG(testseed.Get(t), 0)) }
-
-func testContext(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	t.Cleanup(cancel)
-	return ctx
-}
 
 // fakeKafka starts a cluster of franz-go's fake brokers and a client of it.
 func fakeKafka(t *testing.T, opts ...kfake.Opt) (*kfake.Cluster, Cluster) {
@@ -73,7 +68,7 @@ func eachCluster(t *testing.T, need topics, f func(t *testing.T, cluster Cluster
 			t.Parallel()
 			cluster := open(t)
 			for name, n := range need {
-				if err := newTestClient(cluster).EnsureTopics(testContext(t), TopicSpec{Name: name, Partitions: n}); err != nil {
+				if err := newTestClient(cluster).EnsureTopics(testwait.Context(t), TopicSpec{Name: name, Partitions: n}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -93,7 +88,7 @@ func openNode(t *testing.T) *log.Node {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), testwait.Limit)
 		defer cancel()
 		if err := n.Close(ctx); err != nil {
 			t.Error(err)
@@ -269,7 +264,7 @@ func errorResponse(req kmsg.Request) kmsg.Response {
 // readAll reads values of a partition from an offset until AtEnd.
 func readAll(t *testing.T, c *Client, iso Isolation, tp TopicPartition, from int64) (values []string, offsets []int64) {
 	t.Helper()
-	ctx := testContext(t)
+	ctx := testwait.Context(t)
 	f := c.NewFetcher(FetcherOptions{Isolation: iso, MaxWait: 10 * time.Millisecond})
 	defer f.Close()
 	cur := f.Open(tp, from)

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // unfinalize takes transaction.version=2 back, as in a cluster that was upgraded
@@ -18,7 +20,7 @@ func unfinalize(t *testing.T, fake *kfake.Cluster) {
 	f := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
 	f.Feature, f.MaxVersionLevel, f.AllowDowngrade, f.UpgradeType = "transaction.version", 0, true, 2
 	req.FeatureUpdates = append(req.FeatureUpdates, f)
-	resp, err := req.RequestWith(testContext(t), kgoClient(t, fake))
+	resp, err := req.RequestWith(testwait.Context(t), kgoClient(t, fake))
 	if err != nil || resp.ErrorCode != 0 {
 		t.Fatalf("lower transaction.version: %+v, %v", resp, err)
 	}
@@ -39,7 +41,7 @@ func TestOldTransactionsInANewCluster(t *testing.T) {
 		highest[req.Key()] = max(highest[req.Key()], req.GetVersion())
 		return nil, nil, false
 	})
-	c, ctx := newTestClient(cluster), testContext(t)
+	c, ctx := newTestClient(cluster), testwait.Context(t)
 	p := newTxn(t, c, "txn")
 	for i, commit := range []bool{true, false, true} {
 		if err := p.Append("out", 0, 0, nil, []byte{byte('a' + i)}); err != nil {
@@ -72,7 +74,7 @@ func TestProduceWithoutAcksIsRefused(t *testing.T) {
 	_, cluster := fakeKafka(t)
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks = 0
-	if _, err := cluster.Broker(0).Request(testContext(t), req); err == nil || !strings.Contains(err.Error(), "acks=0") {
+	if _, err := cluster.Broker(0).Request(testwait.Context(t), req); err == nil || !strings.Contains(err.Error(), "acks=0") {
 		t.Fatalf("got %v", err)
 	}
 }

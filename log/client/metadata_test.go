@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 func grow(t *testing.T, cluster Cluster, topic string, partitions int32) {
@@ -12,7 +14,7 @@ func grow(t *testing.T, cluster Cluster, topic string, partitions int32) {
 	req, change := kmsg.NewPtrCreatePartitionsRequest(), kmsg.NewCreatePartitionsRequestTopic()
 	change.Topic, change.Count, req.TimeoutMillis = topic, partitions, 10_000
 	req.Topics = append(req.Topics, change)
-	if resp, err := req.RequestWith(testContext(t), cluster); err != nil || resp.Topics[0].ErrorCode != 0 {
+	if resp, err := req.RequestWith(testwait.Context(t), cluster); err != nil || resp.Topics[0].ErrorCode != 0 {
 		t.Fatal(resp, err)
 	}
 }
@@ -22,7 +24,7 @@ func grow(t *testing.T, cluster Cluster, topic string, partitions int32) {
 func TestPartitionsAddedAfterTheFirstUse(t *testing.T) {
 	t.Parallel()
 	eachCluster(t, topics{"t": 1}, func(t *testing.T, cluster Cluster) {
-		c, ctx := newTestClient(cluster), testContext(t)
+		c, ctx := newTestClient(cluster), testwait.Context(t)
 		p := c.NewProducer(ProducerOptions{})
 		defer p.Close()
 		f := c.NewFetcher(FetcherOptions{})
@@ -60,7 +62,7 @@ func TestPartitionsAddedAfterTheFirstUse(t *testing.T) {
 
 func TestPartitionsAddedBeforeTheFirstWrite(t *testing.T) {
 	eachCluster(t, topics{"t": 1}, func(t *testing.T, cluster Cluster) {
-		c, ctx := newTestClient(cluster), testContext(t)
+		c, ctx := newTestClient(cluster), testwait.Context(t)
 		p := c.NewProducer(ProducerOptions{})
 		defer p.Close()
 		if n, err := p.Partitions(ctx, "t"); n != 1 || err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -23,7 +24,7 @@ func TestProduceAndFetch(t *testing.T) {
 }
 
 func produceAndFetch(t *testing.T, cluster Cluster) {
-	c, ctx := newTestClient(cluster), testContext(t)
+	c, ctx := newTestClient(cluster), testwait.Context(t)
 	for codec := record.None; codec <= record.Zstd; codec++ {
 		topic := codec.String()
 		t.Run(topic, func(t *testing.T) {
@@ -62,7 +63,7 @@ func TestKgoReadsWhatWeWrite(t *testing.T) {
 	fake, cluster := fakeKafka(t, kfake.SeedTopics(3, "none", "gzip", "snappy", "lz4", "zstd"))
 	produceAndFetch(t, cluster)
 	cl := kgoClient(t, fake, kgo.ConsumeTopics("none", "gzip", "snappy", "lz4", "zstd"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	ctx := testContext(t)
+	ctx := testwait.Context(t)
 	next := map[string]int{}
 	for n := 0; n < 5*3*500; {
 		fetches := cl.PollFetches(ctx)
@@ -110,7 +111,7 @@ func produceThroughFaults(t *testing.T, cluster Cluster) {
 			t.Fatal(err)
 		}
 	}
-	if err := p.Flush(testContext(t)); err != nil {
+	if err := p.Flush(testwait.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 	for part := range int32(4) {
@@ -138,7 +139,7 @@ func fetchThroughFaults(t *testing.T, cluster Cluster) {
 			t.Fatal(err)
 		}
 	}
-	ctx := testContext(t)
+	ctx := testwait.Context(t)
 	if err := writer.Flush(ctx); err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log"
 )
 
@@ -61,7 +62,7 @@ func ways(t *testing.T) map[string]Cluster {
 
 func TestAppendAllStopsAtEachRefusedRecord(t *testing.T) {
 	t.Parallel()
-	c, ctx, rng := newTestClient(ways(t)["known"]), testContext(t), random(t)
+	c, ctx, rng := newTestClient(ways(t)["known"]), testwait.Context(t), random(t)
 	configs := map[string]string{"max.message.bytes": "2000", "cleanup.policy": "compact", "message.timestamp.after.max.ms": "1000"}
 	if err := c.EnsureTopics(ctx, TopicSpec{Name: "t", Partitions: 2, Configs: configs}); err != nil {
 		t.Fatal(err)
@@ -111,7 +112,7 @@ func TestBatchesFitTheirTopic(t *testing.T) {
 	t.Parallel()
 	for name, cluster := range ways(t) {
 		t.Run(name, func(t *testing.T) {
-			c, ctx, rng := newTestClient(cluster), testContext(t), random(t)
+			c, ctx, rng := newTestClient(cluster), testwait.Context(t), random(t)
 			topics := map[string]int{"large-" + name: 1 << 20, "small-" + name: 20_000}
 			for topic, most := range topics {
 				if err := c.EnsureTopics(ctx, TopicSpec{Name: topic, Partitions: 1, Configs: map[string]string{"max.message.bytes": fmt.Sprint(most)}}); err != nil {
@@ -172,7 +173,7 @@ func TestRefusedRecordsAreNamed(t *testing.T) {
 			"no key": {map[string]string{"cleanup.policy": "compact"}, now, nil, []byte("bad"), ErrRecordRefused},
 		} {
 			t.Run(name+"/"+kind, func(t *testing.T) {
-				c, ctx := newTestClient(cluster), testContext(t)
+				c, ctx := newTestClient(cluster), testwait.Context(t)
 				topic := strings.ReplaceAll(name+"-"+kind, " ", "-")
 				if err := c.EnsureTopics(ctx, TopicSpec{Name: topic, Partitions: 1, Configs: bad.configs}); err != nil {
 					t.Fatal(err)
@@ -213,7 +214,7 @@ func TestRefusedRecordsAreNamed(t *testing.T) {
 // Without the right to read configurations, a topic with many large records would have
 // to refuse each of them in a transaction of its own.
 func TestSizeLimitIsLearnedFromOneRejection(t *testing.T) {
-	c, ctx := newTestClient(ways(t)["unknown"]), testContext(t)
+	c, ctx := newTestClient(ways(t)["unknown"]), testwait.Context(t)
 	if err := c.EnsureTopics(ctx, TopicSpec{Name: "t", Partitions: 1, Configs: map[string]string{"max.message.bytes": "50000"}}); err != nil {
 		t.Fatal(err)
 	}

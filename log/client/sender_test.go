@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // measured counts the Produce requests that exceed Azure Event Hubs' limit.
@@ -43,7 +45,7 @@ func TestRequestsStaySmall(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := p.Flush(testContext(t)); err != nil || m.tooLarge.Load() > 0 {
+		if err := p.Flush(testwait.Context(t)); err != nil || m.tooLarge.Load() > 0 {
 			t.Fatalf("%d requests were too large; %v", m.tooLarge.Load(), err)
 		}
 		for partition := range int32(40) {
@@ -58,7 +60,7 @@ func TestRequestsStaySmall(t *testing.T) {
 func TestRefusedOffsetsNameTheirTopic(t *testing.T) {
 	t.Parallel()
 	eachCluster(t, topics{"orders": 1}, func(t *testing.T, cluster Cluster) {
-		c, ctx := newTestClient(cluster), testContext(t)
+		c, ctx := newTestClient(cluster), testwait.Context(t)
 		p := c.NewTxnProducer(TxnOptions{TransactionalID: "t"})
 		defer p.Close()
 		group := c.NewGroup(GroupOptions{Group: "g", Topics: []string{"orders"}})

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"testing"
 	"time"
@@ -11,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // A shard's rows arrived only after its source's long poll had ended, because both used one connection.
@@ -27,17 +30,13 @@ func TestLongPollsDoNotWaitForEachOther(t *testing.T) {
 		polls <- struct{}{}
 		return nil, nil, false
 	})
-	c, ctx := newTestClient(FromKgo(kgoClient(t, fake, kgo.SASL(plain.Auth{User: "u", Pass: "p"}.AsMechanism())))), testContext(t)
+	c, ctx := newTestClient(FromKgo(kgoClient(t, fake, kgo.SASL(plain.Auth{User: "u", Pass: "p"}.AsMechanism())))), testwait.Context(t)
 	var last *Cursor
 	for partition := range int32(4) {
 		f := c.NewFetcher(FetcherOptions{MaxWait: time.Hour})
 		defer f.Close()
 		last = f.Open(TopicPartition{"t", partition}, 0)
-		select {
-		case <-polls:
-		case <-ctx.Done():
-			t.Fatalf("poll %d has not reached the broker", partition)
-		}
+		testwait.Receive(t, fmt.Sprintf("poll %d to reach the broker", partition), polls)
 	}
 	p := c.NewProducer(ProducerOptions{})
 	defer p.Close()
@@ -54,7 +53,7 @@ func TestLongPollsDoNotWaitForEachOther(t *testing.T) {
 func TestCommitsPassAHeldInitAndJoin(t *testing.T) {
 	commit := func(t *testing.T, p *TxnProducer) {
 		at := map[TopicPartition]Committed{{"in", 0}: {Offset: 1, LeaderEpoch: -1}}
-		ctx := testContext(t)
+		ctx := testwait.Context(t)
 		if err := errors.Join(p.CommitOffsets(ctx, GroupMeta{Group: "g", Generation: -1}, at), p.End(ctx, true)); err != nil {
 			t.Fatal(err)
 		}
@@ -81,7 +80,7 @@ func TestCommitsPassAHeldInitAndJoin(t *testing.T) {
 	})
 	t.Run("join", func(t *testing.T) {
 		t.Parallel()
-		c, ctx := newTestClient(served(t, openNode(t))), testContext(t)
+		c, ctx := newTestClient(served(t, openNode(t))), testwait.Context(t)
 		if err := c.EnsureTopics(ctx, TopicSpec{Name: "in", Partitions: 1}); err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 func TestTopics(t *testing.T) {
@@ -18,7 +20,7 @@ func TestTopics(t *testing.T) {
 }
 
 func testTopics(t *testing.T, cluster Cluster) {
-	c, ctx := newTestClient(cluster), testContext(t)
+	c, ctx := newTestClient(cluster), testwait.Context(t)
 	spec := TopicSpec{Name: "orders", Partitions: 3, Configs: map[string]string{"cleanup.policy": "compact"}}
 	for range 2 { // the second time it is there
 		if err := c.EnsureTopics(ctx, spec, TopicSpec{Name: "any"}); err != nil {
@@ -83,7 +85,7 @@ func TestEveryBrokerKnowsANewTopic(t *testing.T) {
 		}
 		return resp, nil, true
 	})
-	if err := newTestClient(cluster).EnsureTopics(testContext(t), TopicSpec{Name: "new"}); err != nil {
+	if err := newTestClient(cluster).EnsureTopics(testwait.Context(t), TopicSpec{Name: "new"}); err != nil {
 		t.Fatal(err)
 	}
 	if late.Load() >= 0 {
@@ -93,7 +95,7 @@ func TestEveryBrokerKnowsANewTopic(t *testing.T) {
 
 func TestClusterID(t *testing.T) {
 	eachCluster(t, nil, func(t *testing.T, cluster Cluster) {
-		if id, err := newTestClient(cluster).ClusterID(testContext(t)); err != nil || id == "" {
+		if id, err := newTestClient(cluster).ClusterID(testwait.Context(t)); err != nil || id == "" {
 			t.Fatalf("the id is %q, %v", id, err)
 		}
 	})
@@ -116,7 +118,7 @@ func TestRefusedTuning(t *testing.T) {
 			resp.Topics = append(resp.Topics, topic)
 			return resp, nil, true
 		})
-		c, ctx := newTestClient(cluster), testContext(t)
+		c, ctx := newTestClient(cluster), testwait.Context(t)
 		compact := map[string]string{"cleanup.policy": "compact"}
 		if err := c.EnsureTopics(ctx, TopicSpec{Name: "tuned", Configs: compact, Tuning: map[string]string{"segment.bytes": "16777216", "delete.retention.ms": "5000"}}); err != nil {
 			t.Fatalf("%v: %v", cause.Message, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // eachVersion runs a test under both transaction protocols, wherever there is a
@@ -27,7 +28,7 @@ func eachVersion(t *testing.T, f func(t *testing.T, version int, cluster Cluster
 	t.Run("v1/served", func(t *testing.T) {
 		cluster := served(t, openNode(t), kgo.MaxVersions(oldTransactions()))
 		for name, n := range need {
-			if err := newTestClient(cluster).EnsureTopics(testContext(t), TopicSpec{Name: name, Partitions: n}); err != nil {
+			if err := newTestClient(cluster).EnsureTopics(testwait.Context(t), TopicSpec{Name: name, Partitions: n}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -42,7 +43,7 @@ func newTxn(t *testing.T, c *Client, id string) *TxnProducer {
 	t.Helper()
 	p := c.NewTxnProducer(TxnOptions{TransactionalID: id, ProducerOptions: ProducerOptions{BatchBytes: 200}})
 	t.Cleanup(func() { p.Close() })
-	if err := p.Init(testContext(t)); err != nil {
+	if err := p.Init(testwait.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 	return p
@@ -50,7 +51,7 @@ func newTxn(t *testing.T, c *Client, id string) *TxnProducer {
 
 func TestTransactions(t *testing.T) {
 	eachVersion(t, func(t *testing.T, version int, cluster Cluster) {
-		c, ctx := newTestClient(cluster), testContext(t)
+		c, ctx := newTestClient(cluster), testwait.Context(t)
 		p := newTxn(t, c, "txn")
 		if p.Version() != version {
 			t.Fatalf("speaks version %d", p.Version())
@@ -95,7 +96,7 @@ func TestEndWithoutBeginDoesNothing(t *testing.T) {
 		p := newTxn(t, newTestClient(counted), "txn")
 		byInit := counted.requests()
 		for _, commit := range []bool{true, false, true} {
-			if err := p.End(testContext(t), commit); err != nil {
+			if err := p.End(testwait.Context(t), commit); err != nil {
 				t.Fatal(err)
 			}
 			if n := counted.requests() - byInit; n != 0 || byInit == 0 {
@@ -109,7 +110,7 @@ func TestEndWithoutBeginDoesNothing(t *testing.T) {
 // by Init.
 func TestFenced(t *testing.T) {
 	eachVersion(t, func(t *testing.T, _ int, cluster Cluster) {
-		c, ctx := newTestClient(cluster), testContext(t)
+		c, ctx := newTestClient(cluster), testwait.Context(t)
 		old := newTxn(t, c, "txn")
 		if err := old.Append("out", 0, 0, nil, []byte("old")); err != nil {
 			t.Fatal(err)
@@ -155,7 +156,7 @@ func TestTransactionsThroughFaults(t *testing.T) {
 	eachVersion(t, func(t *testing.T, _ int, cluster Cluster) {
 		rng := random(t)
 		flaky := newFlaky(cluster, rand.New(rand.NewPCG(rng.Uint64(), 0)), 0.2, 0, 22, 26, 3, 24, 25)
-		c, ctx := newTestClient(flaky), testContext(t)
+		c, ctx := newTestClient(flaky), testwait.Context(t)
 		p := newTxn(t, c, "txn")
 		group, at := GroupMeta{Group: "g", Generation: -1}, TopicPartition{"in", 0}
 		total, unknown := testseed.Size(100, 300), 0
@@ -235,7 +236,7 @@ func writeEpoch(ctx context.Context, p *TxnProducer, g GroupMeta, at TopicPartit
 func TestFetchOffsetsWaitsForStability(t *testing.T) {
 	t.Parallel()
 	eachVersion(t, func(t *testing.T, _ int, cluster Cluster) {
-		c, ctx := newTestClient(cluster), testContext(t)
+		c, ctx := newTestClient(cluster), testwait.Context(t)
 		p := newTxn(t, c, "txn")
 		at := TopicPartition{"in", 0}
 		outside := GroupMeta{Group: "g", Generation: -1}
@@ -286,7 +287,7 @@ func (c *cancelOnRefetch) Request(ctx context.Context, req kmsg.Request) (kmsg.R
 func TestCommittedIsVisible(t *testing.T) {
 	t.Parallel()
 	eachVersion(t, func(t *testing.T, _ int, cluster Cluster) {
-		c, ctx := newTestClient(cluster), testContext(t)
+		c, ctx := newTestClient(cluster), testwait.Context(t)
 		p := newTxn(t, c, "seen")
 		both := []TopicPartition{{"out", 0}, {"out", 1}}
 		for range testseed.Size(15, 50) {

@@ -6,28 +6,11 @@ import (
 	"errors"
 	"sync"
 	"testing"
-	"time"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/internal/peer"
 	"github.com/millrace/millrace/log/internal/peer/peertest"
 )
-
-// within returns a context that ends a test that hangs.
-func within(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	t.Cleanup(cancel)
-	return ctx
-}
-
-func receive[T any](t *testing.T, ch <-chan T) (v T) {
-	t.Helper()
-	select {
-	case v = <-ch:
-	case <-within(t).Done():
-		t.Fatal("nothing was received")
-	}
-	return v
-}
 
 func echo(_ context.Context, _ int32, request []byte) ([]byte, error) { return request, nil }
 
@@ -46,7 +29,7 @@ func TestConcurrentCallsGetTheirOwnAnswers(t *testing.T) {
 	for i := range calls {
 		callers.Go(func() {
 			request := bytes.Repeat([]byte{byte(i)}, i*i*50)
-			if got, err := a.Call(within(t), 2, "echo", request); err != nil || !bytes.Equal(got, append(request, 1)) {
+			if got, err := a.Call(testwait.Context(t), 2, "echo", request); err != nil || !bytes.Equal(got, append(request, 1)) {
 				t.Errorf("call %d: %d bytes, %v", i, len(got), err)
 			}
 		})
@@ -59,7 +42,7 @@ func TestErrorsTellWhetherTheHandlerRan(t *testing.T) {
 	f := peertest.New(t)
 	a, b := f.Network(1), f.Network(2)
 	call := func(to int32, method string) error {
-		_, err := a.Call(within(t), to, method, nil)
+		_, err := a.Call(testwait.Context(t), to, method, nil)
 		return err
 	}
 	if err := call(2, "fail"); !errors.Is(err, peer.ErrNotSent) {
@@ -79,14 +62,14 @@ func TestErrorsTellWhetherTheHandlerRan(t *testing.T) {
 	if err := call(2, "hang up"); err == nil || errors.Is(err, peer.ErrNotSent) {
 		t.Errorf("the answer was lost: %v", err)
 	}
-	if err := a.Probe(within(t), 2); err != nil {
+	if err := a.Probe(testwait.Context(t), 2); err != nil {
 		t.Errorf("probe of a live node: %v", err)
 	}
 	b.Close()
 	if err := call(2, "other"); !errors.Is(err, peer.ErrNotSent) || !errors.Is(err, peer.ErrRefused) {
 		t.Errorf("to a stopped node: %v", err)
 	}
-	if err := a.Probe(within(t), 2); !errors.Is(err, peer.ErrRefused) {
+	if err := a.Probe(testwait.Context(t), 2); !errors.Is(err, peer.ErrRefused) {
 		t.Errorf("probe of a stopped node: %v", err)
 	}
 	a.Close()
@@ -99,7 +82,7 @@ func TestCancelReachesTheHandler(t *testing.T) {
 	t.Parallel()
 	f := peertest.New(t)
 	a, b := f.Network(1), f.Network(2)
-	ctx, cancel := context.WithCancel(within(t))
+	ctx, cancel := context.WithCancel(testwait.Context(t))
 	defer cancel()
 	ended := make(chan struct{})
 	b.Handle("wait", func(ctx context.Context, _ int32, request []byte) ([]byte, error) {
@@ -113,8 +96,8 @@ func TestCancelReachesTheHandler(t *testing.T) {
 	if _, err := a.Call(ctx, 2, "wait", nil); !errors.Is(err, context.Canceled) || errors.Is(err, peer.ErrNotSent) {
 		t.Fatal(err)
 	}
-	receive(t, ended)
-	if got, err := a.Call(within(t), 2, "wait", []byte("next")); string(got) != "next" {
+	testwait.Receive(t, "the handler to end", ended)
+	if got, err := a.Call(testwait.Context(t), 2, "wait", []byte("next")); string(got) != "next" {
 		t.Errorf("the next call got %q, %v", got, err)
 	}
 }
@@ -130,7 +113,7 @@ func TestBulkDoesNotDelayOtherMethods(t *testing.T) {
 		close(stuck)
 		<-ctx.Done()
 	})
-	ctx, cancel := context.WithCancel(within(t))
+	ctx, cancel := context.WithCancel(testwait.Context(t))
 	var bulk sync.WaitGroup
 	for range 16 {
 		bulk.Go(func() {
@@ -139,8 +122,8 @@ func TestBulkDoesNotDelayOtherMethods(t *testing.T) {
 			}
 		})
 	}
-	receive(t, stuck)
-	if _, err := a.Call(within(t), 2, "heartbeat", nil); err != nil {
+	testwait.Receive(t, "the handler to be stuck", stuck)
+	if _, err := a.Call(testwait.Context(t), 2, "heartbeat", nil); err != nil {
 		t.Error(err)
 	}
 	cancel()

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/internal/peer"
 	"github.com/millrace/millrace/log/internal/peer/peertest"
 )
@@ -38,13 +39,11 @@ func (v view) Admit(h peer.Hello) error {
 // awaitEcho calls a node until it answers.
 func awaitEcho(t *testing.T, from *peer.Network, to int32) {
 	t.Helper()
-	for ctx := within(t); ; time.Sleep(5 * time.Millisecond) {
-		if _, err := from.Call(ctx, to, "echo", nil); err == nil {
-			return
-		} else if ctx.Err() != nil {
-			t.Fatal(err)
-		}
-	}
+	ctx := testwait.Context(t)
+	testwait.For(t, func() error {
+		_, err := from.Call(ctx, to, "echo", nil)
+		return err
+	})
 }
 
 func TestCutIsNoticedAndHealed(t *testing.T) {
@@ -57,7 +56,7 @@ func TestCutIsNoticedAndHealed(t *testing.T) {
 			b.Handle("echo", echo)
 			awaitEcho(t, a, 2)
 			f.Cut(cut[0], cut[1])
-			ctx := within(t)
+			ctx := testwait.Context(t)
 			if _, err := a.Call(ctx, 2, "echo", nil); err == nil || ctx.Err() != nil {
 				t.Fatalf("a call across the cut: %v", err)
 			}
@@ -79,7 +78,7 @@ func TestMovedNodeIsFoundWithoutMetadata(t *testing.T) {
 		t.Error("node 3 got a request for node 2")
 		return nil, nil
 	})
-	if _, err := a.Call(within(t), 2, "echo", nil); err == nil || !strings.Contains(err.Error(), "node 3 now has the address of node 2") {
+	if _, err := a.Call(testwait.Context(t), 2, "echo", nil); err == nil || !strings.Contains(err.Error(), "node 3 now has the address of node 2") {
 		t.Error(err)
 	}
 	f.Network(2).Handle("echo", echo)
@@ -102,10 +101,10 @@ func TestWrongIdentityIsRejectedInBothDirections(t *testing.T) {
 		a, b := f.Network(1), f.Network(2, func(o *peer.Options) { change(f, o) })
 		a.Handle("echo", echo)
 		b.Handle("echo", echo)
-		if _, err := a.Call(within(t), 2, "echo", nil); !errors.Is(err, peer.ErrNotSent) || !strings.Contains(err.Error(), want) {
+		if _, err := a.Call(testwait.Context(t), 2, "echo", nil); !errors.Is(err, peer.ErrNotSent) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
-		if _, err := b.Call(within(t), 1, "echo", nil); !errors.Is(err, peer.ErrNotSent) {
+		if _, err := b.Call(testwait.Context(t), 1, "echo", nil); !errors.Is(err, peer.ErrNotSent) {
 			t.Errorf("%s, dialing: %v", want, err)
 		}
 	}
@@ -129,20 +128,20 @@ func TestRemovedNodeIsToldWhy(t *testing.T) {
 			close(serving)
 			<-ctx.Done()
 		})
-		c, err := b.Dial(within(t), 1, "wait")
+		c, err := b.Dial(testwait.Context(t), 1, "wait")
 		if err != nil {
 			t.Fatal(err)
 		}
-		receive(t, serving)
+		testwait.Receive(t, "the handler", serving)
 		removed.Store(true)
 		a.Disconnect(2)
 		if _, err := c.ReadFrame(nil); err == nil {
 			t.Error("the connection is still open")
 		}
-		if _, err := []*peer.Network{a, b}[dialer-1].Dial(within(t), 3-dialer, "wait"); err == nil {
+		if _, err := []*peer.Network{a, b}[dialer-1].Dial(testwait.Context(t), 3-dialer, "wait"); err == nil {
 			t.Errorf("node %d connected", dialer)
 		}
-		if r := receive(t, told); r != (peer.Rejection{Reason: "no hi", Final: true, Retired: true}) {
+		if r := testwait.Receive(t, "the rejection", told); r != (peer.Rejection{Reason: "no hi", Final: true, Retired: true}) {
 			t.Errorf("told %+v", r)
 		}
 	}
@@ -190,7 +189,7 @@ func TestIdleConnectionsCannotLockNodesOut(t *testing.T) {
 	if _, err := io.ReadAll(oldest); errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Error("the oldest connection was not evicted")
 	}
-	if _, err := f.Network(2).Call(within(t), 1, "echo", nil); err != nil {
+	if _, err := f.Network(2).Call(testwait.Context(t), 1, "echo", nil); err != nil {
 		t.Error(err)
 	}
 }
@@ -202,6 +201,6 @@ func dialRaw(t *testing.T, address string) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	_ = c.SetDeadline(time.Now().Add(30 * time.Second))
+	_ = c.SetDeadline(time.Now().Add(testwait.Limit))
 	return c
 }

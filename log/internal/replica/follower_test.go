@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -11,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
-	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/peer/peertest"
 	"github.com/millrace/millrace/log/internal/replica/transport"
@@ -92,15 +93,18 @@ func (s staged) catchUp(t *testing.T, leader staged) bool {
 		leader.leader.step(func(l *replication.Leader) { ok = l.Hold() == leader.log.LogEnd() })
 		return ok
 	}
-	for ctx := within(t, time.Minute); !equal(); {
-		if len(s.m.reporter.disputes.Take()) > 0 {
-			return false
+	disputed := false
+	testwait.For(t, func() error {
+		if equal() {
+			return nil
 		}
-		if wait.For(ctx, time.Millisecond) != nil {
-			t.Fatalf("the follower is stuck at offset %d", s.log.LogEnd())
+		disputed = len(s.m.reporter.disputes.Take()) > 0
+		if disputed {
+			return nil
 		}
-	}
-	return true
+		return fmt.Errorf("the follower is stuck at offset %d", s.log.LogEnd())
+	})
+	return !disputed
 }
 
 // A leader that has copied a compacted log ends an epoch before the gap. A follower whose

@@ -6,7 +6,6 @@ import (
 	"io"
 	"log/slog"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/meta"
@@ -191,11 +190,4 @@ func recordsOf(t *testing.T, batches []byte) []string {
 		batches = batches[r.Header().Size():]
 	}
 	return list
-}
-
-// within is a context that ends a test that would hang.
-func within(t *testing.T, d time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), d)
-	t.Cleanup(cancel)
-	return ctx
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
@@ -57,7 +57,7 @@ func TestNothingUnsyncedIsShown(t *testing.T) {
 		t.Error(err)
 	}
 	close(release)
-	if r, err := all.Wait(within(t, 10*time.Second)); err != nil || r.BaseOffset != 3 {
+	if r, err := all.Wait(testwait.Context(t)); err != nil || r.BaseOffset != 3 {
 		t.Errorf("%+v, %v", r, err)
 	}
 	if got := values(t, p, 0, ReadUncommitted); len(got) != 4 {
@@ -89,7 +89,7 @@ func TestDeletedTopicEndsWhatWaits(t *testing.T) {
 	deleted := make(chan error, 1)
 	go func() { deleted <- n.deleteTopic("a") }()
 	<-woken
-	if _, err := a.Wait(within(t, 10*time.Second)); !errors.Is(err, kerr.UnknownTopicID) {
+	if _, err := a.Wait(testwait.Context(t)); !errors.Is(err, kerr.UnknownTopicID) {
 		t.Errorf("the append: %v", err)
 	}
 	if err := <-waited; !errors.Is(err, kerr.UnknownTopicID) {
@@ -134,7 +134,7 @@ func TestFailedSyncAcknowledgesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := p.log.WaitDurable(within(t, 10*time.Second), 1); err == nil {
+	if err := p.log.WaitDurable(testwait.Context(t), 1); err == nil {
 		t.Fatal("durable after a failed sync")
 	}
 	if p.HighWatermark() != 0 {
@@ -142,7 +142,7 @@ func TestFailedSyncAcknowledgesNothing(t *testing.T) {
 	}
 	disk.Inject(nil)
 	n.close()
-	if _, err := a.Wait(within(t, 10*time.Second)); err == nil {
+	if _, err := a.Wait(testwait.Context(t)); err == nil {
 		t.Error("acknowledged after a failed sync")
 	}
 }

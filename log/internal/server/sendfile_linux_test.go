@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
@@ -41,7 +42,7 @@ func TestSendStream(t *testing.T) {
 		"if sendfile fails":    {bytes.NewReader(want), fileOf(nil, os.O_WRONLY)},
 		"if it stops half-way": {bytes.NewReader(want), fileOf(want[:ChunkBytes+7], os.O_RDONLY)},
 	} {
-		c, client := connected(t, time.Minute)
+		c, client := connected(t, testwait.Limit)
 		sent := make(chan error, 1)
 		var p progress
 		go func() {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/internal/wire/wiretest"
 )
 
@@ -149,11 +150,8 @@ func TestAFloodIsLoggedOnce(t *testing.T) {
 	for range 20 {
 		wiretest.Dial(t, addr)
 	}
-	for l := s.listeners.get(plainOnly.Name); l.tooManyUnauthenticated.Load()+l.evicted.Load() < 18; {
-		if time.Sleep(time.Millisecond); t.Context().Err() != nil {
-			t.Fatal("nobody is turned away")
-		}
-	}
+	l := s.listeners.get(plainOnly.Name)
+	testwait.Until(t, "18 connections to be turned away", func() bool { return l.tooManyUnauthenticated.Load()+l.evicted.Load() >= 18 })
 	said := written.With("too many unauthenticated connections")
 	if len(said) != 1 || !strings.Contains(said[0], "listener=SASL limit=2") || !strings.Contains(said[0], "most_from=127.0.0.1 count=2") {
 		t.Errorf("%d lines: %q", len(said), said)

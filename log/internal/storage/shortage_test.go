@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/segment"
@@ -138,11 +138,9 @@ func TestDirectorySyncClosesADirtySegment(t *testing.T) {
 	others := disk.limit - disk.open.Load()
 	disk.open.Add(others)
 	defer disk.open.Add(-others)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
 	synced := make(chan error, 1)
 	go func() { synced <- n.o.FS.SyncDir(l.dir.path) }()
-	if err := l.commit.wait(ctx, 1, true); err != nil {
+	if err := l.commit.wait(testwait.Context(t), 1, true); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-synced; err != nil {
@@ -172,12 +170,7 @@ func TestDirectorySyncWhileAllLogsAreLocked(t *testing.T) {
 	for range 2 { // the spare descriptor is taken back
 		synced := make(chan error, 1)
 		go func() { synced <- n.o.FS.SyncDir(l.dir.path) }()
-		select {
-		case err := <-synced:
-			noError(t, err)
-		case <-time.After(20 * time.Second):
-			t.Fatal("the sync still waits for a descriptor")
-		}
+		noError(t, testwait.Receive(t, "the sync to get a descriptor", synced))
 		if open := disk.open.Load(); open < disk.limit {
 			t.Fatalf("%d of %d files are open", open, disk.limit)
 		}

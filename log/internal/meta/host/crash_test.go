@@ -26,7 +26,7 @@ import (
 // that is full from there on.
 func TestCrashIsNoDamage(t *testing.T) {
 	t.Parallel()
-	for seed := range testseed.Explore(testseed.Size(8, 20)) {
+	for seed := range testseed.Explore(testseed.Size(3, 20)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			crashLives(t, rand.New(rand.NewPCG(seed, 3)))
 		})
@@ -170,7 +170,7 @@ func toggled(names, name string) string {
 func TestCrashAtEveryCall(t *testing.T) {
 	t.Parallel()
 	seed := testseed.Get(t)
-	for cut := int64(1); ; cut += 1 + cut/int64(testseed.Size(15, 40)) {
+	for cut := int64(1); ; cut += 1 + cut/int64(testseed.Size(5, 40)) {
 		rng := rand.New(rand.NewPCG(seed, uint64(cut)))
 		disk := vfstest.NewMem()
 		var calls atomic.Int64

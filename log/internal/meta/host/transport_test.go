@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/quorum"
@@ -75,7 +76,7 @@ func (c *netCluster) join(id int32) {
 // open opens a node's metadata as package log does: a final rejection ends the wait.
 func (c *netCluster) open(id int32) (*netNode, error) {
 	alive, reject := context.WithCancelCause(context.Background())
-	ctx, cancel := context.WithTimeout(alive, time.Minute)
+	ctx, cancel := context.WithTimeout(alive, testwait.Limit)
 	defer cancel()
 	o := testOptions(c.disks[id])
 	o.Directory, o.Joined, o.Source, o.tick, o.snapshotEvery = netDirectory(id), id > 1, nil, 20*time.Millisecond, 16
@@ -123,14 +124,16 @@ func (c *netCluster) kill(id int32) {
 
 func (c *netCluster) await(what string, done func() bool) {
 	c.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			for id, n := range c.running {
-				c.t.Logf("node %d: %v, %+v", id, n.rejected(), n.Quorum())
-			}
-			c.t.Fatalf("gave up waiting for %s", what)
+	testwait.For(c.t, func() error {
+		if done() {
+			return nil
 		}
-	}
+		err := errors.New(what)
+		for id, n := range c.running {
+			err = fmt.Errorf("%w\nnode %d: %v, %+v", err, id, n.rejected(), n.Quorum())
+		}
+		return err
+	})
 }
 
 func (c *netCluster) awaitVoters(want ...int32) {
@@ -224,6 +227,7 @@ func TestEveryNodeServesRequestsThroughFailures(t *testing.T) {
 }
 
 func TestIsolatedLeaderConfirmsNothing(t *testing.T) {
+	testseed.Long(t)
 	c := newNetCluster(t, 3)
 	victim := c.leader()
 	c.Isolate(victim)
@@ -259,6 +263,7 @@ func TestRetiringTheLeaderDownToOneNode(t *testing.T) {
 
 // A voter came back from a backup, and raft panicked at every start.
 func TestOldCopiesAreRefused(t *testing.T) {
+	testseed.Long(t)
 	c := newNetCluster(t, 3)
 	beforeLastStart := c.backup(3)
 	c.kill(3)

@@ -147,7 +147,7 @@ func TestFlippedBits(t *testing.T) {
 
 func drawBits(rng *rand.Rand, size int) []int {
 	var bits []int
-	for range testseed.Size(10, 25) {
+	for range testseed.Size(4, 25) {
 		if size > 0 {
 			bits = append(bits, rng.IntN(size*8))
 		}
