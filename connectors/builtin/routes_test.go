@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cli"
+	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // A route is a sink, and a source that reads what it has written. Their functions return the YAML for one
@@ -113,7 +115,7 @@ func (tr *trial) lines(name string) []string {
 func (tr *trial) run(name string, sources, sinks []string, meanwhile func(), enough func() bool) {
 	sinks = append(sinks, fmt.Sprintf("failed: {from: errors, file: %q}", tr.path(name+".errors")))
 	path := tr.write(name+".yaml", fmt.Sprintf("pipeline: %s\noptions: {state_partitions: 1}\nsources:\n  %s\nsinks:\n  %s\n", name, strings.Join(sources, "\n  "), strings.Join(sinks, "\n  ")))
-	ctx, cancel := context.WithTimeout(tr.Context(), 2*time.Minute)
+	ctx, cancel := context.WithCancel(testwait.Context(tr))
 	var stderr bytes.Buffer
 	var status int
 	done := make(chan struct{})
@@ -127,13 +129,8 @@ func (tr *trial) run(name string, sources, sinks []string, meanwhile func(), eno
 			tr.Fatalf("%s ended with %d:\n%s", name, status, &stderr)
 		}
 	}()
-	for meanwhile(); !enough(); {
-		select {
-		case <-done:
-			return
-		case <-time.After(20 * time.Millisecond):
-		}
-	}
+	meanwhile()
+	testwait.Until(tr, "the rows or the end of "+name, func() bool { return enough() || wait.Ready(done) })
 }
 
 func inDirectory(layout string) func(*trial, string) string {
@@ -181,7 +178,8 @@ func listener(tr *trial, subject string) string {
 
 // post sends the webhook's requests to http_server. It repeats them while that is starting.
 func post(tr *trial, subject string) {
-	client, deadline := &http.Client{Transport: &http.Transport{}}, time.Now().Add(time.Minute)
+	ctx := testwait.Context(tr) // testwait.For must not be called outside the test's goroutine
+	client := &http.Client{Transport: &http.Transport{}}
 	defer client.CloseIdleConnections()
 	send := func(body []byte) (status int) {
 		answer, err := client.Post("http://"+tr.addresses[subject], "", bytes.NewReader(body))
@@ -193,8 +191,8 @@ func post(tr *trial, subject string) {
 	}
 	for _, body := range tr.received(subject) {
 		status := send(body)
-		for ; status == http.StatusServiceUnavailable && time.Now().Before(deadline); status = send(body) {
-			time.Sleep(20 * time.Millisecond)
+		for status == http.StatusServiceUnavailable && wait.For(ctx, 5*time.Millisecond) == nil {
+			status = send(body)
 		}
 		if status != http.StatusAccepted {
 			tr.Errorf("%s: %.80q is answered with %d", subject, body, status)

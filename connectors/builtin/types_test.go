@@ -19,13 +19,21 @@ import (
 
 // Every type goes through every format, sink and source that needs no server: one pipeline writes the values, and
 // another reads them. A value arrives equal or is an error row, and a format judges it alike on every route.
-// A quick run takes only json along all routes.
+// A quick run takes only quickTypes, and only json along all routes.
 //
 // A new type needs a line in samples, a new format one in formats, and a new connector one in routes.
 
 const errorRowsFile = "testdata/errorrows.txt"
 
 var update = flag.Bool("update", false, "rewrite "+errorRowsFile)
+
+// quickTypes are declared types among samples.
+var quickTypes = []string{"int64|null", "float64", "decimal(2)", "string", "timestamp(ms)", "[int64]"}
+
+// takesType reports whether this run tests a declared type.
+func takesType(declared string) bool {
+	return testseed.Full() || *update || slices.Contains(quickTypes, declared)
+}
 
 // A format is how a sink writes and a source reads.
 type format struct {
@@ -90,6 +98,11 @@ func TestTypesAndFormatsAreListed(t *testing.T) {
 			t.Errorf("samples lacks the type %s", name)
 		}
 	}
+	for _, name := range quickTypes {
+		if !slices.ContainsFunc(samples, func(s sample) bool { return s.declared == name }) {
+			t.Errorf("samples lacks the quick type %s", name)
+		}
+	}
 	for _, f := range codec.List() {
 		if f.Name != "probe" && f.Name != "jsonl" && !slices.ContainsFunc(formats, func(o format) bool { return o.name == f.Name }) {
 			t.Errorf("formats lacks %s", f.Name)
@@ -149,8 +162,16 @@ func checkErrorRows(t *testing.T, refusing map[string][]string) {
 			t.Fatal(err)
 		}
 	}
-	if want, err := os.ReadFile(errorRowsFile); err != nil || string(want) != text {
-		t.Errorf("%s is not current (%v); it would be:\n%s", errorRowsFile, err, text)
+	recorded, err := os.ReadFile(errorRowsFile)
+	want := ""
+	for line := range strings.Lines(string(recorded)) {
+		kind, _, _ := strings.Cut(line, ": ")
+		if strings.HasPrefix(line, "#") || takesType(strings.TrimSuffix(kind, " alone")) {
+			want += line
+		}
+	}
+	if err != nil || want != text {
+		t.Errorf("%s is not current (%v); for the types of this run it would be:\n%s", errorRowsFile, err, text)
 	}
 }
 
@@ -174,7 +195,7 @@ func (tr *trial) roundTrip(r route, f format) (failed []string, tried bool) {
 	var legs []leg
 	var refused error
 	for n, c := range subjects() {
-		if slices.Contains(f.skips, c.declared+" as "+c.readAs) {
+		if !takesType(c.declared) || slices.Contains(f.skips, c.declared+" as "+c.readAs) {
 			continue
 		}
 		l, input := leg{conversion: c, name: fmt.Sprint("s", n)}, ""

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 func TestJSONLists(t *testing.T) {
@@ -47,7 +49,7 @@ func TestListsRoundTrip(t *testing.T) {
 	csv := csvOptions{csvSyntax: csvSyntax{delimiter: ',', quotes: true}}
 	table, toTable := newCSVDecoder(schema, nil, csv), newCSVEncoder(schema, csvOptions{csvSyntax: csvSyntax{delimiter: ','}})
 	var want []string
-	for i := range 3000 {
+	for i := range testseed.Size(500, 3000) {
 		row := fmt.Sprintf(`{"n":%d,"items":%s,"tags":%s,"sums":%s}`, i, randomItems(rng),
 			randomList(rng, func() string { return []string{`"a"`, `"b,\"c"`, `""`, "null"}[rng.IntN(4)] }),
 			randomList(rng, func() string { return fmt.Sprintf("%d.%02d", rng.IntN(9), rng.IntN(100)) }))

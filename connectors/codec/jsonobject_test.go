@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 func TestJSONObjects(t *testing.T) {
@@ -47,7 +49,7 @@ func TestJSONObjectsAreColumns(t *testing.T) {
 		nested := newJSONDecoder(nestedSchema, want, timeReader{})
 		flat := newJSONDecoder(flatSchema, want, timeReader{})
 		var last []byte
-		for range 3000 {
+		for range testseed.Size(500, 3000) {
 			if last == nil || rng.IntN(2) == 0 {
 				last = nil
 				last = randomObject(rng, last, "", []string{"n", "a", "c", "x"})

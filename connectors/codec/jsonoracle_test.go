@@ -169,7 +169,7 @@ func FuzzJSONDecode(f *testing.F) {
 func TestJSONAgainstEncodingJSON(t *testing.T) {
 	rng := random(t)
 	schema := schemaOf(t, wideSchema)
-	for range testseed.Size(2_000, 8_000) {
+	for range testseed.Size(600, 8_000) {
 		value := randomDocument(rng)
 		if rng.IntN(3) == 0 && len(value) > 0 { // damage it
 			switch i := rng.IntN(len(value)); rng.IntN(3) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -53,6 +54,6 @@ func TestOutboxAcceptsAnIdempotentSink(t *testing.T) {
 		Rejects:  func(n int) bool { return n%7 == 0 },
 		Break:    func(*testing.T, *rand.Rand) { s.loseReply = true },
 
-		Deliveries: 500,
+		Deliveries: testseed.Size(100, 500),
 	})
 }

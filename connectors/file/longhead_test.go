@@ -5,10 +5,13 @@ import (
 	"compress/gzip"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // The search for a CSV header kept all the text that it had seen, so a small compressed file ran a worker out of memory.
 func TestTheSearchForAHeaderEnds(t *testing.T) {
+	testseed.Long(t)
 	for _, c := range []struct {
 		fill      byte
 		mebibytes int

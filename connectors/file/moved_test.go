@@ -116,6 +116,7 @@ func TestAContainerThatIsMovedInTheMiddleContinues(t *testing.T) {
 
 // A writer flushes blocks to x.avro.tmp, and renames it when it is done. All its rows were then read again.
 func TestAnAvroFileThatGrowsAndIsRenamed(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	putSettled(t, dir, "t/x.avro.tmp", avroBlocks(t, 1))
 	r := containerRun(t, dir, containerKeys("t", "avro"))

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // page answers with a body, and with headers given as names and values.
@@ -110,8 +110,9 @@ func TestAnETagBelongsToItsRequest(t *testing.T) {
 	for i, options := range []string{`url: "%s/1"`, `url: "%s/2"`, `url: "%s/2", headers: {X-Shop: "3"}`} {
 		r := box.Start(t, planOf(t, `http_poll: {`+options+`, every: 10ms}, `+numbers, url).Intake, connectors.Env{})
 		r.Await(i + 1)
-		for until := served.Load() + recheckEvery + 1; i == 0 && served.Load() < until; { // which adds no row
-			time.Sleep(time.Millisecond)
+		if i == 0 {
+			rechecked := served.Load() + recheckEvery + 1
+			testwait.Until(t, "a recheck, which adds no row", func() bool { return served.Load() >= rechecked })
 		}
 		_ = r.Stop()
 	}

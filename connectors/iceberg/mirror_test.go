@@ -51,7 +51,7 @@ func TestAMirrorEqualsItsModel(t *testing.T) {
 			rng, kind := rand.New(rand.NewPCG(seed, 0)), kinds[seed%4]
 			limitMirror(t, int64(seed/4%2)*450, 1+rng.IntN(400))
 			r, model, keys := newRig(t, "v: int64, k: "+kind.typ+"|null, n: int64", "k, n", ""), map[string]string{}, strings.Fields(kind.values+" null")
-			for range 12 {
+			for range testseed.Size(6, 12) {
 				batches := make([]string, 1+rng.IntN(3))
 				for i := range batches {
 					for range 1 + rng.IntN(2) {

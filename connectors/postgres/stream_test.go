@@ -276,7 +276,7 @@ func TestDamagedMessages(t *testing.T) {
 			}
 		}
 	}
-	for range testseed.Size(3000, 20_000) {
+	for range testseed.Size(700, 20_000) {
 		data := slices.Clone(messages[random.IntN(len(messages))])
 		for range 1 + random.IntN(3) {
 			data[25+random.IntN(len(data)-25)] = "\x00\x01\x02\x03\xfftnuKONIUDT"[random.IntN(15)]

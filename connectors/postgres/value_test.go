@@ -103,7 +103,7 @@ func FuzzValues(f *testing.F) {
 
 func TestRandomValues(t *testing.T) {
 	random := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for range testseed.Size(2000, 20_000) {
+	for range testseed.Size(500, 20_000) {
 		var text strings.Builder
 		for range random.IntN(7) {
 			text.WriteString(valuePieces[random.IntN(len(valuePieces))])

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	_ "github.com/millrace/millrace/connectors/codec/avro"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -63,7 +64,7 @@ type rawRecord struct {
 // readerOf writes records, and opens a source of them.
 func readerOf(t *testing.T, in connectors.SourceInput, r codec.Registry, records ...rawRecord) connectors.Reader {
 	t.Helper()
-	c, ctx := cluster(t, kfake.SeedTopics(1, "t")), testContext(t)
+	c, ctx := cluster(t, kfake.SeedTopics(1, "t")), testwait.Context(t)
 	p := client.New(c, client.Options{}).NewProducer(client.ProducerOptions{})
 	defer p.Close()
 	for _, rec := range records {
@@ -100,7 +101,7 @@ func TestOutageOfTheRegistryKeepsThePosition(t *testing.T) {
 		rawRecord{value: avro(1, 10)}, rawRecord{value: []byte{22}, headers: header}, rawRecord{value: avro(9, 0)}, rawRecord{value: avro(1, 13)})
 	var rows []string
 	for failures := 0; failures < 3; {
-		switch got, err := r.Read(testContext(t)); {
+		switch got, err := r.Read(testwait.Context(t)); {
 		case errors.Is(err, connectors.ErrTransient):
 			failures++
 		case err != nil || got.AtEnd || got.Next[7] > 1:
@@ -124,7 +125,7 @@ func TestTableTakesItsKeyFromTheRecordsKey(t *testing.T) {
 		rawRecord{value: avro(1, 12)}, rawRecord{key: []byte("1"), value: avro(1, 13)}, rawRecord{key: avro(3, 5)})
 	var rows, failures []string
 	for atEnd := false; !atEnd; {
-		got, err := r.Read(testContext(t))
+		got, err := r.Read(testwait.Context(t))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,13 +4,14 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 )
 
 // A partition that is written faster than it is read never catches up, but it does load.
 func TestSourceLoadsWhatItFound(t *testing.T) {
 	const found = 10_000
-	c, ctx := cluster(t), testContext(t)
+	c, ctx := cluster(t), testwait.Context(t)
 	if err := client.New(c, client.Options{}).CreateTopics(ctx, client.TopicSpec{Name: "t", Partitions: 1}); err != nil {
 		t.Fatal(err)
 	}

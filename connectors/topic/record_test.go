@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 )
@@ -82,7 +83,7 @@ func TestRecordParts(t *testing.T) {
 		}
 		var rows, errors []string
 		for end := false; !end; {
-			got, err := r.Read(testContext(t))
+			got, err := r.Read(testwait.Context(t))
 			if err != nil {
 				t.Fatal(err)
 			}

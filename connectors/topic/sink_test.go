@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 	"github.com/millrace/millrace/operators/columnar"
@@ -198,7 +199,7 @@ func TestSinkKeepsOrderAcrossChunks(t *testing.T) {
 func TestEventTimesThatTheTopicKeeps(t *testing.T) {
 	c := cluster(t)
 	day := fmt.Sprint((24 * time.Hour).Milliseconds())
-	err := client.New(c, client.Options{}).EnsureTopics(testContext(t), client.TopicSpec{Name: "t", Partitions: 1, Configs: map[string]string{"retention.ms": day}})
+	err := client.New(c, client.Options{}).EnsureTopics(testwait.Context(t), client.TopicSpec{Name: "t", Partitions: 1, Configs: map[string]string{"retention.ms": day}})
 	if err != nil {
 		t.Fatal(err)
 	}

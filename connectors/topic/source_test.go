@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -49,7 +50,7 @@ func write(t *testing.T, c client.Cluster, values ...string) {
 			t.Fatal(err)
 		}
 	}
-	if err := p.Flush(testContext(t)); err != nil {
+	if err := p.Flush(testwait.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -58,7 +59,7 @@ func write(t *testing.T, c client.Cluster, values ...string) {
 // "offset!error".
 func drain(t *testing.T, r connectors.Reader) (rows []string, next []byte) {
 	t.Helper()
-	ctx := testContext(t)
+	ctx := testwait.Context(t)
 	for {
 		got, err := r.Read(ctx)
 		if err != nil {
@@ -100,7 +101,7 @@ func TestSourceReadsAndResumes(t *testing.T) {
 		want = append(want, fmt.Sprintf("%d:%d", i, i))
 	}
 	write(t, c, values...)
-	s, ctx := open(t, c, "earliest"), testContext(t)
+	s, ctx := open(t, c, "earliest"), testwait.Context(t)
 	splits, err := s.Splits(ctx)
 	if err != nil || len(splits) != 2 || splits[0].ID != "t/0" || splits[1].Partition != 1 {
 		t.Fatalf("splits %v, %v", splits, err)
@@ -134,7 +135,7 @@ func TestSourceReportsBadRows(t *testing.T) {
 	c := cluster(t, kfake.SeedTopics(1, "t"))
 	write(t, c, `{"n":0}`, `{"n":`, `tombstone`, `{"n":3}`)
 	s := open(t, c, "earliest")
-	r, err := s.Open(testContext(t), connectors.Split{ID: "t/0"}, nil)
+	r, err := s.Open(testwait.Context(t), connectors.Split{ID: "t/0"}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -158,13 +159,13 @@ func TestSourceDeletesRows(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	r, err := s.Open(testContext(t), connectors.Split{ID: "t/0"}, nil)
+	r, err := s.Open(testwait.Context(t), connectors.Split{ID: "t/0"}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var rows []string
 	for atEnd := false; !atEnd; {
-		got, err := r.Read(testContext(t))
+		got, err := r.Read(testwait.Context(t))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -182,7 +183,7 @@ func TestSourceStarts(t *testing.T) {
 	t.Parallel()
 	c := cluster(t, kfake.SeedTopics(1, "t"))
 	write(t, c, `{"n":0}`, `{"n":1}`, `{"n":2}`)
-	ctx := testContext(t)
+	ctx := testwait.Context(t)
 	for start, want := range map[string][]string{
 		"earliest":                 {"0:0", "1:1", "2:2"},
 		"latest":                   nil,
@@ -204,7 +205,7 @@ func TestReplay(t *testing.T) {
 	t.Parallel()
 	c := cluster(t, kfake.SeedTopics(1, "t"))
 	write(t, c, `{"n":0}`, `{"n":1}`, `{"n":2}`, `{"n":3}`)
-	ctx, split := testContext(t), connectors.Split{ID: "t/0"}
+	ctx, split := testwait.Context(t), connectors.Split{ID: "t/0"}
 	position := func(offset uint64) []byte { return binary.BigEndian.AppendUint64(nil, offset) }
 	for _, test := range []struct {
 		start       string
@@ -246,14 +247,14 @@ func TestReplay(t *testing.T) {
 
 func TestSourceOfNothing(t *testing.T) {
 	c := cluster(t)
-	if _, err := open(t, c, "earliest").Splits(testContext(t)); err == nil || !strings.Contains(err.Error(), "topic t does not exist: create it with") {
+	if _, err := open(t, c, "earliest").Splits(testwait.Context(t)); err == nil || !strings.Contains(err.Error(), "topic t does not exist: create it with") {
 		t.Errorf("splits of a missing topic: %v", err)
 	}
 }
 
 func TestLostRangeIsNamed(t *testing.T) {
 	c := cluster(t, kfake.SeedTopics(1, "t"))
-	s, ctx := open(t, c, "earliest"), testContext(t)
+	s, ctx := open(t, c, "earliest"), testwait.Context(t)
 	r, err := s.Open(ctx, connectors.Split{ID: "t/0"}, binary.BigEndian.AppendUint64(nil, 500))
 	if err != nil {
 		t.Fatal(err)
@@ -280,7 +281,7 @@ func TestSourceConformance(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := p.Flush(testContext(t)); err != nil {
+	if err := p.Flush(testwait.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 	connectortest.TestSource(t, connectortest.Source{

@@ -1,10 +1,8 @@
 package topic
 
 import (
-	"context"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -41,12 +39,6 @@ func schema(t testing.TB, cols ...string) *columnar.Schema {
 		t.Fatal(err)
 	}
 	return s
-}
-
-func testContext(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	t.Cleanup(cancel)
-	return ctx
 }
 
 func cluster(t *testing.T, opts ...kfake.Opt) client.Cluster {

@@ -174,7 +174,7 @@ func canonical(v any) any {
 }
 
 func TestAgainstLibrary(t *testing.T) {
-	for seed := range testseed.Explore(testseed.Size(150, 1000)) {
+	for seed := range testseed.Explore(testseed.Size(50, 1000)) {
 		o, rng := newOracle(seed)
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			for range 3 {

@@ -75,6 +75,7 @@ func TestFilesThatLieAreRefusedCheaply(t *testing.T) {
 }
 
 func TestRepeatedValuesBoundRowsAndBatches(t *testing.T) {
+	testseed.Long(t)
 	const n = 5000
 	text := leaf(format.ByteArray, 0, nil)
 	dictionary := rawPage{pageHeader{Type: format.DictionaryPage, Dictionary: thrift.New(format.DictionaryPageHeader{NumValues: 1})}, little(strings.Repeat("x", 1<<20))}
@@ -152,7 +153,7 @@ func FuzzRead(f *testing.F) {
 
 func TestMutatedFilesNeverPanic(t *testing.T) {
 	rng, files, survivors := rand.New(rand.NewPCG(testseed.Get(t), 0)), seedFiles(), 0
-	for range testseed.Size(1000, 5000) {
+	for range testseed.Size(300, 5000) {
 		data := slices.Clone(files[rng.IntN(len(files))])
 		for range 1 + rng.IntN(3) {
 			data[rng.IntN(len(data))] = []byte{0, 1, 0x7f, 0xff, byte(rng.Uint32())}[rng.IntN(5)]

@@ -14,7 +14,7 @@ import (
 
 func TestReadingAheadChangesNothing(t *testing.T) {
 	queued := 0
-	for seed := range testseed.Range(testseed.Size(20, 200)) {
+	for seed := range testseed.Range(testseed.Size(6, 200)) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		var groups []*columnar.Batch
 		for i := range 8 {

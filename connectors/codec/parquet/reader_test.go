@@ -19,6 +19,7 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -303,6 +304,7 @@ func allocated(do func()) int {
 }
 
 func TestALargeChunkIsReadInWindowsAndSurvivesAnOutage(t *testing.T) {
+	testseed.Long(t)
 	b := numbers(1, 4_000_000)
 	data := write("none", b)
 	m := &metered{ReaderAt: bytes.NewReader(data)}

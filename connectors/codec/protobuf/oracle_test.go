@@ -279,7 +279,7 @@ func TestAgreesWithTheLibrary(t *testing.T) {
 	for _, name := range samples {
 		o := newOracle(t, name)
 		for seed := range testseed.Range(testseed.Size(2, 8)) {
-			const rounds = 300
+			rounds := testseed.Size(60, 300)
 			r, accepted := rand.New(rand.NewPCG(seed, 0)), 0
 			for range rounds {
 				payload := randomMessage(r, o.desc, 0)
