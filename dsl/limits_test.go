@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // Each of these files has under 1 MiB. One overflowed the stack, and the others took minutes.
 func TestCostlyFilesAreRefused(t *testing.T) {
+	testseed.Long(t)
 	var parts strings.Builder
 	for i := range 40_000 {
 		fmt.Fprintf(&parts, ",k%d", i)

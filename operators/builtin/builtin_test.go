@@ -16,7 +16,7 @@ import (
 
 // Each case gets few random runs, unless -operatortest.trials is given.
 func TestMain(m *testing.M) {
-	if err := flag.Set("operatortest.trials", strconv.Itoa(testseed.Size(3, 10))); err != nil {
+	if err := flag.Set("operatortest.trials", strconv.Itoa(testseed.Size(2, 10))); err != nil {
 		panic(err)
 	}
 	debug.SetGCPercent(400) // each run opens a store, whose buffers are soon garbage

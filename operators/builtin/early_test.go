@@ -14,7 +14,7 @@ import (
 // give once, each row with final true.
 func TestEarlyResults(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for i := range 8 {
+	for i := range testseed.Size(4, 8) {
 		size := 50_000 + rng.Int64N(1_000_000)
 		window := operatortest.Config{"tumbling": fmt.Sprintf("%dus", size)}
 		if i%4 > 0 {

@@ -15,7 +15,7 @@ import (
 // window with rows, and counts are 0 there.
 func TestFillAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for range 6 {
+	for range testseed.Size(3, 6) {
 		size := 100_000 + rng.Int64N(500_000)
 		span := size + rng.Int64N(6*size)
 		with := []string{"zero", "null", "previous"}[rng.IntN(3)]

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -34,7 +35,7 @@ func TestHeldRowsAreAudited(t *testing.T) {
 		for _, form := range []struct {
 			budget    int64
 			shopBytes int
-		}{{1 << 30, 1}, {0, 1}, {1 << 30, 600 << 10}, {0, 1100 << 10}} {
+		}{{1 << 30, 1}, {0, 1}, {1 << 30, 600 << 10}, {0, 1100 << 10}}[:testseed.Size(2, 4)] {
 			waiting, released := heldChangelog(t, plan(stored), operatortest.Schema(t, stored), form.budget, form.shopBytes)
 			for _, w := range []struct {
 				schema string

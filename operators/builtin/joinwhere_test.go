@@ -158,7 +158,7 @@ func (c *changingTable) all() [][]any { return slices.Collect(maps.Values(c.rows
 // table has versions, or is computed.
 func TestJoinWithRowsOfATable(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for i := range testseed.Size(16, 64) {
+	for i := range testseed.Size(8, 64) {
 		table, versions := changingTable{key: [][]string{{"k"}, {"k", "id"}, {"id"}, {}}[i%4]}, i%8 < 3
 		j := naiveJoin{keep: []string{"inner", "left", "right", "matched", "unmatched"}[rng.IntN(5)], where: rng.IntN(3) > 0, cross: len(table.key) == 0 || rng.IntN(5) == 0}
 		c, stream := j.testCase(t), 0

@@ -103,7 +103,7 @@ func TestPreviousAmongRowsOfOneTime(t *testing.T) {
 	c := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "key: int64, n: int64"), Config: operatortest.Config{
 		"by": "key", "window": operatortest.Config{"last": "3s"}, "compute": operatortest.Map{{"before", "previous(n)"}},
 	}}
-	for n := range 600 {
+	for n := range testseed.Size(200, 600) {
 		at, before := int64(n/40)*300_000, "null"
 		if n >= 10 {
 			before = fmt.Sprint(n - 10)

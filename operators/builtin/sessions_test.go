@@ -44,7 +44,7 @@ func floorDiv(a, b int64) int64 {
 // under everything that operatortest does.
 func TestSessionsAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for range 8 {
+	for range testseed.Size(3, 8) {
 		gap := 50_000 + rng.Int64N(1_500_000)
 		longest := gap * (2 + rng.Int64N(6))
 		lateness, outOfOrder := []int64{0, 300_000}[rng.IntN(2)], []int64{0, 700_000, 2_000_000}[rng.IntN(3)]

@@ -44,7 +44,7 @@ func TestSharedSetsEqualSeparateOnes(t *testing.T) {
 	schema := operatortest.Schema(t, "k: int64, id: int64, v: int64|null, s: string|null")
 	calls := append([][2]string{{"s", "where v > 3"}, {"s", "where id % 2 == 1"}, {"s", "where id < 0"}, {"s", ""}, {"v", ""}}, rigCalls...)
 	var rows []operatortest.Row
-	for id := range int64(200) {
+	for id := int64(0); id < 200; id += int64(testseed.Size(3, 1)) {
 		values := []any{rng.Int64N(3), id, rng.Int64N(12), []any{"", "a", "a\x00", "longer than sixteen bytes", nil}[rng.IntN(5)]}
 		if rng.IntN(8) == 0 {
 			values[2] = nil
@@ -72,7 +72,7 @@ func TestSharedSetsEqualSeparateOnes(t *testing.T) {
 	} {
 		compare(with, nil)
 	}
-	for _, row := range rows[:120] {
+	for _, row := range rows[:len(rows)*3/5] {
 		row.Back = true
 		rows = append(rows, row)
 	}

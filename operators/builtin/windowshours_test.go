@@ -46,7 +46,7 @@ func TestLocalHours(t *testing.T) {
 		middle, _ := time.Parse(time.DateOnly, c.near)
 		bounds, pane := localBoundaries(zone, middle, c.hours, c.offset), fmt.Sprint(c.hours, "h")
 		var rows []operatortest.Row
-		for range 60 {
+		for range testseed.Size(20, 60) {
 			rows = append(rows, operatortest.Row{Values: []any{1}, At: middle.UnixMicro() + rng.Int64N(2*calendar.Day) - calendar.Day})
 		}
 		for kind, length := range map[string]any{

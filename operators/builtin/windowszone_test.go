@@ -37,7 +37,7 @@ func TestDaysSlideByTheLocalClock(t *testing.T) {
 		test := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "n: int64"), OutOfOrder: 1 << 60, Config: operatortest.Config{
 			"window":  operatortest.Config{"hopping": operatortest.Config{"size": "1d", "slide": fmt.Sprint(c.hours, "h")}, "zone": c.zone},
 			"compute": operatortest.Map{{"n", "count()"}}}}
-		for range 60 {
+		for range testseed.Size(15, 60) {
 			test.Rows = append(test.Rows, operatortest.Row{Values: []any{1}, At: middle.UnixMicro() + rng.Int64N(2*calendar.Day) - calendar.Day})
 		}
 		for hour := -72; hour < 72; hour += c.hours {

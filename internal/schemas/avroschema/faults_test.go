@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 func parseQuoted(t *testing.T, text string, imports map[string]string) *Schema {
@@ -74,6 +76,7 @@ func TestALongNamespaceIsNotCopiedWithoutEnd(t *testing.T) {
 }
 
 func TestComparingUnionsIsBounded(t *testing.T) {
+	testseed.Long(t)
 	union := "['null'"
 	for i := range 8000 {
 		union += fmt.Sprintf(",{'type':'fixed','name':'F%d','size':1}", i)

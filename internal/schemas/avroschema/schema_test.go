@@ -164,7 +164,7 @@ func FuzzParse(f *testing.F) {
 func TestParseMutations(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	words := strings.Split(everything, `"`)
-	for range testseed.Size(2000, 10_000) {
+	for range testseed.Size(600, 10_000) {
 		mutated := append([]string{}, words...)
 		for range 1 + rng.IntN(2) {
 			mutated[rng.IntN(len(words)/2)*2+1] = words[rng.IntN(len(words)/2)*2+1]

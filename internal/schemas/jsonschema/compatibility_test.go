@@ -64,6 +64,7 @@ func TestCanRead(t *testing.T) {
 }
 
 func TestComparisonIsBounded(t *testing.T) {
+	testseed.Long(t)
 	chain := func(leaf string) *Schema {
 		text := `{"$ref": "#/definitions/0", "definitions": {`
 		for i := range 60 {
@@ -107,7 +108,7 @@ func TestCompatibleReadersAcceptTheWritersDocuments(t *testing.T) {
 	for seed := range testseed.Range(1) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var schemas []*Schema
-		for range testseed.Size(120, 250) {
+		for range testseed.Size(50, 250) {
 			schemas = append(schemas, parse(t, randomSchema(r, r.IntN(2)), nil))
 		}
 		for _, reader := range schemas {

@@ -165,7 +165,7 @@ func TestDamagedSchemas(t *testing.T) {
 			b[r.IntN(len(b))] ^= 1 << r.IntN(7)
 			return b
 		}
-		for range testseed.Size(100, 400) {
+		for range testseed.Size(20, 400) {
 			checkForms(t, string(damage([]byte(texts[path]))))
 			checkForms(t, base64.StdEncoding.EncodeToString(damage(raw)))
 		}
