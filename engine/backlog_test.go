@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -107,6 +108,7 @@ func TestBacklogPausesSteps(t *testing.T) {
 }
 
 func TestBacklogPausesARefresh(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	src, r := &memSource{step: 1000, splits: [][]memRow{luckyRows(20_000)}}, newRemote(t)
 	version := func() *dsl.Graph {

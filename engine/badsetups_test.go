@@ -17,6 +17,7 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
@@ -31,10 +32,13 @@ type badSite struct {
 	warned strings.Builder
 }
 
-func newBadSite(t *testing.T, opts ...kfake.Opt) *badSite {
-	s := &badSite{dirs: map[string]string{"a": t.TempDir(), "b": t.TempDir()}}
-	skipIfShort(t)
-	s.spreadSite = &spreadSite{site: newSite(t, append(opts, kfake.SeedTopics(eventPartitions, "events"))...), dir: t.TempDir()}
+// inBadSite runs a test on a badSite in virtual time.
+func inBadSite(t *testing.T, test func(*testing.T, *badSite)) {
+	inSpreadSite(t, func(t *testing.T, s *spreadSite) { test(t, newBadSite(t, s)) })
+}
+
+func newBadSite(t *testing.T, base *spreadSite) *badSite {
+	s := &badSite{spreadSite: base, dirs: map[string]string{"a": t.TempDir(), "b": t.TempDir()}}
 	s.tune = func(o *Options) {
 		o.Logger = slog.New(slog.NewTextHandler(s, &slog.HandlerOptions{Level: slog.LevelWarn}))
 		o.Graph.Options.Workers, o.Graph.Nodes[0].Source.SplitsEvery = 2, 50*time.Millisecond
@@ -65,7 +69,7 @@ func (s *badSite) warnings() string {
 // warns waits for a warning that has all the texts.
 func (s *badSite) warns(texts ...string) {
 	s.t.Helper()
-	s.until(fmt.Sprintf("a warning with %q", texts), func() bool {
+	testwait.Until(s.t, fmt.Sprintf("a warning with %q", texts), func() bool {
 		return slices.ContainsFunc(strings.Split(s.warnings(), "\n"), func(line string) bool { return hasAll(line, texts) })
 	})
 }
@@ -77,7 +81,7 @@ func hasAll(line string, texts []string) bool {
 // fails waits for a worker to end with one line that has all the texts.
 func (s *badSite) fails(w *worker, texts ...string) {
 	s.t.Helper()
-	s.until("worker "+w.options.Worker+" to fail", func() bool { return w.Status() == StatusFailed })
+	testwait.Until(s.t, "worker "+w.options.Worker+" to fail", func() bool { return w.Status() == StatusFailed })
 	if err := w.wait().Error(); !hasAll(err, texts) || strings.Contains(err, "\n") {
 		s.t.Fatalf("want one line with %q, got: %s", texts, err)
 	}
@@ -128,7 +132,7 @@ func (s *badSite) catchRows(all ...*worker) (resume func()) {
 		}))
 	}
 	s.fill()
-	<-caught
+	testwait.Receive(s.t, "rows between the shards", caught)
 	return resume
 }
 
@@ -150,13 +154,14 @@ var rebuildWithoutGap = Options{State: &StatePolicy{AcceptGap: true, Rebuild: []
 
 func TestExchangeDeletedWhileEmpty(t *testing.T) {
 	testseed.Long(t)
-	s := newBadSite(t)
-	a, b := s.spread(Options{})
-	s.continues()
-	s.must(s.client.DeleteTopics(t.Context(), "p.exchange"))
-	s.warns("topic p.exchange was deleted while the shards used it", "has lost nothing")
-	s.continues()
-	s.awaitShares(a, b)
+	inBadSite(t, func(t *testing.T, s *badSite) {
+		a, b := s.spread(Options{})
+		s.continues()
+		s.must(s.client.DeleteTopics(t.Context(), "p.exchange"))
+		s.warns("topic p.exchange was deleted while the shards used it", "has lost nothing")
+		s.continues()
+		s.awaitShares(a, b)
+	})
 }
 
 func TestSpreadTopicsLostWithRows(t *testing.T) {
@@ -185,22 +190,23 @@ func TestSpreadTopicsLostWithRows(t *testing.T) {
 			if c.long {
 				testseed.Long(t)
 			}
-			s := newBadSite(t)
-			a, b := s.spread(Options{})
-			s.continues()
-			resume := s.catchRows(a, b)
-			s.halt(a, b)
-			s.abortCommits(a, b)
-			resume()
-			s.crash(a, b)
-			c.lose(s)
-			s.refused(spreadFile, Options{Worker: "a", Dir: s.dir}, c.wants...)
-			s.spread(rebuildWithoutGap)
-			s.warns(" lost ", "continuing without")
-			s.continues()
-			s.awaitOverview(Observe("p"), "the loss", func(o Overview) bool {
-				return slices.ContainsFunc(o.Losses, func(l Loss) bool {
-					return l.Kind == "in_transit" && (name == "shards deleted" || l.Node == "counts" && l.Rows > 0)
+			inBadSite(t, func(t *testing.T, s *badSite) {
+				a, b := s.spread(Options{})
+				s.continues()
+				resume := s.catchRows(a, b)
+				s.halt(a, b)
+				s.abortCommits(a, b)
+				resume()
+				s.crash(a, b)
+				c.lose(s)
+				s.refused(spreadFile, Options{Worker: "a", Dir: s.dir}, c.wants...)
+				s.spread(rebuildWithoutGap)
+				s.warns(" lost ", "continuing without")
+				s.continues()
+				s.awaitOverview(Observe("p"), "the loss", func(o Overview) bool {
+					return slices.ContainsFunc(o.Losses, func(l Loss) bool {
+						return l.Kind == "in_transit" && (name == "shards deleted" || l.Node == "counts" && l.Rows > 0)
+					})
 				})
 			})
 		})
@@ -218,30 +224,32 @@ func (s *badSite) abortCommits(all ...*worker) {
 
 func TestExchangeDeletedUnderRunningWorkers(t *testing.T) {
 	testseed.Long(t)
-	s := newBadSite(t)
-	a, b := s.spread(Options{})
-	s.continues()
-	resume := s.catchRows(a, b)
-	s.abortCommits(a, b)
-	s.must(s.client.DeleteTopics(t.Context(), "p.exchange"))
-	resume()
-	for _, w := range []*worker{a, b} {
-		s.fails(w, "topic p.exchange was deleted", "on their way from s to counts", "--accept-gap")
-	}
+	inBadSite(t, func(t *testing.T, s *badSite) {
+		a, b := s.spread(Options{})
+		s.continues()
+		resume := s.catchRows(a, b)
+		s.abortCommits(a, b)
+		s.must(s.client.DeleteTopics(t.Context(), "p.exchange"))
+		resume()
+		for _, w := range []*worker{a, b} {
+			s.fails(w, "topic p.exchange was deleted", "on their way from s to counts", "--accept-gap")
+		}
+	})
 }
 
 func TestSpreadTopicsDeletedAtACut(t *testing.T) {
 	testseed.Long(t)
-	s := newBadSite(t)
-	a, b := s.spread(Options{})
-	s.continues()
-	s.must(errors.Join(a.stop(), b.stop()))
-	s.must(s.client.DeleteTopics(t.Context(), "p.exchange", "p.shards"))
-	s.spread(Options{})
-	s.continues()
-	if warned := s.warnings(); strings.Contains(warned, "deleted") {
-		t.Errorf("nothing was lost, but:\n%s", warned)
-	}
+	inBadSite(t, func(t *testing.T, s *badSite) {
+		a, b := s.spread(Options{})
+		s.continues()
+		s.must(errors.Join(a.stop(), b.stop()))
+		s.must(s.client.DeleteTopics(t.Context(), "p.exchange", "p.shards"))
+		s.spread(Options{})
+		s.continues()
+		if warned := s.warnings(); strings.Contains(warned, "deleted") {
+			t.Errorf("nothing was lost, but:\n%s", warned)
+		}
+	})
 }
 
 func TestForeignSpreadTopics(t *testing.T) {
@@ -253,11 +261,12 @@ func TestForeignSpreadTopics(t *testing.T) {
 		"millrace config set topic/p.shards cleanup.policy=compact":                  {Name: "p.shards", Partitions: 6},
 	} {
 		t.Run(remedy, func(t *testing.T) {
-			s := newBadSite(t)
-			s.must(s.client.CreateTopics(t.Context(), spec))
-			s.pair(Options{})
-			s.warns("one worker runs the whole pipeline, because topic "+spec.Name, remedy)
-			s.continues()
+			inBadSite(t, func(t *testing.T, s *badSite) {
+				s.must(s.client.CreateTopics(t.Context(), spec))
+				s.pair(Options{})
+				s.warns("one worker runs the whole pipeline, because topic "+spec.Name, remedy)
+				s.continues()
+			})
 		})
 	}
 }
@@ -269,25 +278,26 @@ func TestWorkersThatCannotShare(t *testing.T) {
 		"state_partitions is 1":  func(o *Options) { o.Graph.Options.StatePartitions = 1 },
 	} {
 		t.Run(want, func(t *testing.T) {
-			s := newBadSite(t)
-			usual := s.tune
-			s.tune = func(o *Options) { usual(o); spoil(o) }
-			a := s.join("a", Options{})
-			s.await(a, StatusRunning)
-			b := s.join("b", Options{})
-			s.await(b, StatusStandby)
-			s.until("the reason", func() bool { return strings.Contains(s.warnings()+b.Role().Why, want) })
-			s.continues()
-			if role := a.Role(); role.Of != 1 || !slices.Equal(role.Shards, []int{0}) {
-				t.Errorf("the first worker has the role %+v", role)
-			}
+			inBadSite(t, func(t *testing.T, s *badSite) {
+				usual := s.tune
+				s.tune = func(o *Options) { usual(o); spoil(o) }
+				a := s.join("a", Options{})
+				s.await(a, StatusRunning)
+				b := s.join("b", Options{})
+				s.await(b, StatusStandby)
+				testwait.Until(t, "the reason", func() bool { return strings.Contains(s.warnings()+b.Role().Why, want) })
+				s.continues()
+				if role := a.Role(); role.Of != 1 || !slices.Equal(role.Shards, []int{0}) {
+					t.Errorf("the first worker has the role %+v", role)
+				}
+			})
 		})
 	}
 }
 
 func TestFullDiskOfOneWorker(t *testing.T) {
 	testseed.Long(t)
-	s, disk := newBadSite(t), vfstest.NewMem()
+	s, disk := newBadSite(t, newSpreadSite(t)), vfstest.NewMem()
 	a, b := s.join("a", Options{}), s.join("b", Options{FS: disk, StateDir: "/state"})
 	s.awaitShares(a, b)
 	s.continues()
@@ -302,40 +312,43 @@ func TestFullDiskOfOneWorker(t *testing.T) {
 
 func TestSwappedStateDirectories(t *testing.T) {
 	testseed.Long(t)
-	s := newBadSite(t)
-	a, b := s.spread(Options{})
-	s.continues()
-	s.crash(a, b)
-	s.dirs["a"], s.dirs["b"] = s.dirs["b"], s.dirs["a"]
-	s.spread(Options{})
-	s.continues()
+	inBadSite(t, func(t *testing.T, s *badSite) {
+		a, b := s.spread(Options{})
+		s.continues()
+		s.crash(a, b)
+		s.dirs["a"], s.dirs["b"] = s.dirs["b"], s.dirs["a"]
+		s.spread(Options{})
+		s.continues()
+	})
 }
 
 func TestOffsetsMovedWhileSpread(t *testing.T) {
 	testseed.Long(t)
-	s := newBadSite(t)
-	a, b := s.spread(Options{})
-	s.continues()
-	s.crash(a, b)
-	s.must(s.client.CommitOffsets(t.Context(), client.GroupMeta{Group: "p", Generation: -1},
-		map[client.TopicPartition]client.Committed{{Topic: "events", Partition: 1}: {LeaderEpoch: -1}}))
-	s.fails(s.join("a", Options{State: &StatePolicy{Drop: []string{AllOperators}}}), "only after a clean stop", "events/1 is at 0", "--moved-offsets undo")
-	s.spread(Options{State: &StatePolicy{MovedOffsets: UndoOffsets}})
-	s.continues()
+	inBadSite(t, func(t *testing.T, s *badSite) {
+		a, b := s.spread(Options{})
+		s.continues()
+		s.crash(a, b)
+		s.must(s.client.CommitOffsets(t.Context(), client.GroupMeta{Group: "p", Generation: -1},
+			map[client.TopicPartition]client.Committed{{Topic: "events", Partition: 1}: {LeaderEpoch: -1}}))
+		s.fails(s.join("a", Options{State: &StatePolicy{Drop: []string{AllOperators}}}), "only after a clean stop", "events/1 is at 0", "--moved-offsets undo")
+		s.spread(Options{State: &StatePolicy{MovedOffsets: UndoOffsets}})
+		s.continues()
+	})
 }
 
 func TestRetentionGapWhileSpread(t *testing.T) {
 	testseed.Long(t)
-	s := newBadSite(t)
-	a, b := s.spread(Options{})
-	s.continues()
-	s.crash(a, b)
-	p := s.client.NewProducer(client.ProducerOptions{})
-	s.must(errors.Join(p.Append("events", 1, 1, nil, []byte("{}")), p.Flush(t.Context()), p.Close()))
-	s.trimPartition("events", 1)
-	s.refused(spreadFile, Options{Worker: "a", Dir: s.dir}, "offsets 40 to 40 of events/1", "--accept-gap")
-	s.spread(Options{State: &StatePolicy{AcceptGap: true}})
-	s.continues()
+	inBadSite(t, func(t *testing.T, s *badSite) {
+		a, b := s.spread(Options{})
+		s.continues()
+		s.crash(a, b)
+		p := s.client.NewProducer(client.ProducerOptions{})
+		s.must(errors.Join(p.Append("events", 1, 1, nil, []byte("{}")), p.Flush(t.Context()), p.Close()))
+		s.trimPartition("events", 1)
+		s.refused(spreadFile, Options{Worker: "a", Dir: s.dir}, "offsets 40 to 40 of events/1", "--accept-gap")
+		s.spread(Options{State: &StatePolicy{AcceptGap: true}})
+		s.continues()
+	})
 }
 
 func (s *badSite) trimChangelog() {
@@ -349,47 +362,51 @@ func (s *badSite) trimChangelog() {
 
 // No worker has all the state, so each must write its own share again.
 func TestChangelogRepairedWhileSpread(t *testing.T) {
-	s := newBadSite(t)
-	a, b := s.spread(Options{})
-	s.continues()
-	s.trimChangelog()
-	s.until("the repair", func() bool {
-		states, err := PlanState(t.Context(), s.options(spreadFile, Options{Worker: "a", Dir: s.dir}))
-		return err == nil && !slices.ContainsFunc(states, func(s OperatorState) bool { return s.Refused })
+	testseed.Long(t)
+	inBadSite(t, func(t *testing.T, s *badSite) {
+		a, b := s.spread(Options{})
+		s.continues()
+		s.trimChangelog()
+		testwait.Until(t, "the repair", func() bool {
+			states, err := PlanState(t.Context(), s.options(spreadFile, Options{Worker: "a", Dir: s.dir}))
+			return err == nil && !slices.ContainsFunc(states, func(s OperatorState) bool { return s.Refused })
+		})
+		s.warns("the changelog has lost records", "shard=1")
+		s.must(errors.Join(a.stop(), b.stop()))
+		s.join("c", Options{FS: vfstest.NewMem(), StateDir: "/state"})
+		s.continues()
 	})
-	s.warns("the changelog has lost records", "shard=1")
-	s.must(errors.Join(a.stop(), b.stop()))
-	s.join("c", Options{FS: vfstest.NewMem(), StateDir: "/state"})
-	s.continues()
 }
 
 // Workers that stopped before their next look at the changelog left a loss that none of them could repair alone.
 func TestChangelogRepairedAtAStop(t *testing.T) {
 	testseed.Long(t)
-	s := newBadSite(t)
-	usual := s.tune
-	s.tune = func(o *Options) { usual(o); o.Graph.Nodes[0].Source.SplitsEvery = 0 }
-	a, b := s.spread(Options{})
-	s.continues()
-	s.trimChangelog()
-	s.must(errors.Join(a.stop(), b.stop()))
-	s.join("c", Options{FS: vfstest.NewMem(), StateDir: "/state"})
-	s.continues()
+	inBadSite(t, func(t *testing.T, s *badSite) {
+		usual := s.tune
+		s.tune = func(o *Options) { usual(o); o.Graph.Nodes[0].Source.SplitsEvery = 0 }
+		a, b := s.spread(Options{})
+		s.continues()
+		s.trimChangelog()
+		s.must(errors.Join(a.stop(), b.stop()))
+		s.join("c", Options{FS: vfstest.NewMem(), StateDir: "/state"})
+		s.continues()
+	})
 }
 
 func TestChangelogLostWithTheState(t *testing.T) {
 	testseed.Long(t)
-	s := newBadSite(t)
-	a, b := s.spread(Options{})
-	s.continues()
-	s.crash(a, b)
-	s.trimChangelog()
-	s.dirs["a"], s.dirs["b"] = t.TempDir(), t.TempDir()
-	if err := s.join("a", Options{}).wait(); !errors.As(err, new(*StateLossError)) || !strings.Contains(err.Error(), "--rebuild-state") {
-		t.Fatalf("the worker ends with: %v", err)
-	}
-	s.join("a", Options{State: &StatePolicy{Rebuild: []string{AllOperators}}})
-	s.continues()
+	inBadSite(t, func(t *testing.T, s *badSite) {
+		a, b := s.spread(Options{})
+		s.continues()
+		s.crash(a, b)
+		s.trimChangelog()
+		s.dirs["a"], s.dirs["b"] = t.TempDir(), t.TempDir()
+		if err := s.join("a", Options{}).wait(); !errors.As(err, new(*StateLossError)) || !strings.Contains(err.Error(), "--rebuild-state") {
+			t.Fatalf("the worker ends with: %v", err)
+		}
+		s.join("a", Options{State: &StatePolicy{Rebuild: []string{AllOperators}}})
+		s.continues()
+	})
 }
 
 const allowAnna = "millrace acl create --allow User:anna --operation "
@@ -402,7 +419,7 @@ var spreadRights = []string{
 
 // newGuardedSite runs the workers as anna, who has all rights but one.
 func newGuardedSite(t *testing.T, without string) *badSite {
-	s := newBadSite(t, kfake.EnableSASL(), kfake.EnableACLs(), kfake.Superuser("PLAIN", "admin", "admin"), kfake.User("PLAIN", "anna", "anna"))
+	s := newBadSite(t, newSpreadSite(t, kfake.EnableSASL(), kfake.EnableACLs(), kfake.Superuser("PLAIN", "admin", "admin"), kfake.User("PLAIN", "anna", "anna")))
 	as := func(user string) client.Cluster {
 		cl, err := kgo.NewClient(kgo.SeedBrokers(s.broker.ListenAddrs()...), kgo.SASL(saslplain.Auth{User: user, Pass: user}.AsMechanism()))
 		s.must(err)
@@ -431,7 +448,7 @@ func TestSpreadRightDeniedAtFirst(t *testing.T) {
 	t.Parallel()
 	for i, right := range spreadRights {
 		t.Run(right, func(t *testing.T) {
-			if i != 3 && i != 7 {
+			if i != 7 {
 				testseed.Long(t)
 			}
 			s := newGuardedSite(t, right)

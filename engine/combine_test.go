@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -72,7 +73,7 @@ func runHotKey(t *testing.T, workers int, change func(*operators.Plan)) (run hot
 	add(0, 0, 4, 9) // late
 	add(1, 0, 5, 30)
 	s.must(p.Flush(t.Context()))
-	s.until("five results and a late row", func() bool { return len(s.results()) >= 6 })
+	testwait.Until(t, "five results and a late row", func() bool { return len(s.results()) >= 6 })
 	for _, w := range all {
 		for _, n := range w.Stats().Nodes {
 			if n.Name == "w" {

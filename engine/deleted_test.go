@@ -21,83 +21,91 @@ func (s *site) deletePipeline() *Deletion {
 
 // A frozen worker woke after its pipeline was deleted, created the topics again, and repeated all output.
 func TestADeletedPipelineStaysDeleted(t *testing.T) {
-	s := newSite(t)
-	w := s.start(totalsFile, Options{Worker: "a"})
-	s.addAndExpect(1, 1)
-	s.awaitState(StatusRunning)
-	thaw := s.holdUp(w)
-	s.expel("a")
-	s.awaitState(StatusLost)
-	if !s.deletePipeline().Lost {
-		t.Error("the deletion does not know that the worker is lost")
-	}
-	thaw()
-	s.must(w.wait())
-	if _, err := s.client.DescribeTopic(t.Context(), "p.splits"); !errors.Is(err, client.ErrUnknownTopic) || len(s.results()) != 1 {
-		t.Errorf("the splits topic: %v; the results are %v", err, s.results())
-	}
+	inSite(t, func(t *testing.T, s *site) {
+		w := s.start(totalsFile, Options{Worker: "a"})
+		s.addAndExpect(1, 1)
+		s.awaitOverview(Observe("p"), "its report", func(o Overview) bool { return o.Status == StatusRunning && o.Workers[0].Status == StatusRunning })
+		thaw := s.holdUp(w)
+		s.expel("a")
+		s.awaitState(StatusLost)
+		if !s.deletePipeline().Lost {
+			t.Error("the deletion does not know that the worker is lost")
+		}
+		thaw()
+		s.must(w.wait())
+		if _, err := s.client.DescribeTopic(t.Context(), "p.splits"); !errors.Is(err, client.ErrUnknownTopic) || len(s.results()) != 1 {
+			t.Errorf("the splits topic: %v; the results are %v", err, s.results())
+		}
+	})
 }
 
 func TestDeleteMakesRoomForAFreshStart(t *testing.T) {
-	s := stoppedAt11(t, Options{})
-	s.must(s.client.DeleteTopics(t.Context(), "in"))
-	s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "in", Partitions: 1}))
-	if err := s.start(totalsFile, Options{}).wait(); err == nil || !strings.Contains(err.Error(), "`millrace pipeline delete p`") {
-		t.Fatal(err)
-	}
-	s.deletePipeline()
-	s.start(totalsFile, Options{})
-	s.addAndExpect(5, 5)
+	inSite(t, func(t *testing.T, s *site) {
+		s.stopAt11(Options{})
+		s.must(s.client.DeleteTopics(t.Context(), "in"))
+		s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "in", Partitions: 1}))
+		if err := s.start(totalsFile, Options{}).wait(); err == nil || !strings.Contains(err.Error(), "`millrace pipeline delete p`") {
+			t.Fatal(err)
+		}
+		s.deletePipeline()
+		s.start(totalsFile, Options{})
+		s.addAndExpect(5, 5)
+	})
 }
 
 // The new topic got only the keys that changed later, and the pipeline showed no error.
 func TestATablesTopicIsRecreatedWhileItRuns(t *testing.T) {
 	for name, workers := range map[string]string{"alone": "1", "spread": "2"} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t)
-			file := strings.Replace(totalsFile, "state_partitions: 1", "state_partitions: 2, workers: "+workers, 1)
-			s.tune = func(o *Options) { o.Graph.Nodes[0].Source.SplitsEvery = 50 * time.Millisecond }
-			s.start(file, Options{Worker: "a"})
-			s.start(file, Options{Worker: "b"})
-			s.addAndExpect(1, 1)
-			s.awaitOverview(Observe("p"), "the shards", func(o Overview) bool { return o.Status == StatusRunning && (len(o.Shards) == 2) == (workers == "2") })
-			s.must(s.client.DeleteTopics(t.Context(), "out"))
-			s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "out", Partitions: 1}))
-			s.expect(0, 1)
-			s.addAndExpect(2, 3)
+			inSite(t, func(t *testing.T, s *site) {
+				file := strings.Replace(totalsFile, "state_partitions: 1", "state_partitions: 2, workers: "+workers, 1)
+				s.tune = func(o *Options) { o.Graph.Nodes[0].Source.SplitsEvery = 50 * time.Millisecond }
+				s.start(file, Options{Worker: "a"})
+				s.start(file, Options{Worker: "b"})
+				s.addAndExpect(1, 1)
+				s.awaitOverview(Observe("p"), "the shards", func(o Overview) bool { return o.Status == StatusRunning && (len(o.Shards) == 2) == (workers == "2") })
+				s.must(s.client.DeleteTopics(t.Context(), "out"))
+				s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "out", Partitions: 1}))
+				s.expect(0, 1)
+				s.addAndExpect(2, 3)
+			})
 		})
 	}
 }
 
 // Kafka lets the offset of a quiet partition expire. The status then showed no lag.
 func TestLagOutlastsTheGroupsOffsets(t *testing.T) {
-	s := stoppedAt11(t, Options{})
-	s.add(1, 2, 3)
-	req := kmsg.NewPtrDeleteGroupsRequest()
-	req.Groups = []string{"p"}
-	_, err := req.RequestWith(t.Context(), s.cluster)
-	s.must(err)
-	if o := s.expectState(StatusStopped); !o.Lag.Known || o.Lag.Rows != 3 || o.Epoch == 0 {
-		t.Errorf("%+v", o)
-	}
+	inSite(t, func(t *testing.T, s *site) {
+		s.stopAt11(Options{})
+		s.add(1, 2, 3)
+		req := kmsg.NewPtrDeleteGroupsRequest()
+		req.Groups = []string{"p"}
+		_, err := req.RequestWith(t.Context(), s.cluster)
+		s.must(err)
+		if o := s.expectState(StatusStopped); !o.Lag.Known || o.Lag.Rows != 3 || o.Epoch == 0 {
+			t.Errorf("%+v", o)
+		}
+	})
 }
 
 // The fenced one of two rewinds printed a broker's error code, and said that the pipeline stayed paused.
 func TestARewindThatAnotherHasReplacedSaysSo(t *testing.T) {
-	s := stoppedAt11(t, Options{})
-	first, replaced := s.options(totalsFile, Options{}), false
-	first.Cluster = spying{first.Cluster, func(req kmsg.Request) {
-		if req.Key() == kmsg.EndTxn.Int16() && !replaced {
-			replaced = true
-			if err := Rewind(t.Context(), s.options(totalsFile, Options{}), time.Time{}, PauseInfo{}); err != nil {
-				t.Error(err)
+	inSite(t, func(t *testing.T, s *site) {
+		s.stopAt11(Options{})
+		first, replaced := s.options(totalsFile, Options{}), false
+		first.Cluster = spying{first.Cluster, func(req kmsg.Request) {
+			if req.Key() == kmsg.EndTxn.Int16() && !replaced {
+				replaced = true
+				if err := Rewind(t.Context(), s.options(totalsFile, Options{}), time.Time{}, PauseInfo{}); err != nil {
+					t.Error(err)
+				}
 			}
+		}}
+		if err := Rewind(t.Context(), first, time.Time{}, PauseInfo{}); err == nil || !strings.Contains(err.Error(), "another rewind") {
+			t.Errorf("the first rewind has returned %v", err)
 		}
-	}}
-	if err := Rewind(t.Context(), first, time.Time{}, PauseInfo{}); err == nil || !strings.Contains(err.Error(), "another rewind") {
-		t.Errorf("the first rewind has returned %v", err)
-	}
-	if o := s.expectState(StatusStopped); o.Pause != nil {
-		t.Errorf("%+v", o.Pause)
-	}
+		if o := s.expectState(StatusStopped); o.Pause != nil {
+			t.Errorf("%+v", o.Pause)
+		}
+	})
 }

@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // TestGrownInput: a log is read every night. The second run used to refuse, or to drop as
@@ -82,7 +82,7 @@ func TestEndedBesideOpen(t *testing.T) {
 		g.graph.Nodes = append([]*dsl.Node{&other}, g.graph.Nodes...)
 		sums := g.graph.Nodes[2]
 		sums.Inputs[0] = append(sums.Inputs[0], dsl.Edge{From: &other})
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		ctx, cancel := context.WithCancel(testwait.Context(t))
 		defer cancel()
 		stop := func(int) {
 			if len(g.sums.rows)+len(g.late.rows) >= rows {

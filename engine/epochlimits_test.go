@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -64,6 +65,7 @@ func (b slowBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Respons
 // Over a log that takes 30 KB a second, the epoch with a backlog took longer than its
 // transaction's timeout, and so did each repetition of it.
 func TestEpochsFitASlowLog(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	pad := strings.Repeat("x", 2000)
 	splits := rowsFor(4, 1, 3000)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // TestNoEventTime: rows without an event time fail and do nothing else. When all rows
@@ -52,7 +53,7 @@ func TestMaxAhead(t *testing.T) {
 		"a pause":       {at(10_000, 50_000, 50_010, 51_100), []string{"a 11000 1", "a 51000 6", "a 52000 8"}},
 		"last":          {at(10_000, 11_100, time.Now().Add(time.Hour).UnixMicro()), []string{"a 11000 1", "a 12000 2"}},
 	} {
-		for _, step := range []int{1, 2, 100} {
+		for _, step := range []int{1, 2, 100}[:testseed.Size(1, 3)] {
 			g := newTestGraph(fmt.Sprintf("ahead-%s-%d", name[:2], step), &memSource{step: step, splits: [][]memRow{test.rows}})
 			g.graph.Nodes[0].EventTime.MaxAhead = 5 * time.Millisecond
 			p := openPipeline(t, g, cluster, t.TempDir())

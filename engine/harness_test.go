@@ -27,6 +27,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
@@ -433,6 +434,23 @@ func openPipeline(t *testing.T, g *testGraph, cluster client.Cluster, dir string
 		t.Fatal(err)
 	}
 	return p
+}
+
+// runUntil runs a pipeline until it ends or its statistics satisfy reached, and returns the result of Run.
+func runUntil(t *testing.T, p *Pipeline, reached func(Stats) bool) error {
+	t.Helper()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	ended := make(chan error, 1)
+	go func() { ended <- p.Run(ctx) }()
+	testwait.For(t, func() error {
+		if s := p.Stats(); len(ended) == 0 && !reached(s) {
+			return fmt.Errorf("the statistics are %+v", s)
+		}
+		return nil
+	})
+	stop()
+	return testwait.Receive(t, "the end of the run", ended)
 }
 
 // eachRecord goes over the committed records of a topic. Records of one key come in their order.

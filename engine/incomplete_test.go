@@ -25,6 +25,9 @@ func TestOperatorsSeeTheirWholeTable(t *testing.T) {
 			latest + "  part: {from: latest, filter: value > 12}\n" + counts},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "added" {
+				testseed.Long(t)
+			}
 			r := rebuiltRun{t: t, rng: rand.New(rand.NewPCG(testseed.Get(t), 0)), cluster: newCluster(t), dir: t.TempDir()}
 			partitions := r.prepare()
 			r.run("changed", c.was, nil, r.written)

@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -77,7 +78,7 @@ func (s *intakeSite) run(file string, o Options) (*worker, *receiver) {
 
 func (s *intakeSite) next(w *worker) *receiver {
 	s.t.Helper()
-	s.until("a receiver", func() bool {
+	testwait.Until(s.t, "a receiver", func() bool {
 		if w.Status() == StatusFailed {
 			s.t.Fatal(w.wait())
 		}
@@ -93,10 +94,10 @@ func valueRecords(values ...int) (records []connectors.IntakeRecord) {
 	return records
 }
 
-// send appends records. A loaded machine can take longer to start than a pushed append waits.
+// send appends records. A start can take longer than a pushed append waits.
 func (s *intakeSite) send(r *receiver, records ...connectors.IntakeRecord) {
 	s.t.Helper()
-	s.until("an append", func() bool { return r.Append(r.ctx, records, nil) == nil })
+	testwait.For(s.t, func() error { return r.Append(r.ctx, records, nil) })
 }
 
 func (s *intakeSite) sendAndExpect(r *receiver, v, total int) {
@@ -126,14 +127,16 @@ func intakeFile(name, keys string) string {
 }
 
 func TestEveryWorkerTakesPushedRows(t *testing.T) {
-	s, file := newIntakeSite(t), intakeFile("s", "pushed: {}")
-	a, toA := s.run(file, Options{Worker: "a"})
-	s.sendAndExpect(toA, 1, 1)
-	b, toB := s.run(file, Options{Worker: "b"})
-	s.await(b, StatusStandby)
-	s.sendAndExpect(toB, 2, 3)
-	s.must(a.stop())
-	s.sendAndExpect(toB, 4, 7)
+	inIntakeSite(t, func(t *testing.T, s *intakeSite) {
+		file := intakeFile("s", "pushed: {}")
+		a, toA := s.run(file, Options{Worker: "a"})
+		s.sendAndExpect(toA, 1, 1)
+		b, toB := s.run(file, Options{Worker: "b"})
+		s.await(b, StatusStandby)
+		s.sendAndExpect(toB, 2, 3)
+		s.must(a.stop())
+		s.sendAndExpect(toB, 4, 7)
+	})
 }
 
 func TestPushWaitsForTheVersionThatHasItsSource(t *testing.T) {
@@ -150,93 +153,99 @@ func TestPushWaitsForTheVersionThatHasItsSource(t *testing.T) {
 }
 
 func TestIntakeFollowsTheStableName(t *testing.T) {
-	s := newIntakeSite(t)
-	for i, source := range [][2]string{{"s", ""}, {"b", ", was: s"}, {"c", ", was: b"}, {"c", ""}} {
-		w, r := s.run(intakeFile(source[0], "pulled: {}"+source[1]), Options{})
-		if got := len(r.Cursor()); got != i {
-			t.Fatalf("version %d has a cursor of %d bytes", i, got)
+	inIntakeSite(t, func(t *testing.T, s *intakeSite) {
+		for i, source := range [][2]string{{"s", ""}, {"b", ", was: s"}, {"c", ", was: b"}, {"c", ""}} {
+			w, r := s.run(intakeFile(source[0], "pulled: {}"+source[1]), Options{})
+			if got := len(r.Cursor()); got != i {
+				t.Fatalf("version %d has a cursor of %d bytes", i, got)
+			}
+			s.must(r.Append(r.ctx, valueRecords(1), make([]byte, i+1)))
+			s.must(w.stop()) // which reads the row first
+			s.expect(i, i+1)
 		}
-		s.must(r.Append(r.ctx, valueRecords(1), make([]byte, i+1)))
-		s.must(w.stop()) // which reads the row first
-		s.expect(i, i+1)
-	}
-	topics, err := s.client.ListTopics(t.Context())
-	if s.must(err); slices.ContainsFunc(topics, func(t *client.Topic) bool { return strings.Contains(t.Name, "intake") && t.Name != "p.intake.s" }) {
-		t.Error("a renamed source has a new intake")
-	}
+		topics, err := s.client.ListTopics(t.Context())
+		if s.must(err); slices.ContainsFunc(topics, func(t *client.Topic) bool { return strings.Contains(t.Name, "intake") && t.Name != "p.intake.s" }) {
+			t.Error("a renamed source has a new intake")
+		}
+	})
 }
 
 func TestUnreadRecordsKeepTheirSource(t *testing.T) {
-	s, file := newIntakeSite(t), intakeFile("s", "pulled: {}")
-	w, r := s.run(file, Options{})
-	s.sendAndExpect(r, 1, 1)
-	s.must(w.stop())
-	if states, err := RefusedState(t.Context(), s.options(totalsFile, Options{})); err != nil || len(states) > 0 {
-		t.Fatalf("all is read, but plan reports %v, %v", states, err)
-	}
-	p := s.client.NewProducer(client.ProducerOptions{})
-	defer p.Close()
-	s.must(errors.Join(p.Append("p.intake.s", 0, time.Now().UnixMilli(), nil, []byte(`{"v":100}`)), p.Flush(t.Context())))
-	_ = s.refused(totalsFile, Options{}, "acknowledged but not read", "--drop-state s")
-	_ = s.refused(intakeFile("renamed", "pulled: {}"), Options{}, "`was: s`")
+	inIntakeSite(t, func(t *testing.T, s *intakeSite) {
+		file := intakeFile("s", "pulled: {}")
+		w, r := s.run(file, Options{})
+		s.sendAndExpect(r, 1, 1)
+		s.must(w.stop())
+		if states, err := RefusedState(t.Context(), s.options(totalsFile, Options{})); err != nil || len(states) > 0 {
+			t.Fatalf("all is read, but plan reports %v, %v", states, err)
+		}
+		p := s.client.NewProducer(client.ProducerOptions{})
+		defer p.Close()
+		s.must(errors.Join(p.Append("p.intake.s", 0, time.Now().UnixMilli(), nil, []byte(`{"v":100}`)), p.Flush(t.Context())))
+		_ = s.refused(totalsFile, Options{}, "acknowledged but not read", "--drop-state s")
+		_ = s.refused(intakeFile("renamed", "pulled: {}"), Options{}, "`was: s`")
 
-	w = s.start(totalsFile, Options{State: &StatePolicy{Drop: []string{"s"}}})
-	s.addAndExpect(2, 3)
-	if s.must(w.stop()); s.offset(client.Earliest) != s.offset(client.HighWatermark) {
-		t.Error("the records were not discarded")
-	}
-	w = s.start(totalsFile, Options{})
-	s.addAndExpect(4, 7)
-	s.must(w.stop())
-	s.expectLosses("s discarded 1")
+		w = s.start(totalsFile, Options{State: &StatePolicy{Drop: []string{"s"}}})
+		s.addAndExpect(2, 3)
+		if s.must(w.stop()); s.offset(client.Earliest) != s.offset(client.HighWatermark) {
+			t.Error("the records were not discarded")
+		}
+		w = s.start(totalsFile, Options{})
+		s.addAndExpect(4, 7)
+		s.must(w.stop())
+		s.expectLosses("s discarded 1")
+	})
 }
 
 func TestReplacedReceiverCannotAppend(t *testing.T) {
-	s, file := newIntakeSite(t), intakeFile("s", "pulled: {}")
-	a, zombie := s.run(file, Options{Worker: "a"})
-	s.must(zombie.Append(zombie.ctx, valueRecords(1), []byte("1")))
-	s.expect(0, 1)
-	b := s.start(file, Options{Worker: "b"})
-	if s.await(b, StatusStandby); len(s.receivers) > 0 {
-		t.Fatal("a standby receives")
-	}
-	frozen, late := make(chan struct{}), make(chan error)
-	a.asked.Store(new(func(req kmsg.Request) {
-		if end, ok := req.(*kmsg.EndTxnRequest); ok && end.TransactionalID == "p/intake/s" {
-			a.asked.Store(nil)
-			a.paused.Lock()
-			close(frozen)
+	inIntakeSite(t, func(t *testing.T, s *intakeSite) {
+		file := intakeFile("s", "pulled: {}")
+		a, zombie := s.run(file, Options{Worker: "a"})
+		s.must(zombie.Append(zombie.ctx, valueRecords(1), []byte("1")))
+		s.expect(0, 1)
+		b := s.start(file, Options{Worker: "b"})
+		if s.await(b, StatusStandby); len(s.receivers) > 0 {
+			t.Fatal("a standby receives")
 		}
-	}))
-	go func() {
-		late <- zombie.Append(t.Context(), valueRecords(slices.Repeat([]int{100}, 100)...), []byte("stale"))
-	}()
-	<-frozen
-	s.expel("a")
-	r := s.next(b)
-	cursor := string(r.Cursor())
-	s.sendAndExpect(r, 2, 3)
-	a.paused.Unlock()
-	if err := <-late; cursor != "1" || !errors.Is(err, connectors.ErrTransient) {
-		t.Fatalf("the successor resumes at %q, and the late append returns %v", cursor, err)
-	}
-	<-zombie.ctx.Done()
-	s.sendAndExpect(r, 4, 7)
+		frozen, late := make(chan struct{}), make(chan error)
+		a.asked.Store(new(func(req kmsg.Request) {
+			if end, ok := req.(*kmsg.EndTxnRequest); ok && end.TransactionalID == "p/intake/s" {
+				a.asked.Store(nil)
+				a.paused.Lock()
+				close(frozen)
+			}
+		}))
+		go func() {
+			late <- zombie.Append(t.Context(), valueRecords(slices.Repeat([]int{100}, 100)...), []byte("stale"))
+		}()
+		testwait.Receive(t, "the freeze", frozen)
+		s.expel("a")
+		r := s.next(b)
+		cursor := string(r.Cursor())
+		s.sendAndExpect(r, 2, 3)
+		a.paused.Unlock()
+		if err := testwait.Receive(t, "the late append", late); cursor != "1" || !errors.Is(err, connectors.ErrTransient) {
+			t.Fatalf("the successor resumes at %q, and the late append returns %v", cursor, err)
+		}
+		testwait.Receive(t, "the end of the replaced receiver", zombie.ctx.Done())
+		s.sendAndExpect(r, 4, 7)
+	})
 }
 
 func TestTrimKeepsTheCursor(t *testing.T) {
-	s := newIntakeSite(t)
-	w, r := s.run(intakeFile("s", "pulled: {keep: 1ms}"), Options{})
-	s.must(r.Append(r.ctx, valueRecords(1, 2), []byte("at 2")))
-	s.until("a trim", func() bool { return s.offset(client.Earliest) > 0 })
-	r.result <- connectors.Transient(errors.New("gone"))
-	if r = s.next(w); string(r.Cursor()) != "at 2" || s.offset(client.Earliest) != 2 {
-		t.Fatalf("the cursor is %q, and the intake starts at %d", r.Cursor(), s.offset(client.Earliest))
-	}
-	s.must(w.stop())
-	if _, r = s.run(intakeFile("s", "pushed: {}"), Options{}); r.Cursor() != nil {
-		t.Error("another verb gets the cursor")
-	}
+	inIntakeSite(t, func(t *testing.T, s *intakeSite) {
+		w, r := s.run(intakeFile("s", "pulled: {keep: 1ms}"), Options{})
+		s.must(r.Append(r.ctx, valueRecords(1, 2), []byte("at 2")))
+		testwait.Until(t, "a trim", func() bool { return s.offset(client.Earliest) > 0 })
+		r.result <- connectors.Transient(errors.New("gone"))
+		if r = s.next(w); string(r.Cursor()) != "at 2" || s.offset(client.Earliest) != 2 {
+			t.Fatalf("the cursor is %q, and the intake starts at %d", r.Cursor(), s.offset(client.Earliest))
+		}
+		s.must(w.stop())
+		if _, r = s.run(intakeFile("s", "pushed: {}"), Options{}); r.Cursor() != nil {
+			t.Error("another verb gets the cursor")
+		}
+	})
 }
 
 func TestFullIntakeTakesNothingAndLosesNothing(t *testing.T) {
@@ -250,7 +259,7 @@ func TestFullIntakeTakesNothingAndLosesNothing(t *testing.T) {
 				s.send(r, valueRecords(20)...)
 				s.awaitBacklog(w, 1)
 				backlog := func() int64 { return w.Stats().Nodes[0].Remote.BacklogBytes }
-				s.until("a full intake", func() bool {
+				testwait.Until(t, "a full intake", func() bool {
 					full := r.waits(valueRecords(20, 20, 20)...)
 					if !full {
 						sent = append(sent, 20, 20, 20)
@@ -263,7 +272,7 @@ func TestFullIntakeTakesNothingAndLosesNothing(t *testing.T) {
 				s.remote.fail(nil)
 				s.send(r, valueRecords(21)...)
 				s.expectRows(s.remote, append(sent, 21)...)
-				s.until("an empty intake", func() bool { return backlog() == 0 })
+				testwait.Until(t, "an empty intake", func() bool { return backlog() == 0 })
 			})
 		})
 	}
@@ -283,31 +292,33 @@ sinks: {o: {from: t, topic: out}}`, Options{})
 			t.Fatal("a window has closed during the outage")
 		}
 		r.health.Outage(nil)
-		s.until("the window", func() bool { return len(s.results()) > 0 })
+		testwait.Until(t, "the window", func() bool { return len(s.results()) > 0 })
 	})
 }
 
 func TestIntakeIsRebuiltAndRewound(t *testing.T) {
-	s, file := newIntakeSite(t), intakeFile("s", "pulled: {}")
-	w, r := s.run(file, Options{})
-	s.sendAndExpect(r, 3, 3)
-	s.must(w.stop())
+	inIntakeSite(t, func(t *testing.T, s *intakeSite) {
+		file := intakeFile("s", "pulled: {}")
+		w, r := s.run(file, Options{})
+		s.sendAndExpect(r, 3, 3)
+		s.must(w.stop())
 
-	file = strings.Replace(intakeFile("b", "pulled: {}, was: s"), "sum(v)", "sum(2 * v)", 1)
-	w, r = s.run(file, Options{State: &StatePolicy{Rebuild: []string{"t"}}})
-	s.send(r, valueRecords(1)...)
-	s.until("the rebuilt total", func() bool { return slices.Contains(s.results(), `{"total":8}`) })
-	s.must(w.stop())
+		file = strings.Replace(intakeFile("b", "pulled: {}, was: s"), "sum(v)", "sum(2 * v)", 1)
+		w, r = s.run(file, Options{State: &StatePolicy{Rebuild: []string{"t"}}})
+		s.send(r, valueRecords(1)...)
+		testwait.Until(t, "the rebuilt total", func() bool { return slices.Contains(s.results(), `{"total":8}`) })
+		s.must(w.stop())
 
-	seek := kmsg.NewPtrOffsetCommitRequest()
-	t0, err := s.client.DescribeTopic(t.Context(), "p.intake.s")
-	s.must(err)
-	seek.Group, seek.Topics = "p", []kmsg.OffsetCommitRequestTopic{{Topic: t0.Name, TopicID: t0.ID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{LeaderEpoch: -1}}}}
-	_, err = seek.RequestWith(t.Context(), s.cluster)
-	s.must(err)
-	_ = s.refused(file, Options{}, "p.intake.s/0 is at 0")
-	s.start(file, Options{State: &StatePolicy{MovedOffsets: AcceptOffsets}})
-	s.until("the rows again", func() bool { return slices.Contains(s.results(), `{"total":16}`) })
+		seek := kmsg.NewPtrOffsetCommitRequest()
+		t0, err := s.client.DescribeTopic(t.Context(), "p.intake.s")
+		s.must(err)
+		seek.Group, seek.Topics = "p", []kmsg.OffsetCommitRequestTopic{{Topic: t0.Name, TopicID: t0.ID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{LeaderEpoch: -1}}}}
+		_, err = seek.RequestWith(t.Context(), s.cluster)
+		s.must(err)
+		_ = s.refused(file, Options{}, "p.intake.s/0 is at 0")
+		s.start(file, Options{State: &StatePolicy{MovedOffsets: AcceptOffsets}})
+		testwait.Until(t, "the rows again", func() bool { return slices.Contains(s.results(), `{"total":16}`) })
+	})
 }
 
 func TestIntakeRecordsBecomeRows(t *testing.T) {
@@ -325,7 +336,7 @@ sinks: {o: {from: m, topic: out}, e: {from: errors, topic: out}}`, Options{})
 		connectors.IntakeRecord{Head: []byte("v,x\n"), Value: []byte("0,original")},
 		connectors.IntakeRecord{Value: []byte("7,cut"), Fault: errors.New("it is too long")},
 	)
-	s.until("the rows", func() bool { return len(s.results()) >= 4 })
+	testwait.Until(t, "the rows", func() bool { return len(s.results()) >= 4 })
 	got := strings.Join(s.results(), "\n")
 	raw := func(text string) string {
 		return `"key":null,"raw":"` + base64.StdEncoding.EncodeToString([]byte(text))
@@ -338,25 +349,27 @@ sinks: {o: {from: m, topic: out}, e: {from: errors, topic: out}}`, Options{})
 }
 
 func TestRequestIsStoredWholeOrNotAtAll(t *testing.T) {
-	s := newIntakeSite(t)
-	s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "p.intake.s", Partitions: 1, Configs: map[string]string{"max.message.bytes": "2000"}}))
-	_, r := s.run(intakeFile("s", "pushed: {}"), Options{})
-	s.sendAndExpect(r, 1, 1)
-	if err := r.Append(r.ctx, valueRecords(slices.Repeat([]int{100}, 200)...), nil); !errors.Is(err, connectors.ErrRecordRefused) {
-		t.Fatal(err)
-	}
-	s.sendAndExpect(r, 2, 3)
+	inIntakeSite(t, func(t *testing.T, s *intakeSite) {
+		s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "p.intake.s", Partitions: 1, Configs: map[string]string{"max.message.bytes": "2000"}}))
+		_, r := s.run(intakeFile("s", "pushed: {}"), Options{})
+		s.sendAndExpect(r, 1, 1)
+		if err := r.Append(r.ctx, valueRecords(slices.Repeat([]int{100}, 200)...), nil); !errors.Is(err, connectors.ErrRecordRefused) {
+			t.Fatal(err)
+		}
+		s.sendAndExpect(r, 2, 3)
+	})
 }
 
 func TestReceiverFailureEndsTheRun(t *testing.T) {
-	s := newIntakeSite(t)
-	w, r := s.run(intakeFile("s", "pulled: {}"), Options{})
-	s.send(r, valueRecords(1)...)
-	r.result <- &connectors.SetupError{Problem: "wrong", Fix: "mend it"}
-	if err := w.wait(); fmt.Sprint(err) != "source s: wrong; mend it" {
-		t.Fatal(err)
-	}
-	s.expect(0, 1)
+	inIntakeSite(t, func(t *testing.T, s *intakeSite) {
+		w, r := s.run(intakeFile("s", "pulled: {}"), Options{})
+		s.send(r, valueRecords(1)...)
+		r.result <- &connectors.SetupError{Problem: "wrong", Fix: "mend it"}
+		if err := w.wait(); fmt.Sprint(err) != "source s: wrong; mend it" {
+			t.Fatal(err)
+		}
+		s.expect(0, 1)
+	})
 }
 
 func TestIntakeAsksForItsRights(t *testing.T) {

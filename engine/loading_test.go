@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -33,7 +34,7 @@ func newMemJob(t *testing.T, yaml string, sources map[string]*memSource) *memJob
 // run returns the sorted new rows of each sink. If rows is not 0, it stops when `out` has as many.
 func (j *memJob) run(rows int) map[string][]string {
 	j.t.Helper()
-	ctx, stop := context.WithCancel(j.t.Context())
+	ctx, stop := context.WithCancel(testwait.Context(j.t))
 	defer stop()
 	verbs, sinks := &connectors.Registry{}, map[string]*collector{}
 	must := func(err error) {

@@ -18,6 +18,8 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -36,7 +38,7 @@ func (s *spreadSite) spread(file string, session time.Duration) []*worker {
 	index := func(w *worker) int {
 		return slices.Max(append(slices.Clone(w.membership.Load().group.look().Assigned), -1))
 	}
-	s.until("a shard for each worker", func() bool { return !slices.ContainsFunc(all, func(w *worker) bool { return index(w) < 0 }) })
+	testwait.Until(s.t, "a shard for each worker", func() bool { return !slices.ContainsFunc(all, func(w *worker) bool { return index(w) < 0 }) })
 	slices.SortFunc(all, func(a, b *worker) int { return index(a) - index(b) })
 	s.awaitEpochs(all, 2)
 	return all
@@ -48,7 +50,7 @@ func (s *site) awaitEpochs(workers []*worker, n int64) {
 	s.t.Helper()
 	for _, w := range workers {
 		from, last, since := w.Stats().Commits, int64(0), time.Now()
-		s.until("epochs", func() bool {
+		testwait.Until(s.t, "epochs", func() bool {
 			if now := w.Stats().Commits; now != last {
 				last, since = now, time.Now()
 			}
@@ -97,7 +99,7 @@ func (s *site) stopAfterRead(workers []*worker, write func()) {
 		}))
 	}
 	write()
-	<-asked
+	testwait.Receive(s.t, "a commit of offsets", asked)
 	for _, w := range workers {
 		s.must(w.wait())
 	}
@@ -111,7 +113,7 @@ func TestTheSlowestShardHoldsAllWindows(t *testing.T) {
 		s.awaitEpochs(workers, 4)
 		s.event(1, 1, 1)
 		s.event(1, 10, 1)
-		s.until("the window", func() bool { return len(s.results()) > 0 })
+		testwait.Until(t, "the window", func() bool { return len(s.results()) > 0 })
 		s.expectNow(`{"keys":1,"rows":5}`)
 	})
 }
@@ -134,6 +136,7 @@ sinks: {o: {from: d, topic: out}}
 }
 
 func TestACutWaitsForWatermarks(t *testing.T) {
+	testseed.Long(t)
 	inSpreadSite(t, func(t *testing.T, s *spreadSite) {
 		workers := s.spread(`pipeline: p
 options: {workers: 3, state_partitions: 6, epoch_max: 50ms}
@@ -149,7 +152,7 @@ sinks: {o: {from: short, topic: out}}
 		s.event(1, 0, 0)
 		s.event(0, 5, 1)
 		s.event(0, 10, 0, 2, 3)
-		s.until("the rows", func() bool { return workers[0].Stats().RowsIn+workers[1].Stats().RowsIn+workers[2].Stats().RowsIn == 5 })
+		testwait.Until(t, "the rows", func() bool { return workers[0].Stats().RowsIn+workers[1].Stats().RowsIn+workers[2].Stats().RowsIn == 5 })
 		s.awaitEpochs(workers, 2)
 		s.stopAfterRead(workers, func() { s.event(0, 10, 1) })
 		s.expectNow(`{"total":1}`)
@@ -157,6 +160,7 @@ sinks: {o: {from: short, topic: out}}
 }
 
 func TestANewPartitionReopensNoWindow(t *testing.T) {
+	testseed.Long(t)
 	inSpreadSite(t, func(t *testing.T, s *spreadSite) {
 		workers := s.spread(spreadFile, 0)
 		s.fill()
@@ -202,7 +206,7 @@ func TestAShardMovesWhole(t *testing.T) {
 			}
 		}))
 		s.fill()
-		<-asleep
+		testwait.Receive(t, "the freeze", asleep)
 		defer thaw()
 		var looked atomic.Int32
 		for _, w := range []*worker{workers[0], workers[2]} {
@@ -212,7 +216,7 @@ func TestAShardMovesWhole(t *testing.T) {
 				}
 			}))
 		}
-		s.until("a successor to find both ends of the shard's records", func() bool { return looked.Load() >= 2 })
+		testwait.Until(t, "a successor to find both ends of the shard's records", func() bool { return looked.Load() >= 2 })
 		s.must(other.End(t.Context(), false))
 		s.expectWindows()
 		thaw()
@@ -227,6 +231,7 @@ func TestAShardMovesWhole(t *testing.T) {
 }
 
 func TestAReadingLiesWithinOneEpoch(t *testing.T) {
+	testseed.Long(t)
 	s := newSpreadSite(t)
 	var users strings.Builder
 	for i := range 60_000 {
@@ -249,7 +254,7 @@ sinks: {o: {from: named, topic: out}}
 	s.must(os.WriteFile(filepath.Join(s.dir, "new"), []byte(strings.ReplaceAll(users.String(), "user", "person")), 0o644))
 	s.must(os.Rename(filepath.Join(s.dir, "new"), filepath.Join(s.dir, "users.jsonl")))
 	var epochs []uint64 // of shard 1's messages
-	s.until("a reading", func() (complete bool) {
+	testwait.Until(t, "a reading", func() (complete bool) {
 		epochs = nil
 		s.must(committed.NewLog(s.client, nil, false, nil).Preview().ReadTopic(t.Context(), "p.exchange", of.Exchange[:4], func(partition int32, _, value []byte) error {
 			epoch, n := binary.Uvarint(value[2:])

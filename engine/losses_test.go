@@ -6,24 +6,25 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 )
 
 // expectLosses waits until the pipeline's status has exactly these losses, each as "NODE KIND ROWS".
 func (s *site) expectLosses(want ...string) {
 	s.t.Helper()
-	var got []string
-	defer func() {
-		if !slices.Equal(got, want) {
-			s.t.Logf("the losses are %q", got)
-		}
-	}()
-	s.awaitOverview(Observe("p"), fmt.Sprintf("the losses %q", want), func(o Overview) bool {
-		got = nil
+	observer := Observe("p")
+	testwait.For(s.t, func() error {
+		o, err := observer.Overview(s.t.Context(), s.cluster)
+		s.must(err)
+		var got []string
 		for _, l := range o.Losses {
 			got = append(got, fmt.Sprint(l.Node, " ", l.Kind, " ", l.Rows))
 		}
-		return slices.Equal(got, want)
+		if !slices.Equal(got, want) {
+			return fmt.Errorf("the losses are %q, want %q", got, want)
+		}
+		return nil
 	})
 }
 
@@ -40,30 +41,32 @@ func (s *spreadSite) addLate() {
 
 // Each worker counts the late rows of its own partitions. One that is frozen for good writes no more than a killed one.
 func TestLossesAddUpOverWorkersAndKills(t *testing.T) {
-	s, late := newBadSite(t), 0
-	loseMore := func() {
-		t.Helper()
-		s.addLate()
+	inBadSite(t, func(t *testing.T, s *badSite) {
+		late := 0
+		loseMore := func() {
+			t.Helper()
+			s.addLate()
+			s.continues()
+			late += eventPartitions
+			s.expectLosses(fmt.Sprint("s late ", late))
+		}
+		a, b := s.spread(Options{})
 		s.continues()
-		late += eventPartitions
+		loseMore()
+		if len(a.Stats().Losses) != 1 || len(b.Stats().Losses) != 1 {
+			t.Fatalf("the workers have lost %v and %v", a.Stats().Losses, b.Stats().Losses)
+		}
+
+		s.freeze(b) // a takes over its partitions, and whatever it reads from now on
+		loseMore()
+
+		s.dirs["b"] = t.TempDir()
+		b = s.join("b", Options{}) // which continues the totals of its name
+		s.awaitShares(a, b)
+		loseMore()
+
+		s.must(a.stop())
+		s.must(b.stop())
 		s.expectLosses(fmt.Sprint("s late ", late))
-	}
-	a, b := s.spread(Options{})
-	s.continues()
-	loseMore()
-	if len(a.Stats().Losses) != 1 || len(b.Stats().Losses) != 1 {
-		t.Fatalf("the workers have lost %v and %v", a.Stats().Losses, b.Stats().Losses)
-	}
-
-	s.freeze(b) // a takes over its partitions, and whatever it reads from now on
-	loseMore()
-
-	s.dirs["b"] = t.TempDir()
-	b = s.join("b", Options{}) // which continues the totals of its name
-	s.awaitShares(a, b)
-	loseMore()
-
-	s.must(a.stop())
-	s.must(b.stop())
-	s.expectLosses(fmt.Sprint("s late ", late))
+	})
 }

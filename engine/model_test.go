@@ -20,7 +20,7 @@ import (
 // and compares everything that came out with a loop over the whole input.
 func TestWindowsAgainstModel(t *testing.T) {
 	t.Parallel()
-	onSeeds(t, 5, 25, windowsAgainstModel)
+	onSeeds(t, 2, 25, windowsAgainstModel)
 }
 
 // model is what must come out: the rows of sums by window, and how many rows are late and

@@ -15,6 +15,7 @@ import (
 	_ "github.com/millrace/millrace/connectors/file"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -80,17 +81,19 @@ func startRun(t *testing.T, p *Pipeline) (stop func()) {
 	return stop
 }
 
-func awaitStats(t *testing.T, p *Pipeline, reached func(Stats) bool) Stats {
+func awaitStats(t *testing.T, p *Pipeline, reached func(Stats) bool) (s Stats) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(2 * time.Millisecond) {
-		s := p.Stats()
+	testwait.For(t, func() error {
+		s = p.Stats()
 		if reached(s) {
-			return s
+			return nil
 		}
-		if s.Status == StatusFailed || time.Now().After(deadline) {
-			t.Fatalf("gave up at %+v", s)
+		if s.Status == StatusFailed {
+			t.Fatalf("the pipeline has failed: %+v", s)
 		}
-	}
+		return fmt.Errorf("the statistics are %+v", s)
+	})
+	return s
 }
 
 // wantSample compares a sample that skipped nothing. Retractions begin with a minus.

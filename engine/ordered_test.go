@@ -29,7 +29,7 @@ func TestRowsInOrderAcrossRuns(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	spec, _ := operators.Default.Lookup("dedup")
 	plan := operatortest.Case{Spec: spec, Schema: memSchema, Config: operatortest.Config{"by": "key", "within": "3ms", "lateness": "2ms"}}.Plan(t)
-	for range 6 {
+	for range testseed.Size(2, 6) {
 		whole := make([][]memRow, 1+rng.IntN(3))
 		for i := range whole {
 			for n := range 300 {

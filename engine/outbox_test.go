@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -35,89 +36,93 @@ sinks:
 var outboxPartition = client.TopicPartition{Topic: "p.outbox.o"}
 
 func TestDeliveriesBySizeAndAge(t *testing.T) {
-	s, r := newRemoteSite(t)
-	w := s.start(remoteFile("rows: 3, every: 1h"), Options{})
-	s.add(1, 2)
-	s.awaitBacklog(w, 2)
-	if at := s.outboxRecord(w); at.To != at.Done {
-		t.Fatalf("a delivery that is neither full nor old is open: %+v", at)
-	}
-	s.add(3)
-	s.expectRows(r, 1, 2, 3)
-	s.add(4, 5, 6, 7, 8, 9, 10)
-	s.expectRows(r, 1, 2, 3, 4, 5, 6, 7, 8, 9)
-	s.must(w.stop()) // which delivers the rest
-	if got := r.sizes(); !slices.Equal(got, []int{3, 3, 3, 1}) || r.open.Load() != 0 {
-		t.Fatalf("the deliveries have %v rows, and %d sinks are open", got, r.open.Load())
-	}
+	inRemoteSite(t, func(t *testing.T, s *site, r *remote) {
+		w := s.start(remoteFile("rows: 3, every: 1h"), Options{})
+		s.add(1, 2)
+		s.awaitBacklog(w, 2)
+		if at := s.outboxRecord(w); at.To != at.Done {
+			t.Fatalf("a delivery that is neither full nor old is open: %+v", at)
+		}
+		s.add(3)
+		s.expectRows(r, 1, 2, 3)
+		s.add(4, 5, 6, 7, 8, 9, 10)
+		s.expectRows(r, 1, 2, 3, 4, 5, 6, 7, 8, 9)
+		s.must(w.stop()) // which delivers the rest
+		if got := r.sizes(); !slices.Equal(got, []int{3, 3, 3, 1}) || r.open.Load() != 0 {
+			t.Fatalf("the deliveries have %v rows, and %d sinks are open", got, r.open.Load())
+		}
 
-	// No row and no end of an epoch follows the one that waits.
-	s.start(strings.Replace(remoteFile("every: 50ms"), "10ms", "1m", 1), Options{})
-	s.add(11)
-	s.expectRows(r, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11)
+		// No row and no end of an epoch follows the one that waits.
+		s.start(strings.Replace(remoteFile("every: 50ms"), "10ms", "1m", 1), Options{})
+		s.add(11)
+		s.expectRows(r, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11)
+	})
 }
 
 func TestOutageIsShownAndRetried(t *testing.T) {
-	s, r := newRemoteSite(t)
-	r.fail(errDown)
-	w := s.start(remoteFile(""), Options{})
-	s.add(1, 2)
-	s.await(w, StatusRetrying)
-	s.add(3)
-	s.awaitBacklog(w, 3) // epochs go on
-	if got := nodeOf(w.Stats(), "o").Remote; got.BacklogBytes <= 0 || !strings.Contains(got.Outage, "the target is down") {
-		t.Errorf("the sink shows %+v", got)
-	}
-	r.fail(nil)
-	s.expectRows(r, 1, 2, 3)
-	s.await(w, StatusRunning)
-	s.until("an empty backlog", func() bool { return nodeOf(w.Stats(), "o").Remote.BacklogBytes == 0 })
-	if rows, aborts := s.results(), w.Stats().Aborts; len(rows) > 0 || aborts > 0 {
-		t.Errorf("an outage has made the error rows %v and %d aborts", rows, aborts)
-	}
+	inRemoteSite(t, func(t *testing.T, s *site, r *remote) {
+		r.fail(errDown)
+		w := s.start(remoteFile(""), Options{})
+		s.add(1, 2)
+		s.await(w, StatusRetrying)
+		s.add(3)
+		s.awaitBacklog(w, 3) // epochs go on
+		if got := nodeOf(w.Stats(), "o").Remote; got.BacklogBytes <= 0 || !strings.Contains(got.Outage, "the target is down") {
+			t.Errorf("the sink shows %+v", got)
+		}
+		r.fail(nil)
+		s.expectRows(r, 1, 2, 3)
+		s.await(w, StatusRunning)
+		testwait.Until(t, "an empty backlog", func() bool { return nodeOf(w.Stats(), "o").Remote.BacklogBytes == 0 })
+		if rows, aborts := s.results(), w.Stats().Aborts; len(rows) > 0 || aborts > 0 {
+			t.Errorf("an outage has made the error rows %v and %d aborts", rows, aborts)
+		}
 
-	r.fail(errors.New("no such table"))
-	s.add(4)
-	if err := w.wait(); !strings.Contains(fmt.Sprint(err), "sink o: no such table") {
-		t.Fatalf("the run ends with %v", err)
-	}
-	r.fail(nil)
-	s.start(remoteFile(""), Options{})
-	s.expectRows(r, 1, 2, 3, 4)
+		r.fail(errors.New("no such table"))
+		s.add(4)
+		if err := w.wait(); !strings.Contains(fmt.Sprint(err), "sink o: no such table") {
+			t.Fatalf("the run ends with %v", err)
+		}
+		r.fail(nil)
+		s.start(remoteFile(""), Options{})
+		s.expectRows(r, 1, 2, 3, 4)
+	})
 }
 
 // A stop during an outage logged that the sinks were available again.
 func TestStopInAnOutage(t *testing.T) {
-	s, r := newRemoteSite(t)
-	var logged bytes.Buffer
-	s.tune = func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&logged, nil)) }
-	s.opened = func(p *Pipeline) { p.shard.Deliveries.Grace = time.Millisecond }
-	r.fail(errDown)
-	w := s.start(remoteFile(""), Options{})
-	s.add(1)
-	s.await(w, StatusRetrying)
-	s.must(w.stop())
-	if text := logged.String(); !strings.Contains(text, "stopping although rows wait") || strings.Contains(text, "available again") {
-		t.Errorf("the run has logged\n%s", text)
-	}
+	inRemoteSite(t, func(t *testing.T, s *site, r *remote) {
+		var logged bytes.Buffer
+		s.tune = func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&logged, nil)) }
+		s.opened = func(p *Pipeline) { p.shard.Deliveries.Grace = time.Millisecond }
+		r.fail(errDown)
+		w := s.start(remoteFile(""), Options{})
+		s.add(1)
+		s.await(w, StatusRetrying)
+		s.must(w.stop())
+		if text := logged.String(); !strings.Contains(text, "stopping although rows wait") || strings.Contains(text, "available again") {
+			t.Errorf("the run has logged\n%s", text)
+		}
+	})
 }
 
 // A stop during an outage was silent for as long as it waited.
 func TestStopNamesWhatItWaitsFor(t *testing.T) {
-	s, r := newRemoteSite(t)
-	s.tune = func(o *Options) {
-		o.Logger = slog.New(slog.NewTextHandler(writerFunc(func(line []byte) {
-			if bytes.Contains(line, []byte("waiting for rows to be delivered")) {
-				r.fail(nil)
-			}
-		}), nil))
-	}
-	r.fail(errDown)
-	w := s.start(remoteFile(""), Options{})
-	s.add(1)
-	s.await(w, StatusRetrying)
-	s.must(w.stop())
-	s.expectRows(r, 1)
+	inRemoteSite(t, func(t *testing.T, s *site, r *remote) {
+		s.tune = func(o *Options) {
+			o.Logger = slog.New(slog.NewTextHandler(writerFunc(func(line []byte) {
+				if bytes.Contains(line, []byte("waiting for rows to be delivered")) {
+					r.fail(nil)
+				}
+			}), nil))
+		}
+		r.fail(errDown)
+		w := s.start(remoteFile(""), Options{})
+		s.add(1)
+		s.await(w, StatusRetrying)
+		s.must(w.stop())
+		s.expectRows(r, 1)
+	})
 }
 
 type writerFunc func([]byte)
@@ -133,58 +138,60 @@ func nodeOf(s Stats, name string) NodeStats {
 
 // Otherwise a successor would cut the same rows into other deliveries.
 func TestRangeIsCommittedBeforeItIsSent(t *testing.T) {
-	s, r := newRemoteSite(t)
-	w := s.start(remoteFile("rows: 2"), Options{})
-	r.before.Store(new(func(_ context.Context, d connectors.Delivery) error {
-		_, err := s.client.FetchOffsets(t.Context(), "p", true)
-		s.until("the commit to be visible", func() bool { return s.outboxRecord(w).To >= d.To })
-		if at := s.outboxRecord(w); at.Done != d.From || at.To != d.To {
-			t.Errorf("the offsets %d to %d are sent, and the record is %+v", d.From, d.To, at)
-		}
-		return err
-	}))
-	s.add(1, 2, 3, 4, 5)
-	s.expectRows(r, 1, 2, 3, 4, 5)
-	s.must(w.stop())
+	inRemoteSite(t, func(t *testing.T, s *site, r *remote) {
+		w := s.start(remoteFile("rows: 2"), Options{})
+		r.before.Store(new(func(_ context.Context, d connectors.Delivery) error {
+			_, err := s.client.FetchOffsets(t.Context(), "p", true)
+			testwait.Until(t, "the commit to be visible", func() bool { return s.outboxRecord(w).To >= d.To })
+			if at := s.outboxRecord(w); at.Done != d.From || at.To != d.To {
+				t.Errorf("the offsets %d to %d are sent, and the record is %+v", d.From, d.To, at)
+			}
+			return err
+		}))
+		s.add(1, 2, 3, 4, 5)
+		s.expectRows(r, 1, 2, 3, 4, 5)
+		s.must(w.stop())
+	})
 }
 
 // Commits abort, or succeed without a reply, and so do deliveries. The remote checks the ranges.
 func TestDeliveriesAcrossFailedCommits(t *testing.T) {
 	t.Parallel()
-	onSeeds(t, 2, 20, func(t *testing.T, rng *rand.Rand) {
+	onSeeds(t, 1, 20, func(t *testing.T, rng *rand.Rand) {
 		t.Run("", func(t *testing.T) {
-			s, r := newRemoteSite(t)
-			var mu sync.Mutex
-			var calm atomic.Bool
-			oneIn := func(n int) bool {
-				mu.Lock()
-				defer mu.Unlock()
-				return !calm.Load() && rng.IntN(n) == 0
-			}
-			s.tune = func(o *Options) { o.Cluster = unreliable{o.Cluster, oneIn} }
-			r.after.Store(new(func() error {
-				if oneIn(4) {
-					return errDown
+			inRemoteSite(t, func(t *testing.T, s *site, r *remote) {
+				var mu sync.Mutex
+				var calm atomic.Bool
+				oneIn := func(n int) bool {
+					mu.Lock()
+					defer mu.Unlock()
+					return !calm.Load() && rng.IntN(n) == 0
 				}
-				return nil
-			}))
-			w := s.start(remoteFile("rows: 4"), Options{})
-			var want []int
-			for v := range 60 {
-				if s.add(v); v != 13 {
-					want = append(want, v)
+				s.tune = func(o *Options) { o.Cluster = unreliable{o.Cluster, oneIn} }
+				r.after.Store(new(func() error {
+					if oneIn(4) {
+						return errDown
+					}
+					return nil
+				}))
+				w := s.start(remoteFile("rows: 4"), Options{})
+				var want []int
+				for v := range 60 {
+					if s.add(v); v != 13 {
+						want = append(want, v)
+					}
+					if v%10 == 9 {
+						testwait.Until(t, "half of the rows", func() bool { return len(r.got()) > v/2 })
+					}
 				}
-				if v%10 == 9 {
-					s.until("half of the rows", func() bool { return len(r.got()) > v/2 })
+				s.expectRows(r, want...)
+				calm.Store(true)
+				s.awaitBacklog(w, 0)
+				testwait.Until(t, "the error row", func() bool { return len(s.results()) > 0 })
+				if rows := s.results(); len(rows) != 1 {
+					t.Errorf("the error rows are %v", rows)
 				}
-			}
-			s.expectRows(r, want...)
-			calm.Store(true)
-			s.awaitBacklog(w, 0)
-			s.until("the error row", func() bool { return len(s.results()) > 0 })
-			if rows := s.results(); len(rows) != 1 {
-				t.Errorf("the error rows are %v", rows)
-			}
+			})
 		})
 	})
 }
@@ -229,105 +236,108 @@ func holdFirst(r *remote, held chan<- connectors.Delivery, late func(connectors.
 func TestReplacedWorkerWakesInADelivery(t *testing.T) {
 	for _, trimmed := range []bool{false, true} {
 		t.Run(fmt.Sprint("trimmed=", trimmed), func(t *testing.T) {
-			s, r := newRemoteSite(t)
-			held, read := make(chan connectors.Delivery, 1), make(chan error, 1)
-			release := holdFirst(r, held, func(d connectors.Delivery) {
-				var failed error
-				for b, err := range d.Batches(context.WithoutCancel(t.Context())) {
-					if failed = err; trimmed && err == nil {
-						t.Errorf("offset %d of a trimmed delivery is sent", b.Offset)
+			inRemoteSite(t, func(t *testing.T, s *site, r *remote) {
+				held, read := make(chan connectors.Delivery, 1), make(chan error, 1)
+				release := holdFirst(r, held, func(d connectors.Delivery) {
+					var failed error
+					for b, err := range d.Batches(context.WithoutCancel(t.Context())) {
+						if failed = err; trimmed && err == nil {
+							t.Errorf("offset %d of a trimmed delivery is sent", b.Offset)
+						}
 					}
-				}
-				read <- failed
-			})
-			a := s.start(remoteFile("rows: 2, every: 1h"), Options{Worker: "a"})
-			defer release()
-			s.add(13)
-			s.awaitBacklog(a, 1)
-			s.add(1)
-			d := <-held
-			s.add(2, 3)
-			s.awaitBacklog(a, 4)
-			a.paused.Lock()
-			thaw := sync.OnceFunc(a.paused.Unlock)
-			defer thaw()
-			s.expel("a")
+					read <- failed
+				})
+				a := s.start(remoteFile("rows: 2, every: 1h"), Options{Worker: "a"})
+				defer release()
+				s.add(13)
+				s.awaitBacklog(a, 1)
+				s.add(1)
+				d := testwait.Receive(t, "a delivery", held)
+				s.add(2, 3)
+				s.awaitBacklog(a, 4)
+				a.paused.Lock()
+				thaw := sync.OnceFunc(a.paused.Unlock)
+				defer thaw()
+				s.expel("a")
 
-			b := s.start(remoteFile(""), Options{Worker: "b"})
-			s.expectRows(r, 1, 2, 3)
-			s.awaitBacklog(b, 0)
-			if trimmed {
-				s.must(s.client.DeleteRecords(t.Context(), outboxPartition, d.From+1))
-			}
-			thaw()
-			release()
-			if err := <-read; errors.Is(err, connectors.ErrOutOfRange) != trimmed {
-				t.Errorf("the replaced worker reads its delivery with %v", err)
-			}
-			s.await(a, StatusStandby)
-			s.add(4)
-			s.expectRows(r, 1, 2, 3, 4)
-			if got := r.sizes(); !slices.Equal(got, []int{2, 2, 1}) || r.open.Load() != 1 || len(s.results()) != 1 {
-				t.Errorf("the deliveries have %v rows, %d sinks are open, and the error rows are %v", got, r.open.Load(), s.results())
-			}
+				b := s.start(remoteFile(""), Options{Worker: "b"})
+				s.expectRows(r, 1, 2, 3)
+				s.awaitBacklog(b, 0)
+				if trimmed {
+					s.must(s.client.DeleteRecords(t.Context(), outboxPartition, d.From+1))
+				}
+				thaw()
+				release()
+				if err := testwait.Receive(t, "the late read", read); errors.Is(err, connectors.ErrOutOfRange) != trimmed {
+					t.Errorf("the replaced worker reads its delivery with %v", err)
+				}
+				s.await(a, StatusStandby)
+				s.add(4)
+				s.expectRows(r, 1, 2, 3, 4)
+				if got := r.sizes(); !slices.Equal(got, []int{2, 2, 1}) || r.open.Load() != 1 || len(s.results()) != 1 {
+					t.Errorf("the deliveries have %v rows, %d sinks are open, and the error rows are %v", got, r.open.Load(), s.results())
+				}
+			})
 		})
 	}
 }
 
 // A worker that read the record first could miss what the last one commits before it is fenced.
 func TestRecordIsReadAfterFencing(t *testing.T) {
-	s, r := newRemoteSite(t)
-	a := s.start(remoteFile(""), Options{Worker: "a"})
-	s.add(1)
-	s.expectRows(r, 1)
-	b := s.start(remoteFile(""), Options{Worker: "b"})
-	s.await(b, StatusStandby) // it has seen the record
-	s.add(2, 13)
-	s.expectRows(r, 1, 2)
-	s.must(a.stop())
-	s.add(3)
-	s.expectRows(r, 1, 2, 3)
-	s.must(b.stop())
-	if rows := s.results(); len(rows) != 1 || len(r.uids) != 1 {
-		t.Errorf("the error rows are %v, and the UIDs %v", rows, r.uids)
-	}
+	inRemoteSite(t, func(t *testing.T, s *site, r *remote) {
+		a := s.start(remoteFile(""), Options{Worker: "a"})
+		s.add(1)
+		s.expectRows(r, 1)
+		b := s.start(remoteFile(""), Options{Worker: "b"})
+		s.await(b, StatusStandby) // it has seen the record
+		s.add(2, 13)
+		s.expectRows(r, 1, 2)
+		s.must(a.stop())
+		s.add(3)
+		s.expectRows(r, 1, 2, 3)
+		s.must(b.stop())
+		if rows := s.results(); len(rows) != 1 || len(r.uids) != 1 {
+			t.Errorf("the error rows are %v, and the UIDs %v", rows, r.uids)
+		}
+	})
 }
 
 func TestOnlyCompletedRowsAreTrimmed(t *testing.T) {
-	s, r := newRemoteSite(t)
-	s.opened = func(p *Pipeline) { p.shard.Outboxes.Keep = 0 }
-	start := func() int64 {
-		starts, err := s.client.ListOffsets(t.Context(), client.Earliest, outboxPartition)
-		s.must(err)
-		return starts[outboxPartition]
-	}
-	w := s.start(remoteFile(""), Options{})
-	s.add(1)
-	s.expectRows(r, 1)
-	s.awaitBacklog(w, 0)
-	done := s.outboxRecord(w).Done
-	s.until("a trim", func() bool { return start() == done })
+	inRemoteSite(t, func(t *testing.T, s *site, r *remote) {
+		s.opened = func(p *Pipeline) { p.shard.Outboxes.Keep = 0 }
+		start := func() int64 {
+			starts, err := s.client.ListOffsets(t.Context(), client.Earliest, outboxPartition)
+			s.must(err)
+			return starts[outboxPartition]
+		}
+		w := s.start(remoteFile(""), Options{})
+		s.add(1)
+		s.expectRows(r, 1)
+		s.awaitBacklog(w, 0)
+		done := s.outboxRecord(w).Done
+		testwait.Until(t, "a trim", func() bool { return start() == done })
 
-	// The target has the next delivery, but no commit says so.
-	var attempts atomic.Int32
-	r.after.Store(new(func() error { attempts.Add(1); return errDown }))
-	s.add(2)
-	s.until("some attempts", func() bool { return attempts.Load() > 2 })
-	if got := start(); got != done {
-		t.Fatalf("the outbox starts at %d, and its completion is at %d", got, done)
-	}
-	r.after.Store(nil)
-	s.must(w.stop())
+		// The target has the next delivery, but no commit says so.
+		var attempts atomic.Int32
+		r.after.Store(new(func() error { attempts.Add(1); return errDown }))
+		s.add(2)
+		testwait.Until(t, "some attempts", func() bool { return attempts.Load() > 2 })
+		if got := start(); got != done {
+			t.Fatalf("the outbox starts at %d, and its completion is at %d", got, done)
+		}
+		r.after.Store(nil)
+		s.must(w.stop())
 
-	// By default they stay for a while, also across runs. The first run's last trim may still be on its way.
-	s.opened, done = nil, s.outboxRecord(w).Done
-	w = s.start(remoteFile(""), Options{})
-	s.add(3)
-	s.expectRows(r, 1, 2, 3)
-	s.must(w.stop())
-	if got := start(); got > done {
-		t.Errorf("the outbox starts at %d, want at most %d", got, done)
-	}
+		// By default they stay for a while, also across runs. The first run's last trim may still be on its way.
+		s.opened, done = nil, s.outboxRecord(w).Done
+		w = s.start(remoteFile(""), Options{})
+		s.add(3)
+		s.expectRows(r, 1, 2, 3)
+		s.must(w.stop())
+		if got := start(); got > done {
+			t.Errorf("the outbox starts at %d, want at most %d", got, done)
+		}
+	})
 }
 
 func TestTargetRejectsRows(t *testing.T) {
@@ -335,7 +345,7 @@ func TestTargetRejectsRows(t *testing.T) {
 	w := s.start(remoteFile(""), Options{})
 	s.add(12, 13, 14)
 	s.expectRows(r, 12, 14)
-	s.until("the error row", func() bool { return len(s.results()) > 0 })
+	testwait.Until(t, "the error row", func() bool { return len(s.results()) > 0 })
 	s.must(w.stop())
 	if row := s.results()[0]; !strings.Contains(row, `"node":"o","cause":"unlucky"`) || !strings.Contains(row, `"row":{"v":13}`) || nodeOf(w.Stats(), "o").Errors != 1 {
 		t.Errorf("the error row is %s", row)
@@ -347,7 +357,7 @@ func TestTargetRejectsRows(t *testing.T) {
 		t.Fatalf("with on_error: fail the run ends with %v", err)
 	}
 	w = s.start(remoteFile(""), Options{}) // the delivery is still open
-	s.until("the second error row", func() bool { return len(s.results()) > 1 })
+	testwait.Until(t, "the second error row", func() bool { return len(s.results()) > 1 })
 	s.expectRows(r, 12, 14, 15)
 	s.must(w.stop())
 
@@ -359,60 +369,63 @@ func TestTargetRejectsRows(t *testing.T) {
 }
 
 func TestRowTooLargeForTheOutbox(t *testing.T) {
-	s, r := newRemoteSite(t)
-	spec := client.TopicSpec{Name: "p.outbox.o", Partitions: 1, Configs: map[string]string{"max.message.bytes": "500"}}
-	s.must(s.client.EnsureTopics(t.Context(), spec))
-	file := strings.Replace(remoteFile(""), "sinks:\n  o: {from: s,", "operators: {m: {from: s, map: {text: 'v == 2 ? \""+strings.Repeat("x", 600)+"\" : \""+strings.Repeat("y", 200)+"\"'}}}\nsinks:\n  o: {from: m,", 1)
-	if err := s.start(file, Options{}).wait(); !strings.Contains(fmt.Sprint(err), "could lose rows that wait: run `millrace config set") {
-		t.Fatalf("on a topic with retention the run ends with %v", err)
-	}
-	s.must(s.client.DeleteTopics(t.Context(), spec.Name))
-	spec.Configs["retention.ms"] = "-1"
-	s.must(s.client.EnsureTopics(t.Context(), spec))
-	s.add(1, 2, 3, 4, 5)
-	s.start(file, Options{})
-	s.until("the rows", func() bool { return len(r.got()) == 4 && len(s.results()) == 1 })
-	if row := s.results()[0]; !strings.Contains(row, "does not fit the sink's outbox") {
-		t.Errorf("the error row is %s", row)
-	}
+	inRemoteSite(t, func(t *testing.T, s *site, r *remote) {
+		spec := client.TopicSpec{Name: "p.outbox.o", Partitions: 1, Configs: map[string]string{"max.message.bytes": "500"}}
+		s.must(s.client.EnsureTopics(t.Context(), spec))
+		file := strings.Replace(remoteFile(""), "sinks:\n  o: {from: s,", "operators: {m: {from: s, map: {text: 'v == 2 ? \""+strings.Repeat("x", 600)+"\" : \""+strings.Repeat("y", 200)+"\"'}}}\nsinks:\n  o: {from: m,", 1)
+		if err := s.start(file, Options{}).wait(); !strings.Contains(fmt.Sprint(err), "could lose rows that wait: run `millrace config set") {
+			t.Fatalf("on a topic with retention the run ends with %v", err)
+		}
+		s.must(s.client.DeleteTopics(t.Context(), spec.Name))
+		spec.Configs["retention.ms"] = "-1"
+		s.must(s.client.EnsureTopics(t.Context(), spec))
+		s.add(1, 2, 3, 4, 5)
+		s.start(file, Options{})
+		testwait.Until(t, "the rows", func() bool { return len(r.got()) == 4 && len(s.results()) == 1 })
+		if row := s.results()[0]; !strings.Contains(row, "does not fit the sink's outbox") {
+			t.Errorf("the error row is %s", row)
+		}
+	})
 }
 
 func TestKeysKeepTheirWriter(t *testing.T) {
-	s, r := newRemoteSite(t)
-	file := func(writers int) string {
-		return fmt.Sprintf(`pipeline: p
+	inRemoteSite(t, func(t *testing.T, s *site, r *remote) {
+		file := func(writers int) string {
+			return fmt.Sprintf(`pipeline: p
 options: {epoch_max: 10ms}
 sources: {s: {topic: in, schema: {v: int64}}}
 operators:
   keyed: {from: s, map: {k: v %% 10, v: v}}
   t: {from: keyed, aggregate: {by: [k], compute: {top: max(v)}}}
 sinks: {o: {from: t, remote: {writers: %d, rows: 2}}}`, writers)
-	}
-	for round, writers := range []int{2, 4, 1} {
-		w := s.start(file(writers), Options{})
-		var want []string
-		for v := 20 + 20*round; v < 40+20*round; v++ {
-			s.add(v)
-			want = append(want, fmt.Sprint(v%10, " ", v))
 		}
-		s.until("the last rows", func() bool { return slices.Equal(r.latest(), want[10:]) })
-		s.must(w.stop())
-	}
-	if len(r.uids) != 3 || len(r.markers) != 7 {
-		t.Errorf("%d UIDs have used %d partitions", len(r.uids), len(r.markers))
-	}
+		for round, writers := range []int{2, 4, 1} {
+			w := s.start(file(writers), Options{})
+			var want []string
+			for v := 20 + 20*round; v < 40+20*round; v++ {
+				s.add(v)
+				want = append(want, fmt.Sprint(v%10, " ", v))
+			}
+			testwait.Until(t, "the last rows", func() bool { return slices.Equal(r.latest(), want[10:]) })
+			s.must(w.stop())
+		}
+		if len(r.uids) != 3 || len(r.markers) != 7 {
+			t.Errorf("%d UIDs have used %d partitions", len(r.uids), len(r.markers))
+		}
+	})
 }
 
 func TestOutboxWithoutTransactions(t *testing.T) {
-	s, r := newRemoteSite(t)
-	r.fail(errDown)
-	s.opened = func(p *Pipeline) { p.shard.Deliveries.Grace = time.Nanosecond }
-	w := s.start(remoteFile("rows: 2"), Options{AtLeastOnce: true})
-	s.add(1, 2, 3, 4, 5)
-	s.awaitBacklog(w, 5)
-	s.must(w.stop())
-	r.fail(nil)
-	s.start(remoteFile("rows: 2"), Options{AtLeastOnce: true})
-	s.add(6)
-	s.expectRows(r, 1, 2, 3, 4, 5, 6)
+	inRemoteSite(t, func(t *testing.T, s *site, r *remote) {
+		r.fail(errDown)
+		s.opened = func(p *Pipeline) { p.shard.Deliveries.Grace = time.Nanosecond }
+		w := s.start(remoteFile("rows: 2"), Options{AtLeastOnce: true})
+		s.add(1, 2, 3, 4, 5)
+		s.awaitBacklog(w, 5)
+		s.must(w.stop())
+		r.fail(nil)
+		s.start(remoteFile("rows: 2"), Options{AtLeastOnce: true})
+		s.add(6)
+		s.expectRows(r, 1, 2, 3, 4, 5, 6)
+	})
 }

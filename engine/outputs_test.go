@@ -22,52 +22,54 @@ func (s *site) chartTitle() string {
 }
 
 func TestOutputsAreThoseOfTheWorkerThatRuns(t *testing.T) {
-	s := newSite(t)
-	await := func(title string) {
-		t.Helper()
-		s.awaitOverview(Observe("p"), "the chart "+title, func(Overview) bool { return s.chartTitle() == title })
-	}
-	first := s.start(chartedFile("first"), Options{Worker: "a"})
-	s.addAndExpect(1, 1)
-	await("first")
+	inSite(t, func(t *testing.T, s *site) {
+		await := func(title string) {
+			t.Helper()
+			s.awaitOverview(Observe("p"), "the chart "+title, func(Overview) bool { return s.chartTitle() == title })
+		}
+		first := s.start(chartedFile("first"), Options{Worker: "a"})
+		s.addAndExpect(1, 1)
+		await("first")
 
-	second := s.start(chartedFile("second"), Options{Worker: "b"})
-	s.awaitOverview(Observe("p"), "a standby", func(Overview) bool { return second.Status() == StatusStandby })
-	if title := s.chartTitle(); title != "first" || second.shard.Version != first.shard.Version {
-		t.Errorf("with a standby: the title %q, and the versions %s and %s", title, first.shard.Version, second.shard.Version)
-	}
-	s.must(first.stop())
-	await("second")
+		second := s.start(chartedFile("second"), Options{Worker: "b"})
+		s.awaitOverview(Observe("p"), "a standby", func(Overview) bool { return second.Status() == StatusStandby })
+		if title := s.chartTitle(); title != "first" || second.shard.Version != first.shard.Version {
+			t.Errorf("with a standby: the title %q, and the versions %s and %s", title, first.shard.Version, second.shard.Version)
+		}
+		s.must(first.stop())
+		await("second")
 
-	late := statuslog.Entry{Key: outputs.Key, Value: outputs.Of(first.options.Graph)} // as from a worker that was frozen
-	s.must(statuslog.NewTopic("p").Write(t.Context(), s.client, late))
-	await("second")
-	s.must(second.stop())
+		late := statuslog.Entry{Key: outputs.Key, Value: outputs.Of(first.options.Graph)} // as from a worker that was frozen
+		s.must(statuslog.NewTopic("p").Write(t.Context(), s.client, late))
+		await("second")
+		s.must(second.stop())
 
-	err := s.start(strings.Replace(chartedFile("refused"), "sum(v)", "max(v)", 1), Options{}).wait()
-	if title := s.chartTitle(); err == nil || title != "second" {
-		t.Errorf("after a version that ended with %v: the title %q", err, title)
-	}
+		err := s.start(strings.Replace(chartedFile("refused"), "sum(v)", "max(v)", 1), Options{}).wait()
+		if title := s.chartTitle(); err == nil || title != "second" {
+			t.Errorf("after a version that ended with %v: the title %q", err, title)
+		}
+	})
 }
 
 // A worker can crash after its first commit, before anything in the background has run.
 func TestMarksOfARewindPrecedeItsResults(t *testing.T) {
-	s := newSite(t)
-	w := s.start(totalsFile, Options{})
-	s.addAndExpect(1, 1)
-	s.must(w.stop())
-	described, err := outputs.Of(w.options.Graph).Encode()
-	s.must(err)
-	r := statuslog.Start(t.Context(), statuslog.ReporterOptions{
-		Client: s.client, Pipeline: "p", Logger: w.shard.Logger, Progress: w.shard.Progress, Outputs: described,
-	})
-	defer r.Finish(true)
-	for offset := range int64(2) {
-		s.must(r.Refresh(t.Context()))
-		s.must(r.PrepareOutputs(t.Context(), outputs.Rewinds{"out": {{Offsets: []int64{offset}}}}))
-		o, err := outputs.Read(t.Context(), s.cluster, "p")
-		if s.must(err); len(o.Sinks[0].Rewinds) != 1 || o.Sinks[0].Rewinds[0].Offsets[0] != offset {
-			t.Errorf("after rewind %d the log has the marks %+v", offset, o.Sinks[0].Rewinds)
+	inSite(t, func(t *testing.T, s *site) {
+		w := s.start(totalsFile, Options{})
+		s.addAndExpect(1, 1)
+		s.must(w.stop())
+		described, err := outputs.Of(w.options.Graph).Encode()
+		s.must(err)
+		r := statuslog.Start(t.Context(), statuslog.ReporterOptions{
+			Client: s.client, Pipeline: "p", Logger: w.shard.Logger, Progress: w.shard.Progress, Outputs: described,
+		})
+		defer r.Finish(true)
+		for offset := range int64(2) {
+			s.must(r.Refresh(t.Context()))
+			s.must(r.PrepareOutputs(t.Context(), outputs.Rewinds{"out": {{Offsets: []int64{offset}}}}))
+			o, err := outputs.Read(t.Context(), s.cluster, "p")
+			if s.must(err); len(o.Sinks[0].Rewinds) != 1 || o.Sinks[0].Rewinds[0].Offsets[0] != offset {
+				t.Errorf("after rewind %d the log has the marks %+v", offset, o.Sinks[0].Rewinds)
+			}
 		}
-	}
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // owningSource is a source that has its Ownership at hand.
@@ -48,25 +49,26 @@ func (s *site) uidOf(src *owningSource) connectors.UID {
 }
 
 func TestUIDOutlastsRunsAndRenames(t *testing.T) {
-	s := newSite(t)
-	file := strings.Replace(totalsFile, "10ms", "1m", 1) // a question must end the epoch
-	w, src := s.startOwning(file, Options{})
-	first, epoch := s.uidOf(src()), w.Stats().Epoch
-	if s.must(src().Confirm(t.Context())); w.Stats().Epoch <= epoch || first == (connectors.UID{}) {
-		t.Fatalf("UID %s; Confirm has returned at epoch %d, as before", first, epoch)
-	}
-	s.must(w.stop())
-	for _, version := range []struct {
-		source string
-		same   bool
-	}{{"n: {was: s, ", true}, {"n: {", true}, {"other: {", false}} {
-		name, _, _ := strings.Cut(version.source, ":")
-		w, src = s.startOwning(strings.NewReplacer("{s: {", "{"+version.source, "from: s,", "from: "+name+",").Replace(file), Options{})
-		if uid := s.uidOf(src()); (uid == first) != version.same {
-			t.Errorf("as %s the source has UID %s, and it had %s", version.source, uid, first)
+	inSite(t, func(t *testing.T, s *site) {
+		file := strings.Replace(totalsFile, "10ms", "1m", 1) // a question must end the epoch
+		w, src := s.startOwning(file, Options{})
+		first, epoch := s.uidOf(src()), w.Stats().Epoch
+		if s.must(src().Confirm(t.Context())); w.Stats().Epoch <= epoch || first == (connectors.UID{}) {
+			t.Fatalf("UID %s; Confirm has returned at epoch %d, as before", first, epoch)
 		}
 		s.must(w.stop())
-	}
+		for _, version := range []struct {
+			source string
+			same   bool
+		}{{"n: {was: s, ", true}, {"n: {", true}, {"other: {", false}} {
+			name, _, _ := strings.Cut(version.source, ":")
+			w, src = s.startOwning(strings.NewReplacer("{s: {", "{"+version.source, "from: s,", "from: "+name+",").Replace(file), Options{})
+			if uid := s.uidOf(src()); (uid == first) != version.same {
+				t.Errorf("as %s the source has UID %s, and it had %s", version.source, uid, first)
+			}
+			s.must(w.stop())
+		}
+	})
 }
 
 // A worker that wakes must not evict its successor from a remote system.
@@ -86,7 +88,7 @@ func TestReplacedWorkerCannotConfirm(t *testing.T) {
 			t.Errorf("the successor has UID %s, want %s", got, uid)
 		}
 		thaw()
-		if err := <-confirmed; !errors.Is(err, connectors.ErrTransient) {
+		if err := testwait.Receive(t, "the confirmation", confirmed); !errors.Is(err, connectors.ErrTransient) {
 			t.Fatalf("the replaced worker confirms with %v", err)
 		}
 		s.await(a, StatusStandby)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 const hourlyKeys = `
@@ -29,7 +31,7 @@ func dayOfKeys(day, rows int) (all []memRow) {
 
 // TestBackfill: all daily files were read at once, and their open windows used up the state's memory.
 func TestBackfill(t *testing.T) { // not in parallel: its many tasks would starve the heartbeats of other tests
-	for _, test := range []struct{ days, rows, runs int }{{8, 24_000, 1}, {150, 1000, 1}, {12, 12_000, 12}} {
+	for _, test := range []struct{ days, rows, runs int }{{8, 24_000, 1}, {150, 1000, 1}, {12, 12_000, 12}}[:testseed.Size(1, 3)] {
 		days := &memSource{step: 1000}
 		j := newMemJob(t, hourlyKeys, map[string]*memSource{"days": days})
 		results := 0

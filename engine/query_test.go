@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -166,27 +167,22 @@ func (q *queried) start(src *memSource, parallelism int, spill bool) (p *Pipelin
 }
 
 // available repeats a read while the pipeline starts or recovers.
-func available(t *testing.T, read func() (Rows, error)) Rows {
+func available(t *testing.T, read func() (Rows, error)) (rows Rows) {
 	t.Helper()
-	for {
-		rows, err := read()
+	testwait.For(t, func() (err error) {
+		rows, err = read()
 		if e, ok := errors.AsType[*TableError](err); !ok || e.Kind != ErrUnavailable || e.Status == StatusFailed {
 			noError(t, err)
-			return rows
 		}
-		time.Sleep(time.Millisecond)
-	}
+		return err
+	})
+	return rows
 }
 
 // awaitRows waits until a pipeline has committed that many input rows.
 func awaitRows(t *testing.T, p *Pipeline, rows int) {
 	t.Helper()
-	for p.Stats().RowsIn < int64(rows) {
-		if p.Status() == StatusFailed {
-			t.Fatal(p.Stats().Cause)
-		}
-		time.Sleep(time.Millisecond)
-	}
+	awaitStats(t, p, func(s Stats) bool { return s.RowsIn >= int64(rows) })
 }
 
 func scanAll(t *testing.T, p *Pipeline, table string, limit int) (rows []string) {
@@ -236,15 +232,14 @@ func nearlyOrderedRows(rng *rand.Rand, n, keys int) (rows []memRow) {
 	return rows
 }
 
-// someOf returns a random case, or all at the gate's size.
-func someOf(cases map[string]string) map[string]string {
-	some := map[string]string{}
-	for name, c := range cases {
-		if len(some) < testseed.Size(1, len(cases)) {
-			some[name] = c
-		}
+// someOf returns the case that the seed chooses, or all at the gate's size.
+func someOf(t *testing.T, cases map[string]string) map[string]string {
+	if testseed.Full() {
+		return cases
 	}
-	return some
+	names := slices.Sorted(maps.Keys(cases))
+	name := names[testseed.Get(t)%uint64(len(names))]
+	return map[string]string{name: cases[name]}
 }
 
 var queriedTables = map[string]string{
@@ -278,7 +273,7 @@ var queriedTables = map[string]string{
 // other settings. Each answer must be what the sink held after the epoch that it names.
 func TestLookUpsEqualTheSink(t *testing.T) {
 	t.Parallel()
-	for name, operators := range someOf(queriedTables) {
+	for name, operators := range someOf(t, queriedTables) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			onSeeds(t, 1, 2, func(t *testing.T, rng *rand.Rand) {
@@ -414,7 +409,7 @@ func upToLastRow(results []string, input []memRow) []string {
 func TestOpenWindowsEqualTheirFlush(t *testing.T) {
 	t.Parallel()
 	const compute = ", by: [key], compute: {n: count(), most: max(value), values: count_distinct(value)}}"
-	for name, verb := range someOf(map[string]string{
+	for name, verb := range someOf(t, map[string]string{
 		"tumbling":        "aggregate: {window: {tumbling: 1ms, lateness: 1ms}" + compute,
 		"hopping":         "aggregate: {window: {hopping: {size: 3ms, slide: 1ms}}" + compute,
 		"sessions":        "aggregate: {window: {session: 1ms}" + compute,

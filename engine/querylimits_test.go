@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 )
@@ -220,41 +221,40 @@ func (s *site) startGraph(g *dsl.Graph) *worker {
 	o.Graph = g
 	p, err := open(o)
 	s.must(err)
-	ctx, cancel := context.WithCancel(s.t.Context())
-	result := make(chan error, 1)
-	go func() { result <- errors.Join(p.Run(ctx), p.Close()) }()
-	w := &worker{Pipeline: p, paused: make(chanMutex, 1), cancel: cancel, wait: sync.OnceValue(func() error { return <-result })}
+	w := &worker{Pipeline: p, paused: make(chanMutex, 1)}
+	s.launch(w)
 	s.t.Cleanup(func() { s.must(w.stop()) })
 	return w
 }
 
 // The queue never empties here, and each read outlasts the time that a task has for them.
 func TestFloodOfReadsLeavesThePipelineRunning(t *testing.T) {
-	s := newSite(t)
-	w := s.startHooked(func() { time.Sleep(3 * time.Millisecond) })
-	ctx, cancel := context.WithCancel(t.Context())
-	var readers sync.WaitGroup
-	var answers [2]atomic.Int64
-	for i := range 16 {
-		readers.Go(func() {
-			for ctx.Err() == nil {
-				read := func() (Rows, error) { return w.Get(ctx, "t") }
-				if i%2 == 1 {
-					read = func() (Rows, error) { return w.Scan(ctx, "t", "", 0) }
+	inSite(t, func(t *testing.T, s *site) {
+		w := s.startHooked(func() { time.Sleep(3 * time.Millisecond) })
+		ctx, cancel := context.WithCancel(t.Context())
+		var readers sync.WaitGroup
+		var answers [2]atomic.Int64
+		for i := range 16 {
+			readers.Go(func() {
+				for ctx.Err() == nil {
+					read := func() (Rows, error) { return w.Get(ctx, "t") }
+					if i%2 == 1 {
+						read = func() (Rows, error) { return w.Scan(ctx, "t", "", 0) }
+					}
+					if rows, err := read(); err == nil && len(rows.Rows) == 1 {
+						answers[i%2].Add(1)
+					} else if ctx.Err() == nil {
+						t.Errorf("a read returned %s, %v", rows.Rows, err)
+					}
 				}
-				if rows, err := read(); err == nil && len(rows.Rows) == 1 {
-					answers[i%2].Add(1)
-				} else if ctx.Err() == nil {
-					t.Errorf("a read returned %s, %v", rows.Rows, err)
-				}
-			}
-		})
-	}
-	for total := 2; total < 6 || answers[0].Load() < 5 || answers[1].Load() < 5; total++ {
-		s.addAndExpect(1, total)
-	}
-	cancel()
-	readers.Wait()
+			})
+		}
+		for total := 2; total < 6 || answers[0].Load() < 5 || answers[1].Load() < 5; total++ {
+			s.addAndExpect(1, total)
+		}
+		cancel()
+		readers.Wait()
+	})
 }
 
 func TestFullQueueRefusesAndCanceledReadsLeaveIt(t *testing.T) {
@@ -275,7 +275,7 @@ func TestFullQueueRefusesAndCanceledReadsLeaveIt(t *testing.T) {
 			want = context.Canceled
 			cancel()
 		}
-		if err := <-errs; !errors.Is(err, want) {
+		if err := testwait.Receive(t, "an answer", errs); !errors.Is(err, want) {
 			t.Errorf("answer %d is %v, want %v", i, err, want)
 		}
 	}
@@ -298,20 +298,21 @@ func TestFailingReadLeavesThePipelineRunning(t *testing.T) {
 }
 
 func TestReplacedWorkerAnswersNothing(t *testing.T) {
-	s := newSite(t)
-	a := s.start(totalsFile, Options{Worker: "a"})
-	s.addAndExpect(1, 1)
-	a.paused.Lock()
-	s.expel("a")
-	b := s.start(totalsFile, Options{Worker: "b"})
-	s.addAndExpect(2, 3)
-	a.paused.Unlock()
-	s.await(a, StatusStandby)
-	_, err := a.Get(t.Context(), "t")
-	if e, ok := errors.AsType[*TableError](err); !ok || e.Kind != ErrUnavailable || e.Status != StatusStandby {
-		t.Errorf("the standby answers %v", err)
-	}
-	if rows := available(t, func() (Rows, error) { return b.Get(t.Context(), "t") }); !slices.Equal(rowTexts(rows), []string{`{"total":3}`}) {
-		t.Errorf("the successor answers %s", rows.Rows)
-	}
+	inSite(t, func(t *testing.T, s *site) {
+		a := s.start(totalsFile, Options{Worker: "a"})
+		s.addAndExpect(1, 1)
+		a.paused.Lock()
+		s.expel("a")
+		b := s.start(totalsFile, Options{Worker: "b"})
+		s.addAndExpect(2, 3)
+		a.paused.Unlock()
+		s.await(a, StatusStandby)
+		_, err := a.Get(t.Context(), "t")
+		if e, ok := errors.AsType[*TableError](err); !ok || e.Kind != ErrUnavailable || e.Status != StatusStandby {
+			t.Errorf("the standby answers %v", err)
+		}
+		if rows := available(t, func() (Rows, error) { return b.Get(t.Context(), "t") }); !slices.Equal(rowTexts(rows), []string{`{"total":3}`}) {
+			t.Errorf("the successor answers %s", rows.Rows)
+		}
+	})
 }

@@ -164,8 +164,9 @@ func lastVersion(versions [][]memRow) map[string]string {
 // been read, so all of them meet the last version, whatever fails meanwhile.
 func TestJoinWithReadings(t *testing.T) {
 	t.Parallel()
-	for range 5 {
-		rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
+	seed := testseed.Get(t)
+	for round := range uint64(testseed.Size(2, 5)) {
+		rng := rand.New(rand.NewPCG(seed, round))
 		versions, clicks, want := make([][]memRow, 3), make([]memRow, 100), []string{}
 		for i := range versions {
 			for range 30 {

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -96,7 +97,7 @@ var tables = []struct {
 // everything, and no row of the old one besides.
 func TestRebuiltTables(t *testing.T) {
 	t.Parallel()
-	for _, change := range tables {
+	for _, change := range tables[:testseed.Size(1, len(tables))] {
 		t.Run(change.name, func(t *testing.T) {
 			t.Parallel()
 			seed := testseed.Get(t)
@@ -131,7 +132,7 @@ func (r *rebuiltRun) table(topic string) map[string]string {
 // version, all others are what the new one gives that reads everything.
 func TestRebuiltAgainstTheNewVersion(t *testing.T) {
 	t.Parallel()
-	for _, change := range changes {
+	for _, change := range changes[:testseed.Size(2, len(changes))] {
 		t.Run(change.name, func(t *testing.T) {
 			t.Parallel()
 			onSeeds(t, 1, 3, func(t *testing.T, rng *rand.Rand) {
@@ -254,14 +255,8 @@ func (r *rebuiltRun) graph(name, operators string) *dsl.Graph {
 // run runs a pipeline until it has committed so many rows of the input, and returns its
 // watermark.
 func (r *rebuiltRun) run(name, operators string, rebuild []string, rows int64) time.Time {
-	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
-	defer cancel()
-	g := r.graph(name, operators)
-	stats := r.startUntil(ctx, g, rebuild, func() bool { return r.committed(name) >= rows })
-	if ctx.Err() != nil {
-		r.t.Fatalf("pipeline %s does not get to row %d", name, rows)
-	}
-	return stats.Watermark
+	r.t.Helper()
+	return r.startUntil(r.t.Context(), r.graph(name, operators), rebuild, func() bool { return r.committed(name) >= rows }).Watermark
 }
 
 func (r *rebuiltRun) startUntil(ctx context.Context, g *dsl.Graph, rebuild []string, done func() bool) Stats {
@@ -275,9 +270,7 @@ func (r *rebuiltRun) startUntil(ctx context.Context, g *dsl.Graph, rebuild []str
 	defer stop()
 	ended := make(chan error, 1)
 	go func() { ended <- p.Run(inner) }()
-	for len(ended) == 0 && ctx.Err() == nil && !done() {
-		time.Sleep(5 * time.Millisecond)
-	}
+	testwait.Until(r.t, "pipeline "+g.Name+" to read its input", func() bool { return len(ended) > 0 || done() })
 	stop()
 	if err := <-ended; err != nil {
 		r.t.Fatalf("pipeline %s: %v", g.Name, err)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -44,14 +45,13 @@ func (s *site) seek(offset int64) {
 	s.must(s.client.CommitOffsets(s.t.Context(), client.GroupMeta{Group: "p", Generation: -1}, map[client.TopicPartition]client.Committed{{Topic: "in"}: {Offset: offset, LeaderEpoch: -1}}))
 }
 
-// stoppedAt11 returns a site whose pipeline has read 1 and 10.
-func stoppedAt11(t *testing.T, o Options) *site {
-	s := newSite(t)
+// stopAt11 runs the pipeline until it has read 1 and 10.
+func (s *site) stopAt11(o Options) {
+	s.t.Helper()
 	w := s.start(totalsFile, o)
 	s.addAndExpect(1, 1)
 	s.addAndExpect(10, 11)
 	s.must(w.stop())
-	return s
 }
 
 // resumes starts the pipeline and waits for a total. A later run must then need no permission.
@@ -60,7 +60,7 @@ func (s *site) resumes(o Options, total int) {
 	before := len(s.results())
 	w := s.start(totalsFile, o)
 	s.await(w, StatusRunning)
-	s.until("the end of the input", func() bool {
+	testwait.Until(s.t, "the end of the input", func() bool {
 		ends, err := s.client.ListOffsets(s.t.Context(), client.HighWatermark, client.TopicPartition{Topic: "in"})
 		offsets, ferr := s.client.FetchOffsets(s.t.Context(), "p", true)
 		s.must(errors.Join(err, ferr))
@@ -75,28 +75,32 @@ func (s *site) resumes(o Options, total int) {
 
 // After retention had removed unread records, plan passed, and no flag let the pipeline go on.
 func TestGapInTheInput(t *testing.T) {
-	s := stoppedAt11(t, Options{})
-	s.add(100)
-	s.trim("in")
-	s.add(1000)
-	if err := s.refused(totalsFile, Options{}, "offsets 2 to 2 of in/0", "--accept-gap"); !errors.Is(err, connectors.ErrOutOfRange) {
-		t.Error(err)
-	}
-	s.resumes(Options{State: &StatePolicy{AcceptGap: true}}, 1011)
+	inSite(t, func(t *testing.T, s *site) {
+		s.stopAt11(Options{})
+		s.add(100)
+		s.trim("in")
+		s.add(1000)
+		if err := s.refused(totalsFile, Options{}, "offsets 2 to 2 of in/0", "--accept-gap"); !errors.Is(err, connectors.ErrOutOfRange) {
+			t.Error(err)
+		}
+		s.resumes(Options{State: &StatePolicy{AcceptGap: true}}, 1011)
+	})
 }
 
 // A partition that was added, written and trimmed while the pipeline was stopped began at its log start.
 func TestGapInAnAddedPartition(t *testing.T) {
-	s := stoppedAt11(t, Options{})
-	grow := kmsg.NewPtrCreatePartitionsRequest()
-	grow.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "in", Count: 2}}
-	_, err := grow.RequestWith(t.Context(), s.client.Cluster())
-	s.must(err)
-	s.addTo(1, 100)
-	s.trimPartition("in", 1)
-	s.refused(totalsFile, Options{}, "offsets 0 to 0 of in/1", "--accept-gap")
-	s.addTo(1, 1000)
-	s.resumes(Options{State: &StatePolicy{AcceptGap: true}}, 1011)
+	inSite(t, func(t *testing.T, s *site) {
+		s.stopAt11(Options{})
+		grow := kmsg.NewPtrCreatePartitionsRequest()
+		grow.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "in", Count: 2}}
+		_, err := grow.RequestWith(t.Context(), s.client.Cluster())
+		s.must(err)
+		s.addTo(1, 100)
+		s.trimPartition("in", 1)
+		s.refused(totalsFile, Options{}, "offsets 0 to 0 of in/1", "--accept-gap")
+		s.addTo(1, 1000)
+		s.resumes(Options{State: &StatePolicy{AcceptGap: true}}, 1011)
+	})
 }
 
 // After a seek a pipeline refused to start, whatever its state and flags.
@@ -114,33 +118,36 @@ func TestMovedOffsets(t *testing.T) {
 		"back, state lost": {1, StatePolicy{Drop: []string{AllOperators}}, 1110},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := stoppedAt11(t, Options{})
-			s.add(100, 1000)
-			s.seek(test.to)
-			if test.to < 2 {
-				err := s.refused(totalsFile, Options{}, "in/0 is at 1, the last epoch committed 2", "--moved-offsets undo", "--drop-state t")
-				if !errors.As(err, new(*OffsetsMoved)) {
-					t.Error(err)
+			inSite(t, func(t *testing.T, s *site) {
+				s.stopAt11(Options{})
+				s.add(100, 1000)
+				s.seek(test.to)
+				if test.to < 2 {
+					err := s.refused(totalsFile, Options{}, "in/0 is at 1, the last epoch committed 2", "--moved-offsets undo", "--drop-state t")
+					if !errors.As(err, new(*OffsetsMoved)) {
+						t.Error(err)
+					}
 				}
-			}
-			s.resumes(Options{State: &test.policy}, test.total)
+				s.resumes(Options{State: &test.policy}, test.total)
+			})
 		})
 	}
 }
 
 func TestRewindWithoutState(t *testing.T) {
 	const file = "pipeline: p\nsources: {s: {topic: in, schema: {v: int64}}}\nsinks: {o: {from: s, topic: out}}\n"
-	s := newSite(t)
-	s.add(1, 2)
-	w := s.start(file, Options{})
-	s.until("the copy", func() bool { return len(s.results()) == 2 })
-	s.must(w.stop())
-	s.seek(1)
-	s.start(file, Options{})
-	s.until("the second copy", func() bool { return len(s.results()) > 2 })
-	if got := s.results(); !slices.Equal(got, []string{`{"v":1}`, `{"v":2}`, `{"v":2}`}) {
-		t.Error(got)
-	}
+	inSite(t, func(t *testing.T, s *site) {
+		s.add(1, 2)
+		w := s.start(file, Options{})
+		testwait.Until(t, "the copy", func() bool { return len(s.results()) == 2 })
+		s.must(w.stop())
+		s.seek(1)
+		s.start(file, Options{})
+		testwait.Until(t, "the second copy", func() bool { return len(s.results()) > 2 })
+		if got := s.results(); !slices.Equal(got, []string{`{"v":1}`, `{"v":2}`, `{"v":2}`}) {
+			t.Error(got)
+		}
+	})
 }
 
 // After retention had emptied a changelog, the pipeline went on without its state and without a word.
@@ -154,39 +161,46 @@ func TestChangelogLosesRecords(t *testing.T) {
 		"dropped": {StatePolicy{Drop: []string{"t"}}, 100},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := stoppedAt11(t, Options{})
-			s.trim("p.changelog")
-			s.add(100)
-			s.refused(totalsFile, Options{}, "of p.changelog/0", "--rebuild-state t", "--drop-state t")
-			s.resumes(Options{State: &test.policy}, test.total)
+			inSite(t, func(t *testing.T, s *site) {
+				s.stopAt11(Options{})
+				s.trim("p.changelog")
+				s.add(100)
+				s.refused(totalsFile, Options{}, "of p.changelog/0", "--rebuild-state t", "--drop-state t")
+				s.resumes(Options{State: &test.policy}, test.total)
+			})
 		})
 	}
 	t.Run("written again from a checkpoint", func(t *testing.T) {
 		o := Options{StateDir: t.TempDir()}
-		s := stoppedAt11(t, o)
-		s.trim("p.changelog")
-		s.add(100)
-		s.resumes(o, 111)
+		inSite(t, func(t *testing.T, s *site) {
+			s.stopAt11(o)
+			s.trim("p.changelog")
+			s.add(100)
+			s.resumes(o, 111)
+		})
 	})
 }
 
 func TestNewPipelineNeedsCompactedTopics(t *testing.T) {
 	for _, topic := range []string{"p.splits", "p.changelog"} {
 		t.Run(topic, func(t *testing.T) {
-			s := newSite(t)
-			s.must(s.client.CreateTopics(t.Context(), client.TopicSpec{Name: topic, Partitions: 1}))
-			s.refused(totalsFile, Options{}, "millrace config set topic/"+topic+" cleanup.policy=compact")
-			s.setPolicy(topic, "compact")
-			s.add(1)
-			s.resumes(Options{}, 1)
+			inSite(t, func(t *testing.T, s *site) {
+				s.must(s.client.CreateTopics(t.Context(), client.TopicSpec{Name: topic, Partitions: 1}))
+				s.refused(totalsFile, Options{}, "millrace config set topic/"+topic+" cleanup.policy=compact")
+				s.setPolicy(topic, "compact")
+				s.add(1)
+				s.resumes(Options{}, 1)
+			})
 		})
 	}
 }
 
 func TestSplitsTopicLosesRecords(t *testing.T) {
-	s := stoppedAt11(t, Options{})
-	s.trim("p.splits")
-	s.refused(totalsFile, Options{}, "p.splits", "millrace pipeline delete p")
+	inSite(t, func(t *testing.T, s *site) {
+		s.stopAt11(Options{})
+		s.trim("p.splits")
+		s.refused(totalsFile, Options{}, "p.splits", "millrace pipeline delete p")
+	})
 }
 
 // shortChangelog is a cluster whose changelog lacks its last record and commit marker.
@@ -212,11 +226,13 @@ func (b shortBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Respon
 
 // An unclean election that took only the last epoch's records went unnoticed, and the total fell back.
 func TestChangelogLosesItsLastEpoch(t *testing.T) {
-	s := stoppedAt11(t, Options{})
-	o := s.options(totalsFile, Options{})
-	o.Cluster = shortChangelog{o.Cluster}
-	states, err := PlanState(t.Context(), o)
-	if err != nil || len(states) == 0 || !states[0].Refused || !strings.Contains(states[0].Reason, "the changelog has lost records") {
-		t.Errorf("planned %+v, %v; want a refusal", states, err)
-	}
+	inSite(t, func(t *testing.T, s *site) {
+		s.stopAt11(Options{})
+		o := s.options(totalsFile, Options{})
+		o.Cluster = shortChangelog{o.Cluster}
+		states, err := PlanState(t.Context(), o)
+		if err != nil || len(states) == 0 || !states[0].Refused || !strings.Contains(states[0].Reason, "the changelog has lost records") {
+			t.Errorf("planned %+v, %v; want a refusal", states, err)
+		}
+	})
 }

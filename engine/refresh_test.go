@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -113,6 +114,7 @@ func atWrite(g *dsl.Graph, n int, do func() error) *dsl.Graph {
 // TestInterruptedRefresh: a refresh takes several epochs, and begins again after a failure, a stop,
 // and a return to the version before it.
 func TestInterruptedRefresh(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	r := newRefreshedRun(t, newCluster(t))
 	r.wantEvery(2, "k%d", r.version("key", "value % 2 == 0"))
@@ -137,6 +139,7 @@ func TestInterruptedRefresh(t *testing.T) {
 
 // TestSinkOfAnotherTable: state cannot name the old keys, and sweeping a topic needs consent.
 func TestSinkOfAnotherTable(t *testing.T) {
+	testseed.Long(t)
 	t.Parallel()
 	r := newRefreshedRun(t, newCluster(t))
 	r.wantEvery(2, "k%d", r.version("key", "value % 2 == 0"))

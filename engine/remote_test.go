@@ -12,12 +12,11 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kfake"
-
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -46,8 +45,8 @@ func newRemote(t *testing.T) *remote {
 }
 
 // newRemoteSite returns a site whose files can use the verb.
-func newRemoteSite(t *testing.T, opts ...kfake.Opt) (*site, *remote) {
-	s := newSite(t, opts...)
+func newRemoteSite(t *testing.T) (*site, *remote) {
+	s := newSite(t)
 	return s, s.addRemote()
 }
 
@@ -171,7 +170,7 @@ func (r *remote) sizes() (sizes []int) {
 // expectRows waits for as many rows as it is given, and compares them.
 func (s *site) expectRows(r *remote, want ...int) {
 	s.t.Helper()
-	s.until("the rows", func() bool { return len(r.got()) >= len(want) })
+	testwait.Until(s.t, "the rows", func() bool { return len(r.got()) >= len(want) })
 	if got := r.got(); fmt.Sprint(got) != fmt.Sprint(want) {
 		s.t.Fatalf("the target has %v, want %v", got, want)
 	}
@@ -191,7 +190,7 @@ func (s *site) outboxRecord(w *worker) committed.OutboxProgress {
 // awaitBacklog waits until that many committed rows are undelivered.
 func (s *site) awaitBacklog(w *worker, rows int64) {
 	s.t.Helper()
-	s.until(fmt.Sprint("a backlog of ", rows), func() bool {
+	testwait.Until(s.t, fmt.Sprint("a backlog of ", rows), func() bool {
 		at := s.outboxRecord(w)
 		return at.End > 0 && at.Open.Rows+at.Waiting.Rows == rows
 	})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/statestore"
 )
@@ -76,7 +77,7 @@ func (s *spilledSite) runUntil(file string, o Options, last string) *worker {
 // awaitRows waits until topic out has one row for each key, which ends in last.
 func (s *spilledSite) awaitRows(w *worker, last string) {
 	s.t.Helper()
-	s.until("rows that end in "+last, func() bool {
+	testwait.Until(s.t, "rows that end in "+last, func() bool {
 		if w.Status() == StatusFailed {
 			s.t.Fatal(w.wait())
 		}
@@ -192,19 +193,19 @@ func TestInterruptedReplacement(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newSpilledSite(t, time.Hour)
 			usual, commits := s.tune, atomic.Int64{}
-			var rebuilding atomic.Pointer[worker]
+			started := make(chan *worker, 1)
 			s.tune = func(o *Options) {
 				usual(o)
 				o.Graph.Options.UncommittedMaxBytes = 2 << 10
 				o.Cluster = intercepted{spying{o.Cluster, func(req kmsg.Request) {
 					if req.Key() == kmsg.EndTxn.Int16() && commits.Add(1) == 3 {
-						s.until("the worker", func() bool { return rebuilding.Load() != nil })
-						rebuilding.Load().cancel()
+						(<-started).cancel()
 					}
 				}}}
 			}
-			rebuilding.Store(s.start(edited, Options{State: &StatePolicy{Rebuild: []string{"t"}}}))
-			s.must(rebuilding.Load().wait())
+			rebuilding := s.start(edited, Options{State: &StatePolicy{Rebuild: []string{"t"}}})
+			started <- rebuilding
+			s.must(rebuilding.wait())
 			s.tune = usual
 			states, err := PlanState(t.Context(), s.options(next.file, Options{}))
 			if s.must(err); states[0].Fate != StateRebuilt || states[0].Refused || !strings.Contains(states[0].Why(), "interrupted") {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -27,6 +29,9 @@ func TestRewindWithoutRightsChangesNothing(t *testing.T) {
 	}
 	for named, lacking := range rights {
 		t.Run(named, func(t *testing.T) {
+			if strings.Contains(lacking, "--topic") && named != "--topic in" {
+				testseed.Long(t)
+			}
 			t.Parallel()
 			admin, anna := guarded(t)
 			c := client.New(admin, client.Options{})
@@ -75,7 +80,7 @@ func commitARow(s *site, o Options) {
 	defer stop()
 	ended := make(chan error, 1)
 	go func() { ended <- p.Run(ctx) }()
-	s.until("a row", func() bool { return p.Stats().RowsIn > 0 })
+	testwait.Until(s.t, "a row", func() bool { return p.Stats().RowsIn > 0 })
 	stop()
 	s.must(errors.Join(<-ended, p.Close()))
 }

@@ -170,6 +170,7 @@ func (f *fleet) spread(e edition) (workers []*process) {
 	return workers
 }
 
+// until has a limit of its own, in virtual time, and looks rarely: each look reads whole topics.
 func (f *fleet) until(what string, holds func() bool) {
 	f.Helper()
 	for deadline := time.Now().Add(45 * time.Second); !holds(); time.Sleep(500 * time.Millisecond) {
@@ -271,7 +272,7 @@ func TestRollingUpdate(t *testing.T) {
 	}{
 		{2, 1, "kill"}, {3, 2, "stop first"}, {4, 1, "start first"},
 		{2, 1, "stop first"}, {2, 2, "start first"}, {3, 1, "stop first"}, {3, 2, "kill"}, {4, 2, "stop first"},
-	}[:testseed.Size(3, 8)] {
+	}[:testseed.Size(1, 8)] {
 		t.Run(fmt.Sprintf("%d workers, factor %d, %s", test.workers, test.factor, test.how), func(t *testing.T) {
 			inFleet(t, func(f *fleet) {
 				next := edition{"B", test.workers, test.factor}
@@ -299,7 +300,8 @@ func TestRollingUpdate(t *testing.T) {
 
 // Workers are replaced in any order, and the next step does not wait for the last to have had its effect.
 func TestHastyRollingUpdate(t *testing.T) {
-	for seed := range testseed.Range(testseed.Size(1, 5)) {
+	testseed.Long(t)
+	for seed := range testseed.Range(5) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			inFleet(t, func(f *fleet) {
 				random := rand.New(rand.NewPCG(seed, 0))
@@ -334,7 +336,7 @@ func TestHastyRollingUpdate(t *testing.T) {
 
 // The limits are in virtual time, so they cover the protocol's waits and none of the work.
 func TestResultsFlowAgainOnAStandby(t *testing.T) {
-	for index := range 2 {
+	for index := range testseed.Size(1, 2) {
 		for how, limit := range map[string]time.Duration{"stop": 3 * time.Second, "kill": 10 * time.Second} {
 			t.Run(fmt.Sprint(how, " shard ", index), func(t *testing.T) {
 				inFleet(t, func(f *fleet) {
@@ -359,6 +361,7 @@ func TestResultsFlowAgainOnAStandby(t *testing.T) {
 }
 
 func TestAStrayVersionChangesNothing(t *testing.T) {
+	testseed.Long(t)
 	inFleet(t, func(f *fleet) {
 		f.spread(edition{"B", 2, 1})
 		layouts := len(f.layouts())
@@ -375,6 +378,7 @@ func TestAStrayVersionChangesNothing(t *testing.T) {
 }
 
 func TestChangingWorkersIsARescale(t *testing.T) {
+	testseed.Long(t)
 	inFleet(t, func(f *fleet) {
 		workers := []*process{f.start(edition{"A", 1, 1}), f.start(edition{"A", 1, 1}), f.start(edition{"A", 1, 1})}
 		f.awaitShards(1)
@@ -404,6 +408,7 @@ func TestANewVersionAfterACrash(t *testing.T) {
 		})
 	})
 	t.Run("refuses another", func(t *testing.T) {
+		testseed.Long(t)
 		inFleet(t, func(f *fleet) {
 			crash(f)
 			refused := f.start(edition{"B", 2, 2})
@@ -425,6 +430,7 @@ func TestANewVersionAfterACrash(t *testing.T) {
 
 // A released worker knows no shards, and cannot open a pipeline that has been distributed.
 func TestSpreadsOnceReleasedWorkersHaveGone(t *testing.T) {
+	testseed.Long(t)
 	inFleet(t, func(f *fleet) {
 		released := func() *client.Group {
 			return f.client.NewGroup(client.GroupOptions{Group: "p", Instance: "p/z", Topics: []string{"p.splits"}, Heartbeat: time.Second})

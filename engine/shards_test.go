@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -81,7 +82,7 @@ func (s *spreadSite) expectWindows() {
 		text, _ := os.ReadFile(filepath.Join(s.dir, "totals.jsonl"))
 		return strings.Fields(string(text))
 	}
-	s.until("the windows", func() bool { return len(s.results()) >= len(want) && len(written()) >= len(want) })
+	testwait.Until(s.t, "the windows", func() bool { return len(s.results()) >= len(want) && len(written()) >= len(want) })
 	if !slices.Equal(s.results(), want) || !slices.Equal(written(), want) {
 		s.t.Fatalf("want %d times %s\ntopic: %v\nfile: %v", len(want), want[0], s.results(), written())
 	}
@@ -90,7 +91,7 @@ func (s *spreadSite) expectWindows() {
 // awaitLayout waits until a worker has seen a layout that satisfies holds.
 func (s *site) awaitLayout(w *worker, what string, holds func(*layout.Layout) bool) (l *layout.Layout) {
 	s.t.Helper()
-	s.until(what, func() bool {
+	testwait.Until(s.t, what, func() bool {
 		if w.Status() == StatusFailed {
 			s.t.Fatal(w.wait())
 		}
@@ -158,10 +159,10 @@ sinks: {o: {from: s, topic: out}}
 			s.must(p.Flush(t.Context()))
 		}
 		write(0, 3000, `{"v":1}`)
-		s.until("the good rows", func() bool { return workers[0].Stats().RowsIn == 3000 })
+		testwait.Until(t, "the good rows", func() bool { return workers[0].Stats().RowsIn == 3000 })
 		s.awaitEpochs(workers, 2)
 		write(1, 1500, "bad")
-		s.until("the bad rows", func() bool { s.await(workers[1], StatusRunning); return workers[1].Stats().RowsIn == 1500 })
+		testwait.Until(t, "the bad rows", func() bool { s.await(workers[1], StatusRunning); return workers[1].Stats().RowsIn == 1500 })
 		write(1, 1500, "bad")
 		if err := workers[1].wait(); !strings.Contains(fmt.Sprint(err), "more than 40% of the rows fail") {
 			t.Fatalf("got %v", err)

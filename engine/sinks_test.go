@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -84,7 +85,7 @@ func (w *bufferWriter) Write(b *columnar.Batch, _ func(int32, error)) error {
 	case 1:
 		select {
 		case <-s.overlap:
-		case <-time.After(time.Minute):
+		case <-time.After(testwait.Limit):
 			return errors.New("writers do not run concurrently")
 		}
 	case 2:

@@ -10,6 +10,8 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -51,6 +53,7 @@ func TestAReplacedLeadersOffsetsAreNoLoss(t *testing.T) {
 
 // In the same way a shard's successor missed its last record, and broke a layout that was whole.
 func TestAReplacedLeaderBreaksNoLayout(t *testing.T) {
+	testseed.Long(t)
 	s := newSpreadSite(t, kfake.NumBrokers(3))
 	workers := s.spread(spreadFile, 0)
 	before := s.awaitShards(workers[0], 3)
@@ -60,7 +63,7 @@ func TestAReplacedLeaderBreaksNoLayout(t *testing.T) {
 
 	asked := s.answerStale("p.shards")
 	s.freeze(workers[1])
-	s.until("a successor to ask again", func() bool { return asked.Load() > 3 || workers[0].Status() == StatusFailed })
+	testwait.Until(t, "a successor to ask again", func() bool { return asked.Load() > 3 || workers[0].Status() == StatusFailed })
 	s.fill()
 	s.expectWindows()
 	if now := s.awaitShards(workers[0], 3); now.Epoch != before.Epoch || now.Broken != "" {
@@ -77,6 +80,7 @@ func (unwritable) Append(topic string, _ int32, _ int64, key, value []byte, _ ..
 
 // A worker that woke up in a layout that had ended wrote it over the one that followed.
 func TestAReplacedLeaderRevivesNoLayout(t *testing.T) {
+	testseed.Long(t)
 	s := newSpreadSite(t, kfake.NumBrokers(3))
 	workers := s.spread(spreadFile, 0)
 	ended := s.awaitShards(workers[0], 3)

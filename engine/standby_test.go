@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/client"
@@ -59,7 +60,7 @@ func (s *site) startWarm(running *worker, file string, o Options) (w *worker, re
 	}
 	defer func() { s.tune = tune }()
 	w = s.start(file, o)
-	s.until("a warm standby", func() bool {
+	testwait.Until(s.t, "a warm standby", func() bool {
 		reads.mu.Lock()
 		defer reads.mu.Unlock()
 		return reads.rounds > 1
@@ -80,9 +81,8 @@ func (s *site) startWarm(running *worker, file string, o Options) (w *worker, re
 }
 
 // sized makes the site's workers run with these options.
-func (s *spreadSite) sized(workers int, stateMemory int64) *spreadSite {
+func (s *spreadSite) sized(workers int, stateMemory int64) {
 	s.tune = func(o *Options) { o.Graph.Options.Workers, o.Graph.Options.StateMemory = workers, stateMemory }
-	return s
 }
 
 // fillAndExpect runs that many windows through the pipeline.
@@ -106,55 +106,61 @@ func TestWarmStandbyReplaysOnlyTheRest(t *testing.T) {
 		workers int
 		memory  int64 // 0 evicts everything
 		frozen  bool
-	}{{1, 64 << 20, false}, {1, 0, true}, {2, 0, false}, {2, 64 << 20, true}} {
+	}{{1, 0, true}, {2, 0, false}, {1, 64 << 20, false}, {2, 64 << 20, true}}[:testseed.Size(2, 4)] {
 		t.Run(fmt.Sprintf("%+v", test), func(t *testing.T) {
-			s := newSpreadSite(t).sized(test.workers, test.memory)
-			leaving := s.join("a", Options{})
-			if s.await(leaving, StatusRunning); test.workers > 1 {
-				s.join("b", Options{})
-				s.awaitShards(leaving, 2)
-			}
-			s.fillAndExpect(3)
-			_, readNothingTwice := s.startWarm(leaving, spreadFile, Options{Worker: "standby", Dir: s.dir})
-			if s.fillAndExpect(1); test.frozen {
-				s.freeze(leaving)
-			} else {
-				s.must(leaving.stop())
-			}
-			s.fillAndExpect(2)
-			readNothingTwice()
+			inSpreadSite(t, func(t *testing.T, s *spreadSite) {
+				s.sized(test.workers, test.memory)
+				leaving := s.join("a", Options{})
+				if s.await(leaving, StatusRunning); test.workers > 1 {
+					s.join("b", Options{})
+					s.awaitShards(leaving, 2)
+				}
+				s.fillAndExpect(3)
+				_, readNothingTwice := s.startWarm(leaving, spreadFile, Options{Worker: "standby", Dir: s.dir})
+				if s.fillAndExpect(1); test.frozen {
+					s.freeze(leaving)
+				} else {
+					s.must(leaving.stop())
+				}
+				s.fillAndExpect(2)
+				readNothingTwice()
+			})
 		})
 	}
 }
 
 func TestStandbyFollowsAnotherVersionAndRebuilds(t *testing.T) {
-	s := newSite(t)
-	old := s.start(totalsFile, Options{Worker: "a"})
-	s.addAndExpect(1, 1)
-	doubled := strings.Replace(totalsFile, "sum(v)", "sum(2 * v)", 1)
-	next, _ := s.startWarm(old, doubled, Options{Worker: "b", State: &StatePolicy{Rebuild: []string{"t"}}})
-	s.addAndExpect(2, 3)
-	s.must(old.stop())
-	s.await(next, StatusRunning)
-	s.startWarm(next, doubled, Options{Worker: "c"})
-	s.must(next.stop())
-	s.add(4)
-	s.until("the rebuilt total", func() bool { return slices.Contains(s.results(), `{"total":14}`) })
+	inSite(t, func(t *testing.T, s *site) {
+		old := s.start(totalsFile, Options{Worker: "a"})
+		s.addAndExpect(1, 1)
+		doubled := strings.Replace(totalsFile, "sum(v)", "sum(2 * v)", 1)
+		next, _ := s.startWarm(old, doubled, Options{Worker: "b", State: &StatePolicy{Rebuild: []string{"t"}}})
+		s.addAndExpect(2, 3)
+		s.must(old.stop())
+		s.await(next, StatusRunning)
+		s.startWarm(next, doubled, Options{Worker: "c"})
+		s.must(next.stop())
+		s.add(4)
+		testwait.Until(t, "the rebuilt total", func() bool { return slices.Contains(s.results(), `{"total":14}`) })
+	})
 }
 
 func TestStandbyWithoutTransactions(t *testing.T) {
-	s := newSite(t)
-	a := s.start(totalsFile, Options{Worker: "a", AtLeastOnce: true})
-	s.addAndExpect(1, 1)
-	s.addAndExpect(2, 3)
-	_, readNothingTwice := s.startWarm(a, totalsFile, Options{Worker: "b", AtLeastOnce: true})
-	s.must(a.stop())
-	s.addAndExpect(4, 7)
-	readNothingTwice()
+	inSite(t, func(t *testing.T, s *site) {
+		a := s.start(totalsFile, Options{Worker: "a", AtLeastOnce: true})
+		s.addAndExpect(1, 1)
+		s.addAndExpect(2, 3)
+		_, readNothingTwice := s.startWarm(a, totalsFile, Options{Worker: "b", AtLeastOnce: true})
+		s.must(a.stop())
+		s.addAndExpect(4, 7)
+		readNothingTwice()
+	})
 }
 
 func TestShardRefusesATruncatedChangelog(t *testing.T) {
-	s := newSpreadSite(t).sized(2, 64<<20)
+	testseed.Long(t)
+	s := newSpreadSite(t)
+	s.sized(2, 64<<20)
 	a := s.join("a", Options{})
 	s.await(a, StatusRunning)
 	b := s.join("b", Options{})
@@ -171,35 +177,38 @@ func TestShardRefusesATruncatedChangelog(t *testing.T) {
 		resp.Topics = append(resp.Topics, empty)
 		return resp, nil, asked.Topic == "p.changelog"
 	})
-	s.until("a refusal", func() bool { return a.Status() == StatusFailed })
+	testwait.Until(t, "a refusal", func() bool { return a.Status() == StatusFailed })
 	if err := a.wait(); !strings.Contains(fmt.Sprint(err), "the changelog has lost records") {
 		t.Errorf("the worker ends with %v", err)
 	}
 }
 
 func TestSwappedStateDirectoriesAreHarmless(t *testing.T) {
-	s := newSpreadSite(t).sized(2, 0)
-	dirs := []string{t.TempDir(), t.TempDir()}
-	for round := range testseed.Size(2, 4) {
-		a := s.join("a", Options{StateDir: dirs[round%2]})
-		s.fillAndExpect(2)
-		s.await(a, StatusRunning)
-		b := s.join("b", Options{StateDir: dirs[1-round%2]})
-		s.awaitShards(b, 2)
-		s.fillAndExpect(1)
-		s.fill()
-		s.must(errors.Join(a.stop(), b.stop()))
-	}
+	inSpreadSite(t, func(t *testing.T, s *spreadSite) {
+		s.sized(2, 0)
+		dirs := []string{t.TempDir(), t.TempDir()}
+		for round := range testseed.Size(2, 4) {
+			a := s.join("a", Options{StateDir: dirs[round%2]})
+			s.fillAndExpect(2)
+			s.await(a, StatusRunning)
+			b := s.join("b", Options{StateDir: dirs[1-round%2]})
+			s.awaitShards(b, 2)
+			s.fillAndExpect(1)
+			s.fill()
+			s.must(errors.Join(a.stop(), b.stop()))
+		}
+	})
 }
 
 func TestStandbyWithAFullDiskEnds(t *testing.T) {
-	s, disk := newSpreadSite(t).sized(1, 64<<20), vfstest.NewMem()
+	s, disk := newSpreadSite(t), vfstest.NewMem()
+	s.sized(1, 64<<20)
 	a := s.join("a", Options{})
 	s.fillAndExpect(2)
 	standby, _ := s.startWarm(a, spreadFile, Options{Worker: "b", Dir: s.dir, FS: disk})
 	disk.Limit(disk.Used())
 	s.fillAndExpect(1)
-	s.until("the standby's end", func() bool { return standby.Status() == StatusFailed })
+	testwait.Until(t, "the standby's end", func() bool { return standby.Status() == StatusFailed })
 	if err := standby.wait(); !errors.Is(err, statestore.ErrDisk) || !strings.HasSuffix(err.Error(), "and start again") || strings.Contains(err.Error(), "\n") {
 		t.Errorf("the standby ends with %v", err)
 	}
@@ -234,7 +243,9 @@ func (c corruptingFile) Write(p []byte) (int, error) {
 
 // The shard that finds the damage waits for the other to let go of the store, and that one for its barrier.
 func TestShardsOfAWorkerRecoverFromDamageTogether(t *testing.T) {
-	s, disk := newSpreadSite(t).sized(2, 0), corruptingFS{vfs.Memory(), new(atomic.Bool)}
+	testseed.Long(t)
+	s, disk := newSpreadSite(t), corruptingFS{vfs.Memory(), new(atomic.Bool)}
+	s.sized(2, 0)
 	a := s.join("a", Options{FS: disk, StateDir: "/a"})
 	s.await(a, StatusRunning)
 	b := s.join("b", Options{})
@@ -242,7 +253,7 @@ func TestShardsOfAWorkerRecoverFromDamageTogether(t *testing.T) {
 	s.freeze(b)
 	s.fillAndExpect(2) // a runs both shards now
 	disk.armed.Store(true)
-	s.until("the damage to be set aside", func() bool {
+	testwait.Until(t, "the damage to be set aside", func() bool {
 		s.fillAndExpect(1)
 		_, err := disk.Stat("/a/counts/db.damaged")
 		return err == nil

@@ -49,26 +49,27 @@ func (s *site) holdUp(w *worker) (thaw func()) {
 
 // A pipeline that had exited on a bad record showed as stopped, and its cause was nowhere.
 func TestTheLastErrorOutlivesARestart(t *testing.T) {
-	s := newSite(t)
-	w := s.start(totalsFile, Options{File: "/etc/p.yaml"})
-	s.addAndExpect(1, 1)
-	s.addText(`{"v":"three"}`)
-	cause := w.wait()
-	failed := s.expectState(StatusFailed)
-	if e := failed.LastError; e.Text != cause.Error() || e.Worker != "0" || e.At.IsZero() || e.Refused || failed.Since.IsZero() ||
-		failed.File != "/etc/p.yaml" || failed.Dir == "" || failed.Version != w.shard.Version || failed.Stats.RowsIn != 1 || failed.Stats.RowsWritten != 1 {
-		t.Errorf("after %v: %+v", cause, failed)
-	}
+	inSite(t, func(t *testing.T, s *site) {
+		w := s.start(totalsFile, Options{File: "/etc/p.yaml"})
+		s.addAndExpect(1, 1)
+		s.addText(`{"v":"three"}`)
+		cause := w.wait()
+		failed := s.expectState(StatusFailed)
+		if e := failed.LastError; e.Text != cause.Error() || e.Worker != "0" || e.At.IsZero() || e.Refused || failed.Since.IsZero() ||
+			failed.File != "/etc/p.yaml" || failed.Dir == "" || failed.Version != w.shard.Version || failed.Stats.RowsIn != 1 || failed.Stats.RowsWritten != 1 {
+			t.Errorf("after %v: %+v", cause, failed)
+		}
 
-	w = s.start(strings.Replace(totalsFile, "topic: in,", "topic: in, on_error: drop,", 1), Options{})
-	s.addAndExpect(2, 3)
-	if o := s.awaitState(StatusRunning); o.LastError != failed.LastError {
-		t.Errorf("after a restart: %+v", o.LastError)
-	}
-	s.must(w.stop())
-	if o := s.expectState(StatusStopped); o.LastError != failed.LastError || o.Stats.RowsOut != 1 || o.Stats.RowsWritten != 1 || o.Stats.Errors != 1 {
-		t.Errorf("after a stop: %+v, %+v", o, o.Stats)
-	}
+		w = s.start(strings.Replace(totalsFile, "topic: in,", "topic: in, on_error: drop,", 1), Options{})
+		s.addAndExpect(2, 3)
+		if o := s.awaitState(StatusRunning); o.LastError != failed.LastError {
+			t.Errorf("after a restart: %+v", o.LastError)
+		}
+		s.must(w.stop())
+		if o := s.expectState(StatusStopped); o.LastError != failed.LastError || o.Stats.RowsOut != 1 || o.Stats.RowsWritten != 1 || o.Stats.Errors != 1 {
+			t.Errorf("after a stop: %+v, %+v", o, o.Stats)
+		}
+	})
 }
 
 // A console showed a pipeline as failed since one time, and a moment later since another.
@@ -140,109 +141,115 @@ func TestBoundedInputFinishes(t *testing.T) {
 }
 
 func TestARefusedVersionLeavesTheOldOneRunning(t *testing.T) {
-	s, changed := newSite(t), strings.Replace(totalsFile, "sum(v)", "max(v)", 1)
-	old := s.start(totalsFile, Options{})
-	s.addAndExpect(1, 1)
-	s.awaitState(StatusRunning)
-	cause := s.start(changed, Options{}).wait()
-	if o := s.expectState(StatusRunning); o.Version != old.shard.Version || !o.LastError.Refused || o.LastError.Text != cause.Error() {
-		t.Errorf("%+v", o)
-	}
-	s.must(ReportFailure(t.Context(), s.cluster, "p", nil))
-	if o := s.expectState(StatusRunning); o.LastError.Refused || o.LastError.Text == "" {
-		t.Errorf("after the file was restored: %+v", o.LastError)
-	}
-	s.must(ReportFailure(t.Context(), s.cluster, "p", errors.New("line 3")))
-	s.must(old.stop())
-	s.expectState(StatusStopped)
-	old = s.start(totalsFile, Options{})
-	if o := s.awaitOverview(Observe("p"), "its report", func(o Overview) bool { return o.Status == StatusRunning && o.Workers[0].Status != "" }); o.LastError.Refused {
-		t.Errorf("after a start: %+v", o.LastError)
-	}
-	s.must(old.stop())
+	inSite(t, func(t *testing.T, s *site) {
+		changed := strings.Replace(totalsFile, "sum(v)", "max(v)", 1)
+		old := s.start(totalsFile, Options{})
+		s.addAndExpect(1, 1)
+		s.awaitState(StatusRunning)
+		cause := s.start(changed, Options{}).wait()
+		if o := s.expectState(StatusRunning); o.Version != old.shard.Version || !o.LastError.Refused || o.LastError.Text != cause.Error() {
+			t.Errorf("%+v", o)
+		}
+		s.must(ReportFailure(t.Context(), s.cluster, "p", nil))
+		if o := s.expectState(StatusRunning); o.LastError.Refused || o.LastError.Text == "" {
+			t.Errorf("after the file was restored: %+v", o.LastError)
+		}
+		s.must(ReportFailure(t.Context(), s.cluster, "p", errors.New("line 3")))
+		s.must(old.stop())
+		s.expectState(StatusStopped)
+		old = s.start(totalsFile, Options{})
+		if o := s.awaitOverview(Observe("p"), "its report", func(o Overview) bool { return o.Status == StatusRunning && o.Workers[0].Status != "" }); o.LastError.Refused {
+			t.Errorf("after a start: %+v", o.LastError)
+		}
+		s.must(old.stop())
 
-	_ = s.start(changed, Options{}).wait()
-	s.expectState(StatusFailed) // nothing runs on
+		_ = s.start(changed, Options{}).wait()
+		s.expectState(StatusFailed) // nothing runs on
+	})
 }
 
 func TestAPipelineThatNeverStarted(t *testing.T) {
-	s := newSite(t)
-	for _, name := range []string{"p", "", "p.q"} {
-		if err := Pause(t.Context(), s.cluster, name, PauseInfo{}); !errors.Is(err, ErrUnknownPipeline) {
-			t.Errorf("pause %q: %v", name, err)
+	inSite(t, func(t *testing.T, s *site) {
+		for _, name := range []string{"p", "", "p.q"} {
+			if err := Pause(t.Context(), s.cluster, name, PauseInfo{}); !errors.Is(err, ErrUnknownPipeline) {
+				t.Errorf("pause %q: %v", name, err)
+			}
 		}
-	}
-	s.must(ReportFailure(t.Context(), s.cluster, "p", errors.New(strings.Repeat("é", statuslog.MaxText))))
-	if text := s.expectState(StatusFailed).LastError.Text; len(text) > statuslog.MaxText || !strings.HasSuffix(text, "é…") {
-		t.Errorf("the error has %d bytes", len(text))
-	}
-	if names, err := ListPipelines(t.Context(), s.cluster); err != nil || !slices.Equal(names, []string{"p"}) {
-		t.Errorf("%v, %v", names, err)
-	}
+		s.must(ReportFailure(t.Context(), s.cluster, "p", errors.New(strings.Repeat("é", statuslog.MaxText))))
+		if text := s.expectState(StatusFailed).LastError.Text; len(text) > statuslog.MaxText || !strings.HasSuffix(text, "é…") {
+			t.Errorf("the error has %d bytes", len(text))
+		}
+		if names, err := ListPipelines(t.Context(), s.cluster); err != nil || !slices.Equal(names, []string{"p"}) {
+			t.Errorf("%v, %v", names, err)
+		}
+	})
 }
 
 func TestAPipelineOfAnEarlierRelease(t *testing.T) {
-	s := newSite(t)
-	s.must(s.client.CreateTopics(t.Context(), client.TopicSpec{Name: "banana.splits"}))
-	w := s.start(totalsFile, Options{unreported: true})
-	s.addAndExpect(1, 1)
-	if names, err := ListPipelines(t.Context(), s.cluster); err != nil || !slices.Equal(names, []string{"p"}) {
-		t.Errorf("%v, %v", names, err)
-	}
-	s.must(Pause(t.Context(), s.cluster, "p", PauseInfo{}))
-	if o := s.expectState(StatusRunning); o.Version != w.shard.Version || o.Pause == nil || o.Workers[0].Status != "" {
-		t.Errorf("%+v", o)
-	}
-	s.must(errors.Join(Resume(t.Context(), s.cluster, "p"), w.stop()))
-	s.expectState(StatusStopped)
+	inSite(t, func(t *testing.T, s *site) {
+		s.must(s.client.CreateTopics(t.Context(), client.TopicSpec{Name: "banana.splits"}))
+		w := s.start(totalsFile, Options{unreported: true})
+		s.addAndExpect(1, 1)
+		if names, err := ListPipelines(t.Context(), s.cluster); err != nil || !slices.Equal(names, []string{"p"}) {
+			t.Errorf("%v, %v", names, err)
+		}
+		s.must(Pause(t.Context(), s.cluster, "p", PauseInfo{}))
+		if o := s.expectState(StatusRunning); o.Version != w.shard.Version || o.Pause == nil || o.Workers[0].Status != "" {
+			t.Errorf("%+v", o)
+		}
+		s.must(errors.Join(Resume(t.Context(), s.cluster, "p"), w.stop()))
+		s.expectState(StatusStopped)
+	})
 }
 
 func TestAFrozenWorkerIsLost(t *testing.T) {
-	s := newSite(t)
-	a := s.start(totalsFile, Options{Worker: "a"})
-	s.addAndExpect(1, 1)
-	b := s.start(totalsFile, Options{Worker: "b"})
-	s.awaitOverview(Observe("p"), "both reports", func(o Overview) bool {
-		return len(o.Workers) == 2 && o.Workers[0].Status == StatusRunning && o.Workers[1].Status == StatusStandby
-	})
-	// The standby leaves after the freeze. If a were rejoining, it could hear of its removal, and join as a
-	// new member once it wakes. The group takes that for a restart, and fences the successor instead.
-	thaw := s.holdUp(a)
-	s.must(b.stop()) // the last report is a standby's, and says nothing of the pipeline
-	s.expel("a")
-	if o := s.expectState(StatusLost); o.Since.IsZero() {
-		t.Errorf("%+v", o)
-	}
+	inSite(t, func(t *testing.T, s *site) {
+		a := s.start(totalsFile, Options{Worker: "a"})
+		s.addAndExpect(1, 1)
+		b := s.start(totalsFile, Options{Worker: "b"})
+		s.awaitOverview(Observe("p"), "both reports", func(o Overview) bool {
+			return len(o.Workers) == 2 && o.Workers[0].Status == StatusRunning && o.Workers[1].Status == StatusStandby
+		})
+		// The standby leaves after the freeze. If a were rejoining, it could hear of its removal, and join as a
+		// new member once it wakes. The group takes that for a restart, and fences the successor instead.
+		thaw := s.holdUp(a)
+		s.must(b.stop()) // the last report is a standby's, and says nothing of the pipeline
+		s.expel("a")
+		if o := s.expectState(StatusLost); o.Since.IsZero() {
+			t.Errorf("%+v", o)
+		}
 
-	// Another process takes its name. The first wakes up, finds that out, and ends with an error.
-	s.start(totalsFile, Options{Worker: "a", File: "/second"})
-	s.addAndExpect(2, 3)
-	s.awaitOverview(Observe("p"), "the successor", func(o Overview) bool { return o.Status == StatusRunning && o.File == "/second" })
-	thaw()
-	if err := a.wait(); !replaced(err) {
-		t.Fatal(err)
-	}
-	if o := s.expectState(StatusRunning); o.File != "/second" || o.LastError.Text != "" {
-		t.Errorf("%+v", o)
-	}
+		// Another process takes its name. The first wakes up, finds that out, and ends with an error.
+		s.start(totalsFile, Options{Worker: "a", File: "/second"})
+		s.addAndExpect(2, 3)
+		s.awaitOverview(Observe("p"), "the successor", func(o Overview) bool { return o.Status == StatusRunning && o.File == "/second" })
+		thaw()
+		if err := a.wait(); !replaced(err) {
+			t.Fatal(err)
+		}
+		if o := s.expectState(StatusRunning); o.File != "/second" || o.LastError.Text != "" {
+			t.Errorf("%+v", o)
+		}
+	})
 }
 
 func TestReportsDoNotPileUp(t *testing.T) {
-	s := newSite(t)
-	for i := range 4 {
-		w := s.start(totalsFile, Options{Worker: fmt.Sprint("w", i)})
-		s.addAndExpect(1, i+1)
-		s.must(w.stop())
-	}
-	live := map[string]bool{}
-	eachRecord(t, s.cluster, "p.pipeline-status", true, func(key, _ string, deleted bool) {
-		if live[key] = true; deleted {
-			delete(live, key)
+	inSite(t, func(t *testing.T, s *site) {
+		for i := range 4 {
+			w := s.start(totalsFile, Options{Worker: fmt.Sprint("w", i)})
+			s.addAndExpect(1, i+1)
+			s.must(w.stop())
+		}
+		live := map[string]bool{}
+		eachRecord(t, s.cluster, "p.pipeline-status", true, func(key, _ string, deleted bool) {
+			if live[key] = true; deleted {
+				delete(live, key)
+			}
+		})
+		if delete(live, "outputs"); len(live) != 1 {
+			t.Errorf("the topic has the keys %v", live)
 		}
 	})
-	if delete(live, "outputs"); len(live) != 1 {
-		t.Errorf("the topic has the keys %v", live)
-	}
 }
 
 func TestWithoutRightsOnTheStatusTopic(t *testing.T) {

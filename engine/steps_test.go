@@ -10,13 +10,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -170,7 +170,7 @@ type steppedRuns struct {
 // that many rows. The tasks change from run to run.
 func (r *steppedRuns) run(src *memSource, sink *faultySink, rows int) (Stats, bool) {
 	r.t.Helper()
-	ctx, stop := context.WithTimeout(r.t.Context(), time.Minute)
+	ctx, stop := context.WithCancel(testwait.Context(r.t))
 	defer stop()
 	if src.open {
 		rows -= len(readTopic(r.t, r.cluster, "out"))
@@ -338,38 +338,39 @@ sinks: {o: {from: t, topic: out}}
 func TestFrozenBetweenSteps(t *testing.T) {
 	testseed.Long(t)
 	const keys = 10_000
-	s := newSite(t)
-	a := s.start(wideWindowFile, Options{Worker: "a", Parallelism: 1})
-	var values []int
-	for v := range keys {
-		values = append(values, v)
-	}
-	frozen := make(chan struct{})
-	freeze, thaw := sync.OnceFunc(func() { a.paused.Lock(); close(frozen) }), sync.OnceFunc(a.paused.Unlock)
-	a.asked.Store(new(func(req kmsg.Request) {
-		if req.Key() == kmsg.EndTxn.Int16() && a.shard.Unfinished() { // on the coordinator's goroutine
-			freeze()
+	inSite(t, func(t *testing.T, s *site) {
+		a := s.start(wideWindowFile, Options{Worker: "a", Parallelism: 1})
+		var values []int
+		for v := range keys {
+			values = append(values, v)
 		}
-	}))
-	s.add(append(values, 86_400)...)
-	<-frozen
-	defer thaw()
-	s.expel("a")
-	if n := len(s.results()); n == 0 || n >= keys {
-		t.Fatalf("%d results after the first step", n)
-	}
+		frozen := make(chan struct{})
+		freeze, thaw := sync.OnceFunc(func() { a.paused.Lock(); close(frozen) }), sync.OnceFunc(a.paused.Unlock)
+		a.asked.Store(new(func(req kmsg.Request) {
+			if req.Key() == kmsg.EndTxn.Int16() && a.shard.Unfinished() { // on the coordinator's goroutine
+				freeze()
+			}
+		}))
+		s.add(append(values, 86_400)...)
+		testwait.Receive(t, "the freeze", frozen)
+		defer thaw()
+		s.expel("a")
+		if n := len(s.results()); n == 0 || n >= keys {
+			t.Fatalf("%d results after the first step", n)
+		}
 
-	const why = "only a part of the results"
-	s.refused(strings.Replace(wideWindowFile, "6h", "6h, lateness: 1h", 1), Options{Worker: "b"}, why)
-	s.refused(strings.Replace(wideWindowFile, "6h", "3h", 1), Options{Worker: "b", State: &StatePolicy{Rebuild: []string{"t"}}}, why)
+		const why = "only a part of the results"
+		s.refused(strings.Replace(wideWindowFile, "6h", "6h, lateness: 1h", 1), Options{Worker: "b"}, why)
+		s.refused(strings.Replace(wideWindowFile, "6h", "3h", 1), Options{Worker: "b", State: &StatePolicy{Rebuild: []string{"t"}}}, why)
 
-	b := s.start(wideWindowFile, Options{Worker: "b", Parallelism: 2})
-	s.until("the whole window", func() bool { return len(s.results()) >= keys })
-	thaw()
-	s.await(a, StatusStandby)
-	s.must(errors.Join(a.stop(), b.stop()))
-	got := s.results()
-	if slices.Sort(got); len(got) != keys || len(slices.Compact(got)) != keys {
-		t.Errorf("%d results, want each of %d once", len(s.results()), keys)
-	}
+		b := s.start(wideWindowFile, Options{Worker: "b", Parallelism: 2})
+		testwait.Until(t, "the whole window", func() bool { return len(s.results()) >= keys })
+		thaw()
+		s.await(a, StatusStandby)
+		s.must(errors.Join(a.stop(), b.stop()))
+		got := s.results()
+		if slices.Sort(got); len(got) != keys || len(slices.Compact(got)) != keys {
+			t.Errorf("%d results, want each of %d once", len(s.results()), keys)
+		}
+	})
 }

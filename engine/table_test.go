@@ -86,7 +86,7 @@ func parseOver(t *testing.T, text string, src *memSource) *dsl.Graph {
 // the whole input finds.
 func TestTablesAgainstModel(t *testing.T) {
 	t.Parallel()
-	onSeeds(t, 3, 15, tablesAgainstModel)
+	onSeeds(t, 2, 15, tablesAgainstModel)
 }
 
 func tablesAgainstModel(t *testing.T, rng *rand.Rand) {

@@ -1,13 +1,11 @@
 package engine
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/topic"
@@ -60,7 +58,7 @@ func TestJoinWithTableAcrossRuns(t *testing.T) {
 	t.Parallel()
 	seed := testseed.Get(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
-	for range 8 {
+	for range testseed.Size(2, 8) {
 		cluster, dir, history := newCluster(t), t.TempDir(), rng.IntN(2) == 0
 		clicks, users := make([][]memRow, 1+rng.IntN(2)), make([][]memRow, 1+rng.IntN(2))
 		for _, splits := range [][][]memRow{clicks, users} {
@@ -127,17 +125,7 @@ func TestQuietTableLetsStreamsPass(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	ctx, stop := context.WithCancel(t.Context())
-	go func() {
-		for p.Stats().RowsOut < 2 && ctx.Err() == nil {
-			time.Sleep(time.Millisecond)
-		}
-		stop()
-	}()
-	if err := p.Run(ctx); err != nil {
-		t.Fatal(err)
-	}
-	stop()
+	noError(t, runUntil(t, p, func(s Stats) bool { return s.RowsOut >= 2 }))
 	if got, want := joinedRows(t, cluster), []string{`{"key":"a","value":1,"user":7}`, `{"key":"b","value":2,"user":null}`}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -89,8 +88,7 @@ sinks: {out: {from: counted, topic: p_out}}`, window), dsl.Catalog{})
 		}
 		return n
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx := t.Context()
 	r.write(2)
 	r.startUntil(ctx, graph("1h"), nil, func() bool { return r.committed("p") >= r.written })
 	r.write(2)

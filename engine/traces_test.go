@@ -17,7 +17,6 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
-	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 )
@@ -243,15 +242,7 @@ func runUntilRead(t *testing.T, o Options, rows int) error {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	go func() {
-		for ctx.Err() == nil && p.Stats().RowsIn < int64(rows) {
-			_ = wait.For(ctx, time.Millisecond)
-		}
-		cancel()
-	}()
-	return p.Run(ctx)
+	return runUntil(t, p, func(s Stats) bool { return s.RowsIn >= int64(rows) })
 }
 
 // tracesIn describes a topic's records, except those of the key z; see tracedRuns.

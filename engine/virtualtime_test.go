@@ -12,18 +12,27 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
+// virtualStart is later than the times in the tests' records. A bubble's clock begins in 2000.
+var virtualStart = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
+
 // inVirtualTime runs a test under testing/synctest. The clock advances only when every goroutine waits, so
 // whatever can happen during a sleep has happened when it ends, and a slow machine misses no deadline.
 // The log is ours, in this process: waiting for kfake's sockets would stop the clock.
+//
+// A test that breaks the state disk needs real time: Pebble retries without a pause, which stops the clock too.
 func inVirtualTime(t *testing.T, test func(*testing.T, *log.Node)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(virtualStart))
 		node, err := log.Open(t.Context(), log.Options{
 			DataDir: "log", FS: vfstest.NewMem(), Sync: log.SyncOS, Logger: slog.New(slog.DiscardHandler),
 			Groups: log.GroupOptions{InitialDelay: -1, MinSession: time.Second},
 		})
 		noError(t, err)
-		t.Cleanup(func() { noError(t, node.Close(context.Background())) })
+		t.Cleanup(func() {
+			time.Sleep(time.Second) // a replaced worker's heartbeats end after its run, when the next one is refused
+			noError(t, node.Close(context.Background()))
+		})
 		test(t, node)
 	})
 }
@@ -40,6 +49,11 @@ func inSite(t *testing.T, test func(*testing.T, *site)) {
 		s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "in", Partitions: 1}, client.TopicSpec{Name: "out", Partitions: 1}))
 		test(t, s)
 	})
+}
+
+// inRemoteSite is newRemoteSite in virtual time.
+func inRemoteSite(t *testing.T, test func(*testing.T, *site, *remote)) {
+	inSite(t, func(t *testing.T, s *site) { test(t, s, s.addRemote()) })
 }
 
 // inIntakeSite is newIntakeSite in virtual time.

@@ -20,6 +20,8 @@ import (
 	"github.com/millrace/millrace/connectors"
 	_ "github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 	_ "github.com/millrace/millrace/operators/builtin"
 )
@@ -46,6 +48,8 @@ type site struct {
 	inFlight sync.Map // by worker, an *atomic.Int32 with its requests that expel waits for
 }
 
+// newSite returns a site on kfake, in real time. It is for tests that need its options or its
+// control of requests, and for a few that try a log that is not ours. The others use inSite.
 func newSite(t *testing.T, opts ...kfake.Opt) *site {
 	t.Helper()
 	t.Parallel()
@@ -68,15 +72,6 @@ func (s *site) must(err error) {
 	s.t.Helper()
 	if err != nil {
 		s.t.Fatal(err)
-	}
-}
-
-func (s *site) until(what string, holds func() bool) {
-	s.t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !holds(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			s.t.Fatalf("still waiting for %s", what)
-		}
 	}
 }
 
@@ -110,7 +105,7 @@ func (s *site) addAndExpect(v, total int) {
 
 func (s *site) expect(index, total int) {
 	s.t.Helper()
-	s.until("a result", func() bool { return len(s.results()) > index })
+	testwait.Until(s.t, "a result", func() bool { return len(s.results()) > index })
 	if got, want := s.results()[index], fmt.Sprintf(`{"total":%d}`, total); got != want {
 		s.t.Fatalf("the next result is %s, want %s", got, want)
 	}
@@ -211,12 +206,26 @@ func (s *site) start(file string, o Options) *worker {
 	if s.opened != nil {
 		s.opened(w.Pipeline)
 	}
-	ctx, cancel := context.WithCancel(s.t.Context())
-	result := make(chan error, 1)
-	go func() { result <- errors.Join(w.Run(ctx), w.Close()) }()
-	w.cancel, w.wait = cancel, sync.OnceValue(func() error { return <-result })
+	s.launch(w)
 	s.t.Cleanup(func() { _ = w.stop() })
 	return w
+}
+
+// launch runs a worker's pipeline in the background.
+func (s *site) launch(w *worker) {
+	ctx, cancel := context.WithCancel(s.t.Context())
+	ended := make(chan struct{})
+	var result error
+	go func() {
+		defer close(ended)
+		result = errors.Join(w.Run(ctx), w.Close())
+	}()
+	w.cancel = cancel
+	w.wait = func() error {
+		s.t.Helper()
+		testwait.Receive(s.t, "the end of the worker", ended)
+		return result
+	}
 }
 
 func (w *worker) stop() error {
@@ -226,7 +235,7 @@ func (w *worker) stop() error {
 
 func (s *site) await(w *worker, status Status) {
 	s.t.Helper()
-	s.until(string(status), func() bool {
+	testwait.Until(s.t, string(status), func() bool {
 		if w.Status() == StatusFailed {
 			s.t.Fatal(w.wait())
 		}
@@ -237,7 +246,7 @@ func (s *site) await(w *worker, status Status) {
 // expel ends a worker's session. With a short session instead, a busy machine could keep the worker from ever joining again.
 func (s *site) expel(name string) {
 	s.t.Helper()
-	s.until("the answers to the worker", func() bool { return s.inFlightOf(name).Load() == 0 })
+	testwait.Until(s.t, "the answers to the worker", func() bool { return s.inFlightOf(name).Load() == 0 })
 	req := kmsg.NewPtrLeaveGroupRequest()
 	req.Group, req.Members = "p", []kmsg.LeaveGroupRequestMember{{InstanceID: new("p/" + name)}}
 	resp, err := req.RequestWith(s.t.Context(), s.cluster)
@@ -256,7 +265,7 @@ func (s *site) refused(file string, o Options, want ...string) error {
 		}
 	}
 	w := s.start(file, o)
-	s.until("a refusal", func() bool { return w.Status() == StatusFailed || w.Status() == StatusRunning })
+	testwait.Until(s.t, "a refusal", func() bool { return w.Status() == StatusFailed || w.Status() == StatusRunning })
 	err = w.stop()
 	for _, text := range want {
 		if !strings.Contains(fmt.Sprint(err), text) || !strings.Contains(planned, text) {
@@ -269,23 +278,24 @@ func (s *site) refused(file string, o Options, want ...string) error {
 // A second worker whose name sorted first took the pipeline from a healthy one, and after a clean
 // stop the standby waited for the session to expire.
 func TestStandbyWaitsAndTakesOver(t *testing.T) {
-	s := newSite(t)
-	b := s.start(totalsFile, Options{Worker: "b"})
-	s.addAndExpect(1, 1)
-	var fenced atomic.Bool
-	b.asked.Store(new(func(req kmsg.Request) {
-		if _, ok := req.(*kmsg.InitProducerIDRequest); ok {
-			fenced.Store(true)
+	inSite(t, func(t *testing.T, s *site) {
+		b := s.start(totalsFile, Options{Worker: "b"})
+		s.addAndExpect(1, 1)
+		var fenced atomic.Bool
+		b.asked.Store(new(func(req kmsg.Request) {
+			if init, ok := req.(*kmsg.InitProducerIDRequest); ok && init.TransactionalID != nil {
+				fenced.Store(true)
+			}
+		}))
+		a := s.start(totalsFile, Options{Worker: "a"})
+		s.await(a, StatusStandby)
+		s.addAndExpect(2, 3)
+		if a.Status() != StatusStandby || fenced.Load() {
+			t.Fatalf("after a join the newcomer is %s; the active worker took over again: %v", a.Status(), fenced.Load())
 		}
-	}))
-	a := s.start(totalsFile, Options{Worker: "a"})
-	s.await(a, StatusStandby)
-	s.addAndExpect(2, 3)
-	if a.Status() != StatusStandby || fenced.Load() {
-		t.Fatalf("after a join the newcomer is %s; the active worker took over again: %v", a.Status(), fenced.Load())
-	}
-	s.must(b.stop())
-	s.addAndExpect(4, 7)
+		s.must(b.stop())
+		s.addAndExpect(4, 7)
+	})
 }
 
 // A worker that woke from a pause saved its old state under the changelog's new end, so its
@@ -295,6 +305,9 @@ func TestFrozenWorkerChangesNothing(t *testing.T) {
 		// In protocol 1, every abort initializes the transactional ID.
 		for i, versions := range []*kversion.Versions{kversion.V3_8_0(), kversion.Stable()} {
 			t.Run(fmt.Sprintf("before %s, protocol %d", key.Name(), i+1), func(t *testing.T) {
+				if key != kmsg.EndTxn {
+					testseed.Long(t)
+				}
 				newSite(t, kfake.MaxVersions(versions)).checkFrozenBefore(key, 0)
 			})
 		}
@@ -319,10 +332,10 @@ func (s *site) checkFrozenBefore(key kmsg.Key, session time.Duration) {
 		}
 	}))
 	if key == kmsg.Heartbeat {
-		<-frozen
+		testwait.Receive(s.t, "the freeze", frozen)
 	}
 	s.add(10)
-	<-frozen
+	testwait.Receive(s.t, "the freeze", frozen)
 	defer thaw()
 	if session == 0 {
 		s.expel("a")
@@ -343,63 +356,67 @@ func (s *site) checkFrozenBefore(key kmsg.Key, session time.Duration) {
 
 // A worker that froze in the middle of its take-over finds offsets and an epoch that do not match.
 func TestFrozenDuringATakeOver(t *testing.T) {
-	s := stoppedAt11(t, Options{})
-	b := s.start(totalsFile, Options{Worker: "b"})
-	s.await(b, StatusRunning)
-	a := s.start(totalsFile, Options{Worker: "a"})
-	s.await(a, StatusStandby)
-	frozen := make(chan struct{})
-	freeze, thaw := sync.OnceFunc(func() { a.paused.Lock(); close(frozen) }), sync.OnceFunc(a.paused.Unlock)
-	var fetched atomic.Bool
-	a.asked.Store(new(func(req kmsg.Request) {
-		if req.Key() == kmsg.OffsetFetch.Int16() {
-			fetched.Store(true)
-		} else if fetched.Load() && req.Key() == kmsg.ListOffsets.Int16() {
-			freeze()
-		}
-	}))
-	s.must(b.stop())
-	<-frozen
-	defer thaw()
-	s.expel("a")
-	s.start(totalsFile, Options{Worker: "b"})
-	s.addAndExpect(100, 111)
-	thaw()
-	s.await(a, StatusStandby)
-	s.addAndExpect(1000, 1111)
+	inSite(t, func(t *testing.T, s *site) {
+		s.stopAt11(Options{})
+		b := s.start(totalsFile, Options{Worker: "b"})
+		s.await(b, StatusRunning)
+		a := s.start(totalsFile, Options{Worker: "a"})
+		s.await(a, StatusStandby)
+		frozen := make(chan struct{})
+		freeze, thaw := sync.OnceFunc(func() { a.paused.Lock(); close(frozen) }), sync.OnceFunc(a.paused.Unlock)
+		var fetched atomic.Bool
+		a.asked.Store(new(func(req kmsg.Request) {
+			if req.Key() == kmsg.OffsetFetch.Int16() {
+				fetched.Store(true)
+			} else if fetched.Load() && req.Key() == kmsg.ListOffsets.Int16() {
+				freeze()
+			}
+		}))
+		s.must(b.stop())
+		testwait.Receive(t, "the freeze", frozen)
+		defer thaw()
+		s.expel("a")
+		s.start(totalsFile, Options{Worker: "b"})
+		s.addAndExpect(100, 111)
+		thaw()
+		s.await(a, StatusStandby)
+		s.addAndExpect(1000, 1111)
+	})
 }
 
 // A new version fenced the running one, and only then found that it would lose state.
 func TestRefusedVersionDisturbsNothing(t *testing.T) {
-	s := newSite(t)
-	old := s.start(totalsFile, Options{})
-	s.addAndExpect(1, 1)
-	s.refused(strings.Replace(totalsFile, "sum(v)", "sum(v), n: count()", 1), Options{}, "--rebuild-state t")
-	s.refused(strings.NewReplacer("{t:", "{u:", "from: t", "from: u").Replace(totalsFile), Options{}, "was: t")
-	s.addAndExpect(2, 3)
-	s.must(old.stop())
+	inSite(t, func(t *testing.T, s *site) {
+		old := s.start(totalsFile, Options{})
+		s.addAndExpect(1, 1)
+		s.refused(strings.Replace(totalsFile, "sum(v)", "sum(v), n: count()", 1), Options{}, "--rebuild-state t")
+		s.refused(strings.NewReplacer("{t:", "{u:", "from: t", "from: u").Replace(totalsFile), Options{}, "was: t")
+		s.addAndExpect(2, 3)
+		s.must(old.stop())
+	})
 }
 
 // A worker that had run the pipeline before took it back without a review, and ignored the state
 // of a newer version.
 func TestEveryTakeOverReviews(t *testing.T) {
-	s := newSite(t)
-	old := s.start(totalsFile, Options{Worker: "b"})
-	s.addAndExpect(1, 1)
-	old.paused.Lock()
-	thaw := sync.OnceFunc(old.paused.Unlock)
-	defer thaw()
-	s.expel("b")
-	newer := s.start(strings.NewReplacer("operators: {", "operators: {n: {from: s, aggregate: {compute: {n: count()}}}, ",
-		"sinks: {", "sinks: {counts: {from: n, topic: counts}, ").Replace(totalsFile), Options{Worker: "a"})
-	s.addAndExpect(2, 3)
-	thaw()
-	s.await(old, StatusStandby)
-	s.must(newer.stop())
-	s.until("the old version's end", func() bool { return old.Status() == StatusFailed })
-	if loss, ok := errors.AsType[*StateLossError](old.wait()); !ok || loss.Lost[0].Operator != "n" {
-		t.Fatal(old.wait())
-	}
+	inSite(t, func(t *testing.T, s *site) {
+		old := s.start(totalsFile, Options{Worker: "b"})
+		s.addAndExpect(1, 1)
+		old.paused.Lock()
+		thaw := sync.OnceFunc(old.paused.Unlock)
+		defer thaw()
+		s.expel("b")
+		newer := s.start(strings.NewReplacer("operators: {", "operators: {n: {from: s, aggregate: {compute: {n: count()}}}, ",
+			"sinks: {", "sinks: {counts: {from: n, topic: counts}, ").Replace(totalsFile), Options{Worker: "a"})
+		s.addAndExpect(2, 3)
+		thaw()
+		s.await(old, StatusStandby)
+		s.must(newer.stop())
+		testwait.Until(t, "the old version's end", func() bool { return old.Status() == StatusFailed })
+		if loss, ok := errors.AsType[*StateLossError](old.wait()); !ok || loss.Lost[0].Operator != "n" {
+			t.Fatal(old.wait())
+		}
+	})
 }
 
 // A worker of an earlier release offers only roundrobin and has a transactional ID of its own.
@@ -489,9 +506,10 @@ func TestClusterWithoutTransactions(t *testing.T) {
 
 // The run once advised deleting the changelog, after which the pipeline could never start again.
 func TestStatePartitionsCannotChange(t *testing.T) {
-	s := newSite(t)
-	s.start(totalsFile, Options{})
-	s.addAndExpect(1, 1)
-	_ = s.refused(strings.Replace(totalsFile, "state_partitions: 1", "state_partitions: 4", 1), Options{}, "set it back to 1")
-	s.addAndExpect(2, 3)
+	inSite(t, func(t *testing.T, s *site) {
+		s.start(totalsFile, Options{})
+		s.addAndExpect(1, 1)
+		_ = s.refused(strings.Replace(totalsFile, "state_partitions: 1", "state_partitions: 4", 1), Options{}, "set it back to 1")
+		s.addAndExpect(2, 3)
+	})
 }
