@@ -329,6 +329,7 @@ func TestFollowerRestartsAfterWhatItMissedIsGone(t *testing.T) {
 
 // TestThrottledMoveOfABusyPartition writes faster than the throttle's rate.
 func TestThrottledMoveOfABusyPartition(t *testing.T) {
+	testseed.Long(t)
 	c := newCopyingCluster(t)
 	p, admin := newCopies(c, "a", []int32{1, 2}), c.admin()
 	throttle := func(rate string) {

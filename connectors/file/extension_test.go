@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/connectors/internal/textform"
 	"github.com/millrace/millrace/internal/sinktest"
 	"github.com/millrace/millrace/internal/sourcetest"
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // namedSink runs a sink without `format` again and again.
@@ -168,6 +169,7 @@ func TestAReplacedWorkersEmptyMemberKeepsTheHeader(t *testing.T) {
 }
 
 func TestCompressedSinkConformance(t *testing.T) {
+	testseed.Long(t)
 	for _, name := range []string{"o.csv.gz", "o.csv.zst"} {
 		t.Run(name, func(t *testing.T) {
 			n := newNamedSink(t, name)

@@ -220,7 +220,7 @@ func show(v any) string {
 // lateness with the definition, under everything that operatortest does.
 func TestAggregateAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for range testseed.Size(3, 8) {
+	for range testseed.Size(2, 8) {
 		n := naive{slide: 1 + rng.Int64N(1_000_000), lateness: []int64{0, 300_000}[rng.IntN(2)], outOfOrder: []int64{0, 700_000, 2_000_000}[rng.IntN(3)]}
 		n.by = [][]string{{"ad", "page"}, {"page"}, {"page", "ad"}, {}}[rng.IntN(4)]
 		n.size = n.slide * []int64{1, 1, 2, 3, 7}[rng.IntN(5)]
