@@ -23,7 +23,10 @@ func TestCrashLeavesAnEpochPrefix(t *testing.T) {
 	for _, slice := range []int{1 << 20, 3000} {
 		t.Run(fmt.Sprint("slice ", slice), func(t *testing.T) { crashes(t, newRand(t), slice, minFileBytes, 8) })
 	}
-	t.Run("files and batches", func(t *testing.T) { crashes(t, newRand(t), 3000, 300, 40) })
+	t.Run("files and batches", func(t *testing.T) {
+		testseed.Long(t)
+		crashes(t, newRand(t), 3000, 300, 40)
+	})
 }
 
 func crashes(t *testing.T, rng *rand.Rand, slice, minFile, every int) {

@@ -118,7 +118,7 @@ func (w *spilling) epoch(a *actor, number uint64) {
 // changelog that is compacted. In the end the changelog holds nothing but the state.
 func TestSpillingAgainstModel(t *testing.T) {
 	rng := newRand(t)
-	epochs := uint64(testseed.Size(40, 120))
+	epochs := uint64(testseed.Size(80, 120))
 	for range testseed.Size(1, 25) {
 		w := &spilling{t: t, rng: rng, budget: NewBudget(0), disks: [2]*vfstest.Mem{vfstest.NewMem(), vfstest.NewMem()},
 			log: &changelog{records: map[int32][]logRecord{}, spilled: true}}
