@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/host"
@@ -46,9 +47,10 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 				t.Skip("it unpacks to 84 MiB")
 			}
 			disk := unpackRelease(t, archive)
-			n := openNode(t, disk, releaseOptions)
+			n := openNode(t, disk, releaseOptions, releasedTier(t, archive))
 			addr := serve(t, n)
 			checkRelease(t, n, addr)
+			checkLevel3(t, archive, n, addr)
 			if large {
 				var want []string
 				for i := range 160 {
@@ -59,7 +61,7 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 				}
 			}
 			if release != "ce40516" {
-				return // it is at level 2 already
+				return // it is beyond level 1 already
 			}
 			if names, err := disk.List(releaseDir); fmt.Sprint(names) != "[LOCK journal metadata node quarantine topics]" {
 				t.Errorf("at level 1 the directory holds %v (%v)", names, err)
@@ -74,6 +76,7 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 					n := openNode(t, cut.disk, releaseOptions)
 					finalizeLevel2(t, n)
 					checkRelease(t, n, serve(t, n))
+					checkNoShareGroups(t, n)
 				})
 			}
 		})
@@ -106,6 +109,7 @@ func TestReleasedDirectoryFoundsACluster(t *testing.T) {
 	c.crash(1)
 	c.awaitInSync()
 	checkRelease(t, c.node(2), c.addr(2))
+	checkNoShareGroups(t, c.node(2))
 }
 
 // The directories of a released cluster open at other addresses, and lose nothing with any node.
@@ -119,12 +123,12 @@ func TestReleasedClustersOpen(t *testing.T) {
 		t.Fatalf("no archives: %v", err)
 	}
 	for _, archive := range archives {
-		if strings.Contains(archive, "stopped") && !testseed.Full() {
-			continue // a killed cluster has more to recover
+		if !testseed.Full() && filepath.ToSlash(archive) != "testdata/releases/90e5ba2f/cluster-killed.tar.gz" {
+			continue // that one holds the most
 		}
 		t.Run(strings.TrimPrefix(filepath.ToSlash(archive), "testdata/releases/"), func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, 0, releaseOptions)
+			c := newCluster(t, 0, releaseOptions, releasedTier(t, archive))
 			addresses := map[int32]string{1: unusedAddress(t), 2: unusedAddress(t), 3: unusedAddress(t)}
 			for id := int32(1); id <= 3; id++ {
 				m := c.newUninvited(func(o *Options) {
@@ -139,6 +143,7 @@ func TestReleasedClustersOpen(t *testing.T) {
 			c.start(1, 2, 3)
 			c.awaitFormed()
 			checkRelease(t, c.node(1), c.addr(1))
+			checkLevel3(t, archive, c.node(1), c.addr(1))
 			for _, i := range c.rng.Perm(3)[:testseed.Size(1, 3)] {
 				id := int32(i + 1)
 				c.crash(id)
@@ -235,12 +240,10 @@ func finalizeLevel2(t *testing.T, n *Node) {
 	if _, err := host.Ask[any](ctx, n.meta, meta.FinalizeFeature{Name: "millrace.version", Level: meta.ClusterLevel}); err != nil {
 		t.Fatal(err)
 	}
-	for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
-		if _, err := n.opts.FS.Stat(releaseDir + "/boot"); err == nil {
-			return
-		}
-	}
-	t.Fatal("storage stays at level 1")
+	testwait.For(t, func() error {
+		_, err := n.opts.FS.Stat(releaseDir + "/boot")
+		return err
+	})
 }
 
 // checkReleasedRecords compares the topics without transactions with what every archive holds.
@@ -261,7 +264,6 @@ func checkReleasedRecords(t *testing.T, addr string) {
 
 // checkRelease compares a node with what every archive holds.
 func checkRelease(t *testing.T, n *Node, addr string) {
-	checkNoShareGroups(t, n)
 	checkReleasedRecords(t, addr)
 
 	// The open transaction has timed out, or the producer's next instance aborts it.

@@ -19,7 +19,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 var ctx = context.Background()
@@ -42,6 +44,7 @@ func write(program, name, archive string) {
 		}
 	}
 
+	check(os.Mkdir(filepath.Join(n.dir, "tier"), 0o755))
 	defer n.stop(syscall.SIGKILL)
 	n.start()
 	n.create("orders", 2, "segment.bytes=1024")
@@ -56,6 +59,8 @@ func write(program, name, archive string) {
 	check(must(n.admin.DeleteRecords(ctx, start)).Error())
 	n.group("classic", 7)
 	n.group("consumer", 11, kgo.ServerSideBalancer())
+	n.tiered()
+	n.shareGroup()
 	n.transactions()
 	if name == "journal" {
 		n.wide()
@@ -66,7 +71,7 @@ func write(program, name, archive string) {
 		n.stop(syscall.SIGKILL)
 	}
 	tar := exec.Command("tar", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0",
-		"-I", "gzip -9n", "-cf", archive, "-C", n.dir)
+		"-I", "gzip -9n", "-cf", archive, "-C", n.dir, "tier")
 	for _, node := range n.nodes {
 		tar.Args = append(tar.Args, node.data)
 	}
@@ -95,7 +100,8 @@ func (n *cluster) start() {
 	cl := n.client()
 	for i, node := range n.nodes {
 		args := []string{"server", "--data", node.data, "--listen", node.addr, "--admin-listen", "none",
-			"--authorize", "--super-user", "User:ANONYMOUS"}
+			"--authorize", "--super-user", "User:ANONYMOUS", "--registry-listen", "none",
+			"--tier", "tier", "--config", "log.retention.check.interval.ms=200"}
 		if node.peer != "" {
 			args = append(args, "--node-listen", node.peer)
 		}
@@ -205,6 +211,102 @@ func (n *cluster) transactions() {
 		}
 	}
 	send(n.client(), "payments", 0, "k", []byte("plain"))
+}
+
+// tiered leaves the offsets 2 to 23 of history only in the tier, and 24 to 26 only on the disks.
+func (n *cluster) tiered() {
+	n.create("history", 1, "remote.storage.enable=true", "segment.bytes=1024", "local.retention.ms=1")
+	cl := n.client()
+	events := func(from, to int) {
+		for i := from; i < to; i++ {
+			send(cl, "history", 0, "k", fmt.Appendf(nil, "event-%-100d", i))
+		}
+	}
+	events(0, 10)
+	txn := n.client(kgo.TransactionalID("historian"))
+	for _, outcome := range []string{"aborted", "committed"} {
+		check(txn.BeginTransaction())
+		send(txn, "history", 0, "k", []byte(outcome))
+		check(txn.EndTransaction(ctx, outcome == "committed"))
+	}
+	for must(n.admin.ListEndOffsets(ctx, "history"))["history"][0].Offset < 14 { // the last marker
+		time.Sleep(50 * time.Millisecond)
+	}
+	events(14, 24)
+	for must(n.admin.ListLocalLogStartOffsets(ctx, "history"))["history"][0].Offset < 24 {
+		time.Sleep(200 * time.Millisecond)
+	}
+	n.run("config", "set", "topic/history", "local.retention.ms=-1")
+	time.Sleep(time.Second) // until every node has the change, and the leader's local start
+	events(24, 27)
+	var start kadm.Offsets
+	start.AddOffset("history", 0, 2, -1)
+	check(must(n.admin.DeleteRecords(ctx, start)).Error())
+}
+
+// shareGroup leaves a member in the group, with a lock on offset 7.
+func (n *cluster) shareGroup() {
+	n.create("jobs", 1)
+	n.run("config", "set", "group/workers", "share.auto.offset.reset=earliest", "share.delivery.count.limit=8")
+	cl := n.client()
+	for i := range 12 {
+		send(cl, "jobs", 0, "k", fmt.Append(nil, "job-", i))
+	}
+	join := kmsg.ShareGroupHeartbeatRequest{GroupID: "workers", MemberID: "first", SubscribedTopicNames: []string{"jobs"}}
+	check(kerr.ErrorForCode(must(join.RequestWith(ctx, cl)).ErrorCode))
+	jobs := must(n.admin.ListTopics(ctx, "jobs"))["jobs"]
+	m := member{leader: cl.Broker(int(jobs.Partitions[0].Leader)), topic: jobs.ID}
+
+	const accept, release, reject = 1, 2, 3
+	m.acquire(9)
+	m.acknowledge(accept, 0, 1, 6, 8)
+	m.acknowledge(reject, 3)
+	m.acknowledge(release, 4, 5)
+	m.acquire(2)
+	m.acknowledge(accept, 5)
+	m.acknowledge(release, 2, 4)
+}
+
+// member sends its own requests, since a client would also acquire records ahead.
+type member struct {
+	leader *kgo.Broker
+	topic  [16]byte
+	epoch  int32
+}
+
+func (m *member) acquire(records int32) {
+	for records > 0 {
+		req := kmsg.ShareFetchRequest{
+			GroupID: new("workers"), MemberID: new("first"), ShareSessionEpoch: m.epoch,
+			MaxWaitMillis: 1000, MaxBytes: 1 << 20, MaxRecords: records, ShareAcquireMode: 1,
+			Topics: []kmsg.ShareFetchRequestTopic{{TopicID: m.topic, Partitions: make([]kmsg.ShareFetchRequestTopicPartition, 1)}},
+		}
+		m.epoch++
+		resp := must(req.RequestWith(ctx, m.leader))
+		check(kerr.ErrorForCode(resp.ErrorCode))
+		for _, topic := range resp.Topics {
+			for _, r := range topic.Partitions[0].AcquiredRecords {
+				records -= int32(r.LastOffset - r.FirstOffset + 1)
+			}
+		}
+	}
+}
+
+func (m *member) acknowledge(how int8, offsets ...int64) {
+	var p kmsg.ShareAcknowledgeRequestTopicPartition
+	for _, offset := range offsets {
+		p.AcknowledgementBatches = append(p.AcknowledgementBatches, kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{
+			FirstOffset: offset, LastOffset: offset, AcknowledgeTypes: []int8{how},
+		})
+	}
+	req := kmsg.ShareAcknowledgeRequest{
+		GroupID: new("workers"), MemberID: new("first"), ShareSessionEpoch: m.epoch,
+		Topics: []kmsg.ShareAcknowledgeRequestTopic{{TopicID: m.topic, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p}}},
+	}
+	m.epoch++
+	resp := must(req.RequestWith(ctx, m.leader))
+	check(kerr.ErrorForCode(resp.ErrorCode))
+	check(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
 }
 
 // wide writes more than a journal file holds, to so many partitions that the node prefers
