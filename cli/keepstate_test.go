@@ -3,14 +3,20 @@ package cli
 import (
 	"archive/tar"
 	"compress/gzip"
+	"encoding/json"
 	"errors"
 	"flag"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/millrace/millrace/internal/icebergtest"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 var keepState = flag.String("keep-state", "", "RELEASE=PROGRAM: write the archives of testdata/state/RELEASE with that program")
@@ -29,6 +35,7 @@ func TestKeepState(t *testing.T) {
 	t.Run("running", r.keepRunning)
 	t.Run("spread", r.keepSpread)
 	t.Run("remote", r.keepRemote)
+	t.Run("joins", r.keepJoins)
 	t.Run("files", func(t *testing.T) { r.keepEnded(t, "files", writeSales) })
 	t.Run("ended", func(t *testing.T) { r.keepEnded(t, "ended", writeClicks) })
 	t.Run("spilled", func(t *testing.T) { r.keepEnded(t, "spilled", writeVisits) })
@@ -37,17 +44,22 @@ func TestKeepState(t *testing.T) {
 // release is a released program, and the directory with its pipelines and archives.
 type release struct{ dir, program string }
 
-// start runs the program in a directory, until kill is called.
+// start runs the program in a directory, until it is stopped or kill is called.
 func (r release) start(t *testing.T, dir string, args ...string) (b *background, kill func()) {
 	t.Helper()
-	cmd, b := exec.CommandContext(t.Context(), r.program, append(args, "--admin-listen", "none")...), &background{}
+	cmd := exec.CommandContext(t.Context(), r.program, append(args, "--admin-listen", "none")...)
+	b = &background{cancel: func() { _ = cmd.Process.Signal(os.Interrupt) }, done: make(chan int, 1)}
 	cmd.Dir, cmd.Stderr = dir, &b.stderr
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+	go func() {
+		_ = cmd.Wait() // the status tells
+		b.done <- cmd.ProcessState.ExitCode()
+	}()
 	return b, func() {
 		_ = cmd.Process.Kill()
-		_ = cmd.Wait() // it reports the signal
+		b.status(t)
 	}
 }
 
@@ -83,9 +95,7 @@ func (r release) keepSpread(t *testing.T) {
 	b, killFirst := r.start(t, t.TempDir(), "run", pipeline, "--brokers", addr, "--data", ".", "--worker", "a")
 	_, killSecond := r.start(t, t.TempDir(), "run", pipeline, "--brokers", addr, "--data", ".", "--worker", "b")
 	b.until(t, "running")
-	for lastLayout(t, addr) != (shardCount{Shards: 2}) {
-		time.Sleep(100 * time.Millisecond)
-	}
+	b.waitFor(t, "two shards", func() bool { return lastLayout(t, addr) == shardCount{Shards: 2} })
 	feedShop(t, b, addr, 0, 1)
 	killFirst()
 	killSecond()
@@ -122,7 +132,7 @@ func (r release) keepRemote(t *testing.T) {
 	var last hookRequest
 	for id := 1; id <= 2; id++ {
 		produceOrder(t, addr, id)
-		last = <-requests
+		last = testwait.Receive(t, "a delivery", requests)
 	}
 	millrace(t, "", "consume", "reread", "--follow", "-n", "2", "--brokers", addr).want(t, 0)
 	kill()
@@ -130,6 +140,69 @@ func (r release) keepRemote(t *testing.T) {
 		t.Fatal(err)
 	}
 	pack(t, dir, filepath.Join(r.dir, "remote.tar.gz"))
+}
+
+// keepJoins also writes joins.want, from a run over all input.
+func (r release) keepJoins(t *testing.T) {
+	addr := ownAddress(t)
+	run := func(dir string, lake *icebergtest.Server) (b *background, kill func()) {
+		b, kill = r.start(t, dir, "run", joinsPipeline(t, r.dir, lake), "--data", "data", "--listen", addr, "--registry-listen", "none")
+		b.until(t, "running joins")
+		return b, kill
+	}
+	dir, lake := t.TempDir(), startLake(t)
+	b, _ := run(dir, lake)
+	for third := range 3 {
+		feedJoins(t, b, addr, third)
+	}
+	if err := os.WriteFile(filepath.Join(r.dir, "joins.want"), []byte(finishJoins(t, b, addr, dir, lake)), 0o644); err != nil {
+		t.Fatal(err)
+	}
+
+	dir, lake = t.TempDir(), startLake(t)
+	b, _ = run(dir, lake)
+	feedJoins(t, b, addr, 0)
+	// Neither the records nor the checkpoint may expire, however old the archive gets.
+	for _, topic := range append([]string{"stream.hourly"}, joinsTopics...) {
+		millrace(t, "", "config", "set", "topic/"+topic, "retention.ms=-1", "--brokers", addr).want(t, 0)
+	}
+	millrace(t, "", "config", "set", "topic/joins.changelog", "delete.retention.ms=3000000000000", "--brokers", addr).want(t, 0)
+	b.stop(t) // writes the only checkpoint
+
+	b, kill := run(dir, lake)
+	commits := holdCommits(lake)
+	feedJoins(t, b, addr, 1)
+	for range lakeTables {
+		testwait.Receive(t, "a commit to each table", commits)
+	}
+	kill()
+	kept := keptLake{Tables: map[string]*icebergtest.Table{}, Objects: lake.Objects()}
+	for _, name := range lakeTables {
+		kept.Tables[name] = lake.Table(name)
+	}
+	text, err := json.Marshal(kept)
+	if err = errors.Join(err, os.WriteFile(filepath.Join(dir, "lake.json"), text, 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	pack(t, dir, filepath.Join(r.dir, "joins.tar.gz"))
+}
+
+// holdCommits leaves commits to tables unanswered, and reports each. Only those to shop.orders take effect.
+func holdCommits(lake *icebergtest.Server) <-chan struct{} {
+	commits := make(chan struct{}, 100)
+	lake.Intercept(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+		if r.Method != http.MethodPost || !strings.Contains(r.URL.Path, "/tables/") {
+			server.ServeHTTP(w, r)
+			return
+		}
+		if strings.HasSuffix(r.URL.Path, "/orders") {
+			server.ServeHTTP(httptest.NewRecorder(), r)
+		}
+		_, _ = io.Copy(io.Discard, r.Body) // only then does the server notice the client's end
+		commits <- struct{}{}
+		<-r.Context().Done()
+	})
+	return commits
 }
 
 // pack is the inverse of unpack.

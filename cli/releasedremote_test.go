@@ -15,6 +15,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 // lenientSchemas are Avro schemas, by subject, that a release registered although Avro's rules forbid them.
@@ -27,6 +30,7 @@ var lenientSchemas = map[string]string{
 // TestRemoteReleaseResumes: the release was killed with schemas in its registry, an open delivery in an
 // outbox, and marks for files that it had read. The directory has moved since.
 func TestRemoteReleaseResumes(t *testing.T) {
+	testseed.Long(t) // it waits for the source to find a new file, and cannot run in parallel
 	for _, archive := range stateArchives(t, "remote") {
 		dir, addr := t.TempDir(), ownAddress(t)
 		unpack(t, archive, dir)
@@ -45,10 +49,10 @@ func TestRemoteReleaseResumes(t *testing.T) {
 		b.until(t, "running remote")
 		produceOrder(t, addr, 3)
 		openKey, err := os.ReadFile("open-key")
-		if got := <-requests; err != nil || got != (hookRequest{string(openKey), `{"id":2,"note":"n"}`}) {
+		if got := testwait.Receive(t, "the open delivery", requests); err != nil || got != (hookRequest{string(openKey), `{"id":2,"note":"n"}`}) {
 			t.Errorf("the open delivery had the key %s (%v), and is repeated as %+v", openKey, err, got)
 		}
-		if got := <-requests; got.body != `{"id":3,"note":"n"}` || got.key == string(openKey) {
+		if got := testwait.Receive(t, "the next delivery", requests); got.body != `{"id":3,"note":"n"}` || got.key == string(openKey) {
 			t.Errorf("the next delivery is %+v", got)
 		}
 		got := millrace(t, "", "consume", "reread", "--follow", "-n", "3", "--brokers", addr)

@@ -20,18 +20,20 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 )
 
-// testdata/state has a directory for each release, with pipelines and an archive of what the
-// release's own program wrote for each over the first half of its input. A release that could spread
-// a pipeline also has spread.tar.gz: running.yaml on two workers.
+// testdata/state/README.md describes the archives that these tests continue.
 
 // TestKilledReleaseResumes: the release was killed with state of every kind, in a checkpoint and
 // in the changelog's tail. The results are those of today's program alone.
 func TestKilledReleaseResumes(t *testing.T) {
 	t.Parallel()
 	for _, release := range stateReleases(t) {
+		if !testseed.Full() && filepath.Base(release) != "a2684968" {
+			continue // that one has the most kinds of state
+		}
 		pipeline, whole := filepath.Join(release, "running.yaml"), t.TempDir()
 		want := runShop(t, pipeline, whole, 0)
 		for _, from := range []string{"checkpoint", "changelog", "checkpoint, spilling", "changelog, spilling", "checkpoint, spread", "shards"}[:testseed.Size(1, 6)] {
@@ -109,6 +111,7 @@ func TestEndedReleaseResumes(t *testing.T) {
 
 // TestSpilledReleaseResumes: the release's state had spilled to disk, and then the file grew.
 func TestSpilledReleaseResumes(t *testing.T) {
+	testseed.Long(t)
 	for _, archive := range stateArchives(t, "spilled") {
 		old, whole := t.TempDir(), t.TempDir()
 		unpack(t, archive, old)
@@ -152,18 +155,14 @@ func stateArchives(t *testing.T, pipeline string) []string {
 	return archives
 }
 
-func stateReleases(t *testing.T) []string {
+// stateReleases returns the directories of the releases that have the archives running and ended.
+func stateReleases(t *testing.T) (releases []string) {
 	t.Helper()
-	dir, err := filepath.Abs("testdata/state")
-	releases, _ := filepath.Glob(filepath.Join(dir, "*"))
-	if err != nil || len(releases) == 0 {
-		t.Fatalf("no release: %v", err)
+	for _, archive := range stateArchives(t, "running") {
+		releases = append(releases, filepath.Dir(archive))
 	}
 	return releases
 }
-
-// shopTimeout ends a wait that has stalled. The gate runs a dozen of these large pipelines at once on two processors.
-const shopTimeout = 6 * time.Minute
 
 // shopTopics lists tables before the streams that are joined with them.
 var shopTopics = []string{"ads", "users", "changes", "payments", "clicks"}
@@ -246,11 +245,13 @@ func feedShopWith(t *testing.T, b *background, addr string, from, to int, before
 				if topic != "ads" { // see produceAds
 					millrace(t, strings.Join(rows, ""), "produce", topic, "--brokers", addr).want(t, 0)
 				}
-				for deadline := time.Now().Add(shopTimeout); committed(t.Context(), cl, "running", topic) != total[topic]; time.Sleep(10 * time.Millisecond) {
-					if time.Now().After(deadline) {
-						t.Fatalf("the pipeline does not get to the end of %s:\n%s", topic, b.stderr.String())
+				ctx := testwait.Context(t)
+				testwait.For(t, func() error { // not b.waitFor, since beforeEnd may have replaced b
+					if committed(ctx, cl, "running", topic) != total[topic] {
+						return fmt.Errorf("the pipeline does not get to the end of %s:\n%s", topic, &b.stderr)
 					}
-				}
+					return nil
+				})
 			}
 		}
 	}
@@ -278,27 +279,33 @@ func runShop(t *testing.T, pipeline, dir string, from int) map[string][]string {
 	defer node.stop(t)
 	results := map[string][]string{}
 	for _, topic := range strings.Fields(millrace(t, "", "topic", "list", "--brokers", addr).stdout) {
-		if !strings.HasPrefix(topic, "stream.") && !strings.HasPrefix(topic, "table.") {
-			continue
+		if strings.HasPrefix(topic, "stream.") || strings.HasPrefix(topic, "table.") {
+			results[topic] = currentRows(t, addr, topic)
 		}
-		o := millrace(t, "", "consume", topic, "--brokers", addr, "--format", `%k\t%s\n`)
-		o.want(t, 0)
-		rows := map[string]string{}
-		for line := range strings.Lines(o.stdout) {
-			key, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
-			if strings.HasPrefix(topic, "stream.") {
-				key = fmt.Sprint(len(rows))
-			}
-			if rows[key] = value; value == "" {
-				delete(rows, key)
-			}
-		}
-		results[topic] = slices.Sorted(maps.Values(rows))
 	}
 	if len(results) < 20 {
 		t.Fatalf("results in %d topics", len(results))
 	}
 	return results
+}
+
+// currentRows returns the sorted rows of a topic named stream.*, or the last row of each key of any other.
+func currentRows(t *testing.T, addr, topic string) []string {
+	t.Helper()
+	o := millrace(t, "", "consume", topic, "--brokers", addr, "--format", `%k\t%s\n`)
+	o.want(t, 0)
+	rows := map[string]string{}
+	for line := range strings.Lines(o.stdout) {
+		key, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
+		if strings.HasPrefix(topic, "stream.") {
+			key = fmt.Sprint(len(rows))
+		}
+		rows[key] = value
+		if value == "" {
+			delete(rows, key)
+		}
+	}
+	return slices.Sorted(maps.Values(rows))
 }
 
 // afterAllWindows is between the tests' rows and the last one, which is a week later.
@@ -319,36 +326,43 @@ func runSpilling(t *testing.T, pipeline, dir string, feed func(addr string, node
 		t.Fatal(err)
 	}
 	g.Options.StateMemory, g.Options.Checkpoint = 0, 3*time.Second // each checkpoint writes a file per store
+	p, stop := runGraph(t, g, addr, dir, node)
+	defer stop()
+	feed(addr, node)
+	for i, n := range g.Nodes {
+		if n.Op != nil && n.Op.Timing != nil {
+			node.waitFor(t, n.Name+" to close its windows", func() bool { return !p.Stats().Nodes[i].Watermark.Before(afterAllWindows) })
+		}
+	}
+	if !slices.ContainsFunc(p.Stats().Nodes, func(n engine.NodeStats) bool { return n.StateEvictions > 0 }) {
+		t.Error("nothing was evicted: the test tests nothing")
+	}
+}
+
+// runGraph runs a pipeline with the state of a node's data directory, until stop is called. It logs to the node's output.
+func runGraph(t *testing.T, g *dsl.Graph, addr, dir string, node *background) (p *engine.Pipeline, stop func()) {
+	t.Helper()
 	conn, err := client.Connect(t.Context(), client.ConnectOptions{ClientID: "releases-test", Seeds: []string{addr}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer conn.Close()
-	p, err := engine.Open(engine.Options{
+	p, err = engine.Open(engine.Options{
 		Graph: g, Cluster: conn.Cluster(), StateDir: filepath.Join(dir, "state", g.Name), Logger: slog.New(slog.NewTextHandler(&node.stderr, nil)),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, stop := context.WithCancel(t.Context())
+	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
 		if err := errors.Join(p.Run(ctx), p.Close()); err != nil {
 			t.Error(err)
 		}
 	})
-	defer running.Wait()
-	defer stop()
-	feed(addr, node)
-	for i, n := range g.Nodes {
-		for deadline := time.Now().Add(shopTimeout); n.Op != nil && n.Op.Timing != nil && p.Stats().Nodes[i].Watermark.Before(afterAllWindows); time.Sleep(10 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("%s does not close its windows:\n%s", n.Name, node.stderr.String())
-			}
-		}
-	}
-	if !slices.ContainsFunc(p.Stats().Nodes, func(n engine.NodeStats) bool { return n.StateEvictions > 0 }) {
-		t.Error("nothing was evicted: the test tests nothing")
+	return p, func() {
+		cancel()
+		running.Wait()
+		conn.Close()
 	}
 }
 
@@ -374,11 +388,12 @@ func runSpread(t *testing.T, pipeline, dir string) {
 			stop(i)
 			workers[i] = start(t, "run", pipeline, "--brokers", addr, "--data", data[i], "--worker", fmt.Sprint(i), "--epoch", "20ms")
 		}
-		for deadline := time.Now().Add(shopTimeout); lastLayout(t, addr) != (shardCount{Shards: shards}); time.Sleep(100 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("the pipeline does not get %d shards:\n%s%s", shards, workers[0].stderr.String(), workers[1].stderr.String())
+		testwait.For(t, func() error {
+			if lastLayout(t, addr) != (shardCount{Shards: shards}) {
+				return fmt.Errorf("the pipeline does not get %d shards:\n%s%s", shards, &workers[0].stderr, &workers[1].stderr)
 			}
-		}
+			return nil
+		})
 	}
 	deploy(file(t, "spread.yaml", strings.Replace(string(text), "options: {", "options: {workers: 2, ", 1)), 2)
 	feedShopWith(t, workers[0], addr, 1, 2, func() { deploy(pipeline, 1) })
