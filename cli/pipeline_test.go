@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/testwait"
@@ -40,6 +41,7 @@ func untilOutput(t *testing.T, text string, args ...string) {
 	t.Helper()
 	testwait.For(t, func() error {
 		if o := millrace(t, "", args...); !strings.Contains(o.stdout+o.stderr, text) {
+			time.Sleep(10 * time.Millisecond) // each try builds all commands, connects and may log in
 			return fmt.Errorf("%v does not say %q: %+v", args, text, o)
 		}
 		return nil
