@@ -11,7 +11,7 @@ import (
 // TestBurstsCommitInSteps: when all prices changed, the operator behind a join had to hold every result until
 // the epoch ended, and the run stopped with "state memory is used up", although no row had many partners.
 func TestBurstsCommitInSteps(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	const keys, partners = 100, 10
 	const pipeline = `pipeline: shop
 options: {state_memory: 4MiB, state_partitions: 2}
@@ -45,7 +45,7 @@ sinks:
 // TestEpochsFitAChainOfTables: an epoch read until its first table had taken half of the memory. The other tables
 // then copied those rows, and the run stopped with "state memory is used up".
 func TestEpochsFitAChainOfTables(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	const rows, tables = 250, 10
 	pipeline := `pipeline: chain
 options: {state_memory: 48MiB, state_partitions: 2, epoch_max: 1m}

@@ -89,7 +89,7 @@ func TestDeleteInADataDirectory(t *testing.T) {
 
 // The outbox of a sink that an edit had removed outlived the pipeline, and so did the intake of a source.
 func TestDeleteRemovesTheTopicsOfRemovedComponents(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	const text = `pipeline: shop

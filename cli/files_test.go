@@ -106,7 +106,7 @@ func TestAFileSinkNamesDirectoryForParquet(t *testing.T) {
 
 // An error row from Parquet or Avro had no values, and replay-errors said that its letter "does not hold the record".
 func TestReplayErrorsOfContainers(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	for _, format := range []string{"parquet", "avro"} {
 		dir := t.TempDir()

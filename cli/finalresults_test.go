@@ -74,7 +74,7 @@ func TestNewFileLeavesFinalResults(t *testing.T) {
 
 // Late rows made the user raise lateness, and the next row for a final hour was written as all of that hour.
 func TestLongerWaitLeavesFinalResults(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	inFront := "  once: {from: sales, dedup: {by: [amount], within: 1m, lateness: 2h}}\n" + strings.Replace(hourlySums, "from: sales", "from: once", 1)
 	for name, edited := range map[string]string{"lateness": strings.Replace(hourlySums, "1m", "2h", 1), "a dedup in front": inFront} {
 		t.Run(name, func(t *testing.T) {
@@ -110,7 +110,7 @@ func TestRebuildOpensWindows(t *testing.T) {
 // The first day's file held all windows open, so the sink of their changes stayed empty.
 func TestSupersededFiles(t *testing.T) {
 	t.Run("one after another", func(t *testing.T) {
-		testseed.Long(t)
+		testseed.Slow(t)
 		j := newTills(t)
 		j.must(os.WriteFile(j.path("0.log"), nil, 0o644))
 		j.write("1.log", saleAt("01:10", 1))
@@ -136,7 +136,7 @@ func TestSupersededFiles(t *testing.T) {
 		j.runLate(sumChanges, "0", "111")
 	})
 	t.Run("the successor is deleted", func(t *testing.T) {
-		testseed.Long(t)
+		testseed.Slow(t)
 		j := newTills(t)
 		j.write("1.log", saleAt("01:10", 1))
 		j.runLate(sumChanges, "0", "")

@@ -194,7 +194,7 @@ func (s *supervised) askedVersion() string {
 
 // A forgotten --drop-state in the file beside a pipeline dropped the state again at a later edit.
 func TestFolderDropsStateForOneVersion(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	addr, data := ownAddress(t), t.TempDir()
 	dir := folderOf(t, "a.yaml", adding("a", "v1", "sum(n)"), "a.yaml.allow", "--drop-state all")
@@ -214,7 +214,7 @@ func TestFolderDropsStateForOneVersion(t *testing.T) {
 }
 
 func TestFolderStartsFinishedPipelinesAgain(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	addr, input, output := ownAddress(t), file(t, "in.csv", "n\n1\n"), filepath.Join(t.TempDir(), "out.json")
 	once := fmt.Sprintf("pipeline: once\nsources: {in: {file: %q, format: csv, schema: {n: int64}}}\nsinks: {out: {from: in, file: %q, format: json}}", input, output)
@@ -237,7 +237,7 @@ func TestFolderStartsFinishedPipelinesAgain(t *testing.T) {
 }
 
 func TestFolderSurvivesFailures(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	hook := func(name, listen string) string {
@@ -346,7 +346,7 @@ func TestFolderSharesMemory(t *testing.T) {
 }
 
 func TestReloadOfARunThatSavesNoState(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	in, addr := file(t, "in.json", addOne+addOne), ownAddress(t)
 	version := func(label string) string { return strings.Replace(summing(label, "out"), "topic: in", "file: "+in, 1) }

@@ -72,7 +72,7 @@ func TestARowFromTheFutureIsNamedAndTheRemedyWorks(t *testing.T) {
 
 // On a topic of old data max_ahead compared rows only with the time of writing, and so let any pass.
 func TestMaxAheadJudgesABacklogByTheRowsThatFollow(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	millrace(t, "", "topic", "create", "views", "--partitions", "1", "-b", addr).want(t, exitOK)
@@ -103,7 +103,7 @@ func TestMaxAheadLooksBeyondABatchOfAParquetFile(t *testing.T) {
 
 // create took one misdated row for disorder, and wrote out_of_order: 30d with weekly windows.
 func TestCreateNamesMisdatedRows(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	old := strings.Replace(viewsWith(), "2020-03-02T09:00:04Z", "1970-01-01T00:00:00Z", 1)
 	inFolder(t, map[string]string{"one.jsonl": viewsWith(20), "first.jsonl": viewsWith(0, 1, 2), "old.jsonl": old})
 	for sample, want := range map[string][2]string{
@@ -148,7 +148,7 @@ func TestLintGivesEachKindOfWarningOnce(t *testing.T) {
 
 // A misdated last row passed max_ahead and made the next rows late, and the only advice was to raise out_of_order.
 func TestAMisdatedLastRowIsJudgedAgainByARewind(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	rows := viewsWith(20)
 	inFolder(t, map[string]string{
 		"in.jsonl": strings.Join(strings.SplitAfter(rows, "\n")[:21], ""),
@@ -166,7 +166,7 @@ func TestAMisdatedLastRowIsJudgedAgainByARewind(t *testing.T) {
 
 // The window of a misdated row stayed in the table's topic after the rewind that rejected the row.
 func TestARewindDeletesTheWindowOfAMisdatedRow(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	const sink = "  table: {from: daily, topic: days}\n"
 	inFolder(t, map[string]string{
 		"in.jsonl": viewsWith(20),

@@ -38,7 +38,7 @@ func (j editedJob) wantLines(name string, want ...string) {
 // TestChangesOfGrowingInput: each run inserted the open window's row again, and a row that had left
 // the table was never deleted.
 func TestChangesOfGrowingInput(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	j := newEditedJob(t)
 	var sales []string
 	for _, step := range []struct {

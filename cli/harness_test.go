@@ -217,11 +217,11 @@ func (o outcome) want(t *testing.T, status int, texts ...string) {
 	}
 }
 
-// longUnless leaves all cases of a test but one to the gate: each starts the program several times.
-func longUnless(t *testing.T, quick bool) {
+// slowUnless leaves all cases of a test but one to the gate: each starts the program several times.
+func slowUnless(t *testing.T, quick bool) {
 	t.Helper()
 	if !quick {
-		testseed.Long(t)
+		testseed.Slow(t)
 	}
 }
 

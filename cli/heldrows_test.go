@@ -41,7 +41,7 @@ func TestEditNeedsMoreOfHeldRows(t *testing.T) {
 			"retyped": {"decimal(amount, 4)", "n: count(price)", "without the column price of type decimal(4)", "set,4"},
 		} {
 			t.Run(name+"/"+edit, func(t *testing.T) {
-				longUnless(t, name == "dedup" && edit == "read")
+				slowUnless(t, name == "dedup" && edit == "read")
 				j := newEditedJob(t, heldSales...)
 				j.do("run", heldVersion(holder, "decimal(amount, 2)", "n: count(price)", "old")).want(t, exitOK)
 				j.write("sales.csv", append(heldSales[:3:3], "d,100,2026-01-01 12:00")...)
@@ -67,7 +67,7 @@ func (j editedJob) wantLast(name, want string) {
 }
 
 func TestHeldRowsThatSufficeAreKept(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	j := newEditedJob(t, heldSales...)
 	version := func(columns string) string {
 		return "operators:\n  once: {from: sales, dedup: {by: [shop], within: 1m}}\n  slim: {from: once, map: {" + columns + "}}\n" +
@@ -94,7 +94,7 @@ func TestAddedOperatorIsRebuiltAtAnyTime(t *testing.T) {
 	for _, name := range []string{"all", "total"} {
 		for _, runsBefore := range []int{0, 2} {
 			t.Run(fmt.Sprint(name, " after ", runsBefore), func(t *testing.T) {
-				longUnless(t, name == "all" && runsBefore == 0)
+				slowUnless(t, name == "all" && runsBefore == 0)
 				j := newEditedJob(t, heldSales...)
 				j.do("run", copied).want(t, exitOK)
 				j.write("sales.csv", append(heldSales[:3:3], "d,100,2026-01-01 12:00")...)
@@ -135,7 +135,7 @@ sinks:
 		"edited":  {version("sum(amount)", "total > 30"), "the way from totals to it has changed", nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			longUnless(t, name == "rebuilt")
+			slowUnless(t, name == "rebuilt")
 			j := newEditedJob(t, heldSales...)
 			j.do("run", version("sum(amount)", "total > 0")).want(t, exitOK)
 			j.do("run", c.edited, c.flags...).want(t, exitOK, c.cause, "out of step with the table: latest, sink out")

@@ -13,7 +13,7 @@ import (
 // The second release typed sum(items, .price) as float64. With the exact type, the state that it had
 // written was refused.
 func TestStateWithFloatListsIsKept(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	const order = `{"items":[{"price":1.10}]}` + "\n"
 	in, data := file(t, "in.jsonl", order), filepath.Join(t.TempDir(), "data")
@@ -98,7 +98,7 @@ func TestStateWithKeysInUTCIsKept(t *testing.T) {
 }
 
 func TestRebuildAfterTheZoneOfASourceChanged(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	f := newDayFeed(t)
 	f.add("c", 1, 20454, 1)

@@ -97,7 +97,7 @@ func (p *queriedPipeline) wantSum(want int, doubted bool, sinks ...string) {
 
 // A sink's topic keeps the results that a rewind writes again. Queries counted both copies, unless they had the same key.
 func TestQueryCountsRewoundResultsOnce(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	p := newQueriedPipeline(t, rewoundSinks)
 	streams, windows := []string{"plain", "written"}, []string{"sessions", "top", "dedup", "hours", "ranks", "starts", "days", "drafts"}
@@ -135,7 +135,7 @@ func TestQueryCountsRewoundResultsOnce(t *testing.T) {
 
 // The open window of emit: on_change has keys that do not change after the rewind's time, and its old keys stay in the topic.
 func TestQueryOfAnOpenWindowAfterRewinds(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	p := newQueriedPipeline(t, strings.ReplaceAll(rewoundSinks, ", end: latest", "")+"options: {workers: 2}\n")
 	await := func(answer string) {
@@ -171,7 +171,7 @@ func TestQueryOfAnOpenWindowAfterRewinds(t *testing.T) {
 
 // A rebuild wrote the provisional results of a file's last window again, under their new keys.
 func TestQueryAfterAKeyHasAnotherExpression(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	sales := file(t, "sales.csv", "city,at\nlima,2026-01-01T01:00:00Z\nlima,2026-01-01T02:00:00Z\n")
 	p := newQueriedPipeline(t, `pipeline: p

@@ -88,7 +88,7 @@ func TestRebuildFromFiles(t *testing.T) {
 }
 
 func TestRebuildWithReferenceFile(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	j := changingJob{t, t.TempDir(), `pipeline: sales
 sources:
@@ -127,7 +127,7 @@ sinks:
 // TestRebuildTotalsOfReferenceFile: totals are rebuilt from the version that was read, which
 // the table still holds, because the difference to a newer one is still to come.
 func TestRebuildTotalsOfReferenceFile(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	j := changingJob{t, t.TempDir(), `pipeline: staff
 sources:

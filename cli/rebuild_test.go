@@ -33,7 +33,7 @@ sinks:
 // again. Windows that had closed stay as the old version has written them, all others are as
 // if the new one had read everything, and the operator beside notices nothing.
 func TestKilledWhileItRebuilds(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	bin := program(t)

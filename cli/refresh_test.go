@@ -99,7 +99,7 @@ sinks:
 // TestRebuildReadsTheTable: an operator behind a table was rebuilt from the input, and so lacked the
 // rows whose input was gone. A file cannot lose its old keys, so it must be new.
 func TestRebuildReadsTheTable(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	j := newEditedJob(t, someSales...)
 	version := func(filter, file string) string {
 		return totals + "  large: {from: totals, filter: " + filter + "}\n" +
@@ -207,7 +207,7 @@ func TestEditedDeleteCanBeRebuilt(t *testing.T) {
 
 // TestEditedExpireNeedsNoRebuild: plan took expire for an expression, also for the operators behind it.
 func TestEditedExpireNeedsNoRebuild(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	j := newEditedJob(t, someSales...)
 	version := func(expire string) string {
 		return strings.ReplaceAll(`operators:

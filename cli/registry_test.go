@@ -48,7 +48,7 @@ func TestProduceAndConsumeWithSchemas(t *testing.T) {
 }
 
 func TestRegistryLoginAndACLs(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	do := ownProfiles(t)
 	do("cert init --dir .").want(t, 0)
 	brokers, url := withRegistry(t, "sasl_ssl://", strings.Fields("--tls-cert server.pem --tls-key server.key --authorize --first-user admin --first-user-password-file password")...)

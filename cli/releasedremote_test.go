@@ -30,7 +30,7 @@ var lenientSchemas = map[string]string{
 // TestRemoteReleaseResumes: the release was killed with schemas in its registry, an open delivery in an
 // outbox, and marks for files that it had read. The directory has moved since.
 func TestRemoteReleaseResumes(t *testing.T) {
-	testseed.Long(t) // it waits for the source to find a new file, and cannot run in parallel
+	testseed.Slow(t) // it waits for the source to find a new file, and cannot run in parallel
 	for _, archive := range stateArchives(t, "remote") {
 		dir, addr := t.TempDir(), ownAddress(t)
 		unpack(t, archive, dir)

@@ -111,7 +111,7 @@ func TestEndedReleaseResumes(t *testing.T) {
 
 // TestSpilledReleaseResumes: the release's state had spilled to disk, and then the file grew.
 func TestSpilledReleaseResumes(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	for _, archive := range stateArchives(t, "spilled") {
 		old, whole := t.TempDir(), t.TempDir()
 		unpack(t, archive, old)

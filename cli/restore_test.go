@@ -100,7 +100,7 @@ sinks:
 // A worker returned with its directory from before a restore, once the restored log had passed its offset and
 // epoch again. Its total had rows that this log never had.
 func TestCheckpointFromBeforeARestoreIsDiscarded(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	r := newRestorable(t, `pipeline: p
 options: {state_partitions: 1}
 sources: {in: {file: DIR/live/in.jsonl, format: json, schema: {k: string, v: int64}}}

@@ -108,7 +108,7 @@ func TestAServiceThatFailsRowsAnewLeavesTheState(t *testing.T) {
 		"another service that rejects": {"", allDenied, "3 rows have failed"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			longUnless(t, name == "an outage")
+			slowUnless(t, name == "an outage")
 			p := newLookupTotals(t, test.errorSink, nil)
 			p.answer(test.answers)
 			p.rewind().want(t, 1, "asked again", "operator asked: "+test.want, "the old state stays", "--accept-gap")
@@ -122,7 +122,7 @@ func TestAServiceThatFailsRowsAnewLeavesTheState(t *testing.T) {
 }
 
 func TestAcceptedFailuresAreNamedAndCanBeMadeUpFor(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	p := newLookupTotals(t, deadLetters, nil)
 	p.answer(bDown)
 	p.rewind("--accept-gap").want(t, exitOK, "operator asked lost 1 row", "rewind p --to -1s")
@@ -135,7 +135,7 @@ func TestAcceptedFailuresAreNamedAndCanBeMadeUpFor(t *testing.T) {
 }
 
 func TestRowsThatAlwaysFailedAllowARewind(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Run("with letters", func(t *testing.T) {
 		p := newLookupTotals(t, deadLetters, bDown)
 		p.rewind().want(t, exitOK, "1 row has failed again", "replay-errors p")
@@ -186,7 +186,7 @@ func TestARewindToEarliestTriesTheService(t *testing.T) {
 		"rejection": {"", "drop", allDenied},
 	} {
 		t.Run(name, func(t *testing.T) {
-			longUnless(t, name == "route")
+			slowUnless(t, name == "route")
 			p := newLookupTotals(t, test.errorSink, nil)
 			edited := p.edited("on_error: drop", "on_error: "+test.policy)
 			edited.run().want(t, exitOK)
@@ -211,7 +211,7 @@ func TestALookupThatWaitsAllowsARewindInAnOutage(t *testing.T) {
 
 // The workers keep their totals in memory, and must not write an ended loss again.
 func TestARewindUnderAWorkerWaitsForTheServiceAndEndsTheLoss(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	var down atomic.Bool
 	var calls atomic.Int64
@@ -259,7 +259,7 @@ sinks: {o: {from: t, topic: out}}
 }
 
 func TestARewindTriesAServiceBehindAFilter(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	p := newLookupTotals(t, "", nil)
 	if err := os.WriteFile(p.input, []byte("k,v\n"+strings.Repeat("a,0\n", 500)+"b,1\n"), 0o644); err != nil {
 		t.Fatal(err)

@@ -209,7 +209,7 @@ func shareWithoutRegistry(q queueTest) {
 }
 
 func TestShareGroupsWithoutTheTier(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	data := t.TempDir()
 	n := startTiered(t, data, "--tier", t.TempDir())

@@ -19,7 +19,7 @@ sinks:
 `
 
 func TestSeveralWorkersAreSeen(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	const loginToken, keys = "login-0123456789abcdef", 40
 	addr, login := testseed.FreeAddress(t), privateFile(t, loginToken)

@@ -228,7 +228,7 @@ func TestDashboardAndAlertsMatchTheMetrics(t *testing.T) {
 }
 
 func TestPromtoolAcceptsDashboardAndAlerts(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	if _, err := exec.LookPath("promtool"); err != nil {
 		t.Skip("promtool is not installed")

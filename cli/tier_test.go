@@ -50,7 +50,7 @@ func (n tieredNode) createClicks(t *testing.T) {
 }
 
 func TestOutageOfTheTier(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	data, store := t.TempDir(), t.TempDir()
 	n := startTiered(t, data, "--tier", store)
@@ -89,7 +89,7 @@ func TestOutageOfTheTier(t *testing.T) {
 }
 
 func TestRewindOfAStoppedNodeNeedsItsTier(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	data, store := t.TempDir(), t.TempDir()
 	n := startTiered(t, data, "--tier", store)
@@ -112,7 +112,7 @@ sinks:
 
 // These are the steps of the guide.
 func TestReplacingALostTier(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	data, store := t.TempDir(), t.TempDir()
 	n := startTiered(t, data, "--tier", t.TempDir())

@@ -14,7 +14,7 @@ import (
 // TestUsers: the first user makes another, who comes in with the password that was
 // printed, gets a chosen one, and is deleted.
 func TestUsers(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	certs := filepath.Join(t.TempDir(), "certs")
 	millrace(t, "", "cert", "init", "--dir", certs).want(t, 0)

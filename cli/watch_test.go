@@ -132,7 +132,7 @@ func TestWatchSaveDuringStart(t *testing.T) {
 func TestWatchKeepsState(t *testing.T) {
 	for _, flag := range []string{"--data", "--brokers"} {
 		t.Run(flag, func(t *testing.T) {
-			longUnless(t, flag == "--data")
+			slowUnless(t, flag == "--data")
 			value := t.TempDir()
 			if flag == "--brokers" {
 				value, _ = server(t, value)

@@ -11,7 +11,7 @@ import (
 
 // Each of these files has under 1 MiB. One overflowed the stack, and the others took minutes.
 func TestCostlyFilesAreRefused(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	var parts strings.Builder
 	for i := range 40_000 {
 		fmt.Fprintf(&parts, ",k%d", i)

@@ -108,7 +108,7 @@ func TestBacklogPausesSteps(t *testing.T) {
 }
 
 func TestBacklogPausesARefresh(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	src, r := &memSource{step: 1000, splits: [][]memRow{luckyRows(20_000)}}, newRemote(t)
 	version := func() *dsl.Graph {

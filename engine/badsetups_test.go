@@ -362,7 +362,7 @@ func (s *badSite) trimChangelog() {
 
 // No worker has all the state, so each must write its own share again.
 func TestChangelogRepairedWhileSpread(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	inBadSite(t, func(t *testing.T, s *badSite) {
 		a, b := s.spread(Options{})
 		s.continues()

@@ -65,7 +65,7 @@ func (b slowBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Respons
 // Over a log that takes 30 KB a second, the epoch with a backlog took longer than its
 // transaction's timeout, and so did each repetition of it.
 func TestEpochsFitASlowLog(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	pad := strings.Repeat("x", 2000)
 	splits := rowsFor(4, 1, 3000)

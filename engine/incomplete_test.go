@@ -26,7 +26,7 @@ func TestOperatorsSeeTheirWholeTable(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if name != "added" {
-				testseed.Long(t)
+				testseed.Slow(t)
 			}
 			r := rebuiltRun{t: t, rng: rand.New(rand.NewPCG(testseed.Get(t), 0)), cluster: newCluster(t), dir: t.TempDir()}
 			partitions := r.prepare()

@@ -136,7 +136,7 @@ sinks: {o: {from: d, topic: out}}
 }
 
 func TestACutWaitsForWatermarks(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	inSpreadSite(t, func(t *testing.T, s *spreadSite) {
 		workers := s.spread(`pipeline: p
 options: {workers: 3, state_partitions: 6, epoch_max: 50ms}
@@ -160,7 +160,7 @@ sinks: {o: {from: short, topic: out}}
 }
 
 func TestANewPartitionReopensNoWindow(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	inSpreadSite(t, func(t *testing.T, s *spreadSite) {
 		workers := s.spread(spreadFile, 0)
 		s.fill()
@@ -231,7 +231,7 @@ func TestAShardMovesWhole(t *testing.T) {
 }
 
 func TestAReadingLiesWithinOneEpoch(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	s := newSpreadSite(t)
 	var users strings.Builder
 	for i := range 60_000 {

@@ -114,7 +114,7 @@ func atWrite(g *dsl.Graph, n int, do func() error) *dsl.Graph {
 // TestInterruptedRefresh: a refresh takes several epochs, and begins again after a failure, a stop,
 // and a return to the version before it.
 func TestInterruptedRefresh(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	r := newRefreshedRun(t, newCluster(t))
 	r.wantEvery(2, "k%d", r.version("key", "value % 2 == 0"))
@@ -139,7 +139,7 @@ func TestInterruptedRefresh(t *testing.T) {
 
 // TestSinkOfAnotherTable: state cannot name the old keys, and sweeping a topic needs consent.
 func TestSinkOfAnotherTable(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	r := newRefreshedRun(t, newCluster(t))
 	r.wantEvery(2, "k%d", r.version("key", "value % 2 == 0"))

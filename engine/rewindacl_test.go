@@ -30,7 +30,7 @@ func TestRewindWithoutRightsChangesNothing(t *testing.T) {
 	for named, lacking := range rights {
 		t.Run(named, func(t *testing.T) {
 			if strings.Contains(lacking, "--topic") && named != "--topic in" {
-				testseed.Long(t)
+				testseed.Slow(t)
 			}
 			t.Parallel()
 			admin, anna := guarded(t)

@@ -300,7 +300,7 @@ func TestRollingUpdate(t *testing.T) {
 
 // Workers are replaced in any order, and the next step does not wait for the last to have had its effect.
 func TestHastyRollingUpdate(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	for seed := range testseed.Range(5) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			inFleet(t, func(f *fleet) {
@@ -361,7 +361,7 @@ func TestResultsFlowAgainOnAStandby(t *testing.T) {
 }
 
 func TestAStrayVersionChangesNothing(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	inFleet(t, func(f *fleet) {
 		f.spread(edition{"B", 2, 1})
 		layouts := len(f.layouts())
@@ -378,7 +378,7 @@ func TestAStrayVersionChangesNothing(t *testing.T) {
 }
 
 func TestChangingWorkersIsARescale(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	inFleet(t, func(f *fleet) {
 		workers := []*process{f.start(edition{"A", 1, 1}), f.start(edition{"A", 1, 1}), f.start(edition{"A", 1, 1})}
 		f.awaitShards(1)
@@ -408,7 +408,7 @@ func TestANewVersionAfterACrash(t *testing.T) {
 		})
 	})
 	t.Run("refuses another", func(t *testing.T) {
-		testseed.Long(t)
+		testseed.Slow(t)
 		inFleet(t, func(f *fleet) {
 			crash(f)
 			refused := f.start(edition{"B", 2, 2})
@@ -430,7 +430,7 @@ func TestANewVersionAfterACrash(t *testing.T) {
 
 // A released worker knows no shards, and cannot open a pipeline that has been distributed.
 func TestSpreadsOnceReleasedWorkersHaveGone(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	inFleet(t, func(f *fleet) {
 		released := func() *client.Group {
 			return f.client.NewGroup(client.GroupOptions{Group: "p", Instance: "p/z", Topics: []string{"p.splits"}, Heartbeat: time.Second})

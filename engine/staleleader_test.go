@@ -53,7 +53,7 @@ func TestAReplacedLeadersOffsetsAreNoLoss(t *testing.T) {
 
 // In the same way a shard's successor missed its last record, and broke a layout that was whole.
 func TestAReplacedLeaderBreaksNoLayout(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	s := newSpreadSite(t, kfake.NumBrokers(3))
 	workers := s.spread(spreadFile, 0)
 	before := s.awaitShards(workers[0], 3)
@@ -80,7 +80,7 @@ func (unwritable) Append(topic string, _ int32, _ int64, key, value []byte, _ ..
 
 // A worker that woke up in a layout that had ended wrote it over the one that followed.
 func TestAReplacedLeaderRevivesNoLayout(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	s := newSpreadSite(t, kfake.NumBrokers(3))
 	workers := s.spread(spreadFile, 0)
 	ended := s.awaitShards(workers[0], 3)

@@ -158,7 +158,7 @@ func TestStandbyWithoutTransactions(t *testing.T) {
 }
 
 func TestShardRefusesATruncatedChangelog(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	s := newSpreadSite(t)
 	s.sized(2, 64<<20)
 	a := s.join("a", Options{})
@@ -243,7 +243,7 @@ func (c corruptingFile) Write(p []byte) (int, error) {
 
 // The shard that finds the damage waits for the other to let go of the store, and that one for its barrier.
 func TestShardsOfAWorkerRecoverFromDamageTogether(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	s, disk := newSpreadSite(t), corruptingFS{vfs.Memory(), new(atomic.Bool)}
 	s.sized(2, 0)
 	a := s.join("a", Options{FS: disk, StateDir: "/a"})

@@ -12,7 +12,7 @@ import (
 
 // No state can change while a window is half emitted, and the rest must not wait for a sink that is broken.
 func TestASinkBreaksBetweenSteps(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	const keys = 10_000
 	inRemoteSite(t, func(t *testing.T, s *site, r *remote) {
 		file := strings.Replace(wideWindowFile, "topic: out", "remote: {backlog: 1}, on_error: drop", 1)

@@ -306,7 +306,7 @@ func TestFrozenWorkerChangesNothing(t *testing.T) {
 		for i, versions := range []*kversion.Versions{kversion.V3_8_0(), kversion.Stable()} {
 			t.Run(fmt.Sprintf("before %s, protocol %d", key.Name(), i+1), func(t *testing.T) {
 				if key != kmsg.EndTxn {
-					testseed.Long(t)
+					testseed.Slow(t)
 				}
 				newSite(t, kfake.MaxVersions(versions)).checkFrozenBefore(key, 0)
 			})

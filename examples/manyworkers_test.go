@@ -35,7 +35,7 @@ func (s *transcript) String() string {
 
 // TestManyWorkers runs the commands of the example's README on a free port, and expects the rows that it shows.
 func TestManyWorkers(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	shown, address, dir, said := blocks(t, "many-workers/README.md", ""), testseed.FreeAddress(t), t.TempDir(), &transcript{}
 	local := strings.NewReplacer("--data ", "--data "+dir+"/", "run ", "run many-workers/", " --brokers 127.0.0.1:9092", "", " &", " --admin-listen none")

@@ -18,7 +18,7 @@ import (
 var onlyLooks = regexp.MustCompile(`^(grep |millrace (consume|plan|pipeline (list|status))\b)|--dry-run$`)
 
 func TestOperating(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	follow(t, guidePage(t, "operating"))
 }
@@ -30,7 +30,7 @@ func TestGuideExamples(t *testing.T) {
 	for _, name := range []string{"pipelines", "sql", "testing", "changing", "state", "workers", "troubleshooting-pipelines"} {
 		t.Run(name, func(t *testing.T) {
 			if name != "pipelines" { // each page starts the program many times
-				testseed.Long(t)
+				testseed.Slow(t)
 			}
 			t.Parallel()
 			follow(t, example.FindString(guidePage(t, name)))

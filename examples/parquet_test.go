@@ -15,7 +15,7 @@ import (
 
 // TestClicksToParquet runs both commands of the example's README in a copy of its folder.
 func TestClicksToParquet(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	const example = "clicks-to-parquet"
 	shown, dir, quiet := blocks(t, example+"/README.md", ""), t.TempDir(), []string{"--listen", "none", "--admin-listen", "none"}

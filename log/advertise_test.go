@@ -24,7 +24,7 @@ func TestAdvertisedHost(t *testing.T) {
 }
 
 func TestListenerIsRegisteredOnceThereIsAMajority(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 1)
 	leaderEpoch := func() int32 { return c.image().TopicByName(topicname.ConsumerOffsets).Partitions[0].LeaderEpoch }

@@ -24,7 +24,7 @@ func as(t *testing.T, addr, user string, opts ...kgo.Opt) *kgo.Client {
 // prefixes and a denial; each does what it may, is told what it may not, and sees no
 // more than that; a denial comes, a right goes, both count at once.
 func TestTwoUsers(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	n := openNode(t, vfstest.NewMem(), func(o *Options) { o.Authorize, o.SuperUsers = true, []string{"User:admin"} })
 	for _, user := range []string{"admin", "shop", "billing"} {

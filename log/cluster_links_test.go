@@ -92,7 +92,7 @@ func TestTransactionsPassACutLink(t *testing.T) {
 // librdkafka consumers never read if their first OffsetFetch met a coordinator that had moved, or
 // a cluster without a controller.
 func TestOffsetFetchFindsItsCoordinator(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	createLedBy(c, "t", 1, 2, 3)
@@ -123,7 +123,7 @@ func TestOffsetFetchFindsItsCoordinator(t *testing.T) {
 }
 
 func TestStatusSaysSinceWhen(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	c := newCopyingCluster(t)
 	newCopies(c, "alone", []int32{3})
 	c.stop(3)

@@ -146,7 +146,7 @@ func (p copies) fill(node int32) {
 }
 
 func TestFollowersCopyAndTakeOver(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	c := newCopyingCluster(t, shortSessions, shortLag, func(o *Options) { o.Cluster.timing.SessionTimeout = 6 * time.Second }) // one has to run out
 	p := newCopies(c, "a", []int32{2, 3, 1}, "max.message.bytes=6000000")
 	p.commit("deleted", 10)
@@ -207,7 +207,7 @@ func TestFollowerTruncatesCommittedRecordsAfterUncleanElection(t *testing.T) {
 }
 
 func TestFollowersWithFullDisksLeaveAndReturn(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	c := newCopyingCluster(t, shortLag)
 	p := newCopies(c, "a", []int32{1, 2, 3})
 	p.fill(3)
@@ -329,7 +329,7 @@ func TestFollowerRestartsAfterWhatItMissedIsGone(t *testing.T) {
 
 // TestThrottledMoveOfABusyPartition writes faster than the throttle's rate.
 func TestThrottledMoveOfABusyPartition(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	c := newCopyingCluster(t)
 	p, admin := newCopies(c, "a", []int32{1, 2}), c.admin()
 	throttle := func(rate string) {

@@ -283,7 +283,7 @@ func checkLateMarkers(t *testing.T, c *testCluster, version int16) {
 
 // Clients still reach a node that the others have replaced. It never hears of that.
 func TestACutOffNodeLetsItsClientsGo(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, shortSessions, spreadLeaders)
 	id := createLedBy(c, "t", 3, 2, 1)

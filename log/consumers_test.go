@@ -195,7 +195,7 @@ func byInstance(g kmsg.ConsumerGroupDescribeResponseGroup) map[string][]int32 {
 // moves when the first of the new ones comes and, when they are taken back, when the
 // last of them goes. Everything is read on the way.
 func TestGroupMovesBetweenProtocols(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	_, addr := newNode(t, briskGroups)
 	createTopic(t, addr, "t", 4, nil)

@@ -36,7 +36,7 @@ func mountSmall(t *testing.T, sizeBytes int) string {
 // Producers get KAFKA_STORAGE_ERROR, the log has one line, everything acknowledged
 // can be read, and with room the node continues, without a restart and after one.
 func TestARealDiskFillsUp(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	dir := mountSmall(t, 112<<20)
 	out := newLogged()
 	open := func() *Node {

@@ -31,7 +31,7 @@ func startOffsetsRequest(group string, topics ...kmsg.DescribeShareGroupOffsetsR
 
 // The test acts as the leader on node 1, while the coordinator is on node 3 and then moves.
 func TestCoordinatorKeepsShareStates(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, spreadLeaders)
 	awaitPreferredLeaders(c)

@@ -23,7 +23,7 @@ import (
 // clients ask for a batch that is larger than they or the node have room for, and read
 // no more than its length; meanwhile others get it whole.
 func TestLargeBatchesTakeLittleMemory(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	n, addr := newNode(t)
 	most := "30000000"
 	createTopic(t, addr, "t", 1, map[string]*string{"max.message.bytes": &most})

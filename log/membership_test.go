@@ -133,7 +133,7 @@ func TestJoinRefusesBadInput(t *testing.T) {
 // The power fails at the first write, then at the second, and so on until the directory is
 // initialized. Each time the same command runs again on what is left.
 func TestJoinSurvivesPowerCuts(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 1)
 	m := c.newMachine(func(o *Options) { o.NodeID = 0 })
@@ -161,7 +161,7 @@ func TestJoinSurvivesPowerCuts(t *testing.T) {
 }
 
 func TestMembersRestartAndMove(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	kept := c.node(1).NodeAddress()
@@ -193,7 +193,7 @@ func TestMembersRestartAndMove(t *testing.T) {
 
 // A wrong address was committed, or its node waited forever and advised a recovery.
 func TestMemberRefusesAWrongAddress(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 2)
 	m, address := c.machines[2], c.node(2).NodeAddress()

@@ -73,7 +73,7 @@ func TestRollingRestartByReadiness(t *testing.T) {
 }
 
 func TestReadinessDoesNotWaitForWhatCannotCome(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	c := newCopyingCluster(t, shortLag)
 	orphan, busy := newCopies(c, "orphan", []int32{3, 2}, "min.insync.replicas=1"), newCopies(c, "busy", []int32{1, 2, 3})
 	c.stop(2)

@@ -44,7 +44,7 @@ func TestRecoveredNodeServesItsRecords(t *testing.T) {
 }
 
 func TestLearnerIsDescribedAndItsDamageExplained(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 2)
 	req := kmsg.NewPtrDescribeQuorumRequest()

@@ -362,7 +362,7 @@ func TestUsersNeedRights(t *testing.T) {
 
 // TestKcat: the client of Debian, with librdkafka 2.0.2 and its doubled nonce.
 func TestKcat(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	kcat, err := exec.LookPath("kcat")
 	if err != nil {
 		t.Skip("kcat is not installed")

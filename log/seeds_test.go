@@ -103,7 +103,7 @@ func (c *seededCluster) form() {
 }
 
 func TestSeedsFormAClusterInAnyOrder(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	c := newSeededCluster(t)
 	var all []*starting
 	for _, i := range c.rng.Perm(3) {

@@ -86,7 +86,7 @@ func TestTierEvictsNothingThatTheStoreHasForgotten(t *testing.T) {
 
 // The index is made from headers that no checksum has vouched for yet.
 func TestTierUploadsNoDamagedBatch(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	for field, at := range map[string]int64{"offset": 7, "length": 11, "checksum": 18, "timestamp": 40, "value": 200} {
 		for segment, records := range map[string]int{"active": 2, "sealed": 4} {
 			t.Run(field+" in the "+segment+" segment", func(t *testing.T) {
@@ -143,7 +143,7 @@ func (n *tierNode) findings() (found []Finding) {
 }
 
 func TestTierNeverSkipsALostObject(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	for name, damage := range map[string]func(object, other []byte) []byte{
 		"missing":      func(_, _ []byte) []byte { return nil },
 		"short":        func(b, _ []byte) []byte { return b[:len(b)/2] },

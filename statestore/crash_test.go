@@ -24,7 +24,7 @@ func TestCrashLeavesAnEpochPrefix(t *testing.T) {
 		t.Run(fmt.Sprint("slice ", slice), func(t *testing.T) { crashes(t, newRand(t), slice, minFileBytes, 8) })
 	}
 	t.Run("files and batches", func(t *testing.T) {
-		testseed.Long(t)
+		testseed.Slow(t)
 		crashes(t, newRand(t), 3000, 300, 40)
 	})
 }

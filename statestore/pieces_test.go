@@ -106,7 +106,7 @@ func TestLargeEntries(t *testing.T) {
 }
 
 func TestRowOfSeveralLargestBlobs(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	log, blob := &changelog{records: map[int32][]logRecord{}}, bytes.Repeat([]byte("x"), maxString)
 	open := func() (*Task, *Table) {
 		s := openStore(t, vfstest.NewMem())

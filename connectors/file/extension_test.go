@@ -169,7 +169,7 @@ func TestAReplacedWorkersEmptyMemberKeepsTheHeader(t *testing.T) {
 }
 
 func TestCompressedSinkConformance(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	for _, name := range []string{"o.csv.gz", "o.csv.zst"} {
 		t.Run(name, func(t *testing.T) {
 			n := newNamedSink(t, name)

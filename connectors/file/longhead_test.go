@@ -11,7 +11,7 @@ import (
 
 // The search for a CSV header kept all the text that it had seen, so a small compressed file ran a worker out of memory.
 func TestTheSearchForAHeaderEnds(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	for _, c := range []struct {
 		fill      byte
 		mebibytes int

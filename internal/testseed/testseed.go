@@ -72,8 +72,17 @@ func Size(quick, full int) int {
 	return quick
 }
 
+// Slow skips a test except at the gate's size and under the race detector. It keeps go test quick,
+// and is for a test whose feature also has a quicker one.
+func Slow(t testing.TB) {
+	t.Helper()
+	if !Full() && !raceDetector {
+		t.Skip("a slow test: run it with TEST_FULL=1")
+	}
+}
+
 // Long skips a test except at the gate's size. It is for simulations that take seconds however
-// small they are, such as a cluster that loses nodes.
+// small they are, such as a cluster that loses nodes, and so too long under the race detector.
 func Long(t testing.TB) {
 	t.Helper()
 	if !Full() || testing.Short() {

@@ -64,8 +64,9 @@ func Receive[T any](t testing.TB, what string, from <-chan T) (value T) {
 	return value
 }
 
-// Context returns a context for calls that block. It ends with the test, or at the Limit. In that
-// case the test prints its goroutines, and the call's own error fails it.
+// Context returns a context for calls that block. It ends with the test, or the Limit after this
+// call. In that case the test logs its goroutines, and a blocked call's own error fails it.
+// A test that lasts longer than the Limit gives each call a context.WithTimeout instead.
 func Context(t testing.TB) context.Context {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	expired := make(chan struct{})

@@ -105,7 +105,7 @@ func TestCollectingValuesOfATable(t *testing.T) {
 
 // Only distinct values count against the limit, and a table's list returns once it fits again.
 func TestTheLimitOfSortedLists(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	large := func(key string, i int, back bool) operatortest.Row {
 		return operatortest.Row{Values: []any{key, strings.Repeat(string(rune('a'+i)), 1<<20)}, Back: back}
 	}

@@ -105,7 +105,7 @@ func playSplits(r *tableRig, rng *rand.Rand, splits [][]rigRow) (watermark int64
 
 // TestManyKeysExpire: keys that are mostly on disk expire in steps, and leave nothing behind.
 func TestManyKeysExpire(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	for _, verb := range expiring[1:] {
 		r, keys := newTableRig(t, verb.config("1s"), 1<<20), int64(testseed.Size(12_000, 150_000))
 		r.advance(0, 0)

@@ -51,7 +51,7 @@ func TestTopOfRisingValues(t *testing.T) {
 // Rows of more than a few megabytes are written to state in the middle of an epoch, and the window is
 // written again with them: a batch once lost the order of its other windows' rows.
 func TestTopOfLargeRows(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	c := operatortest.Case{Spec: topSpec, Schema: operatortest.Schema(t, "text: string, amount: int64"),
 		Config: operatortest.Config{"rows": 1, "order": "amount desc", "window": operatortest.Config{"tumbling": "1s"}}}
 	text := strings.Repeat("x", 100_000)

@@ -75,7 +75,7 @@ func TestFilesThatLieAreRefusedCheaply(t *testing.T) {
 }
 
 func TestRepeatedValuesBoundRowsAndBatches(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	const n = 5000
 	text := leaf(format.ByteArray, 0, nil)
 	dictionary := rawPage{pageHeader{Type: format.DictionaryPage, Dictionary: thrift.New(format.DictionaryPageHeader{NumValues: 1})}, little(strings.Repeat("x", 1<<20))}

@@ -116,7 +116,7 @@ func TestShardsRest(t *testing.T) {
 		})
 	})
 	t.Run("a window that the clock closes", func(t *testing.T) {
-		testseed.Long(t)
+		testseed.Slow(t)
 		withPair(t, ticking, "from: in, aggregate: {by: [k], window: {tumbling: 5m}, compute: {n: sum(v)}}", func(p *pair) {
 			p.write("in", origin)
 			p.wantRest(4)
@@ -134,7 +134,7 @@ func TestShardsRest(t *testing.T) {
 		})
 	})
 	t.Run("time of arrival", func(t *testing.T) {
-		testseed.Long(t)
+		testseed.Slow(t)
 		withPair(t, "{arrival: true}", "from: in, aggregate: {by: [k], window: {tumbling: 10s}, compute: {n: sum(v)}}", func(p *pair) {
 			p.wantRest(1)
 			p.write("in", origin)
@@ -143,7 +143,7 @@ func TestShardsRest(t *testing.T) {
 		})
 	})
 	t.Run("a join with a quiet table", func(t *testing.T) {
-		testseed.Long(t)
+		testseed.Slow(t)
 		withPair(t, ticking, "from: {left: in, right: names}, join: {on: k, prefix: t_}", func(p *pair) {
 			p.write("names", origin)
 			p.write("in", minute(1))
@@ -182,7 +182,7 @@ func TestShardsRestUntilAResultIsDue(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if name != "dedup, waiting" {
-				testseed.Long(t)
+				testseed.Slow(t)
 			}
 			withPair(t, c.eventTime, c.operator, func(p *pair) {
 				due := time.Now().Add(5 * time.Minute)

@@ -21,7 +21,7 @@ import (
 func TestRewinds(t *testing.T) { playSeeds(t, withRewinds(draw), testseed.Size(2, 40)) }
 
 func TestRewindsOfShards(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	playSeeds(t, withRewinds(drawShared), 4)
 }
 

@@ -18,7 +18,7 @@ import (
 func TestRouted(t *testing.T) { playSeeds(t, routed(draw), testseed.Size(1, 30)) }
 
 func TestRoutedShards(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	playSeeds(t, routed(drawShared), 4)
 }
 

@@ -17,7 +17,7 @@ func TestTimes(t *testing.T) {
 }
 
 func TestTimesOnShards(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	playSeeds(t, func(seed uint64) scenario { return drawTimes(seed, (*drawer).drawFleet) }, 8)
 }
 

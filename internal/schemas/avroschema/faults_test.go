@@ -76,7 +76,7 @@ func TestALongNamespaceIsNotCopiedWithoutEnd(t *testing.T) {
 }
 
 func TestComparingUnionsIsBounded(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	union := "['null'"
 	for i := range 8000 {
 		union += fmt.Sprintf(",{'type':'fixed','name':'F%d','size':1}", i)

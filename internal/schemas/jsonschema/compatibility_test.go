@@ -64,7 +64,7 @@ func TestCanRead(t *testing.T) {
 }
 
 func TestComparisonIsBounded(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	chain := func(leaf string) *Schema {
 		text := `{"$ref": "#/definitions/0", "definitions": {`
 		for i := range 60 {

@@ -227,7 +227,7 @@ func TestEveryNodeServesRequestsThroughFailures(t *testing.T) {
 }
 
 func TestIsolatedLeaderConfirmsNothing(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	c := newNetCluster(t, 3)
 	victim := c.leader()
 	c.Isolate(victim)
@@ -263,7 +263,7 @@ func TestRetiringTheLeaderDownToOneNode(t *testing.T) {
 
 // A voter came back from a backup, and raft panicked at every start.
 func TestOldCopiesAreRefused(t *testing.T) {
-	testseed.Long(t)
+	testseed.Slow(t)
 	c := newNetCluster(t, 3)
 	beforeLastStart := c.backup(3)
 	c.kill(3)

@@ -1,0 +1,5 @@
+//go:build !race
+
+package testseed
+
+const raceDetector = false
