@@ -20,6 +20,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 var loggedURL = regexp.MustCompile(`url=(\S+)`)
@@ -114,7 +115,11 @@ func TestServerRefusesWholeRequests(t *testing.T) {
 	wantStatus(t, 400, url, "{}", "Content-Encoding", "gzip")
 	wantStatus(t, 403, url, "{}", "Origin", "http://127.0.0.1:1")
 	wantStatus(t, 404, url+"/more", "{}")
-	wantStatus(t, 413, url, large)
+	// This sender waits for the answer, as curl does. One that is still writing may see only a reset.
+	patient := &http.Client{Transport: &http.Transport{ExpectContinueTimeout: testwait.Limit}}
+	if got := post(patient, url, strings.NewReader(large), "Expect", "100-continue"); got.StatusCode != 413 {
+		t.Errorf("a large body of known length: %s", got.Status)
+	}
 	wantStatus(t, 413, url, gzipped(large), "Content-Encoding", "gzip")
 	wantStatus(t, 413, url, strings.Repeat("{}", maxRequestRows+1))
 	wantStatus(t, 415, url, "{}", "Content-Encoding", "br")
