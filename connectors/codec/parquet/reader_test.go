@@ -304,7 +304,7 @@ func allocated(do func()) int {
 }
 
 func TestALargeChunkIsReadInWindowsAndSurvivesAnOutage(t *testing.T) {
-	testseed.Slow(t)
+	testseed.Long(t) // with the race detector, a growing buffer is allocated twice
 	b := numbers(1, 4_000_000)
 	data := write("none", b)
 	m := &metered{ReaderAt: bytes.NewReader(data)}
