@@ -1,0 +1,240 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/engine/internal/tablerows"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// backfill reruns part of a pipeline up to that pipeline's committed positions.
+type backfill struct {
+	shard      *shard.Shard
+	graph      *backfillGraph
+	splits     shard.Splits
+	ends       map[committed.SplitKey]committed.SplitState // of the splits
+	releasable map[committed.SplitKey]bool                 // splits that no operator was waiting for
+	last       *committed.Epoch                            // of the pipeline
+}
+
+func openBackfill(ctx context.Context, s *shard.Shard, w *Work, graph *backfillGraph) (*backfill, error) {
+	scans, err := w.scanTables(ctx, s, graph)
+	if err != nil {
+		return nil, err
+	}
+	s.State.Release() // frees memory for the backfill; the take-over loads it again
+	g := *s.Plan.Graph
+	g.Options.Checkpoint = 0
+	var sinks dataflow.Sinks
+	g.Nodes, sinks = w.backfillSinks(s, graph)
+	b := &backfill{s.NewBackfill(&g, sinks), graph, shard.Splits{}, map[committed.SplitKey]committed.SplitState{}, map[committed.SplitKey]bool{}, s.Last}
+	splits, err := s.Discover(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range b.shard.Plan.Sources {
+		rows := scans[f.Head]
+		if f.Head.Source.Whole && s.Last.IsUnread(f.Head) && feedsTable(s.Plan.Graph, f.Head, w.rebuilding) {
+			rows = w.newCopy(s, f.Head.Schema) // its rows arrive when the pipeline continues, but its table needs a split's barriers
+		}
+		if rows != nil {
+			b.shard.Sources[f.Head] = rows
+			b.splits[f.Head], err = rows.Splits(ctx)
+			for _, split := range b.splits[f.Head] {
+				b.ends[committed.SplitKey{Source: f.Head.Name, Split: split.ID}] = committed.SplitState{Watermark: columnar.MinTime}
+			}
+		} else {
+			err = b.addSource(ctx, s.Plan, f.Head, s.Sources[f.Head], splits)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("source %s: %w", f.Head.Name, err)
+		}
+	}
+	if _, err := b.shard.State.LoadCheckpoints(); err != nil { // there are none
+		return nil, errors.Join(err, b.shard.State.Discard())
+	}
+	return b, nil
+}
+
+// scanTables returns the rows of each source that stands for a table's state.
+func (w *Work) scanTables(ctx context.Context, s *shard.Shard, graph *backfillGraph) (map[*dsl.Node]*tablerows.Copy, error) {
+	if len(graph.scans) == 0 {
+		return nil, nil
+	}
+	if err := s.State.Load(ctx); err != nil {
+		return nil, err
+	}
+	scans := map[*dsl.Node]*tablerows.Copy{}
+	for source, table := range graph.scans {
+		rows := w.newCopy(s, source.Schema)
+		scans[source] = rows
+		if table == nil {
+			continue
+		}
+		err := dataflow.ScanTable(s.State, table, func(b *columnar.Batch) error {
+			return cmp.Or(rows.Write(b, nil), rows.Committed(ctx), ctx.Err())
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return scans, nil
+}
+
+// backfillSinks returns the nodes of a backfill and its sinks. The pipeline's own discard their rows.
+// Further ones collect the tables that a refresh needs and cannot scan.
+func (w *Work) backfillSinks(s *shard.Shard, graph *backfillGraph) ([]*dsl.Node, dataflow.Sinks) {
+	nodes, sinks := slices.Clone(graph.nodes), dataflow.Sinks{}
+	for i, n := range nodes {
+		if n.Kind == dsl.Sink {
+			discard := *n
+			discard.Sink, nodes[i] = &connectors.SinkPlan{}, &discard
+			sinks[&discard] = &dataflow.Sink{Node: &discard, After: discardSink{}}
+		}
+	}
+	for _, r := range w.refreshes {
+		if !r.backfills {
+			continue
+		}
+		from := dsl.Edge{From: graph.node(r.table()), Port: plan.PathTo(r.sink.Inputs[0][0]).Edges[0].Port}
+		collect := &dsl.Node{Name: r.sink.Name + ".rows", Kind: dsl.Sink, Schema: from.Schema(), Inputs: [][]dsl.Edge{{from}}, Sink: &connectors.SinkPlan{}}
+		r.rows = w.newCopy(s, from.Schema())
+		nodes, sinks[collect] = append(nodes, collect), &dataflow.Sink{Node: collect, After: r.rows}
+	}
+	return nodes, sinks
+}
+
+// addSource decides which splits of a source are replayed, and where each ends.
+func (b *backfill) addSource(ctx context.Context, p *plan.Plan, n *dsl.Node, source connectors.Source, listed shard.Splits) error {
+	src, unread := source.(connectors.Replayer), b.last.IsUnread(n)
+	splits := withRetired(n, source, listed[n], b.last.PositionsOf(n.Name))
+	b.splits[n], b.shard.Sources[n] = splits, &backfillSource{src, splits, n.Name, b.ends}
+	arrival, reached := b.last.InitialWatermark(n, listed), b.last.SourceWatermark(n, listed[n])
+	releases := n.Source.Bounded && p.ReleasesAtEnd(n)
+	for i, s := range splits {
+		key := committed.SplitKey{Source: n.Name, Split: s.ID}
+		at := b.last.Position(n, s.ID)
+		if !at.Known {
+			at.Watermark = arrival
+		}
+		// A new or retired file did not hold windows open in the last epoch.
+		absent := p.SourceTopic(n) == "" && !unread && (!at.Known || i >= len(listed[n]))
+		if absent {
+			at.Watermark = max(at.Watermark, reached)
+		}
+		b.ends[key] = at
+		if m, ok := source.(connectors.Marker); ok {
+			m.ResumeMarks(s.ID, b.last.MarksOf(n, s.ID))
+		}
+		if releases {
+			e, err := src.Extent(ctx, s, at.Position)
+			if err != nil {
+				return err
+			}
+			b.releasable[key] = e.Ended || absent
+		}
+	}
+	return nil
+}
+
+// withRetired returns the listed splits of a source, followed by those that were read and are
+// no longer listed, such as files that were renamed or deleted.
+func withRetired(n *dsl.Node, src connectors.Source, listed []connectors.Split, committed map[string][]byte) []connectors.Split {
+	if _, ok := src.(connectors.Resumer); !ok || n.Source.Whole {
+		return listed
+	}
+	all, retired := slices.Clone(listed), maps.Clone(committed)
+	for _, s := range listed {
+		delete(retired, s.ID)
+	}
+	for _, id := range slices.Sorted(maps.Keys(retired)) {
+		all = append(all, connectors.Split{ID: id, Partition: int32(len(all))})
+	}
+	return all
+}
+
+// feedsTable reports whether one of the operators computes a table from the table of a source.
+// Such an operator must not be rebuilt from a newer version of a reference file: the pipeline
+// then sends it the difference between the versions, which it would count twice.
+func feedsTable(g *dsl.Graph, source *dsl.Node, operators []*dsl.Node) bool {
+	fed := map[*dsl.Node]bool{source: true}
+	for _, n := range g.Nodes {
+		for _, e := range slices.Concat(n.Inputs...) {
+			fed[n] = fed[n] || fed[e.From] && n.Table != nil
+		}
+	}
+	return slices.ContainsFunc(operators, func(n *dsl.Node) bool { return fed[n] })
+}
+
+// bound makes an execution of the backfill end at the pipeline's watermarks.
+func (b *backfill) bound(ex *dataflow.Execution) {
+	flushAt := b.flushWatermark()
+	ex.Bound(func(source *dsl.Node, split string) (int64, bool) {
+		key := committed.SplitKey{Source: source.Name, Split: split}
+		return max(b.ends[key].Watermark, flushAt), b.releasable[key] // other splits never send MaxTime
+	}, func(n *dsl.Node) int64 {
+		if at, known := b.last.EmittedBy(n); known && n.Op.Timing != nil && !b.last.HasEnded(n) {
+			return committed.HoldBack(n.Op.Timing, at)
+		}
+		return columnar.MaxTime
+	})
+}
+
+// flushWatermark returns a watermark that closes all results already emitted, or MinTime if
+// those are unknown. It exceeds the pipeline's watermark if lateness was increased, or a new file has
+// only older rows. An operator behind others gets no further than they do.
+func (b *backfill) flushWatermark() int64 {
+	to := columnar.MinTime
+	for _, f := range b.shard.Plan.Stages {
+		if timing := f.Head.Op.Timing; timing != nil {
+			if at, known := b.last.EmittedBy(f.Head); known {
+				to = max(to, eventtime.Add(at, timing.Lateness))
+			} else if f.Head.DecidesLate {
+				return columnar.MinTime
+			}
+		}
+	}
+	return to
+}
+
+// backfillSource reads a source of the pipeline again.
+type backfillSource struct {
+	connectors.Replayer
+	splits []connectors.Split
+	node   string
+	ends   map[committed.SplitKey]committed.SplitState
+}
+
+// Splits implements connectors.Source.
+func (s *backfillSource) Splits(context.Context) ([]connectors.Split, error) { return s.splits, nil }
+
+// Open implements connectors.Source.
+func (s *backfillSource) Open(ctx context.Context, split connectors.Split, pos []byte) (connectors.Reader, error) {
+	return s.Replay(ctx, split, pos, s.ends[committed.SplitKey{Source: s.node, Split: split.ID}].Position)
+}
+
+// Close implements connectors.Source. The pipeline keeps using the underlying source.
+func (*backfillSource) Close() error { return nil }
+
+// discardSink drops the output of a backfill, which the real sinks already have.
+type discardSink struct{}
+
+func (discardSink) Write(*columnar.Batch, func(int32, error)) error { return nil }
+
+func (discardSink) Committed(context.Context) error { return nil }
+
+func (discardSink) Aborted() {}
+
+func (discardSink) Close() error { return nil }
