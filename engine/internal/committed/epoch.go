@@ -53,6 +53,8 @@ type Epoch struct {
 
 	verdicts, newVerdicts map[string]Verdict // on sources and sinks, by key: as committed, and for the next epoch
 
+	side, newSide sideRecords // as committed, and the changes of the next epoch
+
 	rereads redrive.Rereads // see rereads.go
 
 	Rewinds  outputs.Rewinds // see Record; the map is replaced, never changed
@@ -80,6 +82,8 @@ type versioned struct {
 	EndFlush   bool                  // an end-of-input flush has committed a part of its results
 	Outboxes   map[string]Outbox     // by stable name; the map is replaced, never changed
 	sourceUIDs map[string]UID        // likewise
+
+	indexes map[client.TopicPartition]timeIndex // likewise; nil until an epoch has committed since Load
 }
 
 // NewEpoch returns the epoch before a pipeline's first.
@@ -87,6 +91,7 @@ func NewEpoch(p *plan.Plan) *Epoch {
 	return &Epoch{
 		plan: p, versioned: versioned{positions: map[SplitKey]SplitState{}, Handles: map[string][]byte{}, emitted: map[string]int64{}},
 		topicSplits: map[SplitKey]client.TopicPartition{}, topicIDs: map[string]string{}, marks: splitMarks{}, verdicts: map[string]Verdict{},
+		side: sideRecords{}, newSide: sideRecords{},
 	}
 }
 
@@ -110,6 +115,8 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	}
 	c.Names = names
 	c.loaded = log.Epoch
+	c.side, c.newSide = merged(log.side, nil), sideRecords{}
+	c.indexes = nil
 	c.interim = nil
 	c.history = log.Epoch.History()
 	c.Layout = log.Layout

@@ -94,6 +94,10 @@ func (c *Epoch) loadMarks(log *Recorded) {
 }
 
 func (l *Recorded) applyMark(rest string, value []byte) error {
+	if key, isSide := strings.CutPrefix(markKind+"/"+rest, sidePrefix); isSide {
+		l.side[key] = bytes.Clone(value)
+		return nil
+	}
 	source, rest, _ := strings.Cut(rest, "/")
 	id, key, _ := strings.Cut(rest, "/")
 	split, err := unescape(id)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/offsetmeta"
 	"github.com/millrace/millrace/internal/logrange"
@@ -20,7 +21,7 @@ const refreshEvery = time.Hour
 
 // NeedsCommit reports whether an epoch must commit even if it has changed nothing.
 func (c *Epoch) NeedsCommit() bool {
-	return c.renamed || len(c.topicSplits) > 0 && time.Since(c.refreshed) >= refreshEvery
+	return c.renamed || len(c.newSide) > 0 || len(c.topicSplits) > 0 && time.Since(c.refreshed) >= refreshEvery
 }
 
 // Writer appends to the transaction of the open epoch.
@@ -57,6 +58,8 @@ type Outcome struct {
 	offsets   map[client.TopicPartition]client.Committed
 
 	verdicts map[string]Verdict // those that change
+	side     sideRecords        // likewise
+	rises    map[SplitKey]*eventtime.Rises
 	lockstep *Lockstep
 	layout   *layout.Layout // if the epoch commits one
 }
@@ -67,7 +70,10 @@ func (c *Epoch) Next(w Writer, attempt uint64) *Outcome {
 	next := c.versioned
 	next.CommitID, next.history = offsetmeta.CommitID(number, attempt), c.History().with(commitOf(attempt, number), c.shardCount())
 	next.positions, next.Handles = maps.Clone(c.positions), maps.Clone(c.Handles)
-	return &Outcome{Epoch: number, versioned: next, last: c, w: w, began: time.Now(), marks: splitMarks{}, offsets: map[client.TopicPartition]client.Committed{}}
+	return &Outcome{
+		Epoch: number, versioned: next, last: c, w: w, began: time.Now(), marks: splitMarks{}, offsets: map[client.TopicPartition]client.Committed{},
+		side: sideRecords{}, rises: map[SplitKey]*eventtime.Rises{},
+	}
 }
 
 // AddSink records the handle that a staged sink has prepared.
@@ -118,6 +124,10 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},
 		Outboxes: o.Outboxes, UIDs: o.sourceUIDs, FormerGrids: c.formerGrids, Rereads: c.rereads, Origins: c.origins, Temporary: c.plan.Temporary,
 	}
+	r.Highest = o.addIndexes()
+	if err := o.writeSideRecords(); err != nil {
+		return err
+	}
 	r.UnusedTopics = c.unusedTopics
 	r.Rewinds = c.Rewinds
 	r.Reopened = c.Reopened
@@ -166,6 +176,7 @@ func (c *Epoch) Advance(o *Outcome) {
 	c.renamed = false
 	c.advanceMarks(o)
 	c.advanceVerdicts(o)
+	c.advanceSideRecords(o)
 	c.Lockstep = o.lockstep
 	if o.layout != nil {
 		c.Layout, c.nextLayout = o.layout, nil

@@ -22,6 +22,7 @@ import (
 //	layout                  which shard has what, once the pipeline has been distributed; see shards.go
 //	split/<source>/<split>  position and watermark of a split that has no group offset
 //	mark/<source>/<split>/<key>  a connectors.Mark, as it is
+//	mark///<key>            a side record; see side.go
 //	sink/<name>             handle of a staged sink's last Prepare
 //	provisional/<name>/<n>  see provisional.go
 //	missed/<operator>       the redrive.Misses of its last rebuild
@@ -44,6 +45,8 @@ type Record struct {
 	Terms History `json:"terms,omitempty"`
 	// Watermarks are those of the partitions in Offsets that have one, in microseconds.
 	Watermarks map[string]int64 `json:"watermarks,omitempty"`
+	// Highest holds the end of each partition's timeIndex.
+	Highest map[string]indexEntry `json:"highest,omitempty"`
 	// Origins holds where the pipeline has begun to read partitions, unless it was simply at offset 0.
 	Origins map[string]Origin `json:"origins,omitempty"`
 	// TopicIDs holds the hex IDs of the topics in Offsets and of the changelog, if any, by name.
@@ -149,6 +152,7 @@ type Recorded struct {
 	Layout   *layout.Layout // nil if the pipeline has never been distributed
 	Splits   map[SplitKey]SplitState
 	marks    splitMarks
+	side     sideRecords
 	sinks    map[string][]byte
 	misses   map[string]redrive.Misses
 	verdicts map[string]Verdict // by key
@@ -161,7 +165,7 @@ type Recorded struct {
 func NewRecorded() *Recorded {
 	return &Recorded{
 		Splits: map[SplitKey]SplitState{}, marks: splitMarks{}, sinks: map[string][]byte{}, misses: map[string]redrive.Misses{},
-		provisional: map[string]provisionalRows{}, verdicts: map[string]Verdict{},
+		provisional: map[string]provisionalRows{}, verdicts: map[string]Verdict{}, side: sideRecords{},
 	}
 }
 

@@ -100,6 +100,7 @@ func (r *Record) overlay(shard *Record, first bool) {
 	r.Terms = r.History().joined(shard.History())
 	r.Epoch = max(r.Epoch, shard.Epoch)
 	r.Offsets, r.Watermarks = merged(r.Offsets, shard.Offsets), merged(r.Watermarks, shard.Watermarks)
+	r.Highest = merged(r.Highest, shard.Highest)
 	r.TopicIDs, r.Unfinished = merged(r.TopicIDs, shard.TopicIDs), merged(r.Unfinished, shard.Unfinished)
 	r.Emitted = merged(r.Emitted, nil)
 	for as, at := range shard.Emitted {

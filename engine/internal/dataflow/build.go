@@ -394,6 +394,9 @@ func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTa
 		}
 		t.event.lookThrough(reader)
 	}
+	if b.env.Plan.Indexed(n) {
+		t.rises = newRiseFinder()
+	}
 	if n.RecordTimes {
 		t.event = &eventTime{node: n}
 	}

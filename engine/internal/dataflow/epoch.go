@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
@@ -62,6 +63,7 @@ type SplitReport struct {
 	Rows      int64             // rows read in this epoch
 	ReadUpTo  time.Time         // see lag.Progress.Time
 	Marks     map[string][]byte // those that changed in this epoch; nil is a delete
+	Rises     *eventtime.Rises  // nil unless the split has an event-time index
 
 	Holds      bool // it is a stream that holds windows open
 	Ended      bool // the split was read to its end

@@ -119,6 +119,9 @@ func (s *splitTask) enterRows(ctx context.Context, e *redrive.Entry, rd *connect
 	if err != nil {
 		return err
 	}
+	if e.Record.Split == s.split.ID {
+		s.rises.addRedriven(b, e.Record.Offset)
+	}
 	if s.table != nil {
 		s.chain.setTableTime(s.clock.watermark, s.table.snapshot)
 	}

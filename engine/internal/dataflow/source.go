@@ -44,6 +44,7 @@ type splitTask struct {
 
 	record *recordColumns // nil: all columns are the source's own
 	event  *eventTime     // nil: the source declares none
+	rises  *riseFinder    // nil: the split has no event-time index
 
 	redriveQueue redriveQueue // see redrive.go
 	file         successor
@@ -317,6 +318,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 		if err != nil {
 			return fmt.Errorf("source %s, split %s: event time: %w", s.node.Name, s.split.ID, err)
 		}
+		s.rises.add(b, s.clock)
 		if s.table != nil {
 			s.chain.setTableTime(s.clock.watermark, s.table.snapshot)
 		}
@@ -447,7 +449,7 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 		report.Position = append([]byte(nil), s.position...)
 		s.committed = report.Position
 	}
-	report.Marks = s.marks
+	report.Marks, report.Rises = s.marks, s.rises.take()
 	s.marks = nil
 	s.rows = 0
 	s.dirty.Store(false)

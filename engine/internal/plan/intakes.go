@@ -37,6 +37,11 @@ func (p *Plan) SourceTopic(source *dsl.Node) string {
 	return p.IntakeTopic(p.intakeName(source))
 }
 
+// Indexed reports whether the epochs record an event-time index of a source's partitions.
+func (p *Plan) Indexed(source *dsl.Node) bool {
+	return connectors.LogTopic(source.Source) != "" && source.EventTime != nil && !source.EventTime.Arrival && !p.Temporary
+}
+
 // IntakeID returns the transactional ID of a source with an intake and one owner.
 func (p *Plan) IntakeID(source *dsl.Node) string {
 	return p.Graph.Name + "/intake/" + p.intakeName(source)

@@ -1,0 +1,195 @@
+package committed
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// The entries of a partition's timeIndex change once a minute, and are a side record. Its end changes with every row,
+// and is in the epoch's record. An earlier release leaves the first alone and drops the second, so rows that it
+// has read are bounded by its watermark.
+
+// indexRecord is the side record of a timeIndex.
+type indexRecord struct {
+	TopicID   string `json:"topic_id,omitempty"`
+	EventTime string `json:"event_time"` // see eventTimeHash
+	// Deltas has the offset and the time of each entry, less those of the entry before it.
+	Deltas [][2]int64 `json:"deltas,omitempty"`
+}
+
+func indexKey(tp client.TopicPartition) string { return "index/" + tp.String() }
+
+// HighestBefore returns an upper bound of the event times of the rows that the pipeline has read from a
+// partition before an offset. It is MinTime if there were none.
+func (c *Epoch) HighestBefore(source *dsl.Node, tp client.TopicPartition, offset int64) (t int64, known bool) {
+	t = c.indexOf(source, tp).highestBefore(offset)
+	return t, t != unknownTime
+}
+
+// OffsetBelow returns the highest known offset before which every row has an event time below t, or 0.
+func (c *Epoch) OffsetBelow(source *dsl.Node, tp client.TopicPartition, t int64) int64 {
+	return c.indexOf(source, tp).offsetBelow(t)
+}
+
+// indexOf returns the index of a partition, as of the last epoch.
+func (c *Epoch) indexOf(source *dsl.Node, tp client.TopicPartition) timeIndex {
+	if x, extended := c.indexes[tp]; extended {
+		return x
+	}
+	var r indexRecord
+	recorded := c.sideRecord(indexKey(tp), &r) && (r.TopicID == "" || cmp.Or(c.topicID(tp.Topic), r.TopicID) == r.TopicID)
+	at, read := c.loaded.Position(tp)
+	if !read { // unless the group's offset is from an earlier time at this topic
+		at = c.Position(source, tp.String())
+		read = at.Position != nil && (recorded || at.Watermark != columnar.MinTime)
+	}
+	offset, _ := at.Offset()
+	x := emptyIndex()
+	if !read {
+		return x
+	}
+	edited := recorded && r.EventTime != eventTimeHash(source)
+	if recorded && !edited {
+		x = r.index(c.loaded.Highest[tp.String()])
+	}
+	if first := c.origins[tp.String()].First; first > 0 && x.end.Offset == 0 {
+		x.end.Offset = first
+		x.entries = []indexEntry{x.end}
+	}
+	if offset <= x.end.Offset {
+		return x.movedTo(offset)
+	}
+	bound := c.impliedBy(source, at.Watermark)
+	if edited {
+		bound = unknownTime
+	}
+	if bound == unknownTime && x.end.Highest != unknownTime { // an entry, so that no later watermark passes for their bound
+		x.entries = append(x.entries, indexEntry{offset, bound})
+	}
+	x.end = indexEntry{offset, max(x.end.Highest, bound)}
+	return x
+}
+
+// index decodes the record. end is that of the epoch's record, or the zero value.
+func (r *indexRecord) index(end indexEntry) timeIndex {
+	x := emptyIndex()
+	var last indexEntry
+	for _, d := range r.Deltas {
+		last = indexEntry{last.Offset + d[0], last.Highest + d[1]}
+		x.entries, x.end = append(x.entries, last), last
+	}
+	if end.Offset > x.end.Offset {
+		x.end = indexEntry{end.Offset, max(end.Highest, x.end.Highest)}
+	}
+	return x
+}
+
+// impliedBy returns the bound of a split's rows that follows from its committed watermark.
+func (c *Epoch) impliedBy(source *dsl.Node, watermark int64) int64 {
+	switch {
+	case source.EventTime == nil || watermark == columnar.MinTime:
+		return unknownTime
+	case !c.plan.Tables[source]:
+		return eventtime.Add(watermark, source.EventTime.OutOfOrder.Microseconds())
+	case watermark < operators.SinceEver: // within its snapshot
+		return watermark + operators.Ever
+	}
+	return watermark
+}
+
+func (c *Epoch) topicID(topic string) string {
+	return cmp.Or(c.topicIDs[topic], c.loaded.TopicIDs[topic])
+}
+
+// eventTimeHash returns a hash of what decides the event time of a source's rows, and of nothing else.
+func eventTimeHash(source *dsl.Node) string {
+	t := source.EventTime
+	switch {
+	case t == nil:
+		return "none"
+	case t.Arrival:
+		return "arrival"
+	}
+	return digest(func(w io.Writer) {
+		columns := []string{t.Field}
+		if t.Field == "" {
+			columns = t.Program.Columns()
+			fmt.Fprintf(w, "%q in %q\n", t.Program.Canonical(), t.Program.Zone())
+		}
+		for _, name := range columns {
+			describeTimeColumn(w, source, source.Schema.Index(name))
+		}
+	})
+}
+
+func describeTimeColumn(w io.Writer, source *dsl.Node, i int) {
+	if r := source.Record; r != nil && i >= len(source.Schema.Columns)-len(r.Programs) {
+		p := r.Programs[i-len(source.Schema.Columns)+len(r.Programs)]
+		fmt.Fprintf(w, "record %q in %q\n", p.Canonical(), p.Zone())
+		return
+	}
+	column := source.Schema.Columns[i]
+	fmt.Fprintf(w, "column %q %q\n", column.Name, column.Path())
+	if column.Type.Kind == columnar.Timestamp {
+		fmt.Fprintf(w, "%s in %q\n", column.Type.Unit, source.FormatZone(dsl.Legacy{}))
+	}
+}
+
+// AddRises notes the event times of the rows that the epoch has read from a split. It accepts nil.
+func (o *Outcome) AddRises(source *dsl.Node, split string, read *eventtime.Rises) {
+	if read != nil {
+		o.rises[SplitKey{source.Name, split}] = read
+	}
+}
+
+// addIndexes brings the index of each partition to its position, and returns their ends.
+func (o *Outcome) addIndexes() map[string]indexEntry {
+	c, ends := o.last, map[string]indexEntry{}
+	o.indexes = make(map[client.TopicPartition]timeIndex, len(c.indexes))
+	for _, f := range c.plan.Sources {
+		for k, tp := range c.topicSplits {
+			if k.Source != f.Head.Name || plan.HasIntake(f.Head) || c.plan.Temporary {
+				continue
+			}
+			if offset, has := o.positions[k].Offset(); has {
+				o.indexes[tp] = o.addIndex(f.Head, k, offset)
+				if c.plan.Indexed(f.Head) {
+					ends[tp.String()] = o.indexes[tp].end
+				}
+			}
+		}
+	}
+	return ends
+}
+
+func (o *Outcome) addIndex(source *dsl.Node, k SplitKey, offset int64) timeIndex {
+	c, tp := o.last, o.last.topicSplits[k]
+	began, _ := c.positions[k].Offset() // it differs from the index's end after a seek
+	was := c.indexOf(source, tp)
+	x := was.movedTo(began)
+	if read := o.rises[k]; read != nil {
+		x = x.extended(read, c.plan.Graph.Zone)
+	} else if !c.plan.Indexed(source) && offset > began {
+		x.end.Highest = c.impliedBy(source, o.positions[k].Watermark)
+	}
+	x = x.movedTo(offset)
+	if _, written := c.indexes[tp]; written && slices.Equal(x.entries, was.entries) {
+		return x
+	}
+	r := indexRecord{TopicID: c.topicID(tp.Topic), EventTime: eventTimeHash(source)}
+	var last indexEntry
+	for _, e := range x.entries {
+		r.Deltas, last = append(r.Deltas, [2]int64{e.Offset - last.Offset, e.Highest - last.Highest}), e
+	}
+	o.setSideRecord(indexKey(tp), r)
+	return x
+}

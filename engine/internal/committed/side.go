@@ -1,0 +1,96 @@
+package committed
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A side record is a JSON record of the splits topic that an epoch writes only if it has changed. Earlier releases
+// stop at an unknown kind of record, and drop an unknown field of the epoch's own. So it is stored as the mark of a
+// source without a name, which they keep and ignore. A reader must expect that they have committed since.
+//
+// While the pipeline is distributed, only one shard may set each key.
+
+const sidePrefix = markKind + "///"
+
+// sideRecords holds side records by key. Among changes, nil is a delete.
+type sideRecords map[string][]byte
+
+// decodeSide reports whether there is a value, and into can hold it.
+func decodeSide(value []byte, into any) bool {
+	return value != nil && json.Unmarshal(value, into) == nil
+}
+
+func encodeSide(v any) []byte {
+	if v == nil {
+		return nil
+	}
+	value, err := json.Marshal(v)
+	if err != nil {
+		panic(fmt.Sprintf("encode a side record: %v", err))
+	}
+	return value
+}
+
+// sideRecord reads a side record as the next epoch has it, and reports whether there is one.
+func (c *Epoch) sideRecord(key string, into any) bool {
+	value, changed := c.newSide[key]
+	if !changed {
+		value = c.side[key]
+	}
+	return decodeSide(value, into)
+}
+
+// sideRecord is Epoch.sideRecord for the last epoch.
+func (l *Recorded) sideRecord(key string, into any) bool { return decodeSide(l.side[key], into) }
+
+// sideKeys returns the sorted keys of the next epoch's side records that have a prefix.
+func (c *Epoch) sideKeys(prefix string) []string {
+	all := merged(c.side, c.newSide)
+	maps.DeleteFunc(all, func(key string, value []byte) bool { return value == nil || !strings.HasPrefix(key, prefix) })
+	return slices.Sorted(maps.Keys(all))
+}
+
+// setSideRecord makes the next epoch write a side record, unless it is unchanged. A nil v deletes it.
+func (c *Epoch) setSideRecord(key string, v any) {
+	if value := encodeSide(v); bytes.Equal(value, c.side[key]) {
+		delete(c.newSide, key)
+	} else {
+		c.newSide[key] = value
+	}
+}
+
+// setSideRecord is Epoch.setSideRecord for a change that an abort takes back.
+func (o *Outcome) setSideRecord(key string, v any) {
+	if value := encodeSide(v); !bytes.Equal(value, o.last.side[key]) {
+		o.side[key] = value
+	}
+}
+
+func (o *Outcome) writeSideRecords() error {
+	maps.Copy(o.side, o.last.newSide)
+	for key, value := range o.side {
+		if err := o.w.Append(o.last.plan.SplitsTopic(), 0, time.Now().UnixMilli(), []byte(sidePrefix+key), value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Epoch) advanceSideRecords(o *Outcome) {
+	for key, value := range o.side {
+		if value == nil {
+			delete(c.side, key)
+		} else {
+			c.side[key] = value
+		}
+		if bytes.Equal(c.newSide[key], value) {
+			delete(c.newSide, key)
+		}
+	}
+}

@@ -1,0 +1,62 @@
+package dataflow
+
+import (
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// riseFinder finds what an epoch adds to a partition's event-time index. It knows only the rows of its
+// execution; the commit relates them to earlier ones. A nil riseFinder finds nothing.
+type riseFinder struct {
+	found eventtime.Rises
+}
+
+func newRiseFinder() *riseFinder {
+	return &riseFinder{eventtime.Rises{Highest: columnar.MinTime}}
+}
+
+// add notes a batch that the clock has observed. It looks at the rows only if they have reached another minute.
+func (f *riseFinder) add(b *columnar.Batch, clock *splitClock) {
+	if f == nil {
+		return
+	}
+	highest := f.found.Highest
+	f.found.Highest = clock.maxEvent
+	next := nextMinute(highest)
+	if clock.maxEvent < next || b.Pos == nil {
+		return
+	}
+	for row := range b.Selected() {
+		t := b.EventTime[row]
+		if t >= next {
+			f.found.Rows = append(f.found.Rows, eventtime.Rise{Offset: b.Pos.Offset[row], Before: highest, Time: t})
+			next = nextMinute(t)
+		}
+		highest = max(highest, t)
+	}
+}
+
+// nextMinute returns the start of the minute after that of t.
+func nextMinute(t int64) int64 {
+	return (eventtime.Interval(t, eventtime.Minute) + 1) * eventtime.Minute
+}
+
+// addRedriven notes the rows of an earlier record. They may have had no event time when it was first read.
+func (f *riseFinder) addRedriven(b *columnar.Batch, offset int64) {
+	if f == nil {
+		return
+	}
+	for row := range b.Selected() {
+		f.found.Rows = append(f.found.Rows, eventtime.Rise{Offset: offset, Before: columnar.MinTime, Time: b.EventTime[row]})
+	}
+}
+
+// take returns what was found since the last call.
+func (f *riseFinder) take() *eventtime.Rises {
+	if f == nil {
+		return nil
+	}
+	found := f.found
+	f.found.Rows = nil
+	return &found
+}
