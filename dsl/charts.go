@@ -114,6 +114,9 @@ func (r *reader) chart(name string, config spec.Config) (Chart, *spec.Error) {
 	c.Sink = sink.Name
 	c.in = sink.Schema
 	c.rows = r.graph.Results(sink)
+	if sink.Table == nil && sink.results.joined { // earlier releases knew no key behind a join, and accepted such charts
+		c.rows.Key = nil
+	}
 	if err := c.checkKeys(); err != nil {
 		return Chart{}, err
 	}

@@ -94,6 +94,8 @@ type Node struct {
 	History bool
 	// Table is set if the main port, or a sink's input, is a table.
 	Table *operators.Table
+	// Dating describes the rows of the main port, or a sink's input.
+	Dating Dating
 	// DecidesLate is set on the first operator with Timing on a row's path. Rows are classified as
 	// accepted or late here, by Batch.Before, and never again downstream.
 	DecidesLate bool
@@ -115,7 +117,9 @@ type Node struct {
 	Op     *operators.Plan
 	Sink   *connectors.SinkPlan
 
-	tableKey []string // of a table source
+	tableKey    []string           // of a table source
+	results     results            // like Dating
+	inputTables []*operators.Table // of an operator in the file, per input; nil for a stream
 }
 
 // IsLate reports whether a port carries late rows.

@@ -163,6 +163,7 @@ func (r *reader) document(t *tree) {
 		needPositions(r.graph)
 		needTimes(r.graph)
 		nameKeyZones(r.graph)
+		carryResults(r.graph)
 		r.charts(top.Get("charts"), t.get("charts"))
 	}
 }

@@ -109,7 +109,7 @@ func (r *reader) planOperator(d *draft) {
 		r.reportPlanError(d, err)
 		return
 	}
-	d.Op = p
+	d.Op, d.inputTables = p, in.Tables
 	d.Schema = p.Output
 	p.Class = derivedClass(p)
 	if p.After != nil {

@@ -1,11 +1,10 @@
 package dsl
 
 import (
-	"cmp"
 	"slices"
 
-	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
 )
 
 // The columns that a window adds.
@@ -22,8 +21,10 @@ type Results struct {
 	// Key lists the columns that identify a row; nil if there are none. A stream of windows has a key too, since
 	// a rewind or input that has grown writes a window again.
 	Key []string `json:"key,omitempty"`
-	// Time is the timestamp column that dates a row, if there is one.
+	// Time is the timestamp or date column that dates a row, if there is one.
 	Time string `json:"time,omitempty"`
+	// Guessed is set if no column is known to show the event time or the window. Time is then a likely one, or "".
+	Guessed bool `json:"time_guessed,omitzero"`
 	// Windows is "closed" for the results of closed windows, and "open" if those of open ones are among them.
 	Windows string `json:"windows,omitempty"`
 	// Step is the period from one window to the next, if that is fixed.
@@ -36,7 +37,7 @@ type Results struct {
 
 // Results describes the rows of a sink.
 func (g *Graph) Results(sink *Node) Results {
-	r := resultsOf(sink.Inputs[0])
+	r := sink.results.Results
 	if edges := sink.Inputs[0]; len(edges) == 1 {
 		e := edges[0]
 		if e.From != nil && e.From.Op != nil && e.From.Op.Regroups {
@@ -51,64 +52,159 @@ func (g *Graph) Results(sink *Node) Results {
 	}) {
 		r.Key = nil // the rows of one sink must not replace those of the other
 	}
-	for _, name := range slices.Concat([]string{r.Time, windowStart}, r.Key, sink.Schema.Names()) {
-		if i := sink.Schema.Index(name); i >= 0 && sink.Schema.Columns[i].Type.Kind == columnar.Timestamp {
-			r.Time = name
-			break
+	if r.Time = sink.Dating.column(); r.Time == "" {
+		r.Time, r.Guessed = guessTime(sink.Schema, r.Key), true
+	}
+	return r
+}
+
+// guessTime returns the column that most likely dates rows whose Dating shows none, or "".
+func guessTime(s *columnar.Schema, key []string) string {
+	for _, name := range slices.Concat([]string{windowStart}, key, s.Names()) {
+		if kindOf(s, name) == columnar.Timestamp || slices.Contains(key, name) && isTime(s, name) {
+			return name
 		}
 	}
+	return ""
+}
+
+// results is what planning carries forward of Results.
+type results struct {
+	Results
+	joined bool // Key has come through a join
+}
+
+// carryResults sets the Dating and the results of all nodes.
+func carryResults(g *Graph) {
+	for _, n := range g.Nodes {
+		switch n.Kind {
+		case Source:
+			n.Dating = sourceDating(n)
+		case Sink:
+			n.Dating, n.results = arrivingResults(n.Inputs[0])
+		default:
+			n.Dating, n.results = operatorResults(n)
+		}
+	}
+}
+
+// arrivingResults describes the rows of an input.
+func arrivingResults(input []Edge) (d Dating, r results) {
+	if input[0].hasResults() {
+		d, r = input[0].From.Dating, input[0].From.results
+	}
+	if len(input) == 1 {
+		return d, r
+	}
+	others, o := arrivingResults(input[1:])
+	merged := Results{Windows: same(r.Windows, o.Windows), Step: same(r.Step, o.Step), Grid: same(r.Grid, o.Grid), Final: same(r.Final, o.Final)}
+	return d.merged(others), results{Results: merged}
+}
+
+// operatorResults describes the rows of an operator. Of several inputs it follows the one that dates them best.
+func operatorResults(n *Node) (best Dating, r results) {
+	if n.Verb == "aggregate" && n.Op.Timing != nil && n.Op.Through == nil { // a trailing window passes its rows on
+		d := windowDating(n)
+		r.Results = windowResults(n)
+		if r.Step != "" {
+			r.Key = append(slices.Clone(n.Op.Key[0]), d.column())
+		}
+		return d, r
+	}
+	most := -1
+	for i, edges := range n.Inputs {
+		if len(n.Inputs) > 1 && n.Table == nil && n.inputTables[i] != nil {
+			continue // it only adds columns to the rows of a stream
+		}
+		d, in := arrivingResults(edges)
+		d, in = d.through(n, i), in.through(n, i)
+		if d.Start != "" && d.Start == best.Start {
+			d.Windows = union(best.Windows, d.Windows)
+			best.Windows = d.Windows
+		}
+		if rank := rankInput(n, i, d, in); rank > most {
+			best, r = d, in
+			most = rank
+		}
+	}
+	if n.Verb == "top" && n.Op.Timing != nil && n.Schema.Index(windowStart) >= 0 {
+		r = results{Results: windowResults(n)}
+	}
+	return best, r
+}
+
+// rankInput returns how well an input describes the rows of a join; d and r are as they come out of it.
+func rankInput(n *Node, input int, d Dating, r results) (rank int) {
+	column := n.Schema.Index(d.column())
+	for _, holds := range []bool{ // the most important first
+		column >= 0,
+		column >= 0 && !n.Schema.Columns[column].Type.Nullable,
+		n.Table != nil && slices.Contains(n.Table.Key, d.Start),
+		len(n.Inputs) > 1 && n.inputTables[input] == nil,
+		r.Key != nil,
+		r.Windows != "",
+	} {
+		if rank *= 2; holds {
+			rank++
+		}
+	}
+	return rank
+}
+
+// through returns the results of an operator, given those of one of its inputs.
+func (r results) through(n *Node, input int) results {
+	var key []string
+	for _, name := range r.Key {
+		key = append(key, nameAfter(n, input, name))
+	}
+	r.Key, r.Final = nil, nameAfter(n, input, r.Final)
+	switch op := n.Op; {
+	case slices.Contains(key, ""):
+	case op.Regroups, op.Key == nil && (op.InPlace || op.PassesThrough):
+		r.Key = key
+	case n.Verb == "join" && op.Key != nil && joinsOnce(n, input):
+		r.Key, r.joined = key, true
+	}
 	return r
 }
 
-// resultsOf follows an input upstream, to the window or source that has dated its rows.
-func resultsOf(input []Edge) Results {
-	n, port := input[0].From, input[0].Port
-	switch {
-	case len(input) > 1 || n == nil || port == errorsPort || n.IsLate(port):
-		return Results{}
-	case n.Kind == Source:
-		return Results{Time: cmp.Or(n.EventTime, &EventTime{}).Field}
-	case port == "" && emitsWindows(n):
-		return windowResults(n)
-	case len(n.Inputs) > 1:
-		return Results{}
+// joinsOnce reports whether each row of a join has a row of one input, and no two have the same.
+func joinsOnce(n *Node, input int) bool {
+	other := 1 - input
+	switch keep := n.Config.Get("keep").Text; {
+	case keep == "matched" || keep == "unmatched":
+		return input == 0
+	case keep == "full" || keep == [2]string{"left", "right"}[other]:
+		return false
 	}
-	r := resultsOf(n.Inputs[0])
-	if n.Op.Regroups {
-		return r
+	_, partners := arrivingResults(n.Inputs[other])
+	key := partners.Key
+	if t := n.inputTables[other]; t != nil {
+		key = t.Key
 	}
-	kept := func(names ...string) []string {
-		return outputTable(&operators.Plan{PassesThrough: n.Op.PassesThrough, Through: n.Op.Through}, []*operators.Table{{Key: names}}).Key
-	}
-	r.Key = kept(r.Key...)
-	r.Time = cmp.Or(kept(r.Time)...)
-	r.Final = cmp.Or(kept(r.Final)...)
-	if n.Op.Key != nil || !n.Op.InPlace && !n.Op.PassesThrough {
-		r.Key = nil
-	}
-	return r
+	return key != nil && !slices.ContainsFunc(key, func(name string) bool { return !slices.Contains(n.Op.Key[other], name) })
 }
 
-// emitsWindows reports whether an operator's rows are the results of windows, other than trailing ones.
-func emitsWindows(n *Node) bool {
-	w := n.Config.Values["window"].Sub
-	return n.Op.Timing != nil && w != nil && n.Schema.Index(windowStart) >= 0 && !w.Values["last"].Set && !w.Values["last_rows"].Set && !w.Values["next"].Set
+// windowOf returns the `window` of an operator, or nil.
+func windowOf(n *Node) map[string]spec.Value {
+	if w := n.Config.Values["window"].Sub; w != nil {
+		return w.Values
+	}
+	return nil
 }
 
 func windowResults(n *Node) Results {
-	window := n.Config.Values["window"].Sub.Values
-	r, step := Results{Time: windowStart, Windows: "closed", Grid: n.Op.Timing.Grid}, window["tumbling"]
+	window := windowOf(n)
+	r, step := Results{Windows: "closed", Grid: n.Op.Timing.Grid}, window["tumbling"]
 	if n.Table != nil && n.Schema.Index(finalColumn) >= 0 {
 		r.Windows, r.Final = "open", finalColumn
 	}
 	if w := window["hopping"]; w.Set && w.Sub != nil {
 		step = w.Sub.Values["slide"]
 	}
-	if w := window["cumulative"]; w.Set && w.Sub != nil { // its steps share their start
-		step, r.Time = w.Sub.Values["step"], windowEnd
+	if w := window["cumulative"]; w.Set && w.Sub != nil {
+		step = w.Sub.Values["step"]
 	}
-	if r.Step = step.Text; r.Step != "" && n.Verb == "aggregate" {
-		r.Key = append(slices.Clone(n.Op.Key[0]), r.Time)
-	}
+	r.Step = step.Text
 	return r
 }

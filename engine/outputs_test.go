@@ -65,7 +65,7 @@ func TestMarksOfARewindPrecedeItsResults(t *testing.T) {
 		defer r.Finish(true)
 		for offset := range int64(2) {
 			s.must(r.Refresh(t.Context()))
-			s.must(r.PrepareOutputs(t.Context(), outputs.Rewinds{"out": {{Offsets: []int64{offset}}}}))
+			s.must(r.PrepareOutputs(t.Context(), outputs.Rewinds{"out": {{Offsets: []int64{offset}}}}, nil))
 			o, err := outputs.Read(t.Context(), s.cluster, "p")
 			if s.must(err); len(o.Sinks[0].Rewinds) != 1 || o.Sinks[0].Rewinds[0].Offsets[0] != offset {
 				t.Errorf("after rewind %d the log has the marks %+v", offset, o.Sinks[0].Rewinds)

@@ -40,7 +40,10 @@ func (r *runner) run(ctx context.Context) error {
 				}
 			}
 		}
-		err := r.work.Refresh(ctx, r.Shard)
+		err := r.publishLosses(ctx) // a rebuild may have changed them
+		if err == nil {
+			err = r.work.Refresh(ctx, r.Shard)
+		}
 		if err == nil {
 			err = r.Run(ctx)
 		}
@@ -56,6 +59,14 @@ func (r *runner) run(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// publishLosses shows queries what the sinks lack, as of the last epoch.
+func (r *runner) publishLosses(ctx context.Context) error {
+	if r.reporter == nil {
+		return nil
+	}
+	return r.reporter.UpdateLosses(ctx, r.Last.SinkLosses())
 }
 
 // takeOver makes this worker the shard's and loads its last committed epoch, in this order:
@@ -118,7 +129,7 @@ func (r *runner) takeOver(ctx context.Context) (err error) {
 	if r.reporter == nil {
 		return r.loadOrDistribute(ctx)
 	}
-	if err := r.reporter.PrepareOutputs(ctx, r.Last.Rewinds); err != nil {
+	if err := r.reporter.PrepareOutputs(ctx, r.Last.Rewinds, r.Last.SinkLosses()); err != nil {
 		return err
 	}
 	if err = r.loadOrDistribute(ctx); err == nil {

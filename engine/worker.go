@@ -42,8 +42,12 @@ func (p *Pipeline) newMembership(ctx context.Context, policy *StatePolicy) *grou
 }
 
 func (w *groupMembership) newRunner(s *shard.Shard) *runner {
-	s.Join(w.group, shard.Orders{Stop: w.group.stop, Paused: w.paused, Redrives: w.reporter.RedriveAsked})
-	return &runner{Shard: s, group: w.group, policy: w.policy}
+	r := &runner{Shard: s, group: w.group, policy: w.policy}
+	s.Join(w.group, shard.Orders{
+		Stop: w.group.stop, Paused: w.paused, Redrives: w.reporter.RedriveAsked,
+		AfterCommit: func(ctx context.Context) { _ = r.publishLosses(ctx) }, // the reporter tries again
+	})
+	return r
 }
 
 // defaultCutGrace is how long a worker that is asked to stop waits for a cut. A shard that is missing or has steps

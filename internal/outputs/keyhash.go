@@ -11,10 +11,10 @@ import (
 
 // keyHash returns a hash of the expressions behind the key of a sink's windows, or "" if it has none.
 func keyHash(sink *dsl.Node) string {
-	n := DatingOf(sink).windows
-	if n == nil {
+	if len(sink.Dating.Windows) == 0 {
 		return ""
 	}
+	n := sink.Dating.Windows[0]
 	h, seen := fnv.New64a(), map[origin]bool{}
 	for _, column := range n.Op.Key[0] {
 		describe(h, seen, n.Inputs[0], column, true)

@@ -1,6 +1,7 @@
 package outputs
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -109,19 +110,20 @@ func Succeed(ctx context.Context, c *client.Client, last, next []byte, rewinds R
 	return value, changed, nil
 }
 
-// HasRewinds reports whether the record last already has the marks of the rewinds in the record next.
-func HasRewinds(last, next []byte) bool {
+// IsUrgent reports whether the record next has marks or losses that the record last lacks. A query must not see a
+// result before them.
+func IsUrgent(last, next []byte) bool {
 	o, err := decode("", next)
 	if err != nil {
-		return true
+		return false
 	}
 	before, err := decode("", last)
-	return !slices.ContainsFunc(o.Sinks, func(s Sink) bool {
-		if s.Rewinds == nil || err != nil {
-			return s.Rewinds != nil
-		}
-		old := before.predecessor(&s)
-		return old == nil || !reflect.DeepEqual(old.Rewinds, s.Rewinds)
+	if err != nil {
+		before = None("")
+	}
+	return slices.ContainsFunc(o.Sinks, func(s Sink) bool {
+		old := cmp.Or(before.predecessor(&s), &Sink{})
+		return s.Rewinds != nil && !reflect.DeepEqual(old.Rewinds, s.Rewinds) || s.Losses != nil && !reflect.DeepEqual(old.Losses, s.Losses)
 	})
 }
 
@@ -138,8 +140,11 @@ func (o *Outputs) predecessor(s *Sink) (found *Sink) {
 // continues reports whether the rows of old belong with those of s. A table's sink deletes outdated keys itself.
 func (s *Sink) continues(old *Sink) bool {
 	sameKey := slices.Equal(slices.Sorted(slices.Values(s.Key)), slices.Sorted(slices.Values(old.Key)))
-	sameGrid := s.Grid == old.Grid || s.Grid == "" || old.Grid == ""
-	return s.Format == old.Format && s.Table == old.Table && (s.Table || s.Key == nil || sameKey) && sameGrid
+	if old.Key == nil && old.Windows == "" && reflect.DeepEqual(old.Columns, s.Columns) { // an earlier release knew no key behind a join
+		sameKey = true
+	}
+	sameGrid := func(a, b string) bool { return a == b || a == "" || b == "" }
+	return s.Format == old.Format && s.Table == old.Table && (s.Table || s.Key == nil || sameKey) && sameGrid(s.Grid, old.Grid) && sameGrid(s.WindowGrid, old.WindowGrid)
 }
 
 // rekeys reports whether s can write the provisional results of old again under other keys. Otherwise only a

@@ -54,10 +54,14 @@ type Sink struct {
 	Provisional bool `json:"provisional,omitzero"`
 	// KeyHash identifies the expressions behind the key of its windows.
 	KeyHash string `json:"key_hash,omitempty"`
+	// WindowGrid is the Grid of the aggregate that has formed its windows. Grid itself can be that of a later top.
+	WindowGrid string `json:"window_grid,omitempty"`
 	// Since is where the records begin that fit this description; nil if all do.
 	Since *Mark `json:"since,omitempty"`
 	// Rewinds are those of its topic.
 	Rewinds []Mark `json:"rewinds,omitempty"`
+	// Losses are those of the operators that feed it.
+	Losses []Loss `json:"losses,omitempty"`
 	// Unreadable says why the log alone does not give the rows back.
 	Unreadable string `json:"unreadable,omitempty"`
 }
@@ -94,6 +98,9 @@ func Of(g *dsl.Graph) *Outputs {
 func sinkOf(g *dsl.Graph, n *dsl.Node) Sink {
 	s := Sink{Name: n.Name, Topic: n.Sink.Topic, Format: n.Format.Name, Options: map[string]string{}, Table: n.Table != nil, Results: g.Results(n)}
 	s.Bounded, s.KeyHash = g.Bounded(), keyHash(n)
+	if w := n.Dating.Windows; len(w) == 1 {
+		s.WindowGrid = w[0].Op.Timing.Grid
+	}
 	s.Provisional = s.Bounded && s.Windows != "" && s.Key == nil
 	for _, c := range n.Schema.Columns {
 		s.Columns = append(s.Columns, Column{c.Name, c.Type.String(), c.Path()})

@@ -23,6 +23,7 @@ func (s *Shard) newCommitter() *commit.Committer {
 		&s.finalFlush,
 		s.ledgers,
 		s.sinks,
+		&s.observer,
 	)
 }
 
@@ -71,6 +72,19 @@ func (c *confirmations) Record(_ context.Context, e *commit.Epoch) error {
 
 func (c *confirmations) Committed(context.Context, *commit.Epoch) error {
 	c.owner.Answer(c.asked, c.last.UIDs)
+	return nil
+}
+
+// observer tells the worker of each commit.
+type observer struct {
+	commit.NopParticipant
+	afterCommit func(context.Context)
+}
+
+func (o *observer) Committed(ctx context.Context, _ *commit.Epoch) error {
+	if o.afterCommit != nil {
+		o.afterCommit(ctx)
+	}
 	return nil
 }
 

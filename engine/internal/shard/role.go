@@ -36,6 +36,8 @@ type Orders struct {
 	Paused func() (bool, <-chan struct{})
 	// Redrives returns a number that changes when dead letters wait to be reprocessed, and is 0 before.
 	Redrives func() int64
+	// AfterCommit, if set, is called once Shard.Last is the epoch that has committed.
+	AfterCommit func(context.Context)
 }
 
 // Join makes the shard part of a worker that enters the group. Shard 0 joins again after each hold.
@@ -44,6 +46,7 @@ func (s *Shard) Join(group Group, o Orders) {
 	s.stop = o.Stop
 	s.paused = o.Paused
 	s.redriver.latest = o.Redrives
+	s.observer.afterCommit = o.AfterCommit
 }
 
 // becomePrivate makes the shard the owner of a log that nobody else uses.

@@ -95,6 +95,7 @@ type Shard struct {
 	ledgers    *ledgers
 	redriver   redriver
 	doubts     doubts
+	observer   observer
 	stamp      deadletter.Stamp               // of dead letters
 	failedRows *redrive.Failures              // nil unless the shard is a backfill
 	reached    map[*dsl.Node]dataflow.Reached // by the operators of a backfill

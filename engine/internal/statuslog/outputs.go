@@ -18,9 +18,9 @@ type outputsRecord struct {
 }
 
 // PrepareOutputs finds where this version's rows begin in the topics of its sinks. Call it after fencing shard 0, and
-// before writing any result. rewinds are those of the last epoch. If they are news, it writes the record at once,
-// since a query must not see a result twice even if this worker crashes after its first commit.
-func (r *Reporter) PrepareOutputs(ctx context.Context, rewinds outputs.Rewinds) error {
+// before writing any result. rewinds and losses are those of the last epoch. If they are news, it writes the record at
+// once, since a query must not see a result twice even if this worker crashes after its first commit.
+func (r *Reporter) PrepareOutputs(ctx context.Context, rewinds outputs.Rewinds, losses outputs.Losses) error {
 	if r.Mute {
 		return nil
 	}
@@ -30,14 +30,33 @@ func (r *Reporter) PrepareOutputs(ctx context.Context, rewinds outputs.Rewinds) 
 			return err
 		}
 	}
-	if outputs.HasRewinds([]byte(last.value), r.described) { // only this goroutine changes it
+	return r.publish(ctx, losses)
+}
+
+// UpdateLosses makes the outputs show other losses than PrepareOutputs got. The same goroutine calls both.
+func (r *Reporter) UpdateLosses(ctx context.Context, losses outputs.Losses) error {
+	if r.Mute || len(losses)+len(r.sinkLosses) == 0 || reflect.DeepEqual(r.sinkLosses, losses) {
+		return nil
+	}
+	defer r.Progress.Changed.Notify() // for describeOutputs
+	return r.publish(ctx, losses)
+}
+
+// publish completes the run's outputs, and writes them if that cannot wait for describeOutputs.
+func (r *Reporter) publish(ctx context.Context, losses outputs.Losses) error {
+	last, described := r.Board().outputs, outputs.WithLosses(r.succeeded, losses)
+	r.sinkLosses = losses
+	r.mu.Lock()
+	r.described = described
+	r.mu.Unlock()
+	if !outputs.IsUrgent([]byte(last.value), described) {
 		return nil
 	}
 	if !r.turn.Acquire(ctx) {
 		return ctx.Err()
 	}
 	defer r.turn.Release()
-	err := r.Write(ctx, r.Client, Entry{outputs.Key, json.RawMessage(r.described)})
+	err := r.Write(ctx, r.Client, Entry{outputs.Key, json.RawMessage(described)})
 	if err == nil {
 		r.replaced = &last
 	}
@@ -53,11 +72,9 @@ func (r *Reporter) succeed(ctx context.Context, last outputsRecord, rewinds outp
 		r.Logger.Warn("the sink's keys, windows or format have changed, so queries and charts leave out the topic's earlier records; "+
 			"if results are missing, use "+shell.Rewind(r.Pipeline, "earliest"), "sink", s.Name, "topic", s.Topic)
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	r.succeeds = &last
 	r.rewinds = rewinds
-	r.described = value
+	r.succeeded = value
 	return nil
 }
 

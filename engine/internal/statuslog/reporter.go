@@ -61,11 +61,13 @@ type Reporter struct {
 	stop       context.CancelFunc
 	succeeds   *outputsRecord  // what PrepareOutputs has last seen
 	rewinds    outputs.Rewinds // likewise
+	sinkLosses outputs.Losses  // likewise, or UpdateLosses
+	succeeded  []byte          // Outputs, with the marks that follow from those
 
 	mu         sync.Mutex
 	began, led int64
 	tookOver   int64   // led, as of the last take-over that succeeded
-	described  []byte  // Outputs, as PrepareOutputs has completed them
+	described  []byte  // succeeded, with sinkLosses
 	usable     bool    // the topic has been read
 	untidy     bool    // reports may have become outdated
 	inherited  Failure // of the run before, until this one has recovered from it

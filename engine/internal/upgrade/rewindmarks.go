@@ -45,9 +45,9 @@ func (r *rewind) narrow(ctx context.Context, sink *dsl.Node, m *outputs.Mark) (r
 	if r.readsAllAgain(upstream) {
 		return true, nil
 	}
-	var dating outputs.Dating
+	var dating dsl.Dating
 	if len(writers) == 1 {
-		dating = outputs.DatingOf(sink)
+		dating = sink.Dating
 	}
 	if dating.Holder != nil && len(r.accepted) == 0 {
 		at, _ := r.last.EmittedBy(dating.Holder)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -72,7 +71,7 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 			r.refreshes = append(r.refreshes, func() { r.last.BeginRefresh(n, true) })
 			return "every key in " + targetText(n) + " is deleted until it appears again, also one that something else has written"
 		}
-		if n.Sink.Topic != "" && !shared && outputs.DatingOf(n).Holder == c.table {
+		if n.Sink.Topic != "" && !shared && n.Dating.Holder == c.table {
 			r.repeating = append(r.repeating, n)
 			return "the windows that are open at that time, and all later ones, are written again to " + targetText(n) + "; rows that the pipeline no longer produces stay there"
 		}

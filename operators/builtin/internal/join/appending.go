@@ -21,7 +21,8 @@ func planAppending(in operators.PlanInput, on [2]verb.Key) (*operators.Plan, err
 		return nil, err
 	}
 	return where.describe(&operators.Plan{
-		Output: shape.schema, Class: operators.Exact, SetClass: true, Key: [][]string{on[0].Names, on[1].Names},
+		Output: shape.schema, Through: shape.through(in.Inputs),
+		Class: operators.Exact, SetClass: true, Key: [][]string{on[0].Names, on[1].Names},
 		StateVersion: 1,
 		StateLayout:  fmt.Sprintf("join all rows of streams on {%s} {%s}, of %s and %s", on[0], on[1], in.Inputs[0], in.Inputs[1]),
 		Keeps:        "every row of both streams, forever",

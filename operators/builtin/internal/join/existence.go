@@ -40,7 +40,8 @@ func planExistence(in operators.PlanInput, on [2]verb.Key, streams [2]bool) (*op
 		read.Columns = append(read.Columns, in.Inputs[1].Columns[c])
 	}
 	return where.describe(&operators.Plan{
-		Output: shape.schema, Table: &operators.Table{Key: key}, Class: operators.Convergent, Key: [][]string{on[0].Names, on[1].Names},
+		Output: shape.schema, Through: shape.through(in.Inputs),
+		Table: &operators.Table{Key: key}, Class: operators.Convergent, Key: [][]string{on[0].Names, on[1].Names},
 		StateVersion: 1,
 		StateLayout: fmt.Sprintf("join tables on {%s} {%s}, left by {%s}, of %s and {%s}, keep %s%s", on[0], on[1],
 			strings.Join(left.Key, ", "), in.Inputs[0], read, keep, where.layout()),

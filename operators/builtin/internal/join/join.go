@@ -109,19 +109,10 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 			}
 		}
 	}
-	through := make([]map[string]string, 2)
-	for i, in := range in.Inputs {
-		through[i] = map[string]string{}
-		for c, from := range shape.from {
-			if from[i] >= 0 {
-				through[i][shape.schema.Columns[c].Name] = in.Columns[from[i]].Name
-			}
-		}
-	}
 	timing := verb.PointTiming(lateness, behind)
 	timing.Reach = max(before, 0) + max(after, 0) + 1
 	return where.describe(&operators.Plan{
-		Output: shape.schema, Columns: [][]string{sides[0].reads, sides[1].reads}, Through: through, Class: operators.Exact, Key: keys, Timing: timing,
+		Output: shape.schema, Columns: [][]string{sides[0].reads, sides[1].reads}, Through: shape.through(in.Inputs), Class: operators.Exact, Key: keys, Timing: timing,
 		StateVersion: 3, OldestState: 1,
 		StateLayout:    fmt.Sprintf("join {%s} {%s} on %s before and %s after, keep %s%s", on[0], on[1], verb.Duration(before), verb.Duration(after), keep, where.layout()),
 		KeepsEventTime: true,
@@ -214,6 +205,19 @@ type pairShape struct {
 	schema *columnar.Schema
 	// from holds each column's index in the left and right input, or -1. Only `on` columns are in both.
 	from [][2]int
+}
+
+// through returns the Plan.Through of a join.
+func (s *pairShape) through(inputs []*columnar.Schema) []map[string]string {
+	through := []map[string]string{{}, {}}
+	for c, from := range s.from {
+		for i, in := range inputs {
+			if from[i] >= 0 {
+				through[i][s.schema.Columns[c].Name] = in.Columns[from[i]].Name
+			}
+		}
+	}
+	return through
 }
 
 // planShape plans a join's output columns and its condition. kept says whose unmatched rows are emitted.

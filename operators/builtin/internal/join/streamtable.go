@@ -69,7 +69,8 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	whole, derived := changes && in.Whole != nil && in.Whole[other], changes && in.Derived != nil && in.Derived[other]
 	plan := &operators.Plan{
-		Output: shape.schema, Class: operators.Arrival, Key: [][]string{routed[0].Names, routed[1].Names}, Positions: true,
+		Output: shape.schema, Through: shape.through(in.Inputs),
+		Class: operators.Arrival, Key: [][]string{routed[0].Names, routed[1].Names}, Positions: true,
 		Lookup:         !timed || !changes || whole,
 		Keeps:          "the current row of each key of the table; the stream's rows until the table has loaded",
 		StateVersion:   4,

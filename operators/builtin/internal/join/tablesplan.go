@@ -60,7 +60,8 @@ func planTables(in operators.PlanInput, on [2]verb.Key, streams [2]bool) (*opera
 		keeps = keptRows(0, streams[0]) + "; " + keptRows(1, streams[1])
 	}
 	return s.where.describe(&operators.Plan{
-		Output: s.pairs.schema, Table: &operators.Table{Key: key}, Class: operators.Convergent, Key: [][]string{on[0].Names, on[1].Names},
+		Output: s.pairs.schema, Through: s.pairs.through(in.Inputs),
+		Table: &operators.Table{Key: key}, Class: operators.Convergent, Key: [][]string{on[0].Names, on[1].Names},
 		Unordered:    s.pairsShareKeys(),
 		StateVersion: 1,
 		StateLayout:  fmt.Sprintf("join tables on {%s} {%s}, %s, of %s and %s, keep %s%s", on[0], on[1], layout, in.Inputs[0], in.Inputs[1], keep, s.where.layout()),

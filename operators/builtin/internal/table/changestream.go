@@ -60,7 +60,7 @@ func planChanges(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	timed := len(in.Watermarks) > 0 && in.Watermarks[0]
 	return &operators.Plan{
-		Output: output, Class: operators.Arrival, Key: [][]string{table.Key}, EmitsChanges: true,
+		Output: output, Through: verb.AllThrough(c.Schema), Class: operators.Arrival, Key: [][]string{table.Key}, EmitsChanges: true,
 		StateVersion: 1, StateLayout: "changes",
 		KeepsEventTime: timed, KeepsTraces: true,
 		Holds: func([][]string) operators.HeldRows { return rowbuffer.Audit(rowbuffer.Buffer{Needs: output.Columns}) },

@@ -48,7 +48,7 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 		c.Errorf(c.Get("key").Pos, "empty", "a table needs at least one key column")
 	}
 	plan := &operators.Plan{
-		Output: schema, Table: &operators.Table{Key: key.Names},
+		Output: schema, Through: verb.AllThrough(schema), Table: &operators.Table{Key: key.Names},
 		Class: operators.Convergent, Key: [][]string{key.Names},
 		Positions: true, RisingTimes: true,
 		StateVersion: tableStateVersion,

@@ -21,7 +21,7 @@ func planTopTable(in operators.PlanInput, by verb.Key, order *rowOrder, limit in
 		version = 2 // see streamRanker.open
 	}
 	return &operators.Plan{
-		Output: output, Table: &operators.Table{Key: append(slices.Clone(by.Names), rankColumn)},
+		Output: output, Through: verb.AllThrough(in.Inputs[0]), Table: &operators.Table{Key: append(slices.Clone(by.Names), rankColumn)},
 		Class: operators.Convergent, MayFail: verb.AnyMayFail(order.programs), Key: [][]string{by.Names},
 		StateVersion: version, OldestState: 1, StateLayout: fmt.Sprintf("top %d by {%s} of %s order %s", limit, by, in.Inputs[0], strings.Join(order.texts, ", ")),
 		Notes: order.notes, KeepsTraces: true,

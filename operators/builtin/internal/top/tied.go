@@ -45,7 +45,7 @@ func planTiedTable(in operators.PlanInput, by verb.Key, order *rowOrder, limit i
 		}
 	}
 	return &operators.Plan{
-		Output: output, Table: &operators.Table{Key: key},
+		Output: output, Through: verb.AllThrough(schema), Table: &operators.Table{Key: key},
 		Class: operators.Convergent, MayFail: verb.AnyMayFail(order.programs), Key: [][]string{by.Names},
 		StateVersion: 1,
 		StateLayout: fmt.Sprintf("top %d with ties by {%s} of %s order %s, keyed by {%s}, keeps %s", limit, by, schema,
