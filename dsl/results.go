@@ -144,7 +144,8 @@ func rankInput(n *Node, input int, d Dating, r results) (rank int) {
 		r.Key != nil,
 		r.Windows != "",
 	} {
-		if rank *= 2; holds {
+		rank *= 2
+		if holds {
 			rank++
 		}
 	}
