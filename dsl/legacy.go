@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/bycolumn"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -22,16 +23,17 @@ type Legacy struct {
 	// UntriedArguments lets a row fail in the argument of an aggregate function, even if that stands inside try.
 	UntriedArguments bool
 
-	separate bool // see Graph.WithChangefeeds
+	separate bool                      // see Graph.WithChangefeeds
+	late     *map[string]bycolumn.Late // see Graph.WithLateCalls; a pointer keeps Legacy comparable
 }
 
 // WithLegacy returns the same pipeline under older rules, or nil if they change the state layout,
 // the expressions and the columns of no operator.
 func (g *Graph) WithLegacy(rules Legacy) *Graph {
-	if g.withLegacy == nil || g.rules != (Legacy{separate: g.rules.separate}) {
+	if g.withLegacy == nil || g.rules != (Legacy{separate: g.rules.separate, late: g.rules.late}) {
 		return nil
 	}
-	rules.separate = g.rules.separate
+	rules.separate, rules.late = g.rules.separate, g.rules.late
 	old, err := g.reparse(rules)
 	sameState := func(a, b *Node) bool {
 		return a.Op == nil || b.Op == nil ||

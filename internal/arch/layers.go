@@ -120,6 +120,7 @@ var Layers = []Placement{
 	{"dsl", 50},
 	{"internal/objectstore", 46},
 	{"operators/internal/rowbuffer", 45},
+	{"internal/bycolumn", 45},
 	{"internal/lookup", 45},
 	{"internal/question", 45},
 	{"internal/spill", 45},
@@ -137,6 +138,7 @@ var Layers = []Placement{
 	{"operators/internal/statekey", 25},
 	{"operators/internal/unpack", 20},
 	{"operators/internal/aggnames", 20},
+	{"operators/internal/spelling", 20},
 
 	// What the command line and the console show of a cluster.
 	{"internal/logview", 30},
@@ -224,7 +226,7 @@ var Importers = map[string][]string{
 	"github.com/parquet-go/parquet-go":         {"connectors/codec/parquet"},
 	"github.com/minio/minio-go/v7":             {"internal/objectstore"},
 	"github.com/eclipse/paho.golang":           {"connectors/mqtt"},
-	"github.com/expr-lang/expr":                {"operators/expr"},
+	"github.com/expr-lang/expr":                {"operators/expr", "operators/internal/spelling"},
 	"go.etcd.io/raft/v3":                       {"log/internal/meta/quorum", "log/internal/meta/raftlog", "log/internal/meta/host"},
 	"github.com/spf13/cobra":                   {"cli", "cli/internal/*"},
 	"github.com/prometheus/client_golang":      {"log", "log/internal/metrics", "cli/internal/nodecmd", "cli/internal/pipemetrics"},

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/spelling"
 	"github.com/millrace/millrace/operators/internal/unpack"
 )
 
@@ -103,7 +105,7 @@ func readBatch(src []byte, schema *columnar.Schema, b *Block, start int64, o *or
 			return fmt.Errorf("%w: column %s: %w", errBatch, name, err)
 		}
 		col := columnar.NewBuffer(typ, 0) // discarded unless the schema has the column
-		if i := schema.Index(name); i >= 0 && schema.Columns[i].Type.SameValues(typ) && b.Cols[i].Len() == had {
+		if i := columnOf(schema, name); i >= 0 && schema.Columns[i].Type.SameValues(typ) && b.Cols[i].Len() == had {
 			col = b.Cols[i]
 		}
 		rest, err := col.Decode(d.Src, rows)
@@ -128,6 +130,22 @@ func readBatch(src []byte, schema *columnar.Schema, b *Block, start int64, o *or
 		return fmt.Errorf("%w: %w", errBatch, d.Err)
 	}
 	return nil
+}
+
+// ComputedPrefix begins the name of a column that holds the value of an expression, whose text follows.
+const ComputedPrefix = "= "
+
+// columnOf returns the index of a stored column in a schema, or -1. An expression may have been reworded since.
+func columnOf(schema *columnar.Schema, name string) int {
+	text, computed := strings.CutPrefix(name, ComputedPrefix)
+	if i := schema.Index(name); i >= 0 || !computed {
+		return i
+	}
+	text = spelling.Normal(text)
+	return slices.IndexFunc(schema.Columns, func(c columnar.Column) bool {
+		other, computed := strings.CutPrefix(c.Name, ComputedPrefix)
+		return computed && spelling.Normal(other) == text
+	})
 }
 
 // fillMissing appends nulls for the columns that a stored batch lacks.

@@ -174,7 +174,7 @@ func (c *rowCodec) columns(partition int32, id []byte) ([]storedColumn, error) {
 // parseShape matches the columns of a shape with those of a schema.
 func parseShape(shape []byte, schema *columnar.Schema) (columns []storedColumn, err error) {
 	for d := (unpack.Reader{Src: shape}); len(d.Src) > 0; {
-		column := storedColumn{at: schema.Index(d.Text())}
+		column := storedColumn{at: columnOf(schema, d.Text())}
 		typ, err := columnar.ParseType(d.Text())
 		if err != nil {
 			return nil, err

@@ -109,6 +109,8 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 	if w.Panes == 1 && w.Steps == nil && w.Gap == 0 {
 		compute.shareSets()
 	}
+	compute.header, compute.newest = fmt.Sprintf("by {%s} %s compute ", by, w), sharedVersion
+	compute.convert = func(v *converter) error { return newAggregate(output, len(by.Names), w, f, compute, emit).convert(v) }
 	plan := &operators.Plan{
 		Output:         output,
 		Columns:        [][]string{verb.ColumnsOf(c.Schema, compute.programs, by.Names...)},
@@ -118,7 +120,7 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		Timing:         w.Timing(),
 		StateVersion:   stepsVersion,
 		OldestState:    windowsVersion,
-		StateLayout:    fmt.Sprintf("by {%s} %s compute %s", by, w, compute.layoutText()),
+		StateLayout:    compute.header + compute.layoutText(),
 		KeepsEventTime: true,
 		Positions:      compute.positions,
 		Notes:          compute.explained,

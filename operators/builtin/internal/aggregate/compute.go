@@ -10,6 +10,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/millrace/millrace/internal/bycolumn"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
@@ -30,6 +31,8 @@ const (
 
 // computation is the `compute` mapping, planned.
 type computation struct {
+	editable
+	input    *columnar.Schema
 	columns  []columnar.Column // by call
 	outer    []*entry          // nil if each entry is one call
 	programs []*expr.Program   // distinct argument expressions
@@ -53,6 +56,9 @@ type computation struct {
 	warnings  spec.Errors
 	emptyRow  bool     // there is a result for no input; see emptyrow.go
 	guarded   []string // the arguments of the last call that are null where they fail; see tried.go
+	late      bycolumn.Late
+	flags     []string // the columns that waiting rows have for the late calls; see late.go
+	masks     []uint32 // the words of the masked calls
 	// validating is set once a call has failed on a row; see validators.
 	validating atomic.Bool
 }
@@ -79,6 +85,17 @@ type call struct {
 	shared bool
 	// tried is set if a result that fails is null.
 	tried bool
+	// skipsRows is set if its result can be null although its group has rows.
+	skipsRows bool
+	// set is the table of elements that it shares with others, and bit its bit there; bit is 0 if it shares none.
+	set int
+	bit uint64
+
+	id, definition string // see identify
+	late           bycolumn.Rule
+	flag           int // of a late call: its index in computation.flags
+	masked         bool
+	mask           uint32 // the word, if it is masked
 }
 
 func newCall(f *aggfunc.Function, pos spec.Pos, plan *aggfunc.Plan, args []aggfunc.Argument) call {
@@ -102,7 +119,7 @@ func (k *call) pick(dst, values []arrow.Array) []arrow.Array {
 // planCompute reads the `compute` mapping, for rows grouped by the columns by and by windows. It
 // returns nil if the mapping has errors.
 func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fill) *computation {
-	c := &computation{key: verb.Kinds(by), maxElements: statestore.OperatorSpaces - elementSpace}
+	c := &computation{input: r.Schema, late: bycolumn.LateOf(r.Config), key: verb.Kinds(by), maxElements: statestore.OperatorSpaces - elementSpace}
 	if w.Panes > 1 || w.Steps != nil || f != nil {
 		c.maxElements -= paneSpace
 	}
@@ -112,6 +129,7 @@ func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fil
 	v, before := r.Get("compute"), r.ErrorCount()
 	switch {
 	case len(v.Map) > 0:
+		c.options = v.Map[0].Value
 	case !v.Set && (len(by) == 0 || r.Get("window").Set):
 		r.Errorf(r.Pos, "missing-key", `aggregate needs "compute"`).Hint = "for example compute: {n: count()}; or, for distinct rows, by and no window"
 	case v.Set:
@@ -173,11 +191,14 @@ func (c *computation) add(e spec.Entry, parsed *expr.Call, schema *columnar.Sche
 	if f == aggfunc.CountDistinct {
 		k.counted = verb.Unspaced(args[0].Text) + ": " + c.programs[k.arg].Type().Values()
 	}
-	result.Nullable = result.Nullable || k.tried
+	k.skipsRows, result.Nullable = result.Nullable, result.Nullable || k.tried
 	c.columns, c.calls = append(c.columns, columnar.Column{Name: e.Key, Type: result}), append(c.calls, k)
 	c.mayFail = c.mayFail || plan.MayFail
 	c.positions = c.positions || plan.Positions
 	c.notes = append(c.notes, describe(f.Name, parsed, args)+plan.Layout)
+	if shown := !countsFailures(f, parsed.Where.Text); c.applyRule(shown) && shown {
+		c.columns[len(c.columns)-1].Type.Nullable = true
+	}
 	return nil
 }
 
@@ -284,14 +305,20 @@ func (c *computation) assignState() {
 	words := c.reserved
 	blobs := 0
 	elements := 0
+	c.masks = nil
 	for i := range c.calls {
 		f := c.calls[i].plan
 		if known := c.sharedWith(i); known >= 0 {
 			c.calls[i].location, c.calls[i].shared = c.calls[known].location, true
+			c.calls[i].mask = c.calls[known].mask
 			continue
 		}
 		c.calls[i].location = aggfunc.Location{Word: uint32(words), Blob: blobs, Element: elements, Key: c.key}
 		words += f.Words
+		if c.calls[i].masked {
+			c.calls[i].mask, c.masks = uint32(words), append(c.masks, uint32(words))
+			words++
+		}
 		blobs += f.Blobs
 		if f.Elements {
 			elements++
@@ -315,7 +342,7 @@ func (c *computation) overTable() {
 	for i := range c.calls {
 		if f := c.calls[i].plan; f.OverTable != nil {
 			c.calls[i].plan = f.OverTable
-			c.notes[i] += " of a table"
+			c.notes[i] += ofTableSuffix
 		}
 	}
 }
@@ -352,8 +379,12 @@ func splitDistinct(accs []aggfunc.Accumulator) (distinct []*aggfunc.Distinct, ot
 	return distinct, others
 }
 
-// addTo adds p's rows to all accumulators that are not nil; values holds the results of c.programs.
+// addTo adds p's rows to all accumulators that are not nil; values holds the results of c.programs, and then
+// the flags if the rows have waited.
 func (c *computation) addTo(accs []aggfunc.Accumulator, p *aggfunc.Input, values []arrow.Array) error {
+	if flags := values[len(c.programs):]; len(flags) > 0 {
+		c.maskLacking(p, flags)
+	}
 	for i, acc := range accs {
 		call := &c.calls[i]
 		if call.shared || acc == nil {
@@ -381,6 +412,9 @@ func (c *computation) addTo(accs []aggfunc.Accumulator, p *aggfunc.Input, values
 func (c *computation) merge(accs []aggfunc.Accumulator, m *aggfunc.Merge) error {
 	if len(m.Src) == 0 { // a table without rows has no words either
 		return nil
+	}
+	if c.masks != nil {
+		c.mergeMasks(m)
 	}
 	for i, acc := range accs {
 		if c.calls[i].shared || acc == nil {

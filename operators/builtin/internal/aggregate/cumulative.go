@@ -95,7 +95,7 @@ func (c *cumulative) close(label int64, out operators.Output, emitter *resultEmi
 		if !last && reached.highest >= label {
 			slots = slices.DeleteFunc(slots, func(s statestore.Slot) bool { return reached.has(t.Partition(s), label) })
 		}
-		return emitter.emit(t, label, slots, c.accs, out)
+		return emitter.emit(t, label, slots, c.results, out)
 	})
 	if err != nil {
 		return err

@@ -109,7 +109,7 @@ func (e *early) add(t *statestore.Table, r earlyResult, end int64, out operators
 	fail := func(j int, cause error) {
 		e.pending[first+j].cause = fmt.Errorf("%s: %w", e.now.Schema.Columns[column].Name, cause)
 	}
-	for i, acc := range e.accs {
+	for i, acc := range e.results {
 		column = e.keys + 2 + i
 		acc.Emit(t, slots, e.cols[column], fail)
 	}

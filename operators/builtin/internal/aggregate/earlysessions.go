@@ -78,17 +78,25 @@ func (e *earlySessions) emitChanges(out operators.Output) error {
 			}
 		}
 		for slots := range slices.Chunk(e.live, sessionPage) {
-			if err := e.fetchAdjacent(pane, slots); err != nil {
+			if err := e.chainAll(pane, slots, out); err != nil {
 				return err
-			}
-			for _, slot := range slots {
-				if err := e.chain(fragment{pane, slot}, out); err != nil {
-					return err
-				}
 			}
 		}
 	}
 	return e.flush(out)
+}
+
+// chainAll calls chain for some fragments of a pane.
+func (e *earlySessions) chainAll(pane int64, slots []statestore.Slot, out operators.Output) error {
+	if err := e.fetchAdjacent(pane, slots); err != nil {
+		return err
+	}
+	for _, slot := range slots {
+		if err := e.chain(fragment{pane, slot}, out); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // chain emits the sessions in the run of fragments around p that are less than a gap apart.

@@ -308,7 +308,7 @@ func (e *earlyTumbling) appendOld(was *statestore.Table, rows []statestore.Chang
 	if len(e.slots) == 0 {
 		return false
 	}
-	for i, acc := range e.accs {
+	for i, acc := range e.results {
 		acc.Emit(was, e.slots, values[i], func(j int, _ error) { e.old[e.keyRows[j]] = -1 })
 	}
 	return true

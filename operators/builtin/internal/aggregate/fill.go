@@ -118,9 +118,16 @@ type filling struct {
 	result  columnar.Buffer
 }
 
-// carriedTables opens the tables of carried keys: the functions' state, plus one word.
+// carriedLayout is that of a carried key: the functions' state, plus lastWord.
+func (c *computation) carriedLayout() statestore.Layout {
+	return statestore.Layout{Words: c.layout.Words + 1, Blobs: c.layout.Blobs}
+}
+
+func (c *computation) lastWord() uint32 { return uint32(c.layout.Words - c.layout.Blobs) }
+
+// carriedTables opens the tables of carried keys.
 func carriedTables(v *statestore.View, c *computation) (*statestore.Tables, error) {
-	return v.Paged(paneSpace, statestore.Layout{Words: c.layout.Words + 1, Blobs: c.layout.Blobs})
+	return v.Paged(paneSpace, c.carriedLayout())
 }
 
 // dropCarried deletes carried keys left by an earlier version of the pipeline that had fill.
@@ -139,7 +146,7 @@ func dropCarried(v *statestore.View, c *computation) error {
 }
 
 func (f *filling) open(v *statestore.View) (err error) {
-	f.last = uint32(f.compute.layout.Words - f.compute.layout.Blobs)
+	f.last = f.compute.lastWord()
 	f.carried, err = carriedTables(v, f.compute)
 	return err
 }
@@ -161,7 +168,7 @@ func (f *filling) next() (label int64, found bool) {
 func (f *filling) close(label int64, out operators.Output, c *resultEmitter) error {
 	groups, carried := f.panes.rows.Lookup(label), f.carried.Lookup(label)
 	err := f.closing.walk(label, 0, groups, func(t *statestore.Table, slots []statestore.Slot) error {
-		if err := c.emit(t, label, slots, f.accs, out); err != nil {
+		if err := c.emit(t, label, slots, f.results, out); err != nil {
 			return err
 		}
 		if repeats, err := f.carry(label, t, slots, func(statestore.Slot) int64 { return label }); !repeats || err != nil {
@@ -236,7 +243,7 @@ func (f *filling) carryLastResults(earlier *statestore.Table) error {
 		if call.shared || call.plan.Counts {
 			continue
 		}
-		if err := f.carryLastResult(f.accs[i], call.plan.Result, earlier, before); err != nil {
+		if err := f.carryLastResult(f.results[i], f.compute.columns[i].Type, earlier, before); err != nil {
 			return err
 		}
 	}

@@ -53,6 +53,8 @@ const (
 	countWords
 )
 
+const mailboxSpace = lookaheadSpace + 2
+
 var errNoMailbox = errors.New("aggregate: a row that waits for the next one has lost its state")
 
 // openLookahead opens a lookahead for rows of a schema. key lists its key columns, args that of each program.
@@ -70,11 +72,19 @@ func openLookahead(v *statestore.View, bound int64, c *computation, schema *colu
 	if l.rows, err = rowbuffer.Open(v, lookaheadSpace, l.schema, key); err != nil {
 		return nil, err
 	}
-	if l.counts, err = v.Paged(lookaheadSpace+1, statestore.Layout{Words: countWords}); err != nil {
+	if l.counts, err = openCounts(v); err != nil {
 		return nil, err
 	}
-	l.mailboxes, err = v.Paged(lookaheadSpace+2, statestore.Layout{Words: 1 + len(l.calls), Blobs: len(l.calls)})
+	l.mailboxes, err = v.Paged(mailboxSpace, mailboxLayout(len(l.calls)))
 	return l, err
+}
+
+func openCounts(v *statestore.View) (*statestore.Tables, error) {
+	return v.Paged(lookaheadSpace+1, statestore.Layout{Words: countWords})
+}
+
+func mailboxLayout(calls int) statestore.Layout {
+	return statestore.Layout{Words: 1 + calls, Blobs: calls}
 }
 
 // add takes a dense, sorted batch, and gives its values to the rows that wait for them.

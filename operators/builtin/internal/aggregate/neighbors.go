@@ -88,6 +88,7 @@ func (c *computation) addNeighbor(f *aggfunc.Function, e spec.Entry, parsed *exp
 	}
 	c.columns, c.calls = append(c.columns, columnar.Column{Name: e.Key, Type: result}), append(c.calls, k)
 	c.notes, c.mayFail = append(c.notes, note), true
+	c.applyRule(false)
 	return nil
 }
 

@@ -31,11 +31,11 @@ type aggregate struct {
 	emitter    resultEmitter
 	partials   partialReader
 
-	strategy  windowStrategy                                   // nil for tumbling windows without fill or early results
-	early     interface{ emitChanges(operators.Output) error } // strategy, if it emits early results; else nil
-	sessions  *sessions                                        // strategy or its part, for session windows; else nil
-	filled    bool                                             // empty windows have results
-	watermark int64                                            // used only to detect late rows
+	strategy  windowStrategy // nil for tumbling windows without fill or early results
+	early     earlyStrategy  // strategy, if it emits early results; else nil
+	sessions  *sessions      // strategy or its part, for session windows; else nil
+	filled    bool           // empty windows have results
+	watermark int64          // used only to detect late rows
 }
 
 // windowState is the panes or windows that the aggregate fills, and all that a strategy knows.
@@ -43,6 +43,7 @@ type windowState struct {
 	windows window.Assigner
 	compute *computation
 	accs    []aggfunc.Accumulator
+	results []aggfunc.Accumulator // accs, as they emit
 	panes   *windowTables
 	traces  *table.Traces
 	closing *closing
@@ -71,7 +72,7 @@ func (s *windowState) closeDue(watermark int64, next func() (label int64, found 
 // emit emits a window whose groups are in one table.
 func (s *windowState) emit(label int64, groups *statestore.Table, out operators.Output, c *resultEmitter) error {
 	return s.closing.walk(label, 0, groups, func(t *statestore.Table, slots []statestore.Slot) error {
-		return c.emit(t, label, slots, s.accs, out)
+		return c.emit(t, label, slots, s.results, out)
 	})
 }
 
@@ -87,9 +88,17 @@ type windowStrategy interface {
 	discard()
 }
 
+// earlyStrategy is a windowStrategy that also emits the results of open windows.
+type earlyStrategy interface {
+	emitChanges(operators.Output) error
+	// assumeEmitted ends a conversion, after which the readers get the open windows from state.
+	assumeEmitted(*converter) error
+}
+
 // newPaneFiller returns an aggregate that takes rows but cannot emit.
 func newPaneFiller(w window.Assigner, c *computation) *aggregate {
 	state := windowState{windows: w, compute: c, accs: c.accumulators(), panes: &windowTables{}, traces: &table.Traces{}, closing: &closing{}}
+	state.results = c.masking(state.accs)
 	return &aggregate{windowState: state, eval: verb.NewEvaluator(c.programs), validators: c.validators(), watermark: math.MinInt64}
 }
 
@@ -103,7 +112,7 @@ func newAggregate(output *columnar.Schema, keys int, w window.Assigner, f *fill,
 	case w.Steps != nil:
 		a.strategy = &cumulative{windowState: state}
 	case f != nil:
-		a.strategy = &filling{windowState: state, fill: f, blank: f.accumulators(c, state.accs)}
+		a.strategy = &filling{windowState: state, fill: f, blank: f.accumulators(c, state.results)}
 	case w.Gap > 0 && emit == onChange:
 		e := &earlySessions{early: *newEarly(output, keys, state)}
 		e.sessions = sessions{windowState: state, finished: e.end}

@@ -22,6 +22,7 @@ const maxRunningElements = paneSpace - runningSpace - elementSpace
 type running struct {
 	compute *computation
 	accs    []aggfunc.Accumulator
+	results []aggfunc.Accumulator // accs, as they emit
 	state   windowTables
 	part    aggfunc.Input
 	batch   columnar.Batch
@@ -33,7 +34,10 @@ type running struct {
 	seenIn  []uint64          // by Table.Number of a group: the last stretch that had it
 }
 
-func newRunning(c *computation) *running { return &running{compute: c, accs: c.accumulators()} }
+func newRunning(c *computation) *running {
+	accs := c.accumulators()
+	return &running{compute: c, accs: accs, results: c.masking(accs)}
+}
 
 func (r *running) open(v *statestore.View) error {
 	return r.state.open(v.Paged, runningSpace, r.compute)
@@ -64,7 +68,7 @@ func (r *running) process(b *columnar.Batch, values []arrow.Array, restarts []bo
 			return err
 		}
 		for call = range r.accs {
-			r.accs[call].Emit(p.Table, p.Slots, out.results[call], failed)
+			r.results[call].Emit(p.Table, p.Slots, out.results[call], failed)
 		}
 	}
 	return nil

@@ -236,7 +236,7 @@ func (s *sessions) emit(t *statestore.Table, pane int64, out operators.Output, c
 	w := t.Words()
 	return c.emitSlots(t, pane, s.over, func(slot statestore.Slot) (start, end int64) {
 		return columnar.FromOrderedInt64(^w[slot+spanStart]), columnar.FromOrderedInt64(w[slot+spanLast]) + s.windows.Gap
-	}, s.accs, out)
+	}, s.results, out)
 }
 
 // time returns one of a fragment's span times.

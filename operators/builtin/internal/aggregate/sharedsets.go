@@ -13,6 +13,7 @@ import (
 // The shared sets take the state spaces after the calls' own, which older state still fills. Who shares which set
 // is not recorded, so it must follow from the state's layout alone. An edit can add expire, so its limit always applies.
 func (c *computation) shareSets() {
+	c.sharesSets = true
 	for i := range c.calls {
 		first := &c.calls[i]
 		if first.counted == "" || first.shared || c.elements >= maxExpiringElements {
@@ -23,9 +24,11 @@ func (c *computation) shareSets() {
 			continue
 		}
 		locations := []aggfunc.Location{first.location}
+		first.set, first.bit = c.elements, 1
 		for j := i + 1; j < len(c.calls); j++ {
 			if k := &c.calls[j]; k.counted == first.counted {
 				k.shared = true
+				k.set, k.bit = c.elements, 1<<len(locations)
 				locations = append(locations, k.location)
 				first.args = append(first.args, k.arg)
 			}

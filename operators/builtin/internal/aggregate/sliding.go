@@ -198,7 +198,7 @@ func (s *sliding) emitPages(label int64, out operators.Output, c *resultEmitter)
 		s.parts = append(s.parts, windowPart{s.panes, pane, skip})
 	}
 	return s.closing.walkPages(label, 0, s.paged.pages(label, s.parts), func(t *statestore.Table, slots []statestore.Slot) error {
-		return c.emit(t, label, slots, s.accs, out)
+		return c.emit(t, label, slots, s.results, out)
 	})
 }
 

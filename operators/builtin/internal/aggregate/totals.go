@@ -80,19 +80,20 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators
 	if !ofTable {
 		compute.shareSets()
 	}
-	layout := fmt.Sprintf("by {%s} compute %s", by, compute.layoutText())
+	compute.header, compute.newest = fmt.Sprintf("by {%s} compute ", by), sharedVersion
+	compute.convert = convertTotals
 	plan := &operators.Plan{
 		Output: output, Table: &operators.Table{Key: key}, Class: operators.Convergent, Key: [][]string{key},
 		Columns: [][]string{verb.ColumnsOf(c.Schema, compute.programs, key...)},
 		MayFail: true, Positions: compute.positions && !ofTable, Warnings: compute.warnings,
-		StateVersion: totalsVersion, StateLayout: layout,
+		StateVersion: totalsVersion, StateLayout: compute.header + compute.layoutText(),
 		KeepsTraces: true,
 	}
 	plan.Combine = compute.combining(by.Columns, func() (operators.Operator, *windowTables) {
 		t := newTotals(output, len(key), compute)
 		return t, &t.state
 	})
-	expires := table.PlanExpiry(c, in, by, true, plan)
+	expires := table.PlanExpiry(c, in, by, true, plan).WithFlags(plan, compute.flags, compute.lateColumns(key))
 	if expire := c.Get("expire"); expire.Duration > 0 && compute.elements > maxExpiringElements {
 		c.Errorf(expire.Pos, "range", "with expire, at most %d functions may keep their distinct values", maxExpiringElements).Hint =
 			"compute the others in a second aggregate of the same rows"
@@ -123,6 +124,7 @@ type totals struct {
 	verb.NoHooks
 	compute    *computation
 	accs       []aggfunc.Accumulator
+	emitters   []aggfunc.Accumulator // accs, as they emit
 	eval       *verb.Evaluator
 	validators validators
 	part       aggfunc.Input
@@ -162,6 +164,7 @@ func newTotals(output *columnar.Schema, keys int, c *computation) *totals {
 			t.accs[i] = nullIfEmpty{t.accs[i]}
 		}
 	}
+	t.emitters = c.masking(t.accs)
 	return t
 }
 
@@ -183,9 +186,25 @@ func (t *totals) Open(ctx *operators.Context) (err error) {
 
 // Apply implements table.Expiring.
 func (t *totals) Apply(b *columnar.Batch, out operators.Output) error {
+	if columns := len(t.compute.input.Columns); len(t.compute.flags) > 0 && len(b.Cols) > columns {
+		bare, flags := *b, b.Cols[columns:]
+		bare.Cols = b.Cols[:columns]
+		b = &bare
+		if slices.ContainsFunc(flags, func(f arrow.Array) bool { return f.NullN() > 0 }) {
+			return t.applyOlder(b, flags, out)
+		}
+	}
 	args, sel, err := t.eval.Run(b, out)
-	if err != nil || len(sel) == 0 {
+	if err != nil {
 		return err
+	}
+	return t.applyValues(b, args, sel, out)
+}
+
+// applyValues applies some rows of b, given the results of the programs.
+func (t *totals) applyValues(b *columnar.Batch, args []arrow.Array, sel []int32, out operators.Output) error {
+	if len(sel) == 0 {
+		return nil
 	}
 	sel, t.part.Unvalidated = t.validators.runIfNeeded(b, args, sel, out)
 	t.rows[0], t.rows[1] = t.rows[0][:0], t.rows[1][:0]
@@ -296,7 +315,7 @@ func (t *totals) emit(was, groups *statestore.Table, changed []statestore.Change
 	}
 	r := &t.results
 	r.reset()
-	if err := errors.Join(r.add(groups, t.now, groups, t.now, t.accs), r.add(was, t.old, groups, t.oldKeys, t.accs)); err != nil {
+	if err := errors.Join(r.add(groups, t.now, groups, t.now, t.emitters), r.add(was, t.old, groups, t.oldKeys, t.emitters)); err != nil {
 		return err
 	}
 	r.encode()
@@ -346,7 +365,7 @@ func (t *totals) emitRows(page *statestore.Table, slots []statestore.Slot, out o
 	t.out.Trace = nil
 	for groups := range slices.Chunk(slots, verb.ResultBatch) {
 		r.reset()
-		if err := r.add(page, groups, page, groups, t.accs); err != nil {
+		if err := r.add(page, groups, page, groups, t.emitters); err != nil {
 			return err
 		}
 		if t.silent && cmp.Or(r.causes...) != nil {

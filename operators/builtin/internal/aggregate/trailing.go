@@ -49,7 +49,7 @@ type trailing struct {
 	verb.NoHooks
 	waiting, output *columnar.Schema
 	key             []int
-	args            []int // by program: its column in waiting
+	args            []int // by program, and then by flag: its column in waiting
 	eval            *verb.Evaluator
 	validators      validators
 	window          window.Trailing
@@ -61,6 +61,7 @@ type trailing struct {
 	expire          int64 // microseconds; 0 means never
 	idle            *table.IdleKeys
 
+	flag   *columnar.Constant
 	cols   []arrow.Array
 	values []arrow.Array
 	added  []*columnar.Buffer // the computed columns
@@ -68,6 +69,7 @@ type trailing struct {
 
 func newTrailing(waiting, output *columnar.Schema, key, args []int, eval *verb.Evaluator, w window.Trailing, expire int64, c *computation) *trailing {
 	t := &trailing{waiting: waiting, output: output, key: key, args: args, eval: eval, validators: c.validators(), window: w, expire: expire, compute: c, added: verb.NewBuffers(c.columns)}
+	t.flag = table.NewFlag()
 	if w.Size > 0 {
 		t.past = newTrailHistory(w, c, expire > 0)
 	} else {
@@ -94,7 +96,11 @@ func (t *trailing) Open(ctx *operators.Context) (err error) {
 	if t.rows, err = rowbuffer.Open(ctx.State, waitingSpace, t.pruner.Held, t.pruner.Columns(t.key)); err != nil {
 		return err
 	}
-	if t.window.Next > 0 {
+	counts, err := openCounts(ctx.State)
+	if err != nil {
+		return err
+	}
+	if _, waiting := counts.First(); waiting || t.window.Next > 0 { // rows can also wait from a version that called next
 		if t.ahead, err = openLookahead(ctx.State, t.window.Next, t.compute, t.pruner.Held, t.pruner.Columns(t.key), t.pruner.Columns(t.args)); err != nil {
 			return err
 		}
@@ -111,6 +117,9 @@ func (t *trailing) Process(_ int, b *columnar.Batch, out operators.Output) error
 		return err
 	}
 	t.cols = append(append(t.cols[:0], b.Cols...), computed...)
+	for range t.compute.flags {
+		t.cols = append(t.cols, t.flag.Array(b.Rows))
+	}
 	if sel = t.validators.run(b, t.arguments(t.cols), sel, out); len(sel) == 0 {
 		return nil
 	}

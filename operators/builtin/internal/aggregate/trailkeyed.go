@@ -57,6 +57,8 @@ const (
 	headWords
 )
 
+var headLayout = statestore.Layout{Words: headWords + 1, Blobs: 1}
+
 // chunkBytes is the size from which rows are sealed. It weighs the bytes that an epoch rewrites for a
 // key against the number of chunks.
 const chunkBytes = 512
@@ -68,7 +70,7 @@ func (k *trailKeyed) open(v *statestore.View, space uint8, w window.Trailing, un
 	if !w.Rows {
 		k.length = (w.Size + unit - 1) / unit * unit
 	}
-	if k.heads, err = v.Paged(space, statestore.Layout{Words: headWords + 1, Blobs: 1}); err != nil {
+	if k.heads, err = v.Paged(space, headLayout); err != nil {
 		return err
 	}
 	if k.chunks, err = v.Paged(space+1, trailLayout); err != nil {

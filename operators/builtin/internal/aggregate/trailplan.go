@@ -15,6 +15,9 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
+// trailingVersion is the state version. 2: buffered rows can be in panes longer than a second; 3: rows can be stored by key.
+const trailingVersion = 3
+
 // planTrailing plans an aggregate with a trailing window.
 func planTrailing(c *verb.Reader, by verb.Key) (*operators.Plan, error) {
 	w, err := window.PlanTrailing(c.Get("window"))
@@ -41,28 +44,31 @@ func planTrailing(c *verb.Reader, by verb.Key) (*operators.Plan, error) {
 	if err := c.Err(); err != nil {
 		return nil, err
 	}
-	waiting, args, computed, err := trailingArguments(schema, compute.programs)
+	waiting, err := compute.waitingColumns(by.Names)
 	if err != nil {
 		return nil, err
 	}
+	compute.header, compute.newest = fmt.Sprintf("by {%s} %s compute ", by, w), trailingVersion
+	compute.zoneless, compute.convert = true, func(v *converter) error { return convertTrailing(v, w) }
 	return compute.finish(c, by, &operators.Plan{
 		Output: output, Columns: [][]string{verb.ColumnsOf(schema, compute.programs, by.Names...)}, Through: verb.AllThrough(schema), Class: operators.Exact, Key: [][]string{by.Names}, Positions: true,
 		MayFail:        compute.mayFail || verb.AnyMayFail(compute.programs),
 		Timing:         verb.PointTiming(w.Lateness, w.Next),
-		StateVersion:   3, // 2: buffered rows can be in panes longer than a second; 3: rows can be stored by key
+		StateVersion:   trailingVersion,
 		OldestState:    1,
-		StateLayout:    fmt.Sprintf("by {%s} %s compute %s", by, w, strings.Join(compute.notes, ", ")),
+		StateLayout:    compute.header + strings.Join(compute.notes, ", "),
 		KeepsEventTime: true,
 		Keeps:          trailingKeeps(w, expire),
 		Notes:          compute.explained,
 		Warnings:       append(compute.warnings, trailingWarnings(c, by, w, compute)...),
 		KeepsTraces:    true,
 		Holds: func(wanted [][]string) operators.HeldRows {
-			needs := verb.Kept(waiting, wanted[0], ownColumns(waiting, by.Indexes, args))
+			needs := verb.Kept(waiting.schema, wanted[0], ownColumns(waiting.schema, by.Indexes, waiting.args))
+			needs = slices.DeleteFunc(needs, func(c columnar.Column) bool { return slices.Contains(waiting.late, c.Name) })
 			return rowbuffer.Audit(rowbuffer.Buffer{Space: waitingSpace, Needs: needs}, rowbuffer.Buffer{Space: lookaheadSpace, Needs: needs})
 		},
 		New: func() (operators.Operator, error) {
-			return newTrailing(waiting, output, by.Indexes, args, verb.NewEvaluator(computed), w, expire, compute), nil
+			return newTrailing(waiting.schema, output, by.Indexes, waiting.args, verb.NewEvaluator(waiting.computed), w, expire, compute), nil
 		},
 	})
 }
@@ -127,19 +133,36 @@ func trailingSchema(c *verb.Reader, compute *computation) *columnar.Schema {
 	return output
 }
 
-// trailingArguments returns the schema of buffered rows: the input columns, then the computed
-// arguments, so that a row fails on arrival. args gives the column of each program.
-func trailingArguments(schema *columnar.Schema, programs []*expr.Program) (waiting *columnar.Schema, args []int, computed []*expr.Program, err error) {
-	columns := slices.Clone(schema.Columns)
-	for _, p := range programs {
+// waitingColumns describes the rows that a trailing aggregate buffers: the input columns, then the computed arguments, so
+// that a row fails on arrival, and then the flags of late calls.
+type waitingColumns struct {
+	schema   *columnar.Schema
+	args     []int // the column of each program, and then of each flag
+	computed []*expr.Program
+	late     []string // the columns that only late calls need, and that older rows lack
+}
+
+func (c *computation) waitingColumns(key []string) (w waitingColumns, err error) {
+	columns := slices.Clone(c.input.Columns)
+	w.late = append(c.lateColumns(key), c.flags...)
+	for i, p := range c.programs {
 		if name, ok := p.Column(); ok {
-			args = append(args, schema.Index(name))
+			w.args = append(w.args, c.input.Index(name))
 			continue
 		}
-		args = append(args, len(columns))
-		columns = append(columns, columnar.Column{Name: "= " + expr.Redact(p.Text()), Type: p.Type()})
-		computed = append(computed, p)
+		name := rowbuffer.ComputedPrefix + expr.Redact(p.Text())
+		w.args, w.computed = append(w.args, len(columns)), append(w.computed, p)
+		columns = append(columns, columnar.Column{Name: name, Type: p.Type()})
+		if !c.readByOthers(i, (*call).isLate) {
+			w.late = append(w.late, name)
+		}
 	}
-	waiting, err = columnar.NewSchema(columns...)
-	return waiting, args, computed, err
+	for _, name := range c.flags {
+		w.args, columns = append(w.args, len(columns)), append(columns, columnar.Column{Name: name, Type: table.FlagType})
+	}
+	for i, column := range columns {
+		columns[i].Type.Nullable = column.Type.Nullable || slices.Contains(w.late, column.Name)
+	}
+	w.schema, err = columnar.NewSchema(columns...)
+	return w, err
 }

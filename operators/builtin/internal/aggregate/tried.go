@@ -3,6 +3,7 @@ package aggregate
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -55,6 +56,11 @@ func (c *computation) countFailures(r *verb.Reader, e *entry, guarded []string) 
 		r.Add(c.add(spec.Entry{Key: name, Pos: e.Pos, Value: e.Value}, counter, r.Schema))
 	}
 	return columns
+}
+
+// countsFailures reports whether a call with a condition is one that countFailures has added.
+func countsFailures(f *aggfunc.Function, where string) bool {
+	return f == aggfunc.Count && strings.HasPrefix(where, "try((") && strings.HasSuffix(where, ") == nil) == nil")
 }
 
 // tolerant emits null for a result that fails.

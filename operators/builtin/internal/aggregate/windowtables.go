@@ -22,15 +22,19 @@ func (f *windowTables) open(family func(uint8, statestore.Layout) (*statestore.T
 	}
 	f.elements = make([]*statestore.Tables, c.elements)
 	for i := range f.elements {
-		var layout statestore.Layout
-		if c.multisets || i >= c.elements-c.sharedSets {
-			layout.Words = 1 // a row count, or a bit per call
-		}
-		if f.elements[i], err = family(space+elementSpace+uint8(i), layout); err != nil {
+		if f.elements[i], err = family(space+elementSpace+uint8(i), c.elementLayout(i)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// elementLayout returns the layout of the i-th table of elements.
+func (c *computation) elementLayout(i int) (l statestore.Layout) {
+	if c.multisets || i >= c.elements-c.sharedSets {
+		l.Words = 1 // a row count, or a bit per call
+	}
+	return l
 }
 
 // at sets g to the groups of a window.

@@ -26,12 +26,17 @@ const (
 	dueSpace
 )
 
+// WaitingSpaces returns the state spaces in which an Expiry holds rows.
+func WaitingSpaces() []uint8 { return []uint8{aheadSpace, doubtfulSpace} }
+
 // ExpiryPlan is a checked `expire`. Without one, it only clears up after an earlier version that had it.
 type ExpiryPlan struct {
 	after   int64 // microseconds; 0 means never
 	ordered bool
 	schema  *columnar.Schema
 	key     verb.Key
+
+	flags, late []string // see WithFlags
 }
 
 // PlanExpiry reads `expire` and completes plan. ordered says that a key's earlier rows affect its result,

@@ -18,26 +18,52 @@ type waitingRows struct {
 	rows   *rowbuffer.Rows
 	pruner *verb.Pruner
 	cols   []arrow.Array
+
+	flags    int // see WithFlags
+	flag     *columnar.Constant
+	released []arrow.Array
 }
 
 var ownTime = columnar.Column{Name: "= event time", Type: columnar.Type{Kind: columnar.Int64}}
+
+// FlagType is the type of a flag: a column that is true in every row, and so null only in those that were stored without it.
+var FlagType = columnar.Type{Kind: columnar.Bool, Nullable: true}
+
+// NewFlag returns the values of a flag.
+func NewFlag() *columnar.Constant {
+	return columnar.NewConstant(FlagType, func(b *columnar.Buffer) { b.AppendBool(true) })
+}
+
+// WithFlags returns a plan whose waiting rows have flags of these names, which follow their columns in a batch of
+// Expiring.Apply. The owner can so tell the rows that may lack the columns in late, and the audit accepts them.
+func (p ExpiryPlan) WithFlags(plan *operators.Plan, flags, late []string) ExpiryPlan {
+	p.flags, p.late = flags, late
+	if plan.Holds != nil {
+		plan.Holds = p.audit
+	}
+	return p
+}
 
 func openWaiting(ctx *operators.Context, space uint8, p ExpiryPlan) (*waitingRows, error) {
 	pruner, err := verb.NewPruner(p.schema, ctx.WantedOf(0), p.key.Names)
 	if err != nil {
 		return nil, err
 	}
-	stored, err := columnar.NewSchema(append(slices.Clone(pruner.Held.Columns), ownTime)...)
+	columns := slices.Clone(pruner.Held.Columns)
+	for _, name := range p.flags {
+		columns = append(columns, columnar.Column{Name: name, Type: FlagType})
+	}
+	stored, err := columnar.NewSchema(append(columns, ownTime)...)
 	if err != nil {
 		return nil, err
 	}
 	rows, err := rowbuffer.Open(ctx.State, space, stored, pruner.Columns(p.key.Indexes))
-	return &waitingRows{rows: rows, pruner: pruner}, err
+	return &waitingRows{rows: rows, pruner: pruner, flags: len(p.flags), flag: NewFlag()}, err
 }
 
 // audit is the operators.Plan.Holds of an operator with an Expiry.
 func (p ExpiryPlan) audit(wanted [][]string) operators.HeldRows {
-	needs := verb.Kept(p.schema, wanted[0], p.key.Names)
+	needs := slices.DeleteFunc(verb.Kept(p.schema, wanted[0], p.key.Names), func(c columnar.Column) bool { return slices.Contains(p.late, c.Name) })
 	return rowbuffer.Audit(rowbuffer.Buffer{Space: aheadSpace, Needs: needs}, rowbuffer.Buffer{Space: doubtfulSpace, Needs: needs})
 }
 
@@ -47,7 +73,15 @@ func (w *waitingRows) add(b *columnar.Batch, rows []int32, at []int64) error {
 		return nil
 	}
 	c := w.pruner.Prune(b.Select(rows))
-	w.cols = append(append(w.cols[:0], c.Cols...), columnar.Integers(ownTime.Type, b.EventTime[:b.Rows]))
+	w.cols = append(w.cols[:0], c.Cols...)
+	for i := range w.flags {
+		if at := len(w.pruner.At) + i; at < len(b.Cols) { // the rows have waited before
+			w.cols = append(w.cols, b.Cols[at])
+		} else {
+			w.cols = append(w.cols, w.flag.Array(b.Rows))
+		}
+	}
+	w.cols = append(w.cols, columnar.Integers(ownTime.Type, b.EventTime[:b.Rows]))
 	c.Cols, c.EventTime = w.cols, at
 	return w.rows.Add(c)
 }
@@ -56,7 +90,9 @@ func (w *waitingRows) add(b *columnar.Batch, rows []int32, at []int64) error {
 func (w *waitingRows) release(t int64, fn func(b *columnar.Batch, at []int64) error) error {
 	return w.rows.Release(t, func(b *columnar.Batch) error {
 		c := w.pruner.Expand(b)
-		c.EventTime = b.Cols[len(b.Cols)-1].(*array.Int64).Int64Values()
+		last := len(b.Cols) - 1
+		w.released = append(append(w.released[:0], c.Cols...), b.Cols[last-w.flags:last]...)
+		c.Cols, c.EventTime = w.released, b.Cols[last].(*array.Int64).Int64Values()
 		return fn(c, b.EventTime)
 	})
 }

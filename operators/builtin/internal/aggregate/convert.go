@@ -1,0 +1,229 @@
+package aggregate
+
+import (
+	"bytes"
+
+	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/operators/builtin/internal/table"
+	"github.com/millrace/millrace/operators/internal/statekey"
+	"github.com/millrace/millrace/statestore"
+)
+
+// converter copies the state of one task into the layout of edited calls, a page at a time.
+//
+// The stored state decides which groups exist. A call that stays takes its words, blobs and elements from there, and
+// an added one from the same group of the replay. All state that knows no calls is copied as it is.
+type converter struct {
+	*edit
+	bycolumn.Conversion
+	lack bycolumn.Lack
+
+	claimed     [statestore.OperatorSpaces]bool // the spaces whose contents depend on the calls, in either layout
+	cursor      statestore.Cursor
+	keys, found statekey.Builder
+	slots       []statestore.Slot
+}
+
+// group is a row of a table. Its table is nil if the group is missing.
+type group struct {
+	table *statestore.Table
+	slot  statestore.Slot
+}
+
+func groupAt(t *statestore.Table, s statestore.Slot) group {
+	if s == 0 {
+		return group{}
+	}
+	return group{t, s}
+}
+
+func (g group) words() []uint64 { return g.table.Words()[g.slot:] }
+
+// coverage is how much the replay has of a stored group.
+type coverage uint8
+
+const (
+	foreignRows coverage = iota // its group has rows of another, and is of no use
+	someRows
+	allRows
+)
+
+// judge returns the coverage of a stored group in a namespace. replayed may be missing.
+type judge func(ns int64, old, replayed group) coverage
+
+// families are the tables of one space in the three views. replay is nil without one.
+type families struct{ from, to, replay *statestore.Tables }
+
+// open opens a space whose contents depend on the calls.
+func (v *converter) open(space uint8, was, now statestore.Layout) (f families, err error) {
+	v.claimed[space] = true
+	if f.from, err = v.From.Paged(space, was); err != nil {
+		return f, err
+	}
+	if f.to, err = v.To.Paged(space, now); err == nil && v.Replay != nil {
+		f.replay, err = v.Replay.Paged(space, now)
+	}
+	return f, err
+}
+
+// eachPage calls fn with all rows of a family, and takes a step after each page.
+func (v *converter) eachPage(family *statestore.Tables, fn func(ns int64, page *statestore.Table, slots []statestore.Slot) error) error {
+	c := &v.cursor
+	for _, ns := range family.Namespaces(nil) {
+		for _, partition := range v.From.Partitions() {
+			for span := (statestore.Span{Partition: partition}); family.Lookup(ns) != nil; span.From = bytes.Clone(c.Rest()) {
+				c.Open(family.Lookup(ns), span)
+				if !c.Next() {
+					break
+				}
+				if err := fn(ns, c.Page, c.Slots); err != nil {
+					return err
+				}
+				if err := v.Step(); err != nil {
+					return err
+				}
+				if c.Last() {
+					break
+				}
+			}
+			if err := c.Err(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// eachRow creates a row in f.to for each one in f.from, and lets fill set its value.
+func (v *converter) eachRow(f families, fill func(ns int64, to, old, replayed group) error) error {
+	return v.eachPage(f.from, func(ns int64, page *statestore.Table, slots []statestore.Slot) error {
+		var replay *statestore.Table
+		if f.replay != nil {
+			replay = f.replay.Lookup(ns)
+		}
+		found, err := v.found.FetchFrom(replay, page, slots)
+		if err != nil {
+			return err
+		}
+		to := f.to.At(ns)
+		v.slots = append(v.slots[:0], slots...)
+		if err := to.UpsertFrom(page, slots, v.slots); err != nil {
+			return err
+		}
+		for i, s := range slots {
+			if err := fill(ns, group{to, v.slots[i]}, group{page, s}, groupAt(replay, found[i])); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// groups converts the groups in a space, and their elements in the following ones.
+func (v *converter) groups(space uint8, covered judge) error {
+	f, err := v.open(space, v.was.layout, v.now.layout)
+	if err != nil {
+		return err
+	}
+	adds := v.adds()
+	err = v.eachRow(f, func(ns int64, to, old, replayed group) error {
+		if err := v.keep(to, old); err != nil || !adds {
+			return err
+		}
+		return v.add(to, replayed, covered(ns, old, replayed))
+	})
+	if err != nil {
+		return err
+	}
+	return v.elements(space+elementSpace, f, covered)
+}
+
+// keep copies the leading words of a group, and the state of the calls that stay.
+func (v *converter) keep(to, old group) error {
+	copy(to.words()[:v.now.reserved], old.words())
+	for i, from := range v.from {
+		k := &v.now.calls[i]
+		if from == nil {
+			continue
+		}
+		if err := copyCall(to, k, old, from); err != nil {
+			return err
+		}
+		if k.masked && from.masked {
+			to.words()[k.mask] = old.words()[from.mask]
+		}
+	}
+	return nil
+}
+
+// add sets the state of the added calls.
+func (v *converter) add(to, replayed group, has coverage) error {
+	if has != allRows {
+		v.lack = max(v.lack, bycolumn.LacksUnreplayed)
+	}
+	if has == foreignRows {
+		v.lack = bycolumn.LacksStored
+	}
+	for i, from := range v.from {
+		k := &v.now.calls[i]
+		if from != nil {
+			continue
+		}
+		if k.masked && has != allRows {
+			to.words()[k.mask] = 1
+		}
+		// previous has no mask: without state it is null until the key has had enough new rows.
+		if replayed.table == nil || has == foreignRows || has == someRows && k.function == previousFunction {
+			continue
+		}
+		if err := copyCall(to, k, replayed, k); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// copyCall gives call k of a group the words and blobs of a call in another.
+func copyCall(to group, k *call, from group, of *call) error {
+	copy(to.words()[k.location.Word:][:k.plan.Words], from.words()[of.location.Word:])
+	for i := range k.plan.Blobs {
+		if err := to.table.SetBlob(to.slot, k.location.Blob+i, from.table.Blob(from.slot, of.location.Blob+i)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rest copies the state in the spaces that nothing has claimed, and the values in the namespaces that keep accepts.
+// Rows that wait in one of some spaces are older than the added calls.
+func (v *converter) rest(keep func(ns int64) bool, waiting ...uint8) error {
+	return v.To.CopyFrom(v.From, func(space uint8, ns int64) bool {
+		if space >= statestore.OperatorSpaces {
+			return keep == nil || keep(ns)
+		}
+		if !v.claimed[space] && v.adds() && bytes.IndexByte(waiting, space) >= 0 {
+			v.lack = bycolumn.LacksStored
+		}
+		return !v.claimed[space]
+	}, v.Step)
+}
+
+// byCount is the judge of groups whose first word counts their rows.
+func (v *converter) byCount(_ int64, old, replayed group) coverage {
+	rows := uint64(0)
+	if replayed.table != nil {
+		rows = replayed.words()[0]
+	}
+	if old.words()[0] == 0 || v.SameRows && rows == old.words()[0] {
+		return allRows
+	}
+	return someRows
+}
+
+// convertTotals converts the state of an aggregate without a window.
+func convertTotals(v *converter) error {
+	if err := v.groups(rowSpace, v.byCount); err != nil {
+		return err
+	}
+	return v.rest(nil, table.WaitingSpaces()...)
+}

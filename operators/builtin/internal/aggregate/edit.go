@@ -1,0 +1,146 @@
+package aggregate
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/internal/verb"
+	"github.com/millrace/millrace/operators/spec"
+	"github.com/millrace/millrace/statestore"
+)
+
+// editable is what an edit of the calls needs to know of an aggregate's plan.
+type editable struct {
+	header     string     // the part of the state layout before the calls
+	newest     int        // the latest state version of its kind
+	sharesSets bool       // shareSets applies to it
+	zoneless   bool       // the layout does not name the zone
+	options    spec.Value // any of its expressions, for the options to compile them with
+	convert    func(*converter) error
+}
+
+// ByColumn implements bycolumn.Operator.
+func (a *aggregate) ByColumn() bycolumn.State { return a.compute }
+
+// ByColumn implements bycolumn.Operator.
+func (t *totals) ByColumn() bycolumn.State { return t.compute }
+
+// ByColumn implements bycolumn.Operator.
+func (t *trailing) ByColumn() bycolumn.State { return t.compute }
+
+// Calls implements bycolumn.State.
+func (c *computation) Calls() (calls []bycolumn.Call) {
+	for i := range c.notes {
+		k := &c.calls[i]
+		calls = append(calls, bycolumn.Call{ID: k.id, Entries: c.entriesOf(c.columns[i].Name), Late: k.late})
+	}
+	return calls
+}
+
+// entriesOf returns the names of the entries that show the result in a column.
+func (c *computation) entriesOf(column string) (names []string) {
+	if c.outer == nil {
+		return []string{column}
+	}
+	for _, e := range c.outer {
+		if slices.Contains(slices.Collect(maps.Values(e.results)), column) {
+			names = append(names, e.Key)
+		}
+	}
+	return names
+}
+
+// compileIn compiles an expression over the input as a pipeline in another zone did. It returns nil if that fails.
+func (c *computation) compileIn(zone *time.Location, text string) *expr.Program {
+	options := verb.ObjectOptions(c.options)
+	options.Zone = zone
+	p, _ := expr.Compile(text, c.input, options)
+	return p
+}
+
+// meansSameIn reports whether a call computes the same in another zone.
+func (c *computation) meansSameIn(zone *time.Location, k *call) bool {
+	for i, p := range c.programs {
+		if !k.reads(i) || c.zoneless {
+			continue
+		}
+		if other := c.compileIn(zone, p.Text()); other == nil || other.Zone() != p.Zone() {
+			return false
+		}
+	}
+	return true
+}
+
+// edit pairs the calls of a stored layout with those of the present one.
+type edit struct {
+	was *formerCalls
+	now *computation
+	// from has, for each of now's calls that has a description, the stored call with its state, or nil if it is added.
+	from []*call
+}
+
+// EditOf implements bycolumn.State.
+func (c *computation) EditOf(layout statestore.StateLayout) bycolumn.Edit {
+	was := c.readStored(layout.Text)
+	if was == nil || layout.Version > c.newest {
+		return nil
+	}
+	// Running totals of only next have not kept their keys, so nothing would tell which of them lack rows.
+	if c.zoneless && c.reserved > 0 && was.count(nextFunction) == len(was.calls) && c.count(nextFunction) < len(c.calls) {
+		return nil
+	}
+	e := &edit{was: was, now: c, from: make([]*call, len(c.notes))}
+	for i := range e.from {
+		k := &c.calls[i]
+		at := slices.IndexFunc(was.calls, func(o call) bool { return o.id == k.id })
+		if at < 0 || !c.meansSameIn(was.zone, k) {
+			continue
+		}
+		if e.from[i] = &was.calls[at]; e.from[i].isLate() && !k.isLate() {
+			return nil // its column would have nulls that its type does not allow
+		}
+	}
+	return e
+}
+
+// Added implements bycolumn.Edit.
+func (e *edit) Added() (added []bycolumn.Call) {
+	for i, k := range e.now.Calls() {
+		if e.from[i] == nil {
+			added = append(added, k)
+		}
+	}
+	return added
+}
+
+// ChangesResults implements bycolumn.Edit.
+func (e *edit) ChangesResults() bool {
+	same := func(a, b call) bool { return a.definition == b.definition && a.late == b.late }
+	return slices.Contains(e.from, nil) || !slices.EqualFunc(e.was.calls, e.now.calls[:len(e.from)], same)
+}
+
+// FormerNotes implements bycolumn.Edit. They are those of totals, since no other aggregate reads a table.
+func (e *edit) FormerNotes() (notes []operators.Note) {
+	for _, text := range e.was.texts {
+		if p := e.now.compileIn(e.was.zone, text); p != nil {
+			notes = append(notes, verb.Note("argument", p))
+		}
+	}
+	return notes
+}
+
+// Convert implements bycolumn.Edit.
+func (e *edit) Convert(c bycolumn.Conversion) (bycolumn.Lack, error) {
+	v := &converter{edit: e, Conversion: c}
+	if !v.adds() {
+		v.Replay = nil
+	}
+	err := e.now.convert(v)
+	return v.lack, err
+}
+
+func (e *edit) adds() bool { return slices.Contains(e.from, nil) }
