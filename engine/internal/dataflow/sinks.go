@@ -150,7 +150,7 @@ func (s *sinkInput) Push(b *columnar.Batch) error {
 	if err := s.gate.pass(); err != nil {
 		return err
 	}
-	b, err := s.missing(b)
+	b, err := s.missing(s.table.withoutUnchanged(b))
 	if err != nil {
 		return fmt.Errorf("sink %s: %w", s.node.Name, err)
 	}

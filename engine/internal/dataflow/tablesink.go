@@ -2,6 +2,7 @@ package dataflow
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -14,11 +15,14 @@ import (
 // tableRows converts a table's inserts and retractions into upserts and deletes for a sink.
 type tableRows struct {
 	key    []int            // columns of the table's key
+	order  []int            // all columns, those of the key last
 	schema *columnar.Schema // with the column `change`; nil if the sink replaces rows itself
 
 	encode columnar.KeyEncoder
 	keys   columnar.Keys
 	sel    []int32
+	pairs  []int32 // rows: a retraction, the insert that follows it, and so on
+	differ []int32 // the other rows
 	change *columnar.Buffer
 	cols   []arrow.Array
 }
@@ -29,10 +33,55 @@ func newTableRows(n *dsl.Node) *tableRows {
 		return nil
 	}
 	t := &tableRows{key: plan.KeyColumns(n)}
+	for column := range n.Inputs[0][0].Schema().Columns {
+		if !slices.Contains(t.key, column) {
+			t.order = append(t.order, column)
+		}
+	}
+	t.order = append(t.order, t.key...)
 	if len(n.Schema.Columns) > len(n.Inputs[0][0].Schema().Columns) {
 		t.schema, t.change = n.Schema, columnar.NewBuffer(n.Schema.Columns[0].Type, 0)
 	}
 	return t
+}
+
+// withoutUnchanged drops each update that leaves its row as it was, as one of a column that the sink does not get.
+// It compares a column at a time, since most updates differ in the first.
+func (t *tableRows) withoutUnchanged(b *columnar.Batch) *columnar.Batch {
+	if t == nil || b.Back == nil {
+		return b
+	}
+	t.pairs = t.pairs[:0]
+	last := int32(-1)
+	for i := range b.Selected() {
+		if last >= 0 && b.Back[last] && !b.Back[i] {
+			t.pairs = append(t.pairs, last, i)
+		}
+		last = i
+	}
+	for c := 0; c < len(t.order) && len(t.pairs) > 0; c++ {
+		t.encode.EncodeValues(b.Select(t.pairs), t.order[c:c+1], &t.keys)
+		equal := t.pairs[:0]
+		for p := 0; p < len(t.pairs); p += 2 {
+			if old, now := t.pairs[p], t.pairs[p+1]; bytes.Equal(t.keys.Key(old), t.keys.Key(now)) {
+				equal = append(equal, old, now)
+			}
+		}
+		t.pairs = equal
+	}
+	if len(t.pairs) == 0 {
+		return b
+	}
+	t.differ = t.differ[:0]
+	unchanged := t.pairs
+	for i := range b.Selected() {
+		if len(unchanged) > 0 && unchanged[0] == i {
+			unchanged = unchanged[1:]
+		} else {
+			t.differ = append(t.differ, i)
+		}
+	}
+	return b.Select(t.differ)
 }
 
 // upserts drops a retraction if the next row replaces the same key.
