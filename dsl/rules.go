@@ -62,7 +62,7 @@ var warnings = map[string]string{
 	"late-dropped":   "late rows are dropped",
 	"late-never":     "a `.late` side output that never has rows is read",
 	"out-of-order":   "a source does not set `out_of_order`",
-	"own-table":      "a stream of bounded input is joined with a table computed from it",
+	"own-table":      "a stream is joined with a table computed from it, which comes too late for a row, leaves no row unmatched, or can grow after a run",
 	"provisional":    "another system keeps results that growing input makes outdated",
 	"shared-storage": "a pipeline with `workers` uses a path, which every worker must be able to reach",
 	"table-deletes":  "tombstones do not identify the table row to delete",

@@ -314,6 +314,7 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 	if slices.Contains(b.env.Plan.Silent, t.node) {
 		t.op.(plan.Silencer).Silence()
 	}
+	t.own = b.newOwnTable(t)
 	b.closers = append(b.closers, t.op.Close)
 	if err := openKeyed(t.node, t.op, b.env.Progress.Context(t.node), t.view); err != nil {
 		return err

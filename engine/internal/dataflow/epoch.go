@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
@@ -27,6 +28,8 @@ type Epoch struct {
 	// unless the state is temporary.
 	Last bool
 	Scan Scan
+
+	heard exchange.Flags // what any shard has said in the epoch before; set before the tasks get the barrier
 }
 
 // NewEpoch returns an open epoch.
@@ -81,6 +84,7 @@ type taskReport struct {
 	reached    Reached
 	unfinished bool
 	sweeping   bool
+	waiting    bool
 	scanned    ScanProgress // its own, if it takes part in the epoch's Scan
 }
 
@@ -92,6 +96,7 @@ type Acks struct {
 	Entered    []*redrive.Entry    // the records of redriven dead letters
 	Changed    bool                // a task changed state
 	Sweeping   bool                // a task has tombstones left for later epochs
+	Waiting    bool                // a lookup has rows for later epochs; see owntable.go
 	Closed     map[*dsl.Node]int64 // by operator
 	Reached    map[*dsl.Node]Reached
 	Unfinished map[*dsl.Node]bool // the operators that have steps left
@@ -131,6 +136,7 @@ func (r *Acks) task(t taskReport) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.Changed, r.Sweeping = r.Changed || t.changed, r.Sweeping || t.sweeping
+	r.Waiting = r.Waiting || t.waiting
 	// An operator's tasks differ only if some have stopped waiting for a table that has ended.
 	if other, ok := r.Reached[t.node]; !ok || t.reached.Tables > other.Tables {
 		r.Reached[t.node] = t.reached

@@ -214,6 +214,7 @@ func (l *Link) passBarrier(e *Epoch) {
 	if l == nil {
 		return
 	}
+	e.heard = l.input.Any
 	for hop, in := range l.inlets {
 		if in.sender != nil {
 			_ = in.sender.Barrier(l.input.Fronts[hop].Loaded) // fails only with the execution

@@ -21,6 +21,8 @@ import (
 //     are loaded.
 //  4. To keep those rows few, the stream's sources pause meanwhile, unless the table needs them
 //     to go on: they feed an awaited table too, or the table awaits the flush.
+//
+// The rows of a stream that feeds its own table also wait afterwards; see owntable.go.
 
 // loadProgress tracks which senders of a task are loaded.
 type loadProgress struct {

@@ -47,6 +47,7 @@ type task struct {
 	afterTable  int   // stream rows that wait for them
 	lateChanges lateChanges
 	load        loadProgress
+	own         *ownTable
 	reads       taskReads
 	steps       steps
 	temporary   bool       // see plan.Plan.Temporary
@@ -271,10 +272,12 @@ func (t *task) report(req *barrierRequest) error {
 			return err
 		}
 		scanned = ScanProgress{t.state: progress}
+	} else if err := t.joinDueRows(req.epoch); err != nil {
+		return err
 	} else if err := t.flushOperator(); err != nil {
 		return err
 	}
-	t.chain.loaded = t.load.loadedIn(req.epoch) && !t.steps.unfinished
+	t.chain.loaded = t.load.loadedIn(req.epoch) && t.own.loaded() && !t.steps.unfinished
 	if err := t.chain.barrier(); err != nil {
 		return err
 	}
@@ -291,7 +294,7 @@ func (t *task) report(req *barrierRequest) error {
 	if err != nil {
 		return fmt.Errorf("operator %s: write changelog: %w", t.node.Name, err)
 	}
-	report.sweeping = t.state.Sweeping()
+	report.sweeping, report.waiting = t.state.Sweeping(), t.awaitsEpochs()
 	t.reported = req.epoch
 	req.acks.task(report)
 	return nil

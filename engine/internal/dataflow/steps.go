@@ -48,6 +48,7 @@ type steps struct {
 	repeat     timeCall // the operator has not finished it
 	unfinished bool     // the task holds the pause
 	flushing   bool     // the last call of FlushEpoch was unfinished
+	behind     bool     // its rows wait for the steps of another operator; see owntable.go
 	spent      bool     // the open epoch has had its step
 	pause      *pause
 	throttle   *pause
@@ -66,6 +67,7 @@ const (
 	truncateCall
 	tablesCall
 	loadedCall
+	heldRowsCall
 	watermarkCall
 )
 
@@ -78,7 +80,7 @@ func (t *task) catchUp() error {
 	for s := &t.steps; !s.spent; {
 		c := t.nextCall()
 		if c.kind == noCall {
-			s.setUnfinished(s.flushing)
+			s.setUnfinished(s.flushing || s.behind)
 			return nil
 		}
 		s.repeat = timeCall{}
@@ -90,7 +92,7 @@ func (t *task) catchUp() error {
 }
 
 func (t *task) nextCall() timeCall {
-	switch w := min(t.min.min, t.limit); {
+	switch w := min(t.min.min, t.limit, t.own.watermark()); {
 	case t.steps.repeat.kind != noCall:
 		return t.steps.repeat
 	case t.steps.truncation != nil:
@@ -99,6 +101,8 @@ func (t *task) nextCall() timeCall {
 		return timeCall{tablesCall, t.tables.min}
 	case t.load.awaiting && t.load.ready:
 		return timeCall{kind: loadedCall}
+	case t.own.rowsDue():
+		return timeCall{heldRowsCall, t.own.due.end}
 	case !t.load.awaiting && w == columnar.MaxTime && t.highest > t.steps.watermark:
 		return timeCall{watermarkCall, t.highest}
 	case !t.load.awaiting && w > t.steps.watermark:
@@ -119,6 +123,9 @@ func (t *task) makeCall(c timeCall) (err error) {
 	case loadedCall:
 		err = t.try(c, func() error { return t.load.loader.TableLoaded(t.out) })
 		t.load.awaiting = false
+	case heldRowsCall:
+		err = t.try(c, func() error { return t.own.holder.JoinHeld(c.at, t.out) })
+		t.own.joined = c.at
 	default:
 		err = t.advance(c.at)
 	}

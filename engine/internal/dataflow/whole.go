@@ -24,7 +24,7 @@ import (
 type wholeEpochs struct {
 	sinks       []*dsl.Node
 	operators   []*dsl.Node // the keyed ones between the changefeed and those
-	depth       int         // the most of them on one path
+	depth       int         // the most of them on one path, and the epochs for which its lookups keep rows
 	distributed bool
 
 	wanted  atomic.Bool // see rule 3
@@ -44,7 +44,7 @@ func newWholeEpochs(b *Builder, feed dsl.Changefeed) *wholeEpochs {
 			depths[n] = max(depths[n], depths[e.From])
 		}
 		if behind[n] && plan.Keyed(n) {
-			depths[n]++
+			depths[n] += 1 + b.ownTableEpochs(n)
 			w.operators, w.depth = append(w.operators, n), max(w.depth, depths[n])
 		}
 	}
@@ -71,6 +71,8 @@ func (w *wholeEpochs) judge(acks *Acks, link *Link) bool {
 		}
 	case w.changed:
 		w.left = w.depth + 1 // the first epoch of which it hears is this one, in which no operator has the rows
+	case w.left > 0 && link.input.Any&exchange.Recounting != 0:
+		w.left = w.depth
 	case w.left > w.depth || w.left > 0 && link.input.Any&exchange.Unfinished == 0:
 		w.left--
 	}

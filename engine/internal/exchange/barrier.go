@@ -28,6 +28,7 @@ const (
 	Draining                     // it reads no source any longer, and nobody else should
 	Quiet                        // it drains, and has told nothing new
 	Ticking                      // its watermarks may follow the clock without a further barrier
+	Recounting                   // it has restarted, so the rows in its lookups wait all their epochs again
 )
 
 // Front is how far the senders of a hop have come.

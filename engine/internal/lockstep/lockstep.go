@@ -71,6 +71,7 @@ type Peers struct {
 
 	draining bool
 	stepping bool
+	resumed  bool                // the open epoch is the first of an execution that continues its layout
 	next     *committed.Lockstep // what the open epoch commits
 	crowding int                 // the senders' share of an epoch is halved this often
 	calm     int                 // epochs since crowding has changed
@@ -91,7 +92,7 @@ func (p *Peers) Start(cutNeeded bool) *dataflow.Peers {
 	from := shuffle.Offsets(of.Exchange[2*p.Index:])
 	if last != nil {
 		from = last.Offsets
-		p.draining = last.Draining || cutNeeded
+		p.draining, p.resumed = last.Draining || cutNeeded, true
 		peers.Last = &dataflow.Heard{Fronts: last.Fronts}
 	}
 	p.shards = of.Shards
@@ -143,7 +144,7 @@ func (p *Peers) SendBarrier(ctx context.Context, link *dataflow.Link, acks *data
 	p.draining = p.draining || heard.Any&exchange.Draining != 0
 	p.stepping = heard.Any&exchange.Unfinished != 0
 	throttled := c.Backlogged || c.Paused && !unfinished && !p.stepping // which also pauses a worker that cannot read the order
-	quiet := p.draining && !news && p.writer.Sent() == 0 && !unfinished && !p.DelaysCut()
+	quiet := p.draining && !news && p.writer.Sent() == 0 && !unfinished && !acks.Waiting && !p.DelaysCut()
 	if quiet && (p.Last.Lockstep == nil || !p.Last.Lockstep.Quiet) { // after the cut, no shard has all the state to repair a loss
 		if err := p.Log.WatchChangelog(ctx, p.Last); err != nil {
 			return err
@@ -151,14 +152,14 @@ func (p *Peers) SendBarrier(ctx context.Context, link *dataflow.Link, acks *data
 	}
 	for flag, set := range map[exchange.Flags]bool{
 		exchange.Unfinished: unfinished, exchange.Throttled: throttled, exchange.Crowded: c.Crowded,
-		exchange.Draining: p.draining, exchange.Quiet: quiet,
+		exchange.Draining: p.draining, exchange.Quiet: quiet, exchange.Recounting: p.resumed && acks.Waiting,
 	} {
 		if set {
 			b.Flags |= flag
 		}
 	}
-	p.rest = nil
-	if !changed(acks) && (b.Flags|heard.Any)&passing == 0 && !acks.Sweeping && !c.Pausing {
+	p.rest, p.resumed = nil, false
+	if !changed(acks) && (b.Flags|heard.Any)&passing == 0 && !acks.Sweeping && !acks.Waiting && !c.Pausing {
 		p.rest = &rest{b.Flags, heard.Any, link.Slack(acks, p.longestRest())}
 	}
 	p.next = &committed.Lockstep{Offsets: p.next.Offsets, Fronts: heard.Fronts, Balance: link.Balance(), Draining: p.draining, Quiet: quiet}

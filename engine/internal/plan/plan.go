@@ -31,6 +31,9 @@ type Plan struct {
 	// Silent lists the operators that then emit only the final rows of their tables, in topological order.
 	Silent []*dsl.Node
 
+	findOwnTables sync.Once
+	ownTables     map[*dsl.Node]OwnTablePath // by lookup
+
 	mu      sync.Mutex
 	intakes map[*dsl.Node]string // the stable names of sources with an intake
 }

@@ -27,7 +27,7 @@ var errSplitsChanged = errors.New("a source has new splits")
 // openEpoch is what the coordinator knows of the epoch that is not over yet.
 type openEpoch struct {
 	waited      time.Duration // for other shards
-	sweeping    bool          // it has tombstones or corrections to write, even without input
+	sweeping    bool          // it has tombstones, corrections or waiting rows to write, even without input
 	awaitsWhole bool          // see dataflow.Execution.AwaitsWhole
 	afterEmpty  bool          // the epoch before it had nothing to commit
 }
@@ -204,7 +204,7 @@ func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool
 	if err := s.CommitIfNeeded(ctx, acks); err != nil {
 		return false, err
 	}
-	s.open.sweeping = acks.Sweeping || !complete || s.ledgers.sweeping()
+	s.open.sweeping = acks.Sweeping || acks.Waiting || !complete || s.ledgers.sweeping()
 	s.epochSucceeded(ex, acks)
 	if ended && !stopping && !s.Unfinished() && !s.open.sweeping {
 		return true, s.endInput(ctx, ex, e)

@@ -105,8 +105,19 @@ func (q *Queue) Drain(fn func(b *columnar.Batch) error) error {
 
 // DrainWhile is to Drain what Rows.ReleaseWhile is to Rows.Release.
 func (q *Queue) DrainWhile(fn func(b *columnar.Batch) (int, error)) error {
+	return q.DrainBefore(q.next, fn)
+}
+
+// End returns a number above those of all rows so far, and no higher than that of any later one.
+func (q *Queue) End() int64 { return q.next }
+
+// Empty reports whether all rows have been drained.
+func (q *Queue) Empty() bool { return q.rows.Earliest() == columnar.MaxTime }
+
+// DrainBefore is DrainWhile for the rows that had been added when End returned end.
+func (q *Queue) DrainBefore(end int64, fn func(b *columnar.Batch) (int, error)) error {
 	n := len(q.schema.Columns)
-	err := q.rows.ReleaseWhile(q.next, func(b *columnar.Batch) (int, error) {
+	err := q.rows.ReleaseWhile(end, func(b *columnar.Batch) (int, error) {
 		var sorted []int64
 		if q.timed {
 			sorted = b.EventTime
@@ -116,7 +127,7 @@ func (q *Queue) DrainWhile(fn func(b *columnar.Batch) (int, error)) error {
 		c.EventTime, c.Before = timesOf(&q.times, b.Cols[n], sorted), timesOf(&q.early, b.Cols[n+1], nil)
 		return fn(&c)
 	})
-	if err == nil {
+	if err == nil && end == q.next {
 		q.numbered.Drop(0)
 		q.saved = q.next
 	}

@@ -15,7 +15,8 @@ import (
 // or the stream has no event time.
 //
 // All sources start together, so the first rows would see an empty table, or after a restart a
-// stale one. They wait in state until the table is loaded. So do the rows that a burst has had no room for.
+// stale one. They wait in state until the table is loaded. So do the rows that a burst has had no room for,
+// and all rows of a stream that feeds the table.
 type lookupJoin struct {
 	verb.NoHooks
 	matcher
@@ -25,6 +26,7 @@ type lookupJoin struct {
 	waiting  *rowbuffer.Queue
 	loaded   bool
 	flowing  bool // the table is loaded, and no row waits
+	holding  bool // see HoldRows
 }
 
 func (j *lookupJoin) Open(ctx *operators.Context) (err error) {
@@ -68,12 +70,26 @@ func (j *lookupJoin) TableLoaded(out operators.Output) error {
 func (j *lookupJoin) Watermark(_ int64, out operators.Output) error { return j.drain(out) }
 
 func (j *lookupJoin) drain(out operators.Output) error {
-	if !j.loaded || j.flowing {
+	if !j.loaded || j.flowing || j.holding {
 		return nil
 	}
 	err := j.waiting.DrainWhile(func(b *columnar.Batch) (int, error) { return j.join(b, out) })
 	j.flowing = err == nil // between steps, new rows queue behind the others
 	return err
+}
+
+// HoldRows makes all stream rows wait for JoinHeld. The engine calls it if the stream feeds the table.
+func (j *lookupJoin) HoldRows() { j.holding = true }
+
+// HeldRows returns the end of the queue, and whether it has any row.
+func (j *lookupJoin) HeldRows() (end int64, waiting bool) { return j.waiting.End(), !j.waiting.Empty() }
+
+// JoinHeld joins the rows before an earlier end of the queue.
+func (j *lookupJoin) JoinHeld(end int64, out operators.Output) error {
+	if j.waiting.Empty() {
+		return nil
+	}
+	return j.waiting.DrainBefore(end, func(b *columnar.Batch) (int, error) { return j.join(b, out) })
 }
 
 // Complete implements operators.Completer.

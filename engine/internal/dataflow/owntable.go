@@ -1,0 +1,145 @@
+package dataflow
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// If a source feeds both inputs of a lookup, a row would overtake the change that it makes to the table: tables
+// change at barriers, after any steps, and among several shards an epoch later for each keyed operator. So:
+//
+//  1. All stream rows wait in the lookup's state, and are joined at a barrier, after the table's changes.
+//  2. In one shard that is the first barrier at which no operator on the table's path has steps left. Until
+//     then the lookup has steps left too, so no source is read, and a restart joins the rows before it reads.
+//  3. Among several shards, rows wait an epoch without steps for each keyed operator on that path. Sources are read
+//     meanwhile, so the rows of several epochs wait, and the shards neither rest nor reach a cut.
+//  4. That count is not stored. A shard that restarts with waiting rows says exchange.Recounting, and every count
+//     begins again, since those further downstream include this one.
+//  5. The watermark, and that the stream is loaded, are passed on after the rows that came before them.
+
+// rowHolder is a lookup that can leave it to the engine when its stream rows are joined.
+type rowHolder interface {
+	// HoldRows is called before Open. Stream rows are then joined only by JoinHeld.
+	HoldRows()
+	// HeldRows returns a number above those of all rows so far, which never falls, and whether any row waits.
+	HeldRows() (end int64, waiting bool)
+	// JoinHeld joins the rows that are numbered below end. It may return operators.ErrUnfinished.
+	JoinHeld(end int64, out operators.Output) error
+}
+
+// streamPosition is how far the input of a lookup's task had come at a barrier.
+type streamPosition struct {
+	end       int64 // see rowHolder.HeldRows
+	watermark int64
+	loaded    bool
+}
+
+// ownTable decides when a task of such a lookup joins its rows. It is nil in other tasks.
+type ownTable struct {
+	holder rowHolder
+	path   []*task // see rule 2; nil among several shards
+	// waited holds at index i the latest position that has waited i epochs. The last has waited long enough.
+	waited []streamPosition
+	due    streamPosition // the operator is brought up to here
+	joined int64          // the end of the last JoinHeld
+}
+
+// newOwnTable returns nil unless a source feeds both inputs of the task's operator, which is not open yet.
+func (b *Builder) newOwnTable(t *task) *ownTable {
+	holder, holds := t.op.(rowHolder)
+	path, shared := b.env.Plan.OwnTablePath(t.node)
+	if !holds || !shared {
+		return nil
+	}
+	holder.HoldRows()
+	start := streamPosition{end: columnar.MinTime, watermark: columnar.MinTime}
+	o := &ownTable{holder: holder, waited: slices.Repeat([]streamPosition{start}, 1+b.ownTableEpochs(t.node)), due: start, joined: start.end}
+	if b.link == nil {
+		for _, n := range path.Operators {
+			o.path = append(o.path, b.stages[n].tasks...)
+		}
+	}
+	return o
+}
+
+// ownTableEpochs returns for how many epochs without steps rule 3 keeps rows in an operator.
+func (b *Builder) ownTableEpochs(n *dsl.Node) int {
+	if b.link == nil {
+		return 0
+	}
+	path, _ := b.env.Plan.OwnTablePath(n)
+	return path.Epochs
+}
+
+// joinDueRows joins, at a barrier, the rows whose changes have reached the table.
+func (t *task) joinDueRows(e *Epoch) error {
+	o := t.own
+	if o == nil {
+		return nil
+	}
+	end, waiting := o.holder.HeldRows()
+	now := streamPosition{end: end, watermark: t.min.min, loaded: len(t.load.unloaded) == 0}
+	o.count(now, e.heard)
+	if t.load.awaiting {
+		return nil
+	}
+	// Those tasks have sent their barriers, and do nothing until the epoch has committed.
+	t.steps.behind = waiting && slices.ContainsFunc(o.path, func(before *task) bool { return before.steps.unfinished })
+	if !t.steps.behind {
+		o.due = o.waited[len(o.waited)-1]
+	}
+	if err := t.catchUp(); err != nil {
+		return err
+	}
+	if _, waiting := o.holder.HeldRows(); waiting {
+		return nil
+	}
+	o.due = now // a watermark waits only for rows
+	o.beginCount()
+	return t.catchUp()
+}
+
+// count adds the position at a barrier. heard is what the shards have said in the epoch before.
+func (o *ownTable) count(now streamPosition, heard exchange.Flags) {
+	switch {
+	case heard&exchange.Recounting != 0:
+		o.beginCount()
+	case heard&exchange.Unfinished == 0:
+		copy(o.waited[1:], o.waited)
+	}
+	o.waited[0] = now
+}
+
+// beginCount makes all rows that are not due wait from now on.
+func (o *ownTable) beginCount() {
+	for i := range o.waited {
+		o.waited[i] = o.due
+	}
+}
+
+// rowsDue reports whether JoinHeld must be called.
+func (o *ownTable) rowsDue() bool { return o != nil && o.due.end > o.joined }
+
+// watermark returns the highest watermark that the operator may get.
+func (o *ownTable) watermark() int64 {
+	if o == nil {
+		return columnar.MaxTime
+	}
+	return o.due.watermark
+}
+
+// loaded reports whether the task may say that it is loaded, once it has no steps left.
+func (o *ownTable) loaded() bool { return o == nil || o.due.loaded }
+
+// awaitsEpochs reports whether the task has rows that further epochs will join, even without input.
+func (t *task) awaitsEpochs() bool {
+	if t.own == nil || t.load.awaiting {
+		return false
+	}
+	_, waiting := t.own.holder.HeldRows()
+	return waiting
+}
