@@ -33,6 +33,7 @@ type Builder struct {
 	link     *Link // nil unless the pipeline is distributed
 	closers  []func() error
 	readers  findingReaders
+	empty    *emptyRows
 	input    *epochInput // of the open epoch
 
 	combiners   map[plan.Hop]*exchange.Combiners
@@ -47,6 +48,7 @@ func NewBuilder(ctx context.Context, env Env) *Builder {
 	return &Builder{
 		env: env, ctx: ctx, pause: &pause{wakeup: env.Wakeup}, throttle: &pause{}, stages: map[*dsl.Node]*stage{},
 		combiners: map[plan.Hop]*exchange.Combiners{}, errorChains: map[*dsl.Node]*chain{}, watermarks: map[*dsl.Node][]*monitor.Gauge{},
+		empty: &emptyRows{plan: cmp.Or(env.Plan.Pipeline, env.Plan), progress: env.Progress},
 	}
 }
 
@@ -108,7 +110,7 @@ func (b *Builder) senders(chains int) int {
 func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 	c := &chain{ports: map[plan.Port]*port{}, clock: &stopwatch.Task{}, reached: monitor.NewGauge(), fails: &failureSink{
 		routes: map[*dsl.Node]*port{}, stats: b.env.Progress.Node, rows: map[*dsl.Node]*errorRows{}, hide: b.env.Plan.Graph.Hide,
-		recent: b.env.Progress.Rejections(), link: b.link, rebuild: b.env.Failures,
+		recent: b.env.Progress.Rejections(), link: b.link, rebuild: b.env.Failures, empty: b.empty,
 	}}
 	c.late, c.lose = lateRows{head: f.Head, total: &b.env.Progress.LateRows, file: b.env.Plan.Graph.Path}, b.env.Progress.LoseInEpoch
 	if f.Head.Kind != dsl.Source {

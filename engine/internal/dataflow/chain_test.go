@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -109,6 +110,7 @@ func newTestChain(op *forward) *testChain {
 		return nil
 	})}}
 	c.fails = &failureSink{
+		empty:  &emptyRows{plan: &plan.Plan{}},
 		routes: map[*dsl.Node]*port{n: errorPort}, stats: func(*dsl.Node) *monitor.Node { return stats },
 		rows: map[*dsl.Node]*errorRows{}, hide: strings.Clone, recent: monitor.NewProgress(&dsl.Graph{}, nil).Rejections(),
 		originals: newOriginals(context.Background(), &findingReaders{}),

@@ -34,6 +34,7 @@ type failureSink struct {
 	recent    *monitor.Rejections
 	read      liveRead
 	originals *originals
+	empty     *emptyRows
 	entering  *redrive.Entry    // the redriven record whose rows are passing through a split's chain, or nil
 	entered   *RedriveIndex     // in other chains, finds such records; may be nil
 	rebuild   *redrive.Failures // nil unless the chain rebuilds state

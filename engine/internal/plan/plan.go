@@ -31,6 +31,9 @@ type Plan struct {
 	// Silent lists the operators that then emit only the final rows of their tables, in topological order.
 	Silent []*dsl.Node
 
+	// Pipeline is, for a backfill, the plan of the pipeline; otherwise nil.
+	Pipeline *Plan
+
 	findOwnTables sync.Once
 	ownTables     map[*dsl.Node]OwnTablePath // by lookup
 

@@ -17,6 +17,7 @@ import (
 func (s *Shard) NewBackfill(g *dsl.Graph, sinks dataflow.Sinks) *Shard {
 	o := s.Options
 	o.Plan = plan.New(g)
+	o.Plan.Pipeline = s.Plan
 	o.Progress = s.Progress.NewBackfill(g)
 	o.Spans = nil
 	o.StateDir = s.State.TemporaryDir()

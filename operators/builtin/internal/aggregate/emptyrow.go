@@ -55,11 +55,7 @@ func (c *computation) failingWhenEmpty(columns []columnar.Column) (failing []*en
 	if err != nil {
 		return nil // the caller reports it
 	}
-	row := &columnar.Batch{Schema: schema, Rows: 1}
-	for i, col := range verb.NewBuffers(columns) {
-		blank{zero: c.calls[i].plan.Counts}.Emit(nil, make([]statestore.Slot, 1), col, nil)
-		row.Cols = append(row.Cols, col.Array())
-	}
+	row := c.rowWhenEmpty(schema)
 	for _, e := range c.outer {
 		p, err := expr.CompileAround(e.Value.Text, e.results, schema, verb.ObjectOptions(e.Value))
 		if own, _ := expr.Calls(e.Value.Text, isOwnScalar); err != nil || len(own) > 0 { // planning runs none of a program's code
@@ -70,6 +66,28 @@ func (c *computation) failingWhenEmpty(columns []columnar.Column) (failing []*en
 		}
 	}
 	return failing
+}
+
+// rowWhenEmpty returns the results of the calls for no input.
+func (c *computation) rowWhenEmpty(schema *columnar.Schema) *columnar.Batch {
+	row := &columnar.Batch{Schema: schema, Rows: 1}
+	for i, col := range verb.NewBuffers(schema.Columns) {
+		if schema.Columns[i].Name == emptyColumn {
+			col.AppendInt64(1)
+		} else {
+			blank{zero: c.calls[i].plan.Counts}.Emit(nil, make([]statestore.Slot, 1), col, nil)
+		}
+		row.Cols = append(row.Cols, col.Array())
+	}
+	return row
+}
+
+// EmptyRow returns the row for no input, or nil if there is none. The engine excuses its failures downstream.
+func (t *totals) EmptyRow() *columnar.Batch {
+	if !t.compute.emptyRow {
+		return nil
+	}
+	return t.compute.rowWhenEmpty(t.results.batch.Schema)
 }
 
 // emptiness computes emptyColumn from the number of rows.
