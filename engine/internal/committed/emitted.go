@@ -38,7 +38,8 @@ func HoldBack(t *operators.Timing, written int64) int64 {
 	return eventtime.Sub(eventtime.Add(t.FirstEnd(written), t.Lateness), 1)
 }
 
-// EmittedBy returns the earliest event time that a keyed operator still accepts, if it is known.
+// EmittedBy returns the earliest event time that a keyed operator still accepts, if it is known. For one whose keys
+// expire, and which accepts any, it is the watermark.
 func (c *Epoch) EmittedBy(n *dsl.Node) (at int64, known bool) {
 	at, known = c.emitted[c.StableName(n)]
 	return at, known
@@ -60,7 +61,7 @@ func (c *Epoch) emittedAfter(watermarks map[*dsl.Node]int64) map[string]int64 {
 		switch {
 		case n.Op.Timing != nil:
 			emitted[as] = emittedUntil(n.Op.Timing, watermark, was)
-		case plan.DatesChanges(n):
+		case plan.DatesChanges(n), n.Op.Expires:
 			emitted[as] = max(was, watermark)
 		}
 	}

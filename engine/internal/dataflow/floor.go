@@ -26,6 +26,11 @@ func (b *Builder) setFloors() {
 		if plan.EmitsByWatermark(n) {
 			st.exchange.Floor = at
 		}
+		if n.Op.Expires {
+			for _, t := range st.tasks {
+				t.old = oldRows{until: at, file: b.env.Plan.Graph.Path}
+			}
+		}
 		for _, changes := range plan.DatedBy(n) { // an earlier release has recorded only the windows behind them
 			for _, t := range b.stages[changes].tasks {
 				t.min.raise(at)
@@ -60,14 +65,24 @@ func (f *finalRows) add(at *dsl.Node, b *columnar.Batch, rows []int32) {
 
 // explain names the rows' origin and the remedy. file is the pipeline's, or "".
 func (f *finalRows) explain(file string) string {
-	rows, since := "rows", time.UnixMicro(f.time).UTC().Format(time.RFC3339)
-	if f.split != "" {
-		rows += " of " + f.split
+	return fmt.Sprintf("%s belong to results of %s that were already final; to count them, run %s", f.subject(), f.at.Name, f.rewind(file))
+}
+
+// subject names the rows by their origin and time.
+func (f *finalRows) subject() string {
+	if f.split == "" {
+		return fmt.Sprintf("rows from %s on", f.since())
 	}
-	to := since
+	return fmt.Sprintf("rows of %s from %s on", f.split, f.since())
+}
+
+// rewind returns the command that reads the rows again.
+func (f *finalRows) rewind(file string) string {
+	to := f.since()
 	if slices.ContainsFunc(plan.SourcesOf(f.at), func(n *dsl.Node) bool { return connectors.LogTopic(n.Source) == "" }) {
 		to = "earliest" // only a topic can be read from a time
 	}
-	return fmt.Sprintf("%s from %s on belong to results of %s that were already final; to count them, run %s",
-		rows, since, f.at.Name, shell.Rewind(cmp.Or(file, "FILE"), to))
+	return shell.Rewind(cmp.Or(file, "FILE"), to)
 }
+
+func (f *finalRows) since() string { return time.UnixMicro(f.time).UTC().Format(time.RFC3339) }

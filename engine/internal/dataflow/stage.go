@@ -46,6 +46,7 @@ type task struct {
 	ended       []int // senders of table changes that have ended; see tableSplit
 	afterTable  int   // stream rows that wait for them
 	lateChanges lateChanges
+	old         oldRows
 	load        loadProgress
 	own         *ownTable
 	reads       taskReads
@@ -110,6 +111,7 @@ func (t *task) handle(sender int, m exchange.Message) error {
 			t.newest = max(t.newest, slices.Max(b.EventTime))
 		}
 		t.lateChanges.check(t.node, m.Input, m.Rows.Batch)
+		t.checkOldRows(m.Rows.Batch)
 		if err := t.checkEndedTables(m.Input, m.Rows.Batch); err != nil {
 			return err
 		}
@@ -277,6 +279,7 @@ func (t *task) report(req *barrierRequest) error {
 	} else if err := t.flushOperator(); err != nil {
 		return err
 	}
+	t.old.report(t.chain.lose)
 	t.chain.loaded = t.load.loadedIn(req.epoch) && t.own.loaded() && !t.steps.unfinished
 	if err := t.chain.barrier(); err != nil {
 		return err

@@ -20,7 +20,7 @@ const (
 	LossInTransit = "in_transit"
 	// LossBackfill is the rows that fail in a backfill, and have no dead letter.
 	LossBackfill = "replay"
-	// LossLateKept is only a warning: most rows are late, though a sink reads them.
+	// LossLateKept is only a warning: most rows are late, though a sink reads them, or rows came after their keys could expire.
 	LossLateKept = "late_kept"
 )
 

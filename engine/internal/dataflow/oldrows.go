@@ -1,0 +1,41 @@
+package dataflow
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// oldRows counts the rows that reach an operator whose keys expire from behind the watermark of an earlier run, as those of
+// a new file can. They are not late, but the keys have expired without them.
+type oldRows struct {
+	finalRows
+	until int64  // that watermark; MinTime in other operators
+	file  string // the pipeline's
+}
+
+// checkOldRows counts those of a batch.
+func (t *task) checkOldRows(b *columnar.Batch) {
+	if t.min.min >= t.old.until || b.EventTime == nil {
+		return
+	}
+	for i := range b.Selected() {
+		if b.EventTime[i] < t.old.until && (b.Before == nil || b.Before[i] < t.old.until) {
+			t.old.add(t.node, b, []int32{i})
+		}
+	}
+}
+
+// report adds those since the last barrier to the open epoch.
+func (o *oldRows) report(lose func(monitor.Lost)) {
+	if o.rows == 0 {
+		return
+	}
+	text := fmt.Sprintf("%s came after it had expired its keys up to %s, so its table can differ from that of one run over all input; to correct it, run %s",
+		o.subject(), eventtime.Time(o.until).UTC().Format(time.RFC3339), o.rewind(o.file))
+	lose(monitor.Lost{Node: o.at, Kind: monitor.LossLateKept, Text: text, Blamed: o.rows})
+	o.finalRows = finalRows{}
+}
