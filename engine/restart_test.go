@@ -185,37 +185,3 @@ func TestDamagedStateIsRestored(t *testing.T) {
 		})
 	}
 }
-
-// The new state takes many transactions. Whichever file runs after the first few must not use that part.
-func TestInterruptedReplacement(t *testing.T) {
-	edited := strings.Replace(countsFile, "{n: count()}", "{n: count(), m: count(v)}", 1)
-	for name, next := range map[string]struct{ file, last string }{"the same file": {edited, `"n":2,"m":2`}, "the old file": {countsFile, `"n":2`}} {
-		t.Run(name, func(t *testing.T) {
-			s := newSpilledSite(t, time.Hour)
-			usual, commits := s.tune, atomic.Int64{}
-			started := make(chan *worker, 1)
-			s.tune = func(o *Options) {
-				usual(o)
-				o.Graph.Options.UncommittedMaxBytes = 2 << 10
-				o.Cluster = intercepted{spying{o.Cluster, func(req kmsg.Request) {
-					if req.Key() == kmsg.EndTxn.Int16() && commits.Add(1) == 3 {
-						(<-started).cancel()
-					}
-				}}}
-			}
-			rebuilding := s.start(edited, Options{State: &StatePolicy{Rebuild: []string{"t"}}})
-			started <- rebuilding
-			s.must(rebuilding.wait())
-			s.tune = usual
-			states, err := PlanState(t.Context(), s.options(next.file, Options{}))
-			if s.must(err); states[0].Fate != StateRebuilt || states[0].Refused || !strings.Contains(states[0].Why(), "interrupted") {
-				t.Fatalf("the plan: %+v", states)
-			}
-			s.addAll()
-			s.must(s.runUntil(next.file, Options{}, next.last).stop())
-			if left, _ := s.disk.List("/state"); len(left) != 1 {
-				t.Errorf("the state directory holds %q", left)
-			}
-		})
-	}
-}

@@ -50,8 +50,8 @@ func PlanRewind(ctx context.Context, o Options, to time.Time) (plan *RewindPlan,
 // Rewind sets a pipeline's state and positions back to a time, or to the beginning if that is zero. Its workers wait
 // meanwhile, and then write the results from there again. They must run the same Graph. why is shown until then.
 //
-// It fails and changes nothing if a source no longer has the input for that, or a service fails rows of it, unless State.AcceptGap is set. Once it
-// has begun to replace the state, a failure leaves the pipeline paused, and another call finishes the rewind.
+// It fails and changes nothing if a source no longer has the input for that, or a service fails rows of it, unless State.AcceptGap is set.
+// One commit switches to the new state and positions, so any failure leaves either those or the old ones.
 // StateDir should be a temporary directory.
 func Rewind(ctx context.Context, o Options, to time.Time, why PauseInfo) error {
 	o.completeForRewind(ctx, to)

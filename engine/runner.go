@@ -77,7 +77,7 @@ func (r *runner) publishLosses(ctx context.Context) error {
 //  4. fetch the group's offsets, waiting for pending transactional commits;
 //  5. only then find the end of the splits topic, read up to it, and review the state;
 //  6. recover staged sinks, which commit the last handle and discard the rest;
-//  7. rebuild state that a changed operator cannot read, in a separate epoch;
+//  7. rebuild state that a changed operator cannot read, in separate epochs, and delete unused state;
 //  8. restore the state up to the changelog's end.
 //
 // It returns nil without the shard if it has found or made another layout, or has waited for a pause, and must begin again.
@@ -151,6 +151,9 @@ func (r *runner) loadOrDistribute(ctx context.Context) error {
 		r.Logger.Warn("this worker's file replaces the version that ran last", "version", r.Version, "replaces", last.Version)
 	}
 	if r.work.Empty() {
+		if err := upgrade.DeleteUnused(ctx, r.Shard); err != nil {
+			return err
+		}
 		next, err := r.NextLayout(ctx)
 		if err != nil {
 			return err
@@ -165,6 +168,9 @@ func (r *runner) loadOrDistribute(ctx context.Context) error {
 	}
 	r.StayAlone()
 	if err := r.work.Rebuild(ctx, r.Shard); err != nil {
+		return err
+	}
+	if err := upgrade.DeleteUnused(ctx, r.Shard); err != nil {
 		return err
 	}
 	return r.Restore(ctx)

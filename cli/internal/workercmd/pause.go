@@ -133,7 +133,7 @@ It needs read and write on the topic NAME.pipeline-status.`,
 				if unseen == nil && before.Pause == nil {
 					outcome = "was not paused; it is " + string(before.Status)
 				} else if unseen == nil && before.Held { // its workers wait outside the group, where nothing shows them
-					outcome += "; workers that waited continue, unless a rewind has replaced only a part of the state: then repeat that"
+					outcome += "; workers that waited continue"
 				} else if unseen == nil && len(before.Workers) == 0 {
 					outcome += "; it has no worker now"
 				}

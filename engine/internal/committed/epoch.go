@@ -44,7 +44,7 @@ type Epoch struct {
 	Changelog   Extent
 
 	Names          StableNames
-	Dropped        []string          // stable names of discarded operator state
+	Dropped        []string          // see Record
 	renamed        bool              // no epoch has recorded names, dropped and fingerprints yet
 	upstreamHashes map[string]string // see Record
 	formerGrids    map[string]int64  // see Record
@@ -61,7 +61,7 @@ type Epoch struct {
 	Reopened []string        // likewise
 
 	loaded  Record  // as Load has found it
-	interim *Record // what the next epoch records instead; see BeginReplacing
+	interim *Record // what the next epoch records instead; see Switch
 
 	unusedTopics []string // see Record
 

@@ -2,8 +2,10 @@ package committed
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
@@ -26,7 +28,9 @@ type indexRecord struct {
 	Deltas [][2]int64 `json:"deltas,omitempty"`
 }
 
-func indexKey(tp client.TopicPartition) string { return "index/" + tp.String() }
+const indexKind = "index"
+
+func indexKey(tp client.TopicPartition) string { return indexKind + "/" + tp.String() }
 
 // HighestBefore returns an upper bound of the event times of the rows that the pipeline has read from a
 // partition before an offset. It is MinTime if there were none.
@@ -185,11 +189,47 @@ func (o *Outcome) addIndex(source *dsl.Node, k SplitKey, offset int64) timeIndex
 	if _, written := c.indexes[tp]; written && slices.Equal(x.entries, was.entries) {
 		return x
 	}
+	o.setSideRecord(indexKey(tp), c.indexRecord(source, tp, x))
+	return x
+}
+
+func (c *Epoch) indexRecord(source *dsl.Node, tp client.TopicPartition, x timeIndex) indexRecord {
 	r := indexRecord{TopicID: c.topicID(tp.Topic), EventTime: eventTimeHash(source)}
 	var last indexEntry
 	for _, e := range x.entries {
 		r.Deltas, last = append(r.Deltas, [2]int64{e.Offset - last.Offset, e.Highest - last.Highest}), e
 	}
-	o.setSideRecord(indexKey(tp), r)
-	return x
+	return r
+}
+
+// Reindex makes the next epoch record the indexes of a backfill for the partitions whose event times are unknown,
+// if it has read all of their rows again. Otherwise an edit of the event time would leave them unknown for good.
+func (l *Log) Reindex(ctx context.Context, last, backfill *Epoch) error {
+	for _, f := range l.plan.Sources {
+		for tp, x := range backfill.indexes {
+			if !l.plan.Indexed(f.Head) || tp.Topic != l.plan.SourceTopic(f.Head) || last.indexOf(f.Head, tp).end != (indexEntry{x.end.Offset, unknownTime}) {
+				continue
+			}
+			whole, err := l.hasAll(ctx, tp, last.origins[tp.String()].First, x.end.Offset)
+			if err != nil {
+				return err
+			}
+			if whole {
+				last.setSideRecord(indexKey(tp), last.indexRecord(f.Head, tp, x))
+				last.indexes = maps.Collect(maps.All(last.indexes))
+				last.indexes[tp] = x
+			}
+		}
+	}
+	return nil
+}
+
+// hasAll reports whether a partition still has all of its records in [from, until).
+func (l *Log) hasAll(ctx context.Context, tp client.TopicPartition, from, until int64) (bool, error) {
+	starts, err := l.client.ListOffsets(ctx, client.Earliest, tp)
+	if err != nil || starts[tp] > from {
+		return false, err
+	}
+	compacted, err := l.Compacted(ctx, tp, from, until)
+	return !compacted, err
 }

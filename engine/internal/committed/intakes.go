@@ -110,7 +110,7 @@ func (f *Follower) Load(ctx context.Context, into *Epoch, changelogID [16]byte) 
 	if f.layout.Distributed() {
 		into.Number.Store(max(last.Epoch-1, f.layout.Epoch))
 	}
-	into.Names = names
+	into.Names, into.loaded = names, *last
 	into.HasLedgers = last.Ledgers
 	into.Layout = f.layout
 	into.Changelog.Starts, into.Changelog.Renewed = last.Changelog.Starts, last.Changelog.Renewed

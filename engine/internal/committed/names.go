@@ -11,7 +11,7 @@ import (
 )
 
 // stableName is the name under which a node's state, positions and handles are stored. It is the
-// node's original name and survives renames.
+// node's original name and survives renames. An operator gets another with new state; see Switch.
 //
 // Looking up `was` or the current name would lose state when a node is renamed twice, two nodes
 // swap names, or `was` is removed. So every epoch records the names, and `was` takes effect only

@@ -143,6 +143,9 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 				return err
 			}
 			r.Offsets[tp.String()] = at
+			if o.refreshed.IsZero() && at != c.loaded.Offsets[tp.String()] { // a take-over has moved it, and no task has reported it yet
+				o.offsets[tp] = client.Committed{Offset: at, LeaderEpoch: -1, Metadata: offsetmeta.Format(o.Epoch, s.Watermark)}
+			}
 			if s.Watermark != columnar.MinTime {
 				r.Watermarks[tp.String()] = s.Watermark
 			}

@@ -85,11 +85,11 @@ type Record struct {
 	Records int `json:"records,omitempty"`
 	// Intakes lists the stable names of the sources that have an intake.
 	Intakes []string `json:"intakes,omitempty"`
-	// UnusedTopics lists the outboxes and intakes of removed sinks and sources, which are deleted with the pipeline.
+	// UnusedTopics lists the outboxes and intakes of removed sinks and sources, and a changelog without operators. They are deleted with the pipeline.
 	UnusedTopics []string `json:"unused_topics,omitempty"`
-	// Dropped lists the stable names of discarded operator state. They are never reused.
+	// Dropped lists the stable names of unused state that the changelog may still have. No operator gets them.
 	Dropped []string `json:"dropped,omitempty"`
-	// Rewinding is the time, in microseconds, of a rewind that has replaced only a part of the state.
+	// Rewinding is the time, in microseconds, of a rewind of an earlier release that has replaced only a part of the state.
 	Rewinding *int64 `json:"rewinding,omitempty"`
 	// Rewinds marks the records of the sinks' topics that rewinds have outdated.
 	Rewinds outputs.Rewinds `json:"rewinds,omitempty"`

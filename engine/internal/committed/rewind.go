@@ -14,9 +14,6 @@ func (s SplitState) Offset() (offset int64, ok bool) {
 	return offset, err == nil
 }
 
-// BeginRewind makes the epochs between BeginReplacing and EndReplacing record that they belong to a rewind.
-func (c *Epoch) BeginRewind(to int64) { c.loaded.Rewinding = &to }
-
 // Rewound makes the next epoch record which records of a sink's topic are outdated. A table writes only the rows that
 // change, so its topic must also get those of the windows that are open again.
 func (c *Epoch) Rewound(sink *dsl.Node, m outputs.Mark) {

@@ -14,7 +14,8 @@ import (
 // stop at an unknown kind of record, and drop an unknown field of the epoch's own. So it is stored as the mark of a
 // source without a name, which they keep and ignore. A reader must expect that they have committed since.
 //
-// While the pipeline is distributed, only one shard may set each key.
+// A key that begins with KIND/NAME, where NAME is an operator's stable name, follows a Switch and is deleted with
+// that state. While the pipeline is distributed, only one shard may set each key.
 
 const sidePrefix = markKind + "///"
 
@@ -38,12 +39,13 @@ func encodeSide(v any) []byte {
 }
 
 // sideRecord reads a side record as the next epoch has it, and reports whether there is one.
-func (c *Epoch) sideRecord(key string, into any) bool {
-	value, changed := c.newSide[key]
-	if !changed {
-		value = c.side[key]
+func (c *Epoch) sideRecord(key string, into any) bool { return decodeSide(c.sideValue(key), into) }
+
+func (c *Epoch) sideValue(key string) []byte {
+	if value, changed := c.newSide[key]; changed {
+		return value
 	}
-	return decodeSide(value, into)
+	return c.side[key]
 }
 
 // sideRecord is Epoch.sideRecord for the last epoch.
@@ -54,6 +56,15 @@ func (c *Epoch) sideKeys(prefix string) []string {
 	all := merged(c.side, c.newSide)
 	maps.DeleteFunc(all, func(key string, value []byte) bool { return value == nil || !strings.HasPrefix(key, prefix) })
 	return slices.Sorted(maps.Keys(all))
+}
+
+// sideKeysOf returns the keys of the side records that belong to the operator with a stable name.
+func (c *Epoch) sideKeysOf(as string) []string {
+	return slices.DeleteFunc(c.sideKeys(""), func(key string) bool {
+		kind, rest, _ := strings.Cut(key, "/")
+		owner, _, _ := strings.Cut(rest, "/")
+		return owner == "" || owner != as || kind == indexKind
+	})
 }
 
 // setSideRecord makes the next epoch write a side record, unless it is unchanged. A nil v deletes it.

@@ -268,8 +268,9 @@ func TestRewindLeavesAPause(t *testing.T) {
 	})
 }
 
-// A rewind whose state needs several transactions is killed at one step after another, until it has left a part.
-func TestInterruptedRewindIsMarkedAndFinished(t *testing.T) {
+// A rewind whose state needs several transactions is killed at one step after another. It used to leave a part of the
+// state, on which no worker could start.
+func TestInterruptedRewindChangesAllOrNothing(t *testing.T) {
 	withMeter(t, total, func(m *meter) {
 		const keys = 200
 		for i := range 2 * keys {
@@ -278,22 +279,21 @@ func TestInterruptedRewindIsMarkedAndFinished(t *testing.T) {
 		}
 		check(m.producer.Flush(m.ctx))
 		m.run()
-		var refusal error
-		for step := 1; refusal == nil; step++ {
+		had := len(m.results())
+		for step := 1; len(m.results()) == had; step++ {
 			link, o := newLink(m.log.Session(log.SessionOptions{})), m.options()
 			o.Cluster = link
-			if rewindUntil(m.ctx, o, minute(1), link, step) == nil {
-				t.Error("no step leaves a mark")
-				return
+			if rewindUntil(m.ctx, o, minute(1), link, step) == nil && step == 1 {
+				t.Error("no attempt was killed")
 			}
-			_, refusal = engine.PlanState(m.ctx, m.options())
-		}
-		check(engine.Resume(m.ctx, m.client.Cluster(), "p"))
-		for _, err := range []error{refusal, m.running(func() {})} {
-			if err == nil || !strings.Contains(err.Error(), "millrace pipeline rewind p --to 1999-12-31T00:01:00Z") {
-				t.Errorf("the plan or the run returned %v", err)
+			if states := must(engine.PlanState(m.ctx, m.options())); states[0].Fate != engine.StateKept || states[0].Entries != keys {
+				t.Errorf("after step %d the plan is %+v", step, states)
 			}
+			check(engine.Resume(m.ctx, m.client.Cluster(), "p"))
+			m.run()
 		}
-		m.again(minute(2), strings.Repeat("1 ", keys)+strings.Repeat("2 ", keys-1)+"2")
+		if got, want := strings.Join(m.results()[had:], " "), strings.Repeat("1 ", keys)+strings.Repeat("2 ", keys-1)+"2"; got != want {
+			t.Errorf("the results after the rewind are %s", got)
+		}
 	})
 }

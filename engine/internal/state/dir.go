@@ -12,7 +12,8 @@ import (
 )
 
 var (
-	upperCase = regexp.MustCompile(`[A-Z]`)
+	upperCase     = regexp.MustCompile(`[A-Z]`)
+	escapedLetter = regexp.MustCompile(`\+[a-z]?`)
 	// deviceName matches the names that Windows reserves in every directory.
 	deviceName = regexp.MustCompile(`^(con|prn|aux|nul|com[0-9]|lpt[0-9])$`)
 )
@@ -24,6 +25,11 @@ func stateDirName(node string) string {
 		return node + "+"
 	}
 	return upperCase.ReplaceAllStringFunc(node, func(letter string) string { return "+" + strings.ToLower(letter) })
+}
+
+// nameOfDir is the inverse of stateDirName.
+func nameOfDir(dir string) string {
+	return escapedLetter.ReplaceAllStringFunc(dir, func(escaped string) string { return strings.ToUpper(escaped[1:]) })
 }
 
 // stateDir returns a node's directory in parent. It renames one that has the node's plain name,

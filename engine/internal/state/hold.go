@@ -11,6 +11,7 @@ import (
 // hold is the right to have tasks for some state partitions.
 type hold struct {
 	partitions []int32
+	names      []string // of the stores that it uses; nil means all
 	// yield makes the holder let go, now or soon. It is nil for a shard that runs, which others wait for. It may be
 	// called several times, from any goroutine. Guarded by Stores.mu.
 	yield func()

@@ -36,7 +36,7 @@ func (e directoryError) Unwrap() error { return e.error }
 // standby is a restore that never ends. It reads the changelog in rounds, each up to the last stable offset.
 //
 // It runs no operator and decodes no value. A checkpoint is the sum of the records under one stable name, so it
-// does not matter which version has written them, or whether a rebuild replaces them.
+// does not matter which version has written them.
 //
 // Invariants, beside those of a restore:
 //

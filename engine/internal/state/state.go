@@ -131,13 +131,18 @@ func (b *Backend) openStores() (map[*dsl.Node]*keyedState, error) {
 // acquire drops the state in memory, and waits until the backend holds its partitions.
 func (b *Backend) acquire(ctx context.Context) (err error) {
 	b.Release()
-	h := &hold{partitions: b.partitions(), yield: b.yield}
+	h := &hold{partitions: b.partitions(), names: slices.Collect(maps.Values(b.storeNames())), yield: b.yield}
 	if err := b.stores().take(ctx, h, b.identity()); err != nil {
 		return err
 	}
 	b.hold = h
-	b.states, err = b.openStores()
-	return err
+	if b.states, err = b.openStores(); err != nil || len(b.states) == 0 {
+		return err
+	}
+	if err := b.removeFormer(); err != nil {
+		b.Logger.Warn("could not remove former state from the state directory", "error", err)
+	}
+	return nil
 }
 
 // Close lets go of the backend's partitions. If the stores are its own, it closes them too.

@@ -20,7 +20,7 @@ import (
 // watermarks, so its state is what the new version would have had there. If the windows differ,
 // it holds back results that the old version has not emitted.
 //
-// Epochs that move no position then replace the old state, and the last records which sinks must be
+// Epochs that move no position then write it beside the old state. The last switches to it, and records which sinks must be
 // refreshed. After a crash before that commit, the next run restarts the rebuild. (To rebuild while
 // the old version is running, a backfill would have to catch up with it repeatedly before replacing
 // the state.)

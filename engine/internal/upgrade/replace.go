@@ -2,10 +2,7 @@ package upgrade
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
@@ -28,50 +25,104 @@ type store struct {
 
 func storeOf(s *shard.Shard) store { return store{s.Plan, s.Log, s.State, s.Commits} }
 
-// commitRebuild replaces the operators' records in the changelog by those of the nodes that a backfill has computed
-// for them. If they need several epochs, all but the last mark the operators as being replaced. The last also
-// records the moved splits.
-func (s store) commitRebuild(ctx context.Context, operators []*dsl.Node, backfill *shard.Shard, computed []*dsl.Node, moved []dataflow.SplitReport) error {
-	write := func(put committed.RecordFunc) error { return backfill.State.Entries(computed, put) }
-	return s.replaceState(ctx, operators, write, func() error {
-		for _, n := range operators {
-			s.commits.Last.Rebuilt(n)
-			if r, fromInput := backfill.Reached()[n]; fromInput {
-				s.commits.Last.Backfilled(n, r.Watermark)
+// replacement is new state for some operators.
+type replacement struct {
+	operators []*dsl.Node
+	// entries passes all of that state to put, as changelog records under the operators' present stable names.
+	entries func(put committed.RecordFunc) error
+	// prepare runs just before the commit that switches to the new state, while the names are still the old ones. It
+	// adds what that commit records. If it fails, the old state stays.
+	prepare func() error
+	moved   []dataflow.SplitReport // the splits that the same commit moves
+}
+
+// replaceState writes new state beside the old, and switches to it with one commit; see committed.Switch. That
+// commit records the present file, so it must bring all state that the file cannot use as it is. DeleteUnused
+// should follow.
+func (s store) replaceState(ctx context.Context, r replacement) error {
+	next, err := s.commits.Last.BeginSwitch(r.operators)
+	if err != nil {
+		return err
+	}
+	return s.withKeysOf(ctx, next.Abandoned, func(abandoned *topicKeys) error {
+		return s.write(ctx, func(put committed.RecordFunc) error {
+			if err := abandoned.delete(put); err != nil {
+				return err
 			}
-		}
-		if err := s.noteMisses(backfill, computed); err != nil {
-			return err
-		}
-		return s.commits.CommitState(ctx, moved...)
+			next.Deleted()
+			if err := r.entries(statestore.Rename(next.Names, put)); err != nil {
+				return err
+			}
+			if err := r.prepare(); err != nil {
+				return err
+			}
+			if err := next.Finish(s.commits.Txn.Log); err != nil {
+				return err
+			}
+			return s.commits.CommitState(ctx, r.moved...)
+		})
 	})
 }
 
-// commitRewind replaces all state and the sinks' ledgers. Only its last epoch moves the splits; any before it
-// mark the rewind as unfinished.
+// write calls do with a writer to the changelog, which commits whenever an epoch is full. do must commit the rest.
+func (s store) write(ctx context.Context, do func(put committed.RecordFunc) error) (err error) {
+	put := s.commits.StateWriter(ctx)
+	if s.commits.AtLeastOnce { // records are then visible without a commit, so their names must be listed as dropped first
+		err = s.commits.CommitState(ctx)
+	}
+	if err == nil {
+		err = do(put)
+	}
+	if err != nil && s.commits.TimedOut() {
+		s.commits.Txn.Shrink(s.commits.Txn.Written())
+		return fmt.Errorf("%w: writing the state exceeded the transaction timeout: %v", connectors.ErrTransient, err)
+	}
+	return err
+}
+
+// commitRebuild replaces the operators' state by that of the nodes that a backfill has computed for them.
+func (s store) commitRebuild(ctx context.Context, operators []*dsl.Node, backfill *shard.Shard, computed []*dsl.Node, moved []dataflow.SplitReport) error {
+	if err := s.log.Reindex(ctx, s.commits.Last, backfill.Last); err != nil {
+		return err
+	}
+	return s.replaceState(ctx, replacement{
+		operators: operators, moved: moved,
+		entries: func(put committed.RecordFunc) error { return backfill.State.Entries(computed, put) },
+		prepare: func() error {
+			for _, n := range operators {
+				s.commits.Last.Rebuilt(n)
+				if r, fromInput := backfill.Reached()[n]; fromInput {
+					s.commits.Last.Backfilled(n, r.Watermark)
+				}
+			}
+			return s.noteMisses(backfill, computed)
+		},
+	})
+}
+
+// commitRewind replaces all state, drops the sinks' ledgers, and moves the splits.
 func (s store) commitRewind(ctx context.Context, r *rewind, backfill *shard.Shard, moved []dataflow.SplitReport) error {
-	computed := r.graph.nodesOf(r.operators)
-	finish := func() error {
-		if err := s.commits.Last.EndRewind(s.commits.Txn.Log, backfill.Last, r.limit); err != nil {
-			return err
-		}
-		if err := r.markSinks(ctx); err != nil {
-			return err
-		}
-		if err := s.noteMisses(backfill, computed); err != nil {
-			return err
-		}
-		return s.commits.CommitState(ctx, moved...)
-	}
-	if len(s.plan.Stages) == 0 {
-		return finish()
-	}
-	owners := []*dsl.Node{state.LedgerNode}
+	var operators []*dsl.Node
 	for _, f := range s.plan.Stages {
-		owners = append(owners, f.Head)
+		operators = append(operators, f.Head)
 	}
-	s.commits.Last.BeginRewind(r.to)
-	return s.replaceState(ctx, owners, func(put committed.RecordFunc) error { return backfill.State.Entries(computed, put) }, finish)
+	last, computed := s.commits.Last, r.graph.nodesOf(r.operators)
+	return s.replaceState(ctx, replacement{
+		operators: operators, moved: moved,
+		entries: func(put committed.RecordFunc) error { return backfill.State.Entries(computed, put) },
+		prepare: func() error {
+			if len(operators) > 0 {
+				last.Dropped = append(last.Dropped, state.LedgerNode.Name)
+			}
+			if err := last.EndRewind(s.commits.Txn.Log, backfill.Last, r.limit); err != nil {
+				return err
+			}
+			if err := r.markSinks(ctx); err != nil {
+				return err
+			}
+			return s.noteMisses(backfill, computed)
+		},
+	})
 }
 
 // noteMisses makes the open epoch record what the operators that a backfill has computed did not get.
@@ -82,62 +133,4 @@ func (s store) noteMisses(backfill *shard.Shard, computed []*dsl.Node) error {
 		}
 	}
 	return nil
-}
-
-// replaceState is commitRebuild with a function that commits the last epoch.
-func (s store) replaceState(ctx context.Context, owners []*dsl.Node, write func(put committed.RecordFunc) error, finish func() error) (err error) {
-	var names []string
-	for _, n := range owners {
-		names = append(names, s.commits.Last.StableName(n))
-	}
-	stale := &topicKeys{bag: s.state.NewBag()}
-	defer func() { err = errors.Join(err, stale.bag.Close()) }()
-	err = stale.read(ctx, s.log, s.plan.ChangelogTopic(), func(key []byte) (bool, error) {
-		name, err := statestore.Operator(key)
-		return slices.Contains(names, name), err
-	})
-	if err != nil {
-		return err
-	}
-	if s.commits.Last.Changelog.Renewed > s.commits.Last.Number.Load() { // what is written now may hide that records were lost
-		names = slices.Concat(names, slices.Collect(maps.Keys(s.commits.Last.LayoutHashes())), s.commits.Last.Dropped)
-	}
-	s.commits.Last.BeginReplacing(names)
-	err = s.replaceRecords(ctx, stale, write)
-	s.commits.Last.EndReplacing()
-	if err == nil {
-		err = finish()
-	}
-	if err != nil && s.commits.TimedOut() {
-		s.commits.Txn.Shrink(s.commits.Txn.Written())
-		return fmt.Errorf("%w: writing the state exceeded the transaction timeout: %v", connectors.ErrTransient, err)
-	}
-	return err
-}
-
-// replaceRecords appends the records from write, then tombstones for the stale keys that it has not put.
-// Those of dropped namespaces' marks come first, or they would delete new records.
-func (s store) replaceRecords(ctx context.Context, stale *topicKeys, write func(put committed.RecordFunc) error) error {
-	put := s.commits.StateWriter(ctx)
-	deleteStale := func(marks bool) error {
-		return stale.each(func(partition int32, key []byte) error {
-			if statestore.MarksDrop(key) != marks {
-				return nil
-			}
-			return put(partition, key, nil)
-		})
-	}
-	if err := deleteStale(true); err != nil {
-		return err
-	}
-	err := write(func(partition int32, key, value []byte) error {
-		if err := stale.remove(partition, key); err != nil {
-			return err
-		}
-		return put(partition, key, value)
-	})
-	if err != nil {
-		return err
-	}
-	return deleteStale(false)
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/internal/shell"
-	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -25,10 +24,11 @@ import (
 //  1. Each split ends at a target position, with a watermark that makes no later row late which was not; see rewindsources.go.
 //  2. No operator gets a watermark beyond the time. So every window that ends after it is still open, even if
 //     its rows were written before, and the workers emit it as soon as they have sent the splits' watermarks.
-//  3. One epoch moves the positions and completes the state. Until then a rewind can simply begin again.
+//  3. One epoch moves the positions and switches to the new state. Until then a rewind can simply begin again.
 //  4. The command writes to no sink. It marks those of tables for a refresh, which the workers do.
 
-// ErrUnfinishedRewind is wrapped by the error of a rewind after which the state may be unusable.
+// ErrUnfinishedRewind is wrapped by the error of a rewind that has failed to finish one of an earlier release, which
+// replaced the state in place.
 var ErrUnfinishedRewind = errors.New("the rewind is unfinished")
 
 // ErrUncut means that a pipeline's shards have not come to rest.
@@ -55,6 +55,7 @@ func Rewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap bool) (
 	}
 	p, err := newPlanner(ctx, envOf(s, s.Log), rewindPolicy(acceptGap))
 	if err == nil {
+		s.Last.Dropped = nil
 		_, err = s.Last.Load(p.Recorded)
 	}
 	if errors.As(err, new(*committed.BrokenLayout)) || err == nil && s.Distributed() {
@@ -75,13 +76,16 @@ func Rewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap bool) (
 	}
 	if err == nil {
 		err = r.backfill(ctx, func(backfill *shard.Shard, moved []dataflow.SplitReport) error {
-			err := storeOf(s).commitRewind(ctx, r, backfill, moved)
-			unfinished = unfinished || s.Progress.Commits.Load() > 0 || !errors.Is(err, client.ErrNotAuthorized)
-			return err
+			return storeOf(s).commitRewind(ctx, r, backfill, moved)
 		})
 	}
 	if err != nil && unfinished {
 		return nil, fmt.Errorf("%w: %w", ErrUnfinishedRewind, err)
+	}
+	if err == nil {
+		if err := DeleteUnused(ctx, s); err != nil {
+			s.Logger.Info("the workers will delete the former state from the changelog", "error", err)
+		}
 	}
 	s.AwaitVisible(ctx)
 	if err != nil {

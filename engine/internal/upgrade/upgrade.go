@@ -142,6 +142,7 @@ func sweptSinks(found []OperatorState) (sinks []*dsl.Node) {
 func previewPlanner(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*planner, error) {
 	p, err := newPlanner(ctx, envOf(s, s.Log.Preview()), policy)
 	if err == nil {
+		s.Last.Dropped = nil // an earlier take-over may not have committed them
 		_, err = s.Last.Load(p.Recorded)
 	}
 	if err == nil {

@@ -1,0 +1,61 @@
+package committed
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/dsl"
+)
+
+const switchedFile = `pipeline: p
+sources:
+  s: {topic: in, schema: {k: string, v: int64}}
+operators:
+  t: {from: s, aggregate: {by: k, compute: {total: sum(v)}}}
+  u: {from: t, aggregate: {compute: {all: sum(total)}}}
+sinks:
+  o: {from: t, topic: out}
+  q: {from: t, topic: other}
+`
+
+func TestSwitchIsNoEdit(t *testing.T) {
+	e := newEpochs(t, switchedFile)
+	node := func(name string) *dsl.Node {
+		nodes := e.last.plan.Graph.Nodes
+		return nodes[slices.IndexFunc(nodes, func(n *dsl.Node) bool { return n.Name == name })]
+	}
+	e.last.setSideRecord("inputs/t/s", 1)
+	e.last.MarkStale(node("t"), Verdict{Reason: "late"})
+	e.commit()
+	e.start(switchedFile)
+	e.last.BeginRefresh(node("q"), true)
+	s, err := e.last.BeginSwitch([]*dsl.Node{node("t")})
+	e.must(err)
+	e.commit()
+	if r := e.recorded().Epoch; r.Names.Owners(dsl.Operator)["t"] != "t" || !slices.Equal(r.Dropped, []string{"t@2"}) {
+		t.Errorf("before the switch the names are %v, and %q are dropped", r.Names, r.Dropped)
+	}
+	e.must(s.Finish(e.topic))
+	e.commit()
+	e.start(switchedFile)
+	if got := e.last.StableName(node("t")); got != "t@2" || !slices.Equal(e.last.Dropped, []string{"t"}) {
+		t.Errorf("after the switch the name is %s, and %q are dropped", got, e.last.Dropped)
+	}
+	e.last.BeginRefresh(node("q"), true)
+	if recorded := e.recorded().Epoch.Fingerprints; !e.last.Fingerprints.Equal(recorded) {
+		t.Errorf("the fingerprints are\n%+v, want\n%+v", recorded, e.last.Fingerprints)
+	}
+	if v, _ := e.last.Verdict(node("t")); v.Reason != "late" || !slices.Equal(e.last.sideKeys("inputs/"), []string{"inputs/t@2/s"}) {
+		t.Errorf("the verdict is %q, and the side records are %q", v.Reason, e.last.sideKeys(""))
+	}
+	e.last.Dropped = append(e.last.Dropped, "t@2")
+	_, err = e.last.Load(e.recorded())
+	e.must(err)
+	e.must(e.last.Forget(e.topic))
+	e.commit()
+	e.start(switchedFile)
+	if left := e.last.sideKeys("inputs/"); len(left)+len(e.last.Dropped) > 0 || strings.Contains(string(e.topic[EpochKey]), "@") {
+		t.Errorf("dropped state has left %q and %s", left, e.topic[EpochKey])
+	}
+}
