@@ -14,19 +14,34 @@ func (c *Epoch) verdictKey(n *dsl.Node) string {
 	return verdictKind + "/" + n.Kind.String() + "/" + c.StableName(n)
 }
 
+func operatorVerdictKey(as string) string {
+	return verdictKind + "/" + dsl.Operator.String() + "/" + as
+}
+
+// verdict returns the verdict under a key as the next epoch records it.
+func (c *Epoch) verdict(key string) Verdict {
+	if v, changed := c.newVerdicts[key]; changed {
+		return v
+	}
+	return c.verdicts[key]
+}
+
+func (c *Epoch) setVerdict(key string, v Verdict) {
+	if v != c.verdict(key) {
+		c.newVerdicts = merged(c.newVerdicts, map[string]Verdict{key: v})
+	}
+}
+
 // OutsideVerdict returns the verdict on a source or sink as the next epoch records it.
 func (c *Epoch) OutsideVerdict(n *dsl.Node) connectors.Verdict {
-	v, changed := c.newVerdicts[c.verdictKey(n)]
-	if !changed {
-		v = c.verdicts[c.verdictKey(n)]
-	}
+	v := c.verdict(c.verdictKey(n))
 	return connectors.Verdict{Reason: v.Reason, Broken: v.Broken, Shared: v.Shared}
 }
 
 // SetOutsideVerdict makes the next epoch record a verdict on a source or sink. The zero verdict clears it.
 func (c *Epoch) SetOutsideVerdict(n *dsl.Node, v connectors.Verdict) {
 	if v != c.OutsideVerdict(n) {
-		c.newVerdicts = merged(c.newVerdicts, map[string]Verdict{c.verdictKey(n): c.recordOf(v)})
+		c.setVerdict(c.verdictKey(n), c.recordOf(v))
 	}
 }
 

@@ -93,6 +93,9 @@ func (s *Switch) Finish(w Writer) error {
 	}
 	s.moveFingerprints()
 	s.moveSideRecords()
+	for as, to := range s.Names {
+		c.setVerdict(operatorVerdictKey(to), c.verdict(operatorVerdictKey(as)))
+	}
 	return s.moveRereads(w)
 }
 
@@ -166,6 +169,7 @@ func (c *Epoch) Forget(w Writer) error {
 		for _, key := range c.sideKeysOf(as) {
 			c.setSideRecord(key, nil)
 		}
+		c.setVerdict(operatorVerdictKey(as), Verdict{})
 		delete(c.rereads.Rebuilt, as)
 		if _, has := c.rereads.Missed[as]; !has {
 			continue

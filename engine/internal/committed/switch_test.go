@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 )
 
@@ -27,6 +28,7 @@ func TestSwitchIsNoEdit(t *testing.T) {
 	}
 	e.last.setSideRecord("inputs/t/s", 1)
 	e.last.MarkStale(node("t"), Verdict{Reason: "late"})
+	e.last.SetOutsideVerdict(node("t"), connectors.Verdict{Reason: "broken"})
 	e.commit()
 	e.start(switchedFile)
 	e.last.BeginRefresh(node("q"), true)
@@ -49,6 +51,9 @@ func TestSwitchIsNoEdit(t *testing.T) {
 	if v, _ := e.last.Verdict(node("t")); v.Reason != "late" || !slices.Equal(e.last.sideKeys("inputs/"), []string{"inputs/t@2/s"}) {
 		t.Errorf("the verdict is %q, and the side records are %q", v.Reason, e.last.sideKeys(""))
 	}
+	if v := e.last.OutsideVerdict(node("t")); v.Reason != "broken" {
+		t.Errorf("the separate verdict is %q", v.Reason)
+	}
 	e.last.Dropped = append(e.last.Dropped, "t@2")
 	_, err = e.last.Load(e.recorded())
 	e.must(err)
@@ -57,5 +62,8 @@ func TestSwitchIsNoEdit(t *testing.T) {
 	e.start(switchedFile)
 	if left := e.last.sideKeys("inputs/"); len(left)+len(e.last.Dropped) > 0 || strings.Contains(string(e.topic[EpochKey]), "@") {
 		t.Errorf("dropped state has left %q and %s", left, e.topic[EpochKey])
+	}
+	if v := e.last.verdict(operatorVerdictKey("t")); v != (Verdict{}) {
+		t.Errorf("a name that is free again has the verdict %q", v.Reason)
 	}
 }
