@@ -124,6 +124,7 @@ var Layers = []Placement{
 	{"internal/lookup", 45},
 	{"internal/question", 45},
 	{"internal/spill", 45},
+	{"internal/stored", 45},
 	{"internal/redecode", 45},
 
 	// The contracts, and what they are made of. A format and an expression are part

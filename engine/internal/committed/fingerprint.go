@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
@@ -34,6 +35,12 @@ type Fingerprints struct {
 	Formats map[string]string `json:"formats,omitempty"`
 	// Held holds a hash of the columns that each operator's buffered rows are known to have, by stable name.
 	Held map[string]string `json:"held,omitempty"`
+	// Paths holds, for each reader of tables, a hash of the way to each input and one of its own expressions. Columns
+	// holds a hash of each column of the tables that keep their state when those are edited. Streams holds, for each
+	// input, a hash of the way that the stored rows of a stream have come. All are by stable name; see paths.go.
+	Paths   map[string][]string          `json:"paths,omitempty"`
+	Columns map[string]map[string]string `json:"columns,omitempty"`
+	Streams map[string][]string          `json:"streams,omitempty"`
 	// Assumed lists the operators and targets that are older than fingerprints, and so may have
 	// missed an edit.
 	Assumed []string `json:"assumed,omitempty"`
@@ -51,11 +58,11 @@ type TargetRecord struct {
 // and after a return to the previous file.
 const Refreshing = "refreshing"
 
-// Equal reports whether o exists and says the same.
+// Equal reports whether o exists and says the same. It may be of an earlier release, which records less.
 func (f *Fingerprints) Equal(o *Fingerprints) bool {
 	return o != nil && maps.Equal(f.Operators, o.Operators) && maps.Equal(f.Targets, o.Targets) &&
 		maps.Equal(f.Topics, o.Topics) && maps.Equal(f.Expressions, o.Expressions) && maps.Equal(f.Formats, o.Formats) &&
-		maps.Equal(f.Held, o.Held) && slices.Equal(f.Assumed, o.Assumed)
+		maps.Equal(f.Held, o.Held) && slices.Equal(f.Assumed, o.Assumed) && (o.Columns == nil || maps.EqualFunc(f.Columns, o.Columns, maps.Equal))
 }
 
 // presentFingerprints returns the fingerprints of the graph, with what the last epoch knew of targets
@@ -63,7 +70,8 @@ func (f *Fingerprints) Equal(o *Fingerprints) bool {
 func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 	last, was := &log.Epoch, cmp.Or(log.Epoch.Fingerprints, &Fingerprints{})
 	f := &Fingerprints{Operators: map[string]string{}, Targets: map[string]TargetRecord{}, Topics: map[string]string{},
-		Expressions: map[string]string{}, Formats: map[string]string{}, Held: map[string]string{}}
+		Expressions: map[string]string{}, Formats: map[string]string{}, Held: map[string]string{},
+		Paths: map[string][]string{}, Columns: map[string]map[string]string{}, Streams: map[string][]string{}}
 	for id := range was.Targets {
 		if !strings.HasPrefix(id, ownTarget) {
 			f.Targets[id] = TargetRecord{}
@@ -74,6 +82,7 @@ func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 	for _, stage := range c.plan.Stages {
 		n, as := stage.Head, c.StableName(stage.Head)
 		maps.Copy(f.Formats, c.FormatsOfState(n, last))
+		c.addPaths(f, n, last)
 		if n.Table != nil && !plan.ReadsOnlyTables(n) {
 			f.Expressions[as] = cmp.Or(was.Expressions[as], OwnExpressions(c.plan, n))
 		}
@@ -198,16 +207,24 @@ func (c *Epoch) describePath(w io.Writer, path plan.TablePath) {
 	if plan.Keyed(path.Origin) {
 		fmt.Fprintf(w, "table %q %q\n", c.StableName(path.Origin), path.Edges[0].Schema().Names())
 	}
+	c.describeSteps(w, path)
+}
+
+func (c *Epoch) describeSteps(w io.Writer, path plan.TablePath) {
 	for i, e := range path.Edges {
-		if n := e.From; i > 0 && !n.Op.Regroups {
-			fmt.Fprintf(w, "verb %q\n", n.Verb)
-			describeConfig(w, n.Config, nil)
-			describeNotes(w, n.Op.Notes, c.plan.Graph.Zone.String())
+		if i > 0 && !e.From.Op.Regroups {
+			c.describeVerb(w, e.From)
 		}
 		if e.Port != plan.MainPort {
 			fmt.Fprintf(w, "port %q\n", e.Port)
 		}
 	}
+}
+
+func (c *Epoch) describeVerb(w io.Writer, n *dsl.Node) {
+	fmt.Fprintf(w, "verb %q\n", n.Verb)
+	describeConfig(w, n.Config, nil)
+	describeNotes(w, n.Op.Notes, c.plan.Graph.Zone.String())
 }
 
 func describeNotes(w io.Writer, notes []operators.Note, zone string) {
@@ -291,6 +308,10 @@ func (c *Epoch) Rebuilt(n *dsl.Node) {
 	c.upstreamHashes[as] = UpstreamHash(c.plan.Graph, n)
 	c.noteRebuild(n)
 	c.clearVerdict(n)
+	c.SetOutsideVerdict(n, connectors.Verdict{})
+	if c.Fingerprints.Streams[as] != nil {
+		c.Fingerprints.Streams[as] = c.streams(n)
+	}
 	c.Fingerprints.confirm(as)
 	maps.Copy(c.Fingerprints.Formats, c.SourceFormats(n, dsl.Legacy{}))
 	if _, recorded := c.Fingerprints.Expressions[as]; recorded {

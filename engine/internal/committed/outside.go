@@ -6,7 +6,7 @@ import (
 )
 
 // The verdict on a source or sink has a record of its own, because it must commit when no epoch can: while the
-// present file is refused, or while other shards are missing.
+// present file is refused, or while other shards are missing. So has that on an operator which has stopped a run.
 
 const verdictKind = "stale"
 

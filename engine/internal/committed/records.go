@@ -26,7 +26,7 @@ import (
 //	sink/<name>             handle of a staged sink's last Prepare
 //	provisional/<name>/<n>  see provisional.go
 //	missed/<operator>       the redrive.Misses of its last rebuild
-//	stale/<kind>/<name>     the Verdict on a source or sink
+//	stale/<kind>/<name>     the Verdict on a source or sink, or on an operator that has stopped a run
 //
 // Topic positions are the group's committed offsets, with epoch and watermark in their metadata.
 // If they expire while the pipeline is stopped, the copies in the epoch record apply.

@@ -118,7 +118,7 @@ func renamed[V any](s *Switch, entries map[string]V) map[string]V {
 // moveFingerprints computes the fingerprints again, since those of readers cover the names of their tables.
 func (s *Switch) moveFingerprints() {
 	c, was := s.last, *s.last.Fingerprints
-	was.Expressions = renamed(s, was.Expressions)
+	was.Expressions, was.Streams = renamed(s, was.Expressions), renamed(s, was.Streams)
 	was.Formats, was.Assumed = map[string]string{}, nil
 	for id, hash := range c.Fingerprints.Formats {
 		operator, source, _ := strings.Cut(id, " ")

@@ -74,13 +74,15 @@ func (c *Epoch) SourceFormats(n *dsl.Node, rules dsl.Legacy) map[string]string {
 		if source.Kind != dsl.Source {
 			continue
 		}
-		formats[c.StableName(n)+" "+c.StableName(source)] = digest(func(w io.Writer) {
-			fmt.Fprintf(w, "%q in %q\n", source.Format.Name, source.FormatZone(rules))
-			describeConfig(w, source.Format.Config, func(v spec.Value) bool { return v.Type != spec.Zone })
-			describeConfig(w, rowOptions(source), nil)
-		})
+		formats[c.StableName(n)+" "+c.StableName(source)] = digest(func(w io.Writer) { describeFormat(w, source, rules) })
 	}
 	return formats
+}
+
+func describeFormat(w io.Writer, source *dsl.Node, rules dsl.Legacy) {
+	fmt.Fprintf(w, "%q in %q\n", source.Format.Name, source.FormatZone(rules))
+	describeConfig(w, source.Format.Config, func(v spec.Value) bool { return v.Type != spec.Zone })
+	describeConfig(w, rowOptions(source), nil)
 }
 
 // rowOptions returns the settings of a source that count like those of its format.

@@ -52,6 +52,14 @@ func describeNode(w io.Writer, n *dsl.Node) {
 	for _, k := range n.Key {
 		describeValue(w, k)
 	}
+	describeRecord(w, n)
+	if n.Op != nil {
+		describeNotes(w, n.Op.Notes, "")
+	}
+}
+
+// describeRecord writes what a source takes from a record besides its value.
+func describeRecord(w io.Writer, n *dsl.Node) {
 	if t := n.EventTime; t != nil {
 		fmt.Fprintf(w, "time %q %q %d %d %d\n", t.Field, t.Expr.Text, t.OutOfOrder, t.Idle, t.MaxAhead)
 	}
@@ -59,9 +67,6 @@ func describeNode(w io.Writer, n *dsl.Node) {
 		for _, program := range n.Record.Programs {
 			fmt.Fprintf(w, "record %q\n", program.Text())
 		}
-	}
-	if n.Op != nil {
-		describeNotes(w, n.Op.Notes, "")
 	}
 }
 

@@ -81,6 +81,7 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 			rowByRow = new(atomic.Bool) // the senders have committed what they carry
 		}
 		st := &stage{exchange: exchange.New(n, feeding[n], owner, shared, b.env.Progress.Node(n), rowByRow)}
+		tolerate := b.tolerating(n)
 		for i, state := range tasks {
 			st.tasks = append(st.tasks, &task{
 				node: n, inbox: st.exchange.Inboxes[i], min: newMinWatermark(feeding[n]), view: state.View(name), state: state, backend: b.env.State, spilled: &b.spilled,
@@ -88,6 +89,7 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 				old: oldRows{until: columnar.MinTime}, highest: columnar.MinTime, feedsExpiry: b.env.Plan.FeedsExpiry(n), temporary: b.env.Plan.Temporary,
 			})
 			state.LimitEpoch(b.env.EpochFull)
+			st.tasks[i].tolerate = tolerate
 			if n.Op.Changes != nil {
 				st.tasks[i].tables, st.tasks[i].lateChanges = newMinWatermark(feeding[n]), b.lateChanges(n)
 			}

@@ -25,6 +25,9 @@ type Env struct {
 	// Emitted returns the event time up to which an operator's results have been committed.
 	Emitted func(*dsl.Node) (at int64, known bool)
 
+	// Inexact reports whether an operator's state is known not to match its tables, so that stopping would not help. It can be nil.
+	Inexact func(*dsl.Node) bool
+
 	// NewWriter returns a writer to the open epoch, for one goroutine.
 	NewWriter func(context.Context) Writer
 	// NewSinkWriter is NewWriter for the records of a sink.

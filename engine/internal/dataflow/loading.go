@@ -81,6 +81,15 @@ func (t *task) checkLoaded() {
 	}
 }
 
+// KeepWaiting makes a lookup store the rows of its stream, and join none. It is called before Run.
+func (ex *Execution) KeepWaiting(n *dsl.Node) {
+	st := ex.build.stages[n]
+	st.lookup.once.Do(func() { close(st.lookup.loaded) }) // so that no source pauses for it
+	for _, t := range st.tasks {
+		t.load.tableSenders++
+	}
+}
+
 // awaitTables blocks until the tables that the split pauses for are loaded, and reports whether
 // they are. It returns early if ctx ends.
 func (s *splitTask) awaitTables(ctx context.Context) bool {

@@ -92,7 +92,8 @@ func (l *Link) Slack(acks *Acks, longest time.Duration) time.Duration {
 			continue
 		}
 		due := st.nextDue()
-		if t := n.Op.Timing; t != nil && t.Reach != 0 {
+		// An operator's own forecast is better: its rows can be later than those of its sources.
+		if t := n.Op.Timing; t != nil && t.Reach != 0 && due <= watermark {
 			if watermark > eventtime.Add(l.newestAt(n), t.Reach+t.Lateness) {
 				continue
 			}

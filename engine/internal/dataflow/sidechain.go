@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/tablerows"
+	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -154,9 +155,12 @@ func ScanTable(state State, n *dsl.Node, emit func(*columnar.Batch) error) error
 
 // ScanOpenWindows is ScanTable for a table that forgets its closed windows.
 func ScanOpenWindows(state State, n *dsl.Node, emit func(*columnar.Batch) error) error {
+	if plan.IsWindowTable(n) {
+		return scanViews(state, n, func(op stored.WindowTable, _ *statestore.View) error { return op.ScanOpenWindows(scanOutput(emit)) })
+	}
 	return scanViews(state, n, func(op operators.KeyReader, view *statestore.View) error {
 		for _, partition := range view.Partitions() {
-			if err := readKeys(op, partition, scanOutput(emit)); err != nil {
+			if err := stored.ReadAll(op, partition, scanOutput(emit)); err != nil {
 				return err
 			}
 		}
@@ -164,24 +168,15 @@ func ScanOpenWindows(state State, n *dsl.Node, emit func(*columnar.Batch) error)
 	})
 }
 
-// readKeys skips a key that is too large to read. Its windows are written when they change or close.
-func readKeys(op operators.KeyReader, partition int32, out operators.Output) error {
-	const page = 1024
-	for from := []byte(nil); ; {
-		keys, err := op.ListKeys(partition, from, page)
-		if err != nil {
+// ScanStored is ScanTable for the rows that an operator has stored of an input. It need not be able to run on that state.
+func ScanStored(state State, n *dsl.Node, rows *stored.Rows, emit func(*columnar.Batch) error) error {
+	name, tasks, _ := state.Of(n)
+	for _, t := range tasks {
+		if err := guard(n, func() error { return rows.List(t.View(name), scanOutput(emit)) }); err != nil {
 			return err
 		}
-		for _, key := range keys {
-			if err := op.ReadKey(partition, key, out); err != nil && !errors.Is(err, statestore.ErrMemory) {
-				return err
-			}
-			from = statestore.AfterPrefix(key)
-		}
-		if len(keys) < page || from == nil {
-			return nil
-		}
 	}
+	return nil
 }
 
 // scanViews calls scan for each task's state, if the operator has the optional interface I.

@@ -47,6 +47,7 @@ type task struct {
 	afterTable  int   // stream rows that wait for them
 	lateChanges lateChanges
 	old         oldRows
+	tolerate    func() // unless nil, it is called instead of failing; see checkRetractions
 	load        loadProgress
 	own         *ownTable
 	reads       taskReads
@@ -208,6 +209,9 @@ func (t *task) flushOperator() error {
 		return nil
 	}
 	err := t.tryFlush(s)
+	if err == nil {
+		err = t.checkRetractions()
+	}
 	rowsLeft := t.steps.flushing || t.node.Op.ByCommit && t.steps.unfinished // it may not have been told the clock
 	if w := t.steps.watermark; err != nil || rowsLeft || !t.awaitsFlush(w) || w == columnar.MinTime {
 		return err

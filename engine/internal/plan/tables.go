@@ -174,7 +174,13 @@ func Scannable(n *dsl.Node) bool { return Implements[operators.TableScanner](n) 
 
 // Implements reports whether an operator has the optional interface I.
 func Implements[I any](n *dsl.Node) bool {
+	_, ok := As[I](n)
+	return ok
+}
+
+// As returns an instance of an operator that is not open, if it has the optional interface I.
+func As[I any](n *dsl.Node) (I, bool) {
 	op, err := n.Op.New()
-	_, ok := op.(I)
-	return ok && err == nil
+	as, ok := op.(I)
+	return as, ok && err == nil
 }

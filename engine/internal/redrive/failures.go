@@ -128,6 +128,12 @@ func (f *Failures) MissesOf(operator *dsl.Node, backfill, pipeline *dsl.Graph) M
 		Failed:  map[string]map[string][]int64{},
 		Partial: slices.ContainsFunc(slices.Collect(maps.Keys(f.dropped)), func(n *dsl.Node) bool { return feeds[n] }),
 	}
+	own := slices.DeleteFunc(slices.Clone(pipeline.Nodes), func(n *dsl.Node) bool { return n.Kind != dsl.Operator || n.Name != operator.Name })
+	for _, n := range plan.UpstreamOf(pipeline, own) {
+		if n.Kind == dsl.Source && !feeds[n] && !m.All {
+			m.Unread = append(m.Unread, n.Name)
+		}
+	}
 	for at, offsets := range f.offsets {
 		if !feeds[at.node] {
 			continue

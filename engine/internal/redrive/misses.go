@@ -10,6 +10,8 @@ import (
 type Misses struct {
 	// All is set if the rebuild read no source for it, but only the state of tables.
 	All bool `json:"all,omitempty"`
+	// Unread lists the sources before it that the rebuild did not read, if it read others.
+	Unread []string `json:"unread,omitempty"`
 	// Failed holds the ascending offsets of those that failed on their way, by split and by the node at which they did.
 	Failed map[string]map[string][]int64 `json:"failed,omitempty"`
 	// Partial is set if more have failed than Failed holds.
@@ -31,7 +33,7 @@ func (r *Router) missed(stableName string, source *dsl.Node, q *Request) bool {
 			return true
 		}
 	}
-	return m.All
+	return m.All || slices.Contains(m.Unread, source.Name) || slices.Contains(m.Unread, source.Was)
 }
 
 // Unsure returns a warning if an operator that a record avoids may lack it, and otherwise "".

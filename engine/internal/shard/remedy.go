@@ -19,6 +19,8 @@ func Remedy(p *plan.Plan, n *dsl.Node, env connectors.Env, v connectors.Verdict,
 	switch _, temporary := connectors.Service[connectors.TemporaryLog](env); {
 	case temporary:
 		return "a run without --data begins afresh, so start it again"
+	case n.Kind == dsl.Operator:
+		text = "to compute its state from its tables again, run with --rebuild-state " + n.Name
 	case n.Kind == dsl.Source && n.Source.ReplaysAhead:
 		flags, caveat := rebuildFlags(p, n, tables)
 		text = "to read its table again" + caveat + ", run with " + flags

@@ -65,6 +65,12 @@ func (s *Shard) stopBroken(ctx context.Context, cause error) error {
 	return cmp.Or(errors.Join(errs...), cause)
 }
 
+// inexact implements dataflow.Env.Inexact. Without transactions, a crash can leave any state out of step. And after the
+// verdict on an operator, shards must still reach the cut at which it is rebuilt.
+func (s *Shard) inexact(n *dsl.Node) bool {
+	return s.AtLeastOnce || s.Last.OutsideVerdict(n).Broken
+}
+
 // brokenIn returns the verdict on a node among joined errors, or nil. A sink may have the name of a source.
 func brokenIn(err error, n *dsl.Node) *connectors.BrokenError {
 	switch e := err.(type) {
@@ -73,7 +79,7 @@ func brokenIn(err error, n *dsl.Node) *connectors.BrokenError {
 			return as[*connectors.BrokenError](e)
 		}
 	case *connectors.BrokenError:
-		if n.Kind == dsl.Source && e.Node == n.Name {
+		if n.Kind != dsl.Sink && e.Node == n.Name {
 			return e
 		}
 	case interface{ Unwrap() error }:

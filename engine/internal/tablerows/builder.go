@@ -1,5 +1,5 @@
 // Package tablerows turns a table's encoded rows and keys back into batches, and keeps copies of
-// whole tables. Rows and keys are encoded by columnar.KeyEncoder.
+// whole tables and lists of rows. Rows and keys are encoded by columnar.KeyEncoder.
 package tablerows
 
 import (

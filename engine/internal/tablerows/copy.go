@@ -3,17 +3,13 @@ package tablerows
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
-	"io"
-	"math"
 	"slices"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
 
-// Copy holds the rows of a table of any size. It is filled as a sink, then read by Scan or as a source.
+// Copy holds the rows of a table of any size. It is filled as a sink, then read by Scan.
 // It counts rows instead of replacing them by key, so the order of the changes does not matter.
 type Copy struct {
 	schema  *columnar.Schema
@@ -29,18 +25,7 @@ func NewCopy(schema *columnar.Schema, rows *statestore.Bag) *Copy {
 
 // Write implements connectors.AfterCommitSink.
 func (c *Copy) Write(b *columnar.Batch, _ func(int32, error)) error {
-	whole := *b
-	whole.Cols = slices.Clone(b.Cols)
-	for i, col := range whole.Cols {
-		if col == nil { // pruned: nothing reads it
-			nulls := columnar.NewBuffer(c.schema.Columns[i].Type, b.Rows)
-			for range b.Rows {
-				nulls.AppendNull()
-			}
-			whole.Cols[i] = nulls.Array()
-		}
-	}
-	c.encoder.Rows(&whole)
+	c.encoder.Rows(withNulls(b, c.schema))
 	for i := range b.Selected() {
 		if b.Back != nil && b.Back[i] {
 			c.open[string(c.encoder.Key(i))]--
@@ -65,74 +50,30 @@ func (c *Copy) Committed(context.Context) error {
 // Aborted implements connectors.AfterCommitSink.
 func (c *Copy) Aborted() { clear(c.open) }
 
-// Close implements connectors.AfterCommitSink and connectors.Source. The rows stay.
+// Close implements connectors.AfterCommitSink. The rows stay.
 func (*Copy) Close() error { return nil }
 
 // Scan emits all rows.
-func (c *Copy) Scan(emit func(*columnar.Batch) error) error {
+func (c *Copy) Scan(emit func(*columnar.Batch) error) (failed error) {
 	out := NewBuilder(c.schema, nil, emit)
-	if err := c.each(nil, math.MaxInt, out.Set); err != nil {
+	err := c.net.Each(nil, func(row []byte) bool {
+		failed = out.Set(row)
+		return failed == nil
+	})
+	if err = cmp.Or(failed, err); err != nil {
 		return err
 	}
 	return out.Flush()
 }
 
-// each calls do for at most limit rows from a row on, until it fails.
-func (c *Copy) each(from []byte, limit int, do func(row []byte) error) error {
-	var failed error
-	err := c.net.Each(from, func(row []byte) bool {
-		failed, limit = do(row), limit-1
-		return failed == nil && limit > 0
-	})
-	return cmp.Or(failed, err)
-}
-
-// Splits implements connectors.Source.
-func (*Copy) Splits(context.Context) ([]connectors.Split, error) {
-	return []connectors.Split{{ID: splitID}}, nil
-}
-
-const splitID = "state"
-
-// Open implements connectors.Source. A position is the number of rows before it, as a uvarint, and the
-// least encoding that the next row can have.
-func (c *Copy) Open(_ context.Context, _ connectors.Split, pos []byte) (connectors.Reader, error) {
-	offset, size := binary.Uvarint(pos)
-	return &reader{table: c, offset: int64(offset), from: slices.Clone(pos[size:])}, nil
-}
-
-type reader struct {
-	table  *Copy
-	offset int64
-	from   []byte
-}
-
-// Read implements connectors.Reader.
-func (r *reader) Read(context.Context) (*connectors.Read, error) {
-	cols := make([]*columnar.Buffer, len(r.table.schema.Columns))
-	b := &columnar.Batch{Schema: r.table.schema, Pos: &columnar.Positions{Split: splitID}}
-	for i, c := range b.Schema.Columns {
-		cols[i] = columnar.NewBuffer(c.Type, 0)
+// withNulls returns b with nulls in the columns that were pruned.
+func withNulls(b *columnar.Batch, schema *columnar.Schema) *columnar.Batch {
+	whole := *b
+	whole.Cols = slices.Clone(b.Cols)
+	for i, col := range whole.Cols {
+		if col == nil {
+			whole.Cols[i] = columnar.NewConstant(schema.Columns[i].Type, (*columnar.Buffer).AppendNull).Array(b.Rows)
+		}
 	}
-	var next []byte
-	err := r.table.each(r.from, BatchRows, func(row []byte) error {
-		b.Pos.Offset = append(b.Pos.Offset, r.offset+int64(b.Rows))
-		b.Rows++
-		next = append(append(next[:0], row...), 0)
-		return columnar.DecodeKey(row, cols)
-	})
-	if err != nil || b.Rows == 0 {
-		return nil, cmp.Or(err, io.EOF)
-	}
-	for _, c := range cols {
-		b.Cols = append(b.Cols, c.Array())
-	}
-	r.offset, r.from = r.offset+int64(b.Rows), next
-	return &connectors.Read{Batch: b, Next: append(binary.AppendUvarint(nil, uint64(r.offset)), next...)}, nil
+	return &whole
 }
-
-// Committed implements connectors.Reader.
-func (*reader) Committed(context.Context, []byte) error { return nil }
-
-// Close implements connectors.Reader.
-func (*reader) Close() error { return nil }

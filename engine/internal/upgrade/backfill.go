@@ -30,7 +30,7 @@ type backfill struct {
 }
 
 func openBackfill(ctx context.Context, s *shard.Shard, w *Work, graph *backfillGraph) (*backfill, error) {
-	scans, err := w.scanTables(ctx, s, graph)
+	scans, err := w.listState(ctx, s, graph)
 	if err != nil {
 		return nil, err
 	}
@@ -47,13 +47,17 @@ func openBackfill(ctx context.Context, s *shard.Shard, w *Work, graph *backfillG
 	for _, f := range b.shard.Plan.Sources {
 		rows := scans[f.Head]
 		if f.Head.Source.Whole && s.Last.IsUnread(f.Head) && feedsTable(s.Plan.Graph, f.Head, w.rebuilding) {
-			rows = w.newCopy(s, f.Head.Schema) // its rows arrive when the pipeline continues, but its table needs a split's barriers
+			rows = w.newList(s, f.Head) // its rows arrive when the pipeline continues, but its table needs a split's barriers
 		}
 		if rows != nil {
 			b.shard.Sources[f.Head] = rows
 			b.splits[f.Head], err = rows.Splits(ctx)
+			end := committed.SplitState{Watermark: columnar.MinTime}
+			if table := graph.originals[f.Head]; table != nil { // rows that wait for it must keep waiting, and others must not
+				end.Watermark = s.Last.SourceWatermark(table, splits[table])
+			}
 			for _, split := range b.splits[f.Head] {
-				b.ends[committed.SplitKey{Source: f.Head.Name, Split: split.ID}] = committed.SplitState{Watermark: columnar.MinTime}
+				b.ends[committed.SplitKey{Source: f.Head.Name, Split: split.ID}] = end
 			}
 		} else {
 			err = b.addSource(ctx, s.Plan, f.Head, s.Sources[f.Head], splits)
@@ -68,29 +72,33 @@ func openBackfill(ctx context.Context, s *shard.Shard, w *Work, graph *backfillG
 	return b, nil
 }
 
-// scanTables returns the rows of each source that stands for a table's state.
-func (w *Work) scanTables(ctx context.Context, s *shard.Shard, graph *backfillGraph) (map[*dsl.Node]*tablerows.Copy, error) {
-	if len(graph.scans) == 0 {
-		return nil, nil
-	}
-	if err := s.State.Load(ctx); err != nil {
-		return nil, err
-	}
-	scans := map[*dsl.Node]*tablerows.Copy{}
-	for source, table := range graph.scans {
-		rows := w.newCopy(s, source.Schema)
-		scans[source] = rows
-		if table == nil {
+// listState returns the rows of each source that stands for state.
+func (w *Work) listState(ctx context.Context, s *shard.Shard, graph *backfillGraph) (map[*dsl.Node]*tablerows.List, error) {
+	lists, loaded := map[*dsl.Node]*tablerows.List{}, false
+	for source, rows := range graph.added {
+		list := w.newList(s, source)
+		lists[source] = list
+		if rows == nil {
 			continue
 		}
-		err := dataflow.ScanTable(s.State, table, func(b *columnar.Batch) error {
-			return cmp.Or(rows.Write(b, nil), rows.Committed(ctx), ctx.Err())
-		})
-		if err != nil {
-			return nil, err
+		if !loaded {
+			if err := s.State.Load(ctx); err != nil {
+				return nil, err
+			}
+			loaded = true
+		}
+		if err := rows.scan(s.State, func(b *columnar.Batch) error { return cmp.Or(list.Add(b), ctx.Err()) }); err != nil {
+			return nil, fmt.Errorf("list the state of %s: %w", rows.owner.Name, err)
 		}
 	}
-	return scans, nil
+	return lists, nil
+}
+
+// newList returns an empty list for the rows of a source, which lasts until Close.
+func (w *Work) newList(s *shard.Shard, source *dsl.Node) *tablerows.List {
+	bag := s.State.NewBag()
+	w.bags = append(w.bags, bag)
+	return tablerows.NewList(source.Schema, source.Table != nil, bag)
 }
 
 // backfillSinks returns the nodes of a backfill and its sinks. The pipeline's own discard their rows.
@@ -108,8 +116,8 @@ func (w *Work) backfillSinks(s *shard.Shard, graph *backfillGraph) ([]*dsl.Node,
 		if !r.backfills {
 			continue
 		}
-		from := dsl.Edge{From: graph.node(r.table()), Port: plan.PathTo(r.sink.Inputs[0][0]).Edges[0].Port}
-		collect := &dsl.Node{Name: r.sink.Name + ".rows", Kind: dsl.Sink, Schema: from.Schema(), Inputs: [][]dsl.Edge{{from}}, Sink: &connectors.SinkPlan{}}
+		from := plan.PathTo(r.sink.Inputs[0][0]).Edges[0]
+		collect := &dsl.Node{Name: r.sink.Name + ".rows", Kind: dsl.Sink, Schema: from.Schema(), Inputs: [][]dsl.Edge{graph.rowsOf(from)}, Sink: &connectors.SinkPlan{}}
 		r.rows = w.newCopy(s, from.Schema())
 		nodes, sinks[collect] = append(nodes, collect), &dataflow.Sink{Node: collect, After: r.rows}
 	}
@@ -180,6 +188,9 @@ func feedsTable(g *dsl.Graph, source *dsl.Node, operators []*dsl.Node) bool {
 
 // bound makes an execution of the backfill end at the pipeline's watermarks.
 func (b *backfill) bound(ex *dataflow.Execution) {
+	for _, n := range b.graph.waitingLookups() {
+		ex.KeepWaiting(n)
+	}
 	flushAt := b.flushWatermark()
 	ex.Bound(func(source *dsl.Node, split string) (int64, bool) {
 		key := committed.SplitKey{Source: source.Name, Split: split}

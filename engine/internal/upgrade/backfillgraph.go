@@ -8,139 +8,309 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/statestore"
 )
 
 // backfillGraph is the graph that computes the state of some operators again.
 //
-// An operator that reads only tables must end up with exactly the rows that those tables hold, since
-// they will retract them. The input need not yield these again: retention may have deleted some of it,
-// and the way to the table may have been edited. So where a table's state stays and can be scanned,
-// the scan takes the place of everything upstream. The same holds for the tables of one with FollowsTables.
+// It is made in two passes. The first goes upstream from those operators, and asks backfillinputs.go where each input's
+// rows come from, until it has only state and sources left. The second goes downstream, and builds the nodes. A
+// node whose inputs are those of the pipeline is the pipeline's own; any other is a copy. Rows from state come out of
+// added sources.
 type backfillGraph struct {
 	nodes     []*dsl.Node
-	operators []*dsl.Node             // of the pipeline, whose state is computed
-	copies    map[*dsl.Node]*dsl.Node // of the operators that get their tables that way
-	scans     map[*dsl.Node]*dsl.Node // by source, the operator whose rows it emits; nil for an empty stream
+	operators []*dsl.Node          // of the pipeline, whose state is computed
+	lacking   map[*dsl.Node]string // by such an operator: in what its rows differ from those of a complete replay
+
+	inputs
+	listed []*dsl.Node             // kept tables whose rows a refresh needs
+	read   map[dsl.Edge]bool       // the ports of the pipeline's nodes that the backfill reads
+	feeds  map[*dsl.Node][]feed    // by input, for each node of the pipeline that runs
+	copies map[*dsl.Node]*dsl.Node // by the pipeline's node; private copies are only in originals
+	// originals holds the pipeline's node for each copy, and for each added source that stands for a source's table.
+	originals map[*dsl.Node]*dsl.Node
+	added     map[*dsl.Node]*listing   // the rows of each added source; nil for none
+	tables    map[*dsl.Node][]dsl.Edge // the rows of each listed table
 }
 
-// newBackfillGraph returns the graph that rebuilds some operators, and reloads others: their streams are empty.
-func newBackfillGraph(g *dsl.Graph, rebuilt, reloaded []*dsl.Node) *backfillGraph {
-	r := &backfillGraph{
-		nodes: slices.Clone(g.Nodes), operators: slices.Concat(rebuilt, reloaded),
-		copies: map[*dsl.Node]*dsl.Node{}, scans: map[*dsl.Node]*dsl.Node{},
+// backfillOf returns the graph that rebuilds some operators, and reloads others: their streams are empty. It also
+// has the rows of the listed tables, whose state stays.
+func (p *planner) backfillOf(rebuilt, reloaded []*dsl.Node, listed ...*dsl.Node) *backfillGraph {
+	return newBackfillGraph(inputs{plan: p.plan, oldState: p.oldState(), rebuilt: rebuilt, reloaded: reloaded}, listed)
+}
+
+// oldState returns the state that a backfill can list. A rewind has none, since it does not scan the changelog.
+func (p *planner) oldState() oldState {
+	old := oldState{p.last, &p.Recorded.Epoch, map[*dsl.Node]statestore.StateLayout{}, map[*dsl.Node]bool{}, map[*dsl.Node]bool{}}
+	lost := len(p.Changelog.Lost) > 0 && !p.Changelog.Covered
+	for _, f := range p.plan.Stages {
+		n, as := f.Head, p.last.StableName(f.Head)
+		if layout := p.layouts[as]; layout != nil && !lost && p.existed(n) && !p.interrupted(n) {
+			old.layouts[n] = *layout
+		}
+		_, stale := p.last.Verdict(n)
+		old.doubted[n], old.lacks[n] = stale || p.LostRows || p.last.OutsideVerdict(n).Broken, p.lacks[n] != nil
 	}
-	var fromInput, wanted []*dsl.Node
-	for _, n := range r.operators {
-		switch {
-		case !slices.Contains(rebuilt, n) || plan.ReadsOnlyTables(n):
-		case n.Op.FollowsTables:
-			for _, e := range slices.DeleteFunc(slices.Concat(n.Inputs...), plan.IsTable) {
-				fromInput = append(fromInput, e.From)
-			}
-		default:
-			fromInput = append(fromInput, n)
+	for n := range p.verdicts {
+		old.doubted[n] = n.Kind == dsl.Source && n.Source.ReplaysAhead
+	}
+	return old
+}
+
+// without returns the graph that replays as little of some sources as it can, because they have gaps. Operators then
+// keep rows that they have stored, although a replay would give others; see lacking.
+func (g *backfillGraph) without(sources ...*dsl.Node) *backfillGraph {
+	in := g.inputs
+	in.gaps, in.snapshots = slices.Concat(in.gaps, sources), nil
+	return newBackfillGraph(in, g.listed)
+}
+
+func newBackfillGraph(in inputs, listed []*dsl.Node) *backfillGraph {
+	g := &backfillGraph{inputs: in, operators: slices.Concat(in.rebuilt, in.reloaded), listed: listed, read: map[dsl.Edge]bool{}}
+	for again := true; again; {
+		again = g.decide()
+	}
+	g.build()
+	return g
+}
+
+// decide sets g.feeds and g.read. It reports whether it has found something that concerns nodes which it had passed.
+func (g *backfillGraph) decide() (again bool) {
+	allErrors := g.read[dsl.Edge{}]
+	g.feeds, g.read = map[*dsl.Node][]feed{}, map[dsl.Edge]bool{{}: allErrors}
+	for _, table := range g.listed {
+		g.need(dsl.Edge{From: table})
+	}
+	for _, n := range slices.Backward(g.plan.Graph.Nodes) {
+		read := g.isRead(n)
+		if !read && !g.computes(n) {
 			continue
 		}
-		for _, origin := range plan.Origins(n) {
-			if plan.Keyed(origin) && !slices.Contains(r.operators, origin) && !plan.Scannable(origin) {
-				fromInput = append(fromInput, origin)
+		g.feeds[n] = []feed{}
+		for i, edges := range n.Inputs {
+			f := g.feedOf(n, i, read)
+			g.feeds[n] = append(g.feeds[n], f)
+			if f.supply == fromUpstream {
+				g.need(edges...)
 			}
 		}
-	}
-	fromInput = plan.UpstreamOf(g, fromInput)
-	for _, n := range g.Nodes {
-		if slices.Contains(r.operators, n) {
-			if !slices.Contains(fromInput, n) {
-				r.copyOperator(n, slices.Contains(rebuilt, n))
-			}
-			wanted = append(wanted, r.node(n))
+		if n.Kind == dsl.Source && n.Source.ReplaysAhead && !slices.Contains(g.snapshots, n) {
+			g.snapshots, again = append(g.snapshots, n), true
 		}
 	}
-	r.nodes = plan.UpstreamOf(&dsl.Graph{Nodes: r.nodes}, wanted)
-	return r
+	return again || g.read[dsl.Edge{}] != allErrors
 }
 
-// node returns the node that stands for an operator.
-func (r *backfillGraph) node(n *dsl.Node) *dsl.Node {
-	return cmp.Or(r.copies[n], n)
-}
-
-// nodesOf returns the node of each operator. The result is never nil, which would stand for all operators.
-func (r *backfillGraph) nodesOf(operators []*dsl.Node) []*dsl.Node {
-	nodes := []*dsl.Node{}
-	for _, n := range operators {
-		nodes = append(nodes, r.node(n))
+// need notes which of some edges need their nodes to run.
+func (g *backfillGraph) need(edges ...dsl.Edge) {
+	for _, e := range edges {
+		if e.From == nil {
+			e.Port = ""
+		}
+		g.read[e] = g.read[e] || g.supplyOf(e) != fromTable
 	}
-	return nodes
 }
 
-// sources returns the sources of the pipeline that are read again.
-func (r *backfillGraph) sources() []*dsl.Node {
-	return slices.DeleteFunc(slices.Clone(r.nodes), func(n *dsl.Node) bool {
-		_, added := r.scans[n]
-		return n.Kind != dsl.Source || added
-	})
+// isRead reports whether the backfill needs rows of a node. The errors of all nodes can come from any.
+func (g *backfillGraph) isRead(n *dsl.Node) bool {
+	return slices.ContainsFunc(plan.Outputs(n), func(e dsl.Edge) bool { return g.read[e] || g.read[dsl.Edge{}] })
 }
 
-// copyOperator adds a copy of n that reads its tables, and its streams only if it is rebuilt.
-func (r *backfillGraph) copyOperator(n *dsl.Node, rebuilt bool) {
-	inputs := make([][]dsl.Edge, len(n.Inputs))
-	for i, edges := range n.Inputs {
-		switch e := edges[0]; {
-		case rebuilt && !plan.IsTable(e):
-			inputs[i] = edges
-		case n.ChangeSource(i) == nil && !slices.Contains(n.TableInputs(), e.From):
-			inputs[i] = []dsl.Edge{{From: r.addSource(n.Name+"."+strconv.Itoa(i), e.Schema(), nil)}}
-		case plan.Keyed(plan.PathTo(e).Origin):
-			for _, path := range plan.PathsTo(edges...) {
-				inputs[i] = append(inputs[i], r.copyPath(path))
-			}
-		default:
-			inputs[i] = edges
+// build adds the nodes. It includes all sinks, because the routing of failed rows depends on which ports are read.
+func (g *backfillGraph) build() {
+	g.copies, g.originals = map[*dsl.Node]*dsl.Node{}, map[*dsl.Node]*dsl.Node{}
+	g.added, g.tables = map[*dsl.Node]*listing{}, map[*dsl.Node][]dsl.Edge{}
+	g.lacking = map[*dsl.Node]string{}
+	for _, n := range g.plan.Graph.Nodes {
+		feeds, runs := g.feeds[n]
+		var edges [][]dsl.Edge
+		for i, f := range feeds {
+			edges = append(edges, g.connect(n, i, f))
+		}
+		switch {
+		case g.replaysFinals(n):
+			g.copies[n] = g.addCopy(n, edges...)
+			g.copies[n].Op = silenced(n.Op)
+		case runs && !slices.EqualFunc(edges, n.Inputs, slices.Equal):
+			g.copies[n] = g.addCopy(n, edges...)
+		case runs || n.Kind == dsl.Sink:
+			g.nodes = append(g.nodes, n)
 		}
 	}
-	r.copies[n] = r.addCopy(n, inputs...)
+	for _, table := range g.listed {
+		g.tables[table] = g.edgesFor(dsl.Edge{From: table})
+	}
 }
 
-// copyPath adds a private path from a table, or from its scan, and returns its end.
-func (r *backfillGraph) copyPath(path plan.TablePath) dsl.Edge {
-	from := r.node(path.Origin)
-	if !slices.Contains(r.operators, path.Origin) && plan.Scannable(path.Origin) {
-		from = r.scanOf(path.Origin)
+// connect returns the edges of an input in the backfill.
+func (g *backfillGraph) connect(n *dsl.Node, input int, f feed) []dsl.Edge {
+	edges, name := n.Inputs[input], n.Name+"."+strconv.Itoa(input)
+	if f.rows != nil && f.rows.lack() != "" {
+		g.lacking[n] = f.rows.lack()
 	}
-	e := dsl.Edge{From: from, Port: path.Edges[0].Port}
+	switch f.supply {
+	case fromUpstream:
+		return g.edgesFor(edges...)
+	case fromHolder:
+		return []dsl.Edge{g.copyPath(plan.PathTo(edges[0]), g.addChanges(name, plan.ChangesAt(n, input), f.rows))}
+	case fromOwnFinal:
+		path := plan.PathTo(edges[0])
+		return []dsl.Edge{{From: g.addSource(name, edges[0], f.rows)}, g.copyPath(path, g.addScan(path.Origin))}
+	}
+	if source := plan.ChangesAt(n, input); source != nil {
+		return []dsl.Edge{{From: g.addChanges(name, source, f.rows)}}
+	}
+	return []dsl.Edge{{From: g.addSource(name, edges[0], f.rows)}}
+}
+
+// edgesFor returns the edges that have the rows of some of the pipeline's.
+func (g *backfillGraph) edgesFor(of ...dsl.Edge) (edges []dsl.Edge) {
+	for _, e := range of {
+		supply := g.supplyOf(e)
+		if supply != fromUpstream {
+			edges = append(edges, dsl.Edge{From: g.addScan(e.From)})
+		}
+		if supply != fromTable {
+			edges = append(edges, dsl.Edge{From: g.node(e.From), Port: e.Port})
+		}
+	}
+	return edges
+}
+
+// copyPath adds a private copy of a path that begins at another node, and returns its end.
+func (g *backfillGraph) copyPath(path plan.TablePath, from *dsl.Node) dsl.Edge {
+	e := dsl.Edge{From: from}
 	for _, next := range path.Edges[1:] {
-		if !next.From.Op.Regroups {
-			e = dsl.Edge{From: r.addCopy(next.From, []dsl.Edge{e}), Port: next.Port}
-		}
+		e = dsl.Edge{From: g.addCopy(next.From, []dsl.Edge{e}), Port: next.Port}
+		e.From.OnError = withoutRoute(e.From.OnError)
 	}
 	return e
 }
 
-func (r *backfillGraph) addCopy(n *dsl.Node, inputs ...[]dsl.Edge) *dsl.Node {
+func (g *backfillGraph) addCopy(n *dsl.Node, inputs ...[]dsl.Edge) *dsl.Node {
 	c := *n
 	c.Inputs = inputs
-	if c.OnError.Action == dsl.Route {
-		c.OnError.Action = dsl.Drop // nothing reads the copy's port, and a backfill writes no error rows
+	if route, _ := g.plan.ErrorRoute(n); !g.read[dsl.Edge{From: n, Port: plan.ErrorsPort}] && !(route.Node == nil && g.read[dsl.Edge{}]) {
+		c.OnError = withoutRoute(c.OnError)
 	}
-	r.nodes = append(r.nodes, &c)
+	g.nodes, g.originals[&c] = append(g.nodes, &c), n
 	return &c
 }
 
-func (r *backfillGraph) scanOf(table *dsl.Node) *dsl.Node {
-	for source, scanned := range r.scans {
-		if scanned == table {
+// withoutRoute returns the policy of a copy whose errors nothing reads. A backfill writes no error rows.
+func withoutRoute(p dsl.Policy) dsl.Policy {
+	if p.Action == dsl.Route {
+		p.Action = dsl.Drop
+	}
+	return p
+}
+
+// silenced returns the plan of a table of windows that emits only the final ones.
+func silenced(op *operators.Plan) *operators.Plan {
+	c := *op
+	c.New = func() (operators.Operator, error) {
+		instance, err := op.New()
+		if err == nil {
+			instance.(plan.Silencer).Silence()
+		}
+		return instance, err
+	}
+	return &c
+}
+
+// addScan returns the source that emits the rows of a table's state. It adds that if need be.
+func (g *backfillGraph) addScan(table *dsl.Node) *dsl.Node {
+	for source, rows := range g.added {
+		if rows != nil && rows.Rows == nil && rows.owner == table && source.Table != nil {
 			return source
 		}
 	}
-	source := r.addSource(table.Name, table.Schema, table)
-	source.Table = table.Table
+	return g.addSource(table.Name+".rows", dsl.Edge{From: table}, scanOf(table))
+}
+
+// addSource adds a source in place of an edge.
+func (g *backfillGraph) addSource(name string, e dsl.Edge, rows *listing) *dsl.Node {
+	source := g.addRows(name, e.Schema(), rows)
+	if plan.IsTable(e) {
+		source.Table = e.From.Table
+	}
 	return source
 }
 
-func (r *backfillGraph) addSource(name string, schema *columnar.Schema, table *dsl.Node) *dsl.Node {
-	source := &dsl.Node{Name: name, Kind: dsl.Source, Schema: schema, Source: &connectors.SourcePlan{Schema: schema, Bounded: true}}
-	r.nodes, r.scans[source] = append(r.nodes, source), table
+// addChanges adds a source in place of the changes of another. Its rows are older than any change that is still to come.
+func (g *backfillGraph) addChanges(name string, of *dsl.Node, rows *listing) *dsl.Node {
+	source := g.addRows(name, rows.schema, rows)
+	g.originals[source] = of
 	return source
+}
+
+func (g *backfillGraph) addRows(name string, schema *columnar.Schema, rows *listing) *dsl.Node {
+	source := &dsl.Node{Name: name, Kind: dsl.Source, Schema: schema, Source: &connectors.SourcePlan{Schema: schema, Bounded: true}}
+	g.nodes, g.added[source] = append(g.nodes, source), rows
+	return source
+}
+
+// node returns the node that stands for one of the pipeline.
+func (g *backfillGraph) node(n *dsl.Node) *dsl.Node { return cmp.Or(g.copies[n], n) }
+
+// nodesOf returns the node of each operator. The result is never nil, which would stand for all operators.
+func (g *backfillGraph) nodesOf(operators []*dsl.Node) []*dsl.Node {
+	nodes := []*dsl.Node{}
+	for _, n := range operators {
+		nodes = append(nodes, g.node(n))
+	}
+	return nodes
+}
+
+// original returns the pipeline's node of which a node is a copy. Any other node is its own original.
+func (g *backfillGraph) original(n *dsl.Node) *dsl.Node {
+	if n == nil || n.Kind == dsl.Source {
+		return n
+	}
+	return cmp.Or(g.originals[n], n)
+}
+
+// sources returns the sources of the pipeline that are read again.
+func (g *backfillGraph) sources() []*dsl.Node {
+	return slices.DeleteFunc(slices.Clone(g.nodes), func(n *dsl.Node) bool {
+		_, added := g.added[n]
+		return n.Kind != dsl.Source || added
+	})
+}
+
+// replaysFinals reports whether an operator's state is kept, and a copy of it computes its final windows again.
+func (g *backfillGraph) replaysFinals(n *dsl.Node) bool {
+	main := dsl.Edge{From: n}
+	return g.read[main] && g.supplyOf(main) == fromWindows
+}
+
+// replaysStream reports whether an operator gets a stream from upstream, and so the watermarks of a replay.
+func (g *backfillGraph) replaysStream(n *dsl.Node) bool {
+	for i, f := range g.feeds[n] {
+		if f.supply == fromUpstream && !plan.IsTableInput(n, i) {
+			return true
+		}
+	}
+	return false
+}
+
+// waitingLookups returns the lookups that must join no row. Their rows have had no results yet, and a backfill
+// would discard them.
+func (g *backfillGraph) waitingLookups() (lookups []*dsl.Node) {
+	for n := range g.feeds {
+		if plan.Keyed(n) && n.Op.Lookup && (!g.isRead(n) || g.awaitsEndFlush(n)) {
+			lookups = append(lookups, g.node(n))
+		}
+	}
+	return lookups
+}
+
+// rowsOf returns the edges that have the rows of a table which is computed or listed, from one of its ports.
+func (g *backfillGraph) rowsOf(e dsl.Edge) []dsl.Edge {
+	if edges := g.tables[e.From]; edges != nil && e.Port == plan.MainPort {
+		return edges
+	}
+	return []dsl.Edge{{From: g.node(e.From), Port: e.Port}}
 }

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -26,8 +27,8 @@ func (p *planner) incompleteStates() []OperatorState {
 			s.Reason = "a rebuild of its state was interrupted"
 		case p.Recorded.Epoch.Names == nil:
 			continue // the first release recorded no operators, and had no tables
-		case p.retractsOtherRows(n):
-			s.Reason = "its expressions or the way from its table have changed, so updates and deletes would not match the rows that it holds"
+		case p.last.RetractsOtherRows(n, &p.Recorded.Epoch):
+			s.Reason = cmp.Or(p.last.OutsideVerdict(n).Reason, "its expressions or the way from its table have changed, so updates and deletes would not match the rows that it holds")
 		case p.existed(n) && p.LostRows && p.rebuildRequested(n):
 			s.Fate = StateKept
 			s.Reason = "it may lack rows that were lost between shards"
@@ -101,17 +102,6 @@ func (p *planner) hadInput(nodes ...*dsl.Node) bool {
 		}
 		return false
 	})
-}
-
-// retractsOtherRows reports whether the path from a table to an operator has
-// changed, so that retracted rows no longer match those that the operator has counted.
-func (p *planner) retractsOtherRows(n *dsl.Node) bool {
-	as := p.last.StableName(n)
-	if recorded := p.Recorded.Epoch.Fingerprints; recorded != nil {
-		return p.existed(n) && len(n.TableInputs()) > 0 && recorded.Operators[as] != p.last.OperatorFingerprint(n)
-	}
-	was := p.Recorded.Epoch.Views[as]
-	return was != "" && was != committed.TableView(n)
 }
 
 // doubt returns why a rebuild may correct the readable state of an operator, or "".

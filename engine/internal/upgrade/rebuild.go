@@ -40,25 +40,25 @@ func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
 }
 
 func (w *Work) rebuild(ctx context.Context, s *shard.Shard, renewed *renewal) error {
-	operators := slices.Clone(w.rebuilding)
+	operators, listed := slices.Clone(w.rebuilding), []*dsl.Node(nil)
 	for _, r := range w.refreshes {
 		if r.backfills && !slices.Contains(operators, r.table()) {
-			operators = append(operators, r.table()) // only for its rows; its state stays
+			listed = append(listed, r.table())
 		}
 	}
 	reloaded := slices.DeleteFunc(w.reloading, func(n *dsl.Node) bool { return slices.Contains(operators, n) })
 	w.rebuilding, w.reloading = append(w.rebuilding, reloaded...), nil
-	if len(operators)+len(reloaded) == 0 {
+	if len(operators)+len(reloaded)+len(listed) == 0 {
 		return nil
 	}
 	var names []string
-	for _, n := range slices.Concat(operators, reloaded) {
+	for _, n := range slices.Concat(operators, reloaded, listed) {
 		names = append(names, n.Name)
 	}
 	s.Logger.Info("reading the input again to rebuild state", "operators", names)
 	s.Progress.Life.Set(monitor.StatusRebuilding, "")
 	began := time.Now()
-	r, err := openBackfill(ctx, s, w, newBackfillGraph(s.Plan.Graph, operators, reloaded))
+	r, err := openBackfill(ctx, s, w, newBackfillGraph(inputs{plan: s.Plan, oldState: w.old, rebuilt: operators, reloaded: reloaded}, listed))
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (w *Work) rebuild(ctx context.Context, s *shard.Shard, renewed *renewal) er
 		err = renewed.followReplays(r)
 	}
 	if err == nil && len(w.rebuilding) > 0 {
-		err = storeOf(s).commitRebuild(ctx, w.rebuilding, r.shard, r.graph.nodesOf(w.rebuilding), renewed.finish())
+		err = storeOf(s).commitRebuild(ctx, w.rebuilding, r.shard, r.graph, renewed.finish())
 	}
 	s.Progress.Backfill.Store(nil)
 	if err = errors.Join(err, r.shard.State.Discard()); err != nil {

@@ -241,7 +241,7 @@ func (p *planner) rereads(ctx context.Context, operators, reloaded []*dsl.Node) 
 	if ahead := p.keptAhead(operators, reloaded); len(ahead) > 0 {
 		return nil, notRebuildable(fmt.Sprintf("%s would be computed from a newer snapshot than its state", ahead[0].Name))
 	}
-	graph := newBackfillGraph(p.plan.Graph, operators, reloaded)
+	graph := p.backfillOf(operators, reloaded)
 	if err := graph.checkRepeatable(); err != nil {
 		return nil, err
 	}
@@ -262,7 +262,7 @@ func (p *planner) rereads(ctx context.Context, operators, reloaded []*dsl.Node) 
 // keptAhead returns the tables that a backfill would compute from a source's present rows, although their state
 // stays. They must be rebuilt too, or their readers would hold rows that they never retract.
 func (p *planner) keptAhead(operators, reloaded []*dsl.Node) []*dsl.Node {
-	graph := newBackfillGraph(p.plan.Graph, operators, reloaded)
+	graph := p.backfillOf(operators, reloaded)
 	ahead := slices.DeleteFunc(graph.sources(), func(n *dsl.Node) bool { return !n.Source.ReplaysAhead })
 	return slices.DeleteFunc(p.plan.KeyedFrom(ahead...), func(n *dsl.Node) bool {
 		return n.Table == nil || !slices.Contains(graph.nodes, n) || slices.Contains(graph.operators, n)

@@ -81,7 +81,8 @@ func (s store) write(ctx context.Context, do func(put committed.RecordFunc) erro
 }
 
 // commitRebuild replaces the operators' state by that of the nodes that a backfill has computed for them.
-func (s store) commitRebuild(ctx context.Context, operators []*dsl.Node, backfill *shard.Shard, computed []*dsl.Node, moved []dataflow.SplitReport) error {
+func (s store) commitRebuild(ctx context.Context, operators []*dsl.Node, backfill *shard.Shard, graph *backfillGraph, moved []dataflow.SplitReport) error {
+	computed := graph.nodesOf(operators)
 	if err := s.log.Reindex(ctx, s.commits.Last, backfill.Last); err != nil {
 		return err
 	}
@@ -91,8 +92,8 @@ func (s store) commitRebuild(ctx context.Context, operators []*dsl.Node, backfil
 		prepare: func() error {
 			for _, n := range operators {
 				s.commits.Last.Rebuilt(n)
-				if r, fromInput := backfill.Reached()[n]; fromInput {
-					s.commits.Last.Backfilled(n, r.Watermark)
+				if graph.replaysStream(n) {
+					s.commits.Last.Backfilled(n, backfill.Reached()[graph.node(n)].Watermark)
 				}
 			}
 			return s.noteMisses(backfill, computed)

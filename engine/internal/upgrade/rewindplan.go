@@ -97,7 +97,7 @@ func (p *planner) planRewindTo(ctx context.Context, s *shard.Shard, splits shard
 			r.operators = append(r.operators, f.Head)
 		}
 	}
-	r.graph = newBackfillGraph(p.plan.Graph, r.operators, nil)
+	r.graph = p.backfillOf(r.operators, nil)
 	if err := r.graph.checkRepeatable(); err != nil {
 		r.refusals = append(r.refusals, fmt.Sprintf("its state cannot be rebuilt, because %v", err))
 	}

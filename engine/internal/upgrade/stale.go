@@ -43,7 +43,7 @@ func (p *planner) isAddedLate(n *dsl.Node) bool {
 
 // repeatable reports whether nothing in the pipeline itself rules out a rebuild of an operator.
 func (p *planner) repeatable(n *dsl.Node) bool {
-	return newBackfillGraph(p.plan.Graph, []*dsl.Node{n}, nil).checkRepeatable() == nil
+	return p.backfillOf([]*dsl.Node{n}, nil).checkRepeatable() == nil
 }
 
 // isStale reports whether an operator has a verdict, or gets one for being new.

@@ -27,8 +27,9 @@ type planner struct {
 	plannerEnv
 	policy *StatePolicy
 
-	lacks      map[*dsl.Node]*operators.Lack // set by scanChangelog
-	afterSteps bool                          // it plans for the time when no operator has steps left
+	lacks      map[*dsl.Node]*operators.Lack      // set by scanChangelog
+	layouts    map[string]*statestore.StateLayout // likewise, by stable name
+	afterSteps bool                               // it plans for the time when no operator has steps left
 
 	// Set by verify:
 	verdicts   map[*dsl.Node]connectors.Verdict // on the sources and sinks that are stale
@@ -250,6 +251,10 @@ func (p *planner) scanChangelog(ctx context.Context) (map[string]*storedState, e
 	})
 	if err != nil {
 		return nil, err
+	}
+	p.layouts = map[string]*statestore.StateLayout{}
+	for as, s := range found {
+		p.layouts[as] = s.layout
 	}
 	return found, p.finishAudits(ctx, audits, n)
 }

@@ -33,7 +33,8 @@ type Work struct {
 	reloading  []*dsl.Node                      // operators that must load their tables
 	refreshes  []*refresh                       // sinks that must get their whole table
 	renewing   map[*dsl.Node]connectors.Verdict // stale sources that get new positions
-	acceptGap  bool                             // see StatePolicy
+	old        oldState
+	acceptGap  bool // see StatePolicy
 
 	bags []*statestore.Bag // of the tables that were copied for it
 }
@@ -294,7 +295,7 @@ func (p *planner) reviewShard(ctx context.Context, s *shard.Shard) (err error) {
 
 // schedule drops the state that may be dropped, warns, and returns the remaining work.
 func (p *planner) schedule(found []OperatorState) *Work {
-	w := &Work{acceptGap: p.policy.AcceptGap, renewing: map[*dsl.Node]connectors.Verdict{}}
+	w := &Work{old: p.oldState(), acceptGap: p.policy.AcceptGap, renewing: map[*dsl.Node]connectors.Verdict{}}
 	p.last.Dropped = append(p.last.Dropped, p.abandoned()...)
 	for _, s := range found {
 		if s.dropped {

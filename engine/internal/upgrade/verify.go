@@ -160,7 +160,7 @@ func (p *planner) remedyRequested(n *dsl.Node) bool {
 
 // needsAction reports whether a verdict keeps the pipeline from simply continuing.
 func (p *planner) needsAction(n *dsl.Node) bool {
-	return p.verdicts[n].Broken || p.verdicts[n].Reason != "" && p.remedyRequested(n)
+	return n.Kind == dsl.Operator && p.last.OutsideVerdict(n).Broken || p.verdicts[n].Broken || p.verdicts[n].Reason != "" && p.remedyRequested(n)
 }
 
 // postponeVerdicts sets the verdicts aside while no state can change: among other shards, or with steps left. It

@@ -56,6 +56,8 @@ type Location struct {
 type Groups struct {
 	Table    *statestore.Table
 	Elements []*statestore.Table
+	// Least is the least count below 0 with which an epoch has left an element of a Multiset, or 0.
+	Least int64
 }
 
 // Input holds the rows of a batch that belong to one window.

@@ -64,7 +64,7 @@ func (k *Multiset) Changes(g *Groups, fn func(group statestore.Slot, value []byt
 		k.group = elements.Key(k.group[:0], c.Is)
 		n := columnar.KeyLen(k.group, k.location.Key)
 		group, _ := g.Table.Find(elements.Partition(c.Is), k.group[:n])
-		k.Touched = append(k.Touched, group)
+		k.Touched, g.Least = append(k.Touched, group), min(g.Least, int64(elements.Words()[c.Is]))
 		if err := fn(group, k.group[n:], was, elements.Words()[c.Is]); err != nil {
 			return err
 		}

@@ -59,6 +59,8 @@ type computation struct {
 	late      bycolumn.Late
 	flags     []string // the columns that waiting rows have for the late calls; see late.go
 	masks     []uint32 // the words of the masked calls
+	// definitions has a text for each entry; see stored.Definer.
+	definitions map[string]string
 	// validating is set once a call has failed on a row; see validators.
 	validating atomic.Bool
 }

@@ -93,9 +93,12 @@ func (e *earlyTumbling) sourcesOf(label int64) []retractFrom {
 	return e.sources[label]
 }
 
+// markTag begins the key of a mark, and that of no group.
+const markTag = 0xff
+
 // markKey returns the key of a window's mark. No key of an emitted row is like it.
 func markKey(label int64) []byte {
-	return binary.BigEndian.AppendUint64([]byte{0xff}, columnar.OrderedInt64(label))
+	return binary.BigEndian.AppendUint64([]byte{markTag}, columnar.OrderedInt64(label))
 }
 
 // mark returns the value of a window's mark: its bounds.

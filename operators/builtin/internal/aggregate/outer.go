@@ -42,6 +42,7 @@ func (c *computation) addEntries(r *verb.Reader, list spec.Value) {
 		}
 		entries = append(entries, &entry{Entry: e, calls: calls, err: err, results: map[*expr.Call]string{}})
 	}
+	c.definitions = define(entries, r.Schema)
 	if !slices.ContainsFunc(entries, func(e *entry) bool { return !e.isCall() }) {
 		for _, e := range entries {
 			r.Add(c.add(e.Entry, e.calls[0], r.Schema))

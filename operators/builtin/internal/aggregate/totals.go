@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/internal/question"
+	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
@@ -122,6 +123,7 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators
 // number of rows in the first word of each key.
 type totals struct {
 	verb.NoHooks
+	stored.Strays
 	compute    *computation
 	accs       []aggfunc.Accumulator
 	emitters   []aggfunc.Accumulator // accs, as they emit
@@ -286,8 +288,13 @@ func (t *totals) FlushEpoch(out operators.Output) error {
 		}
 		changed = changed[n:]
 	}
+	t.NoteCount(uint64(t.part.Least))
 	for _, c := range t.changed {
-		if c.IsLive && groups.Words()[c.Is] == 0 {
+		if !c.IsLive {
+			continue
+		}
+		t.NoteCount(groups.Words()[c.Is])
+		if groups.Words()[c.Is] == 0 {
 			if err := groups.Remove(c.Is); err != nil {
 				return err
 			}

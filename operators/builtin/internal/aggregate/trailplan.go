@@ -50,10 +50,14 @@ func planTrailing(c *verb.Reader, by verb.Key) (*operators.Plan, error) {
 	}
 	compute.header, compute.newest = fmt.Sprintf("by {%s} %s compute ", by, w), trailingVersion
 	compute.zoneless, compute.convert = true, func(v *converter) error { return convertTrailing(v, w) }
+	timing := verb.PointTiming(w.Lateness, w.Next)
+	if !w.KeepsKeys() {
+		timing.Reach = w.Size + w.Next + 1
+	}
 	return compute.finish(c, by, &operators.Plan{
 		Output: output, Columns: [][]string{verb.ColumnsOf(schema, compute.programs, by.Names...)}, Through: verb.AllThrough(schema), Class: operators.Exact, Key: [][]string{by.Names}, Positions: true,
 		MayFail:        compute.mayFail || verb.AnyMayFail(compute.programs),
-		Timing:         verb.PointTiming(w.Lateness, w.Next),
+		Timing:         timing,
 		StateVersion:   trailingVersion,
 		OldestState:    1,
 		StateLayout:    compute.header + strings.Join(compute.notes, ", "),

@@ -23,11 +23,15 @@ func planAppending(in operators.PlanInput, on [2]verb.Key) (*operators.Plan, err
 	return where.describe(&operators.Plan{
 		Output: shape.schema, Through: shape.through(in.Inputs),
 		Class: operators.Exact, SetClass: true, Key: [][]string{on[0].Names, on[1].Names},
-		StateVersion: 1,
+		StateVersion: regularVersion,
 		StateLayout:  fmt.Sprintf("join all rows of streams on {%s} {%s}, of %s and %s", on[0], on[1], in.Inputs[0], in.Inputs[1]),
 		Keeps:        "every row of both streams, forever",
 		KeepsTraces:  true,
-		New:          func() (operators.Operator, error) { return newAppendingJoin(in.Inputs, on, shape, where), nil },
+		New: func() (operators.Operator, error) {
+			j := newAppendingJoin(in.Inputs, on, shape, where)
+			j.lister = &lister{in: in, keys: on, dropsNulls: [2]bool{true, true}}
+			return j, nil
+		},
 	}), nil
 }
 
@@ -37,6 +41,7 @@ func planAppending(in operators.PlanInput, on [2]verb.Key) (*operators.Plan, err
 // Once the burst is full, rows wait in a backlog, which no watermark passes.
 type appendingJoin struct {
 	verb.NoHooks
+	*lister
 	sides [2]appendedSide
 	burst burst
 

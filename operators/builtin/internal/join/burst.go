@@ -123,7 +123,7 @@ func (d *deferred) resume(fn func(deferredChange) error) error {
 // resume adds deferred changes of an input to the epoch's. A newer change of a key replaces its deferred one.
 func (j *tablesJoin) resume(input int) error {
 	d, n := &j.deferred[input], &j.changes[input]
-	if !d.any() {
+	if j.resumed[input] = d.any(); !j.resumed[input] {
 		return nil
 	}
 	j.sel = n.AppendChanged(j.sel[:0])

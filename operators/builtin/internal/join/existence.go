@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -42,7 +43,7 @@ func planExistence(in operators.PlanInput, on [2]verb.Key, streams [2]bool) (*op
 	return where.describe(&operators.Plan{
 		Output: shape.schema, Through: shape.through(in.Inputs),
 		Table: &operators.Table{Key: key}, Class: operators.Convergent, Key: [][]string{on[0].Names, on[1].Names},
-		StateVersion: 1,
+		StateVersion: regularVersion,
 		StateLayout: fmt.Sprintf("join tables on {%s} {%s}, left by {%s}, of %s and {%s}, keep %s%s", on[0], on[1],
 			strings.Join(left.Key, ", "), in.Inputs[0], read, keep, where.layout()),
 		Keeps:       keptRows(0, streams[0]) + "; of the right one, the distinct values that on and where read",
@@ -50,6 +51,7 @@ func planExistence(in operators.PlanInput, on [2]verb.Key, streams [2]bool) (*op
 		New: func() (operators.Operator, error) {
 			j := &existenceJoin{matched: keep == keepMatched, columns: verb.AllColumns(in.Inputs[0]), stored: stored, on: on[1].Indexes,
 				element: slices.Concat(on[1].Indexes, values), onKinds: verb.Kinds(on[0].Columns), out: table.NewChanges(shape.schema)}
+			j.lister = &lister{in: in, keys: on, dropsNulls: [2]bool{keep == keepMatched, true}, read: &read}
 			if where != nil {
 				j.where = newEncodedPairs(where, in.Inputs, [2][]int{j.columns, values})
 			}
@@ -70,6 +72,8 @@ func planExistence(in operators.PlanInput, on [2]verb.Key, streams [2]bool) (*op
 //	right   `on` values, values for the condition -> the number of rows
 type existenceJoin struct {
 	verb.NoHooks
+	stored.Strays
+	*lister
 	matched         bool
 	columns, stored []int // of the left input: all, and those of its key in state
 	on, element     []int // of the right input
@@ -166,6 +170,7 @@ func (j *existenceJoin) applyRight(out operators.Output) error {
 		if c.WasLive {
 			before = was.Words()[c.Was]
 		}
+		j.NoteCount(right.Words()[c.Is])
 		had, has := before != 0, right.Words()[c.Is] != 0
 		if had == has {
 			j.deferred.applied++
@@ -218,7 +223,8 @@ func (j *existenceJoin) applyLeft(out operators.Output) error {
 		return err
 	}
 	for i, k := range j.sel {
-		_, row := j.changes.Rows(k)
+		retracted, row := j.changes.Rows(k)
+		j.NoteRetraction(retracted, left.Blob(j.slots[i], 0))
 		if err := store(left, j.slots[i], 0, row); err != nil {
 			return err
 		}

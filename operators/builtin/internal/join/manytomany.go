@@ -57,7 +57,7 @@ func (j *tablesJoin) applyRow(input int, k int32, slot statestore.Slot, out oper
 	others := &j.changes[1-input]
 	key, partition := changes.Keys.Key(k), changes.Keys.Partition[k]
 	on, own := key[:columnar.KeyLen(key, j.onKinds)], partner{was: rows.Blob(slot, 0)}
-	_, own.is = changes.Rows(k)
+	own.is = j.newRow(input, k, own.was)
 	j.out.Trace, j.met = j.traces.Get(int64(input), partition, key), false
 	err := j.eachMatch(1-input, partition, on, func(key []byte, page *statestore.Table, s statestore.Slot) error {
 		other := partner{page.Blob(s, 0), page.Blob(s, 0)}

@@ -11,6 +11,7 @@ import (
 
 // matcher looks stream rows up in a table and emits the results.
 type matcher struct {
+	*lister
 	stream int // index of the input
 	schema *columnar.Schema
 	on     []int // columns of the stream that are matched

@@ -146,3 +146,22 @@ func eachListed(rows []byte, fn func(row []byte) error) error {
 	}
 	return nil
 }
+
+// eachOfAll calls fn with the rows of all lists and their keys, in any order.
+func (l *rowLists) eachOfAll(fn func(key, row []byte) error) error {
+	each := func(t *statestore.Table, keySuffix int) error {
+		return table.EachPage(t, table.AllKeys, func(page *statestore.Table, slots []statestore.Slot) error {
+			for _, s := range slots {
+				l.key = page.Key(l.key[:0], s)
+				if err := eachListed(page.Blob(s, 0), func(row []byte) error { return fn(l.key[:len(l.key)-keySuffix], row) }); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	if err := each(l.blocks.At(0), 4); err != nil {
+		return err
+	}
+	return each(l.tails.At(0), 0)
+}

@@ -73,7 +73,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		Class: operators.Arrival, Key: [][]string{routed[0].Names, routed[1].Names}, Positions: true,
 		Lookup:         !timed || !changes || whole,
 		Keeps:          "the current row of each key of the table; the stream's rows until the table has loaded",
-		StateVersion:   4,
+		StateVersion:   withTableVersion,
 		OldestState:    1,
 		StateLayout:    fmt.Sprintf("join {%s} with the latest rows of a table of %s", on[stream], in.Inputs[other]),
 		KeepsEventTime: true,
@@ -120,6 +120,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	plan.New = func() (operators.Operator, error) {
 		m := matcher{stream: stream, schema: held, on: on[stream].Indexes, key: routed[stream].Indexes, outer: kept[stream], out: newMatches(shape, stream)}
+		m.lister = &lister{in: in, keys: on, waits: !in.ByCommit}
 		index := func(of func(key, indexed []int) *table.Index) {
 			if !keyed {
 				m.index = of(key, on[other].Indexes)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -23,6 +24,8 @@ import (
 // have too many results for one epoch.
 type tablesJoin struct {
 	verb.NoHooks
+	stored.Strays
+	*lister
 	tablesShape
 	tables  [2]*statestore.Tables // by input
 	changes [2]table.NetChanges
@@ -36,6 +39,7 @@ type tablesJoin struct {
 	traces  table.Traces // of this epoch, with the input as label
 
 	burst    burst
+	resumed  [2]bool     // by input: it has deferred changes, so its stored rows lag behind the retractions
 	deferred [2]deferred // by input
 
 	unchecked *rowChanges    // nil without a condition
@@ -207,12 +211,21 @@ func (j *tablesJoin) applyManyToOne(out operators.Output) error {
 	}
 	j.sel = n.AppendChanged(j.sel[:0])
 	for _, k := range j.sel {
-		_, row := n.Rows(k)
+		row := j.newRow(1-j.many, k, single.Blob(j.singles[k], 0))
 		if err := store(single, j.singles[k], len(n.Keys.Key(k)), row); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// newRow returns the row that a changed key of an input gets in place of the stored one.
+func (j *tablesJoin) newRow(input int, k int32, had []byte) []byte {
+	retracted, row := j.changes[input].Rows(k)
+	if !j.resumed[input] {
+		j.NoteRetraction(retracted, had)
+	}
+	return row
 }
 
 // The number of keys that are looked up together. In memory their rows should fit the CPU's cache.
@@ -285,7 +298,7 @@ func (j *tablesJoin) applyMany(keys []int32, slots []statestore.Slot, out operat
 			j.out.Trace = j.traces.Get(int64(1-j.many), ons.Partition[i], on)
 		}
 		before := many.Blob(s, 0)
-		_, after := n.Rows(k)
+		after := j.newRow(j.many, k, before)
 		if err := j.emit(before, after, p, out); err != nil {
 			return err
 		}

@@ -63,11 +63,15 @@ func planTables(in operators.PlanInput, on [2]verb.Key, streams [2]bool) (*opera
 		Output: s.pairs.schema, Through: s.pairs.through(in.Inputs),
 		Table: &operators.Table{Key: key}, Class: operators.Convergent, Key: [][]string{on[0].Names, on[1].Names},
 		Unordered:    s.pairsShareKeys(),
-		StateVersion: 1,
+		StateVersion: regularVersion,
 		StateLayout:  fmt.Sprintf("join tables on {%s} {%s}, %s, of %s and %s, keep %s%s", on[0], on[1], layout, in.Inputs[0], in.Inputs[1], keep, s.where.layout()),
 		Keeps:        keeps,
 		KeepsTraces:  true,
-		New:          func() (operators.Operator, error) { return newTablesJoin(s), nil },
+		New: func() (operators.Operator, error) {
+			j := newTablesJoin(s)
+			j.lister = &lister{in: in, keys: on, dropsNulls: [2]bool{!kept[0], !kept[1]}}
+			return j, nil
+		},
 	}), nil
 }
 

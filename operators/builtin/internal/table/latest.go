@@ -31,6 +31,7 @@ type Latest struct {
 	eval   *verb.Evaluator
 	order  int // index of the program; -1 for none
 	remove int
+	layout string // of the table operator
 
 	view     *statestore.View
 	state    *statestore.Tables // one table, the rows by key

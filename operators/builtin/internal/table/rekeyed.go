@@ -3,6 +3,7 @@ package table
 import (
 	"slices"
 
+	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -19,6 +20,7 @@ import (
 // first element becomes its row in Latest, which emits the difference.
 type rekeyed struct {
 	Latest
+	stored.Strays
 	elements *statestore.Tables
 	kinds    []columnar.Kind // of the key
 	ranked   []columnar.Kind // of the order expression, if any
@@ -109,7 +111,11 @@ func (r *rekeyed) FlushEpoch(out operators.Output) error {
 		r.keys.Add(elements.Partition(c.Is), r.value[:columnar.KeyLen(r.value, r.kinds)], nil)
 	}
 	for _, c := range r.moved {
-		if c.IsLive && elements.Words()[c.Is+heldRows] == 0 {
+		if !c.IsLive {
+			continue
+		}
+		r.NoteCount(elements.Words()[c.Is+heldRows])
+		if elements.Words()[c.Is+heldRows] == 0 {
 			if err := elements.Remove(c.Is); err != nil {
 				return err
 			}

@@ -83,7 +83,7 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 	plan.StateLayout = layout
 	plan.MayFail = verb.AnyMayFail(programs)
 	if in.Tables[0] != nil {
-		plan.StateLayout = "rows of a " + layout
+		plan.StateLayout = ofTablePrefix + layout
 		plan.Positions, plan.RisingTimes = false, false
 		plan.New = func() (operators.Operator, error) {
 			return newRekeyed(schema, key.Indexes, programs, order, remove), nil
@@ -92,7 +92,7 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	plan.New = func() (operators.Operator, error) {
 		l := newLatest(schema, key.Indexes, programs, order, remove)
-		l.expires = expiry
+		l.expires, l.layout = expiry, layout
 		return l, nil
 	}
 	return plan, nil

@@ -83,6 +83,7 @@ func (r *tableRanker) rankPending() error {
 	if err := r.all.Changes(g, func(statestore.Slot, []byte, uint64, uint64) error { return nil }); err != nil {
 		return err
 	}
+	r.NoteCount(uint64(g.Least))
 	for _, group := range r.all.Touched {
 		if err := r.rank(g, group); err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -18,15 +19,18 @@ import (
 func planTopTable(in operators.PlanInput, by verb.Key, order *rowOrder, limit int, output *columnar.Schema) (*operators.Plan, error) {
 	version := 1
 	if in.Tables[0] == nil {
-		version = 2 // see streamRanker.open
+		version = streamVersion
 	}
+	layout := fmt.Sprintf("top %d by {%s} of %s order %s", limit, by, in.Inputs[0], strings.Join(order.texts, ", "))
 	return &operators.Plan{
 		Output: output, Through: verb.AllThrough(in.Inputs[0]), Table: &operators.Table{Key: append(slices.Clone(by.Names), rankColumn)},
 		Class: operators.Convergent, MayFail: verb.AnyMayFail(order.programs), Key: [][]string{by.Names},
-		StateVersion: version, OldestState: 1, StateLayout: fmt.Sprintf("top %d by {%s} of %s order %s", limit, by, in.Inputs[0], strings.Join(order.texts, ", ")),
+		StateVersion: version, OldestState: 1, StateLayout: layout,
 		Notes: order.notes, KeepsTraces: true,
 		New: func() (operators.Operator, error) {
-			return newTopTable(output, by.Columns, limit, in.Tables[0] != nil, order), nil
+			t := newTopTable(output, by.Columns, limit, in.Tables[0] != nil, order)
+			t.lister = lister{in.Inputs[0], by, layout, in.Tables[0] != nil}
+			return t, nil
 		},
 	}, nil
 }
@@ -36,6 +40,7 @@ func planTopTable(in operators.PlanInput, by verb.Key, order *rowOrder, limit in
 type topTable struct {
 	verb.NoHooks
 	topRows
+	lister
 	ranker  ranker
 	eval    *verb.Evaluator
 	order   *rowSorter
@@ -47,6 +52,7 @@ type topTable struct {
 
 // topRows is what topTable shares with its ranker.
 type topRows struct {
+	stored.Strays
 	groups   *statestore.Tables // in state space 0
 	limit    int
 	keyKinds []columnar.Kind

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -44,15 +45,16 @@ func planTiedTable(in operators.PlanInput, by verb.Key, order *rowOrder, limit i
 			}
 		}
 	}
+	layout := fmt.Sprintf("top %d with ties by {%s} of %s order %s, keyed by {%s}, keeps %s", limit, by, schema,
+		strings.Join(order.texts, ", "), strings.Join(key, ", "), kept)
 	return &operators.Plan{
 		Output: output, Through: verb.AllThrough(schema), Table: &operators.Table{Key: key},
 		Class: operators.Convergent, MayFail: verb.AnyMayFail(order.programs), Key: [][]string{by.Names},
-		StateVersion: 1,
-		StateLayout: fmt.Sprintf("top %d with ties by {%s} of %s order %s, keyed by {%s}, keeps %s", limit, by, schema,
-			strings.Join(order.texts, ", "), strings.Join(key, ", "), kept),
+		StateVersion: 1, StateLayout: layout,
 		Keeps: kept, Notes: order.notes, KeepsTraces: true,
 		New: func() (operators.Operator, error) {
-			return &tiedTable{tiedShape: shape, eval: verb.NewEvaluator(order.programs), order: order.sorter(), results: newTiedResults(shape, output)}, nil
+			return &tiedTable{tiedShape: shape, lister: lister{schema, by, layout, ofTable}, eval: verb.NewEvaluator(order.programs),
+				order: order.sorter(), results: newTiedResults(shape, output)}, nil
 		},
 	}, nil
 }
@@ -80,7 +82,9 @@ type tiedShape struct {
 // A stream retracts nothing, so only its top levels are kept.
 type tiedTable struct {
 	verb.NoHooks
+	stored.Strays
 	tiedShape
+	lister
 	eval  *verb.Evaluator
 	order *rowSorter
 

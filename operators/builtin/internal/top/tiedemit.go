@@ -72,6 +72,7 @@ func (t *tiedTable) listChanges(elements *statestore.Table) {
 	t.changes, t.data = t.changes[:0], t.data[:0]
 	for _, c := range t.changed {
 		change := elementChange{partition: elements.Partition(c.Is), is: int64(elements.Words()[c.Is])}
+		t.NoteCount(uint64(change.is))
 		if c.WasLive {
 			change.was = int64(was.Words()[c.Was])
 		}

@@ -1,0 +1,238 @@
+package committed
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/stored"
+)
+
+// An OperatorFingerprint changes with every column of a table, and does not tell which input was edited. Earlier
+// releases compare it, so it stays as it is. The records here are finer: they show that a reader is not concerned by an
+// edit, or that the rows which it stores of one input are still right. An epoch of an earlier release has none of them.
+
+// unknownStream stands for the hash of a stream that an earlier release has read, and that may have been edited.
+const unknownStream = "unknown"
+
+// addPaths adds the finer fingerprints of a keyed operator to f.
+func (c *Epoch) addPaths(f *Fingerprints, n *dsl.Node, last *Record) {
+	as := c.StableName(n)
+	if len(n.TableInputs()) > 0 {
+		f.Paths[as] = c.paths(n)
+	}
+	if columns := c.definitions(n); len(columns) > 0 {
+		f.Columns[as] = columns
+	}
+	if plan.ReadsOnlyTables(n) || !plan.MayStoreRows(n) {
+		return
+	}
+	f.Streams[as] = c.streams(n)
+	made := last.UpstreamHashes[as]
+	switch was := last.Fingerprints; {
+	case was != nil && was.Streams[as] != nil:
+		f.Streams[as] = was.Streams[as]
+	case last.Assumes(dsl.Operator, as, as) || made != "" && (made != UpstreamHash(c.plan.Graph, n) || !c.sameFormats(n, last)):
+		f.Streams[as] = slices.Repeat([]string{unknownStream}, len(n.Inputs))
+	}
+}
+
+func (c *Epoch) sameFormats(n *dsl.Node, last *Record) bool {
+	was := c.FormatsOfState(n, last)
+	for id, format := range c.SourceFormats(n, dsl.Legacy{}) {
+		if was[id] != format {
+			return false
+		}
+	}
+	return true
+}
+
+// paths returns a hash for each input of a table's reader, and then one of its own expressions.
+func (c *Epoch) paths(n *dsl.Node) (hashes []string) {
+	defines := plan.Implements[stored.Definer](n)
+	for i, edges := range n.Inputs {
+		hashes = append(hashes, digest(func(w io.Writer) {
+			if !slices.Contains(n.TableInputs(), edges[0].From) {
+				return
+			}
+			for _, path := range plan.PathsTo(edges...) {
+				c.describeOrigin(w, n, i, path.Origin)
+				if plan.Keyed(path.Origin) && plan.Implements[stored.Definer](path.Origin) {
+					_, path = path.Results()
+				}
+				c.describeSteps(w, path)
+			}
+		}))
+	}
+	return append(hashes, digest(func(w io.Writer) {
+		if defines {
+			return
+		}
+		for i := range n.Inputs {
+			fmt.Fprintf(w, "needs %q\n", plan.Needs(n, i))
+		}
+		if plan.ReadsOnlyTables(n) {
+			describeNotes(w, n.Op.Notes, c.plan.Graph.Zone.String())
+		}
+	}))
+}
+
+// describeOrigin writes whose table arrives at an input of n.
+func (c *Epoch) describeOrigin(w io.Writer, n *dsl.Node, input int, origin *dsl.Node) {
+	fmt.Fprintf(w, "%s %q\n", origin.Kind, c.StableName(origin))
+	if join, ok := plan.As[stored.Joiner](n); ok && origin.Kind == dsl.Source {
+		fmt.Fprintf(w, "by %q\n", join.TableKey(input))
+	}
+}
+
+// definitions returns a hash for each computed column of a table, if its operator is a stored.Definer.
+func (c *Epoch) definitions(n *dsl.Node) map[string]string {
+	if n.Table == nil {
+		return nil
+	}
+	definer, ok := plan.As[stored.Definer](n)
+	if !ok {
+		return nil
+	}
+	hashes := map[string]string{}
+	for name, text := range definer.Definitions() {
+		hashes[name] = digest(func(w io.Writer) {
+			io.WriteString(w, text)
+			if n.Op.After == nil {
+				return
+			}
+			for _, note := range n.Op.After.Notes {
+				if strings.HasPrefix(note.Text, name+": ") && note.Zone != "UTC" {
+					fmt.Fprintf(w, " in %q", note.Zone)
+				}
+			}
+		})
+	}
+	return hashes
+}
+
+// streams returns for each input a hash of all that decides its rows, if it is a stream.
+func (c *Epoch) streams(n *dsl.Node) (hashes []string) {
+	known := map[*dsl.Node]string{}
+	for _, edges := range n.Inputs {
+		hashes = append(hashes, digest(func(w io.Writer) {
+			if !slices.Contains(n.TableInputs(), edges[0].From) {
+				c.describeUpstream(w, edges, known)
+			}
+		}))
+	}
+	return hashes
+}
+
+// describeUpstream writes what decides the rows on some edges. It leaves out the names of operators, and where a
+// source reads: state keeps the rows of a former topic. known holds the hashes of the nodes that it has met.
+func (c *Epoch) describeUpstream(w io.Writer, edges []dsl.Edge, known map[*dsl.Node]string) {
+	for _, e := range edges {
+		if n := e.From; n != nil && known[n] == "" {
+			known[n] = digest(func(w io.Writer) {
+				if n.Kind == dsl.Source {
+					c.describeSource(w, n)
+					return
+				}
+				c.describeVerb(w, n)
+				for _, edges := range n.Inputs {
+					c.describeUpstream(w, edges, known)
+				}
+			})
+		}
+		fmt.Fprintf(w, "%s %q,", known[e.From], e.Port)
+	}
+	io.WriteString(w, "\n")
+}
+
+func (c *Epoch) describeSource(w io.Writer, n *dsl.Node) {
+	fmt.Fprintf(w, "source %q\n", c.StableName(n))
+	describeFormat(w, n, dsl.Legacy{})
+	describeSchema(w, n.Schema)
+	describeRecord(w, n)
+}
+
+// RetractsOtherRows reports whether an operator of the last epoch will get retractions that do not match the rows that
+// it has had: the way from a table has changed, or a column that it uses, or such a retraction has stopped a run.
+func (c *Epoch) RetractsOtherRows(n *dsl.Node, last *Record) bool {
+	as, was := c.StableName(n), last.Fingerprints
+	switch {
+	case c.OutsideVerdict(n).Broken:
+		return true
+	case was == nil:
+		return last.Views[as] != "" && last.Views[as] != TableView(n)
+	case last.Names.Owners(dsl.Operator)[as] == "" || len(n.TableInputs()) == 0:
+		return false
+	}
+	for _, table := range plan.Origins(n) {
+		if c.Redefined(table, last, plan.ColumnsUsed(n, table)...) {
+			return true
+		}
+	}
+	return was.Operators[as] != c.OperatorFingerprint(n) && (!slices.Equal(was.Paths[as], c.paths(n)) || skipsFailedResults(n))
+}
+
+// skipsFailedResults reports whether a table that n reads goes without the rows in which a column fails. Then
+// every column decides which rows it has.
+func skipsFailedResults(n *dsl.Node) bool {
+	return slices.ContainsFunc(n.TableInputs(), func(table *dsl.Node) bool {
+		return slices.ContainsFunc(plan.PathsTo(dsl.Edge{From: table}), func(path plan.TablePath) bool {
+			stage, _ := path.Results()
+			return stage != nil && stage.Op.MayFail && stage.OnError.Action != dsl.Fail
+		})
+	})
+}
+
+// Redefined reports whether one of some columns of a table was computed in another way in the last epoch.
+func (c *Epoch) Redefined(table *dsl.Node, last *Record, columns ...string) bool {
+	if last.Fingerprints == nil || !plan.Keyed(table) {
+		return false
+	}
+	now := c.definitions(table)
+	for name, was := range last.Fingerprints.Columns[c.StableName(table)] {
+		if now[name] != was && slices.ContainsFunc(columns, func(column string) bool { return column == name || strings.HasPrefix(column, name+".") }) {
+			return true
+		}
+	}
+	return false
+}
+
+// SamePath reports whether a table reaches an input by the same way as in the last epoch. Its columns may differ.
+func (c *Epoch) SamePath(n *dsl.Node, input int, last *Record) bool {
+	as, was := c.StableName(n), last.Fingerprints
+	if was == nil {
+		return false
+	}
+	if paths := was.Paths[as]; paths != nil {
+		return input < len(paths)-1 && paths[input] == c.paths(n)[input]
+	}
+	return was.Operators[as] == c.OperatorFingerprint(n)
+}
+
+// HadWholeTable reports whether an input of a join got the changes of a source in the last epoch, with nothing in between.
+func (c *Epoch) HadWholeTable(n *dsl.Node, input int, source *dsl.Node, last *Record) bool {
+	as, was := c.StableName(n), last.Fingerprints
+	if was == nil {
+		return false
+	}
+	if paths := was.Paths[as]; paths != nil {
+		return input < len(paths)-1 && paths[input] == digest(func(w io.Writer) { c.describeOrigin(w, n, input, source) })
+	}
+	return was.Operators[as] == digest(func(w io.Writer) { fmt.Fprintf(w, "input %d\n", input) }) &&
+		plan.Feeding(c.plan.Graph, n.Inputs[input][0].From)[source]
+}
+
+// SameFormat reports whether an operator's state was built from a source as it is read now.
+func (c *Epoch) SameFormat(n, source *dsl.Node, last *Record) bool {
+	now := digest(func(w io.Writer) { describeFormat(w, source, dsl.Legacy{}) })
+	return last.Fingerprints != nil && last.Fingerprints.Formats[c.StableName(n)+" "+c.StableName(source)] == now
+}
+
+// SameStream reports whether all rows that a stored.Lister has of a stream came the way that they would come now.
+func (c *Epoch) SameStream(n *dsl.Node, input int) bool {
+	was := c.Fingerprints.Streams[c.StableName(n)]
+	return input < len(was) && was[input] == c.streams(n)[input]
+}

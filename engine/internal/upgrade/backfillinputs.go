@@ -1,0 +1,242 @@
+package upgrade
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/statestore"
+)
+
+// A backfill replays only what no state has. A reader of a table must end up with exactly the rows that the table will
+// retract, and a replay need not give those: input gets deleted, and the way to the table edited.
+//
+//	the input                          its rows come from
+//	a table                            a scan of its state
+//	a source's table, in a join        a scan of its state, or of a join that alone stores it; a join by time
+//	                                   replays the versions, if the source has them
+//	a table of windows                 the open ones: a scan of its state; the final ones: as for a stream
+//	a stream that the operator stores  its own state, if the way has not changed
+//	the stream of a lookup             the rows that wait, unless the backfill needs the results
+//	any other stream                   a replay
+//
+// A table that the backfill computes is read like a stream, from its operator.
+
+// supply is where a backfill gets rows from.
+type supply uint8
+
+// The values of supply. The first three apply to an edge, the others to all edges of an input.
+const (
+	fromUpstream supply = iota // the node upstream runs too
+	fromTable                  // a scan of the table
+	fromWindows                // a scan of the open windows; their operator runs, and emits only final ones
+	fromNowhere                // there are none
+	fromHolder                 // a source's table, as another operator stores it
+	fromOwnState               // what the operator has stored of this input
+	fromOwnFinal               // likewise the final windows, and a scan of the open ones
+)
+
+// feed is the decision for one input.
+type feed struct {
+	supply
+	rows *listing // with the last three
+}
+
+// inputs decides what feeds each input in a backfill.
+type inputs struct {
+	plan *plan.Plan
+	oldState
+	rebuilt, reloaded []*dsl.Node
+	// gaps are the sources whose replay is so incomplete that rows from state are better, even if they are not exact.
+	gaps []*dsl.Node
+	// snapshots are the sources whose table is read again. That moves their position, so no state of it counts.
+	snapshots []*dsl.Node
+}
+
+// oldState is what a backfill knows of the state that it replaces.
+type oldState struct {
+	last     *committed.Epoch
+	recorded *committed.Record
+	layouts  map[*dsl.Node]statestore.StateLayout // of the operators whose state is there
+	doubted  map[*dsl.Node]bool                   // operators that may lack rows, and sources whose tables may
+	lacks    map[*dsl.Node]bool                   // operators whose waiting rows lack a column
+}
+
+func (in *inputs) computes(n *dsl.Node) bool {
+	return slices.Contains(in.rebuilt, n) || slices.Contains(in.reloaded, n)
+}
+
+// feedOf decides an input of an operator. read is set if the backfill needs the operator's results.
+func (in *inputs) feedOf(n *dsl.Node, input int, read bool) feed {
+	edge := n.Inputs[input][0]
+	switch {
+	case !plan.Keyed(n):
+		return feed{}
+	case n.Op.Regroups || n.Op.EmitsChanges: // they keep nothing beyond an epoch
+		return feed{supply: fromNowhere}
+	case plan.ChangesAt(n, input) != nil:
+		return in.sourceTable(n, input)
+	case plan.IsTable(edge):
+		return in.finalWindows(n, input)
+	case slices.Contains(in.reloaded, n) && (!read || n.Table != nil):
+		return feed{supply: fromNowhere}
+	}
+	return in.stream(n, input, read)
+}
+
+// supplyOf decides an edge of an input that is fed from upstream.
+func (in *inputs) supplyOf(e dsl.Edge) supply {
+	switch table := e.From; {
+	case !plan.IsTable(e) || !plan.Keyed(table) || e.Port != plan.MainPort || in.computes(table):
+		return fromUpstream
+	case plan.Scannable(table):
+		return fromTable
+	case !plan.IsWindowTable(table):
+		return fromUpstream // a custom operator that cannot list its rows
+	case in.existed(table):
+		return fromWindows
+	}
+	return fromTable // it begins empty, so it has no final windows
+}
+
+func (in *inputs) existed(n *dsl.Node) bool {
+	return in.recorded.Names.Owners(dsl.Operator)[in.last.StableName(n)] != ""
+}
+
+// sourceTable decides an input that gets the raw changes of a source.
+func (in *inputs) sourceTable(n *dsl.Node, input int) feed {
+	source := plan.ChangesAt(n, input)
+	byTime := n.Op.Changes != nil && !n.Op.Lookup
+	if slices.Contains(in.snapshots, source) || byTime && !source.Source.ReplaysAhead {
+		return feed{}
+	}
+	if rows := in.holderOf(source); rows != nil && (n.Op.Changes != nil || !in.existed(n) && !n.Op.Expires) {
+		return feed{fromHolder, rows}
+	}
+	own := in.stored(n, input, stored.Table, stored.Winners)
+	if own == nil || !in.last.SamePath(n, input, in.recorded) {
+		return feed{}
+	}
+	return in.ownIf(own.Kind == stored.Table && in.holdsAll(own, source), own, source)
+}
+
+// holderOf returns the whole table of a source from the state of an operator, or nil.
+func (in *inputs) holderOf(source *dsl.Node) *listing {
+	for _, to := range in.plan.Consumers[plan.Port{Node: source}] {
+		if table := to.Node; plan.Keyed(table) && table.Op.Changes == nil && in.existed(table) && !in.computes(table) {
+			return scanOf(table)
+		}
+	}
+	for _, f := range in.plan.Stages {
+		for input := range f.Head.Inputs {
+			if !in.last.HadWholeTable(f.Head, input, source, in.recorded) {
+				continue
+			}
+			if rows := in.storedAs(f.Head, input, source.Schema, stored.Table); rows != nil && in.holdsAll(rows, source) {
+				return rows
+			}
+		}
+	}
+	return nil
+}
+
+// holdsAll reports whether a join has stored the rows of a source's table as a replay would give them.
+func (in *inputs) holdsAll(rows *listing, source *dsl.Node) bool {
+	join := rows.owner
+	replaced := in.computes(join) && (in.doubted[join] || in.doubted[source])
+	return !replaced && rows.Schema.Equal(rows.schema) && in.last.SameFormat(join, source, in.recorded)
+}
+
+// finalWindows decides an input that gets a table. Only a reader can have the final windows of a table that is kept.
+func (in *inputs) finalWindows(n *dsl.Node, input int) feed {
+	paths := plan.PathsTo(n.Inputs[input]...)
+	forgets := func(path plan.TablePath) bool { return in.supplyOf(path.Edges[0]) == fromWindows }
+	changes := func(path plan.TablePath) bool { return in.supplyOf(path.Edges[0]) == fromUpstream }
+	if !slices.ContainsFunc(paths, forgets) || slices.ContainsFunc(paths, changes) {
+		return feed{}
+	}
+	own := in.stored(n, input, stored.Table)
+	if own == nil || !in.last.SamePath(n, input, in.recorded) || !in.dropRedefined(own, paths) {
+		return feed{}
+	}
+	var tables []*dsl.Node
+	for _, path := range paths {
+		tables = append(tables, path.Origin)
+	}
+	exact := !in.doubted[n] && own.missing == nil
+	if len(paths) == 1 && own.keepFinal(paths[0], in.last) {
+		return in.ownIf(exact, own, tables...).as(fromOwnFinal)
+	}
+	if exact { // the open windows are among its rows, as they are now
+		return feed{fromOwnState, own}
+	}
+	return feed{}
+}
+
+// dropRedefined makes rows go without the columns that their tables now compute in another way. It reports whether they can.
+func (in *inputs) dropRedefined(rows *listing, paths []plan.TablePath) bool {
+	return !slices.ContainsFunc(paths, func(path plan.TablePath) bool {
+		return in.last.Redefined(path.Origin, in.recorded, path.Uses(nil)...) ||
+			!rows.drop(func(name string) bool { return in.last.Redefined(path.Origin, in.recorded, path.Carries(name)) })
+	})
+}
+
+// stream decides an input that gets a stream.
+func (in *inputs) stream(n *dsl.Node, input int, read bool) feed {
+	own := in.stored(n, input, stored.Stream, stored.Winners, stored.Waiting)
+	if own != nil && own.Kind == stored.Waiting && (read || in.lacks[n]) {
+		own = nil
+	}
+	if n.Op.Lookup && !read && !in.awaitsEndFlush(n) { // all other rows have had their results
+		if own == nil {
+			return feed{supply: fromNowhere}
+		}
+		return feed{fromOwnState, own}
+	}
+	if own == nil {
+		return feed{}
+	}
+	var from []*dsl.Node
+	for _, e := range n.Inputs[input] {
+		from = append(from, e.From)
+	}
+	upstream := plan.Feeding(in.plan.Graph, from...)
+	same := in.last.SameStream(n, input) && !in.doubted[n] && !slices.Contains(from, nil) &&
+		!slices.ContainsFunc(in.rebuilt, func(m *dsl.Node) bool { return upstream[m] })
+	if !same && own.Kind == stored.Waiting && !n.Op.Lookup {
+		return feed{} // they may lack event times
+	}
+	// The winners alone could not show what a rebuild is asked for, whatever that is.
+	return in.ownIf(same && own.missing == nil && own.Kind != stored.Winners, own, from...)
+}
+
+// ownIf takes an input from the operator's own state if that is exact, or else if a replay of the given nodes would have a gap.
+func (in *inputs) ownIf(exact bool, own *listing, from ...*dsl.Node) feed {
+	upstream := plan.Feeding(in.plan.Graph, from...)
+	own.edited = !exact
+	if exact || slices.Contains(in.rebuilt, own.owner) && slices.ContainsFunc(in.gaps, func(source *dsl.Node) bool { return upstream[source] }) {
+		return feed{fromOwnState, own}
+	}
+	return feed{}
+}
+
+// as changes the supply of a feed that has rows.
+func (f feed) as(s supply) feed {
+	if f.rows != nil {
+		f.supply = s
+	}
+	return f
+}
+
+// stored returns the rows that an operator has of an input, if they are of one of some kinds and fit its columns.
+func (in *inputs) stored(n *dsl.Node, input int, kinds ...stored.Kind) *listing {
+	return in.storedAs(n, input, n.Inputs[input][0].Schema(), kinds...)
+}
+
+// awaitsEndFlush reports whether a lookup's table is complete only in the end-of-input flush. Every row of its stream then waits.
+func (in *inputs) awaitsEndFlush(lookup *dsl.Node) bool {
+	upstream := plan.Feeding(in.plan.Graph, lookup.TableInputs()...)
+	return in.plan.Graph.Bounded() && slices.ContainsFunc(in.plan.Stages, func(f *plan.Fragment) bool { return upstream[f.Head] && plan.EmitsByWatermark(f.Head) })
+}

@@ -1,0 +1,158 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/log/client"
+)
+
+// twinRun gives pipelines p and q the same input in topics of their own. Only p is edited, and loses input.
+type twinRun struct {
+	*site
+	dir string
+}
+
+var twinTopics = []string{"sales", "visits", "shops"}
+
+func inTwinRun(t *testing.T, test func(*twinRun)) {
+	inSite(t, func(t *testing.T, s *site) {
+		for _, topic := range twinTopics {
+			s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "p_" + topic, Partitions: 1}, client.TopicSpec{Name: "q_" + topic, Partitions: 1}))
+		}
+		test(&twinRun{s, t.TempDir()})
+	})
+}
+
+// write adds the rows with some IDs. A day has ten sales, some of which are equal, and every shop moves now and then.
+func (r *twinRun) write(from, to int) {
+	p := r.client.NewProducer(client.ProducerOptions{})
+	defer p.Close()
+	add := func(topic, format string, args ...any) {
+		for _, pipeline := range []string{"p_", "q_"} {
+			r.must(p.Append(pipeline+topic, 0, time.Now().UnixMilli(), nil, fmt.Appendf(nil, format, args...)))
+		}
+	}
+	for id := from; id < to; id++ {
+		at := time.Date(2026, 1, 1+id/10, id%10, 0, 0, 0, time.UTC).Format(time.RFC3339)
+		for range 1 + id%2 {
+			add("sales", `{"at":%q,"shop":"s%d","amount":%d}`, at, id%3, id*id%17+id)
+		}
+		if id%4 == 0 {
+			add("visits", `{"id":%d,"shop":"s%d"}`, id, id%5)
+		}
+		if id < 4 || id%7 == 0 {
+			add("shops", `{"shop":"s%d","city":"c%d"}`, id%4, id%3)
+		}
+	}
+	r.must(p.Flush(r.t.Context()))
+}
+
+// run runs a pipeline to the end of its input. Its sink reads the operator last.
+func (r *twinRun) run(name, operators string, policy *StatePolicy) error {
+	file := "pipeline: " + name + "\nsources:\n"
+	for source, rest := range map[string]string{
+		"sales":  "schema: {at: timestamp, shop: string, amount: int64}, event_time: at",
+		"visits": "schema: {id: int64, shop: string}",
+		"shops":  "schema: {shop: string, city: string}, table: shop",
+	} {
+		if strings.Contains(operators, ": "+source) {
+			file += fmt.Sprintf("  %s: {topic: {name: %s_%[1]s, end: latest}, %[3]s}\n", source, name, rest)
+		}
+	}
+	file += "operators:\n  " + strings.ReplaceAll(strings.TrimSpace(operators), "\n", "\n  ") + "\nsinks:\n  out: {from: last, topic: " + name + "_out}\n"
+	p, err := open(r.options(file, Options{StateDir: r.dir + "/" + name, Parallelism: 2, State: policy}))
+	r.must(err)
+	return errors.Join(p.Run(r.t.Context()), p.Close())
+}
+
+// rows counts the rows of a sink's table or stream.
+func (r *twinRun) rows(topic string) map[string]int {
+	rows, byKey := map[string]int{}, map[string]string{}
+	eachRecord(r.t, r.cluster, topic, false, func(key, value string, _ bool) {
+		if key != "" {
+			rows[byKey[key]]--
+			byKey[key] = value
+		}
+		rows[value]++
+	})
+	maps.DeleteFunc(rows, func(row string, n int) bool { return row == "" || n == 0 })
+	return rows
+}
+
+// editedVersion returns the old version of a text (0) or the new (1). `«a|b»` is a in the old, and b in the new.
+func editedVersion(text string, which int) string {
+	for strings.Contains(text, "«") {
+		before, rest, _ := strings.Cut(text, "«")
+		choices, after, _ := strings.Cut(rest, "»")
+		text = before + strings.SplitN(choices, "|", 2)[which] + after
+	}
+	return text
+}
+
+// TestRebuildTakesRowsFromState: once retention had deleted input, a rebuilt operator had other rows than its table, or
+// had lost the rows of a stream that it stored.
+func TestRebuildTakesRowsFromState(t *testing.T) {
+	const (
+		totals = "totals: {from: sales, aggregate: {by: [shop], compute: {total: sum(amount)}}}\n"
+		days   = "days: {from: sales, aggregate: {by: [shop], window: {tumbling: 1d}, emit: on_change, compute: {total: sum(amount), kinds: count_distinct(amount)}}}\n"
+		some   = "some: {from: shops, filter: city != '«c0|c1»'}\n"
+		later  = "last: {from: j, filter: id >= 25}"
+		count  = "last: {from: j, aggregate: {by: [shop], compute: {n: count()}}}"
+	)
+	sessions := strings.Replace(days, "tumbling: 1d", "session: 4h", 1)
+	for name, operators := range map[string]string{
+		"a ranking behind an open month": strings.Replace(days, "1d", "1mo", 1) + "last: {from: days, «filter: total > 0|top: {rows: 2, by: [window_start], order: total desc}»}",
+		"a longer ranking of days":       days + "last: {from: days, top: {rows: «2|20», order: total desc}}",
+		"a ranking of sessions":          sessions + "last: {from: days, top: {rows: «2|20», order: total desc}}",
+		"one that gets ties and a key":   days + "last: {from: days, top: {rows: 4, order: total desc«|, ties: true, by: [shop]»}}",
+		"one that loses them":            days + "last: {from: days, top: {rows: 4, order: total desc«, ties: true, by: [shop]|»}}",
+		"one without the column final":   days + "m: {from: days, drop: [final]}\nlast: {from: m, top: {rows: «2|20», order: total desc}}",
+		"one without any time":           days + "m: {from: days, map: {total: total}}\nlast: {from: m, top: {rows: «2|20», order: total desc}}",
+		"days by another key":            days + "last: {from: days, table: {key: «shop|window_start», order: total}}",
+		"days in a join of tables":       days + some + "last: {from: {left: days, right: some}, join: {on: shop}}",
+
+		"a lookup in a total": totals + "some: {from: totals, filter: total > «0|1»}\nj: {from: {left: visits, right: some}, join: {on: shop, keep: left}}\n" + later,
+		"a lookup that waits for the flush": days + "t: {from: days, table: {key: shop, order: total}}\nsome: {from: t, filter: total > «0|1»}\n" +
+			"last: {from: {left: visits, right: some}, join: {on: shop}}",
+		"a filter before the only holder": "«|some: {from: shops, filter: city != 'c9'}\n»j: {from: {left: visits, right: «shops|some»}, join: {on: shop}}\n" + later,
+		"a reader of what a lookup holds": "j: {from: {left: visits, right: shops}, join: {on: shop}}\n" +
+			"last: {from: «j, filter: id < 0|shops, aggregate: {by: [city], compute: {n: count()}}»}",
+		"a reader of what a join by time holds": "j: {from: {left: sales, right: shops}, join: {on: shop}}\n" +
+			"last: {from: «j, filter: amount < 0|shops, aggregate: {by: [city], compute: {n: count()}}»}",
+
+		"a regular join":             some + "j: {from: {left: sales, right: some}, join: {on: shop, regular: true}}\n" + count,
+		"one that keeps both sides":  some + "j: {from: {left: some, right: sales}, join: {on: shop, regular: true, keep: full}}\n" + count,
+		"one that counts its stream": some + "last: {from: {left: some, right: sales}, join: {on: shop, regular: true, keep: matched, where: amount > 9 and shop != ''}}",
+		"one that filters it":        some + "j: {from: {left: sales, right: some}, join: {on: shop, regular: true, keep: unmatched}}\n" + count,
+		"two streams, kept now":      "j: {from: {left: visits, right: sales}, join: {on: shop, regular: true, prefix: r_«|, keep: left»}}\n" + count,
+		"a new total of their pairs": "j: {from: {left: sales, right: visits}, join: {on: shop, regular: true}}\n" +
+			"last: {from: j, «filter: id < 0|aggregate: {by: [id], compute: {n: sum(amount)}}»}",
+	} {
+		t.Run(name, func(t *testing.T) {
+			inTwinRun(t, func(r *twinRun) {
+				was, is := editedVersion(operators, 0), editedVersion(operators, 1)
+				r.write(0, 25)
+				r.must(r.run("p", was, nil))
+				for _, topic := range twinTopics {
+					r.trim("p_" + topic)
+				}
+				r.must(r.run("p", is, &StatePolicy{Rebuild: []string{"all", "last"}}))
+				r.write(25, 45)
+				r.must(r.run("p", is, nil))
+				r.must(r.run("q", is, nil))
+				got, want := r.rows("p_out"), r.rows("q_out")
+				if strings.Contains(name, "flush") { // each flush writes the results that differ from the last
+					maps.DeleteFunc(got, func(row string, _ int) bool { return want[row] == 0 })
+				}
+				if !maps.Equal(got, want) || len(want) == 0 {
+					r.t.Errorf("the sink has\n%v\nwant\n%v", got, want)
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,26 @@
+package aggregate
+
+import (
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/verb"
+)
+
+// define returns a text for each entry that does not depend on how its calls are spelled.
+func define(entries []*entry, schema *columnar.Schema) map[string]string {
+	texts := map[string]string{}
+	for _, e := range entries {
+		around := []rune(e.Value.Text)
+		text, from := "", 0
+		for _, call := range e.calls {
+			text, from = text+string(around[from:call.From])+identity(call, e.Value, schema), call.To
+		}
+		texts[e.Key] = verb.Unspaced(text + string(around[from:]))
+	}
+	return texts
+}
+
+// Definitions implements stored.Definer.
+func (a *aggregate) Definitions() map[string]string { return a.compute.definitions }
+
+// Definitions implements stored.Definer.
+func (t *totals) Definitions() map[string]string { return t.compute.definitions }

@@ -1,0 +1,217 @@
+package join
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/table"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
+	"github.com/millrace/millrace/operators/internal/verb"
+	"github.com/millrace/millrace/statestore"
+)
+
+// The newest state versions of the joins whose rows can be listed.
+const (
+	regularVersion   = 1
+	withTableVersion = 4
+)
+
+// lister lists the rows that a join has stored of its inputs. An edit can turn one kind of join into another, so
+// every kind reads the layouts of all. The fields describe the join as it is now.
+type lister struct {
+	in   operators.PlanInput
+	keys [2]verb.Key // the columns of `on`
+	// dropsNulls is set for an input of which the join needs no row with a null in `on`.
+	dropsNulls [2]bool
+	// waits is set if it joins a stream with a table, unless by commit: the stamps of waiting rows cannot be listed.
+	waits bool
+	// read is set for an existenceJoin: the right columns that its condition reads.
+	read *verb.Key
+}
+
+// StoredRows implements stored.Lister.
+func (l *lister) StoredRows(layout statestore.StateLayout, input int) *stored.Rows {
+	text, groups := layout.Text, stored.Groups(layout.Text)
+	switch {
+	case strings.HasPrefix(text, "join all rows of streams on ") && layout.Version == regularVersion && len(groups) >= 4:
+		return l.appended(groups[input], groups[2+input], input)
+	case strings.HasPrefix(text, "join tables on ") && layout.Version == regularVersion && len(groups) >= 5:
+		return l.joined(text, groups, input)
+	case len(groups) < 2 || layout.Version > withTableVersion || !strings.Contains(text, " a table "):
+		return nil
+	case l.waits && l.in.Tables[input] == nil:
+		return l.waiting(input)
+	case l.in.Tables[input] == nil:
+		return nil
+	case strings.Contains(text, " with the rows by ") && len(groups) >= 4:
+		return l.lookedUp(groups[2], groups[3], input)
+	case groups[0] == braced(l.keys[1-input]) && isKey(l.keys[input], l.in.Tables[input].Key):
+		return l.lookedUp(braced(l.keys[input]), groups[1], input)
+	case len(l.in.Tables[input].Key) == 1: // the layout does not tell the order of a longer key
+		return l.lookedUp("{"+l.in.Tables[input].Key[0]+"}", groups[1], input)
+	}
+	return nil
+}
+
+// TableKey implements stored.Joiner.
+func (l *lister) TableKey(input int) []string {
+	if l.in.Tables[input] == nil {
+		return nil
+	}
+	return l.in.Tables[input].Key
+}
+
+func braced(k verb.Key) string { return "{" + k.String() + "}" }
+
+// side returns the stored schema of an input, and where the columns of a key are in it. The schema is nil if either is unknown.
+func (l *lister) side(keyGroup, schemaGroup string, input int) (*columnar.Schema, []int) {
+	schema := stored.Schema(schemaGroup, l.in.Inputs[input])
+	if schema == nil {
+		return nil, nil
+	}
+	key, ok := stored.Columns(keyGroup, schema)
+	if !ok {
+		return nil, nil
+	}
+	return schema, key
+}
+
+// missesNulls reports whether the join now needs rows that were dropped for a null in one of the columns on.
+func (l *lister) missesNulls(schema *columnar.Schema, on []int, input int) bool {
+	return slices.ContainsFunc(on, func(i int) bool {
+		c := schema.Columns[i]
+		return c.Type.Nullable && !(l.dropsNulls[input] && slices.Contains(l.keys[input].Names, c.Name))
+	})
+}
+
+// appended returns the rows of an appendingJoin. Right rows are stored without the columns of their key.
+func (l *lister) appended(onGroup, schemaGroup string, input int) *stored.Rows {
+	schema, on := l.side(onGroup, schemaGroup, input)
+	if schema == nil || l.missesNulls(schema, on, input) {
+		return nil
+	}
+	return &stored.Rows{Kind: stored.Stream, Schema: schema, List: func(v *statestore.View, out operators.Output) error {
+		var lists rowLists
+		if err := lists.open(v, uint8(input)); err != nil {
+			return err
+		}
+		rows := table.NewChanges(schema)
+		ofKey, others := buffersOf(rows.Cols, on)
+		return cmp.Or(lists.eachOfAll(func(key, row []byte) error {
+			if err := rows.Insert(len(row), out); err != nil || input == 0 {
+				return cmp.Or(err, columnar.DecodeKey(row, rows.Cols))
+			}
+			return cmp.Or(columnar.DecodeKey(key, ofKey), columnar.DecodeKey(row, others))
+		}), rows.Flush(out))
+	}}
+}
+
+// buffersOf returns the buffers of some columns, and the others. A column that repeats gets a scratch buffer.
+func buffersOf(all []*columnar.Buffer, columns []int) (of, others []*columnar.Buffer) {
+	for i, c := range columns {
+		of = append(of, all[c])
+		if slices.Contains(columns[:i], c) {
+			of[i] = columnar.NewBuffer(all[c].Type, 0)
+		}
+	}
+	return of, slices.DeleteFunc(slices.Clone(all), func(b *columnar.Buffer) bool { return slices.Contains(of, b) })
+}
+
+// joined returns the rows of a tablesJoin or an existenceJoin.
+func (l *lister) joined(text string, groups []string, input int) *stored.Rows {
+	bothMany, schemas := strings.Contains(text, groups[2]+" and right by {"), groups[3:]
+	if bothMany {
+		schemas = groups[4:]
+	}
+	if len(schemas) < 2 {
+		return nil
+	}
+	_, rest, _ := strings.Cut(text, schemas[0]+" and "+schemas[1]+", keep ")
+	keep, _, _ := strings.Cut(rest, ",")
+	kind := stored.Table
+	if strings.Contains(rest, ", "+sideNames[input]+" is a stream") {
+		kind = stored.Stream
+	}
+	if isExistence(keep) && input == 1 {
+		return l.elements(groups[1], schemas[1], kind)
+	}
+	schema, on := l.side(groups[input], schemas[input], input)
+	many := strings.Contains(text, groups[1]+", "+sideNames[input]+" by {")
+	kept := keep == keepFull || keep == sideNames[input]
+	if schema == nil || !many && !kept && l.missesNulls(schema, on, input) {
+		return nil
+	}
+	layout := joinedLayout
+	if bothMany && kept {
+		layout = countedLayout
+	}
+	return &stored.Rows{Kind: kind, Schema: schema, List: func(v *statestore.View, out operators.Output) error {
+		side, err := v.Paged(uint8(input), layout)
+		if err != nil {
+			return err
+		}
+		rows := table.NewChanges(schema)
+		return table.EachPage(side.At(0), table.AllKeys, func(page *statestore.Table, slots []statestore.Slot) error {
+			for _, s := range slots {
+				row := page.Blob(s, 0)
+				if err := cmp.Or(rows.Insert(len(row), out), columnar.DecodeKey(row, rows.Cols)); err != nil {
+					return err
+				}
+			}
+			return rows.Flush(out)
+		})
+	}}
+}
+
+// elements returns the right rows of an existenceJoin. They have only the columns that it reads, so those must be the same.
+func (l *lister) elements(onGroup, readGroup string, kind stored.Kind) *stored.Rows {
+	if l.read == nil || onGroup != braced(l.keys[1]) || readGroup != braced(*l.read) {
+		return nil
+	}
+	var columns []columnar.Column
+	var element []int
+	for _, c := range slices.Concat(l.keys[1].Columns, l.read.Columns) {
+		if !slices.Contains(columns, c) {
+			columns = append(columns, c)
+		}
+		element = append(element, slices.Index(columns, c))
+	}
+	schema, _ := columnar.NewSchema(columns...) // they are a part of a schema
+	return &stored.Rows{Kind: kind, Schema: schema, OthersUnread: true, List: func(v *statestore.View, out operators.Output) error {
+		right, err := v.Paged(1, statestore.Layout{Words: 1})
+		if err != nil {
+			return err
+		}
+		rows := table.NewChanges(schema)
+		into, _ := buffersOf(rows.Cols, element)
+		return rows.ListCounted(right.At(0), out, func(key []byte) error { return columnar.DecodeKey(key, into) })
+	}}
+}
+
+// lookedUp returns the table of a join with a stream.
+func (l *lister) lookedUp(keyGroup, schemaGroup string, input int) *stored.Rows {
+	schema, key := l.side(keyGroup, schemaGroup, input)
+	if schema == nil {
+		return nil
+	}
+	return &stored.Rows{Kind: stored.Table, Schema: schema, List: func(v *statestore.View, out operators.Output) error {
+		return table.ListJoined(v, schema, key, out)
+	}}
+}
+
+// waiting returns the stream's rows that wait for the table. They name their columns themselves; see Plan.Holds.
+func (l *lister) waiting(input int) *stored.Rows {
+	schema := l.in.Inputs[input]
+	return &stored.Rows{Kind: stored.Waiting, Schema: schema, List: func(v *statestore.View, out operators.Output) error {
+		queue, err := rowbuffer.OpenQueue(v, waitingSpace, schema, l.keys[input].Indexes, l.in.EventTime[input])
+		for more := err == nil; more; more = errors.Is(err, operators.ErrUnfinished) {
+			err = queue.Drain(out.Emit)
+		}
+		return err
+	}}
+}
