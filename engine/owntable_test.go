@@ -72,9 +72,9 @@ operators:
   a: {from: s, aggregate: {by: {k1: k + 1}, compute: {n: count()}}}
   b: {from: a, aggregate: {by: {k2: k1 + 1}, compute: {n: sum(n)}}}
   c: {from: b, aggregate: {by: {k: k2 - 2}, compute: {n: sum(n)}}}
-  passed: {from: c, filter: n > 0}
-  first: {from: {left: s, right: passed}, join: {on: k}}
-  found: {from: first, aggregate: {by: {next: k + 1}, compute: {m: count()}}}
+  first: {from: {left: s, right: c}, join: {on: k}}
+  passed: {from: first, filter: n > 0}
+  found: {from: passed, aggregate: {by: {next: k + 1}, compute: {m: count()}}}
   moved: {from: s, set: {next: k + 1}}
   second: {from: {left: moved, right: found}, join: {on: next}}
   windows: {from: second, aggregate: {window: {tumbling: 10s}, compute: {keys: count_distinct(k), rows: count()}}}
@@ -83,49 +83,65 @@ sinks:
   o: {from: short, topic: out}
 `
 
-// failsOnce aborts the epoch of the first shard that calls it after armed was set.
-type failsOnce struct {
-	operators.Operator
-	armed *atomic.Bool
-}
-
-func (f failsOnce) Process(input int, b *columnar.Batch, out operators.Output) error {
-	if f.armed.Swap(false) {
-		return errors.New("this once")
-	}
-	return f.Operator.Process(input, b, out)
-}
+// nestedLookupRows is nestedLookups without the window.
+var nestedLookupRows = strings.Replace(nestedLookups, "from: windows, map: {keys: keys, rows: rows}", "from: second, map: {k: k, m: m}", 1)
 
 func TestRowFindsItselfAmongShards(t *testing.T) {
 	inSpreadSite(t, func(t *testing.T, s *spreadSite) {
-		var armed atomic.Bool
-		s.tune = func(o *Options) {
-			passed := o.Graph.Nodes[slices.IndexFunc(o.Graph.Nodes, func(n *dsl.Node) bool { return n.Name == "passed" })]
-			healthy := passed.Op.New
-			passed.Op.New = func() (operators.Operator, error) {
-				op, err := healthy()
-				return failsOnce{op, &armed}, err
-			}
-		}
 		s.spread(nestedLookups, 0)
 		const keys = 12
 		var want []string
 		for window := range 4 {
-			armed.Store(window == 2)
 			for k := range keys {
 				s.event(window*keys+k, 10*window, int32(k%eventPartitions))
 			}
-			testwait.Until(t, "the last window", func() bool { return len(s.results()) >= window && !armed.Load() })
+			testwait.Until(t, "the last window", func() bool { return len(s.results()) >= window })
 			s.expectNow(want...)
 			want = append(want, fmt.Sprintf(`{"keys":%d,"rows":%d}`, keys, keys))
 		}
 	})
 }
 
+// aborting fails as often as left says.
+type aborting struct {
+	operators.Operator
+	left *atomic.Int32
+}
+
+func (a aborting) Process(input int, b *columnar.Batch, out operators.Output) error {
+	if a.left.Add(-1) >= 0 {
+		return errors.New("not yet")
+	}
+	return a.Operator.Process(input, b, out)
+}
+
+// After each abort the row waits anew in the first lookup, and so must its copy in the second, in whichever shard.
+func TestLookupsCountAgainAfterARestart(t *testing.T) {
+	inSpreadSite(t, func(t *testing.T, s *spreadSite) {
+		var aborts atomic.Int32
+		s.tune = func(o *Options) {
+			passed := o.Graph.Nodes[slices.IndexFunc(o.Graph.Nodes, func(n *dsl.Node) bool { return n.Name == "passed" })]
+			healthy := passed.Op.New
+			passed.Op.New = func() (operators.Operator, error) {
+				op, err := healthy()
+				return aborting{op, &aborts}, err
+			}
+		}
+		s.spread(strings.Replace(nestedLookupRows, "on: next", "on: next, keep: left", 1), 0)
+		var want []string
+		for k := range 4 {
+			aborts.Store(2)
+			s.event(k, 0, 1)
+			testwait.Until(t, "the row", func() bool { return len(s.results()) > k })
+			want = append(want, fmt.Sprintf(`{"k":%d,"m":1}`, k))
+			s.expectNow(want...)
+		}
+	})
+}
+
 func TestACutWaitsForTheRowsOfALookup(t *testing.T) {
 	inSpreadSite(t, func(t *testing.T, s *spreadSite) {
-		file := strings.Replace(nestedLookups, "from: windows, map: {keys: keys, rows: rows}", "from: second, map: {k: k, m: m}", 1)
-		workers := s.spread(file, 0)
+		workers := s.spread(nestedLookupRows, 0)
 		s.event(1, 0, 1)
 		testwait.Until(t, "the first row", func() bool { return len(s.results()) > 0 })
 		s.stopAfterRead(workers, func() { s.event(2, 0, 1) })
