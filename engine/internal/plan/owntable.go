@@ -44,6 +44,10 @@ func (p *Plan) addOwnTable(lookup *dsl.Node) {
 	if len(shared) == 0 {
 		return
 	}
+	sends := map[*dsl.Node]bool{lookup: true} // its barriers reach the lookup; late rows bypass an operator's tasks
+	for _, f := range slices.Backward(p.Stages) {
+		sends[f.Head] = sends[f.Head] || slices.ContainsFunc(f.Keyed, func(n *dsl.Node) bool { return sends[n] })
+	}
 	var path OwnTablePath
 	fed, epochs := DownstreamOf(p.Graph, shared...), map[*dsl.Node]int{}
 	for _, n := range p.Graph.Nodes {
@@ -53,7 +57,7 @@ func (p *Plan) addOwnTable(lookup *dsl.Node) {
 		for _, e := range slices.Concat(n.Inputs...) {
 			epochs[n] = max(epochs[n], epochs[e.From])
 		}
-		if Keyed(n) {
+		if sends[n] {
 			epochs[n] += 1 + p.ownTables[n].Epochs
 			path.Operators, path.Epochs = append(path.Operators, n), max(path.Epochs, epochs[n])
 		}
