@@ -23,7 +23,7 @@ var MaxBacklogField = spec.Field{Name: "max_backlog", Type: spec.Size, Default: 
 //
 //  1. The range of a Delivery is committed before any of it is sent.
 //  2. So a retry, a successor and a replaced worker all send the same rows under the same ID.
-//  3. A partition has one open delivery, which begins where the last one ended.
+//  3. A partition has one open delivery, which begins where the last completed one ended.
 //  4. An ID never stands for other rows. Offsets do, once the log has been restored from a backup.
 //
 // A sink that makes the repeat of a delivery harmless is therefore exactly once.
@@ -39,6 +39,10 @@ type OutboxPlan struct {
 	// Atomic is set if readers of the target see all of a delivery or none of it. Behind one changefeed, deliveries
 	// then end only between its transactions, and can exceed MaxRows and MaxBytes by any amount.
 	Atomic bool
+	// Extendable is set if the sink counts offsets, and a later change of a key replaces a row that a Strict delivery
+	// would reject. The run after the one that such a row has stopped then catches up, and extends the open delivery
+	// by the rows that wait. The result is Resent, and can exceed MaxRows and MaxBytes.
+	Extendable bool
 	// MaxBacklog is the number of undelivered bytes at which the sources pause; 0 means 1 GiB.
 	MaxBacklog int64
 	// Layout describes the settings that decide what a delivery turns into, without addresses and
@@ -90,8 +94,8 @@ type Delivery struct {
 	// release has opened the delivery.
 	Nonce  string
 	Opened time.Time
-	// Resent is set if the engine has lost track of its deliveries, so that these very rows may have
-	// arrived under other IDs. A sink that counts offsets can trust them.
+	// Resent is set if the engine has lost track of its deliveries or extended one, so that these very rows may
+	// have arrived under other IDs. A sink that counts offsets can trust them.
 	Resent bool
 	// Continues is set if the pipeline has written to the same target under an earlier UID, as before an edit
 	// of the columns. Otherwise whatever the target held at Start is foreign to the pipeline.
@@ -99,7 +103,7 @@ type Delivery struct {
 	// Target is the committed Finding.Target, if there is one.
 	Target string
 	// Strict is set if a rejected row stops the run. The delivery then stays open, and its repeat must write that
-	// row if the target has come to take it. A sink that could not do so later may hold back the other rows too.
+	// row if the target has come to take it. An Atomic sink should hold back the other rows too, and any other may.
 	Strict bool
 	// Read yields the batches of any offsets up to To, each valid until the next. If some were trimmed,
 	// it fails with ErrOutOfRange. It may be called any number of times.

@@ -112,7 +112,7 @@ func myNullKeys(t *testing.T, db mysql) {
 		first := strict(sinktest.Delivery(s.rows(`{"a":"x","b":1,"n":1}`, `{"a":"x","n":2}`, `{"b":1,"n":3}`, `{"n":0}`, `{"n":4}`)))
 		if create != "" {
 			db.Must(create)
-			s.deliver(first, slices.Repeat([]string{"0/ cannot be null"}, 4)...)
+			s.deliver(first, slices.Repeat([]string{"0/ cannot be null"}, 3)...) // the last row replaces another
 			db.Must(fixIn(t, s.warnings()))
 		}
 		s.deliver(first)

@@ -16,7 +16,7 @@ func pgCorrected(t *testing.T, db postgres) {
 	db.Must("CREATE TABLE t (id int CONSTRAINT positive CHECK (id > 0), email varchar(1))")
 	s := db.sink(emails, "", "", "")
 	d := sinktest.Delivery(s.rows(changes("1a 2long")...), s.rows(changes("0b 3c")...))
-	s.deliver(strict(d), "0/1: 4 characters", "1/0: 23514")
+	s.deliver(d, "0/1: 4 characters", "1/0: 23514")
 	s.deliver(strict(d), "0/1: 4 characters", "1/0: 23514")
 	db.Must("ALTER TABLE t ALTER email TYPE text; UPDATE millrace_deliveries SET rejected = rejected::json->>'rows'") // as earlier releases stored it
 
@@ -38,10 +38,10 @@ func pgCorrected(t *testing.T, db postgres) {
 func pgCorrectedUpserts(t *testing.T, db postgres) {
 	db.Must("CREATE TABLE t (id int PRIMARY KEY, email varchar(1))")
 	s := db.sink(emails, "table: id", "", "")
-	d := strict(sinktest.Delivery(s.rows(changes("1long 2a 2long 3long 4d")...), s.rows(`{"id":1,"email":"b"}`, `-{"id":3,"email":""}`)))
+	d := sinktest.Delivery(s.rows(changes("1long 2a 2long 3long 4d")...), s.rows(`{"id":1,"email":"b"}`, `-{"id":3,"email":""}`))
 	s.deliver(d, "0/0: characters", "0/2: characters", "0/3: characters")
 	db.Must("ALTER TABLE t ALTER email TYPE text; UPDATE t SET email = 'untouched' WHERE id = 4")
-	s.deliver(d)
+	s.deliver(strict(d))
 	expect(t, db, allEmails, "1b 2long 4untouched")
 }
 
@@ -91,6 +91,9 @@ func pgRepeatedHour(t *testing.T, db postgres) {
 	if err != nil || len(rejected) != 1 || !strings.HasPrefix(rejected[0], "0/2: ") {
 		t.Fatalf("rejected %q: %v", rejected, err)
 	}
+	lenient := d
+	lenient.Strict = false
+	s.deliver(lenient, "0/2: ")
 	if got := s.keys(); !strings.HasPrefix(got[1], "2026-10-25T00:00:00") {
 		t.Errorf("the keys are %q", got)
 	}

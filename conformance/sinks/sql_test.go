@@ -111,3 +111,35 @@ func sqlRestored[S sqlServer](t *testing.T, db S) {
 	expectBroken(t, err, "ahead of the log")
 	expect(t, db, "SELECT n FROM t ORDER BY n", "1", "2", "3")
 }
+
+// A delivery that stopped the run had committed its other rows, and a later change could not replace the rejected one.
+func sqlStrict[S sqlServer](t *testing.T, db S) {
+	const all = "SELECT id, n FROM t ORDER BY id"
+	db.Must("CREATE TABLE t (id smallint PRIMARY KEY, n smallint CHECK (n <> 13))")
+	s := db.sink("id: int64, n: int64", "table: id", "", "")
+	rows := []*columnar.Batch{
+		s.rows(`{"id":1,"n":1}`, `{"id":2,"n":99999}`, `{"id":3,"n":13}`, `{"id":99999,"n":4}`, `{"id":5,"n":99999}`),
+		s.rows(`{"id":2,"n":2}`, `-{"id":3,"n":13}`, `-{"id":99999,"n":4}`),
+		s.rows(`{"id":5,"n":5}`),
+	}
+	extended := func(d connectors.Delivery, to int64) connectors.Delivery {
+		d.Nonce, d.Resent = fmt.Sprint(to), to > 1
+		return part(d, 0, to)
+	}
+	d := strict(sinktest.Delivery(rows...))
+	s.deliver(extended(d, 1), "0/1: ", "0/2: ", "0/3: ", "0/4: ")
+	s.deliver(extended(d, 2), "0/4: ")
+	expect(t, db, "SELECT (SELECT count(*) FROM t) + (SELECT count(*) FROM millrace_deliveries)", "0")
+	s.deliver(extended(d, 3))
+	s.deliver(extended(d, 3))
+	s.deliver(extended(d, 2)) // by a replaced worker
+	expect(t, db, all+"; DELETE FROM t", "1|1", "2|2", "5|5")
+
+	// An earlier release has committed the first part without its rejected rows.
+	d = sinktest.Delivery(rows...)
+	s.deliver(extended(d, 1), "0/1: ", "0/2: ", "0/3: ", "0/4: ")
+	s.deliver(extended(strict(d), 2), "0/4: ")
+	expect(t, db, all, "1|1")
+	s.deliver(extended(strict(d), 3))
+	expect(t, db, all, "1|1", "2|2", "5|5")
+}

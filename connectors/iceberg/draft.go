@@ -2,6 +2,7 @@ package iceberg
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -100,7 +101,9 @@ func (d *draft) write(ctx context.Context) (err error) {
 	switch {
 	case d.complete:
 	case d.target.mode == mirrorMode:
-		err = d.mirror(ctx)
+		if err = d.mirror(ctx); errors.Is(err, errHeldBack) {
+			err = d.mirrorUnlessRejected(ctx)
+		}
 	default:
 		err = d.append(ctx)
 	}

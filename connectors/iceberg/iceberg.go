@@ -91,7 +91,7 @@ func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	roll := in.Config.Get("roll").Sub
 	outbox := &connectors.OutboxPlan{
 		MaxBytes: roll.Get("size").Int, Every: roll.Get("every").Duration, MaxBacklog: in.Config.Get(connectors.MaxBacklogField.Name).Int,
-		Atomic: true, Layout: fmt.Sprint(t.mode, t.key), Verify: t.verify,
+		Atomic: true, Extendable: t.mode == mirrorMode, Layout: fmt.Sprint(t.mode, t.key), Verify: t.verify,
 		New: func(env connectors.Env) (connectors.OutboxSink, error) { return &sink{target: t, env: env}, nil },
 	}
 	if t.key != nil {

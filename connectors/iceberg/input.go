@@ -3,9 +3,12 @@ package iceberg
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/iceberg/internal/catalog"
+	"github.com/millrace/millrace/connectors/internal/flat"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -20,10 +23,12 @@ type input struct {
 	binding      *binding
 	lastSequence int64
 	rejected     map[connectors.RowID]error // of the delivery's own rows
+	listing      bool                       // a rejected row does not end each
+	replaced     bool                       // no row that is rejected is the last change of its key
 }
 
 func (t *target) newInput(d connectors.Delivery, b *binding, loaded *catalog.Table) *input {
-	return &input{t, d, b, loaded.LastSequence, map[connectors.RowID]error{}}
+	return &input{target: t, delivery: d, binding: b, lastSequence: loaded.LastSequence, rejected: map[connectors.RowID]error{}}
 }
 
 // each calls take with the rows that fit, for each batch at the offsets [from, to).
@@ -37,11 +42,12 @@ func (in *input) each(ctx context.Context, from, to int64, take func(b *columnar
 			b.Batch = changes.rows(b.Batch)
 		}
 		stored := in.binding.convertRows(b.Batch, func(row int32, err error) {
-			if b.Offset >= in.delivery.From {
+			absent := in.onlyLastCounts() && isDelete(b.Batch, row) // the table cannot have a row with that key
+			if b.Offset >= in.delivery.From && !in.replaced && !absent {
 				in.rejected[connectors.RowID{Offset: b.Offset, Row: row}] = err
 			}
 		})
-		if in.delivery.Strict && len(in.rejected) > 0 {
+		if in.delivery.Strict && len(in.rejected) > 0 && !in.listing {
 			return errHeldBack
 		}
 		if stored.Len() == 0 {
@@ -52,4 +58,21 @@ func (in *input) each(ctx context.Context, from, to int64, take func(b *columnar
 		}
 	}
 	return nil
+}
+
+// onlyLastCounts reports whether a rejected row is none if a later change replaces it.
+func (in *input) onlyLastCounts() bool { return in.delivery.Strict && in.target.mode == mirrorMode }
+
+// findRejected sets the rejected rows of the whole delivery.
+func (in *input) findRejected(ctx context.Context) error {
+	all := *in
+	all.listing = true
+	err := all.each(ctx, in.delivery.From, in.delivery.To, func(*columnar.Batch, int64) error { return nil })
+	if err != nil || !in.onlyLastCounts() {
+		return err
+	}
+	replaced, err := flat.Replaced(ctx, in.delivery, in.target.key, slices.SortedFunc(maps.Keys(in.rejected), compareRows))
+	maps.DeleteFunc(in.rejected, func(id connectors.RowID, _ error) bool { return replaced[id] })
+	in.replaced = err == nil && len(in.rejected) == 0
+	return err
 }

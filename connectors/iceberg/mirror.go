@@ -1,6 +1,7 @@
 package iceberg
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -33,6 +34,14 @@ func (d *draft) mirror(ctx context.Context) error {
 		from = changes.to
 	}
 	return err
+}
+
+// mirrorUnlessRejected begins again after errHeldBack, if later changes replace all rejected rows.
+func (d *draft) mirrorUnlessRejected(ctx context.Context) error {
+	if err := d.findRejected(ctx); err != nil || !d.replaced {
+		return cmp.Or(err, errHeldBack)
+	}
+	return d.mirror(ctx)
 }
 
 // collect reads the changes from an offset on, as far as their keys fit in memory.

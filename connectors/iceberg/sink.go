@@ -13,7 +13,6 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/iceberg/internal/catalog"
 	"github.com/millrace/millrace/internal/wait"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
 // After maxConflicts in a row, each followed by a pause of up to conflictPause, the table counts as unavailable.
@@ -176,9 +175,8 @@ func (s *sink) repeat(ctx context.Context, d connectors.Delivery, loaded *catalo
 	if err != nil {
 		return outcome{}, err
 	}
-	d.Strict = false
 	rows := s.newInput(d, b, loaded)
-	err = rows.each(ctx, d.From, d.To, func(*columnar.Batch, int64) error { return nil })
+	err = rows.findRejected(ctx)
 	if unknown := at.Rejected - len(rows.rejected); err == nil && unknown > 0 && !d.Resent {
 		s.env.Lose("rejected", int64(unknown), fmt.Sprintf("%s has rejected rows by a schema that it no longer has, so they cannot be named; a rewind writes them again", s.name))
 	}

@@ -165,6 +165,23 @@ func TestARowThatStopsTheRunArrivesOnceTheTableIsCorrected(t *testing.T) {
 	}
 }
 
+// A row had stopped the run, and its correction at the source waited behind it.
+func TestALaterChangeReplacesARowThatStopsTheRun(t *testing.T) {
+	r := newRig(t, "k: int64, n: int64", "k", "")
+	r.define("1 k! int", "2 n int")
+	d := r.next(`{"k":1,"n":1}`, `{"k":2,"n":3000000000}`, `{"k":3000000000,"n":3}`, `{"k":2,"n":4000000000}`)
+	d.Strict = true
+	r.deliver(d, "out of range", "out of range")
+	r.wantRows()
+	longer := r.next(`{"k":2,"n":2}`, `-{"k":3000000000,"n":3}`)
+	longer.From, longer.Strict, longer.Resent = d.From, true, true
+	for range 2 {
+		r.deliver(longer)
+		r.wantRows(`{"k":1,"n":1}`, `{"k":2,"n":2}`)
+	}
+	r.wantNoOrphans()
+}
+
 type replaced struct{ connectors.Ownership }
 
 func (replaced) Confirm(context.Context) error { return connectors.Transient(errors.New("replaced")) }

@@ -22,7 +22,7 @@ const (
 	// Since even a repeat writes, its commit waits for the semi-synchronous replicas to have the first.
 	lockMarkerSQL = `INSERT INTO %s (outbox, writer, pipeline, target, delivered, updated) VALUES ('%s', %d, %s, %s, %d, NOW(6))
 ON DUPLICATE KEY UPDATE updated = NOW(6)`
-	ownMarkerSQL = `SELECT delivered, nonce, created, witness, IF(delivered = %d, rejected, NULL) FROM %s WHERE outbox = '%s' AND writer = %d FOR UPDATE`
+	ownMarkerSQL = `SELECT delivered, nonce, created, witness, IF(delivered > %d, rejected, NULL) FROM %s WHERE outbox = '%s' AND writer = %d FOR UPDATE`
 	// nearestMarkerSQL selects that of a sqlsink.Survey, and whether it is the writer's.
 	nearestMarkerSQL = `SELECT delivered, nonce, created, witness, outbox = '%s' AND writer = %d AS own FROM %s
 WHERE outbox = '%[1]s' OR %[4]t AND pipeline = %s AND target = %s ORDER BY own DESC, outbox DESC, updated DESC LIMIT 1`
@@ -38,7 +38,7 @@ func (s *session) lockMarker(ctx context.Context, d connectors.Delivery) (m sqls
 	if err := s.conn.Run(ctx, fmt.Sprintf(lockMarkerSQL, markers, d.UID, d.Partition, mysqlconn.Literal(s.env.Pipeline), mysqlconn.Literal(s.Table.String()), d.Start)); err != nil {
 		return m, err
 	}
-	row, err := s.conn.Row(ctx, fmt.Sprintf(ownMarkerSQL, d.To, markers, d.UID, d.Partition))
+	row, err := s.conn.Row(ctx, fmt.Sprintf(ownMarkerSQL, d.From, markers, d.UID, d.Partition))
 	if err != nil {
 		return m, err
 	}

@@ -82,7 +82,8 @@ func (w *writer) Write(ctx context.Context, text []byte, rows []sqlsink.Row) (*s
 		return nil, pg.Classify(err)
 	}
 	why := fmt.Sprintf("SQLSTATE %s: %s", server.Code, strings.TrimSuffix(server.Message+": "+server.Detail, ": "))
-	return &sqlsink.RowFault{Text: why, Conflict: slices.Contains(conflictCodes, server.Code)}, w.conn.Run(ctx, "ROLLBACK TO part; RELEASE part")
+	unfit := strings.HasPrefix(server.Code, "22") && strings.HasPrefix(server.Where, "COPY ") // and not in a trigger
+	return &sqlsink.RowFault{Text: why, Conflict: slices.Contains(conflictCodes, server.Code), Unfit: unfit}, w.conn.Run(ctx, "ROLLBACK TO part; RELEASE part")
 }
 
 func (w *writer) Replaceable(ctx context.Context) (bool, error) {

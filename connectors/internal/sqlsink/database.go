@@ -71,6 +71,7 @@ type Row struct {
 type RowFault struct {
 	Text     string
 	Conflict bool // it depends on other rows, as with a foreign key or a unique index
+	Unfit    bool // a column's type cannot hold its value
 }
 
 // Marker is what the database has committed of one partition.

@@ -34,16 +34,17 @@ type loader struct {
 	*chunk
 	writer   Writer
 	upserts  bool
+	strict   bool       // see connectors.Delivery
 	progress func()     // postpones the timeout
 	only     *secondTry // nil: all rows are written
 	held     conflicts
 	rejected []Rejection
 }
 
-func (s *sink) newLoader(ctx context.Context) (*loader, error) {
+func (s *sink) newLoader(ctx context.Context, d connectors.Delivery) (*loader, error) {
 	w, err := s.session.NewWriter(ctx)
 	s.buffer.reset()
-	return &loader{chunk: &s.buffer, writer: w, upserts: s.Upserts(), progress: s.progress, held: conflicts{}}, err
+	return &loader{chunk: &s.buffer, writer: w, upserts: s.Upserts(), strict: d.Strict, progress: s.progress, held: conflicts{}}, err
 }
 
 func (l *loader) load(ctx context.Context, batches iter.Seq2[connectors.OutboxBatch, error]) error {
@@ -79,7 +80,7 @@ func (l *loader) add(r Row) {
 	case l.only != nil && !l.only.takes(r.id, text[r.Begin:], l):
 	case err == nil:
 		l.text, l.rows = text, append(l.rows, r)
-	case r.Deleted && errors.Is(err, ErrNullKey): // the table cannot have that row
+	case r.Deleted && (l.strict || errors.Is(err, ErrNullKey)): // the table cannot have a row with that key
 	default:
 		l.rejected = append(l.rejected, newRejection(r.id, err.Error()))
 	}
@@ -94,6 +95,7 @@ func (l *loader) flush(ctx context.Context) error {
 		switch {
 		case fault == nil:
 			l.supersede(rows)
+		case l.strict && fault.Unfit && rows[0].Deleted: // as in add
 		case l.upserts && fault.Conflict:
 			l.hold(rows[0], newRejection(rows[0].id, fault.Text))
 		default:

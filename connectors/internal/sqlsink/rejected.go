@@ -2,8 +2,10 @@ package sqlsink
 
 import (
 	"context"
+	"slices"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/flat"
 )
 
 // secondTry selects the rows of a delivery that are written again: those that were rejected, and the later
@@ -13,7 +15,34 @@ type secondTry struct {
 	keys     map[string]bool // of the rejected rows so far; see Writer.Key
 }
 
-// writeRejected tries the rejected rows of a committed delivery again, since the table may have been corrected.
+// firstUnwritten returns the offset from which the table needs a delivery that ends after the marker. If that was
+// extended, its first part may have been committed without some rows. Upserts can be repeated from there.
+func (s *sink) firstUnwritten(d connectors.Delivery, m Marker) int64 {
+	if len(m.Rejected) == 0 || !s.Upserts() {
+		return m.Delivered
+	}
+	return max(m.Rejected[0].Offset, d.From)
+}
+
+// finish writes a delivery from an offset on, and returns the rejected rows. One that a later change has replaced
+// does not stop the run.
+func (s *sink) finish(ctx context.Context, l *loader, d connectors.Delivery, from int64) ([]Rejection, error) {
+	err := l.load(ctx, d.Read(ctx, from, d.To))
+	rejected, key := l.rejections(), s.Rows.ComparableKey()
+	if err != nil || !d.Strict || key == nil {
+		return rejected, err
+	}
+	var rows []connectors.RowID
+	for _, r := range rejected {
+		rows = append(rows, r.RowID)
+	}
+	s.progress()
+	replaced, err := flat.Replaced(ctx, d, key, rows)
+	return slices.DeleteFunc(rejected, func(r Rejection) bool { return replaced[r.RowID] }), err
+}
+
+// writeRejected tries the rejected rows of a committed delivery again, since the table may have been corrected. An
+// earlier release has committed it, or a run in which they did not have to stop it.
 //
 // A successor with another policy may have made dead letters of them, so a replaced worker must not. It confirms
 // its ownership while it holds the marker's lock: any later successor finds the outcome in the marker.
@@ -21,7 +50,7 @@ func (s *sink) writeRejected(ctx context.Context, d connectors.Delivery, rejecte
 	if err := s.confirm(ctx); err != nil {
 		return nil, err
 	}
-	l, err := s.newLoader(ctx)
+	l, err := s.newLoader(ctx, d)
 	if err != nil {
 		return nil, err
 	}
@@ -29,8 +58,7 @@ func (s *sink) writeRejected(ctx context.Context, d connectors.Delivery, rejecte
 	for _, r := range rejected {
 		l.only.rejected[r.RowID] = true
 	}
-	err = l.load(ctx, d.Read(ctx, rejected[0].Offset, d.To))
-	return l.rejections(), err
+	return s.finish(ctx, l, d, rejected[0].Offset)
 }
 
 // takes is called for each row in order, with its line if it has one.

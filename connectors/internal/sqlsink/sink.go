@@ -89,7 +89,10 @@ func (s *sink) transact(ctx context.Context, d connectors.Delivery) ([]Rejection
 	}
 	switch {
 	case m.Delivered < d.To:
-		m.Rejected, err = s.write(ctx, d, m.Delivered)
+		m.Rejected, err = s.write(ctx, d, s.firstUnwritten(d, m))
+		if err == nil && d.Strict && len(m.Rejected) > 0 {
+			return m.Rejected, s.Close() // which rolls back, so that no reader sees a part of a transaction
+		}
 	case d.Strict && len(m.Rejected) > 0:
 		m.Rejected, err = s.writeRejected(ctx, d, m.Rejected)
 	default:
@@ -113,7 +116,7 @@ func (s *sink) begin(ctx context.Context, d connectors.Delivery) (Marker, error)
 	if m.Replaced {
 		return m, s.env.Broken(s.replaced())
 	}
-	if m.Delivered != d.To {
+	if m.Delivered > d.To || m.Delivered <= d.From {
 		m.Rejected = nil
 	}
 	if m.Delivered > d.From && m.Nonce != d.Nonce && d.Nonce != "" && !d.Resent {
@@ -155,7 +158,7 @@ func (s *sink) write(ctx context.Context, d connectors.Delivery, from int64) ([]
 	if err := s.warnOfOldRows(ctx, d); err != nil {
 		return nil, err
 	}
-	l, err := s.newLoader(ctx)
+	l, err := s.newLoader(ctx, d)
 	if err != nil {
 		return nil, err
 	}
@@ -176,6 +179,5 @@ func (s *sink) write(ctx context.Context, d connectors.Delivery, from int64) ([]
 		}
 		l.rejected = nil // their deliveries are complete
 	}
-	err = l.load(ctx, d.Read(ctx, max(from, d.From), d.To))
-	return l.rejections(), err
+	return s.finish(ctx, l, d, max(from, d.From))
 }

@@ -3,8 +3,8 @@
 //
 // A delivery is one transaction. It locks its row in the table millrace_deliveries, which holds the offset
 // up to which the database has the outbox's rows, writes the rows from there on, and moves the offset. So a
-// repeat, whether by a retry, a successor or a replaced worker, finds nothing left to do. Only if rejected rows have
-// stopped the run, it tries those again.
+// repeat, whether by a retry, a successor or a replaced worker, finds nothing left to do. If a rejected row is to
+// stop the run, the transaction is rolled back, and the repeat tries all rows again.
 package sqlsink
 
 import (
@@ -63,6 +63,7 @@ func Configure(in connectors.SinkInput, table, markers string) (c Config, err er
 func (c *Config) Plan(in connectors.SinkInput, db Database, key string) *connectors.SinkPlan {
 	t, outbox := target{c, db}, batching.Plan(in.Config)
 	outbox.Atomic = true
+	outbox.Extendable = c.Rows.ComparableKey() != nil
 	outbox.Layout = "key (" + key + ")"
 	outbox.Verify = t.verify
 	if schema := c.Rows.KeySchema(in); schema != nil {

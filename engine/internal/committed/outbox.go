@@ -43,7 +43,7 @@ type OutboxProgress struct {
 	// Of the delivery that was opened last; see connectors.Delivery.
 	Nonce    string `json:"nonce,omitempty"`
 	OpenedMs int64  `json:"opened_ms,omitempty"`
-	// Resent is the end of the rows that may have been delivered although Done does not say so.
+	// Resent is the end of the rows that may have been delivered under other IDs, although Done does not say so.
 	Resent int64 `json:"resent,omitempty"`
 	// Target is the last connectors.Finding.Target.
 	Target string `json:"target,omitempty"`

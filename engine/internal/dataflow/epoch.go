@@ -69,6 +69,7 @@ type SplitReport struct {
 	Rises     *eventtime.Rises  // nil unless the split has an event-time index
 
 	Holds      bool // it is a stream that holds windows open
+	Loaded     bool // it has passed all that it held when the execution began
 	Ended      bool // the split was read to its end
 	Released   bool // downstream tasks no longer wait for its watermark
 	Superseded bool // see succession

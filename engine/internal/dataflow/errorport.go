@@ -52,8 +52,9 @@ type RowFailure struct {
 	Cause  error
 	Rate   float64 // the rate that was exceeded; 0 if the policy is to fail at once
 
-	comesBack bool // it is an error row, so routing it cannot help
-	delivered bool // the sink's target has rejected it, and has taken the rows around it
+	comesBack   bool // it is an error row, so routing it cannot help
+	delivered   bool // the sink's target has rejected it
+	replaceable bool // see connectors.OutboxPlan.Extendable
 }
 
 func (f *RowFailure) Error() string {
@@ -67,6 +68,9 @@ func (f *RowFailure) Error() string {
 	outcome := "nothing of this epoch was committed"
 	if f.delivered {
 		outcome = "the row waits, and the next run tries it again, so you can correct the target"
+	}
+	if f.replaceable {
+		outcome += ", or correct or delete the row at its source: a later change of its key replaces it"
 	}
 	if f.Rate > 0 {
 		return fmt.Sprintf("%s: more than %g%% of the rows fail, the last one with: %v; %s (raise on_error.max_rate, or fix the input)", where, f.Rate*100, f.Cause, outcome)

@@ -31,7 +31,7 @@ func (b *Builder) Reject(sink *dsl.Node, rows *columnar.Batch, causes []error) e
 	err := c.fails.flush()
 	c.reportLosses()
 	if row, ok := errors.AsType[*RowFailure](err); ok && row.Node == sink.Name {
-		row.delivered = true
+		row.delivered, row.replaceable = true, sink.Sink.Outbox.Extendable && row.Rate == 0
 	}
 	return err
 }
@@ -39,6 +39,16 @@ func (b *Builder) Reject(sink *dsl.Node, rows *columnar.Batch, causes []error) e
 // Reject is Builder.Reject, between a barrier and its announcement.
 func (ex *Execution) Reject(sink *dsl.Node, rows *columnar.Batch, causes []error) error {
 	return ex.build.Reject(sink, rows, causes)
+}
+
+// CaughtUp reports whether a sink has the results of all that its sources held when the execution began. Among other
+// shards that is known only of a changefeed's sink, and only in a whole epoch.
+func (ex *Execution) CaughtUp(sink *dsl.Node, acks *Acks) bool {
+	if len(acks.Unfinished) > 0 || ex.Link != nil && !sink.TakesWholeTransactions() {
+		return false
+	}
+	before := plan.UpstreamOf(ex.build.env.Plan.Graph, []*dsl.Node{sink})
+	return !slices.ContainsFunc(acks.Splits, func(r SplitReport) bool { return !r.Loaded && slices.Contains(before, r.Node) })
 }
 
 // Throttle pauses the splits and the steps of operators while an outbox is full, or lets them continue.

@@ -445,6 +445,7 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 	}
 	report := SplitReport{Node: s.node, Split: s.split, Watermark: s.table.committed(s.clock.watermark), Rows: s.rows, ReadUpTo: s.readUpTo, Holds: !s.released && s.table == nil, Ended: s.ended.Load(), Released: s.released}
 	report.Superseded, report.KeepsWatermark = s.file.superseded, s.keepsWatermark
+	report.Loaded = s.chain.loaded
 	if s.position != nil {
 		report.Position = append([]byte(nil), s.position...)
 		s.committed = report.Position

@@ -42,6 +42,7 @@ type bank struct {
 	slot    int     // positions of another are lost
 	stallAt int     // if not 0, readers get no further in the log
 	targets map[string]*bankTarget
+	picky   bool // the targets reject rows with the value unfit
 }
 
 // books holds the rows of each table by their IDs.

@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -16,11 +17,14 @@ import (
 
 // The sink `bank` is atomic. Its target keeps every version that a reader could have seen.
 
+// unfit is the value that a picky target rejects.
+const unfit = -777
+
 func init() {
 	connectors.RegisterSink(&connectors.SinkSpec{
 		Name: "bank", Tables: true, Fallback: true, Fields: []spec.Field{{Name: "backlog", Type: spec.Int}},
 		Plan: func(in connectors.SinkInput) (*connectors.SinkPlan, error) {
-			p := &connectors.OutboxPlan{Atomic: true, MaxRows: 5, MaxBacklog: in.Config.Get("backlog").Int}
+			p := &connectors.OutboxPlan{Atomic: true, Extendable: in.Table, MaxRows: 5, MaxBacklog: in.Config.Get("backlog").Int}
 			p.New = func(env connectors.Env) (connectors.OutboxSink, error) { return bankSink{bankOf(env), in}, nil }
 			if len(in.Key) == 1 {
 				p.Keys = func(_ context.Context, env connectors.Env, emit func(*columnar.Batch) error) error {
@@ -58,24 +62,33 @@ type bankSink struct {
 	in connectors.SinkInput
 }
 
-func (s bankSink) Deliver(ctx context.Context, d connectors.Delivery, _ func(connectors.RowID, error)) error {
+func (s bankSink) Deliver(ctx context.Context, d connectors.Delivery, rowError func(connectors.RowID, error)) error {
 	var changes []func(rows map[int64]string)
+	var ids []connectors.RowID
 	for b, err := range d.Batches(ctx) {
 		if err != nil {
 			return err
 		}
 		for row := range b.Rows {
-			changes = append(changes, s.change(b.Batch, row))
+			changes, ids = append(changes, s.change(b.Batch, row)), append(ids, connectors.RowID{Offset: b.Offset, Row: int32(row)})
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t := s.target(s.in.Name)
-	if marker := max(t.markers[d.UID], d.Start); marker == d.From {
-		for _, apply := range changes {
-			apply(t.rows)
+	if marker := max(t.markers[d.UID], d.Start); marker == d.From || d.Resent && marker > d.From && marker < d.To {
+		rows := maps.Clone(t.rows)
+		for i, apply := range changes {
+			if ids[i].Offset >= marker {
+				apply(rows)
+			}
 		}
-		t.markers[d.UID], t.versions = d.To, append(t.versions, versionOf(slices.Collect(maps.Values(t.rows))))
+		version := versionOf(slices.Collect(maps.Values(rows)))
+		if s.picky && strings.Contains(version, fmt.Sprint(unfit)) {
+			rowError(ids[0], errors.New("a value does not fit"))
+			return nil
+		}
+		t.rows, t.markers[d.UID], t.versions = rows, d.To, append(t.versions, version)
 	} else if marker < d.To {
 		return fmt.Errorf("a delivery has the offsets %d to %d, and the last one ended at %d", d.From, d.To, marker)
 	}

@@ -31,7 +31,8 @@
 //  10. A change outside the pipeline is followed or named, and a plan agrees with the run. Obeying the message, also
 //     through crashes, gives the tables of a fresh start. A second run with the same flags changes nothing.
 //  11. Only real states show. Each version of an atomic target behind a changefeed is the answer at some commit of its
-//     database, in their order, and a stream's row is joined as of its commit. Deliveries continue under load.
+//     database, in their order, and a stream's row is joined as of its commit. Deliveries continue under load. A run
+//     that stops at a rejected row leaves such a version too, and a correction of the target or the row lets it continue.
 //
 // Streams are compared by their rows and tables by their last values. Where a result depends on
 // the order of arrival, the columns concerned are ignored, which leaves lost and doubled rows.
@@ -72,7 +73,7 @@
 //	final                                         law 9
 //	outside, outsidedb                            law 10
 //	iceberg                                       laws 1 to 8 and 10 for that sink, on a catalog in memory
-//	whole, wholecases, wholerebuild               law 11
+//	whole, wholecases, wholerebuild, wholestop    law 11
 //	bank, banktarget                              its database and its target
 //	rest                                          shards without input
 //	shrink                                        smaller scenarios

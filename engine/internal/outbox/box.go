@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
@@ -31,13 +32,15 @@ type box struct {
 	health     connectors.Health
 	suspended  bool // see Set.Suspended
 	partitions []*partition
+	resumed    time.Time // when it took over a delivery that a rejected row may have stopped, or zero; see extend.go
 
 	// The coordinator owns these.
-	record  committed.Outbox // as committed
-	room    int64            // bytes until the backlog is at its limit
-	warned  bool             // of that
-	whole   bool             // the open epoch is
-	divided bool             // it has overflowed since the last whole epoch
+	record   committed.Outbox // as committed
+	room     int64            // bytes until the backlog is at its limit
+	warned   bool             // of that
+	whole    bool             // the open epoch is
+	divided  bool             // it has overflowed since the last whole epoch
+	caughtUp bool             // see Set.SetCaughtUp
 
 	mu      sync.Mutex
 	outages map[*partition]error
@@ -48,6 +51,9 @@ func openBox(s *Set, n *dsl.Node, name string, record committed.Outbox) (*box, e
 	env, p := s.Env(n), n.Sink.Outbox
 	b := &box{set: s, node: n, name: name, plan: p, limits: limits{p, n.TakesWholeTransactions()}, schema: n.Schema, health: env.Health(), outages: map[*partition]error{}}
 	b.env, b.suspended = env, slices.Contains(s.Suspended, n)
+	if p.Extendable && b.strict() && slices.ContainsFunc(record.Partitions, func(at committed.OutboxProgress) bool { return at.Done < at.To }) {
+		b.resumed = time.Now()
+	}
 	var err error
 	if len(p.Extra) > 0 {
 		if b.schema, err = columnar.NewSchema(slices.Concat(n.Schema.Columns, p.Extra)...); err != nil {
@@ -114,9 +120,9 @@ func (b *box) waiting() bool {
 	if b.suspended {
 		return false
 	}
-	unverified := slices.ContainsFunc(b.partitions, func(p *partition) bool { return p.unverified.Load() })
-	return unverified || slices.ContainsFunc(b.record.Partitions, func(at committed.OutboxProgress) bool {
-		return at.Done < at.Deliverable() || at.Done < at.End && !b.holdsBack()
+	return slices.ContainsFunc(b.partitions, func(p *partition) bool {
+		at := b.record.Partitions[p.id.Partition]
+		return p.unverified.Load() || (at.Done < at.Deliverable() || at.Done < at.End && !b.holdsBack()) && !p.catchesUp()
 	})
 }
 

@@ -47,7 +47,7 @@ type Options struct {
 //     happens until the outcome is known.
 //  2. A range ends where an epoch has ended, or before. No transaction in it is undecided, so every
 //     attempt reads the same rows.
-//  3. A range begins where the last one ended, and holds at least one row.
+//  3. A range begins where the last completed one ended, and holds at least one row.
 //  4. A completion commits together with its error rows. Until then it may be sent again.
 //  5. Only records below a committed completion are trimmed, and a trimmed range cannot be read.
 //  6. A range gets its nonce in the epoch that opens it. So its ID differs from all that a restored log has lost.
@@ -225,7 +225,7 @@ func (s *Set) Committed(last *committed.Epoch) {
 // Aborted forgets the open epoch. A later one completes its deliveries, without sending them again.
 func (s *Set) Aborted() {
 	for _, b := range s.boxes {
-		b.whole = false
+		b.whole, b.caughtUp = false, false
 		for _, p := range b.partitions {
 			p.reset()
 		}

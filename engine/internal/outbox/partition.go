@@ -34,6 +34,8 @@ type partition struct {
 
 	writtenRows, writtenBytes atomic.Int64 // by the open epoch
 	completing                bool         // the open epoch has the error rows of done; the coordinator's
+	extending                 bool         // the open epoch ends the postponement of done; the coordinator's
+	postponedOnce             bool         // the goroutine's
 
 	// The goroutine's; see verify.go.
 	verifyAt   time.Time
@@ -48,8 +50,11 @@ type partition struct {
 	trimmed  int64
 }
 
-// completion is a delivery that the target has.
-type completion struct{ rejected []rejectedRows }
+// completion is a delivery that the target has answered. It is immutable.
+type completion struct {
+	rejected  []rejectedRows
+	postponed bool // see extend.go
+}
 
 // run trims, delivers and finds boundaries until ctx ends or the sink fails for good.
 func (p *partition) run(ctx context.Context) error {
@@ -133,9 +138,10 @@ func (p *partition) deliver(ctx context.Context, at committed.OutboxProgress) er
 	if err != nil {
 		return err
 	}
+	done := &completion{rejected, p.postpone(rejected)}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.done = &completion{rejected}
+	p.done = done
 	return nil
 }
 
@@ -182,6 +188,9 @@ func (p *partition) trim(ctx context.Context, before int64) {
 func (p *partition) due(hurry bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.postponed() {
+		return p.box.extends()
+	}
 	return p.box.limits.advance(p.at, news{partial: p.box.holdsBack(), delivered: p.done != nil, boundary: p.boundary, trimmed: p.trimmed, target: p.target}, time.Now(), hurry) != p.at
 }
 
@@ -189,7 +198,7 @@ func (p *partition) due(hurry bool) bool {
 func (p *partition) takeRejected() []rejectedRows {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.done == nil || p.completing {
+	if p.done == nil || p.completing || p.postponed() {
 		return nil
 	}
 	p.completing = true
@@ -205,6 +214,8 @@ func (p *partition) next(w committed.Writer, hurry bool) committed.OutboxProgres
 	n.trimmed = p.trimmed
 	n.partial = p.box.holdsBack()
 	n.target = p.target
+	p.extending = p.postponed() && p.box.extends()
+	n.extend = p.extending
 	now := time.Now()
 	next := p.box.limits.advance(p.at, n, now, hurry)
 	if next.To != p.at.To {
@@ -220,6 +231,8 @@ func (p *partition) commit(at committed.OutboxProgress) {
 	defer p.mu.Unlock()
 	if p.completing {
 		p.done = nil
+	} else if p.extending {
+		p.endPostponement(at.To != p.at.To)
 	}
 	p.reset()
 	if at != p.at {
@@ -230,7 +243,7 @@ func (p *partition) commit(at committed.OutboxProgress) {
 
 // reset begins the next epoch.
 func (p *partition) reset() {
-	p.completing = false
+	p.completing, p.extending = false, false
 	p.writtenRows.Store(0)
 	p.writtenBytes.Store(0)
 }

@@ -14,6 +14,7 @@ type news struct {
 	end       int64           // where that epoch ends, if it has written
 	partial   bool            // that epoch is not whole
 	delivered bool            // the target has the open delivery
+	extend    bool            // the open delivery takes the rows that wait
 	boundary  *boundary       // of the waiting rows; it may be outdated
 	trimmed   int64           // no record before it is left to trim
 	target    string          // as it was last verified
@@ -70,8 +71,12 @@ func (l limits) advance(at committed.OutboxProgress, n news, now time.Time, hurr
 		at.Kept, at.KeptMs = at.Done, now.UnixMilli()
 	}
 	switch c := n.boundary; {
-	case at.Done < at.To || at.To == at.Deliverable():
+	case at.Done < at.To && !n.extend || at.To == at.Deliverable():
 		return at
+	case n.extend:
+		at.Resent, at.To = max(at.Resent, at.To), at.Deliverable()
+		at.Open = at.Open.Plus(at.Waiting.Minus(at.Partial))
+		at.Waiting = at.Partial
 	case c != nil && c.from == at.To:
 		// Without transactions a boundary can hold rows that were never counted.
 		at.To = c.to

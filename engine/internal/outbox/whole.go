@@ -31,11 +31,11 @@ func (s *Set) PartialSinks() (names []string) {
 	return names
 }
 
-// ScanPartial emits a sink's rows that wait for a whole epoch.
-func (s *Set) ScanPartial(ctx context.Context, sink *dsl.Node, emit func(*columnar.Batch) error) error {
+// ScanUndelivered emits a sink's rows that wait.
+func (s *Set) ScanUndelivered(ctx context.Context, sink *dsl.Node, emit func(*columnar.Batch) error) error {
 	b := s.boxes[slices.IndexFunc(s.boxes, func(b *box) bool { return b.node == sink })]
 	for i, at := range b.record.Partitions {
-		if at.Done, at.To = at.Deliverable(), at.End; at.Done == at.To {
+		if at.To = at.End; at.Done == at.To {
 			continue
 		}
 		for rows, err := range b.partitions[i].delivery(at).Batches(ctx) {

@@ -197,6 +197,9 @@ func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool
 		return false, err
 	}
 	s.Outboxes.SetWhole(ex.WholeFor(acks))
+	if !s.Plan.Graph.Bounded() { // otherwise the end-of-input flush has further results
+		s.Outboxes.SetCaughtUp(func(sink *dsl.Node) bool { return ex.CaughtUp(sink, acks) })
+	}
 	s.open.awaitsWhole = ex.AwaitsWhole()
 	if err := s.peers.SendBarrier(ctx, ex.Link, acks, s.condition(), s.Commits.HasChanges); err != nil {
 		return false, err

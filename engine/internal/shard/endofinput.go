@@ -116,6 +116,7 @@ func (s *Shard) endFlushStep(ctx context.Context, ex *dataflow.Execution, e *dat
 	s.epochSucceeded(ex, acks)
 	deliver := s.Deliveries.awaitRoom
 	if e.Last {
+		s.Outboxes.SetEnded()
 		deliver = s.Deliveries.deliverAll
 	}
 	if err := deliver(ctx, ex); err != nil {

@@ -84,7 +84,7 @@ func (s *Shard) rest(ex *dataflow.Execution, e *dataflow.Epoch) (bool, error) {
 		return false, nil
 	}
 	acks, err := ex.AwaitSplits()
-	if err != nil || s.Commits.HasChanges(acks) || ex.Link.HasNews() || ex.AwaitsWhole() {
+	if err != nil || s.Commits.HasChanges(acks) || ex.Link.HasNews() || ex.AwaitsWhole() || s.Outboxes.CatchingUp() {
 		return false, err
 	}
 	s.publishWatermark(acks)

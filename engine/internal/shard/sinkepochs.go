@@ -78,7 +78,8 @@ func (e SinkEpochs) Drain(ctx context.Context) error {
 	return ErrStopped
 }
 
-// ScanUndelivered emits the rows that Drain has left in a sink's outbox, because they wait for a whole epoch.
+// ScanUndelivered emits the rows that Drain has left in a sink's outbox, because they wait for a whole epoch
+// or for the correction of a rejected row.
 func (e SinkEpochs) ScanUndelivered(ctx context.Context, sink *dsl.Node, emit func(*columnar.Batch) error) error {
-	return e.deliveries.outboxes.ScanPartial(ctx, sink, emit)
+	return e.deliveries.outboxes.ScanUndelivered(ctx, sink, emit)
 }
