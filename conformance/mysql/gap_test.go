@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/conformance/changefeed"
 	"github.com/millrace/millrace/conformance/rig"
+	"github.com/millrace/millrace/connectors"
 )
 
 // migrationTests make a change between two inserts, while one source reads and another is stopped.
@@ -18,6 +19,7 @@ func migrationTests() tests {
 		"bigint":        {"ALTER TABLE t MODIFY id bigint", "the column id was altered"},
 		"more digits":   {"ALTER TABLE t MODIFY d decimal(12,2) DEFAULT 1.25", "the column d was altered"},
 		"cut text":      {"SET sql_mode = ''; ALTER TABLE t MODIFY s varchar(1); ALTER TABLE t MODIFY s varchar(3) DEFAULT 'abc'", "the column s was altered"},
+		"other key":     {"ALTER TABLE t ADD UNIQUE (unused); CREATE UNIQUE INDEX pair ON t (id, s)", ""},
 		"swap":          {"CREATE TABLE u LIKE t; ALTER TABLE u MODIFY id bigint; INSERT u SELECT * FROM t; RENAME TABLE t TO old, u TO t; DROP TABLE old", ""},
 	} {
 		all["migration: "+name] = func(db *database) {
@@ -34,6 +36,27 @@ func migrationTests() tests {
 					db.Errorf("the source has reported %q", p.Reported())
 				}
 			}
+		}
+	}
+	// A running source would find these in the catalog, or not, depending on when it looks.
+	for name, c := range map[string]struct{ sql, doubt string }{
+		"bytes":     {"ALTER TABLE t MODIFY s varbinary(12); ALTER TABLE t MODIFY s varchar(3) CHARSET utf8mb4", "the column s was altered"},
+		"all bytes": {"ALTER TABLE t CONVERT TO CHARACTER SET binary; ALTER TABLE t MODIFY s varchar(3) CHARSET utf8mb4", "the column s was altered"},
+		"number":    {"UPDATE t SET s = '007'; ALTER TABLE t MODIFY s int; ALTER TABLE t MODIFY s varchar(3)", "the column s was altered"},
+		"wider key": {`ALTER TABLE t DROP PRIMARY KEY, ADD PRIMARY KEY (id, s); INSERT t VALUES (1, 'x'); DELETE FROM t WHERE s = 'x';
+			ALTER TABLE t DROP PRIMARY KEY, ADD PRIMARY KEY (id)`, "key was defined anew"},
+	} {
+		all["migration: undone, "+name] = func(db *database) {
+			db.must("CREATE TABLE t (id int PRIMARY KEY, s varchar(3) CHARSET latin1); INSERT t VALUES (1, _latin1 X'c3a9')")
+			p := db.feed().add("", "schema: {id: int64, s: string}, table: id")
+			p.CatchUp()
+			p.Interrupt()
+			db.must(c.sql)
+			p.CatchUp()
+			db.match(p.Reported(), c.doubt)
+			p.mend(connectors.Verdict{Reason: c.doubt})
+			p.CatchUp()
+			p.compare("SELECT * FROM t")
 		}
 	}
 	return all

@@ -3,6 +3,7 @@ package mysql
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/internal/binlog"
@@ -54,21 +55,32 @@ func (s *stream) truncate(ctx context.Context, m *member) error {
 	return nil
 }
 
-// alter finds what the catalog does not show: a column that was dropped and added again, or narrowed and widened again.
+// alter finds what the catalog does not show, because a later statement can undo it: a column that was dropped, narrowed
+// or given another type, and a key that was not unique for a while.
 func (s *stream) alter(ctx context.Context, m *member, e binlog.Effect) error {
 	if err := s.aside(ctx, s.verify); err != nil || !s.cursor.Covers(m.pos.Accepted) {
 		return err
 	}
 	for _, c := range m.columns[:len(m.Schema.Columns)] {
-		exact := e.Strict && slices.Contains([]mysqlconn.Kind{mysqlconn.Text, mysqlconn.Enum, mysqlconn.Set}, c.Kind) // it rounds others in any mode
-		switch modified := hasName(e.Modified, c.Name); {
-		case hasName(e.Dropped, c.Name), modified && c.Generated:
+		i := slices.IndexFunc(e.Modified, func(r binlog.Redefined) bool { return strings.EqualFold(r.Column, c.Name) })
+		switch {
+		case hasName(e.Dropped, c.Name), i >= 0 && c.Generated:
 			return m.env.Broken(capture.Retyped(c.Name))
-		case modified && !exact:
+		case i >= 0 && !(e.Strict && keepsValues(e.Modified[i].As, c.Kind)), e.Recodes && c.Collation != "":
 			m.env.Doubt("the column " + c.Name + " was altered; if that changed values, the server has sent no rows for it")
 		}
 	}
+	if m.isTable() && slices.ContainsFunc(e.Keys, m.isKey) {
+		m.env.Doubt(capture.KeyReplaced.Reason)
+	}
 	return nil
+}
+
+// keepsValues reports whether a strict server would rather fail than change a value, when it redefines a column as
+// one kind that now has another. It rounds numbers in any mode, reads text from bytes in another character set, and
+// matches text with labels by their collation.
+func keepsValues(as, now mysqlconn.Kind) bool {
+	return (now == mysqlconn.Text || now == mysqlconn.Enum || now == mysqlconn.Set) && (as == now || as == mysqlconn.Text)
 }
 
 // swap is a gap, unless the user has said that such copies have the same rows.

@@ -44,10 +44,10 @@ const serverQuery = `SELECT current_setting('server_version_num')::int AS versio
 type tableFacts struct {
 	Owned, Hidden bool // the user owns it; row security applies to the user
 	MayUseSchema  bool
-	DeferrableKey bool // its primary key is
-	Unique        []uniqueKey
-	Unreadable    []string // columns
-	Virtual       []string // generated columns that are not stored
+	DeferrableKey bool        // its primary key is
+	Unique        []uniqueKey // the primary key too
+	Unreadable    []string    // columns
+	Virtual       []string    // generated columns that are not stored
 	Collations    map[string]string
 	Versions      map[string]string // the xmin of each column's row in the catalog
 	Rows          int64             // an estimate
@@ -60,6 +60,7 @@ type tableFacts struct {
 type uniqueKey struct {
 	Columns  []string
 	Identity bool // it is the replica identity
+	Index    keyIndex
 }
 
 // relation is the table, or one of its partitions at any depth.
@@ -81,7 +82,9 @@ const treeQuery = `WITH RECURSIVE tree(oid) AS (SELECT $1::oid UNION ALL
 
 const tableQuery = treeQuery + `SELECT pg_has_role(t.relowner, 'USAGE') AS owned, row_security_active(t.oid) AS hidden,
 	has_schema_privilege(t.relnamespace, 'USAGE') AS mayUseSchema,
-	(SELECT json_agg(u) FROM (SELECT array_agg(a.attname ORDER BY k.place) AS columns, i.indisreplident AS identity
+	(SELECT json_agg(u) FROM (SELECT array_agg(a.attname ORDER BY k.place) AS columns, i.indisreplident AS identity,
+			json_build_object('oid', coalesce((SELECT oid FROM pg_constraint WHERE conindid = i.indexrelid AND conrelid = t.oid AND contype IN ('p', 'u')),
+				i.indexrelid)::bigint, 'file', pg_relation_filenode(i.indexrelid)::bigint) AS index
 		FROM pg_index i, unnest(i.indkey[:i.indnkeyatts - 1]) WITH ORDINALITY k(attnum, place), pg_attribute a
 		WHERE i.indrelid = t.oid AND i.indisunique AND i.indisvalid AND i.indimmediate AND i.indpred IS NULL AND i.indexprs IS NULL
 			AND a.attrelid = t.oid AND a.attnum = k.attnum

@@ -29,6 +29,18 @@ type origin struct {
 	Versions           map[string]string `json:"versions,omitempty"`    // see tableFacts.Versions
 	Labels             map[string]labels `json:"labels,omitempty"`
 	Zone               string            `json:"zone,omitempty"` // if a table's keys depend on it
+	KeyIndexes         []keyIndex        `json:"key_indexes,omitempty"`
+}
+
+// keyIndex identifies an index that keeps a table's key unique. A longer varchar replaces only its OID, and VACUUM FULL
+// or REINDEX only its file.
+type keyIndex struct {
+	OID  uint32 `json:"oid"`            // of its constraint, if it has one
+	File uint32 `json:"file,omitempty"` // 0 if it is partitioned
+}
+
+func (k keyIndex) continues(was keyIndex) bool {
+	return k.OID == was.OID || k.File != 0 && k.File == was.File
 }
 
 // labels stands for those of an enum, in the order of their creation. So an added one changes no earlier checksum.
@@ -49,7 +61,8 @@ func (m *member) originOf(f *facts, was *origin) *origin {
 		System: s.history.system, Timeline: s.history.timeline, Slot: s.slotName, Table: f.table.OID, Key: f.table.Key,
 		Publication: f.publication.Identity, PublicationName: f.publicationName, PublicationVersion: f.publication.Version,
 		AllChanges: m.Mode != capture.InsertsOnly, NoSnapshot: !m.Snapshot && (was.NoSnapshot || was.isOutdated()), Files: f.files(), Zone: m.keyZone(f),
-		Columns: map[string]string{}, Versions: map[string]string{}, Labels: map[string]labels{},
+		KeyIndexes: m.keyIndexes(f),
+		Columns:    map[string]string{}, Versions: map[string]string{}, Labels: map[string]labels{},
 	}
 	for _, name := range m.ColumnNames() {
 		o.Columns[name], o.Versions[name] = columnIdentity(*f.table.Column(name)), f.Versions[name]
@@ -75,6 +88,16 @@ func (f *facts) files() string {
 	}
 	slices.Sort(files)
 	return checksum(fmt.Sprint(files))
+}
+
+// keyIndexes returns those on the key of a table. A stream has none.
+func (c *config) keyIndexes(f *facts) (all []keyIndex) {
+	for _, u := range f.Unique {
+		if c.Mode == capture.AsTable && c.isKey(u.Columns) {
+			all = append(all, u.Index)
+		}
+	}
+	return all
 }
 
 // keyZone returns the zone in which a table's key is read, or "" if it needs none.

@@ -107,7 +107,13 @@ func (m *member) doubt(f *facts, o *origin) connectors.Verdict {
 			return capture.Doubtful("the column %s was altered and the table rewritten; if that changed values, as USING can, the server has sent no rows for it", name)
 		}
 	}
+	indexes := m.keyIndexes(f)
+	remains := func(was keyIndex) bool {
+		return slices.ContainsFunc(indexes, func(now keyIndex) bool { return now.continues(was) })
+	}
 	switch {
+	case len(o.KeyIndexes) > 0 && len(indexes) > 0 && !slices.ContainsFunc(o.KeyIndexes, remains):
+		return capture.KeyReplaced
 	case o.PublicationVersion != "" && o.PublicationVersion != f.publication.Version:
 		return capture.Doubtful("the publication %s was altered, and may have omitted changes meanwhile", f.publicationName)
 	case o.NoSnapshot && m.Snapshot:

@@ -23,11 +23,22 @@ const (
 
 // Effect is what a statement does to a table.
 type Effect struct {
-	Kind              EffectKind
-	Verb              string   // for messages, as in "DROP PARTITION"
-	Dropped, Modified []string // the columns that an ALTER drops or renames, and those that it redefines
-	Strict            bool     // an ALTER would have failed rather than cut a text or replace a null
-	AddsNothing       bool     // a Replaces or Writes adds no row, and keeps the table
+	Kind        EffectKind
+	Verb        string // for messages, as in "DROP PARTITION"
+	AddsNothing bool   // a Replaces or Writes adds no row, and keeps the table
+
+	// Of an Alters:
+	Dropped  []string // the columns that it drops or renames
+	Modified []Redefined
+	Keys     [][]string // the columns of each primary key or unique index that it adds
+	Strict   bool       // it would have failed rather than cut a text or replace a null
+	Recodes  bool       // it may turn any text of the table into bytes, or lose characters
+}
+
+// Redefined is a column that a statement gives a new definition.
+type Redefined struct {
+	Column string
+	As     mysqlconn.Kind // Text, Enum or Set; "" for all other types, and for the character set binary
 }
 
 // Statement is what the binlog has as SQL. It hides the text, which can hold secrets.
@@ -106,7 +117,12 @@ func (p *parser) statement() Effect {
 	case "DROP":
 		return p.drop(verb)
 	case "CREATE":
-		if p.accept("OR", "REPLACE") {
+		replaces := p.accept("OR", "REPLACE")
+		p.skip("ONLINE", "OFFLINE")
+		if p.accept("UNIQUE", "INDEX") {
+			return p.createIndex()
+		}
+		if replaces {
 			return p.drop("CREATE OR REPLACE")
 		}
 	case "RENAME":

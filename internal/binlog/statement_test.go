@@ -31,7 +31,7 @@ func effectOf(text, charset string) Effect {
 	if ok {
 		text = rest
 	}
-	bits := map[string]uint64{"ansi": modeANSIQuotes, "mssql": modeBrackets, "verbatim": modeNoBackslash}[mode]
+	bits := map[string]uint64{"ansi": modeANSIQuotes, "mssql": modeBrackets, "verbatim": modeNoBackslash, "strict": modeStrict}[mode]
 	status := append(binary.LittleEndian.AppendUint64([]byte{1}, bits), 4, 1, 0, 1, 0, 1, 0)
 	s := Statement{[]byte(text), []byte("shop"), status, &Dialect{true, map[int]Charset{1: {Name: charset}}}}
 	return s.Effect(mysqlconn.Name{Database: "shop", Table: "t"}, mode == "folded")
@@ -41,7 +41,14 @@ func TestEffects(t *testing.T) {
 	kinds := strings.Fields("None Truncates Alters Swaps Replaces Writes WritesElsewhere")
 	for text, want := range statements(t) {
 		e := effectOf(text, "utf8mb4")
-		if got := fmt.Sprintf("%s %s %v %v %v", kinds[e.Kind], e.Verb, e.Dropped, e.Modified, e.AddsNothing); got != want {
+		got := fmt.Sprintf("%s %s %v %v %v", kinds[e.Kind], e.Verb, e.Dropped, e.Modified, e.AddsNothing)
+		if e.Keys != nil {
+			got += fmt.Sprint(" ", e.Keys)
+		}
+		if e.Recodes {
+			got += " recodes"
+		}
+		if got != want {
 			t.Errorf("%s:\n got %s\nwant %s", text, got, want)
 		}
 	}

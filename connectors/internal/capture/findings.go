@@ -33,6 +33,7 @@ var (
 	OtherTable      = Reversible("the table is not the one that the source has been reading: that one was dropped or renamed, or the pipeline names another")
 	KeyChanged      = Reversible("the table's primary key has changed during its snapshot")
 	UnkeyedChanged  = Broken("the snapshot was interrupted, and cannot continue because the table has no key, and rows were updated, deleted or moved since")
+	KeyReplaced     = Doubtful("the table's key was defined anew; if rows had the same key meanwhile, the source may lack some")
 	SnapshotTooLate = Doubtful("the source began with snapshot: false, so it lacks the rows that the table had then")
 )
 
