@@ -61,12 +61,12 @@ func (r *runner) run(ctx context.Context) error {
 	}
 }
 
-// publishLosses shows queries what the sinks lack, as of the last epoch.
+// publishLosses shows queries and the status what the results lack, as of the last epoch.
 func (r *runner) publishLosses(ctx context.Context) error {
 	if r.reporter == nil {
 		return nil
 	}
-	return r.reporter.UpdateLosses(ctx, r.Last.SinkLosses())
+	return errors.Join(r.reporter.UpdateLosses(ctx, r.Last.SinkLosses()), r.reporter.UpdateStanding(ctx, r.Last.StandingLosses()))
 }
 
 // takeOver makes this worker the shard's and loads its last committed epoch, in this order:

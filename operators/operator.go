@@ -223,6 +223,8 @@ type Timing struct {
 	Reach int64
 	// Grid, unless empty, identifies the bounds of fixed windows. Results of different grids must not be added up.
 	Grid string
+	// Gap, unless 0, is the time without rows that ends a session.
+	Gap int64
 
 	// FormerLayout, unless empty, is a StateLayout whose windows lie on another grid, and which
 	// Plan.ReadsLayout accepts. Before any instance is created, the engine calls KeepFormer with the latest event

@@ -14,21 +14,29 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// Compacted reports whether compaction has removed a record from a batch of the offsets [from, until). Nothing
-// but the gaps shows that, so it reads them all, unless the topic is known not to be compacted.
-func (l *Log) Compacted(ctx context.Context, tp client.TopicPartition, from, until int64) (bool, error) {
+// Holes is what compaction has removed from a range of offsets.
+type Holes struct {
+	// End is the offset after the last record that is gone; 0 if none is.
+	End int64
+	// LatestMs is the highest timestamp in the batches that are left.
+	LatestMs int64
+}
+
+// Compacted returns the holes in the offsets [from, until). Nothing but the batches shows them, so it reads them all,
+// unless the topic is known not to be compacted.
+func (l *Log) Compacted(ctx context.Context, tp client.TopicPartition, from, until int64) (holes Holes, err error) {
 	configs, err := l.client.TopicConfigs(ctx, tp.Topic)
 	if err != nil && !errors.Is(err, client.ErrNotAuthorized) || err == nil && !strings.Contains(configs["cleanup.policy"], "compact") {
-		return false, err
+		return holes, err
 	}
 	t, err := l.client.DescribeTopic(ctx, tp.Topic)
 	if err != nil {
-		return false, err
+		return holes, err
 	}
 	for from < until {
 		batches, err := l.fetchBatches(ctx, t, tp.Partition, from)
 		if err != nil {
-			return false, fmt.Errorf("look for compacted records in %s: %w", tp, err)
+			return holes, fmt.Errorf("look for compacted records in %s: %w", tp, err)
 		}
 		fetchedFrom := from
 		for from < until {
@@ -36,16 +44,29 @@ func (l *Log) Compacted(ctx context.Context, tp client.TopicPartition, from, unt
 			if err != nil || h.Size() > len(batches) { // a response may end within a batch
 				break
 			}
-			if h.BaseOffset > from || h.Count <= h.LastOffsetDelta && !h.Control() {
-				return true, nil
-			}
+			holes.add(h, from, until)
 			from, batches = max(from, h.LastOffset()+1), batches[h.Size():]
 		}
 		if from == fetchedFrom { // no batch follows
-			return true, nil
+			holes.End = until
+			break
 		}
 	}
-	return false, nil
+	return holes, nil
+}
+
+// add takes the next batch, which was expected at the offset from.
+func (holes *Holes) add(h record.Header, from, until int64) {
+	if h.BaseOffset > from {
+		holes.End = min(h.BaseOffset, until)
+	}
+	if h.Control() {
+		return
+	}
+	if h.Count <= h.LastOffsetDelta && h.BaseOffset < until {
+		holes.End = min(h.LastOffset()+1, until)
+	}
+	holes.LatestMs = max(holes.LatestMs, h.MaxTimestamp)
 }
 
 // fetchBatches returns the batches at an offset. A Fetcher would leave out transaction markers, which would then

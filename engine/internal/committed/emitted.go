@@ -33,6 +33,14 @@ func emittedUntil(t *operators.Timing, watermark, was int64) int64 {
 	return high
 }
 
+// Accepts returns the earliest event time that an operator accepts at a watermark.
+func Accepts(n *dsl.Node, watermark int64) int64 {
+	if watermark == columnar.MinTime || watermark == columnar.MaxTime {
+		return watermark
+	}
+	return emittedUntil(n.Op.Timing, watermark, columnar.MinTime)
+}
+
 // HoldBack returns the highest watermark that emits no result with rows at or after written.
 func HoldBack(t *operators.Timing, written int64) int64 {
 	return eventtime.Sub(eventtime.Add(t.FirstEnd(written), t.Lateness), 1)

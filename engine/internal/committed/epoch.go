@@ -55,6 +55,9 @@ type Epoch struct {
 
 	side, newSide sideRecords // as committed, and the changes of the next epoch
 
+	provenances map[nodeID]provenance
+	published   *publishedLosses      // nil after a change of those
+
 	rereads redrive.Rereads // see rereads.go
 
 	Rewinds  outputs.Rewinds // see Record; the map is replaced, never changed
@@ -151,6 +154,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.origins = log.Epoch.Origins
 	c.Rewinds = log.Epoch.Rewinds
 	c.Reopened = log.Epoch.Reopened
+	c.loadProvenance(log)
 	return moved, nil
 }
 

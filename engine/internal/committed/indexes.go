@@ -2,7 +2,6 @@ package committed
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"maps"
@@ -202,34 +201,14 @@ func (c *Epoch) indexRecord(source *dsl.Node, tp client.TopicPartition, x timeIn
 	return r
 }
 
-// Reindex makes the next epoch record the indexes of a backfill for the partitions whose event times are unknown,
-// if it has read all of their rows again. Otherwise an edit of the event time would leave them unknown for good.
-func (l *Log) Reindex(ctx context.Context, last, backfill *Epoch) error {
-	for _, f := range l.plan.Sources {
-		for tp, x := range backfill.indexes {
-			if !l.plan.Indexed(f.Head) || tp.Topic != l.plan.SourceTopic(f.Head) || last.indexOf(f.Head, tp).end != (indexEntry{x.end.Offset, unknownTime}) {
-				continue
-			}
-			whole, err := l.hasAll(ctx, tp, last.origins[tp.String()].First, x.end.Offset)
-			if err != nil {
-				return err
-			}
-			if whole {
-				last.setSideRecord(indexKey(tp), last.indexRecord(f.Head, tp, x))
-				last.indexes = maps.Collect(maps.All(last.indexes))
-				last.indexes[tp] = x
-			}
-		}
+// Reindex makes the next epoch record a backfill's index of a partition whose event times are unknown. The backfill
+// must have read all of its rows again. Otherwise an edit of the event time would leave them unknown for good.
+func (c *Epoch) Reindex(source *dsl.Node, tp client.TopicPartition, backfill *Epoch) {
+	x, read := backfill.indexes[tp]
+	if !read || !c.plan.Indexed(source) || c.indexOf(source, tp).end != (indexEntry{x.end.Offset, unknownTime}) {
+		return
 	}
-	return nil
-}
-
-// hasAll reports whether a partition still has all of its records in [from, until).
-func (l *Log) hasAll(ctx context.Context, tp client.TopicPartition, from, until int64) (bool, error) {
-	starts, err := l.client.ListOffsets(ctx, client.Earliest, tp)
-	if err != nil || starts[tp] > from {
-		return false, err
-	}
-	compacted, err := l.Compacted(ctx, tp, from, until)
-	return !compacted, err
+	c.setSideRecord(indexKey(tp), c.indexRecord(source, tp, x))
+	c.indexes = maps.Collect(maps.All(c.indexes))
+	c.indexes[tp] = x
 }

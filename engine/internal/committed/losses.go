@@ -1,6 +1,192 @@
 package committed
 
-import "github.com/millrace/millrace/internal/outputs"
+import (
+	"slices"
+	"strings"
+	"time"
 
-// SinkLosses returns the losses that each sink inherits. Shard 0 calls it after every commit, and keeps the result.
-func (c *Epoch) SinkLosses() outputs.Losses { return nil }
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/outputs"
+)
+
+// StateLoss says that the state of an operator, or the target of a table's sink, lacks rows.
+//
+// Everything downstream inherits it, since a sum of partial values would look right. An operator that follows tables
+// does so only while they have it. Any other keeps what it has taken, so it records a copy.
+type StateLoss struct {
+	outputs.Loss
+	At time.Time `json:"at"`
+	// Accepted is set if it came from --accept-gap.
+	Accepted bool `json:"accepted,omitzero"`
+	// Inherited is set on a copy.
+	Inherited bool `json:"inherited,omitzero"`
+	// Final is set if only final results lack the rows, and the state has them.
+	Final bool `json:"final,omitzero"`
+	// Open is the earliest event time that a windowed operator accepted when it got the loss.
+	Open *int64 `json:"open,omitempty"`
+}
+
+// Text returns what is lacking and why, for a sentence about the node that has the loss.
+func (l StateLoss) Text() string {
+	subject := "it counts"
+	switch {
+	case l.Inherited:
+		subject = l.Operator + " counts"
+	case l.Columns != nil:
+		subject = strings.Join(l.Columns, ", ") + " counts"
+	case l.Final:
+		subject = "its final results count"
+	}
+	if l.Since == nil {
+		return subject + " only a part of the rows, because " + l.Cause
+	}
+	return subject + " only rows since " + eventtime.Time(*l.Since).Format(time.RFC3339) + ", because " + l.Cause
+}
+
+func (l StateLoss) is(other StateLoss) bool {
+	return l.Operator == other.Operator && l.Cause == other.Cause && slices.Equal(l.Columns, other.Columns) && l.At.Equal(other.At)
+}
+
+// Losses returns those that are recorded for a node.
+func (c *Epoch) Losses(n *dsl.Node) []StateLoss { return c.provenanceOf(n).Losses }
+
+// SetLosses makes the next epoch record the losses of a node.
+func (c *Epoch) SetLosses(n *dsl.Node, losses []StateLoss) {
+	p := c.provenanceOf(n)
+	p.Losses = losses
+	c.setProvenance(n, p)
+	c.inheritLosses()
+}
+
+// AddLoss makes the next epoch record a further loss of a node.
+func (c *Epoch) AddLoss(n *dsl.Node, l StateLoss) { c.SetLosses(n, append(c.Losses(n), l)) }
+
+// NewLoss returns a loss of the rows before an event time, which is MaxTime if it is unknown.
+func (c *Epoch) NewLoss(n *dsl.Node, cause string, since int64) StateLoss {
+	const second = int64(time.Second / time.Microsecond)
+	l := StateLoss{Loss: outputs.Loss{Operator: n.Name, Cause: c.plan.Graph.Hide(cause)}, At: time.Now().UTC().Truncate(time.Second)}
+	if !eventtime.Time(since).IsZero() {
+		l.Since = new(since + (second-since%second)%second)
+	}
+	return c.heldBy(n, l)
+}
+
+// heldBy returns a loss as a node records it.
+func (c *Epoch) heldBy(n *dsl.Node, l StateLoss) StateLoss {
+	l.Open = nil
+	if at, known := c.EmittedBy(n); known && plan.Windowed(n) {
+		l.Open = &at
+	}
+	return l
+}
+
+// EndLosses makes the next epoch record that the state of some operators has all its rows again. The loss of a
+// window stays if a stream has got its result meanwhile, since nothing writes that again.
+func (c *Epoch) EndLosses(operators []*dsl.Node) {
+	for _, n := range operators {
+		p := c.provenanceOf(n)
+		at, _ := c.EmittedBy(n)
+		p.Losses = slices.DeleteFunc(p.Losses, func(l StateLoss) bool {
+			return !l.Final && (!plan.Windowed(n) || n.Table != nil || l.Open == nil || n.Op.Timing.FirstEnd(*l.Open) > at)
+		})
+		for i := range p.Losses {
+			p.Losses[i].Final = true
+		}
+		c.setProvenance(n, p)
+	}
+	c.inheritLosses()
+}
+
+// ClearLosses makes the next epoch record that all results of some nodes are computed again.
+func (c *Epoch) ClearLosses(nodes []*dsl.Node) {
+	for _, n := range nodes {
+		if p := c.provenanceOf(n); p.Losses != nil {
+			p.Losses = nil
+			c.setProvenance(n, p)
+		}
+	}
+	c.inheritLosses()
+}
+
+// inheritLosses copies losses to the operators that keep rows of a stream.
+func (c *Epoch) inheritLosses() {
+	for n, losses := range c.allLosses() {
+		if !plan.Keyed(n) || !hasProvenance(n) || n.Op.Lookup || plan.ReadsOnlyTables(n) {
+			continue
+		}
+		if p := c.provenanceOf(n); len(losses) > len(p.Losses) {
+			p.Losses = losses
+			c.setProvenance(n, p)
+		}
+	}
+}
+
+// allLosses returns the recorded losses of each node, followed by the others that it inherits.
+func (c *Epoch) allLosses() map[*dsl.Node][]StateLoss {
+	all := map[*dsl.Node][]StateLoss{}
+	for _, n := range c.plan.Graph.Nodes {
+		var losses []StateLoss
+		if hasProvenance(n) {
+			losses = c.Losses(n)
+		}
+		keepsRows := plan.Keyed(n) && hasProvenance(n) && !n.Op.Lookup
+		for i, edges := range n.Inputs {
+			for _, e := range slices.DeleteFunc(slices.Clone(edges), plan.CarriesRejected) {
+				for _, l := range all[e.From] {
+					if l.Final && keepsRows || slices.ContainsFunc(losses, l.is) {
+						continue
+					}
+					if plan.Keyed(n) && plan.IsTableInput(n, i) && !plan.ReadsOnlyTables(n) { // a row of any time can miss its partner
+						l.Since = nil
+					}
+					l.Inherited = true
+					losses = append(losses, c.heldBy(n, l))
+				}
+			}
+		}
+		all[n] = losses
+	}
+	return all
+}
+
+// publishedLosses is what queries and the status get of the losses.
+type publishedLosses struct {
+	sinks outputs.Losses
+	nodes []monitor.Loss
+}
+
+// SinkLosses returns the losses of each sink. The caller must not change the result.
+func (c *Epoch) SinkLosses() outputs.Losses { return c.publishLosses().sinks }
+
+// StandingLosses returns the losses as a pipeline's status shows them. The caller must not change the result.
+func (c *Epoch) StandingLosses() []monitor.Loss { return c.publishLosses().nodes }
+
+func (c *Epoch) publishLosses() *publishedLosses {
+	if c.published != nil {
+		return c.published
+	}
+	all, shown := c.allLosses(), []StateLoss{}
+	c.published = &publishedLosses{}
+	for _, n := range c.plan.Graph.Nodes {
+		for _, l := range all[n] {
+			if n.Kind == dsl.Sink {
+				c.published.sinks = merged(c.published.sinks, outputs.Losses{n.Name: append(c.published.sinks[n.Name], l.Loss)})
+			}
+			if !slices.ContainsFunc(shown, l.is) {
+				shown, c.published.nodes = append(shown, l), append(c.published.nodes, l.status(n))
+			}
+		}
+	}
+	return c.published
+}
+
+func (l StateLoss) status(n *dsl.Node) monitor.Loss {
+	shown := monitor.Loss{Node: n.Name, NodeKind: n.Kind, Kind: monitor.LossIncomplete, Text: l.Text(), First: l.At, Last: l.At}
+	if l.Accepted {
+		shown.Serious = l.At
+	}
+	return shown
+}

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"iter"
+	"strconv"
 	"strings"
 
 	"github.com/millrace/millrace/engine/internal/layout"
@@ -110,6 +112,19 @@ func (r *Record) Position(tp client.TopicPartition) (SplitState, bool) {
 	return s, ok
 }
 
+// OffsetsIn yields the recorded offsets of a topic's partitions, in no order.
+func (r *Record) OffsetsIn(topic string) iter.Seq2[client.TopicPartition, int64] {
+	return func(yield func(client.TopicPartition, int64) bool) {
+		for name, offset := range r.Offsets {
+			number, ours := strings.CutPrefix(name, topic+"/")
+			partition, err := strconv.ParseInt(number, 10, 32)
+			if ours && err == nil && !yield(client.TopicPartition{Topic: topic, Partition: int32(partition)}, offset) {
+				return
+			}
+		}
+	}
+}
+
 type splitRecord struct {
 	Epoch      uint64 `json:"epoch"`
 	Position   []byte `json:"position"`
@@ -158,7 +173,11 @@ type Recorded struct {
 	verdicts map[string]Verdict // by key
 	// provisional holds the rows of the last end-of-input flush, by sink.
 	provisional map[string]provisionalRows
-	tableTopics map[string]string // see tableTopicIDs; not from the topic
+
+	// A recovery scan adds these, which are not from the topic:
+	tableTopics  map[string]string // see tableTopicIDs
+	sourceTopics map[string]string // see sourceTopicIDs
+	groupOffsets map[client.TopicPartition]client.Committed
 }
 
 // NewRecorded returns the content of an empty topic.

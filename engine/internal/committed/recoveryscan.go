@@ -64,6 +64,7 @@ func (l *Log) RecoveryScan(ctx context.Context, policy ResumePolicy) (*RecoveryS
 	if s.Recorded.tableTopics, err = l.tableTopicIDs(ctx); err != nil {
 		return nil, err
 	}
+	s.Recorded.sourceTopics, s.Recorded.groupOffsets = sourceTopicIDs(topics), s.offsets
 	if err := l.checkTopics(s, topics); err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/offsetmeta"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -154,6 +155,18 @@ func (r *Resumption) resume(s *RecoveryScan, source *dsl.Node, tp client.TopicPa
 		r.Rewound, at.Watermark = append(r.Rewound, source), columnar.MinTime
 	}
 	return group.Offset, at, nil
+}
+
+// ReadsAllAgain reports whether all partitions of some sources were moved back to where the pipeline began.
+func (r *Resumption) ReadsAllAgain(log *Recorded, sources []*dsl.Node, p *plan.Plan) bool {
+	for _, n := range sources {
+		for tp := range log.Epoch.OffsetsIn(p.SourceTopic(n)) {
+			if offset, _ := r.at[tp].Offset(); offset > log.Epoch.Origins[tp.String()].First {
+				return false
+			}
+		}
+	}
+	return !slices.ContainsFunc(sources, func(n *dsl.Node) bool { return p.SourceTopic(n) == "" && !n.Source.Whole })
 }
 
 // DescribeMoves returns how the offsets were moved, in words.

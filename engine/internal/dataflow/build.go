@@ -306,6 +306,7 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 		return err
 	}
 	t.out = b.output(t.chain, t.node)
+	t.out.sparing = b.sparingOf(t.node)
 	if t.op, err = t.node.Op.New(); err != nil {
 		return fmt.Errorf("create operator %s: %w", t.node.Name, err)
 	}

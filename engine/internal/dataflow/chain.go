@@ -125,7 +125,8 @@ type nodeOutput struct {
 	ports map[string]*port
 	fails *failureSink
 
-	latest *int64 // if not nil, tracks the highest emitted event time plus one
+	latest  *int64   // if not nil, tracks the highest emitted event time plus one
+	sparing *sparing // nil unless the node has spared windows
 }
 
 // Emit implements operators.Output.
@@ -134,6 +135,9 @@ func (o *nodeOutput) Emit(b *columnar.Batch) error {
 		for i := range b.Selected() {
 			*o.latest = max(*o.latest, eventtime.Add(b.EventTime[i], 1))
 		}
+	}
+	if o.sparing != nil {
+		return downstream(o.sparing.pass(o.conform(b, o.node.Schema), o.main.Push))
 	}
 	return downstream(o.main.Push(o.conform(b, o.node.Schema)))
 }

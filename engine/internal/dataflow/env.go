@@ -24,6 +24,8 @@ type Env struct {
 	State State
 	// Emitted returns the event time up to which an operator's results have been committed.
 	Emitted func(*dsl.Node) (at int64, known bool)
+	// Spared, if set, returns the windows that an operator must not emit, if there are any.
+	Spared func(*dsl.Node) (s plan.Spared, has bool)
 
 	// Inexact reports whether an operator's state is known not to match its tables, so that stopping would not help. It can be nil.
 	Inexact func(*dsl.Node) bool

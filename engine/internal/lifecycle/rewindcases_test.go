@@ -168,11 +168,10 @@ func TestRewindNeedsOnlyWhatWindowsReach(t *testing.T) {
 		m.closeUntil(6)
 		m.run()
 		m.trim(2)
-		m.refused(minute(4), "event_time.max_ahead")
-		m.timing = ", max_ahead: 10s"
-		m.refused(minute(3), "in/0 before offset 12")
-		m.refused(time.Time{}, "in/0 before offset 12")
+		m.refused(minute(1), "in/0 before offset 12")
+		m.refused(time.Time{}, "the earliest time to which a rewind works is 1999-12-31T00:02:01Z")
 		m.again(minute(4), "4:6 5:6")
+		m.again(minute(2).Add(time.Second), "2:6 3:6 4:6 5:6")
 	})
 }
 
@@ -194,7 +193,7 @@ func TestRewindOfTotalsNeedsAllInput(t *testing.T) {
 		m.again(minute(1), "6 18")
 		m.again(time.Time{}, "- 18")
 		m.trim(1)
-		m.refused(minute(2), "the state of op depends on all of its records")
+		m.refused(minute(2), "up to 1999-12-31T00:00:50Z; the state of op needs those rows")
 		o := m.options()
 		o.State = &engine.StatePolicy{AcceptGap: true}
 		check(engine.Rewind(m.ctx, o, minute(2), engine.PauseInfo{}))

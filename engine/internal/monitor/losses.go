@@ -20,6 +20,8 @@ const (
 	LossInTransit = "in_transit"
 	// LossBackfill is the rows that fail in a backfill, and have no dead letter.
 	LossBackfill = "replay"
+	// LossIncomplete is the earlier rows that an operator's state or a table's sink lacks. It lasts until they are computed again.
+	LossIncomplete = "incomplete"
 	// LossLateKept is only a warning: most rows are late, though a sink reads them, or rows came after their keys could expire.
 	LossLateKept = "late_kept"
 )
@@ -54,6 +56,9 @@ type Loss struct {
 
 // String returns the node, the number of rows and the text.
 func (l Loss) String() string {
+	if l.Kind == LossIncomplete {
+		return fmt.Sprintf("%s %s is incomplete: %s", l.NodeKind, l.Node, l.Text)
+	}
 	rows := fmt.Sprintf("%d rows", l.Rows)
 	switch l.Rows {
 	case 0:

@@ -230,7 +230,7 @@ func (s *Shard) env() (env dataflow.Env, err error) {
 	stop := s.stop
 	return dataflow.Env{
 		Inexact: s.inexact,
-		Plan:    s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy,
+		Plan:    s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy, Spared: s.Last.Spared,
 		NewWriter: s.txn.NewWriter, NewSinkWriter: s.newSinkWriter, Connector: s.Connector, Sinks: s.sinks.All, Outbox: s.Outboxes.NewWriter, Ledger: s.ledgers.of,
 		EpochFull: s.txn.Exhausted, Isolation: s.isolation, Wakeup: s.txn.Wakeup, ExchangeBytes: s.ExchangeBytes,
 		EpochBegan: s.firstAttempt.time, AwaitStopGrace: func(ctx context.Context) error { return awaitStopGrace(ctx, stop) },

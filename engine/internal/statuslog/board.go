@@ -103,12 +103,13 @@ type Board struct {
 	Pause, Hold Order
 	Failure     Failure // Text is "" if there is none
 
-	reports map[string]Report         // by key
-	losses  map[string][]monitor.Loss // by key
-	recount recount
-	outputs outputsRecord
-	redrive int64 // see Topic.RedriveAsked
-	next    int64 // the offset after the last record that was read
+	reports        map[string]Report         // by key
+	losses         map[string][]monitor.Loss // by key
+	standingLosses []monitor.Loss
+	recount        recount
+	outputs        outputsRecord
+	redrive        int64 // see Topic.RedriveAsked
+	next           int64 // the offset after the last record that was read
 }
 
 func newBoard() Board {
@@ -126,6 +127,8 @@ func (b *Board) apply(at Place, value []byte) {
 		b.Hold.Place = at
 	case at.Key == redriveKey:
 		b.redrive = at.Offset + 1
+	case at.Key == standingKey:
+		b.standingLosses = decode[[]monitor.Loss](value)
 	case at.Key == recountKey:
 		b.recount = recount{decode[monitor.Recount](value), at.Offset + 1}
 	case at.Key == outputs.Key:

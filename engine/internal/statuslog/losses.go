@@ -1,6 +1,7 @@
 package statuslog
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"time"
@@ -14,6 +15,8 @@ const (
 	lossesKey = "losses/" // followed by the worker's name
 	// recountKey tells the workers that run on which of their losses a rewind has ended.
 	recountKey = "recount"
+	// standingKey holds the losses that the last epoch records. They do not expire.
+	standingKey = "standing-losses"
 	// lossesKept is how long a loss is shown after it last happened.
 	lossesKept = 7 * 24 * time.Hour
 )
@@ -24,7 +27,30 @@ func (b Board) Losses(now time.Time) []monitor.Loss {
 	for _, key := range slices.Sorted(maps.Keys(b.losses)) {
 		all = append(all, current(b.losses[key], now)...)
 	}
-	return monitor.SumLosses(all)
+	return append(monitor.SumLosses(all), b.standingLosses...)
+}
+
+// UpdateStanding makes the status show the losses that the last epoch records. The caller has shard 0.
+func (r *Reporter) UpdateStanding(ctx context.Context, losses []monitor.Loss) error {
+	if r.standing == nil {
+		r.standing = new(r.Board().standingLosses)
+	}
+	if r.Mute || slices.Equal(*r.standing, losses) {
+		return nil
+	}
+	if !r.turn.Acquire(ctx) {
+		return ctx.Err()
+	}
+	defer r.turn.Release()
+	err := r.Write(ctx, r.Client, standingEntry(losses))
+	if err = r.tolerate(ctx, err); err == nil {
+		r.standing = &losses
+	}
+	return err
+}
+
+func standingEntry(losses []monitor.Loss) Entry {
+	return Entry{standingKey, append([]monitor.Loss{}, losses...)}
 }
 
 func (b *Board) applyLosses(key string, value []byte) {

@@ -24,6 +24,7 @@ func (r *Reporter) PrepareOutputs(ctx context.Context, rewinds outputs.Rewinds, 
 	if r.Mute {
 		return nil
 	}
+	r.standing = nil // another worker may have had the shard
 	last := r.Board().outputs
 	if r.succeeds == nil || *r.succeeds != last || !reflect.DeepEqual(r.rewinds, rewinds) { // or an earlier attempt may have written results
 		if err := r.succeed(ctx, last, rewinds); err != nil {

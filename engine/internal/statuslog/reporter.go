@@ -47,6 +47,8 @@ type ReporterOptions struct {
 	Mute      bool   // it writes only its losses, at the end, and knows of no pause
 	// Recount is what a rewind, which is Mute, makes the workers count again.
 	Recount monitor.Recount
+	// Standing is the losses that the epoch of a rewind records.
+	Standing []monitor.Loss
 }
 
 // Reporter is one run's link to the status topic. It follows the orders there, and reports the run once that
@@ -62,6 +64,7 @@ type Reporter struct {
 	succeeds   *outputsRecord  // what PrepareOutputs has last seen
 	rewinds    outputs.Rewinds // likewise
 	sinkLosses outputs.Losses  // likewise, or UpdateLosses
+	standing   *[]monitor.Loss // what the topic has; nil until UpdateStanding has looked
 	succeeded  []byte          // Outputs, with the marks that follow from those
 
 	mu         sync.Mutex
@@ -396,9 +399,12 @@ func (r *Reporter) Finish(replaced bool) {
 	defer cancel()
 	switch stats := r.Progress.Snapshot(); {
 	case r.Mute:
-		if len(stats.Losses)+len(r.Recount) > 0 && r.CatchUp(ctx, r.Client) == nil {
+		if len(stats.Losses)+len(r.Recount)+len(r.Standing) > 0 && r.CatchUp(ctx, r.Client) == nil {
 			board := r.Board()
 			ended := board.endLosses(r.Recount)
+			if !slices.Equal(board.standingLosses, r.Standing) {
+				ended = append(ended, standingEntry(r.Standing))
+			}
 			losses, _ := r.losses.update(board, r.Self.Worker, r.Progress, stats)
 			r.send(ctx, append(ended, losses...))
 		}

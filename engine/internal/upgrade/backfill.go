@@ -27,9 +27,11 @@ type backfill struct {
 	ends       map[committed.SplitKey]committed.SplitState // of the splits
 	releasable map[committed.SplitKey]bool                 // splits that no operator was waiting for
 	last       *committed.Epoch                            // of the pipeline
+	starts     map[committed.SplitKey]int64                // see backfillPlan
 }
 
-func openBackfill(ctx context.Context, s *shard.Shard, w *Work, graph *backfillGraph) (*backfill, error) {
+func openBackfill(ctx context.Context, s *shard.Shard, w *Work, planned *backfillPlan, collecting []*refresh) (*backfill, error) {
+	graph := planned.graph
 	scans, err := w.listState(ctx, s, graph)
 	if err != nil {
 		return nil, err
@@ -38,15 +40,18 @@ func openBackfill(ctx context.Context, s *shard.Shard, w *Work, graph *backfillG
 	g := *s.Plan.Graph
 	g.Options.Checkpoint = 0
 	var sinks dataflow.Sinks
-	g.Nodes, sinks = w.backfillSinks(s, graph)
-	b := &backfill{s.NewBackfill(&g, sinks), graph, shard.Splits{}, map[committed.SplitKey]committed.SplitState{}, map[committed.SplitKey]bool{}, s.Last}
+	g.Nodes, sinks = w.backfillSinks(s, graph, collecting)
+	b := &backfill{s.NewBackfill(&g, sinks), graph, shard.Splits{}, map[committed.SplitKey]committed.SplitState{}, map[committed.SplitKey]bool{}, s.Last, planned.starts}
+	for n, spared := range planned.spared {
+		b.shard.Last.Spare(n, spared)
+	}
 	splits, err := s.Discover(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for _, f := range b.shard.Plan.Sources {
 		rows := scans[f.Head]
-		if f.Head.Source.Whole && s.Last.IsUnread(f.Head) && feedsTable(s.Plan.Graph, f.Head, w.rebuilding) {
+		if f.Head.Source.Whole && s.Last.IsUnread(f.Head) && feedsTable(s.Plan.Graph, f.Head, graph.operators) {
 			rows = w.newList(s, f.Head) // its rows arrive when the pipeline continues, but its table needs a split's barriers
 		}
 		if rows != nil {
@@ -87,7 +92,11 @@ func (w *Work) listState(ctx context.Context, s *shard.Shard, graph *backfillGra
 			}
 			loaded = true
 		}
-		if err := rows.scan(s.State, func(b *columnar.Batch) error { return cmp.Or(list.Add(b), ctx.Err()) }); err != nil {
+		add := func(b *columnar.Batch) error { return cmp.Or(list.Add(b), ctx.Err()) }
+		if rows.Rows == nil {
+			add = withoutSpared(s.Last, rows.owner, add)
+		}
+		if err := rows.scan(s.State, add); err != nil {
 			return nil, fmt.Errorf("list the state of %s: %w", rows.owner.Name, err)
 		}
 	}
@@ -103,7 +112,7 @@ func (w *Work) newList(s *shard.Shard, source *dsl.Node) *tablerows.List {
 
 // backfillSinks returns the nodes of a backfill and its sinks. The pipeline's own discard their rows.
 // Further ones collect the tables that a refresh needs and cannot scan.
-func (w *Work) backfillSinks(s *shard.Shard, graph *backfillGraph) ([]*dsl.Node, dataflow.Sinks) {
+func (w *Work) backfillSinks(s *shard.Shard, graph *backfillGraph, collecting []*refresh) ([]*dsl.Node, dataflow.Sinks) {
 	nodes, sinks := slices.Clone(graph.nodes), dataflow.Sinks{}
 	for i, n := range nodes {
 		if n.Kind == dsl.Sink {
@@ -112,10 +121,7 @@ func (w *Work) backfillSinks(s *shard.Shard, graph *backfillGraph) ([]*dsl.Node,
 			sinks[&discard] = &dataflow.Sink{Node: &discard, After: discardSink{}}
 		}
 	}
-	for _, r := range w.refreshes {
-		if !r.backfills {
-			continue
-		}
+	for _, r := range collecting {
 		from := plan.PathTo(r.sink.Inputs[0][0]).Edges[0]
 		collect := &dsl.Node{Name: r.sink.Name + ".rows", Kind: dsl.Sink, Schema: from.Schema(), Inputs: [][]dsl.Edge{graph.rowsOf(from)}, Sink: &connectors.SinkPlan{}}
 		r.rows = w.newCopy(s, from.Schema())
@@ -128,7 +134,7 @@ func (w *Work) backfillSinks(s *shard.Shard, graph *backfillGraph) ([]*dsl.Node,
 func (b *backfill) addSource(ctx context.Context, p *plan.Plan, n *dsl.Node, source connectors.Source, listed shard.Splits) error {
 	src, unread := source.(connectors.Replayer), b.last.IsUnread(n)
 	splits := withRetired(n, source, listed[n], b.last.PositionsOf(n.Name))
-	b.splits[n], b.shard.Sources[n] = splits, &backfillSource{src, splits, n.Name, b.ends}
+	b.splits[n], b.shard.Sources[n] = splits, &backfillSource{src, splits, n.Name, b.starts, b.ends}
 	arrival, reached := b.last.InitialWatermark(n, listed), b.last.SourceWatermark(n, listed[n])
 	releases := n.Source.Bounded && p.ReleasesAtEnd(n)
 	for i, s := range splits {
@@ -225,6 +231,7 @@ type backfillSource struct {
 	connectors.Replayer
 	splits []connectors.Split
 	node   string
+	starts map[committed.SplitKey]int64
 	ends   map[committed.SplitKey]committed.SplitState
 }
 
@@ -233,7 +240,11 @@ func (s *backfillSource) Splits(context.Context) ([]connectors.Split, error) { r
 
 // Open implements connectors.Source.
 func (s *backfillSource) Open(ctx context.Context, split connectors.Split, pos []byte) (connectors.Reader, error) {
-	return s.Replay(ctx, split, pos, s.ends[committed.SplitKey{Source: s.node, Split: split.ID}].Position)
+	key := committed.SplitKey{Source: s.node, Split: split.ID}
+	if start, planned := s.starts[key]; planned && pos == nil { // the reader then fails if retention has passed it
+		pos = committed.PositionOf(start)
+	}
+	return s.Replay(ctx, split, pos, s.ends[key].Position)
 }
 
 // Close implements connectors.Source. The pipeline keeps using the underlying source.

@@ -7,7 +7,9 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -44,13 +46,13 @@ func (p *planner) backfillOf(rebuilt, reloaded []*dsl.Node, listed ...*dsl.Node)
 // oldState returns the state that a backfill can list. A rewind has none, since it does not scan the changelog.
 func (p *planner) oldState() oldState {
 	old := oldState{p.last, &p.Recorded.Epoch, map[*dsl.Node]statestore.StateLayout{}, map[*dsl.Node]bool{}, map[*dsl.Node]bool{}}
-	lost := len(p.Changelog.Lost) > 0 && !p.Changelog.Covered
 	for _, f := range p.plan.Stages {
 		n, as := f.Head, p.last.StableName(f.Head)
-		if layout := p.layouts[as]; layout != nil && !lost && p.existed(n) && !p.interrupted(n) {
-			old.layouts[n] = *layout
+		if s := p.stored[as]; s != nil && s.layout != nil && !p.changelogLost() && p.past.existed(n) && !p.past.interrupted(n) {
+			old.layouts[n] = *s.layout
 		}
 		_, stale := p.last.Verdict(n)
+		stale = stale || slices.ContainsFunc(p.last.Losses(n), func(l committed.StateLoss) bool { return !l.Final })
 		old.doubted[n], old.lacks[n] = stale || p.LostRows || p.last.OutsideVerdict(n).Broken, p.lacks[n] != nil
 	}
 	for n := range p.verdicts {
@@ -284,6 +286,13 @@ func (g *backfillGraph) sources() []*dsl.Node {
 func (g *backfillGraph) replaysFinals(n *dsl.Node) bool {
 	main := dsl.Edge{From: n}
 	return g.read[main] && g.supplyOf(main) == fromWindows
+}
+
+// keepsOnlyWinners reports whether an operator gets the rows that have won under its old settings, for want of the others.
+func (g *backfillGraph) keepsOnlyWinners(n *dsl.Node) bool {
+	return slices.ContainsFunc(g.feeds[n], func(f feed) bool {
+		return f.supply == fromOwnState && f.rows.Kind == stored.Winners && f.rows.missing == nil
+	})
 }
 
 // replaysStream reports whether an operator gets a stream from upstream, and so the watermarks of a replay.

@@ -49,19 +49,45 @@ type OperatorState struct {
 	outbox  string // stable name of a sink whose waiting rows are lost
 	dropped bool   // lost, and StatePolicy.Drop allows it
 	warn    bool   // the run starts with a warning
-	// loss is what discarding the outbox loses.
-	loss monitor.Lost
-	// unreadable is the operator, if it cannot use its state.
-	unreadable *dsl.Node
-	mixed      *dsl.Node   // the operator, if it can use its state but a rebuild may correct it
-	refresh    *refresh    // of a sink
-	reloads    []*dsl.Node // see planReloads
-	rebuilds   []*dsl.Node // all operators that a rebuild of this state includes
-	stale      []*dsl.Node // the operators that get the verdict, unless they are rebuilt
-	verdict    string
-	outside    *dsl.Node // the source or sink, if this is the plan for its verdict
-	absent     bool      // the operator is new, and has no state that a plan could list
-	waits      bool      // its fate follows from a rebuild that is refused
+	waits   bool   // its fate follows from a rebuild that is refused
+
+	// Of an operator:
+	node      *dsl.Node // nil if the file no longer has it
+	change    change
+	absent    bool // it has no state that a plan could list
+	judged    bool
+	follows   bool // it is downstream of an operator that is rebuilt
+	hadChange bool // it was unfit before that
+
+	// What the run does for it:
+	rebuilds []*dsl.Node // the operators that it rebuilds
+	reloads  []*dsl.Node // those that get only their tables again
+	refresh  *refresh    // of a sink
+	stale    []*dsl.Node // the operators that get the verdict, unless they are rebuilt
+	verdict  string
+	outside  *dsl.Node    // the source or sink, if this is the plan for its verdict
+	loss     monitor.Lost // what discarding the outbox loses
+}
+
+// hasState reports whether replacing an operator's state can lose anything.
+func (s *OperatorState) hasState(p past) bool {
+	return s.Entries > 0 || s.change == unfit && p.existed(s.node)
+}
+
+// isUnlisted reports whether an operator has no state, and nothing to tell.
+func (s *OperatorState) isUnlisted() bool {
+	return s.absent && !s.warn && !s.Refused && (s.Fate == StateKept || s.verdict == "")
+}
+
+// markLost marks state as lost. The run refuses to start unless the policy allows that.
+func (s *OperatorState) markLost(policy *StatePolicy) {
+	s.Fate, s.dropped = StateLost, policy.drops(s.Operator)
+	if s.dropped {
+		s.warn, s.Remedy = true, ""
+		return
+	}
+	s.Refused = true
+	s.Remedy += fmt.Sprintf("; to discard its state, run with --drop-state %s", s.Operator)
 }
 
 // Outlook returns the fate as a plan shows it: "needs rebuild" for a rebuild or refresh that a run would not begin.
@@ -101,13 +127,17 @@ type StatePolicy struct {
 	Rebuild []string // backfill from the input
 
 	// AcceptGap skips unread records that a source topic no longer has. Without it Run returns
-	// connectors.ErrOutOfRange. It also skips the changes that a broken source of a stream has lost.
+	// connectors.ErrOutOfRange. It also skips the changes that a broken source of a stream has lost, and lets a
+	// rebuild or rewind replace state that does not fit although input for it is gone.
 	AcceptGap    bool
 	MovedOffsets committed.MovedOffsets
 }
 
 // rebuilds reports whether the policy asks to rebuild the node of this name.
 func (s *StatePolicy) rebuilds(name string) bool { return names(s.Rebuild, name) }
+
+// drops reports whether the policy allows to discard what the node of this name has.
+func (s *StatePolicy) drops(name string) bool { return names(s.Drop, name) }
 
 // names reports whether a policy's list includes a node. A table source stands for its operator.
 func names(list []string, node string) bool {

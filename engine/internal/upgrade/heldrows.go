@@ -69,19 +69,3 @@ func (p *planner) finishAudits(ctx context.Context, audits heldAudits, partition
 	}
 	return nil
 }
-
-// planHeldRows handles readable state whose buffered rows lack a column.
-func (p *planner) planHeldRows(s *OperatorState, n *dsl.Node) {
-	switch lack := p.lacks[n]; {
-	case lack == nil || s.unreadable != nil:
-	case lack.Optional:
-		s.Reason = lack.Text + "; it is null in them"
-		s.mixed = n
-		s.warn = true
-		s.stale, s.verdict = []*dsl.Node{n}, "it has taken buffered rows without a column that was added to its input"
-	default:
-		s.Reason = lack.Text
-		s.unreadable = n
-		s.mixed = nil
-	}
-}

@@ -32,7 +32,7 @@ func (p *planner) planIntakes(ctx context.Context) (all []OperatorState, err err
 		if s.Entries == 0 {
 			continue
 		}
-		if s.Refused = !p.mayDrop(&s); s.Refused {
+		if s.Refused = !p.policy.drops(s.Operator); s.Refused {
 			s.Remedy = fmt.Sprintf("run the previous version and stop it cleanly; if the source has another name now, give it `was: %s`; to discard the records, run with --drop-state %[1]s", name)
 		}
 		all = append(all, s)

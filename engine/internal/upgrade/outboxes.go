@@ -46,7 +46,7 @@ func (p *planner) planOutboxes() (all []OperatorState) {
 		s.loss = monitor.Lost{Node: &dsl.Node{Kind: dsl.Sink, Name: name}, Kind: monitor.LossDiscarded, Rows: backlog.Rows,
 			Text: "--drop-state has discarded what waited for delivery, because " + s.Reason}
 		s.Reason = fmt.Sprintf("%s for delivery, and %s", rowsWait(backlog.Rows), s.Reason)
-		if p.mayDrop(&s) {
+		if p.policy.drops(s.Operator) {
 			s.Reason, s.Remedy = s.Reason+"; they are discarded", ""
 		} else {
 			s.Refused, s.Remedy = true, s.Remedy+"to discard them, run with --drop-state "+name

@@ -1,8 +1,6 @@
 package upgrade
 
 import (
-	"fmt"
-
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
 )
@@ -12,29 +10,21 @@ import (
 // position, and commits that with the state. Any other rebuild leaves both as they are.
 
 // renewedSources returns the outdated sources upstream of a node that the policy asks to rebuild.
-func (p *planner) renewedSources(n *dsl.Node) (sources []*dsl.Node) {
+func renewedSources(p past, policy *StatePolicy, n *dsl.Node) (sources []*dsl.Node) {
 	for _, up := range plan.UpstreamOf(p.plan.Graph, []*dsl.Node{n}) {
-		if up.Kind == dsl.Source && p.policy.rebuilds(up.Name) && p.oldWay(up) != "" {
+		if up.Kind == dsl.Source && policy.rebuilds(up.Name) && oldWay(p, up) != "" {
 			sources = append(sources, up)
 		}
 	}
 	return sources
 }
 
-// renewal returns why those make an operator be rebuilt, or "".
-func (p *planner) renewal(n *dsl.Node) string {
-	if sources := p.renewedSources(n); sources != nil {
-		return fmt.Sprintf("source %s has read %s, as an earlier release did", sources[0].Name, p.oldWay(sources[0]))
-	}
-	return ""
-}
-
 // oldWay returns how a source reads rows if it is outdated, and otherwise "".
-func (p *planner) oldWay(source *dsl.Node) string {
+func oldWay(p past, source *dsl.Node) string {
 	if source.Source.Outdated == nil {
 		return ""
 	}
-	for key, at := range p.Recorded.Splits {
+	for key, at := range p.recorded.Splits {
 		if key.Source == p.last.StableName(source) {
 			if renewed, how := source.Source.Outdated(at.Position); renewed != nil {
 				return how

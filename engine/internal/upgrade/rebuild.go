@@ -29,58 +29,84 @@ func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
 	if err == nil {
 		err = w.rebuild(ctx, s, renewed)
 	}
-	if err == nil && len(w.rebuilding) == 0 && len(w.renewing) > 0 {
+	if err == nil && w.backfill == nil && len(w.renewing) > 0 {
 		s.Commits.Begin()
 		err = s.Commits.CommitState(ctx, renewed.finish()...)
 	}
 	if err == nil {
 		renewed.reportGaps(s.Progress)
 	}
+	for _, r := range w.refreshes {
+		if err == nil && r.own != nil {
+			err = w.run(ctx, s, r.own, []*refresh{r}, func(*backfill) {}, func(*backfill) error { return nil })
+			r.own.record(nil, false)
+		}
+	}
+	return err
+}
+
+// planBackfills completes the plans of the backfills that the work needs.
+func (w *Work) planBackfills(ctx context.Context, p *planner) (err error) {
+	w.reloading = without(w.reloading, w.rebuilding)
+	var whole []*dsl.Node
+	for _, r := range w.refreshes {
+		if r.own != nil {
+			r.own.complete([]*dsl.Node{r.table()})
+		} else if r.backfills {
+			whole = append(whole, r.table())
+		}
+	}
+	if len(w.rebuilding)+len(w.reloading) == 0 {
+		return nil
+	}
+	if w.backfill, err = p.planRebuild(ctx, w.rebuilding, w.reloading); err == nil {
+		w.backfill.complete(whole)
+	}
 	return err
 }
 
 func (w *Work) rebuild(ctx context.Context, s *shard.Shard, renewed *renewal) error {
-	operators, listed := slices.Clone(w.rebuilding), []*dsl.Node(nil)
-	for _, r := range w.refreshes {
-		if r.backfills && !slices.Contains(operators, r.table()) {
-			listed = append(listed, r.table())
-		}
-	}
-	reloaded := slices.DeleteFunc(w.reloading, func(n *dsl.Node) bool { return slices.Contains(operators, n) })
-	w.rebuilding, w.reloading = append(w.rebuilding, reloaded...), nil
-	if len(operators)+len(reloaded)+len(listed) == 0 {
+	if w.backfill == nil {
 		return nil
 	}
+	renewed.moveOutdated(s.Plan, w.backfill.graph.operators)
+	collecting := slices.DeleteFunc(slices.Clone(w.refreshes), func(r *refresh) bool { return !r.backfills || r.own != nil })
+	return w.run(ctx, s, w.backfill, collecting, renewed.bound, func(b *backfill) error {
+		if err := renewed.followReplays(b); err != nil {
+			return err
+		}
+		return storeOf(s).commitRebuild(ctx, w.backfill, b.shard, w.acceptGap, renewed.finish())
+	})
+}
+
+// run carries out a backfill, which collects the rows for some refreshes. It calls commit if the input was as planned.
+func (w *Work) run(ctx context.Context, s *shard.Shard, planned *backfillPlan, refreshes []*refresh, prepare func(*backfill), commit func(*backfill) error) error {
 	var names []string
-	for _, n := range slices.Concat(operators, reloaded, listed) {
+	for _, n := range slices.Concat(planned.graph.operators, planned.graph.listed) {
 		names = append(names, n.Name)
 	}
 	s.Logger.Info("reading the input again to rebuild state", "operators", names)
 	s.Progress.Life.Set(monitor.StatusRebuilding, "")
 	began := time.Now()
-	r, err := openBackfill(ctx, s, w, newBackfillGraph(inputs{plan: s.Plan, oldState: w.old, rebuilt: operators, reloaded: reloaded}, listed))
+	b, err := openBackfill(ctx, s, w, planned, refreshes)
 	if err != nil {
 		return err
 	}
-	renewed.moveOutdated(s.Plan, w.rebuilding)
-	renewed.bound(r)
-	s.Progress.Backfill.Store(r.shard.Progress)
+	prepare(b)
+	s.Progress.Backfill.Store(b.shard.Progress)
 	var failed []*failedRows
-	if err = r.shard.Backfill(ctx, r.splits, r.bound); err == nil {
-		failed, err = r.failedRows(ctx, s, w.acceptGap)
+	if err = w.replays.checkRead(ctx, planned.graph, b.shard.Backfill(ctx, b.splits, b.bound)); err == nil {
+		failed, err = b.failedRows(ctx, s, w.acceptGap)
 	}
 	if err == nil {
-		err = renewed.followReplays(r)
-	}
-	if err == nil && len(w.rebuilding) > 0 {
-		err = storeOf(s).commitRebuild(ctx, w.rebuilding, r.shard, r.graph, renewed.finish())
+		err = commit(b)
 	}
 	s.Progress.Backfill.Store(nil)
-	if err = errors.Join(err, r.shard.State.Discard()); err != nil {
+	if err = errors.Join(err, b.shard.State.Discard()); err != nil {
 		return fmt.Errorf("rebuild state: %w", err)
 	}
 	reportFailedRows(s, failed)
-	s.Logger.Info("state has been rebuilt", "operators", names, "rows", r.shard.Progress.RowsIn.Load(), "took", time.Since(began))
+	s.Logger.Info("state has been rebuilt", "operators", names, "rows", b.shard.Progress.RowsIn.Load(), "took", time.Since(began))
 	s.Progress.Life.Set(monitor.StatusRestoring, "")
 	return nil
 }

@@ -2,385 +2,263 @@ package upgrade
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/shell"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Reread describes the part of a source that a rebuild reads again.
-type Reread struct {
-	Source string    `json:"source"`
-	Rows   int64     `json:"rows"`          // approximate
-	From   time.Time `json:"from,omitzero"` // when the first of them was written; zero if unknown
-	// Deleted is the number of earlier rows that no longer exist, and that results will lack.
-	Deleted int64 `json:"deleted"`
-	// Missing names the files that held the deleted rows.
-	Missing []string `json:"missing,omitempty"`
-	// Changed is set for a reference file that is no longer the one that the pipeline has read.
-	Changed bool `json:"changed,omitempty"`
+// rebuilds decides what becomes of each operator, from the sources down; see the package's table.
+type rebuilds struct {
+	p      *planner
+	states map[*dsl.Node]*OperatorState
+	queue  []*dsl.Node // the operators that are yet to be judged
 
-	ahead bool // see connectors.SourcePlan.ReplaysAhead
+	rebuilt  []*dsl.Node
+	reloaded []*dsl.Node // they lose the rows of their streams, and get their tables again
 }
 
-func (r Reread) String() string {
-	s := fmt.Sprintf("%s again from %s, about %s", r.Source, r.From.Format(time.RFC3339), rows(r.Rows))
-	if r.From.IsZero() {
-		s = fmt.Sprintf("%s again, about %s", r.Source, rows(r.Rows))
+// planOperators decides the fates of changed operators. It adds the plans for the sources that have a verdict.
+func planOperators(ctx context.Context, p *planner, operators []OperatorState) ([]OperatorState, error) {
+	r := &rebuilds{p: p, states: map[*dsl.Node]*OperatorState{}}
+	for i := range operators {
+		if s := &operators[i]; s.node != nil {
+			r.states[s.node] = s
+		} else if s.change == unusable {
+			s.markLost(p.policy)
+		}
 	}
-	if r.Rows == 0 {
-		s = "nothing of " + r.Source
+	for _, f := range p.plan.Stages {
+		r.queue = append(r.queue, f.Head)
 	}
+	sources, err := r.judgeSources(ctx)
+	for ; err == nil && len(r.queue) > 0; r.queue = r.queue[1:] {
+		err = r.judge(ctx, r.states[r.queue[0]])
+	}
+	if err == nil {
+		err = r.checkReloads(ctx, operators)
+	}
+	all := append(sources, operators...)
+	markWaiting(all)
+	return all, err
+}
+
+// judge decides the fate of one operator, and of those that can be rebuilt only with it.
+func (r *rebuilds) judge(ctx context.Context, s *OperatorState) error {
+	p, n := r.p, s.node
+	if s.change == unchanged || s.judged || slices.Contains(r.rebuilt, n) || slices.Contains(r.reloaded, n) {
+		return nil
+	}
+	s.judged = true
+	requested := s.follows || p.rebuildRequested(n)
+	if s.change == unusable {
+		r.drop(s)
+		return nil
+	}
+	if s.change == stale && !requested {
+		r.advise(ctx, s)
+		return nil
+	}
+	u, err := r.unitOf(ctx, append(renewedSources(p.past, p.policy, n), n)...)
+	if err != nil {
+		return err
+	}
+	consents := len(u.lost) == 0 || p.policy.AcceptGap
+	switch obstacle := r.obstacle(s, u, requested && consents); {
+	case s.change == stale && obstacle != "":
+		s.Reason, s.warn = s.Reason+"; it cannot be rebuilt, because "+obstacle, true
+	case obstacle != "":
+		s.Reason, s.Remedy = s.Reason+"; it cannot be rebuilt, because "+obstacle, r.wayBack(n)
+		r.drop(s)
+	case requested && consents:
+		r.begin(s, u)
+	case p.policy.drops(s.Operator):
+		r.drop(s)
+	default:
+		r.refuse(s, u)
+	}
+	return nil
+}
+
+// obstacle returns why an operator is not rebuilt whatever the flags, or "". State that fits is never replaced by
+// less. wanted is set if the flags suffice otherwise.
+func (r *rebuilds) obstacle(s *OperatorState, u *rebuild, wanted bool) string {
 	switch {
-	case r.ahead && r.Rows > 0:
-		s += " (from a new snapshot of its table)"
-	case r.Changed:
-		s += " (its file has changed, and earlier rows are joined with the new version)"
-	case len(r.Missing) > 0:
-		const named = 3
-		files := strings.Join(r.Missing[:min(len(r.Missing), named)], ", ")
-		if more := len(r.Missing) - named; more > 0 {
-			files += fmt.Sprintf(" and %d more", more)
+	case u.blocked != "":
+		return u.blocked
+	case slices.Contains(u.emptied, s.node) && (s.change == stale || !wanted):
+		return describeGaps(slices.Concat(u.lost, u.lacking))
+	case s.change != stale:
+		return ""
+	case u.graph.lacking[s.node] != "":
+		return "a part of its input is gone; its state stays as it is"
+	case len(u.lost) > 0:
+		return describeGaps(u.lost) + "; its state stays as it is" + remedyOf(u.lost, ", unless you ")
+	}
+	if sink := unreplaceableSink(r.p, r.p.plan.KeyedFrom(u.members...)); sink != nil {
+		return fmt.Sprintf("sink %s cannot be rebuilt in place (give it %s)", sink.Name, newTargetFor(r.p.past, sink))
+	}
+	return ""
+}
+
+// remedyOf returns what closes all of some gaps, after a prefix, or "".
+func remedyOf(gaps []gap, prefix string) string {
+	if slices.ContainsFunc(gaps, func(g gap) bool { return g.remedy != gaps[0].remedy }) || gaps[0].remedy == "" {
+		return ""
+	}
+	return prefix + gaps[0].remedy
+}
+
+// advise names the flag that rebuilds stale state, if it would.
+func (r *rebuilds) advise(ctx context.Context, s *OperatorState) {
+	if !r.p.advises && !s.warn || s.absent {
+		return
+	}
+	if u, err := r.unitOf(ctx, s.node); err == nil && r.obstacle(s, u, true) == "" { // the state is usable whatever a source says
+		s.Remedy = "to recompute it from the input, run with --rebuild-state " + s.Operator
+	}
+}
+
+// begin makes the run rebuild a unit. The operators that have taken its results as a stream are stale then.
+func (r *rebuilds) begin(s *OperatorState, u *rebuild) {
+	r.rebuilt = without(union(r.rebuilt, u.members), u.emptied)
+	r.reloaded = without(union(r.reloaded, u.emptied), r.rebuilt)
+	s.Fate = StateRebuilt
+	s.Refused, s.Remedy = false, ""
+	s.rebuilds, s.reloads = without(u.members, u.emptied), u.emptied
+	if !s.follows || s.hadChange {
+		s.Reads = u.reads()
+		s.Reason += "; the run reads " + describeReads(s.Reads)
+	}
+	if gaps := slices.Concat(u.lost, u.lacking); len(gaps) > 0 {
+		s.Reason += "; results will lack rows, because " + describeGaps(gaps)
+		s.warn = true
+	}
+	s.warn = s.warn || slices.ContainsFunc(s.Reads, func(r Reread) bool { return r.Changed })
+	for _, n := range r.p.plan.KeyedFrom(u.members...) {
+		if other := r.states[n]; other != s && other.change != unusable {
+			r.follow(other, s, slices.Contains(u.members, n))
 		}
-		s += fmt.Sprintf(" (missing or rewritten: %s; results will lack about %s)", files, rows(r.Deleted))
-	case r.Deleted > 0:
-		s += fmt.Sprintf(" (%s before that are deleted, and will be missing in results)", rows(r.Deleted))
 	}
-	return s
 }
 
-func rows(n int64) string {
-	if n == 1 {
-		return "1 row"
+// follow notes that an operator is downstream of a rebuild, or a member of it.
+func (r *rebuilds) follow(s, upstream *OperatorState, member bool) {
+	if s.follows && !member || s.Fate == StateLost && s.dropped && !member || s.Fate == StateRebuilt && !s.Refused {
+		return
 	}
-	return fmt.Sprintf("%d rows", n)
-}
-
-// rebuildRequested reports whether the options ask to rebuild an operator's unreadable state. A request
-// stands until its rebuild is complete.
-func (p *planner) rebuildRequested(n *dsl.Node) bool {
-	if n == nil || slices.Contains(p.policy.Drop, n.Name) {
-		return false
-	}
-	if p.renewedSources(n) != nil {
-		return true
-	}
-	return p.policy.rebuilds(n.Name) || (p.interrupted(n) || p.includedBehind(n)) && !names(p.policy.Drop, n.Name)
-}
-
-// planRebuilds decides the fate of state that is unreadable or mixes rows of two versions.
-func (p *planner) planRebuilds(ctx context.Context, all []OperatorState) error {
-	for i := range all {
-		s := &all[i]
-		if p.rebuildRequested(s.mixed) {
-			s.unreadable = s.mixed
-		} else if s.mixed != nil && p.repeatable(s.mixed) {
-			s.Remedy = "to recompute it from the input, run with --rebuild-state " + s.Operator
+	s.follows, s.hadChange = true, s.change == unfit
+	if s.change != unfit {
+		s.set(stale, "it depends on results of "+upstream.Operator)
+		if upstream.Source {
+			s.Reason = "it holds rows of " + upstream.Operator
 		}
-		if s.unreadable == nil {
+	}
+	s.Refused, s.Remedy = false, ""
+	s.rebuilds, s.Reads = nil, nil
+	if member {
+		s.Fate = StateRebuilt
+		s.warn, s.dropped = false, false
+		return
+	}
+	if s.judged && s.change == unfit {
+		s.Reason, _, _ = strings.Cut(s.Reason, "; ")
+	}
+	s.Fate, s.judged = StateKept, false
+	r.queue = append(r.queue, s.node)
+}
+
+// refuse keeps the run from starting until the user has chosen.
+func (r *rebuilds) refuse(s *OperatorState, u *rebuild) {
+	s.Fate, s.Refused = StateRebuilt, true
+	s.Reads, s.rebuilds = u.reads(), r.p.plan.KeyedFrom(u.members...)
+	flags, reads := "--rebuild-state "+s.Operator, describeReads(s.Reads)
+	if gaps := slices.Concat(u.lost, u.lacking); len(gaps) > 0 {
+		s.Reason += "; a rebuild would lack rows, because " + describeGaps(gaps)
+		reads += ", and do without them"
+	}
+	if len(u.lost) > 0 {
+		flags += " --accept-gap"
+		reads += remedyOf(u.lost, "; to need no --accept-gap, ")
+	}
+	s.Remedy = fmt.Sprintf("run with %s to read %s; with --drop-state %s to discard its state; or %s", flags, reads, s.Operator, r.wayBack(s.node))
+}
+
+func (r *rebuilds) wayBack(n *dsl.Node) string {
+	if r.p.past.interrupted(n) {
+		return "nothing can bring its old state back"
+	}
+	return r.p.wayBack()
+}
+
+// drop gives up an operator's state, which the run refuses unless the policy allows it. That discards what the operator
+// has from streams, but not its tables: it is reloaded. The tables that are computed from it follow.
+func (r *rebuilds) drop(s *OperatorState) {
+	s.markLost(r.p.policy)
+	if n := s.node; n.Table != nil || len(n.TableInputs()) > 0 {
+		r.reload(n)
+	}
+}
+
+func (r *rebuilds) reload(n *dsl.Node) {
+	r.reloaded = append(r.reloaded, n)
+	for _, f := range r.p.plan.Stages {
+		holder := r.states[f.Head]
+		holds := slices.ContainsFunc(f.Head.Inputs, func(edges []dsl.Edge) bool {
+			return plan.IsTable(edges[0]) && slices.ContainsFunc(plan.PathsTo(edges...), func(path plan.TablePath) bool { return path.Origin == n })
+		})
+		if !holds || f.Head.Op.EmitsChanges || slices.Contains(r.rebuilt, f.Head) || slices.Contains(r.reloaded, f.Head) {
 			continue
 		}
-		if err := p.planRebuild(ctx, s); err != nil {
-			return err
+		if holder.change == unusable || holder.change == unfit && r.p.policy.drops(holder.Operator) {
+			continue // it is dropped in its turn
 		}
-	}
-	if err := p.planReloads(ctx, all); err != nil {
-		return err
-	}
-	for i := range all {
-		for _, n := range all[i].rebuilds {
-			for j := range all {
-				if all[j].Operator == n.Name && j != i {
-					all[j].follow(&all[i])
-				}
-			}
+		if holder.change != unfit {
+			holder.Reason = "it holds rows of a table whose state is dropped"
 		}
-	}
-	for i := range all {
-		all[i].waits = rebuildRefused(all, all[i].Operator)
-	}
-	return nil
-}
-
-// rebuildRefused reports whether an operator is part of a rebuild, but of none that the run would begin.
-func rebuildRefused(all []OperatorState, operator string) (refused bool) {
-	for _, s := range all {
-		if slices.ContainsFunc(s.rebuilds, func(n *dsl.Node) bool { return n.Name == operator }) {
-			refused = true
-			if !s.Refused {
-				return false
-			}
-		}
-	}
-	return refused
-}
-
-// follow marks s as rebuilt together with an upstream operator.
-func (s *OperatorState) follow(upstream *OperatorState) {
-	if s.unreadable == nil {
-		s.Fate = StateRebuilt
-		s.Reason = "it depends on results of " + upstream.Operator
-		s.Remedy = ""
-	}
-	if s.Fate == StateRebuilt && !upstream.Refused {
-		s.Refused, s.Remedy = false, ""
-	}
-}
-
-func (p *planner) planRebuild(ctx context.Context, s *OperatorState) error {
-	s.Remedy = p.remedy()
-	if p.interrupted(s.unreadable) {
-		s.Remedy = "nothing can bring its old state back"
-	}
-	with := p.withKeptAhead(p.plan.KeyedFrom(append(p.withNewTables(s.unreadable), p.renewedSources(s.unreadable)...)...))
-	reads, err := p.rereads(ctx, with, nil)
-	if sink := p.unreplaceableSink(with); err == nil && sink != nil && s.mixed != nil {
-		err = notRebuildable(fmt.Sprintf("sink %s cannot be rebuilt in place (give it %s)", sink.Name, p.newTargetFor(sink)))
-	}
-	var cannot notRebuildable
-	if errors.As(err, &cannot) && s.mixed != nil {
-		s.Reason = s.Reason + "; it cannot be rebuilt, because " + string(cannot)
-		s.Remedy = ""
-		s.warn = true
-		return nil
-	}
-	if errors.As(err, &cannot) {
-		s.Reason += "; it cannot be rebuilt, because " + string(cannot)
-		p.markLost(s)
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	if !p.rebuildRequested(s.unreadable) && p.mayDrop(s) {
-		p.markLost(s)
-		return nil
-	}
-	s.Fate = StateRebuilt
-	s.Reads = reads
-	s.rebuilds = with
-	again := s.describeReads()
-	if p.rebuildRequested(s.unreadable) {
-		s.Remedy, s.Reason = "", s.Reason+"; the run reads "+again
-		return nil
-	}
-	s.Refused = true
-	s.Remedy = fmt.Sprintf("run with --rebuild-state %s to read %s; with --drop-state %s to discard its state; or %s", s.Operator, again, s.Operator, s.Remedy)
-	return nil
-}
-
-// describeReads returns what a rebuild reads, in words. It sets warn if results will lack rows.
-func (s *OperatorState) describeReads() string {
-	if len(s.Reads) == 0 {
-		return "its tables from their state"
-	}
-	var texts []string
-	for _, r := range s.Reads {
-		s.warn = s.warn || r.Deleted > 0 || r.Changed
-		texts = append(texts, r.String())
-	}
-	return strings.Join(texts, ", and ")
-}
-
-// unreplaceableSink returns a sink that would refuse to start if the operators were rebuilt, or nil.
-func (p *planner) unreplaceableSink(operators []*dsl.Node) *dsl.Node {
-	for _, n := range p.plan.TableSinks() {
-		s := OperatorState{Operator: n.Name, refresh: &refresh{}}
-		if c := p.sinkChange(n, []OperatorState{{rebuilds: operators}}); c.rebuilt {
-			p.planStaleKeys(&s, c)
-		}
-		if s.Refused {
-			return n
-		}
-	}
-	return nil
-}
-
-// reportUnusedPolicy warns about each name in the policy that is not in the pipeline, and about each
-// rebuild that is asked for but not needed.
-func (p *planner) reportUnusedPolicy(found []OperatorState) {
-	for _, name := range p.policy.Rebuild {
-		named := func(n *dsl.Node) bool { return names([]string{name}, n.Name) }
-		used := slices.ContainsFunc(found, func(s OperatorState) bool {
-			if s.outside != nil && named(s.outside) {
-				return true
-			}
-			if s.Sink {
-				return s.refresh != nil && (named(s.refresh.sink) || named(s.refresh.table()))
-			}
-			return s.unreadable != nil && named(s.unreadable) || slices.ContainsFunc(s.rebuilds, named)
-		})
-		used = used || slices.ContainsFunc(p.plan.Graph.Nodes, func(n *dsl.Node) bool { return n.Kind == dsl.Source && named(n) && p.renewedSources(n) != nil })
-		if !slices.ContainsFunc(p.plan.Graph.Nodes, named) {
-			p.logger.Warn(fmt.Sprintf("--rebuild-state %s does nothing: the pipeline has no operator or sink of that name", name))
-		} else if !used {
-			p.logger.Warn(fmt.Sprintf("--rebuild-state %s does nothing: it is not needed for any edit or known loss; to compute all results again, run %s",
-				name, shell.Rewind(p.plan.Graph.Name, "earliest")))
+		switch {
+		case holder.change == unfit:
+		case plan.ReadsOnlyTables(f.Head) || holder.absent && holder.change == unchanged:
+			holder.Fate = StateRebuilt
+			r.reload(f.Head)
+		default: // it holds rows of a stream too, so the user must decide
+			holder.change, holder.absent = unfit, false
 		}
 	}
 }
 
-// notRebuildable is the reason why state cannot be rebuilt.
-type notRebuildable string
-
-func (i notRebuildable) Error() string { return string(i) }
-
-// rereads returns the input needed to rebuild operators and to reload others.
-func (p *planner) rereads(ctx context.Context, operators, reloaded []*dsl.Node) ([]Reread, error) {
-	if p.atLeastOnce {
-		return nil, notRebuildable("the pipeline has no transactions")
-	}
-	if ahead := p.keptAhead(operators, reloaded); len(ahead) > 0 {
-		return nil, notRebuildable(fmt.Sprintf("%s would be computed from a newer snapshot than its state", ahead[0].Name))
-	}
-	graph := p.backfillOf(operators, reloaded)
-	if err := graph.checkRepeatable(); err != nil {
-		return nil, err
-	}
-	var all []Reread
-	for _, n := range graph.sources() {
-		r, err := p.reread(ctx, n)
-		if err != nil {
-			return nil, err
-		}
-		if r.Changed && feedsTable(p.plan.Graph, n, operators) {
-			return nil, notRebuildable(fmt.Sprintf("the file of source %s has changed since it was read (run the previous version of the pipeline once more first)", n.Name))
-		}
-		all = append(all, r)
-	}
-	return all, nil
-}
-
-// keptAhead returns the tables that a backfill would compute from a source's present rows, although their state
-// stays. They must be rebuilt too, or their readers would hold rows that they never retract.
-func (p *planner) keptAhead(operators, reloaded []*dsl.Node) []*dsl.Node {
-	graph := p.backfillOf(operators, reloaded)
-	ahead := slices.DeleteFunc(graph.sources(), func(n *dsl.Node) bool { return !n.Source.ReplaysAhead })
-	return slices.DeleteFunc(p.plan.KeyedFrom(ahead...), func(n *dsl.Node) bool {
-		return n.Table == nil || !slices.Contains(graph.nodes, n) || slices.Contains(graph.operators, n)
-	})
-}
-
-// withKeptAhead adds those tables to some operators, and what follows them.
-func (p *planner) withKeptAhead(with []*dsl.Node) []*dsl.Node {
-	for ahead := p.keptAhead(with, nil); len(ahead) > 0; ahead = p.keptAhead(with, nil) {
-		with = p.plan.KeyedFrom(slices.Concat(with, ahead)...)
-	}
-	return with
-}
-
-func (p *planner) reread(ctx context.Context, n *dsl.Node) (Reread, error) {
-	src, r := p.sources[n], Reread{Source: n.Name, ahead: n.Source.ReplaysAhead}
-	if src == nil { // the pipeline is not open
-		opened, err := n.Source.New(p.connector(n), plan.SourceColumns(n))
-		if err != nil {
-			return r, fmt.Errorf("open source %s: %w", n.Name, err)
-		}
-		defer opened.Close()
-		src = opened
-	}
-	again, ok := src.(connectors.Replayer)
-	if !ok {
-		return r, notRebuildable(fmt.Sprintf("source %s cannot be read again up to where the pipeline has stopped", n.Name))
-	}
-	committed := map[string][]byte{}
-	for k, at := range p.Recorded.Splits {
-		if k.Source == p.last.StableName(n) {
-			committed[k.Split] = at.Position
-		}
-	}
-	if resumer, ok := src.(connectors.Resumer); ok {
-		resumer.Resume(committed)
-	}
-	splits, err := src.Splits(ctx)
-	if err != nil {
-		return r, fmt.Errorf("source %s: list splits: %w", n.Name, err)
-	}
-	for _, s := range withRetired(n, src, splits, committed) {
-		p.resumeMarks(src, n, s)
-		e, err := again.Extent(ctx, s, p.stoppedAt(n, s))
-		if errors.Is(err, connectors.ErrNoReplay) {
-			return r, notRebuildable(fmt.Sprintf("source %s %v", n.Name, err))
-		}
-		if err != nil {
-			return r, fmt.Errorf("source %s: %w", n.Name, err)
-		}
-		r.Rows, r.Deleted = r.Rows+e.Rows, r.Deleted+e.Deleted
-		r.Changed = r.Changed || e.Changed
-		if e.Missing != "" {
-			r.Missing = append(r.Missing, e.Missing)
-		}
-		if r.From.IsZero() || !e.From.IsZero() && e.From.Before(r.From) {
-			r.From = e.From
-		}
-	}
-	return r, nil
-}
-
-func (p *planner) resumeMarks(src connectors.Source, n *dsl.Node, s connectors.Split) {
-	if m, ok := src.(connectors.Marker); ok {
-		m.ResumeMarks(s.ID, p.Recorded.MarksOf(committed.SplitKey{Source: p.last.StableName(n), Split: s.ID}))
-	}
-}
-
-// stoppedAt returns the position of a split in the last epoch, or nil.
-func (p *planner) stoppedAt(n *dsl.Node, s connectors.Split) []byte {
-	if p.plan.SourceTopic(n) == "" {
-		return p.Recorded.Splits[committed.SplitKey{Source: p.last.StableName(n), Split: s.ID}].Position
-	}
-	at, known := p.Recorded.Epoch.Position(client.TopicPartition{Topic: p.plan.SourceTopic(n), Partition: s.Partition})
-	if !known {
-		return nil
-	}
-	return at.Position
-}
-
-// Dropping an operator's state discards what it has taken from streams. It must not discard its
-// tables: they send each row only once, and retract it later. So the operator is reloaded, by a
-// backfill in which its streams are empty. The tables computed from it follow.
-
-// planReloads finds the operators to reload, and lists them with every state that is lost.
-func (p *planner) planReloads(ctx context.Context, all []OperatorState) error {
+// checkReloads lists the reloaded operators with every state that is lost, unless their tables cannot be read.
+func (r *rebuilds) checkReloads(ctx context.Context, all []OperatorState) error {
 	var reloaded []*dsl.Node
-	for _, f := range p.plan.Stages {
-		n := f.Head
-		follows := !n.Op.EmitsChanges && slices.ContainsFunc(n.Inputs, func(edges []dsl.Edge) bool {
-			return plan.IsTable(edges[0]) && slices.ContainsFunc(plan.PathsTo(edges...), func(path plan.TablePath) bool { return slices.Contains(reloaded, path.Origin) })
-		})
-		s := &OperatorState{}
-		if i := slices.IndexFunc(all, func(s OperatorState) bool { return s.as == p.last.StableName(n) }); i >= 0 {
-			s = &all[i]
-		}
-		if follows && s.Fate != StateLost && s.Fate != StateRebuilt {
-			if err := p.followReload(ctx, s, n); err != nil {
-				return err
-			}
-		}
-		if s.Fate == StateLost && (n.Table != nil || len(n.TableInputs()) > 0) || follows && plan.ReadsOnlyTables(n) {
+	for _, n := range r.reloaded {
+		if s := r.states[n]; !slices.ContainsFunc(all, func(by OperatorState) bool { return slices.Contains(by.reloads, s.node) }) {
 			reloaded = append(reloaded, n)
 		}
 	}
 	if !slices.ContainsFunc(reloaded, func(n *dsl.Node) bool { return len(n.TableInputs()) > 0 }) {
 		return nil
 	}
-	_, err := p.rereads(ctx, nil, reloaded)
-	cannot, impossible := errors.AsType[notRebuildable](err)
-	if err != nil && !impossible {
+	b, err := r.backfillWith(ctx, nil, nil)
+	if err != nil {
 		return err
+	}
+	obstacle := b.blocked
+	for _, n := range reloaded {
+		if gaps := b.unreadable(n); len(gaps) > 0 {
+			obstacle = causeOf(gaps)
+		}
+	}
+	if others := without(holdersOf(r.p.plan, snapshotsOf(b.graph)...), b.graph.operators); len(others) > 0 {
+		obstacle = fmt.Sprintf("%s would be older than the new snapshot", others[0].Name)
 	}
 	for i := range all {
 		switch s := &all[i]; {
-		case s.Fate != StateLost || s.Source:
-		case impossible:
-			s.Reason += "; tables cannot be loaded again, because " + string(cannot) + ", so their present rows will be missing"
+		case s.Fate != StateLost:
+		case obstacle != "":
+			s.Reason += "; tables cannot be loaded again, because " + obstacle + ", so their present rows will be missing"
 		default:
 			s.reloads = reloaded
 		}
@@ -388,16 +266,86 @@ func (p *planner) planReloads(ctx context.Context, all []OperatorState) error {
 	return nil
 }
 
-// followReload handles the state of an operator that holds rows of a reloaded table. If it holds rows
-// of a stream too, the user must decide.
-func (p *planner) followReload(ctx context.Context, s *OperatorState, n *dsl.Node) error {
-	s.Reason = "it holds rows of a table whose state is dropped"
-	s.Remedy = ""
-	s.mixed = nil
-	if plan.ReadsOnlyTables(n) || s.as == "" {
-		s.Fate = StateRebuilt
-		return nil
+// judgeSources returns the plans for the sources that have a verdict.
+func (r *rebuilds) judgeSources(ctx context.Context) (sources []OperatorState, _ error) {
+	for _, n := range r.p.staleNodes() {
+		if n.Kind != dsl.Source {
+			continue
+		}
+		s := r.p.staleState(n)
+		if n.Source.ReplaysAhead {
+			if err := r.judgeSnapshot(ctx, &s, n); err != nil {
+				return nil, err
+			}
+		} else if r.p.remedyRequested(n) {
+			s.Fate = StateLost
+			s.Refused, s.Remedy = false, ""
+			s.Reason += "; it continues without the changes that it has missed"
+		}
+		sources = append(sources, s)
 	}
-	s.unreadable = n
-	return p.planRebuild(ctx, s)
+	return sources, nil
+}
+
+// judgeSnapshot plans to read the table of a stale source again, and to rebuild its holders.
+func (r *rebuilds) judgeSnapshot(ctx context.Context, s *OperatorState, n *dsl.Node) error {
+	requested := r.p.remedyRequested(n)
+	u, err := r.unitOf(ctx, n)
+	switch {
+	case err != nil && requested:
+		return err
+	case err != nil: // the verdict says more than an error of the source
+	case u.blocked != "":
+		s.Remedy = fmt.Sprintf("it cannot be rebuilt, because %s; to start over, run `millrace cleanup`, and then the pipeline under another name", u.blocked)
+	case len(u.lost) > 0 && !(requested && r.p.policy.AcceptGap):
+		s.Remedy = strings.TrimSuffix(s.Remedy, " --accept-gap") + " --accept-gap, since a rebuild lacks rows: " + describeGaps(u.lost)
+	case requested:
+		r.begin(s, u)
+	}
+	return nil
+}
+
+// markWaiting marks the operators that only a refused rebuild includes.
+func markWaiting(all []OperatorState) {
+	for i := range all {
+		s := &all[i]
+		if s.waits = s.node != nil && rebuildRefused(all, s.node); !s.waits || s.change > stale {
+			continue
+		}
+		by := slices.IndexFunc(all, func(by OperatorState) bool { return slices.Contains(by.rebuilds, s.node) })
+		s.Fate = StateRebuilt
+		s.Reason, s.Remedy = "it depends on results of "+all[by].Operator, ""
+	}
+}
+
+// rebuildRefused reports whether an operator is part of a rebuild, but of none that the run would begin.
+func rebuildRefused(all []OperatorState, n *dsl.Node) (refused bool) {
+	for _, s := range all {
+		if slices.Contains(s.rebuilds, n) {
+			if !s.Refused {
+				return false
+			}
+			refused = true
+		}
+	}
+	return refused
+}
+
+// recordLosses makes the next epoch record what operators lack that start without earlier rows. A backfill that
+// computes one of them then replaces that.
+func recordLosses(p *planner, found []OperatorState) {
+	for _, s := range found {
+		n, cause := s.node, "its state was dropped"
+		if n == nil || !keepsStreams(n) || plan.EmitsChanges(n) || s.Fate == StateRebuilt {
+			continue
+		}
+		if s.verdict == addedLate && !s.dropped {
+			cause = "it was added after input was read"
+		} else if !s.dropped || s.change == unusable && p.Resume.ReadsAllAgain(p.Recorded, plan.SourcesOf(n), p.plan) {
+			continue
+		}
+		if highest := p.past.highestInto(n); highest != columnar.MinTime {
+			p.last.AddLoss(n, p.last.NewLoss(n, cause, firstComplete(n, highest)))
+		}
+	}
 }

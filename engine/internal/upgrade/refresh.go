@@ -1,11 +1,13 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
@@ -32,12 +34,39 @@ type refresh struct {
 	stale staleKeys
 	// backfills is set if the table cannot be scanned, so that a rebuild must compute its rows first.
 	backfills bool
-	rows      *tablerows.Copy // that result
+	own       *backfillPlan   // that backfill, unless the table is rebuilt
+	rows      *tablerows.Copy // its result
+	skips     bool            // the user does without the table's present rows
 	// reopens is set if it writes only the open windows, after a rewind; see committed.Epoch.Rewound.
 	reopens bool
 }
 
 func (r *refresh) table() *dsl.Node { return plan.PathTo(r.sink.Inputs[0][0]).Origin }
+
+// begin makes the next epoch record that the refresh has begun, and which of the table's rows it leaves out. rebuild is
+// the plan of the operators' backfill.
+func (r *refresh) begin(p past, rebuild *backfillPlan) {
+	p.last.BeginRefresh(r.sink, r.stale == sweepStale)
+	var losses []committed.StateLoss
+	table := r.table()
+	switch b := cmp.Or(r.own, rebuild); {
+	case r.skips:
+		losses = append(losses, p.last.NewLoss(r.sink, "it has got only the later changes of "+table.Name, firstComplete(table, p.highestInto(table))))
+	case !r.backfills && !listsRows(r.sink):
+		return
+	case r.backfills && b.spared[table] != nil:
+		cause := "earlier windows could not be computed again"
+		if gaps := b.allGapsOf(table); len(gaps) > 0 {
+			cause += ": " + causeOf(gaps)
+		}
+		losses = append(losses, p.last.NewLoss(r.sink, cause, b.spared[table].Before()))
+		losses[0].Final = true
+	case r.own != nil && len(b.gapsOf(table)) > 0:
+		losses = append(losses, p.last.NewLoss(r.sink, causeOf(b.gapsOf(table)), firstComplete(table, reachOf(b.gapsOf(table)))))
+		losses[0].Accepted = true
+	}
+	p.last.SetLosses(r.sink, losses)
+}
 
 // reopen adds the refreshes that a rewind has left for tables of windows. One that computes all rows makes that needless.
 func (w *Work) reopen(s *shard.Shard) {
@@ -131,7 +160,7 @@ func (r *refresher) scan(emit func(*columnar.Batch) error) error {
 		return r.rows.Scan(emit)
 	}
 	if r.reopens {
-		return dataflow.ScanOpenWindows(r.state, r.table(), emit)
+		return dataflow.ScanOpenWindows(r.state, r.table(), withoutSpared(r.commits.Last, r.table(), emit))
 	}
 	return dataflow.ScanTable(r.state, r.table(), emit)
 }

@@ -1,8 +1,8 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -25,7 +25,7 @@ type sinkChange struct {
 }
 
 // planSinks decides which sinks of tables are refreshed, given the fates of the operators' state.
-func (p *planner) planSinks(ctx context.Context, operators []OperatorState) ([]OperatorState, error) {
+func planSinks(ctx context.Context, p *planner, operators []OperatorState) ([]OperatorState, error) {
 	var all []OperatorState
 	for _, n := range p.plan.TableSinks() {
 		c := p.sinkChange(n, operators)
@@ -35,19 +35,19 @@ func (p *planner) planSinks(ctx context.Context, operators []OperatorState) ([]O
 				return nil, err
 			}
 		}
-		if !plan.Keyed(c.table) || c.reason() == "" || c.isNew && !c.rebuilt && !(p.existed(c.table) && p.hadInput(c.table)) {
+		if !plan.Keyed(c.table) || c.reason() == "" || c.isNew && !c.rebuilt && !(p.past.existed(c.table) && p.past.hadInput(c.table)) {
 			continue
 		}
 		s := OperatorState{Operator: n.Name, Sink: true, Fate: StateRefreshed, Reason: c.reason(), refresh: &refresh{sink: n}}
-		s.waits = rebuildRefused(operators, c.table.Name)
+		s.waits = rebuildRefused(operators, c.table)
 		if !c.lost {
 			p.planStaleKeys(&s, c)
-		} else if !c.isNew && p.plan.ListsOwnKeys(n) && p.comesFromSnapshots(c.table) { // the target then looks complete
+		} else if !c.isNew && p.plan.ListsOwnKeys(n) && comesFromSnapshots(p.plan, c.table) { // the target then looks complete
 			s.warn = true
 			s.Reason += fmt.Sprintf("; to delete those that the table lacks, run %s afterwards", shell.Rewind(p.plan.Graph.Name, "earliest"))
 		}
-		if !c.lost && !plan.Scannable(c.table) && (c.rebuilt || p.existed(c.table)) {
-			if err := p.planBackfill(ctx, &s, c); err != nil {
+		if !c.lost && !plan.Scannable(c.table) && (c.rebuilt || p.past.existed(c.table)) {
+			if err := planEarlierRows(ctx, p, &s, c); err != nil {
 				return nil, err
 			}
 		}
@@ -62,8 +62,8 @@ func (p *planner) planSinks(ctx context.Context, operators []OperatorState) ([]O
 }
 
 // comesFromSnapshots reports whether all sources of a table are tables of databases that can be read again.
-func (p *planner) comesFromSnapshots(table *dsl.Node) bool {
-	return !slices.ContainsFunc(plan.UpstreamOf(p.plan.Graph, []*dsl.Node{table}), func(n *dsl.Node) bool { return n.Kind == dsl.Source && !n.Source.ReplaysAhead })
+func comesFromSnapshots(p *plan.Plan, table *dsl.Node) bool {
+	return !slices.ContainsFunc(plan.UpstreamOf(p.Graph, []*dsl.Node{table}), func(n *dsl.Node) bool { return n.Kind == dsl.Source && !n.Source.ReplaysAhead })
 }
 
 // reportAssumptions warns that edits cannot be noticed if the last epoch has no fingerprints.
@@ -93,7 +93,7 @@ func (p *planner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkChange
 			c.discarded = c.discarded || !s.Refused && s.outbox == p.last.StableName(n)
 			continue
 		}
-		c.lost = c.lost || slices.Contains(s.reloads, c.table) || s.Fate == StateLost && (s.as == c.now.Table || s.as == c.was.Table && !p.existed(c.table))
+		c.lost = c.lost || slices.Contains(s.reloads, c.table) || s.Fate == StateLost && (s.as == c.now.Table || s.as == c.was.Table && !p.past.existed(c.table))
 		c.rebuilt = c.rebuilt || slices.Contains(s.rebuilds, c.table)
 	}
 	c.lost = c.lost && !c.rebuilt
@@ -149,7 +149,7 @@ func (p *planner) planStaleKeys(s *OperatorState, c *sinkChange) {
 		target, kind = c.sink.Sink.Target, "target"
 	}
 	// Others may write to a remote table too, so --drop-state can spare their rows.
-	sweepable := p.plan.ListsOwnKeys(c.sink) && !(listed && p.mayDrop(s))
+	sweepable := p.plan.ListsOwnKeys(c.sink) && !(listed && p.policy.drops(s.Operator))
 	named := c.was.Keys == c.now.Keys && !c.was.Sweep && !c.rebuilt && !c.discarded && !shared
 	switch {
 	case c.isNew:
@@ -163,7 +163,10 @@ func (p *planner) planStaleKeys(s *OperatorState, c *sinkChange) {
 	case sweepable && (c.rebuilt || c.was.Sweep || p.refreshRequested(c)):
 		s.refresh.stale = sweepStale
 		s.Reason += "; keys that the table lacks are deleted from " + target
-	case p.mayDrop(s), c.verdict != "" && !c.differs():
+		if slices.Contains(c.sink.Table.Key, c.sink.Dating.Start) {
+			s.Reason += ", except final windows whose input is gone"
+		}
+	case p.policy.drops(s.Operator), c.verdict != "" && !c.differs():
 		s.Reason, s.warn = s.Reason+"; its old rows stay, unless the table has their keys", true
 	case sweepable:
 		s.Refused = true
@@ -174,49 +177,72 @@ func (p *planner) planStaleKeys(s *OperatorState, c *sinkChange) {
 		if c.sink.Sink.TopicPrefix != "" {
 			s.Reason += ", and that has no suffix"
 		}
-		s.Remedy = fmt.Sprintf("give it %s; or run with --drop-state %s to add the table to whatever it holds", p.newTargetFor(c.sink), s.Operator)
+		s.Remedy = fmt.Sprintf("give it %s; or run with --drop-state %s to add the table to whatever it holds", newTargetFor(p.past, c.sink), s.Operator)
 	}
 }
 
-func (p *planner) newTargetFor(sink *dsl.Node) string {
+func newTargetFor(p past, sink *dsl.Node) string {
 	switch {
 	case plan.Target(sink) == "":
 		return "a new name"
-	case p.Recorded.Epoch.Fingerprints == nil: // the last epoch knew sinks only by name
+	case p.recorded.Epoch.Fingerprints == nil: // the last epoch knew sinks only by name
 		return "a new name and a new " + sink.Verb
 	}
 	return "a new " + sink.Verb
 }
 
-// planBackfill plans to compute the rows of a table that cannot list them.
-func (p *planner) planBackfill(ctx context.Context, s *OperatorState, c *sinkChange) error {
+// planEarlierRows plans to compute the rows of a table that cannot list them. Over a gap that spares final windows, and
+// takes the open ones from the state. Any other table would get partial values, which needs consent.
+func planEarlierRows(ctx context.Context, p *planner, s *OperatorState, c *sinkChange) error {
 	if c.rebuilt {
 		s.refresh.backfills = true
 		return nil
 	}
 	s.Reason += fmt.Sprintf("; %s does not keep all of its rows", c.table.Name)
-	reads, err := p.rereads(ctx, []*dsl.Node{c.table}, nil)
-	cannot, impossible := errors.AsType[notRebuildable](err)
-	if impossible {
-		s.Reason += ", and they cannot be computed again, because " + string(cannot)
-	} else if err != nil {
+	b, err := p.planBackfill(ctx, p.backfillOf(nil, nil, c.table))
+	if err != nil {
 		return err
+	}
+	flags, reads := "--rebuild-state "+s.Operator, describeReads(b.reads())
+	impossible, consents := cmp.Or(b.blocked, causeOf(b.unreadable(c.table))), true
+	if gaps := b.allGapsOf(c.table); impossible != "" {
+		s.Reason += ", and they cannot be computed again, because " + impossible
+	} else if len(gaps) > 0 && plan.Windowed(c.table) {
+		reads += "; earlier windows are left as they are, because " + describeGaps(gaps)
+	} else if len(gaps) > 0 {
+		flags, consents = flags+" --accept-gap", p.policy.AcceptGap
+		reads += "; results will lack rows, because " + describeGaps(gaps)
 	}
 	drop := fmt.Sprintf("with --drop-state %s to write only later changes", s.Operator)
 	switch {
-	case !impossible && (p.refreshRequested(c) || c.was.Rows == committed.Refreshing):
-		s.refresh.backfills, s.Reads = true, reads
-		s.Reason += ", so the run reads " + s.describeReads()
-	case p.mayDrop(s):
-		s.refresh.stale, s.warn = ignoreStale, true
-		s.Reason += "; it gets only later changes"
-	case impossible:
+	case impossible == "" && consents && (p.refreshRequested(c) || c.was.Rows == committed.Refreshing):
+		s.refresh.backfills, s.refresh.own = true, b
+		s.Reads, s.Reason = b.reads(), s.Reason+", so the run reads "+reads
+		s.warn = s.warn || len(b.allGapsOf(c.table)) > 0
+	case p.policy.drops(s.Operator):
+		s.refresh.stale, s.refresh.skips = ignoreStale, true
+		s.Reason, s.warn = s.Reason+"; it gets only later changes", true
+	case impossible != "":
 		s.Refused, s.Remedy = true, "go back to the previous version of the file, or run "+drop
 	case !s.Refused:
-		s.Refused, s.Reads = true, reads
-		s.Remedy = fmt.Sprintf("run with --rebuild-state %s to read %s; or %s", s.Operator, s.describeReads(), drop)
+		s.Refused, s.Reads = true, b.reads()
+		s.Remedy = fmt.Sprintf("run with %s to read %s; or %s", flags, reads, drop)
 	default:
-		s.Remedy += fmt.Sprintf("; to get the earlier rows, also run with --rebuild-state %s", s.Operator)
+		s.Remedy += "; to get the earlier rows, also run with " + flags
+	}
+	return nil
+}
+
+// unreplaceableSink returns a sink that would refuse to start if the operators were rebuilt, or nil.
+func unreplaceableSink(p *planner, operators []*dsl.Node) *dsl.Node {
+	for _, n := range p.plan.TableSinks() {
+		s := OperatorState{Operator: n.Name, refresh: &refresh{}}
+		if c := p.sinkChange(n, []OperatorState{{rebuilds: operators}}); c.rebuilt {
+			p.planStaleKeys(&s, c)
+		}
+		if s.Refused {
+			return n
+		}
 	}
 	return nil
 }

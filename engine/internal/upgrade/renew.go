@@ -109,7 +109,3 @@ func (r *renewal) reportGaps(progress *monitor.Progress) {
 		}
 	}
 }
-
-func includes(all, some []*dsl.Node) bool {
-	return !slices.ContainsFunc(some, func(n *dsl.Node) bool { return !slices.Contains(all, n) })
-}

@@ -81,15 +81,15 @@ func (s store) write(ctx context.Context, do func(put committed.RecordFunc) erro
 }
 
 // commitRebuild replaces the operators' state by that of the nodes that a backfill has computed for them.
-func (s store) commitRebuild(ctx context.Context, operators []*dsl.Node, backfill *shard.Shard, graph *backfillGraph, moved []dataflow.SplitReport) error {
+func (s store) commitRebuild(ctx context.Context, planned *backfillPlan, backfill *shard.Shard, accepted bool, moved []dataflow.SplitReport) error {
+	graph, operators := planned.graph, planned.graph.operators
 	computed := graph.nodesOf(operators)
-	if err := s.log.Reindex(ctx, s.commits.Last, backfill.Last); err != nil {
-		return err
-	}
+	planned.reindex(backfill.Last)
 	return s.replaceState(ctx, replacement{
 		operators: operators, moved: moved,
 		entries: func(put committed.RecordFunc) error { return backfill.State.Entries(computed, put) },
 		prepare: func() error {
+			planned.record(operators, accepted)
 			for _, n := range operators {
 				s.commits.Last.Rebuilt(n)
 				if graph.replaysStream(n) {
@@ -107,7 +107,7 @@ func (s store) commitRewind(ctx context.Context, r *rewind, backfill *shard.Shar
 	for _, f := range s.plan.Stages {
 		operators = append(operators, f.Head)
 	}
-	last, computed := s.commits.Last, r.graph.nodesOf(r.operators)
+	last, computed := s.commits.Last, r.plans.graph.nodesOf(r.operators)
 	return s.replaceState(ctx, replacement{
 		operators: operators, moved: moved,
 		entries: func(put committed.RecordFunc) error { return backfill.State.Entries(computed, put) },
@@ -115,6 +115,7 @@ func (s store) commitRewind(ctx context.Context, r *rewind, backfill *shard.Shar
 			if len(operators) > 0 {
 				last.Dropped = append(last.Dropped, state.LedgerNode.Name)
 			}
+			r.recordGaps()
 			if err := last.EndRewind(s.commits.Txn.Log, backfill.Last, r.limit); err != nil {
 				return err
 			}

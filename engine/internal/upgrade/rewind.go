@@ -11,7 +11,6 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/monitor"
-	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/operators"
@@ -102,16 +101,11 @@ func (r *rewind) recount() monitor.Recount {
 	}
 	nodes := monitor.Recount{}
 	for _, n := range r.plan.Graph.Nodes {
-		if !r.lacksInput(n) && (n.Kind != dsl.Source || !r.isTable(n)) {
+		if r.hasAllInput(n) && (n.Kind != dsl.Source || !isTable(r.plan, n)) {
 			nodes[n.Kind] = append(nodes[n.Kind], n.Name)
 		}
 	}
 	return nodes
-}
-
-// lacksInput reports whether a source upstream of n no longer has all that it has read.
-func (r *rewind) lacksInput(n *dsl.Node) bool {
-	return slices.ContainsFunc(plan.UpstreamOf(r.plan.Graph, []*dsl.Node{n}), func(from *dsl.Node) bool { return r.lacking[from] })
 }
 
 // rewindPolicy ignores a seek: the state is that of the last epoch's offsets.
@@ -132,7 +126,7 @@ func (p *planner) checkNoRewind() error {
 // takeOver prepares the epoch that records the rewind.
 func (r *rewind) takeOver(ctx context.Context) error {
 	s := r.shard
-	s.Last.Dropped = slices.Concat(s.Last.Dropped, r.abandoned(), r.removed)
+	s.Last.Dropped = slices.Concat(s.Last.Dropped, r.past.abandoned(), r.removed)
 	if err := s.CreateTopics(ctx); err != nil {
 		return err
 	}
@@ -140,7 +134,7 @@ func (r *rewind) takeOver(ctx context.Context) error {
 		return err
 	}
 	for _, n := range r.restarted {
-		r.restartSink(n, listsRows(n) || !r.lacksInput(n))
+		r.restartSink(n, listsRows(n) || r.hasAllInput(n))
 	}
 	clear(r.Resume.Moved.Current) // the rewind moves them anyway, so they need no warning
 	if err := s.Resume(ctx, r.RecoveryScan); err != nil {
@@ -164,9 +158,9 @@ func (r *rewind) backfill(ctx context.Context, commit func(*shard.Shard, []dataf
 	if err != nil {
 		return err
 	}
-	w := &Work{rebuilding: r.operators}
+	w := &Work{}
 	defer w.Close()
-	again, err := openBackfill(ctx, r.shard, w, r.graph)
+	again, err := openBackfill(ctx, r.shard, w, r.plans, nil)
 	if err != nil {
 		return err
 	}
@@ -186,7 +180,7 @@ func (r *rewind) backfill(ctx context.Context, commit func(*shard.Shard, []dataf
 			return again.ends[key].Watermark, again.releasable[key]
 		}, r.limit)
 	})
-	if err != nil {
+	if err := r.replays.checkRead(ctx, r.plans.graph, err); err != nil {
 		return fmt.Errorf("rebuild state: %w", err)
 	}
 	failed, err := again.failedRows(ctx, r.shard, r.policy.AcceptGap)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/operators/columnar"
@@ -18,6 +19,7 @@ import (
 //  2. If the watermark releases the sink's rows, they are those of the times that the backfill has left open.
 //  3. Otherwise nothing in a record shows which input it came from. The event time at the target positions
 //     comes close, or else the time of writing, and the mark is inexact.
+//  4. Spared windows are not written again, so the mark begins after them.
 
 // markSinks makes the epoch that ends the rewind record a mark for each topic that gets rows again. That epoch must
 // already know what the operators have emitted.
@@ -42,30 +44,32 @@ func (r *rewind) markSinks(ctx context.Context) error {
 func (r *rewind) narrow(ctx context.Context, sink *dsl.Node, m *outputs.Mark) (repeats bool, err error) {
 	writers := slices.DeleteFunc(slices.Clone(r.repeating), func(n *dsl.Node) bool { return n.Sink.Topic != sink.Sink.Topic })
 	upstream := plan.UpstreamOf(r.plan.Graph, writers)
-	if r.readsAllAgain(upstream) {
+	if r.readsAllAgain(writers) {
 		return true, nil
 	}
 	var dating dsl.Dating
 	if len(writers) == 1 {
 		dating = sink.Dating
 	}
-	if dating.Holder != nil && len(r.accepted) == 0 {
-		at, _ := r.last.EmittedBy(dating.Holder)
+	spared := r.sparedUntil(writers)
+	if holder := dating.Holder; holder != nil && (len(r.accepted) == 0 || plan.Windowed(holder) && r.plans.spared[holder] != nil) {
+		at, _ := r.last.EmittedBy(holder)
 		// Beside an endless source the end of a file closes windows, and the backfill does not record which.
 		m.Inexact = !r.plan.Graph.Bounded() && slices.ContainsFunc(upstream, func(n *dsl.Node) bool { return r.stays(n) && n.Source.Bounded })
 		if m.Inexact && at == columnar.MinTime {
 			at = r.to
 		}
-		if at != columnar.MinTime {
+		if at = max(at, spared); at != columnar.MinTime {
 			column, from, exact := dating.Bound(at)
 			m.Column = column
 			m.From = &from
 			m.Inexact = m.Inexact || !exact
 		}
+		spareByStart(m, dating, r.plans.spared[holder], at)
 		return true, nil
 	}
 	at, err := r.firstRepeated(ctx, upstream)
-	switch {
+	switch at = max(at, spared); {
 	case err != nil || at == columnar.MaxTime:
 		return false, err
 	case at != columnar.MinTime:
@@ -80,19 +84,48 @@ func (r *rewind) narrow(ctx context.Context, sink *dsl.Node, m *outputs.Mark) (r
 	return true, nil
 }
 
-// readsAllAgain reports whether the streams among some nodes begin again with the first row that they have ever read.
-func (r *rewind) readsAllAgain(nodes []*dsl.Node) bool {
-	return !slices.ContainsFunc(nodes, func(n *dsl.Node) bool {
-		if n.Kind != dsl.Source || r.isTable(n) || r.last.IsUnread(n) {
+// sparedUntil returns the event time before which the spared windows upstream of some sinks end, or MinTime.
+func (r *rewind) sparedUntil(sinks []*dsl.Node) int64 {
+	until := columnar.MinTime
+	for n := range plan.Feeding(r.plan.Graph, sinks...) {
+		if s := r.plans.spared[n]; s != nil && n.Op.Timing.FirstStart != nil && s.Complete != columnar.MaxTime {
+			until = max(until, min(afterWindowsOf(n.Op.Timing, s.Complete-1), s.Open))
+		} else if s != nil {
+			until = max(until, s.Before())
+		}
+	}
+	return until
+}
+
+// spareByStart corrects a mark at an event time for sessions and cumulative windows, where the end of a window does
+// not tell whether it is spared.
+func spareByStart(m *outputs.Mark, dating dsl.Dating, s *plan.Spared, at int64) {
+	switch timing := dating.Holder.Op.Timing; {
+	case s == nil || timing.FirstStart != nil || s.Complete >= s.Open:
+	case s.Complete >= at && dating.Start != "":
+		m.Column, m.From = dating.Start, &s.Complete
+	case timing.Reach == 0 || s.Complete > eventtime.Sub(at, timing.Reach):
+		m.Inexact = true
+	}
+}
+
+// readsAllAgain reports whether the streams behind some sinks begin again with the first row that they have ever read.
+func (r *rewind) readsAllAgain(sinks []*dsl.Node) bool {
+	for n := range plan.Feeding(r.plan.Graph, sinks...) {
+		switch {
+		case n == nil || n.Kind == dsl.Source && (isTable(r.plan, n) || r.last.IsUnread(n) && r.positionsOf(n) == nil):
+		case r.plans.spared[n] != nil || len(r.last.FormerInputs(n)) > 0:
+			return false
+		case n.Kind == dsl.Source && (!r.hasAllInput(n) || r.stays(n) || slices.ContainsFunc(r.positionsOf(n), func(c *targetPosition) bool { return c.skips })):
 			return false
 		}
-		return r.lacking[n] || r.stays(n) || slices.ContainsFunc(r.positionsOf(n), func(c *targetPosition) bool { return c.skips })
-	})
+	}
+	return true
 }
 
 // stays reports whether a node is a stream outside the log that keeps its position.
 func (r *rewind) stays(n *dsl.Node) bool {
-	return n.Kind == dsl.Source && !r.isTable(n) && r.plan.SourceTopic(n) == "" && r.positionsOf(n) == nil
+	return n.Kind == dsl.Source && !isTable(r.plan, n) && r.plan.SourceTopic(n) == "" && r.positionsOf(n) == nil
 }
 
 // firstRepeated returns about the least event time of the rows that some nodes emit again. It is MinTime if that is
@@ -105,7 +138,7 @@ func (r *rewind) firstRepeated(ctx context.Context, nodes []*dsl.Node) (int64, e
 			held = min(held, at)
 		}
 		for _, c := range r.positionsOf(n) {
-			if !c.moves() || r.isTable(n) {
+			if !c.moves() || isTable(r.plan, n) {
 				continue
 			}
 			if n.EventTime == nil || n.EventTime.Arrival || c.to.Position == nil {

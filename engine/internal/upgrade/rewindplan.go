@@ -47,19 +47,21 @@ type rewind struct {
 	to    int64 // MinTime for the beginning
 
 	operators []*dsl.Node // whose state is computed
-	graph     *backfillGraph
+	plans     *backfillPlan
 	removed   []string // the stable names of operators that the file no longer has
 	positions map[committed.SplitKey]*targetPosition
-	lacking   map[*dsl.Node]bool               // the sources that no longer have all that they have read
+	retired   map[*dsl.Node]gap                // by source, the files that no worker would open again
+	changed   map[*dsl.Node]bool               // the tables that cannot be read as they were
 	refreshes []func()                         // each marks a sink in the next epoch
 	renewing  map[*dsl.Node]connectors.Verdict // the tables that continue from a new snapshot, stale or not
 	restarted []*dsl.Node                      // the stale sinks whose verdicts end
 	repeating []*dsl.Node                      // the sinks whose topics keep results that are written again
 
 	effects  []RewindEffect
-	accepted []string // the gaps
 	refusals []string
-	gaps     bool // StatePolicy.AcceptGap would lift a refusal
+	gaps     []gap // that need consent
+	// A sentence for each of those:
+	accepted, unaccepted []string
 }
 
 // planRewind plans a rewind of the epoch that s has loaded. It takes up the time of an interrupted one, since
@@ -82,24 +84,24 @@ func (p *planner) planRewind(ctx context.Context, s *shard.Shard, to time.Time) 
 	}
 	s.Last.LoadOffsets(&p.Resume)
 	if begun := p.Recorded.Epoch.Rewinding; begun != nil && *begun < at {
-		if r, err := p.planRewindTo(ctx, s, splits, *begun); err == nil {
+		if r, err := p.planRewindTo(ctx, s, splits, *begun); err == nil && len(r.refusals)+len(r.unaccepted) == 0 {
 			return r, nil
 		}
 	}
-	return p.planRewindTo(ctx, s, splits, at)
+	r, err := p.planRewindTo(ctx, s, splits, at)
+	if err != nil {
+		return nil, err
+	}
+	return r, r.refusal(ctx, splits)
 }
 
 func (p *planner) planRewindTo(ctx context.Context, s *shard.Shard, splits shard.Splits, to int64) (*rewind, error) {
-	r := &rewind{planner: p, shard: s, to: to, positions: map[committed.SplitKey]*targetPosition{}, lacking: map[*dsl.Node]bool{},
-		renewing: map[*dsl.Node]connectors.Verdict{}}
+	r := &rewind{planner: p, shard: s, to: to, positions: map[committed.SplitKey]*targetPosition{},
+		retired: map[*dsl.Node]gap{}, changed: map[*dsl.Node]bool{}, renewing: map[*dsl.Node]connectors.Verdict{}}
 	for _, f := range p.plan.Stages {
 		if !plan.EmitsChanges(f.Head) { // it keeps nothing beyond an epoch
 			r.operators = append(r.operators, f.Head)
 		}
-	}
-	r.graph = p.backfillOf(r.operators, nil)
-	if err := r.graph.checkRepeatable(); err != nil {
-		r.refusals = append(r.refusals, fmt.Sprintf("its state cannot be rebuilt, because %v", err))
 	}
 	if err := r.planSources(ctx, splits); err != nil {
 		return nil, err
@@ -113,17 +115,21 @@ func (p *planner) planRewindTo(ctx context.Context, s *shard.Shard, splits shard
 	for _, lost := range append(p.planOutboxes(), intakes...) {
 		r.refusals = append(r.refusals, fmt.Sprintf("%s: %s; first run this file, which says what to do about that", lost.Operator, lost.Reason))
 	}
-	return r, r.refusal()
+	return r, nil
 }
 
-func (r *rewind) refusal() error {
-	if len(r.refusals) == 0 {
+func (r *rewind) refusal(ctx context.Context, splits shard.Splits) error {
+	if len(r.refusals)+len(r.unaccepted) == 0 {
 		return nil
 	}
-	text := fmt.Sprintf("pipeline %s cannot be rewound to %s, so nothing was changed:\n%s", r.plan.Graph.Name, timeText(r.to), strings.Join(r.refusals, "\n"))
-	if r.gaps {
-		text += "\nto rewind with the input as it is now, although results and state may then differ, add --accept-gap"
+	text := fmt.Sprintf("pipeline %s cannot be rewound to %s, so nothing was changed:\n%s", r.plan.Graph.Name, timeText(r.to), strings.Join(slices.Concat(r.refusals, r.unaccepted), "\n"))
+	if len(r.refusals) > 0 {
+		return errors.New(r.plan.Graph.Hide(text))
 	}
+	if earliest := r.earliestWithoutGap(ctx, splits); earliest != columnar.MaxTime {
+		text += "\nthe earliest time to which a rewind works is " + timeText(earliest)
+	}
+	text += "\nto rewind with the input as it is now, add --accept-gap: final windows that lack input stay as they are, but other results and state may then differ"
 	return errors.New(r.plan.Graph.Hide(text))
 }
 

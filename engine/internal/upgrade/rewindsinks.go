@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -64,7 +65,9 @@ func targetText(sink *dsl.Node) string {
 func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect string) {
 	n, shared := c.sink, r.plan.SharesTarget(c.sink)
 	if !listsRows(n) {
-		if plan.Keyed(c.table) && (c.isNew || c.was != c.now) {
+		if !c.isNew && c.was.Rows == committed.Refreshing && c.was.Keys == c.now.Keys { // as after an earlier rewind
+			r.refreshes = append(r.refreshes, func() { r.last.BeginRefresh(n, c.was.Sweep) })
+		} else if plan.Keyed(c.table) && (c.isNew || c.was != c.now) {
 			r.refuse(n, "%s, and %s does not keep all of its rows; first run this file, which says what to do about that, and then rewind", c.reason(), c.table.Name)
 		}
 		if r.canEmptyTarget(ctx, c) {
@@ -79,7 +82,7 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 	}
 	effect = "all rows in " + targetText(n) + " go back to their values of that time, and then forward again"
 	asOf := "as of that time"
-	if r.onlyFromSnapshots(c.table) {
+	if comesFromSnapshots(r.plan, c.table) {
 		effect, asOf = "all rows in "+targetText(n)+" are written again with their present values", "as it is now"
 	}
 	const staying = "; keys that are new since stay, even if the pipeline no longer produces them"
@@ -90,8 +93,11 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 	case r.plan.ListsOwnKeys(n):
 		mark = func() { r.last.BeginRefresh(n, true) }
 		effect += "; every other key is deleted until it appears again, also one that something else has written"
+		if slices.Contains(n.Table.Key, n.Dating.Start) && !r.hasAllInput(n) {
+			effect += ", except final windows whose input is gone"
+		}
 	case c.was.Keys != c.now.Keys || c.was.Sweep:
-		r.refuse(n, "its target holds rows of another table or key, and cannot list them; give it %s", r.newTargetFor(n))
+		r.refuse(n, "its target holds rows of another table or key, and cannot list them; give it %s", newTargetFor(r.past, n))
 	case shared:
 		effect += staying
 	default:
@@ -102,21 +108,13 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 	return effect
 }
 
-// onlyFromSnapshots reports whether all input of a node comes from tables that can only be read as they are now.
-func (r *rewind) onlyFromSnapshots(n *dsl.Node) bool {
-	return !slices.ContainsFunc(plan.UpstreamOf(r.plan.Graph, []*dsl.Node{n}), func(from *dsl.Node) bool {
-		return from.Kind == dsl.Source && !from.Source.ReplaysAhead
-	})
-}
-
 // canEmptyTarget reports whether the workers can delete all keys from the target of a table that does not keep its
 // rows, such as closed windows. The target is their only copy, so all their input must be read again.
 func (r *rewind) canEmptyTarget(ctx context.Context, c *sinkChange) bool {
-	if r.to != columnar.MinTime || !plan.Keyed(c.table) || r.lacksInput(c.table) || !r.plan.ListsOwnKeys(c.sink) {
+	if r.to != columnar.MinTime || !plan.Keyed(c.table) || !r.hasAllInput(c.table) || !r.plan.ListsOwnKeys(c.sink) {
 		return false
 	}
-	_, err := r.rereads(ctx, []*dsl.Node{c.table}, nil) // or the workers would refuse the refresh
-	return err == nil && r.shard.Rights.CheckSweeps(ctx, []*dsl.Node{c.sink}) == nil
+	return !r.atLeastOnce && r.shard.Rights.CheckSweeps(ctx, []*dsl.Node{c.sink}) == nil // or the workers would refuse the refresh
 }
 
 // listsRows reports whether a sink gets a table that can be written to it whole.

@@ -3,10 +3,8 @@ package upgrade
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
@@ -27,7 +25,7 @@ type targetPosition struct {
 	was, to committed.SplitState // the backfill may raise the watermark of to
 	// In a topic:
 	skips    bool   // the pipeline has read records before to
-	from     []byte // where the backfill begins
+	from     []byte // where the backfill begins, if it reads the source
 	snapshot []byte // where a table's snapshot ends; nil if it has none
 }
 
@@ -47,7 +45,6 @@ type sourcePlan struct {
 	node   *dsl.Node
 	splits []connectors.Split
 	effect RewindEffect
-	topic  *topicPlan // nil for another source
 }
 
 func (r *rewind) planSources(ctx context.Context, splits shard.Splits) error {
@@ -60,31 +57,24 @@ func (r *rewind) planSources(ctx context.Context, splits shard.Splits) error {
 			rewindSource = r.positionTopic
 		}
 		if err := rewindSource(ctx, s); err != nil {
-			return fmt.Errorf("source %s: %w", n.Name, err)
+			return err
 		}
 		all = append(all, s)
 	}
-	for _, s := range all { // how far back a topic is needed depends on all target positions
-		if s.topic != nil {
-			if err := r.planTopicBackfill(ctx, s, splits); err != nil {
-				return fmt.Errorf("source %s: %w", s.node.Name, err)
+	if err := r.planGaps(ctx, splits); err != nil {
+		return err
+	}
+	for _, s := range all {
+		for _, c := range r.positionsOf(s.node) {
+			if from, replayed := r.plans.starts[c.key()]; replayed {
+				at, _ := c.to.Offset()
+				c.from = committed.PositionOf(min(from, at))
+				s.effect.Replayed += max(0, at-from)
 			}
 		}
 		r.effects = append(r.effects, s.effect)
 	}
 	return nil
-}
-
-// gap refuses a rewind for which a source's input is not as it was, unless the user accepts that.
-func (r *rewind) gap(s *sourcePlan, problem, remedy string) {
-	r.lacking[s.node] = true
-	if r.policy.AcceptGap {
-		s.effect.Effect += "; " + problem
-		r.accepted = append(r.accepted, fmt.Sprintf("source %s: %s", s.node.Name, problem))
-		return
-	}
-	r.gaps = true
-	r.refuse(s.node, "%s", strings.TrimSuffix(problem+"; "+remedy, "; "))
 }
 
 // positionOther plans for a source that reads no topic.
@@ -94,20 +84,22 @@ func (r *rewind) positionOther(ctx context.Context, s *sourcePlan) error {
 		s.effect.Effect = "nothing of it has been read"
 		return nil
 	}
-	read, err := r.reread(ctx, n)
-	if cannot, is := errors.AsType[notRebuildable](err); is {
-		r.refusals = append(r.refusals, string(cannot)+"; to be able to rewind such input, let another pipeline copy it to a topic")
-		return nil
-	} else if err != nil {
+	read, err := r.replays.of(ctx, n)
+	if err != nil {
 		return err
 	}
-	r.lacking[n] = read.Deleted > 0
-	switch {
-	case r.isTable(n):
-		r.keepTable(s, read)
+	if i := slices.IndexFunc(read.gaps, func(g gap) bool { return g.total }); i >= 0 {
+		r.refusals = append(r.refusals, read.gaps[i].cause+"; to be able to rewind such input, let another pipeline copy it to a topic")
 		return nil
+	}
+	switch {
+	case isTable(r.plan, n):
+		r.keepTable(s, read.Reread)
 	case r.to == columnar.MinTime:
-		s.effect.Rows, s.effect.Effect = read.Rows, "it is read again from its beginning"
+		s.effect.Rows, s.effect.Effect = read.Rows-read.retiredRows, "it is read again from its beginning"
+		if read.retired != nil {
+			r.retired[n] = *read.retired
+		}
 		r.restart(s)
 	default:
 		s.effect.Replayed, s.effect.Effect = read.Rows, "it has no time of writing, so it keeps its position"
@@ -118,14 +110,7 @@ func (r *rewind) positionOther(ctx context.Context, s *sourcePlan) error {
 			r.refuse(n, "only a topic can be read from a time, and its rows reach sink %s without waiting for a window; rewind to earliest", sink.Name)
 		}
 	}
-	if read.Deleted > 0 && slices.Contains(r.graph.nodes, n) {
-		r.gap(s, fmt.Sprintf("the state needs about %s that it no longer has (%s)", rows(read.Deleted), strings.Join(read.Missing, ", ")), "put them back")
-	}
 	return nil
-}
-
-func (r *rewind) isTable(source *dsl.Node) bool {
-	return r.plan.Tables[source] || slices.ContainsFunc(r.operators, func(n *dsl.Node) bool { return slices.Contains(n.TableInputs(), source) })
 }
 
 // keepTable plans for a table outside the log, which stays as it is.
@@ -138,15 +123,13 @@ func (r *rewind) keepTable(s *sourcePlan, read Reread) {
 	if n.Source.ReplaysAhead && n.Source.Continuity != nil {
 		r.renewing[n] = r.verdicts[n]
 	}
-	switch _, joins := holdersOf(r.plan, n); {
-	case read.Changed && feedsTable(r.plan.Graph, n, r.operators):
-		r.refuse(n, "its file has changed since it was read; run the pipeline once more, and then rewind")
-	case n.Source.ReplaysAhead && r.to == columnar.MinTime && len(joins) == 0:
+	switch joined := slices.ContainsFunc(holdersOf(r.plan, n), func(holder *dsl.Node) bool { return holder.Table == nil }); {
+	case !n.Source.ReplaysAhead:
+	case r.to == columnar.MinTime && !joined:
 		s.effect.Effect = "its table is read again from a new snapshot"
-	case n.Source.ReplaysAhead:
-		r.gap(s, "it no longer has the table as it was, only a new snapshot", "")
-	case read.Deleted > 0:
-		r.gap(s, fmt.Sprintf("its table needs about %s that it no longer has (%s)", rows(read.Deleted), strings.Join(read.Missing, ", ")), "put them back")
+	default:
+		r.changed[n] = true
+		r.needsConsent(newGap(fmt.Sprintf("source %s no longer has the table as it was, only a new snapshot", n.Name), columnar.MaxTime), "")
 	}
 }
 

@@ -33,7 +33,7 @@ const (
 func (r *rewind) canTry(n *dsl.Node) bool {
 	return callsService(n) && !slices.ContainsFunc(plan.UpstreamOf(r.plan.Graph, []*dsl.Node{n}), func(from *dsl.Node) bool {
 		_, replays := r.sources[from].(connectors.Replayer)
-		return plan.Keyed(from) || from.Kind == dsl.Source && (!replays || r.isTable(from))
+		return plan.Keyed(from) || from.Kind == dsl.Source && (!replays || isTable(r.plan, from))
 	})
 }
 
@@ -61,7 +61,7 @@ func (r *rewind) tryServices(ctx context.Context) (err error) {
 func (r *rewind) try(ctx context.Context, services []*dsl.Node, rows int) (untried []*dsl.Node, err error) {
 	w := &Work{}
 	defer w.Close()
-	trial, err := openBackfill(ctx, r.shard, w, &backfillGraph{nodes: plan.UpstreamOf(r.plan.Graph, services)})
+	trial, err := openBackfill(ctx, r.shard, w, &backfillPlan{graph: &backfillGraph{nodes: plan.UpstreamOf(r.plan.Graph, services)}}, nil)
 	if err != nil {
 		return nil, err
 	}

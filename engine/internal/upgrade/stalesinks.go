@@ -14,7 +14,7 @@ func (p *planner) planStaleSinks(refreshes []OperatorState) []OperatorState {
 			continue
 		}
 		s := p.staleState(n)
-		if p.mayDrop(&s) {
+		if p.policy.drops(s.Operator) {
 			s.Fate = StateLost
 			s.Refused = false
 			s.Remedy = ""

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/commit"
@@ -16,11 +17,12 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// sweepTopic writes the table, then deletes every key of the sink's topic that it has not written.
+// sweepTopic writes the table, then deletes every key of the sink's topic that it has not written, and that is not spared.
 func (r *refresher) sweepTopic(ctx context.Context, side *dataflow.SideChain) (err error) {
 	topic, stale := r.sink.Sink.Topic, &topicKeys{bag: r.state.NewBag()}
 	defer func() { err = errors.Join(err, stale.bag.Close()) }()
-	if err := stale.read(ctx, r.log, topic, func([]byte) (bool, error) { return true, nil }); err != nil {
+	spared := sparedKeysOf(r.commits.Last, r.sink)
+	if err := stale.read(ctx, r.log, topic, func(key []byte) (bool, error) { return !spared.hasRecordKey(key), nil }); err != nil {
 		return fmt.Errorf("sink %s: %w", r.sink.Name, err)
 	}
 	log := r.commits.Txn.Log
@@ -94,14 +96,18 @@ func (r *refresher) sweepRemote(ctx context.Context, side *dataflow.SideChain) (
 	return rows.Scan(r.counted(ctx, push))
 }
 
-// listKeys adds the keys of a sink's target to a bag, and those that it is yet to get.
+// listKeys adds the keys of a sink's target to a bag, and those that it is yet to get. It leaves out the spared ones.
 func (r *refresher) listKeys(ctx context.Context, bag *statestore.Bag) error {
 	add := func(key []byte) error { return bag.Add(key, 1) }
+	spared, start := sparedKeysOf(r.commits.Last, r.sink), r.sink.Dating.Start
 	var columns []int
 	for _, name := range r.sink.Table.Key {
 		columns = append(columns, r.sink.Schema.Index(name))
 	}
-	if err := r.epochs.ScanUndelivered(ctx, r.sink, func(b *columnar.Batch) error { return eachKey(b, columns, add) }); err != nil {
+	undelivered := func(b *columnar.Batch) error {
+		return eachKey(spared.others(b, r.sink.Schema.Index(start)), columns, add)
+	}
+	if err := r.epochs.ScanUndelivered(ctx, r.sink, undelivered); err != nil {
 		return err
 	}
 	all := make([]int, len(r.sink.Table.Key))
@@ -109,7 +115,7 @@ func (r *refresher) listKeys(ctx context.Context, bag *statestore.Bag) error {
 		all[i] = i
 	}
 	return r.sink.Sink.Outbox.Keys(ctx, r.env(r.sink), func(b *columnar.Batch) error {
-		return eachKey(b, all, add)
+		return eachKey(spared.others(b, slices.Index(r.sink.Table.Key, start)), all, add)
 	})
 }
 

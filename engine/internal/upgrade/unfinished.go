@@ -32,14 +32,14 @@ func (p *planner) refuseUnfinished(all []OperatorState) []OperatorState {
 		if s.dropped {
 			continue
 		}
-		s.Fate = StateLost
+		s.Fate, s.absent = StateLost, false
 		s.Refused = true
 		s.Reads = nil
 		s.Reason = "the last run ended when it had emitted only a part of the results that were due"
 		s.Remedy = "first run the previous version of the file, at the offsets where it stopped, until it has emitted the rest"
-		if len(p.Changelog.Lost) > 0 && !p.Changelog.Covered {
+		if p.changelogLost() {
 			s.Reason += ", and " + p.Changelog.Error()
-			s.Remedy = fmt.Sprintf("%s; to discard its state, which cannot be rebuilt, run with --drop-state %s", p.remedy(), s.Operator)
+			s.Remedy = fmt.Sprintf("%s; to discard its state, which cannot be rebuilt, run with --drop-state %s", p.wayBack(), s.Operator)
 		}
 	}
 	return all

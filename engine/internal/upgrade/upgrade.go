@@ -1,5 +1,3 @@
-// Package upgrade carries state and sinks over to a changed pipeline. It plans what is kept, rebuilt or
-// lost, rebuilds state by replaying the input, refreshes the sinks of tables, and rewinds a pipeline.
 package upgrade
 
 import (
@@ -16,6 +14,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/engine/internal/tablerows"
+	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
@@ -33,8 +32,9 @@ type Work struct {
 	reloading  []*dsl.Node                      // operators that must load their tables
 	refreshes  []*refresh                       // sinks that must get their whole table
 	renewing   map[*dsl.Node]connectors.Verdict // stale sources that get new positions
-	old        oldState
-	acceptGap  bool // see StatePolicy
+	backfill   *backfillPlan                    // of the operators; nil if there are none
+	replays    *replays                         // by which it was planned
+	acceptGap  bool                             // see StatePolicy
 
 	bags []*statestore.Bag // of the tables that were copied for it
 }
@@ -86,12 +86,13 @@ func Plan(ctx context.Context, s *shard.Shard, policy *StatePolicy) ([]OperatorS
 	for _, text := range p.unverified {
 		p.logger.Warn(text)
 	}
+	p.advises = true
 	all, err := p.planAll(ctx)
 	if err == nil {
 		p.reportUnusedPolicy(all)
 		p.reportAssumptions()
 	}
-	return slices.DeleteFunc(all, func(s OperatorState) bool { return s.absent && s.Fate == StateKept && !s.warn }), err
+	return slices.DeleteFunc(all, func(s OperatorState) bool { return s.isUnlisted() }), err
 }
 
 // Refused returns the state that would keep a run from starting. The shard need not be open.
@@ -163,7 +164,10 @@ func envOf(s *shard.Shard, log *committed.Log) plannerEnv {
 
 func newPlanner(ctx context.Context, env plannerEnv, policy *StatePolicy) (*planner, error) {
 	found, err := env.topics.RecoveryScan(ctx, Resumes(policy))
-	return &planner{RecoveryScan: found, plannerEnv: env, policy: policy}, err
+	if err != nil {
+		return nil, err
+	}
+	return plannerOf(env, found, policy), nil
 }
 
 // review returns what the run does with the state, or a *StateLossError. It returns nothing if nothing calls
@@ -264,10 +268,14 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	if err := s.LoadEpoch(p.Recorded); err != nil { // without the state that is dropped
 		return nil, nil, err
 	}
+	if err := w.planBackfills(ctx, p); err != nil {
+		return nil, nil, err
+	}
 	p.markStale(found)
+	recordLosses(p, found)
 	p.recordVerdicts(found)
 	for _, r := range w.refreshes {
-		s.Last.BeginRefresh(r.sink, r.stale == sweepStale)
+		r.begin(p.past, w.backfill)
 	}
 	w.reopen(s)
 	return p.RecoveryScan, w, nil
@@ -295,22 +303,13 @@ func (p *planner) reviewShard(ctx context.Context, s *shard.Shard) (err error) {
 
 // schedule drops the state that may be dropped, warns, and returns the remaining work.
 func (p *planner) schedule(found []OperatorState) *Work {
-	w := &Work{old: p.oldState(), acceptGap: p.policy.AcceptGap, renewing: map[*dsl.Node]connectors.Verdict{}}
-	p.last.Dropped = append(p.last.Dropped, p.abandoned()...)
+	w := &Work{replays: p.replays, acceptGap: p.policy.AcceptGap, renewing: map[*dsl.Node]connectors.Verdict{}}
+	p.last.Dropped = append(p.last.Dropped, p.past.abandoned()...)
 	for _, s := range found {
 		if s.dropped {
 			p.last.Dropped = append(p.last.Dropped, s.as)
 		}
-		for _, n := range s.rebuilds {
-			if !slices.Contains(w.rebuilding, n) {
-				w.rebuilding = append(w.rebuilding, n)
-			}
-		}
-		for _, n := range s.reloads {
-			if !slices.Contains(w.reloading, n) {
-				w.reloading = append(w.reloading, n)
-			}
-		}
+		w.rebuilding, w.reloading = union(w.rebuilding, s.rebuilds), union(w.reloading, s.reloads)
 		if s.Source && s.outside != nil && s.Fate != StateDoubtful {
 			w.renewing[s.outside] = p.verdicts[s.outside]
 		}
@@ -326,6 +325,38 @@ func (p *planner) schedule(found []OperatorState) *Work {
 		}
 	}
 	return w
+}
+
+// markStale makes the next epoch record the verdicts. A rebuild then clears those of its operators.
+func (p *planner) markStale(found []OperatorState) {
+	for _, s := range found {
+		for _, n := range s.stale {
+			p.last.MarkStale(n, committed.Verdict{Reason: s.verdict})
+		}
+	}
+}
+
+// reportUnusedPolicy warns about each name in the policy that is not in the pipeline, and about each
+// rebuild that is asked for but not needed.
+func (p *planner) reportUnusedPolicy(found []OperatorState) {
+	for _, name := range p.policy.Rebuild {
+		named := func(n *dsl.Node) bool { return n != nil && names([]string{name}, n.Name) }
+		used := slices.ContainsFunc(found, func(s OperatorState) bool {
+			if s.refresh != nil {
+				return named(s.refresh.sink) || named(s.refresh.table())
+			}
+			return named(s.outside) || s.change != unchanged && named(s.node) || slices.ContainsFunc(s.rebuilds, named)
+		})
+		used = used || slices.ContainsFunc(p.plan.Graph.Nodes, func(n *dsl.Node) bool {
+			return n.Kind == dsl.Source && named(n) && renewedSources(p.past, p.policy, n) != nil
+		})
+		if !slices.ContainsFunc(p.plan.Graph.Nodes, named) {
+			p.logger.Warn(fmt.Sprintf("--rebuild-state %s does nothing: the pipeline has no operator or sink of that name", name))
+		} else if !used {
+			p.logger.Warn(fmt.Sprintf("--rebuild-state %s does nothing: it is not needed for any edit or known loss; to compute all results again, run %s",
+				name, shell.Rewind(p.plan.Graph.Name, "earliest")))
+		}
+	}
 }
 
 // reportSources warns about committed positions that no source resumes.

@@ -148,7 +148,7 @@ func (p *planner) staleNodes() []*dsl.Node {
 func (p *planner) remedyRequested(n *dsl.Node) bool {
 	switch {
 	case n.Kind == dsl.Sink:
-		return names(p.policy.Drop, n.Name) || n.Table != nil && p.policy.rebuilds(n.Name)
+		return p.policy.drops(n.Name) || n.Table != nil && p.policy.rebuilds(n.Name)
 	case !n.Source.ReplaysAhead:
 		return p.policy.AcceptGap
 	}

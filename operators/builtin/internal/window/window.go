@@ -42,7 +42,7 @@ func (w *Assigner) FirstEnd(t int64) int64 {
 
 // Timing returns that of an operator whose rows count only in their own windows.
 func (w *Assigner) Timing() *operators.Timing {
-	t := &operators.Timing{FirstEnd: w.FirstEnd, Lateness: w.Lateness, Hold: w.Lateness}
+	t := &operators.Timing{FirstEnd: w.FirstEnd, Lateness: w.Lateness, Hold: w.Lateness, Gap: w.Gap}
 	if w.Gap == 0 { // where a session begins can depend on any earlier row
 		t.Reach, t.Grid = w.Panes*w.Grid.Longest(), w.String()
 	}

@@ -1,0 +1,228 @@
+package committed
+
+import (
+	"cmp"
+	"encoding/hex"
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/offsetmeta"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// State keeps the rows of a source that was pointed elsewhere, removed or detached, but a replay reads only what
+// the file names. So each operator has a list of its inputs, and the entry of a former one stays.
+
+// AnyInput is the Index of a former Input of which it is unknown where its rows went.
+const AnyInput = -1
+
+// Input is a source whose rows reach a node, or once did.
+type Input struct {
+	Index  int    `json:"index"`            // among the node's inputs
+	Source string `json:"source,omitempty"` // stable name
+	Verb   string `json:"verb,omitempty"`
+	// A topic is the same input under any source's name. The position of another source lists what it has read.
+	Topic   string `json:"topic,omitempty"`
+	TopicID string `json:"topic_id,omitempty"`
+	// OutOfOrder is nil if the rows have no event time.
+	OutOfOrder *int64 `json:"out_of_order,omitempty"`
+
+	Former bool `json:"former,omitzero"`
+	// End is the highest event time in the rows of a former input; nil if that is unknown.
+	End *int64 `json:"end,omitempty"`
+	// OnlyFinal is set if the state was replaced since, so that only final windows have its rows.
+	OnlyFinal bool `json:"only_final,omitzero"`
+}
+
+func (in Input) is(other Input) bool {
+	if in.Topic == "" {
+		return other.Topic == "" && in.Source == other.Source && (in.Verb == other.Verb || in.Verb == "" && !in.OnlyFinal)
+	}
+	return in.Topic == other.Topic && (in.TopicID == "" || other.TopicID == "" || in.TopicID == other.TopicID)
+}
+
+// FormerInputs returns the inputs that have fed a node, and that the file no longer connects to it.
+func (c *Epoch) FormerInputs(n *dsl.Node) []Input {
+	return slices.DeleteFunc(c.provenanceOf(n).Inputs, func(in Input) bool { return !in.Former })
+}
+
+// ForgetInputs makes the next epoch record that a node no longer has the rows of the former inputs that gone accepts.
+// Their entries stay as long as they protect final windows.
+func (c *Epoch) ForgetInputs(n *dsl.Node, gone func(Input) bool) {
+	p := c.provenanceOf(n)
+	for i, in := range p.Inputs {
+		p.Inputs[i].OnlyFinal = in.OnlyFinal || in.Former && gone(in)
+	}
+	if !plan.Windowed(n) {
+		p.Inputs = slices.DeleteFunc(p.Inputs, func(in Input) bool { return in.OnlyFinal })
+	}
+	c.setProvenance(n, p)
+}
+
+// RetireInput makes the next epoch record that only final results have the rows of a source up to an event time.
+func (c *Epoch) RetireInput(source *dsl.Node, end int64) {
+	for n := range plan.DownstreamOf(c.plan.Graph, source) {
+		if plan.Windowed(n) || hasProvenance(n) && n.Kind == dsl.Sink && n.Table == nil {
+			p := c.provenanceOf(n)
+			p.Inputs = append(p.Inputs, Input{Index: AnyInput, Source: c.StableName(source), Former: true, End: knownTime(end), OnlyFinal: true})
+			c.setProvenance(n, p)
+		}
+	}
+}
+
+// presentInputs returns the inputs that the file gives a node, followed by the former ones that have had rows.
+func (c *Epoch) presentInputs(log *Recorded, n *dsl.Node, recorded []Input) []Input {
+	var present, former []Input
+	for i := range n.Inputs {
+		for _, source := range c.sourcesAt(n, i) {
+			present = append(present, c.inputOf(log, source, i))
+		}
+	}
+	for _, in := range recorded {
+		if slices.ContainsFunc(present, in.is) {
+			continue
+		}
+		if !in.Former {
+			end, read := log.highestOf(in)
+			if !read {
+				continue
+			}
+			in.Former, in.End = true, knownTime(end)
+		}
+		former = append(former, in)
+	}
+	return append(present, former...)
+}
+
+// sourcesAt returns the sources whose rows reach an input of a node. It leaves out those behind a stored table,
+// since a backfill takes that from its state.
+func (c *Epoch) sourcesAt(n *dsl.Node, input int) []*dsl.Node {
+	reached := map[*dsl.Node]bool{}
+	follow := func(edges []dsl.Edge) {
+		for _, e := range edges {
+			reached[e.From] = reached[e.From] || !plan.IsTable(e)
+		}
+	}
+	follow(n.Inputs[input])
+	for _, up := range slices.Backward(c.plan.Graph.Nodes) {
+		for i, edges := range up.Inputs {
+			if reached[up] && up.ChangeSource(i) == nil {
+				follow(edges)
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(c.plan.Graph.Nodes), func(up *dsl.Node) bool {
+		return up.Kind != dsl.Source || !reached[up] || up.Source.Whole || up.Source.ReplaysAhead // a snapshot replaces all earlier rows
+	})
+}
+
+func (c *Epoch) inputOf(log *Recorded, source *dsl.Node, index int) Input {
+	in := Input{Index: index, Source: c.StableName(source), Verb: source.Verb, Topic: c.plan.SourceTopic(source)}
+	in.TopicID = cmp.Or(log.sourceTopics[in.Topic], log.Epoch.TopicIDs[in.Topic])
+	if t := source.EventTime; t != nil {
+		in.OutOfOrder = new(t.OutOfOrder.Microseconds())
+	}
+	return in
+}
+
+// unrecordedInputs returns what a release that recorded no inputs has read, and no source in the file continues.
+func (c *Epoch) unrecordedInputs(log *Recorded) (all []Input) {
+	topics, sources := map[string]bool{}, map[string]bool{}
+	for tp := range log.groupOffsets {
+		topics[tp.Topic] = topicname.PipelineOf(tp.Topic) != c.plan.Graph.Name
+	}
+	for key, at := range log.Splits {
+		sources[key.Source] = sources[key.Source] || at.Position != nil
+	}
+	outOfOrder := int64(0) // that of a former source is unknown
+	for _, f := range c.plan.Sources {
+		topics[c.plan.SourceTopic(f.Head)], sources[c.StableName(f.Head)] = false, false
+		outOfOrder = max(outOfOrder, cmp.Or(f.Head.EventTime, &dsl.EventTime{}).OutOfOrder.Microseconds())
+	}
+	for _, topic := range slices.Sorted(maps.Keys(topics)) {
+		if topics[topic] {
+			all = append(all, Input{Index: AnyInput, Topic: topic, OutOfOrder: &outOfOrder})
+		}
+	}
+	for _, source := range slices.Sorted(maps.Keys(sources)) {
+		if sources[source] {
+			all = append(all, Input{Index: AnyInput, Source: source, OutOfOrder: &outOfOrder})
+		}
+	}
+	return all
+}
+
+// HighestRead returns a bound of the event times of all rows that a source has read. It is MinTime if there were
+// none, and MaxTime if it is unknown.
+func (c *Epoch) HighestRead(log *Recorded, source *dsl.Node) int64 {
+	if c.plan.SourceTopic(source) == "" {
+		end, _ := log.highestOf(c.inputOf(log, source, 0))
+		return end
+	}
+	end := columnar.MinTime
+	for tp, offset := range log.Epoch.OffsetsIn(c.plan.SourceTopic(source)) {
+		highest, known := c.HighestBefore(source, tp, offset)
+		if !known {
+			return columnar.MaxTime
+		}
+		end = max(end, highest)
+	}
+	return end
+}
+
+// highestOf is HighestRead by the committed watermarks. It also reports whether any row was read.
+func (l *Recorded) highestOf(in Input) (end int64, read bool) {
+	watermarks := map[string]int64{} // by split
+	for key, at := range l.Splits {
+		if in.Topic == "" && key.Source == in.Source && at.Position != nil {
+			watermarks[key.Split] = at.Watermark
+		}
+	}
+	for tp, at := range l.groupOffsets {
+		if _, watermark, foreign := offsetmeta.Parse(at.Metadata); tp.Topic == in.Topic && foreign == nil && at.Offset > l.Epoch.Origins[tp.String()].First {
+			watermarks[tp.String()] = watermark
+		}
+	}
+	for tp, offset := range l.Epoch.OffsetsIn(in.Topic) {
+		if at, _ := l.Epoch.Position(tp); offset > l.Epoch.Origins[tp.String()].First {
+			watermarks[tp.String()] = at.Watermark
+		}
+	}
+	end = columnar.MinTime
+	for _, watermark := range watermarks {
+		end = max(end, HighestAt(watermark, in.OutOfOrder))
+	}
+	return end, len(watermarks) > 0
+}
+
+// HighestAt returns the highest event time in the rows of a split that has a watermark, or MaxTime if that is unknown.
+func HighestAt(watermark int64, outOfOrder *int64) int64 {
+	if outOfOrder == nil || watermark < operators.SinceEver {
+		return columnar.MaxTime
+	}
+	return eventtime.Add(watermark, *outOfOrder)
+}
+
+func knownTime(t int64) *int64 {
+	if t == columnar.MaxTime {
+		return nil
+	}
+	return &t
+}
+
+// sourceTopicIDs returns the hex IDs of those topics that have one.
+func sourceTopicIDs(topics map[string]*client.Topic) map[string]string {
+	ids := map[string]string{}
+	for name, t := range topics {
+		if t != nil && t.ID != [16]byte{} {
+			ids[name] = hex.EncodeToString(t.ID[:])
+		}
+	}
+	return ids
+}

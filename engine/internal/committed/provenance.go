@@ -1,0 +1,104 @@
+package committed
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+)
+
+// provenance is what a node's state or target was computed from, and what it lacks. Neither the file nor the state
+// shows that, and it must outlast any number of edits. It is a side record, which only a single shard changes.
+type provenance struct {
+	Inputs []Input      `json:"inputs,omitempty"` // see inputs.go
+	Losses []StateLoss  `json:"losses,omitempty"` // see losses.go
+	Spared *plan.Spared `json:"spared,omitempty"`
+}
+
+const provenancePrefix = "provenance/"
+
+func (c *Epoch) provenanceKey(n *dsl.Node) string {
+	if n.Kind == dsl.Sink {
+		return provenancePrefix + "sink:" + c.StableName(n)
+	}
+	return provenancePrefix + c.StableName(n)
+}
+
+// nodeID identifies a node, and its copies in a backfill.
+type nodeID struct {
+	kind dsl.Kind
+	name string
+}
+
+// hasProvenance reports whether a node can hold rows that no replay gives again.
+func hasProvenance(n *dsl.Node) bool {
+	return plan.Keyed(n) && !n.Op.Regroups || n.Kind == dsl.Sink && (n.Sink.Topic != "" || n.Table != nil)
+}
+
+// loadProvenance compares the recorded inputs with those in the file, and forgets the nodes that are gone.
+func (c *Epoch) loadProvenance(log *Recorded) {
+	c.provenances, c.published = nil, nil
+	used := map[string]bool{}
+	for _, n := range c.plan.Graph.Nodes {
+		if !hasProvenance(n) || c.plan.Temporary {
+			continue
+		}
+		var p provenance
+		was := log.Epoch.Names[n.Kind.String()][n.Name].As
+		dropped := plan.Windowed(n) && slices.Contains(c.Dropped, was)
+		key := c.provenanceKey(n)
+		if dropped { // its final windows are still in the sinks
+			key = provenancePrefix + was
+		}
+		if !log.sideRecord(key, &p) && (dropped || hadNode(log, n, c.StableName(n))) {
+			p.Inputs = c.unrecordedInputs(log)
+		}
+		p.Inputs = c.presentInputs(log, n, p.Inputs)
+		c.setProvenance(n, p)
+		if dropped {
+			c.ForgetInputs(n, func(Input) bool { return true })
+		}
+		used[c.provenanceKey(n)] = true
+	}
+	for _, key := range c.sideKeys(provenancePrefix) {
+		if !used[key] && !c.Layout.Distributed() {
+			c.setSideRecord(key, nil)
+		}
+	}
+}
+
+func hadNode(log *Recorded, n *dsl.Node, as string) bool {
+	return log.Epoch.Epoch > 0 && (log.Epoch.Names == nil || log.Epoch.Names.Owners(n.Kind)[as] != "")
+}
+
+// provenanceOf returns a copy.
+func (c *Epoch) provenanceOf(n *dsl.Node) provenance {
+	p := c.provenances[nodeID{n.Kind, n.Name}]
+	p.Inputs, p.Losses = slices.Clone(p.Inputs), slices.Clone(p.Losses)
+	return p
+}
+
+func (c *Epoch) setProvenance(n *dsl.Node, p provenance) {
+	if c.provenances == nil {
+		c.provenances = map[nodeID]provenance{}
+	}
+	c.provenances[nodeID{n.Kind, n.Name}], c.published = p, nil
+	if !c.Layout.Distributed() {
+		c.setSideRecord(c.provenanceKey(n), p)
+	}
+}
+
+// Spared returns the final windows of an operator that nothing may emit again or delete, if there are any.
+func (c *Epoch) Spared(n *dsl.Node) (s plan.Spared, has bool) {
+	if recorded := c.provenances[nodeID{n.Kind, n.Name}].Spared; recorded != nil && plan.Windowed(n) {
+		return *recorded, true
+	}
+	return s, false
+}
+
+// Spare makes the next epoch record which windows of an operator are spared; none if s is nil.
+func (c *Epoch) Spare(n *dsl.Node, s *plan.Spared) {
+	p := c.provenanceOf(n)
+	p.Spared = s
+	c.setProvenance(n, p)
+}

@@ -1,0 +1,274 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// backfillPlan is what a backfill reads, and what it lacks. A plan, a rebuild, a refresh and a rewind all decide by it.
+type backfillPlan struct {
+	finder *gapFinder
+	graph  *backfillGraph
+	// open returns the earliest event time that an operator accepts when the backfill ends.
+	open func(*dsl.Node) int64
+	// blocked says why it cannot run, whatever the user accepts; "" if it can.
+	blocked string
+
+	// Set by complete:
+	starts     map[committed.SplitKey]int64 // the first offset that it reads of each partition
+	spared     map[*dsl.Node]*plan.Spared   // of each windowed operator that it runs; nil if that has none
+	incomplete map[*dsl.Node][]gap          // gapsOf each operator that it computes
+}
+
+// planRebuild plans the backfill that computes the state of some operators. Over a gap, an operator that has stored
+// its input keeps those rows, even if a complete replay would give others.
+func (p *planner) planRebuild(ctx context.Context, rebuilt, reloaded []*dsl.Node) (*backfillPlan, error) {
+	b, err := p.planBackfill(ctx, p.backfillOf(rebuilt, reloaded))
+	if err != nil {
+		return nil, err
+	}
+	var sources []*dsl.Node
+	for _, n := range rebuilt {
+		if len(b.gapsOf(n))+len(b.unreadable(n)) > 0 {
+			sources = union(sources, plan.SourcesOf(b.graph.node(n)))
+		}
+	}
+	if sources == nil {
+		return b, nil
+	}
+	return p.planBackfill(ctx, b.graph.without(sources...))
+}
+
+// planBackfill plans one that ends at the last epoch.
+func (p *planner) planBackfill(ctx context.Context, graph *backfillGraph) (*backfillPlan, error) {
+	b, err := newBackfillPlan(ctx, p.past, p.replays, graph)
+	if err != nil {
+		return nil, err
+	}
+	b.open = func(n *dsl.Node) int64 {
+		if at, known := p.last.EmittedBy(n); known {
+			return at
+		}
+		return b.acceptsAt(n, func(source *dsl.Node) int64 { return b.finder.replays[source].watermark })
+	}
+	if p.atLeastOnce {
+		b.blocked = "the pipeline has no transactions"
+	}
+	return b, nil
+}
+
+func newBackfillPlan(ctx context.Context, past past, replays *replays, graph *backfillGraph) (*backfillPlan, error) {
+	f := &gapFinder{past: past, graph: graph, replays: map[*dsl.Node]*replay{}, found: map[*dsl.Node][]gap{}}
+	b := &backfillPlan{finder: f, graph: graph}
+	for _, n := range graph.sources() {
+		r, err := replays.of(ctx, n)
+		if err != nil {
+			return nil, err
+		}
+		f.replays[n] = r
+		if r.Changed && feedsTable(past.plan.Graph, n, graph.operators) {
+			b.blocked = fmt.Sprintf("the file of source %s has changed since it was read (run the previous version of the pipeline once more first)", n.Name)
+		}
+	}
+	return b, nil
+}
+
+// acceptsAt returns the earliest event time that an operator accepts once the replayed sources have some watermarks.
+func (b *backfillPlan) acceptsAt(n *dsl.Node, watermarkOf func(source *dsl.Node) int64) int64 {
+	if n.Op.Timing == nil {
+		return columnar.MinTime
+	}
+	least, held := columnar.MaxTime, int64(0)
+	for up := range plan.Feeding(b.finder.past.plan.Graph, n) {
+		switch {
+		case up == nil || up == n:
+		case b.finder.replays[up] != nil && (!isTable(b.finder.past.plan, up) || b.finder.past.plan.JoinsByTime(up) && !up.Source.Whole):
+			least = min(least, watermarkOf(up))
+		case up.Kind == dsl.Operator && up.Op.Timing != nil:
+			held = eventtime.Add(held, up.Op.Timing.Hold)
+		}
+	}
+	return committed.Accepts(n, eventtime.Sub(least, held))
+}
+
+// gapsOf returns the gaps that leave the state of an operator incomplete.
+func (b *backfillPlan) gapsOf(n *dsl.Node) []gap {
+	return slices.DeleteFunc(b.allGapsOf(n), func(g gap) bool { return !g.harms(n, b.open(n)) })
+}
+
+// allGapsOf is gapsOf with those that reach only its final results.
+func (b *backfillPlan) allGapsOf(n *dsl.Node) []gap {
+	return slices.Clone(b.finder.into(b.graph.node(n)))
+}
+
+// unreadable returns the gaps of an operator whose sources the backfill cannot even open.
+func (b *backfillPlan) unreadable(n *dsl.Node) []gap {
+	return slices.DeleteFunc(b.allGapsOf(n), func(g gap) bool { return !g.total })
+}
+
+// complete prepares the plan to be carried out, during which the epoch changes. whole lists the operators whose
+// final results are wanted too.
+func (b *backfillPlan) complete(whole []*dsl.Node) {
+	b.starts, b.spared = b.findStarts(whole), b.findSpared()
+	b.incomplete = map[*dsl.Node][]gap{}
+	for _, n := range b.graph.operators {
+		b.incomplete[n] = b.gapsOf(n)
+	}
+}
+
+func (b *backfillPlan) findSpared() map[*dsl.Node]*plan.Spared {
+	all, last := map[*dsl.Node]*plan.Spared{}, b.finder.past.last
+	for _, node := range b.graph.nodes {
+		n := b.graph.original(node)
+		if !plan.Windowed(n) {
+			continue
+		}
+		s := plan.Spared{Complete: firstComplete(n, reachOf(b.finder.into(node)))}
+		if at, known := last.EmittedBy(n); known {
+			s.Open = at
+		} else {
+			s.Open = b.open(n)
+		}
+		if was, had := last.Spared(n); had { // a rewind may have opened them again
+			s.Open = max(s.Open, was.Open)
+			if !slices.Contains(b.graph.operators, n) { // what follows it may still lack them
+				s.Complete = max(s.Complete, was.Complete)
+			}
+		}
+		all[n] = nil
+		if s.Before() != columnar.MinTime {
+			all[n] = &s
+		}
+	}
+	return all
+}
+
+// findStarts returns where each partition's replay begins: after the rows that reach no open window.
+func (b *backfillPlan) findStarts(whole []*dsl.Node) map[committed.SplitKey]int64 {
+	needed, starts := b.neededFrom(whole), map[committed.SplitKey]int64{}
+	_, allErrors := needed[nil]
+	for source, r := range b.finder.replays {
+		for _, p := range r.partitions {
+			from := p.end
+			if allErrors || isTable(b.finder.past.plan, source) {
+				from = p.first()
+			} else if needed[source] != columnar.MaxTime {
+				from = min(max(p.first(), b.finder.past.last.OffsetBelow(source, p.tp, needed[source])), p.end)
+			}
+			starts[committed.SplitKey{Source: source.Name, Split: p.split.ID}] = from
+		}
+	}
+	return starts
+}
+
+// neededFrom returns, for each node of the graph, the earliest event time of the rows that it must emit.
+func (b *backfillPlan) neededFrom(whole []*dsl.Node) map[*dsl.Node]int64 {
+	needed := map[*dsl.Node]int64{}
+	need := func(node *dsl.Node, t int64) {
+		if was, has := needed[node]; !has || t < was {
+			needed[node] = t
+		}
+	}
+	for _, n := range whole {
+		need(b.graph.node(n), columnar.MinTime)
+	}
+	for _, n := range b.graph.operators {
+		if remembers(n) {
+			need(b.graph.node(n), b.open(n))
+		} else {
+			need(b.graph.node(n), columnar.MaxTime)
+		}
+	}
+	for _, node := range slices.Backward(b.graph.nodes) {
+		for _, e := range slices.Concat(node.Inputs...) {
+			switch t, wanted := needed[node]; {
+			case !wanted:
+			case plan.CarriesRejected(e) || plan.IsTable(e):
+				need(e.From, columnar.MinTime)
+			default:
+				need(e.From, firstNeeded(node, t))
+			}
+		}
+	}
+	return needed
+}
+
+// reads returns what the backfill can read of each source.
+func (b *backfillPlan) reads() (all []Reread) {
+	for _, n := range b.graph.sources() {
+		all = append(all, b.finder.replays[n].Reread)
+	}
+	return all
+}
+
+// describeReads returns the input of a rebuild in words.
+func describeReads(reads []Reread) string {
+	if len(reads) == 0 {
+		return "its tables from their state"
+	}
+	var texts []string
+	for _, r := range reads {
+		texts = append(texts, r.String())
+	}
+	return strings.Join(texts, ", and ")
+}
+
+// record makes the next epoch record what the new state of some operators was computed from, and what it lacks.
+// accepted is set if the user has consented to that.
+func (b *backfillPlan) record(operators []*dsl.Node, accepted bool) {
+	last := b.finder.past.last
+	for n, s := range b.spared {
+		last.Spare(n, s)
+	}
+	last.EndLosses(operators)
+	for _, n := range operators {
+		if gaps := b.incomplete[n]; len(gaps) > 0 && !followsOnly(n) {
+			loss := last.NewLoss(n, causeOf(gaps), firstComplete(n, reachOf(gaps)))
+			loss.Accepted = accepted && !slices.Contains(b.graph.reloaded, n)
+			last.AddLoss(n, loss)
+		}
+	}
+	for _, n := range operators {
+		last.ForgetInputs(n, func(in committed.Input) bool {
+			inputs := b.graph.node(n).Inputs
+			if in.Index != committed.AnyInput {
+				inputs = inputs[min(in.Index, len(inputs)-1):][:1]
+			}
+			return slices.Contains(b.graph.reloaded, n) || b.finder.isReplayed(slices.Concat(inputs...)...)
+		})
+	}
+}
+
+// reindex takes the index of event times from the backfill, where that has read a whole partition.
+func (b *backfillPlan) reindex(backfill *committed.Epoch) {
+	for source, r := range b.finder.replays {
+		for _, p := range r.partitions {
+			if b.starts[committed.SplitKey{Source: source.Name, Split: p.split.ID}] == p.origin && p.holes.End == 0 {
+				b.finder.past.last.Reindex(source, p.tp, backfill)
+			}
+		}
+	}
+}
+
+// followsOnly reports whether an operator reads only tables that keep all their rows, so that it lacks only what they do.
+func followsOnly(n *dsl.Node) bool {
+	return plan.ReadsOnlyTables(n) && !slices.ContainsFunc(plan.Origins(n), func(table *dsl.Node) bool { return !plan.Scannable(table) })
+}
+
+func causeOf(gaps []gap) string {
+	var causes []string
+	for _, g := range gaps {
+		if !slices.Contains(causes, g.cause) {
+			causes = append(causes, g.cause)
+		}
+	}
+	return strings.Join(causes, ", and ")
+}

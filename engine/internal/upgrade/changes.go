@@ -1,0 +1,209 @@
+package upgrade
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/shell"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/statestore"
+)
+
+// change is what has happened to an operator since its state was written: a row of the package's table.
+type change uint8
+
+const (
+	unchanged change = iota
+	stale            // its state fits, but a rebuild may correct it
+	unfit            // it cannot start with its state, or without one
+	unusable         // no rebuild helps: it was removed, or would get rows a second time
+)
+
+// An operator that is added to a stream sees only later rows. That is often intended, so the run does not warn.
+// But the epoch records a verdict and a loss, so that a rebuild can add the earlier rows at any time.
+const addedLate = "it was added after input was read, and lacks those rows"
+
+// findChanges returns what has happened to each keyed operator, and to state that has none, in the order of their names.
+func findChanges(p *planner) []OperatorState {
+	var all []OperatorState
+	had, has := p.Recorded.Epoch.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)
+	for _, f := range p.plan.Stages {
+		all = append(all, changeOf(p, f.Head))
+	}
+	for _, as := range slices.Sorted(maps.Keys(p.stored)) {
+		lostEarlier := p.Recorded.Epoch.Names != nil && had[as] == ""
+		if entries := p.stored[as].entries(); has[as] == "" && entries > 0 && !lostEarlier {
+			all = append(all, removed(p, OperatorState{Operator: cmp.Or(had[as], as), Entries: entries, as: as}))
+		}
+	}
+	slices.SortFunc(all, func(a, b OperatorState) int { return strings.Compare(a.Operator, b.Operator) })
+	return all
+}
+
+func changeOf(p *planner, n *dsl.Node) OperatorState {
+	s := OperatorState{Operator: n.Name, Fate: StateKept, as: p.last.StableName(n), node: n}
+	stored := p.stored[s.as]
+	s.Entries = stored.entries()
+	switch {
+	case p.changelogLost() && !p.past.isNew(n): // nothing tells whose records are gone
+		s.set(unfit, p.Changelog.Error())
+		if p.last.HasLedgers { // they were in the changelog too
+			s.Reason += ", so results that were provisional at the end of the last run may be written again"
+		}
+	case p.past.interrupted(n):
+		s.set(unfit, "a rebuild of its state was interrupted")
+	case p.last.RetractsOtherRows(n, &p.Recorded.Epoch):
+		s.set(unfit, cmp.Or(p.last.OutsideVerdict(n).Reason, "its expressions or the way from its table have changed, so updates and deletes would not match the rows that it holds"))
+	case p.past.lacksTables(n):
+		s.set(unfit, "it is new, and lacks the table rows that earlier runs have read")
+	case p.past.isNew(n) && p.past.hadInput(n) && slices.Contains(p.policy.Rebuild, n.Name):
+		s.set(unfit, "it is new")
+	case s.Entries > 0 || stored != nil && p.rebuildRequested(n):
+		compareState(p, &s, stored.layout)
+	default:
+		s.absent = true
+	}
+	if s.change != unfit && p.past.isAddedLate(n) {
+		s.set(stale, cmp.Or(s.Reason, addedLate))
+		s.stale, s.verdict = []*dsl.Node{n}, addedLate
+	}
+	addLosses(p, &s)
+	if !s.absent && plan.DownstreamOf(p.plan.Graph, p.Resume.Rewound...)[n] {
+		s.set(unusable, "its state holds rows that would be read again, because "+p.Resume.DescribeMoves())
+		s.Remedy = "to reprocess with the right state, use " + shell.Rewind(p.plan.Graph.Name, "TIME") +
+			"; to set them back, run with --moved-offsets undo; to keep its state and have those rows count twice or be late, with --moved-offsets accept"
+	}
+	return s
+}
+
+func (s *OperatorState) set(c change, reason string) { s.change, s.Reason = c, reason }
+
+// compareState finds out whether an operator can use the state that the changelog has for it.
+func compareState(p *planner, s *OperatorState, layout *statestore.StateLayout) {
+	n, lack := s.node, p.lacks[s.node]
+	why := whyUnreadable(n.Op, layout)
+	if why == "" && lack != nil && !lack.Optional {
+		why = lack.Text
+	}
+	if why != "" && s.Entries > 0 {
+		s.set(unfit, why)
+		return
+	}
+	describeKept(p, s, layout)
+	if doubt := cmp.Or(why, requestedDoubt(p, n), p.past.doubt(n)); doubt != "" {
+		s.set(stale, doubt)
+		s.warn = s.warn || p.Recorded.Epoch.Fingerprints == nil && p.past.formatChanged(n) // by the upgrade, not by the user
+	}
+	if lack != nil && lack.Optional {
+		s.set(stale, lack.Text+"; it is null in them")
+		s.warn = true
+		s.stale, s.verdict = []*dsl.Node{n}, "it has taken buffered rows without a column that was added to its input"
+	}
+}
+
+// describeKept says what is special about state that fits.
+func describeKept(p *planner, s *OperatorState, layout *statestore.StateLayout) {
+	n := s.node
+	if layout != nil && (layout.Version < n.Op.StateVersion || layout.Text != n.Op.StateLayout) {
+		s.Fate, s.Reason = StateMigrated, "it is written in a newer format, which older programs refuse"
+	}
+	if t := n.Op.Timing; layout != nil && t != nil && t.FormerLayout != "" && layout.Text == t.FormerLayout {
+		s.Reason = "its open windows finish on their old grid, and later ones follow the zone"
+	}
+	if was := p.Recorded.Epoch.Names.Owners(dsl.Operator)[s.as]; p.past.isNew(n) {
+		s.Reason, s.warn = "an earlier version of the pipeline left it; rows that were read since are not in it", true
+	} else if was != "" && was != n.Name {
+		s.Reason = "it was " + was
+	}
+}
+
+// requestedDoubt returns a reason to rebuild an operator that counts only if the policy asks for it, or "".
+func requestedDoubt(p *planner, n *dsl.Node) string {
+	as := p.last.StableName(n)
+	switch renewed := renewedSources(p.past, p.policy, n); {
+	case !p.rebuildRequested(n):
+		return ""
+	case p.LostRows && p.past.existed(n):
+		return "it may lack rows that were lost between shards"
+	case plan.ReadsOnlyTables(n) && p.Recorded.Epoch.Assumes(dsl.Operator, as, as):
+		return "an older Millrace built its state, and did not notice every edit"
+	case renewed != nil:
+		return fmt.Sprintf("source %s has read %s, as an earlier release did", renewed[0].Name, oldWay(p.past, renewed[0]))
+	}
+	return ""
+}
+
+// addLosses names the recorded losses of state that is kept. A rebuild may end them.
+func addLosses(p *planner, s *OperatorState) {
+	if s.change == unfit {
+		return
+	}
+	for _, l := range p.last.Losses(s.node) {
+		if s.Reason == addedLate {
+			s.Reason = ""
+		}
+		s.Reason, s.absent = strings.TrimPrefix(s.Reason+"; "+l.Text(), "; "), false
+		if !l.Final && l.Columns == nil {
+			s.change = stale
+		}
+	}
+}
+
+// whyUnreadable returns why an operator cannot read stored state, or "" if it can.
+func whyUnreadable(op *operators.Plan, stored *statestore.StateLayout) string {
+	if stored == nil {
+		return ""
+	}
+	if stored.Text != op.StateLayout {
+		if op.ReadsLayout == nil {
+			return fmt.Sprintf("its state has layout %q, and it now needs %q", stored.Text, op.StateLayout)
+		}
+		if err := op.ReadsLayout(stored.Text); err != nil {
+			return err.Error()
+		}
+	}
+	if stored.Version < cmp.Or(op.OldestState, op.StateVersion) || stored.Version > op.StateVersion {
+		return fmt.Sprintf("its state has version %d, and this program reads version %d", stored.Version, op.StateVersion)
+	}
+	return ""
+}
+
+// removed describes state without an operator. The first release did not record operators, so
+// the state may be from an older run. That only warns: an unchanged pipeline must start.
+func removed(p *planner, s OperatorState) OperatorState {
+	if joinTookOver(p, s.Operator) {
+		s.Fate, s.Reason = StateMigrated, "the join that reads this table holds it now"
+		s.dropped = true
+		return s
+	}
+	s.set(unusable, "no operator in the file uses its state")
+	s.Remedy = fmt.Sprintf("if it has another name now, give that operator `was: %s`", s.Operator)
+	if owner, _, isPart := strings.Cut(s.Operator, "."); isPart {
+		s.Remedy = fmt.Sprintf("if %s has another name now, give it `was: %[1]s`", owner)
+	}
+	if p.Recorded.Epoch.Names == nil {
+		s.change = unchanged
+		s.Fate, s.warn = StateLost, true
+	}
+	return s
+}
+
+// joinTookOver reports whether an operator is a source's own table that an older release kept only
+// to feed stateless operators before a join. Those now run on the source's changes.
+func joinTookOver(p *planner, operator string) bool {
+	name, isTable := strings.CutSuffix(operator, ".table")
+	if !isTable || p.Recorded.Epoch.Fingerprints != nil {
+		return false
+	}
+	for source := range p.plan.Tables {
+		if source.Name == name || source.Was == name {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,33 @@
+// Package upgrade carries state and sinks over to a changed pipeline, and rewinds one.
+//
+// Topics forget their input, so state and sinks are soon the only copy of most results. The rule is that deleting
+// input that has been read changes no result. A gap is input that has fed an operator, and that a backfill would
+// not get again. The backfill is complete if no gap reaches an open window; state without windows needs every row.
+//
+//	the operator                    no flag        --rebuild-state, complete   --rebuild-state, with a gap
+//	------------------------------  -------------  --------------------------  ----------------------------------
+//	is unchanged                    kept           kept                        kept
+//	is stale: its state fits, but   kept           rebuilt                     kept, with a warning
+//	  mixes versions, lacks rows,
+//	  or follows a rebuilt one
+//	is new, and reads a stream      starts empty,  built                       built from what is left, with a loss
+//	                                with a loss
+//	is new, and reads a table       refused        built                       built from what is left, with a loss
+//	is unfit: it cannot use its     refused        rebuilt                     refused; with --accept-gap, built
+//	  state, as in every rewind                                                from what is left, with a loss
+//	was removed, or its input was   refused        refused                     refused
+//	  moved back
+//
+// In place of a refusal, --drop-state discards what the operator has from streams, with a loss. An operator is
+// judged together with those that hold rows of its table. No flag deletes or rewrites a final window that is not
+// complete.
+//
+// A plan takes four steps:
+//
+//  1. What has changed: changes.go, from what stored.go finds in the changelog and verify.go outside.
+//  2. Where each input's rows come from: backfillgraph.go.
+//  3. Which gaps that has: replays.go for each source, gaps.go for each operator.
+//  4. What becomes of each operator and sink: rebuildplan.go and refreshplan.go; for a rewind, rewindplan.go.
+//
+// It only reads. rebuild.go, refresh.go and rewind.go carry it out.
+package upgrade

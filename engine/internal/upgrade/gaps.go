@@ -1,0 +1,255 @@
+package upgrade
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// gap is input that has fed an operator, and that a backfill would not get. MaxTime stands for an unknown time.
+type gap struct {
+	cause  string // a clause
+	remedy string // what closes it, or ""
+	end    int64  // the highest event time in its rows
+	// reaches is the highest event time of the rows that it affects, at the node where it was found.
+	reaches int64
+
+	total      bool // the backfill cannot even read its source
+	atStart    bool // retention has left it
+	atOrigin   bool // it is unknown where the pipeline began
+	ofVersions bool // it is old versions of a table's rows, whose present ones are there
+	ofTable    bool // it is in the table of a join with a stream
+	keptRows   bool // rows from the state stand in for it
+	onlyFinal  bool // the operator's state lacks it too, but not its final windows
+}
+
+func newGap(cause string, end int64) gap { return gap{cause: cause, end: end, reaches: end} }
+
+// String returns the cause and the end.
+func (g gap) String() string {
+	if g.total || g.keptRows || eventtime.Time(g.end).IsZero() {
+		return g.cause
+	}
+	return fmt.Sprintf("%s, with event times up to %s", g.cause, secondText(g.end))
+}
+
+func describeGaps(gaps []gap) string {
+	var texts []string
+	for _, g := range gaps {
+		if !slices.Contains(texts, g.String()) {
+			texts = append(texts, g.String())
+		}
+	}
+	return strings.Join(texts, ", and ")
+}
+
+// reachOf returns the highest event time that any of some gaps reaches.
+func reachOf(gaps []gap) int64 {
+	t := columnar.MinTime
+	for _, g := range gaps {
+		t = max(t, g.reaches)
+	}
+	return t
+}
+
+// gapFinder follows gaps from where they arise through the graph of a backfill.
+type gapFinder struct {
+	past    past
+	graph   *backfillGraph
+	replays map[*dsl.Node]*replay // of the graph's sources
+	found   map[*dsl.Node][]gap   // by node of the graph, those in its input
+}
+
+// into returns the gaps in the input of a node of the graph.
+func (f *gapFinder) into(node *dsl.Node) []gap {
+	gaps, known := f.found[node]
+	if known {
+		return gaps
+	}
+	n := f.graph.original(node)
+	for i, edges := range node.Inputs {
+		var atInput []gap
+		for _, e := range edges {
+			atInput = append(atInput, f.on(e)...)
+		}
+		if plan.Keyed(node) && f.isReplayed(edges...) {
+			atInput = slices.Concat(atInput, formerGaps(f.past.last, n, i), f.arrivalGaps(node, edges))
+		}
+		for _, g := range atInput {
+			if plan.Keyed(node) && !g.ofVersions && plan.IsTableInput(node, i) && node.Table == nil { // a row of any time can miss its partner
+				g.reaches, g.ofTable = columnar.MaxTime, true
+			}
+			gaps = append(gaps, g)
+		}
+	}
+	if slices.Contains(f.graph.reloaded, n) && keepsStreams(n) {
+		gaps = append(gaps, newGap(fmt.Sprintf("the state of %s was dropped", n.Name), f.past.highestInto(n)))
+	}
+	if lack := f.graph.lacking[n]; lack != "" {
+		kept := newGap(lack, f.past.highestInto(n))
+		kept.keptRows = true
+		gaps = append(gaps, kept)
+	}
+	f.found[node] = gaps
+	return gaps
+}
+
+// on returns the gaps in the rows on an edge of the graph.
+func (f *gapFinder) on(e dsl.Edge) (gaps []gap) {
+	node := e.From
+	switch {
+	case node == nil: // the failed rows of all nodes
+		for _, source := range f.graph.sources() {
+			gaps = append(gaps, f.replays[source].gaps...)
+		}
+		return gaps
+	case node.Kind == dsl.Source && f.replays[node] != nil:
+		return f.replays[node].gaps
+	case node.Kind == dsl.Source: // it stands for state
+		return nil
+	case plan.EmitsChanges(node):
+		lost := newGap(fmt.Sprintf("nothing records the changes that %s has emitted", node.Name), f.past.highestInto(f.graph.original(node)))
+		lost.total = true
+		return []gap{lost}
+	}
+	for _, g := range f.into(node) {
+		g.reaches = lastAffected(node, g.reaches)
+		g.ofTable, g.onlyFinal = false, false
+		gaps = append(gaps, g)
+	}
+	if n := f.graph.original(node); f.graph.replaysFinals(n) {
+		if at, known := f.past.last.EmittedBy(n); known && f.past.doubt(n) != "" {
+			gaps = append(gaps, newGap(fmt.Sprintf("the final windows of %s are those of an earlier version", n.Name), eventtime.Sub(at, 1)))
+		}
+	}
+	return gaps
+}
+
+// isReplayed reports whether some edges have a source upstream that is read again.
+func (f *gapFinder) isReplayed(edges ...dsl.Edge) bool {
+	return slices.ContainsFunc(edges, func(e dsl.Edge) bool {
+		return e.From == nil || slices.ContainsFunc(append(plan.SourcesOf(e.From), e.From), func(n *dsl.Node) bool { return f.replays[n] != nil })
+	})
+}
+
+// formerGaps returns the gaps of the sources that no longer feed an input of a node.
+func formerGaps(last *committed.Epoch, n *dsl.Node, input int) (gaps []gap) {
+	for _, in := range last.FormerInputs(n) {
+		if in.Index != committed.AnyInput && min(in.Index, len(n.Inputs)-1) != input {
+			continue
+		}
+		former := "topic " + in.Topic
+		if in.Topic == "" {
+			former = "an earlier input of source " + in.Source
+		}
+		g := newGap(fmt.Sprintf("the file no longer reads %s, whose rows it has counted", former), *cmp.Or(in.End, new(columnar.MaxTime)))
+		if isTableSource := in.Index != committed.AnyInput && plan.Keyed(n) && slices.Contains(n.TableInputs(), n.Inputs[input][0].From); isTableSource {
+			g.reaches = columnar.MaxTime
+		}
+		g.onlyFinal = in.OnlyFinal
+		gaps = append(gaps, g)
+	}
+	return gaps
+}
+
+// arrivalGaps returns a gap for each stream on some edges whose time of arrival decides an operator's results. A table
+// source may be read again all the same: its rows then count as new, and none adds to another.
+func (f *gapFinder) arrivalGaps(node *dsl.Node, edges []dsl.Edge) (gaps []gap) {
+	for _, source := range f.graph.sources() {
+		feeds := slices.ContainsFunc(edges, func(e dsl.Edge) bool {
+			return e.From == source || e.From != nil && slices.Contains(plan.SourcesOf(e.From), source)
+		})
+		if feeds && node.Op.Class == operators.Arrival && source.EventTime != nil && source.EventTime.Arrival && !isTable(f.past.plan, source) {
+			lost := newGap(fmt.Sprintf("nothing records when the rows of source %s arrived", source.Name), f.past.last.HighestRead(f.past.recorded, source))
+			lost.total = true
+			gaps = append(gaps, lost)
+		}
+	}
+	return gaps
+}
+
+// keepsStreams reports whether an operator's results depend on earlier rows of a stream.
+func keepsStreams(n *dsl.Node) bool {
+	return !plan.ReadsOnlyTables(n) && !n.Op.Regroups && (!plan.JoinsTable(n) || n.Table != nil)
+}
+
+// remembers reports whether a row can affect an operator's results for later rows.
+func remembers(n *dsl.Node) bool {
+	return plan.Keyed(n) && !n.Op.Regroups && !n.Op.Lookup && !n.Op.ByCommit
+}
+
+// lastAffected returns the highest event time of an operator's results that input rows up to t can affect.
+func lastAffected(n *dsl.Node, t int64) int64 {
+	switch timing := n.Op.Timing; {
+	case !remembers(n) || t == columnar.MinTime:
+		return t
+	case timing == nil || timing.Reach == 0 || eventtime.Time(t).IsZero():
+		return columnar.MaxTime
+	case timing.FirstStart != nil:
+		return afterWindowsOf(timing, t) - 1
+	default:
+		return eventtime.Add(t, timing.Reach)
+	}
+}
+
+// afterWindowsOf returns the end of the last window that begins at or before t.
+func afterWindowsOf(timing *operators.Timing, t int64) int64 {
+	end := timing.FirstEnd(t)
+	for timing.FirstStart(end) <= t {
+		end = timing.FirstEnd(end)
+	}
+	return end
+}
+
+// firstNeeded returns the earliest event time of the input that an operator's results from t on depend on.
+func firstNeeded(n *dsl.Node, t int64) int64 {
+	switch timing := n.Op.Timing; {
+	case !remembers(n) || t == columnar.MaxTime && timing != nil && timing.Reach > 0:
+		return t
+	case timing == nil || timing.Reach == 0 || eventtime.Time(t).IsZero():
+		return columnar.MinTime
+	case timing.FirstStart != nil:
+		return timing.FirstStart(t)
+	default:
+		return eventtime.Sub(t, timing.Reach)
+	}
+}
+
+// firstComplete returns the least start of an operator's windows that input rows up to t do not touch. For an
+// operator without windows, it is the time from which it has all rows.
+func firstComplete(n *dsl.Node, t int64) int64 {
+	switch {
+	case eventtime.Time(t).IsZero():
+		return t
+	case !plan.Windowed(n):
+		return t + 1
+	case n.Op.Timing.FirstStart != nil:
+		return n.Op.Timing.FirstStart(afterWindowsOf(n.Op.Timing, t))
+	}
+	return t + n.Op.Timing.Gap + 1
+}
+
+// harms reports whether a gap in an operator's input reaches its state. open is the earliest event time that the
+// operator accepts.
+func (g gap) harms(n *dsl.Node, open int64) bool {
+	switch {
+	case g.onlyFinal:
+		return false
+	case !remembers(n): // it keeps only its table
+		return g.ofTable
+	case g.reaches == columnar.MinTime:
+		return g.total
+	}
+	return g.total || g.reaches >= firstNeeded(n, open)
+}
+
+func secondText(micros int64) string { return eventtime.Time(micros).Format(time.RFC3339) }

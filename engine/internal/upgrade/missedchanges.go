@@ -1,0 +1,58 @@
+package upgrade
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+)
+
+// warnOfMissedChanges warns of each table whose rows become others without a change that says so. What reads the
+// stream of its changes is then out of step with it, and no backfill can mend that.
+func warnOfMissedChanges(p past, all []OperatorState) {
+	for i := range all {
+		s, n := &all[i], all[i].node
+		if n == nil || !plan.EmitsChanges(n) || !p.existed(n) || !p.hadInput(n) {
+			continue
+		}
+		cause := whyChangesAreMissed(p, all, n)
+		if cause == "" {
+			continue
+		}
+		var readers []string
+		behind := plan.DownstreamOf(p.plan.Graph, n)
+		for _, r := range p.plan.Graph.Nodes {
+			if behind[r] && r.Kind == dsl.Sink {
+				readers = append(readers, "sink "+r.Name)
+			} else if behind[r] && r != n && plan.Keyed(r) && !r.Op.Regroups {
+				readers, s.stale = append(readers, r.Name), append(s.stale, r)
+			}
+		}
+		s.verdict = fmt.Sprintf("it has missed changes from %s, which emitted none when its table was rebuilt, dropped or edited", n.Name)
+		if s.Fate == StateKept {
+			s.Reason = fmt.Sprintf("%s, and no changes are emitted for that, so what follows may stay out of step with the table: %s", cause, strings.Join(readers, ", "))
+			s.Remedy, s.warn = "to compute that from the present table, run the pipeline under another name", true
+		}
+	}
+}
+
+// whyChangesAreMissed returns what happens to the table whose changes an operator emits, or "".
+func whyChangesAreMissed(p past, all []OperatorState, n *dsl.Node) string {
+	table, as := plan.PathTo(n.Inputs[0][0]).Origin, p.last.StableName(n)
+	for _, s := range all {
+		switch {
+		case slices.Contains(s.rebuilds, table):
+			return table.Name + " is rebuilt"
+		case slices.Contains(s.reloads, table) && plan.ReadsOnlyTables(table):
+			return table.Name + " is computed from its tables again"
+		case slices.Contains(s.reloads, table) || s.Fate == StateLost && s.as == p.last.StableName(table):
+			return table.Name + " loses rows"
+		}
+	}
+	if was := p.recorded.Epoch.Fingerprints; was != nil && was.Operators[as] != "" && was.Operators[as] != p.last.Fingerprints.Operators[as] {
+		return fmt.Sprintf("the way from %s to it has changed", table.Name)
+	}
+	return ""
+}

@@ -1,0 +1,116 @@
+package upgrade
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// past compares the file with what the last epoch has recorded.
+type past struct {
+	plan     *plan.Plan
+	last     *committed.Epoch // which has loaded recorded
+	recorded *committed.Recorded
+}
+
+// existed reports whether the last epoch had a keyed operator.
+func (p past) existed(n *dsl.Node) bool {
+	return p.recorded.Epoch.Names.Owners(dsl.Operator)[p.last.StableName(n)] != ""
+}
+
+// isNew reports whether the last epoch is known to lack a keyed operator. The first release recorded none.
+func (p past) isNew(n *dsl.Node) bool { return p.recorded.Epoch.Names != nil && !p.existed(n) }
+
+// hadInput reports whether an earlier run has read a source that feeds one of the nodes.
+func (p past) hadInput(nodes ...*dsl.Node) bool {
+	return slices.ContainsFunc(plan.UpstreamOf(p.plan.Graph, nodes), func(n *dsl.Node) bool {
+		if n.Kind != dsl.Source {
+			return false
+		}
+		for _, offset := range p.recorded.Epoch.OffsetsIn(p.plan.SourceTopic(n)) {
+			if offset > 0 {
+				return true
+			}
+		}
+		for k, s := range p.recorded.Splits {
+			if k.Source == p.last.StableName(n) && s.Position != nil {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// highestInto returns a bound of the event times in the rows that earlier runs have read for a node.
+func (p past) highestInto(n *dsl.Node) int64 {
+	t := columnar.MinTime
+	for _, source := range plan.SourcesOf(n) {
+		if !isTable(p.plan, source) {
+			t = max(t, p.last.HighestRead(p.recorded, source))
+		} else if n.Table != nil && !plan.Windowed(n) && p.hadInput(source) {
+			return columnar.MaxTime
+		}
+	}
+	return t
+}
+
+// lacksTables reports whether an operator is new, and reads a table that has rows. It cannot start without them,
+// since the table will retract them.
+func (p past) lacksTables(n *dsl.Node) bool {
+	older := slices.DeleteFunc(plan.Origins(n), func(origin *dsl.Node) bool { return plan.Keyed(origin) && !p.existed(origin) })
+	return p.isNew(n) && p.hadInput(older...)
+}
+
+// isAddedLate reports whether an operator is new, and would go without the rows of earlier runs.
+func (p past) isAddedLate(n *dsl.Node) bool {
+	return p.isNew(n) && !n.Op.Regroups && !plan.EmitsChanges(n) && p.hadInput(n) && !p.lacksTables(n)
+}
+
+// hasVerdict reports whether an operator has one, or gets one for being new.
+func (p past) hasVerdict(n *dsl.Node) bool {
+	_, recorded := p.last.Verdict(n)
+	return recorded || p.isAddedLate(n)
+}
+
+// interrupted reports whether an earlier release has replaced only a part of an operator's state.
+func (p past) interrupted(n *dsl.Node) bool { return p.recorded.Epoch.Replacing(p.last.StableName(n)) }
+
+// abandoned returns the stable names whose state such a release began to write for operators
+// that neither the last epoch nor the file has. No later operator may find that state.
+func (p past) abandoned() []string {
+	last := &p.recorded.Epoch
+	had, has := last.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(last.Layouts)), func(as string) bool {
+		return !last.Replacing(as) || had[as] != "" || has[as] != "" || slices.Contains(p.last.Dropped, as)
+	})
+}
+
+// doubt returns why the readable state of an operator is not what this file would have made it, or "".
+func (p past) doubt(n *dsl.Node) string {
+	as := p.last.StableName(n)
+	if v, stale := p.last.Verdict(n); stale {
+		return v.Reason
+	}
+	if plan.ReadsOnlyTables(n) { // it follows them, whatever happens further upstream
+		return ""
+	}
+	if made := p.recorded.Epoch.UpstreamHashes[as]; made != "" && made != committed.UpstreamHash(p.plan.Graph, n) {
+		return "upstream expressions have changed, so its state mixes rows of both versions"
+	}
+	if made := p.last.Fingerprints.Expressions[as]; made != "" && made != committed.OwnExpressions(p.plan, n) {
+		return "its expressions have changed, so its state mixes rows of both versions"
+	}
+	if p.formatChanged(n) {
+		return "a source's format, zone or way of reading rows has changed, so its state mixes rows of both versions"
+	}
+	return ""
+}
+
+// formatChanged reports whether a source is no longer read as it was for an operator's state.
+func (p past) formatChanged(n *dsl.Node) bool {
+	return !maps.Equal(p.last.FormatsOfState(n, &p.recorded.Epoch), p.last.SourceFormats(n, dsl.Legacy{}))
+}

@@ -1,0 +1,119 @@
+package upgrade
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators"
+)
+
+// planner decides what becomes of each operator's state, and of each sink. It only reads.
+type planner struct {
+	*committed.RecoveryScan
+	plannerEnv
+	policy  *StatePolicy
+	past    past
+	replays *replays
+
+	advises    bool // it also says what a rebuild that nobody has asked for would do
+	afterSteps bool // it plans for the time when no operator has steps left
+
+	// Set by scanChangelog:
+	stored map[string]*storedState // by stable name
+	lacks  map[*dsl.Node]*operators.Lack
+
+	// Set by verify:
+	verdicts   map[*dsl.Node]connectors.Verdict // on the sources and sinks that are stale
+	unverified []string                         // a sentence for each that could not be asked
+}
+
+// plannerEnv is what a planner reads of a shard.
+type plannerEnv struct {
+	plan        *plan.Plan
+	last        *committed.Epoch
+	client      *client.Client
+	topics      *committed.Log
+	logger      *slog.Logger
+	atLeastOnce bool
+	sources     map[*dsl.Node]connectors.Source // empty if the pipeline is not open
+	connector   func(*dsl.Node) connectors.Env  // to open one
+}
+
+func plannerOf(env plannerEnv, found *committed.RecoveryScan, policy *StatePolicy) *planner {
+	return &planner{RecoveryScan: found, plannerEnv: env, policy: policy, past: past{env.plan, env.last, found.Recorded}, replays: newReplays(env, found.Recorded)}
+}
+
+// planAll decides the fate of all state in the changelog.
+func (p *planner) planAll(ctx context.Context) ([]OperatorState, error) {
+	if p.stored == nil {
+		if err := p.scanChangelog(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if len(p.Recorded.Epoch.Unfinished) == 0 || len(p.verdicts) == 0 {
+		return p.planFates(ctx)
+	}
+	// A run finishes the steps before it looks at the verdicts; see postponeVerdicts.
+	first, then := *p, *p
+	first.verdicts, then.afterSteps = nil, true
+	if all, err := first.planFates(ctx); err != nil || slices.ContainsFunc(all, func(s OperatorState) bool { return s.Refused }) {
+		return all, err
+	}
+	return then.planFates(ctx)
+}
+
+func (p *planner) planFates(ctx context.Context) ([]OperatorState, error) {
+	all, err := planOperators(ctx, p, findChanges(p))
+	if err != nil {
+		return nil, err
+	}
+	warnOfMissedChanges(p.past, all)
+	all = append(all, p.planOutboxes()...)
+	sinks, err := planSinks(ctx, p, all)
+	if err != nil {
+		return nil, err
+	}
+	intakes, err := p.planIntakes(ctx)
+	return append(p.refuseUnfinished(append(all, p.planStaleSinks(sinks)...)), intakes...), err
+}
+
+// rebuildRequested reports whether the policy asks to rebuild an operator, should it need that. After an interrupted
+// rebuild the request stands.
+func (p *planner) rebuildRequested(n *dsl.Node) bool {
+	if slices.Contains(p.policy.Drop, n.Name) {
+		return false
+	}
+	if renewedSources(p.past, p.policy, n) != nil {
+		return true
+	}
+	return p.policy.rebuilds(n.Name) || (p.past.interrupted(n) || p.includedBehind(n)) && !p.policy.drops(n.Name)
+}
+
+// includedBehind reports whether the policy names an operator behind n whose rebuild would be wrong without
+// that of n. A reader of tables follows them, stale or not, unless it is stale itself.
+func (p *planner) includedBehind(n *dsl.Node) bool {
+	lacks := p.lacks[n] != nil
+	if len(p.policy.Rebuild) == 0 || !lacks && !p.past.hasVerdict(n) {
+		return false
+	}
+	return slices.ContainsFunc(p.plan.KeyedFrom(n), func(behind *dsl.Node) bool {
+		return p.policy.rebuilds(behind.Name) && (lacks || !plan.ReadsOnlyTables(behind) || p.past.hasVerdict(behind))
+	})
+}
+
+// changelogLost reports whether the changelog has lost records that no checkpoint has.
+func (p *planner) changelogLost() bool { return len(p.Changelog.Lost) > 0 && !p.Changelog.Covered }
+
+// wayBack returns the way to keep unusable state as it is.
+func (p *planner) wayBack() string {
+	if p.changelogLost() {
+		return "start a worker whose state directory has a checkpoint from after the lost records"
+	}
+	return "go back to the file and the program that wrote it"
+}

@@ -1,0 +1,148 @@
+package upgrade
+
+import (
+	"context"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+)
+
+// rebuild is some operators that can be rebuilt only together. A table sends each row once, and retracts it later.
+// So whatever holds its rows is rebuilt with it.
+type rebuild struct {
+	*backfillPlan
+	members []*dsl.Node
+	// emptied are the members whose streams cannot be read at all. They get only their tables.
+	emptied []*dsl.Node
+	// lost is the gaps that would cost the members rows which they have, and lacking the others.
+	lost, lacking []gap
+}
+
+// unitOf plans the rebuild of some operators, or of the holders of a source's table.
+func (r *rebuilds) unitOf(ctx context.Context, seeds ...*dsl.Node) (*rebuild, error) {
+	u, err := r.closeOver(ctx, seeds)
+	if err != nil {
+		return nil, err
+	}
+	// A reader of windows gets the final ones from a replay, which is not what a stale operator has emitted.
+	for _, f := range r.p.plan.Stages {
+		if n := f.Head; u.graph.replaysFinals(n) && r.p.past.doubt(n) != "" {
+			seeds = append(slices.Clip(seeds), n)
+		}
+	}
+	if len(u.lost)+len(u.lacking) == 0 || includes(u.members, seeds) {
+		return u, nil
+	}
+	wider, err := r.closeOver(ctx, seeds)
+	if err == nil && wider.blocked == "" && len(wider.lost)+len(wider.lacking) == 0 {
+		return wider, nil
+	}
+	return u, err
+}
+
+// closeOver adds members until the backfill computes all that it would leave inconsistent, and can open its sources.
+func (r *rebuilds) closeOver(ctx context.Context, seeds []*dsl.Node) (*rebuild, error) {
+	u := &rebuild{members: holdersOf(r.p.plan, withNewTables(r.p.past, seeds)...)}
+	var unreadable []gap
+	for {
+		var err error
+		if u.backfillPlan, err = r.backfillWith(ctx, u.members, u.emptied); err != nil {
+			return nil, err
+		}
+		if more := holdersOf(r.p.plan, snapshotsOf(u.graph)...); !includes(slices.Concat(r.rebuilt, r.reloaded, u.members), more) {
+			u.members = holdersOf(r.p.plan, slices.Concat(u.members, more)...)
+			continue
+		}
+		n := u.firstUnreadable()
+		if n == nil {
+			break
+		}
+		if slices.Contains(u.emptied, n) { // it lacks a table
+			u.blocked = causeOf(u.unreadable(n))
+			break
+		}
+		u.emptied, unreadable = append(u.emptied, n), append(unreadable, u.unreadable(n)...)
+	}
+	for _, n := range u.members {
+		gaps := u.gapsOf(n)
+		if len(unreadable) > 0 && (len(gaps) > 0 || slices.Contains(u.emptied, n)) {
+			gaps = unreadable
+		}
+		for _, g := range gaps {
+			if r.states[n].hasState(r.p.past) && (!g.keptRows || u.graph.keepsOnlyWinners(n)) {
+				u.lost = append(u.lost, g)
+			} else {
+				u.lacking = append(u.lacking, g)
+			}
+		}
+	}
+	return u, nil
+}
+
+// firstUnreadable returns a member with a source that cannot be read again, or nil. A lookup comes last: it
+// may read its stream only for the others.
+func (u *rebuild) firstUnreadable() (found *dsl.Node) {
+	for _, n := range u.members {
+		if len(u.unreadable(n)) > 0 && (found == nil || !remembers(found) && remembers(n)) {
+			found = n
+		}
+	}
+	return found
+}
+
+// backfillWith plans the backfill of all that is decided so far, and of some more operators.
+func (r *rebuilds) backfillWith(ctx context.Context, members, emptied []*dsl.Node) (*backfillPlan, error) {
+	rebuilt := without(union(r.rebuilt, members), emptied)
+	return r.p.planRebuild(ctx, rebuilt, without(union(r.reloaded, emptied), rebuilt))
+}
+
+// snapshotsOf returns the sources of which a backfill takes a new snapshot. Their positions move to it, so
+// every holder of their tables must be loaded from it.
+func snapshotsOf(g *backfillGraph) []*dsl.Node {
+	return slices.DeleteFunc(g.sources(), func(n *dsl.Node) bool { return !n.Source.ReplaysAhead })
+}
+
+// holdersOf returns, in the graph's order, the keyed operators among some nodes, and those whose state holds rows of
+// their tables: the tables that are computed from them, and the joins of those with streams.
+func holdersOf(p *plan.Plan, from ...*dsl.Node) (holders []*dsl.Node) {
+	carries := map[*dsl.Node]bool{}
+	for _, n := range p.Graph.Nodes {
+		fed := slices.ContainsFunc(slices.Concat(n.Inputs...), func(e dsl.Edge) bool { return carries[e.From] && !plan.CarriesRejected(e) })
+		if !fed && !slices.Contains(from, n) || plan.EmitsChanges(n) && !slices.Contains(from, n) {
+			continue
+		}
+		carries[n] = !plan.Keyed(n) || n.Table != nil
+		if plan.Keyed(n) {
+			holders = append(holders, n)
+		}
+	}
+	return holders
+}
+
+// withNewTables adds to some nodes the new operators whose tables they read, directly or through each other.
+func withNewTables(p past, nodes []*dsl.Node) []*dsl.Node {
+	all := slices.Clone(nodes)
+	for i := 0; i < len(all); i++ {
+		if plan.Keyed(all[i]) {
+			all = union(all, slices.DeleteFunc(plan.Origins(all[i]), func(origin *dsl.Node) bool { return !plan.Keyed(origin) || p.existed(origin) }))
+		}
+	}
+	return all
+}
+
+func includes(all, some []*dsl.Node) bool { return len(without(some, all)) == 0 }
+
+func union(a, b []*dsl.Node) []*dsl.Node {
+	all := slices.Clone(a)
+	for _, n := range b {
+		if !slices.Contains(all, n) {
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+func without(all, some []*dsl.Node) []*dsl.Node {
+	return slices.DeleteFunc(slices.Clone(all), func(n *dsl.Node) bool { return slices.Contains(some, n) })
+}

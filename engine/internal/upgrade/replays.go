@@ -1,0 +1,381 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// Reread describes the part of a source that a rebuild reads again.
+type Reread struct {
+	Source string    `json:"source"`
+	Rows   int64     `json:"rows"`          // approximate
+	From   time.Time `json:"from,omitzero"` // when the first of them was written; zero if unknown
+	// Deleted is the number of earlier rows that no longer exist.
+	Deleted int64 `json:"deleted"`
+	// Missing names the files that held the deleted rows.
+	Missing []string `json:"missing,omitempty"`
+	// Changed is set for a reference file that is no longer the one that the pipeline has read.
+	Changed bool `json:"changed,omitempty"`
+
+	ahead bool // see connectors.SourcePlan.ReplaysAhead
+}
+
+func (r Reread) String() string {
+	s := fmt.Sprintf("%s again from %s, about %s", r.Source, r.From.Format(time.RFC3339), rows(r.Rows))
+	if r.From.IsZero() {
+		s = fmt.Sprintf("%s again, about %s", r.Source, rows(r.Rows))
+	}
+	if r.Rows == 0 {
+		s = "nothing of " + r.Source
+	}
+	switch {
+	case r.ahead && r.Rows > 0:
+		s += " (from a new snapshot of its table)"
+	case r.Changed:
+		s += " (its file has changed, and earlier rows are joined with the new version)"
+	}
+	return s
+}
+
+func rows(n int64) string {
+	if n == 1 {
+		return "1 row"
+	}
+	return fmt.Sprintf("%d rows", n)
+}
+
+// replay is what a source can give again of the rows that the pipeline has read.
+type replay struct {
+	Reread
+	gaps       []gap
+	partitions []partitionReplay // of a topic
+	watermark  int64             // the least of the splits that it still lists
+	// retired is the rows in splits that it no longer lists, which only a backfill reads; nil if there are none.
+	retired     *gap
+	retiredRows int64
+}
+
+// partitionReplay holds the offsets of a partition that the pipeline has read.
+type partitionReplay struct {
+	split                 connectors.Split
+	tp                    client.TopicPartition
+	origin, logStart, end int64
+	oldest                time.Time // the timestamp of the first record that is left; zero if none is
+	holes                 committed.Holes
+}
+
+// first returns the first offset that a replay can read.
+func (p *partitionReplay) first() int64 { return min(max(p.origin, p.logStart), p.end) }
+
+func (p *partitionReplay) trimmed() bool { return p.origin < p.first() }
+
+// replays asks sources what they can give again, each once.
+type replays struct {
+	plannerEnv
+	recorded *committed.Recorded
+	known    map[*dsl.Node]*replay
+}
+
+func newReplays(env plannerEnv, recorded *committed.Recorded) *replays {
+	return &replays{env, recorded, map[*dsl.Node]*replay{}}
+}
+
+func (all *replays) of(ctx context.Context, n *dsl.Node) (*replay, error) {
+	if r := all.known[n]; r != nil {
+		return r, nil
+	}
+	source := all.sources[n]
+	if source == nil { // the pipeline is not open
+		opened, err := n.Source.New(all.connector(n), plan.SourceColumns(n))
+		if err != nil {
+			return nil, fmt.Errorf("open source %s: %w", n.Name, err)
+		}
+		defer opened.Close()
+		source = opened
+	}
+	r := &replay{Reread: Reread{Source: n.Name, ahead: n.Source.ReplaysAhead}, watermark: columnar.MaxTime}
+	err := all.inspect(ctx, n, source, r)
+	if errors.Is(err, connectors.ErrNoReplay) {
+		lost := newGap(fmt.Sprintf("source %s %v", n.Name, err), all.last.HighestRead(all.recorded, n))
+		lost.total = true
+		r.gaps = []gap{lost}
+	} else if err != nil {
+		return nil, fmt.Errorf("source %s: %w", n.Name, err)
+	}
+	for i, g := range r.gaps {
+		if isTable(all.plan, n) && !g.ofVersions { // its oldest row can be the valid one
+			r.gaps[i].reaches = columnar.MaxTime
+		}
+	}
+	all.known[n] = r
+	return r, nil
+}
+
+func (all *replays) inspect(ctx context.Context, n *dsl.Node, source connectors.Source, r *replay) error {
+	if _, ok := source.(connectors.Replayer); !ok {
+		return fmt.Errorf("%w up to where the pipeline has stopped", connectors.ErrNoReplay)
+	}
+	positions := map[string][]byte{}
+	for k, at := range all.recorded.Splits {
+		if k.Source == all.last.StableName(n) {
+			positions[k.Split] = at.Position
+		}
+	}
+	if resumer, ok := source.(connectors.Resumer); ok {
+		resumer.Resume(positions)
+	}
+	listed, err := source.Splits(ctx)
+	if err != nil {
+		return fmt.Errorf("list splits: %w", err)
+	}
+	if all.plan.SourceTopic(n) != "" {
+		return all.inspectTopic(ctx, n, source, listed, r)
+	}
+	return all.inspectSplits(ctx, n, source, listed, positions, r)
+}
+
+// inspectSplits is inspect for a source that reads no topic.
+func (all *replays) inspectSplits(ctx context.Context, n *dsl.Node, source connectors.Source, listed []connectors.Split, positions map[string][]byte, r *replay) error {
+	var retired []string
+	missingEnd, retiredEnd := columnar.MinTime, columnar.MinTime
+	splits := withRetired(n, source, listed, positions)
+	for i, s := range splits {
+		key := committed.SplitKey{Source: all.last.StableName(n), Split: s.ID}
+		if m, ok := source.(connectors.Marker); ok {
+			m.ResumeMarks(s.ID, all.recorded.MarksOf(key))
+		}
+		at := all.recorded.Splits[key]
+		e, err := source.(connectors.Replayer).Extent(ctx, s, at.Position)
+		if err != nil {
+			return err
+		}
+		r.add(e)
+		r.Deleted += e.Deleted
+		if e.Deleted > 0 {
+			missingEnd = max(missingEnd, highestAt(n, at))
+		}
+		if i >= len(listed) && e.Rows > 0 {
+			retired, retiredEnd = append(retired, s.ID), max(retiredEnd, highestAt(n, at))
+			r.retiredRows += e.Rows
+		} else if i < len(listed) && at.Known {
+			r.watermark = min(r.watermark, at.Watermark)
+		}
+	}
+	if r.Deleted > 0 {
+		missing := newGap(fmt.Sprintf("source %s no longer has about %s (missing or rewritten: %s)", n.Name, rows(r.Deleted), someOf(r.Missing)), missingEnd)
+		missing.remedy = "put them back"
+		r.gaps = append(r.gaps, missing)
+	}
+	if retired != nil {
+		r.retired = new(newGap(fmt.Sprintf("source %s no longer lists files that it has read (%s)", n.Name, someOf(retired)), retiredEnd))
+		r.retired.remedy = "let its path match them again"
+	}
+	for _, id := range slices.Sorted(maps.Keys(positions)) {
+		asked := slices.ContainsFunc(splits, func(s connectors.Split) bool { return s.ID == id })
+		if at := all.recorded.Splits[committed.SplitKey{Source: all.last.StableName(n), Split: id}]; !asked && at.Position != nil && !n.Source.Whole && !n.Source.ReplaysAhead {
+			r.gaps = append(r.gaps, newGap(fmt.Sprintf("source %s no longer has its split %s", n.Name, id), highestAt(n, at)))
+		}
+	}
+	return nil
+}
+
+func (r *replay) add(e connectors.Extent) {
+	r.Rows += e.Rows
+	r.Changed = r.Changed || e.Changed
+	if e.Missing != "" {
+		r.Missing = append(r.Missing, e.Missing)
+	}
+	if r.From.IsZero() || !e.From.IsZero() && e.From.Before(r.From) {
+		r.From = e.From
+	}
+}
+
+func highestAt(source *dsl.Node, at committed.SplitState) int64 {
+	if source.EventTime == nil {
+		return columnar.MaxTime
+	}
+	return committed.HighestAt(at.WatermarkOrMin(), new(source.EventTime.OutOfOrder.Microseconds()))
+}
+
+// inspectTopic is inspect for a topic. A replay begins at the origin, so `start: latest` is no gap.
+func (all *replays) inspectTopic(ctx context.Context, n *dsl.Node, source connectors.Source, listed []connectors.Split, r *replay) error {
+	var read []client.TopicPartition
+	for _, s := range listed {
+		tp := client.TopicPartition{Topic: all.plan.SourceTopic(n), Partition: s.Partition}
+		if at, known := all.recorded.Epoch.Position(tp); known {
+			end, _ := at.Offset()
+			r.partitions, read = append(r.partitions, partitionReplay{split: s, tp: tp, end: end}), append(read, tp)
+			r.watermark = min(r.watermark, at.Watermark)
+		}
+	}
+	starts, err := all.client.ListOffsets(ctx, client.Earliest, read...)
+	if err != nil {
+		return err
+	}
+	unknownOrigin := false
+	for i := range r.partitions {
+		p := &r.partitions[i]
+		p.logStart = starts[p.tp]
+		known, err := all.findOrigin(ctx, source, p)
+		if err != nil {
+			return err
+		}
+		unknownOrigin = unknownOrigin || !known
+		e, err := source.(connectors.Replayer).Extent(ctx, p.split, committed.PositionOf(p.end))
+		if err != nil {
+			return err
+		}
+		e.Rows, p.oldest = min(e.Rows, p.end-p.first()), e.From
+		r.add(e)
+		r.Deleted += max(0, p.first()-p.origin)
+		if p.holes, err = all.findHoles(ctx, n, p); err != nil {
+			return err
+		}
+	}
+	r.gaps = topicGaps(n, r.partitions, isTable(all.plan, n), all.last)
+	if unknownOrigin {
+		g := newGap(fmt.Sprintf("source %s began with `start: latest` at offsets that were not recorded, so it may gain earlier rows", n.Name), columnar.MaxTime)
+		g.atOrigin = true
+		r.gaps = append(r.gaps, g)
+	}
+	return nil
+}
+
+// findOrigin sets p.origin, and reports whether it is known. Early releases recorded none.
+func (all *replays) findOrigin(ctx context.Context, source connectors.Source, p *partitionReplay) (known bool, err error) {
+	origin, recorded := all.last.Origin(p.tp)
+	p.origin = origin.First
+	beginner, tells := source.(committed.Beginner)
+	if recorded || !tells {
+		return true, nil
+	}
+	first, moves, err := beginner.Begin(ctx, p.split)
+	if !moves && first > p.logStart {
+		p.origin = first
+	}
+	return !moves, err
+}
+
+// findHoles looks for what compaction has removed. A table needs an older row only for a join by time, and the record
+// that has replaced it may be unread.
+func (all *replays) findHoles(ctx context.Context, n *dsl.Node, p *partitionReplay) (committed.Holes, error) {
+	if isTable(all.plan, n) && !all.plan.JoinsByTime(n) {
+		return committed.Holes{}, nil
+	}
+	holes, err := all.topics.Compacted(ctx, p.tp, p.first(), p.end)
+	if err != nil || holes.End == 0 || !isTable(all.plan, n) {
+		return holes, err
+	}
+	ends, err := all.client.ListOffsets(ctx, client.HighWatermark, p.tp)
+	if err != nil {
+		return holes, err
+	}
+	unread, err := all.topics.Compacted(ctx, p.tp, p.end, ends[p.tp])
+	holes.LatestMs = max(holes.LatestMs, unread.LatestMs)
+	return holes, err
+}
+
+// timeIndex tells the event times in a topic's offsets; see committed.Epoch.HighestBefore.
+type timeIndex interface {
+	HighestBefore(source *dsl.Node, tp client.TopicPartition, offset int64) (t int64, known bool)
+}
+
+// topicGaps returns what retention and compaction have taken from the partitions of a source.
+func topicGaps(n *dsl.Node, partitions []partitionReplay, table bool, index timeIndex) (gaps []gap) {
+	highestBefore := func(p partitionReplay, offset int64) int64 {
+		if t, known := index.HighestBefore(n, p.tp, offset); known {
+			return t
+		}
+		return columnar.MaxTime
+	}
+	var deleted, compacted []string
+	deletedEnd, compactedEnd := columnar.MinTime, columnar.MinTime
+	for _, p := range partitions {
+		if p.trimmed() {
+			end := highestBefore(p, p.first())
+			if t := n.EventTime; t != nil && t.MaxAhead > 0 && !p.oldest.IsZero() {
+				end = min(end, eventtime.Add(p.oldest.UnixMicro(), t.MaxAhead.Microseconds()))
+			}
+			deleted, deletedEnd = append(deleted, fmt.Sprintf("%s before offset %d", p.tp, p.logStart)), max(deletedEnd, end)
+		}
+		if p.holes.End == 0 {
+			continue
+		}
+		end := highestBefore(p, p.holes.End)
+		if table { // a version was valid until the record that has replaced it
+			end = p.holes.LatestMs * 1000
+			if n.EventTime != nil {
+				end = max(end, highestBefore(p, p.end))
+			}
+		}
+		compacted, compactedEnd = append(compacted, p.tp.String()), max(compactedEnd, end)
+	}
+	if deleted != nil {
+		g := newGap(fmt.Sprintf("source %s has records that are deleted (%s)", n.Name, someOf(deleted)), deletedEnd)
+		g.atStart = true
+		gaps = append(gaps, g)
+	}
+	if compacted != nil {
+		g := newGap(fmt.Sprintf("compaction has removed records of source %s (%s)", n.Name, someOf(compacted)), compactedEnd)
+		g.ofVersions = table
+		gaps = append(gaps, g)
+	}
+	return gaps
+}
+
+// checkRead takes the result of a backfill. It also fails if the sources have lost more since they were asked. A
+// reader notices that itself only if retention has passed it.
+func (all *replays) checkRead(ctx context.Context, graph *backfillGraph, err error) error {
+	if errors.Is(err, connectors.ErrOutOfRange) {
+		return fmt.Errorf("%w: %v", errInputLost, err)
+	} else if err != nil {
+		return err
+	}
+	losses := func(r *replay) []gap {
+		return slices.DeleteFunc(slices.Clone(r.gaps), func(g gap) bool { return g.atStart })
+	}
+	again := newReplays(all.plannerEnv, all.recorded)
+	for _, n := range graph.sources() {
+		if n.Source.Whole || n.Source.ReplaysAhead {
+			continue
+		}
+		now, err := again.of(ctx, n)
+		if err != nil {
+			return err
+		}
+		if !slices.EqualFunc(losses(now), losses(all.known[n]), func(a, b gap) bool { return a.cause == b.cause && (a.end <= b.end || a.ofVersions) }) {
+			return fmt.Errorf("%w: source %s", errInputLost, n.Name)
+		}
+	}
+	return nil
+}
+
+// errInputLost makes a run plan again.
+var errInputLost = fmt.Errorf("%w: input was deleted while it was read again, so the old state stays", connectors.ErrTransient)
+
+// isTable reports whether a source is read as a table.
+func isTable(p *plan.Plan, source *dsl.Node) bool {
+	return p.Tables[source] || slices.ContainsFunc(p.Stages, func(f *plan.Fragment) bool { return slices.Contains(f.Head.TableInputs(), source) })
+}
+
+// someOf joins the first few of a list, which may name hundreds of partitions or files.
+func someOf(parts []string) string {
+	const shown = 4
+	if len(parts) > shown {
+		return fmt.Sprintf("%s and %d more", strings.Join(parts[:shown], ", "), len(parts)-shown)
+	}
+	return strings.Join(parts, ", ")
+}

@@ -1,0 +1,130 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// planGaps plans the backfill once all splits have their target positions. No state fits a rewind, so every gap
+// that reaches an operator as of the time needs consent.
+func (r *rewind) planGaps(ctx context.Context, splits shard.Splits) (err error) {
+	if r.plans, err = newBackfillPlan(ctx, r.past, r.replays, r.backfillOf(r.operators, nil)); err != nil {
+		return err
+	}
+	b := r.plans
+	b.open = func(n *dsl.Node) int64 {
+		return b.acceptsAt(n, func(source *dsl.Node) int64 { return r.closedAtTarget(source, splits) })
+	}
+	for n, retired := range r.retired {
+		if was := b.finder.replays[n]; was != nil {
+			now := *was
+			now.gaps = append(slices.Clip(was.gaps), retired)
+			b.finder.replays[n] = &now
+		}
+	}
+	if b.blocked != "" {
+		r.refusals = append(r.refusals, b.blocked)
+	}
+	for _, n := range r.operators {
+		if gaps := b.unreadable(n); len(gaps) > 0 {
+			r.refuse(n, "its state cannot be rebuilt, because %s", causeOf(gaps))
+			continue
+		}
+		for _, g := range b.gapsOf(n) {
+			r.needsConsent(g, fmt.Sprintf("the state of %s needs those rows", n.Name))
+		}
+	}
+	b.complete(nil)
+	return nil
+}
+
+// needsConsent refuses a rewind for which the input is not as it was, unless the user accepts that.
+func (r *rewind) needsConsent(g gap, effect string) {
+	if slices.ContainsFunc(r.gaps, func(named gap) bool { return named.cause == g.cause }) {
+		return
+	}
+	r.gaps = append(r.gaps, g)
+	text := strings.TrimSuffix(g.String()+"; "+effect, "; ")
+	if r.policy.AcceptGap {
+		r.accepted = append(r.accepted, text)
+	} else {
+		r.unaccepted = append(r.unaccepted, text+remedyOf([]gap{g}, "; "))
+	}
+}
+
+// closedAtTarget returns the least watermark with which the backfill ends in all that a source's rows meet.
+func (r *rewind) closedAtTarget(source *dsl.Node, splits shard.Splits) int64 {
+	least := r.to
+	for _, n := range r.operators {
+		if r.plan.Groups[n] == r.plan.Groups[source] {
+			least = min(least, r.limit(n))
+		}
+	}
+	for _, split := range splits[source] {
+		at := r.last.Position(source, split.ID)
+		if c := r.positions[committed.SplitKey{Source: source.Name, Split: split.ID}]; c != nil {
+			at = c.to
+		} else if !at.Known {
+			at.Watermark = r.last.InitialWatermark(source, splits)
+		}
+		least = min(least, at.Watermark)
+	}
+	return least
+}
+
+// hasAllInput reports whether every row that has ever fed a node can be read again.
+func (r *rewind) hasAllInput(n *dsl.Node) bool {
+	for up := range plan.Feeding(r.plan.Graph, n) {
+		if up == nil {
+			continue
+		}
+		_, retired := r.retired[up]
+		if read := r.replays.known[up]; retired || r.changed[up] || read != nil && len(read.gaps) > 0 || len(r.last.FormerInputs(up)) > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// earliestWithoutGap returns the first whole second after the refused time to which a rewind needs no consent, or
+// MaxTime if there is none.
+func (r *rewind) earliestWithoutGap(ctx context.Context, splits shard.Splits) int64 {
+	const second = int64(time.Second / time.Microsecond)
+	works := func(seconds int64) bool {
+		later, err := r.planner.planRewindTo(ctx, r.shard, splits, seconds*second)
+		return err == nil && len(later.refusals)+len(later.unaccepted) == 0
+	}
+	refused, working := max(r.to, 0)/second, time.Now().Unix()
+	if working <= refused || !works(working) {
+		return columnar.MaxTime
+	}
+	for working-refused > 1 {
+		if middle := refused + (working-refused)/2; works(middle) {
+			working = middle
+		} else {
+			refused = middle
+		}
+	}
+	return working * second
+}
+
+// recordGaps makes the epoch that ends the rewind record what the state lacks. It must not yet know what the
+// operators have emitted.
+func (r *rewind) recordGaps() {
+	for n, retired := range r.retired {
+		r.last.RetireInput(n, retired.end)
+	}
+	r.plans.record(r.operators, true)
+	if r.to == columnar.MinTime {
+		r.last.ClearLosses(slices.DeleteFunc(slices.Clone(r.plan.Graph.Nodes), func(n *dsl.Node) bool { return !r.hasAllInput(n) }))
+	}
+}

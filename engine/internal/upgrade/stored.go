@@ -1,0 +1,76 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"hash/maphash"
+
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/statestore"
+)
+
+// storedState summarizes one operator's records in the changelog.
+type storedState struct {
+	keys   map[uint64]struct{} // by their hashes
+	layout *statestore.StateLayout
+	// overflowed is set once there were more keys than MaxEntries. Later tombstones may delete all that
+	// were counted and leave others, so the state then never passes for empty.
+	overflowed bool
+}
+
+// entries accepts a nil receiver.
+func (s *storedState) entries() int {
+	if s == nil {
+		return 0
+	}
+	if s.overflowed {
+		return MaxEntries
+	}
+	return len(s.keys)
+}
+
+// scanChangelog reads the whole changelog and counts the live entries by stable name. It also audits buffered rows.
+func (p *planner) scanChangelog(ctx context.Context) error {
+	p.stored, p.Stored = map[string]*storedState{}, map[string]bool{}
+	n, err := p.topics.Partitions(ctx, p.plan.ChangelogTopic())
+	if errors.Is(err, client.ErrUnknownTopic) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	seed := maphash.MakeSeed()
+	audits := p.newHeldAudits()
+	err = p.topics.ReadTopic(ctx, p.plan.ChangelogTopic(), make([]int64, n), func(partition int32, key, value []byte) error {
+		operator, own, err := statestore.Owner(key)
+		if err != nil {
+			return err
+		}
+		audits.read(operator, partition, key, value)
+		s := p.stored[operator]
+		if s == nil {
+			s = &storedState{keys: map[uint64]struct{}{}}
+			p.stored[operator], p.Stored[operator] = s, true
+		}
+		h := maphash.Bytes(seed, key) + uint64(partition)
+		switch {
+		case !own && value != nil:
+			layout, err := statestore.ReadLayout(value)
+			s.layout = &layout
+			return err
+		case s.overflowed:
+		case value == nil:
+			delete(s.keys, h)
+		default:
+			s.keys[h] = struct{}{}
+			if len(s.keys) >= MaxEntries {
+				s.keys, s.overflowed = nil, true
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return p.finishAudits(ctx, audits, n)
+}
