@@ -69,7 +69,7 @@ func TestPlan(t *testing.T) {
 	}
 	addr, node := server(t, dir)
 	millrace(t, "", "topic", "trim", "clicks", "--before", "1", "--brokers", addr).want(t, 0)
-	millrace(t, "", "plan", counted(t, "hourly", "count(user)"), "--brokers", addr).want(t, exitFailed, "about 1 row (1 row before that")
+	millrace(t, "", "plan", counted(t, "hourly", "count(user)"), "--brokers", addr).want(t, exitFailed, "about 1 row", "clicks/0 before offset 1")
 	node.stop(t)
 
 	run := []string{"run", counted(t, "renamed", "count()"), "--data", dir, "--listen", "none"}

@@ -79,8 +79,9 @@ func TestRebuildFromFiles(t *testing.T) {
 	j.must(os.Rename(j.path("b.log"), j.path("b.done")))
 	j.write("d.log", saleAt("01:30", 10000))
 	j.must(os.Remove(j.path("c.log")))
-	j.plan("sum(amount)").want(t, exitFailed, "sales again, about 4 rows", "missing or rewritten: "+j.path("c.log"), "lack about 1 row")
-	j.run("sum(amount)", `{"n":11110}`)
+	j.plan("sum(amount)").want(t, exitFailed, "sales again, about 4 rows", "missing or rewritten: "+j.path("c.log"), "no longer has about 1 row")
+	millrace(t, "", "run", j.version("sum(amount)"), "--data", j.path("data"), "--listen", "none", "--admin-listen", "none", "--rebuild-state", "all", "--accept-gap").
+		want(t, exitOK, `{"n":11110}`)
 	j.run("sum(amount)")
 
 	j.text = strings.Replace(j.text, "DIR/*.log", os.DevNull, 1)

@@ -190,7 +190,8 @@ func (l *Recorded) highestOf(in Input) (end int64, read bool) {
 		}
 	}
 	for tp, offset := range l.Epoch.OffsetsIn(in.Topic) {
-		if at, _ := l.Epoch.Position(tp); offset > l.Epoch.Origins[tp.String()].First {
+		at, _ := l.Epoch.Position(tp)
+		if offset > l.Epoch.Origins[tp.String()].First {
 			watermarks[tp.String()] = at.Watermark
 		}
 	}

@@ -115,7 +115,8 @@ func describeKept(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 	if t := n.Op.Timing; layout != nil && t != nil && t.FormerLayout != "" && layout.Text == t.FormerLayout {
 		s.Reason = "its open windows finish on their old grid, and later ones follow the zone"
 	}
-	if was := p.Recorded.Epoch.Names.Owners(dsl.Operator)[s.as]; p.past.isNew(n) {
+	was := p.Recorded.Epoch.Names.Owners(dsl.Operator)[s.as]
+	if p.past.isNew(n) {
 		s.Reason, s.warn = "an earlier version of the pipeline left it; rows that were read since are not in it", true
 	} else if was != "" && was != n.Name {
 		s.Reason = "it was " + was
@@ -125,7 +126,8 @@ func describeKept(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 // requestedDoubt returns a reason to rebuild an operator that counts only if the policy asks for it, or "".
 func requestedDoubt(p *planner, n *dsl.Node) string {
 	as := p.last.StableName(n)
-	switch renewed := renewedSources(p.past, p.policy, n); {
+	renewed := renewedSources(p.past, p.policy, n)
+	switch {
 	case !p.rebuildRequested(n):
 		return ""
 	case p.LostRows && p.past.existed(n):

@@ -67,7 +67,11 @@ func (r *rebuilds) judge(ctx context.Context, s *OperatorState) error {
 		return err
 	}
 	consents := len(u.lost) == 0 || p.policy.AcceptGap
-	switch obstacle := r.obstacle(s, u, requested && consents); {
+	obstacle := r.obstacle(s, u, requested && consents)
+	if sink := r.sinkInTheWay(s, u); sink != nil && obstacle == "" {
+		obstacle = fmt.Sprintf("sink %s cannot be rebuilt in place (give it %s)", sink.Name, newTargetFor(r.p.past, sink))
+	}
+	switch {
 	case s.change == stale && obstacle != "":
 		s.Reason, s.warn = s.Reason+"; it cannot be rebuilt, because "+obstacle, true
 	case obstacle != "":
@@ -98,10 +102,15 @@ func (r *rebuilds) obstacle(s *OperatorState, u *rebuild, wanted bool) string {
 	case len(u.lost) > 0:
 		return describeGaps(u.lost) + "; its state stays as it is" + remedyOf(u.lost, ", unless you ")
 	}
-	if sink := unreplaceableSink(r.p, r.p.plan.KeyedFrom(u.members...)); sink != nil {
-		return fmt.Sprintf("sink %s cannot be rebuilt in place (give it %s)", sink.Name, newTargetFor(r.p.past, sink))
-	}
 	return ""
+}
+
+// sinkInTheWay returns a sink that would refuse the run if state that fits were rebuilt, or nil.
+func (r *rebuilds) sinkInTheWay(s *OperatorState, u *rebuild) *dsl.Node {
+	if s.change != stale {
+		return nil
+	}
+	return unreplaceableSink(r.p, r.p.plan.KeyedFrom(u.members...))
 }
 
 // remedyOf returns what closes all of some gaps, after a prefix, or "".
@@ -117,9 +126,15 @@ func (r *rebuilds) advise(ctx context.Context, s *OperatorState) {
 	if !r.p.advises && !s.warn || s.absent {
 		return
 	}
-	if u, err := r.unitOf(ctx, s.node); err == nil && r.obstacle(s, u, true) == "" { // the state is usable whatever a source says
-		s.Remedy = "to recompute it from the input, run with --rebuild-state " + s.Operator
+	u, err := r.unitOf(ctx, s.node)
+	if err != nil || r.obstacle(s, u, true) != "" { // the state is usable whatever a source says
+		return
 	}
+	first := ""
+	if sink := r.sinkInTheWay(s, u); sink != nil {
+		first = fmt.Sprintf("give sink %s %s, and ", sink.Name, newTargetFor(r.p.past, sink))
+	}
+	s.Remedy = fmt.Sprintf("to recompute it from the input, %srun with --rebuild-state %s", first, s.Operator)
 }
 
 // begin makes the run rebuild a unit. The operators that have taken its results as a stream are stale then.

@@ -205,7 +205,8 @@ func planEarlierRows(ctx context.Context, p *planner, s *OperatorState, c *sinkC
 	}
 	flags, reads := "--rebuild-state "+s.Operator, describeReads(b.reads())
 	impossible, consents := cmp.Or(b.blocked, causeOf(b.unreadable(c.table))), true
-	if gaps := b.allGapsOf(c.table); impossible != "" {
+	gaps := b.allGapsOf(c.table)
+	if impossible != "" {
 		s.Reason += ", and they cannot be computed again, because " + impossible
 	} else if len(gaps) > 0 && plan.Windowed(c.table) {
 		reads += "; earlier windows are left as they are, because " + describeGaps(gaps)
@@ -218,7 +219,7 @@ func planEarlierRows(ctx context.Context, p *planner, s *OperatorState, c *sinkC
 	case impossible == "" && consents && (p.refreshRequested(c) || c.was.Rows == committed.Refreshing):
 		s.refresh.backfills, s.refresh.own = true, b
 		s.Reads, s.Reason = b.reads(), s.Reason+", so the run reads "+reads
-		s.warn = s.warn || len(b.allGapsOf(c.table)) > 0
+		s.warn = s.warn || len(gaps) > 0
 	case p.policy.drops(s.Operator):
 		s.refresh.stale, s.refresh.skips = ignoreStale, true
 		s.Reason, s.warn = s.Reason+"; it gets only later changes", true
