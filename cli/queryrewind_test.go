@@ -114,7 +114,7 @@ func TestQueryCountsRewoundResultsOnce(t *testing.T) {
 	late := nextMillisecond()
 	p.produce("lima 07", "lima 10")
 	p.run()
-	p.wantSum(6, false, "days", "hours", "plain") // the others have provisional results
+	want(6, false)
 
 	p.text = strings.Replace(p.text, "key: city", "key: upper(city)", 1)
 	p.rewind(late)
@@ -187,7 +187,7 @@ sinks: {hours: {from: hourly, topic: hours}}`)
 	for _, edit := range [][2]string{{"trim(", "upper("}, {`"x"`, `"y"`}} {
 		p.text = strings.Replace(p.text, edit[0], edit[1], 1)
 		p.run("--rebuild-state", "hourly")
-		query(t, "p:hours", "--brokers "+p.addr+" --select window_start").wantAnswer(t, "window_start;2026-01-01T02:00:00Z", "if results are missing")
+		p.wantSum(2, false, "hours")
 		p.rewind("earliest")
 		p.run()
 		p.wantSum(2, false, "hours")

@@ -114,19 +114,46 @@ func (r *reader) chart(name string, config spec.Config) (Chart, *spec.Error) {
 	c.Sink = sink.Name
 	c.in = sink.Schema
 	c.rows = r.graph.Results(sink)
-	if sink.Table == nil && sink.results.joined { // earlier releases knew no key behind a join, and accepted such charts
-		c.rows.Key = nil
-	}
 	if err := c.checkKeys(); err != nil {
 		return Chart{}, err
 	}
 	c.buildQuery()
 	answer, failure := question.Check(c.query, c.in, c.rows.Key, c.rows.Time, r.catalog.Operators)
+	joined := sink.Table == nil && sink.results.joined // earlier releases knew no key behind a join
+	if failure != nil && joined {
+		answer, failure = question.Check(c.query, c.in, nil, c.rows.Time, r.catalog.Operators)
+	}
 	if failure != nil {
 		return Chart{}, c.locate(failure)
 	}
 	c.Query = c.encode()
-	return c.Chart, cmp.Or(c.checkValues(answer), c.checkOneRowEach())
+	if err := c.checkValues(answer); err != nil {
+		return Chart{}, err
+	}
+	r.warnOfChart("chart-time", c.checkTime())
+	if joined {
+		r.warnOfChart("chart-rows", c.checkOneRowEach())
+		return c.Chart, nil
+	}
+	return c.Chart, c.checkOneRowEach()
+}
+
+// warnOfChart keeps a finding for Lint, unless it is nil.
+func (r *reader) warnOfChart(rule string, found *spec.Error) {
+	if found != nil {
+		found.Rule, r.graph.chartWarnings = rule, append(r.graph.chartWarnings, found)
+	}
+}
+
+// checkTime finds a range or a window that applies to a guessed time.
+func (c *chartDraft) checkTime() *spec.Error {
+	for _, key := range []string{"last", "window"} {
+		if c.Get(key).Set && c.rows.Guessed && !c.Get("time").Set {
+			return c.errorf(key, "name the column in time, or write time: record_time for the time of writing",
+				"%s applies to %s, because no column of %s is known to hold the event time", key, cmp.Or(c.rows.Time, "the time of writing"), c.Sink)
+		}
+	}
+	return nil
 }
 
 // chartSink returns the topic sink that a chart reads.

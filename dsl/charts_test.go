@@ -102,3 +102,41 @@ charts:
 		t.Errorf("too many charts: %v", err)
 	}
 }
+
+// Such charts were accepted without a word, and their files must stay valid.
+func TestLintOfCharts(t *testing.T) {
+	const file = chartedSource + `operators:
+  hourly: {from: s, aggregate: {by: city, window: {tumbling: 1h}, compute: {v: sum(v)}}}
+  totals: {from: s, aggregate: {by: city, compute: {all: sum(v)}}}
+  days: {from: s, aggregate: {by: {day: date(at)}, compute: {v: sum(v)}}}
+  shares: {from: {left: hourly, right: totals}, join: {on: city}}
+sinks:
+  cities: {from: totals, topic: cities}
+  daily: {from: days, topic: daily}
+  joined: {from: shares, topic: joined}
+charts:
+  c: `
+	for chart, want := range map[string]string{
+		`from: cities, show: number, compute: {v: sum(all)}, last: 7d`:                    "chart-time",
+		`from: cities, show: number, compute: {v: sum(all)}, last: 7d, time: record_time`: "",
+		`from: daily, show: line, y: v, last: 7d`:                                         "",
+		`from: joined, show: line, y: v`:                                                  "chart-rows",
+		`from: joined, show: line, y: v, by: city`:                                        "",
+		`from: joined, show: number, compute: {v: last(v)}`:                               "",
+	} {
+		g, err := dsl.Parse("t.yaml", []byte(file+"{"+chart+"}"), catalog)
+		if err != nil {
+			t.Errorf("%s: %v", chart, err)
+			continue
+		}
+		got := ""
+		for _, w := range dsl.Lint(g) {
+			if strings.HasPrefix(w.Rule, "chart") {
+				got += w.Rule
+			}
+		}
+		if got != want {
+			t.Errorf("%s: the warnings are %q, want %q", chart, got, want)
+		}
+	}
+}

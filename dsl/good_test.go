@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -43,8 +44,9 @@ func TestEveryWarningIsGiven(t *testing.T) {
 	for _, g := range goodFiles(t) {
 		all.WriteString(Lint(g).Error() + "\n")
 	}
+	elsewhere := []string{"own-table", "join-commit", "chart-rows", "chart-time", "retention"} // other tests have the joins, charts and topics
 	for rule := range warnings {
-		if rule != "own-table" && rule != "join-commit" && !strings.Contains(all.String(), "["+rule+"]") { // these verbs have no join with a table; other tests have
+		if !slices.Contains(elsewhere, rule) && !strings.Contains(all.String(), "["+rule+"]") {
 			t.Errorf("no good file is warned of with %s", rule)
 		}
 	}

@@ -37,7 +37,8 @@ type Graph struct {
 	hidden   redactor            // see Hide
 	excerpts map[spec.Pos]string // see YAML
 
-	workersPos spec.Pos // of options.workers
+	workersPos    spec.Pos    // of options.workers
+	chartWarnings spec.Errors // for Lint
 
 	withLegacy func(Legacy) (*Graph, error) // parses the file again; see WithLegacy
 	rules      Legacy                       // under which it was parsed

@@ -36,6 +36,7 @@ func Lint(g *Graph) spec.Errors {
 		l.weakest(c)
 	}
 	l.workers()
+	l.found = append(l.found, g.chartWarnings...)
 	for _, t := range g.Tests {
 		for _, e := range t.Faults {
 			l.warn(e.Pos, e.Rule, "the test %q cannot be run: %s", t.Name, e.Msg)

@@ -52,20 +52,31 @@ func (g *Graph) Results(sink *Node) Results {
 	}) {
 		r.Key = nil // the rows of one sink must not replace those of the other
 	}
-	if r.Time = sink.Dating.column(); r.Time == "" {
-		r.Time, r.Guessed = guessTime(sink.Schema, r.Key), true
-	}
+	r.Time = timeOf(sink, r.Key)
+	r.Guessed = sink.Dating.times[r.Time] == 0
 	return r
 }
 
-// guessTime returns the column that most likely dates rows whose Dating shows none, or "".
-func guessTime(s *columnar.Schema, key []string) string {
-	for _, name := range slices.Concat([]string{windowStart}, key, s.Names()) {
-		if kindOf(s, name) == columnar.Timestamp || slices.Contains(key, name) && isTime(s, name) {
+// timeOf returns the column that dates the rows of a sink best, or "". In a table a time in the key goes first,
+// since the others move as the row changes.
+func timeOf(sink *Node, key []string) string {
+	s, d := sink.Schema, sink.Dating
+	var names []string
+	if sink.Table != nil && !slices.Contains(key, d.column()) {
+		names = slices.DeleteFunc(slices.Clone(key), func(name string) bool { return d.times[name] == 0 })
+		names = slices.Concat(names, []string{windowStart}, timestamps(s, key))
+	}
+	for _, name := range slices.Concat(names, []string{d.column(), windowStart}, timestamps(s, key), timestamps(s, s.Names()), key) {
+		if isTime(s, name) {
 			return name
 		}
 	}
 	return ""
+}
+
+// timestamps returns those of some columns that are timestamps.
+func timestamps(s *columnar.Schema, names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return kindOf(s, name) != columnar.Timestamp })
 }
 
 // results is what planning carries forward of Results.

@@ -55,6 +55,8 @@ var rules = map[string]string{
 
 // warnings are the rules of Lint.
 var warnings = map[string]string{
+	"chart-rows":     "a chart of a join's results can have several rows for one point",
+	"chart-time":     "a chart's `last` or `window` applies to a guessed time",
 	"class":          "the pipeline is not deterministic: the same input can give other output",
 	"extension":      "a file's extension names a format that its sink cannot write",
 	"guarantee":      "a sink may repeat rows after a crash",
@@ -64,6 +66,7 @@ var warnings = map[string]string{
 	"out-of-order":   "a source does not set `out_of_order`",
 	"own-table":      "a stream is joined with a table computed from it, which comes too late for a row, leaves no row unmatched, or can grow after a run",
 	"provisional":    "another system keeps results that growing input makes outdated",
+	"retention":      "with `--connect`: a sink's topic deletes a table's rows, or records within a chart's range",
 	"shared-storage": "a pipeline with `workers` uses a path, which every worker must be able to reach",
 	"table-deletes":  "tombstones do not identify the table row to delete",
 	"test-value":     "a test has a value that its column cannot hold",

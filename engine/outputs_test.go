@@ -1,9 +1,12 @@
 package engine
 
 import (
+	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/internal/outputs"
 )
@@ -65,11 +68,51 @@ func TestMarksOfARewindPrecedeItsResults(t *testing.T) {
 		defer r.Finish(true)
 		for offset := range int64(2) {
 			s.must(r.Refresh(t.Context()))
-			s.must(r.PrepareOutputs(t.Context(), outputs.Rewinds{"out": {{Offsets: []int64{offset}}}}, nil))
+			s.must(r.PrepareOutputs(t.Context(), outputs.Rewinds{"out": {{Offsets: []int64{offset}}}}, outputs.History{}))
 			o, err := outputs.Read(t.Context(), s.cluster, "p")
 			if s.must(err); len(o.Sinks[0].Rewinds) != 1 || o.Sinks[0].Rewinds[0].Offsets[0] != offset {
 				t.Errorf("after rewind %d the log has the marks %+v", offset, o.Sinks[0].Rewinds)
 			}
 		}
 	})
+}
+
+// A loss ends with time only where no state carries it on.
+func TestLossesThatEndWithTime(t *testing.T) {
+	g, err := dsl.Parse("p.yaml", []byte(`pipeline: p
+sources: {in: {topic: in, schema: {k: string, at: timestamp}, event_time: at}}
+operators:
+  hourly: {from: in, aggregate: {by: k, window: {tumbling: 1h}, compute: {n: count()}}}
+  totals: {from: in, aggregate: {by: k, compute: {all: count()}}}
+  days: {from: in, aggregate: {by: {day: date(at)}, compute: {n: count()}}}
+  shares: {from: {left: hourly, right: totals}, join: {on: k}}
+  sums: {from: hourly, aggregate: {by: k, compute: {n: sum(n)}}}
+  best: {from: hourly, top: {rows: 1, by: k, order: n}}
+sinks: {best: {from: best, topic: d}, shares: {from: shares, topic: a}, sums: {from: sums, topic: b}, days: {from: days, topic: c}}
+`), dsl.Catalog{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	loss := func(operator string) outputs.Loss { return outputs.Loss{Operator: operator, Since: new(int64(1))} }
+	record, _ := outputs.Of(g).Encode()
+	record = outputs.WithHistory(record, g, outputs.History{Losses: outputs.Losses{
+		"shares": {loss("hourly"), loss("totals")}, "sums": {loss("hourly")}, "best": {loss("hourly")},
+		"days": {loss("days"), {Operator: "in"}},
+	}})
+	var o outputs.Outputs
+	if err := json.Unmarshal(record, &o); err != nil {
+		t.Fatal(err)
+	}
+	var ending []string
+	for _, s := range o.Sinks {
+		for _, l := range s.Losses {
+			if l.Ends {
+				ending = append(ending, l.Operator+" in "+s.Name)
+			}
+		}
+	}
+	slices.Sort(ending)
+	if got := strings.Join(ending, ", "); got != "days in days, hourly in shares" {
+		t.Errorf("these end: %s", got)
+	}
 }

@@ -119,7 +119,9 @@ func Open(o Options) (*Pipeline, error) {
 // It fails as Run would if input or positions are gone.
 func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
 	o.complete(ctx)
-	return upgrade.Plan(ctx, o.newPipeline().shard, o.State)
+	s := o.newPipeline().shard
+	s.Log.WarnOfSinkTopics(ctx)
+	return upgrade.Plan(ctx, s, o.State)
 }
 
 // RefusedState returns the part of PlanState that would keep a run from starting. Unlike PlanState,

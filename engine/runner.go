@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/engine/internal/upgrade"
+	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -20,8 +21,9 @@ type runner struct {
 	// await returns once the worker holds the shard, and may take it over.
 	await func(context.Context) (*membership.Lease, error)
 
-	work  *upgrade.Work // of the latest take-over
-	ended uint64        // the epoch of the last layout that is known to be over
+	work       *upgrade.Work // of the latest take-over
+	ended      uint64        // the epoch of the last layout that is known to be over
+	takingOver bool
 	// reporter is set for shard 0, whose worker describes the outputs.
 	reporter *statuslog.Reporter
 }
@@ -40,10 +42,7 @@ func (r *runner) run(ctx context.Context) error {
 				}
 			}
 		}
-		err := r.publishLosses(ctx) // a rebuild may have changed them
-		if err == nil {
-			err = r.work.Refresh(ctx, r.Shard)
-		}
+		err := r.work.Refresh(ctx, r.Shard)
 		if err == nil {
 			err = r.Run(ctx)
 		}
@@ -61,12 +60,17 @@ func (r *runner) run(ctx context.Context) error {
 	}
 }
 
-// publishLosses shows queries and the status what the results lack, as of the last epoch.
-func (r *runner) publishLosses(ctx context.Context) error {
-	if r.reporter == nil {
-		return nil
+// history returns what queries must know of the last epoch.
+func (r *runner) history() outputs.History {
+	return outputs.History{Losses: r.Last.SinkLosses(), Refreshes: r.Last.Refreshes}
+}
+
+// afterCommit publishes the history and the losses, unless a take-over is still changing them.
+func (r *runner) afterCommit(ctx context.Context) {
+	if r.reporter != nil && !r.takingOver {
+		r.reporter.Committed(ctx, r.history())
+		_ = r.reporter.UpdateStanding(ctx, r.Last.StandingLosses()) // the next commit tries again
 	}
-	return errors.Join(r.reporter.UpdateLosses(ctx, r.Last.SinkLosses()), r.reporter.UpdateStanding(ctx, r.Last.StandingLosses()))
 }
 
 // takeOver makes this worker the shard's and loads its last committed epoch, in this order:
@@ -84,6 +88,8 @@ func (r *runner) publishLosses(ctx context.Context) error {
 func (r *runner) takeOver(ctx context.Context) (err error) {
 	ctx, cancel := r.UntilStopped(ctx)
 	defer cancel()
+	r.takingOver = true
+	defer func() { r.takingOver = false }()
 	r.Progress.Life.Attempt(StatusStarting)
 	r.work.Close()
 	lease, err := r.await(ctx)
@@ -129,13 +135,13 @@ func (r *runner) takeOver(ctx context.Context) (err error) {
 	if r.reporter == nil {
 		return r.loadOrDistribute(ctx)
 	}
-	if err := r.reporter.PrepareOutputs(ctx, r.Last.Rewinds, r.Last.SinkLosses()); err != nil {
+	if err := r.reporter.PrepareOutputs(ctx, r.Last.Rewinds, r.history()); err != nil {
 		return err
 	}
-	if err = r.loadOrDistribute(ctx); err == nil {
-		r.reporter.TookOver()
+	if err := r.loadOrDistribute(ctx); err != nil {
+		return err
 	}
-	return err
+	return errors.Join(r.reporter.TookOver(ctx, r.history()), r.reporter.UpdateStanding(ctx, r.Last.StandingLosses()))
 }
 
 // loadOrDistribute loads the state of a shard that has been taken over, or distributes the pipeline instead.

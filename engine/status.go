@@ -114,7 +114,7 @@ func (p *Pipeline) startReporter(ctx context.Context) *statuslog.Reporter {
 	}
 	return statuslog.Start(ctx, statuslog.ReporterOptions{
 		Client: s.Client, Pipeline: o.Graph.Name, Principal: o.Principal, Logger: s.Logger, Progress: s.Progress, Self: self, Mute: o.unreported,
-		Outputs: described,
+		Graph: o.Graph, Outputs: described,
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/provisional"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -17,8 +18,9 @@ const (
 type chunk struct {
 	n        int
 	messages [chunkRecords]client.Message
-	rows     [chunkRecords]int32 // of each message
-	text     []byte              // their keys and values; never nil, which would make an empty value a tombstone
+	rows     [chunkRecords]int32         // of each message
+	tags     [chunkRecords]client.Header // likewise, if it is provisional
+	text     []byte                      // their keys and values; never nil, which would make an empty value a tombstone
 }
 
 func (c *chunk) full() bool { return len(c.text) >= chunkBytes || c.n == chunkRecords }
@@ -29,6 +31,17 @@ func (c *chunk) reset() { c.n, c.text = 0, c.text[:0] }
 func (c *chunk) extend(text []byte) (added []byte) {
 	added, c.text = text[len(c.text):], text
 	return added
+}
+
+var provisionalHeader = []byte(provisional.Header)
+
+// tag returns the headers of the next message, followed by that of a provisional row.
+func (c *chunk) tag(headers []client.Header, hash uint64) []client.Header {
+	c.tags[c.n] = client.Header{Key: provisionalHeader, Value: c.extend(provisional.AppendTag(c.text, hash))}
+	if len(headers) == 0 {
+		return c.tags[c.n : c.n+1]
+	}
+	return append(headers, c.tags[c.n])
 }
 
 // appendAll is connectors.BatchWriter.AppendAll for any writer.

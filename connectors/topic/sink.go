@@ -24,6 +24,7 @@ type sink struct {
 	headers       *headerEncoder
 	traces        traceEncoder
 	chunk         chunk
+	hashes        []uint64 // see Tag
 }
 
 func newSink(topic string, e codec.Encoder, headers []headerProgram) *sink {
@@ -53,6 +54,9 @@ func (s *sink) prepare(ctx context.Context, do prepare) error {
 	}
 	return do(ctx, s.encoder, s.env)
 }
+
+// Tag implements provisional.Tagger.
+func (s *sink) Tag(hashes []uint64) { s.hashes = hashes }
 
 // Write implements connectors.LogSink.
 func (s *sink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(row int32, err error)) error {
@@ -101,7 +105,7 @@ type batchWrite struct {
 	partitions, keyless int32
 	nowMs, oldestMs     int64
 
-	borrows  bool            // the chunk's last record has headers, which are valid only until the next row
+	borrows  bool            // the chunk's last record has headers that are valid only until the next row
 	untraced []client.Header // those headers without the trace's
 }
 
@@ -137,13 +141,17 @@ func (w *batchWrite) encode(row int32) (err error) {
 			return err
 		}
 	}
+	w.borrows = len(m.Headers) > 0
+	if w.hashes != nil && w.takesHeaders {
+		m.Headers = c.tag(m.Headers, w.hashes[row])
+	}
 	w.untraced = m.Headers
 	if b.Traces != nil && w.takesHeaders {
 		m.Headers = w.traces.with(m.Headers, b.Traces.At(row))
+		w.borrows = w.borrows || len(m.Headers) > len(w.untraced)
 	}
 	c.rows[c.n] = row
 	c.n++
-	w.borrows = len(m.Headers) > 0
 	return nil
 }
 

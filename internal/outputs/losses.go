@@ -1,5 +1,12 @@
 package outputs
 
+import (
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
 // Loss says that the results of an operator lack rows, and so do those of every sink behind it.
 type Loss struct {
 	Operator string   `json:"operator"`
@@ -12,15 +19,70 @@ type Loss struct {
 // Losses holds the losses that each sink inherits, by its name.
 type Losses map[string][]Loss
 
-// WithLosses returns a record in which the sinks have these losses.
-func WithLosses(record []byte, losses Losses) []byte {
+// SinkLoss is a Loss as it concerns one sink.
+type SinkLoss struct {
+	Loss
+	// Ends is set if the rows whose Time is Since or later are complete. Behind a total, even new rows are not.
+	Ends bool `json:"ends,omitzero"`
+}
+
+// History is what the last epoch knows of the sinks, and a running pipeline can change.
+type History struct {
+	Losses    Losses
+	Refreshes Refreshes
+}
+
+// WithHistory returns the record of a pipeline with a History.
+func WithHistory(record []byte, g *dsl.Graph, h History) []byte {
 	o, err := decode("", record)
-	if err != nil || len(losses) == 0 {
+	if err != nil || len(h.Losses)+len(h.Refreshes) == 0 {
 		return record
 	}
 	for i := range o.Sinks {
-		o.Sinks[i].Losses = losses[o.Sinks[i].Name]
+		s := &o.Sinks[i]
+		for _, l := range h.Losses[s.Name] {
+			s.Losses = append(s.Losses, SinkLoss{l, l.Since != nil && s.outgrows(g, l.Operator)})
+		}
+		if m, refreshed := h.Refreshes[s.Topic]; refreshed && s.Table {
+			s.Refreshed = &m
+		}
 	}
 	value, _ := o.Encode() // without a record, queries say that they cannot find the sinks
 	return value
+}
+
+// outgrows reports whether the sink's rows from some Time on are complete if those of a component are.
+func (s *Sink) outgrows(g *dsl.Graph, component string) bool {
+	lacks, lasts := map[*dsl.Node]bool{}, map[*dsl.Node]bool{}
+	for _, n := range g.Nodes {
+		origin := n.Kind != dsl.Sink && n.Name == component
+		for _, e := range slices.Concat(n.Inputs...) {
+			lacks[n], lasts[n] = lacks[n] || lacks[e.From], lasts[n] || lasts[e.From]
+		}
+		lacks[n] = lacks[n] || origin
+		if n.Kind == dsl.Sink && n.Name == s.Name {
+			return !lasts[n] && !s.Guessed && s.Time != n.Dating.End && (!s.Table || slices.Contains(s.Key, s.Time))
+		}
+		if lacks[n] && n.Kind == dsl.Operator && accumulates(n, origin) {
+			lasts[n] = true
+		}
+	}
+	return false
+}
+
+// accumulates reports whether an operator's results can depend on rows of any earlier time. A stream that is joined
+// with a table does so only through the table, whose losses then have no Since, or through the join's own state.
+func accumulates(n *dsl.Node, ownState bool) bool {
+	switch op := n.Op; {
+	case op.Key == nil || op.Regroups || slices.Contains(n.Dating.Windows, n):
+		return false
+	case n.Table == nil && n.TableInputs() != nil:
+		return ownState
+	case n.Table == nil:
+		return op.Timing == nil || op.Timing.Reach == 0
+	}
+	return !slices.ContainsFunc(n.Table.Key, func(name string) bool {
+		kind := n.Schema.Columns[n.Schema.Index(name)].Type.Kind
+		return kind == columnar.Timestamp || kind == columnar.Date
+	})
 }

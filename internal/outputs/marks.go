@@ -15,8 +15,8 @@ import (
 // maxRewinds bounds the marks of a topic, which every epoch records.
 const maxRewinds = 32
 
-// Mark is a place in a sink's topic before which records are outdated: an earlier version of the pipeline wrote them
-// with other keys, windows or another format, or a rewind writes them again. Read with later ones, they would count twice.
+// Mark is a place in a sink's topic. Before that of Sink.Since or of a rewind, records are outdated: an earlier version
+// of the pipeline wrote them with other keys or windows, or the rewind writes them again. They would count twice.
 type Mark struct {
 	TopicID string  `json:"topic_id"` // the offsets mean nothing in a recreated topic
 	Offsets []int64 `json:"offsets"`  // by partition
@@ -31,8 +31,20 @@ type Mark struct {
 // Rewinds holds the marks that rewinds have left, by topic and oldest first.
 type Rewinds map[string][]Mark
 
+// Refreshes holds, by topic, where the last refresh began that wrote all rows of a table.
+type Refreshes map[string]Mark
+
 // MarkEnd returns a mark at the end of a topic, or nil if that is missing or denied, which the sink reports.
 func MarkEnd(ctx context.Context, c *client.Client, topic string) (*Mark, error) {
+	return markAt(ctx, c, topic, client.HighWatermark)
+}
+
+// MarkStart is like MarkEnd for the first offsets that a topic still has.
+func MarkStart(ctx context.Context, c *client.Client, topic string) (*Mark, error) {
+	return markAt(ctx, c, topic, client.Earliest)
+}
+
+func markAt(ctx context.Context, c *client.Client, topic string, at client.OffsetSpec) (*Mark, error) {
 	t, err := c.DescribeTopic(ctx, topic)
 	if errors.Is(err, client.ErrUnknownTopic) || errors.Is(err, client.ErrNotAuthorized) {
 		return nil, nil
@@ -40,12 +52,15 @@ func MarkEnd(ctx context.Context, c *client.Client, topic string) (*Mark, error)
 		return nil, err
 	}
 	all := logrange.Partitions(topic, len(t.Partitions))
-	ends, err := c.ListOffsets(ctx, client.HighWatermark, all...)
+	offsets, err := c.ListOffsets(ctx, at, all...)
+	if err != nil {
+		return nil, err
+	}
 	m := &Mark{TopicID: hex.EncodeToString(t.ID[:])}
 	for _, tp := range all {
-		m.Offsets = append(m.Offsets, ends[tp])
+		m.Offsets = append(m.Offsets, offsets[tp])
 	}
-	return m, err
+	return m, nil
 }
 
 // Offset returns where the mark lies in a partition of a topic.
@@ -54,6 +69,16 @@ func (m *Mark) Offset(t *client.Topic, partition int32) int64 {
 		return 0
 	}
 	return m.Offsets[partition]
+}
+
+// Reaches reports whether no record lies after m and before o. That also holds if o is a mark in a topic that m's has replaced.
+func (m *Mark) Reaches(o Mark) bool {
+	for i, offset := range o.Offsets {
+		if m.TopicID == o.TopicID && offset > 0 && (i >= len(m.Offsets) || m.Offsets[i] < offset) {
+			return false
+		}
+	}
+	return true
 }
 
 // After returns a new list of the earlier marks that still matter, and m. If they are too many, it joins
@@ -76,7 +101,7 @@ func (m Mark) covers(earlier Mark) bool {
 	return m.TopicID != earlier.TopicID || m.From == nil || earlier.From != nil && m.Column == earlier.Column && *m.From <= *earlier.From
 }
 
-// Succeed returns the record next, with the Since that each sink needs after the record last. It also returns the
+// Succeed returns the record next, with the marks that each sink needs after the record last. It also returns the
 // sinks whose Since is new. Call it when the last version can no longer write, and before the next one does.
 func Succeed(ctx context.Context, c *client.Client, last, next []byte, rewinds Rewinds) (_ []byte, changed []Sink, err error) {
 	o, err := decode("", next)
@@ -94,37 +119,69 @@ func Succeed(ctx context.Context, c *client.Client, last, next []byte, rewinds R
 		if old == nil {
 			continue
 		}
-		s.Since = old.Since
-		if s.continues(old) && !s.rekeys(old) {
+		s.Since, s.Untagged = old.Since, old.Untagged
+		s.Versions = old.Versions
+		if s.continues(old) && s.equal(&old.Encoding) && s.takesLedger(old) {
 			continue
 		}
 		end, err := MarkEnd(ctx, c, s.Topic)
 		if err != nil {
 			return nil, nil, err
 		}
-		if end != nil && !(s.continues(old) && s.rewoundAt(end)) {
-			s.Since, changed = end, append(changed, *s)
+		if end != nil && s.follow(old, end, maxVersionBytes/len(o.Sinks)) {
+			changed = append(changed, *s)
 		}
 	}
 	value, _ := o.Encode() // without a record, queries say that they cannot find the sinks
 	return value, changed, nil
 }
 
-// IsUrgent reports whether the record next has marks or losses that the record last lacks. A query must not see a
-// result before them.
-func IsUrgent(last, next []byte) bool {
+// follow sets the marks of a sink whose records begin at end, after those of old. It reports whether Since is new.
+// Its Versions may take that many bytes.
+func (s *Sink) follow(old *Sink, end *Mark, bytes int) bool {
+	if !s.continues(old) {
+		s.Since, s.Versions = end, nil
+		return true
+	}
+	if !s.takesLedger(old) {
+		s.Untagged = end
+	}
+	if !s.equal(&old.Encoding) && old.Unreadable == "" {
+		s.endVersion(old, end)
+		s.limitVersions(bytes)
+	}
+	return s.Since != old.Since
+}
+
+// takesLedger reports whether s can name all records of old that become outdated. Earlier releases tagged none, and
+// the ledger of a sink may not survive a new name.
+func (s *Sink) takesLedger(old *Sink) bool {
+	return s.Table || !old.Bounded || old.Tagged && old.Name == s.Name
+}
+
+// HasRewinds reports whether the record last already has the marks of the rewinds in the record next.
+func HasRewinds(last, next []byte) bool {
+	return agree(last, next, func(old, s *Sink) bool { return s.Rewinds == nil || reflect.DeepEqual(old.Rewinds, s.Rewinds) })
+}
+
+// Suffices reports whether queries can read new results with the record last, until the record next replaces it.
+func Suffices(last, next []byte) bool {
+	return agree(last, next, func(old, s *Sink) bool {
+		return reflect.DeepEqual(old.Since, s.Since) && reflect.DeepEqual(old.Versions, s.Versions) && reflect.DeepEqual(old.Losses, s.Losses)
+	})
+}
+
+// agree reports whether each sink of the record next agrees with its predecessor in last, or with the zero Sink.
+func agree(last, next []byte, alike func(old, s *Sink) bool) bool {
 	o, err := decode("", next)
 	if err != nil {
-		return false
+		return true
 	}
 	before, err := decode("", last)
 	if err != nil {
 		before = None("")
 	}
-	return slices.ContainsFunc(o.Sinks, func(s Sink) bool {
-		old := cmp.Or(before.predecessor(&s), &Sink{})
-		return s.Rewinds != nil && !reflect.DeepEqual(old.Rewinds, s.Rewinds) || s.Losses != nil && !reflect.DeepEqual(old.Losses, s.Losses)
-	})
+	return !slices.ContainsFunc(o.Sinks, func(s Sink) bool { return !alike(cmp.Or(before.predecessor(&s), &Sink{}), &s) })
 }
 
 // predecessor returns the sink that wrote the topic of s, or nil. Of several it prefers the one with the same name.
@@ -140,21 +197,9 @@ func (o *Outputs) predecessor(s *Sink) (found *Sink) {
 // continues reports whether the rows of old belong with those of s. A table's sink deletes outdated keys itself.
 func (s *Sink) continues(old *Sink) bool {
 	sameKey := slices.Equal(slices.Sorted(slices.Values(s.Key)), slices.Sorted(slices.Values(old.Key)))
-	if old.Key == nil && old.Windows == "" && reflect.DeepEqual(old.Columns, s.Columns) { // an earlier release knew no key behind a join
-		sameKey = true
-	}
+	joined := !old.Tagged && old.Key == nil && old.Windows == "" // earlier releases knew no key behind a join
+	keyed := s.Table || s.Key == nil || (sameKey || joined) && old.holds(s.Key, &s.Encoding)
 	sameGrid := func(a, b string) bool { return a == b || a == "" || b == "" }
-	return s.Format == old.Format && s.Table == old.Table && (s.Table || s.Key == nil || sameKey) && sameGrid(s.Grid, old.Grid) && sameGrid(s.WindowGrid, old.WindowGrid)
-}
-
-// rekeys reports whether s can write the provisional results of old again under other keys. Otherwise only a
-// rewind writes a window twice.
-func (s *Sink) rekeys(old *Sink) bool {
-	return old.Bounded && !s.Table && s.KeyHash != old.KeyHash && s.KeyHash != "" && old.KeyHash != ""
-}
-
-// rewoundAt reports whether nothing was written after the last rewind, whose mark covers all provisional results.
-func (s *Sink) rewoundAt(end *Mark) bool {
-	n := len(s.Rewinds)
-	return n > 0 && s.Rewinds[n-1].TopicID == end.TopicID && slices.Equal(s.Rewinds[n-1].Offsets, end.Offsets)
+	readable := old.Unreadable == "" || s.Format == old.Format
+	return readable && s.Table == old.Table && keyed && sameGrid(s.Grid, old.Grid) && sameGrid(s.WindowGrid, old.WindowGrid)
 }

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -36,41 +35,40 @@ type Outputs struct {
 	Charts   []dsl.Chart `json:"charts"`
 	// Others maps each remaining component to what a topic sink for its rows would have in `from`.
 	Others map[string]string `json:"others,omitempty"`
+
+	outdated map[string]span // by topic: where Read has seen its Outdated records
 }
 
 // Sink is a sink that writes one topic.
 type Sink struct {
-	Name    string            `json:"name"`
-	Topic   string            `json:"topic"`
-	Format  string            `json:"format"`
-	Options map[string]string `json:"options,omitempty"` // of the format
-	Columns []Column          `json:"columns"`
+	Name  string `json:"name"`
+	Topic string `json:"topic"`
+	Encoding
 	// Table is set if the last record of each record key is its row, or a tombstone.
 	Table bool `json:"table,omitzero"`
 	dsl.Results
 	// Bounded is set if the input ends, which closes all windows.
 	Bounded bool `json:"bounded,omitzero"`
-	// Provisional is set if the topic can hold outdated results of the end-of-input flush, which no key reveals.
+	// Provisional makes the consoles of earlier releases warn. They ignore the headers, and know only the key.
 	Provisional bool `json:"provisional,omitzero"`
-	// KeyHash identifies the expressions behind the key of its windows.
-	KeyHash string `json:"key_hash,omitempty"`
+	// Tagged is set if its provisional records have a header, and Outdated records name those that no longer count.
+	Tagged bool `json:"tagged,omitzero"`
+	// Untagged, if not nil, is the end of the provisional records for which that does not hold.
+	Untagged *Mark `json:"untagged,omitempty"`
 	// WindowGrid is the Grid of the aggregate that has formed its windows. Grid itself can be that of a later top.
 	WindowGrid string `json:"window_grid,omitempty"`
 	// Since is where the records begin that fit this description; nil if all do.
 	Since *Mark `json:"since,omitempty"`
 	// Rewinds are those of its topic.
 	Rewinds []Mark `json:"rewinds,omitempty"`
+	// Versions lists the earlier encodings of its records, oldest first.
+	Versions []Version `json:"versions,omitempty"`
+	// Refreshed is where the table was last written whole; nil if that was at the topic's beginning.
+	Refreshed *Mark `json:"refreshed,omitempty"`
 	// Losses are those of the operators that feed it.
-	Losses []Loss `json:"losses,omitempty"`
+	Losses []SinkLoss `json:"losses,omitempty"`
 	// Unreadable says why the log alone does not give the rows back.
 	Unreadable string `json:"unreadable,omitempty"`
-}
-
-// Column is a column of a Sink.
-type Column struct {
-	Name string   `json:"name"`
-	Type string   `json:"type"`
-	Path []string `json:"path,omitempty"` // of an object's member
 }
 
 // None returns the outputs of a pipeline that has none.
@@ -96,12 +94,12 @@ func Of(g *dsl.Graph) *Outputs {
 }
 
 func sinkOf(g *dsl.Graph, n *dsl.Node) Sink {
-	s := Sink{Name: n.Name, Topic: n.Sink.Topic, Format: n.Format.Name, Options: map[string]string{}, Table: n.Table != nil, Results: g.Results(n)}
-	s.Bounded, s.KeyHash = g.Bounded(), keyHash(n)
+	s := Sink{Name: n.Name, Topic: n.Sink.Topic, Table: n.Table != nil, Results: g.Results(n), Bounded: g.Bounded(), Tagged: n.Table == nil}
+	s.Format, s.Options = n.Format.Name, map[string]string{}
+	s.Provisional = s.Bounded && s.Windows != "" && s.Key == nil
 	if w := n.Dating.Windows; len(w) == 1 {
 		s.WindowGrid = w[0].Op.Timing.Grid
 	}
-	s.Provisional = s.Bounded && s.Windows != "" && s.Key == nil
 	for _, c := range n.Schema.Columns {
 		s.Columns = append(s.Columns, Column{c.Name, c.Type.String(), c.Path()})
 	}
@@ -153,28 +151,4 @@ func (o *Outputs) Sink(name string) (*Sink, error) {
 		names = append(names, s.Name, cmp.Or(s.From, s.Name))
 	}
 	return nil, fmt.Errorf("pipeline %s has no component %.100q; %s", o.Pipeline, name, spec.DidYouMean(name, slices.Compact(names)))
-}
-
-// Schema returns the columns of a sink that Outputs.Sink has returned.
-func (s *Sink) Schema() *columnar.Schema {
-	schema, _ := s.parseColumns() // see check
-	return schema
-}
-
-func (s *Sink) parseColumns() (*columnar.Schema, error) {
-	var columns []columnar.Column
-	for _, c := range s.Columns {
-		t, err := columnar.ParseType(c.Type)
-		if err != nil {
-			return nil, err
-		}
-		if len(c.Path) == 0 {
-			c.Path = []string{c.Name}
-		}
-		if len(c.Path) > maxDepth || slices.Contains(c.Path, "") {
-			return nil, fmt.Errorf("column %.100q has an invalid name", c.Name)
-		}
-		columns = append(columns, columnar.Member(t, c.Path...))
-	}
-	return columnar.NewSchema(columns...)
 }

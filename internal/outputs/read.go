@@ -45,7 +45,7 @@ func Read(ctx context.Context, cluster client.Cluster, pipeline string) (*Output
 	if !topicname.Valid(topic) {
 		return nil, unknownPipeline(pipeline)
 	}
-	value, err := lastValue(ctx, client.New(cluster, client.Options{}), client.TopicPartition{Topic: topic})
+	value, outdated, err := readStatus(ctx, client.New(cluster, client.Options{}), client.TopicPartition{Topic: topic})
 	switch {
 	case errors.Is(err, client.ErrUnknownTopic):
 		return nil, unknownPipeline(pipeline)
@@ -60,28 +60,38 @@ func Read(ctx context.Context, cluster client.Cluster, pipeline string) (*Output
 	if err != nil {
 		return nil, fmt.Errorf("pipeline %s has %w in %s (%.200v); run it to replace that", pipeline, ErrInvalid, topic, err)
 	}
+	o.outdated = outdated
 	return o, nil
 }
 
-func lastValue(ctx context.Context, c *client.Client, at client.TopicPartition) (value []byte, err error) {
+var statusFetches = client.FetcherOptions{MaxBytes: 1 << 20, BufferBytes: 4 << 20}
+
+// readStatus returns the last value of Key, and where the Outdated records of each topic are.
+func readStatus(ctx context.Context, c *client.Client, at client.TopicPartition) (value []byte, outdated map[string]span, err error) {
 	if _, err := c.DescribeTopic(ctx, at.Topic); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	ends, err := c.ListOffsets(ctx, client.HighWatermark, at)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	reader := logrange.Reader{Client: c, End: logrange.MayPassEnd, Options: client.FetcherOptions{MaxBytes: 1 << 20, BufferBytes: 4 << 20}}
+	reader, outdated := logrange.Reader{Client: c, End: logrange.MayPassEnd, Options: statusFetches}, map[string]span{}
 	for from := int64(0); ; {
 		err := reader.ReadPartition(ctx, at, from, ends[at], func(r *client.Records) error {
 			if string(r.Key) == Key {
 				value = append(value[:0], r.Value...)
+			} else if topic := OutdatedTopic(string(r.Key)); topic != "" && r.Value != nil {
+				seen, found := outdated[topic]
+				if !found {
+					seen.start = r.Offset
+				}
+				outdated[topic] = span{seen.start, r.Offset + 1}
 			}
 			return nil
 		})
 		gone, ok := errors.AsType[*client.OffsetOutOfRangeError](err)
 		if !ok || gone.LogStart <= from {
-			return value, err
+			return value, outdated, err
 		}
 		from = gone.LogStart
 	}
@@ -108,6 +118,7 @@ func decode(pipeline string, value []byte) (*Outputs, error) {
 			return nil, fmt.Errorf("sink %q lacks a valid name, topic or columns", s.Name)
 		}
 		if err := s.check(); err != nil {
+			s.Versions, s.Losses = nil, nil
 			s.Options, s.Unreadable = nil, fmt.Sprintf("this release cannot use its description (%.200q)", err)
 		}
 	}
@@ -129,12 +140,17 @@ func decode(pipeline string, value []byte) (*Outputs, error) {
 func hasControls(text string) bool { return strings.ContainsFunc(text, unicode.IsControl) }
 
 func (s *Sink) check() error {
-	for name := range s.Options {
-		if !slices.Contains(readOptions, name) {
-			return fmt.Errorf("format option %s", name)
+	for _, v := range s.Versions {
+		if _, err := v.check(); err != nil {
+			return err
 		}
 	}
-	schema, err := s.parseColumns()
+	for _, l := range s.Losses {
+		if hasControls(l.Operator + strings.Join(l.Columns, "") + l.Cause) {
+			return errors.New("a loss has control characters")
+		}
+	}
+	schema, err := s.Encoding.check()
 	if err != nil {
 		return err
 	}

@@ -45,6 +45,9 @@ type Input struct {
 	Hidden []string    // columns that the answer has only if they are selected
 	Order  []string    // the columns that order rows by default
 
+	// These can be nil. The first applies to all rows, the second to those in the range of time.
+	NarrowTime, NarrowRest *Narrowing
+
 	// Watch, if set, sees each batch before from and to apply, with the query's time as its EventTime.
 	// Calls can overlap. It can read the columns Watched.
 	Watch   func(*columnar.Batch)
@@ -118,6 +121,7 @@ func (p *planner) planFields() error {
 }
 
 func (p *planner) planTime() (err error) {
+	p.narrow("with_time", p.NarrowTime)
 	it := single("time", cmp.Or(strings.TrimSpace(p.q.Time), p.Time))
 	p.chain.Timed = p.q.From != "" || p.q.To != "" || p.q.Window != ""
 	text := expression(p.Schema, it.text)
@@ -161,6 +165,7 @@ func (p *planner) planFilters() error {
 	if err := p.filter(RangeStep, item{param: "time", text: strings.Join(bounds, " and ")}); err != nil {
 		return err
 	}
+	p.narrow("with_values", p.NarrowRest)
 	return p.filter(WhereStep, single("where", p.q.Where))
 }
 

@@ -1,6 +1,8 @@
 package question
 
 import (
+	"slices"
+
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -20,9 +22,10 @@ func (p *planner) planSieve() error {
 	if s == nil {
 		return nil
 	}
+	schema := p.Schema
 	p.chain.Steps = append(p.chain.Steps, Step{Name: "sieved", Plan: &operators.Plan{
 		Output: p.Schema, Columns: [][]string{s.Columns}, PassesThrough: true, InPlace: true, KeepsEventTime: true,
-		New: func() (operators.Operator, error) { return &sieving{Sieve: s}, nil },
+		New: func() (operators.Operator, error) { return &sieving{keep: s.Select, schema: schema}, nil },
 	}})
 	if s.Key == nil {
 		return nil
@@ -36,16 +39,43 @@ func (p *planner) planSieve() error {
 	return err
 }
 
+// Narrowing leaves out rows so that some columns are never null.
+type Narrowing struct {
+	// Select and Columns are as in Sieve. Select must treat a row and its retraction alike.
+	Select  func(b *columnar.Batch, sel []int32) []int32
+	Columns []string
+	// Required lists the columns in which Select leaves no null.
+	Required []string
+}
+
+func (p *planner) narrow(step string, n *Narrowing) {
+	if n == nil {
+		return
+	}
+	columns, through := slices.Clone(p.Schema.Columns), map[string]string{}
+	for i, c := range columns {
+		columns[i].Type.Nullable = c.Type.Nullable && !slices.Contains(n.Required, c.Name)
+		through[c.Name] = c.Name
+	}
+	narrow, _ := columnar.NewSchema(columns...) // they have the names of a valid one
+	p.chain.Steps = append(p.chain.Steps, Step{Name: step, Plan: &operators.Plan{
+		Output: narrow, Columns: [][]string{n.Columns}, Through: []map[string]string{through}, InPlace: true, KeepsEventTime: true,
+		New: func() (operators.Operator, error) { return &sieving{keep: n.Select, schema: narrow}, nil },
+	}})
+	p.Schema = narrow
+}
+
 type sieving struct {
 	noHooks
-	*Sieve
-	batch columnar.Batch
+	keep   func(b *columnar.Batch, sel []int32) []int32
+	schema *columnar.Schema
+	batch  columnar.Batch
 }
 
 func (s *sieving) Process(_ int, b *columnar.Batch, out operators.Output) error {
-	sel := s.Select(b, s.batch.Sel[:0])
+	sel := s.keep(b, s.batch.Sel[:0])
 	s.batch = *b
-	s.batch.Sel = sel
+	s.batch.Schema, s.batch.Sel = s.schema, sel
 	if len(sel) == 0 {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/onengine/launch"
+	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -31,8 +33,8 @@ type connectFlags struct {
 
 func (f *connectFlags) add(c *cobra.Command) {
 	c.Flags().BoolVar(&f.connect, "connect", false, "also check the databases, buckets and schemas of sources and sinks")
-	c.Flags().StringVar(&f.data, "data", "", "with --connect: the directory of a stopped node, for its schema registry")
-	c.Flags().StringVarP(&f.remote.Brokers, "brokers", "b", "", "with --connect: the brokers (host:port,...), for their schema registry")
+	c.Flags().StringVar(&f.data, "data", "", "with --connect: the directory of a stopped node, for its topics and schema registry")
+	c.Flags().StringVarP(&f.remote.Brokers, "brokers", "b", "", "with --connect: the brokers (host:port,...), for their topics and schema registry")
 	f.remote.Security.AddFlags(c)
 	f.remote.AddRegistryFlags(c)
 	f.remote.AddExplicitProfileFlag(c)
@@ -46,7 +48,7 @@ func (f *connectFlags) with(c *cobra.Command, t *term.Terminal, do func(checker)
 		if err != nil {
 			return err
 		}
-		return do(connecting(ctx, t, registry))
+		return do(withTopics(ctx, client.New(cluster, client.Options{Logger: t.Logger()}), connecting(ctx, t, registry)))
 	}
 	switch {
 	case err != nil:
@@ -55,12 +57,12 @@ func (f *connectFlags) with(c *cobra.Command, t *term.Terminal, do func(checker)
 		return term.Usagef("--brokers, --data and --registry need --connect")
 	case !f.connect:
 		return do(func(*dsl.Graph) (_, _ spec.Errors) { return nil, nil })
-	case named != nil:
-		return do(connecting(c.Context(), t, named))
 	case f.remote.Brokers != "":
 		return f.remote.WithConnection(c, func(ctx context.Context, conn *client.Connection) error { return onLog(ctx, conn.Cluster()) })
 	case f.data != "":
 		return nodecmd.WithReadOnlyLog(c.Context(), f.data, nil, t.Logger(), onLog)
+	case named != nil:
+		return do(connecting(c.Context(), t, named))
 	}
 	return do(connecting(c.Context(), t, noRegistry{}))
 }
@@ -83,6 +85,23 @@ func connecting(ctx context.Context, t *term.Terminal, registry codec.Registry) 
 		return errs, warnings
 	}
 }
+
+// withTopics adds the warnings about the topics of sinks to a checker.
+func withTopics(ctx context.Context, c *client.Client, check checker) checker {
+	return func(g *dsl.Graph) (errs, warnings spec.Errors) {
+		errs, warnings = check(g)
+		ctx, cancel := context.WithTimeout(ctx, topicsTimeout)
+		defer cancel()
+		for _, w := range outputs.CheckTopics(ctx, c, g) {
+			e := spec.Errorf(w.Sink.Pos, "retention", "sink %s: %s", w.Sink.Name, w.Problem)
+			e.Hint, warnings = w.Fix, append(warnings, e)
+		}
+		return errs, warnings
+	}
+}
+
+// topicsTimeout bounds the look at a pipeline's topics.
+const topicsTimeout = 30 * time.Second
 
 var errNoRegistry = connectors.Transient(errors.New("its schemas were not checked"))
 

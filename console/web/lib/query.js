@@ -15,6 +15,9 @@ const WHOLE_EVERY = 12;
 /** Tells a note that doubts the answer's figures. @param {string} note */
 export const isWarning = (note) => note.startsWith("figures can be wrong");
 
+/** Tells a note that rows are missing from the answer's figures. @param {string} note */
+export const isIncomplete = (note) => note.startsWith("incomplete: ");
+
 /** Joins the values of a repeated parameter, which means the same. @param {URLSearchParams} search @returns {Parameters} */
 export function parametersOf(search) {
   const pairs = [...search.keys()].map((name) => [name, search.getAll(name).join(", ")]);
@@ -65,7 +68,8 @@ export class RepeatedQuery {
     const answer = await ask(kept ? { ...this.#query, from: new Date(kept.until).toISOString() } : this.#query, signal);
     const rows = [...answer.rows, ...(kept?.rows ?? [])].slice(0, Number(this.#query.limit ?? Infinity));
     this.#asked++;
-    const notes = [...new Set([...answer.notes, ...(kept ? (this.#last?.notes.filter(isWarning) ?? []) : [])])];
+    const ofKeptRows = kept ? (this.#last?.notes.filter((note) => isWarning(note) || isIncomplete(note)) ?? []) : [];
+    const notes = [...new Set([...answer.notes, ...ofKeptRows])];
     this.#last = { ...answer, notes, rows: rows.map(({ values }, i) => ({ seq: rows.length - i, values })) };
     return this.#last;
   }

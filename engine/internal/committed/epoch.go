@@ -56,12 +56,13 @@ type Epoch struct {
 	side, newSide sideRecords // as committed, and the changes of the next epoch
 
 	provenances map[nodeID]provenance
-	published   *publishedLosses      // nil after a change of those
+	published   *publishedLosses // nil after a change of those
 
 	rereads redrive.Rereads // see rereads.go
 
-	Rewinds  outputs.Rewinds // see Record; the map is replaced, never changed
-	Reopened []string        // likewise
+	Rewinds   outputs.Rewinds   // see Record; the map is replaced, never changed
+	Refreshes outputs.Refreshes // likewise
+	Reopened  []string          // likewise
 
 	loaded  Record  // as Load has found it
 	interim *Record // what the next epoch records instead; see Switch
@@ -152,7 +153,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.loadMarks(log)
 	c.loadUnusedTopics(&log.Epoch)
 	c.origins = log.Epoch.Origins
-	c.Rewinds = log.Epoch.Rewinds
+	c.Rewinds, c.Refreshes = log.Epoch.Rewinds, log.Epoch.Refreshes
 	c.Reopened = log.Epoch.Reopened
 	c.loadProvenance(log)
 	return moved, nil

@@ -129,7 +129,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 		return err
 	}
 	r.UnusedTopics = c.unusedTopics
-	r.Rewinds = c.Rewinds
+	r.Rewinds, r.Refreshes = c.Rewinds, c.Refreshes
 	r.Reopened = c.Reopened
 	if id := c.topicIDs[c.plan.ChangelogTopic()]; id != "" && len(c.plan.Stages) > 0 {
 		r.TopicIDs[c.plan.ChangelogTopic()] = id

@@ -95,6 +95,8 @@ type Record struct {
 	Rewinding *int64 `json:"rewinding,omitempty"`
 	// Rewinds marks the records of the sinks' topics that rewinds have outdated.
 	Rewinds outputs.Rewinds `json:"rewinds,omitempty"`
+	// Refreshes marks where the topics of tables last got all rows.
+	Refreshes outputs.Refreshes `json:"refreshes,omitempty"`
 	// Reopened lists the topics that have yet to get the open windows of a table again, after a rewind.
 	Reopened []string `json:"reopened,omitempty"`
 

@@ -28,7 +28,8 @@ type RecoveryScan struct {
 	// has read the changelog.
 	Stored map[string]bool
 
-	restarts map[string]bool // see RestartOutbox
+	restarts       map[string]bool // see RestartOutbox
+	trimmedTargets map[string]bool // by topic; see Trimmed
 }
 
 // RecoveryScan reads the last epoch, and fails if no run can continue from it. It changes nothing.
@@ -65,6 +66,9 @@ func (l *Log) RecoveryScan(ctx context.Context, policy ResumePolicy) (*RecoveryS
 		return nil, err
 	}
 	s.Recorded.sourceTopics, s.Recorded.groupOffsets = sourceTopicIDs(topics), s.offsets
+	if s.trimmedTargets, err = l.findTrimmedTargets(ctx, s.Recorded.Epoch.Refreshes); err != nil {
+		return nil, err
+	}
 	if err := l.checkTopics(s, topics); err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/tabletopic"
 	"github.com/millrace/millrace/log/client"
 )
@@ -94,12 +96,18 @@ func (l *Log) checkCleanupPolicy(ctx context.Context, topic string, hasRun bool)
 // EnsureTopics creates missing source, sink and internal topics.
 func (l *Log) EnsureTopics(ctx context.Context) error {
 	specs := []client.TopicSpec{SplitsSpec(l.plan)}
+	retention, err := l.sinkRetention(ctx)
+	if err != nil {
+		return fmt.Errorf("create the pipeline's topics: %w", err)
+	}
 	for _, t := range l.plan.Topics() {
 		spec := client.TopicSpec{Name: t.Name}
 		if t.Table && t.Writes {
 			spec.Tuning = tabletopic.Configs()
 		} else if t.Table { // a source may need the table's history
 			spec.Tuning = map[string]string{"cleanup.policy": "compact"}
+		} else if ms, longer := retention[t.Name]; longer {
+			spec.Tuning = map[string]string{"retention.ms": strconv.FormatInt(ms, 10)}
 		}
 		if !t.Own {
 			specs = append(specs, spec)
@@ -121,7 +129,54 @@ func (l *Log) EnsureTopics(ctx context.Context) error {
 	if len(l.plan.Stages) > 0 {
 		l.limitSegmentAge(ctx)
 	}
+	l.WarnOfSinkTopics(ctx)
 	return nil
+}
+
+// WarnOfSinkTopics warns once of each sink whose topic deletes records that are still needed.
+func (l *Log) WarnOfSinkTopics(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, LookUpTimeout)
+	defer cancel()
+	for _, w := range outputs.CheckTopics(ctx, l.client, l.plan.Graph) {
+		if l.seen.add(w.String()) {
+			l.logger.Warn(w.String())
+		}
+	}
+}
+
+// defaultRetention is Kafka's log.retention.ms.
+const defaultRetention = 7 * 24 * time.Hour
+
+// sinkRetention returns retention.ms for the missing topics of sinks that need more than the brokers' default.
+func (l *Log) sinkRetention(ctx context.Context) (map[string]int64, error) {
+	wanted := map[string]int64{}
+	for _, n := range l.plan.Graph.Nodes {
+		if n.Kind != dsl.Sink || n.Sink.Topic == "" || n.Table != nil {
+			continue
+		}
+		if ms := outputs.RetentionMs(l.plan.Graph, n); ms > wanted[n.Sink.Topic] {
+			if _, err := l.client.DescribeTopic(ctx, n.Sink.Topic); errors.Is(err, client.ErrUnknownTopic) {
+				wanted[n.Sink.Topic] = ms
+			}
+		}
+	}
+	if len(wanted) == 0 {
+		return nil, nil
+	}
+	// The splits topic inherits the default, and shows it without any right on the cluster.
+	if err := l.client.EnsureTopics(ctx, SplitsSpec(l.plan)); err != nil {
+		return nil, err
+	}
+	configs, err := l.client.TopicConfigs(ctx, l.plan.SplitsTopic())
+	if err != nil && !errors.Is(err, client.ErrNotAuthorized) {
+		return nil, err
+	}
+	inherited, err := strconv.ParseInt(configs["retention.ms"], 10, 64)
+	if err != nil {
+		inherited = defaultRetention.Milliseconds()
+	}
+	maps.DeleteFunc(wanted, func(_ string, ms int64) bool { return inherited < 0 || inherited >= ms })
+	return wanted, nil
 }
 
 // absentSources returns the sources whose topics do not exist, which suggests a misspelt name.

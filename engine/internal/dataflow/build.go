@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/provisional"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -283,6 +284,7 @@ func (b *Builder) sink(c *chain, n *dsl.Node, g *gate) (*sinkInput, error) {
 		return nil, fmt.Errorf("open sink %s: %w", n.Name, err)
 	}
 	s.log, s.out = log, b.env.NewSinkWriter(b.ctx, n)
+	s.tagger, _ = log.(provisional.Tagger)
 	b.closers = append(b.closers, log.Close)
 	if o, ok := log.(connectors.LogOpener); ok {
 		if err := o.Open(b.ctx); err != nil {

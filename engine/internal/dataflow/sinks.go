@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/provisional"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -140,9 +141,11 @@ type sinkInput struct {
 	onlyFinal    bool // see ledger.Stream.HoldBack
 	holdsTable   bool // see plan.Plan.HoldsTable
 
-	log   connectors.LogSink // this chain's own instance
-	out   Writer
-	write func(*columnar.Batch, func(int32, error)) error // used if log is nil
+	log    connectors.LogSink // this chain's own instance
+	tagger provisional.Tagger // log, if it is one
+	hashes []uint64           // for tagger, by row
+	out    Writer
+	write  func(*columnar.Batch, func(int32, error)) error // used if log is nil
 }
 
 func (s *sinkInput) Push(b *columnar.Batch) error {
@@ -157,7 +160,16 @@ func (s *sinkInput) Push(b *columnar.Batch) error {
 	if b.Len() == 0 {
 		return nil
 	}
+	if s.tags() {
+		s.tagger.Tag(s.hashes)
+		defer s.tagger.Tag(nil)
+	}
 	return s.send(b)
+}
+
+// tags reports whether the rows are provisional, and their records must say so.
+func (s *sinkInput) tags() bool {
+	return s.tagger != nil && s.streamLedger != nil && s.streamLedger.Flushing() && s.node.Schema != dsl.ErrorSchema
 }
 
 // missing returns the rows of b that the sink must write: not those that it got in an end-of-input flush.
@@ -171,6 +183,9 @@ func (s *sinkInput) missing(b *columnar.Batch) (*columnar.Batch, error) {
 		return b.Select(slices.Collect(fresh.Selected())), nil
 	case s.streamLedger != nil && s.onlyFinal && s.streamLedger.HoldBack(b.Len()):
 		return b.Select(nil), nil
+	case s.tags():
+		s.hashes = slices.Grow(s.hashes[:0], b.Rows)[:b.Rows]
+		return s.streamLedger.FilterAndTag(b, s.hashes)
 	case s.streamLedger != nil:
 		return s.streamLedger.Filter(b)
 	case s.holdsTable:

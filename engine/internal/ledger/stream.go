@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/engine/internal/tablerows"
+	"github.com/millrace/millrace/internal/provisional"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
@@ -24,9 +25,10 @@ const (
 // take them back, but it need not get them twice.
 type Stream struct {
 	entries
-	rows tablerows.Encoder
-	keys statestore.Keys
-	held atomic.Int64 // see HoldBack
+	rows     tablerows.Encoder
+	keys     statestore.Keys
+	held     atomic.Int64       // see HoldBack
+	outdated []provisional.Rows // see TakeOutdated
 
 	// The earliest event times that Expire has kept, in its last pass and so far in this one.
 	earliest, keeps int64
@@ -38,7 +40,13 @@ func (b *Book) Stream(name string) *Stream {
 }
 
 // Filter returns b without the rows that the sink already has.
-func (s *Stream) Filter(b *columnar.Batch) (*columnar.Batch, error) {
+func (s *Stream) Filter(b *columnar.Batch) (*columnar.Batch, error) { return s.FilterAndTag(b, nil) }
+
+// Flushing reports whether rows are provisional.
+func (s *Stream) Flushing() bool { return s.book.endFlush != 0 }
+
+// FilterAndTag is Filter. Unless hashes is nil, it also sets the hash of each row that stays, by row number.
+func (s *Stream) FilterAndTag(b *columnar.Batch, hashes []uint64) (*columnar.Batch, error) {
 	if !s.active() {
 		return b, nil
 	}
@@ -63,6 +71,9 @@ func (s *Stream) Filter(b *columnar.Batch) (*columnar.Batch, error) {
 		}
 		if fresh {
 			write = append(write, row)
+		}
+		if fresh && hashes != nil {
+			hashes[row] = binary.LittleEndian.Uint64(s.keys.Data[s.keys.Off[j]:])
 		}
 	}
 	return b.Select(write), nil
@@ -166,7 +177,7 @@ func (s *Stream) Reconcile() (outdated int64, done bool, err error) {
 		if entry[seenIn] == s.book.endFlush {
 			seen = entry[copiesSeen]
 		}
-		outdated += int64(entry[copiesWritten] - seen)
+		outdated += s.outdate(page, at, entry[copiesWritten]-seen)
 		switch {
 		case seen == 0:
 			return remove, nil
@@ -192,7 +203,7 @@ func (s *Stream) Expire(watermark int64) (outdated int64, done bool, err error) 
 			s.keeps = min(s.keeps, t)
 			return keep, nil
 		}
-		outdated += int64(entry[copiesWritten])
+		outdated += s.outdate(page, at, entry[copiesWritten])
 		return remove, nil
 	})
 	if done {
@@ -201,4 +212,19 @@ func (s *Stream) Expire(watermark int64) (outdated int64, done bool, err error) 
 		s.pass = pass{}
 	}
 	return outdated, done, err
+}
+
+// outdate notes that copies of an entry's row are outdated, and returns their number.
+func (s *Stream) outdate(page *statestore.Table, at statestore.Slot, copies uint64) int64 {
+	if copies > 0 {
+		var key [8]byte
+		s.outdated = append(s.outdated, provisional.Rows{Hash: binary.LittleEndian.Uint64(page.Key(key[:0], at)), Count: copies})
+	}
+	return int64(copies)
+}
+
+// TakeOutdated returns the rows that Reconcile and Expire have forgotten since the last call.
+func (s *Stream) TakeOutdated() (rows []provisional.Rows) {
+	rows, s.outdated = s.outdated, nil
+	return rows
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/state"
+	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
@@ -23,6 +24,7 @@ import (
 type ledgers struct {
 	commit.NopParticipant
 	plan     *plan.Plan
+	client   *client.Client
 	txn      *commit.Transaction
 	last     *committed.Epoch
 	progress *monitor.Progress
@@ -38,7 +40,9 @@ type ledgers struct {
 }
 
 // close forgets the ledgers, whose state is about to be replaced.
-func (l *ledgers) close() { *l = ledgers{plan: l.plan, txn: l.txn, last: l.last, progress: l.progress} }
+func (l *ledgers) close() {
+	*l = ledgers{plan: l.plan, client: l.client, txn: l.txn, last: l.last, progress: l.progress}
+}
 
 // open opens the ledger of every sink, if the pipeline keeps ledgers.
 func (l *ledgers) open(backend *state.Backend) error {
@@ -173,6 +177,9 @@ func (l *ledgers) write(ctx context.Context) (changed bool, err error) {
 		return l.state.Changed(), l.state.Err()
 	}
 	if changed, err = l.last.RetireProvisional(l.txn.Log); err != nil {
+		return false, err
+	}
+	if err := l.publishOutdated(ctx); err != nil {
 		return false, err
 	}
 	written, err := l.txn.NewWriter(ctx).AppendChanges(l.state)

@@ -133,7 +133,7 @@ func New(o Options) *Shard {
 		Logger: o.Logger, Progress: o.Progress, Stores: o.Stores,
 	}}
 	s.sinks = &commit.Sinks{Last: s.Last, Retriable: retriable, Retrying: s.retrying}
-	s.ledgers, s.counters.progress = &ledgers{plan: o.Plan, txn: s.txn, last: s.Last, progress: o.Progress}, o.Progress
+	s.ledgers, s.counters.progress = &ledgers{plan: o.Plan, client: o.Client, txn: s.txn, last: s.Last, progress: o.Progress}, o.Progress
 	s.redriver = redriver{Options: &s.Options, txn: s.txn, last: s.Last}
 	s.doubts.Options, s.doubts.last = &s.Options, s.Last
 	s.peers.Env = lockstep.Env{

@@ -18,9 +18,9 @@ type outputsRecord struct {
 }
 
 // PrepareOutputs finds where this version's rows begin in the topics of its sinks. Call it after fencing shard 0, and
-// before writing any result. rewinds and losses are those of the last epoch. If they are news, it writes the record at
-// once, since a query must not see a result twice even if this worker crashes after its first commit.
-func (r *Reporter) PrepareOutputs(ctx context.Context, rewinds outputs.Rewinds, losses outputs.Losses) error {
+// before writing any result. rewinds and history are those of the last epoch. If the rewinds are news, it writes the
+// record at once, since a query must not see a result twice even if this worker crashes after its first commit.
+func (r *Reporter) PrepareOutputs(ctx context.Context, rewinds outputs.Rewinds, history outputs.History) error {
 	if r.Mute {
 		return nil
 	}
@@ -31,26 +31,43 @@ func (r *Reporter) PrepareOutputs(ctx context.Context, rewinds outputs.Rewinds, 
 			return err
 		}
 	}
-	return r.publish(ctx, losses)
+	return r.publish(ctx, history, outputs.HasRewinds)
 }
 
-// UpdateLosses makes the outputs show other losses than PrepareOutputs got. The same goroutine calls both.
-func (r *Reporter) UpdateLosses(ctx context.Context, losses outputs.Losses) error {
-	if r.Mute || len(losses)+len(r.sinkLosses) == 0 || reflect.DeepEqual(r.sinkLosses, losses) {
+// TookOver makes the run describe its outputs, at once if queries would otherwise misread its results. Call it once it
+// has taken over shard 0: a standby, or a version that is then refused, must not replace the description of what the
+// topics hold. history is as the take-over has left it.
+func (r *Reporter) TookOver(ctx context.Context, history outputs.History) error {
+	if r.Mute {
 		return nil
 	}
-	defer r.Progress.Changed.Notify() // for describeOutputs
-	return r.publish(ctx, losses)
+	err := r.publish(ctx, history, outputs.Suffices)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.tookOver = r.led
+	r.Progress.Changed.Notify()
+	return err
 }
 
-// publish completes the run's outputs, and writes them if that cannot wait for describeOutputs.
-func (r *Reporter) publish(ctx context.Context, losses outputs.Losses) error {
-	last, described := r.Board().outputs, outputs.WithLosses(r.succeeded, losses)
-	r.sinkLosses = losses
+// Committed makes the outputs follow the history of an epoch that has committed. It shares a goroutine with TookOver.
+func (r *Reporter) Committed(ctx context.Context, history outputs.History) {
+	if r.Mute || r.succeeds == nil || reflect.DeepEqual(r.history, history) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	_ = r.publish(ctx, history, outputs.Suffices) // describeOutputs tries again
+	r.Progress.Changed.Notify()
+}
+
+// publish completes the run's outputs, and writes them unless those in the topic suffice until describeOutputs does.
+func (r *Reporter) publish(ctx context.Context, history outputs.History, suffices func(last, next []byte) bool) error {
+	last, described := r.Board().outputs, outputs.WithHistory(r.succeeded, r.Graph, history)
+	r.history = history
 	r.mu.Lock()
 	r.described = described
 	r.mu.Unlock()
-	if !outputs.IsUrgent([]byte(last.value), described) {
+	if suffices([]byte(last.value), described) {
 		return nil
 	}
 	if !r.turn.Acquire(ctx) {
@@ -70,22 +87,13 @@ func (r *Reporter) succeed(ctx context.Context, last outputsRecord, rewinds outp
 		return fmt.Errorf("find the ends of the sinks' topics: %w", err)
 	}
 	for _, s := range changed {
-		r.Logger.Warn("the sink's keys, windows or format have changed, so queries and charts leave out the topic's earlier records; "+
+		r.Logger.Warn("the sink's keys or windows have changed, so queries and charts leave out the topic's earlier records; "+
 			"if results are missing, use "+shell.Rewind(r.Pipeline, "earliest"), "sink", s.Name, "topic", s.Topic)
 	}
 	r.succeeds = &last
 	r.rewinds = rewinds
 	r.succeeded = value
 	return nil
-}
-
-// TookOver makes the run describe its outputs. Call it once it has taken over shard 0: a standby, or a version
-// that is then refused, must not replace the description of what the topics hold.
-func (r *Reporter) TookOver() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.tookOver = r.led
-	r.Progress.Changed.Notify()
 }
 
 // describeOutputs writes the run's outputs if the topic has others, unless a later run has got shard 0. A worker that

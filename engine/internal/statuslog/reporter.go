@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/internal/errno"
@@ -42,9 +43,10 @@ type ReporterOptions struct {
 	Principal string // for the warning about ACLs; "" if unknown
 	Logger    *slog.Logger
 	Progress  *monitor.Progress
-	Self      Report // the fields that describe the process
-	Outputs   []byte // the value for outputs.Key, or nil
-	Mute      bool   // it writes only its losses, at the end, and knows of no pause
+	Self      Report     // the fields that describe the process
+	Graph     *dsl.Graph // that Outputs describes
+	Outputs   []byte     // the value for outputs.Key, or nil
+	Mute      bool       // it writes only its losses, at the end, and knows of no pause
 	// Recount is what a rewind, which is Mute, makes the workers count again.
 	Recount monitor.Recount
 	// Standing is the losses that the epoch of a rewind records.
@@ -63,14 +65,14 @@ type Reporter struct {
 	stop       context.CancelFunc
 	succeeds   *outputsRecord  // what PrepareOutputs has last seen
 	rewinds    outputs.Rewinds // likewise
-	sinkLosses outputs.Losses  // likewise, or UpdateLosses
 	standing   *[]monitor.Loss // what the topic has; nil until UpdateStanding has looked
+	history    outputs.History // what publish has last got
 	succeeded  []byte          // Outputs, with the marks that follow from those
 
 	mu         sync.Mutex
 	began, led int64
 	tookOver   int64   // led, as of the last take-over that succeeded
-	described  []byte  // succeeded, with sinkLosses
+	described  []byte  // succeeded, with history
 	usable     bool    // the topic has been read
 	untidy     bool    // reports may have become outdated
 	inherited  Failure // of the run before, until this one has recovered from it
@@ -364,6 +366,9 @@ func (r *Reporter) tidy(ctx context.Context, board Board, own Report) (entries [
 		names = append(names, w.Name)
 	}
 	entries = board.expiredLosses(time.Now())
+	for _, key := range outputs.Expired(ctx, r.Client, r.outdatedMarks()) {
+		entries = append(entries, Entry{Key: key})
+	}
 	own.Key = r.key
 	board.reports[r.key] = own
 	for _, key := range board.outdated(names) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
@@ -31,15 +32,16 @@ type Topic struct {
 	id          [16]byte
 	resets      int // how often the board was forgotten, which ends the reads of that time
 	board       Board
-	pause, hold Order         // of the board, when it was last read to the topic's end
-	changed     chan struct{} // closed and replaced when the pause or the hold changes
+	outdated    map[string]outputs.Mark // by key, Before of each outputs.Outdated; too many for each copy of the board
+	pause, hold Order                   // of the board, when it was last read to the topic's end
+	changed     chan struct{}           // closed and replaced when the pause or the hold changes
 }
 
 // NewTopic returns the topic of a pipeline, of which it has read nothing.
 func NewTopic(pipeline string) *Topic {
 	return &Topic{
 		pipeline: pipeline, at: client.TopicPartition{Topic: pipeline + topicname.StatusSuffix},
-		board: newBoard(), changed: make(chan struct{}),
+		board: newBoard(), outdated: map[string]outputs.Mark{}, changed: make(chan struct{}),
 	}
 }
 
@@ -62,6 +64,12 @@ func (t *Topic) Board() Board {
 	b := t.board
 	b.reports, b.losses = maps.Clone(b.reports), maps.Clone(b.losses)
 	return b
+}
+
+func (t *Topic) outdatedMarks() map[string]outputs.Mark {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return maps.Clone(t.outdated)
 }
 
 // Orders returns the pause and the hold, and a channel that is closed when either changes. An order counts only
@@ -108,6 +116,7 @@ func (t *Topic) resume(id [16]byte, forget bool) (resets int, from int64) {
 		t.id = id
 		t.resets++
 		t.board = newBoard()
+		clear(t.outdated)
 	}
 	return t.resets, t.board.next
 }
@@ -153,6 +162,11 @@ func (t *Topic) apply(resets int, got *client.Fetched) error {
 		}
 		at := Place{string(records.Key), records.Offset, time.UnixMilli(records.Timestamp)}
 		t.board.apply(at, records.Value)
+		if records.Value == nil {
+			delete(t.outdated, at.Key)
+		} else if outputs.OutdatedTopic(at.Key) != "" {
+			t.outdated[at.Key] = decode[struct{ Before outputs.Mark }](records.Value).Before
+		}
 	}
 	t.board.next = max(t.board.next, got.Next)
 	return records.Err()

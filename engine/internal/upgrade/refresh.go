@@ -105,6 +105,10 @@ type refresher struct {
 
 func (r *refresher) run(ctx context.Context, epochs shard.SinkEpochs) error {
 	r.epochs = epochs
+	began, err := r.log.MarkEnd(ctx, r.sink)
+	if err != nil {
+		return err
+	}
 	if err := r.write(ctx); err != nil {
 		return err
 	}
@@ -112,8 +116,12 @@ func (r *refresher) run(ctx context.Context, epochs shard.SinkEpochs) error {
 		return r.endReopening(ctx)
 	}
 	r.commits.Last.EndRefresh(r.sink)
-	err := epochs.Commit(ctx)
-	if err != nil {
+	before := r.commits.Last.Refreshes
+	if began != nil && (r.rows != nil || listsRows(r.sink)) {
+		r.commits.Last.Refreshed(r.sink, *began)
+	}
+	if err = epochs.Commit(ctx); err != nil {
+		r.commits.Last.Refreshes = before
 		r.commits.Last.BeginRefresh(r.sink, r.stale == sweepStale)
 	}
 	return err

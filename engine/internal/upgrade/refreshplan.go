@@ -20,6 +20,7 @@ type sinkChange struct {
 	rebuilt     bool   // the table's state is being rebuilt
 	lost        bool   // the state that the target mirrors is being dropped
 	discarded   bool   // changes that waited in its outbox are lost
+	trimmed     bool   // its topic has deleted rows
 	unchecked   bool   // its fingerprint is assumed, and the user asks to make sure
 	verdict     string // on the sink, if the refresh is to end it
 }
@@ -97,12 +98,17 @@ func (p *planner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkChange
 		c.rebuilt = c.rebuilt || slices.Contains(s.rebuilds, c.table)
 	}
 	c.lost = c.lost && !c.rebuilt
+	c.trimmed = p.lacksRows(n) || p.Trimmed(n) && p.refreshRequested(c)
 	c.unchecked = assumed && p.refreshRequested(c)
 	if c.rebuilt || p.refreshRequested(c) {
 		c.verdict = p.verdicts[n].Reason
 	}
 	return c
 }
+
+// lacksRows reports whether a sink's topic has deleted rows that the table's state can give back. Others take a
+// backfill, which must be asked for.
+func (p *planner) lacksRows(sink *dsl.Node) bool { return p.Trimmed(sink) && listsRows(sink) }
 
 // differs reports whether the target is known to differ from the table.
 func (c *sinkChange) differs() bool {
@@ -132,6 +138,8 @@ func (c *sinkChange) reason() string {
 		return fmt.Sprintf("the way from %s to it has changed", c.table.Name)
 	case c.unchecked:
 		return "an older Millrace wrote to it, and did not notice edits"
+	case c.trimmed:
+		return "its topic has deleted records"
 	}
 	return ""
 }
@@ -152,7 +160,7 @@ func (p *planner) planStaleKeys(s *OperatorState, c *sinkChange) {
 	sweepable := p.plan.ListsOwnKeys(c.sink) && !(listed && p.policy.drops(s.Operator))
 	named := c.was.Keys == c.now.Keys && !c.was.Sweep && !c.rebuilt && !c.discarded && !shared
 	switch {
-	case c.isNew:
+	case c.isNew, c.trimmed && shared && !c.differs() && c.verdict == "":
 	case named && !((c.unchecked || c.verdict != "") && sweepable):
 		if c.verdict != "" && len(c.sink.Key) > 0 {
 			s.Reason, s.warn = s.Reason+"; its old rows stay, unless the table has their keys", true

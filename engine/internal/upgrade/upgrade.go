@@ -220,7 +220,8 @@ func (p *planner) unchanged() bool {
 	return last.Names != nil && last.Rewinding == nil && len(p.policy.Rebuild) == 0 && len(p.Changelog.Lost) == 0 && len(p.Resume.Rewound) == 0 && !p.unfinishedEdited() &&
 		len(p.planOutboxes()) == 0 && len(p.last.RemovedIntakes(last)) == 0 && !slices.ContainsFunc(p.plan.Graph.Nodes, p.needsAction) &&
 		sameKeys(last.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)) &&
-		maps.Equal(last.Layouts, p.last.LayoutHashes()) && p.last.Fingerprints.Equal(last.Fingerprints)
+		maps.Equal(last.Layouts, p.last.LayoutHashes()) && p.last.Fingerprints.Equal(last.Fingerprints) &&
+		!slices.ContainsFunc(p.plan.TableSinks(), p.lacksRows)
 }
 
 func sameKeys(a, b map[string]string) bool {

@@ -10,6 +10,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -80,16 +81,20 @@ type Plan struct {
 	env      Env
 	settings question.Settings
 
-	source *infer.Source // as guessed; nil for a component of a pipeline file
-	topic  *topicInput   // nil unless source is a topic
-	pipe   string        // see ReadFrom
-	notes  []string      // those that hold whatever the guess is
+	source   *infer.Source // as guessed; nil for a component of a pipeline file
+	topic    *topicInput   // nil unless source is a topic
+	pipe     string        // see ReadFrom
+	notes    []string      // those that hold whatever the guess is
+	nullable []string      // the columns of a sink that rows were found to lack
 
 	// These are set by build.
 	declared *infer.Source // source with the query's types, and the parts of records
 	chain    *question.Chain
 	graph    *dsl.Graph
 	times    *timeWatch
+	lacking  *lacking     // nil unless the source is a sink
+	dropping *dropping    // nil unless the range has outdated provisional records
+	undated  *atomic.Bool // with a sieve: it has left out a record that lacks the time of a rewind's mark
 }
 
 func newPlan(q Query, env Env) (*Plan, error) {

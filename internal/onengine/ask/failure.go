@@ -77,9 +77,7 @@ func (r *run) failed(b *columnar.Batch) error {
 	var changed []string
 	if misfits != nil {
 		r.refits--
-		if r.next = r.allowMissing(first.text("cause")); r.next == nil {
-			r.next, changed = r.refit(misfits)
-		}
+		r.next, changed = r.refit(misfits)
 		if r.next != nil && r.pipe == "" && r.out.Discard() {
 			if changed != nil {
 				r.next.notef("the guess is changed to %s, because of %s", strings.Join(changed, ", "), r.describe(first))

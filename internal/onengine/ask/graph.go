@@ -3,7 +3,6 @@ package ask
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/millrace/millrace/connectors/codec"
@@ -38,17 +37,39 @@ func (p *Plan) build() error {
 	if p.topic != nil {
 		p.declareTopic(s, &in)
 	}
-	untimed := *s // an event time would cost every query its column, and fail the rows without one
-	untimed.Time = nil
-	if in.Sieve != nil && in.Sieve.Key != nil {
-		untimed.Key = nil
-	}
-	text := fmt.Sprintf("pipeline: query\nzone: %s\nsources:\n  %s:\n%s", infer.Scalar(cmp.Or(p.q.Zone, "UTC")), sourceName, infer.Indent(untimed.YAML(), 4))
-	err = p.parse("the source", []byte(text), dsl.Catalog{Getenv: s.Getenv}, sourceName, func(dsl.Edge) question.Input { return in })
+	err = p.parseSource(s, in)
 	if faults, ok := errors.AsType[spec.Errors](err); ok {
 		return question.Errorf(BadQuery, "cannot read %s: %s", p.q.Source, faults[0].Msg)
 	}
 	return err
+}
+
+// parseSource sets graph and chain for the rows of s.
+func (p *Plan) parseSource(s *infer.Source, in question.Input) error {
+	read := func() *infer.Source {
+		untimed := *s // an event time would cost every query its column, and fail the rows without one
+		untimed.Time = nil
+		if in.Sieve != nil && in.Sieve.Key != nil {
+			untimed.Key = nil
+		}
+		return &untimed
+	}
+	parse := func(s *infer.Source) error {
+		return p.parse("the source", p.declaration(s), dsl.Catalog{Getenv: s.Getenv}, sourceName, func(dsl.Edge) question.Input { return in })
+	}
+	if p.sink() == nil {
+		return parse(read())
+	}
+	versions, err := p.planVersions(read())
+	if err != nil {
+		return err
+	}
+	p.planLacking(s, versions, &in)
+	if err := parse(loosened(read(), p.mayLack)); err != nil {
+		return err
+	}
+	readByVersion(sourceOf(p.graph).Source, versions, p.topic.byRecordKey && !p.q.Records)
+	return nil
 }
 
 // addFields adds those fields of a log's lines that the query needs, since each costs a regular expression.

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/provisional"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/internal/wait"
@@ -23,15 +25,8 @@ type outdated struct {
 }
 
 // skipOutdated leaves out the records of a sink's topic that its marks have outdated.
-func (p *Plan) skipOutdated(ctx context.Context) error {
+func (p *Plan) skipOutdated(described *client.Topic) {
 	t := p.topic
-	if t.sink == nil || t.sink.Since == nil && t.sink.Rewinds == nil {
-		return nil
-	}
-	described, err := t.client.DescribeTopic(ctx, t.name)
-	if err != nil {
-		return err
-	}
 	schema := t.sink.Schema()
 	for _, m := range t.sink.Rewinds {
 		if i := schema.Index(m.Column); m.Column != "" && (i < 0 || schema.Columns[i].Type.Kind != columnar.Timestamp) { // an edit has removed it
@@ -40,24 +35,20 @@ func (p *Plan) skipOutdated(ctx context.Context) error {
 		switch {
 		case !t.leaveOut(&m, described):
 		case m.Inexact:
-			p.warnOfRewind()
+			p.notef("%s", p.rewindWarning())
 		default:
 			p.notef("the results that a rewind writes again count only once: their earlier records are left out")
 		}
 	}
 	if m := t.sink.Since; m != nil && t.leaveOut(&outputs.Mark{TopicID: m.TopicID, Offsets: m.Offsets}, described) {
-		p.notef("records from before the sink's keys, windows or format changed are left out; if results are missing, use %s", p.rewindAll())
+		p.notef("records from before the sink's keys or windows changed are left out; if results are missing, use %s", p.rewindAll())
 	}
-	if t.outdated == nil {
-		return nil
-	}
-	return p.build()
 }
 
-// warnOfRewind adds a note, by whose first words a dashboard knows that it must show it.
-func (p *Plan) warnOfRewind() {
-	p.notef("figures can be wrong: the records do not show exactly which results a rewind has written again, so some can be missing or count twice; "+
-		"if the input is still whole, use %s", p.rewindAll())
+// rewindWarning returns a note, by whose first words a dashboard knows that it must show it.
+func (p *Plan) rewindWarning() string {
+	return "figures can be wrong: the records do not show exactly which results a rewind has written again, so some can be missing or count twice; " +
+		"if the input is still whole, use " + p.rewindAll()
 }
 
 func (p *Plan) rewindAll() string {
@@ -72,12 +63,15 @@ func (r *run) watchMarks(ctx context.Context) (stop func()) {
 	if was := r.sink(); was != nil {
 		pipeline, _, _ := strings.Cut(r.q.Source, ":")
 		changed := func(now outputs.Sink) bool {
-			return now.Topic == was.Topic && !(reflect.DeepEqual(now.Since, was.Since) && reflect.DeepEqual(now.Rewinds, was.Rewinds))
+			return now.Topic == was.Topic && !reflect.DeepEqual([]any{now.Since, now.Rewinds, now.Versions}, []any{was.Since, was.Rewinds, was.Versions})
+		}
+		outdates := func(now *outputs.Outputs) bool { // a key's next record replaces it anyway
+			return was.Key == nil && now.LastOutdated(was.Topic) > r.topic.outputs.LastOutdated(was.Topic)
 		}
 		watching.Go(func() {
 			for wait.For(ctx, partitionCheck) == nil {
-				if all, err := outputs.Read(ctx, r.env.Cluster, pipeline); err == nil && slices.ContainsFunc(all.Sinks, changed) {
-					r.note("figures can be wrong from here on: the pipeline was rewound or edited, and its results can count twice; start the query again")
+				if all, err := outputs.Read(ctx, r.env.Cluster, pipeline); err == nil && (slices.ContainsFunc(all.Sinks, changed) || outdates(all)) {
+					r.note("figures can be wrong from here on: the pipeline was rewound or edited, or its input has grown, so its results can count twice; start the query again")
 					return
 				}
 			}
@@ -86,27 +80,33 @@ func (r *run) watchMarks(ctx context.Context) (stop func()) {
 	return func() { cancel(); watching.Wait() }
 }
 
-// leaveOut applies a mark, and reports whether the query would have read any record before it.
-func (t *topicInput) leaveOut(m *outputs.Mark, described *client.Topic) (applies bool) {
-	o := outdated{before: make([]int64, len(described.Partitions)), column: m.Column}
+// offsets returns a mark by partition, and reports whether the query would read any record before it.
+func (t *topicInput) offsets(m *outputs.Mark, described *client.Topic) (before []int64, applies bool) {
+	before = make([]int64, max(len(described.Partitions), len(t.ends)))
 	for tp, end := range t.ends {
-		at := min(m.Offset(described, tp.Partition), end)
-		applies = applies || t.from[tp] < at
-		if m.From == nil {
-			t.starts[tp], t.from[tp] = max(t.starts[tp], at), max(t.from[tp], at)
-		} else if int(tp.Partition) < len(o.before) {
-			o.before[tp.Partition] = at
-		}
+		before[tp.Partition] = min(m.Offset(described, tp.Partition), end)
+		applies = applies || t.from[tp] < before[tp.Partition]
 	}
-	if applies && m.From != nil {
-		o.from = *m.From
-		t.outdated = append(t.outdated, o)
+	return before, applies
+}
+
+// leaveOut applies a mark, and reports whether the query would have read any record before it.
+func (t *topicInput) leaveOut(m *outputs.Mark, described *client.Topic) bool {
+	before, applies := t.offsets(m, described)
+	if m.From == nil {
+		for tp := range t.ends {
+			t.starts[tp], t.from[tp] = max(t.starts[tp], before[tp.Partition]), max(t.from[tp], before[tp.Partition])
+		}
+	} else if applies {
+		t.outdated = append(t.outdated, outdated{before, m.Column, *m.From})
 	}
 	return applies
 }
 
-// sieve returns what leaves out t.outdated. part adds a part of the records to the source, and returns its column.
-func (t *topicInput) sieve(part func(string) string) *question.Sieve {
+// sieve returns what leaves out the outdated records of a sink. part adds a part of the records to the source, and
+// returns its column.
+func (p *Plan) sieve(part func(string) string) *question.Sieve {
+	t, undated := p.topic, new(atomic.Bool)
 	columns := []string{part("partition"), part("offset")}
 	for _, o := range t.outdated {
 		if o.column == "" {
@@ -114,14 +114,28 @@ func (t *topicInput) sieve(part func(string) string) *question.Sieve {
 		}
 		columns = append(columns, o.column)
 	}
+	var provisionals *dropping
+	if t.dropped != nil {
+		provisionals = newDropping(t.dropped, part("headers."+provisional.Header))
+		columns = append(columns, provisionals.tags)
+	}
+	p.dropping, p.undated = provisionals, undated
 	keep := func(b *columnar.Batch, sel []int32) []int32 {
 		partitions, offsets := columnar.Int64s(b.Cols[b.Schema.Index(columns[0])]), columnar.Int64s(b.Cols[b.Schema.Index(columns[1])])
 		sel = slices.AppendSeq(sel, b.Selected())
+		if provisionals != nil {
+			sel = provisionals.keep(b, sel, partitions, offsets)
+		}
 		for i, o := range t.outdated {
 			column := b.Cols[b.Schema.Index(columns[2+i])]
 			times := columnar.Int64s(column)
 			sel = slices.DeleteFunc(sel, func(row int32) bool {
-				return partitions[row] < int64(len(o.before)) && offsets[row] < o.before[partitions[row]] && (times[row] >= o.from || column.IsNull(int(row)))
+				before := partitions[row] < int64(len(o.before)) && offsets[row] < o.before[partitions[row]]
+				if before && column.IsNull(int(row)) {
+					undated.Store(true)
+					return true
+				}
+				return before && times[row] >= o.from
 			})
 		}
 		return sel

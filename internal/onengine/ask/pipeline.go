@@ -39,6 +39,12 @@ func (p *Plan) Pipeline() string {
 	if sink := p.sink(); sink != nil && sink.Rewinds != nil {
 		b.WriteString("# Unlike the query, this also reads the results that a rewind has written again, so some can count twice.\n")
 	}
+	if t := p.topic; t != nil && t.dropped != nil && t.sink.Key == nil {
+		b.WriteString("# Unlike the query, this also reads the results that a later run has outdated, so some can count twice.\n")
+	}
+	if t := p.topic; t != nil && t.versions != nil {
+		b.WriteString("# Unlike the query, this reads older records with the sink's present columns and format, which they may not fit.\n")
+	}
 	fmt.Fprintf(&b, "\nsources:\n  %s:\n%s", sourceName, infer.Indent(w.sourceText(), 4))
 	if w.operators.Len() > 0 {
 		b.WriteString("\noperators:\n" + w.operators.String())

@@ -54,9 +54,23 @@ func (p *Plan) Run(ctx context.Context, out Writer) (Summary, error) {
 		}
 		if err == nil && !p.env.Follow && p.settings.Limit > 0 {
 			r.noteTimes(ctx)
+			r.noteRecords()
 		}
 		r.summary.Time, r.summary.Key = p.chain.TimeColumn, p.key()
 		return r.summary, p.classify(err)
+	}
+}
+
+// noteRecords names the records that the answer lacks, or that it may have counted wrongly.
+func (r *run) noteRecords() {
+	if note := r.trimmedNote(); note != "" {
+		r.note(note)
+	}
+	if r.undated != nil && r.undated.Load() {
+		r.note(r.rewindWarning())
+	}
+	if !r.env.Follow {
+		r.noteUnmatched()
 	}
 }
 
@@ -85,6 +99,7 @@ func (r *run) run(ctx context.Context) (err error) {
 			return err
 		}
 		defer r.watchMarks(ctx)()
+		r.noteRecords()
 	} else if r.chain.Order != nil {
 		r.sorter = newSorter(r.chain, r.settings.Limit, r.env)
 		defer r.sorter.close()
@@ -116,14 +131,21 @@ func (r *run) read(ctx context.Context) error {
 		Logger: Warnings(r.note), Rows: r.take, Progress: r.progress})
 	r.summary.Read = pipeview.RowsRead(stats)
 	r.noteLosses(stats)
+	if err == nil {
+		return r.checkLacking()
+	}
 	return err
 }
 
 // take receives the rows of the graph's sinks.
 func (r *run) take(sink *dsl.Node, b *columnar.Batch) error {
-	switch {
-	case sink.Name == dsl.ErrorsSink:
+	if sink.Name == dsl.ErrorsSink {
 		return r.failed(b)
+	}
+	if err := r.checkLacking(); err != nil {
+		return err
+	}
+	switch {
 	case r.follows != nil:
 		return r.follows.apply(b)
 	case r.sorter != nil:
@@ -183,6 +205,11 @@ func (p *Plan) checkRows(rows int64) error {
 func (r *run) progress(stats engine.Stats) error {
 	if r.last != nil {
 		return errEnough
+	}
+	if r.env.Follow { // no row may follow those that were left out
+		if err := r.checkLacking(); err != nil {
+			return err
+		}
 	}
 	if r.env.Progress != nil {
 		r.env.Progress(pipeview.RowsRead(stats))

@@ -16,14 +16,21 @@ import (
 
 // timeWatch observes the times of rows, in microseconds.
 type timeWatch struct {
-	recordTime string // the column with the record's time, or ""
+	recordTime        string // the column with the record's time, or ""
+	partition, offset string // likewise, if firstOf is needed
 
 	mu          sync.Mutex
 	first, last int64
-	lead, lag   int64 // the most that a row is ahead of its record, and behind it
+	lead, lag   int64              // the most that a row is ahead of its record, and behind it
+	firsts      map[int64]firstRow // by partition
 }
 
-func newTimeWatch() *timeWatch { return &timeWatch{first: columnar.MaxTime, last: columnar.MinTime} }
+// firstRow is the row with the least offset so far.
+type firstRow struct{ offset, time int64 }
+
+func newTimeWatch() *timeWatch {
+	return &timeWatch{first: columnar.MaxTime, last: columnar.MinTime, firsts: map[int64]firstRow{}}
+}
 
 func (w *timeWatch) observe(b *columnar.Batch) {
 	written := b.EventTime
@@ -37,6 +44,24 @@ func (w *timeWatch) observe(b *columnar.Batch) {
 			w.include(t, t, t-written[row], written[row]-t)
 		}
 	}
+	if w.offset == "" {
+		return
+	}
+	partitions, offsets := columnar.Int64s(b.Cols[b.Schema.Index(w.partition)]), columnar.Int64s(b.Cols[b.Schema.Index(w.offset)])
+	for row := range b.Selected() {
+		first, seen := w.firsts[partitions[row]]
+		if b.EventTime[row] != columnar.MinTime && (!seen || offsets[row] < first.offset) {
+			w.firsts[partitions[row]] = firstRow{offsets[row], b.EventTime[row]}
+		}
+	}
+}
+
+// firstOf returns the time of a partition's first row, if it has seen any.
+func (w *timeWatch) firstOf(partition int32) (at int64, seen bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	first, seen := w.firsts[int64(partition)]
+	return first.time, seen
 }
 
 func (w *timeWatch) include(first, last, lead, lag int64) {

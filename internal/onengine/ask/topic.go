@@ -26,13 +26,18 @@ import (
 type topicInput struct {
 	name         string
 	client       *client.Client
-	starts, ends logrange.Offsets // of the whole topic, when the query began
-	from         logrange.Offsets // where the query begins
-	byRecordKey  bool             // it is a table by the keys of its records
-	sink         *outputs.Sink    // nil unless the source is PIPELINE:NAME
-	outdated     []outdated       // of a sink: the records that a time tells from their neighbours
-	allKeyed     bool             // every sampled record has a key, as a compacted topic demands
-	empty        bool             // it has nothing to guess columns from
+	starts, ends logrange.Offsets     // of the whole topic, when the query began
+	from         logrange.Offsets     // where the query begins
+	byRecordKey  bool                 // it is a table by the keys of its records
+	sink         *outputs.Sink        // nil unless the source is PIPELINE:NAME
+	outdated     []outdated           // of a sink: the records that a time tells from their neighbours
+	outputs      *outputs.Outputs     // that has sink
+	versions     []version            // of a sink: the earlier ones in the range
+	dropped      map[uint64][]dropped // of a sink: its outdated provisional rows, by hash
+	untagged     bool                 // the range may have provisional records without a header
+	trimmed      map[int32]bool       // the partitions whose deleted records may be in the range, and whether they have any left
+	allKeyed     bool                 // every sampled record has a key, as a compacted topic demands
+	empty        bool                 // it has nothing to guess columns from
 }
 
 // Topic plans a query of a topic, or of PIPELINE:NAME. It reads no file and no environment variable, whatever q holds.
@@ -84,7 +89,7 @@ func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) 
 		return question.Errorf(NotFound, "%v", err)
 	}
 	p.topic.name = sink.Topic
-	p.topic.sink = sink
+	p.topic.sink, p.topic.outputs = sink, all
 	p.topic.byRecordKey = sink.Table
 	p.source = infer.Declared(sink.Topic, sink.Format, sink.Options, sink.Schema())
 	if sink.Time != "" {
@@ -95,9 +100,6 @@ func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) 
 	}
 	if sink.Windows == "closed" && !sink.Bounded {
 		p.notef("%s gets each window only when it closes", p.q.Source)
-	}
-	if sink.Provisional {
-		p.notef("the rows of %s have no stable key, so outdated results of earlier runs can be among them", p.q.Source)
 	}
 	p.q.Zone = cmp.Or(p.q.Zone, all.Zone)
 	p.settings, err = p.q.Parse(time.Now())
@@ -116,33 +118,80 @@ func (p *Plan) openTopic(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if t.sink != nil {
-		err = p.build()
-	} else {
-		err = p.guessTopic(ctx)
-	}
+	described, err := t.client.DescribeTopic(ctx, t.name)
 	if err != nil {
 		return err
 	}
+	if t.sink != nil {
+		return p.openSink(ctx, described)
+	}
+	if err := p.guessTopic(ctx); err != nil {
+		return err
+	}
+	p.findTrimmed(described)
 	if !p.canSeek() {
 		t.from = t.starts
 	}
-	return p.skipOutdated(ctx)
+	if len(t.trimmed) == 0 {
+		return nil
+	}
+	return p.build()
+}
+
+// openSink finds out which records of a sink's topic count, and how to decode them.
+func (p *Plan) openSink(ctx context.Context, described *client.Topic) error {
+	t := p.topic
+	if err := p.build(); err != nil && !p.buildWithoutKey() {
+		return err
+	}
+	p.noteGuessedTime()
+	p.noteSinkLosses()
+	p.findTrimmed(described)
+	if !p.canSeek() {
+		t.from = t.starts
+	}
+	p.skipOutdated(described)
+	t.findVersions(described)
+	if err := p.findDropped(ctx, described); err != nil {
+		return err
+	}
+	if len(t.trimmed)+len(t.outdated)+len(t.versions)+len(t.dropped) == 0 {
+		return nil
+	}
+	return p.build()
+}
+
+// buildWithoutKey plans a query that only a stream can answer, such as one with last, and reports whether that works.
+// Windows can do without their key if their outdated records are named.
+func (p *Plan) buildWithoutKey() bool {
+	sink := p.sink()
+	if !sink.Tagged || sink.Key == nil {
+		return false
+	}
+	sink.Key, p.source.Key = nil, nil
+	return p.build() == nil
+}
+
+// recordPart adds a part of the records to s, and returns its column.
+func (p *Plan) recordPart(s *infer.Source, in *question.Input, name string) string {
+	part, member, _ := strings.Cut(name, ".")
+	column := s.FreeName(question.RecordPrefix + part)
+	if member != "" {
+		name = fmt.Sprintf("%s[%q]", part, member)
+	}
+	if o := (connectors.Option{Name: column, Value: name}); !slices.Contains(s.Record, o) {
+		s.Record = append(s.Record, o)
+		if !p.q.Mentions(column) {
+			in.Hidden = append(in.Hidden, column)
+		}
+	}
+	return column
 }
 
 // declareTopic adds the parts of records that the query needs to s, and the key if it is a table.
 func (p *Plan) declareTopic(s *infer.Source, in *question.Input) {
 	t := p.topic
-	part := func(name string) string {
-		column := s.FreeName(question.RecordPrefix + name)
-		if o := (connectors.Option{Name: column, Value: name}); !slices.Contains(s.Record, o) {
-			s.Record = append(s.Record, o)
-			if !p.q.Mentions(column) {
-				in.Hidden = append(in.Hidden, column)
-			}
-		}
-		return column
-	}
+	part := func(name string) string { return p.recordPart(s, in, name) }
 	for _, c := range question.RecordColumns {
 		if p.q.Mentions(s.FreeName(c.Name)) {
 			part(strings.TrimPrefix(c.Name, question.RecordPrefix))
@@ -157,8 +206,8 @@ func (p *Plan) declareTopic(s *infer.Source, in *question.Input) {
 	case s.Key == nil && t.byRecordKey:
 		s.Key = []string{part("key_bytes")}
 	}
-	if t.outdated != nil {
-		in.Sieve = t.sieve(part)
+	if t.outdated != nil || t.dropped != nil {
+		in.Sieve = p.sieve(part)
 		if !t.byRecordKey {
 			in.Sieve.Key = s.Key
 		}
@@ -172,6 +221,10 @@ func (p *Plan) declareTopic(s *infer.Source, in *question.Input) {
 	if !p.seekTime().IsZero() || p.promisesSkew() {
 		p.times.recordTime = part("time")
 		in.Watched = []string{p.times.recordTime}
+	}
+	if len(t.trimmed) > 0 && p.q.From != "" {
+		p.times.partition, p.times.offset = part("partition"), part("offset")
+		in.Watched = append(in.Watched, p.times.partition, p.times.offset)
 	}
 }
 

@@ -1,36 +1,157 @@
 package ask
 
 import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
 	"slices"
-	"strings"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/onengine/infer"
+	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/question"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
 )
 
-// A sink's topic also holds what earlier versions of its pipeline wrote, but only the last version describes it.
+// A sink's topic also holds what earlier versions of its pipeline wrote. So a query reads it in three steps:
+//
+//  1. Each record is decoded as its version wrote it, and is null in the columns that it lacks; see versionreader.go.
+//  2. Outdated records are left out, and a key's last record replaces the others.
+//  3. The rows that are left get the sink's types; see lacking.go.
+//
+// Earlier releases recorded no versions, so a record that names its values may lack any of them.
 
 // startOver is the remedy for rows that the last version would not have written.
 const startOver = "if an earlier version of the pipeline wrote this, run it under a new name and with a new topic"
 
-// allowMissing returns a plan in which the column that a sink's row lacks can be null, or nil. A row without its
-// key or final is not identified as newer ones are, so it could count twice.
-func (p *Plan) allowMissing(cause string) *Plan {
-	sink := p.sink()
-	if sink == nil {
-		return nil
+// version is the records of one outputs.Encoding.
+type version struct {
+	*outputs.Encoding
+	until map[int32]int64 // by partition; nil for the last version
+
+	// These are set by planVersions.
+	source *connectors.SourcePlan
+	lacks  []string // the columns of the query's source for which it has no values
+}
+
+// end returns the offset after the version's records in a partition.
+func (v *version) end(partition int32) int64 {
+	if v.until == nil {
+		return math.MaxInt64
 	}
-	for _, c := range sink.Schema().Columns {
-		if !strings.Contains(cause, "field "+c.Name+" is missing") || c.Name == sink.Final || !sink.Table && slices.Contains(sink.Key, c.Name) {
-			continue
+	return v.until[partition]
+}
+
+// findVersions sets t.versions to the earlier ones that have records in the query's range.
+func (t *topicInput) findVersions(described *client.Topic) {
+	begin := maps.Clone(t.from)
+	for _, earlier := range t.sink.Versions {
+		v, read := version{Encoding: &earlier.Encoding, until: map[int32]int64{}}, false
+		for tp, end := range t.ends {
+			until := min(earlier.Until.Offset(described, tp.Partition), end)
+			read = read || begin[tp] < until
+			v.until[tp.Partition], begin[tp] = until, max(begin[tp], until)
 		}
-		next := *p
-		c.Type.Nullable = true
-		next.settings.Types = append(slices.Clip(p.settings.Types), c)
-		next.notef("older records lack %s, so it is null in the rows that have not been written again", c.Name)
-		if slices.ContainsFunc(p.topic.outdated, func(o outdated) bool { return o.column == c.Name }) {
-			next.warnOfRewind()
-		}
-		if next.build() == nil {
-			return &next
+		if read {
+			t.versions = append(t.versions, v)
 		}
 	}
-	return nil
+}
+
+// loosened returns a copy of a sink's source in which the columns that loose chooses can be null.
+func loosened(s *infer.Source, loose func(*infer.Column) bool) *infer.Source {
+	with := *s
+	with.Columns = slices.Clone(s.Columns)
+	for i, c := range s.Columns {
+		if loose(c) {
+			with.Columns[i] = &infer.Column{Path: c.Path, Type: c.Type}
+			with.Columns[i].Type.Nullable = true
+		}
+	}
+	return &with
+}
+
+// mayLack reports whether a row of the sink can do without a column. A window without its key could count twice.
+func (p *Plan) mayLack(c *infer.Column) bool {
+	return p.sink().Table || !slices.Contains(p.sink().Key, c.Name())
+}
+
+// planVersions returns the versions in the query's range, with sources that read as much of s as they have.
+func (p *Plan) planVersions(s *infer.Source) ([]version, error) {
+	versions := append(slices.Clone(p.topic.versions), version{Encoding: &p.sink().Encoding})
+	for i := range versions {
+		v := &versions[i]
+		own, err := p.versionSource(v.Encoding, s)
+		if err != nil {
+			return nil, question.Invalid("schema", "%v", err)
+		}
+		g, err := dsl.ParseUpTo("the source", p.declaration(own), dsl.Catalog{Getenv: own.Getenv}, dsl.UpTo{
+			From: sourceName,
+			Source: func(n *dsl.Node) error {
+				if v.until != nil || !p.env.Follow {
+					n.Config.Values["end"] = spec.Value{Set: true, Text: "latest"}
+				}
+				return nil
+			},
+			Then: func(dsl.Edge, *operators.Table, bool) ([]*dsl.Node, error) { return nil, nil },
+		})
+		if err != nil {
+			return nil, err
+		}
+		v.source = sourceOf(g).Source
+		for _, c := range s.Columns {
+			if v.index(c.Name(), c.Type) < 0 {
+				v.lacks = append(v.lacks, c.Name())
+			}
+		}
+	}
+	return versions, nil
+}
+
+// index returns which of the version's columns has the values of a column, or -1.
+func (v *version) index(name string, t columnar.Type) int {
+	i := v.source.Schema.Index(name)
+	if i < 0 || !v.source.Schema.Columns[i].Type.SameValues(t) {
+		return -1
+	}
+	return i
+}
+
+// versionSource returns the declaration of a version's records, with the sink's present types where those fit.
+func (p *Plan) versionSource(e *outputs.Encoding, s *infer.Source) (*infer.Source, error) {
+	written := e.Schema()
+	var types []columnar.Column
+	for _, c := range p.sink().Schema().Columns {
+		if i := written.Index(c.Name); i >= 0 && e.Widens(written.Columns[i].Type, c.Type) {
+			c.Type.Nullable = written.Columns[i].Type.Nullable
+			types = append(types, c)
+		}
+	}
+	for _, c := range p.settings.Types {
+		if e.Format == "json" || written.Index(c.Name) >= 0 {
+			types = append(types, c)
+		}
+	}
+	own, err := infer.Declared(s.Topic, e.Format, e.Options, written).WithTypes(types)
+	if err != nil {
+		return nil, err
+	}
+	own.Time, own.Key = nil, s.Key
+	own.Record = s.Record
+	return loosened(own, func(c *infer.Column) bool { return e.ByName() && c.Type.Kind != columnar.JSON && p.mayLack(c) }), nil // JSON's null is a value
+}
+
+// declaration returns a pipeline that has only a source.
+func (p *Plan) declaration(s *infer.Source) []byte {
+	return fmt.Appendf(nil, "pipeline: query\nzone: %s\nsources:\n  %s:\n%s", infer.Scalar(cmp.Or(p.q.Zone, "UTC")), sourceName, infer.Indent(s.YAML(), 4))
+}
+
+// sourceOf returns the one source of a graph.
+func sourceOf(g *dsl.Graph) *dsl.Node {
+	return g.Nodes[slices.IndexFunc(g.Nodes, func(n *dsl.Node) bool { return n.Kind == dsl.Source })]
 }

@@ -1,7 +1,7 @@
 import { ApiError, server } from "../../lib/api.js";
 import { fill, h, patch, set } from "../../lib/dom.js";
 import { NONE, plain, plural, quantity } from "../../lib/format.js";
-import { isWarning, parametersOf, RepeatedQuery } from "../../lib/query.js";
+import { isIncomplete, isWarning, parametersOf, RepeatedQuery } from "../../lib/query.js";
 import { isNumber, namedValues, reader, toSeries, windowStep } from "../../lib/series.js";
 import { localTime, offsetName } from "../../lib/zone.js";
 import { bars, MAX_BARS } from "../../ui/bars.js";
@@ -47,6 +47,7 @@ export class Tile {
   #body = h("div", { class: "tile-body" }, h("p", { class: "empty" }, "Loading…"));
   #status = h("div", { role: "status" });
   #limited = h("span", { class: "limited" });
+  #incomplete = h("span", { class: "incomplete" });
   #problem = h("div");
   #notes = h("div", { hidden: true });
   #showNotes = iconButton("info", "Notes", () => this.#toggleNotes());
@@ -78,6 +79,7 @@ export class Tile {
       h(
         "span",
         { class: "muted" },
+        this.#incomplete,
         this.#limited,
         newestRows ? "Latest" : timed && rangeName(this.#seconds),
         set(this.#showNotes, { hidden: true, "aria-expanded": false }),
@@ -102,6 +104,8 @@ export class Tile {
       this.#showNotes.hidden = !notes.length;
       patch(this.#notes, noteList(notes));
       patch(this.#limited, answer.rows.length >= this.#limit && `First ${this.#limit}`);
+      const missing = answer.notes.filter(isIncomplete).join("\n");
+      patch(this.#incomplete, missing && set(badge("Incomplete", "warn"), { title: missing }));
       const warning = answer.notes.find(isWarning);
       patch(this.#problem, warning && notice("warn", warning));
       this.drawStatus();
