@@ -62,13 +62,15 @@ type Continuity struct {
 	Verify func(ctx context.Context, env Env, position []byte) (Verdict, error)
 	// Renew returns a position that Verify accepts, and replaces on the other side what that takes. It skips no
 	// changes that can still be read. A Replayer of a table is then replayed up to the result, and must yield the
-	// whole table. For any other source the user has accepted the gap.
+	// whole table. For any other source the user has accepted the gap. A source with ReplaysAhead is renewed before
+	// every replay, also without a verdict.
 	//
 	// The verdict is committed before the call, and the result only with the rebuilt state. So after a crash
 	// Renew gets the old position again. Its Env offers the Verdict as a service. All sources are renewed before any is replayed.
 	Renew func(ctx context.Context, env Env, position []byte) ([]byte, error)
 	// Replayed, if set, returns where the source continues after a replay, whose final Read.Next is last. The result
-	// commits with the state. It may skip changes only after Renew: otherwise some state may not have been rebuilt.
+	// commits with all state that holds the table's rows. It should skip the changes that the replay has included: they
+	// can have values from before a migration. With ReplaysAhead the position is one from Renew.
 	Replayed func(position, last []byte) ([]byte, error)
 }
 

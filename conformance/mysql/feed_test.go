@@ -126,7 +126,7 @@ func (p *tap) mend(v connectors.Verdict) {
 	}
 }
 
-// replay replaces a table's rows with those of a new snapshot.
+// replay replaces the rows of a renewed table with those of a new snapshot.
 func (p *tap) replay() {
 	p.Helper()
 	p.Interrupt()

@@ -4,12 +4,15 @@ package mysql
 
 import (
 	"fmt"
+
+	"github.com/millrace/millrace/connectors"
 )
 
 // snapshotTests interrupt a snapshot after each chunk, and change rows on both sides of its last key.
 func snapshotTests() tests {
 	all := tests{"snapshot: no key": resumesWithoutAKey, "snapshot: truncated": followsATruncateInASnapshot,
-		"snapshot: another order": stopsIfTheOrderChanges, "snapshot: held": holdsAllTablesFirst, "snapshot: replayed": replaysAnUnfinishedSnapshot}
+		"snapshot: another order": stopsIfTheOrderChanges, "snapshot: held": holdsAllTablesFirst, "snapshot: replayed": replaysAnUnfinishedSnapshot,
+		"snapshot: empty": beginsAgainWithoutRows}
 	for name, c := range map[string]struct{ columns, declared, key, values string }{
 		"text":     {"a varchar(40) PRIMARY KEY", "a: string", "a", "CONCAT(ELT(i % 5 + 1, 'a', 'B', 'é', 'Z', '_'), HEX(CRC32(i)))"},
 		"compound": {"a enum('z', 'a', 'm'), b datetime(1), PRIMARY KEY (a, b DESC)", "a: string, b: string", "[b, a]", "i % 3 + 1, '2024-01-01' + INTERVAL i * 7919 % 20011 SECOND"},
@@ -92,10 +95,20 @@ func stopsIfTheOrderChanges(db *database) {
 	p.compare("SELECT * FROM t")
 }
 
+func beginsAgainWithoutRows(db *database) {
+	db.must("CREATE TABLE t (id int PRIMARY KEY)")
+	p := db.feed().add("", "schema: {id: int64}, table: id")
+	p.expect()
+	p.mend(connectors.Verdict{})
+	db.must("ALTER TABLE t ADD n int; INSERT t (id) VALUES (1); UPDATE t SET n = 7; ALTER TABLE t MODIFY n int NOT NULL")
+	p.edit("", plainTable)
+	p.expect("snapshot 1|7")
+}
+
 func replaysAnUnfinishedSnapshot(db *database) {
 	p := db.interruptedSnapshot(createPlain, plainTable)
 	db.must("DELETE FROM t WHERE id = 1")
-	p.replay()
+	p.mend(connectors.Verdict{})
 	db.must("DELETE FROM t WHERE id IN (2, 4999)")
 	p.CatchUp()
 	p.compare("SELECT * FROM t")

@@ -105,7 +105,7 @@ func readsAnAddedColumn(db *database) {
 	db.must("DELETE FROM t; INSERT t VALUES (1), (3); DELETE FROM t WHERE id = 3; ALTER TABLE t ADD n int DEFAULT 7 FIRST; INSERT t VALUES (8, 4)")
 	table.edit("", plainTable)
 	stream.edit("snapshot: false", plainStream)
-	table.replay()
+	clear(table.Rows) // as by --drop-state
 	f.CatchUp()
 	table.compare("SELECT id, n FROM t")
 	db.check(changefeed.Difference(stream.Events, []string{"insert 4|8",

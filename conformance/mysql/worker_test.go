@@ -18,6 +18,7 @@ import (
 var workerTests = tests{
 	"example": runsThePostgresExample, "there and back": copiesToPostgresAndBack,
 	"twelve tables": readsTwelveTablesOnOneConnection, "remedies": followsRemedies,
+	"migrations": followsMigrationsDuringStops, "NUL": takesTheCorrectionOfANUL,
 }
 
 // start runs millrace with the variable MYSQL_URL.

@@ -3,16 +3,15 @@
 package postgres
 
 import (
-	"errors"
 	"fmt"
-	"io"
+	"math/rand/v2"
 	"os/exec"
 	"path"
 	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 const editedPipeline = `pipeline: edits
@@ -32,7 +31,7 @@ func TestEdits(t *testing.T) {
 	onEachVersion(t, func(t *testing.T, db *database) {
 		for name, test := range map[string]func(*testing.T, *database){
 			"columns": reloadsAnEditedTable, "join": reloadsAJoinedTable, "unfinished": replaysAnUnfinishedSnapshot, "leftovers": namesLeftovers,
-			"corrected target": writesARejectedRowLater, "same types": copiesIntoTheSameTypes,
+			"corrected target": writesARejectedRowLater, "same types": copiesIntoTheSameTypes, "migrations": followsMigrationsDuringStops, "key": doubtsAReplacedKey,
 		} {
 			t.Run(name, func(t *testing.T) { test(t, db.another(t)) })
 		}
@@ -169,23 +168,69 @@ func reloadsAJoinedTable(t *testing.T, db *database) {
 	stopCleanly(t, worker)
 }
 
-// replaysAnUnfinishedSnapshot: the pipeline would never delete a row beyond its last key.
+// replaysAnUnfinishedSnapshot: the new snapshot takes its place.
 func replaysAnUnfinishedSnapshot(t *testing.T, db *database) {
 	db.must(createPlain, "insert into t select i, 0 from generate_series(1, 10000) i")
 	p := db.tap("", plainTable)
 	p.until(func() bool { return len(p.Events) > 0 })
 	p.interrupt()
-	db.must("delete from t where id = 1")
-	replay, err := p.Source.(connectors.Replayer).Replay(t.Context(), connectors.Split{}, nil, p.Pos)
-	if err != nil {
-		t.Fatal(err)
+	db.must("delete from t where id in (1, 9999)")
+	p.rebuild()
+	sameRows(t, p.Events, db.must("select 'snapshot ' || id || '|' || n from t"))
+	p.Events = nil
+	db.must("update t set n = 1 where id = 10000")
+	p.expect("update 10000|1")
+}
+
+// followsMigrationsDuringStops: a rebuild applied the changes of the stop over its snapshot, and with them the values
+// from before a conversion. The first round begins with an empty table, which needs no rebuild.
+func followsMigrationsDuringStops(t *testing.T, db *database) {
+	db.must("create table t (id int primary key, n int not null default 0); create table copy (like t including all)")
+	random, data, schema := rand.New(rand.NewPCG(testseed.Get(t), 0)), t.TempDir(), "n: int64"
+	run := func(flags ...string) {
+		worker := db.runAlone(copyPipeline(t, schema), append(flags, "--data", data)...)
+		db.await(equal("table copy", "table t"), worker)
+		db.must("update t set n = n + 1")
+		db.await(equal("table copy", "table t"), worker)
+		db.await("select bool_or(active)"+ownSlots, worker)
+		stopCleanly(t, worker)
 	}
-	want := p.Events[1:]
-	p.reader, p.Events = replay, nil
-	if err := p.readUntil(func() bool { return false }); !errors.Is(err, io.EOF) {
-		t.Fatal(err)
+	run()
+	for round := range 3 {
+		column := fmt.Sprint("c", round)
+		for _, step := range []string{"alter table t add %s int", "update t set %s = id; alter table t alter %[1]s set default 0, alter %[1]s set not null",
+			"alter table t alter %s type bigint using %[1]s * 100 + 1"} {
+			db.must(fmt.Sprintf("delete from t where id = %d; insert into t (id) values (%d), (%d), (9) on conflict do nothing; update t set n = n + 1 where id > %d",
+				random.IntN(8), random.IntN(8), random.IntN(8), random.IntN(4)), fmt.Sprintf(step, column))
+		}
+		db.must("alter table copy add " + column + " bigint")
+		schema += ", " + column + ": int64"
+		if round == 0 {
+			run()
+		} else {
+			run("--rebuild-state", "t")
+		}
 	}
-	sameRows(t, p.Events, want)
+}
+
+// doubtsAReplacedKey: while the key had two columns, one of two rows with the same id was deleted, and the copy lost both.
+func doubtsAReplacedKey(t *testing.T, db *database) {
+	db.must("create table t (id varchar(4) primary key, n int not null); insert into t values ('a', 1)")
+	p := db.tap("", "schema: {id: string, n: int64}, table: id")
+	for _, harmless := range []string{"alter table t alter id type varchar(8)", "reindex table concurrently t", "vacuum full t", "alter table t add unique (n)"} {
+		p.catchUp()
+		p.interrupt()
+		if db.must(harmless); p.verdict().Reason != "" {
+			t.Errorf("after %s, the verdict is %+v", harmless, p.verdict())
+		}
+	}
+	db.must("alter table t drop constraint t_pkey, add primary key (id, n)", "insert into t values ('a', 2)", "delete from t where n = 2",
+		"alter table t drop constraint t_pkey, add primary key (id)")
+	if v := p.verdict(); v.Broken || !strings.Contains(v.Reason, "key was defined anew") {
+		t.Errorf("the verdict is %+v", v)
+	}
+	p.rebuild()
+	p.expect("snapshot a|1")
 }
 
 // namesLeftovers: the slot of a renamed source kept the server's log after a cleanup that reported no problem.

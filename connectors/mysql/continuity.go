@@ -46,7 +46,6 @@ func (c *config) renew(ctx context.Context, env connectors.Env, pos []byte) (ren
 		p.Origin, p.Latest = m.originOf(m.facts, was.NoSnapshot), max(p.Latest, server.Now)
 		if m.Replayable() {
 			p.moveTo(server.Executed, server.Now)
-			p.Renewed = true
 			p.Offset = max(p.Offset, 1)
 			p.Snapshot = false
 			p.Ranges = nil
@@ -91,14 +90,13 @@ func replayed(pos, last []byte) ([]byte, error) {
 		return nil, err
 	}
 	end, err := decodePosition(last)
-	switch {
-	case err != nil || end.Latest == 0:
+	if err != nil || end.Latest == 0 {
 		return pos, err
-	case at.Renewed:
-		at.moveTo(end.Read, end.Latest)
-		at.Ranges, at.Renewed = end.Ranges, false
-	default:
-		at.Ahead, at.Latest = at.Ahead.Union(end.reach()), max(at.Latest, end.Latest)
+	}
+	at.moveTo(end.Read, end.Latest)
+	at.Ranges = end.Ranges
+	if end.Offset == 0 && at.Offset == 1 { // the table is still empty, and only the renewal has counted a row
+		at.Offset = 0
 	}
 	return at.encode(), nil
 }

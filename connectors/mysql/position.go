@@ -27,10 +27,9 @@ type position struct {
 	Read binlog.Set `json:"read"`
 	// Begun counts the changes of a transaction that has been read in part. A replica can send others before its rest.
 	Begun map[string]int64 `json:"begun,omitempty"`
-	Ahead binlog.Set       `json:"ahead,omitzero"` // Begun, and a replay's snapshot, until the stream has passed them
+	Ahead binlog.Set       `json:"ahead,omitzero"` // Begun, and the snapshot of an earlier release's rebuild, until the stream has passed them
 
 	Accepted binlog.Set `json:"accepted,omitzero"` // the user has accepted that these may be unreadable
-	Renewed  bool       `json:"renewed,omitempty"` // the next replay decides where the member continues
 
 	Snapshot bool                       `json:"snapshot,omitempty"` // it is unfinished
 	Ranges   capture.Ranges[binlog.Set] `json:"ranges,omitempty"`   // until the stream has passed them
@@ -45,6 +44,11 @@ type origin struct {
 	Zone       string                    `json:"zone,omitempty"`        // if a table's keys depend on it
 	NoCascades bool                      `json:"no_cascades,omitempty"` // the source has relied on there being no unlogged ones
 	NoSnapshot bool                      `json:"no_snapshot,omitempty"` // it began without one
+}
+
+func (o *origin) has(column string) bool {
+	_, ok := o.Columns[column]
+	return ok
 }
 
 // decodePosition returns the zero position for nil.

@@ -120,6 +120,9 @@ func (s *session) establish(ctx context.Context) error {
 	}
 	for _, m := range s.members {
 		m.pos.Snapshot = m.pos.Snapshot || !m.pos.started() && m.Snapshot
+		if s.until == nil && m.BeginsAgain(m.pos.Offset, m.pos.Origin.has) {
+			m.pos.Snapshot, m.pos.Ranges = true, nil
+		}
 	}
 	if err := s.beginSnapshot(ctx); err != nil {
 		return err
@@ -133,7 +136,6 @@ func (s *session) establish(ctx context.Context) error {
 		m.origin = m.originOf(m.facts, p.Origin.NoSnapshot || !p.started())
 		p.Version = positionVersion
 		p.Origin = m.origin
-		p.Renewed = false
 		columns[i] = m.selectColumns()
 	}
 	s.reader.Begin(columns)

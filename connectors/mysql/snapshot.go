@@ -131,9 +131,6 @@ func (m *member) copyByKey(ctx context.Context) error {
 	if last := m.pos.Ranges.Last(); last != nil {
 		where = m.keyAbove(last)
 	}
-	if s.until != nil && s.until.Snapshot {
-		where += " AND NOT " + m.keyAbove(s.until.Ranges.Last())
-	}
 	query := "SELECT " + m.selectList() + " WHERE " + where + " ORDER BY " + strings.Join(m.keyColumns(), ", ")
 	err := s.snapshot.Scan(ctx, query, func(row [][]byte) error { return m.copyRow(ctx, row) })
 	m.pos.Ranges = m.pos.Ranges.Extend(s.snapshotAt, nil)

@@ -52,14 +52,13 @@ func replayed(pos, last []byte) ([]byte, error) {
 		return nil, err
 	}
 	end, err := decodePosition(last)
-	switch {
-	case err != nil || end.LSN == 0:
+	if err != nil || end.LSN == 0 {
 		return pos, err
-	case at.Renewed:
-		at.moveTo(end.LSN)
-		at.Ranges, at.Renewed = end.Ranges, false
-	default:
-		at.Ahead = end.reach()
+	}
+	at.moveTo(end.LSN)
+	at.Ranges = end.Ranges
+	if end.Offset == 0 && at.Offset == 1 { // the table is still empty, and only the renewal has counted a row
+		at.Offset = 0
 	}
 	return at.encode(), nil
 }
@@ -129,7 +128,6 @@ func (m *member) renewPosition() {
 	p.Origin = *m.originOf(m.facts, &was)
 	p.Last = commit{LSN: p.LSN}
 	if m.Replayable() {
-		p.Renewed = true
 		p.Offset = max(p.Offset, 1)
 		p.Padding = trimmed
 		p.Accepted = 0

@@ -54,9 +54,8 @@ type position struct {
 	Last    commit `json:"last,omitzero"`     // the last transaction with a change for the member; see history
 
 	Since    lsn    `json:"since,omitempty"`    // the stream fails if it reads an earlier commit with the member's publication
-	Ahead    lsn    `json:"ahead,omitempty"`    // of a replay's snapshot, until the stream has passed it
+	Ahead    lsn    `json:"ahead,omitempty"`    // of a snapshot by which an earlier release has rebuilt state, until the stream has passed it
 	Accepted lsn    `json:"accepted,omitempty"` // the user has accepted that earlier changes can have other types
-	Renewed  bool   `json:"renewed,omitempty"`  // the next replay decides where the member continues
 	Retired  string `json:"retired,omitempty"`  // the separate slot that it has left, until that is dropped
 
 	Snapshot bool                `json:"snapshot,omitempty"` // it is unfinished

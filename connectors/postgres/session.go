@@ -161,6 +161,9 @@ func (s *session) establish(ctx context.Context) error {
 		m.selectFields()
 		m.dropRetired(ctx)
 		m.pos.Snapshot = m.pos.Snapshot || !m.pos.started() && m.Snapshot
+		if m.BeginsAgain(m.pos.Offset, func(column string) bool { return m.pos.Origin.Columns[column] != "" }) {
+			m.pos.Snapshot, m.pos.Ranges = true, nil
+		}
 	}
 	at, err := s.newStart(ctx)
 	if err != nil {
@@ -179,7 +182,6 @@ func (s *session) establish(ctx context.Context) error {
 		}
 		m.follow(m.facts, m.origin.Load())
 		m.pos.Version = s.version()
-		m.pos.Renewed = false
 		m.start = m.pos.LSN
 		s.floor = min(s.floor, m.pos.LSN)
 	}

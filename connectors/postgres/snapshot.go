@@ -163,14 +163,8 @@ func (m *member) from() string {
 
 func (m *member) snapshotQuery() string {
 	key, where := pg.Idents(m.facts.table.Key), "true"
-	limit := func(comparison string, last capture.Key) {
-		if last != nil {
-			where += " AND (" + key + ") " + comparison + " (" + m.typedKey(literals(last)) + ")"
-		}
-	}
-	limit(">", m.pos.Ranges.Last())
-	if until := m.session.reader.until; until != nil && until.Snapshot {
-		limit("<=", until.Ranges.Last())
+	if last := m.pos.Ranges.Last(); last != nil {
+		where = "(" + key + ") > (" + m.typedKey(literals(last)) + ")"
 	}
 	return m.selectRows() + " WHERE " + where + " ORDER BY " + key
 }

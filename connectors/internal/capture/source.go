@@ -74,16 +74,16 @@ func Declare(verb string, in connectors.SourceInput) (Declaration, error) {
 // Replayable reports whether the source's rows are all of the table's, so that a snapshot can replace them.
 //
 // The server no longer has the table as of the committed position, so a replay is a new snapshot, which is
-// ahead of it. The pipeline then streams from that position as usual, and the table converges:
-//
-//  1. A key without later changes has its final row in the snapshot.
-//  2. Every other key gets all of them, and they rank after the snapshot's rows in time and in offset.
-//  3. If the first snapshot is unfinished, the replay ends at its last key. The pipeline reads the other keys
-//     itself, and drops their earlier changes, so it would never delete a row that the replay had added.
-//
-// After a verdict those changes are lost, or have values that the table no longer has. So a renewed position moves
-// to the replay's snapshot instead.
+// ahead of it. The changes in between may be lost, or have values that a migration has replaced since. So the position
+// moves to the snapshot, which also takes the place of an unfinished one. Later changes rank after its rows, in time
+// and in offset.
 func (d *Declaration) Replayable() bool { return d.Mode == AsTable && d.Snapshot }
+
+// BeginsAgain reports whether a source that has yielded so many rows takes a new snapshot by itself, because it has not
+// been reading one of its columns. An empty table needs no rebuild for that, but its changes can predate a migration too.
+func (d *Declaration) BeginsAgain(rows int64, hasRead func(column string) bool) bool {
+	return d.Replayable() && rows == 0 && slices.ContainsFunc(d.ColumnNames(), func(name string) bool { return !hasRead(name) })
+}
 
 // ColumnName returns the database's name of a column: a_b for the member b of the object a.
 func ColumnName(c columnar.Column) string { return cmp.Or(strings.Join(c.Path(), "_"), c.Name) }

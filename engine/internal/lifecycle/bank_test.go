@@ -105,7 +105,6 @@ type bankPosition struct {
 	Offset   int64 // of the next row
 	Snapshot int   // the commit of the table's snapshot, or -1
 	Left     int   // the rows of that snapshot that are unread
-	Ahead    int   // the commit of a replay's snapshot
 	Separate bool
 }
 
@@ -161,7 +160,7 @@ func bankContinuity(separate bool) *connectors.Continuity {
 		},
 		Replayed: func(position, last []byte) ([]byte, error) {
 			p, replay := bankPositionOf(position), bankPositionOf(last)
-			p.Ahead, p.Offset = replay.Snapshot, replay.Offset
+			p.Snapshot, p.Offset = replay.Snapshot, replay.Offset
 			return p.bytes(), nil
 		},
 	}
@@ -333,7 +332,7 @@ func (r *bankReader) readLog(rows map[string][]posting) {
 func (r *bankReader) partial() bool {
 	commit := r.commitAt(r.next)
 	return r.next > 0 && r.log[r.next-1].commit == commit ||
-		slices.ContainsFunc(r.positions, func(p bankPosition) bool { return p.Left > 0 || max(p.Snapshot, p.Ahead) >= commit })
+		slices.ContainsFunc(r.positions, func(p bankPosition) bool { return p.Left > 0 || p.Snapshot >= commit })
 }
 
 func (*bankReader) Committed(context.Context, [][]byte) error { return nil }

@@ -154,6 +154,35 @@ func playOutside(t *testing.T, events []outsideEvent, seeds int, startLake func(
 	}
 }
 
+// A migration had converted values without sending rows. The rebuild for an edit read them, and then applied the older
+// changes of the stop over them.
+func TestARebuildTakesNoChangeFromBeforeItsSnapshot(t *testing.T) {
+	for seed := range testseed.Range(testseed.Size(2, 8)) {
+		v := inWorld(t, scenario{pipeline: pipeline{tasks: 1}}, func(base *world) {
+			w := newOutsideWorld(base, rand.New(rand.NewPCG(seed, 1)))
+			w.stream = false
+			w.advance()
+			w.halt()
+			for range 1 + w.IntN(3) {
+				w.write()
+				for k, v := range w.db.rows("t") {
+					w.change(rowChange{table: "t", k: k, v: v + 1, unsent: true})
+				}
+			}
+			w.widened = true
+			w.obey("run with --rebuild-state t")
+			w.settle()
+			w.checkTables()
+			w.advance()
+			w.checkTables()
+			w.halt()
+		})
+		if v != nil {
+			t.Errorf("%s; repeat with -seed %d\n%s", v.symptom, seed, v.detail)
+		}
+	}
+}
+
 // A worker that was replaced after it had planned a rebuild would drop the slot of its successor.
 func TestAReplacedWorkerRenewsNothing(t *testing.T) {
 	v := inWorld(t, scenario{pipeline: pipeline{tasks: 1}}, func(base *world) {
@@ -191,6 +220,7 @@ type outsideWorld struct {
 	disk     *vfstest.Mem        // of the log
 	machines []*machine
 	stream   bool
+	widened  bool // the source t declares a further column
 	crew     []*worker
 }
 
@@ -293,6 +323,9 @@ func (w *outsideWorld) optionsOn(m *machine, l *link) engine.Options {
 	file, policy := fmt.Sprintf(outsideFile, len(w.machines)), w.policy
 	if w.stream {
 		file = strings.ReplaceAll(file, "#", " ")
+	}
+	if w.widened {
+		file = strings.Replace(file, "v: int64}", "v: int64, added: int64}", 1)
 	}
 	if w.lake != nil {
 		file += fmt.Sprintf(mirrorSink, w.lake.Options())

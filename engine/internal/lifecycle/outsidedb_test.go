@@ -93,7 +93,7 @@ func (o *outside) verbs(l *link) *connectors.Registry {
 	check(verbs.AddSource(&connectors.SourceSpec{Name: "captured", Plan: func(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 		c := captured{outside: o, link: l, in: in}
 		return &connectors.SourcePlan{Schema: in.Schema, Changes: in.Table, ReplaysAhead: in.Table, New: c.open,
-			Continuity: &connectors.Continuity{Verify: c.verify, Renew: c.renew, Replayed: func(_, last []byte) ([]byte, error) { return last, nil }}}, nil
+			Continuity: &connectors.Continuity{Verify: c.verify, Renew: c.renew, Replayed: replayedCapture}}, nil
 	}}))
 	check(verbs.AddSink(&connectors.SinkSpec{Name: "copied", Tables: true, Plan: func(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 		c := copied{outside: o, link: l, in: in}
@@ -117,6 +117,15 @@ type capturePosition struct {
 	Slot, Columns, Next int
 	Last                uint64 // the ID of the change before Next
 	Offset              int64
+	Renewed             bool
+}
+
+// replayedCapture moves a position to the snapshot only if it was renewed, as the contract allows.
+func replayedCapture(position, last []byte) ([]byte, error) {
+	if decodeCapture(position).Renewed {
+		return last, nil
+	}
+	return position, nil
 }
 
 func decodeCapture(position []byte) (at capturePosition) {
@@ -128,7 +137,7 @@ func decodeCapture(position []byte) (at capturePosition) {
 
 // head returns the position after all changes.
 func (o *outside) head(offset int64) capturePosition {
-	return capturePosition{o.slot, o.columns, len(o.changes), o.changes[len(o.changes)-1].id, offset}
+	return capturePosition{o.slot, o.columns, len(o.changes), o.changes[len(o.changes)-1].id, offset, false}
 }
 
 func (c captured) verdict(at capturePosition) connectors.Verdict {
@@ -164,7 +173,9 @@ func (c captured) renew(_ context.Context, _ connectors.Env, position []byte) (r
 		if c.renewals++; c.slotLost {
 			c.slot, c.slotLost = c.slot+1, false
 		}
-		renewed = must(json.Marshal(c.head(decodeCapture(position).Offset)))
+		at := c.head(decodeCapture(position).Offset)
+		at.Renewed = true
+		renewed = must(json.Marshal(at))
 	})
 	return renewed, nil
 }
@@ -228,7 +239,11 @@ func (c *captured) Read(ctx context.Context) (*connectors.Read, error) {
 			}
 		}
 	}
-	b.Cols, c.at, c.loaded = append(b.Cols, k.Array(), v.Array()), c.head(c.at.Offset), true
+	b.Cols = append(b.Cols, k.Array())
+	for range b.Schema.Columns[1:] { // a further column repeats v
+		b.Cols = append(b.Cols, v.Array())
+	}
+	c.at, c.loaded = c.head(c.at.Offset), true
 	return &connectors.Read{Batch: b, Timestamps: slices.Clone(b.Pos.Offset), Next: must(json.Marshal(c.at)), AtEnd: true}, nil
 }
 

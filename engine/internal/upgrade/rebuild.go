@@ -69,6 +69,9 @@ func (w *Work) rebuild(ctx context.Context, s *shard.Shard, renewed *renewal) er
 	if w.backfill == nil {
 		return nil
 	}
+	if err := renewed.addSnapshots(ctx, s, w.backfill.graph); err != nil {
+		return err
+	}
 	renewed.moveOutdated(s.Plan, w.backfill.graph.operators)
 	collecting := slices.DeleteFunc(slices.Clone(w.refreshes), func(r *refresh) bool { return !r.backfills || r.own != nil })
 	return w.run(ctx, s, w.backfill, collecting, renewed.bound, func(b *backfill) error {

@@ -17,7 +17,7 @@ import (
 // renewal holds the positions that a rebuild or a rewind moves outside any topic. They commit with the state.
 type renewal struct {
 	last      *committed.Epoch
-	stale     map[*dsl.Node]connectors.Verdict // the sources whose verdicts end with that commit
+	stale     map[*dsl.Node]connectors.Verdict // the sources that were renewed; their verdicts end with that commit
 	positions map[committed.SplitKey]dataflow.SplitReport
 }
 
@@ -27,21 +27,38 @@ func renew(ctx context.Context, s *shard.Shard, stale map[*dsl.Node]connectors.V
 	if err := s.CommitVerdicts(ctx, stale); err != nil {
 		return nil, err
 	}
-	r := &renewal{s.Last, stale, map[committed.SplitKey]dataflow.SplitReport{}}
+	r := &renewal{s.Last, map[*dsl.Node]connectors.Verdict{}, map[committed.SplitKey]dataflow.SplitReport{}}
+	return r, r.add(ctx, s, stale)
+}
+
+// addSnapshots renews the other tables of which a backfill takes a snapshot. It loads all holders of such a table, so
+// none needs an earlier change, which could have values from before a migration.
+func (r *renewal) addSnapshots(ctx context.Context, s *shard.Shard, g *backfillGraph) error {
+	tables := map[*dsl.Node]connectors.Verdict{}
+	for _, n := range snapshotsOf(g) {
+		if _, renewed := r.stale[n]; !renewed && n.Source.Continuity != nil {
+			tables[n] = connectors.Verdict{}
+		}
+	}
+	return r.add(ctx, s, tables)
+}
+
+func (r *renewal) add(ctx context.Context, s *shard.Shard, sources map[*dsl.Node]connectors.Verdict) error {
 	for _, f := range s.Plan.Sources {
 		n := f.Head
-		v, isStale := stale[n]
-		if !isStale {
+		v, listed := sources[n]
+		if !listed {
 			continue
 		}
+		r.stale[n] = v
 		err := r.move(n, func(_ string, position []byte) ([]byte, error) {
 			return n.Source.Continuity.Renew(ctx, s.Connector(n).WithService(v), position)
 		})
 		if err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return r, nil
+	return nil
 }
 
 // move passes each position of a source through a function, which returns nil to keep it.
@@ -73,7 +90,7 @@ func (r *renewal) bound(b *backfill) {
 	}
 }
 
-// followReplays tells each table how far ahead its new snapshot was.
+// followReplays moves each table to its new snapshot.
 func (r *renewal) followReplays(b *backfill) error {
 	for _, n := range b.graph.sources() {
 		c := n.Source.Continuity
