@@ -36,13 +36,14 @@ type Input struct {
 	Former bool `json:"former,omitzero"`
 	// End is the highest event time in the rows of a former input; nil if that is unknown.
 	End *int64 `json:"end,omitempty"`
-	// OnlyFinal is set if the state was replaced since, so that only final windows have its rows.
-	OnlyFinal bool `json:"only_final,omitzero"`
+	// GivenUp is set if the state was replaced since, without those rows. The entry still protects final windows, and
+	// keeps the loss from ending.
+	GivenUp bool `json:"given_up,omitzero"`
 }
 
 func (in Input) is(other Input) bool {
 	if in.Topic == "" {
-		return other.Topic == "" && in.Source == other.Source && (in.Verb == other.Verb || in.Verb == "" && !in.OnlyFinal)
+		return other.Topic == "" && in.Source == other.Source && (in.Verb == other.Verb || in.Verb == "" && !in.GivenUp)
 	}
 	return in.Topic == other.Topic && (in.TopicID == "" || other.TopicID == "" || in.TopicID == other.TopicID)
 }
@@ -52,26 +53,25 @@ func (c *Epoch) FormerInputs(n *dsl.Node) []Input {
 	return slices.DeleteFunc(c.provenanceOf(n).Inputs, func(in Input) bool { return !in.Former })
 }
 
-// ForgetInputs makes the next epoch record that a node no longer has the rows of the former inputs that gone accepts.
-// Their entries stay as long as they protect final windows.
-func (c *Epoch) ForgetInputs(n *dsl.Node, gone func(Input) bool) {
+// GiveUpInputs makes the next epoch record that a node no longer has the rows of the former inputs that gone accepts.
+func (c *Epoch) GiveUpInputs(n *dsl.Node, gone func(Input) bool) {
 	p := c.provenanceOf(n)
 	for i, in := range p.Inputs {
-		p.Inputs[i].OnlyFinal = in.OnlyFinal || in.Former && gone(in)
-	}
-	if !plan.Windowed(n) {
-		p.Inputs = slices.DeleteFunc(p.Inputs, func(in Input) bool { return in.OnlyFinal })
+		p.Inputs[i].GivenUp = in.GivenUp || in.Former && gone(in)
 	}
 	c.setProvenance(n, p)
 }
 
-// RetireInput makes the next epoch record that only final results have the rows of a source up to an event time.
-func (c *Epoch) RetireInput(source *dsl.Node, end int64) {
-	for n := range plan.DownstreamOf(c.plan.Graph, source) {
-		if plan.Windowed(n) || hasProvenance(n) && n.Kind == dsl.Sink && n.Table == nil {
-			p := c.provenanceOf(n)
-			p.Inputs = append(p.Inputs, Input{Index: AnyInput, Source: c.StableName(source), Former: true, End: knownTime(end), OnlyFinal: true})
-			c.setProvenance(n, p)
+// GiveUpRows makes the next epoch record that the nodes behind a source do without some of its rows, which its
+// position no longer shows. end is the highest event time among those.
+func (c *Epoch) GiveUpRows(source *dsl.Node, end int64) {
+	for _, n := range c.plan.Graph.Nodes {
+		for i := range n.Inputs {
+			if hasProvenance(n) && slices.Contains(c.sourcesAt(n, i), source) {
+				p := c.provenanceOf(n)
+				p.Inputs = append(p.Inputs, Input{Index: i, Source: c.StableName(source), Former: true, End: knownTime(end), GivenUp: true})
+				c.setProvenance(n, p)
+			}
 		}
 	}
 }

@@ -45,9 +45,9 @@ func (c *Epoch) loadProvenance(log *Recorded) {
 		}
 		var p provenance
 		was := log.Epoch.Names[n.Kind.String()][n.Name].As
-		dropped := plan.Windowed(n) && slices.Contains(c.Dropped, was)
+		dropped := n.Kind == dsl.Operator && slices.Contains(c.Dropped, was)
 		key := c.provenanceKey(n)
-		if dropped { // its final windows are still in the sinks
+		if dropped { // the sinks still have its results
 			key = provenancePrefix + was
 		}
 		if !log.sideRecord(key, &p) && (dropped || hadNode(log, n, c.StableName(n))) {
@@ -56,7 +56,7 @@ func (c *Epoch) loadProvenance(log *Recorded) {
 		p.Inputs = c.presentInputs(log, n, p.Inputs)
 		c.setProvenance(n, p)
 		if dropped {
-			c.ForgetInputs(n, func(Input) bool { return true })
+			c.GiveUpInputs(n, func(Input) bool { return true })
 		}
 		used[c.provenanceKey(n)] = true
 	}

@@ -237,7 +237,7 @@ func (b *backfillPlan) record(operators []*dsl.Node, accepted bool) {
 		}
 	}
 	for _, n := range operators {
-		last.ForgetInputs(n, func(in committed.Input) bool {
+		last.GiveUpInputs(n, func(in committed.Input) bool {
 			inputs := b.graph.node(n).Inputs
 			if in.Index != committed.AnyInput {
 				inputs = inputs[min(in.Index, len(inputs)-1):][:1]

@@ -150,8 +150,8 @@ func addLosses(p *planner, s *OperatorState) {
 			s.Reason = ""
 		}
 		s.Reason, s.absent = strings.TrimPrefix(s.Reason+"; "+l.Text(), "; "), false
-		if !l.Final && l.Columns == nil {
-			s.change = stale
+		if !l.Final && l.Columns == nil && s.change == unchanged {
+			s.change, s.onlyLoss = stale, true
 		}
 	}
 }

@@ -55,6 +55,7 @@ type OperatorState struct {
 	node      *dsl.Node // nil if the file no longer has it
 	change    change
 	absent    bool // it has no state that a plan could list
+	onlyLoss  bool // it is stale only because it has a loss
 	judged    bool
 	follows   bool // it is downstream of an operator that is rebuilt
 	hadChange bool // it was unfit before that

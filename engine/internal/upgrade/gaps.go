@@ -29,7 +29,7 @@ type gap struct {
 	ofVersions bool // it is old versions of a table's rows, whose present ones are there
 	ofTable    bool // it is in the table of a join with a stream
 	keptRows   bool // rows from the state stand in for it
-	onlyFinal  bool // the operator's state lacks it too, but not its final windows
+	givenUp    bool // the operator's state lacks it already
 }
 
 func newGap(cause string, end int64) gap { return gap{cause: cause, end: end, reaches: end} }
@@ -82,7 +82,11 @@ func (f *gapFinder) into(node *dsl.Node) []gap {
 			atInput = append(atInput, f.on(e)...)
 		}
 		if plan.Keyed(node) && f.isReplayed(edges...) {
-			atInput = slices.Concat(atInput, formerGaps(f.past.last, n, i), f.arrivalGaps(node, edges))
+			own := formerGaps(f.past.last, n, i)
+			for j, g := range atInput {
+				atInput[j].givenUp = g.givenUp || slices.ContainsFunc(own, func(o gap) bool { return o.cause == g.cause && o.givenUp })
+			}
+			atInput = slices.Concat(atInput, own, f.arrivalGaps(node, edges))
 		}
 		for _, g := range atInput {
 			if plan.Keyed(node) && !g.ofVersions && plan.IsTableInput(node, i) && node.Table == nil { // a row of any time can miss its partner
@@ -123,7 +127,7 @@ func (f *gapFinder) on(e dsl.Edge) (gaps []gap) {
 	}
 	for _, g := range f.into(node) {
 		g.reaches = lastAffected(node, g.reaches)
-		g.ofTable, g.onlyFinal = false, false
+		g.ofTable, g.givenUp = false, g.givenUp && !plan.Windowed(node) // its final results had the rows
 		gaps = append(gaps, g)
 	}
 	if n := f.graph.original(node); f.graph.replaysFinals(n) {
@@ -151,11 +155,11 @@ func formerGaps(last *committed.Epoch, n *dsl.Node, input int) (gaps []gap) {
 		if in.Topic == "" {
 			former = "an earlier input of source " + in.Source
 		}
-		g := newGap(fmt.Sprintf("the file no longer reads %s, whose rows it has counted", former), *cmp.Or(in.End, new(columnar.MaxTime)))
+		g := newGap(fmt.Sprintf("the file no longer reads %s", former), *cmp.Or(in.End, new(columnar.MaxTime)))
 		if isTableSource := in.Index != committed.AnyInput && plan.Keyed(n) && slices.Contains(n.TableInputs(), n.Inputs[input][0].From); isTableSource {
 			g.reaches = columnar.MaxTime
 		}
-		g.onlyFinal = in.OnlyFinal
+		g.givenUp = in.GivenUp
 		gaps = append(gaps, g)
 	}
 	return gaps
@@ -242,8 +246,6 @@ func firstComplete(n *dsl.Node, t int64) int64 {
 // operator accepts.
 func (g gap) harms(n *dsl.Node, open int64) bool {
 	switch {
-	case g.onlyFinal:
-		return false
 	case !remembers(n): // it keeps only its table
 		return g.ofTable
 	case g.reaches == columnar.MinTime:

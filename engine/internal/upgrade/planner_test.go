@@ -106,6 +106,7 @@ func TestFates(t *testing.T) {
 		{"unfit for the reader of its table", []string{early, overall}, nil, 53, newKey, "rebuild=all", "early refused, overall refused"},
 		{"a former topic", []string{total}, newTopic, 0, newKey, "rebuild=all", "total refused"},
 		{"a topic that is left in the same edit", []string{total}, nil, 0, func(file string) string { return newTopic(newKey(file)) }, "rebuild=all", "total refused"},
+		{"a former topic, with consent", []string{total}, newTopic, 0, newKey, "rebuild=all accept", "total rebuilt! with a loss since 03-01"},
 		{"back at the former topic", []string{total}, newTopic, 0, func(string) string { return newFilter(fileOf(total)) }, "rebuild=all", "total kept!"},
 
 		{"removed", []string{total}, nil, 0, having(), "rebuild=all accept", "total refused"},

@@ -101,6 +101,8 @@ func (r *rebuilds) obstacle(s *OperatorState, u *rebuild, wanted bool) string {
 		return "a part of its input is gone; its state stays as it is"
 	case len(u.lost) > 0:
 		return describeGaps(u.lost) + "; its state stays as it is" + remedyOf(u.lost, ", unless you ")
+	case s.onlyLoss && !s.follows && len(u.gapsOf(s.node)) > 0:
+		return describeGaps(u.gapsOf(s.node)) + "; its state stays as it is"
 	}
 	return ""
 }

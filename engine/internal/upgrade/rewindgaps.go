@@ -40,7 +40,9 @@ func (r *rewind) planGaps(ctx context.Context, splits shard.Splits) (err error) 
 			continue
 		}
 		for _, g := range b.gapsOf(n) {
-			r.needsConsent(g, fmt.Sprintf("the state of %s needs those rows", n.Name))
+			if !g.givenUp {
+				r.needsConsent(g, fmt.Sprintf("the state of %s needs those rows", n.Name))
+			}
 		}
 	}
 	b.complete(nil)
@@ -120,10 +122,19 @@ func (r *rewind) earliestWithoutGap(ctx context.Context, splits shard.Splits) in
 // recordGaps makes the epoch that ends the rewind record what the state lacks. It must not yet know what the
 // operators have emitted.
 func (r *rewind) recordGaps() {
-	for n, retired := range r.retired {
-		r.last.RetireInput(n, retired.end)
-	}
 	r.plans.record(r.operators, true)
+	for _, f := range r.plan.Sources {
+		n, gaps := f.Head, []gap(nil)
+		if r.plan.SourceTopic(n) != "" || r.positionsOf(n) == nil { // otherwise it begins again, and forgets what it has read
+			continue
+		}
+		if retired, has := r.retired[n]; has {
+			gaps = append(gaps, retired)
+		}
+		if gaps = append(gaps, r.replays.known[n].gaps...); len(gaps) > 0 {
+			r.last.GiveUpRows(n, reachOf(gaps))
+		}
+	}
 	if r.to == columnar.MinTime {
 		r.last.ClearLosses(slices.DeleteFunc(slices.Clone(r.plan.Graph.Nodes), func(n *dsl.Node) bool { return !r.hasAllInput(n) }))
 	}
