@@ -247,6 +247,7 @@ sinks: {days: {from: days, topic: days}, totals: {from: totals, topic: totals}}
 	p.run()
 	p.want("p:days", "--from 2026-01-01 --to 2026-01-02", "day,n;2026-01-01,1")
 	p.want("p:days", "--from 2026-01-02", "day,n")
+	p.want(file(t, "p.yaml", p.text), "--node days --from 2026-01-01 --to 2026-01-02", "day,n;2026-01-01,1")
 	p.want("p:totals", "", "city,n;lima,1")
 	p.want("p:totals", "--from 2026-01-02", "city,n;lima,1", "known to hold the event time, so the time is that of writing; choose another with --time")
 }

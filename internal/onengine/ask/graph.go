@@ -160,7 +160,12 @@ func Component(q Query, text []byte, name string, env Env) (*Plan, error) {
 		return nil, question.Invalid("schema", "%s declares its columns; change them there", q.Source)
 	}
 	p.times = newTimeWatch()
-	err = p.parse(q.Source, text, dsl.Catalog{}, name, describeComponent)
+	carried := carriedTime(q.Source, text, name)
+	err = p.parse(q.Source, text, dsl.Catalog{}, name, func(from dsl.Edge) question.Input {
+		in := describeComponent(from)
+		in.Time = cmp.Or(carried, in.Time)
+		return in
+	})
 	if err == nil && q.Zone == "" && p.graph.Zone.String() != "UTC" {
 		q.Zone = p.graph.Zone.String()
 		return Component(q, text, name, env)
@@ -168,7 +173,22 @@ func Component(q Query, text []byte, name string, env Env) (*Plan, error) {
 	return p, err
 }
 
-// describeComponent looks upstream for the time of a component's rows, and the key of its windows.
+// carriedTime returns the column that would date a sink of a component, or "" if that would be a guess.
+func carriedTime(file string, text []byte, component string) string {
+	g, err := dsl.ParseUpTo(file, text, dsl.Catalog{}, dsl.UpTo{From: component, Source: func(*dsl.Node) error { return nil }, Then: noSteps})
+	if err != nil {
+		return "" // the query's own plan reports it
+	}
+	r := g.Results(g.Nodes[slices.IndexFunc(g.Nodes, func(n *dsl.Node) bool { return n.Kind == dsl.Sink && n.Name == dsl.RowsSink })])
+	if r.Guessed {
+		return ""
+	}
+	return r.Time
+}
+
+func noSteps(dsl.Edge, *operators.Table, bool) ([]*dsl.Node, error) { return nil, nil }
+
+// describeComponent looks upstream for the order of a component's windows, and for an expression that gives the time.
 func describeComponent(from dsl.Edge) (in question.Input) {
 	has := func(name string) bool { return from.Schema().Index(name) >= 0 }
 	for n := from.From; ; n = n.Inputs[0][0].From {

@@ -13,7 +13,6 @@ import (
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -98,7 +97,7 @@ func (p *Plan) planVersions(s *infer.Source) ([]version, error) {
 				}
 				return nil
 			},
-			Then: func(dsl.Edge, *operators.Table, bool) ([]*dsl.Node, error) { return nil, nil },
+			Then: noSteps,
 		})
 		if err != nil {
 			return nil, err
