@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -13,9 +14,15 @@ import (
 )
 
 // GraphForPositions returns o.Graph, or the same pipeline without changefeeds if an earlier release has begun
-// to read its sources one by one. To merge their positions would change what its joins mean. Open and the
-// functions that plan or rewind make this choice themselves. It requires only Graph and Cluster.
+// to read its sources one by one. To merge their positions would change what its joins mean. In the result, the columns
+// allow null that an aggregate has got, or gets by o.State, when input was gone. Open and the
+// functions that plan or rewind make these choices themselves. It requires only Graph and Cluster.
 func GraphForPositions(ctx context.Context, o Options) *dsl.Graph {
+	o.Graph = graphForChangefeeds(ctx, o)
+	return graphForCalls(ctx, o)
+}
+
+func graphForChangefeeds(ctx context.Context, o Options) *dsl.Graph {
 	if o.Cluster == nil || !maySeparate(o.Graph) {
 		return o.Graph
 	}
@@ -48,7 +55,10 @@ func (o *Options) complete(ctx context.Context) {
 // completeForRewind is complete, but lets separate sources form their changefeeds if the rewind reads all of them
 // from new snapshots. Workers that wait for it could not follow that.
 func (o *Options) completeForRewind(ctx context.Context, to time.Time) {
+	policy := cmp.Or(o.State, &StatePolicy{})
+	o.State = nil // its consent concerns the rewind, and lifts no mask
 	o.complete(ctx)
+	o.State = policy
 	together, err := o.Graph.WithChangefeeds(true)
 	if err != nil || together == o.Graph || !to.IsZero() {
 		return

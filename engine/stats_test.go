@@ -133,11 +133,13 @@ func TestStatusDuringARebuild(t *testing.T) {
 
 	w = openWatched(t, cluster, strings.Replace(watchedWindows, "sum(value)", "count()", 1))
 	w.options.State.Rebuild = []string{"sums"}
-	var seen []Status // whenever the operator is created
+	var seen []Status // whenever the operator is created, once the take-over has planned the rebuild
 	op := w.node("sums").Op
 	create := op.New
 	op.New = func() (operators.Operator, error) {
-		seen = append(seen, w.Stats().Status)
+		if status := w.Stats().Status; status == StatusRebuilding || seen != nil {
+			seen = append(seen, status)
+		}
 		return create()
 	}
 	stop = startRun(t, w.Pipeline)

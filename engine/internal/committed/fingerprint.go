@@ -177,6 +177,10 @@ func OwnExpressions(p *plan.Plan, n *dsl.Node) string {
 
 // TargetRecord returns the record of a table's sink that is up to date.
 func (c *Epoch) TargetRecord(sink *dsl.Node) TargetRecord {
+	return c.targetRecord(sink, func(table *dsl.Node) string { return table.Op.StateLayout })
+}
+
+func (c *Epoch) targetRecord(sink *dsl.Node, layoutOf func(table *dsl.Node) string) TargetRecord {
 	path := plan.PathTo(sink.Inputs[0][0])
 	r := TargetRecord{Table: c.StableName(path.Origin)}
 	r.Rows = digest(func(w io.Writer) {
@@ -196,7 +200,7 @@ func (c *Epoch) TargetRecord(sink *dsl.Node) TargetRecord {
 			describeConfig(w, sink.Config, func(v spec.Value) bool { return v.Type == spec.Expr })
 		}
 		if plan.Keyed(path.Origin) && !plan.Scannable(path.Origin) { // its state can be empty, and so change freely, while the target is not
-			io.WriteString(w, path.Origin.Op.StateLayout)
+			io.WriteString(w, layoutOf(path.Origin))
 		}
 	})
 	return r

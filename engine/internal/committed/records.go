@@ -97,7 +97,8 @@ type Record struct {
 	Rewinds outputs.Rewinds `json:"rewinds,omitempty"`
 	// Refreshes marks where the topics of tables last got all rows.
 	Refreshes outputs.Refreshes `json:"refreshes,omitempty"`
-	// Reopened lists the topics that have yet to get the open windows of a table again, after a rewind.
+	// Reopened lists the topics that have yet to get the open windows of a table again, after a rewind or an edit of its
+	// columns. Any other target has its TargetID.
 	Reopened []string `json:"reopened,omitempty"`
 
 	Rereads  redrive.Rereads `json:"rereads,omitzero"`

@@ -45,7 +45,8 @@ type Backend struct {
 	Cluster     string
 	ChangelogID [16]byte
 
-	private *Stores // see Options.Stores
+	private *Stores   // see Options.Stores
+	only    *dsl.Node // see NewTemporary
 	hold    *hold
 	states  map[*dsl.Node]*keyedState // nil without a hold
 	loaded  bool                      // states hold the last committed epoch
@@ -163,6 +164,9 @@ var LedgerNode = &dsl.Node{Name: "sinks.ledger", Kind: dsl.Operator, Parallelism
 // storeOwners returns the nodes that have a store. Only an end-of-input flush fills the ledgers, so a pipeline
 // that never ends needs them only if it once did.
 func (b *Backend) storeOwners() []*dsl.Node {
+	if b.only != nil {
+		return []*dsl.Node{b.only}
+	}
 	var owners []*dsl.Node
 	for _, f := range b.Plan.Stages {
 		owners = append(owners, f.Head)

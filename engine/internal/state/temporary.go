@@ -5,6 +5,7 @@ import (
 	"path"
 	"strconv"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -27,6 +28,29 @@ func (b *Backend) NewBag() *statestore.Bag {
 	return statestore.NewBag(statestore.Options{
 		FS: b.FS, Dir: b.TemporaryDir(), Logger: b.Logger, MemoryBytes: limit / 8, MemTableBytes: memTableBytes(b.Plan, limit),
 	})
+}
+
+// NewTemporary returns a backend in a temporary directory, with a budget of its own and a store for one operator. Its
+// tasks have the same partitions as those of b.
+func (b *Backend) NewTemporary(n *dsl.Node) *Backend {
+	o := b.Options
+	o.FS, o.Dir = unsyncedFS{b.FS}, b.TemporaryDir()
+	o.Stores = nil
+	return &Backend{Options: o, Partitions: b.Partitions, only: n}
+}
+
+// Confine makes a backend that has a budget of its own keep to a part of it. No task may be running or hold changes.
+func (b *Backend) Confine(bytes int64) error {
+	b.stores().budget.SetShare(bytes)
+	for _, k := range b.states {
+		for _, t := range k.tasks {
+			t.Commit() // what the last epoch has used can go too
+			if err := t.Evict(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // Discard closes the stores of a backend whose directory is temporary, and removes that.

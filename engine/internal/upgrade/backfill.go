@@ -96,7 +96,7 @@ func (w *Work) listState(ctx context.Context, s *shard.Shard, graph *backfillGra
 		if rows.Rows == nil {
 			add = withoutSpared(s.Last, rows.owner, add)
 		}
-		if err := rows.scan(s.State, add); err != nil {
+		if err := rows.scan(presentState{s.State, w.converted}, add); err != nil {
 			return nil, fmt.Errorf("list the state of %s: %w", rows.owner.Name, err)
 		}
 	}

@@ -13,6 +13,11 @@
 //	is new, and reads a stream      starts empty,  built                       built from what is left, with a loss
 //	                                with a loss
 //	is new, and reads a table       refused        built                       built from what is left, with a loss
+//	is an aggregate whose columns   converted      rebuilt                     converted
+//	  were removed, reordered or
+//	  reworded
+//	is an aggregate with new calls  refused        rebuilt                     converted; the new calls get what
+//	                                                                           is left, with a loss
 //	is unfit: it cannot use its     refused        rebuilt                     refused; with --accept-gap, built
 //	  state, as in every rewind                                                from what is left, with a loss
 //	was removed, or its input was   refused        refused                     refused
@@ -20,7 +25,7 @@
 //
 // In place of a refusal, --drop-state discards what the operator has from streams, with a loss. An operator is
 // judged together with those that hold rows of its table. No flag deletes or rewrites a final window that is not
-// complete.
+// complete. A conversion keeps the state of every call that stays, and every final result; see columnsplan.go.
 //
 // A plan takes four steps:
 //
@@ -29,5 +34,5 @@
 //  3. Which gaps that has: replays.go for each source, gaps.go for each operator.
 //  4. What becomes of each operator and sink: rebuildplan.go and refreshplan.go; for a rewind, rewindplan.go.
 //
-// It only reads. rebuild.go, refresh.go and rewind.go carry it out.
+// It only reads. rebuild.go, columns.go, refresh.go and rewind.go carry it out.
 package upgrade

@@ -38,6 +38,8 @@ type OperatorState struct {
 	Remedy  string `json:"remedy,omitempty"` // the user's options
 	// Reads lists the input that a rebuild reads, per source.
 	Reads []Reread `json:"reads,omitempty"`
+	// LateColumns lists the added columns of an aggregate that cannot get all earlier rows. They allow null from then on.
+	LateColumns []string `json:"late_columns,omitempty"`
 	// Refused is set if this state prevents the run from starting.
 	Refused bool `json:"refused"`
 	// Sink is set if Operator names a sink.
@@ -59,6 +61,10 @@ type OperatorState struct {
 	judged    bool
 	follows   bool // it is downstream of an operator that is rebuilt
 	hadChange bool // it was unfit before that
+	implied   bool // it is rebuilt only to fit the edited columns of a table, which changes no earlier result
+
+	conversion *conversion // if only its calls differ from those of its state
+	converted  bool        // the run carries that out, unless it is refused
 
 	// What the run does for it:
 	rebuilds []*dsl.Node // the operators that it rebuilds

@@ -45,6 +45,8 @@ func whyChangesAreMissed(p past, all []OperatorState, n *dsl.Node) string {
 		switch {
 		case slices.Contains(s.rebuilds, table):
 			return table.Name + " is rebuilt"
+		case s.node == table && s.converted && s.conversion.edit.ChangesResults():
+			return "the columns of " + table.Name + " were edited"
 		case slices.Contains(s.reloads, table) && plan.ReadsOnlyTables(table):
 			return table.Name + " is computed from its tables again"
 		case slices.Contains(s.reloads, table) || s.Fate == StateLost && s.as == p.last.StableName(table):

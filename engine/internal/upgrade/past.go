@@ -101,7 +101,7 @@ func (p past) doubt(n *dsl.Node) string {
 	if made := p.recorded.Epoch.UpstreamHashes[as]; made != "" && made != committed.UpstreamHash(p.plan.Graph, n) {
 		return "upstream expressions have changed, so its state mixes rows of both versions"
 	}
-	if made := p.last.Fingerprints.Expressions[as]; made != "" && made != committed.OwnExpressions(p.plan, n) {
+	if made := p.last.Fingerprints.Expressions[as]; made != "" && made != committed.OwnExpressions(p.plan, n) && !p.editsCalls(n) {
 		return "its expressions have changed, so its state mixes rows of both versions"
 	}
 	if p.formatChanged(n) {
@@ -109,6 +109,9 @@ func (p past) doubt(n *dsl.Node) string {
 	}
 	return ""
 }
+
+// editsCalls reports whether an aggregate has other calls now. Those that stay have kept their expressions.
+func (p past) editsCalls(n *dsl.Node) bool { return p.last.LayoutChanged(n) && HasCalls(n) }
 
 // formatChanged reports whether a source is no longer read as it was for an operator's state.
 func (p past) formatChanged(n *dsl.Node) bool {

@@ -52,6 +52,8 @@ var (
 	noEdit    = replacing("", "")
 	newFilter = replacing("amount > 0", "amount > 5")
 	newKey    = replacing("by: [city]", "by: [shop]")
+	newCall   = replacing("n: count()", "n: count(), most: max(amount)")
+	noCall    = replacing(", most: max(amount)", "")
 	newTopic  = replacing("topic: orders,", "topic: orders-v2,")
 )
 
@@ -94,6 +96,23 @@ func TestFates(t *testing.T) {
 		{"new behind a table, from its state", []string{total}, nil, 53, having(total, best), "rebuild=best", "best rebuilt, total kept"},
 		{"new behind final windows", []string{early}, nil, 53, having(early, overall), "rebuild=all", "early kept, overall rebuilt! with a loss since 02-23"},
 		{"new behind stale windows", []string{early}, newFilter, 0, func(string) string { return newFilter(fileOf(early, overall)) }, "rebuild=overall", "early rebuilt, overall rebuilt"},
+
+		{"a column is removed", []string{newCall(total), newCall(early)}, nil, 60, noCall, "", "early migrated, total migrated"},
+		{"columns are reordered", []string{newCall(daily)}, nil, 60, replacing("n: count(), most: max(amount)", "most: max(amount), n: count()"), "", "daily migrated"},
+		{"a column is reworded", []string{newCall(visits)}, nil, 60, replacing("(amount)", "((amount))"), "drop=all", "visits migrated"},
+		{"a column is removed, complete", []string{newCall(total)}, nil, 0, noCall, "rebuild=all", "total rebuilt"},
+		{"a column is removed, with a gap", []string{newCall(total)}, nil, 53, noCall, "rebuild=all", "total migrated"},
+		{"a column is removed before a ranking", []string{newCall(total), best}, nil, 53, noCall, "", "best rebuilt, total migrated"},
+		{"a column is removed that its reader does not use", []string{newCall(early), overall}, nil, 53, noCall, "", "early migrated, overall kept"},
+
+		{"a new call", []string{total}, nil, 53, newCall, "", "total refused"},
+		{"a new call, complete", []string{total}, nil, 0, newCall, "rebuild=total", "total rebuilt"},
+		{"a new call, with a gap", []string{total}, nil, 53, newCall, "rebuild=total", "total migrated!"},
+		{"a new call, with consent", []string{total}, nil, 53, newCall, "rebuild=total accept", "total migrated!"},
+		{"a new call, dropped", []string{total}, nil, 53, newCall, "drop=total", "total lost! with a loss since 03-01"},
+		{"a new call in windows that are complete", []string{early}, nil, 53, newCall, "rebuild=all", "early rebuilt, sparing early before 02-23"},
+		{"a new call spares the reader of its table", []string{early, overall}, nil, 53, newCall, "rebuild=all", "early migrated!, overall kept"},
+		{"a new call before a ranking", []string{total, best}, nil, 53, newCall, "rebuild=total", "best rebuilt, total migrated!"},
 
 		{"unfit", []string{total}, nil, 0, newKey, "", "total refused"},
 		{"unfit, complete", []string{total}, nil, 0, newKey, "rebuild=total", "total rebuilt"},

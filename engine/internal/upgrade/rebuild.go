@@ -27,8 +27,12 @@ import (
 func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
 	renewed, err := renew(ctx, s, w.renewing)
 	if err == nil {
+		err = w.convert(ctx, s)
+	}
+	if err == nil {
 		err = w.rebuild(ctx, s, renewed)
 	}
+	err = errors.Join(err, w.discardConverted())
 	if err == nil && w.backfill == nil && len(w.renewing) > 0 {
 		s.Commits.Begin()
 		err = s.Commits.CommitState(ctx, renewed.finish()...)
@@ -48,6 +52,11 @@ func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
 // planBackfills completes the plans of the backfills that the work needs.
 func (w *Work) planBackfills(ctx context.Context, p *planner) (err error) {
 	w.reloading = without(w.reloading, w.rebuilding)
+	for _, c := range w.conversions {
+		if c.replay != nil {
+			c.replay.complete(nil)
+		}
+	}
 	var whole []*dsl.Node
 	for _, r := range w.refreshes {
 		if r.own != nil {
@@ -66,6 +75,10 @@ func (w *Work) planBackfills(ctx context.Context, p *planner) (err error) {
 }
 
 func (w *Work) rebuild(ctx context.Context, s *shard.Shard, renewed *renewal) error {
+	store := storeOf(s)
+	if w.backfill == nil && len(w.converted) > 0 {
+		return store.replaceState(ctx, w.replacements(s.Last)...)
+	}
 	if w.backfill == nil {
 		return nil
 	}
@@ -78,7 +91,7 @@ func (w *Work) rebuild(ctx context.Context, s *shard.Shard, renewed *renewal) er
 		if err := renewed.followReplays(b); err != nil {
 			return err
 		}
-		return storeOf(s).commitRebuild(ctx, w.backfill, b.shard, w.acceptGap, renewed.finish())
+		return store.replaceState(ctx, append(w.replacements(s.Last), store.rebuilt(w.backfill, b.shard, w.acceptGap, renewed.finish()))...)
 	})
 }
 

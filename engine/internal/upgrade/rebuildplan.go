@@ -62,10 +62,18 @@ func (r *rebuilds) judge(ctx context.Context, s *OperatorState) error {
 		r.advise(ctx, s)
 		return nil
 	}
+	if s.conversion != nil {
+		requested = requested || r.followsRequestedColumns(n) && len(s.conversion.added) > 0
+		if converts, err := r.judgeColumns(ctx, s, requested); converts || err != nil {
+			return err
+		}
+	}
 	u, err := r.unitOf(ctx, append(renewedSources(p.past, p.policy, n), n)...)
 	if err != nil {
 		return err
 	}
+	s.implied = !requested && r.followsColumns(s, u)
+	requested = requested || s.implied
 	consents := len(u.lost) == 0 || p.policy.AcceptGap
 	obstacle := r.obstacle(s, u, requested && consents)
 	if sink := r.sinkInTheWay(s, u); sink != nil && obstacle == "" {
@@ -156,7 +164,7 @@ func (r *rebuilds) begin(s *OperatorState, u *rebuild) {
 	}
 	s.warn = s.warn || slices.ContainsFunc(s.Reads, func(r Reread) bool { return r.Changed })
 	for _, n := range r.p.plan.KeyedFrom(u.members...) {
-		if other := r.states[n]; other != s && other.change != unusable {
+		if other := r.states[n]; other != s && other.change != unusable && (!s.implied || slices.Contains(u.members, n)) {
 			r.follow(other, s, slices.Contains(u.members, n))
 		}
 	}
@@ -176,6 +184,7 @@ func (r *rebuilds) follow(s, upstream *OperatorState, member bool) {
 	}
 	s.Refused, s.Remedy = false, ""
 	s.rebuilds, s.Reads = nil, nil
+	s.converted, s.LateColumns = false, nil
 	if member {
 		s.Fate = StateRebuilt
 		s.warn, s.dropped = false, false

@@ -37,7 +37,7 @@ type refresh struct {
 	own       *backfillPlan   // that backfill, unless the table is rebuilt
 	rows      *tablerows.Copy // its result
 	skips     bool            // the user does without the table's present rows
-	// reopens is set if it writes only the open windows, after a rewind; see committed.Epoch.Rewound.
+	// reopens is set if it writes only the open windows, after a rewind or an edit of columns; see committed.Epoch.Rewound.
 	reopens bool
 }
 
@@ -46,6 +46,10 @@ func (r *refresh) table() *dsl.Node { return plan.PathTo(r.sink.Inputs[0][0]).Or
 // begin makes the next epoch record that the refresh has begun, and which of the table's rows it leaves out. rebuild is
 // the plan of the operators' backfill.
 func (r *refresh) begin(p past, rebuild *backfillPlan) {
+	if r.reopens {
+		p.last.Reopened = append(slices.Clip(p.last.Reopened), reopenedAs(p.last, r.sink))
+		return
+	}
 	p.last.BeginRefresh(r.sink, r.stale == sweepStale)
 	var losses []committed.StateLoss
 	table := r.table()
@@ -68,13 +72,23 @@ func (r *refresh) begin(p past, rebuild *backfillPlan) {
 	p.last.SetLosses(r.sink, losses)
 }
 
-// reopen adds the refreshes that a rewind has left for tables of windows. One that computes all rows makes that needless.
+// reopenedAs returns the name of a sink's target in committed.Epoch.Reopened.
+func reopenedAs(last *committed.Epoch, sink *dsl.Node) string {
+	return cmp.Or(sink.Sink.Topic, last.TargetID(sink))
+}
+
+// reopen adds the refreshes that a rewind or an earlier run has left for tables of windows.
+// One that computes all rows makes that needless.
 func (w *Work) reopen(s *shard.Shard) {
 	var left []string
 	for _, n := range s.Plan.TableSinks() {
 		computed := slices.ContainsFunc(w.refreshes, func(r *refresh) bool { return r.sink == n && (r.backfills || listsRows(n)) })
-		if slices.Contains(s.Last.Reopened, n.Sink.Topic) && !computed {
-			w.refreshes, left = append(w.refreshes, &refresh{sink: n, reopens: true}), append(left, n.Sink.Topic)
+		if !slices.Contains(s.Last.Reopened, reopenedAs(s.Last, n)) || computed {
+			continue
+		}
+		left = append(left, reopenedAs(s.Last, n))
+		if !slices.ContainsFunc(w.refreshes, func(r *refresh) bool { return r.sink == n && r.reopens }) {
+			w.refreshes = append(w.refreshes, &refresh{sink: n, reopens: true})
 		}
 	}
 	s.Last.Reopened = left
@@ -130,7 +144,7 @@ func (r *refresher) run(ctx context.Context, epochs shard.SinkEpochs) error {
 func (r *refresher) endReopening(ctx context.Context) error {
 	last := r.commits.Last
 	was := last.Reopened
-	last.Reopened = slices.DeleteFunc(slices.Clone(was), func(topic string) bool { return topic == r.sink.Sink.Topic })
+	last.Reopened = slices.DeleteFunc(slices.Clone(was), func(target string) bool { return target == reopenedAs(last, r.sink) })
 	err := r.epochs.Commit(ctx)
 	if err != nil {
 		last.Reopened = was

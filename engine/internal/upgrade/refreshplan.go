@@ -19,6 +19,7 @@ type sinkChange struct {
 	isNew       bool   // nothing was written to its target
 	rebuilt     bool   // the table's state is being rebuilt
 	lost        bool   // the state that the target mirrors is being dropped
+	edited      bool   // the table's state gets other columns
 	discarded   bool   // changes that waited in its outbox are lost
 	trimmed     bool   // its topic has deleted rows
 	unchecked   bool   // its fingerprint is assumed, and the user asks to make sure
@@ -35,6 +36,10 @@ func planSinks(ctx context.Context, p *planner, operators []OperatorState) ([]Op
 			if c.isNew, err = p.topics.NeverWritten(ctx, n.Sink.Topic); err != nil {
 				return nil, err
 			}
+		}
+		if plan.Keyed(c.table) && c.adaptToColumns(p, operators) && c.reason() != "" {
+			all = append(all, planReopening(c))
+			continue
 		}
 		if !plan.Keyed(c.table) || c.reason() == "" || c.isNew && !c.rebuilt && !(p.past.existed(c.table) && p.past.hadInput(c.table)) {
 			continue
@@ -112,7 +117,7 @@ func (p *planner) lacksRows(sink *dsl.Node) bool { return p.Trimmed(sink) && lis
 
 // differs reports whether the target is known to differ from the table.
 func (c *sinkChange) differs() bool {
-	return c.isNew || c.rebuilt || c.lost || c.discarded || c.was != c.now
+	return c.isNew || c.rebuilt || c.lost || c.edited || c.discarded || c.was != c.now
 }
 
 // reason returns why the sink needs the whole table, or "".
@@ -134,6 +139,8 @@ func (c *sinkChange) reason() string {
 		return "its target holds rows of another table or key"
 	case c.was.Rows == committed.Refreshing:
 		return "its last refresh was interrupted"
+	case c.edited:
+		return fmt.Sprintf("the columns of %s were edited", c.table.Name)
 	case c.was.Rows != c.now.Rows:
 		return fmt.Sprintf("the way from %s to it has changed", c.table.Name)
 	case c.unchecked:

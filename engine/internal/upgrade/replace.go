@@ -36,10 +36,28 @@ type replacement struct {
 	moved   []dataflow.SplitReport // the splits that the same commit moves
 }
 
+func joinReplacements(parts []replacement) (all replacement) {
+	for _, r := range parts {
+		all.operators, all.moved = append(all.operators, r.operators...), append(all.moved, r.moved...)
+	}
+	each := func(do func(replacement) error) error {
+		for _, r := range parts {
+			if err := do(r); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	all.entries = func(put committed.RecordFunc) error { return each(func(r replacement) error { return r.entries(put) }) }
+	all.prepare = func() error { return each(func(r replacement) error { return r.prepare() }) }
+	return all
+}
+
 // replaceState writes new state beside the old, and switches to it with one commit; see committed.Switch. That
 // commit records the present file, so it must bring all state that the file cannot use as it is. DeleteUnused
 // should follow.
-func (s store) replaceState(ctx context.Context, r replacement) error {
+func (s store) replaceState(ctx context.Context, parts ...replacement) error {
+	r := joinReplacements(parts)
 	next, err := s.commits.Last.BeginSwitch(r.operators)
 	if err != nil {
 		return err
@@ -80,12 +98,12 @@ func (s store) write(ctx context.Context, do func(put committed.RecordFunc) erro
 	return err
 }
 
-// commitRebuild replaces the operators' state by that of the nodes that a backfill has computed for them.
-func (s store) commitRebuild(ctx context.Context, planned *backfillPlan, backfill *shard.Shard, accepted bool, moved []dataflow.SplitReport) error {
+// rebuilt returns the replacement of the operators' state by that of the nodes that a backfill has computed for them.
+func (s store) rebuilt(planned *backfillPlan, backfill *shard.Shard, accepted bool, moved []dataflow.SplitReport) replacement {
 	graph, operators := planned.graph, planned.graph.operators
 	computed := graph.nodesOf(operators)
 	planned.reindex(backfill.Last)
-	return s.replaceState(ctx, replacement{
+	return replacement{
 		operators: operators, moved: moved,
 		entries: func(put committed.RecordFunc) error { return backfill.State.Entries(computed, put) },
 		prepare: func() error {
@@ -98,7 +116,7 @@ func (s store) commitRebuild(ctx context.Context, planned *backfillPlan, backfil
 			}
 			return s.noteMisses(backfill, computed)
 		},
-	})
+	}
 }
 
 // commitRewind replaces all state, drops the sinks' ledgers, and moves the splits.

@@ -36,12 +36,15 @@ type Work struct {
 	replays    *replays                         // by which it was planned
 	acceptGap  bool                             // see StatePolicy
 
+	conversions []*conversion     // of the aggregates whose columns were edited
+	converted   []*convertedState // their results so far
+
 	bags []*statestore.Bag // of the tables that were copied for it
 }
 
 // Empty reports whether there is nothing to do.
 func (w *Work) Empty() bool {
-	return len(w.rebuilding)+len(w.reloading)+len(w.refreshes)+len(w.renewing) == 0
+	return len(w.rebuilding)+len(w.reloading)+len(w.refreshes)+len(w.renewing)+len(w.conversions) == 0
 }
 
 // newCopy returns an empty copy of a table, which lasts until Close.
@@ -88,6 +91,9 @@ func Plan(ctx context.Context, s *shard.Shard, policy *StatePolicy) ([]OperatorS
 	}
 	p.advises = true
 	all, err := p.planAll(ctx)
+	if err == nil {
+		err = p.checkLateCalls(all)
+	}
 	if err == nil {
 		p.reportUnusedPolicy(all)
 		p.reportAssumptions()
@@ -196,6 +202,9 @@ func (p *planner) review(ctx context.Context, covered func(context.Context, *com
 	if err != nil {
 		return nil, fmt.Errorf("look for state that would be lost: %w", err)
 	}
+	if err := p.checkLateCalls(found); err != nil {
+		return nil, err
+	}
 	loss := &StateLossError{Pipeline: p.plan.Graph.Name}
 	for _, s := range found {
 		if s.Refused {
@@ -273,6 +282,7 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 		return nil, nil, err
 	}
 	p.markStale(found)
+	p.recordCalls()
 	recordLosses(p, found)
 	p.recordVerdicts(found)
 	for _, r := range w.refreshes {
@@ -313,6 +323,9 @@ func (p *planner) schedule(found []OperatorState) *Work {
 		w.rebuilding, w.reloading = union(w.rebuilding, s.rebuilds), union(w.reloading, s.reloads)
 		if s.Source && s.outside != nil && s.Fate != StateDoubtful {
 			w.renewing[s.outside] = p.verdicts[s.outside]
+		}
+		if s.converted {
+			w.conversions = append(w.conversions, s.conversion)
 		}
 		if s.refresh != nil {
 			w.refreshes = append(w.refreshes, s.refresh)

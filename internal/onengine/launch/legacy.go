@@ -61,6 +61,10 @@ func GraphForState(ctx context.Context, o engine.Options) (best *dsl.Graph, noti
 			notice = legacyNotice(kept, choice)
 		}
 	}
+	if most > 0 { // its calls are others
+		o.Graph = best
+		best = engine.GraphForPositions(ctx, o)
+	}
 	return best, notice
 }
 
@@ -90,7 +94,7 @@ func withRules(g *dsl.Graph, rules ...legacyRule) *dsl.Graph {
 func legacyNotice(kept []refusal, rules []legacyRule) string {
 	var names, holds, remedies []string
 	for _, s := range kept {
-		if !s.sink || kept[0].sink { // a sink is rebuilt with its table
+		if (!s.sink || kept[0].sink) && !slices.Contains(names, s.name) { // a sink is rebuilt with its table
 			names = append(names, s.name)
 		}
 	}
@@ -117,9 +121,10 @@ func valuesDiffer(g, old *dsl.Graph, name string) bool {
 
 // A refusal names an operator whose state a run would refuse, or a sink that it could not bring up to date.
 type refusal struct {
-	name  string
-	sink  bool
-	mixed bool // the run would take the state, and add rows of another version
+	name   string
+	sink   bool
+	mixed  bool   // the run would take the state, and add rows of another version
+	column string // the run would take the state, but not that of this column
 }
 
 // refused returns the refusals of a run, those of operators first. ok is false if that cannot be told; the
@@ -145,5 +150,19 @@ func refused(ctx context.Context, o engine.Options) (all []refusal, ok bool) {
 			all = append(all, refusal{name: name, mixed: true})
 		}
 	}
-	return append(all, sinks...), err == nil
+	return slices.Concat(all, lateColumns(ctx, o), sinks), err == nil
+}
+
+// lateColumns returns the columns that a rebuild without consent could not compute from all their rows.
+func lateColumns(ctx context.Context, o engine.Options) (all []refusal) {
+	if o.State == nil || len(o.State.Rebuild) == 0 || o.State.AcceptGap {
+		return nil
+	}
+	states, _ := engine.PlanState(ctx, o)
+	for _, s := range states {
+		for _, column := range s.LateColumns {
+			all = append(all, refusal{name: s.Operator, column: column})
+		}
+	}
+	return all
 }

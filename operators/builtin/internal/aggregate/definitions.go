@@ -1,6 +1,8 @@
 package aggregate
 
 import (
+	"maps"
+
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/verb"
 )
@@ -19,8 +21,21 @@ func define(entries []*entry, schema *columnar.Schema) map[string]string {
 	return texts
 }
 
-// Definitions implements stored.Definer.
-func (a *aggregate) Definitions() map[string]string { return a.compute.definitions }
+// definitionsWithRules adds to the definitions the rules of their late calls, which decide their values too.
+func (c *computation) definitionsWithRules() map[string]string {
+	texts := maps.Clone(c.definitions)
+	for _, call := range c.Calls() {
+		for _, name := range call.Entries {
+			if call.Late != "" {
+				texts[name] += " #" + string(call.Late)
+			}
+		}
+	}
+	return texts
+}
 
 // Definitions implements stored.Definer.
-func (t *totals) Definitions() map[string]string { return t.compute.definitions }
+func (a *aggregate) Definitions() map[string]string { return a.compute.definitionsWithRules() }
+
+// Definitions implements stored.Definer.
+func (t *totals) Definitions() map[string]string { return t.compute.definitionsWithRules() }

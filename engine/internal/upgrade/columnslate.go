@@ -1,0 +1,140 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/internal/bycolumn"
+)
+
+// The type of a late call's column reaches every operator and sink behind it. So a worker finds those calls before it
+// opens any, and plans its file again. A take-over only checks that choice, and records it.
+
+// LateCalls holds the rules of late calls, by operator.
+type LateCalls map[string]bycolumn.Late
+
+func (all LateCalls) add(n *dsl.Node, id string, rule bycolumn.Rule) {
+	if all[n.Name] == nil {
+		all[n.Name] = bycolumn.Late{}
+	}
+	if all[n.Name][id] != bycolumn.Accepted {
+		all[n.Name][id] = rule
+	}
+}
+
+// HasCalls reports whether an operator keeps its state by call.
+func HasCalls(n *dsl.Node) bool { return bycolumn.Of(n.Op) != nil }
+
+func callsOf(n *dsl.Node) []bycolumn.Call {
+	if state := bycolumn.Of(n.Op); state != nil {
+		return state.Calls()
+	}
+	return nil
+}
+
+// KnownLateCalls returns the late calls that an epoch has recorded, and those that a graph was planned with.
+// settled is false if the policy may add others; see AddLateCalls.
+func KnownLateCalls(g *dsl.Graph, last *committed.Epoch, policy *StatePolicy) (all LateCalls, settled bool) {
+	all = LateCalls{}
+	edited, chosen := false, false
+	for _, n := range g.Nodes {
+		if !HasCalls(n) {
+			continue
+		}
+		recorded := last.LateCalls(n)
+		for id, rule := range recorded {
+			if policy.AcceptGap && mayLiftMasks(g, last, n) {
+				rule = bycolumn.Accepted
+			}
+			all.add(n, id, rule)
+		}
+		for _, call := range callsOf(n) {
+			if call.Late != "" {
+				all.add(n, call.ID, call.Late)
+				chosen = chosen || recorded[call.ID] == ""
+			}
+		}
+		edited = edited || last.LayoutChanged(n)
+	}
+	return all, chosen || !edited || len(policy.Rebuild) == 0
+}
+
+// mayLiftMasks reports whether consent can change the results of an operator. Shards that have not ended need the
+// layout that they had, and a reader of windows could not get the final ones again.
+func mayLiftMasks(g *dsl.Graph, last *committed.Epoch, n *dsl.Node) bool {
+	isReader := func(other *dsl.Node) bool {
+		return plan.Keyed(other) && !other.Op.Regroups && slices.Contains(plan.Origins(other), n)
+	}
+	return !last.Layout.Distributed() && !(plan.IsWindowTable(n) && slices.ContainsFunc(g.Nodes, isReader))
+}
+
+// AddLateCalls returns known with the calls that a run would add over a gap. The shard need not be open. again is set if
+// their types may change the calls of another aggregate.
+func AddLateCalls(ctx context.Context, s *shard.Shard, policy *StatePolicy, known LateCalls) (all LateCalls, again bool, err error) {
+	p, err := previewPlanner(ctx, s, policy)
+	if err != nil {
+		return nil, false, err
+	}
+	found, err := p.planAll(ctx)
+	if err != nil {
+		return nil, false, err
+	}
+	all = LateCalls{}
+	for name, late := range known {
+		all[name] = maps.Clone(late)
+	}
+	for _, n := range p.addUnplanned(all, found) {
+		again = again || slices.ContainsFunc(p.plan.KeyedFrom(n), func(behind *dsl.Node) bool { return behind != n && HasCalls(behind) })
+	}
+	return all, again, nil
+}
+
+// addUnplanned adds the calls that the run makes late, and that the graph was not planned with. It returns their operators.
+func (p *planner) addUnplanned(all LateCalls, found []OperatorState) (operators []*dsl.Node) {
+	rule := bycolumn.Masked
+	if p.policy.AcceptGap {
+		rule = bycolumn.Accepted
+	}
+	for _, s := range found {
+		if !s.converted || s.Refused {
+			continue
+		}
+		for _, call := range s.conversion.unplanned() {
+			all.add(s.node, call.ID, rule)
+			operators = append(operators, s.node)
+		}
+	}
+	return operators
+}
+
+// checkLateCalls fails if the graph lacks a late call that is recorded, or that the run would add.
+func (p *planner) checkLateCalls(found []OperatorState) error {
+	all, _ := KnownLateCalls(p.plan.Graph, p.last, &StatePolicy{})
+	lacking := p.addUnplanned(all, found)
+	for _, f := range p.plan.Stages {
+		if slices.ContainsFunc(callsOf(f.Head), func(call bycolumn.Call) bool { return call.Late == "" && all[f.Head.Name][call.ID] != "" }) {
+			lacking = append(lacking, f.Head)
+		}
+	}
+	if len(lacking) == 0 {
+		return nil
+	}
+	problem := fmt.Sprintf("a column of operator %s must allow null, because it lacks input that is gone", lacking[0].Name)
+	if _, err := p.plan.Graph.WithLateCalls(all); err != nil {
+		return fmt.Errorf("%s; then the file has errors:\n%w", problem, err)
+	}
+	return fmt.Errorf("%s, which the log did not show when this worker started; start it again", problem)
+}
+
+// recordCalls makes the next epoch record the late calls that the graph was planned with.
+func (p *planner) recordCalls() {
+	for _, f := range p.plan.Stages {
+		p.last.SetCalls(f.Head, callsOf(f.Head))
+	}
+}

@@ -1,0 +1,266 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/statestore"
+)
+
+// An aggregate keeps its state by call. If only its calls were edited, a conversion copies that state into the new layout,
+// so the calls that stay need no input. A rebuild takes its place only if that is asked for, and loses nothing.
+
+// conversion is the plan for one aggregate.
+type conversion struct {
+	node   *dsl.Node
+	stored statestore.StateLayout
+	edit   bycolumn.Edit
+	added  []bycolumn.Call // those that lack rows unless a replay gives them
+
+	// The rest concerns the added calls.
+	replay   *backfillPlan // nil if no input can be read again
+	cause    string        // why they lack rows
+	reach    int64         // the highest event time that the replay lacks
+	highest  int64         // that of all rows so far
+	sameRows bool          // see bycolumn.Conversion
+}
+
+// conversionOf returns the conversion that an operator's state needs, or nil if it needs none or allows none.
+func conversionOf(p *planner, n *dsl.Node) *conversion {
+	stored, calls := p.stored[p.last.StableName(n)], bycolumn.Of(n.Op)
+	switch {
+	case calls == nil || stored == nil || stored.layout == nil || whyUnreadable(n.Op, stored.layout) == "":
+		return nil
+	case p.past.isNew(n) || len(p.Changelog.Lost) > 0 || hasFormerWindows(p.past, n):
+		return nil
+	case stored.entries() == 0 && !plan.IsWindowTable(n): // only the sinks of such a table outlast its state
+		return nil
+	}
+	c := &conversion{node: n, stored: *stored.layout, edit: calls.EditOf(*stored.layout)}
+	if c.edit == nil {
+		return nil
+	}
+	if stored.entries() > 0 {
+		c.added = c.edit.Added()
+	}
+	if lack := p.lacks[n]; lack != nil && !lack.Optional && len(c.unplanned()) == 0 {
+		return nil
+	}
+	return c
+}
+
+// hasFormerWindows reports whether windows of another grid may be open, which only the same layout can tell.
+func hasFormerWindows(p past, n *dsl.Node) bool {
+	latest, recorded := p.recorded.Epoch.FormerGrids[p.last.StableName(n)]
+	open, known := p.last.EmittedBy(n)
+	return recorded && (!known || open <= eventtime.Add(latest, 2*n.Op.Timing.Reach))
+}
+
+// unplanned returns the added calls whose columns do not allow null yet.
+func (c *conversion) unplanned() []bycolumn.Call {
+	return slices.DeleteFunc(slices.Clone(c.added), func(call bycolumn.Call) bool { return call.Late != "" })
+}
+
+// columns returns the sorted names of the added calls' columns.
+func (c *conversion) columns() (names []string) {
+	for _, call := range c.added {
+		names = append(names, call.Entries...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func (c *conversion) reason() string {
+	if columns := c.columns(); len(columns) > 0 {
+		return "its state has no values for " + strings.Join(columns, ", ")
+	}
+	return "its columns were edited"
+}
+
+// former returns the operator with the expressions that it had in the last epoch. It accepts a nil receiver.
+func (c *conversion) former(n *dsl.Node) *dsl.Node {
+	if c == nil {
+		return n
+	}
+	node, op := *n, *n.Op
+	op.Notes = c.edit.FormerNotes()
+	node.Op = &op
+	return &node
+}
+
+// judgeColumns plans a conversion. It reports false if the operator is to be judged like any other that is unfit.
+func (r *rebuilds) judgeColumns(ctx context.Context, s *OperatorState, requested bool) (bool, error) {
+	p, n := r.p, s.node
+	adds := len(s.conversion.added) > 0
+	isReloaded := func(table *dsl.Node) bool { return slices.Contains(r.reloaded, table) }
+	if adds && !requested && p.policy.drops(s.Operator) || slices.ContainsFunc(plan.Origins(n), isReloaded) {
+		return false, nil
+	}
+	if adds || requested {
+		u, err := r.unitOf(ctx, append(renewedSources(p.past, p.policy, n), n)...)
+		if err != nil {
+			return false, err
+		}
+		if u.blocked == "" && len(u.lost)+len(u.lacking) == 0 && unreplaceableSink(p, p.plan.KeyedFrom(u.members...)) == nil {
+			return false, nil
+		}
+	}
+	if adds {
+		if err := r.planReplay(ctx, s.conversion); err != nil || s.conversion.replay == nil && len(n.TableInputs()) > 0 { // its table will retract rows
+			return false, err
+		}
+	}
+	s.Fate, s.converted = StateMigrated, true
+	describeConversion(p, s, requested)
+	return true, nil
+}
+
+// planReplay plans the backfill that gives the added calls the input that is left.
+func (r *rebuilds) planReplay(ctx context.Context, c *conversion) error {
+	p, n := r.p, c.node
+	upstream := plan.Feeding(p.plan.Graph, n)
+	among := func(nodes []*dsl.Node) []*dsl.Node {
+		return slices.DeleteFunc(slices.Clone(nodes), func(other *dsl.Node) bool { return !upstream[other] })
+	}
+	b, err := p.planBackfill(ctx, p.backfillOf(append(among(r.rebuilt), n), among(r.reloaded)))
+	if err != nil {
+		return err
+	}
+	gaps := slices.DeleteFunc(b.allGapsOf(n), func(g gap) bool { return g.givenUp })
+	c.replay, c.cause = nil, cmp.Or(b.blocked, causeOf(gaps))
+	c.reach, c.highest = reachOf(gaps), p.past.highestInto(n)
+	if snapshots := snapshotsOf(b.graph); len(snapshots) > 0 {
+		c.cause = fmt.Sprintf("source %s cannot be read as it was", snapshots[0].Name)
+	} else if b.blocked == "" && len(b.unreadable(n)) == 0 {
+		c.replay, c.sameRows = b, replaysSameRows(p, n) && !slices.ContainsFunc(gaps, func(g gap) bool { return g.atOrigin })
+	}
+	return nil
+}
+
+// replaysSameRows reports whether a replay gives an operator only rows that it has had, with the same values.
+func replaysSameRows(p *planner, n *dsl.Node) bool {
+	for up := range plan.Feeding(p.plan.Graph, n) {
+		if up == nil || up != n && up.Kind == dsl.Operator && (plan.Keyed(up) || up.Op.Class != operators.Exact) {
+			return false
+		}
+	}
+	lacksRows := slices.ContainsFunc(p.last.Losses(n), func(l committed.StateLoss) bool { return l.Columns == nil })
+	return p.Recorded.Epoch.UpstreamHashes[p.last.StableName(n)] != "" && p.past.doubt(n) == "" && !lacksRows && !p.LostRows
+}
+
+// describeConversion completes the plan of an operator that is converted, which is refused if it needs a flag.
+func describeConversion(p *planner, s *OperatorState, requested bool) {
+	c := s.conversion
+	if len(c.added) == 0 {
+		s.Reason = c.reason() + ", and those that stay keep their values"
+		if doubt := p.past.doubt(s.node); doubt != "" {
+			s.Reason += "; " + doubt
+			s.warn = requested
+		}
+		return
+	}
+	lacking := "groups that lack rows have null there, unless you add --accept-gap"
+	if p.policy.AcceptGap {
+		lacking = "they count only the rows that are left"
+	}
+	outcome := "the other columns keep their values, final results stay, and " + lacking
+	if c.cause != "" {
+		outcome = fmt.Sprintf("%s, so %s", cmp.Or(c.gaps(), c.cause), outcome)
+	}
+	reads := "no input"
+	if c.replay != nil {
+		s.Reads = c.replay.reads()
+		reads = describeReads(s.Reads)
+	}
+	s.LateColumns = c.columns()
+	if requested {
+		s.Reason, s.warn = fmt.Sprintf("%s; the run reads %s; %s", c.reason(), reads, outcome), true
+		return
+	}
+	s.Fate, s.Refused = StateRebuilt, true
+	s.Reason = c.reason()
+	s.Remedy = fmt.Sprintf("run with --rebuild-state %s to read %s (%s); or %s", s.Operator, reads, outcome, p.wayBack())
+}
+
+// gaps describes the input that the replay lacks.
+func (c *conversion) gaps() string {
+	if c.replay == nil {
+		return ""
+	}
+	return describeGaps(c.replay.allGapsOf(c.node))
+}
+
+// followsRequestedColumns reports whether an operator reads a table that is converted at the user's request.
+func (r *rebuilds) followsRequestedColumns(n *dsl.Node) bool {
+	return !r.p.policy.drops(n.Name) && slices.ContainsFunc(r.convertedOrigins(n), r.p.rebuildRequested)
+}
+
+func (r *rebuilds) convertedOrigins(n *dsl.Node) []*dsl.Node {
+	return slices.DeleteFunc(plan.Origins(n), func(table *dsl.Node) bool { return r.states[table] == nil || !r.states[table].converted })
+}
+
+// followsColumns reports whether an operator is rebuilt without a flag of its own, because it holds rows of a table
+// whose columns were edited. Unless the table has one, that must read no input and lose nothing.
+func (r *rebuilds) followsColumns(s *OperatorState, u *rebuild) bool {
+	if s.change != unfit || s.conversion != nil || len(r.convertedOrigins(s.node)) == 0 {
+		return false
+	}
+	return r.followsRequestedColumns(s.node) || r.p.past.existed(s.node) && len(u.reads())+len(u.lost) == 0
+}
+
+// adaptToColumns tells the sink of a table that its columns were edited. It reports whether the sink must get only
+// the open windows again: its final ones keep the columns that they were written with.
+func (c *sinkChange) adaptToColumns(p *planner, operators []OperatorState) (reopens bool) {
+	i := slices.IndexFunc(operators, func(s OperatorState) bool { return s.node == c.table && s.converted })
+	if c.isNew || c.rebuilt || c.lost {
+		return false
+	}
+	if i >= 0 {
+		converted := operators[i].conversion
+		c.edited = converted.edit.ChangesResults()
+		if c.was.Keys == p.last.KeysUnder(c.sink, converted.stored) {
+			c.was.Keys = c.now.Keys
+		}
+	}
+	edited := i >= 0 || p.last.RearrangesColumns(c.table) && !p.refreshRequested(c)
+	intact := c.was.Keys == c.now.Keys && c.was.Rows != committed.Refreshing && !c.discarded && !c.trimmed && c.verdict == ""
+	return edited && intact && plan.IsWindowTable(c.table)
+}
+
+// planReopening returns the plan of a sink that gets only the open windows of its table.
+func planReopening(c *sinkChange) OperatorState {
+	r := &refresh{sink: c.sink, reopens: true}
+	if plan.PathTo(c.sink.Inputs[0][0]).KeepsKey() && c.sink.Sink.PlacedBy == "" {
+		r.stale = deleteStale
+	}
+	reason := fmt.Sprintf("the columns of %s were edited; it gets the open windows again, and keeps the final ones as they are", c.table.Name)
+	return OperatorState{Operator: c.sink.Name, Sink: true, Fate: StateRefreshed, Reason: reason, refresh: r}
+}
+
+// recordLoss makes the next epoch record what the added calls lack, if anything.
+func (c *conversion) recordLoss(last *committed.Epoch, lack bycolumn.Lack) {
+	n, until := c.node, c.reach
+	if len(c.columns()) == 0 || lack == bycolumn.LacksNothing && !plan.IsWindowTable(n) {
+		return
+	}
+	if open, known := last.EmittedBy(n); known && plan.Windowed(n) {
+		until = max(until, eventtime.Sub(open, 1)) // final results lack the columns
+	}
+	if lack == bycolumn.LacksStored || lack == bycolumn.LacksUnreplayed && (c.replay == nil || c.reach == columnar.MinTime) {
+		until = c.highest
+	}
+	loss := last.NewLoss(n, strings.TrimSuffix("it was added later, and "+c.cause, ", and "), firstComplete(n, until))
+	loss.Columns, loss.Final = c.columns(), lack == bycolumn.LacksNothing
+	loss.Accepted = !loss.Final && c.added[0].Late == bycolumn.Accepted
+	last.AddLoss(n, loss)
+}

@@ -1,0 +1,57 @@
+package engine
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/upgrade"
+	"github.com/millrace/millrace/log/client"
+)
+
+// reachTimeout bounds how long a pipeline with aggregates waits for its log before it opens.
+const reachTimeout = 2 * time.Second
+
+// graphForCalls returns o.Graph, or the same pipeline in which the columns allow null that were added to its aggregates
+// over a gap, or that this run adds so. If that fails, a take-over reports the error, or the wrong choice.
+func graphForCalls(ctx context.Context, o Options) *dsl.Graph {
+	if o.Cluster == nil || !slices.ContainsFunc(o.Graph.Nodes, upgrade.HasCalls) {
+		return o.Graph
+	}
+	o.Logger = slog.New(slog.DiscardHandler)
+	o.setDefaults()
+	last, err := readEpochIfReachable(ctx, o)
+	if err != nil {
+		return o.Graph
+	}
+	late, settled := upgrade.KnownLateCalls(o.Graph, last, o.State)
+	for again := !settled; ; {
+		g, err := o.Graph.WithLateCalls(late)
+		if err != nil {
+			return o.Graph
+		}
+		if !again {
+			return g
+		}
+		o.Graph = g
+		if late, again, err = upgrade.AddLateCalls(ctx, o.newPipeline().shard, o.State, late); err != nil {
+			return g
+		}
+	}
+}
+
+func readEpochIfReachable(ctx context.Context, o Options) (*committed.Epoch, error) {
+	log := committed.NewLog(client.New(o.Cluster, client.Options{Logger: o.Logger}), plan.New(o.Graph), o.AtLeastOnce, o.Logger).Preview()
+	soon, cancel := context.WithTimeout(ctx, reachTimeout)
+	defer cancel()
+	if _, err := log.ClusterID(soon); err != nil {
+		return nil, err
+	}
+	ctx, cancel = context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	return log.ReadEpoch(ctx)
+}
