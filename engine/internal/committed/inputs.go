@@ -85,7 +85,7 @@ func (c *Epoch) presentInputs(log *Recorded, n *dsl.Node, recorded []Input) []In
 		}
 	}
 	for _, in := range recorded {
-		if slices.ContainsFunc(present, in.is) {
+		if slices.ContainsFunc(present, in.is) || c.hasSnapshot(log, in) {
 			continue
 		}
 		if !in.Former {
@@ -98,6 +98,14 @@ func (c *Epoch) presentInputs(log *Recorded, n *dsl.Node, recorded []Input) []In
 		former = append(former, in)
 	}
 	return append(present, former...)
+}
+
+// hasSnapshot reports whether an input has become a table that a snapshot replaces, as when snapshot: false is removed.
+// sourcesAt leaves it out, but a replay lacks none of its rows.
+func (c *Epoch) hasSnapshot(log *Recorded, in Input) bool {
+	return !in.Former && slices.ContainsFunc(c.plan.Graph.Nodes, func(n *dsl.Node) bool {
+		return n.Kind == dsl.Source && n.Source.ReplaysAhead && in.is(c.inputOf(log, n, in.Index))
+	})
 }
 
 // sourcesAt returns the sources whose rows reach an input of a node. It leaves out those behind a stored table,
