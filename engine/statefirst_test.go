@@ -4,10 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -15,6 +18,8 @@ import (
 type twinRun struct {
 	*site
 	dir string
+	// prepare changes the graph of the next runs, if it is not nil.
+	prepare func(*dsl.Graph)
 }
 
 var twinTopics = []string{"sales", "visits", "shops"}
@@ -24,7 +29,7 @@ func inTwinRun(t *testing.T, test func(*twinRun)) {
 		for _, topic := range twinTopics {
 			s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "p_" + topic, Partitions: 1}, client.TopicSpec{Name: "q_" + topic, Partitions: 1}))
 		}
-		test(&twinRun{s, t.TempDir()})
+		test(&twinRun{site: s, dir: t.TempDir()})
 	})
 }
 
@@ -52,8 +57,8 @@ func (r *twinRun) write(from, to int) {
 	r.must(p.Flush(r.t.Context()))
 }
 
-// run runs a pipeline to the end of its input. Its sink reads the operator last.
-func (r *twinRun) run(name, operators string, policy *StatePolicy) error {
+// file returns a pipeline whose sink reads the operator last.
+func (r *twinRun) file(name, operators string) string {
 	file := "pipeline: " + name + "\nsources:\n"
 	for source, rest := range map[string]string{
 		"sales":  "schema: {at: timestamp, shop: string, amount: int64}, event_time: at",
@@ -64,8 +69,16 @@ func (r *twinRun) run(name, operators string, policy *StatePolicy) error {
 			file += fmt.Sprintf("  %s: {topic: {name: %s_%[1]s, end: latest}, %[3]s}\n", source, name, rest)
 		}
 	}
-	file += "operators:\n  " + strings.ReplaceAll(strings.TrimSpace(operators), "\n", "\n  ") + "\nsinks:\n  out: {from: last, topic: " + name + "_out}\n"
-	p, err := open(r.options(file, Options{StateDir: r.dir + "/" + name, Parallelism: 2, State: policy}))
+	return file + "operators:\n  " + strings.ReplaceAll(strings.TrimSpace(operators), "\n", "\n  ") + "\nsinks:\n  out: {from: last, topic: " + name + "_out}\n"
+}
+
+// run runs a pipeline to the end of its input.
+func (r *twinRun) run(name, operators string, policy *StatePolicy) error {
+	o := r.options(r.file(name, operators), Options{StateDir: r.dir + "/" + name, Parallelism: 2, State: policy})
+	if r.prepare != nil {
+		r.prepare(o.Graph)
+	}
+	p, err := open(o)
 	r.must(err)
 	return errors.Join(p.Run(r.t.Context()), p.Close())
 }
@@ -107,14 +120,16 @@ func TestRebuildTakesRowsFromState(t *testing.T) {
 	sessions := strings.Replace(days, "tumbling: 1d", "session: 4h", 1)
 	for name, operators := range map[string]string{
 		"a ranking behind an open month": strings.Replace(days, "1d", "1mo", 1) + "last: {from: days, «filter: total > 0|top: {rows: 2, by: [window_start], order: total desc}»}",
-		"a longer ranking of days":       days + "last: {from: days, top: {rows: «2|20», order: total desc}}",
-		"a ranking of sessions":          sessions + "last: {from: days, top: {rows: «2|20», order: total desc}}",
-		"one that gets ties and a key":   days + "last: {from: days, top: {rows: 4, order: total desc«|, ties: true, by: [shop]»}}",
-		"one that loses them":            days + "last: {from: days, top: {rows: 4, order: total desc«, ties: true, by: [shop]|»}}",
-		"one without the column final":   days + "m: {from: days, drop: [final]}\nlast: {from: m, top: {rows: «2|20», order: total desc}}",
-		"one without any time":           days + "m: {from: days, map: {total: total}}\nlast: {from: m, top: {rows: «2|20», order: total desc}}",
-		"days by another key":            days + "last: {from: days, table: {key: «shop|window_start», order: total}}",
-		"days in a join of tables":       days + some + "last: {from: {left: days, right: some}, join: {on: shop}}",
+		"a month that had no early results": strings.NewReplacer("1d", "1mo", "on_change", "«on_close|on_change»").Replace(days) +
+			"last: {from: days, «filter: total < 0|top: {rows: 2, by: [window_start], order: total desc}»}",
+		"a longer ranking of days":     days + "last: {from: days, top: {rows: «2|20», order: total desc}}",
+		"a ranking of sessions":        sessions + "last: {from: days, top: {rows: «2|20», order: total desc}}",
+		"one that gets ties and a key": days + "last: {from: days, top: {rows: 4, order: total desc«|, ties: true, by: [shop]»}}",
+		"one that loses them":          days + "last: {from: days, top: {rows: 4, order: total desc«, ties: true, by: [shop]|»}}",
+		"one without the column final": days + "m: {from: days, drop: [final]}\nlast: {from: m, top: {rows: «2|20», order: total desc}}",
+		"one without any time":         days + "m: {from: days, map: {total: total}}\nlast: {from: m, top: {rows: «2|20», order: total desc}}",
+		"days by another key":          days + "last: {from: days, table: {key: «shop|window_start», order: total}}",
+		"days in a join of tables":     days + some + "last: {from: {left: days, right: some}, join: {on: shop}}",
 
 		"a lookup in a total": totals + "some: {from: totals, filter: total > «0|1»}\nj: {from: {left: visits, right: some}, join: {on: shop, keep: left}}\n" + later,
 		"a lookup that waits for the flush": days + "t: {from: days, table: {key: shop, order: total}}\nsome: {from: t, filter: total > «0|1»}\n" +
@@ -125,6 +140,8 @@ func TestRebuildTakesRowsFromState(t *testing.T) {
 		"a reader of what a join by time holds": "j: {from: {left: sales, right: shops}, join: {on: shop}}\n" +
 			"last: {from: «j, filter: amount < 0|shops, aggregate: {by: [city], compute: {n: count()}}»}",
 
+		"rows that wait in a join by time": "some: {from: shops, filter: shop != '«s8|s9»'}\nlast: {from: {left: sales, right: some}, join: {on: shop, keep: matched}}",
+
 		"a regular join":             some + "j: {from: {left: sales, right: some}, join: {on: shop, regular: true}}\n" + count,
 		"one that keeps both sides":  some + "j: {from: {left: some, right: sales}, join: {on: shop, regular: true, keep: full}}\n" + count,
 		"one that counts its stream": some + "last: {from: {left: some, right: sales}, join: {on: shop, regular: true, keep: matched, where: amount > 9 and shop != ''}}",
@@ -134,22 +151,79 @@ func TestRebuildTakesRowsFromState(t *testing.T) {
 			"last: {from: j, «filter: id < 0|aggregate: {by: [id], compute: {n: sum(amount)}}»}",
 	} {
 		t.Run(name, func(t *testing.T) {
+			inTwinRun(t, func(r *twinRun) { r.edit(operators, name) })
+		})
+		t.Run(name+", on disk", func(t *testing.T) {
+			testseed.Slow(t)
 			inTwinRun(t, func(r *twinRun) {
-				was, is := editedVersion(operators, 0), editedVersion(operators, 1)
+				r.prepare = func(g *dsl.Graph) { g.Options.StateMemory = 1 << 10 }
+				r.edit(operators, name)
+			})
+		})
+	}
+}
+
+// edit deletes the input that the old version of some operators has read, rebuilds them, and compares them with a fresh start.
+func (r *twinRun) edit(operators, name string) {
+	was, is := editedVersion(operators, 0), editedVersion(operators, 1)
+	r.write(0, 25)
+	r.must(r.run("p", was, nil))
+	for _, topic := range twinTopics {
+		if topic != "shops" || !strings.Contains(name, "wait in a join by time") { // that replays the versions
+			r.trim("p_" + topic)
+		}
+	}
+	r.must(r.run("p", is, &StatePolicy{Rebuild: []string{"all", "last"}}))
+	r.write(25, 45)
+	r.must(r.run("p", is, nil))
+	r.must(r.run("q", is, nil))
+	got, want := r.rows("p_out"), r.rows("q_out")
+	if strings.Contains(name, "flush") { // each flush writes the results that differ from the last
+		maps.DeleteFunc(got, func(row string, _ int) bool { return want[row] == 0 })
+	}
+	if !maps.Equal(got, want) || len(want) == 0 {
+		r.t.Errorf("the sink has\n%v\nwant\n%v", got, want)
+	}
+}
+
+// TestStrayRetractionStopsTheRun: an operator whose state was computed from other rows than its table has gave wrong
+// results for good, without a word.
+func TestStrayRetractionStopsTheRun(t *testing.T) {
+	const totals = "totals: {from: sales, aggregate: {by: [shop], compute: {total: sum(amount)}}}\nsome: {from: totals, set: {total: total + 0}}\n"
+	for name, reader := range map[string]string{
+		"count":    "last: {from: some, aggregate: {by: [total], compute: {n: count()}}}",
+		"max":      "last: {from: some, aggregate: {compute: {most: max(total)}}}",
+		"top":      "last: {from: some, top: {rows: 2, order: total}}",
+		"ties":     "last: {from: some, top: {rows: 2, order: total, ties: true}}",
+		"table":    "last: {from: some, table: total}",
+		"many":     "last: {from: {left: some, right: shops}, join: {on: shop}}",
+		"single":   "last: {from: {left: shops, right: some}, join: {on: shop}}",
+		"both":     "last: {from: {left: shops, right: some}, join: {on: [], prefix: r_}}",
+		"filtered": "last: {from: {left: some, right: shops}, join: {on: shop, keep: matched}}",
+		"counted":  "last: {from: {left: shops, right: some}, join: {on: shop, keep: matched, where: total > 0}}",
+	} {
+		t.Run(name, func(t *testing.T) {
+			inTwinRun(t, func(r *twinRun) {
+				operators := totals + reader
+				other := r.options(r.file("p", strings.Replace(operators, "+ 0", "+ 1000", 1)), Options{}).Graph
+				some := func(g *dsl.Graph) *dsl.Node {
+					return g.Nodes[slices.IndexFunc(g.Nodes, func(n *dsl.Node) bool { return n.Name == "some" })]
+				}
+				r.prepare = func(g *dsl.Graph) { some(g).Op.New = some(other).Op.New }
 				r.write(0, 25)
-				r.must(r.run("p", was, nil))
-				for _, topic := range twinTopics {
-					r.trim("p_" + topic)
-				}
-				r.must(r.run("p", is, &StatePolicy{Rebuild: []string{"all", "last"}}))
+				r.must(r.run("p", operators, nil))
+				r.prepare = nil
 				r.write(25, 45)
-				r.must(r.run("p", is, nil))
-				r.must(r.run("q", is, nil))
-				got, want := r.rows("p_out"), r.rows("q_out")
-				if strings.Contains(name, "flush") { // each flush writes the results that differ from the last
-					maps.DeleteFunc(got, func(row string, _ int) bool { return want[row] == 0 })
+				for _, when := range []string{"at the retraction", "at the next start"} {
+					err := r.run("p", operators, nil)
+					if text := fmt.Sprint(err); !strings.Contains(text, "retracted a row that it never had") || !strings.Contains(text, "--rebuild-state last") {
+						r.t.Fatalf("%s the run ends with: %v", when, err)
+					}
 				}
-				if !maps.Equal(got, want) || len(want) == 0 {
+				r.must(r.run("p", operators, &StatePolicy{Rebuild: []string{"last"}}))
+				r.must(r.run("p", operators, nil))
+				r.must(r.run("q", operators, nil))
+				if got, want := r.rows("p_out"), r.rows("q_out"); !maps.Equal(got, want) || len(want) == 0 {
 					r.t.Errorf("the sink has\n%v\nwant\n%v", got, want)
 				}
 			})
