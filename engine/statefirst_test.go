@@ -186,6 +186,65 @@ func (r *twinRun) edit(operators, name string) {
 	}
 }
 
+// TestStoredRowsGetNullInANewColumn: a column that was added upstream cost an operator all rows that it had stored, once
+// their input was deleted.
+func TestStoredRowsGetNullInANewColumn(t *testing.T) {
+	const in = "in: {from: sales, map: {at: at, shop: shop, amount: amount«|, extra: 'amount < 0 ? 1 : nil'»}}\n"
+	const sums = "\nlast: {from: j, aggregate: {by: [shop], compute: {n: count()}}}"
+	for name, operators := range map[string]string{
+		"regular join":  "j: {from: {left: in, right: shops}, join: {on: shop, regular: true}}" + sums,
+		"table":         "last: {from: in, table: amount}",
+		"top":           "last: {from: in, top: {rows: 3, order: amount}}",
+		"top with ties": "last: {from: in, top: {rows: 3, order: amount, ties: true}}",
+		"top of a day":  "last: {from: in, top: {rows: 2, by: [shop], order: amount, window: {tumbling: 1d}}}",
+	} {
+		t.Run(name, func(t *testing.T) {
+			inTwinRun(t, func(r *twinRun) {
+				r.write(0, 25)
+				r.must(r.run("p", editedVersion(in, 0)+operators, nil))
+				r.trim("p_sales")
+				is := editedVersion(in, 1) + operators
+				r.must(r.run("p", is, &StatePolicy{Rebuild: []string{"all"}}))
+				r.write(25, 45)
+				r.must(r.run("p", is, nil))
+				r.must(r.run("q", is, nil))
+				got, want := r.rows("p_out"), r.rows("q_out")
+				if name == "top of a day" { // a stream keeps what the old version has written
+					maps.DeleteFunc(got, func(row string, _ int) bool { return want[row] == 0 })
+					maps.DeleteFunc(want, func(row string, _ int) bool { return row < `{"at":"2026-01-03` })
+				}
+				if !maps.Equal(got, want) || len(want) == 0 {
+					r.t.Errorf("the sink has\n%v\nwant\n%v", got, want)
+				}
+			})
+		})
+	}
+}
+
+// TestOldInputIsOutOfReach: match and trailing windows were taken to need every row that they had ever read.
+func TestOldInputIsOutOfReach(t *testing.T) {
+	for operator, needsAll := range map[string]bool{
+		"match: {by: [shop], within: «3h|4h», steps: {a: amount > 9, b: amount > 9}}":               false,
+		"aggregate: {by: [shop], window: {last: «3h|4h»}, compute: {n: count()}}":                   false,
+		"aggregate: {by: [shop], window: {last_rows: «3|4»}, expire: never, compute: {n: count()}}": true,
+	} {
+		t.Run(operator, func(t *testing.T) {
+			inTwinRun(t, func(r *twinRun) {
+				const last = "last: {from: sales, %s}"
+				r.write(0, 10)
+				r.must(r.run("p", fmt.Sprintf(last, editedVersion(operator, 0)), nil))
+				r.trim("p_sales")
+				r.write(10, 25)
+				r.must(r.run("p", fmt.Sprintf(last, editedVersion(operator, 0)), nil))
+				err := r.run("p", fmt.Sprintf(last, editedVersion(operator, 1)), &StatePolicy{Rebuild: []string{"all"}})
+				if refused := strings.Contains(fmt.Sprint(err), "--accept-gap"); refused != needsAll || err != nil && !refused {
+					r.t.Errorf("the rebuild ends with %v; it needs all rows: %t", err, needsAll)
+				}
+			})
+		})
+	}
+}
+
 // TestStrayRetractionStopsTheRun: an operator whose state was computed from other rows than its table has gave wrong
 // results for good, without a word.
 func TestStrayRetractionStopsTheRun(t *testing.T) {

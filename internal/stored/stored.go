@@ -45,6 +45,12 @@ type Joiner interface {
 	TableKey(input int) []string
 }
 
+// NullFiller is an operators.HeldRows whose operator reads null where a buffered row lacks a column.
+type NullFiller interface {
+	// NullsFit reports whether all that the rows lack is columns of the input whose types allow null.
+	NullsFit() bool
+}
+
 // WindowTable is an operator that can emit a table of windows, and forgets those that are final. The last column of
 // its key is the start of the window.
 type WindowTable interface {

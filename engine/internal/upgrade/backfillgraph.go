@@ -45,7 +45,7 @@ func (p *planner) backfillOf(rebuilt, reloaded []*dsl.Node, listed ...*dsl.Node)
 
 // oldState returns the state that a backfill can list. A rewind has none, since it does not scan the changelog.
 func (p *planner) oldState() oldState {
-	old := oldState{p.last, &p.Recorded.Epoch, map[*dsl.Node]statestore.StateLayout{}, map[*dsl.Node]bool{}, map[*dsl.Node]bool{}}
+	old := oldState{p.last, &p.Recorded.Epoch, map[*dsl.Node]statestore.StateLayout{}, map[*dsl.Node]bool{}, p.lacks}
 	for _, f := range p.plan.Stages {
 		n, as := f.Head, p.last.StableName(f.Head)
 		if s := p.stored[as]; s != nil && s.layout != nil && !p.changelogLost() && p.past.existed(n) && !p.past.interrupted(n) {
@@ -53,7 +53,7 @@ func (p *planner) oldState() oldState {
 		}
 		_, stale := p.last.Verdict(n)
 		stale = stale || slices.ContainsFunc(p.last.Losses(n), func(l committed.StateLoss) bool { return !l.Final })
-		old.doubted[n], old.lacks[n] = stale || p.LostRows || p.last.OutsideVerdict(n).Broken, p.lacks[n] != nil
+		old.doubted[n] = stale || p.LostRows || p.last.OutsideVerdict(n).Broken
 	}
 	for n := range p.verdicts {
 		old.doubted[n] = n.Kind == dsl.Source && n.Source.ReplaysAhead
@@ -149,8 +149,8 @@ func (g *backfillGraph) build() {
 // connect returns the edges of an input in the backfill.
 func (g *backfillGraph) connect(n *dsl.Node, input int, f feed) []dsl.Edge {
 	edges, name := n.Inputs[input], n.Name+"."+strconv.Itoa(input)
-	if f.rows != nil && f.rows.lack() != "" {
-		g.lacking[n] = f.rows.lack()
+	if f.lack != "" {
+		g.lacking[n] = f.lack
 	}
 	switch f.supply {
 	case fromUpstream:

@@ -42,6 +42,7 @@ const (
 type feed struct {
 	supply
 	rows *listing // with the last three
+	lack string   // in what they differ from the rows of a complete replay, if they do
 }
 
 // inputs decides what feeds each input in a backfill.
@@ -61,7 +62,7 @@ type oldState struct {
 	recorded *committed.Record
 	layouts  map[*dsl.Node]statestore.StateLayout // of the operators whose state is there
 	doubted  map[*dsl.Node]bool                   // operators that may lack rows, and sources whose tables may
-	lacks    map[*dsl.Node]bool                   // operators whose waiting rows lack a column
+	lacks    map[*dsl.Node]*heldLack
 }
 
 func (in *inputs) computes(n *dsl.Node) bool {
@@ -113,7 +114,7 @@ func (in *inputs) sourceTable(n *dsl.Node, input int) feed {
 		return feed{}
 	}
 	if rows := in.holderOf(source); rows != nil && (n.Op.Changes != nil || !in.existed(n) && !n.Op.Expires) {
-		return feed{fromHolder, rows}
+		return feed{supply: fromHolder, rows: rows}
 	}
 	own := in.stored(n, input, stored.Table, stored.Winners)
 	if own == nil || !in.last.SamePath(n, input, in.recorded) {
@@ -170,7 +171,7 @@ func (in *inputs) finalWindows(n *dsl.Node, input int) feed {
 		return in.ownIf(exact, own, tables...).as(fromOwnFinal)
 	}
 	if exact { // the open windows are among its rows, as they are now
-		return feed{fromOwnState, own}
+		return feed{supply: fromOwnState, rows: own}
 	}
 	return feed{}
 }
@@ -185,15 +186,9 @@ func (in *inputs) dropRedefined(rows *listing, paths []plan.TablePath) bool {
 
 // stream decides an input that gets a stream.
 func (in *inputs) stream(n *dsl.Node, input int, read bool) feed {
-	own := in.stored(n, input, stored.Stream, stored.Winners, stored.Waiting)
-	if own != nil && own.Kind == stored.Waiting && (read || in.lacks[n]) {
-		own = nil
-	}
-	if n.Op.Lookup && !read && !in.awaitsEndFlush(n) { // all other rows have had their results
-		if own == nil {
-			return feed{supply: fromNowhere}
-		}
-		return feed{fromOwnState, own}
+	own, lack := in.stored(n, input, stored.Stream, stored.Winners, stored.Waiting), in.lacks[n]
+	if n.Op.Lookup && !read && !in.awaitsEndFlush(n) {
+		return waitingRows(own, lack)
 	}
 	if own == nil {
 		return feed{}
@@ -205,19 +200,40 @@ func (in *inputs) stream(n *dsl.Node, input int, read bool) feed {
 	upstream := plan.Feeding(in.plan.Graph, from...)
 	same := in.last.SameStream(n, input) && !in.doubted[n] && !slices.Contains(from, nil) &&
 		!slices.ContainsFunc(in.rebuilt, func(m *dsl.Node) bool { return upstream[m] })
-	if !same && own.Kind == stored.Waiting && !n.Op.Lookup {
-		return feed{} // they may lack event times
+	switch own.Kind {
+	case stored.Winners: // they alone could not show what a rebuild is asked for, whatever that is
+		return in.ownIf(false, own, from...)
+	case stored.Waiting:
+		if read || lack != nil && !lack.nullsFit || !same && !n.Op.Lookup { // after an edit they may have no event times
+			return feed{}
+		}
+		same = same && lack == nil
 	}
-	// The winners alone could not show what a rebuild is asked for, whatever that is.
-	return in.ownIf(same && own.missing == nil && own.Kind != stored.Winners, own, from...)
+	return in.ownIf(same && own.missing == nil, own, from...)
+}
+
+// waitingRows decides the stream of a lookup whose results are not needed. Only the rows that wait have had no
+// results yet, and a replay cannot tell them from the others.
+func waitingRows(own *listing, lack *heldLack) feed {
+	switch {
+	case own == nil:
+		return feed{supply: fromNowhere}
+	case lack == nil:
+		return feed{supply: fromOwnState, rows: own}
+	case lack.nullsFit:
+		return feed{fromOwnState, own, lack.Text + "; it is null in them"}
+	}
+	return feed{supply: fromNowhere, lack: lack.Text + ", so they are lost"}
 }
 
 // ownIf takes an input from the operator's own state if that is exact, or else if a replay of the given nodes would have a gap.
 func (in *inputs) ownIf(exact bool, own *listing, from ...*dsl.Node) feed {
 	upstream := plan.Feeding(in.plan.Graph, from...)
-	own.edited = !exact
-	if exact || slices.Contains(in.rebuilt, own.owner) && slices.ContainsFunc(in.gaps, func(source *dsl.Node) bool { return upstream[source] }) {
-		return feed{fromOwnState, own}
+	switch {
+	case exact:
+		return feed{supply: fromOwnState, rows: own}
+	case slices.Contains(in.rebuilt, own.owner) && slices.ContainsFunc(in.gaps, func(source *dsl.Node) bool { return upstream[source] }):
+		return feed{fromOwnState, own, own.lack()}
 	}
 	return feed{}
 }

@@ -92,7 +92,7 @@ func compareState(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 	n, lack := s.node, p.lacks[s.node]
 	why := whyUnreadable(n.Op, layout)
 	if why == "" && lack != nil && !lack.Optional {
-		why = lack.Text
+		why, s.takesNulls = lack.Text, lack.nullsFit
 	}
 	if why != "" && s.Entries > 0 {
 		s.set(unfit, why)
@@ -106,7 +106,7 @@ func compareState(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 	if lack != nil && lack.Optional {
 		s.set(stale, lack.Text+"; it is null in them")
 		s.warn = true
-		s.stale, s.verdict = []*dsl.Node{n}, "it has taken buffered rows without a column that was added to its input"
+		s.stale, s.verdict = []*dsl.Node{n}, nullsHeld
 	}
 }
 

@@ -61,7 +61,9 @@ type OperatorState struct {
 	judged    bool
 	follows   bool // it is downstream of an operator that is rebuilt
 	hadChange bool // it was unfit before that
-	implied   bool // it is rebuilt only to fit the edited columns of a table, which changes no earlier result
+
+	takesNulls bool // it is unfit only because buffered rows lack columns that allow null
+	implied    bool // it is rebuilt only to fit the edited columns of a table, which changes no earlier result
 
 	conversion *conversion // if only its calls differ from those of its state
 	converted  bool        // the run carries that out, unless it is refused

@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/statestore"
 )
@@ -24,6 +25,21 @@ type heldAudit struct {
 	// err ends the audit. State of another layout or version need not be readable, and is refused for that.
 	err error
 }
+
+// heldLack is what an audit has found.
+type heldLack struct {
+	*operators.Lack
+	nullsFit bool // the operator can run on those rows, which is better than losing them
+}
+
+// keepWithNulls keeps the state of an operator whose rows lack a column, because a replay would not give them again.
+func (s *OperatorState) keepWithNulls() {
+	s.set(stale, s.Reason+"; it is null in them, since a part of the input is gone")
+	s.Fate, s.warn = StateKept, true
+	s.stale, s.verdict = []*dsl.Node{s.node}, nullsHeld
+}
+
+const nullsHeld = "it has taken buffered rows without a column that was added to its input"
 
 func (p *planner) newHeldAudits() heldAudits {
 	audits := heldAudits{}
@@ -63,9 +79,12 @@ func (p *planner) finishAudits(ctx context.Context, audits heldAudits, partition
 			return err
 		}
 	}
-	p.lacks = map[*dsl.Node]*operators.Lack{}
+	p.lacks = map[*dsl.Node]*heldLack{}
 	for _, a := range audits {
-		p.lacks[a.node] = a.Lack()
+		if lack := a.Lack(); lack != nil {
+			filler, fills := a.HeldRows.(stored.NullFiller)
+			p.lacks[a.node] = &heldLack{lack, fills && filler.NullsFit()}
+		}
 	}
 	return nil
 }

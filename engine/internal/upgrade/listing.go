@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -25,7 +24,6 @@ type listing struct {
 	*stored.Rows
 	from    []int    // by column of schema: its index in the stored rows, or -1 for null
 	missing []string // the columns that are null for that reason, and are read
-	edited  bool     // a replay might give other rows
 	keep    func(stored *columnar.Batch, row int) bool
 }
 
@@ -94,15 +92,12 @@ func (l *listing) keepFinal(path plan.TablePath, last *committed.Epoch) bool {
 	return true
 }
 
-// lack says in what the rows differ from those of a complete replay, or returns "".
+// lack says in what rows that are not exact differ from those of a complete replay.
 func (l *listing) lack() string {
-	switch {
-	case l.missing != nil:
-		return fmt.Sprintf("rows that it has kept from its state have null in %s", strings.Join(l.missing, ", "))
-	case l.edited:
-		return "it has kept rows from its state, which may be those of an earlier version"
+	if l.missing != nil {
+		return "rows that it has kept from its state have null in " + strings.Join(l.missing, ", ")
 	}
-	return ""
+	return "it has kept rows from its state, which may be those of an earlier version"
 }
 
 // scan emits the rows. A column that is null is nil.

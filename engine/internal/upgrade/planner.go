@@ -10,7 +10,6 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/operators"
 )
 
 // planner decides what becomes of each operator's state, and of each sink. It only reads.
@@ -26,7 +25,7 @@ type planner struct {
 
 	// Set by scanChangelog:
 	stored map[string]*storedState // by stable name
-	lacks  map[*dsl.Node]*operators.Lack
+	lacks  map[*dsl.Node]*heldLack
 
 	// Set by verify:
 	verdicts   map[*dsl.Node]connectors.Verdict // on the sources and sinks that are stale

@@ -80,6 +80,8 @@ func (r *rebuilds) judge(ctx context.Context, s *OperatorState) error {
 		obstacle = fmt.Sprintf("sink %s cannot be rebuilt in place (give it %s)", sink.Name, newTargetFor(r.p.past, sink))
 	}
 	switch {
+	case s.change == unfit && s.takesNulls && len(u.lost) > 0 && !p.policy.drops(s.Operator):
+		s.keepWithNulls()
 	case s.change == stale && obstacle != "":
 		s.Reason, s.warn = s.Reason+"; it cannot be rebuilt, because "+obstacle, true
 	case obstacle != "":
@@ -367,6 +369,8 @@ func recordLosses(p *planner, found []OperatorState) {
 		}
 		if s.verdict == addedLate && !s.dropped {
 			cause = "it was added after input was read"
+		} else if s.verdict == nullsHeld && s.takesNulls {
+			cause = "rows that it held lack a column that was added to its input"
 		} else if !s.dropped || s.change == unusable && p.Resume.ReadsAllAgain(p.Recorded, plan.SourcesOf(n), p.plan) {
 			continue
 		}

@@ -167,7 +167,7 @@ func (a *audit) readRow(b *audited, src []byte) error {
 	return decodeColumns(&d, columns, b.block)
 }
 
-// lacks returns what the rows in the buffer's block lack, preferably a column that is not optional.
+// lacks returns what the rows in the buffer's block lack, preferably a column that is not optional, and takes no null.
 func (b *audited) lacks() (l lacking, found bool) {
 	rows := b.block
 	for i, c := range b.Needs {
@@ -180,9 +180,9 @@ func (b *audited) lacks() (l lacking, found bool) {
 		if latest == columnar.MinTime {
 			continue
 		}
-		l, found = lacking{finding: finding{b, i, !missing}, latest: latest}, true
-		if !l.optional() {
-			break
+		next := lacking{finding: finding{b, i, !missing}, latest: latest}
+		if !found || l.optional() || l.takesNull() && !next.takesNull() && !next.optional() {
+			l, found = next, true
 		}
 	}
 	return l, found
@@ -190,6 +190,12 @@ func (b *audited) lacks() (l lacking, found bool) {
 
 func (l finding) optional() bool {
 	return slices.Contains(l.buffer.Optional, l.buffer.Needs[l.column].Name)
+}
+
+// takesNull reports whether the column is one of the input whose type allows null.
+func (l finding) takesNull() bool {
+	c := l.buffer.Needs[l.column]
+	return c.Type.Nullable && !strings.HasPrefix(c.Name, "= ")
 }
 
 func (l finding) String() string {
@@ -210,7 +216,7 @@ func (a *audit) Lack() (worst *operators.Lack) {
 	seen := map[finding]bool{}
 	for _, l := range a.lacking {
 		f := l.finding
-		if mark, ok := a.marks[l.pane]; ok && l.latest < mark || seen[f] {
+		if a.released(l) || seen[f] {
 			continue
 		}
 		seen[f] = true
@@ -221,4 +227,20 @@ func (a *audit) Lack() (worst *operators.Lack) {
 		}
 	}
 	return worst
+}
+
+// NullsFit implements stored.NullFiller.
+func (a *audit) NullsFit() bool {
+	for _, l := range a.lacking {
+		if !a.released(l) && !l.takesNull() && !l.optional() {
+			return false
+		}
+	}
+	return true
+}
+
+// released reports whether the rows that lack a column have all left their pane.
+func (a *audit) released(l lacking) bool {
+	mark, ok := a.marks[l.pane]
+	return ok && l.latest < mark
 }
