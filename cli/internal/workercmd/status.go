@@ -161,7 +161,11 @@ func stateNotes(p pipeview.Pipeline) (lines []string) {
 		lines = append(lines, fmt.Sprintf("rows: %s in, %s out, %s late, %s failed", count(p.RowsIn), count(p.RowsOut), count(p.Late), count(p.Errors)))
 	}
 	for _, l := range p.Losses {
-		lines = append(lines, fmt.Sprintf("%s (since %s, last %s ago)", l.Text, l.First.Format(time.RFC3339), age(l.Last)))
+		if l.Kind == "incomplete" { // its text has the time that matters
+			lines = append(lines, l.Text)
+		} else {
+			lines = append(lines, fmt.Sprintf("%s (since %s, last %s ago)", l.Text, l.First.Format(time.RFC3339), age(l.Last)))
+		}
 	}
 	if p.Pause != nil {
 		lines = append(lines, pauseNote(p))

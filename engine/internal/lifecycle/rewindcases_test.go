@@ -34,13 +34,15 @@ type meter struct {
 	operator, start, timing string
 	rows                    int
 	disk                    *vfstest.Mem
+	policy                  engine.StatePolicy
+	handler                 slog.Handler
 }
 
 func withMeter(t *testing.T, operator string, do func(*meter)) {
 	t.Parallel()
 	if v := inWorld(t, scenario{pipeline: pipeline{tasks: 1}}, func(w *world) {
 		check(w.client.CreateTopics(w.ctx, client.TopicSpec{Name: "in", Partitions: 2}))
-		do(&meter{world: w, t: t, operator: operator, start: "earliest", disk: vfstest.NewMem()})
+		do(&meter{world: w, t: t, operator: operator, start: "earliest", disk: vfstest.NewMem(), handler: slog.DiscardHandler})
 	}); v != nil {
 		t.Fatal(v.detail)
 	}
@@ -74,7 +76,7 @@ sinks:
 `, m.start, m.timing, m.operator)
 	return engine.Options{
 		Graph: must(dsl.Parse("p.yaml", []byte(text), dsl.Catalog{})), Cluster: m.client.Cluster(),
-		FS: vfstest.NewMem(), StateDir: "state", Logger: slog.New(slog.DiscardHandler),
+		FS: vfstest.NewMem(), StateDir: "state", Logger: slog.New(m.handler), State: new(m.policy),
 	}
 }
 

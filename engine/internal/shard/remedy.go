@@ -55,7 +55,7 @@ func sharersOf(p *plan.Plan, n *dsl.Node, v connectors.Verdict, stale map[*dsl.N
 		if o.Source.ReplaysAhead {
 			tables = append(tables, o)
 		}
-		gap = gap || !o.Source.ReplaysAhead || joinsLostStream(p, o)
+		gap = gap || !o.Source.ReplaysAhead
 	}
 	return tables, gap
 }
@@ -83,12 +83,4 @@ func rebuiltWith(p *plan.Plan, tables []*dsl.Node) []*dsl.Node {
 		}
 		rebuilt = more
 	}
-}
-
-// joinsLostStream reports whether a table is joined with a stream of changes, which its database does not keep.
-func joinsLostStream(p *plan.Plan, table *dsl.Node) bool {
-	joins := slices.DeleteFunc(p.KeyedFrom(table), func(n *dsl.Node) bool { return n.Table != nil || !plan.JoinsTable(n) })
-	return slices.ContainsFunc(plan.UpstreamOf(p.Graph, joins), func(n *dsl.Node) bool {
-		return n.Kind == dsl.Source && n.Source.Continuity != nil && !n.Source.ReplaysAhead
-	})
 }

@@ -85,7 +85,10 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 	return s
 }
 
-func (s *OperatorState) set(c change, reason string) { s.change, s.Reason = c, reason }
+func (s *OperatorState) set(c change, reason string) {
+	s.change = c
+	s.cause, s.Reason = reason, reason
+}
 
 // compareState finds out whether an operator can use the state that the changelog has for it.
 func compareState(p *planner, s *OperatorState, layout *statestore.StateLayout) {

@@ -137,4 +137,13 @@ func (p *planner) recordCalls() {
 	for _, f := range p.plan.Stages {
 		p.last.SetCalls(f.Head, callsOf(f.Head))
 	}
+	for _, sink := range p.plan.TableSinks() { // the loss of a column ends with it
+		was := p.last.Losses(sink)
+		now := slices.DeleteFunc(slices.Clone(was), func(l committed.StateLoss) bool {
+			return l.Columns != nil && !slices.ContainsFunc(l.Columns, func(name string) bool { return sink.Schema.Index(name) >= 0 })
+		})
+		if len(now) < len(was) {
+			p.last.SetLosses(sink, now)
+		}
+	}
 }

@@ -173,23 +173,21 @@ func describeConversion(p *planner, s *OperatorState, requested bool) {
 	if p.policy.AcceptGap {
 		lacking = "they count only the rows that are left"
 	}
-	outcome := "the other columns keep their values, final results stay, and " + lacking
-	if c.cause != "" {
-		outcome = fmt.Sprintf("%s, so %s", cmp.Or(c.gaps(), c.cause), outcome)
-	}
-	reads := "no input"
+	outcome, reads := "the other columns keep their values, final results stay, and "+lacking, "no input"
 	if c.replay != nil {
 		s.Reads = c.replay.reads()
 		reads = describeReads(s.Reads)
 	}
-	s.LateColumns = c.columns()
+	s.Reason, s.LateColumns = c.reason(), c.columns()
+	if c.cause != "" {
+		s.Reason += ", and " + cmp.Or(c.gaps(), c.cause)
+	}
 	if requested {
-		s.Reason, s.warn = fmt.Sprintf("%s; the run reads %s; %s", c.reason(), reads, outcome), true
+		s.Reason, s.warn = fmt.Sprintf("%s; the run reads %s; %s", s.Reason, reads, outcome), true
 		return
 	}
 	s.Fate, s.Refused = StateRebuilt, true
-	s.Reason = c.reason()
-	s.Remedy = fmt.Sprintf("run with --rebuild-state %s to read %s (%s); or %s", s.Operator, reads, outcome, p.wayBack())
+	s.Remedy = fmt.Sprintf("run with --rebuild-state %s to read %s, after which %s; or %s", s.Operator, reads, outcome, p.wayBack())
 }
 
 // gaps describes the input that the replay lacks.
@@ -235,6 +233,20 @@ func (c *sinkChange) adaptToColumns(p *planner, operators []OperatorState) (reop
 	edited := i >= 0 || p.last.RearrangesColumns(c.table) && !p.refreshRequested(c)
 	intact := c.was.Keys == c.now.Keys && c.was.Rows != committed.Refreshing && !c.discarded && !c.trimmed && c.verdict == ""
 	return edited && intact && plan.IsWindowTable(c.table)
+}
+
+// onlyColumns returns the edit of a rebuilt table's columns, if nothing else calls for the refresh of its sink.
+func (c *sinkChange) onlyColumns(p *planner, operators []OperatorState) *conversion {
+	i := slices.IndexFunc(operators, func(s OperatorState) bool { return s.node == c.table && s.conversion != nil })
+	if i < 0 || c.isNew || c.discarded || c.trimmed || c.verdict != "" || p.past.doubt(c.table) != "" {
+		return nil
+	}
+	edit := operators[i].conversion
+	direct := !slices.ContainsFunc(plan.PathTo(c.sink.Inputs[0][0]).Edges[1:], func(e dsl.Edge) bool { return !strings.HasPrefix(e.From.Name, c.table.Name+".") })
+	if !direct || c.was.Rows == committed.Refreshing || c.was.Keys != p.last.KeysUnder(c.sink, edit.stored) {
+		return nil
+	}
+	return edit
 }
 
 // planReopening returns the plan of a sink that gets only the open windows of its table.

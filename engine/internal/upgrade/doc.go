@@ -30,9 +30,9 @@
 // A plan takes four steps:
 //
 //  1. What has changed: changes.go, from what stored.go finds in the changelog and verify.go outside.
-//  2. Where each input's rows come from: backfillgraph.go.
+//  2. Where each input's rows come from: backfillinputs.go; backfillgraph.go connects them.
 //  3. Which gaps that has: replays.go for each source, gaps.go for each operator.
-//  4. What becomes of each operator and sink: rebuildplan.go and refreshplan.go; for a rewind, rewindplan.go.
+//  4. What becomes of each operator and sink: rebuildplan.go, drop.go and refreshplan.go; for a rewind, rewindplan.go.
 //
 // It only reads. rebuild.go, columns.go, refresh.go and rewind.go carry it out.
 package upgrade

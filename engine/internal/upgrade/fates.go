@@ -54,13 +54,13 @@ type OperatorState struct {
 	waits   bool   // its fate follows from a rebuild that is refused
 
 	// Of an operator:
-	node      *dsl.Node // nil if the file no longer has it
-	change    change
-	absent    bool // it has no state that a plan could list
-	onlyLoss  bool // it is stale only because it has a loss
-	judged    bool
-	follows   bool // it is downstream of an operator that is rebuilt
-	hadChange bool // it was unfit before that
+	node     *dsl.Node // nil if the file no longer has it
+	change   change
+	cause    string // the change in words, with which Reason begins
+	absent   bool   // it has no state that a plan could list
+	onlyLoss bool   // it is stale only because it has a loss
+	judged   bool
+	follows  bool // it is downstream of an operator that is rebuilt
 
 	takesNulls bool // it is unfit only because buffered rows lack columns that allow null
 	implied    bool // it is rebuilt only to fit the edited columns of a table, which changes no earlier result

@@ -4,11 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
 // rebuilds decides what becomes of each operator, from the sources down; see the package's table.
@@ -156,12 +153,12 @@ func (r *rebuilds) begin(s *OperatorState, u *rebuild) {
 	s.Fate = StateRebuilt
 	s.Refused, s.Remedy = false, ""
 	s.rebuilds, s.reloads = without(u.members, u.emptied), u.emptied
-	if !s.follows || s.hadChange {
+	if !s.follows || s.change == unfit {
 		s.Reads = u.reads()
 		s.Reason += "; the run reads " + describeReads(s.Reads)
 	}
 	if gaps := slices.Concat(u.lost, u.lacking); len(gaps) > 0 {
-		s.Reason += "; results will lack rows, because " + describeGaps(gaps)
+		s.Reason += "; it will be incomplete, because " + describeGaps(gaps)
 		s.warn = true
 	}
 	s.warn = s.warn || slices.ContainsFunc(s.Reads, func(r Reread) bool { return r.Changed })
@@ -177,8 +174,10 @@ func (r *rebuilds) follow(s, upstream *OperatorState, member bool) {
 	if s.follows && !member || s.Fate == StateLost && s.dropped && !member || s.Fate == StateRebuilt && !s.Refused {
 		return
 	}
-	s.follows, s.hadChange = true, s.change == unfit
-	if s.change != unfit {
+	s.follows = true
+	if s.change == unfit {
+		s.Reason = s.cause
+	} else {
 		s.set(stale, "it depends on results of "+upstream.Operator)
 		if upstream.Source {
 			s.Reason = "it holds rows of " + upstream.Operator
@@ -192,9 +191,6 @@ func (r *rebuilds) follow(s, upstream *OperatorState, member bool) {
 		s.warn, s.dropped = false, false
 		return
 	}
-	if s.judged && s.change == unfit {
-		s.Reason, _, _ = strings.Cut(s.Reason, "; ")
-	}
 	s.Fate, s.judged = StateKept, false
 	r.queue = append(r.queue, s.node)
 }
@@ -205,8 +201,8 @@ func (r *rebuilds) refuse(s *OperatorState, u *rebuild) {
 	s.Reads, s.rebuilds = u.reads(), r.p.plan.KeyedFrom(u.members...)
 	flags, reads := "--rebuild-state "+s.Operator, describeReads(s.Reads)
 	if gaps := slices.Concat(u.lost, u.lacking); len(gaps) > 0 {
-		s.Reason += "; a rebuild would lack rows, because " + describeGaps(gaps)
-		reads += ", and do without them"
+		s.Reason += "; a rebuild would be incomplete, because " + describeGaps(gaps)
+		reads += ", all the same"
 	}
 	if len(u.lost) > 0 {
 		flags += " --accept-gap"
@@ -220,117 +216,6 @@ func (r *rebuilds) wayBack(n *dsl.Node) string {
 		return "nothing can bring its old state back"
 	}
 	return r.p.wayBack()
-}
-
-// drop gives up an operator's state, which the run refuses unless the policy allows it. That discards what the operator
-// has from streams, but not its tables: it is reloaded. The tables that are computed from it follow.
-func (r *rebuilds) drop(s *OperatorState) {
-	s.markLost(r.p.policy)
-	if n := s.node; n.Table != nil || len(n.TableInputs()) > 0 {
-		r.reload(n)
-	}
-}
-
-func (r *rebuilds) reload(n *dsl.Node) {
-	r.reloaded = append(r.reloaded, n)
-	for _, f := range r.p.plan.Stages {
-		holder := r.states[f.Head]
-		holds := slices.ContainsFunc(f.Head.Inputs, func(edges []dsl.Edge) bool {
-			return plan.IsTable(edges[0]) && slices.ContainsFunc(plan.PathsTo(edges...), func(path plan.TablePath) bool { return path.Origin == n })
-		})
-		if !holds || f.Head.Op.EmitsChanges || slices.Contains(r.rebuilt, f.Head) || slices.Contains(r.reloaded, f.Head) {
-			continue
-		}
-		if holder.change == unusable || holder.change == unfit && r.p.policy.drops(holder.Operator) {
-			continue // it is dropped in its turn
-		}
-		if holder.change != unfit {
-			holder.Reason = "it holds rows of a table whose state is dropped"
-		}
-		switch {
-		case holder.change == unfit:
-		case plan.ReadsOnlyTables(f.Head) || holder.absent && holder.change == unchanged:
-			holder.Fate = StateRebuilt
-			r.reload(f.Head)
-		default: // it holds rows of a stream too, so the user must decide
-			holder.change, holder.absent = unfit, false
-		}
-	}
-}
-
-// checkReloads lists the reloaded operators with every state that is lost, unless their tables cannot be read.
-func (r *rebuilds) checkReloads(ctx context.Context, all []OperatorState) error {
-	var reloaded []*dsl.Node
-	for _, n := range r.reloaded {
-		if s := r.states[n]; !slices.ContainsFunc(all, func(by OperatorState) bool { return slices.Contains(by.reloads, s.node) }) {
-			reloaded = append(reloaded, n)
-		}
-	}
-	if !slices.ContainsFunc(reloaded, func(n *dsl.Node) bool { return len(n.TableInputs()) > 0 }) {
-		return nil
-	}
-	b, err := r.backfillWith(ctx, nil, nil)
-	if err != nil {
-		return err
-	}
-	obstacle := b.blocked
-	for _, n := range reloaded {
-		if gaps := b.unreadable(n); len(gaps) > 0 {
-			obstacle = causeOf(gaps)
-		}
-	}
-	if others := without(holdersOf(r.p.plan, snapshotsOf(b.graph)...), b.graph.operators); len(others) > 0 {
-		obstacle = fmt.Sprintf("%s would be older than the new snapshot", others[0].Name)
-	}
-	for i := range all {
-		switch s := &all[i]; {
-		case s.Fate != StateLost:
-		case obstacle != "":
-			s.Reason += "; tables cannot be loaded again, because " + obstacle + ", so their present rows will be missing"
-		default:
-			s.reloads = reloaded
-		}
-	}
-	return nil
-}
-
-// judgeSources returns the plans for the sources that have a verdict.
-func (r *rebuilds) judgeSources(ctx context.Context) (sources []OperatorState, _ error) {
-	for _, n := range r.p.staleNodes() {
-		if n.Kind != dsl.Source {
-			continue
-		}
-		s := r.p.staleState(n)
-		if n.Source.ReplaysAhead {
-			if err := r.judgeSnapshot(ctx, &s, n); err != nil {
-				return nil, err
-			}
-		} else if r.p.remedyRequested(n) {
-			s.Fate = StateLost
-			s.Refused, s.Remedy = false, ""
-			s.Reason += "; it continues without the changes that it has missed"
-		}
-		sources = append(sources, s)
-	}
-	return sources, nil
-}
-
-// judgeSnapshot plans to read the table of a stale source again, and to rebuild its holders.
-func (r *rebuilds) judgeSnapshot(ctx context.Context, s *OperatorState, n *dsl.Node) error {
-	requested := r.p.remedyRequested(n)
-	u, err := r.unitOf(ctx, n)
-	switch {
-	case err != nil && requested:
-		return err
-	case err != nil: // the verdict says more than an error of the source
-	case u.blocked != "":
-		s.Remedy = fmt.Sprintf("it cannot be rebuilt, because %s; to start over, run `millrace cleanup`, and then the pipeline under another name", u.blocked)
-	case len(u.lost) > 0 && !(requested && r.p.policy.AcceptGap):
-		s.Remedy = strings.TrimSuffix(s.Remedy, " --accept-gap") + " --accept-gap, since a rebuild lacks rows: " + describeGaps(u.lost)
-	case requested:
-		r.begin(s, u)
-	}
-	return nil
 }
 
 // markWaiting marks the operators that only a refused rebuild includes.
@@ -357,25 +242,4 @@ func rebuildRefused(all []OperatorState, n *dsl.Node) (refused bool) {
 		}
 	}
 	return refused
-}
-
-// recordLosses makes the next epoch record what operators lack that start without earlier rows. A backfill that
-// computes one of them then replaces that.
-func recordLosses(p *planner, found []OperatorState) {
-	for _, s := range found {
-		n, cause := s.node, "its state was dropped"
-		if n == nil || !keepsStreams(n) || plan.EmitsChanges(n) || s.Fate == StateRebuilt {
-			continue
-		}
-		if s.verdict == addedLate && !s.dropped {
-			cause = "it was added after input was read"
-		} else if s.verdict == nullsHeld && s.takesNulls {
-			cause = "rows that it held lack a column that was added to its input"
-		} else if !s.dropped || s.change == unusable && p.Resume.ReadsAllAgain(p.Recorded, plan.SourcesOf(n), p.plan) {
-			continue
-		}
-		if highest := p.past.highestInto(n); highest != columnar.MinTime {
-			p.last.AddLoss(n, p.last.NewLoss(n, cause, firstComplete(n, highest)))
-		}
-	}
 }

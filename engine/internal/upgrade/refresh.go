@@ -37,6 +37,7 @@ type refresh struct {
 	own       *backfillPlan   // that backfill, unless the table is rebuilt
 	rows      *tablerows.Copy // its result
 	skips     bool            // the user does without the table's present rows
+	edit      *conversion     // set if the target lacks nothing but that edit of the table's columns
 	// reopens is set if it writes only the open windows, after a rewind or an edit of columns; see committed.Epoch.Rewound.
 	reopens bool
 }
@@ -51,25 +52,38 @@ func (r *refresh) begin(p past, rebuild *backfillPlan) {
 		return
 	}
 	p.last.BeginRefresh(r.sink, r.stale == sweepStale)
-	var losses []committed.StateLoss
-	table := r.table()
-	switch b := cmp.Or(r.own, rebuild); {
-	case r.skips:
-		losses = append(losses, p.last.NewLoss(r.sink, "it has got only the later changes of "+table.Name, firstComplete(table, p.highestInto(table))))
-	case !r.backfills && !listsRows(r.sink):
-		return
-	case r.backfills && b.spared[table] != nil:
-		cause := "earlier windows could not be computed again"
-		if gaps := b.allGapsOf(table); len(gaps) > 0 {
-			cause += ": " + causeOf(gaps)
-		}
-		losses = append(losses, p.last.NewLoss(r.sink, cause, b.spared[table].Before()))
-		losses[0].Final = true
-	case r.own != nil && len(b.gapsOf(table)) > 0:
-		losses = append(losses, p.last.NewLoss(r.sink, causeOf(b.gapsOf(table)), firstComplete(table, reachOf(b.gapsOf(table)))))
-		losses[0].Accepted = true
+	if r.skips || r.backfills || listsRows(r.sink) {
+		p.last.SetLosses(r.sink, r.losses(p, cmp.Or(r.own, rebuild)))
 	}
-	p.last.SetLosses(r.sink, losses)
+}
+
+// losses returns what the target lacks after the refresh. b is the plan of the backfill that computes its rows, if any.
+func (r *refresh) losses(p past, b *backfillPlan) []committed.StateLoss {
+	table := r.table()
+	switch {
+	case r.skips:
+		return []committed.StateLoss{p.last.NewLoss(r.sink, "it has got only the later changes of "+table.Name, firstComplete(table, p.highestInto(table)))}
+	case r.own != nil && !plan.Windowed(table) && len(b.gapsOf(table)) > 0:
+		loss := p.last.NewLoss(r.sink, causeOf(b.gapsOf(table)), firstComplete(table, reachOf(b.gapsOf(table))))
+		loss.Accepted = true
+		return []committed.StateLoss{loss}
+	case !r.backfills || b.spared[table] == nil:
+		return nil
+	}
+	cause := "earlier windows could not be computed again"
+	if gaps := b.allGapsOf(table); len(gaps) > 0 {
+		cause += ": " + causeOf(gaps)
+	}
+	loss := p.last.NewLoss(r.sink, cause, b.spared[table].Before())
+	loss.Final = true
+	if r.edit == nil {
+		return []committed.StateLoss{loss}
+	}
+	losses := p.last.Losses(r.sink) // the other columns of spared windows are as right as before
+	if loss.Columns = r.edit.columns(); loss.Columns != nil {
+		losses = append(losses, loss)
+	}
+	return losses
 }
 
 // reopenedAs returns the name of a sink's target in committed.Epoch.Reopened.

@@ -44,7 +44,7 @@ func planSinks(ctx context.Context, p *planner, operators []OperatorState) ([]Op
 		if !plan.Keyed(c.table) || c.reason() == "" || c.isNew && !c.rebuilt && !(p.past.existed(c.table) && p.past.hadInput(c.table)) {
 			continue
 		}
-		s := OperatorState{Operator: n.Name, Sink: true, Fate: StateRefreshed, Reason: c.reason(), refresh: &refresh{sink: n}}
+		s := OperatorState{Operator: n.Name, Sink: true, Fate: StateRefreshed, Reason: c.reason(), refresh: &refresh{sink: n, edit: c.onlyColumns(p, operators)}}
 		s.waits = rebuildRefused(operators, c.table)
 		if !c.lost {
 			p.planStaleKeys(&s, c)

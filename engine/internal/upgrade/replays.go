@@ -324,7 +324,7 @@ func topicGaps(n *dsl.Node, partitions []partitionReplay, table bool, index time
 		compacted, compactedEnd = append(compacted, p.tp.String()), max(compactedEnd, end)
 	}
 	if deleted != nil {
-		g := newGap(fmt.Sprintf("source %s has records that are deleted (%s)", n.Name, someOf(deleted)), deletedEnd)
+		g := newGap(fmt.Sprintf("records of source %s are deleted (%s)", n.Name, someOf(deleted)), deletedEnd)
 		g.atStart = true
 		gaps = append(gaps, g)
 	}

@@ -1,0 +1,104 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// drop gives up an operator's state, which the run refuses unless the policy allows it. That discards what the operator
+// has from streams, but not its tables: it is reloaded. The tables that are computed from it follow.
+func (r *rebuilds) drop(s *OperatorState) {
+	s.markLost(r.p.policy)
+	if n := s.node; n.Table != nil || len(n.TableInputs()) > 0 {
+		r.reload(n)
+	}
+}
+
+// reload makes the run load an operator's tables again. Their new rows do not match those that its holders have.
+func (r *rebuilds) reload(n *dsl.Node) {
+	r.reloaded = append(r.reloaded, n)
+	for _, f := range r.p.plan.Stages {
+		holder := r.states[f.Head]
+		holds := slices.ContainsFunc(f.Head.Inputs, func(edges []dsl.Edge) bool {
+			return plan.IsTable(edges[0]) && slices.ContainsFunc(plan.PathsTo(edges...), func(path plan.TablePath) bool { return path.Origin == n })
+		})
+		if !holds || f.Head.Op.EmitsChanges || slices.Contains(r.rebuilt, f.Head) || slices.Contains(r.reloaded, f.Head) {
+			continue
+		}
+		if holder.change == unusable || holder.change == unfit && r.p.policy.drops(holder.Operator) {
+			continue // it is dropped in its turn
+		}
+		const cause = "it holds rows of a table whose state is dropped"
+		switch {
+		case holder.change == unfit:
+		case plan.ReadsOnlyTables(f.Head) || holder.absent && holder.change == unchanged:
+			holder.Fate, holder.Reason = StateRebuilt, cause
+			r.reload(f.Head)
+		default: // it holds rows of a stream too, so the user must decide
+			holder.set(unfit, cause)
+			holder.absent = false
+		}
+	}
+}
+
+// checkReloads lists the reloaded operators with every state that is lost, unless their tables cannot be read.
+func (r *rebuilds) checkReloads(ctx context.Context, all []OperatorState) error {
+	var reloaded []*dsl.Node
+	for _, n := range r.reloaded {
+		if !slices.ContainsFunc(all, func(by OperatorState) bool { return slices.Contains(by.reloads, n) }) { // or a rebuild has planned that
+			reloaded = append(reloaded, n)
+		}
+	}
+	if !slices.ContainsFunc(reloaded, func(n *dsl.Node) bool { return len(n.TableInputs()) > 0 }) {
+		return nil
+	}
+	b, err := r.backfillWith(ctx, nil, nil)
+	if err != nil {
+		return err
+	}
+	obstacle := b.blocked
+	for _, n := range reloaded {
+		if gaps := b.unreadable(n); len(gaps) > 0 {
+			obstacle = causeOf(gaps)
+		}
+	}
+	if others := without(holdersOf(r.p.plan, snapshotsOf(b.graph)...), b.graph.operators); len(others) > 0 {
+		obstacle = fmt.Sprintf("%s would be older than the new snapshot", others[0].Name)
+	}
+	for i := range all {
+		switch s := &all[i]; {
+		case s.Fate != StateLost:
+		case obstacle != "":
+			s.Reason += "; tables cannot be loaded again, because " + obstacle + ", so their present rows will be missing"
+		default:
+			s.reloads = reloaded
+		}
+	}
+	return nil
+}
+
+// recordLosses makes the next epoch record what operators lack that start without earlier rows. A backfill that
+// computes one of them then replaces that.
+func recordLosses(p *planner, found []OperatorState) {
+	for _, s := range found {
+		n, cause := s.node, "its state was dropped"
+		if n == nil || !keepsStreams(n) || plan.EmitsChanges(n) || s.Fate == StateRebuilt {
+			continue
+		}
+		if s.verdict == addedLate && !s.dropped {
+			cause = "it was added after input was read"
+		} else if s.verdict == nullsHeld && s.takesNulls {
+			cause = "rows that it held lack a column that was added to its input"
+		} else if !s.dropped || s.change == unusable && p.Resume.ReadsAllAgain(p.Recorded, plan.SourcesOf(n), p.plan) {
+			continue
+		}
+		if highest := p.past.highestInto(n); highest != columnar.MinTime {
+			p.last.AddLoss(n, p.last.NewLoss(n, cause, firstComplete(n, highest)))
+		}
+	}
+}

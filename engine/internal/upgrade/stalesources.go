@@ -1,0 +1,48 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+)
+
+// judgeSources returns the plans for the sources that have a verdict.
+func (r *rebuilds) judgeSources(ctx context.Context) (sources []OperatorState, _ error) {
+	for _, n := range r.p.staleNodes() {
+		if n.Kind != dsl.Source {
+			continue
+		}
+		s := r.p.staleState(n)
+		if n.Source.ReplaysAhead {
+			if err := r.judgeSnapshot(ctx, &s, n); err != nil {
+				return nil, err
+			}
+		} else if r.p.remedyRequested(n) {
+			s.Fate = StateLost
+			s.Refused, s.Remedy = false, ""
+			s.Reason += "; it continues without the changes that it has missed"
+		}
+		sources = append(sources, s)
+	}
+	return sources, nil
+}
+
+// judgeSnapshot plans to read the table of a stale source again, and to rebuild its holders.
+func (r *rebuilds) judgeSnapshot(ctx context.Context, s *OperatorState, n *dsl.Node) error {
+	requested := r.p.remedyRequested(n)
+	u, err := r.unitOf(ctx, n)
+	switch {
+	case err != nil && requested:
+		return err
+	case err != nil: // the verdict says more than an error of the source
+	case u.blocked != "":
+		s.Remedy = fmt.Sprintf("it cannot be rebuilt, because %s; to start over, run `millrace cleanup`, and then the pipeline under another name", u.blocked)
+	case len(u.lost) > 0 && !(requested && r.p.policy.AcceptGap):
+		s.Remedy = strings.TrimSuffix(s.Remedy, " --accept-gap") + " --accept-gap, since a rebuild lacks rows: " + describeGaps(u.lost)
+	case requested:
+		r.begin(s, u)
+	}
+	return nil
+}
