@@ -45,6 +45,31 @@ sinks: {out: {from: sums, topic: out}}
 	millrace(t, "", "consume", "out", "-b", addr).want(t, 0, `{"total":2.2}`, `{"total":4.40}`)
 }
 
+// The exact sum is another call. A rebuild over a gap must not give up the float's values for it.
+func TestStateWithFloatListsIsKeptOverAGap(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run := func(input, total string, flags ...string) outcome {
+		if err := os.WriteFile(input, []byte(`{"items":[{"price":1.10}]}`+"\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		path := file(t, "p.yaml", fmt.Sprintf(`pipeline: p
+sources: {orders: {file: '*.jsonl', format: json, schema: {items: [{price: decimal(2)}]}}}
+operators:
+  priced: {from: orders, set: {total: '%s'}}
+  sums: {from: priced, aggregate: {compute: {total: sum(total)}}}
+sinks: {out: {from: sums, topic: out}}
+`, total))
+		return millrace(t, "", append([]string{"run", path, "--data", "data", "--listen", "none", "--sync", "os"}, flags...)...)
+	}
+	run("a.jsonl", "float(sum(items, .price))").want(t, 0)
+	if err := os.Remove("a.jsonl"); err != nil {
+		t.Fatal(err)
+	}
+	run("b.jsonl", "sum(items, .price)", "--rebuild-state", "all").want(t, 0, "they stay floats")
+	addr, _ := server(t, "data")
+	millrace(t, "", "consume", "out", "-b", addr).want(t, 0, `{"total":2.2}`)
+}
+
 // dayFeed runs pipelines over a database's table with a date, whose feed grows between runs.
 type dayFeed struct {
 	t        *testing.T

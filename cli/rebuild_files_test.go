@@ -85,7 +85,7 @@ func TestRebuildFromFiles(t *testing.T) {
 	j.run("sum(amount)")
 
 	j.text = strings.Replace(j.text, "DIR/*.log", os.DevNull, 1)
-	j.plan("count()").want(t, exitFailed, "lost", "source sales cannot be read again", "pipe")
+	j.plan("count()").want(t, exitFailed, "to read no input", "source sales cannot be read again", "pipe")
 }
 
 func TestRebuildWithReferenceFile(t *testing.T) {
