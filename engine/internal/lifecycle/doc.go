@@ -33,11 +33,24 @@
 //  11. Only real states show. Each version of an atomic target behind a changefeed is the answer at some commit of its
 //     database, in their order, and a stream's row is joined as of its commit. Deliveries continue under load. A run
 //     that stops at a rejected row leaves such a version too, and a correction of the target or the row lets it continue.
+//  12. Retention is neutral. After input that was read is deleted, a step is refused and changes nothing, or all that it
+//     does not touch equals the model. No flag changes a final window whose input is gone. An edit of an aggregate's
+//     columns is never refused, and needs a flag only to add a call.
+//  13. Nothing is partial in silence. Any other value equals the model, is null or absent, or its sink publishes a loss.
+//     An added call is right or null until the user consents. A group that has all its rows has its values. While all
+//     input is there, a rebuild leaves no loss and needs no consent.
+//  14. An operator behind a table equals its query over that table, after any history, unless it has a loss. A row that
+//     feeds a lookup's table finds itself there.
+//  15. A query of a sink equals the model's rows, also by range, or says why not.
+//
+// TestAging plays the last four on scenarios of their own, which last for days. Input is trimmed, compacted or deleted,
+// sources are moved, and the user edits, rewinds and follows the advice of each refusal, with or without consent. With -v
+// it counts the refusals, since they obey every law.
 //
 // Streams are compared by their rows and tables by their last values. Where a result depends on
 // the order of arrival, the columns concerned are ignored, which leaves lost and doubled rows.
 //
-//	go test ./engine/internal/lifecycle -seeds 5000 -timeout 1h
+//	go test ./engine/internal/lifecycle -run 'TestLaws|TestAging' -seeds 5000 -timeout 1h
 //	go test ./engine/internal/lifecycle -seed 17 -seeds 1 -v
 //	go test ./engine/internal/lifecycle -run FaultAtEveryStep -every-step
 //
@@ -75,6 +88,10 @@
 //	iceberg                                       laws 1 to 8 and 10 for that sink, on a catalog in memory
 //	whole, wholecases, wholerebuild, wholestop    law 11
 //	bank, banktarget                              its database and its target
+//	aged, agedfile, ageddraw                      laws 12 to 15: their scenarios and pipelines, and how a seed draws them
+//	agedinput, agededit                           their events: input and its deletion; edits, rewinds and refusals
+//	agedmodel, agedshortfall                      their model, and which results an event may leave incomplete
+//	agedcheck, agedquery                          their checks of sinks, and of queries
 //	rest                                          shards without input
 //	shrink                                        smaller scenarios
 package lifecycle

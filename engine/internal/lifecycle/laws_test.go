@@ -34,7 +34,7 @@ func playSeeds(t *testing.T, draw func(seed uint64) scenario, seeds int) {
 				return
 			}
 			if *shrinking {
-				s, v = shrink(t, s, v)
+				s, v = shrink(s, v, func(s scenario) *violation { return play(t, s) })
 			}
 			t.Errorf("%s; repeat with -seed %d\n\n%v\n%s", v.symptom, seed, s, v.detail)
 		})

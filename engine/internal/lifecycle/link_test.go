@@ -25,7 +25,8 @@ var (
 // the log sees a frozen process. A step is a request that writes, the response to one, or a batch
 // at a pausing operator.
 type link struct {
-	log client.Cluster
+	log     client.Cluster
+	commits bool // see holdAtCommit
 
 	mu       sync.Mutex
 	steps    int           // left before it holds; 0 if it is not counting
@@ -43,6 +44,10 @@ func (l *link) holdAt(step int) {
 	defer l.mu.Unlock()
 	l.steps = step
 }
+
+// holdAtCommit is like holdAt for a link without traffic so far, which then counts only the requests that end a
+// transaction, and their responses.
+func (l *link) holdAtCommit(step int) { l.steps, l.commits = step, true }
 
 // hold makes the link hold now.
 func (l *link) hold() {
@@ -139,6 +144,9 @@ func (l *link) forward(ctx context.Context, to kmsg.Requestor, req kmsg.Request)
 		writes = true
 	case *kmsg.FetchRequest:
 		time.Sleep(rand.N(3 * time.Millisecond)) // so that sources interleave in different ways
+	}
+	if _, ends := req.(*kmsg.EndTxnRequest); l.commits {
+		writes = ends
 	}
 	if err := l.pass(writes); err != nil {
 		return nil, err

@@ -111,12 +111,15 @@ func (w *world) shutDown() {
 }
 
 // deleteRecords empties a partition, as retention does.
-func (w *world) deleteRecords(p client.TopicPartition) {
+func (w *world) deleteRecords(p client.TopicPartition) { w.deleteBefore(p, -1) }
+
+// deleteBefore trims a partition, whatever its topic's policy is.
+func (w *world) deleteBefore(p client.TopicPartition, offset int64) {
 	const policy = "cleanup.policy"
 	defer w.configure(p.Topic, policy, must(w.client.TopicConfigs(w.ctx, p.Topic))[policy])
 	w.configure(p.Topic, policy, "delete")
 	req := &kmsg.DeleteRecordsRequest{TimeoutMillis: 1000, Topics: []kmsg.DeleteRecordsRequestTopic{
-		{Topic: p.Topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: p.Partition, Offset: -1}}},
+		{Topic: p.Topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: p.Partition, Offset: offset}}},
 	}}
 	check(kerr.ErrorForCode(must(req.RequestWith(w.ctx, w.client.Cluster())).Topics[0].Partitions[0].ErrorCode))
 }

@@ -21,7 +21,8 @@ type pipeline struct {
 	sources                []source
 	nodes                  []node // each after its inputs
 	sinks                  []sink
-	text                   string // of an example, which takes the place of nodes and sinks
+	text                   string        // of an example or a life, which takes the place of nodes and sinks
+	age                    time.Duration // by which the world's clock is advanced before the log opens
 
 	// These are for law 9; see scenario.judge.
 	judged    bool

@@ -3,7 +3,6 @@ package lifecycle
 import (
 	"iter"
 	"slices"
-	"testing"
 )
 
 const (
@@ -14,13 +13,19 @@ const (
 	attempts = 2
 )
 
+// A shrinkable is a scenario or a life.
+type shrinkable[S any] interface {
+	smaller() iter.Seq[S]
+	isValid() bool
+}
+
 // shrink returns the smallest scenario that it finds with the same symptom, and its violation.
-func shrink(t *testing.T, s scenario, v *violation) (scenario, *violation) {
+func shrink[S shrinkable[S]](s S, v *violation, play func(S) *violation) (S, *violation) {
 	plays := 0
-	fails := func(candidate scenario) bool {
+	fails := func(candidate S) bool {
 		for i := 0; i < attempts && plays < shrinkPlays; i++ {
 			plays++
-			if found := play(t, candidate); found != nil && found.symptom == v.symptom {
+			if found := play(candidate); found != nil && found.symptom == v.symptom {
 				s, v = candidate, found
 				return true
 			}

@@ -115,14 +115,19 @@ func (s sink) rowsExcept(w *world, r relation, outdated func(message, values) bo
 	return rows
 }
 
-func (w *world) readTopic(name string) (all []message) {
+func (w *world) readTopic(name string) []message { return w.readTopicFrom(name, nil) }
+
+// readTopicFrom returns the records that each partition still has from an offset on.
+func (w *world) readTopicFrom(name string, from map[int32]int64) (all []message) {
 	fetcher := w.client.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted})
 	defer fetcher.Close()
+	starts := w.offsets(name, client.Earliest)
 	for partition, end := range w.offsets(name, client.LastStable) {
-		if end == 0 {
+		start := max(starts[partition], from[partition.Partition])
+		if start >= end {
 			continue
 		}
-		cursor := fetcher.Open(partition, 0)
+		cursor := fetcher.Open(partition, start)
 		for cursor.Position() < end {
 			_, fetched, err := fetcher.Next(w.ctx)
 			check(err)

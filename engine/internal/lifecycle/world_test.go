@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
@@ -115,6 +116,7 @@ func newWorld(t *testing.T, s scenario) *world {
 		scenario: s, ctx: t.Context(), dir: t.TempDir(), moved: map[string]int{},
 		here: &machine{"a", vfstest.NewMem()}, elsewhere: &machine{"b", vfstest.NewMem()},
 	}
+	time.Sleep(s.pipeline.age)
 	w.pipeline.foundLate = w.foundLate
 	w.database = &database{markers: map[string]int64{}, tables: map[string][]message{}}
 	check(os.Mkdir(filepath.Join(w.dir, outputDir), 0o755))

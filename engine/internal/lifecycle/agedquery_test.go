@@ -1,0 +1,133 @@
+package lifecycle
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/onengine/ask"
+)
+
+// The other laws have compared the sinks with the model. So law 15 compares a query with its sink's transcript,
+// and asks for a note wherever they or the model differ.
+
+// checkQueries queries some of the sinks, half of them by a range of days.
+func (a *aging) checkQueries(count int) {
+	random := rand.New(rand.NewPCG(a.seed, uint64(a.clock)+uint64(count)))
+	shown := a.file.shown()
+	for _, i := range random.Perm(len(shown))[:min(count, len(shown))] {
+		from, to := int64(never), int64(never)
+		if random.IntN(2) == 0 {
+			if from = (1 + random.Int64N(a.clock/day)) * day; random.IntN(2) == 0 {
+				to = from + (1+random.Int64N(3))*day
+			}
+		}
+		a.checkQuery(shown[i], from, to)
+	}
+}
+
+// timeColumn returns the column that dates the results of a part, or "" if the laws leave that open.
+func timeColumn(p part, results relation) string {
+	switch {
+	case p.verb == nil || p.looksUp():
+		return "at"
+	case slices.Contains(results.names(), "window_start"):
+		return "window_start"
+	case slices.Contains(results.key, "day"):
+		return "day"
+	}
+	return ""
+}
+
+// checkQuery checks law 15 for the sink of a part. from and to can be never.
+func (a *aging) checkQuery(p part, from, to int64) {
+	var models []relation
+	for _, r := range a.readings() {
+		models = append(models, a.evaluate(r)[p.name])
+	}
+	shape, q := models[0], ask.Query{Source: "p:" + p.sink()}
+	dated := timeColumn(p, shape)
+	if dated != "" && from != never {
+		if q.From = timestamp(from); to != never {
+			q.To = timestamp(to)
+		}
+	}
+	inRange := func(x values) bool {
+		return q.From == "" || x[dated] != nil && instantOf(x[dated]) >= from && (q.To == "" || instantOf(x[dated]) < to)
+	}
+	answer, notes := a.ask(q)
+	says := func(words ...string) bool {
+		return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(strings.Join(notes, "\n"), word) })
+	}
+	namesLoss := says("counts only", "count only a", "count only rows")
+	fail := func(symptom string, x values) {
+		violated("law 15: "+symptom, "the query of %s from %q to %q has the notes %q, and concerns\n     %v", q.Source, q.From, q.To, notes, x)
+	}
+	if a.past.rewound && says("figures can be wrong") {
+		return
+	}
+	t, held := a.transcript(p), a.holding(p, shape)
+	unmatched := bag{}
+	columns := shape.names(text, number, instant, other)
+	for _, x := range answer {
+		unmatched[x.format(columns)]++
+	}
+	for _, slot := range sortedKeys(held.slots) {
+		r := held.slots[slot]
+		former := r.step < a.career(p.name).reshaped
+		wanted := modelRows(models, held.identity, r.values)
+		switch shown := r.values.format(columns); {
+		case !inRange(r.values):
+		case unmatched[shown] > 0:
+			unmatched[shown]--
+			if !former && !namesLoss && a.isPartial(p, a.present(p, r), wanted, columns) {
+				fail("a query does not say that a result is incomplete", r.values)
+			}
+		case t.trimmed && (namesLoss || says("has deleted its oldest records")):
+		case namesLoss && t.finals[slot].values == nil: // a final window stays in spite of a loss
+		case former && (a.past.rewound || a.file.bounded || says("changed are left out")):
+		case !former && len(wanted) < len(models): // a later version or run has taken it back
+		default:
+			fail("a query lacks a row", r.values)
+		}
+	}
+	for _, x := range answer {
+		if unmatched[x.format(columns)] > 0 {
+			fail("a query has a row too many", x)
+		}
+	}
+}
+
+// modelRows returns the row with the identity of x from each relation that has one.
+func modelRows(models []relation, identity []string, x values) (all []values) {
+	for _, r := range models {
+		if i := slices.IndexFunc(r.rows, func(o row) bool { return o.values.format(identity) == x.format(identity) }); i >= 0 {
+			all = append(all, r.rows[i].values)
+		}
+	}
+	return all
+}
+
+// isPartial reports whether a result has a value that the model does not give.
+func (a *aging) isPartial(p part, x values, wanted []values, columns []string) bool {
+	return a.followsModel(p) && slices.ContainsFunc(columns, func(name string) bool {
+		return x[name] != nil && !slices.ContainsFunc(wanted, func(w values) bool { return same(w[name], x[name]) })
+	})
+}
+
+func (a *aging) ask(q ask.Query) (rows []values, notes []string) {
+	var out bytes.Buffer
+	var summary ask.Summary
+	plan, err := ask.Topic(a.ctx, q, ask.Env{Cluster: a.client.Cluster(), TempDir: a.dir})
+	if err == nil {
+		summary, err = plan.Run(a.ctx, ask.NewWriter(&out, "json", false, nil))
+	}
+	if err != nil {
+		violated("law 15: a query fails", "%s from %q to %q: %v", q.Source, q.From, q.To, err)
+	}
+	for line := range bytes.Lines(out.Bytes()) {
+		rows = append(rows, decodeValues(line))
+	}
+	return rows, summary.Notes
+}
