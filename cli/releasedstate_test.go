@@ -259,7 +259,7 @@ func feedShopWith(t *testing.T, b *background, addr string, from, to int, before
 
 // runShop runs the pipeline from a half of the input to its end. It returns the sorted rows of
 // each stream that the pipeline writes, and the current rows of each table.
-func runShop(t *testing.T, pipeline, dir string, from int) map[string][]string {
+func runShop(t *testing.T, pipeline, dir string, from int, flags ...string) map[string][]string {
 	t.Helper()
 	if from == 0 {
 		addr, node := server(t, dir)
@@ -268,7 +268,7 @@ func runShop(t *testing.T, pipeline, dir string, from int) map[string][]string {
 		node.stop(t)
 	}
 	addr := ownAddress(t)
-	b := start(t, "run", pipeline, "--data", dir, "--listen", addr, "--epoch", "20ms")
+	b := start(t, append([]string{"run", pipeline, "--data", dir, "--listen", addr, "--epoch", "20ms"}, flags...)...)
 	b.until(t, "running running")
 	feedShop(t, b, addr, from, 2)
 	if status := b.stop(t); status != 0 {

@@ -82,8 +82,13 @@ func (f blueprint) upstream(name string) []string {
 }
 
 // behind returns the parts that depend on a name, including the one that has it.
-func (f blueprint) behind(name string) []part {
-	return slices.DeleteFunc(slices.Clone(f.parts), func(p part) bool { return !slices.Contains(f.upstream(p.name), name) })
+func (f blueprint) behind(name string) (all []part) {
+	for _, p := range f.parts {
+		if slices.Contains(f.upstream(p.name), name) {
+			all = append(all, p)
+		}
+	}
+	return all
 }
 
 // windowOf returns the aggregate with a window that a part is or depends on, or the zero value.
