@@ -96,7 +96,9 @@ func (f *gapFinder) into(node *dsl.Node) []gap {
 		}
 	}
 	if slices.Contains(f.graph.reloaded, n) && keepsStreams(n) {
-		gaps = append(gaps, newGap(fmt.Sprintf("the state of %s was dropped", n.Name), f.past.highestInto(n)))
+		dropped := newGap(fmt.Sprintf("the state of %s was dropped", n.Name), f.past.highestInto(n))
+		dropped.givenUp = true
+		gaps = append(gaps, dropped)
 	}
 	if lack := f.graph.lacking[n]; lack != "" {
 		kept := newGap(lack, f.past.highestInto(n))

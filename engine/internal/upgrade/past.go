@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -25,9 +26,9 @@ func (p past) existed(n *dsl.Node) bool {
 // isNew reports whether the last epoch is known to lack a keyed operator. The first release recorded none.
 func (p past) isNew(n *dsl.Node) bool { return p.recorded.Epoch.Names != nil && !p.existed(n) }
 
-// hadInput reports whether an earlier run has read a source that feeds one of the nodes.
+// hadInput reports whether an earlier run has read a source that feeds one of the nodes, or once did.
 func (p past) hadInput(nodes ...*dsl.Node) bool {
-	return slices.ContainsFunc(plan.UpstreamOf(p.plan.Graph, nodes), func(n *dsl.Node) bool {
+	return len(p.formerInputs(nodes...)) > 0 || slices.ContainsFunc(plan.UpstreamOf(p.plan.Graph, nodes), func(n *dsl.Node) bool {
 		if n.Kind != dsl.Source {
 			return false
 		}
@@ -45,6 +46,16 @@ func (p past) hadInput(nodes ...*dsl.Node) bool {
 	})
 }
 
+// formerInputs returns those of some nodes, and of all that feed them.
+func (p past) formerInputs(nodes ...*dsl.Node) (all []committed.Input) {
+	for n := range plan.Feeding(p.plan.Graph, nodes...) {
+		if n != nil {
+			all = append(all, p.last.FormerInputs(n)...)
+		}
+	}
+	return all
+}
+
 // highestInto returns a bound of the event times in the rows that earlier runs have read for a node.
 func (p past) highestInto(n *dsl.Node) int64 {
 	t := columnar.MinTime
@@ -54,6 +65,9 @@ func (p past) highestInto(n *dsl.Node) int64 {
 		} else if n.Table != nil && !plan.Windowed(n) && p.hadInput(source) {
 			return columnar.MaxTime
 		}
+	}
+	for _, in := range p.formerInputs(n) {
+		t = max(t, *cmp.Or(in.End, new(columnar.MaxTime)))
 	}
 	return t
 }

@@ -126,6 +126,9 @@ func TestFates(t *testing.T) {
 		{"a former topic", []string{total}, newTopic, 0, newKey, "rebuild=all", "total refused"},
 		{"a topic that is left in the same edit", []string{total}, nil, 0, func(file string) string { return newTopic(newKey(file)) }, "rebuild=all", "total refused"},
 		{"a former topic, with consent", []string{total}, newTopic, 0, newKey, "rebuild=all accept", "total rebuilt! with a loss since 03-01"},
+		{"dropped before the new topic has rows", []string{total}, nil, 0, func(file string) string { return newTopic(newKey(file)) }, "drop=total", "total lost! with a loss since 03-01"},
+		{"new behind a table of a former topic", []string{total}, nil, 0, func(string) string { return newTopic(fileOf(total, best)) }, "", "best refused, total kept"},
+		{"the reader of a dropped table needs no consent", []string{total, best}, nil, 0, newKey, "drop=total rebuild=best", "best rebuilt!, total lost! with a loss since 03-01"},
 		{"back at the former topic", []string{total}, newTopic, 0, func(string) string { return newFilter(fileOf(total)) }, "rebuild=all", "total kept!"},
 
 		{"removed", []string{total}, nil, 0, having(), "rebuild=all accept", "total refused"},
