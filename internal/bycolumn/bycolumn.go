@@ -80,6 +80,8 @@ func Of(p *operators.Plan) State {
 type Edit interface {
 	// Added returns the calls for which the stored state has nothing.
 	Added() []Call
+	// Removed describes the stored calls whose state is discarded.
+	Removed() []string
 	// ChangesResults reports whether the operator now emits other rows, names aside.
 	ChangesResults() bool
 	// FormerNotes returns the operators.Plan.Notes of the version that wrote the state, as far as its layout tells.

@@ -336,7 +336,7 @@ func TestAcceptedSessionKeepsCarriedElements(t *testing.T) {
 		epochs = append(epochs, editedEpoch{events: []event{{at: second * 1e6, price: second % 6}, {at: second*1e6 + 5e5, price: int64(0)}}})
 	}
 	for _, kind := range []string{"sessions", "early sessions"} {
-		plan := editedPlan(t, kind, operatortest.Map{{"prices", "count_distinct(price)"}, {"n", "count()"}}, bycolumn.Late{"count_distinct(price: int64|null)": bycolumn.Accepted})
+		plan := editedPlan(t, kind, operatortest.Map{{"prices", "count_distinct(price)"}, {"n", "count()"}}, bycolumn.Late{"count_distinct(price: int64)": bycolumn.Accepted})
 		replay := newEditedRun(t, plan, 1<<30).open().play(4, epochs[4:8])
 		got := newEditedRun(t, editedPlan(t, kind, operatortest.Map{{"n", "count()"}}, nil), 1<<30).open().play(0, epochs[:8]).edited(plan, 1<<30, replay, 4e6)
 		rows := slices.Collect(maps.Values(got.play(8, epochs[8:]).reach(columnar.MaxTime).results))
@@ -348,7 +348,7 @@ func TestAcceptedSessionKeepsCarriedElements(t *testing.T) {
 
 // A key that expires and returns has lost its mask, unless a row that is older than the call has waited for it.
 func TestMaskGoesWithExpiredKey(t *testing.T) {
-	plan := editedPlan(t, "expire", operatortest.Map{{"n", "count()"}, {"total", "sum(price)"}}, bycolumn.Late{"sum(price: int64|null)": bycolumn.Masked})
+	plan := editedPlan(t, "expire", operatortest.Map{{"n", "count()"}, {"total", "sum(price)"}}, bycolumn.Late{"sum(price: int64)": bycolumn.Masked})
 	at := func(page, second int64) event { return event{page: page, at: second * 1e6, price: int64(5)} }
 	old := newEditedRun(t, editedPlan(t, "expire", operatortest.Map{{"n", "count()"}}, nil), 1<<30).open()
 	old.play(0, []editedEpoch{{events: []event{at(1, 0), at(2, 4)}}})

@@ -3,6 +3,7 @@ package aggregate
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/internal/bycolumn"
@@ -100,7 +101,8 @@ func (c *computation) EditOf(layout statestore.StateLayout) bycolumn.Edit {
 		if at < 0 || !c.meansSameIn(was.zone, k) {
 			continue
 		}
-		if e.from[i] = &was.calls[at]; e.from[i].isLate() && !k.isLate() {
+		e.from[i] = &was.calls[at]
+		if !k.isLate() && (e.from[i].isLate() || strings.Count(e.from[i].definition, "|null") > strings.Count(k.definition, "|null")) {
 			return nil // its column would have nulls that its type does not allow
 		}
 	}
@@ -115,6 +117,16 @@ func (e *edit) Added() (added []bycolumn.Call) {
 		}
 	}
 	return added
+}
+
+// Removed implements bycolumn.Edit.
+func (e *edit) Removed() (removed []string) {
+	for _, k := range e.was.calls {
+		if !slices.ContainsFunc(e.from, func(kept *call) bool { return kept != nil && kept.id == k.id }) {
+			removed = append(removed, k.definition)
+		}
+	}
+	return removed
 }
 
 // ChangesResults implements bycolumn.Edit.

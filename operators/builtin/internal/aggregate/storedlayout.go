@@ -117,8 +117,11 @@ func identify(note string, plan *aggfunc.Plan) (id, definition string) {
 		rest = " where " + spelling.Normal(d.where) + rest
 	}
 	definition = d.name + "(" + strings.Join(args, ", ") + ")" + rest
+	for i := range args { // every function skips nulls, so its state is the same with and without them
+		args[i] = strings.TrimSuffix(args[i], "|null")
+	}
 	if plan.Shared == "" {
-		return definition, definition
+		return d.name + "(" + strings.Join(args, ", ") + ")" + rest, definition
 	}
 	return plan.Shared + "(" + args[0] + ")" + rest, definition
 }
