@@ -115,13 +115,12 @@ sinks:
 	}
 	j.write("shops.csv", "id,city", "a,Oslo")
 	run("count()", `{"city":"Oslo","n":1}`, saleAt("00:10", 7), saleAt("01:10", 10), saleAt("01:20", 100))
-	j.plan("sum(amount)").want(t, exitFailed, "shops again, about 1 row")
+	j.plan("sum(amount)").want(t, exitFailed, "sales again from", "today's answers")
 	run("sum(amount)", `{"city":"Oslo","n":1110}`, saleAt("01:30", 1000), saleAt("02:10", 5), saleAt("02:20", 6))
 
-	j.must(os.Remove(j.path("shops.csv")))
-	j.plan("min(amount)").want(t, exitFailed, "lost", "shops.csv is missing")
+	j.must(os.Remove(j.path("shops.csv"))) // the join's state has the table
+	j.plan("min(amount)").want(t, exitFailed, "needs rebuild", "--rebuild-state hourly to read sales again")
 	j.write("shops.csv", "id,city", "a,Oslo", "b,Rome")
-	j.plan("min(amount)").want(t, exitFailed, "needs rebuild", "its file has changed")
 	run("min(amount)", `{"city":"Oslo","n":5}`, saleAt("03:10", 1))
 }
 
@@ -165,4 +164,29 @@ COMPUTE, aggregate: {compute: {n: sum(staff)}}}
 	j.run("  depots: {file: " + j.path("depots.csv") + ", schema: {id: string, staff: int64}, table: {key: id}}\noperators:\n  total: {from: [shops, depots]")
 	addr, _ := server(t, j.path("data"))
 	millrace(t, "", "consume", "total", "--brokers", addr).want(t, exitOK, `"n":110}`)
+}
+
+// TestRewindSparesWindowsOfDeletedFiles: the oldest file held all later windows open, so --accept-gap deleted them. And
+// once the file was back, the loss never ended.
+func TestRewindSparesWindowsOfDeletedFiles(t *testing.T) {
+	testseed.Slow(t)
+	t.Parallel()
+	j := changingJob{t, t.TempDir(), strings.Replace(hourlySales, "{from: result, stdout: {}, format: json}", "{from: hourly, topic: out}", 1)}
+	data := []string{"--data", j.path("data")}
+	rewindAndCount := func(flags ...string) outcome {
+		millrace(t, "", slices.Concat([]string{"pipeline", "rewind", j.version("count()"), "--to", "earliest", "--yes"}, data, flags)...).want(t, exitOK)
+		j.run("count()")
+		return millrace(t, "", append([]string{"query", "sales:out", "--compute", "n: sum(n)"}, data...)...)
+	}
+	j.write("a.log", saleAt("00:10", 1), saleAt("01:10", 1))
+	j.write("b.log", saleAt("02:10", 1), saleAt("03:10", 1))
+	j.write("c.log", saleAt("04:10", 1), saleAt("05:10", 1))
+	j.run("count()")
+	j.must(os.Remove(j.path("b.log")))
+	rewindAndCount("--accept-gap").want(t, exitOK, `{"n":6}`, "incomplete: hourly counts only rows since 2026-01-01T04:00:00Z")
+	j.write("b.log", saleAt("02:10", 1), saleAt("03:10", 1))
+	o := rewindAndCount()
+	if o.want(t, exitOK, `{"n":6}`); strings.Contains(o.stderr, "incomplete") {
+		t.Errorf("the loss has not ended: %s", o.stderr)
+	}
 }

@@ -49,6 +49,8 @@ type Joiner interface {
 type NullFiller interface {
 	// NullsFit reports whether all that the rows lack is columns of the input whose types allow null.
 	NullsFit() bool
+	// NullsWouldFit reports whether NullsFit would hold if all columns of the input allowed null.
+	NullsWouldFit() bool
 }
 
 // WindowTable is an operator that can emit a table of windows, and forgets those that are final. The last column of

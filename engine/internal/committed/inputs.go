@@ -22,6 +22,9 @@ import (
 // AnyInput is the Index of a former Input of which it is unknown where its rows went.
 const AnyInput = -1
 
+// maxFiles keeps Input.Files far below the size of a record.
+const maxFiles = 128
+
 // Input is a source whose rows reach a node, or once did.
 type Input struct {
 	Index  int    `json:"index"`            // among the node's inputs
@@ -39,6 +42,8 @@ type Input struct {
 	// GivenUp is set if the state was replaced since, without those rows. The entry still protects final windows, and
 	// keeps the loss from ending.
 	GivenUp bool `json:"given_up,omitzero"`
+	// Files holds the last positions of the splits that a rewind has gone without, unless they are too many.
+	Files map[string][]byte `json:"files,omitempty"`
 }
 
 func (in Input) is(other Input) bool {
@@ -63,15 +68,30 @@ func (c *Epoch) GiveUpInputs(n *dsl.Node, gone func(Input) bool) {
 }
 
 // GiveUpRows makes the next epoch record that the nodes behind a source do without some of its rows, which its
-// position no longer shows. end is the highest event time among those.
-func (c *Epoch) GiveUpRows(source *dsl.Node, end int64) {
+// position no longer shows. end is the highest event time among those, and files holds the positions of their splits.
+func (c *Epoch) GiveUpRows(source *dsl.Node, end int64, files map[string][]byte) {
+	if len(files) > maxFiles {
+		files = nil
+	}
 	for _, n := range c.plan.Graph.Nodes {
 		for i := range n.Inputs {
 			if hasProvenance(n) && slices.Contains(c.sourcesAt(n, i), source) {
 				p := c.provenanceOf(n)
-				p.Inputs = append(p.Inputs, Input{Index: i, Source: c.StableName(source), Former: true, End: knownTime(end), GivenUp: true})
+				p.Inputs = append(p.Inputs, Input{Index: i, Source: c.StableName(source), Former: true, End: knownTime(end), GivenUp: true, Files: files})
 				c.setProvenance(n, p)
 			}
+		}
+	}
+}
+
+// RegainRows makes the next epoch undo each GiveUpRows of a source whose files are back.
+func (c *Epoch) RegainRows(source *dsl.Node, areBack func(files map[string][]byte) bool) {
+	for _, n := range c.plan.Graph.Nodes {
+		p := c.provenanceOf(n)
+		had := len(p.Inputs)
+		p.Inputs = slices.DeleteFunc(p.Inputs, func(in Input) bool { return in.Source == c.StableName(source) && in.Files != nil && areBack(in.Files) })
+		if len(p.Inputs) < had {
+			c.setProvenance(n, p)
 		}
 	}
 }

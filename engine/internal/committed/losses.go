@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // StateLoss says that the state of an operator, or the target of a table's sink, lacks rows.
@@ -77,27 +78,68 @@ func (c *Epoch) NewLoss(n *dsl.Node, cause string, since int64) StateLoss {
 // heldBy returns a loss as a node records it.
 func (c *Epoch) heldBy(n *dsl.Node, l StateLoss) StateLoss {
 	l.Open = nil
-	if at, known := c.EmittedBy(n); known && plan.Windowed(n) {
-		l.Open = &at
+	if !plan.Windowed(n) {
+		return l
 	}
+	at, known := c.EmittedBy(n)
+	if !known {
+		at = Accepts(n, c.leastWatermark(n))
+	}
+	l.Open = &at
 	return l
 }
 
+// leastWatermark returns the least committed watermark upstream of a node, or MinTime.
+func (c *Epoch) leastWatermark(n *dsl.Node) int64 {
+	var all []int64
+	for _, source := range plan.SourcesOf(n) {
+		for tp := range c.loaded.OffsetsIn(c.plan.SourceTopic(source)) {
+			at, _ := c.loaded.Position(tp)
+			all = append(all, at.Watermark)
+		}
+		for key, at := range c.positions {
+			if key.Source == source.Name {
+				all = append(all, at.WatermarkOrMin())
+			}
+		}
+	}
+	if all == nil {
+		return columnar.MinTime
+	}
+	return slices.Min(all)
+}
+
 // EndLosses makes the next epoch record that the state of some operators has all its rows again. The loss of a
-// window stays if a stream has got its result meanwhile, since nothing writes that again.
-func (c *Epoch) EndLosses(operators []*dsl.Node) {
+// window stays if it has become final meanwhile, unless the sinks get it again. again returns the least start of those windows.
+func (c *Epoch) EndLosses(operators []*dsl.Node, again func(*dsl.Node) int64) {
 	for _, n := range operators {
 		p := c.provenanceOf(n)
-		at, _ := c.EmittedBy(n)
-		p.Losses = slices.DeleteFunc(p.Losses, func(l StateLoss) bool {
-			return !l.Final && (!plan.Windowed(n) || n.Table != nil || l.Open == nil || n.Op.Timing.FirstEnd(*l.Open) > at)
-		})
+		p.Losses = slices.DeleteFunc(p.Losses, func(l StateLoss) bool { return !plan.Windowed(n) || !c.outlasts(l, n, again(n)) })
 		for i := range p.Losses {
 			p.Losses[i].Final = true
 		}
 		c.setProvenance(n, p)
 	}
 	c.inheritLosses()
+}
+
+// outlasts reports whether a final window of an operator has a loss, and begins before a time.
+func (c *Epoch) outlasts(l StateLoss, n *dsl.Node, before int64) bool {
+	at, known := c.EmittedBy(n)
+	switch t := n.Op.Timing; {
+	case before == columnar.MinTime:
+		return false
+	case l.Final || l.Columns != nil || l.Open == nil: // it can concern windows that were final before it
+		return true
+	case !known || at == columnar.MinTime:
+		return false
+	case *l.Open == columnar.MinTime:
+		return true
+	case t.FirstStart != nil:
+		return t.FirstEnd(*l.Open) <= at && t.FirstStart(*l.Open) < before
+	default:
+		return t.FirstEnd(*l.Open) <= at
+	}
 }
 
 // ClearLosses makes the next epoch record that all results of some nodes are computed again.
@@ -114,7 +156,7 @@ func (c *Epoch) ClearLosses(nodes []*dsl.Node) {
 // inheritLosses copies losses to the operators that keep rows of a stream.
 func (c *Epoch) inheritLosses() {
 	for n, losses := range c.allLosses() {
-		if !plan.Keyed(n) || !hasProvenance(n) || n.Op.Lookup || plan.ReadsOnlyTables(n) {
+		if !copiesLosses(n) {
 			continue
 		}
 		if p := c.provenanceOf(n); len(losses) > len(p.Losses) {
@@ -122,6 +164,10 @@ func (c *Epoch) inheritLosses() {
 			c.setProvenance(n, p)
 		}
 	}
+}
+
+func copiesLosses(n *dsl.Node) bool {
+	return plan.Keyed(n) && hasProvenance(n) && !n.Op.Lookup && !plan.ReadsOnlyTables(n)
 }
 
 // allLosses returns the recorded losses of each node, followed by the others that it inherits.
@@ -132,11 +178,10 @@ func (c *Epoch) allLosses() map[*dsl.Node][]StateLoss {
 		if hasProvenance(n) {
 			losses = c.Losses(n)
 		}
-		keepsRows := plan.Keyed(n) && hasProvenance(n) && !n.Op.Lookup
 		for i, edges := range n.Inputs {
 			for _, e := range slices.DeleteFunc(slices.Clone(edges), plan.CarriesRejected) {
 				for _, l := range all[e.From] {
-					if l.Final && keepsRows || slices.ContainsFunc(losses, l.is) {
+					if l.Final && copiesLosses(n) || slices.ContainsFunc(losses, l.is) {
 						continue
 					}
 					if plan.Keyed(n) && plan.IsTableInput(n, i) && !plan.ReadsOnlyTables(n) { // a row of any time can miss its partner

@@ -85,6 +85,45 @@ func TestSweepSparesFinalWindows(t *testing.T) {
 	})
 }
 
+// A later rewind ended the loss, although the partial window had become final, and was not written again.
+func TestLossOfAFinalWindowStays(t *testing.T) {
+	withMeter(t, earlyPerMinute, func(m *meter) {
+		m.writeRows(4)
+		m.run()
+		m.operator, m.policy.Drop = withoutKey(m.operator), []string{"op"}
+		m.run()
+		m.policy.Drop = nil
+		m.closeUntil(4)
+		m.run()
+		check(m.rewind(minute(3)))
+		m.run()
+		m.wantLosses("operator op is incomplete: its final results count only rows since 1999-12-31T00:01:00Z, because its state was dropped")
+		check(m.rewind(time.Time{}))
+		m.run()
+		m.wantLosses()
+	})
+}
+
+// The sum became null for good.
+func TestColumnThatComesToAllowNullKeepsItsTotal(t *testing.T) {
+	withMeter(t, total, func(m *meter) {
+		m.writeUntil(2)
+		m.run()
+		m.trim(1)
+		m.valueType, m.policy.Rebuild = "int64|null", []string{"all"}
+		m.writeUntil(3)
+		m.run()
+		if results := m.results(); results[len(results)-1] != "18" {
+			t.Errorf("the totals are %v", results)
+		}
+		m.wantLosses()
+		m.valueType = "int64" // a group may have had only nulls
+		if err := m.running(func() {}); !errors.As(err, new(*engine.StateLossError)) {
+			t.Errorf("the run returned %v", err)
+		}
+	})
+}
+
 func TestLossOfDroppedStateEndsWithARebuild(t *testing.T) {
 	withMeter(t, total, func(m *meter) {
 		m.writeUntil(1)

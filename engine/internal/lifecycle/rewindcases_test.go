@@ -30,19 +30,19 @@ const (
 // A meter is a pipeline over a topic whose first partition gets a row every ten seconds. The second stays quiet.
 type meter struct {
 	*world
-	t                       *testing.T
-	operator, start, timing string
-	rows                    int
-	disk                    *vfstest.Mem
-	policy                  engine.StatePolicy
-	handler                 slog.Handler
+	t                          *testing.T
+	operator, start, valueType string
+	rows                       int
+	disk                       *vfstest.Mem
+	policy                     engine.StatePolicy
+	handler                    slog.Handler
 }
 
 func withMeter(t *testing.T, operator string, do func(*meter)) {
 	t.Parallel()
 	if v := inWorld(t, scenario{pipeline: pipeline{tasks: 1}}, func(w *world) {
 		check(w.client.CreateTopics(w.ctx, client.TopicSpec{Name: "in", Partitions: 2}))
-		do(&meter{world: w, t: t, operator: operator, start: "earliest", disk: vfstest.NewMem(), handler: slog.DiscardHandler})
+		do(&meter{world: w, t: t, operator: operator, start: "earliest", valueType: "int64", disk: vfstest.NewMem(), handler: slog.DiscardHandler})
 	}); v != nil {
 		t.Fatal(v.detail)
 	}
@@ -68,12 +68,12 @@ func (m *meter) options() engine.Options {
 	text := fmt.Sprintf(`pipeline: p
 options: {state_partitions: 2, uncommitted_max_bytes: 64KiB}
 sources:
-  in: {topic: {name: in, start: %s}, schema: {k: string, v: int64, at: timestamp(ms)}, event_time: {field: at, out_of_order: 0s, idle: 1s%s}}
+  in: {topic: {name: in, start: %s}, schema: {k: string, v: %s, at: timestamp(ms)}, event_time: {field: at, out_of_order: 0s, idle: 1s}}
 operators:
   op: {from: in, %s}
 sinks:
   out: {from: op, topic: out}
-`, m.start, m.timing, m.operator)
+`, m.start, m.valueType, m.operator)
 	return engine.Options{
 		Graph: must(dsl.Parse("p.yaml", []byte(text), dsl.Catalog{})), Cluster: m.client.Cluster(),
 		FS: vfstest.NewMem(), StateDir: "state", Logger: slog.New(m.handler), State: new(m.policy),

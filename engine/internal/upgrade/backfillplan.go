@@ -18,7 +18,8 @@ type backfillPlan struct {
 	finder *gapFinder
 	graph  *backfillGraph
 	// open returns the earliest event time that an operator accepts when the backfill ends.
-	open func(*dsl.Node) int64
+	open    func(*dsl.Node) int64
+	rewinds bool // the pipeline then goes on from there, and emits its results again
 	// blocked says why it cannot run, whatever the user accepts; "" if it can.
 	blocked string
 
@@ -137,9 +138,14 @@ func (b *backfillPlan) findSpared() map[*dsl.Node]*plan.Spared {
 		} else {
 			s.Open = b.open(n)
 		}
+		computed := slices.Contains(b.graph.operators, n)
+		if highest := b.finder.past.highestInto(n); computed && last.HasLedgers && highest != columnar.MaxTime {
+			// The oldest of several files holds later windows open, but the end of the input has emitted them.
+			s.Open = max(s.Open, committed.Accepts(n, highest))
+		}
 		if was, had := last.Spared(n); had { // a rewind may have opened them again
 			s.Open = max(s.Open, was.Open)
-			if !slices.Contains(b.graph.operators, n) { // what follows it may still lack them
+			if !computed { // what follows it may still lack them
 				s.Complete = max(s.Complete, was.Complete)
 			}
 		}
@@ -228,7 +234,7 @@ func (b *backfillPlan) record(operators []*dsl.Node, accepted bool) {
 	for n, s := range b.spared {
 		last.Spare(n, s)
 	}
-	last.EndLosses(operators)
+	last.EndLosses(operators, b.writesAgain)
 	for _, n := range operators {
 		if gaps := b.incomplete[n]; len(gaps) > 0 && !followsOnly(n) {
 			loss := last.NewLoss(n, causeOf(gaps), firstComplete(n, reachOf(gaps)))
@@ -245,6 +251,23 @@ func (b *backfillPlan) record(operators []*dsl.Node, accepted bool) {
 			return slices.Contains(b.graph.reloaded, n) || b.finder.isReplayed(slices.Concat(inputs...)...)
 		})
 	}
+}
+
+// writesAgain returns the least start of the windows of an operator that its sinks get again, or MaxTime.
+func (b *backfillPlan) writesAgain(n *dsl.Node) int64 {
+	from := columnar.MinTime
+	if b.rewinds {
+		from = firstNeeded(n, b.open(n))
+		if n.Op.Timing.Reach == 0 { // nothing tells where they begin
+			from = b.open(n)
+		}
+	} else if n.Table == nil {
+		from = columnar.MaxTime
+	}
+	if s := b.spared[n]; s != nil {
+		from = max(from, s.Before())
+	}
+	return from
 }
 
 // reindex takes the index of event times from the backfill, where that has read a whole partition.

@@ -136,6 +136,9 @@ func (p *planner) checkLateCalls(found []OperatorState) error {
 func (p *planner) recordCalls() {
 	for _, f := range p.plan.Stages {
 		p.last.SetCalls(f.Head, callsOf(f.Head))
+		if p.policy.AcceptGap && slices.ContainsFunc(callsOf(f.Head), func(call bycolumn.Call) bool { return call.Late == bycolumn.Masked }) {
+			p.logger.Warn(fmt.Sprintf("--accept-gap leaves the nulls in the new columns of %s: it works only after all workers were stopped, and unless another operator reads its early results", f.Head.Name))
+		}
 	}
 	for _, sink := range p.plan.TableSinks() { // the loss of a column ends with it
 		was := p.last.Losses(sink)

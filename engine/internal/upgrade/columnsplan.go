@@ -139,12 +139,28 @@ func (r *rebuilds) planReplay(ctx context.Context, c *conversion) error {
 	gaps := slices.DeleteFunc(b.allGapsOf(n), func(g gap) bool { return g.givenUp })
 	c.replay, c.cause = nil, cmp.Or(b.blocked, causeOf(gaps))
 	c.reach, c.highest = reachOf(gaps), p.past.highestInto(n)
+	if differs := whyRowsDiffer(p.past, n); differs != "" && plan.Windowed(n) { // the new columns would not match the others
+		c.reach, c.cause = max(c.reach, c.highest), strings.TrimPrefix(c.cause+", and "+differs, ", and ")
+	}
 	if snapshots := snapshotsOf(b.graph); len(snapshots) > 0 {
 		c.cause = fmt.Sprintf("source %s cannot be read as it was", snapshots[0].Name)
 	} else if b.blocked == "" && len(b.unreadable(n)) == 0 {
 		c.replay, c.sameRows = b, replaysSameRows(p, n) && !slices.ContainsFunc(gaps, func(g gap) bool { return g.atOrigin })
 	}
 	return nil
+}
+
+// whyRowsDiffer returns why a replay would give an operator other rows than it has had, or "".
+func whyRowsDiffer(p past, n *dsl.Node) string {
+	for _, up := range plan.UpstreamOf(p.plan.Graph, []*dsl.Node{n}) {
+		if up != n && up.Kind == dsl.Operator && (up.Op.Lookup || callsService(up)) {
+			return up.Name + " would give today's answers for earlier rows"
+		}
+	}
+	if p.doubt(n) != "" {
+		return "earlier rows would pass the present file"
+	}
+	return ""
 }
 
 // replaysSameRows reports whether a replay gives an operator only rows that it has had, with the same values.
@@ -161,8 +177,12 @@ func replaysSameRows(p *planner, n *dsl.Node) bool {
 // describeConversion completes the plan of an operator that is converted, which is refused if it needs a flag.
 func describeConversion(p *planner, s *OperatorState, requested bool) {
 	c := s.conversion
+	discards := ""
+	if removed := c.edit.Removed(); removed != nil && s.Entries > 0 {
+		discards = "; the values of " + strings.Join(removed, ", ") + " are discarded"
+	}
 	if len(c.added) == 0 {
-		s.Reason = c.reason() + ", and those that stay keep their values"
+		s.Reason = c.reason() + ", and those that stay keep their values" + discards
 		if doubt := p.past.doubt(s.node); doubt != "" {
 			s.Reason += "; " + doubt
 			s.warn = requested
@@ -173,7 +193,7 @@ func describeConversion(p *planner, s *OperatorState, requested bool) {
 	if p.policy.AcceptGap {
 		lacking = "they count only the rows that are left"
 	}
-	outcome, reads := "the other columns keep their values, final results stay, and "+lacking, "no input"
+	outcome, reads := "the other columns keep their values, final results stay, and "+lacking+discards, "no input"
 	if c.replay != nil {
 		s.Reads = c.replay.reads()
 		reads = describeReads(s.Reads)
@@ -188,6 +208,18 @@ func describeConversion(p *planner, s *OperatorState, requested bool) {
 	}
 	s.Fate, s.Refused = StateRebuilt, true
 	s.Remedy = fmt.Sprintf("run with --rebuild-state %s to read %s, after which %s; or %s", s.Operator, reads, outcome, p.wayBack())
+}
+
+// noteOtherColumns says so if the rebuild of an aggregate whose columns were edited can change those that stay.
+func noteOtherColumns(p past, s *OperatorState) (noted bool) {
+	if s.conversion == nil {
+		return false
+	}
+	differs := whyRowsDiffer(p, s.node)
+	if differs != "" {
+		s.Reason += "; a rebuild can change its other columns too, since " + differs
+	}
+	return differs != ""
 }
 
 // gaps describes the input that the replay lacks.

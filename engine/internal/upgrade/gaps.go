@@ -153,11 +153,11 @@ func formerGaps(last *committed.Epoch, n *dsl.Node, input int) (gaps []gap) {
 		if in.Index != committed.AnyInput && min(in.Index, len(n.Inputs)-1) != input {
 			continue
 		}
-		former := "topic " + in.Topic
+		cause := "the file no longer reads topic " + in.Topic
 		if in.Topic == "" {
-			former = "an earlier input of source " + in.Source
+			cause = fmt.Sprintf("source %s has read input that it no longer has", in.Source)
 		}
-		g := newGap(fmt.Sprintf("the file no longer reads %s", former), *cmp.Or(in.End, new(columnar.MaxTime)))
+		g := newGap(cause, *cmp.Or(in.End, new(columnar.MaxTime)))
 		if isTableSource := in.Index != committed.AnyInput && plan.Keyed(n) && slices.Contains(n.TableInputs(), n.Inputs[input][0].From); isTableSource {
 			g.reaches = columnar.MaxTime
 		}

@@ -29,7 +29,8 @@ type heldAudit struct {
 // heldLack is what an audit has found.
 type heldLack struct {
 	*operators.Lack
-	nullsFit bool // the operator can run on those rows, which is better than losing them
+	nullsFit      bool // the operator can run on those rows, which is better than losing them
+	nullsWouldFit bool // it could, if the columns allowed null
 }
 
 // keepWithNulls keeps the state of an operator whose rows lack a column, because a replay would not give them again.
@@ -83,7 +84,7 @@ func (p *planner) finishAudits(ctx context.Context, audits heldAudits, partition
 	for _, a := range audits {
 		if lack := a.Lack(); lack != nil {
 			filler, fills := a.HeldRows.(stored.NullFiller)
-			p.lacks[a.node] = &heldLack{lack, fills && filler.NullsFit()}
+			p.lacks[a.node] = &heldLack{lack, fills && filler.NullsFit(), fills && filler.NullsWouldFit()}
 		}
 	}
 	return nil

@@ -161,7 +161,7 @@ func (r *rebuilds) begin(s *OperatorState, u *rebuild) {
 		s.Reason += "; it will be incomplete, because " + describeGaps(gaps)
 		s.warn = true
 	}
-	s.warn = s.warn || slices.ContainsFunc(s.Reads, func(r Reread) bool { return r.Changed })
+	s.warn = noteOtherColumns(r.p.past, s) || s.warn || slices.ContainsFunc(s.Reads, func(r Reread) bool { return r.Changed })
 	for _, n := range r.p.plan.KeyedFrom(u.members...) {
 		if other := r.states[n]; other != s && other.change != unusable && (!s.implied || slices.Contains(u.members, n)) {
 			r.follow(other, s, slices.Contains(u.members, n))
@@ -199,6 +199,7 @@ func (r *rebuilds) follow(s, upstream *OperatorState, member bool) {
 func (r *rebuilds) refuse(s *OperatorState, u *rebuild) {
 	s.Fate, s.Refused = StateRebuilt, true
 	s.Reads, s.rebuilds = u.reads(), r.p.plan.KeyedFrom(u.members...)
+	noteOtherColumns(r.p.past, s)
 	flags, reads := "--rebuild-state "+s.Operator, describeReads(s.Reads)
 	if gaps := slices.Concat(u.lost, u.lacking); len(gaps) > 0 {
 		s.Reason += "; a rebuild would be incomplete, because " + describeGaps(gaps)
@@ -209,6 +210,9 @@ func (r *rebuilds) refuse(s *OperatorState, u *rebuild) {
 		reads += remedyOf(u.lost, "; to need no --accept-gap, ")
 	}
 	s.Remedy = fmt.Sprintf("run with %s to read %s; with --drop-state %s to discard its state; or %s", flags, reads, s.Operator, r.wayBack(s.node))
+	if lack := r.p.lacks[s.node]; len(u.lost) > 0 && lack != nil && lack.nullsWouldFit && s.cause == lack.Text {
+		s.Remedy = "to keep its state, add |null to that column's type in the source's schema, which makes it null in those rows; or " + s.Remedy
+	}
 }
 
 func (r *rebuilds) wayBack(n *dsl.Node) string {

@@ -66,6 +66,8 @@ type replay struct {
 	// retired is the rows in splits that it no longer lists, which only a backfill reads; nil if there are none.
 	retired     *gap
 	retiredRows int64
+	// unlisted holds the positions of those splits, and of the ones with missing rows.
+	unlisted map[string][]byte
 }
 
 // partitionReplay holds the offsets of a partition that the pipeline has read.
@@ -150,6 +152,7 @@ func (all *replays) inspect(ctx context.Context, n *dsl.Node, source connectors.
 // inspectSplits is inspect for a source that reads no topic.
 func (all *replays) inspectSplits(ctx context.Context, n *dsl.Node, source connectors.Source, listed []connectors.Split, positions map[string][]byte, r *replay) error {
 	var retired []string
+	r.unlisted = map[string][]byte{}
 	missingEnd, retiredEnd := columnar.MinTime, columnar.MinTime
 	splits := withRetired(n, source, listed, positions)
 	for i, s := range splits {
@@ -164,6 +167,9 @@ func (all *replays) inspectSplits(ctx context.Context, n *dsl.Node, source conne
 		}
 		r.add(e)
 		r.Deleted += e.Deleted
+		if _, hasMarks := source.(connectors.Marker); !hasMarks && (e.Deleted > 0 || i >= len(listed) && e.Rows > 0) {
+			r.unlisted[s.ID] = at.Position
+		}
 		if e.Deleted > 0 {
 			missingEnd = max(missingEnd, highestAt(n, at))
 		}

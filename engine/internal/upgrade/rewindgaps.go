@@ -21,6 +21,7 @@ func (r *rewind) planGaps(ctx context.Context, splits shard.Splits) (err error) 
 		return err
 	}
 	b := r.plans
+	b.rewinds = true
 	b.open = func(n *dsl.Node) int64 {
 		return b.acceptsAt(n, func(source *dsl.Node) int64 { return r.closedAtTarget(source, splits) })
 	}
@@ -132,7 +133,7 @@ func (r *rewind) recordGaps() {
 			gaps = append(gaps, retired)
 		}
 		if gaps = append(gaps, r.replays.known[n].gaps...); len(gaps) > 0 {
-			r.last.GiveUpRows(n, reachOf(gaps))
+			r.last.GiveUpRows(n, reachOf(gaps), r.replays.known[n].unlisted)
 		}
 	}
 	if r.to == columnar.MinTime {

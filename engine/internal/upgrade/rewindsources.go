@@ -100,6 +100,7 @@ func (r *rewind) positionOther(ctx context.Context, s *sourcePlan) error {
 		if read.retired != nil {
 			r.retired[n] = *read.retired
 		}
+		r.last.RegainRows(n, func(files map[string][]byte) bool { return r.hasAgain(ctx, s, files) })
 		r.restart(s)
 	default:
 		s.effect.Replayed, s.effect.Effect = read.Rows, "it has no time of writing, so it keeps its position"
@@ -146,6 +147,19 @@ func (r *rewind) restart(s *sourcePlan) {
 		c := &targetPosition{source: s.node, split: split, was: was, to: committed.SplitState{Known: true, Watermark: columnar.MinTime}}
 		r.positions[c.key()] = c
 	}
+}
+
+// hasAgain reports whether a source lists some splits, and has their rows up to the positions.
+func (r *rewind) hasAgain(ctx context.Context, s *sourcePlan, positions map[string][]byte) bool {
+	found := 0
+	for _, split := range s.splits {
+		if until, wanted := positions[split.ID]; wanted {
+			if e, err := r.sources[s.node].(connectors.Replayer).Extent(ctx, split, until); err == nil && e.Deleted == 0 {
+				found++
+			}
+		}
+	}
+	return found == len(positions)
 }
 
 // unheldSink returns a sink that would not get the results of a node's rows again, unless those were read again.

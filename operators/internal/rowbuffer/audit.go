@@ -239,6 +239,16 @@ func (a *audit) NullsFit() bool {
 	return true
 }
 
+// NullsWouldFit implements stored.NullFiller.
+func (a *audit) NullsWouldFit() bool {
+	for _, l := range a.lacking {
+		if !a.released(l) && strings.HasPrefix(l.buffer.Needs[l.column].Name, "= ") {
+			return false
+		}
+	}
+	return true
+}
+
 // released reports whether the rows that lack a column have all left their pane.
 func (a *audit) released(l lacking) bool {
 	mark, ok := a.marks[l.pane]
