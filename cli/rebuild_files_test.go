@@ -176,7 +176,9 @@ func TestRewindSparesWindowsOfDeletedFiles(t *testing.T) {
 	rewindAndCount := func(flags ...string) outcome {
 		millrace(t, "", slices.Concat([]string{"pipeline", "rewind", j.version("count()"), "--to", "earliest", "--yes"}, data, flags)...).want(t, exitOK)
 		j.run("count()")
-		return millrace(t, "", append([]string{"query", "sales:out", "--compute", "n: sum(n)"}, data...)...)
+		addr, node := server(t, j.path("data"))
+		defer node.stop(t)
+		return millrace(t, "", "query", "sales:out", "--compute", "n: sum(n)", "--brokers", addr)
 	}
 	j.write("a.log", saleAt("00:10", 1), saleAt("01:10", 1))
 	j.write("b.log", saleAt("02:10", 1), saleAt("03:10", 1))
