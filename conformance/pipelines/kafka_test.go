@@ -30,6 +30,7 @@ func TestOnApacheKafka(t *testing.T) {
 		{"Outbox", outbox},
 		{"Queries", queries},
 		{"Rewound", rewound},
+		{"EditedAfterATrim", editedAfterATrim},
 		{"KilledProcesses", killedProcesses},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, k) })
