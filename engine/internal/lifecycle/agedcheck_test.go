@@ -359,8 +359,8 @@ func (v verdict) checkLosses() {
 // checkRefreshed checks that a run has given a trimmed topic all rows of a table again.
 func (a *aging) checkRefreshed(p part) {
 	r := a.evaluate(reading{})[p.name]
-	if !r.table || p.aggregate().onChange || a.career(p.name).reshaped > 0 {
-		return
+	if !r.table || p.aggregate().onChange || a.career(p.name).reshaped > 0 || a.lastReplaced(p.name) > 0 && a.file.windowOf(p.name).onChange {
+		return // the topic had the only copy of some windows
 	}
 	left := a.readTopic(p.topic())
 	for _, row := range a.holding(p, r).rows {

@@ -207,7 +207,7 @@ func (d *lifeDrawer) arrival(days int) (a arrival) {
 		a.late = []record{newRecord("s1", end-disorder-day-hour+10*second)}
 	}
 	for range 1 + d.IntN(5) {
-		r := newRecord(tablePort, end)
+		r := newRecord(tablePort, end-disorder) // or its watermark would close windows while a new topic has none
 		r.split, r.deletes = 0, d.oneIn(5)
 		a.records = append(a.records, r)
 	}

@@ -77,7 +77,11 @@ func (a *aging) checkQuery(p part, from, to int64) {
 		r := held.slots[slot]
 		former := r.step < a.career(p.name).reshaped
 		wanted := modelRows(models, held.identity, r.values)
-		switch shown := r.values.format(columns); {
+		shown := r.values.format(columns)
+		if unmatched[shown] == 0 { // the values of a former call can be null
+			shown = a.present(p, r).format(columns)
+		}
+		switch {
 		case !inRange(r.values):
 		case unmatched[shown] > 0:
 			unmatched[shown]--

@@ -111,7 +111,7 @@ func (p *past) recordKept(was, part part, policy engine.StatePolicy) {
 			p.fallShort(part, s)
 		}
 	}
-	if slices.Contains(policy.Rebuild, engine.AllOperators) && end == never && part.from[0] == streamPort && (a.window.kind == "" || a.onChange) && !part.looksUp() {
+	if slices.Contains(policy.Rebuild, engine.AllOperators) && end == never && part.from[0] == streamPort && (a.window.kind == "" || a.onChange && !p.rewound) && !part.looksUp() {
 		if c.rebuilt = len(p.filters); !c.dropped {
 			c.shortfalls = nil
 		}
