@@ -123,9 +123,6 @@ func (p *Plan) sieve(part func(string) string) *question.Sieve {
 	keep := func(b *columnar.Batch, sel []int32) []int32 {
 		partitions, offsets := columnar.Int64s(b.Cols[b.Schema.Index(columns[0])]), columnar.Int64s(b.Cols[b.Schema.Index(columns[1])])
 		sel = slices.AppendSeq(sel, b.Selected())
-		if provisionals != nil {
-			sel = provisionals.keep(b, sel, partitions, offsets)
-		}
 		for i, o := range t.outdated {
 			column := b.Cols[b.Schema.Index(columns[2+i])]
 			times := columnar.Int64s(column)
@@ -137,6 +134,9 @@ func (p *Plan) sieve(part func(string) string) *question.Sieve {
 				}
 				return before && times[row] >= o.from
 			})
+		}
+		if provisionals != nil { // last, or a copy from before a rewind would count in place of the outdated one
+			sel = provisionals.keep(b, sel, partitions, offsets)
 		}
 		return sel
 	}
