@@ -89,6 +89,7 @@
 //	whole, wholecases, wholerebuild, wholestop    law 11
 //	bank, banktarget                              its database and its target
 //	aged, agedfile, ageddraw                      laws 12 to 15: their scenarios and pipelines, and how a seed draws them
+//	agedcases                                     histories that once broke them
 //	agedinput, agededit                           their events: input and its deletion; edits, rewinds and refusals
 //	agedmodel, agedshortfall                      their model, and which results an event may leave incomplete
 //	agedcheck, agedquery                          their checks of sinks, and of queries

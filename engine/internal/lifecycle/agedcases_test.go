@@ -1,0 +1,60 @@
+package lifecycle
+
+import (
+	"testing"
+)
+
+// TestAgingCases plays histories that have broken laws 12 to 15, and that few seeds draw.
+func TestAgingCases(t *testing.T) {
+	counting := func(name string, w window, onChange bool, by ...string) part {
+		calls := []computed{{name: "n", function: "count"}, {name: "newest", function: "max", argument: "id"}}
+		return part{name: name, from: []string{streamPort}, verb: aggregate{by: by, compute: calls, window: w, onChange: onChange}}
+	}
+	daily, session := window{kind: "tumbling", size: day, step: day}, window{kind: "session", size: 8 * hour}
+	total, closed := counting("total", window{}, false, "k"), counting("closed", daily, false, "g")
+	best := part{name: "best", from: []string{"total"}, verb: top{rows: 1, order: []string{"newest"}}}
+	reshape := func(p part) revision { return changePart(p.name, func(was *part) { *was = p }) }
+	var ids int64
+	// until returns rows of the key a that end at 09:30 of a day, and begin at 11:00 of the day before.
+	until := func(days int64) (a arrival) {
+		for _, t := range []int64{days*day - 13*hour, days*day + 5*hour, days*day + 9*hour + 1830*second} {
+			ids++
+			a.records = append(a.records, record{source: "s1", time: t, values: values{"id": ids, "k": "a", "g": "a", "v": int64(1), "at": timestamp(t)}})
+		}
+		return arrival{records: a.records[:2], closing: a.records[2:]}
+	}
+	for story, l := range map[string]life{
+		"a rewind ended the loss of a day that was final, and partial": {
+			file:  blueprint{parts: []part{total}},
+			steps: []step{until(3), deployment{revision: addParts(counting("early", daily, true, "k"))}, until(4), agedRewind{to: 4*day + 8*hour}},
+		},
+		"a rebuild ended the loss of a day that had closed after a drop": {
+			file:  blueprint{parts: []part{closed}},
+			steps: []step{until(3), deployment{revision: reshape(counting("closed", daily, false, "k")), answer: answerDrop}, until(4), deployment{rebuildsAll: true}},
+		},
+		"while a new topic was empty, a new reader of a table got none of its rows": {
+			file:  blueprint{parts: []part{total}},
+			steps: []step{until(3), deployment{revision: moveSource}, deployment{revision: addParts(best)}, until(4)},
+		},
+		"while a new topic was empty, dropped state left no loss": {
+			file:  blueprint{parts: []part{total}},
+			steps: []step{until(3), deployment{revision: moveSource}, deployment{revision: reshape(counting("total", window{}, false, "g")), answer: answerDrop}, until(4)},
+		},
+		"a second rewind forgot a deleted file": {
+			file:  blueprint{bounded: true, parts: []part{total, counting("early", daily, true, "k")}},
+			steps: []step{until(3), until(4), until(5), trim{[]string{"s1"}, 0}, agedRewind{to: never, consents: true}, agedRewind{to: never, consents: true}},
+		},
+		"a query counted an outdated session that a rewind had written again": {
+			file:  blueprint{bounded: true, parts: []part{counting("visits", session, false, "k")}},
+			steps: []step{until(2), until(3), until(4), trim{[]string{"s1"}, 0}, agedRewind{to: never, consents: true}, until(5)},
+		},
+	} {
+		t.Run(story, func(t *testing.T) {
+			t.Parallel()
+			l.file.splits, l.tasks, l.statePartitions, l.seed = 1, 1, 1, 1
+			if v := l.play(t, nil); v != nil {
+				t.Errorf("%s\n\n%s", v.symptom, v.detail)
+			}
+		})
+	}
+}
