@@ -13,7 +13,7 @@ import (
 type transcript struct {
 	next    map[int32]int64 // by partition
 	records []result
-	trimmed bool
+	trimmed int // the last step that has trimmed it; 0 if none
 	// finals holds the final windows at the last check, by their slots. It is valid while the operators have the shape.
 	finals map[string]result
 	shape  string
@@ -226,6 +226,9 @@ func (v verdict) compare(law string, wants []relation, inherited taint) {
 	}
 	for _, identity := range sortedKeys(v.held.rows) {
 		got := v.held.rows[identity]
+		if got.step < v.transcript(v.part).trimmed && len(wanted[identity]) < len(wants) {
+			continue // a sweep finds only the keys that the topic still has
+		}
 		if wanted[identity] == nil {
 			judge(identity, got.values, "", false)
 			continue
@@ -254,7 +257,7 @@ func (v verdict) checkQueryOverTable(tables model) {
 	// The table's own shortfalls excuse nothing, as long as its state keeps the rows that its sink shows.
 	c, inherited := v.career(input), taint{}
 	forgets := v.file.part(input) != nil && v.file.part(input).aggregate().onChange
-	if c.reshaped > 0 || forgets && slices.ContainsFunc(c.shortfalls, func(s shortfall) bool { return !s.spreads }) {
+	if c.reshaped > 0 || forgets && v.transcript(*v.file.part(input)).trimmed > 0 || forgets && slices.ContainsFunc(c.shortfalls, func(s shortfall) bool { return !s.spreads }) {
 		return // the sink does not show the table
 	}
 	if forgets || input == tablePort {
@@ -318,6 +321,9 @@ func (v verdict) checkFinals(results relation) {
 		if shape != t.shape || instantOf(was.values["window_start"]) > lostUntil {
 			continue
 		}
+		if now.values != nil && was.step < v.career(v.part.name).reshaped && now.values["window_end"] != was.values["window_end"] {
+			continue // a window of another size has the same key
+		}
 		kept := now.values != nil
 		for name, value := range v.present(v.part, was) {
 			if _, has := now.values[name]; has && value != nil && !v.inherited(v.part).has(name) && !same(now.values[name], value) {
@@ -351,7 +357,7 @@ func (v verdict) checkLosses() {
 			return
 		}
 	}
-	if !v.transcript(v.part).trimmed {
+	if v.transcript(v.part).trimmed == 0 {
 		violated("law 13: a loss remains while all input is there", "%s has %s", v.part.sink(), must(json.Marshal(v.losses)))
 	}
 }

@@ -178,11 +178,11 @@ func (a *aging) checkNeedsFlag(next blueprint, refused []engine.OperatorState) {
 func (a *aging) checkNeedsConsent(next blueprint, refused []engine.OperatorState, advised map[string]string) {
 	after := a.past
 	after.file = next
-	_, edited := columnEdit(a.file, next)
+	was, edited := columnEdit(a.file, next)
 	for _, s := range refused {
 		p := next.part(strings.TrimSuffix(s.Operator, "_out"))
 		switch earlier, followed := advised[s.Operator]; {
-		case edited != nil:
+		case edited != nil && (p == nil || !usesAny(next, *p, edited.name, addedCalls(*was, *edited))):
 			violated("law 12: an edit of columns is refused", "%s", s.Operator)
 		case p == nil || a.policy.AcceptGap || !strings.Contains(s.Why(), acceptGapFlag):
 			violated("a refusal has no remedy", "%s", s.Operator)
@@ -195,6 +195,17 @@ func (a *aging) checkNeedsConsent(next blueprint, refused []engine.OperatorState
 			violated("a remedy does not work", "the first refusal of %s did not mention its gap", s.Operator)
 		}
 	}
+}
+
+// usesAny reports whether a part, or one between it and an aggregate, computes with some calls of that. To change such
+// a call is also an edit of the part.
+func usesAny(f blueprint, p part, of string, calls []computed) bool {
+	return slices.ContainsFunc(f.behind(of)[1:], func(reader part) bool {
+		return slices.Contains(f.upstream(p.name), reader.name) && slices.ContainsFunc(calls, func(c computed) bool {
+			return slices.ContainsFunc(reader.calls(), func(o computed) bool { return o.argument == c.name }) ||
+				reader.calls() == nil && strings.Contains(reader.verb.String(), c.name)
+		})
+	})
 }
 
 // changesNothing checks that a refused command leaves the log as it is, apart from the workers' reports.

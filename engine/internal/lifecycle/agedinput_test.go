@@ -197,7 +197,7 @@ func (e sinkTrim) play(a *aging) {
 	for partition, end := range a.offsets(p.topic(), client.LastStable) {
 		a.deleteBefore(partition, int64(e.share*float64(end)))
 	}
-	a.transcript(p).trimmed = true
+	a.transcript(p).trimmed = a.now
 	a.checkQuery(p, never, never)
 	a.stop()
 	a.settle()

@@ -88,7 +88,7 @@ func (a *aging) checkQuery(p part, from, to int64) {
 			if !former && !namesLoss && a.isPartial(p, a.present(p, r), wanted, columns) {
 				fail("a query does not say that a result is incomplete", r.values)
 			}
-		case t.trimmed && (namesLoss || says("has deleted its oldest records")):
+		case t.trimmed > 0 && (former || namesLoss || says("has deleted its oldest records")):
 		case namesLoss && t.finals[slot].values == nil: // a final window stays in spite of a loss
 		case former && (a.past.rewound || a.file.bounded || says("changed are left out")):
 		case !former && len(wanted) < len(models): // a later version or run has taken it back
