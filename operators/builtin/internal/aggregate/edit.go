@@ -102,8 +102,12 @@ func (c *computation) EditOf(layout statestore.StateLayout) bycolumn.Edit {
 			continue
 		}
 		e.from[i] = &was.calls[at]
-		if !k.isLate() && (e.from[i].isLate() || strings.Count(e.from[i].definition, "|null") > strings.Count(k.definition, "|null")) {
+		moreNulls := strings.Count(k.definition, "|null") - strings.Count(e.from[i].definition, "|null")
+		if !k.isLate() && (e.from[i].isLate() || moreNulls < 0) {
 			return nil // its column would have nulls that its type does not allow
+		}
+		if c.multisets && moreNulls > 0 {
+			return nil // the table may have a new row of nulls, as totals of no input do, so it is read again
 		}
 	}
 	return e
