@@ -3,6 +3,7 @@ package committed
 import (
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -57,7 +58,27 @@ func (c *Epoch) loadUpstreamHashes(log *Recorded) {
 		if c.upstreamHashes[as] = log.Epoch.UpstreamHashes[as]; c.upstreamHashes[as] == "" {
 			c.upstreamHashes[as] = UpstreamHash(c.plan.Graph, f.Head)
 		}
+		if made, mixed := MadeWith(c.upstreamHashes[as]); !mixed && c.isEdited(f.Head, made, &log.Epoch) {
+			c.upstreamHashes[as] += mixedSuffix
+		}
 	}
+}
+
+// mixedSuffix follows the recorded hash of state that has run with another file. Otherwise it would pass for right
+// once the edit is undone.
+const mixedSuffix = " and others"
+
+// MadeWith returns the UpstreamHash that a state was built with, and whether it has run with an edit since.
+func MadeWith(recorded string) (hash string, mixed bool) { return strings.CutSuffix(recorded, mixedSuffix) }
+
+// isEdited reports whether an operator gets or treats rows in another way than when its state was built.
+func (c *Epoch) isEdited(n *dsl.Node, made string, last *Record) bool {
+	if plan.ReadsOnlyTables(n) || last.Fingerprints == nil {
+		return false
+	}
+	own := c.Fingerprints.Expressions[c.StableName(n)]
+	return made != UpstreamHash(c.plan.Graph, n) || own != "" && own != OwnExpressions(c.plan, n) && !c.LayoutChanged(n) ||
+		!maps.Equal(c.FormatsOfState(n, last), c.SourceFormats(n, dsl.Legacy{}))
 }
 
 // State stays readable when a source's format or zone changes, but then mixes rows that were read in

@@ -112,7 +112,8 @@ func (p past) doubt(n *dsl.Node) string {
 	if plan.ReadsOnlyTables(n) { // it follows them, whatever happens further upstream
 		return ""
 	}
-	if made := p.recorded.Epoch.UpstreamHashes[as]; made != "" && made != committed.UpstreamHash(p.plan.Graph, n) {
+	made, mixed := committed.MadeWith(p.recorded.Epoch.UpstreamHashes[as])
+	if made != "" && made != committed.UpstreamHash(p.plan.Graph, n) {
 		return "upstream expressions have changed, so its state mixes rows of both versions"
 	}
 	if made := p.last.Fingerprints.Expressions[as]; made != "" && made != committed.OwnExpressions(p.plan, n) && !p.editsCalls(n) {
@@ -120,6 +121,9 @@ func (p past) doubt(n *dsl.Node) string {
 	}
 	if p.formatChanged(n) {
 		return "a source's format, zone or way of reading rows has changed, so its state mixes rows of both versions"
+	}
+	if mixed {
+		return "it has run with an edit that was undone since, so its state can mix rows of both versions"
 	}
 	return ""
 }

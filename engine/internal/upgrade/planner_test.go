@@ -75,6 +75,7 @@ func TestFates(t *testing.T) {
 		{"stale, with a gap", []string{total}, nil, 53, newFilter, "rebuild=all", "total kept!"},
 		{"stale, whatever is accepted", []string{total}, nil, 53, newFilter, "rebuild=all accept", "total kept!"},
 		{"stale since an earlier run", []string{total}, newFilter, 0, noEdit, "rebuild=total", "total rebuilt"},
+		{"stale after an edit is undone", []string{total}, newFilter, 0, replacing("amount > 5", "amount > 0"), "rebuild=all", "total rebuilt"},
 		{"stale, with open windows that are complete", []string{daily}, nil, 59, newFilter, "rebuild=all", "daily rebuilt"},
 		{"stale, with a gap in an open window", []string{daily}, nil, 60, newFilter, "rebuild=all", "daily kept!"},
 		{"hopping windows reach further", []string{hopping}, nil, 56, newFilter, "rebuild=all", "hopping kept!"},

@@ -70,7 +70,7 @@ func (r *rebuilds) closeOver(ctx context.Context, seeds []*dsl.Node) (*rebuild, 
 			gaps = unreadable
 		}
 		for _, g := range gaps {
-			if r.states[n].hasState(r.p.past) && !g.givenUp && (!g.keptRows || u.graph.keepsOnlyWinners(n)) {
+			if r.states[n].hasState(r.p) && !g.givenUp && (!g.keptRows || u.graph.keepsOnlyWinners(n)) {
 				u.lost = append(u.lost, g)
 			} else {
 				u.lacking = append(u.lacking, g)
