@@ -121,6 +121,9 @@ func showPlan(t *term.Terminal, g *dsl.Graph, states []engine.OperatorState, out
 			losing++
 		}
 		name, entries := s.Operator, term.Thousands(int64(s.Entries))
+		if s.Entries == engine.MaxEntries {
+			entries += "+"
+		}
 		if s.Sink {
 			name, entries = "sink "+name, "-"
 		} else if s.Source {
