@@ -62,23 +62,21 @@ func (s store) replaceState(ctx context.Context, parts ...replacement) error {
 	if err != nil {
 		return err
 	}
-	return s.withKeysOf(ctx, next.Abandoned, func(abandoned *topicKeys) error {
-		return s.write(ctx, func(put committed.RecordFunc) error {
-			if err := abandoned.delete(put); err != nil {
-				return err
-			}
-			next.Deleted()
-			if err := r.entries(statestore.Rename(next.Names, put)); err != nil {
-				return err
-			}
-			if err := r.prepare(); err != nil {
-				return err
-			}
-			if err := next.Finish(s.commits.Txn.Log); err != nil {
-				return err
-			}
-			return s.commits.CommitState(ctx, r.moved...)
-		})
+	return s.write(ctx, func(put committed.RecordFunc) error {
+		if err := s.deleteKeysOf(ctx, next.Abandoned, put); err != nil {
+			return err
+		}
+		next.Deleted()
+		if err := r.entries(statestore.Rename(next.Names, put)); err != nil {
+			return err
+		}
+		if err := r.prepare(); err != nil {
+			return err
+		}
+		if err := next.Finish(s.commits.Txn.Log); err != nil {
+			return err
+		}
+		return s.commits.CommitState(ctx, r.moved...)
 	})
 }
 

@@ -50,11 +50,6 @@ func (k *topicKeys) each(do func(partition int32, key []byte) error) error {
 	return cmp.Or(failed, err)
 }
 
-// delete passes a tombstone for every key to put.
-func (k *topicKeys) delete(put committed.RecordFunc) error {
-	return k.each(func(partition int32, key []byte) error { return put(partition, key, nil) })
-}
-
 func (k *topicKeys) encode(partition int32, key []byte) []byte {
 	k.scratch = append(binary.BigEndian.AppendUint32(k.scratch[:0], uint32(partition)), key...)
 	return k.scratch

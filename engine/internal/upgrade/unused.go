@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/millrace/millrace/engine/internal/committed"
@@ -23,16 +24,14 @@ func DeleteUnused(ctx context.Context, sh *shard.Shard) error {
 	if sh.Last.HasLedgers { // an earlier release has filled them again since a rewind
 		names = slices.DeleteFunc(names, func(as string) bool { return as == state.LedgerNode.Name })
 	}
-	err := s.withKeysOf(ctx, names, func(keys *topicKeys) error {
-		return s.write(ctx, func(put committed.RecordFunc) error {
-			if err := keys.delete(put); err != nil {
-				return err
-			}
-			if err := sh.Last.Forget(s.commits.Txn.Log); err != nil {
-				return err
-			}
-			return s.commits.CommitState(ctx)
-		})
+	err := s.write(ctx, func(put committed.RecordFunc) error {
+		if err := s.deleteKeysOf(ctx, names, put); err != nil {
+			return err
+		}
+		if err := sh.Last.Forget(s.commits.Txn.Log); err != nil {
+			return err
+		}
+		return s.commits.CommitState(ctx)
 	})
 	if len(s.plan.Stages) == 0 && errors.Is(err, client.ErrNotAuthorized) { // it no longer needs the changelog's ACLs
 		return nil
@@ -40,21 +39,61 @@ func DeleteUnused(ctx context.Context, sh *shard.Shard) error {
 	return err
 }
 
-// withKeysOf calls do with the keys that the changelog has under some stable names.
-func (s store) withKeysOf(ctx context.Context, names []string, do func(*topicKeys) error) (err error) {
-	keys := &topicKeys{bag: s.state.NewBag()}
-	defer func() { err = errors.Join(err, keys.bag.Close()) }()
-	if len(names) > 0 {
-		err = keys.read(ctx, s.log, s.plan.ChangelogTopic(), func(key []byte) (bool, error) {
-			name, err := statestore.Operator(key)
-			return slices.Contains(names, name), err
-		})
+// changelogKey is the key of a record of the changelog, with its partition.
+type changelogKey struct {
+	partition int32
+	key       string
+}
+
+// changelogKeyBytes is what an entry of a map takes besides its key's text.
+const changelogKeyBytes = 64
+
+// deleteKeysOf passes to put a tombstone for every key that the changelog has under some stable names. A key may be deleted
+// twice, so no more keys need be remembered than fit in memory.
+func (s store) deleteKeysOf(ctx context.Context, names []string, put committed.RecordFunc) error {
+	if len(names) == 0 {
+		return nil
 	}
+	partitions, err := s.log.Partitions(ctx, s.plan.ChangelogTopic())
 	if len(s.plan.Stages) == 0 && errors.Is(err, client.ErrUnknownTopic) { // the pipeline no longer needs it
-		err = nil
+		return nil
 	}
 	if err != nil {
 		return err
 	}
-	return do(keys)
+	_, limit := s.state.Memory()
+	live, size := map[changelogKey]bool{}, int64(0)
+	deleteLive := func() error {
+		for k := range live {
+			if err := put(k.partition, []byte(k.key), nil); err != nil {
+				return err
+			}
+		}
+		clear(live)
+		size = 0
+		return nil
+	}
+	err = s.log.ReadTopic(ctx, s.plan.ChangelogTopic(), make([]int64, partitions), func(partition int32, key, value []byte) error {
+		if name, err := statestore.Operator(key); err != nil || !slices.Contains(names, name) {
+			return err
+		}
+		k, before := changelogKey{partition, string(key)}, len(live)
+		if value == nil {
+			delete(live, k)
+		} else {
+			live[k] = true
+		}
+		size += int64((len(live) - before) * (len(key) + changelogKeyBytes))
+		if size <= limit/8 {
+			return nil
+		}
+		if err := deleteLive(); err != nil {
+			return err
+		}
+		return s.commits.CommitState(ctx) // the rest of the read may outlast a transaction
+	})
+	if err != nil {
+		return fmt.Errorf("delete unused state from %s: %w", s.plan.ChangelogTopic(), err)
+	}
+	return deleteLive()
 }
