@@ -13,7 +13,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -117,16 +117,17 @@ type remoteSink struct {
 	encoder codec.Encoder
 }
 
-// connect makes a worker's sinks write to the database.
-func (db *database) connect(g *dsl.Graph, l *link) {
-	for _, n := range g.Nodes {
-		if n.Kind == dsl.Sink && n.Verb == "remote" {
-			create := n.Sink.Outbox.New
-			n.Sink.Outbox.New = func(env connectors.Env) (connectors.OutboxSink, error) {
-				return create(env.WithService(remoteSink{database: db, link: l}))
-			}
-		}
+// withRemote adds a worker's way to the database to its other services, if it has any.
+type withRemote struct {
+	others engine.Services
+	sink   remoteSink
+}
+
+func (s withRemote) Extend(env connectors.Env) connectors.Env {
+	if s.others != nil {
+		env = s.others.Extend(env)
 	}
+	return env.WithService(s.sink)
 }
 
 func (s remoteSink) Deliver(ctx context.Context, d connectors.Delivery, _ func(connectors.RowID, error)) error {

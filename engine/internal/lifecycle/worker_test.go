@@ -52,7 +52,7 @@ func (w *world) newWorker(m *machine) *worker {
 		w.tune(&o)
 	}
 	addPauses(o.Graph, k)
-	w.database.connect(o.Graph, k.link)
+	o.Services = withRemote{o.Services, remoteSink{database: w.database, link: k.link}}
 	var err error
 	if k.pipeline, err = engine.Open(o); err != nil {
 		violated("a run fails", "it cannot be opened: %v", err)
