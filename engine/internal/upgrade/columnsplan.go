@@ -111,7 +111,9 @@ func (r *rebuilds) judgeColumns(ctx context.Context, s *OperatorState, requested
 		if err != nil {
 			return false, err
 		}
-		if u.blocked == "" && len(u.lost)+len(u.lacking) == 0 && unreplaceableSink(p, p.plan.KeyedFrom(u.members...)) == nil {
+		// A conversion spares a sink that cannot be rebuilt in place, but must not give nulls where a rebuild gives values.
+		spares := unreplaceableSink(p, p.plan.KeyedFrom(u.members...)) != nil && (!adds || replaysSameRows(p, n))
+		if u.blocked == "" && len(u.lost)+len(u.lacking) == 0 && !spares {
 			return false, nil
 		}
 	}
