@@ -93,7 +93,7 @@ func (o *Options) newPrivateShard() *shard.Shard {
 	return shard.New(shard.Options{
 		Plan: plan.NewTemporary(o.Graph), Client: client.New(o.Cluster, client.Options{Logger: o.Logger}), Logger: o.Logger, Progress: progress,
 		EpochMax: o.Epoch, FS: o.FS, StateDir: o.StateDir, Parallelism: o.Parallelism,
-		Connector: func(n *dsl.Node) connectors.Env { return o.env(n).WithService(progress.Health(n)) },
+		ConnectorOf: func(p *monitor.Progress, n *dsl.Node) connectors.Env { return o.env(n).WithService(p.Health(n)) },
 	})
 }
 

@@ -161,7 +161,7 @@ func (o *Options) newPipeline() *Pipeline {
 		Progress: progress, Spans: spans.New(o.TracerProvider, g.Name),
 		Worker: o.Worker, Principal: o.Principal, AtLeastOnce: o.AtLeastOnce, EpochMax: o.Epoch,
 		FS: o.FS, StateDir: o.StateDir, Parallelism: o.Parallelism,
-		Connector: func(n *dsl.Node) connectors.Env { return p.connector(progress, n) },
+		ConnectorOf: p.connector,
 	})
 	s.Reads.Locate = p.locate
 	p.shard, p.intakes = s, intake.New(intake.Options{

@@ -263,7 +263,7 @@ func (w *groupMembership) startShard(index int, ended wait.Signal) {
 	if index == 0 || w.further[index] != nil {
 		return
 	}
-	s := w.shard.NewSibling(index, spans.New(w.options.TracerProvider, w.options.Graph.Name), w.connector)
+	s := w.shard.NewSibling(index, spans.New(w.options.TracerProvider, w.options.Graph.Name))
 	w.further[index] = s
 	w.background.Go(func() {
 		if err := w.runShard(s); err != nil {

@@ -33,12 +33,12 @@ import (
 
 // Options configures a shard.
 type Options struct {
-	Plan      *plan.Plan
-	Client    *client.Client
-	Logger    *slog.Logger
-	Progress  *monitor.Progress
-	Spans     *spans.Recorder // nil records none
-	Connector func(*dsl.Node) connectors.Env
+	Plan        *plan.Plan
+	Client      *client.Client
+	Logger      *slog.Logger
+	Progress    *monitor.Progress
+	Spans       *spans.Recorder // nil records none
+	ConnectorOf func(*monitor.Progress, *dsl.Node) connectors.Env
 
 	Index          int    // of the shard
 	Version, Shape string // of the pipeline; see layout.Layout
@@ -145,14 +145,16 @@ func New(o Options) *Shard {
 	return s
 }
 
-// NewSibling returns another shard of the same worker. env returns the environment of its connectors.
-func (s *Shard) NewSibling(index int, recorder *spans.Recorder, env func(*monitor.Progress, *dsl.Node) connectors.Env) *Shard {
+// Connector returns the environment of a connector, without the services of a leadership.
+func (s *Shard) Connector(n *dsl.Node) connectors.Env { return s.ConnectorOf(s.Progress, n) }
+
+// NewSibling returns another shard of the same worker.
+func (s *Shard) NewSibling(index int, recorder *spans.Recorder) *Shard {
 	o := s.Options
 	o.Index = index
 	o.Spans = recorder
 	o.Logger = o.Logger.With("shard", index)
 	o.Progress = o.Progress.Shard(index)
-	o.Connector = func(n *dsl.Node) connectors.Env { return env(o.Progress, n) }
 	sibling := New(o)
 	sibling.Reads, sibling.ExchangeBytes = s.Reads, s.ExchangeBytes
 	return sibling

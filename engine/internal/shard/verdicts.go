@@ -133,7 +133,7 @@ func (d *doubts) collect() {
 		v := connectors.Verdict{Reason: reason}
 		if d.last.OutsideVerdict(n).Reason == "" {
 			d.last.SetOutsideVerdict(n, v)
-			d.Logger.Warn(d.Plan.Graph.Hide(fmt.Sprintf("%s %s: %s; %s", n.Kind, n.Name, reason, Remedy(d.Plan, n, d.Connector(n), v, nil))))
+			d.Logger.Warn(d.Plan.Graph.Hide(fmt.Sprintf("%s %s: %s; %s", n.Kind, n.Name, reason, Remedy(d.Plan, n, d.ConnectorOf(d.Progress, n), v, nil))))
 		}
 	}
 }
