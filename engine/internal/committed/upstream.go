@@ -69,7 +69,9 @@ func (c *Epoch) loadUpstreamHashes(log *Recorded) {
 const mixedSuffix = " and others"
 
 // MadeWith returns the UpstreamHash that a state was built with, and whether it has run with an edit since.
-func MadeWith(recorded string) (hash string, mixed bool) { return strings.CutSuffix(recorded, mixedSuffix) }
+func MadeWith(recorded string) (hash string, mixed bool) {
+	return strings.CutSuffix(recorded, mixedSuffix)
+}
 
 // isEdited reports whether an operator gets or treats rows in another way than when its state was built.
 func (c *Epoch) isEdited(n *dsl.Node, made string, last *Record) bool {
