@@ -58,5 +58,8 @@ func (s *Stores) remove(name, dir string) error {
 	if err := fs.Rename(path.Join(s.options.Dir, dir), former); err != nil {
 		return err
 	}
+	if err := fs.SyncDir(s.options.Dir); err != nil { // or a crash could undo the rename, and keep some removals
+		return err
+	}
 	return fs.RemoveAll(former)
 }
