@@ -69,6 +69,9 @@ type Epoch struct {
 
 	unusedTopics []string // see Record
 
+	deltasFromMs int64 // see Record
+	allowsDelta  bool  // see AllowDeltas
+
 	HasLedgers  bool                       // a sink is ahead of the state
 	Provisional map[string]provisionalRows // not yet in the ledgers, by stable name
 }
@@ -77,6 +80,7 @@ type Epoch struct {
 type versioned struct {
 	CommitID   string // identifies the commit: its number, and the take-over that made it
 	history    History
+	deltas     deltas
 	positions  map[SplitKey]SplitState
 	Handles    map[string][]byte     // the latest of every staged sink, by node name
 	refreshed  time.Time             // when all positions were last committed
@@ -142,6 +146,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 		}
 	}
 	c.emitted, c.ended = owned(log.Epoch.Emitted, names, dsl.Operator), owned(log.Epoch.Ended, names, dsl.Operator)
+	c.loadDeltas(log)
 	c.loadFormerGrids(log)
 	c.loadUpstreamHashes(log)
 	c.loadLedgers(log)

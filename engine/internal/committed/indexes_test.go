@@ -59,8 +59,8 @@ func (e *epochs) must(err error) {
 
 func (e *epochs) recorded() *Recorded {
 	recorded := NewRecorded()
-	for key, value := range e.topic {
-		e.must(recorded.Apply(0, []byte(key), value))
+	for _, key := range slices.Sorted(maps.Keys(e.topic)) { // a delta follows its record
+		e.must(recorded.Apply(0, []byte(key), e.topic[key]))
 	}
 	return recorded
 }

@@ -68,10 +68,10 @@ func (l *Log) nameIntakes(last *Record) (changed bool) {
 
 // Follower keeps up with the epochs of whichever worker runs the pipeline. One goroutine at a time uses it.
 type Follower struct {
-	log  *Log
-	next int64 // offset in the splits topic
-	text []byte
-	last Record
+	log         *Log
+	next        int64 // offset in the splits topic
+	text, delta []byte
+	last        Record
 
 	layout *layout.Layout
 	before History // of the splits topic's record alone
@@ -152,6 +152,8 @@ func (f *Follower) catchUp(ctx context.Context) error {
 	err := f.log.ReadWithOffsets(ctx, topic, []int64{f.next}, func(_ int32, offset int64, key, value []byte) error {
 		f.next = offset + 1
 		switch {
+		case string(key) == DeltaKey:
+			f.delta = slices.Clone(value)
 		case value == nil:
 		case string(key) == EpochKey:
 			f.text = append(f.text[:0], value...)
@@ -166,6 +168,9 @@ func (f *Follower) catchUp(ctx context.Context) error {
 	}
 	f.last = Record{}
 	if err := json.Unmarshal(f.text, &f.last); err != nil {
+		return err
+	}
+	if err := f.last.ApplyDelta(f.delta); err != nil {
 		return err
 	}
 	f.before = f.last.History()

@@ -21,6 +21,9 @@ const refreshEvery = time.Hour
 
 // NeedsCommit reports whether an epoch must commit even if it has changed nothing.
 func (c *Epoch) NeedsCommit() bool {
+	if c.deltas.count > 0 && !c.allowsDelta {
+		return true
+	}
 	return c.renamed || len(c.newSide) > 0 || len(c.topicSplits) > 0 && time.Since(c.refreshed) >= refreshEvery
 }
 
@@ -111,7 +114,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 	c := o.last
 	if c.interim != nil {
 		c.interim.Epoch, c.interim.Terms = o.Epoch, o.history
-		return c.write(o.w, EpochKey, c.interim)
+		return o.writeRecord(c.interim)
 	}
 	if err := o.addVerdicts(); err != nil {
 		return err
@@ -130,6 +133,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 	}
 	r.UnusedTopics = c.unusedTopics
 	r.Rewinds, r.Refreshes = c.Rewinds, c.Refreshes
+	r.DeltasFromMs = c.deltasFromMs
 	r.Reopened = c.Reopened
 	if id := c.topicIDs[c.plan.ChangelogTopic()]; id != "" && len(c.plan.Stages) > 0 {
 		r.TopicIDs[c.plan.ChangelogTopic()] = id

@@ -20,7 +20,8 @@ import (
 // An epoch is recorded in two topics: the state changelog and <pipeline>.splits. The latter is
 // compacted, has one partition, and holds JSON records written in the epoch's transaction:
 //
-//	epoch                   the last epoch; see Record
+//	epoch                   the last full record of an epoch; see Record
+//	mark//delta…            what has moved since; see delta.go
 //	layout                  which shard has what, once the pipeline has been distributed; see shards.go
 //	split/<source>/<split>  position and watermark of a split that has no group offset
 //	mark/<source>/<split>/<key>  a connectors.Mark, as it is
@@ -39,7 +40,7 @@ func splitsPartition(p *plan.Plan) client.TopicPartition {
 	return client.TopicPartition{Topic: p.SplitsTopic()}
 }
 
-// Record is what every epoch writes under the key "epoch".
+// Record is what an epoch records: under the key "epoch", or as a delta.
 type Record struct {
 	Epoch   uint64           `json:"epoch"`
 	Offsets map[string]int64 `json:"offsets,omitempty"` // "topic/partition"
@@ -100,6 +101,8 @@ type Record struct {
 	// Reopened lists the topics that have yet to get the open windows of a table again, after a rewind or an edit of its
 	// columns. Any other target has its TargetID.
 	Reopened []string `json:"reopened,omitempty"`
+	// DeltasFromMs is the Unix time from which epochs may write deltas. Earlier releases record none.
+	DeltasFromMs int64 `json:"deltas_from_ms,omitempty"`
 
 	Rereads  redrive.Rereads `json:"rereads,omitzero"`
 	Lockstep *Lockstep       `json:"lockstep,omitempty"`
@@ -167,6 +170,7 @@ func topicOffset(position []byte) (int64, error) {
 // Recorded is the content of the splits topic, read to its end.
 type Recorded struct {
 	Epoch    Record
+	hasDelta bool
 	Layout   *layout.Layout // nil if the pipeline has never been distributed
 	Splits   map[SplitKey]SplitState
 	marks    splitMarks
@@ -197,6 +201,10 @@ func (l *Recorded) Apply(_ int32, key, value []byte) error {
 	kind, rest, _ := strings.Cut(string(key), "/")
 	if value == nil {
 		return nil // a user deliberately deleted a split or sink
+	}
+	if string(key) == DeltaKey {
+		l.hasDelta = true
+		return l.Epoch.ApplyDelta(value)
 	}
 	var err error
 	switch kind {

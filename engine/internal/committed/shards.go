@@ -91,7 +91,7 @@ func (o *Outcome) writeEpoch(r *Record) error {
 			return err
 		}
 	}
-	return c.write(o.w, EpochKey, r)
+	return o.writeRecord(r)
 }
 
 // overlay adds what a shard has committed to the record of its layout. first is set for shard 0. What

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 )
 
 // A side record is a JSON record of the splits topic that an epoch writes only if it has changed. Earlier releases
@@ -86,7 +85,7 @@ func (o *Outcome) setSideRecord(key string, v any) {
 func (o *Outcome) writeSideRecords() error {
 	maps.Copy(o.side, o.last.newSide)
 	for key, value := range o.side {
-		if err := o.w.Append(o.last.plan.SplitsTopic(), 0, time.Now().UnixMilli(), []byte(sidePrefix+key), value); err != nil {
+		if err := o.appendRecord(sidePrefix+key, value); err != nil {
 			return err
 		}
 	}

@@ -77,12 +77,12 @@ func (o *Observer) Holdings(ctx context.Context, c *client.Client) (h Holdings, 
 // lastEpoch returns the last epoch's record, which is empty if there is none, and whether the pipeline has ever been distributed.
 func (o *Observer) lastEpoch(ctx context.Context, c *client.Client) (last *committed.Record, distributed bool, err error) {
 	last = new(committed.Record)
-	splits, shards := tail{keys: []string{committed.EpochKey, committed.LayoutKey}}, tail{keys: []string{committed.EpochKey}, window: shardsWindow}
+	splits, shards := tail{keys: []string{committed.EpochKey, committed.DeltaKey, committed.LayoutKey}}, tail{keys: []string{committed.EpochKey}, window: shardsWindow}
 	var l *layout.Layout
 	if found, err := splits.readFirst(ctx, c, o.name+topicname.SplitsSuffix); !found {
 		return last, false, err
 	}
-	if err := errors.Join(splits.decode(0, committed.EpochKey, last), splits.decode(0, committed.LayoutKey, &l)); err != nil || !l.Distributed() {
+	if err := errors.Join(splits.decodeEpoch(last), splits.decode(0, committed.LayoutKey, &l)); err != nil || !l.Distributed() {
 		return last, l != nil, err
 	}
 	if found, err := shards.readFirst(ctx, c, o.name+topicname.ShardsSuffix); !found {

@@ -18,7 +18,7 @@ import (
 
 const (
 	// recordWindow is how many offsets at the end of the splits topic are searched first for the last epoch.
-	recordWindow = 16
+	recordWindow = 8 * committed.MaxDeltas
 	// recordEvery is how often that is read. An offset cannot expire within a minute of its commit.
 	recordEvery = 30 * time.Second
 )
@@ -40,7 +40,7 @@ func (r *lastRecord) catchUp(ctx context.Context, c *client.Client, name string)
 	r.Record = committed.Record{}
 	if err == nil {
 		if err = r.tail.catchUp(ctx, c, topic, 1); err == nil {
-			err = r.tail.decode(0, committed.EpochKey, &r.Record)
+			err = r.tail.decodeEpoch(&r.Record)
 		}
 	}
 	if r.denied = errors.Is(err, client.ErrNotAuthorized); err != nil && !r.denied && !errors.Is(err, client.ErrUnknownTopic) {

@@ -41,9 +41,9 @@ type Observer struct {
 func New(name string, own *monitor.Progress) *Observer {
 	return &Observer{
 		name: name, own: own, turn: wait.NewLock(), status: statuslog.NewTopic(name),
-		splits: tail{keys: []string{committed.EpochKey, committed.LayoutKey}},
+		splits: tail{keys: []string{committed.EpochKey, committed.DeltaKey, committed.LayoutKey}},
 		shards: tail{keys: []string{committed.EpochKey, committed.StatsKey}, window: shardsWindow},
-		last:   lastRecord{tail: tail{keys: []string{committed.EpochKey}, window: recordWindow}},
+		last:   lastRecord{tail: tail{keys: []string{committed.EpochKey, committed.DeltaKey}, window: recordWindow}},
 	}
 }
 
@@ -152,7 +152,7 @@ func (o *Observer) readSplits(ctx context.Context, c *client.Client, f *facts) (
 		return nil, cmp.Or(err, fmt.Errorf("%w %q", ErrUnknownPipeline, o.name))
 	}
 	var last committed.Record
-	err = errors.Join(o.splits.decode(0, committed.EpochKey, &last), o.splits.decode(0, committed.LayoutKey, &l))
+	err = errors.Join(o.splits.decodeEpoch(&last), o.splits.decode(0, committed.LayoutKey, &l))
 	f.shards[0].epoch = last.Epoch
 	return l, err
 }
@@ -189,6 +189,14 @@ func (t *tail) decode(partition int, key string, into any) error {
 		}
 	}
 	return nil
+}
+
+// decodeEpoch decodes the last epoch of a splits topic.
+func (t *tail) decodeEpoch(into *committed.Record) error {
+	if err := t.decode(0, committed.EpochKey, into); err != nil {
+		return err
+	}
+	return into.ApplyDelta(t.last(0, committed.DeltaKey).value)
 }
 
 // lastWrite returns the highest committed timestamp in a topic's first partition, or zero if it

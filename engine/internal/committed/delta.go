@@ -1,0 +1,191 @@
+package committed
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"time"
+)
+
+// Most of a Record changes only at a deployment. So most epochs write a delta instead: the entries that differ from
+// the last full record. Compaction keeps the last of both, which together give the last epoch.
+//
+//  1. A delta is written only if applying it gives exactly the epoch's record.
+//  2. A full record deletes the delta, in the same transaction.
+//  3. Earlier releases cannot read a delta. A pipeline that one of them has run therefore writes none for
+//     upgradeGrace, and a run that stops cleanly leaves none.
+
+// DeltaKey is the key of a delta. To an earlier release it is a mark of an invalid split: that stops with this
+// text while there is a delta, rather than take the full record for the last epoch.
+const DeltaKey = markKind + "//delta, needs a newer release"
+
+const (
+	// upgradeGrace is how long workers of an earlier release can still take a pipeline over.
+	upgradeGrace = 7 * 24 * time.Hour
+	// MaxDeltas is how many follow a full record at most, so that a reader finds that near the topic's end.
+	MaxDeltas = 256
+)
+
+// delta holds the fields of a Record that move. Its maps have only the entries that differ from those of epoch Base.
+type delta struct {
+	Base       uint64                `json:"base"`
+	Epoch      uint64                `json:"epoch"`
+	Terms      History               `json:"terms,omitempty"`
+	Offsets    map[string]int64      `json:"offsets,omitempty"`
+	Watermarks map[string]int64      `json:"watermarks,omitempty"`
+	Highest    map[string]indexEntry `json:"highest,omitempty"`
+	Emitted    map[string]int64      `json:"written,omitempty"`
+	Outboxes   map[string]Outbox     `json:"outboxes,omitempty"`
+	Changelog  Extent                `json:"changelog,omitzero"`
+	Records    int                   `json:"records,omitempty"`
+}
+
+func deltaOf(base, r *Record) *delta {
+	return &delta{
+		Base:       base.Epoch,
+		Epoch:      r.Epoch,
+		Terms:      changedEntries(base.Terms, r.Terms),
+		Offsets:    changedEntries(base.Offsets, r.Offsets),
+		Watermarks: changedEntries(base.Watermarks, r.Watermarks),
+		Highest:    changedEntries(base.Highest, r.Highest),
+		Emitted:    changedEntries(base.Emitted, r.Emitted),
+		Outboxes:   changedEntries(base.Outboxes, r.Outboxes),
+		Changelog:  r.Changelog,
+		Records:    r.Records,
+	}
+}
+
+func changedEntries[V any](was, now map[string]V) map[string]V {
+	changed := map[string]V{}
+	for key, v := range now {
+		if old, had := was[key]; !had || !reflect.DeepEqual(old, v) {
+			changed[key] = v
+		}
+	}
+	return changed
+}
+
+// movingEntries counts the entries of the maps that a delta has too.
+func (r *Record) movingEntries() int {
+	return len(r.Terms) + len(r.Offsets) + len(r.Watermarks) + len(r.Highest) + len(r.Emitted) + len(r.Outboxes)
+}
+
+// encodeFixed returns the JSON of the fields that no delta has.
+func encodeFixed(r Record) []byte {
+	r.Epoch, r.Terms = 0, nil
+	r.Offsets, r.Watermarks = nil, nil
+	r.Highest, r.Emitted = nil, nil
+	r.Outboxes = nil
+	r.Changelog, r.Records = Extent{}, 0
+	return encodeSide(r)
+}
+
+// appliedTo returns the record of the delta's epoch. It leaves the maps of base unchanged.
+func (d *delta) appliedTo(base Record) Record {
+	r := base
+	r.Epoch = d.Epoch
+	r.Terms = merged(base.Terms, d.Terms)
+	r.Offsets = merged(base.Offsets, d.Offsets)
+	r.Watermarks = merged(base.Watermarks, d.Watermarks)
+	r.Highest = merged(base.Highest, d.Highest)
+	r.Emitted = merged(base.Emitted, d.Emitted)
+	r.Outboxes = merged(base.Outboxes, d.Outboxes)
+	r.Changelog = d.Changelog
+	r.Records = d.Records
+	return r
+}
+
+// ApplyDelta brings a full record up to the last value of DeltaKey. It ignores nil, and the delta of another record.
+func (r *Record) ApplyDelta(value []byte) error {
+	if value == nil {
+		return nil
+	}
+	var d delta
+	if err := json.Unmarshal(value, &d); err != nil {
+		return fmt.Errorf("the delta after epoch %d in the splits topic: %w", r.Epoch, err)
+	}
+	if d.Base == r.Epoch {
+		*r = d.appliedTo(*r)
+	}
+	return nil
+}
+
+// deltas is what has been written since the last full record.
+type deltas struct {
+	base  *Record // that record; nil if the next must be full too
+	fixed []byte  // encodeFixed of it
+	count int
+	bytes int // with those of the full record
+}
+
+// loadDeltas sets the time from which epochs may write deltas. An earlier release drops it from the record.
+func (c *Epoch) loadDeltas(log *Recorded) {
+	c.deltas, c.allowsDelta = deltas{}, false
+	if log.hasDelta {
+		c.deltas.count = 1
+	}
+	afterGrace := time.Now().Add(upgradeGrace).UnixMilli()
+	switch {
+	case log.Epoch.Epoch == 0:
+		c.deltasFromMs = 1
+	case log.Epoch.DeltasFromMs == 0:
+		c.deltasFromMs = afterGrace
+	default:
+		c.deltasFromMs = min(log.Epoch.DeltasFromMs, afterGrace) // the clock may have been ahead
+	}
+}
+
+// AllowDeltas sets whether the next epochs may write deltas, which need transactions. If not, and the topic has
+// one, an epoch must commit to delete it.
+func (c *Epoch) AllowDeltas(allowed bool) { c.allowsDelta = allowed }
+
+// writeRecord writes an epoch's record to the splits topic, in full or as a delta.
+func (o *Outcome) writeRecord(r *Record) error {
+	mayUseDeltas := o.last.allowsDelta && o.layout == nil && o.began.UnixMilli() >= o.last.deltasFromMs
+	if mayUseDeltas {
+		if value := o.deltas.encode(r); value != nil {
+			o.deltas.count++
+			o.deltas.bytes += len(value)
+			return o.appendRecord(DeltaKey, value)
+		}
+	}
+	if o.deltas.count > 0 {
+		if err := o.appendRecord(DeltaKey, nil); err != nil {
+			return err
+		}
+	}
+	full, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	o.deltas = deltas{bytes: len(full)}
+	if mayUseDeltas {
+		o.deltas.fixed = encodeFixed(*r)
+		if err := json.Unmarshal(full, &o.deltas.base); err != nil { // a copy, since r shares its maps
+			return err
+		}
+	}
+	return o.appendRecord(EpochKey, full)
+}
+
+func (o *Outcome) appendRecord(key string, value []byte) error {
+	return o.w.Append(o.last.plan.SplitsTopic(), 0, time.Now().UnixMilli(), []byte(key), value)
+}
+
+// encode returns the delta for r, or nil if a full record is due. Deltas grow as more partitions move. Once one
+// exceeds the mean since the full record, starting over writes fewer bytes.
+func (all *deltas) encode(r *Record) []byte {
+	if all.base == nil || all.count >= MaxDeltas || !bytes.Equal(encodeFixed(*r), all.fixed) {
+		return nil
+	}
+	d := deltaOf(all.base, r)
+	if applied := d.appliedTo(*all.base); applied.movingEntries() != r.movingEntries() { // a delta deletes none
+		return nil
+	}
+	value := encodeSide(d)
+	if len(value)*(all.count+1) > all.bytes {
+		return nil
+	}
+	return value
+}

@@ -1,0 +1,69 @@
+package committed
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// expectDelta commits a row, and checks how that is recorded.
+func (e *epochs) expectDelta(want bool) {
+	e.Helper()
+	e.last.AllowDeltas(true)
+	keys := e.commit(100)
+	if slices.Contains(keys, EpochKey) == want || (e.topic[DeltaKey] != nil) != want {
+		e.Fatalf("epoch %d has written %q, and left the delta %q", e.last.Number.Load(), keys, e.topic[DeltaKey])
+	}
+	offset, _ := e.last.Position(e.source, e.tp.String()).Offset()
+	if r := e.recorded().Epoch; r.Epoch != e.last.Number.Load() || r.Offsets[e.tp.String()] != offset || r.Names == nil {
+		e.Fatalf("epoch %d at offset %d is read as %+v", e.last.Number.Load(), offset, r)
+	}
+}
+
+func TestDeltas(t *testing.T) {
+	e := newEpochs(t, indexedFile)
+	e.expectDelta(false)
+	e.expectDelta(true)
+
+	e.last.Reopened = []string{"out"} // which no delta holds
+	e.write(100)                      // and aborts
+	e.expectDelta(false)
+	e.expectDelta(true)
+
+	e.start(indexedFile)
+	e.expectDelta(false)
+	e.expectDelta(true)
+
+	e.last.AllowDeltas(false)
+	if !e.last.NeedsCommit() {
+		t.Error("the delta would stay")
+	}
+}
+
+func TestNoDeltasAfterAnUpgrade(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newEpochs(t, indexedFile)
+		e.expectDelta(false)
+		var released Record
+		e.must(json.Unmarshal(e.topic[EpochKey], &released))
+		released.DeltasFromMs = 0
+		e.topic[EpochKey] = encodeSide(released)
+		for range 2 {
+			e.start(indexedFile)
+			e.expectDelta(false)
+			e.expectDelta(false)
+			time.Sleep(upgradeGrace / 2)
+		}
+		e.expectDelta(false)
+		e.expectDelta(true)
+	})
+}
+
+func TestEarlierReleasesStopAtADelta(t *testing.T) {
+	if NewRecorded().applyMark(strings.TrimPrefix(DeltaKey, markKind+"/"), []byte("{}")) == nil {
+		t.Error("the key is that of a valid mark")
+	}
+}
