@@ -52,7 +52,7 @@ func (b *fixture) compareNodes(ctx context.Context, partitions int32, one, three
 	for i, ns := range []nodes{one, three} {
 		p := peer{[]string{"one node", "three nodes"}[i], ns[0].addr}
 		// Latency comes first, because its consumer expects an empty topic.
-		if err := b.latency(ctx, p.addr, fmt.Sprintf("%s, %d part.", p.name, partitions), clusterTopic, clusterTopic, probes); err != nil {
+		if err := b.latency(ctx, p.addr, fmt.Sprintf("%s, %d part.", p.name, partitions), clusterTopic, clusterTopic, probes, latencyRate); err != nil {
 			return err
 		}
 		all := probes + n*(b.pairs+1)

@@ -76,37 +76,56 @@ func idleFolder(ctx context.Context, b *fixture) error {
 
 // measure runs the folder in dir on one kind of log.
 func (r folderRun) measure(ctx context.Context, rep *report, dir, log string, flags ...string) (err error) {
-	exe, err := os.Executable()
+	run, err := startRun(dir, r.pipelines, append([]string{"pipelines", "--data", log}, flags...)...)
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command(exe, append([]string{"run", "pipelines", "--data", log, "--admin-listen", "127.0.0.1:0", "--log-format", "json"}, flags...)...)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), commandEnv+"=1")
-	messages, err := cmd.StderrPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
-	if err != nil {
-		return err
-	}
-	defer func() {
-		_ = cmd.Process.Signal(os.Interrupt) // Wait tells if it had ended
-		_, _ = io.Copy(io.Discard, messages)
-		err = errors.Join(err, cmd.Wait())
-	}()
-	brokers, err := awaitRunning(messages, r.pipelines)
+	defer func() { err = errors.Join(err, run.stop()) }()
 	for _, rows := range []int{0, r.rows} {
 		cost := folderCost{Pipelines: r.pipelines, Log: log, Rows: rows}
 		if err == nil {
-			err = errors.Join(r.feed(ctx, brokers, rows), wait.For(ctx, r.rest))
+			err = errors.Join(r.feed(ctx, run.brokers, rows), wait.For(ctx, r.rest))
 		}
 		if err != nil {
 			return err
 		}
-		cost.Cores, cost.RSSBytes, err = sampleProcess(ctx, cmd.Process.Pid, r.period)
+		cost.Cores, cost.RSSBytes, err = sampleProcess(ctx, run.cmd.Process.Pid, r.period)
 		rep.Folders = append(rep.Folders, cost)
 	}
 	return err
+}
+
+// runCommand is a process of `millrace run`.
+type runCommand struct {
+	cmd      *exec.Cmd
+	messages io.Reader
+	brokers  string
+}
+
+// startRun starts the command in dir, and waits until that many pipelines run.
+func startRun(dir string, pipelines int, args ...string) (*runCommand, error) {
+	exe, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	r := &runCommand{cmd: exec.Command(exe, append([]string{"run", "--admin-listen", "127.0.0.1:0", "--log-format", "json"}, args...)...)}
+	r.cmd.Dir, r.cmd.Env = dir, append(os.Environ(), commandEnv+"=1")
+	if r.messages, err = r.cmd.StderrPipe(); err != nil {
+		return nil, err
+	}
+	if err := r.cmd.Start(); err != nil {
+		return nil, err
+	}
+	if r.brokers, err = awaitRunning(r.messages, pipelines); err != nil {
+		return nil, errors.Join(err, r.stop())
+	}
+	return r, nil
+}
+
+func (r *runCommand) stop() error {
+	_ = r.cmd.Process.Signal(os.Interrupt) // Wait tells if it had ended
+	_, _ = io.Copy(io.Discard, r.messages)
+	return r.cmd.Wait()
 }
 
 // awaitRunning reads the command's messages until n pipelines run, and returns their brokers.
@@ -143,23 +162,25 @@ func (r folderRun) feed(ctx context.Context, brokers string, rows int) error {
 
 // sampleProcess returns the cores that a process uses during a period, and its largest resident set.
 func sampleProcess(ctx context.Context, pid int, period time.Duration) (cores float64, rssBytes int64, err error) {
-	const ticksPerSecond = 100 // USER_HZ
-	ticks := func() (sum float64) {
-		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-		fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
-		for _, field := range fields[min(11, len(fields)):min(13, len(fields))] { // utime and stime
-			n, _ := strconv.ParseFloat(field, 64)
-			sum += n
-		}
-		return sum
-	}
-	began, before := time.Now(), ticks()
+	began, before := time.Now(), processorSeconds(pid)
 	for err == nil && time.Since(began) < period {
 		err = wait.For(ctx, min(period, time.Second))
 		kb, _ := strconv.ParseInt(strings.TrimSuffix(procField(fmt.Sprintf("/proc/%d/status", pid), "VmRSS"), " kB"), 10, 64)
 		rssBytes = max(rssBytes, kb<<10)
 	}
-	return (ticks() - before) / ticksPerSecond / time.Since(began).Seconds(), rssBytes, err
+	return (processorSeconds(pid) - before) / time.Since(began).Seconds(), rssBytes, err
+}
+
+// processorSeconds returns the user and system time of a process so far.
+func processorSeconds(pid int) (sum float64) {
+	const ticksPerSecond = 100 // USER_HZ
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
+	for _, field := range fields[min(11, len(fields)):min(13, len(fields))] { // utime and stime
+		ticks, _ := strconv.ParseFloat(field, 64)
+		sum += ticks / ticksPerSecond
+	}
+	return sum
 }
 
 func printFolderCosts(w io.Writer, costs []folderCost) {

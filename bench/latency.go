@@ -51,9 +51,34 @@ func latencies(ctx context.Context, b *fixture) error {
 	if err != nil {
 		return err
 	}
-	if err := b.latency(ctx, b.addr, "log: produce to consume", topic, topic, n); err != nil {
+	if err := b.latency(ctx, b.addr, "log: produce to consume", topic, topic, n, latencyRate); err != nil {
 		return err
 	}
+	for _, run := range []pipelineLatency{
+		{"pipeline, exactly once", "", n, latencyRate},
+		{"with epoch_min: 1ms", "options: {epoch_min: 1ms}", n, latencyRate},
+		{"after a quiet second", "", n / 250, 1},
+	} {
+		if err := run.measure(ctx, b); err != nil {
+			return err
+		}
+		if b.twin == nil {
+			continue
+		}
+		if err := b.twin.swap(nil, new(any)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// pipelineLatency is one measurement of passYAML.
+type pipelineLatency struct {
+	side, options     string
+	events, perSecond int
+}
+
+func (l pipelineLatency) measure(ctx context.Context, b *fixture) error {
 	in, err := b.output(ctx)
 	if err != nil {
 		return err
@@ -62,7 +87,7 @@ func latencies(ctx context.Context, b *fixture) error {
 	if err != nil {
 		return err
 	}
-	p, closer, err := b.open(fmt.Sprintf(passYAML, b.unique("pass"), in, out), exactlyOnce, "")
+	p, closer, err := b.open(fmt.Sprintf(passYAML, b.unique("pass"), in, out)+l.options, exactlyOnce, "")
 	if err != nil {
 		return err
 	}
@@ -73,14 +98,14 @@ func latencies(ctx context.Context, b *fixture) error {
 		cancel() // the consumer must not wait for a pipeline that has failed
 		ended <- err
 	}()
-	err = b.latency(ctx, b.addr, "pipeline, exactly once", in, out, n)
+	err = b.latency(ctx, b.addr, l.side, in, out, l.events, l.perSecond)
 	cancel()
 	return errors.Join(<-ended, err, closer())
 }
 
-// latency sends n numbers at latencyRate, to each partition in turn, and waits for them at the other end. The
+// latency sends n numbers at a steady rate, to each partition in turn, and waits for them at the other end. The
 // first tenth warms up.
-func (b *fixture) latency(ctx context.Context, addr, side, in, out string, n int) error {
+func (b *fixture) latency(ctx context.Context, addr, side, in, out string, n, perSecond int) error {
 	cl, err := kgo.NewClient(
 		kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.DefaultProduceTopic(in), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.ConsumeTopics(out), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
@@ -90,7 +115,7 @@ func (b *fixture) latency(ctx context.Context, addr, side, in, out string, n int
 	}
 	defer cl.Close()
 	began := time.Now().Add(100 * time.Millisecond)
-	due := func(i int) time.Time { return began.Add(time.Duration(i) * time.Second / latencyRate) }
+	due := func(i int) time.Time { return began.Add(time.Duration(i) * time.Second / time.Duration(perSecond)) }
 	sent := make(chan error, 1)
 	go func() {
 		for i := range n {
@@ -115,7 +140,7 @@ func (b *fixture) latency(ctx context.Context, addr, side, in, out string, n int
 			left--
 		}
 	}
-	b.addLatency(side, took[n/10:], latencyRate)
+	b.addLatency(side, took[n/10:], perSecond)
 	return <-sent
 }
 

@@ -185,7 +185,7 @@ func peerLatency(ctx context.Context, b *fixture) (err error) {
 				return err
 			}
 			side := fmt.Sprintf("%s, %d partitions", p.name, partitions)
-			if err := b.latency(ctx, p.addr, side, topic, topic, n); err != nil {
+			if err := b.latency(ctx, p.addr, side, topic, topic, n, latencyRate); err != nil {
 				return fmt.Errorf("%s: %w", side, err)
 			}
 		}

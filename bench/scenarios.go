@@ -39,6 +39,7 @@ var otherScenarios = []scenario{
 	{"produce", produce},
 	{"fetch", fetch},
 	{"latency", latencies},
+	{"trickle", trickles},
 	{"sync", syncRounds},
 	{"idle", idle},
 	{"folder_idle", idleFolder},
