@@ -2,6 +2,7 @@ package dsl
 
 import (
 	"slices"
+	"time"
 
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -117,15 +118,21 @@ var policyFields = []spec.Field{
 		Doc: "The fraction of a component's rows that may fail before the pipeline stops anyway. Applies once the component has seen 1000 rows. 0 means no limit."},
 }
 
+// These apply unless a file sets epoch_min or epoch_max. The first is that of Kafka Streams with exactly-once.
+const (
+	defaultCommitInterval     = 100 * time.Millisecond
+	defaultEpochWithoutOutput = time.Second
+)
+
 var optionFields = []spec.Field{
 	{Name: "workers", Type: spec.Int, Default: "1", Min: "1", Max: "1024", Values: []string{everyone},
 		Doc: "How many of the processes that run this file share its work, at most one for each state partition. Further processes stand by. `all` uses every process. It can change at any time."},
 	{Name: "state_partitions", Type: spec.Int, Default: "16", Min: "1", Max: "1024",
 		Doc: "The number of partitions that keyed state is hashed into. It limits `workers`, and cannot change while the pipeline has state."},
 	{Name: "epoch_min", Type: spec.Duration, Default: "1ms", Min: "1ms", Max: "1m",
-		Doc: "The shortest time between commits while the pipeline keeps up with its input. It also waits as long as a commit takes, but never beyond `epoch_max`. A higher value means later results and fewer transactions."},
+		Doc: "The shortest time between commits while the pipeline keeps up with its input. It also waits as long as a commit takes, but never beyond `epoch_max`. Unless you set it, sustained commits are also limited to ten a second; set `1ms` for the lowest latency."},
 	{Name: "epoch_max", Type: spec.Duration, Default: "200ms", Min: "5ms", Max: "1m",
-		Doc: "The longest time between commits. A pipeline that has caught up with its input commits sooner, and an idle one not at all."},
+		Doc: "The longest time between commits. A pipeline that has caught up with its input commits results sooner, and an idle one nothing. Unless you set it, one that has caught up and has no results commits once a second."},
 	{Name: "uncommitted_max_bytes", Type: spec.Size, Default: "64MiB", Min: "64KiB", Max: "4GiB",
 		Doc: "The amount of uncommitted output that triggers a commit."},
 	{Name: "checkpoint", Type: spec.Duration, Default: "10s", Min: "100ms", Max: "10m",

@@ -208,6 +208,12 @@ type Options struct {
 	StateMemory         int64         // bytes of live state per worker
 	MaxSkew             time.Duration // how far a split may run ahead in event time; 0 is no limit
 	Workers             int           // how many workers share the pipeline at most; 0 if the file does not say, which means 1
+
+	// CommitInterval is the mean time between sustained commits while the input has caught up. It is 0, for no
+	// limit but EpochMin, if the file sets that.
+	CommitInterval time.Duration
+	// EpochWithoutOutput is how long such an epoch lasts if nothing waits for it. It is EpochMax if the file sets that.
+	EpochWithoutOutput time.Duration
 }
 
 // AllWorkers is Options.Workers for `workers: all`.

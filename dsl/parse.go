@@ -194,6 +194,14 @@ func (r *reader) head(top spec.Config) {
 		StateMemory:         o.Get("state_memory").Int,
 		MaxSkew:             o.Get("max_skew").Duration,
 		Workers:             workers(o.Get("workers")),
+		CommitInterval:      defaultCommitInterval,
+		EpochWithoutOutput:  defaultEpochWithoutOutput,
+	}
+	if o.Get("epoch_min").Set {
+		r.graph.Options.CommitInterval = 0
+	}
+	if o.Get("epoch_max").Set {
+		r.graph.Options.EpochWithoutOutput = r.graph.Options.EpochMax
 	}
 	r.graph.workersPos = o.Get("workers").Pos
 	if least, most := r.graph.Options.EpochMin, r.graph.Options.EpochMax; least > most && most > 0 {

@@ -92,7 +92,7 @@ func (o *Options) newPrivateShard() *shard.Shard {
 	progress := monitor.NewProgress(o.Graph, o.Logger)
 	return shard.New(shard.Options{
 		Plan: plan.NewTemporary(o.Graph), Client: client.New(o.Cluster, client.Options{Logger: o.Logger}), Logger: o.Logger, Progress: progress,
-		EpochMax: o.Epoch, FS: o.FS, StateDir: o.StateDir, Parallelism: o.Parallelism,
+		EpochMax: cmp.Or(o.Epoch, o.Graph.Options.EpochMax), FS: o.FS, StateDir: o.StateDir, Parallelism: o.Parallelism,
 		ConnectorOf: func(p *monitor.Progress, n *dsl.Node) connectors.Env { return o.env(n).WithService(p.Health(n)) },
 	})
 }

@@ -146,7 +146,6 @@ func (o *Options) setDefaults() {
 	o.SessionTimeout = cmp.Or(o.SessionTimeout, DefaultSessionTimeout)
 	o.Parallelism = cmp.Or(o.Parallelism, runtime.GOMAXPROCS(0))
 	o.Logger = cmp.Or(o.Logger, slog.Default())
-	o.Epoch = cmp.Or(o.Epoch, o.Graph.Options.EpochMax)
 }
 
 // newPipeline returns a pipeline whose sources and sinks are not open.
@@ -159,7 +158,8 @@ func (o *Options) newPipeline() *Pipeline {
 		Stores: state.NewStores(state.StoresOptions{FS: o.FS, Dir: o.StateDir, Plan: divided, Logger: logger, Budget: o.StateBudget}),
 		Plan:   divided, Client: client.New(o.Cluster, client.Options{Logger: o.Logger}), Logger: logger,
 		Progress: progress, Spans: spans.New(o.TracerProvider, g.Name),
-		Worker: o.Worker, Principal: o.Principal, AtLeastOnce: o.AtLeastOnce, EpochMax: o.Epoch,
+		Worker: o.Worker, Principal: o.Principal, AtLeastOnce: o.AtLeastOnce,
+		EpochMax: cmp.Or(o.Epoch, o.Graph.Options.EpochMax), EpochWithoutOutput: cmp.Or(o.Epoch, o.Graph.Options.EpochWithoutOutput),
 		FS: o.FS, StateDir: o.StateDir, Parallelism: o.Parallelism,
 		ConnectorOf: p.connector,
 	})

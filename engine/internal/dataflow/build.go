@@ -37,6 +37,8 @@ type Builder struct {
 	empty    *emptyRows
 	input    *epochInput // of the open epoch
 
+	hasOutput outputFlag
+
 	combiners   map[plan.Hop]*exchange.Combiners
 	sideChains  []*SideChain
 	errorChains map[*dsl.Node]*chain // see Reject
@@ -49,7 +51,8 @@ func NewBuilder(ctx context.Context, env Env) *Builder {
 	return &Builder{
 		env: env, ctx: ctx, pause: &pause{wakeup: env.Wakeup}, throttle: &pause{}, stages: map[*dsl.Node]*stage{},
 		combiners: map[plan.Hop]*exchange.Combiners{}, errorChains: map[*dsl.Node]*chain{}, watermarks: map[*dsl.Node][]*monitor.Gauge{},
-		empty: &emptyRows{plan: cmp.Or(env.Plan.Pipeline, env.Plan), progress: env.Progress},
+		empty:     &emptyRows{plan: cmp.Or(env.Plan.Pipeline, env.Plan), progress: env.Progress},
+		hasOutput: outputFlag{wakeup: env.Wakeup},
 	}
 }
 
@@ -91,6 +94,7 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 			})
 			state.LimitEpoch(b.env.EpochFull)
 			st.tasks[i].tolerate = tolerate
+			st.tasks[i].hasOutput = &b.hasOutput
 			if n.Op.Changes != nil {
 				st.tasks[i].tables, st.tasks[i].lateChanges = newMinWatermark(feeding[n]), b.lateChanges(n)
 			}
@@ -265,7 +269,7 @@ func (b *Builder) output(c *chain, n *dsl.Node) *nodeOutput {
 }
 
 func (b *Builder) sink(c *chain, n *dsl.Node, g *gate) (*sinkInput, error) {
-	s := &sinkInput{node: n, stats: b.env.Progress.Node(n), gate: g, fails: c.fails, spans: c.spans, table: newTableRows(n)}
+	s := &sinkInput{node: n, stats: b.env.Progress.Node(n), gate: g, fails: c.fails, spans: c.spans, table: newTableRows(n), hasOutput: &b.hasOutput}
 	s.timer, s.results = b.measure(c, n), b.env.Progress.Results(n)
 	if n.Sink.Log == nil && n.Sink.Outbox == nil {
 		s.write = b.env.Sinks[n].write
@@ -384,6 +388,7 @@ func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTa
 		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime, epochFull: b.env.EpochFull,
 	}
 	t.originals, _ = reader.(connectors.OriginalReader)
+	t.acknowledges = b.env.Plan.SourceTopic(n) == "" && !n.Source.Rereads
 	t.distributed = b.link != nil
 	t.over = b.link.hasReleased(f)
 	t.reading = b.link.newReading(n)

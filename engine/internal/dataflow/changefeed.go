@@ -60,7 +60,9 @@ func (ex *Execution) addChangefeed(feed dsl.Changefeed, splits map[*dsl.Node][]S
 		return f.failure(fmt.Errorf("open: %w", err))
 	}
 	b.closers = append(b.closers, f.reader.Close)
+	loop := &readLoop{task: f}
 	for i, m := range f.members {
+		m.loop = loop
 		m.originals = memberOriginals{f.reader, i}
 		if len(f.members) > 1 {
 			m.awaits, m.neverWaits = nil, true
@@ -71,7 +73,7 @@ func (ex *Execution) addChangefeed(feed dsl.Changefeed, splits map[*dsl.Node][]S
 			f.order = append(f.order, i)
 		}
 	}
-	ex.loops = append(ex.loops, &readLoop{task: f})
+	ex.loops = append(ex.loops, loop)
 	if len(feed.Sinks) > 0 {
 		ex.wholes = append(ex.wholes, f.whole)
 	}
@@ -180,7 +182,7 @@ func (f *feedTask) askForBarrier() {
 		m.chain.clock.Set(stopwatch.Blocked)
 		m.drained.Store(true)
 	}
-	f.members[0].dirty.Store(true)
+	f.members[0].requestBarrier()
 	f.members[0].wakeup.Notify()
 }
 
@@ -262,6 +264,10 @@ func (f *feedTask) deliver(ctx, readCtx context.Context) error {
 	f.pending, f.partial = nil, rd.Partial || !f.resumed
 	f.cut = f.cut && f.partial
 	return nil
+}
+
+func (f *feedTask) followStreams() error {
+	return f.each(func(_ int, m *splitTask) error { return m.followStreams() })
 }
 
 // finishTransaction reads to the end of the transaction that a barrier would cut, unless an earlier one has cut it.

@@ -97,7 +97,8 @@ func (ex *Execution) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error 
 			t.file = files.join(s)
 			ex.splits = append(ex.splits, t)
 			if t.reader != nil {
-				ex.loops = append(ex.loops, &readLoop{task: t})
+				t.loop = &readLoop{task: t}
+				ex.loops = append(ex.loops, t.loop)
 			}
 		}
 	}
@@ -206,6 +207,7 @@ func (ex *Execution) EndBarrier() (*Acks, error) {
 	if err := ex.await(acks.complete); err != nil {
 		return nil, err
 	}
+	ex.build.hasOutput.on.Store(false)
 	return acks, nil
 }
 

@@ -106,6 +106,7 @@ func (r *receiver) Begin(epoch uint64) error {
 	if epoch < r.Epoch {
 		return nil
 	}
+	r.overdueIn.Store(epoch)
 	r.dueIn.Store(epoch)
 	r.build.env.Wakeup.Notify()
 	select {

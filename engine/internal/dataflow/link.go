@@ -76,6 +76,7 @@ type Link struct {
 	closed chan *Epoch // epochs whose barrier the tasks have been sent
 	// heardIn is the last epoch whose input is complete, and dueIn the last that has a reason to end early.
 	heardIn, dueIn atomic.Uint64
+	overdueIn      atomic.Uint64 // the last epoch that another shard has committed
 
 	// The coordinator owns these.
 	open        uint64
@@ -205,6 +206,9 @@ func (l *Link) complete() bool { return l == nil || l.heardIn.Load() >= l.open }
 
 // due reports whether the open epoch has had input, or another shard has committed it already.
 func (l *Link) due() bool { return l != nil && l.dueIn.Load() >= l.open }
+
+// overdue reports whether another shard has committed the open epoch.
+func (l *Link) overdue() bool { return l != nil && l.overdueIn.Load() >= l.open }
 
 // Accept takes what Heard has delivered, before EndBarrier.
 func (l *Link) Accept(input *Heard) { l.input = input }

@@ -113,6 +113,6 @@ func (s *splitTask) awaitTables(ctx context.Context) bool {
 func (s *splitTask) markLoaded() {
 	if !s.chain.loaded {
 		s.chain.loaded = true
-		s.dirty.Store(true)
+		s.requestBarrier()
 	}
 }

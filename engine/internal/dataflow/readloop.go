@@ -11,6 +11,8 @@ type sourceTask interface {
 	begin() error
 	// step reads once. readCtx also ends with a barrier.
 	step(ctx, readCtx context.Context) error
+	// followStreams is called after interruptRead.
+	followStreams() error
 	// finishTransaction and then endEpoch answer a barrier.
 	finishTransaction(ctx context.Context) error
 	endEpoch(*barrierRequest) error
@@ -41,6 +43,15 @@ func (l *readLoop) injectBarrier(e *Epoch, acks *Acks) {
 	}
 }
 
+// interruptRead ends the read in progress without a barrier.
+func (l *readLoop) interruptRead() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.interrupt != nil {
+		l.interrupt()
+	}
+}
+
 // run reads until ctx ends.
 func (l *readLoop) run(ctx context.Context) error {
 	if err := l.task.begin(); err != nil {
@@ -52,7 +63,8 @@ func (l *readLoop) run(ctx context.Context) error {
 		l.mu.Lock()
 		req := l.barrier
 		l.barrier = nil
-		if req != nil || readCtx.Err() != nil {
+		interrupted := readCtx.Err() != nil
+		if req != nil || interrupted {
 			cut()
 			readCtx, cut = context.WithCancel(ctx)
 		}
@@ -69,6 +81,11 @@ func (l *readLoop) run(ctx context.Context) error {
 				return err
 			}
 			continue
+		}
+		if interrupted {
+			if err := l.task.followStreams(); err != nil {
+				return err
+			}
 		}
 		if err := l.task.step(ctx, readCtx); err != nil {
 			return err

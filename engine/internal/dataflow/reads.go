@@ -62,6 +62,8 @@ func (t *task) take() (sender int, m exchange.Message, aligned bool, err error) 
 		}
 		if committed {
 			t.answerReads(readSlice)
+		} else {
+			t.hasOutput.raise() // the read waits for the commit
 		}
 	}
 }

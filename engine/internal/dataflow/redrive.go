@@ -49,7 +49,7 @@ func (s *splitTask) enterNext(ctx context.Context) error {
 	in.waiting[0] = nil
 	in.waiting = in.waiting[1:]
 	in.entered = append(in.entered, e)
-	s.dirty.Store(true)
+	s.requestBarrier()
 	return nil
 }
 

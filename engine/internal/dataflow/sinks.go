@@ -130,6 +130,8 @@ type sinkInput struct {
 	gate  *gate
 	fails *failureSink
 
+	hasOutput *outputFlag
+
 	timer   *stopwatch.Timer
 	results *monitor.Sampler
 	spans   *spans.Task
@@ -205,6 +207,7 @@ func (s *sinkInput) send(b *columnar.Batch) error {
 		return fmt.Errorf("sink %s: %w", s.node.Name, err)
 	}
 	s.observe(b)
+	s.hasOutput.raise()
 	return nil
 }
 

@@ -27,6 +27,7 @@ type splitTask struct {
 	split         connectors.Split
 	reader        connectors.Reader
 	originals     connectors.OriginalReader // may be nil
+	loop          *readLoop
 	chain         *chain
 	gate          *gate
 	clock         *splitClock
@@ -38,6 +39,7 @@ type splitTask struct {
 	input         *epochInput
 	awaits        []*lookup   // it reads nothing before their tables are loaded
 	neverWaits    bool        // for its turn: other members of its changefeed would wait with it
+	acknowledges  bool        // its source may keep rows until it hears of their commit
 	bounded       bool        // the pipeline is
 	table         *tableSplit // nil for a stream
 	warn          func(source, text string)
@@ -77,7 +79,9 @@ type splitTask struct {
 	keepsWatermark bool // see plan.Plan.KeepsOwnWatermarks
 
 	dirty      atomic.Bool  // something was read since the last barrier
-	drained    atomic.Bool  // the last read caught up
+	requested  atomic.Bool  // see requestBarrier
+	drained    atomic.Bool  // it has nothing to add to the open epoch
+	caughtUp   atomic.Bool  // nor does it have a backlog
 	ended      atomic.Bool  // a bounded split was read to its end
 	releasable atomic.Bool  // downstream tasks need not wait for it once it has ended
 	seen       atomic.Int64 // watermark, for progress and for tables that follow it
@@ -176,6 +180,7 @@ func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
 	if !s.bounded && (rd.AtEnd || rd.Loaded) {
 		s.markLoaded()
 	}
+	s.caughtUp.Store(drained && !s.fillsIntake())
 	if drained != s.drained.Load() {
 		s.drained.Store(drained)
 	} else if rd.AtEnd && !s.dirty.Load() && !s.distributed {
@@ -193,6 +198,7 @@ func (s *splitTask) awaitTurn(ctx context.Context) bool {
 	if s.hurried {
 		return s.splitProgress.withdraw()
 	}
+	s.caughtUp.Store(s.pending.AtEnd)
 	s.drained.Store(true) // the epoch must not wait for its rows
 	s.wakeup.Notify()
 	s.chain.clock.Set(stopwatch.Blocked)
@@ -266,6 +272,7 @@ func (s *splitTask) end() error {
 		s.splitProgress.update(splitEnded, s.heldAt())
 	}
 	s.ended.Store(true)
+	s.caughtUp.Store(true)
 	s.drained.Store(true)
 	s.seen.Store(columnar.MaxTime) // no other split waits for it
 	if err := s.releaseIfEnded(); err != nil {
@@ -336,6 +343,9 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 	if n := rows + len(rd.Errors); n > 0 {
 		s.rows += int64(n)
 		s.dirty.Store(true)
+		if s.acknowledges {
+			s.requestBarrier()
+		}
 	}
 	if rd.Complete != 0 {
 		if err := s.chain.complete(s.node, rd.Complete, rd.KeepsMissing); err != nil {
@@ -381,6 +391,15 @@ func (s *splitTask) idle(atEnd bool) {
 			return s.splitProgress.idleTarget(now)
 		})
 	}
+}
+
+// followStreams advances a table that is quiet; see tableSplit.
+func (s *splitTask) followStreams() error {
+	if s.table == nil || s.ended.Load() {
+		return nil
+	}
+	s.table.followStreams(s.clock, time.Now())
+	return s.sendWatermark()
 }
 
 // followIfEnded advances a split that has ended if it must give up its hold.
@@ -431,11 +450,8 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 	if err := s.followArrival(); err != nil {
 		return err
 	}
-	if s.table != nil && !s.ended.Load() {
-		s.table.followStreams(s.clock, time.Now())
-		if err := s.sendWatermark(); err != nil {
-			return err
-		}
+	if err := s.followStreams(); err != nil {
+		return err
 	}
 	if err := s.releaseIfEnded(); err != nil {
 		return err
@@ -454,6 +470,7 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 	s.marks = nil
 	s.rows = 0
 	s.dirty.Store(false)
+	s.requested.Store(false)
 	s.gate.prev, s.input = req.epoch, req.acks.nextInput
 	req.acks.split(report, s.redriveQueue.entered)
 	s.redriveQueue.entered = nil

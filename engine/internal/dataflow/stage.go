@@ -67,6 +67,7 @@ type task struct {
 
 	reported *Epoch // the epoch whose changes are written but not yet final
 
+	hasOutput *outputFlag
 	isolation *isolation
 	log       Writer
 	current   func() *barrierRequest // the coordinator's open barrier
@@ -86,6 +87,9 @@ func (t *task) run(ctx context.Context) error {
 		sender, m, aligned, err := t.take()
 		if err == nil {
 			err = t.handle(sender, m)
+		}
+		if err == nil && m.Kind != exchange.BarrierKind && t.holdsOutput(m) {
+			t.hasOutput.raise()
 		}
 		if err == nil && aligned {
 			err = t.endEpoch(ctx)

@@ -33,6 +33,8 @@ type tableSplit struct {
 	snapshot     bool // the initial snapshot is being read
 	quiet        time.Duration
 	streamsEnded bool // no later change is needed
+
+	told int64 // the watermark of the streams at the last AdvanceTables; the coordinator owns it
 }
 
 // tableQuiet is how long a table split must be idle before it follows the streams.

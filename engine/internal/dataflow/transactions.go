@@ -76,7 +76,7 @@ func (s *splitTask) beginTruncation(rd *connectors.Read) error {
 	if s.table != nil && s.table.snapshot {
 		s.truncation.At -= operators.Ever
 	}
-	s.dirty.Store(true)
+	s.requestBarrier()
 	return s.chain.truncate(s.node, s.truncation)
 }
 

@@ -24,6 +24,7 @@ func (s *Shard) CommitIfNeeded(ctx context.Context, acks *dataflow.Acks) error {
 		return err
 	}
 	s.failures, s.lastCommit = 0, lastCommit{time.Now(), s.Progress.RowsOut()}
+	s.budget.Spend(s.lastCommit.at)
 	s.endIsolation()
 	return nil
 }

@@ -10,13 +10,11 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/lag"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/state"
-	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -175,6 +173,7 @@ func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool
 	alone := !s.peers.Active() // among others, a shard ends only at a cut
 	stopping := alone && s.stopped(ctx)
 	ended := alone && ex.Ended()
+	s.Last.AllowDeltas(alone && !stopping && !ended && !s.AtLeastOnce)
 	e := s.NextEpoch()
 	if stopping {
 		ex.StopReading()
@@ -220,51 +219,6 @@ func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool
 	throttled := s.peers.EndEpoch(ctx) || s.Outboxes.Full()
 	ex.Throttle(throttled && !stopping && !s.peers.Draining())
 	return done, s.resumeTasks(e)
-}
-
-// awaitEpochEnd waits until the open epoch should close.
-func (s *Shard) awaitEpochEnd(ctx context.Context, ex *dataflow.Execution) error {
-	longest := time.NewTimer(s.EpochMax)
-	defer longest.Stop()
-	quick := time.NewTimer(max(s.Commits.ShortestEpoch(s.Plan.Graph.Options.EpochMin), s.peers.ShortestEpoch()))
-	defer quick.Stop()
-	if s.open.afterEmpty {
-		longest.Reset(wait.ToTick(s.EpochMax))
-	}
-	early := false // the minimum epoch duration has passed
-	var memory commit.EpochMemory
-	var leaving <-chan struct{}
-	if s.peers.Active() {
-		leaving = s.group.Leaving()
-	}
-	full := func() bool {
-		return s.txn.Full() || s.peers.Full() || ex.InputFull() || memory.Full(s.State.Memory()) && ex.HasRows()
-	}
-	idle := func() bool { return early && ex.Drained() && (ex.HasRows() || s.open.sweeping) }
-	resting := s.pause.complete() && !s.peers.Draining()
-	noInput := func() bool { return ex.Ended() || s.Unfinished() || ex.Paused() && !resting }
-	for !s.stopped(ctx) && (ex.Throttled() || !noInput()) && !full() && !idle() && !(early && s.commitUrgent(ex)) && s.Outboxes.Err() == nil {
-		paused, ordered := s.Paused()
-		if paused != s.pause.on || s.pause.underWay() && early {
-			break
-		}
-		select {
-		case <-ordered:
-		case <-longest.C:
-			return nil
-		case <-quick.C:
-			early = true
-		case <-s.txn.Wakeup:
-		case <-s.stop:
-		case <-leaving:
-			return nil
-		case <-ex.Failed:
-			return ex.Cause
-		case <-s.lease.Lost:
-			return memberLost{s.lease.Err}
-		}
-	}
-	return s.Outboxes.Err()
 }
 
 // resumeTasks lets the stores checkpoint and evict after an epoch, and announces it.
@@ -316,10 +270,4 @@ func (s *Shard) trackSplits(acks *dataflow.Acks) {
 		}
 		return at
 	})
-}
-
-// commitUrgent reports whether the open epoch should end for a delivery or a connector. Deliveries that keep up let it run
-// its course, since many small epochs would slow down a pipeline that is behind.
-func (s *Shard) commitUrgent(ex *dataflow.Execution) bool {
-	return s.Owner.Wanted() || s.Outboxes.Urgent() || s.Outboxes.Due() && ex.Drained()
 }

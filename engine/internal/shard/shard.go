@@ -46,6 +46,8 @@ type Options struct {
 	Worker, Principal string
 	AtLeastOnce       bool
 	EpochMax          time.Duration
+	// EpochWithoutOutput is as in dsl.Options.
+	EpochWithoutOutput time.Duration
 
 	FS          vfs.FS
 	StateDir    string
@@ -101,6 +103,7 @@ type Shard struct {
 	reached    map[*dsl.Node]dataflow.Reached // by the operators of a backfill
 
 	open         openEpoch
+	budget       commit.Budget
 	firstAttempt firstAttempt
 	endFlush     endFlush
 	finalFlush   finalFlush
@@ -121,6 +124,7 @@ func New(o Options) *Shard {
 		isolation: dataflow.NewIsolations(o.Plan.Graph), Reads: query.NewService(o.Plan.Graph, o.Progress.Status),
 	}
 	committed.AsShard(s.Last, s.Log, o.Index)
+	s.budget.Interval = o.Plan.Graph.Options.CommitInterval
 	s.Owner = ownership.New(s.txn.Wakeup)
 	s.Rights = Rights{&s.Options, s.Last}
 	s.released = releasedSplits{plan: o.Plan, last: s.Last}

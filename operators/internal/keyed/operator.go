@@ -122,6 +122,9 @@ func (o *operator) NextDue() int64 {
 	return verb.DueAt(min(o.rows.Earliest(), o.timerQueue.firstItem()), o.config.Lateness)
 }
 
+// EmitsAtBarrier tells the engine whether FlushEpoch may have results.
+func (o *operator) EmitsAtBarrier() bool { return false }
+
 // FlushEpoch implements operators.EpochFlusher.
 func (o *operator) FlushEpoch(operators.Output) error {
 	if err := cmp.Or(o.rows.Flush(), o.sweep()); err != nil {

@@ -173,6 +173,9 @@ func (a *aggregate) Open(ctx *operators.Context) error {
 	return a.strategy.open(ctx.State)
 }
 
+// EmitsAtBarrier tells the engine whether FlushEpoch may have results.
+func (a *aggregate) EmitsAtBarrier() bool { return a.early != nil }
+
 // FlushEpoch implements operators.EpochFlusher.
 func (a *aggregate) FlushEpoch(out operators.Output) error {
 	if a.early == nil {

@@ -208,6 +208,9 @@ func (t *trailing) NextDue() int64 {
 	return verb.DueAt(first, t.window.Lateness+t.window.Next)
 }
 
+// EmitsAtBarrier tells the engine whether FlushEpoch may have results.
+func (t *trailing) EmitsAtBarrier() bool { return false }
+
 // FlushEpoch implements operators.EpochFlusher.
 func (t *trailing) FlushEpoch(operators.Output) error {
 	t.idle.Flush()

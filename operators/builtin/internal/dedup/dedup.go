@@ -145,5 +145,8 @@ func (d *dedup) Watermark(t int64, out operators.Output) error {
 // NextDue implements operators.Forecaster.
 func (d *dedup) NextDue() int64 { return verb.DueAt(d.rows.Earliest(), d.lateness) }
 
+// EmitsAtBarrier tells the engine whether FlushEpoch may have results.
+func (d *dedup) EmitsAtBarrier() bool { return false }
+
 // FlushEpoch implements operators.EpochFlusher.
 func (d *dedup) FlushEpoch(operators.Output) error { return d.rows.Flush() }

@@ -164,6 +164,9 @@ func (j *appendingJoin) drainBacklog(out operators.Output) error {
 	return nil
 }
 
+// EmitsAtBarrier tells the engine whether FlushEpoch may have results.
+func (j *appendingJoin) EmitsAtBarrier() bool { return j.burst.full() }
+
 // FlushEpoch implements operators.EpochFlusher.
 func (j *appendingJoin) FlushEpoch(out operators.Output) error {
 	left := j.drainBacklog(out)

@@ -72,6 +72,9 @@ func (j *join) drainBacklog(out operators.Output) error {
 	return nil
 }
 
+// EmitsAtBarrier tells the engine whether FlushEpoch may have results.
+func (j *join) EmitsAtBarrier() bool { return j.burst.full() }
+
 // FlushEpoch implements operators.EpochFlusher.
 func (j *join) FlushEpoch(out operators.Output) error {
 	left := j.drainBacklog(out)

@@ -117,6 +117,9 @@ func (j *lookupJoin) TableWatermark(t int64, out operators.Output) error {
 	return j.rows.Watermark(t, out)
 }
 
+// EmitsAtBarrier tells the engine whether FlushEpoch may have results.
+func (j *lookupJoin) EmitsAtBarrier() bool { return j.burst.full() }
+
 // FlushEpoch implements operators.EpochFlusher.
 func (j *lookupJoin) FlushEpoch(out operators.Output) (err error) {
 	if j.index != nil {

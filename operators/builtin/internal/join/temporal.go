@@ -137,6 +137,9 @@ func (j *temporalJoin) Watermark(t int64, out operators.Output) error {
 	return j.versions.Advance(t)
 }
 
+// EmitsAtBarrier tells the engine whether FlushEpoch may have results.
+func (j *temporalJoin) EmitsAtBarrier() bool { return j.index != nil }
+
 // FlushEpoch implements operators.EpochFlusher.
 func (j *temporalJoin) FlushEpoch(out operators.Output) error {
 	left := j.continueBurst(out)

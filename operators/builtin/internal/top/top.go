@@ -281,5 +281,8 @@ func (t *top) emit(b *columnar.Batch, ranks []int64, out operators.Output) error
 	}, out)
 }
 
+// EmitsAtBarrier tells the engine whether FlushEpoch may have results.
+func (t *top) EmitsAtBarrier() bool { return false }
+
 // FlushEpoch implements operators.EpochFlusher.
 func (t *top) FlushEpoch(operators.Output) error { return t.rows.Flush() }

@@ -1,0 +1,25 @@
+package commit
+
+import "time"
+
+// burstCommits is how many commits a quiet time saves up. One row can need several in a row: one for each
+// keyed operator among shards, and one for its delivery.
+const burstCommits = 5
+
+// Budget is a token bucket that gains a commit in each Interval. The zero value sets no limit.
+type Budget struct {
+	Interval time.Duration
+	fullAt   time.Time
+}
+
+// Wait returns how long the next commit should wait.
+func (b *Budget) Wait(now time.Time) time.Duration {
+	return max(b.untilFull(now)-(burstCommits-1)*b.Interval, 0)
+}
+
+// Spend counts a commit. One that could not wait leaves no debt.
+func (b *Budget) Spend(now time.Time) {
+	b.fullAt = now.Add(min(b.untilFull(now)+b.Interval, burstCommits*b.Interval))
+}
+
+func (b *Budget) untilFull(now time.Time) time.Duration { return max(b.fullAt.Sub(now), 0) }

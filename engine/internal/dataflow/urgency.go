@@ -1,0 +1,112 @@
+package dataflow
+
+import (
+	"math"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/operators"
+)
+
+// Urgency says who waits for the end of the open epoch.
+type Urgency uint8
+
+const (
+	// NobodyWaits means that the epoch has only moved positions, and state that no result shows yet.
+	NobodyWaits Urgency = iota
+	// OutputWaits means that it has results, or that its barrier may bring some.
+	OutputWaits
+	// InputWaits means that there are further rows, which may need the commit to get in.
+	InputWaits
+)
+
+// Urgency returns that of the open epoch. The coordinator is woken when it rises.
+func (ex *Execution) Urgency() Urgency {
+	switch {
+	case ex.Link.overdue() || slices.ContainsFunc(ex.splits, func(s *splitTask) bool { return !s.caughtUp.Load() }):
+		return InputWaits
+	case ex.Link != nil: // only the shard that gets a row knows whether it has a result
+		return OutputWaits
+	case ex.build.hasOutput.on.Load() || slices.ContainsFunc(ex.splits, (*splitTask).needsBarrier):
+		return OutputWaits
+	}
+	return NobodyWaits
+}
+
+// outputFlag is raised by the sinks and tasks of an epoch. They wait for the commit before it, so the coordinator can
+// lower it at a barrier.
+type outputFlag struct {
+	on     atomic.Bool
+	wakeup wait.Signal
+}
+
+func (f *outputFlag) raise() {
+	if !f.on.Load() {
+		f.on.Store(true)
+		f.wakeup.Notify()
+	}
+}
+
+// barrierEmitter is an operators.EpochFlusher that can tell whether FlushEpoch may emit rows if it is called now.
+// Any other is assumed to.
+type barrierEmitter interface {
+	EmitsAtBarrier() bool
+}
+
+// holdsOutput reports whether a message that the task has handled may have results at the barrier.
+func (t *task) holdsOutput(m exchange.Message) bool {
+	if t.own != nil || t.awaitsFlush(t.steps.watermark) {
+		return true
+	}
+	if _, flushes := t.op.(operators.EpochFlusher); !flushes {
+		return false
+	}
+	if e, tells := t.op.(barrierEmitter); tells && !e.EmitsAtBarrier() {
+		return false
+	}
+	return m.Kind != exchange.WatermarkKind || t.node.Op.Expires || t.state.Changed()
+}
+
+// requestBarrier makes the open epoch end as if the split had read a row with a result.
+func (s *splitTask) requestBarrier() {
+	s.requested.Store(true)
+	s.dirty.Store(true)
+}
+
+// needsBarrier reports whether the split has asked for one, or has ended and gives up its hold only at one.
+func (s *splitTask) needsBarrier() bool {
+	return s.requested.Load() || s.ended.Load() && !s.releasable.Load()
+}
+
+// intakeRowBytes is more than an intake usually stores with a row besides its value.
+const intakeRowBytes = 1 << 10
+
+// fillsIntake reports whether the epoch may have read a quarter of the split's max_backlog, which only a commit frees.
+func (s *splitTask) fillsIntake() bool {
+	intake := s.node.Source.Intake
+	return intake != nil && intake.MaxBacklog > 0 && s.input.read.Load()+s.rows*intakeRowBytes >= intake.MaxBacklog/4
+}
+
+// AdvanceTables makes quiet tables follow their streams, as at a barrier, in an epoch that stays open.
+func (ex *Execution) AdvanceTables() {
+	for _, s := range ex.splits {
+		if s.table == nil {
+			continue
+		}
+		if least, began := s.table.streams.watermark(); began && least != s.table.told {
+			s.table.told = least
+			s.loop.interruptRead()
+		}
+	}
+}
+
+// UntilArrivalStep returns the time until a barrier would next advance a split by the time of arrival.
+func (ex *Execution) UntilArrivalStep() time.Duration {
+	if !slices.ContainsFunc(ex.splits, func(s *splitTask) bool { return byArrival(s.node) }) {
+		return math.MaxInt64
+	}
+	return wait.ToTick(idleStep)
+}

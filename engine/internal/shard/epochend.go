@@ -1,0 +1,111 @@
+package shard
+
+import (
+	"context"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/commit"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/internal/wait"
+)
+
+// A commit costs the same for one row as for thousands. So an epoch whose input has caught up ends by who waits for it:
+//
+//	further input, a connector or another shard   after the shortest epoch
+//	a reader of its output                        likewise, within the budget of commits
+//	nobody                                        after Options.EpochWithoutOutput
+//
+// Any other epoch ends when it is full, or after epoch_max.
+
+// epochEnds holds the times at which the open epoch can end.
+type epochEnds struct {
+	shortest, budgeted, longest, withoutOutput time.Time
+}
+
+// awaitEpochEnd waits until the open epoch should close.
+func (s *Shard) awaitEpochEnd(ctx context.Context, ex *dataflow.Execution) error {
+	var memory commit.EpochMemory
+	var leaving <-chan struct{}
+	if s.peers.Active() {
+		leaving = s.group.Leaving()
+	}
+	ends := s.newEpochEnds(ex)
+	timer := time.NewTimer(s.EpochMax)
+	defer timer.Stop()
+	for !s.stopped(ctx) && !s.inputOver(ex) && !s.epochFull(ex, &memory) && s.Outboxes.Err() == nil {
+		paused, ordered := s.Paused()
+		left := time.Until(s.epochEnd(ex, &ends))
+		if paused != s.pause.on || left <= 0 {
+			break
+		}
+		if left > s.EpochMax { // a delivery becomes due without a wake-up
+			left = wait.ToTick(s.EpochMax)
+		}
+		timer.Reset(left)
+		select {
+		case <-ordered:
+		case <-timer.C:
+		case <-s.txn.Wakeup:
+		case <-s.stop:
+		case <-leaving:
+			return nil
+		case <-ex.Failed:
+			return ex.Cause
+		case <-s.lease.Lost:
+			return memberLost{s.lease.Err}
+		}
+	}
+	return s.Outboxes.Err()
+}
+
+func (s *Shard) newEpochEnds(ex *dataflow.Execution) epochEnds {
+	longest := s.EpochMax
+	if s.open.afterEmpty {
+		longest = wait.ToTick(s.EpochMax)
+	}
+	shortest := max(s.Commits.ShortestEpoch(s.Plan.Graph.Options.EpochMin), s.peers.ShortestEpoch())
+	withoutOutput := min(s.EpochWithoutOutput, s.Plan.DiscoverEvery(), ex.UntilArrivalStep())
+	now := time.Now()
+	budgeted := min(max(shortest, s.budget.Wait(now)), longest)
+	return epochEnds{
+		shortest:      now.Add(min(shortest, longest)),
+		budgeted:      now.Add(budgeted),
+		longest:       now.Add(longest),
+		withoutOutput: now.Add(max(withoutOutput, budgeted)),
+	}
+}
+
+// epochEnd returns when the open epoch ends if nothing else happens. Deliveries that keep up let it run its course,
+// since many small epochs would slow down a pipeline that is behind.
+func (s *Shard) epochEnd(ex *dataflow.Execution, ends *epochEnds) time.Time {
+	switch {
+	case s.Owner.Wanted() || s.Outboxes.Urgent() || s.pause.underWay():
+		return ends.shortest
+	case !ex.Drained():
+		return ends.longest
+	case s.open.sweeping:
+		return ends.shortest
+	case !ex.HasRows() && !s.Outboxes.Due():
+		return ends.longest
+	}
+	switch urgency := ex.Urgency(); {
+	case urgency == dataflow.InputWaits:
+		return ends.shortest
+	case urgency == dataflow.OutputWaits || s.Commits.Due() || s.Last.HasLedgers: // ledgers are corrected at a barrier
+		return ends.budgeted
+	}
+	ex.AdvanceTables()
+	// A split can be behind for a moment with every row. Only a backlog that lasts should end the wait.
+	ends.longest = time.Now().Add(min(s.EpochMax, time.Until(ends.withoutOutput)))
+	return ends.withoutOutput
+}
+
+// inputOver reports whether the open epoch can get no further rows, and the next has work to do.
+func (s *Shard) inputOver(ex *dataflow.Execution) bool {
+	resting := s.pause.complete() && !s.peers.Draining()
+	return !ex.Throttled() && (ex.Ended() || s.Unfinished() || ex.Paused() && !resting)
+}
+
+func (s *Shard) epochFull(ex *dataflow.Execution, memory *commit.EpochMemory) bool {
+	return s.txn.Full() || s.peers.Full() || ex.InputFull() || memory.Full(s.State.Memory()) && ex.HasRows()
+}
