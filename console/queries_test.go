@@ -129,7 +129,7 @@ func TestQueryLimits(t *testing.T) {
 		status int
 		detail string
 	}{
-		{&limits.Offsets, 422, "offsets"},
+		{&limits.Records, 422, "4 records"},
 		{&limits.Rows, 422, "rows"},
 		{&limits.AnswerBytes, 422, "select fewer columns"},
 		{&limits.UnsentBytes, 429, "being downloaded"},

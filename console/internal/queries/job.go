@@ -21,7 +21,7 @@ import (
 
 // protocol must rise when a job, an outcome or a message of logpipe changes its meaning. Outside Linux,
 // the child is whichever version has since replaced its parent's file.
-const protocol = 1
+const protocol = 2
 
 // job is what a child has to do.
 type job struct {
@@ -90,7 +90,7 @@ func (j *job) do(ctx context.Context, parent *logpipe.Client) (notes []string, e
 	}
 	env := ask.Env{
 		Cluster: parent, TempDir: j.Dir, Logger: slog.Default(),
-		StateMemory: j.Limits.MemoryBytes / 8, MaxOffsets: j.Limits.Offsets, MaxRows: j.Limits.Rows, MaxSpillBytes: j.SortBytes,
+		StateMemory: j.Limits.MemoryBytes / 8, MaxRecords: j.Limits.Records, MaxRows: j.Limits.Rows, MaxSpillBytes: j.SortBytes,
 	}
 	if j.HasRegistry {
 		env.Registry = struct{ codec.Registry }{parent} // connectors would take a service that is also a cluster for only that

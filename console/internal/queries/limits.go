@@ -16,7 +16,7 @@ const noLimits = "or use the command millrace query, which has no limits"
 type Limits struct {
 	child.Limits
 	Timeout                    time.Duration // includes the wait for a slot
-	Offsets, Rows, AnswerBytes int64
+	Records, Rows, AnswerBytes int64
 	// UnsentBytes bounds the answers of all queries that wait on disk for slow readers.
 	UnsentBytes int64
 }
@@ -25,7 +25,7 @@ type Limits struct {
 func NewLimits(timeout time.Duration, memoryBytes int64) Limits {
 	return Limits{
 		Limits:  child.Limits{MemoryBytes: memoryBytes, FileBytes: 1 << 30, FreeBytes: 1 << 30},
-		Timeout: timeout, Offsets: 20_000_000, Rows: 1_000_000, AnswerBytes: 128 << 20, UnsentBytes: 512 << 20,
+		Timeout: timeout, Records: 20_000_000, Rows: 1_000_000, AnswerBytes: 128 << 20, UnsentBytes: 512 << 20,
 	}
 }
 

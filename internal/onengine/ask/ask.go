@@ -50,7 +50,7 @@ type Env struct {
 	TempDir     string // "" for the system's
 	StateMemory int64  // 0 for a pipeline's default; sorting takes at most as much again
 	// A query fails beyond these, unless they are 0. MaxSpillBytes is for sorting, whose file has no name.
-	MaxOffsets, MaxRows, MaxSpillBytes int64
+	MaxRecords, MaxRows, MaxSpillBytes int64
 
 	Follow   bool // keep reading until the context ends
 	Thorough bool // guess from as much of a file as create does

@@ -41,22 +41,10 @@ func (p *Plan) topicRange() topic.Range {
 	return r
 }
 
-// checkOffsets refuses a range that is known to be too long before it is read.
-func (p *Plan) checkOffsets() error {
-	mayEndEarly := p.chain.Table == nil && p.chain.Order == nil && p.settings.Limit != question.NoLimit
-	if p.topic == nil || mayEndEarly || !p.topicRange().StopAfter.IsZero() {
-		return nil
-	}
-	var offsets int64
-	for tp, end := range p.topic.ends {
-		offsets += max(0, end-p.topic.from[tp])
-	}
-	return p.checkRead(offsets)
-}
-
-func (p *Plan) checkRead(offsets int64) error {
-	if most := p.env.MaxOffsets; most > 0 && offsets > most {
-		return question.Errorf(OverLimit, "the query reads more than the limit of %d offsets; shorten the range with from, query a pipeline's sink, or use millrace query", most)
+// checkRead counts what was read. A range of offsets says nothing: most can be markers, or removed by compaction.
+func (p *Plan) checkRead(records int64) error {
+	if most := p.env.MaxRecords; most > 0 && records > most {
+		return question.Errorf(OverLimit, "the query reads more than the limit of %d records; shorten the range with from, query a pipeline's sink, or use millrace query", most)
 	}
 	return nil
 }

@@ -120,9 +120,6 @@ func (r *run) run(ctx context.Context) (err error) {
 }
 
 func (r *run) read(ctx context.Context) error {
-	if err := r.checkOffsets(); err != nil {
-		return err
-	}
 	services := services{r.env.Registry}
 	if r.topic != nil {
 		services = append(services, r.topicRange())
@@ -132,7 +129,7 @@ func (r *run) read(ctx context.Context) error {
 	r.summary.Read = pipeview.RowsRead(stats)
 	r.noteLosses(stats)
 	if err == nil {
-		return r.checkLacking()
+		return cmp.Or(r.checkRead(r.summary.Read), r.checkLacking())
 	}
 	return err
 }
