@@ -20,14 +20,13 @@ import (
 )
 
 // Compaction skips the active segment. With Kafka's default of 1 GiB, the splits topic, which
-// grows with every epoch and is read in full at startup, would reach that size uncompacted. For its
-// one partition a size limit suffices.
+// grows with every epoch and is read in full at startup, would reach that size uncompacted.
 const (
 	splitsSegmentBytes    = 50 << 20 // the least that Confluent Cloud accepts
 	changelogSegmentBytes = 64 << 20 // there may be hundreds of partitions with a lot of state
 )
 
-// changelogSegmentAge is the changelog's segment.ms. Small state would take weeks to fill the active segments
+// changelogSegmentAge is segment.ms of the changelog and the splits topic. Small state would take weeks to fill the active segments
 // of all partitions, which a worker with an empty disk reads in full. It is the least that Confluent Cloud accepts.
 const changelogSegmentAge = 4 * time.Hour
 
@@ -46,7 +45,7 @@ func SplitsSpec(p *plan.Plan) client.TopicSpec {
 		Configs: map[string]string{"cleanup.policy": "compact"},
 		Tuning: map[string]string{
 			"segment.bytes": strconv.Itoa(splitsSegmentBytes), "min.cleanable.dirty.ratio": splitsDirtyRatio,
-			retentionConfig: milliseconds(splitsTombstones),
+			retentionConfig: milliseconds(splitsTombstones), segmentAgeConfig: milliseconds(changelogSegmentAge),
 		},
 	}
 }

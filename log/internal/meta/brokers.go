@@ -231,8 +231,15 @@ func (c *Controller) checkRegistration(b, old *Broker, known int64) error {
 }
 
 // internalConfigs configures the internal topics. Segments are small because every
-// start replays the uncompacted active segment.
-var internalConfigs = []ConfigValue{{Key: "cleanup.policy", Value: "compact"}, {Key: "segment.bytes", Value: "16777216"}}
+// start replays the uncompacted active segment. It also replays the marker of each transaction that
+// compaction still keeps. Coordinators read these topics from their start, and a follower that has
+// missed a tombstone copies its partition again, so an hour of them is enough.
+var internalConfigs = []ConfigValue{
+	{Key: "cleanup.policy", Value: "compact"},
+	{Key: "delete.retention.ms", Value: "3600000"},
+	{Key: "min.cleanable.dirty.ratio", Value: "0.2"},
+	{Key: "segment.bytes", Value: "16777216"},
+}
 
 // internalTopics appends records that create the internal topics on the first node.
 func (c *Controller) internalTopics(records []Record) ([]Record, error) {
