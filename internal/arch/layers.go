@@ -57,6 +57,7 @@ var Layers = []Placement{
 	{"console/internal/child", 76},
 	{"console/internal/logpipe", 76},
 	{"console/internal/slots", 76},
+	{"console/internal/tablecache", 76},
 	{"pipetest", 80},
 	{"internal/onengine/ask", 76},
 	{"internal/onengine/pipeview", 75},
