@@ -18,11 +18,12 @@ type Queries struct {
 	Slots int
 	// Timeout bounds a query, including its wait for a slot; 0 means 20 seconds.
 	Timeout time.Duration
-	// MemoryBytes bounds the memory of each query's process; 0 means 512 MiB.
+	// MemoryBytes bounds the memory of each query's process; 0 means 512 MiB. The console itself takes up to a
+	// quarter as much for its copies of the tables that are queried.
 	MemoryBytes int64
 	// Dir is where queries create their temporary directories; "" means os.TempDir().
 	Dir string
-	// Logger reports processes that end without an answer; nil means slog.Default().
+	// Logger reports processes that end without an answer, and tables that are not copied; nil means slog.Default().
 	Logger *slog.Logger
 }
 

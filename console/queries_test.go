@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -146,8 +147,8 @@ func TestQueryLimits(t *testing.T) {
 func TestQueriesWaitAndAreEnded(t *testing.T) {
 	f, dir := startQueries(t, consoletest.Options{})
 	statuses := make(chan int, slots.MaxWaiting+2)
-	send := func(ctx context.Context) {
-		req, _ := http.NewRequestWithContext(ctx, "GET", f.URL+ask("", "t", "where=hangs(n)"), nil)
+	send := func(ctx context.Context, limit int) { // equal queries would share a slot
+		req, _ := http.NewRequestWithContext(ctx, "GET", f.URL+ask("", "t", "where=hangs(n)", fmt.Sprint("limit=", limit)), nil)
 		if resp, err := http.DefaultClient.Do(req); err == nil {
 			_, _ = io.Copy(io.Discard, resp.Body)
 			_ = resp.Body.Close()
@@ -160,10 +161,10 @@ func TestQueriesWaitAndAreEnded(t *testing.T) {
 		return len(files) > 0
 	}
 	first, disconnect := context.WithCancel(t.Context())
-	go send(first)
+	go send(first, 1)
 	f.Until("a query runs", hanging)
-	for range slots.MaxWaiting + 1 {
-		go send(t.Context())
+	for i := range slots.MaxWaiting + 1 {
+		go send(t.Context(), 2+i)
 	}
 	f.equal("429", testwait.Receive(t, "the refusal of one query", statuses))
 
@@ -219,10 +220,20 @@ func TestQueryRights(t *testing.T) {
 	app.refuses(total, nil, 403, "read topic t with this token")
 }
 
+type noSchemas struct{ codec.Registry }
+
+func (noSchemas) Schema(context.Context, codec.SchemaID) (*codec.Schema, error) {
+	return nil, &codec.SetupError{Problem: "not allowed"}
+}
+
 func TestQueryOfRegisteredSchema(t *testing.T) {
 	var schemas *registry.Registry
+	var refusing atomic.Bool
 	clientOf := func(caller client.Cluster) codec.Registry {
 		c, _ := registryclient.New(registryclient.Options{URL: "http://built-in/", Transport: schemas.Transport(caller)})
+		if refusing.Load() {
+			return noSchemas{c}
+		}
 		return c
 	}
 	f, _ := startQueries(t, consoletest.Options{Authorize: true, Registry: clientOf})
@@ -232,5 +243,11 @@ func TestQueryOfRegisteredSchema(t *testing.T) {
 	f.topic("people", 1, 0)
 	f.put("people", 0, nil, []byte("\x00\x00\x00\x00\x01\x00\x0a\x03ada"))
 	f.allowAnna(read, topic, "people")
-	f.equal("name\nada", f.as(f.As("anna")).body(ask(".csv", "people")))
+	anna, people := f.as(f.As("anna")), ask(".csv", "people")
+	f.equal("name\nada", anna.body(people))
+
+	// An answer is not shared with a visitor who cannot get its schema.
+	anna.shares(people, anna)
+	refusing.Store(true)
+	f.equal("false", strings.Contains(anna.body(people), "name\nada"))
 }

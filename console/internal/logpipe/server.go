@@ -31,6 +31,10 @@ type Server struct {
 	Registry codec.Registry // may be nil
 	// Topics, if not nil, are the only ones that the child can read.
 	Topics []string
+	// Cached, if not nil, answers requests in place of Cluster. It returns nil for those that it cannot answer.
+	Cached func(context.Context, kmsg.Request) kmsg.Response
+	// Reads, if not nil, records the child's calls.
+	Reads *Reads
 
 	sending sync.Mutex // is held while a reply is written
 	buffer  []byte
@@ -87,6 +91,7 @@ func (s *Server) request(c call) (kmsg.Request, error) {
 		if s.Topics != nil && !slices.Contains(s.Topics, topic) {
 			return nil, fmt.Errorf("%w read topic %.250s with this token", ErrRefused, topic)
 		}
+		s.Reads.addTopic(topic)
 	}
 	return req, nil
 }
@@ -132,10 +137,17 @@ func (s *Server) answer(ctx context.Context, c call, req kmsg.Request, out io.Wr
 	r := reply{ID: c.ID}
 	var resp kmsg.Response
 	var err error
-	if req != nil {
-		resp, err = to.Request(ctx, req)
-	} else {
-		r.Schemas, err = s.schemas(ctx, c)
+	if req != nil && s.Cached != nil {
+		resp = s.Cached(ctx, req)
+	}
+	switch {
+	case req == nil:
+		r.Schemas, err = lookUp(ctx, s.Registry, c)
+		s.Reads.addLookup(lookup{c, r.Schemas, err})
+	case resp == nil:
+		if resp, err = to.Request(ctx, req); err == nil {
+			defer recycle(to, resp)
+		}
 	}
 	s.sending.Lock()
 	defer s.sending.Unlock()
@@ -144,25 +156,24 @@ func (s *Server) answer(ctx context.Context, c call, req kmsg.Request, out io.Wr
 	} else if resp != nil {
 		s.buffer = resp.AppendTo(s.buffer[:0])
 		r.Version, r.Size = resp.GetVersion(), len(s.buffer)
-		recycle(to, resp)
 	}
 	if json.NewEncoder(out).Encode(r) == nil && r.Size > 0 {
 		_, _ = out.Write(s.buffer) // Serve notices that the child has ended
 	}
 }
 
-func (s *Server) schemas(ctx context.Context, c call) ([]*codec.Schema, error) {
+func lookUp(ctx context.Context, registry codec.Registry, c call) ([]*codec.Schema, error) {
 	switch {
-	case s.Registry == nil:
+	case registry == nil:
 		return nil, &codec.SetupError{Problem: "this console has no schema registry", Fix: "start it with --registry URL"}
 	case c.Schema != nil:
-		schema, err := s.Registry.Schema(ctx, *c.Schema)
+		schema, err := registry.Schema(ctx, *c.Schema)
 		return []*codec.Schema{schema}, err
 	case c.Version != nil:
-		schema, err := s.Registry.Version(ctx, c.Subject, *c.Version)
+		schema, err := registry.Version(ctx, c.Subject, *c.Version)
 		return []*codec.Schema{schema}, err
 	}
-	return s.Registry.Versions(ctx, c.Subject)
+	return registry.Versions(ctx, c.Subject)
 }
 
 // recycle returns fetched records to the pool of the node in this process, so that a scan makes no garbage there.

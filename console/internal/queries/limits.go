@@ -17,7 +17,7 @@ type Limits struct {
 	child.Limits
 	Timeout                    time.Duration // includes the wait for a slot
 	Records, Rows, AnswerBytes int64
-	// UnsentBytes bounds the answers of all queries that wait on disk for slow readers.
+	// UnsentBytes bounds the answers of all queries that wait for slow readers.
 	UnsentBytes int64
 }
 
@@ -28,6 +28,12 @@ func NewLimits(timeout time.Duration, memoryBytes int64) Limits {
 		Timeout: timeout, Records: 20_000_000, Rows: 1_000_000, AnswerBytes: 128 << 20, UnsentBytes: 512 << 20,
 	}
 }
+
+// tableBytes is the memory for the copies of tables.
+func (l Limits) tableBytes() int64 { return l.MemoryBytes / 4 }
+
+// shortcutTimeout bounds a step that a query can do without, so that it keeps the time to read the log by itself.
+func (l Limits) shortcutTimeout() time.Duration { return l.Timeout / 10 }
 
 // explain returns the response for a child that was killed at a limit, and any other error as it is.
 func (l Limits) explain(err error) error {

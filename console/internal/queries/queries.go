@@ -4,13 +4,18 @@ package queries
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
+	"strconv"
+	"strings"
+	"time"
 
+	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/console/internal/api"
-	"github.com/millrace/millrace/console/internal/logpipe"
 	"github.com/millrace/millrace/internal/onengine/ask"
 	"github.com/millrace/millrace/internal/question"
+	"github.com/millrace/millrace/log/client"
 )
 
 // Resource is the routes of queries.
@@ -25,7 +30,14 @@ type Resource struct {
 type query struct {
 	user string // with whom it shares turns
 	job  job
-	log  logpipe.Server
+
+	// These have the visitor's rights; see logpipe.Server.
+	cluster  client.Cluster
+	registry codec.Registry
+	topics   []string
+
+	arrived time.Time
+	maxAge  time.Duration // by how much its answer may be older than that
 }
 
 // Routes returns a route for each format.
@@ -58,18 +70,39 @@ func (s *Resource) prepare(r *api.Request, extension string) (*query, error) {
 	if err != nil {
 		return nil, problemOf(err)
 	}
-	q := &query{user: cmp.Or(r.Principal, r.Viewer().Host), job: j, log: logpipe.Server{Cluster: r.Cluster, Registry: r.Registry()}}
-	q.job.HasRegistry = q.log.Registry != nil
+	q := &query{user: cmp.Or(r.Principal, r.Viewer().Host), job: j, cluster: r.Cluster, registry: r.Registry()}
+	q.arrived, q.maxAge = time.Now(), acceptedAge(r.Header)
+	q.job.Limits = s.Runner.Limits
+	q.job.HasRegistry = q.registry != nil
 	if r.Reader {
 		// A table's records include rows that it no longer has. A schema can make a query skip or quote them, and
 		// a skew can end it before their successors.
 		history := j.Query.Records || j.Query.Schema != nil || j.Query.Skew != ""
-		if q.log.Topics = s.TableTopics(j.Query.Source); q.log.Topics == nil || history {
+		if q.topics = s.TableTopics(j.Query.Source); q.topics == nil || history {
 			return nil, api.Codef(http.StatusForbidden, "forbidden",
 				"this token only reads tables: give source=PIPELINE:SINK for a table that a pipeline of this process writes to a topic, without records, schema or skew; for anything else use the console's own login")
 		}
 	}
 	return q, nil
+}
+
+// key is equal for queries that make the same answer of the same records.
+func (q *query) key() string { return fmt.Sprintf("%#v", q.job) }
+
+// usesClock reports whether the answer can change while the records do not.
+func (q *query) usesClock() bool {
+	return q.job.Query.From+q.job.Query.To != "" || strings.Contains(fmt.Sprint(q.job.Query), "now")
+}
+
+// acceptedAge returns the max-age of a request's Cache-Control, up to maxAge, or 0.
+func acceptedAge(h http.Header) time.Duration {
+	for directive := range strings.SplitSeq(strings.ToLower(h.Get("Cache-Control")), ",") {
+		if text, ok := strings.CutPrefix(strings.TrimSpace(directive), "max-age="); ok {
+			seconds, _ := strconv.ParseUint(text, 10, 16) // 0 if it is no number, and the largest if it is too large
+			return min(time.Duration(seconds)*time.Second, maxAge)
+		}
+	}
+	return 0
 }
 
 func parseJob(rawQuery, extension string) (job, error) {

@@ -7,12 +7,13 @@ import (
 	"log/slog"
 	"net/http"
 	"sync"
-	"sync/atomic"
+	"time"
 
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/child"
 	"github.com/millrace/millrace/console/internal/logpipe"
 	"github.com/millrace/millrace/console/internal/slots"
+	"github.com/millrace/millrace/console/internal/tablecache"
 )
 
 var (
@@ -22,16 +23,20 @@ var (
 
 // Runner runs each query in a child process. It is safe for concurrent use.
 //
-//  1. This process compiles no expression and decodes no record of a query. It only passes on the child's requests.
-//  2. An answer is complete, in a file, before its first byte is sent.
-//  3. No child and no file outlives its request, or Close.
+//  1. This process compiles no expression and decodes no value of a query. It passes on the child's requests, or
+//     answers them from its copy of a table.
+//  2. An answer is complete before its first byte is sent.
+//  3. No child and no file outlives the requests that wait for it, or Close.
+//  4. Equal queries share a run. The brokers and the registry confirm for each request that it can read what that run has read.
+//  5. An answer has all that was committed when its request arrived, unless the request accepts an older one.
 type Runner struct {
 	Limits Limits
 
-	dir         string
-	logger      *slog.Logger
-	slots       *slots.Pool
-	unsentBytes atomic.Int64
+	dir    string
+	logger *slog.Logger
+	slots  *slots.Pool
+	runs   runs
+	tables *tablecache.Cache
 
 	closed   context.Context
 	cancel   context.CancelFunc
@@ -42,6 +47,8 @@ type Runner struct {
 func NewRunner(atOnce int, limits Limits, dir string, logger *slog.Logger) *Runner {
 	child.RemoveAbandoned(dir)
 	r := &Runner{Limits: limits, dir: dir, logger: logger, slots: slots.NewPool(atOnce)}
+	r.runs.newest = map[string]*run{}
+	r.tables = tablecache.New(limits.tableBytes(), logger)
 	r.closed, r.cancel = context.WithCancel(context.Background())
 	return r
 }
@@ -52,6 +59,7 @@ func (r *Runner) Close() {
 		r.cancel()
 		r.requests.Lock()
 		defer r.requests.Unlock()
+		r.tables.Close()
 	}
 }
 
@@ -66,47 +74,107 @@ func (r *Runner) serve(ctx context.Context, w http.ResponseWriter, q *query) err
 	defer cancel(nil)
 	defer context.AfterFunc(r.closed, func() { cancel(errShutdown) })()
 	setDeadline(w, r.Limits.Timeout+sendTimeout)
-	dir, notes, err := r.run(ctx, q)
-	if dir != nil {
-		defer dir.Remove()
-	}
+	ended, err := r.await(ctx, q)
+	defer r.runs.leave(ended)
 	if err != nil {
 		return err
 	}
-	return r.send(ctx, w, q, dir.Path, notes)
+	return r.send(ctx, w, q, ended)
 }
 
-// run waits for a slot and runs a query's child. The caller must remove dir unless it is nil, also after an error.
-func (r *Runner) run(ctx context.Context, q *query) (dir *child.Dir, notes []string, err error) {
+// await waits for a run that answers a query. The caller must leave it, also after an error.
+func (r *Runner) await(ctx context.Context, q *query) (*run, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, r.Limits.Timeout, errTimeout)
 	defer cancel()
-	switch err := r.slots.Acquire(ctx, q.user); err {
-	case nil:
-		defer r.slots.Release()
-	case slots.ErrFull:
-		return nil, nil, busy("%d queries are waiting already; try again, send fewer at once, or raise --query-slots", slots.MaxWaiting)
-	case errTimeout:
-		return nil, nil, busy("other queries have kept this one waiting for %v; try again, or raise --query-slots", r.Limits.Timeout)
-	default:
-		return nil, nil, err
+	key := q.key()
+	var passed *run
+	for {
+		joined, own := r.join(q, key, passed)
+		fit := fits
+		if own {
+			closes(ctx, joined.done)
+		} else {
+			fit = joined.await(ctx, q)
+		}
+		switch err := context.Cause(ctx); {
+		case err == errTimeout && !joined.hasSlot.Load():
+			return joined, busy("other queries have kept this one waiting for %v; try again, or raise --query-slots", r.Limits.Timeout)
+		case err != nil:
+			return joined, r.Limits.explain(err)
+		case fit == fits:
+			return joined, joined.err
+		case fit == forbidden:
+			key = ""
+		}
+		r.runs.leave(joined)
+		passed = joined
 	}
-	if dir, err = child.NewDir(r.dir); err != nil {
-		return nil, nil, r.problem(err)
+}
+
+// join joins a run other than passed, or else starts the query's own.
+func (r *Runner) join(q *query, key string, passed *run) (_ *run, isOwn bool) {
+	ctx, cancel := context.WithCancel(context.Background())
+	own := &run{key: key, user: q.user, behind: r.slots.Waits(q.user), cancel: cancel, begun: make(chan struct{}), done: make(chan struct{})}
+	if joined := r.runs.join(own, passed); joined != own {
+		cancel()
+		return joined, false
 	}
-	q.job.Dir = dir.Path
-	q.job.Limits = r.Limits
-	q.job.SortBytes = dir.Room(r.Limits.Limits)
+	go func() {
+		own.err = r.execute(ctx, q, own)
+		r.runs.finish(own)
+	}()
+	return own, true
+}
+
+// execute waits for a slot and runs a query.
+func (r *Runner) execute(ctx context.Context, q *query, own *run) error {
+	if err := r.slots.Acquire(ctx, q.user); err != nil {
+		close(own.begun)
+		if err == slots.ErrFull {
+			return busy("%d queries are waiting already; try again, send fewer at once, or raise --query-slots", slots.MaxWaiting)
+		}
+		return err
+	}
+	defer r.slots.Release()
+	own.hasSlot.Store(true)
+	preparing, cancel := context.WithTimeout(ctx, r.Limits.shortcutTimeout())
+	defer cancel()
+	own.began = time.Now()
+	own.input = findInput(preparing, q)
+	close(own.begun)
+	log := &logpipe.Server{Cluster: q.cluster, Registry: q.registry, Topics: q.topics, Reads: &own.reads}
+	if own.input != nil && own.input.table {
+		if snapshot := r.tables.Snapshot(preparing, log.Cluster, own.input.topics[0]); snapshot != nil {
+			log.Cached = snapshot.Answer
+		}
+	}
+	if err := r.runChild(ctx, q.job, log, own); err != nil {
+		return r.problem(r.Limits.explain(err))
+	}
+	return nil
+}
+
+// runChild sets a run's answer.
+func (r *Runner) runChild(ctx context.Context, j job, log *logpipe.Server, own *run) error {
+	dir, err := child.NewDir(r.dir)
+	if err != nil {
+		return err
+	}
+	j.Dir = dir.Path
+	j.SortBytes = dir.Room(j.Limits.Limits)
 	var result outcome
-	err = child.Run(ctx, dir, r.Limits.Limits, func(ctx context.Context, in io.Reader, out io.WriteCloser) error {
-		return q.log.Serve(ctx, in, out, q.job, &result)
+	err = child.Run(ctx, dir, j.Limits.Limits, func(ctx context.Context, in io.Reader, out io.WriteCloser) error {
+		return log.Serve(ctx, in, out, j, &result)
 	})
-	switch {
-	case err != nil:
-		return dir, nil, r.problem(r.Limits.explain(err))
-	case result.Problem != nil:
-		return dir, nil, result.Problem
+	if err == nil && result.Problem != nil {
+		err = result.Problem
 	}
-	return dir, result.Notes, nil
+	if err != nil {
+		dir.Remove()
+		return err
+	}
+	own.notes = result.Notes
+	return own.takeAnswer(dir)
 }
 
 // problem returns the response to a query without an outcome. What a child has printed is not for the visitor.

@@ -1,6 +1,7 @@
 package queries
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -33,25 +34,28 @@ var contentTypes = map[string]string{
 	".parquet": "application/vnd.apache.parquet",
 }
 
-// send sends the answer that a child has left in dir. It needs no slot, so a slow reader delays nobody.
-func (r *Runner) send(ctx context.Context, w http.ResponseWriter, q *query, dir string, notes []string) error {
-	f, err := os.Open(filepath.Join(dir, answerFile))
-	if err != nil {
-		return r.problem(err)
+// send sends the answer of a run. It needs no slot, so a slow reader delays nobody.
+func (r *Runner) send(ctx context.Context, w http.ResponseWriter, q *query, from *run) error {
+	var body io.Reader = bytes.NewReader(from.body)
+	if from.dir != nil {
+		f, err := os.Open(filepath.Join(from.dir.Path, answerFile))
+		if err != nil {
+			return r.problem(err)
+		}
+		defer f.Close()
+		body = f
 	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return r.problem(err)
-	}
-	defer r.unsentBytes.Add(-info.Size())
-	if r.unsentBytes.Add(info.Size()) > r.Limits.UnsentBytes {
+	if !r.runs.beginDownload(from, r.Limits.UnsentBytes) {
 		return busy("the limit of %d MiB for answers that are being downloaded is reached; try again", r.Limits.UnsentBytes>>20)
 	}
+	defer r.runs.endDownload(from)
 	q.describe(w.Header())
-	w.Header().Set("Content-Length", strconv.FormatInt(info.Size(), 10)) // by which a reader notices a broken download
-	if len(notes) > 0 {
-		w.Header().Set(NotesHeader, encodeNotes(notes))
+	if age := q.arrived.Sub(from.began); age > 0 {
+		w.Header().Set("Age", strconv.Itoa(int(age.Seconds())))
+	}
+	w.Header().Set("Content-Length", strconv.FormatInt(from.size, 10)) // by which a reader notices a broken download
+	if len(from.notes) > 0 {
+		w.Header().Set(NotesHeader, encodeNotes(from.notes))
 	}
 	setDeadline(w, sendTimeout)
 	interrupted := make(chan struct{})
@@ -59,7 +63,7 @@ func (r *Runner) send(ctx context.Context, w http.ResponseWriter, q *query, dir 
 		setDeadline(w, 0)
 		close(interrupted)
 	})
-	_, _ = io.Copy(w, f)
+	_, _ = io.Copy(w, body)
 	if !stop() {
 		<-interrupted // w is valid only until the handler returns
 	}

@@ -39,9 +39,9 @@ export function url(path, query) {
   return `v1/${encode(path, query)}`;
 }
 
-/** @param {string} address @param {AbortSignal} [signal] */
-export async function get(address, signal) {
-  return readJSON(await request(address, { signal }));
+/** @param {string} address @param {AbortSignal} [signal] @param {Record<string, string>} [headers] */
+export async function get(address, signal, headers = {}) {
+  return readJSON(await request(address, { signal, headers }));
 }
 
 /** @param {string} address @param {AbortSignal} signal */

@@ -9,6 +9,9 @@ import { reader } from "./series.js";
 
 export const REFRESH_MS = 5000;
 
+/** Accepts the answer that another viewer has got since this one's last refresh. */
+const SHARED = { "Cache-Control": `max-age=${REFRESH_MS / 1000}` };
+
 /** A rewind or a rebuild changes closed windows too, so every so many refreshes read the whole range. */
 const WHOLE_EVERY = 12;
 
@@ -24,10 +27,13 @@ export function parametersOf(search) {
   return Object.fromEntries(pairs.filter(([, value]) => value));
 }
 
-/** @param {Parameters} query @param {AbortSignal} signal @returns {Promise<Answer>} */
-export async function ask(query, signal) {
+/**
+ * @param {Parameters} query @param {AbortSignal} signal @param {Record<string, string>} [headers]
+ * @returns {Promise<Answer>}
+ */
+export async function ask(query, signal, headers) {
   /** @type {Omit<Answer, "rows"> & {rows: Record<string, unknown>[]}} */
-  const answer = await get(url(["query"], query), signal);
+  const answer = await get(url(["query"], query), signal, headers);
   const rows = answer.rows.map((row, i) => ({
     seq: answer.rows.length - i,
     values: answer.columns.map(({ name }) => valueAt(row, name)),
@@ -65,7 +71,8 @@ export class RepeatedQuery {
   /** @param {AbortSignal} signal */
   async ask(signal) {
     const kept = this.#asked % WHOLE_EVERY ? this.#closed() : null;
-    const answer = await ask(kept ? { ...this.#query, from: new Date(kept.until).toISOString() } : this.#query, signal);
+    const query = kept ? { ...this.#query, from: new Date(kept.until).toISOString() } : this.#query;
+    const answer = await ask(query, signal, this.#asked ? SHARED : {});
     const rows = [...answer.rows, ...(kept?.rows ?? [])].slice(0, Number(this.#query.limit ?? Infinity));
     this.#asked++;
     const ofKeptRows = kept ? (this.#last?.notes.filter((note) => isWarning(note) || isIncomplete(note)) ?? []) : [];
