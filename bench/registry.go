@@ -13,7 +13,7 @@ import (
 	_ "github.com/millrace/millrace/connectors/directory"
 )
 
-// This file, iceberg.go and go*.go hold all that older revisions cannot compile, and revision.Build leaves them out for those.
+// This file, charts.go, iceberg.go and go*.go hold all that older revisions cannot compile, and revision.Build leaves them out for those.
 
 func init() {
 	addRegistry = func(o *engine.Options) error {
