@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/console/internal/consoletest"
 	direct "github.com/millrace/millrace/internal/onengine/ask"
 	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/provisional"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/log/client"
 )
@@ -130,6 +131,27 @@ func TestChartEqualsAFreshQuery(t *testing.T) {
 		h.compare()
 		h.compare("from="+question.TimeText(hour(2)), "compute=n: sum(n)")
 	}
+}
+
+func TestChartOfATableWithoutACopy(t *testing.T) {
+	h := startHourly(t, consoletest.Options{})
+	for n := range 30 {
+		h.set(n%3, n+1)
+	}
+	h.equal("3", h.compare())
+	h.must(h.client.GrowTopic(t.Context(), "hours", 7))
+	h.equal("30", h.compare())
+}
+
+func TestChartOfATableWithOutdatedRecords(t *testing.T) {
+	h := startHourly(t, consoletest.Options{})
+	h.set(0, 1)
+	h.set(0, 2)
+	h.equal("1", h.compare())
+	for key, value := range outputs.OutdatedRecords("hours", "hours", 1, h.mark(), []provisional.Rows{{Hash: 1, Count: 1}}) {
+		h.put("shop.pipeline-status", 0, []byte(key), value)
+	}
+	h.equal("2", h.compare())
 }
 
 // Of 50 equal queries at once, 16 got 429.

@@ -20,7 +20,7 @@ func TestAllowedOrigins(t *testing.T) {
 		if h.Get("Access-Control-Allow-Origin") != "https://app.example" || h.Get("Access-Control-Allow-Credentials") != "" {
 			t.Errorf("%s: %v", path, h)
 		}
-		if h := want(t, c, "OPTIONS "+path, 204, "", page).Header(); h.Get("Access-Control-Allow-Headers") != "Authorization" {
+		if h := want(t, c, "OPTIONS "+path, 204, "", page).Header(); h.Get("Access-Control-Allow-Headers") != "Authorization, Cache-Control" {
 			t.Errorf("%s: %v", path, h)
 		}
 	}
