@@ -22,6 +22,7 @@ import (
 const (
 	requestPrefix = "request/"
 	outcomePrefix = "outcome/"
+	horizonPrefix = "horizon/"
 )
 
 // Book is the content of a pipeline's redrive topic.
@@ -31,7 +32,8 @@ const (
 //
 //  1. A request's key follows from its letter, so all commands make the same request.
 //  2. A worker writes the outcome in the epoch that has the record's effects, and deletes the request.
-//  3. Outcomes are never deleted. A request that has one is void, whichever was written first.
+//  3. A request that has an outcome is void, whichever was written first.
+//  4. Outcomes are deleted only below the horizon, an epoch. The request for a letter below it is void too.
 type Book struct {
 	Outcomes map[string]redrive.Outcome // by the key of the request
 
@@ -39,11 +41,18 @@ type Book struct {
 	partition client.TopicPartition
 	requests  map[string]*redrive.Request // without an outcome
 	end       int64
+
+	horizon uint64
+	aged    uint64          // the outcomes of all epochs before it are older than outcomesKept
+	useless map[string]bool // the keys of lower horizons, and of requests below the horizon
 }
 
 // NewBook returns a book that has read nothing.
 func NewBook(c *client.Client, topic string) *Book {
-	return &Book{Outcomes: map[string]redrive.Outcome{}, client: c, partition: client.TopicPartition{Topic: topic}, requests: map[string]*redrive.Request{}}
+	return &Book{
+		Outcomes: map[string]redrive.Outcome{}, client: c, partition: client.TopicPartition{Topic: topic},
+		requests: map[string]*redrive.Request{}, useless: map[string]bool{},
+	}
 }
 
 // spec returns the settings of the redrive topic. A request is somewhat larger than its record.
@@ -61,16 +70,24 @@ func (b *Book) Read(ctx context.Context, until client.OffsetSpec) error {
 		return fmt.Errorf("read %s: %w", b.partition.Topic, err)
 	}
 	b.end = end
+	b.voidBelowHorizon()
 	return nil
 }
 
 // apply takes one record. It ignores those that it does not understand, which must not stop a pipeline.
 func (b *Book) apply(r *record.Record) error {
-	if key, ok := strings.CutPrefix(string(r.Key), outcomePrefix); ok {
+	if r.Value == nil {
+		b.applyTombstone(string(r.Key))
+	} else if epoch, ok := strings.CutPrefix(string(r.Key), horizonPrefix); ok {
+		b.applyHorizon(epoch)
+	} else if key, ok := strings.CutPrefix(string(r.Key), outcomePrefix); ok {
 		var o redrive.Outcome
 		_ = json.Unmarshal(r.Value, &o) // whatever it says, the request has ended
 		b.Outcomes[key] = o
 		delete(b.requests, key)
+		if time.Since(time.UnixMilli(r.Timestamp)) > outcomesKept {
+			b.aged = max(b.aged, o.Epoch+1)
+		}
 	} else if key, ok := strings.CutPrefix(string(r.Key), requestPrefix); ok && !b.Has(key) {
 		q := &redrive.Request{Key: key}
 		if head, value, hasValue := bytes.Cut(r.Value, []byte{'\n'}); json.Unmarshal(head, q) == nil {
@@ -123,7 +140,7 @@ type Writer interface {
 	Append(topic string, partition int32, timestampMs int64, key, value []byte, headers ...client.Header) error
 }
 
-// maxWhyBytes bounds the reason in an outcome, which is kept for good.
+// maxWhyBytes bounds the reason in an outcome, which outlasts its letter.
 const maxWhyBytes = 300
 
 // WriteOutcome ends the requests of a record that has entered, or was refused, in an epoch.

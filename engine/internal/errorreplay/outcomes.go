@@ -76,6 +76,9 @@ func (r *Replay) Outcomes(ctx context.Context) (Outcomes, error) {
 	all := make([]redrive.Outcome, len(r.awaited))
 	for i, q := range r.awaited {
 		all[i] = r.book.Outcomes[q.Key]
+		if all[i].Result == "" && r.book.BelowHorizon(q.Epoch) {
+			all[i] = redrive.Outcome{Result: redrive.Refused, Why: deadletter.TooOld}
+		}
 		if r.tooLarge[q.Key] {
 			all[i] = redrive.Outcome{Result: redrive.Refused, Why: "the record is too large for the topic " + r.options.Plan.RedriveTopic()}
 		}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -66,6 +67,8 @@ type Replay struct {
 	awaited    []*redrive.Request // those, and the ones that earlier commands have left waiting
 	tooLarge   map[string]bool    // by key
 	newLetters map[failure]string // what the letters since the preview say; see followExchange
+
+	oldestLetter uint64 // the least epoch of the pipeline's letters, whatever the filter
 }
 
 // Plan reads the dead letters, and changes nothing.
@@ -85,6 +88,7 @@ func Plan(ctx context.Context, o Options) (*Replay, error) {
 		}
 	}
 	r.awaited, r.Earlier = r.book.Waiting(), r.earlier()
+	r.oldestLetter = math.MaxUint64
 	s := r.newSelection()
 	for _, t := range r.topics {
 		r.Topics = append(r.Topics, t.Name)
@@ -148,6 +152,9 @@ func (r *Replay) needs() access.Needs {
 // may do this for the same letters, also at once or after a crash: each letter is redriven once.
 func (r *Replay) Start(ctx context.Context) error {
 	tooLarge, err := r.book.Ask(ctx, r.requests)
+	if err == nil {
+		err = r.book.Expire(ctx, r.oldestLetter)
+	}
 	if errors.Is(err, client.ErrNotAuthorized) {
 		return fmt.Errorf("%w; reprocessing needs create, read and write on the topic %s", err, r.options.Plan.RedriveTopic())
 	} else if err != nil {

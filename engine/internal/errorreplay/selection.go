@@ -67,7 +67,18 @@ func (r *Replay) newSelection() *selection {
 
 // consider chooses a letter, or counts why not.
 func (s *selection) consider(l *deadletter.Letter) {
-	if !s.selects(l) || l.Source == "" && !l.Unreadable && s.considerRow(l) {
+	if !s.owns(l) {
+		return
+	}
+	s.oldestLetter = min(s.oldestLetter, l.Stamp.Epoch)
+	if !s.options.Filter.selects(l) {
+		return
+	}
+	if s.book.BelowHorizon(l.Stamp.Epoch) {
+		s.refused.add(l.Source, l.Node, deadletter.TooOld, 1)
+		return
+	}
+	if l.Source == "" && !l.Unreadable && s.considerRow(l) {
 		return
 	}
 	if why := s.lacksRecord(l); why != "" {
@@ -99,13 +110,13 @@ func (s *selection) consider(l *deadletter.Letter) {
 	}
 }
 
-// selects reports whether a letter is this pipeline's, and passes the filter. One without a stamp is taken to be
-// the pipeline's if that has its source, or else its node.
-func (s *selection) selects(l *deadletter.Letter) bool {
-	f := s.options.Filter
-	if l.Written.Before(f.Since) || f.Source != "" && f.Source != l.Source || f.Node != "" && f.Node != l.Node {
-		return false
-	}
+func (f Filter) selects(l *deadletter.Letter) bool {
+	return !l.Written.Before(f.Since) && (f.Source == "" || f.Source == l.Source) && (f.Node == "" || f.Node == l.Node)
+}
+
+// owns reports whether a letter is this pipeline's. One without a stamp is taken to be the pipeline's if that has
+// its source, or else its node.
+func (s *selection) owns(l *deadletter.Letter) bool {
 	if l.Stamp.Pipeline != "" {
 		return s.stamp.SamePipeline(l.Stamp)
 	}
