@@ -25,6 +25,9 @@ const AnyInput = -1
 // maxFiles keeps Input.Files far below the size of a record.
 const maxFiles = 128
 
+// maxGivenUp bounds the entries that GiveUpRows leaves for one source and input.
+const maxGivenUp = 8
+
 // Input is a source whose rows reach a node, or once did.
 type Input struct {
 	Index  int    `json:"index"`            // among the node's inputs
@@ -77,11 +80,30 @@ func (c *Epoch) GiveUpRows(source *dsl.Node, end int64, files map[string][]byte)
 		for i := range n.Inputs {
 			if hasProvenance(n) && slices.Contains(c.sourcesAt(n, i), source) {
 				p := c.provenanceOf(n)
-				p.Inputs = append(p.Inputs, Input{Index: i, Source: c.StableName(source), Former: true, End: knownTime(end), GivenUp: true, Files: files})
+				p.Inputs = withGivenUp(p.Inputs, Input{Index: i, Source: c.StableName(source), Former: true, End: knownTime(end), GivenUp: true, Files: files})
 				c.setProvenance(n, p)
 			}
 		}
 	}
+}
+
+// withGivenUp appends an entry of GiveUpRows. Beyond maxGivenUp it joins the two oldest, whose rows can then not be regained.
+func withGivenUp(inputs []Input, added Input) []Input {
+	var alike []int
+	for i, in := range inputs {
+		if in.GivenUp && in.Verb == "" && in.Source == added.Source && in.Index == added.Index {
+			alike = append(alike, i)
+		}
+	}
+	if len(alike) >= maxGivenUp {
+		first, joined := inputs[alike[0]], &inputs[alike[1]]
+		if first.End == nil || joined.End != nil && *first.End > *joined.End {
+			joined.End = first.End
+		}
+		joined.Files = nil
+		inputs = slices.Delete(inputs, alike[0], alike[0]+1)
+	}
+	return append(inputs, added)
 }
 
 // RegainRows makes the next epoch undo each GiveUpRows of a source whose files are back.

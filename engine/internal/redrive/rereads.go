@@ -2,6 +2,9 @@ package redrive
 
 import "slices"
 
+// maxRewinds bounds the rewinds of a split, which share one record with those of all others.
+const maxRewinds = 32
+
 // Rereads records when a pipeline has read old input a second time. A record that had failed before may have been
 // accepted then, and would count twice if its letter were redriven too.
 type Rereads struct {
@@ -35,9 +38,14 @@ func (r Rereads) WithMisses(stableName string, m Misses) Rereads {
 	return r
 }
 
-// WithRewind returns a copy of r in which a partition has been moved back.
+// WithRewind returns a copy of r in which a partition has been moved back. Beyond maxRewinds it joins the two
+// oldest, which refuses more letters rather than count any twice.
 func (r Rereads) WithRewind(split string, to Rewind) Rereads {
 	further := slices.DeleteFunc(slices.Clone(r.Rewound[split]), func(w Rewind) bool { return w.Offset >= to.Offset })
+	for len(further) >= maxRewinds {
+		further[1].Offset = further[0].Offset
+		further = further[1:]
+	}
 	r.Rewound = with(r.Rewound, split, append(further, to))
 	return r
 }
