@@ -191,11 +191,17 @@ func (p *Progress) ForgetOutage(n *dsl.Node) { p.Life.setOutage(outageKey{n, fal
 // sourceWarning is a connectors.Read.Warning and its source.
 type sourceWarning struct{ source, text string }
 
+// maxWarned bounds the warnings that a run remembers, since they can quote input. Beyond it, all start over.
+const maxWarned = 1000
+
 // WarnOnce logs each distinct warning once per run.
 func (w *worker) WarnOnce(source, text string) {
 	warning := sourceWarning{source, text}
 	w.mu.Lock()
 	known := w.warned[warning]
+	if !known && len(w.warned) == maxWarned {
+		clear(w.warned)
+	}
 	w.warned[warning] = true
 	w.mu.Unlock()
 	if !known {
