@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -174,6 +175,8 @@ func (r *router) route(create bool) (*route, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Where each day has a topic, the old ones are deleted.
+	maps.DeleteFunc(r.routes, func(name string, to *route) bool { return !r.family.members[name] && len(to.rows) == 0 })
 	r.routes[topic] = &route{sink: s}
 	return r.routes[topic], nil
 }

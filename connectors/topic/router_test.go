@@ -143,3 +143,31 @@ func TestSuffixIsChecked(t *testing.T) {
 		}
 	}
 }
+
+// A sink with a topic for each day kept an encoder and its buffers for every day since its start.
+func TestDeletedTopicsAreForgotten(t *testing.T) {
+	c, _ := guardedLog(t)
+	g, err := routedPipeline("from: stream, topic: {name: day-, suffix: id}")
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := g.Nodes[len(g.Nodes)-1]
+	sink, err := n.Sink.Log(connectors.Env{}.WithService(c))
+	if err != nil {
+		t.Fatal(err)
+	}
+	out := &written{partitions: 1}
+	for day := range 10 {
+		name := fmt.Sprint("day-", day-3)
+		req := kmsg.DeleteTopicsRequest{TopicNames: []string{name}, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}}
+		if _, err := req.RequestWith(t.Context(), c); err != nil {
+			t.Fatal(err)
+		}
+		if err := sink.Write(rows(n.Schema, []any{day, "a"}), out, func(_ int32, err error) { t.Error(err) }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if routes := len(sink.(*router).routes); routes != 3 || len(out.records) != 10 {
+		t.Errorf("the sink has %d routes and has written %d records, want 3 and 10", routes, len(out.records))
+	}
+}

@@ -37,6 +37,7 @@ func (a *accumulator) discard(cause error) {
 // reset adopts a new identity, restarts sequences at 0 and clears the error. No batch
 // may be open or unacknowledged.
 func (a *accumulator) reset(id identity) {
+	a.forgetIdleTopics()
 	for _, t := range *a.topics.Load() {
 		for _, q := range t.queues {
 			q.mu.Lock()

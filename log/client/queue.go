@@ -25,6 +25,7 @@ type queue struct {
 	mu   sync.Mutex
 	open *record.Builder // guarded by mu; nil if nothing is open
 	seq  int32           // next base sequence; guarded by mu
+	used time.Time       // see noteUse; guarded by mu
 
 	// The rest is guarded by accumulator.mu.
 	ready    []*closedBatch // in order of sequence; the head may be in flight

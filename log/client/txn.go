@@ -112,7 +112,8 @@ func (p *TxnProducer) AppendAll(topic string, messages []Message) (int, error) {
 	return p.a.appendAll(topic, messages)
 }
 
-// Written returns the offset after this producer's last acknowledged record in tp, or -1.
+// Written returns the offset after this producer's last acknowledged record in tp, or -1. A producer of more
+// than 128 topics can forget those that it has not written for a day.
 func (p *TxnProducer) Written(tp TopicPartition) int64 { return p.a.written(tp) }
 
 // Unacknowledged returns the number of bytes in closed batches that are not
