@@ -44,6 +44,9 @@ const (
 	memTableSize   = 8 << 20
 	maxMemTables   = 4 // beyond this, writes stall
 	compactionPoll = 5 * time.Millisecond
+	// manifestBytes is where Pebble begins a new list of its files. Every checkpoint adds to it, and every start reads
+	// it. With the default, the smallest state would grow by 256 MiB over some months.
+	manifestBytes = 1 << 20
 	// formatVersion pins Pebble's file format, so that a library upgrade does not make a
 	// directory unreadable for the previous release.
 	formatVersion = pebble.FormatValueSeparation
@@ -163,6 +166,7 @@ func databaseOptions(s *Store, scheduler pebble.CompactionScheduler) *pebble.Opt
 		MemTableSize:                s.memTable,
 		MemTableStopWritesThreshold: never,
 		L0StopWritesThreshold:       never,
+		MaxManifestFileSize:         manifestBytes,
 		FormatMajorVersion:          formatVersion,
 		Logger:                      s.health,
 		EventListener:               &pebble.EventListener{BackgroundError: s.health.background, DataCorruption: s.health.corrupted},
