@@ -35,8 +35,11 @@ func (r Reader) Read(ctx context.Context, from, to Offsets, visit func(client.To
 	defer f.Close()
 	open := 0
 	for tp, at := range from {
-		if r.End == IgnoreEnd || at < to[tp] {
+		if r.End == IgnoreEnd {
 			f.Open(tp, at)
+			open++
+		} else if at < to[tp] {
+			f.OpenRange(tp, at, to[tp])
 			open++
 		}
 	}

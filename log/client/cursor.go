@@ -18,6 +18,7 @@ type Cursor struct {
 
 	f      *Fetcher
 	signal wait.Signal // wakes Next
+	until  int64       // see OpenRange
 
 	// The rest is guarded by f.mu.
 	next     int64 // offset of the next fetch

@@ -236,3 +236,27 @@ func TestBufferOfManyPartitions(t *testing.T) {
 		}
 	})
 }
+
+// A worker made several connections a second: each short read ended by canceling a fetch beyond its range.
+func TestNoFetchFollowsARange(t *testing.T) {
+	s := &scripted{fetch: func(_ context.Context, p kmsg.FetchRequestTopicPartition) kmsg.FetchResponseTopicPartition {
+		a := kmsg.NewFetchResponseTopicPartition()
+		if p.FetchOffset >= 3 {
+			t.Errorf("offset %d is fetched", p.FetchOffset)
+			a.ErrorCode = kerr.OffsetOutOfRange.Code
+		}
+		var b record.Builder
+		b.AppendWithin(1000, 1, nil, []byte("x"), nil)
+		a.HighWatermark, a.RecordBatches = 10, b.Finish(record.Header{BaseOffset: p.FetchOffset})
+		return a
+	}}
+	synctest.Test(t, func(t *testing.T) {
+		f := newTestClient(s).NewFetcher(FetcherOptions{})
+		defer f.Close()
+		for cur := f.OpenRange(TopicPartition{"t", 0}, 0, 3); cur.Position() < 3; synctest.Wait() {
+			if _, err := cur.Next(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}

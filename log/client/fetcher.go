@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
@@ -106,7 +107,13 @@ func (c *Client) NewFetcher(o FetcherOptions) *Fetcher {
 // Open starts reading a partition at an offset. A Fetcher allows one Cursor per
 // partition; a second one fails at its first Next.
 func (f *Fetcher) Open(tp TopicPartition, offset int64) *Cursor {
-	c := &Cursor{Partition: tp, f: f, next: offset, taken: offset, leader: -1, signal: wait.NewSignal()}
+	return f.OpenRange(tp, offset, math.MaxInt64)
+}
+
+// OpenRange is Open for a reader that stops once Fetched.Next has reached end. No fetch follows that one, so Close
+// has none to cancel, which would cost the connection.
+func (f *Fetcher) OpenRange(tp TopicPartition, offset, end int64) *Cursor {
+	c := &Cursor{Partition: tp, f: f, until: end, next: offset, taken: offset, leader: -1, signal: wait.NewSignal()}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {

@@ -77,7 +77,7 @@ func (l *fetchLoop) build() (*kmsg.FetchRequest, []fetching) {
 	var mine []*Cursor
 	waiting := false
 	for _, c := range l.f.cursors {
-		if c.leader != l.broker || c.paused || c.err != nil {
+		if c.leader != l.broker || c.paused || c.err != nil || c.next >= c.until {
 			continue
 		}
 		if c.fetchable() {
