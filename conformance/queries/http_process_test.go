@@ -78,7 +78,7 @@ func TestHTTPProcesses(t *testing.T) {
 	defer node.Kill()
 	slowQuery := func() (pid int) {
 		asking.Go(func() {
-			if httpGet(query+"by=word", 200, "") == nil {
+			if httpGet(query+"by=word&limit=9", 200, "") == nil { // the query above would get its answer again
 				t.Error("the quota did not apply")
 			}
 		})
