@@ -66,6 +66,9 @@ type Log struct {
 	Token string
 	// ReadTokens are secrets whose holders can read every pipeline's tables, and nothing else.
 	ReadTokens []string
+	// Tokens, if not nil, returns the current Token and ReadTokens, in place of those fields. It is called
+	// concurrently. A login ends with its token.
+	Tokens func() (token string, readTokens []string)
 }
 
 // Console is the http.Handler of the pages and the API. It is safe for concurrent use.
@@ -119,8 +122,11 @@ func New(o Options) *Console {
 
 // SetLog connects the console to its log. Call it once.
 func (c *Console) SetLog(l Log) {
+	if l.Tokens == nil {
+		l.Tokens = func() (string, []string) { return l.Token, l.ReadTokens }
+	}
 	c.log.Store(&gatedLog{l, access.Gate{
-		Anonymous: l.Anonymous && !c.options.Exposed, Token: l.Token, ReadTokens: l.ReadTokens, Authenticate: l.Authenticate,
+		Anonymous: l.Anonymous && !c.options.Exposed, Tokens: l.Tokens, Authenticate: l.Authenticate,
 	}})
 }
 

@@ -20,7 +20,8 @@ type Catalog struct {
 	// Getenv finds the value of ${NAME}; nil: os.LookupEnv.
 	Getenv func(name string) (string, bool)
 
-	part *pipelinePart // see ParseUpTo
+	part  *pipelinePart // see ParseUpTo
+	files *secretFiles
 }
 
 // orDefault replaces nil fields with their defaults.
@@ -32,6 +33,9 @@ func (c Catalog) orDefault() Catalog {
 	}
 	if c.Getenv == nil {
 		c.Getenv = os.LookupEnv
+	}
+	if c.files == nil {
+		c.files = &secretFiles{}
 	}
 	return c
 }

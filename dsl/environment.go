@@ -1,10 +1,6 @@
 package dsl
 
 import (
-	"bytes"
-	"fmt"
-	"io"
-	"os"
 	"regexp"
 	"strings"
 	"unicode/utf8"
@@ -85,7 +81,7 @@ func (f *file) variable(t *tree, m []int) (string, bool) {
 	case m[6] >= 0:
 		return t.text[m[6]+1 : m[7]], false
 	case inFile:
-		value, err := readSecret(path)
+		value, err := f.files.open(name, path)
 		if err == nil {
 			return value, true
 		}
@@ -101,25 +97,6 @@ func (f *file) variable(t *tree, m []int) (string, bool) {
 
 // fileSuffix turns the name of a variable into that of the one which names a file with its value.
 const fileSuffix = "_FILE"
-
-// readSecret returns the text of a file, without a byte order mark and the line ends after it.
-func readSecret(path string) (string, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(file, maxFileBytes+1))
-	switch {
-	case err != nil:
-		return "", err
-	case len(text) > maxFileBytes:
-		return "", fmt.Errorf("%s is larger than %d bytes", path, maxFileBytes)
-	case !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0:
-		return "", fmt.Errorf("%s is not UTF-8; save it as that", path)
-	}
-	return strings.TrimRight(strings.TrimPrefix(string(text), "\uFEFF"), "\r\n"), nil
-}
 
 // substitution builds a scalar's new text from its old one, left to right, and
 // remembers which part came from where.

@@ -24,6 +24,7 @@ type file struct {
 	getenv    func(string) (string, bool)
 	zone      *time.Location // the pipeline's
 	hidden    redactor
+	files     *secretFiles
 	variables []string // the names that it refers to
 	secrets   []*tree  // the values of secret fields
 	errs      spec.Errors

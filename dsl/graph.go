@@ -35,6 +35,7 @@ type Graph struct {
 	Variables   []string // the names of the environment variables in the file, sorted
 
 	hidden   redactor            // see Hide
+	files    *secretFiles        // likewise; nil unless the graph was parsed
 	excerpts map[spec.Pos]string // see YAML
 
 	workersPos    spec.Pos    // of options.workers

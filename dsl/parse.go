@@ -53,6 +53,7 @@ func Load(path string, catalog Catalog) (*Graph, error) {
 // errors at once as spec.Errors. Nodes downstream of an invalid one are not checked, since
 // their input schema is unknown.
 func Parse(name string, text []byte, catalog Catalog) (*Graph, error) {
+	catalog = catalog.orDefault() // so that withLegacy has the same secretFiles
 	g, err := parseWithFallback(name, text, catalog, Legacy{})
 	if err == nil {
 		text := slices.Clone(text)
@@ -69,11 +70,12 @@ func parse(name string, text []byte, catalog Catalog, legacy Legacy) (*Graph, er
 	r := &reader{
 		file:    newFile(name, text, catalog.Getenv),
 		catalog: catalog,
-		graph:   &Graph{Path: name},
+		graph:   &Graph{Path: name, files: catalog.files},
 		byName:  map[string]*draft{},
 		sinks:   map[string]*draft{},
 		readers: map[string]*draft{},
 	}
+	r.files = catalog.files
 	r.legacy, r.partial = legacy, catalog.part != nil
 	t := parseTree(r.file, text)
 	if t != nil {

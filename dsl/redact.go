@@ -35,11 +35,15 @@ func (f *file) conceal(t *tree) {
 // concealSecret registers a scalar of a secret field. Unless it is just one variable, what the file
 // says is secret too.
 func (f *file) concealSecret(t *tree) {
-	if t.shape != isScalar || len(t.text) < minRedactedLen || len(t.variables) == 1 && t.source == "${"+t.variables[0].name+"}" {
+	if t.shape != isScalar || len(t.text) < minRedactedLen || t.isOneVariable() {
 		return
 	}
 	f.hidden = slices.DeleteFunc(f.hidden, func(r replacement) bool { return r.shown == t.source })
 	f.hidden.add(t.text, "***")
+}
+
+func (t *tree) isOneVariable() bool {
+	return len(t.variables) == 1 && t.source == "${"+t.variables[0].name+"}"
 }
 
 // straySecret reports an entry beside secrets that has no value, without quoting it. After a slip in the
@@ -116,4 +120,6 @@ func (r replacement) standsAlone(before, after string, least int) bool {
 
 // Hide replaces the values of the pipeline's environment variables in text with ${NAME}. Every
 // message and log line about the pipeline must pass through it.
-func (g *Graph) Hide(text string) string { return g.hidden.hide(text, minRedactedLen) }
+func (g *Graph) Hide(text string) string {
+	return g.files.extend(g.hidden, text).hide(text, minRedactedLen)
+}

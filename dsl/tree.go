@@ -46,6 +46,7 @@ type tree struct {
 	source    string
 	sourceAt  func(int) spec.Pos
 	variables []variable
+	current   func() string // see spec.Value.Current
 }
 
 // member is one key of a mapping.

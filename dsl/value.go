@@ -24,6 +24,9 @@ func (f *file) value(field spec.Field, t *tree, what string) spec.Value {
 		f.secrets = append(f.secrets, t)
 		t.each(f.concealSecret)
 	}
+	if field.Secret && (field.Type == spec.String || field.Type == spec.StringMap) {
+		t.each(f.files.follow)
+	}
 	v := t.value(field.Type)
 	v.Secret = field.Secret
 	switch field.Type {
@@ -52,7 +55,7 @@ func (f *file) value(field spec.Field, t *tree, what string) spec.Value {
 
 // value returns a Value with the fields common to all types.
 func (t *tree) value(typ spec.Type) spec.Value {
-	return spec.Value{Type: typ, Pos: t.pos, Set: true, Text: t.text, Shown: t.source, Locate: t.locate}
+	return spec.Value{Type: typ, Pos: t.pos, Set: true, Text: t.text, Shown: t.source, Locate: t.locate, Current: t.current}
 }
 
 // scalarValue reads a single value and checks it against the field's bounds.

@@ -5,12 +5,15 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 // TestABrokenCertificateIsNotServed: a file that is half written, or a key of another
 // certificate, leaves what was good in place, is said once, and is tried again.
-func TestABrokenCertificateIsNotServed(t *testing.T) {
+func TestABrokenCertificateIsNotServed(t *testing.T) { synctest.Test(t, testABrokenCertificate) }
+
+func testABrokenCertificate(t *testing.T) {
 	a := newAuthority(t)
 	seen := newLogged()
 	c, err := loadCertificates(*a.server(), seen.logger())
@@ -18,10 +21,9 @@ func TestABrokenCertificateIsNotServed(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := c.Leaf().SerialNumber.Int64()
-	now := time.Now()
 	look := func() int64 {
-		now = now.Add(time.Hour)
-		return c.Current(now).Certificates[0].Leaf.SerialNumber.Int64()
+		time.Sleep(time.Second)
+		return c.Config().Certificates[0].Leaf.SerialNumber.Int64()
 	}
 	key, err := os.ReadFile(a.path("server.key"))
 	if err != nil {
@@ -51,7 +53,7 @@ func TestABrokenCertificateIsNotServed(t *testing.T) {
 	if got := look(); got == first || len(newKey) == 0 {
 		t.Error("the good files are not served")
 	}
-	if got := c.Current(now.Add(time.Millisecond)); got.Certificates[0].Leaf != c.Leaf() {
+	if got := c.Config(); got.Certificates[0].Leaf != c.Leaf() {
 		t.Error("not the newest")
 	}
 }

@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"log/slog"
 	"net"
-	"os"
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
@@ -102,17 +102,17 @@ func (o *ClusterOptions) checkSeeds() (faults []error) {
 	return faults
 }
 
-// readSecret returns the text of SecretFile without surrounding white space, or nil without one.
-func (o *ClusterOptions) readSecret() ([]byte, error) {
+// followSecret returns nil without a SecretFile.
+func (o *ClusterOptions) followSecret(logger *slog.Logger) (*renew.Value[[]byte], error) {
 	if o.SecretFile == "" {
 		return nil, nil
 	}
-	f, err := os.Open(o.SecretFile)
-	if err != nil {
-		return nil, fmt.Errorf("--node-secret-file: %w", err)
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxSecretBytes+1))
+	return renew.New(o.SecretFile, logger, o.readSecret)
+}
+
+// readSecret returns the text of SecretFile without surrounding white space.
+func (o *ClusterOptions) readSecret(in *renew.Inputs) ([]byte, error) {
+	text, err := in.File(o.SecretFile, maxSecretBytes)
 	if err != nil {
 		return nil, fmt.Errorf("--node-secret-file: %w", err)
 	}

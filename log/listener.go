@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/tlsfiles"
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/sasl"
 	"github.com/millrace/millrace/log/internal/server"
@@ -144,15 +144,15 @@ func (t *TLSOptions) wantsClientCerts() bool {
 }
 
 // loadCertificates reads a listener's TLS files.
-func loadCertificates(t TLSOptions, logger *slog.Logger) (*tlsfiles.Certificates, error) {
-	files := tlsfiles.Files{CertFile: t.CertFile, KeyFile: t.KeyFile, ClientCAFile: t.ClientCAFile}
+func loadCertificates(t TLSOptions, logger *slog.Logger) (*renew.Listener, error) {
+	files := renew.ListenerFiles{CertFile: t.CertFile, KeyFile: t.KeyFile, ClientCAFile: t.ClientCAFile}
 	switch t.ClientCertificates {
 	case CertificatesRequest:
 		files.ClientAuth = tls.VerifyClientCertIfGiven
 	case CertificatesRequire:
 		files.ClientAuth = tls.RequireAndVerifyClientCert
 	}
-	return tlsfiles.Load(files, logger)
+	return renew.NewListener(files, logger)
 }
 
 func (s *SASLOptions) mechanisms(encrypted bool) ([]sasl.Mechanism, error) {
@@ -194,7 +194,7 @@ func (o *ListenerOptions) authenticates() bool {
 }
 
 // serverConfig converts the options for the server and loads the TLS files.
-func (o *ListenerOptions) serverConfig(logger *slog.Logger) (*server.Listener, *tlsfiles.Certificates, error) {
+func (o *ListenerOptions) serverConfig(logger *slog.Logger) (*server.Listener, *renew.Listener, error) {
 	l := &server.Listener{Name: cmp.Or(o.Name, o.Protocol())}
 	if o.Advertised != "" {
 		l.Advertised.Host, l.Advertised.Port, _ = splitAdvertised(o.Advertised) // validated
@@ -215,7 +215,7 @@ func (o *ListenerOptions) serverConfig(logger *slog.Logger) (*server.Listener, *
 			logger.Warn("clients that check names will refuse this node's certificate", "listener", l.Name, "advertised", h, "error", err)
 		}
 	}
-	l.TLS = func() *tls.Config { return c.Current(time.Now()) }
+	l.TLS = c.Config
 	rules, _ := acl.ParsePrincipalRules(o.TLS.PrincipalRules) // validated
 	l.Principal = func(cert *x509.Certificate) (string, error) { return certificatePrincipal(rules, cert) }
 	return l, c, nil

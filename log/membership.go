@@ -74,7 +74,7 @@ func (m *membership) open(ctx context.Context, n *Node, disk *storage.Options) (
 		Listen: c.Listen, Advertised: c.Advertised, Invitation: c.Join, NodeID: disk.NodeID, RetryFor: c.retryFor,
 		MetadataDir: path.Join(n.opts.DataDir, metadataDir), Seeds: c.Seeds, NeverFound: c.NeverFound,
 	}
-	if o.Secret, err = c.readSecret(); err != nil {
+	if o.Secret, err = c.followSecret(o.Logger); err != nil {
 		return err
 	}
 	if c.CertFile != "" {
@@ -84,7 +84,7 @@ func (m *membership) open(ctx context.Context, n *Node, disk *storage.Options) (
 		}
 		n.certificates.Store(nodeListener, certs)
 		o.External = func() *peer.Credentials {
-			config := certs.Current(time.Now())
+			config := certs.Config()
 			return &peer.Credentials{Certificate: config.Certificates[0], Authorities: config.ClientCAs, External: true}
 		}
 	}

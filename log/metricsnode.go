@@ -3,9 +3,8 @@ package log
 import (
 	"context"
 	"strconv"
-	"time"
 
-	"github.com/millrace/millrace/internal/tlsfiles"
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/metrics"
 )
@@ -61,7 +60,7 @@ func (n *Node) collectNode(ctx context.Context, e metrics.Emitter, im *meta.Imag
 		e.Value(coordinatorLed, float64(led), labels)
 	}
 	n.certificates.Range(func(listener, c any) bool {
-		ends := c.(*tlsfiles.Certificates).Current(time.Now()).Certificates[0].Leaf.NotAfter
+		ends := c.(*renew.Listener).Config().Certificates[0].Leaf.NotAfter
 		e.Value(certificateEnds, float64(ends.Unix()), metrics.Label("listener", listener.(string)))
 		return true
 	})

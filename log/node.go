@@ -81,7 +81,7 @@ type Node struct {
 	anonymousAddr     atomic.Pointer[string]      // of a listener without authentication
 	authenticatedAddr atomic.Pointer[string]      // of a listener with authentication
 	failedAddr        atomic.Pointer[string]      // address of a listener that has failed
-	// certificates maps the names of TLS listeners to their *tlsfiles.Certificates.
+	// certificates maps the names of TLS listeners to their *renew.Listener.
 	certificates sync.Map
 	opened       atomic.Bool // Open has set every field
 	wasReady     atomic.Bool // Ready has returned nil

@@ -20,6 +20,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -48,14 +49,16 @@ var outages = []int{
 	425, 499, 500, // storage
 }
 
+const loginFix = "correct the user and password in the url"
+
 // fixes holds the remedies that need no context, by code.
 var fixes = map[int]string{
 	81:         "create the database, or correct it in the url",
 	164:        "use a user whose setting readonly is 0",
-	192:        "correct the user and password in the url",
-	194:        "correct the user and password in the url",
+	192:        loginFix,
+	194:        loginFix,
 	codeDenied: "grant the right to the user in the url",
-	516:        "correct the user and password in the url",
+	516:        loginFix,
 }
 
 // exceptionText finds an exception, which can follow status 200 and a part of the result.
@@ -63,21 +66,28 @@ var exceptionText = regexp.MustCompile(`(?:^|\n|"exception": ?")Code: (\d+)\. (?
 
 // server is the HTTP interface, as the options describe it.
 type server struct {
-	url     url.URL
+	url     *renew.Value[*url.URL]
 	tls     netconf.TLS
 	timeout time.Duration
 }
 
-func planServer(cfg spec.Config) (s server, err error) {
+func planURL(cfg spec.Config) (*url.URL, error) {
 	u, err := url.Parse(cfg.Get("url").Text)
 	if err == nil {
 		_, err = url.ParseQuery(u.RawQuery)
 	}
 	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return s, spec.Errorf(cfg.Get("url").Pos, "bad-value", "url must be that of the HTTP interface, such as http://localhost:8123")
+		return nil, spec.Errorf(cfg.Get("url").Pos, "bad-value", "url must be that of the HTTP interface, such as http://localhost:8123")
 	}
-	s = server{url: *u, timeout: cfg.Get("timeout").Duration}
-	if s.tls, err = netconf.PlanTLS(cfg); err == nil && s.tls.Set && u.Scheme != "https" {
+	return u, nil
+}
+
+func planServer(cfg spec.Config) (s server, err error) {
+	s.timeout = cfg.Get("timeout").Duration
+	if s.url, err = netconf.PlanSecrets(cfg, netconf.Database, planURL); err != nil {
+		return s, err
+	}
+	if s.tls, err = netconf.PlanTLS(cfg); err == nil && s.tls.Set && s.url.Get().Scheme != "https" {
 		err = spec.Errorf(cfg.Get("tls").Pos, "bad-value", "tls needs a url that begins with https://")
 	}
 	return s, err
@@ -121,12 +131,13 @@ func (c *client) post(ctx context.Context, parameters url.Values, body net.Buffe
 		return nil, err
 	}
 	defer resp.Body.Close()
-	return readAnswer(resp)
+	return c.readAnswer(resp)
 }
 
 // send is post for an answer of any size, whose body the caller must close.
 func (c *client) send(ctx context.Context, parameters url.Values, body net.Buffers) (*http.Response, error) {
-	u, all := c.url, c.url.Query()
+	u := *c.url.Get()
+	all := u.Query()
 	maps.Copy(all, parameters)
 	all.Set("wait_end_of_query", "1") // or the status is sent before the outcome is known
 	u.RawQuery = all.Encode()
@@ -146,12 +157,19 @@ func (c *client) send(ctx context.Context, parameters url.Values, body net.Buffe
 	return resp, nil
 }
 
-func readAnswer(resp *http.Response) ([]byte, error) {
+func (c *client) readAnswer(resp *http.Response) ([]byte, error) {
 	text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes))
 	if err != nil {
 		return nil, netconf.Failure(err)
 	}
-	return text, failure(resp, text)
+	err = failure(resp, text)
+	switch e, _ := errors.AsType[*exception](err); {
+	case err == nil:
+		c.url.Accepted()
+	case resp.StatusCode == http.StatusUnauthorized, e != nil && fixes[e.code] == loginFix:
+		err = netconf.Refusal(c.url, err)
+	}
+	return text, err
 }
 
 // failure returns the error that an answer reports, if any.

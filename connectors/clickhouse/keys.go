@@ -94,7 +94,7 @@ func (c *client) eachRow(ctx context.Context, sql string, columns int, do func(v
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		_, err := readAnswer(resp)
+		_, err := c.readAnswer(resp)
 		return err
 	}
 	lines := bufio.NewScanner(resp.Body)

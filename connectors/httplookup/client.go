@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/lookup"
 	"github.com/millrace/millrace/internal/netconf"
 	"github.com/millrace/millrace/internal/permanent"
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -38,22 +39,23 @@ func (e *endpoint) connect(dir string, concurrency int) (lookup.Client, error) {
 	if err != nil {
 		return lookup.Client{}, err
 	}
-	transport := h.Transport.(*http.Transport)
+	transport := h.Transport.(*renew.Transport).Template
 	transport.MaxIdleConnsPerHost, transport.MaxResponseHeaderBytes = concurrency, drainBytes
 	c := &client{endpoint: e, http: h}
 	return lookup.Client{Request: c.request, Close: h.CloseIdleConnections}, nil
 }
 
 func (c *client) request(args []arrow.Array, row int) (lookup.Call, error) {
-	address, err := c.url.fill(args, row)
-	if err != nil {
+	url := c.secrets.Get().url
+	values := url.values(args, row)
+	if _, err := url.fill(values); err != nil {
 		return nil, err
 	}
 	body, err := c.body(args, row)
 	if err != nil {
 		return nil, err
 	}
-	return func(ctx context.Context) (lookup.Answer, error) { return c.send(ctx, address, body) }, nil
+	return func(ctx context.Context) (lookup.Answer, error) { return c.send(ctx, values, body) }, nil
 }
 
 // body returns a row's JSON object, or nil if it has no member.
@@ -72,7 +74,13 @@ func (c *client) body(args []arrow.Array, row int) (body []byte, err error) {
 	return body, nil
 }
 
-func (c *client) send(ctx context.Context, address string, body []byte) (lookup.Answer, error) {
+// send makes one attempt, with the secrets of that moment.
+func (c *client) send(ctx context.Context, values []string, body []byte) (lookup.Answer, error) {
+	now := c.secrets.Get()
+	address, err := now.url.fill(values)
+	if err != nil {
+		return nil, permanent.Mark(err)
+	}
 	request, err := http.NewRequestWithContext(ctx, c.method, address, bytes.NewReader(body))
 	if err != nil {
 		return nil, permanent.Mark(netconf.Failure(err))
@@ -81,7 +89,7 @@ func (c *client) send(ctx context.Context, address string, body []byte) (lookup.
 	if body != nil {
 		request.Header.Set("Content-Type", "application/json")
 	}
-	maps.Copy(request.Header, c.header)
+	maps.Copy(request.Header, now.header)
 	response, err := c.http.Do(request)
 	if err != nil {
 		return nil, netconf.Failure(err)

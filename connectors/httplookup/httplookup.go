@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/lookup"
 	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -47,9 +48,8 @@ var verb = &operators.Spec{
 
 // endpoint is the service, as the keys describe it.
 type endpoint struct {
-	url       *template
+	secrets   *renew.Value[secrets]
 	method    string
-	header    http.Header
 	tls       netconf.TLS
 	members   []string     // of the body
 	args      []lookup.Arg // those of url, then those of members
@@ -57,22 +57,28 @@ type endpoint struct {
 	maxAnswer int64
 }
 
+// secrets holds the keys that a file can renew.
+type secrets struct {
+	url    *template
+	header http.Header
+}
+
 func plan(in operators.PlanInput) (_ *operators.Plan, err error) {
 	config := in.Config
 	e := &endpoint{maxAnswer: config.Get("max_answer").Int}
-	if e.url, e.args, err = parseTemplate(config.Get("url"), in.Inputs[0]); err != nil {
+	if e.secrets, err = netconf.PlanSecrets(config, place, planSecrets); err != nil {
+		return nil, err
+	}
+	if e.args, err = compileValues(config.Get("url"), in.Inputs[0]); err != nil {
 		return nil, err
 	}
 	if err := e.planBody(config, in.Inputs[0]); err != nil {
 		return nil, err
 	}
-	if e.header, err = netconf.PlanHeaders(config.Get("headers"), "lookup"); err != nil {
-		return nil, err
-	}
 	if e.tls, err = netconf.PlanTLS(config); err != nil {
 		return nil, err
 	}
-	if e.tls.Set && !e.url.encrypted {
+	if e.tls.Set && !e.secrets.Get().url.encrypted {
 		return nil, spec.Errorf(config.Get("tls").Pos, "url", "tls needs a url that begins with https://")
 	}
 	if e.answer, err = dsl.SchemaOf(config.Get("schema")); err != nil {
@@ -82,6 +88,14 @@ func plan(in operators.PlanInput) (_ *operators.Plan, err error) {
 		return nil, spec.Errorf(config.Get("schema").Pos, "empty", "schema needs at least one column, for instance {name: string}")
 	}
 	return lookup.Plan(in, lookup.Service{Args: e.args, Answer: e.answer, Connect: e.connect})
+}
+
+func planSecrets(config spec.Config) (s secrets, err error) {
+	if s.url, err = parseTemplate(config.Get("url")); err != nil {
+		return s, err
+	}
+	s.header, err = netconf.PlanHeaders(config.Get("headers"), "lookup")
+	return s, err
 }
 
 func (e *endpoint) planBody(config spec.Config, input *columnar.Schema) error {

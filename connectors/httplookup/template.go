@@ -13,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/internal/lookup"
+	"github.com/millrace/millrace/internal/netconf"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -36,22 +37,29 @@ type template struct {
 	encrypted bool
 }
 
-// parseTemplate returns the template and the expressions of its values, as text. Its errors quote no literal.
-func parseTemplate(v spec.Value, input *columnar.Schema) (t *template, args []lookup.Arg, err error) {
-	t = &template{literals: placeholder.Split(v.Text, -1), encrypted: strings.HasPrefix(v.Text, "https:")}
-	if err := t.check(v.Pos); err != nil {
-		return nil, nil, err
-	}
+// parseTemplate quotes no literal in its errors.
+func parseTemplate(v spec.Value) (*template, error) {
+	t := &template{literals: placeholder.Split(v.Text, -1), encrypted: strings.HasPrefix(v.Text, "https:")}
+	return t, t.check(v.Pos)
+}
+
+// place is a netconf.Place that includes a template's expressions, which are compiled once.
+func place(address string) string {
+	return netconf.Server(address) + strings.Join(placeholder.FindAllString(address, -1), "")
+}
+
+// compileValues returns the expressions of a template's values, as text.
+func compileValues(v spec.Value, input *columnar.Schema) (args []lookup.Arg, _ error) {
 	for _, at := range placeholder.FindAllStringIndex(v.Text, -1) {
 		inner, from := v, utf8.RuneCountInString(v.Text[:at[0]+1])
 		inner.Text, inner.Locate = v.Text[at[0]+1:at[1]-1], func(offset int) spec.Pos { return v.At(from + offset) }
 		arg, err := compileText(inner, input)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		args = append(args, arg)
 	}
-	return t, args, nil
+	return args, nil
 }
 
 func (t *template) check(at spec.Pos) error {
@@ -88,11 +96,20 @@ func compileText(v spec.Value, input *columnar.Schema) (arg lookup.Arg, err erro
 	return arg, err
 }
 
-// fill returns the URL of a row. args begins with the columns of the values.
-func (t *template) fill(args []arrow.Array, row int) (string, error) {
+// values copies a row's values. args begins with their columns.
+func (t *template) values(args []arrow.Array, row int) []string {
+	values := make([]string, len(t.literals)-1)
+	for i := range values {
+		values[i] = strings.Clone(args[i].(*array.String).Value(row))
+	}
+	return values
+}
+
+// fill returns the URL with a row's values.
+func (t *template) fill(values []string) (string, error) {
 	text := t.literals[0]
 	for i, after := range t.literals[1:] {
-		value := args[i].(*array.String).Value(row)
+		value := values[i]
 		if value == "" && !strings.Contains(text, "?") {
 			return "", errors.New("a value in the path of url is empty, which would name another resource")
 		}

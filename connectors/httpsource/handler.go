@@ -54,7 +54,7 @@ func (s *server) storedHeaders(env connectors.Env) (all []storedHeader, err erro
 	}
 	for _, part := range env.Record() {
 		name, ok := strings.CutPrefix(part, headersPart+".")
-		if name = http.CanonicalHeaderKey(name); slices.Contains(s.credentials.headers(), name) {
+		if name = http.CanonicalHeaderKey(name); slices.Contains(s.credentials.Get().headers(), name) {
 			return nil, &connectors.SetupError{Problem: "the header " + name + " holds credentials, which are never stored", Fix: "remove it from `record`"}
 		}
 		if ok {
@@ -92,9 +92,9 @@ func (h *handler) admit(r *http.Request) *refusal {
 		return &refusal{http.StatusNotFound, "no source has this path"}
 	case r.Method != http.MethodPost:
 		return &refusal{http.StatusMethodNotAllowed, "send rows with POST"}
-	case !h.credentials.hasToken(r.Header):
+	case !h.credentials.Get().hasToken(r.Header):
 		return &refusal{http.StatusUnauthorized, "the token is missing or wrong"}
-	case !h.credentials.required() && r.Header.Get("Origin") != "": // any page in a browser can reach loopback
+	case !h.credentials.Get().required() && r.Header.Get("Origin") != "": // any page in a browser can reach loopback
 		return &refusal{http.StatusForbidden, "a source without a token or secret takes no requests from web pages"}
 	case r.ContentLength > h.maxBody:
 		return badBody(fmt.Errorf("%w: more than %d bytes", errTooLarge, h.maxBody))
@@ -136,7 +136,7 @@ func (h *handler) readBody(r *http.Request) ([]byte, *refusal) {
 	if err != nil {
 		return nil, badBody(err)
 	}
-	if !h.credentials.isSigned(r.Header, body, time.Now()) {
+	if !h.credentials.Get().isSigned(r.Header, body, time.Now()) {
 		return nil, &refusal{http.StatusUnauthorized, "the signature is missing, wrong or too old"}
 	}
 	switch strings.ToLower(r.Header.Get("Content-Encoding")) {

@@ -106,7 +106,7 @@ func (p *poller) check(ctx context.Context, env connectors.Env) error {
 		return err
 	}
 	defer s.close()
-	_, err = p.fetchPage(ctx, s, p.url, validator{}, &poll{})
+	_, err = p.fetchPage(ctx, s, p.url(), validator{}, &poll{})
 	return err
 }
 
@@ -117,18 +117,17 @@ func (p *poller) receive(ctx context.Context, env connectors.Env, to connectors.
 		return err
 	}
 	defer s.close()
-	request := p.checksum()
 	etag, of, known := strings.Cut(string(to.Cursor()), "\n")
-	if known && of != request { // two resources can have the same ETag
+	if known && of != p.request.Get().checksum() { // two resources can have the same ETag
 		etag = ""
 	}
 	return p.repeat(ctx, s, etag, func(got *poll) error {
-		return to.Append(ctx, got.rows, []byte(got.etag+"\n"+request))
+		return to.Append(ctx, got.rows, []byte(got.etag+"\n"+p.request.Get().checksum()))
 	})
 }
 
 // checksum tells requests apart, and is too short to give away a secret in them.
-func (r remote) checksum() string {
+func (r request) checksum() string {
 	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(fmt.Append(nil, r.url.Redacted(), r.header)))
 }
 
@@ -156,7 +155,7 @@ func (p *poller) repeat(ctx context.Context, s *session, etag string, take func(
 // fetch returns all pages, or an error if any of them fails.
 func (p *poller) fetch(ctx context.Context, s *session, known validator) (*poll, error) {
 	got, seen := &poll{at: time.Now()}, map[string]bool{}
-	for page := p.url; page != nil; known = (validator{}) {
+	for page := p.url(); page != nil; known = (validator{}) {
 		if seen[page.String()] {
 			return nil, &connectors.SetupError{
 				Problem: fmt.Sprintf("the Link header of page %d names that page or an earlier one as the next", len(seen)), Fix: `have the server leave out rel="next" on the last page`}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -29,12 +30,29 @@ var remoteFields = []spec.Field{
 
 // remote is a URL that a source requests.
 type remote struct {
+	request *renew.Value[request]
+	tls     netconf.TLS
+}
+
+// request holds the options that a file can renew.
+type request struct {
 	url    *url.URL
 	header http.Header
-	tls    netconf.TLS
 }
 
 func planRemote(cfg spec.Config) (r remote, err error) {
+	if r.request, err = netconf.PlanSecrets(cfg, netconf.Resource, planRequest); err != nil {
+		return r, err
+	}
+	if r.tls, err = netconf.PlanTLS(cfg); err == nil && r.tls.Set && r.url().Scheme != "https" {
+		err = spec.Errorf(cfg.Get("tls").Pos, "unknown-key", "tls needs a url that begins with https://")
+	}
+	return r, err
+}
+
+func (r remote) url() *url.URL { return r.request.Get().url }
+
+func planRequest(cfg spec.Config) (r request, err error) {
 	at := cfg.Get("url")
 	if r.url, err = url.Parse(at.Text); err != nil || r.url.Host == "" || r.url.Scheme != "http" && r.url.Scheme != "https" {
 		return r, spec.Errorf(at.Pos, "type-mismatch", "url must begin with http:// or https:// and name a host")
@@ -46,10 +64,7 @@ func planRemote(cfg spec.Config) (r remote, err error) {
 		}
 		r.header.Set(h.Key, h.Value.Text)
 	}
-	if r.tls, err = netconf.PlanTLS(cfg); err == nil && r.tls.Set && r.url.Scheme != "https" {
-		err = spec.Errorf(cfg.Get("tls").Pos, "unknown-key", "tls needs a url that begins with https://")
-	}
-	return r, err
+	return r, nil
 }
 
 func isControl(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f }
@@ -78,17 +93,18 @@ func (s *session) close() { s.client.CloseIdleConnections() }
 
 // get returns a response of status 200, 204 or 304. The source's own headers are added to header.
 func (s *session) get(ctx context.Context, u *url.URL, header http.Header) (*http.Response, error) {
-	maps.Copy(header, s.header)
+	maps.Copy(header, s.request.Get().header)
 	request := &http.Request{Method: http.MethodGet, URL: u, Header: header, Host: header.Get("Host")}
 	response, err := s.client.Do(request.WithContext(ctx))
 	if err != nil {
 		return nil, netconf.Failure(err)
 	}
 	if status := response.StatusCode; status == http.StatusOK || status == http.StatusNoContent || status == http.StatusNotModified {
+		s.request.Accepted()
 		return response, nil
 	}
 	_ = response.Body.Close()
-	return nil, statusError(response)
+	return nil, s.statusError(response)
 }
 
 // busyError is an answer after which a request should be repeated.
@@ -100,14 +116,14 @@ type busyError struct {
 func (e *busyError) Error() string { return e.problem }
 
 // statusError quotes nothing of the response, which may repeat the URL.
-func statusError(response *http.Response) error {
+func (r remote) statusError(response *http.Response) error {
 	status := response.StatusCode
 	problem := fmt.Sprintf("the server answers %d %s", status, http.StatusText(status))
 	switch {
 	case status == http.StatusRequestTimeout || status == http.StatusTooManyRequests || status >= 500:
 		return connectors.Transient(&busyError{problem, netconf.RetryAfter(response.Header.Get("Retry-After"), time.Now())})
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
-		return &connectors.SetupError{Problem: problem, Fix: "check the credentials in `url` and `headers`"}
+		return netconf.Refusal(r.request, &connectors.SetupError{Problem: problem, Fix: "check the credentials in `url` and `headers`"})
 	case status/100 == 3:
 		return &connectors.SetupError{Problem: problem, Fix: "redirects are not followed, so set `url` to the final address"}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -66,7 +67,7 @@ var serverSpec = &connectors.SourceSpec{
 type server struct {
 	address, path string
 	tls           netconf.TLS
-	credentials   credentials
+	credentials   *renew.Value[credentials]
 	body          *bodyFormat
 	maxBody       int64
 }
@@ -80,7 +81,7 @@ func planServer(in connectors.SourceInput) (_ *connectors.SourcePlan, err error)
 	if s.tls, err = netconf.PlanTLS(cfg); err != nil {
 		return nil, err
 	}
-	if s.credentials, err = planCredentials(cfg); err != nil {
+	if s.credentials, err = netconf.PlanSecrets(cfg, netconf.Server, planCredentials); err != nil {
 		return nil, err
 	}
 	if err := s.checkExposure(cfg); err != nil {
@@ -106,7 +107,7 @@ func (s *server) checkExposure(cfg spec.Config) error {
 		return spec.Errorf(cfg.Get("tls").Pos, "missing-key", "the tls of a server needs cert and key, and has no server_name")
 	}
 	ip, _ := netip.ParseAddr(host)
-	if host == "localhost" || ip.IsLoopback() || s.tls.Set && s.credentials.required() {
+	if host == "localhost" || ip.IsLoopback() || s.tls.Set && s.credentials.Get().required() {
 		return nil
 	}
 	e := spec.Errorf(at, "missing-key", "other machines can reach this address, so it needs tls, and a token or secret")
@@ -116,21 +117,25 @@ func (s *server) checkExposure(cfg spec.Config) error {
 
 // check does not try the address, which a running worker may hold.
 func (s *server) check(_ context.Context, env connectors.Env) error {
-	_, badFiles := s.tlsConfig(env.Dir)
+	_, badFiles := s.openTLS(env.Dir)
 	_, badHeader := s.storedHeaders(env)
 	return errors.Join(badFiles, badHeader)
 }
 
-// tlsConfig returns nil for a server without TLS.
-func (s *server) tlsConfig(dir string) (*tls.Config, error) {
+// openTLS returns nil for a server without TLS.
+func (s *server) openTLS(dir string) (*renew.TLS, error) {
 	if !s.tls.Set {
 		return nil, nil
 	}
-	config, err := s.tls.Client(dir)
-	if err == nil && config.RootCAs != nil {
-		config.ClientCAs, config.ClientAuth = config.RootCAs, tls.RequireAndVerifyClientCert
+	files, err := s.tls.Open(dir)
+	if err != nil {
+		return nil, err
 	}
-	return config, err
+	serving := &renew.TLS{Pair: files.Pair, Authorities: files.Authorities}
+	if files.Authorities != nil {
+		serving.ClientAuth = tls.RequireAndVerifyClientCert
+	}
+	return serving, nil
 }
 
 // receive implements connectors.IntakePlan.Receive.
@@ -139,7 +144,7 @@ func (s *server) receive(ctx context.Context, env connectors.Env, to connectors.
 	if err != nil {
 		return err
 	}
-	config, err := s.tlsConfig(env.Dir)
+	files, err := s.openTLS(env.Dir)
 	if err != nil {
 		return err
 	}
@@ -148,8 +153,8 @@ func (s *server) receive(ctx context.Context, env connectors.Env, to connectors.
 		return &connectors.SetupError{Problem: err.Error(), Fix: "give each source, and each worker on one machine, its own address in `listen`"}
 	}
 	scheme, logger := "http", loggerOf(env)
-	if config != nil {
-		scheme, listener = "https", tls.NewListener(listener, config)
+	if files != nil {
+		scheme, listener = "https", files.Serve(listener)
 	}
 	logger.Info("taking requests", "url", scheme+"://"+listener.Addr().String()+s.path)
 	env.Health().Outage(nil)

@@ -164,7 +164,7 @@ func (f *feed) connect(ctx context.Context, s *session, lastID []byte) (*stream,
 	ctx, cancel := context.WithCancelCause(ctx)
 	silence := time.AfterFunc(f.timeout, func() { cancel(fmt.Errorf("%w for %v", errSilent, f.timeout)) })
 	defer silence.Stop()
-	response, err := s.get(ctx, f.url, header)
+	response, err := s.get(ctx, f.url(), header)
 	if err != nil {
 		cancel(nil)
 		return nil, err

@@ -19,6 +19,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/renew"
 )
 
 const (
@@ -35,7 +36,7 @@ const (
 // broker is where a source connects.
 type broker struct {
 	address string
-	user    *url.Userinfo // may be nil
+	url     *renew.Value[*url.URL] // for its user and password
 	secure  bool
 	tls     netconf.TLS
 }
@@ -66,7 +67,7 @@ func (b broker) connect(ctx context.Context, dir, id string, expiry time.Duratio
 	c := &conn{Conn: socket, silence: timeout, closing: make(chan struct{})}
 	c.in = bufio.NewReaderSize(c, 64<<10)
 	defer context.AfterFunc(ctx, c.interrupt)()
-	interval, err := c.handshake(b.request(id, expiry))
+	interval, err := b.handshake(c, b.request(id, expiry))
 	if err != nil {
 		_ = socket.Close()
 		return nil, err
@@ -85,7 +86,8 @@ func (b broker) dial(ctx context.Context, dir string) (socket net.Conn, err erro
 		}
 		dial = (&tls.Dialer{Config: config}).DialContext
 	}
-	if socket, err = dial(ctx, "tcp", b.address); err != nil {
+	socket, err = dial(ctx, "tcp", b.address)
+	if err := b.tls.Outcome(dir, err); err != nil {
 		return nil, netconf.Failure(err)
 	}
 	return socket, nil
@@ -93,16 +95,17 @@ func (b broker) dial(ctx context.Context, dir string) (socket net.Conn, err erro
 
 // request sets no Maximum Packet Size: the broker would drop larger messages in silence.
 func (b broker) request(id string, expiry time.Duration) *packets.Connect {
-	password, hasPassword := b.user.Password()
+	user := b.url.Get().User // may be nil
+	password, hasPassword := user.Password()
 	return &packets.Connect{
 		ProtocolName: "MQTT", ProtocolVersion: 5, ClientID: id, KeepAlive: uint16(keepAlive / time.Second),
-		Username: b.user.Username(), UsernameFlag: b.user != nil, Password: []byte(password), PasswordFlag: hasPassword,
+		Username: user.Username(), UsernameFlag: user != nil, Password: []byte(password), PasswordFlag: hasPassword,
 		Properties: &packets.Properties{ReceiveMaximum: new(uint16(receiveMaximum)), SessionExpiryInterval: new(uint32(expiry / time.Second))},
 	}
 }
 
 // handshake returns the keep-alive interval that the broker expects.
-func (c *conn) handshake(request *packets.Connect) (time.Duration, error) {
+func (b broker) handshake(c *conn, request *packets.Connect) (time.Duration, error) {
 	if err := c.send(request); err != nil {
 		return 0, err
 	}
@@ -118,8 +121,9 @@ func (c *conn) handshake(request *packets.Connect) (time.Duration, error) {
 	}
 	ack := p.control.(*packets.Connack)
 	if ack.ReasonCode != packets.ConnackSuccess {
-		return 0, refusal(ack)
+		return 0, b.refusal(ack)
 	}
+	b.url.Accepted()
 	c.resumed = ack.SessionPresent
 	if seconds := ack.Properties.ServerKeepAlive; seconds != nil && *seconds > 0 {
 		return time.Duration(*seconds) * time.Second, nil
@@ -127,11 +131,11 @@ func (c *conn) handshake(request *packets.Connect) (time.Duration, error) {
 	return keepAlive, nil
 }
 
-func refusal(ack *packets.Connack) error {
+func (b broker) refusal(ack *packets.Connack) error {
 	problem := "the broker refuses the connection: " + reason(ack.ReasonCode, ack.Reason())
 	switch ack.ReasonCode {
 	case packets.ConnackBadUsernameOrPassword, packets.ConnackNotAuthorized, packets.ConnackBanned, packets.ConnackBadAuthenticationMethod:
-		return &connectors.SetupError{Problem: problem, Fix: "check the user and password in `url`"}
+		return netconf.Refusal(b.url, &connectors.SetupError{Problem: problem, Fix: "check the user and password in `url`"})
 	case packets.ConnackUnsupportedProtocolVersion, packets.ConnackInvalidClientID, packets.ConnackServerMoved:
 		return &connectors.SetupError{Problem: problem, Fix: "name a broker that takes MQTT 5 clients with IDs that begin with " + idPrefix}
 	}

@@ -78,13 +78,21 @@ func plan(in connectors.SourceInput) (_ *connectors.SourcePlan, err error) {
 	})
 }
 
-func planBroker(cfg spec.Config) (b broker, err error) {
+func planURL(cfg spec.Config) (*url.URL, error) {
 	at := cfg.Get("url")
 	u, err := url.Parse(at.Text)
 	if err != nil || defaultPorts[u.Scheme] == "" || u.Hostname() == "" || strings.Trim(u.Path, "/")+u.RawQuery+u.Fragment != "" {
-		return b, spec.Errorf(at.Pos, "type-mismatch", "url must be mqtt://host:port or mqtts://host:port, optionally with user:password@ before the host")
+		return nil, spec.Errorf(at.Pos, "type-mismatch", "url must be mqtt://host:port or mqtts://host:port, optionally with user:password@ before the host")
 	}
-	b = broker{address: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), defaultPorts[u.Scheme])), user: u.User, secure: u.Scheme == "mqtts"}
+	return u, nil
+}
+
+func planBroker(cfg spec.Config) (b broker, err error) {
+	if b.url, err = netconf.PlanSecrets(cfg, netconf.Server, planURL); err != nil {
+		return b, err
+	}
+	u := b.url.Get()
+	b.address, b.secure = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), defaultPorts[u.Scheme])), u.Scheme == "mqtts"
 	if b.tls, err = netconf.PlanTLS(cfg); err == nil && b.tls.Set && !b.secure {
 		err = spec.Errorf(cfg.Get("tls").Pos, "unknown-key", "tls needs a url that begins with mqtts://")
 	}

@@ -39,6 +39,8 @@ type Options struct {
 	URL string
 	// Password, if not "", replaces the URL's.
 	Password string
+	// PasswordFile, if not "", replaces both. Like the PEM files, it is read again when it changes.
+	PasswordFile string
 	// CA, Cert and Key name PEM files: the authorities to trust, and the client's own certificate.
 	CA, Cert, Key string
 	// Transport, if not nil, answers the requests in place of the network. A *codec.SetupError that it
@@ -62,7 +64,7 @@ func ParseURL(address string) (*url.URL, error) {
 	return u, nil
 }
 
-// New returns a client. It reads the TLS files and opens no connection.
+// New returns a client. It reads the files and opens no connection.
 func New(o Options) (*Client, error) {
 	u, err := ParseURL(o.URL)
 	if err != nil {
@@ -74,13 +76,13 @@ func New(o Options) (*Client, error) {
 		return nil, setup
 	}
 	web.Timeout, web.Transport = requestTimeout, bounded{cmp.Or(o.Transport, web.Transport)}
-	options := []sr.ClientOpt{sr.HTTPClient(web), sr.UserAgent("millrace")}
 	if u.User != nil {
-		password, _ := u.User.Password()
-		options = append(options, sr.BasicAuth(u.User.Username(), cmp.Or(o.Password, password)))
+		if web.Transport, err = newLogin(web.Transport, u.User, o); err != nil {
+			return nil, err
+		}
 		u.User = nil
 	}
-	api, err := sr.NewClient(append(options, sr.URLs(u.String()))...)
+	api, err := sr.NewClient(sr.HTTPClient(web), sr.UserAgent("millrace"), sr.URLs(u.String()))
 	return &Client{api: api}, err
 }
 

@@ -18,6 +18,7 @@ type answer struct {
 	status     int
 	retryAfter string
 	text       string
+	sent       *secrets // with the request
 }
 
 func (a answer) String() string {
@@ -64,12 +65,12 @@ func (a answer) pause(now time.Time) time.Duration {
 }
 
 // rejection returns the error of the rows that the answer rejects.
-func (a answer) rejection(from *endpoint) error {
+func (a answer) rejection() error {
 	text := strings.TrimSpace(a.text)
 	switch {
 	case text == "":
 		return fmt.Errorf("%v", a)
-	case from.repeatsSecret(text):
+	case a.sent.repeatsSecret(text):
 		return fmt.Errorf("%v; its text is left out because it repeats part of url or headers, which may be secret", a)
 	}
 	return fmt.Errorf("%v: %.*q", a, maxExcerpt, text)

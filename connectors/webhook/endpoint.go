@@ -16,6 +16,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -26,29 +27,39 @@ var ownHeaders = []string{"Idempotency-Key", "Webhook-Id", "Webhook-Signature", 
 
 // endpoint is the receiver, as the options describe it.
 type endpoint struct {
-	url     *url.URL
-	header  http.Header
-	keys    signingKeys
+	secrets *renew.Value[*secrets]
 	tls     netconf.TLS
 	timeout time.Duration
 }
 
-func planEndpoint(cfg spec.Config) (*endpoint, error) {
+// secrets holds the options that a file can renew.
+type secrets struct {
+	url    *url.URL
+	header http.Header
+	keys   signingKeys
+}
+
+func planEndpoint(cfg spec.Config) (_ *endpoint, err error) {
 	e := &endpoint{timeout: cfg.Get("timeout").Duration}
-	var err error
-	if e.url, err = url.Parse(cfg.Get("url").Text); err != nil || e.url.Hostname() == "" || e.url.Scheme != "http" && e.url.Scheme != "https" {
-		return nil, spec.Errorf(cfg.Get("url").Pos, "url", "url must begin with http:// or https:// and a host")
-	}
-	if e.header, err = netconf.PlanHeaders(cfg.Get("headers"), "sink", ownHeaders...); err != nil {
+	if e.secrets, err = netconf.PlanSecrets(cfg, netconf.Server, planSecrets); err != nil {
 		return nil, err
 	}
-	if e.keys, err = parseKeys(cfg.Get("secret")); err != nil {
-		return nil, err
-	}
-	if e.tls, err = netconf.PlanTLS(cfg); err == nil && e.tls.Set && e.url.Scheme != "https" {
+	if e.tls, err = netconf.PlanTLS(cfg); err == nil && e.tls.Set && e.secrets.Get().url.Scheme != "https" {
 		err = spec.Errorf(cfg.Get("tls").Pos, "url", "tls needs a url that begins with https://")
 	}
 	return e, err
+}
+
+func planSecrets(cfg spec.Config) (_ *secrets, err error) {
+	s := &secrets{}
+	if s.url, err = url.Parse(cfg.Get("url").Text); err != nil || s.url.Hostname() == "" || s.url.Scheme != "http" && s.url.Scheme != "https" {
+		return nil, spec.Errorf(cfg.Get("url").Pos, "url", "url must begin with http:// or https:// and a host")
+	}
+	if s.header, err = netconf.PlanHeaders(cfg.Get("headers"), "sink", ownHeaders...); err != nil {
+		return nil, err
+	}
+	s.keys, err = parseKeys(cfg.Get("secret"))
+	return s, err
 }
 
 // check connects and verifies the certificate. It sends no request, which a receiver could take for an event.
@@ -57,17 +68,18 @@ func (e *endpoint) check(ctx context.Context, env connectors.Env) error {
 	if err != nil {
 		return err
 	}
-	if proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: e.url}); proxy != nil {
+	s := e.secrets.Get()
+	if proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: s.url}); proxy != nil {
 		return nil // only a request would reach the receiver
 	}
 	ctx, cancel := context.WithTimeout(ctx, e.timeout)
 	defer cancel()
 	dial, port := new(net.Dialer).DialContext, "80"
-	if e.url.Scheme == "https" {
+	if s.url.Scheme == "https" {
 		dial, port = (&tls.Dialer{Config: config}).DialContext, "443"
 	}
-	conn, err := dial(ctx, "tcp", net.JoinHostPort(e.url.Hostname(), cmp.Or(e.url.Port(), port)))
-	if err != nil {
+	conn, err := dial(ctx, "tcp", net.JoinHostPort(s.url.Hostname(), cmp.Or(s.url.Port(), port)))
+	if err := e.tls.Outcome(env.Dir, err); err != nil {
 		return netconf.Failure(err)
 	}
 	_ = conn.Close() // nothing was written
@@ -78,28 +90,29 @@ func (e *endpoint) check(ctx context.Context, env connectors.Env) error {
 func (e *endpoint) post(ctx context.Context, client *http.Client, id, contentType string, body []byte) (answer, error) {
 	ctx, cancel := netconf.WithTimeout(ctx, e.timeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.url.String(), bytes.NewReader(body))
+	s := e.secrets.Get()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url.String(), bytes.NewReader(body))
 	if err != nil {
 		return answer{}, netconf.Failure(err)
 	}
 	req.Header = http.Header{"Content-Type": {contentType}, "User-Agent": {"millrace"}, "Idempotency-Key": {id}}
-	maps.Copy(req.Header, e.header)
-	e.keys.sign(req.Header, id, time.Now(), body)
+	maps.Copy(req.Header, s.header)
+	s.keys.sign(req.Header, id, time.Now(), body)
 	resp, err := client.Do(req)
 	if err != nil {
 		return answer{}, netconf.Failure(err)
 	}
 	defer resp.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes)) // the status decides
-	return answer{status: resp.StatusCode, retryAfter: resp.Header.Get("Retry-After"), text: string(text)}, nil
+	return answer{status: resp.StatusCode, retryAfter: resp.Header.Get("Retry-After"), text: string(text), sent: s}, nil
 }
 
 // repeatsSecret reports whether text holds a part of the URL or of a header that may be a credential.
-func (e *endpoint) repeatsSecret(text string) bool {
+func (s *secrets) repeatsSecret(text string) bool {
 	const shortest = 8 // shorter parts are words such as "api" and "Bearer"
-	password, _ := e.url.User.Password()
-	parts := append(strings.Split(e.url.Path, "/"), password)
-	for _, values := range []map[string][]string{e.url.Query(), e.header} {
+	password, _ := s.url.User.Password()
+	parts := append(strings.Split(s.url.Path, "/"), password)
+	for _, values := range []map[string][]string{s.url.Query(), s.header} {
 		for _, v := range values {
 			parts = append(parts, strings.Fields(strings.Join(v, " "))...)
 		}

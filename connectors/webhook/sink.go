@@ -162,7 +162,7 @@ func (s *sink) request(ctx context.Context, rows []row) (verdict, error) {
 	}
 	v := verdict{tooLarge: a.status == http.StatusRequestEntityTooLarge}
 	if !a.accepted() {
-		v.rejection = a.rejection(s.to)
+		v.rejection = a.rejection()
 	}
 	s.progress.verdicts[sent], s.progress.unanswered = v, time.Time{}
 	return v, nil

@@ -258,8 +258,8 @@ func (o *overloaded) RoundTrip(*http.Request) (*http.Response, error) {
 }
 
 func TestAnOmittedAnswerIsNoted(t *testing.T) {
-	from := &endpoint{url: &url.URL{Path: "/T0KEN-in-path"}}
-	if got := (answer{status: 400, text: "no /T0KEN-in-path"}).rejection(from).Error(); !strings.Contains(got, "left out") || strings.Contains(got, "T0KEN") {
+	from := &secrets{url: &url.URL{Path: "/T0KEN-in-path"}}
+	if got := (answer{status: 400, text: "no /T0KEN-in-path", sent: from}).rejection().Error(); !strings.Contains(got, "left out") || strings.Contains(got, "T0KEN") {
 		t.Error(got)
 	}
 }

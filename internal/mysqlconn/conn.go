@@ -52,8 +52,8 @@ func (t Target) Connect(ctx context.Context, dir string) (*Conn, error) {
 	if err == nil {
 		c.driver, err = connector.Connect(ctx)
 	}
-	if err != nil {
-		return nil, classify(err)
+	if err := t.outcome(dir, err); err != nil {
+		return nil, err
 	}
 	if c.packets.socket, err = socketOf(c.driver); err != nil {
 		return nil, errors.Join(err, c.driver.Close())

@@ -29,6 +29,9 @@ var outages = []uint16{
 	1290, 1792, 1836, // read-only, as during a failover
 }
 
+// refusedLogins lists the server's errors that another user or password can end.
+var refusedLogins = []int{1045, 1698, 1862, 3118, 4151}
+
 const (
 	loginFix  = "correct the user and password in the url; if the account requires TLS or a certificate, set tls"
 	grantFix  = "grant the right to the user in the url"

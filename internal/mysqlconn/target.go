@@ -16,6 +16,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -45,9 +46,11 @@ func Fields(more ...spec.Field) []spec.Field {
 
 // Target is a table of a server.
 type Target struct {
-	URL   string // secret
+	URL   string // secret; the first one, from which names are derived
 	TLS   netconf.TLS
 	Table Name
+
+	renewed *renew.Value[string] // the URL for new connections; nil without Plan
 }
 
 // Plan reads the options of Fields. It opens no file.
@@ -64,7 +67,14 @@ func Plan(cfg spec.Config) (t Target, err error) {
 	if t.Table, err = parseName(table.Text, e.database); err != nil {
 		return t, spec.Errorf(table.Pos, "bad-value", "table %s: %v", table.Show(), err)
 	}
-	return t, nil
+	t.renewed, err = netconf.PlanSecrets(cfg, netconf.Database, t.checkedURL)
+	return t, err
+}
+
+func (t Target) checkedURL(cfg spec.Config) (string, error) {
+	t.URL = cfg.Get("url").Text
+	_, err := t.endpoint()
+	return t.URL, err
 }
 
 // ParseTarget is Plan for a command's arguments. Without a table, the result has only the url's database, if any.
@@ -125,7 +135,7 @@ func (e *endpoint) setTLS(parameters url.Values) error {
 		e.mode = mode
 	case parameters.Has("ssl-mode"):
 		return errors.New("the url's ssl-mode must be one of " + strings.Join(sslModes, ", "))
-	case e.tls == netconf.TLS{} && (e.host == "localhost" || net.ParseIP(e.host).IsLoopback()):
+	case !e.tls.Set && e.tls.CA == "" && (e.host == "localhost" || net.ParseIP(e.host).IsLoopback()):
 		e.mode = preferred
 	default:
 		e.mode = verifyIdentity
@@ -141,6 +151,7 @@ func (e *endpoint) setTLS(parameters url.Values) error {
 
 // config selects no database, so that a user without rights can connect and be told which are missing.
 func (t Target) config(dir string) (*mysql.Config, error) {
+	t.URL = cmp.Or(t.renewed.Get(), t.URL)
 	e, err := t.endpoint()
 	if err != nil {
 		return nil, &connectors.SetupError{Problem: err.Error(), Fix: "correct the url"}
@@ -164,6 +175,19 @@ func (t Target) config(dir string) (*mysql.Config, error) {
 		c.TLS.VerifyConnection = func(s tls.ConnectionState) error { return verifyChain(s.PeerCertificates, c.TLS.RootCAs) }
 	}
 	return c, nil
+}
+
+// outcome classifies the result of an attempt to connect.
+func (t Target) outcome(dir string, err error) error {
+	e, _ := t.endpoint() // config has checked it
+	switch err := e.tls.Outcome(dir, err); {
+	case slices.Contains(refusedLogins, Code(err)):
+		return netconf.Refusal(t.renewed, classify(err))
+	case err != nil:
+		return classify(err)
+	}
+	t.renewed.Accepted()
+	return nil
 }
 
 // verifyChain ignores the name. The certificate that MySQL generates for itself has none.

@@ -1,21 +1,22 @@
-// Package netconf holds what the connectors of remote systems share: the `tls` block, and an HTTP client
+// Package netconf holds what the connectors of remote systems share: the `tls` block, renewed secrets, and an HTTP client
 // that contacts only the configured host and keeps URLs out of its errors.
 package netconf
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -31,16 +32,23 @@ var TLSField = spec.Field{Name: "tls", Type: spec.Mapping, Doc: "the certificate
 type TLS struct {
 	Set                       bool
 	CA, Cert, Key, ServerName string
+
+	opened *sync.Map // of *renew.TLS by String, so that a connector that reopens keeps the last good files; may be nil
+}
+
+// String is equal for equal blocks. Stored checksums depend on its form.
+func (t TLS) String() string {
+	return fmt.Sprintf("{Set:%t CA:%s Cert:%s Key:%s ServerName:%s}", t.Set, t.CA, t.Cert, t.Key, t.ServerName)
 }
 
 // PlanTLS reads the `tls` block of a verb that declares TLSField. It opens no file.
 func PlanTLS(cfg spec.Config) (TLS, error) {
 	block := cfg.Get(TLSField.Name)
 	if !block.Set || block.Sub == nil {
-		return TLS{}, nil
+		return TLS{opened: &sync.Map{}}, nil // a URL can name files too
 	}
 	get := func(name string) string { return block.Sub.Get(name).Text }
-	t := TLS{Set: true, CA: get("ca"), Cert: get("cert"), Key: get("key"), ServerName: get("server_name")}
+	t := TLS{Set: true, CA: get("ca"), Cert: get("cert"), Key: get("key"), ServerName: get("server_name"), opened: &sync.Map{}}
 	if (t.Cert == "") != (t.Key == "") {
 		return t, spec.Errorf(block.Pos, "missing-key", "tls needs both cert and key, or neither")
 	}
@@ -57,27 +65,39 @@ func (t TLS) In(dir string) TLS {
 	return t
 }
 
-// Client reads the files, relative to dir, and returns a client's configuration.
-func (t TLS) Client(dir string) (*tls.Config, error) {
+// Open reads the files, relative to dir, unless an earlier call has. The result follows them.
+func (t TLS) Open(dir string) (_ *renew.TLS, err error) {
 	t = t.In(dir)
-	config := &tls.Config{ServerName: t.ServerName, MinVersion: tls.VersionTLS12}
-	if t.CA != "" {
-		pem, err := os.ReadFile(t.CA)
-		if config.RootCAs = x509.NewCertPool(); err == nil && !config.RootCAs.AppendCertsFromPEM(pem) {
-			err = fmt.Errorf("%s holds no certificate", t.CA)
-		}
-		if err != nil {
-			return nil, &connectors.SetupError{Problem: "tls.ca: " + err.Error(), Fix: "name a PEM file with the authority's certificate"}
-		}
+	opened := cmp.Or(t.opened, &sync.Map{})
+	if known, ok := opened.Load(t.String()); ok {
+		return known.(*renew.TLS), nil
 	}
-	if t.Cert != "" {
-		pair, err := tls.LoadX509KeyPair(t.Cert, t.Key)
-		if err != nil {
-			return nil, &connectors.SetupError{Problem: "tls.cert and tls.key: " + err.Error(), Fix: "name the PEM files of a certificate and its key"}
-		}
-		config.Certificates = []tls.Certificate{pair}
+	files := &renew.TLS{ServerName: t.ServerName}
+	if files.Authorities, err = renew.Authorities(t.CA, nil); err != nil {
+		return nil, &connectors.SetupError{Problem: "tls.ca: " + err.Error(), Fix: "name a PEM file with the authority's certificate"}
 	}
-	return config, nil
+	if files.Pair, err = renew.KeyPair(t.Cert, t.Key, nil); err != nil {
+		return nil, &connectors.SetupError{Problem: "tls.cert and tls.key: " + err.Error(), Fix: "name the PEM files of a certificate and its key"}
+	}
+	first, _ := opened.LoadOrStore(t.String(), files)
+	return first.(*renew.TLS), nil
+}
+
+// Client returns the configuration of one new connection. The caller owns it.
+func (t TLS) Client(dir string) (*tls.Config, error) {
+	files, err := t.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	return files.Config().Clone(), nil
+}
+
+// Outcome is renew.TLS.Outcome for a connection that Client has configured.
+func (t TLS) Outcome(dir string, err error) error {
+	if files, unusable := t.Open(dir); unusable == nil {
+		return files.Outcome(err)
+	}
+	return err
 }
 
 // connectTimeout bounds a connection's dial, and again its handshake.
@@ -85,17 +105,17 @@ const connectTimeout = 10 * time.Second
 
 // HTTPClient returns a client that follows no redirects. Its caller bounds each request with a context.
 func (t TLS) HTTPClient(dir string) (*http.Client, error) {
-	config, err := t.Client(dir)
+	files, err := t.Open(dir)
 	if err != nil {
 		return nil, err
 	}
 	return &http.Client{
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		Transport: &http.Transport{
+		Transport: &renew.Transport{TLS: files, Template: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext,
-			TLSClientConfig: config, TLSHandshakeTimeout: connectTimeout, ForceAttemptHTTP2: true,
+			TLSHandshakeTimeout: connectTimeout, ForceAttemptHTTP2: true,
 			MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Minute,
-		},
+		}},
 	}, nil
 }
 

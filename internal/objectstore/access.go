@@ -3,7 +3,6 @@ package objectstore
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"net/url"
 	"os"
@@ -11,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/millrace/millrace/internal/renew"
 )
 
 // Schemes lists the schemes of a bucket's URL, with Hadoop's names for the same store.
@@ -18,15 +19,15 @@ var Schemes = []string{"s3", "s3a", "s3n"}
 
 // Access is how to reach a store.
 type Access struct {
-	Endpoint    string // defaults to EndpointVariable, then to Amazon
-	Region      string // defaults to AWS_REGION; else Amazon is asked
-	Credentials string // FromKeys, the default, FromRole or Anonymous
-	Keys        Keys   // for FromKeys; default to the environment, then to ~/.aws
+	Endpoint    string             // defaults to EndpointVariable, then to Amazon
+	Region      string             // defaults to AWS_REGION; else Amazon is asked
+	Credentials string             // FromKeys, the default, FromRole or Anonymous
+	Keys        *renew.Value[Keys] // for FromKeys; default to the environment, then to ~/.aws
 	// Renew, if set, replaces Credentials and Keys. It is called, one call at a time, for the first request,
 	// before its keys expire, and after the store has called them expired. Its error is the request's.
 	Renew func(context.Context) (Keys, error)
 	// TLS, if set, is called for the first request.
-	TLS func() (*tls.Config, error)
+	TLS func() (*renew.TLS, error)
 	// Outage, if set, gets an error when the store has left a request unanswered for some seconds, and nil
 	// when it answers again.
 	Outage  func(error)

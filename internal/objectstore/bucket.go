@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/renew"
 )
 
 // connectTimeout bounds a connection's dial, and again its handshake.
@@ -49,9 +49,18 @@ type Bucket struct {
 
 type connection struct {
 	minio.Core
-	transport   *http.Transport
-	silence     *silenceReporter
-	credentials *credentials.Credentials
+	transport *renew.Transport
+	silence   *silenceReporter
+	signer    Signer
+}
+
+// RoundTrip notes that the store has taken the keys.
+func (c *connection) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := c.silence.RoundTrip(r)
+	if err == nil && response.StatusCode/100 == 2 {
+		c.signer.Accepted()
+	}
+	return response, err
 }
 
 // NewBucket returns a bucket, which reads its credentials when it is first used.
@@ -92,23 +101,23 @@ func (b *Bucket) newConnection() (*connection, error) {
 		region = "us-east-1"
 	}
 	c := &connection{}
-	if c.credentials, err = b.access.findCredentials(); err != nil {
+	if c.signer, err = b.access.Signer(); err != nil {
 		return nil, err
 	}
-	c.transport = &http.Transport{
+	c.transport = &renew.Transport{Template: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: dial,
 		TLSHandshakeTimeout: connectTimeout, ResponseHeaderTimeout: requestTimeout, ForceAttemptHTTP2: true,
 		MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Minute,
 		DisableCompression: true, // a range counts the stored bytes
-	}
-	if b.access.TLS != nil {
-		if c.transport.TLSClientConfig, err = b.access.TLS(); err != nil {
-			return nil, err
-		}
+	}}
+	if b.access.TLS == nil { // SSL_CERT_FILE is then the only way to name an authority
+		c.transport.TLS = &renew.TLS{Authorities: renew.SystemAuthorities()}
+	} else if c.transport.TLS, err = b.access.TLS(); err != nil {
+		return nil, err
 	}
 	c.silence = &silenceReporter{next: c.transport, outage: b.access.Outage, limit: silenceLimit}
-	c.Client, err = minio.New(endpoint.Host, &minio.Options{Creds: c.credentials, Secure: endpoint.Scheme == "https", Region: region,
-		Transport: c.silence, MaxRetries: 2}) // the caller shows longer outages
+	c.Client, err = minio.New(endpoint.Host, &minio.Options{Creds: c.signer.credentials, Secure: endpoint.Scheme == "https", Region: region,
+		Transport: c, MaxRetries: 2}) // the caller shows longer outages
 	if err != nil {
 		return nil, &connectors.SetupError{Problem: "the endpoint has no valid host", Fix: "correct it"}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/signer"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/renew"
 )
 
 // The values of Access.Credentials.
@@ -28,13 +29,31 @@ type Keys struct {
 	Expires           time.Time // zero if unknown
 }
 
-// Signer signs requests to other services of Amazon's with Signature Version 4. It is safe for concurrent use.
-type Signer struct{ credentials *credentials.Credentials }
+func (k Keys) value() credentials.Value {
+	return credentials.Value{AccessKeyID: k.ID, SecretAccessKey: k.Secret, SessionToken: k.Token, SignerType: credentials.SignatureV4}
+}
 
-// Signer finds a's credentials. It sends no request.
-func (a Access) Signer() (Signer, error) {
-	c, err := a.findCredentials()
-	return Signer{c}, err
+// Signer signs requests to other services of Amazon's with Signature Version 4. It is safe for concurrent use.
+type Signer struct {
+	credentials *credentials.Credentials
+	keys        *renew.Value[Keys] // behind credentials; nil for those of a role or a catalog
+}
+
+// Signer finds the one provider of credentials that applies, and sends no request. The library's chains would try
+// the instance's metadata, and fall back to no credentials in silence.
+func (a Access) Signer() (s Signer, err error) {
+	switch {
+	case a.Renew != nil:
+		s.credentials = credentials.New(&renewer{renew: a.Renew})
+	case a.Credentials == Anonymous:
+		s.credentials = credentials.NewStaticV4("", "", "")
+	case a.Credentials == FromRole:
+		s.credentials, err = a.roleCredentials()
+	default:
+		s.keys, err = a.findKeys()
+		s.credentials = credentials.New(currentKeys{s.keys})
+	}
+	return s, err
 }
 
 // Sign adds the signature to the headers of r, whose body is given.
@@ -56,25 +75,36 @@ func (s Signer) Sign(r *http.Request, body []byte, region, service string) error
 // Expire makes the next signature look for newer keys.
 func (s Signer) Expire() { s.credentials.Expire() }
 
-// findCredentials returns the one provider that applies. The library's chains would try the instance's
-// metadata, and fall back to no credentials in silence.
-func (a Access) findCredentials() (*credentials.Credentials, error) {
-	switch {
-	case a.Renew != nil:
-		return credentials.New(&renewer{renew: a.Renew}), nil
-	case a.Credentials == Anonymous:
-		return credentials.NewStaticV4("", "", ""), nil
-	case a.Credentials == FromRole:
-		return a.roleCredentials()
-	case a.Keys.ID != "":
-		return credentials.NewStaticV4(a.Keys.ID, a.Keys.Secret, a.Keys.Token), nil
+// Accepted is renew.Value.Accepted for the keys.
+func (s Signer) Accepted() { s.keys.Accepted() }
+
+// Refused is renew.Value.Refused for the keys.
+func (s Signer) Refused() (passing bool) { return s.keys.Refused() }
+
+func (a Access) findKeys() (*renew.Value[Keys], error) {
+	if a.Keys.Get().ID != "" {
+		return a.Keys, nil
 	}
-	for _, c := range []*credentials.Credentials{credentials.NewEnvAWS(), credentials.NewFileAWSCredentials("", "")} {
-		if v, err := c.GetWithContext(nil); err == nil && v.AccessKeyID != "" && v.SecretAccessKey != "" { // an error may quote the file
-			return c, nil
+	if keys := keysOf(credentials.NewEnvAWS()); keys.ID != "" {
+		return renew.Fixed(keys), nil
+	}
+	profile := credentials.NewFileAWSCredentials("", "") // reads its files at each call, unless it has keys that are yet to expire
+	return renew.New("~/.aws", nil, func(in *renew.Inputs) (Keys, error) {
+		keys := renew.Watch(in, func() Keys { return keysOf(profile) })
+		if keys.ID == "" {
+			return keys, &connectors.SetupError{Problem: "found no usable keys for S3 in the environment, or in the profile of ~/.aws", Fix: a.Wording.NoKeys}
 		}
+		return keys, nil
+	})
+}
+
+// keysOf returns the zero value unless c has whole keys. An error may quote the file.
+func keysOf(c *credentials.Credentials) Keys {
+	v, err := c.GetWithContext(nil)
+	if err != nil || v.AccessKeyID == "" || v.SecretAccessKey == "" {
+		return Keys{}
 	}
-	return nil, &connectors.SetupError{Problem: "found no usable keys for S3 in the environment, or in the profile of ~/.aws", Fix: a.Wording.NoKeys}
+	return Keys{ID: v.AccessKeyID, Secret: v.SecretAccessKey, Token: v.SessionToken}
 }
 
 func (a Access) roleCredentials() (*credentials.Credentials, error) {
@@ -90,6 +120,17 @@ func (a Access) roleCredentials() (*credentials.Credentials, error) {
 	}
 	return credentials.New(role), nil
 }
+
+// currentKeys is a credentials.Provider that the library asks for each request.
+type currentKeys struct{ *renew.Value[Keys] }
+
+func (c currentKeys) Retrieve() (credentials.Value, error) { return c.Get().value(), nil }
+
+func (c currentKeys) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+	return c.Retrieve()
+}
+
+func (currentKeys) IsExpired() bool { return true }
 
 // renewer is the credentials.Provider of Access.Renew. The library locks around its methods.
 type renewer struct {
@@ -115,7 +156,7 @@ func (r *renewer) RetrieveWithCredContext(c *credentials.CredContext) (credentia
 	if r.due = keys.Expires; !r.due.IsZero() {
 		r.due = r.due.Add(-time.Until(r.due) / 5)
 	}
-	return credentials.Value{AccessKeyID: keys.ID, SecretAccessKey: keys.Secret, SessionToken: keys.Token, SignerType: credentials.SignatureV4}, nil
+	return keys.value(), nil
 }
 
 func (r *renewer) IsExpired() bool { return !r.due.IsZero() && time.Now().After(r.due) }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/renew"
 )
 
 func TestTheCallersKeysAreRenewed(t *testing.T) {
@@ -45,7 +46,7 @@ func TestTheCallersKeysAreRenewed(t *testing.T) {
 func TestOtherServicesSignThePathEscapedTwice(t *testing.T) {
 	const url = "https://catalog.example/v1/arn%3Aa%2Fb/web%1Feu?w=a%20b"
 	r, _ := http.NewRequest(http.MethodPost, url, nil)
-	s, _ := Access{Keys: Keys{ID: "id", Secret: "secret"}}.Signer()
+	s, _ := Access{Keys: renew.Fixed(Keys{ID: "id", Secret: "secret"})}.Signer()
 	if err := s.Sign(r, []byte("{}"), "eu", "glue"); err != nil || r.URL.String() != url {
 		t.Fatalf("%v, with the URL %s", err, r.URL)
 	}

@@ -68,13 +68,21 @@ func (b *Bucket) failure(ctx context.Context, c *connection, err error, action s
 	case r.StatusCode == 0:
 		return b.unreachable(withoutURL(err).Error()) // only the text: a role's missing token file is no missing object
 	case r.Code == "ExpiredToken" || r.Code == "TokenRefreshRequired":
-		c.credentials.Expire() // a role or a file may have newer ones
+		c.signer.Expire() // a role or a catalog may have newer ones
 	}
 	problem := fmt.Sprintf("the store answered %d %.64s", r.StatusCode, r.Code)
 	if isPassing(r) {
 		return connectors.Transient(errors.New(problem))
 	}
-	return refusal{&connectors.SetupError{Problem: problem, Fix: b.remedy(r, action)}, r.Code}
+	refused := refusal{&connectors.SetupError{Problem: problem, Fix: b.remedy(r, action)}, r.Code}
+	if refusesKeys(r) && c.signer.Refused() {
+		return connectors.Transient(refused)
+	}
+	return refused
+}
+
+func refusesKeys(r minio.ErrorResponse) bool {
+	return r.Code == "InvalidAccessKeyId" || r.Code == "SignatureDoesNotMatch" || r.Code == "InvalidToken"
 }
 
 func (b *Bucket) unreachable(problem string) error {
@@ -101,7 +109,7 @@ func (b *Bucket) remedy(r minio.ErrorResponse, action string) string {
 	switch {
 	case r.Code == minio.NoSuchBucket:
 		return "create the bucket: aws s3 mb s3://" + b.name
-	case r.Code == "InvalidAccessKeyId" || r.Code == "SignatureDoesNotMatch" || r.Code == "InvalidToken":
+	case refusesKeys(r):
 		return "correct the access key and its secret"
 	case r.StatusCode == http.StatusMovedPermanently || r.Code == minio.AuthorizationHeaderMalformed || r.Code == minio.InvalidRegion:
 		if r.Region != "" {

@@ -19,6 +19,8 @@ import (
 	"testing"
 	"testing/iotest"
 	"time"
+
+	"github.com/millrace/millrace/internal/renew"
 )
 
 func crcOf(content []byte) uint32 { return crc32.Checksum(content, crc32.MakeTable(crc32.Castagnoli)) }
@@ -31,7 +33,7 @@ func refuse(w http.ResponseWriter, status int, code string) {
 func serve(t *testing.T, handler http.HandlerFunc) Access {
 	s := httptest.NewServer(handler)
 	t.Cleanup(s.Close)
-	return Access{Endpoint: s.URL, Region: "test", Keys: Keys{ID: "key", Secret: "secret"}}
+	return Access{Endpoint: s.URL, Region: "test", Keys: renew.Fixed(Keys{ID: "key", Secret: "secret"})}
 }
 
 // newFolder returns a folder in a store that "verifies", "ignores" or "refuses" a CRC.

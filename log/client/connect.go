@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"os"
@@ -23,6 +24,20 @@ type ConnectOptions struct {
 	Seeds []string
 	// Security applies to all connections; the zero value is plaintext.
 	Security Security
+	// Renew, if not nil, returns the TLS and the Password of each new connection, in place of those in Security.
+	// It is called concurrently. Once Connect has returned, a broker that is not trusted is then ErrRetriable.
+	Renew func() Security
+	// RetryLogins makes a failed login ErrRetriable once Connect has returned. It suits credentials that get
+	// renewed, since the brokers and the client never learn of that at the same moment.
+	RetryLogins bool
+}
+
+// current returns the Security of a new connection.
+func (o *ConnectOptions) current() Security {
+	if o.Renew == nil {
+		return o.Security
+	}
+	return o.Renew()
 }
 
 // Connection holds the network connections to a cluster, which it opens on demand. It
@@ -113,18 +128,20 @@ func retryPause(tries int) time.Duration {
 
 func newConnection(o ConnectOptions) (*Connection, error) {
 	o.ClientID = cmp.Or(o.ClientID, "millrace")
-	opts, err := o.Security.options()
+	opts, err := o.Security.options(o.current)
 	if err != nil {
 		return nil, err
 	}
-	contact, d := &progress{}, &dialer{tls: o.Security.TLS}
+	contact, d := &progress{}, &dialer{tls: func() *tls.Config { return o.current().TLS }}
 	cl, err := kgo.NewClient(append(opts, kgo.WithHooks(contact),
 		kgo.Dialer(d.dial), kgo.RequestRetries(requestRetries), kgo.RetryBackoffFn(retryPause),
 		kgo.SeedBrokers(o.Seeds...), kgo.ClientID(o.ClientID), kgo.DisableIdempotentWrite())...)
 	if err != nil {
 		return nil, fmt.Errorf("brokers %s: %w", strings.Join(o.Seeds, ","), err)
 	}
-	return &Connection{kgo: cl, cluster: newKgoCluster(cl, d), security: o.Security, progress: contact}, nil
+	cluster := newKgoCluster(cl, d)
+	cluster.watchdog.renewal = renewal{trust: o.Renew != nil, login: o.RetryLogins}
+	return &Connection{kgo: cl, cluster: cluster, security: o.Security, progress: contact}, nil
 }
 
 // Cluster returns the cluster, for New and for raw requests. It is invalid after Close.

@@ -71,7 +71,7 @@ func TestSecurityIsComplete(t *testing.T) {
 		"":             {User: "anna", Password: "x"},
 		"one of PLAIN": {User: "anna", Password: "x", Mechanism: "LOGIN"},
 	} {
-		_, err := s.options()
+		_, err := s.options(nil)
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", want, err)
 		}

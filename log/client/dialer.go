@@ -22,7 +22,7 @@ import (
 // it is still opening. Requests for any broker keep going to a frozen seed, and each waits ten seconds there,
 // one after the other.
 type dialer struct {
-	tls *tls.Config // nil for plaintext
+	tls func() *tls.Config // of a new connection; it returns nil for plaintext
 
 	mu    sync.Mutex
 	links map[*link]bool // those that are open, or being opened
@@ -48,8 +48,8 @@ func (d *dialer) dial(ctx context.Context, network, addr string) (net.Conn, erro
 
 	plain := &net.Dialer{Timeout: dialTimeout}
 	dial := plain.DialContext
-	if d.tls != nil {
-		dial = (&tls.Dialer{NetDialer: plain, Config: d.tls}).DialContext
+	if config := d.tls(); config != nil {
+		dial = (&tls.Dialer{NetDialer: plain, Config: config}).DialContext
 	}
 	conn, err := dial(dialing, network, addr)
 	if err != nil {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"crypto/tls"
 	"errors"
 	"net"
 	"os"
@@ -19,7 +20,7 @@ func TestHangUpEndsOnlySilentConnectionsToUnlistedAddresses(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	d := &dialer{}
+	d := &dialer{tls: func() *tls.Config { return nil }}
 	connect := func() (ours, theirs net.Conn) {
 		ours, err := d.dial(t.Context(), "tcp", l.Addr().String())
 		if err == nil {

@@ -34,8 +34,8 @@ type Security struct {
 	SASL sasl.Mechanism
 }
 
-// options returns the kgo options that authenticate. TLS is the dialer's job.
-func (s *Security) options() ([]kgo.Opt, error) {
+// options returns the kgo options that authenticate, with the password of current. TLS is the dialer's job.
+func (s *Security) options(current func() Security) ([]kgo.Opt, error) {
 	if s.SASL != nil {
 		return []kgo.Opt{kgo.SASL(ownMechanism{s.SASL})}, nil
 	}
@@ -45,24 +45,30 @@ func (s *Security) options() ([]kgo.Opt, error) {
 		}
 		return nil, nil
 	}
-	m, err := s.mechanism()
+	m, err := s.mechanism(current)
 	if err != nil {
 		return nil, err
 	}
 	return []kgo.Opt{kgo.SASL(m)}, nil
 }
 
-func (s *Security) mechanism() (sasl.Mechanism, error) {
+func (s *Security) mechanism(current func() Security) (sasl.Mechanism, error) {
 	if s.Password == "" {
 		return nil, errors.New("a user is given, but no password")
 	}
+	plainAuth := func(context.Context) (plain.Auth, error) {
+		return plain.Auth{User: s.User, Pass: current().Password}, nil
+	}
+	scramAuth := func(context.Context) (scram.Auth, error) {
+		return scram.Auth{User: s.User, Pass: current().Password}, nil
+	}
 	switch strings.ToUpper(s.Mechanism) {
 	case "PLAIN":
-		return plain.Auth{User: s.User, Pass: s.Password}.AsMechanism(), nil
+		return plain.Plain(plainAuth), nil
 	case "SCRAM-SHA-256":
-		return scram.Auth{User: s.User, Pass: s.Password}.AsSha256Mechanism(), nil
+		return scram.Sha256(scramAuth), nil
 	case "SCRAM-SHA-512", "":
-		return scram.Auth{User: s.User, Pass: s.Password}.AsSha512Mechanism(), nil
+		return scram.Sha512(scramAuth), nil
 	}
 	return nil, fmt.Errorf("SASL mechanism %q is not known: use one of %s", s.Mechanism, strings.Join(Mechanisms, ", "))
 }

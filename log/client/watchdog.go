@@ -41,8 +41,9 @@ const anyBroker = -1
 // kgo cannot be interrupted while it connects, so nothing waits for the watchdog's own
 // requests. They end after metadataTimeout or with the kgo client.
 type watchdog struct {
-	cl     *kgo.Client
-	dialer *dialer // nil if cl has its own
+	cl      *kgo.Client
+	dialer  *dialer // nil if cl has its own
+	renewal renewal
 
 	mu       sync.Mutex
 	askedAt  time.Time
@@ -71,7 +72,7 @@ func (w *watchdog) do(ctx context.Context, broker int32, to kmsg.Requestor, req 
 	if err != nil && strings.Contains(err.Error(), "broker is too old") { // kgo exports no sentinel
 		err = fmt.Errorf("%w (%s): %w", ErrUnsupported, kmsg.NameForKey(req.Key()), err)
 	}
-	return resp, err
+	return resp, w.renewal.classify(err)
 }
 
 // check renews the list of brokers if it is due, and reports whether a list from after since
@@ -113,7 +114,8 @@ func (w *watchdog) ask(req kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 // metadata sends req to one more broker whenever it is overdue, and returns the first answer.
 func (w *watchdog) metadata(ctx context.Context, req *kmsg.MetadataRequest) (kmsg.Response, error) {
 	if !w.hasChoice() {
-		return w.cl.Request(ctx, req)
+		resp, err := w.cl.Request(ctx, req)
+		return resp, w.renewal.classify(err)
 	}
 	type answer struct {
 		resp kmsg.Response
@@ -134,7 +136,7 @@ func (w *watchdog) metadata(ctx context.Context, req *kmsg.MetadataRequest) (kms
 			if errors.Is(a.err, context.DeadlineExceeded) {
 				return nil, fmt.Errorf("no broker has answered in %v: %w", metadataTimeout, ErrRetriable)
 			}
-			return a.resp, a.err
+			return a.resp, w.renewal.classify(a.err)
 		case <-time.After(overdueAfter):
 		case <-ctx.Done():
 			return nil, ctx.Err()

@@ -81,6 +81,10 @@ type Value struct {
 
 	// Secret values may be used but never shown.
 	Secret bool
+	// Current returns Text with what the files of its variables hold now. It is nil unless the value is a String
+	// of a Secret field, and has a ${NAME} from NAME_FILE. Call it for each connection or request; it is cheap, and safe
+	// for concurrent use.
+	Current func() string
 
 	Text     string // String, Enum, Expr; the source text for all scalars
 	Shown    string // Text with environment values masked as ${NAME}; "" if it has none. See Show

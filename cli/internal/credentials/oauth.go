@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"regexp"
 	"strings"
 
@@ -16,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
+
+	"github.com/millrace/millrace/internal/renew"
 )
 
 // maxToken exceeds any token that a broker accepts.
@@ -29,12 +30,13 @@ var (
 
 // OAuth configures OAUTHBEARER. Exactly one of File, Command and URL is the token's source.
 type OAuth struct {
-	File    string // read for every authentication, so that another process can renew it
+	File    string // another process can renew it
 	Command string
 	URL     string // a token endpoint for the client credentials grant
 
-	ClientID, Secret, Scope string // for URL
-	Extensions              string // key=value,...
+	ClientID, Scope string               // for URL
+	Secret          *renew.Value[string] // likewise
+	Extensions      string               // key=value,...
 }
 
 // Check reports faults of the configuration, except a missing Secret. It reads nothing.
@@ -80,44 +82,71 @@ func (o *OAuth) extensions() (map[string]string, error) {
 }
 
 // Mechanism returns the mechanism. Check must have passed.
-func (o *OAuth) Mechanism() sasl.Mechanism {
+func (o *OAuth) Mechanism(logger *slog.Logger) sasl.Mechanism {
 	extensions, _ := o.extensions()
-	flag, fetch := o.source()
+	var fetch func(context.Context) (string, error)
+	switch {
+	case o.Command != "":
+		fetch = o.fromCommand()
+	case o.File != "":
+		fetch = o.fromFile(logger)
+	default:
+		fetch = o.fromEndpoint()
+	}
 	return oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
-		text, err := fetch(ctx)
-		token := strings.TrimSpace(string(text))
-		if err == nil && (len(text) > maxToken || !validToken.MatchString(token)) {
-			err = fmt.Errorf("%s must yield one bearer token and nothing else", flag)
-		}
+		token, err := fetch(ctx)
 		return oauth.Auth{Token: token, Extensions: extensions}, err
 	})
 }
 
-// source returns the function that fetches a token, and the flag that chose it.
-func (o *OAuth) source() (flag string, fetch func(context.Context) ([]byte, error)) {
-	switch {
-	case o.Command != "":
-		return "--credentials-command", (&command{line: o.Command}).run
-	case o.File != "":
-		return "--token-file", func(context.Context) ([]byte, error) {
-			f, err := os.Open(o.File)
-			if err != nil {
-				return nil, fmt.Errorf("--token-file: %w", err)
-			}
-			defer f.Close()
-			return io.ReadAll(io.LimitReader(f, maxToken+1))
+func (o *OAuth) fromCommand() func(context.Context) (string, error) {
+	c := &command{line: o.Command}
+	return func(ctx context.Context) (string, error) {
+		text, err := c.run(ctx)
+		if err != nil {
+			return "", err
 		}
+		return parseToken("--credentials-command", string(text))
 	}
-	config := clientcredentials.Config{ClientID: o.ClientID, ClientSecret: o.Secret, TokenURL: o.URL, Scopes: strings.Fields(o.Scope)}
-	web := &http.Client{Timeout: fetchTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	tokens := config.TokenSource(context.WithValue(context.Background(), oauth2.HTTPClient, web)) // reuses a token until it expires
-	return "--token-url", func(context.Context) ([]byte, error) {
+}
+
+func (o *OAuth) fromFile(logger *slog.Logger) func(context.Context) (string, error) {
+	token, err := renew.New(o.File, logger, func(in *renew.Inputs) (string, error) {
+		text, err := in.File(o.File, maxToken)
+		if err != nil {
+			return "", fmt.Errorf("--token-file: %w", err)
+		}
+		return parseToken("--token-file", string(text))
+	})
+	return func(context.Context) (string, error) { return token.Get(), err }
+}
+
+func (o *OAuth) fromEndpoint() func(context.Context) (string, error) {
+	tokens := oauth2.ReuseTokenSource(nil, endpoint{o}) // until a token expires
+	return func(context.Context) (string, error) {
 		token, err := tokens.Token()
 		if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its text has the whole body
-			return nil, fmt.Errorf("--token-url answers %s %q: check --user, the password and --token-scope", refused.Response.Status, refused.ErrorCode)
+			return "", fmt.Errorf("--token-url answers %s %q: check --user, the password and --token-scope", refused.Response.Status, refused.ErrorCode)
 		} else if err != nil {
-			return nil, fmt.Errorf("--token-url: %v", err)
+			return "", fmt.Errorf("--token-url: %v", err)
 		}
-		return []byte(token.AccessToken), nil
+		return parseToken("--token-url", token.AccessToken)
 	}
+}
+
+// endpoint is an oauth2.TokenSource that asks with the current secret.
+type endpoint struct{ *OAuth }
+
+func (e endpoint) Token() (*oauth2.Token, error) {
+	config := clientcredentials.Config{ClientID: e.ClientID, ClientSecret: e.Secret.Get(), TokenURL: e.URL, Scopes: strings.Fields(e.Scope)}
+	web := &http.Client{Timeout: fetchTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	return config.Token(context.WithValue(context.Background(), oauth2.HTTPClient, web))
+}
+
+func parseToken(flag, text string) (string, error) {
+	token := strings.TrimSpace(text)
+	if len(text) > maxToken || !validToken.MatchString(token) {
+		return "", fmt.Errorf("%s must yield one bearer token and nothing else", flag)
+	}
+	return token, nil
 }

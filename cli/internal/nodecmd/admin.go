@@ -29,7 +29,7 @@ import (
 	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/internal/httpguard"
 	"github.com/millrace/millrace/internal/onengine/pipeview"
-	"github.com/millrace/millrace/internal/tlsfiles"
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
 )
@@ -88,19 +88,18 @@ func (f *adminFlags) flags(c *cobra.Command, b Build) {
 type Admin struct {
 	listener     net.Listener
 	server       *http.Server
-	certificates *tlsfiles.Certificates // nil without TLS
+	certificates *renew.Listener // nil without TLS
 	node         atomic.Pointer[log.Node]
 	waiting      atomic.Pointer[string]            // what the node waits for while it starts
 	brokers      atomic.Pointer[client.Connection] // in place of node, with --brokers
 	pipelines    sync.Map                          // of prometheus.Collector, by name
 	done         chan struct{}
 
-	console     *console.Console
-	token       string // "" if the console needs none
-	sharedToken bool   // the token is from a file, so it is never printed or saved
-	advertise   string // "" for the default
-	readTokens  []string
-	linkFile    string // where PrintLink has saved the token, or ""
+	console    *console.Console
+	token      string                   // a random one; "" if the console needs none, or has one from a file
+	fileTokens *renew.Value[fileTokens] // never printed or saved
+	advertise  string                   // "" for the default
+	linkFile   string                   // where PrintLink has saved the token, or ""
 }
 
 // open starts the server, or returns nil if it has no address. The server reports the node as
@@ -112,11 +111,7 @@ func (f *adminFlags) open(logger *slog.Logger) (*Admin, error) {
 	if err := f.check(); err != nil {
 		return nil, err
 	}
-	readTokens, err := loadTokens("--admin-token-file", f.tokens)
-	if err != nil {
-		return nil, err
-	}
-	login, err := f.loadLogin(readTokens)
+	tokens, err := renew.New("the console's token files", logger, f.loadTokens)
 	if err != nil {
 		return nil, err
 	}
@@ -136,9 +131,7 @@ func (f *adminFlags) open(logger *slog.Logger) (*Admin, error) {
 	if l == nil {
 		return nil, err
 	}
-	a := &Admin{listener: l, certificates: certificates, readTokens: readTokens, done: make(chan struct{})}
-	a.token = login
-	a.sharedToken = login != ""
+	a := &Admin{listener: l, certificates: certificates, fileTokens: tokens, done: make(chan struct{})}
 	a.advertise = pipeview.Origin(f.advertise)
 	o := console.Options{Version: f.build.Version, Command: f.command, Exposed: a.exposed(), AllowedOrigins: origins, Queries: queries}
 	if certificates != nil {
@@ -182,44 +175,47 @@ func (f *adminFlags) bind(logger *slog.Logger) (net.Listener, error) {
 }
 
 // loadCertificates returns nil if TLS is not configured.
-func (f *adminFlags) loadCertificates(logger *slog.Logger) (*tlsfiles.Certificates, error) {
+func (f *adminFlags) loadCertificates(logger *slog.Logger) (*renew.Listener, error) {
 	if f.pair == (remote.KeyPair{}) {
 		return nil, nil
 	}
 	if f.pair.Cert == "" || f.pair.Key == "" {
 		return nil, term.Usagef("--admin-tls-cert and --admin-tls-key must be used together")
 	}
-	c, err := tlsfiles.Load(tlsfiles.Files{CertFile: f.pair.Cert, KeyFile: f.pair.Key}, logger)
+	c, err := renew.NewListener(renew.ListenerFiles{CertFile: f.pair.Cert, KeyFile: f.pair.Key}, logger)
 	if err != nil {
 		return nil, term.Usagef("--admin-tls-cert: %w (millrace cert init creates certificates for development)", err)
 	}
 	return c, nil
 }
 
-// loadTokens returns nil if there is no token file.
-func loadTokens(flag, path string) ([]string, error) {
-	if path == "" {
-		return nil, nil
-	}
-	tokens, err := tokenfile.Read(path)
-	if err != nil {
-		return nil, term.Usagef("%s: %w", flag, err)
-	}
-	return tokens, nil
+// fileTokens holds the tokens of --admin-login-file and --admin-token-file. They are renewed together, so that no
+// read token ever logs in.
+type fileTokens struct {
+	login string
+	read  []string
 }
 
-// loadLogin returns the token of --admin-login-file, or "".
-func (f *adminFlags) loadLogin(readTokens []string) (string, error) {
-	tokens, err := loadTokens("--admin-login-file", f.login)
-	switch {
-	case len(tokens) == 0:
-		return "", err
-	case len(tokens) > 1:
-		return "", term.Usagef("--admin-login-file: %s has %d tokens; keep one", f.login, len(tokens))
-	case slices.Contains(readTokens, tokens[0]):
-		return "", term.Usagef("--admin-login-file: its token is also in --admin-token-file, whose holders would get all rights of the process; use another")
+func (f *adminFlags) loadTokens(in *renew.Inputs) (t fileTokens, err error) {
+	if f.tokens != "" {
+		if t.read, err = tokenfile.Load(in, f.tokens); err != nil {
+			return t, term.Usagef("--admin-token-file: %w", err)
+		}
 	}
-	return tokens[0], nil
+	if f.login == "" {
+		return t, nil
+	}
+	logins, err := tokenfile.Load(in, f.login)
+	switch {
+	case err != nil:
+		return t, term.Usagef("--admin-login-file: %w", err)
+	case len(logins) > 1:
+		return t, term.Usagef("--admin-login-file: %s has %d tokens; keep one", f.login, len(logins))
+	case slices.Contains(t.read, logins[0]):
+		return t, term.Usagef("--admin-login-file: its token is also in --admin-token-file, whose holders would get all rights of the process; use another")
+	}
+	t.login = logins[0]
+	return t, nil
 }
 
 // tokenFlag returns a flag that names a file of tokens, or "" if none is given.
@@ -264,9 +260,9 @@ func (a *Admin) serve() error {
 }
 
 // reloading returns a configuration that follows the certificate's files.
-func reloading(c *tlsfiles.Certificates) *tls.Config {
+func reloading(c *renew.Listener) *tls.Config {
 	return &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-		return &c.Current(time.Now()).Certificates[0], nil
+		return &c.Config().Certificates[0], nil
 	}}
 }
 

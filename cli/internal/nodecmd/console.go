@@ -1,6 +1,7 @@
 package nodecmd
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -92,10 +93,13 @@ func (a *Admin) openConsole(l console.Log) {
 	if a == nil {
 		return
 	}
-	if a.token == "" && l.Authenticate == nil && (!l.Anonymous || a.exposed()) {
+	if a.fileTokens.Get().login == "" && l.Authenticate == nil && (!l.Anonymous || a.exposed()) {
 		a.token = rand.Text()
 	}
-	l.Token, l.ReadTokens = a.token, a.readTokens
+	l.Tokens = func() (string, []string) {
+		now := a.fileTokens.Get()
+		return cmp.Or(now.login, a.token), now.read
+	}
 	a.console.SetLog(l)
 }
 
@@ -134,7 +138,7 @@ func (a *Admin) PrintLink(t *term.Terminal, dir string) {
 	switch {
 	case a.exposed() && a.certificates == nil:
 		t.Warn("notice", "the console is off: beyond loopback it needs --admin-tls-cert and --admin-tls-key")
-	case a.token == "" || a.sharedToken:
+	case a.token == "":
 		t.Notify("console", "console at "+link, "url", link)
 	case t.Live:
 		t.Notify("console", "console at "+withToken, "url", link)

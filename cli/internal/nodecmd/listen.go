@@ -84,7 +84,7 @@ func (l *listenFlags) checkTLSFiles(all []log.ListenerOptions) error {
 	if !slices.ContainsFunc(all, func(o log.ListenerOptions) bool { return o.TLS != nil }) {
 		return nil
 	}
-	_, err := l.pair.Load()
+	_, err := l.pair.Load(nil)
 	if err == nil && l.clientCA != "" {
 		if _, err = os.ReadFile(l.clientCA); err != nil {
 			err = fmt.Errorf("--tls-client-ca: %w", err)

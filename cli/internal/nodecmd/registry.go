@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/internal/httpguard"
-	"github.com/millrace/millrace/internal/tlsfiles"
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/registry"
@@ -72,7 +72,7 @@ func (n *Flags) planRegistry(listeners []log.ListenerOptions, logger *slog.Logge
 		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: time.Minute, WriteTimeout: time.Minute, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 16 << 10,
 	}
 	if hasTLS {
-		certificates, err := tlsfiles.Load(tlsfiles.Files{CertFile: n.listen.pair.Cert, KeyFile: n.listen.pair.Key}, logger)
+		certificates, err := renew.NewListener(renew.ListenerFiles{CertFile: n.listen.pair.Cert, KeyFile: n.listen.pair.Key}, logger)
 		if err != nil {
 			return nil, term.Usage(err)
 		}

@@ -8,9 +8,11 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"net/url"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -22,11 +24,15 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/internal/tracecontext"
 )
 
 // flushTimeout is how long the process waits for the collector before it exits.
 const flushTimeout = time.Second
+
+// defaultTimeout is the specification's limit on one request.
+const defaultTimeout = 10 * time.Second
 
 // defaultEndpoint is the specification's. The SDK's own default is https.
 const defaultEndpoint = "http://localhost:4318/v1/traces"
@@ -70,6 +76,9 @@ func newProvider(ctx context.Context, version string, logger *slog.Logger) (*sdk
 	if _, protocol := setting("PROTOCOL"); strings.EqualFold(protocol, "http/json") { // the SDK knows only lower case
 		options = append(options, otlptracehttp.WithEncoding(otlptracehttp.EncodingJSON))
 	}
+	if client := renewingClient(logger); client != nil {
+		options = append(options, otlptracehttp.WithHTTPClient(client))
+	}
 	exporter, err := otlptracehttp.New(ctx, options...)
 	if err != nil {
 		return nil, err
@@ -80,6 +89,28 @@ func newProvider(ctx context.Context, version string, logger *slog.Logger) (*sdk
 		w.Handle(err) // the valid attributes are still used
 	}
 	return sdk.NewTracerProvider(sdk.WithBatcher(exporter), sdk.WithResource(service)), nil
+}
+
+// renewingClient returns a client that follows the certificates' files, which the SDK reads only once. It returns
+// nil if there are none, or if one is unusable, which the SDK reports.
+func renewingClient(logger *slog.Logger) *http.Client {
+	value := func(suffix string) string {
+		_, text := setting(suffix)
+		return text
+	}
+	authorities, badCA := renew.Authorities(value("CERTIFICATE"), logger)
+	pair, badPair := renew.KeyPair(value("CLIENT_CERTIFICATE"), value("CLIENT_KEY"), logger)
+	if badCA != nil || badPair != nil || authorities == nil && pair == nil {
+		return nil
+	}
+	timeout := defaultTimeout // the SDK leaves it to such a client
+	if ms, err := strconv.Atoi(value("TIMEOUT")); err == nil {
+		timeout = time.Duration(ms) * time.Millisecond
+	}
+	return &http.Client{Timeout: timeout, Transport: &renew.Transport{
+		TLS:      &renew.TLS{Pair: pair, Authorities: authorities},
+		Template: &http.Transport{Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, IdleConnTimeout: time.Minute},
+	}}
 }
 
 // enabled reports whether the environment asks for an export that is possible.

@@ -35,7 +35,7 @@ type Cluster struct {
 	silent         bool // print no notices or warnings
 	hasTimeoutFlag bool // the command has a --timeout flag
 
-	credentials *client.Security // kept for further connections: a pipe can be read only once
+	credentials *client.ConnectOptions // kept for further connections: a pipe can be read only once
 }
 
 // defaultTimeout is how long a command tries to connect.
@@ -94,19 +94,21 @@ func (r *Cluster) Connect(ctx context.Context) (_ *client.Connection, err error)
 	if r.credentials == nil {
 		notice := time.AfterFunc(waitNoticeDelay, r.announceWait)
 		defer notice.Stop()
-		sec, err := r.Security.load(cmp.Or[io.Reader](r.term.In, os.Stdin))
+		loaded, err := r.Security.load(cmp.Or[io.Reader](r.term.In, os.Stdin), r.term.Logger())
 		if err != nil {
 			return nil, err
 		}
-		r.credentials = &sec
+		r.credentials = &loaded
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	conn, err := client.Connect(ctx, client.ConnectOptions{Seeds: addrs, Security: *r.credentials})
+	o := *r.credentials
+	o.Seeds = addrs
+	conn, err := client.Connect(ctx, o)
 	switch {
 	case errors.Is(err, client.ErrCredentials):
 		return nil, err
-	case errors.Is(err, client.ErrAuthentication) && r.credentials.SASL != nil:
+	case errors.Is(err, client.ErrAuthentication) && o.Security.SASL != nil:
 		return nil, fmt.Errorf("%w (check the token or the keys: whether they have expired, and are meant for this cluster)", err)
 	case err != nil:
 		return nil, explainConnectError(r.Brokers, err)

@@ -41,7 +41,7 @@ selects it.`,
 			if _, err := seeds(r.Brokers); err != nil {
 				return err
 			}
-			if _, err := r.Security.withoutPassword(); err != nil {
+			if _, err := r.Security.check(nil); err != nil {
 				return err
 			}
 			if err := r.registry.checkForProfile(); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/registryclient"
 	"github.com/millrace/millrace/internal/onengine/launch"
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -22,7 +23,7 @@ type registryFlags struct {
 	url, ca  string
 	password PasswordFile
 	pair     KeyPair
-	secret   string // the password, kept for further clients: a pipe can be read only once
+	secret   *renew.Value[string] // the password, kept for further clients: a pipe can be read only once
 }
 
 // AddRegistryFlags adds the flags that Registry obeys.
@@ -59,13 +60,17 @@ func (r *Cluster) NamedRegistry() (codec.Registry, error) {
 		return nil, err
 	}
 	o := registryclient.Options{URL: g.url, CA: g.ca, Cert: g.pair.Cert, Key: g.pair.Key}
-	if g.password.Path != "" && g.secret == "" {
+	if g.password.Path != "" && g.secret == nil {
 		var err error
-		if r.registry.secret, err = g.password.Read(nil); err != nil {
+		if r.registry.secret, err = g.password.follow(nil, r.term.Logger()); err != nil {
 			return nil, term.Usage(err)
 		}
 	}
-	o.Password = r.registry.secret
+	if r.registry.secret.Renewable() {
+		o.PasswordFile = g.password.Path
+	} else {
+		o.Password = r.registry.secret.Get()
+	}
 	c, err := registryclient.New(o)
 	if err != nil {
 		return nil, term.Usage(err)

@@ -3,10 +3,10 @@ package remote
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"runtime"
 	"slices"
@@ -16,6 +16,7 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/credentials"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -65,34 +66,47 @@ func (s *Security) AddFlagsWithoutKeyPair(c *cobra.Command) {
 	f.StringVar(&s.user, "user", "", "user to authenticate as")
 	f.StringVar(&s.mechanism, "sasl-mechanism", "", "one of "+strings.Join(mechanisms, ", ")+" (default: "+client.DefaultMechanism+" with --user)")
 	s.password.AddFlag(c, "--user")
-	f.StringVar(&s.oauth.File, "token-file", "", "file with an OAUTHBEARER token; read again for every connection")
+	f.StringVar(&s.oauth.File, "token-file", "", "file with an OAUTHBEARER token; read again when it changes")
 	f.StringVar(&s.oauth.URL, "token-url", "", "OAuth endpoint that issues tokens for --user and its password (client credentials)")
 	f.StringVar(&s.oauth.Scope, "token-scope", "", "scopes to request from --token-url, separated by spaces")
 	f.StringVar(&s.oauth.Extensions, "sasl-extensions", "", "OAUTHBEARER extensions (key=value,...)")
 	f.StringVar(&s.oauth.Command, "credentials-command", "", "shell command that prints an OAUTHBEARER token, or AWS_MSK_IAM keys as JSON")
 }
 
-// load reads the files that the flags name.
-func (s *Security) load(stdin io.Reader) (client.Security, error) {
-	sec, err := s.withoutPassword()
+// load reads the files that the flags name, and returns options that follow them. They lack the seeds.
+func (s *Security) load(stdin io.Reader, logger *slog.Logger) (o client.ConnectOptions, _ error) {
+	files, err := s.check(logger)
+	var password *renew.Value[string]
 	var passwordErr error
 	if s.user != "" {
-		sec.Password, passwordErr = s.password.Read(stdin)
+		password, passwordErr = s.password.follow(stdin, logger)
 	}
 	if err := errors.Join(err, passwordErr); err != nil {
-		return client.Security{}, term.Usage(err)
+		return o, term.Usage(err)
+	}
+	current := func() client.Security {
+		sec := client.Security{User: s.user, Mechanism: s.mechanism, Password: password.Get()}
+		if files != nil {
+			sec.TLS = files.Config()
+		}
+		return sec
+	}
+	o.Security = current()
+	o.RetryLogins = password.Renewable() || s.oauth.File != "" || s.oauth.Command != ""
+	if password.Renewable() || s.ca != "" || s.Pair != (KeyPair{}) {
+		o.Renew = current
 	}
 	switch strings.ToUpper(s.mechanism) {
 	case credentials.OAuthBearer:
 		oauth := s.oauth
-		oauth.ClientID, oauth.Secret = sec.User, sec.Password
-		sec.SASL = oauth.Mechanism()
+		oauth.ClientID, oauth.Secret = s.user, password
+		o.Security.SASL = oauth.Mechanism(logger)
 	case credentials.AWSIAM:
-		if sec.SASL, err = credentials.AWS(s.oauth.Command); err != nil {
-			return client.Security{}, term.Usage(err)
+		if o.Security.SASL, err = credentials.AWS(s.oauth.Command); err != nil {
+			return o, term.Usage(err)
 		}
 	}
-	return sec, nil
+	return o, nil
 }
 
 // Principal returns the user as ACLs name it, or "" if the brokers derive it from a certificate,
@@ -110,16 +124,12 @@ func (s *Security) Principal() string {
 // Anonymous is the principal of a client without credentials.
 const Anonymous = "User:ANONYMOUS"
 
-// withoutPassword checks the flags and reads the TLS files.
-func (s *Security) withoutPassword() (client.Security, error) {
-	var errs []error
-	sec := client.Security{User: s.user, Mechanism: s.mechanism}
+// check checks the flags and reads the TLS files. files is nil for plaintext.
+func (s *Security) check(logger *slog.Logger) (files *renew.TLS, err error) {
 	if s.tls || s.ca != "" || s.serverName != "" || s.Pair != (KeyPair{}) {
-		config, err := s.tlsConfig()
-		errs = append(errs, err)
-		sec.TLS = config
+		files, err = s.followTLS(logger)
 	}
-	return sec, errors.Join(append(errs, s.checkSASL())...)
+	return files, errors.Join(err, s.checkSASL())
 }
 
 // checkSASL checks that the flags fit the mechanism.
@@ -145,46 +155,36 @@ func (s *Security) checkSASL() error {
 	return nil
 }
 
-// ClientTLS returns a configuration that trusts the file of --tls-ca, or the system's CAs if ca is "".
-// The configuration is not nil, even with an error.
-func ClientTLS(ca string) (*tls.Config, error) {
-	config := &tls.Config{MinVersion: tls.VersionTLS12}
-	if ca == "" {
-		return config, nil
-	}
-	pem, err := os.ReadFile(ca)
-	config.RootCAs = x509.NewCertPool()
-	if err == nil && !config.RootCAs.AppendCertsFromPEM(pem) {
-		err = fmt.Errorf("%s has no certificate in PEM form", ca)
-	}
+// ClientTLS returns a TLS that trusts the file of --tls-ca, or the system's CAs if ca is "".
+// It is not nil, even with an error.
+func ClientTLS(ca string, logger *slog.Logger) (*renew.TLS, error) {
+	authorities, err := renew.Authorities(ca, logger)
 	if err != nil {
-		return config, fmt.Errorf("--tls-ca: %w", err)
+		err = fmt.Errorf("--tls-ca: %w", err)
 	}
-	return config, nil
+	return &renew.TLS{Authorities: authorities}, err
 }
 
-func (s *Security) tlsConfig() (*tls.Config, error) {
-	config, err := ClientTLS(s.ca)
-	config.ServerName = s.serverName
-	errs := []error{err}
+func (s *Security) followTLS(logger *slog.Logger) (*renew.TLS, error) {
+	files, err := ClientTLS(s.ca, logger)
+	files.ServerName = s.serverName
+	var pairErr error
 	if s.Pair != (KeyPair{}) {
-		cert, err := s.Pair.Load()
-		errs = append(errs, err)
-		config.Certificates = []tls.Certificate{cert}
+		files.Pair, pairErr = s.Pair.Load(logger)
 	}
-	return config, errors.Join(errs...)
+	return files, errors.Join(err, pairErr)
 }
 
-// Load reads both files.
-func (k *KeyPair) Load() (tls.Certificate, error) {
+// Load reads both files. logger reports on their renewals.
+func (k *KeyPair) Load(logger *slog.Logger) (*renew.Value[*tls.Certificate], error) {
 	if k.Cert == "" || k.Key == "" {
-		return tls.Certificate{}, errors.New("--tls-cert and --tls-key must be used together")
+		return nil, errors.New("--tls-cert and --tls-key must be used together")
 	}
-	cert, err := tls.LoadX509KeyPair(k.Cert, k.Key)
+	pair, err := renew.KeyPair(k.Cert, k.Key, logger)
 	if err != nil {
-		return cert, fmt.Errorf("--tls-cert %s, --tls-key %s: %w", k.Cert, k.Key, err)
+		return nil, fmt.Errorf("--tls-cert %s, --tls-key %s: %w", k.Cert, k.Key, err)
 	}
-	return cert, nil
+	return pair, nil
 }
 
 // PasswordFile reads a password from a file, standard input or the environment.
@@ -199,37 +199,32 @@ func (p *PasswordFile) AddFlag(c *cobra.Command, of string) {
 	c.Flags().StringVar(&p.Path, p.Name, "", "file with the password of "+of+", - for standard input (default: the variable "+passwordVariable+")")
 }
 
-// maxPassword exceeds any realistic password length.
-const maxPassword = 4 << 10
-
 // Read returns the password without trailing newlines. If stdin is nil, "-" is rejected.
 func (p *PasswordFile) Read(stdin io.Reader) (string, error) {
-	from, where := stdin, "standard input"
+	password, err := p.follow(stdin, nil)
+	return password.Get(), err
+}
+
+// follow is Read for a password that is needed again later.
+func (p *PasswordFile) follow(stdin io.Reader, logger *slog.Logger) (password *renew.Value[string], err error) {
 	switch p.Path {
 	case "":
-		if password := os.Getenv(passwordVariable); password != "" {
-			return password, nil
+		if text := os.Getenv(passwordVariable); text != "" {
+			return renew.Fixed(text), nil
 		}
-		return "", fmt.Errorf("a password is needed: use --%s or the variable %s", p.Name, passwordVariable)
+		return nil, fmt.Errorf("a password is needed: use --%s or the variable %s", p.Name, passwordVariable)
 	case "-":
 		if stdin == nil {
-			return "", fmt.Errorf("--%s cannot read standard input: name a file", p.Name)
+			return nil, fmt.Errorf("--%s cannot read standard input: name a file", p.Name)
 		}
+		var text string
+		text, err = renew.ReadPassword(stdin, "standard input")
+		password = renew.Fixed(text)
 	default:
-		f, err := os.Open(p.Path)
-		if err != nil {
-			return "", fmt.Errorf("--%s: %w", p.Name, err)
-		}
-		defer f.Close()
-		from, where = f, p.Path
+		password, err = renew.Password(p.Path, logger)
 	}
-	text, err := io.ReadAll(io.LimitReader(from, maxPassword+1))
 	if err != nil {
-		return "", fmt.Errorf("--%s: read %s: %w", p.Name, where, err)
-	}
-	password := strings.TrimRight(string(text), "\r\n")
-	if password == "" || len(text) > maxPassword {
-		return "", fmt.Errorf("--%s: %s must hold a password of 1 to %d bytes", p.Name, where, maxPassword)
+		return nil, fmt.Errorf("--%s: %w", p.Name, err)
 	}
 	return password, nil
 }

@@ -46,21 +46,21 @@ func TestPasswordsComeFromFiles(t *testing.T) {
 func TestSecurityFlagsReportEveryFault(t *testing.T) {
 	t.Setenv(passwordVariable, "")
 	s := Security{ca: "nothing.pem", Pair: KeyPair{Cert: "c.pem"}, user: "anna", mechanism: "LOGIN"}
-	_, err := s.load(nil)
+	_, err := s.load(nil, nil)
 	for _, want := range []string{"nothing.pem", "must be used together", "a password is needed", `"LOGIN"`} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("nothing of %s in: %v", want, err)
 		}
 	}
-	if _, err := (&Security{mechanism: "PLAIN"}).load(nil); err == nil || !strings.Contains(err.Error(), "need --user") {
+	if _, err := (&Security{mechanism: "PLAIN"}).load(nil, nil); err == nil || !strings.Contains(err.Error(), "need --user") {
 		t.Errorf("%v", err)
 	}
-	sec, err := (&Security{serverName: "broker"}).load(nil)
-	if err != nil || sec.TLS == nil || sec.TLS.ServerName != "broker" || sec.TLS.InsecureSkipVerify {
-		t.Errorf("%+v, %v", sec, err)
+	o, err := (&Security{serverName: "broker"}).load(nil, nil)
+	if err != nil || o.Security.TLS == nil || o.Security.TLS.ServerName != "broker" || o.Security.TLS.InsecureSkipVerify {
+		t.Errorf("%+v, %v", o, err)
 	}
-	if sec, err = (&Security{}).load(nil); err != nil || sec.TLS != nil {
-		t.Errorf("%+v, %v", sec, err)
+	if o, err = (&Security{}).load(nil, nil); err != nil || o.Security.TLS != nil {
+		t.Errorf("%+v, %v", o, err)
 	}
 }
 

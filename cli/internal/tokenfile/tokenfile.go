@@ -7,9 +7,9 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"strings"
+
+	"github.com/millrace/millrace/internal/renew"
 )
 
 const (
@@ -24,12 +24,13 @@ const (
 
 // Read returns the tokens in a file, at least one.
 func Read(path string) ([]string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	tokens, err := renew.New(path, nil, func(in *renew.Inputs) ([]string, error) { return Load(in, path) })
+	return tokens.Get(), err
+}
+
+// Load is Read as a part of a renew.Value.
+func Load(in *renew.Inputs, path string) ([]string, error) {
+	text, err := in.File(path, maxFileBytes)
 	if err != nil {
 		return nil, err
 	}

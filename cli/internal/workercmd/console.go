@@ -84,13 +84,13 @@ func (f *consoleFlags) open(t *term.Terminal, pipeline string) (*console, error)
 	if err != nil {
 		return nil, term.Usage(err)
 	}
-	config, err := remote.ClientTLS(f.ca)
+	trust, err := remote.ClientTLS(f.ca, nil)
 	if err != nil {
 		return nil, term.Usage(err)
 	}
 	remote.WarnExposed(t, f.tokenFile, f.password.Path)
 	return &console{origin, pipeline, header, &http.Client{
-		Transport: &http.Transport{TLSClientConfig: config, Proxy: http.ProxyFromEnvironment}, Timeout: requestTimeout,
+		Transport: &http.Transport{TLSClientConfig: trust.Config().Clone(), Proxy: http.ProxyFromEnvironment}, Timeout: requestTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // see follow
 	}, f.ca != "", fileToken}, nil
 }

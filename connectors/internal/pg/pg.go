@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"regexp"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -25,6 +27,9 @@ const LocalSettings = "SET LOCAL bytea_output = hex; SET LOCAL extra_float_digit
 var startupSettings = map[string]string{
 	"client_encoding": "UTF8", "datestyle": "ISO", "timezone": "UTC", "standard_conforming_strings": "on",
 }
+
+// userParts matches the places of a URL that can name the user.
+var userParts = regexp.MustCompile(`^\w+://[^:@/?]*|[?&]user=[^&]*`)
 
 const (
 	connectTimeout = 10 * time.Second
@@ -42,9 +47,11 @@ func Fields(more ...spec.Field) []spec.Field {
 
 // Target is a table of a database.
 type Target struct {
-	URL   string // secret
+	URL   string // secret; the first one, from which names are derived
 	TLS   netconf.TLS
 	Table Name
+
+	renewed *renew.Value[string] // the URL for new connections; nil without Plan
 }
 
 // Plan reads the options of Fields. It opens no file.
@@ -56,8 +63,20 @@ func Plan(cfg spec.Config) (t Target, err error) {
 	if t.Table, err = ParseName(table.Text); err != nil {
 		return t, spec.Errorf(table.Pos, "bad-value", "table %s: %v", table.Show(), err)
 	}
+	if t.renewed, err = netconf.PlanSecrets(cfg, place, func(cfg spec.Config) (string, error) { return cfg.Get("url").Text, nil }); err != nil {
+		return t, err
+	}
 	t.TLS, err = netconf.PlanTLS(cfg)
 	return t, err
+}
+
+// place is a netconf.Place. It includes the user if that also names the database.
+func place(url string) string {
+	fixed := netconf.Database(url)
+	if strings.TrimSuffix(netconf.Resource(url), "/") == netconf.Server(url) {
+		fixed += " " + strings.Join(userParts.FindAllString(url, -1), " ")
+	}
+	return fixed
 }
 
 // Session describes a connection.
@@ -77,14 +96,18 @@ func (t Target) Connect(ctx context.Context, s Session) (*Conn, error) {
 		return nil, err
 	}
 	conn, err := pgconn.ConnectConfig(ctx, config)
-	if err != nil {
-		return nil, Classify(err)
+	switch err := Classify(t.TLS.Outcome(s.Dir, err)); {
+	case strings.HasPrefix(Code(err), "28"): // the class of refused logins
+		return nil, netconf.Refusal(t.renewed, err)
+	case err != nil:
+		return nil, err
 	}
+	t.renewed.Accepted()
 	return &Conn{conn}, nil
 }
 
 func (t Target) config(s Session) (*pgconn.Config, error) {
-	config, err := pgconn.ParseConfig(withoutPassfile(t.URL))
+	config, err := pgconn.ParseConfig(withoutPassfile(cmp.Or(t.renewed.Get(), t.URL)))
 	if err != nil { // its text quotes the URL
 		return nil, &connectors.SetupError{Problem: "the url is not valid, or names a file that cannot be read",
 			Fix: "write it as postgres://user:password@host:5432/database, with special characters percent-encoded"}

@@ -2,11 +2,10 @@
 package s3conf
 
 import (
-	"crypto/tls"
-
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/netconf"
 	"github.com/millrace/millrace/internal/objectstore"
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -37,27 +36,34 @@ type Config struct {
 }
 
 // Plan reads Fields. It opens no file.
-func Plan(cfg spec.Config) (Config, error) {
+func Plan(cfg spec.Config) (_ Config, err error) {
 	text := func(name string) string { return cfg.Get(name).Text }
-	a := objectstore.Access{Endpoint: text("endpoint"), Region: text("region"), Credentials: text("credentials"),
-		Keys: objectstore.Keys{ID: text("access_key"), Secret: text("secret_key"), Token: text("session_token")}}
+	a := objectstore.Access{Endpoint: text("endpoint"), Region: text("region"), Credentials: text("credentials")}
 	if _, err := objectstore.ParseEndpoint(a.Endpoint); err != nil {
 		return Config{}, spec.Errorf(cfg.Get("endpoint").Pos, "range", "%v", err)
 	}
-	switch given := a.Keys != (objectstore.Keys{}); {
-	case given && (a.Keys.ID == "" || a.Keys.Secret == ""):
-		return Config{}, spec.Errorf(cfg.Pos, "missing-key", "a key needs both access_key and secret_key")
-	case given && a.Credentials != objectstore.FromKeys:
-		return Config{}, spec.Errorf(cfg.Get("credentials").Pos, "range", "credentials: %s takes no access_key", a.Credentials)
+	if a.Keys, err = netconf.PlanSecrets(cfg, netconf.Resource, planKeys); err != nil {
+		return Config{}, err
 	}
 	certificates, err := netconf.PlanTLS(cfg)
 	return Config{a, certificates}, err
 }
 
+func planKeys(cfg spec.Config) (objectstore.Keys, error) {
+	keys := objectstore.Keys{ID: cfg.Get("access_key").Text, Secret: cfg.Get("secret_key").Text, Token: cfg.Get("session_token").Text}
+	switch given, from := keys != (objectstore.Keys{}), cfg.Get("credentials"); {
+	case given && (keys.ID == "" || keys.Secret == ""):
+		return keys, spec.Errorf(cfg.Pos, "missing-key", "a key needs both access_key and secret_key")
+	case given && from.Text != objectstore.FromKeys:
+		return keys, spec.Errorf(from.Pos, "range", "credentials: %s takes no access_key", from.Text)
+	}
+	return keys, nil
+}
+
 // Access returns how a connector that runs in env reaches the store.
 func (c Config) Access(env connectors.Env) objectstore.Access {
 	a := c.access
-	a.TLS = func() (*tls.Config, error) { return c.tls.Client(env.Dir) }
+	a.TLS = func() (*renew.TLS, error) { return c.tls.Open(env.Dir) }
 	a.Wording, a.Outage = wording, env.Health().Outage
 	return a
 }

@@ -41,8 +41,7 @@ type Credentials struct {
 // It is safe for concurrent use.
 type Gate struct {
 	Anonymous    bool
-	Token        string
-	ReadTokens   []string
+	Tokens       func() (token string, readTokens []string)
 	Authenticate func(ctx context.Context, user, password, host string) (valid func() bool, err error)
 
 	logins  logins
@@ -74,14 +73,15 @@ func (g *Gate) Identify(r *http.Request) (Caller, error) {
 	if c, ok := g.logins.find(loginID(r)); ok {
 		return c, nil
 	}
+	own, readers := g.tokens()
 	switch method := g.Method(r); {
 	case method == "none":
 		return Caller{Principal: "User:ANONYMOUS", Valid: always}, nil
 	case method == "password":
 		return Caller{}, unauthorized("log in with a user of the log")
-	case len(g.ReadTokens) > 0:
+	case len(readers) > 0:
 		return Caller{}, unauthorized("send a token of --admin-token-file as Authorization: Bearer TOKEN, or open the link that Millrace gave when it started")
-	case g.Token == "":
+	case own == "":
 		return Caller{}, api.Errorf(http.StatusForbidden, "the console has no login, so it does not serve requests through a proxy; use an SSH tunnel, or add a SASL listener")
 	}
 	return Caller{}, unauthorized("open the link with the token that Millrace gave when it started")
@@ -138,15 +138,30 @@ func (g *Gate) check(r *http.Request, with Credentials) (Caller, error) {
 }
 
 func (g *Gate) checkToken(token string) (Caller, error) {
-	switch {
-	case isAmong(token, g.Token):
-		return Caller{Owner: true, Valid: always}, nil
-	case isAmong(token, g.ReadTokens...):
-		return Caller{Reader: true, Valid: always}, nil
-	case len(g.ReadTokens) > 0:
-		return Caller{}, unauthorized("the token is wrong; use one that was in --admin-token-file when Millrace started, or the newest link")
+	isOwner := func() bool {
+		own, _ := g.tokens()
+		return isAmong(token, own)
+	}
+	isReader := func() bool {
+		_, readers := g.tokens()
+		return isAmong(token, readers...)
+	}
+	switch _, readers := g.tokens(); {
+	case isOwner():
+		return Caller{Owner: true, Valid: isOwner}, nil
+	case isReader():
+		return Caller{Reader: true, Valid: isReader}, nil
+	case len(readers) > 0:
+		return Caller{}, unauthorized("the token is wrong; use one that is in --admin-token-file, or the newest link")
 	}
 	return Caller{}, unauthorized("the token is wrong; it changes at each start, so use the newest link, or the token of --admin-login-file if the run has one")
+}
+
+func (g *Gate) tokens() (own string, readers []string) {
+	if g.Tokens == nil {
+		return "", nil
+	}
+	return g.Tokens()
 }
 
 // isAmong compares digests, so that its time reveals neither a secret's bytes nor its length.

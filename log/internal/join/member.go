@@ -26,6 +26,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/peer"
@@ -63,7 +64,7 @@ type Options struct {
 	Invitation string
 	// Seeds are the addresses of nodes that have the same Secret. They take the Invitation's place.
 	Seeds  []string
-	Secret []byte
+	Secret *renew.Value[[]byte]
 	// NeverFound makes Open fail with ErrNotMember where the node would run by itself.
 	NeverFound bool
 	// NodeID is the id to ask for when joining; 0 lets the cluster choose.

@@ -78,7 +78,7 @@ func postponef(format string, args ...any) error { return postponed{fmt.Errorf(f
 func newSeeder(m *Member, initialized bool) (s *seeder, err error) {
 	s = &seeder{member: m, addresses: slices.Compact(slices.Sorted(slices.Values(m.opts.Seeds))), process: rand.Text(), waits: waitLog{opts: &m.opts}}
 	s.hasData.Store(initialized)
-	s.seed, err = peer.NewSeed(m.opts.Secret, s.answer)
+	s.seed, err = peer.NewSeed(m.opts.Secret.Get, s.answer)
 	return s, err
 }
 

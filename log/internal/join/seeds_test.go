@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
@@ -19,7 +20,7 @@ func TestSeedWaitsForItsName(t *testing.T) {
 	defer cancel()
 	_, err := Open(ctx, Options{
 		FS: vfstest.NewMem(), DataDir: "data", Now: time.Now, Logger: slog.New(slog.DiscardHandler), Waiting: func(string) {},
-		Listen: "a.example:1", Seeds: []string{"a.example:1", "b.example:1"}, Secret: []byte("secret"),
+		Listen: "a.example:1", Seeds: []string{"a.example:1", "b.example:1"}, Secret: renew.Fixed([]byte("secret")),
 		Bind: func(address string) (*net.TCPListener, error) {
 			if attempts++; attempts == 2 {
 				cancel()
@@ -53,7 +54,7 @@ func TestSeedAdoptsItsOwnEntry(t *testing.T) {
 		waited.Add(1)
 		done := sync.OnceFunc(waited.Done)
 		// The third seed is silent, so both keep answering.
-		m.opts = Options{Seeds: append(seeds, "127.0.0.1:0"), Secret: []byte("secret"), Logger: slog.New(slog.DiscardHandler), Waiting: func(reason string) {
+		m.opts = Options{Seeds: append(seeds, "127.0.0.1:0"), Secret: renew.Fixed([]byte("secret")), Logger: slog.New(slog.DiscardHandler), Waiting: func(reason string) {
 			if strings.Contains(reason, "once all 3 seeds have answered") {
 				done()
 			}

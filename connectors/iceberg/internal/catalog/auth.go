@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/netconf"
 	"github.com/millrace/millrace/internal/objectstore"
+	"github.com/millrace/millrace/internal/renew"
 )
 
 // authorizer proves who sends a request. It is safe for concurrent use.
@@ -21,55 +22,63 @@ type authorizer interface {
 	authorize(web *http.Client, r *http.Request, body []byte) error
 	// renew forgets a proof that was refused, and reports whether the next one may differ.
 	renew() bool
+	// Accepted and Refused are those of the secret's renew.Value.
+	Accepted()
+	Refused() (passing bool)
 }
 
 func (c Config) authorizer(store objectstore.Access) (authorizer, error) {
-	switch {
-	case c.oauth != nil:
-		return c.oauth, nil
-	case c.service == "":
-		return bearer(c.token), nil
+	l := c.login.Get()
+	if l.service == "" {
+		return tokens{c.login}, nil
 	}
-	region := cmp.Or(c.region, store.KnownRegion())
+	region := cmp.Or(l.region, store.KnownRegion())
 	if region == "" {
 		return nil, &connectors.SetupError{Problem: "catalog.sigv4 has no region", Fix: "set its region, or AWS_REGION"}
 	}
 	signer, err := store.Signer()
-	return sigv4{signer, region, c.service}, err
+	return sigv4{signer, region, l.service}, err
 }
 
-// bearer is a fixed token, or "" for none.
-type bearer string
+// tokens sends a bearer token, if the login has or gets one.
+type tokens struct{ *renew.Value[login] }
 
-func (b bearer) authorize(_ *http.Client, r *http.Request, _ []byte) error {
-	if b != "" {
-		r.Header.Set("Authorization", "Bearer "+string(b))
+func (t tokens) authorize(web *http.Client, r *http.Request, _ []byte) (err error) {
+	l := t.Get()
+	if l.oauth != nil {
+		if l.token, err = l.oauth.accessToken(r.Context(), web); err != nil {
+			return netconf.Refusal(t.Value, err)
+		}
+	}
+	if l.token != "" {
+		r.Header.Set("Authorization", "Bearer "+l.token)
 	}
 	return nil
 }
 
-func (bearer) renew() bool { return false }
+func (t tokens) renew() bool {
+	o := t.Get().oauth
+	if o != nil {
+		o.token.Store(nil)
+	}
+	return o != nil
+}
 
-// oauth keeps one token for all clients of a Config.
+// oauth keeps one token for all clients of a login.
 type oauth struct {
 	config clientcredentials.Config
 	token  atomic.Pointer[oauth2.Token]
 }
 
-func (o *oauth) authorize(web *http.Client, r *http.Request, _ []byte) (err error) {
+func (o *oauth) accessToken(ctx context.Context, web *http.Client) (_ string, err error) {
 	token := o.token.Load()
 	if !token.Valid() {
-		if token, err = o.config.Token(context.WithValue(r.Context(), oauth2.HTTPClient, web)); err != nil {
-			return fmt.Errorf("get a token: %w", tokenFailure(err))
+		if token, err = o.config.Token(context.WithValue(ctx, oauth2.HTTPClient, web)); err != nil {
+			return "", fmt.Errorf("get a token: %w", tokenFailure(err))
 		}
 		o.token.Store(token)
 	}
-	return bearer(token.AccessToken).authorize(web, r, nil)
-}
-
-func (o *oauth) renew() bool {
-	o.token.Store(nil)
-	return true
+	return token.AccessToken, nil
 }
 
 // tokenFailure leaves out the answer's text, which may quote the secret.
@@ -89,15 +98,15 @@ func tokenFailure(err error) error {
 }
 
 type sigv4 struct {
-	signer          objectstore.Signer
+	objectstore.Signer
 	region, service string
 }
 
 func (s sigv4) authorize(_ *http.Client, r *http.Request, body []byte) error {
-	return s.signer.Sign(r, body, s.region, s.service)
+	return s.Sign(r, body, s.region, s.service)
 }
 
 func (s sigv4) renew() bool {
-	s.signer.Expire()
+	s.Expire()
 	return true
 }

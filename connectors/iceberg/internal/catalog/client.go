@@ -90,13 +90,23 @@ func escape(name string) string { return strings.ReplaceAll(url.QueryEscape(name
 // call posts a request, or without one gets the address. what names the action in errors.
 func (c *Client) call(ctx context.Context, what, address string, request, answer any) error {
 	err := c.send(ctx, address, request, answer)
-	if status := statusOf(err); (status == http.StatusUnauthorized || status == http.StatusForbidden || status == statusTokenExpired) && c.auth.renew() {
+	if refusesLogin(err) && c.auth.renew() {
 		err = c.send(ctx, address, request, answer)
+	}
+	if refusesLogin(err) && c.auth.Refused() {
+		err = connectors.Transient(err)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
+	c.auth.Accepted()
 	return nil
+}
+
+// refusesLogin includes 403, with which AWS answers a wrong key.
+func refusesLogin(err error) bool {
+	status := statusOf(err)
+	return status == http.StatusUnauthorized || status == http.StatusForbidden || status == statusTokenExpired
 }
 
 func (c *Client) send(ctx context.Context, address string, request, answer any) error {

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -39,7 +40,11 @@ type Config struct {
 	url               string // ends with /v1
 	warehouse, prefix string
 	tls               netconf.TLS
+	login             *renew.Value[login]
+}
 
+// login is how requests are authorized.
+type login struct {
 	token           string
 	oauth           *oauth
 	service, region string // of sigv4
@@ -51,28 +56,37 @@ func Plan(verb spec.Config) (c Config, err error) {
 	if err := checkURL(cfg.Get("url")); err != nil {
 		return c, err
 	}
-	c.url = strings.TrimRight(cfg.Get("url").Text, "/") + "/v1"
+	c.url = baseURL(*cfg)
 	c.warehouse = cfg.Get("warehouse").Text
 	c.prefix = cfg.Get("prefix").Text
-	c.token = strings.TrimSpace(cfg.Get("token").Text)
-	client, signed := cfg.Get("oauth"), cfg.Get("sigv4")
-	switch {
-	case client.Set && signed.Set, c.token != "" && (client.Set || signed.Set):
-		return c, spec.Errorf(cfg.Pos, "range", "catalog takes only one of token, oauth and sigv4")
-	case !validToken.MatchString(c.token):
-		return c, spec.Errorf(cfg.Get("token").Pos, "range", "token has a space or a special character; give it without the word Bearer")
-	case signed.Set:
-		c.service, c.region = signed.Sub.Get("service").Text, signed.Sub.Get("region").Text
-	case client.Set:
-		get := client.Sub.Get
-		if err := checkURL(get("url")); err != nil && get("url").Text != "" {
-			return c, err
-		}
-		c.oauth = &oauth{config: clientcredentials.Config{ClientID: get("client_id").Text, ClientSecret: get("client_secret").Text,
-			Scopes: strings.Fields(get("scope").Text), TokenURL: cmp.Or(get("url").Text, c.url+"/oauth/tokens"), AuthStyle: oauth2.AuthStyleInParams}}
+	if c.login, err = netconf.PlanSecrets(*cfg, netconf.Resource, planLogin); err != nil {
+		return c, err
 	}
 	c.tls, err = netconf.PlanTLS(*cfg)
 	return c, err
+}
+
+func baseURL(cfg spec.Config) string { return strings.TrimRight(cfg.Get("url").Text, "/") + "/v1" }
+
+func planLogin(cfg spec.Config) (l login, _ error) {
+	l.token = strings.TrimSpace(cfg.Get("token").Text)
+	client, signed := cfg.Get("oauth"), cfg.Get("sigv4")
+	switch {
+	case client.Set && signed.Set, l.token != "" && (client.Set || signed.Set):
+		return l, spec.Errorf(cfg.Pos, "range", "catalog takes only one of token, oauth and sigv4")
+	case !validToken.MatchString(l.token):
+		return l, spec.Errorf(cfg.Get("token").Pos, "range", "token has a space or a special character; give it without the word Bearer")
+	case signed.Set:
+		l.service, l.region = signed.Sub.Get("service").Text, signed.Sub.Get("region").Text
+	case client.Set:
+		get := client.Sub.Get
+		if err := checkURL(get("url")); err != nil && get("url").Text != "" {
+			return l, err
+		}
+		l.oauth = &oauth{config: clientcredentials.Config{ClientID: get("client_id").Text, ClientSecret: get("client_secret").Text,
+			Scopes: strings.Fields(get("scope").Text), TokenURL: cmp.Or(get("url").Text, baseURL(cfg)+"/oauth/tokens"), AuthStyle: oauth2.AuthStyleInParams}}
+	}
+	return l, nil
 }
 
 func checkURL(v spec.Value) error {
