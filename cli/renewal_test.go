@@ -73,6 +73,7 @@ func TestAWorkerOutlivesItsCertificateAndPassword(t *testing.T) {
 	node.until(t, "authentication failed")
 	renewFile(t, password, "second-password")
 	pass("after")
+	worker.stop(t) // before its server
 }
 
 // statusAt sends a request over a new connection, and returns its status, or 0.
@@ -127,4 +128,23 @@ sinks:
 		expect(renewed, "202 200 403")
 		return holdsAll(seen.String(), "/lookup/"+renewed+" "+renewed, "/sink/"+renewed+" "+renewed) == nil
 	})
+}
+
+// consume --share exited if the server had a new password before its file.
+func TestAQueueMemberOutlivesItsPassword(t *testing.T) {
+	t.Parallel()
+	testseed.Slow(t)
+	plain, secure := ownAddress(t), ownAddress(t)
+	password := file(t, "password", "first-password")
+	start(t, "server", "--data", t.TempDir(), "--listen", plain, "--listen", "sasl_plaintext://"+secure, "--first-user", "anna", "--first-user-password-file", password).until(t, "listening on")
+	millrace(t, "", "config", "set", "group/g", "share.auto.offset.reset=earliest", "-b", plain).want(t, exitOK)
+	millrace(t, "before", "produce", "in", "-b", plain).want(t, exitOK)
+	member := start(t, "consume", "in", "--follow", "--share", "g", "-b", secure, "--user", "anna", "--password-file", password)
+	member.untilRows(t)
+	millrace(t, "", "user", "delete", "anna", "-b", plain).want(t, exitOK) // which closes its connections
+	member.until(t, "waiting for renewed credentials")
+	renewFile(t, password, "second-password")
+	millrace(t, "", "user", "password", "anna", "--create", "--new-password-file", password, "-b", plain).want(t, exitOK)
+	millrace(t, "after", "produce", "in", "-b", plain).want(t, exitOK)
+	member.waitFor(t, "the next record", func() bool { return strings.Contains(member.stdout.String(), "after") })
 }

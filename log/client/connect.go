@@ -44,7 +44,7 @@ func (o *ConnectOptions) current() Security {
 // is safe for concurrent use.
 type Connection struct {
 	kgo      *kgo.Client
-	cluster  Cluster
+	cluster  *kgoCluster
 	security Security
 	progress *progress
 }
@@ -163,6 +163,11 @@ func (c *Connection) Admin() *kadm.Client { return kadm.NewClient(c.kgo) }
 // lacks, such as share groups. It has connections of its own, and the caller closes it.
 func (c *Connection) NewKgo(opts ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(slices.Concat(c.kgo.Opts(), opts)...)
+}
+
+// AwaitsRenewal reports whether an error of a client from NewKgo is one that Renew or RetryLogins makes retriable.
+func (c *Connection) AwaitsRenewal(err error) bool {
+	return errors.Is(c.cluster.watchdog.renewal.classify(err), ErrRetriable)
 }
 
 // Close closes the connections and fails in-flight requests. It may be called more than once.

@@ -85,6 +85,7 @@ func (s *shareConsumer) run(ctx context.Context) error {
 		}
 		s.term.Warn("notice", fmt.Sprintf("records of %s may be delivered again, since their acknowledgement failed: %v", tp, err))
 	}}
+	o.Refused = func(err error) { s.term.Warn("notice", "waiting for renewed credentials: "+err.Error()) }
 	if s.Count == 0 && s.term.OutIsFile() {
 		o.Batch = fileBatch
 	}

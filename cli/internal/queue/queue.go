@@ -32,6 +32,8 @@ type Options struct {
 	Batch int32
 	// Unconfirmed is called, on another goroutine, if an acknowledgement fails.
 	Unconfirmed func(client.TopicPartition, error)
+	// Refused is called by Take, at most once a minute, while the member waits for renewed credentials.
+	Refused func(error)
 }
 
 // Member is a member of a share group. It is not safe for concurrent use.
@@ -39,7 +41,10 @@ type Options struct {
 // Each record that a member acquires loses one of its few delivery attempts, even if nobody looks at it.
 // So a Member fetches only during Take, and renews its locks for as long as a delivery takes.
 type Member struct {
+	conn    *client.Connection
 	kgo     *kgo.Client
+	refused func(error)
+	warned  time.Time // when refused was last called
 	batch   int
 	fetches fetchCounter
 	builder record.Builder
@@ -48,7 +53,7 @@ type Member struct {
 
 // Join starts to join the group, on connections of its own. The caller must call Leave.
 func Join(conn *client.Connection, o Options) (m *Member, err error) {
-	m = &Member{batch: int(o.Batch)}
+	m = &Member{conn: conn, refused: o.Refused, batch: int(o.Batch)}
 	m.kgo, err = conn.NewKgo(kgo.ShareGroup(o.Group), kgo.ConsumeTopics(o.Topic), kgo.WithHooks(&m.fetches),
 		kgo.ShareMaxRecords(o.Batch), kgo.ShareMaxRecordsStrict(), kgo.FetchMaxWait(fetchWait),
 		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
@@ -78,8 +83,13 @@ func (m *Member) Take(ctx context.Context, deliver func(client.TopicPartition, *
 		}
 	}
 	for _, failed := range fetched.Errors() {
-		if err == nil && !errors.Is(failed.Err, polling.Err()) {
+		switch {
+		case err != nil || errors.Is(failed.Err, polling.Err()):
+		case !m.conn.AwaitsRenewal(failed.Err):
 			err = failed.Err
+		case time.Since(m.warned) >= time.Minute:
+			m.warned = time.Now()
+			m.refused(failed.Err)
 		}
 	}
 	return accepted, err
