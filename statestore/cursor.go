@@ -156,7 +156,7 @@ func (c *Cursor) add(s *source) error {
 	return c.Page.addRow(s.partition, s.key, value, 0)
 }
 
-// source is the rows of one partition that are in memory, or those that are only on disk.
+// source is the rows of one partition that are in memory, or those that are on disk.
 type source struct {
 	partition int32
 	key       []byte
@@ -172,13 +172,9 @@ type source struct {
 // advance moves to the next row, if the span has one.
 func (s *source) advance(t *Table, span Span) bool {
 	if s.disk != nil {
-		for s.disk.next() {
-			if t.inMemory(s.partition, s.disk.key) == nil {
-				s.key, s.value = s.disk.key, s.disk.value
-				return true
-			}
-		}
-		return false
+		found := s.disk.next()
+		s.key, s.value = s.disk.key, s.disk.value
+		return found
 	}
 	if s.at < len(s.list) && s.i == len(s.list[s.at].refs) {
 		s.at, s.i = s.at+1, 0
@@ -234,7 +230,11 @@ func (t *Table) merge(span Span, memory bool, fn func(*source) (more bool, err e
 	}
 	for more && err == nil && len(open) > 0 {
 		s := open[0]
-		if more, err = fn(s); more && s.advance(t, span) {
+		// A row that memory overrides is skipped only in its turn, or every page would pass the same long run of them.
+		if s.disk == nil || t.inMemory(s.partition, s.key) == nil {
+			more, err = fn(s)
+		}
+		if more && s.advance(t, span) {
 			heap.Fix(&open, 0)
 		} else {
 			heap.Pop(&open)
