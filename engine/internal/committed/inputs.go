@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"encoding/hex"
 	"maps"
+	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
@@ -104,6 +106,29 @@ func withGivenUp(inputs []Input, added Input) []Input {
 		inputs = slices.Delete(inputs, alike[0], alike[0]+1)
 	}
 	return append(inputs, added)
+}
+
+// givenUpBefore returns the entries of GiveUpRows that a new node takes from the others, since a replay lacks those rows for it too.
+func (c *Epoch) givenUpBefore(log *Recorded, n *dsl.Node) (all []Input) {
+	var recorded []Input
+	for _, key := range slices.Sorted(maps.Keys(log.side)) {
+		var p provenance
+		if strings.HasPrefix(key, provenancePrefix) && log.sideRecord(key, &p) {
+			recorded = append(recorded, p.Inputs...)
+		}
+	}
+	for i := range n.Inputs {
+		for _, source := range c.sourcesAt(n, i) {
+			for _, in := range recorded {
+				in.Index = i
+				taken := slices.ContainsFunc(all, func(other Input) bool { return reflect.DeepEqual(in, other) })
+				if in.GivenUp && in.Verb == "" && in.Source == c.StableName(source) && !taken {
+					all = withGivenUp(all, in)
+				}
+			}
+		}
+	}
+	return all
 }
 
 // RegainRows makes the next epoch undo each GiveUpRows of a source whose files are back.

@@ -50,8 +50,12 @@ func (c *Epoch) loadProvenance(log *Recorded) {
 		if dropped { // the sinks still have its results
 			key = provenancePrefix + was
 		}
-		if !log.sideRecord(key, &p) && (dropped || hadNode(log, n, c.StableName(n))) {
+		switch {
+		case log.sideRecord(key, &p):
+		case dropped || hadNode(log, n, c.StableName(n)):
 			p.Inputs = c.unrecordedInputs(log)
+		default:
+			p.Inputs = c.givenUpBefore(log, n)
 		}
 		p.Inputs = c.presentInputs(log, n, p.Inputs)
 		c.setProvenance(n, p)

@@ -14,6 +14,13 @@ func TestAgingCases(t *testing.T) {
 	total, closed := counting("total", window{}, false, "k"), counting("closed", daily, false, "g")
 	best := part{name: "best", from: []string{"total"}, verb: top{rows: 1, order: []string{"newest"}}}
 	reshape := func(p part) revision { return changePart(p.name, func(was *part) { *was = p }) }
+	withCall := func(function string) part {
+		p := counting("early", daily, true, "k")
+		a := p.aggregate()
+		a.compute = append(a.compute, computed{name: "c1", function: function, argument: "v"})
+		p.verb = a
+		return p
+	}
 	var ids int64
 	// until returns rows of the key a that end at 09:30 of a day, and begin at 11:00 of the day before.
 	until := func(days int64) (a arrival) {
@@ -39,6 +46,17 @@ func TestAgingCases(t *testing.T) {
 		"while a new topic was empty, dropped state left no loss": {
 			file:  blueprint{parts: []part{total}},
 			steps: []step{until(3), deployment{revision: moveSource}, deployment{revision: reshape(counting("total", window{}, false, "g")), answer: answerDrop}, until(4)},
+		},
+		"an operator that was added after a rewind did not know of a deleted file": {
+			file: blueprint{bounded: true, parts: []part{total}},
+			steps: []step{
+				until(3), until(4), trim{[]string{"s1"}, 0}, agedRewind{to: never, consents: true},
+				deployment{revision: addParts(counting("added", window{}, false, "g")), rebuildsAll: true},
+			},
+		},
+		"a call of another type was refused, because a ranking held final windows": {
+			file:  blueprint{parts: []part{withCall("max"), {name: "best", from: []string{"early"}, verb: top{rows: 2, order: []string{"newest"}}}}},
+			steps: []step{until(3), until(4), trim{[]string{"s1"}, 0}, deployment{revision: reshape(withCall("avg")), rebuildsAll: true}},
 		},
 		"a second rewind forgot a deleted file": {
 			file:  blueprint{bounded: true, parts: []part{total, counting("early", daily, true, "k")}},

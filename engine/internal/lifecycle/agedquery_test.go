@@ -73,7 +73,10 @@ func (a *aging) checkQuery(p part, from, to int64) {
 	for _, x := range answer {
 		unmatched[x.format(columns)]++
 	}
-	for _, slot := range sortedKeys(held.slots) {
+	// The newest come first, since a row of a former shape can look like one of them.
+	slots := sortedKeys(held.slots)
+	slices.SortStableFunc(slots, func(x, y string) int { return held.slots[y].step - held.slots[x].step })
+	for _, slot := range slots {
 		r := held.slots[slot]
 		former := r.step < a.career(p.name).reshaped
 		wanted := modelRows(models, held.identity, r.values)

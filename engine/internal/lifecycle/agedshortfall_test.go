@@ -102,6 +102,9 @@ func (p *past) recordKept(was, part part, policy engine.StatePolicy) {
 	for _, call := range addedCalls(was, part) {
 		c.calls[call.name] = p.now
 		s := shortfall{column: call.name, gapEnd: end, spreads: end != never}
+		if end != never && p.filters != nil { // a replay would count other rows than the other calls have
+			s.gapEnd = p.clock
+		}
 		// A total knows that a group has all its rows only if nothing but deletions has happened to it.
 		undisturbed := p.filters == nil && p.lastReplaced(part.name) == 0 && !slices.ContainsFunc(p.sent, func(r sentRecord) bool { return r.retired > 0 })
 		if a.window.kind == "" && part.from[0] == streamPort && undisturbed {

@@ -44,6 +44,7 @@ func (in *inputs) storedAs(n *dsl.Node, input int, schema *columnar.Schema, kind
 	for _, c := range schema.Columns {
 		at := l.Schema.Index(c.Name)
 		switch {
+		case at >= 0 && in.redefines(n.Inputs[input], c.Name): // whatever its type was, dropRedefined follows
 		case at >= 0 && !fits(l.Schema.Columns[at].Type, c.Type), at < 0 && !l.OthersUnread && !c.Type.Nullable:
 			return nil
 		case at < 0 && !l.OthersUnread:
@@ -52,6 +53,13 @@ func (in *inputs) storedAs(n *dsl.Node, input int, schema *columnar.Schema, kind
 		l.from = append(l.from, at)
 	}
 	return l
+}
+
+// redefines reports whether a table of windows on some edges now computes a column in another way.
+func (in *inputs) redefines(edges []dsl.Edge, column string) bool {
+	return plan.IsTable(edges[0]) && slices.ContainsFunc(plan.PathsTo(edges...), func(path plan.TablePath) bool {
+		return in.last.Redefined(path.Origin, in.recorded, path.Carries(column))
+	})
 }
 
 func fits(was, now columnar.Type) bool { return was.SameValues(now) && (now.Nullable || !was.Nullable) }
