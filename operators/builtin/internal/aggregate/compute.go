@@ -56,6 +56,7 @@ type computation struct {
 	warnings  spec.Errors
 	emptyRow  bool     // there is a result for no input; see emptyrow.go
 	guarded   []string // the arguments of the last call that are null where they fail; see tried.go
+	combined  bool     // the entry that is being planned has different calls; see late.go
 	late      bycolumn.Late
 	flags     []string // the columns that waiting rows have for the late calls; see late.go
 	masks     []uint32 // the words of the masked calls
@@ -95,8 +96,8 @@ type call struct {
 
 	id, definition string // see identify
 	late           bycolumn.Rule
-	flag           int // of a late call: its index in computation.flags
-	masked         bool
+	flag           int    // of a late call: its index in computation.flags
+	masked         bool   // its groups have a mask
 	mask           uint32 // the word, if it is masked
 }
 

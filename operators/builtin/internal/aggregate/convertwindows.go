@@ -81,12 +81,18 @@ func (v *converter) carried(start func(label int64) int64) error {
 		complete := found && start(int64(last)) >= v.Since
 		for i, from := range v.from {
 			k := &v.now.calls[i]
+			if from != nil && k.hides() && from.late == bycolumn.Accepted { // its result may be partial
+				continue
+			}
 			if from != nil {
+				if err := copyCall(to, k, old, from); err != nil {
+					return err
+				}
 				continue
 			}
 			if whole := complete && !k.skipsRows; !whole {
 				v.lack = max(v.lack, bycolumn.LacksUnreplayed)
-				if !found || k.masked {
+				if !found || k.hides() {
 					continue
 				}
 			}
@@ -94,7 +100,7 @@ func (v *converter) carried(start func(label int64) int64) error {
 				return err
 			}
 		}
-		return v.keep(to, old)
+		return nil
 	})
 }
 

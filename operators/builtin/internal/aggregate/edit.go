@@ -37,7 +37,7 @@ func (t *trailing) ByColumn() bycolumn.State { return t.compute }
 func (c *computation) Calls() (calls []bycolumn.Call) {
 	for i := range c.notes {
 		k := &c.calls[i]
-		calls = append(calls, bycolumn.Call{ID: k.id, Entries: c.entriesOf(c.columns[i].Name), Late: k.late})
+		calls = append(calls, bycolumn.Call{ID: k.id, Entries: c.entriesOf(c.columns[i].Name), Late: c.late[k.id]})
 	}
 	return calls
 }
@@ -97,7 +97,10 @@ func (c *computation) EditOf(layout statestore.StateLayout) bycolumn.Edit {
 	e := &edit{was: was, now: c, from: make([]*call, len(c.notes))}
 	for i := range e.from {
 		k := &c.calls[i]
-		at := slices.IndexFunc(was.calls, func(o call) bool { return o.id == k.id })
+		at := slices.IndexFunc(was.calls, func(o call) bool { return o.id == k.id && o.late == k.late })
+		if at < 0 {
+			at = slices.IndexFunc(was.calls, func(o call) bool { return o.id == k.id })
+		}
 		if at < 0 || !c.meansSameIn(was.zone, k) {
 			continue
 		}

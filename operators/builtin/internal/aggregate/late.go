@@ -14,9 +14,12 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// A late call was added when some of the input was gone; see bycolumn.Rule. If it is masked, one more word of each
-// group, the mask, is not zero while the call lacks rows of that group, and its result is then null. Masks merge with
-// their groups. The call goes on counting behind the null, so to accept its values is only to drop the word.
+// A late call was added when some of the input was gone; see bycolumn.Rule. One more word of each group, the mask,
+// is not zero while the call lacks rows of that group, and its result is then null. Masks merge with their groups.
+// The call goes on counting behind the null, so to accept its values is only to ignore the word.
+//
+// An entry that combines several calls never ignores it: a week's sum over a year's count is the mean of nothing. If
+// another entry shows the same call alone, the operator has that call twice, once under each rule.
 //
 // Rows that wait in state may be older than the call, and lack the columns that it reads. So a waiting row has a
 // flag for each late call, which is null in those. They set the mask when they join their group.
@@ -37,7 +40,10 @@ func (c *computation) applyRule(maskable bool) bool {
 	if k.late = c.late[k.id]; k.late == "" {
 		return false
 	}
-	k.masked = maskable && k.late == bycolumn.Masked
+	if c.combined {
+		k.late = bycolumn.Masked
+	}
+	k.masked = maskable
 	c.notes[last] += lateSuffix(k.late)
 	name := "= has " + k.id
 	if k.flag = slices.Index(c.flags, name); k.flag < 0 {
@@ -62,6 +68,9 @@ func (k *call) reads(program int) bool {
 }
 
 func (k *call) isLate() bool { return k.late != "" }
+
+// hides reports whether the call is null for a group whose mask is set.
+func (k *call) hides() bool { return k.masked && k.late == bycolumn.Masked }
 
 // lateColumns returns the columns of the input that only late calls need.
 func (c *computation) lateColumns(key []string) []string {
@@ -103,7 +112,7 @@ func (c *computation) mergeMasks(m *aggfunc.Merge) {
 func (c *computation) masking(accs []aggfunc.Accumulator) []aggfunc.Accumulator {
 	emitters := slices.Clone(accs)
 	for i, k := range c.calls {
-		if k.masked {
+		if k.hides() {
 			emitters[i] = masked{accs[i], k.mask}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/bycolumn"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -58,15 +59,23 @@ func (c *computation) addEntries(r *verb.Reader, list spec.Value) {
 	}
 	markUntried(entries, identities)
 	columns, failures := map[string]string{}, map[string][]string{} // by identity
+	accepted := map[string]bool{}                                   // likewise, of the accepted calls: c.combined as they were first added
 	for _, e := range entries {
 		r.Add(e.err)
 		// Sorted, so that an expression can be rearranged without a change to the state's layout.
 		slices.SortStableFunc(e.calls, func(a, b *expr.Call) int { return strings.Compare(identities[a], identities[b]) })
+		c.combined = slices.ContainsFunc(e.calls, func(call *expr.Call) bool { return identities[call] != identities[e.calls[0]] })
 		for _, call := range e.calls {
 			id := identities[call]
+			if combined, is := accepted[id]; is && combined != c.combined {
+				id += " again"
+			}
 			if columns[id] == "" {
 				columns[id], c.guarded = freeName(id, r.Schema), nil
 				r.Add(c.add(spec.Entry{Key: columns[id], Pos: e.Pos, Value: e.Value}, call, r.Schema))
+				if n := len(c.calls); n > 0 && c.late[c.calls[n-1].id] == bycolumn.Accepted {
+					accepted[id] = c.combined
+				}
 				failures[id] = c.countFailures(r, e, c.guarded)
 			}
 			e.results[call], call.NullIf = columns[id], slices.Clone(failures[id])

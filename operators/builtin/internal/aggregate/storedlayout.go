@@ -186,7 +186,7 @@ func (s *formerCalls) addDescribed(d description, note string) bool {
 	}
 	k := call{function: f, plan: plan, arg: args[0].Program, by: args[1].Program, conditional: d.where != "", late: d.late}
 	k.id, k.definition = identify(note, plan)
-	k.masked = d.late == bycolumn.Masked && !isNeighbor(f) && !countsFailures(f, d.where)
+	k.masked = k.isLate() && !isNeighbor(f) && !countsFailures(f, d.where)
 	if d.ofTable {
 		k.plan = plan.OverTable
 	}

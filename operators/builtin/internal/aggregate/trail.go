@@ -225,7 +225,7 @@ func (t *trail) process(rows []int32, store trailWriter, out trailOutput) error 
 			return err
 		}
 		for call = range out.results {
-			if k := &t.states.compute.calls[call]; k.masked && t.states.table.Words()[t.slot[0]+k.mask] != 0 {
+			if k := &t.states.compute.calls[call]; k.hides() && t.states.table.Words()[t.slot[0]+k.mask] != 0 {
 				out.results[call].AppendNull()
 			} else if c := t.tracked[call]; c.acc != nil {
 				t.trackers[c.tracker].Emit(c.acc, t.keys.Words()[int(key)+trailWords+c.tracker], out.results[call])
