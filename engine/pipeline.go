@@ -29,6 +29,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/state"
 	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/engine/internal/upgrade"
+	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
@@ -121,6 +122,11 @@ func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
 	o.complete(ctx)
 	s := o.newPipeline().shard
 	s.Log.WarnOfSinkTopics(ctx)
+	if before, err := outputs.Read(ctx, o.Cluster, o.Graph.Name); err == nil { // otherwise no query reads its sinks
+		for _, sink := range outputs.Of(o.Graph).Reshaped(before) {
+			s.Logger.Warn(sink.ReshapeWarning(o.Graph.Name), "sink", sink.Name, "topic", sink.Topic)
+		}
+	}
 	return upgrade.Plan(ctx, s, o.State)
 }
 

@@ -2,6 +2,7 @@ package outputs
 
 import (
 	"slices"
+	"time"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/operators/columnar"
@@ -14,6 +15,17 @@ type Loss struct {
 	Cause    string   `json:"cause"`
 	// Since is the event time, in microseconds, from which it counts all rows; nil if that is unknown.
 	Since *int64 `json:"since,omitempty"`
+	// Unread is set if Operator names a source that has gone without some records. It has the others from before Since.
+	Unread bool `json:"unread,omitzero"`
+}
+
+// UnreadText describes a loss that is Unread.
+func (l Loss) UnreadText() string {
+	when := ""
+	if l.Since != nil {
+		when = " from before " + time.UnixMicro(*l.Since).UTC().Format(time.RFC3339)
+	}
+	return "source " + l.Operator + " lacks some rows" + when + ", because " + l.Cause
 }
 
 // Losses holds the losses that each sink inherits, by its name.

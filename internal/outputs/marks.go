@@ -120,7 +120,7 @@ func Succeed(ctx context.Context, c *client.Client, last, next []byte, rewinds R
 			continue
 		}
 		s.Since, s.Untagged = old.Since, old.Untagged
-		s.Versions = old.Versions
+		s.Versions, s.Former = old.Versions, old.Former
 		if s.continues(old) && s.equal(&old.Encoding) && s.takesLedger(old) {
 			continue
 		}
@@ -139,8 +139,7 @@ func Succeed(ctx context.Context, c *client.Client, last, next []byte, rewinds R
 // follow sets the marks of a sink whose records begin at end, after those of old. It reports whether Since is new.
 // Its Versions may take that many bytes.
 func (s *Sink) follow(old *Sink, end *Mark, bytes int) bool {
-	if !s.continues(old) {
-		s.Since, s.Versions = end, nil
+	if !s.continues(old) && !s.endShape(old, end) {
 		return true
 	}
 	if !s.takesLedger(old) {

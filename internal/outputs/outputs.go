@@ -59,6 +59,8 @@ type Sink struct {
 	WindowGrid string `json:"window_grid,omitempty"`
 	// Since is where the records begin that fit this description; nil if all do.
 	Since *Mark `json:"since,omitempty"`
+	// Former describes the last records before Since, oldest first; see Fitting.
+	Former []FormerShape `json:"former,omitempty"`
 	// Rewinds are those of its topic.
 	Rewinds []Mark `json:"rewinds,omitempty"`
 	// Versions lists the earlier encodings of its records, oldest first.
@@ -103,6 +105,7 @@ func sinkOf(g *dsl.Graph, n *dsl.Node) Sink {
 	for _, c := range n.Schema.Columns {
 		s.Columns = append(s.Columns, Column{c.Name, c.Type.String(), c.Path()})
 	}
+	s.Definitions = definitionsOf(g, n)
 	for _, name := range slices.Sorted(maps.Keys(n.Format.Config.Values)) {
 		switch v := n.Format.Config.Values[name]; {
 		case v.Type == spec.Zone && name == "zone": // also the default, which a query's zone must not replace

@@ -21,6 +21,8 @@ type Encoding struct {
 	Format  string            `json:"format"`
 	Options map[string]string `json:"options,omitempty"` // of the format
 	Columns []Column          `json:"columns"`
+	// Definitions has a hash for each column that an aggregate computes under that name; see Redefines.
+	Definitions map[string]string `json:"definitions,omitempty"`
 }
 
 // Column is a column of a Sink.
@@ -76,7 +78,8 @@ func (e *Encoding) holds(columns []string, of *Encoding) bool {
 }
 
 func (e *Encoding) equal(o *Encoding) bool {
-	return e.Format == o.Format && maps.Equal(e.Options, o.Options) && reflect.DeepEqual(e.Columns, o.Columns)
+	return e.Format == o.Format && maps.Equal(e.Options, o.Options) && reflect.DeepEqual(e.Columns, o.Columns) &&
+		!slices.ContainsFunc(e.Columns, func(c Column) bool { return e.Redefines(c.Name, o) })
 }
 
 // check returns the columns, or why the Encoding cannot be used.
@@ -130,8 +133,10 @@ func (s *Sink) limitVersions(bytes int) {
 		if len(s.Versions) > 0 {
 			next = &s.Versions[0].Encoding
 		}
-		if !first.ByName() || first.Format != next.Format {
-			s.Since = &first.Until
+		if s.Since != nil && s.Since.Reaches(first.Until) {
+			s.Former = slices.DeleteFunc(slices.Clone(s.Former), func(f FormerShape) bool { return f.Since == nil || !f.Since.Reaches(first.Until) })
+		} else if !first.ByName() || first.Format != next.Format {
+			s.Since, s.Former = &first.Until, nil
 		}
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/outputs"
-	"github.com/millrace/millrace/internal/shell"
 )
 
 // outputsRecord is the last record under outputs.Key.
@@ -87,8 +86,7 @@ func (r *Reporter) succeed(ctx context.Context, last outputsRecord, rewinds outp
 		return fmt.Errorf("find the ends of the sinks' topics: %w", err)
 	}
 	for _, s := range changed {
-		r.Logger.Warn("the sink's keys or windows have changed, so queries and charts leave out the topic's earlier records; "+
-			"if results are missing, use "+shell.Rewind(r.Pipeline, "earliest"), "sink", s.Name, "topic", s.Topic)
+		r.Logger.Warn(s.ReshapeWarning(r.Pipeline), "sink", s.Name, "topic", s.Topic)
 	}
 	r.succeeds = &last
 	r.rewinds = rewinds

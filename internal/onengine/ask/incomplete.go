@@ -29,9 +29,12 @@ func (p *Plan) noteSinkLosses() {
 			counts = "count"
 		}
 		switch {
+		case l.Since != nil && l.Ends && ownTime && !from.IsZero() && from.UnixMicro() >= *l.Since:
+		case l.Unread:
+			p.notef(incomplete+"%s", l.UnreadText())
 		case l.Since == nil:
 			p.notef(incomplete+"%s %s only a part of the rows, because %s", what, counts, l.Cause)
-		case !l.Ends || !ownTime || from.IsZero() || from.UnixMicro() < *l.Since:
+		default:
 			p.notef(incomplete+"%s %s only rows since %s, because %s", what, counts, question.TimeText(time.UnixMicro(*l.Since)), l.Cause)
 		}
 	}
@@ -79,7 +82,8 @@ func (t *topicInput) replacedBefore() (marks []*outputs.Mark) {
 			marks = append(marks, &m)
 		}
 	}
-	return slices.DeleteFunc(append(marks, t.sink.Since, t.sink.Refreshed), func(m *outputs.Mark) bool { return m == nil })
+	since, _ := t.sink.Fitting()
+	return slices.DeleteFunc(append(marks, since, t.sink.Refreshed), func(m *outputs.Mark) bool { return m == nil })
 }
 
 // trimmedNote returns the note on records that the topic has deleted, if they can have been in the query's range.

@@ -18,7 +18,7 @@ import (
 // table the numbers are those of its last rows.
 type lacking struct {
 	columns           []*lackingColumn // those that the query uses
-	partition, offset string           // the columns with a record's place; "" if no version is known to lack any
+	partition, offset string           // the columns with a record's place; "" if no version is known to lack or redefine any
 	versions          []version
 }
 
@@ -26,6 +26,8 @@ type lackingColumn struct {
 	columnar.Column
 	inVersions bool // a version is known to lack it
 	rows       atomic.Int64
+	redefined  bool         // a version has computed it in another way
+	former     atomic.Int64 // the rows that have such a value
 }
 
 // planLacking sets p.lacking, and the steps that give the rows the types of s. A row outside the query's range
@@ -42,7 +44,8 @@ func (p *Plan) planLacking(s *infer.Source, versions []version, in *question.Inp
 		}
 		used := &lackingColumn{Column: columnar.Column{Name: name, Type: c.Type}}
 		used.inVersions = slices.ContainsFunc(versions, func(v version) bool { return slices.Contains(v.lacks, name) })
-		if used.inVersions {
+		used.redefined = slices.ContainsFunc(versions, func(v version) bool { return p.sink().Redefines(name, v.Encoding) })
+		if used.inVersions || used.redefined {
 			l.partition, l.offset = p.recordPart(s, in, "partition"), p.recordPart(s, in, "offset")
 		}
 		// Nothing replaces the rows of a stream, and one that is followed cannot begin again.
@@ -85,6 +88,9 @@ func (l *lacking) keep(columns []*lackingColumn, b *columnar.Batch, sel []int32)
 	sel = slices.AppendSeq(sel, b.Selected())
 	for _, c := range columns {
 		values := b.Cols[b.Schema.Index(c.Name)]
+		if c.redefined {
+			l.countFormer(b, c)
+		}
 		if values.NullN() == 0 || c.Type.Nullable && !c.inVersions {
 			continue
 		}
@@ -112,10 +118,33 @@ func (l *lacking) lacks(b *columnar.Batch, c *lackingColumn) func(row int32) boo
 	if !c.Type.Nullable {
 		return func(int32) bool { return true }
 	}
+	versionOf := l.versionsOf(b)
+	return func(row int32) bool { return slices.Contains(versionOf(row).lacks, c.Name) }
+}
+
+// countFormer counts the rows of b whose value in a column an earlier version has computed in another way.
+func (l *lacking) countFormer(b *columnar.Batch, c *lackingColumn) {
+	var rows int64
+	values := b.Cols[b.Schema.Index(c.Name)]
+	versionOf, present := l.versionsOf(b), l.versions[len(l.versions)-1]
+	for row := range b.Selected() {
+		switch {
+		case values.IsNull(int(row)) || !present.Redefines(c.Name, versionOf(row).Encoding):
+		case b.Back != nil && b.Back[row]:
+			rows--
+		default:
+			rows++
+		}
+	}
+	c.former.Add(rows)
+}
+
+// versionsOf returns a function that finds the version of a row of b.
+func (l *lacking) versionsOf(b *columnar.Batch) func(row int32) *version {
 	partitions, offsets := columnar.Int64s(b.Cols[b.Schema.Index(l.partition)]), columnar.Int64s(b.Cols[b.Schema.Index(l.offset)])
-	return func(row int32) bool {
+	return func(row int32) *version {
 		i := slices.IndexFunc(l.versions, func(v version) bool { return offsets[row] < v.end(int32(partitions[row])) })
-		return slices.Contains(l.versions[i].lacks, c.Name)
+		return &l.versions[i]
 	}
 }
 
@@ -128,6 +157,9 @@ func (r *run) checkLacking() error {
 	next := *r.Plan
 	var changed []string
 	for _, c := range r.lacking.columns {
+		if c.former.Load() > 0 {
+			r.note(fmt.Sprintf(incomplete+"%s was computed in another way before an edit, and the rows that have not been written again have those values", c.Name))
+		}
 		switch {
 		case c.rows.Load() <= 0:
 		case c.Type.Nullable:

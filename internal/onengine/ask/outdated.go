@@ -1,6 +1,7 @@
 package ask
 
 import (
+	"cmp"
 	"context"
 	"reflect"
 	"slices"
@@ -22,6 +23,7 @@ type outdated struct {
 	before []int64 // by partition
 	column string  // "" for the record's timestamp
 	from   int64
+	since  []int64 // by partition, the first of them; nil for the topic's beginning
 }
 
 // skipOutdated leaves out the records of a sink's topic that its marks have outdated.
@@ -40,8 +42,26 @@ func (p *Plan) skipOutdated(described *client.Topic) {
 			p.notef("the results that a rewind writes again count only once: their earlier records are left out")
 		}
 	}
-	if m := t.sink.Since; m != nil && t.leaveOut(&outputs.Mark{TopicID: m.TopicID, Offsets: m.Offsets}, described) {
-		p.notef("records from before the sink's keys or windows changed are left out; if results are missing, use %s", p.rewindAll())
+	p.skipOtherShapes(described)
+}
+
+// skipOtherShapes leaves out the records that have other keys or windows than the sink has now.
+func (p *Plan) skipOtherShapes(described *client.Topic) {
+	t, which := p.topic, ""
+	m, others := t.sink.Fitting()
+	if m != nil && t.leaveOut(&outputs.Mark{TopicID: m.TopicID, Offsets: m.Offsets}, described) {
+		which = "records from before the sink's keys or windows changed"
+	}
+	for _, other := range others {
+		if before, applies := t.offsets(&other.Until, described); applies {
+			since, _ := t.offsets(cmp.Or(other.Since, &outputs.Mark{}), described)
+			t.outdated = append(t.outdated, outdated{before: before, from: columnar.MinTime, since: since})
+			which = "records from while the sink's keys or windows were changed"
+		}
+	}
+	if which != "" {
+		pipeline, _, _ := strings.Cut(p.q.Source, ":")
+		p.notef("%s are left out; %s", which, t.sink.ReshapeAdvice(pipeline))
 	}
 }
 
@@ -98,7 +118,7 @@ func (t *topicInput) leaveOut(m *outputs.Mark, described *client.Topic) bool {
 			t.starts[tp], t.from[tp] = max(t.starts[tp], before[tp.Partition]), max(t.from[tp], before[tp.Partition])
 		}
 	} else if applies {
-		t.outdated = append(t.outdated, outdated{before, m.Column, *m.From})
+		t.outdated = append(t.outdated, outdated{before: before, column: m.Column, from: *m.From})
 	}
 	return applies
 }
@@ -128,6 +148,7 @@ func (p *Plan) sieve(part func(string) string) *question.Sieve {
 			times := columnar.Int64s(column)
 			sel = slices.DeleteFunc(sel, func(row int32) bool {
 				before := partitions[row] < int64(len(o.before)) && offsets[row] < o.before[partitions[row]]
+				before = before && (o.since == nil || offsets[row] >= o.since[partitions[row]])
 				if before && column.IsNull(int(row)) {
 					undated.Store(true)
 					return true

@@ -41,7 +41,7 @@ func (p *Plan) findDropped(ctx context.Context, described *client.Topic) error {
 		_, t.untagged = t.offsets(t.sink.Untagged, described)
 	}
 	t.untagged = t.untagged || !t.sink.Tagged && t.sink.Bounded
-	if t.untagged && t.sink.Windows != "" && t.sink.Key == nil {
+	if t.untagged && !t.sink.Table && t.sink.Windows != "" && t.sink.Key == nil {
 		p.notef("the rows of %s have no stable key, so outdated results of earlier runs can be among them", p.q.Source)
 	}
 	return nil
