@@ -167,7 +167,7 @@ func (r *replayReader) enter(end position) error {
 	}
 	found, ok := r.source.folderOf(r.path).locate(r.path, end)
 	if !ok {
-		r.source.env.Lose("file_not_replayed", end.lines(), "a file that was read before is gone or was rewritten; the rebuilt state lacks its rows: "+r.path)
+		r.source.env.Lose("file_not_replayed", end.lines(), "a file that was read before is gone or was rewritten; state that is kept still has its rows, but what is computed again lacks them: "+r.path)
 		return nil
 	}
 	in, err := openInput(found)

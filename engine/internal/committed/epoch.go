@@ -310,7 +310,7 @@ func (c *Epoch) checkTopicID(topic string, id [16]byte) error {
 	}
 	now := hex.EncodeToString(id[:])
 	if was := c.topicIDs[topic]; was != "" && was != now {
-		return c.recreatedError("topic %s was deleted and created again since epoch %d of pipeline %s, which used the old topic", topic, c.Number.Load(), c.plan.Graph.Name)
+		return c.recreatedError(topic, "was deleted and created again since epoch %d of pipeline %s, which used the old topic", c.Number.Load(), c.plan.Graph.Name)
 	}
 	c.topicIDs[topic] = now
 	return nil
@@ -322,12 +322,18 @@ func (c *Epoch) CheckSplitsTopic(last uint64) error {
 	if last <= c.Number.Load() {
 		return nil
 	}
-	return c.recreatedError("topic %s does not hold epoch %d of pipeline %s, which is committed: it was deleted or has lost records, and positions are lost with them", c.plan.SplitsTopic(), last, c.plan.Graph.Name)
+	return c.recreatedError(c.plan.SplitsTopic(), "does not hold epoch %d of pipeline %s, which is committed: it was deleted or has lost records, and positions are lost with them", last, c.plan.Graph.Name)
 }
 
 // recreatedError returns a client.ErrTopicRecreated with advice.
-func (c *Epoch) recreatedError(format string, args ...any) error {
-	return fmt.Errorf("%w: %s; %s", client.ErrTopicRecreated, fmt.Sprintf(format, args...), startOver(c.plan))
+func (c *Epoch) recreatedError(topic, format string, args ...any) error {
+	advice := startOver(c.plan)
+	for _, f := range c.plan.Sources {
+		if c.plan.SourceTopic(f.Head) == topic && !plan.HasIntake(f.Head) {
+			advice = fmt.Sprintf("to keep all state and results, send the new records to a topic of another name, and point source %s at it; %s", f.Head.Name, advice)
+		}
+	}
+	return fmt.Errorf("%w: topic %s %s; %s", client.ErrTopicRecreated, topic, fmt.Sprintf(format, args...), advice)
 }
 
 // startOver returns the advice for a pipeline that cannot continue.

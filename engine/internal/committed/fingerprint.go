@@ -38,6 +38,7 @@ type Fingerprints struct {
 	// Paths holds, for each reader of tables, a hash of the way to each input and one of its own expressions. Columns
 	// holds a hash of each column of the tables that keep their state when those are edited. Streams holds, for each
 	// input, a hash of the way that the stored rows of a stream have come. All are by stable name; see paths.go.
+	// Paths also has the pathBehindResults of each sink, by targetID.
 	Paths   map[string][]string          `json:"paths,omitempty"`
 	Columns map[string]map[string]string `json:"columns,omitempty"`
 	Streams map[string][]string          `json:"streams,omitempty"`
@@ -103,6 +104,7 @@ func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 	for _, n := range c.plan.TableSinks() {
 		id := c.TargetID(n)
 		f.Targets[id] = c.TargetRecord(n)
+		f.Paths[id] = []string{c.pathBehindResults(n)}
 		if last.Assumes(dsl.Sink, c.StableName(n), id) {
 			f.Assumed = append(f.Assumed, id)
 		}
@@ -185,9 +187,7 @@ func (c *Epoch) targetRecord(sink *dsl.Node, layoutOf func(table *dsl.Node) stri
 	r := TargetRecord{Table: c.StableName(path.Origin)}
 	r.Rows = digest(func(w io.Writer) {
 		c.describePath(w, path)
-		fmt.Fprintf(w, "format %q\n", sink.Format.Name)
-		describeConfig(w, sink.Format.Config, nil)
-		describeConfig(w, sink.Config, func(v spec.Value) bool { return v.Type == spec.Expr || v.Type == spec.ExprMap })
+		describeSink(w, sink)
 	})
 	r.Keys = digest(func(w io.Writer) {
 		fmt.Fprintf(w, "%q", r.Table)
@@ -204,6 +204,21 @@ func (c *Epoch) targetRecord(sink *dsl.Node, layoutOf func(table *dsl.Node) stri
 		}
 	})
 	return r
+}
+
+// pathBehindResults returns a hash of what TargetRecord.Rows covers, except the table's own columns.
+func (c *Epoch) pathBehindResults(sink *dsl.Node) string {
+	_, path := plan.PathTo(sink.Inputs[0][0]).Results()
+	return digest(func(w io.Writer) {
+		c.describeSteps(w, path)
+		describeSink(w, sink)
+	})
+}
+
+func describeSink(w io.Writer, sink *dsl.Node) {
+	fmt.Fprintf(w, "format %q\n", sink.Format.Name)
+	describeConfig(w, sink.Format.Config, nil)
+	describeConfig(w, sink.Config, func(v spec.Value) bool { return v.Type == spec.Expr || v.Type == spec.ExprMap })
 }
 
 // describePath writes what decides a path's rows. Of the nodes' names, only the table's stable one does.

@@ -87,7 +87,8 @@ func (c *Epoch) Converted(n *dsl.Node) {
 }
 
 // RearrangesColumns reports whether columns of a table were removed or renamed since the last epoch, and none is new.
-func (c *Epoch) RearrangesColumns(table *dsl.Node) bool {
+// That includes another order or spelling, if nothing else has changed on the way to a sink.
+func (c *Epoch) RearrangesColumns(table, sink *dsl.Node) bool {
 	if c.loaded.Fingerprints == nil {
 		return false
 	}
@@ -98,7 +99,8 @@ func (c *Epoch) RearrangesColumns(table *dsl.Node) bool {
 			return false
 		}
 	}
-	return !maps.Equal(was, now)
+	id := c.TargetID(sink)
+	return !maps.Equal(was, now) || len(now) > 0 && slices.Equal(c.loaded.Fingerprints.Paths[id], c.Fingerprints.Paths[id])
 }
 
 // KeysUnder returns the TargetRecord.Keys that a table's sink had while the table's state had another layout.

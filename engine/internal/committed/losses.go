@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/bycolumn"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -34,6 +35,8 @@ type StateLoss struct {
 func (l StateLoss) Text() string {
 	subject := "it counts"
 	switch {
+	case l.Unread:
+		return l.UnreadText()
 	case l.Inherited:
 		subject = l.Operator + " counts"
 	case l.Columns != nil:
@@ -73,6 +76,47 @@ func (c *Epoch) NewLoss(n *dsl.Node, cause string, since int64) StateLoss {
 		l.Since = new(since + (second-since%second)%second)
 	}
 	return c.heldBy(n, l)
+}
+
+// LoseUnread makes the next epoch record the loss of the unread records that a run continues without. It replaces an
+// earlier one of the same source. Their event times are unknown, but they were written before now.
+func (c *Epoch) LoseUnread(s *RecoveryScan) {
+	for _, f := range c.plan.Sources {
+		source := f.Head
+		if !slices.ContainsFunc(s.Resume.Gaps, func(gap Loss) bool { return gap.Node == source }) {
+			continue
+		}
+		end := columnar.MaxTime
+		if now := time.Now(); source.EventTime != nil && !c.plan.Tables[source] && c.HighestRead(s.Recorded, source) <= now.UnixMicro() {
+			end = now.Add(source.EventTime.MaxAhead).UnixMicro()
+		}
+		l := c.NewLoss(source, "they were deleted before it read them", end)
+		l.Unread, l.Inherited = true, true
+		for _, n := range c.plan.Graph.Nodes {
+			if !hasProvenance(n) || !slices.Contains(plan.SourcesOf(n), source) {
+				continue
+			}
+			c.SetLosses(n, slices.DeleteFunc(c.Losses(n), func(was StateLoss) bool { return was.Unread && was.Operator == source.Name }))
+			if !slices.ContainsFunc(c.allLosses()[n], l.is) { // or it inherits it
+				c.AddLoss(n, l)
+			}
+		}
+	}
+}
+
+// renameLosses gives the losses that a node has recorded the present names of their components.
+func (c *Epoch) renameLosses(n *dsl.Node, losses []StateLoss, was StableNames) {
+	for i, l := range losses {
+		kind := dsl.Operator
+		if l.Unread {
+			kind = dsl.Source
+		}
+		if !l.Inherited {
+			losses[i].Operator = n.Name
+		} else if now := c.Names.Owners(kind)[was[kind.String()][l.Operator].As]; now != "" {
+			losses[i].Operator = now
+		}
+	}
 }
 
 // heldBy returns a loss as a node records it.
@@ -127,6 +171,8 @@ func (c *Epoch) EndLosses(operators []*dsl.Node, again func(*dsl.Node) int64) {
 func (c *Epoch) outlasts(l StateLoss, n *dsl.Node, before int64) bool {
 	at, known := c.EmittedBy(n)
 	switch t := n.Op.Timing; {
+	case l.Unread:
+		return true
 	case before == columnar.MinTime:
 		return false
 	case l.Final || l.Columns != nil || l.Open == nil: // it can concern windows that were final before it
@@ -166,6 +212,12 @@ func (c *Epoch) inheritLosses() {
 	}
 }
 
+// passesBy reports whether a node does not inherit a loss. An aggregate gets a column that final windows lack from a
+// replay, and records its own loss for that.
+func (l StateLoss) passesBy(n *dsl.Node) bool {
+	return l.Final && (copiesLosses(n) || l.Columns != nil && bycolumn.Of(n.Op) != nil)
+}
+
 func copiesLosses(n *dsl.Node) bool {
 	return plan.Keyed(n) && hasProvenance(n) && !n.Op.Lookup && !plan.ReadsOnlyTables(n)
 }
@@ -181,7 +233,7 @@ func (c *Epoch) allLosses() map[*dsl.Node][]StateLoss {
 		for i, edges := range n.Inputs {
 			for _, e := range slices.DeleteFunc(slices.Clone(edges), plan.CarriesRejected) {
 				for _, l := range all[e.From] {
-					if l.Final && copiesLosses(n) || slices.ContainsFunc(losses, l.is) {
+					if l.passesBy(n) || slices.ContainsFunc(losses, l.is) {
 						continue
 					}
 					if plan.Keyed(n) && plan.IsTableInput(n, i) && !plan.ReadsOnlyTables(n) { // a row of any time can miss its partner
@@ -220,7 +272,7 @@ func (c *Epoch) publishLosses() *publishedLosses {
 			if n.Kind == dsl.Sink {
 				c.published.sinks = merged(c.published.sinks, outputs.Losses{n.Name: append(c.published.sinks[n.Name], l.Loss)})
 			}
-			if !slices.ContainsFunc(shown, l.is) {
+			if !l.Unread && !slices.ContainsFunc(shown, l.is) { // the status counts unread rows at their source
 				shown, c.published.nodes = append(shown, l), append(c.published.nodes, l.status(n))
 			}
 		}

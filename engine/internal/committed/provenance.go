@@ -58,6 +58,7 @@ func (c *Epoch) loadProvenance(log *Recorded) {
 			p.Inputs = c.givenUpBefore(log, n)
 		}
 		p.Inputs = c.presentInputs(log, n, p.Inputs)
+		c.renameLosses(n, p.Losses, log.Epoch.Names)
 		c.setProvenance(n, p)
 		if dropped {
 			c.GiveUpInputs(n, func(Input) bool { return true })

@@ -131,7 +131,7 @@ func (l *Log) checkTopics(s *RecoveryScan, topics map[string]*client.Topic) erro
 		case t != nil:
 			err = last.checkTopicID(t.Name, t.ID)
 		case !exists && need.Reads && record.TopicIDs[need.Name] != "":
-			err = last.recreatedError("topic %s was deleted since epoch %d of pipeline %s, which used it", need.Name, record.Epoch, l.plan.Graph.Name)
+			err = last.recreatedError(need.Name, "was deleted since epoch %d of pipeline %s, which used it", record.Epoch, l.plan.Graph.Name)
 		}
 		if err != nil {
 			return err

@@ -44,7 +44,7 @@ func (m *meter) wantLosses(want ...string) {
 	}
 }
 
-// A rewind with --accept-gap wrote a final count of 6 again as 3, and left no loss.
+// A rewind with --accept-gap wrote a final count of 6 again as 3. Now every result is whole, so there is no loss.
 func TestRewindSparesFinalWindows(t *testing.T) {
 	withMeter(t, perMinute, func(m *meter) {
 		m.closeUntil(4)
@@ -54,8 +54,7 @@ func TestRewindSparesFinalWindows(t *testing.T) {
 		for range 2 { // the second finds the windows open again
 			check(m.rewind(time.Time{}))
 		}
-		loss := "operator op is incomplete: it counts only rows since 1999-12-31T00:02:00Z, because records of source in are deleted (in/0 before offset 9)!"
-		m.wantLosses(loss)
+		m.wantLosses()
 		m.run()
 		if got := strings.Join(m.results(), " "); got != "0:6 1:6 2:6 3:6 2:6 3:6" {
 			t.Errorf("the results are %s", got)
@@ -63,7 +62,7 @@ func TestRewindSparesFinalWindows(t *testing.T) {
 		if late := m.overview().Stats.Late; late != 0 {
 			t.Errorf("%d rows of a spared window count as late", late)
 		}
-		m.wantLosses(loss)
+		m.wantLosses()
 	})
 }
 

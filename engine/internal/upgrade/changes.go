@@ -157,7 +157,7 @@ func addLosses(p *planner, s *OperatorState) {
 			s.Reason = ""
 		}
 		s.Reason, s.absent = strings.TrimPrefix(s.Reason+"; "+l.Text(), "; "), false
-		if !l.Final && l.Columns == nil && s.change == unchanged {
+		if !l.Final && !l.Unread && l.Columns == nil && s.change == unchanged {
 			s.change, s.onlyLoss = stale, true
 		}
 	}

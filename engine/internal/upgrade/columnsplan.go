@@ -43,14 +43,14 @@ func conversionOf(p *planner, n *dsl.Node) *conversion {
 		return nil
 	case p.past.isNew(n) || len(p.Changelog.Lost) > 0 || hasFormerWindows(p.past, n):
 		return nil
-	case stored.entries() == 0 && !plan.IsWindowTable(n): // only the sinks of such a table outlast its state
+	case stored.entries() == 0 && !plan.IsWindowTable(n) && p.unfitHolders(n) == nil: // otherwise results outlast its state
 		return nil
 	}
 	c := &conversion{node: n, stored: *stored.layout, edit: calls.EditOf(*stored.layout)}
 	if c.edit == nil {
 		return nil
 	}
-	if stored.entries() > 0 {
+	if stored.entries() > 0 || p.unfitHolders(n) != nil {
 		c.added = c.edit.Added()
 	}
 	if lack := p.lacks[n]; lack != nil && !lack.Optional && len(c.unplanned()) == 0 {
@@ -106,7 +106,15 @@ func (r *rebuilds) judgeColumns(ctx context.Context, s *OperatorState, requested
 	if adds && !requested && p.policy.drops(s.Operator) || slices.ContainsFunc(plan.Origins(n), isReloaded) {
 		return false, nil
 	}
-	if adds || requested {
+	requested = requested || s.Entries == 0 && slices.ContainsFunc(p.unfitHolders(n), p.rebuildRequested)
+	needsNulls, err := r.holderNeedsNulls(ctx, s.conversion)
+	if err != nil {
+		return false, err
+	}
+	if adds && s.Entries == 0 && !needsNulls { // no group and no held row goes without them
+		adds, s.conversion.added = false, nil
+	}
+	if (adds || requested) && !needsNulls && (s.Entries > 0 || plan.IsWindowTable(n)) {
 		u, err := r.unitOf(ctx, append(renewedSources(p.past, p.policy, n), n)...)
 		if err != nil {
 			return false, err
@@ -179,10 +187,7 @@ func replaysSameRows(p *planner, n *dsl.Node) bool {
 // describeConversion completes the plan of an operator that is converted, which is refused if it needs a flag.
 func describeConversion(p *planner, s *OperatorState, requested bool) {
 	c := s.conversion
-	discards := ""
-	if removed := c.edit.Removed(); removed != nil && s.Entries > 0 {
-		discards = "; the values of " + strings.Join(removed, ", ") + " are discarded"
-	}
+	discards := describeDiscarded(s)
 	if len(c.added) == 0 {
 		s.Reason = c.reason() + ", and those that stay keep their values" + discards
 		if doubt := p.past.doubt(s.node); doubt != "" {
@@ -193,7 +198,7 @@ func describeConversion(p *planner, s *OperatorState, requested bool) {
 	}
 	lacking := "groups that lack rows have null there, unless you add --accept-gap"
 	if p.policy.AcceptGap {
-		lacking = "they count only the rows that are left"
+		lacking = "a new column counts only the rows that are left; one that combines several functions is null in groups that lack rows"
 	}
 	outcome, reads := "the other columns keep their values, final results stay, and "+lacking+discards, "no input"
 	if c.replay != nil {
@@ -212,11 +217,22 @@ func describeConversion(p *planner, s *OperatorState, requested bool) {
 	s.Remedy = fmt.Sprintf("run with --rebuild-state %s to read %s, after which %s; or %s", s.Operator, reads, outcome, p.wayBack())
 }
 
-// noteOtherColumns says so if the rebuild of an aggregate whose columns were edited can change those that stay.
+// describeDiscarded returns a clause on the calls that an aggregate no longer has, or "".
+func describeDiscarded(s *OperatorState) string {
+	removed := s.conversion.edit.Removed()
+	if removed == nil || s.Entries == 0 {
+		return ""
+	}
+	return "; the values of " + strings.Join(removed, ", ") + " are discarded from its state"
+}
+
+// noteOtherColumns says what the rebuild of an aggregate whose columns were edited does to those that it had. It
+// reports whether those that stay can change.
 func noteOtherColumns(p past, s *OperatorState) (noted bool) {
 	if s.conversion == nil {
 		return false
 	}
+	s.Reason += describeDiscarded(s)
 	differs := whyRowsDiffer(p, s.node)
 	if differs != "" {
 		s.Reason += "; a rebuild can change its other columns too, since " + differs
@@ -264,7 +280,7 @@ func (c *sinkChange) adaptToColumns(p *planner, operators []OperatorState) (reop
 			c.was.Keys = c.now.Keys
 		}
 	}
-	edited := i >= 0 || p.last.RearrangesColumns(c.table) && !p.refreshRequested(c)
+	edited := i >= 0 || p.last.RearrangesColumns(c.table, c.sink) && !p.refreshRequested(c)
 	intact := c.was.Keys == c.now.Keys && c.was.Rows != committed.Refreshing && !c.discarded && !c.trimmed && c.verdict == ""
 	return edited && intact && plan.IsWindowTable(c.table)
 }
@@ -305,7 +321,11 @@ func (c *conversion) recordLoss(last *committed.Epoch, lack bycolumn.Lack) {
 	if lack == bycolumn.LacksStored || lack == bycolumn.LacksUnreplayed && (c.replay == nil || c.reach == columnar.MinTime) {
 		until = c.highest
 	}
-	loss := last.NewLoss(n, strings.TrimSuffix("it was added later, and "+c.cause, ", and "), firstComplete(n, until))
+	cause := strings.TrimSuffix("it was added later, and "+c.cause, ", and ")
+	if lack == bycolumn.LacksNothing { // the date is not that of a gap
+		cause = "it was added later, when the earlier windows were final"
+	}
+	loss := last.NewLoss(n, cause, firstComplete(n, until))
 	loss.Columns, loss.Final = c.columns(), lack == bycolumn.LacksNothing
 	loss.Accepted = !loss.Final && c.added[0].Late == bycolumn.Accepted
 	last.AddLoss(n, loss)

@@ -210,8 +210,8 @@ func (r *rebuilds) refuse(s *OperatorState, u *rebuild) {
 		reads += remedyOf(u.lost, "; to need no --accept-gap, ")
 	}
 	s.Remedy = fmt.Sprintf("run with %s to read %s; with --drop-state %s to discard its state; or %s", flags, reads, s.Operator, r.wayBack(s.node))
-	if lack := r.p.lacks[s.node]; len(u.lost) > 0 && lack != nil && lack.nullsWouldFit && s.cause == lack.Text {
-		s.Remedy = "to keep its state, add |null to that column's type in the source's schema, which makes it null in those rows; or " + s.Remedy
+	if way := r.wayToKeep(s); len(u.lost) > 0 && way != "" {
+		s.Remedy = "to keep its state, " + way + "; or " + s.Remedy
 	}
 }
 

@@ -35,33 +35,70 @@ func (r *rewind) planGaps(ctx context.Context, splits shard.Splits) (err error) 
 	if b.blocked != "" {
 		r.refusals = append(r.refusals, b.blocked)
 	}
+	b.complete(nil)
 	for _, n := range r.operators {
 		if gaps := b.unreadable(n); len(gaps) > 0 {
 			r.refuse(n, "its state cannot be rebuilt, because %s", causeOf(gaps))
 			continue
 		}
+		spares := r.sparesAll(n)
 		for _, g := range b.gapsOf(n) {
-			if !g.givenUp {
-				r.needsConsent(g, fmt.Sprintf("the state of %s needs those rows", n.Name))
+			if g.givenUp {
+				continue
+			}
+			c := r.needsConsent(g, "")
+			if spares {
+				c.sparing = append(c.sparing, n.Name)
+			} else {
+				c.losing = append(c.losing, n.Name)
 			}
 		}
+		if spares {
+			delete(b.incomplete, n)
+		}
 	}
-	b.complete(nil)
 	return nil
 }
 
+// sparesAll reports whether the gaps of an operator reach only final windows, which its sinks have as this file
+// computes them. It then loses nothing.
+func (r *rewind) sparesAll(n *dsl.Node) bool {
+	s := r.plans.spared[n]
+	return s != nil && r.unchanged() && len(r.verdicts) == 0 && r.past.doubt(n) == "" &&
+		!slices.ContainsFunc(r.plans.gapsOf(n), func(g gap) bool { return g.harms(n, s.Open) })
+}
+
+// rewindGap is a gap that needs consent, and what follows from it.
+type rewindGap struct {
+	gap
+	effect          string
+	losing, sparing []string // operators; see sparesAll
+}
+
+func (g *rewindGap) String() string {
+	text := strings.TrimSuffix(g.gap.String()+"; "+g.effect, "; ")
+	list := func(names []string) string { return strings.Join(slices.Compact(slices.Clone(names)), ", ") }
+	if g.losing != nil {
+		text += fmt.Sprintf("; the state of %s needs those rows, and would lose them", list(g.losing))
+	}
+	if g.sparing != nil {
+		text += fmt.Sprintf("; the final windows of %s that have those rows cannot be computed again", list(g.sparing))
+	}
+	return text
+}
+
 // needsConsent refuses a rewind for which the input is not as it was, unless the user accepts that.
-func (r *rewind) needsConsent(g gap, effect string) {
-	if slices.ContainsFunc(r.gaps, func(named gap) bool { return named.cause == g.cause }) {
-		return
+func (r *rewind) needsConsent(g gap, effect string) *rewindGap {
+	i := slices.IndexFunc(r.gaps, func(named *rewindGap) bool { return named.cause == g.cause })
+	if i < 0 {
+		i, r.gaps = len(r.gaps), append(r.gaps, &rewindGap{gap: g, effect: effect})
 	}
-	r.gaps = append(r.gaps, g)
-	text := strings.TrimSuffix(g.String()+"; "+effect, "; ")
-	if r.policy.AcceptGap {
-		r.accepted = append(r.accepted, text)
-	} else {
-		r.unaccepted = append(r.unaccepted, text+remedyOf([]gap{g}, "; "))
-	}
+	return r.gaps[i]
+}
+
+// allowed reports whether nothing refuses the rewind.
+func (r *rewind) allowed() bool {
+	return len(r.refusals) == 0 && (len(r.gaps) == 0 || r.policy.AcceptGap)
 }
 
 // closedAtTarget returns the least watermark with which the backfill ends in all that a source's rows meet.
@@ -104,7 +141,7 @@ func (r *rewind) earliestWithoutGap(ctx context.Context, splits shard.Splits) in
 	const second = int64(time.Second / time.Microsecond)
 	works := func(seconds int64) bool {
 		later, err := r.planner.planRewindTo(ctx, r.shard, splits, seconds*second)
-		return err == nil && len(later.refusals)+len(later.unaccepted) == 0
+		return err == nil && later.allowed()
 	}
 	refused, working := max(r.to, 0)/second, time.Now().Unix()
 	if working <= refused || !works(working) {
@@ -124,6 +161,7 @@ func (r *rewind) earliestWithoutGap(ctx context.Context, splits shard.Splits) in
 // operators have emitted.
 func (r *rewind) recordGaps() {
 	r.plans.record(r.operators, true)
+	r.last.LoseUnread(r.RecoveryScan)
 	for _, f := range r.plan.Sources {
 		n, gaps := f.Head, []gap(nil)
 		if r.plan.SourceTopic(n) != "" || r.positionsOf(n) == nil { // otherwise it begins again, and forgets what it has read

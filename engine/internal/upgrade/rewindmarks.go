@@ -52,7 +52,7 @@ func (r *rewind) narrow(ctx context.Context, sink *dsl.Node, m *outputs.Mark) (r
 		dating = sink.Dating
 	}
 	spared := r.sparedUntil(writers)
-	if holder := dating.Holder; holder != nil && (len(r.accepted) == 0 || plan.Windowed(holder) && r.plans.spared[holder] != nil) {
+	if holder := dating.Holder; holder != nil && (len(r.gaps) == 0 || plan.Windowed(holder) && r.plans.spared[holder] != nil) {
 		at, _ := r.last.EmittedBy(holder)
 		// Beside an endless source the end of a file closes windows, and the backfill does not record which.
 		m.Inexact = !r.plan.Graph.Bounded() && slices.ContainsFunc(upstream, func(n *dsl.Node) bool { return r.stays(n) && n.Source.Bounded })
@@ -151,7 +151,7 @@ func (r *rewind) firstRepeated(ctx context.Context, nodes []*dsl.Node) (int64, e
 			first = min(first, next)
 		}
 	}
-	if len(r.accepted) > 0 && first != columnar.MaxTime { // the operators accept earlier rows, but may never get them
+	if len(r.gaps) > 0 && first != columnar.MaxTime { // the operators accept earlier rows, but may never get them
 		return first, nil
 	}
 	return min(first, held), nil

@@ -59,9 +59,7 @@ type rewind struct {
 
 	effects  []RewindEffect
 	refusals []string
-	gaps     []gap // that need consent
-	// A sentence for each of those:
-	accepted, unaccepted []string
+	gaps     []*rewindGap
 }
 
 // planRewind plans a rewind of the epoch that s has loaded. It takes up the time of an interrupted one, since
@@ -84,7 +82,7 @@ func (p *planner) planRewind(ctx context.Context, s *shard.Shard, to time.Time) 
 	}
 	s.Last.LoadOffsets(&p.Resume)
 	if begun := p.Recorded.Epoch.Rewinding; begun != nil && *begun < at {
-		if r, err := p.planRewindTo(ctx, s, splits, *begun); err == nil && len(r.refusals)+len(r.unaccepted) == 0 {
+		if r, err := p.planRewindTo(ctx, s, splits, *begun); err == nil && r.allowed() {
 			return r, nil
 		}
 	}
@@ -119,10 +117,16 @@ func (p *planner) planRewindTo(ctx context.Context, s *shard.Shard, splits shard
 }
 
 func (r *rewind) refusal(ctx context.Context, splits shard.Splits) error {
-	if len(r.refusals)+len(r.unaccepted) == 0 {
+	if r.allowed() {
 		return nil
 	}
-	text := fmt.Sprintf("pipeline %s cannot be rewound to %s, so nothing was changed:\n%s", r.plan.Graph.Name, timeText(r.to), strings.Join(slices.Concat(r.refusals, r.unaccepted), "\n"))
+	reasons := slices.Clone(r.refusals)
+	for _, g := range r.gaps {
+		if !r.policy.AcceptGap {
+			reasons = append(reasons, g.String()+remedyOf([]gap{g.gap}, "; "))
+		}
+	}
+	text := fmt.Sprintf("pipeline %s cannot be rewound to %s, so nothing was changed:\n%s", r.plan.Graph.Name, timeText(r.to), strings.Join(reasons, "\n"))
 	if len(r.refusals) > 0 {
 		return errors.New(r.plan.Graph.Hide(text))
 	}
@@ -142,8 +146,8 @@ func (r *rewind) describe() *RewindPlan {
 	for i, e := range described.Effects {
 		described.Effects[i].Effect = r.plan.Graph.Hide(e.Effect)
 	}
-	for _, gap := range r.accepted {
-		described.Gaps = append(described.Gaps, r.plan.Graph.Hide(gap))
+	for _, gap := range r.gaps {
+		described.Gaps = append(described.Gaps, r.plan.Graph.Hide(gap.String()))
 	}
 	return described
 }

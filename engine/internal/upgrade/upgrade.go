@@ -284,6 +284,7 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	p.markStale(found)
 	p.recordCalls()
 	recordLosses(p, found)
+	p.last.LoseUnread(p.RecoveryScan)
 	p.recordVerdicts(found)
 	for _, r := range w.refreshes {
 		r.begin(p.past, w.backfill)
