@@ -44,7 +44,7 @@ func TestEveryWarningIsGiven(t *testing.T) {
 	for _, g := range goodFiles(t) {
 		all.WriteString(Lint(g).Error() + "\n")
 	}
-	elsewhere := []string{"own-table", "join-commit", "chart-rows", "chart-time", "retention"} // other tests have the joins, charts and topics
+	elsewhere := []string{"own-table", "join-commit", "chart-rows", "chart-time", "retention", "keeps-windows"} // other tests have the joins, charts, topics and windows
 	for rule := range warnings {
 		if !slices.Contains(elsewhere, rule) && !strings.Contains(all.String(), "["+rule+"]") {
 			t.Errorf("no good file is warned of with %s", rule)

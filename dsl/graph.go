@@ -98,6 +98,8 @@ type Node struct {
 	Table *operators.Table
 	// Dating describes the rows of the main port, or a sink's input.
 	Dating Dating
+	// ByWindow is set on an operator that reads tables of windows, and has the window in its key.
+	ByWindow *ByWindow
 	// DecidesLate is set on the first operator with Timing on a row's path. Rows are classified as
 	// accepted or late here, by Batch.Before, and never again downstream.
 	DecidesLate bool
@@ -121,6 +123,7 @@ type Node struct {
 
 	tableKey    []string           // of a table source
 	results     results            // like Dating
+	finality    finality           // likewise
 	inputTables []*operators.Table // of an operator in the file, per input; nil for a stream
 }
 

@@ -30,6 +30,7 @@ func Lint(g *Graph) spec.Errors {
 		l.topicLoop(n)
 		l.provisional(n)
 		l.ownTable(n)
+		l.keptWindows(n)
 		l.lostCommits(n)
 	}
 	if c := g.Class(); c != operators.Exact {

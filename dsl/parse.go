@@ -166,6 +166,7 @@ func (r *reader) document(t *tree) {
 		needTimes(r.graph)
 		nameKeyZones(r.graph)
 		carryResults(r.graph)
+		markByWindow(r.graph)
 		r.charts(top.Get("charts"), t.get("charts"))
 	}
 }

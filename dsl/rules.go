@@ -61,6 +61,7 @@ var warnings = map[string]string{
 	"extension":      "a file's extension names a format that its sink cannot write",
 	"guarantee":      "a sink may repeat rows after a crash",
 	"join-commit":    "a stream is joined with a table of its database, but not as of each row's commit",
+	"keeps-windows":  "an operator behind `emit: on_change` keeps every final window",
 	"late-dropped":   "late rows are dropped",
 	"late-never":     "a `.late` side output that never has rows is read",
 	"out-of-order":   "a source does not set `out_of_order`",

@@ -63,6 +63,24 @@ type WindowTable interface {
 // FinalColumn is the column of a WindowTable that is true for a row that can no longer change.
 const FinalColumn = "final"
 
+// Forgetter is an operator that reads tables, and can drop the groups that get no more changes.
+type Forgetter interface {
+	// ForgetGroups removes the state of some groups, and retracts nothing. It is called after FlushEpoch has finished.
+	ForgetGroups(*Pass) error
+}
+
+// Pass is one epoch's search for such groups.
+type Pass struct {
+	// Final reports whether a group goes. Anything may follow its key.
+	Final func(key []byte) bool
+	// Room is how many more state keys may be removed. If it ends at 0, some may be left, also a part of a group.
+	Room int
+	// EpochFull reports whether to stop before that, which sets Room to 0.
+	EpochFull func() bool
+	// Kept counts the state keys that were found to stay.
+	Kept int
+}
+
 // Definer is an operator whose state outlasts an edit of its columns. Its layout covers its own expressions.
 type Definer interface {
 	// Definitions returns a text for each computed column, which stays the same while its values do. The names are

@@ -11,6 +11,7 @@ import (
 // A watermark does not determine which results were emitted: a new file lowers it, and a new pipeline version
 // changes the windows or their lateness. So epochs record the earliest event time that each operator still accepts.
 // It never falls, unless the state is replaced. For an operator that dates a table's changes, it is their latest time.
+// For one that forgets the final windows of its tables it is MinTime, and only says that the state may lack some.
 
 // emittedUntil returns that time for a watermark. was is its result for an earlier watermark.
 func emittedUntil(t *operators.Timing, watermark, was int64) int64 {
@@ -38,7 +39,7 @@ func Accepts(n *dsl.Node, watermark int64) int64 {
 	if watermark == columnar.MinTime || watermark == columnar.MaxTime {
 		return watermark
 	}
-	return emittedUntil(n.Op.Timing, watermark, columnar.MinTime)
+	return emittedUntil(plan.TimingOf(n), watermark, columnar.MinTime)
 }
 
 // HoldBack returns the highest watermark that emits no result with rows at or after written.
@@ -49,8 +50,46 @@ func HoldBack(t *operators.Timing, written int64) int64 {
 // EmittedBy returns the earliest event time that a keyed operator still accepts, if it is known. For one whose keys
 // expire, and which accepts any, it is the watermark.
 func (c *Epoch) EmittedBy(n *dsl.Node) (at int64, known bool) {
+	if plan.Forgets(n) {
+		return c.EmittedByWindows(n)
+	}
 	at, known = c.emitted[c.StableName(n)]
 	return at, known
+}
+
+// EmittedByWindows is EmittedBy for the slowest aggregate before an operator with dsl.ByWindow.
+func (c *Epoch) EmittedByWindows(n *dsl.Node) (at int64, known bool) {
+	least, highest := columnar.MaxTime, columnar.MinTime
+	for _, w := range n.ByWindow.Windows {
+		at, known := c.EmittedBy(w)
+		if known {
+			highest = max(highest, at)
+		}
+		switch {
+		case c.HasEnded(w):
+		case known:
+			least = min(least, at)
+		default:
+			return 0, false
+		}
+	}
+	return min(least, highest), true
+}
+
+// HasForgotten reports whether the state of an operator that reads tables may lack their final windows.
+func (c *Epoch) HasForgotten(n *dsl.Node) bool {
+	at, known := c.emitted[c.StableName(n)]
+	return known && at == columnar.MinTime && n.Op.Timing == nil && plan.ReadsOnlyTables(n)
+}
+
+// noteForgetting sets HasForgotten for state that a backfill has computed.
+func (c *Epoch) noteForgetting(n *dsl.Node) {
+	as := c.StableName(n)
+	if plan.Forgets(n) {
+		c.emitted = merged(c.emitted, map[string]int64{as: columnar.MinTime})
+	} else if c.HasForgotten(n) {
+		delete(c.emitted, as)
+	}
 }
 
 // emittedAfter returns what c.emitted becomes if an epoch commits. The rows of one that aborts are read again,
@@ -67,6 +106,8 @@ func (c *Epoch) emittedAfter(watermarks map[*dsl.Node]int64) map[string]int64 {
 			was = columnar.MinTime
 		}
 		switch {
+		case plan.Forgets(n):
+			emitted[as] = columnar.MinTime
 		case n.Op.Timing != nil:
 			emitted[as] = emittedUntil(n.Op.Timing, watermark, was)
 		case plan.DatesChanges(n), n.Op.Expires:

@@ -326,6 +326,7 @@ func (c *Epoch) Rebuilt(n *dsl.Node) {
 	as := c.StableName(n)
 	c.upstreamHashes[as] = UpstreamHash(c.plan.Graph, n)
 	c.noteRebuild(n)
+	c.noteForgetting(n)
 	c.clearVerdict(n)
 	c.SetOutsideVerdict(n, connectors.Verdict{})
 	if c.Fingerprints.Streams[as] != nil {

@@ -170,7 +170,7 @@ func (c *Epoch) EndLosses(operators []*dsl.Node, again func(*dsl.Node) int64) {
 // outlasts reports whether a final window of an operator has a loss, and begins before a time.
 func (c *Epoch) outlasts(l StateLoss, n *dsl.Node, before int64) bool {
 	at, known := c.EmittedBy(n)
-	switch t := n.Op.Timing; {
+	switch t := plan.TimingOf(n); {
 	case l.Unread:
 		return true
 	case before == columnar.MinTime:

@@ -95,7 +95,7 @@ func (c *Epoch) setProvenance(n *dsl.Node, p provenance) {
 
 // Spared returns the final windows of an operator that nothing may emit again or delete, if there are any.
 func (c *Epoch) Spared(n *dsl.Node) (s plan.Spared, has bool) {
-	if recorded := c.provenances[nodeID{n.Kind, n.Name}].Spared; recorded != nil && plan.Windowed(n) {
+	if recorded := c.provenances[nodeID{n.Kind, n.Name}].Spared; recorded != nil && (plan.Windowed(n) || n.ByWindow != nil) {
 		return *recorded, true
 	}
 	return s, false

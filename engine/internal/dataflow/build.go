@@ -313,6 +313,7 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 	}
 	t.out = b.output(t.chain, t.node)
 	t.out.sparing = b.sparingOf(t.node)
+	t.byWindow = b.newByWindow(t.node)
 	if t.op, err = t.node.Op.New(); err != nil {
 		return fmt.Errorf("create operator %s: %w", t.node.Name, err)
 	}

@@ -50,6 +50,7 @@ type task struct {
 	tolerate    func() // unless nil, it is called instead of failing; see checkRetractions
 	load        loadProgress
 	own         *ownTable
+	byWindow    *byWindow
 	reads       taskReads
 	steps       steps
 	temporary   bool       // see plan.Plan.Temporary
@@ -105,9 +106,13 @@ func (t *task) handle(sender int, m exchange.Message) error {
 	switch m.Kind {
 	case exchange.RowsKind:
 		defer m.Rows.Release()
+		admitted := t.byWindow.admit(m.Rows.Batch)
+		if t.byWindow != nil && admitted.Len() == 0 {
+			return nil
+		}
 		if m.Input == len(t.node.Inputs) {
 			t.steps.emptied = false
-			return t.processPartials(m.Rows.Batch)
+			return t.processPartials(admitted)
 		}
 		if changes := t.node.Op.Changes; changes == nil || changes[m.Input] {
 			t.steps.emptied = false
@@ -120,7 +125,7 @@ func (t *task) handle(sender int, m exchange.Message) error {
 		if err := t.checkEndedTables(m.Input, m.Rows.Batch); err != nil {
 			return err
 		}
-		return t.process(m)
+		return t.process(m, admitted)
 	case exchange.WatermarkKind:
 		t.senderReached(sender, m.Watermark)
 		return t.catchUp()
@@ -163,24 +168,24 @@ func (t *task) call(f func() error) error {
 	return t.chain.fails.flush()
 }
 
-func (t *task) process(m exchange.Message) error {
+// process gives the operator the rows b of a message.
+func (t *task) process(m exchange.Message, b *columnar.Batch) error {
 	if t.isolation.rowByRow.Load() {
-		return t.processRowByRow(m)
+		return t.processRowByRow(m, b)
 	}
-	return t.call(func() error { return t.op.Process(m.Input, m.Rows.Batch, t.out) })
+	return t.call(func() error { return t.op.Process(m.Input, b, t.out) })
 }
 
 // processRowByRow looks for the row that caused a failure. That row may have left state half
 // changed, so the epoch aborts once more, and the next attempt sends the row to the error port.
-func (t *task) processRowByRow(m exchange.Message) error {
-	input, b := m.Input, m.Rows.Batch
+func (t *task) processRowByRow(m exchange.Message, b *columnar.Batch) error {
 	err := eachRow(b, func(one *columnar.Batch, row int32) error {
 		at := rowID(m, row)
 		if cause, known := t.isolation.skip[at]; known {
 			t.out.RowError(b, row, cause)
 			return nil
 		}
-		err := guard(t.node, func() error { return t.op.Process(input, one, t.out) })
+		err := guard(t.node, func() error { return t.op.Process(m.Input, one, t.out) })
 		if cause, own := asNodeFailure(err, t.node); own {
 			return &PoisonRow{Node: t.node, at: at, row: origin(b, row), Cause: cause}
 		}
@@ -215,6 +220,9 @@ func (t *task) flushOperator() error {
 	err := t.tryFlush(s)
 	if err == nil {
 		err = t.checkRetractions()
+	}
+	if err == nil && !t.steps.flushing {
+		err = t.forgetFinalWindows()
 	}
 	rowsLeft := t.steps.flushing || t.node.Op.ByCommit && t.steps.unfinished // it may not have been told the clock
 	if w := t.steps.watermark; err != nil || rowsLeft || !t.awaitsFlush(w) || w == columnar.MinTime {
@@ -305,7 +313,7 @@ func (t *task) report(req *barrierRequest) error {
 	if err != nil {
 		return fmt.Errorf("operator %s: write changelog: %w", t.node.Name, err)
 	}
-	report.sweeping, report.waiting = t.state.Sweeping(), t.awaitsEpochs()
+	report.sweeping, report.waiting = t.state.Sweeping() || t.byWindow.sweeping(), t.awaitsEpochs()
 	t.reported = req.epoch
 	req.acks.task(report)
 	return nil

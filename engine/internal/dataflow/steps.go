@@ -165,12 +165,12 @@ func (t *task) tryFlush(f operators.EpochFlusher) error {
 }
 
 // awaitsFlush reports whether a watermark is passed on only after the rows of FlushEpoch. The rows of a
-// table have no time, so they must precede only the end of input.
+// table have no time, so they must precede only the end of input, unless they belong to windows.
 func (t *task) awaitsFlush(w int64) bool {
 	if _, flushes := t.op.(operators.EpochFlusher); flushes && w == columnar.MaxTime && t.node.Table != nil {
 		return plan.ReadsOnlyTables(t.node) || t.node.Op.FollowsTables
 	}
-	return t.node.Op.EmitsChanges || t.node.Op.ByCommit
+	return t.node.Op.EmitsChanges || t.node.Op.ByCommit || t.byWindow != nil
 }
 
 // advance lets timers and windows up to w fire, then passes the watermark on.

@@ -58,6 +58,13 @@ func TestAgingCases(t *testing.T) {
 			file:  blueprint{parts: []part{withCall("max"), {name: "best", from: []string{"early"}, verb: top{rows: 2, order: []string{"newest"}}}}},
 			steps: []step{until(3), until(4), trim{[]string{"s1"}, 0}, deployment{revision: reshape(withCall("avg")), rebuildsAll: true}},
 		},
+		"after a drop, a new reader over a gap silenced the open window of its table": {
+			file: blueprint{parts: []part{counting("total", daily, true, "k"), best}},
+			steps: []step{
+				until(3), deployment{revision: reshape(counting("total", daily, true, "g")), answer: answerDrop}, until(4), until(5), trim{[]string{"s1"}, 1},
+				deployment{revision: addParts(part{name: "other", from: best.from, verb: best.verb})}, until(6),
+			},
+		},
 		"a second rewind forgot a deleted file": {
 			file:  blueprint{bounded: true, parts: []part{total, counting("early", daily, true, "k")}},
 			steps: []step{until(3), until(4), until(5), trim{[]string{"s1"}, 0}, agedRewind{to: never, consents: true}, agedRewind{to: never, consents: true}},

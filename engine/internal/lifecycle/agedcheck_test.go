@@ -311,6 +311,9 @@ func (v verdict) checkFinals(results relation) {
 	}
 	shape := ""
 	for _, name := range v.file.upstream(v.part.name) {
+		if p := v.file.part(name); p != nil && verbName(p.verb) == "top" && !slices.Contains(p.verb.(top).by, "window_start") {
+			return // a later window can outrank a final one
+		}
 		if p := v.file.part(name); p != nil && (v.part.aggregate().window.kind == "" || !results.table) {
 			shape += p.shape()
 		}
@@ -365,7 +368,7 @@ func (v verdict) checkLosses() {
 // checkRefreshed checks that a run has given a trimmed topic all rows of a table again.
 func (a *aging) checkRefreshed(p part) {
 	r := a.evaluate(reading{})[p.name]
-	if !r.table || p.aggregate().onChange || a.career(p.name).reshaped > 0 || a.lastReplaced(p.name) > 0 && a.file.windowOf(p.name).onChange {
+	if !r.table || a.file.forgets(p.name) || a.career(p.name).reshaped > 0 || a.lastReplaced(p.name) > 0 && a.file.windowOf(p.name).onChange {
 		return // the topic had the only copy of some windows
 	}
 	left := a.readTopic(p.topic())

@@ -15,6 +15,10 @@ type lifeDrawer struct {
 	*drawer
 	file  blueprint
 	names int
+
+	// byWindow is set if most operators read early results, and have the window in their key.
+	byWindow bool
+	filtered bool // the filter may have been edited
 }
 
 func drawLife(seed uint64) life {
@@ -30,7 +34,13 @@ func drawLife(seed uint64) life {
 	if d.oneIn(5) {
 		l.budget = &budget{pick[int64](d.drawer, 0, 64<<10), 300, time.Hour}
 	}
+	d.byWindow = seed%4 == 0
 	d.file.parts = []part{d.newPart(d.aggregateOf(streamPort), streamPort)}
+	if d.byWindow {
+		d.revise(func() revision {
+			return addParts(d.newPart(pick[verb](d.drawer, d.topOf("n1"), d.aggregateOf("n1")), "n1"))
+		})
+	}
 	for range d.IntN(4) {
 		d.revise(func() revision { return addParts(d.newParts(true)...) })
 	}
@@ -118,7 +128,15 @@ func (d *lifeDrawer) topOf(port string) top {
 	in := d.port(port)
 	unique := pick(d.drawer, slices.DeleteFunc(in.names(), func(name string) bool { return name != "id" && name != "newest" })...)
 	by := slices.DeleteFunc(in.names(), func(name string) bool { return name != "k" && name != "g" && name != "window_start" })
-	return top{rows: 1 + d.IntN(3), by: d.some(by, 0, min(1, len(by))), order: append(d.some(without(in.names(number), unique), 0, 1), unique)}
+	return top{rows: 1 + d.IntN(3), by: d.withWindow(d.some(by, 0, min(1, len(by))), port), order: append(d.some(without(in.names(number), unique), 0, 1), unique)}
+}
+
+// withWindow adds the window to most keys behind early results, if the life is about those.
+func (d *lifeDrawer) withWindow(by []string, port string) []string {
+	if d.byWindow && d.file.byWindow(port) && !slices.Contains(by, "window_start") && !d.oneIn(5) {
+		return append(slices.Clip(by), "window_start")
+	}
+	return by
 }
 
 func (d *lifeDrawer) aggregateOf(port string) aggregate {
@@ -134,6 +152,9 @@ func (d *lifeDrawer) aggregateOf(port string) aggregate {
 		case 4:
 			a.window.kind = pick(d.drawer, "hopping", "session")
 		}
+	}
+	if port == streamPort && d.byWindow {
+		a.window.kind, a.onChange = "tumbling", true
 	}
 	a = d.reshaped(a, port)
 	for range d.IntN(4) {
@@ -161,6 +182,7 @@ func (d *lifeDrawer) reshaped(a aggregate, port string) aggregate {
 	if a.by = d.some(keys, 0, min(2, len(keys))); slices.Contains(keys, "k") && d.oneIn(2) {
 		a.by = []string{"k"}
 	}
+	a.by = d.withWindow(a.by, port)
 	return a
 }
 
@@ -241,6 +263,9 @@ func (d *lifeDrawer) change() step {
 	switch d.IntN(10) {
 	case 0, 1:
 		to := pick(d.drawer, never, d.clock-second, d.clock-d.Int64N(day), 2*day+d.Int64N(d.clock-2*day))
+		if d.byWindow && d.filtered { // the sink of the windows would keep final ones that no replay gives their readers
+			to = never
+		}
 		return agedRewind{to: to, consents: d.oneIn(2), killedAt: pick(d.drawer, 0, 0, d.step())}
 	case 2:
 		e.rebuildsAll = true
@@ -270,6 +295,7 @@ func (d *lifeDrawer) otherRevision() revision {
 	p := pick(d.drawer, d.file.parts...)
 	switch d.IntN(10) {
 	case 0, 1:
+		d.filtered = true
 		return changeFilter(pick(d.drawer, expr{}, expr{"v", ">", int64(2)}, expr{"v", "<=", int64(6)}))
 	case 2, 3, 4:
 		return addParts(d.newParts(false)...)

@@ -101,11 +101,27 @@ func (f blueprint) windowOf(name string) aggregate {
 	return aggregate{}
 }
 
+// byWindow reports whether a part has early results of windows, or keeps those of each window apart.
+func (f blueprint) byWindow(name string) bool {
+	p := f.part(name)
+	if p == nil || len(p.from) != 1 {
+		return false
+	}
+	ranking, _ := p.verb.(top)
+	keyed := slices.Contains(slices.Concat(ranking.by, p.aggregate().by), "window_start")
+	return p.aggregate().onChange || (keyed || !p.hasState()) && f.byWindow(p.from[0])
+}
+
+// forgets reports whether a part emits a table, and keeps only its open windows.
+func (f blueprint) forgets(name string) bool {
+	return f.byWindow(name) && (f.part(name).aggregate().onChange || !slices.ContainsFunc(f.behind(name), func(p part) bool { return !f.byWindow(p.name) }))
+}
+
 // replays reports whether a part reads rows that no table keeps: those of a stream, or final windows.
 func (f blueprint) replays(p part) bool {
 	return !p.looksUp() && slices.ContainsFunc(p.from, func(from string) bool {
 		in := f.part(from)
-		return from == streamPort || in != nil && (in.aggregate().window.kind != "" || !in.hasState() && f.replays(*in))
+		return from == streamPort || in != nil && (in.aggregate().window.kind != "" || f.byWindow(from) || !in.hasState() && f.replays(*in))
 	})
 }
 
@@ -174,6 +190,9 @@ func (f blueprint) isValid() bool {
 	}
 	ports := past{file: f}.evaluate(reading{})
 	return !slices.ContainsFunc(f.parts, func(p part) bool {
+		if ranking, ok := p.verb.(top); ok && len(without(ranking.order, ports[p.from[0]].names(number)...)) > 0 {
+			return true // the model orders only integers
+		}
 		return len(p.from) == 2 && !slices.Equal(ports[p.from[right]].key, []string{"k"}) || !p.hasState() && len(f.behind(p.name)) == 1
 	})
 }

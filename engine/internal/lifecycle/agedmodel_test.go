@@ -57,6 +57,8 @@ type shortfall struct {
 	// are, or all if that is nil.
 	watermark, gapEnd int64
 	keys              map[string]bool
+	// byWindow is set if it concerns only the windows up to gapEnd, of an operator that forgets them.
+	byWindow bool
 
 	spreads bool // the operator lacks them, and so do those behind it; otherwise only its sink does
 	partial bool // values can be wrong, given a loss; otherwise they can only be null or absent
@@ -239,6 +241,9 @@ func (p past) keysOf(part part, include func(sentRecord) bool) map[string]bool {
 func (s shortfall) concerns(p part, identity string, x values) bool {
 	if p.aggregate().window.kind != "" {
 		return instantOf(x["window_end"]) <= s.watermark || instantOf(x["window_start"]) <= s.gapEnd
+	}
+	if s.byWindow && x["window_start"] != nil {
+		return instantOf(x["window_start"]) <= s.gapEnd
 	}
 	return s.keys == nil || s.keys[identity]
 }

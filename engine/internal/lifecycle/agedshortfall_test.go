@@ -83,6 +83,8 @@ func (p *past) recordReshaped(old blueprint, part part, policy engine.StatePolic
 		p.fallShort(part, shortfall{gapEnd: p.clock, spreads: true, partial: true})
 	case end != never && p.file.replays(part) && policy.AcceptGap:
 		p.fallShort(part, shortfall{gapEnd: end, spreads: true, partial: true})
+	case end != never && !a.onChange && p.file.forgets(part.name):
+		p.fallShort(part, shortfall{gapEnd: end, byWindow: true, spreads: true})
 	case closes || a.onChange && end != never:
 		p.fallShort(part, shortfall{gapEnd: never, spreads: end != never})
 	}
@@ -98,6 +100,9 @@ func (p *past) recordKept(was, part part, policy engine.StatePolicy) {
 			s.gapEnd = p.clock
 		}
 		p.fallShort(part, s)
+	}
+	if part.moves > was.moves && a.window.kind == "" && p.file.forgets(part.name) && end != never {
+		p.fallShort(part, shortfall{gapEnd: end, byWindow: true})
 	}
 	for _, call := range addedCalls(was, part) {
 		c.calls[call.name] = p.now

@@ -45,7 +45,7 @@
 //
 // TestAging plays the last four on scenarios of their own, which last for days. Input is trimmed, compacted or deleted,
 // sources are moved, and the user edits, rewinds and follows the advice of each refusal, with or without consent. With -v
-// it counts the refusals, since they obey every law.
+// it counts the refusals, since they obey every law. Every fourth seed is about operators that forget final windows.
 //
 // Streams are compared by their rows and tables by their last values. Where a result depends on
 // the order of arrival, the columns concerned are ignored, which leaves lost and doubled rows.

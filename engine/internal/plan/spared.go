@@ -14,7 +14,7 @@ type Spared struct {
 // Before returns the time before which the spared windows begin.
 func (s Spared) Before() int64 { return min(s.Complete, s.Open) }
 
-// Windowed reports whether an operator emits the results of fixed windows or of sessions.
+// Windowed reports whether an operator emits the results of fixed windows or of sessions, and forgets the final ones.
 func Windowed(n *dsl.Node) bool {
-	return Keyed(n) && n.Op.Timing != nil && (n.Op.Timing.Grid != "" || n.Op.Timing.Gap > 0)
+	return Forgets(n) || Keyed(n) && n.Op.Timing != nil && (n.Op.Timing.Grid != "" || n.Op.Timing.Gap > 0)
 }

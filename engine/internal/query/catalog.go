@@ -176,7 +176,7 @@ func keyedRoute(e dsl.Edge) (r route, why string) {
 			return r, fmt.Sprintf("%s does not emit its key column %s", e, name)
 		}
 	}
-	r.windows = n.Op.Timing != nil
+	r.windows = n.Op.Timing != nil || n.ByWindow.Forgets()
 	r.unique = n.Table != nil && n.Table.Key != nil && !slices.ContainsFunc(n.Table.Key, func(name string) bool { return !slices.Contains(r.key, name) })
 	return r, ""
 }

@@ -69,6 +69,18 @@ func (g *backfillGraph) without(sources ...*dsl.Node) *backfillGraph {
 	return newBackfillGraph(in, g.listed)
 }
 
+// withOpenOnly returns the graph in which some more operators get only their open windows.
+func (g *backfillGraph) withOpenOnly(operators []*dsl.Node) *backfillGraph {
+	in := g.inputs
+	in.openOnly, in.snapshots = union(in.openOnly, operators), nil
+	return newBackfillGraph(in, g.listed)
+}
+
+// skipsFinals reports whether an operator goes without the final windows of a table.
+func (g *backfillGraph) skipsFinals(n *dsl.Node) bool {
+	return slices.Contains(g.openOnly, n) && slices.ContainsFunc(g.feeds[n], func(f feed) bool { return f.supply != fromUpstream })
+}
+
 func newBackfillGraph(in inputs, listed []*dsl.Node) *backfillGraph {
 	g := &backfillGraph{inputs: in, operators: slices.Concat(in.rebuilt, in.reloaded), listed: listed, read: map[dsl.Edge]bool{}}
 	for again := true; again; {
@@ -132,6 +144,9 @@ func (g *backfillGraph) build() {
 			edges = append(edges, g.connect(n, i, f))
 		}
 		switch {
+		case g.replaysFinals(n) && plan.Forgets(n):
+			g.copies[n] = g.addCopy(n, edges...)
+			g.copies[n].Op = onlyFinals(n, firstOpen(g.last, n))
 		case g.replaysFinals(n):
 			g.copies[n] = g.addCopy(n, edges...)
 			g.copies[n].Op = silenced(n.Op)
@@ -157,6 +172,12 @@ func (g *backfillGraph) connect(n *dsl.Node, input int, f feed) []dsl.Edge {
 		return g.edgesFor(edges...)
 	case fromHolder:
 		return []dsl.Edge{g.copyPath(plan.PathTo(edges[0]), g.addChanges(name, plan.ChangesAt(n, input), f.rows))}
+	case fromOpen:
+		var scans []dsl.Edge
+		for _, path := range plan.PathsTo(edges...) {
+			scans = append(scans, g.copyPath(path, g.addScan(path.Origin)))
+		}
+		return scans
 	case fromOwnFinal:
 		path := plan.PathTo(edges[0])
 		return []dsl.Edge{{From: g.addSource(name, edges[0], f.rows)}, g.copyPath(path, g.addScan(path.Origin))}

@@ -33,6 +33,7 @@ const (
 	fromTable                  // a scan of the table
 	fromWindows                // a scan of the open windows; their operator runs, and emits only final ones
 	fromNowhere                // there are none
+	fromOpen                   // a scan of each table, and so no final windows
 	fromHolder                 // a source's table, as another operator stores it
 	fromOwnState               // what the operator has stored of this input
 	fromOwnFinal               // likewise the final windows, and a scan of the open ones
@@ -54,6 +55,8 @@ type inputs struct {
 	gaps []*dsl.Node
 	// snapshots are the sources whose table is read again. That moves their position, so no state of it counts.
 	snapshots []*dsl.Node
+	// openOnly are the operators that get only the open windows of the tables that are kept; see forgotten.go.
+	openOnly []*dsl.Node
 }
 
 // oldState is what a backfill knows of the state that it replaces.
@@ -92,7 +95,7 @@ func (in *inputs) supplyOf(e dsl.Edge) supply {
 	switch table := e.From; {
 	case !plan.IsTable(e) || !plan.Keyed(table) || e.Port != plan.MainPort || in.computes(table):
 		return fromUpstream
-	case plan.Scannable(table):
+	case plan.KeepsAllRows(table):
 		return fromTable
 	case !plan.IsWindowTable(table):
 		return fromUpstream // a custom operator that cannot list its rows
@@ -159,7 +162,11 @@ func (in *inputs) finalWindows(n *dsl.Node, input int) feed {
 		return feed{}
 	}
 	own := in.stored(n, input, stored.Table)
-	if own == nil || !in.last.SamePath(n, input, in.recorded) || !in.dropRedefined(own, paths) {
+	usable := own != nil && in.last.SamePath(n, input, in.recorded) && in.dropRedefined(own, paths)
+	switch {
+	case slices.Contains(in.openOnly, n):
+		return in.openWindows(n, own, usable, paths)
+	case !usable || in.last.HasForgotten(n):
 		return feed{}
 	}
 	var tables []*dsl.Node
@@ -174,6 +181,19 @@ func (in *inputs) finalWindows(n *dsl.Node, input int) feed {
 		return feed{supply: fromOwnState, rows: own}
 	}
 	return feed{}
+}
+
+// openWindows decides an input of an operator that gets only its open windows. If it has several tables, some of
+// those can be final in one of them, and are then only in its own rows.
+func (in *inputs) openWindows(n *dsl.Node, own *listing, usable bool, paths []plan.TablePath) feed {
+	switch {
+	case !usable || len(plan.Origins(n)) == 1:
+	case len(paths) == 1 && own.keepFinal(paths[0], in.last):
+		return feed{supply: fromOwnFinal, rows: own}
+	case !in.doubted[n] && own.missing == nil:
+		return feed{supply: fromOwnState, rows: own}
+	}
+	return feed{supply: fromOpen}
 }
 
 // dropRedefined makes rows go without the columns that their tables now compute in another way. It reports whether they can.

@@ -32,20 +32,25 @@ type backfillPlan struct {
 // planRebuild plans the backfill that computes the state of some operators. Over a gap, an operator that has stored
 // its input keeps those rows, even if a complete replay would give others.
 func (p *planner) planRebuild(ctx context.Context, rebuilt, reloaded []*dsl.Node) (*backfillPlan, error) {
-	b, err := p.planBackfill(ctx, p.backfillOf(rebuilt, reloaded))
+	b, err := p.planBackfill(ctx, p.backfillOf(rebuilt, reloaded).withOpenOnly(p.reopening))
 	if err != nil {
 		return nil, err
 	}
-	var sources []*dsl.Node
+	var sources, openOnly []*dsl.Node
+	for _, n := range slices.Concat(rebuilt, reloaded) {
+		if p.past.lacksFinals(n) && slices.ContainsFunc(b.gapsOf(n), func(g gap) bool { return !p.past.onlyForgotten(n, g) }) {
+			openOnly = append(openOnly, n)
+		}
+	}
 	for _, n := range rebuilt {
 		if len(b.gapsOf(n))+len(b.unreadable(n)) > 0 {
 			sources = union(sources, plan.SourcesOf(b.graph.node(n)))
 		}
 	}
-	if sources == nil {
+	if sources == nil && openOnly == nil {
 		return b, nil
 	}
-	return p.planBackfill(ctx, b.graph.without(sources...))
+	return p.planBackfill(ctx, b.graph.without(sources...).withOpenOnly(openOnly))
 }
 
 // planBackfill plans one that ends at the last epoch.
@@ -57,6 +62,9 @@ func (p *planner) planBackfill(ctx context.Context, graph *backfillGraph) (*back
 	b.open = func(n *dsl.Node) int64 {
 		if at, known := p.last.EmittedBy(n); known {
 			return at
+		}
+		if slices.Contains(graph.reloaded, n) && n.Op.Timing != nil && plan.Windowed(n) { // no replay tells how far its input is
+			return committed.Accepts(n, p.past.highestInto(n))
 		}
 		return b.acceptsAt(n, func(source *dsl.Node) int64 { return b.finder.replays[source].watermark })
 	}
@@ -84,6 +92,9 @@ func newBackfillPlan(ctx context.Context, past past, replays *replays, graph *ba
 
 // acceptsAt returns the earliest event time that an operator accepts once the replayed sources have some watermarks.
 func (b *backfillPlan) acceptsAt(n *dsl.Node, watermarkOf func(source *dsl.Node) int64) int64 {
+	if plan.Forgets(n) {
+		return leastOfWindows(n, b.open)
+	}
 	if n.Op.Timing == nil {
 		return columnar.MinTime
 	}
@@ -129,23 +140,25 @@ func (b *backfillPlan) findSpared() map[*dsl.Node]*plan.Spared {
 	all, last := map[*dsl.Node]*plan.Spared{}, b.finder.past.last
 	for _, node := range b.graph.nodes {
 		n := b.graph.original(node)
-		if !plan.Windowed(n) {
+		if n.ByWindow != nil && len(b.finder.into(node)) == 0 && b.graph.computes(n) {
+			all[n] = nil
+		}
+		if !plan.Windowed(n) && !b.finder.past.lacksFinals(n) {
 			continue
 		}
-		s := plan.Spared{Complete: firstComplete(n, reachOf(b.finder.into(node)))}
-		if at, known := last.EmittedBy(n); known {
-			s.Open = at
-		} else {
-			s.Open = b.open(n)
-		}
-		computed := slices.Contains(b.graph.operators, n)
-		if highest := b.finder.past.highestInto(n); computed && last.HasLedgers && highest != columnar.MaxTime {
-			// The oldest of several files holds later windows open, but the end of the input has emitted them.
-			s.Open = max(s.Open, committed.Accepts(n, highest))
+		s := plan.Spared{Complete: firstComplete(n, reachOf(b.finder.into(node))), Open: b.finalUntil(n)}
+		keeps := !slices.Contains(b.graph.operators, n) // what follows it may still lack them
+		if n.ByWindow != nil {                          // what follows it has a record of its own
+			keeps = (keeps || b.graph.skipsFinals(n)) && s.Open > b.open(n)
+			for _, table := range plan.Origins(n) {
+				if upstream := all[table]; upstream != nil {
+					s.Complete = max(s.Complete, upstream.Before())
+				}
+			}
 		}
 		if was, had := last.Spared(n); had { // a rewind may have opened them again
 			s.Open = max(s.Open, was.Open)
-			if !computed { // what follows it may still lack them
+			if keeps {
 				s.Complete = max(s.Complete, was.Complete)
 			}
 		}
@@ -155,6 +168,29 @@ func (b *backfillPlan) findSpared() map[*dsl.Node]*plan.Spared {
 		}
 	}
 	return all
+}
+
+// finalUntil returns the time by which those windows of an operator have ended that its sinks have for good.
+func (b *backfillPlan) finalUntil(n *dsl.Node) int64 {
+	last := b.finder.past.last
+	if n.ByWindow != nil {
+		return max(firstOpen(last, n), leastOfWindows(n, b.finalUntil))
+	}
+	until, known := last.EmittedBy(n)
+	if !known && b.graph.feeds[n] == nil { // it does not run
+		return columnar.MinTime
+	}
+	if !known {
+		until = b.open(n)
+	}
+	if highest := b.finder.past.highestInto(n); slices.Contains(b.graph.operators, n) && last.HasLedgers && highest != columnar.MaxTime {
+		// The oldest of several files holds later windows open, but the end of the input has emitted them.
+		until = max(until, committed.Accepts(n, highest))
+	}
+	if was, had := last.Spared(n); had {
+		until = max(until, was.Open)
+	}
+	return until
 }
 
 // findStarts returns where each partition's replay begins: after the rows that reach no open window.
@@ -258,7 +294,7 @@ func (b *backfillPlan) writesAgain(n *dsl.Node) int64 {
 	from := columnar.MinTime
 	if b.rewinds {
 		from = firstNeeded(n, b.open(n))
-		if n.Op.Timing.Reach == 0 { // nothing tells where they begin
+		if plan.TimingOf(n).Reach == 0 { // nothing tells where they begin
 			from = b.open(n)
 		}
 	} else if n.Table == nil {
@@ -283,7 +319,7 @@ func (b *backfillPlan) reindex(backfill *committed.Epoch) {
 
 // followsOnly reports whether an operator reads only tables that keep all their rows, so that it lacks only what they do.
 func followsOnly(n *dsl.Node) bool {
-	return plan.ReadsOnlyTables(n) && !slices.ContainsFunc(plan.Origins(n), func(table *dsl.Node) bool { return !plan.Scannable(table) })
+	return plan.ReadsOnlyTables(n) && !slices.ContainsFunc(plan.Origins(n), func(table *dsl.Node) bool { return !plan.KeepsAllRows(table) })
 }
 
 func causeOf(gaps []gap) string {

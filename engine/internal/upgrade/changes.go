@@ -67,7 +67,7 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 	case columns != nil:
 		s.set(unfit, columns.reason())
 		s.conversion = columns
-	case s.Entries > 0 || stored != nil && p.rebuildRequested(n):
+	case s.Entries > 0 || stored != nil && (p.rebuildRequested(n) || p.last.HasForgotten(n)):
 		compareState(p, &s, stored.layout)
 	default:
 		s.absent = true
@@ -97,7 +97,10 @@ func compareState(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 	if why == "" && lack != nil && !lack.Optional {
 		why, s.takesNulls = lack.Text, lack.nullsFit
 	}
-	if why != "" && s.Entries > 0 {
+	if why == "" && p.past.mustRecall(n) {
+		why = hasForgotten
+	}
+	if why != "" && (s.Entries > 0 || p.last.HasForgotten(n)) { // its sinks outlast its state
 		s.set(unfit, why)
 		return
 	}

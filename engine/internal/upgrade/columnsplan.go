@@ -41,7 +41,7 @@ func conversionOf(p *planner, n *dsl.Node) *conversion {
 	switch {
 	case calls == nil || stored == nil || stored.layout == nil || whyUnreadable(n.Op, stored.layout) == "":
 		return nil
-	case p.past.isNew(n) || len(p.Changelog.Lost) > 0 || hasFormerWindows(p.past, n):
+	case p.past.isNew(n) || len(p.Changelog.Lost) > 0 || hasFormerWindows(p.past, n) || p.past.mustRecall(n):
 		return nil
 	case stored.entries() == 0 && !plan.IsWindowTable(n) && p.unfitHolders(n) == nil: // otherwise results outlast its state
 		return nil
@@ -263,6 +263,9 @@ func (r *rebuilds) followsColumns(s *OperatorState, u *rebuild) bool {
 	if s.change != unfit || s.conversion != nil || len(r.convertedOrigins(s.node)) == 0 {
 		return false
 	}
+	if r.followsEditedColumns(s.node) && r.readerDecided(s.node) { // that reader asks for the replay
+		return true
+	}
 	return r.followsRequestedColumns(s.node) || r.p.past.existed(s.node) && len(u.reads())+len(u.lost) == 0
 }
 
@@ -270,7 +273,8 @@ func (r *rebuilds) followsColumns(s *OperatorState, u *rebuild) bool {
 // the open windows again: its final ones keep the columns that they were written with.
 func (c *sinkChange) adaptToColumns(p *planner, operators []OperatorState) (reopens bool) {
 	i := slices.IndexFunc(operators, func(s OperatorState) bool { return s.node == c.table && s.converted })
-	if c.isNew || c.rebuilt || c.lost {
+	follows := slices.Contains(p.reopening, c.table)
+	if c.isNew || c.rebuilt && !follows || c.lost {
 		return false
 	}
 	if i >= 0 {
@@ -280,7 +284,7 @@ func (c *sinkChange) adaptToColumns(p *planner, operators []OperatorState) (reop
 			c.was.Keys = c.now.Keys
 		}
 	}
-	edited := i >= 0 || p.last.RearrangesColumns(c.table, c.sink) && !p.refreshRequested(c)
+	edited := i >= 0 || follows || p.last.RearrangesColumns(c.table, c.sink) && !p.refreshRequested(c)
 	intact := c.was.Keys == c.now.Keys && c.was.Rows != committed.Refreshing && !c.discarded && !c.trimmed && c.verdict == ""
 	return edited && intact && plan.IsWindowTable(c.table)
 }
@@ -300,9 +304,11 @@ func (c *sinkChange) onlyColumns(p *planner, operators []OperatorState) *convers
 }
 
 // planReopening returns the plan of a sink that gets only the open windows of its table.
-func planReopening(c *sinkChange) OperatorState {
+func planReopening(p *plan.Plan, c *sinkChange) OperatorState {
 	r := &refresh{sink: c.sink, reopens: true}
-	if plan.PathTo(c.sink.Inputs[0][0]).KeepsKey() && c.sink.Sink.PlacedBy == "" {
+	if sweepsOpenWindows(p, c.sink) {
+		r.stale = sweepStale
+	} else if plan.PathTo(c.sink.Inputs[0][0]).KeepsKey() && c.sink.Sink.PlacedBy == "" {
 		r.stale = deleteStale
 	}
 	reason := fmt.Sprintf("the columns of %s were edited; it gets the open windows again, and keeps the final ones as they are", c.table.Name)

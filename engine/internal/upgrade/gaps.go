@@ -100,6 +100,9 @@ func (f *gapFinder) into(node *dsl.Node) []gap {
 		dropped.givenUp = true
 		gaps = append(gaps, dropped)
 	}
+	if f.graph.skipsFinals(n) {
+		gaps = append(gaps, f.openOnlyGap(n))
+	}
 	if lack := f.graph.lacking[n]; lack != "" {
 		kept := newGap(lack, f.past.highestInto(n))
 		kept.keptRows = true
@@ -128,7 +131,7 @@ func (f *gapFinder) on(e dsl.Edge) (gaps []gap) {
 		return []gap{lost}
 	}
 	for _, g := range f.into(node) {
-		g.reaches = lastAffected(node, g.reaches)
+		g.reaches = min(lastAffected(node, g.reaches), f.lastReplayed(f.graph.original(node)))
 		g.ofTable, g.givenUp = false, g.givenUp && !plan.Windowed(node) // its final results had the rows
 		gaps = append(gaps, g)
 	}
@@ -138,6 +141,19 @@ func (f *gapFinder) on(e dsl.Edge) (gaps []gap) {
 		}
 	}
 	return gaps
+}
+
+// lastReplayed returns the highest event time of an operator's results that come from the replay. The open windows
+// of a table that is kept come from its state.
+func (f *gapFinder) lastReplayed(n *dsl.Node) int64 {
+	if !f.graph.replaysFinals(n) || plan.TimingOf(n).FirstStart == nil || f.past.last.HasEnded(n) {
+		return columnar.MaxTime
+	}
+	at, known := f.past.last.EmittedBy(n)
+	if !known || eventtime.Time(at).IsZero() {
+		return columnar.MaxTime
+	}
+	return plan.TimingOf(n).FirstStart(at) - 1
 }
 
 // isReplayed reports whether some edges have a source upstream that is read again.
@@ -195,8 +211,8 @@ func remembers(n *dsl.Node) bool {
 
 // lastAffected returns the highest event time of an operator's results that input rows up to t can affect.
 func lastAffected(n *dsl.Node, t int64) int64 {
-	switch timing := n.Op.Timing; {
-	case !remembers(n) || t == columnar.MinTime:
+	switch timing := plan.TimingOf(n); {
+	case !remembers(n) || t == columnar.MinTime || n.ByWindow != nil:
 		return t
 	case timing == nil || timing.Reach == 0 || eventtime.Time(t).IsZero():
 		return columnar.MaxTime
@@ -218,7 +234,7 @@ func afterWindowsOf(timing *operators.Timing, t int64) int64 {
 
 // firstNeeded returns the earliest event time of the input that an operator's results from t on depend on.
 func firstNeeded(n *dsl.Node, t int64) int64 {
-	switch timing := n.Op.Timing; {
+	switch timing := plan.TimingOf(n); {
 	case !remembers(n) || t == columnar.MaxTime && timing != nil && timing.Reach > 0:
 		return t
 	case timing == nil || timing.Reach == 0 || eventtime.Time(t).IsZero():
@@ -238,10 +254,10 @@ func firstComplete(n *dsl.Node, t int64) int64 {
 		return t
 	case !plan.Windowed(n):
 		return t + 1
-	case n.Op.Timing.FirstStart != nil:
-		return n.Op.Timing.FirstStart(afterWindowsOf(n.Op.Timing, t))
+	case plan.TimingOf(n).FirstStart != nil:
+		return plan.TimingOf(n).FirstStart(afterWindowsOf(plan.TimingOf(n), t))
 	}
-	return t + n.Op.Timing.Gap + 1
+	return t + plan.TimingOf(n).Gap + 1
 }
 
 // harms reports whether a gap in an operator's input reaches its state. open is the earliest event time that the

@@ -84,6 +84,16 @@ func (l *listing) keepFinal(path plan.TablePath, last *committed.Epoch) bool {
 	find := func(name string) int {
 		return slices.IndexFunc(l.Schema.Columns, func(c columnar.Column) bool { return l.schema.Index(c.Name) >= 0 && path.Carries(c.Name) == name })
 	}
+	if plan.Forgets(table) {
+		column, isEnd := table.WindowKey()
+		bound, open := find(column), firstOpen(last, table)
+		if bound >= 0 {
+			l.keep = func(b *columnar.Batch, row int) bool {
+				return plan.Within(columnar.Int64s(b.Cols[bound])[row], isEnd) < open
+			}
+		}
+		return bound >= 0
+	}
 	if final := find(stored.FinalColumn); final >= 0 {
 		l.keep = func(b *columnar.Batch, row int) bool { return b.Cols[final].(*array.Boolean).Value(row) }
 		return true

@@ -27,6 +27,9 @@ type planner struct {
 	stored map[string]*storedState // by stable name
 	lacks  map[*dsl.Node]*heldLack
 
+	// Set by planOperators: the operators that forget final windows, and follow an edit of columns.
+	reopening []*dsl.Node
+
 	// Set by verify:
 	verdicts   map[*dsl.Node]connectors.Verdict // on the sources and sinks that are stale
 	unverified []string                         // a sentence for each that could not be asked

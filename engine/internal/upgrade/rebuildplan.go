@@ -38,6 +38,7 @@ func planOperators(ctx context.Context, p *planner, operators []OperatorState) (
 	if err == nil {
 		err = r.checkReloads(ctx, operators)
 	}
+	r.noteReopening(r.rebuilt)
 	all := append(sources, operators...)
 	markWaiting(all)
 	return all, err
@@ -50,7 +51,7 @@ func (r *rebuilds) judge(ctx context.Context, s *OperatorState) error {
 		return nil
 	}
 	s.judged = true
-	requested := s.follows || p.rebuildRequested(n)
+	requested := s.follows || p.rebuildRequested(n) || s.cause == hasForgotten && r.readerDecided(n)
 	if s.change == unusable {
 		r.drop(s)
 		return nil

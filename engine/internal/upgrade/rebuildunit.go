@@ -31,14 +31,20 @@ func (r *rebuilds) unitOf(ctx context.Context, seeds ...*dsl.Node) (*rebuild, er
 			seeds = append(slices.Clip(seeds), n)
 		}
 	}
-	if len(u.lost)+len(u.lacking) == 0 || includes(u.members, seeds) {
+	if u.isWhole() || includes(u.members, seeds) {
 		return u, nil
 	}
 	wider, err := r.closeOver(ctx, seeds)
-	if err == nil && wider.blocked == "" && len(wider.lost)+len(wider.lacking) == 0 {
+	if err == nil && wider.blocked == "" && wider.isWhole() {
 		return wider, nil
 	}
 	return u, err
+}
+
+// isWhole reports whether the members get all rows, also those of the final windows that they then forget.
+func (u *rebuild) isWhole() bool {
+	lacksFinals := func(n *dsl.Node) bool { return plan.Forgets(n) && len(u.allGapsOf(n)) > 0 }
+	return len(u.lost)+len(u.lacking) == 0 && !slices.ContainsFunc(u.members, lacksFinals)
 }
 
 // closeOver adds members until the backfill computes all that it would leave inconsistent, and can open its sources.
@@ -70,7 +76,7 @@ func (r *rebuilds) closeOver(ctx context.Context, seeds []*dsl.Node) (*rebuild, 
 			gaps = unreadable
 		}
 		for _, g := range gaps {
-			if r.states[n].hasState(r.p) && !g.givenUp && (!g.keptRows || u.graph.keepsOnlyWinners(n)) {
+			if r.states[n].hasState(r.p) && !g.givenUp && !r.p.past.onlyForgotten(n, g) && (!g.keptRows || u.graph.keepsOnlyWinners(n)) {
 				u.lost = append(u.lost, g)
 			} else {
 				u.lacking = append(u.lacking, g)
@@ -94,6 +100,7 @@ func (u *rebuild) firstUnreadable() (found *dsl.Node) {
 // backfillWith plans the backfill of all that is decided so far, and of some more operators.
 func (r *rebuilds) backfillWith(ctx context.Context, members, emptied []*dsl.Node) (*backfillPlan, error) {
 	rebuilt := without(union(r.rebuilt, members), emptied)
+	r.noteReopening(rebuilt)
 	return r.p.planRebuild(ctx, rebuilt, without(union(r.reloaded, emptied), rebuilt))
 }
 

@@ -102,7 +102,11 @@ func (w *Work) reopen(s *shard.Shard) {
 		}
 		left = append(left, reopenedAs(s.Last, n))
 		if !slices.ContainsFunc(w.refreshes, func(r *refresh) bool { return r.sink == n && r.reopens }) {
-			w.refreshes = append(w.refreshes, &refresh{sink: n, reopens: true})
+			r := &refresh{sink: n, reopens: true}
+			if sweepsOpenWindows(s.Plan, n) {
+				r.stale = sweepStale
+			}
+			w.refreshes = append(w.refreshes, r)
 		}
 	}
 	s.Last.Reopened = left
@@ -195,7 +199,9 @@ func (r *refresher) scan(emit func(*columnar.Batch) error) error {
 	if r.rows != nil {
 		return r.rows.Scan(emit)
 	}
-	if r.reopens {
+	if plan.Forgets(r.table()) {
+		emit = withoutSpared(r.commits.Last, r.table(), emit)
+	} else if r.reopens {
 		return dataflow.ScanOpenWindows(r.state, r.table(), withoutSpared(r.commits.Last, r.table(), emit))
 	}
 	return dataflow.ScanTable(r.state, r.table(), emit)

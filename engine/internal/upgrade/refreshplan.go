@@ -31,14 +31,14 @@ func planSinks(ctx context.Context, p *planner, operators []OperatorState) ([]Op
 	var all []OperatorState
 	for _, n := range p.plan.TableSinks() {
 		c := p.sinkChange(n, operators)
-		if p.Recorded.Epoch.Fingerprints == nil && !c.isNew && n.Sink.Topic != "" && plan.Keyed(c.table) && plan.Scannable(c.table) {
+		if p.Recorded.Epoch.Fingerprints == nil && !c.isNew && n.Sink.Topic != "" && plan.Keyed(c.table) && plan.KeepsAllRows(c.table) {
 			var err error
 			if c.isNew, err = p.topics.NeverWritten(ctx, n.Sink.Topic); err != nil {
 				return nil, err
 			}
 		}
 		if plan.Keyed(c.table) && c.adaptToColumns(p, operators) && c.reason() != "" {
-			all = append(all, planReopening(c))
+			all = append(all, planReopening(p.plan, c))
 			continue
 		}
 		if !plan.Keyed(c.table) || c.reason() == "" || c.isNew && !c.rebuilt && !(p.past.existed(c.table) && p.past.hadInput(c.table)) {
@@ -52,7 +52,7 @@ func planSinks(ctx context.Context, p *planner, operators []OperatorState) ([]Op
 			s.warn = true
 			s.Reason += fmt.Sprintf("; to delete those that the table lacks, run %s afterwards", shell.Rewind(p.plan.Graph.Name, "earliest"))
 		}
-		if !c.lost && !plan.Scannable(c.table) && (c.rebuilt || p.past.existed(c.table)) {
+		if !c.lost && !plan.KeepsAllRows(c.table) && (c.rebuilt || p.past.existed(c.table)) {
 			if err := planEarlierRows(ctx, p, &s, c); err != nil {
 				return nil, err
 			}
@@ -178,7 +178,7 @@ func (p *planner) planStaleKeys(s *OperatorState, c *sinkChange) {
 	case sweepable && (c.rebuilt || c.was.Sweep || p.refreshRequested(c)):
 		s.refresh.stale = sweepStale
 		s.Reason += "; keys that the table lacks are deleted from " + target
-		if slices.Contains(c.sink.Table.Key, c.sink.Dating.Start) {
+		if column, _ := c.sink.WindowKey(); column != "" {
 			s.Reason += ", except final windows whose input is gone"
 		}
 	case p.policy.drops(s.Operator), c.verdict != "" && !c.differs():

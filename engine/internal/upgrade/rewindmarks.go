@@ -88,7 +88,7 @@ func (r *rewind) narrow(ctx context.Context, sink *dsl.Node, m *outputs.Mark) (r
 func (r *rewind) sparedUntil(sinks []*dsl.Node) int64 {
 	until := columnar.MinTime
 	for n := range plan.Feeding(r.plan.Graph, sinks...) {
-		if s := r.plans.spared[n]; s != nil && n.Op.Timing.FirstStart != nil && s.Complete != columnar.MaxTime {
+		if s := r.plans.spared[n]; s != nil && n.ByWindow == nil && n.Op.Timing.FirstStart != nil && s.Complete != columnar.MaxTime {
 			until = max(until, min(afterWindowsOf(n.Op.Timing, s.Complete-1), s.Open))
 		} else if s != nil {
 			until = max(until, s.Before())

@@ -70,6 +70,9 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 		} else if plan.Keyed(c.table) && (c.isNew || c.was != c.now) {
 			r.refuse(n, "%s, and %s does not keep all of its rows; first run this file, which says what to do about that, and then rewind", c.reason(), c.table.Name)
 		}
+		if plan.Forgets(c.table) {
+			return r.planOpenWindows(n)
+		}
 		if r.canEmptyTarget(ctx, c) {
 			r.refreshes = append(r.refreshes, func() { r.last.BeginRefresh(n, true) })
 			return "every key in " + targetText(n) + " is deleted until it appears again, also one that something else has written"
@@ -93,7 +96,7 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 	case r.plan.ListsOwnKeys(n):
 		mark = func() { r.last.BeginRefresh(n, true) }
 		effect += "; every other key is deleted until it appears again, also one that something else has written"
-		if slices.Contains(n.Table.Key, n.Dating.Start) && !r.hasAllInput(n) {
+		if column, _ := n.WindowKey(); column != "" && !r.hasAllInput(n) {
 			effect += ", except final windows whose input is gone"
 		}
 	case c.was.Keys != c.now.Keys || c.was.Sweep:
@@ -105,6 +108,20 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 		effect += staying
 	}
 	r.refreshes = append(r.refreshes, mark)
+	return effect
+}
+
+// planOpenWindows is planTableSink for an operator that forgets final windows.
+func (r *rewind) planOpenWindows(sink *dsl.Node) (effect string) {
+	r.refreshes = append(r.refreshes, func() { r.last.Reopened = append(slices.Clip(r.last.Reopened), reopenedAs(r.last, sink)) })
+	effect = "the windows that are open at that time, and all later ones, are written again to " + targetText(sink)
+	if !sweepsOpenWindows(r.plan, sink) {
+		return effect + "; rows that the pipeline no longer produces stay there"
+	}
+	effect += "; their other keys are deleted until they appear again"
+	if !r.hasAllInput(sink) {
+		effect += ", except final windows whose input is gone"
+	}
 	return effect
 }
 
@@ -123,13 +140,13 @@ func listsRows(sink *dsl.Node) bool {
 		return false
 	}
 	table := plan.PathTo(sink.Inputs[0][0]).Origin
-	return plan.Keyed(table) && plan.Scannable(table)
+	return plan.Keyed(table) && plan.KeepsAllRows(table)
 }
 
 // SweptTopics returns the sinks' topics that the workers read after a rewind, to find the keys to delete.
 func SweptTopics(p *plan.Plan) (topics []string) {
 	for _, n := range p.TableSinks() {
-		if n.Sink.Topic != "" && listsRows(n) && !p.SharesTarget(n) {
+		if n.Sink.Topic != "" && (listsRows(n) || sweepsOpenWindows(p, n)) && !p.SharesTarget(n) {
 			topics = append(topics, n.Sink.Topic)
 		}
 	}

@@ -165,7 +165,7 @@ func (r *rewind) hasAgain(ctx context.Context, s *sourcePlan, positions map[stri
 // unheldSink returns a sink that would not get the results of a node's rows again, unless those were read again.
 func (r *rewind) unheldSink(from *dsl.Node) *dsl.Node {
 	for _, n := range r.readersOf(from) {
-		if n.Kind == dsl.Sink && !listsRows(n) {
+		if n.Kind == dsl.Sink && !listsRows(n) && !(n.Table != nil && plan.Forgets(plan.PathTo(n.Inputs[0][0]).Origin)) {
 			return n
 		}
 		if n.Kind == dsl.Operator && !holdsResults(n) {

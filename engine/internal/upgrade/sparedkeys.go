@@ -10,22 +10,34 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// sparedKeys recognizes the keys of spared windows in the target of a table whose key holds the window's start.
+// sparedKeys recognizes the keys of spared windows in the target of a table whose key holds the window.
 type sparedKeys struct {
 	sink   *dsl.Node
+	column string // see dsl.Node.WindowKey
+	isEnd  bool
 	before int64 // MinTime if no key is spared
 }
 
-func sparedKeysOf(last *committed.Epoch, sink *dsl.Node) sparedKeys {
-	k := sparedKeys{sink, columnar.MinTime}
-	for _, n := range sink.Dating.Windows {
-		if spared, has := last.Spared(n); has && slices.Contains(sink.Table.Key, sink.Dating.Start) {
+// sparedKeys returns the keys that a sweep leaves. If the sink gets only the open windows, those are all final ones.
+func (r *refresher) sparedKeys() sparedKeys {
+	k, last := sparedKeys{sink: r.sink, before: columnar.MinTime}, r.commits.Last
+	k.column, k.isEnd = r.sink.WindowKey()
+	if k.column == "" {
+		return k
+	}
+	upstream := plan.Feeding(r.plan.Graph, r.sink)
+	for _, n := range r.plan.Graph.Nodes {
+		if spared, has := last.Spared(n); has && (slices.Contains(r.sink.Dating.Windows, n) || upstream[n] && n.ByWindow != nil) {
 			k.before = max(k.before, spared.Before())
 		}
+	}
+	if r.rows == nil && plan.Forgets(r.table()) {
+		k.before = max(k.before, firstOpen(last, r.table()))
 	}
 	return k
 }
@@ -42,26 +54,26 @@ func (k sparedKeys) hasRecordKey(key []byte) bool {
 			return len(key) > 0 && key[0] == 0 // only the schema registry could read it
 		}
 	}
-	if i := slices.IndexFunc(k.sink.Key, func(v spec.Value) bool { return v.Text == k.sink.Dating.Start }); i >= 0 && len(values) == len(k.sink.Key) {
+	if i := slices.IndexFunc(k.sink.Key, func(v spec.Value) bool { return v.Text == k.column }); i >= 0 && len(values) == len(k.sink.Key) {
 		values = append(values, values[i]) // the likeliest comes last
 	}
 	for _, v := range slices.Backward(values) {
 		text, _ := v.(string)
-		if start, err := time.Parse(time.RFC3339Nano, text); err == nil {
-			return start.UnixMicro() < k.before
+		if bound, err := time.Parse(time.RFC3339Nano, text); err == nil {
+			return plan.Within(bound.UnixMicro(), k.isEnd) < k.before
 		}
 	}
 	return false
 }
 
-// others returns the rows whose keys are not spared. column is that of the window's start.
+// others returns the rows whose keys are not spared. column is the index of k.column.
 func (k sparedKeys) others(b *columnar.Batch, column int) *columnar.Batch {
 	if k.before == columnar.MinTime {
 		return b
 	}
-	starts, rows := b.Cols[column].(*array.Timestamp), []int32{}
+	bounds, rows := b.Cols[column].(*array.Timestamp), []int32{}
 	for i := range b.Selected() {
-		if starts.IsNull(int(i)) || int64(starts.Value(int(i))) >= k.before {
+		if bounds.IsNull(int(i)) || plan.Within(int64(bounds.Value(int(i))), k.isEnd) >= k.before {
 			rows = append(rows, i)
 		}
 	}
@@ -69,9 +81,18 @@ func (k sparedKeys) others(b *columnar.Batch, column int) *columnar.Batch {
 }
 
 // withoutSpared returns a function that passes the rows of a table to emit, except spared windows. A rewind can have
-// opened those again.
+// opened those again. Of an operator that forgets, it also leaves out what is left of final windows.
 func withoutSpared(last *committed.Epoch, table *dsl.Node, emit func(*columnar.Batch) error) func(*columnar.Batch) error {
-	if spared, has := last.Spared(table); has {
+	if plan.Forgets(table) {
+		open := firstOpen(last, table)
+		return func(b *columnar.Batch) error {
+			if rows := plan.WindowsFrom(table, b, open); rows.Len() > 0 {
+				return emit(rows)
+			}
+			return nil
+		}
+	}
+	if spared, has := last.Spared(table); has && plan.Windowed(table) {
 		return dataflow.WithoutSpared(table, spared, emit)
 	}
 	return emit

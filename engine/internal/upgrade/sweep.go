@@ -21,7 +21,7 @@ import (
 func (r *refresher) sweepTopic(ctx context.Context, side *dataflow.SideChain) (err error) {
 	topic, stale := r.sink.Sink.Topic, &topicKeys{bag: r.state.NewBag()}
 	defer func() { err = errors.Join(err, stale.bag.Close()) }()
-	spared := sparedKeysOf(r.commits.Last, r.sink)
+	spared := r.sparedKeys()
 	if err := stale.read(ctx, r.log, topic, func(key []byte) (bool, error) { return !spared.hasRecordKey(key), nil }); err != nil {
 		return fmt.Errorf("sink %s: %w", r.sink.Name, err)
 	}
@@ -99,13 +99,13 @@ func (r *refresher) sweepRemote(ctx context.Context, side *dataflow.SideChain) (
 // listKeys adds the keys of a sink's target to a bag, and those that it is yet to get. It leaves out the spared ones.
 func (r *refresher) listKeys(ctx context.Context, bag *statestore.Bag) error {
 	add := func(key []byte) error { return bag.Add(key, 1) }
-	spared, start := sparedKeysOf(r.commits.Last, r.sink), r.sink.Dating.Start
+	spared := r.sparedKeys()
 	var columns []int
 	for _, name := range r.sink.Table.Key {
 		columns = append(columns, r.sink.Schema.Index(name))
 	}
 	undelivered := func(b *columnar.Batch) error {
-		return eachKey(spared.others(b, r.sink.Schema.Index(start)), columns, add)
+		return eachKey(spared.others(b, r.sink.Schema.Index(spared.column)), columns, add)
 	}
 	if err := r.epochs.ScanUndelivered(ctx, r.sink, undelivered); err != nil {
 		return err
@@ -115,7 +115,7 @@ func (r *refresher) listKeys(ctx context.Context, bag *statestore.Bag) error {
 		all[i] = i
 	}
 	return r.sink.Sink.Outbox.Keys(ctx, r.env(r.sink), func(b *columnar.Batch) error {
-		return eachKey(spared.others(b, slices.Index(r.sink.Table.Key, start)), all, add)
+		return eachKey(spared.others(b, slices.Index(r.sink.Table.Key, spared.column)), all, add)
 	})
 }
 

@@ -1,6 +1,9 @@
 package aggregate
 
 import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -34,4 +37,9 @@ func (t *totals) Keys() *statestore.Table { return t.state.rows.At(0) }
 // Forget implements table.Expiring. FlushEpoch retracts the results, which need no elements.
 func (t *totals) Forget(keys *statekey.Builder) error {
 	return t.state.forget(keys)
+}
+
+// ForgetGroups implements stored.Forgetter.
+func (t *totals) ForgetGroups(pass *stored.Pass) error {
+	return table.ForgetGroups(pass, append(slices.Clip(t.state.elements), t.state.rows)...)
 }

@@ -326,3 +326,8 @@ func (j *existenceJoin) emit(before, after []byte, out operators.Output) error {
 	}
 	return nil
 }
+
+// ForgetGroups implements stored.Forgetter.
+func (j *existenceJoin) ForgetGroups(pass *stored.Pass) error {
+	return table.ForgetGroups(pass, j.left, j.right)
+}

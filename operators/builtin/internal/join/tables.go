@@ -448,3 +448,9 @@ func (j *tablesJoin) appendSide(name string) {
 		j.out.Cols[len(j.out.Cols)-1].AppendString(name)
 	}
 }
+
+// ForgetGroups implements stored.Forgetter.
+func (j *tablesJoin) ForgetGroups(pass *stored.Pass) error {
+	j.matches.drop()
+	return table.ForgetGroups(pass, j.tables[j.many], j.tables[1-j.many])
+}

@@ -172,3 +172,8 @@ func invert(value []byte) {
 
 // Watermark does nothing: retracted rows leave no tombstones.
 func (r *rekeyed) Watermark(int64, operators.Output) error { return nil }
+
+// ForgetGroups implements stored.Forgetter.
+func (r *rekeyed) ForgetGroups(pass *stored.Pass) error {
+	return ForgetGroups(pass, r.state, r.elements)
+}

@@ -198,3 +198,8 @@ func (l *topTable) emitRows(page *statestore.Table, slots []statestore.Slot, out
 	}
 	return l.out.Flush(out)
 }
+
+// ForgetGroups implements stored.Forgetter.
+func (l *topTable) ForgetGroups(pass *stored.Pass) error {
+	return table.ForgetGroups(pass, l.groups, l.ranker.(*tableRanker).elements)
+}

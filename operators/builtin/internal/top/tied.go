@@ -247,3 +247,8 @@ func (t *tiedTable) scanGroup(partition int32, group, top []byte, out operators.
 	}
 	return nil
 }
+
+// ForgetGroups implements stored.Forgetter.
+func (t *tiedTable) ForgetGroups(pass *stored.Pass) error {
+	return table.ForgetGroups(pass, t.groups, t.levels, t.elements)
+}
