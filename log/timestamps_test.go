@@ -2,6 +2,7 @@ package log
 
 import (
 	"encoding/binary"
+	"strings"
 	"testing"
 	"time"
 
@@ -61,6 +62,8 @@ func TestTimestampsOutOfBounds(t *testing.T) {
 			for i, r := range got.ErrorRecords {
 				if r.RelativeOffset != c.records[i] || r.ErrorMessage == nil {
 					t.Errorf("%s, %v: complains about record %d, want %d", c.name, codec, r.RelativeOffset, c.records[i])
+				} else if at := time.UnixMilli(c.timestamps[r.RelativeOffset]).UTC().Format(time.RFC3339); !strings.Contains(*r.ErrorMessage, at) || !strings.Contains(*r.ErrorMessage, "the broker's clock") {
+					t.Errorf("%s, %v: the message is %q", c.name, codec, *r.ErrorMessage)
 				}
 			}
 		}

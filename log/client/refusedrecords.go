@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -79,6 +81,9 @@ func (a *accumulator) isolate(o outgoing, p *kmsg.ProduceResponseTopicPartition,
 	err := r.Reset(o.batch.data)
 	for i, rec := int32(0), (record.Record{}); err == nil && r.Next(&rec); i++ {
 		if reason, named := reasons[i]; named || o.batch.count == 1 {
+			if p.ErrorCode == kerr.InvalidTimestamp.Code {
+				reason = blameClock(reason, rec.Timestamp)
+			}
 			refused.Records = append(refused.Records, RefusedRecord{bytes.Clone(rec.Key), bytes.Clone(rec.Value), reason, rec.HeaderCount})
 		}
 	}
@@ -87,6 +92,15 @@ func (a *accumulator) isolate(o outgoing, p *kmsg.ProduceResponseTopicPartition,
 		return
 	}
 	a.fail(refused)
+}
+
+// blameClock adds to a broker's reason for refusing a timestamp, if that is the present on this machine.
+func blameClock(reason string, timestampMs int64) string {
+	if time.Since(time.UnixMilli(timestampMs)).Abs() > time.Minute {
+		return reason
+	}
+	hint := fmt.Sprintf("this machine's clock says %s, so either it or the broker's is wrong; correct that clock", timeText(time.Now().UnixMilli()))
+	return strings.TrimPrefix(reason+"; "+hint, "; ")
 }
 
 // splitHead replaces the first batch of a queue with its two halves; a.mu is held. The

@@ -242,3 +242,13 @@ func TestSizeLimitIsLearnedFromOneRejection(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A worker whose clock was a day ahead exited with "timestamp … is not between -9223370238213623008 and …".
+func TestRefusalOfThePresentNamesTheClock(t *testing.T) {
+	if got := blameClock("out of range", time.Now().UnixMilli()); !strings.HasPrefix(got, "out of range; this machine's clock says 2") {
+		t.Errorf("of the present: %q", got)
+	}
+	if got := blameClock("out of range", time.Now().Add(24*time.Hour).UnixMilli()); got != "out of range" {
+		t.Errorf("of a time that the caller has chosen: %q", got)
+	}
+}

@@ -79,3 +79,11 @@ func TestSinceOutlastsThePage(t *testing.T) {
 	check("one that drifts", look("ben", time.Hour+time.Second, true, about(2*time.Minute)), time.Minute, false)
 	check("after a gap", look("ben", 2*time.Hour, true, about(time.Hour)), time.Hour, false)
 }
+
+func TestTimeAheadIsAProblemOfItsOwn(t *testing.T) {
+	r := &Report{Checked: noon}
+	r.checkLosses(pipeview.Pipeline{Name: "p", LastCommit: noon, Losses: []pipeview.Loss{{Kind: "clock", Text: "why", First: noon, Serious: noon}}})
+	if len(r.Problems) != 1 || r.Problems[0].Kind != "time_ahead" || r.Problems[0].Cause != "why" || len(r.Losses) > 0 {
+		t.Errorf("the report is %+v", r)
+	}
+}

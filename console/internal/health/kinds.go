@@ -20,6 +20,7 @@ const (
 	refused        = "version_refused"
 	lagging        = "pipeline_lagging"
 	losing         = "rows_lost"
+	clockAhead     = "time_ahead"
 	other          = "other"
 )
 
@@ -70,6 +71,8 @@ var kinds = []kind{
 		advice: "The earlier version still applies. Correct the file, check it with `millrace plan`, and deploy it again."},
 	{name: losing, severity: warning, many: "%d pipelines have lost rows",
 		advice: "Results lack these rows. Remove the cause; `millrace pipeline rewind` then reads again what the sources still have."},
+	{name: clockAhead, severity: warning, many: "The time of %d pipelines is ahead of the clock",
+		advice: "Check the clocks of its workers. Then wait, or set its time back."},
 	{name: lagging, severity: warning, many: "%d pipelines are behind their input",
 		advice: "Look for the busiest component in its graph. If it does not catch up, give it more cores or more workers."},
 	{name: string(clusterapi.NodeChanging), severity: warning, link: nodesPage,

@@ -25,6 +25,13 @@ func (r *Report) checkLosses(p pipeview.Pipeline) {
 	var causes []string
 	onlyLate := true
 	for _, l := range p.Losses {
+		if l.Kind == "clock" {
+			ahead := problem
+			ahead.Kind, ahead.Since = clockAhead, l.First
+			ahead.Title, ahead.Cause = fmt.Sprintf("The time of pipeline %s is ahead of the clock", p.Name), l.Text
+			r.add(ahead)
+			continue
+		}
 		if l.Serious.IsZero() || p.LastCommit.Sub(l.Serious) >= lossHeals {
 			r.Losses = append(r.Losses, Loss{p.Name, l})
 			continue

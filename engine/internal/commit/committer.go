@@ -195,6 +195,9 @@ func (c *Committer) record(ctx context.Context, e *Epoch) error {
 			return err
 		}
 	}
+	if err := e.Outcome.AddSetBack(); err != nil {
+		return err
+	}
 	for _, p := range c.participants {
 		if err := p.Record(ctx, e); err != nil {
 			return err

@@ -64,8 +64,9 @@ type Epoch struct {
 	Refreshes outputs.Refreshes // likewise
 	Reopened  []string          // likewise
 
-	loaded  Record  // as Load has found it
-	interim *Record // what the next epoch records instead; see Switch
+	setBack []*dsl.Node // see Recorded
+	loaded  Record      // as Load has found it
+	interim *Record     // what the next epoch records instead; see Switch
 
 	unusedTopics []string // see Record
 
@@ -122,7 +123,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 		moved = moved || c.StableName(f.Head) != names[dsl.Operator.String()][f.Head.Name].As
 	}
 	c.Names = names
-	c.loaded = log.Epoch
+	c.loaded, c.setBack = log.Epoch, log.setBack
 	c.side, c.newSide = merged(log.side, nil), sideRecords{}
 	c.indexes = nil
 	c.interim = nil

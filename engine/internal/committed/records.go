@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
@@ -178,6 +179,7 @@ type Recorded struct {
 	sinks    map[string][]byte
 	misses   map[string]redrive.Misses
 	verdicts map[string]Verdict // by key
+	setBack  []*dsl.Node        // the sources whose watermarks SetTimeBack has lowered
 	// provisional holds the rows of the last end-of-input flush, by sink.
 	provisional map[string]provisionalRows
 

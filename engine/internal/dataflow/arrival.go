@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -14,14 +15,16 @@ import (
 // It follows the machine's clock, but never goes back. Standing still would keep windows open for as
 // long as that clock was set back, so it runs a tenth slower until the machine has caught up.
 type arrivalClock struct {
+	progress *monitor.Progress // warns meanwhile
+
 	mu   sync.Mutex
 	last int64     // the latest reading
 	at   time.Time // when that was, on the monotonic clock
 }
 
 // newArrivalClock returns a clock that continues from the committed watermarks of the splits.
-func newArrivalClock(splits map[*dsl.Node][]Split, tables map[*dsl.Node]bool) *arrivalClock {
-	c := &arrivalClock{at: time.Now()}
+func newArrivalClock(splits map[*dsl.Node][]Split, tables map[*dsl.Node]bool, progress *monitor.Progress) *arrivalClock {
+	c := &arrivalClock{progress: progress, at: time.Now()}
 	for n, of := range splits {
 		for _, s := range of {
 			if byArrival(n) && !tables[n] && s.Watermark != columnar.MaxTime { // a table's follows other sources
@@ -60,10 +63,16 @@ func (e *eventTime) useArrival(b *columnar.Batch, clock *splitClock) *columnar.B
 // followArrival advances a split that may still read rows to the present, in steps that are worth a
 // commit. While splits are paused time stands still, so that the pipeline can come to rest.
 func (s *splitTask) followArrival() error {
-	if !byArrival(s.node) || s.table != nil || s.ended.Load() || s.paused() {
+	if !byArrival(s.node) || s.table != nil {
 		return nil
 	}
 	now := s.event.arrival.now()
+	if c := s.event.arrival; c != nil {
+		c.progress.NoteArrivalTime(s.node, time.UnixMicro(now))
+	}
+	if s.ended.Load() || s.paused() {
+		return nil
+	}
 	s.clock.raise(now - now%idleStep.Microseconds())
 	return s.sendWatermark()
 }

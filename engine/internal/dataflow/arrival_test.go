@@ -12,7 +12,7 @@ import (
 func TestArrivalClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ahead := time.Now().Add(time.Minute).UnixMicro()
-		c := newArrivalClock(map[*dsl.Node][]Split{{EventTime: &dsl.EventTime{Arrival: true}}: {{Watermark: 5}, {Watermark: ahead}}}, nil)
+		c := newArrivalClock(map[*dsl.Node][]Split{{EventTime: &dsl.EventTime{Arrival: true}}: {{Watermark: 5}, {Watermark: ahead}}}, nil, nil)
 		time.Sleep(10 * time.Second)
 		if got := c.now() - ahead; got != 9_000_000 {
 			t.Errorf("after ten seconds it is %d us past the committed time", got)

@@ -79,7 +79,7 @@ func Build(ctx context.Context, env Env, splits map[*dsl.Node][]Split) (*Executi
 
 func (ex *Execution) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error {
 	ex.Link = ex.build.newLink()
-	ex.build.arrival = newArrivalClock(splits, p.Tables)
+	ex.build.arrival = newArrivalClock(splits, p.Tables, ex.build.env.Progress)
 	ex.build.makeStages(splits)
 	ex.build.setFloors()
 	if err := ex.Link.openInlets(); err != nil {

@@ -24,6 +24,8 @@ const (
 	LossIncomplete = "incomplete"
 	// LossLateKept is only a warning: most rows are late, though a sink reads them, or rows came after their keys could expire.
 	LossLateKept = "late_kept"
+	// LossClock is a warning too, but the status shows it while it lasts: the time of arrival is ahead of the clock.
+	LossClock = "clock"
 )
 
 const (
@@ -58,6 +60,9 @@ type Loss struct {
 func (l Loss) String() string {
 	if l.Kind == LossIncomplete {
 		return fmt.Sprintf("%s %s is incomplete: %s", l.NodeKind, l.Node, l.Text)
+	}
+	if l.Kind == LossLateKept || l.Kind == LossClock {
+		return fmt.Sprintf("%s %s: %s", l.NodeKind, l.Node, l.Text)
 	}
 	rows := fmt.Sprintf("%d rows", l.Rows)
 	switch l.Rows {
@@ -285,7 +290,7 @@ func (w *worker) nameLosses() {
 	for _, n := range w.graph.Nodes {
 		var kinds []string
 		for key := range w.losses.entries {
-			if key.node == n {
+			if key.node == n && key.kind != LossClock {
 				kinds = append(kinds, key.kind)
 			}
 		}
@@ -304,11 +309,7 @@ func (w *worker) nameOnce(name lossName, l Loss) {
 		return
 	}
 	b.named[name] = true
-	if l.Kind == LossLateKept {
-		w.logger.Warn(fmt.Sprintf("%s %s: %s", l.NodeKind, l.Node, l.Text))
-	} else {
-		w.logger.Warn(l.String())
-	}
+	w.logger.Warn(l.String())
 }
 
 // Losses returns the run's losses, and a number that changes whenever they do.
@@ -317,7 +318,7 @@ func (w *worker) Losses() (all []Loss, revision int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, e := range b.entries {
-		if e.Kind != LossLateKept {
+		if e.Kind != LossLateKept && !Passed(e.Loss, time.Now()) {
 			all = append(all, e.Loss)
 		}
 	}

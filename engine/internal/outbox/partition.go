@@ -78,7 +78,7 @@ func (p *partition) run(ctx context.Context) error {
 			err = p.retry(ctx, func() error { return p.findBoundary(ctx, at) })
 		default:
 			p.box.set.Wakeup.Notify() // only now, so that one commit has the completion and the boundary
-			err = p.idle(ctx, now, trimAt, p.verifyAt, p.box.limits.dueAt(at))
+			err = p.idle(ctx, now, trimAt, p.verifyAt, p.box.limits.nextLook(at, now))
 		}
 		if err != nil {
 			return err

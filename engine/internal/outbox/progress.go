@@ -48,12 +48,23 @@ func (l limits) dueAt(at committed.OutboxProgress) time.Time {
 	return time.UnixMilli(at.SinceMs).Add(l.Every)
 }
 
+// oldEnough reports whether the waiting rows are due. If the clock has gone back behind them, their age is unknown.
+func (l limits) oldEnough(at committed.OutboxProgress, now time.Time) bool {
+	return !now.Before(l.dueAt(at)) || at.SinceMs > now.UnixMilli()
+}
+
+// nextLook returns when to ask oldEnough again: each second while rows wait, in case the clock is set.
+func (l limits) nextLook(at committed.OutboxProgress, now time.Time) time.Time {
+	return now.Add(min(l.dueAt(at).Sub(now), time.Second))
+}
+
 // advance returns the record that the next epoch commits. With hurry, no row waits for its age.
 //
 // The epoch that writes rows may also open their delivery: both commit or neither does. Only rows
 // that exceed a limit must first be read, to find where to divide them.
 func (l limits) advance(at committed.OutboxProgress, n news, now time.Time, hurry bool) committed.OutboxProgress {
 	at.Target = cmp.Or(n.target, at.Target)
+	at.KeptMs = min(at.KeptMs, now.UnixMilli()) // the clock may have gone back
 	if n.written.Rows > 0 {
 		if at.To == at.End {
 			at.SinceMs = now.UnixMilli()
@@ -84,7 +95,7 @@ func (l limits) advance(at committed.OutboxProgress, n news, now time.Time, hurr
 		at.Waiting = at.Waiting.Minus(c.size)
 		at.SinceMs = c.restMs
 	case l.exceeded(at.Waiting):
-	case hurry || l.Every == 0 || l.reached(at.Waiting) || !now.Before(l.dueAt(at)):
+	case hurry || l.Every == 0 || l.reached(at.Waiting) || l.oldEnough(at, now):
 		at.To = at.Deliverable()
 		at.Open = at.Waiting.Minus(at.Partial)
 		at.Waiting = at.Partial

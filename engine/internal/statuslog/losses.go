@@ -62,7 +62,7 @@ func (b *Board) applyLosses(key string, value []byte) {
 
 // current returns a copy of losses without those that have expired.
 func current(losses []monitor.Loss, now time.Time) []monitor.Loss {
-	return slices.DeleteFunc(slices.Clone(losses), func(l monitor.Loss) bool { return now.Sub(l.Last) > lossesKept })
+	return slices.DeleteFunc(slices.Clone(losses), func(l monitor.Loss) bool { return now.Sub(l.Last) > lossesKept || monitor.Passed(l, now) })
 }
 
 // expiredLosses returns tombstones for the workers whose losses have all expired.
@@ -124,6 +124,9 @@ func (t *lossTotals) update(b Board, worker string, p *monitor.Progress, s monit
 	key := lossesKey + worker
 	if !t.loaded {
 		t.earlier = current(b.losses[key], time.Now())
+		if slices.ContainsFunc(t.earlier, isClock) { // this run finds out anew
+			t.earlier, t.written.revision = slices.DeleteFunc(t.earlier, isClock), -1
+		}
 		t.recounted = b.recount.next
 		t.loaded = true
 	}
@@ -149,3 +152,5 @@ func (t *lossTotals) update(b Board, worker string, p *monitor.Progress, s monit
 	}
 	return []Entry{{key, totals}}, state
 }
+
+func isClock(l monitor.Loss) bool { return l.Kind == monitor.LossClock }

@@ -77,6 +77,10 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 		s.stale, s.verdict = []*dsl.Node{n}, addedLate
 	}
 	addLosses(p, &s)
+	if s.Entries > 0 && p.setBack.spoils(p.plan, n) {
+		s.set(unusable, "its state depends on the order of rows in time, so its time cannot be set back")
+		s.Remedy = "to keep it, and wait until the clock has caught up, run without --drop-state"
+	}
 	if !s.absent && plan.DownstreamOf(p.plan.Graph, p.Resume.Rewound...)[n] {
 		s.set(unusable, "its state holds rows that would be read again, because "+p.Resume.DescribeMoves())
 		s.Remedy = "to reprocess with the right state, use " + shell.Rewind(p.plan.Graph.Name, "TIME") +

@@ -23,6 +23,8 @@ type planner struct {
 	advises    bool // it also says what a rebuild that nobody has asked for would do
 	afterSteps bool // it plans for the time when no operator has steps left
 
+	setBack *setBack // nil unless the time of arrival goes back
+
 	// Set by scanChangelog:
 	stored map[string]*storedState // by stable name
 	lacks  map[*dsl.Node]*heldLack

@@ -19,7 +19,7 @@ func (p *planner) refuseUnfinished(all []OperatorState) []OperatorState {
 	changes := slices.ContainsFunc(all, func(s OperatorState) bool {
 		return s.dropped || s.Refused || s.refresh != nil || s.converted || len(s.rebuilds)+len(s.reloads) > 0
 	})
-	if p.afterSteps || !changes && !p.unfinishedEdited() {
+	if p.afterSteps || !changes && p.setBack == nil && !p.unfinishedEdited() {
 		return all
 	}
 	last := &p.Recorded.Epoch
@@ -37,6 +37,9 @@ func (p *planner) refuseUnfinished(all []OperatorState) []OperatorState {
 		s.Reads = nil
 		s.Reason = "the last run ended when it had emitted only a part of the results that were due"
 		s.Remedy = "first run the previous version of the file, at the offsets where it stopped, until it has emitted the rest"
+		if p.setBack != nil {
+			s.Remedy = "first run without --drop-state, until it has emitted the rest"
+		}
 		if p.changelogLost() {
 			s.Reason += ", and " + p.Changelog.Error()
 			s.Remedy = fmt.Sprintf("%s; to discard its state, which cannot be rebuilt, run with --drop-state %s", p.wayBack(), s.Operator)

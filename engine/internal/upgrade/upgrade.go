@@ -89,6 +89,9 @@ func Plan(ctx context.Context, s *shard.Shard, policy *StatePolicy) ([]OperatorS
 	for _, text := range p.unverified {
 		p.logger.Warn(text)
 	}
+	if p.setBack != nil {
+		p.logger.Warn(p.setBack.warning)
+	}
 	p.advises = true
 	all, err := p.planAll(ctx)
 	if err == nil {
@@ -152,6 +155,9 @@ func previewPlanner(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*
 	if err == nil {
 		s.Last.Dropped = nil // an earlier take-over may not have committed them
 		_, err = s.Last.Load(p.Recorded)
+	}
+	if err == nil {
+		err = p.setTimeBack()
 	}
 	if err == nil {
 		err = p.verifyPreview(ctx)
@@ -226,7 +232,7 @@ func (p *planner) review(ctx context.Context, covered func(context.Context, *com
 // unchanged reports whether the last epoch shows that every operator can use its state as it is.
 func (p *planner) unchanged() bool {
 	last := &p.Recorded.Epoch
-	return last.Names != nil && last.Rewinding == nil && len(p.policy.Rebuild) == 0 && len(p.Changelog.Lost) == 0 && len(p.Resume.Rewound) == 0 && !p.unfinishedEdited() &&
+	return last.Names != nil && last.Rewinding == nil && p.setBack == nil && len(p.policy.Rebuild) == 0 && len(p.Changelog.Lost) == 0 && len(p.Resume.Rewound) == 0 && !p.unfinishedEdited() &&
 		len(p.planOutboxes()) == 0 && len(p.last.RemovedIntakes(last)) == 0 && !slices.ContainsFunc(p.plan.Graph.Nodes, p.needsAction) &&
 		sameKeys(last.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)) &&
 		maps.Equal(last.Layouts, p.last.LayoutHashes()) && p.last.Fingerprints.Equal(last.Fingerprints) &&
@@ -259,6 +265,9 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	if s.Distributed() {
 		return p.RecoveryScan, &Work{}, p.reviewShard(ctx, s)
 	}
+	if err := p.setTimeBack(); err != nil {
+		return nil, nil, err
+	}
 	p.reportSources()
 	found, err := p.review(ctx, s.State.CheckpointsCover)
 	if err == nil {
@@ -277,6 +286,10 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	w := p.schedule(found)
 	if err := s.LoadEpoch(p.Recorded); err != nil { // without the state that is dropped
 		return nil, nil, err
+	}
+	if b := p.setBack; b != nil {
+		p.logger.Warn(b.warning)
+		p.last.ReopenSpared(p.plan.KeyedFrom(b.sources...), b.to)
 	}
 	if err := w.planBackfills(ctx, p); err != nil {
 		return nil, nil, err

@@ -88,16 +88,16 @@ func (b *badRecords) add(code *kerr.Error, index int32, reason string) {
 }
 
 // timestampRange holds the timestamps that a topic accepts (KIP-937), besides noTime.
-type timestampRange struct{ earliest, latest int64 }
+type timestampRange struct{ earliest, latest, now int64 }
 
 const noTime = -1
 
 func timeBounds(t *meta.Topic, nowMs int64) timestampRange {
 	if t.LogAppendTime() {
-		return timestampRange{math.MinInt64, math.MaxInt64}
+		return timestampRange{math.MinInt64, math.MaxInt64, nowMs}
 	}
 	before, after := t.Number("message.timestamp.before.max.ms"), t.Number("message.timestamp.after.max.ms")
-	b := timestampRange{nowMs - before, math.MaxInt64} // nowMs is positive: this cannot overflow
+	b := timestampRange{nowMs - before, math.MaxInt64, nowMs} // nowMs is positive: this cannot overflow
 	if after < math.MaxInt64-nowMs {
 		b.latest = nowMs + after
 	}
@@ -109,6 +109,16 @@ func (b timestampRange) limited() bool { return b.earliest > 0 }
 
 func (b timestampRange) admit(ms int64) bool {
 	return ms == noTime || b.earliest <= ms && ms <= b.latest
+}
+
+// explain says why a timestamp is not admitted.
+func (b timestampRange) explain(ms int64) string {
+	text := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+	side, limit := "ahead of", fmt.Sprint("after.max.ms=", b.latest-b.now)
+	if ms < b.earliest {
+		side, limit = "behind", fmt.Sprint("before.max.ms=", b.now-b.earliest)
+	}
+	return fmt.Sprintf("timestamp %s is further %s the broker's clock, %s, than message.timestamp.%s allows", text(ms), side, text(b.now), limit)
 }
 
 // checkRecords verifies that records have keys if the topic is compacted, and that their
@@ -126,7 +136,7 @@ func checkRecords(b []byte, h *record.Header, topic *batchRules) error {
 			bad.add(kerr.InvalidRecord, i, "a compacted topic rejects records without a key")
 		}
 		if !times.admit(rec.Timestamp) {
-			bad.add(kerr.InvalidTimestamp, i, fmt.Sprintf("timestamp %d is not between %d and %d", rec.Timestamp, times.earliest, times.latest))
+			bad.add(kerr.InvalidTimestamp, i, times.explain(rec.Timestamp))
 		}
 		i++
 		return true

@@ -1,0 +1,47 @@
+package monitor
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+)
+
+const (
+	// ClockTolerance is how far the time of arrival can be ahead of the clock without a warning.
+	ClockTolerance = 10 * time.Second
+	// A LossClock is renewed while it lasts, so that it also ends if its worker does.
+	clockRenewal = 20 * time.Second
+	clockExpiry  = 3 * clockRenewal
+)
+
+// NoteArrivalTime warns if the time that a source gives its rows is ahead of the clock.
+func (w *worker) NoteArrivalTime(source *dsl.Node, at time.Time) {
+	now := time.Now()
+	ahead := at.Sub(now)
+	if ahead <= ClockTolerance {
+		return
+	}
+	b, key := &w.losses, lossKey{source, LossClock}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	last := b.entries[key]
+	if last != nil && now.Sub(last.Last) < clockRenewal {
+		return
+	}
+	begins := last == nil || Passed(last.Loss, now)
+	if begins {
+		delete(b.entries, key)
+	}
+	text := fmt.Sprintf("its time of arrival, %s, is %v ahead of this machine's clock, so rows are misdated, for ten times that long; "+
+		"if the clock is right now, stop all workers and run once with --drop-state %s, which sets the time back and keeps positions and totals",
+		at.UTC().Format(time.RFC3339), ahead.Round(time.Second), source.Name)
+	e := w.book(Lost{Node: source, Kind: LossClock, Text: text}, now)
+	w.Changed.Notify()
+	if begins {
+		w.logger.Warn(e.String())
+	}
+}
+
+// Passed reports whether a loss is a LossClock that is no longer renewed.
+func Passed(l Loss, now time.Time) bool { return l.Kind == LossClock && now.Sub(l.Last) > clockExpiry }

@@ -1,0 +1,71 @@
+package upgrade
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
+)
+
+// The time of arrival never goes back by itself, so a clock that was ahead misdates rows long after it is corrected.
+// --drop-state with the name of such a source discards its watermarks, and keeps its positions. Rows that were
+// misdated keep their times, so to the operators the following rows are far out of order.
+
+// setBack is the plan for that.
+type setBack struct {
+	to      int64
+	sources []*dsl.Node // those named, and all whose watermarks can have followed theirs
+	warning string
+}
+
+// setTimeBack changes the recovery scan if the policy asks for that. The epoch must have been loaded.
+func (p *planner) setTimeBack() error {
+	now := time.Now()
+	for _, f := range p.plan.Sources {
+		n := f.Head
+		if n.EventTime == nil || !n.EventTime.Arrival || !slices.Contains(p.policy.Drop, n.Name) {
+			continue
+		}
+		reached := p.last.HighestWatermark(p.RecoveryScan, n)
+		if reached <= now.Add(monitor.ClockTolerance).UnixMicro() {
+			continue
+		}
+		p.setBack = &setBack{to: now.UnixMicro(), sources: onArrivalClock(p.plan), warning: fmt.Sprintf(
+			"source %s: the time of arrival is set back from %s to %s; a window in between that has had a result gets another, of its later rows only",
+			n.Name, secondText(reached), secondText(now.UnixMicro()))}
+		p.last.SetTimeBack(p.RecoveryScan, p.setBack.sources, p.setBack.to)
+		_, err := p.last.Load(p.Recorded)
+		return err
+	}
+	return nil
+}
+
+// onArrivalClock returns the sources with the time of arrival, which share one clock, and those whose rows meet theirs.
+func onArrivalClock(p *plan.Plan) (sources []*dsl.Node) {
+	for _, f := range p.Sources {
+		meets := func(other *plan.Fragment) bool {
+			return other.Head.EventTime != nil && other.Head.EventTime.Arrival && p.Groups[other.Head] == p.Groups[f.Head]
+		}
+		if slices.ContainsFunc(p.Sources, meets) {
+			sources = append(sources, f.Head)
+		}
+	}
+	return sources
+}
+
+// spoils reports whether an operator's state would give wrong results after its time has gone back. b may be nil.
+func (b *setBack) spoils(p *plan.Plan, n *dsl.Node) bool {
+	if b == nil || !plan.DownstreamOf(p.Graph, b.sources...)[n] || n.Op.Lookup {
+		return false
+	}
+	t := n.Op.Timing
+	if t == nil { // a misdated row would count as the latest of its key
+		return n.Table != nil && (n.Op.RisingTimes || n.Op.Positions)
+	}
+	end := t.FirstEnd(b.to)
+	independentWindows := t.FirstStart != nil && t.Reach != 0 && t.FirstStart(end) == end
+	return !independentWindows
+}
