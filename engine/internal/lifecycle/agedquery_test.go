@@ -92,6 +92,7 @@ func (a *aging) checkQuery(p part, from, to int64) {
 				fail("a query does not say that a result is incomplete", r.values)
 			}
 		case t.trimmed > 0 && (former || namesLoss || says("has deleted its oldest records")):
+		case r.step < t.trimmed && q.From != "" && t.overtook(r, dated, from): // a query can judge a trim only by the first record left
 		case namesLoss && t.finals[slot].values == nil: // a final window stays in spite of a loss
 		case former && (a.past.rewound || a.file.bounded || says("changed are left out")):
 		case !former && len(wanted) < len(models): // a later version or run has taken it back
@@ -104,6 +105,14 @@ func (a *aging) checkQuery(p part, from, to int64) {
 			fail("a query has a row too many", x)
 		}
 	}
+}
+
+// overtook reports whether a result was written ahead of one of the same step from before a time, as parallel tasks do.
+func (t *transcript) overtook(r result, dated string, before int64) bool {
+	at := slices.IndexFunc(t.records, func(o result) bool { return o.step == r.step && o.values.String() == r.values.String() })
+	return slices.ContainsFunc(t.records[at:], func(o result) bool {
+		return o.step == r.step && o.values[dated] != nil && instantOf(o.values[dated]) < before
+	})
 }
 
 // modelRows returns the row with the identity of x from each relation that has one.
