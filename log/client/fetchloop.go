@@ -20,7 +20,7 @@ import (
 const pollWithWaiters = 5 * time.Millisecond
 
 // A loop that has had idleAfter empty responses in a row asks less often. Records still end its fetch at once, but
-// a new cursor waits for it, so a change in their number starts the count again.
+// a new cursor waits for it, so a new one, or a change in their number, starts the count again.
 const (
 	idleAfter   = 30
 	idleMaxWait = time.Second // less than staleAfter
@@ -93,7 +93,7 @@ func (l *fetchLoop) build() (*kmsg.FetchRequest, []fetching) {
 	l.turn = (l.turn + 1) % len(mine)
 	mine = append(mine[l.turn:len(mine):len(mine)], mine[:l.turn]...)
 
-	if len(mine) != l.asked {
+	if len(mine) != l.asked || slices.ContainsFunc(mine, func(c *Cursor) bool { return c.seenAt.IsZero() }) {
 		l.quiet, l.asked = min(l.quiet, 1), len(mine)
 	}
 	req := kmsg.NewPtrFetchRequest()
