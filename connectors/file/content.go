@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/text/encoding"
@@ -87,12 +88,10 @@ func (in *input) detectForm(follow bool, declared encoding.Encoding) (bool, erro
 	if _, plain := in.content.(*os.File); plain {
 		in.decompress() // an empty file may have been filled meanwhile
 	}
-	head := make([]byte, textform.LineSearch)
-	n, err := in.begin(head)
+	head, err := in.firstLine()
 	if err != nil && !errors.Is(err, io.EOF) {
 		return false, err
 	}
-	head = head[:n]
 	whole := errors.Is(err, io.EOF) && !follow
 	if !whole && textform.Undecided(head) {
 		return false, nil
@@ -101,21 +100,22 @@ func (in *input) detectForm(follow bool, declared encoding.Encoding) (bool, erro
 		return false, err
 	}
 	in.form, in.formKnown = textform.Of(head, whole, declared)
-	in.head = append([]byte(nil), head[:min(n, headBytes)]...)
+	in.head = append([]byte(nil), head[:min(len(head), headBytes)]...)
 	return in.formKnown, nil
 }
 
-// begin reads into head, stopping early once it has a newline.
-func (in *input) begin(head []byte) (n int, err error) {
-	for n < len(head) && err == nil {
-		var got int
-		got, err = in.ReadAt(head[n:min(len(head), n+headBytes)], int64(n))
-		n += got
-		if got == 0 || bytes.IndexByte(head[:n], '\n') >= 0 {
+// firstLine returns the start of the content: up to textform.LineSearch bytes, or fewer that hold a newline.
+func (in *input) firstLine() (head []byte, err error) {
+	for len(head) < textform.LineSearch && err == nil {
+		n, got := len(head), 0
+		head = slices.Grow(head, headBytes)
+		got, err = in.ReadAt(head[n:min(textform.LineSearch, n+headBytes)], int64(n))
+		head = head[:n+got]
+		if got == 0 || bytes.IndexByte(head[n:], '\n') >= 0 {
 			break
 		}
 	}
-	return n, err
+	return head, err
 }
 
 // learn extends head with the bytes p at off, since a growing file may have been too short.

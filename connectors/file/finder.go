@@ -19,6 +19,7 @@ type bookmark struct {
 	number      int64 // counts the bookmarks of a reader
 	file        int64 // counts its files
 	compressed  bool
+	reader      *reader // set only by bookmarkOf
 }
 
 // bookmarks lets finders in other goroutines turn a line number into a position.
@@ -47,7 +48,7 @@ func (r *reader) bookmark() {
 		b.file++
 	}
 	b.in = r.in
-	b.list = append(b.list, bookmark{bytes.Clone(r.before), offsets[0], offsets[len(offsets)-1], b.count, b.file, compressed})
+	b.list = append(b.list, bookmark{bytes.Clone(r.before), offsets[0], offsets[len(offsets)-1], b.count, b.file, compressed, nil})
 	b.rotated = b.rotated || b.file > 0 || len(r.history.ends) > 0 || r.history.forgotten > 0
 }
 
@@ -77,11 +78,39 @@ func (r *reader) NewFinder() connectors.Finder {
 	return &finder{source: r.source, split: connectors.Split{ID: r.source.names.idOf(r.path)}, bookmarks: &r.bookmarks}
 }
 
+// NewFinder returns a finder for a split whose readers come and go.
+func (s *source) NewFinder(split connectors.Split) connectors.Finder {
+	return &finder{source: s, split: split}
+}
+
+// bookmarkOf returns where to look for a line of such a split. Without a reader that has returned the line, that is
+// the start of the split's file, if it has had only one.
+func (s *source) bookmarkOf(split connectors.Split, line int64, recent bool) (bookmark, bool) {
+	path := s.names.pathOf(split.ID)
+	s.mu.Lock()
+	open, paused := s.claims[path].by, s.paused[path]
+	s.mu.Unlock()
+	if open != nil {
+		if m, ok := open.bookmarks.find(line, recent); ok || open.bookmarks.hasRotated() {
+			m.reader = open
+			return m, ok
+		}
+	}
+	h, at, err := parseCommitted(paused)
+	return bookmark{position: position{file: at.file}.bytes()}, err == nil && len(h.ends) == 0 && h.forgotten == 0 && line <= at.lines()
+}
+
+func (b *bookmarks) hasRotated() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.rotated
+}
+
 // finder reads single rows with a second reader.
 type finder struct {
 	source    *source
 	split     connectors.Split
-	bookmarks *bookmarks
+	bookmarks *bookmarks // nil if the source has them
 
 	reader *reader  // nil until the first row is asked for
 	at     bookmark // of the last row that was asked for
@@ -89,8 +118,13 @@ type finder struct {
 
 // Find implements connectors.Finder.
 func (f *finder) Find(ctx context.Context, line int64, recent bool) (_, text []byte, ok bool) {
-	m, ok := f.bookmarks.find(line, recent)
-	if !ok || !f.seek(ctx, m, line) {
+	var m bookmark
+	if f.bookmarks != nil {
+		m, ok = f.bookmarks.find(line, recent)
+	} else {
+		m, ok = f.source.bookmarkOf(f.split, line, recent)
+	}
+	if !ok || !f.seek(m, line) {
 		return nil, nil, false
 	}
 	for {
@@ -111,9 +145,9 @@ func (f *finder) Find(ctx context.Context, line int64, recent bool) (_, text []b
 
 // seek puts the reader at or before the line. To open a compressed file is to read it from its start,
 // so there the finder only moves forward.
-func (f *finder) seek(ctx context.Context, m bookmark, line int64) bool {
+func (f *finder) seek(m bookmark, line int64) bool {
 	if f.reader != nil {
-		sameFile := m.file == f.at.file
+		sameFile := m.file == f.at.file && m.reader == f.at.reader
 		behind := len(f.reader.pos.Offset) == 0 || line < f.reader.pos.Offset[0]
 		switch {
 		case sameFile && !behind && (m.number == f.at.number || m.compressed):
@@ -124,7 +158,7 @@ func (f *finder) seek(ctx context.Context, m bookmark, line int64) bool {
 		}
 		_ = f.Close()
 	}
-	r, err := f.source.Open(ctx, f.split, m.position)
+	r, err := f.source.open(f.split, m.position, true)
 	if err != nil {
 		return false
 	}

@@ -58,6 +58,14 @@ func (h history) prepend(pos []byte) []byte {
 	return append(b, pos...)
 }
 
+// positions holds valid positions by split. They stay encoded, since the engine holds the same bytes.
+type positions map[string][]byte
+
+func (p positions) of(split string) position {
+	_, at, _ := parseCommitted(p[split])
+	return at
+}
+
 // parseCommitted decodes what a reader reports as its position.
 func parseCommitted(b []byte) (h history, at position, err error) {
 	if len(b) >= historyFixed && b[0] == historyVersion {

@@ -14,7 +14,7 @@ import (
 // had no birthTime. Legacy positions have 16 bytes, offset and line, and identify files by name.
 //
 // Version 3 covers all files of a tableSource; a stream source treats it as the start. Version 4 is
-// a history followed by a version 2 position.
+// a history followed by a version 2 position, and version 5 is a summary.
 type position struct {
 	offset int64 // in the file's content
 	line   int64 // newlines before the position
@@ -37,6 +37,9 @@ const (
 
 // isStart reports whether no text precedes the position.
 func (p position) isStart() bool { return p.offset+p.skip+p.cut == 0 }
+
+// isEnd reports whether the file had no more text. A reader that stops earlier has read ahead of its position.
+func (p position) isEnd() bool { return p.cut > 0 || p.offset == p.file.read }
 
 // lines returns how many lines of its file were read at the position.
 func (p position) lines() int64 {

@@ -27,13 +27,15 @@ type reader struct {
 	history    history
 	originals  originals
 	bookmarks  bookmarks
-	maxRows    int // of a Read
+	maxRows    int  // of a Read
+	finding    bool // it belongs to a finder, and claims no file
 
 	singleLine bool      // the last row was one line, so the next one may be too
 	headRead   bool      // the header has been read
 	over       bool      // an unterminated last line has been read
 	final      []byte    // the position before that line
 	last       bool      // the writer has moved on, so the last line needs no terminator
+	replaced   bool      // another file with text was at the path when the reader last looked
 	moved      time.Time // when another file was found at the path
 
 	pos      columnar.Positions
@@ -66,6 +68,9 @@ func (r *reader) start(at position) error {
 		r.source.logger.Warn("no matching file has new data", "path", r.path, "waiting", r.source.follow)
 		return nil
 	case at.file == identity{} || at.old:
+		if inode, left := r.source.leftSinceListing(r.path, info); left {
+			return r.startLeft(inode, err == nil)
+		}
 		if err != nil && r.source.follow {
 			r.source.logger.Warn("the file does not exist yet; waiting for it", "file", r.path)
 			return nil
@@ -76,11 +81,13 @@ func (r *reader) start(at position) error {
 	if found, ok := files.find(r.path, at.file); ok {
 		return r.enter(found, at)
 	}
-	if err != nil && !r.source.follow {
+	if err != nil && !r.source.follow && !r.source.isSharing() {
 		return err
 	}
 	r.at = at
-	r.lost(at.file)
+	if !r.source.wasReplaced(at, info) {
+		r.lost(at.file)
+	}
 	_, err = r.enterNext(files, "", at.file)
 	return err
 }
@@ -146,6 +153,9 @@ func (r *reader) begin(in *input, at position) error {
 	r.moved = time.Time{}
 	err := r.readHead()
 	r.claim()
+	if r.source.pattern && !r.finding {
+		r.source.foundAt(r.path, in.path)
+	}
 	if errors.Is(err, errReplaced) {
 		return nil // rotated just now; Read will locate it
 	}
@@ -155,7 +165,7 @@ func (r *reader) begin(in *input, at position) error {
 // claim tells the other splits of a pattern which file this one reads.
 func (r *reader) claim() {
 	switch {
-	case !r.source.pattern:
+	case !r.source.pattern || r.finding:
 	case r.in == nil:
 		r.source.claim(r, r.at.file, r.at.past)
 	default:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 )
 
@@ -49,13 +50,31 @@ func (n *names) set(path, id string) {
 	}
 }
 
+// keep forgets the paths that neither exist nor have a position.
+func (n *names) keep(paths []string, committed positions) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	sorted := slices.Sorted(slices.Values(paths))
+	for path, id := range n.ids {
+		_, exists := slices.BinarySearch(sorted, path)
+		if _, known := committed[path]; !exists && !known {
+			delete(n.ids, path)
+			delete(n.paths, id)
+		}
+	}
+}
+
 // byPath re-keys committed positions by current path, omitting files the source no longer matches.
-func (s *source) byPath(committed map[string]position) map[string]position {
-	here, elsewhere := map[string]position{}, map[string]position{}
-	for id, at := range committed {
+func (s *source) byPath(committed map[string][]byte) positions {
+	here, elsewhere := make(positions, len(committed)), map[string]position{}
+	for id, b := range committed {
+		_, at, err := parseCommitted(b)
+		if err != nil {
+			continue // the summary; Open reports any other
+		}
 		if path := s.names.pathOf(id); path != id || path == s.target || s.hasOwnSplit(path) {
-			here[path] = at
-		} else {
+			here[path] = b
+		} else if at.file != (identity{}) {
 			elsewhere[id] = at
 		}
 	}
@@ -63,7 +82,9 @@ func (s *source) byPath(committed map[string]position) map[string]position {
 		return here
 	}
 	var before *splitIndex
-	for _, path := range s.paths() {
+	paths := s.paths()
+	s.names.keep(paths, here)
+	for _, path := range paths {
 		if _, known := here[path]; known || s.names.has(path) {
 			continue // a split never changes its ID while the pipeline runs
 		}
@@ -76,7 +97,7 @@ func (s *source) byPath(committed map[string]position) map[string]position {
 			continue
 		}
 		s.names.set(path, id)
-		here[path] = elsewhere[id]
+		here[path] = committed[id]
 		delete(elsewhere, id)
 	}
 	return here

@@ -35,6 +35,9 @@ func (s *source) Replay(_ context.Context, split connectors.Split, from, until [
 
 // Extent implements connectors.Replayer. It counts lines as rows, except one for a header.
 func (s *source) Extent(_ context.Context, split connectors.Split, until []byte) (connectors.Extent, error) {
+	if all, ok := parseSummary(until); ok && all.lines > 0 {
+		return connectors.Extent{Deleted: all.lines, Missing: fmt.Sprintf("%d deleted files of %s", all.files, s.target)}, nil
+	}
 	path := s.names.pathOf(split.ID)
 	h, err := replayed(path, until)
 	if err != nil {
@@ -61,9 +64,7 @@ func (s *source) Extent(_ context.Context, split connectors.Split, until []byte)
 	case e.Deleted > 0:
 		e.Missing = path
 	}
-	// A reader that stops before the end of its file has read ahead of its position.
-	last := h.ends[len(h.ends)-1]
-	e.Ended = !s.follow && until != nil && (last.cut > 0 || last.offset == last.file.read)
+	e.Ended = !s.follow && until != nil && h.ends[len(h.ends)-1].isEnd()
 	return e, nil
 }
 
@@ -90,6 +91,9 @@ func (s *source) Restarts(split connectors.Split, until []byte) bool {
 
 // replayed returns the history of a split, with until as its last end.
 func replayed(path string, until []byte) (history, error) {
+	if _, ok := parseSummary(until); ok {
+		return history{ends: []position{{}}}, nil // nothing is left of those files
+	}
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() && !info.IsDir() {
 		return history{}, fmt.Errorf("%w: %s is a pipe or a device", connectors.ErrNoReplay, path)
 	}

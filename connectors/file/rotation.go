@@ -20,6 +20,7 @@ func (r *reader) advance(cut bool) (bool, error) {
 	}
 	info, err := os.Stat(r.path)
 	r.source.setIdle(r.path, err != nil)
+	r.replaced = err == nil && r.in != nil && info.Size() > 0 && !os.SameFile(info, r.in.info)
 	if isMissing(err) {
 		return false, nil // deleted, or in the middle of a rotation
 	}

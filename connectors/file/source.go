@@ -53,9 +53,22 @@ type source struct {
 	choosing sync.Mutex
 
 	mu        sync.Mutex
-	committed map[string]position // guarded by mu; by split
-	claims    map[string]claim    // guarded by mu; by open split
-	pipes     map[string]*pipe    // guarded by mu; by path
+	committed positions         // guarded by mu; by split; replaced, never changed
+	claims    map[string]claim  // guarded by mu; by open split
+	pipes     map[string]*pipe  // guarded by mu; by path
+	renamed   map[string]string // guarded by mu; by split, where its file is if not at its path
+	unopened  map[string]uint64 // guarded by mu; by split without a position, the inode that was listed
+	// paused is guarded by mu, and holds the positions of the splits that the execution has closed. It is nil unless
+	// they share tasks.
+	paused positions
+
+	// These belong to the caller of Resume, Splits and Gone.
+	resumed      map[string][]byte // from Resume, by ID; nil after Splits
+	last         lastListing
+	summary      summary
+	back         int // matches that the summary has recognized
+	missingSince map[string]time.Time
+	gone         []string
 
 	names      names
 	probeCache probeCache
@@ -78,22 +91,33 @@ func newSource(o sourceOptions, env connectors.Env) (*source, error) {
 	_, err = os.Stat(target)
 	return &source{
 		sourceOptions: o, env: env, target: target, logger: logger, record: env.Record(), pattern: err != nil && strings.ContainsAny(target, "*?["),
-		committed: map[string]position{}, claims: map[string]claim{}, pipes: map[string]*pipe{},
+		claims: map[string]claim{}, pipes: map[string]*pipe{}, renamed: map[string]string{},
 	}, nil
 }
 
 // Resume implements connectors.Resumer.
 func (s *source) Resume(committed map[string][]byte) {
-	positions := map[string]position{}
-	for split, b := range committed {
-		if _, at, err := parseCommitted(b); err == nil { // Open reports the others
-			positions[split] = at
+	s.resumed = committed
+	if !s.isSharing() { // or Splits may not need them
+		s.takeResumed()
+	}
+}
+
+func (s *source) takeResumed() {
+	if s.resumed == nil {
+		return
+	}
+	s.summary = summary{}
+	for _, b := range s.resumed {
+		if all, ok := parseSummary(b); ok {
+			s.summary = all
 		}
 	}
-	positions = s.byPath(positions)
+	committed := s.byPath(s.resumed)
+	s.resumed = nil
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.committed = positions
+	s.committed = committed
 }
 
 // Splits implements connectors.Source. It returns one split per file, named by its path (see
@@ -101,12 +125,22 @@ func (s *source) Resume(committed map[string][]byte) {
 // pattern.
 func (s *source) Splits(context.Context) ([]connectors.Split, error) {
 	paths := []string{s.target}
+	s.gone = nil
+	var folders uint64
 	if s.pattern {
+		folders = s.folderVersion()
+		if s.isSharing() {
+			if s.last.holds(folders) {
+				s.resumed = nil
+				return s.last.splits, nil
+			}
+			s.takeResumed()
+		}
 		matches, err := s.matches()
 		if err != nil {
 			return nil, err
 		}
-		if paths = s.unread(matches); len(paths) == 0 {
+		if paths = s.unread(s.withoutForgotten(matches)); len(paths) == 0 {
 			paths = []string{s.target}
 			if err := s.mayWait(); err != nil {
 				return nil, err
@@ -120,6 +154,7 @@ func (s *source) Splits(context.Context) ([]connectors.Split, error) {
 	for i, p := range paths {
 		splits[i] = connectors.Split{ID: s.names.idOf(p), Partition: int32(i)}
 	}
+	s.last = lastListing{splits, folders, time.Now().Add(time.Duration(max(len(splits), len(s.committed))) * listingCost)}
 	return splits, nil
 }
 
@@ -150,58 +185,95 @@ func (s *source) mayWait() error {
 	return fmt.Errorf("no file matches %s: check the path (a relative one starts from the directory in which the command runs)", s.target)
 }
 
+// match is a file of a pattern.
+type match struct {
+	path       string
+	inode      uint64
+	size       int64
+	modifiedNs int64
+}
+
+func matchOf(path string, info fs.FileInfo) match {
+	return match{path, inodeOf(info), info.Size(), info.ModTime().UnixNano()}
+}
+
+// mtime returns the time as an identity has it.
+func (m match) mtime() int64 { return time.Unix(0, m.modifiedNs).UnixMicro() }
+
 // matches returns the regular files that match the pattern, without duplicate links.
-func (s *source) matches() ([]sibling, error) {
+func (s *source) matches() ([]match, error) {
 	paths, err := filepath.Glob(s.target)
 	if err != nil {
 		return nil, fmt.Errorf("path %q is not a valid pattern: %w", s.path, err)
 	}
 	slices.Sort(paths)
-	var files, links []sibling
-	inodes := map[uint64]bool{}
+	files := make([]match, 0, len(paths))
+	var links []match
 	for _, p := range paths {
-		info, err := os.Stat(p)
-		if err != nil || !info.Mode().IsRegular() {
-			continue // deleted meanwhile, or a folder, pipe or device
+		into := &files
+		info, err := os.Lstat(p)
+		if err == nil && info.Mode()&fs.ModeSymlink != 0 {
+			into = &links
+			info, err = os.Stat(p)
 		}
-		if link, err := os.Lstat(p); err == nil && link.Mode()&fs.ModeSymlink != 0 {
-			links = append(links, sibling{p, info})
-			continue
+		if err == nil && info.Mode().IsRegular() { // not deleted meanwhile, and no folder, pipe or device
+			*into = append(*into, matchOf(p, info))
 		}
-		files = append(files, sibling{p, info})
-		inodes[inodeOf(info)] = true
+	}
+	if len(links) == 0 {
+		return files, nil
+	}
+	inodes := map[uint64]bool{}
+	for _, f := range files {
+		inodes[f.inode] = true
 	}
 	for _, l := range links {
-		if inode := inodeOf(l.info); inode == 0 || !inodes[inode] {
-			files, inodes[inode] = append(files, l), true
+		if l.inode == 0 || !inodes[l.inode] {
+			files, inodes[l.inode] = append(files, l), true
 		}
 	}
 	return files, nil
 }
 
 // unread returns a pattern's splits: the matches that no other split owns under another name, and
-// the splits that no longer match but have more to read.
-func (s *source) unread(matches []sibling) []string {
-	holders := s.holdersOf(matches)
-	var paths []string
-	found := map[string]bool{}
+// the splits that no longer match but have more to read. It also finds the splits that are gone.
+func (s *source) unread(matches []match) []string {
+	folders := s.folders()
+	holders := s.holdersOf(matches, folders)
+	paths := make([]string, 0, len(matches))
 	for _, m := range matches {
 		if holder, held := holders[m.path]; !held || holder == m.path {
-			paths, found[m.path] = append(paths, m.path), true
+			paths = append(paths, m.path)
 		}
+	}
+	others := map[string]bool{} // splits that no match names
+	listed := func(split string) bool {
+		_, found := slices.BinarySearch(paths, split)
+		return found || others[split]
 	}
 	committed, claims := s.progress()
 	for split, c := range claims {
-		if !found[split] && split != s.target && (c.idle.IsZero() || time.Since(c.idle) < goneAfter) {
-			paths, found[split] = append(paths, split), true
+		if !listed(split) && split != s.target && (c.idle.IsZero() || time.Since(c.idle) < goneAfter) {
+			others[split] = true
 		}
 	}
-	folders := s.folders()
-	for split, at := range committed {
-		if _, open := claims[split]; !open && !found[split] && !at.old && s.hasMore(split, at, folders(split)) {
-			paths = append(paths, split)
+	missing := map[string]bool{}
+	for split := range committed {
+		if _, open := claims[split]; open || listed(split) || split == s.target {
+			continue
+		}
+		if at := committed.of(split); !at.old && s.hasMore(split, at, folders(split)) {
+			others[split] = true
+		} else {
+			missing[split] = true
 		}
 	}
+	for _, split := range holders {
+		delete(missing, split)
+	}
+	s.findGone(slices.Collect(maps.Keys(missing)), len(matches) > 0, folders)
+	s.noteListed(matches, listed)
+	paths = slices.AppendSeq(paths, maps.Keys(others))
 	lake.SortByName(paths, func(path string) string { return path })
 	return paths
 }
@@ -215,11 +287,11 @@ func (s *source) hasMore(split string, at position, files *folder) bool {
 	return ok && files.hasMore(path, at)
 }
 
-// progress returns copies of the committed positions and the current claims.
-func (s *source) progress() (map[string]position, map[string]claim) {
+// progress returns the committed positions, and a copy of the current claims.
+func (s *source) progress() (positions, map[string]claim) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return maps.Clone(s.committed), maps.Clone(s.claims)
+	return s.committed, maps.Clone(s.claims)
 }
 
 // folders returns a folderOf that lists each directory only once.
@@ -234,38 +306,50 @@ func (s *source) folders() func(path string) *folder {
 	}
 }
 
-// holders maps each matching path to the split that reads or has read the file.
+// holders maps each matching path to the split that reads or has read the file. It can omit those that name their split.
 func (s *source) holders() (map[string]string, error) {
 	if !s.pattern {
 		return nil, nil
 	}
 	matches, err := s.matches()
-	return s.holdersOf(matches), err
+	return s.holdersOf(matches, s.folders()), err
 }
 
-func (s *source) holdersOf(matches []sibling) map[string]string {
-	at, claims := s.progress()
-	for split, c := range claims {
-		at[split] = position{file: c.file, past: c.past}
+// holdersOf is holders for matches, which it sorts by path.
+func (s *source) holdersOf(matches []match, folders func(string) *folder) map[string]string {
+	s.mu.Lock()
+	committed := s.committed
+	claims, paused := maps.Clone(s.claims), maps.Clone(s.paused)
+	s.mu.Unlock()
+	splits := slices.AppendSeq(make([]string, 0, len(committed)+len(claims)+len(paused)), maps.Keys(committed))
+	splits = slices.AppendSeq(slices.AppendSeq(splits, maps.Keys(claims)), maps.Keys(paused))
+	slices.Sort(splits)
+	slices.SortFunc(matches, func(a, b match) int { return strings.Compare(a.path, b.path) })
+	index := func(path string) (int, bool) {
+		return slices.BinarySearchFunc(matches, path, func(m match, path string) int { return strings.Compare(m.path, path) })
 	}
-	here := map[string]fs.FileInfo{}
-	for _, m := range matches {
-		here[m.path] = m.info
-	}
-	holders := map[string]string{}
+	holders, inPlace := map[string]string{}, make([]bool, len(matches))
 	hold := func(path, split string, ok bool) {
-		if _, held := holders[path]; ok && !held {
+		i, matched := index(path)
+		if _, held := holders[path]; ok && !held && (!matched || !inPlace[i]) {
 			holders[path] = split
 		}
 	}
-	folders := s.folders()
-	for _, split := range slices.Sorted(maps.Keys(at)) {
-		at, files := at[split], folders(split)
-		if info := here[split]; info != nil && (at.old || at.file.isUntouched(info)) {
-			hold(split, split, true)
+	for _, split := range slices.Compact(splits) {
+		at, files := committed.of(split), folders(split)
+		if c, open := claims[split]; open {
+			at = position{file: c.file, past: c.past}
+		} else if paused[split] != nil {
+			at = paused.of(split)
+		}
+		if i, matched := index(split); matched && (at.old || matches[i].inode == at.file.inode && matches[i].mtime() == at.file.mtime) {
+			inPlace[i] = true
 		} else if at.file != (identity{}) {
 			path, ok := files.find(split, at.file)
 			hold(path, split, ok)
+			if ok && path != split {
+				s.foundAt(split, path)
+			}
 		}
 		for _, id := range at.past {
 			path, ok := files.moved(split, id, false)
@@ -277,16 +361,22 @@ func (s *source) holdersOf(matches []sibling) map[string]string {
 
 // Open implements connectors.Source.
 func (s *source) Open(_ context.Context, split connectors.Split, pos []byte) (connectors.Reader, error) {
+	return s.open(split, pos, false)
+}
+
+func (s *source) open(split connectors.Split, pos []byte, finding bool) (connectors.Reader, error) {
 	earlier, at, err := parseCommitted(pos)
 	if err != nil {
 		return nil, fmt.Errorf("file %s: %w", split.ID, err)
 	}
 	path := s.names.pathOf(split.ID)
-	r := &reader{source: s, path: path, parts: lake.NewParts(s.record, path), history: earlier, before: slices.Clone(pos)}
+	r := &reader{source: s, path: path, parts: lake.NewParts(s.record, path), history: earlier, before: slices.Clone(pos), finding: finding}
 	r.pos = columnar.Positions{Source: s.name, Split: path, Partition: split.Partition}
 	r.shrink = shrinkFor(s.splits.Load())
 	r.maxRows = s.env.BatchRows(batchRows>>r.shrink, int(s.splits.Load()))
-	if err := r.start(at); err != nil {
+	if err := r.start(at); isMissing(err) && s.isSharing() { // it was removed just now
+		return nil, errors.Join(connectors.Transient(err), r.Close())
+	} else if err != nil {
 		return nil, errors.Join(explain(path, err), r.Close())
 	}
 	return r, nil

@@ -86,14 +86,14 @@ type listing struct {
 }
 
 func (w *tableSource) look() (listing, error) {
-	var all []sibling
+	var all []match
 	if w.files.pattern {
 		var err error
 		if all, err = w.files.matches(); err != nil {
 			return listing{}, err
 		}
 	} else if info, err := os.Stat(w.files.target); err == nil {
-		all = []sibling{{w.files.target, info}}
+		all = []match{matchOf(w.files.target, info)}
 	} else if !isMissing(err) {
 		return listing{}, err
 	}
@@ -102,7 +102,7 @@ func (w *tableSource) look() (listing, error) {
 	for _, file := range all {
 		f.paths = append(f.paths, file.path)
 		text = append(append(text, file.path...), 0)
-		for _, v := range []uint64{inodeOf(file.info), uint64(file.info.Size()), uint64(file.info.ModTime().UnixNano())} {
+		for _, v := range []uint64{file.inode, uint64(file.size), uint64(file.modifiedNs)} {
 			text = binary.BigEndian.AppendUint64(text, v)
 		}
 	}

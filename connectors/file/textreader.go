@@ -45,8 +45,9 @@ type piece struct{ content, text int64 } // lengths
 // chunkBytes is the size of one read of the file.
 const chunkBytes = 256 << 10
 
-// shrinkFor returns how often the chunks and batches of a source's readers are halved. All its files
-// are open at once, and each holds a chunk and a batch, which outgrow state_memory's margin beyond 32 files.
+// shrinkFor returns how often the chunks and batches of a source's readers are halved. Each open file
+// holds a chunk and a batch, which outgrow state_memory's margin beyond 32 files. A table has all its files open, and
+// the files of a stream are mostly small if they are many.
 func shrinkFor(splits int64) uint { return min(uint(bits.Len64(uint64(max(splits-1, 0)/32))), 4) }
 
 // begin switches to another file. The caller must call seek once the form is known.
@@ -113,7 +114,11 @@ func (t *textReader) fill() (bool, error) {
 	if t.in.form.Decoder != nil {
 		return t.decode(max(chunkBytes>>t.shrink, n))
 	}
-	size := n + max(chunkBytes>>t.shrink, n)
+	chunk := int64(chunkBytes) >> t.shrink
+	if _, plain := t.in.content.(*os.File); plain && t.shrink > 0 { // many files are often tiny
+		chunk = min(chunk, max(t.in.info.Size(), t.ahead)+headBytes)
+	}
+	size := n + max(int(chunk), n)
 	t.buf = slices.Grow(t.buf, size-n)[:size]
 	got, err := t.read(t.buf[n:])
 	t.buf = t.buf[:n+got]

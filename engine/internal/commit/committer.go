@@ -204,7 +204,7 @@ func (c *Committer) record(ctx context.Context, e *Epoch) error {
 		}
 	}
 	for _, r := range e.Acks.Splits {
-		at := committed.SplitState{Known: true, Position: r.Position, Watermark: r.Watermark, Superseded: r.Superseded}
+		at := committed.SplitState{Known: true, Position: r.Position, Watermark: r.Watermark, Superseded: r.Superseded, Finished: r.Finished}
 		if err := e.Outcome.AddSplit(r.Node, r.Split.ID, at); err != nil {
 			return err
 		}

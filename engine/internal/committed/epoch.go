@@ -37,7 +37,9 @@ type Epoch struct {
 	Lockstep   *Lockstep      // nil unless the epoch is a shard's, in that layout
 	nextLayout *layout.Layout // see ChangeLayout
 
+	positions   map[SplitKey]SplitState
 	marks       splitMarks
+	forgotten   []Forgotten // by the next epoch
 	topicSplits map[SplitKey]client.TopicPartition
 	origins     map[string]Origin // see Record
 	topicIDs    map[string]string // in hex, by topic name
@@ -82,7 +84,6 @@ type versioned struct {
 	CommitID   string // identifies the commit: its number, and the take-over that made it
 	history    History
 	deltas     deltas
-	positions  map[SplitKey]SplitState
 	Handles    map[string][]byte     // the latest of every staged sink, by node name
 	refreshed  time.Time             // when all positions were last committed
 	emitted    map[string]int64      // see Record
@@ -98,7 +99,7 @@ type versioned struct {
 // NewEpoch returns the epoch before a pipeline's first.
 func NewEpoch(p *plan.Plan) *Epoch {
 	return &Epoch{
-		plan: p, versioned: versioned{positions: map[SplitKey]SplitState{}, Handles: map[string][]byte{}, emitted: map[string]int64{}},
+		plan: p, positions: map[SplitKey]SplitState{}, versioned: versioned{Handles: map[string][]byte{}, emitted: map[string]int64{}},
 		topicSplits: map[SplitKey]client.TopicPartition{}, topicIDs: map[string]string{}, marks: splitMarks{}, verdicts: map[string]Verdict{},
 		side: sideRecords{}, newSide: sideRecords{},
 	}
@@ -127,6 +128,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.side, c.newSide = merged(log.side, nil), sideRecords{}
 	c.indexes = nil
 	c.interim = nil
+	c.forgotten = nil
 	c.history = log.Epoch.History()
 	c.Layout = log.Layout
 	c.Lockstep = log.Epoch.Lockstep
@@ -212,10 +214,21 @@ func (c *Epoch) LoadOffsets(r *Resumption) {
 
 // SplitState is a split's committed position.
 type SplitState struct {
-	Known      bool
 	Position   []byte
 	Watermark  int64
-	Superseded bool // a newer file has begun where this one ends, and it has not grown since
+	Known      bool
+	Superseded bool   // a newer file has begun where this one ends, and it has not grown since
+	Finished   uint64 // the version of its data at which it was read to its end, or 0
+
+	epoch uint64 // of its record
+}
+
+// boundBy returns s with at least the watermark of its source's plan.AllSplits, unless that is older.
+func (s SplitState) boundBy(all SplitState) SplitState {
+	if s.Known && all.Known && s.epoch <= all.epoch {
+		s.Watermark = max(s.Watermark, all.Watermark)
+	}
+	return s
 }
 
 // WatermarkOrMin returns the committed watermark, or MinTime if there is none.
@@ -233,14 +246,14 @@ func (c *Epoch) StableName(n *dsl.Node) string {
 
 // Position returns how far a split has been committed.
 func (c *Epoch) Position(source *dsl.Node, split string) SplitState {
-	return c.positions[SplitKey{source.Name, split}]
+	return c.positions[SplitKey{source.Name, split}].boundBy(c.positions[SplitKey{source.Name, plan.AllSplits}])
 }
 
-// PositionsOf returns the positions of all splits that a source ever had.
+// PositionsOf returns the positions of all splits that a source has had, and not forgotten.
 func (c *Epoch) PositionsOf(source string) map[string][]byte {
-	of := map[string][]byte{}
+	of := make(map[string][]byte, len(c.positions))
 	for k, at := range c.positions {
-		if k.Source == source {
+		if k.Source == source && k.Split != plan.AllSplits {
 			of[k.Split] = at.Position
 		}
 	}

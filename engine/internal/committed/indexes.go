@@ -163,7 +163,7 @@ func (o *Outcome) addIndexes() map[string]indexEntry {
 			if k.Source != f.Head.Name || plan.HasIntake(f.Head) || c.plan.Temporary {
 				continue
 			}
-			if offset, has := o.positions[k].Offset(); has {
+			if offset, has := o.position(k).Offset(); has {
 				o.indexes[tp] = o.addIndex(f.Head, k, offset)
 				if c.plan.Indexed(f.Head) {
 					ends[tp.String()] = o.indexes[tp].end
@@ -182,7 +182,7 @@ func (o *Outcome) addIndex(source *dsl.Node, k SplitKey, offset int64) timeIndex
 	if read := o.rises[k]; read != nil {
 		x = x.extended(read, c.plan.Graph.Zone)
 	} else if !c.plan.Indexed(source) && offset > began {
-		x.end.Highest = c.impliedBy(source, o.positions[k].Watermark)
+		x.end.Highest = c.impliedBy(source, o.position(k).Watermark)
 	}
 	x = x.movedTo(offset)
 	if _, written := c.indexes[tp]; written && slices.Equal(x.entries, was.entries) {

@@ -141,9 +141,9 @@ func (c *Epoch) leastWatermark(n *dsl.Node) int64 {
 			at, _ := c.loaded.Position(tp)
 			all = append(all, at.Watermark)
 		}
-		for key, at := range c.positions {
+		for key := range c.positions {
 			if key.Source == source.Name {
-				all = append(all, at.WatermarkOrMin())
+				all = append(all, c.Position(source, key.Split).WatermarkOrMin())
 			}
 		}
 	}

@@ -24,7 +24,7 @@ func (c *Epoch) NeedsCommit() bool {
 	if c.deltas.count > 0 && !c.allowsDelta {
 		return true
 	}
-	return c.renamed || len(c.newSide) > 0 || len(c.topicSplits) > 0 && time.Since(c.refreshed) >= refreshEvery
+	return c.renamed || len(c.newSide)+len(c.forgotten) > 0 || len(c.topicSplits) > 0 && time.Since(c.refreshed) >= refreshEvery
 }
 
 // Writer appends to the transaction of the open epoch.
@@ -57,7 +57,8 @@ type Outcome struct {
 	w         Writer
 	began     time.Time
 	changelog Extent
-	marks     splitMarks // those that change
+	marks     splitMarks              // those that change
+	moved     map[SplitKey]SplitState // likewise; a split that is forgotten is not Known
 	offsets   map[client.TopicPartition]client.Committed
 
 	verdicts map[string]Verdict // those that change
@@ -72,10 +73,10 @@ func (c *Epoch) Next(w Writer, attempt uint64) *Outcome {
 	number := c.Number.Load() + 1
 	next := c.versioned
 	next.CommitID, next.history = offsetmeta.CommitID(number, attempt), c.History().with(commitOf(attempt, number), c.shardCount())
-	next.positions, next.Handles = maps.Clone(c.positions), maps.Clone(c.Handles)
+	next.Handles = maps.Clone(c.Handles)
 	return &Outcome{
 		Epoch: number, versioned: next, last: c, w: w, began: time.Now(), marks: splitMarks{}, offsets: map[client.TopicPartition]client.Committed{},
-		side: sideRecords{}, rises: map[SplitKey]*eventtime.Rises{},
+		moved: map[SplitKey]SplitState{}, side: sideRecords{}, rises: map[SplitKey]*eventtime.Rises{},
 	}
 }
 
@@ -89,20 +90,21 @@ func (o *Outcome) AddSink(sink *dsl.Node, handle []byte) error {
 func (o *Outcome) AddSplit(source *dsl.Node, split string, now SplitState) error {
 	position, watermark := now.Position, now.Watermark
 	key := SplitKey{source.Name, split}
-	was := o.positions[key]
-	o.positions[key] = now
+	was := o.last.Position(source, split)
 	if o.began.Sub(o.last.refreshed) >= refreshEvery {
 		o.refreshed = o.began
-	} else if was.Known && bytes.Equal(was.Position, position) && was.Watermark == watermark && was.Superseded == now.Superseded {
+	} else if was.Known && bytes.Equal(was.Position, position) && was.Watermark == watermark && was.Superseded == now.Superseded && was.Finished == now.Finished {
 		return nil
 	}
+	now.epoch = o.Epoch
+	o.moved[key] = now
 	// A partition that has no offset yet gets a split record, which marks it as known.
 	if tp, isTopic := o.last.topicSplits[key]; isTopic && position != nil {
 		at, err := topicOffset(position)
 		o.offsets[tp] = client.Committed{Offset: at, LeaderEpoch: -1, Metadata: offsetmeta.Format(o.Epoch, watermark)}
 		return err
 	}
-	r := splitRecord{Epoch: o.Epoch, Position: position, Superseded: now.Superseded}
+	r := splitRecord{Epoch: o.Epoch, Position: position, Superseded: now.Superseded, Finished: now.Finished}
 	if watermark != columnar.MinTime {
 		r.Watermark = &watermark
 	}
@@ -117,6 +119,9 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 		return o.writeRecord(c.interim)
 	}
 	if err := o.addVerdicts(); err != nil {
+		return err
+	}
+	if err := o.forgetSplits(); err != nil {
 		return err
 	}
 	o.emitted, o.ended = c.emittedAfter(watermarks), c.endedAfter(watermarks)
@@ -138,10 +143,9 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 	if id := c.topicIDs[c.plan.ChangelogTopic()]; id != "" && len(c.plan.Stages) > 0 {
 		r.TopicIDs[c.plan.ChangelogTopic()] = id
 	}
-	for k, s := range o.positions {
-		if tp, ok := c.topicSplits[k]; !ok {
-			r.Records++
-		} else if s.Position != nil {
+	r.Records += o.splitCount()
+	for k, tp := range c.topicSplits {
+		if s := o.position(k); s.Position != nil {
 			at, err := topicOffset(s.Position)
 			if err != nil {
 				return err
@@ -159,6 +163,35 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 		}
 	}
 	return o.writeEpoch(r)
+}
+
+// position returns a split's own state after the commit.
+func (o *Outcome) position(k SplitKey) SplitState {
+	if s, moved := o.moved[k]; moved {
+		return s
+	}
+	return o.last.positions[k]
+}
+
+// splitCount returns the number of splits after the commit, without the partitions of topics.
+func (o *Outcome) splitCount() int {
+	n := len(o.last.positions)
+	for k := range o.last.topicSplits {
+		if _, had := o.last.positions[k]; had {
+			n--
+		}
+	}
+	for k, s := range o.moved {
+		_, had := o.last.positions[k]
+		switch _, isTopic := o.last.topicSplits[k]; {
+		case isTopic:
+		case s.Known && !had:
+			n++
+		case !s.Known && had:
+			n--
+		}
+	}
+	return n
 }
 
 // Seal completes the commit ID once all records are flushed, and returns the offsets to commit.
@@ -181,6 +214,8 @@ func (c *Epoch) Advance(o *Outcome) {
 	c.versioned = o.versioned
 	c.Changelog = o.changelog
 	c.renamed = false
+	c.forgotten = nil
+	c.advancePositions(o)
 	c.advanceMarks(o)
 	c.advanceVerdicts(o)
 	c.advanceSideRecords(o)
@@ -189,4 +224,14 @@ func (c *Epoch) Advance(o *Outcome) {
 		c.Layout, c.nextLayout = o.layout, nil
 	}
 	c.Number.Store(o.Epoch)
+}
+
+func (c *Epoch) advancePositions(o *Outcome) {
+	for k, s := range o.moved {
+		if s.Known {
+			c.positions[k] = s
+		} else {
+			delete(c.positions, k)
+		}
+	}
 }

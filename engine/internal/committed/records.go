@@ -137,6 +137,7 @@ type splitRecord struct {
 	Position   []byte `json:"position"`
 	Watermark  *int64 `json:"watermark,omitempty"` // microseconds; absent before the first row
 	Superseded bool   `json:"superseded,omitempty"`
+	Finished   uint64 `json:"finished,omitempty"`
 }
 
 type sinkRecord struct {
@@ -197,12 +198,12 @@ func NewRecorded() *Recorded {
 	}
 }
 
-// Apply applies one record. It ignores tombstones, which the engine writes only for marks, and which
+// Apply applies one record. It ignores tombstones, which the engine writes only for marks and splits, and which
 // their reader has resolved.
 func (l *Recorded) Apply(_ int32, key, value []byte) error {
 	kind, rest, _ := strings.Cut(string(key), "/")
 	if value == nil {
-		return nil // a user deliberately deleted a split or sink
+		return nil // a user deliberately deleted a sink
 	}
 	if string(key) == DeltaKey {
 		l.hasDelta = true
@@ -260,12 +261,17 @@ func (l *Recorded) applySplit(rest string, value []byte) error {
 	if err := json.Unmarshal(value, &r); err != nil {
 		return err
 	}
-	s := SplitState{Known: true, Position: r.Position, Watermark: columnar.MinTime, Superseded: r.Superseded}
+	s := SplitState{Known: true, Position: r.Position, Watermark: columnar.MinTime, Superseded: r.Superseded, Finished: r.Finished, epoch: r.Epoch}
 	if r.Watermark != nil && *r.Watermark != columnar.MaxTime { // the first release committed MaxTime
 		s.Watermark = *r.Watermark
 	}
 	l.Splits[SplitKey{source, split}] = s
 	return nil
+}
+
+// Position is Epoch.Position, by the stable name of the source. Splits has each split's own watermark.
+func (l *Recorded) Position(split SplitKey) SplitState {
+	return l.Splits[split].boundBy(l.Splits[SplitKey{split.Source, plan.AllSplits}])
 }
 
 // knows reports whether an epoch has committed a partition, with or without an offset.

@@ -41,7 +41,7 @@ func (l *Log) scanSplits(ctx context.Context, into *Recorded) error {
 	last := map[string]*record{}
 	err := l.ReadWithOffsets(ctx, l.plan.SplitsTopic(), []int64{0}, func(_ int32, offset int64, key, value []byte) error {
 		if value == nil {
-			if bytes.HasPrefix(key, []byte(markKind+"/")) {
+			if bytes.HasPrefix(key, []byte(markKind+"/")) || bytes.HasPrefix(key, []byte("split/")) {
 				delete(last, string(key))
 			}
 			return nil // see Recorded.Apply
@@ -58,6 +58,7 @@ func (l *Log) scanSplits(ctx context.Context, into *Recorded) error {
 		if err == nil {
 			err = into.Apply(0, r.key, r.value)
 		}
+		*r = record{} // a folder can have a hundred thousand
 	}
 	return err
 }

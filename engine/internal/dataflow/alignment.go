@@ -46,6 +46,9 @@ func (sp *splitProgress) enter(watermark int64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	sp.set(splitBehind, watermark)
+	for _, g := range sp.groups {
+		g.shown = columnar.MinTime
+	}
 	a.waiting = append(a.waiting, sp)
 	a.admit()
 	return wait.Ready(sp.turn)
@@ -85,6 +88,13 @@ func (sp *splitProgress) leave() {
 	sp.aligner.turns++
 }
 
+// aligning reports whether splits that are ahead must give way now.
+func (sp *splitProgress) aligning() bool {
+	return sp != nil && (sp.aligner.maxSkew > 0 || sp.aligner.underPressure(sp.aligner.memory()))
+}
+
+func (a *aligner) underPressure(used, limit int64) bool { return a.spilled.Load() || used > limit/4 }
+
 // admit gives free turns to the waiting splits that are not too far ahead.
 func (a *aligner) admit() {
 	if len(a.waiting) == 0 || a.turns == 0 {
@@ -92,7 +102,7 @@ func (a *aligner) admit() {
 	}
 	used, limit := a.memory()
 	spilled := a.spilled.Load()
-	pressure := spilled || used > limit/4
+	pressure := a.underPressure(used, limit)
 	free := !pressure && a.maxSkew == 0
 	if !free {
 		for _, g := range a.groups {

@@ -68,7 +68,7 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 	}
 	for _, f := range b.env.Plan.Sources {
 		for _, k := range f.Keyed {
-			feeding[k] += b.senders(len(splits[f.Head]))
+			feeding[k] += b.senders(b.tasksFor(f.Head, splits[f.Head]))
 		}
 	}
 	for _, f := range b.env.Plan.Stages {
@@ -371,48 +371,40 @@ func (b *Builder) openSplit(n *dsl.Node, at Split) (connectors.Reader, error) {
 
 // split creates a split's task.
 func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTask, error) {
-	n := f.Head
-	src := at.Source
-	s := at.Split
-	reader, err := b.openSplit(n, at)
+	reader, err := b.openSplit(f.Head, at)
 	if err != nil {
 		return nil, err
 	}
+	return b.newSplitTask(f, at, reader, peers)
+}
+
+func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Reader, peers *splitPeers) (*splitTask, error) {
+	n := f.Head
 	g := &gate{ctx: b.ctx}
 	c, err := b.chain(f, g)
 	if err != nil {
 		return nil, err
 	}
 	t := &splitTask{
-		node: n, split: s, reader: reader, chain: c, gate: g, stats: b.env.Progress.Node(n),
+		node: n, arrival: b.arrival, chain: c, gate: g, stats: b.env.Progress.Node(n),
 		wakeup: b.env.Wakeup, pause: b.pause, throttle: b.throttle, input: b.input, bounded: b.env.Plan.Graph.Bounded(), position: append([]byte(nil), at.Position...),
 		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime, epochFull: b.env.EpochFull,
 	}
-	t.originals, _ = reader.(connectors.OriginalReader)
+	t.use(b.ctx, at.Source, at.Split, reader)
 	t.acknowledges = b.env.Plan.SourceTopic(n) == "" && !n.Source.Rereads
 	t.distributed = b.link != nil
 	t.over = b.link.hasReleased(f)
 	t.reading = b.link.newReading(n)
-	t.redriveQueue = redriveQueue{source: src, table: b.env.Plan.TableKey(n) != nil, stages: b.stages, waiting: at.Entries}
+	t.redriveQueue = redriveQueue{source: at.Source, table: b.env.Plan.TableKey(n) != nil, stages: b.stages, waiting: at.Entries}
 	t.table = newTableSplit(b.env.Plan, n, peers, at.Watermark)
 	watermark := fromCommitted(at.Watermark)
 	t.clock = newSplitClock(0, 0, watermark)
-	if n.EventTime != nil {
-		if t.table == nil {
-			t.clock = newSplitClock(n.EventTime.OutOfOrder, n.EventTime.Idle, watermark)
-		}
-		t.event = newEventTime(n)
-		t.event.arrival = b.arrival
-		if n.Source.Rereads {
-			t.event.open = func(_ context.Context, pos []byte) (connectors.Reader, error) { return src.Open(b.ctx, s, pos) }
-		}
-		t.event.lookThrough(reader)
+	if n.EventTime != nil && t.table == nil {
+		t.clock = newSplitClock(n.EventTime.OutOfOrder, n.EventTime.Idle, watermark)
 	}
+	t.clock.quiet = b.env.Quiet.of(n, at)
 	if b.env.Plan.Indexed(n) {
 		t.rises = newRiseFinder()
-	}
-	if n.RecordTimes {
-		t.event = &eventTime{node: n}
 	}
 	t.keepsWatermark = b.env.Plan.KeepsOwnWatermarks(n)
 	t.seen.Store(watermark)

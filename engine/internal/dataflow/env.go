@@ -49,6 +49,9 @@ type Env struct {
 	// AwaitStopGrace returns an error once a run that was asked to end has waited enough for calls, or nil when ctx ends.
 	AwaitStopGrace func(ctx context.Context) error
 
+	Quiet *QuietTimes // nil keeps none
+	Shard int         // for Quiet
+
 	Isolation     Isolations
 	Wakeup        wait.Signal // the epoch may be ready to end
 	ExchangeBytes int64       // the memory budget of all inboxes
@@ -91,8 +94,9 @@ type Split struct {
 	Marks     map[string][]byte // the committed ones
 	Entries   []*redrive.Entry  // the records of dead letters that enter before it is read
 
-	Known      bool // an epoch has committed it
-	Superseded bool // see succession
+	Finished   uint64 // see SplitReport
+	Known      bool   // an epoch has committed it
+	Superseded bool   // see succession
 }
 
 func (s Split) open(ctx context.Context) (connectors.Reader, error) {

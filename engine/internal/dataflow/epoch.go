@@ -66,6 +66,7 @@ type SplitReport struct {
 	Rows      int64             // rows read in this epoch
 	ReadUpTo  time.Time         // see lag.Progress.Time
 	Marks     map[string][]byte // those that changed in this epoch; nil is a delete
+	Finished  uint64            // the liveSource.Version at which it was read to its end, or 0
 	Rises     *eventtime.Rises  // nil unless the split has an event-time index
 
 	Holds      bool // it is a stream that holds windows open
@@ -95,7 +96,7 @@ type Acks struct {
 	missing    int // guarded by mu
 	Splits     []SplitReport
 	Entered    []*redrive.Entry    // the records of redriven dead letters
-	Changed    bool                // a task changed state
+	Changed    bool                // a task changed state, or a closed split
 	Sweeping   bool                // a task has tombstones left for later epochs
 	Waiting    bool                // a lookup has rows for later epochs; see owntable.go
 	Closed     map[*dsl.Node]int64 // by operator
@@ -105,8 +106,9 @@ type Acks struct {
 	Scanned    ScanProgress
 	complete   chan struct{}
 
-	splits         int           // how many report
-	splitsComplete chan struct{} // closed once they have
+	splits         int               // how many tasks of splits have yet to report
+	allSplits      map[*dsl.Node]int // by source, the index in Splits of plan.AllSplits
+	splitsComplete chan struct{}     // closed once they have
 
 	// Elsewhere is Heard.Seen, or nil unless the pipeline is distributed.
 	Elsewhere func(source *dsl.Node) int64
@@ -127,7 +129,34 @@ func (r *Acks) split(s SplitReport, entered []*redrive.Entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.Splits, r.Entered = append(r.Splits, s), append(r.Entered, entered...)
-	if len(r.Splits) == r.splits {
+	r.splitArrived()
+}
+
+// shared takes the answer of a sharedTask. The tasks of a source add up to one report of plan.AllSplits.
+func (r *Acks) shared(all SplitReport, changed []SplitReport, entered []*redrive.Entry) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if i, ok := r.allSplits[all.Node]; ok {
+		sum := &r.Splits[i]
+		sum.Watermark = min(sum.Watermark, all.Watermark)
+		sum.Holds = sum.Holds || all.Holds
+		sum.Released = sum.Released && all.Released
+		sum.Ended = sum.Ended && all.Ended
+		sum.Loaded = sum.Loaded && all.Loaded
+	} else {
+		if r.allSplits == nil {
+			r.allSplits = map[*dsl.Node]int{}
+		}
+		r.allSplits[all.Node] = len(r.Splits)
+		r.Splits = append(r.Splits, all)
+	}
+	r.Splits, r.Entered = append(r.Splits, changed...), append(r.Entered, entered...)
+	r.Changed = r.Changed || len(changed) > 0 // they are reported only once
+	r.splitArrived()
+}
+
+func (r *Acks) splitArrived() {
+	if r.splits--; r.splits == 0 {
 		close(r.splitsComplete)
 	}
 	r.arrived()

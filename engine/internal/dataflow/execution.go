@@ -21,6 +21,7 @@ import (
 type Execution struct {
 	splits  []*splitTask
 	loops   []*readLoop
+	groups  []*timeGroup
 	wholes  []*wholeEpochs
 	tasks   []*task
 	meters  []*stateMeter
@@ -88,18 +89,8 @@ func (ex *Execution) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error 
 	peers := map[*dsl.Node]*splitPeers{} // by source
 	for _, f := range p.Sources {
 		peers[f.Head] = &splitPeers{}
-		files := newSuccession(p, f.Head, splits[f.Head])
-		for _, s := range splits[f.Head] {
-			t, err := ex.build.split(f, s, peers[f.Head])
-			if err != nil {
-				return err
-			}
-			t.file = files.join(s)
-			ex.splits = append(ex.splits, t)
-			if t.reader != nil {
-				t.loop = &readLoop{task: t}
-				ex.loops = append(ex.loops, t.loop)
-			}
+		if err := ex.addSource(f, splits[f.Head], peers[f.Head]); err != nil {
+			return err
 		}
 	}
 	for source, of := range peers {
@@ -123,6 +114,8 @@ func (ex *Execution) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error 
 		}
 	}
 	aligner := ex.build.trackSplits(ex.splits)
+	ex.groups = aligner.groups
+	ex.build.env.Quiet.resume(ex.build.env.Shard, ex.groups)
 	for _, f := range p.Stages {
 		for _, t := range ex.build.stages[f.Head].tasks {
 			if err := ex.build.keyedTask(t, f); err != nil {
@@ -134,6 +127,33 @@ func (ex *Execution) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error 
 	}
 	ex.Link.resume(ex.splits, aligner)
 	ex.parties = len(ex.splits) + len(ex.tasks)
+	return nil
+}
+
+// addSource adds the tasks that read the splits of a source.
+func (ex *Execution) addSource(f *plan.Fragment, splits []Split, peers *splitPeers) error {
+	files := newSuccession(ex.build.env.Plan, f.Head, splits)
+	if ex.build.tasksFor(f.Head, splits) < len(splits) {
+		tasks, err := ex.build.sharedTasks(f, splits, files)
+		for _, t := range tasks {
+			ex.splits = append(ex.splits, t.splitTask)
+			t.loop = &readLoop{task: t}
+			ex.loops = append(ex.loops, t.loop)
+		}
+		return err
+	}
+	for _, s := range splits {
+		t, err := ex.build.split(f, s, peers)
+		if err != nil {
+			return err
+		}
+		t.file = files.join(s)
+		ex.splits = append(ex.splits, t)
+		if t.reader != nil {
+			t.loop = &readLoop{task: t}
+			ex.loops = append(ex.loops, t.loop)
+		}
+	}
 	return nil
 }
 
@@ -160,6 +180,7 @@ func (ex *Execution) fail(err error) {
 func (ex *Execution) Stop() error {
 	ex.cancel(errAborted)
 	ex.wait.Wait()
+	ex.build.env.Quiet.keep(ex.build.env.Shard, ex.splits, ex.groups)
 	for _, t := range ex.tasks {
 		t.finalizeState()
 	}
@@ -260,6 +281,10 @@ func (ex *Execution) Bound(final func(source *dsl.Node, split string) (watermark
 		watermark, release := final(s.node, s.split.ID)
 		s.finalWatermark, s.backfilling = watermark, true
 		s.releasable.Store(release)
+		for i := 0; s.shared != nil && i < len(s.shared.all); i++ {
+			split := &s.shared.all[i]
+			split.finalWatermark, split.releasable = final(s.node, split.id)
+		}
 	}
 	for _, t := range ex.tasks {
 		t.limit = limit(t.node)

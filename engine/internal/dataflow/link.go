@@ -268,6 +268,9 @@ func (l *Link) standing() (b exchange.Barrier) {
 	}
 	for _, s := range l.splits {
 		times[s.node] = times[s.node].With(s.splitProgress.times(s.seen.Load()))
+		if s.shared != nil {
+			times[s.node] = times[s.node].With(s.shared.progress.times(s.seen.Load()))
+		}
 	}
 	for _, f := range l.build.env.Plan.Sources {
 		b.Times = append(b.Times, times[f.Head])

@@ -17,10 +17,17 @@ type originals struct {
 	find    func(f connectors.Finder, offset int64, recent bool) (key, value []byte, ok bool)
 	readers *findingReaders
 	finders map[columnar.Origin]connectors.Finder
+	shared  []columnar.Origin // of the finders of sharedTasks, oldest first
 }
 
 // findingReaders holds an execution's readers by the origin of their rows.
-type findingReaders struct{ byOrigin sync.Map }
+type findingReaders struct {
+	byOrigin sync.Map
+	shared   sync.Map // the sharedTasks of a source, by its name
+}
+
+// maxSharedFinders bounds the files that a chain keeps open for its failed rows.
+const maxSharedFinders = 8
 
 func (r *findingReaders) add(source string, s connectors.Split, reader connectors.Reader) {
 	origin := columnar.NewOrigin(source, s.Partition)
@@ -31,6 +38,9 @@ func (r *findingReaders) add(source string, s connectors.Split, reader connector
 
 // newFinder returns a finder for the rows of an origin, or nil.
 func (r *findingReaders) newFinder(origin columnar.Origin) connectors.Finder {
+	if tasks, ok := r.shared.Load(origin.Source()); ok {
+		return tasks.([]*sharedTask)[int(origin.Partition())%maxTasks].newFinder(origin.Partition())
+	}
 	reader, _ := r.byOrigin.Load(origin)
 	if finding, ok := reader.(connectors.FindingReader); ok {
 		return finding.NewFinder()
@@ -63,6 +73,14 @@ func (o *originals) record(live *liveRead, p *columnar.Positions, i int32) (key,
 			return nil, nil
 		}
 		o.finders[origin] = f
+		if _, shared := o.readers.shared.Load(origin.Source()); shared {
+			o.shared = append(o.shared, origin)
+		}
+		if len(o.shared) > maxSharedFinders {
+			_ = o.finders[o.shared[0]].Close() // it has only read
+			delete(o.finders, o.shared[0])
+			o.shared = o.shared[1:]
+		}
 	}
 	key, value, _ = o.find(o.finders[origin], p.Offset[i], p.From == nil)
 	return key, value

@@ -44,12 +44,14 @@ type splitTask struct {
 	table         *tableSplit // nil for a stream
 	warn          func(source, text string)
 
-	record *recordColumns // nil: all columns are the source's own
-	event  *eventTime     // nil: the source declares none
-	rises  *riseFinder    // nil: the split has no event-time index
+	record  *recordColumns // nil: all columns are the source's own
+	event   *eventTime     // nil: the source declares none
+	arrival *arrivalClock
+	rises   *riseFinder // nil: the split has no event-time index
 
 	redriveQueue redriveQueue // see redrive.go
 	file         successor
+	shared       *sharedTask // nil unless it reads several splits in turn
 
 	// Since the last barrier:
 	position  []byte
@@ -87,6 +89,23 @@ type splitTask struct {
 	seen       atomic.Int64 // watermark, for progress and for tables that follow it
 }
 
+// use makes the task read a split. A second reader of it lives until ctx ends.
+func (s *splitTask) use(ctx context.Context, source connectors.Source, split connectors.Split, reader connectors.Reader) {
+	s.split, s.reader = split, reader
+	s.originals, _ = reader.(connectors.OriginalReader)
+	switch n := s.node; {
+	case n.RecordTimes:
+		s.event = &eventTime{node: n}
+	case n.EventTime != nil:
+		s.event = newEventTime(n)
+		s.event.arrival = s.arrival
+		if n.Source.Rereads {
+			s.event.open = func(_ context.Context, pos []byte) (connectors.Reader, error) { return source.Open(ctx, split, pos) }
+		}
+		s.event.lookThrough(reader)
+	}
+}
+
 func (s *splitTask) begin() error {
 	s.seen.Store(s.clock.watermark)
 	return s.sendWatermark()
@@ -114,22 +133,30 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 	if len(s.redriveQueue.waiting) > 0 {
 		return s.enterNext(ctx)
 	}
-	if s.pending == nil {
-		rd, err := s.read(readCtx)
-		switch {
-		case errors.Is(err, io.EOF):
-			return s.end()
-		case err != nil && readCtx.Err() != nil:
-			return nil // a barrier, or the end of the execution
-		case err != nil:
-			return fmt.Errorf("source %s, split %s: %w", s.node.Name, s.split.ID, err)
-		}
-		s.pending = rd
-		if err := s.startWatermark(ctx, rd); err != nil {
-			return err
-		}
+	if ended, err := s.fetch(ctx, readCtx); ended {
+		return s.end()
+	} else if err != nil || s.pending == nil {
+		return err
 	}
 	return s.deliverPending(ctx, readCtx)
+}
+
+// fetch reads into pending unless that is set, and reports whether the split has ended instead.
+func (s *splitTask) fetch(ctx, readCtx context.Context) (ended bool, err error) {
+	if s.pending != nil {
+		return false, nil
+	}
+	rd, err := s.read(readCtx)
+	switch {
+	case errors.Is(err, io.EOF):
+		return true, nil
+	case err != nil && readCtx.Err() != nil:
+		return false, nil // a barrier, or the end of the execution
+	case err != nil:
+		return false, fmt.Errorf("source %s, split %s: %w", s.node.Name, s.split.ID, err)
+	}
+	s.pending = rd
+	return false, s.startWatermark(ctx, rd)
 }
 
 // startWatermark gives a new split the watermark of its first row before that row is delivered,
@@ -170,6 +197,9 @@ func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
 	}
 	drained := rd.AtEnd || !hasRows(rd) && !rd.Partial
 	switch {
+	case s.shared.hasWaiting():
+		drained = false
+		s.splitProgress.update(splitBehind, s.heldAt())
 	case s.clock.isIdle:
 		s.splitProgress.update(splitIdle, s.heldAt())
 	case rd.AtEnd || drained && len(rd.Errors) == 0:
@@ -177,7 +207,7 @@ func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
 	default:
 		s.splitProgress.update(splitBehind, s.heldAt())
 	}
-	if !s.bounded && (rd.AtEnd || rd.Loaded) {
+	if !s.bounded && s.shared == nil && (rd.AtEnd || rd.Loaded) {
 		s.markLoaded()
 	}
 	s.caughtUp.Store(drained && !s.fillsIntake())
@@ -212,6 +242,9 @@ func (s *splitTask) awaitTurn(ctx context.Context) bool {
 
 // heldAt returns the watermark at which the split holds its consumers.
 func (s *splitTask) heldAt() int64 {
+	if s.shared != nil {
+		return s.shared.unfinishedAt()
+	}
 	if s.table == nil {
 		return s.clock.watermark
 	}
@@ -360,6 +393,9 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 	if s.node.Source.Whole && rd.AtEnd {
 		return s.release()
 	}
+	if rows > 0 && s.event == nil || !rd.AtEnd && rows+len(rd.Errors) > 0 { // rows with an event time have woken it
+		s.clock.wake()
+	}
 	s.idle(rd.AtEnd)
 	return s.sendWatermark()
 }
@@ -372,65 +408,6 @@ func (s *splitTask) keepMarks(marks []connectors.Mark) {
 		}
 		s.marks[m.Key] = bytes.Clone(m.Value)
 	}
-}
-
-// idle advances an idle split's watermark, which the epoch commits with the position.
-func (s *splitTask) idle(atEnd bool) {
-	now := time.Now()
-	if atEnd {
-		s.readUpTo = now
-	}
-	s.clock.tick(now, atEnd)
-	if s.table != nil {
-		s.table.followStreams(s.clock, now)
-		return
-	}
-	if s.clock.isIdle && s.splitProgress != nil {
-		s.clock.follow(now, func() int64 {
-			s.splitProgress.update(splitIdle, s.clock.watermark)
-			return s.splitProgress.idleTarget(now)
-		})
-	}
-}
-
-// followStreams advances a table that is quiet; see tableSplit.
-func (s *splitTask) followStreams() error {
-	if s.table == nil || s.ended.Load() {
-		return nil
-	}
-	s.table.followStreams(s.clock, time.Now())
-	return s.sendWatermark()
-}
-
-// followIfEnded advances a split that has ended if it must give up its hold.
-func (s *splitTask) followIfEnded() error {
-	if !s.ended.Load() {
-		return nil
-	}
-	target := s.splitProgress.endedTarget()
-	if target <= s.clock.watermark {
-		return nil
-	}
-	s.clock.raise(target)
-	s.splitProgress.update(splitEnded, target)
-	return s.chain.watermark(target)
-}
-
-func (s *splitTask) sendWatermark() error {
-	if s.released {
-		return nil
-	}
-	if s.table != nil {
-		if w, ok := s.table.outputWatermark(s.clock.watermark); ok {
-			return s.chain.watermark(w)
-		}
-		return nil
-	}
-	if s.clock.watermark == columnar.MinTime {
-		return nil
-	}
-	s.seen.Store(s.clock.watermark)
-	return s.chain.watermark(s.clock.watermark)
 }
 
 // endEpoch answers a barrier.

@@ -35,6 +35,7 @@ type timeGroup struct {
 	sources   map[*dsl.Node]bool
 	elsewhere exchange.Times // of all those sources
 	quietClock
+	shown int64 // by the quietClock, also of an earlier execution, since the last row; or MinTime
 	laggards
 }
 
@@ -82,9 +83,13 @@ func (b *Builder) trackSplits(splits []*splitTask) *aligner {
 			s.splitProgress.status = splitPaused
 		}
 		tracked[s.node] = append(tracked[s.node], s.splitProgress)
+		if s.shared != nil {
+			s.shared.progress = &splitProgress{aligner: pc, source: s.node, mayIdle: s.clock.idle > 0, status: splitReleased, watermark: columnar.MinTime, lead: columnar.MaxTime}
+			tracked[s.node] = append(tracked[s.node], s.shared.progress)
+		}
 	}
 	for _, set := range sets {
-		g := &timeGroup{sources: set, elsewhere: exchange.NoTimes, laggards: laggards{least: columnar.MinTime}}
+		g := &timeGroup{sources: set, elsewhere: exchange.NoTimes, shown: columnar.MinTime, laggards: laggards{least: columnar.MinTime}}
 		for source := range set {
 			g.tracked = append(g.tracked, tracked[source]...)
 			for _, l := range tracked[source] {
@@ -209,7 +214,8 @@ func (g *timeGroup) quietTime(now time.Time) int64 {
 		return highest
 	}
 	if g.since.IsZero() || highest > eventtime.Add(g.base, max(0, now.Sub(g.since).Microseconds())) {
-		g.since, g.base = now, highest
+		g.since, g.base = now, max(highest, g.shown)
 	}
+	g.shown = eventtime.Add(g.base, max(0, now.Sub(g.since).Microseconds()))
 	return eventtime.Add(g.base, max(0, now.Sub(g.since).Truncate(time.Second).Microseconds()))
 }

@@ -70,21 +70,26 @@ func (f *successor) hasSuccessor() bool {
 // yieldIfSuperseded makes a superseded split releasable. It is called at each barrier. At the last of a run all new
 // files have begun, so the outcome does not depend on the order of reading.
 func (s *splitTask) yieldIfSuperseded() {
-	f := &s.file
-	if f.succession == nil || s.backfilling {
-		return
-	}
-	if s.rows > 0 {
-		f.grown, f.superseded = true, false
-	}
-	if !s.ended.Load() || s.releasable.Load() {
-		return
-	}
-	if f.last == nil {
-		f.last = new(s.clock.watermark) // before it follows the others for lack of memory
-	}
-	if f.superseded = f.superseded || f.hasSuccessor(); f.superseded && !f.grown {
+	if !s.backfilling && s.file.yields(s.rows > 0, s.ended.Load() && !s.releasable.Load(), s.clock.watermark) {
 		s.releasable.Store(true)
 		s.splitProgress.update(splitReleased, s.heldAt())
 	}
+}
+
+// yields reports whether a file gives up its hold now. holding is set if it has ended, and has not done so yet.
+func (f *successor) yields(hasRows, holding bool, watermark int64) bool {
+	if f.succession == nil {
+		return false
+	}
+	if hasRows {
+		f.grown, f.superseded = true, false
+	}
+	if !holding {
+		return false
+	}
+	if f.last == nil {
+		f.last = new(watermark) // before it follows the others for lack of memory
+	}
+	f.superseded = f.superseded || f.hasSuccessor()
+	return f.superseded && !f.grown
 }

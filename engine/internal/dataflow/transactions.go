@@ -69,7 +69,7 @@ func (s *splitTask) beginTruncation(rd *connectors.Read) error {
 	if s.truncation != nil {
 		return nil
 	}
-	s.clock.tick(time.Now(), false)
+	s.clock.wake()
 	s.truncatedAt = max(rd.TruncatedAt, eventtime.Add(s.clock.watermark, 1))
 	s.truncation = exchange.NewTruncation(rd.TruncatedAt)
 	s.truncation.At = s.truncatedAt

@@ -22,7 +22,8 @@ type splitClock struct {
 	watermark int64 // MinTime until the first row
 	maxEvent  int64
 
-	atEndSince time.Time // zero while there is something to read
+	atEndSince time.Time     // zero while there is something to read
+	quiet      time.Duration // how long it was known to have no rows, also by earlier executions
 	isIdle     bool
 	sampled    time.Time // when follow took the target; zero if the split was not idle since
 	target     int64
@@ -30,6 +31,11 @@ type splitClock struct {
 
 func newSplitClock(outOfOrder, idle time.Duration, watermark int64) *splitClock {
 	return &splitClock{outOfOrder: outOfOrder.Microseconds(), idle: idle, watermark: watermark, maxEvent: columnar.MinTime}
+}
+
+// restart makes it the clock of another split.
+func (c *splitClock) restart(watermark int64, quiet time.Duration) {
+	*c = splitClock{outOfOrder: c.outOfOrder, idle: c.idle, watermark: watermark, maxEvent: columnar.MinTime, quiet: quiet}
 }
 
 // observe advances over eventTimes in order, and stores the watermark preceding each in before.
@@ -61,17 +67,21 @@ func (c *splitClock) maxEventTime() int64 {
 // tick records whether the last read caught up.
 func (c *splitClock) tick(now time.Time, atEnd bool) {
 	if !atEnd {
-		c.wake()
+		if !c.atEndSince.IsZero() { // a new reader may still be connecting
+			c.wake()
+		}
 		return
 	}
 	if c.atEndSince.IsZero() {
-		c.atEndSince = now
+		c.atEndSince = now.Add(-c.quiet)
 	}
-	c.isIdle = c.idle > 0 && now.Sub(c.atEndSince) >= c.idle
+	c.quiet = now.Sub(c.atEndSince)
+	c.isIdle = c.idle > 0 && c.quiet >= c.idle
 }
 
 func (c *splitClock) wake() {
 	c.atEndSince = time.Time{}
+	c.quiet = 0
 	c.sampled = time.Time{}
 	c.isIdle = false
 }

@@ -84,6 +84,7 @@ func (s *Shard) newExecution(ctx context.Context) (*dataflow.Execution, Splits, 
 	if err != nil {
 		return nil, nil, err
 	}
+	s.forgetGone()
 	own := s.share(splits)
 	s.trackPositions(own)
 	starts, err := s.starts(ctx, own)
@@ -143,6 +144,8 @@ func (s *Shard) lookAround(ctx context.Context, splits Splits) error {
 		s.Logger.Warn("could not look for new splits; trying again later", "error", err, "wait", s.Plan.DiscoverEvery())
 	case !maps.EqualFunc(splits, now, slices.Equal):
 		return errSplitsChanged
+	default:
+		s.forgetGone()
 	}
 	return nil
 }

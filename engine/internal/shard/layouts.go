@@ -106,6 +106,9 @@ func (s *Shard) CommitLayout(ctx context.Context, next *layout.Layout) error {
 	next.Input = map[string][]int32{}
 	for _, f := range s.Plan.Sources {
 		for _, at := range splits[f.Head] {
+			if at.Finished != 0 {
+				continue // it has its record, and there can be thousands
+			}
 			acks.Splits = append(acks.Splits, dataflow.SplitReport{Node: f.Head, Split: at.Split, Position: at.From, Watermark: at.Watermark})
 			topic := s.Plan.SourceTopic(f.Head)
 			if !plan.InShardZero(f.Head) {

@@ -112,6 +112,7 @@ type Shard struct {
 	paused       func() (bool, <-chan struct{}) // see Orders; nil outside a worker
 	pause        pausing
 	released     releasedSplits
+	quiet        *dataflow.QuietTimes
 	lastCommit   lastCommit
 	outOfRange   uint64 // the last epoch in which an offset was not in the log
 }
@@ -121,7 +122,7 @@ func New(o Options) *Shard {
 	s := &Shard{
 		Options: o, Log: committed.NewLog(o.Client, o.Plan, o.AtLeastOnce, o.Logger), Last: committed.NewEpoch(o.Plan),
 		txn: commit.NewTransaction(o.Plan, o.EpochMax), Sources: map[*dsl.Node]connectors.Source{}, ExchangeBytes: 32 << 20,
-		isolation: dataflow.NewIsolations(o.Plan.Graph), Reads: query.NewService(o.Plan.Graph, o.Progress.Status),
+		isolation: dataflow.NewIsolations(o.Plan.Graph), Reads: query.NewService(o.Plan.Graph, o.Progress.Status), quiet: &dataflow.QuietTimes{},
 	}
 	committed.AsShard(s.Last, s.Log, o.Index)
 	s.budget.Interval = o.Plan.Graph.Options.CommitInterval
@@ -161,6 +162,7 @@ func (s *Shard) NewSibling(index int, recorder *spans.Recorder) *Shard {
 	o.Progress = o.Progress.Shard(index)
 	sibling := New(o)
 	sibling.Reads, sibling.ExchangeBytes = s.Reads, s.ExchangeBytes
+	sibling.quiet = s.quiet
 	return sibling
 }
 
@@ -203,6 +205,7 @@ type Splits = map[*dsl.Node][]connectors.Split
 // Discover lists the splits of all sources. It returns ErrTopicRecreated if a topic ID changed.
 func (s *Shard) Discover(ctx context.Context) (Splits, error) {
 	splits := Splits{}
+	s.Last.ForgetSplits(nil) // they may be back
 	for n, src := range s.Sources {
 		if r, ok := src.(connectors.Resumer); ok {
 			r.Resume(s.Last.PositionsOf(n.Name))
@@ -235,8 +238,8 @@ func (s *Shard) env() (env dataflow.Env, err error) {
 	s.firstAttempt.resume(s.Last.Number.Load())
 	stop := s.stop
 	return dataflow.Env{
-		Inexact: s.inexact,
-		Plan:    s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy, Spared: s.Last.Spared,
+		Inexact: s.inexact, Quiet: s.quiet, Shard: s.Index,
+		Plan: s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy, Spared: s.Last.Spared,
 		NewWriter: s.txn.NewWriter, NewSinkWriter: s.newSinkWriter, Connector: s.Connector, Sinks: s.sinks.All, Outbox: s.Outboxes.NewWriter, Ledger: s.ledgers.of,
 		EpochFull: s.txn.Exhausted, Isolation: s.isolation, Wakeup: s.txn.Wakeup, ExchangeBytes: s.ExchangeBytes,
 		EpochBegan: s.firstAttempt.time, AwaitStopGrace: func(ctx context.Context) error { return awaitStopGrace(ctx, stop) },
@@ -276,6 +279,7 @@ func (s *Shard) starts(ctx context.Context, listed Splits) (map[*dsl.Node][]data
 		if s.Plan.Tables[n] && s.Last.IsUnread(n) {
 			arrival = columnar.MinTime
 		}
+		splits[n] = make([]dataflow.Split, 0, len(listed[n]))
 		for _, split := range listed[n] {
 			from, err := s.Log.StartOf(ctx, s.Last, n, split.ID)
 			if err == nil && from == nil {
@@ -288,9 +292,13 @@ func (s *Shard) starts(ctx context.Context, listed Splits) (map[*dsl.Node][]data
 			if !at.Known {
 				at.Watermark = arrival
 			}
+			var marks committed.Marks
+			if _, has := s.Sources[n].(connectors.Marker); has {
+				marks = s.Last.MarksOf(n, split.ID)
+			}
 			splits[n] = append(splits[n], dataflow.Split{
-				Split: split, Source: s.Sources[n], From: from, Position: at.Position, Watermark: at.Watermark, Marks: s.Last.MarksOf(n, split.ID),
-				Known: at.Known, Superseded: at.Superseded,
+				Split: split, Source: s.Sources[n], From: from, Position: at.Position, Watermark: at.Watermark, Marks: marks,
+				Known: at.Known, Superseded: at.Superseded, Finished: at.Finished,
 			})
 		}
 	}

@@ -247,6 +247,12 @@ func (s *backfillSource) Open(ctx context.Context, split connectors.Split, pos [
 	return s.Replay(ctx, split, pos, s.ends[key].Position)
 }
 
+// SharesTasks implements dataflow.SharingSource.
+func (s *backfillSource) SharesTasks() bool {
+	source, ok := s.Replayer.(dataflow.SharingSource)
+	return ok && source.SharesTasks()
+}
+
 // Close implements connectors.Source. The pipeline keeps using the underlying source.
 func (*backfillSource) Close() error { return nil }
 

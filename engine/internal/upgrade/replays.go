@@ -132,7 +132,7 @@ func (all *replays) inspect(ctx context.Context, n *dsl.Node, source connectors.
 	}
 	positions := map[string][]byte{}
 	for k, at := range all.recorded.Splits {
-		if k.Source == all.last.StableName(n) {
+		if k.Source == all.last.StableName(n) && k.Split != plan.AllSplits {
 			positions[k.Split] = at.Position
 		}
 	}
@@ -155,7 +155,9 @@ func (all *replays) inspectSplits(ctx context.Context, n *dsl.Node, source conne
 	r.unlisted = map[string][]byte{}
 	missingEnd, retiredEnd := columnar.MinTime, columnar.MinTime
 	splits := withRetired(n, source, listed, positions)
+	asked := map[string]bool{}
 	for i, s := range splits {
+		asked[s.ID] = true
 		key := committed.SplitKey{Source: all.last.StableName(n), Split: s.ID}
 		if m, ok := source.(connectors.Marker); ok {
 			m.ResumeMarks(s.ID, all.recorded.MarksOf(key))
@@ -177,12 +179,14 @@ func (all *replays) inspectSplits(ctx context.Context, n *dsl.Node, source conne
 			retired, retiredEnd = append(retired, s.ID), max(retiredEnd, highestAt(n, at))
 			r.retiredRows += e.Rows
 		} else if i < len(listed) && at.Known {
-			r.watermark = min(r.watermark, at.Watermark)
+			r.watermark = min(r.watermark, all.recorded.Position(key).Watermark)
 		}
 	}
 	if r.Deleted > 0 {
 		missing := newGap(fmt.Sprintf("source %s no longer has about %s (missing or rewritten: %s)", n.Name, rows(r.Deleted), someOf(r.Missing)), missingEnd)
-		missing.remedy = "put them back"
+		if r.unlisted[plan.ForgottenSplits] == nil {
+			missing.remedy = "put them back"
+		}
 		r.gaps = append(r.gaps, missing)
 	}
 	if retired != nil {
@@ -190,8 +194,7 @@ func (all *replays) inspectSplits(ctx context.Context, n *dsl.Node, source conne
 		r.retired.remedy = "let its path match them again"
 	}
 	for _, id := range slices.Sorted(maps.Keys(positions)) {
-		asked := slices.ContainsFunc(splits, func(s connectors.Split) bool { return s.ID == id })
-		if at := all.recorded.Splits[committed.SplitKey{Source: all.last.StableName(n), Split: id}]; !asked && at.Position != nil && !n.Source.Whole && !n.Source.ReplaysAhead {
+		if at := all.recorded.Splits[committed.SplitKey{Source: all.last.StableName(n), Split: id}]; !asked[id] && at.Position != nil && !n.Source.Whole && !n.Source.ReplaysAhead {
 			r.gaps = append(r.gaps, newGap(fmt.Sprintf("source %s no longer has its split %s", n.Name, id), highestAt(n, at)))
 		}
 	}

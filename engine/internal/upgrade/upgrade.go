@@ -303,6 +303,9 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 		r.begin(p.past, w.backfill)
 	}
 	w.reopen(s)
+	if w.Empty() {
+		w.replays = nil // it holds the whole splits topic
+	}
 	return p.RecoveryScan, w, nil
 }
 

@@ -1,0 +1,168 @@
+package file
+
+import (
+	"cmp"
+	"encoding/binary"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/zeebo/xxh3"
+)
+
+// The position of a file that is gone is forgotten, or a pattern would collect them for ever. But a file can come
+// back, and must not be read twice. So:
+//
+//  1. A file is deleted if its folder shows that. Any other is only absent: its volume may not be mounted.
+//  2. The newest of each kind keep their positions, and so do all absent ones while the pattern matches nothing.
+//  3. A summary counts the lines of the others, for replays, and recognizes the last of them by path and time.
+const (
+	keptDeleted = 32
+	keptAbsent  = 10_000
+	// forgetAtOnce is the least number that is worth writing the summary again.
+	forgetAtOnce = 32
+	maxSummed    = 10_000
+)
+
+// summary stands for the files that a source has forgotten. It is committed as a position:
+//
+//	version  files  lines  hashes
+//	1 byte   8      8      8 each
+type summary struct {
+	files, lines int64
+	hashes       []uint64 // of up to maxSummed files that were read to their ends, oldest first; see hashOfFile
+}
+
+const summaryVersion = 5
+
+func parseSummary(b []byte) (s summary, ok bool) {
+	if len(b) < 17 || len(b)%8 != 1 || b[0] != summaryVersion {
+		return s, false
+	}
+	b = b[1:]
+	s.files = int64(next(&b))
+	s.lines = int64(next(&b))
+	for len(b) > 0 {
+		s.hashes = append(s.hashes, next(&b))
+	}
+	return s, true
+}
+
+func (s summary) bytes() []byte {
+	b := binary.BigEndian.AppendUint64([]byte{summaryVersion}, uint64(s.files))
+	b = binary.BigEndian.AppendUint64(b, uint64(s.lines))
+	for _, hash := range s.hashes[max(0, len(s.hashes)-maxSummed):] {
+		b = binary.BigEndian.AppendUint64(b, hash)
+	}
+	return b
+}
+
+// add counts the files that a split has read up to a position.
+func (s *summary) add(path string, position []byte) {
+	h, at, _ := parseCommitted(position) // byPath has parsed it
+	s.files++
+	s.lines += h.forgotten + at.lines()
+	for _, end := range h.ends {
+		s.lines += end.lines()
+	}
+	if at.isEnd() && !at.isStart() {
+		s.hashes = append(s.hashes, hashOfFile(path, at.file.mtime, at.file.head))
+	}
+}
+
+// hashOfFile has the path and time in its upper bits, which spare opening most files, and the content in the rest.
+func hashOfFile(path string, mtime int64, head uint64) uint64 {
+	return xxh3.HashStringSeed(path, uint64(mtime))&^contentBits | head&contentBits
+}
+
+const contentBits = 1<<24 - 1
+
+// withoutForgotten removes the files that are back after they were forgotten.
+func (s *source) withoutForgotten(matches []match) []match {
+	hashes, back := slices.Sorted(slices.Values(s.summary.hashes)), 0
+	example := ""
+	matches = slices.DeleteFunc(matches, func(m match) bool {
+		name := hashOfFile(m.path, m.mtime(), 0)
+		if i, _ := slices.BinarySearch(hashes, name); i == len(hashes) || hashes[i]&^contentBits != name {
+			return false
+		}
+		_, found := slices.BinarySearch(hashes, hashOfFile(m.path, m.mtime(), headOf(m.path)))
+		if found {
+			back, example = back+1, m.path
+		}
+		return found
+	})
+	if back > s.back {
+		s.logger.Warn("files that were deleted are back, and their rows are not read again; to read one again, give it a new name", "files", back, "file", example)
+	}
+	s.back = back
+	return matches
+}
+
+// headOf returns identity.head for a whole file.
+func headOf(path string) uint64 {
+	in, err := openInput(path)
+	if err != nil {
+		return 0
+	}
+	defer in.Close()
+	head := make([]byte, headBytes)
+	n, _ := in.ReadAt(head, 0) // most errors are its end
+	return xxh3.Hash(head[:n])
+}
+
+// findGone chooses the splits to forget among those that have no file left.
+func (s *source) findGone(missing []string, anyMatch bool, folders func(string) *folder) {
+	committed, _ := s.progress()
+	since := make(map[string]time.Time, len(missing))
+	var deleted, absent []string
+	for _, path := range missing {
+		since[path] = cmp.Or(s.missingSince[path], time.Now())
+		switch _, err := os.Lstat(path); {
+		case !isMissing(err) || s.follow && time.Since(since[path]) < goneAfter:
+		case folders(path).showsDeletion(committed.of(path).file):
+			deleted = append(deleted, path)
+		case anyMatch:
+			absent = append(absent, path)
+		}
+	}
+	oldest := func(paths []string, kept int) []string {
+		slices.SortFunc(paths, func(a, b string) int {
+			return cmp.Or(cmp.Compare(committed.of(a).file.mtime, committed.of(b).file.mtime), cmp.Compare(a, b))
+		})
+		return paths[:max(0, len(paths)-kept)]
+	}
+	s.missingSince = since
+	s.gone = append(oldest(deleted, keptDeleted), oldest(absent, keptAbsent)...)
+}
+
+// showsDeletion reports whether a file that the folder lacks was deleted from it. An empty folder can also be a mount
+// point, unless it is older than the file and has changed since.
+func (f *folder) showsDeletion(file identity) bool {
+	if len(f.list()) > 0 {
+		return true
+	}
+	dir, err := os.Open(f.dir)
+	if err != nil {
+		return false
+	}
+	defer dir.Close()
+	info, err := dir.Stat()
+	created := birthTime(dir)
+	return err == nil && created != 0 && created <= file.birthTime && file.birthTime < info.ModTime().UnixMicro()
+}
+
+// Gone returns the splits that the engine can forget after the last call of Splits, and the summary that replaces them.
+func (s *source) Gone() (splits []string, position []byte) {
+	if len(s.gone) < forgetAtOnce {
+		return nil, nil
+	}
+	committed, _ := s.progress()
+	all := s.summary
+	all.hashes = slices.Clone(all.hashes)
+	for _, path := range s.gone {
+		all.add(path, committed[path])
+		splits = append(splits, s.names.idOf(path))
+	}
+	return splits, all.bytes()
+}

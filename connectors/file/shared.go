@@ -1,0 +1,151 @@
+package file
+
+import (
+	"encoding/binary"
+	"io/fs"
+	"maps"
+	"os"
+
+	"github.com/zeebo/xxh3"
+)
+
+// If a pattern matches many files, the engine opens only a few at a time, and closes each at its end. Anything can
+// then happen to a file while no descriptor holds it, as between two runs.
+
+// SharesTasks allows the engine to do so.
+func (s *source) SharesTasks() bool { return true }
+
+// BeginSharing begins an execution that closes files and opens them again.
+func (s *source) BeginSharing() (stop func()) {
+	set := func(paused positions) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.paused = paused
+	}
+	set(positions{})
+	return func() { set(nil) }
+}
+
+func (s *source) isSharing() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.paused != nil
+}
+
+// Version returns a hash of the metadata of the file at a split's path, and of its own file if that was renamed. It is 0
+// if there is neither. Epochs commit it.
+func (s *source) Version(split string) uint64 {
+	path := s.names.pathOf(split)
+	s.mu.Lock()
+	renamed := s.renamed[path]
+	s.mu.Unlock()
+	b := make([]byte, 0, 64)
+	for _, path := range [...]string{path, renamed} {
+		if path == "" {
+			continue
+		}
+		if info, err := os.Stat(path); err == nil {
+			b = appendMetadata(b, info)
+		}
+	}
+	if len(b) == 0 {
+		return 0
+	}
+	if s.follow { // an unterminated last line is no row then
+		b = append(b, 1)
+	}
+	return xxh3.Hash(b) | 1
+}
+
+func appendMetadata(b []byte, info fs.FileInfo) []byte {
+	b = binary.BigEndian.AppendUint64(b, inodeOf(info))
+	b = binary.BigEndian.AppendUint64(b, uint64(info.Size()))
+	return binary.BigEndian.AppendUint64(b, uint64(info.ModTime().UnixNano()))
+}
+
+// foundAt notes where the file of a split is.
+func (s *source) foundAt(split, path string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if path == split {
+		delete(s.renamed, split)
+	} else {
+		s.renamed[split] = path
+	}
+}
+
+// CanPause reports whether a new reader can continue cheaply after the last Read, and at the end has nothing to do
+// before the version changes.
+func (r *reader) CanPause() bool {
+	switch found := len(r.pos.Offset) + len(r.errs); {
+	case r.in == nil:
+		return true
+	case !r.end:
+		_, plain := r.in.content.(*os.File)
+		return plain
+	case found > 0: // it has not looked for a successor
+		return found < r.maxRows && !r.originals.full() && r.reads(r.path)
+	}
+	return r.last || !r.replaced // a new reader would begin the rotation's grace again
+}
+
+// Paused keeps the reader's files from other splits after it is closed, although no epoch has committed its position.
+func (r *reader) Paused(position []byte) {
+	s := r.source
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(position) > 0 {
+		s.paused[r.path] = position
+		delete(s.unopened, r.path)
+	}
+}
+
+// CanPause is reader.CanPause.
+func (r *replayReader) CanPause() bool { return r.file != nil && !r.file.end && r.file.CanPause() }
+
+// Paused does nothing, since a replay claims no file.
+func (r *replayReader) Paused([]byte) {}
+
+// noteListed keeps the inodes of the files that are yet to be opened, and forgets what belongs to other splits than the listed.
+func (s *source) noteListed(matches []match, listed func(split string) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.renamed, func(split, _ string) bool { return !listed(split) })
+	if s.paused != nil {
+		return // the execution has the splits of an earlier listing
+	}
+	s.unopened = map[string]uint64{}
+	for _, m := range matches {
+		if s.committed.of(m.path).file == (identity{}) {
+			s.unopened[m.path] = m.inode
+		}
+	}
+}
+
+// leftSinceListing returns the inode of an unread file that has left its path while it waited for its turn. info
+// describes what is there now, and can be nil.
+func (s *source) leftSinceListing(path string, info fs.FileInfo) (inode uint64, left bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	inode, listed := s.unopened[path]
+	return inode, listed && s.paused != nil && (info == nil || inodeOf(info) != inode)
+}
+
+// startLeft follows such a file if it was rotated. Otherwise Read decides about the one that is at the path now, which
+// another split may have read.
+func (r *reader) startLeft(inode uint64, replaced bool) error {
+	switch found, ok := r.source.folderOf(r.path).byInode(inode); {
+	case ok && r.source.hasOwnSplit(found):
+	case ok && isRotation(r.path, found):
+		return r.enter(found, position{})
+	case !replaced:
+		r.source.logger.Warn("a file is gone before it could be read; keep files until they have been read", "file", r.path)
+	}
+	return nil
+}
+
+// wasReplaced reports whether another file has taken the place of one that was followed to its end and closed. With an
+// open file that is no loss either.
+func (s *source) wasReplaced(at position, info fs.FileInfo) bool {
+	return s.follow && at.isEnd() && inodeOf(info) != at.file.inode && s.isSharing()
+}

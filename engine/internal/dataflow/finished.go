@@ -1,0 +1,234 @@
+package dataflow
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+const (
+	// pollCost is how much each split of a source lengthens the time between two polls of all. A version takes a few
+	// microseconds, so polling takes about 1 % of a processor, whatever their number.
+	pollCost = 500 * time.Microsecond
+	// recentFor is how long a split that has grown is polled as often as an open one.
+	recentFor = time.Minute
+)
+
+// finishedSplits is what a sharedTask knows of the splits that it has read to their ends. Those of a bounded source
+// have ended. The others are polled, and become idle like open ones.
+type finishedSplits struct {
+	progress   *splitProgress // stands for all of them
+	finishedAt int64          // their least watermark, without those that are released; or MaxTime
+	quietAt    int64          // likewise, without those that are idle
+	highest    int64
+
+	started   time.Time
+	pollEvery time.Duration
+	due       time.Time // of the next sample or poll
+	sampled   bool
+	target    int64 // where idle splits follow at the next poll; see splitClock.follow
+
+	recent    []*sharedSplit
+	recentDue time.Time
+}
+
+func newFinishedSplits(splits int) finishedSplits {
+	now := time.Now()
+	return finishedSplits{
+		finishedAt: columnar.MaxTime, quietAt: columnar.MaxTime, highest: columnar.MinTime, started: now,
+		pollEvery: max(time.Duration(splits)*pollCost, idleStep),
+		due:       now.Add(2 * connectors.Linger), // by then the other splits have shown where they are
+	}
+}
+
+// finish adds a split to the finished ones.
+func (t *sharedTask) finish(s *sharedSplit) {
+	s.finished = true
+	s.watermark = max(s.watermark, s.finalWatermark)
+	t.load(s)
+	t.include(s, time.Since(t.started))
+}
+
+// include counts a finished split's watermark.
+func (t *sharedTask) include(s *sharedSplit, now time.Duration) {
+	t.highest = max(t.highest, s.watermark)
+	if t.ends() && s.releasable {
+		return
+	}
+	t.finishedAt = min(t.finishedAt, s.watermark)
+	if !t.isIdle(s, now) {
+		t.quietAt = min(t.quietAt, s.watermark)
+	}
+}
+
+func (t *sharedTask) isIdle(s *sharedSplit, now time.Duration) bool {
+	return t.clock.idle > 0 && now-s.quietSince >= t.clock.idle
+}
+
+// remeasure publishes the watermarks after those of any closed splits have changed.
+func (t *sharedTask) remeasure() error {
+	t.finishedAt, t.quietAt = columnar.MaxTime, columnar.MaxTime
+	now := time.Since(t.started)
+	for i := range t.all {
+		if s := &t.all[i]; s.finished {
+			t.include(s, now)
+		}
+	}
+	t.measureWaiting()
+	return t.publish()
+}
+
+func (t *sharedTask) publishFinished() {
+	switch {
+	case t.finishedAt == columnar.MaxTime || t.backfilling || t.keepsWatermark:
+		t.progress.update(splitReleased, t.highest)
+	case t.ends():
+		t.progress.update(splitEnded, t.finishedAt)
+	case t.quietAt != columnar.MaxTime:
+		t.progress.update(splitQuiet, t.quietAt)
+	default:
+		t.progress.update(splitIdle, t.finishedAt)
+	}
+}
+
+// hasNews reports whether a split has data other than that with which it was finished.
+func (t *sharedTask) hasNews(s *sharedSplit) bool {
+	now := t.live.Version(s.id)
+	return now != 0 && now != s.version
+}
+
+// checkVersions finds the splits that need not be opened, and later those that must be opened again.
+func (t *sharedTask) checkVersions() error {
+	if !t.checked {
+		t.checked = true
+		t.waiting = slices.DeleteFunc(t.waiting, func(s *sharedSplit) bool {
+			if t.over || s.version != 0 && t.entries[s] == nil && !t.hasNews(s) {
+				t.finish(s)
+			}
+			return s.finished
+		})
+		return t.remeasure()
+	}
+	if t.ends() {
+		return nil
+	}
+	switch now := time.Now(); {
+	case now.Before(t.due):
+		return t.pollRecent(now)
+	case t.sampled:
+		t.sampled, t.due = false, now.Add(t.pollEvery-idleStep)
+		t.pollAll(now)
+		return t.remeasure()
+	default:
+		t.sampled, t.due = true, now.Add(idleStep)
+		t.target = columnar.MinTime
+		if t.progress != nil {
+			t.target = t.progress.idleTarget(now)
+		}
+		return nil
+	}
+}
+
+// pollAll polls every finished split. An idle one follows the others only here, so it never passes rows that
+// it has not seen.
+func (t *sharedTask) pollAll(now time.Time) {
+	elapsed := now.Sub(t.started)
+	for i := range t.all {
+		switch s := &t.all[i]; {
+		case !s.finished:
+		case t.hasNews(s):
+			t.enqueue(s)
+			if !slices.Contains(t.recent, s) {
+				t.recent = append(t.recent, s)
+			}
+		case t.isIdle(s, elapsed):
+			s.watermark = max(s.watermark, t.target)
+		}
+	}
+}
+
+// pollRecent polls the splits that have grown lately.
+func (t *sharedTask) pollRecent(now time.Time) error {
+	if len(t.recent) == 0 || now.Before(t.recentDue) {
+		return nil
+	}
+	t.recentDue = now.Add(connectors.Linger)
+	waited := len(t.waiting)
+	t.recent = slices.DeleteFunc(t.recent, func(s *sharedSplit) bool {
+		if s.finished && t.hasNews(s) {
+			t.enqueue(s)
+		}
+		return s.finished && now.Sub(t.started)-s.quietSince > recentFor
+	})
+	if len(t.waiting) == waited {
+		return nil
+	}
+	return t.remeasure()
+}
+
+// rest waits for the next poll while all splits are finished. The task of a bounded source ends instead.
+func (t *sharedTask) rest(ctx context.Context) error {
+	bounded := t.ends()
+	if bounded {
+		t.markLoaded()
+		t.ended.Store(true)
+	}
+	t.caughtUp.Store(true)
+	if !t.drained.Swap(true) || bounded {
+		t.wakeup.Notify()
+	}
+	pause := time.Until(t.due)
+	if len(t.recent) > 0 {
+		pause = min(pause, connectors.Linger)
+	}
+	if !bounded {
+		t.chain.clock.Set(stopwatch.Idle)
+		_ = wait.For(ctx, pause) // a barrier ends it
+	}
+	return nil
+}
+
+// advanceClosed does at a barrier for the closed splits what splitTask.endEpoch does for its own.
+func (t *sharedTask) advanceClosed(e *Epoch) error {
+	if t.current != nil {
+		t.save()
+	}
+	ended, unended := columnar.MinTime, columnar.MinTime // the watermarks to follow
+	if !e.EndFlush {
+		ended = t.progress.endedTarget()
+	}
+	if byArrival(t.node) {
+		unended = t.clock.watermark
+	}
+	suspended := t.pause.suspended.Load()
+	for i := range t.all {
+		s := &t.all[i]
+		hasEnded := s.finished && t.ends()
+		if !t.backfilling {
+			was := s.file.superseded
+			s.releasable = s.file.yields(s.rows > 0, hasEnded && !s.releasable, s.watermark) || s.releasable
+			s.changed = s.changed || s.file.superseded != was
+		}
+		if hasEnded {
+			s.watermark = max(s.watermark, ended)
+		} else {
+			s.watermark = max(s.watermark, unended)
+		}
+		if suspended { // see awaitSteps
+			s.quietSince = time.Since(t.started)
+		}
+	}
+	if !t.checked {
+		t.measureWaiting()
+		return t.sendLeast()
+	}
+	return t.remeasure()
+}
+
+// ends reports whether finished splits have ended, rather than being polled.
+func (t *sharedTask) ends() bool { return t.node.Source.Bounded || t.backfilling }

@@ -1,0 +1,71 @@
+package dataflow
+
+import (
+	"time"
+
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// This file moves the watermark of a split that has no rows, and sends it.
+
+// idle advances an idle split's watermark, which the epoch commits with the position.
+func (s *splitTask) idle(atEnd bool) {
+	now := time.Now()
+	if atEnd {
+		s.readUpTo = now
+	}
+	s.clock.tick(now, atEnd)
+	if s.table != nil {
+		s.table.followStreams(s.clock, now)
+		return
+	}
+	if s.clock.isIdle && s.splitProgress != nil && !s.shared.hasWaiting() {
+		s.clock.follow(now, func() int64 {
+			s.splitProgress.update(splitIdle, s.clock.watermark)
+			return s.splitProgress.idleTarget(now)
+		})
+	}
+}
+
+// followStreams advances a table that is quiet; see tableSplit.
+func (s *splitTask) followStreams() error {
+	if s.table == nil || s.ended.Load() {
+		return nil
+	}
+	s.table.followStreams(s.clock, time.Now())
+	return s.sendWatermark()
+}
+
+// followIfEnded advances a split that has ended if it must give up its hold.
+func (s *splitTask) followIfEnded() error {
+	if !s.ended.Load() {
+		return nil
+	}
+	target := s.splitProgress.endedTarget()
+	if target <= s.clock.watermark {
+		return nil
+	}
+	s.clock.raise(target)
+	s.splitProgress.update(splitEnded, target)
+	return s.chain.watermark(target)
+}
+
+func (s *splitTask) sendWatermark() error {
+	if s.shared != nil {
+		return s.shared.sendLeast()
+	}
+	if s.released {
+		return nil
+	}
+	if s.table != nil {
+		if w, ok := s.table.outputWatermark(s.clock.watermark); ok {
+			return s.chain.watermark(w)
+		}
+		return nil
+	}
+	if s.clock.watermark == columnar.MinTime {
+		return nil
+	}
+	s.seen.Store(s.clock.watermark)
+	return s.chain.watermark(s.clock.watermark)
+}

@@ -1,0 +1,495 @@
+package dataflow
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/redrive"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+const (
+	// keepOpen is how long a quiet split keeps its reader while no other waits.
+	keepOpen = 5 * time.Second
+	// maxHeld is how many readers of waiting splits a task keeps open while it alternates between them.
+	// A compressed file would have to be read again from its start.
+	maxHeld = 7
+	// turnRows is how many rows any other split reads before it gives way. They pay for opening it again.
+	turnRows = 1024
+	// turnTime is how long a split that may never end keeps others waiting.
+	turnTime = time.Second
+)
+
+// maxTasks is how many tasks read a SharingSource.
+var maxTasks = max(32, runtime.GOMAXPROCS(0))
+
+// SharingSource is a source that can have too many splits for a task and a reader each, such as the files of a pattern.
+// It numbers their partitions from 0.
+type SharingSource interface {
+	SharesTasks() bool
+}
+
+// liveSource is a SharingSource that is not being replayed, so its splits can change while they are closed.
+type liveSource interface {
+	// BeginSharing announces an execution that opens only a few splits at a time. It calls stop when its readers are closed.
+	BeginSharing() (stop func())
+	// Version returns a number that changes with a split's data, without opening it, or 0 if there is no data.
+	Version(split string) uint64
+	// NewFinder is that of a connectors.FindingReader, whether or not the split is open.
+	NewFinder(connectors.Split) connectors.Finder
+}
+
+// pausingReader is a reader of a SharingSource that can be closed before io.EOF.
+type pausingReader interface {
+	// CanPause reports whether a new reader can continue cheaply after the last Read. If that was AtEnd, no row
+	// may follow before the split's version changes.
+	CanPause() bool
+	// Paused precedes Close. The execution keeps the position, and does not modify it.
+	Paused(position []byte)
+}
+
+// sharedTask reads several splits of a source in turn, through one splitTask and its chain.
+//
+//  1. Each split keeps its own position and watermark, so the same rows are late as if it had its own task.
+//  2. The chain's watermark is the least of all its splits, open or not. It never falls, since no split changes its task.
+//  3. A split that was read to its end is finished: it is not opened again until its version changes.
+//  4. A barrier reports only the splits that have changed. The watermarks of the finished ones move without a record
+//     each: plan.AllSplits commits a lower bound for them.
+//
+// finished.go has what happens to finished splits.
+type sharedTask struct {
+	*splitTask
+	source connectors.Source
+	live   liveSource // nil in a backfill
+
+	all     []sharedSplit
+	current *sharedSplit               // nil while none is open; the splitTask has its position, rows and clock
+	waiting []*sharedSplit             // they may have rows
+	held    map[*sharedSplit]openSplit // see maxHeld
+	entries map[*sharedSplit][]*redrive.Entry
+
+	opened    uint64 // the version of current before it was opened
+	openedAt  time.Time
+	turn      int64 // the rows that current has read in this turn
+	checked   bool  // the versions were compared with the committed ones
+	unloaded  int   // splits that have not passed what they held when the execution began
+	sent      int64 // the chain's watermark
+	waitingAt int64 // the least watermark of waiting, or MaxTime
+	finishedSplits
+}
+
+// openSplit is a reader, and its split's version before it was opened.
+type openSplit struct {
+	reader  connectors.Reader
+	version uint64
+	event   *eventTime // nil while the reader is new
+}
+
+// sharedSplit is what remains of a split while it is not open. There can be a hundred thousand.
+type sharedSplit struct {
+	id             string
+	position       []byte
+	watermark      int64
+	finalWatermark int64         // as in splitTask
+	version        uint64        // at which it was finished, or 0
+	rows           int64         // since the last barrier
+	quietSince     time.Duration // after the task's start
+	file           successor
+	partition      int32
+
+	finished   bool
+	changed    bool // the next barrier must report it
+	loaded     bool
+	releasable bool // as in splitTask
+	probed     bool // it was opened to find its first event time
+}
+
+func (s *sharedSplit) split() connectors.Split {
+	return connectors.Split{ID: s.id, Partition: s.partition}
+}
+
+// tasksFor returns how many tasks read the splits of a source. Those of a table share none, since each has a snapshot.
+func (b *Builder) tasksFor(source *dsl.Node, splits []Split) int {
+	if len(splits) > maxTasks && !b.env.Plan.Tables[source] {
+		if s, ok := splits[0].Source.(SharingSource); ok && s.SharesTasks() {
+			return maxTasks
+		}
+	}
+	return len(splits)
+}
+
+// sharedTasks divides the splits of a source among maxTasks.
+func (b *Builder) sharedTasks(f *plan.Fragment, splits []Split, files *succession) ([]*sharedTask, error) {
+	n, tasks := f.Head, make([]*sharedTask, maxTasks)
+	live, isLive := splits[0].Source.(liveSource)
+	if isLive {
+		stop := live.BeginSharing()
+		b.closers = append(b.closers, func() error {
+			stop()
+			return nil
+		})
+		b.readers.shared.Store(n.Name, tasks)
+	}
+	for i := range tasks {
+		task, err := b.newSplitTask(f, Split{Source: splits[0].Source, Watermark: columnar.MinTime}, nil, nil)
+		if err != nil {
+			return nil, err
+		}
+		t := &sharedTask{
+			splitTask: task, source: splits[0].Source, live: live, all: make([]sharedSplit, 0, len(splits)/maxTasks+1),
+			held: map[*sharedSplit]openSplit{}, entries: map[*sharedSplit][]*redrive.Entry{}, sent: columnar.MinTime, finishedSplits: newFinishedSplits(len(splits)),
+		}
+		for j := i; j < len(splits); j += maxTasks {
+			t.add(splits[j], files.join(splits[j]), b.env.Quiet.of(n, splits[j]))
+		}
+		t.measureWaiting()
+		task.shared, tasks[i] = t, t
+		b.closers = append(b.closers, t.close)
+	}
+	return tasks, nil
+}
+
+// add gives the task a split. A new one with event time is committed at once: after a crash it would otherwise begin
+// at the watermark that the others have reached.
+func (t *sharedTask) add(at Split, file successor, quiet time.Duration) {
+	t.all = append(t.all, sharedSplit{
+		id: at.ID, partition: at.Partition, position: at.From, watermark: fromCommitted(at.Watermark), finalWatermark: columnar.MinTime,
+		version: at.Finished, quietSince: -quiet, file: file, releasable: t.releasable.Load(), changed: !at.Known && t.node.EventTime != nil,
+	})
+	s := &t.all[len(t.all)-1]
+	t.waiting = append(t.waiting, s)
+	t.unloaded++
+	if len(at.Entries) > 0 {
+		t.entries[s] = at.Entries
+	}
+}
+
+func (t *sharedTask) begin() error { return t.sendLeast() }
+
+// step reads once from the open split, or opens the next.
+func (t *sharedTask) step(ctx, readCtx context.Context) error {
+	if t.ended.Load() {
+		return t.splitTask.step(ctx, readCtx)
+	}
+	if !t.over && (!t.awaitSteps(readCtx) || !t.awaitTables(readCtx) || !t.awaitRoom(readCtx, t.dirty.Load())) {
+		return nil
+	}
+	if err := t.checkVersions(); err != nil {
+		return err
+	}
+	switch {
+	case t.current == nil && len(t.waiting) == 0:
+		return t.rest(readCtx)
+	case t.current == nil:
+		return t.openNext(ctx)
+	case len(t.redriveQueue.waiting) > 0:
+		return t.enterNext(ctx)
+	}
+	if ended, err := t.fetch(ctx, readCtx); ended {
+		return t.closeCurrent(true)
+	} else if err != nil || t.pending == nil {
+		return err
+	}
+	atEnd, before := t.pending.AtEnd, t.rows
+	if err := t.deliverPending(ctx, readCtx); err != nil || t.pending != nil {
+		return err
+	}
+	t.turn += t.rows - before
+	if atEnd {
+		t.load(t.current)
+	}
+	return t.giveWay(atEnd)
+}
+
+// giveWay ends the turn of the open split after a read, if that is due.
+func (t *sharedTask) giveWay(atEnd bool) error {
+	var due bool
+	switch {
+	case atEnd:
+		due = !t.ends() && (len(t.waiting) > 0 || t.clock.quiet >= keepOpen)
+	case t.waitingAt >= t.clock.watermark || !t.alternates():
+		due = !t.ends() && len(t.waiting) > 0 && time.Since(t.openedAt) >= turnTime
+	case len(t.held) < maxHeld:
+		t.save()
+		t.held[t.current] = openSplit{t.reader, t.opened, t.event}
+		t.enqueue(t.current)
+		t.reader, t.current = nil, nil
+	default:
+		due = t.turn >= turnRows
+	}
+	if r, ok := t.reader.(pausingReader); due && ok && r.CanPause() {
+		return t.closeCurrent(atEnd)
+	}
+	return nil
+}
+
+// alternates reports whether a split gives way to those that are behind it, so that windows can close. Without watermark
+// alignment it does so only if all can keep their readers.
+func (t *sharedTask) alternates() bool {
+	return t.splitProgress != nil && len(t.waiting) < maxHeld || t.splitProgress.aligning()
+}
+
+// open returns the reader that a split has kept, or a new one.
+func (t *sharedTask) open(ctx context.Context, s *sharedSplit) (o openSplit, err error) {
+	if o, held := t.held[s]; held {
+		delete(t.held, s)
+		return o, nil
+	}
+	if t.live != nil {
+		o.version = t.live.Version(s.id)
+	}
+	o.reader, err = t.source.Open(ctx, s.split(), s.position)
+	return o, err
+}
+
+// openNext opens the split that has waited longest or, under watermark alignment, the one that is furthest behind.
+// A split without a watermark holds all windows open, so it is then first read only for that.
+func (t *sharedTask) openNext(ctx context.Context) error {
+	next, aligning := 0, t.splitProgress.aligning()
+	if aligning {
+		next = slices.IndexFunc(t.waiting, func(s *sharedSplit) bool { return s.watermark == t.waitingAt })
+	}
+	s := t.waiting[next]
+	t.chain.clock.Set(stopwatch.Busy)
+	o, err := t.open(ctx, s)
+	if err != nil {
+		return fmt.Errorf("source %s, split %s: open: %w", t.node.Name, s.id, err)
+	}
+	t.waiting[next] = t.waiting[0]
+	t.waiting = t.waiting[1:]
+	t.measureWaiting()
+	t.current, t.turn = s, 0
+	t.opened, t.openedAt = o.version, time.Now()
+	t.use(ctx, t.source, s.split(), o.reader)
+	t.event = cmp.Or(o.event, t.event) // with its buffers
+	t.position = append(t.position[:0], s.position...)
+	t.clock.restart(s.watermark, time.Since(t.started)-s.quietSince)
+	t.file = s.file
+	t.redriveQueue.waiting = t.entries[s]
+	delete(t.entries, s)
+	if !aligning || s.watermark != columnar.MinTime || s.probed || len(t.waiting) == 0 || len(t.redriveQueue.waiting) > 0 {
+		return nil
+	}
+	s.probed = true
+	if _, err := t.fetch(ctx, ctx); err != nil {
+		return err
+	}
+	t.pending = nil
+	return t.closeCurrent(false)
+}
+
+// save copies to the open split what the splitTask has of it.
+func (t *sharedTask) save() {
+	s := t.current
+	if !bytes.Equal(s.position, t.position) {
+		s.position, s.version = bytes.Clone(t.position), 0
+		s.changed = true
+	}
+	s.changed = s.changed || t.rows > 0
+	s.watermark = t.clock.watermark
+	s.quietSince = time.Since(t.started) - t.clock.quiet
+	s.rows, t.rows = s.rows+t.rows, 0
+	s.file.old = t.file.old
+}
+
+// closeCurrent closes the open split, which is then finished, or waits again.
+func (t *sharedTask) closeCurrent(finished bool) error {
+	t.save()
+	s := t.current
+	if r, ok := t.reader.(pausingReader); ok {
+		r.Paused(s.position)
+	}
+	if err := t.closeReader(); err != nil {
+		return fmt.Errorf("source %s, split %s: close: %w", t.node.Name, s.id, err)
+	}
+	if finished {
+		s.changed = s.changed || s.version != t.opened
+		s.version = t.opened
+		t.finish(s)
+	} else {
+		t.enqueue(s)
+	}
+	return t.publish()
+}
+
+func (t *sharedTask) closeReader() error {
+	reader := t.reader
+	t.reader, t.current = nil, nil
+	if reader == nil {
+		return nil
+	}
+	return reader.Close()
+}
+
+// close closes all readers, once the task has stopped.
+func (t *sharedTask) close() error {
+	err := t.closeReader()
+	for _, o := range t.held {
+		err = cmp.Or(err, o.reader.Close())
+	}
+	return err
+}
+
+// enqueue makes a split wait for its turn.
+func (t *sharedTask) enqueue(s *sharedSplit) {
+	s.finished = false
+	t.waiting = append(t.waiting, s)
+	t.waitingAt = min(t.waitingAt, s.watermark)
+	t.drained.Store(false)
+}
+
+// measureWaiting updates waitingAt after it may have risen.
+func (t *sharedTask) measureWaiting() {
+	t.waitingAt = columnar.MaxTime
+	for _, s := range t.waiting {
+		if t.waitingAt = min(t.waitingAt, s.watermark); t.waitingAt == columnar.MinTime {
+			return
+		}
+	}
+}
+
+// load notes that a split has passed what it held when the execution began.
+func (t *sharedTask) load(s *sharedSplit) {
+	if s.loaded {
+		return
+	}
+	s.loaded = true
+	if t.unloaded--; t.unloaded == 0 && !t.bounded {
+		t.markLoaded()
+	}
+}
+
+// hasWaiting reports whether the task has more to read than its open split. t can be nil.
+func (t *sharedTask) hasWaiting() bool { return t != nil && len(t.waiting) > 0 }
+
+// unfinishedAt returns the least watermark of the splits that are open or wait, or MaxTime.
+func (t *sharedTask) unfinishedAt() int64 {
+	if t.current == nil {
+		return t.waitingAt
+	}
+	return min(t.waitingAt, t.clock.watermark)
+}
+
+// publish tells the other tasks and the chain where the splits are, after some have changed their status.
+func (t *sharedTask) publish() error {
+	if len(t.waiting) > 0 {
+		t.splitProgress.update(splitBehind, t.unfinishedAt())
+	}
+	t.publishFinished()
+	if len(t.waiting) == 0 && t.current == nil {
+		t.splitProgress.update(splitReleased, t.highest)
+	}
+	return t.sendLeast()
+}
+
+// sendLeast sends the least watermark of the splits, if it has risen.
+func (t *sharedTask) sendLeast() error {
+	least := min(t.unfinishedAt(), t.finishedAt)
+	if t.ends() {
+		t.seen.Store(t.unfinishedAt()) // no other split waits for one that has ended
+	} else {
+		t.seen.Store(least)
+	}
+	switch {
+	case t.released || least <= t.sent:
+		return nil
+	case least == columnar.MaxTime:
+		return t.release()
+	}
+	t.sent = least
+	return t.chain.watermark(least)
+}
+
+// release sends MaxTime. The highest watermark precedes it, since keys expire up to that at the end of input.
+func (t *sharedTask) release() error {
+	highest := t.sent
+	for i := range t.all {
+		highest = max(highest, t.all[i].watermark)
+	}
+	if !t.released && highest > t.sent {
+		if err := t.chain.watermark(highest); err != nil {
+			return err
+		}
+	}
+	return t.splitTask.release()
+}
+
+// endEpoch answers a barrier.
+func (t *sharedTask) endEpoch(req *barrierRequest) error {
+	if err := t.gate.pass(); err != nil {
+		return err
+	}
+	if req.epoch.EndFlush {
+		t.chain.loaded = true
+		if err := t.release(); err != nil {
+			return err
+		}
+	}
+	if err := cmp.Or(t.followArrival(), t.advanceClosed(req.epoch)); err != nil {
+		return err
+	}
+	if err := t.chain.barrier(); err != nil {
+		return err
+	}
+	all := SplitReport{
+		Node: t.node, Split: connectors.Split{ID: plan.AllSplits}, Watermark: columnar.MaxTime,
+		Holds: !t.released, Released: t.released, Ended: t.ended.Load(), Loaded: t.chain.loaded, KeepsWatermark: t.keepsWatermark,
+	}
+	var changed []SplitReport
+	for i := range t.all {
+		s := &t.all[i]
+		released := s.finished && s.releasable
+		if !released || !s.file.superseded { // which follows the others
+			all.Watermark = min(all.Watermark, s.watermark)
+		}
+		if s.changed {
+			changed = append(changed, SplitReport{
+				Node: t.node, Split: s.split(), Position: s.position, Watermark: s.watermark, Rows: s.rows, Finished: s.version,
+				Superseded: s.file.superseded, Loaded: true,
+			})
+			s.changed, s.rows = false, 0
+		}
+	}
+	if t.keepsWatermark {
+		all.Watermark = columnar.MinTime
+	}
+	t.dirty.Store(false)
+	t.requested.Store(false)
+	t.gate.prev, t.input = req.epoch, req.acks.nextInput
+	req.acks.shared(all, changed, t.redriveQueue.entered)
+	t.redriveQueue.entered = nil
+	return nil
+}
+
+// newFinder returns a finder if the task has the split. Any goroutine can call it.
+func (t *sharedTask) newFinder(partition int32) connectors.Finder {
+	for i := range t.all {
+		if s := &t.all[i]; s.partition == partition {
+			return t.live.NewFinder(s.split())
+		}
+	}
+	return nil
+}
+
+// eachQuiet is splitTask.eachQuiet, once the task has stopped.
+func (t *sharedTask) eachQuiet(do func(split string, position []byte, quiet time.Duration)) {
+	if t.ends() {
+		return
+	}
+	if t.current != nil {
+		t.save()
+	}
+	now := time.Since(t.started)
+	for i := range t.all {
+		do(t.all[i].id, t.all[i].position, now-t.all[i].quietSince)
+	}
+}
