@@ -43,6 +43,7 @@ var otherScenarios = []scenario{
 	{"sync", syncRounds},
 	{"idle", idle},
 	{"folder_idle", idleFolder},
+	{"many_files", manyFiles},
 	{"restart", restarts},
 	{"partitions", manyPartitions},
 	{"node", nodeLoads},
