@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/connectors/internal/textform"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -36,6 +37,7 @@ type reader struct {
 	final      []byte    // the position before that line
 	last       bool      // the writer has moved on, so the last line needs no terminator
 	replaced   bool      // another file with text was at the path when the reader last looked
+	lingers    time.Time // since when; see linger
 	moved      time.Time // when another file was found at the path
 
 	pos      columnar.Positions
@@ -211,7 +213,7 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 		if r.ended() {
 			return nil, io.EOF
 		}
-		if err := pause(ctx); err != nil {
+		if err := r.linger(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -299,6 +301,19 @@ func (r *reader) fail(text []byte, line int64, err error) {
 		text = text[:min(len(text), 1024)]
 	}
 	r.errs = append(r.errs, connectors.DecodeError{Offset: line, Raw: append([]byte(nil), text...), Err: err})
+}
+
+// linger waits before the end of the file is reported again. After an interruption it waits only for the rest, or
+// barriers that come as often as Linger would keep every Read from returning.
+func (r *reader) linger(ctx context.Context) error {
+	if r.lingers.IsZero() {
+		r.lingers = time.Now()
+	}
+	if err := wait.For(ctx, connectors.Linger-time.Since(r.lingers)); err != nil {
+		return err
+	}
+	r.lingers = time.Time{}
+	return nil
 }
 
 // pause waits before polling the file again.

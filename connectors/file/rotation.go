@@ -39,6 +39,10 @@ func (r *reader) advance(cut bool) (bool, error) {
 	}
 	files := r.source.folderOf(r.path)
 	found, ok := files.find(r.path, at.file)
+	if !ok { // a further rotation may have outdated the listing
+		files = r.source.folderOf(r.path)
+		found, ok = files.find(r.path, at.file)
+	}
 	switch {
 	case ok && (cut || !r.reads(found)):
 		return true, r.enter(found, at) // a copy, which may have more content
@@ -108,6 +112,9 @@ func (r *reader) enterNext(files *folder, from string, id identity) (bool, error
 	holders, err := r.source.holders()
 	if err != nil {
 		return false, err
+	}
+	if from != "" && id.read > 0 && !files.holds(from, id) {
+		return false, nil // it was rotated again meanwhile, so the paths name other files
 	}
 	for _, path := range paths {
 		if info, err := os.Stat(path); err == nil && info.Size() == 0 {

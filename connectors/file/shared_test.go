@@ -2,11 +2,13 @@ package file
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/millrace/millrace/connectors"
 )
@@ -56,6 +58,48 @@ func TestFilesChangeWhileTheyWaitForTheirTurn(t *testing.T) {
 	if !strings.Contains(r.log.String(), "gone before it could be read") {
 		t.Errorf("no warning of the deleted file: %s", &r.log)
 	}
+}
+
+// A quiet file kept its task from other files, since a barrier cut short each of its reads.
+func TestInterruptedReadsStillReportTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRuns(t, "a.log")
+		r.write("a.log", "one")
+		in, err := r.source(true).Open(t.Context(), connectors.Split{ID: r.file("a.log")}, nil)
+		r.must(err)
+		defer in.Close()
+		for range 3 { // the row, an interruption, and the end
+			ctx, cancel := context.WithTimeout(t.Context(), connectors.Linger*3/4)
+			_, err = in.Read(ctx)
+			cancel()
+		}
+		r.must(err)
+	})
+}
+
+// A split counted as finished after the last rows of its rotated file, and the new file was never read.
+func TestARotatedFileIsNotTheEndOfItsSplit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRuns(t, "*.log")
+		r.write("a.log", "one")
+		r.run()
+		r.write("a.log", "two")
+		r.rename("a.log", "a.log.1")
+		r.write("a.log", "three")
+		in, err := r.source(true).Open(t.Context(), connectors.Split{ID: r.file("a.log")}, r.committed[r.file("a.log")])
+		r.must(err)
+		defer in.Close()
+		rows := 0
+		for finished := false; !finished; {
+			got, err := in.Read(t.Context())
+			r.must(err)
+			rows += got.Batch.Rows
+			finished = got.AtEnd && in.(*reader).CanPause()
+		}
+		if rows != 2 {
+			t.Errorf("%d rows, want 2", rows)
+		}
+	})
 }
 
 func TestFindARowOfAClosedFile(t *testing.T) {
