@@ -237,7 +237,7 @@ func TestBufferOfManyPartitions(t *testing.T) {
 	})
 }
 
-// A worker made several connections a second: each short read ended by canceling a fetch beyond its range.
+// An idle worker made a connection every second: each short read ended by canceling a fetch beyond its range.
 func TestNoFetchFollowsARange(t *testing.T) {
 	s := &scripted{fetch: func(_ context.Context, p kmsg.FetchRequestTopicPartition) kmsg.FetchResponseTopicPartition {
 		a := kmsg.NewFetchResponseTopicPartition()
