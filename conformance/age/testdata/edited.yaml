@@ -1,0 +1,16 @@
+# Each edit replaces the column of revenue by a new one.
+pipeline: $NAME
+options: {state_partitions: 2, checkpoint: 2s}
+sources:
+  orders:
+    topic: orders
+    schema: {amount: int64, at: timestamp}
+    event_time: {field: at, out_of_order: 0s, idle: never}
+operators:
+  daily:
+    from: orders
+    aggregate: {window: {tumbling: 1d}, emit: on_change, compute: {orders: count(), revenue$EDIT: sum(amount + $EDIT)}}
+  total: {from: orders, aggregate: {compute: {orders: count(), revenue$EDIT: sum(amount + $EDIT)}}}
+sinks:
+  days: {from: daily, topic: $NAME-days}
+  all: {from: total, topic: $NAME-all}
