@@ -13,4 +13,6 @@
 //
 // Times that the program fixes do not shrink, such as the day for which a producer is remembered, or the ten
 // minutes for which an outbox keeps its rows. Tests of their own packages must cover them.
+//
+// The limits suit 400 days. A much longer run reaches them with what has a higher bound, such as the versions of a sink.
 package age
