@@ -76,7 +76,7 @@ func (in *inputs) computes(n *dsl.Node) bool {
 func (in *inputs) feedOf(n *dsl.Node, input int, read bool) feed {
 	edge := n.Inputs[input][0]
 	switch {
-	case !plan.Keyed(n):
+	case !plan.Keyed(n), n.Op.Regroups && read:
 		return feed{}
 	case n.Op.Regroups || n.Op.EmitsChanges: // they keep nothing beyond an epoch
 		return feed{supply: fromNowhere}
