@@ -91,7 +91,10 @@ func (a *aging) holding(p part, shape relation) holding {
 			continue
 		}
 		identity := r.values.format(h.identity)
-		if other, twice := h.rows[identity]; twice && !a.career(p.name).dropped {
+		other, twice := h.rows[identity]
+		if twice && min(other.step, r.step) < a.transcript(p).trimmed { // no sweep finds a key that was trimmed
+			r = slices.MaxFunc([]result{other, r}, func(a, b result) int { return a.step - b.step })
+		} else if twice && !a.career(p.name).dropped {
 			violated("law 12: a table has a row twice", "%s has\n     %v\n     %v", p.sink(), other.values, r.values)
 		}
 		h.rows[identity] = r
@@ -259,6 +262,9 @@ func (v verdict) checkQueryOverTable(tables model) {
 	forgets := v.file.part(input) != nil && v.file.part(input).aggregate().onChange
 	if c.reshaped > 0 || forgets && v.transcript(*v.file.part(input)).trimmed > 0 || forgets && slices.ContainsFunc(c.shortfalls, func(s shortfall) bool { return !s.spreads }) {
 		return // the sink does not show the table
+	}
+	if v.file.byWindow(input) && v.past.rewound && v.filters != nil {
+		return // the sink keeps the final windows of the former filter, but their readers were computed with the present one
 	}
 	if forgets || input == tablePort {
 		inherited = v.inherited(p)

@@ -18,7 +18,6 @@ type lifeDrawer struct {
 
 	// byWindow is set if most operators read early results, and have the window in their key.
 	byWindow bool
-	filtered bool // the filter may have been edited
 }
 
 func drawLife(seed uint64) life {
@@ -263,9 +262,6 @@ func (d *lifeDrawer) change() step {
 	switch d.IntN(10) {
 	case 0, 1:
 		to := pick(d.drawer, never, d.clock-second, d.clock-d.Int64N(day), 2*day+d.Int64N(d.clock-2*day))
-		if d.byWindow && d.filtered { // the sink of the windows would keep final ones that no replay gives their readers
-			to = never
-		}
 		return agedRewind{to: to, consents: d.oneIn(2), killedAt: pick(d.drawer, 0, 0, d.step())}
 	case 2:
 		e.rebuildsAll = true
@@ -295,7 +291,6 @@ func (d *lifeDrawer) otherRevision() revision {
 	p := pick(d.drawer, d.file.parts...)
 	switch d.IntN(10) {
 	case 0, 1:
-		d.filtered = true
 		return changeFilter(pick(d.drawer, expr{}, expr{"v", ">", int64(2)}, expr{"v", "<=", int64(6)}))
 	case 2, 3, 4:
 		return addParts(d.newParts(false)...)
