@@ -136,9 +136,11 @@ func (c *Epoch) loadDeltas(log *Recorded) {
 	}
 }
 
-// AllowDeltas sets whether the next epochs may write deltas, which need transactions. If not, and the topic has
-// one, an epoch must commit to delete it.
+// AllowDeltas sets whether the next epochs may write deltas, which need transactions.
 func (c *Epoch) AllowDeltas(allowed bool) { c.allowsDelta = allowed }
+
+// IsDelta reports whether the epoch is recorded as a delta.
+func (c *Epoch) IsDelta() bool { return c.deltas.count > 0 }
 
 // writeRecord writes an epoch's record to the splits topic, in full or as a delta.
 func (o *Outcome) writeRecord(r *Record) error {

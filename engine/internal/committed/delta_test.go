@@ -38,8 +38,9 @@ func TestDeltas(t *testing.T) {
 	e.expectDelta(true)
 
 	e.last.AllowDeltas(false)
-	if !e.last.NeedsCommit() {
-		t.Error("the delta would stay")
+	e.commit()
+	if e.last.IsDelta() || e.topic[DeltaKey] != nil {
+		t.Error("the delta has stayed")
 	}
 }
 

@@ -21,9 +21,6 @@ const refreshEvery = time.Hour
 
 // NeedsCommit reports whether an epoch must commit even if it has changed nothing.
 func (c *Epoch) NeedsCommit() bool {
-	if c.deltas.count > 0 && !c.allowsDelta {
-		return true
-	}
 	return c.renamed || len(c.newSide)+len(c.forgotten) > 0 || len(c.topicSplits) > 0 && time.Since(c.refreshed) >= refreshEvery
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/commit"
+	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 )
 
@@ -27,6 +28,19 @@ func (s *Shard) CommitIfNeeded(ctx context.Context, acks *dataflow.Acks) error {
 	s.budget.Spend(s.lastCommit.at)
 	s.endIsolation()
 	return nil
+}
+
+// leaveFullRecord ends a run with a record that earlier releases can read. All results are committed, so a worker
+// that is fenced or cut off has stopped well without it. Tasks must be paused.
+func (s *Shard) leaveFullRecord(ctx context.Context, ex *dataflow.Execution) {
+	if !s.Last.IsDelta() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, committed.LookUpTimeout)
+	defer cancel()
+	if err := s.Deliveries.commit(ctx, ex); err != nil {
+		s.Logger.Debug("could not replace the last delta by a full record", "error", err)
+	}
 }
 
 // endIsolation ends the search for failing rows, once they are committed. Tasks must be paused.
