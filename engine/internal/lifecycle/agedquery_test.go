@@ -92,6 +92,7 @@ func (a *aging) checkQuery(p part, from, to int64) {
 				fail("a query does not say that a result is incomplete", r.values)
 			}
 		case t.trimmed > 0 && (former || namesLoss || says("has deleted its oldest records")):
+		case r.step < t.trimmed && shape.table && held.rows[r.values.format(held.identity)].step > r.step: // under a former key
 		case r.step < t.trimmed && q.From != "" && t.overtook(r, dated, from): // a query can judge a trim only by the first record left
 		case namesLoss && t.finals[slot].values == nil: // a final window stays in spite of a loss
 		case former && (a.past.rewound || a.file.bounded || says("changed are left out")):

@@ -185,7 +185,7 @@ func describeFates(l *life, p *planner, found []OperatorState) string {
 	}
 	for _, s := range found {
 		if s.refresh != nil && s.refresh.stale == sweepStale && !s.waits {
-			if before := sparedKeysOf(p.last, s.refresh.sink).before; before > 0 {
+			if before := sparedKeysOf(p.plan.Graph, p.last, s.refresh.sink).before; before > 0 {
 				fates = append(fates, fmt.Sprintf("sparing %s before %s", s.Operator, date(before)))
 			}
 		}

@@ -25,19 +25,25 @@ type sparedKeys struct {
 
 // sparedKeys returns the keys that a sweep leaves. If the sink gets only the open windows, those are all final ones.
 func (r *refresher) sparedKeys() sparedKeys {
-	k, last := sparedKeys{sink: r.sink, before: columnar.MinTime}, r.commits.Last
-	k.column, k.isEnd = r.sink.WindowKey()
+	k := sparedKeysOf(r.plan.Graph, r.commits.Last, r.sink)
+	if k.column != "" && r.rows == nil && plan.Forgets(r.table()) {
+		k.before = max(k.before, firstOpen(r.commits.Last, r.table()))
+	}
+	return k
+}
+
+// sparedKeysOf returns the keys of the windows that an epoch has recorded as spared.
+func sparedKeysOf(g *dsl.Graph, last *committed.Epoch, sink *dsl.Node) sparedKeys {
+	k := sparedKeys{sink: sink, before: columnar.MinTime}
+	k.column, k.isEnd = sink.WindowKey()
 	if k.column == "" {
 		return k
 	}
-	upstream := plan.Feeding(r.plan.Graph, r.sink)
-	for _, n := range r.plan.Graph.Nodes {
-		if spared, has := last.Spared(n); has && (slices.Contains(r.sink.Dating.Windows, n) || upstream[n] && n.ByWindow != nil) {
+	upstream := plan.Feeding(g, sink)
+	for _, n := range g.Nodes {
+		if spared, has := last.Spared(n); has && (slices.Contains(sink.Dating.Windows, n) || upstream[n] && n.ByWindow != nil) {
 			k.before = max(k.before, spared.Before())
 		}
-	}
-	if r.rows == nil && plan.Forgets(r.table()) {
-		k.before = max(k.before, firstOpen(last, r.table()))
 	}
 	return k
 }
