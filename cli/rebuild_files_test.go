@@ -185,7 +185,10 @@ func TestRewindSparesWindowsOfDeletedFiles(t *testing.T) {
 	j.write("c.log", saleAt("04:10", 1), saleAt("05:10", 1))
 	j.run("count()")
 	j.must(os.Remove(j.path("b.log")))
-	rewindAndCount("--accept-gap").want(t, exitOK, `{"n":6}`, "incomplete: hourly counts only rows since 2026-01-01T04:00:00Z")
+	spared := rewindAndCount("--accept-gap")
+	if spared.want(t, exitOK, `{"n":6}`); strings.Contains(spared.stderr, "incomplete") {
+		t.Errorf("all windows are whole, but the query says: %s", spared.stderr)
+	}
 	j.write("b.log", saleAt("02:10", 1), saleAt("03:10", 1))
 	o := rewindAndCount()
 	if o.want(t, exitOK, `{"n":6}`); strings.Contains(o.stderr, "incomplete") {

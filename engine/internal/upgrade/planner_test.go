@@ -241,7 +241,7 @@ func TestReplayBeginsAtTheOpenWindows(t *testing.T) {
 // TestSparedRecordKeys covers the keys that this and earlier versions of a sink can have written.
 func TestSparedRecordKeys(t *testing.T) {
 	p := newLife(t).planner(fileOf(early), "")
-	spared := sparedKeys{p.plan.TableSinks()[0], noon(10)}
+	spared := sparedKeys{sink: p.plan.TableSinks()[0], column: "window_start", before: noon(10)}
 	for key, want := range map[string]bool{
 		`["lima","2026-01-03T00:00:00Z"]`:                 true,
 		`["lima","2026-02-03T00:00:00Z"]`:                 false,
