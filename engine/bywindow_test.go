@@ -156,3 +156,20 @@ func TestOpenWindowsNeedNoInput(t *testing.T) {
 		r.expectFreshStart(is)
 	})
 }
+
+// The key of a new window replaced the only copy of the window before it.
+func TestKeysKeepTheirBoundOverAGap(t *testing.T) {
+	inTwinRun(t, func(r *twinRun) {
+		const ranking = "last: {from: days, top: {rows: 2, by: [«window_start|window_end»], order: [total desc, shop]}}"
+		days, all := editedVersion(earlyDays, 0), &StatePolicy{Rebuild: []string{AllOperators}}
+		byStart, byEnd := days+editedVersion(ranking, 0), days+editedVersion(ranking, 1)
+		r.write(0, 35)
+		r.must(r.run("p", byStart, nil))
+		r.must(r.run("p", byEnd, all))
+		r.trim("p_sales")
+		if err := r.run("p", byStart, all); err == nil || !strings.Contains(err.Error(), "keep window_end in the key") {
+			t.Errorf("the edit ends with %v", err)
+		}
+		r.expectFreshStart(byEnd)
+	})
+}

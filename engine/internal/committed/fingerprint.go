@@ -53,6 +53,8 @@ type TargetRecord struct {
 	Keys  string `json:"keys,omitempty"`  // while this stays, the table's state names every key
 	Rows  string `json:"rows,omitempty"`  // the fingerprint, or refreshing
 	Sweep bool   `json:"sweep,omitempty"` // the refresh must also delete unknown keys
+	// Bound tells whether the keys hold their window's "start" or "end". Earlier releases do not record it.
+	Bound string `json:"bound,omitempty"`
 }
 
 // Refreshing stands for a fingerprint until a refresh is complete. So it begins again after a crash,
@@ -61,9 +63,14 @@ const Refreshing = "refreshing"
 
 // Equal reports whether o exists and says the same. It may be of an earlier release, which records less.
 func (f *Fingerprints) Equal(o *Fingerprints) bool {
-	return o != nil && maps.Equal(f.Operators, o.Operators) && maps.Equal(f.Targets, o.Targets) &&
+	return o != nil && maps.Equal(f.Operators, o.Operators) && maps.EqualFunc(f.Targets, o.Targets, sameTarget) &&
 		maps.Equal(f.Topics, o.Topics) && maps.Equal(f.Expressions, o.Expressions) && maps.Equal(f.Formats, o.Formats) &&
 		maps.Equal(f.Held, o.Held) && slices.Equal(f.Assumed, o.Assumed) && (o.Columns == nil || maps.EqualFunc(f.Columns, o.Columns, maps.Equal))
+}
+
+func sameTarget(now, was TargetRecord) bool {
+	was.Bound = cmp.Or(was.Bound, now.Bound)
+	return was == now
 }
 
 // presentFingerprints returns the fingerprints of the graph, with what the last epoch knew of targets
@@ -185,6 +192,11 @@ func (c *Epoch) TargetRecord(sink *dsl.Node) TargetRecord {
 func (c *Epoch) targetRecord(sink *dsl.Node, layoutOf func(table *dsl.Node) string) TargetRecord {
 	path := plan.PathTo(sink.Inputs[0][0])
 	r := TargetRecord{Table: c.StableName(path.Origin)}
+	if column, isEnd := sink.WindowKey(); isEnd {
+		r.Bound = "end"
+	} else if column != "" {
+		r.Bound = "start"
+	}
 	r.Rows = digest(func(w io.Writer) {
 		c.describePath(w, path)
 		describeSink(w, sink)

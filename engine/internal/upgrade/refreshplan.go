@@ -57,6 +57,9 @@ func planSinks(ctx context.Context, p *planner, operators []OperatorState) ([]Op
 				return nil, err
 			}
 		}
+		if err := checkWindowBound(ctx, p, &s, c); err != nil {
+			return nil, err
+		}
 		if c.verdict != "" {
 			s.outside = n
 		}
@@ -90,6 +93,9 @@ func (p *planner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkChange
 		c.was, c.isNew = was, !known || topicID != "" && topicID != p.last.Fingerprints.Topics[n.Sink.Topic]
 	} else {
 		c.was, c.isNew = c.now, !assumed
+	}
+	if c.was.Bound == "" || c.now.Bound == "" {
+		c.was.Bound = c.now.Bound
 	}
 	for _, s := range operators {
 		if s.Source && s.Fate == StateLost {

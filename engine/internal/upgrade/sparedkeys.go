@@ -1,7 +1,9 @@
 package upgrade
 
 import (
+	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"time"
 
@@ -46,6 +48,30 @@ func sparedKeysOf(g *dsl.Graph, last *committed.Epoch, sink *dsl.Node) sparedKey
 		}
 	}
 	return k
+}
+
+// checkWindowBound refuses a target whose keys change between the windows' starts and ends while final windows must
+// stay. One window's end is the next one's start, so a new key would replace the row of another window.
+func checkWindowBound(ctx context.Context, p *planner, s *OperatorState, c *sinkChange) error {
+	if c.isNew || c.was.Bound == c.now.Bound || c.sink.Sink.Topic == "" {
+		return nil
+	}
+	var gaps []gap
+	for _, windows := range c.sink.Dating.Windows {
+		b, err := p.planBackfill(ctx, p.backfillOf([]*dsl.Node{windows}, nil))
+		if err != nil {
+			return err
+		}
+		gaps = append(gaps, b.allGapsOf(windows)...)
+	}
+	if len(gaps) == 0 {
+		return nil
+	}
+	s.Refused, s.waits = true, false
+	s.Reason = fmt.Sprintf("its keys had the window's %s, and would now have its %s, so new rows would be mixed up with final ones that cannot be computed again: %s",
+		c.was.Bound, c.now.Bound, describeGaps(gaps))
+	s.Remedy = fmt.Sprintf("give it %s, or keep window_%s in the key", newTargetFor(p.past, c.sink), c.was.Bound)
+	return nil
 }
 
 // hasRecordKey reports whether the key of a record is spared. It may be that of an earlier version, with other columns.
