@@ -2,7 +2,6 @@ package file
 
 import (
 	"cmp"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -186,7 +185,7 @@ func isRotation(path, other string) bool {
 
 // holds reports whether the file at path starts with the bytes that id describes.
 func (f *folder) holds(path string, id identity) bool {
-	return f.probeCache.ask(path, probeKey{id: id}, id.matches)
+	return f.probeCache.ask(path, probeKey{id: id}, func(in *input) bool { return id.matches(in) })
 }
 
 // hasMore reports whether a file has content after a position.
@@ -195,7 +194,7 @@ func (f *folder) hasMore(path string, at position) bool {
 	if at.cut > 0 {
 		read = at.file.read
 	}
-	return f.probeCache.ask(path, probeKey{id: at.file, behind: read + 1}, func(in io.ReaderAt) bool { return readFull(in, make([]byte, 1), read) })
+	return f.probeCache.ask(path, probeKey{id: at.file, behind: read + 1}, func(in *input) bool { return readFull(in, make([]byte, 1), read) })
 }
 
 // probeCache caches checks on compressed files, because each one requires decompression.
@@ -207,6 +206,7 @@ type probeCache struct {
 type probeKey struct {
 	id     identity
 	behind int64 // the offset that hasMore probes, plus 1
+	copyOf bool  // it asks whether the file is a copy of id
 
 	path  string // if the system has no inodes
 	inode uint64
@@ -218,7 +218,7 @@ type probeKey struct {
 const maxProbes = 10_000
 
 // ask returns the answer for a file, cached if the file is compressed, or false if it cannot be opened.
-func (u *probeCache) ask(path string, key probeKey, answer func(io.ReaderAt) bool) bool {
+func (u *probeCache) ask(path string, key probeKey, answer func(*input) bool) bool {
 	in, err := openInput(path)
 	if err != nil {
 		return false

@@ -16,6 +16,7 @@ import (
 //  1. A file is deleted if its folder shows that. Any other is only absent: its volume may not be mounted.
 //  2. The newest of each kind keep their positions, and so do all absent ones while the pattern matches nothing.
 //  3. A summary counts the lines of the others, for replays, and recognizes the last of them by path and time.
+//  4. A file that it recognizes gets a position again, at its end.
 const (
 	keptDeleted = 32
 	keptAbsent  = 10_000
@@ -57,16 +58,20 @@ func (s summary) bytes() []byte {
 	return b
 }
 
-// add counts the files that a split has read up to a position.
-func (s *summary) add(path string, position []byte) {
+// add counts the files that a split has read up to a position, unless they were forgotten before. counted is sorted.
+func (s *summary) add(path string, position []byte, counted []uint64) {
 	h, at, _ := parseCommitted(position) // byPath has parsed it
+	if at.isEnd() && !at.isStart() {
+		hash := hashOfFile(path, at.file.mtime, at.file.head)
+		s.hashes = append(s.hashes, hash)
+		if _, again := slices.BinarySearch(counted, hash); again && len(h.ends) == 0 {
+			return
+		}
+	}
 	s.files++
 	s.lines += h.forgotten + at.lines()
 	for _, end := range h.ends {
 		s.lines += end.lines()
-	}
-	if at.isEnd() && !at.isStart() {
-		s.hashes = append(s.hashes, hashOfFile(path, at.file.mtime, at.file.head))
 	}
 }
 
@@ -76,40 +81,6 @@ func hashOfFile(path string, mtime int64, head uint64) uint64 {
 }
 
 const contentBits = 1<<24 - 1
-
-// withoutForgotten removes the files that are back after they were forgotten.
-func (s *source) withoutForgotten(matches []match) []match {
-	hashes, back := slices.Sorted(slices.Values(s.summary.hashes)), 0
-	example := ""
-	matches = slices.DeleteFunc(matches, func(m match) bool {
-		name := hashOfFile(m.path, m.mtime(), 0)
-		if i, _ := slices.BinarySearch(hashes, name); i == len(hashes) || hashes[i]&^contentBits != name {
-			return false
-		}
-		_, found := slices.BinarySearch(hashes, hashOfFile(m.path, m.mtime(), headOf(m.path)))
-		if found {
-			back, example = back+1, m.path
-		}
-		return found
-	})
-	if back > s.back {
-		s.logger.Warn("files that were deleted are back, and their rows are not read again; to read one again, give it a new name", "files", back, "file", example)
-	}
-	s.back = back
-	return matches
-}
-
-// headOf returns identity.head for a whole file.
-func headOf(path string) uint64 {
-	in, err := openInput(path)
-	if err != nil {
-		return 0
-	}
-	defer in.Close()
-	head := make([]byte, headBytes)
-	n, _ := in.ReadAt(head, 0) // most errors are its end
-	return xxh3.Hash(head[:n])
-}
 
 // findGone chooses the splits to forget among those that have no file left.
 func (s *source) findGone(missing []string, anyMatch bool, folders func(string) *folder) {
@@ -160,8 +131,9 @@ func (s *source) Gone() (splits []string, position []byte) {
 	committed, _ := s.progress()
 	all := s.summary
 	all.hashes = slices.Clone(all.hashes)
+	counted := slices.Sorted(slices.Values(all.hashes))
 	for _, path := range s.gone {
-		all.add(path, committed[path])
+		all.add(path, committed[path], counted)
 		splits = append(splits, s.names.idOf(path))
 	}
 	return splits, all.bytes()

@@ -53,11 +53,12 @@ type source struct {
 	choosing sync.Mutex
 
 	mu        sync.Mutex
-	committed positions         // guarded by mu; by split; replaced, never changed
-	claims    map[string]claim  // guarded by mu; by open split
-	pipes     map[string]*pipe  // guarded by mu; by path
-	renamed   map[string]string // guarded by mu; by split, where its file is if not at its path
-	unopened  map[string]uint64 // guarded by mu; by split without a position, the inode that was listed
+	committed positions           // guarded by mu; by split; replaced, never changed
+	claims    map[string]claim    // guarded by mu; by open split
+	pipes     map[string]*pipe    // guarded by mu; by path
+	renamed   map[string]string   // guarded by mu; by split, where its file is if not at its path
+	unopened  map[string]uint64   // guarded by mu; by split without a position, the inode that was listed
+	returned  map[string]returned // guarded by mu; by split without a position; replaced, never changed
 	// paused is guarded by mu, and holds the positions of the splits that the execution has closed. It is nil unless
 	// they share tasks.
 	paused positions
@@ -66,7 +67,6 @@ type source struct {
 	resumed      map[string][]byte // from Resume, by ID; nil after Splits
 	last         lastListing
 	summary      summary
-	back         int // matches that the summary has recognized
 	missingSince map[string]time.Time
 	gone         []string
 
@@ -140,7 +140,8 @@ func (s *source) Splits(context.Context) ([]connectors.Split, error) {
 		if err != nil {
 			return nil, err
 		}
-		if paths = s.unread(s.withoutForgotten(matches)); len(paths) == 0 {
+		s.noteReturned(matches)
+		if paths = s.unread(matches); len(paths) == 0 {
 			paths = []string{s.target}
 			if err := s.mayWait(); err != nil {
 				return nil, err
@@ -200,6 +201,11 @@ func matchOf(path string, info fs.FileInfo) match {
 // mtime returns the time as an identity has it.
 func (m match) mtime() int64 { return time.Unix(0, m.modifiedNs).UnixMicro() }
 
+// findMatch searches matches that are sorted by path.
+func findMatch(matches []match, path string) (int, bool) {
+	return slices.BinarySearchFunc(matches, path, func(m match, path string) int { return strings.Compare(m.path, path) })
+}
+
 // matches returns the regular files that match the pattern, without duplicate links.
 func (s *source) matches() ([]match, error) {
 	paths, err := filepath.Glob(s.target)
@@ -242,7 +248,7 @@ func (s *source) unread(matches []match) []string {
 	holders := s.holdersOf(matches, folders)
 	paths := make([]string, 0, len(matches))
 	for _, m := range matches {
-		if holder, held := holders[m.path]; !held || holder == m.path {
+		if holder, held := holders[m.path]; holder == m.path || !held && !s.isCopy(m, matches) {
 			paths = append(paths, m.path)
 		}
 	}
@@ -325,12 +331,9 @@ func (s *source) holdersOf(matches []match, folders func(string) *folder) map[st
 	splits = slices.AppendSeq(slices.AppendSeq(splits, maps.Keys(claims)), maps.Keys(paused))
 	slices.Sort(splits)
 	slices.SortFunc(matches, func(a, b match) int { return strings.Compare(a.path, b.path) })
-	index := func(path string) (int, bool) {
-		return slices.BinarySearchFunc(matches, path, func(m match, path string) int { return strings.Compare(m.path, path) })
-	}
 	holders, inPlace := map[string]string{}, make([]bool, len(matches))
 	hold := func(path, split string, ok bool) {
-		i, matched := index(path)
+		i, matched := findMatch(matches, path)
 		if _, held := holders[path]; ok && !held && (!matched || !inPlace[i]) {
 			holders[path] = split
 		}
@@ -342,7 +345,7 @@ func (s *source) holdersOf(matches []match, folders func(string) *folder) map[st
 		} else if paused[split] != nil {
 			at = paused.of(split)
 		}
-		if i, matched := index(split); matched && (at.old || matches[i].inode == at.file.inode && matches[i].mtime() == at.file.mtime) {
+		if i, matched := findMatch(matches, split); matched && (at.old || matches[i].inode == at.file.inode && matches[i].mtime() == at.file.mtime) {
 			inPlace[i] = true
 		} else if at.file != (identity{}) {
 			path, ok := files.find(split, at.file)
@@ -370,6 +373,11 @@ func (s *source) open(split connectors.Split, pos []byte, finding bool) (connect
 		return nil, fmt.Errorf("file %s: %w", split.ID, err)
 	}
 	path := s.names.pathOf(split.ID)
+	if at.isStart() && len(earlier.ends) == 0 && !finding {
+		if at, err = s.skipReturned(path, at); err != nil {
+			return nil, explain(path, err)
+		}
+	}
 	r := &reader{source: s, path: path, parts: lake.NewParts(s.record, path), history: earlier, before: slices.Clone(pos), finding: finding}
 	r.pos = columnar.Positions{Source: s.name, Split: path, Partition: split.Partition}
 	r.shrink = shrinkFor(s.splits.Load())

@@ -1,0 +1,101 @@
+package file
+
+import (
+	"bytes"
+	"io"
+	"path/filepath"
+	"time"
+
+	"github.com/millrace/millrace/connectors/internal/textform"
+)
+
+// Compressing and copying take time, during which a pattern can match both files. The copy must not become a split
+// meanwhile: the original's split takes it over once the original is deleted or truncated.
+const (
+	// copyGrace is how long after its last write a copy can count as unfinished.
+	copyGrace = 2 * time.Second
+	// magicBytes is enough to tell each compression.
+	magicBytes = 10
+)
+
+// isCopy reports whether m is such a copy of another of the sorted matches.
+func (s *source) isCopy(m match, matches []match) bool {
+	plain := textform.TrimCompressedExt(m.path)
+	_, beside := findMatch(matches, plain)
+	beside = beside && plain != m.path
+	fresh := s.follow && time.Since(time.Unix(0, m.modifiedNs)).Abs() < copyGrace
+	switch {
+	case !beside && !fresh || s.hasBegun(m.path):
+		return false
+	case beside && m.size < magicBytes:
+		return true
+	case beside && fresh:
+		return mayBeCopy(m.path, plain)
+	case beside:
+		return s.isCompressedCopy(m.path, plain)
+	}
+	// Distinct files have names like those of rotated ones too, so these only wait.
+	for end := len(plain) - len(filepath.Base(plain)) + 1; end < len(plain); end++ {
+		for _, original := range [...]string{plain[:end], plain[:end] + filepath.Ext(plain)} {
+			if _, ok := findMatch(matches, original); ok && original != m.path && isRotation(original, m.path) && s.hasBegun(original) && mayBeCopy(m.path, original) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// hasBegun reports whether a split has been opened.
+func (s *source) hasBegun(split string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, open := s.claims[split]
+	return open || len(s.paused[split]) > 0 || len(s.committed[split]) > 0
+}
+
+// mayBeCopy reports whether the start of the file at path allows it to be a copy of original.
+func mayBeCopy(path, original string) bool {
+	in, err := openInput(path)
+	if err != nil {
+		return true // gzip grants access last
+	}
+	defer in.Close()
+	from, err := openInput(original)
+	if err != nil {
+		return isMissing(err) // the next listing decides
+	}
+	defer from.Close()
+	head, ok := identifyHead(in)
+	return !ok || head.matches(from)
+}
+
+// isCompressedCopy reports whether the file at path is not older than original, and has no text that original lacks.
+func (s *source) isCompressedCopy(path, original string) bool {
+	from, err := openInput(original)
+	if err != nil {
+		return isMissing(err) // the next listing decides
+	}
+	defer from.Close()
+	id, _ := identifyHead(from)
+	id.inode = inodeOf(from.info)
+	id.birthTime = from.birthTime
+	return s.probeCache.ask(path, probeKey{id: id, copyOf: true}, func(in *input) bool {
+		older := in.info.ModTime().Before(from.info.ModTime()) && (in.birthTime == 0 || in.birthTime < from.birthTime)
+		return !older && isPrefix(in, from)
+	})
+}
+
+// isPrefix reports whether whole starts with all that can be read of part.
+func isPrefix(part, whole io.ReaderAt) bool {
+	a, b := make([]byte, chunkBytes), make([]byte, chunkBytes)
+	for off := int64(0); ; {
+		n, err := part.ReadAt(a, off)
+		if !readFull(whole, b[:n], off) || !bytes.Equal(a[:n], b[:n]) {
+			return false
+		}
+		if err != nil {
+			return err == io.EOF
+		}
+		off += int64(n)
+	}
+}
