@@ -22,10 +22,10 @@ const keptRenewals = 16
 //  2. The graphs that are parsed again under other rules share it, and so have the same first values.
 //  3. All of them hide a renewed value before a connector gets it.
 type secretFiles struct {
-	byName sync.Map                 // of *secretFile
 	hidden atomic.Pointer[redactor] // of renewed
 
 	mu      sync.Mutex
+	byName  map[string]*secretFile
 	renewed map[string][]replacement // by the text in the pipeline's file; the newest last
 }
 
@@ -36,16 +36,27 @@ type secretFile struct {
 
 // open returns the first value of a variable's file.
 func (s *secretFiles) open(name, path string) (string, error) {
-	if known, ok := s.byName.Load(name); ok {
-		return known.(*secretFile).first, nil
+	if known := s.named(name); known != nil {
+		return known.first, nil
 	}
 	value, err := renew.New(name+fileSuffix, nil, func(in *renew.Inputs) (string, error) { return readSecret(in, path) })
 	if err != nil {
 		return "", err
 	}
 	file := &secretFile{value.Get(), value}
-	s.byName.Store(name, file)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byName == nil {
+		s.byName = map[string]*secretFile{}
+	}
+	s.byName[name] = file
 	return file.first, nil
+}
+
+func (s *secretFiles) named(name string) *secretFile {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.byName[name]
 }
 
 // follow sets t.current if a file can renew t, which is a part of a secret field.
@@ -65,8 +76,8 @@ func (s *secretFiles) follow(t *tree) {
 
 // fileOf returns nil unless a file can renew the variable.
 func (s *secretFiles) fileOf(v variable) *secretFile {
-	if file, ok := s.byName.Load(v.name); ok && v.set && file.(*secretFile).Renewable() {
-		return file.(*secretFile)
+	if file := s.named(v.name); file != nil && v.set && file.Renewable() {
+		return file
 	}
 	return nil
 }
