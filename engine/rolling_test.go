@@ -276,7 +276,7 @@ func TestRollingUpdate(t *testing.T) {
 		t.Run(fmt.Sprintf("%d workers, factor %d, %s", test.workers, test.factor, test.how), func(t *testing.T) {
 			inFleet(t, func(f *fleet) {
 				next := edition{"B", test.workers, test.factor}
-				for _, old := range f.spread(edition{"A", test.workers, 1}) {
+				for i, old := range f.spread(edition{"A", test.workers, 1}) {
 					switch test.how {
 					case "stop first":
 						noError(f.T, old.stop())
@@ -286,6 +286,9 @@ func TestRollingUpdate(t *testing.T) {
 						f.until("the new worker", func() bool { return len(f.workers()) > test.workers })
 						noError(f.T, old.stop())
 					case "kill":
+						if test.factor != 1 && i == test.workers-1 { // only a worker of the old shape can reach the cut
+							f.until("the switch", func() bool { _, by := f.copies(); return by == "AB" })
+						}
 						old.kill()
 						f.startAs(old.options.Worker, next)
 					}

@@ -2,6 +2,8 @@ package outputs
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/dsl"
@@ -19,7 +21,7 @@ func TestWhatFollowsAnEarlierSink(t *testing.T) {
 		"the same":                      {func(*Sink) {}, ""},
 		"another format":                {func(s *Sink) { s.Format = "json" }, "version"},
 		"another order":                 {func(s *Sink) { s.Columns = []Column{s.Columns[1], s.Columns[0]} }, "version"},
-		"another type of key":           {func(s *Sink) { s.Columns = []Column{{Name: "shop", Type: "string"}} }, "since"},
+		"another type of key":           {func(s *Sink) { s.Columns = []Column{{Name: "shop", Type: "string"}} }, "since version"},
 		"another key":                   {func(s *Sink) { s.Key = []string{"n"} }, "since"},
 		"other windows":                 {func(s *Sink) { s.Grid = "1d" }, "since"},
 		"another name":                  {func(s *Sink) { s.Name = "r" }, "untagged"},
@@ -29,13 +31,14 @@ func TestWhatFollowsAnEarlierSink(t *testing.T) {
 		old, s := windows, windows
 		c.was(&old)
 		s.follow(&old, at(5), maxVersionBytes)
-		got := ""
+		var words []string
 		for word, holds := range map[string]bool{"since": s.Since != nil, "version": s.Versions != nil, "untagged": s.Untagged != nil} {
 			if holds {
-				got += word
+				words = append(words, word)
 			}
 		}
-		if got != c.want {
+		slices.Sort(words)
+		if got := strings.Join(words, " "); got != c.want {
 			t.Errorf("after %s: %q, want %q", name, got, c.want)
 		}
 	}
