@@ -259,12 +259,9 @@ func (v verdict) checkQueryOverTable(tables model) {
 	}
 	// The table's own shortfalls excuse nothing, as long as its state keeps the rows that its sink shows.
 	c, inherited := v.career(input), taint{}
-	forgets := v.file.part(input) != nil && v.file.part(input).aggregate().onChange
+	forgets := v.file.forgets(input)
 	if c.reshaped > 0 || forgets && v.transcript(*v.file.part(input)).trimmed > 0 || forgets && slices.ContainsFunc(c.shortfalls, func(s shortfall) bool { return !s.spreads }) {
 		return // the sink does not show the table
-	}
-	if v.file.forgets(input) && v.file.part(input).moves > 0 && slices.ContainsFunc(c.shortfalls, func(s shortfall) bool { return !s.spreads }) {
-		return // its new sink lacks final windows
 	}
 	if v.file.byWindow(input) && v.past.rewound && v.filters != nil {
 		return // the sink keeps the final windows of the former filter, but their readers were computed with the present one
