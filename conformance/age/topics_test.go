@@ -50,7 +50,7 @@ func (all *topics) expect(name string, key any, row ...any) {
 	defer all.mu.Unlock()
 	t := all.topic(name)
 	t.count(t.want[key], 1)
-	t.want[key] = fmt.Sprint(row)
+	t.want[key] = fmt.Sprintf("%v", row)
 	t.count(t.want[key], -1)
 }
 
