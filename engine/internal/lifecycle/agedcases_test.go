@@ -65,6 +65,13 @@ func TestAgingCases(t *testing.T) {
 				deployment{revision: addParts(part{name: "other", from: best.from, verb: best.verb})}, until(6),
 			},
 		},
+		"after a drop without any file left, no later window was emitted": {
+			file: blueprint{bounded: true, parts: []part{withCall("max"), {name: "best", from: []string{"early"}, verb: top{rows: 2, order: []string{"newest"}}}}},
+			steps: []step{
+				until(3), trim{[]string{"s1"}, 1}, deployment{},
+				deployment{revision: reshape(counting("early", daily, true, "g")), answer: answerDrop}, until(6),
+			},
+		},
 		"a second rewind forgot a deleted file": {
 			file:  blueprint{bounded: true, parts: []part{total, counting("early", daily, true, "k")}},
 			steps: []step{until(3), until(4), until(5), trim{[]string{"s1"}, 0}, agedRewind{to: never, consents: true}, agedRewind{to: never, consents: true}},

@@ -84,6 +84,9 @@ func (p *past) recordReshaped(old blueprint, part part, policy engine.StatePolic
 	case end != never && p.file.replays(part) && policy.AcceptGap:
 		p.fallShort(part, shortfall{gapEnd: end, spreads: true, partial: true})
 	case end != never && !a.onChange && p.file.forgets(part.name):
+		if p.filters != nil { // the final windows of a former filter are a gap too
+			end = p.clock
+		}
 		p.fallShort(part, shortfall{gapEnd: end, byWindow: true, spreads: true})
 	case closes || a.onChange && end != never:
 		p.fallShort(part, shortfall{gapEnd: never, spreads: end != never})

@@ -183,6 +183,9 @@ func (b *backfillPlan) finalUntil(n *dsl.Node) int64 {
 	if !known {
 		until = b.open(n)
 	}
+	if until == columnar.MaxTime { // no input is left to tell, but windows that have had no row yet are not final
+		until = committed.Accepts(n, b.finder.past.highestKnownInto(n))
+	}
 	if highest := b.finder.past.highestInto(n); slices.Contains(b.graph.operators, n) && last.HasLedgers && highest != columnar.MaxTime {
 		// The oldest of several files holds later windows open, but the end of the input has emitted them.
 		until = max(until, committed.Accepts(n, highest))

@@ -50,7 +50,7 @@ func conversionOf(p *planner, n *dsl.Node) *conversion {
 	if c.edit == nil {
 		return nil
 	}
-	if stored.entries() > 0 || p.unfitHolders(n) != nil {
+	if stored.entries() > 0 || plan.Forgets(n) || p.unfitHolders(n) != nil {
 		c.added = c.edit.Added()
 	}
 	if lack := p.lacks[n]; lack != nil && !lack.Optional && len(c.unplanned()) == 0 {
@@ -111,7 +111,7 @@ func (r *rebuilds) judgeColumns(ctx context.Context, s *OperatorState, requested
 	if err != nil {
 		return false, err
 	}
-	if adds && s.Entries == 0 && !needsNulls { // no group and no held row goes without them
+	if adds && s.Entries == 0 && !needsNulls && !plan.Forgets(n) { // no group and no held row goes without them
 		adds, s.conversion.added = false, nil
 	}
 	if (adds || requested) && !needsNulls && (s.Entries > 0 || plan.IsWindowTable(n)) {

@@ -72,6 +72,25 @@ func (p past) highestInto(n *dsl.Node) int64 {
 	return t
 }
 
+// highestKnownInto is highestInto, or if that is unknown, the highest time that any input is known to have reached.
+func (p past) highestKnownInto(n *dsl.Node) int64 {
+	if t := p.highestInto(n); t != columnar.MaxTime {
+		return t
+	}
+	t := columnar.MinTime
+	for _, source := range plan.SourcesOf(n) {
+		t = max(t, p.last.SourceWatermark(source, nil))
+		for tp := range p.recorded.Epoch.OffsetsIn(p.plan.SourceTopic(source)) {
+			at, _ := p.recorded.Epoch.Position(tp)
+			t = max(t, at.Watermark)
+		}
+	}
+	for _, in := range p.formerInputs(n) {
+		t = max(t, *cmp.Or(in.End, new(columnar.MinTime)))
+	}
+	return t
+}
+
 // lacksTables reports whether an operator is new, and reads a table that has rows. It cannot start without them,
 // since the table will retract them.
 func (p past) lacksTables(n *dsl.Node) bool {
