@@ -35,7 +35,22 @@ func (p *past) record(next blueprint, policy engine.StatePolicy) {
 		}
 	}
 	if policy.AcceptGap {
+		p.recordReaders(old, next)
 		p.unmask()
+	}
+}
+
+// recordReaders records consent to the rebuild of the parts that compute with a changed call.
+func (p *past) recordReaders(old, next blueprint) {
+	was, edited := columnEdit(old, next)
+	if edited == nil {
+		return
+	}
+	for _, reader := range next.behind(edited.name)[1:] {
+		end, _ := p.gap(reader.name)
+		if end != never && reader.hasState() && next.replays(reader) && usesAny(next, reader, edited.name, addedCalls(*was, *edited)) {
+			p.fallShort(reader, shortfall{gapEnd: end, spreads: true, partial: true})
+		}
 	}
 }
 
