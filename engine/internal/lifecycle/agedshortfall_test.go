@@ -96,7 +96,7 @@ func (p *past) recordReshaped(old blueprint, part part, policy engine.StatePolic
 		c.reshaped = 0
 	case slices.Contains(policy.Drop, part.name):
 		p.fallShort(part, shortfall{gapEnd: p.clock, spreads: true, partial: true})
-	case end != never && p.file.replays(part) && policy.AcceptGap:
+	case end != never && p.file.replays(part) && (policy.AcceptGap || p.heldNothing(old, part.name)):
 		p.fallShort(part, shortfall{gapEnd: end, spreads: true, partial: true})
 	case end != never && !a.onChange && p.file.forgets(part.name):
 		if p.filters != nil { // the final windows of a former filter are a gap too
@@ -106,6 +106,15 @@ func (p *past) recordReshaped(old blueprint, part part, policy engine.StatePolic
 	case closes || a.onChange && end != never:
 		p.fallShort(part, shortfall{gapEnd: never, spreads: end != never})
 	}
+}
+
+// heldNothing reports whether the table of a part had no row in its state, so that replacing that needs no consent.
+func (p *past) heldNothing(old blueprint, name string) bool {
+	before := *p
+	before.file = old
+	table := before.evaluate(reading{})[name]
+	isHeld := func(x row) bool { return old.bounded || !old.forgets(name) || x.values["final"] != true }
+	return table.table && !slices.ContainsFunc(table.rows, isHeld)
 }
 
 // recordKept records an edit after which a part has the same groups.
