@@ -29,19 +29,41 @@ func graphForCalls(ctx context.Context, o Options) *dsl.Graph {
 		return o.Graph
 	}
 	late, settled := upgrade.KnownLateCalls(o.Graph, last, o.State)
-	for again := !settled; ; {
-		g, err := o.Graph.WithLateCalls(late)
-		if err != nil {
-			return o.Graph
-		}
-		if !again {
-			return g
-		}
-		o.Graph = g
-		if late, again, err = upgrade.AddLateCalls(ctx, o.newPipeline().shard, o.State, late); err != nil {
-			return g
-		}
+	g, err := o.Graph.WithLateCalls(late)
+	if err != nil {
+		return o.Graph
 	}
+	if settled {
+		return g
+	}
+	o.Graph = g
+	g = withAddedCalls(ctx, o, late)
+	// Another worker may have converted the state meanwhile, so that the preview found nothing to add.
+	if last, err = readEpochIfReachable(ctx, o); err != nil {
+		return g
+	}
+	late, _ = upgrade.KnownLateCalls(g, last, o.State)
+	if recorded, err := g.WithLateCalls(late); err == nil {
+		return recorded
+	}
+	return g
+}
+
+// withAddedCalls returns o.Graph, which has the known late calls, with those that this run would add.
+func withAddedCalls(ctx context.Context, o Options, known upgrade.LateCalls) *dsl.Graph {
+	late, again, err := upgrade.AddLateCalls(ctx, o.newPipeline().shard, o.State, known)
+	if err != nil {
+		return o.Graph
+	}
+	g, err := o.Graph.WithLateCalls(late)
+	if err != nil {
+		return o.Graph
+	}
+	o.Graph = g
+	if again {
+		return withAddedCalls(ctx, o, late)
+	}
+	return g
 }
 
 func readEpochIfReachable(ctx context.Context, o Options) (*committed.Epoch, error) {
