@@ -155,7 +155,7 @@ func (r *tableReader) Read(ctx context.Context) (*connectors.Read, error) {
 				r.out.Batch.Pos.Reading = r.reading
 			}
 			return &r.out, nil
-		case ctx.Err() != nil:
+		case ctx.Err() != nil && !errors.Is(err, io.EOF): // the end of a file is not that of the split
 			return nil, err
 		case errors.Is(err, io.EOF) && len(r.left) == 0:
 			return r.finish(ctx)

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -220,5 +221,36 @@ func TestWholeFiles(t *testing.T) {
 		if !slices.Equal(trial.last, step.want) || trial.complete != step.complete {
 			t.Errorf("after %q: %d readings, the last has %q", step.name, trial.complete, trial.last)
 		}
+	}
+}
+
+// The engine cancels a read at each barrier.
+func TestACanceledReadDoesNotEndATable(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"a", "b"} {
+		if err := os.WriteFile(filepath.Join(dir, name+".csv"), []byte("n,s\n1,"+name+"\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	trial := newTableTrial(t, dir, "*.csv", false)
+	defer trial.reader.Close()
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	rows := 0
+	for complete := false; !complete; {
+		got, err := trial.reader.Read(canceled)
+		if errors.Is(err, context.Canceled) {
+			got, err = trial.reader.Read(t.Context())
+		}
+		if err != nil {
+			t.Fatalf("after %d rows, and before the table is complete: %v", rows, err)
+		}
+		if got.Batch != nil {
+			rows += got.Batch.Rows
+		}
+		complete = got.Complete != 0
+	}
+	if rows != 2 {
+		t.Errorf("the table has %d rows, want 2", rows)
 	}
 }
