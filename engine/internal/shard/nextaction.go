@@ -76,6 +76,8 @@ func nextAction(err error, s situation) action {
 		return yield // a successor moves slots and markers too
 	case s.stopping && (regrouped || newInput || errors.Is(err, errTargetRecreated) || is[*dataflow.Outage](err)):
 		return stopQuietly
+	case s.stopping && errors.Is(err, client.ErrFenced) && !s.timedOut:
+		return stopQuietly // a replaced worker has woken, which an epoch notices only when it commits
 	case s.stopping:
 		return stopUncommitted
 	case errors.Is(err, statestore.ErrDisk):

@@ -82,6 +82,8 @@ func TestNextAction(t *testing.T) {
 		{"denied after a commit", client.ErrNotAuthorized, hasRun, awaitRights},
 
 		{"the last epoch fails", refused, stopping, stopUncommitted},
+		{"a replaced worker has fenced it", client.ErrFenced, stopping, stopQuietly},
+		{"it has timed out", client.ErrFenced, situation{owned: true, stopping: true, timedOut: true}, stopUncommitted},
 		{"it falls to the next worker", client.ErrGeneration, stopping, stopQuietly},
 
 		{"a take-over is stopped", fullDisk, situation{takingOver: true, stopping: true}, stopQuietly},

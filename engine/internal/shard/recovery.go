@@ -75,6 +75,8 @@ func (s *Shard) take(ctx context.Context, next action, err error, written int64)
 	case stopQuietly:
 		if is[*dataflow.Outage](err) {
 			s.Logger.Warn("the last epoch still waits for a service; the next run repeats it", "error", err)
+		} else if errors.Is(err, client.ErrFenced) {
+			s.Logger.Warn("another worker has fenced the last epoch; the next run repeats it", "error", err)
 		}
 		return ErrStopped
 	case stopUncommitted:
