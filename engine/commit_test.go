@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"io"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -154,4 +155,27 @@ func TestPositionsAreRefreshed(t *testing.T) {
 	if len(first) != 3 {
 		t.Errorf("the first commit of the second run has partitions %v of three", first)
 	}
+}
+
+// That is how an object store or a schema registry fails when it closes a connection.
+func TestATransientEOFDoesNotEndASplit(t *testing.T) {
+	inCluster(t, func(t *testing.T, cluster client.Cluster) {
+		src := &memSource{splits: rowsFor(5, 2, 300), step: 10}
+		var reads atomic.Int32
+		src.gate = func(int, int) error {
+			if reads.Add(1) == 3 {
+				return connectors.Transient(io.EOF)
+			}
+			return nil
+		}
+		g := newTestGraph("cut", src)
+		p := openPipeline(t, g, cluster, t.TempDir())
+		defer p.Close()
+		if err := p.Run(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := g.sums.sorted(), expected(src.splits); !slices.Equal(got, want) {
+			t.Errorf("the sums are\n%v, want\n%v", got, want)
+		}
+	})
 }

@@ -125,6 +125,7 @@ var Layers = []Placement{
 	{"internal/lookup", 45},
 	{"internal/question", 45},
 	{"internal/spill", 45},
+	{"internal/splitend", 45},
 	{"internal/stored", 45},
 	{"internal/redecode", 45},
 

@@ -2,14 +2,13 @@ package dataflow
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/internal/misdated"
+	"github.com/millrace/millrace/internal/splitend"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -123,7 +122,7 @@ func (e *eventTime) readAhead(ctx context.Context, after *connectors.Read, until
 	record := newRecordColumns(e.node)
 	for len(e.following) < len(e.timed)+misdated.Following {
 		rd, err := r.Read(ctx)
-		if errors.Is(err, io.EOF) {
+		if splitend.Is(err) {
 			return nil
 		}
 		if err != nil {

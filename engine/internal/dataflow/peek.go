@@ -2,11 +2,10 @@ package dataflow
 
 import (
 	"context"
-	"errors"
-	"io"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/splitend"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -15,7 +14,7 @@ import (
 func NextEventTime(ctx context.Context, n *dsl.Node, r connectors.Reader, near int64) (int64, error) {
 	for {
 		rd, err := r.Read(ctx)
-		if errors.Is(err, io.EOF) {
+		if splitend.Is(err) {
 			return columnar.MaxTime, nil
 		}
 		if err != nil {

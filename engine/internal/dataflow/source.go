@@ -3,9 +3,7 @@ package dataflow
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +14,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/splitend"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -148,7 +147,7 @@ func (s *splitTask) fetch(ctx, readCtx context.Context) (ended bool, err error) 
 	}
 	rd, err := s.read(readCtx)
 	switch {
-	case errors.Is(err, io.EOF):
+	case splitend.Is(err):
 		return true, nil
 	case err != nil && readCtx.Err() != nil:
 		return false, nil // a barrier, or the end of the execution

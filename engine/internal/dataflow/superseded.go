@@ -5,12 +5,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/redrive"
+	"github.com/millrace/millrace/internal/splitend"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -89,7 +89,7 @@ func (k *tableKeys) scan(ctx context.Context, at Split, after int64, do func(key
 		if err == nil {
 			err = k.each(rd, do)
 		}
-		if errors.Is(err, io.EOF) {
+		if splitend.Is(err) {
 			return nil
 		} else if err != nil {
 			return err

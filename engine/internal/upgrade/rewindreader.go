@@ -3,11 +3,10 @@ package upgrade
 import (
 	"bytes"
 	"context"
-	"errors"
-	"io"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/internal/splitend"
 )
 
 // rewindSource reads the part of each split that a rewind needs.
@@ -52,7 +51,7 @@ func (r *snapshotReader) Read(ctx context.Context) (*connectors.Read, error) {
 		return &connectors.Read{Next: r.end}, nil
 	}
 	rd, err := r.Reader.Read(ctx)
-	if r.changes == nil || !errors.Is(err, io.EOF) {
+	if r.changes == nil || !splitend.Is(err) {
 		return rd, err
 	}
 	if err := r.Close(); err != nil {

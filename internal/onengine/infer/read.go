@@ -2,14 +2,13 @@ package infer
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
 	_ "github.com/millrace/millrace/connectors/builtin" // the verbs of node's pipeline
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/splitend"
 	_ "github.com/millrace/millrace/operators/builtin"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -78,7 +77,7 @@ func readSplit(ctx context.Context, src connectors.Source, split connectors.Spli
 	defer r.Close()
 	for {
 		read, err := r.Read(ctx)
-		if errors.Is(err, io.EOF) {
+		if splitend.Is(err) {
 			return true, nil
 		}
 		if err != nil || read.Batch != nil && !visit(split, read) {
