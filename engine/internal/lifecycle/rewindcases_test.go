@@ -171,7 +171,7 @@ func TestRewindNeedsOnlyWhatWindowsReach(t *testing.T) {
 		m.run()
 		m.trim(2)
 		m.refused(minute(1), "in/0 before offset 12")
-		m.refused(time.Time{}, "the earliest time to which a rewind works is 1999-12-31T00:02:01Z")
+		m.refused(time.Time{}, "the earliest time to which a rewind works is 1999-12-31T00:02:01Z (a rewind goes by the timestamps")
 		m.again(minute(4), "4:6 5:6")
 		m.again(minute(2).Add(time.Second), "2:6 3:6 4:6 5:6")
 	})

@@ -131,7 +131,7 @@ func (r *rewind) refusal(ctx context.Context, splits shard.Splits) error {
 		return errors.New(r.plan.Graph.Hide(text))
 	}
 	if earliest := r.earliestWithoutGap(ctx, splits); earliest != columnar.MaxTime {
-		text += "\nthe earliest time to which a rewind works is " + timeText(earliest)
+		text += "\nthe earliest time to which a rewind works is " + timeText(earliest) + " (a rewind goes by the timestamps of a topic's records, not by their event times)"
 	}
 	text += "\nto rewind with the input as it is now, add --accept-gap: final windows that lack input stay as they are, but other results and state may then differ"
 	return errors.New(r.plan.Graph.Hide(text))
