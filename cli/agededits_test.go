@@ -135,6 +135,25 @@ func TestAgedSourceTopicIsRecreated(t *testing.T) {
 	p.want("p:a", "", "rows;7")
 }
 
+// After --drop-state, a sink showed old ranks among the new ones.
+func TestAgedDroppedRankingLeavesNoRanks(t *testing.T) {
+	p := newAgedPipeline(t, strings.Replace(agedTotal, "compute", "by: city, compute", 1),
+		"w"+strings.Replace(agedLive[1:], "{window", "{by: city, window", 1),
+		"b: {from: a, top: {rows: 3, order: city}}",
+		"c: {from: in, top: {rows: 3, order: city, by: n}}",
+		"d: {from: w, top: {rows: 3, order: city, by: window_start}}",
+		"e: {from: in, top: {rows: 3, order: city, by: at}}")
+	p.produce("oslo 05")
+	p.run()
+	p.text = strings.ReplaceAll(p.text, "rows: 3, order: city", "rows: 1, order: city desc")
+	p.produce("lima 05")
+	p.command("run FILE --drop-state all --data "+p.data).want(t, 0, "sink e: its target keeps the rows")
+	p.want("p:b", "--select city", "city;oslo")
+	p.want("p:c", "--select city", "city;lima", "incomplete: c")
+	query(t, "p:d", "--brokers "+p.addr+" --select city").wantAnswer(t, "city;lima;lima;oslo;lima;lima;oslo")
+	p.want("p:e", "--compute n: count() --where hour(at) < 5", "n;5", "incomplete: e")
+}
+
 // A total over windows had two notes with different dates, of which one was that of another sink.
 func TestAgedTotalOfWindowsHasItsOwnDate(t *testing.T) {
 	p := newAgedPipeline(t, agedLive, "b: {from: a, aggregate: {compute: {rows: sum(rows)}}}")

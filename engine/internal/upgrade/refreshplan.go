@@ -9,7 +9,6 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/shell"
 )
 
 // sinkChange is what has happened to the sink of a table since the last epoch.
@@ -48,9 +47,8 @@ func planSinks(ctx context.Context, p *planner, operators []OperatorState) ([]Op
 		s.waits = rebuildRefused(operators, c.table)
 		if !c.lost {
 			p.planStaleKeys(&s, c)
-		} else if !c.isNew && p.plan.ListsOwnKeys(n) && comesFromSnapshots(p.plan, c.table) { // the target then looks complete
-			s.warn = true
-			s.Reason += fmt.Sprintf("; to delete those that the table lacks, run %s afterwards", shell.Rewind(p.plan.Graph.Name, "earliest"))
+		} else if !c.isNew {
+			p.planDroppedRows(&s, c, operators)
 		}
 		if !c.lost && !plan.KeepsAllRows(c.table) && (c.rebuilt || p.past.existed(c.table)) {
 			if err := planEarlierRows(ctx, p, &s, c); err != nil {
@@ -68,11 +66,6 @@ func planSinks(ctx context.Context, p *planner, operators []OperatorState) ([]Op
 		}
 	}
 	return all, nil
-}
-
-// comesFromSnapshots reports whether all sources of a table are tables of databases that can be read again.
-func comesFromSnapshots(p *plan.Plan, table *dsl.Node) bool {
-	return !slices.ContainsFunc(plan.UpstreamOf(p.Graph, []*dsl.Node{table}), func(n *dsl.Node) bool { return n.Kind == dsl.Source && !n.Source.ReplaysAhead })
 }
 
 // reportAssumptions warns that edits cannot be noticed if the last epoch has no fingerprints.
