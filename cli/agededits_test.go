@@ -154,6 +154,20 @@ func TestAgedDroppedRankingLeavesNoRanks(t *testing.T) {
 	p.want("p:e", "--compute n: count() --where hour(at) < 5", "n;5", "incomplete: e")
 }
 
+// A count was called incomplete because another column was, and so were final windows that had all their rows.
+func TestAgedNotesClaimOnlyWhatIsLost(t *testing.T) {
+	p := newAgedPipeline(t, agedLive, "b"+agedTotal[1:], "c: {from: b, filter: rows > 0}")
+	p.text = strings.Replace(p.text, "rows > 0", "total > 0", 1)
+	p.edit("count()", "count(), total: sum(n)", "--rebuild-state", "all", "--accept-gap")
+	p.want("p:a", "--compute rows: sum(rows)", "rows;6")
+	p.want("p:b", "--select rows", "rows;6")
+	p.want("p:b", "--select rows --where total > 0", "rows;6", "incomplete: total of b")
+	p.want("p:b", "", "rows,total;6,2", "incomplete: total of b")
+	p.want("p:c", "--select rows", "rows;6", "incomplete: total of b")
+	p.edit("a: {from: in", "f: {from: in, filter: n > 0}\n  a: {from: f", rebuildEverything...)
+	p.want("p:a", "--compute rows: sum(rows)", "rows;6", "incomplete: a", "already had keep their values")
+}
+
 // A total over windows had two notes with different dates, of which one was that of another sink.
 func TestAgedTotalOfWindowsHasItsOwnDate(t *testing.T) {
 	p := newAgedPipeline(t, agedLive, "b: {from: a, aggregate: {compute: {rows: sum(rows)}}}")

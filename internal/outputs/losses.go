@@ -36,6 +36,8 @@ type SinkLoss struct {
 	Loss
 	// Ends is set if the rows whose Time is Since or later are complete. Behind a total, even new rows are not.
 	Ends bool `json:"ends,omitzero"`
+	// OnlyColumns is set if the sink has Columns under those names, and no other of its columns depends on them.
+	OnlyColumns bool `json:"only_columns,omitzero"`
 }
 
 // History is what the last epoch knows of the sinks, and a running pipeline can change.
@@ -53,7 +55,7 @@ func WithHistory(record []byte, g *dsl.Graph, h History) []byte {
 	for i := range o.Sinks {
 		s := &o.Sinks[i]
 		for _, l := range h.Losses[s.Name] {
-			s.Losses = append(s.Losses, SinkLoss{l, l.Since != nil && s.outgrows(g, l.Operator)})
+			s.Losses = append(s.Losses, SinkLoss{l, l.Since != nil && s.outgrows(g, l.Operator), s.hasColumnsOf(g, l)})
 		}
 		if m, refreshed := h.Refreshes[s.Topic]; refreshed && s.Table {
 			s.Refreshed = &m
@@ -61,6 +63,24 @@ func WithHistory(record []byte, g *dsl.Graph, h History) []byte {
 	}
 	value, _ := o.Encode() // without a record, queries say that they cannot find the sinks
 	return value
+}
+
+// hasColumnsOf reports whether a loss concerns only some columns of the operator that the sink reads directly.
+func (s *Sink) hasColumnsOf(g *dsl.Graph, l Loss) bool {
+	var origin, from *dsl.Node
+	for _, n := range g.Nodes {
+		if n.Kind == dsl.Operator && n.Name == l.Operator {
+			origin = n
+		}
+		if n.Kind == dsl.Sink && n.Name == s.Name && len(n.Inputs[0]) == 1 {
+			from = n.Inputs[0][0].From
+		}
+	}
+	if from == nil || from.Kind != dsl.Operator || from.Op.Key == nil || from.Op.Regroups || len(l.Columns) == 0 {
+		return false
+	}
+	direct := origin == from || origin == nil && l.Operator == s.Name
+	return direct && !slices.ContainsFunc(l.Columns, func(name string) bool { return from.Schema.Find(name) == nil })
 }
 
 // outgrows reports whether the sink's rows from some Time on are complete if those of a component are.

@@ -30,12 +30,17 @@ func (p *Plan) noteSinkLosses() {
 		}
 		switch {
 		case l.Since != nil && l.Ends && ownTime && !from.IsZero() && from.UnixMicro() >= *l.Since:
+		case l.OnlyColumns && !slices.ContainsFunc(l.Columns, p.names) && !slices.Contains(l.Columns, sink.Time):
 		case l.Unread:
 			p.notef(incomplete+"%s", l.UnreadText())
 		case l.Since == nil:
 			p.notef(incomplete+"%s %s only a part of the rows, because %s", what, counts, l.Cause)
 		default:
-			p.notef(incomplete+"%s %s only rows since %s, because %s", what, counts, question.TimeText(time.UnixMicro(*l.Since)), l.Cause)
+			kept := ""
+			if l.Ends && sink.Windows != "" && l.Columns == nil {
+				kept = "; final windows that the sink already had keep their values"
+			}
+			p.notef(incomplete+"%s %s only rows since %s, because %s%s", what, counts, question.TimeText(time.UnixMicro(*l.Since)), l.Cause, kept)
 		}
 	}
 }
