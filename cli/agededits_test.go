@@ -129,10 +129,42 @@ func TestAgedSourceTopicIsRecreated(t *testing.T) {
 	p.command("topic delete in")
 	p.command("topic create in")
 	p.command("topic create next")
-	p.refusesPlan("", "", "a topic of another name, and point source in at it")
+	p.refusesPlan("", "", "run with --accept-gap")
 	p.send("next", `k {"city":"rome","n":1,"at":"2026-01-01T06:00:00Z"}`)
 	p.edit("name: in", "name: next")
 	p.want("p:a", "", "rows;7")
+}
+
+// A source could continue only under another topic's name, which its producers would have had to follow.
+func TestAgedRecreatedTopicIsAdopted(t *testing.T) {
+	for _, name := range []string{"filled", "empty", "edited", "sought"} {
+		t.Run(name, func(t *testing.T) {
+			p := newAgedPipeline(t, agedLive, "b"+agedTotal[1:])
+			p.command("topic delete in")
+			p.refusesPlan("", "", "run with --accept-gap once it exists")
+			p.command("topic create in -p 1")
+			flags := []string{"--accept-gap"}
+			p.command("plan FILE --accept-gap").want(t, 0, "continuing with the records of the new topic")
+			switch name {
+			case "empty":
+				p.run(flags...)
+				flags = nil
+			case "edited":
+				p.text = strings.ReplaceAll(p.text, "count()", "count(), n: sum(n)")
+				flags = append(flags, rebuildEverything...)
+			case "sought":
+				p.produce("lima 05")
+				p.command("group seek p --topic in --to 1")
+			}
+			p.produce("lima 05", "lima 06", "lima 07")
+			p.run(flags...)
+			p.run()
+			p.edit("count()", "count(), most: max(n)", rebuildEverything...)
+			p.want("p:a", "--select rows", "rows;1;2;1;1;2;1;1")
+			p.want("p:b", "--select rows", "rows;9")
+			p.refusesPlan("{compute", "{by: city, compute", "topic in was deleted and created again, with event times up to 2026-01-01T05:00:00Z")
+		})
+	}
 }
 
 // After --drop-state, a sink showed old ranks among the new ones.

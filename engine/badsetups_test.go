@@ -16,6 +16,7 @@ import (
 	saslplain "github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
@@ -346,6 +347,26 @@ func TestRetentionGapWhileSpread(t *testing.T) {
 		s.must(errors.Join(p.Append("events", 1, 1, nil, []byte("{}")), p.Flush(t.Context()), p.Close()))
 		s.trimPartition("events", 1)
 		s.refused(spreadFile, Options{Worker: "a", Dir: s.dir}, "offsets 40 to 40 of events/1", "--accept-gap")
+		s.spread(Options{State: &StatePolicy{AcceptGap: true}})
+		s.continues()
+		testwait.Until(t, "the loss in the sink's description", func() bool {
+			o, err := outputs.Read(t.Context(), s.cluster, "p")
+			return err == nil && len(o.Sinks[0].Losses) == 1 && o.Sinks[0].Losses[0].Unread
+		})
+	})
+}
+
+func TestSourceTopicRecreatedWhileSpread(t *testing.T) {
+	testseed.Long(t)
+	inBadSite(t, func(t *testing.T, s *badSite) {
+		a, b := s.spread(Options{})
+		s.continues()
+		s.awaitEpochs([]*worker{a, b}, 4)
+		s.crash(a, b)
+		s.must(s.client.DeleteTopics(t.Context(), "events"))
+		s.must(s.client.CreateTopics(t.Context(), client.TopicSpec{Name: "events", Partitions: eventPartitions}))
+		s.fill()
+		s.refused(spreadFile, Options{Worker: "a", Dir: s.dir}, "created again", "--accept-gap")
 		s.spread(Options{State: &StatePolicy{AcceptGap: true}})
 		s.continues()
 	})

@@ -70,6 +70,8 @@ type Epoch struct {
 	loaded  Record      // as Load has found it
 	interim *Record     // what the next epoch records instead; see Switch
 
+	beforeAdoption *Record // see Recorded
+
 	unusedTopics []string // see Record
 
 	deltasFromMs int64 // see Record
@@ -125,6 +127,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	}
 	c.Names = names
 	c.loaded, c.setBack = log.Epoch, log.setBack
+	c.beforeAdoption = log.beforeAdoption
 	c.side, c.newSide = merged(log.side, nil), sideRecords{}
 	c.indexes = nil
 	c.interim = nil
@@ -134,7 +137,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.Lockstep = log.Epoch.Lockstep
 	c.nextLayout = nil
 	c.Fingerprints = c.presentFingerprints(log)
-	c.renamed = log.Epoch.Epoch > 0 && (!maps.EqualFunc(names, log.Epoch.Names, maps.Equal) ||
+	c.renamed = log.Epoch.Epoch > 0 && (!maps.EqualFunc(names, log.Epoch.Names, maps.Equal) || log.adopted != nil ||
 		len(c.Dropped) > len(log.Epoch.Dropped) || len(c.RemovedIntakes(&log.Epoch)) > 0 || !c.Fingerprints.Equal(log.Epoch.Fingerprints))
 	c.positions, c.Handles = map[SplitKey]SplitState{}, map[string][]byte{}
 	sources, sinks := names.Owners(dsl.Source), names.Owners(dsl.Sink)
@@ -315,7 +318,7 @@ func (c *Epoch) InitialWatermark(source *dsl.Node, splits map[*dsl.Node][]connec
 }
 
 // A recreated topic has the same name, but committed offsets and state do not match its records.
-// So every epoch records the IDs of its topics, and the pipeline stops if one changes.
+// So every epoch records the IDs of its topics, and the pipeline stops if one changes; but see recreated.go.
 
 // checkTopicID compares a topic's ID with the recorded one and stores it for the next epoch.
 func (c *Epoch) checkTopicID(topic string, id [16]byte) error {
@@ -343,7 +346,11 @@ func (c *Epoch) CheckSplitsTopic(last uint64) error {
 func (c *Epoch) recreatedError(topic, format string, args ...any) error {
 	advice := startOver(c.plan)
 	for _, f := range c.plan.Sources {
-		if c.plan.SourceTopic(f.Head) == topic && !plan.HasIntake(f.Head) {
+		switch {
+		case c.plan.SourceTopic(f.Head) != topic || plan.HasIntake(f.Head):
+		case adoptable(c.plan, f.Head):
+			advice = "to keep all state and results, and add all records of a new topic of that name, run with --accept-gap once it exists; " + advice
+		default:
 			advice = fmt.Sprintf("to keep all state and results, send the new records to a topic of another name, and point source %s at it; %s", f.Head.Name, advice)
 		}
 	}

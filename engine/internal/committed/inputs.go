@@ -225,6 +225,9 @@ func (c *Epoch) unrecordedInputs(log *Recorded) (all []Input) {
 			all = append(all, Input{Index: AnyInput, Topic: topic, OutOfOrder: &outOfOrder})
 		}
 	}
+	for _, topic := range log.adopted {
+		all = append(all, Input{Index: AnyInput, Topic: topic, TopicID: log.beforeAdoption.TopicIDs[topic], OutOfOrder: &outOfOrder})
+	}
 	for _, source := range slices.Sorted(maps.Keys(sources)) {
 		if sources[source] {
 			all = append(all, Input{Index: AnyInput, Source: source, OutOfOrder: &outOfOrder})
@@ -253,6 +256,9 @@ func (c *Epoch) HighestRead(log *Recorded, source *dsl.Node) int64 {
 
 // highestOf is HighestRead by the committed watermarks. It also reports whether any row was read.
 func (l *Recorded) highestOf(in Input) (end int64, read bool) {
+	if l.beforeAdoption != nil && l.Recreated(in) {
+		l = &Recorded{Epoch: *l.beforeAdoption}
+	}
 	watermarks := map[string]int64{} // by split
 	for key, at := range l.Splits {
 		if in.Topic == "" && key.Source == in.Source && at.Position != nil {

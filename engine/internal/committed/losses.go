@@ -1,6 +1,7 @@
 package committed
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -78,12 +79,24 @@ func (c *Epoch) NewLoss(n *dsl.Node, cause string, since int64) StateLoss {
 	return c.heldBy(n, l)
 }
 
+// unreadPrefix begins the keys of the side records SOURCE/SHARD, by which a shard says that it has skipped records.
+const unreadPrefix = "unread//"
+
 // LoseUnread makes the next epoch record the loss of the unread records that a run continues without. It replaces an
 // earlier one of the same source. Their event times are unknown, but they were written before now.
+//
+// A shard among others leaves that to the take-over after the next cut.
 func (c *Epoch) LoseUnread(s *RecoveryScan) {
+	if c.Layout.Distributed() {
+		for _, gap := range s.Resume.Gaps {
+			c.setSideRecord(fmt.Sprintf("%s%s/%d", unreadPrefix, c.StableName(gap.Node), c.shard), true)
+		}
+		return
+	}
 	for _, f := range c.plan.Sources {
 		source := f.Head
-		if !slices.ContainsFunc(s.Resume.Gaps, func(gap Loss) bool { return gap.Node == source }) {
+		byShards := c.sideKeys(unreadPrefix + c.StableName(source) + "/")
+		if len(byShards) == 0 && !slices.ContainsFunc(s.Resume.Gaps, func(gap Loss) bool { return gap.Node == source }) {
 			continue
 		}
 		end := columnar.MaxTime
@@ -101,6 +114,9 @@ func (c *Epoch) LoseUnread(s *RecoveryScan) {
 				c.AddLoss(n, l)
 			}
 		}
+	}
+	for _, key := range c.sideKeys(unreadPrefix) {
+		c.setSideRecord(key, nil)
 	}
 }
 

@@ -188,6 +188,9 @@ type Recorded struct {
 	tableTopics  map[string]string // see tableTopicIDs
 	sourceTopics map[string]string // see sourceTopicIDs
 	groupOffsets map[client.TopicPartition]client.Committed
+
+	adopted        []string // topics; see recreated.go
+	beforeAdoption *Record  // Epoch as it was committed; nil if there are none
 }
 
 // NewRecorded returns the content of an empty topic.

@@ -69,6 +69,11 @@ func (l *Log) RecoveryScan(ctx context.Context, policy ResumePolicy) (*RecoveryS
 	if s.trimmedTargets, err = l.findTrimmedTargets(ctx, s.Recorded.Epoch.Refreshes); err != nil {
 		return nil, err
 	}
+	if policy.AcceptGap {
+		if err := l.adoptTopics(ctx, s, topics); err != nil {
+			return nil, err
+		}
+	}
 	if err := l.checkTopics(s, topics); err != nil {
 		return nil, err
 	}

@@ -70,6 +70,7 @@ type ResumePolicy struct {
 type Resumption struct {
 	policy  ResumePolicy
 	at      map[client.TopicPartition]SplitState
+	adopted []string      // see Recorded
 	Moved   *OffsetsMoved // Current holds only the offsets that were moved
 	Rewound []*dsl.Node   // sources that read rows again, unless the user has accepted that
 	Gaps    []Loss        // unread records that are gone, counted in offsets
@@ -92,6 +93,7 @@ func textsOf(losses []Loss) (texts []string) {
 // planResumption decides where each partition of the source topics continues.
 func (l *Log) planResumption(s *RecoveryScan, policy ResumePolicy) (Resumption, error) {
 	r := Resumption{policy: policy, at: map[client.TopicPartition]SplitState{}, Moved: &OffsetsMoved{l.plan.Graph.Name, s.Recorded.Epoch.Offsets, map[string]int64{}}}
+	r.adopted = s.Recorded.adopted
 	for _, f := range l.plan.Sources {
 		for tp := (client.TopicPartition{Topic: l.plan.SourceTopic(f.Head)}); ; tp.Partition++ {
 			start, exists := s.starts[tp]
@@ -182,6 +184,9 @@ func (r *Resumption) Report(logger *slog.Logger) {
 
 // ReportMoved is Report without the gaps.
 func (r *Resumption) ReportMoved(logger *slog.Logger) {
+	for _, topic := range r.adopted {
+		logger.Warn(fmt.Sprintf("topic %s was deleted and created again; continuing with the records of the new topic, and without any of the old one that were unread", topic))
+	}
 	switch {
 	case len(r.Moved.Current) == 0:
 	case r.policy.Moved == UndoOffsets:

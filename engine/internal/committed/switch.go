@@ -1,6 +1,7 @@
 package committed
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -34,7 +35,7 @@ func (c *Epoch) BeginSwitch(operators []*dsl.Node) (*Switch, error) {
 	if number := c.Number.Load(); number != c.loaded.Epoch {
 		return nil, fmt.Errorf("state cannot be replaced after epoch %d has recorded the present file", number)
 	}
-	s, r := &Switch{Names: map[string]string{}, last: c}, c.loaded
+	s, r := &Switch{Names: map[string]string{}, last: c}, *cmp.Or(c.beforeAdoption, &c.loaded)
 	for _, n := range operators {
 		as := c.StableName(n)
 		s.Names[as] = fmt.Sprintf("%s@%d", OriginalName(as), r.Epoch+1)

@@ -184,3 +184,8 @@ func As[I any](n *dsl.Node) (I, bool) {
 	as, ok := op.(I)
 	return as, ok && err == nil
 }
+
+// IsTableSource reports whether an operator reads a source's rows as the changes of a table.
+func (p *Plan) IsTableSource(source *dsl.Node) bool {
+	return p.Tables[source] || slices.ContainsFunc(p.Stages, func(f *Fragment) bool { return slices.Contains(f.Head.TableInputs(), source) })
+}

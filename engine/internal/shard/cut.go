@@ -34,7 +34,7 @@ type Group interface {
 
 // cuts is what a shard remembers about the next cut.
 type cuts struct {
-	needed     bool      // the layout lacks a split, or lookups must load their tables again
+	needed     bool      // the layout lacks a split, a loss must be recorded, or lookups must load their tables again
 	suspended  bool      // see Shard.Suspend
 	parked     bool      // the state has been parked, and not loaded since
 	delivering time.Time // since when deliveries have delayed it

@@ -199,6 +199,9 @@ func (s *Shard) CheckLayout(found *committed.RecoveryScan) error {
 	case len(found.Resume.Rewound) > 0:
 		return RewoundError(name, found)
 	}
+	if len(found.Resume.Gaps) > 0 { // see committed.Epoch.LoseUnread
+		s.cuts.needed = true
+	}
 	// Tables may have a backlog now. Lookups wait for theirs only at the start of a layout, where all shards do.
 	if found.Recorded.Epoch.Lockstep != nil && slices.ContainsFunc(s.Plan.Stages, func(f *plan.Fragment) bool { return f.Head.Op.Lookup }) {
 		s.cuts.needed = true

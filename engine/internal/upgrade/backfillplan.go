@@ -102,7 +102,7 @@ func (b *backfillPlan) acceptsAt(n *dsl.Node, watermarkOf func(source *dsl.Node)
 	for up := range plan.Feeding(b.finder.past.plan.Graph, n) {
 		switch {
 		case up == nil || up == n:
-		case b.finder.replays[up] != nil && (!isTable(b.finder.past.plan, up) || b.finder.past.plan.JoinsByTime(up) && !up.Source.Whole):
+		case b.finder.replays[up] != nil && (!b.finder.past.plan.IsTableSource(up) || b.finder.past.plan.JoinsByTime(up) && !up.Source.Whole):
 			least = min(least, watermarkOf(up))
 		case up.Kind == dsl.Operator && up.Op.Timing != nil:
 			held = eventtime.Add(held, up.Op.Timing.Hold)
@@ -203,7 +203,7 @@ func (b *backfillPlan) findStarts(whole []*dsl.Node) map[committed.SplitKey]int6
 	for source, r := range b.finder.replays {
 		for _, p := range r.partitions {
 			from := p.end
-			if allErrors || isTable(b.finder.past.plan, source) {
+			if allErrors || b.finder.past.plan.IsTableSource(source) {
 				from = p.first()
 			} else if needed[source] != columnar.MaxTime {
 				from = min(max(p.first(), b.finder.past.last.OffsetBelow(source, p.tp, needed[source])), p.end)

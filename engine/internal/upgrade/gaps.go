@@ -82,7 +82,7 @@ func (f *gapFinder) into(node *dsl.Node) []gap {
 			atInput = append(atInput, f.on(e)...)
 		}
 		if plan.Keyed(node) && f.isReplayed(edges...) {
-			own := formerGaps(f.past.last, n, i)
+			own := formerGaps(f.past, n, i)
 			for j, g := range atInput {
 				atInput[j].givenUp = g.givenUp || slices.ContainsFunc(own, func(o gap) bool { return o.cause == g.cause && o.givenUp })
 			}
@@ -164,14 +164,16 @@ func (f *gapFinder) isReplayed(edges ...dsl.Edge) bool {
 }
 
 // formerGaps returns the gaps of the sources that no longer feed an input of a node.
-func formerGaps(last *committed.Epoch, n *dsl.Node, input int) (gaps []gap) {
-	for _, in := range last.FormerInputs(n) {
+func formerGaps(p past, n *dsl.Node, input int) (gaps []gap) {
+	for _, in := range p.last.FormerInputs(n) {
 		if in.Index != committed.AnyInput && min(in.Index, len(n.Inputs)-1) != input {
 			continue
 		}
 		cause := "the file no longer reads topic " + in.Topic
 		if in.Topic == "" {
 			cause = fmt.Sprintf("source %s has read input that it no longer has", in.Source)
+		} else if p.recorded.Recreated(in) {
+			cause = fmt.Sprintf("topic %s was deleted and created again", in.Topic)
 		}
 		g := newGap(cause, *cmp.Or(in.End, new(columnar.MaxTime)))
 		if isTableSource := in.Index != committed.AnyInput && plan.Keyed(n) && slices.Contains(n.TableInputs(), n.Inputs[input][0].From); isTableSource {
@@ -190,7 +192,7 @@ func (f *gapFinder) arrivalGaps(node *dsl.Node, edges []dsl.Edge) (gaps []gap) {
 		feeds := slices.ContainsFunc(edges, func(e dsl.Edge) bool {
 			return e.From == source || e.From != nil && slices.Contains(plan.SourcesOf(e.From), source)
 		})
-		if feeds && node.Op.Class == operators.Arrival && source.EventTime != nil && source.EventTime.Arrival && !isTable(f.past.plan, source) {
+		if feeds && node.Op.Class == operators.Arrival && source.EventTime != nil && source.EventTime.Arrival && !f.past.plan.IsTableSource(source) {
 			lost := newGap(fmt.Sprintf("nothing records when the rows of source %s arrived", source.Name), f.past.last.HighestRead(f.past.recorded, source))
 			lost.total = true
 			gaps = append(gaps, lost)

@@ -60,7 +60,7 @@ func (p past) formerInputs(nodes ...*dsl.Node) (all []committed.Input) {
 func (p past) highestInto(n *dsl.Node) int64 {
 	t := columnar.MinTime
 	for _, source := range plan.SourcesOf(n) {
-		if !isTable(p.plan, source) {
+		if !p.plan.IsTableSource(source) {
 			t = max(t, p.last.HighestRead(p.recorded, source))
 		} else if n.Table != nil && !plan.Windowed(n) && p.hadInput(source) {
 			return columnar.MaxTime

@@ -118,7 +118,7 @@ func (all *replays) of(ctx context.Context, n *dsl.Node) (*replay, error) {
 		return nil, fmt.Errorf("source %s: %w", n.Name, err)
 	}
 	for i, g := range r.gaps {
-		if isTable(all.plan, n) && !g.ofVersions { // its oldest row can be the valid one
+		if all.plan.IsTableSource(n) && !g.ofVersions { // its oldest row can be the valid one
 			r.gaps[i].reaches = columnar.MaxTime
 		}
 	}
@@ -254,7 +254,7 @@ func (all *replays) inspectTopic(ctx context.Context, n *dsl.Node, source connec
 			return err
 		}
 	}
-	r.gaps = topicGaps(n, r.partitions, isTable(all.plan, n), all.last)
+	r.gaps = topicGaps(n, r.partitions, all.plan.IsTableSource(n), all.last)
 	if unknownOrigin {
 		g := newGap(fmt.Sprintf("source %s began with `start: latest` at offsets that were not recorded, so it may gain earlier rows", n.Name), columnar.MaxTime)
 		g.atOrigin = true
@@ -281,11 +281,11 @@ func (all *replays) findOrigin(ctx context.Context, source connectors.Source, p 
 // findHoles looks for what compaction has removed. A table needs an older row only for a join by time, and the record
 // that has replaced it may be unread.
 func (all *replays) findHoles(ctx context.Context, n *dsl.Node, p *partitionReplay) (committed.Holes, error) {
-	if isTable(all.plan, n) && !all.plan.JoinsByTime(n) {
+	if all.plan.IsTableSource(n) && !all.plan.JoinsByTime(n) {
 		return committed.Holes{}, nil
 	}
 	holes, err := all.topics.Compacted(ctx, p.tp, p.first(), p.end)
-	if err != nil || holes.End == 0 || !isTable(all.plan, n) {
+	if err != nil || holes.End == 0 || !all.plan.IsTableSource(n) {
 		return holes, err
 	}
 	ends, err := all.client.ListOffsets(ctx, client.HighWatermark, p.tp)
@@ -374,11 +374,6 @@ func (all *replays) checkRead(ctx context.Context, graph *backfillGraph, err err
 
 // errInputLost makes a run plan again.
 var errInputLost = fmt.Errorf("%w: input was deleted while it was read again, so the old state stays", connectors.ErrTransient)
-
-// isTable reports whether a source is read as a table.
-func isTable(p *plan.Plan, source *dsl.Node) bool {
-	return p.Tables[source] || slices.ContainsFunc(p.Stages, func(f *plan.Fragment) bool { return slices.Contains(f.Head.TableInputs(), source) })
-}
 
 // someOf joins the first few of a list, which may name hundreds of partitions or files.
 func someOf(parts []string) string {

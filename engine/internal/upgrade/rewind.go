@@ -101,7 +101,7 @@ func (r *rewind) recount() monitor.Recount {
 	}
 	nodes := monitor.Recount{}
 	for _, n := range r.plan.Graph.Nodes {
-		if r.hasAllInput(n) && (n.Kind != dsl.Source || !isTable(r.plan, n)) {
+		if r.hasAllInput(n) && (n.Kind != dsl.Source || !r.plan.IsTableSource(n)) {
 			nodes[n.Kind] = append(nodes[n.Kind], n.Name)
 		}
 	}

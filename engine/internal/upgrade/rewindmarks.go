@@ -113,7 +113,7 @@ func spareByStart(m *outputs.Mark, dating dsl.Dating, s *plan.Spared, at int64) 
 func (r *rewind) readsAllAgain(sinks []*dsl.Node) bool {
 	for n := range plan.Feeding(r.plan.Graph, sinks...) {
 		switch {
-		case n == nil || n.Kind == dsl.Source && (isTable(r.plan, n) || r.last.IsUnread(n) && r.positionsOf(n) == nil):
+		case n == nil || n.Kind == dsl.Source && (r.plan.IsTableSource(n) || r.last.IsUnread(n) && r.positionsOf(n) == nil):
 		case r.plans.spared[n] != nil || len(r.last.FormerInputs(n)) > 0:
 			return false
 		case n.Kind == dsl.Source && (!r.hasAllInput(n) || r.stays(n) || slices.ContainsFunc(r.positionsOf(n), func(c *targetPosition) bool { return c.skips })):
@@ -125,7 +125,7 @@ func (r *rewind) readsAllAgain(sinks []*dsl.Node) bool {
 
 // stays reports whether a node is a stream outside the log that keeps its position.
 func (r *rewind) stays(n *dsl.Node) bool {
-	return n.Kind == dsl.Source && !isTable(r.plan, n) && r.plan.SourceTopic(n) == "" && r.positionsOf(n) == nil
+	return n.Kind == dsl.Source && !r.plan.IsTableSource(n) && r.plan.SourceTopic(n) == "" && r.positionsOf(n) == nil
 }
 
 // firstRepeated returns about the least event time of the rows that some nodes emit again. It is MinTime if that is
@@ -138,7 +138,7 @@ func (r *rewind) firstRepeated(ctx context.Context, nodes []*dsl.Node) (int64, e
 			held = min(held, at)
 		}
 		for _, c := range r.positionsOf(n) {
-			if !c.moves() || isTable(r.plan, n) {
+			if !c.moves() || r.plan.IsTableSource(n) {
 				continue
 			}
 			if n.EventTime == nil || n.EventTime.Arrival || c.to.Position == nil {

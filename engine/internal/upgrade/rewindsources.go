@@ -93,7 +93,7 @@ func (r *rewind) positionOther(ctx context.Context, s *sourcePlan) error {
 		return nil
 	}
 	switch {
-	case isTable(r.plan, n):
+	case r.plan.IsTableSource(n):
 		r.keepTable(s, read.Reread)
 	case r.to == columnar.MinTime:
 		s.effect.Rows, s.effect.Effect = read.Rows-read.retiredRows, "it is read again from its beginning"

@@ -84,7 +84,7 @@ func (r *rewind) positionPartition(ctx context.Context, n *dsl.Node, p partition
 func (r *rewind) checkReread(n *dsl.Node, read *replay, p partitionReplay, timed int64) {
 	for _, g := range read.gaps {
 		switch {
-		case isTable(r.plan, n):
+		case r.plan.IsTableSource(n):
 		case g.atStart: // deleted records may be of the time, unless an older one follows them
 			if r.to != columnar.MinTime && p.trimmed() && timed <= p.logStart {
 				r.needsConsent(g, "it has no record from before that time")

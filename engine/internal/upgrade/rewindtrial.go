@@ -33,7 +33,7 @@ const (
 func (r *rewind) canTry(n *dsl.Node) bool {
 	return callsService(n) && !slices.ContainsFunc(plan.UpstreamOf(r.plan.Graph, []*dsl.Node{n}), func(from *dsl.Node) bool {
 		_, replays := r.sources[from].(connectors.Replayer)
-		return plan.Keyed(from) || from.Kind == dsl.Source && (!replays || isTable(r.plan, from))
+		return plan.Keyed(from) || from.Kind == dsl.Source && (!replays || r.plan.IsTableSource(from))
 	})
 }
 

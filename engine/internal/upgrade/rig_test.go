@@ -93,7 +93,7 @@ func (l *life) replay(p *planner, source *dsl.Node) *replay {
 	for tp, end := range p.Recorded.Epoch.OffsetsIn(p.plan.SourceTopic(source)) {
 		r.partitions = append(r.partitions, partitionReplay{split: connectors.Split{ID: tp.String()}, tp: tp, logStart: l.trimmed[tp.Topic], end: end})
 	}
-	r.gaps = topicGaps(source, r.partitions, isTable(p.plan, source), p.last)
+	r.gaps = topicGaps(source, r.partitions, p.plan.IsTableSource(source), p.last)
 	return r
 }
 

@@ -263,6 +263,7 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 		s.Suspend(p.postponeVerdicts(s.Distributed()))
 	}
 	if s.Distributed() {
+		p.last.LoseUnread(p.RecoveryScan)
 		return p.RecoveryScan, &Work{}, p.reviewShard(ctx, s)
 	}
 	if err := p.setTimeBack(); err != nil {

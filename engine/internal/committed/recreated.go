@@ -1,0 +1,93 @@
+package committed
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/offsetmeta"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// With consent, a stream continues in a topic that was deleted and created again. The recovery scan then shows the last
+// epoch as if it stood at the beginning of the new topic, and the old one becomes a former input.
+
+// adoptable reports whether a source can do that. A table would keep the rows that its new topic lacks.
+func adoptable(p *plan.Plan, source *dsl.Node) bool {
+	return p.SourceTopic(source) != "" && !plan.HasIntake(source) && !p.IsTableSource(source)
+}
+
+// Recreated reports whether the file reads another topic under the name of a former input's.
+func (l *Recorded) Recreated(in Input) bool {
+	id := l.sourceTopics[in.Topic]
+	return id != "" && in.TopicID != "" && id != in.TopicID
+}
+
+// recreatedTopics returns the adoptable topics that have another ID than in one of some records.
+func (l *Log) recreatedTopics(ids map[string]string, records ...Record) (topics []string) {
+	for _, f := range l.plan.Sources {
+		topic := l.plan.SourceTopic(f.Head)
+		differs := func(r Record) bool { return r.TopicIDs[topic] != "" && r.TopicIDs[topic] != ids[topic] }
+		if adoptable(l.plan, f.Head) && ids[topic] != "" && slices.ContainsFunc(records, differs) {
+			topics = append(topics, topic)
+		}
+	}
+	return topics
+}
+
+// adoptTopics moves the scan to the topics that were created again. All shards must do that in one commit, so their
+// layout has to end first.
+func (l *Log) adoptTopics(ctx context.Context, s *RecoveryScan, topics map[string]*client.Topic) error {
+	log := s.Recorded
+	if log.Layout.Distributed() && !l.readOnly {
+		shards, err := l.Preview().readShards(ctx, log.Layout, nil) // this one may have read nothing of a topic
+		if recreated := l.recreatedTopics(log.sourceTopics, append(shards, log.Epoch)...); recreated != nil {
+			return &BrokenLayout{log.Layout, fmt.Sprintf("topic %s was deleted while the shards read it", recreated[0])}
+		}
+		return err
+	}
+	if log.adopted = l.recreatedTopics(log.sourceTopics, log.Epoch); log.adopted == nil {
+		return nil
+	}
+	log.beforeAdoption = new(log.Epoch)
+	for _, topic := range log.adopted {
+		log.Epoch.beginAgain(topics[topic], log.sourceTopics[topic])
+	}
+	maps.DeleteFunc(s.offsets, func(tp client.TopicPartition, at client.Committed) bool {
+		_, _, foreign := offsetmeta.Parse(at.Metadata)
+		return slices.Contains(log.adopted, tp.Topic) && foreign == nil // a seek in the new topic counts
+	})
+	return nil
+}
+
+// beginAgain sets all partitions of a new topic to offset 0, at the least watermark of the old one. It replaces the
+// maps that it changes.
+func (r *Record) beginAgain(t *client.Topic, id string) {
+	watermark := columnar.MaxTime
+	for tp := range r.OffsetsIn(t.Name) {
+		at, _ := r.Position(tp)
+		watermark = min(watermark, at.Watermark)
+	}
+	r.Offsets, r.Watermarks = withoutTopic(r.Offsets, t.Name), withoutTopic(r.Watermarks, t.Name)
+	r.Highest, r.Origins = withoutTopic(r.Highest, t.Name), withoutTopic(r.Origins, t.Name)
+	r.TopicIDs = merged(r.TopicIDs, map[string]string{t.Name: id})
+	for _, tp := range logrange.Partitions(t.Name, len(t.Partitions)) {
+		r.Offsets[tp.String()], r.Origins[tp.String()] = 0, Origin{}
+		if watermark != columnar.MinTime && watermark != columnar.MaxTime {
+			r.Watermarks[tp.String()] = watermark
+		}
+	}
+}
+
+// withoutTopic returns a new map with the entries of other topics' partitions.
+func withoutTopic[V any](byPartition map[string]V, topic string) map[string]V {
+	others := merged(byPartition, nil)
+	maps.DeleteFunc(others, func(tp string, _ V) bool { return strings.HasPrefix(tp, topic+"/") })
+	return others
+}
