@@ -8,18 +8,26 @@ import (
 	"github.com/millrace/millrace/engine/internal/dataflow"
 )
 
+// recordsPerTimestamp is how many records of a StateWriter share a timestamp. Reading the clock costs half as much as an append.
+const recordsPerTimestamp = 1024
+
 // StateWriter returns a function that appends a record to the changelog, after committing the open
 // epoch if that is full. CommitState must follow the last record.
 func (c *Committer) StateWriter(ctx context.Context) committed.RecordFunc {
 	c.Begin()
 	w := c.Txn.NewWriter(ctx)
+	var written, nowMs int64
 	return func(partition int32, key, value []byte) error {
 		if c.Txn.Full() {
 			if err := c.CommitState(ctx); err != nil {
 				return err
 			}
 		}
-		return w.Append(c.Txn.changelog, partition, time.Now().UnixMilli(), key, value)
+		if written%recordsPerTimestamp == 0 {
+			nowMs = time.Now().UnixMilli()
+		}
+		written++
+		return w.Append(c.Txn.changelog, partition, nowMs, key, value)
 	}
 }
 

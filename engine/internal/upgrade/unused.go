@@ -39,15 +39,6 @@ func DeleteUnused(ctx context.Context, sh *shard.Shard) error {
 	return err
 }
 
-// changelogKey is the key of a record of the changelog, with its partition.
-type changelogKey struct {
-	partition int32
-	key       string
-}
-
-// changelogKeyBytes is what an entry of a map takes besides its key's text.
-const changelogKeyBytes = 64
-
 // deleteKeysOf passes to put a tombstone for every key that the changelog has under some stable names. A key may be deleted
 // twice, so no more keys need be remembered than fit in memory.
 func (s store) deleteKeysOf(ctx context.Context, names []string, put committed.RecordFunc) error {
@@ -62,32 +53,16 @@ func (s store) deleteKeysOf(ctx context.Context, names []string, put committed.R
 		return err
 	}
 	_, limit := s.state.Memory()
-	live, size := map[changelogKey]bool{}, int64(0)
-	deleteLive := func() error {
-		for k := range live {
-			if err := put(k.partition, []byte(k.key), nil); err != nil {
-				return err
-			}
-		}
-		clear(live)
-		size = 0
-		return nil
-	}
+	live := newLiveKeys()
 	err = s.log.ReadTopic(ctx, s.plan.ChangelogTopic(), make([]int64, partitions), func(partition int32, key, value []byte) error {
 		if name, err := statestore.Operator(key); err != nil || !slices.Contains(names, name) {
 			return err
 		}
-		k, before := changelogKey{partition, string(key)}, len(live)
-		if value == nil {
-			delete(live, k)
-		} else {
-			live[k] = true
-		}
-		size += int64((len(live) - before) * (len(key) + changelogKeyBytes))
-		if size <= limit/8 {
+		live.set(partition, key, value != nil)
+		if live.sizeBytes() <= limit/8 {
 			return nil
 		}
-		if err := deleteLive(); err != nil {
+		if err := live.deleteAll(put); err != nil {
 			return err
 		}
 		return s.commits.CommitState(ctx) // the rest of the read may outlast a transaction
@@ -95,5 +70,5 @@ func (s store) deleteKeysOf(ctx context.Context, names []string, put committed.R
 	if err != nil {
 		return fmt.Errorf("delete unused state from %s: %w", s.plan.ChangelogTopic(), err)
 	}
-	return deleteLive()
+	return live.deleteAll(put)
 }
