@@ -32,6 +32,9 @@ func (s *spill) add(keys int, least []byte) {
 // Fetch, FetchKey, FetchRange or a Cursor; methods that cannot report a failed read panic.
 func (t *Table) Partial() bool { return t.spill.partial }
 
+// Partitions is View.Partitions for the table's view.
+func (t *Table) Partitions() []int32 { return t.family.view.Partitions() }
+
 // Estimate returns the number of keys in memory and on disk. It is exact unless the table is partial.
 func (t *Table) Estimate() int { return t.live + t.spill.away }
 

@@ -12,7 +12,19 @@ var AllKeys = statestore.Span{Partition: statestore.AllPartitions}
 // EachPage calls fn with the rows of a span, some at a time, and reads none of them into t. fn must
 // not write to t. The rows of AllKeys come in any order, and those of other spans in key order.
 func EachPage(t *statestore.Table, span statestore.Span, fn func(page *statestore.Table, slots []statestore.Slot) error) error {
-	if !t.Partial() && span.Partition == statestore.AllPartitions && span.From == nil && span.To == nil && span.Limit == 0 {
+	var c statestore.Cursor
+	read := func(span statestore.Span) error {
+		for c.Open(t, span); c.Next(); {
+			if err := fn(c.Page, c.Slots); err != nil {
+				return err
+			}
+		}
+		return c.Err()
+	}
+	if span.Partition != statestore.AllPartitions || span.From != nil || span.To != nil || span.Limit != 0 {
+		return read(span)
+	}
+	if !t.Partial() {
 		// A cursor would leave t sorted, which slows every later insert.
 		for slots := range slices.Chunk(t.Slots(nil), pageRows) {
 			if err := fn(t, slots); err != nil {
@@ -21,13 +33,13 @@ func EachPage(t *statestore.Table, span statestore.Span, fn func(page *statestor
 		}
 		return nil
 	}
-	var c statestore.Cursor
-	for c.Open(t, span); c.Next(); {
-		if err := fn(c.Page, c.Slots); err != nil {
+	// To merge the partitions, every page would have to seek in the files of all of them.
+	for _, partition := range t.Partitions() {
+		if err := read(statestore.Span{Partition: partition}); err != nil {
 			return err
 		}
 	}
-	return c.Err()
+	return nil
 }
 
 // pageRows is the number of rows that are read or written together.
