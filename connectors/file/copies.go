@@ -3,7 +3,10 @@ package file
 import (
 	"bytes"
 	"io"
+	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/connectors/internal/textform"
@@ -43,6 +46,62 @@ func (s *source) isCopy(m match, matches []match) bool {
 		}
 	}
 	return false
+}
+
+// isDecompressed reports whether m has only text of a compressed match beside it, which a split reads or has read.
+func (s *source) isDecompressed(m match, matches []match, holders map[string]string) bool {
+	i, _ := findMatch(matches, m.path+".")
+	for _, packed := range matches[i:] {
+		if !strings.HasPrefix(packed.path, m.path+".") {
+			break
+		}
+		if textform.TrimCompressedExt(packed.path) == m.path && !s.hasBegun(m.path) && (holders[packed.path] != "" || s.hasBegun(packed.path)) {
+			return s.folderOf(m.path).startsWith(packed.path, m.path)
+		}
+	}
+	return false
+}
+
+// startsWith reports whether a compressed file starts with the text of a plain one. It assumes so if gunzip has just
+// removed the first, or has yet to grant access to the second.
+func (f *folder) startsWith(packed, plain string) bool {
+	in, err := openInput(plain)
+	if err != nil {
+		return true
+	}
+	defer in.Close()
+	if id, ok := identify(in, in.info.Size()); ok && f.holds(packed, id) {
+		return true
+	}
+	_, err = os.Stat(packed)
+	return isMissing(err)
+}
+
+// isSecondForm reports whether a rotated file only repeats from, or another of the rotations, with or without compression.
+func (f *folder) isSecondForm(path, from string, rotations []sibling) bool {
+	plain := textform.TrimCompressedExt(path)
+	if plain == path {
+		return path == textform.TrimCompressedExt(from) && f.startsWith(from, path)
+	}
+	if !slices.ContainsFunc(rotations, func(s sibling) bool { return s.path == plain }) {
+		return false
+	}
+	info, err := os.Stat(path)
+	return err != nil || info.Size() < magicBytes || mayBeCopy(path, plain)
+}
+
+// isRestored reports whether gunzip writes the split's own file, from, back to its path. A new log can begin like the
+// old one, so a short text counts only with the old time.
+func (f *folder) isRestored(split, from string) bool {
+	if from == split || textform.TrimCompressedExt(from) != split {
+		return false
+	}
+	plain, err := os.Stat(split)
+	if err != nil {
+		return false
+	}
+	packed, err := os.Stat(from)
+	return err == nil && (plain.Size() >= headBytes || plain.ModTime().Equal(packed.ModTime())) && f.startsWith(from, split)
 }
 
 // hasBegun reports whether a split has been opened.

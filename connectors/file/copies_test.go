@@ -1,6 +1,7 @@
 package file
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -52,4 +53,49 @@ func TestARotatedCopyWaitsForTheTruncation(t *testing.T) {
 			time.Sleep(copyGrace)
 		}
 	})
+}
+
+// After gunzip, a file's rows were read again.
+func TestAFileIsListedWhileItIsDecompressed(t *testing.T) {
+	for _, readAs := range []string{"a.log", "a.log.gz"} {
+		for _, name := range []string{"a.log", "a.log.1"} {
+			for _, text := range []string{"one\n", numberedText(5000)} {
+				r := newRuns(t, "*")
+				put(t, r.dir, "a.log", text)
+				if readAs == "a.log" {
+					r.run()
+				}
+				r.rename("a.log", name)
+				r.compress(name)
+				r.run()
+				packed, err := os.Stat(r.file(name + ".gz"))
+				r.must(err)
+				when := fmt.Sprintf("%s as %s, %d bytes:", readAs, name, len(text))
+				for n := 0; n < len(text); n += 8192 {
+					put(t, r.dir, name, text[:n])
+					r.expectRun(when+" meanwhile", "")
+				}
+				put(t, r.dir, name, text)
+				r.must(os.Chtimes(r.file(name), packed.ModTime(), packed.ModTime()))
+				r.expectRun(when+" beside the original", "")
+				r.must(os.Remove(r.file(name + ".gz")))
+				r.expectRun(when+" without the original", "")
+				r.write(name, "more")
+				r.expectRun(when+" after it grew", "more")
+			}
+		}
+	}
+}
+
+// A rotated file that was being compressed was read in both forms.
+func TestACompressedCopyIsNoSuccessor(t *testing.T) {
+	r := newRuns(t, "a.log")
+	r.write("a.log", "one")
+	r.run()
+	r.rename("a.log", "a.log.2")
+	put(t, r.dir, "a.log.2.gz", zipped("one\n"))
+	r.write("a.log.1", "two")
+	put(t, r.dir, "a.log.1.gz", zipped("two\n"))
+	r.write("a.log", "three")
+	r.expectRun("after two rotations", "two three")
 }

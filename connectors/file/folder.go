@@ -15,16 +15,18 @@ import (
 
 // folder is a lazily loaded listing of the directory of a file being read.
 type folder struct {
-	dir        string
-	probeCache *probeCache
-	listed     bool
-	entries    []fs.DirEntry // by name; none if the folder cannot be read
-	inodes     map[uint64]string
+	dir     string
+	source  *source
+	listed  bool
+	entries []fs.DirEntry // by name; none if the folder cannot be read
+	inodes  map[uint64]string
+	within  []*folder           // see subfolders
+	seen    map[string]occupant // by path; nil outside reader.choose
 }
 
 // folderOf returns the folder that contains path.
 func (s *source) folderOf(path string) *folder {
-	return &folder{dir: filepath.Dir(path), probeCache: &s.probeCache}
+	return &folder{dir: filepath.Dir(path), source: s}
 }
 
 func (f *folder) list() []fs.DirEntry {
@@ -43,24 +45,33 @@ type sibling struct {
 
 // rotations returns the files whose names mark them as rotated versions of path, oldest first.
 func (f *folder) rotations(path string, is func(base, name string) (string, bool)) []sibling {
+	var found []sibling
+	for _, name := range f.rotatedNames(path, is) {
+		other := filepath.Join(f.dir, name)
+		f.see(other)
+		if info, err := os.Lstat(other); err == nil {
+			found = append(found, sibling{other, info})
+		}
+	}
+	slices.SortStableFunc(found, func(a, b sibling) int { return older(filepath.Base(path), a, b) })
+	return found
+}
+
+// rotatedNames returns the sorted names of those files.
+func (f *folder) rotatedNames(path string, is func(base, name string) (string, bool)) (names []string) {
 	base := filepath.Base(path)
 	stem := strings.TrimSuffix(base, filepath.Ext(base))
 	entries := f.list()
 	first := sort.Search(len(entries), func(i int) bool { return entries[i].Name() >= stem })
-	var found []sibling
 	for _, e := range entries[first:] {
 		if !strings.HasPrefix(e.Name(), stem) {
 			break
 		}
-		if _, ok := is(base, e.Name()); !ok || !e.Type().IsRegular() {
-			continue
-		}
-		if info, err := e.Info(); err == nil {
-			found = append(found, sibling{filepath.Join(f.dir, e.Name()), info})
+		if _, ok := is(base, e.Name()); ok && e.Type().IsRegular() {
+			names = append(names, e.Name())
 		}
 	}
-	slices.SortStableFunc(found, func(a, b sibling) int { return older(base, a, b) })
-	return found
+	return names
 }
 
 // rotationOf reports whether name is a rotated name of base and returns the added part: 2 for
@@ -157,6 +168,26 @@ func (f *folder) moved(path string, id identity, alike bool) (string, bool) {
 			return s.path, true
 		}
 	}
+	return f.decompressed(path, id)
+}
+
+// decompressed looks for what gunzip has made of the file at path, among the pattern's files that no split has begun.
+func (f *folder) decompressed(path string, id identity) (string, bool) {
+	plain := textform.TrimCompressedExt(path)
+	if plain == path {
+		return "", false
+	}
+	is := func(other string) bool {
+		return f.source.hasOwnSplit(other) && !f.source.hasBegun(other) && f.holds(other, id)
+	}
+	if is(plain) {
+		return plain, true
+	}
+	for _, s := range f.rotations(plain, laterNameOf) {
+		if !isCompressedName(s.path) && s.info.ModTime().UnixMicro() == id.mtime && is(s.path) {
+			return s.path, true
+		}
+	}
 	return "", false
 }
 
@@ -185,7 +216,8 @@ func isRotation(path, other string) bool {
 
 // holds reports whether the file at path starts with the bytes that id describes.
 func (f *folder) holds(path string, id identity) bool {
-	return f.probeCache.ask(path, probeKey{id: id}, func(in *input) bool { return id.matches(in) })
+	f.see(path)
+	return f.source.probeCache.ask(path, probeKey{id: id}, func(in *input) bool { return id.matches(in) })
 }
 
 // hasMore reports whether a file has content after a position.
@@ -194,7 +226,7 @@ func (f *folder) hasMore(path string, at position) bool {
 	if at.cut > 0 {
 		read = at.file.read
 	}
-	return f.probeCache.ask(path, probeKey{id: at.file, behind: read + 1}, func(in *input) bool { return readFull(in, make([]byte, 1), read) })
+	return f.source.probeCache.ask(path, probeKey{id: at.file, behind: read + 1}, func(in *input) bool { return readFull(in, make([]byte, 1), read) })
 }
 
 // probeCache caches checks on compressed files, because each one requires decompression.
@@ -247,13 +279,13 @@ func (u *probeCache) ask(path string, key probeKey, answer func(*input) bool) bo
 }
 
 // between returns the rotated versions of path that are newer than from, excluding path itself. If
-// from is "", it returns those modified after mtime.
+// from is "", it returns those modified after mtime. It omits the second form of a file that is being compressed or decompressed.
 func (f *folder) between(path, from string, mtime int64) []string {
 	rotations := f.rotations(path, rotationOf)
 	after := slices.IndexFunc(rotations, func(s sibling) bool { return s.path == from }) + 1
 	var found []string
 	for _, s := range rotations[after:] {
-		if after > 0 || s.info.ModTime().UnixMicro() > mtime {
+		if (after > 0 || s.info.ModTime().UnixMicro() > mtime) && !f.isSecondForm(s.path, from, rotations) {
 			found = append(found, s.path)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/zeebo/xxh3"
+
+	"github.com/millrace/millrace/connectors/internal/textform"
 )
 
 // The position of a file that is gone is forgotten, or a pattern would collect them for ever. But a file can come
@@ -15,7 +17,7 @@ import (
 //
 //  1. A file is deleted if its folder shows that. Any other is only absent: its volume may not be mounted.
 //  2. The newest of each kind keep their positions, and so do all absent ones while the pattern matches nothing.
-//  3. A summary counts the lines of the others, for replays, and recognizes the last of them by path and time.
+//  3. A summary counts the lines of the others, for replays, and recognizes the last of them by path and content.
 //  4. A file that it recognizes gets a position again, at its end.
 const (
 	keptDeleted = 32
@@ -27,24 +29,30 @@ const (
 
 // summary stands for the files that a source has forgotten. It is committed as a position:
 //
-//	version  files  lines  hashes
-//	1 byte   8      8      8 each
+//	version  files  lines  prints
+//	1 byte   8      8      16 each
 type summary struct {
 	files, lines int64
-	hashes       []uint64 // of up to maxSummed files that were read to their ends, oldest first; see hashOfFile
+	prints       []fingerprint // of up to maxSummed files that were read to their ends, oldest first
+}
+
+// fingerprint recognizes the text that was read at a path.
+type fingerprint struct {
+	hash   uint64 // the path in the upper bits, which spare opening most files, and the text in contentBits
+	length int64
 }
 
 const summaryVersion = 5
 
 func parseSummary(b []byte) (s summary, ok bool) {
-	if len(b) < 17 || len(b)%8 != 1 || b[0] != summaryVersion {
+	if len(b) < 17 || len(b)%16 != 1 || b[0] != summaryVersion {
 		return s, false
 	}
 	b = b[1:]
 	s.files = int64(next(&b))
 	s.lines = int64(next(&b))
 	for len(b) > 0 {
-		s.hashes = append(s.hashes, next(&b))
+		s.prints = append(s.prints, fingerprint{next(&b), int64(next(&b))})
 	}
 	return s, true
 }
@@ -52,19 +60,20 @@ func parseSummary(b []byte) (s summary, ok bool) {
 func (s summary) bytes() []byte {
 	b := binary.BigEndian.AppendUint64([]byte{summaryVersion}, uint64(s.files))
 	b = binary.BigEndian.AppendUint64(b, uint64(s.lines))
-	for _, hash := range s.hashes[max(0, len(s.hashes)-maxSummed):] {
-		b = binary.BigEndian.AppendUint64(b, hash)
+	for _, p := range s.prints[max(0, len(s.prints)-maxSummed):] {
+		b = binary.BigEndian.AppendUint64(b, p.hash)
+		b = binary.BigEndian.AppendUint64(b, uint64(p.length))
 	}
 	return b
 }
 
-// add counts the files that a split has read up to a position, unless they were forgotten before. counted is sorted.
-func (s *summary) add(path string, position []byte, counted []uint64) {
+// add counts the files that a split has read up to a position, unless they were forgotten before. counted is from byPath.
+func (s *summary) add(path string, position []byte, counted map[uint64]fingerprint) {
 	h, at, _ := parseCommitted(position) // byPath has parsed it
 	if at.isEnd() && !at.isStart() {
-		hash := hashOfFile(path, at.file.mtime, at.file.head)
-		s.hashes = append(s.hashes, hash)
-		if _, again := slices.BinarySearch(counted, hash); again && len(h.ends) == 0 {
+		p := fingerprint{hashOfPath(path) | hashOfText(at.file), at.file.read}
+		s.prints = append(s.prints, p)
+		if counted[hashOfPath(path)] == p && len(h.ends) == 0 {
 			return
 		}
 	}
@@ -75,12 +84,29 @@ func (s *summary) add(path string, position []byte, counted []uint64) {
 	}
 }
 
-// hashOfFile has the path and time in its upper bits, which spare opening most files, and the content in the rest.
-func hashOfFile(path string, mtime int64, head uint64) uint64 {
-	return xxh3.HashStringSeed(path, uint64(mtime))&^contentBits | head&contentBits
+// byPath returns the newest fingerprint for each hashOfPath.
+func (s summary) byPath() map[uint64]fingerprint {
+	prints := make(map[uint64]fingerprint, len(s.prints))
+	for _, p := range s.prints {
+		prints[p.hash&^contentBits] = p
+	}
+	return prints
 }
 
-const contentBits = 1<<24 - 1
+const (
+	contentBits   = 1<<24 - 1
+	compressedBit = 1 << 24 // in which alone the hashes of a.log and a.log.gz differ
+)
+
+func hashOfPath(path string) uint64 {
+	hash := xxh3.HashString(textform.TrimCompressedExt(path)) &^ (compressedBit | contentBits)
+	if isCompressedName(path) {
+		hash |= compressedBit
+	}
+	return hash
+}
+
+func hashOfText(id identity) uint64 { return (id.head ^ id.tail>>32) & contentBits }
 
 // findGone chooses the splits to forget among those that have no file left.
 func (s *source) findGone(missing []string, anyMatch bool, folders func(string) *folder) {
@@ -130,8 +156,8 @@ func (s *source) Gone() (splits []string, position []byte) {
 	}
 	committed, _ := s.progress()
 	all := s.summary
-	all.hashes = slices.Clone(all.hashes)
-	counted := slices.Sorted(slices.Values(all.hashes))
+	all.prints = slices.Clone(all.prints)
+	counted := all.byPath()
 	for _, path := range s.gone {
 		all.add(path, committed[path], counted)
 		splits = append(splits, s.names.idOf(path))

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,19 +80,37 @@ func (r *reader) start(at position) error {
 		}
 		return r.enter(r.path, at)
 	}
-	files := r.source.folderOf(r.path)
-	if found, ok := files.find(r.path, at.file); ok {
-		return r.enter(found, at)
+	_, err = r.choose(func(files *folder) (bool, error) { return r.resume(files, at) })
+	return err
+}
+
+// resume opens the file of a position or, if that is gone, its successor. It reports whether there is either.
+func (r *reader) resume(files *folder, at position) (bool, error) {
+	wasClosed := r.source.closesFiles()
+	found, ok := files.find(r.path, at.file)
+	if !ok && wasClosed && at.file.read == 0 && files.seen[r.path].inode == at.file.inode && !isReused(r.path, at.file) {
+		wasClosed = false // it has got its first rows
 	}
+	if !ok && wasClosed {
+		found, ok = r.source.findClosed(files, r.path, at.file)
+	}
+	if ok {
+		return true, r.enterFound(files, found, at)
+	}
+	info, err := os.Stat(r.path)
 	if err != nil && !r.source.follow && !r.source.isSharing() {
-		return err
+		return false, cmp.Or(files.check(r.path), err)
 	}
 	r.at = at
-	if !r.source.wasReplaced(at, info) {
+	on, err := r.enterNext(files, "", at.file)
+	switch {
+	case err != nil:
+	case r.source.wasReplaced(at, info) || wasClosed && at.file.read == 0:
+		r.source.reportUnreadable(files, r.path, at.file)
+	default:
 		r.lost(at.file)
 	}
-	_, err = r.enterNext(files, "", at.file)
-	return err
+	return on, err
 }
 
 func (r *reader) newDecoder() (err error) {
@@ -136,6 +155,15 @@ func (r *reader) startOld(at position) error {
 // enter opens the file at path and resumes at the position.
 func (r *reader) enter(path string, at position) error {
 	in, err := openInput(path)
+	if err != nil {
+		return err
+	}
+	return r.begin(in, at)
+}
+
+// enterFound is enter for a file that was found in a listing.
+func (r *reader) enterFound(files *folder, path string, at position) error {
+	in, err := files.open(path)
 	if err != nil {
 		return err
 	}

@@ -3,40 +3,49 @@ package file
 import (
 	"errors"
 	"maps"
-	"os"
-	"slices"
 
 	"github.com/millrace/millrace/connectors"
 )
 
-// returned is a forgotten file that is back, as it was when the summary recognized it.
-type returned struct {
-	file identity
-	end  int64 // of its content; 0 if it is compressed, since listing would have to read all of it
-}
-
-// noteReturned finds such files, and remembers them until their splits have committed a position.
+// noteReturned finds the forgotten files that are back, and remembers them until their splits have committed a position.
 func (s *source) noteReturned(matches []match) {
-	if len(s.summary.hashes) == 0 && len(s.returned) == 0 {
+	if len(s.summary.prints) == 0 && len(s.returned) == 0 {
 		return
 	}
 	committed, _ := s.progress()
-	back, folders := map[string]returned{}, s.folders()
+	back, folders := map[string]identity{}, s.folders()
 	for path, r := range s.returned {
 		if !committed.isUnread(path) {
 			continue
 		}
-		if _, ok := folders(path).find(path, r.file); ok {
+		if _, ok := folders(path).find(path, r); ok {
 			back[path] = r
 		}
 	}
-	hashes := slices.Sorted(slices.Values(s.summary.hashes))
+	s.setReturned(back)
+	back = maps.Clone(back)
+	prints := s.summary.byPath()
 	var news []string
+	var holders map[string]string
 	for _, m := range matches {
 		if _, known := back[m.path]; known || !committed.isUnread(m.path) {
 			continue
 		}
-		if r, ok := recognize(m, hashes); ok {
+		name := hashOfPath(m.path)
+		p, ok := prints[name]
+		if !ok {
+			p, ok = prints[name^compressedBit]
+		}
+		if !ok {
+			continue
+		}
+		if holders == nil {
+			holders = s.holdersOf(matches, folders)
+		}
+		if holders[m.path] != "" || s.isCopy(m, matches) || s.isDecompressed(m, matches, holders) {
+			continue // it came back earlier, under another name
+		}
+		if r, ok := recognize(m, p); ok {
 			back[m.path] = r
 			news = append(news, m.path)
 		}
@@ -44,11 +53,17 @@ func (s *source) noteReturned(matches []match) {
 	if len(news) > 0 {
 		s.logger.Warn("files that were deleted are back, and their rows are not read again; to read one again, copy it to a new name", "files", len(news), "file", news[0])
 	}
+	s.setReturned(back)
+}
+
+// setReturned publishes the returned files, which the caller must not change afterwards.
+func (s *source) setReturned(back map[string]identity) {
+	committed, _ := s.progress()
 	if len(back) > 0 {
 		committed = maps.Clone(committed)
 	}
 	for path, r := range back { // the split keeps its file if that is rotated before its turn
-		committed[path] = position{file: r.file}.bytes()
+		committed[path] = position{file: r}.bytes()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -62,28 +77,18 @@ func (p positions) isUnread(split string) bool {
 	return at.isStart() && len(h.ends) == 0
 }
 
-// recognize looks for a match among the sorted hashes of a summary.
-func recognize(m match, hashes []uint64) (r returned, ok bool) {
-	name := hashOfFile(m.path, m.mtime(), 0)
-	if i, _ := slices.BinarySearch(hashes, name); i == len(hashes) || hashes[i]&^contentBits != name {
-		return r, false
-	}
+// recognize returns the identity of the text of a fingerprint, if the match starts with it.
+func recognize(m match, p fingerprint) (id identity, ok bool) {
 	in, err := openInput(m.path)
 	if err != nil {
-		return r, false
+		return id, false
 	}
 	defer in.Close()
-	if _, plain := in.content.(*os.File); plain {
-		r.end = m.size
-		r.file, ok = identify(in, m.size)
-	} else {
-		r.file, ok = identifyHead(in)
-	}
-	r.file.inode = m.inode
-	r.file.birthTime = in.birthTime
-	r.file.mtime = m.mtime()
-	_, found := slices.BinarySearch(hashes, hashOfFile(m.path, m.mtime(), r.file.head))
-	return r, ok && found
+	id, ok = identify(in, p.length)
+	id.inode = m.inode
+	id.birthTime = in.birthTime
+	id.mtime = m.mtime()
+	return id, ok && hashOfText(id) == p.hash&contentBits
 }
 
 // identifyHead computes the identity of up to headBytes of a file.
@@ -101,7 +106,7 @@ func (s *source) skipReturned(split string, start position) (position, error) {
 	if !ok {
 		return start, nil
 	}
-	path, ok := s.folderOf(split).find(split, back.file)
+	path, ok := s.folderOf(split).find(split, back)
 	if !ok {
 		return start, nil
 	}
@@ -112,7 +117,7 @@ func (s *source) skipReturned(split string, start position) (position, error) {
 	if err != nil {
 		return start, err
 	}
-	in.limit = back.end
+	in.limit = back.read
 	alone := &source{sourceOptions: s.sourceOptions, logger: s.logger}
 	alone.follow = false
 	r := &reader{source: alone, path: split, textReader: textReader{in: in, shrink: shrinkFor(s.splits.Load())}, finding: true}

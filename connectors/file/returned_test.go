@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"testing"
+	"time"
 )
 
 // forget replaces all positions with a summary, as if their files had been away.
@@ -41,6 +42,27 @@ func TestForgottenFilesGetTheirPositionsBack(t *testing.T) {
 	r.write("grows", "g")
 	r.compress("packed")
 	r.expectRun("after they changed", "f g")
+}
+
+// Only a file with its old modification time was recognized.
+func TestForgottenFilesChangeWhileTheyAreAway(t *testing.T) {
+	r := newRuns(t, "*")
+	for _, name := range []string{"copied", "grown", "packed", "reused", "unpacked"} {
+		r.write(name, name)
+	}
+	r.compress("unpacked")
+	r.run()
+	r.forget()
+	r.later("copied", time.Hour)
+	r.write("grown", "more")
+	r.compress("packed")
+	put(t, r.dir, "reused", "another\n")
+	r.must(os.Remove(r.file("unpacked.gz")))
+	r.write("unpacked", "unpacked")
+	r.expectRun("after their return", "more another")
+	r.write("copied", "last")
+	r.compress("copied")
+	r.expectRun("after a rotation", "last")
 }
 
 func TestReturnedFilesChangeBeforeTheirTurn(t *testing.T) {

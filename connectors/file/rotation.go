@@ -1,9 +1,13 @@
 package file
 
 import (
+	"bytes"
+	"errors"
 	"io/fs"
 	"os"
 	"time"
+
+	"github.com/millrace/millrace/connectors"
 )
 
 // advance continues at the end of a file with its successor, if any: the next rotated file or the
@@ -28,27 +32,25 @@ func (r *reader) advance(cut bool) (bool, error) {
 		return false, err
 	}
 	if r.in == nil {
-		return r.enterNext(r.source.folderOf(r.path), "", r.at.file)
+		return r.choose(func(files *folder) (bool, error) { return r.enterNext(files, "", r.at.file) })
 	}
 	if !cut && (os.SameFile(info, r.in.info) || r.source.follow && !r.graceElapsed(info)) {
 		return false, nil
 	}
+	return r.choose(func(files *folder) (bool, error) { return r.leave(files, cut) })
+}
+
+// leave is advance for an open file that has been replaced or cut.
+func (r *reader) leave(files *folder, cut bool) (bool, error) {
 	at, err := parsePosition(r.position())
 	if err != nil {
 		return false, err
 	}
-	files := r.source.folderOf(r.path)
 	found, ok := files.find(r.path, at.file)
-	if !ok { // a further rotation may have outdated the listing
-		files = r.source.folderOf(r.path)
-		found, ok = files.find(r.path, at.file)
-	}
 	switch {
 	case ok && (cut || !r.reads(found)):
-		return true, r.enter(found, at) // a copy, which may have more content
-	case cut:
-		r.lost(at.file)
-	case !r.last:
+		return true, r.enterFound(files, found, at) // a copy, which may have more content
+	case !cut && !r.last:
 		if r.over && at.cut > 0 { // the unterminated line may have grown
 			err = r.begin(r.in, at)
 		}
@@ -56,10 +58,16 @@ func (r *reader) advance(cut bool) (bool, error) {
 		return true, err
 	}
 	on, err := r.enterNext(files, found, at.file)
-	if cut && !ok && !on && err == nil {
-		return true, r.switchTo(files, r.path, at.past) // emptied, by hand perhaps
+	if !cut || err != nil {
+		return on, err
 	}
-	return on, err
+	if !on {
+		err = r.switchTo(files, r.path, at.past) // emptied, by hand perhaps
+	}
+	if err == nil {
+		r.lost(at.file)
+	}
+	return true, err
 }
 
 // switchTo adds the current file to the history and starts the file at path.
@@ -68,12 +76,26 @@ func (r *reader) switchTo(files *folder, path string, past []identity) error {
 	if err != nil {
 		return err
 	}
-	in, err := openInput(path)
+	in, err := files.open(path)
 	if err != nil {
 		return err
 	}
-	r.history.add(end, len(files.rotations(r.path, laterNameOf)))
-	return r.begin(in, position{past: past})
+	head := make([]byte, headBytes)
+	n, _ := in.ReadAt(head, 0) // begin reports an error
+	if err := files.check(r.path); err != nil {
+		return errors.Join(err, in.Close())
+	}
+	r.history.add(end, len(files.rotatedNames(r.path, laterNameOf)))
+	err = r.begin(in, position{past: past})
+	if _, plain := in.content.(*os.File); err == nil && plain && n > 0 && !stillStarts(in, head[:n]) {
+		return connectors.Transient(errReplaced) // copied and truncated, perhaps before the first read
+	}
+	return err
+}
+
+func stillStarts(in *input, head []byte) bool {
+	now := make([]byte, len(head))
+	return readFull(in, now, 0) && bytes.Equal(now, head)
 }
 
 // reads reports whether path refers to the open file.
@@ -113,11 +135,8 @@ func (r *reader) enterNext(files *folder, from string, id identity) (bool, error
 	if err != nil {
 		return false, err
 	}
-	if from != "" && id.read > 0 && !files.holds(from, id) {
-		return false, nil // it was rotated again meanwhile, so the paths name other files
-	}
 	for _, path := range paths {
-		if info, err := os.Stat(path); err == nil && info.Size() == 0 {
+		if !files.seen[path].filled || path == r.path && files.isRestored(path, from) {
 			continue
 		}
 		if path != r.path && r.source.hasOwnSplit(path) {
@@ -126,9 +145,7 @@ func (r *reader) enterNext(files *folder, from string, id identity) (bool, error
 		if holder, ok := holders[path]; ok && holder != r.path {
 			continue
 		}
-		if err := r.switchTo(files, path, past); !isMissing(err) {
-			return err == nil, err
-		}
+		return true, r.switchTo(files, path, past)
 	}
-	return false, nil
+	return false, files.check(r.path)
 }

@@ -23,6 +23,7 @@ func (s *source) BeginSharing() (stop func()) {
 		s.paused = paused
 	}
 	set(positions{})
+	s.hasShared.Store(true)
 	return func() { set(nil) }
 }
 
@@ -31,6 +32,9 @@ func (s *source) isSharing() bool {
 	defer s.mu.Unlock()
 	return s.paused != nil
 }
+
+// closesFiles reports whether followed files have been closed since the source was created.
+func (s *source) closesFiles() bool { return s.follow && s.hasShared.Load() }
 
 // Version returns a hash of the metadata of the file at a split's path, and of its own file if that was renamed. It is 0
 // if there is neither. Epochs commit it.
@@ -134,18 +138,26 @@ func (s *source) leftSinceListing(path string, info fs.FileInfo) (inode uint64, 
 // startLeft follows such a file if it was rotated. Otherwise Read decides about the one that is at the path now, which
 // another split may have read.
 func (r *reader) startLeft(inode uint64, replaced bool) error {
-	switch found, ok := r.source.folderOf(r.path).byInode(inode); {
-	case ok && r.source.hasOwnSplit(found):
-	case ok && isRotation(r.path, found):
-		return r.enter(found, position{})
-	case !replaced:
-		r.source.logger.Warn("a file is gone before it could be read; keep files until they have been read", "file", r.path)
-	}
-	return nil
+	_, err := r.choose(func(files *folder) (bool, error) {
+		found, ok := files.byInode(inode)
+		switch {
+		case ok && r.source.hasOwnSplit(found):
+			return false, nil
+		case ok && isRotation(r.path, found):
+			files.seen[found] = occupant{inode: inode}
+			return true, r.enterFound(files, found, position{})
+		}
+		err := files.check(r.path)
+		if err == nil && !replaced {
+			r.source.logger.Warn("a file is gone before it could be read; keep files until they have been read", "file", r.path)
+		}
+		return false, err
+	})
+	return err
 }
 
-// wasReplaced reports whether another file has taken the place of one that was followed to its end and closed. With an
-// open file that is no loss either.
+// wasReplaced reports whether another file has taken the place of one that was followed to its end and closed. That is how
+// files are published, and nothing shows whether the old one had grown, so it is not reported as a loss.
 func (s *source) wasReplaced(at position, info fs.FileInfo) bool {
 	return s.follow && at.isEnd() && inodeOf(info) != at.file.inode && s.isSharing()
 }

@@ -47,7 +47,8 @@ type source struct {
 	logger  *slog.Logger
 	record  []string // the metadata columns to produce
 
-	splits atomic.Int64 // the number that Splits listed last
+	splits    atomic.Int64 // the number that Splits listed last
+	hasShared atomic.Bool  // an execution has closed finished files
 
 	// choosing makes checking that a file is unclaimed and claiming it atomic.
 	choosing sync.Mutex
@@ -58,7 +59,7 @@ type source struct {
 	pipes     map[string]*pipe    // guarded by mu; by path
 	renamed   map[string]string   // guarded by mu; by split, where its file is if not at its path
 	unopened  map[string]uint64   // guarded by mu; by split without a position, the inode that was listed
-	returned  map[string]returned // guarded by mu; by split without a position; replaced, never changed
+	returned  map[string]identity // guarded by mu; by split without a position, what was read before it was forgotten; replaced, never changed
 	// paused is guarded by mu, and holds the positions of the splits that the execution has closed. It is nil unless
 	// they share tasks.
 	paused positions
@@ -140,6 +141,7 @@ func (s *source) Splits(context.Context) ([]connectors.Split, error) {
 		if err != nil {
 			return nil, err
 		}
+		sortMatches(matches)
 		s.noteReturned(matches)
 		if paths = s.unread(matches); len(paths) == 0 {
 			paths = []string{s.target}
@@ -201,6 +203,10 @@ func matchOf(path string, info fs.FileInfo) match {
 // mtime returns the time as an identity has it.
 func (m match) mtime() int64 { return time.Unix(0, m.modifiedNs).UnixMicro() }
 
+func sortMatches(matches []match) {
+	slices.SortFunc(matches, func(a, b match) int { return strings.Compare(a.path, b.path) })
+}
+
 // findMatch searches matches that are sorted by path.
 func findMatch(matches []match, path string) (int, bool) {
 	return slices.BinarySearchFunc(matches, path, func(m match, path string) int { return strings.Compare(m.path, path) })
@@ -248,7 +254,7 @@ func (s *source) unread(matches []match) []string {
 	holders := s.holdersOf(matches, folders)
 	paths := make([]string, 0, len(matches))
 	for _, m := range matches {
-		if holder, held := holders[m.path]; holder == m.path || !held && !s.isCopy(m, matches) {
+		if holder, held := holders[m.path]; holder == m.path || !held && !s.isCopy(m, matches) && !s.isDecompressed(m, matches, holders) {
 			paths = append(paths, m.path)
 		}
 	}
@@ -290,6 +296,14 @@ const goneAfter = 10 * time.Second
 // hasMore reports whether a split's file was renamed before its end was read.
 func (s *source) hasMore(split string, at position, files *folder) bool {
 	path, ok := files.find(split, at.file)
+	since, known := s.missingSince[split]
+	if !ok && s.closesFiles() && at.file != (identity{}) && (!known || time.Since(since) < goneAfter) {
+		if path, ok = s.findClosed(files, split, at.file); ok {
+			s.foundAt(split, path)
+		} else if !known {
+			s.reportUnreadable(files, split, at.file)
+		}
+	}
 	return ok && files.hasMore(path, at)
 }
 
@@ -330,7 +344,7 @@ func (s *source) holdersOf(matches []match, folders func(string) *folder) map[st
 	splits := slices.AppendSeq(make([]string, 0, len(committed)+len(claims)+len(paused)), maps.Keys(committed))
 	splits = slices.AppendSeq(slices.AppendSeq(splits, maps.Keys(claims)), maps.Keys(paused))
 	slices.Sort(splits)
-	slices.SortFunc(matches, func(a, b match) int { return strings.Compare(a.path, b.path) })
+	sortMatches(matches)
 	holders, inPlace := map[string]string{}, make([]bool, len(matches))
 	hold := func(path, split string, ok bool) {
 		i, matched := findMatch(matches, path)
