@@ -128,6 +128,14 @@ sinks:
 		expect(renewed, "202 200 403")
 		return holdsAll(seen.String(), "/lookup/"+renewed+" "+renewed, "/sink/"+renewed+" "+renewed) == nil
 	})
+
+	// The connectors' warnings went to slog's default logger.
+	renewFile(t, token, "")
+	renewFile(t, certs+"/server.key", "")
+	b.waitFor(t, "warnings in the run's own log", func() bool {
+		expect(renewed, "202 200 403")
+		return holdsAll(b.stderr.String(), "pipeline=p from=RENEWED_FILE", certs+"/server.") == nil
+	})
 }
 
 // consume --share exited if the server had a new password before its file.

@@ -19,7 +19,7 @@ import (
 //   - a mapping, where the only field is the primary one and itself holds a
 //     mapping with user-chosen keys (`map: {total: price * n}`): that field's value.
 func (f *file) config(fields []spec.Field, t *tree, at spec.Pos, what string) spec.Config {
-	c := spec.Config{Pos: at, Values: make(map[string]spec.Value, len(fields))}
+	c := spec.Config{Pos: at, Values: make(map[string]spec.Value, len(fields)), Logger: f.files.logger()}
 	given := map[string]*tree{}
 	primary := primaryField(fields)
 	misspelt := map[string]bool{}

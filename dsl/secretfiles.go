@@ -3,6 +3,7 @@ package dsl
 import (
 	"bytes"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -22,7 +23,8 @@ const keptRenewals = 16
 //  2. The graphs that are parsed again under other rules share it, and so have the same first values.
 //  3. All of them hide a renewed value before a connector gets it.
 type secretFiles struct {
-	hidden atomic.Pointer[redactor] // of renewed
+	hidden atomic.Pointer[redactor]    // of renewed
+	target atomic.Pointer[slog.Logger] // see Graph.SetLogger
 
 	mu      sync.Mutex
 	byName  map[string]*secretFile
@@ -39,7 +41,7 @@ func (s *secretFiles) open(name, path string) (string, error) {
 	if known := s.named(name); known != nil {
 		return known.first, nil
 	}
-	value, err := renew.New(name+fileSuffix, nil, func(in *renew.Inputs) (string, error) { return readSecret(in, path) })
+	value, err := renew.New(name+fileSuffix, s.logger(), func(in *renew.Inputs) (string, error) { return readSecret(in, path) })
 	if err != nil {
 		return "", err
 	}

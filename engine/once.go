@@ -89,6 +89,7 @@ func (o *OnceOptions) checkSources() error {
 // newPrivateShard returns a shard with temporary state that belongs to no worker.
 func (o *Options) newPrivateShard() *shard.Shard {
 	o.setDefaults()
+	o.Graph.SetLogger(o.Logger)
 	progress := monitor.NewProgress(o.Graph, o.Logger)
 	return shard.New(shard.Options{
 		Plan: plan.NewTemporary(o.Graph), Client: client.New(o.Cluster, client.Options{Logger: o.Logger}), Logger: o.Logger, Progress: progress,

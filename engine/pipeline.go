@@ -108,6 +108,7 @@ type Pipeline struct {
 func Open(o Options) (*Pipeline, error) {
 	o.complete(context.Background())
 	p := o.newPipeline()
+	o.Graph.SetLogger(p.shard.Logger)
 	if err := p.shard.Open(); err != nil {
 		p.reportUnopened(err)
 		return nil, errors.Join(err, p.Close())

@@ -12,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"slices"
@@ -46,6 +47,8 @@ type Options struct {
 	// Transport, if not nil, answers the requests in place of the network. A *codec.SetupError that it
 	// returns reaches the caller.
 	Transport http.RoundTripper
+	// Logger reports changes to the files; nil means that warnings go to slog.Default().
+	Logger *slog.Logger
 }
 
 // Client implements codec.Registry.
@@ -70,7 +73,7 @@ func New(o Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	web, err := netconf.TLS{CA: o.CA, Cert: o.Cert, Key: o.Key}.HTTPClient("")
+	web, err := netconf.TLS{CA: o.CA, Cert: o.Cert, Key: o.Key, Logger: o.Logger}.HTTPClient("")
 	if setup, ok := errors.AsType[*codec.SetupError](err); ok {
 		setup.Problem = strings.ReplaceAll(setup.Problem, "tls.", "--registry-")
 		return nil, setup

@@ -23,7 +23,7 @@ func newLogin(next http.RoundTripper, user *url.Userinfo, o Options) (_ *login, 
 	inURL, _ := user.Password()
 	l := &login{next, user.Username(), renew.Fixed(cmp.Or(o.Password, inURL))}
 	if o.PasswordFile != "" {
-		if l.password, err = renew.Password(o.PasswordFile, nil); err != nil {
+		if l.password, err = renew.Password(o.PasswordFile, o.Logger); err != nil {
 			return nil, fmt.Errorf("--registry-password-file: %w", err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
@@ -32,6 +33,7 @@ var TLSField = spec.Field{Name: "tls", Type: spec.Mapping, Doc: "the certificate
 type TLS struct {
 	Set                       bool
 	CA, Cert, Key, ServerName string
+	Logger                    *slog.Logger // as in renew.New
 
 	opened *sync.Map // of *renew.TLS by String, so that a connector that reopens keeps the last good files; may be nil
 }
@@ -45,10 +47,10 @@ func (t TLS) String() string {
 func PlanTLS(cfg spec.Config) (TLS, error) {
 	block := cfg.Get(TLSField.Name)
 	if !block.Set || block.Sub == nil {
-		return TLS{opened: &sync.Map{}}, nil // a URL can name files too
+		return TLS{Logger: cfg.Logger, opened: &sync.Map{}}, nil // a URL can name files too
 	}
 	get := func(name string) string { return block.Sub.Get(name).Text }
-	t := TLS{Set: true, CA: get("ca"), Cert: get("cert"), Key: get("key"), ServerName: get("server_name"), opened: &sync.Map{}}
+	t := TLS{Set: true, CA: get("ca"), Cert: get("cert"), Key: get("key"), ServerName: get("server_name"), Logger: cfg.Logger, opened: &sync.Map{}}
 	if (t.Cert == "") != (t.Key == "") {
 		return t, spec.Errorf(block.Pos, "missing-key", "tls needs both cert and key, or neither")
 	}
@@ -73,10 +75,10 @@ func (t TLS) Open(dir string) (_ *renew.TLS, err error) {
 		return known.(*renew.TLS), nil
 	}
 	files := &renew.TLS{ServerName: t.ServerName}
-	if files.Authorities, err = renew.Authorities(t.CA, nil); err != nil {
+	if files.Authorities, err = renew.Authorities(t.CA, t.Logger); err != nil {
 		return nil, &connectors.SetupError{Problem: "tls.ca: " + err.Error(), Fix: "name a PEM file with the authority's certificate"}
 	}
-	if files.Pair, err = renew.KeyPair(t.Cert, t.Key, nil); err != nil {
+	if files.Pair, err = renew.KeyPair(t.Cert, t.Key, t.Logger); err != nil {
 		return nil, &connectors.SetupError{Problem: "tls.cert and tls.key: " + err.Error(), Fix: "name the PEM files of a certificate and its key"}
 	}
 	first, _ := opened.LoadOrStore(t.String(), files)

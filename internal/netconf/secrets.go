@@ -40,7 +40,7 @@ func Database(address string) string {
 // PlanSecrets returns what plan makes of a connector's options, and calls plan again when a file has renewed a
 // secret among them. The options url and endpoint must keep their place. Until then it opens no file.
 func PlanSecrets[T any](cfg spec.Config, place Place, plan func(spec.Config) (T, error)) (*renew.Value[T], error) {
-	return renew.New(cfg.Pos.String(), nil, func(in *renew.Inputs) (none T, _ error) {
+	return renew.New(cfg.Pos.String(), cfg.Logger, func(in *renew.Inputs) (none T, _ error) {
 		r := renewal{in: in, place: place}
 		now := r.config(cfg)
 		if r.err != nil {
@@ -66,7 +66,7 @@ type renewal struct {
 }
 
 func (r *renewal) config(cfg spec.Config) spec.Config {
-	now := spec.Config{Pos: cfg.Pos, Values: map[string]spec.Value{}}
+	now := spec.Config{Pos: cfg.Pos, Values: map[string]spec.Value{}, Logger: cfg.Logger}
 	for name, first := range cfg.Values {
 		v := r.value(first)
 		if (name == "url" || name == "endpoint") && v.Text != first.Text && r.place(v.Text) != r.place(first.Text) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"net/url"
 	"os"
 	"slices"
@@ -32,6 +33,7 @@ type Access struct {
 	// when it answers again.
 	Outage  func(error)
 	Wording Wording
+	Logger  *slog.Logger // for changes to ~/.aws, as in renew.New
 }
 
 // Wording holds the parts of remedies that depend on where users configure the access.

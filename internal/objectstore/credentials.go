@@ -89,7 +89,7 @@ func (a Access) findKeys() (*renew.Value[Keys], error) {
 		return renew.Fixed(keys), nil
 	}
 	profile := credentials.NewFileAWSCredentials("", "") // reads its files at each call, unless it has keys that are yet to expire
-	return renew.New("~/.aws", nil, func(in *renew.Inputs) (Keys, error) {
+	return renew.New("~/.aws", a.Logger, func(in *renew.Inputs) (Keys, error) {
 		keys := renew.Watch(in, func() Keys { return keysOf(profile) })
 		if keys.ID == "" {
 			return keys, &connectors.SetupError{Problem: "found no usable keys for S3 in the environment, or in the profile of ~/.aws", Fix: a.Wording.NoKeys}

@@ -6,6 +6,7 @@ package spec
 import (
 	"cmp"
 	"fmt"
+	"log/slog"
 	"strings"
 	"time"
 )
@@ -133,6 +134,9 @@ type Entry struct {
 type Config struct {
 	Pos    Pos
 	Values map[string]Value
+	// Logger reaches the logger of whatever later runs the pipeline. It is for what a plan keeps, such as a secret that
+	// is read again. It can be nil.
+	Logger *slog.Logger
 }
 
 // Get returns the value of the named field. It panics if the field was not declared.

@@ -59,7 +59,7 @@ func (r *Cluster) NamedRegistry() (codec.Registry, error) {
 	if err := g.check(origin); err != nil || g.url == "" {
 		return nil, err
 	}
-	o := registryclient.Options{URL: g.url, CA: g.ca, Cert: g.pair.Cert, Key: g.pair.Key}
+	o := registryclient.Options{URL: g.url, CA: g.ca, Cert: g.pair.Cert, Key: g.pair.Key, Logger: r.term.Logger()}
 	if g.password.Path != "" && g.secret == nil {
 		var err error
 		if r.registry.secret, err = g.password.follow(nil, r.term.Logger()); err != nil {

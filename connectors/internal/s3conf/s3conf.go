@@ -63,6 +63,7 @@ func planKeys(cfg spec.Config) (objectstore.Keys, error) {
 // Access returns how a connector that runs in env reaches the store.
 func (c Config) Access(env connectors.Env) objectstore.Access {
 	a := c.access
+	a.Logger = env.Logger
 	a.TLS = func() (*renew.TLS, error) { return c.tls.Open(env.Dir) }
 	a.Wording, a.Outage = wording, env.Health().Outage
 	return a
