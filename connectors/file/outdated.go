@@ -16,6 +16,9 @@ import (
 // maxChoices bounds the attempts at one choice.
 const maxChoices = 20
 
+// maxRelisted is up to how many splits each new one can afford to list the pattern again.
+const maxRelisted = 256
+
 var errOutdated = errors.New("it was rotated again while the next file was chosen")
 
 // occupant is the file that has a name. The zero value is none.
@@ -42,6 +45,13 @@ func (r *reader) choose(try func(*folder) (bool, error)) (bool, error) {
 		}
 	}
 	return false, connectors.Transient(errOutdated)
+}
+
+// mayBeTaken reports whether a new split must check that no other has read the file at its path. A rotation during or
+// after the listing can have put one there.
+func (r *reader) mayBeTaken() bool {
+	s := r.source
+	return s.pattern && s.follow && !r.finding && s.splits.Load() <= maxRelisted
 }
 
 // see precedes each look at a file.

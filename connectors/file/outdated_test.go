@@ -52,3 +52,24 @@ func TestARotationDuringTheChoiceOfTheNextFile(t *testing.T) {
 		}
 	}
 }
+
+// A rotation between the listing and the first read gave a new split a file that had been read.
+func TestARotationBeforeANewSplitIsOpened(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRuns(t, "*")
+		r.write("a.log", "read")
+		r.run()
+		r.write("a.log.1", "unread")
+		s := r.source(true)
+		splits, err := s.Splits(t.Context())
+		r.must(err)
+		r.rename("a.log.1", "a.log.2")
+		r.rename("a.log", "a.log.1")
+		in, err := s.Open(t.Context(), splits[1], nil)
+		r.must(err)
+		f := following{r, in, s}
+		defer f.end()
+		f.expect("")
+		r.expectRun("under the new name", "unread")
+	})
+}

@@ -78,6 +78,11 @@ func (r *reader) start(at position) error {
 			r.source.logger.Warn("the file does not exist yet; waiting for it", "file", r.path)
 			return nil
 		}
+		if err == nil && info.Size() > 0 && r.mayBeTaken() {
+			r.at = at
+			_, err = r.advance(false)
+			return err
+		}
 		return r.enter(r.path, at)
 	}
 	_, err = r.choose(func(files *folder) (bool, error) { return r.resume(files, at) })
