@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/millrace/millrace/internal/testwait"
@@ -107,6 +108,7 @@ func (s *folderSite) expectEachRowOnce(after string) {
 
 // openFiles counts the descriptors of files in the folder, on Linux.
 func (s *folderSite) openFiles() (n int) {
+	synctest.Wait() // a listing at this instant opens renamed files briefly
 	links, _ := filepath.Glob("/proc/self/fd/*")
 	for _, link := range links {
 		if path, _ := os.Readlink(link); strings.HasPrefix(path, s.path("")+"/") {
