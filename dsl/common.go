@@ -132,7 +132,7 @@ var optionFields = []spec.Field{
 	{Name: "epoch_min", Type: spec.Duration, Default: "1ms", Min: "1ms", Max: "1m",
 		Doc: "The shortest time between commits while the pipeline keeps up with its input. It also waits as long as a commit takes, but never beyond `epoch_max`. Unless you set it, sustained commits are also limited to ten a second; set `1ms` for the lowest latency."},
 	{Name: "epoch_max", Type: spec.Duration, Default: "200ms", Min: "5ms", Max: "1m",
-		Doc: "The longest time between commits. A pipeline that has caught up with its input commits results sooner, and an idle one nothing. Unless you set it, one that has caught up and has no results commits once a second."},
+		Doc: "The longest time between commits. A pipeline that has caught up with its input commits results sooner, and an idle one nothing. Unless you set it, one that has caught up and has no results commits once a second, and one with a backlog first finishes the rows that it has queued."},
 	{Name: "uncommitted_max_bytes", Type: spec.Size, Default: "64MiB", Min: "64KiB", Max: "4GiB",
 		Doc: "The amount of uncommitted output that triggers a commit."},
 	{Name: "checkpoint", Type: spec.Duration, Default: "10s", Min: "100ms", Max: "10m",

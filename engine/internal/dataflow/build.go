@@ -36,6 +36,7 @@ type Builder struct {
 	readers  findingReaders
 	empty    *emptyRows
 	input    *epochInput // of the open epoch
+	pace     pace
 
 	hasOutput outputFlag
 
@@ -58,7 +59,10 @@ func NewBuilder(ctx context.Context, env Env) *Builder {
 
 // makeStages creates the stages and their inboxes for the given splits.
 func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
-	b.input = newEpochInput(b.env)
+	if b.env.Peers == nil { // among shards, an epoch's time is that of the slowest
+		b.pace = newPace(b.env.PacedTo)
+	}
+	b.input = newEpochInput(b.env, b.pace.limit())
 	feeding, shared := map[*dsl.Node]int{}, &exchange.Budget{Limit: b.env.ExchangeBytes}
 	b.inboxes = shared
 	if shared.Limit != exchange.Unbounded {

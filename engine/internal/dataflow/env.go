@@ -53,8 +53,9 @@ type Env struct {
 	Shard int         // for Quiet
 
 	Isolation     Isolations
-	Wakeup        wait.Signal // the epoch may be ready to end
-	ExchangeBytes int64       // the memory budget of all inboxes
+	Wakeup        wait.Signal   // the epoch may be ready to end
+	ExchangeBytes int64         // the memory budget of all inboxes
+	PacedTo       time.Duration // how long an epoch of a backlog should take, with its barrier; 0 for no limit
 
 	Changefeeds []dsl.Changefeed // none if the sources are replayed, or stand for others
 

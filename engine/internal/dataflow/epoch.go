@@ -113,6 +113,7 @@ type Acks struct {
 	// Elsewhere is Heard.Seen, or nil unless the pipeline is distributed.
 	Elsewhere func(source *dsl.Node) int64
 
+	input     *epochInput
 	nextInput *epochInput // counts what a split reads after it has reported
 }
 

@@ -15,28 +15,29 @@ import (
 // busy machine the splits read many batches before the coordinator runs. So the splits stop by themselves.
 type epochInput struct {
 	limit      int64
+	timely     int64 // see pace
 	held       heldChanges
 	read, rows atomic.Int64
 }
 
 // newEpochInput divides a quarter of the memory at which the state store fails an epoch among the operators.
 // The rest is for cached state, for the spare capacity of tables, and for the last batch.
-func newEpochInput(env Env) *epochInput {
+func newEpochInput(env Env, timely int64) *epochInput {
 	operators := int64(len(env.Plan.Stages))
 	if operators == 0 || env.ExchangeBytes == exchange.Unbounded {
-		return &epochInput{limit: math.MaxInt64}
+		return &epochInput{limit: math.MaxInt64, timely: timely}
 	}
-	return &epochInput{limit: (env.Plan.Graph.Options.StateMemory/2 + 16<<20) / operators, held: newHeldChanges(env)}
+	return &epochInput{limit: (env.Plan.Graph.Options.StateMemory/2 + 16<<20) / operators, timely: timely, held: newHeldChanges(env)}
 }
 
 // next returns the input of the following epoch.
-func (e *epochInput) next() *epochInput {
-	return &epochInput{limit: e.limit, held: e.held.after(e.rows.Load())}
+func (e *epochInput) next(timely int64) *epochInput {
+	return &epochInput{limit: e.limit, timely: timely, held: e.held.after(e.rows.Load())}
 }
 
 func (e *epochInput) full() bool {
 	read := e.read.Load()
-	return read > e.limit || e.held.exceeded(read, e.rows.Load())
+	return read > min(e.limit, e.timely) || e.held.exceeded(read, e.rows.Load())
 }
 
 // InputFull reports whether the splits have read all that the epoch has room for, and wait for its barrier.

@@ -208,8 +208,9 @@ func (ex *Execution) Barrier(e *Epoch) (*Acks, error) {
 
 // BeginBarrier is the first half of Barrier. The splits put no further row into the epoch.
 func (ex *Execution) BeginBarrier(e *Epoch) {
-	ex.build.input = ex.build.input.next()
-	acks := newAcks(ex.parties, ex.build.input)
+	acks := newAcks(ex.parties, ex.build.input.next(ex.build.pace.limit()))
+	acks.input = ex.build.input
+	ex.build.input = acks.nextInput
 	acks.EndFlush = e.EndFlush
 	if acks.splits = len(ex.splits); acks.splits == 0 {
 		close(acks.splitsComplete)

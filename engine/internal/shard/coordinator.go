@@ -185,6 +185,7 @@ func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool
 	if err != nil || acks == nil {
 		return false, err
 	}
+	ex.Pace(acks, time.Since(s.Commits.Began()))
 	s.released.advance(acks, ended || stopping || s.peers.Draining() || len(acks.Unfinished) > 0 || s.released.overdue())
 	complete := true
 	if !s.Plan.Graph.Bounded() { // no end-of-input flush will correct what an earlier one has written

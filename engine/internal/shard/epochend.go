@@ -15,7 +15,7 @@ import (
 //	a reader of its output                        likewise, within the budget of commits
 //	nobody                                        after Options.EpochWithoutOutput
 //
-// Any other epoch ends when it is full, or after epoch_max.
+// Any other epoch ends when it is full, or after epoch_max; see also pacedTo.
 
 // epochEnds holds the times at which the open epoch can end.
 type epochEnds struct {
@@ -108,4 +108,12 @@ func (s *Shard) inputOver(ex *dataflow.Execution) bool {
 
 func (s *Shard) epochFull(ex *dataflow.Execution, memory *commit.EpochMemory) bool {
 	return s.txn.Full() || s.peers.Full() || ex.InputFull() || memory.Full(s.State.Memory()) && ex.HasRows()
+}
+
+// pacedTo returns epoch_max if the user has set it, and otherwise 0: large epochs work off a backlog sooner.
+func (s *Shard) pacedTo() time.Duration {
+	if isSet := s.EpochWithoutOutput == s.EpochMax; isSet {
+		return s.EpochMax
+	}
+	return 0
 }
