@@ -45,7 +45,7 @@ func (r *report) bars() (bars []bar) {
 					bars = append(bars, bar{label: l.label(), ratio: ratio})
 				}
 			}
-			if s.part == nexmarkPart {
+			if s.part == nexmarkPart || s.part == tpchPart {
 				bars = append(bars, bar{"geometric mean", mean, true})
 			}
 		}

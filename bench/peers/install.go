@@ -19,13 +19,18 @@ const (
 	duckdb   = "duckdb"
 	kafka    = "kafka"
 
+	tpchgen = "tpchgen" // only writes input
+
 	otherRevision = "other" // Millrace at the revision of -against
 	oneProcessor  = "one"
 	twoProcessors = "two"
 )
 
-// duckdbVersion is pinned here, the jars in sides/*.xml.
-const duckdbVersion = "2.0.1"
+// Python packages are pinned here, all others in the files of sides.
+const (
+	duckdbVersion  = "2.0.1"
+	tpchgenVersion = "4.0.0"
+)
 
 // titles names the sides in the report.
 var titles = map[string]string{
@@ -35,6 +40,7 @@ var titles = map[string]string{
 	streams:  "Kafka Streams 4.4",
 	duckdb:   "DuckDB 2.0",
 	kafka:    "Apache Kafka 4.4",
+	tpchgen:  "The generator of TPC-H",
 
 	otherRevision: "the other revision",
 	oneProcessor:  "one processor",
@@ -70,6 +76,9 @@ var kits = map[string]kit{
 	kafka:   javaKit("kafka", "Broker.java", "Streams.java"),
 	duckdb: {"duckdb", []string{"duck.py"}, []string{"python3"}, [][]string{
 		{"python3", "-m", "pip", "install", "--quiet", "--target", ".", "duckdb==" + duckdbVersion, "duckdb-cli==" + duckdbVersion},
+	}},
+	tpchgen: {"tpchgen", nil, []string{"python3"}, [][]string{
+		{"python3", "-m", "pip", "install", "--quiet", "--target", ".", "tpchgen-cli==" + tpchgenVersion},
 	}},
 }
 

@@ -43,9 +43,12 @@ func openLab(ctx context.Context, o options, works []work) (l *lab, err error) {
 	var sides []string
 	for _, w := range works {
 		sides = append(sides, w.sides...)
-		if w.part == queriesPart {
+		switch {
+		case w.part == queriesPart:
 			sides = append(sides, duckdb) // it writes the files
-		} else if w.part != logPart && w.part != processorsPart && !slices.Equal(w.sides, []string{duckdb}) {
+		case w.part == tpchPart:
+			sides = append(sides, tpchgen)
+		case w.part != logPart && w.part != processorsPart && !slices.Equal(w.sides, []string{duckdb}):
 			sides = append(sides, o.broker)
 		}
 	}

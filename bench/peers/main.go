@@ -22,6 +22,7 @@ import (
 type options struct {
 	parts, sides, works    choice
 	rows, keys, rounds     int
+	scale                  float64
 	commit, timeout        time.Duration
 	broker, against        string
 	out, cache, cpuProfile string
@@ -58,11 +59,12 @@ func main() {
 func drive() error {
 	var o options
 	cache, _ := os.UserCacheDir() // else the working directory
-	o.parts.flag("parts", []string{enginesPart, workersPart, nexmarkPart, processorsPart, logPart, statePart, queriesPart})
+	o.parts.flag("parts", []string{enginesPart, workersPart, nexmarkPart, processorsPart, logPart, statePart, queriesPart, tpchPart})
 	o.sides.flag("sides", []string{millrace, inMemory, flink, streams, duckdb, kafka})
 	o.works.flag("works", workNames())
 	flag.IntVar(&o.rows, "rows", 1_000_000, "measured events of a work")
 	flag.IntVar(&o.keys, "keys", 10_000_000, "keys of the part state")
+	flag.Float64Var(&o.scale, "scale", 0.1, "the scale factor of the part tpch; 1 is six million lines")
 	flag.IntVar(&o.rounds, "rounds", 1, "how often to measure everything; the tables show medians")
 	flag.DurationVar(&o.commit, "commit", time.Second, "the peers' time between commits; Millrace keeps its default")
 	flag.DurationVar(&o.timeout, "timeout", 5*time.Minute, "the longest time for one side of one work")
@@ -81,6 +83,8 @@ func drive() error {
 		return fmt.Errorf("unexpected argument %q; see -help", flag.Arg(0))
 	case min(o.rows, o.keys) < 1000 || o.rounds < 1 || o.commit < 10*time.Millisecond:
 		return errors.New("-rows and -keys must be at least 1000, -rounds 1 and -commit 10ms")
+	case o.scale < 0.01:
+		return errors.New("-scale must be at least 0.01")
 	case o.broker != kafka && o.broker != millrace:
 		return fmt.Errorf("-broker is %q, want kafka or millrace", o.broker)
 	case *from != "":

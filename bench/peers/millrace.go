@@ -40,7 +40,12 @@ func commandLine(dir string, args ...string) *exec.Cmd {
 // serve answers the commands of a process. A job is the command line that a user would run.
 func serve(role string) error {
 	if role == "command" {
-		os.Exit(cli.Main(os.Args[1:]))
+		if err := profile(strings.TrimSuffix(os.Args[2], ".yaml")); err != nil { // query WORK.yaml
+			return err
+		}
+		status := cli.Main(os.Args[1:])
+		pprof.StopCPUProfile()
+		os.Exit(status)
 	}
 	var work string
 	stop := func() {}

@@ -134,10 +134,14 @@ func (l *lab) query(ctx context.Context, side, dir, file string, q fileQuery, m 
 	return figure, results, err
 }
 
-// duckdbCopy uses DuckDB's own command line, since Python takes longer to start.
 func (l *lab) duckdbCopy(dir, query, to string) *exec.Cmd {
+	return l.duckdbRun(dir, fmt.Sprintf("COPY (%s) TO '%s'", query, to))
+}
+
+// duckdbRun uses DuckDB's own command line, since Python takes longer to start.
+func (l *lab) duckdbRun(dir, sql string) *exec.Cmd {
 	exe, err := filepath.Abs(filepath.Join(l.kits[duckdb], "duckdb_cli", "duckdb"))
-	cmd := exec.Command(exe, "-init", os.DevNull, "-c", fmt.Sprintf("SET threads = %d; COPY (%s) TO '%s'", runtime.GOMAXPROCS(0), query, to))
+	cmd := exec.Command(exe, "-init", os.DevNull, "-c", fmt.Sprintf("SET threads = %d; %s", runtime.GOMAXPROCS(0), sql))
 	cmd.Dir, cmd.Err = dir, err
 	return cmd
 }

@@ -28,6 +28,7 @@ type report struct {
 	Date     string   `json:"date"`
 	Machine  string   `json:"machine"`
 	Rows     int      `json:"rows"`
+	Scale    float64  `json:"tpch_scale"`
 	Commit   string   `json:"commit_interval"`
 	Broker   string   `json:"broker"`
 	Against  string   `json:"against,omitempty"`
@@ -57,6 +58,7 @@ var sections = []struct {
 	{nexmarkPart, "Nexmark", []string{flink}},
 	{statePart, "State larger than memory", []string{inMemory, flink}},
 	{queriesPart, "Queries", []string{duckdb}},
+	{tpchPart, "TPC-H", []string{duckdb}},
 	{logPart, "The log", []string{kafka}},
 }
 
@@ -69,7 +71,7 @@ func newReport(o options) *report {
 	return &report{
 		Date:    time.Now().Format(time.DateOnly),
 		Machine: fmt.Sprintf("%d CPUs (%s), %s, %s", runtime.NumCPU(), model, runtime.GOOS, runtime.Version()),
-		Rows:    o.rows, Commit: o.commit.String(), Broker: o.broker, Against: o.against,
+		Rows:    o.rows, Scale: o.scale, Commit: o.commit.String(), Broker: o.broker, Against: o.against,
 	}
 }
 
@@ -133,11 +135,18 @@ func (r *report) tables() string {
 			withBroker, _ := geometricMean(lines, flink, (*line).ratioWithBroker)
 			fmt.Fprintf(&b, "| geometric mean of %d queries | | | %s |\n\n%s\n", n, ratiosCell(mean, withBroker), notRun)
 		}
+		if s.part == tpchPart {
+			mean, n := geometricMean(lines, duckdb, (*line).ratio)
+			fmt.Fprintf(&b, "| geometric mean of %d queries | | | %s |\n\nProcessor time of the whole command, at scale %g.\n", n, ratioCell(mean), r.Scale)
+		}
 	}
 	r.pairs(&b, "Events per second, by the wall clock", oneProcessor, twoProcessors)
 	r.pairs(&b, "Against "+r.Against, otherRevision, millrace)
 	if mean, n := geometricMean(r.part(nexmarkPart), otherRevision, (*line).ratio); n > 0 {
 		fmt.Fprintf(&b, "| geometric mean of %d queries | | | %.2f |\n", n, 1/mean)
+	}
+	if mean, n := geometricMean(r.part(tpchPart), otherRevision, (*line).ratio); n > 0 {
+		fmt.Fprintf(&b, "| geometric mean of %d queries of TPC-H | | | %.2f |\n", n, 1/mean)
 	}
 	for _, f := range r.Failures {
 		fmt.Fprintf(&b, "\nFailed:\n\n```\n%s\n```\n", f)

@@ -22,6 +22,7 @@ const (
 	nexmarkPart = "nexmark"
 	workersPart = "workers"
 	queriesPart = "queries"
+	tpchPart    = "tpch"
 	statePart   = "state" // it takes long, and runs only if a flag names it
 
 	processorsPart = "processors" // it needs Linux, and runs only if -parts names it
@@ -65,7 +66,9 @@ func allWorks() (works []work) {
 	works = append(works, work{part: enginesPart, name: "orders", sides: engines, event: oneTopic("order", events.Order), measure: measureEngines})
 	works = append(works,
 		work{part: enginesPart, name: "filter", lz4: true, sides: engines[:3], event: bids, measure: measureEngines},
-		work{part: enginesPart, name: "tables", sides: engines[:1], event: auctionSite, measure: measureEngines})
+		work{part: enginesPart, name: "tables", sides: engines[:1], event: auctionSite, measure: measureEngines},
+		work{part: enginesPart, name: "join", sides: engines[:1], event: events.Change, measure: measureEngines},
+		work{part: enginesPart, name: "wide", sides: engines[:1], event: events.WideChange, measure: measureEngines})
 	works = append(works, work{part: workersPart, name: "tumbling", sides: []string{millrace, streams}, event: bids, measure: measureInstances})
 	for q := range 24 {
 		w := work{part: nexmarkPart, name: fmt.Sprint("q", q), sides: []string{millrace, flink}, event: auctionSite, measure: measureEngines}
@@ -93,6 +96,9 @@ func allWorks() (works []work) {
 		work{part: queriesPart, name: "small", sides: both, event: bids, measure: measureSmallFile},
 		work{part: queriesPart, name: "growth", sides: both, event: bids, measure: measureGrowth},
 		work{part: queriesPart, name: "hour", sides: both[:1], measure: measureLastHour})
+	for q := range 22 {
+		works = append(works, work{part: tpchPart, name: fmt.Sprint(tpchPart, q+1), sides: both, measure: measureTPCH})
+	}
 	for _, n := range []int{1, 100} { // last, when the other works have warmed Apache Kafka up
 		works = append(works, work{part: logPart, name: fmt.Sprint("log", n), sides: []string{millrace, kafka}, event: bids, measure: measureLog(n)})
 	}
@@ -132,6 +138,8 @@ func (w work) file(ext string) string {
 	switch {
 	case w.part == statePart:
 		path = "state/window"
+	case w.part == tpchPart:
+		path = "tpch/" + w.name
 	case w.name == "tables":
 		path = "nexmark/q20.tables"
 	case isNexmark(w.name):

@@ -1,0 +1,2 @@
+SELECT sum(l_extendedprice * l_discount) AS forgone FROM lineitem
+WHERE l_shipdate >= '1994-01-01' AND l_shipdate < '1995-01-01' AND l_discount BETWEEN 0.05 AND 0.07 AND l_quantity < 24
