@@ -9,11 +9,15 @@ import (
 
 // prune pushes projections down to the sources, so that decoders can skip unused columns. It
 // walks upstream from the sinks. An operator needs the columns it declares, plus the
-// pass-through columns that are needed downstream.
-func prune(g *Graph) {
+// pass-through columns that are needed downstream. The operators in final get their final plans on the way.
+func prune(g *Graph, final ...*Node) {
 	wanted := map[*Node]map[string]bool{} // columns needed from a node's ports, except late ones
 	late := map[*Node]map[string]bool{}   // columns needed from its late ports
 	for _, n := range slices.Backward(g.Nodes) {
+		if slices.Contains(final, n) {
+			n.Op = new(*n.Op)
+			n.Op.Final(n.Op, slices.Sorted(maps.Keys(wanted[n])))
+		}
 		for i, edges := range n.Inputs {
 			for _, e := range edges {
 				if e.From == nil || e.Port == errorsPort {

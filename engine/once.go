@@ -35,6 +35,9 @@ type OnceOptions struct {
 	// Rows takes the place of every sink. It borrows a batch of sink.Schema. If all input is bounded, a table
 	// gives each of its final rows once, in no fixed order. Otherwise it gives each epoch's upserts and deletes.
 	Rows func(sink *dsl.Node, b *columnar.Batch) error
+	// EndsEarly says that Rows will end the run once it has enough. A join whose pairs reach it as a stream
+	// then emits them as its input arrives, which is slower for the whole input.
+	EndsEarly bool
 	// Progress, if not nil, is called at the end of each epoch that has changed something, after its last row.
 	Progress func(Stats) error
 }
@@ -61,7 +64,7 @@ func Once(ctx context.Context, o OnceOptions) (_ Stats, err error) {
 			return Stats{}, fmt.Errorf("create a temporary directory for state: %w", err)
 		}
 	}
-	s := run.newPrivateShard()
+	s := run.newPrivateShard(plan.NewTemporary(run.Graph, o.EndsEarly))
 	out.progress = s.Progress
 	if err = s.Open(); err == nil {
 		err = s.RunOnce(ctx)
@@ -87,12 +90,13 @@ func (o *OnceOptions) checkSources() error {
 }
 
 // newPrivateShard returns a shard with temporary state that belongs to no worker.
-func (o *Options) newPrivateShard() *shard.Shard {
+func (o *Options) newPrivateShard(divided *plan.Plan) *shard.Shard {
 	o.setDefaults()
 	o.Graph.SetLogger(o.Logger)
-	progress := monitor.NewProgress(o.Graph, o.Logger)
+	progress := monitor.NewProgress(divided.Graph, o.Logger)
+	progress.ShowAs(o.Graph)
 	return shard.New(shard.Options{
-		Plan: plan.NewTemporary(o.Graph), Client: client.New(o.Cluster, client.Options{Logger: o.Logger}), Logger: o.Logger, Progress: progress,
+		Plan: divided, Client: client.New(o.Cluster, client.Options{Logger: o.Logger}), Logger: o.Logger, Progress: progress,
 		EpochMax: cmp.Or(o.Epoch, o.Graph.Options.EpochMax), FS: o.FS, StateDir: o.StateDir, Parallelism: o.Parallelism,
 		ConnectorOf: func(p *monitor.Progress, n *dsl.Node) connectors.Env { return o.env(n).WithService(p.Health(n)) },
 	})

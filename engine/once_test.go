@@ -81,6 +81,14 @@ var finalTables = map[string]struct{ operators, want string }{
 	"early sessions":                {"  w: {from: mem, aggregate: {window: {session: 1h}, emit: on_change, compute: {n: sum(value)}}}\n  t: {from: w, aggregate: {by: [final], compute: {n: sum(n)}}}", "true 30"},
 	"sessions":                      {"  w: {from: mem, aggregate: {by: [key], window: {session: 1h}, compute: {n: sum(value)}}}\n  t: {from: w, map: {n: n}}", "0,10,2,4,6,8"},
 	"hopping windows beside totals": {sumsByKey + "  w: {from: mem, aggregate: {window: {hopping: {size: 2h, slide: 1h}}, compute: {n: sum(value)}}}\n  t: {from: w, map: {n: n}}", "30,30"},
+	"a join behind top": {sumsByKey + `  best: {from: sums, top: {rows: 2, order: n desc}}
+  j: {from: {left: mem, right: best}, join: {on: key, regular: true}}
+  t: {from: j, aggregate: {by: [key], compute: {total: sum(n)}}}`, "k4 16,k5 20"},
+	"a join with the row for an empty table": {sumsByKey + `  none: {from: sums, filter: n < 0}
+  all: {from: none, aggregate: {compute: {keys: count(), unread: count(key)}}}
+  j: {from: {left: sums, right: all}, join: {on: []}}
+  m: {from: j, map: {rest: n % keys}}
+  t: {from: m, aggregate: {compute: {n: count(rest)}}}`, "0"},
 	"a join that deletes": {sumsByKey + `  l: {from: mem, table: key}
   j: {from: {left: sums, right: l}, join: {on: key}}
   f: {from: j, filter: n < 7}

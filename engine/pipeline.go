@@ -157,9 +157,11 @@ func (o *Options) setDefaults() {
 
 // newPipeline returns a pipeline whose sources and sinks are not open.
 func (o *Options) newPipeline() *Pipeline {
-	g, logger := o.Graph, o.Logger.With("pipeline", o.Graph.Name)
-	p, progress := &Pipeline{options: *o, cutGrace: defaultCutGrace, leaveTimeout: defaultLeaveTimeout}, monitor.NewProgress(g, logger)
 	divided := o.plan()
+	g, logger := divided.Graph, o.Logger.With("pipeline", o.Graph.Name)
+	p, progress := &Pipeline{options: *o, cutGrace: defaultCutGrace, leaveTimeout: defaultLeaveTimeout}, monitor.NewProgress(g, logger)
+	p.options.Graph = g
+	progress.ShowAs(o.Graph)
 	s := shard.New(shard.Options{
 		Version: committed.Version(divided), Shape: committed.Shape(divided),
 		Stores: state.NewStores(state.StoresOptions{FS: o.FS, Dir: o.StateDir, Plan: divided, Logger: logger, Budget: o.StateBudget}),
@@ -184,7 +186,7 @@ func (o *Options) plan() *plan.Plan {
 	g := o.Graph
 	if g.Bounded() && slices.ContainsFunc(g.Nodes, plan.Keyed) {
 		if _, temporary := connectors.Service[connectors.TemporaryLog](o.env(g.Nodes[0])); temporary {
-			return plan.NewTemporary(g)
+			return plan.NewTemporary(g, false)
 		}
 	}
 	return plan.New(g)

@@ -78,3 +78,25 @@ func TestTemporaryStateOutlastsAFreezeButNotItsRun(t *testing.T) {
 		_ = s.refused(file, Options{}, "cannot be resumed", "saves no state")
 	})
 }
+
+// A join of bounded input runs in a copy of the graph, but the console knows only the original.
+func TestTemporaryPipelineShowsItsOwnGraph(t *testing.T) {
+	inCluster(t, func(t *testing.T, cluster client.Cluster) {
+		g := finalGraph(t, "  t: {from: {left: mem, right: mem}, join: {on: key, regular: true, prefix: r_, where: 1 % value == 0}, on_error: drop}")
+		p, err := open(Options{Graph: g, Cluster: cluster, StateDir: t.TempDir(), Services: service{connectors.TemporaryLog{}}, Logger: slog.New(slog.DiscardHandler)})
+		noError(t, err)
+		noError(t, p.Run(t.Context()))
+		noError(t, p.Close())
+		join := g.Nodes[1]
+		if sample, _ := p.Monitor().Results(join, 0); len(sample.Rows) != 4 {
+			t.Errorf("results: %+v", sample)
+		}
+		if rows := p.Monitor().Rejected(0); len(rows) != 4 || rows[0].Node != join {
+			t.Errorf("rejected: %+v", rows)
+		}
+		edge := p.Stats().Edges[0].Edge
+		if _, ok := p.Monitor().Tap(edge); !ok || edge.From != g.Nodes[0] {
+			t.Errorf("the edge %v is not the graph's", edge)
+		}
+	})
+}

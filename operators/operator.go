@@ -189,6 +189,13 @@ type Plan struct {
 	// moves rows uses Traces.Gather. Otherwise the engine emits the rows without trace contexts.
 	KeepsTraces bool
 
+	// Final, if set, changes p, a copy of this plan, for a run that needs only the final results: its input is
+	// bounded, its state ends with it, and no operator sends this one a retraction. wanted lists the output
+	// columns that are read. The new operator must be a TableScanner, even for a stream. It is scanned once, after
+	// its last row, and may then drop its state. It retracts nothing, and the scan repeats no row that it has emitted.
+	// With Positions, Final is called only if each row has a position of its own.
+	Final func(p *Plan, wanted []string)
+
 	// New creates an instance. It is called once per task, and again after an abort.
 	New func() (Operator, error)
 }

@@ -327,8 +327,8 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 	if err := checkLayout(t.node, t.view); err != nil {
 		return err
 	}
-	if slices.Contains(b.env.Plan.Silent, t.node) {
-		t.op.(plan.Silencer).Silence()
+	if s, ok := t.op.(plan.Silencer); ok && slices.Contains(b.env.Plan.Silent, t.node) {
+		s.Silence()
 	}
 	t.own = b.newOwnTable(t)
 	b.closers = append(b.closers, t.op.Close)

@@ -176,7 +176,7 @@ func (o *nodeOutput) conform(b *columnar.Batch, declared *columnar.Schema) *colu
 
 // RowError implements operators.Output. It skips retractions: their insert already failed. See also emptyRows.
 func (o *nodeOutput) RowError(b *columnar.Batch, row int32, cause error) {
-	if b.Back != nil && b.Back[row] || o.fails.empty.excuses(o.node, b, row, cause) {
+	if b.Back != nil && b.Back[row] || o.fails.empty.excuses(o.node, o.fails.withoutUnread(o.node, b, row), row, cause) {
 		return
 	}
 	o.fails.row(o.node, b, row, cause)

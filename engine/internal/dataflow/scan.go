@@ -86,7 +86,8 @@ func (s *tableScan) Emit(b *columnar.Batch) error {
 	if err := s.fails.flush(); err != nil {
 		return downstream(err)
 	}
-	if s.room -= preview.Size(b); (s.room <= 0 || s.view.EpochFull()) && !s.yield(struct{}{}) {
+	// Rows without values count too, and so do those outside the selection: a run can stop only between steps.
+	if s.room -= max(preview.Size(b), b.Rows); (s.room <= 0 || s.view.EpochFull()) && !s.yield(struct{}{}) {
 		return errScanStopped
 	}
 	return nil

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 )
@@ -53,7 +52,7 @@ func (s *selection) useOriginal(c *choice, original *record.Record) bool {
 			return true
 		}
 		r.Value, r.Cause = bytes.Clone(original.Value), ""
-	case cutOff(c.letter) || !redrive.Unpacks(c.source) || !plan.HasIntake(c.source) && !bytes.Equal(c.letter.Key, original.Key):
+	case cutOff(c.letter) || !plan.Unpacks(c.source) || !plan.HasIntake(c.source) && !bytes.Equal(c.letter.Key, original.Key):
 		return false
 	} // Otherwise the letter holds one row of the record.
 	r.Key = bytes.Clone(original.Key)

@@ -40,6 +40,8 @@ type Monitor struct {
 	ports    map[plan.Port]*tapPoint
 	results  map[*dsl.Node]*Sampler
 	rejected *Rejections
+
+	running, shown nodeMap // see ShowAs
 }
 
 // Sample is part of the rows of an edge or a node.
@@ -103,7 +105,7 @@ func newMonitor(g *dsl.Graph) *Monitor {
 // in bursts of up to 5000. Beyond that it samples 100 per second. More than five nodes divide the
 // rates of five equally.
 func (m *Monitor) Results(n *dsl.Node, after uint64) (Sample, bool) {
-	s, ok := m.results[n]
+	s, ok := m.results[m.running.node(n)]
 	if !ok {
 		return Sample{}, false
 	}

@@ -64,7 +64,9 @@ func (m *Monitor) Rejected(after uint64) []RejectedRow {
 	r.mu.Lock()
 	for _, l := range r.lists {
 		for i := len(l.rows) - 1; i >= 0 && l.rows[i].Seq > after; i-- {
-			rows = append(rows, *l.rows[i])
+			row := *l.rows[i]
+			row.Node = m.shown.node(row.Node)
+			rows = append(rows, row)
 		}
 	}
 	r.mu.Unlock()

@@ -148,7 +148,7 @@ func (p *Progress) measure() tally {
 		s.count(n.Name, p.Node(n).own.Values())
 	}
 	for i, port := range p.edges {
-		s.Edges[i] = EdgeStats{port.edge, port.Rows.Load(), port.bytes.Load()}
+		s.Edges[i] = EdgeStats{p.Monitor.shown.edge(port.edge), port.Rows.Load(), port.bytes.Load()}
 	}
 	s.total()
 	return s

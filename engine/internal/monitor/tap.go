@@ -29,7 +29,7 @@ type Tap struct {
 // Tap starts sampling an edge, or returns false if the graph has no such edge. The caller must
 // Close the tap.
 func (m *Monitor) Tap(e dsl.Edge) (*Tap, bool) {
-	p, ok := m.ports[plan.PortOf(e)]
+	p, ok := m.ports[plan.PortOf(m.running.edge(e))]
 	if !ok {
 		return nil, false
 	}

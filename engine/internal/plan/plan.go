@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
 )
 
@@ -28,7 +29,7 @@ type Plan struct {
 	// Temporary is set if the state ends with the run. It then has no changelog and no checkpoints, and the end
 	// of bounded input is final.
 	Temporary bool
-	// Silent lists the operators that then emit only the final rows of their tables, in topological order.
+	// Silent lists the operators that then emit only their final rows, in topological order.
 	Silent []*dsl.Node
 
 	// Pipeline is, for a backfill, the plan of the pipeline; otherwise nil.
@@ -197,6 +198,17 @@ func SourceColumns(n *dsl.Node) []string {
 		return n.Want
 	}
 	return slices.DeleteFunc(slices.Clone(n.Want), func(name string) bool { return n.Source.Schema.Index(name) < 0 })
+}
+
+// Unpacks reports whether a source's records are envelopes of rows.
+func Unpacks(source *dsl.Node) bool {
+	f, ok := codec.Lookup(source.Format.Name)
+	if !ok || f.NewDecoder == nil {
+		return false
+	}
+	d, _ := f.NewDecoder(source.Source.Schema, SourceColumns(source), source.Format.Config)
+	_, ok = d.(codec.Unpacker)
+	return ok
 }
 
 // KeyedFrom returns the given operators and the keyed operators downstream of them.

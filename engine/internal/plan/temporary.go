@@ -14,29 +14,78 @@ type Silencer interface {
 	Silence()
 }
 
-// NewTemporary returns a plan whose state ends with the run.
-func NewTemporary(g *dsl.Graph) *Plan {
-	p := New(g)
+// NewTemporary returns a plan whose state ends with the run. Its Graph can be a copy of g. With endsEarly, no
+// stream that reaches a sink waits for the end of input.
+func NewTemporary(g *dsl.Graph, endsEarly bool) *Plan {
+	var silent, final []*dsl.Node
+	for _, n := range New(g).mayWait(endsEarly) {
+		switch {
+		case n.Op.Final != nil && onlyInserts(n, silent) && (!n.Op.Positions || hasOwnPositions(n)):
+			silent, final = append(silent, n), append(final, n)
+		case n.Table != nil && Implements[Silencer](n):
+			silent = append(silent, n)
+		}
+	}
+	p := New(g.WithFinal(final))
 	p.Temporary = true
-	if !g.Bounded() {
-		return p
+	for _, n := range silent {
+		p.Silent = append(p.Silent, p.Graph.Nodes[slices.Index(g.Nodes, n)])
+	}
+	return p
+}
+
+// mayWait returns the keyed operators whose results are not needed before the end of input, in topological order.
+func (p *Plan) mayWait(endsEarly bool) (nodes []*dsl.Node) {
+	if !p.Graph.Bounded() {
+		return nil
 	}
 	needsChanges := map[*dsl.Node]bool{}
 	for _, f := range slices.Backward(p.Stages) {
 		n := f.Head
 		read := slices.ContainsFunc(f.Keyed, func(reader *dsl.Node) bool { return needsChanges[reader] })
-		if !read && n.Table != nil && Implements[Silencer](n) {
-			p.Silent = slices.Insert(p.Silent, 0, n)
+		if !read && !(endsEarly && p.streamsToSink(n)) {
+			nodes = slices.Insert(nodes, 0, n)
 		}
-		needsChanges[n] = read || !derivesTable(n)
+		needsChanges[n] = read || !isTimeless(n)
 	}
-	return p
+	return nodes
 }
 
-// derivesTable reports whether a keyed operator computes a table from one other, whenever its rows arrive.
-func derivesTable(n *dsl.Node) bool {
-	timeless := n.Op.Timing == nil && !n.Op.Expires
-	return timeless && len(slices.Concat(n.Inputs...)) == 1 && ReadsOnlyTables(n) && n.Table != nil && (n.Op.Regroups || Scannable(n))
+// isTimeless reports whether a keyed operator has the same final results whenever its rows arrive, even after the last watermark.
+func isTimeless(n *dsl.Node) bool {
+	if n.Op.Timing != nil || n.Op.Expires || n.Op.Lookup || n.Op.Changes != nil {
+		return false
+	}
+	return n.Op.Final != nil || len(n.Inputs) == 1 && n.Table != nil && (n.Op.Regroups || Scannable(n))
+}
+
+// streamsToSink reports whether a node's results reach a sink without becoming a table.
+func (p *Plan) streamsToSink(n *dsl.Node) bool {
+	if n.Table != nil || n.Kind == dsl.Sink {
+		return n.Table == nil
+	}
+	return slices.ContainsFunc(Outputs(n), func(e dsl.Edge) bool {
+		return !CarriesRejected(e) && slices.ContainsFunc(p.Consumers[PortOf(e)], func(in Input) bool { return p.streamsToSink(in.Node) })
+	})
+}
+
+// onlyInserts reports whether all tables that an operator reads come from silent ones.
+func onlyInserts(n *dsl.Node, silent []*dsl.Node) bool {
+	tables := slices.DeleteFunc(slices.Concat(n.Inputs...), func(e dsl.Edge) bool { return !IsTable(e) })
+	return !slices.ContainsFunc(PathsTo(tables...), func(path TablePath) bool { return !slices.Contains(silent, path.Origin) })
+}
+
+// hasOwnPositions reports whether each row that reaches a node is the only one of a source's record.
+func hasOwnPositions(n *dsl.Node) bool {
+	edges := slices.Concat(n.Inputs...)
+	if len(edges) != 1 || CarriesRejected(edges[0]) {
+		return false
+	}
+	from := edges[0].From
+	if from.Kind == dsl.Source {
+		return !Unpacks(from)
+	}
+	return !Keyed(from) && from.Op.InPlace && hasOwnPositions(from)
 }
 
 // HoldsTable reports whether a sink's table waits in its ledger for the end of input. That keeps the changes

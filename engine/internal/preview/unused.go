@@ -62,7 +62,8 @@ func (u Unused) passThrough(n *dsl.Node, input int) {
 	}
 	if input < len(n.Op.Through) {
 		for to, from := range n.Op.Through[input] {
-			if in[from] {
+			added := input < len(n.Needs) && n.Needs[input] != nil && schema.Index(from) < 0 // such as a row's ID, which needs all columns
+			if in[from] || added {
 				u[n][to] = true
 			}
 		}

@@ -44,7 +44,7 @@ func newRoute(p *plan.Plan, source *dsl.Node, failedAt []string, rebuilt []*dsl.
 	r.before, r.behind = plan.Feeding(p.Graph, targets...), plan.DownstreamOf(p.Graph, targets...)
 	r.avoid(p, source, rebuilt)
 	several, direct := r.walk(p, source)
-	if p.SourceTopic(source) != "" && !r.behind[source] && Unpacks(source) {
+	if p.SourceTopic(source) != "" && !r.behind[source] && plan.Unpacks(source) {
 		several = "a record of " + source.Name + " holds several rows"
 	}
 	switch {
@@ -168,13 +168,6 @@ func named(nodes []*dsl.Node, name string) (found []*dsl.Node) {
 		}
 	}
 	return found
-}
-
-// Unpacks reports whether a source's records are envelopes of rows.
-func Unpacks(source *dsl.Node) bool {
-	d, _ := NewDecoder(source)
-	_, ok := d.(codec.Unpacker)
-	return ok
 }
 
 // NewDecoder returns a decoder of the format of a source that is a stream.

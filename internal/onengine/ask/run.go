@@ -125,7 +125,7 @@ func (r *run) read(ctx context.Context) error {
 		services = append(services, r.topicRange())
 	}
 	stats, err := engine.Once(ctx, engine.OnceOptions{Graph: r.graph, Cluster: r.env.Cluster, Services: services, TempDir: r.env.TempDir,
-		Logger: Warnings(r.note), Rows: r.take, Progress: r.progress})
+		Logger: Warnings(r.note), Rows: r.take, EndsEarly: r.sorter == nil && r.settings.Limit != question.NoLimit, Progress: r.progress})
 	r.summary.Read = pipeview.RowsRead(stats)
 	r.noteLosses(stats)
 	if err == nil {

@@ -28,7 +28,11 @@ func planRegular(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	keep := c.Get("keep").Text
 	if streams[0] && streams[1] && keep == keepInner {
-		return planAppending(in, on)
+		plan, err := planAppending(in, on)
+		if err != nil {
+			return nil, err
+		}
+		return plan, addFinal(plan, in, on, [2]bool{})
 	}
 	planner, identified := planTables, streams
 	if isExistence(keep) {
@@ -48,7 +52,7 @@ func planRegular(in operators.PlanInput) (*operators.Plan, error) {
 			plan.StateLayout += ", " + side + " is a stream"
 		}
 	}
-	return plan, nil
+	return plan, addFinal(plan, in, on, identified)
 }
 
 // withRowIDs returns in as if some streams were tables, with the added column rowIDColumn as their key. That

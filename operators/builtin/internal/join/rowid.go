@@ -85,12 +85,15 @@ func (r *rowIDs) hash(b *columnar.Batch) error {
 	r.hashed.Reset()
 	r.hashes, r.stored = r.hashes[:0], r.stored[:0]
 	for i := range b.Selected() {
-		hash := columnar.HashKey(r.rows.Key(i)) >> (64 - rowHashBits)
+		hash := rowHash(r.rows.Key(i))
 		r.hashed.Add(b.Keys.Partition[i], r.keyOf(b.Keys.Key(i), hash), nil)
 		r.hashes, r.stored = append(r.hashes, hash), append(r.stored, false)
 	}
 	return r.markStored(&r.hashed, r.stored)
 }
+
+// rowHash returns the first ID to try for an encoded row.
+func rowHash(row []byte) uint64 { return columnar.HashKey(row) >> (64 - rowHashBits) }
 
 // markStored sets the elements of stored whose keys an earlier epoch has taken.
 func (r *rowIDs) markStored(of *statekey.Builder, stored []bool) error {

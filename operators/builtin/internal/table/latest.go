@@ -51,7 +51,8 @@ type Latest struct {
 	snapshot snapshot // in progress, for a source that is read in full
 
 	truncating walk
-	silent     bool // see Silence
+	silent     bool                       // see Silence
+	unread     map[int]*columnar.Constant // nulls, by column; see narrow
 
 	expires ExpiryPlan
 	expiry  *Expiry // nil if no key expires
@@ -313,6 +314,9 @@ func (l *Latest) scan(span statestore.Span, out operators.Output) error {
 
 // emitRows emits the rows in slots of a page.
 func (l *Latest) emitRows(page *statestore.Table, slots []statestore.Slot, out operators.Output) error {
+	if len(l.unread) > 0 {
+		out = paddedOutput{out, l.unread}
+	}
 	l.out.Trace = nil
 	for _, s := range slots {
 		if page.Words()[s+latestKind] != holdsRow {

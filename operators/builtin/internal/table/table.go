@@ -90,10 +90,14 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 		}
 		return plan, nil
 	}
-	plan.New = func() (operators.Operator, error) {
+	create := func() *Latest {
 		l := newLatest(schema, key.Indexes, programs, order, remove)
 		l.expires, l.layout = expiry, layout
-		return l, nil
+		return l
+	}
+	plan.New = func() (operators.Operator, error) { return create(), nil }
+	if !plan.Expires { // rows that wait for the watermark are held whole
+		plan.Final = storeOnlyRead(append(verb.ColumnsOf(schema, programs), key.Names...), create)
 	}
 	return plan, nil
 }

@@ -31,8 +31,8 @@ func (u *unchangedValues) complete(b *columnar.Batch, i int32, others []int, nex
 	for _, c := range others {
 		kind := []columnar.Kind{b.Schema.Columns[c].Type.Kind}
 		n, p := columnar.KeyLen(next, kind), columnar.KeyLen(previous, kind)
-		if len(cells) > 0 && int(cells[0].Column) == c {
-			u.merged, cells = append(u.merged, previous[:p]...), cells[1:]
+		if slices.Contains(cells, columnar.Cell{Row: i, Column: int32(c)}) {
+			u.merged = append(u.merged, previous[:p]...)
 		} else {
 			u.merged = append(u.merged, next[:n]...)
 		}

@@ -1,0 +1,93 @@
+package join
+
+import (
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/verb"
+)
+
+// takenRows copies the rows that a hashJoin has listed into a batch.
+type takenRows struct {
+	shape  *pairShape
+	needed []bool // by column; the others are null
+	cols   []*columnar.Buffer
+	nulls  []*columnar.Constant
+	traces columnar.Traces
+	batch  columnar.Batch
+}
+
+func newTakenRows(shape *pairShape, needed []bool) *takenRows {
+	return &takenRows{
+		shape: shape, needed: needed, cols: verb.NewBuffers(shape.schema.Columns), nulls: nullColumns(shape.schema),
+		batch: columnar.Batch{Schema: shape.schema, Cols: make([]arrow.Array, len(needed))},
+	}
+}
+
+// take returns a batch of pairs or, if one input has no rows listed, of the other's alone. It is valid until the next call.
+func (t *takenRows) take(inputs [2]*columnRows, rows [2][]int32) *columnar.Batch {
+	t.batch.Rows = max(len(rows[0]), len(rows[1]))
+	for c, col := range t.cols {
+		col.Reset(col.Type)
+		if t.needed[c] {
+			t.fill(c, inputs, rows)
+		}
+		if col.Len() > 0 {
+			t.batch.Cols[c] = col.Array()
+		} else {
+			t.batch.Cols[c] = t.nulls[c].Array(t.batch.Rows)
+		}
+	}
+	t.takeTraces(inputs, rows)
+	return &t.batch
+}
+
+// fill fills a column, unless no listed input has it.
+func (t *takenRows) fill(column int, inputs [2]*columnRows, rows [2][]int32) {
+	if column == len(t.shape.from) {
+		t.fillSide(t.cols[column], rows)
+		return
+	}
+	for input, at := range t.shape.from[column] {
+		if at >= 0 && len(rows[input]) > 0 && inputs[input].cols[at] != nil {
+			t.cols[column].Take(inputs[input].cols[at], rows[input])
+			return
+		}
+	}
+}
+
+// fillSide fills sideColumn.
+func (t *takenRows) fillSide(col *columnar.Buffer, rows [2][]int32) {
+	side := bothSides
+	for input, name := range sideNames {
+		if len(rows[1-input]) == 0 {
+			side = name
+		}
+	}
+	for range t.batch.Rows {
+		col.AppendString(side)
+	}
+}
+
+// takeTraces gives each result the trace context of its left row, or else of its right one.
+func (t *takenRows) takeTraces(inputs [2]*columnRows, rows [2][]int32) {
+	t.traces.Reset()
+	traced := inputs[0].traces.OrNil() != nil || inputs[1].traces.OrNil() != nil
+	for i := 0; traced && i < t.batch.Rows; i++ {
+		var trace []byte
+		for input, r := range inputs {
+			if trace == nil && len(rows[input]) > 0 {
+				trace = r.traces.At(rows[input][i])
+			}
+		}
+		t.traces.Add(i, trace)
+	}
+	t.batch.Traces = t.traces.OrNil()
+}
+
+func nullColumns(schema *columnar.Schema) (nulls []*columnar.Constant) {
+	for _, c := range schema.Columns {
+		nulls = append(nulls, columnar.NewConstant(c.Type, (*columnar.Buffer).AppendNull))
+	}
+	return nulls
+}

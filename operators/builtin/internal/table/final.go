@@ -1,0 +1,50 @@
+package table
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// storeOnlyRead returns the operators.Plan.Final of a table that itself reads some columns. No rebuild will ask for
+// the unread ones, and they break no tie between rows that have positions of their own.
+func storeOnlyRead(reads []string, create func() *Latest) func(*operators.Plan, []string) {
+	return func(p *operators.Plan, wanted []string) {
+		p.Columns = [][]string{reads}
+		p.New = func() (operators.Operator, error) {
+			l := create()
+			l.narrow(slices.Concat(reads, wanted))
+			return l, nil
+		}
+	}
+}
+
+// narrow makes a new table silent, and store only some columns.
+func (l *Latest) narrow(names []string) {
+	others := l.others
+	l.others, l.otherColumns = nil, nil
+	l.silent, l.unread = true, map[int]*columnar.Constant{}
+	for _, c := range others {
+		if column := l.out.schema.Columns[c]; slices.Contains(names, column.Name) {
+			l.others, l.otherColumns = append(l.others, c), append(l.otherColumns, l.out.Cols[c])
+		} else {
+			l.unread[c] = columnar.NewConstant(column.Type, (*columnar.Buffer).AppendNull)
+		}
+	}
+}
+
+// paddedOutput fills the columns that a table has not stored with nulls.
+type paddedOutput struct {
+	operators.Output
+	nulls map[int]*columnar.Constant // by column
+}
+
+func (o paddedOutput) Emit(b *columnar.Batch) error {
+	c := *b
+	c.Cols = slices.Clone(b.Cols)
+	for column, nulls := range o.nulls {
+		c.Cols[column] = nulls.Array(b.Rows)
+	}
+	return o.Output.Emit(&c)
+}
