@@ -9,9 +9,15 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
+// The encodings of a column in a block.
+const (
+	plainColumn  = iota // see columnar.Buffer.Encode
+	packedColumn        // integers without nulls; see appendPacked
+)
+
 // columnRows holds rows of one input of a boundedJoin. As a block they are encoded like this, in temporary state only:
 //
-//	rows (4)   each held column, by columnar.Buffer.Encode   if any row has one, each trace context after its length (4)
+//	rows (4)   each held column after its encoding (1)   if any row has one, each trace context after its length (4)
 type columnRows struct {
 	*boundedSide
 	cols   []*columnar.Buffer // by column of the schema; nil unless it is held, or an ID that is read
@@ -90,11 +96,15 @@ func (r *columnRows) batch() *columnar.Batch {
 	return b
 }
 
-// encode appends a block of some rows to dst.
+// encode appends a block of consecutive rows to dst.
 func (r *columnRows) encode(dst []byte, rows []int32) []byte {
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(rows)))
 	for _, c := range r.held {
-		dst = r.cols[c].Encode(dst, rows)
+		if col := r.cols[c]; isInteger(col.Type) && col.Array().NullN() == 0 {
+			dst = appendPacked(append(dst, packedColumn), col.I64[rows[0]:][:len(rows)])
+		} else {
+			dst = col.Encode(append(dst, plainColumn), rows)
+		}
 	}
 	if r.traces.OrNil() != nil {
 		for _, i := range rows {
@@ -109,7 +119,10 @@ func (r *columnRows) encode(dst []byte, rows []int32) []byte {
 func (r *columnRows) decode(block []byte) (err error) {
 	n, rest := int(binary.LittleEndian.Uint32(block)), block[4:]
 	for _, c := range r.held {
-		if rest, err = r.cols[c].Decode(rest, n); err != nil {
+		if col := r.cols[c]; rest[0] == packedColumn {
+			col.I64, rest = unpack(col.I64, rest[1:], n)
+			col.SetLen(len(col.I64))
+		} else if rest, err = col.Decode(rest[1:], n); err != nil {
 			return err
 		}
 	}
