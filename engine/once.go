@@ -19,6 +19,10 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
+// onceQueueBytes bounds the rows between operators, per core. Once has no commits to bridge, and
+// a short run pays for each page of memory that it touches.
+const onceQueueBytes = 1 << 20
+
 // OnceOptions configures Once. Graph and Rows are required.
 type OnceOptions struct {
 	Graph *dsl.Graph
@@ -66,6 +70,8 @@ func Once(ctx context.Context, o OnceOptions) (_ Stats, err error) {
 	}
 	s := run.newPrivateShard(plan.NewTemporary(run.Graph, o.EndsEarly))
 	out.progress = s.Progress
+	s.Progress.KeepNoResults()
+	s.ExchangeBytes = min(s.ExchangeBytes, int64(run.Parallelism)*onceQueueBytes)
 	if err = s.Open(); err == nil {
 		err = s.RunOnce(ctx)
 	}

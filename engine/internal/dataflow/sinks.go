@@ -236,7 +236,9 @@ func (s *sinkInput) observe(b *columnar.Batch) {
 			return failed
 		}))
 	}
-	s.results.Offer(b)
+	if s.results != nil {
+		s.results.Offer(b)
+	}
 	s.spans.Wrote(s.node, b)
 	if s.log == nil {
 		s.stats.RecordBytes.Add(int64(preview.Size(b)))

@@ -120,6 +120,9 @@ func (p *Progress) Port(key plan.Port) *Port { return p.ports[key] }
 // Results returns the sample of a sink's or a keyed operator's rows, and nil for other nodes.
 func (p *Progress) Results(n *dsl.Node) *Sampler { return p.results[n] }
 
+// KeepNoResults makes Results return nil, for a run that nobody can watch. Call it first.
+func (p *Progress) KeepNoResults() { clear(p.results) }
+
 // Rejections returns the recent failed and late rows.
 func (p *Progress) Rejections() *Rejections { return p.Monitor.rejected }
 
