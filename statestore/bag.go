@@ -35,7 +35,7 @@ const bagEntryBytes = 64
 // NewBag returns an empty bag that holds up to o.MemoryBytes in memory, which may be 0, and the
 // rest in o.Dir. That directory must not exist, and Close removes it.
 func NewBag(o Options) *Bag {
-	o.Identity = Identity{Partitions: 1}
+	o.Identity, o.Lazy = Identity{Partitions: 1}, false
 	return &Bag{options: o, pending: map[string]bagChange{}}
 }
 

@@ -141,6 +141,9 @@ func (t *Task) writeNow(tables []*Table) (err error) {
 
 // writeSlice deletes what was dropped, and writes the next rows of a checkpoint as one batch or one set of files.
 func (t *Task) writeSlice(c *checkpoint, maxBytes int) (written int, done bool, err error) {
+	if err := t.store.needDatabase(); err != nil {
+		return 0, false, err
+	}
 	if !c.started {
 		c.start(t)
 	}
@@ -311,6 +314,9 @@ func (ts *Tables) anyBetween(from, to int64) bool {
 
 // write fills and applies one batch.
 func (t *Task) write(fill func(writeBatch) error) error {
+	if err := t.store.needDatabase(); err != nil {
+		return err
+	}
 	t.disk.invalidate()
 	t.flushed = false
 	batch := database(t.store).NewBatch()

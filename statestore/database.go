@@ -44,6 +44,9 @@ type iterator interface {
 
 // newIterator returns an iterator, or nil and an error.
 func newIterator(s *Store, o *pebble.IterOptions) (iterator, error) {
+	if err := s.needDatabase(); err != nil {
+		return nil, err
+	}
 	iter, err := database(s).NewIter(o)
 	if err != nil {
 		return nil, err

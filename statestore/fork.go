@@ -20,6 +20,9 @@ const originDir = "db.origin"
 // The open database becomes the fork, so that tasks and the block cache notice nothing. The copy that is
 // set aside shares its files, if the file system has hard links.
 func (s *Store) Fork() error {
+	if err := s.needDatabase(); err != nil {
+		return err
+	}
 	if err := s.Flush(); err != nil {
 		return err
 	}

@@ -20,6 +20,9 @@ func (s *Store) isSmall() bool {
 // Load opens the last flushed checkpoint of the task's partitions. Call it once, first. Of a store that
 // is not small it reads only the positions and the namespaces, whose tables start partial.
 func (t *Task) Load() error {
+	if t.store.lazy.absent.Load() {
+		return nil
+	}
 	t.restoring = true
 	defer func() { t.restoring = false }()
 	small := t.store.isSmall()

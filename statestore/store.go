@@ -66,6 +66,10 @@ type Options struct {
 	// refusing it: one with the same cluster and another changelog.
 	Supersede bool
 
+	// Lazy creates the database only when something is written to it, such as evicted rows. That saves a short
+	// run some milliseconds, but a disk that is full shows only then.
+	Lazy bool
+
 	// MemoryBytes is the budget of all tasks together; default 256 MiB. Task.Evict keeps them
 	// within it. Writes fail with ErrMemory if what cannot be evicted is too large.
 	MemoryBytes int64
@@ -86,6 +90,7 @@ type Options struct {
 // not.
 type Store struct {
 	db     io.Closer // see database
+	lazy   lazyDatabase
 	lock   io.Closer
 	budget *Budget
 	blocks pebbleCache // the budget's
@@ -144,6 +149,9 @@ func (s *Store) open(o Options) error {
 	}
 	if err := s.endFork(); err != nil {
 		return err
+	}
+	if o.Lazy && s.postpone(o) {
+		return nil
 	}
 	return s.openIntact(o)
 }
@@ -221,6 +229,9 @@ func (s *Store) release(t *Task) {
 // Flush makes all earlier checkpoint writes durable. It blocks on the disk and may run concurrently
 // with tasks. It can be retried after an error such as a full disk; unwritten data stays in memory.
 func (s *Store) Flush() error {
+	if s.lazy.absent.Load() {
+		return nil
+	}
 	failure := s.health.watch()
 	if err := s.health.failed(); err != nil {
 		return s.errWrite(err)
@@ -240,6 +251,9 @@ func (s *Store) Flush() error {
 // stalled reports whether Pebble is too far behind for more writes. Its own write stall would block a
 // task forever if the disk fails. One memtable is left for slices that other tasks are writing.
 func (s *Store) stalled() bool {
+	if s.lazy.absent.Load() {
+		return false
+	}
 	m := database(s).Metrics()
 	return m.MemTable.Size >= (maxMemTables-1)*s.memTable || compactionIsBehind(m)
 }
@@ -274,6 +288,9 @@ func (s *Store) awaitRoom() error {
 
 // DiskBytes returns the size of the files that hold the store's rows.
 func (s *Store) DiskBytes() (bytes int64) {
+	if s.lazy.absent.Load() {
+		return 0
+	}
 	for _, level := range database(s).Metrics().Levels {
 		bytes += level.TablesSize
 	}
@@ -295,7 +312,10 @@ func (s *Store) Close() error {
 	for _, t := range s.owned {
 		t.disk.free()
 	}
-	err := s.db.Close()
+	var err error
+	if !s.lazy.absent.Load() {
+		err = s.db.Close()
+	}
 	s.budget.blocks.close(s.memTable)
 	if errors.Is(s.health.failed(), ErrDamaged) {
 		err = errors.Join(err, s.setAside())

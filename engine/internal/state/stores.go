@@ -107,6 +107,7 @@ func (s *Stores) store(name string, identity statestore.Identity) (*store, error
 	}
 	opened, err := statestore.Open(statestore.Options{
 		FS: o.FS, Dir: dir, Logger: o.Logger, MemTableBytes: memTableBytes(o.Plan, s.limit()), Budget: s.budget, Identity: identity, Supersede: true,
+		Lazy: o.Plan.Temporary,
 	})
 	if err != nil {
 		return nil, err
