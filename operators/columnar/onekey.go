@@ -3,6 +3,7 @@ package columnar
 import (
 	"bytes"
 	"encoding/binary"
+	"math/bits"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -46,11 +47,23 @@ func (k *Keys) oneWord(values []int64, rows []int32, n int, statePartitions int3
 		key[0] = keyValue
 		binary.BigEndian.PutUint64(key[1:], OrderedInt64(values[i]))
 		at += 9
-		h := xxh3.Hash(key)
+		h := hashWord(OrderedInt64(values[i]))
 		k.Hash[i] = h
 		k.Partition[i] = PartitionOf(h, statePartitions)
 	}
 	k.endOffsets(next, at)
+}
+
+// hashWord returns HashKey of the nine bytes that encode a word, by XXH3's steps for that length. The library would load the
+// bytes across the two stores that have just written them, which stalls the processor.
+func hashWord(ordered uint64) uint64 {
+	last := bits.ReverseBytes64(ordered)
+	low := (last<<8 | keyValue) ^ (0x1f67b3b7a4a44072 ^ 0x78e5c0cc4ee679cb)
+	high := last ^ (0x2172ffcc7dd05a82 ^ 0x8e2443f7744608b8)
+	carry, product := bits.Mul64(low, high)
+	h := 9 + bits.ReverseBytes64(low) + high + (carry ^ product)
+	h = (h ^ h>>37) * 0x165667919e3779f9
+	return h ^ h>>32
 }
 
 func (k *Keys) oneText(off []int32, src []byte, rows []int32, n int, statePartitions int32) {
