@@ -89,6 +89,7 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 			rowByRow = new(atomic.Bool) // the senders have committed what they carry
 		}
 		st := &stage{exchange: exchange.New(n, feeding[n], owner, shared, b.env.Progress.Node(n), rowByRow)}
+		st.exchange.OmitsKeys = b.link == nil && b.env.Plan.IgnoresKeys(n)
 		tolerate := b.tolerating(n)
 		for i, state := range tasks {
 			st.tasks = append(st.tasks, &task{

@@ -37,7 +37,7 @@ func newPooledBatch(schema *columnar.Schema, carry []bool) *pooledBatch {
 	return c
 }
 
-// fill copies rows of b, with their keys, event times, traces and, if wanted, positions.
+// fill copies rows of b, with their event times, traces and, if wanted, keys and positions.
 func (c *pooledBatch) fill(b *columnar.Batch, keys *columnar.Keys, rows []int32, positions bool) {
 	for i, col := range c.cols {
 		if col != nil {
@@ -60,8 +60,10 @@ func (c *pooledBatch) fill(b *columnar.Batch, keys *columnar.Keys, rows []int32,
 		c.batch.Back = c.back
 	}
 	c.batch.Unchanged = b.Unchanged.Gather(c.batch.Unchanged, rows)
-	c.keys.Gather(keys, rows)
-	c.batch.Keys = &c.keys
+	if keys != nil {
+		c.keys.Gather(keys, rows)
+		c.batch.Keys = &c.keys
+	}
 	c.batch.Traces = c.traces.Gather(b.Traces, rows)
 	c.batch.Pos = nil
 	if positions {

@@ -20,6 +20,8 @@ type Exchange struct {
 	Inboxes []*Inbox // of each task
 	// Floor is the event time up to which the operator's results were final when the execution began, or MinTime.
 	Floor int64
+	// OmitsKeys delivers batches without Keys.
+	OmitsKeys bool
 
 	node     *dsl.Node
 	owner    []int32 // task of each state partition; -1 if another shard has it
@@ -198,12 +200,16 @@ func (in *Input) carried(b *columnar.Batch) Carry {
 // deliver copies the rows of b to the tasks that s.rows names. id becomes Message.ID.
 func (in *Input) deliver(b *columnar.Batch, id int64) error {
 	s, what := in.s, in.carried(b)
+	keys := &s.keys
+	if s.to.OmitsKeys {
+		keys = nil
+	}
 	for t, rows := range s.rows {
 		if len(rows) == 0 {
 			continue
 		}
 		c := in.pool.get()
-		c.fill(b, &s.keys, rows, what.Positions)
+		c.fill(b, keys, rows, what.Positions)
 		if what.Before {
 			c.fillBefore(b, rows)
 		}

@@ -88,6 +88,11 @@ func hasOwnPositions(n *dsl.Node) bool {
 	return !Keyed(from) && from.Op.InPlace && hasOwnPositions(from)
 }
 
+// IgnoresKeys reports whether a keyed operator needs its keys only for the choice of a task.
+func (p *Plan) IgnoresKeys(n *dsl.Node) bool {
+	return slices.Contains(p.Silent, n) && n.ByWindow == nil && Implements[interface{ IgnoresKeys() }](n)
+}
+
 // HoldsTable reports whether a sink's table waits in its ledger for the end of input. That keeps the changes
 // of a table that is not silent from the sink.
 func (p *Plan) HoldsTable(sink *dsl.Node) bool {

@@ -70,6 +70,9 @@ func (j *boundedJoin) Process(input int, b *columnar.Batch, _ operators.Output) 
 	return j.blocks[input].add(b, rows)
 }
 
+// IgnoresKeys tells the engine that Process does not read Batch.Keys.
+func (j *boundedJoin) IgnoresKeys() {}
+
 // EmitsAtBarrier tells the engine whether FlushEpoch may have results that anything waits for.
 func (j *boundedJoin) EmitsAtBarrier() bool { return false }
 

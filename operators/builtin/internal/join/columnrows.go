@@ -49,6 +49,11 @@ func (r *columnRows) reset() {
 func (r *columnRows) add(b *columnar.Batch, rows []int32) {
 	for _, c := range r.held {
 		col := r.cols[c]
+		if len(rows) == b.Rows && isInteger(col.Type) && b.Cols[c].NullN() == 0 {
+			col.I64 = append(col.I64, columnar.Int64s(b.Cols[c])...)
+			col.SetLen(len(col.I64))
+			continue
+		}
 		had := len(col.F64)
 		col.Gather(b.Cols[c], rows)
 		for i, v := range col.F64[had:] {
