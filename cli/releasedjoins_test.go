@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -37,6 +38,29 @@ func TestJoinsOfAReleaseResume(t *testing.T) {
 			}
 			return b
 		})
+	}
+}
+
+// TestJoinOfAReleaseKeepsWholeRows: a fresh start would store fewer columns, in a layout that the release refuses.
+func TestJoinOfAReleaseKeepsWholeRows(t *testing.T) {
+	t.Parallel()
+	for _, archive := range stateArchives(t, "running") {
+		dir := t.TempDir()
+		unpack(t, archive, dir)
+		text, err := os.ReadFile(filepath.Join(filepath.Dir(archive), "running.yaml"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		fewer := strings.NewReplacer("\nsinks:\n", "\n  fewer: {from: order_plans, map: {order: order}}\nsinks:\n", "{from: order_plans, topic", "{from: fewer, topic")
+		pipeline := filepath.Join(t.TempDir(), "running.yaml")
+		if err := os.WriteFile(pipeline, []byte(fewer.Replace(string(text))), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		plan := millrace(t, "", "plan", pipeline, "--data", dir)
+		plan.want(t, 0)
+		if !regexp.MustCompile(`order_plans .*kept`).MatchString(plan.stdout) {
+			t.Errorf("%s: the join's state is not kept:\n%s", archive, plan.stdout)
+		}
 	}
 }
 

@@ -25,15 +25,17 @@ type Legacy struct {
 
 	separate bool                      // see Graph.WithChangefeeds
 	late     *map[string]bycolumn.Late // see Graph.WithLateCalls; a pointer keeps Legacy comparable
+	narrow   *[]string                 // see Graph.WithNarrowJoins
 }
 
 // WithLegacy returns the same pipeline under older rules, or nil if they change the state layout,
 // the expressions and the columns of no operator.
 func (g *Graph) WithLegacy(rules Legacy) *Graph {
-	if g.withLegacy == nil || g.rules != (Legacy{separate: g.rules.separate, late: g.rules.late}) {
+	if g.withLegacy == nil || g.rules != (Legacy{separate: g.rules.separate, late: g.rules.late, narrow: g.rules.narrow}) {
 		return nil
 	}
 	rules.separate, rules.late = g.rules.separate, g.rules.late
+	rules.narrow = g.rules.narrow
 	old, err := g.reparse(rules)
 	sameState := func(a, b *Node) bool {
 		return a.Op == nil || b.Op == nil ||
@@ -47,10 +49,14 @@ func (g *Graph) WithLegacy(rules Legacy) *Graph {
 
 func (g *Graph) reparse(rules Legacy) (*Graph, error) {
 	other, err := g.withLegacy(rules)
-	if err == nil {
-		other.withLegacy, other.rules = g.withLegacy, rules
+	if err != nil {
+		return nil, err
 	}
-	return other, err
+	other.withLegacy, other.rules = g.withLegacy, rules
+	if rules.narrow != nil {
+		narrowJoins(other, *rules.narrow)
+	}
+	return other, nil
 }
 
 // applyToExpression tells the verb that compiles an expression of the rules.

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// reachTimeout bounds how long a pipeline with aggregates waits for its log before it opens.
+// reachTimeout bounds how long a pipeline with aggregates or joins of tables waits for its log before it opens.
 const reachTimeout = 2 * time.Second
 
 // graphForCalls returns o.Graph, or the same pipeline in which the columns allow null that were added to its aggregates

@@ -81,6 +81,7 @@
 //	check, edit, neutral, replace, loss, budget   laws 1 to 6, with their events
 //	temporary                                     laws 1 and 6 for a run that saves no state
 //	held                                          law 2 for the columns of held rows
+//	narrow                                        law 2 for the columns that a join of tables stores
 //	shards, sweep, examples                       law 7: its events, a fault at every step of a cut, the examples
 //	rewind, rewindcases                           law 8
 //	final                                         law 9

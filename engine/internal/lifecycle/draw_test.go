@@ -20,6 +20,7 @@ type drawer struct {
 
 	relational bool // see drawRelational
 	regular    bool // see drawRegularJoin
+	narrow     bool // see drawNarrowEdit
 }
 
 // draw draws a scenario in which one worker at a time runs the pipeline.
@@ -63,9 +64,12 @@ func (d *drawer) drawRest() {
 	for range d.IntN(3) {
 		d.drawNeutralStep()
 	}
-	if d.pipeline.tied {
+	switch {
+	case d.narrow:
+		d.drawNarrowEdit()
+	case d.pipeline.tied:
 		d.drawNeutralStep()
-	} else {
+	default:
 		d.drawEdits()
 		d.drawLoss()
 	}

@@ -53,6 +53,7 @@ func (e edit) play(w *world) {
 				violated("an edit does not keep state", "%s is %s: %s", s.Operator, s.Fate, s.Why())
 			}
 		}
+		w.checkRefill(e, plan)
 		refused := slices.DeleteFunc(plan, func(s engine.OperatorState) bool { return !s.Refused })
 		if len(refused) == 0 && w.fleet != nil && !w.running() && w.fleet.layout().spread() {
 			if !w.drainsOldLayout() {

@@ -49,6 +49,7 @@ type node struct {
 	edited verb // its verb after that edit
 	// rebuilds names the total that the edit changes. It then applies to all rows, although it is to a stream.
 	rebuilds string
+	refills  bool // the edit only reads another column of a join
 
 	renamedBy int // 0 if it keeps its name
 	was       string

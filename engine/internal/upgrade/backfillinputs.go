@@ -51,6 +51,8 @@ type inputs struct {
 	plan *plan.Plan
 	oldState
 	rebuilt, reloaded []*dsl.Node
+	// refilled is the one rebuilt operator of a refill, or nil.
+	refilled *dsl.Node
 	// gaps are the sources whose replay is so incomplete that rows from state are better, even if they are not exact.
 	gaps []*dsl.Node
 	// snapshots are the sources whose table is read again. That moves their position, so no state of it counts.
@@ -76,6 +78,8 @@ func (in *inputs) computes(n *dsl.Node) bool {
 func (in *inputs) feedOf(n *dsl.Node, input int, read bool) feed {
 	edge := n.Inputs[input][0]
 	switch {
+	case n == in.refilled:
+		return in.refillFeed(input)
 	case !plan.Keyed(n), n.Op.Regroups && read:
 		return feed{}
 	case n.Op.Regroups || n.Op.EmitsChanges: // they keep nothing beyond an epoch

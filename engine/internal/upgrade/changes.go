@@ -104,6 +104,9 @@ func compareState(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 	if why == "" && p.past.mustRecall(n) {
 		why = hasForgotten
 	}
+	if why == "" {
+		why = planRefill(p, s, layout)
+	}
 	if why != "" && (s.Entries > 0 || p.last.HasForgotten(n)) { // its sinks outlast its state
 		s.set(unfit, why)
 		return
@@ -125,6 +128,9 @@ func describeKept(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 	n := s.node
 	if layout != nil && (layout.Version < n.Op.StateVersion || layout.Text != n.Op.StateLayout) {
 		s.Fate, s.Reason = StateMigrated, "it is written in a newer format, which older programs refuse"
+	}
+	if s.refill != nil {
+		s.Reason = "other columns of it are read now; the run takes them from the state of its tables"
 	}
 	if t := n.Op.Timing; layout != nil && t != nil && t.FormerLayout != "" && layout.Text == t.FormerLayout {
 		s.Reason = "its open windows finish on their old grid, and later ones follow the zone"
@@ -170,12 +176,12 @@ func addLosses(p *planner, s *OperatorState) {
 	}
 }
 
-// whyUnreadable returns why an operator cannot read stored state, or "" if it can.
+// whyUnreadable returns why an operator cannot read stored state, or "" if it can, if need be after a refill.
 func whyUnreadable(op *operators.Plan, stored *statestore.StateLayout) string {
 	if stored == nil {
 		return ""
 	}
-	if stored.Text != op.StateLayout {
+	if !sameRows(stored.Text, op.StateLayout) {
 		if op.ReadsLayout == nil {
 			return fmt.Sprintf("its state has layout %q, and it now needs %q", stored.Text, op.StateLayout)
 		}

@@ -18,16 +18,22 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// convertedState is the result of a conversion, until a commit switches to it.
+// convertedState is the result of a conversion or a refill, until a commit switches to it.
 type convertedState struct {
-	*conversion
-	state *state.Backend
-	lack  bycolumn.Lack
+	*conversion           // nil for a refill
+	node, as    *dsl.Node // in the pipeline, and in state
+	state       *state.Backend
+	lack        bycolumn.Lack
 }
 
-// convert carries out the conversions, from the sources down. Backfills then scan their results; see presentState.
+// convert carries out the conversions and refills, from the sources down. Backfills then scan their results; see presentState.
 func (w *Work) convert(ctx context.Context, s *shard.Shard) error {
 	for _, n := range s.Plan.Graph.Nodes {
+		if w.refills[n] != nil {
+			if err := w.refill(ctx, s, n); err != nil {
+				return err
+			}
+		}
 		i := slices.IndexFunc(w.conversions, func(c *conversion) bool { return c.node == n })
 		if i < 0 {
 			continue
@@ -59,7 +65,7 @@ func (w *Work) copyState(ctx context.Context, s *shard.Shard, c *conversion, rep
 		return err
 	}
 	defer s.State.Release()
-	to := &convertedState{conversion: c, state: s.State.NewTemporary(c.node)}
+	to := &convertedState{conversion: c, node: c.node, as: c.node, state: s.State.NewTemporary(c.node)}
 	w.converted = append(w.converted, to)
 	if _, err := to.state.LoadCheckpoints(); err != nil { // there are none
 		return err
@@ -73,7 +79,13 @@ func (w *Work) copyState(ctx context.Context, s *shard.Shard, c *conversion, rep
 	}
 	s.Logger.Info("state has been copied for the edited columns", "operator", c.node.Name, "took", time.Since(began))
 	s.Progress.Life.Set(monitor.StatusRestoring, "")
-	if len(w.converted) < len(w.conversions) || w.backfill != nil {
+	return w.makeRoom(s, to)
+}
+
+// makeRoom moves most of a result to disk if more work follows.
+func (w *Work) makeRoom(s *shard.Shard, to *convertedState) error {
+	if len(w.converted) < len(w.conversions)+len(w.refills) || w.backfill != nil {
+		_, limit := s.State.Memory()
 		return to.state.Confine(limit / 8)
 	}
 	return nil
@@ -132,10 +144,12 @@ func (w *Work) replacements(last *committed.Epoch) (all []replacement) {
 	for _, c := range w.converted {
 		all = append(all, replacement{
 			operators: []*dsl.Node{c.node},
-			entries:   func(put committed.RecordFunc) error { return c.state.Entries(nil, put) },
+			entries:   func(put committed.RecordFunc) error { return c.state.Entries([]*dsl.Node{c.as}, put) },
 			prepare: func() error {
-				last.Converted(c.node)
-				c.recordLoss(last, c.lack)
+				if c.conversion != nil {
+					last.Converted(c.node)
+					c.recordLoss(last, c.lack)
+				}
 				return nil
 			},
 		})
@@ -162,7 +176,7 @@ type presentState struct {
 func (p presentState) Of(n *dsl.Node) (name string, tasks []*statestore.Task, owner []int32) {
 	for _, c := range p.converted {
 		if c.node == n {
-			return c.state.Of(n)
+			return c.state.Of(c.as)
 		}
 	}
 	return p.Backend.Of(n)

@@ -18,6 +18,8 @@
 //	  reworded
 //	is an aggregate with new calls  refused        rebuilt                     converted; the new calls get what
 //	                                                                           is left, with a loss
+//	is a join of tables of which    refilled       refilled                    refilled
+//	  other columns are read
 //	is unfit: it cannot use its     refused        rebuilt                     refused; with --accept-gap, built
 //	  state, as in every rewind                                                from what is left, with a loss
 //	was removed, or its input was   refused        refused                     refused
@@ -35,5 +37,5 @@
 //  3. Which gaps that has: replays.go for each source, gaps.go for each operator.
 //  4. What becomes of each operator and sink: rebuildplan.go, drop.go and refreshplan.go; for a rewind, rewindplan.go.
 //
-// It only reads. rebuild.go, columns.go, refresh.go and rewind.go carry it out.
+// It only reads. rebuild.go, columns.go, refill.go, refresh.go and rewind.go carry it out.
 package upgrade

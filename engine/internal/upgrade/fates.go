@@ -68,6 +68,8 @@ type OperatorState struct {
 	conversion *conversion // if only its calls differ from those of its state
 	converted  bool        // the run carries that out, unless it is refused
 
+	refill *backfillGraph // if its state fits, except for the columns that it stores
+
 	// What the run does for it:
 	rebuilds []*dsl.Node // the operators that it rebuilds
 	reloads  []*dsl.Node // those that get only their tables again

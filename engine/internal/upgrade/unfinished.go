@@ -17,7 +17,7 @@ import (
 // discards the state of that operator.
 func (p *planner) refuseUnfinished(all []OperatorState) []OperatorState {
 	changes := slices.ContainsFunc(all, func(s OperatorState) bool {
-		return s.dropped || s.Refused || s.refresh != nil || s.converted || len(s.rebuilds)+len(s.reloads) > 0
+		return s.dropped || s.Refused || s.refresh != nil || s.converted || s.refill != nil || len(s.rebuilds)+len(s.reloads) > 0
 	})
 	if p.afterSteps || !changes && p.setBack == nil && !p.unfinishedEdited() {
 		return all

@@ -36,15 +36,16 @@ type Work struct {
 	replays    *replays                         // by which it was planned
 	acceptGap  bool                             // see StatePolicy
 
-	conversions []*conversion     // of the aggregates whose columns were edited
-	converted   []*convertedState // their results so far
+	conversions []*conversion                // of the aggregates whose columns were edited
+	refills     map[*dsl.Node]*backfillGraph // of the joins that store other columns now
+	converted   []*convertedState            // the results of both so far
 
 	bags []*statestore.Bag // of the tables that were copied for it
 }
 
 // Empty reports whether there is nothing to do.
 func (w *Work) Empty() bool {
-	return len(w.rebuilding)+len(w.reloading)+len(w.refreshes)+len(w.renewing)+len(w.conversions) == 0
+	return len(w.rebuilding)+len(w.reloading)+len(w.refreshes)+len(w.renewing)+len(w.conversions)+len(w.refills) == 0
 }
 
 // newCopy returns an empty copy of a table, which lasts until Close.
@@ -200,7 +201,7 @@ func (p *planner) review(ctx context.Context, covered func(context.Context, *com
 		}
 	}
 	found, err = p.planAll(ctx)
-	if p.Changelog.Covered && slices.ContainsFunc(found, func(s OperatorState) bool { return len(s.rebuilds)+len(s.reloads) > 0 }) {
+	if p.Changelog.Covered && slices.ContainsFunc(found, func(s OperatorState) bool { return len(s.rebuilds)+len(s.reloads) > 0 || s.refill != nil }) {
 		// The epoch that rewrites the changelog would record old state as that of the new version.
 		p.Changelog.Covered = false
 		found, err = p.planAll(ctx)
@@ -356,6 +357,7 @@ func (p *planner) schedule(found []OperatorState) *Work {
 			p.logger.Warn(fmt.Sprintf("the state of operator %s is %s: %s", s.Operator, s.Fate, s.Why()), "operator", s.Operator, "entries", s.Entries)
 		}
 	}
+	w.scheduleRefills(found)
 	return w
 }
 

@@ -49,12 +49,10 @@ func planExistence(in operators.PlanInput, on [2]verb.Key, streams [2]bool) (*op
 		Keeps:       keptRows(0, streams[0]) + "; of the right one, the distinct values that on and where read",
 		KeepsTraces: true,
 		New: func() (operators.Operator, error) {
-			j := &existenceJoin{matched: keep == keepMatched, columns: verb.AllColumns(in.Inputs[0]), stored: stored, on: on[1].Indexes,
+			j := &existenceJoin{matched: keep == keepMatched, condition: where, stored: stored, on: on[1].Indexes,
 				element: slices.Concat(on[1].Indexes, values), onKinds: verb.Kinds(on[0].Columns), out: table.NewChanges(shape.schema)}
 			j.lister = &lister{in: in, keys: on, dropsNulls: [2]bool{keep == keepMatched, true}, read: &read}
-			if where != nil {
-				j.where = newEncodedPairs(where, in.Inputs, [2][]int{j.columns, values})
-			}
+			j.narrowing = planNarrowing(in, on, where, [2][]string{left.Key})
 			if streams[0] {
 				j.ids = newRowIDs(0, in.Inputs[0], &j.changes, &j.traces)
 			}
@@ -74,10 +72,12 @@ type existenceJoin struct {
 	verb.NoHooks
 	stored.Strays
 	*lister
+	narrowing
 	matched         bool
-	columns, stored []int // of the left input: all, and those of its key in state
+	columns, stored []int // of the left input: those of a stored row, and of its key
 	on, element     []int // of the right input
 	onKinds         []columnar.Kind
+	condition       *condition
 	where           *encodedPairs // nil without a condition
 
 	left, right *statestore.Tables
@@ -85,6 +85,7 @@ type existenceJoin struct {
 	ids         *rowIDs          // nil unless that is a stream
 	traces      table.Traces     // of this epoch, with the input as label
 	out         table.Changes
+	into        []*columnar.Buffer // of out, by stored column
 
 	burst    burst
 	deferred deferred // changes of the counts of right
@@ -105,6 +106,7 @@ func (j *existenceJoin) Open(ctx *operators.Context) (err error) {
 	if ctx.State == nil {
 		return errors.New("join: opened without state")
 	}
+	j.chooseColumns(ctx)
 	if j.left, err = ctx.State.Paged(0, statestore.Layout{Words: 2, Blobs: 1}); err != nil {
 		return err
 	}
@@ -320,7 +322,7 @@ func (j *existenceJoin) emit(before, after []byte, out operators.Output) error {
 		}
 		j.out.Begin(i == 0)
 		j.out.Bytes += len(row)
-		if err := columnar.DecodeKey(row, j.out.Cols); err != nil {
+		if err := columnar.DecodeKey(row, j.into); err != nil {
 			return err
 		}
 	}

@@ -36,8 +36,11 @@ type lister struct {
 
 // StoredRows implements stored.Lister.
 func (l *lister) StoredRows(layout statestore.StateLayout, input int) *stored.Rows {
-	text, groups := layout.Text, stored.Groups(layout.Text)
+	text, only := stored.SplitLayout(layout.Text)
+	groups := stored.Groups(text)
 	switch {
+	case input < len(only) && only[input] != nil: // its table has the whole rows
+		return nil
 	case strings.HasPrefix(text, "join all rows of streams on ") && layout.Version == regularVersion && len(groups) >= 4:
 		return l.appended(groups[input], groups[2+input], input)
 	case strings.HasPrefix(text, "join tables on ") && layout.Version == regularVersion && len(groups) >= 5:

@@ -17,7 +17,7 @@ import (
 
 // tablesJoin runs a many-to-one join of two tables, each in its own state space. The single
 // side is keyed by the `on` values, the many side by those plus its own key, so all matches
-// of a row share a prefix. Rows are stored whole, in encoded form.
+// of a row share a prefix. Rows are stored in encoded form, with the columns that are wanted.
 //
 // At the end of an epoch, each many-side row that changed, or whose match did, retracts its
 // old result and emits the new one. See applyBoth for two many sides, and burst for changes that
@@ -30,7 +30,7 @@ type tablesJoin struct {
 	tables  [2]*statestore.Tables // by input
 	changes [2]table.NetChanges
 	ids     [2]*rowIDs // nil for a table
-	columns [2][]int   // all columns, by input
+	columns [2][]int   // those of a stored row, by input
 	stored  [2][]int   // the columns of a many side's key in state
 	onKinds []columnar.Kind
 	matches matchIndex
@@ -47,9 +47,10 @@ type tablesJoin struct {
 	scanning  bool           // the pairs are not new, so they are not counted, and their failures not reported
 
 	out     table.Changes
-	into    [2][]*columnar.Buffer // of out, by input and column
+	into    [2][]*columnar.Buffer // of out, by input and stored column
 	own     [2][]*columnar.Buffer // of out, by input: those that only this input supplies
 	paired  []*columnar.Buffer    // into of the single side, with scratch buffers for `on`
+	scratch []*columnar.Buffer    // those buffers
 	singles []statestore.Slot     // by changed key of the single side
 	met     bool                  // the change that is being applied has had a match
 	done    []bool                // by changed key of the single side: its results have been emitted
@@ -69,8 +70,7 @@ var joinedLayout = statestore.Layout{Words: 2, Blobs: 1}
 func newTablesJoin(s tablesShape) *tablesJoin {
 	j := &tablesJoin{tablesShape: s, out: table.NewChanges(s.pairs.schema)}
 	for i, schema := range s.inputs {
-		j.columns[i], j.stored[i] = verb.AllColumns(schema), slices.Concat(s.on[i], s.key[i])
-		j.into[i] = make([]*columnar.Buffer, len(schema.Columns))
+		j.stored[i] = slices.Concat(s.on[i], s.key[i])
 		if s.streams[i] {
 			j.ids[i] = newRowIDs(i, schema, &j.changes[i], &j.traces)
 		}
@@ -78,25 +78,9 @@ func newTablesJoin(s tablesShape) *tablesJoin {
 			j.counts[i] = &pairCounts{fields: table.NewFields(schema.Columns)}
 			j.counts[i].keys.Reset()
 		}
-		for c, from := range s.pairs.from {
-			if from[i] >= 0 {
-				j.into[i][from[i]] = j.out.Cols[c]
-			}
-			if from[1-i] < 0 {
-				j.own[i] = append(j.own[i], j.out.Cols[c])
-			}
-		}
-	}
-	if s.where != nil {
-		j.unchecked = &rowChanges{pairs: newEncodedPairs(s.where, s.inputs, j.columns)}
 	}
 	for _, c := range s.on[s.many] {
 		j.onKinds = append(j.onKinds, s.inputs[s.many].Columns[c].Type.Kind)
-	}
-	single := 1 - s.many
-	j.paired = slices.Clone(j.into[single])
-	for _, c := range s.on[single] {
-		j.paired[c] = columnar.NewBuffer(s.inputs[single].Columns[c].Type, 0)
 	}
 	return j
 }
@@ -105,6 +89,7 @@ func (j *tablesJoin) Open(ctx *operators.Context) (err error) {
 	if ctx.State == nil {
 		return errors.New("join: opened without state")
 	}
+	j.chooseColumns(ctx)
 	for i := range j.tables {
 		layout := joinedLayout
 		if j.counted[i] {
@@ -424,8 +409,7 @@ func (j *tablesJoin) pair(many, single []byte, retract bool) error {
 		return j.unmatched(1-j.many, single)
 	}
 	j.appendSide(bothSides)
-	for _, c := range j.on[1-j.many] {
-		col := j.paired[c] // duplicates the many side's column
+	for _, col := range j.scratch { // they duplicate columns of the many side
 		col.Reset(col.Type)
 	}
 	if err := columnar.DecodeKey(many, j.into[j.many]); err != nil {

@@ -51,6 +51,7 @@ func planTables(in operators.PlanInput, on [2]verb.Key, streams [2]bool) (*opera
 	if err != nil {
 		return nil, err
 	}
+	s.narrowing = planNarrowing(in, on, s.where, [2][]string{in.Tables[0].Key, in.Tables[1].Key})
 	layout := sideNames[s.many] + " by {" + strings.Join(in.Tables[s.many].Key, ", ") + "}"
 	if s.bothMany {
 		layout += " and right by {" + strings.Join(in.Tables[1].Key, ", ") + "}"
@@ -83,6 +84,7 @@ func errNoKey(at spec.Pos, side string) error {
 
 // tablesShape is a planned join of two tables.
 type tablesShape struct {
+	narrowing
 	many   int  // the "many" input of the many-to-one join
 	outer  bool // its unmatched rows are emitted too
 	full   bool // so are those of the other input; both are matched by their keys

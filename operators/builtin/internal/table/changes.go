@@ -16,6 +16,7 @@ type Changes struct {
 	Trace   []byte // the trace context of the rows that are added next
 	schema  *columnar.Schema
 	arrs    []arrow.Array
+	omitted map[int]*columnar.Constant // by column
 	retract []bool
 	traces  columnar.Traces
 }
@@ -23,6 +24,14 @@ type Changes struct {
 // NewChanges returns an empty batch of changes.
 func NewChanges(schema *columnar.Schema) Changes {
 	return Changes{schema: schema, Cols: verb.NewBuffers(schema.Columns), arrs: make([]arrow.Array, len(schema.Columns))}
+}
+
+// Omit makes a column null in all rows. Nothing may be appended to it.
+func (c *Changes) Omit(column int) {
+	if c.omitted == nil {
+		c.omitted = map[int]*columnar.Constant{}
+	}
+	c.omitted[column] = columnar.NewConstant(c.Cols[column].Type, (*columnar.Buffer).AppendNull)
 }
 
 // Reserve flushes if needed, so that the next n rows end up in one batch.
@@ -45,7 +54,11 @@ func (c *Changes) Flush(out operators.Output) error {
 		return nil
 	}
 	for i, col := range c.Cols {
-		c.arrs[i] = col.Array()
+		if nulls := c.omitted[i]; nulls != nil {
+			c.arrs[i] = nulls.Array(len(c.retract))
+		} else {
+			c.arrs[i] = col.Array()
+		}
 	}
 	b := &columnar.Batch{Schema: c.schema, Cols: c.arrs, Rows: len(c.retract), Back: c.retract, Traces: c.traces.OrNil()}
 	err := out.Emit(b)

@@ -1,0 +1,78 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/statestore"
+)
+
+// A join of tables stores only the columns that are read; see stored.Narrower. If an edit behind it reads others, it
+// is refilled: a backfill gives it the same rows with those columns, from state alone. Unlike a rebuild, that changes no
+// result. So it needs no flag, the operators and sinks behind it keep what they have, and so do its verdict and losses.
+
+// planRefill plans the refill of an operator whose layout differs only in its columns. It returns why that is
+// impossible, or "".
+func planRefill(p *planner, s *OperatorState, layout *statestore.StateLayout) string {
+	n := s.node
+	if layout == nil || s.Entries == 0 || layout.Text == n.Op.StateLayout || !sameRows(layout.Text, n.Op.StateLayout) {
+		return ""
+	}
+	graph := newBackfillGraph(inputs{plan: p.plan, oldState: p.oldState(), rebuilt: []*dsl.Node{n}, refilled: n}, nil)
+	if len(graph.sources()) > 0 {
+		return "its state lacks columns that are read now, and its tables no longer keep all their rows"
+	}
+	for _, c := range graph.copies {
+		c.OnError.MaxRate = 0 // the rows that fail have failed before, among more rows
+	}
+	s.refill = graph
+	return ""
+}
+
+// sameRows reports whether two layouts differ at most in the columns that a join stores.
+func sameRows(a, b string) bool { return stored.WholeLayout(a) == stored.WholeLayout(b) }
+
+// refillFeed decides an input of the join that is refilled. It keeps the rows that it has whole, whichever way they came.
+func (in *inputs) refillFeed(input int) feed {
+	if own := in.stored(in.refilled, input, stored.Table, stored.Stream); own != nil {
+		return feed{supply: fromOwnState, rows: own}
+	}
+	return feed{}
+}
+
+// scheduleRefills adds the refills of the operators that get no new state in another way.
+func (w *Work) scheduleRefills(found []OperatorState) {
+	w.refills = map[*dsl.Node]*backfillGraph{}
+	for _, s := range found {
+		if s.refill != nil && !s.dropped && !slices.Contains(w.rebuilding, s.node) && !slices.Contains(w.reloading, s.node) {
+			w.refills[s.node] = s.refill
+		}
+	}
+}
+
+// refill adds a join's state with its new columns to w.converted.
+func (w *Work) refill(ctx context.Context, s *shard.Shard, n *dsl.Node) error {
+	s.Progress.Life.Set(monitor.StatusRebuilding, "")
+	began, graph := time.Now(), w.refills[n]
+	b, err := openBackfill(ctx, s, w, &backfillPlan{graph: graph}, nil)
+	if err != nil {
+		return err
+	}
+	s.Progress.Backfill.Store(b.shard.Progress)
+	defer s.Progress.Backfill.Store(nil)
+	if err := b.shard.Backfill(ctx, b.splits, b.bound); err != nil {
+		return fmt.Errorf("operator %s: refill its state from its tables: %w", n.Name, errors.Join(err, b.shard.State.Discard()))
+	}
+	to := &convertedState{node: n, as: graph.node(n), state: b.shard.State}
+	w.converted = append(w.converted, to)
+	s.Logger.Info("state has been refilled with the columns that are read", "operator", n.Name, "took", time.Since(began))
+	s.Progress.Life.Set(monitor.StatusRestoring, "")
+	return w.makeRoom(s, to)
+}
