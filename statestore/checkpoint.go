@@ -215,7 +215,9 @@ func (c *checkpoint) writeRun(r *run, w entryWriter, maxBytes int) (finished boo
 	c.key = t.family.appendEntryKey(c.key[:0], r.partition, t.ns, nil)
 	for n, prefix := 0, len(c.key); len(r.slots) > 0; n++ {
 		if n%PrefetchRows == 0 {
-			t.Prefetch(r.slots[:min(len(r.slots), PrefetchRows)])
+			next := r.slots[:min(len(r.slots), PrefetchRows)]
+			t.Prefetch(next)
+			t.PrefetchBlobs(next)
 		}
 		id := (r.slots[0] - rowHeader) / t.width
 		c.key, r.slots = c.key[:prefix], r.slots[1:]

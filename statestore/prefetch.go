@@ -1,5 +1,7 @@
 package statestore
 
+import "slices"
+
 // In a loop over rows, a mispredicted branch that depends on a load stalls all later loads. The loops
 // here only load, so the CPU keeps a dozen loads in flight. They cost 2 ns per row and hide most of
 // the latency at a million keys.
@@ -32,6 +34,42 @@ func (t *Table) Prefetch(slots []Slot) {
 		}
 	}
 	t.prefetched = sum
+}
+
+// PrefetchBlobs is like Prefetch, but loads the first blob of each row in place of its key. It accepts the slot 0, and
+// the view that Changed returns.
+func (t *Table) PrefetchBlobs(slots []Slot) {
+	if t.arena.used < chunkBytes || t.family.layout.Blobs == 0 || len(t.rows) == 0 {
+		return
+	}
+	var refs [PrefetchRows]uint64
+	var sum uint64
+	rows, blob := t.rows, t.blobAt(0, 0)
+	for part := range slices.Chunk(slots, len(refs)) {
+		for i, s := range part {
+			sum += rows[s]
+			refs[i] = rows[s+blob]
+		}
+		n := 0
+		for i, s := range part { // skips absent rows and blobs without a branch
+			refs[n] = refs[i]
+			n += int(min(uint64(s), refs[i]&maxString, 1))
+		}
+		sum += t.arena.prefetch(refs[:n])
+	}
+	t.prefetched = sum
+}
+
+// prefetch loads both ends of some strings that are not empty. It tolerates the outdated refs of free rows.
+func (a *arena) prefetch(refs []uint64) (sum uint64) {
+	for _, ref := range refs {
+		chunk, first := ref>>refChunkShift-1, ref>>refLenBits&(chunkBytes-1)
+		last := first + ref&maxString - 1
+		if chunk < uint64(len(a.chunks)) && last < uint64(len(a.chunks[chunk])) {
+			sum += uint64(a.chunks[chunk][first] + a.chunks[chunk][last])
+		}
+	}
+	return sum
 }
 
 // prefetch loads the memory that a lookup of the first selected keys will read. scratch must be as long

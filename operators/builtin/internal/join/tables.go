@@ -236,6 +236,7 @@ func (j *tablesJoin) eachChunk(input int, from int32, apply func(keys []int32, s
 		if err := j.tables[input].At(0).Upsert((*statestore.Keys)(&n.Keys), j.sel, j.slots); err != nil {
 			return err
 		}
+		j.tables[input].At(0).PrefetchBlobs(j.slots)
 		if err := apply(j.sel, j.slots); err != nil {
 			return err
 		}
@@ -268,6 +269,7 @@ func (j *tablesJoin) applyMany(keys []int32, slots []statestore.Slot, out operat
 	if err := single.Fetch(ons, all, partners); err != nil {
 		return err
 	}
+	single.PrefetchBlobs(partners)
 	for i, k := range keys {
 		s, on := slots[i], j.ons.Key(int32(i))
 		var p partner
@@ -333,6 +335,7 @@ func (j *tablesJoin) emitMatches(many *statestore.Table, partition int32, on []b
 // emitPage emits the results of a changed partner with the unchanged rows in some slots.
 func (j *tablesJoin) emitPage(page *statestore.Table, slots []statestore.Slot, p partner, out operators.Output) error {
 	changes := &j.changes[j.many]
+	page.PrefetchBlobs(slots)
 	for _, s := range slots {
 		row := page.Blob(s, 0)
 		j.meet(p, row)

@@ -168,6 +168,13 @@ func (l *Latest) Apply(b *columnar.Batch, out operators.Output) error {
 	// Later rows tend to win. Where the order of offers does not matter, they go first, and the others are never copied.
 	backward := !next.byArrival && !traced && len(b.Unchanged) == 0 && len(l.others) > 0
 	for j := range sel {
+		if j%statestore.PrefetchRows == 0 {
+			from, to := j, min(j+statestore.PrefetchRows, len(sel))
+			if backward {
+				from, to = len(sel)-to, len(sel)-from
+			}
+			l.rows.PrefetchBlobs(slots[from:to])
+		}
 		if backward {
 			j = len(sel) - 1 - j
 		}
@@ -247,7 +254,10 @@ func (l *Latest) FlushEpoch(out operators.Output) error {
 	l.rows = l.state.At(0)
 	was, changed := l.rows.Changed(l.changed[:0])
 	l.changed = changed
-	for _, c := range changed {
+	for i, c := range changed {
+		if i%statestore.PrefetchRows == 0 {
+			l.prefetch(was, changed[i:])
+		}
 		had := c.WasLive && was.Words()[c.Was+latestKind] == holdsRow
 		has := c.IsLive && l.rows.Words()[c.Is+latestKind] == holdsRow
 		if had && has && bytes.Equal(was.Blob(c.Was, latestValues), l.rows.Blob(c.Is, latestValues)) {
@@ -270,6 +280,18 @@ func (l *Latest) FlushEpoch(out operators.Output) error {
 		}
 	}
 	return l.out.Flush(out)
+}
+
+// prefetch loads the keys and both rows of the first changes into the CPU's cache.
+func (l *Latest) prefetch(was *statestore.Table, changed []statestore.Changed) {
+	var before, after [statestore.PrefetchRows]statestore.Slot
+	n := min(len(changed), len(before))
+	for i, c := range changed[:n] {
+		before[i], after[i] = c.Was, c.Is
+	}
+	was.PrefetchBlobs(before[:n])
+	l.rows.Prefetch(after[:n])
+	l.rows.PrefetchBlobs(after[:n])
 }
 
 // emit appends the row in slot s of t to the output; l.key is its key.
