@@ -60,6 +60,7 @@ type trial struct {
 	results *rows // nil if nobody looks at them
 	engine  *process
 	cost    cost // of the measured events
+	epochs  int  // that wrote their results
 }
 
 // A cost is the processor time of an engine and of its broker, and the time on the wall clock.
@@ -80,7 +81,6 @@ func measureEngines(ctx context.Context, l *lab, w work, r *report) error {
 	var errs []error
 	var first *rows
 	for _, group := range groups {
-		began := time.Now()
 		failed := l.run(ctx, w, group...)
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -98,13 +98,18 @@ func measureEngines(ctx context.Context, l *lab, w work, r *report) error {
 				continue
 			}
 			first = cmp.Or(first, t.results)
-			engine, broker := float64(t.cost.engine)/float64(l.rows), float64(t.cost.broker)/float64(l.rows)
-			r.add(w, w.title(), nsPerEvent, t.side, engine)
-			r.add(w, w.title(), nsPerEvent, brokerOf(t.side), broker)
-			fmt.Fprintf(os.Stderr, "%-9s %-9s %7.0f + %5.0f ns/event %8d rows %5.1f s\n", w.name, t.side, engine, broker, t.results.total, time.Since(began).Seconds())
+			l.note(r, w, t)
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// note adds a trial's cost to the report, and prints it.
+func (l *lab) note(r *report, w work, t *trial) {
+	engine, broker := float64(t.cost.engine)/float64(l.rows), float64(t.cost.broker)/float64(l.rows)
+	r.add(w, w.title(), nsPerEvent, t.side, engine)
+	r.add(w, w.title(), nsPerEvent, brokerOf(t.side), broker)
+	fmt.Fprintf(os.Stderr, "%-9s %-9s %7.0f + %5.0f ns/event %8d rows\n", w.name, t.side, engine, broker, t.results.total)
 }
 
 // run runs the trials of a work in turns, and sets their costs and results.
@@ -146,7 +151,7 @@ func (l *lab) batch(ctx context.Context, w work, trials ...*trial) error {
 	}
 	warmUp, measured := stages(l.rows)
 	for _, s := range []stage{warmUp, measured} {
-		if err := writeEvents(filepath.Join(j.dir, "events.json"), w.event, s); err != nil {
+		if _, err := writeEvents(filepath.Join(j.dir, "events.json"), w, s); err != nil {
 			return err
 		}
 		before, err := t.engine.ask(ctx, "measure")
@@ -169,15 +174,18 @@ func (l *lab) batch(ctx context.Context, w work, trials ...*trial) error {
 	return nil
 }
 
-func writeEvents(path string, event generator, s stage) error {
+// writeEvents writes a file of the events that a work reads, and returns their number. A work without a pipeline reads all.
+func writeEvents(path string, w work, s stage) (n int, err error) {
 	f, err := os.Create(path)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	out := bufio.NewWriterSize(f, 1<<20)
+	out, topics := bufio.NewWriterSize(f, 1<<20), choice(w.inputs())
 	for i := range s.events() {
-		text, _, _ := event(out.AvailableBuffer(), i)
-		_, _ = out.Write(append(text, '\n')) // Flush returns the error
+		if text, topic, _ := w.event(out.AvailableBuffer(), i); topics.has(topic) {
+			_, _ = out.Write(append(text, '\n')) // Flush returns the error
+			n++
+		}
 	}
-	return errors.Join(out.Flush(), f.Close())
+	return n, errors.Join(out.Flush(), f.Close())
 }

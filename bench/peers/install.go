@@ -17,6 +17,7 @@ const (
 	flink    = "flink"
 	streams  = "streams"
 	duckdb   = "duckdb"
+	dbsp     = "dbsp"
 	kafka    = "kafka"
 
 	tpchgen = "tpchgen" // only writes input
@@ -39,6 +40,7 @@ var titles = map[string]string{
 	flink:    "Flink SQL 2.2",
 	streams:  "Kafka Streams 4.4",
 	duckdb:   "DuckDB 2.0",
+	dbsp:     "DBSP 0.349",
 	kafka:    "Apache Kafka 4.4",
 	tpchgen:  "The generator of TPC-H",
 
@@ -52,6 +54,9 @@ func isMillrace(side string) bool { return kits[side].name == "" }
 
 // heapGiB is the heap of an engine's JVM.
 const heapGiB = 4
+
+// cargoTarget lies outside its kit, so that an edited circuit does not compile DBSP again.
+const cargoTarget = "../dbsp/target"
 
 // A kit is a directory of the cache that holds what a side needs.
 type kit struct {
@@ -77,6 +82,9 @@ var kits = map[string]kit{
 	duckdb: {"duckdb", []string{"duck.py"}, []string{"python3"}, [][]string{
 		{"python3", "-m", "pip", "install", "--quiet", "--target", ".", "duckdb==" + duckdbVersion, "duckdb-cli==" + duckdbVersion},
 	}},
+	dbsp: {"circuits", []string{"Cargo.toml", "circuits.rs"}, []string{"cargo", "cc"}, [][]string{
+		{"cargo", "build", "--release", "--target-dir", cargoTarget},
+	}},
 	tpchgen: {"tpchgen", nil, []string{"python3"}, [][]string{
 		{"python3", "-m", "pip", "install", "--quiet", "--target", ".", "tpchgen-cli==" + tpchgenVersion},
 	}},
@@ -86,7 +94,7 @@ var kits = map[string]kit{
 func (k kit) check(side string) error {
 	for _, tool := range k.tools {
 		if _, err := exec.LookPath(tool); err != nil {
-			return fmt.Errorf("%s needs %s, which is not in PATH: install a JDK (17 or later), Maven and Python 3 with pip, "+
+			return fmt.Errorf("%s needs %s, which is not in PATH: install what bench/peers/README.md lists, "+
 				"or choose other -sides and -broker", titles[side], tool)
 		}
 	}

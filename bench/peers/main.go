@@ -1,4 +1,4 @@
-// Command peers runs Millrace beside Flink SQL, Kafka Streams, DuckDB and Apache Kafka on the same
+// Command peers runs Millrace beside Flink SQL, Kafka Streams, DuckDB, DBSP and Apache Kafka on the same
 // events, compares their results, and reports the processor time of each. See README.md.
 package main
 
@@ -24,6 +24,7 @@ type options struct {
 	rows, keys, rounds     int
 	scale                  float64
 	commit, timeout        time.Duration
+	checkpoint             time.Duration
 	broker, against        string
 	out, cache, cpuProfile string
 }
@@ -59,19 +60,20 @@ func main() {
 func drive() error {
 	var o options
 	cache, _ := os.UserCacheDir() // else the working directory
-	o.parts.flag("parts", []string{enginesPart, workersPart, nexmarkPart, processorsPart, logPart, statePart, queriesPart, tpchPart})
-	o.sides.flag("sides", []string{millrace, inMemory, flink, streams, duckdb, kafka})
+	o.parts.flag("parts", []string{enginesPart, workersPart, nexmarkPart, processorsPart, logPart, statePart, queriesPart, tpchPart, stepsPart})
+	o.sides.flag("sides", []string{millrace, inMemory, flink, streams, duckdb, dbsp, kafka})
 	o.works.flag("works", workNames())
 	flag.IntVar(&o.rows, "rows", 1_000_000, "measured events of a work")
 	flag.IntVar(&o.keys, "keys", 10_000_000, "keys of the part state")
 	flag.Float64Var(&o.scale, "scale", 0.1, "the scale factor of the part tpch; 1 is six million lines")
 	flag.IntVar(&o.rounds, "rounds", 1, "how often to measure everything; the tables show medians")
 	flag.DurationVar(&o.commit, "commit", time.Second, "the peers' time between commits; Millrace keeps its default")
+	flag.DurationVar(&o.checkpoint, "checkpoint", 0, "Millrace's time between checkpoints, if not its default; a work with state waits for two")
 	flag.DurationVar(&o.timeout, "timeout", 5*time.Minute, "the longest time for one side of one work")
 	flag.StringVar(&o.broker, "broker", kafka, "the log under the engines: kafka, or millrace, which needs no Java")
 	flag.StringVar(&o.against, "against", "", "also run the engine of this git `revision`, in turns with today's")
 	flag.StringVar(&o.out, "out", "peers-result", "write `NAME`.json, NAME.md and NAME.svg")
-	flag.StringVar(&o.cache, "cache", filepath.Join(cache, "millrace-peers"), "the `directory` for jars and Python packages")
+	flag.StringVar(&o.cache, "cache", filepath.Join(cache, "millrace-peers"), "the `directory` for jars, crates and Python packages")
 	flag.Func("cpuprofile", "write the profiles of Millrace's engine to `FILE`.WORK", func(file string) (err error) {
 		o.cpuProfile, err = filepath.Abs(file)
 		return err

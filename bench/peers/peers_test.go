@@ -65,8 +65,8 @@ func TestPiecesMakeUpTheStage(t *testing.T) {
 }
 
 func TestWorks(t *testing.T) {
-	for _, w := range selected(options{parts: choice{enginesPart, workersPart, nexmarkPart, statePart}}) {
-		if _, err := dsl.Parse(w.name+".yaml", []byte(w.pipeline("job", otherRevision, stateMiB)), dsl.Catalog{}); err != nil {
+	for _, w := range selected(options{parts: choice{enginesPart, workersPart, nexmarkPart, statePart, stepsPart}}) {
+		if _, err := dsl.Parse(w.name+".yaml", []byte(w.pipeline("job", stateMiB)), dsl.Catalog{}); err != nil {
 			t.Error(err)
 		}
 		stateless := slices.Contains([]string{"filter", "q0", "q1", "q2", "q10", "q14", "q21", "q22"}, w.name)

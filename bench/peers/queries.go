@@ -112,7 +112,7 @@ func (l *lab) writeInput(ctx context.Context, w work, dir, file string, rows int
 	if err := writeFiles(dir, nil); err != nil {
 		return err
 	}
-	if err := writeEvents(filepath.Join(dir, "events.json"), w.event, stage{0, rows - closers}); err != nil || file == "events.json" {
+	if _, err := writeEvents(filepath.Join(dir, "events.json"), w, stage{0, rows - closers}); err != nil || file == "events.json" {
 		return err
 	}
 	return runCommand(ctx, l.duckdbCopy(dir, "FROM 'events.json'", file), func() {})

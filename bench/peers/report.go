@@ -42,8 +42,11 @@ type line struct {
 	Work   string               `json:"work"`
 	Title  string               `json:"title"`
 	Unit   string               `json:"unit"`
-	Values map[string][]float64 `json:"values"` // by side, and by brokerOf a side
+	Values map[string][]float64 `json:"values"` // by side, by brokerOf a side, and eventsPerEpoch
 }
+
+// eventsPerEpoch names the mean size of Millrace's epochs, which is also that of DBSP's steps.
+const eventsPerEpoch = "events per epoch"
 
 // brokerOf names the time that the broker spends on a side's job.
 func brokerOf(side string) string { return side + " broker" }
@@ -59,6 +62,7 @@ var sections = []struct {
 	{statePart, "State larger than memory", []string{inMemory, flink}},
 	{queriesPart, "Queries", []string{duckdb}},
 	{tpchPart, "TPC-H", []string{duckdb}},
+	{stepsPart, "Changing tables", []string{dbsp}},
 	{logPart, "The log", []string{kafka}},
 }
 
@@ -170,10 +174,14 @@ func (r *report) part(name string) []*line {
 }
 
 func (l *line) label() string {
-	if isNexmark(l.Work) {
-		return l.Work + ": " + l.Title
+	title := l.Title
+	if n := l.median(eventsPerEpoch); n > 0 {
+		title += fmt.Sprintf(" (%.0f events)", n)
 	}
-	return l.Title
+	if isNexmark(l.Work) {
+		return l.Work + ": " + title
+	}
+	return title
 }
 
 // median returns 0 for a side that has no values.

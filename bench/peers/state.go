@@ -60,7 +60,7 @@ func (j *stateJob) run(ctx context.Context, script func(*stateJob, context.Conte
 	}
 	addrs, err := freeAddresses()
 	j.console = addrs[0]
-	if err := cmp.Or(err, j.prepare(ctx, j.side, budget), writeFiles(j.dir, map[string][]byte{"token": []byte(consoleToken)})); err != nil {
+	if err := cmp.Or(err, j.prepare(ctx, budget), writeFiles(j.dir, map[string][]byte{"token": []byte(consoleToken)})); err != nil {
 		return err
 	}
 	defer j.kill()

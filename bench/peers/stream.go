@@ -29,6 +29,8 @@ type streamJob struct {
 	notBefore    time.Time     // feed holds its events back until then
 	fedAt        time.Time     // when the engine last got events
 	measuredFrom time.Duration // the engine's time at the mark "measure"
+
+	commits [partitions][]time.Time // of the results, once they are read
 }
 
 // checkpoints is how many of Millrace's checkpoints a work with state pays for.
@@ -58,6 +60,7 @@ func (l *lab) stream(ctx context.Context, w work, trials ...*trial) (err error) 
 			return err
 		}
 	}
+	began := time.Now()
 	for k := range pieces {
 		for i, j := range jobs {
 			if err := j.feedPiece(ctx, measured, k, pieces, interval, &trials[i].cost); err != nil {
@@ -68,6 +71,7 @@ func (l *lab) stream(ctx context.Context, w work, trials ...*trial) (err error) 
 	for i, t := range trials {
 		if t.results != nil {
 			err = cmp.Or(err, jobs[i].readResults(ctx, t.results.add))
+			t.epochs = jobs[i].commitsSince(began)
 		}
 	}
 	return err
@@ -91,7 +95,7 @@ func (j *streamJob) remove(ctx context.Context) error {
 
 // begin starts the job, and warms it up.
 func (j *streamJob) begin(ctx context.Context, warmUp stage) error {
-	if err := j.prepare(ctx, j.engine.side, heapGiB<<10); err != nil { // its state may take as much as a JVM's heap
+	if err := j.prepare(ctx, heapGiB<<10); err != nil { // its state may take as much as a JVM's heap
 		return err
 	}
 	if _, err := j.engine.start(ctx, j.job); err != nil {
@@ -126,9 +130,9 @@ func (j *streamJob) feedPiece(ctx context.Context, s stage, k, pieces int, inter
 }
 
 // prepare writes the job's files and creates its topics.
-func (j *streamJob) prepare(ctx context.Context, side string, stateMiB int) error {
+func (j *streamJob) prepare(ctx context.Context, stateMiB int) error {
 	w := j.work
-	if err := writeFiles(j.dir, map[string][]byte{w.name + ".yaml": []byte(w.pipeline(j.id, side, stateMiB)), w.name + ".sql": []byte(w.file(".sql"))}); err != nil {
+	if err := writeFiles(j.dir, map[string][]byte{w.name + ".yaml": []byte(w.pipeline(j.id, stateMiB)), w.name + ".sql": []byte(w.file(".sql"))}); err != nil {
 		return err
 	}
 	return j.broker.createTopics(ctx, j.job, partitions, append(w.inputs(), "results")...)
@@ -156,10 +160,22 @@ func (j *streamJob) readResults(ctx context.Context, add func(key, value []byte)
 		}
 		for r := range fetches.RecordsAll() {
 			left[r.Partition] = ends[topic][r.Partition].Offset - r.Offset - 1
-			if !r.Attrs.IsControl() {
+			if r.Attrs.IsControl() {
+				j.commits[r.Partition] = append(j.commits[r.Partition], r.Timestamp)
+			} else {
 				add(r.Key, r.Value)
 			}
 		}
 	}
 	return nil
+}
+
+// commitsSince returns how many transactions have written results since a time, to the partition that had the most. It is at least 1.
+func (j *streamJob) commitsSince(since time.Time) int {
+	most := 1
+	for _, times := range j.commits {
+		earlier, _ := slices.BinarySearchFunc(times, since, time.Time.Compare)
+		most = max(most, len(times)-earlier)
+	}
+	return most
 }

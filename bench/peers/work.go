@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"embed"
 	"fmt"
@@ -26,6 +25,7 @@ const (
 	statePart   = "state" // it takes long, and runs only if a flag names it
 
 	processorsPart = "processors" // it needs Linux, and runs only if -parts names it
+	stepsPart      = "steps"      // DBSP builds slowly, so this too runs only if -parts names it
 )
 
 //go:embed works sides
@@ -44,6 +44,8 @@ type work struct {
 	alone bool
 	// lz4 is set if the input is compressed.
 	lz4 bool
+	// epochMax and checkpoint are Millrace's options, or 0 for their defaults.
+	epochMax, checkpoint time.Duration
 }
 
 // A generator appends event i to b. Events with one key go to one partition of their topic.
@@ -88,6 +90,11 @@ func allWorks() (works []work) {
 	works = append(works,
 		work{part: statePart, name: "spill", sides: []string{millrace, inMemory, flink}, measure: measureState((*stateJob).spill)},
 		work{part: statePart, name: "crash", sides: []string{millrace}, measure: measureState((*stateJob).crash)})
+	stepped := []string{millrace, dbsp}
+	works = append(works,
+		work{part: stepsPart, name: "join", sides: stepped, event: events.Change, measure: measureSteps},
+		work{part: stepsPart, name: "totals", sides: stepped, event: bids, measure: measureSteps},
+		work{part: stepsPart, name: "q15", sides: stepped, event: auctionSite, measure: measureSteps})
 	both := []string{millrace, duckdb}
 	for _, format := range []string{"JSON", "CSV", "Parquet"} {
 		works = append(works, work{part: queriesPart, name: strings.ToLower(format), sides: both, event: bids, measure: measureFormat(format)})
@@ -118,13 +125,14 @@ func workNames() (names []string) {
 func selected(o options) (works []work) {
 	for _, w := range allWorks() {
 		w.sides = slices.DeleteFunc(slices.Clone(w.sides), func(side string) bool { return !o.sides.has(side) })
-		unasked := len(o.parts) == 0 && (w.part == processorsPart || w.part == statePart && len(o.works) == 0)
+		w.checkpoint = o.checkpoint
+		unasked := len(o.parts) == 0 && (w.part == processorsPart || w.part == stepsPart || w.part == statePart && len(o.works) == 0)
 		switch {
 		case unasked || !o.parts.has(w.part) || !o.works.has(w.name) || len(w.sides) == 0:
 			continue
 		case w.part == processorsPart:
 			w.sides = []string{oneProcessor, twoProcessors}
-		case o.against != "" && w.sides[0] == millrace && w.file(".yaml") != "":
+		case o.against != "" && w.part != stepsPart && w.sides[0] == millrace && w.file(".yaml") != "":
 			w.sides = slices.Insert(w.sides, 1, otherRevision)
 		}
 		works = append(works, w)
@@ -154,6 +162,9 @@ func isNexmark(work string) bool { return strings.HasPrefix(work, "q") }
 // title returns the comment in the pipeline's first line.
 func (w work) title() string {
 	line, _, _ := strings.Cut(w.file(".yaml"), "\n")
+	if w.epochMax > 0 {
+		line += fmt.Sprint(", ", w.epochMax)
+	}
 	if w.lz4 {
 		line += ", lz4 input"
 	}
@@ -174,12 +185,15 @@ func (w work) inputs() (topics []string) {
 }
 
 // pipeline returns the complete pipeline file of a job.
-func (w work) pipeline(id, side string, stateMiB int) string {
+func (w work) pipeline(id string, stateMiB int) string {
 	text := w.file(".yaml")
-	if side == otherRevision { // it may join only tables
-		text = cmp.Or(w.file(".tables.yaml"), text)
-	}
 	options := fmt.Sprintf("state_memory: %dMiB", stateMiB)
+	if w.epochMax > 0 {
+		options += fmt.Sprint(", epoch_max: ", w.epochMax)
+	}
+	if w.checkpoint > 0 {
+		options += fmt.Sprint(", checkpoint: ", w.checkpoint)
+	}
 	if w.instances > 1 {
 		options += fmt.Sprint(", workers: ", w.instances)
 	}
@@ -188,7 +202,7 @@ func (w work) pipeline(id, side string, stateMiB int) string {
 
 // checkpointEvery returns the longest time between two of Millrace's checkpoints, or 0 if the work keeps no state.
 func (w work) checkpointEvery() (time.Duration, error) {
-	g, err := dsl.Parse(w.name+".yaml", []byte(w.pipeline("job", millrace, stateMiB)), dsl.Catalog{})
+	g, err := dsl.Parse(w.name+".yaml", []byte(w.pipeline("job", stateMiB)), dsl.Catalog{})
 	if err != nil || !slices.ContainsFunc(g.Nodes, func(n *dsl.Node) bool { return n.Kind == dsl.Operator && n.Op.Key != nil }) {
 		return 0, err
 	}
