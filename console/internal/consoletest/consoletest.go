@@ -63,6 +63,7 @@ type Server struct {
 func Start(t testing.TB, o Options) *Server {
 	t.Helper()
 	options := log.Options{DataDir: t.TempDir(), Sync: "os", Authorize: o.Authorize, Logger: slog.New(slog.DiscardHandler)}
+	options.RetentionInterval = 24 * time.Hour // tests write old timestamps, and a slow one would lose its records
 	if o.Authorize {
 		options.SuperUsers = []string{"User:ANONYMOUS"}
 	}
