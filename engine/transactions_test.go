@@ -211,7 +211,8 @@ operators:
 sinks:
   out: {from: total, topic: out}
 `, db, nil)
-	totals := joinedRows(t, cluster)
+	const ofNoRows = `{"sum":null,"most":null}` // an epoch can end before the first read
+	totals := slices.DeleteFunc(joinedRows(t, cluster), func(row string) bool { return row == ofNoRows })
 	if i := slices.IndexFunc(totals, func(row string) bool { return !strings.Contains(row, `"sum":0,`) }); i >= 0 || len(totals) == 0 {
 		t.Errorf("an epoch has cut a transaction: %v", totals)
 	}
