@@ -6,11 +6,10 @@ import (
 	"io"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/log/client"
 )
 
 // Is reports whether an error of Reader.Read means that the split has ended. A connection that the
 // other side closes fails with io.EOF too, and taking that for the end would drop the remaining rows.
 func Is(err error) bool {
-	return errors.Is(err, io.EOF) && !errors.Is(err, connectors.ErrTransient) && !errors.Is(err, client.ErrRetriable)
+	return errors.Is(err, io.EOF) && !errors.Is(err, connectors.ErrTransient)
 }
