@@ -124,7 +124,8 @@ func (r *columnRows) encode(dst []byte, rows []int32) []byte {
 func (r *columnRows) decode(block []byte) (err error) {
 	n, rest := int(binary.LittleEndian.Uint32(block)), block[4:]
 	for _, c := range r.held {
-		if col := r.cols[c]; rest[0] == packedColumn {
+		col := r.cols[c]
+		if rest[0] == packedColumn {
 			col.I64, rest = unpack(col.I64, rest[1:], n)
 			col.SetLen(len(col.I64))
 		} else if rest, err = col.Decode(rest[1:], n); err != nil {
