@@ -28,7 +28,14 @@ func (f *firstAttempt) resume(after uint64) {
 
 func (f *firstAttempt) time() time.Time { return *f.began.Load() }
 
-// sourceEnv returns the environment of a source, whose batches are small if they lead to calls.
+// costlyRow is about what a row takes in a join of tables.
+const costlyRow = 10 * time.Microsecond
+
+// sourceEnv returns the environment of a source. Its batches are small if they lead to calls, or must fit into a short epoch.
 func (s *Shard) sourceEnv(n *dsl.Node) connectors.Env {
-	return s.Env(n).WithService(connectors.RowsInFlight(s.Plan.RowsInFlight(n)))
+	rows := s.Plan.RowsInFlight(n)
+	if fitting := int(s.pacedTo() / costlyRow); fitting > 0 && (rows == 0 || fitting < rows) {
+		rows = fitting
+	}
+	return s.Env(n).WithService(connectors.RowsInFlight(rows))
 }
