@@ -65,7 +65,7 @@ func (noHealth) Outage(error)          {}
 func (noHealth) Backlog(int64)         {}
 func (noHealth) Snapshot(int64, int64) {}
 
-// RowsInFlight is above 0 if a source's rows lead to calls of a remote service. An epoch cannot end within a Read's
+// RowsInFlight is above 0 if a source's rows lead to calls of a remote service, or epoch_max is set. An epoch cannot end within a Read's
 // rows, so the source should keep the batches of all its splits together near this number; see Env.BatchRows.
 type RowsInFlight int
 

@@ -1,7 +1,6 @@
 package dsl
 
 import (
-	"errors"
 	"maps"
 	"slices"
 
@@ -12,7 +11,7 @@ import (
 
 // WithNarrowJoins returns the same pipeline, in which the named joins of tables store only the columns that are
 // read, and all others whole rows. The engine calls it, since the choice depends on the state in the log.
-func (g *Graph) WithNarrowJoins(names []string) (*Graph, error) {
+func (g *Graph) WithNarrowJoins(names []string) *Graph {
 	needs := narrowNeeds(g, names)
 	differs := func(n *Node) bool {
 		if !isKeyed(n) {
@@ -22,18 +21,19 @@ func (g *Graph) WithNarrowJoins(names []string) (*Graph, error) {
 		return !slices.EqualFunc(had, needs[n], slices.Equal)
 	}
 	if !slices.ContainsFunc(g.Nodes, differs) {
-		return g, nil
+		return g
 	}
-	if g.withLegacy == nil {
-		return nil, errors.New("the pipeline was not parsed from a file")
+	c, _ := g.withCopiedNodes()
+	for _, n := range c.Nodes {
+		if isKeyed(n) {
+			n.Op = new(*n.Op)
+			n.Op.StateLayout = stored.WholeLayout(n.Op.StateLayout)
+		}
 	}
-	rules := g.rules
-	rules.narrow = &names
-	other, err := g.reparse(rules)
-	if err == nil {
-		other.Name, other.Options = g.Name, g.Options
-	}
-	return other, err
+	prune(c)
+	c.rules.narrow = &names
+	narrowJoins(c, names)
+	return c
 }
 
 // narrowJoins applies the rule of WithNarrowJoins to a new graph.

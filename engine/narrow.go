@@ -39,8 +39,5 @@ func graphForJoins(ctx context.Context, o Options) *dsl.Graph {
 			names = append(names, n.Name)
 		}
 	}
-	if g, err := o.Graph.WithNarrowJoins(names); err == nil {
-		return g
-	}
-	return o.Graph
+	return o.Graph.WithNarrowJoins(names)
 }

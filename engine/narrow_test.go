@@ -183,3 +183,20 @@ func TestReadOfAJoinShowsWhatItStores(t *testing.T) {
 		t.Run(want, func(t *testing.T) { inTwinRun(t, read) })
 	}
 }
+
+func TestANarrowJoinKeepsTheCallersGraph(t *testing.T) {
+	inTwinRun(t, func(r *twinRun) {
+		o := r.options(r.file("p", salesJoin+"last: {from: j, map: {at: at, city: city}}"), Options{StateDir: r.dir})
+		at := slices.IndexFunc(o.Graph.Nodes, func(n *dsl.Node) bool { return n.Name == "j" })
+		o.Graph.Nodes[at].Parallelism = 3
+		if j := GraphForPositions(r.t.Context(), o).Nodes[at]; j.Needs[0] == nil || j.Parallelism != 3 {
+			r.t.Errorf("the join stores %v, with a parallelism of %d", j.Needs, j.Parallelism)
+		}
+		p, err := open(o)
+		r.must(err)
+		defer p.Close()
+		if !slices.ContainsFunc(p.Stats().Edges, func(e EdgeStats) bool { return e.Edge.From == o.Graph.Nodes[at] }) {
+			r.t.Error("the statistics lack the caller's join")
+		}
+	})
+}

@@ -106,8 +106,12 @@ type Pipeline struct {
 
 // Open opens a pipeline's sources and its sinks outside the log. The caller must Close it.
 func Open(o Options) (*Pipeline, error) {
+	given := o.Graph
 	o.complete(context.Background())
 	p := o.newPipeline()
+	if len(given.Nodes) == len(o.Graph.Nodes) { // the caller knows only its own nodes
+		p.shard.Progress.ShowAs(given)
+	}
 	o.Graph.SetLogger(p.shard.Logger)
 	if err := p.shard.Open(); err != nil {
 		p.reportUnopened(err)

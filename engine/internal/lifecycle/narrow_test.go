@@ -113,7 +113,7 @@ func narrowLayouts(p pipeline) (layouts []string) {
 	for _, n := range p.nodes {
 		names = append(names, n.name)
 	}
-	for _, n := range must(must(p.parse()).WithNarrowJoins(names)).Nodes {
+	for _, n := range must(p.parse()).WithNarrowJoins(names).Nodes {
 		if len(n.Inputs) > 1 {
 			layouts = append(layouts, n.Op.StateLayout)
 		}
