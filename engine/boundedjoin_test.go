@@ -175,6 +175,7 @@ func TestWhatWaitsForTheEndOfInput(t *testing.T) {
 		"a chain":             {pairs + "  last: {from: {left: j, right: mem}, join: {on: value, regular: true, keep: matched}}" + counted, true, "[j last t] [value at]"},
 		"row IDs":             {"  t: {from: {left: mem, right: mem}, join: {on: value, regular: true, keep: matched}}", false, "[t] []"},
 		"totals, without on":  {sumsByKey + "  last: {from: {left: mem, right: sums}, join: {on: [], regular: true, prefix: r_}}" + counted, false, "[sums last t] []"},
+		"totals beside joins": {pairs + sumsByKey + "  last: {from: {left: j, right: sums}, join: {on: key, regular: true, keep: matched}}" + counted, false, "[sums j last t] []"},
 		"retractions":         {sumsByKey + "  best: {from: sums, top: {rows: 1, order: n}}\n  last: {from: {left: sums, right: best}, join: {on: key, keep: matched}}" + counted, false, "[sums t] []"},
 		"a table":             {"  last: {from: mem, table: value}" + counted, false, "[last t] [value at]"},
 		"a table with ties":   {"  s: {from: mem, set: {l: '[1, 2]'}}\n  u: {from: s, unnest: l}\n  last: {from: u, table: value}" + counted, false, "[last t] []"},

@@ -117,6 +117,24 @@ func TestOnceGivesFinalRows(t *testing.T) {
 	})
 }
 
+// A large query wrote the groups of an aggregate to disk, although nothing would read them again.
+func TestOnceDropsScannedTotals(t *testing.T) {
+	inCluster(t, func(t *testing.T, _ client.Cluster) {
+		g := finalGraph(t, finalTables["totals of totals"].operators)
+		g.Options.StateMemory = 1 << 20
+		var keys []int64
+		_, err := runOnce(t.Context(), t, OnceOptions{Graph: g, Parallelism: 2, Progress: func(s Stats) error {
+			sums := slices.IndexFunc(s.Nodes, func(n NodeStats) bool { return n.Name == "sums" })
+			keys = append(keys, s.Nodes[sums].StateKeys)
+			return nil
+		}})
+		noError(t, err)
+		if slices.Max(keys) != 6 || keys[len(keys)-1] != 0 {
+			t.Errorf("keys by epoch: %v; want 6, and none in the end", keys)
+		}
+	})
+}
+
 func TestOnceEndsEarly(t *testing.T) {
 	inCluster(t, func(t *testing.T, _ client.Cluster) {
 		o, calls := OnceOptions{Graph: finalGraph(t, finalTables["totals"].operators)}, 0

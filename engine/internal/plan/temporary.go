@@ -10,7 +10,7 @@ import (
 // Silencer is an operator that can emit each row of its table once, when that is final.
 type Silencer interface {
 	// Silence is called before Open. An operators.TableScanner then leaves all rows, and their failures, to
-	// a scan after the end of input.
+	// one scan after the end of input, and may then drop its state.
 	Silence()
 }
 
@@ -23,7 +23,7 @@ func NewTemporary(g *dsl.Graph, endsEarly bool) *Plan {
 		case n.Op.Final != nil && onlyInserts(n, silent) && (!n.Op.Positions || hasOwnPositions(n)):
 			silent, final = append(silent, n), append(final, n)
 		case n.Table != nil && Implements[Silencer](n):
-			silent = append(silent, n)
+			silent = slices.Insert(silent, scanPosition(g, n, silent), n)
 		}
 	}
 	p := New(g.WithFinal(final))
@@ -32,6 +32,16 @@ func NewTemporary(g *dsl.Graph, endsEarly bool) *Plan {
 		p.Silent = append(p.Silent, p.Graph.Nodes[slices.Index(g.Nodes, n)])
 	}
 	return p
+}
+
+// scanPosition returns where a Silencer belongs among the earlier silent operators: ahead of the last joins, unless
+// they feed it. Their results could evict its state, which costs far more per row than to evict a join's blocks.
+func scanPosition(g *dsl.Graph, n *dsl.Node, earlier []*dsl.Node) int {
+	at, feeds := len(earlier), Feeding(g, n)
+	for at > 0 && len(earlier[at-1].Inputs) > 1 && !feeds[earlier[at-1]] && !feeds[nil] {
+		at--
+	}
+	return at
 }
 
 // mayWait returns the keyed operators whose results are not needed before the end of input, in topological order.

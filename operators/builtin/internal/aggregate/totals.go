@@ -353,11 +353,19 @@ func (t *totals) reportFailed(groups *statestore.Table, slots []statestore.Slot,
 	}
 }
 
-// Silence leaves the results, and their failures, to ScanTable. The engine calls it if only the final table is needed.
+// Silence leaves the results, and their failures, to one ScanTable. The engine calls it if only the final table is needed.
 func (t *totals) Silence() { t.silent = true }
 
 // ScanTable implements operators.TableScanner. A result that has failed is no row of the table.
-func (t *totals) ScanTable(out operators.Output) error { return t.scan(table.AllKeys, out) }
+func (t *totals) ScanTable(out operators.Output) error {
+	if err := t.scan(table.AllKeys, out); err != nil {
+		return err
+	}
+	if t.silent && t.expiry == nil { // timers would outlast their keys
+		t.state.drop(0) // or it would be written to disk when later operators need the memory
+	}
+	return nil
+}
 
 // scan emits the results whose keys are in a span.
 func (t *totals) scan(span statestore.Span, out operators.Output) error {
