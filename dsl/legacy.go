@@ -22,6 +22,8 @@ type Legacy struct {
 	NoEmptyRow bool
 	// UntriedArguments lets a row fail in the argument of an aggregate function, even if that stands inside try.
 	UntriedArguments bool
+	// UnprefixedObjects leaves the objects of a join's right input their names in its results, despite a prefix.
+	UnprefixedObjects bool
 
 	separate bool                      // see Graph.WithChangefeeds
 	late     *map[string]bycolumn.Late // see Graph.WithLateCalls; a pointer keeps Legacy comparable

@@ -49,6 +49,7 @@ func (f *file) value(field spec.Field, t *tree, what string) spec.Value {
 		f.legacy.applyToExpression(&v)
 	default:
 		f.scalarValue(field, t, what, &v)
+		v.UnprefixedObjects = f.legacy.UnprefixedObjects
 	}
 	return v
 }

@@ -62,6 +62,22 @@ func TestJoinFaults(t *testing.T) {
 	}
 }
 
+func TestJoinPrefixRenamesObjects(t *testing.T) {
+	number := columnar.Type{Kind: columnar.Int64}
+	side, err := columnar.NewSchema(columnar.Member(number, "id"), columnar.Member(number, "user", "age"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := operatortest.Config{"on": operatortest.Config{"columns": "id"}, "within": operatortest.Config{"apart": "1h"}, "prefix": "r_"}
+	plan, err := operatortest.Case{Spec: joinSpec, Config: config, Schemas: []*columnar.Schema{side, side}}.TryPlan()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if plan.Output.Lookup("user", "age") != 1 || plan.Output.Lookup("r_user", "age") != 2 {
+		t.Errorf("the columns are %+v", plan.Output.Columns)
+	}
+}
+
 // TestJoinAgainstNaiveModel compares joins with a loop over all pairs of accepted rows.
 func TestJoinAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))

@@ -29,6 +29,8 @@ var legacyRules = []legacyRule{
 		"totals that cannot be null, so an aggregate without `by` still has no row for an empty table", "to get that row"},
 	{func(l *dsl.Legacy) { l.UntriedArguments = true },
 		"no count of failed arguments, so a row still fails in the argument of an aggregate function inside try", "to get null instead"},
+	{func(l *dsl.Legacy) { l.UnprefixedObjects = true },
+		"objects without their join's prefix, so sinks still get them without it", "to add the prefix"},
 }
 
 // GraphForState returns o.Graph, unless its existing state needs the rules of dsl.Graph.WithLegacy. It then takes

@@ -254,12 +254,12 @@ func pairColumns(c spec.Config, inputs []*columnar.Schema, on [2]verb.Key, kept 
 		}
 		columns, s.from = append(columns, col), append(s.from, from)
 	}
-	prefix := c.Get("prefix").Text
+	prefix := c.Get("prefix")
 	for i, col := range inputs[1].Columns {
 		if slices.Contains(on[1].Indexes, i) {
 			continue
 		}
-		col.Name = prefix + col.Name
+		col = withPrefix(prefix, col)
 		if slices.ContainsFunc(columns, func(l columnar.Column) bool { return l.Name == col.Name }) {
 			clashes, col.Name = append(clashes, col.Name), "right "+col.Name
 		}
@@ -268,4 +268,15 @@ func pairColumns(c spec.Config, inputs []*columnar.Schema, on [2]verb.Key, kept 
 	}
 	s.schema, err = columnar.NewSchema(columns...)
 	return s, clashes, err
+}
+
+// withPrefix renames a column, or the object of which it is a member.
+func withPrefix(prefix spec.Value, c columnar.Column) columnar.Column {
+	path := c.Path()
+	if path == nil || prefix.UnprefixedObjects {
+		c.Name = prefix.Text + c.Name
+		return c
+	}
+	path[0] = prefix.Text + path[0]
+	return columnar.Member(c.Type, path...)
 }
