@@ -72,6 +72,13 @@ func TestAgingCases(t *testing.T) {
 				deployment{revision: reshape(counting("early", daily, true, "g")), answer: answerDrop}, until(6),
 			},
 		},
+		"a window that was added without any file left had no loss": {
+			file: blueprint{bounded: true, parts: []part{total}},
+			steps: []step{
+				until(3), trim{[]string{"s1"}, 1},
+				deployment{revision: addParts(counting("early", daily, true, "k")), rebuildsAll: true}, until(4), until(5),
+			},
+		},
 		"a second rewind forgot a deleted file": {
 			file:  blueprint{bounded: true, parts: []part{total, counting("early", daily, true, "k")}},
 			steps: []step{until(3), until(4), until(5), trim{[]string{"s1"}, 0}, agedRewind{to: never, consents: true}, agedRewind{to: never, consents: true}},

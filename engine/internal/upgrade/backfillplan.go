@@ -66,7 +66,11 @@ func (p *planner) planBackfill(ctx context.Context, graph *backfillGraph) (*back
 		if slices.Contains(graph.reloaded, n) && n.Op.Timing != nil && plan.Windowed(n) { // no replay tells how far its input is
 			return committed.Accepts(n, p.past.highestInto(n))
 		}
-		return b.acceptsAt(n, func(source *dsl.Node) int64 { return b.finder.replays[source].watermark })
+		at := b.acceptsAt(n, func(source *dsl.Node) int64 { return b.finder.replays[source].watermark })
+		if at == columnar.MaxTime && n.Op.Timing != nil { // no file is left to tell, but the newest windows are open
+			return committed.Accepts(n, p.past.highestKnownInto(n))
+		}
+		return at
 	}
 	if p.atLeastOnce {
 		b.blocked = "the pipeline has no transactions"
