@@ -76,7 +76,7 @@ func TestAgingCases(t *testing.T) {
 			file: blueprint{bounded: true, parts: []part{total}},
 			steps: []step{
 				until(3), trim{[]string{"s1"}, 1},
-				deployment{revision: addParts(counting("early", daily, true, "k")), rebuildsAll: true}, until(4), until(5),
+				deployment{revision: addParts(counting("early", daily, true, "k")), rebuildsAll: true}, until(4), until(5), queriesFrom(3 * day),
 			},
 		},
 		"a second rewind forgot a deleted file": {
@@ -95,5 +95,14 @@ func TestAgingCases(t *testing.T) {
 				t.Errorf("%s\n\n%s", v.symptom, v.detail)
 			}
 		})
+	}
+}
+
+// queriesFrom queries all sinks from a time on.
+type queriesFrom int64
+
+func (from queriesFrom) play(a *aging) {
+	for _, p := range a.file.shown() {
+		a.checkQuery(p, int64(from), never)
 	}
 }
