@@ -1,0 +1,94 @@
+// Package sql lowers a SELECT to the ordinary operators of a pipeline, which it calls the query's parts.
+package sql
+
+import (
+	"time"
+
+	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/sql/translate"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// A Host is the pipeline that gets a query's parts. Its errors end the lowering, and are returned as they are.
+type Host interface {
+	// Input describes one of the statement's inputs.
+	Input(*syntax.Source) (Output, error)
+	// Add plans a part, and adds it to the pipeline.
+	Add(Part) (Output, error)
+	// OneRow adds a bounded source of a single row, whose columns do not matter.
+	OneRow(name string) (Output, error)
+}
+
+// An Output describes the rows of an input or a part.
+type Output struct {
+	Name      string // as in from
+	Schema    *columnar.Schema
+	Table     *operators.Table // nil for a stream
+	EventTime bool
+	Bounded   bool // all of its sources end
+
+	// The rest is needed only of inputs.
+	TimeColumn string // holds the event time; empty if none does
+	// Windows is the Timing.Grid of the aggregate whose results the rows are, if they still have its window_start and window_end.
+	// Add sets it for such an aggregate, too.
+	Windows string
+}
+
+// A Part is an operator.
+type Part struct {
+	syntax.Span // the clause that needs it
+	Name        string
+	From        []string // its inputs, which are merged; or those of a join, left and right
+	Verb        string
+	Config      Value
+}
+
+// A Value is what YAML would hold: a translate.Text, a List or a Mapping.
+type Value any
+
+// A List is a list of values.
+type List []Value
+
+// A Mapping is an ordered mapping.
+type Mapping []Entry
+
+// An Entry is a key of a Mapping.
+type Entry struct {
+	Key   string
+	Value Value
+}
+
+// Options configures the lowering.
+type Options struct {
+	Name string // of the last part, and the beginning of all other names
+	Zone *time.Location
+
+	// These go to each part that takes them, unless they are empty.
+	Lateness, Emit, Expire translate.Text
+	// KeepRows permits storing an endless stream.
+	KeepRows bool
+
+	// Prompt is set for a query outside a pipeline file. No row is late, and the caller applies the Result's order and limit.
+	Prompt bool
+	// Now is the value of now() in a query that ends, and otherwise zero.
+	Now time.Time
+}
+
+// A Result describes a lowered query. Its last part is a map.
+type Result struct {
+	Notes  []*syntax.Error // for lint
+	Unused []string        // those of lateness, emit and expire that are set, but that no part takes
+
+	// The rest is set only with Options.Prompt.
+	Hidden []string // columns of the last part that only sort or identify its rows
+	Order  []Order
+	Limit  int64 // negative for none
+	Offset int64
+}
+
+// An Order is a column to sort by.
+type Order struct {
+	Column           string
+	Desc, NullsFirst bool
+}
