@@ -20,7 +20,7 @@ type Query struct {
 	Select *Select
 	Set    *SetOperation
 	Values [][]*Expr
-	Nested *Query // in parentheses, if both levels have WITH or the inner one has ORDER BY, LIMIT or OFFSET
+	Nested *Query // in parentheses, if the clauses of the two levels do not fit into one
 
 	OrderBy       []Order
 	OrderAt       Span  // the words ORDER BY
