@@ -1,8 +1,6 @@
 package join
 
 import (
-	"encoding/binary"
-
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/statekey"
@@ -11,9 +9,7 @@ import (
 )
 
 const (
-	rowIDColumn = "row_id"
-	// rowHashBits keeps an ID below 2^53, so that readers of JSON that have only floats get it exactly.
-	rowHashBits = 52
+	rowIDColumn = table.RowID
 	// copiesSpace is the state space of the first input's rowIDs.
 	copiesSpace = 4
 )
@@ -85,15 +81,12 @@ func (r *rowIDs) hash(b *columnar.Batch) error {
 	r.hashed.Reset()
 	r.hashes, r.stored = r.hashes[:0], r.stored[:0]
 	for i := range b.Selected() {
-		hash := rowHash(r.rows.Key(i))
+		hash := table.RowHash(r.rows.Key(i))
 		r.hashed.Add(b.Keys.Partition[i], r.keyOf(b.Keys.Key(i), hash), nil)
 		r.hashes, r.stored = append(r.hashes, hash), append(r.stored, false)
 	}
 	return r.markStored(&r.hashed, r.stored)
 }
-
-// rowHash returns the first ID to try for an encoded row.
-func rowHash(row []byte) uint64 { return columnar.HashKey(row) >> (64 - rowHashBits) }
 
 // markStored sets the elements of stored whose keys an earlier epoch has taken.
 func (r *rowIDs) markStored(of *statekey.Builder, stored []bool) error {
@@ -129,7 +122,6 @@ func (r *rowIDs) findFree(partition int32, on []byte, hash uint64) error {
 
 // keyOf sets r.key to some `on` values and an ID, as columnar.KeyEncoder would, and returns it.
 func (r *rowIDs) keyOf(on []byte, id uint64) []byte {
-	const notNull = 1
-	r.key = binary.BigEndian.AppendUint64(append(append(r.key[:0], on...), notNull), columnar.OrderedInt64(int64(id)))
+	r.key = table.AppendID(append(r.key[:0], on...), id)
 	return r.key
 }

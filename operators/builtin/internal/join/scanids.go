@@ -23,7 +23,7 @@ func (s *scanIDs) identify(r *columnRows) {
 	s.on.Of(b, r.on)
 	s.rows.Of(b, r.held)
 	for i := range int32(r.rows) {
-		hash := scanID{columnar.HashKey(s.on.Key(i)), rowHash(s.rows.Key(i))}
+		hash := scanID{columnar.HashKey(s.on.Key(i)), table.RowHash(s.rows.Key(i))}
 		free := hash
 		for _, taken := s.taken[free]; taken; _, taken = s.taken[free] {
 			s.taken[hash]++

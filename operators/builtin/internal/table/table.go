@@ -28,10 +28,11 @@ var tableSpec = &operators.Spec{
 	Summary: "Keeps the latest row per key, as a table.",
 	Doc:     tableDoc,
 	Fields: []spec.Field{
-		{Name: "key", Type: spec.Names, Primary: true, Required: true, Doc: "the columns that identify a row", Example: "device"},
+		{Name: "key", Type: spec.Names, Primary: true, Doc: "the columns that identify a row; required unless `row_id` is set", Example: "device"},
 		{Name: "order", Type: spec.Expr, Doc: "decides which row is newer; takes precedence over time", Example: "version"},
 		{Name: "delete", Type: spec.Expr, Doc: "a row for which this is true deletes its key", Example: `status == "gone"`},
 		ExpireField,
+		{Name: RowID, Type: spec.String, Doc: "in place of `key`: keeps every row, and adds a key column of this name", Example: "id"},
 	},
 	Example: `devices:
   from: readings
@@ -43,8 +44,13 @@ var tableSpec = &operators.Spec{
 
 func planTable(in operators.PlanInput) (*operators.Plan, error) {
 	c, schema := verb.Read(in), in.Inputs[0]
+	if c.Values[RowID].Set { // the table of a source has no such field
+		return planNumbered(c, in)
+	}
 	key := c.Key("key")
-	if len(c.Get("key").Names) == 0 {
+	if given := c.Get("key"); !given.Set && len(given.Names) == 0 {
+		c.Errorf(c.Pos, "missing-key", `table needs "key"`).Hint = "for example key: device; or row_id: id to keep every row"
+	} else if len(c.Get("key").Names) == 0 {
 		c.Errorf(c.Get("key").Pos, "empty", "a table needs at least one key column")
 	}
 	plan := &operators.Plan{

@@ -1,0 +1,267 @@
+package table
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
+	"github.com/millrace/millrace/operators/internal/verb"
+	"github.com/millrace/millrace/statestore"
+)
+
+// noID is above all IDs.
+const noID = ^uint64(0)
+
+var numberedRowLayout = statestore.Layout{Words: 2, Blobs: 1}
+
+// numbered runs a table with row_id. A row's ID is its hash or, if that is taken, the next free one; see nextID.
+// The copies of a row form a stack, and a retraction removes the top. So the IDs depend only on the present
+// rows, unless different rows compete for one.
+//
+//	rows  ID  -> the ID of the copy below, or noID; the row
+//	tops  row -> the ID of its top copy; absent if that is its hash
+type numbered struct {
+	verb.NoHooks
+	stored.Strays
+	ofTable    bool
+	columns    []int // without the ID
+	partitions int32
+	rows, tops *statestore.Tables
+	early      map[string]int // the epoch's retractions whose rows have yet to arrive
+
+	values  Encoded
+	sel     []int32
+	slots   []statestore.Slot
+	changed []statestore.Changed
+	one     statekey.Builder
+	key     []byte
+	out     Changes
+	traces  Traces
+}
+
+// hashedRow is a row of the input.
+type hashedRow struct {
+	partition     int32
+	hash          uint64
+	values, trace []byte
+}
+
+func newNumbered(output *columnar.Schema, ofTable bool) *numbered {
+	return &numbered{ofTable: ofTable, columns: verb.AllColumns(output)[:len(output.Columns)-1], early: map[string]int{}, out: NewChanges(output)}
+}
+
+func (n *numbered) Open(ctx *operators.Context) (err error) {
+	if ctx.State == nil {
+		return errors.New("table: opened without state")
+	}
+	n.partitions = ctx.State.StatePartitions()
+	if n.rows, err = ctx.State.Paged(0, numberedRowLayout); err != nil {
+		return err
+	}
+	n.tops, err = ctx.State.Paged(1, statestore.Layout{Words: 1})
+	return cmp.Or(err, n.traces.Open(ctx.State))
+}
+
+func (n *numbered) Process(_ int, b *columnar.Batch, _ operators.Output) error {
+	n.values.Of(b, n.columns)
+	n.sel = slices.AppendSeq(n.sel[:0], b.Selected())
+	n.slots = slices.Grow(n.slots[:0], len(n.sel))[:len(n.sel)]
+	// The disk is read much faster for a batch than for each row.
+	if err := n.rows.At(0).Fetch((*statestore.Keys)(b.Keys), n.sel, n.slots); err != nil {
+		return err
+	}
+	hashes := columnar.Int64s(b.Cols[len(n.columns)])
+	for _, i := range n.sel {
+		r := hashedRow{b.Keys.Partition[i], uint64(hashes[i]), n.values.Key(i), b.Traces.At(i)}
+		if err := n.apply(r, b.Back != nil && b.Back[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (n *numbered) apply(r hashedRow, retract bool) error {
+	top, err := n.top(r)
+	switch {
+	case err != nil:
+		return err
+	case retract && top != noID:
+		return n.pop(r, top)
+	case retract:
+		n.early[string(r.values)]++
+	case n.early[string(r.values)] > 0:
+		n.early[string(r.values)]--
+	default:
+		return n.push(r, top)
+	}
+	return nil
+}
+
+// find looks an ID up, and leaves its key in n.key.
+func (n *numbered) find(partition int32, id uint64) (statestore.Slot, bool, error) {
+	n.key = AppendID(n.key[:0], id)
+	return n.rows.At(0).FetchKey(partition, n.key)
+}
+
+// top returns the ID of a row's top copy, or noID.
+func (n *numbered) top(r hashedRow) (uint64, error) {
+	if tops := n.tops.Lookup(0); tops != nil {
+		switch s, found, err := tops.FetchKey(r.partition, r.values); {
+		case err != nil:
+			return noID, err
+		case found:
+			return tops.Words()[s], nil
+		}
+	}
+	s, found, err := n.find(r.partition, r.hash)
+	if found && bytes.Equal(n.rows.At(0).Blob(s, 0), r.values) {
+		return r.hash, nil
+	}
+	return noID, err
+}
+
+func (n *numbered) push(r hashedRow, top uint64) error {
+	id := r.hash
+	if top != noID {
+		id = nextID(top, r.partition, n.partitions)
+	}
+	_, taken, err := n.find(r.partition, id)
+	for taken {
+		id = nextID(id, r.partition, n.partitions)
+		_, taken, err = n.find(r.partition, id)
+	}
+	if err != nil {
+		return err
+	}
+	rows := n.rows.At(0)
+	s, err := n.one.UpsertOne(rows, r.partition, n.key)
+	if err != nil {
+		return err
+	}
+	rows.Words()[s] = top
+	if err := cmp.Or(rows.SetBlob(s, 0, r.values), n.traces.Put(ThisEpoch, r.partition, n.key, r.trace)); err != nil || id == r.hash {
+		return err
+	}
+	return n.setTop(r, id)
+}
+
+func (n *numbered) pop(r hashedRow, top uint64) error {
+	s, found, err := n.find(r.partition, top)
+	if !found {
+		return cmp.Or(err, errors.New("table: a copy of a row has lost its state"))
+	}
+	rows := n.rows.At(0)
+	below := rows.Words()[s]
+	if err := cmp.Or(rows.Remove(s), n.traces.Put(ThisEpoch, r.partition, n.key, r.trace)); err != nil || top == r.hash {
+		return err
+	}
+	return n.setTop(r, below)
+}
+
+func (n *numbered) setTop(r hashedRow, id uint64) error {
+	tops := n.tops.At(0)
+	s, err := n.one.UpsertOne(tops, r.partition, r.values)
+	if err != nil {
+		return err
+	}
+	if id == noID || id == r.hash {
+		return tops.Remove(s)
+	}
+	tops.Words()[s] = id
+	return nil
+}
+
+// FlushEpoch emits the changes of the epoch.
+func (n *numbered) FlushEpoch(out operators.Output) error {
+	defer n.traces.Drop(ThisEpoch)
+	for _, retractions := range n.early {
+		n.NoteCount(uint64(-retractions))
+	}
+	clear(n.early)
+	rows := n.rows.At(0)
+	was, changed := rows.Changed(n.changed[:0])
+	n.changed = changed
+	for _, c := range changed {
+		if c.WasLive && c.IsLive && bytes.Equal(was.Blob(c.Was, 0), rows.Blob(c.Is, 0)) {
+			continue
+		}
+		err := n.out.Reserve(2, out)
+		n.key, n.out.Trace = rows.Key(n.key[:0], c.Is), n.traces.Of(ThisEpoch, rows, c.Is)
+		if c.WasLive {
+			err = cmp.Or(err, n.emit(was.Blob(c.Was, 0), true))
+		}
+		if c.IsLive {
+			err = cmp.Or(err, n.emit(rows.Blob(c.Is, 0), false))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return n.out.Flush(out)
+}
+
+// emit appends a row to the output; n.key is its ID.
+func (n *numbered) emit(values []byte, retract bool) error {
+	n.out.Begin(retract)
+	n.out.Bytes += len(values)
+	return cmp.Or(columnar.DecodeKey(values, n.out.Cols[:len(n.columns)]), columnar.DecodeKey(n.key, n.out.Cols[len(n.columns):]))
+}
+
+// ScanTable implements operators.TableScanner.
+func (n *numbered) ScanTable(out operators.Output) error { return n.scan(AllKeys, false, out) }
+
+// ReadKey implements operators.KeyReader.
+func (n *numbered) ReadKey(partition int32, key []byte, out operators.Output) error {
+	return n.scan(OneKey(partition, key), false, out)
+}
+
+// ListKeys implements operators.KeyReader.
+func (n *numbered) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
+	return LeastKeys(partition, from, limit, n.rows)
+}
+
+// scan emits the rows whose IDs are in a span. With asInput they have their hashes in place of those.
+func (n *numbered) scan(span statestore.Span, asInput bool, out operators.Output) error {
+	n.out.Trace = nil
+	return EachPage(n.rows.At(0), span, func(page *statestore.Table, slots []statestore.Slot) error {
+		for _, s := range slots {
+			n.key = page.Key(n.key[:0], s)
+			if asInput {
+				n.key = AppendID(n.key[:0], RowHash(page.Blob(s, 0)))
+			}
+			if err := n.out.Reserve(1, out); err != nil {
+				return err
+			}
+			if err := n.emit(page.Blob(s, 0), false); err != nil {
+				return err
+			}
+		}
+		return n.out.Flush(out)
+	})
+}
+
+// StoredRows implements stored.Lister. The hashes are those of the stored columns. A table must still have exactly
+// these, or its retractions would not find their rows.
+func (n *numbered) StoredRows(layout statestore.StateLayout, _ int) *stored.Rows {
+	rows := &stored.Rows{Kind: stored.Table, Schema: n.out.schema}
+	if groups := stored.Groups(layout.Text); !n.ofTable && len(groups) == 1 {
+		rows.Kind, rows.Schema = stored.Stream, stored.Schema(groups[0], n.out.schema)
+	}
+	if rows.Schema == nil || layout.Version != tableStateVersion || layout.Text != numberedLayout(rows.Schema, n.ofTable) {
+		return nil
+	}
+	schema := rows.Schema
+	rows.List = func(v *statestore.View, out operators.Output) error {
+		was := newNumbered(schema, n.ofTable)
+		if err := was.Open(&operators.Context{State: v}); err != nil {
+			return err
+		}
+		return was.scan(AllKeys, true, out)
+	}
+	return rows
+}
