@@ -3,6 +3,8 @@ package dsl
 import (
 	"maps"
 	"slices"
+
+	"github.com/millrace/millrace/internal/stored"
 )
 
 // ByWindow describes an operator behind `emit: on_change` that keeps the rows of each tumbling window apart. Once a
@@ -53,7 +55,7 @@ func markByWindow(g *Graph) {
 			n.finality = finality{n.Dating.Windows, n.Dating.times}
 		case !isKeyed(n) || n.Op.Regroups:
 			n.finality = finalityThrough(n)
-		case slices.Contains([]string{"aggregate", "top", "table", "join"}, n.Verb) && !n.Op.Expires:
+		case slices.Contains([]string{"aggregate", "top", "table", "join"}, n.Verb) && !n.Op.Expires, n.Verb == "over" && canForget(n):
 			n.ByWindow, n.finality = planByWindow(n)
 		}
 	}
@@ -74,6 +76,13 @@ func markByWindow(g *Graph) {
 			}
 		}
 	}
+}
+
+// canForget is false for a program's own operator that has replaced a built-in one.
+func canForget(n *Node) bool {
+	op, err := n.Op.New()
+	_, forgets := op.(stored.Forgetter)
+	return forgets && err == nil
 }
 
 func arrivingFinality(input []Edge) finality {

@@ -75,8 +75,8 @@ func TestTopFaults(t *testing.T) {
 	}{
 		{saleSchema, "amont desc", window, `unknown column "amont"; did you mean amount? [unknown-column]`},
 		{saleSchema, "amount DESC", window, `end with one asc or desc, in lower case [syntax]`},
-		{saleSchema, "amount desc nulls first", window, `to put them first write order: [x != nil, x desc] [syntax]`},
-		{saleSchema, "amount NULLS LAST", window, `nulls always come last, so leave that out [syntax]`},
+		{saleSchema, "amount nulls first desc", window, `in this order: x desc nulls first [syntax]`},
+		{saleSchema, "amount NULLS LAST", window, `write the words in lower case, and in this order: x desc nulls first [syntax]`},
 		{"rank: int64", "rank", window, `top adds a column "rank", which already exists; rename it first [duplicate]`},
 		{"tags: [string]", "tags", window, `cannot order by a list; extract a value, for instance with len(...) [type-mismatch]`},
 		{"doc: json", "doc", window, `cannot order by json; extract a value, for instance with float(...) [type-mismatch]`},

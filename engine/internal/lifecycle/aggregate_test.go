@@ -19,6 +19,9 @@ func (c computed) String() string {
 		return fmt.Sprintf("%s: '%s'", c.name, c.packed())
 	}
 	call := fmt.Sprintf("%s(%s)", c.function, c.argument)
+	if c.function == "exact_percentile" {
+		call = fmt.Sprintf("%s(%s, 50)", c.function, c.argument)
+	}
 	if c.where.column != "" {
 		call += " where " + c.where.String()
 	}
@@ -29,7 +32,7 @@ func (c computed) column() column {
 	switch c.function {
 	case "collect", "collect_distinct":
 		return column{c.name, list}
-	case "avg":
+	case "avg", "exact_percentile":
 		return column{c.name, other}
 	}
 	return column{c.name, number}
@@ -66,6 +69,9 @@ func (c computed) over(group []row) any {
 		return all
 	case len(all) == 0:
 		return nil
+	case c.function == "exact_percentile":
+		slices.SortFunc(all, compareNumbers)
+		return float64(asNumber(all[(len(all)-1)/2])+asNumber(all[len(all)/2])) / 2
 	}
 	return map[string]any{
 		"sum": sum, "avg": float64(sum) / float64(len(all)), "first": all[0], "last": all[len(all)-1],
@@ -154,6 +160,7 @@ type aggregate struct {
 	fillFor  int64 // 0: empty windows are not filled
 	// These are of trailing windows: after how long a key expires, and how far next looks. 0 means none.
 	idle, next int64
+	peers      bool
 }
 
 func (a aggregate) String() string {
@@ -170,6 +177,9 @@ func (a aggregate) String() string {
 	}
 	if a.next > 0 {
 		s = strings.TrimSuffix(s, "}") + ", next: " + duration(a.next) + "}"
+	}
+	if a.peers {
+		s = strings.TrimSuffix(s, "}") + ", peers: true}"
 	}
 	if a.idle > 0 {
 		s += ", expire: " + duration(a.idle)
@@ -247,11 +257,15 @@ func (a aggregate) trailing(group []row) (out []row) {
 			from = slices.IndexFunc(rows, func(o row) bool { return o.time > r.time-a.window.size })
 		}
 		from = max(from, begun)
+		to := i + 1
+		for a.peers && to < len(rows) && rows[to].time == r.time {
+			to++
+		}
 		for _, c := range a.compute {
 			if c.function == "previous" || c.function == "next" {
 				r = r.with(c.name, c.neighbor(rows, from, i, a.next))
 			} else {
-				r = r.with(c.name, c.over(rows[from:i+1]))
+				r = r.with(c.name, c.over(rows[from:to]))
 			}
 		}
 		out = append(out, r)

@@ -20,6 +20,7 @@ type drawer struct {
 
 	relational bool // see drawRelational
 	regular    bool // see drawRegularJoin
+	analytic   bool // see drawAnalytic
 	narrow     bool // see drawNarrowEdit
 }
 
@@ -54,6 +55,8 @@ func (d *drawer) drawRest() {
 		switch {
 		case d.relational && d.oneIn(2):
 			d.drawRelational()
+		case d.analytic && d.oneIn(2):
+			d.try(8, d.drawAnalytic)
 		case d.regular && d.oneIn(2):
 			d.try(8, d.drawRegularJoin)
 		default:

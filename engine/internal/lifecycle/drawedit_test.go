@@ -15,6 +15,9 @@ func (d *drawer) drawEdits() {
 		if d.regular {
 			kinds = append(kinds, d.changeRegularJoin, d.changeRegularJoin)
 		}
+		if d.analytic {
+			kinds = append(kinds, d.changeOver, d.changeOver)
+		}
 		if d.relational {
 			kinds = append(kinds, d.mergeTable, d.mergeTable, d.mergeTable)
 		}

@@ -20,6 +20,7 @@ var verbs = map[string]struct {
 	"lookup":    {1, verbDrawer.lookup},
 	"map":       {1, verbDrawer.mapping},
 	"match":     {2, verbDrawer.match},
+	"over":      {0, verbDrawer.over}, // see overScenario
 	"quiet":     {2, verbDrawer.quiet},
 	"rename":    {1, func(d verbDrawer) verb { return rename{pick(d.drawer, d.in.names()...), d.node + "x"} }},
 	"set":       {3, verbDrawer.set},
@@ -142,7 +143,7 @@ func (d verbDrawer) aggregate() verb {
 		a.compute = append(a.compute, c)
 	}
 	a.compute = d.withValues(a.compute)
-	return d.withFormulas(d.withNeighbors(a))
+	return d.withFormulas(d.withPeersAndMedian(d.withNeighbors(a)))
 }
 
 func (d verbDrawer) window() window {

@@ -61,7 +61,7 @@ func TestEveryVerbIsDrawn(t *testing.T) {
 		for _, s := range p.sources {
 			missing = without(missing, "source "+s.connector)
 		}
-		for _, n := range p.nodes {
+		for _, n := range append(p.nodes, overScenario(seed).pipeline.in(nil).nodes...) {
 			missing = without(missing, "operator "+verbName(n.verb))
 		}
 		for _, s := range p.sinks {

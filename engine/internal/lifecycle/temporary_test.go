@@ -20,15 +20,17 @@ import (
 func TestTemporaryState(t *testing.T) { playSeeds(t, drawTemporary, testseed.Size(2, 40)) }
 
 // drawTemporary keeps only the input and the budgets of another test's history.
-func drawTemporary(seed uint64) scenario {
+func drawTemporary(seed uint64) scenario { return drawTemporaryWith(seed, false) }
+
+func drawTemporaryWith(seed uint64, analytic bool) scenario {
 	begin := func(d *drawer) {
 		if d.drawSingle(); d.pipeline.endless || d.pipeline.tied {
 			panic(undetermined("the input must end, and have one right result"))
 		}
-		d.relational = seed%4 == 1
+		d.relational, d.analytic = seed%4 == 1, analytic
 	}
 	complete := drawWith
-	if seed%8 == 2 {
+	if seed%8 == 2 && !analytic {
 		complete = drawTimes
 	}
 	for attempt := seed; ; attempt += 1 << 32 {

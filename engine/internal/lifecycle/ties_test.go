@@ -81,30 +81,32 @@ func (t tiedTop) number(out *relation) {
 	if slices.Contains(out.names(), "tie") {
 		panic(undetermined("the input has the column tie"))
 	}
-	byValues := func(a, b row) int {
-		for _, c := range out.columns {
-			x, y := a.values.get(c.name), b.values.get(c.name)
-			switch {
-			case fmt.Sprint(x) == fmt.Sprint(y):
-			case x == nil || y == nil:
-				return compareNumbers(orZero(x), orZero(y))
-			case c.kind == number:
-				return compareNumbers(x, y)
-			case c.kind == text:
-				return cmp.Compare(x.(string), y.(string))
-			default:
-				panic(undetermined("the model orders only numbers and text"))
-			}
-		}
-		return 0
-	}
 	var rows []row
 	for _, tied := range groups(out.rows, append(slices.Clone(t.by), "rank")) {
-		for i, r := range slices.SortedFunc(slices.Values(tied), byValues) {
+		for i, r := range slices.SortedFunc(slices.Values(tied), out.byValues) {
 			rows = append(rows, r.with("tie", int64(i+1)))
 		}
 	}
 	out.rows, out.columns, out.key = rows, append(out.columns, column{"tie", number}), append(slices.Clone(t.by), "rank", "tie")
+}
+
+// byValues orders rows column by column.
+func (r relation) byValues(a, b row) int {
+	for _, c := range r.columns {
+		x, y := a.values.get(c.name), b.values.get(c.name)
+		switch {
+		case fmt.Sprint(x) == fmt.Sprint(y):
+		case x == nil || y == nil:
+			return compareNumbers(orZero(x), orZero(y))
+		case c.kind == number:
+			return compareNumbers(x, y)
+		case c.kind == text:
+			return cmp.Compare(x.(string), y.(string))
+		default:
+			panic(undetermined("the model orders only numbers and text"))
+		}
+	}
+	return 0
 }
 
 // orZero maps every value except null to 0.

@@ -166,6 +166,8 @@ type Plan struct {
 	MaxRetractable float64
 	// OverTable replaces this plan for table input if retraction needs a Multiset.
 	OverTable *Plan
+	// SuitsStreams is set in an OverTable that also serves a stream without windows.
+	SuitsStreams bool
 	// Shared names state that calls with the same Shared and arguments have in common.
 	Shared string
 	// Layout describes the state, where the function's name and arguments do not determine it.

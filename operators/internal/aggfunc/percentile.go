@@ -23,11 +23,18 @@ var Percentile = &Function{
 		" Beyond that, neighbouring values count as the least of them: they differ by less than 1 %, and by far less if all values lie close together." +
 		" `p50(x)`, `p75(x)`, `p90(x)`, `p95(x)` and `p99(x)` are shorthands",
 	planAt: func(arg columnar.Type, percent float64) (*Plan, error) {
-		if !(percent >= 0 && percent <= 100) {
-			return nil, SecondArgError{fmt.Errorf("a percentile is from 0 to 100, not %v", percent)}
+		if err := checkPercent(percent); err != nil {
+			return nil, err
 		}
 		return planPercentile("percentile", arg, percent)
 	},
+}
+
+func checkPercent(percent float64) error {
+	if percent >= 0 && percent <= 100 {
+		return nil
+	}
+	return SecondArgError{fmt.Errorf("a percentile is from 0 to 100, not %v", percent)}
 }
 
 // Shorthands for common percentiles. They avoid the comma, which ends a value inside YAML's {...}.
@@ -203,13 +210,16 @@ func (c *percentile) Emit(t *statestore.Table, slots []statestore.Slot, out *col
 	}
 }
 
+// rank returns where the percentile lies among n sorted values, counted from 0.
+func (c *percentile) rank(n uint64) float64 { return c.percent * float64(n-1) / 100 }
+
 // emit appends the percentile of n values. sortKey returns that of the i-th smallest.
 func (c *percentile) emit(n uint64, sortKey func(i uint64) uint64, out *columnar.Buffer) {
 	if n == 0 {
 		out.AppendNull()
 		return
 	}
-	rank := c.percent * float64(n-1) / 100
+	rank := c.rank(n)
 	below := uint64(rank)
 	low, part := columnar.FromOrderedFloat64(sortKey(below)), rank-float64(below)
 	if part > 0 {

@@ -115,7 +115,11 @@ func (c *trailingPercentile) join(before, after int32) int32 {
 }
 
 func (c *trailingPercentile) Emit(acc Accumulator, state uint64, out *columnar.Buffer) {
-	acc.(*percentile).emit(uint64(c.nodes[state].size), func(i uint64) uint64 { return c.at(int32(state), uint32(i)) }, out)
+	of, ok := acc.(*percentile)
+	if !ok {
+		of = &acc.(*listedPercentile).percentile
+	}
+	of.emit(uint64(c.nodes[state].size), func(i uint64) uint64 { return c.at(int32(state), uint32(i)) }, out)
 }
 
 // at returns the i-th smallest sort key of a tree.

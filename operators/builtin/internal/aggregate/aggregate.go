@@ -1,6 +1,6 @@
 // Package aggregate implements the verb aggregate, as three operators: aggregate for event-time windows,
 // trailing for a window per row, and totals for a table without windows. Package aggfunc has the
-// functions, and package window assigns rows to windows.
+// functions, and package window assigns rows to windows. The verb over is here too, since it has the same `compute`.
 package aggregate
 
 import (

@@ -37,12 +37,14 @@ type computation struct {
 	outer    []*entry          // nil if each entry is one call
 	programs []*expr.Program   // distinct argument expressions
 	// explained has a note per program.
-	explained []operators.Note
-	calls     []call
-	layout    statestore.Layout
-	key       []columnar.Kind // of the groups
-	elements  int             // the number of tables of elements
-	multisets bool            // elements have row counts; see aggfunc.Multiset
+	explained  []operators.Note
+	calls      []call
+	layout     statestore.Layout
+	key        []columnar.Kind // of the groups
+	elements   int             // the number of tables of elements
+	multisets  bool            // elements have row counts; see aggfunc.Multiset
+	windowless bool            // it belongs to totals
+	sorted     bool            // it belongs to over
 	// sharedSets is how many of the tables of elements, the last ones, belong to several calls; see shareSets.
 	sharedSets int
 	// reserved is the number of leading words of a group that belong to no call.
@@ -79,7 +81,8 @@ type call struct {
 	location aggfunc.Location
 	args     []int // indexes into programs
 	arg, by  int   // the first two of them; -1 for none
-	distance int   // of previous and next, in rows
+	position positionalArgs
+	distance int // of previous and next, in rows
 	// counted is the argument of a count_distinct with its type, as in the state's layout; else empty.
 	counted string
 	// conditional is set if the call has a `where`.
@@ -152,8 +155,11 @@ func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fil
 // add plans a call in the expression of e, whose result is the column e.Key.
 func (c *computation) add(e spec.Entry, parsed *expr.Call, schema *columnar.Schema) error {
 	f, _ := function(parsed.Name)
-	if isNeighbor(f) {
+	switch {
+	case isNeighbor(f) && !c.sorted:
 		return c.addNeighbor(f, e, parsed, schema)
+	case isPositional(f):
+		return c.addPositional(f, e, parsed, schema)
 	}
 	if limit := f.MaxArgs(); len(parsed.Args) > limit {
 		return spec.Errorf(e.Value.At(parsed.Args[limit].From), "arguments", "%s takes %s", f.Name, argumentCount(limit))
@@ -184,7 +190,7 @@ func (c *computation) add(e spec.Entry, parsed *expr.Call, schema *columnar.Sche
 		w.Hint = fmt.Sprintf("to count those where it is true write count() where %s", args[0].Text)
 		c.warnings = append(c.warnings, w)
 	}
-	if percent, _ := strconv.ParseFloat(args[1].Text, 64); f == aggfunc.Percentile && percent >= 0.5 && percent < 1 {
+	if percent, _ := strconv.ParseFloat(args[1].Text, 64); f.TakesConstant() && percent >= 0.5 && percent < 1 {
 		w := spec.Errorf(e.Value.At(parsed.Args[1].From), "percent", "percentiles are from 0 to 100, so %s is near the minimum", args[1].Text)
 		w.Hint = fmt.Sprintf("did you mean %.10g?", percent*100)
 		c.warnings = append(c.warnings, w)
@@ -338,12 +344,17 @@ func (c *computation) sharedWith(i int) int {
 	})
 }
 
-// overTable switches calls to their retractable forms where they have one.
-func (c *computation) overTable() {
-	c.multisets = true
-	c.validating.Store(true) // a retraction must fail if its row did, also in an earlier run
+// takesTableForm reports whether a function runs as its Plan.OverTable.
+func (c *computation) takesTableForm(f *aggfunc.Plan) bool {
+	return f.OverTable != nil && (c.multisets || c.windowless && f.OverTable.SuitsStreams)
+}
+
+// withoutWindow switches calls to the forms that they have in totals.
+func (c *computation) withoutWindow(ofTable bool) {
+	c.windowless, c.multisets = true, ofTable
+	c.validating.Store(ofTable) // a retraction must fail if its row did, also in an earlier run
 	for i := range c.calls {
-		if f := c.calls[i].plan; f.OverTable != nil {
+		if f := c.calls[i].plan; c.takesTableForm(f) {
 			c.calls[i].plan = f.OverTable
 			c.notes[i] += ofTableSuffix
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// These return a value of another row of the key. They are relative to a row, so only trailing windows have them.
+// These return a value of another row of the key. They are relative to a row, so only trailing windows and over have them.
 var (
 	previousFunction = &aggfunc.Function{Name: "previous"}
 	nextFunction     = &aggfunc.Function{Name: "next"}
@@ -33,11 +33,10 @@ func function(name string) (*aggfunc.Function, bool) {
 	if ok {
 		return f, true
 	}
-	switch name {
-	case previousFunction.Name:
-		return previousFunction, true
-	case nextFunction.Name:
-		return nextFunction, true
+	for f := range positionals {
+		if f.Name == name {
+			return f, true
+		}
 	}
 	return nil, false
 }

@@ -85,7 +85,7 @@ func (c *computation) addEntries(r *verb.Reader, list spec.Value) {
 
 // selectsObject reports whether the result of a call is an object. The operator emits it as one column.
 func selectsObject(call *expr.Call, v spec.Value, schema *columnar.Schema) bool {
-	if f, _ := function(call.Name); !f.Selects() && !isNeighbor(f) || len(call.Args) == 0 {
+	if f, _ := function(call.Name); !f.Selects() && !positionals[f].selects || len(call.Args) == 0 {
 		return false
 	}
 	p, err := expr.Compile(call.Args[0].Text, schema, verb.ObjectOptions(v))

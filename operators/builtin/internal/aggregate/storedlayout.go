@@ -139,7 +139,7 @@ func (c *computation) readStored(layout string) *formerCalls {
 	if !ok {
 		return nil
 	}
-	s := &formerCalls{computation: computation{key: c.key, reserved: c.reserved, multisets: c.multisets}, zone: time.UTC}
+	s := &formerCalls{computation: computation{key: c.key, reserved: c.reserved, multisets: c.multisets, windowless: c.windowless}, zone: time.UTC}
 	if m := zoneSuffix.FindStringSubmatch(calls); m != nil {
 		if zone, err := calendar.Zone(m[1]); err == nil {
 			s.zone, calls = zone, strings.TrimSuffix(calls, m[0])
@@ -160,7 +160,7 @@ func (c *computation) readStored(layout string) *formerCalls {
 // addDescribed plans a stored call. It fails if this program cannot tell the size of its state.
 func (s *formerCalls) addDescribed(d description, note string) bool {
 	f, known := function(d.name)
-	if !known {
+	if !known || isPositional(f) && !isNeighbor(f) {
 		return false
 	}
 	args := slices.Repeat([]aggfunc.Argument{{Program: -1}}, max(f.MaxArgs(), len(d.args), 2))
@@ -181,7 +181,7 @@ func (s *formerCalls) addDescribed(d description, note string) bool {
 		args[0].Program = s.programOf("", d.where)
 	}
 	plan, err := planStored(f, args)
-	if err != nil || plan.Layout != d.keeping || d.ofTable != (s.multisets && plan.OverTable != nil) {
+	if err != nil || plan.Layout != d.keeping || d.ofTable != s.takesTableForm(plan) {
 		return false
 	}
 	k := call{function: f, plan: plan, arg: args[0].Program, by: args[1].Program, conditional: d.where != "", late: d.late}

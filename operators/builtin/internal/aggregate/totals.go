@@ -39,9 +39,7 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators
 	}
 	key, taken := by.Names, slices.Clone(by.Names)
 	ofTable := in.Tables[0] != nil
-	if ofTable {
-		compute.overTable()
-	}
+	compute.withoutWindow(ofTable)
 	for _, e := range list.Map {
 		if slices.Contains(taken, e.Key) {
 			c.Errorf(e.Pos, "duplicate", "column %q is taken", e.Key)

@@ -155,6 +155,9 @@ func (t *trail) openTrackers() error {
 	c := t.states.compute
 	t.tracked = make([]trackedCall, len(c.calls))
 	for i, acc := range t.states.accs {
+		if tried, ok := acc.(tolerant); ok { // no tracked result fails
+			acc = tried.Accumulator
+		}
 		tracked, ok := acc.(aggfunc.Tracked)
 		if !ok {
 			continue
@@ -221,17 +224,26 @@ func (t *trail) process(rows []int32, store trailWriter, out trailOutput) error 
 		if err := t.enter(key, keys.Partition[row], keys.Key(row), at, t.lifted[j]); err != nil {
 			return err
 		}
-		if t.slot[0], err = t.result(key); err != nil {
+		if err := t.emit(key, out.results, &call, failed); err != nil {
 			return err
 		}
-		for call = range out.results {
-			if k := &t.states.compute.calls[call]; k.hides() && t.states.table.Words()[t.slot[0]+k.mask] != 0 {
-				out.results[call].AppendNull()
-			} else if c := t.tracked[call]; c.acc != nil {
-				t.trackers[c.tracker].Emit(c.acc, t.keys.Words()[int(key)+trailWords+c.tracker], out.results[call])
-			} else {
-				t.states.accs[call].Emit(t.states.table, t.slot[:], out.results[call], failed)
-			}
+	}
+	return nil
+}
+
+// emit appends the results of a key's window, which has rows. During a call of failed, *call is the one that fails.
+func (t *trail) emit(key statestore.Slot, results []*columnar.Buffer, call *int, failed func(int, error)) (err error) {
+	if t.slot[0], err = t.result(key); err != nil {
+		return err
+	}
+	for i, out := range results {
+		*call = i
+		if k := &t.states.compute.calls[i]; k.hides() && t.states.table.Words()[t.slot[0]+k.mask] != 0 {
+			out.AppendNull()
+		} else if c := t.tracked[i]; c.acc != nil {
+			t.trackers[c.tracker].Emit(c.acc, t.keys.Words()[int(key)+trailWords+c.tracker], out)
+		} else {
+			t.states.accs[i].Emit(t.states.table, t.slot[:], out, failed)
 		}
 	}
 	return nil
@@ -320,6 +332,14 @@ func (t *trail) enter(key statestore.Slot, partition int32, keyBytes []byte, at 
 	return err
 }
 
+// releaseLast frees the partial of a key's last row. It is needed only if the window loses some rows, but not all.
+func (t *trail) releaseLast(key statestore.Slot) error {
+	r := &t.rows[t.keys.Words()[key+trailTail]]
+	state := r.state
+	r.state = 0
+	return t.states.release(state)
+}
+
 // registerKey records in the pane of an event time that a key has rows there.
 func (t *trail) registerKey(key statestore.Slot, at int64) {
 	start := paneOf(at, t.paneLength)
@@ -367,10 +387,11 @@ func (t *trail) result(key statestore.Slot) (statestore.Slot, error) {
 		if err != nil {
 			return 0, err
 		}
-		if t.merged != 0 {
-			if err := t.states.release(t.merged); err != nil {
-				return 0, err
-			}
+		if window == 0 { // rows have left, and none has entered since
+			return older, nil
+		}
+		if err := t.states.release(t.merged); err != nil {
+			return 0, err
 		}
 		if t.merged, err = t.states.copyOf(older); err != nil {
 			return 0, err

@@ -23,6 +23,7 @@ const (
 	trailBatchSpace = 1
 	trailKeyedSpace = 2  // and the next
 	lookaheadSpace  = 4  // and the next two
+	peerSpace       = 7  // and the next
 	runningSpace    = 32 // and those of its elements
 )
 
@@ -57,6 +58,7 @@ type trailing struct {
 	rows            *rowbuffer.Rows
 	compute         *computation
 	ahead           *lookahead // nil without next
+	peers           *peerRows  // nil without peers
 	past            history
 	expire          int64 // microseconds; 0 means never
 	idle            *table.IdleKeys
@@ -105,6 +107,11 @@ func (t *trailing) Open(ctx *operators.Context) (err error) {
 			return err
 		}
 	}
+	if t.window.Peers {
+		if t.peers, err = openPeerRows(ctx.State, t.compute, t.output, t.key); err != nil {
+			return err
+		}
+	}
 	if t.idle, err = table.OpenIdleKeys(ctx.State, t.expire, t.past); err != nil {
 		return err
 	}
@@ -144,6 +151,9 @@ func (t *trailing) Watermark(now int64, out operators.Output) error {
 		return err
 	}
 	err := t.release(sorted, now, func(b *columnar.Batch) error { return t.emit(b, out) })
+	if err == nil && t.peers != nil {
+		err = t.peers.release(now, func(b *columnar.Batch, errs []verb.Failure) error { return t.send(b, errs, out) })
+	}
 	switch {
 	case errors.Is(err, operators.ErrUnfinished):
 		return cmp.Or(t.past.pause(now), err)
@@ -196,7 +206,17 @@ func (t *trailing) emit(b *columnar.Batch, out operators.Output) error {
 		}
 	}
 	result := &columnar.Batch{Schema: t.output, Cols: t.cols, Rows: b.Rows, EventTime: b.EventTime, Pos: b.Pos, Traces: b.Traces}
-	return verb.EmitWhole(result, func(column int) bool { return column < inputs && t.pruner.Lacking(column, t.cols[column]) }, out, errs...)
+	if t.peers != nil {
+		result.Keys = b.Keys
+		return t.peers.add(result, t.added, errs)
+	}
+	return t.send(result, errs, out)
+}
+
+// send emits rows of the output, except those that have failed.
+func (t *trailing) send(b *columnar.Batch, errs []verb.Failure, out operators.Output) error {
+	inputs := len(t.output.Columns) - len(t.added)
+	return verb.EmitWhole(b, func(column int) bool { return column < inputs && t.pruner.Lacking(column, b.Cols[column]) }, out, errs...)
 }
 
 // NextDue implements operators.Forecaster.
@@ -217,6 +237,9 @@ func (t *trailing) FlushEpoch(operators.Output) error {
 	err := errors.Join(t.rows.Flush(), t.past.flush())
 	if t.ahead != nil {
 		err = errors.Join(err, t.ahead.rows.Flush())
+	}
+	if t.peers != nil {
+		err = errors.Join(err, t.peers.rows.Flush())
 	}
 	return err
 }

@@ -64,8 +64,11 @@ func (s *partials) allocOne() (statestore.Slot, error) {
 	return slots[0], err
 }
 
-// release returns a partial to the pool.
+// release returns a partial to the pool. It ignores the slot 0.
 func (s *partials) release(slot statestore.Slot) error {
+	if slot == 0 {
+		return nil
+	}
 	if s.hasBlobs(slot) {
 		return s.table.Remove(slot) // lets the table reuse the memory of blobs
 	}

@@ -31,7 +31,8 @@ func (f *windowTables) open(family func(uint8, statestore.Layout) (*statestore.T
 
 // elementLayout returns the layout of the i-th table of elements.
 func (c *computation) elementLayout(i int) (l statestore.Layout) {
-	if c.multisets || i >= c.elements-c.sharedSets {
+	counts := func(k call) bool { return k.plan.SuitsStreams && k.location.Element == i }
+	if c.multisets || slices.ContainsFunc(c.calls, counts) || i >= c.elements-c.sharedSets {
 		l.Words = 1 // a row count, or a bit per call
 	}
 	return l

@@ -16,17 +16,17 @@ import (
 )
 
 // planTopTable plans top without a window: a table by key and rank.
-func planTopTable(in operators.PlanInput, by verb.Key, order *rowOrder, limit int, output *columnar.Schema) (*operators.Plan, error) {
+func planTopTable(in operators.PlanInput, by verb.Key, order *verb.Order, limit int, output *columnar.Schema) (*operators.Plan, error) {
 	version := 1
 	if in.Tables[0] == nil {
 		version = streamVersion
 	}
-	layout := fmt.Sprintf("top %d by {%s} of %s order %s", limit, by, in.Inputs[0], strings.Join(order.texts, ", "))
+	layout := fmt.Sprintf("top %d by {%s} of %s order %s", limit, by, in.Inputs[0], strings.Join(order.Texts, ", "))
 	return &operators.Plan{
 		Output: output, Through: verb.AllThrough(in.Inputs[0]), Table: &operators.Table{Key: append(slices.Clone(by.Names), rankColumn)},
-		Class: operators.Convergent, MayFail: verb.AnyMayFail(order.programs), Key: [][]string{by.Names},
+		Class: operators.Convergent, MayFail: verb.AnyMayFail(order.Programs), Key: [][]string{by.Names},
 		StateVersion: version, OldestState: 1, StateLayout: layout,
-		Notes: order.notes, KeepsTraces: true,
+		Notes: order.Notes, KeepsTraces: true,
 		New: func() (operators.Operator, error) {
 			t := newTopTable(output, by.Columns, limit, in.Tables[0] != nil, order)
 			t.lister = lister{in.Inputs[0], by, layout, in.Tables[0] != nil}
@@ -43,7 +43,7 @@ type topTable struct {
 	lister
 	ranker  ranker
 	eval    *verb.Evaluator
-	order   *rowSorter
+	order   *verb.Sorter
 	changed []statestore.Changed
 
 	out    table.Changes
@@ -78,8 +78,8 @@ const (
 
 var topTableLayout = statestore.Layout{Words: 3, Blobs: 2}
 
-func newTopTable(output *columnar.Schema, by []columnar.Column, limit int, ofTable bool, order *rowOrder) *topTable {
-	l := &topTable{eval: verb.NewEvaluator(order.programs), order: order.sorter(), out: table.NewChanges(output)}
+func newTopTable(output *columnar.Schema, by []columnar.Column, limit int, ofTable bool, order *verb.Order) *topTable {
+	l := &topTable{eval: verb.NewEvaluator(order.Programs), order: order.Sorter(), out: table.NewChanges(output)}
 	rank := len(output.Columns) - 1
 	l.topRows = topRows{limit: limit, keyKinds: verb.Kinds(by), columns: verb.AllColumns(output)[:rank], kinds: verb.Kinds(output.Columns[:rank])}
 	l.ranker = &streamRanker{topRows: &l.topRows}
@@ -107,7 +107,7 @@ func (l *topTable) Process(_ int, b *columnar.Batch, out operators.Output) error
 	if err != nil || len(sel) == 0 {
 		return err
 	}
-	if err := l.ranker.add(b, sel, l.order.encode(cols, b.Rows, sel)); err != nil {
+	if err := l.ranker.add(b, sel, l.order.Encode(cols, b.Rows, sel)); err != nil {
 		return err
 	}
 	return l.traces.Add(table.ThisEpoch, b, b.Keys, sel)

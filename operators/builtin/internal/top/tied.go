@@ -20,7 +20,7 @@ import (
 
 // planTiedTable plans top with ties and without a window. A rank no longer identifies a row, so the
 // result has the key of its input. If there is none, the column tie numbers the rows of each rank.
-func planTiedTable(in operators.PlanInput, by verb.Key, order *rowOrder, limit int, output *columnar.Schema) (*operators.Plan, error) {
+func planTiedTable(in operators.PlanInput, by verb.Key, order *verb.Order, limit int, output *columnar.Schema) (*operators.Plan, error) {
 	schema, ofTable := in.Inputs[0], in.Tables[0] != nil
 	shape := tiedShape{input: schema, limit: int64(limit), groupKinds: verb.Kinds(by.Columns), ofTable: ofTable, numbered: !ofTable || in.Tables[0].Key == nil}
 	key, kept := slices.Clone(by.Names), fmt.Sprintf("the rows of each key up to rank %d, however many tie", limit)
@@ -46,15 +46,15 @@ func planTiedTable(in operators.PlanInput, by verb.Key, order *rowOrder, limit i
 		}
 	}
 	layout := fmt.Sprintf("top %d with ties by {%s} of %s order %s, keyed by {%s}, keeps %s", limit, by, schema,
-		strings.Join(order.texts, ", "), strings.Join(key, ", "), kept)
+		strings.Join(order.Texts, ", "), strings.Join(key, ", "), kept)
 	return &operators.Plan{
 		Output: output, Through: verb.AllThrough(schema), Table: &operators.Table{Key: key},
-		Class: operators.Convergent, MayFail: verb.AnyMayFail(order.programs), Key: [][]string{by.Names},
+		Class: operators.Convergent, MayFail: verb.AnyMayFail(order.Programs), Key: [][]string{by.Names},
 		StateVersion: 1, StateLayout: layout,
-		Keeps: kept, Notes: order.notes, KeepsTraces: true,
+		Keeps: kept, Notes: order.Notes, KeepsTraces: true,
 		New: func() (operators.Operator, error) {
-			return &tiedTable{tiedShape: shape, lister: lister{schema, by, layout, ofTable}, eval: verb.NewEvaluator(order.programs),
-				order: order.sorter(), results: newTiedResults(shape, output)}, nil
+			return &tiedTable{tiedShape: shape, lister: lister{schema, by, layout, ofTable}, eval: verb.NewEvaluator(order.Programs),
+				order: order.Sorter(), results: newTiedResults(shape, output)}, nil
 		},
 	}, nil
 }
@@ -86,7 +86,7 @@ type tiedTable struct {
 	tiedShape
 	lister
 	eval  *verb.Evaluator
-	order *rowSorter
+	order *verb.Sorter
 
 	groups, levels, elements *statestore.Tables
 	traces                   table.Traces
@@ -131,7 +131,7 @@ func (t *tiedTable) Process(_ int, b *columnar.Batch, out operators.Output) erro
 	if err != nil || len(sel) == 0 {
 		return err
 	}
-	order := t.order.encode(cols, b.Rows, sel)
+	order := t.order.Encode(cols, b.Rows, sel)
 	if !t.ofTable {
 		if sel, err = t.contenders(b, sel, order); err != nil || len(sel) == 0 {
 			return err

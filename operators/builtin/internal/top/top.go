@@ -2,19 +2,15 @@
 package top
 
 import (
-	"cmp"
 	_ "embed"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/apache/arrow-go/v18/arrow"
-
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/internal/rowbuffer"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
@@ -39,7 +35,7 @@ var topSpec = &operators.Spec{
 	Fields: []spec.Field{
 		{Name: "rows", Type: spec.Int, Required: true, Min: "1", Max: "10000", Doc: "how many rows to keep per key", Example: "3"},
 		verb.By("the grouping columns; without them all rows form one group", "[city]"),
-		{Name: "order", Type: spec.Names, Required: true, Doc: "the sort expressions, each optionally followed by `desc`", Example: "[amount desc, at]"},
+		{Name: "order", Type: spec.Names, Required: true, Doc: "the sort expressions, each optionally followed by `desc` and by `nulls first`", Example: "[amount desc, at]"},
 		{Name: "ties", Type: spec.Boolean, Doc: "gives rows that are equal in `order` the same rank, as SQL's `RANK` does, and keeps all whose rank is at most `rows`", Example: "true"},
 		{Name: "window", Type: spec.Mapping, Scalar: "of", Fields: windowFields(), Doc: "the event-time window: tumbling, or `input` for the windows that the input has; without it all rows are ranked", Example: "{tumbling: 1d}"},
 	},
@@ -68,10 +64,7 @@ func planTop(in operators.PlanInput) (*operators.Plan, error) {
 
 func planRanking(c *verb.Reader, in operators.PlanInput, by verb.Key, w windows) (*operators.Plan, error) {
 	schema, given := c.Schema, c.Get("window")
-	order := &rowOrder{}
-	for _, v := range c.Get("order").Names {
-		c.Add(order.add(v, schema))
-	}
+	order := c.Order("order")
 	if schema.Index(rankColumn) >= 0 {
 		c.Errorf(c.Pos, "duplicate", "top adds a column %q, which already exists", rankColumn).Hint = "rename it first"
 	}
@@ -90,119 +83,28 @@ func planRanking(c *verb.Reader, in operators.PlanInput, by verb.Key, w windows)
 		return planTopTable(in, by, order, limit.Rows, output)
 	}
 	by = w.key(by, schema)
-	reads := verb.ColumnsOf(schema, order.programs, w.columns(by)...)
+	reads := verb.ColumnsOf(schema, order.Programs, w.columns(by)...)
 	rows, kept := fmt.Sprint(limit.Rows), fmt.Sprintf("up to %d rows of each key", limit.Rows)
 	if limit.Ties {
 		rows, kept = rows+" with ties", kept+", and those that tie with them,"
 	}
 	return &operators.Plan{
 		Output: output, Columns: [][]string{reads}, Through: verb.AllThrough(schema), Class: operators.Exact, Key: [][]string{by.Names}, Positions: true,
-		MayFail:      w.ofInput() || verb.AnyMayFail(order.programs),
+		MayFail:      w.ofInput() || verb.AnyMayFail(order.Programs),
 		Timing:       w.Timing(),
-		StateVersion: 2, OldestState: 1, StateLayout: fmt.Sprintf("top %s by {%s} %s order %s", rows, by, w, strings.Join(order.texts, ", ")),
+		StateVersion: 2, OldestState: 1, StateLayout: fmt.Sprintf("top %s by {%s} %s order %s", rows, by, w, strings.Join(order.Texts, ", ")),
 		KeepsEventTime: true,
 		Warnings:       w.warnings,
 		Keeps:          kept + " until their window is final",
-		Notes:          order.notes,
+		Notes:          order.Notes,
 		KeepsTraces:    true,
 		Holds: func(wanted [][]string) operators.HeldRows {
 			return rowbuffer.Audit(rowbuffer.Buffer{Kind: rowbuffer.OfRanked, Needs: verb.Kept(schema, wanted[0], reads)})
 		},
 		New: func() (operators.Operator, error) {
-			return &top{input: schema, output: output, reads: reads, key: by.Indexes, limit: limit, windows: w, eval: verb.NewEvaluator(order.programs), order: order.sorter()}, nil
+			return &top{input: schema, output: output, reads: reads, key: by.Indexes, limit: limit, windows: w, eval: verb.NewEvaluator(order.Programs), order: order.Sorter()}, nil
 		},
 	}, nil
-}
-
-// rowOrder is the `order` list, planned.
-type rowOrder struct {
-	programs []*expr.Program
-	desc     []bool
-	texts    []string
-	notes    []operators.Note
-}
-
-func (o *rowOrder) add(v spec.Value, schema *columnar.Schema) error {
-	text := strings.TrimSpace(v.Text)
-	bare, desc := strings.CutSuffix(text, " desc")
-	if !desc {
-		bare = strings.TrimSuffix(text, " asc")
-	}
-	p, err := verb.Compile(v, bare, 0, schema, columnar.Invalid)
-	if err != nil {
-		if e, ok := errors.AsType[*spec.Error](err); ok && e.Rule == "syntax" {
-			e.Hint = cmp.Or(e.Hint, orderHint(text))
-		}
-		return err
-	}
-	if p.Type().Kind == columnar.JSON {
-		return spec.Errorf(v.Pos, "type-mismatch", "cannot order by json; extract a value, for instance with float(...)")
-	}
-	if p.Type().Kind == columnar.List {
-		return spec.Errorf(v.Pos, "type-mismatch", "cannot order by a list; extract a value, for instance with len(...)")
-	}
-	o.programs = append(o.programs, p)
-	o.desc = append(o.desc, desc)
-	o.texts = append(o.texts, verb.Unspaced(text))
-	o.notes = append(o.notes, verb.Note("order", p))
-	return nil
-}
-
-// orderHint returns what to write for an entry of `order` that ends as only SQL allows, or "".
-func orderHint(text string) string {
-	switch text = strings.ToLower(text); {
-	case strings.HasSuffix(text, " nulls first"):
-		return "nulls come last; to put them first write order: [x != nil, x desc]"
-	case strings.HasSuffix(text, " nulls last"):
-		return "nulls always come last, so leave that out"
-	case strings.HasSuffix(text, " desc"), strings.HasSuffix(text, " asc"):
-		return "end with one asc or desc, in lower case"
-	}
-	return ""
-}
-
-func (o *rowOrder) sorter() *rowSorter {
-	return &rowSorter{desc: o.desc, keys: make([]columnar.Keys, len(o.desc))}
-}
-
-// rowSorter encodes the values of `order` as bytewise sort keys.
-type rowSorter struct {
-	desc    []bool
-	encoder columnar.KeyEncoder
-	keys    []columnar.Keys // by expression
-	out     columnar.Keys
-}
-
-// encode returns the sort keys of the ascending rows sel. Only Off and Data are set; they
-// are valid until the next call.
-func (s *rowSorter) encode(cols []arrow.Array, rows int, sel []int32) *columnar.Keys {
-	b := &columnar.Batch{Cols: cols, Rows: rows, Sel: sel}
-	for c := range s.keys {
-		s.encoder.Encode(b, []int{c}, 1, &s.keys[c])
-	}
-	off, data := s.out.Off[:0], s.out.Data[:0]
-	for _, i := range sel {
-		for len(off) <= int(i) {
-			off = append(off, int32(len(data)))
-		}
-		for c := range s.keys {
-			from := len(data)
-			data = append(data, s.keys[c].Key(i)...)
-			switch {
-			case s.desc[c]:
-				for j := from; j < len(data); j++ {
-					data[j] = ^data[j]
-				}
-			case data[from] == 0: // null
-				data[from] = 0xff
-			}
-		}
-	}
-	for len(off) <= rows {
-		off = append(off, int32(len(data)))
-	}
-	s.out.Off, s.out.Data = off, data
-	return &s.out
 }
 
 // top runs a windowed top. State space 0 holds the candidate rows.
@@ -215,7 +117,7 @@ type top struct {
 	windows       windows
 	ends          windowEnds
 	eval          *verb.Evaluator
-	order         *rowSorter
+	order         *verb.Sorter
 	grouper       window.Grouper
 	pruner        *verb.Pruner
 	rows          *rowbuffer.Ranked
@@ -230,7 +132,7 @@ func (t *top) Open(ctx *operators.Context) (err error) {
 	}
 	t.rows, err = rowbuffer.OpenRanked(ctx.State, 0, t.pruner.Held, t.pruner.Columns(t.key), t.limit, func(b *columnar.Batch) (*columnar.Keys, error) {
 		cols, sel, err := t.eval.Run(t.pruner.Expand(b), nil) // these rows succeeded on arrival, so none fails
-		return t.order.encode(cols, b.Rows, sel), err
+		return t.order.Encode(cols, b.Rows, sel), err
 	})
 	return err
 }
@@ -249,7 +151,7 @@ func (t *top) Process(_ int, b *columnar.Batch, out operators.Output) error {
 			return nil
 		}
 	}
-	order := t.order.encode(cols, b.Rows, sel)
+	order := t.order.Encode(cols, b.Rows, sel)
 	groups, err := t.grouper.Group(t.windows.Assigner, times, sel)
 	if err != nil {
 		return err

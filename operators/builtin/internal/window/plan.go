@@ -29,6 +29,7 @@ var Fields = []spec.Field{
 	trailingFields[0],
 	trailingFields[1],
 	trailingFields[2],
+	trailingFields[3],
 	{Name: "offset", Type: spec.Period, Default: "0s", Doc: "shifts the start of windows: `6h` starts days at 06:00, `6d` starts weeks on Sunday", Example: "6h"},
 	{Name: "zone", Type: spec.Zone, Doc: "the time zone whose clock the windows follow. Without it, days, weeks, months and years follow the pipeline's zone, and fixed lengths UTC", Example: "Europe/Berlin"},
 	{Name: "lateness", Type: spec.Duration, Default: "0s", Min: "0s", Doc: "how long after its end, in event time, a window waits for rows", Example: "10s"},
@@ -49,6 +50,8 @@ func Plan(v spec.Value) (Assigner, error) {
 	switch longest := v.Sub.Values["longest"]; {
 	case err != nil:
 		return Assigner{}, err
+	case v.Sub.Values[peers].Bool:
+		return Assigner{}, peersError(v)
 	case kind == "session":
 		return planSessions(v)
 	case kind == lastTime || kind == lastRows:

@@ -13,6 +13,7 @@ const (
 	lastTime = "last"
 	lastRows = "last_rows"
 	next     = "next"
+	peers    = "peers"
 )
 
 // unlimited is the value of `last` for all rows of the key so far.
@@ -23,6 +24,7 @@ var trailingFields = []spec.Field{
 	{Name: lastTime, Type: spec.Duration, Min: "1us", Values: []string{unlimited}, Doc: "a trailing window per row: the rows of its key during this time, up to and including the row, which is emitted with the `compute` columns added. `unlimited` gives running totals", Example: "10m"},
 	{Name: lastRows, Type: spec.Int, Min: "1", Max: "10000", Doc: "like `last`, but over this many rows of the key", Example: "100"},
 	{Name: next, Type: spec.Duration, Min: "1us", Doc: "how far `next(x)` looks ahead, in event time; every row waits this long. It stands alone, or beside `last` or `last_rows`", Example: "10m"},
+	{Name: peers, Type: spec.Boolean, Doc: "with `last`: a row's window also has the later rows of its key with the same event time, as in SQL's `RANGE`", Example: "true"},
 }
 
 // IsTrailing reports whether a `window` mapping describes a trailing window.
@@ -36,6 +38,7 @@ type Trailing struct {
 	Rows      bool
 	Unlimited bool  // in place of a size
 	Next      int64 // how far it looks ahead, in microseconds
+	Peers     bool  // it ends with the last row of the same time
 	Lateness  int64
 }
 
@@ -65,6 +68,10 @@ func PlanTrailing(v spec.Value) (w Trailing, err error) {
 	if w.Next, err = verb.Micros(v.Sub.Get(next)); err != nil {
 		return w, err
 	}
+	w.Peers = v.Sub.Get(peers).Bool
+	if w.Peers && kind != lastTime {
+		return w, peersError(v)
+	}
 	w.Unlimited = length.Text == unlimited
 	if w.Rows = kind == lastRows; w.Rows {
 		w.Size = length.Int
@@ -75,7 +82,13 @@ func PlanTrailing(v spec.Value) (w Trailing, err error) {
 	return w, err
 }
 
-// String formats the window for the state layout. It omits how far it looks ahead, which may change.
+func peersError(window spec.Value) error {
+	e := spec.Errorf(window.Sub.Get(peers).Pos, "window", "peers applies only to a window with last")
+	e.Hint = "remove peers"
+	return e
+}
+
+// String formats the window for the state layout. It omits peers and how far it looks ahead, which may change.
 func (w Trailing) String() string {
 	switch {
 	case w.Rows:

@@ -1,0 +1,67 @@
+package builtin
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/operatortest"
+)
+
+// interpolated is SQL's percentile_cont.
+func interpolated(values []int, percent int) float64 {
+	sorted := slices.Sorted(slices.Values(values))
+	rank := percent * (len(values) - 1)
+	low, high := sorted[rank/100], sorted[(rank+99)/100]
+	return float64(low) + float64((high-low)*(rank%100))/100
+}
+
+var exactPercentiles = operatortest.Map{{"a", "exact_percentile(v, 0)"}, {"b", "exact_percentile(v, 25)"}, {"d", "count_distinct(k)"}, {"c", "exact_percentile(v, 100)"}}
+
+func showPercentiles(values []int) string {
+	return showAll(interpolated(values, 0), interpolated(values, 25), 1, interpolated(values, 100))
+}
+
+// The result is right after every epoch, of a stream and of a table, with few and with many distinct values.
+func TestExactPercentileWithoutWindow(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
+	for i := range 8 {
+		input, spread := []*operators.Table{nil, {}}[i%2], []int{6, 100_000}[i/2%2]
+		r := newTableRig(t, operatortest.Case{Spec: aggregateSpec, Table: input, Config: operatortest.Config{"by": "k", "compute": exactPercentiles}}, int64(i/4)*rigUnlimited)
+		var held []int
+		for range 30 {
+			var epoch []rigRow
+			for n := rng.IntN(len(held) + 1); input != nil && n > 0; n-- {
+				epoch, held = append(epoch, rigRow{v: int64(held[0]), back: true}), held[1:]
+			}
+			shift := rng.IntN(spread)
+			for range 1 + rng.IntN(60) {
+				v := rng.IntN(spread) - shift
+				epoch, held = append(epoch, rigRow{v: int64(v)}), append(held, v)
+			}
+			r.send(0, 0, epoch[:1])
+			r.open()
+			r.send(0, 0, epoch)
+			r.commit()
+			checkRigRows(t, "the result", r.out, rigOutput{"0 " + showPercentiles(held) + " ": 1})
+		}
+	}
+}
+
+func TestExactPercentileInWindows(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
+	c := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "k: int64, v: int64"), Config: operatortest.Config{
+		"window": operatortest.Config{"hopping": operatortest.Config{"size": "900us", "slide": "300us"}}, "compute": exactPercentiles}}
+	var values []int
+	for at := range int64(1200) {
+		values = append(values, rng.IntN(100_000))
+		c.Rows = append(c.Rows, operatortest.Row{Values: []any{0, values[at]}, At: at})
+	}
+	for end := 300; end < 2100; end += 300 {
+		c.Want = append(c.Want, fmt.Sprintf("%d %d %s @%d", end-900, end, showPercentiles(values[max(0, end-900):min(end, 1200)]), end-1))
+	}
+	operatortest.Test(t, c)
+}

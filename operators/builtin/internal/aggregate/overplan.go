@@ -1,0 +1,155 @@
+package aggregate
+
+import (
+	_ "embed"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/table"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/internal/verb"
+	"github.com/millrace/millrace/operators/spec"
+	"github.com/millrace/millrace/statestore"
+)
+
+func init() { operators.Register(overSpec) }
+
+const overVersion = 1
+
+//go:embed over.md
+var overDoc string
+
+var overSpec = &operators.Spec{
+	Name:     "over",
+	Summary:  "Adds to each row values from the other rows of its key, as SQL's window functions do, and gives a table.",
+	Doc:      overDoc,
+	Tables:   true,
+	Fallback: true,
+	Fields: []spec.Field{
+		verb.By("the columns that divide the rows into partitions; without them all rows form one", "[city]"),
+		{Name: "order", Type: spec.Names, Doc: "the sort expressions, each optionally followed by `desc` and by `nulls first`", Example: "[amount desc, at]"},
+		{Name: "frame", Type: spec.Mapping, Fields: frameFields, Example: "{from: -6}",
+			Doc: "the rows that a function reads for each row; without it, those from the partition's first to the last that ties with the row in `order`"},
+		{Name: "compute", Type: spec.ExprMap, Required: true, Doc: "column name: a function, or an expression around some", Example: "{place: rank(), so_far: sum(amount)}"},
+	},
+	Example: `ranked:
+  from: sales
+  over: {by: [city], order: amount desc, compute: {place: rank(), so_far: sum(amount)}}
+`,
+	Plan: planOver,
+}
+
+// overPlan is the verb over, planned.
+type overPlan struct {
+	input, output *columnar.Schema
+	ofTable       bool
+	numbered      bool  // the input has no key, so the output ends with an ID
+	identity      []int // otherwise: the columns that tell the rows of a partition apart
+	order         *verb.Order
+	frame         frame
+	compute       *computation
+}
+
+func planOver(in operators.PlanInput) (*operators.Plan, error) {
+	r := verb.Read(in)
+	by := r.Key("by")
+	p := &overPlan{input: r.Schema, ofTable: in.Tables[0] != nil, order: r.Order("order")}
+	p.planCalls(r, by)
+	if err := r.Err(); err != nil {
+		return nil, err
+	}
+	p.output = trailingSchema(r, p.compute)
+	if err := r.Err(); err != nil {
+		return nil, err
+	}
+	key, err := p.planKey(r, by, in.Tables[0])
+	if err != nil {
+		return nil, err
+	}
+	return p.compute.withOuter(r, by.Attach(&operators.Plan{
+		Output: p.output, Through: verb.AllThrough(p.input), Table: &operators.Table{Key: key},
+		Class: operators.Convergent, Key: [][]string{by.Names}, FollowsTables: !p.ofTable,
+		MayFail:      p.compute.mayFail || verb.AnyMayFail(p.programs()),
+		StateVersion: overVersion, StateLayout: p.layout(by),
+		Keeps: "every row, with its results", Notes: slices.Concat(p.order.Notes, p.compute.explained),
+		Warnings: p.compute.warnings, KeepsTraces: true,
+		New: func() (operators.Operator, error) { return newOver(p), nil },
+	}))
+}
+
+// planCalls reads `compute` and `frame`.
+func (p *overPlan) planCalls(r *verb.Reader, by verb.Key) {
+	list := r.Get("compute")
+	if len(list.Map) == 0 {
+		r.Errorf(list.Pos, "empty", "compute needs at least one column, for instance {n: row_number()}")
+		return
+	}
+	if r.Err() == nil {
+		p.frame = planFrame(r, p.order, list.Map[0].Value.Zone)
+	}
+	c := &computation{input: r.Schema, key: verb.Kinds(by.Columns), sorted: true, maxElements: statestore.OperatorSpaces}
+	c.addEntries(r, list)
+	c.assignState()
+	for i, k := range c.calls {
+		if k.tried { // the stored results depend on it
+			c.notes[i] += " tried"
+		}
+		if p.frame.mayBeEmpty() && !k.plan.Counts && !isPositional(k.function) {
+			c.columns[i].Type.Nullable = true
+		}
+	}
+	p.compute = c
+}
+
+// planKey returns the key of the result, and adds an ID to the output if that needs one.
+func (p *overPlan) planKey(r *verb.Reader, by verb.Key, input *operators.Table) (key []string, err error) {
+	if input != nil && input.Key != nil {
+		for _, name := range input.Key {
+			if !slices.Contains(by.Names, name) {
+				p.identity = append(p.identity, p.input.Index(name))
+			}
+		}
+		return input.Key, nil
+	}
+	if p.input.Find(table.RowID) != nil || slices.ContainsFunc(r.Get("compute").Map, func(e spec.Entry) bool { return e.Key == table.RowID }) {
+		r.Errorf(r.Pos, "duplicate", "the input has no key, so over adds a column %q, which already exists", table.RowID).Hint = "rename it, or put table: {row_id: NAME} before this operator"
+		return nil, r.Err()
+	}
+	p.numbered = true
+	p.output, err = columnar.NewSchema(append(slices.Clone(p.output.Columns), columnar.Column{Name: table.RowID, Type: integerType})...)
+	return append(slices.Clone(by.Names), table.RowID), err
+}
+
+// programs returns those of the arguments, and then those of the order.
+func (p *overPlan) programs() []*expr.Program {
+	return slices.Concat(p.compute.programs, p.order.Programs)
+}
+
+// layoutPrefix is what precedes the input's schema in the layout.
+func (p *overPlan) layoutPrefix() string {
+	if p.ofTable {
+		return "over a table "
+	}
+	return "over a stream "
+}
+
+func (p *overPlan) layout(by verb.Key) string {
+	var identity []string
+	for _, c := range p.identity {
+		identity = append(identity, p.input.Columns[c].Name)
+	}
+	if p.numbered {
+		identity = []string{table.RowID}
+	}
+	order := slices.Clone(p.order.Texts)
+	for i, program := range p.order.Programs {
+		if program.Zone() != "" {
+			order[i] += " in " + program.Zone()
+		}
+	}
+	return fmt.Sprintf("%s%s by {%s} keyed by {%s} order [%s] %s compute %s", p.layoutPrefix(), p.input, by,
+		strings.Join(identity, ", "), strings.Join(order, ", "), p.frame, p.compute.layoutText())
+}

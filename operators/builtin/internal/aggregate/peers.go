@@ -1,0 +1,141 @@
+package aggregate
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
+	"github.com/millrace/millrace/operators/internal/statekey"
+	"github.com/millrace/millrace/operators/internal/verb"
+	"github.com/millrace/millrace/statestore"
+)
+
+// Blobs of the results of a key and time.
+const (
+	peerValues  = iota // of each call, columnar.Buffer.Encode
+	peerFailure        // the text of an error, or absent
+	peerBlobs
+)
+
+var errNoPeer = errors.New("aggregate: a row that waits for its peers has lost its state")
+
+// peerRows gives the rows of one key and time the results of the last of them. Any number of rows can have one time,
+// and batches and steps end among them. So rows wait a second time, until all that a watermark releases have
+// their results. Unless that takes steps, nothing here outlasts the epoch.
+type peerRows struct {
+	output  *columnar.Schema
+	calls   []int // those that depend on where the window ends
+	inputs  int   // the number of columns before the calls'
+	rows    *rowbuffer.Rows
+	results *statestore.Tables // by key and time
+
+	shared []*columnar.Buffer // by call
+	keys   statekey.Builder
+	cols   []arrow.Array
+	value  []byte
+	row    [1]int32
+}
+
+func openPeerRows(v *statestore.View, c *computation, output *columnar.Schema, key []int) (p *peerRows, err error) {
+	p = &peerRows{output: output, inputs: len(output.Columns) - len(c.calls), shared: verb.NewBuffers(c.columns)}
+	for i, k := range c.calls {
+		if !isNeighbor(k.function) {
+			p.calls = append(p.calls, i)
+		}
+	}
+	columns := slices.Clone(output.Columns)
+	for i := range columns {
+		columns[i].Type.Nullable = true // it may be pruned, or have failed
+	}
+	held, err := columnar.NewSchema(columns...)
+	if err != nil {
+		return nil, err
+	}
+	if p.rows, err = rowbuffer.Open(v, peerSpace, held, key); err != nil {
+		return nil, err
+	}
+	p.results, err = v.Paged(peerSpace+1, statestore.Layout{Words: peerBlobs, Blobs: peerBlobs})
+	return p, err
+}
+
+// address returns the key and time of each row.
+func (p *peerRows) address(b *columnar.Batch) *statekey.Builder {
+	p.keys.Reset()
+	var at [8]byte
+	for row := range int32(b.Rows) {
+		p.keys.Add(b.Keys.Partition[row], b.Keys.Key(row), binary.BigEndian.AppendUint64(at[:0], uint64(b.EventTime[row])))
+	}
+	return &p.keys
+}
+
+// add takes a dense, sorted batch of the output. computed holds its results by call, and errs is sorted by row.
+func (p *peerRows) add(b *columnar.Batch, computed []*columnar.Buffer, errs []verb.Failure) error {
+	results := p.results.At(0)
+	slots, err := p.address(b).Upsert(results)
+	if err != nil {
+		return err
+	}
+	for row, s := range slots {
+		p.value, p.row[0] = p.value[:0], int32(row)
+		for _, call := range p.calls {
+			p.value = computed[call].Encode(p.value, p.row[:])
+		}
+		var failure []byte
+		for ; len(errs) > 0 && errs[0].Row == int32(row); errs = errs[1:] {
+			failure = []byte(errs[0].Cause.Error())
+		}
+		if err := cmp.Or(results.SetBlob(s, peerValues, p.value), results.SetBlob(s, peerFailure, failure)); err != nil {
+			return err
+		}
+	}
+	return p.rows.Add(b)
+}
+
+// release is like rowbuffer.Rows.Release. All rows before t must have been added.
+func (p *peerRows) release(t int64, fn func(*columnar.Batch, []verb.Failure) error) error {
+	err := p.rows.Release(t, func(b *columnar.Batch) error {
+		errs, err := p.read(b)
+		if err != nil {
+			return err
+		}
+		p.cols = append(p.cols[:0], b.Cols...)
+		for _, call := range p.calls {
+			p.cols[p.inputs+call] = p.shared[call].Array()
+		}
+		return fn(&columnar.Batch{Schema: p.output, Cols: p.cols, Rows: b.Rows, EventTime: b.EventTime, Pos: b.Pos, Traces: b.Traces}, errs)
+	})
+	if err == nil && p.rows.Earliest() == columnar.MaxTime {
+		p.results.Drop(0)
+	}
+	return err
+}
+
+// read sets p.shared to the results of b's rows.
+func (p *peerRows) read(b *columnar.Batch) (errs []verb.Failure, err error) {
+	results := p.results.At(0)
+	keys, rows, slots := p.address(b).Args()
+	if err := results.Fetch(keys, rows, slots); err != nil {
+		return nil, err
+	}
+	resetAll(p.shared)
+	for row, s := range slots {
+		if s == 0 {
+			return nil, errNoPeer
+		}
+		values := results.Blob(s, peerValues)
+		for _, call := range p.calls {
+			if values, err = p.shared[call].Decode(values, 1); err != nil {
+				return nil, err
+			}
+		}
+		if failure := results.Blob(s, peerFailure); len(failure) > 0 {
+			errs = append(errs, verb.Failure{Row: int32(row), Cause: errors.New(string(failure))})
+		}
+	}
+	return errs, nil
+}

@@ -1,0 +1,219 @@
+package aggfunc
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/statestore"
+)
+
+// maxListed is about as many values as the largest blob holds.
+const maxListed = 2_000_000
+
+var errManyValues = fmt.Errorf("exact_percentile takes at most %d values of a key in a window; use percentile, or a shorter window", maxListed)
+
+var exactPercentileFunction = &Function{
+	Name: "exact_percentile",
+	Doc: "like `percentile`, but always exact, as SQL's `percentile_cont`. It keeps every value. Without a window these can exceed memory;" +
+		" in a window, or with `last: unlimited`, more than 2 million for one key send the result to the `errors` side output",
+	Fallback: true,
+	planAt:   planExactPercentile,
+}
+
+func planExactPercentile(arg columnar.Type, percent float64) (*Plan, error) {
+	if err := cmp.Or(numeric("exact_percentile", arg), checkPercent(percent)); err != nil {
+		return nil, err
+	}
+	result := columnar.Type{Kind: columnar.Float64, Nullable: arg.Nullable}
+	return &Plan{
+		Result: result, Words: 2, Blobs: 1, MayFail: true, KeepsValues: true,
+		New: func(p Location) Accumulator {
+			return &listedPercentile{percentile{tally: tally{p.Word}, list: wordList{p.Word + 1, p.Blob}, percent: percent}}
+		},
+		OverTable: &Plan{Result: result, Words: pivotWords, Elements: true, SuitsStreams: true, New: func(p Location) Accumulator {
+			return &pivotPercentile{Multiset: NewMultiset(p), of: percentile{percent: percent}}
+		}},
+	}, nil
+}
+
+// listedPercentile is exact_percentile in windows, whose groups must merge. Its list never becomes a histogram.
+// Beyond maxListed only the tally grows.
+type listedPercentile struct{ percentile }
+
+func (c *listedPercentile) Add(p *Input, arg arrow.Array) error {
+	sortKey, err := orderedFloat(arg)
+	for j := 0; j < len(p.Rows) && err == nil; j++ {
+		if arg.IsNull(int(p.Rows[j])) {
+			continue
+		}
+		n := &p.Table.Words()[p.Slots[j]+c.tally.word]
+		*n++
+		if *n <= maxListed {
+			err = c.list.add(p.Table, p.Slots[j], sortKey(p.Rows[j]))
+		}
+	}
+	return err
+}
+
+func (c *listedPercentile) Merge(m *Merge) error {
+	for i, s := range m.Src {
+		n, more := &m.Into.Table.Words()[m.Dst[i]+c.tally.word], m.From.Table.Words()[s+c.tally.word]
+		*n += more
+		if more == 0 || *n > maxListed {
+			continue
+		}
+		list, err := c.list.resize(m.Into.Table, m.Dst[i], int(*n))
+		if err != nil {
+			return err
+		}
+		copy(list[len(list)-8*int(more):], c.list.words(m.From.Table, s))
+	}
+	return nil
+}
+
+func (c *listedPercentile) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(int, error)) {
+	for j, s := range slots {
+		if t.Words()[s+c.tally.word] > maxListed {
+			out.AppendNull()
+			fail(j, errManyValues)
+			continue
+		}
+		list := c.list.words(t, s)
+		c.sorted = c.sorted[:0]
+		for i := range list.len() {
+			c.sorted = append(c.sorted, list.at(i))
+		}
+		slices.Sort(c.sorted)
+		c.emit(uint64(len(c.sorted)), func(i uint64) uint64 { return c.sorted[i] }, out)
+	}
+}
+
+// The words of a pivotPercentile.
+const (
+	pivotTally = iota
+	pivotKey   // the sort key of the value at the percentile's rank, rounded down
+	pivotBelow // the number of values below pivotKey
+	pivotNext  // the sort key of the value at the next rank
+	pivotWords
+)
+
+// pivotPercentile is exact_percentile without a window. To count from the least value in every epoch would read
+// much of the group. But each row moves the result by at most one rank, so the search starts at the last result.
+type pivotPercentile struct {
+	Multiset
+	of        percentile
+	retracted bool // in this epoch
+	groups    []statestore.Changed
+	value     [8]byte
+	bound     []byte
+}
+
+func (k *pivotPercentile) words(t *statestore.Table, s statestore.Slot) []uint64 {
+	return t.Words()[s+k.location.Word:][:pivotWords]
+}
+
+func (k *pivotPercentile) Add(p *Input, arg arrow.Array) error {
+	sortKey, err := orderedFloat(arg)
+	if err != nil {
+		return err
+	}
+	one := uint64(1)
+	if p.Retract {
+		one, k.retracted = ^uint64(0), true
+	}
+	k.Reset()
+	for j, row := range p.Rows {
+		if arg.IsNull(int(row)) {
+			continue
+		}
+		w, key := k.words(p.Table, p.Slots[j]), sortKey(row)
+		w[pivotTally] += one
+		if key < w[pivotKey] {
+			w[pivotBelow] += one
+		}
+		k.Stage(p, j, binary.BigEndian.AppendUint64(k.value[:0], key))
+	}
+	return k.Apply(p)
+}
+
+func (k *pivotPercentile) Finalize(g *Groups) error {
+	if k.retracted {
+		k.retracted = false
+		if err := k.Changes(g, func(statestore.Slot, []byte, uint64, uint64) error { return nil }); err != nil {
+			return err
+		}
+	}
+	_, k.groups = g.Table.Changed(k.groups[:0])
+	for _, c := range k.groups {
+		if !c.IsLive || int64(k.words(g.Table, c.Is)[pivotTally]) <= 0 {
+			continue
+		}
+		if err := k.movePivot(g, c.Is); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// movePivot goes down until the pivot is not above the percentile's rank, and then up to that rank and the next.
+func (k *pivotPercentile) movePivot(g *Groups, group statestore.Slot) error {
+	w := k.words(g.Table, group)
+	rank := uint64(k.of.rank(w[pivotTally]))
+	if w[pivotBelow] > rank {
+		err := k.walk(g, group, int(w[pivotBelow]-rank), true, func(key, rows uint64) bool {
+			w[pivotKey] = key
+			w[pivotBelow] -= rows
+			return w[pivotBelow] > rank
+		})
+		if err != nil {
+			return err
+		}
+	}
+	below := w[pivotBelow]
+	return k.walk(g, group, int(rank-below)+2, false, func(key, rows uint64) bool {
+		if below <= rank {
+			w[pivotKey], w[pivotBelow] = key, below
+		}
+		w[pivotNext] = key
+		below += rows
+		return below <= rank+1
+	})
+}
+
+// walk calls fn with up to limit values from a group's pivot on, or below it, until fn returns false.
+func (k *pivotPercentile) walk(g *Groups, group statestore.Slot, limit int, down bool, fn func(key, rows uint64) bool) (err error) {
+	elements, span := g.Elements[k.location.Element], k.spanOf(g, group, max(limit, 1))
+	k.bound = binary.BigEndian.AppendUint64(append(k.bound[:0], k.group...), k.words(g.Table, group)[pivotKey])
+	if down {
+		span.To, span.Reverse = k.bound, true
+	} else {
+		span.From = k.bound
+	}
+	if k.fetched, err = elements.FetchRange(span, k.fetched[:0]); err != nil {
+		return err
+	}
+	for _, e := range k.fetched {
+		k.element = elements.Key(k.element[:0], e)
+		if !fn(binary.BigEndian.Uint64(k.element[len(k.group):]), elements.Words()[e]) {
+			break
+		}
+	}
+	return nil
+}
+
+func (k *pivotPercentile) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
+	for _, s := range slots {
+		w := k.words(t, s)
+		k.of.emit(w[pivotTally], func(i uint64) uint64 {
+			if i == uint64(k.of.rank(w[pivotTally])) {
+				return w[pivotKey]
+			}
+			return w[pivotNext]
+		}, out)
+	}
+}
