@@ -26,7 +26,7 @@ func TestImportersDoNotCompileOurGenerics(t *testing.T) {
 // A sync.Map is a generic type inside (ADR 30). Package commit sees the plan, the committed log and the monitor.
 func TestImportersDoNotCompileSyncMap(t *testing.T) {
 	testseed.Long(t)
-	checkGenericMethods(t, "internal/sync", "operators/internal/aggnames", "log/client", "engine/internal/commit")
+	checkGenericMethods(t, "internal/sync", "internal/funcnames", "log/client", "engine/internal/commit")
 }
 
 // checkGenericMethods checks that importers compile no method of a generic type that origin declares. user must

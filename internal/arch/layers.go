@@ -143,7 +143,7 @@ var Layers = []Placement{
 	{"connectors/codec/internal/rows", 25},
 	{"operators/internal/statekey", 25},
 	{"operators/internal/unpack", 20},
-	{"operators/internal/aggnames", 20},
+	{"internal/funcnames", 20},
 	{"operators/internal/spelling", 20},
 
 	// What the command line and the console show of a cluster.

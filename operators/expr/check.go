@@ -175,7 +175,8 @@ func (c *checker) dispatch(n ast.Node) (node, *Error) {
 // fold replaces a node over constants by its value. A failure becomes a compile error.
 func (c *checker) fold(n node) (node, *Error) {
 	i := n.info()
-	if _, own := n.(*ownCall); own || c.opts.noFold {
+	_, fails := n.(*failure)
+	if _, own := n.(*ownCall); own || fails || c.opts.noFold {
 		return n, nil
 	}
 	if len(i.children) == 0 || i.opaque {

@@ -18,8 +18,11 @@ func (c *checker) needBool(n node, what string) *Error {
 }
 
 // unify gives all nodes one kind: integers become floats next to floats, exact numbers take
-// the largest scale, dates follow alignDates, and nil takes the kind of the others.
+// the largest scale, dates follow alignDates, and nil and fail take the kind of the others.
 func (c *checker) unify(what string, nodes ...node) ([]node, *Error) {
+	if out, err := c.unifyFailures(what, nodes); out != nil || err != nil {
+		return out, err
+	}
 	nodes, err := c.alignDates(nodes...)
 	if err != nil {
 		return nil, err

@@ -143,8 +143,8 @@ func (c *checker) usesElement(n ast.Node) bool {
 		uses = true
 	case *ast.IdentifierNode:
 		uses = slices.ContainsFunc(c.lets, func(v letVar) bool { return v.inClosure && v.name == n.Value })
-	default:
-		uses = slices.ContainsFunc(syntaxChildren(n), func(k ast.Node) bool { return k != nil && c.usesElement(k) })
+	default: // fail stays in its place, where it gets its type
+		uses = isCallOf(n, "fail") && own.find("fail") == nil || slices.ContainsFunc(syntaxChildren(n), func(k ast.Node) bool { return k != nil && c.usesElement(k) })
 	}
 	c.uses[n] = uses
 	return uses

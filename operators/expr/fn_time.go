@@ -23,12 +23,19 @@ var timeFunctions = []builtin{
 	datePart("iso_week", "The week by ISO 8601, 1 to 53. Weeks begin on Monday, and the first has 4 January.", "1", isoWeekOf),
 	datePart("iso_year", "The year that `iso_week` counts in. Around New Year it can differ from `year`.", "2026", isoYearOf),
 	{
+		Function: Function{Name: "add_days", Category: "time",
+			Doc:      "The same local time `n` days later, or earlier if negative, also across a daylight saving change.",
+			Errors:   "a time or result outside the years 1 to 9999",
+			Examples: []Example{{`add_days(timestamp("2026-03-28T11:00:00Z"), 1, "Europe/Berlin")`, `timestamp("2026-03-29T10:00:00Z")`}}},
+		overloads: zoned(overload{params: []param{p("t", kTime), p("n", kInt)}, result: typ{kind: kTime}, fails: true, local: bindOnCalendar(addDaysToWall)}),
+	},
+	{
 		Function: Function{Name: "add_months", Category: "time",
 			Doc:    "The same day and local time `n` months later, or earlier if negative. A day that the month lacks becomes its last.",
 			Errors: "a time or result outside the years 0 to 9999",
 			Examples: []Example{{`add_months(timestamp("2026-01-31T03:04:05Z"), 1)`, `timestamp("2026-02-28T03:04:05Z")`},
 				{`add_months(timestamp("2026-01-15T11:00:00Z"), 6, "Europe/Berlin")`, `timestamp("2026-07-15T10:00:00Z")`}}},
-		overloads: append(zoned(overload{params: []param{p("t", kTime), p("n", kInt)}, result: typ{kind: kTime}, fails: true, local: bindAddMonths}),
+		overloads: append(zoned(overload{params: []param{p("t", kTime), p("n", kInt)}, result: typ{kind: kTime}, fails: true, local: bindOnCalendar(addMonths)}),
 			overload{params: []param{p("d", kDate), p("n", kInt)}, result: typ{kind: kDate}, fails: true, fn: fn2[int64, int64, int64](addMonthsToDate)}),
 	},
 	{
@@ -84,17 +91,31 @@ func timePart(name, doc, result string, f func(wall int64) (int64, error)) built
 	return b
 }
 
-func bindAddMonths(_ []value, zone *time.Location, _ bool) (kernel, *argError) {
-	return withClock(zone, func(from *calendar.Clock) kernel {
-		to := *from // each stays in its own season
-		return fn2[int64, int64, int64](func(t, n int64) (int64, error) {
-			wall, err := addMonths(from.Read(t), n)
-			if n == 0 { // the second 02:30 of a night stays the second
-				return t, err
-			}
-			return to.Instant(wall), err
-		})
-	}), nil
+// bindOnCalendar binds a function that moves a local time by n days or months.
+func bindOnCalendar(add func(wall, n int64) (int64, error)) localBind {
+	return func(_ []value, zone *time.Location, _ bool) (kernel, *argError) {
+		return withClock(zone, func(from *calendar.Clock) kernel {
+			to := *from // each stays in its own season
+			return fn2[int64, int64, int64](func(t, n int64) (int64, error) {
+				wall, err := add(from.Read(t), n)
+				if n == 0 { // the second 02:30 of a night stays the second
+					return t, err
+				}
+				return to.Instant(wall), err
+			})
+		}), nil
+	}
+}
+
+func addDaysToWall(wall, n int64) (int64, error) {
+	date, err := dateAt(wall)
+	if err == nil {
+		_, err = addDays(1)(date, n)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return wall + n*usPerDay, nil
 }
 
 var errNotPositive = errors.New("truncate: the duration must be positive")

@@ -15,6 +15,7 @@ import (
 	"github.com/expr-lang/expr/parser"
 
 	"github.com/millrace/millrace/internal/bind"
+	"github.com/millrace/millrace/internal/funcnames"
 	"github.com/millrace/millrace/internal/gocall"
 )
 
@@ -64,6 +65,7 @@ func Register(name, doc string, fn any) error {
 		own.byName = map[string]*ownFunction{}
 	}
 	own.byName[name] = f
+	funcnames.AddOwn(name)
 	return nil
 }
 

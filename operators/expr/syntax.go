@@ -11,8 +11,8 @@ import (
 	"github.com/expr-lang/expr/file"
 	"github.com/expr-lang/expr/parser/lexer"
 
+	"github.com/millrace/millrace/internal/funcnames"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/aggnames"
 )
 
 // checkComments rejects comments. The lexer drops them silently, so they are found as text
@@ -167,7 +167,7 @@ func explainSyntax(toks []lexer.Token, schema *columnar.Schema, err *Error) *Err
 
 // aggregateHint returns a hint if name is an aggregate function used outside an aggregate, else "".
 func aggregateHint(name string) string {
-	if slices.Contains([]string{"count", "sum", "min", "max", "avg", "count_distinct", "previous", "next"}, name) || aggnames.Has(name) {
+	if slices.Contains([]string{"count", "sum", "min", "max", "avg", "count_distinct", "previous", "next"}, name) || funcnames.FindAggregate(name) != nil {
 		return name + " over rows belongs in the compute of an aggregate operator"
 	}
 	return ""

@@ -8,7 +8,8 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/internal/fallback"
-	"github.com/millrace/millrace/operators/internal/aggnames"
+	"github.com/millrace/millrace/internal/funcnames"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // Builtins lists Millrace's own functions in documentation order. A new one sets Fallback.
@@ -45,9 +46,28 @@ func Register(f *Function) error {
 	case !added:
 		return fmt.Errorf("an aggregate function named %s exists already", f.Name)
 	}
-	aggnames.Add(f.Name)
+	funcnames.AddAggregate(&funcnames.Aggregate{Name: holder.Name, Selects: holder.selects, Constant: holder.TakesConstant(), Result: holder.result})
+	if f.PlanArgs != nil {
+		funcnames.AddOwn(f.Name)
+	}
 	Registered()
 	return nil
+}
+
+// result returns the type of a call.
+func (f *Function) result(given []funcnames.Argument) (columnar.Type, error) {
+	if len(given) > f.MaxArgs() {
+		return columnar.Type{}, fmt.Errorf("too many arguments for %s(%s)", f.Name, f.Params())
+	}
+	args := make([]Argument, max(f.MaxArgs(), 2))
+	for i, a := range given {
+		args[i] = Argument{Text: a.Text, Type: a.Type, Object: a.Object}
+	}
+	plan, err := f.Plan(args)
+	if err != nil {
+		return columnar.Type{}, err
+	}
+	return plan.Result, nil
 }
 
 // All returns the built-in functions that were not replaced, and then a program's own by name.

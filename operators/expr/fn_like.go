@@ -1,0 +1,73 @@
+package expr
+
+import (
+	"errors"
+	"strings"
+	"unicode/utf8"
+)
+
+var (
+	errLikeEscape  = errors.New("like: the escape is longer than one character")
+	errLikeEnd     = errors.New("like: the pattern ends with the escape character")
+	errLikePattern = errors.New("like: the pattern is longer than 1 KiB")
+)
+
+func init() {
+	addBuiltins([]builtin{{
+		Function: Function{Name: "like", Category: "strings",
+			Doc: "Whether the whole string fits a pattern of SQL's `LIKE`, which can be computed: `%` is any text and `_` any character. " +
+				"A character after `escape`, by default a backslash, stands for itself.",
+			Errors:   "a pattern that ends with `escape` or is longer than 1 KiB; an `escape` of several characters",
+			Examples: []Example{{`like("millrace", "m_ll%")`, "true"}, {`like("50", "5!%", "!")`, "false"}}},
+		overloads: []overload{
+			{params: []param{p("s", kString), p("pattern", kString)}, result: typ{kind: kBool}, fails: true, weight: likeWeight,
+				fn: fn2[string, string, uint8](func(s, pattern string) (uint8, error) { return like(s, pattern, `\`) })},
+			{params: []param{p("s", kString), p("pattern", kString), p("escape", kString)}, result: typ{kind: kBool}, fails: true, weight: likeWeight,
+				fn: fn3[string, string, string, uint8](like)},
+		},
+	}})
+}
+
+func likeWeight([]node) weight { return func(args []value) int { return 1 + len(args[1].s) } }
+
+// like returns only to the latest % after a mismatch, so it takes at most len(s) * len(pattern) steps.
+func like(s, pattern, escape string) (uint8, error) {
+	switch {
+	case len(pattern) > MaxPatternBytes:
+		return 0, errLikePattern
+	case utf8.RuneCountInString(escape) > 1:
+		return 0, errLikeEscape
+	}
+	var retryText, retryPattern string
+	for s != "" || pattern != "" {
+		want, rest := cutRune(pattern)
+		escaped := want == escape && want != ""
+		if escaped {
+			want, rest = cutRune(rest)
+		}
+		switch {
+		case escaped && want == "":
+			return 0, errLikeEnd
+		case want == "%" && !escaped && rest == "":
+			return triTrue, nil
+		case want == "%" && !escaped:
+			retryText, retryPattern = s, rest
+		case want == "_" && !escaped && s != "":
+			_, s = cutRune(s)
+		case want != "" && strings.HasPrefix(s, want):
+			s = s[len(want):]
+		case retryText == "":
+			return triFalse, nil
+		default:
+			_, retryText = cutRune(retryText)
+			s, rest = retryText, retryPattern
+		}
+		pattern = rest
+	}
+	return triTrue, nil
+}
+
+func cutRune(s string) (first, rest string) {
+	_, n := utf8.DecodeRuneInString(s)
+	return s[:n], s[n:]
+}
