@@ -1,4 +1,3 @@
-// Package sql lowers a SELECT to the ordinary operators of a pipeline, which it calls the query's parts.
 package sql
 
 import (

@@ -1,0 +1,38 @@
+package sql
+
+import "github.com/millrace/millrace/internal/sql/syntax"
+
+// A compute adds columns to its input.
+type compute struct {
+	header
+	input node
+	added definitions
+}
+
+func (b *binder) compute(input node, list definitions) node {
+	_, added := divide(list, func(d definition) bool { return d.value.Kind == syntax.Column && d.value.ID == d.id })
+	if added == nil {
+		return input
+	}
+	return &compute{header: b.above(input, added[0].value.Span, list.columns()), input: input, added: added}
+}
+
+func (c *compute) push(terms []*expr) node {
+	below, above := divide(terms, c.input.head().has.cover)
+	c.input = c.input.push(below)
+	return filtered(c, above)
+}
+
+func (c *compute) require(wanted columns) {
+	c.added = c.added.only(wanted)
+	c.input.require(wanted.and(reads(c.added.values()...)))
+}
+
+func (c *compute) emit(e *emitter) *rows {
+	r := e.rowsFor(c.input, c.added.values()).clone()
+	added := newColumns(r)
+	for _, d := range c.added {
+		r.columns[d.id] = added.hold(e.value(r, d.value))
+	}
+	return e.set(&c.header, r, added)
+}

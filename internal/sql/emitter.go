@@ -1,0 +1,173 @@
+package sql
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/sql/translate"
+)
+
+const (
+	separator     = "__" // in the names of parts
+	maxNameLength = 64   // of an operator
+	rowID         = "row_id"
+)
+
+// An emitter adds the parts of nodes to a pipeline.
+type emitter struct {
+	host      Host
+	options   Options
+	constants translate.Env
+
+	parts  int
+	named  map[string]int  // how many parts have wanted each name
+	taken  map[string]bool // the options that some part took
+	oneRow *rows
+}
+
+// env returns the environment of expressions over r.
+func (e *emitter) env(r *rows) translate.Env {
+	env := e.constants
+	env.Schema = r.Schema
+	env.Column = func(id int) (string, translate.Type) { return r.columns[id].name, r.columns[id].typ }
+	return env
+}
+
+func (e *emitter) value(r *rows, x *expr) translate.Value { return must(e.env(r).Expr(x)) }
+
+// add adds a part that reads r and any others. The result has r's columns, and the caller can modify it.
+func (e *emitter) add(h *header, r *rows, role, verb string, config Value, others ...*rows) *rows {
+	e.parts++
+	if e.parts >= maxParts {
+		tooManyParts(h.at)
+	}
+	from := append([]string{r.Name}, each(others, func(r *rows) string { return r.Name })...)
+	out := r.clone()
+	out.Output = must(e.host.Add(Part{Span: h.at, Name: e.partName(h.scope + role), From: from, Verb: verb, Config: config}))
+	if !out.isTimed() {
+		out.time, out.window = "", nil
+	}
+	return out
+}
+
+// partName returns the name for the next part of a role.
+func (e *emitter) partName(role string) string {
+	name := e.options.Name + separator + role
+	// All parts of a role are shortened alike, whatever their number.
+	if room := maxNameLength - len(separator+strconv.Itoa(maxParts)); len(name) > room {
+		hash := digest(name)
+		name = name[:room-len(hash)] + hash
+	}
+	e.named[name]++
+	if n := e.named[name]; n > 1 {
+		return name + separator + strconv.Itoa(n)
+	}
+	return name
+}
+
+// set adds columns to r.
+func (e *emitter) set(h *header, r *rows, added *addedColumns) *rows {
+	if added.entries == nil {
+		return r.clone()
+	}
+	return e.add(h, r, "set_"+h.label, "set", added.flush())
+}
+
+// narrow keeps only some columns of r, for a part that stores them all and that adds the reserved ones.
+func (e *emitter) narrow(h *header, r *rows, keep []string, reserved ...string) *rows {
+	keep = sortedSet(keep)
+	names := namerBeside(slices.Concat(keep, reserved)...)
+	to := map[string]string{}
+	var config Mapping
+	for _, name := range keep {
+		to[name] = name
+		if slices.Contains(reserved, name) {
+			to[name] = names.take(name)
+		}
+		config = append(config, Entry{to[name], read(name)})
+	}
+	out := e.add(h, r, "columns_"+h.label, "map", atLeastOne(config))
+	out.rename(to)
+	return out
+}
+
+// atLeastOne returns the columns of a map, which needs one even if rows are only counted.
+func atLeastOne(columns Mapping) Mapping {
+	if columns == nil {
+		return Mapping{{"present", text("true")}}
+	}
+	return columns
+}
+
+// numbered returns all rows of r as a table with a key. what names the clause that needs it.
+func (e *emitter) numbered(h *header, r *rows, what string) *rows {
+	e.permitStoring(h.at, r, what, "group or rank the stream first")
+	return e.add(h, r, "rows_"+h.label, "table", Mapping{{rowID, text(newColumns(r).take(rowID))}})
+}
+
+// permitStoring refuses to keep every row of an endless stream unasked.
+func (e *emitter) permitStoring(at syntax.Span, r *rows, what, instead string) {
+	if r.isStream() && !r.Bounded && !e.options.KeepRows {
+		refuse(syntax.Errorf(at, "sql-keep-rows", "%s would store every row of an endless stream", what).WithHint("%s; or set keep_rows: true beside query", instead))
+	}
+}
+
+// option returns the entry for lateness, emit or expire, or nothing if it is not set.
+func (e *emitter) option(name string) Mapping {
+	value := map[string]translate.Text{"lateness": e.options.Lateness, "emit": e.options.Emit, "expire": e.options.Expire}[name]
+	if value.Code == "" {
+		return nil
+	}
+	e.taken[name] = true
+	return Mapping{{name, value}}
+}
+
+func text(code string) translate.Text { return translate.Text{Code: code} }
+
+// derived returns a setting that was computed from some expressions, which can have variables.
+func derived(code string, from ...*expr) translate.Text {
+	if len(from) == 1 && from[0].Kind == syntax.Number && from[0].Text == code {
+		return translate.Text{Code: code, Shown: from[0].Shown}
+	}
+	hasVariable := func(x *expr) bool { return find(x, func(x *expr) bool { return x.Shown != "" }) != nil }
+	return translate.Text{Code: code, Derived: slices.ContainsFunc(from, hasVariable)}
+}
+
+// read returns the expression that reads a column.
+func read(name string) translate.Text { return text(translate.Name(name)) }
+
+func list(names []string) List {
+	return append(List{}, each(names, func(name string) Value { return text(name) })...)
+}
+
+// byEntry returns the setting by, or nothing if there are no keys.
+func byEntry(names []string) Mapping {
+	if len(names) == 0 {
+		return nil
+	}
+	return Mapping{{"by", list(sortedSet(names))}}
+}
+
+func sortedSet(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
+
+func digest(s string) string {
+	sum := sha256.Sum256([]byte(s))
+	return hex.EncodeToString(sum[:4])
+}
+
+var notInWord = regexp.MustCompile(`[^a-z0-9]+`)
+
+// word returns a name as it can stand in that of a part or a column.
+func word(name string) string {
+	w := cmp.Or(strings.Trim(notInWord.ReplaceAllString(strings.ToLower(name), "_"), "_"), digest(name))
+	if w[0] <= '9' {
+		return "t" + w
+	}
+	return w
+}

@@ -1,0 +1,54 @@
+package sql
+
+import (
+	"slices"
+)
+
+// A filter keeps the rows that satisfy its terms.
+type filter struct {
+	header
+	input  node
+	terms  []*expr
+	wanted columns
+}
+
+func filtered(input node, terms []*expr) node {
+	if len(terms) == 0 {
+		return input
+	}
+	if p, ok := input.(*product); ok {
+		p.terms = append(p.terms, terms...)
+		return p
+	}
+	f := &filter{header: *input.head(), input: input, terms: terms}
+	f.at = terms[0].Span
+	return f
+}
+
+func (f *filter) push(terms []*expr) node { return f.input.push(slices.Concat(f.terms, terms)) }
+
+func (f *filter) require(wanted columns) {
+	f.wanted = wanted
+	f.input.require(wanted.and(reads(f.terms...)))
+}
+
+func (f *filter) emit(e *emitter) *rows {
+	r := e.rowsFor(f.input, f.terms)
+	timed, plain := divide(f.terms, e.followsClock)
+	if plain != nil {
+		condition := must(e.env(r).Condition(chain("and", plain)))
+		r = e.add(&f.header, r, "where_"+f.label, "filter", condition.Text)
+	}
+	if timed == nil {
+		return r
+	}
+	if r.window != nil && r.window.pending != nil {
+		unsupported(timed[0].Span, "a bound by the clock before a window", "write it in HAVING, on window_start or window_end")
+	}
+	r = e.narrow(&f.header, r, slices.Concat(r.namesOf(f.wanted.and(reads(timed...))), r.keyNames()))
+	env := e.env(r)
+	env.Clock = true
+	return e.add(&f.header, r, "clock_"+f.label, "filter", must(env.Condition(chain("and", timed))).Text)
+}
+
+func (e *emitter) followsClock(term *expr) bool { return e.options.Now.IsZero() && readsClock(term) }

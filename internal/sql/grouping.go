@@ -1,0 +1,161 @@
+package sql
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/sql/syntax"
+)
+
+// A grouping is a bound GROUP BY. A key that is a plain column keeps its number.
+type grouping struct {
+	at    syntax.Span
+	input columns
+	keys  collector
+	sets  []columns // at least one
+	calls collector // the aggregates
+	flags collector // the calls of grouping
+}
+
+// isGlobal reports whether there is exactly one group.
+func (g *grouping) isGlobal() bool { return len(g.sets) == 1 && g.keys.list == nil }
+
+func (b *binder) bindGrouping(s *syntax.Select, input columns, in *names) *grouping {
+	g := &grouping{at: s.Span, input: input}
+	bound := map[*expr]*expr{} // sets share their expressions
+	for _, written := range s.GroupBy {
+		set := columns{}
+		for _, x := range written {
+			if bound[x] == nil {
+				key := b.positional(x, in.aliases, in)
+				b.forbid(key, "GROUP BY", isAggregate, isWindowCall)
+				bound[x] = b.collect(&g.keys, key)
+			}
+			set[bound[x].ID] = true
+		}
+		g.sets = append(g.sets, set)
+	}
+	if s.GroupByAll {
+		aggregated := false
+		for _, x := range valuesOf(in.aliases) {
+			aggregated = aggregated || find(x, isAggregate) != nil
+			if find(x, isAggregate) == nil && find(x, isWindowCall) == nil && len(reads(x)) > 0 {
+				b.collect(&g.keys, x)
+			}
+		}
+		if !aggregated && g.keys.list == nil {
+			refuse(invalid(s.Span, "GROUP BY ALL finds no column to group by").WithHint("write SELECT DISTINCT"))
+		}
+	}
+	if g.sets == nil {
+		g.sets = []columns{g.keys.list.columns()}
+	}
+	return g
+}
+
+// regroup returns an expression of the input's rows as one of the groups.
+func (b *binder) regroup(g *grouping, whole *expr) *expr {
+	return replace(whole, func(x *expr) *expr {
+		// A constant stays one, as functions need, unless it is a key that some sets make null.
+		if isConstant(x) && (x != whole || len(g.sets) == 1) {
+			return x
+		}
+		switch {
+		case g.keys.ids[identity(x)] != 0:
+			return b.collect(&g.keys, x)
+		case isAggregate(x) && x.Text == "grouping":
+			return b.groupingFlags(g, x)
+		case isAggregate(x):
+			return b.aggregate(g, x)
+		case x.Kind == syntax.Column && g.input[x.ID]:
+			return b.dependent(g, x)
+		}
+		return nil
+	})
+}
+
+func (b *binder) aggregate(g *grouping, x *expr) *expr {
+	for _, operand := range operands(x) {
+		b.forbid(operand, "an aggregate", isAggregate, isWindowCall, returnsSet)
+	}
+	own := find(x, func(x *expr) bool { return x.Kind == syntax.Column && g.input[x.ID] })
+	if own == nil && !g.input.cover(x) {
+		unsupported(x.Span, "an aggregate of the outer query inside a subquery", "group in a WITH query, and compare with its column")
+	}
+	return b.collect(&g.calls, x)
+}
+
+func (b *binder) groupingFlags(g *grouping, x *expr) *expr {
+	if len(x.Args) == 0 || len(x.Args) > 31 || len(operands(x)) != len(x.Args) || x.Distinct {
+		refuse(invalid(x.Span, "grouping takes 1 to 31 keys of GROUP BY, and nothing else"))
+	}
+	keys := mapOperands(x, func(key *expr) *expr {
+		if g.keys.ids[identity(key)] == 0 {
+			refuse(invalid(key.Span, "%s is not in GROUP BY", b.constants.Quote(key.Span)).WithHint("give grouping one of the keys"))
+		}
+		return b.collect(&g.keys, key)
+	})
+	if len(g.sets) == 1 {
+		return number(x.Span, 0)
+	}
+	return b.collect(&g.flags, keys)
+}
+
+// dependent makes a key of a column whose table's key is grouped by.
+func (b *binder) dependent(g *grouping, x *expr) *expr {
+	key := b.tableKeys[x.ID]
+	for _, set := range g.sets {
+		if key == nil || slices.ContainsFunc(key, func(id int) bool { return !set[id] }) {
+			name := b.constants.Quote(x.Span)
+			refuse(invalid(x.Span, "%s is neither in GROUP BY nor inside an aggregate", name).WithHint("add it to GROUP BY, or write GROUP BY ALL"))
+		}
+		set[x.ID] = true
+	}
+	return b.collect(&g.keys, x)
+}
+
+// planGrouping returns the groups of input. The columns of partition are further keys.
+func (b *binder) planGrouping(g *grouping, input node, partition []*expr) node {
+	for _, x := range partition {
+		b.collect(&g.keys, x)
+	}
+	keys, calls := g.keys.list, g.calls.list
+	input = b.attachAll(input, keys, calls)
+	var sets collector
+	for i, key := range keys {
+		keys[i].value = b.extract(&sets, returnsSet)(key.value)
+	}
+	input = b.expand(input, sets.list)
+	if len(g.sets) == 1 {
+		return b.group(input, g.at, "group", keys, calls)
+	}
+
+	source := b.share(input)
+	var branches []branch
+	for _, set := range g.sets {
+		values := each(keys, func(key definition) *expr {
+			if set[key.id] {
+				return key.column()
+			}
+			return null(key.value.Span)
+		})
+		values = append(values, each(calls, definition.column)...)
+		for _, flags := range g.flags.list.values() {
+			values = append(values, number(flags.Span, missingKeys(flags.Args, set)))
+		}
+		branches = append(branches, branch{b.group(b.read(source), g.at, "group", keys.only(set), calls), values})
+	}
+	ids := each(slices.Concat(keys, calls, g.flags.list), func(d definition) int { return d.id })
+	return b.union(g.at, branches, ids)
+}
+
+// missingKeys has a bit for each key that the set lacks; the last key has the lowest.
+func missingKeys(keys []*expr, set columns) int {
+	bits := 0
+	for _, key := range keys {
+		bits <<= 1
+		if !set[key.ID] {
+			bits |= 1
+		}
+	}
+	return bits
+}

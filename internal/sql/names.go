@@ -1,0 +1,205 @@
+package sql
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// A field is a column as a query names it.
+type field struct {
+	table, name string
+	value       *expr
+	merged      bool // by USING, so it needs its table's name
+	extra       bool // not part of *
+}
+
+func valuesOf(fields []field) []*expr { return each(fields, func(f field) *expr { return f.value }) }
+
+// names holds what an expression can name.
+type names struct {
+	fields  []field
+	aliases []field // of the select list, which count where nothing else matches
+	outer   *names
+	// cross, if set, is called for a column of outer. It records or refuses the reference.
+	cross func(column *expr)
+}
+
+// barred returns names that refuse every column of outer.
+func barred(outer *names, what string) *names {
+	return &names{outer: outer, cross: func(x *expr) { unsupported(x.Span, what, "write a join, or QUALIFY") }}
+}
+
+// matching returns the fields that have a name exactly, or else without regard to case.
+func matching(fields []field, name syntax.Ident, of func(field) string) []field {
+	var exact, folded []field
+	for _, f := range fields {
+		switch own := of(f); {
+		case own == name.Name:
+			exact = append(exact, f)
+		case !name.Quoted && strings.EqualFold(own, name.Name):
+			folded = append(folded, f)
+		}
+	}
+	if exact != nil {
+		return exact
+	}
+	return folded
+}
+
+func tableOf(f field) string { return f.table }
+
+func nameOf(f field) string { return f.name }
+
+func bareNameOf(f field) string {
+	if f.merged {
+		return ""
+	}
+	return f.name
+}
+
+// pick returns the only field of a name, or nil.
+func pick(fields []field, name syntax.Ident, of func(field) string) *field {
+	found := matching(fields, name, of)
+	if found == nil {
+		return nil
+	}
+	first := found[0]
+	for _, f := range found[1:] {
+		switch {
+		case identity(f.value) == identity(first.value):
+		case f.table == first.table || f.table == "" || first.table == "":
+			refuse(invalid(name.Span, "several columns are named %s", name.Name).WithHint("give them different names with AS"))
+		default:
+			refuse(invalid(name.Span, "the column %s is ambiguous", name.Name).WithHint("write %s.%s or %s.%s", first.table, first.name, f.table, f.name))
+		}
+	}
+	return &first
+}
+
+// lookup returns the field that a path begins with, and the members that follow. As in PostgreSQL, a table of an
+// outer query comes before an object of this one.
+func (n *names) lookup(path []syntax.Ident) (*field, []syntax.Ident) {
+	if len(path) > 1 {
+		for level := n; level != nil; level = level.outer {
+			table := matching(level.fields, path[0], tableOf)
+			if f := pick(table, path[1], nameOf); f != nil {
+				return n.reach(level, f, path), path[2:]
+			}
+			if table != nil {
+				break
+			}
+		}
+	}
+	dotted := syntax.Ident{Span: path[0].Span, Name: spelled(path), Quoted: path[0].Quoted}
+	for level := n; level != nil; level = level.outer {
+		if f := pick(level.fields, path[0], bareNameOf); f != nil {
+			return n.reach(level, f, path), path[1:]
+		}
+		if f := pick(level.fields, dotted, bareNameOf); f != nil {
+			return n.reach(level, f, path), nil
+		}
+	}
+	return pick(n.aliases, path[0], nameOf), path[1:]
+}
+
+// reach tells the levels below the owner of a field that it is read.
+func (n *names) reach(owner *names, f *field, path []syntax.Ident) *field {
+	at := syntax.Span{From: path[0].From, To: path[len(path)-1].To}
+	crossed := false
+	for level := n; level != owner; level = level.outer {
+		if level.cross == nil {
+			continue
+		}
+		if crossed {
+			unsupported(at, "a reference over two levels of subqueries", "write a join, or QUALIFY")
+		}
+		level.cross(columnAt(at, f.value.ID))
+		crossed = true
+	}
+	return f
+}
+
+// resolve returns the value of a Name.
+func (n *names) resolve(x *expr) *expr {
+	f, members := n.lookup(x.Path)
+	if f == nil {
+		refuse(n.unknown(x))
+	}
+	value := f.value
+	if value.Kind == syntax.Column {
+		value = columnAt(x.Span, value.ID)
+	}
+	for i := range members {
+		value = &expr{Span: x.Span, Kind: syntax.Member, Args: []*expr{value}, Path: members[i : i+1]}
+	}
+	return value
+}
+
+func (n *names) unknown(x *expr) *syntax.Error {
+	var all []field
+	for level := n; level != nil; level = level.outer {
+		all = append(all, level.fields...)
+	}
+	first := x.Path[0]
+	table := matching(all, first, tableOf)
+	switch {
+	case len(x.Path) > 1 && table == nil:
+		return unknownTable(first, all)
+	case len(x.Path) > 1:
+		name := x.Path[1]
+		return syntax.Errorf(name.Span, "unknown-column", "%s has no column %q", first.Name, name.Name).WithHint("%s", suggest(name, table, nameOf))
+	case table != nil:
+		return syntax.Unsupported(x.Span, "a whole row as a value", "name a column of "+first.Name)
+	}
+	hint := suggest(first, slices.Concat(all, n.aliases), nameOf)
+	if all == nil || first.Quoted && spec.Nearest(first.Name, each(all, nameOf)) == "" {
+		hint = "text stands in single quotes"
+	}
+	return syntax.Errorf(x.Span, "unknown-column", "unknown column %q", first.Name).WithHint("%s", hint)
+}
+
+func unknownTable(name syntax.Ident, known []field) *syntax.Error {
+	return syntax.Errorf(name.Span, "unknown-name", "FROM has no table or alias %q", name.Name).WithHint("%s", suggest(name, known, tableOf))
+}
+
+func suggest(name syntax.Ident, fields []field, of func(field) string) string {
+	known := slices.DeleteFunc(each(fields, of), func(name string) bool { return name == "" })
+	slices.Sort(known)
+	return spec.DidYouMean(name.Name, slices.Compact(known))
+}
+
+func spelled(path []syntax.Ident) string {
+	return strings.Join(each(path, func(i syntax.Ident) string { return i.Name }), ".")
+}
+
+// star returns the fields of * or of table.*.
+func (n *names) star(x *expr) []field {
+	fields, _ := divide(n.fields, func(f field) bool { return !f.extra && (x.Path != nil || !f.merged) })
+	if x.Path != nil {
+		name := x.Path[0]
+		name.Name = spelled(x.Path)
+		fields = matching(fields, name, tableOf)
+		if fields == nil {
+			refuse(unknownTable(name, n.fields))
+		}
+	}
+	if fields == nil {
+		refuse(invalid(x.Span, "* has no columns here").WithHint("add FROM"))
+	}
+	return each(fields, func(f field) field { return field{name: f.name, value: columnAt(x.Span, f.value.ID)} })
+}
+
+// renamed returns fields with the names of a list such as t(a, b).
+func renamed(fields []field, as []syntax.Ident) []field {
+	if len(as) > len(fields) {
+		refuse(invalid(as[len(fields)].Span, "there are %d names for %d columns", len(as), len(fields)).WithHint("remove this name"))
+	}
+	fields = slices.Clone(fields)
+	for i, name := range as {
+		fields[i].name = name.Name
+	}
+	return fields
+}

@@ -1,0 +1,229 @@
+package sql
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/sql/translate"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// The limits of the verbs top and aggregate. Beyond them, over does the work.
+const (
+	maxRows = 10_000
+	maxLag  = 1000
+)
+
+var defaultFrame = syntax.Frame{Unit: "range", Start: syntax.Bound{Sign: -1}}
+
+// An over adds the results of window functions to its input.
+type over struct {
+	header
+	input  node
+	calls  definitions
+	above  []*expr // the terms that its rows are then filtered by
+	wanted columns // of its input
+}
+
+func (b *binder) over(input node, calls definitions) node {
+	if calls == nil {
+		return input
+	}
+	return &over{header: b.above(input, calls[0].value.Span, calls.columns()), input: input, calls: calls}
+}
+
+func (o *over) push(terms []*expr) node {
+	o.input = o.input.push(nil)
+	o.above = terms
+	return filtered(o, terms)
+}
+
+func (o *over) require(wanted columns) {
+	o.calls = o.calls.only(wanted)
+	o.wanted = wanted.and(reads(o.calls.values()...))
+	o.input.require(o.wanted)
+}
+
+func (o *over) emit(e *emitter) *rows {
+	r := e.rowsOf(o.input)
+	if o.calls == nil {
+		return r
+	}
+	if t := o.asTop(e); t != nil {
+		return t.emit(e, r)
+	}
+	if !slices.ContainsFunc(o.calls, func(d definition) bool { return e.trailing(r, d.value) == nil }) {
+		return o.emitEach(e, r, "trailing", "aggregate", func(x *expr) (Mapping, *expr) { return e.trailingCall(r, x) })
+	}
+	e.permitStoring(o.at, r, "this window", "order by the event time and end the frame at the current row, or keep only the first ranks")
+	r = e.narrow(&o.header, r, slices.Concat(r.namesOf(o.wanted), r.keyNames()), rowID)
+	return o.emitEach(e, r, "over", "over", func(x *expr) (Mapping, *expr) {
+		return slices.Concat(e.order(r, x.Over.OrderBy), e.frame(r, x.Over)), x
+	})
+}
+
+// emitEach adds a part for each distinct window. plan returns a call's settings, and the call as the verb computes it.
+func (o *over) emitEach(e *emitter, r *rows, role, verb string, plan func(*expr) (Mapping, *expr)) *rows {
+	keys := newColumns(r)
+	configs := map[string]Mapping{}
+	calls := map[string]definitions{}
+	for _, d := range o.calls {
+		by := each(d.value.Over.PartitionBy, func(x *expr) string { return keys.hold(e.value(r, x)).name })
+		settings, x := plan(d.value)
+		config := slices.Concat(byEntry(by), settings)
+		id := codeOf(config)
+		configs[id] = config
+		calls[id] = append(calls[id], definition{d.id, x})
+	}
+	r = e.set(&o.header, r, keys)
+	for _, id := range slices.Sorted(maps.Keys(configs)) {
+		added := newColumns(r)
+		for _, d := range calls[id] {
+			r.columns[d.id] = added.holdAs(d.value.Text+"_"+digest(id), must(e.env(r).Aggregate(d.value)))
+		}
+		h := o.header
+		h.at = calls[id][0].value.Span
+		r = e.add(&h, r, role, verb, append(configs[id], Entry{"compute", added.flush()}))
+	}
+	return r
+}
+
+// codeOf returns a setting as text.
+func codeOf(v Value) string {
+	switch v := v.(type) {
+	case List:
+		return "[" + strings.Join(each(v, codeOf), ",") + "]"
+	case Mapping:
+		return "{" + strings.Join(each(v, func(e Entry) string { return e.Key + ":" + codeOf(e.Value) }), ",") + "}"
+	}
+	return strconv.Quote(v.(translate.Text).Code)
+}
+
+// order returns the setting order, or nothing.
+func (e *emitter) order(r *rows, order []syntax.Order) Mapping {
+	if order == nil {
+		return nil
+	}
+	return Mapping{{"order", List(each(order, func(o syntax.Order) Value {
+		v := must(e.env(r).Sortable(o.Expr))
+		suffix := ""
+		if o.Desc {
+			suffix = " desc"
+		}
+		if o.NullsFirst && v.Type.Nullable {
+			suffix += " nulls first"
+		}
+		return v.Wrap("", suffix)
+	}))}}
+}
+
+// frame returns the setting frame, or nothing for the default.
+func (e *emitter) frame(r *rows, o *syntax.Over) Mapping {
+	if o.Frame == defaultFrame {
+		return nil
+	}
+	return Mapping{{"frame", Mapping{{"unit", text(o.Frame.Unit)}, {"from", e.bound(r, o, o.Frame.Start)}, {"to", e.bound(r, o, o.Frame.End)}}}}
+}
+
+func (e *emitter) bound(r *rows, o *syntax.Over, b syntax.Bound) translate.Text {
+	x := b.Offset
+	var distance translate.Text
+	switch {
+	case b.Sign == 0:
+		return text("0")
+	case x == nil:
+		return text("unbounded")
+	case o.Frame.Unit != "range":
+		distance = derived(strconv.FormatInt(e.rowCount(x), 10), x)
+	case len(o.OrderBy) != 1:
+		refuse(invalid(x.Span, "RANGE with a distance needs exactly one expression in ORDER BY").WithHint("write ROWS, or order by one value"))
+	case slices.Contains([]columnar.Kind{columnar.Timestamp, columnar.Date}, e.value(r, o.OrderBy[0].Expr).Type.Kind):
+		distance = e.period(x)
+	case x.Kind == syntax.Number && x.Text[0] != '-':
+		distance = derived(x.Text, x)
+	default:
+		unsupported(x.Span, "this distance of RANGE", "write a number that is not negative")
+	}
+	if b.Sign < 0 {
+		return distance.Wrap("-", "")
+	}
+	return distance
+}
+
+func (e *emitter) rowCount(x *expr) int64 {
+	n, isNull, err := e.constants.Integer(constant(x, "a frame"))
+	if must(n, err) < 0 || isNull {
+		refuse(invalid(x.Span, "the bound of a frame must be neither negative nor null").WithHint("choose the direction with PRECEDING or FOLLOWING"))
+	}
+	return n
+}
+
+// trailing returns the trailing window that computes a call as a stream's rows pass, or nil if there is none.
+func (e *emitter) trailing(r *rows, x *expr) Mapping {
+	order, frame := x.Over.OrderBy, x.Over.Frame
+	if len(order) != 1 || order[0].Desc {
+		return nil
+	}
+	name := r.nameOf(order[0].Expr)
+	ofResults := r.window.decidedBy([]string{name}) && r.window.config == nil
+	if !ofResults && (name == "" || name != r.time) {
+		return nil
+	}
+	unlimited, peers := Entry{"last", text("unlimited")}, Entry{"peers", text("true")}
+	start := frame.Start.Offset
+	switch {
+	case x.Text == "row_number" && len(x.Args) == 0 && x.Filter == nil, x.Text == "lag" && e.isShortLag(x):
+		return Mapping{unlimited}
+	case !translate.IsAggregate(x.Text) || frame.End.Sign != 0 || frame.Start.Sign >= 0:
+		return nil
+	case start == nil && frame.Unit == "rows":
+		return Mapping{unlimited}
+	case start == nil:
+		return Mapping{unlimited, peers}
+	case frame.Unit == "rows" && e.rowCount(start) < maxRows:
+		return Mapping{{"last_rows", derived(strconv.FormatInt(e.rowCount(start)+1, 10), start)}}
+	case frame.Unit != "range" || ofResults && name == r.window.start:
+		return nil
+	}
+	length, margin := e.elapsed(e.interval(start))
+	if margin != 0 || length < 0 || length >= longest {
+		return nil
+	}
+	// RANGE includes a row at exactly that distance, and last does not.
+	return Mapping{{"last", derived(spec.DurationText(length+time.Microsecond), start)}, peers}
+}
+
+func (e *emitter) isShortLag(x *expr) bool {
+	if len(x.Args) < 2 {
+		return true
+	}
+	n, ok := e.wholeNumber(x.Args[1])
+	return ok && n >= 1 && n <= maxLag
+}
+
+// wholeNumber returns the value of a constant, rounded.
+func (e *emitter) wholeNumber(x *expr) (int64, bool) {
+	if !isConstant(x) {
+		return 0, false
+	}
+	n, isNull, err := e.constants.Integer(x)
+	return n, err == nil && !isNull
+}
+
+// trailingCall returns the settings of the verb aggregate for a call, and the call as that computes it.
+func (e *emitter) trailingCall(r *rows, x *expr) (Mapping, *expr) {
+	window := e.trailing(r, x)
+	config := Mapping{{"window", slices.Concat(window, e.option("lateness"))}}
+	if window[0].Key == "last_rows" || window[0].Value.(translate.Text).Code == "unlimited" {
+		config = append(config, e.option("expire")...)
+	}
+	if x.Text == "row_number" {
+		x = call(x.Span, "count")
+	}
+	return config, x
+}

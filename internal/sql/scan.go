@@ -1,0 +1,77 @@
+package sql
+
+import (
+	"strings"
+
+	"github.com/millrace/millrace/internal/sql/syntax"
+)
+
+// A scan has the rows of an input. An object counts as one column.
+type scan struct {
+	header
+	input   Output
+	columns map[int]column
+}
+
+func (b *binder) scan(source *syntax.Source) relation {
+	in := must(b.input(source))
+	s := &scan{header: b.header(source.Span, word(in.Name), columns{}), input: in, columns: map[int]column{}}
+	b.words = append(b.words, s.label)
+	table := source.Name[strings.LastIndexByte(source.Name, '.')+1:]
+	if source.Literal {
+		table = in.Name
+	}
+	r := relation{plan: s}
+	ids := map[string]int{}
+	for _, entry := range in.Schema.Entries() {
+		id := b.newColumn()
+		ids[entry.Name] = id
+		s.has[id] = true
+		s.columns[id] = column{name: entry.Name, sql: entry.Name + " of " + table}
+		r.fields = append(r.fields, field{table: table, name: entry.Name, value: columnAt(source.Span, id)})
+	}
+	if in.Table != nil {
+		key := each(in.Table.Key, func(name string) int { return ids[name] })
+		for id := range s.has {
+			b.tableKeys[id] = key
+		}
+	}
+	return r
+}
+
+func (s *scan) push(terms []*expr) node { return filtered(s, terms) }
+
+func (s *scan) require(columns) {}
+
+func (s *scan) emit(e *emitter) *rows {
+	r := &rows{Output: s.input, columns: s.columns}
+	if e.options.Prompt || !r.isTimed() {
+		return r
+	}
+	r.time = s.input.TimeColumn
+	if s.input.Windows != "" {
+		r.window = &window{start: windowStart, end: windowEnd}
+	}
+	return r
+}
+
+// constantLabel stands for the input of a query without one.
+const constantLabel = "values"
+
+// A oneRow has a single row without columns.
+type oneRow struct{ header }
+
+func (b *binder) oneRow(at syntax.Span) node {
+	return &oneRow{header{at: at, scope: b.scope, label: constantLabel}}
+}
+
+func (o *oneRow) push(terms []*expr) node { return filtered(o, terms) }
+
+func (o *oneRow) require(columns) {}
+
+func (o *oneRow) emit(e *emitter) *rows {
+	if e.oneRow == nil {
+		e.oneRow = &rows{Output: must(e.host.OneRow(e.partName("row"))), columns: map[int]column{}}
+	}
+	return e.oneRow
+}

@@ -1,0 +1,108 @@
+package sql
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/internal/sql/syntax"
+)
+
+// A shared is a node that is lowered once, for any number of readers. Each pass reaches it after all of them.
+type shared struct {
+	input   node
+	readers int
+	terms   []*expr // of its only reader
+	wanted  columns
+	rows    *rows
+}
+
+func (b *binder) share(input node) *shared {
+	s := &shared{input: input, wanted: columns{}}
+	b.shared = append(b.shared, s)
+	return s
+}
+
+// A reader has the rows of a shared node.
+type reader struct {
+	header
+	source *shared
+	ids    map[int]int // the source's number for each column
+}
+
+// read returns a reader whose columns keep their numbers.
+func (b *binder) read(s *shared) *reader {
+	s.readers++
+	h := s.input.head()
+	r := &reader{header: b.header(h.at, h.label, h.has), source: s, ids: map[int]int{}}
+	for id := range h.has {
+		r.ids[id] = id
+	}
+	return r
+}
+
+func (r *reader) push(terms []*expr) node {
+	if r.source.readers > 1 {
+		return filtered(r, terms)
+	}
+	r.source.terms = each(terms, func(term *expr) *expr { return renumber(term, r.ids) })
+	return r
+}
+
+func (r *reader) require(wanted columns) {
+	for own, id := range r.ids {
+		if wanted[own] {
+			r.source.wanted[id] = true
+		}
+	}
+}
+
+func (r *reader) emit(e *emitter) *rows {
+	s := r.source
+	if s.rows == nil {
+		s.rows = s.input.emit(e)
+	}
+	out := *s.rows
+	out.columns = map[int]column{}
+	for own, id := range r.ids {
+		if c, ok := s.rows.columns[id]; ok {
+			out.columns[own] = c
+		}
+	}
+	return &out
+}
+
+// A cte is a bound query of WITH.
+type cte struct {
+	relation
+	rows *shared
+}
+
+func (b *binder) with(list []*syntax.CTE, outer *names) {
+	for _, c := range list {
+		leave := b.enter(word(c.Name.Name) + separator)
+		r := b.computed(b.query(c.Query, barred(outer, "a reference to an outer query from WITH")))
+		leave()
+		r.fields = renamed(r.fields, c.Columns)
+		b.ctes[c] = &cte{r, b.share(r.plan)}
+	}
+}
+
+// readCTE returns a CTE's rows under new numbers, since it can be joined with itself.
+func (b *binder) readCTE(s *syntax.Source) relation {
+	c := b.ctes[s.CTE]
+	c.rows.readers++
+	r := &reader{header: b.header(s.Span, word(s.Name), columns{}), source: c.rows, ids: map[int]int{}}
+	own := map[int]int{}
+	for _, id := range slices.Sorted(maps.Keys(reads(c.expressions()...))) {
+		own[id] = b.newColumn()
+		r.ids[own[id]] = id
+		r.has[own[id]] = true
+	}
+	out := c.relation
+	out.plan = r
+	out.rewrite(func(x *expr) *expr { return renumber(x, own) })
+	for i := range out.fields {
+		out.fields[i].table = s.Name
+	}
+	return out
+}

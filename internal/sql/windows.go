@@ -1,0 +1,273 @@
+package sql
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/sql/translate"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+const (
+	windowStart = "window_start"
+	windowEnd   = "window_end"
+	windowTime  = "window_time" // the last microsecond, which is the event time of the window's results
+
+	maxCopies = 2000 // windows of hop for one row, unless an aggregate computes them
+)
+
+// windowArguments lists the lengths that each function takes. All but session can have an offset after them.
+var windowArguments = map[string][]string{"tumble": {"size"}, "hop": {"slide", "size"}, "cumulate": {"step", "size"}, "session": {"gap"}}
+
+// A windows node gives each row the bounds of its windows.
+type windows struct {
+	header
+	input     node
+	kind      string
+	time      *expr
+	lengths   []*expr
+	offset    *expr
+	partition []*expr
+	bounds    [3]int // window_start, window_end and window_time
+}
+
+// A window is what the emitter knows about the windows of a stream's rows.
+type window struct {
+	start, end, last string // the columns; empty if they are gone
+	length           string // if all windows have the same
+	// spread is how far a row's event time can precede the window's last microsecond: 0 for a window's results.
+	spread time.Duration
+	config Mapping // of an operator that collects the rows of a window; nil for results
+
+	// pending is set while the columns do not exist yet, because an aggregate may compute them for much less.
+	pending   *windows
+	time      string
+	partition []string
+}
+
+func (b *binder) bindWindows(t *syntax.Table, outer *names) relation {
+	written := t.Windows
+	in := b.table(written.Input, outer)
+	own := &names{fields: in.fields}
+	bind := func(x *expr) *expr { return b.bind(x, own) }
+	w := &windows{input: in.plan, kind: written.Kind, time: bind(written.Time), lengths: written.Lengths, partition: each(written.PartitionBy, bind)}
+	arguments := windowArguments[w.kind]
+	if len(w.lengths) == len(arguments)+1 && w.kind != "session" {
+		w.lengths, w.offset = w.lengths[:len(arguments)], w.lengths[len(arguments)]
+	}
+	if len(w.lengths) != len(arguments) || w.partition != nil && w.kind != "session" {
+		refuse(invalid(t.Span, "%s has other arguments", w.kind).WithHint("write %s(table, time, %s)", w.kind, strings.Join(arguments, ", ")))
+	}
+	w.header = b.above(in.plan, t.Span, nil)
+	added := []string{windowStart, windowEnd, windowTime}
+	_, fields := divide(in.fields, func(f field) bool { return slices.Contains(added, f.name) })
+	for i, name := range added {
+		w.bounds[i] = b.newColumn()
+		w.has[w.bounds[i]] = true
+		fields = append(fields, field{table: in.fields[0].table, name: name, value: columnAt(t.Span, w.bounds[i]), extra: name == windowTime})
+	}
+	return relation{plan: w, fields: fields}
+}
+
+func (w *windows) push(terms []*expr) node {
+	below, above := divide(terms, func(term *expr) bool { return w.input.head().has.cover(term) && !readsClock(term) })
+	w.input = w.input.push(below)
+	return filtered(w, above)
+}
+
+func (w *windows) require(wanted columns) {
+	w.input.require(wanted.and(reads(w.time)).and(reads(w.partition...)))
+}
+
+func (w *windows) emit(e *emitter) *rows {
+	r := e.rowsOf(w.input).clone()
+	at := w.check(e, r)
+	names := newColumns(r)
+	size := w.lengths[len(w.lengths)-1]
+	length, margin := e.elapsed(e.interval(size))
+	r.window = &window{
+		start: names.take(windowStart), end: names.take(windowEnd), last: names.take(windowTime),
+		spread: length + margin, config: w.config(e),
+		pending: w, time: at, partition: each(w.partition, r.nameOf),
+	}
+	if w.kind == "tumble" || w.kind == "hop" {
+		r.window.length = e.period(size).Code
+	}
+	for i, name := range r.window.names() {
+		r.columns[w.bounds[i]] = column{name: name}
+	}
+	if e.options.Prompt {
+		r = e.addBounds(r)
+		r.window = nil
+	}
+	return r
+}
+
+// check refuses windows that r cannot have. It returns the code of their time.
+func (w *windows) check(e *emitter, r *rows) string {
+	at := e.value(r, w.time)
+	for _, x := range w.lengths {
+		if length, _ := e.elapsed(e.interval(x)); length <= 0 {
+			refuse(invalid(x.Span, "the length of a window must be positive"))
+		}
+	}
+	switch {
+	case e.options.Prompt && (w.kind == "session" || w.kind == "cumulate"):
+		unsupported(w.at, w.kind+" at the prompt", "write a pipeline file whose source has an event_time")
+	case e.options.Prompt && at.Type.Kind == columnar.Date:
+		return "timestamp(" + at.Code + ")"
+	case at.Type.Kind != columnar.Timestamp:
+		refuse(syntax.Errorf(w.time.Span, "type-mismatch", "%s is not a timestamp", e.constants.Quote(w.time.Span)).WithHint("name a column that is, or declare this one as a timestamp"))
+	case e.options.Prompt:
+	case !r.isStream():
+		unsupported(w.at, "a window on a table", "group by date_trunc")
+	case r.time == "":
+		unsupported(w.time.Span, "a window on a column that is not the event time", "make it the source's event_time, or group by date_trunc")
+	case r.nameOf(w.time) != r.time && !(w.time.Kind == syntax.Member && at.Code == r.time):
+		unsupported(w.time.Span, "a window on a column that is not the event time", "name "+r.timeInSQL()+", change the source's event_time, or group by date_trunc")
+	}
+	return at.Code
+}
+
+func (r *rows) timeInSQL() string { return cmp.Or(r.written(r.time), "the event time") }
+
+// config returns the window of the verb aggregate.
+func (w *windows) config(e *emitter) Mapping {
+	lengths := each(w.lengths, e.period)
+	var config Mapping
+	switch w.kind {
+	case "tumble":
+		config = Mapping{{"tumbling", lengths[0]}}
+	case "hop":
+		config = Mapping{{"hopping", Mapping{{"size", lengths[1]}, {"slide", lengths[0]}}}}
+	case "cumulate":
+		config = Mapping{{"cumulative", Mapping{{"size", lengths[1]}, {"step", lengths[0]}}}}
+	case "session":
+		config = Mapping{{"session", lengths[0]}, {"longest", text(spec.DurationText(longest))}}
+	}
+	if w.offset != nil {
+		config = append(config, Entry{"offset", e.period(w.offset)})
+	}
+	return config
+}
+
+func (w *window) names() []string { return []string{w.start, w.end, w.last} }
+
+// isBound reports whether a column is one of the window's.
+func (w *window) isBound(name string) bool { return name != "" && slices.Contains(w.names(), name) }
+
+// decidedBy reports whether rows that are equal in some columns have windows with the same end. w can be nil.
+func (w *window) decidedBy(names []string) bool {
+	return w != nil && slices.ContainsFunc(names, func(name string) bool {
+		return w.isBound(name) && (name != w.start || w.length != "" || w.pending != nil && w.pending.kind == "session")
+	})
+}
+
+// collecting returns the setting window for an operator that waits for all rows of one.
+func (e *emitter) collecting(w *window) Entry {
+	if w.config == nil { // results with the same end have the same event time
+		return Entry{"window", Mapping{{"tumbling", text("1us")}}}
+	}
+	return Entry{"window", slices.Concat(w.config, e.option("lateness"))}
+}
+
+// rowsOf emits a node, with all of its columns.
+func (e *emitter) rowsOf(n node) *rows { return e.addBounds(n.emit(e)) }
+
+// rowsFor emits a node for a part that treats each row by itself. Windows stay pending unless it reads their bounds.
+func (e *emitter) rowsFor(n node, list []*expr) *rows {
+	r := n.emit(e)
+	if r.readsBounds(list) {
+		return e.addBounds(r)
+	}
+	return r
+}
+
+func (r *rows) readsBounds(list []*expr) bool {
+	return r.window != nil && slices.ContainsFunc(r.namesOf(reads(list...)), r.window.isBound)
+}
+
+// addBounds computes the columns of pending windows.
+func (e *emitter) addBounds(r *rows) *rows {
+	if r.window == nil || r.window.pending == nil {
+		return r
+	}
+	w := *r.window
+	n := w.pending
+	w.pending = nil
+	if n.kind == "session" || n.kind == "cumulate" {
+		unsupported(n.at, n.kind+" without a GROUP BY on its bounds right after it", "group by window_start and window_end, and read them in HAVING or an outer query")
+	}
+	slide, size := n.lengths[0], n.lengths[len(n.lengths)-1]
+	start := n.latestStart(e, w.time)
+	if n.kind == "tumble" {
+		r = e.add(&n.header, r, "window_"+n.label, "set", Mapping{{w.start, start}})
+	} else {
+		steps := make([]string, n.copies(e))
+		for i := range steps {
+			steps[i] = strconv.Itoa(-i)
+		}
+		r = e.add(&n.header, r, "hop_"+n.label, "unnest", Mapping{{"list", derived("["+strings.Join(steps, ", ")+"]", n.lengths...)}, {"as", text(w.start)}})
+		r = e.add(&n.header, r, "window_"+n.label, "set", Mapping{{w.start, e.shifted(start, slide, translate.Name(w.start))}})
+	}
+	end := e.shifted(read(w.start), size, "1")
+	r = e.add(&n.header, r, "window_end_"+n.label, "set", Mapping{{w.end, end}, {w.last, lastOf(end)}})
+	r.window = &w
+	if n.kind == "hop" {
+		r.window = nil
+	}
+	return r
+}
+
+// lastOf returns the last microsecond before a time.
+func lastOf(end translate.Text) translate.Text {
+	return end.Wrap(`from_unix(unix(`, `, "us") - 1, "us")`)
+}
+
+// latestStart returns the start of the last window that holds a time.
+func (w *windows) latestStart(e *emitter, at string) translate.Text {
+	slide := e.period(w.lengths[0]).Code
+	if w.offset == nil {
+		return derived(fmt.Sprintf("truncate(%s, %q)", at, slide), w.lengths...)
+	}
+	offset, offsetMargin := e.elapsed(e.interval(w.offset))
+	if _, margin := e.elapsed(e.interval(w.lengths[0])); margin+offsetMargin != 0 {
+		unsupported(w.offset.Span, "an offset of calendar windows that a pipeline does not group by", "write the size in hours, or use date_trunc")
+	}
+	shift := fmt.Sprintf("duration(%d)", offset.Microseconds())
+	return derived(fmt.Sprintf("truncate(%s - %s, %q) + %[2]s", at, shift, slide), w.offset, w.lengths[0])
+}
+
+// copies returns in how many windows of hop each row lies.
+func (w *windows) copies(e *emitter) int {
+	intervals := each(w.lengths, e.interval)
+	slide, slideMargin := e.elapsed(intervals[0])
+	size, sizeMargin := e.elapsed(intervals[1])
+	switch {
+	case size%slide != 0 || (slideMargin == 0) != (sizeMargin == 0) || (intervals[0].Months == 0) != (intervals[1].Months == 0):
+		unsupported(w.lengths[1].Span, "a size that is no multiple of the slide", "write hop(table, time, slide, size), with both in one unit")
+	case size/slide > maxCopies:
+		refuse(syntax.Errorf(w.at, "too-large", "each row would lie in more than %d windows", maxCopies).WithHint("choose a longer slide, or group by the window in a pipeline"))
+	}
+	return int(size / slide)
+}
+
+// shifted returns the bound of a window that lies some lengths after another.
+func (e *emitter) shifted(bound translate.Text, length *expr, times string) translate.Text {
+	i := e.interval(length)
+	elapsed, margin := e.elapsed(i)
+	bound.Derived = bound.Derived || derived("", length).Derived
+	switch {
+	case margin == 0:
+		return bound.Wrap("", fmt.Sprintf(" + duration(%d * %s)", elapsed.Microseconds(), times))
+	case i.Months != 0:
+		return bound.Wrap("timestamp(add_months(date(", fmt.Sprintf("), %d * %s))", i.Months, times))
+	}
+	return bound.Wrap("timestamp(date(", fmt.Sprintf(") + %d * %s)", i.Days, times))
+}
