@@ -65,7 +65,8 @@ func (p *parser) resolveWindows(from int, windows []namedWindow) {
 
 func (p *parser) inherit(w windowUse, windows []namedWindow) {
 	base, ok := lookup(w.base, windows, func(n namedWindow) Ident { return n.name })
-	switch at := w.base.Span; {
+	at := w.base.Span
+	switch {
 	case !ok:
 		fail(at, "unknown window "+p.statement.Quote(at), "define it after HAVING: WINDOW "+p.statement.Quote(at)+" AS (PARTITION BY … ORDER BY …)")
 	case w.bare:
