@@ -3,6 +3,7 @@ package dsl
 import (
 	"cmp"
 	"os"
+	"slices"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
@@ -61,6 +62,9 @@ type verb struct {
 
 // verb looks up a verb for a node kind.
 func (c Catalog) verb(k Kind, name string) (verb, bool) {
+	if c.isSQL(k, name) {
+		return sqlSpec, true
+	}
 	switch k {
 	case Source:
 		if s, ok := c.Connectors.Source(name); ok {
@@ -91,6 +95,10 @@ func (c Catalog) verbs(k Kind) []string {
 			if !s.Hidden {
 				names = append(names, s.Name)
 			}
+		}
+		if names != nil && c.isSQL(k, sqlVerb) { // a query needs other operators
+			names = append(names, sqlVerb)
+			slices.Sort(names)
 		}
 	case Sink:
 		for _, s := range c.Connectors.Sinks() {

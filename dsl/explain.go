@@ -22,6 +22,9 @@ const (
 	Text    Format = "text"
 	JSON    Format = "json"
 	Mermaid Format = "mermaid"
+	// YAML is the pipeline file with each sql operator replaced by its parts. It continues on the same state.
+	// Variables stay unexpanded, but a secret that is written in the file stays too.
+	YAML Format = "yaml"
 )
 
 // Explain describes a pipeline to w: for every node what it reads, its schema, key,
@@ -43,8 +46,14 @@ func Explain(w io.Writer, g *Graph, format Format) error {
 		out = append(text, '\n')
 	case Mermaid:
 		out = d.mermaid()
+	case YAML:
+		text, err := withParts(g)
+		if err != nil {
+			return err
+		}
+		out = text
 	default:
-		return fmt.Errorf("unknown explain format %q; use %s, %s or %s", format, Text, JSON, Mermaid)
+		return fmt.Errorf("unknown explain format %q; use %s, %s, %s or %s", format, Text, JSON, Mermaid, YAML)
 	}
 	_, err := w.Write(out)
 	return err
@@ -80,6 +89,8 @@ type nodeDescription struct {
 	Verb        string              `json:"verb"`
 	Description string              `json:"description,omitempty"`
 	Was         string              `json:"was,omitempty"`
+	PartOf      string              `json:"part_of,omitempty"`
+	SQL         string              `json:"sql,omitempty"` // the clause that needs the part
 	From        []string            `json:"from,omitempty"`
 	Format      string              `json:"format,omitempty"`
 	Schema      []columnDescription `json:"schema"`
@@ -134,6 +145,9 @@ func describeNode(g *Graph, n *Node) nodeDescription {
 	d := nodeDescription{
 		Name: n.Name, Kind: n.Kind.String(), Verb: n.Verb, Description: g.show(n.Description), Was: n.Was,
 		Format: n.Format.Name, Schema: columns(n.Schema), OnError: n.OnError.String(), Config: plainConfig(n.Config),
+	}
+	if n.part != nil {
+		d.PartOf, d.SQL = n.PartOf, n.query.statement.Quote(n.part.Span)
 	}
 	if n.Kind == Sink && n.Sink.Format != "" {
 		d.Format = n.Sink.Format

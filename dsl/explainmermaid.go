@@ -12,7 +12,8 @@ func (d *description) mermaid() []byte {
 	var b bytes.Buffer
 	b.WriteString("flowchart LR\n")
 	number := map[string]int{}
-	for i, n := range d.Nodes {
+	nodes := foldParts(d.Nodes)
+	for i, n := range nodes {
 		if n.Kind != Sink.String() {
 			number[n.Name] = i
 		}
@@ -28,7 +29,7 @@ func (d *description) mermaid() []byte {
 	if d.readsErrors() {
 		b.WriteString("  errors{{\"errors\"}}\n")
 	}
-	for i, n := range d.Nodes {
+	for i, n := range nodes {
 		for _, from := range n.From {
 			name, port, _ := strings.Cut(from, ".")
 			switch {
@@ -42,6 +43,36 @@ func (d *description) mermaid() []byte {
 		}
 	}
 	return b.Bytes()
+}
+
+// foldParts returns the nodes with one for each query in place of its parts.
+func foldParts(nodes []nodeDescription) (folded []nodeDescription) {
+	queries := map[string]string{}  // by part
+	inputs := map[string][]string{} // by query
+	for _, n := range nodes {
+		from := inputs[n.PartOf]
+		for _, input := range n.From {
+			name, _, _ := strings.Cut(input, ".")
+			query := queries[name]
+			if query != "" && queries[input] == "" { // a side output
+				input = query + input[strings.LastIndexByte(input, '.'):]
+			} else if query != "" {
+				input = query
+			}
+			if (query == "" || query != n.PartOf) && !slices.Contains(from, input) {
+				from = append(from, input)
+			}
+		}
+		n.From = from
+		if n.PartOf != "" {
+			queries[n.Name], inputs[n.PartOf] = n.PartOf, from
+			n.Verb = sqlVerb
+		}
+		if n.PartOf == "" || n.PartOf == n.Name {
+			folded = append(folded, n)
+		}
+	}
+	return folded
 }
 
 func (d *description) readsErrors() bool {

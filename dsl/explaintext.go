@@ -65,6 +65,8 @@ func (n *nodeDescription) text(b *bytes.Buffer) {
 		}
 	}
 	line("about", strings.Join(strings.Fields(n.Description), " "))
+	line("part of", n.PartOf)
+	line("sql", n.SQL)
 	line("was", n.Was)
 	line("from", strings.Join(n.From, ", "))
 	line("format", n.Format)

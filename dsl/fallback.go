@@ -24,7 +24,7 @@ var fallbacks = []struct {
 func parseWithFallback(name string, text []byte, catalog Catalog, rules Legacy) (*Graph, error) {
 	g, err := parse(name, text, catalog, rules)
 	errs, _ := errors.AsType[spec.Errors](err)
-	if len(errs) == 0 || strings.HasPrefix(errs[0].Rule, "yaml") || strings.HasPrefix(errs[0].Rule, "too-") {
+	if len(errs) == 0 || strings.HasPrefix(errs[0].Rule, "yaml") || strings.HasPrefix(errs[0].Rule, "too-") || catalog.part != nil && catalog.part.err != nil {
 		return g, err
 	}
 	for _, f := range fallbacks {

@@ -37,6 +37,8 @@ type Graph struct {
 	hidden   redactor            // see Hide
 	files    *secretFiles        // likewise; nil unless the graph was parsed
 	excerpts map[spec.Pos]string // see YAML
+	text     []byte              // of the file
+	getenv   func(string) (string, bool)
 
 	workersPos    spec.Pos    // of options.workers
 	chartWarnings spec.Errors // for Lint
@@ -65,6 +67,7 @@ type Node struct {
 	Pos         spec.Pos
 	Description string
 	Was         string // previous name, whose state the node keeps; "" if none
+	PartOf      string // the sql operator that it is a part of, or ""; the last part has that name too
 	Parallelism int    // tasks; 0 leaves it to the engine
 	OnError     Policy // the effective policy, defaults resolved
 
@@ -125,6 +128,8 @@ type Node struct {
 	results     results            // like Dating
 	finality    finality           // likewise
 	inputTables []*operators.Table // of an operator in the file, per input; nil for a stream
+	query       *query             // of an sql operator and its parts
+	part        *queryPart         // of the parts
 }
 
 // IsLate reports whether a port carries late rows.

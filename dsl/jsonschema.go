@@ -80,7 +80,11 @@ func (c Catalog) nodeSchema(k Kind) object {
 	if len(oneVerb) > 0 {
 		s["oneOf"] = oneVerb
 	}
-	if k != Source {
+	if c.isSQL(k, sqlVerb) {
+		s["if"] = object{"required": []string{sqlVerb}}
+		s["then"] = object{"not": object{"required": []string{"from"}}}
+		s["else"] = object{"required": []string{"from"}}
+	} else if k != Source {
 		s["required"] = []string{"from"}
 	}
 	return s

@@ -1,6 +1,8 @@
 package dsl
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,6 +27,7 @@ func Lint(g *Graph) spec.Errors {
 		l.eventTime(n)
 		l.late(n)
 		l.operator(n)
+		l.query(n)
 		l.tableDeletes(n)
 		l.sink(n)
 		l.topicLoop(n)
@@ -44,7 +47,7 @@ func Lint(g *Graph) spec.Errors {
 		}
 	}
 	sortByPosition(l.found)
-	return l.found
+	return slices.CompactFunc(l.found, func(a, b *spec.Error) bool { return *a == *b }) // several parts can have one clause
 }
 
 // Class returns the weakest determinism class among the operators.
@@ -131,12 +134,15 @@ func (l *linter) late(n *Node) {
 			ports = append(ports, name)
 		}
 	}
+	if n.query != nil && len(n.query.late) == 1 {
+		ports = []string{n.PartOf + "." + latePort}
+	}
 	switch {
 	case n.DecidesLate && !read && mayBeLate(n):
-		l.warn(n.Pos, "late-dropped", "late rows of %s are counted and dropped", n.Name).Hint = "add a sink with `from: " + strings.Join(ports, "` or `") + "` to keep them"
+		l.warn(n.Pos, "late-dropped", "late rows of %s are counted and dropped", n.written()).Hint = "add a sink with `from: " + strings.Join(ports, "` or `") + "` to keep them"
 	case !n.DecidesLate && read:
 		why := "it is not windowed"
-		if n.Op.Timing != nil {
+		if n.Op.Timing != nil || n.isQuery() && slices.ContainsFunc(n.query.parts, func(part *Node) bool { return part.Op != nil && part.Op.Timing != nil }) {
 			why = "lateness is decided once, at the first windowed operator"
 		}
 		l.warn(n.Pos, "late-never", "%s never has late rows: %s", n.Name, why)
@@ -152,10 +158,27 @@ func mayBeLate(n *Node) bool {
 func (l *linter) operator(n *Node) {
 	if n.Kind == Operator {
 		for _, w := range n.Op.Warnings {
+			if n.part == nil || !slices.Contains(spellingRules, w.Rule) {
+				l.warn(w.Pos, w.Rule, "%s", n.Reword(errors.New(w.Msg))).Hint = l.g.Hide(w.Hint)
+			}
+		}
+	}
+}
+
+// spellingRules are the warnings of verbs about what is easily miswritten in YAML. In a part they concern generated text.
+var spellingRules = []string{"count-where", "percent", "window-week", "window-zone"}
+
+// query forwards the notes on a query.
+func (l *linter) query(n *Node) {
+	if n.isQuery() {
+		for _, w := range n.query.notes {
 			l.warn(w.Pos, w.Rule, "%s", w.Msg).Hint = l.g.Hide(w.Hint)
 		}
 	}
 }
+
+// written returns the name of a node, or that of its query.
+func (n *Node) written() string { return cmp.Or(n.PartOf, n.Name) }
 
 // isForShow reports whether an at-most-once sink only prints its rows, or mirrors an exactly-once sink.
 func (l *linter) isForShow(n *Node) bool {
@@ -194,7 +217,7 @@ func (l *linter) provisional(n *Node) {
 		return
 	}
 	if window := windowBefore(n, map[*Node]bool{}); window != nil {
-		l.warn(n.Pos, "provisional", "if the input grows after a run, %s keeps the outdated rows that %s emitted at its end", n.Name, window.Name).Hint =
+		l.warn(n.Pos, "provisional", "if the input grows after a run, %s keeps the outdated rows that %s emitted at its end", n.Name, window.written()).Hint =
 			"if the target can replace rows, give the sink a key or send it a table"
 	}
 }
@@ -228,7 +251,7 @@ func (l *linter) weakest(c operators.Class) {
 			if c == operators.Arrival && n.Op.Lookup {
 				meaning = "it uses the table's current rows, so a rerun can differ if the table changes"
 			}
-			l.warn(n.Pos, "class", "operator %s makes the pipeline %s: %s", n.Name, classWords[c.String()], meaning)
+			l.warn(n.Pos, "class", "operator %s makes the pipeline %s: %s", n.written(), classWords[c.String()], meaning)
 			return
 		}
 	}

@@ -11,18 +11,22 @@ func (l *linter) ownTable(n *Node) {
 	if source == nil {
 		return
 	}
+	regular := "add regular: true"
+	if n.part != nil {
+		regular = "remove FOR SYSTEM_TIME AS OF"
+	}
 	holder := slices.IndexFunc(path, holdsRows)
 	switch {
 	case holder >= 0 && !l.g.Bounded():
 		l.warn(n.Pos, "own-table", "%s joins the rows of %s with a table computed from them, but %s can hold a row or its window back for the watermark, so a row can miss its own result",
-			n.Name, source.Name, path[holder].shown()).Hint = "to have a row's result updated when the table changes, add regular: true"
+			n.written(), source.Name, path[holder].shown()).Hint = "to have a row's result updated when the table changes, " + regular
 	case findsEveryRow(n, path):
-		l.warn(n.Pos, "own-table", "%s joins the rows of %s with a table that already includes them, so none is unmatched", n.Name, source.Name).Hint =
+		l.warn(n.Pos, "own-table", "%s joins the rows of %s with a table that already includes them, so none is unmatched", n.written(), source.Name).Hint =
 			"to keep the first row of each key, use dedup"
 	case source.Table == nil && l.g.Bounded():
 		// One run shows every row the whole table, which suggests that later runs would correct the results of earlier rows.
-		l.warn(n.Pos, "own-table", "%s joins the rows of %s with a table computed from them; if the input grows after a run, earlier rows keep their results", n.Name, source.Name).Hint =
-			"to have them updated, add regular: true"
+		l.warn(n.Pos, "own-table", "%s joins the rows of %s with a table computed from them; if the input grows after a run, earlier rows keep their results", n.written(), source.Name).Hint =
+			"to have them updated, " + regular
 	}
 }
 

@@ -28,6 +28,8 @@ type draft struct {
 	broken  bool // it or an upstream node has an error, so it is not planned
 	decided bool // lateness is already decided for its output
 	late    bool // its rows come from a `.late` port
+	time    exactTime
+	before  []*draft // of an sql operator: its other parts, until insertParts
 }
 
 // reference is a name in `from`.
@@ -115,6 +117,10 @@ func (r *reader) nodeKeys(d *draft, t *tree) {
 		}
 		verb = &t.entries[i]
 	}
+	if verb != nil && r.catalog.isSQL(d.Kind, verb.key) {
+		d.query = &query{name: d.Name}
+		common = slices.DeleteFunc(common, func(f spec.Field) bool { return f.Name == "from" })
+	}
 	r.common(d, common, t)
 	if verb == nil {
 		if !slices.ContainsFunc(t.entries, func(m member) bool { return !slices.Contains(names, m.key) }) {
@@ -125,7 +131,11 @@ func (r *reader) nodeKeys(d *draft, t *tree) {
 	}
 	d.Verb, d.verbPos = verb.key, verb.pos
 	v, _ := r.catalog.verb(d.Kind, verb.key)
+	before := r.count
 	d.Config = r.config(v.fields, verb.value, verb.pos, verb.key)
+	if d.query != nil && r.count == before && !verb.value.bad {
+		r.parseQuery(d, t)
+	}
 	r.readFormat(d, v)
 }
 
@@ -173,11 +183,15 @@ func (r *reader) verbHint(k Kind) string {
 	if verbs := r.catalog.verbs(k); len(verbs) > 0 {
 		return "use one of the keys " + strings.Join(verbs, ", ")
 	}
+	return "this program has registered no " + k.String() + "s; " + importHint(k)
+}
+
+func importHint(k Kind) string {
 	packages := `connectors/builtin"`
 	if k == Operator {
 		packages = `operators/builtin"`
 	}
-	return "this program has registered no " + k.String() + `s; add import _ "github.com/millrace/millrace/` + packages
+	return `add import _ "github.com/millrace/millrace/` + packages
 }
 
 // common reads the keys that do not belong to the verb.

@@ -86,6 +86,7 @@ func parse(name string, text []byte, catalog Catalog, legacy Legacy) (*Graph, er
 	}
 	r.graph.Variables = slices.Compact(slices.Sorted(slices.Values(r.variables)))
 	r.graph.hidden, r.graph.excerpts = r.hidden, excerpts(text, t, r.secrets)
+	r.graph.text, r.graph.getenv = text, catalog.Getenv
 	return r.graph, nil
 }
 
@@ -131,13 +132,19 @@ func (r *reader) document(t *tree) {
 		r.errorf(t.pos, "type", "a pipeline file must be a mapping, not %s", t.shape).Hint = "it begins with `pipeline: <name>`"
 		return
 	}
-	top := r.config(topFields, t, r.pos(1, 1), "")
+	fields := slices.Clone(topFields)
+	if r.catalog.part.hasPrompt() { // it may read nothing
+		fields[slices.Index(fieldNames(fields), "sources")].Required = false
+	}
+	top := r.config(fields, t, r.pos(1, 1), "")
 	r.head(top)
 	for _, k := range []Kind{Source, Operator, Sink} {
 		r.section(k, t.get(k.String()+"s"))
 	}
+	r.addPrompt(r.catalog.part)
 	r.checkRenames()
-	if t.get("sources") != nil { // else every reference would be unknown
+	r.checkPartNames()
+	if t.get("sources") != nil || r.catalog.part.hasPrompt() { // else every reference would be unknown
 		r.resolve()
 	}
 	r.order()
@@ -147,12 +154,14 @@ func (r *reader) document(t *tree) {
 			r.plan(d)
 		}
 	}
+	r.insertParts()
 	r.continuePart(r.catalog.part)
 	r.readChanges()
 	r.dropUnusedTables()
 	r.insertGathers()
 	r.insertAlignments()
 	r.insertStages()
+	r.markParts()
 	r.policies()
 	r.tests(t.get("tests"))
 	for _, d := range r.drafts {

@@ -20,6 +20,16 @@ func (r *reader) plan(d *draft) {
 		return
 	}
 	before := r.count
+	if d.query != nil {
+		r.lower(d)
+	} else if r.connectParts(d) {
+		r.planVerb(d)
+	}
+	d.broken = r.count != before
+}
+
+func (r *reader) planVerb(d *draft) {
+	before := r.count
 	switch d.Kind {
 	case Source:
 		r.planSource(d)
@@ -28,7 +38,9 @@ func (r *reader) plan(d *draft) {
 	case Sink:
 		r.planSink(d)
 	}
-	d.broken = r.count != before
+	if r.count == before && d.Kind != Sink && d.Schema != nil {
+		d.time = r.exactTimeOf(d.Node)
+	}
 }
 
 func (r *reader) planSource(d *draft) {

@@ -11,6 +11,9 @@ import (
 // resolve turns the names in `from` into edges.
 func (r *reader) resolve() {
 	for _, d := range r.drafts {
+		if d.query != nil {
+			r.resolveQuery(d)
+		}
 		if d.Kind == Source || d.from == nil {
 			continue
 		}
@@ -65,6 +68,8 @@ func (r *reader) edge(d *draft, ref reference) (Edge, bool) {
 	switch {
 	case name == errorsName && !hasPort:
 		return r.errorEdge(d, ref, Edge{Port: errorsPort})
+	case from == nil && r.queryOf(name) != nil:
+		return r.partEdge(d, ref, r.queryOf(name))
 	case from == nil && r.sinks[name] != nil:
 		r.errorf(ref.pos, "sink-as-input", "%s is a sink and has no output", name).Hint = "read the sink's input instead"
 		return Edge{}, false

@@ -114,7 +114,7 @@ func arrivingResults(input []Edge) (d Dating, r results) {
 
 // operatorResults describes the rows of an operator. Of several inputs it follows the one that dates them best.
 func operatorResults(n *Node) (best Dating, r results) {
-	if n.Verb == "aggregate" && n.Op.Timing != nil && n.Op.Through == nil { // a trailing window passes its rows on
+	if isWindowed(n) {
 		d := windowDating(n)
 		r.Results = windowResults(n)
 		if r.Step != "" {
@@ -142,6 +142,11 @@ func operatorResults(n *Node) (best Dating, r results) {
 		r = results{Results: windowResults(n)}
 	}
 	return best, r
+}
+
+// isWindowed reports whether an operator emits a row for each window. A trailing window passes its rows on.
+func isWindowed(n *Node) bool {
+	return n.Verb == "aggregate" && n.Op.Timing != nil && n.Op.Through == nil
 }
 
 // rankInput returns how well an input describes the rows of a join; d and r are as they come out of it.

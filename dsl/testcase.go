@@ -98,6 +98,7 @@ func (r *reader) tests(t *tree) {
 		for _, step := range list.items {
 			test.Script = append(test.Script, read.step(step))
 		}
+		read.addOwnRows()
 		r.graph.Tests = append(r.graph.Tests, test)
 	}
 }
@@ -107,6 +108,21 @@ type testReader struct {
 	*reader
 	test  *Test
 	times map[*Node]int64 // the event time of each source's last row
+}
+
+// addOwnRows gives the sources that queries have added their one row, in the first epoch.
+func (r *testReader) addOwnRows() {
+	t := r.test
+	for _, d := range r.drafts {
+		if d.Kind != Source || d.part == nil {
+			continue
+		}
+		first := max(0, slices.IndexFunc(t.Script, func(s Step) bool { return s.Crash == "" }))
+		if t.Script[first].In == nil {
+			t.Script = slices.Insert(t.Script, first, Step{Pos: t.Pos})
+		}
+		t.Script[first].In = append(t.Script[first].In, r.rows(d, parseDefault("[{}]", t.Pos)))
+	}
 }
 
 // testErrorf records an error that affects only this test.
@@ -190,7 +206,7 @@ func (r *testReader) advance(m member) []Advance {
 func (r *reader) known(node member, k Kind) *draft {
 	known := map[string]*draft{}
 	for _, d := range r.drafts {
-		if d.Kind == k {
+		if d.Kind == k && d.part == nil {
 			known[d.Name] = d
 		}
 	}

@@ -38,6 +38,7 @@ type tree struct {
 	cut     bool     // a plain scalar directly followed by a comment
 	tag     string   // an explicit tag, as written
 	bad     bool     // contains a reported error, so further checks skip it
+	lowered bool     // a scalar that comes from a query, whose variables are literals already
 	entries []member
 	items   []*tree
 	locate  func(int) spec.Pos // of a scalar

@@ -7,6 +7,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/sql"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -21,10 +22,12 @@ const (
 type UpTo struct {
 	// From names a source, an operator or a side output.
 	From string
+	// SQL, if set, is added to the file as the operator From. The file then needs no sources.
+	SQL *sql.Prompt
 	// Source is called for each source of the part before it is planned, and can change its configuration.
 	Source func(*Node) error
 	// Then returns the operators that follow, one after the other, with their Name, Verb, Config and Op.
-	// table is nil for a stream.
+	// table is nil for a stream. With SQL it is first called for each input of the query, which reads the last of them.
 	Then func(from Edge, table *operators.Table, eventTime bool) ([]*Node, error)
 }
 
@@ -78,16 +81,29 @@ func (r *reader) keepPart(p *pipelinePart) {
 		return
 	}
 	p.edge = r.tableEdges(e)[0]
-	needed := map[*Node]bool{p.edge.From: true}
+	r.keepLeadingTo(p.edge.From)
 	for _, d := range slices.Backward(r.drafts) {
-		for _, e := range slices.Concat(d.Inputs...) {
-			needed[e.From] = needed[e.From] || needed[d.Node]
-		}
-		if needed[d.Node] && d.Kind == Source {
+		if d.Kind == Source {
 			p.err = cmp.Or(p.err, p.Source(d.Node))
 		}
 	}
+}
+
+// keepLeadingTo removes the sources and operators whose rows do not reach end.
+func (r *reader) keepLeadingTo(end *Node) {
+	needed := leadingTo(end, r.drafts)
 	r.drafts = slices.DeleteFunc(r.drafts, func(d *draft) bool { return d.Kind != Sink && !needed[d.Node] })
+}
+
+// leadingTo returns end, and those of the sorted drafts whose rows reach it.
+func leadingTo(end *Node, drafts []*draft) map[*Node]bool {
+	needed := map[*Node]bool{end: true}
+	for _, d := range slices.Backward(drafts) {
+		for _, e := range slices.Concat(d.Inputs...) {
+			needed[e.From] = needed[e.From] || needed[d.Node]
+		}
+	}
+	return needed
 }
 
 // continuePart appends the caller's operators and RowsSink to the planned nodes.
@@ -96,21 +112,18 @@ func (r *reader) continuePart(p *pipelinePart) {
 		return
 	}
 	sink := &draft{Node: &Node{Name: RowsSink, Kind: Sink, Sink: &connectors.SinkPlan{}}, fromPos: spec.Pos{File: r.name}}
-	rows, ok := r.arriving(sink, p.edge)
+	edges := r.partEdges(p.edge, sink.fromPos)
+	if edges == nil {
+		return
+	}
+	p.edge = edges[0]
+	r.keepLeadingTo(p.edge.From)
+	steps, last, ok := r.then(p.edge, sink.fromPos)
 	if !ok {
 		return
 	}
-	var nodes []*Node
-	nodes, p.err = p.Then(p.edge, rows.table, rows.eventTime)
-	last := p.edge
-	for _, n := range nodes {
-		d := r.stage(&draft{Node: n, own: &Policy{Action: Route}}, "", n.Op, []Edge{last}, rows)
-		d.Config = n.Config
-		d.Schema = cmp.Or(n.Op.After, n.Op).Output
-		d.HasEventTime = rows.eventTime && n.Op.KeepsEventTime
-		r.drafts, last = append(r.drafts, d), Edge{From: d.Node}
-		rows, _ = r.arriving(sink, last)
-	}
+	r.drafts = append(r.drafts, steps...)
+	rows, _ := r.arriving(sink, last)
 	sink.Inputs = [][]Edge{{last}}
 	sink.Schema = rows.schema
 	sink.Table = rows.table
@@ -121,4 +134,28 @@ func (r *reader) continuePart(p *pipelinePart) {
 		}
 	}
 	r.drafts = append(r.drafts, sink)
+}
+
+// then returns the caller's operators behind an edge, and the edge that leaves the last.
+func (r *reader) then(from Edge, at spec.Pos) (steps []*draft, last Edge, ok bool) {
+	p, reader := r.catalog.part, &draft{fromPos: at}
+	rows, ok := r.arriving(reader, from)
+	if !ok {
+		return nil, from, false
+	}
+	nodes, err := p.Then(from, rows.table, rows.eventTime)
+	if err != nil {
+		p.err = cmp.Or(p.err, err)
+		r.errorf(at, "plan", "%v", err)
+		return nil, from, false
+	}
+	for _, n := range nodes {
+		d := r.stage(&draft{Node: n, own: &Policy{Action: Route}}, "", n.Op, []Edge{from}, rows)
+		d.Config = n.Config
+		d.Schema = cmp.Or(n.Op.After, n.Op).Output
+		d.HasEventTime = rows.eventTime && n.Op.KeepsEventTime
+		steps, from = append(steps, d), Edge{From: d.Node}
+		rows, _ = r.arriving(reader, from)
+	}
+	return steps, from, true
 }

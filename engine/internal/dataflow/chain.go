@@ -176,10 +176,13 @@ func (o *nodeOutput) conform(b *columnar.Batch, declared *columnar.Schema) *colu
 
 // RowError implements operators.Output. It skips retractions: their insert already failed. See also emptyRows.
 func (o *nodeOutput) RowError(b *columnar.Batch, row int32, cause error) {
-	if b.Back != nil && b.Back[row] || o.fails.empty.excuses(o.node, o.fails.withoutUnread(o.node, b, row), row, cause) {
+	if b.Back != nil && b.Back[row] {
 		return
 	}
-	o.fails.row(o.node, b, row, cause)
+	cause = o.node.Reword(cause)
+	if !o.fails.empty.excuses(o.node, o.fails.withoutUnread(o.node, b, row), row, cause) {
+		o.fails.row(o.node, b, row, cause)
+	}
 }
 
 // push sends a batch through the chain, starting at a port of its head.
