@@ -49,7 +49,7 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 	s := OperatorState{Operator: n.Name, Fate: StateKept, as: p.last.StableName(n), node: n}
 	stored := p.stored[s.as]
 	s.Entries = stored.entries()
-	columns := conversionOf(p, n)
+	columns, misfit := conversionOf(p, n), p.past.misfit(n)
 	switch {
 	case p.changelogLost() && !p.past.isNew(n): // nothing tells whose records are gone
 		s.set(unfit, p.Changelog.Error())
@@ -62,6 +62,8 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 		s.set(unfit, cmp.Or(p.last.OutsideVerdict(n).Reason, "its expressions or the way from its table have changed, so updates and deletes would not match the rows that it holds"))
 	case p.past.lacksTables(n):
 		s.set(unfit, "it is new, and lacks the table rows that earlier runs have read")
+	case misfit != "":
+		s.set(unfit, misfit)
 	case p.past.isNew(n) && p.past.hadInput(n) && slices.Contains(p.policy.Rebuild, n.Name):
 		s.set(unfit, "it is new")
 	case columns != nil:

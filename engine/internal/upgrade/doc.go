@@ -28,7 +28,8 @@
 // In place of a refusal, --drop-state discards what the operator has from streams, with a loss. An operator is
 // judged together with those that hold rows of its table. No flag deletes or rewrites a final window that is not
 // complete. A conversion keeps the state of every call that stays, and every final result; see columnsplan.go.
-// An operator that forgets the final windows of its tables counts as windowed; see forgotten.go.
+// An operator that forgets the final windows of its tables counts as windowed; see forgotten.go. The parts of a query
+// are judged more strictly, and a rebuild discards those that it no longer has; see queries.go.
 //
 // A plan takes four steps:
 //

@@ -62,6 +62,7 @@ type OperatorState struct {
 	judged   bool
 	follows  bool // it is downstream of an operator that is rebuilt
 
+	incomplete bool // its rebuild lacks input
 	takesNulls bool // it is unfit only because buffered rows lack columns that allow null
 	implied    bool // it is rebuilt only to fit the edited columns of a table, which changes no earlier result
 

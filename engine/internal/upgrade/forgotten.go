@@ -68,7 +68,7 @@ func (r *rebuilds) noteReopening(rebuilt []*dsl.Node) {
 
 // followsEditedColumns reports whether an operator forgets, and only an edit of columns upstream asks for its rebuild.
 func (r *rebuilds) followsEditedColumns(n *dsl.Node) bool {
-	if !plan.Forgets(n) || !r.p.past.existed(n) || slices.Contains(r.p.policy.Rebuild, n.Name) {
+	if !plan.Forgets(n) || !r.p.past.existed(n) || slices.Contains(r.p.asked.Rebuild, n.Name) {
 		return false
 	}
 	addsCalls := func(up *dsl.Node) bool {

@@ -16,7 +16,8 @@ import (
 type planner struct {
 	*committed.RecoveryScan
 	plannerEnv
-	policy  *StatePolicy
+	policy  *StatePolicy // with the parts of the queries that it names
+	asked   *StatePolicy // as given
 	past    past
 	replays *replays
 
@@ -50,7 +51,8 @@ type plannerEnv struct {
 }
 
 func plannerOf(env plannerEnv, found *committed.RecoveryScan, policy *StatePolicy) *planner {
-	return &planner{RecoveryScan: found, plannerEnv: env, policy: policy, past: past{env.plan, env.last, found.Recorded}, replays: newReplays(env, found.Recorded)}
+	past := past{env.plan, env.last, found.Recorded}
+	return &planner{RecoveryScan: found, plannerEnv: env, policy: policy.withParts(past), asked: policy, past: past, replays: newReplays(env, found.Recorded)}
 }
 
 // planAll decides the fate of all state in the changelog.
@@ -78,6 +80,7 @@ func (p *planner) planFates(ctx context.Context) ([]OperatorState, error) {
 		return nil, err
 	}
 	warnOfMissedChanges(p.past, all)
+	rewordParts(p.past, all)
 	all = append(all, p.planOutboxes()...)
 	sinks, err := planSinks(ctx, p, all)
 	if err != nil {

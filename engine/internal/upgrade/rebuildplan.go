@@ -24,8 +24,6 @@ func planOperators(ctx context.Context, p *planner, operators []OperatorState) (
 	for i := range operators {
 		if s := &operators[i]; s.node != nil {
 			r.states[s.node] = s
-		} else if s.change == unusable {
-			s.markLost(p.policy)
 		}
 	}
 	for _, f := range p.plan.Stages {
@@ -34,6 +32,11 @@ func planOperators(ctx context.Context, p *planner, operators []OperatorState) (
 	sources, err := r.judgeSources(ctx)
 	for ; err == nil && len(r.queue) > 0; r.queue = r.queue[1:] {
 		err = r.judge(ctx, r.states[r.queue[0]])
+	}
+	for i := range operators {
+		if s := &operators[i]; s.node == nil && s.change == unusable {
+			r.judgeRemoved(s)
+		}
 	}
 	if err == nil {
 		err = r.checkReloads(ctx, operators)
@@ -70,6 +73,7 @@ func (r *rebuilds) judge(ctx context.Context, s *OperatorState) error {
 	if err != nil {
 		return err
 	}
+	s.incomplete = s.change == unfit && len(u.lost)+len(u.lacking) > 0
 	s.implied = !requested && r.followsColumns(s, u)
 	requested = requested || s.implied
 	consents := len(u.lost) == 0 || p.policy.AcceptGap

@@ -373,13 +373,13 @@ func (p *planner) markStale(found []OperatorState) {
 // reportUnusedPolicy warns about each name in the policy that is not in the pipeline, and about each
 // rebuild that is asked for but not needed.
 func (p *planner) reportUnusedPolicy(found []OperatorState) {
-	for _, name := range p.policy.Rebuild {
-		named := func(n *dsl.Node) bool { return n != nil && names([]string{name}, n.Name) }
+	for _, name := range p.asked.Rebuild {
+		named := func(n *dsl.Node) bool { return n != nil && (names([]string{name}, n.Name) || n.PartOf == name) }
 		used := slices.ContainsFunc(found, func(s OperatorState) bool {
 			if s.refresh != nil {
 				return named(s.refresh.sink) || named(s.refresh.table())
 			}
-			return named(s.outside) || s.change != unchanged && named(s.node) || slices.ContainsFunc(s.rebuilds, named)
+			return s.dropped && p.past.queryOf(s.Operator) == name || named(s.outside) || s.change != unchanged && named(s.node) || slices.ContainsFunc(s.rebuilds, named)
 		})
 		used = used || slices.ContainsFunc(p.plan.Graph.Nodes, func(n *dsl.Node) bool {
 			return n.Kind == dsl.Source && named(n) && renewedSources(p.past, p.policy, n) != nil
@@ -397,6 +397,9 @@ func (p *planner) reportUnusedPolicy(found []OperatorState) {
 func (p *planner) reportSources() {
 	gone := committed.RemovedSources(p.Recorded, p.last.Names)
 	for _, name := range slices.Sorted(maps.Keys(gone)) {
+		if query := p.past.queryOf(name); query != "" && query != name {
+			continue // it had only the query's constants
+		}
 		p.logger.Warn(fmt.Sprintf("no source resumes the positions of %s: if it has another name now, stop, give that source `was: %s`, and start again; otherwise its input is read from the start under the new name", name, name),
 			"source", name, "splits", gone[name])
 	}

@@ -1,0 +1,177 @@
+package upgrade
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/plan"
+)
+
+// A query runs as several operators, its parts; see dsl.Node.PartOf. The user has named only the query, so its name
+// stands for all of them, and an edit can add, remove or renumber them unasked.
+
+// partSeparator follows the name of a query in those of its parts.
+const partSeparator = "__"
+
+// repeatSuffix ends the name of a part that would otherwise equal that of an earlier one.
+var repeatSuffix = regexp.MustCompile(partSeparator + `\d+$`)
+
+// withParts returns a policy that also names the parts of the queries that s names.
+func (s *StatePolicy) withParts(p past) *StatePolicy {
+	all := *s
+	all.Rebuild, all.Drop = slices.Clone(s.Rebuild), slices.Clone(s.Drop)
+	present := map[string]bool{}
+	for _, n := range p.plan.Graph.Nodes {
+		present[n.Name] = true
+		if n.PartOf != "" && slices.Contains(s.Rebuild, n.PartOf) {
+			all.Rebuild = append(all.Rebuild, n.Name)
+		}
+		if n.PartOf != "" && slices.Contains(s.Drop, n.PartOf) && !slices.Contains(s.Rebuild, n.Name) {
+			all.Drop = append(all.Drop, n.Name)
+		}
+	}
+	had := p.recorded.Epoch.Names[dsl.Operator.String()]
+	for name := range had {
+		owns := func(query string) bool {
+			_, hadState := had[query] // then it was no query
+			return !hadState && strings.HasPrefix(name, query+partSeparator) || query != "" && query == p.queryOf(name)
+		}
+		if !present[name] && slices.ContainsFunc(s.Drop, owns) {
+			all.Drop = append(all.Drop, name)
+		}
+	}
+	return &all
+}
+
+// queryOf returns the query in the file that has taken the place of an operator of the last epoch, or "".
+func (p past) queryOf(operator string) string {
+	for _, n := range p.plan.Graph.Nodes {
+		within := func(name string) bool {
+			return name != "" && strings.HasPrefix(operator+partSeparator, name+partSeparator)
+		}
+		if n.Name == n.PartOf && (within(n.Name) || within(n.Was)) {
+			return n.Name
+		}
+	}
+	return ""
+}
+
+// misfit returns why a part cannot continue although an operator that the user has written could, or "".
+func (p past) misfit(n *dsl.Node) string {
+	switch {
+	case p.isAddedLate(n) && slices.ContainsFunc(n.Inputs, hasConstants):
+		return "it is new, and lacks the constant rows of a query"
+	case p.existed(n) && p.constantsEdited(n):
+		return "it holds constant rows of a query, which may have changed"
+	case n.PartOf == "":
+		return ""
+	case p.isAddedLate(n) && p.hadState(n.PartOf):
+		return "it is a new part of " + n.PartOf + ", and lacks the rows that earlier runs have read"
+	case p.existed(n) && p.isRenumbered(n):
+		return n.PartOf + " has other parts of this kind than before, so its state may be that of another"
+	}
+	return ""
+}
+
+// hadState reports whether a query had a keyed part in the last epoch.
+func (p past) hadState(query string) bool {
+	for name := range p.recorded.Epoch.Names[dsl.Operator.String()] {
+		if p.queryOf(name) == query {
+			return true
+		}
+	}
+	return false
+}
+
+// isRenumbered reports whether the parts that only a number tells from n have become more or fewer, or may have changed places.
+func (p past) isRenumbered(n *dsl.Node) bool {
+	alike := func(a, b string) bool {
+		return repeatSuffix.ReplaceAllString(a, "") == repeatSuffix.ReplaceAllString(b, "")
+	}
+	names := p.recorded.Epoch.Names.Owners(dsl.Operator)
+	had := slices.DeleteFunc(slices.Collect(maps.Values(names)), func(name string) bool { return !alike(name, names[p.last.StableName(n)]) })
+	has := slices.DeleteFunc(slices.Clone(p.plan.Stages), func(f *plan.Fragment) bool { return !alike(f.Head.Name, n.Name) })
+	return len(has) != len(had) || len(had) > 1 && !plan.ReadsOnlyTables(n) && p.upstreamEdited(n)
+}
+
+// upstreamEdited reports whether an operator's state was built from other expressions upstream.
+func (p past) upstreamEdited(n *dsl.Node) bool {
+	made, _ := committed.MadeWith(p.recorded.Epoch.UpstreamHashes[p.last.StableName(n)])
+	return made != "" && made != committed.UpstreamHash(p.plan.Graph, n)
+}
+
+// constantsEdited reports whether the way of a query's constant rows to an operator has changed. An edit of a stream
+// applies to later rows, of which there are none.
+func (p past) constantsEdited(n *dsl.Node) bool {
+	for i, edges := range n.Inputs {
+		if hasConstants(edges) && !p.last.SameStream(n, i) && p.upstreamEdited(n) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasConstants reports whether rows from a query's own source, such as those of VALUES, arrive through stateless operators.
+func hasConstants(input []dsl.Edge) bool {
+	seen := map[*dsl.Node]bool{nil: true}
+	for todo := slices.Clone(input); len(todo) > 0; todo = todo[1:] {
+		n := todo[0].From
+		if seen[n] || plan.Keyed(n) {
+			continue
+		}
+		if n.Kind == dsl.Source && n.PartOf != "" {
+			return true
+		}
+		seen[n], todo = true, append(todo, slices.Concat(n.Inputs...)...)
+	}
+	return false
+}
+
+// judgeRemoved decides the fate of state without an operator. The rebuild of a query discards that of its former parts,
+// unless it lacks input: then that state may be the only copy of results.
+func (r *rebuilds) judgeRemoved(s *OperatorState) {
+	policy, query := r.p.policy, r.p.past.queryOf(s.Operator)
+	if query == "" {
+		s.markLost(policy)
+		return
+	}
+	s.Reason, s.Remedy = "the query "+query+" no longer has this part", "run with --rebuild-state "+query
+	incomplete := false
+	for n, part := range r.states {
+		incomplete = incomplete || n.PartOf == query && part.incomplete
+	}
+	if incomplete {
+		s.Reason += ", and input for its other parts is gone"
+		s.Remedy = fmt.Sprintf("%s; or to rebuild from what is left, %s --accept-gap", r.p.wayBack(), s.Remedy)
+	}
+	if policy.rebuilds(query) && (!incomplete || policy.AcceptGap) {
+		s.Fate, s.dropped = StateLost, true
+		s.Remedy, s.warn = "", incomplete
+		return
+	}
+	s.markLost(policy)
+}
+
+// rewordParts makes the plans for parts quote their query, and name it in flags, so that one flag serves them all.
+func rewordParts(p past, all []OperatorState) {
+	for i := range all {
+		s := &all[i]
+		if s.node != nil {
+			s.Reason = s.node.Reword(errors.New(s.Reason)).Error()
+			s.Remedy = s.node.Reword(errors.New(s.Remedy)).Error()
+		}
+		s.Remedy = partFlag.ReplaceAllStringFunc(s.Remedy, func(text string) string {
+			flag, name, _ := strings.Cut(text, " ")
+			return flag + " " + cmp.Or(p.queryOf(name), name)
+		})
+	}
+}
+
+var partFlag = regexp.MustCompile(`--(rebuild|drop)-state [\w-]+` + partSeparator + `[\w-]+(\.\w+)?`)
