@@ -48,7 +48,7 @@ type edge struct {
 	Port string `json:"port"`
 
 	port dsl.Edge
-	more []dsl.Edge // the error ports of the node's other parts
+	more []dsl.Edge // the side outputs of this name of the node's other parts
 }
 
 func (e edge) fromErrors() bool { return e.port.From == nil }
@@ -78,7 +78,7 @@ func edgesOf(g *dsl.Graph) []edge {
 			case e.From == e.To:
 			case i < 0:
 				all = append(all, e)
-			case e.Port == errorsID && port != all[i].port:
+			case port != all[i].port && (e.Port == errorsID || e.Port != "" && port.From.PartOf != "") && !slices.Contains(all[i].more, port):
 				all[i].more = append(all[i].more, port)
 			}
 		}
@@ -104,9 +104,13 @@ func (r *run) describeGraph() Graph {
 			Expressions: expressionsOf(n), Results: slices.ContainsFunc(partsOf(r.graph, nodeID(n)), r.hasResults),
 		}
 		for _, part := range partsOf(r.graph, d.ID) {
-			if part.Table != nil {
+			if part.Table != nil && (n.PartOf == "" || part == n) {
 				d.Key = append([]string{}, part.Table.Key...)
 			}
+		}
+		if n.PartOf != "" { // the expressions of its parts are generated, and their rows are not its results
+			d.Verb, d.Expressions = "sql", []expression{}
+			d.Results = false
 		}
 		g.Nodes = append(g.Nodes, d)
 	}

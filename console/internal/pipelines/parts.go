@@ -10,7 +10,7 @@ import (
 )
 
 // The engine runs some nodes of a file as several, such as an aggregate and the expressions over its results. It
-// names the further parts NODE.PART. The console shows one box for each node of the file.
+// names the further parts NODE.PART. A query has parts too. The console shows one box for each node of the file.
 
 // boxID returns the ID of the file's node that n is, or is a part of.
 func boxID(n *dsl.Node) string {
@@ -18,7 +18,7 @@ func boxID(n *dsl.Node) string {
 		return nodeID(n)
 	}
 	name, _, _ := strings.Cut(n.Name, ".")
-	return name
+	return cmp.Or(n.PartOf, name)
 }
 
 // partsOf returns a node of the file and its parts, in the graph's order.

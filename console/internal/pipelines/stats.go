@@ -2,6 +2,7 @@ package pipelines
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
@@ -63,9 +64,20 @@ func (v interval) nodes(g *dsl.Graph) []pipeview.Node {
 		if node.State != nil {
 			node.MissRate = v.rate(now.StateMisses - was.StateMisses)
 		}
+		if n.Name == n.PartOf {
+			node.RowsIn, node.RateIn = v.into(g, n)
+		}
 		all[i] = node
 	}
 	return boxes(g, all)
+}
+
+// into returns the rows that the inputs of a query have given it, and their rate.
+func (v interval) into(g *dsl.Graph, query *dsl.Node) (rows int64, rate float64) {
+	for _, e := range v.edges(slices.DeleteFunc(edgesOf(g), func(e edge) bool { return e.To != boxID(query) })) {
+		rows, rate = rows+e.Rows, rate+e.Rate
+	}
+	return rows, rate
 }
 
 func (v interval) edges(edges []edge) []pipeview.Edge {
