@@ -9,3 +9,6 @@ func (c Catalog) WithDefaults() Catalog { return c.orDefault() }
 
 // Reparsed parses the graph's file again, as the engine does for other rules.
 func (g *Graph) Reparsed() (*Graph, error) { return g.reparse(g.rules) }
+
+// Golden compares text with a file, or rewrites the file.
+var Golden = golden

@@ -2,7 +2,6 @@ package dsl
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -159,7 +158,7 @@ func (l *linter) operator(n *Node) {
 	if n.Kind == Operator {
 		for _, w := range n.Op.Warnings {
 			if n.part == nil || !slices.Contains(spellingRules, w.Rule) {
-				l.warn(w.Pos, w.Rule, "%s", n.Reword(errors.New(w.Msg))).Hint = l.g.Hide(w.Hint)
+				l.warn(w.Pos, w.Rule, "%s", n.Reword(w.Msg)).Hint = l.g.Hide(w.Hint)
 			}
 		}
 	}

@@ -25,6 +25,7 @@ var rules = map[string]string{
 	"setup":              "with `--connect`: a source or sink does not match its external system",
 	"sink-as-input":      "`from` names a sink",
 	"sql-keep-rows":      "a query would store an endless stream, and lacks `keep_rows`",
+	"sql-invalid":        "a query breaks a rule of SQL, such as that of `GROUP BY`",
 	"sql-setting":        "no part of a query takes its `lateness`, `emit` or `expire`",
 	"sql-syntax":         "a query is not valid SQL",
 	"sql-unsupported":    "a query is valid SQL that Millrace does not run",

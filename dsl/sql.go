@@ -85,7 +85,7 @@ func (r *reader) parseQuery(d *draft, t *tree) {
 	if text.source != "" {
 		q.locate = text.sourceAt
 	}
-	statement, err := syntax.Parse(cmp.Or(text.source, text.text), text.expand)
+	statement, err := syntax.Parse(cmp.Or(text.source, text.text), func(piece string) (string, error) { return r.expand(text, piece), nil })
 	if err != nil {
 		r.reportQueryError(d, err)
 		return
@@ -93,16 +93,22 @@ func (r *reader) parseQuery(d *draft, t *tree) {
 	q.statement = statement
 }
 
-// expand replaces the variables in a piece of a scalar's source.
-func (t *tree) expand(piece string) (string, error) {
-	return variableForm.ReplaceAllStringFunc(piece, func(form string) string {
+// expand replaces the variables in a piece of a scalar's source. It conceals the whole piece, since a value may be no word of it.
+func (f *file) expand(t *tree, piece string) string {
+	secret := false
+	text := variableForm.ReplaceAllStringFunc(piece, func(form string) string {
 		for _, v := range t.variables {
 			if written := t.source[v.from:v.to]; form == written || form == strings.ReplaceAll(written, "''", "'") {
+				secret = secret || v.set
 				return v.value
 			}
 		}
 		return form
-	}), nil
+	})
+	if secret {
+		f.hidden.add(text, piece)
+	}
+	return text
 }
 
 // addPrompt adds the query of a ParseUpTo, if it has one. Its positions are offsets, as if it were one line.

@@ -46,7 +46,7 @@ func (r *reader) lower(d *draft) {
 
 func (h *sqlHost) options() sql.Options {
 	q := h.owner.query
-	o := sql.Options{Name: q.name, Zone: h.zone}
+	o := sql.Options{Name: q.name, Was: h.owner.Was, Zone: h.zone}
 	if q.prompt != nil {
 		o.Prompt, o.KeepRows = true, true
 		o.Now = q.prompt.Now
@@ -134,7 +134,11 @@ func (h *sqlHost) Add(p sql.Part) (sql.Output, error) { return h.add(Operator, p
 func (h *sqlHost) OneRow(name string) (sql.Output, error) {
 	column := sql.Mapping{{Key: "name", Value: oneRowColumn}, {Key: "kind", Value: "sequence"}}
 	config := sql.Mapping{{Key: "rows", Value: "1"}, {Key: "fields", Value: sql.List{column}}}
-	return h.add(Source, sql.Part{Name: name, Verb: "generate", Config: config})
+	p := sql.Part{Name: name, Verb: "generate", Config: config}
+	if h.owner.Was != "" {
+		p.Was = h.owner.Was + strings.TrimPrefix(name, h.owner.Name)
+	}
+	return h.add(Source, p)
 }
 
 func (h *sqlHost) add(k Kind, p sql.Part) (sql.Output, error) {
@@ -172,10 +176,7 @@ func (h *sqlHost) draft(k Kind, p sql.Part) *draft {
 	d, owner := h.owner, h.owner
 	q := owner.query
 	if p.Name != owner.Name {
-		d = &draft{Node: &Node{Name: p.Name, Kind: k, Pos: owner.Pos, query: q}, own: owner.own, ownPos: owner.ownPos}
-		if owner.Was != "" {
-			d.Was = owner.Was + strings.TrimPrefix(p.Name, owner.Name)
-		}
+		d = &draft{Node: &Node{Name: p.Name, Was: p.Was, Kind: k, Pos: owner.Pos, query: q}, own: owner.own, ownPos: owner.ownPos}
 	}
 	d.Verb, d.Inputs = p.Verb, nil
 	d.verbPos = q.locate(p.Span.From)

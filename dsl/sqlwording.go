@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,20 +19,28 @@ import (
 // tryAdvice ends the message of an aggregate's failed result. SQL has no try.
 const tryAdvice = "; try(...) around the expression gives null instead"
 
-// Reword returns the message of an error at the node in the terms of the file. For a part of a query it quotes
+// Reword returns a message about the node in the terms of the file. For a part of a query it quotes
 // the SQL in place of the expressions and columns that were generated.
-func (n *Node) Reword(err error) error {
+func (n *Node) Reword(text string) string {
+	if n.part == nil {
+		return text
+	}
+	return n.query.wording().Replace(text)
+}
+
+// RewordCause is Reword for the cause of a failed row. It also quotes the SQL that has failed.
+func (n *Node) RewordCause(err error) error {
 	if n.part == nil {
 		return err
 	}
-	text, wording := strings.TrimSuffix(err.Error(), tryAdvice), n.query.wording()
+	text := strings.TrimSuffix(err.Error(), tryAdvice)
 	fault, ok := errors.AsType[*expr.Fault](err)
 	if !ok {
-		return reworded{wording.Replace(text), err}
+		return reworded{n.Reword(text), err}
 	}
 	before, after, _ := strings.Cut(text, fault.Error())
 	written := n.query.statement.Quote(n.part.originOf(fault))
-	return reworded{fmt.Sprintf("%s%s (in %s)%s", wording.Replace(before), fault.Msg, written, after), err}
+	return reworded{fmt.Sprintf("%s%s (in %s)%s", n.Reword(before), fault.Msg, written, after), err}
 }
 
 type reworded struct {
@@ -64,7 +73,7 @@ func (q *query) newWording() *strings.Replacer {
 	written := map[string]string{}
 	for _, n := range q.parts {
 		eachText(n.part.Config, "", func(key string, text translate.Text) {
-			if isGenerated(key) && text.Origins != nil && written[key] == "" {
+			if generatedColumn.MatchString(key) && text.Origins != nil && written[key] == "" {
 				written[key] = q.statement.Quote(spanOf(text, n.part.Span))
 			}
 			for code, at := range origins(text) {
@@ -81,7 +90,8 @@ func (q *query) newWording() *strings.Replacer {
 	return strings.NewReplacer(pairs...)
 }
 
-func isGenerated(column string) bool { return strings.HasPrefix(column, "_") }
+// generatedColumn matches the name of a column that a part computes, which ends in a hash of its expression.
+var generatedColumn = regexp.MustCompile(`_[0-9a-f]{8}(_\d+)?$`)
 
 // eachText calls visit for the texts in v, each with the nearest key.
 func eachText(v sql.Value, key string, visit func(key string, text translate.Text)) {

@@ -55,7 +55,7 @@ func WithHistory(record []byte, g *dsl.Graph, h History) []byte {
 	for i := range o.Sinks {
 		s := &o.Sinks[i]
 		for _, l := range h.Losses[s.Name] {
-			s.Losses = append(s.Losses, SinkLoss{l, l.Since != nil && s.outgrows(g, l.Operator), s.hasColumnsOf(g, l)})
+			s.Losses = append(s.Losses, SinkLoss{l.reworded(g), l.Since != nil && s.outgrows(g, l.Operator), s.hasColumnsOf(g, l)})
 		}
 		if m, refreshed := h.Refreshes[s.Topic]; refreshed && s.Table {
 			s.Refreshed = &m
@@ -63,6 +63,20 @@ func WithHistory(record []byte, g *dsl.Graph, h History) []byte {
 	}
 	value, _ := o.Encode() // without a record, queries say that they cannot find the sinks
 	return value
+}
+
+// reworded returns the loss with the SQL of its columns, if a query has generated them.
+func (l Loss) reworded(g *dsl.Graph) Loss {
+	if at := slices.IndexFunc(g.Nodes, func(n *dsl.Node) bool { return n.PartOf != "" && n.Name == l.Operator }); at >= 0 {
+		part := g.Nodes[at]
+		l.Operator, l.Columns = part.PartOf, slices.Clone(l.Columns)
+		for i, name := range l.Columns {
+			if text := part.Reword(name); !hasControls(text) {
+				l.Columns[i] = text
+			}
+		}
+	}
+	return l
 }
 
 // hasColumnsOf reports whether a loss concerns only some columns of the operator that the sink reads directly.

@@ -26,7 +26,7 @@ type emitter struct {
 	constants translate.Env
 
 	parts  int
-	named  map[string]int  // how many parts have wanted each name
+	named  map[string]int  // how many parts have each role
 	taken  map[string]bool // the options that some part took
 	oneRow *rows
 }
@@ -49,23 +49,28 @@ func (e *emitter) add(h *header, r *rows, role, verb string, config Value, other
 	}
 	from := append([]string{r.Name}, each(others, func(r *rows) string { return r.Name })...)
 	out := r.clone()
-	out.Output = must(e.host.Add(Part{Span: h.at, Name: e.partName(h.scope + role), From: from, Verb: verb, Config: config}))
+	role = h.scope + role
+	e.named[role]++
+	p := Part{Span: h.at, Name: e.partName(e.options.Name, role), From: from, Verb: verb, Config: config}
+	if e.options.Was != "" {
+		p.Was = e.partName(e.options.Was, role)
+	}
+	out.Output = must(e.host.Add(p))
 	if !out.isTimed() {
 		out.time, out.window = "", nil
 	}
 	return out
 }
 
-// partName returns the name for the next part of a role.
-func (e *emitter) partName(role string) string {
-	name := e.options.Name + separator + role
+// partName returns the name of the latest part of a role in a query.
+func (e *emitter) partName(query, role string) string {
+	name := query + separator + role
 	// All parts of a role are shortened alike, whatever their number.
 	if room := maxNameLength - len(separator+strconv.Itoa(maxParts)); len(name) > room {
 		hash := digest(name)
 		name = name[:room-len(hash)] + hash
 	}
-	e.named[name]++
-	if n := e.named[name]; n > 1 {
+	if n := e.named[role]; n > 1 {
 		return name + separator + strconv.Itoa(n)
 	}
 	return name

@@ -38,6 +38,7 @@ type Output struct {
 type Part struct {
 	syntax.Span // the clause that needs it
 	Name        string
+	Was         string   // the name that it had under Options.Was, if that is set; the last part has none
 	From        []string // its inputs, which are merged; or those of a join, left and right
 	Verb        string
 	Config      Value
@@ -61,6 +62,7 @@ type Entry struct {
 // Options configures the lowering.
 type Options struct {
 	Name string // of the last part, and the beginning of all other names
+	Was  string // the previous Name, if any
 	Zone *time.Location
 
 	// These go to each part that takes them, unless they are empty.

@@ -71,7 +71,7 @@ func (o *oneRow) require(columns) {}
 
 func (o *oneRow) emit(e *emitter) *rows {
 	if e.oneRow == nil {
-		e.oneRow = &rows{Output: must(e.host.OneRow(e.partName("row"))), columns: map[int]column{}}
+		e.oneRow = &rows{Output: must(e.host.OneRow(e.partName(e.options.Name, "row"))), columns: map[int]column{}}
 	}
 	return e.oneRow
 }

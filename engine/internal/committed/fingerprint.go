@@ -218,13 +218,30 @@ func (c *Epoch) targetRecord(sink *dsl.Node, layoutOf func(table *dsl.Node) stri
 	return r
 }
 
-// pathBehindResults returns a hash of what TargetRecord.Rows covers, except the table's own columns.
+// pathBehindResults returns a hash of what TargetRecord.Rows covers, except the table's own columns. For a query
+// that leaves out the names and the order of its select list.
 func (c *Epoch) pathBehindResults(sink *dsl.Node) string {
 	_, path := plan.PathTo(sink.Inputs[0][0]).Results()
 	return digest(func(w io.Writer) {
+		if i := slices.IndexFunc(path.Edges, func(e dsl.Edge) bool { return e.From.Name == e.From.PartOf }); i > 0 {
+			c.describeSteps(w, plan.TablePath{Edges: path.Edges[:i]})
+			describeSelected(w, path.Edges[i].From)
+			path.Edges = path.Edges[i:]
+		}
 		c.describeSteps(w, path)
 		describeSink(w, sink)
 	})
+}
+
+// describeSelected writes the expressions of a query's last part.
+func describeSelected(w io.Writer, n *dsl.Node) {
+	var texts []string
+	for _, note := range n.Op.Notes {
+		_, text, _ := strings.Cut(note.Text, ": ")
+		texts = append(texts, text+" in "+note.Zone)
+	}
+	slices.Sort(texts)
+	fmt.Fprintf(w, "selects %q\n", texts)
 }
 
 func describeSink(w io.Writer, sink *dsl.Node) {

@@ -297,7 +297,7 @@ func (c *Epoch) publishLosses() *publishedLosses {
 }
 
 func (l StateLoss) status(n *dsl.Node) monitor.Loss {
-	shown := monitor.Loss{Node: n.Name, NodeKind: n.Kind, Kind: monitor.LossIncomplete, Text: l.Text(), First: l.At, Last: l.At}
+	shown := monitor.Loss{Node: n.Name, NodeKind: n.Kind, Kind: monitor.LossIncomplete, Text: n.Reword(l.Text()), First: l.At, Last: l.At}
 	if l.Accepted {
 		shown.Serious = l.At
 	}

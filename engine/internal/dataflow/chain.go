@@ -179,7 +179,7 @@ func (o *nodeOutput) RowError(b *columnar.Batch, row int32, cause error) {
 	if b.Back != nil && b.Back[row] {
 		return
 	}
-	cause = o.node.Reword(cause)
+	cause = o.node.RewordCause(cause)
 	if !o.fails.empty.excuses(o.node, o.fails.withoutUnread(o.node, b, row), row, cause) {
 		o.fails.row(o.node, b, row, cause)
 	}

@@ -234,7 +234,10 @@ func (c *catalog) add(name string, e dsl.Edge, r route, unused preview.Unused) {
 	if g, err := gaugesOf(c.graph.Name, t); err == nil {
 		t.Metrics = g.names
 	}
-	c.tables[name], c.list = t, append(c.list, t.Table)
+	c.tables[name] = t
+	if query := e.From.PartOf; query == "" || !strings.HasPrefix(name, query+"__") { // the columns of a query's parts are generated
+		c.list = append(c.list, t.Table)
+	}
 }
 
 // readableUpstream returns the nearest readable tables from which stateless operators lead to the edges.

@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -164,8 +163,8 @@ func rewordParts(p past, all []OperatorState) {
 	for i := range all {
 		s := &all[i]
 		if s.node != nil {
-			s.Reason = s.node.Reword(errors.New(s.Reason)).Error()
-			s.Remedy = s.node.Reword(errors.New(s.Remedy)).Error()
+			s.Reason = s.node.Reword(s.Reason)
+			s.Remedy = s.node.Reword(s.Remedy)
 		}
 		s.Remedy = partFlag.ReplaceAllStringFunc(s.Remedy, func(text string) string {
 			flag, name, _ := strings.Cut(text, " ")
