@@ -28,3 +28,31 @@ func TestNamesThatAProgramCannotTake(t *testing.T) {
 		}()
 	}
 }
+
+// Programs had these names before Millrace did.
+func init() {
+	for _, name := range []string{"ntile", "exact_percentile"} {
+		millrace.Aggregate(name, millrace.Agg[int64, int64, int64]{
+			Add:    func(sum *int64, n int64) { *sum += n },
+			Merge:  func(sum *int64, other int64) { *sum += other },
+			Result: func(sum int64) int64 { return sum },
+		})
+	}
+	millrace.Func("cume_dist", func(n int) int { return 10 * n })
+}
+
+func TestOwnFunctionsWinOverThoseOfOver(t *testing.T) {
+	type row struct{ N int }
+	got, err := millrace.Try[row](`
+pipeline: p
+sources:
+  in: {app: {}, schema: {n: int64}}
+operators:
+  a: {from: in, aggregate: {compute: {n: cume_dist(ntile(n)) + exact_percentile(n)}}}
+sinks:
+  out: {from: a, app: {}}
+`, row{1}, row{2})
+	if err != nil || len(got) != 1 || got[0].N != 33 {
+		t.Errorf("got %v, %v; want one row of 33", got, err)
+	}
+}

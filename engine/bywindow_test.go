@@ -23,6 +23,7 @@ var byWindow = map[string]string{
 	"ties, by end": "f: {from: days, top: {rows: 2, by: [window_end], order: total desc, ties: true}}",
 	"aggregate":    "f: {from: days, aggregate: {by: {first: shop == 's0', day: window_end}, compute: {total: max(total), shops: count_distinct(shop)}}}",
 	"sum":          "f: {from: days, aggregate: {by: [window_start], compute: {total: sum(total)}}}",
+	"over":         "f: {from: days, over: {by: [window_start], order: total, compute: {share: total / sum(total), place: rank()}}}",
 	"table":        "f: {from: days, table: {key: window_start, order: total}}",
 	"full join":    slowDays + "f: {from: {left: days, right: slow}, join: {on: [shop, window_start], keep: full, prefix: r_}}",
 	"many to many": slowDays + "f: {from: {left: days, right: slow}, join: {on: window_start, keep: left, prefix: r_}}",

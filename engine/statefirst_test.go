@@ -132,6 +132,14 @@ func TestRebuildTakesRowsFromState(t *testing.T) {
 		"days by another key":          days + "last: {from: days, table: {key: «shop|window_start», order: total}}",
 		"days in a join of tables":     days + some + "last: {from: {left: days, right: some}, join: {on: shop}}",
 
+		"over a total":              totals + "last: {from: totals, over: {order: total«| desc», compute: {n: rank()}}}",
+		"over days":                 days + "last: {from: days, over: {by: [shop], order: window_start, compute: {n: «sum|max»(total)}}}",
+		"over a stream":             "last: {from: sales, over: {«|by: [shop], »order: amount, compute: {n: «count()|sum(amount)»}}}",
+		"row_id of a stream":        "m: {from: sales, map: {shop: shop}}\nlast: {from: m, table: {row_id: id}}",
+		"row_id of days":            days + "m: {from: days, map: {kinds: kinds}}\nlast: {from: m, table: {row_id: id}}",
+		"row_id of a total":         totals + "m: {from: totals, map: {n: total % «2|3»}}\nlast: {from: m, table: {row_id: id}}",
+		"an exact percentile stays": "last: {from: sales, aggregate: {by: [shop], compute: {«d: count_distinct(amount), |»m: 'exact_percentile(amount, 50)'}}}",
+
 		"a lookup in a total": totals + "some: {from: totals, filter: total > «0|1»}\nj: {from: {left: visits, right: some}, join: {on: shop, keep: left}}\n" + later,
 		"a lookup that waits for the flush": days + "t: {from: days, table: {key: shop, order: total}}\nsome: {from: t, filter: total > «0|1»}\n" +
 			"last: {from: {left: visits, right: some}, join: {on: shop}}",
@@ -196,6 +204,8 @@ func TestStoredRowsGetNullInANewColumn(t *testing.T) {
 		"regular join":  "j: {from: {left: in, right: shops}, join: {on: shop, regular: true}}" + sums,
 		"table":         "last: {from: in, table: amount}",
 		"top":           "last: {from: in, top: {rows: 3, order: amount}}",
+		"over":          "last: {from: in, over: {order: amount, compute: {n: rank()}}}",
+		"row_id":        "j: {from: in, table: {row_id: id}}" + sums,
 		"top with ties": "last: {from: in, top: {rows: 3, order: amount, ties: true}}",
 		"top of a day":  "last: {from: in, top: {rows: 2, by: [shop], order: amount, window: {tumbling: 1d}}}",
 	} {
@@ -256,6 +266,8 @@ func TestStrayRetractionStopsTheRun(t *testing.T) {
 		"top":      "last: {from: some, top: {rows: 2, order: total}}",
 		"ties":     "last: {from: some, top: {rows: 2, order: total, ties: true}}",
 		"table":    "last: {from: some, table: total}",
+		"over":     "last: {from: some, over: {order: total, compute: {n: rank()}}}",
+		"row_id":   "last: {from: some, table: {row_id: id}}",
 		"many":     "last: {from: {left: some, right: shops}, join: {on: shop}}",
 		"single":   "last: {from: {left: shops, right: some}, join: {on: shop}}",
 		"both":     "last: {from: {left: shops, right: some}, join: {on: [], prefix: r_}}",

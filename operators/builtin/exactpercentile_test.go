@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/internal/testseed"
@@ -64,4 +65,65 @@ func TestExactPercentileInWindows(t *testing.T) {
 		c.Want = append(c.Want, fmt.Sprintf("%d %d %s @%d", end-900, end, showPercentiles(values[max(0, end-900):min(end, 1200)]), end-1))
 	}
 	operatortest.Test(t, c)
+}
+
+// A query that ends keeps values in blocks. The groups have less than one, exactly one, and too many to sort.
+func TestExactPercentileOfBoundedInput(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
+	final := *aggregateSpec
+	final.Plan = func(in operators.PlanInput) (*operators.Plan, error) {
+		p, err := aggregateSpec.Plan(in)
+		if err == nil {
+			p.Final(p, nil)
+		}
+		return p, err
+	}
+	for _, budget := range []int64{0, rigUnlimited} {
+		r := newTableRig(t, operatortest.Case{Spec: &final, Config: operatortest.Config{"by": "k", "compute": exactPercentiles}}, budget)
+		want := rigOutput{}
+		for _, n := range []int64{1, 128, 1000, 70_002} {
+			var rows []rigRow
+			var values []int
+			for i := range n {
+				values = append(values, rng.IntN(2_000_000)-700_000)
+				rows = append(rows, rigRow{k: n, v: int64(values[i])})
+			}
+			r.send(0, 0, rows[:min(n, 200)])
+			r.open()
+			r.op.(interface{ Silence() }).Silence()
+			for epoch := range slices.Chunk(rows, 30_000) {
+				r.send(0, 0, epoch)
+				r.commit()
+			}
+			want[showAll(n, showPercentiles(values))+" "] = 1
+		}
+		checkRigRows(t, "the result", r.scan(), want)
+	}
+}
+
+func TestExactPercentileAfterExpiry(t *testing.T) {
+	c := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "k: int64, v: int64"),
+		Config: operatortest.Config{"by": "k", "expire": "1s", "compute": exactPercentiles}, Want: []string{"0 " + showPercentiles([]int{5, 6, 7, 8, 9})}}
+	for v := range 10 {
+		c.Rows = append(c.Rows, operatortest.Row{Values: []any{0, v}, At: int64(v + v/5*3e6)})
+	}
+	operatortest.Test(t, c)
+}
+
+func TestExactPercentileOfTheLargestWindow(t *testing.T) {
+	testseed.Slow(t)
+	for more, want := range []string{" 7 :1", "takes at most 2000000 values"} {
+		r := newTableRig(t, operatortest.Case{Spec: aggregateSpec, Config: operatortest.Config{
+			"window": operatortest.Config{"tumbling": "1s"}, "compute": exactPercentiles[:1]}}, 32<<20)
+		rows := slices.Repeat([]rigRow{{v: 7}}, 4000)
+		for range 500 {
+			r.send(0, 0, rows)
+		}
+		r.commit()
+		r.send(0, 0, rows[:more])
+		r.advance(2e6, 2e6)
+		if got := fmt.Sprint(r.out); !strings.Contains(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
 }

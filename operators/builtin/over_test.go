@@ -280,3 +280,11 @@ func TestOverFaults(t *testing.T) {
 		}
 	}
 }
+
+func TestOwnOperatorReplacesOver(t *testing.T) {
+	r, own := &operators.Registry{}, &operators.Spec{Name: "over", Plan: filterSpec.Plan}
+	err := errors.Join(r.Add(overSpec), r.Add(own))
+	if found, _ := r.Lookup("over"); err != nil || found != own {
+		t.Errorf("the built-in operator has stayed: %v", err)
+	}
+}

@@ -53,3 +53,14 @@ func TestTopOfTables(t *testing.T) {
 		operatortest.Test(t, c)
 	}
 }
+
+func TestTopWithNullsFirst(t *testing.T) {
+	for order, want := range map[string][]string{
+		"n nulls first":      {"null 1", "4 2"},
+		"n desc nulls first": {"null 1", "5 2"},
+		"n desc nulls last":  {"5 1", "4 2"},
+	} {
+		operatortest.Test(t, operatortest.Case{Spec: topSpec, Schema: operatortest.Schema(t, "n: int64|null"), Config: operatortest.Config{"rows": 2, "order": order},
+			Rows: []operatortest.Row{{Values: []any{4}}, {Values: []any{nil}}, {Values: []any{5}}}, Want: want})
+	}
+}

@@ -12,15 +12,12 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// maxListed is about as many values as the largest blob holds.
-const maxListed = 2_000_000
-
 var errManyValues = fmt.Errorf("exact_percentile takes at most %d values of a key in a window; use percentile, or a shorter window", maxListed)
 
 var exactPercentileFunction = &Function{
 	Name: "exact_percentile",
 	Doc: "like `percentile`, but always exact, as SQL's `percentile_cont`. It keeps every value. Without a window these can exceed memory;" +
-		" in a window, or with `last: unlimited`, more than 2 million for one key send the result to the `errors` side output",
+		" in a window, or with `last: unlimited`, each epoch that adds to a key's values stores them all again, and more than 2 million send the result to the `errors` side output",
 	Fallback: true,
 	planAt:   planExactPercentile,
 }
@@ -35,7 +32,7 @@ func planExactPercentile(arg columnar.Type, percent float64) (*Plan, error) {
 		New: func(p Location) Accumulator {
 			return &listedPercentile{percentile{tally: tally{p.Word}, list: wordList{p.Word + 1, p.Blob}, percent: percent}}
 		},
-		OverTable: &Plan{Result: result, Words: pivotWords, Elements: true, SuitsStreams: true, New: func(p Location) Accumulator {
+		OverTable: &Plan{Result: result, Words: pivotWords, Elements: true, SuitsStreams: true, Final: planFinalPercentile(result, percent), New: func(p Location) Accumulator {
 			return &pivotPercentile{Multiset: NewMultiset(p), of: percentile{percent: percent}}
 		}},
 	}, nil

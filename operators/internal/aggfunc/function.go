@@ -168,6 +168,8 @@ type Plan struct {
 	OverTable *Plan
 	// SuitsStreams is set in an OverTable that also serves a stream without windows.
 	SuitsStreams bool
+	// Final replaces an OverTable under operators.Plan.Final. Its accumulator can be an ElementReader.
+	Final *Plan
 	// Shared names state that calls with the same Shared and arguments have in common.
 	Shared string
 	// Layout describes the state, where the function's name and arguments do not determine it.

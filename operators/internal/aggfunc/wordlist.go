@@ -18,6 +18,9 @@ type wordList struct {
 // minListWords is a list's initial capacity.
 const minListWords = 4
 
+// maxListed is a list's greatest length, about what the largest blob holds.
+const maxListed = 2_000_000
+
 // words returns the list, for reading.
 func (l wordList) words(t *statestore.Table, s statestore.Slot) packed {
 	return packed(t.Blob(s, l.blob)[:8*t.Words()[s+l.used]])
@@ -30,7 +33,7 @@ func (l wordList) resize(t *statestore.Table, s statestore.Slot, words int) (pac
 	if have := len(t.Blob(s, l.blob)); 8*words <= have {
 		b, err = t.MutBlob(s, l.blob)
 	} else {
-		b, err = t.GrowBlob(s, l.blob, 8*max(minListWords, 1<<bits.Len(uint(words-1))))
+		b, err = t.GrowBlob(s, l.blob, 8*max(minListWords, min(1<<bits.Len(uint(words-1)), maxListed)))
 	}
 	if err != nil {
 		return nil, err

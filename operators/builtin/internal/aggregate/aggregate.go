@@ -83,7 +83,7 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	by := c.ReplacingKey("by")
 	if !c.Get("window").Set {
-		return planTotals(c, in, by)
+		return planTotals(c, in, by, false)
 	}
 	if expire := c.Get("expire"); expire.Duration > 0 {
 		c.Errorf(expire.Pos, "window", "a window frees its keys when it closes, so expire does not apply").Hint = "remove expire, or the window"

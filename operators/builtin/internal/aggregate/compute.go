@@ -350,13 +350,16 @@ func (c *computation) takesTableForm(f *aggfunc.Plan) bool {
 }
 
 // withoutWindow switches calls to the forms that they have in totals.
-func (c *computation) withoutWindow(ofTable bool) {
+func (c *computation) withoutWindow(ofTable, final bool) {
 	c.windowless, c.multisets = true, ofTable
 	c.validating.Store(ofTable) // a retraction must fail if its row did, also in an earlier run
 	for i := range c.calls {
 		if f := c.calls[i].plan; c.takesTableForm(f) {
 			c.calls[i].plan = f.OverTable
 			c.notes[i] += ofTableSuffix
+		}
+		if f := c.calls[i].plan; final && f.Final != nil {
+			c.calls[i].plan = f.Final
 		}
 	}
 }

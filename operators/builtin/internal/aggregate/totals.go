@@ -28,8 +28,8 @@ const (
 	orderedVersion = 4 // over a table, min_by and max_by store the second argument with the result
 )
 
-// planTotals plans an aggregate without window: a table with one row per key.
-func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators.Plan, error) {
+// planTotals plans an aggregate without window: a table with one row per key. final is set for its operators.Plan.Final.
+func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key, final bool) (*operators.Plan, error) {
 	if fill := c.Get("fill"); fill.Set {
 		c.Errorf(fill.Pos, "window", "fill requires a tumbling window")
 	}
@@ -39,7 +39,7 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators
 	}
 	key, taken := by.Names, slices.Clone(by.Names)
 	ofTable := in.Tables[0] != nil
-	compute.withoutWindow(ofTable)
+	compute.withoutWindow(ofTable, final)
 	for _, e := range list.Map {
 		if slices.Contains(taken, e.Key) {
 			c.Errorf(e.Pos, "duplicate", "column %q is taken", e.Key)
@@ -102,6 +102,13 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators
 		t.expires = expires
 		return t, nil
 	}
+	if !plan.Expires && slices.ContainsFunc(compute.calls, func(k call) bool { return k.plan.Final != nil }) {
+		once, err := planTotals(c, in, by, true)
+		if err != nil {
+			return nil, err
+		}
+		plan.Final = func(p *operators.Plan, _ []string) { p.New = once.New }
+	}
 	if compute.hasHistograms() {
 		plan.StateVersion, plan.OldestState = histogramVersion, totalsVersion
 	}
@@ -131,8 +138,9 @@ type totals struct {
 	partials   partialReader
 	rows       [2][]int32 // inserts and retractions
 	state      windowTables
-	finalizers []aggfunc.Finalizer // of accs
-	limits     []float64           // by argument: the largest retractable value; 0 means no limit
+	finalizers []aggfunc.Finalizer     // of accs
+	readers    []aggfunc.ElementReader // likewise
+	limits     []float64               // by argument: the largest retractable value; 0 means no limit
 
 	silent    bool       // see Silence
 	retracted bool       // this instance may have retracted a row, so a key can be without rows
@@ -156,6 +164,9 @@ func newTotals(output *columnar.Schema, keys int, c *computation) *totals {
 	for i, call := range c.calls {
 		if k, ok := t.accs[i].(aggfunc.Finalizer); ok && !call.shared {
 			t.finalizers = append(t.finalizers, k)
+		}
+		if r, ok := t.accs[i].(aggfunc.ElementReader); ok {
+			t.readers = append(t.readers, r)
 		}
 		if limit := call.plan.MaxRetractable; limit > 0 && (t.limits[call.arg] == 0 || limit < t.limits[call.arg]) {
 			t.limits[call.arg] = limit
@@ -367,6 +378,10 @@ func (t *totals) ScanTable(out operators.Output) error {
 
 // scan emits the results whose keys are in a span.
 func (t *totals) scan(span statestore.Span, out operators.Output) error {
+	for _, r := range t.readers {
+		t.state.at(0, &t.part.Groups)
+		r.UseElements(t.part.Elements)
+	}
 	return table.EachPage(t.state.rows.At(0), span, func(page *statestore.Table, slots []statestore.Slot) error {
 		return t.emitRows(page, slots, out)
 	})
