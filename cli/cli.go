@@ -61,7 +61,7 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	ctx, stop := signals(ctx, t)
 	defer stop()
 	root := rootCommand(t, !slices.Equal(args, os.Args[1:]))
-	root.SetArgs(args)
+	root.SetArgs(querycmd.ShieldComments(args))
 	root.SetIn(stdin)
 	root.SetOut(t)
 	root.SetErr(stderr)

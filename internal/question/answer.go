@@ -44,7 +44,7 @@ func (p *planner) planAnswer() error {
 			return t.errorf("objects, lists and json have no order; name a member, or convert it with string(), int() or float()")
 		}
 		if !slices.ContainsFunc(p.chain.Order, func(t Term) bool { return t.Column == at }) {
-			p.chain.Order = append(p.chain.Order, Term{at, t.descending})
+			p.chain.Order = append(p.chain.Order, Term{Column: at, Descending: t.descending})
 		}
 		if i >= len(terms)-len(key) {
 			p.chain.Key = append(p.chain.Key, at)

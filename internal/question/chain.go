@@ -66,8 +66,8 @@ type Step struct {
 
 // Term is a column by which rows are sorted.
 type Term struct {
-	Column     int
-	Descending bool
+	Column                 int
+	Descending, NullsFirst bool
 }
 
 // Chain is a checked query. The rows of its last step begin with the columns of Answer, and may continue with
@@ -78,6 +78,7 @@ type Chain struct {
 	Order  []Term
 	Table  *operators.Table // of the rows before select; nil for a stream
 	Key    []int            // the columns of Table.Key
+	Notes  []string
 
 	Selected []spec.Entry // the expressions of Answer
 	Time     string       // an expression for the time of the input; "" if it has none
@@ -99,12 +100,31 @@ type planner struct {
 // Plan checks a query against its input. The error is an *Error.
 func Plan(q Query, s Settings, in Input) (*Chain, error) {
 	p := &planner{Input: in, q: q, settings: s}
-	for _, plan := range []func() error{p.planSieve, p.planFields, p.planTime, p.planFilters, p.planGroups, p.planAnswer} {
-		if err := plan(); err != nil {
+	return p.plan(p.planSieve, p.planFields, p.planTime, p.planFilters, p.planGroups, p.planAnswer)
+}
+
+// PlanRows returns the steps between a source and the SQL that reads it. They remove in.Hidden. The error is an *Error.
+func PlanRows(q Query, s Settings, in Input) (*Chain, error) {
+	p := &planner{Input: in, q: q, settings: s}
+	return p.plan(p.planSieve, p.planFields, p.planTime, p.planFilters, p.removeHidden)
+}
+
+func (p *planner) plan(stages ...func() error) (*Chain, error) {
+	for _, stage := range stages {
+		if err := stage(); err != nil {
 			return nil, err
 		}
 	}
 	return &p.chain, nil
+}
+
+func (p *planner) removeHidden() error {
+	if p.Hidden == nil {
+		return nil
+	}
+	entries := p.entries(p.selected())
+	p.chain.Selected = entries.Map
+	return p.add(SelectStep, "map", map[string]spec.Value{"columns": entries})
 }
 
 func (p *planner) planFields() error {

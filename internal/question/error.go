@@ -45,6 +45,9 @@ func Invalid(param, format string, args ...any) *Error {
 
 // Error returns the parameter and the message, above the value with a caret.
 func (e *Error) Error() string {
+	if e.Param == "sql" && e.At >= 0 {
+		return e.inSQL()
+	}
 	text := e.Message
 	if e.Param != "" {
 		text = e.Param + ": " + text
@@ -54,6 +57,26 @@ func (e *Error) Error() string {
 	}
 	line := strings.NewReplacer("\n", " ", "\r", " ", "\t", " ").Replace(e.Text)
 	return text + "\n  " + line + "\n  " + strings.Repeat(" ", min(e.At, len(line))) + "^"
+}
+
+// contextRunes is how much of a long line of SQL an error shows on each side of its place.
+const contextRunes = 60
+
+// inSQL is Error for a value that can have many lines.
+func (e *Error) inSQL() string {
+	runes := []rune(strings.NewReplacer("\r", " ", "\t", " ").Replace(e.Text))
+	at := min(e.At, len(runes))
+	lines := strings.Split(string(runes[:at]), "\n")
+	rest, _, _ := strings.Cut(string(runes[at:]), "\n")
+	before, after := []rune(lines[len(lines)-1]), []rune(rest)
+	column := len(before) + 1
+	if len(before) > contextRunes {
+		before = append([]rune{'…'}, before[len(before)-contextRunes:]...)
+	}
+	if len(after) > contextRunes {
+		after = append(after[:contextRunes], '…')
+	}
+	return fmt.Sprintf("sql:%d:%d: %s\n  %s%s\n  %s^", len(lines), column, e.Message, string(before), string(after), strings.Repeat(" ", len(before)))
 }
 
 // reason returns an error's message and hint, without a position.

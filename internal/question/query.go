@@ -29,6 +29,8 @@ import (
 // Query holds the text of each flag or URL parameter.
 type Query struct {
 	Source string
+	// SQL is a SELECT. It takes the place of Source, and of the parameters that filter, group, select and order.
+	SQL string
 	// Each element of these can list several items, with commas between them.
 	Schema, By, Compute, Order, Select []string
 
@@ -57,7 +59,7 @@ func ParseValues(values url.Values) (q Query, _ error) {
 	fields := map[string]any{
 		"source": &q.Source, "schema": &q.Schema, "time": &q.Time, "zone": &q.Zone, "from": &q.From, "to": &q.To, "skew": &q.Skew,
 		"where": &q.Where, "by": &q.By, "window": &q.Window, "compute": &q.Compute, "having": &q.Having, "order": &q.Order,
-		"limit": &q.Limit, "select": &q.Select, "skip-errors": &q.SkipErrors, "records": &q.Records,
+		"limit": &q.Limit, "select": &q.Select, "skip-errors": &q.SkipErrors, "records": &q.Records, "sql": &q.SQL,
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if fields[name] == nil {

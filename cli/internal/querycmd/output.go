@@ -29,8 +29,6 @@ func (cmd *command) chooseFormat() error {
 	}
 	named := extensions[strings.ToLower(filepath.Ext(cmd.out))]
 	switch {
-	case cmd.out != "" && !cmd.topic && reads(cmd.q.Source, cmd.out):
-		return term.Usagef("--out %s is also the query's input; choose another file", cmd.out)
 	case cmd.asPipeline && (cmd.format != "" || cmd.env.Follow):
 		return term.Usagef("--as-pipeline prints a pipeline file, so it takes no --output or --follow")
 	case cmd.format != "" && !slices.Contains(formats, cmd.format):
@@ -50,6 +48,14 @@ func (cmd *command) chooseFormat() error {
 	return nil
 }
 
+// checkOut refuses to overwrite a source.
+func (cmd *command) checkOut(source string) error {
+	if cmd.out != "" && !cmd.topic && reads(source, cmd.out) {
+		return term.Usagef("--out %s is also the query's input; choose another file", cmd.out)
+	}
+	return nil
+}
+
 // reads reports whether a file or pattern covers a path.
 func reads(source, path string) bool {
 	in, errIn := os.Stat(source)
@@ -62,8 +68,12 @@ func reads(source, path string) bool {
 
 func (cmd *command) answer(ctx context.Context, plan *ask.Plan) error {
 	if cmd.asPipeline {
+		text, err := plan.Pipeline()
+		if err != nil {
+			return err
+		}
 		return cmd.withOutput(func(w io.Writer) error {
-			_, err := io.WriteString(w, plan.Pipeline())
+			_, err := io.WriteString(w, text)
 			return err
 		})
 	}

@@ -24,19 +24,19 @@ const (
 
 // askPipe answers a query of standard input or a named pipe. A guess needs a file, and so does a second attempt,
 // so it copies the input to one. If the query need not wait for the end, it copies only a sample.
-func (cmd *command) askPipe(ctx context.Context) error {
+func (cmd *command) askPipe(ctx context.Context, source string, endsEarly bool, newPlan func(file string) (*ask.Plan, error)) error {
 	in := cmd.term.In
 	name := "standard input"
 	path := "/dev/stdin"
-	if cmd.q.Source != "-" {
-		f, err := os.Open(cmd.q.Source)
+	if source != "-" {
+		f, err := os.Open(source)
 		if err != nil {
 			return err
 		}
 		defer f.Close()
 		in = f
-		name = cmd.q.Source
-		path = cmd.q.Source
+		name = source
+		path = source
 	}
 	copied, err := os.CreateTemp("", "millrace-input-")
 	if err != nil {
@@ -44,14 +44,14 @@ func (cmd *command) askPipe(ctx context.Context) error {
 	}
 	defer os.Remove(copied.Name())
 	defer copied.Close()
-	cmd.q.Source, cmd.names = copied.Name(), strings.NewReplacer(copied.Name(), name, filepath.Base(copied.Name()), name)
+	cmd.names = strings.NewReplacer(copied.Name(), name, filepath.Base(copied.Name()), name)
 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	input := readChunks(ctx, in)
 	var head []byte
 	ended := true
-	if q := cmd.q; runtime.GOOS != "windows" && (cmd.env.Follow || cmd.asPipeline || q.Limit != "" && !q.Groups() && q.Order == nil) {
+	if runtime.GOOS != "windows" && (cmd.env.Follow || cmd.asPipeline || endsEarly) {
 		head, ended = input.sample(ctx)
 	}
 	lines := head[:bytes.LastIndexByte(head, '\n')+1]
@@ -59,19 +59,21 @@ func (cmd *command) askPipe(ctx context.Context) error {
 	if streams {
 		_, err = copied.Write(lines)
 	} else {
-		cmd.env.Follow, cmd.env.Note = false, nil
+		if !cmd.several { // nothing is left to follow
+			cmd.env.Follow, cmd.env.Note = false, nil
+		}
 		err = input.copyTo(ctx, copied, head)
 	}
 	if err != nil {
 		return fmt.Errorf("keep %s in a temporary file: %w", name, err)
 	}
-	plan, err := ask.Files(ctx, cmd.q, cmd.env)
+	plan, err := newPlan(copied.Name())
 	switch {
 	case err != nil:
 	case cmd.asPipeline:
-		err = plan.ReadFrom(path)
+		err = plan.ReadFrom(path, copied.Name())
 	case streams:
-		return cmd.stream(ctx, plan, name, input, head)
+		return cmd.stream(ctx, plan, name, copied.Name(), input, head)
 	}
 	if err != nil {
 		return err
@@ -80,13 +82,13 @@ func (cmd *command) askPipe(ctx context.Context) error {
 }
 
 // stream gives the file connector a pipe with the head of the input, and then its rest.
-func (cmd *command) stream(ctx context.Context, plan *ask.Plan, name string, input *chunks, head []byte) error {
+func (cmd *command) stream(ctx context.Context, plan *ask.Plan, name, file string, input *chunks, head []byte) error {
 	r, w, err := os.Pipe()
 	if err != nil {
 		return err
 	}
 	path := fmt.Sprint("/dev/fd/", r.Fd())
-	cmd.names = strings.NewReplacer(path, name, cmd.q.Source, name)
+	cmd.names = strings.NewReplacer(path, name, file, name)
 	ctx, cancel := context.WithCancelCause(ctx)
 	var copying sync.WaitGroup
 	copying.Go(func() {
@@ -96,7 +98,7 @@ func (cmd *command) stream(ctx context.Context, plan *ask.Plan, name string, inp
 		w.Close()
 	})
 	defer func() { cancel(nil); w.Close(); r.Close(); copying.Wait() }()
-	if err := plan.ReadFrom(path); err != nil {
+	if err := plan.ReadFrom(path, file); err != nil {
 		return err
 	}
 	return cmd.answer(ctx, plan)

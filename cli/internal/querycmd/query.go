@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"os/signal"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -22,9 +21,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/onengine/ask"
-	"github.com/millrace/millrace/internal/onengine/infer"
 	"github.com/millrace/millrace/internal/style"
-	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -36,6 +33,7 @@ type command struct {
 	env               ask.Env
 	format, out, node string
 	asPipeline, topic bool
+	several           bool              // the query has more than one source
 	names             *strings.Replacer // hides the files behind a pipe from messages
 }
 
@@ -43,8 +41,8 @@ type command struct {
 func Query(t *term.Terminal) *cobra.Command {
 	cmd := &command{term: t, remote: remote.New(t), names: strings.NewReplacer()}
 	c := &cobra.Command{
-		Use:   "query SOURCE",
-		Short: "Filter, group and sort a topic, a file or a pipeline's results",
+		Use:   "query SELECT|SOURCE",
+		Short: "Query topics, files and pipelines' results, with SQL or flags",
 		Long: `Answer a question, and leave nothing behind. SOURCE is a topic, a file, a pattern, an s3:// URL,
 - for standard input, PIPELINE:NAME for a pipeline's topic sink, or a pipeline file with --node.
 
@@ -52,8 +50,12 @@ The columns are guessed, unless the source declares them; -n 0 lists them. A com
 as a table. The flags apply in this order: --schema, --time, --from and --to, --where, --by with
 --window and --compute, --having, --select, --order, --limit. Lists take commas, or a repeated flag.
 
+A SELECT in PostgreSQL's dialect takes the place of SOURCE and of the flags from --where to --order.
+In its FROM, a name is a topic, and text in single quotes is any SOURCE.
+
 A terminal gets a table, and a pipe JSON Lines. Counts and notes go to standard error.`,
-		Example: `  millrace query clicks --from -15m --where 'status >= 500' --select at,path
+		Example: `  millrace query "SELECT z.city, count(*) FROM 'trips/*.csv' t JOIN zones z ON z.id = t.zone GROUP BY 1"
+  millrace query clicks --from -15m --where 'status >= 500' --select at,path
   millrace query clicks --by path --order 'count desc' -n 10 --follow
   millrace query trips.csv --by payment --compute 'revenue: sum(total)'
   millrace query shop:hourly --from 2026-01-31 --out hours.parquet
@@ -61,12 +63,16 @@ A terminal gets a table, and a pipe JSON Lines. Counts and notes go to standard 
   millrace query clicks --window 1h --as-pipeline > hourly.yaml`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 1 {
-				return term.Usagef("query takes one source, but %q follows it; put expressions, and patterns such as 'logs/*.log', in quotes", args[1])
+				return term.Usagef("query takes one source, but %q follows it; put SQL, expressions, and patterns such as 'logs/*.log', in quotes", args[1])
 			}
-			return term.ExactArgs("a topic, a file or PIPELINE:NAME")(c, args)
+			return term.ExactArgs("a SELECT, a topic, a file or PIPELINE:NAME")(c, args)
 		},
 		RunE: func(c *cobra.Command, args []string) error {
-			cmd.q.Source = args[0]
+			if isSQL(args[0]) {
+				cmd.q.SQL = args[0]
+			} else {
+				cmd.q.Source = args[0]
+			}
 			return cmd.explain(c.Context(), cmd.run(c))
 		},
 	}
@@ -116,12 +122,6 @@ func (c condition) Set(text string) error {
 	return c.Value.Set(text)
 }
 
-var (
-	sinkName     = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*:[A-Za-z_][\w-]*$`)
-	pipelineFile = regexp.MustCompile(`(?i)\.ya?ml$`)
-	sql          = regexp.MustCompile(`(?is)^\s*select\s.*\sfrom\s`)
-)
-
 func (cmd *command) run(c *cobra.Command) error {
 	if _, err := cmd.q.Parse(time.Now()); err != nil {
 		return err
@@ -142,41 +142,42 @@ func (cmd *command) run(c *cobra.Command) error {
 	} else {
 		cmd.env.Progress = func(read int64) { cmd.term.Progress(term.Quantity(read, "row") + " read") }
 	}
-	source := cmd.q.Source
-	info, missing := os.Stat(source)
-	named := cmd.topic || (c.Flags().Changed("brokers") || c.Flags().Changed("profile")) && topicname.Valid(source) && source != "-"
-	switch {
-	case cmd.node != "":
-		return cmd.askComponent(c)
-	case pipelineFile.MatchString(source) && !cmd.topic:
-		return term.Usagef("name a source or operator of %s with --node; millrace explain lists them", source)
-	case named, missing != nil && sinkName.MatchString(source):
-		err := cmd.askTopic(c)
-		if missing == nil && isNotFound(err) {
-			return fmt.Errorf("%w; for the file, write ./%s", err, source)
-		}
-		return err
-	case infer.LooksLikeTopic(source):
-		err := cmd.askTopic(c)
-		if err != nil && cmd.env.Cluster == nil || isNotFound(err) {
-			return fmt.Errorf("found no file %s, so looked for a topic: %w", source, err)
-		}
-		return err
-	case source == "-", missing == nil && !info.Mode().IsRegular() && !info.IsDir():
-		return cmd.askPipe(c.Context())
-	case missing == nil, infer.IsS3(source):
-	case sql.MatchString(source):
-		return term.Usagef("query takes a source and flags, not SQL, as in: millrace query clicks --where 'status >= 500' --by path")
-	case strings.Contains(source, "://"):
-		return term.Usagef("query reads only s3:// URLs; pipe a download to millrace query -, or see millrace create for databases")
-	case errors.Is(missing, fs.ErrNotExist) && !strings.ContainsAny(source, "*?["):
-		return fmt.Errorf("file %s does not exist", source)
+	if cmd.q.SQL != "" {
+		return cmd.askSelect(c)
 	}
-	plan, err := ask.Files(c.Context(), cmd.q, cmd.env)
+	return cmd.askSource(c)
+}
+
+// askSource answers a query by flags.
+func (cmd *command) askSource(c *cobra.Command) error {
+	q := cmd.q
+	kind, err := cmd.kindOf(c, q.Source)
 	if err != nil {
 		return err
 	}
-	return cmd.answer(c.Context(), plan)
+	ofFiles := func(path string) (*ask.Plan, error) {
+		q.Source = path
+		return ask.Files(c.Context(), q, cmd.env)
+	}
+	switch kind {
+	case component:
+		return cmd.askComponent(c, q.Source, func(text []byte) (*ask.Plan, error) { return ask.Component(q, text, cmd.node, cmd.env) })
+	case namedTopic:
+		err := cmd.askTopic(c)
+		if exists(q.Source) && isNotFound(err) {
+			return fmt.Errorf("%w; for the file, write ./%s", err, q.Source)
+		}
+		return err
+	case likelyTopic:
+		err := cmd.askTopic(c)
+		if err != nil && cmd.env.Cluster == nil || isNotFound(err) {
+			return fmt.Errorf("found no file %s, so looked for a topic: %w", q.Source, err)
+		}
+		return err
+	case pipe:
+		return cmd.askPipe(c.Context(), q.Source, q.Limit != "" && !q.Groups() && q.Order == nil, ofFiles)
+	}
+	return cmd.planAndAnswer(c.Context(), func() (*ask.Plan, error) { return ofFiles(q.Source) })
 }
 
 func isNotFound(err error) bool {
@@ -185,40 +186,46 @@ func isNotFound(err error) bool {
 }
 
 func (cmd *command) askTopic(c *cobra.Command) error {
-	return cmd.connected(c, func() (*ask.Plan, error) { return ask.Topic(c.Context(), cmd.q, cmd.env) })
+	return cmd.connected(c, func(ctx context.Context) error {
+		return cmd.planAndAnswer(ctx, func() (*ask.Plan, error) { return ask.Topic(ctx, cmd.q, cmd.env) })
+	})
 }
 
-// connected answers a query that needs the brokers.
-func (cmd *command) connected(c *cobra.Command, newPlan func() (*ask.Plan, error)) error {
+// connected calls answer once cmd.env has the brokers.
+func (cmd *command) connected(c *cobra.Command, answer func(context.Context) error) error {
 	return cmd.remote.WithConnection(c, func(ctx context.Context, conn *client.Connection) (err error) {
 		cmd.env.Cluster = conn.Cluster()
 		if cmd.env.Registry, err = cmd.remote.Registry(conn.Cluster()); err != nil {
 			return err
 		}
-		plan, err := newPlan()
-		if err != nil {
-			return err
-		}
-		return cmd.answer(ctx, plan)
+		return answer(ctx)
 	})
 }
 
-func (cmd *command) askComponent(c *cobra.Command) error {
-	if cmd.asPipeline {
-		return term.Usagef("%s is a pipeline already, so --node takes no --as-pipeline", cmd.q.Source)
+func (cmd *command) planAndAnswer(ctx context.Context, newPlan func() (*ask.Plan, error)) error {
+	plan, err := newPlan()
+	if err != nil {
+		return err
 	}
-	_, text, err := pipefile.ReadText(cmd.term, cmd.q.Source)
+	return cmd.answer(ctx, plan)
+}
+
+func (cmd *command) askComponent(c *cobra.Command, path string, planOf func(text []byte) (*ask.Plan, error)) error {
+	if cmd.asPipeline {
+		return term.Usagef("%s is a pipeline already, so --node takes no --as-pipeline", path)
+	}
+	_, text, err := pipefile.ReadText(cmd.term, path)
 	if err != nil {
 		return term.Usage(err)
 	}
-	newPlan := func() (*ask.Plan, error) { return ask.Component(cmd.q, text, cmd.node, cmd.env) }
+	newPlan := func() (*ask.Plan, error) { return planOf(text) }
 	plan, err := newPlan()
 	if err != nil {
 		return err
 	}
 	cmd.term.Conceal(plan.Graph().Hide)
 	if slices.ContainsFunc(plan.Graph().Nodes, func(n *dsl.Node) bool { return n.Verb == "topic" }) {
-		return cmd.connected(c, newPlan)
+		return cmd.connected(c, func(ctx context.Context) error { return cmd.planAndAnswer(ctx, newPlan) })
 	}
 	return cmd.answer(c.Context(), plan)
 }
@@ -240,7 +247,7 @@ func (cmd *command) explain(ctx context.Context, err error) error {
 		}
 		return errors.New("interrupted before the answer was complete")
 	case ok && fault.Kind == ask.BadQuery:
-		if fault.Param != "" && fault.Param != "source" {
+		if fault.Param != "" && fault.Param != "source" && fault.Param != "sql" {
 			fault.Param = "--" + fault.Param
 		}
 		return term.Usagef("%s", cmd.names.Replace(fault.Error()))

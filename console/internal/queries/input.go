@@ -6,13 +6,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/millrace/millrace/console/internal/tablecache"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
 
-// input is the part of the log on which an answer depends, as it was before the query read it.
+// input is the part of the log that holds one of a query's sources, as it was before the query read it.
 type input struct {
 	topics []string // the one with the rows, and then a sink's status topic
 	states []tablecache.State
@@ -20,10 +22,56 @@ type input struct {
 	table  bool   // only the last record of each key matters
 }
 
-// findInput returns nil if a query cannot read its source. Its child then finds the words for that.
-func findInput(ctx context.Context, q *query) *input {
+// inputs are all on which an answer depends.
+type inputs []*input
+
+// findInputs returns nil if a query cannot read one of its sources. Its child then finds the words for that.
+func findInputs(ctx context.Context, q *query) (all inputs) {
+	for _, source := range q.sources {
+		in := findInput(ctx, q, source)
+		if in == nil {
+			return nil
+		}
+		all = append(all, in)
+	}
+	return all
+}
+
+func (all inputs) every(holds func(*input) bool) bool {
+	return !slices.ContainsFunc(all, func(in *input) bool { return !holds(in) })
+}
+
+func (all inputs) topics() (names []string) {
+	for _, in := range all {
+		names = append(names, in.topics...)
+	}
+	return names
+}
+
+// cached returns a function that answers requests from the copies of the inputs that are tables; see logpipe.Server.
+func (all inputs) cached(ctx context.Context, tables *tablecache.Cache, cluster client.Cluster) func(context.Context, kmsg.Request) kmsg.Response {
+	var snapshots []*tablecache.Snapshot
+	for _, in := range all {
+		if !in.table {
+			continue
+		}
+		if snapshot := tables.Snapshot(ctx, cluster, in.topics[0]); snapshot != nil {
+			snapshots = append(snapshots, snapshot)
+		}
+	}
+	return func(ctx context.Context, req kmsg.Request) kmsg.Response {
+		for _, snapshot := range snapshots {
+			if resp := snapshot.Answer(ctx, req); resp != nil {
+				return resp
+			}
+		}
+		return nil
+	}
+}
+
+func findInput(ctx context.Context, q *query, source string) *input {
 	cluster := q.cluster
-	topic, name, isSink := strings.Cut(q.job.Query.Source, ":")
+	topic, name, isSink := strings.Cut(source, ":")
 	if !topicname.Valid(topic) {
 		return nil
 	}

@@ -21,7 +21,7 @@ import (
 
 // protocol must rise when a job, an outcome or a message of logpipe changes its meaning. Outside Linux,
 // the child is whichever version has since replaced its parent's file.
-const protocol = 2
+const protocol = 3
 
 // job is what a child has to do.
 type job struct {
@@ -50,6 +50,8 @@ type description struct {
 	Notes    []string          `json:"notes"`
 	Counts   counts            `json:"counts"`
 	Pipeline string            `json:"pipeline"`
+	// PipelineError is why Pipeline is empty.
+	PipelineError string `json:"pipeline_error,omitempty"`
 }
 
 type counts struct {
@@ -115,7 +117,11 @@ func (j *job) do(ctx context.Context, parent *logpipe.Client) (notes []string, e
 func writeDescription(w io.Writer, plan *ask.Plan, summary ask.Summary) error {
 	d := description{
 		Columns: pipeview.ColumnsOf(plan.Schema()), Time: summary.Time, Zone: plan.Zone(), Key: summary.Key, Notes: append([]string{}, summary.Notes...),
-		Counts: counts{summary.Read, summary.Skipped, summary.Rows}, Pipeline: plan.Pipeline(),
+		Counts: counts{summary.Read, summary.Skipped, summary.Rows},
+	}
+	var err error
+	if d.Pipeline, err = plan.Pipeline(); err != nil {
+		d.PipelineError = err.Error()
 	}
 	object, err := json.Marshal(d)
 	if err != nil {

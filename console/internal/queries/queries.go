@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -28,8 +30,9 @@ type Resource struct {
 
 // query is a request that is ready to run.
 type query struct {
-	user string // with whom it shares turns
-	job  job
+	user    string // with whom it shares turns
+	job     job
+	sources []string // each a topic or PIPELINE:NAME, if it is valid
 
 	// These have the visitor's rights; see logpipe.Server.
 	cluster  client.Cluster
@@ -74,24 +77,55 @@ func (s *Resource) prepare(r *api.Request, extension string) (*query, error) {
 	q.arrived, q.maxAge = time.Now(), acceptedAge(r.Header)
 	q.job.Limits = s.Runner.Limits
 	q.job.HasRegistry = q.registry != nil
+	if q.sources, err = sourcesOf(j.Query); err != nil {
+		return nil, problemOf(err)
+	}
 	if r.Reader {
-		// A table's records include rows that it no longer has. A schema can make a query skip or quote them, and
-		// a skew can end it before their successors.
-		history := j.Query.Records || j.Query.Schema != nil || j.Query.Skew != ""
-		if q.topics = s.TableTopics(j.Query.Source); q.topics == nil || history {
-			return nil, api.Codef(http.StatusForbidden, "forbidden",
-				"this token only reads tables: give source=PIPELINE:SINK for a table that a pipeline of this process writes to a topic, without records, schema or skew; for anything else use the console's own login")
-		}
+		return q, s.limitToTables(q)
 	}
 	return q, nil
+}
+
+func sourcesOf(q ask.Query) (names []string, _ error) {
+	if q.SQL == "" {
+		return []string{q.Source}, nil
+	}
+	statement, err := ask.Parse(q)
+	if err != nil {
+		return nil, err
+	}
+	for _, source := range statement.Sources() {
+		names = append(names, source.Name)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names))), nil
+}
+
+// limitToTables sets the topics of a query with a read token.
+func (s *Resource) limitToTables(q *query) error {
+	// A table's records include rows that it no longer has. A schema can make a query skip or quote them, and
+	// a skew can end it before their successors.
+	history := q.job.Query.Records || q.job.Query.Schema != nil || q.job.Query.Skew != ""
+	q.topics = []string{} // nil would allow all
+	for _, source := range q.sources {
+		topics := s.TableTopics(source)
+		if topics == nil || history {
+			return api.Codef(http.StatusForbidden, "forbidden",
+				"this token only reads tables: each source must be PIPELINE:SINK for a table that a pipeline of this process writes to a topic, without records, schema or skew; for anything else use the console's own login")
+		}
+		q.topics = append(q.topics, topics...)
+	}
+	return nil
 }
 
 // key is equal for queries that make the same answer of the same records.
 func (q *query) key() string { return fmt.Sprintf("%#v", q.job) }
 
+// clockWord matches all that reads the clock, and more.
+var clockWord = regexp.MustCompile(`(?i)now|current_|localtime|_timestamp|\bage\b|today|tomorrow|yesterday`)
+
 // usesClock reports whether the answer can change while the records do not.
 func (q *query) usesClock() bool {
-	return q.job.Query.From+q.job.Query.To != "" || strings.Contains(fmt.Sprint(q.job.Query), "now")
+	return q.job.Query.From+q.job.Query.To != "" || clockWord.MatchString(fmt.Sprint(q.job.Query))
 }
 
 // acceptedAge returns the max-age of a request's Cache-Control, up to maxAge, or 0.

@@ -34,9 +34,9 @@ type run struct {
 	requests, downloads int // guarded by runs.mu
 
 	// These are set before begun is closed.
-	begun chan struct{}
-	began time.Time
-	input *input // nil if it is unknown
+	begun  chan struct{}
+	began  time.Time
+	inputs inputs // nil if they are unknown
 
 	// These are set before done is closed.
 	done  chan struct{}
@@ -60,21 +60,22 @@ const (
 // await waits until the run has ended with what q would get by itself, or until it is clear that it will not.
 // If ctx ends, the result means nothing.
 func (r *run) await(ctx context.Context, q *query) fit {
-	if !closes(ctx, r.begun) || r.input == nil {
+	if !closes(ctx, r.begun) || r.inputs == nil {
 		return differs
 	}
 	checking, cancel := context.WithTimeout(ctx, q.job.Limits.shortcutTimeout())
 	defer cancel()
-	if !r.input.allows(checking, q) {
+	if !r.inputs.every(func(in *input) bool { return in.allows(checking, q) }) {
 		return forbidden
 	}
-	if !r.input.samePolicy(checking, q.cluster) || !r.isRecent(checking, q) || !closes(ctx, r.done) {
+	samePolicies := r.inputs.every(func(in *input) bool { return in.samePolicy(checking, q.cluster) })
+	if !samePolicies || !r.isRecent(checking, q) || !closes(ctx, r.done) {
 		return differs
 	}
 	if p, ok := errors.AsType[*api.Problem](r.err); ok && p.Status == http.StatusForbidden { // its own visitor has lost a right
 		return differs
 	}
-	if !r.reads.Within(r.input.topics) || !r.reads.SameSchemas(ctx, q.registry) {
+	if !r.reads.Within(r.inputs.topics()) || !r.reads.SameSchemas(ctx, q.registry) {
 		return differs
 	}
 	return fits
@@ -88,7 +89,7 @@ func (r *run) isRecent(ctx context.Context, q *query) bool {
 	case age > maxAge, age > maxClockLag && q.usesClock():
 		return false
 	}
-	return r.input.unchanged(ctx, q.cluster)
+	return r.inputs.every(func(in *input) bool { return in.unchanged(ctx, q.cluster) })
 }
 
 // takeAnswer takes over the directory in which a child has left its answer.

@@ -24,7 +24,7 @@ var (
 // Runner runs each query in a child process. It is safe for concurrent use.
 //
 //  1. This process compiles no expression and decodes no value of a query. It passes on the child's requests, or
-//     answers them from its copy of a table.
+//     answers them from its copy of a table. It parses SQL only to learn the sources.
 //  2. An answer is complete before its first byte is sent.
 //  3. No child and no file outlives the requests that wait for it, or Close.
 //  4. Equal queries share a run. The brokers and the registry confirm for each request that it can read what that run has read.
@@ -140,14 +140,10 @@ func (r *Runner) execute(ctx context.Context, q *query, own *run) error {
 	preparing, cancel := context.WithTimeout(ctx, r.Limits.shortcutTimeout())
 	defer cancel()
 	own.began = time.Now()
-	own.input = findInput(preparing, q)
+	own.inputs = findInputs(preparing, q)
 	close(own.begun)
 	log := &logpipe.Server{Cluster: q.cluster, Registry: q.registry, Topics: q.topics, Reads: &own.reads}
-	if own.input != nil && own.input.table {
-		if snapshot := r.tables.Snapshot(preparing, log.Cluster, own.input.topics[0]); snapshot != nil {
-			log.Cached = snapshot.Answer
-		}
-	}
+	log.Cached = own.inputs.cached(preparing, r.tables, q.cluster)
 	if err := r.runChild(ctx, q.job, log, own); err != nil {
 		return r.problem(r.Limits.explain(err))
 	}

@@ -2,6 +2,7 @@ package queries
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -75,7 +76,7 @@ func (q *query) describe(h http.Header) {
 	h.Set("Content-Type", contentTypes[q.job.Extension])
 	h.Set("Accept-Ranges", "none") // each range would come from another run of the query
 	if q.job.Extension != "" {
-		name := strings.ReplaceAll(q.job.Query.Source, ":", "-") + q.job.Extension
+		name := strings.ReplaceAll(cmp.Or(q.job.Query.Source, "query"), ":", "-") + q.job.Extension
 		h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
 	}
 }

@@ -1,5 +1,5 @@
 // Package ask answers queries. It finds out how to read a source, continues it with the operators of package
-// question, runs that once, and sorts and encodes the rows. It writes nothing to the log.
+// question or with a SELECT, runs that once, and sorts and encodes the rows. It writes nothing to the log.
 //
 //	plan, err := ask.Topic(ctx, ask.Query{Source: "clicks", By: []string{"path"}}, env)
 //	summary, err := plan.Run(ctx, ask.NewWriter(os.Stdout, "csv", false, nil))
@@ -10,6 +10,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -76,11 +77,19 @@ type Summary struct {
 //  1. A value that does not fit its column fails its row; it is not rounded or cut.
 //  2. Such rows join the sample, and the query starts again, unless a part of the answer is already out.
 //  3. What a sample cannot show, such as the type of a column without values, is named in a note.
+//
+// The plan of a SELECT has no source itself. It has a plan for each of its inputs, and one graph with the steps of all.
 type Plan struct {
 	q        Query
 	env      Env
 	settings question.Settings
 
+	sql       *Statement // nil for a query by parameters
+	selection *selection // nil unless this is the plan of sql as a whole
+	several   bool       // this is one of several inputs of sql
+
+	name     string        // of the source's node, or of the component
+	file     []byte        // the pipeline file with the component
 	source   *infer.Source // as guessed; nil for a component of a pipeline file
 	topic    *topicInput   // nil unless source is a topic
 	pipe     string        // see ReadFrom
@@ -88,7 +97,10 @@ type Plan struct {
 	nullable []string      // the columns of a sink that rows were found to lack
 
 	// These are set by build.
-	declared *infer.Source // source with the query's types, and the parts of records
+	declared *infer.Source                 // source with the query's types, and the parts of records
+	decoded  *infer.Source                 // declared as the graph has it
+	versions []version                     // nil unless the source is a sink
+	rowsOf   func(dsl.Edge) question.Input // returns what the graph does not know of the source's rows
 	chain    *question.Chain
 	graph    *dsl.Graph
 	times    *timeWatch
@@ -99,8 +111,17 @@ type Plan struct {
 
 func newPlan(q Query, env Env) (*Plan, error) {
 	env.Logger = cmp.Or(env.Logger, slog.New(slog.DiscardHandler))
+	if !env.Follow && env.Cluster != nil {
+		env.Cluster = client.FailUnreadable(env.Cluster)
+	}
 	settings, err := q.Parse(time.Now())
-	return &Plan{q: q, env: env, settings: settings}, err
+	return &Plan{q: q, env: env, settings: settings, name: sourceName}, err
+}
+
+func (p *Plan) setZone(name string) (err error) {
+	p.q.Zone = name
+	p.settings, err = p.q.Parse(time.Now())
+	return err
 }
 
 // Files plans a query of a file, a pattern or an S3 URL.
@@ -109,9 +130,14 @@ func Files(ctx context.Context, q Query, env Env) (*Plan, error) {
 	if err = cmp.Or(err, onlyForTopics(q)); err != nil {
 		return nil, err
 	}
-	return p, p.guess(func(thorough bool) (*infer.Source, error) {
+	return p, p.openFiles(ctx)
+}
+
+func (p *Plan) openFiles(ctx context.Context) error {
+	q := p.q
+	return p.guess(func(thorough bool) (*infer.Source, error) {
 		s, err := infer.FilesForQuery(ctx, connectors.Env{Logger: p.env.Logger}, q.Source, thorough)
-		onlyHead := !q.Groups() && q.Order == nil && q.Where+q.From+q.To == "" && p.settings.Limit <= infer.QueryRecords
+		onlyHead := p.sql == nil && !q.Groups() && q.Order == nil && q.Where+q.From+q.To == "" && p.settings.Limit <= infer.QueryRecords
 		if err != nil || onlyHead && !thorough {
 			return s, err
 		}
@@ -129,9 +155,13 @@ func onlyForTopics(q Query) error {
 	return nil
 }
 
-// ReadFrom makes a plan of Files read a pipe, whose beginning the file holds.
-func (p *Plan) ReadFrom(pipe string) error {
-	p.pipe = pipe
+// ReadFrom makes the plan read a pipe in place of a file that holds its beginning.
+func (p *Plan) ReadFrom(pipe, file string) error {
+	for _, in := range p.inputs() {
+		if in.q.Source == file {
+			in.pipe = pipe
+		}
+	}
 	return p.build()
 }
 
@@ -147,6 +177,23 @@ func (p *Plan) spell(name, value string) string {
 		return "--" + name
 	}
 	return "--" + name + " " + shell.Quote(value)
+}
+
+// spellTypes returns the parameter schema for some of the source's columns, each as NAME: TYPE.
+func (p *Plan) spellTypes(types ...string) string {
+	prefix := ""
+	if p.several {
+		prefix = p.name + "."
+	}
+	return p.spell("schema", prefix+strings.Join(types, ", "+prefix))
+}
+
+// inputs returns the plans that read a source.
+func (p *Plan) inputs() []*Plan {
+	if p.selection != nil {
+		return p.selection.inputs
+	}
+	return []*Plan{p}
 }
 
 func (p *Plan) notef(format string, args ...any) {

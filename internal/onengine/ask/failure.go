@@ -47,16 +47,44 @@ func (e errorRow) text(column string) string {
 	return values.ValueStr(int(e.row))
 }
 
+// takeErrors gives each error row to the plan that has its node.
+func (r *run) takeErrors(b *columnar.Batch) error {
+	rows := map[*run][]int32{}
+	for row := range b.Selected() {
+		owner := r.ownerOf(errorRow{b, row}.text("node"))
+		rows[owner] = append(rows[owner], row)
+	}
+	for _, in := range r.readers {
+		if err := in.failed(b, rows[in]); err != nil {
+			return err
+		}
+	}
+	return r.failed(b, rows[r])
+}
+
+func (r *run) ownerOf(node string) *run {
+	if r.selection == nil || slices.ContainsFunc(r.graph.Nodes, func(n *dsl.Node) bool { return n.Name == node && n.PartOf == r.name }) {
+		return r
+	}
+	component, _, _ := strings.Cut(node, ".")
+	for _, in := range r.readers {
+		if !in.several || in.name == component || strings.HasPrefix(node, in.stepPrefix()) {
+			return in
+		}
+	}
+	return r
+}
+
 // failed handles error rows: it corrects the guess, skips them, or ends the query.
-func (r *run) failed(b *columnar.Batch) error {
+func (r *run) failed(b *columnar.Batch, rows []int32) error {
 	var first errorRow
 	var misfits [][]byte
-	for row := range b.Selected() {
+	for _, row := range rows {
 		e := errorRow{b, row}
 		if r.last != nil && !e.precedes(*r.last) {
 			continue
 		}
-		if r.q.Records && e.isTombstone() {
+		if r.q.Records && r.isTombstone(e) {
 			r.tombstones++
 			continue
 		}
@@ -67,7 +95,7 @@ func (r *run) failed(b *columnar.Batch) error {
 		if first.batch == nil {
 			first = e
 		}
-		if r.source != nil && r.refits > 0 && e.text("node") == sourceName && e.text("raw") != "" {
+		if r.source != nil && r.refits > 0 && e.text("node") == r.name && e.text("raw") != "" {
 			misfits = append(misfits, []byte(e.text("raw")))
 		}
 	}
@@ -77,8 +105,8 @@ func (r *run) failed(b *columnar.Batch) error {
 	var changed []string
 	if misfits != nil {
 		r.refits--
-		r.next, changed = r.refit(misfits)
-		if r.next != nil && r.pipe == "" && r.out.Discard() {
+		r.next, changed = r.refit(r.whole, misfits)
+		if r.next != nil && !r.whole.readsPipe() && r.out.Discard() {
 			if changed != nil {
 				r.next.notef("the guess is changed to %s, because of %s", strings.Join(changed, ", "), r.describe(first))
 			}
@@ -94,13 +122,17 @@ func (r *run) failed(b *columnar.Batch) error {
 	return nil
 }
 
+func (p *Plan) readsPipe() bool {
+	return slices.ContainsFunc(p.inputs(), func(in *Plan) bool { return in.pipe != "" })
+}
+
 func (e errorRow) precedes(p position) bool {
 	offset, _ := strconv.ParseInt(e.text("offset"), 10, 64)
 	return e.text("split") == p.split && offset <= p.offset
 }
 
-func (e errorRow) isTombstone() bool {
-	return e.text("node") == sourceName && e.text("raw") == "" && strings.Contains(e.text("cause"), "tombstone")
+func (r *run) isTombstone(e errorRow) bool {
+	return e.text("node") == r.name && e.text("raw") == "" && strings.Contains(e.text("cause"), "tombstone")
 }
 
 // describe returns where and why a row has failed.
@@ -118,15 +150,15 @@ func (r *run) describe(e errorRow) string {
 			}
 		}
 		parts = append(parts, split+", "+unit+" "+e.text("offset"))
-	} else if row := e.text("row"); row != "" {
+	} else if row := e.text("row"); row != "" && r.selection == nil { // between the parts of a SELECT, columns have generated names
 		if row = hiddenKey.ReplaceAllString(row, ""); utf8.RuneCountInString(row) > shownRunes {
 			row = fmt.Sprintf("%.*s…", shownRunes, row)
 		}
 		parts = append(parts, "the row "+row)
 	}
-	if step, ours := strings.CutPrefix(e.text("node"), stepPrefix); ours {
+	if step, ours := strings.CutPrefix(e.text("node"), r.stepPrefix()); ours {
 		parts = append(parts, cmp.Or(parameters[step], step))
-	} else if r.source == nil {
+	} else if r.file != nil {
 		parts = append(parts, step)
 	}
 	cause := e.text("cause")
@@ -138,20 +170,22 @@ func (r *run) describe(e errorRow) string {
 
 // remedy returns what to do about a row. changed lists types that would fit it.
 func (r *run) remedy(e errorRow, changed []string) string {
-	step, ours := strings.CutPrefix(e.text("node"), stepPrefix)
+	step, ours := strings.CutPrefix(e.text("node"), r.stepPrefix())
 	switch {
 	case changed != nil:
-		return "ask again with " + r.spell("schema", strings.Join(changed, ", "))
+		return "ask again with " + r.spellTypes(changed...)
+	case r.selection != nil:
+		return "guard the expression with CASE or TRY_CAST"
 	case ours && step != question.FieldsStep:
 		return "put the expression in try(…) to get null"
 	case r.source == nil:
 		return "correct " + r.q.Source
-	case e.isTombstone():
+	case r.isTombstone(e):
 		return "leave out tombstones with " + r.spell("records", "")
 	case r.sink() != nil:
 		return startOver
 	case step == question.FieldsStep:
-		return "set its type with " + r.spell("schema", "NAME: string")
+		return "set its type with " + r.spellTypes("NAME: string")
 	}
 	for _, c := range r.declared.Columns {
 		if cause := e.text("cause"); strings.Contains(cause, "field "+c.Name()+": ") || strings.Contains(cause, "column "+c.Name()+": ") {
@@ -159,7 +193,7 @@ func (r *run) remedy(e errorRow, changed []string) string {
 			if r.source.Format == "json" {
 				anyValue = "json"
 			}
-			return "set the type with " + r.spell("schema", c.Name()+": "+anyValue) + " and convert the values"
+			return "set the type with " + r.spellTypes(c.Name()+": "+anyValue) + " and convert the values"
 		}
 	}
 	return "correct the input"

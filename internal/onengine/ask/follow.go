@@ -37,6 +37,23 @@ type following struct {
 // shownRow is a row as a rowEncoder writes it.
 type shownRow struct{ key, values []byte }
 
+// prepareToFollow plans a SELECT again if out cannot apply its order and limit, or gets its changes.
+func (p *Plan) prepareToFollow(out Writer) error {
+	_, redraws := out.(Screen)
+	s, table := p.selection, p.chain.Table != nil
+	switch {
+	case s == nil, table && redraws, !table && len(s.result.Order) == 0:
+		return nil
+	case s.result.Limit >= 0 || s.result.Offset > 0:
+		s.nested = true
+	case len(s.result.Order) > 0:
+		return p.sql.errorAt(p.sql.tree.Query.OrderAt, question.Errorf(BadQuery,
+			"rows and changes that keep coming cannot be sorted; add a LIMIT, or leave out ORDER BY or --follow"))
+	}
+	s.changes = !redraws
+	return p.build()
+}
+
 // follow prepares a query that does not end, and returns the columns that it writes.
 func (r *run) follow() (*columnar.Schema, error) {
 	screen, redraws := r.out.(Screen)
@@ -54,7 +71,11 @@ func (r *run) follow() (*columnar.Schema, error) {
 	change := columnar.Column{Name: connectors.ChangeColumn, Type: columnar.Type{Kind: columnar.String}}
 	schema, err := columnar.NewSchema(append([]columnar.Column{change}, r.Schema().Columns...)...)
 	if err != nil {
-		return nil, question.Invalid("follow", "it adds the column change, which the rows have already; rename theirs with --select")
+		rename := "--select"
+		if r.sql != nil {
+			rename = "AS"
+		}
+		return nil, question.Invalid("follow", "it adds the column change, which the rows have already; rename theirs with %s", rename)
 	}
 	r.follows = &following{run: r, schema: schema, changes: columnar.NewBuffer(change.Type, 0)}
 	return schema, nil
@@ -99,8 +120,9 @@ func (f *following) writeChanges(b *columnar.Batch) error {
 }
 
 func (f *following) redraw() error {
-	total := min(int64(len(f.rows)), f.run.settings.Limit)
-	room := min(int(total), f.screen.Height())
+	skip := min(f.run.skip, int64(len(f.rows)))
+	total := min(int64(len(f.rows))-skip, f.run.settings.Limit)
+	room := int(skip) + min(int(total), f.screen.Height())
 	var best []*shownRow
 	for _, row := range f.rows {
 		if at, _ := slices.BinarySearchFunc(best, row, func(a, b *shownRow) int { return bytes.Compare(a.key, b.key) }); at < room {
@@ -108,7 +130,7 @@ func (f *following) redraw() error {
 		}
 	}
 	out := newRowDecoder(f.run.Schema(), f.screen.Write)
-	for _, row := range best {
+	for _, row := range best[skip:] {
 		if err := out.add(row.values); err != nil {
 			return err
 		}

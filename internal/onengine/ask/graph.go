@@ -13,14 +13,18 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// sourceName is the name of a guessed source. stepPrefix keeps a query's operators apart from a file's.
-const (
-	sourceName = "rows"
-	stepPrefix = "query:"
-)
+// sourceName is the name of a guessed source, except in SQL.
+const sourceName = "rows"
 
 // build plans the query for its present guess. Only the source's declaration is YAML, and it sees no variable.
 func (p *Plan) build() error {
+	switch {
+	case p.selection != nil:
+		return p.buildSelect()
+	case p.file != nil:
+		p.times = newTimeWatch()
+		return p.parse(p.q.Source, p.file, dsl.Catalog{})
+	}
 	s, err := p.source.WithTypes(p.settings.Types)
 	if err != nil {
 		return question.Invalid("schema", "%v", err)
@@ -55,7 +59,9 @@ func (p *Plan) parseSource(s *infer.Source, in question.Input) error {
 		return &untimed
 	}
 	parse := func(s *infer.Source) error {
-		return p.parse("the source", p.declaration(s), dsl.Catalog{Getenv: s.Getenv}, sourceName, func(dsl.Edge) question.Input { return in })
+		p.decoded = s
+		p.rowsOf = func(dsl.Edge) question.Input { return in }
+		return p.parse("the source", p.declaration(p.entry(s)), dsl.Catalog{Getenv: s.Getenv})
 	}
 	if p.sink() == nil {
 		return parse(read())
@@ -65,11 +71,8 @@ func (p *Plan) parseSource(s *infer.Source, in question.Input) error {
 		return err
 	}
 	p.planLacking(s, versions, &in)
-	if err := parse(loosened(read(), p.mayLack)); err != nil {
-		return err
-	}
-	readByVersion(sourceOf(p.graph).Source, versions, p.topic.byRecordKey && !p.q.Records)
-	return nil
+	p.versions = versions
+	return parse(loosened(read(), p.mayLack))
 }
 
 // addFields adds those fields of a log's lines that the query needs, since each costs a regular expression.
@@ -85,43 +88,78 @@ func (p *Plan) addFields(s *infer.Source, in *question.Input) {
 }
 
 // names reports whether the query may show or use a column.
-func (p *Plan) names(column string) bool { return p.q.ShowsAll() || p.q.Mentions(column) }
+func (p *Plan) names(column string) bool { return p.showsAll() || p.mentions(column) }
 
-// parse sets graph and chain. describe returns what the graph does not know of the component's rows.
-func (p *Plan) parse(name string, text []byte, catalog dsl.Catalog, component string, describe func(dsl.Edge) question.Input) (err error) {
-	then := func(from dsl.Edge, table *operators.Table, eventTime bool) (nodes []*dsl.Node, err error) {
-		in := describe(from)
-		in.Schema = from.Schema()
-		in.Table = table
-		in.EventTime = eventTime
-		if p.q.From != "" || p.q.To != "" {
-			in.Watch = p.times.observe
-		}
-		if p.chain, err = question.Plan(p.q, p.settings, in); err != nil {
-			return nil, err
-		}
-		if t := p.chain.Table; t != nil && t.Key == nil {
-			return nil, question.Errorf(BadQuery, "%s is a table without a key, whose rows cannot be listed; group them with %s", component, p.spell("by", "COLUMNS"))
-		}
-		for _, s := range p.chain.Steps {
-			nodes = append(nodes, &dsl.Node{Name: stepPrefix + s.Name, Verb: s.Verb, Config: s.Config, Op: s.Plan})
-		}
-		return nodes, nil
+// showsAll reports whether the query may use columns without naming them.
+func (p *Plan) showsAll() bool {
+	if p.sql != nil {
+		return p.sql.star
 	}
-	if p.graph, err = dsl.ParseUpTo(name, text, catalog, dsl.UpTo{From: component, Source: p.configure, Then: then}); err != nil {
+	return p.q.ShowsAll()
+}
+
+func (p *Plan) mentions(column string) bool {
+	return p.q.Mentions(column) || p.sql != nil && p.sql.mentions(column)
+}
+
+// parse sets graph and chain.
+func (p *Plan) parse(name string, text []byte, catalog dsl.Catalog) (err error) {
+	if p.graph, err = dsl.ParseUpTo(name, text, catalog, dsl.UpTo{From: p.name, Source: p.configure, Then: p.planSteps}); err != nil {
 		return err
 	}
-	for _, n := range p.graph.Nodes {
-		if n.Kind == dsl.Source && p.env.Follow && p.pipe != "" {
-			n.Source.Bounded = false // it ends with the pipe, but results must not wait for that
+	p.adapt(p.graph)
+	return nil
+}
+
+// planSteps sets chain, and returns its operators.
+func (p *Plan) planSteps(from dsl.Edge, table *operators.Table, eventTime bool) (nodes []*dsl.Node, err error) {
+	in := p.rowsOf(from)
+	in.Schema = from.Schema()
+	in.Table = table
+	in.EventTime = eventTime
+	if p.q.From != "" || p.q.To != "" {
+		in.Watch = p.times.observe
+	}
+	plan := question.Plan
+	if p.sql != nil {
+		plan = question.PlanRows
+		if !p.sql.star { // nothing shows them, and one can be the table's key
+			in.Hidden = nil
 		}
 	}
-	o := &p.graph.Options
+	if p.chain, err = plan(p.q, p.settings, in); err != nil {
+		return nil, err
+	}
+	if t := p.chain.Table; t != nil && t.Key == nil {
+		return nil, question.Errorf(BadQuery, "%s is a table without a key, whose rows cannot be listed; group them with %s", p.name, p.spell("by", "COLUMNS"))
+	}
+	for _, s := range p.chain.Steps {
+		nodes = append(nodes, &dsl.Node{Name: p.stepPrefix() + s.Name, Verb: s.Verb, Config: s.Config, Op: s.Plan})
+	}
+	return nodes, nil
+}
+
+// stepPrefix keeps the operators of chain apart from a file's, and from those of other inputs.
+func (p *Plan) stepPrefix() string {
+	if p.several {
+		return "query:" + p.name + ":"
+	}
+	return "query:"
+}
+
+// adapt makes those changes to a graph with the plan's source that a pipeline file cannot express.
+func (p *Plan) adapt(g *dsl.Graph) {
+	if p.env.Follow && p.pipe != "" {
+		p.sourceIn(g).Bounded = false // it ends with the pipe, but results must not wait for that
+	}
+	if p.versions != nil {
+		readByVersion(p.sourceIn(g), p.versions, p.topic.byRecordKey && !p.q.Records)
+	}
+	o := &g.Options
 	o.StateMemory = cmp.Or(p.env.StateMemory, o.StateMemory)
 	if p.env.Follow {
 		o.EpochMin = o.EpochMax // nobody reads faster
 	}
-	return nil
 }
 
 // configure makes a source end with what it holds now, unless the query follows it.
@@ -144,7 +182,7 @@ func (p *Plan) configure(n *dsl.Node) error {
 		for _, c := range p.guessedColumns() {
 			guessed = append(guessed, c.Name())
 		}
-		codec.MarkGuessed(n.Format.Config, guessed, p.q.ShowsAll())
+		codec.MarkGuessed(n.Format.Config, guessed, p.showsAll())
 	}
 	return nil
 }
@@ -156,21 +194,24 @@ func Component(q Query, text []byte, name string, env Env) (*Plan, error) {
 	if err = cmp.Or(err, onlyForTopics(q)); err != nil {
 		return nil, err
 	}
-	if q.Schema != nil {
-		return nil, question.Invalid("schema", "%s declares its columns; change them there", q.Source)
+	return p, p.openComponent(text, name)
+}
+
+func (p *Plan) openComponent(text []byte, name string) error {
+	if p.q.Schema != nil {
+		return question.Invalid("schema", "%s declares its columns; change them there", p.q.Source)
 	}
-	p.times = newTimeWatch()
-	carried := carriedTime(q.Source, text, name)
-	err = p.parse(q.Source, text, dsl.Catalog{}, name, func(from dsl.Edge) question.Input {
+	p.file, p.name = append([]byte{}, text...), name
+	carried := carriedTime(p.q.Source, text, name)
+	p.rowsOf = func(from dsl.Edge) question.Input {
 		in := describeComponent(from)
 		in.Time = cmp.Or(carried, in.Time)
 		return in
-	})
-	if err == nil && q.Zone == "" && p.graph.Zone.String() != "UTC" {
-		q.Zone = p.graph.Zone.String()
-		return Component(q, text, name, env)
 	}
-	return p, err
+	if err := p.build(); err != nil || p.q.Zone != "" || p.graph.Zone.String() == "UTC" {
+		return err
+	}
+	return cmp.Or(p.setZone(p.graph.Zone.String()), p.build())
 }
 
 // carriedTime returns the column that would date a sink of a component, or "" if that would be a guess.

@@ -28,7 +28,7 @@ func (p *Plan) guess(sample func(thorough bool) (*infer.Source, error)) (err err
 			continue
 		}
 		if rare {
-			fault.Message += "; if only rows outside the sample have it, add " + p.spell("schema", "NAME: TYPE")
+			fault.Message += "; if only rows outside the sample have it, add " + p.spellTypes("NAME: TYPE")
 		} else if fault != nil && !unknown {
 			fault.Message += p.whyGuessed(fault)
 		}
@@ -39,13 +39,13 @@ func (p *Plan) guess(sample func(thorough bool) (*infer.Source, error)) (err err
 // whyGuessed returns the note that may explain an error, such as the value that has made a column text, or "".
 func (p *Plan) whyGuessed(fault *Error) string {
 	if p.source.Whole && p.source.Rows == 0 && p.source.Guessed() {
-		return "; the source has no rows, so all its columns are text unless set with " + p.spell("schema", "NAME: TYPE")
+		return "; the source has no rows, so all its columns are text unless set with " + p.spellTypes("NAME: TYPE")
 	}
 	for _, note := range p.source.Notes {
 		for _, c := range p.source.Columns {
 			fact, _, _ := strings.Cut(note, "; ")
 			if strings.HasPrefix(note, c.Name()+" ") && (Query{Where: fault.Text}).Mentions(c.Name()) {
-				return fmt.Sprintf("; %s; to leave out such rows, add %s and %s", fact, p.spell("schema", c.Name()+": TYPE"), p.spell("skip-errors", ""))
+				return fmt.Sprintf("; %s; to leave out such rows, add %s and %s", fact, p.spellTypes(c.Name()+": TYPE"), p.spell("skip-errors", ""))
 			}
 		}
 		if fault.Param == "time" && strings.Contains(note, "event_time.expr") {
@@ -75,16 +75,16 @@ func (p *Plan) valueless() (names []string) {
 		return nil
 	}
 	for _, c := range p.guessedColumns() {
-		if len(c.Values) == 0 && c.Type.Kind == columnar.String && p.q.Mentions(c.Name()) {
+		if len(c.Values) == 0 && c.Type.Kind == columnar.String && p.mentions(c.Name()) {
 			names = append(names, c.Name())
 		}
 	}
 	return names
 }
 
-// refit returns the plan for a guess that also fits some rows, and the columns whose types differ in it.
+// refit returns the whole plan for a guess that also fits some rows, and the columns whose types differ in it.
 // It returns nil if there is no better guess, or the query does not work with that.
-func (p *Plan) refit(misfits [][]byte) (_ *Plan, changed []string) {
+func (p *Plan) refit(whole *Plan, misfits [][]byte) (_ *Plan, changed []string) {
 	next := *p
 	if next.source = p.source.Refit(misfits); next.source == nil || next.build() != nil || next.declared.YAML() == p.declared.YAML() {
 		return nil, nil
@@ -103,5 +103,8 @@ func (p *Plan) refit(misfits [][]byte) (_ *Plan, changed []string) {
 	if p.chain.Timed && next.chain.TimeColumn != p.chain.TimeColumn && p.chain.TimeColumn != "" { // that would be another question
 		return nil, nil
 	}
-	return &next, changed
+	if whole = whole.with(&next); whole.selection != nil && whole.build() != nil {
+		return nil, nil
+	}
+	return whole, changed
 }

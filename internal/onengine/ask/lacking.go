@@ -3,7 +3,6 @@ package ask
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/onengine/infer"
@@ -81,7 +80,7 @@ func (l *lacking) narrowing(columns []*lackingColumn) *question.Narrowing {
 }
 
 // namesObjectOf reports whether the query may use the object that has a column as its member.
-func (p *Plan) namesObjectOf(c *infer.Column) bool { return len(c.Path) > 1 && p.q.Mentions(c.Path[0]) }
+func (p *Plan) namesObjectOf(c *infer.Column) bool { return len(c.Path) > 1 && p.mentions(c.Path[0]) }
 
 // keep counts the rows of b, and appends to sel those that fit the types.
 func (l *lacking) keep(columns []*lackingColumn, b *columnar.Batch, sel []int32) []int32 {
@@ -151,6 +150,15 @@ func (l *lacking) versionsOf(b *columnar.Batch) func(row int32) *version {
 // checkLacking names the columns that rows have lacked so far. If their types rule that out, it returns errRefit
 // unless a part of the answer is already out.
 func (r *run) checkLacking() error {
+	for _, in := range r.readers {
+		if err := in.checkOwnLacking(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *run) checkOwnLacking() error {
 	if r.lacking == nil {
 		return nil
 	}
@@ -173,13 +181,14 @@ func (r *run) checkLacking() error {
 	if changed == nil {
 		return nil
 	}
-	if err := next.build(); err != nil {
+	whole := r.whole.with(&next)
+	if err := whole.build(); err != nil {
 		return err
 	}
 	if !r.out.Discard() {
-		return question.Errorf(BadRow, "older records of %s lack values; ask again with %s", r.q.Source, r.spell("schema", strings.Join(changed, ", ")))
+		return question.Errorf(BadRow, "older records of %s lack values; ask again with %s", r.q.Source, r.spellTypes(changed...))
 	}
-	r.next = &next
+	r.next = whole
 	return errRefit
 }
 

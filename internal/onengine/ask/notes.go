@@ -15,6 +15,9 @@ import (
 func (r *run) note(text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.several {
+		text += " (in " + r.q.Source + ")"
+	}
 	if text = r.graph.Hide(text); slices.Contains(r.summary.Notes, text) {
 		return
 	}
@@ -35,12 +38,12 @@ func (p *Plan) guessNotes() (notes []string) {
 		}
 	}
 	if p.env.Flags && slices.ContainsFunc(notes, sourceOption.MatchString) {
-		notes = append(notes, "to change such an option, edit the output of --as-pipeline, and query that file with --node "+sourceName)
+		notes = append(notes, "to change such an option, edit the output of --as-pipeline, and query that file with --node "+p.name)
 	}
 	for _, name := range p.valueless() {
-		notes = append(notes, fmt.Sprintf("the sample has no value of %s, so it is read as text; if it holds numbers, add %s", name, p.spell("schema", name+": float64")))
+		notes = append(notes, fmt.Sprintf("the sample has no value of %s, so it is read as text; if it holds numbers, add %s", name, p.spellTypes(name+": float64")))
 	}
-	if p.source.Format == "csv" && p.q.ShowsAll() && strings.ContainsAny(p.source.Path, "*?[") {
+	if p.source.Format == "csv" && p.showsAll() && strings.ContainsAny(p.source.Path, "*?[") {
 		notes = append(notes, "the columns are those of the first file")
 	}
 	return notes
@@ -79,8 +82,8 @@ func (p *Plan) reword(note string) string {
 		" in event_time.expr", " with "+expression,
 		" in event_time", " with "+expression,
 		"set zone", "add "+p.spell("zone", "ZONE"),
-		"declare it string", "add "+p.spell("schema", "NAME: string"),
-		"declare it, as in decimal(2)", "add "+p.spell("schema", "NAME: decimal(2)"),
+		"declare it string", "add "+p.spellTypes("NAME: string"),
+		"declare it, as in decimal(2)", "add "+p.spellTypes("NAME: decimal(2)"),
 		"add it to the format's nulls and declare a number", "try(float(…)) gives the numbers, and null for the rest",
 		"; rename column1 and the others", ", so they are column1, column2 and so on",
 	).Replace(timeSetting.ReplaceAllLiteralString(note, "choose the date with "+column))

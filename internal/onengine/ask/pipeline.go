@@ -16,23 +16,46 @@ import (
 
 var notInName = regexp.MustCompile(`[^a-z0-9]+`)
 
-// Pipeline returns a pipeline file that computes the same rows, or "" for a plan of Component.
-func (p *Plan) Pipeline() string {
-	if p.source == nil {
-		return ""
+// Pipeline returns a pipeline file that computes the same rows. It is not for a plan that reads a pipeline file.
+// It fails for a SELECT that no pipeline can have.
+func (p *Plan) Pipeline() (string, error) {
+	if p.selection != nil {
+		return p.selectPipeline()
 	}
-	w := pipelineWriter{Plan: p, last: sourceName, windows: p.q.Window != "" && p.declared.Key == nil}
+	w := pipelineWriter{Plan: p, last: p.name, windows: p.q.Window != "" && p.declared.Key == nil}
 	for _, s := range p.chain.Steps {
 		w.step(s)
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Choose a name before the first run. Files with the same name share their state.\npipeline: %s\n", w.name())
+	p.writeHead(&b, w.pipelineName())
+	p.writeDifferences(&b)
+	fmt.Fprintf(&b, "\nsources:\n  %s:\n%s", p.name, infer.Indent(w.sourceText(), 4))
+	if w.operators.Len() > 0 {
+		b.WriteString("\noperators:\n" + w.operators.String())
+	}
+	b.WriteString("\nsinks:\n")
+	if p.q.Order != nil || p.q.Limit != "" && p.settings.Limit > 0 {
+		b.WriteString("  # A pipeline has no final order or limit. Apply them when you query its sink, or see: millrace list top\n")
+	}
+	return b.String() + sinkText(w.last), nil
+}
+
+func sinkText(from string) string {
+	return "  answer:\n    from: " + from + "\n    stdout: {} # or topic: NAME, which queries and charts can read\n"
+}
+
+func (p *Plan) writeHead(b *strings.Builder, name string) {
+	fmt.Fprintf(b, "# Choose a name before the first run. Files with the same name share their state.\npipeline: %s\n", name)
 	if p.settings.Zone.String() != "UTC" {
-		fmt.Fprintf(&b, "zone: %s\n", infer.Scalar(p.q.Zone))
+		fmt.Fprintf(b, "zone: %s\n", infer.Scalar(p.q.Zone))
 	}
 	if p.q.SkipErrors {
 		b.WriteString("on_error: drop\n")
 	}
+}
+
+// writeDifferences names the records of a sink that only a query can leave out or decode.
+func (p *Plan) writeDifferences(b *strings.Builder) {
 	if sink := p.sink(); sink != nil && sink.Since != nil {
 		b.WriteString("# Unlike the query, this also reads what the sink wrote before it changed. Set start to the time of that change.\n")
 	}
@@ -45,16 +68,6 @@ func (p *Plan) Pipeline() string {
 	if t := p.topic; t != nil && t.versions != nil {
 		b.WriteString("# Unlike the query, this reads older records with the sink's present columns and format, which they may not fit.\n")
 	}
-	fmt.Fprintf(&b, "\nsources:\n  %s:\n%s", sourceName, infer.Indent(w.sourceText(), 4))
-	if w.operators.Len() > 0 {
-		b.WriteString("\noperators:\n" + w.operators.String())
-	}
-	b.WriteString("\nsinks:\n")
-	if p.q.Order != nil || p.q.Limit != "" && p.settings.Limit > 0 {
-		b.WriteString("  # A pipeline has no final order or limit. Apply them when you query its sink, or see: millrace list top\n")
-	}
-	fmt.Fprintf(&b, "  answer:\n    from: %s\n    stdout: {} # or topic: NAME, which queries and charts can read\n", w.last)
-	return b.String()
 }
 
 // pipelineWriter writes the steps of a chain as YAML.
@@ -66,14 +79,18 @@ type pipelineWriter struct {
 	timed     bool   // an aggregate depends on the order of rows
 }
 
-// name differs between questions, or one would continue from the other's state.
-func (w *pipelineWriter) name() string {
+func (w *pipelineWriter) pipelineName() string {
 	source := cmp.Or(w.pipe, w.q.Source)
 	name := filepath.Base(source)
 	if w.topic == nil {
 		name, _, _ = strings.Cut(name, ".")
 	}
-	sum := sha256.Sum256(fmt.Appendln(nil, source, w.q.Schema, w.q.Time, w.q.Zone, w.q.Records, w.operators.String()))
+	return withChecksum(name, source, w.q.Schema, w.q.Time, w.q.Zone, w.q.Records, w.operators.String())
+}
+
+// withChecksum returns a pipeline's name. It differs between questions, or one would continue from the other's state.
+func withChecksum(name string, parts ...any) string {
+	sum := sha256.Sum256(fmt.Appendln(nil, parts...))
 	return strings.TrimLeft(fmt.Sprintf("%.80s_query_%x", notInName.ReplaceAllString(strings.ToLower(name), "_"), sum[:3]), "_")
 }
 
@@ -122,7 +139,7 @@ func (w *pipelineWriter) step(s question.Step) {
 }
 
 func (w *pipelineWriter) operator(name, text string) {
-	fmt.Fprintf(&w.operators, "  %s:\n    from: %s\n%s", name, w.last, infer.Indent(text, 4))
+	fmt.Fprintf(&w.operators, "  %s:\n    from: %s\n%s", infer.Key(name), w.last, infer.Indent(text, 4))
 	w.last = name
 }
 

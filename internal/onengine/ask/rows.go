@@ -42,13 +42,13 @@ func (e *rowEncoder) begin(b *columnar.Batch) {
 	}
 }
 
-// appendKey sorts nulls last in both directions. No value's encoding is a prefix of another's, so inverting
+// appendKey relies on null having the least encoding. No value's encoding is a prefix of another's, so inverting
 // its bits reverses the order.
 func (e *rowEncoder) appendKey(dst []byte, i int) []byte {
 	for term, t := range e.order {
 		key, at := e.keys[term].Key(e.rows[i]), len(dst)
 		dst = append(dst, key...)
-		if t.Descending || key[0] == 0 {
+		if null := key[0] == 0; null && !t.NullsFirst || !null && t.Descending {
 			for ; at < len(dst); at++ {
 				dst[at] = ^dst[at]
 			}

@@ -10,7 +10,6 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/onengine/pipeview"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -23,9 +22,18 @@ var (
 	errRefit  = errors.New("the guess has changed")
 )
 
-// run is one attempt at an answer.
+// run is an attempt as one plan sees it: that of the whole query, or that of an input.
 type run struct {
 	*Plan
+	*attempt
+}
+
+// attempt is one attempt at an answer.
+type attempt struct {
+	whole   *Plan
+	readers []*run // one for each of its inputs
+
+	skip    int64 // the rows that are still to be left out, for an OFFSET
 	out     Writer
 	sorter  *sorter    // nil if rows go out as they come
 	follows *following // nil unless the query follows a table
@@ -43,22 +51,43 @@ type run struct {
 
 // Run writes the answer to out. A query that follows returns nil once ctx ends.
 func (p *Plan) Run(ctx context.Context, out Writer) (Summary, error) {
-	ctx, stop := p.watchPartitions(ctx)
-	defer stop()
+	if p.env.Follow {
+		if err := p.prepareToFollow(out); err != nil {
+			return Summary{}, err
+		}
+	}
+	for _, in := range p.inputs() {
+		var stop func()
+		ctx, stop = in.watchPartitions(ctx)
+		defer stop()
+	}
 	for refits := maxRefits; ; {
-		r := &run{Plan: p, out: out, refits: refits}
+		r := p.newRun(out, refits)
 		err := r.run(ctx)
 		if errors.Is(err, errRefit) {
 			*p, refits = *r.next, r.refits
 			continue
 		}
 		if err == nil && !p.env.Follow && p.settings.Limit > 0 {
-			r.noteTimes(ctx)
-			r.noteRecords()
+			for _, in := range r.readers {
+				in.noteTimes(ctx)
+				in.noteRecords()
+			}
 		}
 		r.summary.Time, r.summary.Key = p.chain.TimeColumn, p.key()
 		return r.summary, p.classify(err)
 	}
+}
+
+func (p *Plan) newRun(out Writer, refits int) *run {
+	a := &attempt{whole: p, out: out, refits: refits}
+	if p.selection != nil {
+		a.skip = p.selection.result.Offset
+	}
+	for _, in := range p.inputs() {
+		a.readers = append(a.readers, &run{in, a})
+	}
+	return &run{p, a}
 }
 
 // noteRecords names the records that the answer lacks, or that it may have counted wrongly.
@@ -98,14 +127,18 @@ func (r *run) run(ctx context.Context) (err error) {
 		if schema, err = r.follow(); err != nil {
 			return err
 		}
-		defer r.watchMarks(ctx)()
-		r.noteRecords()
+		for _, in := range r.readers {
+			defer in.watchMarks(ctx)()
+			in.noteRecords()
+		}
 	} else if r.chain.Order != nil {
-		r.sorter = newSorter(r.chain, r.settings.Limit, r.env)
+		r.sorter = newSorter(r.chain, r.skip+min(r.settings.Limit, question.NoLimit-r.skip), r.env)
 		defer r.sorter.close()
 	}
-	for _, note := range slices.Concat(r.notes, r.guessNotes()) {
-		r.note(note)
+	for _, in := range append([]*run{r}, r.readers...) {
+		for _, note := range slices.Concat(in.notes, in.guessNotes(), in.chain.Notes) {
+			in.note(note)
+		}
 	}
 	if err = r.out.Begin(schema); err == nil && r.settings.Limit > 0 {
 		err = r.read(ctx)
@@ -120,13 +153,9 @@ func (r *run) run(ctx context.Context) (err error) {
 }
 
 func (r *run) read(ctx context.Context) error {
-	services := services{r.env.Registry}
-	if r.topic != nil {
-		services = append(services, r.topicRange())
-	}
-	stats, err := engine.Once(ctx, engine.OnceOptions{Graph: r.graph, Cluster: r.env.Cluster, Services: services, TempDir: r.env.TempDir,
+	stats, err := engine.Once(ctx, engine.OnceOptions{Graph: r.graph, Cluster: r.env.Cluster, Services: services{r.Plan}, TempDir: r.env.TempDir,
 		Logger: Warnings(r.note), Rows: r.take, EndsEarly: r.sorter == nil && r.settings.Limit != question.NoLimit, Progress: r.progress})
-	r.summary.Read = pipeview.RowsRead(stats)
+	r.summary.Read = r.rowsRead(stats)
 	r.noteLosses(stats)
 	if err == nil {
 		return cmp.Or(r.checkRead(r.summary.Read), r.checkLacking())
@@ -134,10 +163,20 @@ func (r *run) read(ctx context.Context) error {
 	return err
 }
 
+// rowsRead leaves out the row from which a SELECT makes its constants.
+func (r *run) rowsRead(stats engine.Stats) (rows int64) {
+	for i, n := range stats.Nodes {
+		if n.Kind == dsl.Source && r.graph.Nodes[i].PartOf == "" {
+			rows += n.In
+		}
+	}
+	return rows
+}
+
 // take receives the rows of the graph's sinks.
 func (r *run) take(sink *dsl.Node, b *columnar.Batch) error {
 	if sink.Name == dsl.ErrorsSink {
-		return r.failed(b)
+		return r.takeErrors(b)
 	}
 	if err := r.checkLacking(); err != nil {
 		return err
@@ -146,7 +185,7 @@ func (r *run) take(sink *dsl.Node, b *columnar.Batch) error {
 	case r.follows != nil:
 		return r.follows.apply(b)
 	case r.sorter != nil:
-		return cmp.Or(r.sorter.add(b), r.checkRows(min(r.sorter.added, r.settings.Limit)))
+		return cmp.Or(r.sorter.add(b), r.checkRows(min(r.sorter.added-r.skip, r.settings.Limit)))
 	}
 	return r.takeUnsorted(b)
 }
@@ -167,19 +206,27 @@ func (r *run) takeUnsorted(b *columnar.Batch) error {
 		return nil
 	}
 	left := r.settings.Limit - r.summary.Rows
+	skip := r.skip
 	err := r.write(b)
 	if !errors.Is(err, errEnough) || b.Pos == nil || b.Pos.From != nil {
 		return err
 	}
-	r.last = &position{b.Pos.Split, b.Pos.Offset[slices.Collect(b.Selected())[left-1]]}
+	r.last = &position{b.Pos.Split, b.Pos.Offset[slices.Collect(b.Selected())[skip+left-1]]}
 	return nil
 }
 
-// write passes on the answer's columns of b, up to the limit.
+// write passes on the answer's columns of b, from the offset up to the limit.
 func (r *run) write(b *columnar.Batch) error {
 	view := columnar.Batch{Schema: r.Schema(), Cols: b.Cols[:len(r.Schema().Columns)], Rows: b.Rows, Sel: b.Sel}
-	if left := r.settings.Limit - r.summary.Rows; int64(b.Len()) > left {
-		view.Sel = slices.Collect(b.Selected())[:left]
+	if r.skip > 0 {
+		skipped := min(r.skip, int64(b.Len()))
+		r.skip -= skipped
+		if view.Sel = slices.Collect(b.Selected())[skipped:]; len(view.Sel) == 0 {
+			return nil
+		}
+	}
+	if left := r.settings.Limit - r.summary.Rows; int64(view.Len()) > left {
+		view.Sel = slices.Collect(view.Selected())[:left]
 	}
 	r.summary.Rows += int64(view.Len())
 	if err := r.checkRows(r.summary.Rows); err != nil {
@@ -209,7 +256,7 @@ func (r *run) progress(stats engine.Stats) error {
 		}
 	}
 	if r.env.Progress != nil {
-		r.env.Progress(pipeview.RowsRead(stats))
+		r.env.Progress(r.rowsRead(stats))
 	}
 	if r.follows != nil && r.follows.screen != nil {
 		return r.follows.redraw()
@@ -217,16 +264,18 @@ func (r *run) progress(stats engine.Stats) error {
 	if r.env.Follow {
 		return r.out.Flush()
 	}
-	return r.checkRead(pipeview.RowsRead(stats))
+	return r.checkRead(r.rowsRead(stats))
 }
 
 // services are those of the query's connectors.
-type services []any
+type services struct{ plan *Plan }
 
 // Extend implements engine.Services.
 func (s services) Extend(env connectors.Env) connectors.Env {
-	for _, service := range s {
-		env = env.WithService(service)
+	for _, in := range s.plan.inputs() {
+		if in.topic != nil && in.name == env.Node {
+			env = env.WithService(in.topicRange())
+		}
 	}
-	return env
+	return env.WithService(s.plan.env.Registry)
 }

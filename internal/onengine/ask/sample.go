@@ -29,7 +29,7 @@ func (p *Plan) guessTopic(ctx context.Context) error {
 		t.from = t.starts
 	}
 	err = p.guess(func(thorough bool) (*infer.Source, error) { return p.sampleTopic(ctx, thorough) })
-	if fault, ok := errors.AsType[*Error](err); ok && t.empty && fault.Rule == "unknown-column" {
+	if fault, ok := errors.AsType[*Error](err); ok && t.empty && p.sql == nil && fault.Rule == "unknown-column" {
 		p.notef("%s has no values, so its columns are unknown", t.name)
 		p.q, t.from = Query{Source: p.q.Source, Zone: p.q.Zone, Select: []string{"record_time"}}, t.ends
 		err = p.build()
@@ -41,6 +41,10 @@ func (p *Plan) guessTopic(ctx context.Context) error {
 	case policyHidden && t.allKeyed && !p.q.Records && p.source.Key == nil && p.settings.Limit > 0:
 		return question.Errorf(Forbidden, "the records of %s have keys, and this user may not see whether the topic is compacted, so that only the last of each key counts; "+
 			"add %s to count every record, or ask an administrator for: millrace acl create --allow User:NAME --operation describe_configs --topic %[1]s", t.name, p.spell("records", ""))
+	case p.sql != nil:
+		if compacted && p.source.Key == nil && !p.mentions("record_key") && p.sql.star {
+			p.notef("%s is compacted; select record_key to see its keys", t.name)
+		}
 	case compacted && p.source.Key == nil && !p.q.Groups() && p.q.Select == nil:
 		p.notef("%s is compacted; %s shows its keys", t.name, p.spell("select", "record_key,*"))
 	}

@@ -78,12 +78,13 @@ func (p *Plan) observeSource(ctx context.Context, read int64) {
 	observe := func(t *topicInput) {
 		probe := *p
 		probe.topic = t
+		probe.sql = nil
 		probe.env.Progress = nil
 		probe.env.Note = nil
 		probe.q = Query{Source: p.q.Source, Time: p.q.Time, Zone: p.q.Zone, Skew: p.q.Skew, From: "0", Where: "false", Select: []string{"1"}, SkipErrors: true}
 		probe.settings.To = time.Time{}
 		if probe.build() == nil {
-			_ = (&run{Plan: &probe, out: NewWriter(io.Discard, "json", false, nil)}).run(ctx)
+			_ = probe.newRun(NewWriter(io.Discard, "json", false, nil), 0).run(ctx)
 			seen := probe.times
 			p.times.include(seen.first, seen.last, seen.lead, seen.lag)
 		}
@@ -101,6 +102,9 @@ func (p *Plan) observeSource(ctx context.Context, read int64) {
 
 // noteTimes explains an empty answer, and warns if seeking may have skipped rows.
 func (r *run) noteTimes(ctx context.Context) {
+	if r.sql != nil && !r.chain.Timed {
+		return
+	}
 	w := r.times
 	seeks := r.topic != nil && !maps.Equal(r.topic.from, r.topic.starts)
 	empty := r.summary.Rows == 0 || r.summary.Read == 0

@@ -40,29 +40,42 @@ type topicInput struct {
 	empty        bool                 // it has nothing to guess columns from
 }
 
-// Topic plans a query of a topic, or of PIPELINE:NAME. It reads no file and no environment variable, whatever q holds.
+// Topic plans a query of a topic, of PIPELINE:NAME, or a SELECT of those. It reads no file and no environment variable,
+// whatever q holds.
 func Topic(ctx context.Context, q Query, env Env) (*Plan, error) {
-	if !env.Follow {
-		env.Cluster = client.FailUnreadable(env.Cluster)
+	if q.SQL != "" {
+		return Select(ctx, q, nil, env)
 	}
 	p, err := newPlan(q, env)
 	if err != nil {
 		return nil, err
 	}
-	p.topic = &topicInput{name: q.Source, client: client.New(env.Cluster, client.Options{Logger: p.env.Logger})}
-	if pipeline, name, ok := strings.Cut(q.Source, ":"); !topicname.Valid(pipeline) || ok && !topicname.Valid(name) {
-		return nil, question.Invalid("source", "%q is neither a topic nor PIPELINE:NAME", q.Source)
-	} else if ok {
-		if err := p.findSink(ctx, pipeline, name); err != nil {
-			return nil, err
-		}
+	if err := p.findTopic(ctx); err != nil {
+		return nil, err
 	}
+	return p, p.openWatched(ctx)
+}
+
+// findTopic sets p.topic.
+func (p *Plan) findTopic(ctx context.Context) error {
+	p.topic = &topicInput{name: p.q.Source, client: client.New(p.env.Cluster, client.Options{Logger: p.env.Logger})}
+	switch pipeline, name, isSink := strings.Cut(p.q.Source, ":"); {
+	case !topicname.Valid(pipeline) || isSink && !topicname.Valid(name):
+		return question.Invalid("source", "%q is neither a topic nor PIPELINE:NAME", p.q.Source)
+	case isSink:
+		return p.findSink(ctx, pipeline, name)
+	}
+	return nil
+}
+
+// openWatched is openTopic, but does not wait for a partition that is unavailable.
+func (p *Plan) openWatched(ctx context.Context) error {
 	ctx, stop := p.watchPartitions(ctx)
 	defer stop()
 	if err := p.openTopic(ctx); err != nil {
-		return nil, p.classify(cmp.Or(context.Cause(ctx), err))
+		return p.classify(cmp.Or(context.Cause(ctx), err))
 	}
-	return p, nil
+	return nil
 }
 
 // sink returns nil unless the source is PIPELINE:NAME.
@@ -101,9 +114,7 @@ func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) 
 	if sink.Windows == "closed" && !sink.Bounded {
 		p.notef("%s gets each window only when it closes", p.q.Source)
 	}
-	p.q.Zone = cmp.Or(p.q.Zone, all.Zone)
-	p.settings, err = p.q.Parse(time.Now())
-	return err
+	return p.setZone(cmp.Or(p.q.Zone, all.Zone))
 }
 
 func (p *Plan) openTopic(ctx context.Context) (err error) {
@@ -181,7 +192,7 @@ func (p *Plan) recordPart(s *infer.Source, in *question.Input, name string) stri
 	}
 	if o := (connectors.Option{Name: column, Value: name}); !slices.Contains(s.Record, o) {
 		s.Record = append(s.Record, o)
-		if !p.q.Mentions(column) {
+		if !p.mentions(column) {
 			in.Hidden = append(in.Hidden, column)
 		}
 	}
@@ -193,7 +204,7 @@ func (p *Plan) declareTopic(s *infer.Source, in *question.Input) {
 	t := p.topic
 	part := func(name string) string { return p.recordPart(s, in, name) }
 	for _, c := range question.RecordColumns {
-		if p.q.Mentions(s.FreeName(c.Name)) {
+		if p.mentions(s.FreeName(c.Name)) {
 			part(strings.TrimPrefix(c.Name, question.RecordPrefix))
 		}
 	}
@@ -233,6 +244,8 @@ func (p *Plan) classify(err error) error {
 	_, trimmed := errors.AsType[*client.OffsetOutOfRangeError](err)
 	_, setup := errors.AsType[*codec.SetupError](err)
 	switch {
+	case p.selection != nil && err != nil:
+		return p.selection.classify(err)
 	case p.topic == nil:
 	case errors.Is(err, client.ErrNotAuthorized):
 		return question.Errorf(Forbidden, "not allowed to read the topic %s; an administrator can grant that with: millrace acl create --allow User:NAME --operation read --topic %[1]s", p.topic.name)

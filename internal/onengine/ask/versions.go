@@ -1,11 +1,11 @@
 package ask
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
@@ -89,8 +89,8 @@ func (p *Plan) planVersions(s *infer.Source) ([]version, error) {
 		if err != nil {
 			return nil, question.Invalid("schema", "%v", err)
 		}
-		g, err := dsl.ParseUpTo("the source", p.declaration(own), dsl.Catalog{Getenv: own.Getenv}, dsl.UpTo{
-			From: sourceName,
+		g, err := dsl.ParseUpTo("the source", p.declaration(p.entry(own)), dsl.Catalog{Getenv: own.Getenv}, dsl.UpTo{
+			From: p.name,
 			Source: func(n *dsl.Node) error {
 				if v.until != nil || !p.env.Follow {
 					n.Config.Values["end"] = spec.Value{Set: true, Text: "latest"}
@@ -102,7 +102,7 @@ func (p *Plan) planVersions(s *infer.Source) ([]version, error) {
 		if err != nil {
 			return nil, err
 		}
-		v.source = sourceOf(g).Source
+		v.source = p.sourceIn(g)
 		for _, c := range s.Columns {
 			if v.index(c.Name(), c.Type) < 0 {
 				v.lacks = append(v.lacks, c.Name())
@@ -145,12 +145,21 @@ func (p *Plan) versionSource(e *outputs.Encoding, s *infer.Source) (*infer.Sourc
 	return loosened(own, func(c *infer.Column) bool { return e.ByName() && c.Type.Kind != columnar.JSON && p.mayLack(c) }), nil // JSON's null is a value
 }
 
-// declaration returns a pipeline that has only a source.
-func (p *Plan) declaration(s *infer.Source) []byte {
-	return fmt.Appendf(nil, "pipeline: query\nzone: %s\nsources:\n  %s:\n%s", infer.Scalar(cmp.Or(p.q.Zone, "UTC")), sourceName, infer.Indent(s.YAML(), 4))
+// declaration returns a pipeline that has only sources, each a result of entry.
+func (p *Plan) declaration(entries ...string) []byte {
+	text := fmt.Appendf(nil, "pipeline: query\nzone: %s\n", infer.Scalar(p.Zone()))
+	if len(entries) == 0 {
+		return text
+	}
+	return fmt.Append(text, "sources:\n", strings.Join(entries, ""))
 }
 
-// sourceOf returns the one source of a graph.
-func sourceOf(g *dsl.Graph) *dsl.Node {
-	return g.Nodes[slices.IndexFunc(g.Nodes, func(n *dsl.Node) bool { return n.Kind == dsl.Source })]
+// entry declares s under the name of the plan's source.
+func (p *Plan) entry(s *infer.Source) string {
+	return "  " + infer.Key(p.name) + ":\n" + infer.Indent(s.YAML(), 4)
+}
+
+// sourceIn returns the plan's source in a graph that has it.
+func (p *Plan) sourceIn(g *dsl.Graph) *connectors.SourcePlan {
+	return g.Nodes[slices.IndexFunc(g.Nodes, func(n *dsl.Node) bool { return n.Kind == dsl.Source && n.Name == p.name })].Source
 }

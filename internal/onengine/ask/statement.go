@@ -1,0 +1,168 @@
+package ask
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/question"
+	"github.com/millrace/millrace/internal/sql/syntax"
+)
+
+// Statement is a parsed SELECT, with what its inputs must know before they can declare their columns.
+type Statement struct {
+	tree    *syntax.Statement
+	names   map[string]bool // in lower case: all that can name a column, an object or a member
+	star    bool            // it may use columns without naming them
+	ctes    []string
+	windows []*syntax.Windows
+	bare    map[*syntax.Source]bool // those that could have an alias, but have none
+}
+
+// Parse parses q.SQL, and refuses the parameters whose place it takes. The error is an *Error.
+func Parse(q Query) (*Statement, error) {
+	for _, p := range []struct {
+		name, instead string
+		set           bool
+	}{
+		{"source", "FROM", q.Source != ""},
+		{"where", "WHERE", q.Where != ""},
+		{"by", "GROUP BY", q.By != nil},
+		{"window", "GROUP BY with date_trunc or tumble", q.Window != ""},
+		{"compute", "the select list", q.Compute != nil},
+		{"having", "HAVING", q.Having != ""},
+		{"select", "the select list", q.Select != nil},
+		{"order", "ORDER BY", q.Order != nil},
+	} {
+		if p.set {
+			return nil, question.Invalid(p.name, "it does not apply to SQL; use %s", p.instead)
+		}
+	}
+	tree, err := syntax.Parse(q.SQL, nil)
+	if err != nil {
+		return nil, (&Statement{tree: &syntax.Statement{Text: q.SQL}}).explain(err)
+	}
+	s := &Statement{tree: tree, names: map[string]bool{}, bare: map[*syntax.Source]bool{}}
+	w := walker{s, map[*syntax.Expr]bool{}}
+	w.query(tree.Query)
+	return s, nil
+}
+
+// Sources returns each place at which the statement names a source.
+func (s *Statement) Sources() []*syntax.Source { return s.tree.Inputs }
+
+// MayEndEarly reports whether the answer is likely to be complete before the input has ended.
+func (s *Statement) MayEndEarly(q Query) bool {
+	top := s.tree.Query
+	return (top.Limit != nil || q.Limit != "") && top.OrderBy == nil && top.Select != nil && top.Select.GroupBy == nil && !top.Select.GroupByAll
+}
+
+// mentions reports whether the statement may name a column, which can be an object's member.
+func (s *Statement) mentions(column string) bool {
+	column = strings.ToLower(column)
+	object, _, _ := strings.Cut(column, ".")
+	return s.names[column] || s.names[object]
+}
+
+// explain returns a *syntax.Error as an *Error, and any other as it is.
+func (s *Statement) explain(err error) error {
+	if fault, ok := errors.AsType[*syntax.Error](err); ok {
+		return s.errorAt(fault.Span, &Error{Kind: BadQuery, Message: fault.Error(), Rule: fault.Rule})
+	}
+	return err
+}
+
+// errorAt places an *Error in the statement, unless it concerns another parameter.
+func (s *Statement) errorAt(at syntax.Span, err error) error {
+	if fault, ok := errors.AsType[*Error](err); ok && (fault.Param == "" || fault.Param == "source") {
+		fault.Param = "sql"
+		fault.Text, fault.At = s.tree.Text, at.From
+	}
+	return err
+}
+
+// walker fills in a Statement.
+type walker struct {
+	*Statement
+	seen map[*syntax.Expr]bool // grouping sets and named windows share their expressions
+}
+
+func (w walker) query(q *syntax.Query) {
+	if q == nil {
+		return
+	}
+	for _, cte := range q.With {
+		w.ctes = append(w.ctes, cte.Name.Name)
+		w.query(cte.Query)
+	}
+	if s := q.Select; s != nil {
+		for _, item := range s.Items {
+			w.exprs(item.Expr)
+		}
+		w.table(s.From)
+		w.exprs(s.Where, s.Having, s.Qualify)
+		w.exprs(s.DistinctOn...)
+		w.exprs(slices.Concat(s.GroupBy...)...)
+	}
+	if q.Set != nil {
+		w.query(q.Set.Left)
+		w.query(q.Set.Right)
+	}
+	w.query(q.Nested)
+	w.exprs(slices.Concat(q.Values...)...)
+	w.order(q.OrderBy)
+}
+
+func (w walker) table(t *syntax.Table) {
+	if t == nil {
+		return
+	}
+	w.star = w.star || t.Columns != nil && t.Query == nil && t.Func == nil
+	w.query(t.Query)
+	w.exprs(t.Func, t.AsOf)
+	switch {
+	case t.Source != nil:
+		w.bare[t.Source] = t.As.Name == ""
+	case t.Join != nil:
+		w.table(t.Join.Left)
+		w.table(t.Join.Right)
+		w.exprs(t.Join.On)
+		w.idents(t.Join.Using)
+	case t.Windows != nil:
+		w.windows = append(w.windows, t.Windows)
+		w.table(t.Windows.Input)
+		w.exprs(t.Windows.Time)
+		delete(w.bare, t.Windows.Input.Source)
+	}
+}
+
+func (w walker) exprs(all ...*syntax.Expr) {
+	for _, e := range all {
+		if e == nil || w.seen[e] {
+			continue
+		}
+		w.seen[e] = true
+		w.star = w.star || e.Kind == syntax.Star
+		w.idents(e.Path)
+		w.exprs(e.Args...)
+		w.exprs(e.Filter)
+		w.query(e.Query)
+		w.order(e.OrderBy)
+		if e.Over != nil {
+			w.exprs(e.Over.PartitionBy...)
+			w.order(e.Over.OrderBy)
+		}
+	}
+}
+
+func (w walker) order(terms []syntax.Order) {
+	for _, term := range terms {
+		w.exprs(term.Expr)
+	}
+}
+
+func (w walker) idents(all []syntax.Ident) {
+	for _, id := range all {
+		w.names[strings.ToLower(id.Name)] = true
+	}
+}
