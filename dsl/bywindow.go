@@ -135,7 +135,7 @@ func planByWindow(n *Node) (*ByWindow, finality) {
 
 // keptWindows warns about an operator whose state grows with each window of a table.
 func (l *linter) keptWindows(n *Node) {
-	if !isKeyed(n) || n.ByWindow.Forgets() || n.Op.Regroups || n.Op.EmitsChanges || n.Op.Expires || l.g.Bounded() {
+	if !isKeyed(n) || n.ByWindow.Forgets() || n.Op.Regroups || n.Op.EmitsChanges || n.Op.Expires || n.Op.ReadsClock || l.g.Bounded() {
 		return
 	}
 	for i, edges := range n.Inputs {

@@ -101,6 +101,7 @@ type nodeDescription struct {
 	Parallelism string              `json:"parallelism,omitempty"`
 	State       string              `json:"state,omitempty"`
 	Keeps       string              `json:"keeps,omitempty"`
+	Clock       string              `json:"clock,omitempty"` // which time now() is
 	Class       string              `json:"class,omitempty"`
 	Lateness    string              `json:"lateness,omitempty"`
 	DecidesLate bool                `json:"decides_late,omitempty"`
@@ -205,6 +206,9 @@ func describeOperator(g *Graph, n *Node, d *nodeDescription) {
 		}
 	}
 	d.Keeps = g.show(n.Op.Keeps + keptColumns(n))
+	if n.Op.ReadsClock {
+		d.Clock = "now() is the time of arrival, not event time: the worker's clock at each commit, which never goes back"
+	}
 	if t := n.Op.Timing; t != nil {
 		d.Lateness = spec.DurationText(time.Duration(t.Lateness) * time.Microsecond)
 	}

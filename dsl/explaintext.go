@@ -84,6 +84,7 @@ func (n *nodeDescription) text(b *bytes.Buffer) {
 	line("tasks", n.Parallelism)
 	line("state", n.State)
 	line("keeps", n.Keeps)
+	line("clock", n.Clock)
 	line("class", classWords[n.Class])
 	if n.Lateness != "" {
 		line("lateness", n.Lateness+map[bool]string{true: ", decided here", false: ", decided upstream"}[n.DecidesLate])

@@ -194,13 +194,15 @@ func (r *testReader) advance(m member) []Advance {
 			r.errorf(node.value.pos, "type", "%q is not a time", node.value.text).Hint = `write it as "2026-01-31T12:00:00Z"`
 			continue
 		}
-		if d.EventTime == nil && !d.broken {
+		if d.EventTime == nil && !d.broken && !slices.ContainsFunc(r.drafts, readsClock) {
 			r.testErrorf(node.pos, "%s has no event time to advance", node.key)
 		}
 		all = append(all, Advance{d.Node, to.values.I64[0]})
 	}
 	return all
 }
+
+func readsClock(d *draft) bool { return d.Op != nil && d.Op.ReadsClock }
 
 // known looks up the source or sink that a step names. It reports an unknown one and returns nil.
 func (r *reader) known(node member, k Kind) *draft {

@@ -125,6 +125,8 @@ type Plan struct {
 	// Expires declares that a keyed operator without Timing deletes keys by the watermark. It gets
 	// Batch.Before, and its last watermark before MaxTime is the highest that any of its splits has reached.
 	Expires bool
+	// ReadsClock declares that the table of a keyed operator changes as time passes. It must implement ClockReader.
+	ReadsClock bool
 	// RisingTimes makes event times non-decreasing within each split. If the source declares no
 	// event time, the record timestamp is used where there is one.
 	RisingTimes bool
@@ -284,6 +286,16 @@ type Forecaster interface {
 	// if no result waits, columnar.MinTime if it cannot tell. Too early a time only costs commits; too late a
 	// time delays results. It is called between epochs, when no call is unfinished, and changes no state.
 	NextDue() int64
+}
+
+// ClockReader is an Operator with Plan.ReadsClock. Its times are those of the pipeline's clock, in microseconds.
+type ClockReader interface {
+	EpochFlusher
+	// SetClock sets the time as of which FlushEpoch emits the table. It precedes the first FlushEpoch, but can
+	// follow rows. The time rises with each call, and is committed with the state.
+	SetClock(now int64) error
+	// NextChange returns a time before which the table stays as it is unless it gets a row. It follows FlushEpoch.
+	NextChange() int64
 }
 
 // Completer is an Operator that builds a table from full snapshots (see columnar.Positions.Reading).

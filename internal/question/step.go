@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -21,6 +22,9 @@ func (p *planner) filter(step string, it item) error {
 	}
 	if err := p.refuseQuoted(it, quotedText); err != nil && p.isConstant(it) {
 		return err
+	}
+	if expr.ReadsClock(it.text) { // the verb would make a table of the rows
+		return it.errorf("now() cannot be used here; for recent rows, set from to a duration ago such as -1h, or write the query in SQL")
 	}
 	return p.add(step, "filter", map[string]spec.Value{"where": p.value(it)})
 }

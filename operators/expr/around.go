@@ -96,6 +96,9 @@ func CompileAround(text string, results map[*Call]string, schema *columnar.Schem
 // parse returns the syntax tree of an expression, with a column in the place of each call whose result is
 // given. Such a call need not be in the parser's grammar, so a name of the same length covers it.
 func (o Options) parse(text string) (*parser.Tree, error) {
+	if o.part != nil {
+		return &parser.Tree{Node: o.part}, nil
+	}
 	if o.results == nil {
 		return own.parse(text)
 	}

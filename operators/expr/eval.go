@@ -22,7 +22,9 @@ type Eval struct {
 	n    int   // rows in the columns
 	cols []vec // loaded columns, by index in the schema
 	have []bool
-	now  int64 // now(), read once per call; 0 means not yet
+
+	now      int64 // now(), read once per call
+	knowsNow bool
 
 	// See Follow.
 	follows bool
@@ -172,7 +174,7 @@ func (e *Eval) begin(b *columnar.Batch) error {
 	clear(e.elements)
 	e.b = b
 	e.n = b.Rows
-	e.now = 0
+	e.knowsNow = false
 	e.tooMuch = false
 	e.sels.minCap = b.Rows + 1
 	if e.arena = e.arena[:0]; cap(e.arena) > maxKeptText {
@@ -305,8 +307,8 @@ func (e *Eval) whereTrue(v *vec, sel []int32) []int32 {
 
 // clock returns now() of this call in microseconds.
 func (e *Eval) clock() int64 {
-	if e.now == 0 {
-		e.now = time.Now().UnixMicro()
+	if !e.knowsNow {
+		e.now, e.knowsNow = time.Now().UnixMicro(), true
 	}
 	return e.now
 }

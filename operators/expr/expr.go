@@ -20,6 +20,8 @@ package expr
 import (
 	"time"
 
+	"github.com/expr-lang/expr/ast"
+
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -60,6 +62,7 @@ type Options struct {
 	UntypedJSON bool
 
 	results *map[*Call]string // see CompileAround; a pointer keeps Options comparable
+	part    ast.Node          // if not nil, it is compiled in place of the whole text; see CompileBounds
 	noFold  bool              // in tests: leave operations on constants to the evaluation
 }
 

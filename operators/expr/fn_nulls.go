@@ -98,7 +98,7 @@ func checkNow(c *checker, cl *call) (node, *Error) {
 		return nil, errorAt(cl.at, "argument-count", "", "now takes no arguments")
 	}
 	if c.opts.Deterministic {
-		return nil, errorAt(cl.at, "not-deterministic", "use the event time column", "now() would give different results when the input is reprocessed")
+		return nil, errorAt(cl.at, "not-deterministic", `use the event time column, or keep recent rows with filter: at > now() - duration("7d")`, "now() would give different results when the input is reprocessed")
 	}
 	at := spanOf(cl.at)
 	return &clock{newBase(typ{kind: kTime}, at.from, at.to, costLoop)}, nil

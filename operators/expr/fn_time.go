@@ -74,7 +74,7 @@ var timeFunctions = []builtin{
 	},
 	{
 		Function: Function{Name: "now", Category: "time", Signatures: []string{"now() timestamp"},
-			Doc: "The wall-clock time, the same for all rows of a batch. Rejected wherever a rerun must give the same result, which is almost everywhere; use the event time instead."},
+			Doc: "The present time. In a pipeline it can only bound a row's time in a [`filter`](operators.md#filter); elsewhere use the event time."},
 		special: checkNow,
 	},
 }

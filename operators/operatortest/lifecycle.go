@@ -76,6 +76,9 @@ func (tr *trial) start(inst *instance) {
 	if err := op.Open(ctx); err != nil {
 		tr.t.Fatalf("Open: %v", err)
 	}
+	if tr.plan.ReadsClock { // it stands at 1970
+		tr.must(op.(operators.ClockReader).SetClock(0))
+	}
 	inst.awaiting = tr.plan.Lookup
 	tr.loaded(inst) // its sources hold nothing at the start
 }

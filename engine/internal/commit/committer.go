@@ -253,7 +253,7 @@ func (e *Epoch) Rows() (n int64) {
 }
 
 // recordSteps adds to the outcome the steps that are left after a barrier. It returns the watermarks of
-// the operators that have emitted all results up to them.
+// the operators that have emitted all results up to them, and the time of those that read the clock.
 func (e *Epoch) recordSteps() map[*dsl.Node]int64 {
 	if e.Acks.Reached == nil {
 		return nil // no task has run
@@ -266,6 +266,9 @@ func (e *Epoch) recordSteps() map[*dsl.Node]int64 {
 			unfinished[n] = committed.Unfinished{Watermark: r.Watermark, Tables: r.Tables, Loaded: r.Loaded}
 		default:
 			finished[n] = r.Watermark
+		}
+		if n.Op.ReadsClock && !e.Tentative {
+			finished[n] = r.Clock
 		}
 	}
 	e.Outcome.AddSteps(unfinished, e.Flushing)

@@ -48,7 +48,7 @@ func HoldBack(t *operators.Timing, written int64) int64 {
 }
 
 // EmittedBy returns the earliest event time that a keyed operator still accepts, if it is known. For one whose keys
-// expire, and which accepts any, it is the watermark.
+// expire, and which accepts any, it is the watermark. For one that reads the clock it is its time.
 func (c *Epoch) EmittedBy(n *dsl.Node) (at int64, known bool) {
 	if plan.Forgets(n) {
 		return c.EmittedByWindows(n)
@@ -110,7 +110,7 @@ func (c *Epoch) emittedAfter(watermarks map[*dsl.Node]int64) map[string]int64 {
 			emitted[as] = columnar.MinTime
 		case n.Op.Timing != nil:
 			emitted[as] = emittedUntil(n.Op.Timing, watermark, was)
-		case plan.DatesChanges(n), n.Op.Expires:
+		case plan.DatesChanges(n), n.Op.Expires, n.Op.ReadsClock:
 			emitted[as] = max(was, watermark)
 		}
 	}
@@ -140,6 +140,8 @@ func (c *Epoch) Backfilled(n *dsl.Node, watermark int64) {
 	t, as := n.Op.Timing, c.StableName(n)
 	was, known := c.emitted[as]
 	switch {
+	case n.Op.ReadsClock: // the old state's clock may have been ahead
+		delete(c.emitted, as)
 	case t == nil || watermark == columnar.MaxTime:
 	case watermark == columnar.MinTime:
 		if known {

@@ -339,7 +339,7 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 	if t.tables != nil && !slices.ContainsFunc(t.tables.each, func(w int64) bool { return w != columnar.MaxTime }) {
 		t.tables.raise(columnar.MaxTime) // a table without splits is complete
 	}
-	return nil
+	return b.openClock(t)
 }
 
 // checkLayout fails if a keyed operator cannot read its state.

@@ -30,6 +30,10 @@ type Epoch struct {
 	Scan Scan
 
 	heard exchange.Flags // what any shard has said in the epoch before; set before the tasks get the barrier
+
+	// See taskClock.
+	now         int64
+	clockStands bool
 }
 
 // NewEpoch returns an open epoch.

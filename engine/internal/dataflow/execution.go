@@ -37,7 +37,8 @@ type Execution struct {
 	once   sync.Once
 	Cause  error // read after Failed is closed
 
-	stopReading sync.Once
+	readsNoMore  atomic.Bool // see StopReading
+	clockWarning sync.Once
 
 	open atomic.Pointer[barrierRequest] // the barrier that tasks answer
 }
@@ -212,6 +213,7 @@ func (ex *Execution) BeginBarrier(e *Epoch) {
 	acks.input = ex.build.input
 	ex.build.input = acks.nextInput
 	acks.EndFlush = e.EndFlush
+	ex.readClock(e)
 	if acks.splits = len(ex.splits); acks.splits == 0 {
 		close(acks.splitsComplete)
 	}

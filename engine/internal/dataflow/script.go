@@ -26,6 +26,7 @@ type Script struct {
 	each    int        // rows per chunk; 0 means all
 	rng     *rand.Rand // nil reads chunks in order
 	chunks  int        // number supplied so far
+	now     int64      // the latest time of any Advance
 }
 
 // NewScript returns a script for g, with the substitutes that sink creates for its sinks. A seed other
@@ -103,8 +104,13 @@ func (t *Script) AddRows(source string, b *columnar.Batch) error {
 	return nil
 }
 
-// Advance advances a source's event time, as a row of that time in every partition would.
-func (t *Script) Advance(source string, to int64) { t.sources[source].advance(&t.chunks, to) }
+// Advance advances a source's event time, as a row of that time in every partition would. It advances the clock too.
+func (t *Script) Advance(source string, to int64) {
+	t.now = max(t.now, to)
+	if s := t.sources[source]; s.node.EventTime != nil {
+		s.advance(&t.chunks, to)
+	}
+}
 
 // Begin takes the place of a new execution's goroutines. loaded is set once an epoch has committed,
 // since the first one loads the tables.
@@ -164,6 +170,7 @@ func (t *Script) Play(ctx context.Context, e *Epoch) (*Acks, error) {
 			return nil, err
 		}
 	}
+	e.now = t.now
 	acks := newAcks(t.g.parties, t.g.build.input)
 	t.g.open.Store(&barrierRequest{e, acks})
 	for _, s := range t.g.splits {

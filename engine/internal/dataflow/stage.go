@@ -53,6 +53,7 @@ type task struct {
 	byWindow    *byWindow
 	reads       taskReads
 	steps       steps
+	clock       taskClock
 	temporary   bool       // see plan.Plan.Temporary
 	scan        *tableScan // nil unless one is in progress
 
@@ -292,7 +293,7 @@ func (t *task) report(req *barrierRequest) error {
 		scanned = ScanProgress{t.state: progress}
 	} else if err := t.joinDueRows(req.epoch); err != nil {
 		return err
-	} else if err := t.flushOperator(); err != nil {
+	} else if err := t.flushByClock(req.epoch); err != nil {
 		return err
 	}
 	t.old.report(t.chain.lose)

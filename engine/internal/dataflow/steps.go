@@ -34,6 +34,7 @@ type Reached struct {
 	Watermark int64
 	Tables    int64 // the watermark of its table changes
 	Loaded    bool  // it is a lookup whose table is loaded
+	Clock     int64 // see taskClock
 }
 
 // steps is how far a task has brought its operator.
@@ -237,7 +238,7 @@ func (s *steps) setUnfinished(unfinished bool) {
 }
 
 func (t *task) reached() Reached {
-	r := Reached{Watermark: t.min.min, Tables: columnar.MinTime, Loaded: t.load.ready}
+	r := Reached{Watermark: t.min.min, Tables: columnar.MinTime, Loaded: t.load.ready, Clock: t.clock.now}
 	if t.tables != nil {
 		r.Tables = t.tables.min
 	}
@@ -261,7 +262,7 @@ func (ex *Execution) Finish(unfinished map[*dsl.Node]Reached) {
 }
 
 // StopReading pauses all splits for good.
-func (ex *Execution) StopReading() { ex.stopReading.Do(ex.build.pause.hold) }
+func (ex *Execution) StopReading() { ex.build.pause.change(ex.readsNoMore.Swap(true), true) }
 
 // Suspend pauses all splits for as long as the pipeline is paused, or lets them continue. Steps go on.
 func (ex *Execution) Suspend(on bool) { ex.build.pause.change(ex.build.pause.suspended.Swap(on), on) }

@@ -75,6 +75,7 @@
 //	relational                                    unions and outer joins of tables; joins of integers with floats
 //	regular                                       regular joins with a stream
 //	over                                          over, row_id, peers and exact percentiles
+//	clock                                         filters by the clock
 //	source, sink                                  connectors: their model, and their real input and output
 //	feed, journal, remote                         sources with an intake and with truncations; a sink with an outbox
 //	world, worker, fleet, link, pause             the real engine and log, and the means to interrupt them

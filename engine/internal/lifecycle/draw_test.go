@@ -21,6 +21,7 @@ type drawer struct {
 	relational bool // see drawRelational
 	regular    bool // see drawRegularJoin
 	analytic   bool // see drawAnalytic
+	clocked    bool // see drawClockFilter
 	narrow     bool // see drawNarrowEdit
 }
 
@@ -57,6 +58,8 @@ func (d *drawer) drawRest() {
 			d.drawRelational()
 		case d.analytic && d.oneIn(2):
 			d.try(8, d.drawAnalytic)
+		case d.clocked && d.oneIn(2):
+			d.try(8, d.drawClockFilter)
 		case d.regular && d.oneIn(2):
 			d.try(8, d.drawRegularJoin)
 		default:

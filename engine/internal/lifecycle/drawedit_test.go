@@ -18,6 +18,9 @@ func (d *drawer) drawEdits() {
 		if d.analytic {
 			kinds = append(kinds, d.changeOver, d.changeOver)
 		}
+		if d.clocked {
+			kinds = append(kinds, d.changeClockFilter, d.changeClockFilter, d.changeClockFilter)
+		}
 		if d.relational {
 			kinds = append(kinds, d.mergeTable, d.mergeTable, d.mergeTable)
 		}
@@ -84,6 +87,9 @@ func (d *drawer) drawStep(table bool) (*node, string) {
 		}
 	}
 	n := pick(d, all...)
+	if _, clocked := n.verb.(clockFilter); clocked {
+		panic(undetermined("another filter would leave its state without an operator"))
+	}
 	return n, verbName(n.verb)
 }
 

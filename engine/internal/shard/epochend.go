@@ -64,7 +64,7 @@ func (s *Shard) newEpochEnds(ex *dataflow.Execution) epochEnds {
 		longest = wait.ToTick(s.EpochMax)
 	}
 	shortest := max(s.Commits.ShortestEpoch(s.Plan.Graph.Options.EpochMin), s.peers.ShortestEpoch())
-	withoutOutput := min(s.EpochWithoutOutput, s.Plan.DiscoverEvery(), ex.UntilArrivalStep())
+	withoutOutput := min(s.EpochWithoutOutput, s.Plan.DiscoverEvery(), ex.UntilArrivalStep(), max(ex.UntilClockChange(), s.EpochMax))
 	now := time.Now()
 	budgeted := min(max(shortest, s.budget.Wait(now)), longest)
 	return epochEnds{

@@ -69,7 +69,7 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 	case columns != nil:
 		s.set(unfit, columns.reason())
 		s.conversion = columns
-	case s.Entries > 0 || stored != nil && (p.rebuildRequested(n) || p.last.HasForgotten(n)):
+	case s.Entries > 0 || stored != nil && (p.rebuildRequested(n) || p.hasDroppedRows(n)):
 		compareState(p, &s, stored.layout)
 	default:
 		s.absent = true
@@ -78,8 +78,9 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 		s.set(stale, cmp.Or(s.Reason, addedLate))
 		s.stale, s.verdict = []*dsl.Node{n}, addedLate
 	}
+	checkClock(p, &s)
 	addLosses(p, &s)
-	if s.Entries > 0 && p.setBack.spoils(p.plan, n) {
+	if (s.Entries > 0 || n.Op.ReadsClock) && p.setBack.spoils(p.plan, n) {
 		s.set(unusable, "its state depends on the order of rows in time, so its time cannot be set back")
 		s.Remedy = "to keep it, and wait until the clock has caught up, run without --drop-state"
 	}
@@ -89,6 +90,11 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 			"; to set them back, run with --moved-offsets undo; to keep its state and have those rows count twice or be late, with --moved-offsets accept"
 	}
 	return s
+}
+
+// hasDroppedRows reports whether an operator may have had rows even if its state is empty.
+func (p *planner) hasDroppedRows(n *dsl.Node) bool {
+	return p.last.HasForgotten(n) || n.Op.ReadsClock && p.past.existed(n)
 }
 
 func (s *OperatorState) set(c change, reason string) {
@@ -109,7 +115,7 @@ func compareState(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 	if why == "" {
 		why = planRefill(p, s, layout)
 	}
-	if why != "" && (s.Entries > 0 || p.last.HasForgotten(n)) { // its sinks outlast its state
+	if why != "" && (s.Entries > 0 || p.hasDroppedRows(n)) { // its sinks outlast its state
 		s.set(unfit, why)
 		return
 	}
@@ -130,6 +136,9 @@ func describeKept(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 	n := s.node
 	if layout != nil && (layout.Version < n.Op.StateVersion || layout.Text != n.Op.StateLayout) {
 		s.Fate, s.Reason = StateMigrated, "it is written in a newer format, which older programs refuse"
+	}
+	if s.Fate == StateMigrated && n.Op.ReadsClock {
+		s.Reason = "it holds all rows that its new bounds need"
 	}
 	if s.refill != nil {
 		s.Reason = "other columns of it are read now; the run takes them from the state of its tables"

@@ -63,9 +63,31 @@ func (b *setBack) spoils(p *plan.Plan, n *dsl.Node) bool {
 	}
 	t := n.Op.Timing
 	if t == nil { // a misdated row would count as the latest of its key
-		return n.Table != nil && (n.Op.RisingTimes || n.Op.Positions)
+		return n.Table != nil && (n.Op.RisingTimes || n.Op.Positions || n.Op.ReadsClock)
 	}
 	end := t.FirstEnd(b.to)
 	independentWindows := t.FirstStart != nil && t.Reach != 0 && t.FirstStart(end) == end
 	return !independentWindows
+}
+
+// clockWasAhead reports whether a node has committed a now() that has yet to come.
+func (p *planner) clockWasAhead(n *dsl.Node) bool {
+	if n.Op == nil || !n.Op.ReadsClock {
+		return false
+	}
+	at, known := p.last.EmittedBy(n)
+	return known && at > time.Now().Add(monitor.ClockTolerance).UnixMicro()
+}
+
+// checkClock offers to replace the state of such an operator. Otherwise its table is right again when that time comes.
+func checkClock(p *planner, s *OperatorState) {
+	if s.change == unfit || !p.clockWasAhead(s.node) {
+		return
+	}
+	at, _ := p.last.EmittedBy(s.node)
+	s.set(stale, fmt.Sprintf("a clock was ahead, so now() stays at %s until then, unless its state is rebuilt or dropped", secondText(at)))
+	s.warn, s.absent = true, false
+	if slices.Contains(p.policy.Drop, s.Operator) {
+		s.change = unfit
+	}
 }

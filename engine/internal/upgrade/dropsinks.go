@@ -30,8 +30,8 @@ func (p *planner) planDroppedRows(s *OperatorState, c *sinkChange, operators []O
 	}
 }
 
-// outdatesRows reports whether a dropped table's old rows are wrong beside its new ones: it is a ranking, or it is
-// computed again from tables that lack nothing else.
+// outdatesRows reports whether a dropped table's old rows are wrong beside its new ones: it is a ranking, its rows
+// would have left by the clock, or it is computed again from tables that lack nothing else.
 func outdatesRows(n *dsl.Node, operators []OperatorState) bool {
 	reloaded := func(n *dsl.Node) bool {
 		return slices.ContainsFunc(operators, func(s OperatorState) bool { return slices.Contains(s.reloads, n) })
@@ -40,7 +40,7 @@ func outdatesRows(n *dsl.Node, operators []OperatorState) bool {
 		dropped := reloaded(origin) || slices.ContainsFunc(operators, func(s OperatorState) bool { return s.node == origin && s.Fate == StateLost })
 		return dropped && !outdatesRows(origin, operators) || !plan.KeepsAllRows(origin) && !plan.Forgets(n)
 	}
-	return isRanking(n) || reloaded(n) && plan.ReadsOnlyTables(n) && !slices.ContainsFunc(plan.Origins(n), lacksRows)
+	return isRanking(n) || n.Op != nil && n.Op.ReadsClock || reloaded(n) && plan.ReadsOnlyTables(n) && !slices.ContainsFunc(plan.Origins(n), lacksRows)
 }
 
 // isRanking reports whether an operator chooses several of its input rows for each key. It leaves out a key with a time,

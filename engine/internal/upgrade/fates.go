@@ -83,7 +83,7 @@ type OperatorState struct {
 
 // hasState reports whether replacing an operator's state can lose anything.
 func (s *OperatorState) hasState(p *planner) bool {
-	return s.Entries > 0 || p.last.HasForgotten(s.node) || p.past.existed(s.node) && (p.changelogLost() || p.past.interrupted(s.node))
+	return s.Entries > 0 || p.hasDroppedRows(s.node) || p.past.existed(s.node) && (p.changelogLost() || p.past.interrupted(s.node))
 }
 
 // isUnlisted reports whether an operator has no state, and nothing to tell.

@@ -4,6 +4,7 @@ import (
 	_ "embed"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/internal/verb"
@@ -32,6 +33,9 @@ var filterSpec = &operators.Spec{
 
 func planFilter(in operators.PlanInput) (*operators.Plan, error) {
 	where := in.Config.Get("where")
+	if expr.ReadsClock(where.Text) {
+		return table.PlanClockFilter(in, where)
+	}
 	schema := in.Inputs[0]
 	p, err := verb.Compile(where, where.Text, 0, schema, columnar.Bool)
 	if err != nil {

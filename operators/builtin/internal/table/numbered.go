@@ -55,29 +55,39 @@ func newNumbered(output *columnar.Schema, ofTable bool) *numbered {
 	return &numbered{ofTable: ofTable, columns: verb.AllColumns(output)[:len(output.Columns)-1], early: map[string]int{}, out: NewChanges(output)}
 }
 
-func (n *numbered) Open(ctx *operators.Context) (err error) {
+func (n *numbered) Open(ctx *operators.Context) error {
 	if ctx.State == nil {
 		return errors.New("table: opened without state")
 	}
-	n.partitions = ctx.State.StatePartitions()
-	if n.rows, err = ctx.State.Paged(0, numberedRowLayout); err != nil {
+	return n.open(ctx.State, numberedRowLayout)
+}
+
+// open opens the state. The rows can have further words.
+func (n *numbered) open(v *statestore.View, rows statestore.Layout) (err error) {
+	n.partitions = v.StatePartitions()
+	if n.rows, err = v.Paged(0, rows); err != nil {
 		return err
 	}
-	n.tops, err = ctx.State.Paged(1, statestore.Layout{Words: 1})
-	return cmp.Or(err, n.traces.Open(ctx.State))
+	n.tops, err = v.Paged(1, statestore.Layout{Words: 1})
+	return cmp.Or(err, n.traces.Open(v))
 }
 
 func (n *numbered) Process(_ int, b *columnar.Batch, _ operators.Output) error {
 	n.values.Of(b, n.columns)
 	n.sel = slices.AppendSeq(n.sel[:0], b.Selected())
-	n.slots = slices.Grow(n.slots[:0], len(n.sel))[:len(n.sel)]
+	return n.applyAll(b, n.sel, &n.values.Keys)
+}
+
+// applyAll adds or retracts some rows of a batch, which are stored as the given values.
+func (n *numbered) applyAll(b *columnar.Batch, rows []int32, values *columnar.Keys) error {
+	n.slots = slices.Grow(n.slots[:0], len(rows))[:len(rows)]
 	// The disk is read much faster for a batch than for each row.
-	if err := n.rows.At(0).Fetch((*statestore.Keys)(b.Keys), n.sel, n.slots); err != nil {
+	if err := n.rows.At(0).Fetch((*statestore.Keys)(b.Keys), rows, n.slots); err != nil {
 		return err
 	}
-	hashes := columnar.Int64s(b.Cols[len(n.columns)])
-	for _, i := range n.sel {
-		r := hashedRow{b.Keys.Partition[i], uint64(hashes[i]), n.values.Key(i), b.Traces.At(i)}
+	hashes := columnar.Int64s(b.Cols[len(b.Cols)-1])
+	for _, i := range rows {
+		r := hashedRow{b.Keys.Partition[i], uint64(hashes[i]), values.Key(i), b.Traces.At(i)}
 		if err := n.apply(r, b.Back != nil && b.Back[i]); err != nil {
 			return err
 		}

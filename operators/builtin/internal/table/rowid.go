@@ -58,17 +58,14 @@ func planNumbered(c *verb.Reader, in operators.PlanInput) (*operators.Plan, erro
 	if err := c.Err(); err != nil {
 		return nil, err
 	}
-	output, err := columnar.NewSchema(append(slices.Clone(c.Schema.Columns), columnar.Column{Name: name.Text, Type: idType})...)
+	hashing, err := planHashing(c.Schema, name.Text)
 	if err != nil {
 		return nil, err
 	}
-	key, columns := []string{name.Text}, verb.AllColumns(c.Schema)
+	key, output := []string{name.Text}, hashing.Output
 	ofTable := in.Tables[0] != nil
 	return &operators.Plan{
-		Before: &operators.Plan{
-			Output: output, Through: verb.AllThrough(c.Schema), InPlace: true, KeepsEventTime: true, KeepsTraces: true,
-			New: func() (operators.Operator, error) { return &rowHasher{output: output, columns: columns}, nil },
-		},
+		Before: hashing,
 		Output: output, Through: verb.AllThrough(c.Schema), Table: &operators.Table{Key: key},
 		Class: operators.Convergent, Key: [][]string{key},
 		StateVersion: tableStateVersion, StateLayout: numberedLayout(output, ofTable),
@@ -77,6 +74,19 @@ func planNumbered(c *verb.Reader, in operators.PlanInput) (*operators.Plan, erro
 		Final: func(p *operators.Plan, _ []string) {
 			p.New = func() (operators.Operator, error) { return &numberer{}, nil }
 		},
+	}, nil
+}
+
+// planHashing plans the stage that adds a column with each row's hash.
+func planHashing(input *columnar.Schema, name string) (*operators.Plan, error) {
+	output, err := columnar.NewSchema(append(slices.Clone(input.Columns), columnar.Column{Name: name, Type: idType})...)
+	if err != nil {
+		return nil, err
+	}
+	columns := verb.AllColumns(input)
+	return &operators.Plan{
+		Output: output, Through: verb.AllThrough(input), InPlace: true, KeepsEventTime: true, KeepsTraces: true,
+		New: func() (operators.Operator, error) { return &rowHasher{output: output, columns: columns}, nil },
 	}, nil
 }
 

@@ -1,5 +1,5 @@
-// Package table implements the verbs table, changes and gather, and the parts with which other verbs read or
-// emit a table: Latest and Versioned answer lookups, NetChanges consolidates an epoch's input, Changes
+// Package table implements the verbs table, changes and gather, the filter by the clock, and the parts with which other
+// verbs read or emit a table: Latest and Versioned answer lookups, NetChanges consolidates an epoch's input, Changes
 // batches the output, Traces picks its trace contexts, and Expiry deletes old keys.
 package table
 
