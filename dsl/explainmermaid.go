@@ -2,6 +2,7 @@ package dsl
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -53,7 +54,7 @@ func foldParts(nodes []nodeDescription) (folded []nodeDescription) {
 		from := inputs[n.PartOf]
 		for _, input := range n.From {
 			name, _, _ := strings.Cut(input, ".")
-			query := queries[name]
+			query := cmp.Or(queries[input], queries[name])
 			if query != "" && queries[input] == "" { // a side output
 				input = query + input[strings.LastIndexByte(input, '.'):]
 			} else if query != "" {

@@ -160,7 +160,7 @@ q:
     query: >
       SELECT upper(city) AS city, window_start, count(*) AS n
       FROM tumble(orders, at, INTERVAL '1 minute')
-      WHERE city <> '${CITY}' AND total > ${LEAST} GROUP BY 1, 2`)+`  late: {from: q.late, stdout: }
+      WHERE city <> '${PREFIX}' AND total > ${LEAST} GROUP BY 1, 2`)+`  late: {from: q.late, stdout: }
   failed: {from: [q.errors, orders.errors], topic: failed}
 `)
 	checkYAML(t, g)
@@ -172,6 +172,9 @@ func TestSQLVariablesAreNotShown(t *testing.T) {
 	shown := explained(t, g, dsl.Text) + explained(t, g, dsl.JSON)
 	var file strings.Builder
 	err := dsl.Explain(&file, g, dsl.YAML)
+	if !strings.Contains(fmt.Sprint(err), "write the value into the query") {
+		t.Errorf("a file whose expressions would differ is not refused: %v", err)
+	}
 	for _, value := range []string{"hush", "98765", "1=1"} {
 		if all := fmt.Sprint(shown, file.String(), err); strings.Contains(all, value) {
 			t.Errorf("%s is shown in\n%s", value, all)

@@ -106,7 +106,7 @@ func (s *columnsSite) holds(topic string, want ...string) {
 	})
 }
 
-// rowValues returns the values of a JSON object in its order, without times.
+// rowValues returns the values of a JSON object in its order, without times and row_id.
 func rowValues(object string) string {
 	var values []string
 	for d := json.NewDecoder(strings.NewReader(object)); ; {
@@ -117,7 +117,7 @@ func rowValues(object string) string {
 		if _, isName := name.(string); !isName {
 			continue
 		}
-		if value, _ := d.Token(); !slices.Contains([]json.Token{"at", "window_start", "window_end"}, name) {
+		if value, _ := d.Token(); !slices.Contains([]json.Token{"at", "window_start", "window_end", "row_id"}, name) {
 			values = append(values, strings.ReplaceAll(fmt.Sprint(value), "<nil>", "null"))
 		}
 	}

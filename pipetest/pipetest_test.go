@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	_ "github.com/millrace/millrace/connectors/generate"
 	_ "github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/operators"
@@ -88,3 +89,21 @@ func (o *numbered) Process(_ int, b *columnar.Batch, out operators.Output) error
 func (*numbered) Timer(int32, []byte, int64, operators.Output) error { return nil }
 func (*numbered) Watermark(int64, operators.Output) error            { return nil }
 func (*numbered) Close() error                                       { return nil }
+
+// The file that has the parts of queries in their place passes the same tests, unless those expect SQL in a message.
+func TestFileWithParts(t *testing.T) {
+	g, err := dsl.Load("testdata/sql.yaml", dsl.Catalog{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var file strings.Builder
+	if err := dsl.Explain(&file, g, dsl.YAML); err != nil {
+		t.Fatal(err)
+	}
+	if g, err = dsl.Parse("parts.yaml", []byte(file.String()), dsl.Catalog{}); err != nil {
+		t.Fatal(err)
+	}
+	if report, err := Run(t.Context(), g, &g.Tests[0], Options{}); err != nil || !report.Passed() {
+		t.Errorf("%v\n%v", err, report)
+	}
+}

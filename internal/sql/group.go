@@ -138,7 +138,10 @@ func (g *group) withEmptyRow(e *emitter, r *rows) *rows {
 	out := again.aggregate(e, r, nil, nil)
 	added := newColumns(out)
 	for _, d := range g.calls {
-		out.columns[d.id] = added.hold(e.value(out, emptyAs(d.value, d.column())))
+		// A count allows null only if it was added after input was deleted. That null does not mean 0.
+		if !e.value(r, d.column()).Type.Nullable {
+			out.columns[d.id] = added.hold(e.value(out, emptyAs(d.value, d.column())))
+		}
 	}
 	again.label = again.role
 	return e.set(&again.header, out, added)

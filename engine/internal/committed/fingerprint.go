@@ -42,6 +42,8 @@ type Fingerprints struct {
 	Paths   map[string][]string          `json:"paths,omitempty"`
 	Columns map[string]map[string]string `json:"columns,omitempty"`
 	Streams map[string][]string          `json:"streams,omitempty"`
+	// Parts holds the PartHash of each part of a query that keeps a stream, by stable name.
+	Parts map[string]string `json:"parts,omitempty"`
 	// Assumed lists the operators and targets that are older than fingerprints, and so may have
 	// missed an edit.
 	Assumed []string `json:"assumed,omitempty"`
@@ -79,7 +81,7 @@ func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 	last, was := &log.Epoch, cmp.Or(log.Epoch.Fingerprints, &Fingerprints{})
 	f := &Fingerprints{Operators: map[string]string{}, Targets: map[string]TargetRecord{}, Topics: map[string]string{},
 		Expressions: map[string]string{}, Formats: map[string]string{}, Held: map[string]string{},
-		Paths: map[string][]string{}, Columns: map[string]map[string]string{}, Streams: map[string][]string{}}
+		Paths: map[string][]string{}, Columns: map[string]map[string]string{}, Streams: map[string][]string{}, Parts: map[string]string{}}
 	for id := range was.Targets {
 		if !strings.HasPrefix(id, ownTarget) {
 			f.Targets[id] = TargetRecord{}
@@ -91,6 +93,9 @@ func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 		n, as := stage.Head, c.StableName(stage.Head)
 		maps.Copy(f.Formats, c.FormatsOfState(n, last))
 		c.addPaths(f, n, last)
+		if n.PartOf != "" && !plan.ReadsOnlyTables(n) {
+			f.Parts[as] = PartHash(n)
+		}
 		if n.Table != nil && !plan.ReadsOnlyTables(n) {
 			f.Expressions[as] = cmp.Or(was.Expressions[as], OwnExpressions(c.plan, n))
 		}

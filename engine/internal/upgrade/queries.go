@@ -65,7 +65,7 @@ func (p past) queryOf(operator string) string {
 // misfit returns why a part cannot continue although an operator that the user has written could, or "".
 func (p past) misfit(n *dsl.Node) string {
 	switch {
-	case p.isAddedLate(n) && slices.ContainsFunc(n.Inputs, hasConstants):
+	case slices.ContainsFunc(n.Inputs, hasConstants) && p.isAddedLate(n):
 		return "it is new, and lacks the constant rows of a query"
 	case p.existed(n) && p.constantsEdited(n):
 		return "it holds constant rows of a query, which may have changed"
@@ -74,9 +74,13 @@ func (p past) misfit(n *dsl.Node) string {
 	case p.isAddedLate(n) && p.hadState(n.PartOf):
 		return "it is a new part of " + n.PartOf + ", and lacks the rows that earlier runs have read"
 	case p.existed(n) && p.isRenumbered(n):
-		return n.PartOf + " has other parts of this kind than before, so its state may be that of another"
+		return "the number or order of such parts in " + n.PartOf + " has changed, so its state may be that of another"
 	}
 	return ""
+}
+
+func (p past) hasMisfit() bool {
+	return slices.ContainsFunc(p.plan.Stages, func(f *plan.Fragment) bool { return p.misfit(f.Head) != "" })
 }
 
 // hadState reports whether a query had a keyed part in the last epoch.
@@ -97,7 +101,15 @@ func (p past) isRenumbered(n *dsl.Node) bool {
 	names := p.recorded.Epoch.Names.Owners(dsl.Operator)
 	had := slices.DeleteFunc(slices.Collect(maps.Values(names)), func(name string) bool { return !alike(name, names[p.last.StableName(n)]) })
 	has := slices.DeleteFunc(slices.Clone(p.plan.Stages), func(f *plan.Fragment) bool { return !alike(f.Head.Name, n.Name) })
-	return len(has) != len(had) || len(had) > 1 && !plan.ReadsOnlyTables(n) && p.upstreamEdited(n)
+	return len(has) != len(had) || slices.ContainsFunc(has, func(f *plan.Fragment) bool { return p.mayHaveSwapped(n, f.Head) })
+}
+
+// mayHaveSwapped reports whether two parts side by side had different rows, and both get others now.
+func (p past) mayHaveSwapped(a, b *dsl.Node) bool {
+	recorded := cmp.Or(p.recorded.Epoch.Fingerprints, &committed.Fingerprints{}).Parts
+	was := func(n *dsl.Node) string { return recorded[p.last.StableName(n)] }
+	edited := func(n *dsl.Node) bool { return was(n) != "" && was(n) != committed.PartHash(n) }
+	return was(a) != was(b) && edited(a) && edited(b) && !plan.Feeding(p.plan.Graph, a)[b] && !plan.Feeding(p.plan.Graph, b)[a]
 }
 
 // upstreamEdited reports whether an operator's state was built from other expressions upstream.

@@ -237,7 +237,7 @@ func (p *planner) unchanged() bool {
 		len(p.planOutboxes()) == 0 && len(p.last.RemovedIntakes(last)) == 0 && !slices.ContainsFunc(p.plan.Graph.Nodes, p.needsAction) &&
 		sameKeys(last.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)) &&
 		maps.Equal(last.Layouts, p.last.LayoutHashes()) && p.last.Fingerprints.Equal(last.Fingerprints) &&
-		!slices.ContainsFunc(p.plan.TableSinks(), p.lacksRows) && !slices.ContainsFunc(p.plan.Graph.Nodes, p.clockWasAhead)
+		!slices.ContainsFunc(p.plan.TableSinks(), p.lacksRows) && !slices.ContainsFunc(p.plan.Graph.Nodes, p.clockWasAhead) && !p.past.hasMisfit()
 }
 
 func sameKeys(a, b map[string]string) bool {
