@@ -77,6 +77,14 @@ type Input struct {
 	batches uint64  // counts the calls of Split
 }
 
+// timeRank returns a word that orders rows by event time. Without event time they all tie.
+func (p *Input) timeRank(row int32) uint64 {
+	if len(p.Batch.EventTime) == 0 {
+		return 0
+	}
+	return columnar.OrderedInt64(p.Batch.EventTime[row])
+}
+
 // Split announces that, until its next call, all inputs are parts of the given rows of one batch. It is
 // optional, and lets accumulators prepare the batch once.
 func (p *Input) Split(rows []int32) {

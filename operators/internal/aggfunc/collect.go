@@ -54,7 +54,7 @@ func (c *collected) Add(p *Input, arg arrow.Array) error {
 		if pos != nil {
 			offset = uint64(pos.Offset[row])
 		}
-		c.entry = binary.BigEndian.AppendUint64(c.entry[:0], columnar.OrderedInt64(p.Batch.EventTime[row]))
+		c.entry = binary.BigEndian.AppendUint64(c.entry[:0], p.timeRank(row))
 		c.entry = binary.BigEndian.AppendUint64(c.entry, origins.At(row).Rank())
 		c.entry = append(binary.BigEndian.AppendUint64(c.entry, offset), c.values.value(row)...)
 		if err := c.addEntries(p.Table, s, c.entry, uint64(len(c.entry))); err != nil {

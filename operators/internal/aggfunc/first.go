@@ -136,7 +136,7 @@ func (c *firstByRank) Add(p *Input, arg arrow.Array) error {
 		if pos != nil {
 			offset = uint64(pos.Offset[row])
 		}
-		rank = append(rank, columnar.OrderedInt64(p.Batch.EventTime[row]), origins.At(row).Rank(), offset)
+		rank = append(rank, p.timeRank(row), origins.At(row).Rank(), offset)
 		if c.blob < 0 {
 			rank = append(rank, value(row))
 		}
