@@ -101,8 +101,8 @@ func checkArgs(c *Call) error {
 // tokens lexes an expression. It rejects excessive length, invalid UTF-8, comments and
 // nesting beyond MaxDepth. The last token is EOF.
 func tokens(text string) ([]lexer.Token, *Error) {
-	if len(text) > MaxSourceBytes {
-		return nil, &Error{To: 1, Rule: "too-large", Msg: "the expression is longer than 16 KiB"}
+	if len(text) > MaxSourceBytes+maxListedBytes {
+		return nil, tooLong()
 	}
 	if !utf8.ValidString(text) {
 		return nil, &Error{To: 1, Rule: "syntax", Msg: "the expression is not valid UTF-8"}
@@ -111,6 +111,9 @@ func tokens(text string) ([]lexer.Token, *Error) {
 		return nil, &Error{To: 1, Rule: "syntax", Msg: "the expression is empty"}
 	}
 	toks, err := lexer.Lex(file.NewSource(text))
+	if len(text) > MaxSourceBytes && len(text)-listedBytes(text, toks) > MaxSourceBytes {
+		return nil, tooLong()
+	}
 	if err != nil {
 		return nil, syntaxError(err)
 	}
@@ -118,4 +121,25 @@ func tokens(text string) ([]lexer.Token, *Error) {
 		return nil, err
 	}
 	return toks, checkBrackets(toks)
+}
+
+// maxListedBytes is the room for lists of literals beyond MaxSourceBytes: MaxNodes of them fit if each is a UUID.
+const maxListedBytes = 512 << 10
+
+// listedBytes returns the length of the numbers and strings with which the lists after `in` begin. They cost little to compile.
+func listedBytes(text string, toks []lexer.Token) (n int) {
+	runes := []rune(text)
+	listing := false
+	for i, t := range toks {
+		if listing && (t.Kind == lexer.Number || t.Kind == lexer.String || t.Is(lexer.Operator, ",", "-")) {
+			n += len(string(runes[toks[i-1].To:t.To]))
+			continue
+		}
+		listing = i > 0 && t.Is(lexer.Bracket, "[") && toks[i-1].Is(lexer.Operator, "in")
+	}
+	return n
+}
+
+func tooLong() *Error {
+	return &Error{To: 1, Rule: "too-large", Msg: "the expression is longer than 16 KiB"}
 }

@@ -27,7 +27,7 @@ import (
 
 // Limits on what Compile accepts, so that a hostile expression costs little.
 const (
-	MaxSourceBytes  = 16 << 10 // length of the text
+	MaxSourceBytes  = 16 << 10 // length of the text, without the lists of literals after `in`
 	MaxNodes        = 10_000   // nodes of the syntax tree
 	MaxDepth        = 64       // nesting; a chain of operators of one level is not nesting
 	MaxPatternBytes = 1 << 10  // length of a regular expression

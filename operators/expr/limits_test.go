@@ -18,6 +18,8 @@ func TestLimits(t *testing.T) {
 		name, text, rule string
 	}{
 		{"source", long(MaxSourceBytes, "", "a"), ""},
+		{"long list", `"é" in [` + strings.Repeat(`"ééééé", `, 9000) + `""]`, ""},
+		{"longer list", `"a" in ["` + strings.Repeat("a", MaxSourceBytes+maxListedBytes) + `"]`, "too-large"},
 		{"longer source", strings.Repeat("a", MaxSourceBytes+1), "too-large"},
 		{"chain of sums", long(3000, "+", "1"), ""},
 		{"chain of ands", long(2000, " and ", "b"), ""},
