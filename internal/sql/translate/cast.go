@@ -23,6 +23,8 @@ func (t *translator) cast(e *syntax.Expr) term {
 	to, ok := castTypes[e.Type.Name]
 	switch name := e.Type.Name; {
 	case ok:
+	case name == "uuid":
+		return t.unsupported(t.at, "the type uuid", missing[name])
 	case strings.Contains(name, "char"):
 		return t.unsupported(t.at, "the type "+name, "write text or varchar(n), and rpad to fill it with spaces")
 	default:
@@ -140,7 +142,10 @@ func casting(to Type) translation {
 }
 
 func (t *translator) toInteger(x term) term {
-	if x = t.round([]term{x}); x.isWhole() {
+	if !x.isWhole() {
+		x = t.round([]term{x})
+	}
+	if x.isWhole() {
 		return x.withClass(plain)
 	}
 	return t.build("int($1)", x)
@@ -189,10 +194,14 @@ func (t *translator) toText(x term) term {
 	switch {
 	case x.Kind == columnar.String:
 		return x.like(textType)
-	case x.isArray() && !x.element().Nested():
+	case x.isArray() && x.element().Nested():
+		return t.unsupported(t.at, "the text of a value of the type "+x.name(), "write to_json(x)::text")
+	case x.isArray():
 		return t.arrayText(x)
 	case x.Nested():
-		return t.unsupported(t.at, "the text of a whole "+x.name()+" value", "take a part with ->>, or write x #>> '{}'")
+		return t.let(t.castTo(x, jsonType), func(x term) term {
+			return t.build(`$1 == nil ? nil : $2 startsWith "\"" ? $2 : (string($1) ?? $2)`, x, t.encoded(x))
+		})
 	case x.Interval:
 		return t.intervalText(x)
 	case x.isDouble():
@@ -204,7 +213,7 @@ func (t *translator) toText(x term) term {
 	case x.Kind == columnar.Timestamp && x.Local:
 		return t.build("substr("+wall+", 1)", x)
 	case x.Kind == columnar.Timestamp:
-		return t.build("substr("+wall+`, 1) + trimSuffix(format_time($1, "%:z"), ":00")`, x)
+		return t.build("substr("+wall+`, 1) + trimSuffix(`+offset+`, ":00")`, x)
 	}
 	return t.build("string($1)", x)
 }

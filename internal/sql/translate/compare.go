@@ -12,6 +12,10 @@ import (
 var comparisons = map[string]string{"=": "==", "<>": "!=", "<": "<", "<=": "<=", ">": ">", ">=": ">="}
 
 func (t *translator) compare(op string, a, b term) term {
+	if (a.Kind == columnar.JSON || b.Kind == columnar.JSON) && (op == "=" || op == "<>") {
+		both, _ := t.unify(a, b)
+		return t.build("$1 == nil or $2 == nil ? nil : [$1] "+comparisons[op]+" [$2]", both...)
+	}
 	both := t.comparable(a, b)
 	switch op {
 	case "is distinct from":

@@ -104,6 +104,16 @@ func (t *translator) number(written Text) term {
 		x.Text = digits.Wrap("decimal(", fmt.Sprintf(", %d)", scale))
 	}
 	x.digits = &digits
+	if strings.HasSuffix(parts[2], "0") && parts[3] == "" && written.Shown == "" {
+		short := strings.TrimSuffix(strings.TrimRight(written.Code, "0"), ".")
+		if f == 0 {
+			short = "0"
+		}
+		x.trimmed = new(t.number(Text{Code: short}).withClass(numeric))
+	}
+	if x.isFloat() {
+		return x.withoutZeros()
+	}
 	return x
 }
 

@@ -141,6 +141,7 @@ func (t *translator) readBytes(x term) term {
 
 var (
 	timeLiteral = regexp.MustCompile(`(?i)^(.+?)(?:[ T]+(\d\d?):(\d\d?)(?::(\d\d?)(\.\d+)?)? *([ap]m)? *(z|utc|gmt|[-+]\d\d?(?::?\d\d)?|[a-z]+/[\w/+-]+)?)?$`)
+	isoTime     = regexp.MustCompile(`^\d{4}-\d\d-\d\d[-+ :.\dTZ]*$`)
 	dateLayouts = []string{"2006-1-2", "2006/1/2", "2006.1.2", "20060102", "1/2/2006", "1-2-2006", "January 2 2006", "Jan 2 2006",
 		"2 January 2006", "2 Jan 2006", "2-Jan-2006", "2006-Jan-2", "Jan-2-2006"}
 	relativeDays = map[string]int64{"yesterday": -1, "today": 0, "tomorrow": 1}
@@ -148,7 +149,7 @@ var (
 
 // readTime reads a date or a timestamp, with the month before the day as in PostgreSQL's default.
 func (t *translator) readTime(x term, to Type) term {
-	if x.Shown != "" {
+	if s, _ := x.value.(string); x.Shown != "" && isoTime.MatchString(s) { // the code can then keep the variable
 		return t.castTo(x, to)
 	}
 	s := strings.TrimSpace(required[string](t, x))

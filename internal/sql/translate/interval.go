@@ -241,7 +241,11 @@ func (t *translator) byParts(terms []term, f func([]term) term) term {
 	}
 	var micros, months []term
 	for _, x := range terms {
-		micros, months = append(micros, x.micros()), append(months, x.monthCount())
+		count := x.monthCount()
+		if x.months == nil && x.interval == nil { // both parts are null together
+			count = t.build("$1 * 0", x.micros())
+		}
+		micros, months = append(micros, x.micros()), append(months, count)
 	}
 	out := f(micros)
 	out.months = new(f(months))

@@ -38,7 +38,16 @@ func memberNames(object Type) []string {
 	return names
 }
 
-// jsonMember translates ->. Objects, maps and lists count as JSON, since a schema may have been guessed; their parts keep their types.
+// jsonPart translates ->.
+func (t *translator) jsonPart(args []term) term {
+	x := t.jsonMember(args)
+	if x.Nested() {
+		return x
+	}
+	return t.build("json($1)", x)
+}
+
+// jsonMember returns a member or an element. Objects, maps and lists count as JSON, since a schema may have been guessed; their parts keep their types.
 func (t *translator) jsonMember(args []term) term {
 	x, key := args[0], args[1]
 	name, isName := known[string](t, key)
@@ -101,7 +110,7 @@ func (t *translator) jsonSteps(args []term) term {
 	return x
 }
 
-// The template of the first character of a JSON value that is not a string.
+// jsonStart is the template of the first character of a JSON value.
 const jsonStart = `substr(string([$1]), 1, 1)`
 
 func (t *translator) jsonTypeOf(args []term) term {
@@ -200,7 +209,7 @@ func (t *translator) jsonValue(x term) term {
 	case x.Kind == columnar.Timestamp && x.Local:
 		return t.build(`replace($1, " ", "T")`, t.toText(x))
 	case x.Kind == columnar.Timestamp:
-		return t.let(x, func(x term) term { return t.build(`$1 + format_time($2, "%:z")`, t.jsonValue(x.like(localType)), x) })
+		return t.let(x, func(x term) term { return t.build("$2 + "+offset, x, t.jsonValue(x.like(localType))) })
 	case x.Interval || x.Kind == columnar.Bytes:
 		return t.toText(x)
 	}

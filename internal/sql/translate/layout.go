@@ -122,6 +122,10 @@ func (t *translator) formatField(x term, p layoutPart) term {
 		return t.formatFieldNumber(t.build(p.number, x), p)
 	case x.Local && strings.HasPrefix(p.pattern, "TZ"):
 		return t.unsupported(t.at, "the zone of a timestamp without time zone", "cast it to timestamptz")
+	case p.directive == "%:z":
+		return t.build(offset, x)
+	case p.directive == "%3f":
+		return t.build(`substr(format_time($1, "%f"), 0, 3)`, x)
 	}
 	out := t.build("format_time($1, $2)", x, text(p.directive))
 	switch p.written {
@@ -176,7 +180,8 @@ func (t *translator) formatInterval(args []term) term {
 
 func (t *translator) parseTimestamp(args []term) term {
 	var directives string
-	for _, p := range t.readLayout(args[1]) {
+	layout := t.readLayout(args[1])
+	for _, p := range layout {
 		if p.pattern != "" && (p.directive == "" || p.ordinal != "" || strings.Contains("%G%V%Z", p.directive)) {
 			return t.unsupported(args[1].at, "reading a pattern in "+t.source(args[1]), seeReference)
 		}
@@ -186,12 +191,42 @@ func (t *translator) parseTimestamp(args []term) term {
 	if !has("%Y") && !has("%y") || has("%I") != has("%p") {
 		return t.unsupported(args[1].at, "reading a time without a year, or with only one of HH12 and AM,", "add YYYY, or write HH24")
 	}
-	out := t.build("parse_time(trim($1), $2)", args[0], text(directives))
+	out := t.build("try(parse_time($1, $2)) ?? parse_time(regex_replace($1, $3, $4), $5)", append([]term{args[0], text(directives)}, lenientLayout(layout)...)...)
 	if has("%y") { // PostgreSQL's two digits mean 1970 to 2069
 		return t.build("year($1) == 1969 ? add_months($1, 1200) : $1", out)
 	}
 	return out
 }
+
+// lenientLayout returns a pattern that finds the fields of a time, a replacement that lists them, and the layout of that list.
+// PostgreSQL takes any separator for another, and ignores what follows the last field.
+func lenientLayout(layout []layoutPart) []term {
+	pattern := "(?s)^"
+	var groups, directives []string
+	for i, p := range layout {
+		switch {
+		case p.pattern == "" && separators.FindString(p.written) == p.written && strings.HasSuffix(pattern, "?"):
+			continue
+		case p.pattern == "":
+			pattern += separators.ReplaceAllString(p.written, `\W+?`)
+			continue
+		case p.number != "" && i+1 < len(layout) && layout[i+1].number != "":
+			pattern += fmt.Sprintf(` *(\d{%d})`, p.width)
+		case p.number != "":
+			pattern += ` *(\d+)`
+		case strings.HasSuffix(p.directive, "f"):
+			pattern += `(\d+)`
+		case strings.HasSuffix(p.directive, "z"):
+			pattern += ` *([-+][\d:]+)`
+		default:
+			pattern += ` *([A-Za-z]+)`
+		}
+		groups, directives = append(groups, fmt.Sprint("$", len(groups)+1)), append(directives, p.directive)
+	}
+	return []term{text(pattern + `(?:\D.*)?$`), text(strings.Join(groups, " ")), text(strings.Join(directives, " "))}
+}
+
+var separators = regexp.MustCompile(`\W+`)
 
 func (t *translator) parseDate(args []term) term {
 	if layout, _ := args[1].value.(string); strings.Contains(strings.ToUpper(layout), "TZ") {

@@ -11,7 +11,10 @@ import (
 
 // maxScale is the most decimal places of a literal or a computed decimal. More would leave so few of its 18 digits
 // before the point that everyday values overflow, so such a number is a float64.
-const maxScale = 12
+const maxScale = 9
+
+// maxPaddedScale is the scale up to which a product keeps the trailing zeros of its literals.
+const maxPaddedScale = 6
 
 // guardDigits is how far beyond its last place a numeric float64 is rounded first. That restores a half which binary
 // fractions have missed: 29.0 / 200 * 100 is 14.499999999999998.
@@ -35,20 +38,36 @@ func (t *translator) arithmetic(op string, a, b term) term {
 	}
 	both, typ := t.adapt(a, b)
 	a, b = both[0], both[1]
-	if typ.isFloat() || op == "*" && a.Scale+b.Scale > maxScale {
+	if op == "/" || op == "*" && a.Scale+b.Scale > maxPaddedScale {
+		a, b = a.withoutZeros(), b.withoutZeros()
+	}
+	if typ.isFloat() || op == "*" && a.Scale+b.Scale > max(maxScale, a.Scale, b.Scale) {
 		a, b = t.floatOperand(a), t.floatOperand(b)
 	}
 	if op == "/" || op == "%" {
 		b = t.divisor(b)
 	}
 	if op != "/" || !typ.isInteger() {
-		return t.infix(op, a, b).like(typ)
+		out := t.infix(op, a, b).like(typ)
+		if op == "*" && (a.trimmed != nil || b.trimmed != nil) {
+			out.trimmed = new(t.infix(op, a.withoutZeros(), b.withoutZeros()).like(typ))
+			out.trimmed.Text = out.trimmed.from(t.at)
+		}
+		return out
 	}
 	if t.Note != nil && t.err == nil {
 		t.Note(syntax.Errorf(t.at, "sql-division", "%s divides integers, so it drops the fraction", t.Quote(t.at)).
 			WithHint("to keep it, cast one side to numeric; to drop it without this note, write div(a, b)"))
 	}
 	return t.build("idiv($1, $2)", a, b).like(typ)
+}
+
+// withoutZeros drops the trailing zeros of literals, as in 100.00 * x, which take up a decimal's digits.
+func (x term) withoutZeros() term {
+	if x.trimmed == nil {
+		return x
+	}
+	return *x.trimmed
 }
 
 // floatOperand converts a decimal, beside which expressions would take a float literal for a decimal too.
@@ -87,14 +106,24 @@ func (t *translator) quotient(args []term) term {
 	return t.build("int($1)", t.arithmetic("/", args[0], args[1])).withClass(numeric)
 }
 
+func (t *translator) sign(args []term) term {
+	out := t.build("int($1 > 0) - int($1 < 0)", args...)
+	if args[0].isNumeric() {
+		return out.withClass(numeric)
+	}
+	return t.toFloat(out)
+}
+
 func (t *translator) remainder(args []term) term { return t.arithmetic("%", args[0], args[1]) }
 
 // whole returns the translation of a function that rounds to a whole number, from its templates for numeric and double precision.
 func whole(ofNumeric, ofDouble string) translation {
 	return func(t *translator, args []term) term {
 		switch x := args[0]; {
+		case x.isInteger(): // PostgreSQL has these functions only for the other two
+			return t.toFloat(x)
 		case x.isWhole():
-			return x.withClass(numeric)
+			return x
 		case x.isDouble():
 			return t.build(ofDouble, x)
 		}
@@ -107,14 +136,15 @@ func (t *translator) round(args []term) term {
 	if len(args) == 1 {
 		return whole("int(round($1))", "abs($1 % 1) == 0.5 ? 2 * round($1 / 2) : round($1)")(t, []term{t.guarded(x, 0)})
 	}
+	x.Class = numeric // PostgreSQL takes no other type here
 	if !args[1].fixed || args[1].Nullable {
 		return t.build("round(round($1 * 10 ^ $2, 9)) / 10 ^ $2", t.toFloat(x), args[1]).withClass(numeric)
 	}
 	switch places := required[int64](t, args[1]); {
 	case places < 0:
 		return t.toTens(x, places, "idiv(int($1) + ($1 < 0 ? -1 : 1) * idiv($2, 2), $2) * $2")
-	case x.isDouble() || places > maxScale && places > int64(x.Scale):
-		return t.build("round($1, $2)", t.toFloat(x), integer(min(places, columnar.DecimalDigits))).withClass(fractionClass(x))
+	case places > maxScale && places > int64(x.Scale):
+		return t.build("round($1, $2)", t.toFloat(x), integer(min(places, columnar.DecimalDigits))).withClass(numeric)
 	case x.isWhole() && places == 0:
 		return x.withClass(numeric)
 	default:
@@ -144,7 +174,7 @@ func (t *translator) truncateNumber(args []term) term {
 	case places < 0:
 		return t.toTens(x, places, "idiv(int($1), $2) * $2")
 	case places > maxScale:
-		return t.unsupported(args[1].at, "trunc to more than 12 places", "write round")
+		return t.unsupported(args[1].at, "trunc to more than 9 places", "write round")
 	}
 	step := t.number(Text{Code: fmt.Sprint("1e-", places)})
 	return t.let(t.guarded(x.withClass(numeric), places), func(x term) term {

@@ -122,11 +122,6 @@ func (t *translator) similar(args []term) term {
 	return t.matches([]term{args[0], pattern})
 }
 
-// negated returns the opposite of a translation.
-func negated(f translation) translation {
-	return func(t *translator, args []term) term { return t.not(f(t, args)) }
-}
-
 // A regex is a constant regular expression with its flags applied.
 type regex struct {
 	term

@@ -47,6 +47,7 @@ type term struct {
 
 	value     any       // of a literal: a string, an int64 or a bool
 	digits    *Text     // of a literal with a fraction, as a float64
+	trimmed   *term     // see withoutZeros
 	items     []term    // of an array that is spelled out
 	joined    []term    // the operands of ||
 	interval  *Interval // of a constant interval
@@ -121,7 +122,7 @@ func (t *translator) typed(template string, args []term) term {
 		return term{}
 	}
 	x := term{Text: fill(template, args), binds: precedenceOf(template), fixed: true}
-	if len(x.Code) > expr.MaxSourceBytes {
+	if len(args) > expr.MaxNodes || !t.limit(x.Code) {
 		return t.tooLarge()
 	}
 	var columns []columnar.Column
@@ -241,6 +242,9 @@ func (t *translator) let(x term, body func(term) term) term {
 	if x.repeatable() || t.err != nil {
 		return body(x)
 	}
+	if t.lets >= expr.MaxDepth {
+		return t.tooLarge()
+	}
 	t.lets++
 	name := "_v" + strconv.Itoa(t.lets)
 	for t.Schema.Find(name) != nil {
@@ -286,6 +290,18 @@ func (t *translator) compile(code string, schema *columnar.Schema) *expr.Program
 		t.refuse(t.at, fault.Rule, "", "%s: %s", t.Quote(t.at), fault.Msg)
 	}
 	return p
+}
+
+// limit refuses code that is too long, and reports whether it is not.
+func (t *translator) limit(code string) bool {
+	if len(code) <= expr.MaxSourceBytes {
+		return true
+	}
+	_, err := expr.Calls(code, func(string) bool { return false }) // only reads the tokens
+	if err != nil {
+		t.tooLarge()
+	}
+	return err == nil
 }
 
 func (t *translator) tooLarge() term {

@@ -7,11 +7,15 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Templates for the microseconds of a timestamp since the full second, and since midnight on the zone's clock.
+// Templates for the microseconds of a timestamp since the full second, and since midnight and 1970 on the zone's clock.
 const (
-	fraction  = `(int($1) - unix($1, "s") * 1000000)`
-	timeOfDay = `((hour($1) * 3600 + minute($1) * 60 + second($1)) * 1000000 + ` + fraction + `)`
+	fraction   = `(int($1) - unix($1, "s") * 1000000)`
+	timeOfDay  = `((hour($1) * 3600 + minute($1) * 60 + second($1)) * 1000000 + ` + fraction + `)`
+	wallMicros = `(int(date($1)) * 86400000000 + ` + timeOfDay + `)`
 )
+
+// offset is the template of a timestamp's offset, such as +01:00. A layout needs more than that directive.
+const offset = `substr(format_time($1, "%H%:z"), 2)`
 
 const makeTimestamp = `min($4, $5, $6) < 0 or $5 > 59 or $6 > 60 or $4 * 3600 + $5 * 60 + $6 > 86400 ? fail("the time of day does not exist") : ` +
 	`date($1, $2, $3) + duration(($4 * 60 + $5) * 60000000 + int(round($6 * 1000000)))`
@@ -52,7 +56,10 @@ func (t *translator) timeArithmetic(op string, a, b term) term {
 	case additive && a.Kind == columnar.Date && b.isWhole(), op == "-" && a.Kind == columnar.Date && b.Kind == columnar.Date:
 		return t.infix(op, a, b)
 	case op == "-" && a.isTime() && b.isTime():
-		both, _ := t.unify(a, b)
+		both, typ := t.unify(a, b)
+		if typ.Local && !t.inUTC() {
+			return asInterval(t.infix("-", t.build(wallMicros, both[0]), t.build(wallMicros, both[1])), fullDays)
+		}
 		return asInterval(t.build("int($1 - $2)", both...), fullDays)
 	case additive && a.isInterval() && b.isInterval():
 		return t.addIntervals(op, a, b)
@@ -154,15 +161,17 @@ func (t *translator) timeField(field string, x term) term {
 	case x.Kind == columnar.Date:
 		return t.build("int($1) * 86400", x)
 	case x.Local && !t.inUTC():
-		return t.build("(int(date($1)) * $2 + "+timeOfDay+") / 1000000", x, integer(day))
+		return t.build(wallMicros+" / 1000000", x)
 	}
 	return t.build("int($1) / 1000000", x)
 }
 
 func (t *translator) intervalField(field string, x term) term {
 	switch {
+	case monthFields[field] != "" && x.months == nil:
+		return t.build("$1 * 0", x.micros())
 	case monthFields[field] != "":
-		return t.build(monthFields[field], t.build("$1 == nil ? nil : $2", x.micros(), x.monthCount()))
+		return t.build(monthFields[field], x.monthCount())
 	case field == "day":
 		return t.days(x)
 	case field == "hour":

@@ -50,7 +50,7 @@ func (env Env) Condition(e *syntax.Expr) (Value, error) {
 // As translates an expression and converts it to a type from Common. A timestamp keeps its unit, which only formats read.
 func (env Env) As(e *syntax.Expr, to Type) (Value, error) {
 	t := env.begin(e)
-	return t.result(t.checked(t.convert(t.expr(e), to)))
+	return t.result(t.checked(t.convert(t.expr(e), to).like(to)))
 }
 
 // Sortable translates an expression to one whose values operators order as PostgreSQL does.
@@ -63,6 +63,7 @@ func (env Env) Sortable(e *syntax.Expr) (Value, error) {
 func (env Env) Aggregate(call *syntax.Expr) (Value, error) {
 	t := env.begin(call)
 	x := t.aggregate(call)
+	t.limit(x.Code)
 	if x.unwrapped != nil {
 		x.Text = *x.unwrapped
 	}

@@ -1,0 +1,31 @@
+package translate
+
+import "strings"
+
+// For the scripts, which run in pipelines and so cannot be part of this package.
+var (
+	Parse        = parse
+	TranslateAny = translateAny
+	Must         = must
+	Golden       = golden
+	ReadFile     = readFile
+	Variables    = variables
+	TypeName     = Type.name
+	Element      = Type.element
+	IsArray      = Type.isArray
+)
+
+const (
+	SelectWord   = selectWord
+	WindowClause = windowClause
+)
+
+// FunctionNames returns the names of each entry in the table.
+func FunctionNames() (names [][]string) {
+	for _, s := range table {
+		for _, f := range s.functions {
+			names = append(names, strings.Split(f.names, ", "))
+		}
+	}
+	return names
+}
