@@ -62,7 +62,6 @@ func (t *translator) literal(e *syntax.Expr) term {
 	x := untyped(text(e.Text))
 	if e.Shown != "" {
 		x.Shown = strconv.Quote(e.Shown)
-		x.Derived = strings.Count(x.Code, `\`) != strings.Count(x.Shown, `\`) // the variable's value needs escapes
 	}
 	return x
 }

@@ -161,7 +161,6 @@ func (t *translator) regex(pattern term, flags []term) (r regex) {
 		return r
 	}
 	r.term, r.groups = text(prefix+written), compiled.NumSubexp()
-	r.Derived = pattern.Derived
 	if pattern.Shown != "" {
 		r.Shown = `"` + prefix + pattern.Shown[1:]
 	}
