@@ -33,6 +33,9 @@ func (c *compute) emit(e *emitter) *rows {
 	added := newColumns(r)
 	for _, d := range c.added {
 		r.columns[d.id] = added.hold(e.value(r, d.value))
+		if r.time != "" && r.nameOf(d.value) == r.time { // the member of an object
+			r.time = r.columns[d.id].name
+		}
 	}
 	return e.set(&c.header, r, added)
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/translate"
@@ -137,11 +138,16 @@ func text(code string) translate.Text { return translate.Text{Code: code} }
 
 // derived returns a setting that was computed from some expressions, which can have variables.
 func derived(code string, from ...*expr) translate.Text {
-	if len(from) == 1 && from[0].Kind == syntax.Number && from[0].Text == code {
-		return translate.Text{Code: code, Shown: from[0].Shown}
+	t := text(code)
+	if len(from) == 1 {
+		t.Origins = []translate.Origin{{To: utf8.RuneCountInString(code), SQL: from[0].Span}}
+		if from[0].Kind == syntax.Number && from[0].Text == code {
+			t.Shown = from[0].Shown
+			return t
+		}
 	}
-	hasVariable := func(x *expr) bool { return find(x, func(x *expr) bool { return x.Shown != "" }) != nil }
-	return translate.Text{Code: code, Derived: slices.ContainsFunc(from, hasVariable)}
+	t.Derived = slices.ContainsFunc(from, func(x *expr) bool { return find(x, func(x *expr) bool { return x.Shown != "" }) != nil })
+	return t
 }
 
 // read returns the expression that reads a column.

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/sql/translate"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // A group has one row for each value of its keys.
@@ -63,8 +65,13 @@ func (g *group) aggregate(e *emitter, r *rows, keys definitions, settings Mappin
 		delete(added.byCode, read(name).Code)
 	}
 	by := map[string]Value{}
+	calls := slices.Clone(g.calls)
 	for _, key := range keys {
-		c := added.holdAs("key", e.value(r, key.value))
+		v, encoded := e.key(r, key.value)
+		if encoded {
+			calls = append(calls, definition{key.id, call(key.value.Span, "any_value", key.value)})
+		}
+		c := added.holdAs("key", v)
 		c.sql = e.constants.Quote(key.value.Span)
 		results[key.id] = c
 		by[c.name] = text(c.name)
@@ -72,10 +79,10 @@ func (g *group) aggregate(e *emitter, r *rows, keys definitions, settings Mappin
 	for _, entry := range added.flush() {
 		by[entry.Key] = Mapping{entry}
 	}
-	for _, d := range g.calls {
+	for _, d := range calls {
 		results[d.id] = added.holdAs(d.value.Text, must(e.env(r).Aggregate(d.value)))
 	}
-	if g.calls == nil && (keys == nil || reserved != nil) { // only a table of distinct keys needs no function
+	if calls == nil && (keys == nil || reserved != nil) { // only a table of distinct keys needs no function
 		added.holdAs("count", must(e.env(r).Aggregate(call(g.at, "count"))))
 	}
 
@@ -88,6 +95,23 @@ func (g *group) aggregate(e *emitter, r *rows, keys definitions, settings Mappin
 		config = append(config, Entry{"compute", added.flush()})
 	}
 	return &rows{Output: e.add(&g.header, r, g.role, "aggregate", config).Output, columns: results}
+}
+
+// key returns a value as a verb can group by it: a list or an object is encoded as text.
+func (e *emitter) key(r *rows, x *expr) (v translate.Value, encoded bool) {
+	v = e.value(r, x)
+	if v.Type.Kind != columnar.List {
+		return v, false
+	}
+	return translate.Value{Text: v.Wrap("string(json(", "))")}, true
+}
+
+// partition returns the columns of a window's PARTITION BY, and adds those that must be computed.
+func (e *emitter) partition(r *rows, o *syntax.Over, added *addedColumns) []string {
+	return each(o.PartitionBy, func(x *expr) string {
+		v, _ := e.key(r, x)
+		return added.hold(v).name
+	})
 }
 
 // emitWindowed groups by a bound of the rows' windows.

@@ -47,3 +47,12 @@ func (e *emitter) period(x *expr) translate.Text {
 	}
 	return derived(spec.DurationText(length), x)
 }
+
+// gridPeriod is period for the length of windows. Weeks begin on Monday, as in date_trunc.
+func (e *emitter) gridPeriod(x *expr) translate.Text {
+	period := e.period(x)
+	if i := e.interval(x); i.Days > 0 && i.Days%7 == 0 && i.Micros == 0 {
+		return derived(strconv.FormatInt(i.Days/7, 10)+"w", x)
+	}
+	return period
+}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -138,7 +137,7 @@ func (d *distance) add(x *expr, sign int) bool {
 		return d.add(x.Args[0], sign) && d.add(x.Args[1], -sign)
 	}
 	for side, r := range d.sides {
-		if x.Kind == syntax.Column && r.nameOf(x) == r.time {
+		if r.nameOf(x) == r.time {
 			d.times[side] += sign
 			return true
 		}

@@ -5,12 +5,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/translate"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/spec"
 )
 
 // The limits of the verbs top and aggregate. Beyond them, over does the work.
@@ -73,7 +71,7 @@ func (o *over) emitEach(e *emitter, r *rows, role, verb string, plan func(*expr)
 	configs := map[string]Mapping{}
 	calls := map[string]definitions{}
 	for _, d := range o.calls {
-		by := each(d.value.Over.PartitionBy, func(x *expr) string { return keys.hold(e.value(r, x)).name })
+		by := e.partition(r, d.value.Over, keys)
 		settings, x := plan(d.value)
 		config := slices.Concat(byEntry(by), settings)
 		id := codeOf(config)
@@ -161,69 +159,4 @@ func (e *emitter) rowCount(x *expr) int64 {
 		refuse(invalid(x.Span, "the bound of a frame must be neither negative nor null").WithHint("choose the direction with PRECEDING or FOLLOWING"))
 	}
 	return n
-}
-
-// trailing returns the trailing window that computes a call as a stream's rows pass, or nil if there is none.
-func (e *emitter) trailing(r *rows, x *expr) Mapping {
-	order, frame := x.Over.OrderBy, x.Over.Frame
-	if len(order) != 1 || order[0].Desc {
-		return nil
-	}
-	name := r.nameOf(order[0].Expr)
-	ofResults := r.window.decidedBy([]string{name}) && r.window.config == nil
-	if !ofResults && (name == "" || name != r.time) {
-		return nil
-	}
-	unlimited, peers := Entry{"last", text("unlimited")}, Entry{"peers", text("true")}
-	start := frame.Start.Offset
-	switch {
-	case x.Text == "row_number" && len(x.Args) == 0 && x.Filter == nil, x.Text == "lag" && e.isShortLag(x):
-		return Mapping{unlimited}
-	case !translate.IsAggregate(x.Text) || frame.End.Sign != 0 || frame.Start.Sign >= 0:
-		return nil
-	case start == nil && frame.Unit == "rows":
-		return Mapping{unlimited}
-	case start == nil:
-		return Mapping{unlimited, peers}
-	case frame.Unit == "rows" && e.rowCount(start) < maxRows:
-		return Mapping{{"last_rows", derived(strconv.FormatInt(e.rowCount(start)+1, 10), start)}}
-	case frame.Unit != "range" || ofResults && name == r.window.start:
-		return nil
-	}
-	length, margin := e.elapsed(e.interval(start))
-	if margin != 0 || length < 0 || length >= longest {
-		return nil
-	}
-	// RANGE includes a row at exactly that distance, and last does not.
-	return Mapping{{"last", derived(spec.DurationText(length+time.Microsecond), start)}, peers}
-}
-
-func (e *emitter) isShortLag(x *expr) bool {
-	if len(x.Args) < 2 {
-		return true
-	}
-	n, ok := e.wholeNumber(x.Args[1])
-	return ok && n >= 1 && n <= maxLag
-}
-
-// wholeNumber returns the value of a constant, rounded.
-func (e *emitter) wholeNumber(x *expr) (int64, bool) {
-	if !isConstant(x) {
-		return 0, false
-	}
-	n, isNull, err := e.constants.Integer(x)
-	return n, err == nil && !isNull
-}
-
-// trailingCall returns the settings of the verb aggregate for a call, and the call as that computes it.
-func (e *emitter) trailingCall(r *rows, x *expr) (Mapping, *expr) {
-	window := e.trailing(r, x)
-	config := Mapping{{"window", slices.Concat(window, e.option("lateness"))}}
-	if window[0].Key == "last_rows" || window[0].Value.(translate.Text).Code == "unlimited" {
-		config = append(config, e.option("expire")...)
-	}
-	if x.Text == "row_number" {
-		x = call(x.Span, "count")
-	}
-	return config, x
 }

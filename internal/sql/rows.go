@@ -59,12 +59,17 @@ func (r *rows) namesOf(ids columns) []string {
 	return names
 }
 
-// nameOf returns the column that x is, or "".
+// nameOf returns the column or the member of an object that x is, or "".
 func (r *rows) nameOf(x *expr) string {
-	if x.Kind != syntax.Column {
-		return ""
+	switch x.Kind {
+	case syntax.Column:
+		return r.columns[x.ID].name
+	case syntax.Member:
+		if name := r.nameOf(x.Args[0]) + "." + x.Path[0].Name; r.Schema.Find(name) != nil {
+			return name
+		}
 	}
-	return r.columns[x.ID].name
+	return ""
 }
 
 // keyNames returns the columns and objects that hold a table's key.

@@ -27,7 +27,7 @@ func (b *binder) scan(source *syntax.Source) relation {
 		id := b.newColumn()
 		ids[entry.Name] = id
 		s.has[id] = true
-		s.columns[id] = column{name: entry.Name, sql: entry.Name + " of " + table}
+		s.columns[id] = column{name: entry.Name, sql: "the column " + entry.Name + " of " + table}
 		r.fields = append(r.fields, field{table: table, name: entry.Name, value: columnAt(source.Span, id)})
 	}
 	if in.Table != nil {

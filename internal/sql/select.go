@@ -136,6 +136,7 @@ func (b *binder) planSelect(s *selection, partition []*expr) relation {
 	s.plan = b.attach(s.plan, s.expressions())
 	s.rewrite(b.inline)
 
+	s.rewrite(withoutLagDefaults)
 	var calls collector
 	s.rewrite(b.extract(&calls, isWindowCall))
 	for i, d := range calls.list {

@@ -46,7 +46,7 @@ func (b *binder) bindSubquery(x *expr, in *names) *expr {
 		want = len(elements(bound.Args[0]))
 	}
 	if x.Kind != syntax.Exists && len(s.fields) != want {
-		refuse(invalid(q.Span, "the subquery has %d columns", len(s.fields)).WithHint("select %d", want))
+		refuse(invalid(q.Span, "the subquery has %d columns", len(s.fields)).WithHint("select exactly %d", want))
 	}
 	bound.ID = len(b.subqueries)
 	b.subqueries = append(b.subqueries, s)

@@ -55,7 +55,7 @@ func (t *top) emit(e *emitter, r *rows) *rows {
 	must(e.env(r).Aggregate(x)) // refuses arguments and FILTER
 	r = e.narrow(&t.header, r, r.namesOf(t.wanted), "rank", "tie")
 	keys := newColumns(r)
-	by := each(x.Over.PartitionBy, func(x *expr) string { return keys.hold(e.value(r, x)).name })
+	by := e.partition(r, x.Over, keys)
 	r = e.set(&t.header, r, keys)
 
 	single := t.rows == 1 && x.Text == "row_number"
@@ -76,7 +76,8 @@ func (t *top) emit(e *emitter, r *rows) *rows {
 	}
 	out := e.add(&t.header, r, "top", "top", config)
 	out.columns[t.rank.id] = column{name: "rank"}
-	if w := r.window; windowed {
+	if windowed {
+		w := r.window
 		out.time, out.window = w.last, &window{start: w.start, end: w.end, last: w.last, length: w.length}
 		return out
 	}

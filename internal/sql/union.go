@@ -121,7 +121,7 @@ func (u *union) emit(e *emitter) *rows {
 		h.label = u.branches[i].plan.head().label
 		r = e.add(&h, r, "branch_"+h.label, "map", atLeastOne(each(names, func(name string) Entry { return Entry{name, values[name][i]} })))
 		if mixed && r.isStream() {
-			r = e.numbered(&h, r, "combining it with a table, or rows with and without event time,")
+			r = e.numbered(&h, r, "combining inputs of different kinds")
 			r = e.add(&h, r, "columns_"+h.label, "map", same)
 		}
 		inputs[i] = r
