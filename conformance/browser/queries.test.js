@@ -119,6 +119,29 @@ test("from a question to a dashboard", async (t) => {
     copiedChart = await copyAs(page, "Chart");
   });
 
+  await t.test("SQL joins a topic with a pipeline's results, and shows a mistake in its line", async () => {
+    await page.getByRole("link", { name: "SQL", exact: true }).click();
+    await until(async () => (await page.inputValue("[name=sql]")).includes("FROM 'sales:hours'"));
+    const sql = `-- the best city\nSELECT city, count(*) AS n\nFROM orders\nWHERE city IN (SELECT city FROM 'sales:hours')\nGROUP BY city ORDER BY n DESC LIMIT 1`;
+    await page.fill("[name=sql]", sql.replace("WHERE city", "WHERE ctiy"));
+    await page.keyboard.press("Control+Enter");
+    await see(page, /sql:4:7: .*did you mean city/i);
+    assert.equal(await page.locator("[aria-invalid]").getAttribute("name"), "sql");
+    await inspectVariant(page, "explore-sql-error");
+    await page.fill("[name=sql]", sql);
+    await page.keyboard.press("Control+Enter");
+    assert.equal(await page.innerText(".bars dt"), "Lima");
+    await inspect(page, "explore-sql");
+    const answer = [{ city: "Lima", n: 4 }];
+    assert.deepEqual(await (await fetch(await copyAs(page, "URL"))).json(), answer);
+    const command = (await copyAs(page, "Command")).replace("query", `query --brokers ${brokers}`);
+    assert.deepEqual([JSON.parse(shell(command))], answer);
+    writeFileSync(join(dir, "copied.yaml"), await copyAs(page, "Pipeline"));
+    millrace(["lint", join(dir, "copied.yaml")]);
+    await page.getByRole("link", { name: "Fields" }).click();
+    await see(page, "201.50");
+  });
+
   await t.test("only a page of an allowed origin can ask", async () => {
     const address = `${url}/v1/query.json?source=orders&compute=n:count()`;
     for (const [origin, expected] of Object.entries({ [allowed]: [{ n: 5 }], [refused]: "TypeError" })) {

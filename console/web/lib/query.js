@@ -5,7 +5,7 @@ import { reader } from "./series.js";
 
 /** @import { Rows } from "../pages/pipeline/model.js" */
 /** @typedef {Record<string, string>} Parameters */
-/** @typedef {Rows & {notes: string[], time?: string, counts: {read: number, skipped: number}, pipeline: string}} Answer */
+/** @typedef {Rows & {notes: string[], time?: string, counts: {read: number, skipped: number}, pipeline: string, pipeline_error?: string}} Answer */
 
 export const REFRESH_MS = 5000;
 

@@ -17,7 +17,7 @@ const HINTS = {
   chart: "Add it to the pipeline's file, under its `charts` if it has some, and start the pipeline again.",
 };
 const NEEDS_SINK =
-  "A chart reads a pipeline's results. Copy this query as a pipeline, run that with a `topic` sink, and explore `PIPELINE:SINK`.";
+  "A chart reads a pipeline's results. Copy this query as a pipeline, run that with a `topic` sink, and explore `PIPELINE:SINK` by fields.";
 
 /**
  * @param {{query: Parameters, answer: Answer, plot: import("../../ui/plot.js").Plot, problem: Element, signal: AbortSignal}} view
@@ -32,9 +32,10 @@ export function actions({ query, answer, plot, problem, signal }) {
     group("Copy as", problem, {
       Command: () => offer("command", asCommand(query)),
       URL: () => offer("URL", new URL(url(["query.json"], query), location.href).href),
-      Pipeline: () => offer("pipeline", answer.pipeline),
+      Pipeline: () =>
+        answer.pipeline ? offer("pipeline", answer.pipeline) : fill(problem, notice("info", answer.pipeline_error)),
       Chart: () =>
-        query.source.includes(":")
+        query.source?.includes(":")
           ? offer("chart", asChart(query, answer, plot.axes))
           : fill(problem, notice("info", withCode(NEEDS_SINK))),
     }),
@@ -63,6 +64,6 @@ function group(label, problem, choices) {
 /** A plain link would not show why a query fails. @param {Parameters} query @param {string} format @param {AbortSignal} signal */
 async function download(query, format, signal) {
   const href = URL.createObjectURL(await getFile(url([`query.${format}`], query), signal));
-  h("a", { href, download: `${query.source.replace(":", "-")}.${format}` }).click();
+  h("a", { href, download: `${query.source?.replace(":", "-") ?? "query"}.${format}` }).click();
   signal.addEventListener("abort", () => URL.revokeObjectURL(href));
 }

@@ -11,12 +11,12 @@ const SWITCHES = ["skip-errors", "records"];
 const MAX_CHART_ROWS = 1000;
 
 /** @param {Parameters} query */
-export function asCommand({ source, ...flags }) {
+export function asCommand({ sql, source = sql, ...flags }) {
   const words = Object.entries(flags).flatMap(([name, value]) => {
     if (!SWITCHES.includes(name)) return [`--${name}`, value];
     return value === "true" ? `--${name}` : `--${name}=${value}`;
   });
-  if (source.includes(".")) words.push("--topic"); // it could be taken for a file
+  if (sql ? /'[\w-]*\.[\w.-]*'/.test(sql) : source.includes(".")) words.push("--topic"); // it could be taken for a file
   const args = source.startsWith("-") ? [...words, "--", source] : [source, ...words];
   return `millrace query ${args.map(shellWord).join(" ")}`;
 }

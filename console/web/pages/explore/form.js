@@ -1,6 +1,7 @@
 import { get, url } from "../../lib/api.js";
 import { fill, h, set } from "../../lib/dom.js";
-import { field } from "../../ui/parts.js";
+import { href } from "../../lib/router.js";
+import { field, tabs } from "../../ui/parts.js";
 
 /** @import { Parameters } from "../../lib/query.js" */
 
@@ -28,11 +29,20 @@ const SWITCHES = [
   ["skip-errors", "Skip rows that fail"],
   ["records", "Read a table's history"],
 ];
+/** The parameters whose place SQL takes. */
+const CLAUSES = ["source", "where", "by", "window", "compute", "order", "having", "select"];
+const EXAMPLE = "e.g. SELECT city, count(*) FROM orders GROUP BY city ORDER BY 2 DESC";
+const SQL_HINT = "A name is a topic, and 'PIPELINE:SINK' a pipeline's results. Ctrl+Enter runs the query.";
+const CODE = { class: "mono", spellcheck: "false", autocapitalize: "off" };
 
 /** QueryForm has a field for each parameter of a query, and lists the source's columns. */
 export class QueryForm {
   #topics = h("datalist", { id: "topics" });
   #columns = h("p", { class: "source-columns mono" });
+  #sql = h("textarea", { name: "sql", "aria-label": "SQL", placeholder: EXAMPLE, required: true, ...CODE });
+  /** The last query of each tab, so that a look at the other loses nothing. @type {Record<string, Parameters>} */
+  #last = {};
+  tabs = h("div");
   #more;
   #inputs;
 
@@ -43,19 +53,28 @@ export class QueryForm {
     );
     const rare = h("div", { class: "parameters" }, RARE.map(textField), switches);
     this.#more = h("details", { class: "more" }, h("summary", null, "More parameters"), rare);
-    const common = h("div", { class: "parameters" }, COMMON.map(textField), h("button", { class: "primary" }, "Run"));
+    const sql = set(field("SQL", this.#sql, SQL_HINT), { "data-name": "sql" });
+    const run = h("button", { class: "primary" }, "Run");
+    const common = h("div", { class: "parameters" }, sql, COMMON.map(textField), run);
     this.el = h("form", { class: "card stack", role: "search" }, common, this.#columns, this.#more, this.#topics);
     this.#inputs = [...this.el.querySelectorAll("input")];
     set(this.#inputs[0], { list: "topics", required: true });
+    this.#sql.addEventListener("keydown", (event) => {
+      if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) this.el.requestSubmit();
+    });
     this.el.addEventListener("submit", (event) => {
       event.preventDefault();
       onRun(Object.fromEntries([...new FormData(this.el)].map(([name, value]) => [name, String(value).trim()])));
     });
   }
 
-  /** @param {Parameters} query */
-  show(query) {
+  /** @param {Parameters} query @param {boolean} inSQL */
+  show(query, inSQL) {
+    this.#showTabs(query, inSQL);
+    this.#sql.value = query.sql ?? "";
+    enable(this.#sql, inSQL);
     for (const input of this.#inputs) {
+      enable(input, !(inSQL && CLAUSES.includes(input.name)));
       const value = query[input.name] ?? "";
       if (input.type === "checkbox") input.checked = /^(1|t|true)$/i.test(value);
       else input.value = value.replace(/\r?\n/g, " ");
@@ -64,9 +83,20 @@ export class QueryForm {
     this.blame(undefined);
   }
 
+  /** @param {Parameters} query @param {boolean} inSQL */
+  #showTabs(query, inSQL) {
+    if (query.sql || !inSQL) this.#last[inSQL ? "sql" : "fields"] = query;
+    const first = query.source ? firstRows(query.source) : { view: "sql" };
+    const links = tabs("Kind of query", [
+      ["Fields", href(["explore"], this.#last.fields), !inSQL],
+      ["SQL", href(["explore"], this.#last.sql ?? first), inSQL],
+    ]);
+    fill(this.tabs, links);
+  }
+
   /** Marks the field of a parameter as wrong. @param {string | undefined} name */
   blame(name) {
-    for (const input of this.#inputs) set(input, { "aria-invalid": input.name === name || null });
+    for (const input of [this.#sql, ...this.#inputs]) set(input, { "aria-invalid": input.name === name || null });
   }
 
   /** @param {import("../pipeline/model.js").Field[]} columns */
@@ -92,8 +122,19 @@ export class QueryForm {
   }
 }
 
+/** Returns a query in SQL to begin with. @param {string} source */
+export function firstRows(source) {
+  return { sql: `SELECT *\nFROM '${source}'\nLIMIT 100` };
+}
+
+/** Shows a field, or hides it and keeps it out of the query. @param {HTMLElement} input @param {boolean} on */
+function enable(input, on) {
+  input.toggleAttribute("disabled", !on);
+  input.parentElement?.toggleAttribute("hidden", !on);
+}
+
 /** @param {string[]} parameter */
 function textField([name, label, placeholder]) {
-  const input = h("input", { name, placeholder, class: "mono", spellcheck: "false", autocapitalize: "off" });
+  const input = h("input", { name, placeholder, ...CODE });
   return set(field(label, input), { "data-name": name });
 }

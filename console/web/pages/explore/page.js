@@ -12,7 +12,7 @@ import { AXIS_PARAMETERS, Plot } from "../../ui/plot.js";
 import { Table } from "../../ui/table.js";
 import { fieldColumn } from "../pipeline/feed.js";
 import { actions } from "./actions.js";
-import { QueryForm } from "./form.js";
+import { firstRows, QueryForm } from "./form.js";
 import { exploreLink, noteList, queriesOff, queryFailure } from "./parts.js";
 
 /** @import { Answer, Parameters } from "../../lib/query.js" */
@@ -43,11 +43,12 @@ export function explorePage(page) {
     const signal = AbortSignal.any([page.signal, request.signal]);
     const query = parametersOf(page.query);
     page.setQuery(query);
-    for (const name of Object.values(AXIS_PARAMETERS)) delete query[name];
-    form.show(query);
+    const inSQL = Boolean(query.sql) || query.view === "sql";
+    for (const name of ["view", ...Object.values(AXIS_PARAMETERS)]) delete query[name];
+    form.show(query, inSQL);
     if (query.source !== described) describe("", []);
-    if (query.source) run(query, signal);
-    else topics.then((names) => signal.aborted || fill(body, invitation(names)));
+    if (query.source || query.sql) run(query, signal);
+    else topics.then((names) => signal.aborted || fill(body, invitation(names, inSQL)));
   }
 
   /** @param {Parameters} query @param {AbortSignal} signal */
@@ -66,7 +67,7 @@ export function explorePage(page) {
       form.blame(error.parameter);
     }
     const { source, schema } = query;
-    if (source === described && !schema) return;
+    if (!source || (source === described && !schema)) return;
     const whole = await ask({ source, schema, limit: "0" }, signal).catch(() => null); // the list is only an aid
     if (whole) describe(schema ? "" : source, whole.columns);
   }
@@ -82,16 +83,16 @@ export function explorePage(page) {
     fill(body, notice("info", "The query was cancelled."));
   }
 
-  fill(page.root, head, form.el, body, status);
+  fill(page.root, head, form.tabs, form.el, body, status);
   page.onQuery = follow;
   return follow();
 }
 
-/** @param {string[]} topics */
-function invitation(topics) {
+/** @param {string[]} topics @param {boolean} inSQL */
+function invitation(topics, inSQL) {
   const links = topics
     .slice(0, SUGGESTED_TOPICS)
-    .flatMap((source, i) => [i ? ", " : " Try ", exploreLink({ source }, source)]);
+    .flatMap((source, i) => [i ? ", " : " Try ", exploreLink(inSQL ? firstRows(source) : { source }, source)]);
   return h(
     "div",
     { class: "card" },
@@ -113,7 +114,7 @@ function answerView(page, query, answer, signal) {
   const overTime = columns.some(
     (field) => isTime(field) && (key.includes(field.name) || field.name === "window_start"),
   );
-  if (overTime || key.length || (query.source.includes(":") && answer.time))
+  if (overTime || key.length || (query.source?.includes(":") && answer.time))
     plot.update(answer, { bars: !overTime && key.length > 0, time: "window_start", step: query.window });
   const table = new Table({
     label: "Answer",
