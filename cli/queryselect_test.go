@@ -99,6 +99,7 @@ func TestSelectAsPipelineGivesTheSameRows(t *testing.T) {
 		"SELECT land, sum(sales.qty) FROM SALES JOIN CITIES c USING (city) GROUP BY 1":                            "",
 		"WITH sales AS (SELECT 2 AS qty) SELECT s.city FROM sales JOIN SALES s USING (qty)":                       "",
 		"SELECT city, count(*) FROM SALES GROUP BY 1 ORDER BY 2 DESC LIMIT 1":                                     "",
+		"WITH sales AS (SELECT sales.qty FROM SALES) SELECT * FROM sales":                                         "",
 		"SELECT DISTINCT ON (city) city, qty FROM SALES ORDER BY city, qty DESC":                                  "",
 		"SELECT window_start, count(*) FROM tumble(SALES, at, INTERVAL '1 day') GROUP BY 1 ORDER BY window_start": "--zone Asia/Kolkata",
 	} {

@@ -174,6 +174,8 @@ func (r *run) remedy(e errorRow, changed []string) string {
 	switch {
 	case changed != nil:
 		return "ask again with " + r.spellTypes(changed...)
+	case r.selection != nil && strings.Contains(e.text("cause"), "; "): // it has its own advice
+		return "correct the query"
 	case r.selection != nil:
 		return "guard the expression with CASE or TRY_CAST"
 	case ours && step != question.FieldsStep:

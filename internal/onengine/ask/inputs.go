@@ -64,11 +64,23 @@ func (p *Plan) listInputs(ctx context.Context, local map[string]Local) (inputs [
 			inputs, s.inputs = append(inputs, in), append(s.inputs, in.Plan)
 		}
 		s.reads[source] = inputs[i].name
+		p.keepQualifier(source)
 	}
 	for _, in := range inputs {
 		in.several = len(inputs) > 1
 	}
 	return inputs
+}
+
+// keepQualifier gives a source its stem as an alias, if its node cannot have that name. Of two files with one stem,
+// the second goes by the name of its node.
+func (p *Plan) keepQualifier(source *syntax.Source) {
+	table, node := p.sql.bare[source], p.selection.reads[source]
+	alias := stem(source)
+	second := slices.ContainsFunc(p.inputs(), func(in *Plan) bool { return strings.EqualFold(in.name, alias) })
+	if table != nil && node != alias && (!source.Literal || node == alias+"_2" && !second) {
+		table.As = syntax.Ident{Span: source.Span, Name: alias}
+	}
 }
 
 // spelling returns an unquoted name in lower case if only that is a topic. A query has no right to list the topics.

@@ -73,9 +73,10 @@ func (p *Plan) mayHaveMore() bool {
 // whyRefused returns what the guess of an input adds to an error in the statement, or "".
 func (p *Plan) whyRefused(fault *Error) string {
 	switch {
-	case p.source == nil, fault.Rule == "sql-unsupported":
-	case fault.Rule != "unknown-column":
+	case p.source == nil:
+	case fault.Rule == "type-mismatch":
 		return p.whyGuessed(fault)
+	case fault.Rule != "unknown-column":
 	case p.topic != nil && p.topic.empty:
 		return fmt.Sprintf("; %s has no values, so declare its columns with %s", p.q.Source, p.spellTypes("NAME: TYPE"))
 	case p.source.Format == "lines" && p.source.Columns != nil:

@@ -57,8 +57,8 @@ func (p *Plan) selectText(keepRows bool) string {
 		b.WriteString(infer.Indent("sql: "+query, 4))
 	}
 	b.WriteString("\nsinks:\n")
-	if p.sql.tree.Query.OrderBy != nil {
-		b.WriteString("  # A pipeline's results have no order. Sort them when you query its sink.\n")
+	if p.sql.tree.Query.OrderBy != nil || p.q.Limit != "" {
+		b.WriteString("  # A pipeline's results have no order, and only the LIMIT in the SQL. Sort and cut them when you query its sink.\n")
 	}
 	return b.String() + sinkText(p.name)
 }
@@ -122,8 +122,8 @@ func (p *Plan) rewritten() string {
 			continue
 		}
 		spelled := identifier(name)
-		if p.sql.bare[source] && !source.Literal && name != stem(source) {
-			spelled += " AS " + identifier(stem(source))
+		if table := p.sql.bare[source]; table != nil && table.As.Name != "" {
+			spelled += " AS " + identifier(table.As.Name)
 		}
 		if !unicode.IsSpace(text[source.From-1]) && text[source.From-1] != '(' {
 			spelled = " " + spelled

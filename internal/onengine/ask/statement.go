@@ -16,7 +16,7 @@ type Statement struct {
 	star    bool            // it may use columns without naming them
 	ctes    []string
 	windows []*syntax.Windows
-	bare    map[*syntax.Source]bool // those that could have an alias, but have none
+	bare    map[*syntax.Source]*syntax.Table // those that could have an alias, but were written without
 }
 
 // Parse parses q.SQL, and refuses the parameters whose place it takes. The error is an *Error.
@@ -42,7 +42,7 @@ func Parse(q Query) (*Statement, error) {
 	if err != nil {
 		return nil, (&Statement{tree: &syntax.Statement{Text: q.SQL}}).explain(err)
 	}
-	s := &Statement{tree: tree, names: map[string]bool{}, bare: map[*syntax.Source]bool{}}
+	s := &Statement{tree: tree, names: map[string]bool{}, bare: map[*syntax.Source]*syntax.Table{}}
 	w := walker{s, map[*syntax.Expr]bool{}}
 	w.query(tree.Query)
 	return s, nil
@@ -121,8 +121,8 @@ func (w walker) table(t *syntax.Table) {
 	w.query(t.Query)
 	w.exprs(t.Func, t.AsOf)
 	switch {
-	case t.Source != nil:
-		w.bare[t.Source] = t.As.Name == ""
+	case t.Source != nil && t.As.Name == "":
+		w.bare[t.Source] = t
 	case t.Join != nil:
 		w.table(t.Join.Left)
 		w.table(t.Join.Right)
