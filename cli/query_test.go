@@ -116,6 +116,20 @@ func TestQueryCorrectsItsGuess(t *testing.T) {
 	query(t, json, "--where error != nil").wantAnswer(t, "n,error;2,x")
 }
 
+// The median of a few thousand prices was an estimate, and nothing said so.
+func TestQueryHasExactPercentiles(t *testing.T) {
+	t.Parallel()
+	var in strings.Builder
+	for i := range 3001 {
+		fmt.Fprintf(&in, `{"v":%d}`+"\n", 1_000_000+31*i)
+	}
+	path := file(t, "a.json", in.String())
+	query(t, path, "--compute a: int(median(v)), b: int(p90(v) - percentile(v, 10))").wantAnswer(t, "a,b;1046500,74400")
+	following := start(t, "query", path, "--compute", "median(v)", "--follow")
+	following.waitFor(t, "the note", func() bool { return strings.Contains(following.stderr.String(), "are estimates") })
+	following.stop(t)
+}
+
 func TestQueryNamesTheTimeItChose(t *testing.T) {
 	t.Parallel()
 	out := filepath.Join(t.TempDir(), "a.parquet")

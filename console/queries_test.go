@@ -140,6 +140,13 @@ func TestQueryLimits(t *testing.T) {
 		f.refuses(ask(".csv", "t"), nil, c.status, c.detail)
 		*c.limit = before
 	}
+	estimates := func(compute string) bool {
+		return strings.Contains(f.body(ask("", "t", "compute="+compute)), "are estimates")
+	}
+	f.equal("false", estimates("median(n)"))
+	limits.Records = 100
+	f.equal("true false", estimates("median(n)"), estimates("exact_percentile(n, 50)"))
+
 	limits.Timeout = 50 * time.Millisecond
 	f.refuses(ask("", "t", "where=hangs(n)"), nil, 504, "--query-timeout")
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -19,6 +20,12 @@ const WindowStart = "window_start"
 // EmptyRow is a setting of aggregate that no pipeline file has. It gives a stream the row for no input that a table
 // has, so that counting no rows gives 0.
 const EmptyRow = "(empty row)"
+
+// ExactPercentiles is another such setting. It makes median and the other percentiles run as exact_percentile.
+const ExactPercentiles = "(exact percentiles)"
+
+// percentileCall matches the functions that are otherwise estimates.
+var percentileCall = regexp.MustCompile(`\b(median|percentile|p\d\d)\s*\(`)
 
 // The names of the steps of a Chain, in their order.
 const (
@@ -37,6 +44,7 @@ type Input struct {
 	Schema    *columnar.Schema
 	Table     *operators.Table // nil for a stream
 	EventTime bool             // the rows carry one
+	Exact     bool             // percentiles can keep every value
 
 	Sieve  *Sieve      // can be nil
 	Fields [][2]string // columns to compute first: name and expression
@@ -227,8 +235,12 @@ func (p *planner) planGroups() error {
 		}
 	}
 	rows, at := p.Schema, len(p.chain.Steps)
-	if err := p.add(GroupStep, "aggregate", map[string]spec.Value{"by": by, "compute": p.entries(compute), EmptyRow: {Bool: true}}); err != nil {
+	config := map[string]spec.Value{"by": by, "compute": p.entries(compute), EmptyRow: {Bool: true}, ExactPercentiles: {Bool: p.Exact}}
+	if err := p.add(GroupStep, "aggregate", config); err != nil {
 		return err
+	}
+	if !p.Exact && slices.ContainsFunc(p.q.Compute, percentileCall.MatchString) {
+		p.chain.Notes = []string{"medians and percentiles of more than 500 distinct values are estimates, within 1 %; exact_percentile(x, 50) keeps every value"}
 	}
 	plan := p.chain.Steps[at].Plan
 	if plan.Positions && p.Table == nil && (!p.EventTime || p.q.Time != "") { // first, last and the like

@@ -117,6 +117,7 @@ func (p *Plan) planSteps(from dsl.Edge, table *operators.Table, eventTime bool) 
 	in.Schema = from.Schema()
 	in.Table = table
 	in.EventTime = eventTime
+	in.Exact = p.canKeepValues()
 	if p.q.From != "" || p.q.To != "" {
 		in.Watch = p.times.observe
 	}

@@ -41,6 +41,26 @@ func (p *Plan) topicRange() topic.Range {
 	return r
 }
 
+// exactShare is by how much a query must stay below Env.MaxRecords for its percentiles to be exact. They take several
+// times as long, and memory for each value, so a chart of a larger topic would exceed the other limits.
+const exactShare = 200
+
+// canKeepValues reports whether the query's percentiles are exact.
+func (p *Plan) canKeepValues() bool {
+	if p.env.MaxRecords == 0 || p.topic == nil {
+		return !p.env.Follow
+	}
+	from := p.topic.from
+	if p.declared.Key != nil { // it may be read whole
+		from = p.topic.starts
+	}
+	var offsets int64
+	for tp, end := range p.topic.ends {
+		offsets += max(end-from[tp], 0)
+	}
+	return offsets <= p.env.MaxRecords/exactShare
+}
+
 // checkRead counts what was read. A range of offsets says nothing: most can be markers, or removed by compaction.
 func (p *Plan) checkRead(records int64) error {
 	if most := p.env.MaxRecords; most > 0 && records > most {

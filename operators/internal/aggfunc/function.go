@@ -166,6 +166,8 @@ type Plan struct {
 	MaxRetractable float64
 	// OverTable replaces this plan for table input if retraction needs a Multiset.
 	OverTable *Plan
+	// Exact replaces a percentile's plan where every value can be kept.
+	Exact *Plan
 	// SuitsStreams is set in an OverTable that also serves a stream without windows.
 	SuitsStreams bool
 	// Final replaces an OverTable under operators.Plan.Final. Its accumulator can be an ElementReader.

@@ -76,7 +76,9 @@ func planPercentile(name string, arg columnar.Type, percent float64) (*Plan, err
 		return &tablePercentile{percentile: of(p), listed: p.Word + 2, Multiset: NewMultiset(p)}
 	}
 	f.OverTable = &overTable
-	return f, nil
+	var err error
+	f.Exact, err = planExactPercentile(arg, percent)
+	return f, err
 }
 
 // percentile keeps exact values, then a histogram. A t-digest would be smaller but depends

@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
@@ -43,6 +44,7 @@ type computation struct {
 	key        []columnar.Kind // of the groups
 	elements   int             // the number of tables of elements
 	multisets  bool            // elements have row counts; see aggfunc.Multiset
+	exact      bool            // percentiles are; see question.ExactPercentiles
 	windowless bool            // it belongs to totals
 	sorted     bool            // it belongs to over
 	// sharedSets is how many of the tables of elements, the last ones, belong to several calls; see shareSets.
@@ -126,6 +128,7 @@ func (k *call) pick(dst, values []arrow.Array) []arrow.Array {
 // returns nil if the mapping has errors.
 func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fill) *computation {
 	c := &computation{input: r.Schema, late: bycolumn.LateOf(r.Config), key: verb.Kinds(by), maxElements: statestore.OperatorSpaces - elementSpace}
+	c.exact = r.Values[question.ExactPercentiles].Bool
 	if w.Panes > 1 || w.Steps != nil || f != nil {
 		c.maxElements -= paneSpace
 	}
@@ -177,6 +180,9 @@ func (c *computation) add(e spec.Entry, parsed *expr.Call, schema *columnar.Sche
 			from = parsed.Args[0].From
 		}
 		return spec.Errorf(e.Value.At(from), "type-mismatch", "%s", err)
+	}
+	if c.exact && plan.Exact != nil {
+		plan = plan.Exact
 	}
 	if plan.Elements {
 		if c.elements++; c.elements > c.maxElements {
