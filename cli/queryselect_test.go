@@ -87,6 +87,9 @@ func TestSelectCorrectsTheGuessOfEachSource(t *testing.T) {
 	query(t, sum("b,0.125\n", "b,0.5\n"), "").wantAnswer(t, "sum;40000.625", "n: float64")
 	query(t, sum("", "Total,20000\n"), "").wantAnswer(t, "sum;40000", "Total")
 	query(t, sum("", "b,many\n"), "").want(t, 1, "line 20002", "--schema 'a_2.n: string'")
+	tags := "SELECT unnest(tags) AS tag FROM '" + file(t, "a.json", `{"id":1,"tags":["a","b"]}`+"\n"+`{"id":2,"tags":[]}`) + "'"
+	query(t, tags, "").want(t, 2, "--schema 'NAME: [string]'")
+	query(t, tags, "--schema tags: [string]").wantAnswer(t, "tag;a;b")
 	json := file(t, "a.json", strings.Repeat(`{"amount":1}`+"\n", 1500)+`{"amount2":2}`)
 	query(t, "SELECT sum(amount2) FROM '"+json+"'", "").wantAnswer(t, "sum;2")
 }
@@ -100,6 +103,7 @@ func TestSelectAsPipelineGivesTheSameRows(t *testing.T) {
 		"WITH sales AS (SELECT 2 AS qty) SELECT s.city FROM sales JOIN SALES s USING (qty)":                       "",
 		"SELECT city, count(*) FROM SALES GROUP BY 1 ORDER BY 2 DESC LIMIT 1":                                     "",
 		"WITH sales AS (SELECT sales.qty FROM SALES) SELECT * FROM sales":                                         "",
+		"(SELECT qty FROM SALES ORDER BY abs(qty))":                                                               "",
 		"SELECT DISTINCT ON (city) city, qty FROM SALES ORDER BY city, qty DESC":                                  "",
 		"SELECT window_start, count(*) FROM tumble(SALES, at, INTERVAL '1 day') GROUP BY 1 ORDER BY window_start": "--zone Asia/Kolkata",
 	} {

@@ -144,6 +144,7 @@ sinks:
 	p.text = strings.Replace(p.text, "format: csv", "format: json", 1)
 	p.edit(`code: '""'`, "code: 7, at: at", "--rebuild-state", "all")
 	p.want("p:rows", "--select city, code, n --order city", "city,code,n;lima,,1;oslo,,1;pisa,,0.5;rome,7,0.5", "older records lack code")
+	p.want("SELECT city, CODE FROM 'p:table' JOIN 'p:rows' USING (city) ORDER BY 1", "", "city,code;lima,;oslo,;pisa,;rome,7", "older records lack code")
 	p.want("p:rows", "--compute n: sum(n)", "n;3")
 	p.want("p:table", "--compute rows: sum(rows)", "rows;4")
 }
@@ -159,6 +160,7 @@ func TestQueryOfRecordsOfUnknownVersions(t *testing.T) {
 	p.want("p:table", "", "city,n;lima,1;oslo,1")
 	p.send("table", `pisa {"city":"pisa"}`)
 	p.want("p:table", "", "city,n;lima,1;oslo,1;pisa,", "older records lack n")
+	p.want(`SELECT t.* FROM 'p:table' t LEFT JOIN "in" USING (city) ORDER BY 1`, "", "city,n;lima,1;oslo,1;pisa,", "older records lack n")
 	p.want("p:table", "--select city", "city;lima;oslo;pisa")
 	p.send("table", `rome {"city":"rome","n":"few"}`)
 	query(t, "p:table", "--brokers "+p.addr).want(t, 1, "field n")

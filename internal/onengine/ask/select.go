@@ -74,6 +74,8 @@ func (p *Plan) mayHaveMore() bool {
 func (p *Plan) whyRefused(fault *Error) string {
 	switch {
 	case p.source == nil:
+	case fault.Rule == "type-mismatch" && p.source.Guessed() && strings.Contains(fault.Message, "(json") && strings.Contains(fault.Message, "(array"):
+		return "; a list is guessed as json, so use jsonb_array_elements_text and the like, or add " + p.spellTypes("NAME: [string]")
 	case fault.Rule == "type-mismatch":
 		return p.whyGuessed(fault)
 	case fault.Rule != "unknown-column":

@@ -110,12 +110,8 @@ func (p *Plan) windowTime(in *Plan) *infer.Column {
 
 // rewritten returns the statement with the names of its inputs' nodes, and without an ORDER BY that only sorts.
 func (p *Plan) rewritten() string {
-	text, q := []rune(p.q.SQL), p.sql.tree.Query
-	var cut syntax.Span
-	if q.OrderBy != nil && q.Limit == nil && q.Offset == nil && (q.Select == nil || q.Select.DistinctOn == nil) {
-		cut = syntax.Span{From: q.OrderAt.From, To: q.To}
-		text = slices.Delete(text, cut.From, cut.To)
-	}
+	cut := p.sql.finalSort()
+	text := slices.Delete([]rune(p.q.SQL), cut.From, cut.To)
 	for _, source := range slices.Backward(p.sql.Sources()) {
 		name := p.selection.reads[source]
 		if name == source.Name && !source.Literal || cut.From <= source.From && source.To <= cut.To {
@@ -134,6 +130,23 @@ func (p *Plan) rewritten() string {
 		text = slices.Replace(text, source.From, source.To, []rune(spelled)...)
 	}
 	return strings.TrimSpace(string(text))
+}
+
+// finalSort returns the outermost ORDER BY if it chooses no rows, and otherwise an empty span.
+func (s *Statement) finalSort() syntax.Span {
+	text, q := []rune(s.tree.Text), s.tree.Query
+	if q.OrderBy == nil || q.Limit != nil || q.Offset != nil || q.Select != nil && q.Select.DistinctOn != nil {
+		return syntax.Span{}
+	}
+	for to := q.To; to > q.OrderAt.To; to-- { // the query's span includes any parentheses around it
+		if to < q.To && text[to] != ')' {
+			continue
+		}
+		if _, err := syntax.Parse(string(text[:q.OrderAt.From])+string(text[to:]), nil); err == nil {
+			return syntax.Span{From: q.OrderAt.From, To: to}
+		}
+	}
+	return syntax.Span{}
 }
 
 var plainIdentifier = regexp.MustCompile(`^\w+$`)
