@@ -84,7 +84,7 @@ func complete(fragment, previous string) string {
 		}
 	}
 	section := "operators"
-	if _, ok := nodes[name]["from"]; !ok {
+	if _, ok := nodes[name]["from"]; !ok && nodes[name]["sql"] == nil {
 		section = "sources"
 	} else if slices.ContainsFunc(connectors.Default.Sinks(), func(s *connectors.SinkSpec) bool { _, ok := nodes[name][s.Name]; return ok }) {
 		section = "sinks"
