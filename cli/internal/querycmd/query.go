@@ -54,7 +54,7 @@ A SELECT in PostgreSQL's dialect takes the place of SOURCE and of the flags from
 In its FROM, a name is a topic, and text in single quotes is any SOURCE.
 
 A terminal gets a table, and a pipe JSON Lines. Counts and notes go to standard error.`,
-		Example: `  millrace query "SELECT z.city, count(*) FROM 'trips/*.csv' t JOIN zones z ON z.id = t.zone GROUP BY 1"
+		Example: `  millrace query "SELECT city, count(*) FROM 'trips/*.csv' JOIN zones USING (zone) GROUP BY 1"
   millrace query clicks --from -15m --where 'status >= 500' --select at,path
   millrace query clicks --by path --order 'count desc' -n 10 --follow
   millrace query trips.csv --by payment --compute 'revenue: sum(total)'

@@ -51,7 +51,8 @@ func (p *Plan) selectText(keepRows bool) string {
 	if p.sql.windows != nil {
 		b.WriteString("    # Unlike in a query, a row is late if its window has closed; see out_of_order.\n")
 	}
-	if query := blockText(p.rewritten()); keepRows {
+	query := blockText(p.rewritten())
+	if keepRows {
 		b.WriteString("    sql:\n      keep_rows: true # the state grows with every row of the input\n" + infer.Indent("query: "+query, 6))
 	} else {
 		b.WriteString(infer.Indent("sql: "+query, 4))
