@@ -1,6 +1,9 @@
 package dsl
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // exactTime is what a query can rely on about the event time of rows. Unlike Dating it is known during planning,
 // and ends where an operator gives rows another event time.
@@ -23,12 +26,26 @@ func (r *reader) exactTimeOf(n *Node) (t exactTime) {
 	}
 	in := r.exactTimeOn(n.Inputs[input]...)
 	if n.HasEventTime {
-		t.column = nameAfter(n, input, in.column)
+		t.column = cmp.Or(nameAfter(n, input, in.column), computedTime(n))
 	}
 	if nameBefore(n, input, windowStart) == windowStart && nameBefore(n, input, windowEnd) == windowEnd {
 		t.grid = in.grid
 	}
 	return t
+}
+
+// computedTime returns the column in which a set or map repeats the event_time expression of the source that it reads, or "".
+func computedTime(n *Node) string {
+	source := n.Inputs[0][0].From
+	if n.Verb != "set" && n.Verb != "map" || len(n.Inputs[0]) > 1 || source.EventTime == nil {
+		return ""
+	}
+	for _, entry := range n.Config.Values["columns"].Map {
+		if entry.Value.Text == source.EventTime.Expr.Text {
+			return entry.Key
+		}
+	}
+	return ""
 }
 
 // exactTimeOn returns what holds for the rows of all the edges.

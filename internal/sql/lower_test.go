@@ -154,6 +154,23 @@ func TestParts(t *testing.T) {
 	})
 }
 
+func TestComputedEventTime(t *testing.T) {
+	const file = `
+pipeline: p
+sources:
+  lines: {topic: lines, schema: {line: string}, event_time: {expr: timestamp(line)}}
+operators:
+  timed: {from: lines, set: {at: %s}}
+  q: {sql: "SELECT count(*) FROM tumble(timed, at, INTERVAL '1 hour') GROUP BY window_start"}
+sinks:
+  out: {from: q, stdout: {}}`
+	for code, isEventTime := range map[string]bool{"timestamp(line)": true, "timestamp(date(line))": false} {
+		if _, err := dsl.Parse("p.yaml", fmt.Appendf(nil, file, code), dsl.Catalog{}); (err == nil) != isEventTime {
+			t.Errorf("%s: got the error %v", code, err)
+		}
+	}
+}
+
 func TestLimits(t *testing.T) {
 	doubling := "WITH t0 AS (SELECT * FROM users)"
 	for i := range 40 {

@@ -122,6 +122,9 @@ func (w *windows) check(e *emitter, r *rows) string {
 	case e.options.Prompt:
 	case !r.isStream():
 		unsupported(w.at, "a window on a table", "group by date_trunc")
+	case r.time == "" && r.EventTime:
+		unsupported(w.time.Span, "a window on a column that is not the event time",
+			"select window_time from windows; repeat a source's event_time expression in a set that reads it; or group by date_trunc")
 	case r.time == "":
 		unsupported(w.time.Span, "a window on a column that is not the event time", "make it the source's event_time, or group by date_trunc")
 	case r.nameOf(w.time) != r.time:
