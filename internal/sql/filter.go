@@ -48,6 +48,9 @@ func (f *filter) emit(e *emitter) *rows {
 	r = e.narrow(&f.header, r, slices.Concat(r.namesOf(f.wanted.and(reads(timed...))), r.keyNames()))
 	env := e.env(r)
 	env.Clock = true
+	if leaves := each(timed, func(term *expr) bool { return must(env.ClockBound(term)) }); !slices.Contains(leaves, true) {
+		e.permitStoring(timed[0].Span, r, "a bound by which no row leaves", "add one such as at > now() - INTERVAL '7 days'")
+	}
 	return e.add(&f.header, r, "clock_"+f.label, "filter", must(env.Condition(chain("and", timed))).Text)
 }
 
