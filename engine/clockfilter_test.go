@@ -98,7 +98,10 @@ func TestClockFilterOnShards(t *testing.T) {
 		s.must(p.Flush(t.Context()))
 		s.expectRecent(99)
 		s.expectRecent(105, 100, 100, 101, 102)
-		s.expectRecent(165, 130)
+		s.pause()
+		s.expectRecent(165, 100, 100, 101, 102)
+		s.resume()
+		s.expectRecent(180, 130)
 		s.expectRecent(195)
 		before := workers[0].Stats().Commits
 		s.expectRecent(395)

@@ -3,6 +3,7 @@ package dataflow
 import (
 	"fmt"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -40,13 +41,20 @@ func (b *Builder) openClock(t *task) error {
 
 // readClock sets the time of an epoch whose barrier begins.
 func (ex *Execution) readClock(e *Epoch) {
-	b := ex.build
-	throttled := b.throttle.held() != nil && !b.env.Plan.Graph.Bounded()
-	e.now = b.arrival.now()
-	e.clockStands = e.EndFlush || ex.readsNoMore.Load() || b.pause.suspended.Load() || throttled
-	if at := time.UnixMicro(e.now); time.Until(at) > monitor.ClockTolerance {
-		ex.clockWarning.Do(func() { b.warnOfClock(at) })
+	if !slices.ContainsFunc(ex.tasks, func(t *task) bool { return t.clock.reader != nil }) {
+		return
 	}
+	e.now, e.clockStands = ex.build.arrival.now(), e.EndFlush || ex.comesToRest()
+	if at := time.UnixMicro(e.now); time.Until(at) > monitor.ClockTolerance {
+		ex.clockWarning.Do(func() { ex.build.warnOfClock(at) })
+	}
+}
+
+// comesToRest reports whether the pipeline stops, pauses, drains, or waits for a sink.
+func (ex *Execution) comesToRest() bool {
+	b := ex.build
+	throttled := b.throttle.held() != nil && !b.env.Plan.Graph.Bounded() // whose last epoch must have the present time
+	return throttled || ex.readsNoMore.Load() || b.pause.suspended.Load()
 }
 
 // warnOfClock reports that the machine's clock was set back under operators that read it.
@@ -72,10 +80,6 @@ func (t *task) flushByClock(e *Epoch) error {
 	if err := t.flushOperator(); err != nil {
 		return err
 	}
-	if e.clockStands {
-		c.due.Store(columnar.MaxTime)
-		return nil
-	}
 	return guard(t.node, func() error {
 		c.due.Store(c.reader.NextChange())
 		return nil
@@ -98,7 +102,7 @@ func (ex *Execution) UntilClockChange() time.Duration {
 			due = min(due, t.clock.due.Load())
 		}
 	}
-	if due == columnar.MaxTime {
+	if due == columnar.MaxTime || ex.comesToRest() {
 		return math.MaxInt64
 	}
 	return max(0, time.UnixMicro(due).Sub(time.UnixMicro(ex.build.arrival.now())))

@@ -138,7 +138,8 @@ func (f *clockFilter) evaluate(b *columnar.Batch, out operators.Output) (*column
 	for i := range failed.Len() {
 		out.RowError(b, failed.List[i].Row, failed.List[i].Err)
 	}
-	if f.sel = sel; len(sel) == 0 {
+	f.sel = sel
+	if len(sel) == 0 {
 		return nil, err
 	}
 	values, sel, err := f.evaluator.Run(b.Select(sel), out)
