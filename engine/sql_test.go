@@ -253,6 +253,19 @@ func TestSQLConstantsBesideWindows(t *testing.T) {
 	})
 }
 
+// A join that dropped its state lost the rows of VALUES too, and never matched again.
+func TestSQLDroppedStateGetsConstantsAgain(t *testing.T) {
+	const query = "SELECT city, sum(%s) FROM s JOIN (VALUES ('lima', 2)) v(town, rate) ON town = city GROUP BY 1"
+	inColumnsSite(t, func(s *columnsSite) {
+		s.run(sqlFile(fmt.Sprintf(query, "rate")), nil)
+		s.order(1, 5, "lima")
+		s.trim("in")
+		s.run(sqlFile(fmt.Sprintf(query, "rate * total")), &StatePolicy{Drop: []string{"a"}})
+		s.order(2, 7, "lima")
+		s.holds("a", "lima 14")
+	})
+}
+
 func TestSQLIsReadByKey(t *testing.T) {
 	inColumnsSite(t, func(s *columnsSite) {
 		s.run(sqlFile("SELECT upper(city) AS town, sum(total) + 1 AS revenue FROM s GROUP BY 1"), nil)

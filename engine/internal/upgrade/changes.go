@@ -106,6 +106,9 @@ func (s *OperatorState) set(c change, reason string) {
 func compareState(p *planner, s *OperatorState, layout *statestore.StateLayout) {
 	n, lack := s.node, p.lacks[s.node]
 	why := whyUnreadable(n.Op, layout)
+	if why != "" && n.PartOf != "" && layout.Version == n.Op.StateVersion { // the layouts are generated text
+		why = "its keys, its window, its condition or the columns that it stores have changed"
+	}
 	if why == "" && lack != nil && !lack.Optional {
 		why, s.takesNulls = lack.Text, lack.nullsFit
 	}

@@ -223,6 +223,9 @@ func describeDiscarded(s *OperatorState) string {
 	if removed == nil || s.Entries == 0 {
 		return ""
 	}
+	if s.node.PartOf != "" { // their SQL is gone
+		removed = []string{"the aggregates that the query no longer has"}
+	}
 	return "; the values of " + strings.Join(removed, ", ") + " are discarded from its state"
 }
 

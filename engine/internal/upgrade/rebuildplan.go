@@ -54,7 +54,8 @@ func (r *rebuilds) judge(ctx context.Context, s *OperatorState) error {
 		return nil
 	}
 	s.judged = true
-	requested := s.follows || p.rebuildRequested(n) || s.cause == hasForgotten && r.readerDecided(n)
+	droppedPart := n.PartOf != "" && s.change == unfit && p.policy.drops(s.Operator) && !p.rebuildRequested(n)
+	requested := s.follows && !droppedPart || p.rebuildRequested(n) || s.cause == hasForgotten && r.readerDecided(n)
 	if s.change == unusable {
 		r.drop(s)
 		return nil
@@ -77,6 +78,9 @@ func (r *rebuilds) judge(ctx context.Context, s *OperatorState) error {
 	s.implied = !requested && r.followsColumns(s, u)
 	requested = requested || s.implied
 	consents := len(u.lost) == 0 || p.policy.AcceptGap
+	if s.change == unfit && p.policy.drops(s.Operator) && slices.ContainsFunc(n.Inputs, hasConstants) { // only a rebuild gives those back
+		requested, consents = true, true
+	}
 	obstacle := r.obstacle(s, u, requested && consents)
 	if sink := r.sinkInTheWay(s, u); sink != nil && obstacle == "" {
 		obstacle = fmt.Sprintf("sink %s cannot be rebuilt in place (give it %s)", sink.Name, newTargetFor(r.p.past, sink))
