@@ -160,7 +160,7 @@ q:
     query: >
       SELECT upper(city) AS city, window_start, count(*) AS n
       FROM tumble(orders, at, INTERVAL '1 minute')
-      WHERE city <> '${PREFIX}' AND total > ${LEAST} GROUP BY 1, 2`)+`  late: {from: q.late, stdout: }
+      WHERE city <> '${CITY}' AND total > ${LEAST} GROUP BY 1, 2`)+`  late: {from: q.late, stdout: }
   failed: {from: [q.errors, orders.errors], topic: failed}
 `)
 	checkYAML(t, g)
@@ -168,7 +168,8 @@ q:
 }
 
 func TestSQLVariablesAreNotShown(t *testing.T) {
-	g := mustParse(t, shopQuery(`SELECT count(*) FILTER (WHERE city LIKE '_${PREFIX}%x'), sum(total + ${LEAST}), max(city || '${CITY}') FROM orders`))
+	g := mustParse(t, shopQuery(`SELECT count(*) FILTER (WHERE city LIKE '_${PREFIX}%x'), sum(total + ${LEAST}), max(city || '${CITY}')
+		FROM tumble(orders, at, INTERVAL '${WAIT}') GROUP BY window_start`))
 	shown := explained(t, g, dsl.Text) + explained(t, g, dsl.JSON)
 	var file strings.Builder
 	err := dsl.Explain(&file, g, dsl.YAML)

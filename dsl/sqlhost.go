@@ -214,7 +214,8 @@ func (h *sqlHost) tree(v sql.Value, clause syntax.Span) *tree {
 	case sql.Mapping:
 		t.shape = isMapping
 		for _, e := range v {
-			if value := h.tree(e.Value, clause); e.Value != nil {
+			if e.Value != nil {
+				value := h.tree(e.Value, clause)
 				t.entries = append(t.entries, member{e.Key, value.pos, value})
 			}
 		}
