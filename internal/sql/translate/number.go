@@ -2,6 +2,7 @@ package translate
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -17,7 +18,7 @@ const maxScale = 9
 const maxPaddedScale = 6
 
 // guardDigits is how far beyond its last place a numeric float64 is rounded first. That restores a half which binary
-// fractions have missed: 29.0 / 200 * 100 is 14.499999999999998.
+// fractions have missed: 100 times a mean of 0.145 is 14.499999999999998.
 const guardDigits = 9
 
 // Parts of templates.
@@ -38,6 +39,11 @@ func (t *translator) arithmetic(op string, a, b term) term {
 	}
 	both, typ := t.adapt(a, b)
 	a, b = both[0], both[1]
+	if op == "*" && typ.isFloat() && typ.isNumeric() {
+		if out, ok := t.divideLast(a, b); ok {
+			return out.like(typ)
+		}
+	}
 	if op == "/" || op == "*" && a.Scale+b.Scale > maxPaddedScale {
 		a, b = a.withoutZeros(), b.withoutZeros()
 	}
@@ -49,6 +55,9 @@ func (t *translator) arithmetic(op string, a, b term) term {
 	}
 	if op != "/" || !typ.isInteger() {
 		out := t.infix(op, a, b).like(typ)
+		if op == "/" {
+			out.divided = []term{a, b}
+		}
 		if op == "*" && (a.trimmed != nil || b.trimmed != nil) {
 			out.trimmed = new(t.infix(op, a.withoutZeros(), b.withoutZeros()).like(typ))
 			out.trimmed.Text = out.trimmed.from(t.at)
@@ -60,6 +69,28 @@ func (t *translator) arithmetic(op string, a, b term) term {
 			WithHint("to keep it, cast one side to numeric; to drop it without this note, write div(a, b)"))
 	}
 	return t.build("idiv($1, $2)", a, b).like(typ)
+}
+
+// divideLast multiplies a numeric float64 by a literal so that only a final division rounds. Otherwise 29.0 / 100 * 100 would be
+// below 29, and 0.1 times a mean of 3 above 0.3.
+func (t *translator) divideLast(x, by term) (_ term, ok bool) {
+	if !x.isFloat() {
+		x, by = by, x
+	}
+	by = by.withoutZeros()
+	switch n, _ := known[int64](t, by); {
+	case n > 0 && n <= 100 && x.divided != nil:
+		dividend := x.divided[0]
+		if dividend.isWhole() { // a float64 cannot overflow
+			dividend = t.toFloat(dividend)
+		}
+		return t.infix("/", t.infix("*", dividend, by), x.divided[1]), true
+	case by.digits != nil && by.Scale > 0 && by.Shown == "":
+		power := columnar.PowersOfTen[by.Scale]
+		f, _ := known[float64](t, by)
+		return t.infix("/", t.infix("*", x, integer(int64(math.Round(f*float64(power))))), integer(power)), true
+	}
+	return term{}, false
 }
 
 // withoutZeros drops the trailing zeros of literals, as in 100.00 * x, which take up a decimal's digits.

@@ -49,6 +49,7 @@ type term struct {
 	digits    *Text     // of a literal with a fraction, as a float64
 	trimmed   *term     // see withoutZeros
 	items     []term    // of an array that is spelled out
+	divided   []term    // the operands of /
 	joined    []term    // the operands of ||
 	interval  *Interval // of a constant interval
 	months    *term     // of an interval that has some; Code is the rest

@@ -239,6 +239,10 @@ func TestProgramsFunctions(t *testing.T) {
 	if v, err := translateAny(parse(t, schemaOf(t), "lcm(i)")); err == nil {
 		t.Errorf("a name of PostgreSQL became %s", v.Code)
 	}
+	env, tree := parse(t, schemaOf(t), "i")
+	if x := env.begin(tree).build("riskScore($1)", integer(1)); x.Code != "" {
+		t.Errorf("a template called the program's function: %s", x.Code)
+	}
 }
 
 func FuzzTranslate(f *testing.F) {
