@@ -72,7 +72,7 @@ func measureEngines(ctx context.Context, l *lab, w work, r *report) error {
 	var groups [][]*trial
 	for _, side := range w.sides {
 		t := &trial{side: side, results: newRows(side, events.TimeMs(measured.firstCloser()))}
-		if side == otherRevision { // the closer in time, the better a pair
+		if side == otherRevision || side == inSQL { // the closer in time, the better a pair
 			groups[0] = append(groups[0], t)
 		} else {
 			groups = append(groups, []*trial{t})

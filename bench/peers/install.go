@@ -23,6 +23,7 @@ const (
 	tpchgen = "tpchgen" // only writes input
 
 	otherRevision = "other" // Millrace at the revision of -against
+	inSQL         = "sql"   // Millrace with a SELECT in place of the verbs
 	oneProcessor  = "one"
 	twoProcessors = "two"
 )
@@ -45,6 +46,7 @@ var titles = map[string]string{
 	tpchgen:  "The generator of TPC-H",
 
 	otherRevision: "the other revision",
+	inSQL:         "in SQL",
 	oneProcessor:  "one processor",
 	twoProcessors: "two",
 }

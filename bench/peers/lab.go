@@ -104,6 +104,8 @@ func (l *lab) instance(side, name string) (p *process, cold bool, err error) {
 	switch side {
 	case millrace:
 		cmd = self("engine", l.cpuProfile)
+	case inSQL:
+		cmd = self("engine", l.sqlProfile())
 	case inMemory, oneProcessor, twoProcessors:
 		cmd = confine(side, self("engine", ""))
 	case otherRevision:
@@ -125,6 +127,14 @@ func (l *lab) instance(side, name string) (p *process, cold bool, err error) {
 	}
 	l.engines[name] = p
 	return p, true, nil
+}
+
+// sqlProfile is cpuProfile for the side inSQL.
+func (l *lab) sqlProfile() string {
+	if l.cpuProfile == "" {
+		return ""
+	}
+	return l.cpuProfile + "." + inSQL
 }
 
 // log returns a side's broker, once it answers.

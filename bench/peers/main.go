@@ -22,6 +22,7 @@ import (
 type options struct {
 	parts, sides, works    choice
 	rows, keys, rounds     int
+	sql                    bool
 	scale                  float64
 	commit, timeout        time.Duration
 	checkpoint             time.Duration
@@ -72,6 +73,7 @@ func drive() error {
 	flag.DurationVar(&o.timeout, "timeout", 5*time.Minute, "the longest time for one side of one work")
 	flag.StringVar(&o.broker, "broker", kafka, "the log under the engines: kafka, or millrace, which needs no Java")
 	flag.StringVar(&o.against, "against", "", "also run the engine of this git `revision`, in turns with today's")
+	flag.BoolVar(&o.sql, "sql", false, "also run Nexmark and TPC-H in Millrace's SQL, in turns with the verbs")
 	flag.StringVar(&o.out, "out", "peers-result", "write `NAME`.json, NAME.md and NAME.svg")
 	flag.StringVar(&o.cache, "cache", filepath.Join(cache, "millrace-peers"), "the `directory` for jars, crates and Python packages")
 	flag.Func("cpuprofile", "write the profiles of Millrace's engine to `FILE`.WORK", func(file string) (err error) {

@@ -146,12 +146,7 @@ func (r *report) tables() string {
 	}
 	r.pairs(&b, "Events per second, by the wall clock", oneProcessor, twoProcessors)
 	r.pairs(&b, "Against "+r.Against, otherRevision, millrace)
-	if mean, n := geometricMean(r.part(nexmarkPart), otherRevision, (*line).ratio); n > 0 {
-		fmt.Fprintf(&b, "| geometric mean of %d queries | | | %.2f |\n", n, 1/mean)
-	}
-	if mean, n := geometricMean(r.part(tpchPart), otherRevision, (*line).ratio); n > 0 {
-		fmt.Fprintf(&b, "| geometric mean of %d queries of TPC-H | | | %.2f |\n", n, 1/mean)
-	}
+	r.pairs(&b, "SQL against the verbs", millrace, inSQL)
 	for _, f := range r.Failures {
 		fmt.Fprintf(&b, "\nFailed:\n\n```\n%s\n```\n", f)
 	}
@@ -166,6 +161,18 @@ func (r *report) pairs(b *strings.Builder, title, first, second string) {
 			fmt.Fprintf(b, "%s| %s | %s | %s | %.2f |\n", head, l.label(), l.figure(first), l.figure(second), l.median(second)/l.median(first))
 			head = ""
 		}
+	}
+	ratio := func(l *line, side string) float64 {
+		if l.median(first) == 0 {
+			return 0
+		}
+		return l.median(side) / l.median(first)
+	}
+	if mean, n := geometricMean(r.part(nexmarkPart), second, ratio); n > 0 {
+		fmt.Fprintf(b, "| geometric mean of %d queries | | | %.2f |\n", n, mean)
+	}
+	if mean, n := geometricMean(r.part(tpchPart), second, ratio); n > 0 {
+		fmt.Fprintf(b, "| geometric mean of %d queries of TPC-H | | | %.2f |\n", n, mean)
 	}
 }
 

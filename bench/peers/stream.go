@@ -86,6 +86,7 @@ func (l *lab) newStreamJob(ctx context.Context, w work, t *trial) (*streamJob, e
 	if err != nil {
 		return nil, err
 	}
+	w.sql = t.side == inSQL
 	return &streamJob{job: l.newJob(w.name, b.addr), work: w, engine: t.engine, broker: b}, nil
 }
 

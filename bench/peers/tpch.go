@@ -23,6 +23,7 @@ const answerFile = "results.json"
 
 var (
 	tpchTable = regexp.MustCompile(`(\w+)\.parquet`)
+	tpchName  = regexp.MustCompile(`\b(customer|lineitem|nation|orders|part|partsupp|region|supplier)\b`)
 	// floatColumn matches the results that are quotients. Their last digits depend on the order of additions.
 	floatColumn = regexp.MustCompile(`^(mean_\w+|share|yearly)$`)
 )
@@ -77,6 +78,9 @@ func (l *lab) tpchCommand(w work, side, dir string) *exec.Cmd {
 			views += fmt.Sprintf("CREATE VIEW %s AS FROM '%s';", m[1], m[0])
 		}
 		return l.duckdbRun(dir, fmt.Sprintf("%s COPY (%s) TO '%s'", views, sql, answerFile))
+	}
+	if side == inSQL {
+		return commandLine(dir, "query", tpchName.ReplaceAllString(sql, "'$0.parquet'"), "--out", answerFile)
 	}
 	cmd := commandLine(dir, append([]string{"query", w.name + ".yaml", "--node", "result", "--out", answerFile}, orderFlags(sql)...)...)
 	if side == otherRevision {

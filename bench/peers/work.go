@@ -44,6 +44,8 @@ type work struct {
 	alone bool
 	// lz4 is set if the input is compressed.
 	lz4 bool
+	// sql is set if the pipeline is the twin in SQL.
+	sql bool
 	// epochMax and checkpoint are Millrace's options, or 0 for their defaults.
 	epochMax, checkpoint time.Duration
 }
@@ -135,6 +137,9 @@ func selected(o options) (works []work) {
 		case o.against != "" && w.part != stepsPart && w.sides[0] == millrace && w.file(".yaml") != "":
 			w.sides = slices.Insert(w.sides, 1, otherRevision)
 		}
+		if o.sql && w.sides[0] == millrace && (w.part == tpchPart || w.part == nexmarkPart && !w.alone) {
+			w.sides = slices.Insert(w.sides, 1, inSQL)
+		}
 		works = append(works, w)
 	}
 	return works
@@ -187,6 +192,9 @@ func (w work) inputs() (topics []string) {
 // pipeline returns the complete pipeline file of a job.
 func (w work) pipeline(id string, stateMiB int) string {
 	text := w.file(".yaml")
+	if w.sql {
+		text = w.file(".sql.yaml")
+	}
 	options := fmt.Sprintf("state_memory: %dMiB", stateMiB)
 	if w.epochMax > 0 {
 		options += fmt.Sprint(", epoch_max: ", w.epochMax)

@@ -1,0 +1,24 @@
+# the same per channel and day
+sources:
+  bid:
+    topic: ${bid}
+    schema: {auction: int64, bidder: int64, price: int64, channel: string, dateTime: timestamp(ms)}
+operators:
+  result:
+    sql: |
+      SELECT channel, to_char(dateTime, 'YYYY-MM-DD') AS date, max(to_char(dateTime, 'HH24:MI')) AS latest,
+        count(*) AS bids,
+        count(*) FILTER (WHERE price < 10000) AS low_bids,
+        count(*) FILTER (WHERE price >= 10000 AND price < 1000000) AS mid_bids,
+        count(*) FILTER (WHERE price >= 1000000) AS high_bids,
+        count(DISTINCT bidder) AS bidders,
+        count(DISTINCT bidder) FILTER (WHERE price < 10000) AS low_bidders,
+        count(DISTINCT bidder) FILTER (WHERE price >= 10000 AND price < 1000000) AS mid_bidders,
+        count(DISTINCT bidder) FILTER (WHERE price >= 1000000) AS high_bidders,
+        count(DISTINCT auction) AS auctions,
+        count(DISTINCT auction) FILTER (WHERE price < 10000) AS low_auctions,
+        count(DISTINCT auction) FILTER (WHERE price >= 10000 AND price < 1000000) AS mid_auctions,
+        count(DISTINCT auction) FILTER (WHERE price >= 1000000) AS high_auctions
+      FROM bid GROUP BY 1, 2
+sinks:
+  results: {from: result, topic: "${results}", key: [channel, date]}
