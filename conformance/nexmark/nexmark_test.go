@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -45,13 +46,20 @@ type site struct {
 	records []*kgo.Record
 }
 
-func TestQueriesEqualDuckDB(t *testing.T) {
+func TestQueriesEqualDuckDB(t *testing.T) { testPipelines(t, ".yaml") }
+
+// The task of q10 lies in its sink, and q12 has no column for its windows.
+func TestSQLEqualsDuckDB(t *testing.T) { testPipelines(t, ".sql.yaml", 10, 12) }
+
+func testPipelines(t *testing.T, extension string, except ...int) {
 	s := newSite(t)
 	s.askDuckDB()
-	var workers []*rig.Process
+	workers := map[int]*rig.Process{}
 	s.produce(s.records[:events/2])
 	for q := range queries {
-		workers = append(workers, s.start(q))
+		if !slices.Contains(except, q) {
+			workers[q] = s.start(q, extension)
+		}
 	}
 	for q, w := range workers {
 		s.await(w, func() error {
@@ -152,9 +160,9 @@ func (s *site) askDuckDB() {
 	s.must(rig.DuckDB(s.t, s.dir, sql))
 }
 
-func (s *site) start(q int) *rig.Process {
+func (s *site) start(q int, extension string) *rig.Process {
 	name := fmt.Sprint("q", q)
-	file, err := os.ReadFile("../../bench/peers/works/nexmark/" + name + ".yaml")
+	file, err := os.ReadFile("../../bench/peers/works/nexmark/" + name + extension)
 	s.must(err)
 	text := strings.Replace(string(file), "path: ${results}", "path: "+filepath.Join(s.dir, "files"), 1)
 	text = regexp.MustCompile(`\$\{(\w+)\}`).ReplaceAllString(strings.Replace(text, "${results}", name, 1), "$1")

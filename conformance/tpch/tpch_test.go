@@ -45,7 +45,7 @@ func TestQueriesEqualDuckDB(t *testing.T) {
 	for _, table := range d.tables {
 		createTopic(t, producer, table.name, partitions)
 	}
-	roomy, spilling := start(t, node, "roomy", "1GiB"), start(t, node, "spilling", "1MiB")
+	roomy, spilling := start(t, node, "roomy", "1GiB", pipelineText), start(t, node, "spilling", "1MiB", pipelineText)
 	var last map[string]answer
 	for i, r := range rounds {
 		must(t, producer.ProduceSync(t.Context(), d.play(r)...).FirstErr())
@@ -54,7 +54,7 @@ func TestQueriesEqualDuckDB(t *testing.T) {
 			spilling.Kill()
 			spilling.Start()
 		}
-		want := askDuckDB(t, d)
+		want := askDuckDB(t, d, t.TempDir())
 		for _, q := range queries {
 			if slices.Equal(want[q], last[q]) {
 				t.Fatalf("%s: the answer to %s stays the same, which proves nothing", r.name, q)
@@ -82,9 +82,9 @@ type pipeline struct {
 	rows        map[string]map[string][]byte // by topic and key
 }
 
-func start(t *testing.T, node *rig.Node, name, memory string) *pipeline {
+func start(t *testing.T, node *rig.Node, name, memory, components string) *pipeline {
 	p := &pipeline{t: t, name: name, admin: "127.0.0.1:" + rig.FreePort(t), consumer: connect(t, node), rows: map[string]map[string][]byte{}}
-	text := fmt.Sprintf("pipeline: %s\noptions: {state_memory: %s, state_partitions: 2}\n%ssinks:\n", name, memory, pipelineText)
+	text := fmt.Sprintf("pipeline: %s\noptions: {state_memory: %s, state_partitions: 2}\n%ssinks:\n", name, memory, components)
 	for _, q := range queries {
 		text += fmt.Sprintf("  %s: {from: %[1]s, topic: %s}\n", q, p.topic(q))
 		p.rows[p.topic(q)] = map[string][]byte{}
