@@ -74,6 +74,12 @@ func (b *binder) bind(x *expr, in *names) *expr {
 // bindPlain binds an expression that has one value for each row.
 func (b *binder) bindPlain(x *expr, in *names, clause string) *expr {
 	x = b.bind(x, in)
+	if x == nil {
+		return nil
+	}
+	if call := find(x, isAggregate); call != nil {
+		refuseOuterAggregate(call, reads(valuesOf(in.fields)...))
+	}
 	b.forbid(x, clause, isAggregate, isWindowCall, returnsSet)
 	return x
 }

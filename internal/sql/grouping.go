@@ -77,11 +77,16 @@ func (b *binder) aggregate(g *grouping, x *expr) *expr {
 	for _, operand := range operands(x) {
 		b.forbid(operand, "an aggregate", isAggregate, isWindowCall, returnsSet)
 	}
-	own := find(x, func(x *expr) bool { return x.Kind == syntax.Column && g.input[x.ID] })
-	if own == nil && !g.input.cover(x) {
+	refuseOuterAggregate(x, g.input)
+	return b.collect(&g.calls, x)
+}
+
+// refuseOuterAggregate refuses an aggregate that reads only other columns than those of input. It would belong to the outer query.
+func refuseOuterAggregate(x *expr, input columns) {
+	own := find(x, func(x *expr) bool { return x.Kind == syntax.Column && input[x.ID] })
+	if own == nil && !input.cover(x) {
 		unsupported(x.Span, "an aggregate of the outer query inside a subquery", "group in a WITH query, and compare with its column")
 	}
-	return b.collect(&g.calls, x)
 }
 
 func (b *binder) groupingFlags(g *grouping, x *expr) *expr {
