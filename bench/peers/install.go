@@ -22,8 +22,9 @@ const (
 
 	tpchgen = "tpchgen" // only writes input
 
-	otherRevision = "other" // Millrace at the revision of -against
-	inSQL         = "sql"   // Millrace with a SELECT in place of the verbs
+	otherRevision = "other"  // Millrace at the revision of -against
+	inSQL         = "sql"    // Millrace with a SELECT in place of the verbs
+	atPrompt      = "prompt" // the same without a pipeline file, so it also samples the files for their types
 	oneProcessor  = "one"
 	twoProcessors = "two"
 )
@@ -47,6 +48,7 @@ var titles = map[string]string{
 
 	otherRevision: "the other revision",
 	inSQL:         "in SQL",
+	atPrompt:      "SQL at the prompt",
 	oneProcessor:  "one processor",
 	twoProcessors: "two",
 }

@@ -147,6 +147,7 @@ func (r *report) tables() string {
 	r.pairs(&b, "Events per second, by the wall clock", oneProcessor, twoProcessors)
 	r.pairs(&b, "Against "+r.Against, otherRevision, millrace)
 	r.pairs(&b, "SQL against the verbs", millrace, inSQL)
+	r.pairs(&b, "SQL without declared sources against the verbs", millrace, atPrompt)
 	for _, f := range r.Failures {
 		fmt.Fprintf(&b, "\nFailed:\n\n```\n%s\n```\n", f)
 	}

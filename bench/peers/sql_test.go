@@ -1,9 +1,7 @@
 package main
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/dsl"
@@ -18,12 +16,7 @@ func sqlPipelines(yield func(string, []byte) bool) {
 		w.sql = true
 		text := w.pipeline("job", stateMiB)
 		if w.part == tpchPart {
-			query := w.file(".duckdb.sql")
-			if !strings.Contains(query, " LIMIT ") {
-				query, _, _ = strings.Cut(query, "\nORDER BY ")
-			}
-			sources, _, _ := strings.Cut(w.file(".yaml"), "operators:")
-			text = fmt.Sprintf("%soperators:\n  result: {sql: %q}\nsinks:\n  results: {from: result, stdout: {}}\n", sources, query)
+			text = tpchTwin(w)
 		}
 		if !yield(w.name, []byte(text)) {
 			return

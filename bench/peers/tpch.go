@@ -34,7 +34,7 @@ func measureTPCH(ctx context.Context, l *lab, w work, r *report) error {
 	if err != nil {
 		return err
 	}
-	if err := writeFiles(dir, map[string][]byte{w.name + ".yaml": []byte(w.file(".yaml"))}); err != nil {
+	if err := writeFiles(dir, map[string][]byte{w.name + ".yaml": []byte(w.file(".yaml")), w.name + ".sql.yaml": []byte(tpchTwin(w))}); err != nil {
 		return err
 	}
 	var first answer
@@ -79,16 +79,27 @@ func (l *lab) tpchCommand(w work, side, dir string) *exec.Cmd {
 		}
 		return l.duckdbRun(dir, fmt.Sprintf("%s COPY (%s) TO '%s'", views, sql, answerFile))
 	}
-	if side == inSQL {
+	if side == atPrompt {
 		return commandLine(dir, "query", tpchName.ReplaceAllString(sql, "'$0.parquet'"), "--out", answerFile)
 	}
-	cmd := commandLine(dir, append([]string{"query", w.name + ".yaml", "--node", "result", "--out", answerFile}, orderFlags(sql)...)...)
+	file := w.name + ".yaml"
+	if side == inSQL {
+		file = w.name + ".sql.yaml"
+	}
+	cmd := commandLine(dir, append([]string{"query", file, "--node", "result", "--out", answerFile}, orderFlags(sql)...)...)
 	if side == otherRevision {
 		cmd.Path = l.twin
 	} else if l.cpuProfile != "" {
 		cmd.Env = append(cmd.Env, profileEnv+"="+l.cpuProfile)
 	}
 	return cmd
+}
+
+// tpchTwin returns a work's pipeline with its SELECT in place of the verbs. Both leave the order to orderFlags.
+func tpchTwin(w work) string {
+	sources, _, _ := strings.Cut(w.file(".yaml"), "operators:")
+	query, _, _ := strings.Cut(w.file(".duckdb.sql"), "\nORDER BY ")
+	return fmt.Sprintf("%soperators:\n  result: {sql: %q}\nsinks:\n  results: {from: result, stdout: {}}\n", sources, query)
 }
 
 // orderFlags returns the ORDER BY and LIMIT in a query's last line as flags of `millrace query`.

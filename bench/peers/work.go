@@ -137,7 +137,11 @@ func selected(o options) (works []work) {
 		case o.against != "" && w.part != stepsPart && w.sides[0] == millrace && w.file(".yaml") != "":
 			w.sides = slices.Insert(w.sides, 1, otherRevision)
 		}
-		if o.sql && w.sides[0] == millrace && (w.part == tpchPart || w.part == nexmarkPart && !w.alone) {
+		switch {
+		case !o.sql || w.sides[0] != millrace:
+		case w.part == tpchPart:
+			w.sides = slices.Insert(w.sides, 1, inSQL, atPrompt)
+		case w.part == nexmarkPart && !w.alone:
 			w.sides = slices.Insert(w.sides, 1, inSQL)
 		}
 		works = append(works, w)
