@@ -131,6 +131,18 @@ func TestSQLAddedCountWithoutInput(t *testing.T) {
 	})
 }
 
+func TestSQLAddedCountInASubquery(t *testing.T) {
+	const query = "SELECT code, (SELECT sum(total)%s FROM s WHERE city = c.city) FROM cities c"
+	inColumnsSite(t, func(s *columnsSite) {
+		s.run(sqlFile(fmt.Sprintf(query, "")), nil)
+		s.order(1, 5, "lima")
+		s.trim("in")
+		s.run(sqlFile(fmt.Sprintf(query, " + count(*)")), rebuildA)
+		s.order(2, 7, "lima", "rome")
+		s.holds("a", "LIMA null", "ROME 8")
+	})
+}
+
 // A join stores only those columns of a stream that the query reads.
 func TestSQLColumnThatAJoinLacks(t *testing.T) {
 	const query = "SELECT code, count(*)%s FROM s JOIN cities USING (city) GROUP BY 1"

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/sql/translate"
 )
 
 // An attachment joins the rows of an outer query with summaries of a subquery's rows.
@@ -155,8 +156,15 @@ func (a *attachment) summarize(terms []*expr, aggregates ...*expr) []*expr {
 	summary := b.group(rows, a.x.Span, "group", keys, calls)
 	summary.label = a.plan.head().label
 	summary.mayBeEmpty = true
-	a.joinWith(summary, on)
-	return each(calls, func(d definition) *expr { return emptyAs(d.value, d.column()) })
+	// A count can be null itself, if it was added after input was deleted. So another column shows a missing group.
+	found := b.define(boolean(a.x.Span, true))
+	a.joinWith(b.compute(summary, definitions{found}), on)
+	return each(calls, func(d definition) *expr {
+		if translate.ZeroIfEmpty(d.value.Text) {
+			return when(d.value.Span, found.column(), d.column(), number(d.value.Span, 0))
+		}
+		return d.column()
+	})
 }
 
 // outerValues returns the distinct values of the outer columns in some expressions, and their new numbers.

@@ -166,8 +166,8 @@ func (g *group) withEmptyRow(e *emitter, r *rows) *rows {
 	added := newColumns(out)
 	for _, d := range g.calls {
 		// A count allows null only if it was added after input was deleted. That null does not mean 0.
-		if !e.value(r, d.column()).Type.Nullable {
-			out.columns[d.id] = added.hold(e.value(out, emptyAs(d.value, d.column())))
+		if translate.ZeroIfEmpty(d.value.Text) && !e.value(r, d.column()).Type.Nullable {
+			out.columns[d.id] = added.hold(e.value(out, call(d.value.Span, "coalesce", d.column(), number(d.value.Span, 0))))
 		}
 	}
 	again.label = again.role

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/sql/syntax"
-	"github.com/millrace/millrace/internal/sql/translate"
 )
 
 // A subquery is a query inside an expression. For an outer row, its rows are those of the plan that satisfy the correlated terms.
@@ -239,12 +238,4 @@ func elements(x *expr) []*expr {
 		return x.Args
 	}
 	return []*expr{x}
-}
-
-// emptyAs returns the result of an aggregate call, given a column that is null for a missing group.
-func emptyAs(aggregate, column *expr) *expr {
-	if translate.ZeroIfEmpty(aggregate.Text) {
-		return call(column.Span, "coalesce", column, number(column.Span, 0))
-	}
-	return column
 }
