@@ -186,7 +186,21 @@ func (t *translator) scalarCall(e *syntax.Expr) term {
 		return t.native(e)
 	}
 	t.refuseClauses(e)
-	return t.call(name, t.exprs(e.Args)...)
+	return t.call(name, t.operands(e)...)
+}
+
+// operands translates the arguments of a function or an operator. Some values that no column can hold are allowed there.
+func (t *translator) operands(e *syntax.Expr) []term {
+	args := slices.Clone(e.Args)
+	for i, x := range args {
+		switch {
+		case slices.Contains(unpadding, e.Text):
+			args[i] = unpadded(x)
+		case slices.Contains([]string{"to_char", "extract", "date_part"}, e.Text) && slices.ContainsFunc(args, isMonthOrDay):
+			args[i] = inAnyYear(x)
+		}
+	}
+	return t.exprs(args)
 }
 
 // native calls a function of expressions that PostgreSQL does not have.

@@ -50,6 +50,19 @@ func (t *translator) cast(e *syntax.Expr) term {
 	})
 }
 
+// unpadding lists the functions that read a char(n) as text, without its trailing spaces. Only their arguments can have that type.
+var unpadding = strings.Fields("|| lpad rpad btrim ltrim rtrim lower upper left right substr substring replace length char_length to_date")
+
+// unpadded returns a cast to char(n) as the text that those functions read, and any other expression as it is.
+func unpadded(e *syntax.Expr) *syntax.Expr {
+	if e.Kind != syntax.Cast || e.Type.Name != "char" && e.Type.Name != "character" || len(e.Type.Modifiers) != 1 || e.Type.Array {
+		return e
+	}
+	cut := *e
+	cut.Type.Name = "varchar"
+	return &syntax.Expr{Span: e.Span, Kind: syntax.Call, Text: "rtrim", Args: []*syntax.Expr{&cut}}
+}
+
 func (t *translator) castArray(x term, element func(term) term) term {
 	switch {
 	case x.null:

@@ -140,7 +140,7 @@ func (t *translator) readBytes(x term) term {
 }
 
 var (
-	timeLiteral = regexp.MustCompile(`(?i)^(.+?)(?:[ T]+(\d\d?):(\d\d?)(?::(\d\d?)(\.\d+)?)? *([ap]m)? *(z|utc|gmt|[-+]\d\d?(?::?\d\d)?|[a-z]+/[\w/+-]+)?)?$`)
+	timeLiteral = regexp.MustCompile(`(?i)^(.+?)(?:[ T]+(\d\d?):(\d\d?)(?::(\d\d?)(\.\d+)?)? *([ap]m)? *(z|utc|gmt|[ecmp][sd]t|ces?t|jst|[-+]\d\d?(?::?\d\d)?|[a-z]+/[\w/+-]+)?)?$`)
 	isoTime     = regexp.MustCompile(`^\d{4}-\d\d-\d\d[-+ :.\dTZ]*$`)
 	dateLayouts = []string{"2006-1-2", "2006/1/2", "2006.1.2", "20060102", "1/2/2006", "1-2-2006", "January 2 2006", "Jan 2 2006",
 		"2 January 2006", "2 Jan 2006", "2-Jan-2006", "2006-Jan-2", "Jan-2-2006"}
@@ -171,6 +171,8 @@ func (t *translator) readTime(x term, to Type) term {
 	case to.Local || zone == "":
 	case strings.Contains(zone, "/"):
 		return t.build("timestamp($1, $2)", text(written), text(zone))
+	case strings.Contains(abbreviations[strings.ToUpper(zone)], "/"):
+		return t.build("timestamp($1, $2)", text(written), text(abbreviations[strings.ToUpper(zone)]))
 	case zone[0] != '+' && zone[0] != '-':
 		written += "Z"
 	case len(zone) == 2 || zone[2] == ':':

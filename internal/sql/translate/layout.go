@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/operators/expr"
 )
 
@@ -189,7 +190,7 @@ func (t *translator) parseTimestamp(args []term) term {
 	}
 	has := func(directive string) bool { return strings.Contains(directives, directive) }
 	if !has("%Y") && !has("%y") || has("%I") != has("%p") {
-		return t.unsupported(args[1].at, "reading a time without a year, or with only one of HH12 and AM,", "add YYYY, or write HH24")
+		return t.unsupported(args[1].at, "reading a time without a year, or with only one of HH12 and AM,", "add a year, as in to_date('2000 ' || x, 'YYYY Month'), or write HH24")
 	}
 	out := t.build("try(parse_time($1, $2)) ?? parse_time(regex_replace($1, $3, $4), $5)", append([]term{args[0], text(directives)}, lenientLayout(layout)...)...)
 	if has("%y") { // PostgreSQL's two digits mean 1970 to 2069
@@ -227,6 +228,30 @@ func lenientLayout(layout []layoutPart) []term {
 }
 
 var separators = regexp.MustCompile(`\W+`)
+
+// monthOrDay matches the layouts and the fields of extract that have no more than a month and a day.
+var monthOrDay = regexp.MustCompile(`(?i)^(FM)?(month|mon|mm|dd|[-/ ])+$`)
+
+func isMonthOrDay(e *syntax.Expr) bool {
+	return e.Kind == syntax.String && e.Shown == "" && monthOrDay.MatchString(e.Text)
+}
+
+// inAnyYear supplies the year that a call of to_date lacks, for a place where it does not show. PostgreSQL's is 1 BC,
+// which our dates do not reach. It returns any other expression as it is.
+func inAnyYear(e *syntax.Expr) *syntax.Expr {
+	if e.Kind != syntax.Call || e.Text != "to_date" || len(e.Args) != 2 || !isMonthOrDay(e.Args[1]) {
+		return e
+	}
+	node := func(kind syntax.Kind, text string, args ...*syntax.Expr) *syntax.Expr {
+		return &syntax.Expr{Span: e.Span, Kind: kind, Text: text, Args: args}
+	}
+	dated := *e
+	dated.Args = []*syntax.Expr{
+		node(syntax.Operator, "||", node(syntax.String, "2000 "), node(syntax.Call, "ltrim", e.Args[0])),
+		node(syntax.String, "YYYY "+e.Args[1].Text),
+	}
+	return &dated
+}
 
 func (t *translator) parseDate(args []term) term {
 	if layout, _ := args[1].value.(string); strings.Contains(strings.ToUpper(layout), "TZ") {

@@ -41,7 +41,7 @@ func (t *translator) operator(e *syntax.Expr) term {
 		}
 		return t.in(t.expr(e.Args[0]), t.exprs(e.Args[1:]))
 	}
-	args := t.exprs(e.Args)
+	args := t.operands(e)
 	switch {
 	case t.err != nil:
 		return term{}

@@ -21,6 +21,9 @@ func ofPopulation(template string) translation {
 
 // squares returns the sum of the squared distances from the mean.
 func (t *translator) squares(x term) term {
+	if x.isFloat() { // a single NaN or infinity gives NaN
+		return t.build("$2 == 1 ? $3 - $3 : $1 * ($2 - 1)", t.overRows("variance", doubleType, x), t.count([]term{x}), t.overRows("sum", doubleType, x))
+	}
 	return t.build("$2 == 1 ? 0.0 : $1 * ($2 - 1)", t.overRows("variance", doubleType, x), t.count([]term{x}))
 }
 
@@ -28,7 +31,7 @@ func (t *translator) squares(x term) term {
 // the means are large, and the other if one variance is, so each group takes the better.
 func (t *translator) products(x, y term) term {
 	of := func(name string, v term) term { return t.overRows(name, doubleType, v) }
-	return t.build("$1 == 1 or $2 == 0 or $3 == 0 ? 0.0 : abs($4 * $5) < ($2 + $3) * $1 * $1 ? $6 - $4 * $5 / $1 : ($7 - $2 - $3) * ($1 - 1) / 2",
+	return t.build("$1 == 1 or $2 == 0 or $3 == 0 ? $6 - $6 : abs($4 * $5) < ($2 + $3) * $1 * $1 ? $6 - $4 * $5 / $1 : ($7 - $2 - $3) * ($1 - 1) / 2",
 		t.count([]term{x}), of("variance", x), of("variance", y), of("sum", x), of("sum", y), of("sum", t.infix("*", x, y)), of("variance", t.infix("+", x, y)))
 }
 

@@ -56,7 +56,7 @@ func (env Env) As(e *syntax.Expr, to Type) (Value, error) {
 // Sortable translates an expression to one whose values operators order as PostgreSQL does.
 func (env Env) Sortable(e *syntax.Expr) (Value, error) {
 	t := env.begin(e)
-	return t.result(t.checked(t.sortable(t.expr(e))))
+	return t.result(t.checked(t.sortable(t.expr(inAnyYear(e)))))
 }
 
 // Aggregate translates a call of an aggregate or window function to an entry of compute. It ignores the call's window.
