@@ -29,6 +29,7 @@ func TestSelectOfFiles(t *testing.T) {
 		{"SELECT qty FROM SALES ORDER BY qty LIMIT 1 OFFSET 1", "", "qty;1"},
 		{"SELECT qty FROM SALES ORDER BY qty OFFSET 3", "", "qty;5"},
 		{"SELECT qty FROM SALES LIMIT 2 OFFSET 1", "", "qty;0;5"},
+		{"SELECT var_pop(x)::text AS v, covar_pop(1, x)::text AS c FROM (SELECT 'NaN'::float8 AS x) s", "", "v,c;NaN,NaN"},
 		{"SELECT qty FROM SALES OFFSET 9", "", "qty"},
 		{"SELECT qty FROM SALES LIMIT 3", "--limit 1", "qty;2"},
 		{"SELECT * FROM SALES LIMIT 0", "", "at,city,Unit price,qty"},
@@ -52,6 +53,15 @@ func TestSelectOfFiles(t *testing.T) {
 	query(t, "SELECT HOST, count(*) FROM '"+log+"' GROUP BY 1", "").wantAnswer(t, "host,count;web,2")
 	pipeline := file(t, "p.yaml", sql("pipeline: p\nsources:\n  query: {file: SALES, schema: {city: string|null, qty: int64}}\n"))
 	query(t, "SELECT sum(qty) FROM '"+pipeline+"'", "--node query").wantAnswer(t, "sum;8")
+}
+
+func TestSelectGroupsByTheIDOfAFile(t *testing.T) {
+	t.Parallel()
+	from := " FROM '" + file(t, "a.csv", "user_id,name,n\n1,a,1\n1,a,2\n2,a,4\n") + "' GROUP BY "
+	query(t, "SELECT name, sum(n)"+from+"user_id ORDER BY 2", "").wantAnswer(t, "name,sum;a,3;a,4")
+	query(t, "SELECT n"+from+"user_id HAVING count(*) > 1", "").want(t, 1, "several values of n")
+	query(t, "SELECT n"+from+"name", "").want(t, 2, "neither in GROUP BY")
+	query(t, "SELECT name"+from+"user_id", "--follow").want(t, 2, "neither in GROUP BY")
 }
 
 func TestSelectMistakes(t *testing.T) {

@@ -21,6 +21,10 @@ type binder struct {
 	subqueries []*subquery   // by the ID of their expressions
 	shared     []*shared     // each after those that it reads
 	words      []string      // the names and literals bound so far, without the aliases of tables
+
+	// A file at the prompt cannot declare a key, yet queries group by its ID and select its other columns. presumedKeys has
+	// that ID for each column. It is nil for a query that keeps running, which must be refused before it starts.
+	presumedKeys map[int]int
 }
 
 func (b *binder) newColumn() int {
@@ -64,6 +68,8 @@ func (b *binder) bind(x *expr, in *names) *expr {
 			return in.resolve(x)
 		case isSubquery(x):
 			return b.bindSubquery(x, in)
+		case x.WithinGroup && translate.IsWindow(x.Text):
+			unsupported(x.Span, x.Text+" WITHIN GROUP", "count the rows before the value, as in count(*) FILTER (WHERE x < 3)")
 		case x.Kind == syntax.Call && x.Over == nil && translate.IsWindow(x.Text):
 			refuse(invalid(x.Span, "%s needs a window", x.Text).WithHint("add OVER (ORDER BY ...)"))
 		}

@@ -2,6 +2,7 @@ package sql
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/internal/sql/syntax"
 )
@@ -14,6 +15,8 @@ type grouping struct {
 	sets  []columns // at least one
 	calls collector // the aggregates
 	flags collector // the calls of grouping
+
+	unproven []*expr // keys that are not written, and depend on those that are only by presumedKeys
 }
 
 // isGlobal reports whether there is exactly one group.
@@ -34,6 +37,9 @@ func (b *binder) bindGrouping(s *syntax.Select, input columns, in *names) *group
 		}
 		g.sets = append(g.sets, set)
 	}
+	if len(g.sets) > 1 {
+		b.refuseEqualItems(slices.Concat(s.GroupBy...), bound, in)
+	}
 	if s.GroupByAll {
 		aggregated := false
 		for _, x := range valuesOf(in.aliases) {
@@ -50,6 +56,22 @@ func (b *binder) bindGrouping(s *syntax.Select, input columns, in *names) *group
 		g.sets = []columns{g.keys.list.columns()}
 	}
 	return g
+}
+
+// refuseEqualItems refuses keys that name two equal items of the select list. PostgreSQL makes each null on its own.
+func (b *binder) refuseEqualItems(keys []*expr, bound map[*expr]*expr, in *names) {
+	items := map[int]*expr{}
+	for _, x := range keys {
+		isAlias := x.Kind == syntax.Name && len(x.Path) == 1 && pick(in.fields, x.Path[0], bareNameOf) == nil
+		if !isAlias && x.Kind != syntax.Number {
+			continue
+		}
+		item, id := b.sortKey(x, in.aliases, in), bound[x].ID
+		if items[id] != nil && items[id].Span != item.Span {
+			unsupported(x.Span, "one value under two names in grouping sets", "select both in a subquery in FROM")
+		}
+		items[id] = item
+	}
 }
 
 // regroup returns an expression of the input's rows as one of the groups.
@@ -108,6 +130,10 @@ func (b *binder) groupingFlags(g *grouping, x *expr) *expr {
 // dependent makes a key of a column whose table's key is grouped by.
 func (b *binder) dependent(g *grouping, x *expr) *expr {
 	key := b.tableKeys[x.ID]
+	if id, ok := b.presumedKeys[x.ID]; ok && len(g.sets) == 1 {
+		key = []int{id}
+		g.unproven = append(g.unproven, x)
+	}
 	for _, set := range g.sets {
 		if key == nil || slices.ContainsFunc(key, func(id int) bool { return !set[id] }) {
 			name := b.constants.Quote(x.Span)
@@ -131,7 +157,7 @@ func (b *binder) planGrouping(g *grouping, input node, partition []*expr) node {
 	}
 	input = b.expand(input, sets.list)
 	if len(g.sets) == 1 {
-		return b.group(input, g.at, "group", keys, calls)
+		return b.checkUnproven(g, b.group(input, g.at, "group", keys, calls))
 	}
 
 	source := b.share(input)
@@ -151,6 +177,20 @@ func (b *binder) planGrouping(g *grouping, input node, partition []*expr) node {
 	}
 	ids := each(slices.Concat(keys, calls, g.flags.list), func(d definition) int { return d.id })
 	return b.union(g.at, branches, ids)
+}
+
+// checkUnproven fails the groups that the unproven keys have divided.
+func (b *binder) checkUnproven(g *grouping, groups node) node {
+	if g.unproven == nil {
+		return groups
+	}
+	at := g.unproven[0].Span
+	_, written := divide(each(g.keys.list, definition.column), reads(g.unproven...).cover)
+	count := b.define(ranking(at, "count", written, nil))
+	names := strings.Join(each(g.unproven, func(x *expr) string { return b.constants.Quote(x.Span) }), " or ")
+	failure := call(at, "fail", &expr{Span: at, Kind: syntax.String, Text: "a group has several values of " + names + "; add it to GROUP BY, or put it inside an aggregate"})
+	check := when(at, operator(at, ">", count.column(), number(at, 1)), failure, boolean(at, true))
+	return filtered(b.over(groups, definitions{count}), []*expr{check})
 }
 
 // missingKeys has a bit for each key that the set lacks; the last key has the lowest.

@@ -40,6 +40,9 @@ func Lower(s *syntax.Statement, host Host, o Options) (result *Result, err error
 	result = &Result{Limit: -1}
 	constants := translate.Env{Schema: must(columnar.NewSchema()), Quote: s.Quote, Zone: o.Zone, Now: o.Now, Note: result.note}
 	b := &binder{input: host.Input, constants: constants, ctes: map[*syntax.CTE]*cte{}, tableKeys: map[int][]int{}}
+	if o.Prompt && !o.Now.IsZero() {
+		b.presumedKeys = map[int]int{}
+	}
 	r := b.outermost(s.Query, o.Prompt, result)
 
 	r.plan = r.plan.push(nil)

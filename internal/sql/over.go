@@ -144,6 +144,8 @@ func (e *emitter) bound(r *rows, o *syntax.Over, b syntax.Bound) translate.Text 
 		distance = e.period(x)
 	case x.Kind == syntax.Number && x.Text[0] != '-':
 		distance = derived(x.Text, x)
+	case isConstant(x) && e.value(r, x).Type.Kind == columnar.Int64:
+		distance = derived(strconv.FormatInt(e.rowCount(x), 10), x)
 	default:
 		unsupported(x.Span, "this distance of RANGE", "write a number that is not negative")
 	}

@@ -32,7 +32,18 @@ func (r *relation) rewrite(f func(*expr) *expr) {
 func (b *binder) computed(r relation) relation {
 	var c collector
 	r.rewrite(func(x *expr) *expr { return b.collect(&c, x) })
-	r.plan = b.compute(r.plan, c.list)
+	// Equal fields must not share a column, since a grouping set can make one of them null.
+	var copies definitions
+	seen := columns{}
+	for i, f := range r.fields {
+		if seen[f.value.ID] {
+			d := b.define(f.value)
+			copies = append(copies, d)
+			r.fields[i].value = d.column()
+		}
+		seen[f.value.ID] = true
+	}
+	r.plan = b.compute(b.compute(r.plan, c.list), copies)
 	return r
 }
 

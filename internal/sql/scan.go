@@ -1,10 +1,13 @@
 package sql
 
 import (
+	"regexp"
 	"strings"
 
 	"github.com/millrace/millrace/internal/sql/syntax"
 )
+
+var keyName = regexp.MustCompile(`(?i)(id|key)$`)
 
 // A scan has the rows of an input. An object counts as one column.
 type scan struct {
@@ -34,6 +37,10 @@ func (b *binder) scan(source *syntax.Source) relation {
 		key := each(in.Table.Key, func(name string) int { return ids[name] })
 		for id := range s.has {
 			b.tableKeys[id] = key
+		}
+	} else if b.presumedKeys != nil && r.fields != nil && keyName.MatchString(r.fields[0].name) {
+		for id := range s.has {
+			b.presumedKeys[id] = r.fields[0].value.ID
 		}
 	}
 	return r

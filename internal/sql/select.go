@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/sql/translate"
 )
 
 // A selection is a SELECT whose names are resolved, and whose plan reaches up to WHERE. Its expressions read the
@@ -102,6 +103,26 @@ var collecting = []string{"array_agg", "string_agg", "json_agg", "jsonb_agg"}
 // positioned lists the window functions that depend on the order of rows, but not on peers or a frame.
 var positioned = []string{"row_number", "lag", "lead", "ntile"}
 
+// picking lists the window functions that take one row of the frame.
+var picking = []string{"first_value", "last_value", "nth_value"}
+
+var wholePartition = syntax.Frame{Unit: "rows", Start: syntax.Bound{Sign: -1}, End: syntax.Bound{Sign: 1}}
+
+// showsOrder reports whether the result of a window function without ORDER BY depends on the order of its input.
+func showsOrder(x *expr) bool {
+	frame := x.Over.Frame
+	moves := frame.Unit == "rows" && frame != wholePartition && frame != syntax.Frame{Unit: "rows"}
+	return moves && translate.IsAggregate(x.Text) || slices.Contains(positioned, x.Text) || slices.Contains(picking, x.Text)
+}
+
+// requireOrder refuses a window function that relies on the order in which rows were stored, which operators do not keep.
+// Numbering the rows of each key is allowed, since that is how queries pick any one of them.
+func requireOrder(x *expr) {
+	if x.Over.OrderBy == nil && showsOrder(x) && (x.Text != "row_number" || x.Over.PartitionBy == nil) {
+		unsupported(x.Span, x.Text+" over rows without an order", "the input's order is not kept, so add ORDER BY to the window")
+	}
+}
+
 // inherit gives the order of a subquery in FROM to whatever has none of its own.
 func (s *selection) inherit(order []syntax.Order, grouped bool) {
 	if order == nil {
@@ -116,9 +137,12 @@ func (s *selection) inherit(order []syntax.Order, grouped bool) {
 			switch {
 			case isAggregate(x) && x.OrderBy == nil && !x.Distinct && slices.Contains(collecting, x.Text):
 				ordered.OrderBy = order
-			case isWindowCall(x) && x.Over.OrderBy == nil && !grouped && (x.Over.Frame.Unit == "rows" || slices.Contains(positioned, x.Text)):
+			case isWindowCall(x) && x.Over.OrderBy == nil && !grouped && showsOrder(x):
 				over := *x.Over
 				over.OrderBy = order
+				if over.Frame.Unit != "rows" && slices.Contains(picking, x.Text) { // all rows were peers
+					over.Frame = wholePartition
+				}
 				ordered.Over = &over
 			default:
 				return nil
@@ -144,6 +168,7 @@ func (b *binder) planSelect(s *selection, partition []*expr) relation {
 			b.forbid(operand, "a window function", isWindowCall, returnsSet)
 			return operand
 		})
+		requireOrder(x)
 		x.Over.PartitionBy = append(x.Over.PartitionBy, partition...)
 		calls.list[i].value = x
 	}

@@ -17,6 +17,8 @@ type values struct {
 	input node // one row, with the results of any subqueries
 	cells [][]*expr
 	ids   []int
+
+	position int // the column that numbers the rows
 }
 
 func (b *binder) values(q *syntax.Query, outer *names) relation {
@@ -36,6 +38,9 @@ func (b *binder) values(q *syntax.Query, outer *names) relation {
 		v.has[id] = true
 		r.fields = append(r.fields, field{name: "column" + strconv.Itoa(i+1), value: columnAt(x.Span, id)})
 	}
+	v.position = b.newColumn()
+	v.has[v.position] = true
+	r.order = []syntax.Order{{Expr: columnAt(q.Span, v.position)}}
 	return r
 }
 
@@ -44,7 +49,16 @@ func (v *values) push(terms []*expr) node {
 	return filtered(v, terms)
 }
 
-func (v *values) require(columns) { v.input.require(reads(slices.Concat(v.cells...)...)) }
+func (v *values) require(wanted columns) {
+	v.input.require(reads(slices.Concat(v.cells...)...))
+	if !wanted[v.position] {
+		return
+	}
+	v.ids = append(v.ids, v.position)
+	for i, row := range v.cells {
+		v.cells[i] = append(row, number(v.at, i))
+	}
+}
 
 // emit unnests lists of objects, one object for each row.
 func (v *values) emit(e *emitter) *rows {
