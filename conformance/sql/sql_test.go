@@ -57,7 +57,7 @@ type trial struct {
 }
 
 func explore(t *testing.T, s setup) {
-	server := rig.StartPostgres(t, rig.PostgresVersions[0], "--timezone=UTC", "--jit=off")
+	server := rig.StartPostgres(t, rig.PostgresVersions[0], "--timezone=UTC", "--jit=off", "--log_min_messages=fatal")
 	db, err := pgx.Connect(t.Context(), server.URL())
 	must(t, err)
 	defer db.Close(t.Context())
