@@ -60,7 +60,7 @@ type tally struct {
 	refusals         map[string][]string // the queries, by message
 }
 
-var refusal = regexp.MustCompile(`[^:\n]* is not supported| cannot stand in a comparison with a subquery`)
+var refusal = regexp.MustCompile(`[^:\n]* is not supported`)
 
 // refused counts a query if what Millrace said is a refusal.
 func (y *tally) refused(q query, said string) bool {

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -152,7 +153,9 @@ func (b *binder) attach(plan node, list []*expr) node {
 		if outer := plan.head().has.outside(x); outer != nil {
 			unsupported(outer.Span, "a subquery that reads two levels of queries, or both sides of an outer join,", "write a join, or QUALIFY")
 		}
-		b.forbid(x, "a comparison with a subquery", isWindowCall, returnsSet)
+		if later := cmp.Or(find(x, isWindowCall), find(x, returnsSet)); later != nil {
+			unsupported(later.Span, "comparing "+later.Text+" with the rows of a subquery", "compute it in a subquery in FROM")
+		}
 		a := b.attachment(plan, x)
 		s.value = a.value()
 		plan = a.outer
