@@ -36,6 +36,7 @@ func (rules Legacy) configOf(n *Node) spec.Config {
 	if rules.late != nil && len((*rules.late)[n.Name]) > 0 {
 		c.Values = maps.Clone(c.Values)
 		(*rules.late)[n.Name].AddTo(c)
+		c.Values[bycolumn.ShowLacking] = spec.Value{Bool: n.part != nil}
 	}
 	return c
 }

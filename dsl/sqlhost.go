@@ -261,6 +261,8 @@ func (h *sqlHost) output(name string, e Edge, at spec.Pos) (sql.Output, error) {
 	return sql.Output{
 		Name: name, Schema: rows.schema, Table: rows.table, EventTime: rows.eventTime, TimeColumn: time.column, Windows: time.grid,
 		Bounded: !slices.ContainsFunc(sourcesOf(e.From), func(n *Node) bool { return !n.Source.Bounded }),
+		Dated:   slices.ContainsFunc(sourcesOf(e.From), func(n *Node) bool { return n.EventTime != nil }),
+		Lookup:  e.From.Op != nil && e.From.Op.Lookup,
 	}, nil
 }
 

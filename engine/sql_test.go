@@ -97,7 +97,7 @@ func TestSQLAddedAggregateKeepsTheOthers(t *testing.T) {
 		"SELECT city, count(*) n%s FROM s GROUP BY ROLLUP (city)":                                                   {{"lima 2 12", "rome 1 7", "null 3 19"}, {"lima 2 null", "rome 1 7", "null 3 null"}},
 		"SELECT code, count(*) n%s FROM (SELECT DISTINCT city, total FROM s) o JOIN cities USING (city) GROUP BY 1": {{"LIMA 2 12", "ROME 1 7"}, {"LIMA 2 12", "ROME 1 7"}},
 		"SELECT code, count(total) n%s FROM s JOIN cities USING (city) GROUP BY 1":                                  {{"LIMA 2 12", "ROME 1 7"}, {"LIMA 2 12", "ROME 1 7"}},
-		"SELECT code, count(*) n%s FROM s JOIN cities FOR SYSTEM_TIME AS OF s.at c USING (city) GROUP BY 1":         {{"LIMA 2 12", "ROME 1 7"}, {"LIMA 2 null", "ROME 1 7"}},
+		"SELECT code, count(*) n%s FROM s JOIN cities FOR SYSTEM_TIME AS OF proctime() c USING (city) GROUP BY 1":   {{"LIMA 2 12", "ROME 1 7"}, {"LIMA 2 null", "ROME 1 7"}},
 	} {
 		for deleted, rows := range want {
 			t.Run(fmt.Sprint(query, deleted), func(t *testing.T) {
@@ -140,6 +140,102 @@ func TestSQLAddedCountInASubquery(t *testing.T) {
 		s.run(sqlFile(fmt.Sprintf(query, " + count(*)")), rebuildA)
 		s.order(2, 7, "lima", "rome")
 		s.holds("a", "LIMA null", "ROME 8")
+	})
+}
+
+// A partial sum was divided by a complete count, and CASE took a masked null for a small value.
+func TestSQLExpressionsOfAnIncompleteAggregate(t *testing.T) {
+	const added = ", sum(total) / count(*), CASE WHEN max(total) > 2 THEN 'hi' ELSE 'lo' END, coalesce(sum(total) FILTER (WHERE total > 9), 0)"
+	const rome = "rome 1 7 hi 0"
+	for _, c := range []struct {
+		query, added     string
+		masked, accepted []string
+	}{
+		{"SELECT city, count(*)%s FROM s GROUP BY 1", added, []string{"lima 2 null null null", rome}, []string{"lima 2 null hi null", rome}},
+		{"SELECT city, count(*)%s FROM s GROUP BY 1 ORDER BY 2 LIMIT 2", added, []string{"lima 2 null null null", rome}, []string{"lima 2 null hi null", rome}},
+		{"SELECT count(*)%s FROM s", added, []string{"3 null null null"}, []string{"3 null hi null"}},
+		{"SELECT city, count(*)%s FROM s GROUP BY ROLLUP (city)", ", sum(total) - count(*)", []string{"lima 2 null", "rome 1 6", "null 3 null"}, nil},
+		{"SELECT city, count(*) FROM s GROUP BY 1%s", " HAVING coalesce(sum(total), 0) < 8 * count(*)", []string{"rome 1"}, nil},
+		{"SELECT city, count(*) FROM s GROUP BY 1%s", " HAVING count(*) > 1 OR sum(total) > 9", []string{"lima 2"}, nil},
+		{"SELECT code, (SELECT count(*)%s FROM s WHERE city = c.city) FROM cities c", " + coalesce(sum(total), 0)", []string{"LIMA null", "ROME 8"}, nil},
+		{"WITH g AS (SELECT city, count(*) n, 2 * sum(total) t FROM s GROUP BY 1) SELECT code, n%s FROM cities JOIN g USING (city)", " + coalesce(t, 0)", []string{"LIMA null", "ROME 15"}, nil},
+	} {
+		for _, accept := range []bool{false, true} {
+			t.Run(fmt.Sprint(c.query, accept), func(t *testing.T) {
+				inColumnsSite(t, func(s *columnsSite) {
+					s.run(sqlFile(fmt.Sprintf(c.query, "")), nil)
+					s.order(1, 5, "lima")
+					s.trim("in")
+					edited := fmt.Sprintf(c.query, c.added)
+					s.run(sqlFile(edited), &StatePolicy{Rebuild: []string{"a"}, AcceptGap: accept})
+					s.order(2, 7, "lima")
+					s.run(sqlFile(strings.ReplaceAll(edited, "sum(total)", "SUM(s.total)")), nil)
+					s.order(2, 7, "rome")
+					if accept && c.accepted != nil {
+						s.holds("a", c.accepted...)
+					} else {
+						s.holds("a", c.masked...)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestSQLIncompleteAggregateInWindows(t *testing.T) {
+	for _, from := range []string{"tumble(s, at, INTERVAL '1 day')", "session(s, at, INTERVAL '5 hours')"} {
+		t.Run(from, func(t *testing.T) {
+			inColumnsSite(t, func(s *columnsSite) {
+				query := "SELECT city, count(*)%s FROM " + from + " GROUP BY city, window_start"
+				s.run(sqlFile(fmt.Sprintf(query, "")), nil)
+				s.order(1, 5, "lima")
+				s.trim("in")
+				edited := sqlFile(fmt.Sprintf(query, ", coalesce(sum(total), 0) / count(*), sum(total)"))
+				s.run(edited, rebuildA)
+				s.order(2, 7, "lima", "rome")
+				s.run(edited, &StatePolicy{AcceptGap: true})
+				s.order(49, 1, "oslo")
+				s.holds("a", "lima 2 null 7", "rome 1 7 7")
+			})
+		})
+	}
+}
+
+// Stored rows got null in a column that allows it, so its sum was partial without consent.
+func TestSQLSumOfAColumnThatWasNotStored(t *testing.T) {
+	for _, from := range []string{"s WHERE at > now() - INTERVAL '200 years'", "s JOIN cities USING (city)"} {
+		t.Run(from, func(t *testing.T) {
+			inColumnsSite(t, func(s *columnsSite) {
+				file := func(added string) string {
+					return strings.Replace(sqlFile("SELECT city, count(*)"+added+" FROM "+from+" GROUP BY 1"), "total: int64", "total: int64|null", 1)
+				}
+				s.run(file(""), nil)
+				s.order(1, 5, "lima")
+				s.trim("in")
+				s.refuses(file(", sum(total)"), rebuildA, "the columns that it stores have changed", "null in total", "--rebuild-state a --accept-gap")
+				s.run(file(", sum(total)"), &StatePolicy{Rebuild: []string{"a"}, AcceptGap: true})
+				s.order(2, 7, "lima")
+				s.holds("a", "lima 2 7")
+				s.lacks("it counts only rows since")
+			})
+		})
+	}
+}
+
+// An inner join of streams gives a stream, so the aggregate behind it is not rebuilt with it.
+func TestSQLSumOfAColumnThatAJoinOfStreamsLacks(t *testing.T) {
+	file := func(added string) string {
+		return strings.Replace(sqlFile("SELECT city, count(*)"+added+" FROM s JOIN s b USING (city) GROUP BY 1"), "total: int64", "total: int64|null", 1)
+	}
+	inColumnsSite(t, func(s *columnsSite) {
+		s.run(file(""), nil)
+		s.order(1, 5, "lima")
+		s.trim("in")
+		s.refuses(file(", sum(b.total)"), rebuildA, "null in total", "--rebuild-state a --accept-gap")
+		s.refuses(file(", sum(b.total)"), nil, "a new column counts only the rows that are left")
+		s.run(file(", sum(b.total)"), &StatePolicy{Rebuild: []string{"a"}, AcceptGap: true})
+		s.order(2, 7, "rome")
+		s.holds("a", "lima 1 null", "rome 1 7")
 	})
 }
 
@@ -238,6 +334,7 @@ func TestSQLVanishedPartWithoutInput(t *testing.T) {
 				s.trim("in")
 				edited := sqlFile("SELECT city, count(*) FROM s GROUP BY 1")
 				s.refuses(edited, rebuildA, "no longer has this part", "--rebuild-state a --accept-gap", "--drop-state a")
+				s.refuses(edited, nil, "--rebuild-state a --accept-gap to read")
 				s.run(edited, consent)
 				s.order(2, 7, "lima")
 				s.holds("a", "lima 1")

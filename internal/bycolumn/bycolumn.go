@@ -43,6 +43,12 @@ func LateOf(c spec.Config) Late {
 	return l
 }
 
+// ShowLacking names another such setting. With it, an aggregate of groups has the column Lacking(name) for each entry with a late call.
+const ShowLacking = "show lacking"
+
+// Lacking returns the name of a column that is true where an entry lacks rows, under either rule, and otherwise null.
+func Lacking(entry string) string { return entry + "_lacks_rows" }
+
 // Call is a call of an aggregate function.
 type Call struct {
 	// ID identifies its state. It does not depend on spelling, and calls that can share their state have the same.

@@ -32,7 +32,12 @@ func (c *compute) emit(e *emitter) *rows {
 	r := e.rowsFor(c.input, c.added.values()).clone()
 	added := newColumns(r)
 	for _, d := range c.added {
-		r.columns[d.id] = added.hold(e.value(r, d.value))
+		result := added.hold(e.value(r, d.value))
+		result.aggregated = r.aggregatesIn(d.value) != nil
+		r.columns[d.id] = result
+		if flag := r.lacks(d.value); flag != nil {
+			r.columns[flagOf(d.id)] = added.hold(e.value(r, flag))
+		}
 		if r.time != "" && r.nameOf(d.value) == r.time { // the member of an object
 			r.time = r.columns[d.id].name
 		}

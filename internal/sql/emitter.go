@@ -33,11 +33,11 @@ type emitter struct {
 }
 
 // env returns the environment of expressions over r.
-func (e *emitter) env(r *rows) translate.Env {
+func (e *emitter) env(r *rows) guardedEnv {
 	env := e.constants
 	env.Schema = r.Schema
 	env.Column = func(id int) (string, translate.Type) { return r.columns[id].name, r.columns[id].typ }
-	return env
+	return guardedEnv{env, r}
 }
 
 func (e *emitter) value(r *rows, x *expr) translate.Value { return must(e.env(r).Expr(x)) }

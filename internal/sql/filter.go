@@ -46,7 +46,7 @@ func (f *filter) emit(e *emitter) *rows {
 		unsupported(timed[0].Span, "a bound by the clock before a window", "write it in HAVING, on window_start or window_end")
 	}
 	r = e.narrow(&f.header, r, slices.Concat(r.namesOf(f.wanted.and(reads(timed...))), r.keyNames()))
-	env := e.env(r)
+	env := e.env(r).Env // the verb takes only plain comparisons
 	env.Clock = true
 	if leaves := each(timed, func(term *expr) bool { return must(env.ClockBound(term)) }); !slices.Contains(leaves, true) {
 		e.permitStoring(timed[0].Span, r, "a bound by which no row leaves", "add one such as at > now() - INTERVAL '7 days'")

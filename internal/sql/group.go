@@ -94,7 +94,11 @@ func (g *group) aggregate(e *emitter, r *rows, keys definitions, settings Mappin
 	if added.entries != nil {
 		config = append(config, Entry{"compute", added.flush()})
 	}
-	return &rows{Output: e.add(&g.header, r, g.role, "aggregate", config).Output, columns: results}
+	out := &rows{Output: e.add(&g.header, r, g.role, "aggregate", config).Output, columns: results}
+	for _, d := range g.calls {
+		out.markAggregate(d.id)
+	}
+	return out
 }
 
 // key returns a value as a verb can group by it: a list or an object is encoded as text.
@@ -161,6 +165,9 @@ func (g *group) withEmptyRow(e *emitter, r *rows) *rows {
 	again := &group{header: g.header, role: "total"}
 	for _, d := range g.calls {
 		again.calls = append(again.calls, definition{d.id, call(d.value.Span, "any_value", d.column())})
+		if flag := r.lacks(d.column()); flag != nil {
+			again.calls = append(again.calls, definition{flagOf(d.id), call(flag.Span, "any_value", flag)})
+		}
 	}
 	out := again.aggregate(e, r, nil, nil)
 	added := newColumns(out)
@@ -168,6 +175,7 @@ func (g *group) withEmptyRow(e *emitter, r *rows) *rows {
 		// A count allows null only if it was added after input was deleted. That null does not mean 0.
 		if translate.ZeroIfEmpty(d.value.Text) && !e.value(r, d.column()).Type.Nullable {
 			out.columns[d.id] = added.hold(e.value(out, call(d.value.Span, "coalesce", d.column(), number(d.value.Span, 0))))
+			out.markAggregate(d.id)
 		}
 	}
 	again.label = again.role

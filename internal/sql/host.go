@@ -26,6 +26,8 @@ type Output struct {
 	Table     *operators.Table // nil for a stream
 	EventTime bool
 	Bounded   bool // all of its sources end
+	Dated     bool // one of its sources has an event time
+	Lookup    bool // it is a join that reads the current rows of a table
 
 	// The rest is needed only of inputs.
 	TimeColumn string // holds the event time; empty if none does

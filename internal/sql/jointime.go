@@ -34,7 +34,7 @@ func (j *join) timing(e *emitter, left, right *rows, keys []joinKey) *joinTiming
 
 func (j *join) temporal(e *emitter, left, right *rows) *joinTiming {
 	at := j.asOf.Span
-	now := identity(j.asOf) == identity(call(at, "proctime"))
+	now := j.asOfNow()
 	switch {
 	case e.options.Prompt:
 		unsupported(at, "AS OF at the prompt", "write a plain JOIN, or a pipeline file")
@@ -44,16 +44,30 @@ func (j *join) temporal(e *emitter, left, right *rows) *joinTiming {
 		unsupported(at, "AS OF on a stream", "give its source a table with a key")
 	case left.time == "" && !now && !left.EventTime:
 		unsupported(at, "AS OF for a stream without event time", "give its source an event_time, or write AS OF proctime()")
-	case left.time != "" && left.nameOf(j.asOf) != left.time:
+	case left.time != "" && !now && left.nameOf(j.asOf) != left.time:
 		unsupported(at, "AS OF another time than the stream's event time", "name "+left.timeInSQL())
 	case left.time == "" && !now:
-		unsupported(at, "AS OF a column that does not hold the event time", "write AS OF proctime(), which uses each row's event time here")
+		unsupported(at, "AS OF a column that does not hold the event time", "write AS OF proctime(), which uses each row's event time here if the table has versions")
 	}
 	t := &joinTiming{time: left.time, window: left.window}
 	if left.EventTime {
 		t.config = e.option("lateness")
 	}
 	return t
+}
+
+func (j *join) asOfNow() bool { return identity(j.asOf) == identity(call(j.at, "proctime")) }
+
+// checkAsOf refuses a time that the planned join does not go by.
+func (j *join) checkAsOf(left, right, joined *rows) {
+	switch {
+	case j.asOf == nil:
+	case joined.Lookup && right.Dated && !j.asOfNow():
+		unsupported(j.asOf.Span, "AS OF a row's time on a table that keeps no versions",
+			"join a source that has table, such as a topic; or write AS OF proctime() for the current rows, which can be later ones")
+	case !joined.Lookup && left.time != "" && j.asOfNow():
+		unsupported(j.asOf.Span, "AS OF proctime() on a table with versions", "name "+left.timeInSQL())
+	}
 }
 
 // byWindow returns the timing of a join whose keys put both rows in windows with the same end.

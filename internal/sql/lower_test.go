@@ -216,3 +216,12 @@ func FuzzLower(f *testing.F) {
 		}
 	})
 }
+
+// A file has no times that a lookup could contradict.
+func TestLookupOfAFileTakesEitherTime(t *testing.T) {
+	for _, at := range []string{"c.at", "proctime()"} {
+		if _, err := plan(topics+fmt.Sprintf(files, ", table: id"), "SELECT name FROM clicks c JOIN staff FOR SYSTEM_TIME AS OF "+at+" ON id = user"); err != nil {
+			t.Error(err)
+		}
+	}
+}

@@ -81,7 +81,7 @@ func (e *emitter) identify(h *header, r *rows, q relation, result *Result) *rows
 		}
 	}
 	if !e.options.Prompt {
-		hint := "group by the columns that identify a row"
+		hint := "make all columns the key with SELECT DISTINCT, or with UNION in place of UNION ALL"
 		for _, key := range append([][]string{r.keyNames()}, r.unique...) {
 			if written := each(lacking(key), r.written); written != nil && !slices.Contains(written, "") {
 				hint = "select " + strings.Join(written, " and ") + " too"

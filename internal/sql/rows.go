@@ -25,6 +25,8 @@ type column struct {
 	name string
 	typ  translate.Type
 	sql  string // for messages; set for the columns of inputs and the keys of groups
+
+	aggregated bool // it is computed from the results of aggregates
 }
 
 func (r *rows) clone() *rows {
@@ -48,11 +50,11 @@ func (r *rows) names() []string {
 	return names
 }
 
-// namesOf returns the names of those columns of a set that r has, in no order.
+// namesOf returns the names of those columns of a set that r has, and of their flags, in no order.
 func (r *rows) namesOf(ids columns) []string {
 	var names []string
 	for id, c := range r.columns {
-		if ids[id] {
+		if ids[id] || ids[flagOf(id)] {
 			names = append(names, c.name)
 		}
 	}

@@ -67,6 +67,9 @@ func (r *reader) emit(e *emitter) *rows {
 		if c, ok := s.rows.columns[id]; ok {
 			out.columns[own] = c
 		}
+		if c, ok := s.rows.columns[flagOf(id)]; ok {
+			out.columns[flagOf(own)] = c
+		}
 	}
 	return &out
 }

@@ -108,6 +108,10 @@ func (u *union) emit(e *emitter) *rows {
 		written := each(u.branches, func(b branch) *expr { return b.values[i] })
 		c, texts := e.common(inputs, written)
 		out.columns[id], values[c.name] = c, texts
+		if flags := flagsOf(inputs, written); flags != nil {
+			flag, texts := e.common(inputs, flags)
+			out.columns[flagOf(id)], values[flag.name] = flag, texts
+		}
 		if slices.EqualFunc(inputs, written, func(r *rows, x *expr) bool { return r.time != "" && r.nameOf(x) == r.time }) {
 			out.time = c.name
 		}
@@ -133,7 +137,9 @@ func (u *union) emit(e *emitter) *rows {
 // common converts a value of each input to their common type. It returns a column for them, and their code.
 func (e *emitter) common(inputs []*rows, values []*expr) (column, []translate.Text) {
 	var types []translate.Type
+	aggregated := false
 	for i, x := range values {
+		aggregated = aggregated || inputs[i].aggregatesIn(x) != nil
 		types = append(types, e.value(inputs[i], x).Type)
 	}
 	typ := must(translate.Common(values[len(values)-1].Span, types...))
@@ -141,5 +147,5 @@ func (e *emitter) common(inputs []*rows, values []*expr) (column, []translate.Te
 	for i, x := range values {
 		texts = append(texts, must(e.env(inputs[i]).As(x, typ)).Text)
 	}
-	return column{name: "value_" + digest(translate.Join(texts, "\n").Code), typ: typ}, texts
+	return column{name: "value_" + digest(translate.Join(texts, "\n").Code), typ: typ, aggregated: aggregated}, texts
 }

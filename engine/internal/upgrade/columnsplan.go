@@ -184,6 +184,12 @@ func replaysSameRows(p *planner, n *dsl.Node) bool {
 	return p.Recorded.Epoch.UpstreamHashes[p.last.StableName(n)] != "" && p.past.doubt(n) == "" && !lacksRows && !p.LostRows
 }
 
+// These say what becomes of a column that is added over a gap.
+const (
+	withoutConsent = "groups that lack rows have null there, unless you add --accept-gap"
+	withConsent    = "a new column counts only the rows that are left; one that combines several functions is null in groups that lack rows"
+)
+
 // describeConversion completes the plan of an operator that is converted, which is refused if it needs a flag.
 func describeConversion(p *planner, s *OperatorState, requested bool) {
 	c := s.conversion
@@ -196,9 +202,9 @@ func describeConversion(p *planner, s *OperatorState, requested bool) {
 		}
 		return
 	}
-	lacking := "groups that lack rows have null there, unless you add --accept-gap"
+	lacking := withoutConsent
 	if p.policy.AcceptGap {
-		lacking = "a new column counts only the rows that are left; one that combines several functions is null in groups that lack rows"
+		lacking = withConsent
 	}
 	outcome, reads := "the other columns keep their values, final results stay, and "+lacking+discards, "no input"
 	if c.replay != nil {

@@ -110,10 +110,12 @@ func (l *listing) keepFinal(path plan.TablePath, last *committed.Epoch) bool {
 	return true
 }
 
+const keptNulls = "rows that it has kept from its state have null in "
+
 // lack says in what rows that are not exact differ from those of a complete replay.
 func (l *listing) lack() string {
 	if l.missing != nil {
-		return "rows that it has kept from its state have null in " + strings.Join(l.missing, ", ")
+		return keptNulls + strings.Join(l.missing, ", ")
 	}
 	return "it has kept rows from its state, which may be those of an earlier version"
 }

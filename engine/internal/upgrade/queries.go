@@ -145,6 +145,12 @@ func hasConstants(input []dsl.Edge) bool {
 	return false
 }
 
+// aggregatesNulls reports whether a part would give an aggregate stored rows without one of their columns. That skips
+// those nulls, so its partial results would look complete.
+func aggregatesNulls(p *plan.Plan, n *dsl.Node, g gap) bool {
+	return n.PartOf != "" && strings.HasPrefix(g.cause, keptNulls) && slices.ContainsFunc(p.KeyedFrom(n), HasCalls)
+}
+
 // judgeRemoved decides the fate of state without an operator. The rebuild of a query discards that of its former parts,
 // unless it lacks input: then that state may be the only copy of results.
 func (r *rebuilds) judgeRemoved(s *OperatorState) {
@@ -170,6 +176,18 @@ func (r *rebuilds) judgeRemoved(s *OperatorState) {
 	s.markLost(policy)
 }
 
+// shareConsent adds --accept-gap to the rebuilds that are advised for a query's parts, if one of them needs it.
+func shareConsent(p past, all []OperatorState) {
+	for i := range all {
+		s := &all[i]
+		flag := "--rebuild-state " + p.queryOf(s.Operator) + " "
+		needs := func(other OperatorState) bool { return strings.Contains(other.Remedy, flag+"--accept-gap") }
+		if !needs(*s) && slices.ContainsFunc(all, needs) {
+			s.Remedy = strings.NewReplacer(flag, flag+"--accept-gap ", withoutConsent, withConsent).Replace(s.Remedy)
+		}
+	}
+}
+
 // rewordParts makes the plans for parts quote their query, and name it in flags, so that one flag serves them all.
 func rewordParts(p past, all []OperatorState) {
 	for i := range all {
@@ -183,6 +201,7 @@ func rewordParts(p past, all []OperatorState) {
 			return flag + " " + cmp.Or(p.queryOf(name), name)
 		})
 	}
+	shareConsent(p, all)
 }
 
 var partFlag = regexp.MustCompile(`--(rebuild|drop)-state [\w-]+` + partSeparator + `[\w-]+(\.\w+)?`)

@@ -76,7 +76,7 @@ func (r *rebuilds) closeOver(ctx context.Context, seeds []*dsl.Node) (*rebuild, 
 			gaps = unreadable
 		}
 		for _, g := range gaps {
-			if r.states[n].hasState(r.p) && !g.givenUp && !r.p.past.onlyForgotten(n, g) && (!g.keptRows || u.graph.keepsOnlyWinners(n)) {
+			if r.states[n].hasState(r.p) && !g.givenUp && !r.p.past.onlyForgotten(n, g) && (!g.keptRows || u.graph.keepsOnlyWinners(n) || aggregatesNulls(r.p.plan, n, g)) {
 				u.lost = append(u.lost, g)
 			} else {
 				u.lacking = append(u.lacking, g)

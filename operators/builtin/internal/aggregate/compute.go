@@ -144,8 +144,13 @@ func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fil
 	case v.Set:
 		r.Errorf(v.Pos, "empty", "compute needs at least one column, for instance {n: count()}")
 	}
+	given, windowed := r.Values["window"]
+	grouped := !windowed || !window.IsTrailing(given)
+	if grouped && r.Values[bycolumn.ShowLacking].Bool {
+		v = c.withLacking(r, v)
+	}
 	c.addEntries(r, v)
-	if given, ok := r.Values["window"]; !ok || !window.IsTrailing(given) {
+	if grouped {
 		c.refuseNeighbors(r)
 	}
 	if r.ErrorCount() > before {

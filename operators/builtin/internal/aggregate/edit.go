@@ -37,6 +37,9 @@ func (t *trailing) ByColumn() bycolumn.State { return t.compute }
 func (c *computation) Calls() (calls []bycolumn.Call) {
 	for i := range c.notes {
 		k := &c.calls[i]
+		if k.isProbe() { // they come last
+			break
+		}
 		calls = append(calls, bycolumn.Call{ID: k.id, Entries: c.entriesOf(c.columns[i].Name), Late: c.late[k.id]})
 	}
 	return calls
@@ -129,7 +132,7 @@ func (e *edit) Added() (added []bycolumn.Call) {
 // Removed implements bycolumn.Edit.
 func (e *edit) Removed() (removed []string) {
 	for _, k := range e.was.calls {
-		if !slices.ContainsFunc(e.from, func(kept *call) bool { return kept != nil && kept.id == k.id }) {
+		if !k.isProbe() && !slices.ContainsFunc(e.from, func(kept *call) bool { return kept != nil && kept.id == k.id }) {
 			removed = append(removed, k.definition)
 		}
 	}

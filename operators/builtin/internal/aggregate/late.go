@@ -37,10 +37,10 @@ func (c *computation) applyRule(maskable bool) bool {
 	last := len(c.calls) - 1
 	k := &c.calls[last]
 	k.id, k.definition = identify(c.notes[last], k.plan)
-	if k.late = c.late[k.id]; k.late == "" {
+	if k.late = c.late[k.id]; k.late == "" && !k.isProbe() {
 		return false
 	}
-	if c.combined {
+	if c.combined || k.isProbe() {
 		k.late = bycolumn.Masked
 	}
 	k.masked = maskable
