@@ -98,7 +98,7 @@ func TestSelectCorrectsTheGuessOfEachSource(t *testing.T) {
 	query(t, sum("", "Total,20000\n"), "").wantAnswer(t, "sum;40000", "Total")
 	query(t, sum("", "b,many\n"), "").want(t, 1, "line 20002", "--schema 'a_2.n: string'")
 	tags := "SELECT unnest(tags) AS tag FROM '" + file(t, "a.json", `{"id":1,"tags":["a","b"]}`+"\n"+`{"id":2,"tags":[]}`) + "'"
-	query(t, tags, "").want(t, 2, "--schema 'NAME: [string]'")
+	query(t, tags, "").wantAnswer(t, "tag;a;b")
 	query(t, tags, "--schema tags: [string]").wantAnswer(t, "tag;a;b")
 	json := file(t, "a.json", strings.Repeat(`{"amount":1}`+"\n", 1500)+`{"amount2":2}`)
 	query(t, "SELECT sum(amount2) FROM '"+json+"'", "").wantAnswer(t, "sum;2")
@@ -168,4 +168,25 @@ sinks:
 	if following.stop(t) != 0 {
 		t.Errorf("interrupting --follow fails: %s", following.stderr.String())
 	}
+}
+
+// A list was guessed as json, so t[1] was its second element.
+func TestSelectGuessesArrays(t *testing.T) {
+	from := " FROM '" + file(t, "a.json", `{"id":1,"t":["x","y"],"o":{"n":[10,null,9.5]},"mixed":[1,"x"]}`+"\n"+`{"id":2}`) + "' WHERE id = 1"
+	query(t, `SELECT t[1] a, 'x' = ANY(t) b, o.n[3] c, t ->> 1 d, t @> '["y"]' e, t ? 'x' f`+from, "").wantAnswer(t, "a,b,c,d,e,f;x,true,9.5,y,true,true")
+	query(t, "SELECT jsonb_array_elements_text(t) a"+from, "").wantAnswer(t, "a;x;y")
+	query(t, "SELECT mixed[0] a"+from, "").wantAnswer(t, "a;1", "counts from 0")
+	query(t, "SELECT 'x' = ANY(mixed)"+from, "").want(t, 2, "with @>")
+	query(t, `SELECT mixed @> '["x"]' a`+from, "").wantAnswer(t, "a;true")
+	long := file(t, "a.json", strings.Repeat(`{"id":1,"n":[1]}`+"\n", 20000)+`{"id":2,"n":[0.5]}`)
+	query(t, "SELECT sum(n[1]) FROM '"+long+"'", "").wantAnswer(t, "sum;20000.5", "n: [float64")
+}
+
+func TestSelectAdvisesInSQL(t *testing.T) {
+	from := " FROM '" + file(t, "a.csv", "id,shop,p\n1,north,\"$1,200.50\"\n2,south,$3.25\n") + "'"
+	query(t, "SELECT sum(p)"+from, "").want(t, 2, "regexp_replace(…, '[^0-9.-]', '', 'g')::numeric")
+	query(t, "SELECT sum(regexp_replace(p, '[^0-9.-]', '', 'g')::numeric)"+from, "").wantAnswer(t, "sum;1203.75", "read as text")
+	query(t, "SELECT to_date(shop, 'YYYY')"+from, "").want(t, 1, "fit the pattern (in to_date(shop, 'YYYY')); guard the expression with CASE, or")
+	query(t, "SELECT 'x'::json", "").want(t, 2, "row: the text is not JSON")
+	query(t, "SELECT string_agg(a::text, ',' ORDER BY b) FROM generate_series(1, 400) a, generate_series(1, 300) b", "").want(t, 1, "use smaller")
 }

@@ -75,6 +75,7 @@ var warnings = map[string]string{
 	"retention":      "with `--connect`: a sink's topic deletes a table's rows, or records within a chart's range",
 	"shared-storage": "a pipeline with `workers` uses a path, which every worker must be able to reach",
 	"sql-division":   "a query divides integers, which drops the remainder",
+	"sql-json-index": "a query has a subscript on JSON, which counts from 0, unlike that of an array",
 	"sql-row-id":     "a query's result has no key, and gets the column `row_id`",
 	"table-deletes":  "tombstones do not identify the table row to delete",
 	"test-value":     "a test has a value that its column cannot hold",

@@ -40,7 +40,7 @@ func (n *Node) RewordCause(err error) error {
 	}
 	before, after, _ := strings.Cut(text, fault.Error())
 	written := n.query.statement.Quote(n.part.originOf(fault))
-	return reworded{fmt.Sprintf("%s%s (in %s)%s", n.Reword(before), fault.Msg, written, after), err}
+	return reworded{fmt.Sprintf("%s%s (in %s)%s", n.Reword(before), translate.Reword(fault.Msg), written, after), err}
 }
 
 type reworded struct {

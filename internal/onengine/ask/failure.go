@@ -29,6 +29,12 @@ const shownRunes = 300
 // hiddenKey matches the column by which a compacted topic is a table, in a row's JSON.
 var hiddenKey = regexp.MustCompile(`,"record_key_bytes_*":"[^"]*"`)
 
+// These match the SQL that the cause of a failed row quotes.
+var (
+	failedCast  = regexp.MustCompile(`(?i)\(in (cast\b.*|.*::[\w ]+(\([\d, ]+\))?(\[\])?)\)$`)
+	failedGroup = regexp.MustCompile(`(?i)\(in \w+_agg\(`)
+)
+
 // errorRow is a row of dsl.ErrorSchema.
 type errorRow struct {
 	batch *columnar.Batch
@@ -176,8 +182,12 @@ func (r *run) remedy(e errorRow, changed []string) string {
 		return "ask again with " + r.spellTypes(changed...)
 	case r.selection != nil && strings.Contains(e.text("cause"), "; "): // it has its own advice
 		return "correct the query"
-	case r.selection != nil:
+	case r.selection != nil && failedCast.MatchString(e.text("cause")):
 		return "guard the expression with CASE or TRY_CAST"
+	case r.selection != nil && e.text("split") == "" && failedGroup.MatchString(e.text("cause")):
+		return "use smaller groups"
+	case r.selection != nil:
+		return "guard the expression with CASE"
 	case ours && step != question.FieldsStep:
 		return "put the expression in try(…) to get null"
 	case r.source == nil:

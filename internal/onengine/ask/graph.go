@@ -25,7 +25,11 @@ func (p *Plan) build() error {
 		p.times = newTimeWatch()
 		return p.parse(p.q.Source, p.file, dsl.Catalog{})
 	}
-	s, err := p.source.WithTypes(p.settings.Types)
+	types := p.settings.Types
+	if p.sql != nil { // SQL has other functions for arrays than for JSON
+		types = append(p.source.Lists(), types...)
+	}
+	s, err := p.source.WithTypes(types)
 	if err != nil {
 		return question.Invalid("schema", "%v", err)
 	}

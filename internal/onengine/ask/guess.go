@@ -44,7 +44,11 @@ func (p *Plan) whyGuessed(fault *Error) string {
 	for _, note := range p.source.Notes {
 		for _, c := range p.source.Columns {
 			fact, _, _ := strings.Cut(note, "; ")
-			if strings.HasPrefix(note, c.Name()+" ") && (Query{Where: fault.Text}).Mentions(c.Name()) {
+			switch {
+			case !strings.HasPrefix(note, c.Name()+" ") || !(Query{Where: fault.Text}).Mentions(c.Name()):
+			case p.sql != nil && adviceInSQL.Replace(note) != note:
+				return "; " + p.reword(note)
+			default:
 				return fmt.Sprintf("; %s; to leave out such rows, add %s and %s", fact, p.spellTypes(c.Name()+": TYPE"), p.spell("skip-errors", ""))
 			}
 		}
@@ -91,7 +95,7 @@ func (p *Plan) refit(whole *Plan, misfits [][]byte) (_ *Plan, changed []string) 
 	}
 	for _, c := range next.declared.Columns {
 		i := slices.IndexFunc(p.declared.Columns, func(old *infer.Column) bool { return old.Name() == c.Name() })
-		if i < 0 || p.declared.Columns[i].Type == c.Type {
+		if i < 0 || p.declared.Columns[i].Type.String() == c.Type.String() {
 			continue
 		}
 		textual := c.Type.Kind == columnar.String || c.Type.Kind == columnar.JSON

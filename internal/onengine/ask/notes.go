@@ -69,8 +69,21 @@ func (p *Plan) concerns(note string) bool {
 	})
 }
 
+const stripSymbols = "if the point is their decimal mark, regexp_replace(…, '[^0-9.-]', '', 'g')::numeric gives the numbers"
+
+var adviceInSQL = strings.NewReplacer(
+	"see millrace list csv", stripSymbols,
+	"see millrace list decimal", stripSymbols,
+	"see millrace list parse_time", "convert it with to_timestamp",
+	"string(), int() or float()", "#>> '{}' or a cast",
+	"add it to the format's nulls and declare a number", "TRY_CAST(… AS numeric) gives the numbers, and null for the rest",
+)
+
 // reword replaces a note's advice for a pipeline with that for a query.
 func (p *Plan) reword(note string) string {
+	if p.sql != nil {
+		note = adviceInSQL.Replace(note)
+	}
 	column, expression := p.spell("time", "COLUMN"), p.spell("time", "EXPRESSION")
 	return strings.NewReplacer(
 		"the event time", "the time",

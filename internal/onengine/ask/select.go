@@ -75,7 +75,7 @@ func (p *Plan) whyRefused(fault *Error) string {
 	switch {
 	case p.source == nil:
 	case fault.Rule == "type-mismatch" && p.source.Guessed() && strings.Contains(fault.Message, "(json") && strings.Contains(fault.Message, "(array"):
-		return "; a list is guessed as json, so use jsonb_array_elements_text and the like, or add " + p.spellTypes("NAME: [string]")
+		return "; a list is guessed as json unless its elements are scalars of one type, so use jsonb_array_elements and the like"
 	case fault.Rule == "type-mismatch":
 		return p.whyGuessed(fault)
 	case fault.Rule != "unknown-column":

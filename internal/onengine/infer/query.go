@@ -125,7 +125,9 @@ func (s *Source) Refit(misfits [][]byte) *Source {
 	in.records, in.elements = slices.Clip(in.records), slices.Clip(in.elements)
 	in.addMisfits(s, misfits)
 	next, err := guess(&in)
-	same := func(a, b *Column) bool { return a.Name() == b.Name() && a.Type == b.Type }
+	same := func(a, b *Column) bool {
+		return a.Name() == b.Name() && a.Type == b.Type && a.elementKind() == b.elementKind()
+	}
 	if err != nil || next.Format != s.Format || next.encoding == s.encoding && maps.Equal(next.options, s.options) && slices.EqualFunc(next.Columns, s.Columns, same) {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -75,6 +76,10 @@ func (t *translator) mapElements(x term, f func(term) term) term {
 }
 
 func (t *translator) subscript(x, index term) term {
+	if x.sameKind(jsonType) && index.isWhole() && t.Note != nil && t.err == nil {
+		t.Note(syntax.Errorf(t.at, "sql-json-index", "%s counts from 0, because %s is JSON and not an array", t.Quote(t.at), t.source(x)).
+			WithHint("-> does the same without this note"))
+	}
 	if !x.isArray() {
 		return t.jsonMember([]term{x, index})
 	}

@@ -53,6 +53,8 @@ func (t *translator) mismatch(x term, want Type) term {
 	switch {
 	case want.Kind == columnar.Bool:
 		hint = "compare it with something"
+	case want.isArray() && x.Kind == columnar.JSON:
+		hint = "test for an element with @>, or list them with jsonb_array_elements_text"
 	case want.Interval:
 		hint = "write for instance INTERVAL '5 minutes'"
 	}

@@ -1,6 +1,12 @@
 package translate
 
-import "strings"
+import (
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/funcnames"
+	"github.com/millrace/millrace/operators/expr"
+)
 
 // For the scripts, which run in pipelines and so cannot be part of this package.
 var (
@@ -28,4 +34,10 @@ func FunctionNames() (names [][]string) {
 		}
 	}
 	return names
+}
+
+// FallsThrough reports whether a call by this name reaches one of our functions untranslated.
+func FallsThrough(name string) bool {
+	scalar := slices.ContainsFunc(expr.Functions(), func(f expr.Function) bool { return strings.EqualFold(f.Name, name) })
+	return functions[name] == nil && missing[name] == "" && (scalar && otherDialects[name] == "" || funcnames.FindAggregate(name) != nil)
 }

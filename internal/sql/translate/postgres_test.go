@@ -96,3 +96,19 @@ func (s *script) compareWithPostgres(t *testing.T) {
 		answers = answers[len(c.values):]
 	}
 }
+
+// Our function of the same name could mean something else.
+func TestNoNameOfPostgresFallsThrough(t *testing.T) {
+	if *postgres == "" {
+		t.Skip("needs -postgres")
+	}
+	out, err := exec.CommandContext(t.Context(), *psql, "-XqAt", "-c", "SELECT DISTINCT proname FROM pg_proc", *postgres).CombinedOutput()
+	if err != nil {
+		t.Fatalf("psql: %v\n%s", err, out)
+	}
+	for name := range strings.FieldsSeq(string(out)) {
+		if translate.FallsThrough(name) {
+			t.Errorf("%s is neither in the table nor listed as missing", name)
+		}
+	}
+}

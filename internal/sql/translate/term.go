@@ -288,7 +288,7 @@ func (t *translator) compile(code string, schema *columnar.Schema) *expr.Program
 	case strings.HasPrefix(fault.Hint, "usage: "):
 		t.refuse(t.at, fault.Rule, fault.Hint, "%s: %s", t.Quote(t.at), fault.Msg)
 	default:
-		t.refuse(t.at, fault.Rule, "", "%s: %s", t.Quote(t.at), fault.Msg)
+		t.refuse(t.at, fault.Rule, "", "%s: %s", t.Quote(t.at), Reword(fault.Msg))
 	}
 	return p
 }
