@@ -70,7 +70,7 @@ func TestFinalizeSaysWhichLevelsThereAre(t *testing.T) {
 	millrace(t, "", "cluster", "finalize", "9", "-b", addr).want(t, 1, "the latest is 3", "(INVALID_UPDATE_VERSION)", "once every node runs")
 	// Halfway through an upgrade, an old node's answer read as if the level had been raised.
 	millrace(t, "", "cluster", "finalize", "--yes", "-b", addr).want(t, 0, "nothing to raise", "upgrade every node")
-	millrace(t, "", "cluster", "finalize", "3", "--dry-run", "-b", addr).want(t, 0, "millrace.version 3 can be finalized\n")
+	millrace(t, "", "cluster", "finalize", "4", "--dry-run", "-b", addr).want(t, 0, "millrace.version 4 can be finalized\n")
 	millrace(t, "", "--version").want(t, 0, "millrace ")
 	millrace(t, "", "topic", "list", "x").want(t, 2, `takes no argument, not "x"`)
 }

@@ -22,15 +22,15 @@ func TestFeaturesAreUpdated(t *testing.T) {
 		updates []update
 		want    *kerr.Error
 	}{
-		{"to what they are", []update{{"millrace.version", 3, 1}, {"transaction.version", 2, 1}}, nil},
+		{"to what they are", []update{{"millrace.version", 4, 1}, {"transaction.version", 2, 1}}, nil},
 		{"beyond what is known", []update{{"millrace.version", 9, 1}}, kerr.InvalidUpdateVersion},
 		{"back", []update{{"millrace.version", 0, 2}}, kerr.InvalidUpdateVersion},
 		{"one that follows from another, up", []update{{"transaction.version", 3, 1}}, kerr.InvalidUpdateVersion},
 		{"one that follows from another, down", []update{{"transaction.version", 1, 3}}, kerr.InvalidUpdateVersion},
 		{"one that is none", []update{{"metadata.version", 7, 1}}, kerr.InvalidUpdateVersion},
 		{"a type that is none", []update{{"transaction.version", 2, 9}}, kerr.InvalidUpdateVersion},
-		{"the same one twice", []update{{"millrace.version", 3, 1}, {"millrace.version", 3, 1}}, kerr.InvalidRequest},
-		{"one good, one bad", []update{{"millrace.version", 3, 1}, {"share.version", 2, 1}}, kerr.InvalidUpdateVersion},
+		{"the same one twice", []update{{"millrace.version", 4, 1}, {"millrace.version", 4, 1}}, kerr.InvalidRequest},
+		{"one good, one bad", []update{{"millrace.version", 4, 1}, {"share.version", 2, 1}}, kerr.InvalidUpdateVersion},
 	} {
 		for v := int16(0); v <= 2; v++ {
 			if v == 0 && c.updates[0].kind == 9 {

@@ -39,7 +39,7 @@ func TestOperatorsWork(t *testing.T) {
 	if r, err := adm.ListPartitionReassignments(ctx, set); err != nil || len(r) != 0 {
 		t.Errorf("under way: %v, %v", r, err)
 	}
-	if r, err := adm.UpdateFeatures(ctx, false, kadm.FeatureUpdate{Feature: "millrace.version", MaxVersionLevel: 3, UpgradeType: 1}); err != nil || r.Error() != nil {
+	if r, err := adm.UpdateFeatures(ctx, false, kadm.FeatureUpdate{Feature: "millrace.version", MaxVersionLevel: 4, UpgradeType: 1}); err != nil || r.Error() != nil {
 		t.Errorf("features: %v, %v", err, r.Error())
 	}
 	if resources, err := adm.ListConfigResources(ctx); err != nil || len(resources.Resources) != 4 {

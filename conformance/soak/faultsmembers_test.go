@@ -66,7 +66,7 @@ func growAndShrink(tr *trial) {
 // rollingUpgrade replaces the program node by node with one that supports a further feature level. The way
 // back is open until that level is finalized.
 func rollingUpgrade(tr *trial) {
-	const nextLevel = "4"
+	const nextLevel = "5"
 	next, err := install.Build(tr.t.TempDir(), "-tags", "nextlevel")
 	tr.must(err)
 	first, last := tr.Nodes()[0], tr.Nodes()[2]

@@ -163,7 +163,7 @@ func (b *bench) register(words []string, args map[string]string, number func(str
 	node, _ := strconv.Atoi(words[1])
 	b.incarnated++
 	r := Broker{NodeID: int32(node), Directory: testID(byte(number("directory", int64(node)))), Incarnation: testID(100 + b.incarnated),
-		PreviousEpoch: -1, Features: []FeatureRange{{FeatureVersion, 1, int16(number("level", TierLevel))}}, SyncPolicy: "always"}
+		PreviousEpoch: -1, Features: []FeatureRange{{FeatureVersion, 1, int16(number("level", RecoveryLevel))}}, SyncPolicy: "always"}
 	if flagged("clean") {
 		r.PreviousEpoch = b.epochOf(r.NodeID)
 	}

@@ -74,6 +74,9 @@ const TierLevel = 3
 // ShareLevel is the first level with share groups.
 const ShareLevel = 3
 
+// RecoveryLevel is the first level with one owner for the tier, backups and imports.
+const RecoveryLevel = 4
+
 // Level describes one level of millrace.version. It is the same on every node.
 type Level struct {
 	Number int16
@@ -109,6 +112,16 @@ var levels = []Level{
 			TypeScramCredential: 1, TypeACL: 1, TypeGroupConfig: 1,
 			TypeBrokerChange: 1, TypeNode: 1, TypeNodeRemoval: 1, TypeRecovery: 1, TypeAuthority: 1, TypeInvitation: 1,
 			TypeTier: 1, TypeTierState: 1, TypeTierPurge: 1,
+		},
+		Public: []FeatureRange{{Name: "group.version", Min: 0, Max: 1}, {Name: "share.version", Min: 0, Max: 1}, {Name: "transaction.version", Min: 0, Max: 2}},
+	},
+	{
+		Number: RecoveryLevel,
+		Records: map[RecordType]uint16{TypeCluster: 1, TypeFeature: 1, TypeBroker: 2, TypeTopic: 1,
+			TypeTopicRemoval: 1, TypePartition: 2, TypeConfig: 1, TypeProducerIDBlock: 1, TypeClientQuota: 1,
+			TypeScramCredential: 1, TypeACL: 1, TypeGroupConfig: 1,
+			TypeBrokerChange: 1, TypeNode: 1, TypeNodeRemoval: 1, TypeRecovery: 1, TypeAuthority: 1, TypeInvitation: 1,
+			TypeTier: 2, TypeTierState: 1, TypeTierPurge: 1,
 		},
 		Public: []FeatureRange{{Name: "group.version", Min: 0, Max: 1}, {Name: "share.version", Min: 0, Max: 1}, {Name: "transaction.version", Min: 0, Max: 2}},
 	},
