@@ -73,7 +73,8 @@ func (im *Image) NodeConfigs(node int32) iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
 		for k, c := range treeAll(im.configs) {
 			_, rate := findThrottleRate(k.key)
-			if k.node == node && (rate || topicKeys[k.key] != "") && !yield(k.key, c.Value) {
+			_, backup := findBackupConfig(k.key)
+			if k.node == node && (rate || backup || topicKeys[k.key] != "") && !yield(k.key, c.Value) {
 				return
 			}
 		}
@@ -157,6 +158,9 @@ func (c *Controller) changedDefault(node int32, ch ConfigChange) (*Config, error
 			}
 		}
 		return nil, nil
+	}
+	if def, ok := findBackupConfig(ch.Key); ok {
+		return changedBackupConfig(c.image, node, def, ch)
 	}
 	def, rate := findThrottleRate(ch.Key)
 	key, ok := topicKeys[ch.Key]

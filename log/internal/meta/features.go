@@ -121,7 +121,7 @@ var levels = []Level{
 			TypeTopicRemoval: 1, TypePartition: 2, TypeConfig: 1, TypeProducerIDBlock: 1, TypeClientQuota: 1,
 			TypeScramCredential: 1, TypeACL: 1, TypeGroupConfig: 1,
 			TypeBrokerChange: 1, TypeNode: 1, TypeNodeRemoval: 1, TypeRecovery: 1, TypeAuthority: 1, TypeInvitation: 1,
-			TypeTier: 2, TypeTierState: 1, TypeTierPurge: 1,
+			TypeTier: 2, TypeTierState: 1, TypeTierPurge: 1, TypeBackup: 1,
 		},
 		Public: []FeatureRange{{Name: "group.version", Min: 0, Max: 1}, {Name: "share.version", Min: 0, Max: 1}, {Name: "transaction.version", Min: 0, Max: 2}},
 	},

@@ -41,6 +41,7 @@ type Image struct {
 
 	tier   *Tier
 	purges []*TierPurge // sorted; replaced, never edited
+	backup *Backup
 
 	// The latest maxRemovals removals, by topic and by sequence; removed is the next sequence.
 	removals   tree[ID, uint64]
@@ -252,6 +253,9 @@ func (im *Image) Records() []Record {
 	rs = appendValues(rs, im.removalAge)
 	if im.tier != nil {
 		rs = append(rs, im.tier)
+	}
+	if im.backup != nil {
+		rs = append(rs, im.backup)
 	}
 	for _, p := range im.purges { // before the topics, whose states a purge would end
 		rs = append(rs, p)

@@ -60,6 +60,7 @@ func examples() []Record {
 		&Tier{ID: testID(7)},
 		&TierState{Topic: testID(4), Index: 2, Generation: 3, Start: 10, End: 90, Last: 1<<63 + 1, LastEpoch: 8, MaxMs: 5000, UploadedBytes: 700, ExpiredBytes: 60},
 		&TierPurge{Topic: testID(4), Generation: 3, Done: true},
+		&Backup{Number: 7, TimeMs: 1_700_000_000_000},
 	}
 }
 
