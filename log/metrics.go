@@ -46,6 +46,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	c.n.collectNode(ctx, e, im)
 	collectStorage(e, c.n.disk.Stats())
 	c.n.collectTier(e)
+	c.n.collectBackup(e)
 	collectShareLeader(e, c.n.broker.ShareStats())
 	leaders := c.n.collectPartitions(e, im)
 	c.n.collectFollowers(e, leaders)

@@ -33,12 +33,14 @@ const (
 	UnderReplicated ProblemKind = "under_replicated"
 	UnderMinISR     ProblemKind = "under_min_isr"
 	TierFault       ProblemKind = "tier_fault"
+	BackupOverdue   ProblemKind = "backup_overdue"
+	BackupFaulty    ProblemKind = "backup_fault"
 )
 
 // Problems returns the texts of Diagnose.
 func (s *Status) Problems() []string { return textsOf(s.Diagnose()) }
 
-// Obstacles returns the Problems except those of the tier, which hold up no restart or move.
+// Obstacles returns the Problems except those of the tier and of backups, which hold up no restart or move.
 func (s *Status) Obstacles() []string { return textsOf(s.diagnoseReplication()) }
 
 func textsOf(problems []Problem) (texts []string) {
@@ -57,7 +59,7 @@ func (s *Status) Diagnose() []Problem {
 			all = append(all, Problem{Kind: TierFault, Node: n.ID, Text: fmt.Sprintf("node %d: %s", n.ID, text)})
 		}
 	}
-	return all
+	return append(all, s.diagnoseBackup()...)
 }
 
 func (s *Status) diagnoseReplication() []Problem {

@@ -6,7 +6,7 @@ import (
 )
 
 // Status is the cluster as one node sees it. DESCRIBE on the cluster covers all of it, except
-// that a PartitionFault also needs DESCRIBE on its topic.
+// that a PartitionFault or BackupFault also needs DESCRIBE on its topic.
 type Status struct {
 	// From is the node that answered.
 	From int32 `json:"from"`
@@ -26,6 +26,8 @@ type Status struct {
 	Replication Replication `json:"replication"`
 	// Cuts are the broken links between nodes that run, ordered by From and To.
 	Cuts []Cut `json:"cuts,omitempty"`
+	// Backup is nil if the cluster neither takes nor has backups.
+	Backup *Backup `json:"backup,omitempty"`
 }
 
 // Cut says that node From cannot reach node To, although both run.

@@ -157,23 +157,26 @@ func topicConfigs(t *meta.Topic) []configEntry {
 	return entries
 }
 
-// defaultConfigs returns the broker configs that are defaults for topic configs.
+// defaultConfigs returns the broker configs that are set only cluster-wide: the defaults for topic
+// configs, and those of backups.
 func defaultConfigs(im *meta.Image) []configEntry {
 	set := maps.Collect(im.Defaults())
 	var entries []configEntry
+	defs := meta.BackupConfigs()
 	for _, def := range meta.TopicConfigs() {
-		key := def.BrokerKey()
-		if key == "" {
-			continue
+		if key := def.BrokerKey(); key != "" {
+			def.Key, def.Effect = key, "default of the topic config "+def.Key
+			defs = append(defs, def)
 		}
+	}
+	for _, def := range defs {
+		key := def.Key
 		var synonyms []synonym
 		if v, ok := set[key]; ok {
 			synonyms = append(synonyms, synonym{key, v, kmsg.ConfigSourceDynamicDefaultBrokerConfig})
 		}
 		synonyms = append(synonyms, synonym{key, def.Default, kmsg.ConfigSourceDefaultConfig})
-		e := entryOf(def, synonyms, false)
-		e.Key, e.Effect = key, "default of the topic config "+def.Key
-		entries = append(entries, e)
+		entries = append(entries, entryOf(def, synonyms, false))
 	}
 	return entries
 }

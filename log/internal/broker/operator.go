@@ -48,8 +48,12 @@ func addStatus(ctx context.Context, c *call, req *kmsg.DescribeClusterRequest, r
 			n.Faults = append(n.Faults, fmt.Sprintf("it has no listener named %s, so clients of that listener cannot reach its partitions", c.Caller.Listener))
 		}
 	}
+	visible := func(topic string) bool { return c.allowedSilently(acl.Describe, acl.Topic, topic) }
 	for i := range s.Nodes {
-		s.Nodes[i].Tier.Restrict(func(topic string) bool { return c.allowedSilently(acl.Describe, acl.Topic, topic) })
+		s.Nodes[i].Tier.Restrict(visible)
+	}
+	if s.Backup != nil {
+		s.Backup.Restrict(visible)
 	}
 	clusterapi.Put(&resp.UnknownTags, s)
 	return nil

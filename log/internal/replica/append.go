@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replication"
 	"github.com/millrace/millrace/log/internal/storage"
@@ -60,14 +61,10 @@ func (a *Pending) resolve(err error) {
 // appends until ctx is done. It neither modifies nor retains batches. On error nothing
 // was appended.
 func (p *Partition) Start(ctx context.Context, batches []byte, o AppendOptions) (*Pending, error) {
-	select {
-	case p.gate <- struct{}{}:
-		defer func() { <-p.gate }()
-	case <-p.resigned:
-		return nil, p.closedError()
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if err := p.enter(ctx); err != nil {
+		return nil, err
 	}
+	defer func() { <-p.gate }()
 	a := &Pending{p: p, resolved: make(chan struct{})}
 	return a, p.append(a, batches, o)
 }
@@ -79,6 +76,25 @@ func (p *Partition) Append(ctx context.Context, batches []byte, o AppendOptions)
 		return Result{}, err
 	}
 	return a.Wait(ctx)
+}
+
+// enter acquires gate for an append, outside the pause of a backup.
+func (p *Partition) enter(ctx context.Context) error {
+	for {
+		select {
+		case p.gate <- struct{}{}:
+		case <-p.resigned:
+			return p.closedError()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		resumed := p.m.resumed.Load()
+		if resumed == nil || wait.Ready(*resumed) {
+			return nil
+		}
+		<-p.gate
+		<-*resumed // within a fraction of a second
+	}
 }
 
 // append writes a batch and hands it to the machine. Requires gate.
@@ -184,13 +200,10 @@ func (p *Partition) runQueue() {
 
 func (p *Partition) appendQueued(q queued) {
 	a := &Pending{p: p, done: q.done}
-	var err error
-	select {
-	case p.gate <- struct{}{}:
+	err := p.enter(context.Background())
+	if err == nil {
 		err = p.append(a, q.batches, q.o)
 		<-p.gate
-	case <-p.resigned:
-		err = p.closedError()
 	}
 	if err != nil {
 		a.resolve(err)

@@ -100,6 +100,8 @@ type Manager struct {
 	transport  *transport.Transport // nil on a lone node
 	rewriting  chan struct{}        // semaphore for follower.rewrite
 
+	resumed atomic.Pointer[<-chan struct{}] // closed when the latest pause for a backup ends
+
 	stop context.CancelFunc
 	work sync.WaitGroup
 
@@ -145,6 +147,7 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 	m.start(running)
 	if o.Peers != nil {
 		o.Peers.Handle(methodProducers, m.serveProducers)
+		o.Peers.Handle(methodBackup, m.serveBackup)
 		o.Peers.Handle(methodExcerpt, m.repairer.serveExcerpt)
 		o.Peers.Handle(methodVerify, m.repairer.serveVerify)
 		o.Peers.Handle(methodLogEnds, m.serveLogEnds) // last; see repairer.call
@@ -170,7 +173,7 @@ func (m *Manager) start(ctx context.Context) {
 	m.work.Go(func() { m.repairer.run(ctx) })
 	m.work.Go(func() { m.repairer.scrub(ctx) })
 	m.reporter.start(ctx)
-	every(m.o.RetentionInterval, m.retain)
+	every(m.o.RetentionInterval, func() { m.retain(ctx) })
 	if m.transport != nil {
 		m.work.Go(func() { m.reconciler.watchLeaders(ctx) })
 		every(replication.TickInterval(m.o.MaxLag), m.tick)

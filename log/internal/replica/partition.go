@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replica/transport"
 	"github.com/millrace/millrace/log/internal/replication"
@@ -30,6 +31,7 @@ type Partition struct {
 	m *Manager
 
 	gate        chan struct{} // semaphore, held during an append
+	deleting    wait.Lock     // held to raise the log start, and by Pin
 	work        sync.WaitGroup
 	compactOnly atomic.Bool
 	produced    atomic.Int64                  // bytes appended
@@ -50,7 +52,7 @@ func newPartition(m *Manager, r *local) *Partition {
 	if r.tiered != nil { // only committed records are uploaded
 		high = max(high, min(r.tiered.State().End, r.log.Durable()))
 	}
-	p := &Partition{View: newView(m, r), m: m, gate: make(chan struct{}, 1), pending: map[uint64]*Pending{}, hold: storage.NoHold,
+	p := &Partition{View: newView(m, r), m: m, gate: make(chan struct{}, 1), deleting: wait.NewLock(), pending: map[uint64]*Pending{}, hold: storage.NoHold,
 		machine: replication.NewLeader(m.o.NodeID, replicatedLog{r.log}, high, m.o.MaxLag)}
 	p.epoch.Store(-1)
 	r.log.OnDurable(func(end int64) { p.step(func(l *replication.Leader) { l.Synced(end) }) })

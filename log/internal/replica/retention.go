@@ -17,7 +17,7 @@ import (
 // DeleteRecords durably raises the log start offset to before (-1 means the high
 // watermark) and returns the new start. It fails with OFFSET_OUT_OF_RANGE above the high
 // watermark, and with POLICY_VIOLATION on a compact-only topic. ctx bounds the wait for the
-// controller, which keeps the start of a tiered partition.
+// controller, which keeps the start of a tiered partition, and for a backup that has pinned the log.
 func (p *Partition) DeleteRecords(ctx context.Context, before int64) (int64, error) {
 	high := p.high.Load()
 	if before == -1 {
@@ -36,23 +36,23 @@ func (p *Partition) DeleteRecords(ctx context.Context, before int64) (int64, err
 			return 0, meta.Errorf(kerr.RequestTimedOut, "%s/%d: the controller has not confirmed the deletion: %v", p.name, p.index, err)
 		}
 	}
-	if err := p.deleteLocal(before); err != nil {
+	if err := p.deleteLocal(ctx, before); err != nil {
 		return 0, fmt.Errorf("%s/%d: %w", p.name, p.index, withCode(err))
 	}
 	return p.LogStart(), nil
 }
 
-func (p *Partition) deleteLocal(before int64) error {
-	return p.raiseStart(func() error {
+func (p *Partition) deleteLocal(ctx context.Context, before int64) error {
+	return p.raiseStart(ctx, func() error {
 		_, err := p.log.DeleteRecords(before)
 		return err
 	})
 }
 
 // followStart deletes the local records below the start of a tiered partition.
-func (p *Partition) followStart() error {
+func (p *Partition) followStart(ctx context.Context) error {
 	if start := min(p.LogStart(), p.HighWatermark()); start > p.log.LogStart() {
-		return p.deleteLocal(start)
+		return p.deleteLocal(ctx, start)
 	}
 	return nil
 }
@@ -81,7 +81,15 @@ func (p *Partition) WaitDeleted(ctx context.Context, start int64) error {
 }
 
 // raiseStart runs a deletion unless the leadership has ended, and then tells the followers.
-func (p *Partition) raiseStart(deletion func() error) error {
+func (p *Partition) raiseStart(ctx context.Context, deletion func() error) error {
+	select {
+	case p.deleting <- struct{}{}: // even if ctx has ended, as it can in a request for many partitions
+	default:
+		if !p.deleting.Acquire(ctx) {
+			return meta.Errorf(kerr.RequestTimedOut, "a backup is still uploading the records: try again")
+		}
+	}
+	defer p.deleting.Release()
 	p.mu.Lock()
 	if p.closed != nil {
 		p.mu.Unlock()
@@ -96,18 +104,18 @@ func (p *Partition) raiseStart(deletion func() error) error {
 
 // retain enforces retention. Only leaders choose what to delete, and followers adopt their
 // log start, so a follower's clock deletes nothing.
-func (m *Manager) retain() {
+func (m *Manager) retain(ctx context.Context) {
 	for _, r := range m.all() {
 		now := m.retentionTime()
 		var err error
 		if p, u := r.leader, r.uploader(); u != nil {
-			err = cmp.Or(p.followStart(), p.raiseStart(func() error { return u.Evict(now, p.HighWatermark()) }))
+			err = cmp.Or(p.followStart(ctx), p.raiseStart(ctx, func() error { return u.Evict(now, p.HighWatermark()) }))
 		} else if p != nil {
-			err = p.raiseStart(func() error { return p.log.Retain(now, p.HighWatermark()) })
+			err = p.raiseStart(ctx, func() error { return p.log.Retain(now, p.HighWatermark()) })
 		} else if r.follower != nil {
 			err = r.log.Retain(now, r.log.LogStart()) // rolls segments and expires producers
 		}
-		if err != nil && !errors.Is(err, storage.ErrClosed) { // deleted meanwhile
+		if err != nil && ctx.Err() == nil && !errors.Is(err, storage.ErrClosed) { // deleted meanwhile
 			m.o.Logger.Warn("retention failed", "topic", r.topic.Name, "partition", r.ref.Index, "error", err)
 		}
 	}

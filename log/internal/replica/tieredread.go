@@ -97,7 +97,7 @@ func (p *Partition) search(ctx context.Context, timestampMs, upTo int64) (at sto
 		return p.log.OffsetForTimestamp(timestampMs, upTo)
 	}
 	for {
-		if err := p.followStart(); err != nil {
+		if err := p.followStart(ctx); err != nil {
 			return at, false, err
 		}
 		localStart := p.log.LogStart()
@@ -113,7 +113,7 @@ func (p *Partition) search(ctx context.Context, timestampMs, upTo int64) (at sto
 
 // newest is storage.Log.MaxTimestamp over the tier and the local log.
 func (p *Partition) newest(ctx context.Context) (at storage.TimestampOffset, ok bool, err error) {
-	if err := p.followStart(); err != nil {
+	if err := p.followStart(ctx); err != nil {
 		return at, false, err
 	}
 	at, ok, err = p.log.MaxTimestamp()

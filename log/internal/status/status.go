@@ -37,6 +37,8 @@ type Report struct {
 	Tier   clusterapi.TierFaults
 	// TierStore names its tier, if that has passed the last check.
 	TierStore string
+	// Backup is complete only on the controller.
+	Backup *clusterapi.Backup
 	// CutOff is set while it has no contact with a controller.
 	CutOff bool
 	// Silent lists the nodes that it does not reach.
@@ -123,6 +125,7 @@ func (o *Observer) Status(ctx context.Context) clusterapi.Status {
 		n := &s.Nodes[i]
 		describe(n, im.Broker(n.ID), reports[n.ID])
 	}
+	s.Backup = cmp.Or(reports[s.Controller], reports[o.node]).Backup
 	countByNode(im, s.Nodes)
 	addTimes(&s, reports, asked)
 	return s

@@ -189,7 +189,7 @@ func (w *cleanWriter) finish() error {
 	}
 	w.file = nil
 	if err == nil {
-		err = w.p.l.compactor.swap(w.group, w.seg, w.p.expired)
+		err = w.swap()
 	}
 	if err != nil {
 		return errors.Join(err, w.discard())
@@ -199,6 +199,16 @@ func (w *cleanWriter) finish() error {
 	}
 	w.p.stats.AfterBytes += w.seg.Size
 	return nil
+}
+
+// swap replaces the group once nobody else has pinned the segments.
+func (w *cleanWriter) swap() error {
+	unpin, err := w.p.l.PinSegments(w.p.ctx)
+	if err != nil {
+		return err
+	}
+	defer unpin()
+	return w.p.l.compactor.swap(w.group, w.seg, w.p.expired)
 }
 
 // discard removes the output file unless a swap has renamed it.

@@ -356,6 +356,17 @@ func (r *recovery) resumeSwap() error {
 	return onDisk("finish swap", l.dir.endSwap(&m))
 }
 
+// PinSegments keeps compaction from changing the log until unpin is called. It waits for another
+// pin or a running swap, but not for a whole pass.
+func (l *Log) PinSegments(ctx context.Context) (unpin func(), err error) {
+	select {
+	case l.swapping <- struct{}{}:
+		return l.swapping.unlock, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
 // Clean compacts the log below a high watermark at once, without waiting for the disk's cleaner.
 // It returns ErrClosed if the log closes meanwhile.
 func (l *Log) Clean(ctx context.Context, now time.Time, highWatermark int64) (CleanStats, error) {

@@ -6,6 +6,7 @@ import "sync"
 //
 //	lock         held to                                       by
 //	cleaning     run a compaction or a repair                  compactor, Repair
+//	swapping     swap in a compacted segment, or prevent that  compactor, PinSegments
 //	maintaining  change anything but the log end: caches, log  checkpointer, retention,
 //	             start, the set of rolled segments             segment swap
 //	writing      change the log end or the leader epochs       appender, leaderEpochs
@@ -15,7 +16,7 @@ import "sync"
 //
 // A function that expects a lock says "Requires". The rules:
 //
-//  1. The first five may be held across I/O. mu never is, nor across a callback.
+//  1. The first six may be held across I/O. mu never is, nor across a callback.
 //  2. Truncation, reset and close hold maintaining, writing and syncing (lockAll).
 //  3. Lock holders wait for the commit loop and the flusher, so those two only try
 //     syncing, and skip the log if it is taken. The holder requeues the log afterwards.
@@ -30,13 +31,13 @@ import "sync"
 //     Log.wrapError, must not hold one.
 //  7. Disk.closing comes before all other locks, and Replicas.writing next.
 type logLocks struct {
-	cleaning, maintaining, writing, syncing, epochFile ioLock
+	cleaning, swapping, maintaining, writing, syncing, epochFile ioLock
 
 	mu sync.Mutex
 }
 
 func newLogLocks() logLocks {
-	return logLocks{cleaning: newIOLock(), maintaining: newIOLock(), writing: newIOLock(), syncing: newIOLock(), epochFile: newIOLock()}
+	return logLocks{cleaning: newIOLock(), swapping: newIOLock(), maintaining: newIOLock(), writing: newIOLock(), syncing: newIOLock(), epochFile: newIOLock()}
 }
 
 // lockAll excludes everything that changes the log's files.

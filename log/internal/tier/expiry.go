@@ -41,6 +41,16 @@ func (e *expiry) run(ctx context.Context, limits storage.Retention, log *storage
 		e.doomed, e.doomedAt = s.Start, e.ranAt
 	}
 	deleting := e.doomed > e.deleted && e.ranAt.Sub(e.doomedAt) >= deleteIntervals*t.o.Interval
+	var held error // which must not stop retention
+	if deleting {
+		var start int64
+		if start, held = t.backupHold.start(ctx, s); held == nil {
+			e.doomed = max(e.deleted, min(e.doomed, start))
+		} else {
+			held = fmt.Errorf("the expired objects of %s/%d are not deleted: %w", e.p.topic, s.Index, held)
+		}
+		deleting = held == nil && e.doomed > e.deleted
+	}
 	for {
 		if deleting || e.outdated(s) {
 			if err := e.list(ctx, deleting); err != nil {
@@ -56,7 +66,7 @@ func (e *expiry) run(ctx context.Context, limits storage.Retention, log *storage
 			}
 		}
 		if s = e.p.State(); !e.exhausted(s) {
-			return cmp.Or(e.collect(ctx), e.fault(s))
+			return cmp.Or(e.collect(ctx), e.fault(s), held)
 		}
 	}
 }

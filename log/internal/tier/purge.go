@@ -38,6 +38,11 @@ func (t *Tier) purge(ctx context.Context, emptied map[string]time.Time) error {
 		if second && time.Since(first) < purgeIntervals*t.o.Interval {
 			continue
 		}
+		if allowed, err := t.backupHold.allows(ctx, p); err != nil {
+			return fmt.Errorf("it cannot delete the objects below %s: %w", t.store.name(prefix), err)
+		} else if !allowed {
+			continue
+		}
 		if err := t.empty(ctx, prefix); err != nil {
 			return fmt.Errorf("it cannot delete the objects below %s: %w", t.store.name(prefix), err)
 		}

@@ -13,11 +13,12 @@
 //  5. Readers follow the chain. They never choose an object by its offsets alone.
 //  6. A leader whose log ends below End restarts it there before it serves.
 //  7. After an unclean election, so does one whose log differs from the tier.
-//  8. Objects are deleted only below a committed Start, and some time later.
+//  8. Objects are deleted only below a committed Start, some time later, and if no backup needs them.
 //  9. Only an offset below Start is out of range.
 //  10. A log that restarts above offset 0 inherits the state of its producers.
 //
-// docs/internals/tiered-storage.md has the format.
+// docs/internals/tiered-storage.md has the format. Backups use the same objects; see attempt, and
+// docs/internals/backups.md.
 package tier
 
 import (
@@ -55,8 +56,12 @@ type Options struct {
 	Controls func() bool
 	// Uploaders returns those of the tiered partitions that the node leads.
 	Uploaders func() []*Uploader
+	// Cluster carries out the steps of backups.
+	Cluster Cluster
 	// Interval is how often retention runs. The delays before deletions are multiples of it.
 	Interval time.Duration
+	// ScrubInterval is how often a leader compares its chain with a listing.
+	ScrubInterval time.Duration
 	// RetentionTime returns the time by which records expire.
 	RetentionTime func() time.Time
 	// CatchUpRate returns the bytes per second for records that predate their leadership.
@@ -78,11 +83,17 @@ type Tier struct {
 	readWarnedAt atomic.Int64 // Unix seconds
 	fault        fault        // of the store
 	purgeFault   fault
+
+	backupNode   *backupNode
+	backupHold   *backupHold
+	backupHealth backupHealth
 }
 
 // New returns a Tier, which works once Run is called.
 func New(o Options) *Tier {
-	return &Tier{o: o, store: &meteredStore{store: o.Store}, blocks: newCache(blockCacheBytes), indexes: newCache(indexCacheBytes), again: wait.NewSignal()}
+	t := &Tier{o: o, store: &meteredStore{store: o.Store}, blocks: newCache(blockCacheBytes), indexes: newCache(indexCacheBytes), again: wait.NewSignal()}
+	t.backupNode, t.backupHold = &backupNode{t: t}, &backupHold{t: t, reading: wait.NewLock()}
+	return t
 }
 
 // Run does all the work until ctx ends.
@@ -90,7 +101,7 @@ func (t *Tier) Run(ctx context.Context) {
 	var work sync.WaitGroup
 	loops := []func(context.Context){t.blocks.run, t.indexes.run}
 	if !t.o.ReadOnly {
-		loops = append(loops, t.watchStore, t.runUploaders, t.runPurges)
+		loops = append(loops, t.watchStore, t.runUploaders, t.runPurges, t.runBackups)
 	}
 	for _, run := range loops {
 		work.Go(func() { run(ctx) })

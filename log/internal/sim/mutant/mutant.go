@@ -22,10 +22,16 @@ type Mutation = struct{ Rule, File, Original, Replacement string }
 type Suite struct {
 	test      string
 	mutations []Mutation
+	finding   string // a pattern for the output of a failure
 }
 
 // For returns the Suite of a test, whose failures begin with "seed N: ".
-func For(test string, mutations []Mutation) Suite { return Suite{test, mutations} }
+func For(test string, mutations []Mutation) Suite { return Suite{test, mutations, `seed \d+: .*`} }
+
+// Examples returns the Suite of tests that have no seed.
+func Examples(tests string, mutations []Mutation) Suite {
+	return Suite{tests, mutations, `--- FAIL: .*`}
+}
 
 // Find builds the calling package's tests once with all mutations, whose files are under root, and
 // runs them with one rule broken at a time.
@@ -37,21 +43,22 @@ func Find(t *testing.T, root string, suites ...Suite) {
 		t.Fatalf("build the mutants: %v\n%s", err, out)
 	}
 	for _, suite := range suites {
-		runMutants(t, program, suite.test, suite.mutations)
+		runMutants(t, program, suite)
 	}
 }
 
-func runMutants(t *testing.T, program, test string, all []Mutation) {
+func runMutants(t *testing.T, program string, suite Suite) {
+	all := suite.mutations
 	for i, m := range all {
 		if i > 0 && all[i-1].Rule == m.Rule {
 			continue
 		}
 		t.Run(m.Rule, func(t *testing.T) {
 			t.Parallel()
-			run := exec.Command(program, "-test.run", test)
+			run := exec.Command(program, "-test.run", suite.test)
 			run.Env = append(os.Environ(), "BROKEN_RULE="+m.Rule)
 			out, _ := run.CombinedOutput()
-			finding := regexp.MustCompile(`seed \d+: .*`).Find(out)
+			finding := regexp.MustCompile(suite.finding).Find(out)
 			if finding == nil {
 				t.Fatalf("no check fails without this rule:\n%s", out)
 			}
