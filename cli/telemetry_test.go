@@ -211,6 +211,7 @@ func TestDashboardAndAlertsMatchTheMetrics(t *testing.T) {
 	_, metrics := runMetered(t, broker, "--listen", broker)
 	tiered := startTiered(t, t.TempDir(), "--tier", t.TempDir())
 	tiered.createClicks(t)
+	millrace(t, "", tiered.args("config set broker backup.interval.ms=300000")...).want(t, 0)
 	metrics += tiered.untilMetric(t, "millrace_tier_size_bytes")
 	panels, alerts := dashboardQueries(t), pipelineAlerts(t)
 	if len(panels) == 0 || len(alerts) == 0 {

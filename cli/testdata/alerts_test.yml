@@ -81,6 +81,23 @@ tests:
           - {labels: '{alertname="MillraceTierFaultFillsDisk", instance="down"}', value: 1}
           - {labels: '{alertname="MillraceTierFault", instance="damaged"}', value: 1}
           - {labels: '{alertname="MillraceTierUploadsLag", topic="stuck"}', value: 1}
+  # Backups: one node's old metadata is no cause, nor is an old backup once they are off.
+  - interval: 1m
+    input_series:
+      - {series: 'millrace_backup_timestamp_seconds{job="healthy", instance="a"}', values: 0+60x30}
+      - {series: 'millrace_backup_timestamp_seconds{job="healthy", instance="b"}', values: 60+0x30}
+      - {series: 'millrace_backup_interval_seconds{job="healthy", instance="a"}', values: 1+0x30}
+      - {series: 'millrace_backup_timestamp_seconds{job="stuck"}', values: 60+0x30}
+      - {series: 'millrace_backup_interval_seconds{job="stuck"}', values: 300+0x30}
+      - {series: 'millrace_backup_timestamp_seconds{job="off"}', values: 60+0x30}
+      - {series: 'millrace_backup_interval_seconds{job="off"}', values: 0+0x30}
+      - {series: 'millrace_backup_faults{job="damaged"}', values: 1+0x30}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="MillraceBackupOverdue", job="stuck"}', value: 1}
+          - {labels: '{alertname="MillraceBackupFault", job="damaged"}', value: 1}
   # Share groups: one record is enough, and the alert ends by itself.
   - interval: 1m
     input_series:

@@ -123,6 +123,17 @@ groups:
         for: 5m
         annotations:
           summary: "the disk of {{ $labels.instance }} will be full within six hours: repair the tier, grow the disk, or as a last resort give up a topic's history with millrace topic trim"
+      - alert: MillraceBackupOverdue
+        # A scrape and an evaluation can each be a minute late.
+        expr: time() - max by (job) (millrace_backup_timestamp_seconds) > 3 * max by (job) (millrace_backup_interval_seconds > 0) + 120
+        for: 5m
+        annotations:
+          summary: "{{ $labels.job }} has had no backup for three intervals: millrace cluster info says why"
+      - alert: MillraceBackupFault
+        expr: millrace_backup_faults > 0
+        for: 5m
+        annotations:
+          summary: "backups of {{ $labels.job }} are damaged, or are not deleted: millrace cluster info says which and why"
   - name: millrace-pipelines
     rules:
       - alert: MillracePipelineDown

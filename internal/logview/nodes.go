@@ -28,9 +28,10 @@ type Cluster struct {
 	Diagnosis []clusterapi.Problem `json:"-"`
 
 	// Only a Detailed status has the rest; see clusterapi.Status.
-	Cuts                 []clusterapi.Cut `json:"cuts,omitempty"`
-	OfflineSince         time.Time        `json:"offline_since,omitzero"`
-	UnderReplicatedSince time.Time        `json:"under_replicated_since,omitzero"`
+	Cuts                 []clusterapi.Cut   `json:"cuts,omitempty"`
+	Backup               *clusterapi.Backup `json:"backup,omitempty"`
+	OfflineSince         time.Time          `json:"offline_since,omitzero"`
+	UnderReplicatedSince time.Time          `json:"under_replicated_since,omitzero"`
 	// Stale means that there is no majority, so leaders and in-sync replicas are out of date.
 	Stale bool `json:"stale,omitempty"`
 }
@@ -92,7 +93,7 @@ func fromStatus(s *clusterapi.Status) Cluster {
 	r := s.Replication
 	c := Cluster{Detailed: true, Nodes: []Node{}, Partitions: r.Partitions, Offline: r.Offline, UnderReplicated: r.UnderReplicated,
 		Problems: append([]string{}, s.Problems()...), Diagnosis: s.Diagnose(),
-		Stale: s.LacksMajority(), Cuts: s.Cuts, OfflineSince: r.OfflineSince, UnderReplicatedSince: r.UnderReplicatedSince}
+		Stale: s.LacksMajority(), Cuts: s.Cuts, Backup: s.Backup, OfflineSince: r.OfflineSince, UnderReplicatedSince: r.UnderReplicatedSince}
 	for _, n := range s.Nodes {
 		c.Nodes = append(c.Nodes, Node{ID: n.ID, Rack: n.Rack, State: n.State, Controller: n.ID == s.Controller, Voter: n.Voter,
 			Since: n.Since, Retiring: n.Retiring, Leads: n.Leads, Replicas: n.Replicas, OutOfSync: n.OutOfSync,

@@ -38,6 +38,7 @@ type clusterInfo struct {
 	Nodes        []clusterapi.Node       `json:"nodes,omitempty"`
 	Replication  *clusterapi.Replication `json:"replication,omitempty"`
 	Cuts         []clusterapi.Cut        `json:"cuts,omitempty"`
+	Backup       *clusterapi.Backup      `json:"backup,omitempty"`
 	Problems     []string                `json:"problems,omitempty"`
 	since        map[string]time.Time    // by problem
 	Unreplicated []string                `json:"unreplicated_topics,omitempty"`
@@ -119,6 +120,7 @@ func describeCluster(ctx context.Context, ctl *clusterctl.Client) (info clusterI
 			info.Replication = &s.Replication
 			info.Problems = s.Problems()
 			info.Cuts = s.Cuts
+			info.Backup = s.Backup
 			info.Stale = s.LacksMajority()
 			info.since = map[string]time.Time{}
 			for _, p := range s.Diagnose() {
@@ -222,6 +224,7 @@ func printCluster(c *cobra.Command, info clusterInfo) error {
 	}
 	if info.Replication != nil {
 		printTier(out, info.Nodes)
+		printBackup(out, info.Backup)
 		printHealth(out, info)
 		fmt.Fprintln(out)
 		if err := printNodes(out, info); err != nil {
@@ -314,6 +317,20 @@ func printTier(out io.Writer, nodes []clusterapi.Node) {
 	if len(ready) > 0 {
 		fmt.Fprintf(out, "tier        %s, ready on %d of %s\n", ready[0].TierStore, len(ready), term.Plural(len(nodes), "node", "nodes"))
 	}
+}
+
+func printBackup(out io.Writer, b *clusterapi.Backup) {
+	if b == nil {
+		return
+	}
+	text := "none yet"
+	if !b.Time.IsZero() {
+		text = fmt.Sprintf("%s UTC, %s ago", b.Time.UTC().Format(time.DateTime), (time.Duration(b.AgeMs) * time.Millisecond).Round(time.Second))
+	}
+	if b.IntervalMs == 0 {
+		text += "; backups are off"
+	}
+	fmt.Fprintf(out, "backup      %s\n", text)
 }
 
 // printHealth prints the problems, then what is not wrong but worth knowing.

@@ -55,6 +55,10 @@ func (r *Report) addCluster(c logview.Cluster) {
 		case found.Kind == clusterapi.TierFault: // names of objects are too long for a title
 			p.Title = fmt.Sprintf("Tiered storage needs attention on node %d", found.Node)
 			_, p.Cause, _ = strings.Cut(found.Text, ": ")
+		case found.Kind == clusterapi.BackupOverdue:
+			p.Title, p.Cause, _ = strings.Cut(p.Title, ": ")
+		case found.Kind == clusterapi.BackupFaulty:
+			p.Title, p.Cause = "Backups need attention", found.Text
 		case slices.Contains(ofPartitions, found.Kind):
 			p.Cause = strings.Join(absent, "; ")
 		}

@@ -1,6 +1,6 @@
 import { url } from "../../lib/api.js";
 import { fill, h, patch } from "../../lib/dom.js";
-import { bytes, integer, NONE, percent } from "../../lib/format.js";
+import { ago, bytes, duration, integer, NONE, percent, time } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
 import { badge, empty, Figures, header, tabs } from "../../ui/parts.js";
 import { Table } from "../../ui/table.js";
@@ -91,6 +91,7 @@ export function nodesPage(page) {
     ["Nodes up", (c) => `${c.nodes.filter((/** @type {any} */ n) => n.state === "up").length} of ${c.nodes.length}`],
     ["Under-replicated", (c) => partitionCount(c.under_replicated, c, "under-replicated")],
     ["Offline", (c) => partitionCount(c.offline, c, "offline")],
+    ["Last backup", lastBackup],
   ]);
   const table = new Table({ label: "Nodes", columns: NODE_COLUMNS, key: (n) => n.id, page, stacked: true });
   show(page, "Nodes", [problems, figures.el, table.el, id], (cluster) => {
@@ -181,6 +182,14 @@ function partitionCount(count, { partitions: total, stale }, state) {
   if (stale) return ["unknown", h("small", null, "without a majority")];
   const number = count ? h("a", { href: href(["cluster", "partitions"], { q: state }) }, integer(count)) : "0";
   return [number, h("small", null, `of ${integer(total)} partitions`)];
+}
+
+/** @param {{detailed: boolean, backup?: {time?: string, age_ms: number, interval_ms: number}}} cluster */
+function lastBackup({ detailed, backup }) {
+  if (!detailed) return NONE;
+  const schedule = backup?.interval_ms ? `every ${duration(backup.interval_ms / 1000)}` : "backups are off";
+  const age = backup?.time ? h("span", { title: time(backup.time) }, ago(0, backup.age_ms)) : "none";
+  return [age, h("small", null, schedule)];
 }
 
 /** @param {{disk_used_bytes?: number, disk_total_bytes?: number}} node */
