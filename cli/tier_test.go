@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -121,8 +120,6 @@ func TestReplacingALostTier(t *testing.T) {
 
 	n = startTiered(t, data, "--tier", store)
 	millrace(t, "second\n", n.args("produce clicks")...).want(t, 0)
-	millrace(t, "", n.args("config set topic/clicks remote.storage.enable=false remote.log.delete.on.disable=true")...).want(t, 0)
-	untilOutput(t, "second", n.args("consume clicks")...)
 
 	named := func(advice string) string {
 		untilOutput(t, advice, n.args("cluster info")...)
@@ -133,15 +130,44 @@ func TestReplacingALostTier(t *testing.T) {
 	if err := os.Mkdir(named("create the folder "), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	marker := named("create the empty object ")
-	if err := errors.Join(os.MkdirAll(filepath.Dir(marker), 0o700), os.WriteFile(marker, nil, 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	untilOutput(t, "millrace cluster claim-tier", n.args("cluster info")...)
+	millrace(t, "", n.args("cluster claim-tier --yes")...).want(t, 0, "this cluster owns "+store)
 	untilOutput(t, "ready on 1 of 1", n.args("cluster info")...)
 
-	millrace(t, "", n.args("config set topic/clicks remote.storage.enable=true remote.log.delete.on.disable=false")...).want(t, 0)
+	untilOutput(t, "topic trim clicks:0 --before 1", n.args("cluster info")...)
+	millrace(t, "", n.args("topic trim clicks:0 --before 1")...).want(t, 0)
 	untilOutput(t, `"local_start": 2`, n.args("topic describe clicks -o json")...)
 	millrace(t, "", n.args("consume clicks")...).want(t, 0, "second")
+	untilOutput(t, "problems    none", n.args("cluster info")...)
+}
+
+func TestClaimingTheTierOfARestoredServer(t *testing.T) {
+	t.Parallel()
+	data, store := t.TempDir(), t.TempDir()
+	n := startTiered(t, data, "--tier", store)
+	n.createClicks(t)
+	n.stop(t)
+	restored := filepath.Join(t.TempDir(), "data")
+	if err := os.CopyFS(restored, os.DirFS(data)); err != nil {
+		t.Fatal(err)
+	}
+	n = startTiered(t, data, "--tier", store)
+	millrace(t, "second\n", n.args("produce clicks")...).want(t, 0)
+	untilOutput(t, `"local_start": 2`, n.args("topic describe clicks -o json")...)
+	n.stop(t)
+
+	n = startTiered(t, restored, "--tier", store, "--tier-read-only")
+	millrace(t, "", n.args("cluster claim-tier --yes")...).want(t, 1, "has --tier-read-only")
+	n.stop(t)
+
+	n = startTiered(t, restored, "--tier", store)
+	n.untilMetric(t, "millrace_tier_needs_claim 1")
+	millrace(t, "", n.args("cluster claim-tier --dry-run")...).want(t, 0, "clicks/0: offsets 1 to 1", "orphans")
+	millrace(t, "", n.args("cluster claim-tier --adopt")...).want(t, 2, "--yes")
+	millrace(t, "refused\n", n.args("produce clicks")...).want(t, 1, "claim-tier")
+	millrace(t, "", n.args("cluster claim-tier --adopt --yes")...).want(t, 0, "are adopted", "tear transactions")
+	millrace(t, "third\n", n.args("produce clicks")...).want(t, 0)
+	millrace(t, "", n.args("consume clicks")...).want(t, 0, "first\nsecond\nthird\n")
 	untilOutput(t, "problems    none", n.args("cluster info")...)
 }
 
@@ -205,6 +231,7 @@ func TestBadTierFlags(t *testing.T) {
 		"--tier gs://history":                  "must be s3://BUCKET/PATH or a directory",
 		"--tier s3://key:hunter2@history/prod": "must be s3://BUCKET/PATH or a directory",
 		"--tier s3://history/a/../b":           "must name a folder",
+		"--tier-read-only":                     "needs --tier",
 		"--tier-credentials none":              "needs --tier s3://",
 	} {
 		o := millrace(t, "", append([]string{"log", "verify", t.TempDir()}, strings.Fields(flags)...)...)

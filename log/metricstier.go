@@ -9,6 +9,8 @@ import (
 var (
 	tierUp = families.New(metrics.Gauge, "millrace_tier_up",
 		"1 if the tier has passed this node's last check. Absent if the node neither has nor needs a tier.")
+	tierNeedsClaim = families.New(metrics.Gauge, "millrace_tier_needs_claim",
+		"1 if the tier is ahead of this cluster or behind it, so that the cluster does not own it.")
 	tierFaultCount = families.New(metrics.Gauge, "millrace_tier_faults",
 		"Faults of the tier on this node, which `cluster info` describes: one of the store, or one per partition.")
 	tierUploaded = families.New(metrics.Counter, "millrace_tier_uploaded_bytes_total",
@@ -37,6 +39,7 @@ func (n *Node) collectTier(e metrics.Emitter) {
 		return
 	}
 	e.Bool(tierUp, s.Up, nil)
+	e.Bool(tierNeedsClaim, s.NeedsClaim, nil)
 	e.Value(tierFaultCount, float64(faults), nil)
 	e.Value(tierUploaded, float64(s.UploadedBytes), nil)
 	e.Value(tierDownloaded, float64(s.DownloadedBytes), nil)

@@ -53,6 +53,8 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 	n.opened.Store(true)
 	if level := n.meta.Image().Feature(meta.FeatureVersion); level < meta.ShareLevel { // their clients only see missing API keys
 		opts.Logger.Info(`share groups and tiered storage are off at this feature level: once you need no downgrade, run "millrace cluster finalize"`, "feature_level", level)
+	} else if level < meta.RecoveryLevel && opts.Tier != nil && !opts.TierReadOnly {
+		opts.Logger.Info(`at this feature level a copy of the cluster can delete from its tier: once you need no downgrade, run "millrace cluster finalize"`, "feature_level", level)
 	}
 	if n.peers != nil {
 		n.serveOffsets()
@@ -180,7 +182,7 @@ func (n *Node) openCoordinators() {
 	n.gate = route.NewGate(n.view, n.replicas, n.groups.WriteMarker)
 	n.txns = txn.NewCoordinator(txn.Options{
 		Partitions: meta.InternalPartitions, OffsetsPartitions: meta.InternalPartitions, Driver: n.driver,
-		ProducerIDs: n.producerIDs, Markers: route.NewMarkers(n.gate), Topics: topics,
+		ProducerIDs: n.producerIDs, Claimed: n.lastClaim, Markers: route.NewMarkers(n.gate), Topics: topics,
 		Config: txns, Logger: n.opts.Logger,
 	})
 	n.gate.Start(n.txns.Add)

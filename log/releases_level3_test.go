@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,6 +44,21 @@ func checkLevel3(t *testing.T, archive string, n *Node, addr string) {
 	continueReleasedShareGroup(t, addr)
 }
 
+// releasedHistory returns the committed records of the tiered topic.
+func releasedHistory() []string {
+	var want []string
+	for i := 2; i < 27; i++ {
+		switch i {
+		case 10, 11, 13: // the aborted record, and the markers
+		case 12:
+			want = append(want, "12=committed")
+		default:
+			want = append(want, fmt.Sprintf("%d=event-%[1]d", i))
+		}
+	}
+	return want
+}
+
 // continueReleasedTier reads the release's objects, and again once today's continue their chain.
 func continueReleasedTier(t *testing.T, addr string) {
 	ctx, adm := within(t), admin(t, addr)
@@ -56,16 +72,7 @@ func continueReleasedTier(t *testing.T, addr string) {
 			return nil
 		})
 	}
-	var want []string
-	for i := 2; i < 27; i++ {
-		switch i {
-		case 10, 11, 13: // the aborted record, and the markers
-		case 12:
-			want = append(want, "12=committed")
-		default:
-			want = append(want, fmt.Sprintf("%d=event-%[1]d", i))
-		}
-	}
+	want := releasedHistory()
 	awaitLocalStart(24)
 	expectReleased(t, addr, "history", 0, want)
 
@@ -107,4 +114,31 @@ func continueReleasedShareGroup(t *testing.T, addr string) {
 	if want := []string{"job-2 x2", "job-4 x3", "job-7 x1", "job-9 x1", "job-10 x1", "job-11 x1", "today x1"}; !slices.Equal(got, want) {
 		t.Errorf("the share group got %q, want %q", got, want)
 	}
+}
+
+// The release's server takes its tier to level 4. A copy from before that adopts what it has uploaded since.
+func TestReleasedTierGetsOneOwner(t *testing.T) {
+	t.Parallel()
+	const archive = "testdata/releases/90e5ba2f/killed.tar.gz"
+	withTier := releasedTier(t, archive)
+	original := openNode(t, unpackRelease(t, archive), releaseOptions, withTier)
+	finalizeLevel4(t, original)
+	continueReleasedTier(t, serve(t, original))
+
+	copied := openNode(t, unpackRelease(t, archive), releaseOptions, withTier)
+	awaitAhead := func(n *Node) {
+		testwait.For(t, func() error {
+			if fault := n.tierFaults().Store; !strings.Contains(fault, "is ahead") {
+				return fmt.Errorf("the fault is %q", fault)
+			}
+			return nil
+		})
+	}
+	awaitAhead(copied)
+	finalizeLevel4(t, copied)
+	if _, err := copied.replicas.ClaimTier(within(t), true, false); err != nil {
+		t.Fatal(err)
+	}
+	expectReleased(t, serve(t, copied), "history", 0, append(releasedHistory(), "27=today"))
+	awaitAhead(original)
 }

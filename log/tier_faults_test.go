@@ -76,7 +76,12 @@ func failPuts(err error) func(context.Context, string, string) error {
 
 func TestTierEvictsNothingThatTheStoreHasForgotten(t *testing.T) {
 	onTierNode(t, tiering, func(n *tierNode) {
-		n.store.before(failPuts(errForgotten))
+		n.store.before(func(ctx context.Context, op, key string) error {
+			if strings.Contains(key, "/marker/") {
+				return nil
+			}
+			return failPuts(errForgotten)(ctx, op, key)
+		})
 		n.write(6)
 		n.pass(10)
 		n.equal("the local start", n.leader().LocalStart(), 0)
@@ -114,7 +119,7 @@ func TestTierDeletesFromAFullStore(t *testing.T) {
 		n.write(6)
 		n.evict()
 		n.store.before(failPuts(errors.New("no space")))
-		n.restart()
+		n.pass(3)
 		n.mentions(n.faults(), "no space")
 		n.trim(6)
 		n.pass(15)
@@ -182,6 +187,7 @@ func TestTierNeverSkipsALostObject(t *testing.T) {
 
 func TestTierKeepsBothHistoriesAfterARestore(t *testing.T) {
 	onTierNode(t, tiering, func(n *tierNode) {
+		n.atLevel3()
 		n.write(4)
 		n.evict()
 		backup := n.disk.KillClone()
@@ -205,8 +211,9 @@ func TestTierKeepsBothHistoriesAfterARestore(t *testing.T) {
 		for _, f := range n.findings() {
 			n.store.set(strings.TrimPrefix(f.File, "mem/"), nil)
 		}
-		n.pass(2)
+		n.pass(5)
 		n.must(n.faults())
+		n.equal("the second history on record", n.meta.Image().Tier().Fork(), "<nil>")
 		n.restart()
 		n.reads(5, offsetsBetween(5, 24), nil)
 	})

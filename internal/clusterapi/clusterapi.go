@@ -9,6 +9,7 @@
 //	UnregisterBroker (64)   RetireRequest
 //	UpdateFeatures (57)     InviteRequest   Invitation
 //	UpdateFeatures (57)     RotateRequest   Rotation
+//	UpdateFeatures (57)     ClaimRequest    Claim
 //	DescribeLogDirs (35)    TierRequest     Tiered, in each tiered partition that the node leads
 //
 // AddRaftVoter would suit an invitation better, but level 1 does not advertise it, and a client
@@ -31,6 +32,8 @@ func tagOf[M Message]() uint32 {
 	switch any(*new(M)).(type) {
 	case RotateRequest, Rotation:
 		return 10_001
+	case ClaimRequest, Claim:
+		return 10_002
 	}
 	return 10_000
 }
@@ -69,7 +72,7 @@ type RetireRequest struct {
 
 // Message is the content of the tagged field.
 type Message interface {
-	StatusRequest | Status | InviteRequest | Invitation | RetireRequest | RotateRequest | Rotation | TierRequest | Tiered
+	StatusRequest | Status | InviteRequest | Invitation | RetireRequest | RotateRequest | Rotation | ClaimRequest | Claim | TierRequest | Tiered
 }
 
 // Put adds m to the tagged fields of a request or response.

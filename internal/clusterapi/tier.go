@@ -21,6 +21,28 @@ type Tiered struct {
 	UploadLagMs int64 `json:"upload_lag_ms"`
 }
 
+// ClaimRequest makes the cluster the owner of its tier. In a request that only validates, it changes nothing.
+type ClaimRequest struct {
+	// Adopt keeps the records that another owner has uploaded beyond the partitions' ends.
+	Adopt bool `json:"adopt,omitempty"`
+}
+
+// ClaimTimeout bounds a claim, which waits for up to three minutes and lists the tier twice.
+const ClaimTimeout = 30 * time.Minute
+
+// Claim answers a ClaimRequest.
+type Claim struct {
+	Store string `json:"store"`
+	// Marker is where and when the last marker was written, if that is known.
+	Marker string `json:"marker,omitempty"`
+	// WaitMs is how long the claim waits for another owner to stop.
+	WaitMs int64 `json:"wait_ms"`
+	// Findings lists the offsets that are missing, or beyond a partition's end. Unlisted counts those of
+	// topics that the client may not describe.
+	Findings []PartitionFault `json:"findings,omitempty"`
+	Unlisted int              `json:"unlisted,omitempty"`
+}
+
 // TierFaults is what keeps a node from using the tier. The node stays ready.
 type TierFaults struct {
 	// Store is a fault of the whole store. It hides those of partitions.

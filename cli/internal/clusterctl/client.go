@@ -156,6 +156,26 @@ func (c *Client) RotateAuthority(ctx context.Context) (*clusterapi.Rotation, err
 	return done, err
 }
 
+// ClaimTier makes the cluster the owner of its tier, or with validateOnly only compares the two.
+func (c *Client) ClaimTier(ctx context.Context, how clusterapi.ClaimRequest, validateOnly bool) (*clusterapi.Claim, error) {
+	req := kmsg.NewPtrUpdateFeaturesRequest()
+	req.TimeoutMillis = int32(clusterapi.ClaimTimeout.Milliseconds())
+	req.ValidateOnly = validateOnly
+	clusterapi.Put(&req.UnknownTags, how)
+	resp, err := req.RequestWith(ctx, c.brokers[c.current])
+	if err != nil {
+		return nil, fmt.Errorf("%w: the claim may be unfinished, so run the command again", err)
+	}
+	if err := responseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
+		return nil, err
+	}
+	claim, err := clusterapi.Get[clusterapi.Claim](&resp.UnknownTags)
+	if claim == nil && err == nil {
+		err = errors.New("the node's version of millrace cannot claim a tier: upgrade every node first")
+	}
+	return claim, err
+}
+
 // Retire starts or cancels the removal of a node.
 func (c *Client) Retire(ctx context.Context, node int32, how clusterapi.RetireRequest) error {
 	req := kmsg.NewPtrUnregisterBrokerRequest()

@@ -35,6 +35,7 @@ type Flags struct {
 	listen         listenFlags
 	cluster        clusterFlags
 	tier           TierFlags
+	tierReadOnly   bool
 	first          firstUser
 	sync           string
 	admin          adminFlags
@@ -49,6 +50,7 @@ func (n *Flags) Add(c *cobra.Command, b Build) {
 	n.listen.flags(c)
 	n.cluster.flags(c)
 	n.tier.add(c, "where tiered topics keep their old records: s3://BUCKET/PATH or a shared directory, the same on all nodes")
+	c.Flags().BoolVar(&n.tierReadOnly, "tier-read-only", false, "never write to the tier or delete there: for a copy of a cluster that still runs")
 	n.first.flags(c)
 	n.admin.flags(c, b)
 	f.StringVar(&n.registryListen, "registry-listen", defaultRegistryListen,
@@ -191,6 +193,7 @@ func (n *Flags) options(dir string, logger *slog.Logger) (log.Options, error) {
 	o.Sync = log.Sync(n.sync)
 	o.Cluster = n.cluster.options()
 	o.Tier = n.tier.Store
+	o.TierReadOnly = n.tierReadOnly
 	return o, n.settings.apply(&o)
 }
 

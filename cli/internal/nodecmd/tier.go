@@ -54,6 +54,8 @@ func (f *TierFlags) resolve(c *cobra.Command) (err error) {
 	switch {
 	case given("tier-credentials") && !isURL:
 		return term.Usagef("--tier-credentials needs --tier s3://BUCKET/PATH")
+	case given("tier-read-only") && !given("tier"):
+		return term.Usagef("--tier-read-only needs --tier")
 	case !given("tier"):
 	case f.location == "":
 		return term.Usagef("--tier is empty: write s3://BUCKET/PATH or a directory")

@@ -25,7 +25,7 @@ func init() {
 			{2, "no results for each feature any more"},
 		},
 		deviations: []string{"Only `millrace.version` can be changed, and it never goes back; `transaction.version` and the other features of Kafka follow from it.",
-			"Tagged field 10000 asks for an invitation (`millrace cluster invite`), and 10001 for a new authority (`millrace cluster rotate-ca`)."},
+			"Tagged field 10000 asks for an invitation (`millrace cluster invite`), 10001 for a new authority (`millrace cluster rotate-ca`), and 10002 for the tier (`millrace cluster claim-tier`)."},
 	}, updateFeatures)
 }
 
@@ -37,6 +37,10 @@ func updateFeatures(ctx context.Context, c *call, req *kmsg.UpdateFeaturesReques
 	resp.Results = []kmsg.UpdateFeaturesResponseResult{}
 	if !c.allowedOnCluster(acl.Alter) {
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
+		return resp, nil
+	}
+	if err := claimTier(ctx, c, req, resp); err != nil { // it takes longer than withTimeout allows
+		resp.ErrorCode, resp.ErrorMessage = errorCode(err)
 		return resp, nil
 	}
 	ctx, cancel := withTimeout(ctx, req.TimeoutMillis)

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,6 +21,8 @@ type Operator interface {
 	Invite(context.Context) (string, error)
 	// RotateAuthority replaces the nodes' certificate authority, and returns the new one's fingerprint.
 	RotateAuthority(context.Context) (string, error)
+	// ClaimTier makes the cluster the owner of its tier.
+	ClaimTier(ctx context.Context, req clusterapi.ClaimRequest, dryRun bool) (clusterapi.Claim, error)
 }
 
 // tagged returns the message in a request's tagged fields, or nil. The key's spec must set
@@ -86,5 +89,28 @@ func rotateAuthority(ctx context.Context, c *call, req *kmsg.UpdateFeaturesReque
 	}
 	c.opts.Logger.Info("rotated the cluster's authority", "fingerprint", done.Fingerprint, "principal", c.Caller.Principal, "client", c.Caller.Host)
 	clusterapi.Put(&resp.UnknownTags, done)
+	return nil
+}
+
+// claimTier claims the tier if req asks for that. The caller has authorized req.
+func claimTier(ctx context.Context, c *call, req *kmsg.UpdateFeaturesRequest, resp *kmsg.UpdateFeaturesResponse) error {
+	asked, err := tagged[clusterapi.ClaimRequest](&req.UnknownTags)
+	if asked == nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, clusterapi.ClaimTimeout)
+	defer cancel()
+	var claim clusterapi.Claim
+	c.uncharged(func() { claim, err = c.opts.Operator.ClaimTier(ctx, *asked, req.ValidateOnly) })
+	if err != nil {
+		return err
+	}
+	if !req.ValidateOnly {
+		c.opts.Logger.Info("claimed the tier", "adopt", asked.Adopt, "principal", c.Caller.Principal, "client", c.Caller.Host)
+	}
+	found := len(claim.Findings)
+	claim.Findings = slices.DeleteFunc(claim.Findings, func(f clusterapi.PartitionFault) bool { return !c.allowedSilently(acl.Describe, acl.Topic, f.Topic) })
+	claim.Unlisted = found - len(claim.Findings)
+	clusterapi.Put(&resp.UnknownTags, claim)
 	return nil
 }

@@ -40,7 +40,7 @@ type Record interface {
 }
 
 // extensible is a record whose version 2 has more fields. It is written in version 1 while
-// they are all zero, which they are below ClusterLevel.
+// they are all zero, which they are below the level that adds them.
 type extensible interface{ extended() bool }
 
 // versionOf returns the version in which r is written.

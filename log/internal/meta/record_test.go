@@ -58,6 +58,7 @@ func examples() []Record {
 		&NodeRemoval{NodeID: 2},
 		&Recovery{Count: 1, NodeID: 1, Lost: []int32{2, 3}},
 		&Tier{ID: testID(7)},
+		&Tier{ID: testID(7), Chosen: Marker{9, testID(8), 70, 6000, 500}, Seen: Marker{8, testID(9), 60, 5500, 500}, Claimed: 5, Disowned: true},
 		&TierState{Topic: testID(4), Index: 2, Generation: 3, Start: 10, End: 90, Last: 1<<63 + 1, LastEpoch: 8, MaxMs: 5000, UploadedBytes: 700, ExpiredBytes: 60},
 		&TierPurge{Topic: testID(4), Generation: 3, Done: true},
 		&Backup{Number: 7, TimeMs: 1_700_000_000_000},

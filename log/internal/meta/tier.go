@@ -19,42 +19,10 @@ const (
 )
 
 func init() {
-	registerRecord(func() Record { return new(Tier) })
 	registerRecord(func() Record { return new(TierState) })
 	registerRecord(func() Record { return new(TierPurge) })
-	registerRequest[RecordTier, any](idempotent)
 	registerRequest[ExtendTier, any](idempotent)
 	registerRequest[TrimTier, any](idempotent)
-}
-
-// Tier identifies the cluster's object store, which has a marker object with this ID.
-type Tier struct {
-	ID   ID
-	Tags []field.Tag
-}
-
-// Type implements Record.
-func (*Tier) Type() RecordType { return TypeTier }
-
-func (r *Tier) encode(e *field.Encoder) { e.ID(r.ID); e.Tags(r.Tags) }
-func (r *Tier) decode(d *field.Decoder) { r.ID, r.Tags = d.ID(), d.Tags() }
-
-func (r *Tier) apply(b *batch) error {
-	b.tier = r
-	return nil
-}
-
-// Tier returns the cluster's tier, or nil if no node has recorded one.
-func (im *Image) Tier() *Tier { return im.tier }
-
-// RecordTier records the cluster's tier, unless it has one. The response is nil or an *Error.
-type RecordTier struct{ ID ID }
-
-func (req RecordTier) decide(c *Controller) (any, []Record, error) {
-	if c.image.tier != nil {
-		return nil, nil, nil
-	}
-	return nil, []Record{&Tier{ID: req.ID}}, nil
 }
 
 // TierState describes the part of a partition that is in the tier; a later one replaces it.
@@ -131,6 +99,16 @@ func (t *Topic) Tier(index int32) *TierState {
 	return t.tiers[index]
 }
 
+// In returns the state that im has in r's place, or nil if that generation has ended.
+func (r *TierState) In(im *Image) *TierState {
+	if t := im.Topic(r.Topic); t != nil {
+		if s := t.Tier(r.Index); s != nil && s.Generation == r.Generation {
+			return s
+		}
+	}
+	return nil
+}
+
 // TierLeader names the leader that asks for a change of a TierState.
 type TierLeader struct {
 	Partition               PartitionRef
@@ -175,6 +153,7 @@ func (req ExtendTier) decide(c *Controller) (any, []Record, error) {
 	}
 	s.End = req.To
 	s.Last = req.Object
+	s.Tags = withTag(s.Tags, tagAdopted, nil)
 	s.LastEpoch = req.LastEpoch
 	s.MaxMs = max(s.MaxMs, req.MaxMs)
 	s.UploadedBytes += req.Bytes

@@ -112,6 +112,9 @@ func (p *Partition) append(a *Pending, batches []byte, o AppendOptions) (err err
 	if err := p.admit(o); err != nil {
 		return err
 	}
+	if err := p.admitTiered(o); err != nil {
+		return err
+	}
 	origin := storage.Client
 	if o.Origin == FromCoordinator {
 		origin = storage.Coordinator

@@ -149,6 +149,7 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 		o.Peers.Handle(methodProducers, m.serveProducers)
 		o.Peers.Handle(methodBackup, m.serveBackup)
 		o.Peers.Handle(methodExcerpt, m.repairer.serveExcerpt)
+		o.Peers.Handle(methodLogEdges, m.serveLogEdges)
 		o.Peers.Handle(methodVerify, m.repairer.serveVerify)
 		o.Peers.Handle(methodLogEnds, m.serveLogEnds) // last; see repairer.call
 	}

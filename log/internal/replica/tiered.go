@@ -26,6 +26,7 @@ func newTier(m *Manager) *tier.Tier {
 	return tier.New(tier.Options{
 		Store: m.o.Tier, ReadOnly: m.o.TierReadOnly, NodeID: m.o.NodeID, Image: m.o.Meta.Image, Ask: m.askAndSync, Uploaders: m.uploaders,
 		Cluster: backupCluster{m}, ScrubInterval: m.o.ScrubInterval,
+		Alone: m.o.Peers == nil, Broker: m.Broker, CatchUp: m.catchUp,
 		Controls: func() bool { return m.o.Peers == nil || m.o.Meta.Quorum().LeaderNode == m.o.NodeID },
 		Interval: m.o.RetentionInterval, RetentionTime: m.retentionTime, CatchUpRate: m.rate(meta.LeaderThrottle), Logger: m.o.Logger,
 	})

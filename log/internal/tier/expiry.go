@@ -3,10 +3,13 @@ package tier
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
@@ -59,8 +62,7 @@ func (e *expiry) run(ctx context.Context, limits storage.Retention, log *storage
 			s, deleting = e.chain.State, false
 		}
 		start, expired := e.chain.Expire(s, limits, t.o.RetentionTime(), log.BytesFrom(s.End))
-		// A deposed leader takes its successor's objects for a fork, but its request is refused.
-		if start > s.Start || expired != s.ExpiredBytes || e.chain.Forked {
+		if start > s.Start || expired != s.ExpiredBytes {
 			if err := t.o.Ask(ctx, meta.TrimTier{Leader: s.Leader(e.leader.LeaderEpoch()), Start: start, ExpiredBytes: expired}); err != nil {
 				return fmt.Errorf("retention of %s/%d in the tier has stopped: %w", e.p.topic, s.Index, err)
 			}
@@ -87,7 +89,15 @@ func (e *expiry) list(ctx context.Context, deleting bool) error {
 		return err
 	}
 	e.chain = chain
-	if !deleting || chain.Forked {
+	if e.p.t.forked(chain) {
+		// A deposed leader takes its successor's objects for a fork, but its request is refused.
+		err := e.p.t.o.Ask(ctx, meta.NoteFork{Leader: chain.State.Leader(e.leader.LeaderEpoch())})
+		if errors.Is(err, kerr.UnsupportedVersion) { // the controller has yet to be upgraded
+			return nil
+		}
+		return err
+	}
+	if !deleting {
 		return nil
 	}
 	e.garbage, e.deleted = slices.DeleteFunc(objects, func(o Object) bool { return o.To > e.doomed }), e.doomed
@@ -110,9 +120,8 @@ func (e *expiry) fault(s *meta.TierState) error {
 	if l, broken := e.chain.firstMissing(s.Start); broken {
 		return e.p.lost(l, fs.ErrNotExist)
 	}
-	if e.chain.Forked {
-		what, remedy := describeFork(e.p.topic, s.Index)
-		return fmt.Errorf("%s: %s", what, remedy)
+	if e.p.t.forked(e.chain) {
+		return forkFault(e.p.t.o.Image(), fmt.Sprintf("%s/%d", e.p.topic, s.Index), `that "millrace log verify --tier" lists`)
 	}
 	return nil
 }

@@ -1,132 +1,179 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"hash/crc32"
 	"io"
+	"os"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
-// A node that uploaded to the wrong bucket would evict records that no other node can read. So the
-// first node writes a marker object, whose random name the metadata keeps, and no node writes or
-// deletes in a store without it.
+const (
+	// The period is the retention interval within these bounds. A listing must fit into two of them.
+	minPeriod = 100 * time.Millisecond
+	maxPeriod = time.Minute
 
-const markerText = "Millrace recognizes its tier by the name of this object. Do not delete it.\n"
+	firstMarkerText = "Millrace recognizes its tier by the name of this object. Do not delete it.\n"
+	maxMarkerBytes  = 4 << 10
+	// markerNumberBits leaves room for claims above any marker.
+	markerNumberBits = 62
+)
 
-func markerDir(im *meta.Image) string { return fmt.Sprintf("%x/marker/", [16]byte(im.ClusterID())) }
-
-func markerKey(im *meta.Image, id meta.ID) string { return fmt.Sprintf("%s%x", markerDir(im), id[:]) }
-
-// watchStore checks the store once a minute, and at each tick until it passes.
-func (t *Tier) watchStore(ctx context.Context) {
-	for checked := time.Now(); wait.For(ctx, t.tick()) == nil; {
-		if !t.verified.Load() || time.Since(checked) >= min(t.o.Interval, time.Minute) {
-			t.Check(ctx)
-			checked = time.Now()
-		}
-	}
+// marker is a marker object in a listing: CLUSTER/marker/NUMBER-ID, or CLUSTER/marker/ID with number 0.
+type marker struct {
+	number int64
+	id     meta.ID
+	key    string
+	size   int64
 }
 
-// Check tests the store, and records it as the cluster's tier if that has none. Fault returns the
-// outcome, unless ctx ends first. Run calls it, so others may do so only before Run.
-func (t *Tier) Check(ctx context.Context) {
-	im := t.o.Image()
-	if t.o.ReadOnly || im.Feature(meta.FeatureVersion) < meta.TierLevel || t.o.Store == nil && !hasObjects(im) {
-		t.fault.set(nil)
-		return
-	}
-	err := t.check(ctx, im)
-	if ctx.Err() != nil {
-		return
-	}
-	was := t.verified.Swap(err == nil)
-	if err != nil {
-		err = fmt.Errorf("it cannot use the tier: %w", err)
-	} else if !was {
-		t.o.Logger.Info("the tier is ready", "tier", t.o.Store.String())
-	}
-	if t.fault.set(err) {
-		t.o.Logger.Error("the tier is out of service, so tiered topics grow on the disks, and their old records cannot be read", "error", err)
-	}
+// markerText is the content of a numbered marker, for clusters whose metadata does not have it.
+type markerText struct {
+	PeriodMs int64     `json:"period_ms"`
+	Time     time.Time `json:"time"`
+	Host     string    `json:"host"`
 }
 
-func hasObjects(im *meta.Image) bool {
-	if im.Tier() == nil {
-		return false
-	}
-	for range im.TierPurges() {
-		return true
-	}
-	for t := range im.Topics() {
-		if t.Tiered() {
-			return true
-		}
-	}
-	return false
+func (x markerText) period() time.Duration {
+	return time.Duration(min(x.PeriodMs, maxPeriod.Milliseconds())) * time.Millisecond
 }
 
-func (t *Tier) check(ctx context.Context, im *meta.Image) error {
-	if im.Tier() != nil {
-		if err := t.recognize(ctx, im); err != nil || t.verified.Load() {
+// String returns where and when the marker was written.
+func (x markerText) String() string {
+	if x.Time.IsZero() {
+		return "on an unknown host"
+	}
+	return fmt.Sprintf("on host %q at %s UTC", x.Host, x.Time.UTC().Format(time.DateTime))
+}
+
+func markerDir(cluster meta.ID) string { return fmt.Sprintf("%x/marker/", cluster[:]) }
+
+func markerKey(cluster meta.ID, number int64, id meta.ID) string {
+	if number == 0 {
+		return fmt.Sprintf("%s%x", markerDir(cluster), id[:])
+	}
+	return fmt.Sprintf("%s%020d-%x", markerDir(cluster), number, id[:])
+}
+
+func parseMarker(cluster meta.ID, key string, size int64) (m marker, ok bool) {
+	m.key, m.size = key, size
+	id := strings.TrimPrefix(key, markerDir(cluster))
+	if digits, rest, numbered := strings.Cut(id, "-"); numbered {
+		number, _ := strconv.ParseUint(digits, 10, markerNumberBits)
+		m.number, id = int64(number), rest
+	}
+	decoded, _ := hex.DecodeString(id)
+	copy(m.id[:], decoded)
+	return m, key == markerKey(cluster, m.number, m.id)
+}
+
+func newMarker(number int64, period time.Duration) meta.Marker {
+	m := meta.Marker{Number: number, TimeMs: time.Now().UnixMilli(), PeriodMs: period.Milliseconds()}
+	rand.Read(m.ID[:])
+	return m
+}
+
+// markers is a listing of a cluster's markers, the highest number first.
+type markers []marker
+
+// highest returns the zero marker if there is none.
+func (all markers) highest() marker {
+	if len(all) == 0 {
+		return marker{}
+	}
+	return all[0]
+}
+
+// endWith reports whether m alone has the highest number.
+func (all markers) endWith(m meta.Marker) bool {
+	top := all.highest()
+	return top.number == m.Number && top.id == m.ID && (len(all) < 2 || all[1].number < m.Number)
+}
+
+// identify reports whether the store is the tier r. Any numbered marker proves that, however old r is.
+func (all markers) identify(r *meta.Tier) bool {
+	return slices.ContainsFunc(all, func(m marker) bool { return m.number > 0 || m.id == r.ID })
+}
+
+// aheadOf reports whether another cluster has written a marker since r's.
+func (all markers) aheadOf(r *meta.Tier) bool {
+	return all.highest().number >= max(r.Seen.Number, 1) && !all.endWith(r.Seen) && !all.endWith(r.Chosen)
+}
+
+// behind reports whether the store lacks a marker that r has seen.
+func (all markers) behind(r *meta.Tier) bool {
+	return all.highest().number < r.Seen.Number || !all.identify(r)
+}
+
+// listMarkers repeats an empty listing, since one can miss both a marker and its replacement.
+func (s *meteredStore) listMarkers(ctx context.Context, cluster meta.ID) (all markers, err error) {
+	for try := 0; try < 2 && len(all) == 0 && err == nil; try++ {
+		err = s.list(ctx, markerDir(cluster), func(key string, size int64) {
+			if m, ok := parseMarker(cluster, key, size); ok {
+				all = append(all, m)
+			}
+		})
+	}
+	slices.SortFunc(all, func(a, b marker) int { return cmp.Or(cmp.Compare(b.number, a.number), cmp.Compare(a.key, b.key)) })
+	return slices.Compact(all), err
+}
+
+// findMarker fails unless the store is the tier that im has recorded, whoever owns it.
+func (s *meteredStore) findMarker(ctx context.Context, im *meta.Image) error {
+	if all, err := s.listMarkers(ctx, im.ClusterID()); err != nil || all.identify(im.Tier()) {
+		return err
+	}
+	return s.wrongStore(im)
+}
+
+func (s *meteredStore) wrongStore(im *meta.Image) error {
+	remedy := claimAdvice(im)
+	if !numbersMarkers(im) {
+		remedy = "create the empty object " + s.name(markerKey(im.ClusterID(), 0, im.Tier().ID))
+	}
+	return fmt.Errorf("%s is not this cluster's tier: give every node the same --tier as before, or, if this store replaces that one or its marker has expired, %s", s.store, remedy)
+}
+
+func numbersMarkers(im *meta.Image) bool {
+	return im.Feature(meta.FeatureVersion) >= meta.RecoveryLevel
+}
+
+// readMarker returns the zero value if the object has another content. Its name counts all the same.
+func (s *meteredStore) readMarker(ctx context.Context, m marker) (x markerText, err error) {
+	if m.number == 0 || m.size <= 0 || m.size > maxMarkerBytes {
+		return x, nil
+	}
+	text := make([]byte, m.size)
+	if err = s.readAt(ctx, m.key, text, 0); err == nil {
+		_ = json.Unmarshal(text, &x)
+	}
+	return x, err
+}
+
+func (s *meteredStore) putMarker(ctx context.Context, cluster meta.ID, m meta.Marker) error {
+	host, _ := os.Hostname()
+	text, _ := json.Marshal(markerText{m.PeriodMs, time.UnixMilli(m.TimeMs).UTC(), host})
+	return s.putText(ctx, markerKey(cluster, m.Number, m.ID), string(text)+"\n")
+}
+
+func (s *meteredStore) deleteMarkers(ctx context.Context, all markers) error {
+	for _, m := range all {
+		if err := s.delete(ctx, m.key); err != nil {
 			return err
 		}
-		return t.probe(ctx, im)
 	}
-	if err := t.probe(ctx, im); err != nil {
-		return err
-	}
-	if t.marker.IsZero() {
-		rand.Read(t.marker[:])
-	}
-	if err := t.store.putText(ctx, markerKey(im, t.marker), markerText); err != nil {
-		return err
-	}
-	if err := t.o.Ask(ctx, meta.RecordTier{ID: t.marker}); err != nil {
-		return fmt.Errorf("record it in the metadata: %w", err)
-	}
-	if im = t.o.Image(); im.Tier().ID != t.marker { // another node was first
-		_ = t.store.delete(ctx, markerKey(im, t.marker))
-	}
-	return t.recognize(ctx, im)
-}
-
-func (t *Tier) recognize(ctx context.Context, im *meta.Image) error {
-	err := t.store.findMarker(ctx, im)
-	t.recognized.Store(err == nil)
-	return err
-}
-
-// probe tries all the rights that the node needs.
-func (t *Tier) probe(ctx context.Context, im *meta.Image) error {
-	const text = "probe"
-	key := fmt.Sprintf("%sprobe-%d", markerDir(im), t.o.NodeID)
-	if err := t.store.putText(ctx, key, text); err != nil {
-		return err
-	}
-	if err := t.store.readAt(ctx, key, make([]byte, len(text)-1), 1); err != nil {
-		return err
-	}
-	if err := t.store.list(ctx, markerDir(im), func(string, int64) {}); err != nil {
-		return err
-	}
-	return t.store.delete(ctx, key)
-}
-
-// findMarker fails unless the store is the tier that im has recorded.
-func (s *meteredStore) findMarker(ctx context.Context, im *meta.Image) error {
-	marker, found := markerKey(im, im.Tier().ID), false
-	if err := s.list(ctx, markerDir(im), func(key string, _ int64) { found = found || key == marker }); err != nil || found {
-		return err
-	}
-	return fmt.Errorf("%s is not this cluster's tier: give every node the same --tier as before, or, if this store replaces that one, create the empty object %s",
-		s.store, s.name(marker))
+	return nil
 }
 
 func (s *meteredStore) putText(ctx context.Context, key, text string) error {

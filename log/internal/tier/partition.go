@@ -45,14 +45,14 @@ type loss struct {
 	at time.Time
 }
 
-// Partition returns the Partition in state s, which is was if that has the same generation. It
-// returns nil if s is nil.
+// Partition returns the Partition in state s, which is was if that has the same generation and no claim
+// has shortened its chain. It returns nil if s is nil.
 func (t *Tier) Partition(was *Partition, topic string, s *meta.TierState) *Partition {
 	if s == nil {
 		return nil
 	}
 	p := was
-	if p == nil || p.State().Generation != s.Generation {
+	if p == nil || p.State().Generation != s.Generation || s.End < p.State().End {
 		p = &Partition{t: t, topic: topic, folder: newFolder(t.store, t.o.Image().ClusterID(), s), id: rand.Uint64()}
 	}
 	p.state.Store(s)
@@ -70,9 +70,10 @@ func (p *Partition) Fault() error {
 	return nil
 }
 
-// Producers returns the producer state at the end of the tier, or nil if the tier is empty.
+// Producers returns the producer state at the end of the tier, or nil if the tier is empty. It is also nil
+// after an adoption: another owner's state would fence this cluster's producers, or take their batches for duplicates.
 func (p *Partition) Producers(ctx context.Context) ([]byte, error) {
-	if s := p.State(); s.Start == s.End {
+	if s := p.State(); s.Start == s.End || s.Adopted() {
 		return nil, nil
 	}
 	chain, _, err := p.list(ctx)

@@ -32,6 +32,9 @@ func (t *Tier) runPurges(ctx context.Context) {
 
 func (t *Tier) purge(ctx context.Context, emptied map[string]time.Time) error {
 	im := t.o.Image()
+	if im.Tier().Fork() != nil {
+		return t.reviewFork(ctx, im)
+	}
 	for p := range im.TierPurges() {
 		prefix := topicPrefix(im.ClusterID(), p.Topic, p.Generation)
 		first, second := emptied[prefix]

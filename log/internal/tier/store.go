@@ -39,6 +39,9 @@ type Store interface {
 type meteredStore struct {
 	store                                 Store // may be nil
 	uploaded, downloaded, deleted, failed atomic.Int64
+
+	// permit, unless it is nil, must allow each write and deletion.
+	permit func(ctx context.Context, deletion bool) error
 }
 
 // do runs a request that moves that many bytes. The request may extend its deadline.
@@ -62,6 +65,9 @@ func (s *meteredStore) do(ctx context.Context, bytes int64, request func(ctx con
 }
 
 func (s *meteredStore) put(ctx context.Context, key string, size int64, crc32c uint32, open func() io.Reader) error {
+	if err := s.allow(ctx, false); err != nil {
+		return err
+	}
 	err := s.do(ctx, size, func(ctx context.Context, _ *time.Timer) error { return s.store.Put(ctx, key, size, crc32c, open) })
 	return count(&s.uploaded, size, err)
 }
@@ -81,8 +87,18 @@ func (s *meteredStore) list(ctx context.Context, prefix string, found func(key s
 }
 
 func (s *meteredStore) delete(ctx context.Context, key string) error {
+	if err := s.allow(ctx, true); err != nil {
+		return err
+	}
 	err := s.do(ctx, 0, func(ctx context.Context, _ *time.Timer) error { return s.store.Delete(ctx, key) })
 	return count(&s.deleted, 1, err)
+}
+
+func (s *meteredStore) allow(ctx context.Context, deletion bool) error {
+	if s.permit == nil {
+		return nil
+	}
+	return s.permit(ctx, deletion)
 }
 
 // name returns an object's name for messages.

@@ -16,12 +16,14 @@
 //  8. Objects are deleted only below a committed Start, some time later, and if no backup needs them.
 //  9. Only an offset below Start is out of range.
 //  10. A log that restarts above offset 0 inherits the state of its producers.
+//  11. Only one of a cluster and its copies writes and deletes; see ownership.
 //
 // docs/internals/tiered-storage.md has the format. Backups use the same objects; see attempt, and
 // docs/internals/backups.md.
 package tier
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -48,6 +50,12 @@ type Options struct {
 	// ReadOnly leaves the store, and what the metadata says of it, as they are.
 	ReadOnly bool
 	NodeID   int32
+	// Alone means that the node is in no cluster.
+	Alone bool
+	// Broker returns the registration of this process.
+	Broker func() *meta.Broker
+	// CatchUp waits until Image has all that is committed.
+	CatchUp func(context.Context) error
 	// Image returns the node's newest metadata.
 	Image func() *meta.Image
 	// Ask sends a request to the controller. After a success, Image and every Leader show its outcome.
@@ -77,8 +85,15 @@ type Tier struct {
 	again           wait.Signal // an Uploader has more to do
 	marker          meta.ID     // the one that Check proposes
 
-	verified     atomic.Bool  // the store has passed the last check
-	recognized   atomic.Bool  // it had the marker then, which is enough for deleting from a full one
+	markers     *meteredStore // the same store, which needs no permit
+	ownership   atomic.Pointer[ownership]
+	wasOwner    atomic.Bool // since the node started
+	renewal     renewal
+	markerFault fault
+
+	up           atomic.Bool  // the store has passed the last check
+	verified     atomic.Bool  // and the node may upload
+	recognized   atomic.Bool  // the cluster owned it then, which is enough for deleting from a full one
 	catchUpAt    atomic.Int64 // Unix nanoseconds until which catching up has used its rate
 	readWarnedAt atomic.Int64 // Unix seconds
 	fault        fault        // of the store
@@ -93,15 +108,18 @@ type Tier struct {
 func New(o Options) *Tier {
 	t := &Tier{o: o, store: &meteredStore{store: o.Store}, blocks: newCache(blockCacheBytes), indexes: newCache(indexCacheBytes), again: wait.NewSignal()}
 	t.backupNode, t.backupHold = &backupNode{t: t}, &backupHold{t: t, reading: wait.NewLock()}
+	t.markers = &meteredStore{store: o.Store}
+	t.store.permit = t.permit
+	t.ownership.Store(new(ownership))
 	return t
 }
 
 // Run does all the work until ctx ends.
 func (t *Tier) Run(ctx context.Context) {
 	var work sync.WaitGroup
-	loops := []func(context.Context){t.blocks.run, t.indexes.run}
+	loops := []func(context.Context){t.blocks.run, t.indexes.run, t.watchStore}
 	if !t.o.ReadOnly {
-		loops = append(loops, t.watchStore, t.runUploaders, t.runPurges, t.runBackups)
+		loops = append(loops, t.runUploaders, t.runPurges, t.runBackups)
 	}
 	for _, run := range loops {
 		work.Go(func() { run(ctx) })
@@ -157,20 +175,19 @@ type Stats struct {
 	UploadedBytes, DownloadedBytes, DeletedObjects, FailedRequests int64
 	// Up means that the store has passed the last check.
 	Up bool
+	// NeedsClaim means that it was ahead of the cluster, or behind it.
+	NeedsClaim bool
 }
 
 // Stats returns the current figures.
 func (t *Tier) Stats() Stats {
 	s := t.store
-	return Stats{s.uploaded.Load(), s.downloaded.Load(), s.deleted.Load(), s.failed.Load(), t.verified.Load()}
+	return Stats{s.uploaded.Load(), s.downloaded.Load(), s.deleted.Load(), s.failed.Load() + t.markers.failed.Load(), t.up.Load(), isMismatch(t.fault.get())}
 }
 
 // Fault returns why the node cannot use the store, or nil.
 func (t *Tier) Fault() error {
-	if err := t.fault.get(); err != nil {
-		return err
-	}
-	return t.purgeFault.get()
+	return cmp.Or(t.fault.get(), t.markerFault.get(), t.purgeFault.get())
 }
 
 // fault is a condition that health checks show for as long as it lasts.

@@ -111,9 +111,14 @@ func (u *Uploader) Trim(ctx context.Context, start int64) error {
 		LastEpoch: u.log.Replica().EpochBefore(start), ExpiredBytes: s.ExpiredBytes})
 }
 
-// Evict applies the local limits to the records that the tier has.
+// Evict applies the local limits to the records that the tier has. A store that is ahead or behind may lack any.
 func (u *Uploader) Evict(now time.Time, highWatermark int64) error {
-	return u.log.Evict(now, min(u.p.State().End, highWatermark), u.policy.Load().Local)
+	owner := u.p.t.ownership.Load().standing < ahead
+	s := u.p.State().In(u.p.t.o.Image()) // a claim may have lowered its end
+	if !owner || s == nil {
+		return nil
+	}
+	return u.log.Evict(now, min(s.End, u.p.State().End, highWatermark), u.policy.Load().Local)
 }
 
 // step uploads at most one object, and reports whether another is ready.

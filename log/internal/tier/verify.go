@@ -25,7 +25,7 @@ func Verify(ctx context.Context, store Store, im *meta.Image, r *storage.VerifyR
 	for t := range im.Topics() {
 		for _, p := range t.Partitions {
 			if s := t.Tier(p.Index); s != nil {
-				if err := newFolder(metered, im.ClusterID(), s).verify(ctx, t.Name, s, r); err != nil {
+				if err := newFolder(metered, im.ClusterID(), s).verify(ctx, t.Name, s, im.Tier().Claimed > 0, r); err != nil {
 					return fmt.Errorf("%s/%d: %w", t.Name, p.Index, err)
 				}
 			}
@@ -34,7 +34,7 @@ func Verify(ctx context.Context, store Store, im *meta.Image, r *storage.VerifyR
 	return nil
 }
 
-func (f folder) verify(ctx context.Context, topic string, s *meta.TierState, r *storage.VerifyReport) error {
+func (f folder) verify(ctx context.Context, topic string, s *meta.TierState, claimed bool, r *storage.VerifyReport) error {
 	add := func(kind, key, what, remedy string) {
 		r.Add(storage.Finding{Kind: kind, Partition: storage.TopicPartition{TopicID: s.Topic, Partition: s.Index}.String(), File: f.store.name(key), What: what, Do: remedy})
 	}
@@ -58,15 +58,16 @@ func (f folder) verify(ctx context.Context, topic string, s *meta.TierState, r *
 		case o.From >= s.End && later[o.Previous]:
 			later[o.ID] = true
 			if o.From == s.End {
-				add(storage.Unfinished, f.key(o), "this node's metadata ends before this object, so it and its successors were not checked", "nothing")
+				add(storage.Unfinished, f.key(o), "this node's metadata ends before this object, so it and its successors were not checked",
+					`nothing, unless this directory is a restored copy: then start it, and "millrace cluster claim-tier --adopt" keeps those records`)
 			}
 		case len(links) > 0 && links[0].ID == o.ID:
 		case len(links) > 0 && links[0].Missing && o.To > s.Start:
 			add(storage.Unknown, f.key(o), "it may precede the missing object", "keep it until that is restored")
-		case chain.overlaps:
+		case chain.overlaps && !claimed:
 			add(storage.Unknown, f.key(o), "it is an orphan, or belongs to a second history of its partition", "move it away once no other cluster uses this tier")
 		case o.To > s.Start:
-			add(storage.Unfinished, f.key(o), "it is an orphan: its upload was never committed", "nothing: it is deleted when its offsets expire")
+			add(storage.Unfinished, f.key(o), "it is an orphan: this cluster never committed its upload", "nothing: it is deleted when its offsets expire")
 		}
 	}
 	return nil
@@ -101,9 +102,4 @@ func (f folder) describeLoss(topic string, partition int32, l Link, cause error)
 	}
 	return fmt.Sprintf("offsets %d to %d of %s/%d need the object %s, which %s", l.From, l.To-1, topic, partition, f.store.name(key), state),
 		fmt.Sprintf(`restore it, or give up all records up to there with "millrace topic trim %s:%d --before %d"`, topic, partition, l.To)
-}
-
-func describeFork(topic string, partition int32) (what, remedy string) {
-	return fmt.Sprintf("the tier has a second history of %s/%d, as after a restored backup, so none of its objects is deleted", topic, partition),
-		`once no other cluster uses this tier, move away the objects that "millrace log verify --tier" lists`
 }

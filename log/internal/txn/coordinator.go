@@ -37,6 +37,9 @@ type Options struct {
 	Driver *core.Driver
 	// ProducerIDs reserves n producer IDs, starting at first, for this node.
 	ProducerIDs func(ctx context.Context) (first int64, n int64, err error)
+	// Claimed, which may be nil, changes when the cluster claims its tier. The last owner may have used the
+	// IDs that were reserved before.
+	Claimed func() int64
 	// Markers writes transaction markers.
 	Markers MarkerWriter
 	// Topics returns current metadata to check partitions against; nil accepts all.
@@ -62,7 +65,7 @@ type Coordinator struct {
 // NewCoordinator returns a Coordinator that leads nothing yet.
 func NewCoordinator(o Options) *Coordinator {
 	o.Config, o.Logger = o.Config.WithDefaults(), cmp.Or(o.Logger, slog.Default())
-	c := &Coordinator{opts: o, ids: newAllocator(o.ProducerIDs)}
+	c := &Coordinator{opts: o, ids: newAllocator(o.ProducerIDs, o.Claimed)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.writer = newWriter(c.ctx, o.Markers, &c.wg, o.Logger)
 	c.host = coord.NewHost(coord.HostOptions{

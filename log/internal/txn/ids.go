@@ -63,14 +63,16 @@ func (c *Core) producerIDs(in ProducerIDs) {
 // allocator hands out this node's producer IDs. It reserves them in blocks, because each
 // reservation costs a quorum round trip. A restart discards the rest of the block.
 type allocator struct {
-	fetch func(ctx context.Context) (first int64, n int64, err error)
+	fetch   func(ctx context.Context) (first int64, n int64, err error)
+	claimed func() int64 // may be nil
 	// lock is a cancellable lock on the fields below.
 	lock      chan struct{}
 	next, end int64
+	claim     int64 // under which the block was reserved
 }
 
-func newAllocator(fetch func(context.Context) (int64, int64, error)) *allocator {
-	a := &allocator{fetch: fetch, lock: make(chan struct{}, 1)}
+func newAllocator(fetch func(context.Context) (int64, int64, error), claimed func() int64) *allocator {
+	a := &allocator{fetch: fetch, claimed: claimed, lock: make(chan struct{}, 1)}
 	a.lock <- struct{}{}
 	return a
 }
@@ -83,6 +85,9 @@ func (a *allocator) take(ctx context.Context, n int64) (first, got int64, err er
 		return 0, 0, ctx.Err()
 	}
 	defer func() { a.lock <- struct{}{} }()
+	if a.claimed != nil && a.claimed() != a.claim {
+		a.claim, a.next = a.claimed(), a.end
+	}
 	if a.next == a.end {
 		first, n, err := a.fetch(ctx)
 		if err != nil {
