@@ -91,7 +91,7 @@ export function nodesPage(page) {
     ["Nodes up", (c) => `${c.nodes.filter((/** @type {any} */ n) => n.state === "up").length} of ${c.nodes.length}`],
     ["Under-replicated", (c) => partitionCount(c.under_replicated, c, "under-replicated")],
     ["Offline", (c) => partitionCount(c.offline, c, "offline")],
-    ["Last backup", lastBackup],
+    ["Last backup", (c) => lastBackup(c)],
   ]);
   const table = new Table({ label: "Nodes", columns: NODE_COLUMNS, key: (n) => n.id, page, stacked: true });
   show(page, "Nodes", [problems, figures.el, table.el, id], (cluster) => {
