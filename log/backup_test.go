@@ -17,6 +17,7 @@ import (
 
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/tier"
 )
@@ -58,10 +59,6 @@ func TestBackupOfAnIdleClusterIsItsManifest(t *testing.T) {
 	})
 }
 
-func (n *tierNode) deleteA() {
-	n.must(n.outcome(n.meta.DeleteTopics(n.t.Context(), meta.DeleteTopics{Topics: []meta.TopicRef{{Name: "a"}}})))
-}
-
 // Through writes, compactions, trims, restarts and new topics of the same name, every kept backup
 // has the values of its time, and the store does not grow.
 func TestBackupsInOldAge(t *testing.T) {
@@ -78,7 +75,7 @@ func TestBackupsInOldAge(t *testing.T) {
 				n.trim(-1)
 				clear(values)
 			case 2:
-				n.deleteA()
+				n.drop("a")
 				n.must(n.create("a", configs))
 				clear(values)
 			}
@@ -101,7 +98,7 @@ func TestBackupsInOldAge(t *testing.T) {
 				n.t.Fatalf("the store has grown to %q", keys)
 			}
 		}
-		n.deleteA()
+		n.drop("a")
 		n.takeBackup()
 		n.pass(20)
 		n.equal("objects besides the newest manifest", len(n.store.keys())-1, 0)
@@ -145,7 +142,7 @@ func TestBackupChainsStayShort(t *testing.T) {
 func TestBackupsHoldTheTiersDeletions(t *testing.T) {
 	for name, remove := range map[string]func(*tierNode){
 		"trim":     func(n *tierNode) { n.trim(6) },
-		"deletion": (*tierNode).deleteA,
+		"deletion": func(n *tierNode) { n.drop("a") },
 		"no more tiering": func(n *tierNode) {
 			n.must(n.alter("remote.storage.enable=false remote.log.delete.on.disable=true"))
 		},
@@ -183,6 +180,63 @@ func TestLastBackupStaysUntilItIsGivenUp(t *testing.T) {
 		n.pass(5)
 		n.equal("what is left", []any{n.store.keys(), n.backupStatus(), n.backupProblems()}, "[[] <nil> <nil>]")
 		n.hasOffsets(n.takeBackup(), 0, 2)
+	})
+}
+
+// Backups from before a claim may be of another history.
+func TestBackupsAfterAClaim(t *testing.T) {
+	onTierNode(t, tiering, func(n *tierNode) {
+		n.write(6)
+		n.evict()
+		objects := n.store.tieredObjects()
+		n.must(n.create("local", ""))
+		local, err := n.replicas.PartitionByName("local", 0)
+		n.must(err)
+		appendTo(n.t, local, valueBatch("k", 1))
+		n.trim(6)
+		n.takeBackup()
+		_ = n.claim(false)
+		n.takeBackup()
+		n.equal("chains", len(n.store.chainObjects()), 2)
+		n.pass(30)
+		n.equal("the tier", n.store.tieredObjects(), objects)
+		n.configure(meta.BackupRetention, 1000)
+		n.pass(30)
+		n.equal("the tier, and chains", []any{n.store.tieredObjects(), len(n.store.chainObjects())}, "[[] 1]")
+
+		n.configure(meta.BackupInterval, 1000)
+		n.restart(func(o *Options) { o.TierReadOnly = true })
+		n.pass(5)
+		n.mentions(n.backupProblems(), "UTC: node 1: it was started with --tier-read-only")
+	})
+}
+
+// Replacing the small objects of all partitions takes longer than they may be pinned.
+func TestBackupOfManyTricklesOnASlowLink(t *testing.T) {
+	const partitions = 200
+	onTierNode(t, "", func(n *tierNode) {
+		n.must(n.outcome(n.meta.CreateTopics(n.t.Context(), meta.CreateTopics{Topics: []meta.NewTopic{{Name: "many", Partitions: partitions, ReplicationFactor: 1}}})))
+		trickle := func() {
+			for i := range int32(partitions) {
+				p, err := n.replicas.PartitionByName("many", i)
+				n.must(err)
+				appendTo(n.t, p, valueBatch("k", 1))
+			}
+		}
+		trickle()
+		first := n.takeBackup()
+		n.store.before(func(ctx context.Context, op, key string) error {
+			if op == "put" && strings.Contains(key, "-00000000000000000000-") {
+				return wait.For(ctx, 14*time.Second)
+			}
+			return nil
+		})
+		trickle()
+		n.configure(meta.BackupInterval, 60_000)
+		n.pass(200)
+		trickle()
+		n.pass(180)
+		n.equal("there is another backup", n.meta.Image().Backup().Number > first.Number, true)
 	})
 }
 

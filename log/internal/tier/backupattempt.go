@@ -139,7 +139,7 @@ func (a *attempt) ask(ctx context.Context, step BackupStep) (map[int32]BackupRes
 }
 
 func (a *attempt) request(step BackupStep, node int32) BackupRequest {
-	req := BackupRequest{Step: step, Attempt: a.id, Index: a.image.Index(), Number: a.number}
+	req := BackupRequest{Step: step, Attempt: a.id, Index: a.image.Index(), Number: a.number, Claimed: a.image.Tier().Claimed}
 	if step != stepCatchUp && step != stepFinish {
 		return req
 	}

@@ -39,6 +39,8 @@ type chainWriter struct {
 	backups *Backups
 	number  int64 // of the backup
 	chain   BackupChain
+	// hurried continues even a small object. On a slow link, replacing hundreds would never fit into a pin.
+	hurried bool
 }
 
 // align makes the chain a prefix of the log from start to end, if need be an empty one.
@@ -91,7 +93,7 @@ func (w *chainWriter) extend(ctx context.Context, upTo int64) error {
 			return errOvertaken
 		}
 		if err == nil {
-			err = d.upload(ctx, w.backups.folder(w.backups.chainDir(w.Partition), w.number))
+			err = w.upload(ctx, d)
 		}
 		switch {
 		case ctx.Err() != nil: // the log may no longer have been pinned
@@ -109,10 +111,19 @@ func (w *chainWriter) extend(ctx context.Context, upTo int64) error {
 	return nil
 }
 
+func (w *chainWriter) upload(ctx context.Context, d *draft) error {
+	f := w.backups.folder(w.backups.chainDir(w.Partition), w.number)
+	err := d.upload(ctx, f)
+	if err != nil && ctx.Err() == nil {
+		_ = f.store.delete(ctx, f.key(d.Object)) // no garbage is collected while backups fail
+	}
+	return err
+}
+
 // withoutSmallObject returns what the next object continues.
 func (w chainWriter) withoutSmallObject() BackupChain {
 	switch c := &w.chain; {
-	case c.LastBytes >= smallObjectBytes:
+	case c.LastBytes >= smallObjectBytes, w.hurried:
 	case c.LastFrom <= c.Start:
 		w.restart(c.Start)
 	case w.continues(c.Start, c.LastFrom):

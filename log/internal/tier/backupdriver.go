@@ -17,8 +17,8 @@ const routineFailures = 3
 // backupDriver takes backups while the node is the controller. It reads the last one from the store
 // each time, so a new controller needs nothing from the old.
 type backupDriver struct {
-	t  *Tier
-	on bool // backups were on when it began
+	t     *Tier
+	began *meta.Image // the metadata at its start
 
 	failures   int
 	retryAt    time.Time
@@ -32,20 +32,20 @@ type backupDriver struct {
 }
 
 // runBackups does the controller's work on backups, and interrupts it when the node is deposed or
-// backups are switched on or off.
+// its driver is no longer current.
 func (t *Tier) runBackups(ctx context.Context) {
 	defer t.backupNode.abandon()
 	for wait.For(ctx, t.tick()) == nil {
 		if im := t.o.Image(); !t.o.Controls() || im.Tier() == nil || im.Feature(meta.FeatureVersion) < meta.RecoveryLevel {
 			continue
 		}
-		on := backsUp(t.o.Image())
+		d := &backupDriver{t: t, began: t.o.Image()}
 		t.backupHealth.reset(time.Now().UnixMilli())
 		term, end := context.WithCancel(ctx)
 		var work sync.WaitGroup
-		work.Go(func() { (&backupDriver{t: t, on: on}).run(term) })
+		work.Go(func() { d.run(term) })
 		work.Go(func() { t.runSweeps(term) })
-		for ctx.Err() == nil && t.o.Controls() && backsUp(t.o.Image()) == on {
+		for ctx.Err() == nil && t.o.Controls() && d.current(t.o.Image()) {
 			_ = wait.For(ctx, t.tick())
 		}
 		end()
@@ -55,6 +55,11 @@ func (t *Tier) runBackups(ctx context.Context) {
 }
 
 func backsUp(im *meta.Image) bool { return im.BackupMs(meta.BackupInterval) > 0 }
+
+// current reports that backups have not been switched on or off, nor the tier claimed, since d began.
+func (d *backupDriver) current(im *meta.Image) bool {
+	return backsUp(im) == backsUp(d.began) && !predatesClaim(d.began, im)
+}
 
 func (d *backupDriver) run(ctx context.Context) {
 	t := d.t
@@ -75,7 +80,7 @@ func (d *backupDriver) run(ctx context.Context) {
 // untilDue returns the time until the next attempt, but at most a tick.
 func (d *backupDriver) untilDue() time.Duration {
 	im, tick := d.t.o.Image(), d.t.tick()
-	if !d.on || !backsUp(im) {
+	if !d.current(im) || !backsUp(im) {
 		return tick
 	}
 	ageMs := time.Since(time.UnixMilli(im.Backup().TimeMs)).Abs().Milliseconds() // a clock may have been ahead
@@ -125,6 +130,9 @@ func (d *backupDriver) backUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if !d.current(t.o.Image()) {
+		return errAbandoned
+	}
 	key := b.manifestKey(m.BackupName)
 	if err := t.store.putText(ctx, key, string(m.encode())); err != nil {
 		return fmt.Errorf("write the manifest %s: %w", t.store.name(key), err)
@@ -159,12 +167,16 @@ func (d *backupDriver) base(ctx context.Context, names []BackupName) (map[meta.P
 		return nil, nil
 	case err != nil:
 		return nil, err
+	case predatesClaim(m.Image, d.began): // it may be of another history
+		return nil, nil
 	}
 	for ref := range d.broken {
 		delete(m.Chains, ref)
 	}
 	return m.Chains, nil
 }
+
+func predatesClaim(old, now *meta.Image) bool { return old.Tier().Claimed != now.Tier().Claimed }
 
 // scrub compares the newest backup with a listing, once per ScrubInterval.
 func (d *backupDriver) scrub(ctx context.Context) {

@@ -53,6 +53,7 @@ func (d *backupDriver) deleteManifests(ctx context.Context, im *meta.Image) (mor
 		doomed, d.cleared = names, true
 		t.backupHealth.loss.set(nil)
 	}
+	t.backupHealth.leftover.set(checkLeftover(im, names[len(doomed):]))
 	for began := time.Now(); len(doomed) > 0 && time.Since(began) < t.tick(); doomed = doomed[1:] {
 		if err := t.store.delete(ctx, b.manifestKey(doomed[0])); err != nil {
 			return false, err

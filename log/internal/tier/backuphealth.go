@@ -25,26 +25,29 @@ type BackupHealth struct {
 }
 
 type backupHealth struct {
-	sinceMs                      atomic.Int64 // 0 unless the node is the controller
-	failure, loss, expiry, sweep fault
+	sinceMs                                atomic.Int64 // 0 unless the node is the controller
+	failure, loss, expiry, sweep, leftover fault
 }
 
 func (h *backupHealth) reset(sinceMs int64) {
 	h.sinceMs.Store(sinceMs)
-	for _, f := range []*fault{&h.failure, &h.loss, &h.expiry, &h.sweep} {
+	for _, f := range []*fault{&h.failure, &h.loss, &h.expiry, &h.sweep, &h.leftover} {
 		f.set(nil)
 	}
 }
 
-// BackupHealth returns the zero value unless the node is the controller. It does no I/O.
+// BackupHealth returns the zero value unless the node is the controller, or read-only. It does no I/O.
 func (t *Tier) BackupHealth() (health BackupHealth) {
-	h, im := &t.backupHealth, t.o.Image()
+	h := &t.backupHealth
+	if t.o.ReadOnly {
+		return BackupHealth{Failure: asBackupFault(fmt.Errorf("node %d: %w", t.o.NodeID, t.checkWritable()))}
+	}
 	sinceMs := h.sinceMs.Load()
 	if sinceMs == 0 {
 		return health
 	}
 	health.Running, health.Failure = time.Since(time.UnixMilli(sinceMs)), asBackupFault(h.failure.get())
-	for _, err := range []error{h.loss.get(), cmp.Or(h.expiry.get(), h.sweep.get()), checkLeftover(im)} {
+	for _, err := range []error{h.loss.get(), cmp.Or(h.expiry.get(), h.sweep.get()), h.leftover.get()} {
 		if err != nil {
 			health.Faults = append(health.Faults, *asBackupFault(err))
 		}
@@ -53,9 +56,8 @@ func (t *Tier) BackupHealth() (health BackupHealth) {
 }
 
 // checkLeftover fails if a backup that will never be replaced holds up the tier's deletions.
-func checkLeftover(im *meta.Image) error {
-	at := im.Backup().TimeMs
-	if backsUp(im) || at == 0 || time.Now().UnixMilli()-at < im.BackupMs(meta.BackupRetention) || !hasObjects(im) {
+func checkLeftover(im *meta.Image, kept []BackupName) error {
+	if backsUp(im) || len(kept) == 0 || time.Now().UnixMilli()-kept[0].TimeMs < im.BackupMs(meta.BackupRetention) || !hasObjects(im) {
 		return nil
 	}
 	return fmt.Errorf(`backups are off, and the last one keeps the tier from deleting: set %s again, or delete it with "millrace config set broker %s=0"`,

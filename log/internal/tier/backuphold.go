@@ -64,7 +64,7 @@ func (h *backupHold) oldest(ctx context.Context) (*meta.Image, error) {
 		}
 		h.readAt = time.Now()
 	}
-	if h.image == nil {
+	if h.image == nil || predatesClaim(h.image, now) {
 		return meta.NewImage(), nil
 	}
 	return h.image, nil

@@ -49,9 +49,9 @@ const (
 // BackupRequest is the controller's request to a node.
 type BackupRequest struct {
 	Step BackupStep
-	// Attempt is random. Number is that of the backup, and Index that of the controller's image.
-	Attempt, Index uint64
-	Number         int64
+	// Attempt is random. Number is that of the backup, and Index and Claimed are of the controller's image.
+	Attempt, Index  uint64
+	Number, Claimed int64
 	// Chains has the node's partitions in the last backup, for stepCatchUp and stepFinish.
 	Chains map[meta.PartitionRef]BackupChain
 	// Ranges is what stepFinish uploads.
@@ -88,14 +88,20 @@ type Cluster interface {
 type backupNode struct {
 	t   *Tier
 	cut atomic.Pointer[cut]
+	// overran is the number of the last backup that has reached maxPin.
+	overran atomic.Int64
 
 	mu       sync.Mutex
 	number   int64                          // of the latest backup
 	uploaded map[meta.PartitionRef]progress // for that one, so that a repeated attempt continues
 }
 
-// progress is a chain, and that of the last backup from which it has grown.
-type progress struct{ base, chain BackupChain }
+// progress is a chain, and that of the last backup from which it has grown. After a claim
+// the store may no longer have it.
+type progress struct {
+	base, chain BackupChain
+	claimed     int64
+}
 
 // cut is a node's state from stepPin on.
 type cut struct {
@@ -234,7 +240,10 @@ func (c *cut) pause(cluster Cluster) (map[meta.PartitionRef]LogRange, error) {
 func (n *backupNode) finish(ctx context.Context, c *cut, req BackupRequest) (map[meta.PartitionRef]BackupChain, error) {
 	c.timeout.Stop()
 	defer c.end(errAbandoned)
-	defer time.AfterFunc(maxPin, func() { c.end(errLongPin) }).Stop()
+	defer time.AfterFunc(maxPin, func() {
+		n.overran.Store(req.Number)
+		c.end(errLongPin)
+	}).Stop()
 	defer context.AfterFunc(ctx, func() { c.end(errAbandoned) })()
 	writers := make([]*chainWriter, len(c.sources))
 	var behind []int
@@ -281,10 +290,10 @@ func (w *chainWriter) finish(ctx context.Context, end int64) error {
 
 // writer returns a chainWriter with all that the node has uploaded for this backup.
 func (n *backupNode) writer(s Source, req BackupRequest) *chainWriter {
-	w := &chainWriter{Source: s, backups: n.t.backups(), number: req.Number, chain: req.Chains[s.Partition]}
+	w := &chainWriter{Source: s, backups: n.t.backups(), number: req.Number, chain: req.Chains[s.Partition], hurried: n.overran.Load() == req.Number}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if p, ok := n.uploaded[s.Partition]; ok && n.number == req.Number && p.base == w.chain {
+	if p, ok := n.uploaded[s.Partition]; ok && n.number == req.Number && p.base == w.chain && p.claimed == req.Claimed {
 		w.chain = p.chain
 	}
 	return w
@@ -296,7 +305,7 @@ func (n *backupNode) keep(w *chainWriter, req BackupRequest) {
 	if n.number != req.Number || n.uploaded == nil {
 		n.number, n.uploaded = req.Number, map[meta.PartitionRef]progress{}
 	}
-	n.uploaded[w.Partition] = progress{req.Chains[w.Partition], w.chain}
+	n.uploaded[w.Partition] = progress{req.Chains[w.Partition], w.chain, req.Claimed}
 }
 
 // inParallel calls do with 0 to count-1 on that many goroutines. It begins no call after the first
