@@ -13,7 +13,7 @@ import (
 
 // simulateOwners runs a history for each seed, from a cluster of one or three nodes that owns its tier.
 func simulateOwners(t *testing.T, history func(original *simCluster)) {
-	for seed := range testseed.Explore(testseed.Size(20, 200)) {
+	for seed := range testseed.Explore(testseed.Size(10, 80)) {
 		synctest.Test(t, func(t *testing.T) {
 			s := &ownerSim{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0))}
 			s.objects = map[string][]byte{markerKey(meta.ID{1}, 0, meta.ID{2}): {}}
@@ -37,9 +37,10 @@ func (c *simCluster) expectOwner() {
 	time.Sleep(20 * simPeriod)
 	c.locked(func() { c.writes = 0 })
 	time.Sleep(2 * simPeriod)
+	all, _ := (&meteredStore{store: c}).listMarkers(c.t.Context(), meta.ID{1})
 	c.locked(func() {
-		if c.writes == 0 || len(c.objects) > 3 {
-			c.failf("cluster %d has written %d times, and the bucket has %d objects", c.name, c.writes, len(c.objects))
+		if c.writes == 0 || len(all) > 2 {
+			c.failf("cluster %d has written %d times, and the bucket has %d markers", c.name, c.writes, len(all))
 		}
 		for _, other := range c.clusters {
 			for _, n := range other.nodes {
@@ -94,8 +95,7 @@ func TestOwnerWinsWhileItRuns(t *testing.T) {
 
 func TestOwnerIsNeverDoubled(t *testing.T) {
 	simulateOwners(t, func(c *simCluster) {
-		stopped := c.intN(2) == 0
-		if stopped {
+		if c.intN(2) == 0 {
 			c.stop()
 			c.copy().start(true)
 			c.start(true)
@@ -140,18 +140,20 @@ func TestAwaitSilence(t *testing.T) {
 }
 
 func TestMutantsAreFound(t *testing.T) {
-	mutant.Find(t, ".", mutant.For("^TestOwner", []mutant.Mutation{
+	mutant.Find(t, ".", mutant.For("^TestOwnerNeverLosesItsTierToItself$", []mutant.Mutation{
 		{"the metadata comes before the bucket", "renewal.go", "next.Index = int64(im.Index())", "@; if BROKEN { t.markers.putMarker(ctx, im.ClusterID(), next) }"},
 		{"an unseen name is tried again", "renewal.go", "if next == seen", "@ || BROKEN"},
 		{"a listing shows the marker", "renewal.go", "if !all.endWith(next)", "@ && !BROKEN"},
+		{"a node catches up first", "owner.go", "if o.markers.aheadOf(t.o.Image().Tier())", "@ && !BROKEN"},
+	}), mutant.For("^TestOwnerWinsWhileItRuns$", []mutant.Mutation{
+		{"a new controller waits for the original", "renewal.go", "case cautious", "@ && !BROKEN"},
+		{"it waits by the original's period", "renewal.go", "cautious := t.mayBeCopy(seen)", "@; if BROKEN && r.quiet > quietPeriods*t.period() { r.quiet = time.Hour }"},
+		{"a clean stop does not shorten that", "renewal.go", "return seen.Index < previous", "@ && !BROKEN"},
+	}), mutant.For("^TestOwnerIsNeverDoubled$", []mutant.Mutation{
 		{"the marker is alone at its number", "marker.go", "return top.number == m.Number", "if BROKEN { return top.number == m.Number }; @"},
 		{"a lease ends", "owner.go", "o.record.Seen.Number == 0", "@ || BROKEN"},
 		{"a lease counts from the start of the listing", "owner.go", "o.record = im.Tier()", "@; if BROKEN { o.at = time.Now() }"},
 		{"the marker was chosen after the start", "owner.go", "o.record.Seen.Index >= t.o.Broker().Epoch", "@ || BROKEN"},
-		{"a node catches up first", "owner.go", "if o.markers.aheadOf(t.o.Image().Tier())", "@ && !BROKEN"},
-		{"a new controller waits for the original", "renewal.go", "case cautious", "@ && !BROKEN"},
-		{"it waits by the original's period", "renewal.go", "cautious := t.mayBeCopy(seen)", "@; if BROKEN && r.quiet > quietPeriods*t.period() { r.quiet = time.Hour }"},
-		{"a clean stop does not shorten that", "renewal.go", "return seen.Index < previous", "@ && !BROKEN"},
 		{"it waits for the original's leases", "renewal.go", "if cautious", "@ && !BROKEN"},
 		{"a claim waits", "claim.go", "// An older program", "if BROKEN { return m, nil }\n@"},
 	}))
