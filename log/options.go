@@ -83,7 +83,7 @@ type Options struct {
 	// Tier is where topics with remote.storage.enable keep their old records; nil means nowhere.
 	// All nodes of a cluster need the same.
 	Tier TierStore
-	// TierReadOnly makes the node read from Tier, but neither upload nor delete there.
+	// TierReadOnly makes the node read from Tier, but neither upload nor delete there, nor become its owner.
 	TierReadOnly bool
 	// NodeID is this node's id, starting at 1. It must match the directory's; 0 means the
 	// directory's id, or for a new directory the cluster's next free one.

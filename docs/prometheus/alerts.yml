@@ -104,10 +104,15 @@ groups:
   - name: millrace-tier
     rules:
       - alert: MillraceTierDown
-        expr: millrace_tier_up == 0
+        expr: millrace_tier_up == 0 unless millrace_tier_needs_claim == 1
         for: 5m
         annotations:
           summary: "{{ $labels.instance }} cannot use the tier, so old records cannot be read and its disk fills: millrace cluster info says why"
+      - alert: MillraceTierNeedsClaim
+        expr: millrace_tier_needs_claim == 1
+        for: 5m
+        annotations:
+          summary: "the cluster of {{ $labels.instance }} does not own its tier, so it uploads nothing and its disks fill: see millrace cluster info"
       - alert: MillraceTierFault
         expr: millrace_tier_faults > 0 and millrace_tier_up == 1
         for: 5m
