@@ -104,7 +104,7 @@ func TestOwnerIsNeverDoubled(t *testing.T) {
 		c.locked(func() { c.flaky = c.rng.IntN(3) > 0 })
 		for range 6 {
 			c.locked(func() { c = c.writer })
-			c.locked(func() { c.blocked = []string{"", "put", "list"}[c.rng.IntN(3)] })
+			c.locked(func() { c.blocked = []string{"", "put", "list", "answer"}[c.rng.IntN(4)] })
 			time.Sleep(c.upTo(2 * simPeriod))
 			switch other := c.clusters[c.intN(len(c.clusters))]; c.intN(4) {
 			case 0:

@@ -45,7 +45,7 @@ type simCluster struct {
 
 	image      *meta.Image
 	controller int32
-	blocked    string // "put" or "list": those requests for markers fail
+	blocked    string // "put" or "list": those requests for markers fail; "answer": listings are old when they arrive
 	replaced   bool   // another cluster has written after this one
 	writes     int
 	nodes      []*Tier
@@ -242,11 +242,16 @@ func (c *simCluster) ReadAt(ctx context.Context, key string, p []byte, off int64
 
 func (c *simCluster) List(ctx context.Context, prefix string, found func(string, int64)) error {
 	sizes := map[string]int{}
+	slow := false
 	err := c.request(ctx, "list", prefix, func() {
+		slow = c.blocked == "answer"
 		for key, content := range c.objects {
 			sizes[key] = len(content)
 		}
 	})
+	if err == nil && slow {
+		err = wait.For(ctx, 6*simPeriod)
+	}
 	if err != nil {
 		return err
 	}
