@@ -3,7 +3,7 @@
 //
 // A port of its own would need its own TLS, users and ACLs, and client libraries do not send
 // keys that Kafka has not assigned. So each message is JSON in a tagged field (KIP-482) of a
-// Kafka request about the whole cluster:
+// Kafka request:
 //
 //	DescribeCluster (60)    StatusRequest   Status
 //	UnregisterBroker (64)   RetireRequest
@@ -11,6 +11,7 @@
 //	UpdateFeatures (57)     RotateRequest   Rotation
 //	UpdateFeatures (57)     ClaimRequest    Claim
 //	DescribeLogDirs (35)    TierRequest     Tiered, in each tiered partition that the node leads
+//	Produce (0)             ImportRequest, in each partition
 //
 // AddRaftVoter would suit an invitation better, but level 1 does not advertise it, and a client
 // keeps the versions that it learned before it finalized level 2.
@@ -72,7 +73,7 @@ type RetireRequest struct {
 
 // Message is the content of the tagged field.
 type Message interface {
-	StatusRequest | Status | InviteRequest | Invitation | RetireRequest | RotateRequest | Rotation | ClaimRequest | Claim | TierRequest | Tiered
+	StatusRequest | Status | InviteRequest | Invitation | RetireRequest | RotateRequest | Rotation | ClaimRequest | Claim | TierRequest | Tiered | ImportRequest
 }
 
 // Put adds m to the tagged fields of a request or response.

@@ -131,7 +131,11 @@ func mayWriteTransactions(c *call, req *kmsg.ProduceRequest) bool {
 	}
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
-			if h, err := record.ParseHeader(req.Topics[i].Partitions[j].Records); err == nil && h.Transactional() {
+			p := &req.Topics[i].Partitions[j]
+			if imported, _ := importOf(p); imported != nil {
+				continue // it needs CLUSTER_ACTION instead
+			}
+			if h, err := record.ParseHeader(p.Records); err == nil && h.Transactional() {
 				return req.TransactionID != nil && c.allowed(acl.Write, acl.TransactionalID, *req.TransactionID)
 			}
 		}
@@ -201,6 +205,12 @@ func (w *batchWrite) begin(ctx context.Context, c *call, req *kmsg.ProduceReques
 		return nil, errInDoubt
 	}
 	pp.LogStartOffset = w.leader.LogStart()
+	switch imported, err := importOf(w.req); {
+	case err != nil:
+		return nil, meta.Errorf(kerr.InvalidRequest, "%v", err)
+	case imported != nil || w.topic.Importing():
+		return w.startImport(ctx, c, imported)
+	}
 	if w.header, err = checkBatch(w.req.Records, rules, req.Version); err != nil {
 		return nil, err
 	}

@@ -36,6 +36,7 @@ func init() {
 		},
 		deviations: []string{
 			"A topic that is created by the request is answered with its leader at once; Kafka answers LEADER_NOT_AVAILABLE first.",
+			"A topic is not created within five minutes after CreateTopics was refused for its name; Kafka creates it with defaults.",
 			"Like the other requests that describe metadata, it shows every change acknowledged before through any node, unless the controller takes over 500 ms to confirm that. Without a controller, an unknown topic is LEADER_NOT_AVAILABLE.",
 			"The controller id is that of the node asked, unless it is fenced. A leader without the client's listener is LEADER_NOT_AVAILABLE; Kafka answers LISTENER_NOT_FOUND.",
 			"A node that is cut off from the controller answers Metadata and FindCoordinator only in a connection's first 2 s. Later it closes the connection, so that the client asks another node.",
@@ -133,7 +134,7 @@ func createMissing(ctx context.Context, c *call, topics []kmsg.MetadataRequestTo
 	ctx, cancel := withTimeout(ctx, autoCreateMillis)
 	defer cancel()
 	results := withMutationQuota(c, change.Topics, true, false, c.partitionsOf, func(granted []meta.NewTopic) ([]meta.TopicResult, error) {
-		return c.opts.Meta.CreateTopics(ctx, meta.CreateTopics{Topics: granted})
+		return c.opts.Meta.CreateTopics(ctx, meta.CreateTopics{Topics: granted, Automatic: true})
 	})
 	c.waitApplied(ctx)
 	for i, t := range change.Topics {

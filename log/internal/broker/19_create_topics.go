@@ -41,12 +41,14 @@ func createTopics(ctx context.Context, c *call, req *kmsg.CreateTopicsRequest) (
 	twice := duplicates(req.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 	var change meta.CreateTopics
 	change.ValidateOnly = req.Version >= 1 && req.ValidateOnly
-	var denied []string
+	var denied []kmsg.CreateTopicsResponseTopic
 	for _, t := range req.Topics {
 		switch {
 		case twice[t.Topic]:
 		case !mayCreate(c, t.Topic):
-			denied = append(denied, t.Topic)
+			denied = append(denied, deniedTopic(t.Topic, meta.Errorf(kerr.TopicAuthorizationFailed, "not authorized to create the topic")))
+		case slices.ContainsFunc(t.Configs, func(cfg kmsg.CreateTopicsRequestTopicConfig) bool { return c.deniedConfig(cfg.Name) }):
+			denied = append(denied, deniedTopic(t.Topic, errMayNotImport))
 		default:
 			change.Topics = append(change.Topics, newTopic(t))
 		}
@@ -66,11 +68,7 @@ func createTopics(ctx context.Context, c *call, req *kmsg.CreateTopicsRequest) (
 		rt.ErrorCode, rt.ErrorMessage = kerr.InvalidRequest.Code, new("the topic is named more than once")
 		resp.Topics = append(resp.Topics, rt)
 	}
-	for _, name := range denied {
-		rt := newCreateTopicsResponseTopic(name)
-		rt.ErrorCode, rt.ErrorMessage = kerr.TopicAuthorizationFailed.Code, new("not authorized to create the topic")
-		resp.Topics = append(resp.Topics, rt)
-	}
+	resp.Topics = append(resp.Topics, denied...)
 	for i, t := range change.Topics {
 		rt := newCreateTopicsResponseTopic(t.Name)
 		if rt.ErrorCode, rt.ErrorMessage = errorCode(results[i].Err); rt.ErrorCode == 0 {
@@ -79,6 +77,12 @@ func createTopics(ctx context.Context, c *call, req *kmsg.CreateTopicsRequest) (
 		resp.Topics = append(resp.Topics, rt)
 	}
 	return resp, nil
+}
+
+func deniedTopic(name string, err error) kmsg.CreateTopicsResponseTopic {
+	rt := newCreateTopicsResponseTopic(name)
+	rt.ErrorCode, rt.ErrorMessage = errorCode(err)
+	return rt
 }
 
 func newTopic(t kmsg.CreateTopicsRequestTopic) meta.NewTopic {

@@ -78,7 +78,10 @@ func deletableLeader(c *call, t *meta.Topic, index int32) (*replica.Partition, e
 		return nil, kerr.InvalidTopicException
 	}
 	p, err := c.leader(t, index, noEpoch)
-	if err == nil && !t.Cleans("delete") {
+	switch {
+	case t.Importing() && !c.allowedOnCluster(acl.ClusterAction):
+		return nil, errMayNotImport
+	case err == nil && !t.Cleans("delete") && !t.Importing():
 		return nil, kerr.PolicyViolation
 	}
 	return p, err

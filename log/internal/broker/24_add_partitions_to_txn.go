@@ -43,14 +43,18 @@ func addPartitionsToTxn(ctx context.Context, c *call, req *kmsg.AddPartitionsToT
 	for _, t := range req.Topics {
 		awaitTopic(c, false, [16]byte{}, t.Topic)
 	}
-	im, denied := c.image(), map[string]bool{}
+	im, denied := c.image(), map[string]*kerr.Error{}
 	_, forbidden := splitAuthorized(c, acl.Write, req.Topics, func(t kmsg.AddPartitionsToTxnRequestTopic) (string, bool) { return t.Topic, true })
 	for _, t := range forbidden {
-		denied[t.Topic] = true
+		denied[t.Topic] = kerr.TopicAuthorizationFailed
 	}
-	for _, rt := range req.Topics { // clients never write to internal topics
-		if t := im.TopicByName(rt.Topic); t != nil && t.Internal {
-			denied[rt.Topic] = true
+	for _, rt := range req.Topics {
+		switch t := im.TopicByName(rt.Topic); {
+		case t == nil || denied[rt.Topic] != nil:
+		case t.Internal: // clients never write to these
+			denied[rt.Topic] = kerr.TopicAuthorizationFailed
+		case t.Importing(): // the transaction's marker would take an offset of the source
+			denied[rt.Topic] = kerr.PolicyViolation
 		}
 	}
 	if len(denied) == 0 {
@@ -60,8 +64,8 @@ func addPartitionsToTxn(ctx context.Context, c *call, req *kmsg.AddPartitionsToT
 	return failPartitions(req, func(topic string, partition int32) *kerr.Error {
 		t := im.TopicByName(topic)
 		switch {
-		case denied[topic]:
-			return kerr.TopicAuthorizationFailed
+		case denied[topic] != nil:
+			return denied[topic]
 		case t == nil || partition < 0 || int(partition) >= len(t.Partitions):
 			return kerr.UnknownTopicOrPartition
 		}

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -95,6 +96,8 @@ func applyConfigChanges(ctx context.Context, c *call, alters []alterResource, va
 			groups = append(groups, a)
 		case a.kind != kmsg.ConfigResourceTypeTopic:
 			a.err = meta.Errorf(kerr.InvalidRequest, "only the configs of topics, brokers and groups can be changed")
+		case slices.ContainsFunc(a.changes, func(ch meta.ConfigChange) bool { return c.deniedConfig(ch.Key) }):
+			a.err = errMayNotImport
 		default:
 			change.Topics = append(change.Topics, meta.ConfigChanges{
 				Topic: meta.TopicRef{Name: a.name}, Replace: a.replace, Changes: a.changes,

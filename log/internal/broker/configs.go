@@ -140,7 +140,12 @@ type synonym struct {
 // topicConfigs returns all configs of a topic, including defaults, sorted by key.
 func topicConfigs(t *meta.Topic) []configEntry {
 	var entries []configEntry
-	for _, def := range meta.TopicConfigs() {
+	defs := meta.TopicConfigs()
+	if t.Importing() {
+		defs = append(defs, meta.ImportConfig())
+		slices.SortFunc(defs, func(a, b meta.TopicConfig) int { return cmp.Compare(a.Key, b.Key) })
+	}
+	for _, def := range defs {
 		def.Default = t.BuiltIn(def)
 		var synonyms []synonym
 		if v, ok := t.Config(def.Key); ok {

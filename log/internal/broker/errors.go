@@ -132,6 +132,9 @@ func (r *errorLog) prune(now time.Time) {
 // logError logs an error code of a response, with its subject and the caller.
 func (c *call) logError(resp kmsg.Response, f wire.ResponseError) {
 	level := levelOf(resp.Key(), f.Code)
+	if create, ok := c.Body.(*kmsg.CreateTopicsRequest); ok && !create.ValidateOnly && f.Code != kerr.TopicAlreadyExists.Code && !kerr.IsRetriable(kerr.ErrorForCode(f.Code)) {
+		level = slog.LevelWarn // mirroring tools continue without the topic
+	}
 	if !c.opts.Logger.Enabled(context.Background(), level) {
 		return
 	}

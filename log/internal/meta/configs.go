@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/clusterapi"
 	"github.com/millrace/millrace/log/internal/meta/field"
 )
 
@@ -374,6 +375,9 @@ func changedConfigs(t *Topic, change ConfigChanges) ([]Record, error) {
 			}
 			continue
 		}
+		if ch.Key == clusterapi.ImportSourceKey {
+			return nil, Errorf(kerr.InvalidConfig, "%s can be set only when a topic is created", ch.Key)
+		}
 		def, ok := findTopicConfig(ch.Key)
 		if !ok {
 			return nil, Errorf(kerr.InvalidConfig, "topics have no config %q", ch.Key)
@@ -387,7 +391,7 @@ func changedConfigs(t *Topic, change ConfigChanges) ([]Record, error) {
 	}
 	if change.Replace {
 		for key := range t.Configs() {
-			if !named[key] {
+			if !named[key] && key != clusterapi.ImportSourceKey { // an import never ends by omission
 				records = append(records, &Config{Resource: ResourceTopic, Topic: t.ID, NodeID: -1, Key: key, Remove: true})
 			}
 		}

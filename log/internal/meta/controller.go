@@ -64,12 +64,13 @@ type Controller struct {
 	registering map[core.Token]int32
 	committed   uint64 // index of the latest entry known to be committed
 
-	sessions sessions
-	placer   placer
-	report   report // of the decision under way
-	tickAt   time.Duration
-	reviewAt time.Duration // when review is due, on the clock of sessions
-	moving   bool          // the last review found a reassignment
+	sessions      sessions
+	placer        placer
+	refusedTopics refusedTopics
+	report        report // of the decision under way
+	tickAt        time.Duration
+	reviewAt      time.Duration // when review is due, on the clock of sessions
+	moving        bool          // the last review found a reassignment
 }
 
 // NewController returns a Controller that waits for a Lead.
@@ -79,7 +80,7 @@ func NewController(o ControllerOptions) *Controller {
 	o.MaxPartitions = cmp.Or(o.MaxPartitions, 20_000)
 	o.MaxACLs = cmp.Or(o.MaxACLs, defaultMaxACLs)
 	o.Timing = o.Timing.WithDefaults()
-	return &Controller{opts: o, sessions: sessions{timing: o.Timing}, image: NewImage(), registering: map[core.Token]int32{}}
+	return &Controller{opts: o, refusedTopics: refusedTopics{}, sessions: sessions{timing: o.Timing}, image: NewImage(), registering: map[core.Token]int32{}}
 }
 
 // Step handles Lead, Resign, Request, Refused, core.Tick and core.Done. Besides proposals and

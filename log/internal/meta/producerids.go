@@ -5,11 +5,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/clusterapi"
 	"github.com/millrace/millrace/log/internal/meta/field"
 )
 
 // producerIDBlock is how many producer ids a broker gets at a time, as in Kafka. A
-// restart wastes the rest of a block, but 2^63 ids are plenty.
+// restart wastes the rest of a block, but 2^62 ids are plenty.
 const producerIDBlock = 1000
 
 // ProducerIDBlock allocates the producer ids in [Next-count, Next) to a broker. Only
@@ -56,7 +57,7 @@ func (req AllocateProducerIDs) decide(c *Controller) (any, []Record, error) {
 		return nil, nil, err
 	}
 	first := c.image.NextProducerID()
-	if first > 1<<63-1-producerIDBlock {
+	if first > clusterapi.ImportedProducer-producerIDBlock {
 		return nil, nil, Errorf(kerr.UnknownServerError, "producer ids are exhausted")
 	}
 	return ProducerIDs{First: first, Count: producerIDBlock},

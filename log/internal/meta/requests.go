@@ -23,6 +23,8 @@ type RequestBody interface {
 // The response is a []TopicResult in request order.
 type CreateTopics struct {
 	Topics []NewTopic
+	// Automatic is set if a client has only used the names.
+	Automatic bool
 	// ValidateOnly checks the request without applying it.
 	ValidateOnly bool
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/clusterapi"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/meta/field"
 )
@@ -118,7 +119,14 @@ const maxReplicas = 1 << 10
 
 func (req CreateTopics) decide(c *Controller) (any, []Record, error) {
 	return each(c, req.ValidateOnly, req.Topics, func(t NewTopic) (ID, []Record, error) {
-		return c.createTopic(t, false)
+		if req.Automatic && c.refusedTopics.has(t.Name, c.sessions.now) {
+			return ID{}, nil, Errorf(kerr.UnknownTopicOrPartition, "topic %q is not created with defaults, since a request to create it was just refused", t.Name)
+		}
+		id, records, err := c.createTopic(t, false)
+		if !req.Automatic && !req.ValidateOnly {
+			c.refusedTopics.note(t.Name, err, c.sessions.now)
+		}
+		return id, records, err
 	})
 }
 
@@ -145,7 +153,7 @@ func (c *Controller) createTopic(t NewTopic, internal bool) (ID, []Record, error
 	if err != nil {
 		return ID{}, nil, err
 	}
-	id := NewID(c.opts.Source)
+	id := c.newTopicID(configs)
 	records := []Record{&TopicRecord{ID: id, Name: t.Name, Internal: internal}}
 	for _, v := range configs {
 		records = append(records, &Config{Resource: ResourceTopic, Topic: id, NodeID: -1, Key: v.Key, Value: v.Value})
@@ -181,7 +189,12 @@ func (c *Controller) newConfigs(t NewTopic) ([]ConfigValue, error) {
 		}
 		seen[v.Key] = true
 		var err error
-		if v.Value, err = TopicConfigValue(v.Key, v.Value); err != nil {
+		if v.Key == clusterapi.ImportSourceKey {
+			err = checkImportSource(c.image, v.Value)
+		} else {
+			v.Value, err = TopicConfigValue(v.Key, v.Value)
+		}
+		if err != nil {
 			return nil, err
 		}
 		kept, values = append(kept, v), with(values, v.Key, v.Value)

@@ -116,10 +116,13 @@ func (p *Partition) append(a *Pending, batches []byte, o AppendOptions) (err err
 		return err
 	}
 	origin := storage.Client
-	if o.Origin == FromCoordinator {
+	switch o.Origin {
+	case FromCoordinator:
 		origin = storage.Coordinator
+	case FromImport:
+		origin = storage.Import
 	}
-	ticket, err := p.log.Append(batches, storage.AppendOptions{Origin: origin, LeaderEpoch: p.epoch.Load(), FromZero: o.FromZero, Header: o.Header})
+	ticket, err := p.log.Append(batches, storage.AppendOptions{Origin: origin, LeaderEpoch: p.epoch.Load(), FromZero: o.FromZero, Header: o.Header, End: o.End})
 	if err != nil {
 		return fmt.Errorf("%s/%d: %w", p.name, p.index, withCode(err))
 	}

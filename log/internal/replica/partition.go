@@ -77,7 +77,7 @@ func (p *Partition) Readable(node int32, offset int64) bool {
 // lead starts the leader epoch in state, or applies changes within the current one. Writes
 // of an older epoch have ended when it returns.
 func (p *Partition) lead(t *meta.Topic, state replication.State) error {
-	p.compactOnly.Store(t.Cleans("compact") && !t.Cleans("delete"))
+	p.compactOnly.Store(t.Cleans("compact") && !t.Cleans("delete") && !t.Importing())
 	if state.LeaderEpoch != p.epoch.Load() {
 		p.gate <- struct{}{}
 		defer func() { <-p.gate }()

@@ -45,6 +45,7 @@ type Origin int8
 const (
 	FromClient      Origin = iota // a producer: no control batches
 	FromCoordinator               // state records and transaction markers
+	FromImport                    // another cluster's batches, which keep their offsets
 )
 
 // AppendOptions configures one append.
@@ -55,6 +56,8 @@ type AppendOptions struct {
 	LeaderEpoch int32
 	// FromZero requires an unknown producer to start at sequence 0.
 	FromZero bool
+	// End is the log end that FromImport expects.
+	End int64
 	// Header is optional; see storage.AppendOptions.
 	Header *record.Header
 	// Chain, if not nil, links the append to earlier ones.

@@ -151,7 +151,7 @@ func logConfig(t *meta.Topic) storage.Config {
 }
 
 func totalRetention(t *meta.Topic) storage.Retention {
-	if !t.Cleans("delete") {
+	if !t.Cleans("delete") || t.Importing() { // an import follows its source's log start
 		return storage.Retention{}
 	}
 	return retention(t.Number)

@@ -24,7 +24,15 @@ const (
 	// Replication appends batches that a leader has checked, keeping their offsets and epochs.
 	// They may have gaps and be empty. In an empty log, the first may begin below the log start.
 	Replication
+	// Import appends the batches of another cluster, keeping their offsets. They may have gaps and be
+	// empty, but must end within maxSpan of the log end. Producers are not checked.
+	Import
 )
+
+// maxSpan is how far an offset may be above its segment's base: indexes store the difference in 32 bits.
+const maxSpan = math.MaxInt32
+
+func (o Origin) keepsOffsets() bool { return o == Replication || o == Import }
 
 // AppendOptions configures one append.
 type AppendOptions struct {
@@ -33,6 +41,8 @@ type AppendOptions struct {
 	LeaderEpoch int32
 	// FromZero requires an unknown producer to start at sequence 0.
 	FromZero bool
+	// End is the log end that an Import expects; at any other it fails with ErrOffsetOutOfRange.
+	End int64
 	// Header, if not nil, is the parsed header of a client's only batch and has passed
 	// CheckClientHeader. Append then repeats neither step.
 	Header *record.Header
@@ -106,7 +116,7 @@ func (a *appender) replicate(batches []byte) (Ticket, error) {
 	straddles := start == l.end && first.BaseOffset < start && start <= first.LastOffset() && first.LeaderEpoch >= l.epochs.history.latest()
 	l.mu.Unlock()
 	if !straddles {
-		return a.submit(batches, headers, o)
+		return a.submitSpans(batches, headers)
 	}
 	// DeleteRecords has left the leader's log start inside a batch, and a segment must begin
 	// at or below its first batch.
@@ -117,7 +127,7 @@ func (a *appender) replicate(batches []byte) (Ticket, error) {
 	if err := l.replica.RestartWith(first.BaseOffset, horizon, inherited); err != nil {
 		return Ticket{}, err
 	}
-	t, err := a.submit(batches, headers, o)
+	t, err := a.submitSpans(batches, headers)
 	if err != nil {
 		return t, err
 	}
@@ -125,6 +135,24 @@ func (a *appender) replicate(batches []byte) (Ticket, error) {
 		err = nil // the batches are in, and the follower adopts the start later
 	}
 	return t, err
+}
+
+// submitSpans submits replicated batches, one at a time if their offsets do not fit into one segment. Then
+// an error leaves the earlier ones appended.
+func (a *appender) submitSpans(batches []byte, headers []record.Header) (t Ticket, err error) {
+	o := AppendOptions{Origin: Replication}
+	if headers[len(headers)-1].LastOffset()-a.log.LogEnd() <= maxSpan {
+		return a.submit(batches, headers, o)
+	}
+	for i := range headers {
+		size := headers[i].Size()
+		if t, err = a.submit(batches[:size], headers[i:i+1], o); err != nil {
+			return t, err
+		}
+		batches = batches[size:]
+	}
+	t.BaseOffset = headers[0].BaseOffset
+	return t, nil
 }
 
 // submit appends validated batches and requests a commit round, if the policy waits for one. It
@@ -154,7 +182,7 @@ func (a *appender) validate(dst []record.Header, batches []byte, o AppendOptions
 	if len(batches) == 0 {
 		return nil, fmt.Errorf("%w: no batch", ErrInvalidRecord)
 	}
-	limits := record.Limits{Sparse: o.Origin == Replication}
+	limits := record.Limits{Sparse: o.Origin.keepsOffsets()}
 	if o.Origin == Client {
 		limits.MaxBytes = a.log.cfg.Load().MaxBatchBytes
 	}
@@ -265,11 +293,19 @@ func (a *appender) plan(batches []byte, headers []record.Header, o AppendOptions
 	}
 	t = Ticket{LogStart: a.log.start, AppendTimeMs: -1}
 	next, epoch := a.log.end, a.log.epochs.history.latest()
+	if o.Origin == Import {
+		if err := checkImport(headers[len(headers)-1].LastOffset(), o.End, next); err != nil {
+			return t, false, err
+		}
+	}
 	for _, h := range headers {
 		p := plannedBatch{header: h, raw: batches[:h.Size()]}
 		batches = batches[h.Size():]
+		if !o.Origin.keepsOffsets() {
+			p.header.BaseOffset = next
+		}
 		if o.Origin != Replication {
-			p.header.BaseOffset, p.header.LeaderEpoch = next, o.LeaderEpoch
+			p.header.LeaderEpoch = o.LeaderEpoch
 		}
 		if err := checkPosition(&p.header, next, epoch); err != nil {
 			return t, false, err
@@ -303,6 +339,17 @@ func (a *appender) plan(batches []byte, headers []record.Header, o AppendOptions
 	}
 	t.BaseOffset, t.LastOffset = a.planned[0].header.BaseOffset, next-1
 	return t, false, nil
+}
+
+// checkImport checks that an import continues the log, and fits into a segment that begins at its end.
+func checkImport(last, expected, end int64) error {
+	switch {
+	case expected != end:
+		return fmt.Errorf("%w: the import continues at offset %d, the log ends at %d", ErrOffsetOutOfRange, expected, end)
+	case last-end > maxSpan:
+		return fmt.Errorf("%w: offset %d is too far beyond the log end, %d: send empty batches in between", ErrInvalidRecord, last, end)
+	}
+	return nil
 }
 
 // checkPosition checks that a batch's offsets and epoch can follow the log end.
@@ -347,7 +394,7 @@ func (a *appender) mustRoll(sizeBytes, lastOffset int64, now time.Time) bool {
 	defer a.log.mu.Unlock()
 	s := a.log.lastSegment()
 	return s.Size > 0 && (s.Size+sizeBytes > cfg.SegmentBytes ||
-		lastOffset-s.Base > math.MaxInt32 ||
+		lastOffset-s.Base > maxSpan ||
 		now.UnixMilli()-s.FirstMs > cfg.SegmentAge.Milliseconds())
 }
 

@@ -90,7 +90,7 @@ func newProducerTable() producerTable { return producerTable{byID: map[int64]*pr
 // check validates a batch without changing state. For a duplicate it returns the original.
 func (t *producerTable) check(h *record.Header, marker record.Control, o AppendOptions) (duplicate *seenBatch, err error) {
 	p := t.byID[h.ProducerID]
-	if h.ProducerID < 0 || o.Origin == Replication {
+	if h.ProducerID < 0 || o.Origin.keepsOffsets() {
 		return nil, nil
 	}
 	if p == nil {

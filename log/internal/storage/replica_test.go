@@ -174,6 +174,16 @@ func TestReplicatedBatches(t *testing.T) {
 	}
 }
 
+// An imported log can have batches that are billions of offsets apart, and a restore appends many at once.
+func TestReplicatedBatchesBeyond32Bits(t *testing.T) {
+	l := openTestLog(t, enabledDisk(t, vfstest.NewMem()), Config{IndexInterval: 1})
+	_, err := l.Append(slices.Concat(leaderBatch(2e9, 1, "a"), leaderBatch(4e9, 1, "b"), leaderBatch(6e9, 1, "c")), AppendOptions{Origin: Replication})
+	noError(t, err)
+	if got := fmt.Sprint(values(t, l, 3e9, l.LogEnd())); got != "[4000000000=b 6000000000=c]" || len(l.segments) != 3 {
+		t.Errorf("%s in %d segments", got, len(l.segments))
+	}
+}
+
 func TestReplicationDoesNotAllocatePerBatch(t *testing.T) {
 	l := openTestLog(t, enabledDisk(t, vfs.OS(), func(o *Options) { o.Dir, o.Policy = t.TempDir(), OS }), Config{})
 	one := leaderBatch(0, 0, "a")
