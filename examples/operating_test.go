@@ -38,6 +38,13 @@ func TestGuideExamples(t *testing.T) {
 	}
 }
 
+func TestMovingIn(t *testing.T) {
+	testseed.Slow(t)
+	t.Parallel()
+	page := regexp.MustCompile("(?s)```sh\n.*?```").ReplaceAllString(guidePage(t, "moving-in"), "") // conformance has a source with TLS
+	follow(t, strings.ReplaceAll(page, "127.0.0.1:9093", testseed.FreeAddress(t)))
+}
+
 func guidePage(t *testing.T, name string) string {
 	page, err := os.ReadFile(filepath.Join("../docs/guide", name+".md"))
 	if err != nil {
@@ -92,6 +99,7 @@ func newShell(t *testing.T) *shell {
 	s.brokers = testseed.FreeAddress(t)
 	wrapper := t.TempDir()
 	s.must(os.WriteFile(filepath.Join(wrapper, "millrace.sh"), fmt.Appendf(nil, `case $* in
+server*--listen*) set -- "$@" --registry-listen none --sync os ;;
 server*) set -- "$@" --listen %s --admin-listen none --registry-listen none --sync os ;;
 run*--brokers*) set -- "$@" --admin-listen none ;;
 run*) unset MILLRACE_BROKERS; set -- "$@" --listen none --admin-listen none --registry-listen none ;;

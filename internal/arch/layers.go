@@ -29,6 +29,7 @@ var Layers = []Placement{
 	{"cli/internal/remote", 87},
 	{"cli/internal/term", 86},
 	{"cli/internal/scaffold", 86},
+	{"cli/internal/importer", 86},
 	{"cli/internal/credentials", 85},
 	{"cli/internal/findings", 85},
 	{"cli/internal/manual", 85},

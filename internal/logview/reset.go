@@ -32,6 +32,8 @@ type Reset struct {
 	To         Target
 	// CopyOf, if set, names a group whose offsets apply in place of To.
 	CopyOf string
+	// Share refuses an existing group that is no share group.
+	Share bool
 }
 
 // Move is the change of one partition's committed offset.
@@ -54,6 +56,9 @@ func (v *View) Plan(ctx context.Context, r Reset) ([]Move, error) {
 	g, err := v.emptyGroup(ctx, r.Group)
 	if err != nil {
 		return nil, err
+	}
+	if r.Share && g.Type != "" && g.Type != Share {
+		return nil, fmt.Errorf("group %s is a consumer group: delete it first, or give the share group another name", r.Group)
 	}
 	prior, err := v.completeCommits(ctx, g)
 	if err != nil {
@@ -123,10 +128,10 @@ func (v *View) Commit(ctx context.Context, group string, moves []Move) (failed i
 	if err != nil {
 		return 0, err
 	}
-	index := byPartition(moves)
 	if share {
-		return v.commitShare(ctx, group, index)
+		return v.CommitShare(ctx, group, moves)
 	}
+	index := byPartition(moves)
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = group
 	for _, tp := range sortedPartitions(index) {

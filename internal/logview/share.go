@@ -120,8 +120,9 @@ func readShareCommits(g kmsg.DescribeShareGroupOffsetsResponseGroup) (commits, e
 	return found, codeError(g.ErrorCode, describeGroup)
 }
 
-// commitShare is Commit for a share group. Every record from a new offset on becomes unfinished.
-func (v *View) commitShare(ctx context.Context, group string, index map[client.TopicPartition]*Move) (failed int, err error) {
+// CommitShare is Commit for a share group, which it creates if necessary. Every record from a new offset on becomes unfinished.
+func (v *View) CommitShare(ctx context.Context, group string, moves []Move) (failed int, err error) {
+	index := byPartition(moves)
 	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: group}
 	for _, tp := range sortedPartitions(index) {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != tp.Topic {

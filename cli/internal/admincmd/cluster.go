@@ -27,7 +27,7 @@ type clusterCommands struct {
 // recovery is the one that works on a stopped node.
 func Cluster(t *term.Terminal, recovery *cobra.Command) *cobra.Command {
 	k := clusterCommands{t, remote.New(t)}
-	online := []*cobra.Command{k.info(), k.invite(), k.wait(), k.rebalance(), k.retire(), k.elect(), k.finalize(), k.rotateCA(), k.claimTier()}
+	online := []*cobra.Command{k.info(), k.invite(), k.wait(), k.rebalance(), k.retire(), k.elect(), k.finalize(), k.rotateCA(), k.claimTier(), k.importFrom()}
 	for _, c := range online {
 		k.remote.AddFlags(c)
 	}

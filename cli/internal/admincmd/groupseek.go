@@ -22,6 +22,7 @@ type seekFlags struct {
 	to      string
 	toGroup string
 	topics  []string
+	share   bool
 	dryRun  bool
 	output  string
 }
@@ -42,14 +43,15 @@ WHERE is one of
 Without --topic it applies to every topic for which the group has committed offsets.
 
 A share group gets every record from the new offsets on, also those that it has finished. A group
-that does not exist is created as a consumer group.
+that does not exist is created as a consumer group, or with --share as a share group.
 
 A pipeline's group has the pipeline's name, and its next run continues at the new offsets. To
 reprocess input, use "millrace pipeline rewind", which sets the state back too. After a seek back,
 state would count rows twice: run then needs --drop-state or --moved-offsets.`,
 		Example: `  millrace group seek billing --to start
   millrace group seek billing --to -1h --topic orders --dry-run
-  millrace group seek billing-new --to-group billing`,
+  millrace group seek billing-new --to-group billing
+  millrace group seek workers --share --to start --topic jobs`,
 		Args: term.ExactArgs("a group name"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if (f.to == "") == (f.toGroup == "") {
@@ -64,7 +66,7 @@ state would count rows twice: run then needs --drop-state or --moved-offsets.`,
 				return err
 			}
 			return k.remote.WithConnection(c, func(ctx context.Context, conn *client.Connection) error {
-				results, err := f.seek(ctx, k.term, conn, logview.Reset{Group: args[0], To: target, CopyOf: f.toGroup}, chosen)
+				results, err := f.seek(ctx, k.term, conn, logview.Reset{Group: args[0], To: target, CopyOf: f.toGroup, Share: f.share}, chosen)
 				if len(results) > 0 {
 					err = errors.Join(err, f.print(c, results))
 				}
@@ -79,6 +81,7 @@ state would count rows twice: run then needs --drop-state or --moved-offsets.`,
 	flags.StringVar(&f.to, "to", "", "start, end, an offset, a time (RFC 3339), or a duration ago")
 	flags.StringVar(&f.toGroup, "to-group", "", "copy another group's offsets")
 	flags.StringArrayVarP(&f.topics, "topic", "t", nil, "a topic, or TOPIC:PARTITION,...; repeatable (default: all with committed offsets)")
+	flags.BoolVar(&f.share, "share", false, "create the group as a share group if it does not exist")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only show what would change")
 	_ = c.RegisterFlagCompletionFunc("to", cobra.FixedCompletions([]string{"start", "end"}, cobra.ShellCompDirectiveNoFileComp))
 	_ = c.RegisterFlagCompletionFunc("topic", k.remote.CompleteWith(remote.TopicNames))
@@ -118,7 +121,11 @@ func (f *seekFlags) seek(ctx context.Context, t *term.Terminal, conn *client.Con
 	if err != nil || f.dryRun {
 		return moves, err
 	}
-	failed, err := v.Commit(ctx, reset.Group, moves)
+	commit := v.Commit
+	if f.share {
+		commit = v.CommitShare
+	}
+	failed, err := commit(ctx, reset.Group, moves)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/profile"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/shell"
+	"github.com/millrace/millrace/log/client"
 )
 
 func (r *Cluster) profileFlag(c *cobra.Command, usage string) {
@@ -75,6 +77,22 @@ func (r *Cluster) resolve(flags *pflag.FlagSet) error {
 		}
 	}
 	return nil
+}
+
+// ConnectOther connects to a second cluster, by its brokers, its profile or both. It shares only r's timeout, so
+// that no credentials of one cluster go to the other.
+func (r *Cluster) ConnectOther(ctx context.Context, brokers, profileName string) (*client.Connection, error) {
+	other, c := New(r.term), &cobra.Command{}
+	other.AddFlags(c)
+	other.Timeout, other.Profile = r.Timeout, profileName
+	if brokers != "" {
+		_ = c.Flags().Set("brokers", brokers) // any string is valid
+	}
+	if err := other.resolve(c.Flags()); err != nil {
+		return nil, err
+	}
+	WarnExposed(r.term, other.Secrets()...)
+	return other.Connect(ctx)
 }
 
 // checkOwnBrokers keeps a profile's credentials from going to brokers that it does not name.

@@ -147,7 +147,7 @@ func (r *Cluster) explainDenied(c *cobra.Command, err error) error {
 		}
 		create += " --" + resource + " " + shell.Quote(name)
 	}
-	if share := c.Flags().Lookup("share"); share != nil && share.Changed {
+	if share := c.Flags().Lookup("share"); share != nil && share.Changed && share.Value.Type() == "string" {
 		create += " --group " + shell.Quote(share.Value.String())
 	}
 	return fmt.Errorf("%w; an administrator can grant access with\n  %s", err, create)

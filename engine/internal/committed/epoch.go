@@ -328,7 +328,7 @@ func (c *Epoch) checkTopicID(topic string, id [16]byte) error {
 	}
 	now := hex.EncodeToString(id[:])
 	if was := c.topicIDs[topic]; was != "" && was != now {
-		return c.recreatedError(topic, "was deleted and created again since epoch %d of pipeline %s, which used the old topic", c.Number.Load(), c.plan.Graph.Name)
+		return c.recreatedError(topic, "was deleted and created again since epoch %d of pipeline %s, which used the old topic, or was copied from another cluster without its ID, which `millrace cluster import` keeps", c.Number.Load(), c.plan.Graph.Name)
 	}
 	c.topicIDs[topic] = now
 	return nil
