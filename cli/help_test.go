@@ -67,7 +67,7 @@ func TestRunHelpGroupsItsFlags(t *testing.T) {
 func TestFinalizeSaysWhichLevelsThereAre(t *testing.T) {
 	t.Parallel()
 	addr, _ := server(t, t.TempDir())
-	millrace(t, "", "cluster", "finalize", "9", "-b", addr).want(t, 1, "the latest is 3", "(INVALID_UPDATE_VERSION)", "once every node runs")
+	millrace(t, "", "cluster", "finalize", "9", "-b", addr).want(t, 1, "the latest is 4", "(INVALID_UPDATE_VERSION)", "once every node runs")
 	// Halfway through an upgrade, an old node's answer read as if the level had been raised.
 	millrace(t, "", "cluster", "finalize", "--yes", "-b", addr).want(t, 0, "nothing to raise", "upgrade every node")
 	millrace(t, "", "cluster", "finalize", "4", "--dry-run", "-b", addr).want(t, 0, "millrace.version 4 can be finalized\n")

@@ -156,6 +156,7 @@ func TestClaimingTheTierOfARestoredServer(t *testing.T) {
 	untilOutput(t, `"local_start": 2`, n.args("topic describe clicks -o json")...)
 	n.stop(t)
 
+	millrace(t, "", "server", "--data", restored, "--listen", "none", "--tier-read-only").want(t, 2, "needs --tier")
 	n = startTiered(t, restored, "--tier", store, "--tier-read-only")
 	millrace(t, "", n.args("cluster claim-tier --yes")...).want(t, 1, "has --tier-read-only")
 	n.stop(t)
@@ -231,7 +232,6 @@ func TestBadTierFlags(t *testing.T) {
 		"--tier gs://history":                  "must be s3://BUCKET/PATH or a directory",
 		"--tier s3://key:hunter2@history/prod": "must be s3://BUCKET/PATH or a directory",
 		"--tier s3://history/a/../b":           "must name a folder",
-		"--tier-read-only":                     "needs --tier",
 		"--tier-credentials none":              "needs --tier s3://",
 	} {
 		o := millrace(t, "", append([]string{"log", "verify", t.TempDir()}, strings.Fields(flags)...)...)

@@ -14,7 +14,7 @@ func TestAllocator(t *testing.T) {
 		}
 		next += 100
 		return next, 5, nil
-	})
+	}, nil)
 	take := func(n, wantFirst, wantGot int64) {
 		t.Helper()
 		first, got, err := a.take(t.Context(), n)
