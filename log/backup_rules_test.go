@@ -67,11 +67,13 @@ func TestBackupRulePinHoldsCompaction(t *testing.T) {
 		n.put("k", 1)
 		finish := n.cutBackup()
 		n.put("k", 2)
+		n.pass(1)
+		n.put("rolls the segment", 1)
 		n.pass(5)
 		m, _ := finish()
 		n.hasValues(m, map[string]int{"k": 1})
 		n.pass(5)
-		n.reads(0, []int64{1}, nil)
+		n.reads(0, []int64{1, 2}, nil)
 	})
 }
 
