@@ -94,6 +94,9 @@ func busyNode(t *testing.T) (*Node, string) {
 // TestMetricsAreWellNamed lints every metric, and finds every one that is described.
 func TestMetricsAreWellNamed(t *testing.T) {
 	n, _ := busyNode(t)
+	if err := setBackupConfig(within(t), n, "backup.interval.ms", 300_000); err != nil {
+		t.Fatal(err)
+	}
 	serveOn(t, n, ListenerOptions{TLS: newAuthority(t).server()})
 	scraped := scrape(t, n)
 	var all []*dto.MetricFamily
