@@ -39,7 +39,7 @@ type Registry struct {
 
 // New returns the registry of a log. cluster needs the rights to create, read and write Topic. The logger may be nil.
 func New(cluster client.Cluster, logger *slog.Logger) *Registry {
-	r := &Registry{store: store.New(client.New(cluster, client.Options{Logger: logger})), mux: http.NewServeMux()}
+	r := &Registry{store: store.New(client.New(cluster, client.Options{Logger: logger}), logger), mux: http.NewServeMux()}
 	for pattern, op := range operations {
 		r.mux.HandleFunc(pattern, func(w http.ResponseWriter, req *http.Request) {
 			result, err := r.call(req, op)

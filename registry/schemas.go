@@ -81,6 +81,9 @@ func (c *call) getSchema() (any, error) {
 		return nil, err
 	}
 	s := *usages[0]
+	if err := in.CheckID(s.ID); err != nil && c.PathValue("id") != "" { // a GUID still names one schema
+		return nil, err
+	}
 	s.Subject = ""
 	s.Version = 0
 	s.Deleted = false

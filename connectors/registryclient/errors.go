@@ -15,6 +15,9 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 )
 
+// ambiguousID is the built-in registry's code for an ID with two schemas.
+const ambiguousID = 42290
+
 // errNoRegistry is an outage too: a proxy answers like that while the registry behind it restarts.
 var errNoRegistry = errors.New("the answer is not that of a schema registry; check --registry")
 
@@ -88,6 +91,8 @@ func refusal(what string, e *sr.ResponseError) error {
 		fix = `make the schema compatible, use another subject, or lower the subject's level: PUT /config/SUBJECT with {"compatibility": "NONE"}`
 	case e.ErrorCode == sr.ErrOperationNotPermitted.Code:
 		fix = "have the registry's administrator allow writes, or use a version that is registered"
+	case e.ErrorCode == ambiguousID:
+		fix = "have the registry's administrator delete one of them"
 	case e.ErrorCode == sr.ErrInvalidSchema.Code || e.ErrorCode == sr.ErrSchemaTooLarge.Code:
 		fix = "correct the schema"
 	}

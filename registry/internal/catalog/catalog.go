@@ -37,6 +37,9 @@ const (
 	InvalidRules          = 42210
 )
 
+// AmbiguousID is our own code for an ID with two meanings.
+const AmbiguousID = 42290
+
 // Error is a refusal, as the API sends it.
 type Error struct {
 	Code    int    `json:"error_code"`
@@ -67,8 +70,9 @@ type Schema struct {
 	identity *identity // nil unless the schema is stored
 }
 
-// identity is computed when a registration first needs it, since that takes parsing.
+// identity tells schemas apart. Its digest is computed when it is first needed, since that takes parsing.
 type identity struct {
+	text   string // a hash
 	once   sync.Once
 	digest digest
 }
@@ -86,6 +90,7 @@ type Catalog struct {
 	subjects map[string][]*Schema // by ascending version, with the soft-deleted ones
 	byID     map[int32][]*Schema
 	byGUID   map[string][]*Schema
+	meanings map[int32]meaning
 	settings map[slot]string   // compatibility levels and modes
 	keys     map[slot][]string // the key bytes that each slot was written under
 	bytes    int               // of all texts

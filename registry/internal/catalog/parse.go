@@ -146,12 +146,17 @@ func (c *Catalog) equal(stored *Schema, to *candidate) bool {
 	if stored.Type != to.Type || !slices.Equal(stored.References, to.References) || stored.Metadata != nil || stored.RuleSet != nil {
 		return false
 	}
+	return c.digestOf(stored) == to.digest
+}
+
+// digestOf returns zero for a schema that does not parse.
+func (c *Catalog) digestOf(stored *Schema) digest {
 	stored.identity.once.Do(func() {
 		if p, err := c.parse(stored); err == nil { // another registry may have been more lenient
 			stored.identity.digest = sha256.Sum256([]byte(p.Identity()))
 		}
 	})
-	return stored.identity.digest == to.digest
+	return stored.identity.digest
 }
 
 // Serialized returns s with a Protobuf schema as a descriptor in base64. Other types have only one form.

@@ -21,6 +21,7 @@ import (
 //	{"keytype":"DELETE_SUBJECT","subject":"s","magic":0}       {"version":3} soft-deletes up to 3; only read
 //	{"keytype":"CLEAR_SUBJECT","subject":"s","magic":0}        removes the soft-deleted versions; only read
 //	{"keytype":"NOOP","subject":"__millrace","magic":0}        {"highestId":7}: the seal, which other registries skip
+//	{"keytype":"NOOP","subject":"__millrace-id-7","magic":0}   {"meaning":{…}}: hashes of the schema that has the ID
 const (
 	schemaKey = "SCHEMA"
 	configKey = "CONFIG"
@@ -45,11 +46,12 @@ type slot struct {
 
 // value is the value of any record but a schema's.
 type value struct {
-	Subject string `json:"subject,omitempty"`
-	Level   string `json:"compatibilityLevel,omitempty"`
-	Mode    string `json:"mode,omitempty"`
-	Version int    `json:"version,omitempty"`
-	Highest int32  `json:"highestId,omitempty"`
+	Subject string   `json:"subject,omitempty"`
+	Level   string   `json:"compatibilityLevel,omitempty"`
+	Mode    string   `json:"mode,omitempty"`
+	Version int      `json:"version,omitempty"`
+	Highest int32    `json:"highestId,omitempty"`
+	Meaning *meaning `json:"meaning,omitempty"`
 }
 
 // Apply returns the catalog after more records. Like other registries it skips those that it does not understand.
@@ -60,6 +62,7 @@ func (c *Catalog) Apply(records []Record) *Catalog {
 	next := *c
 	next.subjects = clone(c.subjects)
 	next.byID = clone(c.byID)
+	next.meanings = clone(c.meanings)
 	next.byGUID = clone(c.byGUID)
 	next.settings, next.keys = clone(c.settings), clone(c.keys)
 	for _, r := range records {
@@ -111,6 +114,7 @@ func (c *Catalog) apply(r Record) {
 		}
 	case sealSlot.Type:
 		c.highest = max(c.highest, v.Highest)
+		c.applyMeaning(at, v.Meaning)
 	}
 }
 
@@ -131,6 +135,8 @@ func (c *Catalog) applySchema(at slot, r Record) {
 			s.GUID = s.defaultGUID()
 		}
 		c.highest = max(c.highest, s.ID)
+		s.identity.text = s.hashWith(s.Text)
+		c.noteReplaced(s)
 		c.replace(at, s)
 	}
 }
@@ -182,9 +188,10 @@ func set[K comparable, V any](m map[K][]V, key K, list []V) {
 	}
 }
 
-// Seal returns a change followed by the record that must end its transaction.
+// Seal returns a change followed by the records that must end its transaction.
 func (c *Catalog) Seal(change []Record) []Record {
-	return append(change, c.put(sealSlot, value{Highest: c.Apply(change).highest}))
+	next := c.Apply(change)
+	return append(slices.Concat(change, c.recordMeanings(next)), c.put(sealSlot, value{Highest: next.highest}))
 }
 
 // put returns the record that fills a slot, under the key that it has.

@@ -41,7 +41,7 @@ func (c *Catalog) Lookup(s Schema, deleted bool) (*Schema, error) {
 		return nil, err
 	}
 	if found := c.among(versions, want); found != nil {
-		return found, nil
+		return found, c.CheckID(found.ID)
 	}
 	return nil, Errorf(NoSchema, "Schema not found in subject %q", s.Subject)
 }
@@ -67,7 +67,7 @@ func (c *Catalog) Register(s Schema) (*Schema, []Record, error) {
 		return s.ID > 0 && (v.ID != s.ID || s.Version > 0 && v.Version != s.Version)
 	})
 	if found := c.among(asked, want); found != nil {
-		return found, nil, nil
+		return found, nil, c.CheckID(found.ID)
 	}
 	if err := cmp.Or(c.writable(s.Subject), c.room(len(want.Text))); err != nil {
 		return nil, nil, err
@@ -114,7 +114,7 @@ func (c *Catalog) admit(want *candidate) error {
 	}
 	want.ID, want.GUID = 0, ""
 	for id, versions := range c.byID {
-		if (want.ID == 0 || id < want.ID) && c.equal(versions[0], want) {
+		if (want.ID == 0 || id < want.ID) && c.equal(versions[0], want) && !c.ambiguous(id) {
 			want.ID = id
 		}
 	}

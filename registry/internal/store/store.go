@@ -3,9 +3,12 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -39,7 +42,9 @@ var partition = client.TopicPartition{Topic: Topic}
 //  3. A catalog holds whole transactions.
 type Store struct {
 	client           *client.Client
+	logger           *slog.Logger
 	reading, writing wait.Lock
+	ambiguous        []int32              // the IDs last reported; guarded by reading
 	view             atomic.Pointer[view] // replaced while reading is held
 }
 
@@ -51,9 +56,9 @@ type view struct {
 	at      time.Time
 }
 
-// New returns a store. The topic is created by the first change.
-func New(c *client.Client) *Store {
-	s := &Store{client: c, reading: wait.NewLock(), writing: wait.NewLock()}
+// New returns a store. The topic is created by the first change. The logger may be nil.
+func New(c *client.Client, logger *slog.Logger) *Store {
+	s := &Store{client: c, logger: cmp.Or(logger, slog.New(slog.DiscardHandler)), reading: wait.NewLock(), writing: wait.NewLock()}
 	s.view.Store(&view{catalog: &catalog.Catalog{}})
 	return s
 }
@@ -76,8 +81,18 @@ func (s *Store) catchUp(ctx context.Context, to client.OffsetSpec) (*catalog.Cat
 		return nil, fmt.Errorf("read topic %s: %w", Topic, err)
 	}
 	v.at = time.Now()
-	s.view.Store(&v)
+	if old := s.view.Swap(&v); old.catalog != v.catalog {
+		s.reportAmbiguous(v.catalog)
+	}
 	return v.catalog, nil
+}
+
+func (s *Store) reportAmbiguous(c *catalog.Catalog) {
+	ids := c.AmbiguousIDs()
+	if len(ids) > 0 && !slices.Equal(ids, s.ambiguous) {
+		s.logger.Warn("records with some schema IDs cannot be decoded", "count", len(ids), "ids", ids[:min(len(ids), 20)], "error", c.CheckID(ids[0]))
+	}
+	s.ambiguous = ids
 }
 
 func (s *Store) advance(ctx context.Context, v *view, to client.OffsetSpec) error {
