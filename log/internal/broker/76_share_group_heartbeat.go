@@ -21,7 +21,7 @@ func init() {
 		deviations: []string{
 			"A member gets its partitions with its first heartbeat, and again with each new epoch. It reads at least one partition of each of its topics. Assignments are not sticky.",
 			"The ids of a share group and its members have 255 bytes at most. As in Kafka, a member whose id has more than 36 cannot fetch.",
-			"A share group is deleted with its offsets once it has been empty for offsets.retention.minutes.",
+			"A share group without offsets is deleted once it has been empty for offsets.retention.minutes.",
 		},
 	}, shareGroupHeartbeat)
 }

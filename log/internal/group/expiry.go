@@ -32,16 +32,13 @@ func (c *Core) expireOffsets() {
 }
 
 // expireGroup deletes a group's expired offsets, and the group if nothing is left. A share
-// group expires as a whole.
+// group's positions never expire: its next member would skip the records that wait.
 func (c *Core) expireGroup(g *group) {
+	if sg := g.share(); sg != nil && (len(sg.states) > 0 || c.env.wall()-sg.beganMs < c.env.cfg.OffsetsRetention.Milliseconds()) {
+		return
+	}
 	expired := c.offsets.deleteFunc(g.id, func(k offsetKey) bool { return c.offsets.expired(k, g.membership) })
 	gone := g.membership.empty() && !c.offsets.has(g.id)
-	if sg := g.share(); gone && sg != nil {
-		if c.env.wall()-sg.beganMs < c.env.cfg.OffsetsRetention.Milliseconds() {
-			return
-		}
-		expired = len(sg.states)
-	}
 	if gone {
 		c.removeGroup(g)
 	}

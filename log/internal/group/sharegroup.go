@@ -40,7 +40,7 @@ type shareGroup struct {
 type shareEpoch struct {
 	epoch   int32
 	hash    int64 // of the subscribed topics
-	beganMs int64 // the retention of an empty group counts from here
+	beganMs int64 // the retention of a group without members and positions counts from here
 }
 
 type shareMember struct {
