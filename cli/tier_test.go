@@ -228,11 +228,15 @@ func TestLogVerifyWithTier(t *testing.T) {
 func TestBadTierFlags(t *testing.T) {
 	t.Parallel()
 	for flags, want := range map[string]string{
-		"--tier=":                              "--tier is empty",
-		"--tier gs://history":                  "must be s3://BUCKET/PATH or a directory",
-		"--tier s3://key:hunter2@history/prod": "must be s3://BUCKET/PATH or a directory",
-		"--tier s3://history/a/../b":           "must name a folder",
-		"--tier-credentials none":              "needs --tier s3://",
+		"--tier=":                                                       "--tier is empty",
+		"--tier gs://history":                                           "must be s3://BUCKET/PATH or a directory",
+		"--tier s3://key:hunter2@history/prod":                          "must be s3://BUCKET/PATH or a directory",
+		"--tier s3://history/a/../b":                                    "must name a folder",
+		"--tier-kms-key k":                                              "needs --tier s3://",
+		"--tier s3://history --tier-encryption kms":                     "use AES256, aws:kms",
+		"--tier s3://history --tier-addressing dns":                     "use auto, path, virtual",
+		"--tier s3://history --tier-encryption AES256 --tier-kms-key k": "needs the encryption aws:kms",
+		"--tier-credentials none":                                       "needs --tier s3://",
 	} {
 		o := millrace(t, "", append([]string{"log", "verify", t.TempDir()}, strings.Fields(flags)...)...)
 		if o.want(t, 2, want); strings.Contains(o.stderr, "hunter2") {

@@ -59,7 +59,7 @@ var sinkSpec = &connectors.SinkSpec{
 }
 
 func storeFields() []spec.Field {
-	fields := slices.Clone(s3conf.Fields)
+	fields := slices.Clone(s3conf.SinkFields)
 	f := &fields[slices.IndexFunc(fields, func(f spec.Field) bool { return f.Name == "credentials" })]
 	f.Values, f.Doc = append(slices.Clip(f.Values), fromCatalog), f.Doc+"; `catalog` takes the keys that the catalog vends, and renews them"
 	return fields
@@ -110,7 +110,7 @@ func planTarget(in connectors.SinkInput) (t *target, err error) {
 	if t.catalog, err = catalog.Plan(cfg); err != nil {
 		return nil, err
 	}
-	if t.store, err = s3conf.Plan(cfg); err != nil {
+	if t.store, err = s3conf.PlanSink(cfg); err != nil {
 		return nil, err
 	}
 	name := cfg.Get("table")

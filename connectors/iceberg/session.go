@@ -124,6 +124,7 @@ func (s *session) locate(path string) (_ *objectstore.Bucket, key string, _ erro
 		if _, err := objectstore.ParseEndpoint(access.Endpoint); err != nil {
 			return nil, "", fault("set endpoint in the sink", "the catalog's s3.%v", err)
 		}
+		access.Encryption = cmp.Or(access.Encryption, grant.Encryption())
 		access.Renew, id.grant = s.vendedKeys(path), grant.Prefix
 	}
 	if s.buckets[id] == nil {

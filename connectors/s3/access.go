@@ -17,13 +17,13 @@ type access struct {
 	bucket string
 }
 
-// planAccess reads s3conf.Fields and `url`, and returns what follows the bucket in that.
-func planAccess(cfg spec.Config) (access, string, error) {
+// planAccess reads the keys of plan and `url`, and returns what follows the bucket in that.
+func planAccess(cfg spec.Config, plan func(spec.Config) (s3conf.Config, error)) (access, string, error) {
 	name, key, ok := objectstore.ParseURL(cfg.Get("url").Text)
 	if !ok {
 		return access{}, "", spec.Errorf(cfg.Get("url").Pos, "range", "%v", errURL)
 	}
-	config, err := s3conf.Plan(cfg)
+	config, err := plan(cfg)
 	return access{config, name}, key, err
 }
 

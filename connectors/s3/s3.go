@@ -66,7 +66,7 @@ var SinkSpec = &connectors.SinkSpec{
 	Doc:     sinkDoc,
 	Fields: slices.Concat([]spec.Field{
 		{Name: "url", Type: spec.String, Primary: true, Required: true, Example: "s3://lake/out/", Doc: "the bucket and folder"},
-	}, lake.SinkFields, s3conf.Fields),
+	}, lake.SinkFields, s3conf.SinkFields),
 	FormatKinds: lake.SinkFormats,
 	Default:     "parquet",
 	Example:     `lake: {from: totals, s3: {url: "s3://lake/totals/", roll: {every: 1m}}, format: parquet}`,
@@ -75,7 +75,7 @@ var SinkSpec = &connectors.SinkSpec{
 }
 
 func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
-	a, key, err := planAccess(in.Config)
+	a, key, err := planAccess(in.Config, s3conf.Plan)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 }
 
 func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
-	a, folder, err := planAccess(in.Config)
+	a, folder, err := planAccess(in.Config, s3conf.PlanSink)
 	if err != nil {
 		return nil, err
 	}

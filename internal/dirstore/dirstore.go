@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/internal/progress"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -56,7 +57,7 @@ func (s *Store) ReadAt(ctx context.Context, key string, p []byte, off int64) err
 	r, w := io.Pipe()
 	size := int64(len(p))
 	var filling sync.WaitGroup
-	filling.Go(func() { _, _ = io.ReadFull(r, p) })
+	filling.Go(func() { _, _ = io.ReadFull(progress.Reader(ctx, r), p) })
 	defer filling.Wait()
 	defer r.Close()
 	return s.call(ctx, key, func(name string) error {
@@ -75,6 +76,11 @@ func (s *Store) ReadAt(ctx context.Context, key string, p []byte, off int64) err
 
 // List calls found for every object below a prefix, which is empty or ends in a slash.
 func (s *Store) List(ctx context.Context, prefix string, found func(key string, size int64)) error {
+	return s.ListAfter(ctx, prefix, "", found)
+}
+
+// ListAfter is List for the keys that sort after a given one.
+func (s *Store) ListAfter(ctx context.Context, prefix, after string, found func(key string, size int64)) error {
 	type object struct {
 		key  string
 		size int64
@@ -90,7 +96,7 @@ func (s *Store) List(ctx context.Context, prefix string, found func(key string, 
 			return ctx.Err()
 		}
 	}
-	go func() { done <- s.call(ctx, folder, func(string) error { return s.walk(folder, send) }) }()
+	go func() { done <- s.call(ctx, folder, func(string) error { return s.walk(folder, after, send) }) }()
 	for {
 		select {
 		case o := <-objects: // one by one, since the caller judges the volume by their progress
@@ -163,18 +169,22 @@ func (s *Store) checkRoot() error {
 
 // walk visits the files at or below a key. It skips what is deleted meanwhile, and hidden names such as
 // uploadsDir and NFS's own.
-func (s *Store) walk(key string, visit func(key string, size int64) error) error {
+func (s *Store) walk(key, after string, visit func(key string, size int64) error) error {
 	info, err := s.fs.Stat(s.nameOf(key))
 	if err != nil {
 		return unlessMissing(err)
 	}
 	if !info.IsDir() {
+		if key <= after {
+			return nil
+		}
 		return visit(key, info.Size())
 	}
 	names, err := s.fs.List(s.nameOf(key))
 	for _, name := range names {
-		if err == nil && !strings.HasPrefix(name, ".") {
-			err = s.walk(path.Join(key, name), visit)
+		child := path.Join(key, name)
+		if err == nil && !strings.HasPrefix(name, ".") && (child > after || strings.HasPrefix(after, child)) {
+			err = s.walk(child, after, visit)
 		}
 	}
 	return unlessMissing(err)

@@ -24,6 +24,8 @@ type Access struct {
 	Region      string             // defaults to AWS_REGION; else Amazon is asked
 	Credentials string             // FromKeys, the default, FromRole or Anonymous
 	Keys        *renew.Value[Keys] // for FromKeys; default to the environment, then to ~/.aws
+	Addressing  string             // one of AddressingStyles; defaults to MILLRACE_S3_ADDRESSING, then to auto
+	Encryption  Encryption
 	// Renew, if set, replaces Credentials and Keys. It is called, one call at a time, for the first request,
 	// before its keys expire, and after the store has called them expired. Its error is the request's.
 	Renew func(context.Context) (Keys, error)
@@ -38,7 +40,8 @@ type Access struct {
 
 // Wording holds the parts of remedies that depend on where users configure the access.
 type Wording struct {
-	Credentials, Region string // what stands before the setting's value, such as "region: "
+	Credentials, Region            string // what stands before the setting's value, such as "region: "
+	Addressing, Encryption, KMSKey string // likewise
 	// The remedies for missing keys, a certificate that does not verify, and an object above the store's limit.
 	NoKeys, Untrusted, TooLarge string
 	// Unreachable, if set, is the remedy for a request that gets no answer.

@@ -1,12 +1,11 @@
 // Package objectstore reaches Amazon S3 and stores with its API, for connectors and for the log's tier.
 //
-// Every request has a deadline. An error is the context's, a *connectors.SetupError with a remedy, or
+// A request lasts while it makes progress. An error is the context's, a *connectors.SetupError with a remedy, or
 // connectors.ErrTransient, unless a method names another. It has no secret, and does not name the object.
 package objectstore
 
 import (
 	"cmp"
-	"context"
 	"net/http"
 	"strings"
 	"sync"
@@ -21,16 +20,6 @@ import (
 
 // connectTimeout bounds a connection's dial, and again its handshake.
 const connectTimeout = 10 * time.Second
-
-// A request may take requestTimeout, and a second more for every slowestRate bytes.
-const (
-	requestTimeout = time.Minute
-	slowestRate    = 256 << 10
-)
-
-func withTimeout(ctx context.Context, bytes int64) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, requestTimeout+time.Duration(bytes/slowestRate)*time.Second)
-}
 
 // Bucket is a bucket of a store. It is safe for concurrent use.
 type Bucket struct {
@@ -50,7 +39,7 @@ type Bucket struct {
 type connection struct {
 	minio.Core
 	transport *renew.Transport
-	silence   *silenceReporter
+	silence   *silenceWatcher
 	signer    Signer
 }
 
@@ -100,13 +89,17 @@ func (b *Bucket) newConnection() (*connection, error) {
 	if region == "" && !strings.Contains(endpoint.Host, ".amazonaws.com") {
 		region = "us-east-1"
 	}
+	lookup, err := b.access.lookup(endpoint)
+	if err != nil {
+		return nil, err
+	}
 	c := &connection{}
 	if c.signer, err = b.access.Signer(); err != nil {
 		return nil, err
 	}
 	c.transport = &renew.Transport{Template: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: dial,
-		TLSHandshakeTimeout: connectTimeout, ResponseHeaderTimeout: requestTimeout, ForceAttemptHTTP2: true,
+		TLSHandshakeTimeout: connectTimeout, ForceAttemptHTTP2: true,
 		MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Minute,
 		DisableCompression: true, // a range counts the stored bytes
 	}}
@@ -115,9 +108,9 @@ func (b *Bucket) newConnection() (*connection, error) {
 	} else if c.transport.TLS, err = b.access.TLS(); err != nil {
 		return nil, err
 	}
-	c.silence = &silenceReporter{next: c.transport, outage: b.access.Outage, limit: silenceLimit}
+	c.silence = &silenceWatcher{next: c.transport, outage: b.access.Outage, limit: silenceLimit}
 	c.Client, err = minio.New(endpoint.Host, &minio.Options{Creds: c.signer.credentials, Secure: endpoint.Scheme == "https", Region: region,
-		Transport: c, MaxRetries: 2}) // the caller shows longer outages
+		BucketLookup: lookup, Transport: c, MaxRetries: 2}) // the caller shows longer outages
 	if err != nil {
 		return nil, &connectors.SetupError{Problem: "the endpoint has no valid host", Fix: "correct it"}
 	}

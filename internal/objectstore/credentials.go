@@ -147,7 +147,7 @@ func (r *renewer) RetrieveWithCredContext(c *credentials.CredContext) (credentia
 	if ctx == nil {
 		ctx = context.Background()
 	}
-	ctx, cancel := withTimeout(ctx, 0) // the library has removed the request's deadline
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout) // the library has removed the request's deadline
 	defer cancel()
 	keys, err := r.renew(ctx)
 	if err != nil {

@@ -95,6 +95,7 @@ func (b *Bucket) unreachable(problem string) error {
 func isPassing(r minio.ErrorResponse) bool {
 	switch r.Code {
 	case "RequestTimeout", "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch", "ExpiredToken", "TokenRefreshRequired",
+		"KMS.ThrottlingException", "ThrottlingException", // KMS has a quota of its own
 		"RequestTimeTooSkewed": // a worker was frozen after signing
 		return true
 	}
@@ -106,26 +107,43 @@ func isPassing(r minio.ErrorResponse) bool {
 }
 
 func (b *Bucket) remedy(r minio.ErrorResponse, action string) string {
+	w := b.access.Wording
+	encryption := settingName(w.Encryption) + " and " + settingName(w.KMSKey)
+	text := strings.ToLower(r.Code + " " + r.Message)
 	switch {
+	case r.Code == "PathStyleDomainForbidden" || r.Code == "SecondLevelDomainForbidden": // Tencent's and Alibaba's
+		return fmt.Sprintf("the bucket must be addressed by host name: set %svirtual, or %s=virtual", w.Addressing, addressingVariable)
 	case r.Code == minio.NoSuchBucket:
 		return "create the bucket: aws s3 mb s3://" + b.name
 	case refusesKeys(r):
 		return "correct the access key and its secret"
 	case r.StatusCode == http.StatusMovedPermanently || r.Code == minio.AuthorizationHeaderMalformed || r.Code == minio.InvalidRegion:
 		if r.Region != "" {
-			return fmt.Sprintf("set %s%.64s", b.access.Wording.Region, r.Region)
+			return fmt.Sprintf("set %s%.64s", w.Region, r.Region)
 		}
-		return "set " + strings.TrimRight(b.access.Wording.Region, ":= ") + " to that of the bucket"
+		return "set " + settingName(w.Region) + " to that of the bucket"
 	case r.Code == minio.NoSuchKey:
 		return "restore the object"
 	case r.Code == "InvalidObjectState":
 		return "restore the object from its archive"
 	case r.Code == "EntityTooLarge":
-		return b.access.Wording.TooLarge
+		return w.TooLarge
 	case r.StatusCode == http.StatusForbidden && b.access.Credentials == Anonymous && b.access.Renew == nil:
-		return fmt.Sprintf("the bucket %s needs a login for %s: remove %s%s, and give keys", b.name, action, b.access.Wording.Credentials, Anonymous)
+		return fmt.Sprintf("the bucket %s needs a login for %s: remove %s%s, and give keys", b.name, action, w.Credentials, Anonymous)
+	case strings.Contains(text, "kms:generatedatakey") || strings.Contains(text, "kms:decrypt"):
+		return "allow these credentials kms:GenerateDataKey and kms:Decrypt on the KMS key of the bucket " + b.name
+	case r.StatusCode == http.StatusForbidden && action == "s3:PutObject":
+		return fmt.Sprintf("allow these credentials %s on the bucket %s, and kms:GenerateDataKey if it has a KMS key; if its policy demands encryption, set %s to match", action, b.name, encryption)
+	case r.StatusCode == http.StatusForbidden && action == "s3:GetObject":
+		return fmt.Sprintf("allow these credentials %s on the bucket %s, and kms:Decrypt if it has a KMS key", action, b.name)
 	case r.StatusCode == http.StatusForbidden:
 		return fmt.Sprintf("allow these credentials %s on the bucket %s", action, b.name)
+	case strings.Contains(text, "kms") && action == "s3:GetObject":
+		return "check that the object's KMS key exists and is enabled, and that the endpoint has https"
+	case (strings.Contains(text, "kms") || strings.Contains(text, "encryption")) && action == "s3:PutObject":
+		return "check " + encryption + ": the store must support the method, and a KMS key must be enabled and in the bucket's region"
 	}
 	return "check that the endpoint is an S3 store, and see its log messages"
 }
+
+func settingName(wording string) string { return strings.TrimRight(wording, ":= ") }

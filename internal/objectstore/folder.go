@@ -13,8 +13,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-
-	"github.com/minio/minio-go/v7"
 )
 
 // probeKey names the object that is sent with a wrong checksum.
@@ -80,7 +78,16 @@ func (f *Folder) ReadAt(ctx context.Context, key string, p []byte, off int64) er
 
 // List calls found for every object below a prefix.
 func (f *Folder) List(ctx context.Context, prefix string, found func(key string, size int64)) error {
-	return f.bucket.List(ctx, Listing{Prefix: f.prefix + prefix, Recursive: true}, func(o Object) bool {
+	return f.ListAfter(ctx, prefix, "", found)
+}
+
+// ListAfter is List for the keys that sort after a given one.
+func (f *Folder) ListAfter(ctx context.Context, prefix, after string, found func(key string, size int64)) error {
+	l := Listing{Prefix: f.prefix + prefix, Recursive: true}
+	if after != "" {
+		l.After = f.prefix + after
+	}
+	return f.bucket.List(ctx, l, func(o Object) bool {
 		if !strings.HasSuffix(o.Key, "/") { // some stores and tools list folders as objects
 			found(strings.TrimPrefix(o.Key, f.prefix), o.Size)
 		}
@@ -115,9 +122,7 @@ func (f *Folder) probe(ctx context.Context, c *connection) (verifies bool, err e
 
 // send sends a PUT with the MD5 digest, or if that is "" with the CRC. It returns the library's error.
 func (f *Folder) send(ctx context.Context, c *connection, key string, body io.Reader, size int64, crc32c uint32, digest string) error {
-	ctx, cancel := withTimeout(ctx, size)
-	defer cancel()
-	options := minio.PutObjectOptions{DisableContentSha256: true}
+	options := f.bucket.access.Encryption.putOptions()
 	if digest == "" {
 		options.UserMetadata = map[string]string{"X-Amz-Checksum-Crc32c": base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc32c))}
 	}

@@ -2,7 +2,6 @@ package objectstore
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -25,6 +24,7 @@ type Object struct {
 // Listing selects objects.
 type Listing struct {
 	Prefix    string
+	After     string // if set, only keys that sort after it
 	Recursive bool
 	PageSize  int // 0 leaves it to the store
 }
@@ -35,24 +35,16 @@ func (b *Bucket) List(ctx context.Context, l Listing, found func(Object) bool) e
 	if err != nil {
 		return err
 	}
-	listing, cancel := context.WithCancel(ctx)
-	defer cancel()
-	stalled := time.AfterFunc(2*requestTimeout, cancel)
-	defer stalled.Stop()
-	options := minio.ListObjectsOptions{Prefix: l.Prefix, Recursive: l.Recursive, MaxKeys: l.PageSize, FetchOwner: new(false)}
-	for o := range c.ListObjectsIter(listing, b.name, options) {
+	options := minio.ListObjectsOptions{Prefix: l.Prefix, StartAfter: l.After, Recursive: l.Recursive, MaxKeys: l.PageSize, FetchOwner: new(false)}
+	for o := range c.ListObjectsIter(ctx, b.name, options) {
 		if o.Err != nil {
 			return b.failure(ctx, c, o.Err, "s3:ListBucket")
 		}
-		stalled.Reset(2 * requestTimeout)
 		if !found(Object{Key: o.Key, Size: o.Size, ETag: o.ETag, Modified: o.LastModified}) {
 			return nil
 		}
 	}
-	if listing.Err() != nil { // the library then ends the listing as if it were complete
-		return b.failure(ctx, c, errors.New("the listing has stalled"), "")
-	}
-	return nil
+	return ctx.Err() // the library then ends the listing as if it were complete
 }
 
 // Get returns a whole object, which must have at most limit bytes. A missing one is fs.ErrNotExist.
@@ -61,9 +53,7 @@ func (b *Bucket) Get(ctx context.Context, key string, limit int64) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
-	request, cancel := withTimeout(ctx, limit)
-	defer cancel()
-	body, _, _, err := c.GetObject(request, b.name, key, minio.GetObjectOptions{})
+	body, _, _, err := c.GetObject(ctx, b.name, key, minio.GetObjectOptions{})
 	if err != nil {
 		return nil, b.failure(ctx, c, err, "s3:GetObject")
 	}
@@ -85,15 +75,13 @@ func (b *Bucket) ReadAt(ctx context.Context, key, etag string, p []byte, off int
 	if err != nil || len(p) == 0 {
 		return err
 	}
-	request, cancel := withTimeout(ctx, int64(len(p)))
-	defer cancel()
 	get := func(conditional bool) (io.ReadCloser, minio.ObjectInfo, http.Header, error) {
 		var options minio.GetObjectOptions
 		_ = options.SetRange(off, off+int64(len(p))-1) // p is not empty
 		if conditional {
 			_ = options.SetMatchETag(opaqueTag(etag))
 		}
-		return c.GetObject(request, b.name, key, options)
+		return c.GetObject(ctx, b.name, key, options)
 	}
 	body, info, header, err := get(etag != "" && !b.weak.Load())
 	if responseOf(err).StatusCode == http.StatusPreconditionFailed {

@@ -48,14 +48,12 @@ func (b *Bucket) create(ctx context.Context, c *connection, key string, file *sp
 	if err != nil {
 		return err
 	}
-	request, cancel := withTimeout(ctx, body.Size())
-	defer cancel()
-	options := minio.PutObjectOptions{DisableContentSha256: true}
+	options := b.access.Encryption.putOptions()
 	conditional := !b.unconditional.Load()
 	if conditional {
 		options.SetMatchETagExcept("*")
 	}
-	_, err = c.PutObject(request, b.name, key, body, body.Size(), digest, "", options)
+	_, err = c.PutObject(ctx, b.name, key, body, body.Size(), digest, "", options)
 	switch status := responseOf(err).StatusCode; {
 	case err == nil || status == http.StatusPreconditionFailed:
 		return nil
@@ -72,9 +70,7 @@ func (b *Bucket) Delete(ctx context.Context, key string) error {
 	if err != nil {
 		return err
 	}
-	request, cancel := withTimeout(ctx, 0)
-	defer cancel()
-	err = c.RemoveObject(request, b.name, key, minio.RemoveObjectOptions{})
+	err = c.RemoveObject(ctx, b.name, key, minio.RemoveObjectOptions{})
 	if err == nil || responseOf(err).Code == minio.NoSuchKey {
 		return nil
 	}

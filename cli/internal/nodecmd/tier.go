@@ -3,6 +3,7 @@ package nodecmd
 import (
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -20,6 +21,9 @@ const maxTierPathBytes = 512
 var tierWording = objectstore.Wording{
 	Credentials: "--tier-credentials ",
 	Region:      "AWS_REGION=",
+	Addressing:  "--tier-addressing ",
+	Encryption:  "--tier-encryption ",
+	KMSKey:      "--tier-kms-key ",
 	NoKeys:      "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or pass --tier-credentials role on AWS, or --tier-credentials none for a store without logins",
 	Untrusted:   "use the certificate's name in AWS_ENDPOINT_URL, and add its authority to the system's, or on Linux name it in SSL_CERT_FILE",
 	TooLarge:    "raise the store's limit on the size of an object to 256 MiB",
@@ -31,7 +35,8 @@ type TierFlags struct {
 	// Store is set before the command runs, and nil without --tier.
 	Store log.TierStore
 
-	location, credentials string
+	location, credentials, addressing string
+	encryption                        objectstore.Encryption
 }
 
 // AddForReading adds the flags to a command that opens a stopped node's directory.
@@ -43,6 +48,9 @@ func (f *TierFlags) add(c *cobra.Command, usage string) {
 	c.Flags().StringVar(&f.location, "tier", "", usage)
 	c.Flags().StringVar(&f.credentials, "tier-credentials", objectstore.FromKeys,
 		"for a --tier on S3: keys (from AWS_* variables or ~/.aws), role (of the instance, container or service account) or none")
+	c.Flags().StringVar(&f.addressing, "tier-addressing", "", "for a --tier on S3: virtual (the bucket is in the host name), path or auto")
+	c.Flags().StringVar(&f.encryption.Method, "tier-encryption", "", "for a --tier on S3: ask to encrypt new objects with AES256, aws:kms or aws:kms:dsse")
+	c.Flags().StringVar(&f.encryption.KMSKey, "tier-kms-key", "", "for a --tier on S3: the ARN of the KMS key for new objects")
 	term.CheckFirst(c, f.resolve)
 	term.OneOf(c, "tier-credentials", &f.credentials, objectstore.FromKeys, objectstore.FromRole, objectstore.Anonymous)
 }
@@ -51,9 +59,12 @@ func (f *TierFlags) add(c *cobra.Command, usage string) {
 func (f *TierFlags) resolve(c *cobra.Command) (err error) {
 	given := c.Flags().Changed
 	isURL := strings.Contains(f.location, "://") || strings.HasPrefix(f.location, "s3:")
+	for _, flag := range []string{"tier-credentials", "tier-addressing", "tier-encryption", "tier-kms-key"} {
+		if given(flag) && !isURL {
+			return term.Usagef("--%s needs --tier s3://BUCKET/PATH", flag)
+		}
+	}
 	switch {
-	case given("tier-credentials") && !isURL:
-		return term.Usagef("--tier-credentials needs --tier s3://BUCKET/PATH")
 	case given("tier-read-only") && !given("tier"):
 		return term.Usagef("--tier-read-only needs --tier")
 	case !given("tier"):
@@ -85,5 +96,14 @@ func (f *TierFlags) inBucket() (log.TierStore, error) {
 	if _, err := objectstore.ParseEndpoint(endpoint); err != nil {
 		return nil, term.Usagef("%s: the %v", variable, err)
 	}
-	return objectstore.NewFolder(bucket, path, objectstore.Access{Credentials: f.credentials, Wording: tierWording}), nil
+	if styles := objectstore.AddressingStyles; f.addressing != "" && !slices.Contains(styles, f.addressing) {
+		return nil, term.Usagef("--tier-addressing %q: use %s", f.addressing, strings.Join(styles, ", "))
+	}
+	if methods := objectstore.EncryptionMethods; f.encryption.Method != "" && !slices.Contains(methods, f.encryption.Method) {
+		return nil, term.Usagef("--tier-encryption %q: use %s", f.encryption.Method, strings.Join(methods, ", "))
+	}
+	if err := f.encryption.CheckKey(); err != nil {
+		return nil, term.Usagef("--tier-kms-key %v", err)
+	}
+	return objectstore.NewFolder(bucket, path, objectstore.Access{Credentials: f.credentials, Addressing: f.addressing, Encryption: f.encryption, Wording: tierWording}), nil
 }

@@ -2,6 +2,8 @@
 package s3conf
 
 import (
+	"slices"
+
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/netconf"
 	"github.com/millrace/millrace/internal/objectstore"
@@ -18,12 +20,23 @@ var Fields = []spec.Field{
 	{Name: "access_key", Type: spec.String, Secret: true, Doc: "the ID of a key"},
 	{Name: "secret_key", Type: spec.String, Secret: true, Doc: "its secret"},
 	{Name: "session_token", Type: spec.String, Secret: true, Doc: "the token of a temporary key"},
+	{Name: "addressing", Type: spec.Enum, Values: objectstore.AddressingStyles,
+		Doc: "`virtual` puts the bucket into the host name, and `path` into the path; defaults to `MILLRACE_S3_ADDRESSING`, or else to `auto`, which is `virtual` at Amazon, Google and Alibaba"},
 	netconf.TLSField,
 }
+
+// SinkFields is Fields for a connector that writes.
+var SinkFields = slices.Concat(Fields, []spec.Field{
+	{Name: "encryption", Type: spec.Enum, Values: objectstore.EncryptionMethods, Doc: "the server-side encryption to ask for; defaults to `aws:kms` with `kms_key`, or else to the bucket's own"},
+	{Name: "kms_key", Type: spec.String, Doc: "the ARN of the KMS key for new objects"},
+})
 
 var wording = objectstore.Wording{
 	Credentials: "credentials: ",
 	Region:      "region: ",
+	Addressing:  "addressing: ",
+	Encryption:  "encryption: ",
+	KMSKey:      "kms_key: ",
 	NoKeys:      "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or credentials: role on AWS, or credentials: none for a public bucket",
 	Untrusted:   netconf.UntrustedFix,
 	TooLarge:    "raise the store's limit, or lower roll.size and discard the rows that wait",
@@ -38,7 +51,7 @@ type Config struct {
 // Plan reads Fields. It opens no file.
 func Plan(cfg spec.Config) (_ Config, err error) {
 	text := func(name string) string { return cfg.Get(name).Text }
-	a := objectstore.Access{Endpoint: text("endpoint"), Region: text("region"), Credentials: text("credentials")}
+	a := objectstore.Access{Endpoint: text("endpoint"), Region: text("region"), Credentials: text("credentials"), Addressing: text("addressing")}
 	if _, err := objectstore.ParseEndpoint(a.Endpoint); err != nil {
 		return Config{}, spec.Errorf(cfg.Get("endpoint").Pos, "range", "%v", err)
 	}
@@ -47,6 +60,17 @@ func Plan(cfg spec.Config) (_ Config, err error) {
 	}
 	certificates, err := netconf.PlanTLS(cfg)
 	return Config{a, certificates}, err
+}
+
+// PlanSink is Plan for SinkFields.
+func PlanSink(cfg spec.Config) (Config, error) {
+	encryption := objectstore.Encryption{Method: cfg.Get("encryption").Text, KMSKey: cfg.Get("kms_key").Text}
+	if err := encryption.CheckKey(); err != nil {
+		return Config{}, spec.Errorf(cfg.Get("kms_key").Pos, "range", "kms_key %v", err)
+	}
+	c, err := Plan(cfg)
+	c.access.Encryption = encryption
+	return c, err
 }
 
 func planKeys(cfg spec.Config) (objectstore.Keys, error) {

@@ -51,6 +51,20 @@ func (g Grant) Region() string {
 	return cmp.Or(g.Config.text("s3.region"), g.Config.text("client.region"))
 }
 
+// Encryption returns the server-side encryption that the catalog asks for, if any.
+func (g Grant) Encryption() objectstore.Encryption {
+	key := g.Config.text("s3.sse.key")
+	switch strings.ToLower(g.Config.text("s3.sse.type")) {
+	case "s3":
+		return objectstore.Encryption{Method: objectstore.StoreKey}
+	case "kms":
+		return objectstore.Encryption{Method: objectstore.KMS, KMSKey: key}
+	case "dsse-kms":
+		return objectstore.Encryption{Method: objectstore.DualKMS, KMSKey: key}
+	}
+	return objectstore.Encryption{}
+}
+
 // Keys returns the vended keys, which are empty if there are none.
 func (g Grant) Keys() objectstore.Keys {
 	text := g.Config.text
