@@ -115,7 +115,8 @@ func (n *Node) open(ctx context.Context, nodeID int32) error {
 	n.replicas, err = replica.Open(ctx, replica.Options{
 		Disk: n.disk, Meta: n.meta, NodeID: n.opts.NodeID, Rack: n.opts.Cluster.Rack, SyncPolicy: string(n.opts.Sync), Logger: n.opts.Logger,
 		RetentionInterval: n.opts.RetentionInterval, Peers: n.peers, ClockTrusted: n.clockTrusted, MaxLag: n.opts.Cluster.maxLag,
-		ScrubRate: n.opts.scrubRate, ScrubInterval: n.opts.scrubInterval, Tier: n.opts.Tier, TierReadOnly: n.opts.TierReadOnly,
+		TierCacheBytes: n.opts.tierCacheBytes,
+		ScrubRate:      n.opts.scrubRate, ScrubInterval: n.opts.scrubInterval, Tier: n.opts.Tier, TierReadOnly: n.opts.TierReadOnly,
 	})
 	if err != nil {
 		return fmt.Errorf("open partitions: %w", err)

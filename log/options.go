@@ -135,6 +135,8 @@ type Options struct {
 	// scrubRate and scrubInterval are those of replica.Options. Set changes them.
 	scrubRate     int64
 	scrubInterval time.Duration
+	// tierCacheBytes is likewise.
+	tierCacheBytes int
 	// groups is the base that Groups and OffsetsRetention override. Tests set it.
 	groups group.Config
 	// authTimeout is server.Limits.AuthTimeout. Tests set it.

@@ -116,6 +116,7 @@ var settings = withShareSettings([]Setting{
 		o.OffsetsRetention = time.Duration(n) * time.Minute
 		return err
 	}},
+	{"remote.log.cache.bytes", "67108864", "memory for records that are read from the tier", intSetting(8<<20, func(o *Options) *int { return &o.tierCacheBytes })},
 	{"replica.lag.time.max.ms", "10000", "how long a follower may be behind and stay in the ISR", durationSetting(100, func(o *Options) *time.Duration { return &o.Cluster.maxLag })},
 	{"transaction.max.timeout.ms", "900000", "the longest timeout that a transactional producer may ask for", durationSetting(1, func(o *Options) *time.Duration { return &o.Transactions.MaxTimeout })},
 	{"transactional.id.expiration.ms", "604800000", "how long an unused transactional id is kept", durationSetting(1, func(o *Options) *time.Duration { return &o.Transactions.Expiry })},

@@ -49,6 +49,7 @@ var others = map[string]string{
 	"log.cleaner.dedupe.buffer.size":             "2097152",
 	"default.replication.factor":                 "2",
 	"log.scrub.bytes.per.second":                 "1000",
+	"remote.log.cache.bytes":                     "16777216",
 	"log.scrub.interval.ms":                      "5000",
 	"replica.lag.time.max.ms":                    "20000",
 	"log.retention.check.interval.ms":            "3000",

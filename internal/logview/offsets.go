@@ -108,7 +108,10 @@ type listedOffset struct {
 // before it, so the client reads on in the partitions whose leaders have answered, if the user may read.
 func (v *View) findTime(ctx context.Context, partitions []client.TopicPartition, ms int64, level client.Isolation) map[client.TopicPartition]listedOffset {
 	timed := v.listOffsets(ctx, partitions, ms, level)
-	answered := slices.DeleteFunc(slices.Clone(partitions), func(tp client.TopicPartition) bool { return timed[tp].err != nil || timed[tp].offset < 0 })
+	answered := slices.DeleteFunc(slices.Clone(partitions), func(tp client.TopicPartition) bool {
+		searching := timed[tp].err == kerr.RequestTimedOut // in a slow tier; the client asks until that is done
+		return !searching && (timed[tp].err != nil || timed[tp].offset < 0)
+	})
 	found, err := client.New(client.FailUnreadable(v.cluster), client.Options{}).FindTime(ctx, ms, answered...)
 	if refused, ok := errors.AsType[*client.BrokerError](err); ok && refused.Code == kerr.TopicAuthorizationFailed.Code {
 		return timed
@@ -155,7 +158,7 @@ func (v *View) listOffsets(ctx context.Context, partitions []client.TopicPartiti
 		if o, ok := found[tp]; !ok {
 			leader, err := v.leader(tp)
 			found[tp] = listedOffset{err: cmp.Or(err, v.silent[leader], errDeleted)}
-		} else if o.err != nil {
+		} else if o.err != nil && (o.err != kerr.RequestTimedOut || timestamp < 0) {
 			v.note("the offsets of some partitions are missing (%v)", o.err)
 		}
 	}

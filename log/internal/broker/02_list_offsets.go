@@ -29,7 +29,7 @@ func init() {
 			{11, "the earliest offset that is not tiered yet (KIP-1023)"},
 		},
 		deviations: []string{
-			"An offset that is only in the tier comes without its leader epoch (-1). A search there that takes more than 8 s fails with KAFKA_STORAGE_ERROR, whatever the request's timeout.",
+			"An offset that is only in the tier comes without its leader epoch (-1). A search there that takes more than 8 s gets REQUEST_TIMED_OUT, whatever the request's timeout, and a retry continues it. If the store has stalled, it gets KAFKA_STORAGE_ERROR.",
 		},
 	}, listOffsets)
 }

@@ -76,6 +76,7 @@ func (b *Broker) brokerConfigs() []configEntry {
 		entries = append(entries, staticConfig("replica.lag.time.max.ms", meta.ConfigLong, milliseconds(o.Replicas.MaxLag()), "10000", "how long a follower may be behind and stay in the ISR"))
 		rate, interval := o.Replicas.Scrubbing()
 		entries = append(entries,
+			staticConfig("remote.log.cache.bytes", meta.ConfigInt, strconv.Itoa(o.Replicas.TierCacheBytes()), "67108864", "memory for records that are read from the tier"),
 			staticConfig("log.scrub.bytes.per.second", meta.ConfigLong, strconv.FormatInt(rate, 10), number(replica.DefaultScrubRate), "how fast the node reads its partitions in search of damage"),
 			staticConfig("log.scrub.interval.ms", meta.ConfigLong, milliseconds(interval), milliseconds(replica.DefaultScrubInterval), "how often that search begins"))
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replication"
 	"github.com/millrace/millrace/log/internal/storage"
+	"github.com/millrace/millrace/log/internal/tier"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -45,6 +46,7 @@ var codes = []struct {
 	kind error
 	code *kerr.Error
 }{
+	{tier.ErrSlow, kerr.RequestTimedOut},
 	{storage.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
 	{storage.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch},
 	{storage.ErrInvalidTxnState, kerr.InvalidTxnState},

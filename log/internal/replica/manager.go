@@ -58,6 +58,8 @@ type Options struct {
 	// DefaultScrubRate and DefaultScrubInterval. A negative rate turns it off.
 	ScrubRate     int64
 	ScrubInterval time.Duration
+	// TierCacheBytes is the memory for records from the tier; 0 means tier.DefaultCacheBytes.
+	TierCacheBytes int
 	// Logger reports opened, deleted, quarantined and damaged partitions; nil is slog.Default.
 	Logger *slog.Logger
 }

@@ -25,7 +25,7 @@ const (
 func newTier(m *Manager) *tier.Tier {
 	return tier.New(tier.Options{
 		Store: m.o.Tier, ReadOnly: m.o.TierReadOnly, NodeID: m.o.NodeID, Image: m.o.Meta.Image, Ask: m.askAndSync, Uploaders: m.uploaders,
-		Cluster: backupCluster{m}, ScrubInterval: m.o.ScrubInterval,
+		Cluster: backupCluster{m}, ScrubInterval: m.o.ScrubInterval, CacheBytes: m.TierCacheBytes(),
 		Alone: m.o.Peers == nil, Broker: m.Broker, CatchUp: m.catchUp,
 		Controls: func() bool { return m.o.Peers == nil || m.o.Meta.Quorum().LeaderNode == m.o.NodeID },
 		Interval: m.o.RetentionInterval, RetentionTime: m.retentionTime, CatchUpRate: m.rate(meta.LeaderThrottle), Logger: m.o.Logger,
@@ -66,6 +66,9 @@ func (r *local) uploader() *tier.Uploader {
 	}
 	return r.leader.uploader.Load()
 }
+
+// TierCacheBytes returns the memory for records from the tier.
+func (m *Manager) TierCacheBytes() int { return cmp.Or(m.o.TierCacheBytes, tier.DefaultCacheBytes) }
 
 // TierStats returns the node's use of the tier.
 func (m *Manager) TierStats() tier.Stats { return m.tier.Stats() }

@@ -51,7 +51,7 @@ func (v *View) fetchTiered(p *tier.Partition, q fetch) (FetchResult, error) {
 		case q.offset >= end || q.maxBytes <= 0 && !q.atLeastOne:
 			return r, nil
 		}
-		b, err := p.Read(q.offset, q.maxBytes, end)
+		b, err := p.Read(q.offset, q.last, q.maxBytes, end)
 		switch loading, ok := errors.AsType[tier.Loading](err); {
 		case ok:
 			r.Loading = loading.Done
@@ -62,7 +62,6 @@ func (v *View) fetchTiered(p *tier.Partition, q fetch) (FetchResult, error) {
 		case len(b.Bytes) == 0 && b.Next > q.offset:
 			q.offset = b.Next
 		default:
-			b.CutAfter(q.last)
 			b.Close(r.take(&b, q))
 			return r, nil
 		}

@@ -92,13 +92,13 @@ type backupNode struct {
 	overran atomic.Int64
 
 	mu       sync.Mutex
-	number   int64                          // of the latest backup
-	uploaded map[meta.PartitionRef]progress // for that one, so that a repeated attempt continues
+	number   int64                            // of the latest backup
+	uploaded map[meta.PartitionRef]grownChain // for that one, so that a repeated attempt continues
 }
 
-// progress is a chain, and that of the last backup from which it has grown. After a claim
+// grownChain is a chain, and that of the last backup from which it has grown. After a claim
 // the store may no longer have it.
-type progress struct {
+type grownChain struct {
 	base, chain BackupChain
 	claimed     int64
 }
@@ -303,9 +303,9 @@ func (n *backupNode) keep(w *chainWriter, req BackupRequest) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.number != req.Number || n.uploaded == nil {
-		n.number, n.uploaded = req.Number, map[meta.PartitionRef]progress{}
+		n.number, n.uploaded = req.Number, map[meta.PartitionRef]grownChain{}
 	}
-	n.uploaded[w.Partition] = progress{req.Chains[w.Partition], w.chain, req.Claimed}
+	n.uploaded[w.Partition] = grownChain{req.Chains[w.Partition], w.chain, req.Claimed}
 }
 
 // inParallel calls do with 0 to count-1 on that many goroutines. It begins no call after the first

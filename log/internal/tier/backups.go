@@ -197,8 +197,8 @@ func (f folder) readFrom(ctx context.Context, o Object, offset int64, each func(
 	if err != nil {
 		return fmt.Errorf("read %s: %w", f.store.name(f.key(o)), err)
 	}
-	for i := x.find(offset); i < len(x.blocks); i++ {
-		batches, err := f.readBlock(ctx, o, x, i)
+	for i := x.find(offset); i < len(x.blocks); i = x.span(i, loadBytes) {
+		batches, err := f.readBlocks(ctx, o, x, i, x.span(i, loadBytes))
 		if err != nil {
 			return fmt.Errorf("read %s: %w", f.store.name(f.key(o)), err)
 		}

@@ -13,10 +13,13 @@ import (
 const (
 	// maxLoads is how many loads of one cache run at once.
 	maxLoads = 16
-	// firstUseTime is how long an entry waits for a reader that has asked for it, and nextUseTime
-	// for one that has read a part of it.
-	firstUseTime = 5 * time.Second
-	nextUseTime  = 500 * time.Millisecond
+	// keepTime is how long an entry waits for its reader.
+	keepTime = 5 * time.Second
+	// holdTime is how long a reader that takes an entry in pieces can make others wait for its memory.
+	holdTime = 15 * time.Second
+	// graceTime is how long a load waits before it evicts what is unread. The fetch that has asked for it
+	// may be about to read that.
+	graceTime = 100 * time.Millisecond
 	// retryTime is how long a failed load is remembered.
 	retryTime = time.Second
 	// idleTime is how long an entry stays while no other needs its memory.
@@ -31,7 +34,7 @@ const (
 // never make progress. So:
 //
 //  1. Loads start in the order in which they were first asked for, once their memory is free.
-//  2. An entry stays until it has been read to its end, or its reader has stayed away.
+//  2. An entry stays until it has been read to its end, or its reader has stayed away. The former go first.
 //  3. Reading ahead uses only memory that nobody waits for, and leaves a quarter for new readers.
 type cache struct {
 	budget int
@@ -54,6 +57,7 @@ type part struct {
 // load describes how to get an entry.
 type load struct {
 	part
+	more  int // how many of the following parts it has too
 	bytes int // an estimate
 	// run returns the value and its size. A []byte goes back to the pool when it is evicted.
 	run func(context.Context) (value any, bytes int, err error)
@@ -63,6 +67,7 @@ type entry struct {
 	load
 	done   context.Context // ends with the load, or when that is given up
 	finish context.CancelFunc
+	asked  time.Time
 	ahead  bool // it was loaded before anyone asked for it
 
 	// Guarded by cache.mu.
@@ -72,6 +77,8 @@ type entry struct {
 	err     error
 	retryAt time.Time // set when err is first returned
 	readers int
+	spent   bool      // it has been read to its end
+	usedAt  time.Time // when a piece was first taken
 	keep    time.Time // it is not dropped before
 }
 
@@ -103,7 +110,7 @@ func (c *cache) acquire(l load) (*entry, error) {
 		e = c.enqueue(l, false)
 	}
 	if !e.loaded {
-		e.keep = now.Add(firstUseTime)
+		e.keep = now.Add(keepTime)
 		return nil, Loading{e.done}
 	}
 	e.readers++
@@ -111,15 +118,46 @@ func (c *cache) acquire(l load) (*entry, error) {
 	return e, nil
 }
 
-// release ends a use of an entry, and keeps the entry for at least that long.
-func (c *cache) release(e *entry, keep time.Duration) {
+// use is how much of an entry a reader has taken.
+type use uint8
+
+const (
+	tookNothing use = iota
+	tookPiece
+	tookRest
+)
+
+// release ends a use of an entry.
+func (c *cache) release(e *entry, u use) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	now := time.Now()
 	e.readers--
-	e.keep = time.Now().Add(keep)
-	if keep == 0 && c.queued.Len() > 0 {
+	e.spent = u == tookRest
+	if u == tookPiece && e.usedAt.IsZero() {
+		e.usedAt = now
+	}
+	e.keep = now
+	if u == tookNothing || u == tookPiece && now.Sub(e.usedAt) < holdTime-keepTime {
+		e.keep = now.Add(keepTime)
+	}
+	if e.spent && c.queued.Len() > 0 {
 		c.work.Notify()
 	}
+}
+
+// extent reports whether a part has an entry, and returns the number after that entry's last part. Without an
+// entry it returns the next number that has one, but at most limit.
+func (c *cache) extent(p part, limit int) (end int, cached bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.entries[p]; e != nil {
+		return e.n + e.more + 1, true
+	}
+	for p.n < limit && c.entries[p] == nil {
+		p.n++
+	}
+	return p.n, false
 }
 
 // prefetch starts a load that a reader will soon ask for. It reports false if there is no room.
@@ -136,36 +174,54 @@ func (c *cache) prefetch(l load) bool {
 	for at := c.queued.Front(); at != nil; at = at.Next() {
 		claimed += at.Value.(*entry).bytes
 	}
-	if !c.makeRoom(claimed, time.Now()) {
+	if !c.makeRoom(claimed, time.Now(), false) {
 		return false
 	}
 	c.enqueue(l, true)
 	return true
 }
 
-// enqueue requires mu, as do makeRoom and evict.
+// enqueue requires mu, as do the methods down to evict.
 func (c *cache) enqueue(l load, ahead bool) *entry {
-	e := &entry{load: l, ahead: ahead, keep: time.Now().Add(firstUseTime)}
+	e := &entry{load: l, ahead: ahead, asked: time.Now(), keep: time.Now().Add(keepTime)}
 	e.done, e.finish = context.WithCancel(context.Background())
-	c.entries[l.part], e.place = e, c.queued.PushBack(e)
+	e.place = c.queued.PushBack(e)
+	for p := l.part; p.n <= l.n+l.more; p.n++ {
+		c.entries[p] = e
+	}
 	c.work.Notify()
 	return e
 }
 
-// makeRoom evicts entries that nobody has wanted since a time, and reports whether bytes then fit.
-func (c *cache) makeRoom(bytes int, since time.Time) bool {
+// makeRoom evicts entries, and reports whether bytes then fit. Only an urgent load takes the place of
+// what a slow reader has asked for.
+func (c *cache) makeRoom(bytes int, now time.Time, urgent bool) bool {
+	return c.evictUntil(bytes, func(e *entry) bool { return e.spent }) ||
+		c.evictUntil(bytes, func(e *entry) bool { return (urgent || e.ahead) && !e.keep.After(now) })
+}
+
+// evictUntil evicts dispensable entries until bytes fit, and reports whether they do.
+func (c *cache) evictUntil(bytes int, dispensable func(*entry) bool) bool {
 	for at := c.started.Front(); at != nil && c.bytes+bytes > c.budget; {
 		e := at.Value.(*entry)
 		at = at.Next()
-		if e.loaded && e.readers == 0 && !e.keep.After(since) {
+		if e.loaded && e.readers == 0 && dispensable(e) {
 			c.evict(e)
 		}
 	}
 	return c.bytes+bytes <= c.budget
 }
 
+func (c *cache) forget(e *entry) {
+	for p := e.part; p.n <= e.n+e.more; p.n++ {
+		if c.entries[p] == e { // the loads of two readers can overlap
+			delete(c.entries, p)
+		}
+	}
+}
+
 func (c *cache) evict(e *entry) {
-	delete(c.entries, e.part)
+	c.forget(e)
 	c.started.Remove(e.place)
 	c.bytes -= e.bytes
 	if b, ok := e.value.([]byte); ok {
@@ -185,14 +241,14 @@ func (c *cache) run(ctx context.Context) {
 			loading.Go(func() { c.fill(ctx, e) })
 			continue
 		} else if blocked {
-			retry = time.After(nextUseTime / 5)
+			retry = time.After(graceTime)
 		}
 		select {
 		case <-c.work:
 		case <-retry:
 		case now := <-idle.C:
 			c.mu.Lock()
-			c.makeRoom(c.budget, now.Add(-idleTime))
+			c.evictUntil(c.budget, func(e *entry) bool { return now.Sub(e.keep) >= idleTime })
 			c.mu.Unlock()
 		case <-ctx.Done():
 			return
@@ -207,7 +263,7 @@ func (c *cache) next() (e *entry, blocked bool) {
 	for now := time.Now(); c.queued.Len() > 0 && c.loads < maxLoads; {
 		e = c.queued.Front().Value.(*entry)
 		abandoned := e.keep.Before(now)
-		if !abandoned && !c.makeRoom(min(e.bytes, c.budget), now) {
+		if !abandoned && !c.makeRoom(min(e.bytes, c.budget), now, now.Sub(e.asked) >= graceTime) {
 			return nil, true
 		}
 		c.queued.Remove(e.place)
@@ -217,7 +273,7 @@ func (c *cache) next() (e *entry, blocked bool) {
 			c.loads++
 			return e, false
 		}
-		delete(c.entries, e.part)
+		c.forget(e)
 		e.finish() // a reader that still waits asks again
 	}
 	return nil, false
@@ -231,7 +287,7 @@ func (c *cache) fill(ctx context.Context, e *entry) {
 	e.value = value
 	e.bytes = bytes + entryBytes
 	e.err = err
-	e.keep = time.Now().Add(firstUseTime)
+	e.keep = time.Now().Add(keepTime)
 	e.run = nil // it refers to an index or a chain
 	c.mu.Unlock()
 	e.finish()

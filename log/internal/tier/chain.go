@@ -85,6 +85,18 @@ func lastBelow(listed []Object, committed map[uint64]bool, to int64) (last Objec
 	return last
 }
 
+// extended returns the chain of the later state s for readers, given the objects from c's end on. It returns
+// nil unless those continue c without a gap.
+func (c *Chain) extended(s *meta.TierState, listed []Object) *Chain {
+	rest := *s
+	rest.Start = c.State.End
+	tail := NewChain(&rest, listed)
+	if _, broken := tail.firstMissing(rest.Start); broken || len(tail.Links) == 0 || tail.Links[0].Previous != c.State.Last {
+		return nil
+	}
+	return &Chain{State: s, Links: slices.Concat(c.From(s.Start), tail.From(s.Start))}
+}
+
 // From returns the links that end above offset.
 func (c *Chain) From(offset int64) []Link {
 	return c.Links[sort.Search(len(c.Links), func(i int) bool { return c.Links[i].To > offset }):]

@@ -197,7 +197,7 @@ func (f folder) headerAt(ctx context.Context, c *Chain, offset int64) ([]byte, e
 	x, err := f.readIndex(ctx, o)
 	var batches []byte
 	if err == nil && x.find(offset) < len(x.blocks) {
-		batches, err = f.readBlock(ctx, o, x, x.find(offset))
+		batches, err = f.readBlocks(ctx, o, x, x.find(offset), x.find(offset)+1)
 		defer buffers.Put(batches, false)
 	}
 	if err != nil {

@@ -25,12 +25,13 @@ type expiry struct {
 	p      *Partition
 	leader Leader
 
-	ranAt    time.Time
-	chain    *Chain    // retention needs only the oldest objects, so this may be old
-	deleted  int64     // the last doomed start whose time had come
-	doomed   int64     // a committed start
-	doomedAt time.Time // when it was seen
-	garbage  []Object  // those at or below deleted that are still there
+	ranAt      time.Time
+	scrubbedAt time.Time
+	chain      *Chain    // retention needs only the oldest objects, so this may be old
+	deleted    int64     // the last doomed start whose time had come
+	doomed     int64     // a committed start
+	doomedAt   time.Time // when it was seen
+	garbage    []Object  // those at or below deleted that are still there
 }
 
 func (e *expiry) due(now time.Time) bool {
@@ -40,6 +41,7 @@ func (e *expiry) due(now time.Time) bool {
 func (e *expiry) run(ctx context.Context, limits storage.Retention, log *storage.Log) error {
 	t, s := e.p.t, e.p.State()
 	e.ranAt = time.Now()
+	e.p.retryFailures()
 	if e.doomed == e.deleted {
 		e.doomed, e.doomedAt = s.Start, e.ranAt
 	}
@@ -79,7 +81,13 @@ func (e *expiry) exhausted(s *meta.TierState) bool {
 }
 
 func (e *expiry) outdated(s *meta.TierState) bool {
-	return e.chain == nil || e.exhausted(s) || e.fault(s) != nil
+	return e.chain == nil || e.exhausted(s) || e.fault(s) != nil || e.scrubDue()
+}
+
+// scrubDue reports whether it is time to look for objects that a rule of the store has expired or archived.
+func (e *expiry) scrubDue() bool {
+	interval := e.p.t.o.ScrubInterval
+	return interval > 0 && time.Since(e.scrubbedAt) >= interval
 }
 
 // list renews the chain. If deleting, the doomed objects become garbage, orphans included.
@@ -87,6 +95,12 @@ func (e *expiry) list(ctx context.Context, deleting bool) error {
 	chain, objects, err := e.p.list(ctx)
 	if err != nil {
 		return err
+	}
+	if e.scrubDue() {
+		e.scrubbedAt = time.Now()
+		if e.chain != nil { // not for thousands of partitions at a fail-over
+			e.p.probe(chain.State.Start) // archived objects are still listed, and the oldest goes first
+		}
 	}
 	e.chain = chain
 	if e.p.t.forked(chain) {

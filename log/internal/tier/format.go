@@ -23,9 +23,14 @@ import (
 //	length     uint32, of that frame
 const (
 	kindIndex = "TIER"
-	// blockBytes bounds a block, unless it is a single batch. It is what one request reads.
-	blockBytes = 4 << 20
-	// tailBytes is the first guess at an index's size, enough for 200 aborted transactions.
+	// blockBytes bounds a new block, unless it is a single batch. It is the least that a request can read
+	// and verify. Earlier releases wrote blocks of loadBytes.
+	blockBytes = 256 << 10
+	// loadBytes bounds the blocks that one request reads, unless it is a single one.
+	loadBytes = 4 << 20
+	// blockEntryBytes is the size of a block's entry in the index.
+	blockEntryBytes = 28
+	// tailBytes is the first guess at an index's size without those, enough for 200 aborted transactions.
 	tailBytes = 8 << 10
 	// maxPartBytes bounds the memory that a damaged length can claim.
 	maxPartBytes = 256 << 20
@@ -58,11 +63,25 @@ func (x *index) before(i int) block {
 	return x.blocks[i-1]
 }
 
-func (x *index) size(i int) int { return int(x.blocks[i].end - x.before(i).end) }
+// size returns the bytes of the blocks from i to below j.
+func (x *index) size(i, j int) int { return int(x.before(j).end - x.before(i).end) }
 
-// matches reports whether batches are those of block i.
+// span returns the end of the blocks from i on that fit into maxBytes. It takes at least one.
+func (x *index) span(i, maxBytes int) int {
+	return i + max(1, sort.Search(len(x.blocks)-i, func(n int) bool { return x.size(i, i+n+1) > maxBytes }))
+}
+
+// matches reports whether batches are whole, and those of block i.
 func (x *index) matches(i int, batches []byte) bool {
-	return len(batches) == x.size(i) && crc32.Update(x.before(i).crc, segment.Castagnoli, batches) == x.blocks[i].crc
+	next := int64(-1)
+	for rest := batches; len(rest) > 0; {
+		h, err := record.ParseHeader(rest)
+		if err != nil || h.Size() > len(rest) {
+			return false
+		}
+		next, rest = h.LastOffset()+1, rest[h.Size():]
+	}
+	return next == x.blocks[i].next && crc32.Update(x.before(i).crc, segment.Castagnoli, batches) == x.blocks[i].crc
 }
 
 // find returns the first block that ends above offset, or the number of blocks.
@@ -93,7 +112,7 @@ func (x *index) encode() []byte {
 func decodeIndex(payload []byte, o Object) (*index, error) {
 	d := segment.Decoder{Rest: payload}
 	x := &index{id: uint64(d.Int64()), producersBytes: int64(d.Uint32()), topic: string(d.Take(d.Count(1)))}
-	x.blocks = make([]block, d.Count(28))
+	x.blocks = make([]block, d.Count(blockEntryBytes))
 	last := block{next: o.From}
 	for i := range x.blocks {
 		k := block{d.Int64(), d.Int64(), d.Int64(), d.Uint32()}
@@ -123,7 +142,7 @@ func (f folder) readIndex(ctx context.Context, o Object) (*index, error) {
 	if o.Size < segment.FrameHeaderSize {
 		return nil, fmt.Errorf("%w: it has only %d bytes", segment.ErrDamaged, o.Size)
 	}
-	tail := make([]byte, min(o.Size, tailBytes))
+	tail := make([]byte, min(o.Size, tailBytes+2*o.Size/blockBytes*blockEntryBytes)) // blocks are half full at worst
 	if err := f.store.readAt(ctx, f.key(o), tail, o.Size-int64(len(tail))); err != nil {
 		return nil, err
 	}
@@ -144,22 +163,16 @@ func (f folder) readIndex(ctx context.Context, o Object) (*index, error) {
 	return decodeIndex(payload, o)
 }
 
-// readBlock returns whole batches in a pooled buffer.
-func (f folder) readBlock(ctx context.Context, o Object, x *index, i int) ([]byte, error) {
-	batches, at := buffers.Get(x.size(i)), x.before(i).end
-	if err := f.store.readAt(ctx, f.key(o), batches, at); err != nil {
+// readBlocks returns the batches of the blocks from i to below j in a pooled buffer.
+func (f folder) readBlocks(ctx context.Context, o Object, x *index, i, j int) ([]byte, error) {
+	batches := buffers.Get(x.size(i, j))
+	if err := f.store.readAt(ctx, f.key(o), batches, x.before(i).end); err != nil {
 		return nil, err
 	}
-	next, rest := int64(-1), batches
-	for len(rest) > 0 {
-		h, err := record.ParseHeader(rest)
-		if err != nil || h.Size() > len(rest) {
-			break
+	for k := i; k < j; k++ {
+		if !x.matches(k, batches[x.size(i, k):x.size(i, k+1)]) {
+			return nil, fmt.Errorf("%w: wrong checksum of the block at byte %d", segment.ErrDamaged, x.before(k).end)
 		}
-		next, rest = h.LastOffset()+1, rest[h.Size():]
-	}
-	if len(rest) > 0 || next != x.blocks[i].next || !x.matches(i, batches) {
-		return nil, fmt.Errorf("%w: wrong checksum of the block at byte %d", segment.ErrDamaged, at)
 	}
 	return batches, nil
 }

@@ -49,10 +49,22 @@ func (f folder) key(o Object) string { return f.prefix + o.name() }
 
 // list returns all objects. It leaves out those with other names, which are therefore never deleted.
 func (f folder) list(ctx context.Context) (objects []Object, err error) {
-	err = f.store.list(ctx, f.prefix, func(key string, size int64) {
-		if o, ok := parseObject(strings.TrimPrefix(key, f.prefix), size); ok {
-			objects = append(objects, o)
-		}
+	err = f.store.list(ctx, f.prefix, f.collect(&objects))
+	return objects, err
+}
+
+// listFrom is list for the objects that begin at or above an offset.
+func (f folder) listFrom(ctx context.Context, store tailLister, offset int64) (objects []Object, err error) {
+	err = f.store.do(ctx, 0, func(ctx context.Context) error {
+		return store.ListAfter(ctx, f.prefix, fmt.Sprintf("%s%020d", f.prefix, offset), f.collect(&objects))
 	})
 	return objects, err
+}
+
+func (f folder) collect(objects *[]Object) func(key string, size int64) {
+	return func(key string, size int64) {
+		if o, ok := parseObject(strings.TrimPrefix(key, f.prefix), size); ok {
+			*objects = append(*objects, o)
+		}
+	}
 }

@@ -2,7 +2,6 @@ package tier
 
 import (
 	"context"
-	"fmt"
 	"io/fs"
 	"math/rand/v2"
 	"sync/atomic"
@@ -11,12 +10,8 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-const (
-	// relistTime is how long a listing that lacks an object is believed.
-	relistTime = 2 * time.Second
-	// lossTime is how long health checks show a loss after a reader has last met it.
-	lossTime = 10 * time.Minute
-)
+// relistTime is how long a listing that lacks an object is believed.
+const relistTime = 2 * time.Second
 
 // Partition is one replica's view of one generation of a partition's objects. It is safe for
 // concurrent use.
@@ -29,19 +24,13 @@ type Partition struct {
 	state    atomic.Pointer[meta.TierState]
 	listing  atomic.Pointer[listing]
 	listings atomic.Int64
-	loss     atomic.Pointer[loss]
+	searched atomic.Pointer[search] // the last one
+	pace     pace
+	failures failures
 }
 
 type listing struct {
 	*Chain
-	at time.Time
-}
-
-// loss is a missing or damaged part of an object.
-type loss struct {
-	error
-	part
-	to int64
 	at time.Time
 }
 
@@ -61,14 +50,6 @@ func (t *Tier) Partition(was *Partition, topic string, s *meta.TierState) *Parti
 
 // State returns the newest state that the replica knows.
 func (p *Partition) State() *meta.TierState { return p.state.Load() }
-
-// Fault returns the missing or damaged object that a reader has lately met, or nil.
-func (p *Partition) Fault() error {
-	if l := p.loss.Load(); l != nil && l.to > p.State().Start && time.Since(l.at) < lossTime {
-		return l.error
-	}
-	return nil
-}
 
 // Producers returns the producer state at the end of the tier, or nil if the tier is empty. It is also nil
 // after an adoption: another owner's state would fence this cluster's producers, or take their batches for duplicates.
@@ -105,13 +86,36 @@ func (p *Partition) list(ctx context.Context) (*Chain, []Object, error) {
 			return nil, nil, err
 		}
 	}
-	p.listing.Store(&listing{chain, time.Now()})
-	p.listings.Add(1)
+	p.keep(&listing{chain, time.Now()})
 	return chain, objects, nil
 }
 
+func (p *Partition) keep(l *listing) {
+	p.listing.Store(l)
+	p.listings.Add(1)
+	p.failures.end(listingPart, 0)
+}
+
+// relist renews the listing l, which may be nil, for a reader of offset. If that lies beyond l, it tries to
+// list only the newer objects.
+func (p *Partition) relist(ctx context.Context, l *listing, offset int64) error {
+	if store, ok := p.t.o.Store.(tailLister); ok && l != nil && offset >= l.State.End {
+		s := p.State() // first, so that the listing has its objects
+		objects, err := p.folder.listFrom(ctx, store, l.State.End)
+		if err == errSilent {
+			return err
+		}
+		if chain := l.extended(s, objects); err == nil && chain != nil {
+			p.keep(&listing{chain, l.at})
+			return nil
+		}
+	}
+	_, _, err := p.list(ctx)
+	return err
+}
+
 // links returns the known chain from the object that has offset, which is below the end of the tier.
-// Like index and block, it does not wait but returns Loading.
+// Like index, it does not wait but returns Loading.
 func (p *Partition) links(offset int64) ([]Link, error) {
 	for {
 		n, l := p.listings.Load(), p.listing.Load()
@@ -120,25 +124,23 @@ func (p *Partition) links(offset int64) ([]Link, error) {
 		}
 		if l != nil && offset < l.State.End {
 			links := l.From(offset)
-			lost := p.loss.Load()
 			// A restored object may have another size than the damaged one.
-			suspect := links[0].Missing || lost != nil && lost.owner == links[0].ID && lost.at.After(l.at)
+			suspect := links[0].Missing || p.failures.lostSince(links[0].ID, l.at)
 			switch {
 			case suspect && time.Since(l.at) > relistTime:
 			case links[0].Missing:
-				return nil, p.observe(links[0], indexPart, fs.ErrNotExist)
+				return nil, p.fail(links[0], indexPart, offset, fs.ErrNotExist)
 			default:
 				return links, nil
 			}
 		}
-		e, err := p.t.indexes.acquire(load{part{p.id, int(n)}, 0, func(ctx context.Context) (any, int, error) {
-			_, _, err := p.list(ctx)
-			return nil, 0, p.warn(err)
+		e, err := p.t.indexes.acquire(load{part{p.id, int(n)}, 0, 0, func(ctx context.Context) (any, int, error) {
+			return nil, 0, p.observeListing(offset, p.relist(ctx, l, offset))
 		}})
 		if err != nil {
 			return nil, err
 		}
-		p.t.indexes.release(e, 0)
+		p.t.indexes.release(e, tookRest)
 	}
 }
 
@@ -146,9 +148,9 @@ func (p *Partition) links(offset int64) ([]Link, error) {
 const indexPart = -1
 
 func (p *Partition) index(l Link) (*index, error) {
-	e, err := p.t.indexes.acquire(load{part{l.ID, indexPart}, tailBytes, func(ctx context.Context) (any, int, error) {
+	e, err := p.t.indexes.acquire(load{part{l.ID, indexPart}, 0, tailBytes, func(ctx context.Context) (any, int, error) {
 		x, err := p.folder.readIndex(ctx, l.Object)
-		if err = p.observeRead(ctx, l, indexPart, err); err != nil {
+		if err = p.observe(ctx, l, indexPart, 0, l.From, err); err != nil {
 			return nil, 0, err
 		}
 		return x, 32 * (len(x.blocks) + len(x.aborted)), nil
@@ -156,48 +158,14 @@ func (p *Partition) index(l Link) (*index, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer p.t.indexes.release(e, nextUseTime)
+	defer p.t.indexes.release(e, tookPiece)
 	return e.value.(*index), nil
 }
 
-func (p *Partition) block(l Link, x *index, i int) load {
-	return load{part{l.ID, i}, x.size(i), func(ctx context.Context) (any, int, error) {
-		batches, err := p.folder.readBlock(ctx, l.Object, x, i)
-		return batches, cap(batches), p.observeRead(ctx, l, i, err)
+// blocks returns the load of the blocks from i to below j.
+func (p *Partition) blocks(l Link, x *index, i, j int) load {
+	return load{part{l.ID, i}, j - i - 1, x.size(i, j), func(ctx context.Context) (any, int, error) {
+		batches, err := p.folder.readBlocks(ctx, l.Object, x, i, j)
+		return batches, cap(batches), p.observe(ctx, l, i, j-i-1, max(l.From, x.before(i).next), err)
 	}}
-}
-
-// observeRead is observe for a request, whose failure is the object's only in the right store.
-func (p *Partition) observeRead(ctx context.Context, l Link, n int, err error) error {
-	if isLoss(err) {
-		if err := p.t.store.findMarker(ctx, p.t.o.Image()); err != nil {
-			return p.warn(err)
-		}
-	}
-	return p.observe(l, n, err)
-}
-
-// observe notes the outcome of reading part n of an object, and returns the error for the reader.
-func (p *Partition) observe(l Link, n int, err error) error {
-	if isLoss(err) {
-		err = p.lost(l, err)
-		p.loss.Store(&loss{err, part{l.ID, n}, l.To, time.Now()})
-	} else if old := p.loss.Load(); err == nil && old != nil && old.part == (part{l.ID, n}) {
-		p.loss.CompareAndSwap(old, nil)
-	}
-	return p.warn(err)
-}
-
-// warn logs a reader's error, since a Fetch response has no text: at most one a minute on the node.
-func (p *Partition) warn(err error) error {
-	now, last := time.Now().Unix(), p.t.readWarnedAt.Load()
-	if err != nil && err != context.Canceled && now-last >= 60 && p.t.readWarnedAt.CompareAndSwap(last, now) {
-		p.t.o.Logger.Error("cannot read from the tier", "topic", p.topic, "partition", p.State().Index, "error", err)
-	}
-	return err
-}
-
-func (p *Partition) lost(l Link, cause error) error {
-	what, remedy := p.folder.describeLoss(p.topic, p.State().Index, l, cause)
-	return fmt.Errorf("%s: %s", what, remedy)
 }

@@ -4,15 +4,13 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/record"
 )
 
-// readAhead is how many blocks are loaded ahead of a scan. With a store that answers after 30 ms,
-// each adds about 100 MB/s.
-const readAhead = 8
+// ErrSlow means that a search has run out of time while the store works. The next one continues it.
+var ErrSlow = errors.New("the search in the tier has not finished yet")
 
 // ErrDeleted means that the log start has passed the offset of a read.
 var ErrDeleted = errors.New("the offset was deleted meanwhile")
@@ -26,14 +24,14 @@ type Batches struct {
 
 	from  int64
 	index *index
-	cache *cache
-	block *entry
-	last  bool // Bytes reaches the end of the block
+	p     *Partition
+	entry *entry
+	use   use // of the entry, if the reader takes Bytes
 }
 
-// Read returns about maxBytes of batches below upTo from one block, starting with the one that has
-// offset, whatever its size. The offset must be Tiered. Read never waits, but returns Loading.
-func (p *Partition) Read(offset int64, maxBytes int, upTo int64) (Batches, error) {
+// Read returns about maxBytes of batches below upTo: from the one that has offset, whatever its size, at most
+// to the one that has last. The offset must be Tiered. Read never waits, but returns Loading.
+func (p *Partition) Read(offset, last int64, maxBytes int, upTo int64) (Batches, error) {
 	links, err := p.links(offset)
 	if err != nil {
 		return Batches{}, err
@@ -46,21 +44,18 @@ func (p *Partition) Read(offset int64, maxBytes int, upTo int64) (Batches, error
 	if i == len(x.blocks) {
 		return Batches{Next: links[0].To}, nil
 	}
-	e, err := p.t.blocks.acquire(p.block(links[0], x, i))
+	last = max(last, offset)
+	wanted := min(x.span(i, min(maxBytes, loadBytes)), x.find(last)+1)
+	e, all, err := p.acquire(links[0], x, i, wanted)
 	if err != nil {
 		return Batches{}, err
 	}
-	if e.ahead {
-		p.prefetch(links, i+1, readAhead)
-	} else { // not yet known to be a scan
-		p.prefetch(links, i+1, 1)
-	}
-	b := Batches{Next: offset, from: offset, index: x, cache: p.t.blocks, block: e}
-	all := e.value.([]byte)
+	p.readAhead(links, e.n+e.more+1, x.size(i, wanted))
+	b := Batches{Next: offset, from: offset, index: x, p: p, entry: e, use: tookPiece}
 	start := 0
 	end := 0
-	for end < len(all) {
-		h, _ := record.ParseHeader(all[end:]) // readBlock has checked it
+	for end < len(all) && b.Next <= last {
+		h, _ := record.ParseHeader(all[end:]) // readBlocks has checked it
 		if h.LastOffset() < offset {
 			start += h.Size()
 		} else if h.LastOffset() >= upTo || end > start && end-start+h.Size() > maxBytes {
@@ -68,20 +63,22 @@ func (p *Partition) Read(offset int64, maxBytes int, upTo int64) (Batches, error
 		}
 		end, b.Next = end+h.Size(), max(offset, h.LastOffset()+1)
 	}
-	b.Bytes, b.last = all[start:end], end == len(all)
+	b.Bytes = all[start:end]
+	if end == len(all) && b.Next-1 <= last {
+		b.use = tookRest
+	}
 	return b, nil
 }
 
-// CutAfter drops the batches after the first that reaches offset.
-func (b *Batches) CutAfter(offset int64) {
-	for size := 0; offset < b.Next && size < len(b.Bytes); {
-		h, _ := record.ParseHeader(b.Bytes[size:]) // readBlock has checked it
-		if size += h.Size(); h.LastOffset() >= offset && size < len(b.Bytes) {
-			b.Bytes = b.Bytes[:size]
-			b.Next = h.LastOffset() + 1
-			b.last = false
-		}
+// acquire returns the entry that has block i, and its batches from there on. If there is none, it starts to
+// load the blocks below j.
+func (p *Partition) acquire(l Link, x *index, i, j int) (*entry, []byte, error) {
+	end, _ := p.t.blocks.extent(part{l.ID, i}, j)
+	e, err := p.t.blocks.acquire(p.blocks(l, x, i, min(end, j)))
+	if err != nil {
+		return nil, nil, err
 	}
+	return e, e.value.([]byte)[x.size(e.n, i):], nil
 }
 
 // Aborted returns the aborted transactions that overlap the batches, by first offset.
@@ -91,40 +88,29 @@ func (b *Batches) Aborted() []storage.AbortedTxn {
 
 // Close ends the use of Bytes. taken is false if the reader will ask for the same batches again.
 func (b *Batches) Close(taken bool) {
-	var keep time.Duration
 	switch {
-	case b.block == nil:
-		return
-	case !taken:
-		keep = firstUseTime
-	case !b.last:
-		keep = nextUseTime
+	case b.entry == nil:
+	case taken:
+		b.p.pace.add(len(b.Bytes), b.Next)
+		b.p.t.blocks.release(b.entry, b.use)
+	default:
+		b.p.t.blocks.release(b.entry, tookNothing)
 	}
-	b.cache.release(b.block, keep)
 }
 
-// prefetch starts to load n blocks, from block i of the first link on.
-func (p *Partition) prefetch(links []Link, i, n int) {
-	for _, l := range links {
-		if n <= 0 || l.Missing {
-			return
-		}
-		x, err := p.index(l)
-		if err != nil { // its blocks follow with a later read
-			n -= 1 + int(l.Size/blockBytes)
-		}
-		for ; err == nil && n > 0 && i < len(x.blocks); i, n = i+1, n-1 {
-			if !p.t.blocks.prefetch(p.block(l, x, i)) {
-				return
-			}
-		}
-		i = 0
-	}
+// search is the result of a Search.
+type search struct {
+	timestampMs int64
+	at          storage.TimestampOffset
 }
 
 // Search returns the first record below upTo with a timestamp of at least timestampMs. upTo must not
 // be above the end of the tier. It waits for the store, and reads only blocks that reach that time.
 func (p *Partition) Search(ctx context.Context, timestampMs, upTo int64) (at storage.TimestampOffset, ok bool, err error) {
+	// A client may repeat its request for all partitions until the slowest has answered.
+	if s := p.searched.Load(); s != nil && s.timestampMs == timestampMs && s.at.Offset >= p.State().Start {
+		return s.at, s.at.Offset < upTo, nil
+	}
 	for {
 		s := p.State()
 		if at.Offset = max(at.Offset, s.Start); at.Offset >= upTo || timestampMs > s.MaxMs {
@@ -133,13 +119,17 @@ func (p *Partition) Search(ctx context.Context, timestampMs, upTo int64) (at sto
 		switch ok, err = p.searchOn(&at, timestampMs, upTo); err := err.(type) {
 		case nil:
 			if ok {
+				p.searched.Store(&search{timestampMs, at})
 				return at, at.Offset < upTo, nil
 			}
 		case Loading:
 			select {
 			case <-err.Done.Done():
 			case <-ctx.Done():
-				return at, false, errSilent
+				if p.t.store.stalled() {
+					return at, false, errSilent
+				}
+				return at, false, ErrSlow
 			}
 		default:
 			if err != ErrDeleted {
@@ -170,13 +160,13 @@ func (p *Partition) searchOn(at *storage.TimestampOffset, timestampMs, upTo int6
 		at.Offset = l.To
 		return false, nil
 	}
-	e, err := p.t.blocks.acquire(p.block(l, x, i))
+	e, batches, err := p.acquire(l, x, i, i+1)
 	if err != nil {
 		return false, err
 	}
-	defer p.t.blocks.release(e, 0)
-	for rest := e.value.([]byte); len(rest) > 0; {
-		h, _ := record.ParseHeader(rest) // readBlock has checked it
+	defer p.t.blocks.release(e, tookRest)
+	for rest := batches[:x.size(i, i+1)]; len(rest) > 0; {
+		h, _ := record.ParseHeader(rest) // readBlocks has checked it
 		if h.MaxTimestamp >= timestampMs && h.LastOffset() >= at.Offset {
 			err = record.Each(rest[:h.Size()], func(r *record.Record) bool {
 				if found = r.Timestamp >= timestampMs && r.Offset >= at.Offset; found {

@@ -6,12 +6,17 @@ import (
 	"io"
 	"sync/atomic"
 	"time"
+
+	"github.com/millrace/millrace/internal/progress"
 )
 
-// A request may take requestTimeout, and a second more for every slowestRate bytes.
 const (
+	// A request fails after requestTimeout without progress. It gets a second more for every unseenRate
+	// bytes, since a store may buffer or sync them, and a program's own Store reports nothing.
 	requestTimeout = 15 * time.Second
-	slowestRate    = 256 << 10
+	unseenRate     = 256 << 10
+	// stallTime is how long all requests must stand still before a search blames the store.
+	stallTime = 6 * time.Second
 )
 
 var (
@@ -35,26 +40,45 @@ type Store interface {
 	String() string
 }
 
-// meteredStore gives each request to a Store a deadline, and counts it.
+// tailLister is a Store that can leave the keys up to a given one out of a listing.
+type tailLister interface {
+	ListAfter(ctx context.Context, prefix, after string, found func(key string, size int64)) error
+}
+
+// meteredStore counts the requests to a Store, and ends those that make no progress.
 type meteredStore struct {
 	store                                 Store // may be nil
 	uploaded, downloaded, deleted, failed atomic.Int64
+	running                               atomic.Int64
+	movedAt                               atomic.Int64 // Unix nanoseconds of any request's last progress
 
 	// permit, unless it is nil, must allow each write and deletion.
 	permit func(ctx context.Context, deletion bool) error
 }
 
-// do runs a request that moves that many bytes. The request may extend its deadline.
-func (s *meteredStore) do(ctx context.Context, bytes int64, request func(ctx context.Context, deadline *time.Timer) error) error {
+// stalled reports whether requests are running, and none has advanced lately.
+func (s *meteredStore) stalled() bool {
+	return s.running.Load() > 0 && time.Since(time.Unix(0, s.movedAt.Load())) > stallTime
+}
+
+func (s *meteredStore) moved() { s.movedAt.Store(time.Now().UnixNano()) }
+
+// do runs a request that moves that many bytes.
+func (s *meteredStore) do(ctx context.Context, bytes int64, request func(context.Context) error) error {
 	if s.store == nil {
 		return errNoStore
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
+	if s.running.Add(1) == 1 {
+		s.moved()
+	}
+	defer s.running.Add(-1)
+	ctx, cancel := context.WithCancelCause(progress.Notify(ctx, s.moved))
 	defer cancel(nil)
-	deadline := time.AfterFunc(requestTimeout+time.Duration(bytes/slowestRate)*time.Second, func() { cancel(errSilent) })
-	defer deadline.Stop()
-	err := request(ctx, deadline)
+	ctx, stop := progress.Watch(ctx, requestTimeout+time.Duration(bytes/unseenRate)*time.Second, func() { cancel(errSilent) })
+	defer stop()
+	err := request(ctx)
 	if err == nil {
+		progress.Report(ctx)
 		return nil
 	}
 	s.failed.Add(1)
@@ -68,19 +92,21 @@ func (s *meteredStore) put(ctx context.Context, key string, size int64, crc32c u
 	if err := s.allow(ctx, false); err != nil {
 		return err
 	}
-	err := s.do(ctx, size, func(ctx context.Context, _ *time.Timer) error { return s.store.Put(ctx, key, size, crc32c, open) })
+	err := s.do(ctx, size, func(ctx context.Context) error {
+		return s.store.Put(ctx, key, size, crc32c, func() io.Reader { return progress.Reader(ctx, open()) })
+	})
 	return count(&s.uploaded, size, err)
 }
 
 func (s *meteredStore) readAt(ctx context.Context, key string, p []byte, off int64) error {
-	err := s.do(ctx, int64(len(p)), func(ctx context.Context, _ *time.Timer) error { return s.store.ReadAt(ctx, key, p, off) })
+	err := s.do(ctx, int64(len(p)), func(ctx context.Context) error { return s.store.ReadAt(ctx, key, p, off) })
 	return count(&s.downloaded, int64(len(p)), err)
 }
 
 func (s *meteredStore) list(ctx context.Context, prefix string, found func(key string, size int64)) error {
-	return s.do(ctx, 0, func(ctx context.Context, deadline *time.Timer) error {
+	return s.do(ctx, 0, func(ctx context.Context) error {
 		return s.store.List(ctx, prefix, func(key string, size int64) {
-			deadline.Reset(requestTimeout)
+			progress.Report(ctx)
 			found(key, size)
 		})
 	})
@@ -90,7 +116,7 @@ func (s *meteredStore) delete(ctx context.Context, key string) error {
 	if err := s.allow(ctx, true); err != nil {
 		return err
 	}
-	err := s.do(ctx, 0, func(ctx context.Context, _ *time.Timer) error { return s.store.Delete(ctx, key) })
+	err := s.do(ctx, 0, func(ctx context.Context) error { return s.store.Delete(ctx, key) })
 	return count(&s.deleted, 1, err)
 }
 

@@ -35,10 +35,8 @@ import (
 )
 
 const (
-	// blockCacheBytes holds sixteen full blocks.
-	blockCacheBytes = 64 << 20
-	// indexCacheBytes holds the indexes of some thousand objects.
-	indexCacheBytes = 8 << 20
+	// DefaultCacheBytes holds the largest response that Kafka's clients ask for by default.
+	DefaultCacheBytes = 64 << 20
 	// uploaders is how many partitions upload or delete at once.
 	uploaders = 4
 )
@@ -70,6 +68,8 @@ type Options struct {
 	Interval time.Duration
 	// ScrubInterval is how often a leader compares its chain with a listing.
 	ScrubInterval time.Duration
+	// CacheBytes is the memory for records from the store. Indexes get a quarter of that on top.
+	CacheBytes int
 	// RetentionTime returns the time by which records expire.
 	RetentionTime func() time.Time
 	// CatchUpRate returns the bytes per second for records that predate their leadership.
@@ -106,7 +106,7 @@ type Tier struct {
 
 // New returns a Tier, which works once Run is called.
 func New(o Options) *Tier {
-	t := &Tier{o: o, store: &meteredStore{store: o.Store}, blocks: newCache(blockCacheBytes), indexes: newCache(indexCacheBytes), again: wait.NewSignal()}
+	t := &Tier{o: o, store: &meteredStore{store: o.Store}, blocks: newCache(o.CacheBytes), indexes: newCache(o.CacheBytes / 4), again: wait.NewSignal()}
 	t.backupNode, t.backupHold = &backupNode{t: t}, &backupHold{t: t, reading: wait.NewLock()}
 	t.markers = &meteredStore{store: o.Store}
 	t.store.permit = t.permit

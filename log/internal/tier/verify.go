@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/log/internal/storage"
 )
 
-// Verify reads every object of the tiered topics in im, and adds to r those that are missing, damaged
-// or off their chain. It changes nothing, and fails if the store does not answer or is the wrong one.
+// Verify reads every object of the tiered topics in im, and adds to r those that are missing, damaged,
+// unreadable or off their chain. It changes nothing, and fails if the store does not answer or is the wrong one.
 func Verify(ctx context.Context, store Store, im *meta.Image, r *storage.VerifyReport) error {
 	if im.Tier() == nil {
 		return errors.New("this cluster has never had a tier: leave out --tier")
@@ -25,7 +25,7 @@ func Verify(ctx context.Context, store Store, im *meta.Image, r *storage.VerifyR
 	for t := range im.Topics() {
 		for _, p := range t.Partitions {
 			if s := t.Tier(p.Index); s != nil {
-				if err := newFolder(metered, im.ClusterID(), s).verify(ctx, t.Name, s, im.Tier().Claimed > 0, r); err != nil {
+				if err := newFolder(metered, im.ClusterID(), s).verify(ctx, im, t.Name, s, r); err != nil {
 					return fmt.Errorf("%s/%d: %w", t.Name, p.Index, err)
 				}
 			}
@@ -34,7 +34,8 @@ func Verify(ctx context.Context, store Store, im *meta.Image, r *storage.VerifyR
 	return nil
 }
 
-func (f folder) verify(ctx context.Context, topic string, s *meta.TierState, claimed bool, r *storage.VerifyReport) error {
+func (f folder) verify(ctx context.Context, im *meta.Image, topic string, s *meta.TierState, r *storage.VerifyReport) error {
+	claimed := im.Tier().Claimed > 0
 	add := func(kind, key, what, remedy string) {
 		r.Add(storage.Finding{Kind: kind, Partition: storage.TopicPartition{TopicID: s.Topic, Partition: s.Index}.String(), File: f.store.name(key), What: what, Do: remedy})
 	}
@@ -44,12 +45,18 @@ func (f folder) verify(ctx context.Context, topic string, s *meta.TierState, cla
 	}
 	chain := NewChain(s, objects)
 	for _, l := range chain.Links {
-		if err := f.verifyObject(ctx, l); isLoss(err) {
-			what, remedy := f.describeLoss(topic, s.Index, l, err)
-			add(storage.Damaged, f.prefix, what, remedy)
-		} else if err != nil {
-			return err
+		err := f.verifyObject(ctx, l)
+		if err == nil {
+			continue
 		}
+		what, remedy := f.describeLoss(topic, s.Index, l, err)
+		if !isLoss(err) {
+			if err := f.store.findMarker(ctx, im); err != nil { // the whole store has failed
+				return err
+			}
+			remedy = "make it readable, and verify again"
+		}
+		add(storage.Damaged, f.prefix, what, remedy)
 	}
 	// This metadata is old if other nodes have run since, and then later objects prove nothing.
 	later := map[uint64]bool{s.Last: true}
@@ -81,8 +88,8 @@ func (f folder) verifyObject(ctx context.Context, l Link) error {
 	if err != nil {
 		return err
 	}
-	for i := range x.blocks {
-		batches, err := f.readBlock(ctx, l.Object, x, i)
+	for i := 0; i < len(x.blocks); i = x.span(i, loadBytes) {
+		batches, err := f.readBlocks(ctx, l.Object, x, i, x.span(i, loadBytes))
 		if err != nil {
 			return err
 		}
