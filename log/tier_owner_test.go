@@ -181,6 +181,32 @@ func TestTierAdoptsNothingOverOtherRecords(t *testing.T) {
 	}
 }
 
+// The marker of a transaction that times out on the restored server would take an uploaded record's offset.
+func TestTierAdoptsPastAnOpenTransaction(t *testing.T) {
+	onTierNode(t, tiering, func(n *tierNode) {
+		begin := kmsg.NewPtrInitProducerIDRequest()
+		begin.TransactionalID, begin.TransactionTimeoutMillis = new("t"), 20_000
+		n.pass(1)
+		id := n.request(2, begin).(*kmsg.InitProducerIDResponse).ProducerID
+		n.request(3, &kmsg.AddPartitionsToTxnRequest{TransactionalID: "t", ProducerID: id,
+			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "a", Partitions: []int32{0}}}})
+		n.append(producerBatch(id, 0, true))
+		snapshot := n.disk.KillClone()
+		n.request(3, &kmsg.EndTxnRequest{TransactionalID: "t", ProducerID: id, Commit: true})
+		n.pass(1)
+		n.upload(2)
+
+		n.disk = snapshot
+		n.restart()
+		n.pass(60)
+		n.mentions(n.claim(true), "offsets 0 to 3 are adopted")
+		n.pass(30)
+		n.equal("the next transaction's error", n.request(2, begin).(*kmsg.InitProducerIDResponse).ErrorCode, 0)
+		n.upload(1)
+		n.reads(0, []int64{0, 2, 3, 5}, nil)
+	})
+}
+
 func TestTierAdoptsBeyondExpiredObjects(t *testing.T) {
 	onTierNode(t, tiering, func(n *tierNode) {
 		n.upload(4)
