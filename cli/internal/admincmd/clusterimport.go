@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/importer"
 	"github.com/millrace/millrace/cli/internal/profile"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/onengine/launch"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
@@ -102,7 +103,7 @@ func (f *importCommand) check() error {
 }
 
 func (f *importCommand) run(ctx context.Context, c *cobra.Command, target *client.Connection) error {
-	if _, err := clusterctl.New(target).Prepare(ctx); err != nil { // other brokers would ignore the offsets
+	if err := checkImportTarget(ctx, clusterctl.New(target)); err != nil {
 		return fmt.Errorf("the target: %w", err)
 	}
 	o := importer.Options{Topics: f.topics, Notify: func(text string) { f.term.Warn("notice", text) }}
@@ -131,6 +132,19 @@ func (f *importCommand) run(ctx context.Context, c *cobra.Command, target *clien
 		return term.PrintList(c.OutOrStdout(), f.output, im.Progress(), importRows(im.Progress(), nil, 0))
 	}
 	return f.copy(ctx, c, im)
+}
+
+// checkImportTarget refuses brokers that would ignore the offsets of an import.
+func checkImportTarget(ctx context.Context, ctl *clusterctl.Client) error {
+	const level = 4
+	if _, err := ctl.Prepare(ctx); err != nil {
+		return err
+	}
+	features, err := describeFeatures(ctx, ctl)
+	if err == nil && !slices.ContainsFunc(features, func(f featureInfo) bool { return f.Name == launch.VersionFeature && f.Finalized >= level }) {
+		return fmt.Errorf(`an import needs a higher feature level: upgrade every node, and run "millrace cluster finalize %d"`, level)
+	}
+	return err
 }
 
 func (f *importCommand) copy(ctx context.Context, c *cobra.Command, im *importer.Importer) error {
