@@ -70,10 +70,16 @@ func (h *history) write(t *testing.T) {
 		}
 		return nil
 	})
+	h.writeRows(t)
+	h.awaitEviction(t)
+}
+
+func (h *history) writeRows(t *testing.T, opts ...kgo.Opt) {
 	for id := range historyRows {
 		h.records = append(h.records, &kgo.Record{Topic: "history", Timestamp: timeOfRow(id), Value: fmt.Appendf(nil, `{"id":%d}`, id)})
 	}
-	ctx, aborting, committing := t.Context(), h.client(t, kgo.TransactionalID("aborting")), h.client(t, kgo.TransactionalID("committing"))
+	ctx := t.Context()
+	aborting, committing := h.client(t, append(opts, kgo.TransactionalID("aborting"))...), h.client(t, append(opts, kgo.TransactionalID("committing"))...)
 	for records := range slices.Chunk(h.records, historyRows/2) {
 		err := errors.Join(aborting.BeginTransaction(), committing.BeginTransaction())
 		for runs := range slices.Chunk(records, 20) {
@@ -83,7 +89,6 @@ func (h *history) write(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	h.awaitEviction(t)
 }
 
 func (h *history) awaitEviction(t *testing.T) {
