@@ -19,6 +19,7 @@ const (
 	duckdb   = "duckdb"
 	dbsp     = "dbsp"
 	kafka    = "kafka"
+	mirror   = "mirror"
 
 	tpchgen = "tpchgen" // only writes input
 
@@ -44,6 +45,7 @@ var titles = map[string]string{
 	duckdb:   "DuckDB 2.0",
 	dbsp:     "DBSP 0.349",
 	kafka:    "Apache Kafka 4.4",
+	mirror:   "MirrorMaker 2 (4.1)",
 	tpchgen:  "The generator of TPC-H",
 
 	otherRevision: "the other revision",
@@ -83,6 +85,7 @@ var kits = map[string]kit{
 	flink:   javaKit("flink", "Flink.java"),
 	streams: javaKit("kafka", "Broker.java", "Streams.java"),
 	kafka:   javaKit("kafka", "Broker.java", "Streams.java"),
+	mirror:  javaKit("mirror", "Mirror.java"),
 	duckdb: {"duckdb", []string{"duck.py"}, []string{"python3"}, [][]string{
 		{"python3", "-m", "pip", "install", "--quiet", "--target", ".", "duckdb==" + duckdbVersion, "duckdb-cli==" + duckdbVersion},
 	}},

@@ -116,6 +116,8 @@ func (l *lab) instance(side, name string) (p *process, cold bool, err error) {
 			"--add-opens=java.base/java.lang=ALL-UNNAMED", "--add-opens=java.base/java.util=ALL-UNNAMED", "Flink")
 	case streams:
 		cmd = l.java(side, heapGiB, "-XX:+UseParallelGC", "Streams")
+	case mirror:
+		cmd = l.java(side, 1, "-XX:+UseParallelGC", "Mirror")
 	case duckdb:
 		cmd = exec.Command("python3", filepath.Join(l.kits[side], "duck.py"))
 	}

@@ -64,6 +64,7 @@ var sections = []struct {
 	{tpchPart, "TPC-H", []string{duckdb}},
 	{stepsPart, "Changing tables", []string{dbsp}},
 	{logPart, "The log", []string{kafka}},
+	{importPart, "Moving in", []string{mirror}},
 }
 
 func newReport(o options) *report {

@@ -111,6 +111,7 @@ func allWorks() (works []work) {
 	for _, n := range []int{1, 100} { // last, when the other works have warmed Apache Kafka up
 		works = append(works, work{part: logPart, name: fmt.Sprint("log", n), sides: []string{millrace, kafka}, event: bids, measure: measureLog(n)})
 	}
+	works = append(works, work{part: importPart, name: "import", sides: []string{millrace, mirror}, event: bids, measure: measureImport})
 	return append(works, work{part: logPart, name: "share", sides: []string{millrace, kafka}, event: bids, measure: measureShare})
 }
 
@@ -128,7 +129,7 @@ func selected(o options) (works []work) {
 	for _, w := range allWorks() {
 		w.sides = slices.DeleteFunc(slices.Clone(w.sides), func(side string) bool { return !o.sides.has(side) })
 		w.checkpoint = o.checkpoint
-		unasked := len(o.parts) == 0 && (w.part == processorsPart || w.part == stepsPart || w.part == statePart && len(o.works) == 0)
+		unasked := len(o.parts) == 0 && (w.part == processorsPart || w.part == stepsPart || w.part == importPart || w.part == statePart && len(o.works) == 0)
 		switch {
 		case unasked || !o.parts.has(w.part) || !o.works.has(w.name) || len(w.sides) == 0:
 			continue
