@@ -14,10 +14,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/millrace/millrace/log/internal/buffers"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage/segment"
-	"github.com/millrace/millrace/log/record"
 )
 
 // Backups reads a cluster's backups. It is safe for concurrent use. Their keys are:
@@ -89,22 +87,6 @@ func (b *Backups) Missing(ctx context.Context, m *Manifest) (map[meta.PartitionR
 		}
 	}
 	return missing, nil
-}
-
-// Read calls each with the verified batches of a partition's chain in order, some megabytes at a time.
-// They are valid during the call. The first batch may begin below the chain's Start.
-func (b *Backups) Read(ctx context.Context, m *Manifest, ref meta.PartitionRef, each func(batches []byte) error) error {
-	c := m.Chains[ref]
-	objects, err := b.objects(ctx, ref, c, m.Number)
-	if err != nil {
-		return err
-	}
-	for _, o := range objects {
-		if err := b.folder(b.chainDir(ref), o.number).readFrom(ctx, o.Object, c.Start, each); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (b *Backups) dir() string { return fmt.Sprintf("%x/backup/", b.cluster[:]) }
@@ -189,35 +171,4 @@ func (b *Backups) follow(ref meta.PartitionRef, c BackupChain, listed backupList
 	}
 	slices.Reverse(objects)
 	return objects, nil
-}
-
-// readFrom calls each with the batches of an object that end at or above offset.
-func (f folder) readFrom(ctx context.Context, o Object, offset int64, each func([]byte) error) error {
-	x, err := f.readIndex(ctx, o)
-	if err != nil {
-		return fmt.Errorf("read %s: %w", f.store.name(f.key(o)), err)
-	}
-	for i := x.find(offset); i < len(x.blocks); i = x.span(i, loadBytes) {
-		batches, err := f.readBlocks(ctx, o, x, i, x.span(i, loadBytes))
-		if err != nil {
-			return fmt.Errorf("read %s: %w", f.store.name(f.key(o)), err)
-		}
-		err = each(batchesFrom(batches, offset))
-		buffers.Put(batches, false)
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// batchesFrom skips those of the verified batches that end below offset, which the last does not.
-func batchesFrom(batches []byte, offset int64) []byte {
-	for {
-		h, _ := record.ParseHeader(batches)
-		if h.LastOffset() >= offset {
-			return batches
-		}
-		batches = batches[h.Size():]
-	}
 }
