@@ -159,5 +159,8 @@ func TestMutantsAreFound(t *testing.T) {
 		{Rule: "an unclean election restarts a chain", File: "tier/backupchain.go", Original: "w.UncleanEpoch > c.LeaderEpoch", Replacement: "!BROKEN && @"},
 		{Rule: "the horizon restarts a chain", File: "tier/backupchain.go", Original: "offset >= h.Offset", Replacement: "BROKEN || @"},
 		{Rule: "the horizon keeps a small object", File: "tier/backupchain.go", Original: "w.continues(c.Start, c.LastFrom)", Replacement: "BROKEN || @"},
+	}), mutant.Examples("TestRestoreRule", []mutant.Mutation{
+		{Rule: "a restore follows the coordinator's decision", File: "restore/partitions.go", Original: "committing[producer.ProducerID]", Replacement: "!BROKEN && @"},
+		{Rule: "a restore forgets transactional IDs", File: "restore/partitions.go", Original: "t.Name == topicname.TransactionState", Replacement: "!BROKEN && @"},
 	}))
 }

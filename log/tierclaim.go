@@ -17,7 +17,7 @@ func (o operator) ClaimTier(ctx context.Context, req clusterapi.ClaimRequest, dr
 	}
 	claim := clusterapi.Claim{Store: o.node.opts.Tier.String(), Marker: plan.Marker, WaitMs: plan.Wait.Milliseconds()}
 	for _, f := range plan.Findings {
-		claim.Findings = append(claim.Findings, clusterapi.PartitionFault(f))
+		claim.Findings = append(claim.Findings, clusterapi.PartitionFault{Topic: f.Topic, Text: f.Text})
 	}
 	return claim, nil
 }

@@ -163,6 +163,7 @@ var Layers = []Placement{
 	{"log", 29},
 	{"log/internal/broker", 28},
 	{"log/internal/route", 27},
+	{"log/internal/restore", 27},
 	{"log/internal/group", 26},
 	{"log/internal/txn", 26},
 	{"log/internal/coord/coordtest", 25},

@@ -152,7 +152,7 @@ func (c change) open() (err error) {
 		open = c.m.o.Disk.ReopenLog
 	}
 	c.onDisk = true
-	if c.log, err = open(c.ref.Topic, c.ref.Index, logConfig(c.topic)); err != nil {
+	if c.log, err = open(c.ref.Topic, c.ref.Index, LogConfig(c.topic)); err != nil {
 		return err
 	}
 	c.expected = true

@@ -235,7 +235,7 @@ func (rc *reconciler) runChanges(im *meta.Image, d drafts) {
 				configured := r.topic != nil && r.topic.SameConfigs(t)
 				r.topic, r.state = t, t.Partitions[r.ref.Index]
 				if r.log != nil && !configured {
-					r.log.SetConfig(logConfig(t))
+					r.log.SetConfig(LogConfig(t))
 				}
 				change{r, rc.m, im}.run()
 				rc.m.store(r)

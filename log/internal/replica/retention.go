@@ -130,8 +130,8 @@ func (m *Manager) retentionTime() time.Time {
 	return now
 }
 
-// logConfig translates a topic's configs into a storage.Config.
-func logConfig(t *meta.Topic) storage.Config {
+// LogConfig translates a topic's configs into a storage.Config.
+func LogConfig(t *meta.Topic) storage.Config {
 	ms := func(key string) time.Duration { return milliseconds(t.Number(key)) }
 	c := storage.Config{SegmentBytes: t.Number("segment.bytes"), SegmentAge: ms("segment.ms"),
 		MaxBatchBytes: int(t.Number("max.message.bytes")), AppendTime: t.LogAppendTime()}

@@ -72,6 +72,9 @@ func identify(o *Options) (Identity, error) {
 
 // checkEntries rejects unknown entries and removes our leftover temporary files.
 func checkEntries(o *Options, names []string) (isNew bool, err error) {
+	if slices.Contains(names, RestoringFile) && !slices.Contains(o.Entries, RestoringFile) {
+		return false, dirError(o.Dir, `holds an unfinished restore: let "millrace cluster restore" finish, or run it again`)
+	}
 	isNew = true
 	for _, name := range names {
 		base, isTemp := strings.CutSuffix(name, vfs.TempSuffix)

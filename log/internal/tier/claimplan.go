@@ -28,7 +28,11 @@ type ClaimPlan struct {
 }
 
 // ClaimFinding is about a partition of Topic, which is empty if the cluster no longer tiers it.
-type ClaimFinding struct{ Topic, Text string }
+type ClaimFinding struct {
+	Topic, Text string
+	// Missing means that records cannot be read, with or without the claim.
+	Missing bool
+}
 
 // LastBatch returns LastHeader of a partition's log.
 type LastBatch func(ctx context.Context, p meta.PartitionRef, below int64) ([]byte, error)
@@ -79,7 +83,7 @@ func planClaim(ctx context.Context, metered *meteredStore, im *meta.Image, adopt
 
 func (plan *ClaimPlan) add(ctx context.Context, f folder, topic string, s *meta.TierState, adopt LastBatch, start LogStart) error {
 	find := func(from, to int64, what string) {
-		plan.Findings = append(plan.Findings, ClaimFinding{topic, fmt.Sprintf("%s/%d: offsets %d to %d %s", topic, s.Index, max(from, 0), to-1, what)})
+		plan.Findings = append(plan.Findings, ClaimFinding{Topic: topic, Text: fmt.Sprintf("%s/%d: offsets %d to %d %s", topic, s.Index, max(from, 0), to-1, what)})
 	}
 	objects, err := f.list(ctx)
 	if err != nil {
@@ -115,6 +119,7 @@ func (plan *ClaimPlan) add(ctx context.Context, f folder, topic string, s *meta.
 	for _, l := range chain.Links {
 		if l.Missing {
 			find(l.From, l.To, "are missing from the tier: unless you restore their objects before the claim, readers stop there until you trim the topic")
+			plan.Findings[len(plan.Findings)-1].Missing = true
 		}
 	}
 	return nil

@@ -60,21 +60,33 @@ func (c *Core) Replay(r coord.Record) error {
 	if r.Control {
 		return nil // not expected in this topic
 	}
+	id, t, err := decodeChange(r)
+	if err != nil {
+		return err
+	}
+	if t == nil {
+		delete(c.txns, id)
+		return nil
+	}
+	t.end = c.end
+	c.txns[id] = t
+	return nil
+}
+
+// decodeChange returns a record's transactional ID and its new state, which is nil if it has expired.
+func decodeChange(r coord.Record) (string, *transaction, error) {
 	var k kmsg.TxnMetadataKey
 	if err := k.ReadFrom(r.Key); err != nil || k.Version != recordKeyVersion {
-		return fmt.Errorf("replay offset %d: key of version %d: %v", r.Offset, k.Version, err)
+		return "", nil, fmt.Errorf("replay offset %d: key of version %d: %v", r.Offset, k.Version, err)
 	}
 	if r.Value == nil {
-		delete(c.txns, k.TransactionalID)
-		return nil
+		return k.TransactionalID, nil, nil
 	}
 	t, err := decodeRecord(k.TransactionalID, r.Value)
 	if err != nil {
-		return fmt.Errorf("replay offset %d of transactional id %q: %w", r.Offset, k.TransactionalID, err)
+		return "", nil, fmt.Errorf("replay offset %d of transactional id %q: %w", r.Offset, k.TransactionalID, err)
 	}
-	t.end = c.end
-	c.txns[t.id] = t
-	return nil
+	return t.id, t, nil
 }
 
 func decodeRecord(id string, value []byte) (*transaction, error) {
