@@ -166,7 +166,7 @@ func rootCommand(t *term.Terminal, embedded bool) *cobra.Command {
 			nodecmd.Server(t, b), admincmd.Topic(t), admincmd.Produce(t), admincmd.Consume(t), admincmd.Group(t), admincmd.Txn(t), nodecmd.Log(),
 		}},
 		{"cluster", "Administration", []*cobra.Command{
-			admincmd.Cluster(t, nodecmd.Recover(t)), admincmd.Config(t), admincmd.User(t), admincmd.ACL(t), admincmd.Quota(t), nodecmd.Cert(), nodecmd.Ready(), remote.ProfileCommand(t),
+			admincmd.Cluster(t, nodecmd.Recover(t), nodecmd.Restore(t)), admincmd.Config(t), admincmd.User(t), admincmd.ACL(t), admincmd.Quota(t), nodecmd.Cert(), nodecmd.Ready(), remote.ProfileCommand(t),
 		}},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.id, Title: g.title + ":"})

@@ -15,12 +15,19 @@ import (
 )
 
 // onlyLooks matches the commands that can be repeated until they print what a slower reader would see.
-var onlyLooks = regexp.MustCompile(`^(grep |millrace (consume|plan|pipeline (list|status))\b)|--dry-run$`)
+var onlyLooks = regexp.MustCompile(`^(grep |millrace (consume|plan|cluster info|pipeline (list|status))\b)|--dry-run$`)
 
 func TestOperating(t *testing.T) {
 	testseed.Slow(t)
 	t.Parallel()
 	follow(t, guidePage(t, "operating"))
+}
+
+func TestBackupGuide(t *testing.T) {
+	testseed.Slow(t)
+	t.Parallel()
+	page, _, _ := strings.Cut(guidePage(t, "backup"), "## Copying the data directory")
+	follow(t, strings.ReplaceAll(page, "127.0.0.1:9093", testseed.FreeAddress(t)))
 }
 
 // TestGuideExamples runs the example with which a page begins, up to the end of its last transcript.

@@ -24,14 +24,14 @@ type clusterCommands struct {
 }
 
 // Cluster returns the commands that describe and change a cluster's nodes and replicas.
-// recovery is the one that works on a stopped node.
-func Cluster(t *term.Terminal, recovery *cobra.Command) *cobra.Command {
+// offline are those that work on a data directory.
+func Cluster(t *term.Terminal, offline ...*cobra.Command) *cobra.Command {
 	k := clusterCommands{t, remote.New(t)}
 	online := []*cobra.Command{k.info(), k.invite(), k.wait(), k.rebalance(), k.retire(), k.elect(), k.finalize(), k.rotateCA(), k.claimTier(), k.importFrom()}
 	for _, c := range online {
 		k.remote.AddFlags(c)
 	}
-	return term.Parent("cluster", "Describe, grow, shrink, upgrade and repair the cluster", append(online, recovery)...)
+	return term.Parent("cluster", "Describe, grow, shrink, upgrade and repair the cluster", append(online, offline...)...)
 }
 
 // connect connects, runs do and disconnects.
