@@ -1,0 +1,3 @@
+// Package recovery restores clusters from MinIO with the real program: in a drill with read-only
+// credentials, onto three nodes, and with a pipeline that was imported from Apache Kafka.
+package recovery
