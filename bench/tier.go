@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http/httptest"
 	"os"
 	"time"
@@ -30,6 +31,7 @@ var evicting = []string{"remote.storage.enable=true", "local.retention.ms=1"}
 var tierScenarios = []scenario{
 	{"tier_scan", onTier((*tiered).scans)},
 	{"tier_produce", onTier((*tiered).produceCost)},
+	{"tier_traffic", onTier((*tiered).traffic)},
 	{"tier_memory", onTier((*tiered).memory)},
 }
 
@@ -49,6 +51,7 @@ type tiered struct {
 	child *process
 	wire  *wire
 	admin *kadm.Client
+	store *countedStore
 }
 
 func onTier(measure func(*tiered, context.Context) error) func(context.Context, *fixture) error {
@@ -57,7 +60,8 @@ func onTier(measure func(*tiered, context.Context) error) func(context.Context, 
 		if err != nil {
 			return err
 		}
-		store := httptest.NewServer(slowStore(dir))
+		counted := &countedStore{Handler: slowStore(dir)}
+		store := httptest.NewServer(counted)
 		defer store.Close()
 		p, err := startProcess(b.data+"/tiered", childSyncEnv+"="+b.sync, childTierEnv+"="+store.URL)
 		if err != nil {
@@ -76,7 +80,7 @@ func onTier(measure func(*tiered, context.Context) error) func(context.Context, 
 		defer cl.Close()
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 		defer cancel()
-		return measure(&tiered{b, p, w, kadm.NewClient(cl)}, ctx)
+		return measure(&tiered{b, p, w, kadm.NewClient(cl), counted}, ctx)
 	}
 }
 
@@ -229,9 +233,13 @@ func (b *tiered) memory(ctx context.Context) error {
 
 // newTopic creates a topic with one partition. It waits for the node's first check of the store.
 func (b *tiered) newTopic(ctx context.Context, configs ...string) (*target, error) {
+	return b.newWideTopic(ctx, 1, configs...)
+}
+
+func (b *tiered) newWideTopic(ctx context.Context, partitions int, configs ...string) (*target, error) {
 	t := &target{b.child, b.wire, b.unique("tier")}
 	for {
-		if err := t.create(1, configs...); !errors.Is(err, kerr.InvalidConfig) || wait.For(ctx, time.Second) != nil {
+		if err := t.create(partitions, configs...); !errors.Is(err, kerr.InvalidConfig) || wait.For(ctx, time.Second) != nil {
 			return t, err
 		}
 	}
@@ -240,7 +248,8 @@ func (b *tiered) newTopic(ctx context.Context, configs ...string) (*target, erro
 func (b *tiered) awaitEmptyDisk(ctx context.Context, t *target) error {
 	ends, err := b.admin.ListEndOffsets(ctx, t.topic)
 	for err = errors.Join(err, ends.Error()); err == nil; err = wait.For(ctx, 100*time.Millisecond) {
-		if starts, err := b.admin.ListLocalLogStartOffsets(ctx, t.topic); err != nil || starts[t.topic][0].Offset == ends[t.topic][0].Offset {
+		starts, err := b.admin.ListLocalLogStartOffsets(ctx, t.topic)
+		if err != nil || maps.EqualFunc(starts[t.topic], ends[t.topic], func(start, end kadm.ListedOffset) bool { return start.Offset == end.Offset }) {
 			return err
 		}
 	}

@@ -10,7 +10,7 @@ import (
 func TestTier(t *testing.T) {
 	testseed.Long(t)
 	t.Parallel()
-	if rep := runAll(t, tierScenarios); len(rep.Figures) != 11 {
-		t.Errorf("%d figures, want 11: %v", len(rep.Figures), rep.Figures)
+	if rep := runAll(t, tierScenarios); len(rep.Figures) != 13 {
+		t.Errorf("%d figures, want 13: %v", len(rep.Figures), rep.Figures)
 	}
 }
