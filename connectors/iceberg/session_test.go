@@ -146,3 +146,26 @@ func TestVendedKeys(t *testing.T) {
 	r.send(n(2))
 	r.wantRows(n(1), n(2))
 }
+
+func TestEncryptionOfTheSinkOrTheCatalog(t *testing.T) {
+	for option, want := range map[string]string{"": "theirs", "kms_key: ours, ": "ours"} {
+		s := newServer(t)
+		s.Intercept(func(w http.ResponseWriter, req *http.Request, server http.Handler) {
+			if !isCatalog(req) {
+				if key := req.Header.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id"); req.Method == http.MethodPut && key != want {
+					t.Errorf("%s has the key %q, want %q", req.URL, key, want)
+				}
+				server.ServeHTTP(w, req)
+				return
+			}
+			answer := httptest.NewRecorder()
+			server.ServeHTTP(answer, req)
+			w.WriteHeader(answer.Code)
+			config := fmt.Sprintf(`"config": {"s3.endpoint": %q, "s3.access-key-id": "key", "s3.secret-access-key": "secret", "s3.sse.type": "kms", "s3.sse.key": "theirs"}`, s.URL)
+			fmt.Fprint(w, strings.Replace(answer.Body.String(), `"metadata":`, config+`, "metadata":`, 1))
+		})
+		r := rigOn(t, s, "n: int64", "", option+"credentials: catalog, create: true, table: web.t, catalog: "+s.URL)
+		r.send(n(1))
+		r.wantRows(n(1))
+	}
+}
