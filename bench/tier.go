@@ -52,6 +52,8 @@ type tiered struct {
 	wire  *wire
 	admin *kadm.Client
 	store *countedStore
+
+	endpoint string // of the store
 }
 
 func onTier(measure func(*tiered, context.Context) error) func(context.Context, *fixture) error {
@@ -80,7 +82,7 @@ func onTier(measure func(*tiered, context.Context) error) func(context.Context, 
 		defer cl.Close()
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 		defer cancel()
-		return measure(&tiered{b, p, w, kadm.NewClient(cl), counted}, ctx)
+		return measure(&tiered{b, p, w, kadm.NewClient(cl), counted, store.URL}, ctx)
 	}
 }
 
