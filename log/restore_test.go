@@ -89,7 +89,7 @@ func TestRestoreOfALogThatCompactionHasEmptied(t *testing.T) {
 
 func TestRestoreOfManyLargeObjects(t *testing.T) {
 	onTierNode(t, "", func(n *tierNode) {
-		for _, records := range []int{20, 2, 2, 2, 2, 2} {
+		for _, records := range append([]int{20}, slices.Repeat([]int{2}, 17)...) {
 			for range records {
 				n.put("k", largeValue)
 			}
@@ -97,7 +97,7 @@ func TestRestoreOfManyLargeObjects(t *testing.T) {
 			n.takeBackup()
 		}
 		n.loseDiskAndRestore(RestoreOptions{})
-		n.reads(3, offsetsBetween(3, 30), nil)
+		n.reads(3, offsetsBetween(3, 54), nil)
 	})
 }
 

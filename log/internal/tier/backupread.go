@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/internal/wait"
@@ -13,8 +14,8 @@ import (
 )
 
 const (
-	// downloadsAhead hides the store's latency from the reader of one chain.
-	downloadsAhead = 4
+	// downloadsAhead hides the store's latency. The chains that are being read share it, which bounds memory.
+	downloadsAhead = 16
 	// A failed download is repeated after 1, 2, 4 … seconds up to this, since a restore would start over.
 	maxDownloadPause = 16 * time.Second
 )
@@ -35,15 +36,17 @@ func (b *Backups) Read(ctx context.Context, m *Manifest, ref meta.PartitionRef, 
 	if err != nil {
 		return err
 	}
+	b.reading.Add(1)
+	defer b.reading.Add(-1)
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
-	blocks := downloadQueue[[]byte]{running: &running, use: func(batches []byte) error {
+	blocks := downloadQueue[[]byte]{running: &running, readers: &b.reading, use: func(batches []byte) error {
 		defer buffers.Put(batches, false)
 		return each(batchesFrom(batches, c.Start))
 	}}
-	indexes := downloadQueue[[]download[[]byte]]{running: &running, use: func(spans []download[[]byte]) error { return blocks.add(ctx, spans...) }}
+	indexes := downloadQueue[[]download[[]byte]]{running: &running, readers: &b.reading, use: func(spans []download[[]byte]) error { return blocks.add(ctx, spans...) }}
 	for _, o := range objects {
 		if err := indexes.add(ctx, b.folder(b.chainDir(ref), o.number).spansFrom(o.Object, c.Start)); err != nil {
 			return err
@@ -84,9 +87,10 @@ func (d download[T]) run(ctx context.Context) (T, error) {
 	}
 }
 
-// downloadQueue runs downloadsAhead downloads at once. It passes their results to use in order, on its caller's goroutine.
+// downloadQueue runs its share of downloadsAhead. It passes their results to use in order, on its caller's goroutine.
 type downloadQueue[T any] struct {
 	running *sync.WaitGroup
+	readers *atomic.Int32
 	use     func(T) error
 	pending []chan downloaded[T]
 }
@@ -98,7 +102,7 @@ type downloaded[T any] struct {
 
 func (q *downloadQueue[T]) add(ctx context.Context, downloads ...download[T]) error {
 	for _, d := range downloads {
-		if err := q.drainTo(downloadsAhead - 1); err != nil {
+		if err := q.drainTo((downloadsAhead - 1) / int(q.readers.Load())); err != nil {
 			return err
 		}
 		done := make(chan downloaded[T], 1)

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage/segment"
@@ -25,6 +26,7 @@ import (
 type Backups struct {
 	store   *meteredStore
 	cluster meta.ID
+	reading atomic.Int32 // calls of Read
 }
 
 // BackupClusters returns the clusters that have a manifest in the store. It lists all objects.
@@ -42,10 +44,10 @@ func BackupClusters(ctx context.Context, store Store) (clusters []meta.ID, err e
 
 // OpenBackups returns the Backups of a cluster. It sends no request.
 func OpenBackups(store Store, cluster meta.ID) *Backups {
-	return &Backups{&meteredStore{store: store}, cluster}
+	return &Backups{store: &meteredStore{store: store}, cluster: cluster}
 }
 
-func (t *Tier) backups() *Backups { return &Backups{t.store, t.o.Image().ClusterID()} }
+func (t *Tier) backups() *Backups { return &Backups{store: t.store, cluster: t.o.Image().ClusterID()} }
 
 // List returns the backups, oldest first.
 func (b *Backups) List(ctx context.Context) (names []BackupName, err error) {
