@@ -123,6 +123,9 @@ func (t *topic) classify(origin clusterapi.ImportSource) {
 		t.newID = t.to.id != t.origin.Topic
 	case origin == clusterapi.ImportSource{} && bytes.HasPrefix(t.to.id[:], t.origin.Topic[:clusterapi.KeptIDBytes]):
 		t.state = Done
+	case origin != clusterapi.ImportSource{} && origin.Cluster == t.origin.Cluster:
+		t.state = Refused
+		t.refusal = fmt.Errorf("topic %s was deleted and recreated at the source since its import began: %s, or leave it out with --topic '!%[1]s'", t.name, importAgain)
 	default:
 		t.state = Refused
 		t.refusal = fmt.Errorf("topic %s exists at the target, and is no import of the source's topic: delete it there, or leave it out with --topic '!%[1]s'", t.name)

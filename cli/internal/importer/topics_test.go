@@ -34,7 +34,7 @@ func TestRefusedTopics(t *testing.T) {
 		must(m, m.importer("orders").Copy(m.Context(), false))
 		equal(m, strings.Contains(fmt.Sprint(m.said), "topic orders, which the source no longer has"), true)
 		m.from.create("orders", 1)
-		fails(m, m.copy(), "topic orders exists at the target")
+		fails(m, m.copy(), "topic orders was deleted and recreated at the source")
 	})
 }
 
