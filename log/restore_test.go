@@ -263,6 +263,28 @@ func TestRestoreRefusesABadBackup(t *testing.T) {
 	})
 }
 
+// The error suggested the backup before, which needed the same object.
+func TestRestoreSuggestsABackupWithoutTheLostObject(t *testing.T) {
+	for _, content := range [][]byte{nil, []byte("damaged")} {
+		onTierNode(t, "", func(n *tierNode) {
+			sound := n.takeBackup().Time()
+			manifest := n.lastKey("/manifest/")
+			n.write(2)
+			n.takeBackup()
+			n.takeBackup()
+			topic := n.meta.Image().TopicByName("a").ID
+			n.loseDisk()
+			n.store.set(n.lastKey(fmt.Sprintf("/backup/%x/", topic[:])), content)
+			n.mentions(n.restore(RestoreOptions{}), "--at "+sound.Format("2006-01-02T15:04:05.000Z"))
+			kept := n.store.all()[manifest]
+			n.store.set(manifest, content)
+			n.mentions(n.restore(RestoreOptions{}), "no earlier backup")
+			n.store.set(manifest, kept)
+			n.must(n.restore(RestoreOptions{At: sound}))
+		})
+	}
+}
+
 func TestRestoreOverwritesNothing(t *testing.T) {
 	onTierNode(t, "", func(n *tierNode) {
 		n.takeBackup()

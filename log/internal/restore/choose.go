@@ -14,6 +14,9 @@ import (
 	"github.com/millrace/millrace/log/internal/tier"
 )
 
+// searchTimeout bounds how long the search for another backup delays an error. There may be thousands.
+const searchTimeout = 2 * time.Minute
+
 // choose reads the manifest that the options name.
 func (p *Plan) choose(ctx context.Context) error {
 	cluster, err := chooseCluster(ctx, p.o.Store, p.o.Cluster)
@@ -35,19 +38,27 @@ func (p *Plan) choose(ctx context.Context) error {
 	}
 	p.Time = name.Time().UTC()
 	if p.manifest, err = p.backups.Manifest(ctx, name); err != nil {
-		return p.unusable(err)
+		return p.unusable(ctx, err)
 	}
 	if im := p.manifest.Image; im.Tier() == nil || im.TopicByName(topicname.TransactionState) == nil {
-		return p.unusable(errors.New("its metadata is incomplete"))
+		return p.unusable(ctx, errors.New("its metadata is incomplete"))
 	}
 	return p.manifest.Image.CheckLevel()
 }
 
 // unusable adds a remedy to an error of reading the backup. Only the operator may choose an older one, which loses more.
-func (p *Plan) unusable(err error) error {
+func (p *Plan) unusable(ctx context.Context, err error) error {
 	remedy := "correct that and run the restore again"
-	if older, ok := chooseBackup(p.names, p.Time.Add(-time.Millisecond)); ok {
-		remedy += ", or try the backup before it with --at " + stamp(older.Time())
+	earlier := slices.DeleteFunc(slices.Clone(p.names), func(n tier.BackupName) bool { return !n.Time().Before(p.Time) })
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
+	switch older, searchErr := p.backups.LastComplete(ctx, earlier, err); {
+	case searchErr != nil:
+		remedy += fmt.Sprintf(" (the search for an earlier backup has failed: %v)", searchErr)
+	case older == tier.BackupName{}:
+		remedy += ", since no earlier backup is complete without that object"
+	default:
+		remedy += ", or restore the newest earlier backup that does not need that object with --at " + stamp(older.Time())
 	}
 	return fmt.Errorf("cannot use the backup of %s: %w; %s", stamp(p.Time), err, remedy)
 }

@@ -90,7 +90,7 @@ func NewPlan(ctx context.Context, o Options) (*Plan, error) {
 	for t := range p.manifest.Image.Topics() {
 		for _, part := range t.Partitions {
 			if err := missing[refOf(part)]; err != nil {
-				return nil, p.unusable(err)
+				return nil, p.unusable(ctx, err)
 			}
 			p.Bytes += p.manifest.Chains[refOf(part)].Bytes
 		}

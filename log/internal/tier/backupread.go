@@ -26,6 +26,16 @@ type download[T any] struct {
 	get  func(context.Context) (T, error)
 }
 
+// downloadError is the failure of the download with that name.
+type downloadError struct {
+	name  string
+	cause error
+}
+
+func (e *downloadError) Error() string { return fmt.Sprintf("read %s: %v", e.name, e.cause) }
+
+func (e *downloadError) Unwrap() error { return e.cause }
+
 // Read calls each with the verified batches of a partition's chain in order, some megabytes at a time.
 // They are valid during the call. The first batch may begin below the chain's Start.
 func (b *Backups) Read(ctx context.Context, m *Manifest, ref meta.PartitionRef, each func(batches []byte) error) error {
@@ -82,7 +92,7 @@ func (d download[T]) run(ctx context.Context) (T, error) {
 			return result, nil
 		}
 		if isLoss(err) || pause > maxDownloadPause || wait.For(ctx, pause) != nil {
-			return result, fmt.Errorf("read %s: %w", d.name, err)
+			return result, &downloadError{d.name, err}
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"path"
 	"slices"
 	"strconv"
@@ -82,13 +83,41 @@ func (b *Backups) Missing(ctx context.Context, m *Manifest) (map[meta.PartitionR
 	if err != nil {
 		return nil, err
 	}
+	return b.missingFrom(listed, m), nil
+}
+
+// LastComplete returns the last of the backups that has its manifest and all its objects, or the zero value.
+// If failure is an error of Read, its object counts as missing. The other objects are not read.
+func (b *Backups) LastComplete(ctx context.Context, names []BackupName, failure error) (BackupName, error) {
+	listed, err := b.list(ctx, b.dir(), math.MaxInt64)
+	if err != nil {
+		return BackupName{}, err
+	}
+	if failed, ok := errors.AsType[*downloadError](failure); ok {
+		for dir, objects := range listed {
+			listed[dir] = slices.DeleteFunc(objects, func(o backupObject) bool { return b.store.name(b.folder(dir, o.number).key(o.Object)) == failed.name })
+		}
+	}
+	for _, name := range slices.Backward(names) {
+		switch m, err := b.Manifest(ctx, name); {
+		case isLoss(err):
+		case err != nil:
+			return BackupName{}, err
+		case len(b.missingFrom(listed, m)) == 0:
+			return name, nil
+		}
+	}
+	return BackupName{}, nil
+}
+
+func (b *Backups) missingFrom(listed backupListing, m *Manifest) map[meta.PartitionRef]error {
 	missing := map[meta.PartitionRef]error{}
 	for ref, c := range m.Chains {
 		if _, err := b.follow(ref, c, listed); err != nil {
 			missing[ref] = partitionFault(m.Image, ref, err)
 		}
 	}
-	return missing, nil
+	return missing
 }
 
 func (b *Backups) dir() string { return fmt.Sprintf("%x/backup/", b.cluster[:]) }
