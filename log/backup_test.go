@@ -207,7 +207,7 @@ func TestBackupsAfterAClaim(t *testing.T) {
 		n.configure(meta.BackupInterval, 1000)
 		n.restart(func(o *Options) { o.TierReadOnly = true })
 		n.pass(5)
-		n.mentions(n.backupProblems(), "UTC: node 1: it was started with --tier-read-only")
+		n.must(n.backupProblems())
 	})
 }
 
@@ -368,4 +368,29 @@ func TestBackupsOfThreeNodes(t *testing.T) {
 	if clusters, err := tier.BackupClusters(t.Context(), store); err != nil || !slices.Equal(clusters, []meta.ID{c.image().ClusterID()}) {
 		t.Errorf("the store has the clusters %v: %v", clusters, err)
 	}
+}
+
+// After a crash the tier was "ready" and backups "failed", for a minute longer than the wait for another owner.
+func TestBackupsWaitAfterACrash(t *testing.T) {
+	onTierNode(t, "", func(n *tierNode) {
+		everyMinute := func(o *Options) { o.RetentionInterval = time.Minute }
+		n.restart(everyMinute)
+		before := n.takeBackup().Number
+		n.configure(meta.BackupInterval, 60_000)
+		n.disk = n.disk.KillClone()
+		n.restart(everyMinute)
+		readyTier := func() string { return n.observer.Status(n.t.Context()).Nodes[0].TierStore }
+		for _, left := range []string{"3m", "2m", "1m"} {
+			time.Sleep(70 * time.Second)
+			n.mentions(n.backupProblems(), "resume by themselves in about "+left)
+			n.equal("the ready tier", readyTier(), "")
+		}
+		time.Sleep(95 * time.Second)
+		n.must(n.backupProblems())
+		n.equal("the ready tier", readyTier(), "mem")
+		n.equal("the backup", n.meta.Image().Backup().Number, before+1)
+		for text, want := range map[string]bool{"backups wait": true, "backups have resumed": true, "backups fail": false} {
+			n.equal(text, n.log.contains(text), want)
+		}
+	})
 }

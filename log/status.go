@@ -75,7 +75,7 @@ func (o operator) report(ctx context.Context) status.Report {
 		}
 	}
 	r.CutOff, r.Tier = n.view.CutOff(), n.tierFaults()
-	if n.replicas.TierStats().Up {
+	if waits, _ := n.replicas.TierWaiting(); !waits && n.replicas.TierStats().Up {
 		r.TierStore = n.opts.Tier.String()
 	}
 	r.Backup = n.backupStatus()

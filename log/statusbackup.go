@@ -11,6 +11,9 @@ import (
 func (n *Node) backupStatus() *clusterapi.Backup {
 	im, health := n.meta.Image(), n.replicas.BackupHealth()
 	b := &clusterapi.Backup{IntervalMs: im.BackupMs(meta.BackupInterval), AgeMs: health.Running.Milliseconds(), Failure: (*clusterapi.BackupFault)(health.Failure)}
+	if n.opts.TierReadOnly { // it takes none, so none is overdue
+		b.IntervalMs = 0
+	}
 	for _, f := range health.Faults {
 		b.Faults = append(b.Faults, clusterapi.BackupFault(f))
 	}

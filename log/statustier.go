@@ -32,6 +32,8 @@ func (n *Node) tierFaults() (f clusterapi.TierFaults) {
 	partitions, store := n.replicas.TierFaults()
 	if store != nil {
 		f.Store = store.Error()
+	} else {
+		_, f.Store = n.replicas.TierWaiting()
 	}
 	for _, err := range partitions[:min(len(partitions), listedTierFaults)] {
 		if p, ok := errors.AsType[replica.TierFault](err); ok {

@@ -111,8 +111,42 @@ func TestTierDrillOnlyReads(t *testing.T) {
 		drill.drop("a")
 		n.pass(15)
 		n.mentions(drill.faults(), "is ahead of this cluster")
+		n.mentions(drill.faults(), "expected in a drill")
+		n.mentions(drill.faults(), "a claim ends the present owner's uploads")
 		_, err := drill.replicas.ClaimTier(n.t.Context(), false, false)
 		n.mentions(err, "has --tier-read-only")
+	})
+}
+
+// That the tier was ahead hid the lost objects, which a drill is meant to find.
+func TestTierShowsFailedReadsOfACopy(t *testing.T) {
+	for _, readOnly := range []bool{false, true} {
+		onTierNode(t, tiering, func(n *tierNode) {
+			n.upload(6)
+			other := n.beside(n.disk.KillClone(), func(o *Options) { o.TierReadOnly = readOnly })
+			n.pass(5)
+			for _, key := range n.store.keys() {
+				n.store.set(key, nil)
+			}
+			other.reads(0, nil, kerr.KafkaStorageError)
+			n.mentions(other.backupProblems(), "is ahead of this cluster")
+			n.mentions(other.backupProblems(), "a/0")
+		})
+	}
+}
+
+func TestTierNeedsRoomForAMarkerAfterARestart(t *testing.T) {
+	onTierNode(t, tiering, func(n *tierNode) {
+		n.upload(6)
+		n.store.before(failPuts(errors.New("no space")))
+		n.restart()
+		n.trim(6)
+		n.pass(15)
+		n.mentions(n.faults(), "free a little space")
+		n.store.before(nil)
+		n.pass(20)
+		n.must(n.faults())
+		n.equal("objects", n.store.keys(), "[]")
 	})
 }
 

@@ -73,24 +73,29 @@ func (m *Manager) TierCacheBytes() int { return cmp.Or(m.o.TierCacheBytes, tier.
 // TierStats returns the node's use of the tier.
 func (m *Manager) TierStats() tier.Stats { return m.tier.Stats() }
 
-// TierFaults returns why the node cannot use the tier, or else what is wrong with its partitions there.
+// TierWaiting reports whether uploads wait until it is certain that the cluster owns the tier; see tier.Tier.Waiting.
+func (m *Manager) TierWaiting() (waits bool, reason string) { return m.tier.Waiting() }
+
+// TierFaults returns what is wrong with the node's partitions in the tier, and with the whole store. The latter
+// hides failed uploads, which it explains, but not failed reads: a node also reads a store that it cannot write.
 func (m *Manager) TierFaults() (partitions []error, store error) {
-	if err := m.tier.Fault(); err != nil || m.o.Meta.Image().Tier() == nil {
-		return nil, err
+	store = m.tier.Fault()
+	if m.o.Meta.Image().Tier() == nil {
+		return nil, store
 	}
 	for _, r := range m.sorted() {
 		if r.tiered == nil {
 			continue
 		}
 		err := r.tiered.Fault()
-		if u := r.uploader(); u != nil {
+		if u := r.uploader(); u != nil && store == nil {
 			err = cmp.Or(u.Fault(), err)
 		}
 		if err != nil {
 			partitions = append(partitions, TierFault{r.topic.Name, err})
 		}
 	}
-	return partitions, nil
+	return partitions, store
 }
 
 // TierStatus returns the partition's figures in the tier, or nil if it is not tiered.

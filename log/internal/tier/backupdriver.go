@@ -2,6 +2,7 @@ package tier
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -21,6 +22,7 @@ type backupDriver struct {
 	began *meta.Image // the metadata at its start
 
 	failures   int
+	warned     bool // the log says that backups have stopped
 	retryAt    time.Time
 	scrubbedAt time.Time
 	// broken has the chains that must start anew. While it is not nil, a backup is due.
@@ -99,15 +101,25 @@ func (d *backupDriver) note(ctx context.Context, err error) {
 	}
 	t.backupHealth.failure.set(err)
 	if err == nil {
-		if d.failures > routineFailures {
-			t.o.Logger.Info("backups work again")
+		if d.warned { // at the same level, so that a log has both messages or neither
+			t.o.Logger.Warn("backups have resumed")
 		}
 		d.failures, d.broken = 0, nil
+		d.warned = false
+		return
+	}
+	if errors.Is(err, errWaiting) && !d.warned {
+		d.warned = true
+		t.o.Logger.Warn("backups wait", "reason", err)
+	}
+	if errors.Is(err, errWaiting) || errors.Is(err, errUnconfirmed) { // no request was sent, so there is no need to back off
+		d.failures, d.retryAt = 0, time.Now().Add(t.tick())
 		return
 	}
 	longest := time.Duration(min(t.o.Image().BackupMs(meta.BackupInterval), 60_000)) * time.Millisecond
 	d.retryAt = time.Now().Add(wait.Backoff{First: t.tick(), Max: max(longest, t.tick())}.Delay(d.failures))
 	if d.failures == routineFailures {
+		d.warned = true
 		t.o.Logger.Warn("backups fail; still trying", "error", err)
 	}
 	d.failures++

@@ -10,6 +10,8 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
+var errUnconfirmed = errors.New("it has just started, and is making sure that this cluster owns the tier")
+
 // BackupFault is an error that can be sent to another node. Topic is the one that Text names, if any.
 type BackupFault struct{ Topic, Text string }
 
@@ -36,12 +38,9 @@ func (h *backupHealth) reset(sinceMs int64) {
 	}
 }
 
-// BackupHealth returns the zero value unless the node is the controller, or read-only. It does no I/O.
+// BackupHealth returns the zero value unless the node takes backups as the controller. It does no I/O.
 func (t *Tier) BackupHealth() (health BackupHealth) {
 	h := &t.backupHealth
-	if t.o.ReadOnly {
-		return BackupHealth{Failure: asBackupFault(fmt.Errorf("node %d: %w", t.o.NodeID, t.checkWritable()))}
-	}
 	sinceMs := h.sinceMs.Load()
 	if sinceMs == 0 {
 		return health
@@ -72,7 +71,7 @@ func (t *Tier) checkWritable() error {
 	case t.o.ReadOnly:
 		return errors.New("it was started with --tier-read-only")
 	case !t.verified.Load():
-		return cmp.Or(t.fault.get(), errors.New("it may not write to the tier yet"))
+		return cmp.Or(t.fault.get(), t.waiting.get(), errUnconfirmed)
 	}
 	return nil
 }

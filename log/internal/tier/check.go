@@ -41,6 +41,11 @@ func (t *Tier) Check(ctx context.Context) {
 	}
 	t.recognized.Store(owner)
 	wasVerified := t.verified.Swap(owner && err == nil)
+	var waiting error
+	if err == nil && !owner && !t.o.ReadOnly {
+		waiting = t.describeWait()
+	}
+	t.waiting.set(waiting)
 	wasUp := t.up.Swap(err == nil)
 	switch {
 	case err != nil:

@@ -14,6 +14,8 @@ const (
 	leasePeriods = 2
 	// quietPeriods is how long a cluster waits for the sign of another owner.
 	quietPeriods = 3
+
+	claimWarning = "a claim ends the present owner's uploads and backups, and lets this cluster delete its history"
 )
 
 var errNotOwner = errors.New(`this cluster is not known to own the tier: see "millrace cluster info"`)
@@ -123,14 +125,16 @@ func (t *Tier) describe(ctx context.Context, o *ownership) error {
 		return fmt.Errorf("%s is behind this cluster, as if it was restored, so no record is uploaded or leaves the disks: give every node the current store, or, to continue with this one, %s",
 			t.o.Store, claimAdvice(im))
 	}
-	effect, remedy := "only reads it", claimAdvice(im)
+	text, _ := t.markers.readMarker(ctx, o.markers.highest()) // its owner may have replaced it
 	if t.o.ReadOnly {
-		remedy = "start it without --tier-read-only, and " + remedy
-	} else if t.Refusal() != nil {
+		return fmt.Errorf("%s is ahead of this cluster (the last marker was written %s), which is expected in a drill and needs no action; "+
+			"only if this cluster is to replace the owner, start it without --tier-read-only, and %s: %s", t.o.Store, text, claimAdvice(im), claimWarning)
+	}
+	effect, remedy := "only reads it", claimAdvice(im)+" ("+claimWarning+")"
+	if t.Refusal() != nil {
 		effect += ", and refuses writes to tiered topics"
 		remedy += "; otherwise start it with --tier-read-only"
 	}
-	text, _ := t.markers.readMarker(ctx, o.markers.highest()) // its owner may have replaced it
 	return fmt.Errorf("%s is ahead of this cluster, which is a copy or was replaced (the last marker was written %s), so it %s: to make it the owner, %s",
 		t.o.Store, text, effect, remedy)
 }

@@ -9,6 +9,11 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
+// routineWait is the longest wait for ownership that is not reported.
+const routineWait = 10 * time.Second
+
+var errWaiting = errors.New("after a crash, or a restart of all nodes, a cluster first makes sure that no copy of it owns the tier")
+
 // renewal is the controller's work on the marker; see ownership. Only Check uses it.
 type renewal struct {
 	at       time.Time     // when the last one that succeeded began
@@ -60,6 +65,31 @@ func (t *Tier) mayBeCopy(seen meta.Marker) bool {
 	return seen.Index < previous && time.Since(time.UnixMilli(seen.TimeMs)) < quietPeriods*seen.Period()
 }
 
+// describeWait returns how long renew still waits for another owner, or nil. A node that is not the controller
+// assumes that the controller has started with it.
+func (t *Tier) describeWait() error {
+	r, seen := &t.renewal, t.o.Image().Tier().Seen
+	whole := (quietPeriods + leasePeriods) * seen.Period()
+	if whole <= routineWait || !t.mayBeCopy(seen) {
+		return nil
+	}
+	left := whole - r.quiet
+	if !r.since.IsZero() {
+		left = leasePeriods*seen.Period() - time.Since(r.since)
+	}
+	return fmt.Errorf("uploads and backups resume by themselves in about %v: %w", max(left, time.Second).Round(time.Second), errWaiting)
+}
+
+// Waiting reports whether the node waits to become an owner of a sound store. Only the controller knows for how
+// long, so only it gives a reason.
+func (t *Tier) Waiting() (waits bool, reason string) {
+	err := t.waiting.get()
+	if err != nil && t.o.Controls() {
+		reason = err.Error()
+	}
+	return err != nil, reason
+}
+
 // renew replaces the marker. It reports false if it has to wait.
 func (t *Tier) renew(ctx context.Context) (done bool, err error) {
 	im, r := t.o.Image(), &t.renewal
@@ -81,7 +111,7 @@ func (t *Tier) renew(ctx context.Context) (done bool, err error) {
 	}
 	if !t.ownership.Load().markers.endWith(next) {
 		if err := t.markers.putMarker(ctx, im.ClusterID(), next); err != nil {
-			return false, err
+			return false, fmt.Errorf("%w; if the store is full, free a little space there, since a node that has started deletes nothing until a marker is written", err)
 		}
 	}
 	all, err := t.markers.listMarkers(ctx, im.ClusterID())

@@ -90,6 +90,7 @@ type Tier struct {
 	wasOwner    atomic.Bool // since the node started
 	renewal     renewal
 	markerFault fault
+	waiting     fault
 
 	up           atomic.Bool  // the store has passed the last check
 	verified     atomic.Bool  // and the node may upload
