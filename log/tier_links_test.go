@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -79,6 +80,7 @@ func (n *tierNode) downloads(atMost int, read func()) {
 	n.t.Helper()
 	before := n.replicas.TierStats().DownloadedBytes
 	read()
+	synctest.Wait() // for what is read ahead
 	if got := n.replicas.TierStats().DownloadedBytes - before; got > int64(atMost) {
 		n.t.Errorf("%d bytes were downloaded, want at most %d", got, atMost)
 	}
@@ -132,6 +134,7 @@ func TestTierDownloadsOneBlockForAFewJobs(t *testing.T) {
 		n.downloads(300_000, func() {
 			for range 20 {
 				a.fetch(8, exactRecords, longPoll)
+				time.Sleep(100 * time.Millisecond) // a worker that takes no time would be read ahead of
 			}
 			n.equal("jobs", a.fetch(8, exactRecords, longPoll), "160-167x1")
 		})
