@@ -45,7 +45,7 @@ type Claim struct {
 
 // TierFaults is what keeps a node from using the tier. The node stays ready.
 type TierFaults struct {
-	// Store is a fault of the whole store. It hides those of partitions.
+	// Store is a fault of the whole store. It hides those of uploads and deletions.
 	Store string `json:"store,omitempty"`
 	// Partitions lists the first few faults of partitions, and Unlisted counts the others.
 	Partitions []PartitionFault `json:"partitions,omitempty"`
