@@ -124,9 +124,8 @@ func (k *call) pick(dst, values []arrow.Array) []arrow.Array {
 	return dst
 }
 
-// planCompute reads the `compute` mapping, for rows grouped by the columns by and by windows. It
-// returns nil if the mapping has errors.
-func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fill) *computation {
+// newComputation returns a computation without calls.
+func newComputation(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fill) *computation {
 	c := &computation{input: r.Schema, late: bycolumn.LateOf(r.Config), key: verb.Kinds(by), maxElements: statestore.OperatorSpaces - elementSpace}
 	c.exact = r.Values[question.ExactPercentiles].Bool
 	if w.Panes > 1 || w.Steps != nil || f != nil {
@@ -135,10 +134,19 @@ func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fil
 	if w.Gap > 0 {
 		c.reserved = spanWords
 	}
+	if entries := r.Get("compute").Map; len(entries) > 0 {
+		c.options = entries[0].Value
+	}
+	return c
+}
+
+// planCompute reads the `compute` mapping, for rows grouped by the columns by and by windows. It
+// returns nil if the mapping has errors.
+func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fill) *computation {
+	c := newComputation(r, by, w, f)
 	v, before := r.Get("compute"), r.ErrorCount()
 	switch {
 	case len(v.Map) > 0:
-		c.options = v.Map[0].Value
 	case !v.Set && (len(by) == 0 || r.Get("window").Set):
 		r.Errorf(r.Pos, "missing-key", `aggregate needs "compute"`).Hint = "for example compute: {n: count()}; or, for distinct rows, by and no window"
 	case v.Set:
@@ -147,7 +155,7 @@ func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fil
 	given, windowed := r.Values["window"]
 	grouped := !windowed || !window.IsTrailing(given)
 	if grouped && r.Values[bycolumn.ShowLacking].Bool {
-		v = c.withLacking(r, v)
+		v = newComputation(r, by, w, f).withLacking(r, v)
 	}
 	c.addEntries(r, v)
 	if grouped {

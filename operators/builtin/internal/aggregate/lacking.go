@@ -20,14 +20,14 @@ const probePrefix = `count("probe of the late call `
 
 func (k *call) isProbe() bool { return strings.HasPrefix(k.id, probePrefix) }
 
-// withLacking returns the entries of compute, and the columns of bycolumn.Lacking for them. c must have no calls yet.
+// withLacking returns the entries of compute, and the columns of bycolumn.Lacking for them. It uses up c, which must be new.
 func (c *computation) withLacking(r *verb.Reader, entries spec.Value) spec.Value {
-	trial, before := *c, r.ErrorCount()
-	trial.addEntries(r, entries)
+	before := r.ErrorCount()
+	c.addEntries(r, entries)
 	if r.ErrorCount() > before {
 		return entries
 	}
-	calls := trial.Calls()
+	calls := c.Calls()
 	entries.Map = slices.Clone(entries.Map)
 	for _, e := range entries.Map {
 		var tests []string
