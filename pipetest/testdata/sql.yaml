@@ -47,7 +47,7 @@ tests:
       - advance: {orders: 2026-01-01T02:00:00Z}
       - expect:
           failed:
-            - cause: 'int: "many" is not an integer (in CAST(total AS int))'
+            - cause: '"many" is not an integer (in CAST(total AS int))'
             - cause: integer overflow (in sum(1 + CAST(total AS int)) FILTER (WHERE city <> '') * 2)
             - cause: >-
                 for upper(city) "ROME", window_start 2026-01-01T00:00:00Z:
