@@ -195,11 +195,13 @@ func (n *backupNode) pin(ctx context.Context, req BackupRequest) (err error) {
 	}
 	c.pinned, c.end = context.WithCancelCause(context.Background())
 	c.timeout = time.AfterFunc(cutTimeout, func() { c.end(errAbandoned) })
-	defer context.AfterFunc(c.pinned, func() {
-		for _, unpin := range c.unpin {
-			unpin()
-		}
-	})
+	defer func() { // once c.unpin is complete
+		context.AfterFunc(c.pinned, func() {
+			for _, unpin := range c.unpin {
+				unpin()
+			}
+		})
+	}()
 	for _, s := range c.sources {
 		unpin, err := s.Leader.Pin(ctx)
 		if err != nil {
