@@ -29,14 +29,15 @@ type franz struct {
 func TestFranzGoScenario(t *testing.T) {
 	overEach(t, func(t *testing.T, at endpoint) {
 		s := &franz{at: at, topic: "franz-scenario"}
-		s.adm = kadm.NewClient(s.client(t))
 		for _, step := range []struct {
 			name string
 			run  func(*testing.T, context.Context)
 		}{
-			{"topics", s.topics}, {"produce and consume", s.produceAndConsume}, {"group", s.group}, {"transactions", s.transactions},
+			{"topics", s.topics}, {"produce and consume", s.produceAndConsume}, {"fail-over", s.awaitFailOver},
+			{"group", s.group}, {"transactions", s.transactions},
 			{"users", s.users}, {"acls", s.acls}, {"clean up", s.cleanUp},
 		} {
+			s.adm = kadm.NewClient(s.client(t)) // an older one would still dial a killed node
 			t.Run(step.name, func(t *testing.T) { step.run(t, testwait.Context(t)) })
 		}
 	})
@@ -124,6 +125,17 @@ func (s *franz) produceAndConsume(t *testing.T, ctx context.Context) {
 	if got := values(t, ctx, s.client(t, kgo.ConsumeTopics(s.topic)), len(want)); !slices.Equal(got, want) {
 		t.Errorf("read %d values, not those %d that were written", len(got), len(want))
 	}
+}
+
+// awaitFailOver waits until the node that overCluster kills is fenced. An admin request that meets the kill fails.
+func (s *franz) awaitFailOver(t *testing.T, ctx context.Context) {
+	if s.at.nodes < 3 {
+		return
+	}
+	testwait.Until(t, "the killed node to be fenced", func() bool {
+		brokers, err := kadm.NewClient(s.client(t)).ListBrokers(ctx) // a client caches its metadata
+		return err == nil && len(brokers) < s.at.nodes
+	})
 }
 
 func (s *franz) group(t *testing.T, ctx context.Context) {
