@@ -126,6 +126,7 @@ var Layers = []Placement{
 	{"internal/question", 45},
 	{"internal/sql", 44},
 	{"internal/bycolumn", 43},
+	{"internal/dbcopy", 43},
 	{"internal/sql/translate", 43},
 	{"internal/sql/syntax", 42},
 	{"internal/spill", 45},

@@ -1,0 +1,68 @@
+// Package dbcopy is what passes between a source of many tables and the sinks that copy them.
+//
+// The engine sees one stream with a column of bytes. The bytes hold events, each of which names its table and
+// that table's columns, so a sink can start anywhere and nobody keeps a history of schemas.
+package dbcopy
+
+import "github.com/millrace/millrace/operators/columnar"
+
+// Table is a table of the source as it is copied, without its excluded columns. It is never modified.
+type Table struct {
+	// ID stays when the table is renamed, and no other table ever gets it.
+	ID           string
+	Schema, Name string
+	Columns      []Column
+	// Key holds indexes of Columns. Without any, a delete has the whole old row, and removes one row that equals it.
+	Key []int
+	// Snapshot numbers the table's latest snapshot, and only grows. Rows build on that snapshot alone.
+	Snapshot int64
+}
+
+// Column is a column of a Table.
+type Column struct {
+	// ID stays when the column is renamed, and no other column of the table ever gets it.
+	ID   int
+	Name string
+	// Type is that of the rows. Only the key's columns are not nullable.
+	Type columnar.Type
+	// Numeric marks an exact number, which travels as a string if a decimal cannot hold it. Digits and Scale are as
+	// declared, or 0 for a number without a limit.
+	Numeric       bool
+	Digits, Scale int
+	// Zoneless marks a timestamp without a time zone. It travels as if it were in UTC.
+	Zoneless bool
+}
+
+// Kind is what an Event says.
+type Kind uint8
+
+// The kinds. Their numbers are stored.
+const (
+	// Define gives the table's definition: at each start of the source, and after a migration that needs no snapshot.
+	// If that has added columns, Event.Rows has one row, whose values in those columns all older rows have.
+	Define Kind = iota + 1
+	// Begin starts a snapshot, and abandons any unfinished one.
+	Begin
+	// Change has rows to set and delete, in order. Between Begin and End they add up to the whole table.
+	Change
+	// Truncate deletes all rows so far.
+	Truncate
+	// End says that the source's log has passed the snapshot. The rows since Begin now replace the copy's.
+	End
+	// Drop says that the table is gone from the source.
+	Drop
+	// Suspend says that nothing follows for the table until a Begin.
+	Suspend
+	// Cascade has changes of a parent's keys that the table's rows have followed, unseen by the source's log.
+	Cascade
+)
+
+// Event is something that has happened to a table.
+type Event struct {
+	Kind  Kind
+	Table *Table
+	// Rows has the table's columns, with Back and Unchanged as from any table source.
+	Rows *columnar.Batch
+	// Reason and Fix explain a Suspend.
+	Reason, Fix string
+}
