@@ -1,10 +1,14 @@
 // Package dbcopy is what passes between a source of many tables and the sinks that copy them.
 //
 // The engine sees one stream with a column of bytes. The bytes hold events, each of which names its table and
-// that table's columns, so a sink can start anywhere and nobody keeps a history of schemas.
+// that table's columns, so a sink can start anywhere and nobody keeps a history of schemas. The names of the
+// fields of Table, Column and Event are stored.
 package dbcopy
 
-import "github.com/millrace/millrace/operators/columnar"
+import (
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/operators/columnar"
+)
 
 // Table is a table of the source as it is copied, without its excluded columns. It is never modified.
 type Table struct {
@@ -16,6 +20,8 @@ type Table struct {
 	Key []int
 	// Snapshot numbers the table's latest snapshot, and only grows. Rows build on that snapshot alone.
 	Snapshot int64
+	// Excluded holds the IDs of the columns that the table has, but the source leaves out on purpose.
+	Excluded []int `json:",omitempty"`
 }
 
 // Column is a column of a Table.
@@ -27,10 +33,10 @@ type Column struct {
 	Type columnar.Type
 	// Numeric marks an exact number, which travels as a string if a decimal cannot hold it. Digits and Scale are as
 	// declared, or 0 for a number without a limit.
-	Numeric       bool
-	Digits, Scale int
+	Numeric       bool `json:",omitempty"`
+	Digits, Scale int  `json:",omitempty"`
 	// Zoneless marks a timestamp without a time zone. It travels as if it were in UTC.
-	Zoneless bool
+	Zoneless bool `json:",omitempty"`
 }
 
 // Kind is what an Event says.
@@ -53,16 +59,42 @@ const (
 	Drop
 	// Suspend says that nothing follows for the table until a Begin.
 	Suspend
-	// Cascade has changes of a parent's keys that the table's rows have followed, unseen by the source's log.
+	// Cascade follows a Change of keys that other tables' rows have followed, unseen by the source's log. Its rows
+	// have only the referenced columns. They are all deletes, or pairs of a delete and the new row.
 	Cascade
 )
 
 // Event is something that has happened to a table.
 type Event struct {
 	Kind  Kind
-	Table *Table
+	Table *Table `json:"-"`
 	// Rows has the table's columns, with Back and Unchanged as from any table source.
-	Rows *columnar.Batch
+	Rows *columnar.Batch `json:"-"`
 	// Reason and Fix explain a Suspend.
-	Reason, Fix string
+	Reason, Fix string `json:",omitempty"`
+	// Comparison, unless it is 0, marks a Begin, Change, Truncate or End as part of that comparison. Their rows
+	// are compared with the copy's at the End, and replace nothing. The table's other events continue meanwhile.
+	Comparison int64 `json:",omitempty"`
+	// ForeignKeys has those that a Cascade passes through, at any depth.
+	ForeignKeys []ForeignKey `json:",omitempty"`
+	// At is where a Decoder has found the end of the event.
+	At connectors.RowID `json:"-"`
 }
+
+// ForeignKey is a reference whose actions a sink repeats.
+type ForeignKey struct {
+	Parent, Child *Table
+	// ParentColumns and ChildColumns hold indexes of the tables' Columns.
+	ParentColumns, ChildColumns []int
+	OnDelete, OnUpdate          Action
+}
+
+// Action is what happens to a row when its parent goes, or gets another key.
+type Action uint8
+
+// The actions. Their numbers are stored.
+const (
+	NoAction Action = iota
+	Follow
+	SetNull
+)
