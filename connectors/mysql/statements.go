@@ -62,7 +62,7 @@ func (s *stream) alter(ctx context.Context, m *member, e binlog.Effect) error {
 		return err
 	}
 	for _, c := range m.columns[:len(m.Schema.Columns)] {
-		i := slices.IndexFunc(e.Modified, func(r binlog.Redefined) bool { return strings.EqualFold(r.Column, c.Name) })
+		i := slices.IndexFunc(e.Modified, func(r binlog.Definition) bool { return strings.EqualFold(r.Column, c.Name) })
 		switch {
 		case hasName(e.Dropped, c.Name), i >= 0 && c.Generated:
 			return m.env.Broken(capture.Retyped(c.Name))

@@ -1,10 +1,6 @@
 package binlog
 
-import (
-	"strings"
-
-	"github.com/millrace/millrace/internal/mysqlconn"
-)
+import "strings"
 
 // wholesale lists the clauses of ALTER TABLE that change rows without logging them, and whether they only remove some.
 var wholesale = map[string]bool{
@@ -26,7 +22,7 @@ func (p *parser) alter() Effect {
 		e.Strict = p.mode&modeStrict != 0
 		clause = p.ownClause
 		if ignores { // it drops the rows that a new unique index rejects
-			e = Effect{Kind: Replaces, Verb: "ALTER IGNORE TABLE"}
+			e = Effect{Kind: Replaces, Verb: "ALTER IGNORE TABLE", Rewrites: true}
 		}
 	}
 	p.skip("NOWAIT")
@@ -50,28 +46,36 @@ func (p *parser) ownClause(e *Effect) {
 		}
 	}
 	switch {
-	case p.accept("DROP", "SYSTEM", "VERSIONING"), p.accept("DROP", "PERIOD", "FOR"):
+	case p.accept("DROP", "SYSTEM", "VERSIONING"), p.accept("ADD", "SYSTEM", "VERSIONING"), p.accept("REORGANIZE", "PARTITION"):
+		e.Rewrites = true
+	case p.accept("DROP", "PERIOD", "FOR"), p.accept("ADD", "PERIOD", "FOR"), p.accept("ALTER"):
+	case p.accept("DROP", "FOREIGN", "KEY"), p.accept("DROP", "CONSTRAINT"):
+		p.accept("IF", "EXISTS")
+		e.Unenforced = append(e.Unenforced, p.identifier())
 	case p.accept("DROP"):
-		if !p.is("INDEX", "KEY", "PRIMARY", "FOREIGN", "CHECK", "CONSTRAINT") {
+		if !p.is("INDEX", "KEY", "PRIMARY", "CHECK") {
 			e.Dropped = append(e.Dropped, p.columnName())
 		}
 	case p.accept("MODIFY"):
-		p.redefine(e, p.columnName())
+		e.Modified = append(e.Modified, p.definition(e, p.columnName()))
 	case p.accept("ADD"):
 		p.add(e)
 	case p.accept("CHANGE"), p.accept("RENAME", "COLUMN"):
-		was, onlyRenamed := p.columnName(), p.accept("TO")
-		if !strings.EqualFold(was, p.columnName()) {
-			e.Dropped = append(e.Dropped, was)
-		} else if !onlyRenamed {
-			p.redefine(e, was)
-		}
+		p.change(e)
 	case p.renamesTable():
-		if !p.isTable(p.name()) || p.guessed {
+		if name := p.newName(); !p.isTable(name) || p.guessed {
 			e.Kind, e.Verb = Replaces, "RENAME TABLE"
+			if !p.guessed {
+				e.Becomes = name
+			}
 		}
 	default: // the table's options, whose character set applies to the columns that are redefined later
 		for !p.reached(",") {
+			if p.accept("ENGINE") {
+				p.skip("=")
+				e.Rewrites = e.Rewrites || !p.is("InnoDB")
+				continue
+			}
 			converts := p.accept("CONVERT", "TO")
 			if p.passBinary() || converts && !e.Strict {
 				e.Recodes = true
@@ -80,27 +84,18 @@ func (p *parser) ownClause(e *Effect) {
 	}
 }
 
-// redefine reads the definition of a column.
-func (p *parser) redefine(e *Effect, column string) {
-	var as mysqlconn.Kind
-	p.skip("NATIONAL")
-	switch {
-	case p.is("VARCHAR", "NVARCHAR", "TINYTEXT", "TEXT", "MEDIUMTEXT", "LONGTEXT"), p.accept("CHARACTER", "VARYING"), p.accept("CHAR", "VARYING"):
-		as = mysqlconn.Text
-	case p.is("ENUM"):
-		as = mysqlconn.Enum
-	case p.is("SET"):
-		as = mysqlconn.Set
-	}
-	for !p.reached(",") {
-		switch {
-		case p.accept("PRIMARY", "KEY"), p.accept("UNIQUE", "KEY"), p.accept("UNIQUE"), p.accept("KEY"), p.accept("SERIAL"):
-			e.Keys = append(e.Keys, []string{column})
-		case p.accept("BYTE"), p.passBinary():
-			as = ""
+// change reads what follows CHANGE or RENAME COLUMN.
+func (p *parser) change(e *Effect) {
+	was, onlyRenamed := p.columnName(), p.accept("TO")
+	if now := p.columnName(); !strings.EqualFold(was, now) {
+		if e.Renamed == nil {
+			e.Renamed = map[string]string{}
 		}
+		e.Dropped, e.Renamed[was] = append(e.Dropped, was), now
 	}
-	e.Modified = append(e.Modified, Redefined{column, as})
+	if !onlyRenamed {
+		e.Modified = append(e.Modified, p.definition(e, was))
+	}
 }
 
 // passBinary passes at least one token, and reports whether they choose the character set binary. It assumes so of a
@@ -115,15 +110,44 @@ func (p *parser) passBinary() bool {
 	return charset && p.kind == stringToken || strings.EqualFold(p.text, "binary")
 }
 
-// add reads what follows ADD, if that is a key.
+// add reads what follows ADD: a column or constraint, or a list of them.
 func (p *parser) add(e *Effect) {
-	if p.is("CONSTRAINT") {
-		p.seek("PRIMARY", "UNIQUE", ",")
+	p.skip("COLUMN")
+	optional := p.accept("IF", "NOT", "EXISTS")
+	if !p.accept("(") {
+		p.addOne(e, optional)
+		return
 	}
-	if p.is("PRIMARY", "UNIQUE") {
+	p.depth = 0 // so that the list's commas count
+	for more := true; more; more = p.accept(",") {
+		p.addOne(e, optional)
+	}
+	p.depth = 1
+}
+
+func (p *parser) addOne(e *Effect, optional bool) {
+	if p.is("CONSTRAINT") {
+		p.seek("PRIMARY", "UNIQUE", "FOREIGN", "CHECK", ",")
+	}
+	switch {
+	case p.is("PRIMARY", "UNIQUE"):
 		e.Keys = append(e.Keys, p.keyColumns())
+	case !p.is("FOREIGN", "CHECK", "INDEX", "KEY", "FULLTEXT", "SPATIAL", "PARTITION"):
+		d := p.definition(e, p.columnName())
+		d.Optional = optional
+		e.Added = append(e.Added, d)
+	}
+	for !p.reached(",", ")") {
+		if p.passAction() {
+			e.Cascades = true
+		} else {
+			p.next()
+		}
 	}
 }
+
+// passAction passes the action of a foreign key, if it is one that changes rows.
+func (p *parser) passAction() bool { return p.accept("CASCADE") || p.accept("SET", "NULL") }
 
 // createIndex reads what follows CREATE UNIQUE INDEX.
 func (p *parser) createIndex() Effect {
@@ -155,8 +179,9 @@ func (p *parser) otherClause(e *Effect) {
 		*e = effectIf(p.isTable(p.name()), Replaces, "EXCHANGE PARTITION")
 	case p.accept("CONVERT", "TABLE"):
 		*e = effectIf(p.isTable(p.name()), Replaces, "CONVERT TABLE")
+		e.Removes = e.Kind != None && !p.guessed
 	case p.renamesTable():
-		*e = effectIf(p.isTable(p.name()), Swaps, "RENAME TABLE")
+		*e = effectIf(p.isTable(p.newName()), Swaps, "RENAME TABLE")
 	}
 }
 

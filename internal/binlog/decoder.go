@@ -217,8 +217,9 @@ func (d *Decoder) decode(h header, c *cursor) (err error) {
 }
 
 func (d *Decoder) change(c *cursor, rows Rows, hasExtras bool) error {
-	const endsStatement = 1
+	const endsStatement, noForeignKeyChecks = 1, 2
 	id, flags := c.uint(6), c.int(2)
+	rows.Unchecked = flags&noForeignKeyChecks != 0
 	if hasExtras {
 		c.take(c.int(2) - 2)
 	}

@@ -23,6 +23,8 @@ const (
 type Rows struct {
 	Op    Op
 	Table *Table
+	// Unchecked means that the client's foreign_key_checks was off, so nothing has cascaded.
+	Unchecked bool
 
 	width             int    // the number of columns
 	inBefore, inAfter bitmap // those that the images have

@@ -27,18 +27,20 @@ type Effect struct {
 	Verb        string // for messages, as in "DROP PARTITION"
 	AddsNothing bool   // a Replaces or Writes adds no row, and keeps the table
 
-	// Of an Alters:
-	Dropped  []string // the columns that it drops or renames
-	Modified []Redefined
-	Keys     [][]string // the columns of each primary key or unique index that it adds
-	Strict   bool       // it would have failed rather than cut a text or replace a null
-	Recodes  bool       // it may turn any text of the table into bytes, or lose characters
-}
+	Removes bool           // the table no longer exists
+	Becomes mysqlconn.Name // its new name, if any
 
-// Redefined is a column that a statement gives a new definition.
-type Redefined struct {
-	Column string
-	As     mysqlconn.Kind // Text, Enum or Set; "" for all other types, and for the character set binary
+	// Of an ALTER TABLE. All clauses name the columns as they were before it.
+	Dropped    []string          // the columns that it drops or renames
+	Renamed    map[string]string // their new names
+	Modified   []Definition
+	Added      []Definition
+	Keys       [][]string // the columns of each primary key or unique index that it adds
+	Strict     bool       // it would have failed rather than cut a text or replace a null
+	Recodes    bool       // it may turn any text of the table into bytes, or lose characters
+	Rewrites   bool       // it may add or lose rows
+	Cascades   bool       // it adds a foreign key that changes rows
+	Unenforced []string   // the constraints that it drops
 }
 
 // Statement is what the binlog has as SQL. It hides the text, which can hold secrets.
@@ -62,6 +64,13 @@ func (s Statement) Effect(table mysqlconn.Name, foldsNames bool) Effect {
 		e.Kind, e.AddsNothing = Replaces, true
 	}
 	return e
+}
+
+// Introduces returns the names that the statement may give to tables, by creating or renaming them.
+func (s Statement) Introduces() []mysqlconn.Name {
+	p := parser{tokenizer: s.tokenizer(), database: string(s.database)}
+	p.statement()
+	return p.introduced
 }
 
 // tokenizer reads the client's settings, which are the first of the event's status variables.
@@ -94,6 +103,7 @@ type parser struct {
 	database   string // the default
 	foldsNames bool
 	guessed    bool // a name that it cannot convert may be the table's
+	introduced []mysqlconn.Name
 }
 
 func effectIf(concerned bool, kind EffectKind, verb string) Effect {
@@ -122,6 +132,10 @@ func (p *parser) statement() Effect {
 		if p.accept("UNIQUE", "INDEX") {
 			return p.createIndex()
 		}
+		if ahead := *p; ahead.accept("TABLE") {
+			ahead.accept("IF", "NOT", "EXISTS")
+			p.introduced = append(p.introduced, ahead.name())
+		}
 		if replaces {
 			return p.drop("CREATE OR REPLACE")
 		}
@@ -147,12 +161,14 @@ func (p *parser) drop(verb string) Effect {
 	switch {
 	case p.accept("DATABASE"), p.accept("SCHEMA"):
 		p.accept("IF", "EXISTS")
-		return effectIf(p.same(p.identifier(), p.table.Database), Replaces, verb+" DATABASE")
+		if p.same(p.identifier(), p.table.Database) {
+			return Effect{Kind: Replaces, Verb: verb + " DATABASE", Removes: !p.guessed}
+		}
 	case p.accept("TABLE"), p.accept("TABLES"), p.accept("SEQUENCE"):
 		p.accept("IF", "EXISTS")
 		for more := true; more; more = p.accept(",") {
 			if p.isTable(p.name()) {
-				return Effect{Kind: Replaces, Verb: verb + " TABLE"}
+				return Effect{Kind: Replaces, Verb: verb + " TABLE", Removes: !p.guessed}
 			}
 		}
 	}
@@ -167,7 +183,7 @@ func (p *parser) rename() Effect {
 		from := p.name()
 		p.seek("TO")
 		p.next()
-		to, moves := p.name(), p.sameTable(from, original)
+		to, moves := p.newName(), p.sameTable(from, original)
 		switch {
 		case p.isTable(to) && moves && !p.guessed:
 			kind = None
@@ -180,7 +196,11 @@ func (p *parser) rename() Effect {
 			original = to
 		}
 	}
-	return effectIf(kind != None, kind, "RENAME TABLE")
+	e := effectIf(kind != None, kind, "RENAME TABLE")
+	if !p.isTable(original) && !p.guessed {
+		e.Becomes = original
+	}
+	return e
 }
 
 func (p *parser) write(verb string) Effect {
@@ -219,6 +239,12 @@ func (p *parser) name() mysqlconn.Name {
 		return mysqlconn.Name{Database: first, Table: p.identifier()}
 	}
 	return mysqlconn.Name{Database: p.database, Table: first}
+}
+
+func (p *parser) newName() mysqlconn.Name {
+	name := p.name()
+	p.introduced = append(p.introduced, name)
+	return name
 }
 
 // unconverted stands for a name that is not ASCII, in a character set that cannot be converted.

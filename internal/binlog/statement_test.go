@@ -41,7 +41,13 @@ func TestEffects(t *testing.T) {
 	kinds := strings.Fields("None Truncates Alters Swaps Replaces Writes WritesElsewhere")
 	for text, want := range statements(t) {
 		e := effectOf(text, "utf8mb4")
-		got := fmt.Sprintf("%s %s %v %v %v", kinds[e.Kind], e.Verb, e.Dropped, e.Modified, e.AddsNothing)
+		var modified []string
+		for _, d := range e.Modified {
+			if e.Renamed[d.Column] == "" {
+				modified = append(modified, fmt.Sprintf("{%s %s}", d.Column, d.As))
+			}
+		}
+		got := fmt.Sprintf("%s %s %v %v %v", kinds[e.Kind], e.Verb, e.Dropped, modified, e.AddsNothing)
 		if e.Keys != nil {
 			got += fmt.Sprint(" ", e.Keys)
 		}

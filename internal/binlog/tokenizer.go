@@ -12,6 +12,7 @@ const (
 	modeBrackets    = 1 << 10 // MariaDB's MSSQL
 	modeNoBackslash = 1 << 20
 	modeStrict      = 1<<21 | 1<<22
+	modeEmptyIsNull = 1 << 32 // MariaDB's
 )
 
 type tokenKind uint8
@@ -33,8 +34,9 @@ type tokenizer struct {
 
 	kind       tokenKind // of the current token
 	text       string
-	depth      int  // of the parentheses that have been passed
-	executable bool // within /*! */
+	literal    string // what is between the quotes of a stringToken
+	depth      int    // of the parentheses that have been passed
+	executable bool   // within /*! */
 }
 
 // is reports whether the current token is one of some keywords or signs.
@@ -95,7 +97,7 @@ func (t *tokenizer) next() string {
 	case first == "[" && t.mariaDB && t.mode&modeBrackets != 0:
 		t.kind, t.text = nameToken, strings.ReplaceAll(t.quoted(']', false), "]]", "]")
 	case first == "'", first == `"`:
-		t.quoted(first[0], t.mode&modeNoBackslash == 0)
+		t.literal = t.quoted(first[0], t.mode&modeNoBackslash == 0)
 		t.kind, t.text = stringToken, ""
 	case size == 0:
 		t.kind = signToken

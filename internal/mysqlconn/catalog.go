@@ -2,7 +2,6 @@ package mysqlconn
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,8 +10,6 @@ import (
 // absent lists the errors for a table that does not exist, or is hidden from the user.
 var absent = []int{1044, 1049, 1142, 1146}
 
-var cascade = regexp.MustCompile(`(?m)^  CONSTRAINT (` + quotedName + ") FOREIGN KEY (?:[^`\n]|" + quotedName + `)* ON (?:DELETE|UPDATE) (?:CASCADE|SET NULL)`)
-
 // Table is what the catalog says of a table. Of a view it says no more than that.
 type Table struct {
 	View      bool
@@ -20,9 +17,9 @@ type Table struct {
 	Engine    string
 	Rows      int64 // an estimate
 	Columns   []Column
-	Key       []string // the primary key
-	Unique    []Index  // the other unique indexes
-	Cascades  []string // its foreign keys with CASCADE or SET NULL
+	Key       []string     // the primary key
+	Unique    []Index      // the other unique indexes
+	Cascades  []ForeignKey // its foreign keys with CASCADE or SET NULL
 
 	PartialKey bool // the primary key has only a prefix of a column
 }
@@ -68,7 +65,7 @@ func (t *Table) readColumns(ctx context.Context, conn *Conn, name Name) error {
 	return conn.Scan(ctx, "SHOW FULL COLUMNS FROM "+name.SQL(), func(row [][]byte) error {
 		c, extra := Column{Name: string(row[0]), TypeName: string(row[1]), Collation: string(row[2]), NotNull: string(row[3]) == "NO"}, string(row[6])
 		c.Default, c.Generated = row[5] != nil || strings.Contains(extra, "auto_increment"), strings.Contains(extra, " GENERATED")
-		c.Type = parseType(c.TypeName)
+		c.Type = ParseType(c.TypeName)
 		c.Unreadable = c.obstacle(string(row[4]) == "PRI")
 		t.Columns = append(t.Columns, c)
 		return nil
@@ -101,9 +98,7 @@ func (t *Table) readDefinition(ctx context.Context, conn *Conn, name Name) error
 	if err != nil {
 		return err
 	}
-	for _, match := range cascade.FindAllStringSubmatch(row[1], -1) {
-		t.Cascades = append(t.Cascades, unquote(match[1]))
-	}
+	t.Cascades = parseCascades(row[1], name.Database)
 	old := slices.ContainsFunc(t.Columns, func(c Column) bool { return strings.HasSuffix(c.TypeName, "/* mariadb-5.3 */") })
 	for i, c := range t.Columns {
 		if conn.MariaDB && c.TypeName == "longtext" && strings.Contains(row[1], " CHECK (json_valid("+Ident(c.Name)+"))") {

@@ -64,7 +64,9 @@ func Plan(cfg spec.Config) (t Target, err error) {
 	if err != nil {
 		return t, spec.Errorf(url.Pos, "bad-value", "%v", err)
 	}
-	if t.Table, err = parseName(table.Text, e.database); err != nil {
+	if !table.Set { // the option tables names them
+		t.Table.Database = e.database
+	} else if t.Table, err = parseName(table.Text, e.database); err != nil {
 		return t, spec.Errorf(table.Pos, "bad-value", "table %s: %v", table.Show(), err)
 	}
 	t.renewed, err = netconf.PlanSecrets(cfg, netconf.Database, t.checkedURL)

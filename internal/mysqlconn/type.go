@@ -59,7 +59,8 @@ type Type struct {
 	Labels   []string `json:"labels,omitempty"` // see CatalogLabel
 }
 
-func parseType(text string) Type {
+// ParseType reads a type as the catalog spells it.
+func ParseType(text string) Type {
 	end := strings.IndexAny(text+" ", "( ")
 	name, rest := text[:end], text[end:]
 	t := Type{Kind: kinds[name]}

@@ -13,7 +13,7 @@ func TestContinues(t *testing.T) {
 			"enum('a','b')>enum('a','B')", "set('a','b')>set('b','a')", "binary(2)>binary(3)", "datetime>timestamp", "text>json"},
 	} {
 		for _, change := range changes {
-			if was, now, _ := strings.Cut(change, ">"); parseType(was).Continues(parseType(now)) != want {
+			if was, now, _ := strings.Cut(change, ">"); ParseType(was).Continues(ParseType(now)) != want {
 				t.Errorf("%s: want %v", change, want)
 			}
 		}
