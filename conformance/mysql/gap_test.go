@@ -80,9 +80,7 @@ func gapTests(server *rig.MySQL) tests {
 		"short image":       {"int", "SET binlog_row_image = MINIMAL; UPDATE t SET id = 2", "binlog_row_image was not FULL", false},
 		"XA":                {"int", "XA START 'x'; DELETE FROM t; XA END 'x'; XA PREPARE 'x'; XA ROLLBACK 'x'", "an XA transaction", false},
 	}
-	if server.MariaDB {
-		gaps["rolled back"] = gap{"int", "CREATE TABLE u (n int) ENGINE MyISAM; BEGIN; UPDATE t SET n = 2; SAVEPOINT s; DELETE FROM t; INSERT u VALUES (1); ROLLBACK TO s; COMMIT", "rolled back", false}
-	} else {
+	if !server.MariaDB {
 		gaps["partial JSON"] = gap{"json", "UPDATE t SET n = JSON_ARRAY(1, SPACE(99)); SET binlog_row_value_options = PARTIAL_JSON; UPDATE t SET n = JSON_SET(n, '$[0]', 2)", "PARTIAL_JSON", false}
 	}
 	all := tests{"gap: column dropped": continuesWithoutADroppedColumn, "gap: trigger": doubtsAStatementOnAnotherTable, "gap: prepared": noticesAPreparedTransaction}

@@ -14,6 +14,7 @@ import (
 var sourceTests = tests{
 	"types": readsEveryType, "changes": readsEachKindOfChange, "large transaction": resumesWithinATransaction, "names": quotesNames,
 	"partitions": readsAMovedRowOnce, "added source": addsAndRemovesSources, "added column": readsAnAddedColumn, "edits": judgesEdits,
+	"rollbacks": dropsWhatIsRolledBack, "zero dates": readsZeroDates,
 	"faults": namesFaults, "cascades": followsOrRefusesCascades, "real states": showsOnlyRealStates,
 }
 
@@ -206,4 +207,37 @@ func showsOnlyRealStates(db *database) {
 	f.CatchUp()
 	t.compare("SELECT * FROM t")
 	log.compare("SELECT * FROM log")
+}
+
+// dropsWhatIsRolledBack: beside a temporary table, MariaDB logs such rows, and each time the source needed a new snapshot.
+func dropsWhatIsRolledBack(db *database) {
+	const begin = "BEGIN; INSERT u VALUES (1); CREATE TEMPORARY TABLE scratch (i int); "
+	db.must(createPlain, "CREATE TABLE u (n int)")
+	f := db.feed()
+	p := f.add("", plainTable)
+	p.expect()
+	db.must(begin + "INSERT t VALUES (1, 0); ROLLBACK")
+	db.must(begin + "INSERT t VALUES (2, 0); SAVEPOINT a; INSERT t VALUES (3, 0); SAVEPOINT b; DELETE FROM t; SAVEPOINT c; ROLLBACK TO B; " +
+		"INSERT t VALUES (4, 0); ROLLBACK TO b; INSERT t VALUES (5, 0); SAVEPOINT a; DELETE FROM t; ROLLBACK TO a; COMMIT")
+	db.must("BEGIN; SAVEPOINT a; INSERT t VALUES (6, 0); CREATE TEMPORARY TABLE scratch (i int); ROLLBACK TO a; INSERT t VALUES (7, 0); COMMIT")
+	p.expect("insert 2|0", "insert 3|0", "insert 5|0", "insert 7|0")
+
+	db.must(begin + "SAVEPOINT a; DELETE FROM t; ROLLBACK TO a; INSERT t SELECT i + 10, 0 FROM test.numbers; SAVEPOINT b; DELETE FROM t LIMIT 1; ROLLBACK TO b; COMMIT")
+	f.Until(func() bool { return len(p.Events) > 1000 })
+	p.edit("", plainTable) // so that it resumes within the transaction
+	f.CatchUp()
+	p.compare("SELECT * FROM t")
+	if db.server.MariaDB {
+		db.must(begin + "DELETE FROM t; ROLLBACK")
+		f.expectGap("rolled back after the source had sent them")
+	}
+}
+
+func readsZeroDates(db *database) {
+	const insert = "SET sql_mode = ''; INSERT t VALUES (%d, '2026-00-00', 0, 0)"
+	db.must("CREATE TABLE t (id int PRIMARY KEY, a date, b datetime(3), c timestamp NULL)", fmt.Sprintf(insert, 1))
+	p := db.feed().add("zero_dates: as_null", "schema: {id: int64, a: date|null, b: timestamp|null, c: timestamp|null}, table: id")
+	p.CatchUp()
+	db.must(fmt.Sprintf(insert, 2))
+	p.expect("snapshot 1|(null)|(null)|(null)", "insert 2|(null)|(null)|(null)")
 }

@@ -16,23 +16,24 @@ type changes struct {
 	layout    *binlog.Layout // of described
 	warned    string         // the last loss that it has reported
 
+	// The last sections in which it had a change, and one that has been sent; see savepoints.
+	changedIn, sentIn uint64
+
 	// Of the chunk:
 	unsure  []unsureRow
 	lacking bool // a row can be completed from the table
 
 	// Of the transaction:
-	skips     bool        // the position has all of it
-	known     int64       // the position has so many of its changes
-	counted   int64       // its changes so far, of all kinds, since the option changes can be edited
-	savepoint int64       // counted at its first savepoint, or -1
-	lastKey   capture.Key // see capture.Ranges.LastWithout
+	skips   bool        // the position has all of it
+	known   int64       // the position has so many of its changes
+	counted int64       // its changes so far, of all kinds, since the option changes can be edited
+	lastKey capture.Key // see capture.Ranges.LastWithout
 }
 
 func (m *member) beginTransaction(t *transaction) {
 	m.skips = m.pos.Read.Contains(t.gtid)
 	m.known = m.pos.Begun[string(t.name)]
 	m.counted = 0
-	m.savepoint = -1
 	m.lastKey = m.pos.Ranges.LastWithout(func(at binlog.Set) bool { return at.Contains(t.gtid) })
 }
 
@@ -48,6 +49,10 @@ func (s *stream) takeRows(ctx context.Context, m *member, rows binlog.Rows) erro
 		return nil
 	}
 	wanted := m.Mode != capture.InsertsOnly || rows.Op == binlog.Insert
+	m.changedIn = s.savepoints.section
+	if m.counted < m.known {
+		m.sentIn = m.changedIn
+	}
 	err := s.describe(ctx, m, rows.Table)
 	for more := true; more && err == nil; {
 		var before, after [][]byte
@@ -113,17 +118,4 @@ func (m *member) addImage(t *transaction, op capture.Op, texts [][]byte) {
 		m.chunk().Lack(i, capture.TooNew)
 		m.lacking = m.Replayable()
 	}
-}
-
-// takeRollback stops if rows that the member has taken may not take effect.
-func (s *stream) takeRollback(m *member, kind binlog.Kind) error {
-	switch {
-	case kind == binlog.Savepoint && m.savepoint < 0:
-		m.savepoint = m.counted
-	case kind == binlog.Prepare && m.counted > 0:
-		return s.lose(m, capture.Broken("an XA transaction has changed %v, and the binlog has its rows whether it commits or not", m.Table))
-	case kind == binlog.Rollback && m.counted > 0, kind == binlog.RollbackToSavepoint && m.counted > max(m.savepoint, 0):
-		return s.lose(m, capture.Broken("the binlog has changes of %v that were rolled back, as happens if a transaction also writes a table that is not InnoDB", m.Table))
-	}
-	return nil
 }

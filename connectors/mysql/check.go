@@ -3,11 +3,8 @@ package mysql
 import (
 	"context"
 	"errors"
-	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
@@ -27,25 +24,16 @@ func (c *config) check(ctx context.Context, env connectors.Env) error {
 	return c.visit(ctx, env, nil, func(m *member) error {
 		conn, server := m.session.catalog, m.facts.server
 		found := capture.Faults{c.faults(m.facts)}
+		logRetention(ctx, env, conn, server)
 		if c.Snapshot {
 			found = append(found, binlog.CheckSnapshot(ctx, conn, c.Table))
 		}
 		if _, err := binlog.Dump(ctx, conn, server.Executed); len(server.Faults) == 0 || slices.Contains(deniedCodes, mysqlconn.Code(err)) {
 			found = append(found, err)
 		}
-		if env.Logger != nil && len(server.Faults) == 0 {
-			level := slog.LevelInfo
-			if server.Retention > 0 && server.Retention < shortRetention {
-				level = slog.LevelWarn
-			}
-			env.Logger.Log(ctx, level, "source "+env.Node+": the server keeps its binlog files "+retention(server)+", which bounds a pause of the pipeline; see binlog_expire_logs_seconds")
-		}
 		return errors.Join(found...)
 	})
 }
-
-// shortRetention is how long a pipeline that fails on a Friday can stay unnoticed.
-const shortRetention = 3 * 24 * time.Hour
 
 // deniedCodes are the server's errors for a missing global right.
 var deniedCodes = []int{1045, 1227}
@@ -158,14 +146,4 @@ func (c *config) isKey(columns []string) bool {
 // hasName compares the names of columns as the server does.
 func hasName(names []string, name string) bool {
 	return slices.ContainsFunc(names, func(other string) bool { return strings.EqualFold(name, other) })
-}
-
-func retention(server *binlog.Server) string {
-	switch hours := int(server.Retention.Hours()); {
-	case server.Retention == 0:
-		return "until someone purges them"
-	case hours >= 48:
-		return fmt.Sprintf("for %d days", hours/24)
-	}
-	return "for " + server.Retention.String()
 }

@@ -3,6 +3,7 @@ package mysql
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
@@ -54,13 +55,23 @@ func listTables(ctx context.Context, conn *mysqlconn.Conn, database, problem str
 // declare makes the source a table if there is a key, and otherwise a stream of new rows.
 func declare(d *connectors.Description, t *mysqlconn.Table) (err error) {
 	note := func(format string, args ...any) { d.Notes = append(d.Notes, fmt.Sprintf(format, args...)) }
+	if keys := keysOf(t); keys != nil {
+		d.Key = keys[0]
+	}
 	var columns []columnar.Column
+	var zeroDates []string
 	for _, c := range t.Columns {
 		typ := naturalType(c)
 		switch {
 		case c.Unreadable != "":
 			note("The column %s is left out, because it %s.", c.Name, c.Unreadable)
 			continue
+		case c.ZeroDefault && hasName(d.Key, c.Name):
+			typ = columnar.Type{Kind: columnar.String}
+			note("The column %s is read as text, because it defaults to a zero date and a key cannot be null.", c.Name)
+		case c.ZeroDefault:
+			typ.Nullable = true
+			zeroDates = append(zeroDates, c.Name)
 		case typ.Kind == columnar.Bool && c.Kind == mysqlconn.Int:
 			note("The column %s is %s; a value other than 0 and 1 is an error row, unless you declare it int64.", c.Name, c.TypeName)
 		case typ.Kind == columnar.Decimal && c.Size > columnar.DecimalDigits:
@@ -70,13 +81,14 @@ func declare(d *connectors.Description, t *mysqlconn.Table) (err error) {
 		}
 		columns = append(columns, columnar.Column{Name: c.Name, Type: typ})
 	}
-	if keys := keysOf(t); keys == nil {
+	if zeroDates != nil {
+		d.Options = append(d.Options, connectors.Option{Name: "zero_dates", Value: asNull})
+		note("Zero dates, the default of %s, are read as null.", strings.Join(zeroDates, ", "))
+	}
+	if d.Key == nil {
 		note("The table has no primary key, so the source reads its rows and then the new ones, but no updates or deletes.")
-	} else {
-		d.Key = keys[0]
-		if len(t.Cascades) > 0 {
-			note("The foreign key %s cascades. Only MySQL 9.6 and later log what that changes; on other servers, %s.", t.Cascades[0], cascadesFix)
-		}
+	} else if len(t.Cascades) > 0 {
+		note("The foreign key %s cascades. Only MySQL 9.6 and later log what that changes; on other servers, %s.", t.Cascades[0], cascadesFix)
 	}
 	d.Schema, err = columnar.NewSchema(columns...)
 	return err

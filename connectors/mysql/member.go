@@ -35,7 +35,8 @@ func (m *member) blame(err error) error   { return capture.Blame(m.index, err) }
 func (m *member) selectColumns() (parsers []capture.Column) {
 	add := func(name string) {
 		column := *m.facts.table.Column(name)
-		m.columns, parsers = append(m.columns, column), append(parsers, &columnParser{column, slices.Contains(m.Key, name)})
+		m.columns = append(m.columns, column)
+		parsers = append(parsers, &columnParser{column: column, key: slices.Contains(m.Key, name), nullZeroDates: m.nullZeroDates})
 	}
 	for _, name := range m.ColumnNames() {
 		add(name)
@@ -56,7 +57,7 @@ func (m *member) columnIndex(name string) int {
 
 // addRow adds a row to the chunk. That of a snapshot has no gtid.
 func (m *member) addRow(op capture.Op, time int64, texts [][]byte, gtid []byte) {
-	r := capture.Row{Op: op, Offset: m.pos.Offset, Time: time, Timestamp: m.session.clock}
+	r := capture.Row{Op: op, Offset: m.pos.Offset, Time: time, Timestamp: m.session.clock, Commit: m.changedIn}
 	m.pos.Offset++
 	if until := m.session.until; until != nil {
 		r.Offset, r.Timestamp = min(r.Offset, until.Offset-1), until.Time

@@ -17,6 +17,9 @@ import (
 
 func init() { connectors.RegisterSource(sourceSpec) }
 
+// asNull is a value of the option zero_dates.
+const asNull = "as_null"
+
 //go:embed source.md
 var sourceDoc string
 
@@ -29,6 +32,8 @@ var sourceSpec = &connectors.SourceSpec{
 			Doc: "`ignore` accepts a table with a cascading foreign key on a server that does not log what it changes"},
 		spec.Field{Name: "swaps", Type: spec.Enum, Values: []string{"stop", "follow"}, Default: "stop",
 			Doc: "`follow` continues when `RENAME TABLE` puts a copy in the table's place, as tools for online schema changes do"},
+		spec.Field{Name: "zero_dates", Type: spec.Enum, Values: []string{"error", asNull}, Default: "error",
+			Doc: "`as_null` reads a date or time whose month or day is zero, such as `0000-00-00`, as null, except in a table's key"},
 		spec.Field{Name: "zone", Type: spec.Zone, Example: "Europe/Berlin", Doc: "the time zone of `DATETIME` and `DATE` columns; defaults to the pipeline's"},
 	)...),
 	Record: dialect.Parts(),
@@ -46,6 +51,7 @@ type config struct {
 	mysqlconn.Target
 	capture.Declaration
 	ignoreCascades, followSwaps bool
+	nullZeroDates               bool
 }
 
 func planSource(in connectors.SourceInput) (_ *connectors.SourcePlan, err error) {
@@ -56,10 +62,14 @@ func planSource(in connectors.SourceInput) (_ *connectors.SourcePlan, err error)
 	if c.Declaration, err = capture.Declare("mysql", in); err != nil {
 		return nil, err
 	}
+	rowOptions := []string{"changes", "zone"}
+	if c.nullZeroDates = in.Config.Get("zero_dates").Text == asNull; c.nullZeroDates { // other files keep their fingerprints
+		rowOptions = append(rowOptions, "zero_dates")
+	}
 	return &connectors.SourcePlan{
 		Schema: in.Schema, Changes: in.Table, ReplaysAhead: c.Replayable(), Check: c.check,
 		Guarantee: connectors.ExactlyOnce, Condition: "while the server keeps its binlog",
-		RowOptions: []string{"changes", "zone"},
+		RowOptions: rowOptions,
 		Continuity: &connectors.Continuity{Verify: c.verify, Renew: c.renew, Replayed: replayed},
 		Changefeed: &connectors.ChangefeedPlan{Key: c.Address(), Open: openChangefeed},
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {

@@ -24,6 +24,8 @@ type stream struct {
 	open    bool       // between a transaction's events
 	current transaction
 
+	savepoints savepoints
+
 	pace     capture.Pace
 	moved    bool       // the cursor, since the last stretch
 	loadedAt binlog.Set // what the server had when the stream began
@@ -102,7 +104,7 @@ func (s *stream) step(ctx context.Context) error {
 	case binlog.Query:
 		return s.each(func(m *member) error { return s.takeStatement(ctx, m, e.Statement.Effect(m.Table, s.foldsNames)) })
 	}
-	return s.each(func(m *member) error { return s.takeRollback(m, e.Kind) })
+	return s.takeRollback(e)
 }
 
 // each calls a function for the members that have not read the current event. It joins the errors of those that are broken.
@@ -143,6 +145,7 @@ func (s *stream) begin(e *binlog.Event) error {
 	s.current = transaction{e.GTID, e.GTID.Append(s.current.name[:0]), e.Time}
 	s.tick(e.Time)
 	s.pace.BeginTransaction()
+	s.savepoints.begin()
 	for _, m := range s.members {
 		m.beginTransaction(&s.current)
 	}
@@ -192,6 +195,9 @@ func (s *stream) flush(ctx context.Context) error {
 			if err := s.aside(ctx, m.completeOldChanges); err != nil {
 				return m.blame(err)
 			}
+		}
+		if rows := m.chunk().Rows; len(rows) > 0 {
+			m.sentIn = rows[len(rows)-1].Commit
 		}
 		m.pos.pass(s.cursor)
 		m.pos.Latest = max(m.pos.Latest, s.latest)

@@ -69,12 +69,16 @@ func naturalType(c mysqlconn.Column) columnar.Type {
 	return t
 }
 
-var errNotBool = errors.New("neither 0 nor 1; declare the column as int64")
+var (
+	errNotBool  = errors.New("neither 0 nor 1; declare the column as int64")
+	errZeroDate = errors.New("a zero date; set zero_dates: as_null and add |null to its type, or declare the column as string")
+)
 
 // columnParser is a capture.Column. It reads the text of mysqlconn.Column.Select.
 type columnParser struct {
-	column mysqlconn.Column
-	key    bool // of a table
+	column        mysqlconn.Column
+	key           bool // of a table
+	nullZeroDates bool
 }
 
 func (c *columnParser) String() string { return c.column.Name }
@@ -84,6 +88,11 @@ func (c *columnParser) Append(p *capture.Parser, b *columnar.Buffer, text []byte
 	switch declared, kind := b.Type.Kind, c.column.Kind; {
 	case declared == columnar.List:
 		return p.AppendJSONList(b, text)
+	case (declared == columnar.Timestamp || declared == columnar.Date) && !c.key && mysqlconn.IsZeroDate(text):
+		if !c.nullZeroDates || !b.Type.Nullable {
+			return capture.Quote(text, errZeroDate)
+		}
+		b.AppendNull()
 	case declared == columnar.Timestamp:
 		return capture.Quote(text, p.AppendTime(b, text, kind != mysqlconn.Timestamp, c.key))
 	case declared == columnar.Bytes:

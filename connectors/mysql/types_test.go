@@ -31,7 +31,7 @@ func TestKeysInTheirNaturalTypes(t *testing.T) {
 		{mysqlconn.DateTime, "2024-03-31 03:30:00", "01:30:00Z"},
 		{mysqlconn.DateTime, "2024-03-31 02:30:00", "set zone: UTC"},
 	} {
-		p := columnParser{mysqlconn.Column{Type: mysqlconn.Type{Kind: c.kind}}, true}
+		p := columnParser{column: mysqlconn.Column{Type: mysqlconn.Type{Kind: c.kind}}, key: true}
 		b, got := columnar.NewBuffer(naturalType(p.column), 0), ""
 		if err := p.Append(capture.NewParser(spec.Value{Zone: berlin}), b, []byte(c.text)); err != nil {
 			got = err.Error()

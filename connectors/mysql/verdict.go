@@ -72,7 +72,7 @@ func (m *member) judgeHistory(ctx context.Context, p *position) (connectors.Verd
 			reach.String(), has.String()), nil
 	}
 	if !p.Read.Covers(server.Purged) {
-		v := capture.Reversible("the server has purged binlog files that the source has not read (see binlog_expire_logs_seconds)")
+		v := capture.Reversible("the server has purged binlog files that the source has not read (%s)", retentionFix(server.RDS))
 		v.Undo = "set the url to a replica that has them"
 		return v, nil
 	}

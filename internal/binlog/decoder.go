@@ -276,12 +276,20 @@ func (d *Decoder) query(s Statement) {
 	case string(s.text) == "ROLLBACK":
 		d.event.Kind, d.ending = Rollback, true
 	case begins("SAVEPOINT "):
-		d.event.Kind = Savepoint
+		d.event.Kind, d.event.Name = Savepoint, savepointName(s.text[len("SAVEPOINT "):])
 	case begins("ROLLBACK TO "):
-		d.event.Kind = RollbackToSavepoint
+		d.event.Kind, d.event.Name = RollbackToSavepoint, savepointName(s.text[len("ROLLBACK TO "):])
 	default:
 		d.event.Kind = Query
 		d.event.Statement = s
 		d.ending = d.single
 	}
+}
+
+// savepointName removes the quotes, which depend on the client's settings.
+func savepointName(text []byte) string {
+	if len(text) > 1 && (text[0] == '`' || text[0] == '"') {
+		text = text[1 : len(text)-1]
+	}
+	return string(bytes.ToLower(text))
 }

@@ -27,8 +27,8 @@ const (
 	Commit                   // also after DDL, Rollback and Prepare
 	Change                   // has Rows
 	Query                    // has a Statement
-	Savepoint                // of any name
-	RollbackToSavepoint      // some of the changes so far are undone
+	Savepoint                // has a Name
+	RollbackToSavepoint      // the changes since the last Savepoint of that Name are undone
 	Rollback                 // all of them are undone
 	Prepare                  // a later transaction commits or undoes them, as XA has two phases
 )
@@ -40,6 +40,7 @@ type Event struct {
 	Time      int64 // of the commit on the server where the transaction began, in µs; MariaDB logs whole seconds
 	Rows      Rows
 	Statement Statement
+	Name      string // of a savepoint, in lower case
 }
 
 // An event of the server begins with: seconds (4), type (1), server ID (4), size (4), the offset of its end (4) and

@@ -44,6 +44,7 @@ type Server struct {
 	Replica          bool          // it replicates from a primary, so it may only lag
 	Retention        time.Duration // 0 if it keeps its files
 	LogsCascades     bool          // the binlog has the rows that foreign keys change
+	RDS              bool          // Amazon RDS or Aurora, where RDSRetention applies
 	Faults           []error       // a SetupError for each wrong setting and missing right
 
 	mariaDB, foldsNames bool
@@ -61,7 +62,7 @@ func Inspect(ctx context.Context, conn *mysqlconn.Conn) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{mariaDB: conn.MariaDB, foldsNames: conn.FoldsNames, id: cmp.Or(v["server_uuid"], v["server_id"]),
-		Retention: v.retention(), LogsCascades: v["innodb_native_foreign_keys"] == "OFF",
+		Retention: v.retention(), RDS: v.onRDS(), LogsCascades: v["innodb_native_foreign_keys"] == "OFF",
 		Off: v["log_bin"] != "ON" || !conn.MariaDB && v["gtid_mode"] != "ON"}
 	if err = s.readRole(ctx, conn); err == nil {
 		err = s.readFiles(ctx, conn)

@@ -66,6 +66,7 @@ func (t *Table) readColumns(ctx context.Context, conn *Conn, name Name) error {
 		c, extra := Column{Name: string(row[0]), TypeName: string(row[1]), Collation: string(row[2]), NotNull: string(row[3]) == "NO"}, string(row[6])
 		c.Default, c.Generated = row[5] != nil || strings.Contains(extra, "auto_increment"), strings.Contains(extra, " GENERATED")
 		c.Type = ParseType(c.TypeName)
+		c.ZeroDefault = (c.Kind == Date || c.Kind == DateTime || c.Kind == Timestamp) && IsZeroDate(row[5])
 		c.Unreadable = c.obstacle(string(row[4]) == "PRI")
 		t.Columns = append(t.Columns, c)
 		return nil

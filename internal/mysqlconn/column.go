@@ -27,6 +27,8 @@ type Column struct {
 	Default    bool // it has a default other than null, or AUTO_INCREMENT
 	Generated  bool
 	Unreadable string // why a source cannot read it, as in "has the character set big5"; or ""
+
+	ZeroDefault bool // its default is a zero date
 }
 
 func (c Column) charset() string {
@@ -100,4 +102,9 @@ func (c Column) Literal(canonical string) string {
 		return fmt.Sprintf("_binary X'%x'", canonical)
 	}
 	return fmt.Sprintf("CONVERT(_utf8mb4 X'%x' USING %s) COLLATE %s", canonical, Ident(c.charset()), Ident(c.Collation))
+}
+
+// IsZeroDate reports whether the text of a date or time has a zero for its month or day.
+func IsZeroDate(text []byte) bool {
+	return len(text) >= len("0000-00-00") && (string(text[4:7]) == "-00" || string(text[7:10]) == "-00")
 }

@@ -60,7 +60,7 @@ func Plan(cfg spec.Config) (t Target, err error) {
 	if t.URL = url.Text; !strings.HasPrefix(t.URL, "postgres://") && !strings.HasPrefix(t.URL, "postgresql://") {
 		return t, spec.Errorf(url.Pos, "bad-value", "url must begin with postgres:// or postgresql://")
 	}
-	if t.Table, err = ParseName(table.Text); err != nil && !cfg.Get("tables").Set {
+	if t.Table, err = ParseName(table.Text); err != nil && !cfg.Values["tables"].Set {
 		return t, spec.Errorf(table.Pos, "bad-value", "table %s: %v", table.Show(), err)
 	}
 	if t.renewed, err = netconf.PlanSecrets(cfg, place, func(cfg spec.Config) (string, error) { return cfg.Get("url").Text, nil }); err != nil {
