@@ -68,7 +68,7 @@ func TestMySQL(t *testing.T) {
 func testMySQL(t *testing.T, server *rig.MySQL) {
 	for name, test := range map[string]func(*testing.T, mysql){
 		"contract": sqlContract[mysql], "lost commits": sqlLostCommits[mysql], "racing writers": sqlRace[mysql], "restored log": sqlRestored[mysql],
-		"strict":          sqlStrict[mysql],
+		"strict": sqlStrict[mysql], "many tables": sqlManyTables[mysql], "no rows": sqlNoRows[mysql], "edits": sqlEdits[mysql],
 		"outside changes": sqlOutside[mysql], "every type": myTypes, "existing types": myExistingTypes, "key types": myKeyTypes, "hostile names": myNames,
 		"collations": myCollations, "second index": mySecondIndex, "last change wins": myLastChange, "rejections": myRejections, "large": myLarge,
 		"fixes": myFixes, "rights": myRights, "null keys": myNullKeys, "repeated hour": myRepeatedHour, "foreign key": myForeignKey, "identity": myIdentity,

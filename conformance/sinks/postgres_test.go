@@ -53,7 +53,7 @@ func TestPostgres(t *testing.T) {
 			"lost commits": sqlLostCommits[postgres], "racing writers": sqlRace[postgres], "frozen in COPY": pgFrozen, "no session state": pgSession,
 			"swaps": pgSwaps, "swaps with a foreign key": pgReferencedSwaps, "old rows": pgOldRows, "silent server": pgSilent, "date keys": pgDateKeys,
 			"corrected table": pgCorrected, "corrected upserts": pgCorrectedUpserts, "null keys": pgNullKeys, "repeated hour": pgRepeatedHour, "restored log": sqlRestored[postgres],
-			"strict":   sqlStrict[postgres],
+			"strict": sqlStrict[postgres], "many tables": sqlManyTables[postgres], "no rows": sqlNoRows[postgres], "edits": sqlEdits[postgres],
 			"verdicts": pgVerdicts, "earlier markers": pgEarlierMarkers, "foreign key": pgForeignKey, "outside changes": sqlOutside[postgres],
 		} {
 			t.Run(name, func(t *testing.T) {

@@ -143,3 +143,62 @@ func sqlStrict[S sqlServer](t *testing.T, db S) {
 	s.deliver(extended(strict(d), 3))
 	expect(t, db, all, "1|1", "2|2", "5|5")
 }
+
+// Each sink kept a connection, so 120 tables took all that a server had.
+func sqlManyTables[S sqlServer](t *testing.T, db S) {
+	connection := map[string]string{"postgres": "ALTER TABLE t%d ALTER connection SET DEFAULT pg_backend_pid()",
+		"mysql": "CREATE TRIGGER note%[1]d BEFORE INSERT ON t%[1]d FOR EACH ROW SET NEW.connection = connection_id()"}[verbOf(db)]
+	var setup, selects []string
+	for i := range 20 {
+		setup = append(setup, fmt.Sprintf("CREATE TABLE t%d (n bigint PRIMARY KEY, connection bigint)", i), fmt.Sprintf(connection, i))
+		selects = append(selects, fmt.Sprint("SELECT * FROM t", i))
+	}
+	db.Must(strings.Join(setup, "; "))
+	var writers sync.WaitGroup
+	for i := range selects {
+		s := newSubject(t, verbOf(db), "n: int64", "table: n", fmt.Sprintf("%s: {url: %q, table: t%d}", verbOf(db), db.URL(), i))
+		sink, d := s.open(), sinktest.Delivery(s.rows(`{"n":1}`), s.rows(`{"n":2}`))
+		writers.Go(func() {
+			for from := range d.To {
+				if err := sink.Deliver(t.Context(), part(d, from, from+1), nil); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	writers.Wait()
+	expect(t, db, "SELECT count(connection), greatest(count(DISTINCT connection), 8) FROM ("+strings.Join(selects, " UNION ALL ")+") a", "40|8")
+}
+
+// An empty table got no copy. Until it has rows, dropping the copy loses nothing.
+func sqlNoRows[S sqlServer](t *testing.T, db S) {
+	s, d := db.sink("n: int64", "table: n", "", "create: true"), sinktest.Delivery()
+	for range 2 {
+		for _, behind := range []bool{true, false} {
+			if found, err := s.verify(d); err != nil || found != (connectors.Finding{Behind: behind}) {
+				t.Fatalf("found %+v, %v; want behind: %t", found, err, behind)
+			}
+			s.deliver(d)
+		}
+		expect(t, db, "SELECT count(*) FROM t; DROP TABLE t", "0")
+	}
+}
+
+// The printed statements left the old key in place, or had a cast that the server refused.
+func sqlEdits[S sqlServer](t *testing.T, db S) {
+	for _, edit := range []struct{ schema, key, rows, count string }{
+		{"a: string, b: string, v: bool", "a", `{"a":"1","b":"1","v":true}`, "1"},
+		{"a: string, b: string, v: int64", "a, b", `{"a":"1","b":"2","v":7}`, "2"},
+		{"a: string, b: string, v: bool", "a, b", `{"a":"1","b":"3","v":true}`, "3"},
+		{"a: string, b: string", "a", `{"a":"1","b":"1"} {"a":"2","b":"1"}`, "2"},
+		{"c: int64", "c", `{"c":1} {"c":2}`, "2"},
+		{"c: int64, d: int64", "c, d", `{"c":1,"d":1} {"c":1,"d":2}`, "2"},
+	} {
+		s := db.sink(edit.schema, "table: {key: ["+edit.key+"]}", "", "create: true")
+		for _, fix := range fixesOf(t, s.plan.Check(t.Context(), connectors.Env{})) {
+			db.Must(fix)
+		}
+		s.send(strings.Fields(edit.rows)...)
+		expect(t, db, "SELECT count(*) FROM t", edit.count)
+	}
+}

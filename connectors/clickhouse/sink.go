@@ -51,7 +51,7 @@ func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, rowError func
 		}
 	}
 	table, err := s.prepare(ctx, s.client, s.env, d.Target)
-	if err != nil {
+	if err != nil || d.From == d.To {
 		return err
 	}
 	if err := s.warnOfOldRows(ctx, d); err != nil {

@@ -10,7 +10,7 @@ import (
 
 // verify implements connectors.OutboxPlan.Verify. The server keeps no position, so only the table's identity shows.
 func (t *target) verify(ctx context.Context, env connectors.Env, d connectors.Delivered) (f connectors.Finding, _ error) {
-	if !d.HasRows() {
+	if !d.HasRows() && !t.create {
 		return f, nil
 	}
 	c, err := t.connect(env)
@@ -21,6 +21,9 @@ func (t *target) verify(ctx context.Context, env connectors.Env, d connectors.De
 	table, err := findTable(ctx, c, t.table)
 	if err != nil {
 		return f, err
+	}
+	if !d.HasRows() {
+		return connectors.Finding{Behind: table == nil}, nil // an empty delivery creates it
 	}
 	f.Verdict = t.compare(table, d.Target)
 	if !f.Broken {

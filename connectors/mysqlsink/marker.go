@@ -59,13 +59,15 @@ func (s *session) MoveMarker(ctx context.Context, d connectors.Delivery, o sqlsi
 		mysqlconn.Literal(s.identity.created), mysqlconn.Literal(witness), d.UID, d.Partition))
 }
 
-func (t *target) Survey(ctx context.Context, env connectors.Env, d connectors.Delivered) (sqlsink.Survey, error) {
-	s, err := t.connect(ctx, env)
+func (t *target) Survey(ctx context.Context, env connectors.Env, conn sqlsink.Conn, d connectors.Delivered) (sqlsink.Survey, error) {
+	s, err := t.newSession(ctx, env, conn)
 	if err != nil {
 		return sqlsink.Survey{}, err
 	}
-	defer s.Close()
 	found, err := s.survey(ctx, d)
+	if err == nil {
+		err = s.Rollback(ctx)
+	}
 	return found, s.explain(ctx, err)
 }
 
@@ -76,16 +78,17 @@ func (s *session) survey(ctx context.Context, d connectors.Delivered) (f sqlsink
 	}
 	nearest, err := s.conn.Query(ctx, fmt.Sprintf(nearestMarkerSQL, d.UID, d.Partition, s.markers().SQL(),
 		d.Inherits, mysqlconn.Literal(s.env.Pipeline), mysqlconn.Literal(s.Table.String())))
-	if isMissing(err) {
-		return f, nil
-	} else if err != nil || len(nearest) == 0 {
+	if err != nil && !isMissing(err) {
 		return f, err
+	}
+	if len(nearest) == 0 {
+		return sqlsink.Survey{Absent: isMissing(s.conn.Run(ctx, s.touchSQL()))}, nil
 	}
 	row := nearest[0]
 	f = sqlsink.Survey{Marked: true, Own: row[4] == "1", Identified: row[3] != ""}
 	f.Delivered, f.Nonce = integer(row[0]), row[1]
 	if err = s.conn.Run(ctx, s.touchSQL()); isMissing(err) {
-		f.Dropped, err = true, nil
+		f.Absent, err = true, nil
 	} else if err == nil {
 		f.Replaced, err = s.identify(ctx, identity{row[2], row[3]})
 	}

@@ -33,10 +33,8 @@ const (
 // session is a connection to a target. It implements sqlsink.Session.
 type session struct {
 	*target
-	env            connectors.Env
-	conn           *mysqlconn.Conn
-	maxPacket      int
-	logsStatements bool
+	connection
+	env connectors.Env
 
 	// Of the current transaction:
 	identity identity
@@ -47,34 +45,58 @@ type session struct {
 	changes   []sqlsink.Row
 }
 
-// connect treats a read-only server as an outage: it may lag, and a privileged user could write to it all the same.
+// connection is a sqlsink.Conn, with what its server has said.
+type connection struct {
+	conn           *mysqlconn.Conn
+	maxPacket      int
+	logsStatements bool
+}
+
+func (t *target) Login() string { return t.URL + " " + t.TLS.String() }
+
+func (t *target) Dial(ctx context.Context, env connectors.Env) (sqlsink.Conn, error) {
+	s, err := t.connect(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	return s.connection, nil
+}
+
+// connect returns a session with a new connection.
 func (t *target) connect(ctx context.Context, env connectors.Env) (*session, error) {
 	conn, err := t.Connect(ctx, env.Dir)
 	if err != nil {
 		return nil, err
 	}
-	row, err := conn.Row(ctx, serverSQL)
-	if err == nil && row[0] != "0" && row[0] != "OFF" {
-		err = connectors.Transient(errors.New("the server is read-only, as a replica is"))
-	}
+	s, err := t.newSession(ctx, env, connection{conn: conn})
 	if err != nil {
 		conn.Close()
-		return nil, err
 	}
-	return &session{target: t, env: env, conn: conn, maxPacket: int(integer(row[1])), logsStatements: row[2] == "1"}, nil
+	return s, err
 }
 
-func (t *target) Open(ctx context.Context, env connectors.Env) (sqlsink.Session, error) {
-	s, err := t.connect(ctx, env)
+// newSession treats a read-only server as an outage: it may lag, and a privileged user could write to it all the same.
+func (t *target) newSession(ctx context.Context, env connectors.Env, shared sqlsink.Conn) (*session, error) {
+	conn := shared.(connection).conn
+	row, err := conn.Row(ctx, serverSQL)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.prepare(ctx); err != nil {
-		s.Close()
+	if row[0] != "0" && row[0] != "OFF" {
+		return nil, connectors.Transient(errors.New("the server is read-only, as a replica is"))
+	}
+	return &session{target: t, env: env, connection: connection{conn: conn, maxPacket: int(integer(row[1])), logsStatements: row[2] == "1"}}, nil
+}
+
+func (t *target) Open(ctx context.Context, env connectors.Env, conn sqlsink.Conn) (sqlsink.Session, error) {
+	s, err := t.newSession(ctx, env, conn)
+	if err != nil {
 		return nil, err
 	}
-	return s, nil
+	return s, s.prepare(ctx)
 }
+
+func (s *session) Use(conn sqlsink.Conn) { s.connection = conn.(connection) }
 
 func (s *session) Begin(ctx context.Context, d connectors.Delivery) (sqlsink.Marker, error) {
 	isolation := "READ COMMITTED" // locks no gaps, on which writers would wait for each other
@@ -100,6 +122,10 @@ func (s *session) Commit(ctx context.Context) error {
 	return s.run(ctx, "COMMIT", "SET wait_timeout = DEFAULT")
 }
 
+func (s *session) Rollback(ctx context.Context) error {
+	return s.run(ctx, "ROLLBACK", "SET wait_timeout = DEFAULT")
+}
+
 func (s *session) Diagnose(ctx context.Context, _ connectors.Delivery, err error) error {
 	if mysqlconn.Code(err) == lockTimeout {
 		return connectors.Transient(fmt.Errorf("another session holds a lock that writing to %s needs", s.Table))
@@ -118,7 +144,7 @@ func (s *session) explain(ctx context.Context, err error) error {
 	return err
 }
 
-func (s *session) Close() { s.conn.Close() }
+func (c connection) Close() { c.conn.Close() }
 
 func (s *session) run(ctx context.Context, statements ...string) error {
 	for _, sql := range statements {

@@ -42,12 +42,11 @@ type state struct {
 	denied, deniedMarkers []string // rights
 }
 
-func (t *target) Check(ctx context.Context, env connectors.Env) error {
-	s, err := t.connect(ctx, env)
+func (t *target) Check(ctx context.Context, env connectors.Env, conn sqlsink.Conn) error {
+	s, err := t.newSession(ctx, env, conn)
 	if err != nil {
 		return err
 	}
-	defer s.Close()
 	found, err := s.inspect(ctx)
 	if err != nil {
 		return err

@@ -61,6 +61,9 @@ func hasNames(names, wanted []string) bool {
 // tableFaults returns those beyond the columns that the sink writes.
 func (t *target) tableFaults(table *table) error {
 	faults := []error{engineFault(t.Table, table.Table)}
+	if err := t.oldKeyFault(table); err != nil {
+		return errors.Join(append(faults, err)...)
+	}
 	for _, c := range table.Columns {
 		if c.NotNull && !c.Default && !c.Generated && !hasName(t.Rows.Names(), c.Name) {
 			c.NotNull = false
@@ -78,6 +81,33 @@ func (t *target) tableFaults(table *table) error {
 		}
 	}
 	return errors.Join(faults...)
+}
+
+// oldKeyFault returns that of a table whose primary key is from before an edit.
+func (t *target) oldKeyFault(table *table) error {
+	unwritten := func(name string) bool { return !hasName(t.Rows.Names(), name) }
+	serial := func(name string) bool { return unwritten(name) && table.Column(name).Default }
+	if !t.Upserts() || t.keyIndex(table) != "" || table.PartialKey || !t.IsOldKey(table.Key) || slices.ContainsFunc(table.Key, serial) {
+		return nil
+	}
+	key := mysqlconn.Idents(t.Rows.Key)
+	steps := []string{"DROP PRIMARY KEY", "ADD PRIMARY KEY (" + key + ")"}
+	if t.NullableKey() != nil {
+		steps[1] = "ADD " + t.uniqueKeySQL()
+	}
+	for _, c := range table.Columns {
+		if hasName(table.Key, c.Name) && unwritten(c.Name) {
+			c.NotNull = false
+			steps = append(steps, modifySQL(c))
+		}
+	}
+	for _, c := range t.Rows.Columns {
+		if c.Key && varies(c.Type) { // they share the bytes of an index anew
+			steps = append(steps, "MODIFY "+t.definition(c, table.mariaDB))
+		}
+	}
+	complete := !slices.ContainsFunc(t.Rows.Key, func(name string) bool { return table.Column(name) == nil })
+	return t.KeyFault(t.Table.SQL(), key, t.alterSQL(steps...), table.Key, complete)
 }
 
 func engineFault(name mysqlconn.Name, table *mysqlconn.Table) error {

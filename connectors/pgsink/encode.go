@@ -75,7 +75,7 @@ func (t *target) newEncoder(table *pg.Table) (*encoder, error) {
 			if f.column.Type == pg.Timestamptz && strings.HasPrefix(typ, "date") { // in another zone, midnight is on another day
 				alter = "SET TIME ZONE " + pg.Literal(t.Zone.String()) + "; " + alter
 			}
-			faults = append(faults, sqlsink.Fault(fmt.Sprintf("%s ALTER COLUMN %s TYPE %s USING %[2]s::text::%[3]s;", alter, name, typ),
+			faults = append(faults, sqlsink.Fault(fmt.Sprintf("%s ALTER COLUMN %s TYPE %s USING %s;", alter, name, typ, conversion(*f.column, c.Type)),
 				"the column %s of %s is %s, which does not take values of %s", name, t.Table, f.column.TypeName, c.Type.Values()))
 		} else if c.Key && (f.column.Type == pg.Timestamp || f.column.Type == pg.Date) && c.Type.Kind == columnar.Timestamp {
 			f.render = t.withoutRepeatedTimes(f)

@@ -15,22 +15,23 @@ import (
 // nullKeysVersion is the first that has those.
 const nullKeysVersion = 150000
 
-// uniqueSQL selects the column numbers of each index that ON CONFLICT can use, whether nulls are equal to it, and its
-// name if it is the primary key.
+// uniqueSQL selects the column numbers of each index that ON CONFLICT can use, whether nulls are equal to it, whether
+// it is the primary key, and the name of its constraint.
 const uniqueSQL = `SELECT pg_catalog.array_to_string(indkey[0:indnkeyatts - 1], ' '), pg_catalog.to_json(i)->>'indnullsnotdistinct',
-	(SELECT relname FROM pg_catalog.pg_class WHERE oid = indexrelid AND indisprimary)
+	indisprimary, (SELECT conname FROM pg_catalog.pg_constraint WHERE conindid = indexrelid AND contype IN ('p', 'u'))
 FROM pg_catalog.pg_index i WHERE indrelid = $1 AND indisunique AND indisvalid AND indimmediate AND indpred IS NULL AND indexprs IS NULL`
 
 type uniqueIndex struct {
 	columns    []string
 	nullsEqual bool
-	primary    string // its name, if it is the primary key
+	primary    bool
+	constraint string // its name, if it has one
 }
 
 func uniqueIndexes(ctx context.Context, conn *pg.Conn, table *pg.Table) (all []uniqueIndex, err error) {
 	rows, err := conn.Query(ctx, uniqueSQL, fmt.Sprint(table.OID))
 	for _, row := range rows {
-		index := uniqueIndex{nullsEqual: row[1] == "true", primary: row[2]}
+		index := uniqueIndex{nullsEqual: row[1] == "true", primary: row[2] == "t", constraint: row[3]}
 		for _, c := range table.Columns {
 			if slices.Contains(strings.Fields(row[0]), fmt.Sprint(c.Number)) {
 				index.columns = append(index.columns, c.Name)
@@ -62,8 +63,8 @@ func (t *target) nullKeyWarning(s *state) string {
 	}
 	var steps []string
 	for _, i := range s.table.unique {
-		if i.primary != "" && slices.ContainsFunc(names, func(name string) bool { return slices.Contains(i.columns, name) }) {
-			steps = append(steps, "DROP CONSTRAINT "+pg.Ident(i.primary), "REPLICA IDENTITY FULL")
+		if i.primary && slices.ContainsFunc(names, func(name string) bool { return slices.Contains(i.columns, name) }) {
+			steps = append(steps, "DROP CONSTRAINT "+pg.Ident(i.constraint), "REPLICA IDENTITY FULL")
 		}
 	}
 	for _, name := range t.notNull(s.table) {

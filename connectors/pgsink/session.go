@@ -35,19 +35,21 @@ type session struct {
 	marksRelation bool // the markers have that column
 }
 
-// Open implements sqlsink.Database.
-func (t *target) Open(ctx context.Context, env connectors.Env) (sqlsink.Session, error) {
-	conn, err := t.Connect(ctx, pg.Session{Dir: env.Dir})
-	if err != nil {
-		return nil, err
-	}
-	s := &session{target: t, env: env, conn: conn}
-	if err := s.prepare(ctx, conn); err != nil {
-		conn.Close()
-		return nil, err
-	}
-	return s, nil
+// Login implements sqlsink.Database.
+func (t *target) Login() string { return t.URL + " " + t.TLS.String() }
+
+// Dial implements sqlsink.Database.
+func (t *target) Dial(ctx context.Context, env connectors.Env) (sqlsink.Conn, error) {
+	return t.Connect(ctx, pg.Session{Dir: env.Dir})
 }
+
+// Open implements sqlsink.Database.
+func (t *target) Open(ctx context.Context, env connectors.Env, conn sqlsink.Conn) (sqlsink.Session, error) {
+	s := &session{target: t, env: env, conn: conn.(*pg.Conn)}
+	return s, s.prepare(ctx, s.conn)
+}
+
+func (s *session) Use(conn sqlsink.Conn) { s.conn = conn.(*pg.Conn) }
 
 func (s *session) Begin(ctx context.Context, d connectors.Delivery) (sqlsink.Marker, error) {
 	begin := fmt.Sprintf(beginSQL, pg.Literal(applicationName(d)), s.Table.SQL())
@@ -67,11 +69,11 @@ func (s *session) HasOldRows(ctx context.Context, d connectors.Delivery) (bool, 
 
 func (s *session) Commit(ctx context.Context) error { return s.conn.Run(ctx, "COMMIT") }
 
-func (s *session) Close() { s.conn.Close() }
+func (s *session) Rollback(ctx context.Context) error { return s.conn.Run(ctx, "ROLLBACK") }
 
 func (s *session) Diagnose(ctx context.Context, d connectors.Delivery, err error) error {
 	code := pg.Code(err)
-	if code == "" || s.conn.Run(ctx, "ROLLBACK") != nil {
+	if code == "" || s.Rollback(ctx) != nil {
 		return err
 	}
 	if code == lockNotAvailable {

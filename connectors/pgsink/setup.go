@@ -44,12 +44,8 @@ type relation struct {
 }
 
 // Check implements sqlsink.Database.
-func (t *target) Check(ctx context.Context, env connectors.Env) error {
-	conn, err := t.Connect(ctx, pg.Session{Dir: env.Dir})
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
+func (t *target) Check(ctx context.Context, env connectors.Env, shared sqlsink.Conn) error {
+	conn := shared.(*pg.Conn)
 	s, err := t.inspect(ctx, conn)
 	if err != nil {
 		return err
@@ -181,7 +177,7 @@ func (r *relation) faults(name pg.Name, user string) error {
 
 func (t *target) columnFaults(r *relation) error {
 	_, err := t.newEncoder(r.Table)
-	faults := []error{err}
+	faults := []error{err, t.keyFault(r)} // the columns of an old key can take null only after it
 	for _, c := range r.Columns {
 		name := pg.Ident(c.Name)
 		if c.NotNull && !c.Default && t.Rows.Index(c.Name) < 0 {
@@ -189,11 +185,28 @@ func (t *target) columnFaults(r *relation) error {
 				"the column %s of %s needs a value, but has no default and is not in the rows", name, t.Table))
 		}
 	}
-	key := pg.Idents(t.Rows.Key)
-	if t.Upserts() && !slices.ContainsFunc(r.unique, func(i uniqueIndex) bool { return t.Rows.IsKey(i.columns) }) {
-		faults = append(faults, sqlsink.Fault(fmt.Sprintf("CREATE UNIQUE INDEX ON %s (%s);", t.Table.SQL(), key), "%s has no unique index on the key (%s)", t.Table, key))
-	}
 	return errors.Join(faults...)
+}
+
+func (t *target) keyFault(r *relation) error {
+	if !t.Upserts() || slices.ContainsFunc(r.unique, func(i uniqueIndex) bool { return t.Rows.IsKey(i.columns) }) {
+		return nil
+	}
+	table, key := t.Table.SQL(), pg.Idents(t.Rows.Key)
+	index := fmt.Sprintf("CREATE UNIQUE INDEX ON %s (%s);", table, key)
+	complete := !slices.ContainsFunc(t.Rows.Key, func(name string) bool { return r.Column(name) == nil })
+	serial := func(name string) bool { return r.Column(name).Default && t.Rows.Index(name) < 0 }
+	for _, old := range r.unique {
+		if old.constraint == "" || !old.primary && !old.nullsEqual || !t.IsOldKey(old.columns) || slices.ContainsFunc(old.columns, serial) {
+			continue
+		}
+		add := "ADD PRIMARY KEY (" + key + ");"
+		if !old.primary || t.NullableKey() != nil || !complete && !(t.Create && t.Rows.Changes) { // rows can have nulls in the key
+			add = "REPLICA IDENTITY FULL; " + index
+		}
+		return t.KeyFault(table, key, fmt.Sprintf("ALTER TABLE %s DROP CONSTRAINT %s, %s", table, pg.Ident(old.constraint), add), old.columns, complete)
+	}
+	return sqlsink.Fault(index, "%s has no unique index on the key (%s)", t.Table, key)
 }
 
 // createSQL declares at most the key NOT NULL, so that an edit can remove a column or make it nullable.

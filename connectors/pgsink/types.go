@@ -46,6 +46,32 @@ func typeName(t columnar.Type) string {
 		columnar.Bytes: "bytea", columnar.Timestamp: "timestamptz", columnar.Date: "date", columnar.JSON: "jsonb", columnar.List: "jsonb"}[t.Kind]
 }
 
+// conversion returns the expression that gives a column's values the typeName of t. Most go through their text.
+// Between numbers and times it counts seconds since 1970.
+func conversion(c pg.Column, t columnar.Type) string {
+	value, typ := pg.Ident(c.Name), typeName(t)
+	from := func(types ...uint32) bool { return !c.Array && slices.Contains(types, c.Type) }
+	fromNumber := from(pg.Int2, pg.Int4, pg.Int8, pg.Numeric, pg.Float4, pg.Float8)
+	toNumber := t.Kind == columnar.Int64 || t.Kind == columnar.Decimal || t.Kind == columnar.Float64
+	switch {
+	case toNumber && from(pg.Bool):
+		return value + "::int"
+	case toNumber && from(pg.Date, pg.Timestamp, pg.Timestamptz):
+		return "extract(epoch FROM " + value + ")"
+	case fromNumber && t.Kind == columnar.Bool:
+		return value + " <> 0"
+	case fromNumber && (t.Kind == columnar.Timestamp || t.Kind == columnar.Date):
+		return "to_timestamp(" + value + ")"
+	case t.Kind == columnar.Bytes:
+		return "convert_to(" + value + "::text, 'UTF8')"
+	case typ == "jsonb" && !from(pg.Varchar, pg.Char):
+		return "to_jsonb(" + value + ")"
+	case t.Kind == columnar.List && typ != "jsonb" && !c.Array:
+		return "string_to_array(" + value + "::text, '')::" + typ
+	}
+	return value + "::text::" + typ
+}
+
 // rendererOf returns nil if the column takes no values of the type.
 func rendererOf(v *flat.Values, c pg.Column, zone *time.Location) sqlsink.Renderer {
 	if c.Array {

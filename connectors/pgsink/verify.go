@@ -19,12 +19,8 @@ WHERE outbox = $1 OR $3 AND pipeline = $4 AND target = $5 ORDER BY 1 DESC, outbo
 )
 
 // Survey implements sqlsink.Database.
-func (t *target) Survey(ctx context.Context, env connectors.Env, d connectors.Delivered) (f sqlsink.Survey, _ error) {
-	conn, err := t.Connect(ctx, pg.Session{Dir: env.Dir})
-	if err != nil {
-		return f, err
-	}
-	defer conn.Close()
+func (t *target) Survey(ctx context.Context, env connectors.Env, shared sqlsink.Conn, d connectors.Delivered) (f sqlsink.Survey, _ error) {
+	conn := shared.(*pg.Conn)
 	has, err := conn.Row(ctx, relationsSQL, t.Table.SQL(), t.markers().SQL())
 	if err != nil {
 		return f, err
@@ -40,11 +36,14 @@ func (t *target) Survey(ctx context.Context, env connectors.Env, d connectors.De
 	if err == nil && len(nearest) > 0 && has[1] == "" { // another writer may have created it just now
 		has, err = conn.Row(ctx, relationsSQL, t.Table.SQL(), t.markers().SQL())
 	}
-	if err != nil || len(nearest) == 0 {
+	if err != nil {
 		return f, err
 	}
+	if len(nearest) == 0 {
+		return sqlsink.Survey{Absent: has[1] == ""}, nil
+	}
 	m, relation := nearest[0], nearest[0][3]
-	f = sqlsink.Survey{Marked: true, Own: m[0] == "t", Identified: relation != "", Dropped: has[1] == ""}
+	f = sqlsink.Survey{Marked: true, Own: m[0] == "t", Identified: relation != "", Absent: has[1] == ""}
 	f.Delivered = pg.Int(m[1])
 	f.Nonce = m[2]
 	f.Replaced = f.Identified && relation != has[1]

@@ -9,18 +9,27 @@ import (
 
 // Database is a sink's table on its server. It is safe for concurrent use.
 type Database interface {
+	// Login is equal for tables that can share a connection. It is secret.
+	Login() string
+	// Dial connects.
+	Dial(ctx context.Context, env connectors.Env) (Conn, error)
 	// Check is connectors.SinkPlan.Check.
-	Check(ctx context.Context, env connectors.Env) error
-	// Open connects, checks the setup, and creates the tables that are missing.
-	Open(ctx context.Context, env connectors.Env) (Session, error)
+	Check(ctx context.Context, env connectors.Env, conn Conn) error
+	// Open checks the setup, and creates the tables that are missing.
+	Open(ctx context.Context, env connectors.Env, conn Conn) (Session, error)
 	// Survey changes nothing. On a standby, which may only lag, it returns ErrTransient.
-	Survey(ctx context.Context, env connectors.Env, d connectors.Delivered) (Survey, error)
+	Survey(ctx context.Context, env connectors.Env, conn Conn, d connectors.Delivered) (Survey, error)
 	// ListKeys is connectors.OutboxPlan.Keys, given the key's columns in its order.
 	ListKeys(ctx context.Context, env connectors.Env, key *columnar.Schema, emit func(*columnar.Batch) error) error
 }
 
-// Session is a connection, with one transaction at a time. Only Diagnose and Close follow an error.
+// Conn is a connection that Database.Dial has returned.
+type Conn interface{ Close() }
+
+// Session writes a table, with one transaction at a time. Only Diagnose follows an error.
 type Session interface {
+	// Use sets the connection of the next transaction.
+	Use(conn Conn)
 	// Begin starts a transaction, during which the table keeps its columns. It locks the partition's marker,
 	// which is at d.Start if it is new. So it waits for any other attempt, and keeps later ones waiting.
 	Begin(ctx context.Context, d connectors.Delivery) (Marker, error)
@@ -31,9 +40,9 @@ type Session interface {
 	// MoveMarker sets the marker to the delivery's end.
 	MoveMarker(ctx context.Context, d connectors.Delivery, o Outcome) error
 	Commit(ctx context.Context) error
+	Rollback(ctx context.Context) error
 	// Diagnose handles a failed attempt, and returns the error that tells the user most.
 	Diagnose(ctx context.Context, d connectors.Delivery, err error) error
-	Close()
 }
 
 // Writer turns rows into lines of text, and writes those within one transaction.
@@ -97,8 +106,8 @@ type Rejection struct {
 // outbox, or with Delivered.Inherits the newest of its pipeline and table.
 type Survey struct {
 	Marker          // without the rejected rows
-	Marked     bool // there is such a marker; otherwise the rest is zero
+	Marked     bool // there is such a marker; otherwise only Absent can be set
 	Own        bool // it is the writer's
 	Identified bool // it can tell its table from another
-	Dropped    bool // no table has the name
+	Absent     bool // no table has the name
 }

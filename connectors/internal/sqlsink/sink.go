@@ -20,6 +20,7 @@ type target struct {
 type sink struct {
 	target
 	env      connectors.Env
+	pool     *pool // keeps the connections open between deliveries
 	session  Session
 	buffer   chunk
 	deadline *time.Timer // ends the current attempt
@@ -27,11 +28,15 @@ type sink struct {
 
 // Deliver implements connectors.OutboxSink.
 func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, rowError func(connectors.RowID, error)) error {
+	return s.borrow(ctx, s.env, func(conn Conn) error { return s.attempt(ctx, conn, d, rowError) })
+}
+
+func (s *sink) attempt(ctx context.Context, conn Conn, d connectors.Delivery, rowError func(connectors.RowID, error)) error {
 	attempt, cancel := context.WithCancel(ctx)
 	defer cancel()
 	s.deadline = time.AfterFunc(s.timeout, cancel)
 	defer s.deadline.Stop()
-	err := s.deliver(attempt, d, rowError)
+	err := s.deliver(attempt, conn, d, rowError)
 	if err != nil && attempt.Err() != nil && ctx.Err() == nil {
 		return s.silence()
 	}
@@ -53,18 +58,20 @@ func (s *sink) confirm(ctx context.Context) error {
 // progress restarts the timeout. One for the whole delivery would never let a large one finish.
 func (s *sink) progress() { s.deadline.Reset(s.timeout) }
 
-func (s *sink) deliver(ctx context.Context, d connectors.Delivery, rowError func(connectors.RowID, error)) error {
+func (s *sink) deliver(ctx context.Context, conn Conn, d connectors.Delivery, rowError func(connectors.RowID, error)) error {
 	if s.session == nil {
-		session, err := s.db.Open(ctx, s.env)
-		if err != nil {
+		session, err := s.db.Open(ctx, s.env, conn)
+		if err != nil || d.To == d.Start { // without a marker, the user can still replace the empty table
 			return err
 		}
 		s.session = session
 	}
+	s.session.Use(conn)
 	rejected, err := s.transact(ctx, d)
 	if err != nil {
-		defer s.Close()
-		return s.session.Diagnose(ctx, d, err)
+		err = s.session.Diagnose(ctx, d, err)
+		s.session = nil
+		return err
 	}
 	for _, r := range rejected {
 		rowError(r.RowID, errors.New(r.Error))
@@ -74,9 +81,9 @@ func (s *sink) deliver(ctx context.Context, d connectors.Delivery, rowError func
 
 // Close implements connectors.OutboxSink.
 func (s *sink) Close() error {
-	if s.session != nil {
-		s.session.Close()
-		s.session = nil
+	if s.pool != nil {
+		s.pool.leave()
+		s.pool = nil
 	}
 	return nil
 }
@@ -91,7 +98,7 @@ func (s *sink) transact(ctx context.Context, d connectors.Delivery) ([]Rejection
 	case m.Delivered < d.To:
 		m.Rejected, err = s.write(ctx, d, s.firstUnwritten(d, m))
 		if err == nil && d.Strict && len(m.Rejected) > 0 {
-			return m.Rejected, s.Close() // which rolls back, so that no reader sees a part of a transaction
+			return m.Rejected, s.session.Rollback(ctx) // so that no reader sees a part of a transaction
 		}
 	case d.Strict && len(m.Rejected) > 0:
 		m.Rejected, err = s.writeRejected(ctx, d, m.Rejected)

@@ -71,8 +71,10 @@ func (c *Config) Plan(in connectors.SinkInput, db Database, key string) *connect
 			return db.ListKeys(ctx, env, schema, emit)
 		}
 	}
-	outbox.New = func(env connectors.Env) (connectors.OutboxSink, error) { return &sink{target: t, env: env}, nil }
-	return &connectors.SinkPlan{Guarantee: connectors.ExactlyOnce, Target: c.table, Outbox: outbox, Check: db.Check}
+	outbox.New = func(env connectors.Env) (connectors.OutboxSink, error) {
+		return &sink{target: t, env: env, pool: t.joinPool(env)}, nil
+	}
+	return &connectors.SinkPlan{Guarantee: connectors.ExactlyOnce, Target: c.table, Outbox: outbox, Check: t.check}
 }
 
 // Upserts reports whether a row replaces the one with its key.

@@ -7,27 +7,42 @@ import (
 	"github.com/millrace/millrace/connectors"
 )
 
-// verify implements connectors.OutboxPlan.Verify.
-func (t target) verify(ctx context.Context, env connectors.Env, d connectors.Delivered) (connectors.Finding, error) {
-	attempt, cancel := context.WithTimeout(ctx, t.timeout)
-	defer cancel()
-	found, err := t.compare(attempt, env, d)
-	if err != nil && attempt.Err() != nil && ctx.Err() == nil {
-		err = t.silence()
-	}
-	return found, err
+// check implements connectors.SinkPlan.Check.
+func (t target) check(ctx context.Context, env connectors.Env) error {
+	return t.borrow(ctx, env, func(conn Conn) error { return t.db.Check(ctx, env, conn) })
 }
 
-func (t target) compare(ctx context.Context, env connectors.Env, d connectors.Delivered) (f connectors.Finding, _ error) {
-	m, err := t.db.Survey(ctx, env, d)
-	if err != nil {
-		return f, err
+// verify implements connectors.OutboxPlan.Verify.
+func (t target) verify(ctx context.Context, env connectors.Env, d connectors.Delivered) (f connectors.Finding, _ error) {
+	err := t.borrow(ctx, env, func(conn Conn) error {
+		return t.inTime(ctx, func(ctx context.Context) error {
+			m, err := t.db.Survey(ctx, env, conn, d)
+			if err == nil {
+				f = t.compare(m, d)
+			}
+			return err
+		})
+	})
+	return f, err
+}
+
+// inTime applies the option timeout to a call.
+func (t target) inTime(ctx context.Context, call func(context.Context) error) error {
+	attempt, cancel := context.WithTimeout(ctx, t.timeout)
+	defer cancel()
+	err := call(attempt)
+	if err != nil && attempt.Err() != nil && ctx.Err() == nil {
+		return t.silence()
 	}
+	return err
+}
+
+func (t target) compare(m Survey, d connectors.Delivered) (f connectors.Finding) {
 	if !m.Own {
 		m.Delivered, m.Nonce = d.Start, ""
 	}
 	switch {
-	case m.Dropped:
+	case m.Absent && m.Marked:
 		// Without the table's identity, a new one would pass for it.
 		f.Verdict = connectors.Verdict{Reason: fmt.Sprintf("%s was dropped or renamed", t.table), Broken: true, Reversible: m.Identified}
 	case m.Replaced:
@@ -37,9 +52,9 @@ func (t target) compare(ctx context.Context, env connectors.Env, d connectors.De
 	case m.Delivered < d.Held, d.Inherits && (!m.Marked || !m.Own && d.To > d.Start):
 		f.Verdict = t.lostRows()
 	default:
-		f.Behind = m.Delivered < d.To
+		f.Behind = m.Delivered < d.To || m.Absent && t.Create // an empty delivery creates the table
 	}
-	return f, nil
+	return f
 }
 
 func (t target) replaced() connectors.Verdict {
