@@ -19,6 +19,7 @@ func (t *target) check(ctx context.Context, env connectors.Env) error {
 		case loaded != nil:
 			_, err = t.inspect(loaded, t.knownFields(loaded, env))
 			t.warnOfSpec(env, loaded)
+			t.warnOfS3Tables(env, loaded)
 			return errors.Join(err, s.unlessOutdated(ctx, loaded, t.checkFiles(ctx, s, loaded)))
 		case !t.create:
 			return t.absent()
@@ -26,7 +27,7 @@ func (t *target) check(ctx context.Context, env connectors.Env) error {
 			_, err = s.access.Signer()
 		}
 		if err == nil {
-			warn(env, "%s does not exist yet, so access to its store is unchecked until the first delivery creates it", t.name)
+			warn(env, "%s does not exist yet, so access to its store is unchecked until the run creates it", t.name)
 		}
 		return err
 	})
@@ -58,6 +59,21 @@ func (t *target) warnOfSpec(env connectors.Env, loaded *catalog.Table) {
 			has = "nothing"
 		}
 		warn(env, "%s exists and is partitioned by %s, so partition_by has no effect; remove it, or alter the table's partition fields", t.name, has)
+	}
+}
+
+// warnOfS3Tables names what makes that service's snapshot management fail.
+func (t *target) warnOfS3Tables(env connectors.Env, loaded *catalog.Table) {
+	if !t.catalog.IsS3Tables() {
+		return
+	}
+	for _, name := range []string{table.MaxAgeProperty, table.MinSnapshotsProperty} {
+		if loaded.Properties[name] != "" {
+			warn(env, "S3 Tables expires no snapshots of %s while it has the property %s; run: %s", t.name, name, t.alter("UNSET TBLPROPERTIES ('%s')", name))
+		}
+	}
+	if len(loaded.Refs) > 1 {
+		warn(env, "S3 Tables expires no snapshots of %s while it has tags or other branches; drop them", t.name)
 	}
 }
 

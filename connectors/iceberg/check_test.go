@@ -46,7 +46,7 @@ func TestFaultsOfTheTable(t *testing.T) {
 		happen       func(*rig)
 		want         string
 	}{
-		{"", "partition_by: o.s", func(r *rig) { r.SetTable(tableName, nil) }, "CREATE TABLE web.t (n bigint, o struct<s: string>) USING iceberg PARTITIONED BY (o.s);"},
+		{"", "partition_by: o.s", func(r *rig) { r.SetTable(tableName, nil) }, "CREATE TABLE web.t (n bigint, o struct<s: string>) USING iceberg PARTITIONED BY (o.s) TBLPROPERTIES ("},
 		{"", "", define("1 n long", "2 o "+structOf("4 x int")), "web.t has no column o.s; ALTER TABLE web.t ADD COLUMN o.s string;"},
 		{"", "", define("1 n time", object), "ALTER TABLE web.t DROP COLUMN n; ALTER TABLE web.t ADD COLUMN n bigint;"},
 		{"", "", define("1 n long", "2 o string"), "is string, but the rows have struct<s: string>"},

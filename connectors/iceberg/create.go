@@ -14,6 +14,8 @@ import (
 
 const compressionProperty = "write.parquet.compression-codec"
 
+var validLocation = regexp.MustCompile(`^s3://\w[^\s'"\\]*$`)
+
 var transformCall = regexp.MustCompile(`^(\w+)\( *(.*?) *\)$`)
 
 // naturalKinds has the types with which columns are created.
@@ -73,6 +75,9 @@ func (t *target) planPartition(by spec.Value, own *binding) (f table.PartitionFi
 
 // properties returns those of a table that the sink creates. Each snapshot of a mirror may hold a copy of the table.
 func (t *target) properties() map[string]string {
+	if t.catalog.IsS3Tables() { // it expires snapshots itself, unless a property says how
+		return map[string]string{"format-version": fmt.Sprint(table.FormatVersion), compressionProperty: "snappy"}
+	}
 	history := 24 * time.Hour
 	if t.mode == mirrorMode {
 		history = time.Hour
@@ -97,7 +102,15 @@ func (t *target) createSQL() string {
 	if len(t.spec.Fields) > 0 {
 		statement += " PARTITIONED BY " + t.spec.SQL(&t.schema)
 	}
-	return statement + ";"
+	if t.location != "" {
+		statement += " LOCATION '" + t.name.NewFolder(t.location) + "'"
+	}
+	var properties []string
+	for name, value := range t.properties() {
+		properties = append(properties, "'"+name+"' = '"+value+"'")
+	}
+	slices.Sort(properties)
+	return statement + " TBLPROPERTIES (" + strings.Join(properties, ", ") + ");"
 }
 
 func deriveFields(s *columnar.Schema, entries []columnar.Entry) (fields table.Fields) {

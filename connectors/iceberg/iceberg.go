@@ -44,6 +44,8 @@ var sinkSpec = &connectors.SinkSpec{
 		catalog.Field,
 		{Name: "table", Type: spec.String, Required: true, Example: "web.clicks", Doc: "the namespace and the table, with dots between all levels"},
 		{Name: "create", Type: spec.Boolean, Default: "false", Doc: "creates the table and its namespace if they do not exist; a table is never altered"},
+		{Name: "location", Type: spec.String, Example: "s3://lake/web",
+			Doc: "where a new table gets its folder; by default the catalog chooses, or else the namespace's location applies"},
 		{Name: "partition_by", Type: spec.Names, Example: "[day(at), country]",
 			Doc: "how `create` partitions the table: by columns, or by `hour`, `day`, `month` or `year` of one, in UTC"},
 		{Name: "mode", Type: spec.Enum, Values: []string{mirrorMode, changesMode}, Default: mirrorMode,
@@ -79,8 +81,9 @@ type target struct {
 	key     []int            // among them
 
 	// Of a table that the sink creates:
-	schema table.Schema
-	spec   table.Spec
+	location string
+	schema   table.Schema
+	spec     table.Spec
 }
 
 func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
@@ -109,6 +112,10 @@ func planTarget(in connectors.SinkInput) (t *target, err error) {
 	t = &target{create: cfg.Get("create").Bool, zone: cfg.Get("zone").Zone, vended: cfg.Get("credentials").Text == fromCatalog}
 	if t.catalog, err = catalog.Plan(cfg); err != nil {
 		return nil, err
+	}
+	location := cfg.Get("location")
+	if t.location = location.Text; t.location != "" && !validLocation.MatchString(t.location) {
+		return nil, spec.Errorf(location.Pos, "bad-value", "location %q: want s3://BUCKET/FOLDER, without quotes or spaces", location.Show())
 	}
 	if t.store, err = s3conf.PlanSink(cfg); err != nil {
 		return nil, err

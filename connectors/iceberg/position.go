@@ -73,6 +73,8 @@ func (t *target) verify(ctx context.Context, env connectors.Env, d connectors.De
 		at, f.Verdict = t.compare(loaded, d)
 		if loaded != nil && !f.Broken {
 			f.Behind, f.Target = at.To < d.To, loaded.UUID
+		} else if !f.Broken {
+			f.Behind = t.create // an empty delivery creates it
 		}
 		return nil
 	})

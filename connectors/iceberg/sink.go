@@ -124,7 +124,7 @@ func (s *sink) createTable(ctx context.Context) (*catalog.Table, error) {
 	if !s.create {
 		return nil, s.absent()
 	}
-	if err := s.session.Client.Create(ctx, s.schema, s.spec, s.properties()); err != nil {
+	if err := s.session.Client.Create(ctx, s.schema, s.spec, s.properties(), s.location); err != nil {
 		return nil, err
 	}
 	loaded, err := s.session.Load(ctx)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/iceberg/internal/catalog"
+	"github.com/millrace/millrace/connectors/iceberg/internal/table"
 )
 
 // expireProperty is true in a table whose snapshots the sink expires. Another table has maintenance of its own.
@@ -38,6 +39,9 @@ func (s *sink) upkeep(ctx context.Context, loaded *catalog.Table) {
 func (s *sink) expire(ctx context.Context, loaded *catalog.Table) error {
 	if loaded == nil || loaded.Properties[expireProperty] != "true" {
 		return nil
+	}
+	if branch := loaded.OtherBranch(); branch != "" {
+		return fault("expire them with your engine, or run: "+s.alter("DROP BRANCH %s", table.Ident(branch)), "the sink expires none beside the branch %q", branch)
 	}
 	expired := loaded.Expired(time.Now())
 	if len(expired) == 0 {

@@ -23,6 +23,12 @@ func (r *rig) expireAfter(ms string) {
 	r.set(table.MaxAgeProperty, ms)
 }
 
+func (r *rig) tag(snapshot int) {
+	r.edit(func(t *icebergtest.Table) {
+		t.Refs[fmt.Sprint("tag", snapshot)] = icebergtest.Ref{Type: "tag", SnapshotID: t.Snapshots[snapshot].ID}
+	})
+}
+
 // age lets two days pass.
 func (r *rig) age() {
 	r.edit(func(t *icebergtest.Table) {
@@ -75,10 +81,12 @@ func TestExpiry(t *testing.T) {
 		"that of the branch": {func(r *rig) {
 			r.edit(func(t *icebergtest.Table) { t.Refs["main"] = icebergtest.Ref{SnapshotID: t.CurrentID, MinSnapshots: 4} })
 		}, 4},
-		"another's table": {func(r *rig) { r.set(expireProperty, "") }, 5},
-		"shared files":    {func(r *rig) { r.set("gc.enabled", "false") }, 5},
-		"a tag":           {func(r *rig) { r.edit(func(t *icebergtest.Table) { t.Refs["audit"] = t.Refs["main"] }) }, 5},
-		"a rollback":      {func(r *rig) { r.rollBack(0); r.another().send(n(9)); r.age() }, 2}, // to a file that was removed
+		"another's table":                     {func(r *rig) { r.set(expireProperty, "") }, 5},
+		"shared files":                        {func(r *rig) { r.set("gc.enabled", "false") }, 5},
+		"tags":                                {func(r *rig) { r.tag(0); r.tag(1) }, 4},
+		"a tag's file in an expired snapshot": {func(r *rig) { r.tag(2); r.tag(3); r.another().send(n(8)); r.send(n(9)); r.age() }, 4},
+		"a branch":                            {func(r *rig) { r.edit(func(t *icebergtest.Table) { t.Refs["audit"] = t.Refs["main"] }) }, 5},
+		"a rollback":                          {func(r *rig) { r.rollBack(0); r.another().send(n(9)); r.age() }, 2}, // to a file that was removed
 		"a lost answer": {func(r *rig) {
 			r.once(func(r *http.Request) bool { return isCommit(r) && commits.Add(1) == 2 }, answer(http.StatusBadGateway, true))
 		}, 2},
@@ -94,6 +102,9 @@ func TestExpiry(t *testing.T) {
 				t.Errorf("%d snapshots, want %d", len(r.Table(tableName).Snapshots), c.snapshots)
 			}
 			r.wantNoOrphans()
+			if strings.Contains(r.warnings.String(), "DROP BRANCH audit") != (name == "a branch") {
+				t.Errorf("the warnings are: %s", &r.warnings)
+			}
 		})
 	}
 }

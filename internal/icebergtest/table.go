@@ -39,8 +39,9 @@ type Snapshot struct {
 
 // Ref is a branch or a tag.
 type Ref struct {
-	SnapshotID   int64 `json:"snapshot-id"`
-	MinSnapshots int   `json:"min-snapshots-to-keep,omitempty"`
+	Type         string `json:"type,omitempty"`
+	SnapshotID   int64  `json:"snapshot-id"`
+	MinSnapshots int    `json:"min-snapshots-to-keep,omitempty"`
 }
 
 // Current returns the snapshot of the branch main. It is zero if there is none, or no table.

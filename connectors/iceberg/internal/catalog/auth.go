@@ -64,6 +64,18 @@ func (t tokens) renew() bool {
 	return o != nil
 }
 
+// tableToken is a bearer token that came with a table. Only loading the table renews it.
+type tableToken string
+
+func (t tableToken) authorize(_ *http.Client, r *http.Request, _ []byte) error {
+	r.Header.Set("Authorization", "Bearer "+string(t))
+	return nil
+}
+
+func (tableToken) renew() bool   { return false }
+func (tableToken) Accepted()     {}
+func (tableToken) Refused() bool { return false }
+
 // oauth keeps one token for all clients of a login.
 type oauth struct {
 	config clientcredentials.Config

@@ -72,7 +72,7 @@ func (c Config) Connect(ctx context.Context, name Name, dir string, store object
 	}
 	client.defaults, client.overrides = config.Defaults, config.Overrides
 	all := merged(config.Defaults, config.Overrides) // its prefix and separator are escaped already
-	client.namespaces = strings.TrimRight(c.url+"/"+strings.Trim(cmp.Or(c.prefix, all.text("prefix")), "/"), "/") + "/namespaces"
+	client.namespaces = strings.TrimRight(c.url+"/"+strings.Trim(cmp.Or(config.Overrides.text("prefix"), c.prefix, all.text("prefix")), "/"), "/") + "/namespaces"
 	var levels []string
 	for _, level := range name.Namespace {
 		levels = append(levels, escape(level))

@@ -18,7 +18,7 @@ import (
 var Field = spec.Field{Name: "catalog", Type: spec.Mapping, Required: true, Scalar: "url", Doc: "the REST catalog, with at most one of `token`, `oauth` and `sigv4`", Fields: []spec.Field{
 	{Name: "url", Type: spec.String, Required: true, Secret: true, Example: "http://127.0.0.1:8181", Doc: "its address, without `/v1`"},
 	{Name: "warehouse", Type: spec.String, Doc: "the warehouse, if the catalog has several"},
-	{Name: "prefix", Type: spec.String, Doc: "what follows `/v1/` in its paths; defaults to what the catalog announces"},
+	{Name: "prefix", Type: spec.String, Doc: "what follows `/v1/` in its paths, unless the catalog overrides it"},
 	{Name: "token", Type: spec.String, Secret: true, Doc: "a bearer token"},
 	{Name: "oauth", Type: spec.Mapping, Doc: "gets and renews tokens with OAuth's client credentials", Fields: []spec.Field{
 		{Name: "client_id", Type: spec.String, Required: true, Doc: "the client"},
@@ -64,6 +64,11 @@ func Plan(verb spec.Config) (c Config, err error) {
 	}
 	c.tls, err = netconf.PlanTLS(*cfg)
 	return c, err
+}
+
+// IsS3Tables reports whether the tables are in Amazon S3 Tables, through its own endpoint or that of Glue.
+func (c Config) IsS3Tables() bool {
+	return c.login.Get().service == "s3tables" || strings.Contains(c.warehouse, ":s3tablescatalog/")
 }
 
 func baseURL(cfg spec.Config) string { return strings.TrimRight(cfg.Get("url").Text, "/") + "/v1" }

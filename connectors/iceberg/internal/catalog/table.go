@@ -1,7 +1,9 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
@@ -24,6 +26,8 @@ type Table struct {
 	table.Metadata `json:"metadata"`
 	Config         Settings `json:"config"`
 	Grants         []Grant  `json:"storage-credentials"`
+
+	token tableToken // for its commits, if the catalog has sent one
 }
 
 type object = map[string]any
@@ -38,7 +42,8 @@ func (c *Client) Load(ctx context.Context) (*Table, error) {
 }
 
 // Create creates the table and its namespace, unless they exist. The catalog assigns field IDs of its own.
-func (c *Client) Create(ctx context.Context, schema table.Schema, spec table.Spec, properties map[string]string) error {
+// The table gets a folder in location, or without one where the catalog chooses.
+func (c *Client) Create(ctx context.Context, schema table.Schema, spec table.Spec, properties map[string]string, location string) error {
 	create := func(what, address string, request object) error {
 		if err := c.call(ctx, "create "+what, address, request, nil); statusOf(err) != http.StatusConflict {
 			return err
@@ -54,11 +59,33 @@ func (c *Client) Create(ctx context.Context, schema table.Schema, spec table.Spe
 			return refused
 		}
 	}
-	err := create(c.name.String(), c.tables, object{"name": c.name.Table, "schema": schema, "partition-spec": spec, "properties": properties, "stage-create": false})
+	request := object{"name": c.name.Table, "schema": schema, "partition-spec": spec, "properties": properties, "stage-create": false}
+	if location != "" {
+		request["location"] = c.name.NewFolder(location)
+	}
+	err := create(c.name.String(), c.tables, request)
+	if location == "" && statusOf(err) == http.StatusBadRequest && strings.Contains(strings.ToLower(errors.Unwrap(err).Error()), "location") { // as AWS Glue answers
+		if location, err = c.namespaceLocation(ctx); err == nil {
+			request["location"] = c.name.NewFolder(location)
+			err = create(c.name.String(), c.tables, request)
+		}
+	}
 	if refused != nil && statusOf(err) == http.StatusNotFound {
 		return refused
 	}
 	return err
+}
+
+func (c *Client) namespaceLocation(ctx context.Context) (string, error) {
+	var namespace struct{ Properties Settings }
+	if err := c.call(ctx, "load the namespace of "+c.name.String(), strings.TrimSuffix(c.tables, "/tables"), nil, &namespace); err != nil {
+		return "", err
+	}
+	if location := namespace.Properties.text("location"); location != "" {
+		return location, nil
+	}
+	return "", &connectors.SetupError{Problem: fmt.Sprintf("the catalog chooses no folder for %s, and its namespace has none", c.name),
+		Fix: "set the sink's option location, as in location: s3://BUCKET/FOLDER"}
 }
 
 // AddSnapshot makes a snapshot the current one and sets a property, unless the table has changed since base.
@@ -86,12 +113,34 @@ func (c *Client) commit(ctx context.Context, base *Table, updates ...any) (*Tabl
 	if s := base.Current(); s != nil {
 		current = &s.ID
 	}
-	return c.callTable(ctx, "commit to", object{"identifier": c.name, "updates": updates, "requirements": []object{
+	request := object{"identifier": c.name, "updates": updates, "requirements": []object{
 		{"type": "assert-table-uuid", "uuid": base.UUID},
 		{"type": "assert-ref-snapshot-id", "ref": table.Main, "snapshot-id": current},
 		{"type": "assert-current-schema-id", "current-schema-id": base.SchemaID},
 		{"type": "assert-default-spec-id", "default-spec-id": base.SpecID},
-	}})
+	}}
+	t, err := c.commitWith(ctx, base.token, request)
+	if base.token == "" || !refusesLogin(err) {
+		return t, err
+	}
+	renewed, loadErr := c.Load(ctx) // the token may have expired while the files were written
+	if renewed == nil {
+		return nil, cmp.Or(loadErr, err)
+	}
+	return c.commitWith(ctx, renewed.token, request)
+}
+
+// commitWith uses the client's own login if token is empty.
+func (c *Client) commitWith(ctx context.Context, token tableToken, request object) (*Table, error) {
+	scoped := *c
+	if token != "" {
+		scoped.auth = token
+	}
+	t, err := scoped.callTable(ctx, "commit to", request)
+	if t != nil {
+		t.token = token
+	}
+	return t, err
 }
 
 func (c *Client) callTable(ctx context.Context, verb string, request any) (*Table, error) {
@@ -108,8 +157,17 @@ func (c *Client) callTable(ctx context.Context, verb string, request any) (*Tabl
 	case t.UUID == "" || t.Schema(t.SchemaID) == nil || t.Spec(t.SpecID) == nil || t.CurrentID > 0 && t.Current() == nil:
 		return nil, &connectors.SetupError{Problem: fmt.Sprintf("the catalog has sent incomplete metadata for %s", c.name), Fix: checkAddress}
 	}
+	if _, signed := c.auth.(sigv4); !signed && validToken.MatchString(t.Config.text("token")) {
+		t.token = tableToken(t.Config.text("token"))
+	}
 	t.Config = merged(c.defaults, c.overrides, t.Config)
 	return t, nil
+}
+
+// NewFolder returns a folder for the table. Its suffix is random, since a table that was renamed keeps its folder,
+// and the maintenance of either would take the other's files for orphans.
+func (n Name) NewFolder(parent string) string {
+	return strings.TrimRight(parent, "/") + "/" + table.FileName(n.Table) + "-" + strings.ToLower(rand.Text()[:8])
 }
 
 // SQL returns the name as a statement has it.

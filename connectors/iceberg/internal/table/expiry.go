@@ -13,20 +13,33 @@ import (
 // MaxAgeProperty has the milliseconds for which a table keeps snapshots.
 const MaxAgeProperty = "history.expire.max-snapshot-age-ms"
 
+// MinSnapshotsProperty has the number that it keeps in any case.
+const MinSnapshotsProperty = "history.expire.min-snapshots-to-keep"
+
 // maxExpired bounds the work of one expiry.
 const maxExpired = 100
 
-// Expired returns the oldest snapshots that the table no longer wants. It returns none if the table has other
-// branches or tags, or may share its files.
+// OtherBranch returns the name of a branch beside Main, or "".
+func (m *Metadata) OtherBranch() string {
+	for name, ref := range m.Refs {
+		if name != Main && ref.Type != "tag" {
+			return name
+		}
+	}
+	return ""
+}
+
+// Expired returns the oldest snapshots that the table no longer wants, which must have no OtherBranch. Those with a
+// tag stay. It returns none if the table may share its files.
 //
 // A snapshot's age counts from when it was replaced. After a quiet day it would otherwise lose its files under a query
 // that began a second ago.
 func (m *Metadata) Expired(now time.Time) []Snapshot {
 	maxAgeMs, err := strconv.ParseInt(m.Properties[MaxAgeProperty], 10, 64)
-	if err != nil || len(m.Refs) > 1 || m.Current() == nil || !strings.EqualFold(cmp.Or(m.Properties["gc.enabled"], "true"), "true") {
+	if err != nil || m.Current() == nil || !strings.EqualFold(cmp.Or(m.Properties["gc.enabled"], "true"), "true") {
 		return nil
 	}
-	keep, _ := strconv.ParseInt(m.Properties["history.expire.min-snapshots-to-keep"], 10, 64)
+	keep, _ := strconv.ParseInt(m.Properties[MinSnapshotsProperty], 10, 64)
 	keep, maxAgeMs = cmp.Or(m.Refs[Main].MinSnapshots, keep), cmp.Or(m.Refs[Main].MaxAgeMs, maxAgeMs)
 	wanted, byID := map[int64]bool{m.CurrentID: true}, m.snapshotsByID()
 	for s, n := m.Current(), min(keep, int64(len(byID))); s != nil && n > 0; s, n = byID[s.ParentID], n-1 {
@@ -38,7 +51,12 @@ func (m *Metadata) Expired(now time.Time) []Snapshot {
 		}
 	}
 	oldest := slices.SortedStableFunc(slices.Values(m.Snapshots), func(a, b Snapshot) int { return cmp.Compare(a.Sequence, b.Sequence) })
-	return oldest[:min(slices.IndexFunc(oldest, func(s Snapshot) bool { return wanted[s.ID] }), maxExpired)]
+	oldest = oldest[:slices.IndexFunc(oldest, func(s Snapshot) bool { return wanted[s.ID] })]
+	for _, ref := range m.Refs {
+		wanted[ref.SnapshotID] = true
+	}
+	oldest = slices.DeleteFunc(oldest, func(s Snapshot) bool { return wanted[s.ID] })
+	return oldest[:min(len(oldest), maxExpired)]
 }
 
 // Unused returns the paths of the files that only expired snapshots have used. It ignores those from the first that
@@ -48,9 +66,13 @@ func (m *Metadata) Unused(ctx context.Context, store Storage, expired []Snapshot
 	if i := slices.IndexFunc(expired, func(s Snapshot) bool { return remaining[s.ID] != nil }); i >= 0 {
 		expired = expired[:i]
 	}
+	if len(expired) == 0 {
+		return nil, nil
+	}
 	// A snapshot has its older files from its parent, unless it was cherry-picked. So few lists need to be read.
+	// One that a tag has kept can also have passed its own files on to the expired ones.
 	heirs := slices.DeleteFunc(slices.Clone(m.Snapshots), func(s Snapshot) bool {
-		return remaining[s.ParentID] != nil && s.Summary["source-snapshot-id"] == "" && s.ID != m.CurrentID
+		return remaining[s.ParentID] != nil && s.Summary["source-snapshot-id"] == "" && s.ID != m.CurrentID && s.Sequence > expired[len(expired)-1].Sequence
 	})
 	seen := map[string]bool{}
 	kept, err := unseenManifests(ctx, store, heirs, seen)
