@@ -18,7 +18,7 @@ import (
 var workerTests = tests{
 	"example": runsThePostgresExample, "there and back": copiesToPostgresAndBack,
 	"twelve tables": readsTwelveTablesOnOneConnection, "remedies": followsRemedies,
-	"migrations": followsMigrationsDuringStops, "NUL": takesTheCorrectionOfANUL,
+	"migrations": followsMigrationsDuringStops, "NUL": takesTheCorrectionOfANUL, "dismissed doubt": dismissesADoubt,
 }
 
 // start runs millrace with the variable MYSQL_URL.
@@ -196,6 +196,27 @@ sinks:
 	db.stop(follow(db.expectEnd(db.run(pipeline, data), "has put another table")...))
 }
 
+// dismissesADoubt: after a new comment on a column, only a snapshot ended the warning.
+func dismissesADoubt(db *database) {
+	db.must(createPlain, "CREATE TABLE copy LIKE t; INSERT t VALUES (1, 0)")
+	pipeline, data := strings.Replace(copyPipeline, ", snapshot: false", "", 1), "--data="+db.TempDir()
+	worker := db.run(pipeline, data)
+	db.await("SELECT COUNT(*) FROM copy", yes, worker)
+	db.must("ALTER TABLE t MODIFY id int COMMENT 'the key'")
+	db.awaitOutput(worker, "run once with --accept-gap")
+	for _, flags := range [][]string{{data, "--accept-gap"}, {data}} {
+		db.await("SELECT * FROM copy", db.must("UPDATE t SET n = n + 1; SELECT * FROM t"), worker)
+		db.stop(worker)
+		db.must("INSERT t SELECT MAX(id) + 1, 0 FROM t")
+		worker = db.run(pipeline, flags...)
+	}
+	db.await("SELECT * FROM copy", db.must("SELECT * FROM t"), worker)
+	db.stop(worker)
+	if strings.Contains(worker.Output(), "was altered") {
+		db.Errorf("the doubt has stayed: %s", worker.Output())
+	}
+}
+
 // followsLint runs what create writes, as a user who has only the rights that lint --connect names.
 func followsLint(db *database) {
 	db.must(`CREATE TABLE notes (id serial PRIMARY KEY, body text, done boolean, price decimal(6,2), at datetime, tags json, old text CHARSET big5);
@@ -210,6 +231,17 @@ func followsLint(db *database) {
 	lint.Start()
 	db.check(lint.Wait())
 	db.match(lint.Output(), "keeps its binlog files for 2 days")
+
+	// Amazon RDS has this table.
+	db.must(`CREATE TABLE mysql.rds_configuration (name varchar(100) PRIMARY KEY, value varchar(100));
+		INSERT mysql.rds_configuration VALUES ('binlog retention hours', NULL); GRANT SELECT ON mysql.rds_configuration TO reader`)
+	for _, want := range []string{"only until RDS can purge them", "for 5h"} {
+		lint.Start()
+		db.check(lint.Wait())
+		db.match(lint.Output(), want+".*CALL mysql.rds_set_configuration")
+		db.must("UPDATE mysql.rds_configuration SET value = 5")
+	}
+	db.must("DROP TABLE mysql.rds_configuration")
 
 	path = filepath.Join(db.TempDir(), "notes.yaml")
 	rig.Must(db.T, "create", url, "--table", "notes", "--out", path)

@@ -27,6 +27,9 @@ func Remedy(p *plan.Plan, n *dsl.Node, env connectors.Env, v connectors.Verdict,
 		if gap {
 			text += " --accept-gap"
 		}
+		if !v.Broken {
+			text += "; if you know that its rows are right, run once with --accept-gap instead"
+		}
 	case n.Kind == dsl.Source && v.Broken && len(tables) > 0:
 		flags, caveat := rebuildFlags(p, tables[0], tables)
 		text = "to continue without the changes that are lost, and read the tables again" + caveat + ", run with --accept-gap " + flags

@@ -100,8 +100,16 @@ type doubts struct {
 	*Options
 	last *committed.Epoch
 
-	mu       sync.Mutex
-	reported map[*dsl.Node]string
+	mu        sync.Mutex
+	reported  map[*dsl.Node]string
+	dismissed map[*dsl.Node]string
+}
+
+// DismissDoubts ignores the next report of each reason. A source that starts finds again what its verification has found.
+func (s *Shard) DismissDoubts(reasons map[*dsl.Node]string) {
+	s.doubts.mu.Lock()
+	defer s.doubts.mu.Unlock()
+	s.doubts.dismissed = reasons
 }
 
 // doubtsOf is the connectors.Doubts of one node.
@@ -113,6 +121,10 @@ type doubtsOf struct {
 func (d doubtsOf) Doubt(reason string) {
 	d.all.mu.Lock()
 	defer d.all.mu.Unlock()
+	if d.all.dismissed[d.node] == reason {
+		delete(d.all.dismissed, d.node)
+		return
+	}
 	if d.all.reported == nil {
 		d.all.reported = map[*dsl.Node]string{}
 	}

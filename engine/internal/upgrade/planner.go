@@ -35,6 +35,7 @@ type planner struct {
 
 	// Set by verify:
 	verdicts   map[*dsl.Node]connectors.Verdict // on the sources and sinks that are stale
+	dismissed  map[*dsl.Node]string             // the doubts that the other side still shows, and the policy ends
 	unverified []string                         // a sentence for each that could not be asked
 }
 

@@ -15,7 +15,9 @@ func (r *rebuilds) judgeSources(ctx context.Context) (sources []OperatorState, _
 			continue
 		}
 		s := r.p.staleState(n)
-		if n.Source.ReplaysAhead {
+		if r.p.dismisses(n) {
+			s.Remedy = "--accept-gap ends this warning, and the table stays as it is"
+		} else if n.Source.ReplaysAhead {
 			if err := r.judgeSnapshot(ctx, &s, n); err != nil {
 				return nil, err
 			}

@@ -261,6 +261,7 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 		if err := p.commitBroken(ctx, s); err != nil {
 			return nil, nil, err
 		}
+		s.DismissDoubts(p.dismissed)
 		s.Suspend(p.postponeVerdicts(s.Distributed()))
 	}
 	if s.Distributed() {

@@ -46,6 +46,12 @@ func (p *planner) verify(ctx context.Context) {
 			p.verdicts[n] = v
 		}
 	}
+	p.dismissed = map[*dsl.Node]string{}
+	for i, n := range nodes {
+		if p.dismisses(n) {
+			p.dismissed[n] = found[i].Reason
+		}
+	}
 }
 
 // isVerifiable reports whether a node can have a verdict. A sink with a new target has none.
@@ -158,9 +164,15 @@ func (p *planner) remedyRequested(n *dsl.Node) bool {
 	})
 }
 
+// dismisses reports whether the policy ends the doubt of a table source, which then keeps its rows and its position.
+func (p *planner) dismisses(n *dsl.Node) bool {
+	v := p.verdicts[n]
+	return p.policy.AcceptGap && v.Reason != "" && !v.Broken && n.Kind == dsl.Source && n.Source.ReplaysAhead && !p.remedyRequested(n)
+}
+
 // needsAction reports whether a verdict keeps the pipeline from simply continuing.
 func (p *planner) needsAction(n *dsl.Node) bool {
-	return n.Kind == dsl.Operator && p.last.OutsideVerdict(n).Broken || p.verdicts[n].Broken || p.verdicts[n].Reason != "" && p.remedyRequested(n)
+	return n.Kind == dsl.Operator && p.last.OutsideVerdict(n).Broken || p.verdicts[n].Broken || p.verdicts[n].Reason != "" && p.remedyRequested(n) || p.dismisses(n)
 }
 
 // postponeVerdicts sets the verdicts aside while no state can change: among other shards, or with steps left. It
@@ -204,7 +216,9 @@ func (p *planner) recordVerdicts(found []OperatorState) {
 		}
 		if s.Fate == StateDoubtful {
 			p.logger.Warn(fmt.Sprintf("%s %s: %s", n.Kind, n.Name, s.Why()))
-			if !p.verdicts[n].Reversible {
+			if p.dismisses(n) {
+				p.last.SetOutsideVerdict(n, connectors.Verdict{})
+			} else if !p.verdicts[n].Reversible {
 				p.last.SetOutsideVerdict(n, p.verdicts[n])
 			}
 		} else if s.Sink {
