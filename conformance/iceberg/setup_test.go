@@ -36,7 +36,7 @@ func namesRemedies(l lake) {
 	j := l.numbersJob("setups")
 	j.succeeds("explain", "if the catalog commits atomically")
 	j.succeeds("lint --connect")
-	j.edited("create: true", "create: false").refuses("setups.events does not exist", "CREATE TABLE setups.events (n bigint, k bigint) USING iceberg;")
+	j.edited("create: true", "create: false").refuses("setups.events does not exist", "CREATE TABLE setups.events (n bigint, k bigint) USING iceberg TBLPROPERTIES (")
 	j.edited(l.catalog, l.catalog+"/v1").refuses("the catalog answered", "check catalog.url")
 	j.edited(l.catalog, l.store.Endpoint()).refuses("the catalog answered", "catalog.url")
 
