@@ -96,6 +96,7 @@ var Layers = []Placement{
 	{"connectors/topic", 59},
 	{"connectors/iceberg/internal/catalog", 58},
 	{"connectors/iceberg/internal/table", 57},
+	{"connectors/internal/copysource", 57},
 	{"connectors/internal/lake", 57},
 	{"connectors/internal/sqlsink", 57},
 	{"internal/binlog", 57},

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -57,6 +58,7 @@ type Column interface {
 type Chunk struct {
 	Next []byte // the member's position after the rows
 	Rows []Row
+	Notes
 
 	Truncated   bool // the table is emptied before the rows
 	TruncatedAt int64
@@ -64,6 +66,16 @@ type Chunk struct {
 	columns []Column // the schema's, then the remaining ones of the key
 	cells   []cell
 	data    []byte
+}
+
+// Notes is what a session adds to the chunk of a table that is one of a source's many.
+type Notes struct {
+	// Shared is the position that those tables have in common, as text.
+	Shared []byte
+	// Stale is set if the table may have changes that the log lacks, so that it should be read again.
+	Stale bool
+	// Events follow the rows of all chunks that are sent together.
+	Events []dbcopy.Event
 }
 
 // Row is a row of a Chunk.

@@ -40,6 +40,7 @@ var (
 type decoder struct {
 	schema  *columnar.Schema
 	table   bool
+	keyless bool // a delete needs the whole row
 	dialect *Dialect
 	parser  *Parser
 	wanted  []wantedColumn
@@ -62,7 +63,7 @@ type wantedColumn struct {
 }
 
 func newDecoder(dialect *Dialect, m Member) (*decoder, error) {
-	d := &decoder{schema: m.Schema, table: m.Mode == AsTable, dialect: dialect, parser: NewParser(m.Zone), parts: m.Env.Record(),
+	d := &decoder{schema: m.Schema, table: m.Mode == AsTable, keyless: len(m.Key) == 0, dialect: dialect, parser: NewParser(m.Zone), parts: m.Env.Record(),
 		nulls: make([]*columnar.Constant, len(m.Schema.Columns))}
 	for i, column := range m.Schema.Columns {
 		if key := slices.Contains(m.Key, ColumnName(column)); key || m.Want == nil || slices.Contains(m.Want, column.Name) {
@@ -137,7 +138,7 @@ func (d *decoder) appendRow(c *Chunk, row int) error {
 		return errTruncated
 	}
 	for _, w := range d.wanted {
-		if d.table && op == Delete && !w.key {
+		if d.table && op == Delete && !w.key && !d.keyless {
 			w.buffer.AppendNull()
 		} else if err := d.appendValue(w, c.columns[w.index], c.Value(row, w.index)); err != nil {
 			return fmt.Errorf("column %s: %w", c.columns[w.index], err)
@@ -158,7 +159,7 @@ func (d *decoder) appendValue(w wantedColumn, column Column, v Value) error {
 	case TooNew:
 		return errTooNew
 	}
-	if v.Presence != Unchanged || !d.table || w.key {
+	if v.Presence != Unchanged || !d.table || w.key || d.keyless {
 		return d.dialect.Lacking[v.Presence]
 	}
 	w.buffer.AppendNull()

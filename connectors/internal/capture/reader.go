@@ -156,13 +156,13 @@ func (r *Reader) Read(ctx context.Context) (*connectors.ChangefeedRead, error) {
 			r.last.atEnd, r.last.keepsUp = false, false
 		}
 		return r.decode(&r.last, 0), nil
-	case r.current = <-r.filled:
-		return r.decode(r.current, time.Since(began)), nil
+	case s := <-r.filled:
+		return r.decode(s, time.Since(began)), nil
 	}
 }
 
 func (r *Reader) decode(s *stretch, waited time.Duration) *connectors.ChangefeedRead {
-	r.last.Progress = s.Progress
+	r.current, r.last.Progress = s, s.Progress
 	r.result = connectors.ChangefeedRead{Members: r.result.Members[:0], Partial: s.Partial, Clock: s.Clock}
 	for i, d := range r.decoders {
 		read := d.decode(&s.chunks[i])
@@ -177,6 +177,9 @@ func (r *Reader) decode(s *stretch, waited time.Duration) *connectors.Changefeed
 	}
 	return &r.result
 }
+
+// Notes returns those of a member in the last Read. They are zero unless a session has sent that stretch.
+func (r *Reader) Notes(member int) Notes { return r.current.chunks[member].Notes }
 
 // Original implements connectors.ChangefeedReader.
 func (r *Reader) Original(member, row int) []byte {

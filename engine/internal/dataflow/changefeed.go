@@ -53,6 +53,7 @@ func (ex *Execution) addChangefeed(feed dsl.Changefeed, splits map[*dsl.Node][]S
 		if len(splits[n]) != 1 {
 			return fmt.Errorf("source %s: the connector %s lists %d splits for the member of a changefeed, which must have one", n.Name, n.Verb, len(splits[n]))
 		}
+		splits[n][0].resumeMarks()
 		members = append(members, connectors.Member{Source: splits[n][0].Source, Position: splits[n][0].From})
 		f.members = append(f.members, ex.splits[slices.IndexFunc(ex.splits, func(s *splitTask) bool { return s.node == n })])
 	}

@@ -100,9 +100,13 @@ type Split struct {
 	Superseded bool   // see succession
 }
 
-func (s Split) open(ctx context.Context) (connectors.Reader, error) {
+func (s Split) resumeMarks() {
 	if m, ok := s.Source.(connectors.Marker); ok {
 		m.ResumeMarks(s.ID, s.Marks)
 	}
+}
+
+func (s Split) open(ctx context.Context) (connectors.Reader, error) {
+	s.resumeMarks()
 	return s.Source.Open(ctx, s.Split, s.From)
 }
