@@ -45,6 +45,8 @@ var (
 var commonFields = []commonField{
 	{spec.Field{Name: "from", Type: spec.Any, Required: true, Example: "clicks",
 		Doc: "The component's input: a name, a list of names to merge, or a mapping from input to name for operators with several inputs; `sql` has none. Merged inputs need the same columns, in any order; a column is nullable if it is in one of them. Only the objects in a list need their members in the same order. Merged tables are [a table without a key](../guide/sql.md#unions-and-distinct-rows). `<name>.late` and `<name>.errors` are a component's side outputs; a sink can also read `errors`, the error rows of the whole pipeline."}, downstream},
+	{spec.Field{Name: "from", Type: spec.String, Example: "shop.orders",
+		Doc: "One table of a source that has `tables`, as `<source>.<table>` or `<source>.<schema>.<table>`. This source then has that one's type and connection, and declares its own `schema`. Further options go under the type, as in `postgres: {toast: error}`."}, onSources},
 	{spec.Field{Name: "format", Type: spec.Any, Example: "json",
 		Doc: "The serialization format: a name, or a mapping from the name to its options."}, endsOfGraph},
 	{spec.Field{Name: "schema", Type: spec.Schema, Example: "{ad: string, price: int64|null, at: timestamp(ms)}",

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -111,6 +112,7 @@ type nodeDescription struct {
 	Expressions []expressionMode    `json:"expressions,omitempty"`
 	Config      map[string]any      `json:"config"`
 
+	Tables       string   `json:"tables,omitempty"`       // of a source of many, or its sink
 	Changefeed   []string `json:"changefeed,omitempty"`   // the sources that are read as one stream with this one
 	Transactions string   `json:"transactions,omitempty"` // how those of a changefeed reach a sink
 }
@@ -180,6 +182,13 @@ func describeNode(g *Graph, n *Node) nodeDescription {
 		d.Transactions = describeTransactions(g, n)
 		for _, k := range n.Key {
 			d.Key = append(d.Key, k.Show())
+		}
+	}
+	if n.Schema == dbcopy.Schema {
+		d.Schema, d.Reads = []columnDescription{}, nil
+		d.Tables = describeTables(g, n)
+		if n.OnError.Action == Fail {
+			d.OnError = "suspend the table"
 		}
 	}
 	return d

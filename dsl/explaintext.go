@@ -70,7 +70,8 @@ func (n *nodeDescription) text(b *bytes.Buffer) {
 	line("was", n.Was)
 	line("from", strings.Join(n.From, ", "))
 	line("format", n.Format)
-	if n.Kind != Sink.String() || len(n.Schema) > 0 {
+	line("tables", n.Tables)
+	if n.Kind != Sink.String() && n.Tables == "" || len(n.Schema) > 0 {
 		line("schema", columnsText(n.Schema))
 	}
 	if len(n.Reads) < len(n.Schema) && n.Kind == Source.String() {

@@ -3,6 +3,7 @@ package dsl
 import (
 	"encoding/json"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/operators/columnar"
@@ -77,7 +78,11 @@ func (c Catalog) nodeSchema(k Kind) object {
 			oneVerb = append(oneVerb, object{"required": []string{v.Name}})
 		}
 	}
-	if len(oneVerb) > 0 {
+	if k == Source && len(oneVerb) > 0 {
+		s["if"] = object{"required": []string{"from"}}
+		s["then"] = object{"properties": object{"from": object{"pattern": `\.|\$\{`}}}
+		s["else"] = object{"oneOf": oneVerb, "properties": c.moveRequiredOptions(properties)}
+	} else if len(oneVerb) > 0 {
 		s["oneOf"] = oneVerb
 	}
 	if c.isSQL(k, sqlVerb) {
@@ -88,6 +93,18 @@ func (c Catalog) nodeSchema(k Kind) object {
 		s["required"] = []string{"from"}
 	}
 	return s
+}
+
+// moveRequiredOptions takes the required options out of the schemas of the sources that `from` can stand for, and returns them.
+func (c Catalog) moveRequiredOptions(verbs object) object {
+	moved := object{}
+	for _, s := range c.Connectors.Sources() {
+		if schema, _ := verbs[s.Name].(object); schema["required"] != nil && slices.Contains(fieldNames(s.Fields), "tables") {
+			moved[s.Name] = object{"required": schema["required"]}
+			delete(schema, "required")
+		}
+	}
+	return moved
 }
 
 // verbSchema accepts the primary field's value or a mapping of all fields.

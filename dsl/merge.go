@@ -119,6 +119,10 @@ func (r *reader) arriving(d *draft, e Edge) (merged, bool) {
 		f.Hint = "name one of " + from.Name + "." + strings.Join(slices.Sorted(maps.Keys(from.Op.Ports)), ", "+from.Name+".")
 		return merged{}, false
 	}
+	if e.Port == "" && from.hasManyTables() && (d.Node == nil || d.Kind != Sink) {
+		r.errorf(d.fromPos, "many-tables", "%s has many tables, which only a sink can read together", from.Name).Hint = declareHint(from.Name + ".TABLE")
+		return merged{}, false
+	}
 	if e.Port == "" {
 		return merged{schema: from.Schema, eventTime: from.HasEventTime, decided: from.decided, late: from.late, table: from.Table}, true
 	}

@@ -18,6 +18,8 @@ type draft struct {
 	from    map[string][]reference // by input; "" is the only input of most verbs
 	fromPos spec.Pos
 	verbPos spec.Pos
+	options *tree     // the verb's value
+	tableOf *tableRef // of a source with `from`
 	format  *tree
 	schema  *columnar.Schema // as declared; nil if it is not
 	record  spec.Value       // as declared
@@ -57,8 +59,12 @@ func (r *reader) section(k Kind, t *tree) {
 	case len(t.entries) == 0 && k != Operator:
 		r.errorf(t.pos, "missing-key", "%s is empty; a pipeline needs at least one %s", what, k)
 	default:
-		for _, m := range t.entries {
-			r.node(k, m)
+		for _, heirs := range []bool{false, true} { // they need the others
+			for _, m := range t.entries {
+				if inherits(k, m.value) == heirs {
+					r.node(k, m)
+				}
+			}
 		}
 	}
 }
@@ -68,12 +74,18 @@ func (r *reader) node(k Kind, m member) {
 	before := r.count
 	d := &draft{Node: &Node{Name: m.key, Kind: k, Pos: m.pos}, fromPos: m.pos, verbPos: m.pos}
 	r.checkName(d)
-	if m.value.shape != isMapping {
-		r.errorf(m.value.pos, "type", "%s takes a mapping with its type as a key, not %s", m.key, m.value.shape).Hint = r.verbHint(k)
-	} else {
-		r.nodeKeys(d, m.value)
+	t := m.value
+	if inherits(k, t) {
+		t = r.inherit(d, t)
 	}
-	d.broken = r.count != before || m.value.bad
+	switch {
+	case t == nil:
+	case t.shape != isMapping:
+		r.errorf(t.pos, "type", "%s takes a mapping with its type as a key, not %s", m.key, t.shape).Hint = r.verbHint(k)
+	default:
+		r.nodeKeys(d, t)
+	}
+	d.broken = r.count != before || t == nil || t.bad
 	r.drafts = append(r.drafts, d)
 	if d.table != nil {
 		r.sourceTable(d)
@@ -130,6 +142,7 @@ func (r *reader) nodeKeys(d *draft, t *tree) {
 		return
 	}
 	d.Verb, d.verbPos = verb.key, verb.pos
+	d.options = verb.value
 	v, _ := r.catalog.verb(d.Kind, verb.key)
 	before := r.count
 	d.Config = r.config(v.fields, verb.value, verb.pos, verb.key)

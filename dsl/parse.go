@@ -23,6 +23,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -74,12 +75,18 @@ func parse(name string, text []byte, catalog Catalog, legacy Legacy) (*Graph, er
 		byName:  map[string]*draft{},
 		sinks:   map[string]*draft{},
 		readers: map[string]*draft{},
+
+		unknownPorts: map[*spec.Error]reference{},
 	}
 	r.files = catalog.files
 	r.legacy, r.partial = legacy, catalog.part != nil
 	t := parseTree(r.file, text)
 	if t != nil {
 		r.document(t)
+	}
+	if tables := r.explainUndeclared(); tables != nil {
+		r.graph.hidden = r.hidden
+		return nil, &dbcopy.UndeclaredError{Errors: r.sorted(), Tables: tables, Hide: r.graph.Hide}
 	}
 	if r.count > 0 {
 		return nil, r.sorted()
@@ -102,6 +109,8 @@ type reader struct {
 	readers map[string]*draft // the source of each topic
 	own     *Policy           // the pipeline's on_error, if it is given
 	ownPos  spec.Pos
+
+	unknownPorts map[*spec.Error]reference // of sources; see explainUndeclared
 }
 
 // sorted returns the errors in file order.
@@ -158,6 +167,7 @@ func (r *reader) document(t *tree) {
 	r.continuePart(r.catalog.part)
 	r.readChanges()
 	r.dropUnusedTables()
+	r.dropUnreadParents()
 	r.insertGathers()
 	r.insertAlignments()
 	r.insertStages()

@@ -56,6 +56,13 @@ func (r *reader) planSource(d *draft) {
 	}
 	d.Source, d.Schema = p, p.Schema
 	d.Ports = map[string]*columnar.Schema{errorsPort: ErrorSchema}
+	if d.hasManyTables() {
+		r.checkManyTables(d)
+		return
+	}
+	if d.tableOf != nil {
+		r.checkInherited(d)
+	}
 	r.checkSingleSource(d)
 	r.checkExpire(d)
 	if d.record.Set {
@@ -240,6 +247,7 @@ func (r *reader) planSink(d *draft) {
 	d.Schema = m.schema
 	d.HasEventTime = m.eventTime
 	d.Table = m.table
+	r.checkCopySink(d)
 }
 
 // derivedClass returns an operator's class. Exact is the zero value, so it may have been left out:

@@ -85,7 +85,9 @@ func (r *reader) edge(d *draft, ref reference) (Edge, bool) {
 		r.errorf(ref.pos, "unknown-port", "a source has no late rows").Hint = "lateness is decided at the first windowed operator; read its .late"
 		return Edge{}, false
 	case hasPort && from.Kind == Source:
-		r.errorf(ref.pos, "unknown-port", "source %s has no side output %q", name, port).Hint = "it has " + name + ".errors"
+		e := r.errorf(ref.pos, "unknown-port", "source %s has no side output %q", name, port)
+		e.Hint = "it has " + name + ".errors"
+		r.unknownPorts[e] = ref
 		return Edge{}, false
 	}
 	return Edge{From: from.Node, Port: port}, true

@@ -23,10 +23,9 @@ func (r *reader) sourceTable(d *draft) {
 		r.errorf(d.table.pos, "unknown-key", "table sources need the operator type %s, which is not registered", verb)
 		return
 	}
-	own := *d.table // copied to remove a key that the verb lacks
-	own.entries = slices.DeleteFunc(slices.Clone(own.entries), func(m member) bool { return m.key == "history" })
+	own := d.table.without("history") // which the verb lacks
 	d.tableOp = &draft{
-		Node:    &Node{Name: d.Name + tableSuffix, Kind: Operator, Verb: verb, Pos: d.Pos, Config: r.config(s.Fields, &own, d.table.pos, verb)},
+		Node:    &Node{Name: d.Name + tableSuffix, Kind: Operator, Verb: verb, Pos: d.Pos, Config: r.config(s.Fields, own, d.table.pos, verb)},
 		fromPos: d.table.pos, verbPos: d.table.pos, own: d.own, ownPos: d.ownPos, broken: d.broken,
 	}
 	d.tableKey = texts(d.tableOp.Config.Get("key").Names)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -215,6 +216,10 @@ func (r *reader) known(node member, k Kind) *draft {
 	d := known[node.key]
 	if d == nil {
 		r.errorf(node.pos, "unknown-name", "unknown %s %q", k, node.key).Hint = spec.DidYouMean(node.key, slices.Sorted(maps.Keys(known)))
+	} else if d.Schema == dbcopy.Schema {
+		r.errorf(node.pos, "many-tables", "%s copies many tables, so a test has no rows for it", d.Name).Hint =
+			"give rows to the sources that have from; `millrace run --compare` checks a copy"
+		return nil
 	}
 	return d
 }

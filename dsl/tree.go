@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -65,6 +66,13 @@ func (t *tree) get(key string) *tree {
 		}
 	}
 	return nil
+}
+
+// without returns a copy of a mapping that lacks some keys.
+func (t *tree) without(keys ...string) *tree {
+	rest := *t
+	rest.entries = slices.DeleteFunc(slices.Clone(t.entries), func(m member) bool { return slices.Contains(keys, m.key) })
+	return &rest
 }
 
 // parseTree parses the file's single YAML document. On failure it records why and returns nil.

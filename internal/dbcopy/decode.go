@@ -109,6 +109,21 @@ func (d *Decoder) Events(b *columnar.Batch) iter.Seq2[Event, error] {
 	}
 }
 
+// CountRows returns the rows of a batch as users count them: for one of Schema, those within its events.
+func CountRows(b *columnar.Batch) (rows int64) {
+	if b.Schema != Schema {
+		return int64(b.Len())
+	}
+	for row := range b.Selected() {
+		if p, err := parsePiece(b, row); err == nil && p.before == 0 {
+			in := input{rest: p.body}
+			in.sized() // the event
+			rows += int64(in.number(math.MaxInt32))
+		}
+	}
+	return rows
+}
+
 type piece struct {
 	before, after int
 	table, body   []byte

@@ -114,7 +114,12 @@ func (c *Copy) Wanted(t *Table) bool {
 
 // Names reports whether --rebuild-state names this very table.
 func (c *Copy) Names(schema, table string) bool {
-	return slices.Contains(c.Rebuild, table) || slices.Contains(c.Rebuild, schema+"."+table)
+	return slices.ContainsFunc(c.Rebuild, func(name string) bool { return names(name, schema, table) })
+}
+
+// names reports whether a user means a table, by its bare name or as messages show it.
+func names(text, schema, table string) bool {
+	return text == table || text == schema+"."+table || text == Display(table) || text == Display(schema, table)
 }
 
 // CheckTarget is for the Check of an SQL sink. It refuses a target whose tables the source would copy in turn.
@@ -141,8 +146,19 @@ func (c *Copy) CheckTarget(ctx context.Context, database string, target func(*Ta
 // SetTables reports the tables that a source copies, without the suspended ones. It keeps the slice.
 func (l *Link) SetTables(tables []*Table) {
 	l.mu.Lock()
-	defer l.mu.Unlock()
+	before := l.report
 	l.report.Listed, l.report.Tables = true, tables
+	l.mu.Unlock()
+	if before.Listed || l.Logger == nil {
+		return
+	}
+	for _, name := range l.Rebuild {
+		copied := slices.ContainsFunc(tables, func(t *Table) bool { return names(name, t.Schema, t.Name) })
+		suspended := slices.ContainsFunc(before.Suspended, func(s Suspension) bool { return names(name, s.Schema, s.Name) })
+		if name != "" && !copied && !suspended {
+			l.Logger.Warn(fmt.Sprintf("--rebuild-state %s.%s does nothing: the source copies no such table", l.OriginEnv.Node, name))
+		}
+	}
 }
 
 // SetSuspended reports all tables that this node itself has suspended, and logs what has changed. It keeps the slice.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/operators/spec"
 )
 
 // SQLLayout begins the OutboxPlan.Layout of a sink that writes to an SQL database. Only such a sink keeps omitted
@@ -27,8 +28,9 @@ type Origin interface {
 
 // Survey is what a source's `tables` matches at present.
 type Survey struct {
-	Database string // from PostgresIdentity or MySQLIdentity
-	Tables   []Surveyed
+	Database      string // from PostgresIdentity or MySQLIdentity
+	DefaultSchema string
+	Tables        []Surveyed
 }
 
 // Surveyed is a table of a Survey. If it is excluded or has a Reason, only its names need be set.
@@ -38,6 +40,25 @@ type Surveyed struct {
 	ExcludedColumns []string
 	// Reason and Fix are set if it would be suspended.
 	Reason, Fix string
+	// Options are those that a source of this one table needs, besides its name.
+	Options []connectors.Option
+}
+
+// UndeclaredError is the errors of a pipeline file that reads tables without declaring their columns.
+type UndeclaredError struct {
+	spec.Errors
+	Tables []Undeclared
+	Hide   func(string) string // conceals the file's secrets
+}
+
+func (e *UndeclaredError) Unwrap() error { return e.Errors }
+
+// Undeclared is one such table, with what it takes to ask the server for its columns.
+type Undeclared struct {
+	Error         *spec.Error
+	Origin        Origin
+	Verb, From    string // as in the file
+	Schema, Table string // the schema can be ""
 }
 
 // OriginOf returns the Origin of a source of many tables. For any other plan, or none, it returns nil.

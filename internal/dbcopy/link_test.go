@@ -1,0 +1,41 @@
+package dbcopy
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+)
+
+func TestARequestStandsUntilALaterSnapshot(t *testing.T) {
+	c := &Copy{Rebuild: []string{`public."a b"`}}
+	at := func(name string, snapshot int64) *Table {
+		return &Table{ID: name, Schema: "public", Name: name, Snapshot: snapshot}
+	}
+	c.Ask(at("asked", 3))
+	c.Ask(at("asked", 2))
+	if c.Requests() != 1 || c.Wanted(at("other", 3)) {
+		t.Errorf("%d requests; another table is wanted: %v", c.Requests(), c.Wanted(at("other", 3)))
+	}
+	for _, name := range []string{"asked", "a b"} {
+		for _, snapshot := range []int64{3, 4, 3, 4} { // an abort takes snapshot 4 back
+			if got := c.Wanted(at(name, snapshot)); got != (snapshot == 3) {
+				t.Errorf("%s at snapshot %d is wanted: %v", name, snapshot, got)
+			}
+		}
+	}
+}
+
+func TestALinkLogsEachThingOnce(t *testing.T) {
+	var log strings.Builder
+	l := &Link{Copy: &Copy{Rebuild: []string{"", "a", "b", "typo"}}, Logger: slog.New(slog.NewTextHandler(&log, nil))}
+	for range 2 {
+		l.SetSuspended([]Suspension{{"s", "b", "no right", "grant it"}})
+		l.SetTables([]*Table{{Schema: "s", Name: "a"}})
+	}
+	l.SetSuspended(nil)
+	for _, want := range []string{"table s.b is suspended: no right; grant it", "typo does nothing", "does nothing", "s.b is no longer suspended"} {
+		if strings.Count(log.String(), want) != 1 {
+			t.Errorf("want %q once:\n%s", want, &log)
+		}
+	}
+}
