@@ -23,6 +23,8 @@ type (
 	Lag = monitor.Lag
 	// Loss is the rows or results that one node has lost for one reason.
 	Loss = monitor.Loss
+	// SuspendedTable is a table that the copy of a database leaves as it is, because of a fault.
+	SuspendedTable = monitor.SuspendedTable
 	// Remote is what a connector has reported of the system behind it.
 	Remote = monitor.Remote
 	// Histogram is a distribution of durations, in the form that Prometheus uses.

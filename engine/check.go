@@ -51,6 +51,7 @@ const checkTimeout = 20 * time.Second
 // requires only Graph.
 func Check(ctx context.Context, o Options) []Fault {
 	o.setDefaults()
+	o.link()
 	found := make([][]Fault, len(o.Graph.Nodes))
 	var checks sync.WaitGroup
 	for i, n := range o.Graph.Nodes {

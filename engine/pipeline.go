@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/copies"
 	"github.com/millrace/millrace/engine/internal/intake"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
@@ -79,6 +80,7 @@ type Options struct {
 
 	// unreported is for the worker of a command that holds the pipeline: it ignores Pause and Hold, and writes no report.
 	unreported bool
+	copies     *copies.Set // see link
 }
 
 // Services offers connectors what the whole worker shares.
@@ -112,6 +114,7 @@ func Open(o Options) (*Pipeline, error) {
 	if len(given.Nodes) == len(o.Graph.Nodes) { // the caller knows only its own nodes
 		p.shard.Progress.ShowAs(given)
 	}
+	p.options.copies.Compare()
 	o.Graph.SetLogger(p.shard.Logger)
 	if err := p.shard.Open(); err != nil {
 		p.reportUnopened(err)
@@ -161,11 +164,13 @@ func (o *Options) setDefaults() {
 
 // newPipeline returns a pipeline whose sources and sinks are not open.
 func (o *Options) newPipeline() *Pipeline {
+	o.link()
 	divided := o.plan()
 	g, logger := divided.Graph, o.Logger.With("pipeline", o.Graph.Name)
 	p, progress := &Pipeline{options: *o, cutGrace: defaultCutGrace, leaveTimeout: defaultLeaveTimeout}, monitor.NewProgress(g, logger)
 	p.options.Graph = g
 	progress.ShowAs(o.Graph)
+	progress.Suspended = o.copies.Suspended
 	s := shard.New(shard.Options{
 		Version: committed.Version(divided), Shape: committed.Shape(divided),
 		Stores: state.NewStores(state.StoresOptions{FS: o.FS, Dir: o.StateDir, Plan: divided, Logger: logger, Budget: o.StateBudget}),
@@ -183,6 +188,12 @@ func (o *Options) newPipeline() *Pipeline {
 		Paused: p.paused,
 	})
 	return p
+}
+
+// link gives the sources of many tables and their sinks new links, which env then offers.
+func (o *Options) link() {
+	rebuild := o.State.Rebuild
+	o.copies = copies.New(o.Graph, rebuild, slices.Contains(rebuild, AllOperators), o.env)
 }
 
 // plan divides the graph. State is temporary if both the log and the input end with the run.
@@ -214,7 +225,7 @@ func (o *Options) env(n *dsl.Node) connectors.Env {
 	if o.Cluster != nil {
 		env = env.WithService(o.Cluster)
 	}
-	return env
+	return o.copies.Extend(n, env)
 }
 
 // stopTimeout is how long the last epoch may take after Run was asked to end.

@@ -79,6 +79,7 @@ var Layers = []Placement{
 	{"engine/internal/dataflow", 66},
 	{"engine/internal/exchange", 65},
 	{"engine/internal/query", 65},
+	{"engine/internal/copies", 65},
 	{"engine/internal/statuslog", 65},
 	{"engine/internal/monitor", 64},
 	{"engine/internal/intake", 64},

@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/internal/provisional"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -202,7 +203,7 @@ func (s *sinkInput) missing(b *columnar.Batch) (*columnar.Batch, error) {
 
 // send writes and counts rows.
 func (s *sinkInput) send(b *columnar.Batch) error {
-	s.stats.In.Add(int64(b.Len()))
+	s.stats.In.Add(dbcopy.CountRows(b))
 	if err := s.deliver(s.table.withChangeColumn(b)); err != nil {
 		return fmt.Errorf("sink %s: %w", s.node.Name, err)
 	}

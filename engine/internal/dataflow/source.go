@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/internal/splitend"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
@@ -339,7 +340,11 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 	if rd.Batch != nil {
 		rows = rd.Batch.Rows
 	}
-	s.stats.In.Add(int64(rows + len(rd.Errors))) // first, because the error rate is relative to it
+	counted := int64(rows + len(rd.Errors))
+	if rows > 0 && rd.Batch.Schema == dbcopy.Schema {
+		counted = dbcopy.CountRows(rd.Batch) + int64(len(rd.Errors))
+	}
+	s.stats.In.Add(counted) // first, because the error rate is relative to it
 	if rd.Warning != "" {
 		s.warn(s.node.Name, rd.Warning)
 	}
@@ -372,8 +377,8 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 	if err := s.chain.fails.flush(); err != nil {
 		return err
 	}
-	if n := rows + len(rd.Errors); n > 0 {
-		s.rows += int64(n)
+	if rows+len(rd.Errors) > 0 {
+		s.rows += counted
 		s.dirty.Store(true)
 		if s.acknowledges {
 			s.requestBarrier()

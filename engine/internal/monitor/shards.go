@@ -17,6 +17,8 @@ import (
 type worker struct {
 	Monitor *Monitor
 	Changed wait.Signal // the status of a shard has changed
+	// Suspended, if set before the first Snapshot, supplies Stats.Suspended.
+	Suspended func() []SuspendedTable
 
 	graph      *dsl.Graph
 	logger     *slog.Logger
@@ -63,6 +65,9 @@ func (w *worker) Snapshot() Stats { return w.sum().Stats }
 func (w *worker) sum() tally {
 	shards := w.all()
 	sum := shards[0].measure() // first, since it has the final status
+	if w.Suspended != nil && sum.Status != StatusStandby {
+		sum.Suspended = w.Suspended()
+	}
 	for _, k := range slices.Sorted(maps.Keys(shards))[1:] {
 		sum.add(shards[k].measure())
 	}

@@ -48,6 +48,17 @@ type Stats struct {
 	Counters map[string]map[string]int64
 	// Losses are those of committed epochs, and those that connectors have reported.
 	Losses []Loss
+	// Suspended is empty on a worker that does not run shard 0.
+	Suspended []SuspendedTable
+}
+
+// SuspendedTable is a table that the copy of a database leaves as it is, because of a fault. Secrets are hidden.
+type SuspendedTable struct {
+	Node     string   `json:"node"` // the source or sink that has found the fault
+	NodeKind dsl.Kind `json:"node_kind"`
+	Table    string   `json:"table"` // as schema.table of the source
+	Reason   string   `json:"reason"`
+	Fix      string   `json:"fix,omitempty"`
 }
 
 // count adds to the Counters of a node.

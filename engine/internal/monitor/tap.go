@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/recent"
+	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -83,7 +84,7 @@ type Port struct {
 
 // Observe counts the rows of b, and samples them for the taps.
 func (p *Port) Observe(b *columnar.Batch) {
-	p.Rows.Add(int64(b.Len()))
+	p.Rows.Add(dbcopy.CountRows(b))
 	p.bytes.Add(int64(preview.Size(b)))
 	if p.tapPoint == nil {
 		return

@@ -50,6 +50,8 @@ type Overview struct {
 	LastError          LastError
 	// Losses are the totals of all workers and runs. One that has not happened for a week is left out.
 	Losses []monitor.Loss
+	// Suspended is as the worker with shard 0 has last reported it.
+	Suspended []monitor.SuspendedTable
 	// Pause is set while a pause is ordered, also before the workers have paused and after they have failed.
 	Pause *PauseInfo
 	// Held is set if Pause is that of a Hold. Workers then wait outside the group, and are not in Workers.

@@ -40,6 +40,7 @@ func (f *facts) addReports(o *Overview) {
 	o.Version = leader.Version
 	o.File = leader.File
 	o.Dir = leader.Dir
+	o.Suspended = leader.Suspended
 	if len(f.workers) > 0 {
 		f.addWorkers(o)
 	} else {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/operators"
 )
 
@@ -188,4 +189,9 @@ func As[I any](n *dsl.Node) (I, bool) {
 // IsTableSource reports whether an operator reads a source's rows as the changes of a table.
 func (p *Plan) IsTableSource(source *dsl.Node) bool {
 	return p.Tables[source] || slices.ContainsFunc(p.Stages, func(f *Fragment) bool { return slices.Contains(f.Head.TableInputs(), source) })
+}
+
+// ReadsAgain reports whether a source makes up for lost changes with new snapshots.
+func ReadsAgain(source *dsl.Node) bool {
+	return source.Source.ReplaysAhead || dbcopy.OriginOf(source.Source) != nil
 }

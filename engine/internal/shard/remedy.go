@@ -21,9 +21,13 @@ func Remedy(p *plan.Plan, n *dsl.Node, env connectors.Env, v connectors.Verdict,
 		return "a run without --data begins afresh, so start it again"
 	case n.Kind == dsl.Operator:
 		text = "to compute its state from its tables again, run with --rebuild-state " + n.Name
-	case n.Kind == dsl.Source && n.Source.ReplaysAhead:
+	case n.Kind == dsl.Source && plan.ReadsAgain(n):
 		flags, caveat := rebuildFlags(p, n, tables)
-		text = "to read its table again" + caveat + ", run with " + flags
+		what := "tables"
+		if n.Source.ReplaysAhead {
+			what = "table"
+		}
+		text = "to read its " + what + " again" + caveat + ", run with " + flags
 		if gap {
 			text += " --accept-gap"
 		}
@@ -55,10 +59,10 @@ func sharersOf(p *plan.Plan, n *dsl.Node, v connectors.Verdict, stale map[*dsl.N
 		if o.Kind != dsl.Source || o != n && (v.Shared == "" || stale[o].Shared != v.Shared) {
 			continue
 		}
-		if o.Source.ReplaysAhead {
+		if plan.ReadsAgain(o) {
 			tables = append(tables, o)
 		}
-		gap = gap || !o.Source.ReplaysAhead
+		gap = gap || !plan.ReadsAgain(o)
 	}
 	return tables, gap
 }

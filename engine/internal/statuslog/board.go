@@ -46,6 +46,8 @@ type Report struct {
 	Obeys    int64           `json:"obeys,omitzero"` // the offset of the last pause or resumption that it has seen
 	Counters json.RawMessage `json:"counters,omitempty"`
 
+	Suspended []monitor.SuspendedTable `json:"suspended,omitempty"` // see abridge
+
 	Place `json:"-"`
 }
 

@@ -31,6 +31,8 @@ const (
 	recoveredAfter = time.Minute
 	// writeTimeout bounds a report, so that a log that is out of reach does not hold up the end of a run.
 	writeTimeout = 3 * time.Second
+	// A report names at most maxSuspended tables and explains maxExplained, so that it fits into a record.
+	maxSuspended, maxExplained = 1000, 20
 )
 
 // backoff paces the attempts to use the topic.
@@ -90,7 +92,7 @@ type Reporter struct {
 // gist is what is worth a new report when it changes.
 type gist struct {
 	status                     monitor.Status
-	cause                      string
+	cause, suspended           string
 	began, led, obeys          int64
 	in, out, written           int64
 	late, errors, lag, backlog int64
@@ -294,6 +296,7 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 	}
 	r.noteRecovery(stats)
 	report.Since = r.date(report.Status, stats.Cause, report.Since)
+	report.Suspended = abridge(stats.Suspended)
 	now := gistOf(report, stats)
 	losses, lossState := r.losses.update(board, report.Worker, r.Progress, stats)
 	if _, listed := board.reports[r.key]; now == r.last && losses == nil && !untidy && (listed || time.Since(r.lastAt) < countEvery) && time.Since(r.lastAt) < aliveEvery {
@@ -346,8 +349,21 @@ func (r *Reporter) date(status monitor.Status, cause string, since time.Time) ti
 	return since
 }
 
+// abridge shortens a list for a report, in place.
+func abridge(tables []monitor.SuspendedTable) []monitor.SuspendedTable {
+	tables = tables[:min(len(tables), maxSuspended)]
+	for i := range tables {
+		t := &tables[i]
+		t.Reason, t.Fix = Shorten(t.Reason), Shorten(t.Fix)
+		if i >= maxExplained {
+			t.Reason, t.Fix = "see the worker's output", ""
+		}
+	}
+	return tables
+}
+
 func gistOf(r Report, s monitor.Stats) gist {
-	g := gist{r.Status, s.Cause, r.Began, r.Led, r.Obeys, s.RowsIn, s.RowsOut, s.RowsWritten, s.Late, s.Errors, s.Lag.Rows, 0, s.Lag.Known}
+	g := gist{r.Status, s.Cause, fmt.Sprint(r.Suspended), r.Began, r.Led, r.Obeys, s.RowsIn, s.RowsOut, s.RowsWritten, s.Late, s.Errors, s.Lag.Rows, 0, s.Lag.Known}
 	for _, n := range s.Nodes {
 		g.backlog += n.Remote.BacklogBytes
 	}

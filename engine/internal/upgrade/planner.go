@@ -88,7 +88,7 @@ func (p *planner) planFates(ctx context.Context) ([]OperatorState, error) {
 		return nil, err
 	}
 	intakes, err := p.planIntakes(ctx)
-	return append(p.refuseUnfinished(append(all, p.planStaleSinks(sinks)...)), intakes...), err
+	return slices.Concat(p.refuseUnfinished(append(all, p.planStaleSinks(sinks)...)), intakes, p.planCopies()), err
 }
 
 // rebuildRequested reports whether the policy asks to rebuild an operator, should it need that. After an interrupted

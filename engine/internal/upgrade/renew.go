@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
 )
 
@@ -121,7 +122,7 @@ func (r *renewal) finish() []dataflow.SplitReport {
 // reportGaps adds the changes that the user has given up to the pipeline's losses, once that has committed.
 func (r *renewal) reportGaps(progress *monitor.Progress) {
 	for n, v := range r.stale {
-		if v.Broken && !n.Source.ReplaysAhead {
+		if v.Broken && !plan.ReadsAgain(n) {
 			progress.Lose(n, "gap", 0, "continuing without the changes that are gone: "+v.Reason)
 		}
 	}

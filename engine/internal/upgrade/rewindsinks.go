@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/copies"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -42,6 +43,8 @@ func streamEffect(sink *dsl.Node) string {
 		what = "failed or late rows"
 	}
 	switch {
+	case copies.SourceOf(sink) != nil:
+		return "its tables continue to follow the source, and get no duplicates"
 	case len(sink.Key) > 0 && sink.Sink.Topic != "":
 		return fmt.Sprintf("%s are appended again to %s, under their keys: consumers get duplicates, and a key's last record is right", what, targetText(sink))
 	case len(sink.Key) > 0:

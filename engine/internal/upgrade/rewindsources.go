@@ -84,6 +84,10 @@ func (r *rewind) positionOther(ctx context.Context, s *sourcePlan) error {
 		s.effect.Effect = "nothing of it has been read"
 		return nil
 	}
+	if hasManyTables(n) {
+		r.positionCopy(s)
+		return nil
+	}
 	read, err := r.replays.of(ctx, n)
 	if err != nil {
 		return err

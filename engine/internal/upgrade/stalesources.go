@@ -21,6 +21,10 @@ func (r *rebuilds) judgeSources(ctx context.Context) (sources []OperatorState, _
 			if err := r.judgeSnapshot(ctx, &s, n); err != nil {
 				return nil, err
 			}
+		} else if hasManyTables(n) && r.p.remedyRequested(n) {
+			s.Fate = StateRefreshed
+			s.Refused, s.Remedy = false, ""
+			s.Reason += "; all its tables are read again"
 		} else if r.p.remedyRequested(n) {
 			s.Fate = StateLost
 			s.Refused, s.Remedy = false, ""

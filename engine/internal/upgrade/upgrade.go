@@ -375,6 +375,9 @@ func (p *planner) markStale(found []OperatorState) {
 // rebuild that is asked for but not needed.
 func (p *planner) reportUnusedPolicy(found []OperatorState) {
 	for _, name := range p.asked.Rebuild {
+		if p.namesCopy(name) {
+			continue
+		}
 		named := func(n *dsl.Node) bool { return n != nil && (names([]string{name}, n.Name) || n.PartOf == name) }
 		used := slices.ContainsFunc(found, func(s OperatorState) bool {
 			if s.refresh != nil {

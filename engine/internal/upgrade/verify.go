@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/outbox"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/log/client"
 )
@@ -155,7 +156,7 @@ func (p *planner) remedyRequested(n *dsl.Node) bool {
 	switch {
 	case n.Kind == dsl.Sink:
 		return p.policy.drops(n.Name) || n.Table != nil && p.policy.rebuilds(n.Name)
-	case !n.Source.ReplaysAhead:
+	case !plan.ReadsAgain(n):
 		return p.policy.AcceptGap
 	}
 	shared := p.verdicts[n].Shared
@@ -167,7 +168,7 @@ func (p *planner) remedyRequested(n *dsl.Node) bool {
 // dismisses reports whether the policy ends the doubt of a table source, which then keeps its rows and its position.
 func (p *planner) dismisses(n *dsl.Node) bool {
 	v := p.verdicts[n]
-	return p.policy.AcceptGap && v.Reason != "" && !v.Broken && n.Kind == dsl.Source && n.Source.ReplaysAhead && !p.remedyRequested(n)
+	return p.policy.AcceptGap && v.Reason != "" && !v.Broken && n.Kind == dsl.Source && plan.ReadsAgain(n) && !p.remedyRequested(n)
 }
 
 // needsAction reports whether a verdict keeps the pipeline from simply continuing.
