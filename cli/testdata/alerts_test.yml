@@ -59,6 +59,16 @@ tests:
         eval_time: 390m
         exp_samples:
           - {labels: '{alertname="MillracePipelinePaused", pipeline="paused"}', value: 1}
+  # A migration can suspend a table for a moment.
+  - interval: 1m
+    input_series:
+      - {series: 'millrace_pipeline_suspended_tables{pipeline="healthy"}', values: _x8 1 1 1}
+      - {series: 'millrace_pipeline_suspended_tables{pipeline="sick"}', values: 1+0x10}
+    promql_expr_test:
+      - expr: count by (alertname, pipeline) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="MillracePipelineTableSuspended", pipeline="sick"}', value: 1}
   # The tier: a short outage and a lag of an hour are normal.
   - interval: 1m
     input_series:

@@ -156,6 +156,11 @@ groups:
         for: 6h
         annotations:
           summary: "{{ $labels.pipeline }} has been paused for six hours, while retention may delete its input: `millrace pipeline list` says why"
+      - alert: MillracePipelineTableSuspended
+        expr: millrace_pipeline_suspended_tables > 0
+        for: 5m
+        annotations:
+          summary: "{{ $labels.pipeline }} has suspended {{ $value }} of its tables: `millrace pipeline status` names each, with the cause and the remedy"
       - alert: MillracePipelineStalled
         expr: >-
           changes(millrace_pipeline_epoch[5m]) == 0

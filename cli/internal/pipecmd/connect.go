@@ -40,7 +40,7 @@ func (f *connectFlags) add(c *cobra.Command) {
 	f.remote.AddExplicitProfileFlag(c)
 }
 
-// with calls do with the checker that the flags ask for.
+// with calls do with the checker that the flags ask for, or with nil.
 func (f *connectFlags) with(c *cobra.Command, t *term.Terminal, do func(checker) error) error {
 	named, err := f.remote.NamedRegistry()
 	onLog := func(ctx context.Context, cluster client.Cluster) error {
@@ -56,7 +56,7 @@ func (f *connectFlags) with(c *cobra.Command, t *term.Terminal, do func(checker)
 	case !f.connect && (named != nil || f.data != "" || f.remote.Brokers != ""):
 		return term.Usagef("--brokers, --data and --registry need --connect")
 	case !f.connect:
-		return do(func(*dsl.Graph) (_, _ spec.Errors) { return nil, nil })
+		return do(nil)
 	case f.remote.Brokers != "":
 		return f.remote.WithConnection(c, func(ctx context.Context, conn *client.Connection) error { return onLog(ctx, conn.Cluster()) })
 	case f.data != "":

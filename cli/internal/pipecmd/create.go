@@ -41,8 +41,9 @@ type creator struct {
 	tables             []string
 	module, clone      string
 	demo, topic, force bool
+	database           bool     // the source reads many tables
 	variables          []string // that the pipeline needs and the environment lacks
-	cluster            []string // the flags with which run reaches the topic
+	cluster            []string // the flags with which run reaches its log
 }
 
 // Create returns the command create.
@@ -62,7 +63,8 @@ or 8 MiB. For a file it is then checked, and corrected, on up to 2 million rows.
 data leaves open, such as whether the day or the month comes first, is printed for you to check.
 
 Parquet and Avro files, topics with the schemas of a registry (or empty ones with a subject),
-tables of PostgreSQL, MySQL and MariaDB, and Parquet on S3 declare their own columns.
+tables of PostgreSQL, MySQL and MariaDB, and Parquet on S3 declare their own columns. For a
+database's URL without --table, the pipeline copies all tables to another database.
 
 With --go it writes a Go module instead: Millrace with an operator of your own, a pipeline and a
 test. The module builds against a clone of Millrace, which is looked for above the new folder,
@@ -70,6 +72,7 @@ the working directory and this program, and where this program was built.`,
 		Example: `  millrace create orders.csv
   millrace create 'logs/*.log.gz' --out web.yaml
   millrace create clicks --brokers kafka:9092
+  millrace create "$PG_URL"
   millrace create "$PG_URL" --table public.orders,customers
   millrace create mysql://root@localhost/shop --table orders
   millrace create 's3://lake/clicks/**.parquet'
@@ -88,7 +91,7 @@ the working directory and this program, and where this program was built.`,
 	cr.remote.AddFlags(c)
 	cr.remote.AddRegistryFlags(c)
 	c.Flags().StringVar(&cr.out, "out", "", "file to write, or - for standard output (default: named after the sample)")
-	c.Flags().StringArrayVar(&cr.tables, "table", nil, "the tables to read, if the URL is a database's; repeat the flag, or use commas")
+	c.Flags().StringArrayVar(&cr.tables, "table", nil, "the tables to read, if the URL is a database's; repeat the flag, or use commas (default: copy all)")
 	c.Flags().BoolVar(&cr.force, "force", false, "replace files that exist")
 	c.Flags().BoolVar(&cr.topic, "topic", false, "read a topic even if the name looks like a file's; --brokers and --profile imply it")
 	c.Flags().BoolVar(&cr.demo, "demo", false, "write an endless pipeline of generated rows, to try the console")
@@ -151,6 +154,9 @@ func (cr *creator) run(c *cobra.Command, args []string) error {
 	if sameFile(cr.path(name), source.Path) {
 		return term.Usagef("%s is the sample itself; choose another file with --out", cr.path(name))
 	}
+	if cr.database {
+		return cr.writeDatabase(c, name, source)
+	}
 	var text string
 	if len(sources) > 1 {
 		text, err = scaffold.Tables(name, sources)
@@ -163,6 +169,17 @@ func (cr *creator) run(c *cobra.Command, args []string) error {
 	for _, s := range sources {
 		printGuess(cr.term.Errors(), s)
 	}
+	return cr.write(c, name, text)
+}
+
+// writeDatabase writes the pipeline that copies all tables.
+func (cr *creator) writeDatabase(c *cobra.Command, name string, source *infer.Source) error {
+	text, err := scaffold.Database(name, source)
+	if err != nil {
+		return err
+	}
+	cr.variables = append(cr.variables, scaffold.TargetVariable+"=URL")
+	cr.cluster = []string{"--data", "data"} // or each run would copy everything again
 	return cr.write(c, name, text)
 }
 

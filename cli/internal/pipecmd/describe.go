@@ -1,6 +1,7 @@
 package pipecmd
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/url"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/internal/onengine/infer"
 )
 
@@ -65,6 +67,10 @@ func (cr *creator) describe(ctx context.Context, scheme, url, table string) (*in
 	d, err := verb.Describer.Describe(limited, connectors.Env{Logger: cr.term.Logger()}, url, table)
 	if err != nil {
 		return nil, err
+	}
+	if d.Schema == dbcopy.Schema {
+		cr.database = true
+		return &infer.Source{Verb: verb.Name, Name: cmp.Or(strings.Trim(databaseOf(url), "/"), "database"), Options: d.Options}, nil
 	}
 	return infer.Remote(ctx, verb.Name, d)
 }

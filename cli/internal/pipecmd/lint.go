@@ -1,8 +1,10 @@
 package pipecmd
 
 import (
+	"context"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -25,7 +27,8 @@ func Lint(t *term.Terminal, version string) *cobra.Command {
 		Long: `Check pipeline files, or all pipelines in a folder and below it; other YAML is skipped.
 
 --connect also compares each source and sink with its external system, changes nothing there,
-and prints the statement that fixes a fault.
+and prints the statement that fixes a fault. For a source with "tables" it lists what would be
+copied, left out and suspended.
 
 For code review, -o github annotates a pull request from GitHub Actions, and -o sarif prints
 SARIF 2.1.0. Run it from the repository's root, so that the paths match.
@@ -44,7 +47,7 @@ The exit status is 2 if there is an error; warnings do not change it.`,
 			if err != nil {
 				return err
 			}
-			return connect.with(c, t, func(more checker) error { return lint(t, paths, more, output, version) })
+			return connect.with(c, t, func(more checker) error { return lint(c.Context(), t, paths, more, output, version) })
 		},
 	}
 	c.Flags().StringVarP(&output, "output", "o", "text", "text, json, github or sarif")
@@ -53,12 +56,16 @@ The exit status is 2 if there is an error; warnings do not change it.`,
 	return c
 }
 
-func lint(t *term.Terminal, paths []string, more checker, output, version string) error {
+// lint checks files. more is nil without --connect.
+func lint(ctx context.Context, t *term.Terminal, paths []string, more checker, output, version string) error {
 	var errs spec.Errors
 	all := []findings.Finding{}
 	for _, path := range paths {
 		g, err := pipefile.Load(t, path)
-		var found spec.Errors
+		if more != nil {
+			declareTables(ctx, err)
+		}
+		var found, warnings, suspended spec.Errors
 		switch {
 		case errors.As(err, &found):
 			errs = append(errs, found...)
@@ -67,11 +74,18 @@ func lint(t *term.Terminal, paths []string, more checker, output, version string
 		case err != nil:
 			return err
 		}
-		found, warnings := more(g)
-		errs, warnings = append(errs, found...), append(dsl.Lint(g), warnings...)
+		var tables []string
+		if more != nil {
+			found, warnings = more(g)
+			tables, suspended = surveyTables(ctx, g)
+		}
+		errs, warnings = append(errs, found...), slices.Concat(dsl.Lint(g), warnings, suspended)
 		all = findings.Append(findings.Append(all, "error", found), "warning", warnings)
 		kinds := findings.ByKind(g, warnings)
 		if output == "text" {
+			for _, line := range tables {
+				_ = style.Fprint(t, line, "\n")
+			}
 			for _, k := range kinds {
 				term.PrintDiagnostic(t, "warning", k.First)
 				for _, line := range k.More {

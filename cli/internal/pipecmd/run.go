@@ -33,6 +33,7 @@ type runFlags struct {
 	quiet       bool
 	watch       bool
 	keepOpen    bool
+	compare     bool
 	state       stateFlags
 	folder      bool // the argument is a folder
 	member      bool // the built-in log turned out to be a node of a cluster
@@ -41,7 +42,7 @@ type runFlags struct {
 // minSession leaves time for a few heartbeats.
 const minSession = 100 * time.Millisecond
 
-const runFlagGroups = `Common flags: data brokers watch keep-open quiet
+const runFlagGroups = `Common flags: data brokers watch keep-open compare quiet
 Changing a pipeline: rebuild-state drop-state accept-gap moved-offsets
 Workers and performance: worker session-timeout parallelism epoch state-memory
 Console and metrics: admin-listen admin-* query-*
@@ -104,6 +105,7 @@ it resumes; otherwise it starts from scratch, and input topics keep their record
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "print no progress or summary")
 	flags.BoolVar(&f.keepOpen, "keep-open", false, "keep the log and the console up after all pipelines have ended or failed, until Ctrl-C")
 	flags.BoolVarP(&f.watch, "watch", "w", false, "start again whenever a pipeline file is saved; implies --keep-open")
+	flags.BoolVar(&f.compare, "compare", false, "while copying a database, compare each table with its copy in an SQL target; then exit, with 1 if one differs or is suspended")
 	f.state.flags(flags)
 	f.remote.Security.AddFlagsWithoutKeyPair(c)
 	f.remote.AddRegistryFlags(c)
@@ -144,6 +146,9 @@ func run(ctx context.Context, t *term.Terminal, path string, f *runFlags) error 
 	f.folder, f.keepOpen = files.folder, f.keepOpen || f.watch
 	first, err := files.readFirst(ctx, f)
 	if err != nil {
+		return err
+	}
+	if err := f.checkCompare(t, first); err != nil {
 		return err
 	}
 	f.remote.WarnOtherCluster()

@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/internal/onengine/launch"
 	"github.com/millrace/millrace/internal/onengine/pipeview"
 	"github.com/millrace/millrace/internal/style"
@@ -49,9 +50,15 @@ func (r *runner) execute(ctx context.Context, v *version, subjects *watch.Subjec
 	defer worker.Release()
 	o := r.engineOptions(v)
 	o.Cluster, o.Worker = cluster, worker.Name
-	if o.Services, err = r.services(o, subjects); err != nil {
+	services, err := r.services(o, subjects)
+	if err != nil {
 		return unopened(err)
 	}
+	comparison := &dbcopy.Comparison{}
+	if r.flags.compare {
+		services = append(services, comparison)
+	}
+	o.Services = services
 	o.Graph = pipefile.ForState(ctx, r.term, o)
 	share := r.memory.Join(v.graph.Options.StateMemory)
 	defer share.Leave()
@@ -61,6 +68,9 @@ func (r *runner) execute(ctx context.Context, v *version, subjects *watch.Subjec
 		return outcome{err: err}
 	}
 	share.Follow(func() int64 { return pipeview.RowsRead(p.Stats()) })
+	if r.flags.compare {
+		return r.compare(ctx, p, comparison, func(ctx context.Context) outcome { return r.drive(ctx, o, p, worker) })
+	}
 	return r.drive(ctx, o, p, worker)
 }
 

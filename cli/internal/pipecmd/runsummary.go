@@ -48,6 +48,9 @@ func progressLine(s engine.Stats, in int64, rate float64) string {
 			line += ", " + n.Name + " unavailable"
 		}
 	}
+	if len(s.Suspended) > 0 {
+		line += ", " + term.Plural(len(s.Suspended), "table", "tables") + " suspended"
+	}
 	if s.Late > 0 {
 		line += fmt.Sprintf(", %s late", term.Thousands(s.Late))
 	}
@@ -118,6 +121,9 @@ func writeSummary(w io.Writer, g *dsl.Graph, s engine.Stats, took time.Duration,
 		if l.Kind != "late" && l.Kind != "failed" && l.Rows > 0 {
 			fmt.Fprintf(w, "%s %s lost %s (%s)\n", l.NodeKind, l.Node, term.Quantity(l.Rows, "row"), l.Kind)
 		}
+	}
+	for _, t := range s.Suspended { // likewise
+		fmt.Fprintf(w, "%s %s has suspended table %s\n", t.NodeKind, t.Node, t.Table)
 	}
 	for _, reason := range why {
 		fmt.Fprintln(w, reason)

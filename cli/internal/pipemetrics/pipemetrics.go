@@ -42,7 +42,7 @@ func New(g *dsl.Graph, w Worker) prometheus.Collector { return collector{g, w, g
 // Describe implements prometheus.Collector.
 func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, f := range families {
-		if c.byShard && f != status && f != epoch {
+		if c.byShard && !slices.Contains([]*family{status, epoch, suspended, tableSuspended}, f) {
 			ch <- f.shardDesc
 		} else {
 			ch <- f.desc
@@ -61,6 +61,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		emitter{ch, []string{name, string(one)}, ""}.value(status, current)
 	}
 	emitter{ch, []string{name}, ""}.value(epoch, float64(s.Epoch))
+	c.collectSuspended(ch, s.Suspended)
 	if !c.byShard {
 		c.collectShard(ch, "", s)
 		return
@@ -68,6 +69,17 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	for k, s := range c.worker.ShardStats() {
 		c.collectShard(ch, strconv.Itoa(k), s)
 	}
+}
+
+func (c collector) collectSuspended(ch chan<- prometheus.Metric, tables []engine.SuspendedTable) {
+	sent := map[string]bool{} // several nodes can suspend a table
+	for _, t := range tables {
+		if !sent[t.Table] {
+			sent[t.Table] = true
+			emitter{ch, []string{c.graph.Name, t.Table}, ""}.value(tableSuspended, 1)
+		}
+	}
+	emitter{ch, []string{c.graph.Name}, ""}.value(suspended, float64(len(sent)))
 }
 
 func (c collector) collectShard(ch chan<- prometheus.Metric, shard string, s engine.Stats) {
@@ -199,6 +211,8 @@ var (
 	commitDuration = ofPipeline(histogram, "commit_duration_seconds", "Duration of commits.")
 	lastCommit     = ofPipeline(gauge, "last_commit_timestamp_seconds", "When this process last committed an epoch, in Unix seconds. An idle pipeline rarely commits.")
 	restoreLeft    = ofPipeline(gauge, "restore_remaining_records", "About how many changelog records a restore has yet to read; 0 if none is running.")
+	suspended      = ofPipeline(gauge, "suspended_tables", "Tables that the copy of a database has suspended.")
+	tableSuspended = ofPipeline(gauge, "table_suspended", "1 for a suspended table; absent for the others.", "table")
 
 	rowsIn        = ofNode(counter, "rows_in_total", "Rows that the component received or read.")
 	rowsOut       = ofNode(counter, "rows_out_total", "Rows that a source or operator emitted, without late and failed ones.")

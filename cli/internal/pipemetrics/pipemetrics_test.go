@@ -58,6 +58,7 @@ func TestScrape(t *testing.T) {
 			EpochDurations:  engine.Histogram{Count: 6, Sum: 7 * s, Buckets: []engine.Bucket{{UpTo: s, Count: 5}}},
 			CommitDurations: engine.Histogram{Count: 6, Sum: s},
 			Counters:        map[string]map[string]int64{"in": {"skipped": 32}},
+			Suspended:       []engine.SuspendedTable{{Node: "in", Table: "public.logs"}, {Node: "sums", Table: "public.logs"}},
 			Nodes: []engine.NodeStats{
 				{Name: "in", Kind: dsl.Source, In: 10, Out: 11, BytesIn: 12, BytesOut: 13, Errors: 14, Lag: engine.Lag{Known: true, Rows: 15, Time: 16 * s}, Watermark: time.Now().Add(-17 * s)},
 				{Name: "sums", Kind: dsl.Operator, Late: 20, Tasks: 21, Busy: 22 * s, Idle: 23 * s, Backpressured: 24 * s, StateBytes: 25, StateKeys: 26,

@@ -20,9 +20,7 @@ type table struct {
 func Tables(name string, sources []*infer.Source) (string, error) {
 	taken := map[string]bool{"errors": true}
 	unique := func(name string) string {
-		if name = strings.ReplaceAll(Name(name), "-", "_"); name[0] < 'a' {
-			name = "table_" + name
-		}
+		name = nodeName(name)
 		for taken[name] {
 			name += "_"
 		}
@@ -40,4 +38,13 @@ func Tables(name string, sources []*infer.Source) (string, error) {
 		}
 	}
 	return render(tables, map[string]any{"Name": name, "Tables": all, "Renamed": renamed}, sources[0])
+}
+
+// nodeName returns a name for a component that resembles text.
+func nodeName(text string) string {
+	name := strings.ReplaceAll(Name(text), "-", "_")
+	if name[0] < 'a' {
+		return "table_" + name
+	}
+	return name
 }

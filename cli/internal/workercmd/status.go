@@ -183,6 +183,9 @@ func stateNotes(p pipeview.Pipeline) (lines []string) {
 }
 
 func connectorNotes(p pipeview.Pipeline) (lines []string) {
+	for _, t := range p.Suspended {
+		lines = append(lines, t.Text)
+	}
 	for _, n := range p.Nodes {
 		if n.Snapshot != nil {
 			lines = append(lines, fmt.Sprintf("%s: snapshot at %s of about %s", connectorName(n.ID), term.Thousands(n.Snapshot.Done), term.Quantity(n.Snapshot.Total, "row")))

@@ -19,6 +19,7 @@ const (
 	waiting        = "pipeline_waiting"
 	refused        = "version_refused"
 	lagging        = "pipeline_lagging"
+	suspended      = "tables_suspended"
 	losing         = "rows_lost"
 	clockAhead     = "time_ahead"
 	other          = "other"
@@ -73,6 +74,8 @@ var kinds = []kind{
 		advice: "Start the nodes that are down; replicas then catch up by themselves. Stop no other node meanwhile."},
 	{name: refused, severity: warning, many: "New versions of %d pipelines were refused",
 		advice: "The earlier version still applies. Correct the file, check it with `millrace plan`, and deploy it again."},
+	{name: suspended, severity: warning, many: "%d pipelines have suspended tables",
+		advice: "Their copies keep their last state. Remove the cause; a table is read again when its definition changes, and at each start."},
 	{name: losing, severity: warning, many: "%d pipelines have lost rows",
 		advice: "Results lack these rows. Remove the cause; `millrace pipeline rewind` then reads again what the sources still have."},
 	{name: clockAhead, severity: warning, many: "The time of %d pipelines is ahead of the clock",

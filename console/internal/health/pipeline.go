@@ -53,6 +53,9 @@ func (r *Report) checkPipeline(p pipeview.Pipeline) {
 		age := time.Duration(*p.LagSeconds) * time.Second
 		add(lagging, title, fmt.Sprintf("%d records wait, the oldest for %v%s", *p.LagRows, age, trend), before(r.Checked, *p.LagSeconds))
 	}
+	if len(p.Suspended) > 0 {
+		add(suspended, "Pipeline %s has suspended tables", suspensions(p), time.Time{})
+	}
 	r.checkLosses(p)
 	switch why := p.Pause; {
 	case why != nil && why.Held:
@@ -62,6 +65,15 @@ func (r *Report) checkPipeline(p pipeview.Pipeline) {
 	case p.State == engine.StatusPaused:
 		r.Paused = append(r.Paused, Paused{Name: p.Name, Since: p.Since})
 	}
+}
+
+// suspensions returns a line for each suspended table.
+func suspensions(p pipeview.Pipeline) string {
+	var lines []string
+	for _, t := range p.Suspended {
+		lines = append(lines, t.Text)
+	}
+	return strings.Join(lines, "\n")
 }
 
 // awaited names the shards that hold up the others, and their workers.

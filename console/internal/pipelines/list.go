@@ -113,6 +113,9 @@ func withReports(own, logged Pipeline) Pipeline {
 	if logged.Losses != nil { // they include those of earlier runs and other workers
 		own.Losses = logged.Losses
 	}
+	if own.Suspended == nil { // another worker may run the copy
+		own.Suspended = logged.Suspended
+	}
 	if own.LastCommit.IsZero() {
 		own.LastCommit = logged.LastCommit
 	}

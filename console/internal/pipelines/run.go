@@ -90,6 +90,7 @@ func (r *run) describeFor(ctx context.Context, caller *api.Request) (Pipeline, e
 	p.Error = ""
 	p.Warning = ""
 	p.Losses = nil
+	p.Suspended = nil
 	for i := range p.Nodes {
 		p.Nodes[i].LastError = ""
 	}
@@ -106,7 +107,7 @@ func (r *run) describe(ctx context.Context) Pipeline {
 	p := Pipeline{
 		Name: r.graph.Name, Description: r.graph.Hide(r.graph.Description), Local: true, Run: r.id(), Worker: r.pipeline.Worker(),
 		State: now.Status, Since: pipeview.Time(now.StatusSince), Error: now.Cause, Started: pipeview.Time(r.started), History: history, Sharing: seen.sharing,
-		Losses: pipeview.LossesOf(now.Losses),
+		Losses: pipeview.LossesOf(now.Losses), Suspended: pipeview.SuspendedOf(now.Suspended),
 	}
 	if now.ToRestore > 0 {
 		p.Restore = &pipeview.Progress{Done: now.Restored, Total: now.ToRestore}

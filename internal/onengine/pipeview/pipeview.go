@@ -2,6 +2,8 @@
 package pipeview
 
 import (
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
@@ -10,36 +12,37 @@ import (
 
 // Pipeline is the JSON of a pipeline's state. What is unknown is absent.
 type Pipeline struct {
-	Name        string        `json:"name"`
-	Description string        `json:"description,omitempty"`
-	Local       bool          `json:"local"`
-	Worker      string        `json:"worker,omitempty"` // of this process, if it is local
-	Run         int64         `json:"run"`
-	State       engine.Status `json:"state"`
-	Since       time.Time     `json:"since,omitzero"`
-	Version     string        `json:"version,omitempty"`
-	Error       string        `json:"error,omitempty"` // why it is failed or retrying
-	LastError   *LastError    `json:"last_error,omitempty"`
-	Pause       *Pause        `json:"pause,omitempty"`
-	Warning     string        `json:"warning,omitempty"` // why figures are missing
-	Restore     *Progress     `json:"restore,omitempty"` // in offsets of the changelog
-	Started     time.Time     `json:"started,omitzero"`
-	Ended       time.Time     `json:"ended,omitzero"`
-	RowsIn      *int64        `json:"rows_in,omitempty"`
-	RowsOut     *int64        `json:"rows_out,omitempty"`
-	RateIn      *float64      `json:"rows_in_per_second,omitempty"`
-	RateOut     *float64      `json:"rows_out_per_second,omitempty"`
-	LagRows     *int64        `json:"lag_rows,omitempty"`
-	LagSeconds  *float64      `json:"lag_seconds,omitempty"`
-	Watermark   time.Time     `json:"watermark,omitzero"`
-	Epoch       uint64        `json:"epoch"`
-	LastCommit  time.Time     `json:"last_commit,omitzero"`
-	Late        *int64        `json:"late,omitempty"`
-	Errors      *int64        `json:"errors,omitempty"`
-	Losses      []Loss        `json:"losses,omitempty"`
-	History     []Point       `json:"history"`
-	Nodes       []Node        `json:"nodes,omitempty"`
-	Edges       []Edge        `json:"edges,omitempty"`
+	Name        string           `json:"name"`
+	Description string           `json:"description,omitempty"`
+	Local       bool             `json:"local"`
+	Worker      string           `json:"worker,omitempty"` // of this process, if it is local
+	Run         int64            `json:"run"`
+	State       engine.Status    `json:"state"`
+	Since       time.Time        `json:"since,omitzero"`
+	Version     string           `json:"version,omitempty"`
+	Error       string           `json:"error,omitempty"` // why it is failed or retrying
+	LastError   *LastError       `json:"last_error,omitempty"`
+	Pause       *Pause           `json:"pause,omitempty"`
+	Warning     string           `json:"warning,omitempty"` // why figures are missing
+	Restore     *Progress        `json:"restore,omitempty"` // in offsets of the changelog
+	Started     time.Time        `json:"started,omitzero"`
+	Ended       time.Time        `json:"ended,omitzero"`
+	RowsIn      *int64           `json:"rows_in,omitempty"`
+	RowsOut     *int64           `json:"rows_out,omitempty"`
+	RateIn      *float64         `json:"rows_in_per_second,omitempty"`
+	RateOut     *float64         `json:"rows_out_per_second,omitempty"`
+	LagRows     *int64           `json:"lag_rows,omitempty"`
+	LagSeconds  *float64         `json:"lag_seconds,omitempty"`
+	Watermark   time.Time        `json:"watermark,omitzero"`
+	Epoch       uint64           `json:"epoch"`
+	LastCommit  time.Time        `json:"last_commit,omitzero"`
+	Late        *int64           `json:"late,omitempty"`
+	Errors      *int64           `json:"errors,omitempty"`
+	Losses      []Loss           `json:"losses,omitempty"`
+	Suspended   []SuspendedTable `json:"suspended_tables,omitempty"`
+	History     []Point          `json:"history"`
+	Nodes       []Node           `json:"nodes,omitempty"`
+	Edges       []Edge           `json:"edges,omitempty"`
 	Sharing
 }
 
@@ -60,6 +63,13 @@ type Loss struct {
 	First   time.Time `json:"first"`
 	Last    time.Time `json:"last"`
 	Serious time.Time `json:"serious,omitzero"`
+}
+
+// SuspendedTable is the JSON of an engine.SuspendedTable.
+type SuspendedTable struct {
+	Node  string `json:"node"`
+	Table string `json:"table"`
+	Text  string `json:"text"` // with the node, the reason and the remedy
 }
 
 // Pause is the JSON of an engine.PauseInfo.
@@ -127,6 +137,7 @@ func Of(name string, o engine.Overview) Pipeline {
 	p := Pipeline{
 		Name: name, State: o.Status, Epoch: o.Epoch, LastCommit: Time(o.LastCommit), Watermark: Time(o.Watermark),
 		History: []Point{}, Sharing: SharingOf(o), Since: Time(o.Since), Version: o.Version, Warning: o.Warning, Losses: LossesOf(o.Losses),
+		Suspended: SuspendedOf(o.Suspended),
 	}
 	if e := o.LastError; e.Text != "" {
 		p.LastError = &LastError{e.Text, e.Worker, Time(e.At), e.Refused}
@@ -154,6 +165,15 @@ func Of(name string, o engine.Overview) Pipeline {
 func LossesOf(losses []engine.Loss) (all []Loss) {
 	for _, l := range losses {
 		all = append(all, Loss{NodeID(l.NodeKind, l.Node), l.Kind, l.Rows, l.String(), Time(l.First), Time(l.Last), Time(l.Serious)})
+	}
+	return all
+}
+
+// SuspendedOf returns the JSON of suspended tables.
+func SuspendedOf(tables []engine.SuspendedTable) (all []SuspendedTable) {
+	for _, t := range tables {
+		text := fmt.Sprintf("%s %s: table %s is suspended: %s; %s", t.NodeKind, t.Node, t.Table, t.Reason, t.Fix)
+		all = append(all, SuspendedTable{NodeID(t.NodeKind, t.Node), t.Table, strings.TrimSuffix(text, "; ")})
 	}
 	return all
 }

@@ -70,7 +70,7 @@ export function factsLine({ state, since, version }) {
 }
 
 /**
- * Returns who has paused the pipeline, what it has lost, and its last error unless the page shows that already.
+ * Returns who has paused the pipeline, what it has suspended or lost, and its last error unless the page shows that already.
  * @param {Pipeline} pipeline
  */
 export function reportNotices(pipeline) {
@@ -78,12 +78,14 @@ export function reportNotices(pipeline) {
   const pending = state !== "paused" && !isOver(pipeline) && h("p", null, "Its workers have not stopped yet.");
   const paused = pause && notice("info", pausedBy(pause), pending);
   const losses = (pipeline.losses ?? []).map((loss) => notice(loss.serious ? "warn" : "idle", lossText(loss)));
-  if (!last?.text || (local && last.text === error)) return [paused, ...losses];
+  const suspended = (pipeline.suspended_tables ?? []).map((table) => notice("warn", table.text));
+  if (!last?.text || (local && last.text === error)) return [paused, ...suspended, ...losses];
   const tone = state === "failed" ? "bad" : last.refused || state === "retrying" ? "warn" : "idle";
   const otherwise = tone === "idle" ? "An earlier error" : "Last error";
   const what = state === "failed" ? "The pipeline failed" : last.refused ? "A new version was refused" : otherwise;
   return [
     paused,
+    ...suspended,
     ...losses,
     notice(
       tone,

@@ -1,0 +1,52 @@
+package scaffold
+
+import (
+	_ "embed"
+	"fmt"
+	"strings"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/onengine/infer"
+)
+
+// TargetVariable names the environment variable with the URL to which the pipeline of Database writes.
+const TargetVariable = "TARGET_URL"
+
+//go:embed database.tmpl
+var database string
+
+// Database returns a pipeline that copies a source of many tables to a database of the same kind. The source's first
+// option is its URL.
+func Database(name string, s *infer.Source) (string, error) {
+	node := nodeName(s.Name)
+	if node == "errors" {
+		node += "_"
+	}
+	variables := &infer.Source{Options: []connectors.Option{s.Options[0], {Variable: TargetVariable, Value: s.Options[0].Value}}}
+	return render(database, map[string]any{"Name": name, "Node": node, "Verb": s.Verb, "Options": s.Options, "Target": TargetVariable}, variables)
+}
+
+// TableSource returns the line that declares one table of a source of many.
+func TableSource(u dbcopy.Undeclared, t dbcopy.Surveyed) string {
+	var columns, key, options []string
+	for _, c := range t.Columns {
+		columns = append(columns, infer.Key(c.Name)+": "+c.Type.String())
+	}
+	for _, i := range t.Key {
+		key = append(key, infer.Scalar(t.Columns[i].Name))
+	}
+	for _, o := range t.Options {
+		options = append(options, o.Name+": "+infer.Scalar(o.Value))
+	}
+	line := fmt.Sprintf("from: %s, schema: {%s}", infer.Scalar(u.From), strings.Join(columns, ", "))
+	if len(key) == 1 {
+		line += ", table: " + key[0]
+	} else if len(key) > 1 {
+		line += fmt.Sprintf(", table: {key: [%s]}", strings.Join(key, ", "))
+	}
+	if options != nil {
+		line += fmt.Sprintf(", %s: {%s}", u.Verb, strings.Join(options, ", "))
+	}
+	return fmt.Sprintf("%s: {%s}", infer.Key(nodeName(t.Name)), line)
+}
