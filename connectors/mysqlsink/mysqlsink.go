@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/copysink"
+	"github.com/millrace/millrace/connectors/internal/sqlcopy"
 	"github.com/millrace/millrace/connectors/internal/sqlsink"
 	"github.com/millrace/millrace/internal/mysqlconn"
 	"github.com/millrace/millrace/operators/spec"
@@ -23,7 +25,7 @@ var sinkSpec = &connectors.SinkSpec{
 	Name:     "mysql",
 	Summary:  "Appends, upserts and deletes rows in a MySQL or MariaDB table, exactly once.",
 	Doc:      sinkDoc,
-	Fields:   slices.Concat(mysqlconn.Fields(sqlsink.Fields("foreign keys", "`DATETIME` and `DATE`")...), sqlsink.BatchFields()),
+	Fields:   sqlcopy.Fields(slices.Concat(mysqlconn.Fields(sqlsink.Fields("foreign keys", "`DATETIME` and `DATE`")...), sqlsink.BatchFields())),
 	Tables:   true,
 	Fallback: true,
 	Example:  `minutes: {from: per_minute, mysql: {url: "${MYSQL_URL:mysql://millrace@localhost/ads}", table: minutes, create: true}}`,
@@ -37,6 +39,13 @@ type target struct {
 }
 
 func plan(in connectors.SinkInput) (_ *connectors.SinkPlan, err error) {
+	many, err := copysink.Configure(in.Config)
+	if err != nil {
+		return nil, err
+	}
+	if many != nil {
+		return planCopy(in, *many)
+	}
 	t := &target{}
 	if t.Target, err = mysqlconn.Plan(in.Config); err != nil {
 		return nil, err

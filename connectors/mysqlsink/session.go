@@ -99,15 +99,18 @@ func (t *target) Open(ctx context.Context, env connectors.Env, conn sqlsink.Conn
 func (s *session) Use(conn sqlsink.Conn) { s.connection = conn.(connection) }
 
 func (s *session) Begin(ctx context.Context, d connectors.Delivery) (sqlsink.Marker, error) {
-	isolation := "READ COMMITTED" // locks no gaps, on which writers would wait for each other
-	if s.logsStatements {         // such a server refuses that level
-		isolation = "REPEATABLE READ"
-	}
 	checks := fmt.Sprint(", unique_checks = 1, foreign_key_checks = ", !s.Replica)
-	if err := s.run(ctx, limitsSQL+checks, "SET TRANSACTION ISOLATION LEVEL "+isolation, "BEGIN", s.touchSQL()); err != nil {
+	if err := s.run(ctx, limitsSQL+checks, "SET TRANSACTION ISOLATION LEVEL "+s.isolation(), "BEGIN", s.touchSQL()); err != nil {
 		return sqlsink.Marker{}, err
 	}
 	return s.lockMarker(ctx, d)
+}
+
+func (s *session) isolation() string {
+	if s.logsStatements { // such a server refuses the other level
+		return "REPEATABLE READ"
+	}
+	return "READ COMMITTED" // locks no gaps, on which writers would wait for each other
 }
 
 // touchSQL fails if the table is missing. Otherwise the table keeps its name and columns until the transaction ends.

@@ -25,6 +25,8 @@ var probes = map[string]string{
 	"INSERT": "INSERT INTO %s (%s) VALUES (NULL)",
 	"UPDATE": "UPDATE %s SET %s = NULL",
 	"DELETE": "DELETE FROM %[1]s",
+	"ALTER":  "ALTER TABLE %s DROP COLUMN %s",
+	"DROP":   "DROP TABLE %[1]s",
 	"CREATE": "CREATE TABLE IF NOT EXISTS %s (%s INT PRIMARY KEY)",
 }
 

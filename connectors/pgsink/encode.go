@@ -63,7 +63,7 @@ func (t *target) newEncoder(table *pg.Table) (*encoder, error) {
 	e := &encoder{staged: t.Upserts()}
 	var faults []error
 	for _, c := range t.Rows.Columns {
-		f := field{Values: flat.NewValues(c.Type), column: table.Column(c.Name), key: c.Key, escaped: c.Type.Nested() || c.Type.Kind == columnar.String || c.Type.Kind == columnar.Bytes}
+		f := field{Values: flat.NewValues(c.Type), column: table.Column(c.Name), key: c.Key, escaped: needsEscapes(c.Type)}
 		alter := "ALTER TABLE " + t.Table.SQL()
 		name := pg.Ident(c.Name)
 		typ := typeName(c.Type)
@@ -83,6 +83,10 @@ func (t *target) newEncoder(table *pg.Table) (*encoder, error) {
 		e.fields = append(e.fields, f)
 	}
 	return e, errors.Join(faults...)
+}
+
+func needsEscapes(t columnar.Type) bool {
+	return t.Nested() || t.Kind == columnar.String || t.Kind == columnar.Bytes
 }
 
 func (e *encoder) bind(b *columnar.Batch) {

@@ -9,7 +9,9 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/copysink"
 	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/connectors/internal/sqlcopy"
 	"github.com/millrace/millrace/connectors/internal/sqlsink"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -23,7 +25,7 @@ var sinkSpec = &connectors.SinkSpec{
 	Name:     "postgres",
 	Summary:  "Appends, upserts and deletes rows in a PostgreSQL table, exactly once.",
 	Doc:      sinkDoc,
-	Fields:   slices.Concat(pg.Fields(sqlsink.Fields("foreign keys and ordinary triggers", "`timestamp` and `date`")...), sqlsink.BatchFields()),
+	Fields:   sqlcopy.Fields(slices.Concat(pg.Fields(sqlsink.Fields("foreign keys and ordinary triggers", "`timestamp` and `date`")...), sqlsink.BatchFields())),
 	Tables:   true,
 	Fallback: true,
 	Example:  `minutes: {from: per_minute, postgres: {url: "${PG_URL:postgres://localhost/ads}", table: minutes, create: true}}`,
@@ -39,6 +41,13 @@ type target struct {
 }
 
 func plan(in connectors.SinkInput) (_ *connectors.SinkPlan, err error) {
+	many, err := copysink.Configure(in.Config)
+	if err != nil {
+		return nil, err
+	}
+	if many != nil {
+		return planCopy(in, *many)
+	}
 	t := &target{}
 	if t.Target, err = pg.Plan(in.Config); err != nil {
 		return nil, err

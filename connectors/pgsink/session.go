@@ -77,7 +77,7 @@ func (s *session) Diagnose(ctx context.Context, d connectors.Delivery, err error
 		return err
 	}
 	if code == lockNotAvailable {
-		return s.evict(ctx, d)
+		return s.evict(ctx, applicationName(d))
 	}
 	if !errors.Is(err, connectors.ErrTransient) {
 		if state, failed := s.inspect(ctx, s.conn); failed == nil && s.faults(state) != nil {
@@ -88,8 +88,8 @@ func (s *session) Diagnose(ctx context.Context, d connectors.Delivery, err error
 }
 
 // evict ends the session of a replaced worker. If that was frozen within COPY, no timeout of the server would.
-func (s *session) evict(ctx context.Context, d connectors.Delivery) error {
-	rivals, err := s.conn.Query(ctx, "SELECT pid "+rivalsSQL, applicationName(d))
+func (s *session) evict(ctx context.Context, application string) error {
+	rivals, err := s.conn.Query(ctx, "SELECT pid "+rivalsSQL, application)
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (s *session) evict(ctx context.Context, d connectors.Delivery) error {
 	if err := owner.Confirm(ctx); err != nil {
 		return err
 	}
-	if _, err := s.conn.Query(ctx, "SELECT pg_catalog.pg_terminate_backend(pid) "+rivalsSQL, applicationName(d)); err != nil {
+	if _, err := s.conn.Query(ctx, "SELECT pg_catalog.pg_terminate_backend(pid) "+rivalsSQL, application); err != nil {
 		return connectors.Transient(fmt.Errorf("a replaced worker holds a lock; end its session with SELECT pg_terminate_backend(%s): %v", rivals[0][0], err))
 	}
 	return connectors.Transient(errors.New("a replaced worker held a lock, and its session was ended"))

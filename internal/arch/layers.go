@@ -96,6 +96,7 @@ var Layers = []Placement{
 	{"connectors/file", 59},
 	{"connectors/topic", 59},
 	{"connectors/iceberg/internal/catalog", 58},
+	{"connectors/internal/sqlcopy", 58},
 	{"connectors/iceberg/internal/table", 57},
 	{"connectors/internal/copysource", 57},
 	{"connectors/internal/lake", 57},

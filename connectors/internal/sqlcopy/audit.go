@@ -1,0 +1,140 @@
+package sqlcopy
+
+import (
+	"context"
+	"crypto/rand"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/connectors/internal/sqlsink"
+)
+
+// lookup returns what the catalog has under a name, or nil.
+func (a *attempt) lookup(ctx context.Context, name Name) (_ *Relation, err error) {
+	if a.catalog[name.Schema] == nil {
+		a.catalog[name.Schema], err = a.conn.Catalog(ctx, name.Schema)
+	}
+	return a.catalog[name.Schema][name.Table], err
+}
+
+// audit reads the records, and corrects them by the catalog.
+func (a *attempt) audit(ctx context.Context) error {
+	if !a.audits {
+		return nil
+	}
+	a.audited = time.Now()
+	if err := a.timed(ctx, a.loadRecords); err != nil {
+		return err
+	}
+	for _, r := range a.records {
+		if err := a.auditRecord(ctx, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *attempt) auditRecord(ctx context.Context, r *record) (err error) {
+	needed := r.needsSnapshot()
+	for _, t := range r.tables() {
+		if *t, err = a.auditTable(ctx, *t); err != nil {
+			return err
+		}
+	}
+	if a.lost {
+		r.Orphan = true
+		r.halt()
+	}
+	if !needed && r.needsSnapshot() {
+		sqlsink.Warn(a.env, "%s was dropped, restored or altered in the target; the table is read again", r.Target)
+	}
+	if a.link.Comparison == 0 {
+		r.Compared = nil
+	}
+	target, err := a.describeTarget(ctx, r)
+	if why := a.refusals[r.Source.ID]; why != nil && why.target != "" && why.target != target {
+		delete(a.refusals, r.Source.ID)
+	}
+	return err
+}
+
+// auditTable returns a table as it really is, or nil.
+func (a *attempt) auditTable(ctx context.Context, t *table) (*table, error) {
+	if t == nil {
+		return nil, nil
+	}
+	if t.Next != nil {
+		found, err := a.lookup(ctx, t.Next.Name)
+		if err != nil {
+			return nil, err
+		}
+		if found != nil && found.Version == t.Next.Version {
+			t = t.Next
+		}
+		t.Next = nil
+	}
+	found, err := a.lookup(ctx, t.Name)
+	if found == nil {
+		return nil, err
+	}
+	t.observe(found)
+	return t, nil
+}
+
+// assign makes a job of each table that has events, and in an audit of all.
+func (a *attempt) assign(context.Context) error {
+	a.byID = map[string]*job{}
+	for _, r := range a.records {
+		if h := a.summary.byID[r.Source.ID]; h != nil && !r.Orphan {
+			a.addJob(r, h)
+		} else if a.audits || r.Orphan {
+			a.addJob(r, &history{last: r.Source, dropped: r.Dropped})
+		}
+	}
+	histories := slices.Clone(a.summary.histories)
+	if a.audits {
+		for _, id := range slices.Sorted(maps.Keys(a.known)) {
+			histories = append(histories, new(a.known[id]))
+		}
+	}
+	for _, h := range histories {
+		if a.byID[h.last.ID] == nil {
+			a.addJob(a.newRecord(h), h)
+		}
+	}
+	return nil
+}
+
+func (a *attempt) addJob(r *record, h *history) {
+	j := &job{r, h}
+	a.jobs = append(a.jobs, j)
+	if r.Orphan {
+		return
+	}
+	a.byID[h.last.ID] = j
+	r.Source, r.Dropped = h.last, h.dropped
+	if why := a.refusals[h.last.ID]; why != nil {
+		r.Suspended = &why.suspension
+		r.halt()
+	}
+}
+
+// newRecord continues the copy of an orphan or a dropped table, if the new table takes its name. So the views
+// and indexes of the copy survive a swap of tables in the source.
+func (a *attempt) newRecord(h *history) *record {
+	r, name := &record{Version: recordVersion, id: rand.Text()}, a.nameOf(h.last)
+	for _, old := range a.jobs {
+		if (old.Orphan || old.Dropped) && old.Copy != nil && old.Copy.Name == name {
+			old.halt()
+			old.Copy.ByName = true
+			r.Copy, old.Copy = old.Copy, nil
+			r.id, old.id = old.id, r.id // so that one statement saves the transfer
+			r.saved, old.saved = old.saved, ""
+			r.Target = name
+			old.history = &history{}
+		}
+	}
+	a.records = append(a.records, r)
+	return r
+}
