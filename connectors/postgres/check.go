@@ -43,6 +43,11 @@ func (c *config) checkNow(ctx context.Context, env connectors.Env) error {
 		c.warnOfPartitions(env, f, nil)
 		c.warnOfMoves(env, f)
 	}
+	return c.checkReplication(ctx, env, f, faults)
+}
+
+// checkReplication adds to other faults, if any, those of the user's right and the slot.
+func (c *config) checkReplication(ctx context.Context, env connectors.Env, f *facts, faults error) error {
 	// Managed servers grant replication in ways of their own, so only an attempt tells.
 	replication, err := c.connect(ctx, pg.Session{Dir: env.Dir, Replication: true})
 	replication.Close()
@@ -216,9 +221,13 @@ func (k *checker) checkIdentity() {
 			why, statements = reason, append(statements, m.fullSQL())
 		}
 	}
-	if why == "" {
-		return
+	if why != "" {
+		k.Add(k.fullFix(statements), "%v needs REPLICA IDENTITY FULL, because %s", k.Table, why)
 	}
+}
+
+// fullFix returns statements of fullSQL, after whatever must precede them.
+func (k *checker) fullFix(statements []string) string {
 	fix := strings.Join(statements, " ")
 	switch {
 	case len(k.Virtual) > 0:
@@ -226,7 +235,7 @@ func (k *checker) checkIdentity() {
 	case len(k.Narrow) > 0:
 		fix = "first make the publication " + strings.Join(k.Narrow, ", ") + " publish all columns, or the table's updates will fail; then run: " + fix
 	}
-	k.Add(fix, "%v needs REPLICA IDENTITY FULL, because %s", k.Table, why)
+	return fix
 }
 
 func (m relation) fullSQL() string { return "ALTER TABLE " + m.Name + " REPLICA IDENTITY FULL;" }

@@ -9,9 +9,13 @@ import (
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
-// sessionSettings fix the text of values, and turn off the time-outs that would end a long snapshot.
+// sessionSettings fix the text of values, and turn off the time-outs that would end a long snapshot. To compile the
+// queries of the catalog would take longer than to run them.
 var sessionSettings = strings.ReplaceAll(pg.LocalSettings, "SET LOCAL", "SET") + `; SELECT pg_catalog.set_config(name, '0', false)
-FROM pg_catalog.pg_settings WHERE name IN ('statement_timeout', 'lock_timeout', 'transaction_timeout', 'idle_session_timeout', 'idle_in_transaction_session_timeout')`
+FROM pg_catalog.pg_settings WHERE name IN ('statement_timeout', 'lock_timeout', 'transaction_timeout', 'idle_session_timeout', 'idle_in_transaction_session_timeout', 'jit')`
+
+// shortLockTimeout is below the default deadlock_timeout, so that the source gives way to an application's migration.
+const shortLockTimeout = "SET LOCAL lock_timeout = '500ms'"
 
 // queryTimeout bounds the queries that take no time on a healthy server.
 const queryTimeout = 30 * time.Second

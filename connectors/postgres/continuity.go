@@ -9,14 +9,17 @@ import (
 )
 
 // verify implements connectors.Continuity.Verify.
-func (c *config) verify(ctx context.Context, env connectors.Env, pos []byte) (v connectors.Verdict, err error) {
+func (c *config) verify(ctx context.Context, env connectors.Env, pos []byte) (connectors.Verdict, error) {
+	return c.newSource(env, nil).verifyBy(ctx, pos, (*member).verdict)
+}
+
+func (s *source) verifyBy(ctx context.Context, pos []byte, verdict func(*member) connectors.Verdict) (v connectors.Verdict, err error) {
 	at, err := decodePosition(pos)
-	src := c.newSource(env, nil)
-	if err != nil || src.temporary != "" { // only its reader knows a temporary slot
+	if err != nil || s.temporary != "" { // only its reader knows a temporary slot
 		return capture.Fine, err
 	}
-	err = src.visit(ctx, at, at.Version == separateVersion, func(m *member) error {
-		v = m.verdict()
+	err = s.visit(ctx, at, at.Version == separateVersion, func(m *member) error {
+		v = verdict(m)
 		return nil
 	})
 	return v, err

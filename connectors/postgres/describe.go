@@ -12,7 +12,7 @@ import (
 )
 
 const tablesQuery = `SELECT n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^(pg_|information_schema$)' ORDER BY 1, 2 LIMIT $1`
+WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^(pg_|information_schema$)' ORDER BY 1, 2`
 
 // describe implements connectors.Describer.
 func describe(ctx context.Context, env connectors.Env, url, table string) (*connectors.Description, error) {
@@ -39,7 +39,7 @@ func describe(ctx context.Context, env connectors.Env, url, table string) (*conn
 }
 
 func listTables(ctx context.Context, conn *pg.Conn, problem string) error {
-	rows, err := conn.Query(ctx, tablesQuery, fmt.Sprint(capture.MaxListed+1))
+	rows, err := conn.Query(ctx, tablesQuery)
 	if err != nil {
 		return err
 	}

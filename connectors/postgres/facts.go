@@ -4,9 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
@@ -19,7 +17,7 @@ type facts struct {
 	slot        *slotFacts
 	publication *publication
 	tableFacts
-	labels map[string][]string // of the columns that are enums
+	migration migrationFacts // only if the inquiry has asked
 
 	slotName, publicationName string
 }
@@ -75,12 +73,15 @@ type relation struct {
 	Identity []string
 }
 
-// treeQuery selects the table $1 and its partitions, without the locks of pg_partition_tree.
-const treeQuery = `WITH RECURSIVE tree(oid) AS (SELECT $1::oid UNION ALL
-	SELECT c.oid FROM tree JOIN pg_inherits i ON i.inhparent = tree.oid JOIN pg_class c ON c.oid = i.inhrelid WHERE c.relispartition)
+// treeQuery selects a table and its partitions, without the locks of pg_partition_tree.
+func treeQuery(oid string) string {
+	return `WITH RECURSIVE tree(oid) AS (SELECT ` + oid + ` UNION ALL
+	SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = tree.oid WHERE (SELECT relispartition FROM pg_class WHERE oid = inhrelid))
 `
+}
 
-const tableQuery = treeQuery + `SELECT pg_has_role(t.relowner, 'USAGE') AS owned, row_security_active(t.oid) AS hidden,
+// tableQuery selects the tableFacts of the table t.
+var tableQuery = treeQuery("t.oid") + `SELECT pg_has_role(t.relowner, 'USAGE') AS owned, row_security_active(t.oid) AS hidden,
 	has_schema_privilege(t.relnamespace, 'USAGE') AS mayUseSchema,
 	(SELECT json_agg(u) FROM (SELECT array_agg(a.attname ORDER BY k.place) AS columns, i.indisreplident AS identity,
 			json_build_object('oid', coalesce((SELECT oid FROM pg_constraint WHERE conindid = i.indexrelid AND conrelid = t.oid AND contype IN ('p', 'u')),
@@ -91,24 +92,23 @@ const tableQuery = treeQuery + `SELECT pg_has_role(t.relowner, 'USAGE') AS owned
 		GROUP BY i.indexrelid, i.indisreplident HAVING bool_and(a.attnotnull AND a.attgenerated = '') ORDER BY NOT i.indisreplident, i.indexrelid) u) AS unique,
 	EXISTS (SELECT FROM pg_constraint WHERE conrelid = t.oid AND contype = 'p' AND condeferrable) AS deferrableKey,
 	ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = t.oid AND NOT attisdropped
-		AND NOT has_column_privilege(t.oid, attnum, 'SELECT')) AS unreadable,
+		AND NOT has_column_privilege(t.oid, attnum, 'SELECT') ORDER BY 1) AS unreadable,
 	ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = t.oid AND attgenerated = 'v' AND NOT attisdropped) AS virtual,
 	(SELECT json_object_agg(attname, attcollation::regcollation) FROM pg_attribute WHERE attrelid = t.oid AND attcollation <> 0) AS collations,
 	(SELECT json_object_agg(attname, xmin::text) FROM pg_attribute WHERE attrelid = t.oid AND attnum > 0) AS versions,
-	(SELECT sum(greatest(c.reltuples::bigint, pg_stat_get_live_tuples(oid))) FROM tree JOIN pg_class c USING (oid) WHERE c.relkind = 'r') AS rows,
+	(SELECT sum(greatest(c.reltuples::bigint, pg_stat_get_live_tuples(oid))) FROM pg_class c WHERE c.oid = ANY (ARRAY(TABLE tree)) AND c.relkind = 'r') AS rows,
 	(SELECT json_agg(m) FROM (SELECT format('%s.%I', c.relnamespace::regnamespace, c.relname) AS name, c.relkind AS kind, c.relfilenode::bigint AS file,
 		c.oid = t.oid AS root, c.relpersistence = 'p' AS logged, c.reltoastrelid <> 0 AS toast, c.relreplident = 'f' AS full,
 		ARRAY(SELECT a.attname FROM pg_index i JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = ANY (i.indkey[:i.indnkeyatts - 1])
 			WHERE i.indrelid = c.oid AND i.indimmediate AND i.indisvalid
 			AND CASE c.relreplident WHEN 'd' THEN i.indisprimary WHEN 'i' THEN i.indisreplident END) AS identity
-		FROM tree JOIN pg_class c USING (oid) ORDER BY 1) m) AS relations,
+		FROM pg_class c WHERE c.oid = ANY (ARRAY(TABLE tree)) ORDER BY 1) m) AS relations,
 	ARRAY(WITH RECURSIVE heirs(oid) AS (SELECT t.oid UNION SELECT inhrelid FROM heirs JOIN pg_inherits ON inhparent = heirs.oid)
-		SELECT format('%s.%I', c.relnamespace::regnamespace, c.relname) FROM heirs JOIN pg_class c USING (oid)
-		WHERE c.oid <> t.oid AND NOT c.relispartition AND c.relpersistence <> 't' ORDER BY 1) AS heirs,
-	ARRAY(SELECT DISTINCT p.pubname FROM pg_publication p LEFT JOIN pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid IN (TABLE tree)
+		SELECT format('%s.%I', c.relnamespace::regnamespace, c.relname) FROM pg_class c
+		WHERE t.relhassubclass AND c.oid = ANY (ARRAY(TABLE heirs)) AND c.oid <> t.oid AND NOT c.relispartition AND c.relpersistence <> 't' ORDER BY 1) AS heirs,
+	ARRAY(SELECT DISTINCT p.pubname FROM pg_publication p LEFT JOIN pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid = ANY (ARRAY(TABLE tree))
 		WHERE (p.pubupdate OR p.pubdelete) AND (r.prattrs IS NOT NULL OR (r.oid IS NOT NULL OR p.puballtables) AND to_json(p)->>'pubgencols' = 'n'
-			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = t.oid AND attgenerated <> '' AND NOT attisdropped))) AS narrow
-FROM pg_class t WHERE t.oid = $1::oid`
+			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = t.oid AND attgenerated <> '' AND NOT attisdropped))) AS narrow`
 
 type slotFacts struct {
 	Usable    bool // it is for pgoutput and this database
@@ -133,11 +133,27 @@ type publication struct {
 	Filtered      bool
 }
 
-const publicationQuery = `SELECT concat(p.oid, '/', (SELECT oid FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = $2::oid)) AS identity,
-	concat(p.xmin, '/', (SELECT n.oid FROM pg_publication_namespace n JOIN pg_class c ON c.relnamespace = n.pnnspid WHERE n.pnpubid = p.oid AND c.oid = $2::oid)) AS version,
-	pubinsert AS inserts, pubupdate AND pubdelete AND pubtruncate AS rest, pubviaroot AS viaRoot, t.attnames AS columns, t.rowfilter IS NOT NULL AS filtered
-FROM pg_publication p LEFT JOIN (SELECT * FROM pg_publication_tables WHERE pubname = $1 AND schemaname = $3 AND tablename = $4) t ON true
-WHERE p.pubname = $1`
+const publicationQuery = `SELECT concat(p.oid, '/', (SELECT oid FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = t.oid)) AS identity,
+	concat(p.xmin, '/', (SELECT oid FROM pg_publication_namespace WHERE pnpubid = p.oid AND pnnspid = t.relnamespace)) AS version,
+	pubinsert AS inserts, pubupdate AND pubdelete AND pubtruncate AS rest, pubviaroot AS viaRoot, listed.attnames AS columns, listed.rowfilter IS NOT NULL AS filtered
+FROM pg_publication p WHERE p.pubname = wanted.publication`
+
+// inquiry asks for the facts of a table.
+type inquiry struct {
+	pg.Name
+	Publication string
+	Migrations  bool
+}
+
+// factsQuery answers each inquiry of the JSON array $1 whose table exists, after its index.
+var factsQuery = `WITH wanted AS MATERIALIZED (SELECT place, (q->>'Schema')::name AS schema, (q->>'Table')::name AS name, (q->>'Publication')::name AS publication,
+		(q->>'Migrations')::bool AS migrations FROM json_array_elements($1) WITH ORDINALITY inquiries(q, place)),
+	listed AS MATERIALIZED (SELECT * FROM pg_publication_tables WHERE pubname = ANY (ARRAY(SELECT publication FROM wanted))
+		AND tablename = ANY (ARRAY(SELECT name FROM wanted)))
+SELECT wanted.place - 1, json_build_array(` + pg.TableJSON + `, (SELECT to_json(q) FROM (` + tableQuery + `) q),
+	(SELECT to_json(q) FROM (` + publicationQuery + `) q), CASE WHEN migrations THEN (SELECT to_json(q) FROM (` + migrationQuery + `) q) END)
+FROM wanted JOIN pg_namespace n ON n.nspname = wanted.schema JOIN pg_class t ON t.relnamespace = n.oid AND t.relname = wanted.name
+	LEFT JOIN listed ON (listed.pubname, listed.schemaname, listed.tablename) = (wanted.publication, wanted.schema, wanted.name)`
 
 // minVersion is the first whose catalog shows a publication's columns.
 const minVersion = 150000
@@ -166,60 +182,57 @@ func inspectServer(ctx context.Context, conn *pg.Conn, slot string) (*facts, err
 }
 
 // inspectTable returns those together with the source's own.
-func (c *config) inspectTable(ctx context.Context, conn *pg.Conn, server *facts, publication string) (f *facts, err error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	f = new(*server)
-	f.publicationName = publication
-	if f.table, err = conn.Table(ctx, c.Table); err != nil || f.table == nil {
-		return f, err
-	}
-	oid := fmt.Sprint(f.table.OID)
-	if err := queryJSON(ctx, conn, &f.tableFacts, tableQuery, oid); err != nil {
+func (c *config) inspectTable(ctx context.Context, conn *pg.Conn, server *facts, publication string) (*facts, error) {
+	all, err := inspectTables(ctx, conn, server, []inquiry{{Name: c.Table, Publication: publication}})
+	if err != nil {
 		return nil, err
 	}
-	if err := queryJSON(ctx, conn, &f.publication, publicationQuery, publication, oid, c.Table.Schema, c.Table.Table); err != nil {
-		return nil, err
-	}
-	if p := f.publication; p != nil && slices.ContainsFunc(f.table.Columns, func(c pg.Column) bool { return !slices.Contains(p.Columns, c.Name) }) {
-		f.table, err = conn.Table(ctx, c.Table) // a column that was dropped or renamed meanwhile is not one that the publication omits
-	}
-	if err != nil || f.table == nil {
-		return f, err
-	}
-	c.chooseKey(f)
-	return f, f.readLabels(ctx, conn)
+	c.chooseKey(all[0])
+	return all[0], nil
 }
 
-// firstUserOID is the lowest of a type that is not built in.
-const firstUserOID = 16384
+// inspectTables returns the facts of each inquiry.
+func inspectTables(ctx context.Context, conn *pg.Conn, server *facts, wanted []inquiry) ([]*facts, error) {
+	if len(wanted) == 0 {
+		return nil, nil
+	}
+	all, err := queryFacts(ctx, conn, server, wanted)
+	if slices.ContainsFunc(all, (*facts).omitsColumn) { // the publication's view ignores the query's snapshot, so it may just have been dropped
+		return queryFacts(ctx, conn, server, wanted)
+	}
+	return all, err
+}
 
-func (f *facts) readLabels(ctx context.Context, conn *pg.Conn) error {
-	columns := map[string][]string{} // by type
-	for _, c := range f.table.Columns {
-		oid := fmt.Sprint(c.Type)
-		if c.Type >= firstUserOID {
-			columns[oid] = append(columns[oid], c.Name)
-		}
+func (f *facts) omitsColumn() bool {
+	return f.isPublished() && slices.ContainsFunc(f.table.Columns, func(c pg.Column) bool { return f.sends(c) && !slices.Contains(f.publication.Columns, c.Name) })
+}
+
+func queryFacts(ctx context.Context, conn *pg.Conn, server *facts, wanted []inquiry) ([]*facts, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	argument, _ := json.Marshal(wanted) // it holds only strings
+	rows, err := conn.Query(ctx, factsQuery, string(argument))
+	if err != nil {
+		return nil, err
 	}
-	if len(columns) == 0 {
-		return nil
+	all := make([]*facts, len(wanted))
+	for i := range all {
+		all[i] = new(*server)
+		all[i].publicationName = wanted[i].Publication
 	}
-	rows, err := conn.Query(ctx, "SELECT enumtypid, enumlabel FROM pg_enum WHERE enumtypid = ANY ($1::oid[]) ORDER BY oid",
-		"{"+strings.Join(slices.Collect(maps.Keys(columns)), ",")+"}")
-	f.labels = map[string][]string{}
 	for _, row := range rows {
-		for _, name := range columns[row[0]] {
-			f.labels[name] = append(f.labels[name], row[1])
+		f := all[pg.Int(row[0])]
+		if err := json.Unmarshal([]byte(row[1]), &[]any{&f.table, &f.tableFacts, &f.publication, &f.migration}); err != nil {
+			return nil, err
 		}
 	}
-	return err
+	return all, nil
 }
 
 // chooseKey lets a unique index stand in for the primary key: for a table the one that it declares as its key, and
 // for a stream any by which its snapshot can resume.
 func (c *config) chooseKey(f *facts) {
-	if c.Mode == capture.AsTable && c.isKey(f.table.Key) || c.Mode != capture.AsTable && (f.table.Key != nil || !c.Snapshot) {
+	if f.table == nil || c.Mode == capture.AsTable && c.isKey(f.table.Key) || c.Mode != capture.AsTable && (f.table.Key != nil || !c.Snapshot) {
 		return
 	}
 	for _, u := range f.Unique {

@@ -68,9 +68,9 @@ func (h history) sharedUpTo(o *origin) lsn {
 	return 0
 }
 
-func (m *member) judgeHistory() connectors.Verdict {
-	h, o := m.session.history, &m.pos.Origin
-	switch read, end := m.pos.reach(), h.sharedUpTo(o); {
+func (h history) judge(p *position) connectors.Verdict {
+	o := &p.Origin
+	switch read, end := p.reach(), h.sharedUpTo(o); {
 	case o.System != h.system:
 		return o.shared(capture.Reversible("the server is another cluster than the one that the source has been reading"))
 	case read > end:

@@ -1,11 +1,13 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync/atomic"
 
 	"github.com/millrace/millrace/connectors/internal/capture"
+	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
 // member is one source in a session.
@@ -29,18 +31,34 @@ type member struct {
 	tuples
 }
 
-// inspect sets the member's facts, and chooses its publication on the way.
-func (m *member) inspect(ctx context.Context, server *facts) (err error) {
+// inspectMembers returns the facts of each member. Those of a copied table are the server's alone.
+func (s *session) inspectMembers(ctx context.Context, conn *pg.Conn, server *facts, publication func(*member) string) ([]*facts, error) {
+	var wanted []inquiry
+	for _, m := range s.ordinary {
+		wanted = append(wanted, inquiry{Name: m.Table, Publication: publication(m)})
+	}
+	all, err := inspectTables(ctx, conn, server, wanted)
+	for i, f := range all {
+		s.ordinary[i].chooseKey(f)
+	}
+	return append(all, slices.Repeat([]*facts{server}, len(s.members)-len(all))...), err
+}
+
+// likelyPublication returns the one that setFacts will most likely choose.
+func (m *member) likelyPublication() string {
+	return cmp.Or(m.publication, m.pos.Origin.PublicationName, m.ownPublication(m.session.slotName))
+}
+
+// setFacts chooses the member's publication. likely has the facts under likelyPublication.
+func (m *member) setFacts(ctx context.Context, likely *facts) error {
 	s, was := m.session, m.pos.Origin
-	if m.publication == "" && isPublicationOf(s.slotName, was.PublicationName) { // the table or the option changes may have been edited since
-		m.facts, err = m.inspectTable(ctx, s.catalog, server, was.PublicationName)
-		if err != nil || m.facts.table != nil && m.facts.table.OID == was.Table {
-			return err
-		}
+	m.facts = likely
+	if isPublicationOf(s.slotName, was.PublicationName) && likely.table != nil && likely.table.OID == was.Table {
+		return nil // although the table's name or the option changes may have been edited since
 	}
 	name, err := m.choosePublication(ctx, s.catalog, s.slotName, s.separate)
-	if err == nil {
-		m.facts, err = m.inspectTable(ctx, s.catalog, server, name)
+	if err == nil && name != likely.publicationName {
+		m.facts, err = m.inspectTable(ctx, s.catalog, s.server, name)
 	}
 	return err
 }

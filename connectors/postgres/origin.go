@@ -43,6 +43,11 @@ func (k keyIndex) continues(was keyIndex) bool {
 	return k.OID == was.OID || k.File != 0 && k.File == was.File
 }
 
+// anyContinues reports whether some index has kept a key unique all along.
+func anyContinues(before, now []keyIndex) bool {
+	return slices.ContainsFunc(now, func(k keyIndex) bool { return slices.ContainsFunc(before, k.continues) })
+}
+
 // labels stands for those of an enum, in the order of their creation. So an added one changes no earlier checksum.
 type labels struct {
 	Count    int    `json:"count"`
@@ -66,7 +71,7 @@ func (m *member) originOf(f *facts, was *origin) *origin {
 	}
 	for _, name := range m.ColumnNames() {
 		o.Columns[name], o.Versions[name] = columnIdentity(*f.table.Column(name)), f.Versions[name]
-		if all := f.labels[name]; all != nil {
+		if all := f.table.Column(name).Labels; all != nil {
 			o.Labels[name] = labelsOf(all)
 		}
 	}

@@ -34,8 +34,9 @@ var errMalformed = errors.New("the server sent a malformed replication message")
 // message is one message of the stream. Its values refer to the bytes that it was parsed from.
 type message struct {
 	kind byte
-	lsn  lsn   // begin: of the commit; commit: its end; keepalive: how far the server has read
-	time int64 // begin: of the commit, in Unix microseconds
+	lsn  lsn    // begin: of the commit; commit: its end; keepalive: how far the server has read
+	time int64  // begin: of the commit, in Unix microseconds
+	xid  uint32 // begin
 
 	table    uint32
 	tables   []uint32         // truncate
@@ -75,7 +76,7 @@ func (m *message) parseData(in *input) {
 	switch m.kind = in.byte(); m.kind {
 	case kindBegin:
 		m.lsn, m.time = lsn(in.uint64()), int64(in.uint64())+serverEpoch
-		in.take(4) // the transaction's ID
+		m.xid = in.uint32()
 	case kindCommit:
 		in.take(1 + 8) // flags and the LSN that begin had
 		m.lsn = lsn(in.uint64())

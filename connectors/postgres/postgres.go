@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
+	"github.com/millrace/millrace/connectors/internal/copysource"
 	"github.com/millrace/millrace/connectors/internal/pg"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -23,16 +24,16 @@ var sourceDoc string
 
 var sourceSpec = &connectors.SourceSpec{
 	Name:    "postgres",
-	Summary: "The rows of a PostgreSQL table, and then its changes.",
+	Summary: "The rows of PostgreSQL tables, and then their changes.",
 	Doc:     sourceDoc,
-	Fields: pg.Fields(capture.Fields("postgres",
+	Fields: copysource.Fields(pg.Fields(capture.Fields("postgres",
 		spec.Field{Name: "toast", Type: spec.Enum, Values: []string{"full", "error"}, Default: "full",
 			Doc: "`full` requires `REPLICA IDENTITY FULL` if a column can hold large values; with `error`, an update whose large value is unknown is an error row"},
 		spec.Field{Name: "only", Type: spec.Boolean, Default: "false", Doc: "accepts a table from which others inherit; their rows are not read"},
 		spec.Field{Name: "slot", Type: spec.String, Doc: "the replication slot, which is created if it is missing; defaults to `millrace_PIPELINE_` and a checksum of the database and the user"},
 		spec.Field{Name: "publication", Type: spec.String, Doc: "an existing publication to use; by default the source creates one whose name begins with the slot's"},
 		spec.Field{Name: "zone", Type: spec.Zone, Example: "Europe/Berlin", Doc: "the time zone of `timestamp` and `date` columns; defaults to the pipeline's"},
-	)...),
+	)...)),
 	Record: dialect.Parts(),
 	Example: `orders:
   postgres: {url: "${PG_URL:postgres://localhost/shop}", table: public.orders}
@@ -47,6 +48,7 @@ var sourceSpec = &connectors.SourceSpec{
 type config struct {
 	pg.Target
 	capture.Declaration
+	selection *copysource.Selection // in place of that and Table, for a source of many tables
 
 	separate      bool // see separateVersion
 	statesChanges bool // the option changes is set
@@ -61,9 +63,21 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan := &connectors.SourcePlan{
-		Schema: in.Schema, Changes: in.Table, ReplaysAhead: c.Replayable(), Check: c.check, Cleanup: c.cleanup, Leftovers: c.leftovers,
-		Guarantee: connectors.ExactlyOnce, Condition: "while the server keeps the replication slot",
+	plan := c.plan()
+	plan.Cleanup, plan.Leftovers = c.cleanup, c.leftovers
+	plan.Guarantee, plan.Condition = connectors.ExactlyOnce, "while the server keeps the replication slot"
+	if !c.separate {
+		plan.Changefeed = &connectors.ChangefeedPlan{Key: fmt.Sprintf("%q %s", addressOf(c.Target), c.slot), Open: openChangefeed, Claim: c.claim, Separate: isSeparate}
+	}
+	return plan, nil
+}
+
+func (c *config) plan() *connectors.SourcePlan {
+	if c.selection != nil {
+		return copysource.Plan(c.selection, func(env connectors.Env) copysource.Server { return &database{source: c.newSource(env, nil)} })
+	}
+	return &connectors.SourcePlan{
+		Schema: c.Schema, Changes: c.Mode == capture.AsTable, ReplaysAhead: c.Replayable(), Check: c.check,
 		RowOptions: []string{"changes", "toast", "zone"}, Outdated: c.outdated,
 		Continuity: &connectors.Continuity{Verify: c.verify, Renew: c.renew, Replayed: replayed},
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {
@@ -74,23 +88,25 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 			return s, nil
 		},
 	}
-	if !c.separate {
-		plan.Changefeed = &connectors.ChangefeedPlan{Key: fmt.Sprintf("%q %s", addressOf(c.Target), c.slot), Open: openChangefeed, Claim: c.claim, Separate: isSeparate}
-	}
-	return plan, nil
 }
 
 func newConfig(in connectors.SourceInput) (*config, error) {
+	selection, err := copysource.Select(in, "public")
+	if err != nil {
+		return nil, err
+	}
 	target, err := pg.Plan(in.Config)
 	if err != nil {
 		return nil, err
 	}
-	declared, err := capture.Declare("postgres", in)
-	if err != nil {
-		return nil, err
+	var declared capture.Declaration
+	if selection == nil {
+		if declared, err = capture.Declare("postgres", in); err != nil {
+			return nil, err
+		}
 	}
 	get := in.Config.Get
-	c := &config{Target: target, Declaration: declared, separate: in.Separate, only: get("only").Bool,
+	c := &config{Target: target, Declaration: declared, selection: selection, separate: in.Separate && selection == nil, only: get("only").Bool,
 		statesChanges: get("changes").Set, waiveToast: get("toast").Text == "error", slot: get("slot").Text, publication: get("publication").Text}
 	switch {
 	case c.slot != "" && !slotPattern.MatchString(c.slot):

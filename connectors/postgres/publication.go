@@ -46,12 +46,12 @@ func (c *config) choosePublication(ctx context.Context, conn *pg.Conn, slot stri
 
 // publish creates the publications that are missing, unless a member has a fault.
 func (s *session) publish(ctx context.Context) error {
-	for _, m := range s.members {
+	for _, m := range s.ordinary {
 		if err := m.faults(m.facts); err != nil {
 			return m.blame(err)
 		}
 	}
-	for _, m := range s.members {
+	for _, m := range s.ordinary {
 		if !m.facts.isPublished() {
 			s.published = true
 			if err := m.publish(ctx); err != nil {
@@ -76,25 +76,30 @@ func (m *member) publish(ctx context.Context) error {
 	if err := inspect(); err != nil || m.facts.isPublished() { // by another member of the same table
 		return err
 	}
-	conn, err := s.worker(ctx)
-	if err == nil && s.temporary() {
-		m.created.Store(&name)
-		err = s.dropAbandonedPublications(ctx)
-	}
-	if err != nil {
-		return err
-	}
-	statement := m.publishStatement(m.facts)
-	if m.facts.publication != nil {
-		statement = "ALTER PUBLICATION " + pg.Ident(name) + " ADD TABLE ONLY " + m.Table.SQL()
-	}
-	if err := s.awaitLocks(ctx, conn, "creating the publication", func() error { return conn.Run(ctx, statement) }); err != nil {
+	if err := m.addToPublication(ctx, m.facts.publication != nil, m.source); err != nil {
 		return err
 	}
 	if err := inspect(); err != nil || m.facts.isPublished() {
 		return err
 	}
 	return fmt.Errorf("the publication %s was dropped as soon as it was created", name)
+}
+
+// addToPublication creates the publication unless it exists. If it is temporary, owner drops it.
+func (m *member) addToPublication(ctx context.Context, exists bool, owner *source) error {
+	s, name := m.session, m.facts.publicationName
+	conn, err := s.worker(ctx)
+	if err == nil && s.temporary() && owner.created.Swap(&name) == nil {
+		err = s.dropAbandonedPublications(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	statement := m.publishStatement(m.facts)
+	if exists {
+		statement = "ALTER PUBLICATION " + pg.Ident(name) + " ADD TABLE ONLY " + m.Table.SQL()
+	}
+	return s.awaitLocks(ctx, conn, "creating the publication", func() error { return conn.Run(ctx, statement) })
 }
 
 // youngQuery finds the publications with the prefix $2 that may be younger than the place of the slot $1.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
+	"github.com/millrace/millrace/connectors/internal/copysource"
 )
 
 // reader holds what one session leaves to the next.
@@ -24,18 +25,15 @@ type reader struct {
 
 // openChangefeed implements connectors.ChangefeedPlan.Open.
 func openChangefeed(ctx context.Context, members []connectors.Member) (connectors.ChangefeedReader, error) {
-	var sources []*source
-	var positions []position
-	for i, m := range members {
-		at, err := decodePosition(m.Position)
-		if err != nil {
-			return nil, &connectors.MemberError{Member: i, Err: err}
+	if servers := copysource.Servers(members); servers != nil {
+		for _, server := range servers { // a temporary publication is named after the slot
+			server.(*database).temporary = servers[0].(*database).temporary
 		}
-		s, ok := m.Source.(*source)
-		if !ok {
-			s = m.Source.(tableSource).source
-		}
-		sources, positions = append(sources, s), append(positions, at)
+		return copysource.OpenChangefeed(ctx, members, openTables)
+	}
+	sources, positions, err := decodeMembers(members)
+	if err != nil {
+		return nil, err
 	}
 	r, err := newReader(sources, positions, false)
 	if err != nil {
@@ -45,14 +43,33 @@ func openChangefeed(ctx context.Context, members []connectors.Member) (connector
 	return r, nil
 }
 
+func decodeMembers(members []connectors.Member) (sources []*source, positions []position, err error) {
+	for i, m := range members {
+		at, err := decodePosition(m.Position)
+		if err != nil {
+			return nil, nil, capture.Blame(i, err)
+		}
+		s, ok := m.Source.(*source)
+		if !ok {
+			s = m.Source.(tableSource).source
+		}
+		sources, positions = append(sources, s), append(positions, at)
+	}
+	return sources, positions, nil
+}
+
 func newReader(sources []*source, at []position, separate bool) (r *reader, err error) {
 	r = &reader{sources: sources, separate: separate, sent: at}
 	var members []capture.Member
 	for i, s := range sources {
 		members = append(members, capture.Member{Declaration: &s.Declaration, Env: s.env, Want: s.want, Position: at[i].encode()})
 	}
-	r.committed.Store(uint64(lowestLSN(at)))
 	partial, clock := r.standing(at)
+	if sources[len(sources)-1].copied == nil {
+		r.committed.Store(uint64(lowestLSN(at)))
+	} else { // see copysource.Open
+		partial = true
+	}
 	r.Reader, err = capture.NewReader(dialect, members, capture.Progress{Partial: partial, Clock: clock})
 	return r, err
 }
@@ -79,7 +96,7 @@ func (r *reader) runSession(ctx context.Context) error {
 	s.cursor = r.from
 	r.from = 0
 	if err := s.run(ctx); !errors.Is(err, errPublicationDue) {
-		return err
+		return s.blameCatalog(ctx, err)
 	}
 	r.from = s.cursor
 	return nil

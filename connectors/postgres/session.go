@@ -14,11 +14,15 @@ import (
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
+var errStandby = connectors.Transient(errors.New("the server is a standby"))
+
 // session reads from its members' positions until its first error.
 type session struct {
 	members     []*member
-	lead        *source // the first member's, through which it connects
-	reader      *reader // nil in a visit
+	ordinary    []*member   // the first of them: those that are sources of their own
+	databases   []*database // of the others
+	lead        *source     // the first database's or member's, through which it connects
+	reader      *reader     // nil in a visit
 	separate    bool
 	owner       connectors.Ownership // nil unless it is to read the slot
 	application string               // of its connections: the same for all workers of a pipeline, and for no others
@@ -50,15 +54,23 @@ type session struct {
 }
 
 func newSession(sources []*source, at []position, separate bool) *session {
-	slot := sources[0].slotName(separate)
-	s := &session{lead: sources[0], separate: separate, slotName: slot, slot: slot, application: slot}
+	s := &session{lead: sources[0], separate: separate}
 	for i, src := range sources {
 		m := &member{source: src, session: s, index: i, pos: at[i], tuples: tuples{partial: partialIdentities{}}}
 		m.origin.Store(new(m.pos.Origin))
 		s.members = append(s.members, m)
 		s.clock = max(s.clock, m.pos.Time)
 		s.begun = max(s.begun, m.pos.Commit)
+		if m.copied == nil {
+			s.ordinary = append(s.ordinary, m)
+			continue
+		}
+		m.facts = m.copied.facts
+		s.databases = slices.Compact(append(s.databases, m.copied.database))
+		s.lead = s.databases[0].source
 	}
+	s.slotName = s.lead.slotName(separate)
+	s.slot, s.application = s.slotName, s.slotName
 	return s
 }
 
@@ -76,7 +88,7 @@ func (s *session) read(ctx context.Context) error {
 		return s.replay(ctx, *until)
 	}
 	verify := func(ctx context.Context) error { return s.stopIfBroken(ctx, (*member).verdict) }
-	for _, step := range []func(context.Context) error{s.open, s.inspect, verify, s.publish, s.awaitSlot, s.establish, s.begin} {
+	for _, step := range []func(context.Context) error{s.open, s.inspect, verify, s.publish, s.awaitSlot, s.publishTables, s.establish, s.begin} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -145,10 +157,14 @@ func (s *session) inspect(ctx context.Context) (err error) {
 		return err
 	}
 	if s.server.Standby {
-		return connectors.Transient(errors.New("the server is a standby"))
+		return errStandby
 	}
-	for _, m := range s.members {
-		if err := m.inspect(ctx, s.server); err != nil {
+	all, err := s.inspectMembers(ctx, s.catalog, s.server, (*member).likelyPublication)
+	if err != nil {
+		return err
+	}
+	for i, m := range s.ordinary {
+		if err := m.setFacts(ctx, all[i]); err != nil {
 			return m.blame(err)
 		}
 	}
@@ -161,7 +177,7 @@ func (s *session) establish(ctx context.Context) error {
 		m.selectFields()
 		m.dropRetired(ctx)
 		m.pos.Snapshot = m.pos.Snapshot || !m.pos.started() && m.Snapshot
-		if m.BeginsAgain(m.pos.Offset, func(column string) bool { return m.pos.Origin.Columns[column] != "" }) {
+		if m.copied == nil && m.BeginsAgain(m.pos.Offset, func(column string) bool { return m.pos.Origin.Columns[column] != "" }) {
 			m.pos.Snapshot, m.pos.Ranges = true, nil
 		}
 	}
@@ -223,7 +239,7 @@ func (s *session) begin(ctx context.Context) error {
 }
 
 func (s *session) started() bool {
-	return slices.ContainsFunc(s.members, func(m *member) bool { return m.pos.started() })
+	return slices.ContainsFunc(s.members, func(m *member) bool { return m.pos.started() || m.copied != nil && m.copied.database.from.started() })
 }
 
 func (s *session) temporary() bool { return s.lead.temporary != "" }
@@ -266,10 +282,16 @@ func (s *session) send(ctx context.Context, p capture.Progress) error {
 	at := make([]position, len(s.members))
 	for i, m := range s.members {
 		m.catchUp()
-		m.chunk.Next = m.encodePosition()
+		if m.copied == nil {
+			m.chunk.Next = m.encodePosition()
+		}
 		at[i] = m.pos
 	}
+	for _, d := range s.databases {
+		s.splitPositions(d)
+	}
 	p.Partial, p.Clock = s.reader.standing(at)
+	p.Partial = p.Partial || s.awaitsCheck()
 	if err := s.reader.Send(ctx, p); err != nil {
 		return err
 	}

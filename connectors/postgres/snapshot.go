@@ -14,8 +14,8 @@ import (
 
 // rewrittenQuery reports whether a table was rewritten after the snapshot, which would then see no rows. It
 // also returns the time.
-const rewrittenQuery = treeQuery + `SELECT bool_or(c.relfilenode <> pg_relation_filenode(oid)), (extract(epoch FROM now()) * 1000000)::bigint
-FROM tree JOIN pg_class c USING (oid)`
+var rewrittenQuery = treeQuery("$1::oid") + `SELECT bool_or(c.relfilenode <> pg_relation_filenode(oid)), (extract(epoch FROM now()) * 1000000)::bigint
+FROM pg_class c WHERE oid = ANY (ARRAY(TABLE tree))`
 
 // beginSnapshot lets the session see the database as of the start of a new slot.
 func (s *session) beginSnapshot(ctx context.Context, name string, at lsn) (err error) {
@@ -29,6 +29,14 @@ func (s *session) beginSnapshot(ctx context.Context, name string, at lsn) (err e
 // lockTables locks all tables of the snapshot before any is read. One that was truncated or rewritten before
 // its turn would appear empty.
 func (s *session) lockTables(ctx context.Context) error {
+	if !s.needsSnapshot() {
+		return nil
+	}
+	if s.databases != nil {
+		if err := s.snapshot.Run(ctx, shortLockTimeout); err != nil {
+			return err
+		}
+	}
 	for _, m := range s.members {
 		if !m.pos.Snapshot {
 			continue
@@ -44,6 +52,11 @@ func (s *session) lockTables(ctx context.Context) error {
 			return connectors.Transient(fmt.Errorf("%v was rewritten while its snapshot began", m.Table))
 		}
 		s.snapshotTime = pg.Int(found[1])
+	}
+	for _, d := range s.databases {
+		if err := s.checkLocked(ctx, d); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -12,8 +12,9 @@ import (
 
 type source struct {
 	*config
-	env  connectors.Env
-	want []string
+	env    connectors.Env
+	want   []string
+	copied *copiedTable // nil for a source of one table
 
 	// These are for a run whose log is temporary. A changefeed uses the slot of its first member.
 	temporary string // the slot's name

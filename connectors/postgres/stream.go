@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
+	"github.com/millrace/millrace/connectors/internal/copysource"
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
@@ -44,15 +46,27 @@ func (s *session) readStream(ctx context.Context) error {
 		return err
 	}
 	for ctx.Err() == nil {
-		data, err := w.next(st.pace.Wait())
+		data, err := w.next(st.timeout())
 		if err != nil {
 			return s.explain(ctx, err)
 		}
 		if err := st.step(ctx, data); err != nil {
+			if errors.Is(err, copysource.ErrCatalogChanged) { // frequent migrations would end each session before it confirms anything
+				s.verified.Store(s.confirmable())
+				_ = w.sendStatus(lsn(s.verified.Load())) // or the next session does
+			}
 			return err
 		}
 	}
 	return ctx.Err()
+}
+
+// timeout returns how long the stream may wait for the server.
+func (s *stream) timeout() time.Duration {
+	if s.awaitsCheck() {
+		return capture.QuietAfter
+	}
+	return s.pace.Wait()
 }
 
 // explain prefers a verdict to the error with which the server has ended the stream, as for a dropped publication.
@@ -197,6 +211,9 @@ func (s *stream) beginTransaction(ctx context.Context, c commit) error {
 		s.tick(c.Time)
 		s.begun = max(s.begun, c.LSN)
 	}
+	for _, d := range s.databases {
+		d.checks.note(s.message.xid)
+	}
 	s.open, s.current = true, c
 	s.pace.BeginTransaction()
 	return nil
@@ -204,13 +221,16 @@ func (s *stream) beginTransaction(ctx context.Context, c commit) error {
 
 // becameWhole reports whether the last stretch was Partial, and one that ends here would not be.
 func (s *stream) becameWhole() bool {
-	return s.reader.Partial() && !s.withinTransaction() && (s.separate || s.cursor >= s.wholeAt && s.snapshot == nil)
+	return s.reader.Partial() && !s.withinTransaction() && !s.awaitsCheck() && (s.separate || s.cursor >= s.wholeAt && s.snapshot == nil)
 }
 
 // settle sends the stretch between transactions, if there is a reason to.
 func (s *stream) settle(ctx context.Context) error {
 	if s.open || s.loadedAt == 0 || s.cursor < s.floor || s.withinTransaction() && !s.pace.HasRows() {
 		return nil
+	}
+	if err := s.checkIfDue(ctx); err != nil {
+		return err
 	}
 	if !s.pace.Due(capture.Stand{Loaded: s.cursor >= s.loadedAt, AtHead: s.atHead(), Moved: s.cursor != s.sentLSN, Whole: s.becameWhole()}) {
 		return nil
@@ -219,7 +239,7 @@ func (s *stream) settle(ctx context.Context) error {
 }
 
 func (s *stream) flush(ctx context.Context) error {
-	working := false
+	working := s.databases != nil
 	s.wholeAt = 0
 	for _, m := range s.members {
 		if len(m.pos.Ranges) > 0 {
@@ -228,7 +248,11 @@ func (s *stream) flush(ctx context.Context) error {
 			}
 		}
 		if m.lacking {
-			if err := m.completeOldChanges(ctx); err != nil {
+			complete := m.completeOldChanges
+			if m.copied != nil {
+				complete = m.completeCopied
+			}
+			if err := complete(ctx); err != nil {
 				return m.blame(err)
 			}
 		}
@@ -251,6 +275,7 @@ func (s *stream) describe() {
 	for _, m := range s.afterRoot {
 		if msg.table != m.facts.table.OID {
 			m.partial.describe(msg.table, msg.columns, m.described)
+			m.partition, m.partitionColumns = msg.table, slices.Clone(msg.columns)
 		}
 	}
 	s.afterRoot = nil
@@ -282,6 +307,7 @@ func (s *stream) change(ctx context.Context) error {
 		if err := m.take(ctx, msg, s.current); err != nil {
 			return err
 		}
+		m.partition = 0
 		s.pace.Grown(m.chunk)
 		overfull = overfull || m.chunk.Overfull()
 	}

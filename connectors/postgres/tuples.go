@@ -16,6 +16,11 @@ type tuples struct {
 	partial   partialIdentities
 	lacking   bool // the chunk has a new row that is older than a column
 
+	// These are for a copied table.
+	fills            []*capture.Value // by field
+	partition        uint32           // that of the next change, if the server has just described it
+	partitionColumns []relationColumn
+
 	counted lsn   // a transaction
 	changes int64 // of it so far, also those that an earlier session has read
 	inserts int64 // among those
@@ -54,12 +59,17 @@ func (m *member) take(ctx context.Context, msg *message, in commit) error {
 	case msg.kind == kindTruncate:
 		m.truncate(in)
 		return nil
-	case len(m.layout) == 0 && len(m.described) > 0:
+	case !msg.hasColumns(len(m.described)):
+		return fmt.Errorf("%w: a row does not have the %d columns of its table", errMalformed, len(m.described))
+	case m.copied != nil:
+		return m.addCopied(ctx, msg, in)
+	case len(m.layout) == 0:
 		if err := m.findFields(ctx, in); err != nil {
 			return err
 		}
 	}
-	return m.addRows(msg, in)
+	m.addRows(msg, in)
+	return nil
 }
 
 // hasReadNext reports whether the position includes the next change of its transaction. The option changes may have
@@ -109,12 +119,16 @@ func (m *member) truncate(in commit) {
 	m.pos.Ranges = nil // the table loses the later ranges too, so it needs every change from here on
 }
 
-// addRows adds the rows of an insert, update or delete.
-func (m *member) addRows(msg *message, in commit) error {
-	n := len(m.described)
-	if n == 0 || len(msg.new) != n && msg.kind != kindDelete || len(msg.old) != n && (len(msg.old) > 0 || msg.kind == kindDelete) {
-		return fmt.Errorf("%w: a row does not have the %d columns of its table", errMalformed, n)
+// hasColumns reports whether the tuples of an insert, update or delete have n values.
+func (m *message) hasColumns(n int) bool {
+	if m.kind == kindDelete {
+		return n > 0 && len(m.old) == n
 	}
+	return n > 0 && len(m.new) == n && (len(m.old) == n || len(m.old) == 0)
+}
+
+// addRows adds the rows of an insert, update or delete.
+func (m *member) addRows(msg *message, in commit) {
 	switch {
 	case msg.kind == kindInsert:
 		m.addNew(msg, in, capture.Insert)
@@ -126,7 +140,6 @@ func (m *member) addRows(msg *message, in commit) error {
 	default:
 		m.addNew(msg, in, capture.Update)
 	}
-	return nil
 }
 
 func (m *member) keyChanged(msg *message) bool {

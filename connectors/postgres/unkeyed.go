@@ -34,6 +34,9 @@ const checksumQuery = `SELECT concat(count(*), '/', sum(hashtextextended(concat_
 
 // unkeyedQuery returns a query for the rows that are left, and the snapshot that they belong to.
 func (m *member) unkeyedQuery(ctx context.Context) (string, *unkeyedSnapshot, error) {
+	if m.copied != nil { // it begins again instead
+		return m.selectRows(), &unkeyedSnapshot{}, nil
+	}
 	now, err := m.session.snapshot.Row(ctx, storageOrder+"; SELECT pg_current_snapshot()")
 	if err != nil {
 		return "", nil, err

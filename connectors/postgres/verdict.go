@@ -25,20 +25,27 @@ func invalidated(slot string) string {
 
 // verdict compares the position with what the session has found when it connected.
 func (m *member) verdict() connectors.Verdict {
+	if m.copied != nil {
+		return m.copiedVerdict()
+	}
 	if !m.pos.started() {
 		return capture.Fine
 	}
 	o := &m.pos.Origin
-	v := cmp.Or(m.judgeHistory(), m.judge(m.facts, o, m.pos.LSN))
+	v := cmp.Or(m.session.history.judge(&m.pos), m.judge(m.facts, o, m.pos.LSN))
 	if !v.Broken && len(m.pos.Ranges) > 0 && !slices.Equal(o.Key, m.facts.table.Key) {
 		return capture.KeyChanged
 	}
 	return v
 }
 
-// judge finds out whether the server has all changes of an origin from an LSN on.
-func (m *member) judge(f *facts, o *origin, from lsn) connectors.Verdict {
-	switch slot := m.session.slotName; {
+// judgeLog is the part of a verdict that concerns no table.
+func (s *session) judgeLog(p *position) connectors.Verdict {
+	return cmp.Or(s.history.judge(p), s.judgeSlot(s.server, &p.Origin, p.LSN))
+}
+
+func (s *session) judgeSlot(f *facts, o *origin, from lsn) connectors.Verdict {
+	switch slot := s.slotName; {
 	case o.Slot != slot:
 		return o.shared(capture.Reversible("the source has been reading the replication slot %s, not %s (if the database is the same, set slot: %[1]s)", o.Slot, slot))
 	case f.slot == nil:
@@ -48,6 +55,15 @@ func (m *member) judge(f *facts, o *origin, from lsn) connectors.Verdict {
 	case f.slot.Confirmed > from:
 		return o.shared(capture.Broken("the replication slot %s is at %v, but the source has read only up to %v: it was recreated or read by someone else, "+
 			"the pipeline has run without the source, or the log was restored from a backup", slot, f.slot.Confirmed, from))
+	}
+	return capture.Fine
+}
+
+// judge finds out whether the server has all changes of an origin from an LSN on.
+func (m *member) judge(f *facts, o *origin, from lsn) connectors.Verdict {
+	switch v := m.session.judgeSlot(f, o, from); {
+	case v.Broken, m.copied != nil:
+		return v
 	case f.table == nil || f.table.OID != o.Table || len(f.Relations) == 0:
 		return capture.OtherTable
 	case o.PublicationName != "" && o.PublicationName != f.publicationName:
@@ -91,7 +107,7 @@ func (m *member) judgeColumns(f *facts, o *origin) connectors.Verdict {
 			return capture.Dropped(name)
 		case !continuesColumn(was, *now):
 			return capture.Retyped(name)
-		case isEnum && !labels.begin(f.labels[name]):
+		case isEnum && !labels.begin(now.Labels):
 			return capture.Broken("a label of the column %s (%s) was renamed, and the server sends no rows for that", name, now.TypeName)
 		}
 	}
@@ -108,11 +124,8 @@ func (m *member) doubt(f *facts, o *origin) connectors.Verdict {
 		}
 	}
 	indexes := m.keyIndexes(f)
-	remains := func(was keyIndex) bool {
-		return slices.ContainsFunc(indexes, func(now keyIndex) bool { return now.continues(was) })
-	}
 	switch {
-	case len(o.KeyIndexes) > 0 && len(indexes) > 0 && !slices.ContainsFunc(o.KeyIndexes, remains):
+	case len(o.KeyIndexes) > 0 && len(indexes) > 0 && !anyContinues(o.KeyIndexes, indexes):
 		return capture.KeyReplaced
 	case o.PublicationVersion != "" && o.PublicationVersion != f.publication.Version:
 		return capture.Doubtful("the publication %s was altered, and may have omitted changes meanwhile", f.publicationName)
@@ -125,9 +138,14 @@ func (m *member) doubt(f *facts, o *origin) connectors.Verdict {
 // stopIfBroken returns the error of the members that are broken, if any.
 func (s *session) stopIfBroken(ctx context.Context, verdict func(*member) connectors.Verdict) error {
 	var errs []error
+	broken := map[string]bool{}
 	for _, m := range s.members {
-		if v := verdict(m); v.Broken {
-			errs = append(errs, m.env.Broken(v))
+		v, env := verdict(m), m.env
+		if m.copied != nil && v.Shared != "" {
+			env = m.copied.database.env
+		}
+		if v.Broken && !broken[env.Node] {
+			errs, broken[env.Node] = append(errs, env.Broken(v)), true
 		}
 	}
 	if errs == nil {
@@ -144,6 +162,11 @@ func (m *member) stop(ctx context.Context, v connectors.Verdict) error {
 // follow makes facts without a loss or fault the member's origin. was is the origin from before they were read: if
 // another goroutine has replaced it, its facts may be the newer ones.
 func (m *member) follow(f *facts, was *origin) {
+	if s := m.session; m.copied != nil { // its definition has the rest
+		m.pos.Origin = origin{System: s.history.system, Timeline: s.history.timeline, Slot: s.slotName, PublicationName: f.publicationName}
+		m.origin.Store(new(m.pos.Origin))
+		return
+	}
 	if v := m.doubt(f, was); v != capture.Fine {
 		m.env.Doubt(v.Reason)
 	}

@@ -21,13 +21,18 @@ func (s *session) watch(ctx context.Context) error {
 		before = append(before, m.facts)
 	}
 	for wait.For(ctx, capture.WatchEvery) == nil {
-		committed := min(s.reader.committed.Load(), s.passed.Load())
+		committed := s.confirmable()
 		now, err := s.verify(ctx, s.catalog)
 		if err != nil {
 			return err
 		}
 		s.verified.Store(committed)
-		for i, m := range s.members {
+		for _, d := range s.databases {
+			if err := d.protectApplication(ctx, s.catalog); err != nil {
+				return err
+			}
+		}
+		for i, m := range s.ordinary {
 			m.warnOfLostPartitions(now[i], before[i].Relations)
 			m.warnOfPartitions(m.env, now[i], before[i].Relations)
 		}
@@ -36,6 +41,8 @@ func (s *session) watch(ctx context.Context) error {
 	return ctx.Err()
 }
 
+func (s *session) confirmable() uint64 { return min(s.reader.committed.Load(), s.passed.Load()) }
+
 // verify returns the facts of each member of a session that is under way. It fails if one is broken or has a fault.
 func (s *session) verify(ctx context.Context, conn *pg.Conn) ([]*facts, error) {
 	server, err := inspectServer(ctx, conn, s.slot)
@@ -43,12 +50,13 @@ func (s *session) verify(ctx context.Context, conn *pg.Conn) ([]*facts, error) {
 		return nil, err
 	}
 	confirmed := lsn(s.verified.Load()) // afterwards, since a confirmation may have moved the slot meanwhile
-	all, was := make([]*facts, len(s.members)), make([]*origin, len(s.members))
+	was := make([]*origin, len(s.members))
 	for i, m := range s.members {
 		was[i] = m.origin.Load()
-		if all[i], err = m.inspectTable(ctx, conn, server, m.facts.publicationName); err != nil {
-			return nil, err
-		}
+	}
+	all, err := s.inspectMembers(ctx, conn, server, func(m *member) string { return m.facts.publicationName })
+	if err != nil {
+		return nil, err
 	}
 	err = s.stopIfBroken(ctx, func(m *member) connectors.Verdict {
 		return m.judge(all[m.index], was[m.index], max(m.start, confirmed))
@@ -56,12 +64,15 @@ func (s *session) verify(ctx context.Context, conn *pg.Conn) ([]*facts, error) {
 	if err != nil {
 		return nil, err
 	}
-	for i, m := range s.members {
+	for i, m := range s.ordinary {
 		if err := m.faults(all[i]); err != nil {
 			return nil, m.blame(err)
 		}
 		m.follow(all[i], was[i])
 		m.env.Health().Backlog(server.slot.Retained)
+	}
+	for _, d := range s.databases {
+		d.env.Health().Backlog(server.slot.Retained)
 	}
 	s.head.Store(uint64(server.Head))
 	return all, nil

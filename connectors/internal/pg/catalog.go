@@ -2,6 +2,7 @@ package pg
 
 import (
 	"context"
+	"encoding/json"
 	"strconv"
 )
 
@@ -46,14 +47,16 @@ type Column struct {
 	DeclaredModifier int32
 	// Type is the OID of the values, or with Array of the elements, after resolving domains. Modifier is its
 	// typmod, or -1.
-	Type      uint32
-	Modifier  int32
-	Array     bool
-	NotNull   bool
-	Default   bool // it has a default, or is an identity column
-	Generated bool // GENERATED ALWAYS AS (expression)
-	Identity  bool // GENERATED ALWAYS AS IDENTITY
-	Toastable bool // its storage is not PLAIN
+	Type       uint32
+	Modifier   int32
+	Array      bool
+	NotNull    bool
+	Default    bool     // it has a default, or is an identity column
+	Generated  bool     // GENERATED ALWAYS AS (expression)
+	Identity   bool     // GENERATED ALWAYS AS IDENTITY
+	Toastable  bool     // its storage is not PLAIN
+	Dimensions int      // of an array, as declared; the server does not enforce it
+	Labels     []string // of an enum, in the order of their creation
 	// Money is how the session prints 1234567 in that type, which depends on its locale.
 	Money string
 }
@@ -74,23 +77,24 @@ func (t *Table) Column(name string) *Column {
 	return nil
 }
 
-const tableQuery = `SELECT c.oid, c.relkind, 1234567::pg_catalog.money FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-WHERE n.nspname = $1 AND c.relname = $2`
+// TableJSON is an expression for the Table of the row t of pg_class. It follows each column's type through domains and one array.
+const TableJSON = `pg_catalog.json_build_object('oid', t.oid::bigint, 'kind', pg_catalog.ascii(t.relkind::text),
+'key', (SELECT pg_catalog.json_agg(a.attname ORDER BY k.place) FROM pg_catalog.pg_constraint c, unnest(c.conkey) WITH ORDINALITY k(attnum, place), pg_catalog.pg_attribute a
+	WHERE c.conrelid = t.oid AND c.contype = 'p' AND a.attrelid = c.conrelid AND a.attnum = k.attnum),
+'columns', (SELECT pg_catalog.json_agg(c ORDER BY number) FROM (SELECT a.attname AS name, a.attnum AS number, pg_catalog.format_type(a.atttypid, a.atttypmod) AS typeName,
+		a.atttypid::bigint AS declared, a.atttypmod AS declaredModifier, s.type::bigint, s.modifier, s.list AS array, a.attndims AS dimensions, a.attnotnull AS notNull,
+		a.atthasdef OR a.attidentity <> '' AS default, a.attgenerated <> '' AS generated, a.attidentity = 'a' AS identity, a.attstorage <> 'p' AS toastable,
+		1234567::pg_catalog.money AS money, (SELECT pg_catalog.json_agg(enumlabel ORDER BY oid) FROM pg_catalog.pg_enum WHERE enumtypid = s.type) AS labels
+	FROM pg_catalog.pg_attribute a, LATERAL (WITH RECURSIVE step(type, modifier, list, depth) AS (SELECT a.atttypid, a.atttypmod, false, 0 UNION ALL
+			SELECT CASE y.typtype WHEN 'd' THEN y.typbasetype ELSE y.typelem END,
+				CASE s.modifier WHEN -1 THEN y.typtypmod ELSE s.modifier END, s.list OR y.typtype <> 'd', s.depth + 1
+			FROM step s, LATERAL (SELECT * FROM pg_catalog.pg_type WHERE oid = s.type LIMIT 1) y
+			WHERE y.typtype = 'd' OR NOT s.list AND y.typoutput = 'pg_catalog.array_out'::regproc)
+		SELECT * FROM step ORDER BY depth DESC LIMIT 1) s
+	WHERE a.attrelid = t.oid AND a.attnum > 0 AND NOT a.attisdropped) c))`
 
-// columnsQuery follows each column's type through domains and one array.
-const columnsQuery = `WITH RECURSIVE step(attnum, type, modifier, list, depth) AS (
-	SELECT attnum, atttypid, atttypmod, false, 0 FROM pg_catalog.pg_attribute WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped
-	UNION ALL
-	SELECT s.attnum, CASE t.typtype WHEN 'd' THEN t.typbasetype ELSE t.typelem END,
-		CASE s.modifier WHEN -1 THEN t.typtypmod ELSE s.modifier END, s.list OR t.typtype <> 'd', s.depth + 1
-	FROM step s JOIN pg_catalog.pg_type t ON t.oid = s.type
-	WHERE t.typtype = 'd' OR NOT s.list AND t.typoutput = 'pg_catalog.array_out'::regproc)
-SELECT DISTINCT ON (a.attnum) a.attname, a.attnum, pg_catalog.format_type(a.atttypid, a.atttypmod), a.atttypid, s.type, s.modifier, s.list,
-	a.attnotnull, a.atthasdef OR a.attidentity <> '', a.attgenerated <> '', a.attidentity = 'a', a.attstorage <> 'p', a.atttypmod
-FROM step s JOIN pg_catalog.pg_attribute a ON a.attrelid = $1 AND a.attnum = s.attnum ORDER BY a.attnum, s.depth DESC`
-
-const keyQuery = `SELECT a.attname FROM pg_catalog.pg_constraint c, unnest(c.conkey) WITH ORDINALITY k(attnum, place), pg_catalog.pg_attribute a
-WHERE c.conrelid = $1 AND c.contype = 'p' AND a.attrelid = c.conrelid AND a.attnum = k.attnum ORDER BY k.place`
+const tableQuery = `SELECT ` + TableJSON + ` FROM pg_catalog.pg_class t JOIN pg_catalog.pg_namespace n ON n.oid = t.relnamespace
+WHERE n.nspname = $1 AND t.relname = $2`
 
 // Table describes a relation, or returns nil if there is none of that name.
 func (c *Conn) Table(ctx context.Context, name Name) (*Table, error) {
@@ -98,24 +102,8 @@ func (c *Conn) Table(ctx context.Context, name Name) (*Table, error) {
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}
-	oid := found[0][0]
-	t := &Table{OID: uint32(Int(oid)), Kind: found[0][1][0]}
-	columns, err := c.Query(ctx, columnsQuery, oid)
-	if err != nil {
-		return nil, err
-	}
-	for _, r := range columns {
-		t.Columns = append(t.Columns, Column{
-			Name: r[0], Number: int(Int(r[1])), TypeName: r[2], Declared: uint32(Int(r[3])), Type: uint32(Int(r[4])), Modifier: int32(Int(r[5])),
-			Array: r[6] == "t", NotNull: r[7] == "t", Default: r[8] == "t", Generated: r[9] == "t", Identity: r[10] == "t", Toastable: r[11] == "t",
-			DeclaredModifier: int32(Int(r[12])), Money: found[0][2],
-		})
-	}
-	key, err := c.Query(ctx, keyQuery, oid)
-	for _, r := range key {
-		t.Key = append(t.Key, r[0])
-	}
-	return t, err
+	t := &Table{}
+	return t, json.Unmarshal([]byte(found[0][0]), t)
 }
 
 // Int returns the value of an integer that a query has selected, or 0 for null.
