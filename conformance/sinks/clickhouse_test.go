@@ -71,7 +71,7 @@ func TestClickHouse(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, clickhouse){
 		"contract": chContract, "every type": chTypes, "hostile names": chNames, "existing types": chExistingTypes, "window": chWindow, "partitions": chPartitions,
 		"views": chViews, "too many parts": chParts, "constraints": chConstraints, "versions": chVersions, "fixes": chFixes,
-		"dropped repeat":  chDroppedRepeat,
+		"dropped repeat": chDroppedRepeat, "copies": chCopies,
 		"corrected table": chCorrected, "keys": chKeys, "old rows": chOldRows, "restored log": chRestored, "rebuild": chRebuild, "dropped table": chDropped,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -85,6 +85,23 @@ func TestClickHouse(t *testing.T) {
 func chContract(_ *testing.T, db clickhouse) {
 	db.Must("CREATE TABLE t (n Int64, CONSTRAINT c CHECK n % 37 <> 0) ENGINE = MergeTree ORDER BY n" + withWindow)
 	db.sink("n: int64", "", "").conforms(db)
+}
+
+func chCopies(t *testing.T, db clickhouse) {
+	spec, _ := connectors.Default.Sink("clickhouse")
+	sinktest.Copies(t, sinktest.CopyTarget{Spec: spec, Renames: true,
+		Sink: func(template, options string) string {
+			return fmt.Sprintf(`clickhouse: {url: "http://%s", tables: %q, %s}`, db.address, template, options)
+		},
+		Read: func(database string) map[string][]string {
+			tables := map[string][]string{}
+			for table := range strings.FieldsSeq(db.Must("SHOW TABLES FROM " + database)) {
+				tables[table] = strings.Fields(db.Must("SELECT * EXCEPT (_version, _deleted) FROM " + database + "." + table + " FINAL FORMAT JSONEachRow"))
+			}
+			return tables
+		},
+		Remove: func(database, table string) { db.Must("DROP TABLE " + database + "." + table) },
+	})
 }
 
 func chTypes(t *testing.T, db clickhouse) {

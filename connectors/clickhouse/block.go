@@ -140,7 +140,7 @@ func (b *block) leaveOut(batch connectors.OutboxBatch, failed map[int]error) {
 // keep completes the selected rows. A version is, from the highest bits: 48 of the delivery's time, so
 // that a fresh start or a restored log wins over older rows, 48 of the offset, and 32 of the row.
 func (b *block) keep(d connectors.Delivery, batch connectors.OutboxBatch) {
-	high := uint64(max(d.Opened.UnixMilli(), d.UID.Time().UnixMilli()))<<16 | uint64(batch.Offset)>>32
+	high := uint64(versionMs(d))<<16 | uint64(batch.Offset)>>32
 	for _, row := range b.selected {
 		b.rows = append(b.rows, connectors.RowID{Offset: batch.Offset, Row: int32(row)})
 		if b.version != nil {
@@ -148,6 +148,10 @@ func (b *block) keep(d connectors.Delivery, batch connectors.OutboxBatch) {
 			b.deleted.data = appendBool(b.deleted.data, batch.Back != nil && batch.Back[row])
 		}
 	}
+}
+
+func versionMs(d connectors.Delivery) int64 {
+	return max(d.Opened.UnixMilli(), d.UID.Time().UnixMilli())
 }
 
 func (b *block) names() []string {

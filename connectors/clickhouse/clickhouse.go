@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/copysink"
 	"github.com/millrace/millrace/connectors/internal/flat"
+	"github.com/millrace/millrace/connectors/internal/pertable"
 	"github.com/millrace/millrace/internal/batching"
 	"github.com/millrace/millrace/internal/netconf"
 	"github.com/millrace/millrace/operators/spec"
@@ -43,14 +45,14 @@ var sinkSpec = &connectors.SinkSpec{
 	Fields: slices.Concat([]spec.Field{
 		{Name: "url", Type: spec.String, Required: true, Secret: true,
 			Doc: "the HTTP interface, as `https://user:password@host:8443`; parameters such as `?database=ads` are passed on"},
-		{Name: "table", Type: spec.String, Required: true, Doc: "the table, as `clicks` or `ads.clicks`, with backquotes around a name that has special characters"},
+		{Name: "table", Type: spec.String, Doc: "the table, as `clicks` or `ads.clicks`, with backquotes around a name that has special characters"},
 		{Name: "create", Type: spec.Boolean, Default: "false", Doc: "creates the table if it does not exist; a table is never altered"},
 		{Name: "guarantee", Type: spec.Enum, Values: []string{exactlyOnce, atLeastOnce}, Default: exactlyOnce,
 			Doc: "`at_least_once` accepts tables and materialized views that do not drop repeated inserts, and prefers a doubled batch to a lost one"},
 		{Name: "zone", Type: spec.Zone, Doc: "the time zone of timestamps in columns of dates, and of dates in columns of times; the pipeline's if omitted"},
 		{Name: "timeout", Type: spec.Duration, Default: "2m", Min: "100ms", Max: "1h", Doc: "how long a request may take before it is repeated"},
 		netconf.TLSField,
-	}, batching.Fields("an insert", "100000", "32MiB", "1s")),
+	}, copysink.Fields(), batching.Fields("an insert", "100000", "32MiB", "1s")),
 	Tables:   true,
 	Fallback: true,
 	Example:  `minutes: {from: per_minute, clickhouse: {url: "${CH_URL:http://127.0.0.1:8123}", table: minutes, create: true}}`,
@@ -70,6 +72,11 @@ type target struct {
 }
 
 func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
+	if o, err := pertable.Configure(in); err != nil {
+		return nil, err
+	} else if o != nil {
+		return planCopies(in.Config, o)
+	}
 	t, err := planTarget(in)
 	if err != nil {
 		return nil, err

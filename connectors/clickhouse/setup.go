@@ -80,7 +80,7 @@ func (in *inspection) run(ctx context.Context) (*table, error) {
 	if table == nil {
 		return nil, in.checkAbsent(ctx)
 	}
-	if table.columns, err = query[columnInfo](ctx, in.client, "DESCRIBE TABLE "+in.table.SQL()); err != nil {
+	if err := table.describe(ctx, in.client); err != nil {
 		return nil, err
 	}
 	if b, err := in.newBlock(table.columns); err != nil {
@@ -212,15 +212,19 @@ func (in *inspection) checkReplacing(ctx context.Context, t *table) error {
 	return err
 }
 
-// createSQL turns on fsync, since an insert that was answered is never repeated.
 func (t *target) createSQL() string {
 	var columns []string
-	engine := "MergeTree"
-	order := "tuple()"
-	settings := fmt.Sprintf("non_replicated_deduplication_window = %d, fsync_after_insert = 1, fsync_part_directory = 1", ownWindow)
 	for _, c := range t.rows.Columns {
 		columns = append(columns, ident(c.Name)+" "+typeName(c.Type))
 	}
+	return t.createWith(columns)
+}
+
+// createWith turns on fsync, since an insert that was answered is never repeated.
+func (t *target) createWith(columns []string) string {
+	engine := "MergeTree"
+	order := "tuple()"
+	settings := fmt.Sprintf("non_replicated_deduplication_window = %d, fsync_after_insert = 1, fsync_part_directory = 1", ownWindow)
 	if t.rows.Key != nil {
 		order = "(" + idents(t.rows.Key) + ")"
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // tableSQL selects by a pattern, since older servers lack the columns of a view's target.
-const tableSQL = `SELECT COLUMNS('^(database|name|uuid|engine|engine_full|sorting_key|partition_key|dependencies_(database|table)|target_(database|table))$'),
+const tableSQL = `SELECT COLUMNS('^(database|name|uuid|comment|engine|engine_full|sorting_key|partition_key|dependencies_(database|table)|target_(database|table))$'),
 	(SELECT count() FROM system.settings WHERE name = 'deduplicate_insert' AND value = 'disable') > 0 ? 'yes' : '' AS disabled, uptime() AS uptime,
 	toInt32(now() - metadata_modification_time) AS unaltered
 FROM system.tables WHERE `
@@ -19,6 +19,7 @@ var windowSetting = regexp.MustCompile(`\b((?:non_)?replicated_deduplication_win
 // table is a row of system.tables.
 type table struct {
 	Database, Name, UUID, Engine string
+	Comment                      string
 	Definition                   string   `json:"engine_full"`
 	SortingKey                   string   `json:"sorting_key"`
 	PartitionKey                 string   `json:"partition_key"`
@@ -35,8 +36,8 @@ type table struct {
 
 // columnInfo is a row of DESCRIBE.
 type columnInfo struct {
-	Name, Type string
-	Default    string `json:"default_type"`
+	Name, Type, Comment string
+	Default             string `json:"default_type"`
 }
 
 // window is for how long a table remembers the tokens of inserts.
@@ -51,15 +52,25 @@ type window struct {
 
 // findTable returns nil if the table does not exist, or is hidden from the user.
 func findTable(ctx context.Context, c *client, n name) (*table, error) {
-	database := "currentDatabase()"
-	if n.database != "" {
-		database = literal(n.database)
-	}
-	found, err := query[table](ctx, c, tableSQL+"database = "+database+" AND name = "+literal(n.table))
+	found, err := query[table](ctx, c, tableSQL+"database = "+databaseSQL(n.database)+" AND name = "+literal(n.table))
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}
 	return &found[0], nil
+}
+
+// databaseSQL returns an expression for the name of a database, which is "" for that of the connection.
+func databaseSQL(database string) string {
+	if database == "" {
+		return "currentDatabase()"
+	}
+	return literal(database)
+}
+
+// describe reads the columns.
+func (t *table) describe(ctx context.Context, c *client) (err error) {
+	t.columns, err = query[columnInfo](ctx, c, "DESCRIBE TABLE "+t.name().SQL())
+	return err
 }
 
 func (t *table) name() name { return name{t.Database, t.Name} }

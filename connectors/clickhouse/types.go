@@ -1,18 +1,22 @@
 package clickhouse
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
+	"math/big"
 	"math/bits"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/google/uuid"
 
+	"github.com/millrace/millrace/connectors/internal/fit"
 	"github.com/millrace/millrace/connectors/internal/flat"
 	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/operators/columnar"
@@ -27,6 +31,9 @@ const (
 // maxFixedString is the server's limit on N in FixedString(N).
 const maxFixedString = 1<<24 - 1
 
+// maxDecimalDigits is the server's limit on P in Decimal(P, S).
+const maxDecimalDigits = 76
+
 // uuidText is the length of a UUID with hyphens.
 const uuidText = 36
 
@@ -34,6 +41,7 @@ var (
 	le = binary.LittleEndian
 
 	integerType = regexp.MustCompile(`^(U?)Int(8|16|32|64|128|256)$`)
+	plainNumber = regexp.MustCompile(`^(-?)(\d+)(?:\.(\d*?)0*)?$`)
 
 	// Date32 and DateTime64 hold the days [firstDay, endDay) in every version of the server.
 	firstDay = calendar.DayNumber(1900, 1, 1)
@@ -110,7 +118,7 @@ func argument(args []string, i, limit int) int {
 }
 
 func numberScalar(v *flat.Values, name string, args []string) scalar {
-	precision := argument(args, 0, 76)
+	precision := argument(args, 0, maxDecimalDigits)
 	scale := argument(args, 1, int(v.Type.Scale)+columnar.DecimalDigits)
 	integer := integerType.FindStringSubmatch(name)
 	switch {
@@ -256,6 +264,8 @@ func textScalar(v *flat.Values, name string, args []string) scalar {
 			return append(dst, v.Bytes(row)...), nil
 		}}
 	case v.Type.Kind != columnar.String:
+	case name == "Decimal" && argument(args, 0, maxDecimalDigits) > 0 && argument(args, 1, length) >= 0:
+		return decimalTextScalar(v, length, argument(args, 1, length))
 	case name == "UUID":
 		return scalar{zero: make([]byte, 16), put: func(dst []byte, row int) ([]byte, error) {
 			id, err := uuid.ParseBytes(v.Bytes(row))
@@ -270,6 +280,27 @@ func textScalar(v *flat.Values, name string, args []string) scalar {
 		return enumScalar(v, 2, args)
 	}
 	return scalar{}
+}
+
+// decimalTextScalar writes numbers such as -12.5, which can have more digits than a decimal of the pipeline.
+func decimalTextScalar(v *flat.Values, precision, scale int) scalar {
+	size := decimalBytes(precision)
+	var units big.Int
+	return scalar{zero: make([]byte, size), put: func(dst []byte, row int) ([]byte, error) {
+		parts := plainNumber.FindSubmatch(v.Bytes(row))
+		switch {
+		case parts == nil:
+			return dst, fmt.Errorf("%.40q is no number such as -12.5", v.Bytes(row))
+		case len(bytes.TrimLeft(parts[2], "0")) > precision-scale:
+			return dst, fmt.Errorf("%.80s is out of range", v.Bytes(row))
+		case len(parts[3]) > scale:
+			return dst, fmt.Errorf("%.80s would be rounded", v.Bytes(row))
+		}
+		units.SetString(string(slices.Concat(parts[1:]...))+strings.Repeat("0", scale-len(parts[3])), 10)
+		dst = fit.AppendSigned(dst, fit.TrimSigned(fit.TwosComplement(&units)), size)
+		slices.Reverse(dst[len(dst)-size:])
+		return dst, nil
+	}}
 }
 
 // enumScalar takes members such as 'red' = 1.

@@ -28,6 +28,10 @@ type draft struct {
 	table   *catalog.Table
 	begun   time.Time
 
+	// Of a copy:
+	clears  bool // the rows replace all that the table has
+	dropped droppedColumns
+
 	change     table.Change
 	partitions int // that have their files
 	complete   bool

@@ -1,7 +1,8 @@
 // Package iceberg implements the `iceberg` sink, which writes to an Apache Iceberg table through a REST catalog.
 //
 // A delivery is one snapshot. A stream is appended. A table is mirrored by rewriting the files that hold changed
-// keys, since not every engine reads delete files. The sink never alters a table, nor compacts appended files.
+// keys, since not every engine reads delete files. The sink compacts no appended files, and alters only the copies
+// of a source of many tables.
 package iceberg
 
 import (
@@ -15,7 +16,9 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/iceberg/internal/catalog"
 	"github.com/millrace/millrace/connectors/iceberg/internal/table"
+	"github.com/millrace/millrace/connectors/internal/copysink"
 	"github.com/millrace/millrace/connectors/internal/lake"
+	"github.com/millrace/millrace/connectors/internal/pertable"
 	"github.com/millrace/millrace/connectors/internal/s3conf"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -30,6 +33,9 @@ const (
 	changesMode = "changes"
 )
 
+// condition is that of the guarantee.
+const condition = "if the catalog commits atomically"
+
 // fromCatalog is the value of `credentials` for vended keys.
 const fromCatalog = "catalog"
 
@@ -40,9 +46,9 @@ var sinkSpec = &connectors.SinkSpec{
 	Name:    "iceberg",
 	Summary: "Appends a stream to an Apache Iceberg table, or mirrors a table in one, exactly once.",
 	Doc:     sinkDoc,
-	Fields: append([]spec.Field{
+	Fields: slices.Concat([]spec.Field{
 		catalog.Field,
-		{Name: "table", Type: spec.String, Required: true, Example: "web.clicks", Doc: "the namespace and the table, with dots between all levels"},
+		{Name: "table", Type: spec.String, Example: "web.clicks", Doc: "the namespace and the table, with dots between all levels"},
 		{Name: "create", Type: spec.Boolean, Default: "false", Doc: "creates the table and its namespace if they do not exist; a table is never altered"},
 		{Name: "location", Type: spec.String, Example: "s3://lake/web",
 			Doc: "where a new table gets its folder; by default the catalog chooses, or else the namespace's location applies"},
@@ -53,7 +59,7 @@ var sinkSpec = &connectors.SinkSpec{
 		{Name: "zone", Type: spec.Zone, Doc: "the time zone of timestamps in columns of dates, or of times without a zone; the pipeline's if omitted"},
 		lake.RollField("when the rows that wait are committed, as one snapshot"),
 		connectors.MaxBacklogField,
-	}, storeFields()...),
+	}, copysink.Fields(), storeFields()),
 	Tables:   true,
 	Fallback: true,
 	Example:  `minutes: {from: per_minute, iceberg: {catalog: "${CATALOG_URL:http://127.0.0.1:8181}", table: ads.minutes, create: true}}`,
@@ -87,37 +93,38 @@ type target struct {
 }
 
 func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
+	if o, err := pertable.Configure(in); err != nil {
+		return nil, err
+	} else if o != nil {
+		return planCopies(in.Config, o)
+	}
 	t, err := planTarget(in)
 	if err != nil {
 		return nil, err
 	}
-	roll := in.Config.Get("roll").Sub
-	outbox := &connectors.OutboxPlan{
-		MaxBytes: roll.Get("size").Int, Every: roll.Get("every").Duration, MaxBacklog: in.Config.Get(connectors.MaxBacklogField.Name).Int,
-		Atomic: true, Extendable: t.mode == mirrorMode, Layout: fmt.Sprint(t.mode, t.key), Verify: t.verify,
-		New: func(env connectors.Env) (connectors.OutboxSink, error) { return &sink{target: t, env: env}, nil },
-	}
+	outbox := planOutbox(in.Config)
+	outbox.Extendable = t.mode == mirrorMode
+	outbox.Layout = fmt.Sprint(t.mode, t.key)
+	outbox.Verify = t.verify
+	outbox.New = func(env connectors.Env) (connectors.OutboxSink, error) { return &sink{target: t, env: env}, nil }
 	if t.key != nil {
 		outbox.Keys = t.listKeys
 	}
-	p := &connectors.SinkPlan{Guarantee: connectors.ExactlyOnce, Condition: "if the catalog commits atomically", Target: t.name.String(), Outbox: outbox, Check: t.check}
+	p := &connectors.SinkPlan{Guarantee: connectors.ExactlyOnce, Condition: condition, Target: t.name.String(), Outbox: outbox, Check: t.check}
 	if t.mode == changesMode { // so that an edit of the mode writes the whole table
 		p.Target += " (changes)"
 	}
 	return p, nil
 }
 
+func planOutbox(cfg spec.Config) *connectors.OutboxPlan {
+	roll := cfg.Get("roll").Sub
+	return &connectors.OutboxPlan{MaxBytes: roll.Get("size").Int, Every: roll.Get("every").Duration, MaxBacklog: cfg.Get(connectors.MaxBacklogField.Name).Int, Atomic: true}
+}
+
 func planTarget(in connectors.SinkInput) (t *target, err error) {
 	cfg := in.Config
-	t = &target{create: cfg.Get("create").Bool, zone: cfg.Get("zone").Zone, vended: cfg.Get("credentials").Text == fromCatalog}
-	if t.catalog, err = catalog.Plan(cfg); err != nil {
-		return nil, err
-	}
-	location := cfg.Get("location")
-	if t.location = location.Text; t.location != "" && !validLocation.MatchString(t.location) {
-		return nil, spec.Errorf(location.Pos, "bad-value", "location %q: want s3://BUCKET/FOLDER, without quotes or spaces", location.Show())
-	}
-	if t.store, err = s3conf.PlanSink(cfg); err != nil {
+	if t, err = planAccess(cfg); err != nil {
 		return nil, err
 	}
 	name := cfg.Get("table")
@@ -130,6 +137,22 @@ func planTarget(in connectors.SinkInput) (t *target, err error) {
 		return nil, err
 	}
 	return t, t.planTable(cfg.Get("partition_by").Names)
+}
+
+// planAccess returns a target without its table.
+func planAccess(cfg spec.Config) (t *target, err error) {
+	t = &target{create: cfg.Get("create").Bool, zone: cfg.Get("zone").Zone, vended: cfg.Get("credentials").Text == fromCatalog}
+	if t.catalog, err = catalog.Plan(cfg); err != nil {
+		return nil, err
+	}
+	location := cfg.Get("location")
+	if t.location = location.Text; t.location != "" && !validLocation.MatchString(t.location) {
+		return nil, spec.Errorf(location.Pos, "bad-value", "location %q: want s3://BUCKET/FOLDER, without quotes or spaces", location.Show())
+	}
+	if t.store, err = s3conf.PlanSink(cfg); err != nil {
+		return nil, err
+	}
+	return t, nil
 }
 
 func (t *target) planRows(in connectors.SinkInput) (err error) {

@@ -26,6 +26,9 @@ func (d *draft) mirror(ctx context.Context) error {
 	d.change.Removed = nil
 	var old []table.DataFile
 	err := d.session.eachFile(ctx, d.table, func(f table.DataFile) { old = append(old, f) })
+	if d.clears {
+		d.change.Removed, old = old, nil
+	}
 	for from := d.from; from < d.delivery.To && err == nil; {
 		var changes *changeSet
 		if changes, err = d.collect(ctx, from); err == nil && len(changes.last) > 0 {
@@ -71,6 +74,10 @@ func (d *draft) apply(ctx context.Context, changes *changeSet, old []table.DataF
 	if err != nil {
 		return nil, err
 	}
+	dropped, err := d.readDropped(ctx, changes)
+	if err != nil {
+		return nil, err
+	}
 	d.change = table.Change{Added: added, Removed: append(d.change.Removed, removed...)}
 	for _, f := range superseded {
 		defer d.discard(f.Path())
@@ -83,7 +90,7 @@ func (d *draft) apply(ctx context.Context, changes *changeSet, old []table.DataF
 			}
 			d.env.Rewrote(f.Bytes())
 		}
-		return d.each(ctx, changes.from, changes.to, func(b *columnar.Batch, offset int64) error { return take(changes.latest(b, offset)) })
+		return d.each(ctx, changes.from, changes.to, func(b *columnar.Batch, offset int64) error { return take(dropped.fill(changes.latest(b, offset))) })
 	})
 }
 

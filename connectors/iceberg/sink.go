@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/iceberg/internal/catalog"
+	"github.com/millrace/millrace/connectors/iceberg/internal/table"
 	"github.com/millrace/millrace/internal/wait"
 )
 
@@ -145,7 +146,7 @@ func (s *sink) commit(ctx context.Context, d connectors.Delivery, loaded *catalo
 	next := position{To: d.To, Pipeline: s.env.Pipeline, Delivery: d.ID(), Snapshot: snapshot.ID, Sequence: snapshot.Sequence,
 		Schema: loaded.SchemaID, Rejected: len(draft.rejected), Columns: s.columnsHash(), Fields: draft.binding.ids}
 	draft.commits++
-	now, err := s.session.AddSnapshot(ctx, loaded, snapshot, property, next.String())
+	now, err := s.session.Update(ctx, loaded, catalog.Update{Snapshot: snapshot, Branch: table.Main, Property: property, Value: next.String()})
 	if !errors.As(err, new(*catalog.Refusal)) {
 		return now, err
 	}

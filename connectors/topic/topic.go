@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/spec"
@@ -150,6 +151,9 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 }
 
 func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
+	if in.Schema == dbcopy.Schema {
+		return planCopies(in)
+	}
 	f, fault := lookup(in.Format, in.Config)
 	if fault != nil {
 		return nil, fault

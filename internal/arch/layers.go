@@ -100,6 +100,7 @@ var Layers = []Placement{
 	{"connectors/iceberg/internal/table", 57},
 	{"connectors/internal/copysource", 57},
 	{"connectors/internal/lake", 57},
+	{"connectors/internal/pertable", 57},
 	{"connectors/internal/sqlsink", 57},
 	{"internal/binlog", 57},
 	{"internal/mysqlconn", 56},
@@ -254,7 +255,7 @@ var Importers = map[string][]string{
 		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/onengine/launch", "internal/onengine/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
 		"engine/internal/deadletter", "engine/internal/errorreplay", "internal/outputs",
-		"engine/internal/overview", "engine/internal/statuslog", "engine/internal/commit", "engine/internal/lockstep", "internal/logrange",
+		"engine/internal/overview", "engine/internal/statuslog", "engine/internal/commit", "engine/internal/lockstep", "internal/logrange", "internal/sinktest",
 	},
 	module + "/internal/vfs/vfstest": {"operators/operatortest"},
 }

@@ -18,16 +18,24 @@ type object = map[string]any
 
 // request has the members of all requests.
 type request struct {
-	Namespace    []string
-	Name         string
-	Schema       json.RawMessage
-	Spec         json.RawMessage `json:"partition-spec"`
-	Properties   map[string]string
-	Requirements []requirement
-	Updates      []update
+	Namespace           []string
+	Name                string
+	Schema              json.RawMessage
+	Spec                json.RawMessage `json:"partition-spec"`
+	Properties          map[string]string
+	Requirements        []requirement
+	Updates             []update
+	Source, Destination identifier
 
 	namespace, table string // of the path, with dots
 }
+
+type identifier struct {
+	Namespace []string
+	Name      string
+}
+
+func (id identifier) String() string { return strings.Join(id.Namespace, ".") + "." + id.Name }
 
 type requirement struct {
 	Type, UUID, Ref string
@@ -43,6 +51,8 @@ type update struct {
 	Ref
 	Updates     map[string]string
 	SnapshotIDs []int64 `json:"snapshot-ids"`
+	Schema      json.RawMessage
+	SchemaID    int `json:"schema-id"`
 }
 
 // Refuse answers with an error of the protocol.
@@ -54,11 +64,14 @@ func Refuse(w http.ResponseWriter, status int, message string) {
 func (s *Server) routeCatalog(mux *http.ServeMux) {
 	const tables = " /v1/main/namespaces/{namespace}/tables"
 	for pattern, handle := range map[string]func(request) (status int, answer object){
-		"GET /v1/config":             func(request) (int, object) { return http.StatusOK, object{"overrides": object{"prefix": "main"}} },
-		"POST /v1/main/namespaces":   s.createNamespace,
-		"POST" + tables:              s.createTable,
-		"GET" + tables + "/{table}":  s.load,
-		"POST" + tables + "/{table}": s.commit,
+		"GET /v1/config":               func(request) (int, object) { return http.StatusOK, object{"overrides": object{"prefix": "main"}} },
+		"POST /v1/main/namespaces":     s.createNamespace,
+		"POST" + tables:                s.createTable,
+		"GET" + tables + "/{table}":    s.load,
+		"POST" + tables + "/{table}":   s.commit,
+		"GET" + tables:                 s.list,
+		"DELETE" + tables + "/{table}": s.drop,
+		"POST /v1/main/tables/rename":  s.rename,
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			in := request{namespace: strings.ReplaceAll(r.PathValue("namespace"), "\x1f", ".")}
@@ -109,6 +122,45 @@ func (s *Server) load(r request) (int, object) {
 	return http.StatusOK, object{"metadata": json.RawMessage(s.tables[r.table])}
 }
 
+func (s *Server) list(r request) (int, object) {
+	if !s.namespaces[r.namespace] {
+		return http.StatusNotFound, nil
+	}
+	var found []object
+	for _, name := range s.namesIn(r.namespace) {
+		found = append(found, object{"namespace": strings.Split(r.namespace, "."), "name": name})
+	}
+	return http.StatusOK, object{"identifiers": found}
+}
+
+func (s *Server) namesIn(namespace string) (names []string) {
+	for full := range s.tables {
+		if name, ok := strings.CutPrefix(full, namespace+"."); ok {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func (s *Server) drop(r request) (int, object) {
+	status, _ := s.load(r)
+	delete(s.tables, r.table)
+	return status, nil
+}
+
+func (s *Server) rename(r request) (int, object) {
+	from, to := r.Source.String(), r.Destination.String()
+	switch {
+	case s.tables[from] == nil, !s.namespaces[strings.Join(r.Destination.Namespace, ".")]:
+		return http.StatusNotFound, nil
+	case s.tables[to] != nil:
+		return http.StatusConflict, nil
+	}
+	s.tables[to] = s.tables[from]
+	delete(s.tables, from)
+	return http.StatusOK, nil
+}
+
 func (s *Server) commit(r request) (int, object) {
 	t := decodeTable(s.tables[r.table])
 	if t == nil {
@@ -154,6 +206,15 @@ func (t *Table) apply(u update) bool {
 		t.Snapshots, t.LastSequence = append(t.Snapshots, u.Snapshot), u.Snapshot.Sequence
 	case "set-snapshot-ref":
 		t.Refs[u.RefName] = u.Ref
+	case "remove-snapshot-ref":
+		delete(t.Refs, u.RefName)
+	case "add-schema":
+		t.Schemas = append(t.Schemas, u.Schema)
+	case "set-current-schema":
+		t.SchemaID = u.SchemaID
+		if u.SchemaID < 0 {
+			t.SchemaID = len(t.Schemas) - 1
+		}
 	case "set-properties":
 		maps.Copy(t.Properties, u.Updates)
 	case "remove-snapshots":

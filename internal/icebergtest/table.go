@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/avro"
@@ -35,6 +37,7 @@ type Snapshot struct {
 	TimestampMs  int64             `json:"timestamp-ms"`
 	ManifestList string            `json:"manifest-list"`
 	Summary      map[string]string `json:"summary"`
+	SchemaID     int               `json:"schema-id"`
 }
 
 // Ref is a branch or a tag.
@@ -76,6 +79,8 @@ type DataFile struct {
 	codec.File
 	URL  string
 	Rows int64
+
+	addedBy any // the ID of a snapshot
 }
 
 // Files returns the data files of a snapshot. Like Rows, it panics if the table is damaged.
@@ -84,12 +89,13 @@ func (s *Server) Files(of Snapshot) (files []DataFile) {
 		return nil
 	}
 	const manifestPath, status, deleted, dataFile, filePath, recordCount = 500, 0, int64(2), 2, 100, 103
+	const snapshotID = 1
 	check(avro.ReadRecords(s.existing(of.ManifestList), func(manifest avro.Record) error {
 		return avro.ReadRecords(s.existing(manifest[manifestPath].(string)), func(entry avro.Record) error {
 			f := entry[dataFile].(avro.Record)
 			if entry[status] != deleted {
 				content := bytes.NewReader(s.existing(f[filePath].(string)))
-				files = append(files, DataFile{codec.File{ReaderAt: content, Size: content.Size()}, f[filePath].(string), f[recordCount].(int64)})
+				files = append(files, DataFile{codec.File{ReaderAt: content, Size: content.Size()}, f[filePath].(string), f[recordCount].(int64), entry[snapshotID]})
 			}
 			return nil
 		})
@@ -100,13 +106,76 @@ func (s *Server) Files(of Snapshot) (files []DataFile) {
 // Rows returns a table's rows in JSON, with the columns that their files have.
 func (s *Server) Rows(name string) (rows []string) {
 	for _, f := range s.Files(s.Table(name).Current()) {
-		printRow, err := parquet.Format.PrintFile(f.File)
-		check(err)
-		for row := range f.Rows {
-			text, err := printRow(nil, row)
-			check(err)
-			rows = append(rows, string(text))
+		rows = append(rows, f.rows()...)
+	}
+	return rows
+}
+
+// Tables returns the rows of a namespace's tables in JSON, with the columns of their current schemas. No snapshot may
+// have expired, and files must have all columns of their schemas, in order.
+func (s *Server) Tables(namespace string) map[string][]string {
+	s.mu.Lock()
+	tables := map[string]*Table{}
+	for _, name := range s.namesIn(namespace) {
+		tables[name] = decodeTable(s.tables[namespace+"."+name])
+	}
+	s.mu.Unlock()
+	all := map[string][]string{}
+	for name, t := range tables {
+		all[name] = nil
+		for _, f := range s.Files(t.Current()) {
+			all[name] = append(all[name], t.currentRows(f)...)
 		}
+	}
+	return all
+}
+
+func (t *Table) currentRows(f DataFile) (rows []string) {
+	added := t.Snapshots[slices.IndexFunc(t.Snapshots, func(s Snapshot) bool { return s.ID == f.addedBy })]
+	then, now := t.fields(added.SchemaID), t.fields(t.SchemaID)
+	for _, text := range f.rows() {
+		stored, row := valuesByID(text, then), map[string]json.RawMessage{}
+		for _, f := range now {
+			row[f.Name] = stored[f.ID]
+		}
+		current, err := json.Marshal(row)
+		check(err)
+		rows = append(rows, string(current))
+	}
+	return rows
+}
+
+type field struct {
+	ID   int
+	Name string
+}
+
+func (t *Table) fields(schemaID int) []field {
+	var schema struct{ Fields []field }
+	check(json.Unmarshal(t.Schemas[schemaID], &schema))
+	return schema.Fields
+}
+
+// valuesByID goes by the order of an object's members, since a file spells unusual names differently.
+func valuesByID(object string, fields []field) map[int]json.RawMessage {
+	values, d := map[int]json.RawMessage{}, json.NewDecoder(strings.NewReader(object))
+	_, _ = d.Token() // the brace
+	for _, f := range fields {
+		var value json.RawMessage
+		_, _ = d.Token() // the name
+		check(d.Decode(&value))
+		values[f.ID] = value
+	}
+	return values
+}
+
+func (f DataFile) rows() (rows []string) {
+	printRow, err := parquet.Format.PrintFile(f.File)
+	check(err)
+	for row := range f.Rows {
+		text, err := printRow(nil, row)
+		check(err)
+		rows = append(rows, string(text))
 	}
 	return rows
 }

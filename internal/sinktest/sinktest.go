@@ -10,10 +10,17 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/dbcopy"
 	_ "github.com/millrace/millrace/operators/builtin" // a table source needs the verb table
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
+
+// ManyTables stands for the keys of a source with `tables`.
+const ManyTables = " "
+
+// manyTables is the origin of that source.
+type manyTables struct{ dbcopy.Origin }
 
 // Plan plans a sink from its keys in YAML, for rows that a source with the given keys reads.
 func Plan(s *connectors.SinkSpec, source, sink string) (*connectors.SinkPlan, error) {
@@ -23,8 +30,11 @@ func Plan(s *connectors.SinkSpec, source, sink string) (*connectors.SinkPlan, er
 	}
 	if err := verbs.AddSource(&connectors.SourceSpec{Name: "given", Formats: []string{"json"}, Default: "json",
 		Plan: func(in connectors.SourceInput) (*connectors.SourcePlan, error) {
-			return &connectors.SourcePlan{Schema: in.Schema, Changes: true,
-				New: func(connectors.Env, []string) (connectors.Source, error) { return nil, nil }}, nil
+			open := func(connectors.Env, []string) (connectors.Source, error) { return nil, nil }
+			if source == ManyTables {
+				return &connectors.SourcePlan{Schema: dbcopy.Schema, Origin: manyTables{}, New: open}, nil
+			}
+			return &connectors.SourcePlan{Schema: in.Schema, Changes: true, New: open}, nil
 		}}); err != nil {
 		return nil, err
 	}

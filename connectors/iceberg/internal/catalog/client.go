@@ -49,6 +49,7 @@ type Client struct {
 
 	defaults, overrides Settings // the catalog's
 	namespaces, tables  string   // the URLs of those collections
+	separator           string   // between the levels of a namespace in a URL
 }
 
 // Connect reads the catalog's configuration. dir is the base of relative paths, and store has the keys for sigv4. With
@@ -73,12 +74,8 @@ func (c Config) Connect(ctx context.Context, name Name, dir string, store object
 	client.defaults, client.overrides = config.Defaults, config.Overrides
 	all := merged(config.Defaults, config.Overrides) // its prefix and separator are escaped already
 	client.namespaces = strings.TrimRight(c.url+"/"+strings.Trim(cmp.Or(config.Overrides.text("prefix"), c.prefix, all.text("prefix")), "/"), "/") + "/namespaces"
-	var levels []string
-	for _, level := range name.Namespace {
-		levels = append(levels, escape(level))
-	}
-	client.tables = client.namespaces + "/" + strings.Join(levels, cmp.Or(all.text("namespace-separator"), "%1F")) + "/tables"
-	return client, nil
+	client.separator = cmp.Or(all.text("namespace-separator"), "%1F")
+	return client.For(name), nil
 }
 
 // Close closes the idle connections.
@@ -139,7 +136,9 @@ func (c *Client) send(ctx context.Context, address string, request, answer any) 
 
 func (c *Client) newRequest(ctx context.Context, address string, request any) (_ *http.Request, err error) {
 	method, body := http.MethodGet, []byte(nil)
-	if request != nil {
+	if _, deletes := request.(deletion); deletes {
+		method = http.MethodDelete
+	} else if request != nil {
 		method = http.MethodPost
 		if body, err = json.Marshal(request); err != nil {
 			return nil, err

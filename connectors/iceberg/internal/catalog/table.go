@@ -44,36 +44,45 @@ func (c *Client) Load(ctx context.Context) (*Table, error) {
 // Create creates the table and its namespace, unless they exist. The catalog assigns field IDs of its own.
 // The table gets a folder in location, or without one where the catalog chooses.
 func (c *Client) Create(ctx context.Context, schema table.Schema, spec table.Spec, properties map[string]string, location string) error {
-	create := func(what, address string, request object) error {
-		if err := c.call(ctx, "create "+what, address, request, nil); statusOf(err) != http.StatusConflict {
-			return err
-		}
-		return nil
-	}
-	// The namespace comes first, since SeaweedFS answers 500 without it. It may exist although we may not create it.
-	var refused error
-	for i := range c.name.Namespace {
-		levels := c.name.Namespace[:i+1]
-		refused = create("the namespace "+strings.Join(levels, "."), c.namespaces, object{"namespace": levels, "properties": object{}})
-		if refused != nil && statusOf(refused) == 0 {
-			return refused
-		}
+	// The namespace comes first, since SeaweedFS answers 500 without it.
+	refused := c.createNamespace(ctx)
+	if refused != nil && statusOf(refused) == 0 {
+		return refused
 	}
 	request := object{"name": c.name.Table, "schema": schema, "partition-spec": spec, "properties": properties, "stage-create": false}
 	if location != "" {
 		request["location"] = c.name.NewFolder(location)
 	}
-	err := create(c.name.String(), c.tables, request)
+	err := c.create(ctx, c.name.String(), c.tables, request)
 	if location == "" && statusOf(err) == http.StatusBadRequest && strings.Contains(strings.ToLower(errors.Unwrap(err).Error()), "location") { // as AWS Glue answers
 		if location, err = c.namespaceLocation(ctx); err == nil {
 			request["location"] = c.name.NewFolder(location)
-			err = create(c.name.String(), c.tables, request)
+			err = c.create(ctx, c.name.String(), c.tables, request)
 		}
 	}
 	if refused != nil && statusOf(err) == http.StatusNotFound {
 		return refused
 	}
 	return err
+}
+
+// createNamespace can return a Refusal although the namespace exists, if we may not create it.
+func (c *Client) createNamespace(ctx context.Context) (err error) {
+	for i := range c.name.Namespace {
+		levels := c.name.Namespace[:i+1]
+		err = c.create(ctx, "the namespace "+strings.Join(levels, "."), c.namespaces, object{"namespace": levels, "properties": object{}})
+		if err != nil && statusOf(err) == 0 {
+			break
+		}
+	}
+	return err
+}
+
+func (c *Client) create(ctx context.Context, what, address string, request object) error {
+	if err := c.call(ctx, "create "+what, address, request, nil); statusOf(err) != http.StatusConflict {
+		return err
+	}
+	return nil
 }
 
 func (c *Client) namespaceLocation(ctx context.Context) (string, error) {
@@ -88,15 +97,38 @@ func (c *Client) namespaceLocation(ctx context.Context) (string, error) {
 		Fix: "set the sink's option location, as in location: s3://BUCKET/FOLDER"}
 }
 
-// AddSnapshot makes a snapshot the current one and sets a property, unless the table has changed since base.
-func (c *Client) AddSnapshot(ctx context.Context, base *Table, s *table.Snapshot, property, value string) (*Table, error) {
+// Update adds a snapshot to a branch, and sets a property.
+type Update struct {
+	Snapshot        *table.Snapshot
+	Branch          string
+	Property, Value string
+
+	Schema    *table.Schema // if set, it becomes the current one
+	EndBranch string        // is removed, if the table has it
+}
+
+// Update commits u, unless the table has changed since base.
+func (c *Client) Update(ctx context.Context, base *Table, u Update) (*Table, error) {
+	var updates []any
+	if s := u.Schema; s != nil && s.ID != base.SchemaID {
+		id := s.ID
+		if base.Schema(id) == nil {
+			updates = append(updates, object{"action": "add-schema", "schema": s, "last-column-id": max(base.LastFieldID(), s.Fields.LastID())})
+			id = -1 // the one that was just added
+		}
+		updates = append(updates, object{"action": "set-current-schema", "schema-id": id})
+	}
 	move := struct {
 		Action string `json:"action"`
 		Name   string `json:"ref-name"`
 		table.Ref
-	}{"set-snapshot-ref", table.Main, base.Refs[table.Main]}
-	move.Type, move.SnapshotID = "branch", s.ID
-	return c.commit(ctx, base, object{"action": "add-snapshot", "snapshot": s}, move, object{"action": "set-properties", "updates": object{property: value}})
+	}{"set-snapshot-ref", u.Branch, base.Refs[u.Branch]}
+	move.Type, move.SnapshotID = "branch", u.Snapshot.ID
+	updates = append(updates, object{"action": "add-snapshot", "snapshot": u.Snapshot}, move, object{"action": "set-properties", "updates": object{u.Property: u.Value}})
+	if _, has := base.Refs[u.EndBranch]; has {
+		updates = append(updates, object{"action": "remove-snapshot-ref", "ref-name": u.EndBranch})
+	}
+	return c.commit(ctx, base, updates...)
 }
 
 // RemoveSnapshots removes snapshots, unless the table has changed since base.

@@ -33,6 +33,7 @@ type Metadata struct {
 	Location      string            `json:"location"`
 	LastSequence  int64             `json:"last-sequence-number"`
 	UpdatedMs     int64             `json:"last-updated-ms"`
+	LastColumnID  int               `json:"last-column-id"`
 	SchemaID      int               `json:"current-schema-id"`
 	Schemas       []Schema          `json:"schemas"`
 	SpecID        int               `json:"default-spec-id"`
@@ -66,6 +67,15 @@ type Ref struct {
 // Schema returns the schema with an ID, or nil.
 func (m *Metadata) Schema(id int) *Schema {
 	return find(m.Schemas, func(s Schema) bool { return s.ID == id })
+}
+
+// LastFieldID returns the highest ID that a field has ever had.
+func (m *Metadata) LastFieldID() int {
+	id := m.LastColumnID
+	for _, s := range m.Schemas {
+		id = max(id, s.Fields.LastID())
+	}
+	return id
 }
 
 // Spec returns the partition spec with an ID, or nil.

@@ -30,7 +30,8 @@ const (
 	Map         Kind = "map"
 )
 
-const maxDigits = 38
+// MaxDigits is the limit of a Decimal.
+const MaxDigits = 38
 
 // Schema is one version of a table's columns.
 type Schema struct {
@@ -61,6 +62,14 @@ func (fs Fields) Find(id int) *Field {
 		}
 	}
 	return nil
+}
+
+// LastID returns the highest ID, at any depth.
+func (fs Fields) LastID() (id int) {
+	for _, f := range fs {
+		id = max(id, f.ID, f.Type.Fields.LastID())
+	}
+	return id
 }
 
 // Type is the type of a Field.
@@ -135,7 +144,7 @@ func (t *Type) UnmarshalJSON(text []byte) error {
 // parsePrimitive returns a type with invalid parameters as an unknown kind.
 func parsePrimitive(name string) Type {
 	var a, b int
-	if _, err := fmt.Sscanf(name, "decimal(%d,%d)", &a, &b); err == nil && 0 < a && a <= maxDigits && 0 <= b && b <= a {
+	if _, err := fmt.Sscanf(name, "decimal(%d,%d)", &a, &b); err == nil && 0 < a && a <= MaxDigits && 0 <= b && b <= a {
 		return Type{Kind: Decimal, Digits: a, Scale: b}
 	}
 	if _, err := fmt.Sscanf(name, "fixed[%d]", &a); err == nil && a > 0 {

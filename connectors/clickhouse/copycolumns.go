@@ -1,0 +1,108 @@
+package clickhouse
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connectors/internal/flat"
+	"github.com/millrace/millrace/connectors/internal/pertable"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// columnMark and its ID are the comment of a copy's column. So a migration that was interrupted can be continued.
+const columnMark = "millrace column "
+
+func markOf(c pertable.Column) string { return fmt.Sprint(columnMark, c.ID) }
+
+func columnSQL(c pertable.Column) string {
+	return ident(c.Def.Name) + " " + copyType(c) + " COMMENT " + literal(markOf(c))
+}
+
+// copyType makes a list JSON, since an array cannot be null.
+func copyType(c pertable.Column) string {
+	var typ string
+	switch {
+	case c.IsDecimal(maxDecimalDigits):
+		typ = fmt.Sprintf("Decimal(%d, %d)", c.Def.Digits, c.Def.Scale)
+	case c.Def.Type.Kind == columnar.List:
+		typ = "String"
+	default:
+		return typeName(c.Def.Type)
+	}
+	if c.Def.Type.Nullable {
+		return "Nullable(" + typ + ")"
+	}
+	return typ
+}
+
+func flatRows(shape pertable.Shape) *flat.Table {
+	rows := &flat.Table{Key: shape.KeyNames(), Changes: true}
+	for i, c := range shape.Columns {
+		rows.Columns = append(rows.Columns, flat.Column{Name: c.Def.Name, Type: c.Def.Type, Key: slices.Contains(shape.Key, i)})
+	}
+	return rows
+}
+
+func checkNames(shape pertable.Shape) error {
+	for _, c := range shape.Columns {
+		if c.Def.Name == versionColumn || c.Def.Name == deletedColumn {
+			return fault("rename it, or add it to exclude_columns", "the sink needs the name of the column %s for its own", c.Def.Name)
+		}
+	}
+	return nil
+}
+
+// column returns the one with a column's mark, or else an unmarked one with its name, or nil.
+func (t *table) column(c pertable.Column) *columnInfo {
+	i := slices.IndexFunc(t.columns, func(has columnInfo) bool { return has.Comment == markOf(c) })
+	if i < 0 {
+		i = slices.IndexFunc(t.columns, func(has columnInfo) bool {
+			return has.Name == c.Def.Name && !strings.HasPrefix(has.Comment, columnMark)
+		})
+	}
+	if i < 0 {
+		return nil
+	}
+	return &t.columns[i]
+}
+
+// canBecome reports whether a table needs no other engine, key or type.
+func (t *table) canBecome(shape pertable.Shape) bool {
+	for i, c := range shape.Columns {
+		has := t.column(c)
+		if has != nil && has.Type != copyType(c) || slices.Contains(shape.Key, i) && (has == nil || has.Name != c.Def.Name) {
+			return false
+		}
+	}
+	return t.replacesByVersion() && flatRows(shape).IsKey(t.orderedBy())
+}
+
+// alterations returns the statements that give a table a shape. Columns without a mark are the user's, and stay.
+func (t *table) alterations(shape pertable.Shape) []string {
+	var drops, asides, renames, rest []string
+	add := func(to *[]string, format string, args ...any) {
+		*to = append(*to, "ALTER TABLE "+t.name().SQL()+" "+fmt.Sprintf(format, args...))
+	}
+	for _, has := range t.columns {
+		if strings.HasPrefix(has.Comment, columnMark) && !slices.ContainsFunc(shape.Columns, func(c pertable.Column) bool { return markOf(c) == has.Comment }) {
+			add(&drops, "DROP COLUMN %s", ident(has.Name))
+		}
+	}
+	for _, c := range shape.Columns {
+		switch has := t.column(c); {
+		case has == nil:
+			add(&rest, "ADD COLUMN %s", columnSQL(c))
+		case has.Comment != markOf(c):
+			add(&rest, "COMMENT COLUMN %s %s", ident(has.Name), literal(markOf(c)))
+		case has.Name == c.Def.Name:
+		case flatRows(shape).Index(has.Name) >= 0: // another column needs its name
+			aside := fmt.Sprint("millrace_renaming_", c.ID)
+			add(&asides, "RENAME COLUMN %s TO %s", ident(has.Name), aside)
+			add(&renames, "RENAME COLUMN %s TO %s", aside, ident(c.Def.Name))
+		default:
+			add(&renames, "RENAME COLUMN %s TO %s", ident(has.Name), ident(c.Def.Name))
+		}
+	}
+	return slices.Concat(drops, asides, renames, rest)
+}
