@@ -162,7 +162,7 @@ func TestCascadesBeforeMySQL9(t *testing.T) {
 
 func followsOrRefusesCascades(db *database) {
 	db.must(createPlain, "CREATE TABLE parent (id int PRIMARY KEY); INSERT parent VALUES (1), (2); INSERT t VALUES (1, 1), (2, 2)")
-	p := db.feed().add("", plainTable)
+	p := db.feed().add("cascades: refuse", plainTable)
 	p.CatchUp()
 	db.must("ALTER TABLE t ADD CONSTRAINT owner FOREIGN KEY (n) REFERENCES parent (id) ON DELETE CASCADE ON UPDATE CASCADE",
 		"DELETE FROM parent WHERE id = 1; UPDATE parent SET id = 3")

@@ -1,20 +1,28 @@
 package mysql
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"slices"
 
 	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/internal/binlog"
+	"github.com/millrace/millrace/internal/mysqlconn"
 )
+
+// logged is how the stream has a table at present. In a copy, it can be behind a statement that renames.
+type logged struct {
+	loggedTable   mysqlconn.Name
+	loggedColumns []mysqlconn.Column
+	described     *binlog.Table
+	layout        *binlog.Layout // of described
+}
 
 // changes is what a member knows of its table's events in the stream.
 type changes struct {
-	described *binlog.Table
-	layout    *binlog.Layout // of described
-	warned    string         // the last loss that it has reported
+	logged
+	fills  [][]byte // in a copy, the values of layout.Missing
+	warned string   // the last loss that it has reported
 
 	// The last sections in which it had a change, and one that has been sent; see savepoints.
 	changedIn, sentIn uint64
@@ -48,6 +56,9 @@ func (s *stream) takeRows(ctx context.Context, m *member, rows binlog.Rows) erro
 	if m.skips {
 		return nil
 	}
+	if err := s.precedeCascades(ctx, m, &rows); err != nil {
+		return err
+	}
 	wanted := m.Mode != capture.InsertsOnly || rows.Op == binlog.Insert
 	m.changedIn = s.savepoints.section
 	if m.counted < m.known {
@@ -79,9 +90,13 @@ func (s *stream) describe(ctx context.Context, m *member, table *binlog.Table) e
 	if table == m.described {
 		return nil
 	}
-	layout, err := table.Layout(m.columns)
+	layout, err := table.Layout(m.loggedColumns)
 	if err != nil {
 		return err
+	}
+	if m.copied != nil {
+		m.described, m.layout = table, layout
+		return m.fitCopy(layout)
 	}
 	if len(layout.Missing)+len(layout.Retyped) > 0 || layout.Widened { // a missing column that exists was added after these changes
 		if err := s.aside(ctx, s.verify); err != nil {
@@ -101,7 +116,7 @@ func (m *member) addChange(t *transaction, before, after [][]byte) {
 		m.addImage(t, capture.Insert, after)
 	case after == nil:
 		m.addImage(t, capture.Delete, before)
-	case slices.ContainsFunc(m.key, func(i int) bool { return !bytes.Equal(before[i], after[i]) || (before[i] == nil) != (after[i] == nil) }):
+	case m.key == nil && m.isTable(), slices.ContainsFunc(m.key, func(i int) bool { return !sameText(before[i], after[i]) }):
 		m.addImage(t, capture.Delete, before)
 		m.addImage(t, capture.Insert, after)
 	default:
@@ -113,8 +128,11 @@ func (m *member) addImage(t *transaction, op capture.Op, texts [][]byte) {
 	if m.lastKey != nil {
 		m.unsure = append(m.unsure, unsureRow{len(m.chunk().Rows), m.lastKey})
 	}
+	for i, fill := range m.fills {
+		texts[m.layout.Missing[i]] = fill
+	}
 	m.addRow(op, t.time, texts, t.name)
-	for _, i := range m.layout.Missing {
+	for _, i := range m.layout.Missing[len(m.fills):] {
 		m.chunk().Lack(i, capture.TooNew)
 		m.lacking = m.Replayable()
 	}

@@ -16,23 +16,35 @@ import (
 type facts struct {
 	server  *binlog.Server
 	table   *mysqlconn.Table // nil if there is none
+	catalog *catalog         // has the tables whose changes can cascade to it
 	account string
 }
 
-// check implements connectors.SourcePlan.Check. Rights can come through roles and patterns, so only attempts tell.
+func (c *catalog) facts(server *binlog.Server, account string, table mysqlconn.Name) facts {
+	return facts{server, c.get(table).table, c, account}
+}
+
+// check implements connectors.SourcePlan.Check.
 func (c *config) check(ctx context.Context, env connectors.Env) error {
 	return c.visit(ctx, env, nil, func(m *member) error {
-		conn, server := m.session.catalog, m.facts.server
-		found := capture.Faults{c.faults(m.facts)}
-		logRetention(ctx, env, conn, server)
+		var snapshots []mysqlconn.Name
 		if c.Snapshot {
-			found = append(found, binlog.CheckSnapshot(ctx, conn, c.Table))
+			snapshots = append(snapshots, c.Table)
 		}
-		if _, err := binlog.Dump(ctx, conn, server.Executed); len(server.Faults) == 0 || slices.Contains(deniedCodes, mysqlconn.Code(err)) {
-			found = append(found, err)
-		}
-		return errors.Join(found...)
+		return errors.Join(append([]error{c.faults(m.facts)}, checkRights(ctx, env, m.session.conn, m.facts.server, snapshots)...)...)
 	})
+}
+
+// checkRights uses up a connection. Rights can come through roles and patterns, so only attempts tell.
+func checkRights(ctx context.Context, env connectors.Env, conn *mysqlconn.Conn, server *binlog.Server, snapshots []mysqlconn.Name) (found []error) {
+	logRetention(ctx, env, conn, server)
+	for _, table := range snapshots {
+		found = append(found, binlog.CheckSnapshot(ctx, conn, table))
+	}
+	if _, err := binlog.Dump(ctx, conn, server.Executed); len(server.Faults) == 0 || slices.Contains(deniedCodes, mysqlconn.Code(err)) {
+		found = append(found, err)
+	}
+	return found
 }
 
 // deniedCodes are the server's errors for a missing global right.
@@ -49,6 +61,7 @@ type checker struct {
 func (c *config) faults(f facts) error {
 	k := &checker{c, f, slices.Clone(f.server.Faults)}
 	switch {
+	case c.leads():
 	case f.table == nil:
 		k.Add("correct the option table, or run: GRANT SELECT ON "+c.Table.SQL()+" TO "+f.account+";", "the server has no table %v that the user may read", c.Table)
 	case f.table.View:
@@ -76,15 +89,33 @@ func (k *checker) checkTable() {
 	if k.table.Versioned {
 		k.Add("read a copy that has no SYSTEM VERSIONING", "%v is system-versioned, so the binlog mixes its rows with their history", k.Table)
 	}
-	if k.missesCascades(k.facts) {
+	for _, r := range k.references(k.facts) {
+		if k.catalog.get(r.Parent).hidden {
+			k.Add("GRANT SELECT ON "+r.Parent.SQL()+" TO "+k.account+";", "the user may not read %v, whose changes cascade to %v", r.Parent, k.Table)
+		}
+		if !k.server.Logs(r.Parent.Database) {
+			k.Add(filterFix, "the binlog omits the database of %v, whose changes cascade to %v", r.Parent, k.Table)
+		}
+	}
+	if k.refusesCascades(k.facts) {
 		k.Add(cascadesFix, "the foreign key %s can change rows of %v, which this server does not log", k.table.Cascades[0], k.Table)
 	}
 }
 
-func (c *config) needsCascades() bool { return c.Mode != capture.InsertsOnly && !c.ignoreCascades }
+func (c *config) needsCascades() bool { return c.Mode != capture.InsertsOnly && c.cascades != "ignore" }
 
-func (c *config) missesCascades(f facts) bool {
-	return c.needsCascades() && len(f.table.Cascades) > 0 && !f.server.LogsCascades
+func (c *config) missesCascades(s *binlog.Server) bool { return c.needsCascades() && !s.LogsCascades }
+
+func (c *config) refusesCascades(f facts) bool {
+	return c.cascades == "refuse" && c.references(f) != nil
+}
+
+// references returns the foreign keys that can change the table, unseen by the source.
+func (c *config) references(f facts) []reference {
+	if !c.missesCascades(f.server) {
+		return nil
+	}
+	return f.catalog.references(c.Table)
 }
 
 func (k *checker) checkColumns() {

@@ -88,7 +88,7 @@ func declare(d *connectors.Description, t *mysqlconn.Table) (err error) {
 	if d.Key == nil {
 		note("The table has no primary key, so the source reads its rows and then the new ones, but no updates or deletes.")
 	} else if len(t.Cascades) > 0 {
-		note("The foreign key %s cascades. Only MySQL 9.6 and later log what that changes; on other servers, %s.", t.Cascades[0], cascadesFix)
+		note("The foreign key %s cascades. Only MySQL 9.6 and later log what that changes; on other servers, the source becomes doubtful when it acts.", t.Cascades[0])
 	}
 	d.Schema, err = columnar.NewSchema(columns...)
 	return err

@@ -13,6 +13,8 @@ type member struct {
 	*source
 	session *session
 	index   int
+	leader  *member   // of a table of a copy
+	tables  []*member // of a leader
 
 	// These do not change once the watcher runs.
 	facts     facts
@@ -21,7 +23,8 @@ type member struct {
 	key       []int              // the indexes of the columns that identify a row, in their index's order
 	wantsGTID bool
 
-	pos position
+	pos   position
+	stale bool // for the next capture.Notes
 	changes
 }
 
@@ -36,7 +39,11 @@ func (m *member) selectColumns() (parsers []capture.Column) {
 	add := func(name string) {
 		column := *m.facts.table.Column(name)
 		m.columns = append(m.columns, column)
-		parsers = append(parsers, &columnParser{column: column, key: slices.Contains(m.Key, name), nullZeroDates: m.nullZeroDates})
+		parser := &columnParser{column: column, key: slices.Contains(m.Key, name), nullZeroDates: m.nullZeroDates}
+		if m.copied != nil {
+			parser.onZeroDate = func() { m.database.countZeroDate(m.Table, name) }
+		}
+		parsers = append(parsers, parser)
 	}
 	for _, name := range m.ColumnNames() {
 		add(name)
@@ -51,8 +58,17 @@ func (m *member) selectColumns() (parsers []capture.Column) {
 	return parsers
 }
 
-func (m *member) columnIndex(name string) int {
-	return slices.IndexFunc(m.columns, func(c mysqlconn.Column) bool { return strings.EqualFold(c.Name, name) })
+func (m *member) columnIndex(name string) int { return indexOf(m.columns, name) }
+
+func (m *member) columnIndexes(names []string) (indexes []int) {
+	for _, name := range names {
+		indexes = append(indexes, m.columnIndex(name))
+	}
+	return indexes
+}
+
+func indexOf(columns []mysqlconn.Column, name string) int {
+	return slices.IndexFunc(columns, func(c mysqlconn.Column) bool { return strings.EqualFold(c.Name, name) })
 }
 
 // addRow adds a row to the chunk. That of a snapshot has no gtid.

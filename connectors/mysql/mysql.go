@@ -3,7 +3,7 @@
 //
 // The sources of one server are the members of a changefeed, which is read as package capture describes. The server
 // keeps nothing for them, so a crash needs no cleanup and a frozen worker does no harm. See position for how a session
-// resumes, and verdict.go for when it must not.
+// resumes, and verdict.go for when it must not. For a source of many tables, begin with database.
 package mysql
 
 import (
@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
+	"github.com/millrace/millrace/connectors/internal/copysource"
 	"github.com/millrace/millrace/internal/mysqlconn"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -20,6 +21,8 @@ func init() { connectors.RegisterSource(sourceSpec) }
 // asNull is a value of the option zero_dates.
 const asNull = "as_null"
 
+const condition = "while the server keeps its binlog"
+
 //go:embed source.md
 var sourceDoc string
 
@@ -27,15 +30,15 @@ var sourceSpec = &connectors.SourceSpec{
 	Name:    "mysql",
 	Summary: "The rows of a MySQL or MariaDB table, and then its changes.",
 	Doc:     sourceDoc,
-	Fields: mysqlconn.Fields(capture.Fields("mysql",
-		spec.Field{Name: "cascades", Type: spec.Enum, Values: []string{"refuse", "ignore"}, Default: "refuse",
-			Doc: "`ignore` accepts a table with a cascading foreign key on a server that does not log what it changes"},
+	Fields: copysource.Fields(mysqlconn.Fields(capture.Fields("mysql",
+		spec.Field{Name: "cascades", Type: spec.Enum, Values: []string{"watch", "refuse", "ignore"}, Default: "watch",
+			Doc: "for a table with a cascading foreign key, on a server that does not log what that changes: `watch` its parents' changes, `refuse` it, or `ignore` the key"},
 		spec.Field{Name: "swaps", Type: spec.Enum, Values: []string{"stop", "follow"}, Default: "stop",
 			Doc: "`follow` continues when `RENAME TABLE` puts a copy in the table's place, as tools for online schema changes do"},
 		spec.Field{Name: "zero_dates", Type: spec.Enum, Values: []string{"error", asNull}, Default: "error",
 			Doc: "`as_null` reads a date or time whose month or day is zero, such as `0000-00-00`, as null, except in a table's key"},
 		spec.Field{Name: "zone", Type: spec.Zone, Example: "Europe/Berlin", Doc: "the time zone of `DATETIME` and `DATE` columns; defaults to the pipeline's"},
-	)...),
+	)...)),
 	Record: dialect.Parts(),
 	Example: `orders:
   mysql: {url: "${MYSQL_URL:mysql://root@localhost/shop}", table: orders}
@@ -50,14 +53,25 @@ var sourceSpec = &connectors.SourceSpec{
 type config struct {
 	mysqlconn.Target
 	capture.Declaration
-	ignoreCascades, followSwaps bool
-	nullZeroDates               bool
+	cascades                   string
+	followSwaps, nullZeroDates bool
 }
 
 func planSource(in connectors.SourceInput) (_ *connectors.SourcePlan, err error) {
-	c := &config{ignoreCascades: in.Config.Get("cascades").Text == "ignore", followSwaps: in.Config.Get("swaps").Text == "follow"}
+	c := &config{cascades: in.Config.Get("cascades").Text, followSwaps: in.Config.Get("swaps").Text == "follow"}
 	if c.Target, err = mysqlconn.Plan(in.Config); err != nil {
 		return nil, err
+	}
+	selection, err := copysource.Select(in, c.Table.Database)
+	if err != nil {
+		return nil, err
+	}
+	changefeed := &connectors.ChangefeedPlan{Key: c.Address(), Open: openChangefeed}
+	if selection != nil {
+		c.Mode, c.nullZeroDates = capture.AsTable, true
+		plan := copysource.Plan(selection, func(env connectors.Env) copysource.Server { return newDatabase(c, selection, env) })
+		plan.Condition, plan.Changefeed = condition, changefeed
+		return plan, nil
 	}
 	if c.Declaration, err = capture.Declare("mysql", in); err != nil {
 		return nil, err
@@ -68,12 +82,12 @@ func planSource(in connectors.SourceInput) (_ *connectors.SourcePlan, err error)
 	}
 	return &connectors.SourcePlan{
 		Schema: in.Schema, Changes: in.Table, ReplaysAhead: c.Replayable(), Check: c.check,
-		Guarantee: connectors.ExactlyOnce, Condition: "while the server keeps its binlog",
+		Guarantee: connectors.ExactlyOnce, Condition: condition,
 		RowOptions: rowOptions,
 		Continuity: &connectors.Continuity{Verify: c.verify, Renew: c.renew, Replayed: replayed},
-		Changefeed: &connectors.ChangefeedPlan{Key: c.Address(), Open: openChangefeed},
+		Changefeed: changefeed,
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {
-			s := &source{c, env, want}
+			s := &source{config: c, env: env, want: want}
 			if c.Replayable() {
 				return tableSource{s}, nil
 			}

@@ -19,7 +19,7 @@ const positionVersion = 1
 // each skips the transactions that it has.
 type position struct {
 	Version int    `json:"mysql"`
-	Origin  origin `json:"origin"`
+	Origin  origin `json:"origin,omitzero"`
 	Offset  int64  `json:"offset"`           // of the next row
 	Time    int64  `json:"time,omitempty"`   // the latest stamp; see session.tick
 	Latest  int64  `json:"latest,omitempty"` // no transaction in reach has a later commit time; see member.wasRestored
@@ -30,6 +30,7 @@ type position struct {
 	Ahead binlog.Set       `json:"ahead,omitzero"` // Begun, and the snapshot of an earlier release's rebuild, until the stream has passed them
 
 	Accepted binlog.Set `json:"accepted,omitzero"` // the user has accepted that these may be unreadable
+	Known    binlog.Set `json:"known,omitzero"`    // see database
 
 	Snapshot bool                       `json:"snapshot,omitempty"` // it is unfinished
 	Ranges   capture.Ranges[binlog.Set] `json:"ranges,omitempty"`   // until the stream has passed them
@@ -43,6 +44,7 @@ type origin struct {
 	Order      string                    `json:"order,omitempty"`       // the key of Ranges, with all that affects its order
 	Zone       string                    `json:"zone,omitempty"`        // if a table's keys depend on it
 	NoCascades bool                      `json:"no_cascades,omitempty"` // the source has relied on there being no unlogged ones
+	References string                    `json:"references,omitempty"`  // a digest of the foreign keys whose parents it watches
 	NoSnapshot bool                      `json:"no_snapshot,omitempty"` // it began without one
 }
 
@@ -80,7 +82,7 @@ func (p *position) moveTo(at binlog.Set, time int64) {
 
 // reach returns all transactions whose effects have been read.
 func (p *position) reach() binlog.Set {
-	reach := p.Read.Union(p.Ahead)
+	reach := union(p.Read, p.Ahead)
 	for _, r := range p.Ranges {
 		reach = reach.Union(r.At)
 	}
@@ -88,8 +90,9 @@ func (p *position) reach() binlog.Set {
 }
 
 // pass records that the stream has read these transactions, and forgets what is no longer ahead of it.
+// It keeps the set.
 func (p *position) pass(stream binlog.Set) {
-	p.Read = p.Read.Union(stream)
+	p.Read = union(stream, p.Read)
 	p.Ranges = p.Ranges.AheadOf(p.Read)
 	if p.Read.Covers(p.Ahead) {
 		p.Ahead, p.Begun = binlog.Set{}, nil
@@ -117,4 +120,12 @@ func (p *position) finish(g binlog.GTID) {
 		p.Begun = maps.Clone(p.Begun)
 		delete(p.Begun, g.String())
 	}
+}
+
+// union allocates nothing if a has all of b, as it has for most members.
+func union(a, b binlog.Set) binlog.Set {
+	if a.Covers(b) {
+		return a
+	}
+	return a.Union(b)
 }

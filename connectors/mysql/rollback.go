@@ -62,6 +62,7 @@ func (s *stream) loseTransaction(format string) error {
 
 // undo drops the rows from a section on. That counts as a change, so a session that resumes after it skips it.
 func (s *stream) undo(from uint64) error {
+	s.undoCascades(from)
 	return s.each(func(m *member) error {
 		if m.changedIn < from || !m.count() {
 			return nil

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,7 +13,6 @@ import (
 	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/internal/binlog"
 	"github.com/millrace/millrace/internal/mysqlconn"
-	"github.com/millrace/millrace/internal/wait"
 )
 
 // errAltered ends a session whose tables have changed in a way that loses nothing. The next reads them as they are now.
@@ -22,12 +20,14 @@ var errAltered = errors.New("a table was altered")
 
 // session reads from its members' positions until its first error.
 type session struct {
-	members []*member
-	sent    []position // after the last stretch; the next session starts there
-	until   *position  // the pipeline's, if this is a replay
-	reader  *capture.Reader
+	members         []*member // the tables, and then the leaders
+	tables, leaders []*member
+	sent            []position // after the last stretch; the next session starts there
+	until           *position  // the pipeline's, if this is a replay
+	reader          *capture.Reader
 
-	catalog  *mysqlconn.Conn // the watcher's, once that runs
+	conn     *mysqlconn.Conn // the watcher's, once that runs, like sums
+	sums     checksums       // of the single tables
 	snapshot *mysqlconn.Conn // nil while there is no need, like work
 	work     *mysqlconn.Conn
 
@@ -44,6 +44,18 @@ func newSession(sources []*source, at []position, until *position) *session {
 	s := &session{sent: at, until: until, commitTimes: map[binlog.GTID]int64{}}
 	for i, src := range sources {
 		s.members, s.clock = append(s.members, &member{source: src, session: s, index: i, pos: at[i]}), max(s.clock, at[i].Time)
+	}
+	for _, m := range s.members {
+		if !m.leads() {
+			s.tables = append(s.tables, m)
+			continue
+		}
+		s.leaders = append(s.leaders, m)
+		for _, t := range s.tables {
+			if t.database == m.database {
+				t.leader, m.tables = m, append(m.tables, t)
+			}
+		}
 	}
 	return s
 }
@@ -77,10 +89,13 @@ func (s *session) read(ctx context.Context) error {
 
 // open connects, and sets the members' facts.
 func (s *session) open(ctx context.Context) (err error) {
-	if s.catalog, err = s.connect(ctx); err != nil {
+	if s.conn, err = s.connect(ctx); err != nil {
 		return err
 	}
-	all, err := s.inspect(ctx, s.catalog)
+	if s.sums, err = readChecksums(ctx, s.conn, s.singleTables()); err != nil {
+		return err
+	}
+	all, err := s.inspect(ctx, s.conn)
 	for i, f := range all {
 		s.members[i].facts = f
 		s.server.Store(f.server)
@@ -88,22 +103,34 @@ func (s *session) open(ctx context.Context) (err error) {
 	return err
 }
 
-// inspect returns the facts of each member.
+// inspect returns the facts of each member. The tables of a copy stay as they were defined.
 func (s *session) inspect(ctx context.Context, conn *mysqlconn.Conn) (all []facts, err error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	server, err := binlog.Inspect(ctx, conn)
+	server, err := inspectServer(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
+	present := newCatalog(conn)
 	for _, m := range s.members {
-		table, err := conn.Table(ctx, m.Table)
-		if err != nil {
-			return nil, m.blame(err)
+		c := present
+		if m.copied != nil {
+			c = m.database.catalog
+		} else if !m.leads() {
+			if err := c.load(ctx, conn, m.Table); err != nil {
+				return nil, m.blame(err)
+			}
 		}
-		all = append(all, facts{server, table, conn.Account})
+		all = append(all, c.facts(server, conn.Account, m.Table))
 	}
 	return all, nil
+}
+
+func (s *session) singleTables() (names []mysqlconn.Name) {
+	for _, m := range s.tables {
+		if m.copied == nil {
+			names = append(names, m.Table)
+		}
+	}
+	return names
 }
 
 // establish makes sure that the members can continue, gives each a position, and begins a snapshot if one is to be read.
@@ -111,24 +138,25 @@ func (s *session) establish(ctx context.Context) error {
 	if err := s.open(ctx); err != nil {
 		return err
 	}
-	err := s.stopIfUnfit(func(m *member) (facts, connectors.Verdict, error) {
-		v, err := m.verdict(ctx, cmp.Or(s.until, &m.pos))
-		return m.facts, v, err
-	})
-	if err != nil {
+	if err := s.stopIfBroken(ctx); err != nil {
 		return err
 	}
-	for _, m := range s.members {
+	for _, m := range s.tables {
 		m.pos.Snapshot = m.pos.Snapshot || !m.pos.started() && m.Snapshot
-		if s.until == nil && m.BeginsAgain(m.pos.Offset, m.pos.Origin.has) {
+		if m.copied != nil {
+			if err := m.judgeCopied(); err != nil {
+				return err
+			}
+		} else if s.until == nil && m.BeginsAgain(m.pos.Offset, m.pos.Origin.has) {
 			m.pos.Snapshot, m.pos.Ranges = true, nil
 		}
 	}
-	if err := s.beginSnapshot(ctx); err != nil {
+	err := s.beginSnapshot(ctx)
+	if err := cmp.Or(s.confirmSnapshots(ctx), err); err != nil { // a migration may be why it has failed
 		return err
 	}
-	columns := make([][]capture.Column, len(s.members))
-	for i, m := range s.members {
+	columns := make([][]capture.Column, len(s.tables))
+	for i, m := range s.tables {
 		p := &m.pos
 		if !p.started() || p.Snapshot && len(p.Ranges) == 0 {
 			p.moveTo(s.snapshotAt, s.snapshotTime)
@@ -142,11 +170,23 @@ func (s *session) establish(ctx context.Context) error {
 	return nil
 }
 
+// stopIfBroken judges the positions by what open has found.
+func (s *session) stopIfBroken(ctx context.Context) error {
+	return s.stopIfUnfit(func(m *member) (facts, connectors.Verdict, error) {
+		v, err := m.verdict(ctx, cmp.Or(s.until, &m.pos))
+		return m.facts, v, err
+	})
+}
+
 // stopIfUnfit returns the errors of the members that are broken, or else the faults of the first that has any.
+// It leaves out the tables of copies.
 func (s *session) stopIfUnfit(examine func(*member) (facts, connectors.Verdict, error)) error {
 	var broken []error
 	var faults error
 	for _, m := range s.members {
+		if m.copied != nil {
+			continue
+		}
 		f, v, err := examine(m)
 		switch {
 		case err != nil:
@@ -164,46 +204,6 @@ func (s *session) stopIfUnfit(examine func(*member) (facts, connectors.Verdict, 
 		return errors.Join(broken...)
 	}
 	return faults
-}
-
-// watch verifies the server again and again. It is also what notices one that no longer answers during a snapshot.
-func (s *session) watch(ctx context.Context) error {
-	for wait.For(ctx, capture.WatchEvery) == nil {
-		if err := s.verify(ctx, s.catalog); err != nil {
-			return err
-		}
-	}
-	return ctx.Err()
-}
-
-// verify fails unless the server and the tables are as they were when the session began.
-func (s *session) verify(ctx context.Context, conn *mysqlconn.Conn) error {
-	before := s.server.Load()
-	all, err := s.inspect(ctx, conn)
-	if err != nil {
-		return err
-	}
-	err = s.stopIfUnfit(func(m *member) (facts, connectors.Verdict, error) {
-		f := all[m.index]
-		return f, cmp.Or(m.judgeSettings(f.server), m.judgeTable(f, &m.origin)), nil
-	})
-	if err != nil {
-		return err
-	}
-	server := all[0].server
-	if !server.Executed.Covers(before.Executed) {
-		return errOtherServer
-	}
-	s.server.Store(server)
-	for i, m := range s.members {
-		if !reflect.DeepEqual(m.origin, m.originOf(all[i], m.origin.NoSnapshot)) {
-			return errAltered
-		}
-		if place := s.place.Load(); place != nil {
-			m.env.Health().Backlog(server.BytesAfter(*place))
-		}
-	}
-	return nil
 }
 
 func (s *session) connect(ctx context.Context) (*mysqlconn.Conn, error) {
@@ -228,7 +228,9 @@ func (s *session) any(is func(*member) bool) bool { return slices.ContainsFunc(s
 func (s *session) readByAll() binlog.Set {
 	read := s.members[0].pos.Read
 	for _, m := range s.members {
-		read = read.Intersect(m.pos.Read)
+		if !m.pos.Read.Covers(read) {
+			read = read.Intersect(m.pos.Read)
+		}
 	}
 	return read
 }
@@ -236,7 +238,7 @@ func (s *session) readByAll() binlog.Set {
 // reach returns the transactions whose effects any member has read.
 func (s *session) reach() (reach binlog.Set) {
 	for _, m := range s.members {
-		reach = reach.Union(m.pos.reach())
+		reach = union(reach, m.pos.reach())
 	}
 	return reach
 }
@@ -261,7 +263,11 @@ func (s *session) standing(p capture.Progress) capture.Progress {
 func (s *session) send(ctx context.Context, p capture.Progress) error {
 	for _, m := range s.members {
 		m.pos.Time = s.clock
-		m.chunk().Next = m.pos.encode()
+		if m.leads() {
+			m.share()
+		} else {
+			m.chunk().Next = m.encodePosition()
+		}
 	}
 	if err := s.reader.Send(ctx, s.standing(p)); err != nil {
 		return err
@@ -273,7 +279,7 @@ func (s *session) send(ctx context.Context, p capture.Progress) error {
 }
 
 func (s *session) close() {
-	s.catalog.Close()
+	s.conn.Close()
 	s.snapshot.Close()
 	s.work.Close()
 }

@@ -49,13 +49,14 @@ func (s *session) beginSnapshot(ctx context.Context) (err error) {
 // doubtPrepared warns of prepared XA transactions. Their rows precede the snapshot in the binlog, but it does not see
 // them. On MySQL, the lock waits for those that matter.
 func (s *session) doubtPrepared(ctx context.Context) error {
-	if !s.catalog.MariaDB {
+	if !s.conn.MariaDB {
 		return nil
 	}
-	prepared, err := s.catalog.Query(ctx, "XA RECOVER")
+	prepared, err := s.conn.Query(ctx, "XA RECOVER")
 	for _, m := range s.members {
 		if len(prepared) > 0 && m.pos.Snapshot {
 			m.env.Doubt("an XA transaction was prepared when the snapshot began; if it changed " + m.Table.String() + ", the source lacks those changes")
+			m.stale = true
 		}
 	}
 	return err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
+	"github.com/millrace/millrace/connectors/internal/copysource"
 	"github.com/millrace/millrace/internal/mysqlconn"
 )
 
@@ -13,7 +14,13 @@ type source struct {
 	*config
 	env  connectors.Env
 	want []string
+
+	database *database          // set for the tables of a copy, and their leader
+	copied   *copysource.Member // set for those tables
 }
+
+// leads reports whether it is the source of many tables itself; see copy.go.
+func (c *config) leads() bool { return c.Table.Table == "" }
 
 // Splits implements connectors.Source.
 func (s *source) Splits(context.Context) ([]connectors.Split, error) {
@@ -35,12 +42,17 @@ func (s *source) Close() error { return nil }
 
 // openChangefeed implements connectors.ChangefeedPlan.Open.
 func openChangefeed(ctx context.Context, members []connectors.Member) (connectors.ChangefeedReader, error) {
-	var sources []*source
-	var positions []position
+	if copysource.Servers(members) != nil {
+		return copysource.OpenChangefeed(ctx, members, openTables)
+	}
+	return openTables(ctx, members, nil)
+}
+
+func decodeMembers(members []connectors.Member) (sources []*source, positions []position, err error) {
 	for i, m := range members {
 		at, err := decodePosition(m.Position)
 		if err != nil {
-			return nil, capture.Blame(i, err)
+			return nil, nil, capture.Blame(i, err)
 		}
 		s, ok := m.Source.(*source)
 		if !ok {
@@ -48,14 +60,16 @@ func openChangefeed(ctx context.Context, members []connectors.Member) (connector
 		}
 		sources, positions = append(sources, s), append(positions, at)
 	}
-	return startReader(ctx, sources, positions, nil)
+	return sources, positions, nil
 }
 
 // startReader returns a running reader. With until, the pipeline's position, it is a replay.
 func startReader(ctx context.Context, sources []*source, at []position, until *position) (*capture.Reader, error) {
 	var members []capture.Member
 	for i, s := range sources {
-		members = append(members, capture.Member{Declaration: &s.Declaration, Env: s.env, Want: s.want, Position: at[i].encode()})
+		if !s.leads() {
+			members = append(members, capture.Member{Declaration: &s.Declaration, Env: s.env, Want: s.want, Position: at[i].encode()})
+		}
 	}
 	r, err := capture.NewReader(dialect, members, newSession(sources, at, until).standing(capture.Progress{}))
 	if err != nil {

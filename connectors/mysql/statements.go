@@ -10,9 +10,29 @@ import (
 	"github.com/millrace/millrace/internal/mysqlconn"
 )
 
-// takeStatement handles what the binlog has as SQL, and so without rows.
+// takeQuery handles what the binlog has as SQL, and so without rows.
+func (s *stream) takeQuery(ctx context.Context, statement binlog.Statement) error {
+	if err := s.stopAtMigration(ctx, statement); err != nil {
+		return err
+	}
+	for _, r := range s.routes {
+		if err := s.takeParentStatement(ctx, r, statement.Effect(r.loggedTable, s.foldsNames)); err != nil {
+			return err
+		}
+	}
+	return s.each(func(m *member) error {
+		if m.leads() {
+			return nil
+		}
+		return s.takeStatement(ctx, m, statement.Effect(m.loggedTable, s.foldsNames))
+	})
+}
+
 func (s *stream) takeStatement(ctx context.Context, m *member, e binlog.Effect) error {
 	if m.Mode == capture.InsertsOnly && (e.AddsNothing || e.Kind == binlog.Truncates) {
+		return nil
+	}
+	if m.copied != nil && migrates(e) { // its definition accounts for that
 		return nil
 	}
 	switch e.Kind {
@@ -27,14 +47,18 @@ func (s *stream) takeStatement(ctx context.Context, m *member, e binlog.Effect) 
 	case binlog.Writes:
 		return s.lose(m, capture.Broken("the binlog has %s on %v as a statement without rows, because its client's binlog_format was not ROW", e.Verb, m.Table))
 	case binlog.WritesElsewhere:
+		table := m.Table.String()
+		if m.copied != nil {
+			m, table = m.leader, "a copied table"
+		}
 		m.env.Doubt("the binlog has a write as a statement without rows, because its client's binlog_format was not ROW; " +
-			"if it changed " + m.Table.String() + " through a trigger, view or function, the source lacks those changes")
+			"if it changed " + table + " through a trigger, view or function, the source lacks those changes")
 	}
 	return nil
 }
 
 func (s *stream) truncate(ctx context.Context, m *member) error {
-	if s.pace.HasRows() { // a truncation precedes all rows of its stretch
+	if s.pace.HasRows() || len(s.cascades) > 0 { // a truncation precedes all rows of its stretch
 		if err := s.flush(ctx); err != nil {
 			return err
 		}
@@ -69,6 +93,9 @@ func (s *stream) alter(ctx context.Context, m *member, e binlog.Effect) error {
 		case i >= 0 && !(e.Strict && keepsValues(e.Modified[i].As, c.Kind)), e.Recodes && c.Collation != "":
 			m.env.Doubt("the column " + c.Name + " was altered; if that changed values, the server has sent no rows for it")
 		}
+	}
+	if e.Cascades && m.missesCascades(m.facts.server) && m.origin.References == "" {
+		m.env.Doubt(referencesChanged.Reason)
 	}
 	if m.isTable() && slices.ContainsFunc(e.Keys, m.isKey) {
 		m.env.Doubt(capture.KeyReplaced.Reason)

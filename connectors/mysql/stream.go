@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
@@ -15,9 +14,11 @@ import (
 // stream hands the binlog's events to a session's members.
 type stream struct {
 	*session
-	events     *binlog.Stream
-	foldsNames bool
-	byTable    map[mysqlconn.Name][]*member
+	events *binlog.Stream
+	naming
+	routes   []*route
+	byTable  map[mysqlconn.Name][]*member
+	byParent map[mysqlconn.Name][]*route
 
 	cursor  binlog.Set // the whole transactions that it has passed
 	latest  int64      // of their commit times, and the current one's
@@ -25,6 +26,7 @@ type stream struct {
 	current transaction
 
 	savepoints savepoints
+	cascades   []*cascade // of the stretch
 
 	pace     capture.Pace
 	moved    bool       // the cursor, since the last stretch
@@ -33,9 +35,10 @@ type stream struct {
 }
 
 type transaction struct {
-	gtid binlog.GTID
-	name []byte // the GTID as text
-	time int64
+	gtid    binlog.GTID
+	name    []byte // the GTID as text
+	time    int64
+	renames bool // tables and columns may have other names after it
 }
 
 // readStream reads changes until it fails.
@@ -45,15 +48,20 @@ func (s *session) readStream(ctx context.Context) error {
 		return err
 	}
 	defer conn.Close()
-	if err := s.verify(ctx, conn); err != nil { // the url may lead to another server by now
+	if err := cmp.Or(s.verifyServer(ctx, conn), s.verify(ctx, conn)); err != nil { // the url may lead to another server by now
 		return err
 	}
-	st := &stream{session: s, foldsNames: conn.FoldsNames, byTable: map[mysqlconn.Name][]*member{},
-		cursor: s.readByAll(), wholeAt: s.reach(), loadedAt: s.server.Load().Executed}
+	st := &stream{session: s, naming: naming{conn.FoldsNames}, cursor: s.readByAll().Clone(), wholeAt: s.reach(), loadedAt: s.server.Load().Executed}
 	for _, m := range s.members {
-		name := st.fold(m.Table)
-		st.byTable[name] = append(st.byTable[name], m)
+		switch {
+		case m.copied != nil, !m.missesCascades(m.facts.server):
+		case m.leads():
+			st.routes = append(st.routes, routesTo(m.source, m.tables)...)
+		default:
+			st.routes = append(st.routes, routesTo(m.source, []*member{m})...)
+		}
 	}
+	st.indexNames()
 	for st.events, err = binlog.Dump(ctx, conn, st.cursor); err == nil; {
 		err = cmp.Or(st.step(ctx), ctx.Err())
 	}
@@ -70,11 +78,19 @@ func (s *stream) stopAtGap(ctx context.Context, gap error) error {
 	})
 }
 
-func (s *stream) fold(n mysqlconn.Name) mysqlconn.Name {
-	if s.foldsNames {
-		return mysqlconn.Name{Database: strings.ToLower(n.Database), Table: strings.ToLower(n.Table)}
+// indexNames files the members and routes under the names that their tables have at the cursor.
+func (s *stream) indexNames() {
+	s.byTable, s.byParent = map[mysqlconn.Name][]*member{}, map[mysqlconn.Name][]*route{}
+	for _, m := range s.tables {
+		m.logged = m.loggedAs(s.cursor, m.Table, m.columns)
+		name := s.fold(m.loggedTable)
+		s.byTable[name] = append(s.byTable[name], m)
 	}
-	return n
+	for _, r := range s.routes {
+		r.logged = r.source.loggedAs(s.cursor, r.parent, r.columns)
+		name := s.fold(r.loggedTable)
+		s.byParent[name] = append(s.byParent[name], r)
+	}
 }
 
 // step handles an event, or a pause.
@@ -82,7 +98,7 @@ func (s *stream) step(ctx context.Context) error {
 	e, err := s.events.Next(s.pace.Wait())
 	switch {
 	case errors.Is(err, binlog.ErrUnreadable):
-		return s.each(func(m *member) error { return s.lose(m, m.shared(capture.Broken("%v", err))) })
+		return s.loseAll(capture.Broken("%v", err))
 	case err != nil:
 		return err
 	case e == nil:
@@ -95,16 +111,26 @@ func (s *stream) step(ctx context.Context) error {
 	case binlog.Commit:
 		return s.commit(ctx)
 	case binlog.Change:
-		for _, m := range s.byTable[s.fold(e.Rows.Table.Name)] {
-			if err := s.takeRows(ctx, m, e.Rows); err != nil {
-				return err
-			}
-		}
-		return nil
+		return s.takeChange(ctx, e.Rows)
 	case binlog.Query:
-		return s.each(func(m *member) error { return s.takeStatement(ctx, m, e.Statement.Effect(m.Table, s.foldsNames)) })
+		return s.takeQuery(ctx, e.Statement)
 	}
 	return s.takeRollback(e)
+}
+
+func (s *stream) takeChange(ctx context.Context, rows binlog.Rows) error {
+	name := s.fold(rows.Table.Name)
+	for _, m := range s.byTable[name] {
+		if err := s.takeRows(ctx, m, rows); err != nil {
+			return err
+		}
+	}
+	for _, r := range s.byParent[name] {
+		if err := s.takeParentRows(ctx, r, rows); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // each calls a function for the members that have not read the current event. It joins the errors of those that are broken.
@@ -134,15 +160,25 @@ func (s *stream) lose(m *member, v connectors.Verdict) error {
 	return nil
 }
 
+// loseAll is lose for what concerns the whole server.
+func (s *stream) loseAll(v connectors.Verdict) error {
+	return s.each(func(m *member) error {
+		if m.copied != nil {
+			return nil
+		}
+		return s.lose(m, m.shared(v))
+	})
+}
+
 func (s *stream) begin(e *binlog.Event) error {
 	if s.cursor.Contains(e.GTID) { // no position could tell whether it has been read
 		v := capture.Broken("the transaction %v is out of order in the binlog (first correct that: SET GLOBAL gtid_strict_mode = ON;)", e.GTID)
-		if err := s.each(func(m *member) error { return s.lose(m, m.shared(v)) }); err != nil {
+		if err := s.loseAll(v); err != nil {
 			return err
 		}
 	}
 	s.open, s.latest = true, max(s.latest, e.Time)
-	s.current = transaction{e.GTID, e.GTID.Append(s.current.name[:0]), e.Time}
+	s.current = transaction{gtid: e.GTID, name: e.GTID.Append(s.current.name[:0]), time: e.Time}
 	s.tick(e.Time)
 	s.pace.BeginTransaction()
 	s.savepoints.begin()
@@ -155,6 +191,9 @@ func (s *stream) begin(e *binlog.Event) error {
 func (s *stream) commit(ctx context.Context) error {
 	s.open, s.moved = false, true
 	s.cursor.Add(s.current.gtid)
+	if s.current.renames {
+		s.indexNames()
+	}
 	for _, m := range s.members {
 		m.pos.finish(s.current.gtid)
 	}
@@ -185,7 +224,7 @@ func (s *stream) settle(ctx context.Context) error {
 func (s *stream) atHead() bool { return s.cursor.Covers(s.server.Load().Executed) }
 
 func (s *stream) flush(ctx context.Context) error {
-	for _, m := range s.members {
+	for _, m := range s.tables {
 		if len(m.unsure) > 0 {
 			if err := s.aside(ctx, m.dropKnownChanges); err != nil {
 				return m.blame(err)
@@ -199,10 +238,17 @@ func (s *stream) flush(ctx context.Context) error {
 		if rows := m.chunk().Rows; len(rows) > 0 {
 			m.sentIn = rows[len(rows)-1].Commit
 		}
-		m.pos.pass(s.cursor)
+	}
+	if err := s.sendCascades(); err != nil {
+		return err
+	}
+	passed := s.cursor.Clone()
+	for _, m := range s.members {
+		m.pos.pass(passed)
 		m.pos.Latest = max(m.pos.Latest, s.latest)
-		if s.open && !m.skips { // also without a change, since the members that have one may be removed
-			m.pos.stopWithin(s.current.gtid, max(m.counted, m.known))
+		// Also without a change, since the members that have one may be removed. In a copy, the leader stays.
+		if changes := max(m.counted, m.known); s.open && !m.skips && (changes > 0 || m.copied == nil) {
+			m.pos.stopWithin(s.current.gtid, changes)
 		}
 	}
 	s.moved, s.wholeAt = false, s.reach()
@@ -211,5 +257,5 @@ func (s *stream) flush(ctx context.Context) error {
 		s.work = nil
 	}
 	s.place.Store(new(s.events.Place()))
-	return s.send(ctx, s.pace.Sending(s.atHead(), len(s.members)))
+	return s.send(ctx, s.pace.Sending(s.atHead(), len(s.tables)))
 }

@@ -79,6 +79,7 @@ type columnParser struct {
 	column        mysqlconn.Column
 	key           bool // of a table
 	nullZeroDates bool
+	onZeroDate    func() // if set, it is told of each that becomes null
 }
 
 func (c *columnParser) String() string { return c.column.Name }
@@ -91,6 +92,9 @@ func (c *columnParser) Append(p *capture.Parser, b *columnar.Buffer, text []byte
 	case (declared == columnar.Timestamp || declared == columnar.Date) && !c.key && mysqlconn.IsZeroDate(text):
 		if !c.nullZeroDates || !b.Type.Nullable {
 			return capture.Quote(text, errZeroDate)
+		}
+		if c.onZeroDate != nil {
+			c.onZeroDate()
 		}
 		b.AppendNull()
 	case declared == columnar.Timestamp:

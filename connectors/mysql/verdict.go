@@ -20,9 +20,11 @@ import (
 // errOtherServer makes the next session find out what has happened.
 var errOtherServer = connectors.Transient(errors.New("the server no longer has the transactions that it just had"))
 
+var referencesChanged = capture.Doubtful("a cascading foreign key has changed; if it changed rows before that, the source may lack those changes")
+
 // shared marks a verdict as one on all sources of the server.
-func (m *member) shared(v connectors.Verdict) connectors.Verdict {
-	v.Shared = fmt.Sprintf("binlog/%08x", crc32.ChecksumIEEE([]byte(m.Address()))) // the url is secret
+func (c *config) shared(v connectors.Verdict) connectors.Verdict {
+	v.Shared = fmt.Sprintf("binlog/%08x", crc32.ChecksumIEEE([]byte(c.Address()))) // the url is secret
 	return v
 }
 
@@ -38,10 +40,15 @@ func (m *member) verdict(ctx context.Context, p *position) (connectors.Verdict, 
 		return m.shared(v), err
 	}
 	v := m.judgeTable(m.facts, &p.Origin)
-	if !v.Broken && (len(p.Ranges) > 0 || p.Snapshot && p.Offset > 0) && p.Origin.Order != m.keyOrder(m.facts.table) {
+	if !v.Broken && m.hasNewOrder(p) {
 		return capture.KeyChanged, nil
 	}
 	return v, nil
+}
+
+// hasNewOrder reports whether the key has changed while a position still relies on the order of its snapshot.
+func (m *member) hasNewOrder(p *position) bool {
+	return (len(p.Ranges) > 0 || p.Snapshot && p.Offset > 0) && p.Origin.Order != m.keyOrder(m.facts.table)
 }
 
 // judgeSettings finds those whose losses leave no trace once they are corrected.
@@ -49,7 +56,7 @@ func (m *member) judgeSettings(server *binlog.Server) connectors.Verdict {
 	switch {
 	case server.Off:
 		return m.shared(capture.Broken("the server may have made changes that it cannot send (first correct that: %v)", server.Faults[0]))
-	case !server.Logs(m.Table.Database):
+	case !m.leads() && !server.Logs(m.Table.Database):
 		return capture.Broken("the binlog has omitted the database of %v (first correct that: %s)", m.Table, filterFix)
 	}
 	return capture.Fine
@@ -124,6 +131,8 @@ func (s *session) commitTime(ctx context.Context, g binlog.GTID, after binlog.Se
 // judgeTable compares the catalog with an origin.
 func (m *member) judgeTable(f facts, o *origin) connectors.Verdict {
 	switch {
+	case m.leads():
+		return capture.Fine
 	case o.Table != m.Table.String():
 		return capture.OtherTable
 	case f.table == nil:
@@ -146,8 +155,10 @@ func (m *member) judgeTable(f facts, o *origin) connectors.Verdict {
 	switch v := capture.JudgeZone(o.Zone, m.keyZone(f.table)); {
 	case v.Broken:
 		return v
-	case o.NoCascades && m.missesCascades(f):
+	case o.NoCascades && m.refusesCascades(f):
 		return capture.Broken("the foreign key %s may have changed rows, which this server does not log (first correct that: %s)", f.table.Cascades[0], cascadesFix)
+	case o.References != "" && m.missesCascades(f.server) && o.References != m.watchedReferences(f):
+		return referencesChanged
 	case o.NoSnapshot && m.Snapshot:
 		return capture.SnapshotTooLate
 	}
@@ -156,12 +167,24 @@ func (m *member) judgeTable(f facts, o *origin) connectors.Verdict {
 
 // originOf returns the origin of facts without faults. unread is set if the member has never read a snapshot.
 func (m *member) originOf(f facts, unread bool) origin {
+	if m.copied != nil {
+		return origin{Order: m.keyOrder(f.table)}
+	}
 	o := origin{Table: m.Table.String(), Columns: map[string]mysqlconn.Type{}, Order: m.keyOrder(f.table), Zone: m.keyZone(f.table),
-		NoCascades: m.needsCascades(), NoSnapshot: unread && !m.Snapshot}
+		References: m.watchedReferences(f), NoSnapshot: unread && !m.Snapshot}
+	o.NoCascades = m.needsCascades() && o.References == ""
 	for _, name := range m.ColumnNames() {
 		o.Columns[name] = f.table.Column(name).Type
 	}
 	return o
+}
+
+func (c *config) watchedReferences(f facts) string {
+	var keys []string
+	for _, r := range c.references(f) {
+		keys = append(keys, fmt.Sprint(r.child, r.Columns, r.Parent, r.ParentColumns, r.OnDelete, "/", r.OnUpdate))
+	}
+	return digest(keys)
 }
 
 func (c *config) keyOrder(t *mysqlconn.Table) string {

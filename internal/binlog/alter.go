@@ -49,11 +49,8 @@ func (p *parser) ownClause(e *Effect) {
 	case p.accept("DROP", "SYSTEM", "VERSIONING"), p.accept("ADD", "SYSTEM", "VERSIONING"), p.accept("REORGANIZE", "PARTITION"):
 		e.Rewrites = true
 	case p.accept("DROP", "PERIOD", "FOR"), p.accept("ADD", "PERIOD", "FOR"), p.accept("ALTER"):
-	case p.accept("DROP", "FOREIGN", "KEY"), p.accept("DROP", "CONSTRAINT"):
-		p.accept("IF", "EXISTS")
-		e.Unenforced = append(e.Unenforced, p.identifier())
 	case p.accept("DROP"):
-		if !p.is("INDEX", "KEY", "PRIMARY", "CHECK") {
+		if !p.is("INDEX", "KEY", "PRIMARY", "FOREIGN", "CHECK", "CONSTRAINT") {
 			e.Dropped = append(e.Dropped, p.columnName())
 		}
 	case p.accept("MODIFY"):

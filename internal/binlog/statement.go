@@ -31,16 +31,15 @@ type Effect struct {
 	Becomes mysqlconn.Name // its new name, if any
 
 	// Of an ALTER TABLE. All clauses name the columns as they were before it.
-	Dropped    []string          // the columns that it drops or renames
-	Renamed    map[string]string // their new names
-	Modified   []Definition
-	Added      []Definition
-	Keys       [][]string // the columns of each primary key or unique index that it adds
-	Strict     bool       // it would have failed rather than cut a text or replace a null
-	Recodes    bool       // it may turn any text of the table into bytes, or lose characters
-	Rewrites   bool       // it may add or lose rows
-	Cascades   bool       // it adds a foreign key that changes rows
-	Unenforced []string   // the constraints that it drops
+	Dropped  []string          // the columns that it drops or renames
+	Renamed  map[string]string // their new names
+	Modified []Definition
+	Added    []Definition
+	Keys     [][]string // the columns of each primary key or unique index that it adds
+	Strict   bool       // it would have failed rather than cut a text or replace a null
+	Recodes  bool       // it may turn any text of the table into bytes, or lose characters
+	Rewrites bool       // it may add or lose rows
+	Cascades bool       // it adds a foreign key that changes rows
 }
 
 // Statement is what the binlog has as SQL. It hides the text, which can hold secrets.
