@@ -85,8 +85,7 @@ func (t *target) tableFaults(table *table) error {
 
 // oldKeyFault returns that of a table whose primary key is from before an edit.
 func (t *target) oldKeyFault(table *table) error {
-	unwritten := func(name string) bool { return !hasName(t.Rows.Names(), name) }
-	serial := func(name string) bool { return unwritten(name) && table.Column(name).Default }
+	serial := func(name string) bool { return !hasName(t.Rows.Names(), name) && table.Column(name).Default }
 	if !t.Upserts() || t.keyIndex(table) != "" || table.PartialKey || !t.IsOldKey(table.Key) || slices.ContainsFunc(table.Key, serial) {
 		return nil
 	}
@@ -96,7 +95,7 @@ func (t *target) oldKeyFault(table *table) error {
 		steps[1] = "ADD " + t.uniqueKeySQL()
 	}
 	for _, c := range table.Columns {
-		if hasName(table.Key, c.Name) && unwritten(c.Name) {
+		if hasName(table.Key, c.Name) && !hasName(t.Rows.Key, c.Name) {
 			c.NotNull = false
 			steps = append(steps, modifySQL(c))
 		}
