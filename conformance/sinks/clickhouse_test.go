@@ -72,7 +72,7 @@ func TestClickHouse(t *testing.T) {
 		"contract": chContract, "every type": chTypes, "hostile names": chNames, "existing types": chExistingTypes, "window": chWindow, "partitions": chPartitions,
 		"views": chViews, "too many parts": chParts, "constraints": chConstraints, "versions": chVersions, "fixes": chFixes,
 		"dropped repeat": chDroppedRepeat, "copies": chCopies,
-		"corrected table": chCorrected, "keys": chKeys, "old rows": chOldRows, "restored log": chRestored, "rebuild": chRebuild, "dropped table": chDropped,
+		"corrected table": chCorrected, "keys": chKeys, "old rows": chOldRows, "restored log": chRestored, "rebuild": chRebuild, "dropped table": chDropped, "no rows": chNoRows,
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := clickhouse{db.Process, t, db.address}
@@ -102,6 +102,10 @@ func chCopies(t *testing.T, db clickhouse) {
 		},
 		Remove: func(database, table string) { db.Must("DROP TABLE " + database + "." + table) },
 	})
+}
+
+func chNoRows(t *testing.T, db clickhouse) {
+	createsWithoutRows(t, db, db.sink("n: int64", "table: n", "create: true"))
 }
 
 func chTypes(t *testing.T, db clickhouse) {

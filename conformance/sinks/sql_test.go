@@ -172,7 +172,11 @@ func sqlManyTables[S sqlServer](t *testing.T, db S) {
 
 // An empty table got no copy. Until it has rows, dropping the copy loses nothing.
 func sqlNoRows[S sqlServer](t *testing.T, db S) {
-	s, d := db.sink("n: int64", "table: n", "", "create: true"), sinktest.Delivery()
+	createsWithoutRows(t, db, db.sink("n: int64", "table: n", "", "create: true"))
+}
+
+func createsWithoutRows(t *testing.T, db database, s subject) {
+	d := sinktest.Delivery()
 	for range 2 {
 		for _, behind := range []bool{true, false} {
 			if found, err := s.verify(d); err != nil || found != (connectors.Finding{Behind: behind}) {
@@ -180,7 +184,8 @@ func sqlNoRows[S sqlServer](t *testing.T, db S) {
 			}
 			s.deliver(d)
 		}
-		expect(t, db, "SELECT count(*) FROM t; DROP TABLE t", "0")
+		expect(t, db, "SELECT count(*) FROM t", "0")
+		db.Must("DROP TABLE t")
 	}
 }
 
