@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"runtime"
 	"strings"
 
 	"github.com/millrace/millrace/cli"
@@ -25,10 +26,10 @@ func Main() {
 	if os.Getenv(roleEnv) != "" {
 		os.Exit(cli.Main(os.Args[1:]))
 	}
-	url := flag.String("url", "", "the database, in which the schema millrace_bench is created and dropped")
+	url := flag.String("url", "", "the database, in which the schemas millrace_bench and millrace_bench_copy are created and dropped")
 	rows := flag.Int("rows", 5_000_000, "the rows of the larger table")
 	against := flag.String("against", "", "the absolute path of another millrace program, to compare with")
-	only := flag.String("only", "", "measure only the lines that begin with this text, or \"latency\"")
+	only := flag.String("only", "", "measure only the lines that begin with this text, or \"copy\" or \"latency\"")
 	flag.Parse()
 	signal.Notify(make(chan os.Signal, 1), os.Interrupt) // Ctrl-C ends the program that runs, and the slots are still dropped
 	if err := run(*url, *rows, *against, *only); err != nil {
@@ -56,6 +57,11 @@ func run(url string, rows int, against, only string) error {
 			if err := w.print(lab{database: db, url: url, program: self, rows: n}, against); err != nil {
 				return fmt.Errorf("%s: %w", w.title, err)
 			}
+		}
+	}
+	if strings.HasPrefix("copy", only) && runtime.GOOS == "linux" {
+		if err := printCopies(lab{database: db, url: url, program: self, rows: rows / 1000 * 1000}, against); err != nil {
+			return fmt.Errorf("copy: %w", err)
 		}
 	}
 	if db == postgres && strings.HasPrefix("latency", only) {

@@ -15,7 +15,9 @@ const clientOptions = "--defaults-file=./client.cnf"
 var mariaDB = &database{
 	verb:   "mysql",
 	create: mariaCreate,
-	drop:   func(l *lab) { l.mariadb("DROP DATABASE IF EXISTS millrace_bench") },
+	drop: func(l *lab) {
+		l.mariadb("DROP DATABASE IF EXISTS millrace_bench", "DROP DATABASE IF EXISTS millrace_bench_copy")
+	},
 	works: []work{
 		{"sink, from CSV", "loading a dump", true, func(l *lab) (result, result) { return mariaSink(l, "") }},
 		{"sink, the same as upserts", "loading a dump", true, func(l *lab) (result, result) { return mariaSink(l, "key: id") }},
@@ -23,6 +25,10 @@ var mariaDB = &database{
 		{"capture, one transaction", "mariadb-binlog", true, func(l *lab) (result, result) { return mariaCapture(l, l.rows) }},
 		{"snapshot", "mariadb-dump", true, mariaSnapshot},
 	},
+
+	sql:        (*lab).mariadb,
+	fill:       func(l *lab, first, last int) { l.mariaFill(first, last, 100) },
+	createLike: "CREATE TABLE %s LIKE millrace_bench.t",
 }
 
 func mariaCreate(l *lab) {

@@ -45,7 +45,7 @@ func awaitGroups(l *lab, rows any) time.Duration {
 func deliver(l *lab, workers int) result {
 	brokers := keepGroups(l, workers, "price")
 	l.command(l.program, "pipeline", "pause", "bench", "--brokers", brokers)
-	l.psql(transactions(l.rows, 100, []string{"t"}), "CHECKPOINT")
+	l.psql(transactions(1, l.rows, 100, []string{"t"}), "CHECKPOINT")
 	_, resuming := l.command(l.program, "pipeline", "resume", "bench", "--brokers", brokers)
 	r := result{took: resuming.took + awaitGroups(l, l.rows+1)}
 	for _, cmd := range l.running {

@@ -15,7 +15,7 @@ const (
 	dropAll = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name IN ('millrace_bench', 'millrace_bench_peer');
 		DO $$ DECLARE p name; BEGIN FOR p IN SELECT pubname FROM pg_publication_tables WHERE schemaname = 'millrace_bench' AND pubname ^@ 'millrace_bench'
 		LOOP EXECUTE format('DROP PUBLICATION IF EXISTS %I', p); END LOOP; END $$;
-		DROP SCHEMA IF EXISTS millrace_bench CASCADE`
+		DROP SCHEMA IF EXISTS millrace_bench, millrace_bench_copy CASCADE`
 )
 
 var postgres = &database{
@@ -23,6 +23,11 @@ var postgres = &database{
 	create: func(l *lab) { l.psql(dropAll, createTable) },
 	drop:   func(l *lab) { l.psql(awaitSlot, dropAll) },
 	works:  pgWorks,
+
+	sql:           (*lab).psql,
+	fill:          func(l *lab, first, last int) { l.psql(transactions(first, last, 100, []string{"t"})) },
+	createLike:    "CREATE TABLE %s (LIKE millrace_bench.t INCLUDING ALL); ALTER TABLE %[1]s REPLICA IDENTITY FULL",
+	sourceOptions: slot,
 }
 
 func (l *lab) psql(commands ...string) (string, result) {
@@ -33,13 +38,13 @@ func (l *lab) psql(commands ...string) (string, result) {
 	return l.command("psql", args...)
 }
 
-// transactions returns a statement that commits rows in portions of each, and divides every portion among the tables.
-func transactions(rows, each int, tables []string) string {
+// transactions returns a statement that commits the rows from first to last in portions of each, and divides every portion among the tables.
+func transactions(first, last, each int, tables []string) string {
 	var inserts []string
 	for i, t := range tables {
 		inserts = append(inserts, insert(t, fmt.Sprint("n + ", each*i/len(tables)), fmt.Sprint("n + ", each*(i+1)/len(tables)-1)))
 	}
-	return fmt.Sprintf("DO $$ BEGIN FOR n IN 1..%d BY %d LOOP %s; COMMIT; END LOOP; END $$", rows, each, strings.Join(inserts, "; "))
+	return fmt.Sprintf("DO $$ BEGIN FOR n IN %d..%d BY %d LOOP %s; COMMIT; END LOOP; END $$", first, last, each, strings.Join(inserts, "; "))
 }
 
 // insert returns a statement that inserts the rows between two expressions.
@@ -73,12 +78,12 @@ func pgCapture(l *lab, each, count int) (result, result) {
 	tables := []string{"t"}
 	for i := 1; i < count; i++ {
 		tables = append(tables, fmt.Sprint("t", i))
-		l.psql(fmt.Sprintf("CREATE TABLE millrace_bench.%s (LIKE millrace_bench.t INCLUDING ALL); ALTER TABLE millrace_bench.%[1]s REPLICA IDENTITY FULL", tables[i]))
+		l.psql(fmt.Sprintf(l.createLike, "millrace_bench."+tables[i]))
 	}
 	pipeline := l.reading(tables, l.rows, slot+", snapshot: false, publication: millrace_bench", "")
 	l.psql("CREATE PUBLICATION millrace_bench FOR TABLE millrace_bench."+strings.Join(tables, ", millrace_bench."),
 		"SELECT pg_create_logical_replication_slot(name, 'pgoutput') FROM unnest('{millrace_bench, millrace_bench_peer}'::name[]) name")
-	end, _ := l.psql(transactions(l.rows, each, tables), "CHECKPOINT", "SELECT pg_current_wal_lsn()")
+	end, _ := l.psql(transactions(1, l.rows, each, tables), "CHECKPOINT", "SELECT pg_current_wal_lsn()")
 	_, peer := l.command("pg_recvlogical", "-d", l.url, "--slot", "millrace_bench_peer", "--start", "--no-loop", "--endpos", end,
 		"--fsync-interval", "0", "-f", os.DevNull, "-o", "proto_version=1", "-o", "publication_names=millrace_bench")
 	return l.millrace(pipeline, lastRow(l.rows)), peer

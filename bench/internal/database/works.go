@@ -13,6 +13,11 @@ type database struct {
 	verb         string
 	create, drop func(*lab) // the schema millrace_bench, with the empty table t
 	works        []work
+
+	sql           func(l *lab, statements ...string) (string, result)
+	fill          func(l *lab, first, last int) // commits these rows of t, 100 at a time
+	createLike    string                        // creates the table %s like t
+	sourceOptions string
 }
 
 // reading returns a pipeline that decodes every column of some tables, and prints the rows with the ids 0 and last.
