@@ -1,0 +1,192 @@
+//go:build unix
+
+package database
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/conformance/rig"
+	"github.com/millrace/millrace/internal/testseed"
+)
+
+var seededRounds = flag.Int("database.rounds", testseed.Size(16, 100), "the rounds of each seeded history")
+
+// TestSeededHistories migrates and writes at random, while workers run, are stopped, killed and frozen. After each
+// round the target equals the source, and all along a sum over two of its tables stays the same.
+func TestSeededHistories(t *testing.T) {
+	t.Parallel()
+	for seed := range testseed.Explore(1) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			eachCopy(t, func(c *copying) { runHistory(c, seed) }, "postgres-postgres", "postgres-mariadb", "mariadb-postgres", "mysql8-mysql8")
+		})
+	}
+}
+
+type seededHistory struct {
+	*copying
+	app     *application
+	random  *rand.Rand
+	brokers string
+	name    int        // of the worker
+	writing sync.Mutex // held during a transfer, and to keep the source still
+}
+
+func runHistory(c *copying, seed uint64) {
+	random := rand.New(rand.NewPCG(seed, uint64(len(c.Name()))))
+	h := &seededHistory{copying: c, random: random, app: newApplication(c.source, random), brokers: rig.StartNode(c.T, "--sync", "os").Brokers}
+	defer func() {
+		if c.Failed() {
+			c.Logf("since the target last equalled the source:\n%s", strings.Join(h.app.history, "\n"))
+		}
+	}()
+	for _, table := range []string{"checking", "savings"} {
+		h.app.run("CREATE TABLE %s (id int PRIMARY KEY, balance int); INSERT INTO %[1]s VALUES (0, 250), (1, 250)", table)
+	}
+	if random.IntN(2) == 0 {
+		c.sinkOption("drops: apply")
+	}
+	defer inBackground(c.T, h.transfer)()
+	h.startWorker()
+	h.compare()
+	defer inBackground(c.T, h.checkSum)()
+	for round := range *seededRounds {
+		h.note(fmt.Sprint("round ", round))
+		if round%16 == 10 { // seldom, since a takeover takes seconds
+			h.whileFrozen()
+		} else {
+			oneOf(random, h.work, h.work, h.whileStopped, h.whileStopped, h.withKills)()
+		}
+		h.compare()
+	}
+	c.stop()
+}
+
+// inBackground repeats a step until it fails or stop is called.
+func inBackground(t *testing.T, step func() error) (stop func()) {
+	stopping := make(chan struct{})
+	var group sync.WaitGroup
+	group.Go(func() {
+		for {
+			if err := step(); err != nil && !isDeadlock(err) {
+				t.Error(err)
+				return
+			}
+			select {
+			case <-stopping:
+				return
+			case <-time.After(40 * time.Millisecond):
+			}
+		}
+	})
+	return func() {
+		close(stopping)
+		group.Wait()
+	}
+}
+
+func (h *seededHistory) transfer() error {
+	h.writing.Lock()
+	defer h.writing.Unlock()
+	_, err := h.source.rows("BEGIN; UPDATE checking SET balance = balance - 3 WHERE id = 0; UPDATE savings SET balance = balance + 3 WHERE id = 1; COMMIT")
+	return err
+}
+
+func (h *seededHistory) checkSum() error {
+	err := h.target.returns("SELECT round((SELECT sum(balance) FROM shop.checking) + (SELECT sum(balance) FROM shop.savings))", "1000")
+	if err != nil && strings.Contains(err.Error(), "Table definition has changed") { // MySQL asks the reader to try again
+		return nil
+	}
+	return err
+}
+
+func (h *seededHistory) compare() {
+	h.writing.Lock()
+	defer h.writing.Unlock()
+	h.awaitEqual()
+	if h.Failed() {
+		h.FailNow()
+	}
+	h.app.history = nil
+}
+
+func (h *seededHistory) note(event string) { h.app.history = append(h.app.history, "-- "+event) }
+
+func (h *seededHistory) startWorker() {
+	h.note("start")
+	h.start("--brokers", h.brokers, "--worker", fmt.Sprint(h.name))
+}
+
+// pause varies how far the worker has come at the next step.
+func (h *seededHistory) pause() {
+	time.Sleep(oneOf[time.Duration](h.random, 0, 0, 10, 50, 150, 400) * time.Millisecond)
+}
+
+// work takes some tables through several migrations each, with writes in between.
+func (h *seededHistory) work() {
+	for range 3 {
+		table, migrate := oneOf(h.random, h.app.all...), oneOf(h.random, h.app.migrate, h.app.migrateLightly)
+		for range 1 + h.random.IntN(7) {
+			oneOf(h.random, migrate, h.app.write)(table)
+		}
+		h.app.write(oneOf(h.random, h.app.all...))
+		if !h.worker.Ended() {
+			h.pause()
+		}
+	}
+	if h.random.IntN(3) == 0 { // on PostgreSQL, the log has only the second half of this transfer
+		h.app.run(h.source.choose("ALTER TABLE checking ALTER balance TYPE %s USING balance + 5; UPDATE savings SET balance = balance - 5", "ALTER TABLE checking MODIFY balance %s"),
+			oneOf(h.random, "int", "bigint", "decimal(12,2)"))
+	}
+}
+
+func (h *seededHistory) whileStopped() {
+	h.note("stop")
+	h.stop()
+	h.work()
+	h.startWorker()
+	h.awaitTransfer()
+}
+
+func (h *seededHistory) withKills() {
+	for range 2 {
+		h.work()
+		h.pause()
+		if h.worker.Ended() {
+			h.Fatal("the worker has ended")
+		}
+		h.note("kill")
+		h.worker.Kill()
+		h.startWorker()
+	}
+	h.awaitTransfer()
+}
+
+// whileFrozen migrates nothing during the freeze, since the worker can hold a snapshot's locks.
+func (h *seededHistory) whileFrozen() {
+	h.work()
+	h.note("freeze")
+	frozen := h.worker
+	frozen.Freeze()
+	defer frozen.Kill()
+	h.name++
+	h.data = h.TempDir()
+	h.startWorker()
+	h.awaitTransfer()
+	h.compare()
+	h.note("wake")
+	frozen.Wake()
+	h.work()
+	h.compare()
+}
+
+// awaitTransfer waits, under writes, until the target has a change that is made now.
+func (h *seededHistory) awaitTransfer() {
+	h.app.run("BEGIN; UPDATE checking SET balance = balance + 1 WHERE id = 1; UPDATE savings SET balance = balance - 1 WHERE id = 0; COMMIT")
+	h.await("SELECT balance FROM shop.savings WHERE id = 0", h.source.must("SELECT balance FROM savings WHERE id = 0"))
+}
