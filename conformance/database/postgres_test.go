@@ -3,7 +3,10 @@
 package database
 
 import (
+	"bytes"
 	"cmp"
+	"io/fs"
+	"os"
 	"strings"
 	"testing"
 )
@@ -55,6 +58,7 @@ var postgresMigrations = []struct {
 	{"rename_twice", "", `ALTER TABLE @ RENAME a TO y; UPDATE @ SET y = 0 WHERE id = 2; ALTER TABLE @ RENAME y TO z`, true},
 	{"swap_tables", "", `CREATE TABLE @_new (z text, id int PRIMARY KEY, a int); INSERT INTO @_new VALUES ('z', 1, 2) |
 		ALTER TABLE @ RENAME TO @_old; ALTER TABLE @_new RENAME TO @`, true},
+	{"recreated", "", `DROP TABLE @; CREATE TABLE @ (id text PRIMARY KEY); INSERT INTO @ VALUES ('a')`, true},
 	{"rename_label", withEnum, `ALTER TYPE @_e RENAME VALUE 'x' TO 'z'`, true},
 	{"label_for_a_while", withEnum, `ALTER TYPE @_e ADD VALUE 'z' | INSERT INTO @ VALUES (4, 'z'); ALTER TYPE @_e RENAME VALUE 'z' TO 'w'`, true},
 	{"nested_label", withEnum + `; CREATE DOMAIN @_d AS @_e; ALTER TABLE @ ALTER e TYPE @_d[] USING ARRAY[e]`, `ALTER TYPE @_e RENAME VALUE 'x' TO 'z'`, true},
@@ -95,7 +99,134 @@ func TestPostgresMigrations(t *testing.T) {
 				}
 			}
 			c.awaitOutput(`reading table public.rewritten again, because a column was altered and the table rewritten`)
+			c.await("SELECT count(*) FROM shop.recreated__dropped", "5")
 			c.awaitOutput(`copying the new column public.add_null.c`)
 		})
 	}
+}
+
+func TestPostgresExclusions(t *testing.T) {
+	t.Parallel()
+	const (
+		secret  = "Zq8xK2vNw7"
+		columns = `SELECT string_agg(table_name || '.' || column_name, ' ' ORDER BY table_name, column_name) FROM information_schema.columns
+			WHERE table_schema = 'shop' AND table_name !~ '^millrace_'`
+	)
+	c := newCopy(t, postgres, postgres)
+	run := func(statements string) { c.source.must(strings.ReplaceAll(statements, "?", "'"+secret+"'")) }
+	run(`CREATE TABLE users (id int PRIMARY KEY, note text, pin text); INSERT INTO users VALUES (1, 'a', ?);
+		CREATE TABLE cards (id int PRIMARY KEY, number text); INSERT INTO cards VALUES (1, ?);
+		CREATE TABLE audit (id text PRIMARY KEY) PARTITION BY LIST (id); CREATE TABLE old PARTITION OF audit DEFAULT; INSERT INTO audit VALUES (?)`)
+	c.sourceOption("exclude: audit")
+	c.sourceOption("columns: cards.id")
+	c.sourceOption("exclude_columns: [users.pim]")
+	c.start()
+	c.awaitOutput(`"users.pim" matches nothing`)
+	c.worker.Kill()
+	c.edit("pim", "pin")
+	c.start()
+	c.await(columns, "cards.id users.id users.note")
+
+	run(`ALTER TABLE users DROP note; ALTER TABLE users RENAME pin TO note; ALTER TABLE users ADD pin text DEFAULT ?; UPDATE users SET id = 2;
+		ALTER TABLE cards RENAME TO wallet; ALTER TABLE wallet ADD code text DEFAULT ?; ALTER TABLE audit DETACH PARTITION old; ALTER TABLE audit RENAME TO trail`)
+	c.await("SELECT id FROM shop.users", "2")
+	c.stop()
+	run("UPDATE users SET id = 3")
+	c.start()
+	c.await("SELECT id FROM shop.users", "3")
+	c.await(columns, "users.id users.note__dropped wallet.id")
+	name := c.awaitOutput(`column public.users.note stays excluded.* --rebuild-state (\S+)`)[1]
+	c.stop()
+	err := fs.WalkDir(os.DirFS(c.data), ".", func(path string, _ fs.DirEntry, err error) error {
+		if data, _ := os.ReadFile(c.data + "/" + path); bytes.Contains(data, []byte(secret)) {
+			t.Errorf("%s has an excluded value", path)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	c.start("--rebuild-state", name)
+	c.await("SELECT note FROM shop.users", secret)
+	c.stop()
+	c.edit("users.pin", "users.pin, users.note")
+	c.start()
+	c.await(columns, "users.id users.note__dropped wallet.id")
+}
+
+func TestPostgresSuspendsAndResumes(t *testing.T) {
+	t.Parallel()
+	c := newCopy(t, postgres, postgres)
+	c.source.must(`CREATE ROLE app LOGIN REPLICATION; GRANT ALL ON SCHEMA public TO app; GRANT CREATE ON DATABASE postgres TO app;
+		CREATE TABLE others (id int PRIMARY KEY); SET ROLE app;
+		CREATE TABLE good (id int PRIMARY KEY, until date, price numeric(5, 2)); CREATE TABLE bare (id int); CREATE UNLOGGED TABLE cache (id int PRIMARY KEY);
+		CREATE TABLE deferred (id int PRIMARY KEY DEFERRABLE); CREATE TABLE dates (LIKE good INCLUDING ALL); CREATE TABLE prices (LIKE good INCLUDING ALL);
+		INSERT INTO good VALUES (1); INSERT INTO bare VALUES (1); INSERT INTO deferred VALUES (1), (2); INSERT INTO dates VALUES (1, 'infinity')`)
+	c.source.url = strings.Replace(c.source.url, "//postgres", "//app", 1)
+	c.start()
+	c.awaitEqual("good", "prices")
+	c.source.must("UPDATE bare SET id = 2; INSERT INTO prices VALUES (1, NULL, 'NaN')")
+	c.awaitOutput(`table public.dates is suspended: column until: "infinity"`)
+	c.awaitOutput(`table public.prices is suspended: column price: "NaN"`)
+	for _, table := range []string{"bare", "cache", "deferred", "others"} {
+		c.source.must(c.awaitOutput(`table public.` + table + ` is suspended: .*?; ((ALTER|GRANT) .*;)`)[1])
+	}
+	c.awaitEqual("bare", "cache", "deferred", "others")
+
+	c.source.must("UPDATE deferred SET id = 3 - id; ALTER TABLE good DROP CONSTRAINT good_pkey")
+	c.awaitOutput("table public.good is suspended")
+	c.until(func() error { return c.source.returns("UPDATE good SET id = 2", "") })
+	c.source.must("ALTER TABLE good ADD PRIMARY KEY (id); ALTER TABLE dates ALTER until TYPE text; UPDATE prices SET price = 1")
+	c.awaitEqual("good", "dates")
+	c.stop()
+	c.start()
+	c.awaitEqual()
+
+	c.source.must("DROP TABLE others; DROP PUBLICATION " + c.source.must("SELECT pubname FROM pg_publication") + "; UPDATE good SET id = 3")
+	c.awaitEqual()
+	c.stop()
+	c.source.must("SELECT pg_terminate_backend(active_pid, 60000) FROM pg_replication_slots", "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots", "UPDATE good SET id = 4")
+	c.start()
+	c.awaitOutput("no longer exists")
+	c.worker.Kill()
+	c.start("--rebuild-state", "shop")
+	c.awaitEqual()
+}
+
+func TestPostgresTypesOnATemporaryLog(t *testing.T) {
+	t.Parallel()
+	c := newCopy(t, postgres, postgres)
+	const insert = `INSERT INTO kinds VALUES (ARRAY[@], 5, '{{1,2},{3,4}}', 'NaN', 1e29, 12000, 0.00012, '{1e25}', '-Infinity', '0001-01-01', '{2024-03-31 02:30}',
+		'1 mon', 'a:1', '[1,5)', 1.5, 'null', '{"\\x00"}', '{"{}",NULL}', 'a', '24:00'); INSERT INTO kinds VALUES (ARRAY[-@]);
+		INSERT INTO parent VALUES (@); INSERT INTO child VALUES (-@); INSERT INTO "a.""b" VALUES (@)`
+	c.source.must(`CREATE DOMAIN positive AS numeric(4, 1) CHECK (VALUE > 0);
+		CREATE TABLE kinds (id int[] PRIMARY KEY, a positive, b int[][], c numeric, d numeric(40, 10), e numeric(2, -3), f numeric(2, 5), g numeric(30)[], h real, i timestamp,
+			j timestamp[], k interval, l tsvector, m int4range, n money, o jsonb, p bytea[], q jsonb[], r char(3), s time);
+		CREATE TABLE parent (id int PRIMARY KEY, twice int GENERATED ALWAYS AS (id * 2) STORED); CREATE TABLE child (PRIMARY KEY (id)) INHERITS (parent);
+		CREATE TABLE "a.""b" ("c.'d" int PRIMARY KEY, c int)`, strings.ReplaceAll(insert, "@", "1"))
+	c.worker = c.command("run")
+	c.await("TABLE shop.parent", "1")
+	c.source.must(strings.ReplaceAll(insert, "@", "2"), "CREATE TABLE later (id int PRIMARY KEY)")
+	c.awaitEqual(`a."b`, "later")
+	c.await("TABLE shop.kinds ORDER BY id::int[]", c.source.must("UPDATE kinds SET r = 'abc'", "TABLE kinds ORDER BY id"))
+	c.await("SELECT (SELECT sum(id) FROM shop.parent), (SELECT sum(id) FROM shop.child)", "3|-3")
+	c.awaitOutput("column public.parent.twice is left out, because it is generated")
+	c.stop()
+	if err := c.source.returns("SELECT count(*) FROM pg_publication", "0"); err != nil {
+		t.Error(err)
+	}
+}
+
+// An update omits a large value, which the target lacks if the row has been an error row.
+func TestPostgresMendedErrorRow(t *testing.T) {
+	t.Parallel()
+	c := newCopy(t, postgres, postgres)
+	c.file += "  errors: {from: shop.errors, stdout: {}}\n"
+	c.source.must(`CREATE TABLE t (id int PRIMARY KEY, until date); INSERT INTO t VALUES (1, 'infinity'), (2, NULL);` + strings.ReplaceAll(largeValue, "@", "t"))
+	c.start()
+	c.await("SELECT id FROM shop.t", "2")
+	c.awaitOutput("table public.t: column until")
+	c.source.must("UPDATE t SET until = NULL")
+	c.awaitEqual()
 }

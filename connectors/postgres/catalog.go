@@ -50,6 +50,7 @@ func (v *catalogVersion) includes(xid uint32) bool {
 // migrationFacts is what tells a migration that keeps a table's rows from one that does not.
 type migrationFacts struct {
 	Attributes int                  // the columns that it has ever had
+	Unrenamed  bool                 // its row type is as it was created
 	Partitions map[uint32]partition // at any depth
 	// Missing has, for the table or each partition with rows, the value of the rows that are older than a column.
 	Missing map[uint32]map[string]string
@@ -64,6 +65,7 @@ type partition struct {
 
 // migrationQuery selects the migrationFacts of the table t. ATTACH PARTITION alters all but the system columns.
 var migrationQuery = treeQuery("t.oid") + `SELECT t.relnatts AS attributes,
+	EXISTS (SELECT FROM pg_type y, pg_attribute s WHERE y.oid = t.reltype AND s.attrelid = t.oid AND s.attnum = -1 AND y.xmin = s.xmin AND y.cmin = s.cmin) AS unrenamed,
 	(SELECT json_object_agg(c.oid, json_build_object('version', concat(c.relfilenode, '/', i.xmin), 'created', c.relfilenode IN (0, c.oid) AND EXISTS (
 			SELECT FROM pg_attribute a JOIN pg_attribute s USING (attrelid)
 			WHERE attrelid = c.oid AND a.attnum > 0 AND s.attnum = -1 AND a.xmin = s.xmin AND a.cmin = s.cmin)))

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -46,7 +47,10 @@ func stateOf(d *copysource.Definition) (s tableState) {
 // define returns the definition that follows a recorded one, which may be nil. behind is set if the stream has not
 // reached that one's catalog.
 func (t *catalogTable) define(was *copysource.Definition, behind bool) *copysource.Definition {
-	d := &copysource.Definition{ID: t.id(), Schema: t.name.Schema, Name: t.name.Table, Key: t.table.Key}
+	d := &copysource.Definition{ID: t.id(), Schema: t.name.Schema, Name: t.name.Table, Key: t.table.Key, Unrenamed: t.migration.Unrenamed}
+	for _, oid := range slices.Sorted(maps.Keys(t.migration.Partitions)) {
+		d.Partitions = append(d.Partitions, fmt.Sprint(oid))
+	}
 	for _, c := range t.table.Columns {
 		column := copysource.Column{Copy: copyOf(c), Parser: &fieldParser{field: field{Column: c}}}
 		if !t.sends(c) {

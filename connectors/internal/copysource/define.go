@@ -8,10 +8,12 @@ import (
 )
 
 // exclude applies the exclusions to a record, and reports whether the whole table is left out. What the earlier
-// records, which may be nil, have excluded under another name stays so while the pipeline still has that pattern.
-func (p *plan) exclude(r *record, earlier ...*record) bool {
+// records have excluded under another name stays so while the pipeline still has that pattern.
+func (p *plan) exclude(r *record, earlier []*record) bool {
 	d := r.Definition
-	earlier = slices.DeleteFunc(earlier, func(was *record) bool { return was == nil || p.link.Names(d.Schema, d.Name) })
+	if p.link.Names(d.Schema, d.Name) {
+		earlier = nil
+	}
 	for _, was := range earlier {
 		for _, name := range append(slices.Clip(was.FormerNames), was.name()) {
 			if p.escapes(name, r.name()) && !slices.Contains(r.FormerNames, name) {
@@ -21,7 +23,7 @@ func (p *plan) exclude(r *record, earlier ...*record) bool {
 	}
 	names := append(slices.Clip(r.FormerNames), r.name())
 	warn := func(what string) {
-		p.warn("%s was renamed, and stays excluded; to copy it, run once with --rebuild-state %s.%s.%s", what, p.env.Node, oneLine(d.Schema), oneLine(d.Name))
+		p.warn("%s stays excluded, as it was under another name; to copy it, run once with --rebuild-state %s.%s.%s", what, p.env.Node, oneLine(d.Schema), oneLine(d.Name))
 	}
 	if slices.ContainsFunc(names, p.excludes) {
 		r.State = excluded

@@ -81,7 +81,7 @@ func (p *packer) pack(reader *capture.Reader, stretch *connectors.ChangefeedRead
 			p.addRows(m, stretch.Members[m.index])
 		}
 		for _, m := range p.members {
-			p.addNotes(m, reader.Notes(m.index))
+			p.advance(m, stretch.Members[m.index], reader.Notes(m.index))
 		}
 	}
 	if p.pending == nil && !stretch.Partial {
@@ -127,8 +127,16 @@ func (p *packer) adopt() {
 	for _, e := range plan.events {
 		p.encoder.Add(e)
 	}
+	p.log(plan)
+	p.report()
+}
+
+// log prints each warning once. After the first start, news are warnings too: nobody has asked for them.
+func (p *packer) log(plan *plan) {
 	for _, text := range plan.news {
-		if logger := p.env.Logger; logger != nil {
+		if p.at.Version != 0 {
+			capture.Warn(p.env, "%s", text)
+		} else if logger := p.env.Logger; logger != nil {
 			logger.Info("source " + p.env.Node + ": " + text)
 		}
 	}
@@ -138,7 +146,6 @@ func (p *packer) adopt() {
 		}
 	}
 	p.warned = plan.warnings
-	p.report()
 }
 
 // store writes a record's mark, if it has changed.
@@ -187,19 +194,20 @@ func (p *packer) addRows(m *member, read *connectors.Read) {
 		p.encoder.Add(change)
 		p.read.Bytes += read.Bytes
 	}
-	if m.Comparison == 0 && r.Own != string(read.Next) {
-		r.Own = string(read.Next)
-		p.store(r)
-	}
 }
 
-func (p *packer) addNotes(m *member, notes capture.Notes) {
+// advance adds the events that follow all rows, and updates the member's record.
+func (p *packer) advance(m *member, read *connectors.Read, notes capture.Notes) {
 	for _, e := range notes.Events {
 		p.encoder.Add(e)
 	}
-	if notes.Stale && !m.record.Stale {
-		m.record.Stale = true
-		p.store(m.record)
+	r := m.record
+	lacking := r.Lacking || len(read.Errors) > 0
+	stale := r.Stale || notes.Stale || lacking && len(read.Batch.Unchanged) > 0 // the sinks may not have those values
+	if m.Comparison == 0 && (r.Own != string(read.Next) || r.Lacking != lacking || r.Stale != stale) {
+		r.Own = string(read.Next)
+		r.Lacking, r.Stale = lacking, stale
+		p.store(r)
 	}
 }
 

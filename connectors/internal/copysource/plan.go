@@ -41,26 +41,15 @@ type member struct {
 
 func (s *source) newPlan(shared []byte, recorded []*record, catalog []*Definition) *plan {
 	p := &plan{source: s, shared: shared}
-	byID, byName := map[string]*record{}, map[tableName]*record{}
-	for _, r := range recorded {
-		byID[r.Definition.ID], byName[r.name()] = r, r
-	}
-	names := map[tableName]bool{}
-	for _, d := range catalog {
-		names[tableName{d.Schema, d.Name}] = true
-	}
+	earlier := newLineage(recorded, catalog)
 	continued := map[*record]bool{}
 	for _, d := range catalog {
 		r := &record{Definition: d}
 		p.records = append(p.records, r)
-		// A copy stays with its name if it can, so that its indexes and grants survive a swap of tables.
-		self, was := byID[d.ID], byName[r.name()]
-		if was == nil && self != nil && !names[self.name()] {
-			was = self
-		}
-		if p.exclude(r, self, was) {
+		if p.exclude(r, earlier.relatives(d)) {
 			continue
 		}
+		was := earlier.predecessor(d, shared == nil)
 		if was == nil || was.Table == nil {
 			was = &record{Definition: &Definition{}, Table: &dbcopy.Table{ID: unusedID(d.ID, recorded)}}
 		}
@@ -106,7 +95,7 @@ func (p *plan) decide(r, was *record) {
 	case was.State == suspended:
 		why = "it was suspended"
 	case was.isDue():
-		why = "the log lacks changes that a foreign key has made"
+		why = "its copy may lack changes, as after a cascade or an error row"
 		r.RereadMs = time.Now().UnixMilli()
 	}
 	p.announce(r, was, why)
@@ -117,7 +106,8 @@ func (p *plan) decide(r, was *record) {
 		p.events = append(p.events, dbcopy.Event{Kind: dbcopy.Begin, Table: r.Table})
 		return
 	}
-	r.State, r.Stale = was.State, was.Stale
+	r.State = was.State
+	r.Lacking, r.Stale = was.Lacking, was.Stale
 	r.Own, m.Own = was.Own, bytesOrNil(was.Own)
 	if !was.defined || !reflect.DeepEqual(r.Table, was.Table) {
 		p.events = append(p.events, dbcopy.Event{Kind: dbcopy.Define, Table: r.Table, Rows: fill})

@@ -68,6 +68,7 @@ type record struct {
 	FormerNames []tableName    `json:"former_names,omitempty"`
 	ExcludedAs  map[int]string `json:"excluded_as,omitempty"` // of each excluded column, by the ID in Definition
 
+	Lacking  bool  `json:"lacking,omitempty"`   // a row has become an error row since the snapshot
 	Stale    bool  `json:"stale,omitempty"`     // see capture.Notes
 	RereadMs int64 `json:"reread_ms,omitempty"` // when it was last read again for that
 
@@ -76,7 +77,7 @@ type record struct {
 	defined bool                   // this reader has sent its definition
 }
 
-func (r *record) name() tableName { return tableName{r.Definition.Schema, r.Definition.Name} }
+func (r *record) name() tableName { return r.Definition.name() }
 
 // isRead reports whether the table has a member.
 func (r *record) isRead() bool { return r.State == filling || r.State == following }

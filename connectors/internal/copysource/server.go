@@ -25,8 +25,9 @@ var ErrCatalogChanged = errors.New("the catalog has changed")
 type Server interface {
 	// Check returns the faults that concern all tables, or else dbcopy.Survey.Database.
 	Check(ctx context.Context) (database string, err error)
-	// Catalog describes the tables that Selection.Matches, and changes nothing. recorded is an earlier result, under
+	// Catalog describes the tables that Selection.Matches. recorded is an earlier result, under
 	// which the rows up to shared were read. A result is recorded with the first stretch of its reader.
+	// Without shared, it changes nothing on the server.
 	Catalog(ctx context.Context, shared []byte, recorded []*Definition) ([]*Definition, error)
 	// Faults returns a *connectors.SetupError for each reason to suspend a table of the last Catalog, joined.
 	Faults(m Member) error
@@ -69,6 +70,10 @@ type Definition struct {
 	Schema, Name string
 	Columns      []Column
 	Key          []string
+	// Partitions holds the IDs that these would have if they were detached.
+	Partitions []string `json:",omitempty"`
+	// Unrenamed is set if the table is known to have been created under its name, and so is not part of a swap.
+	Unrenamed bool `json:"-"`
 	// State is whatever else the server must remember. It holds no value of a column.
 	State json.RawMessage `json:",omitempty"`
 	// Reread says why the recorded table's rows will not do, where the fields above do not show that.
@@ -102,5 +107,7 @@ func (d *Definition) find(is func(Column) bool) *Column {
 	}
 	return nil
 }
+
+func (d *Definition) name() tableName { return tableName{d.Schema, d.Name} }
 
 func (d *Definition) String() string { return dbcopy.Display(d.Schema, d.Name) }
