@@ -17,6 +17,7 @@ const (
 	partitions = `CREATE TABLE @ (id int PRIMARY KEY, a int) PARTITION BY RANGE (id); CREATE TABLE @_1 PARTITION OF @ FOR VALUES FROM (0) TO (10);
 		CREATE TABLE @_2 (a int, id int NOT NULL); ALTER TABLE @ ATTACH PARTITION @_2 FOR VALUES FROM (10) TO (20); INSERT INTO @ VALUES (1, 1), (2, 2), (11, 3)`
 	withEnum   = `CREATE TYPE @_e AS ENUM ('x', 'y'); CREATE TABLE @ (id int PRIMARY KEY, e @_e); INSERT INTO @ VALUES (1, 'x'), (2, 'y'), (3, 'x')`
+	tooDeep    = `(repeat('[', 2000) || repeat(']', 2000))::json`
 	largeValue = `ALTER TABLE @ ADD big text; ALTER TABLE @ ALTER big SET STORAGE EXTERNAL; UPDATE @ SET big = repeat(id::text, 3000)`
 )
 
@@ -68,6 +69,8 @@ var postgresMigrations = []struct {
 	{"truncate_partition", partitions, `TRUNCATE @_2`, true},
 	{"attach_partition", partitions, `CREATE TABLE @_3 (LIKE @); INSERT INTO @_3 VALUES (30, 1); ALTER TABLE @ ATTACH PARTITION @_3 DEFAULT`, true},
 	{"partition_for_a_while", partitions, `CREATE TABLE @_3 PARTITION OF @ DEFAULT; INSERT INTO @ VALUES (30, 1); DROP TABLE @_3`, true},
+	{"infinite", `CREATE TABLE @ (id int, d date, t timestamptz, n numeric(5, 2), PRIMARY KEY (id, d)); INSERT INTO @ VALUES (1, 'today', now(), 1)`,
+		`INSERT INTO @ VALUES (2, 'infinity', NULL, 1), (3, 'today', '0044-03-15 BC', 1), (4, 'today', NULL, 'NaN') | DELETE FROM @ WHERE id = 1`, true},
 	{"keyless_altered", keyless, `ALTER TABLE @ ADD c int DEFAULT 1 | DELETE FROM @ WHERE id = 2`, true},
 }
 
@@ -100,6 +103,7 @@ func TestPostgresMigrations(t *testing.T) {
 			}
 			c.awaitOutput(`reading table public.rewritten again, because a column was altered and the table rewritten`)
 			c.await("SELECT count(*) FROM shop.recreated__dropped", "5")
+			c.await("SELECT pg_typeof(d), pg_typeof(t), pg_typeof(n) FROM shop.infinite LIMIT 1", "date|timestamp with time zone|numeric")
 			c.awaitOutput(`copying the new column public.add_null.c`)
 		})
 	}
@@ -135,7 +139,7 @@ func TestPostgresExclusions(t *testing.T) {
 	c.start()
 	c.await("SELECT id FROM shop.users", "3")
 	c.await(columns, "users.id users.note__dropped wallet.id")
-	name := c.awaitOutput(`column public.users.note stays excluded.* --rebuild-state (\S+)`)[1]
+	name := c.awaitOutput(`column public.users.note stays excluded.* --rebuild-state ([\w.]+)`)[1]
 	c.stop()
 	err := fs.WalkDir(os.DirFS(c.data), ".", func(path string, _ fs.DirEntry, err error) error {
 		if data, _ := os.ReadFile(c.data + "/" + path); bytes.Contains(data, []byte(secret)) {
@@ -149,6 +153,8 @@ func TestPostgresExclusions(t *testing.T) {
 
 	c.start("--rebuild-state", name)
 	c.await("SELECT note FROM shop.users", secret)
+	run("ALTER TABLE users RENAME pin TO code")
+	c.awaitOutput("column public.users.code stays excluded")
 	c.stop()
 	c.edit("users.pin", "users.pin, users.note")
 	c.start()
@@ -160,25 +166,26 @@ func TestPostgresSuspendsAndResumes(t *testing.T) {
 	c := newCopy(t, postgres, postgres)
 	c.source.must(`CREATE ROLE app LOGIN REPLICATION; GRANT ALL ON SCHEMA public TO app; GRANT CREATE ON DATABASE postgres TO app;
 		CREATE TABLE others (id int PRIMARY KEY); SET ROLE app;
-		CREATE TABLE good (id int PRIMARY KEY, until date, price numeric(5, 2)); CREATE TABLE bare (id int); CREATE UNLOGGED TABLE cache (id int PRIMARY KEY);
-		CREATE TABLE deferred (id int PRIMARY KEY DEFERRABLE); CREATE TABLE dates (LIKE good INCLUDING ALL); CREATE TABLE prices (LIKE good INCLUDING ALL);
-		INSERT INTO good VALUES (1); INSERT INTO bare VALUES (1); INSERT INTO deferred VALUES (1), (2); INSERT INTO dates VALUES (1, 'infinity')`)
+		CREATE TABLE good (id int PRIMARY KEY, doc json); CREATE TABLE bare (id int); CREATE UNLOGGED TABLE cache (id int PRIMARY KEY);
+		CREATE TABLE deferred (id int PRIMARY KEY DEFERRABLE); CREATE TABLE retyped (LIKE good INCLUDING ALL); CREATE TABLE mended (LIKE good INCLUDING ALL);
+		INSERT INTO good VALUES (1); INSERT INTO bare VALUES (1); INSERT INTO deferred VALUES (1), (2); INSERT INTO retyped SELECT 1, ` + tooDeep)
 	c.source.url = strings.Replace(c.source.url, "//postgres", "//app", 1)
 	c.start()
-	c.awaitEqual("good", "prices")
-	c.source.must("UPDATE bare SET id = 2; INSERT INTO prices VALUES (1, NULL, 'NaN')")
-	c.awaitOutput(`table public.dates is suspended: column until: "infinity"`)
-	c.awaitOutput(`table public.prices is suspended: column price: "NaN"`)
+	c.awaitEqual("good", "mended")
+	c.source.must("UPDATE bare SET id = 2; INSERT INTO mended SELECT 1, " + tooDeep)
+	c.awaitOutput(`table public.retyped is suspended: column doc: .* is not JSON`)
+	c.awaitOutput(`table public.mended is suspended: column doc`)
 	for _, table := range []string{"bare", "cache", "deferred", "others"} {
-		c.source.must(c.awaitOutput(`table public.` + table + ` is suspended: .*?; ((ALTER|GRANT) .*;)`)[1])
+		fix := c.awaitOutput(`table public.` + table + ` is suspended: .*?; ((ALTER|GRANT) .*;)`)[1]
+		c.source.must(strings.ReplaceAll(fix, `\"`, `"`))
 	}
 	c.awaitEqual("bare", "cache", "deferred", "others")
 
 	c.source.must("UPDATE deferred SET id = 3 - id; ALTER TABLE good DROP CONSTRAINT good_pkey")
 	c.awaitOutput("table public.good is suspended")
 	c.until(func() error { return c.source.returns("UPDATE good SET id = 2", "") })
-	c.source.must("ALTER TABLE good ADD PRIMARY KEY (id); ALTER TABLE dates ALTER until TYPE text; UPDATE prices SET price = 1")
-	c.awaitEqual("good", "dates")
+	c.source.must("ALTER TABLE good ADD PRIMARY KEY (id); ALTER TABLE retyped ALTER doc TYPE text; UPDATE mended SET doc = NULL")
+	c.awaitEqual("good", "retyped")
 	c.stop()
 	c.start()
 	c.awaitEqual()
@@ -223,10 +230,28 @@ func TestPostgresMendedErrorRow(t *testing.T) {
 	t.Parallel()
 	c := newCopy(t, postgres, postgres)
 	c.file += "  errors: {from: shop.errors, stdout: {}}\n"
-	c.source.must(`CREATE TABLE t (id int PRIMARY KEY, until date); INSERT INTO t VALUES (1, 'infinity'), (2, NULL);` + strings.ReplaceAll(largeValue, "@", "t"))
+	c.source.must(`CREATE TABLE t (id int PRIMARY KEY, doc json); INSERT INTO t VALUES (1, ` + tooDeep + `), (2, NULL);` + strings.ReplaceAll(largeValue, "@", "t"))
 	c.start()
 	c.await("SELECT id FROM shop.t", "2")
-	c.awaitOutput("table public.t: column until")
-	c.source.must("UPDATE t SET until = NULL")
+	c.awaitOutput("table public.t: column doc")
+	c.source.must("UPDATE t SET doc = NULL")
 	c.awaitEqual()
+}
+
+func TestPostgresKilledInASnapshot(t *testing.T) {
+	t.Parallel()
+	c := newCopy(t, postgres, postgres)
+	c.sinkOption("max_backlog: 1MiB")
+	c.source.must("CREATE TABLE small (id int PRIMARY KEY)")
+	c.start()
+	for name, identity := range map[string]string{"keyed": "ADD PRIMARY KEY (id)", "keyless": "REPLICA IDENTITY FULL"} {
+		on := strings.NewReplacer("@", name).Replace
+		c.source.must(on("CREATE TABLE @ AS SELECT id, repeat(md5(id::text), 30) AS s FROM generate_series(1, 60000) id; ALTER TABLE @ " + identity))
+		c.await(on("SELECT count(*) > 0 FROM pg_class WHERE relname ~ '^millrace_|^@$' AND relkind = 'r' AND pg_relation_size(oid) > 1e6"), "t")
+		c.worker.Kill()
+		c.source.must(on("DELETE FROM @ WHERE id % 1000 = 1; UPDATE @ SET id = -id WHERE id % 1000 = 2; UPDATE @ SET s = '' WHERE id % 1000 = 3"))
+		c.start()
+		const sum = "SELECT count(*), sum(hashtext(id || s)) FROM "
+		c.await(sum+"shop."+name, c.source.must(sum+name))
+	}
 }

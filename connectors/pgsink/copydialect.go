@@ -38,6 +38,9 @@ func (dialect) Type(t *dbcopy.Table, column int) string { return copyOf(t.Column
 
 // copyOf returns the column that holds one of the source.
 func copyOf(source dbcopy.Column) pg.Column {
+	if t, err := columnar.ParseType(source.Printed); err == nil {
+		source.Type, source.Printed = t, ""
+	}
 	c := pg.Column{Type: typeOIDs[source.Type.Kind], TypeName: typeName(source.Type), Modifier: -1}
 	switch {
 	case strings.HasSuffix(c.TypeName, "[]"):
@@ -59,6 +62,9 @@ func copyOf(source dbcopy.Column) pg.Column {
 
 func (dialect) Renderer(t *dbcopy.Table, column int, v *flat.Values) sqlsink.Renderer {
 	c := copyOf(t.Columns[column])
+	if t.Columns[column].Printed != "" { // the server reads its own text exactly
+		c.Type, c.Array = pg.Text, false
+	}
 	f := &field{Values: v, column: &c, escaped: needsEscapes(v.Type), render: rendererOf(v, c, time.UTC)}
 	return func(dst []byte, row int) ([]byte, error) { return f.encode(dst, row, false) }
 }

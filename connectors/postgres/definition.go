@@ -53,6 +53,7 @@ func (t *catalogTable) define(was *copysource.Definition, behind bool) *copysour
 	}
 	for _, c := range t.table.Columns {
 		column := copysource.Column{Copy: copyOf(c), Parser: &fieldParser{field: field{Column: c}}}
+		column.Printable = slices.Contains([]columnar.Kind{columnar.Date, columnar.Timestamp, columnar.Decimal, columnar.List}, column.Copy.Type.Kind)
 		if !t.sends(c) {
 			column.Unsent = "it is generated, and the server does not send it"
 		}
@@ -69,19 +70,14 @@ func (t *catalogTable) define(was *copysource.Definition, behind bool) *copysour
 
 // copyOf returns a column with a type that loses no digits.
 func copyOf(c pg.Column) dbcopy.Column {
-	column := dbcopy.Column{ID: c.Number, Name: c.Name, Numeric: c.Type == pg.Numeric && !c.Array, Zoneless: c.Type == pg.Timestamp}
+	column := dbcopy.Column{ID: c.Number, Name: c.Name, Numeric: c.Type == pg.Numeric, Zoneless: c.Type == pg.Timestamp}
 	if digits, scale, bounded := c.Numeric(); bounded {
-		digits, scale = max(digits-min(scale, 0), scale), max(scale, 0)
-		if column.Numeric {
-			column.Digits, column.Scale = digits, scale
-		}
-		if digits > columnar.DecimalDigits {
-			c.Modifier = -1
-		}
+		column.Digits, column.Scale = max(digits-min(scale, 0), scale), max(scale, 0)
 	}
-	if column.Type = naturalType(c); c.Dimensions > 1 {
-		column.Type, column.Zoneless = columnar.Type{Kind: columnar.String}, false
+	if column.Digits > columnar.DecimalDigits {
+		c.Modifier = -1
 	}
+	column.Type = naturalType(c)
 	return column
 }
 

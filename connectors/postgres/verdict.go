@@ -162,7 +162,8 @@ func (m *member) stop(ctx context.Context, v connectors.Verdict) error {
 // follow makes facts without a loss or fault the member's origin. was is the origin from before they were read: if
 // another goroutine has replaced it, its facts may be the newer ones.
 func (m *member) follow(f *facts, was *origin) {
-	if s := m.session; m.copied != nil { // its definition has the rest
+	if m.copied != nil { // its definition has the rest
+		s := m.session
 		m.pos.Origin = origin{System: s.history.system, Timeline: s.history.timeline, Slot: s.slotName, PublicationName: f.publicationName}
 		m.origin.Store(new(m.pos.Origin))
 		return

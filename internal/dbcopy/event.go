@@ -37,6 +37,9 @@ type Column struct {
 	Digits, Scale int  `json:",omitempty"`
 	// Zoneless marks a timestamp without a time zone. It travels as if it were in UTC.
 	Zoneless bool `json:",omitempty"`
+	// Printed is set for a string that PostgreSQL has printed, because a value such as infinity did not fit. It is the
+	// Type that the column would otherwise have, as a schema writes it.
+	Printed string `json:",omitempty"`
 }
 
 // Kind is what an Event says.

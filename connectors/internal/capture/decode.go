@@ -36,6 +36,16 @@ var (
 	errTooNew    = errors.New("the change is older than the column")
 )
 
+// ColumnError is the error of a row that has a bad value.
+type ColumnError struct {
+	Column string
+	Err    error
+}
+
+func (e *ColumnError) Error() string { return "column " + e.Column + ": " + e.Err.Error() }
+
+func (e *ColumnError) Unwrap() error { return e.Err }
+
 // decoder turns chunks into columns. It reuses its memory.
 type decoder struct {
 	schema  *columnar.Schema
@@ -141,7 +151,7 @@ func (d *decoder) appendRow(c *Chunk, row int) error {
 		if d.table && op == Delete && !w.key && !d.keyless {
 			w.buffer.AppendNull()
 		} else if err := d.appendValue(w, c.columns[w.index], c.Value(row, w.index)); err != nil {
-			return fmt.Errorf("column %s: %w", c.columns[w.index], err)
+			return &ColumnError{c.columns[w.index].String(), err}
 		}
 	}
 	return nil

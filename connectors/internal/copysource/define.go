@@ -11,7 +11,7 @@ import (
 // records have excluded under another name stays so while the pipeline still has that pattern.
 func (p *plan) exclude(r *record, earlier []*record) bool {
 	d := r.Definition
-	if p.link.Names(d.Schema, d.Name) {
+	if !p.running && p.link.Names(d.Schema, d.Name) {
 		earlier = nil
 	}
 	for _, was := range earlier {
@@ -70,8 +70,8 @@ func (p *plan) define(r, was *record) {
 	r.Table = t
 	r.ColumnIDs, r.LastColumn = map[int]int{}, was.LastColumn
 	for _, c := range d.Columns {
-		column := c.Copy
-		if old := was.counterpart(d, c); old != nil {
+		column, old := c.Copy, was.counterpart(d, c)
+		if old != nil {
 			column.ID = was.ColumnIDs[old.Copy.ID]
 		} else {
 			r.LastColumn = max(r.LastColumn+1, column.ID)
@@ -81,6 +81,9 @@ func (p *plan) define(r, was *record) {
 		column.Type.Nullable = !slices.Contains(d.Key, column.Name)
 		if !column.Type.Nullable && column.Type.Nested() {
 			column = dbcopy.Column{ID: column.ID, Name: column.Name, Type: columnar.Type{Kind: columnar.String}}
+		} else if c.Printable && old != nil && slices.Contains(was.Printed, old.Copy.ID) {
+			r.Printed = append(r.Printed, c.Copy.ID)
+			column.Printed, column.Type = column.Type.String(), columnar.Type{Kind: columnar.String, Nullable: column.Type.Nullable}
 		}
 		switch {
 		case r.ExcludedAs[c.Copy.ID] != "":

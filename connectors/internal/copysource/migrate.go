@@ -14,7 +14,7 @@ import (
 // columns, fill is the row of its dbcopy.Define.
 func migrate(was, now *record, schema *columnar.Schema) (fill *columnar.Batch, why string) {
 	from, to := was.Table, now.Table
-	switch why := cmp.Or(was.reread, now.Definition.Reread); {
+	switch why := cmp.Or(was.Reread, now.Definition.Reread); {
 	case was.Definition.ID != now.Definition.ID:
 		return nil, "another table has taken its name"
 	case why != "":

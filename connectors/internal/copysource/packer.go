@@ -69,7 +69,7 @@ func (p *packer) isCompared(r *record) bool {
 	return p.link.Comparison == 0 || p.compared[r.Table.ID] == r.Table.Snapshot
 }
 
-// pack returns the source's part of a stretch.
+// pack returns the source's part of a stretch. It makes that Partial if a table's rows must be read again.
 func (p *packer) pack(reader *capture.Reader, stretch *connectors.ChangefeedRead) *connectors.Read {
 	p.encoder.Reset()
 	first := stretch.Members[p.members[0].index]
@@ -79,6 +79,7 @@ func (p *packer) pack(reader *capture.Reader, stretch *connectors.ChangefeedRead
 		p.at.Version, p.at.Shared = version, string(shared)
 		for _, m := range p.members {
 			p.addRows(m, stretch.Members[m.index])
+			stretch.Partial = stretch.Partial || m.record.Reread != ""
 		}
 		for _, m := range p.members {
 			p.advance(m, stretch.Members[m.index], reader.Notes(m.index))
@@ -110,6 +111,7 @@ func (p *packer) adopt() {
 		return
 	}
 	p.pending, p.records = nil, plan.records
+	p.running = true
 	gone := maps.Clone(p.stored)
 	for _, r := range p.records {
 		r.defined = true
@@ -171,18 +173,10 @@ func (p *packer) report() {
 }
 
 func (p *packer) addRows(m *member, read *connectors.Read) {
-	r := m.record
 	for _, bad := range read.Errors {
-		problem, _, _ := strings.Cut(bad.Err.Error(), "; declare ") // nobody declares these columns
-		if p.link.ErrorsRead {
-			p.read.Errors = append(p.read.Errors, connectors.DecodeError{Offset: p.nextOffset(), Raw: bad.Raw, Err: fmt.Errorf("table %v: %s", m.Definition, problem)})
-		} else if r.isRead() {
-			p.fail(m, &connectors.SetupError{Problem: problem, Fix: "change the value, exclude the column, or add a sink for " + p.env.Node + ".errors; then restart the pipeline"})
-			p.encoder.Add(r.suspension())
-			p.store(r)
-		}
+		p.addError(m, bad)
 	}
-	if !r.isRead() {
+	if !m.record.isRead() {
 		return
 	}
 	if read.Truncated {
@@ -194,6 +188,39 @@ func (p *packer) addRows(m *member, read *connectors.Read) {
 		p.encoder.Add(change)
 		p.read.Bytes += read.Bytes
 	}
+}
+
+// addError has the table read again with the bad column as text. Failing that, the row is an error row or suspends the table.
+func (p *packer) addError(m *member, bad connectors.DecodeError) {
+	r := m.record
+	problem, _, _ := strings.Cut(bad.Err.Error(), "; declare ") // nobody declares these columns
+	switch column := m.printable(bad.Err); {
+	case !r.isRead():
+	case column != nil:
+		if !slices.Contains(r.Printed, column.Copy.ID) {
+			r.Printed = append(r.Printed, column.Copy.ID)
+			r.Reread = "only text or PostgreSQL can hold a value of its " + problem
+			p.store(r)
+			p.outdated = true
+		}
+	case p.link.ErrorsRead:
+		p.read.Errors = append(p.read.Errors, connectors.DecodeError{Offset: p.nextOffset(), Raw: bad.Raw, Err: fmt.Errorf("table %v: %s", m.Definition, problem)})
+	default:
+		p.fail(m, &connectors.SetupError{Problem: problem, Fix: "change the value, exclude the column, or add a sink for " + p.env.Node + ".errors; then restart the pipeline"})
+		p.encoder.Add(r.suspension())
+		p.store(r)
+	}
+}
+
+// printable returns the column of a row's error, if reading it as text may help.
+func (m *member) printable(err error) *Column {
+	bad, ok := errors.AsType[*capture.ColumnError](err)
+	if !ok {
+		return nil
+	}
+	return m.Definition.find(func(c Column) bool {
+		return c.Printable && c.Copy.Name == bad.Column && m.Schema.Columns[m.Schema.Index(bad.Column)].Type.Kind != columnar.String
+	})
 }
 
 // advance adds the events that follow all rows, and updates the member's record.
@@ -242,7 +269,7 @@ func (p *packer) absorb(err error) bool {
 		case broken != nil && broken.Node == m.Env.Node:
 			for _, r := range p.records {
 				if r.Definition.ID == m.Definition.ID && m.Comparison == 0 {
-					r.reread = broken.Reason
+					r.Reread = broken.Reason
 				}
 			}
 			return true

@@ -58,11 +58,13 @@ const (
 type record struct {
 	Definition *Definition `json:"definition"`
 	State      state       `json:"state"`
-	Own        string      `json:"own,omitempty"` // the member's part of the position
+	Own        string      `json:"own,omitempty"`    // the member's part of the position
+	Reread     string      `json:"reread,omitempty"` // why the member cannot continue
 
 	Table      *dbcopy.Table `json:"table,omitempty"`      // nil if it is excluded
 	ColumnIDs  map[int]int   `json:"column_ids,omitempty"` // those of Table, by those of Definition
 	LastColumn int           `json:"last_column,omitempty"`
+	Printed    []int         `json:"printed,omitempty"` // the IDs in Definition of the columns that have had a value that did not fit
 
 	// Exclusions also apply to these earlier names.
 	FormerNames []tableName    `json:"former_names,omitempty"`
@@ -73,7 +75,6 @@ type record struct {
 	RereadMs int64 `json:"reread_ms,omitempty"` // when it was last read again for that
 
 	fault   *connectors.SetupError // that has suspended it
-	reread  string                 // why its member cannot continue
 	defined bool                   // this reader has sent its definition
 }
 

@@ -86,6 +86,8 @@ type Column struct {
 	Copy dbcopy.Column
 	// Unsent says why the column must be left out, if so.
 	Unsent string `json:",omitempty"`
+	// Printable is set if a value that does not fit makes the column dbcopy.Column.Printed, and is no error.
+	Printable bool `json:",omitempty"`
 	// Fill is the value of all rows that are older than the column, if that is known. Parser reads it.
 	Fill   *capture.Value `json:",omitempty"`
 	Parser capture.Column `json:"-"`

@@ -107,6 +107,8 @@ type source struct {
 	env    connectors.Env
 	link   *dbcopy.Link
 	marks  map[string][]byte // the committed ones
+	// running is set once a plan has taken effect. --rebuild-state lifts no exclusion after that.
+	running bool
 	// failed holds the tables with a fault that the catalog does not show, by Definition.ID.
 	failed map[string]*record
 }

@@ -47,16 +47,15 @@ type Column struct {
 	DeclaredModifier int32
 	// Type is the OID of the values, or with Array of the elements, after resolving domains. Modifier is its
 	// typmod, or -1.
-	Type       uint32
-	Modifier   int32
-	Array      bool
-	NotNull    bool
-	Default    bool     // it has a default, or is an identity column
-	Generated  bool     // GENERATED ALWAYS AS (expression)
-	Identity   bool     // GENERATED ALWAYS AS IDENTITY
-	Toastable  bool     // its storage is not PLAIN
-	Dimensions int      // of an array, as declared; the server does not enforce it
-	Labels     []string // of an enum, in the order of their creation
+	Type      uint32
+	Modifier  int32
+	Array     bool
+	NotNull   bool
+	Default   bool     // it has a default, or is an identity column
+	Generated bool     // GENERATED ALWAYS AS (expression)
+	Identity  bool     // GENERATED ALWAYS AS IDENTITY
+	Toastable bool     // its storage is not PLAIN
+	Labels    []string // of an enum, in the order of their creation
 	// Money is how the session prints 1234567 in that type, which depends on its locale.
 	Money string
 }
@@ -82,7 +81,7 @@ const TableJSON = `pg_catalog.json_build_object('oid', t.oid::bigint, 'kind', pg
 'key', (SELECT pg_catalog.json_agg(a.attname ORDER BY k.place) FROM pg_catalog.pg_constraint c, unnest(c.conkey) WITH ORDINALITY k(attnum, place), pg_catalog.pg_attribute a
 	WHERE c.conrelid = t.oid AND c.contype = 'p' AND a.attrelid = c.conrelid AND a.attnum = k.attnum),
 'columns', (SELECT pg_catalog.json_agg(c ORDER BY number) FROM (SELECT a.attname AS name, a.attnum AS number, pg_catalog.format_type(a.atttypid, a.atttypmod) AS typeName,
-		a.atttypid::bigint AS declared, a.atttypmod AS declaredModifier, s.type::bigint, s.modifier, s.list AS array, a.attndims AS dimensions, a.attnotnull AS notNull,
+		a.atttypid::bigint AS declared, a.atttypmod AS declaredModifier, s.type::bigint, s.modifier, s.list AS array, a.attnotnull AS notNull,
 		a.atthasdef OR a.attidentity <> '' AS default, a.attgenerated <> '' AS generated, a.attidentity = 'a' AS identity, a.attstorage <> 'p' AS toastable,
 		1234567::pg_catalog.money AS money, (SELECT pg_catalog.json_agg(enumlabel ORDER BY oid) FROM pg_catalog.pg_enum WHERE enumtypid = s.type) AS labels
 	FROM pg_catalog.pg_attribute a, LATERAL (WITH RECURSIVE step(type, modifier, list, depth) AS (SELECT a.atttypid, a.atttypmod, false, 0 UNION ALL
