@@ -223,7 +223,7 @@ func followsLint(db *database) {
 		INSERT notes (body) VALUES ('first'); CREATE USER reader IDENTIFIED BY 'hunter2';
 		SET GLOBAL binlog_format = MIXED, GLOBAL binlog_row_metadata = MINIMAL, GLOBAL binlog_expire_logs_seconds = 172800`)
 	path, url := filepath.Join(db.TempDir(), "notes.yaml"), db.urlOf("reader:hunter2", db.server.Address())
-	db.expectEnd(db.start("", "create", db.url(), "--out", path), "its tables are "+db.name+".notes")
+	db.expectEnd(db.start("", "create", db.url(), "--table", "absent", "--out", path), "its tables are "+db.name+".notes")
 	rig.Must(db.T, "create", db.url(), "--table", "notes", "--out", path)
 	lint := db.start(url, "lint", "--connect", path)
 	db.expectEnd(lint, "GRANT SELECT")

@@ -397,10 +397,8 @@ func describes(t *testing.T, db *database) {
 	describe := func(table string) (*connectors.Description, error) {
 		return spec.Describer.Describe(t.Context(), connectors.Env{}, db.urlOf("postgres"), table)
 	}
-	for _, table := range []string{"", "missing"} {
-		if _, err := describe(table); err == nil || !strings.Contains(err.Error(), `public."Log", public.t`) {
-			t.Errorf("--table %q gives %v", table, err)
-		}
+	if _, err := describe("missing"); err == nil || !strings.Contains(err.Error(), `public."Log", public.t`) {
+		t.Errorf("a missing table gives %v", err)
 	}
 	db.must("create table wide (id int primary key, a numeric(38,10), b numeric(20,0), fits numeric(18,2)); create table heir () inherits (wide)")
 	notes := []string{"more than 8 digits", "more than 18 digits", "public.heir"}

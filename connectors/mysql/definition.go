@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/copysource"
 	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/internal/mysqlconn"
@@ -121,6 +122,9 @@ func (h *history) definition(t *mysqlconn.Table) *copysource.Definition {
 		column := mysqlconn.Column{Name: c.Name, TypeName: c.TypeName, Type: mysqlconn.ParseType(c.TypeName)}
 		if t != nil {
 			column = t.Columns[i]
+		}
+		if column.ZeroDefault {
+			d.Options = []connectors.Option{{Name: "zero_dates", Value: asNull}}
 		}
 		d.Columns = append(d.Columns, copysource.Column{Copy: copyColumn(c, column), Fill: c.fill, Parser: &columnParser{column: column, nullZeroDates: true}})
 	}

@@ -25,8 +25,11 @@ func describe(ctx context.Context, env connectors.Env, url, table string) (*conn
 		return nil, err
 	}
 	defer conn.Close()
-	if table == "" {
-		return nil, listTables(ctx, conn, target.Table.Database, "name a table with --table")
+	switch {
+	case table == "" && target.Table.Database == "":
+		return nil, listTables(ctx, conn, "", "end the URL with a database's name, or name a table with --table")
+	case table == "":
+		return capture.DescribeDatabase(url, "MYSQL_URL"), nil
 	}
 	t, err := conn.Table(ctx, target.Table)
 	switch {

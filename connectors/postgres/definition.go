@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/copysource"
 	"github.com/millrace/millrace/connectors/internal/pg"
@@ -58,6 +59,9 @@ func (t *catalogTable) define(was *copysource.Definition, behind bool) *copysour
 			column.Unsent = "it is generated, and the server does not send it"
 		}
 		d.Columns = append(d.Columns, column)
+	}
+	if d.Key != nil && slices.ContainsFunc(t.Relations, func(r relation) bool { return r.Toast && !r.Full }) {
+		d.Options = []connectors.Option{{Name: "toast", Value: "error"}}
 	}
 	state := t.state()
 	if was != nil {

@@ -23,7 +23,7 @@ func describe(ctx context.Context, env connectors.Env, url, table string) (*conn
 	}
 	defer conn.Close()
 	if table == "" {
-		return nil, listTables(ctx, conn, "name a table with --table")
+		return capture.DescribeDatabase(url, "PG_URL"), nil
 	}
 	if c.Table, err = pg.ParseName(table); err != nil {
 		return nil, fmt.Errorf("--table %s: %w", table, err)

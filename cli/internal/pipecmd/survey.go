@@ -29,7 +29,7 @@ func surveyTables(ctx context.Context, g *dsl.Graph) (lines []string, warnings s
 		if origin == nil {
 			continue
 		}
-		survey, err := origin.Survey(ctx, connectors.Env{Pipeline: g.Name, Node: n.Name}.WithService(&dbcopy.Link{Copy: &dbcopy.Copy{OnlySQL: true}}))
+		survey, err := origin.Survey(ctx, connectors.Env{Pipeline: g.Name, Node: n.Name})
 		if err != nil { // the source's check reports it
 			continue
 		}

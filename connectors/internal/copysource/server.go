@@ -78,6 +78,8 @@ type Definition struct {
 	State json.RawMessage `json:",omitempty"`
 	// Reread says why the recorded table's rows will not do, where the fields above do not show that.
 	Reread string `json:"-"`
+	// Options are as in dbcopy.Surveyed.
+	Options []connectors.Option `json:"-"`
 }
 
 // Column is a column of a Definition.

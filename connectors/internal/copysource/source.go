@@ -35,10 +35,10 @@ func (o *origin) Survey(ctx context.Context, env connectors.Env) (*dbcopy.Survey
 	if err != nil {
 		return nil, err
 	}
-	survey := &dbcopy.Survey{Database: database}
+	survey := &dbcopy.Survey{Database: database, DefaultSchema: o.schema}
 	for _, r := range p.records {
 		d := r.Definition
-		t := dbcopy.Surveyed{Table: cmp.Or(r.Table, &dbcopy.Table{Schema: d.Schema, Name: d.Name}), Excluded: r.State == excluded}
+		t := dbcopy.Surveyed{Table: cmp.Or(r.Table, &dbcopy.Table{Schema: d.Schema, Name: d.Name}), Excluded: r.State == excluded, Options: d.Options}
 		for _, c := range d.Columns {
 			if r.ExcludedAs[c.Copy.ID] != "" || c.Unsent != "" {
 				t.ExcludedColumns = append(t.ExcludedColumns, c.Copy.Name)
