@@ -165,7 +165,7 @@ func (cs *copies) target(n name, shape pertable.Shape) *target {
 }
 
 func (cs *copies) stagingPrefix() string {
-	return "millrace_staging_" + pertable.Hash(cs.env.Pipeline, cs.env.Node)
+	return "millrace_staging_" + pertable.Hash(cs.env.Pipeline, dbcopy.Owner(cs.env))
 }
 
 func nameOf(n pertable.Name) name { return name{n.Schema, n.Table} }

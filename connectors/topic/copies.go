@@ -149,7 +149,7 @@ func (cs *copies) Close() {
 	_ = cs.txn.Close()
 }
 
-func (cs *copies) transactionalID() string { return cs.env.Pipeline + "/sink/" + cs.env.Node }
+func (cs *copies) transactionalID() string { return cs.env.Pipeline + "/sink/" + dbcopy.Owner(cs.env) }
 
 // newSink returns what a sink of that one table would be.
 func (cs *copies) newSink(topic string, shape pertable.Shape) (*sink, error) {

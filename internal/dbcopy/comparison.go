@@ -10,8 +10,8 @@ import (
 type Comparison struct{ sinks []comparedSink }
 
 type comparedSink struct {
-	name         string
-	source, sink *Link
+	name string
+	*Link
 }
 
 // Outcome is what a Comparison has found in one sink.
@@ -23,9 +23,9 @@ type Outcome struct {
 }
 
 // Add includes a sink. Call it before the connectors are opened.
-func (c *Comparison) Add(name string, source, sink *Link) {
-	source.Comparison = 1 + rand.Int64N(1<<52)
-	c.sinks = append(c.sinks, comparedSink{name, source, sink})
+func (c *Comparison) Add(name string, sink *Link) {
+	sink.Comparison = 1 + rand.Int64N(1<<52)
+	c.sinks = append(c.sinks, comparedSink{name, sink})
 }
 
 // Outcomes returns nil until each sink has compared or suspended every table.
@@ -41,12 +41,12 @@ func (c *Comparison) Outcomes() (all []Outcome) {
 }
 
 func (s comparedSink) outcome() (o Outcome, complete bool) {
-	source, sink := s.source.Report(), s.sink.Report()
+	source, sink := s.Source.Report(), s.Report()
 	latest := map[string]Difference{} // a delivery can be repeated
 	for _, d := range sink.Differences {
 		latest[d.Table.ID] = d
 	}
-	o = Outcome{Source: s.source.OriginEnv.Node, Sink: s.name, Suspended: slices.Concat(source.Suspended, sink.Suspended)}
+	o = Outcome{Source: s.OriginEnv.Node, Sink: s.name, Suspended: slices.Concat(source.Suspended, sink.Suspended)}
 	for _, t := range source.Tables {
 		switch d, compared := latest[t.ID]; {
 		case sink.Suspends(t.Schema, t.Name):

@@ -8,8 +8,9 @@ import (
 func TestAComparisonWaitsForEveryTable(t *testing.T) {
 	shared := &Copy{}
 	source, sink := &Link{Copy: shared}, &Link{Copy: shared}
+	shared.Source = source
 	var c Comparison
-	c.Add("copy", source, sink)
+	c.Add("copy", sink)
 	tables := []*Table{{ID: "1", Name: "same"}, {ID: "2", Name: "other"}, {ID: "3", Name: "refused"}}
 	unequal, suspended := Difference{Table: tables[1], Extra: 1}, []Suspension{{Name: "refused"}}
 	for i, step := range []func(){

@@ -1,6 +1,7 @@
 package dbcopy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -25,6 +26,9 @@ type Copy struct {
 	// Origin and OriginEnv are those of the source.
 	Origin    Origin
 	OriginEnv connectors.Env
+	// Source and Sinks are the links that share it.
+	Source *Link
+	Sinks  []*Link
 
 	mu       sync.Mutex
 	unusable map[string]int64 // by Table.ID: the latest snapshot that will not do
@@ -57,6 +61,8 @@ type Report struct {
 type Suspension struct {
 	Schema, Name string
 	Reason, Fix  string
+	// Retrying is set while a sink waits for the snapshot with which it tries again.
+	Retrying bool
 }
 
 // Difference is how a table's copy differs from the source, if at all.
@@ -73,6 +79,15 @@ func LinkOf(env connectors.Env) *Link {
 		return l
 	}
 	return &Link{Copy: &Copy{}, Logger: env.Logger}
+}
+
+// StableName is the service behind Owner.
+type StableName string
+
+// Owner returns the name by which a running sink marks its copies in the target. It stays through a rename with `was`.
+func Owner(env connectors.Env) string {
+	name, _ := connectors.Service[StableName](env)
+	return cmp.Or(string(name), env.Node)
 }
 
 // Ask requests a snapshot later than t.Snapshot. Repeats cost nothing.
@@ -143,6 +158,26 @@ func (c *Copy) CheckTarget(ctx context.Context, database string, target func(*Ta
 	return nil
 }
 
+// CheckSinks fails if every sink has suspended every table. A comparison reports that by itself.
+func (c *Copy) CheckSinks() error {
+	tables := c.Source.Report().Tables
+	if len(tables) == 0 || c.Comparison != 0 {
+		return nil
+	}
+	var example Suspension
+	for _, sink := range c.Sinks {
+		suspended := sink.Report().Suspended
+		for _, t := range tables {
+			i := slices.IndexFunc(suspended, func(s Suspension) bool { return s.Schema == t.Schema && s.Name == t.Name && !s.Retrying })
+			if i < 0 {
+				return nil
+			}
+			example = suspended[i]
+		}
+	}
+	return &connectors.SetupError{Problem: "no table can be copied: table " + Display(example.Schema, example.Name) + " is suspended: " + example.Reason, Fix: example.Fix}
+}
+
 // SetTables reports the tables that a source copies, without the suspended ones. It keeps the slice.
 func (l *Link) SetTables(tables []*Table) {
 	l.mu.Lock()
@@ -170,8 +205,12 @@ func (l *Link) SetSuspended(now []Suspension) {
 	if l.Logger == nil {
 		return
 	}
+	logged := map[string]bool{}
+	for _, s := range before {
+		logged[s.String()] = true
+	}
 	for _, s := range now {
-		if !slices.Contains(before, s) {
+		if !logged[s.String()] {
 			l.Logger.Warn(s.String())
 		}
 	}

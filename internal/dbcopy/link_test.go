@@ -29,13 +29,27 @@ func TestALinkLogsEachThingOnce(t *testing.T) {
 	var log strings.Builder
 	l := &Link{Copy: &Copy{Rebuild: []string{"", "a", "b", "typo"}}, Logger: slog.New(slog.NewTextHandler(&log, nil))}
 	for range 2 {
-		l.SetSuspended([]Suspension{{"s", "b", "no right", "grant it"}})
+		l.SetSuspended([]Suspension{{Schema: "s", Name: "b", Reason: "no right", Fix: "grant it"}})
 		l.SetTables([]*Table{{Schema: "s", Name: "a"}})
 	}
 	l.SetSuspended(nil)
 	for _, want := range []string{"table s.b is suspended: no right; grant it", "typo does nothing", "does nothing", "s.b is no longer suspended"} {
 		if strings.Count(log.String(), want) != 1 {
 			t.Errorf("want %q once:\n%s", want, &log)
+		}
+	}
+}
+
+func TestARunStopsOnlyIfNoSinkCopiesAnything(t *testing.T) {
+	c := &Copy{}
+	c.Source, c.Sinks = &Link{Copy: c}, []*Link{{Copy: c}, {Copy: c}}
+	c.Source.SetTables([]*Table{{Name: "a"}, {Name: "b"}})
+	both := []Suspension{{Name: "a"}, {Name: "b"}}
+	c.Sinks[0].SetSuspended(both)
+	for i, suspended := range [][]Suspension{both, nil, both[:1], {both[0], {Name: "b", Retrying: true}}} {
+		c.Sinks[1].SetSuspended(suspended)
+		if err := c.CheckSinks(); (err != nil) != (i == 0) {
+			t.Errorf("with %v: %v", suspended, err)
 		}
 	}
 }

@@ -52,7 +52,7 @@ func Hash(values ...any) string {
 	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendln(nil, values...)))
 }
 
-func (cs *copies) owner() string { return cs.env.Pipeline + "/" + cs.env.Node }
+func (cs *copies) owner() string { return cs.env.Pipeline + "/" + dbcopy.Owner(cs.env) }
 
 func (cs *copies) owns(c *Copy) bool {
 	return c.State.Owner == cs.owner() && slices.Contains(c.State.Names, c.Name)

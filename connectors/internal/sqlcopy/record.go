@@ -87,7 +87,7 @@ func (s *sink) recordsSQL() string { return Name{s.home, RecordsTable}.SQL(s.con
 
 // ownSQL is the condition for the sink's rows of RecordsTable.
 func (s *sink) ownSQL() string {
-	return fmt.Sprintf("(pipeline = %s AND sink = %s)", s.conn.Text(s.env.Pipeline), s.conn.Text(s.env.Node))
+	return fmt.Sprintf("(pipeline = %s AND sink = %s)", s.conn.Text(s.env.Pipeline), s.conn.Text(dbcopy.Owner(s.env)))
 }
 
 func (s *sink) loadRecords(ctx context.Context) error {
@@ -121,7 +121,7 @@ func (s *sink) save(ctx context.Context, r *record) error {
 	if r.Target != (Name{}) {
 		target = r.Target.String()
 	}
-	values := []string{r.id, s.env.Pipeline, s.env.Node, dbcopy.Display(r.Source.Schema, r.Source.Name), target, r.state(), why.Reason, why.Fix, string(definition)}
+	values := []string{r.id, s.env.Pipeline, dbcopy.Owner(s.env), dbcopy.Display(r.Source.Schema, r.Source.Name), target, r.state(), why.Reason, why.Fix, string(definition)}
 	names, _ := Idents(s.conn, recordColumns)
 	var set []string
 	for i, value := range values {

@@ -34,7 +34,7 @@ type sink struct {
 }
 
 func newSink(c *config, env connectors.Env) *sink {
-	id := sha256.Sum256(fmt.Appendf(nil, "%q", []string{env.Pipeline, env.Node, c.home}))
+	id := sha256.Sum256(fmt.Appendf(nil, "%q", []string{env.Pipeline, dbcopy.Owner(env), c.home}))
 	return &sink{config: c, env: env, link: dbcopy.LinkOf(env), id: fmt.Sprintf("millrace_%x", id[:8]),
 		known: map[string]history{}, refusals: map[string]*refusal{}, differences: map[string]dbcopy.Difference{}}
 }
@@ -73,7 +73,7 @@ func (s *sink) report() {
 	s.records = slices.DeleteFunc(s.records, (*record).obsolete)
 	for _, r := range s.records {
 		if why := r.Suspended; why != nil && !why.BySource && !r.Orphan {
-			suspended = append(suspended, dbcopy.Suspension{Schema: r.Source.Schema, Name: r.Source.Name, Reason: why.Reason, Fix: why.Fix})
+			suspended = append(suspended, dbcopy.Suspension{Schema: r.Source.Schema, Name: r.Source.Name, Reason: why.Reason, Fix: why.Fix, Retrying: s.refusals[r.Source.ID] == nil})
 		}
 		if r.needsSnapshot() && s.refusals[r.Source.ID] == nil {
 			s.link.Ask(r.Source)

@@ -35,10 +35,11 @@ func New(g *dsl.Graph, rebuild []string, all bool, env func(*dsl.Node) connector
 		}
 		l := &dbcopy.Link{Copy: shared[source], ErrorsRead: n.OnError.Action != dsl.Fail, Logger: env(n).Logger}
 		if n.Kind == dsl.Sink {
+			l.Sinks = append(l.Sinks, l)
 			l.OnlySQL = l.OnlySQL && dbcopy.WritesSQL(n.Sink)
 			l.TakesOver = slices.Contains(rebuild, n.Name) // it overwrites foreign rows, so it must be named
 		} else {
-			l.OriginEnv = l.OriginEnv.WithService(l)
+			l.Source = l
 		}
 		s.links = append(s.links, link{n, l})
 	}
@@ -86,7 +87,7 @@ func (s *Set) Extend(n *dsl.Node, env connectors.Env) connectors.Env {
 func (s *Set) Compare() {
 	for _, l := range s.links {
 		if c, ok := connectors.Service[*dbcopy.Comparison](l.OriginEnv); ok && l.node.Kind == dsl.Sink && dbcopy.WritesSQL(l.node.Sink) {
-			c.Add(l.node.Name, dbcopy.LinkOf(l.OriginEnv), l.Link)
+			c.Add(l.node.Name, l.Link)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -48,7 +49,7 @@ type box struct {
 
 // openBox creates the sink of each partition. Close the result also after an error.
 func openBox(s *Set, n *dsl.Node, name string, record committed.Outbox) (*box, error) {
-	env, p := s.Env(n), n.Sink.Outbox
+	env, p := s.Env(n).WithService(dbcopy.StableName(name)), n.Sink.Outbox
 	b := &box{set: s, node: n, name: name, plan: p, limits: limits{p, n.TakesWholeTransactions()}, schema: n.Schema, health: env.Health(), outages: map[*partition]error{}}
 	b.env, b.suspended = env, slices.Contains(s.Suspended, n)
 	if p.Extendable && b.strict() && slices.ContainsFunc(record.Partitions, func(at committed.OutboxProgress) bool { return at.Done < at.To }) {

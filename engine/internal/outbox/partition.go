@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
@@ -65,6 +66,11 @@ func (p *partition) run(ctx context.Context) error {
 		boundary := p.boundary
 		trimmed := p.trimmed
 		p.mu.Unlock()
+		if p.box.node.Schema == dbcopy.Schema && at.Done == at.End { // rows that wait may end a suspension
+			if err := dbcopy.LinkOf(p.box.env).CheckSinks(); err != nil {
+				return err
+			}
+		}
 		now, trimAt := time.Now(), time.UnixMilli(at.KeptMs).Add(p.box.set.Keep)
 		var err error
 		switch {
