@@ -1,7 +1,6 @@
 package iceberg
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -129,7 +128,7 @@ func (own copyState) schema(loaded *catalog.Table, shape pertable.Shape) (s tabl
 // field returns that of a column, or nil.
 func (own copyState) field(s *table.Schema, c pertable.Column) *table.Field {
 	for i, f := range s.Fields {
-		if f.ID == cmp.Or(own.Fields[c.ID], -1) || own.Fields == nil && f.Name == c.Def.Name {
+		if f.ID == own.Fields[c.ID] || own.Fields == nil && f.Name == c.Def.Name {
 			return &s.Fields[i]
 		}
 	}

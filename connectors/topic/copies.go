@@ -102,8 +102,9 @@ func (cs *copies) List(ctx context.Context, _ string) (found []pertable.Copy, _ 
 }
 
 func (cs *copies) readStates(ctx context.Context) (map[string]string, error) {
-	configs := map[string]string{"cleanup.policy": "compact"}
-	if err := cs.client.EnsureTopics(ctx, client.TopicSpec{Name: cs.states, Partitions: 1, Configs: configs, Tuning: tabletopic.Configs()}); err != nil {
+	compact, tuning := map[string]string{"cleanup.policy": "compact"}, tabletopic.Configs()
+	delete(tuning, "cleanup.policy") // a cluster may refuse the tuning, but states must never expire
+	if err := cs.client.EnsureTopics(ctx, client.TopicSpec{Name: cs.states, Partitions: 1, Configs: compact, Tuning: tuning}); err != nil {
 		return nil, err
 	}
 	starts, ends, err := logrange.Bounds(ctx, cs.client, client.HighWatermark, client.TopicPartition{Topic: cs.states})

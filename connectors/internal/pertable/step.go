@@ -45,6 +45,7 @@ func (s *Step) Rows() connectors.Delivery {
 	d := s.delivery
 	d.From, d.To = s.part.first.Offset, s.part.to
 	d.Strict, d.Continues = true, true
+	d.Target = "" // it describes all copies
 	d.Read = s.read
 	return d
 }
