@@ -15,7 +15,6 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/copysink"
 	"github.com/millrace/millrace/connectors/internal/flat"
-	"github.com/millrace/millrace/connectors/internal/pertable"
 	"github.com/millrace/millrace/internal/batching"
 	"github.com/millrace/millrace/internal/netconf"
 	"github.com/millrace/millrace/operators/spec"
@@ -72,7 +71,7 @@ type target struct {
 }
 
 func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
-	if o, err := pertable.Configure(in); err != nil {
+	if o, err := copysink.Configure(in); err != nil {
 		return nil, err
 	} else if o != nil {
 		return planCopies(in.Config, o)

@@ -3,7 +3,6 @@ package clickhouse
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -50,12 +49,7 @@ func planCopies(cfg spec.Config, o *copysink.Options) (*connectors.SinkPlan, err
 		}
 		return cs, nil
 	}
-	return pertable.Config{Options: *o, Open: open, Alters: keepsKeyNames, Idempotent: true}.Plan(outbox, "for queries with FINAL"), nil
-}
-
-// keepsKeyNames is needed because the server cannot rename a column of the sorting key.
-func keepsKeyNames(from, to *dbcopy.Table) bool {
-	return slices.EqualFunc(from.Key, to.Key, func(i, j int) bool { return from.Columns[i].Name == to.Columns[j].Name })
+	return pertable.Config{Options: *o, Open: open, Idempotent: true}.Plan(outbox, "for queries with FINAL"), nil
 }
 
 // List implements pertable.Target. It drops the staging tables that a crash has left.

@@ -67,11 +67,13 @@ func (t *table) column(c pertable.Column) *columnInfo {
 	return &t.columns[i]
 }
 
-// canBecome reports whether a table needs no other engine, key or type.
+// canBecome reports whether a table needs no other engine, key or type. The server also renames no column of the
+// key, and takes one with a dot for a part of a nested structure.
 func (t *table) canBecome(shape pertable.Shape) bool {
 	for i, c := range shape.Columns {
-		has := t.column(c)
-		if has != nil && has.Type != copyType(c) || slices.Contains(shape.Key, i) && (has == nil || has.Name != c.Def.Name) {
+		switch has, key := t.column(c), slices.Contains(shape.Key, i); {
+		case has == nil && !key:
+		case has == nil, has.Type != copyType(c), has.Name != c.Def.Name && (key || strings.Contains(has.Name+c.Def.Name, ".")):
 			return false
 		}
 	}

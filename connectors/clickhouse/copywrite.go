@@ -69,6 +69,9 @@ func (w *copyWrite) prepare(ctx context.Context) (err error) {
 	}
 	if w.Staging == "" {
 		w.into = w.table
+		if !w.table.canBecome(w.Next.Shape) {
+			return pertable.ErrStale
+		}
 		return nil
 	}
 	if w.into, err = findTable(ctx, w.client, w.beside(w.Staging)); w.into == nil {

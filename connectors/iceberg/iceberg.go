@@ -18,7 +18,6 @@ import (
 	"github.com/millrace/millrace/connectors/iceberg/internal/table"
 	"github.com/millrace/millrace/connectors/internal/copysink"
 	"github.com/millrace/millrace/connectors/internal/lake"
-	"github.com/millrace/millrace/connectors/internal/pertable"
 	"github.com/millrace/millrace/connectors/internal/s3conf"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -93,7 +92,7 @@ type target struct {
 }
 
 func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
-	if o, err := pertable.Configure(in); err != nil {
+	if o, err := copysink.Configure(in); err != nil {
 		return nil, err
 	} else if o != nil {
 		return planCopies(in.Config, o)

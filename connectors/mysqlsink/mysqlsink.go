@@ -39,7 +39,7 @@ type target struct {
 }
 
 func plan(in connectors.SinkInput) (_ *connectors.SinkPlan, err error) {
-	many, err := copysink.Configure(in.Config)
+	many, err := copysink.Configure(in)
 	if err != nil {
 		return nil, err
 	}

@@ -53,7 +53,7 @@ func planCopies(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	if err := pertable.Refuse(in.Config, "suffix", "max_topics", "timestamp", "headers", keyFormatOption); err != nil {
 		return nil, err
 	}
-	config := pertable.Config{Options: copysink.Options{Template: copysink.Template{Table: name.Text}}, Alters: keepsNames}
+	config := pertable.Config{Options: copysink.Options{Template: copysink.Template{Table: name.Text}}}
 	config.Open = func(_ context.Context, env connectors.Env) (pertable.Target, error) {
 		cs := &copies{env: env, format: in.Format, template: name.Text, states: states, client: client.New(Cluster(env), client.Options{Logger: env.Logger})}
 		cs.txn = cs.client.NewTxnProducer(client.TxnOptions{TransactionalID: cs.transactionalID(), Timeout: copyTimeout})

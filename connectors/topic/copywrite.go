@@ -34,6 +34,9 @@ type copyWrite struct {
 
 // Write implements pertable.Target.
 func (cs *copies) Write(ctx context.Context, step *pertable.Step) error {
+	if !step.Begins && !keepsNames(step.State.Source, step.Next.Source) {
+		return pertable.ErrStale
+	}
 	w := &copyWrite{copies: cs, Step: step, copyState: pertable.Own[copyState](step.State)}
 	err := cs.failure(w.run(ctx))
 	if err == nil || errors.Is(err, connectors.ErrTransient) {

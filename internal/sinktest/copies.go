@@ -61,7 +61,7 @@ func followsMigrations(c *copying) {
 }
 
 func (c *copying) changeAtRandom(t *sourceTable) {
-	table, column := fmt.Sprint("t", c.random.IntN(3)), fmt.Sprint("c", c.random.IntN(3))
+	table, column := fmt.Sprint("t", c.random.IntN(3)), []string{"b", "c", "d.e"}[c.random.IntN(3)]
 	freeTable := !slices.ContainsFunc(c.tables, func(t *sourceTable) bool { return t.Name == table })
 	freeColumn := !slices.ContainsFunc(t.Columns, func(c dbcopy.Column) bool { return c.Name == column })
 	i, key := c.random.IntN(len(t.Columns)), c.random.IntN(6)

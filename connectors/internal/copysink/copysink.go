@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -27,7 +28,8 @@ type Options struct {
 }
 
 // Configure reads Fields. It returns nil for a sink that has the option table instead.
-func Configure(cfg spec.Config) (*Options, error) {
+func Configure(in connectors.SinkInput) (*Options, error) {
+	cfg := in.Config
 	tables, drops := cfg.Get("tables"), cfg.Get("drops")
 	switch single := cfg.Get("table").Set; {
 	case single && tables.Set:
@@ -38,6 +40,8 @@ func Configure(cfg spec.Config) (*Options, error) {
 		return nil, nil
 	case !tables.Set:
 		return nil, spec.Errorf(cfg.Pos, "missing-key", "the sink needs table, or tables behind a source of many tables")
+	case in.Schema != dbcopy.Schema:
+		return nil, spec.Errorf(tables.Pos, "bad-value", "tables needs a source with tables as the sink's input; for one table, write table")
 	}
 	template, err := ParseTemplate(tables.Text)
 	if err != nil {

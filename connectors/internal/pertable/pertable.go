@@ -20,7 +20,7 @@ import (
 var (
 	// ErrChanged says that the copy is gone, or has another State. The sink lists the copies again.
 	ErrChanged = connectors.Transient(errors.New("another writer keeps changing the copies"))
-	// ErrStale says that the copy has lost rows or columns. The sink asks for a snapshot.
+	// ErrStale says that the copy has lost rows or columns, or cannot be altered. The sink asks for a snapshot.
 	ErrStale = errors.New("the copy needs a snapshot")
 )
 
@@ -67,8 +67,6 @@ type Copy struct {
 type Config struct {
 	copysink.Options
 	Open func(context.Context, connectors.Env) (Target, error)
-	// Alters, if set, reports whether the target can follow renamed and dropped columns without a snapshot.
-	Alters func(from, to *dbcopy.Table) bool
 	// Idempotent is set if repeated rows do no harm, so that rows alone need not change the State.
 	Idempotent bool
 }
@@ -94,15 +92,6 @@ func (c Config) check(ctx context.Context, env connectors.Env) error {
 func (c Config) nameOf(t *dbcopy.Table) Name {
 	schema, table := c.Template.Name(t)
 	return Name{schema, table}
-}
-
-// Configure is copysink.Configure, and checks that the options suit the sink's input.
-func Configure(in connectors.SinkInput) (*copysink.Options, error) {
-	o, err := copysink.Configure(in.Config)
-	if o != nil && in.Schema != dbcopy.Schema {
-		return nil, spec.Errorf(in.Config.Get("tables").Pos, "bad-value", "tables needs a source with tables as the sink's input; for these rows, set table")
-	}
-	return o, err
 }
 
 // Refuse returns an error if one of the options for a single table is set.

@@ -163,7 +163,7 @@ func (s *sink) follow(ctx context.Context, d connectors.Delivery, p *part) error
 // continues reports whether a copy can take a part that has no snapshot.
 func (s *sink) continues(state State, d connectors.Delivery, p *part) bool {
 	restored := state.To > d.From || state.To < s.progress.get(p.latest.ID) // the log, or the target
-	return !state.Stale && !restored && p.continues(state.Source) && (s.Alters == nil || s.Alters(state.Source, p.table()))
+	return !state.Stale && !restored && p.continues(state.Source)
 }
 
 // begin writes a part that starts with a snapshot.

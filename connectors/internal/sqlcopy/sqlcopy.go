@@ -58,8 +58,6 @@ func Plan(in connectors.SinkInput, options copysink.Options, defaultSchema strin
 		c.home = defaultSchema
 	}
 	switch {
-	case in.Schema != dbcopy.Schema:
-		return nil, spec.Errorf(get("tables").Pos, "bad-value", "tables needs a source with tables as the sink's input; for one table, write table")
 	case c.home == "":
 		return nil, spec.Errorf(get("url").Pos, "bad-value", "the url names no database, which the sink needs for %s; end it with /database", RecordsTable)
 	case strings.Contains(c.Schema, "."):
