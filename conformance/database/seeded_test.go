@@ -35,6 +35,8 @@ type seededHistory struct {
 	brokers string
 	name    int        // of the worker
 	writing sync.Mutex // held during a transfer, and to keep the source still
+
+	others map[string]otherTarget // by sink, in place of an SQL target
 }
 
 func runHistory(c *copying, seed uint64) {
@@ -48,13 +50,17 @@ func runHistory(c *copying, seed uint64) {
 	for _, table := range []string{"checking", "savings"} {
 		h.app.run("CREATE TABLE %s (id int PRIMARY KEY, balance int); INSERT INTO %[1]s VALUES (0, 250), (1, 250)", table)
 	}
-	if random.IntN(2) == 0 {
-		c.sinkOption("drops: apply")
+	if drops := oneOf(random, "drops: apply", ""); c.target == nil {
+		h.others = c.addOtherTargets(h.brokers, drops)
+	} else {
+		c.sinkOption(drops)
 	}
 	defer inBackground(c.T, h.transfer)()
 	h.startWorker()
 	h.compare()
-	defer inBackground(c.T, h.checkSum)()
+	if h.others == nil {
+		defer inBackground(c.T, h.checkSum)()
+	}
 	for round := range *seededRounds {
 		h.note(fmt.Sprint("round ", round))
 		if round%16 == 10 { // seldom, since a takeover takes seconds
@@ -108,7 +114,11 @@ func (h *seededHistory) checkSum() error {
 func (h *seededHistory) compare() {
 	h.writing.Lock()
 	defer h.writing.Unlock()
-	h.awaitEqual()
+	if h.others == nil {
+		h.awaitEqual()
+	} else {
+		h.until(h.otherDifference)
+	}
 	if h.Failed() {
 		h.FailNow()
 	}
@@ -188,5 +198,9 @@ func (h *seededHistory) whileFrozen() {
 // awaitTransfer waits, under writes, until the target has a change that is made now.
 func (h *seededHistory) awaitTransfer() {
 	h.app.run("BEGIN; UPDATE checking SET balance = balance + 1 WHERE id = 1; UPDATE savings SET balance = balance - 1 WHERE id = 0; COMMIT")
+	if h.others != nil {
+		h.compare()
+		return
+	}
 	h.await("SELECT balance FROM shop.savings WHERE id = 0", h.source.must("SELECT balance FROM savings WHERE id = 0"))
 }

@@ -37,6 +37,7 @@ func TestJavaCatalog(t *testing.T) {
 		"other writer": sharesItsTables, "upkeep": staysInBounds,
 		"dropped": noticesAnotherTable, "set back": noticesLostCommits, "altered": followsAlterations,
 		"setups": namesRemedies, "credentials": renewsCredentials, "example": runsTheExample, "changes": appendsChanges,
+		"many tables": copiesManyTables, "database": copiesADatabase,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -138,6 +138,12 @@ def compare(readers: str, name: str, got: str, want: str, *conditions: str) -> s
     return ""
 
 
+def tables(namespace: str) -> str:
+    """Returns the rows of each table as JSON objects."""
+    found = {name[-1]: catalog().load_table(name).scan().to_arrow().to_pylist() for name in catalog().list_tables(namespace)}
+    return json.dumps({name: [json.dumps(row) for row in rows] for name, rows in found.items()})
+
+
 def audit(name: str) -> str:
     """Has Java compare a table's metadata with its rows, and returns the URLs of its files."""
     return "\n".join(json.loads(ask_java(load(name), "audit", None)))
@@ -160,7 +166,7 @@ def evaluate(name: str, code: str) -> str:
     return str(eval(code, vars(types) | vars(transforms) | {"table": table, "rows": rows}))
 
 
-functions: list[Callable[..., str]] = [query, compare, audit, create, evaluate]
+functions: list[Callable[..., str]] = [query, compare, tables, audit, create, evaluate]
 
 for line in sys.stdin:
     called, *arguments = json.loads(line)

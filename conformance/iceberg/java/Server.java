@@ -24,6 +24,7 @@ import org.apache.iceberg.rest.RESTSerializers;
 import org.apache.iceberg.rest.requests.CreateNamespaceRequest;
 import org.apache.iceberg.rest.requests.CreateTableRequest;
 import org.apache.iceberg.rest.requests.RegisterTableRequest;
+import org.apache.iceberg.rest.requests.RenameTableRequest;
 import org.apache.iceberg.rest.requests.UpdateTableRequest;
 
 /**
@@ -87,6 +88,11 @@ public final class Server {
       case "POST /v1/main/namespaces/*/tables" -> CatalogHandlers.createTable(catalog, space, parse(body, CreateTableRequest.class));
       case "GET /v1/main/namespaces/*/tables/*" -> CatalogHandlers.loadTable(catalog, table, SnapshotMode.ALL);
       case "POST /v1/main/namespaces/*/tables/*" -> CatalogHandlers.updateTable(catalog, table, parse(body, UpdateTableRequest.class));
+      case "GET /v1/main/namespaces/*/tables" -> CatalogHandlers.listTables(catalog, space);
+      case "POST /v1/main/tables/*" -> {
+        CatalogHandlers.renameTable(catalog, parse(body, RenameTableRequest.class));
+        yield Map.of();
+      }
       case "DELETE /v1/main/namespaces/*/tables/*" -> catalog.dropTable(table, false);
       case "POST /v1/main/namespaces/*/tables/*/scan" -> Scan.toParquet(open(table), body);
       case "POST /v1/main/namespaces/*/tables/*/audit" -> Audit.of(open(table));

@@ -1,0 +1,187 @@
+//go:build unix
+
+package database
+
+import (
+	"database/sql"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/conformance/install"
+	"github.com/millrace/millrace/conformance/rig"
+	"github.com/millrace/millrace/internal/icebergtest"
+	"github.com/millrace/millrace/internal/sinktest"
+	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/log/client"
+)
+
+// otherTarget is a target that commits table by table.
+type otherTarget struct {
+	sink     string
+	read     func() (map[string][]string, error) // the rows of each table as JSON objects
+	topics   bool                                // old tables stay, and few names are legal
+	rawBytes bool                                // not in base64
+}
+
+// TestSeededHistoriesInOtherTargets is TestSeededHistories with three sinks at once, and without the sum.
+func TestSeededHistoriesInOtherTargets(t *testing.T) {
+	t.Parallel()
+	for seed := range testseed.Explore(1) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			eachCopy(t, func(c *copying) { runHistory(c, seed) }, postgres, mariadb)
+		})
+	}
+}
+
+// addOtherTargets adds the sinks to the file.
+func (c *copying) addOtherTargets(brokers, options string) map[string]otherTarget {
+	lake := icebergtest.Start()
+	c.Cleanup(lake.Close)
+	connection, err := kgo.NewClient(kgo.SeedBrokers(brokers))
+	if err != nil {
+		c.Fatal(err)
+	}
+	c.Cleanup(connection.Close)
+	log, house := client.New(client.FromKgo(connection), client.Options{}), startClickHouse(c.T)
+	targets := map[string]otherTarget{
+		"lake": {sink: fmt.Sprintf(`iceberg: {%s, tables: "shop.{table}", roll: 500ms, %s}`, lake.Options(), options),
+			read: func() (map[string][]string, error) { return lake.Tables("shop"), nil }},
+		"house": {sink: fmt.Sprintf(`clickhouse: {url: %q, tables: "db.{table}", %s}`, house, options), read: house.tables, rawBytes: true},
+		"topics": {sink: `topic: "shop.{table}"`, topics: true,
+			read: func() (map[string][]string, error) { return sinktest.Topics(c, log, "shop") }},
+	}
+	for name, target := range targets {
+		c.file += fmt.Sprintf("  %s: {from: shop, %s}\n", name, target.sink)
+	}
+	return targets
+}
+
+// difference compares all tables that the target can have, except those to skip.
+func (o otherTarget) difference(source *server, skip func(table string) bool) error {
+	want, err := source.tables()
+	if err != nil {
+		return err
+	}
+	got, err := o.read()
+	if err != nil {
+		return err
+	}
+	maps.DeleteFunc(want, func(table string, _ columnTypes) bool { return skip(table) || o.topics && !topicname.Valid(table) })
+	maps.DeleteFunc(got, func(table string, _ []string) bool {
+		return skip(table) || onlyInTarget.MatchString(table) || o.topics && want[table] == nil
+	})
+	if err := sameElements(slices.Collect(maps.Keys(got)), slices.Collect(maps.Keys(want))); err != nil {
+		return fmt.Errorf("tables: %w", err)
+	}
+	for table, types := range want {
+		rows, err := source.contents(table, types, nil)
+		if err != nil {
+			return err
+		}
+		for i, object := range got[table] {
+			got[table][i] = o.line(object, types)
+		}
+		if err := sameElements(got[table], rows); err != nil {
+			return fmt.Errorf("rows of %q: %w", table, err)
+		}
+	}
+	return nil
+}
+
+// line returns a row as server.contents does, followed by any member that it should not have.
+func (o otherTarget) line(object string, types columnTypes) (line string) {
+	var row map[string]any
+	decoder := json.NewDecoder(strings.NewReader(object))
+	decoder.UseNumber()
+	if decoder.Decode(&row) != nil {
+		return object
+	}
+	for _, name := range slices.Sorted(maps.Keys(types)) {
+		value := sql.NullString{String: o.asInSource(fmt.Sprint(row[name]), types[name]), Valid: row[name] != nil}
+		line += name + "=" + canonical(value, types[name], "") + " "
+	}
+	for name := range row {
+		if types[name] == "" && !onlyInTarget.MatchString(name) {
+			line += "and " + name
+		}
+	}
+	return line
+}
+
+func (o otherTarget) asInSource(text, typ string) string {
+	if (typ == "bytea" || typ == "varbinary") && !o.rawBytes {
+		raw, _ := base64.StdEncoding.DecodeString(text)
+		text = string(raw)
+	}
+	switch {
+	case typ == "bytea":
+		return `\x` + hex.EncodeToString([]byte(text))
+	case typ == "boolean":
+		return fmt.Sprintf("%.1s", text)
+	case strings.Contains(typ, "time"):
+		return strings.NewReplacer("T", " ", "Z", "").Replace(text)
+	}
+	return text
+}
+
+// clickHouse is the URL of a server with the database db.
+type clickHouse string
+
+func startClickHouse(t *testing.T) clickHouse {
+	python := install.Python(t)
+	port, dir := rig.FreePort(t), t.TempDir()
+	rig.Start(t, "clickhouse", func() *exec.Cmd { return exec.Command(python, "../sinks/clickhouse.py", port, dir) })
+	rig.AwaitPort(t, "127.0.0.1:"+port)
+	return clickHouse("http://127.0.0.1:" + port)
+}
+
+func (h clickHouse) tables() (map[string][]string, error) {
+	names, err := h.lines("SHOW TABLES FORMAT TabSeparatedRaw")
+	tables := map[string][]string{}
+	for _, name := range names {
+		if err == nil && !onlyInTarget.MatchString(name) {
+			tables[name], err = h.lines(fmt.Sprintf("SELECT * EXCEPT (_version, _deleted) FROM %q FINAL FORMAT JSONEachRow", name))
+		}
+	}
+	return tables, err
+}
+
+func (h clickHouse) lines(query string) ([]string, error) {
+	response, err := http.Post(string(h), "text/plain", strings.NewReader(query))
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s: %s", query, text)
+	}
+	return strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' }), err
+}
+
+// otherDifference skips tables without a key, and those that MySQL's cascades leave behind for up to ten minutes.
+func (h *seededHistory) otherDifference() error {
+	skip := func(table string) bool {
+		return slices.ContainsFunc(h.app.all, func(t *appTable) bool {
+			return t.name == h.source.quote(table) && t.key == "" || t.name == table && t.parent != nil && h.source.my != nil
+		})
+	}
+	for name, target := range h.others {
+		if err := target.difference(h.source, skip); err != nil {
+			return fmt.Errorf("sink %s: %w", name, err)
+		}
+	}
+	return nil
+}
