@@ -255,3 +255,18 @@ func TestPostgresKilledInASnapshot(t *testing.T) {
 		c.await(sum+"shop."+name, c.source.must(sum+name))
 	}
 }
+
+func TestPostgresNamedPublication(t *testing.T) {
+	t.Parallel()
+	c := newCopy(t, postgres, postgres)
+	c.source.must(`CREATE ROLE reader LOGIN REPLICATION IN ROLE pg_read_all_data; CREATE PUBLICATION everything FOR ALL TABLES`,
+		strings.ReplaceAll(plainTable, "@", "plain"), strings.ReplaceAll(partitions, "@", "divided"))
+	c.source.url = strings.Replace(c.source.url, "//postgres", "//reader", 1)
+	c.sourceOption("publication: everything")
+	c.start()
+	fix := c.awaitOutput(`table public.divided is suspended: .*?; (ALTER .*;)`)[1]
+	c.source.must(strings.ReplaceAll(fix, `\"`, `"`))
+	c.awaitEqual()
+	c.source.must("ALTER TABLE plain SET UNLOGGED; UPDATE plain SET a = 0; ALTER TABLE plain SET LOGGED; UPDATE divided SET a = 0; CREATE TABLE later (id int PRIMARY KEY)")
+	c.awaitEqual()
+}
