@@ -12,6 +12,9 @@ import (
 
 // migrate runs the DDL that precedes the rows.
 func (a *attempt) migrate(ctx context.Context) error {
+	if err := a.dropStaging(ctx); err != nil { // of failed attempts
+		return err
+	}
 	if err := a.each(ctx, a.checkNames, a.reserve, a.addKey, a.stage); err != nil {
 		return err
 	}
@@ -89,48 +92,57 @@ func (s *sink) excludes(t *dbcopy.Table, column string) bool {
 	return origin != nil && origin.Copies(t.Schema, t.Name, "") && !origin.Copies(t.Schema, t.Name, column)
 }
 
-func (a *attempt) alterColumns(ctx context.Context, j *job) error {
+func (a *attempt) alterColumns(ctx context.Context, j *job) (err error) {
 	for _, t := range []*table{j.Staged, j.Copy} {
-		change, next := a.reshape(j, t)
-		if next == nil {
-			continue
-		}
-		if !change.changesColumns() {
+		switch change, next := a.reshape(j, t); {
+		case next == nil:
+		case !change.changesColumns():
 			*t = *next
-			continue
+		case change.Refilled && !next.keyed():
+			err = a.saveAndAlter(ctx, j, change, next)
+		default:
+			err = a.alter(ctx, j, t, change, next)
 		}
-		if err := a.keepRows(ctx, t, change, next); err != nil {
-			return err
-		}
-		if err := a.alter(ctx, j, t, change, next); err != nil {
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// keepRows saves a copy's rows in another table if no key will connect the values of its kept columns to the new rows.
-func (a *attempt) keepRows(ctx context.Context, t *table, change Alteration, next *table) error {
-	loses := func(c column) bool {
-		was := t.named(c.Name)
-		return c.Kept && (change.DropKey || was == nil || !was.Kept)
+// saveAndAlter alters a copy whose rows will all be replaced. If they have values in kept columns, it first saves
+// them in another table.
+func (a *attempt) saveAndAlter(ctx context.Context, j *job, change Alteration, next *table) error {
+	t := j.Copy
+	var columns []string
+	filled := "1 = 0"
+	for i, c := range slices.DeleteFunc(slices.Clone(t.Columns), func(c column) bool { return slices.Contains(change.Drop, c.Name) }) {
+		columns = append(columns, a.conn.Ident(c.Name))
+		if next.Columns[i].Kept {
+			filled += " OR " + columns[i] + " IS NOT NULL"
+		}
 	}
-	if !change.Refilled || next.keyed() || next.find(loses) == nil {
-		return nil
-	}
-	name, err := a.droppedName(ctx, t.Name)
+	rows, err := a.conn.Query(ctx, fmt.Sprintf("SELECT 1 FROM %s WHERE %s LIMIT 1", t.Name.SQL(a.conn), filled))
 	if err != nil {
 		return err
 	}
-	var columns []string
-	for _, c := range t.Columns {
-		if c.ID != hashID && !slices.Contains(change.Drop, c.Name) {
-			columns = append(columns, a.conn.Ident(c.Name))
-		}
+	if len(rows) == 0 {
+		return a.alter(ctx, j, t, change, next)
 	}
-	sqlsink.Warn(a.env, "no key connects the old rows of %s to the new ones; %s keeps them, with the values of dropped columns", t.Name, name)
-	a.catalog[name.Schema][name.Table] = &Relation{}
-	return a.conn.Run(ctx, fmt.Sprintf("CREATE TABLE %s AS SELECT %s FROM %s", name.SQL(a.conn), list(columns), t.Name.SQL(a.conn)))
+	saved, err := a.droppedName(ctx, t.Name)
+	if err != nil {
+		return err
+	}
+	a.catalog[saved.Schema][saved.Table] = &Relation{}
+	if err := a.conn.Run(ctx, fmt.Sprintf("CREATE TABLE %s AS SELECT %s FROM %s", saved.SQL(a.conn), list(columns), t.Name.SQL(a.conn))); err != nil {
+		return err
+	}
+	if err := a.alter(ctx, j, t, change, next); err != nil {
+		_ = a.drop(ctx, saved) // or each attempt would leave one in MySQL
+		return err
+	}
+	sqlsink.Warn(a.env, "no key connects the old rows of %s to the new ones; %s keeps them, with the values of dropped columns", t.Name, saved)
+	return nil
 }
 
 // indexReferences keeps each cascade from reading a whole table.

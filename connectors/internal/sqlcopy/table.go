@@ -121,6 +121,7 @@ func (t *table) observe(found *Relation) {
 
 // reshape returns the alteration that gives a table the wanted columns, and its result. It removes the columns
 // that drops selects, and keeps others under new names. defaults has literals by ID. A changed key is only dropped.
+// The remaining columns keep their order.
 func (t *table) reshape(wanted *table, defaults map[int]string, drops func(column) bool) (a Alteration, next *table) {
 	next = t.clone()
 	next.Columns, next.ByName = nil, false
