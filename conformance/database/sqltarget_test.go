@@ -5,8 +5,14 @@ package database
 import (
 	"fmt"
 	"os"
+	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/conformance/rig"
 )
 
 var sqlTargets = []string{"postgres-postgres", "postgres-mariadb"}
@@ -180,7 +186,8 @@ func TestLossesInTheTarget(t *testing.T) {
 			c.source.must("INSERT INTO busy DEFAULT VALUES")
 			c.awaitCurrent()
 		}
-		c.start()
+		address := "127.0.0.1:" + rig.FreePort(c.T)
+		c.start("--listen", address)
 		write()
 		restore := "BEGIN;"
 		for _, table := range []string{"millrace_deliveries", "millrace_tables", "busy"} {
@@ -188,8 +195,16 @@ func TestLossesInTheTarget(t *testing.T) {
 			restore += fmt.Sprintf("DELETE FROM shop.%s; INSERT INTO shop.%[1]s SELECT * FROM saved_%[1]s;", table)
 		}
 		write()
+		c.target.must(restore + "COMMIT")
+		write()
+		if strings.Contains(c.worker.Output(), "read again") {
+			c.Error("tables are read again although the outbox has their changes")
+		}
+		c.trimOutbox(address)
+		c.target.must(restore + "COMMIT")
+		write()
+		c.awaitOutput("no longer in the outbox")
 		for _, loss := range []string{
-			restore + "COMMIT",
 			"DROP TABLE shop.busy, shop.idle",
 			"ALTER TABLE shop.busy DROP v",
 			"DELETE FROM shop.idle; DELETE FROM shop.millrace_deliveries",
@@ -205,6 +220,29 @@ func TestLossesInTheTarget(t *testing.T) {
 		c.start()
 		write()
 	}, sqlTargets...)
+}
+
+// trimOutbox deletes what was delivered, as the engine does ten minutes later.
+func (c *copying) trimOutbox(broker string) {
+	client, err := kadm.NewOptClient(kgo.SeedBrokers(broker))
+	if err != nil {
+		c.Fatal(err)
+	}
+	defer client.Close()
+	topics, err := client.ListTopicsWithInternal(c.Context())
+	if err != nil {
+		c.Fatal(err)
+	}
+	delivered, _ := strconv.ParseInt(c.target.must("SELECT delivered FROM shop.millrace_deliveries"), 10, 64)
+	var offsets kadm.Offsets
+	for name := range topics {
+		if strings.Contains(name, "outbox") {
+			offsets.AddOffset(name, 0, delivered, -1)
+		}
+	}
+	if _, err := client.DeleteRecords(c.Context(), offsets); err != nil {
+		c.Fatal(err)
+	}
 }
 
 func TestTargetAheadOfARestoredLog(t *testing.T) {
