@@ -112,7 +112,7 @@ func TestNamesThatTheTargetCannotGive(t *testing.T) {
 		c.refusedFor("twin", "is the copy of public.twin")
 		c.refusedFor(long, "cannot have the name")
 		c.refusedFor("seen", "is not a table")
-		c.refusedFor("blocked", "cannot be renamed")
+		c.refusedFor("blocked", "another table has the name")
 		_, flags, _ := strings.Cut(c.refusedFor("filled", "has rows"), "run once with ")
 		c.await("SELECT count(*) FROM shop.c_filled WHERE v = 'old'", "2")
 
@@ -210,7 +210,6 @@ func TestLossesInTheTarget(t *testing.T) {
 			"DELETE FROM shop.idle; DELETE FROM shop.millrace_deliveries",
 			c.target.choose("DROP SCHEMA shop CASCADE", "DROP SCHEMA shop"),
 		} {
-			c.Log(loss)
 			c.target.must(loss)
 			write()
 		}

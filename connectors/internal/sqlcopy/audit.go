@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors/internal/sqlsink"
+	"github.com/millrace/millrace/internal/dbcopy"
 )
 
 // lookup returns what the catalog has under a name, or nil.
@@ -88,7 +89,7 @@ func (a *attempt) assign(context.Context) error {
 	for _, r := range a.records {
 		if h := a.summary.byID[r.Source.ID]; h != nil && !r.Orphan {
 			a.addJob(r, h)
-		} else if a.audits || r.Orphan {
+		} else if a.audits {
 			a.addJob(r, &history{last: r.Source, dropped: r.Dropped})
 		}
 	}
@@ -100,7 +101,7 @@ func (a *attempt) assign(context.Context) error {
 	}
 	for _, h := range histories {
 		if a.byID[h.last.ID] == nil {
-			a.addJob(a.newRecord(h), h)
+			a.addJob(a.recordFor(h.last), h)
 		}
 	}
 	return nil
@@ -120,21 +121,18 @@ func (a *attempt) addJob(r *record, h *history) {
 	}
 }
 
-// newRecord continues the copy of an orphan or a dropped table, if the new table takes its name. So the views
-// and indexes of the copy survive a swap of tables in the source.
-func (a *attempt) newRecord(h *history) *record {
-	r, name := &record{Version: recordVersion, id: rand.Text()}, a.nameOf(h.last)
-	for _, old := range a.jobs {
-		if (old.Orphan || old.Dropped) && old.Copy != nil && old.Copy.Name == name {
-			old.halt()
-			old.Copy.ByName = true
-			r.Copy, old.Copy = old.Copy, nil
-			r.id, old.id = old.id, r.id // so that one statement saves the transfer
-			r.saved, old.saved = old.saved, ""
-			r.Target = name
-			old.history = &history{}
+// recordFor returns the record of a table that has none under its ID: an orphan whose copy has its name, or a new one.
+func (a *attempt) recordFor(source *dbcopy.Table) *record {
+	name := a.nameOf(source)
+	for _, r := range a.records {
+		if r.Orphan && r.Copy != nil && r.Copy.Name == name {
+			r.Orphan, r.Suspended = false, nil
+			r.Copy.ByName, r.Target = true, name
+			a.jobs = slices.DeleteFunc(a.jobs, func(j *job) bool { return j.record == r })
+			return r
 		}
 	}
+	r := &record{Version: recordVersion, id: rand.Text()}
 	a.records = append(a.records, r)
 	return r
 }

@@ -94,10 +94,10 @@ func (a *attempt) reserve(ctx context.Context, j *job) error {
 		a.refuse(j.record, found.Fault.Problem, found.Fault.Fix)
 	case found == nil || placed || a.occupant(name) != nil:
 		j.Target = name
-	case j.Copy == nil:
+	case j.Copy == nil && !slices.ContainsFunc(a.records, func(r *record) bool { return r.Copy != nil && r.Copy.Name == name }):
 		return a.takeOver(ctx, j, name, found)
 	default:
-		a.refuse(j.record, fmt.Sprintf("%s cannot be renamed to %s, which exists", j.Copy.Name, name), "rename or drop that table in the target")
+		a.refuse(j.record, fmt.Sprintf("another table has the name %s", name), "rename or drop that table in the target")
 	}
 	return nil
 }
