@@ -52,6 +52,9 @@ func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, _ func(connec
 		}
 		// The audit of a new connection may explain the failure, as when a table was dropped.
 		repeat := ctx.Err() == nil && !errors.Is(err, connectors.ErrTransient) && (reused || s.suspend(ctx, err))
+		if errors.Is(err, connectors.ErrOutOfRange) && events.byID != nil { // trimmed between the two readings
+			events, repeat = summary{}, true
+		}
 		_ = s.Close() // which rolls back
 		if !repeat {
 			return err
