@@ -311,7 +311,7 @@ func TestComparisonCountsInTheTarget(t *testing.T) {
 		if c.worker.Wait() == nil {
 			c.Error("the comparison has succeeded")
 		}
-		c.start("--rebuild-state", "shop")
+		c.start("--rebuild-state", "copy")
 		c.awaitCurrent()
 	}, sqlTargets...)
 }

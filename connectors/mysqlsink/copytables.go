@@ -28,7 +28,8 @@ func (c *copyConn) Catalog(ctx context.Context, schema string) (map[string]*sqlc
 	}
 	tables := map[string]*sqlcopy.Relation{}
 	for _, row := range results[0] {
-		r, name := &sqlcopy.Relation{Identity: row[1], Version: row[2]}, sqlcopy.Name{Schema: schema, Table: row[0]}
+		// The time has only seconds, so the comment helps to identify the table.
+		r, name := &sqlcopy.Relation{Identity: row[1] + " " + row[2], Version: row[2]}, sqlcopy.Name{Schema: schema, Table: row[0]}
 		if engine := row[3]; engine == "" {
 			r.Fault = sqlcopy.NoTable(name)
 		} else if engine != "InnoDB" {

@@ -50,6 +50,9 @@ func (a *attempt) auditRecord(ctx context.Context, r *record) (err error) {
 	if !needed && r.needsSnapshot() {
 		sqlsink.Warn(a.env, "%s was dropped, restored or altered in the target; the table is read again", r.Target)
 	}
+	if a.link.TakesOver && !a.started && r.Copy != nil { // --rebuild-state names the sink
+		r.Copy.Doubtful = true
+	}
 	if a.link.Comparison == 0 {
 		r.Compared = nil
 	}

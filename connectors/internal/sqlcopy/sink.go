@@ -20,6 +20,7 @@ type sink struct {
 	id      string // the same in every run; begins the names of its staging tables
 	decoder dbcopy.Decoder
 	buffer  buffer
+	started bool // it has completed a delivery
 
 	// What the database has, while its marker is this one:
 	conn    Conn
@@ -47,6 +48,7 @@ func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, _ func(connec
 		reused := s.conn != nil
 		err := a.run(ctx)
 		if err == nil {
+			s.started = true
 			s.report()
 			return nil
 		}
