@@ -107,5 +107,28 @@ func TestCascadesThatCannotBeRepeated(t *testing.T) {
 		c.source.must("DELETE FROM top WHERE id = 1")
 		c.awaitEqual("top", "blind", "keyless", "below")
 		c.awaitOutput("single.*a row of test.top was deleted")
+
+		// The tables that must wait for their next snapshot do not hold up one that need not.
+		c.source.must("CREATE TABLE exact (id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES top (id) ON DELETE CASCADE); INSERT exact VALUES (2), (3)")
+		c.awaitEqual("exact")
+		c.source.must("SET binlog_format = STATEMENT; DELETE FROM top WHERE id = 3")
+		c.awaitEqual("top", "exact")
 	}, fromMySQL...)
+}
+
+// A cascade that is repeated twice, or too late, removes the children that were inserted after it.
+func TestCascadesOfALargeTransactionSurviveKills(t *testing.T) {
+	t.Parallel()
+	c := newCopy(t, mariadb, postgres)
+	fill := "INSERT a (id) SELECT seq FROM seq_1_to_9000; INSERT b SELECT id, %d FROM a; INSERT c SELECT a, a, n FROM b WHERE a < 300"
+	c.source.must(cascadingTables, fmt.Sprintf(fill, 0))
+	c.start()
+	c.awaitEqual()
+	for round := 1; round <= 3; round++ {
+		c.source.must("BEGIN; DELETE FROM a; " + fmt.Sprintf(fill, round) + "; UPDATE a SET id = id - 1 WHERE id < 50 ORDER BY id; COMMIT")
+		c.source.must("CHECKSUM TABLE a, b") // meanwhile the worker reads
+		c.worker.Kill()
+		c.start()
+		c.awaitEqual()
+	}
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/conformance/rig"
 )
 
 var fromMySQL = []string{"mariadb-postgres", "mysql8-postgres"}
@@ -194,4 +196,33 @@ func TestMySQLTypesAtTheirEdges(t *testing.T) {
 		c.awaitEqual()
 		c.awaitOutput("zero dates are copied as null")
 	}, "mariadb-postgres", "mysql8-postgres", "mariadb-mysql8")
+}
+
+func TestMySQLLosesItsBinlog(t *testing.T) {
+	t.Parallel()
+	eachCopy(t, func(c *copying) {
+		c.source.must("CREATE TABLE a (id int PRIMARY KEY, f double); INSERT a VALUES (1, 1.26), (2, 2)")
+		c.start()
+		c.awaitEqual()
+		c.stop()
+		c.source.must("ALTER TABLE a MODIFY f double(5,1), ALGORITHM = COPY") // the type of its copy stays
+		c.start()
+		c.awaitEqual()
+		c.stop()
+		c.source.must("DELETE FROM a WHERE id = 1; ALTER TABLE a RENAME COLUMN f TO g; FLUSH BINARY LOGS")
+		rig.Until(c.T, func() error {
+			if files := c.source.must("PURGE BINARY LOGS BEFORE '2037-01-01'", "SHOW BINARY LOGS"); strings.Contains(files, "\n") {
+				return fmt.Errorf("the server still has %s", files)
+			}
+			return nil
+		})
+		c.start()
+		c.awaitOutput("(?s)purged.*--rebuild-state")
+		c.worker.Kill()
+		if err := c.target.returns("SELECT count(f) FROM shop.a", "2"); err != nil {
+			c.Error(err)
+		}
+		c.start("--rebuild-state", "shop")
+		c.awaitEqual()
+	}, fromMySQL...)
 }

@@ -26,9 +26,8 @@ const staleWarning = "the copy may lack a foreign key's cascade that the sinks c
 type cascade struct {
 	route    *route
 	hops     []int      // those to repeat
-	rows     [][][]byte // the texts of route.columns; an update has two
+	rows     [][][]byte // the texts of route.columns; an update has two, and sinks apply those pairs in order
 	sections []uint64   // by row; see savepoints
-	keys     map[string]bool
 }
 
 // precedeCascades sends the cascades that rows of a member must follow. Deletes from their parent can come in any order.
@@ -64,7 +63,7 @@ func (s *stream) takeParentRows(ctx context.Context, r *route, rows binlog.Rows)
 			return r.lose(anyHop)
 		case !more:
 			return s.boundCascades(ctx)
-		case slices.EqualFunc(before, after, sameText), !s.countCascade(r):
+		case !s.countCascade(r), slices.EqualFunc(before, after, sameText):
 			continue
 		case !chosen:
 			if hops, err = r.choose(); err != nil {
@@ -115,20 +114,26 @@ func (r *route) choose() (hops []int, err error) {
 }
 
 // lose gives up on the tables below some hops. Those of a copy are read again at once, from one snapshot.
-func (r *route) lose(is func(hop) bool) (broken error) {
+func (r *route) lose(is func(hop) bool) error {
 	if !slices.ContainsFunc(r.hops, is) {
 		return nil
 	}
+	var broken []error
+	needed := false
 	for table := range r.below(is) {
 		switch m := r.members[table]; {
 		case m == nil:
 		case r.inexact[table]:
 			m.miss(r)
 		default:
-			broken = errors.Join(broken, m.env.Broken(capture.Broken("a cascade from %v cannot be repeated", r.parent)))
+			needed = needed || !m.skips
+			broken = append(broken, m.env.Broken(capture.Broken("a cascade from %v cannot be repeated", r.parent)))
 		}
 	}
-	return broken
+	if !needed {
+		return nil
+	}
+	return errors.Join(broken...)
 }
 
 // miss reports that the member's rows may lack a cascade.
@@ -152,17 +157,9 @@ func (s *stream) addCascade(r *route, hops []int, before, after [][]byte) {
 	if n := len(s.cascades); n > 0 {
 		c = s.cascades[n-1]
 	}
-	// Sinks apply an event's updates at once, so none may depend on another, through any of the foreign keys.
-	var keys []string
-	for i := range after {
-		keys = append(keys, fmt.Sprint(i, before[i]), fmt.Sprint(i, after[i]))
-	}
-	if c == nil || c.route != r || !slices.Equal(c.hops, hops) || slices.ContainsFunc(keys, func(k string) bool { return c.keys[k] }) {
-		c = &cascade{route: r, hops: hops, keys: map[string]bool{}}
+	if c == nil || c.route != r || !slices.Equal(c.hops, hops) {
+		c = &cascade{route: r, hops: hops}
 		s.cascades = append(s.cascades, c)
-	}
-	for _, key := range keys {
-		c.keys[key] = true
 	}
 	c.add(before, s.savepoints.section)
 	if after != nil {

@@ -1,7 +1,9 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
@@ -97,22 +99,32 @@ func (m *member) judgeCopied() error {
 	return nil
 }
 
-// confirmSnapshots fails if a table of a copy is no longer as defined, now that its snapshot has begun.
-func (s *session) confirmSnapshots(ctx context.Context) error {
-	for _, leader := range s.leaders {
-		var tables []mysqlconn.Name
-		for _, m := range leader.tables {
-			if m.pos.Snapshot {
-				tables = append(tables, m.Table)
-			}
-		}
-		if tables != nil {
-			if err := leader.database.confirm(ctx, s.conn, leader.pos.Read, tables); err != nil {
-				return err
-			}
-		}
+// beginDefinedSnapshot is beginSnapshot, but fails if a table of a copy is no longer as defined by then.
+func (s *session) beginDefinedSnapshot(ctx context.Context) error {
+	tables := slices.DeleteFunc(slices.Clone(s.tables), func(m *member) bool { return m.copied == nil || !m.pos.Snapshot })
+	if len(tables) == 0 {
+		return s.beginSnapshot(ctx)
 	}
-	return nil
+	scan := scanner{connect: s.connect, passed: s.server.Load().Executed}
+	defer scan.close()
+	for _, leader := range s.leaders {
+		scan.passed = scan.passed.Intersect(union(leader.pos.Known, leader.pos.Read))
+	}
+	confirm := func() error {
+		changed := false
+		_, err := scan.toEnd(ctx, s.conn, func(e *binlog.Event) {
+			changed = changed || slices.ContainsFunc(tables, func(m *member) bool { return migrates(e.Statement.Effect(m.Table, s.conn.FoldsNames)) })
+		})
+		if changed || errors.Is(err, binlog.ErrGap) { // Catalog reports the gap
+			return copysource.ErrCatalogChanged
+		}
+		return err
+	}
+	if err := confirm(); err != nil { // so that the snapshot is not open during a long scan
+		return err
+	}
+	err := s.beginSnapshot(ctx)
+	return cmp.Or(confirm(), err) // a migration may be why it has failed
 }
 
 // stopAtMigration ends the stream before a statement that a copy's definitions do not account for.

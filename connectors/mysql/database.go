@@ -20,7 +20,7 @@ import (
 //
 //  1. The definitions account for every statement in known. Catalog scans the binlog for them; see history.
 //  2. The stream ends before any other statement that concerns a table, and Catalog is called again.
-//  3. No snapshot is later than such a statement on its table; see confirm.
+//  3. No snapshot is later than such a statement on its table; see session.beginDefinedSnapshot.
 //
 // Only Catalog modifies the fields, and no reader is open then.
 type database struct {
@@ -161,7 +161,7 @@ func (d *database) follow(histories []*history, e *binlog.Event) bool {
 func (d *database) concerned(s binlog.Statement) (names []mysqlconn.Name) {
 	for _, name := range s.Introduces() {
 		folded := d.catalog.fold(name)
-		if _, missed := d.catalog.entries[folded]; missed || d.matches(name) || d.matches(folded) {
+		if e, sought := d.catalog.entries[folded]; e.table == nil && (sought || d.matches(name) || d.matches(folded)) {
 			names = append(names, name)
 		}
 	}
@@ -175,19 +175,6 @@ func (d *database) concerned(s binlog.Statement) (names []mysqlconn.Name) {
 
 func migrates(e binlog.Effect) bool {
 	return e.Kind == binlog.Alters || e.Kind == binlog.Swaps || e.Kind == binlog.Replaces
-}
-
-// confirm fails if one of a snapshot's tables has changed since Catalog.
-func (d *database) confirm(ctx context.Context, conn *mysqlconn.Conn, from binlog.Set, tables []mysqlconn.Name) error {
-	scan, changed := scanner{connect: d.connect, passed: d.known.Union(from)}, false
-	defer scan.close()
-	_, err := scan.toEnd(ctx, conn, func(e *binlog.Event) {
-		changed = changed || slices.ContainsFunc(tables, func(n mysqlconn.Name) bool { return migrates(e.Statement.Effect(n, conn.FoldsNames)) })
-	})
-	if changed || errors.Is(err, binlog.ErrGap) { // Catalog reports the gap
-		return copysource.ErrCatalogChanged
-	}
-	return err
 }
 
 // poll fails if the catalog is no longer what Catalog has found.

@@ -1,11 +1,11 @@
 package mysql
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
@@ -166,9 +166,7 @@ func copyColumn(tracked trackedColumn, c mysqlconn.Column) dbcopy.Column {
 
 // sameDefinitions reports whether the same tables have the same columns and keys.
 func sameDefinitions(recorded, now []*copysource.Definition) bool {
-	same := func(a, b copysource.Column) bool { return reflect.DeepEqual(a.Copy, b.Copy) }
 	return len(recorded) == len(now) && !slices.ContainsFunc(now, func(d *copysource.Definition) bool {
-		i := slices.IndexFunc(recorded, func(was *copysource.Definition) bool { return was.ID == d.ID })
-		return i < 0 || d.Reread != "" || !slices.EqualFunc(recorded[i].Columns, d.Columns, same) || !slices.Equal(recorded[i].Key, d.Key)
+		return !slices.ContainsFunc(recorded, func(was *copysource.Definition) bool { return was.ID == d.ID && bytes.Equal(was.State, d.State) })
 	})
 }

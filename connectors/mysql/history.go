@@ -117,6 +117,9 @@ func (h *history) dropAndRename(e binlog.Effect) {
 			kept = append(kept, c)
 		}
 	}
+	if slices.ContainsFunc(e.Dropped, func(name string) bool { return h.column(name) == nil }) {
+		h.doubt("an unknown column was dropped or renamed")
+	}
 	h.Columns = kept
 }
 

@@ -57,6 +57,8 @@ func fillOf(d binlog.Definition, now mysqlconn.Column) *capture.Value {
 		return &capture.Value{Presence: capture.Null}
 	case t.Kind != now.Kind:
 		return nil
+	case isText && t.Size == 0 && text == "" && !d.NotNull: // MySQL can ignore this default of a TEXT
+		return nil
 	case isText && d.Default != binlog.NumberDefault && !strings.HasSuffix(text, " "):
 	case t.Kind == mysqlconn.Enum && d.Default == binlog.StringDefault && slices.Contains(now.Labels, text):
 	case pattern != nil:

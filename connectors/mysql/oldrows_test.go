@@ -23,7 +23,7 @@ func TestOnlyExactLiteralsFillOldRows(t *testing.T) {
 	const unknown = "?"
 	for _, c := range [][3]string{
 		{"int", "-7", "-7"}, {"decimal(30,3)", "1.5", "1.500"}, {"varchar(9)", "", ""}, {"datetime", "2024-01-01 10:00:00", "2024-01-01 10:00:00"},
-		{"int", "1.5", unknown}, {"float", "0.1", unknown}, {"double(3,1)", "1.26", unknown}, {"char(3)", "a ", unknown}, {"year", "24", unknown},
+		{"int", "1.5", unknown}, {"float", "0.1", unknown}, {"double(3,1)", "1.26", unknown}, {"char(3)", "a ", unknown}, {"year", "24", unknown}, {"text", "", unknown},
 		{"datetime", "2024-01-01 10:00:00.7", unknown}, {"timestamp", "2024-01-01 10:00:00", unknown}, {"enum('a')", "A", unknown}, {"binary(2)", "a", unknown},
 	} {
 		got, added := unknown, binlog.Definition{TypeName: c[0], Default: binlog.StringDefault, Literal: c[1]}

@@ -32,7 +32,13 @@ func (s *scanner) toEnd(ctx context.Context, conn *mysqlconn.Conn, each func(*bi
 			return nil, err
 		}
 	}
-	for !s.passed.Covers(server.Executed) {
+	for used := time.Now(); !s.passed.Covers(server.Executed); {
+		if time.Since(used) > time.Minute { // the server closes an idle connection
+			used = time.Now()
+			if _, err := inspectServer(ctx, conn); err != nil {
+				return nil, err
+			}
+		}
 		switch e, err := s.events.Next(time.Second); {
 		case err != nil && !errors.Is(err, binlog.ErrUnreadable): // the stream will stop at that
 			return nil, err

@@ -151,8 +151,7 @@ func (s *session) establish(ctx context.Context) error {
 			m.pos.Snapshot, m.pos.Ranges = true, nil
 		}
 	}
-	err := s.beginSnapshot(ctx)
-	if err := cmp.Or(s.confirmSnapshots(ctx), err); err != nil { // a migration may be why it has failed
+	if err := s.beginDefinedSnapshot(ctx); err != nil {
 		return err
 	}
 	columns := make([][]capture.Column, len(s.tables))

@@ -1,6 +1,9 @@
 package binlog
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // wholesale lists the clauses of ALTER TABLE that change rows without logging them, and whether they only remove some.
 var wholesale = map[string]bool{
@@ -32,6 +35,11 @@ func (p *parser) alter() Effect {
 	for clause(&e); p.seek(","); clause(&e) {
 		p.next()
 	}
+	for i, d := range e.Added {
+		if slices.Contains(p.defaulted, strings.ToLower(d.Column)) {
+			e.Added[i].Default, e.Added[i].Literal = OtherDefault, ""
+		}
+	}
 	return e
 }
 
@@ -48,7 +56,9 @@ func (p *parser) ownClause(e *Effect) {
 	switch {
 	case p.accept("DROP", "SYSTEM", "VERSIONING"), p.accept("ADD", "SYSTEM", "VERSIONING"), p.accept("REORGANIZE", "PARTITION"):
 		e.Rewrites = true
-	case p.accept("DROP", "PERIOD", "FOR"), p.accept("ADD", "PERIOD", "FOR"), p.accept("ALTER"):
+	case p.accept("DROP", "PERIOD", "FOR"), p.accept("ADD", "PERIOD", "FOR"):
+	case p.accept("ALTER"):
+		p.defaulted = append(p.defaulted, strings.ToLower(p.columnName()))
 	case p.accept("DROP"):
 		if !p.is("INDEX", "KEY", "PRIMARY", "FOREIGN", "CHECK", "CONSTRAINT") {
 			e.Dropped = append(e.Dropped, p.columnName())

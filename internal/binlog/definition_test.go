@@ -16,6 +16,7 @@ func TestAddedColumns(t *testing.T) {
 		"ADD a int DEFAULT 1e3, ADD b int DEFAULT 0x10":                   "[a int unknown b int unknown]",
 		"ADD a text DEFAULT _latin1'x', ADD b int DEFAULT (1)":            "[a text unknown b int unknown]",
 		"ADD a int GENERATED ALWAYS AS (b), ADD c serial":                 "[a  c ]",
+		"ADD a int DEFAULT 1, ALTER A SET DEFAULT 2":                      "[a int unknown]",
 		"ADD CONSTRAINT c CHECK (a), ADD INDEX (a), ADD FULLTEXT (b)":     "[]",
 	} {
 		var got []string

@@ -103,6 +103,7 @@ type parser struct {
 	foldsNames bool
 	guessed    bool // a name that it cannot convert may be the table's
 	introduced []mysqlconn.Name
+	defaulted  []string // the columns whose default a clause of its own sets or drops
 }
 
 func effectIf(concerned bool, kind EffectKind, verb string) Effect {
