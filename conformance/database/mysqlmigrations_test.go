@@ -129,6 +129,7 @@ func TestMySQLTablesComeAndGo(t *testing.T) {
 		c.source.must("INSERT c VALUES (2); DROP TABLE c; CREATE TABLE c LIKE b; INSERT c VALUES (3); ALTER TABLE a DROP n, ADD n int DEFAULT 5 AFTER id")
 		c.start("-v")
 		c.await("SELECT * FROM shop.c", "3")
+		c.await("SELECT * FROM shop.c__dropped", "2")
 		c.await("SELECT n FROM shop.a", "5")
 
 		c.stop()

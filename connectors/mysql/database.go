@@ -32,6 +32,7 @@ type database struct {
 	catalog   *catalog
 	sums      checksums
 	histories map[mysqlconn.Name]*history // by folded name
+	created   map[mysqlconn.Name]bool     // in the last scan, under that very name
 	position  position                    // the shared one
 	known     binlog.Set
 	migrated  bool // the definitions are ahead of the position
@@ -112,6 +113,7 @@ func (d *database) define(ctx context.Context, conn *mysqlconn.Conn, at position
 	if err != nil {
 		return nil, err
 	}
+	d.created = map[mysqlconn.Name]bool{}
 	first := d.catalog == nil
 	if first || !at.started() {
 		d.catalog = newCatalog(conn)
@@ -144,6 +146,10 @@ func (d *database) define(ctx context.Context, conn *mysqlconn.Conn, at position
 
 // follow applies a statement to the histories, and reports whether it concerns the source.
 func (d *database) follow(histories []*history, e *binlog.Event) bool {
+	introduced, creates := e.Statement.Introduces()
+	for _, name := range introduced {
+		d.created[d.catalog.fold(name)] = creates
+	}
 	names := d.concerned(e.Statement)
 	for _, h := range histories {
 		if effect := e.Statement.Effect(h.name, d.catalog.foldsNames); migrates(effect) && !h.gone {
@@ -159,7 +165,8 @@ func (d *database) follow(histories []*history, e *binlog.Event) bool {
 
 // concerned returns the tables of the source that a statement creates, alters or removes.
 func (d *database) concerned(s binlog.Statement) (names []mysqlconn.Name) {
-	for _, name := range s.Introduces() {
+	introduced, _ := s.Introduces()
+	for _, name := range introduced {
 		folded := d.catalog.fold(name)
 		if e, sought := d.catalog.entries[folded]; e.table == nil && (sought || d.matches(name) || d.matches(folded)) {
 			names = append(names, name)

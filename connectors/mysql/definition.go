@@ -48,7 +48,9 @@ func (d *database) describe(ctx context.Context, conn *mysqlconn.Conn, histories
 	var all []*copysource.Definition
 	for _, h := range present {
 		d.describeReferences(h)
-		all = append(all, h.definition(d.catalog.get(h.name).table))
+		definition := h.definition(d.catalog.get(h.name).table)
+		definition.Unrenamed = d.created[d.catalog.fold(h.name)]
+		all = append(all, definition)
 	}
 	return all, nil
 }

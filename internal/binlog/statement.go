@@ -66,10 +66,11 @@ func (s Statement) Effect(table mysqlconn.Name, foldsNames bool) Effect {
 }
 
 // Introduces returns the names that the statement may give to tables, by creating or renaming them.
-func (s Statement) Introduces() []mysqlconn.Name {
+func (s Statement) Introduces() (names []mysqlconn.Name, creates bool) {
 	p := parser{tokenizer: s.tokenizer(), database: string(s.database)}
+	creates = p.is("CREATE")
 	p.statement()
-	return p.introduced
+	return p.introduced, creates
 }
 
 // tokenizer reads the client's settings, which are the first of the event's status variables.
