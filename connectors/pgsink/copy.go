@@ -46,7 +46,7 @@ func planCopy(in connectors.SinkInput, options copysink.Options) (*connectors.Si
 		if err != nil {
 			return nil, err
 		}
-		return &copyConn{Conn: conn, env: env, home: t}, nil
+		return &copyConn{Conn: conn, dialect: dialect{removesNULs(in.Config)}, env: env, home: t}, nil
 	})
 }
 

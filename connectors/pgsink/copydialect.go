@@ -2,6 +2,7 @@ package pgsink
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,7 +21,7 @@ var typeOIDs = [...]uint32{columnar.Bool: pg.Bool, columnar.Int64: pg.Int8, colu
 	columnar.Timestamp: pg.Timestamptz, columnar.Date: pg.Date, columnar.JSON: pg.JSONB, columnar.List: pg.JSONB, columnar.Decimal: pg.Numeric}
 
 // dialect implements sqlcopy.Dialect. Its cells are in the text format of COPY.
-type dialect struct{}
+type dialect struct{ removesNULs bool }
 
 func (dialect) TransactionalDDL() bool   { return true }
 func (dialect) Ident(name string) string { return pg.Ident(name) }
@@ -60,12 +61,15 @@ func copyOf(source dbcopy.Column) pg.Column {
 	return c
 }
 
-func (dialect) Renderer(t *dbcopy.Table, column int, v *flat.Values) sqlsink.Renderer {
+func (d dialect) Renderer(t *dbcopy.Table, column int, v *flat.Values) sqlsink.Renderer {
 	c := copyOf(t.Columns[column])
 	if t.Columns[column].Printed != "" { // the server reads its own text exactly
 		c.Type, c.Array = pg.Text, false
 	}
 	f := &field{Values: v, column: &c, escaped: needsEscapes(v.Type), render: rendererOf(v, c, time.UTC)}
+	if d.removesNULs && !slices.Contains(t.Key, column) {
+		f.removeNULs()
+	}
 	return func(dst []byte, row int) ([]byte, error) { return f.encode(dst, row, false) }
 }
 

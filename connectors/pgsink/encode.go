@@ -79,6 +79,8 @@ func (t *target) newEncoder(table *pg.Table) (*encoder, error) {
 				"the column %s of %s is %s, which does not take values of %s", name, t.Table, f.column.TypeName, c.Type.Values()))
 		} else if c.Key && (f.column.Type == pg.Timestamp || f.column.Type == pg.Date) && c.Type.Kind == columnar.Timestamp {
 			f.render = t.withoutRepeatedTimes(f)
+		} else if t.removesNULs && !c.Key {
+			f.removeNULs()
 		}
 		e.fields = append(e.fields, f)
 	}

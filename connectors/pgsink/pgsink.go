@@ -25,7 +25,7 @@ var sinkSpec = &connectors.SinkSpec{
 	Name:     "postgres",
 	Summary:  "Appends, upserts and deletes rows in a PostgreSQL table, exactly once.",
 	Doc:      sinkDoc,
-	Fields:   sqlcopy.Fields(slices.Concat(pg.Fields(sqlsink.Fields("foreign keys and ordinary triggers", "`timestamp` and `date`")...), sqlsink.BatchFields())),
+	Fields:   sqlcopy.Fields(slices.Concat(pg.Fields(sqlsink.Fields("foreign keys and ordinary triggers", "`timestamp` and `date`")...), []spec.Field{nulField}, sqlsink.BatchFields())),
 	Tables:   true,
 	Fallback: true,
 	Example:  `minutes: {from: per_minute, postgres: {url: "${PG_URL:postgres://localhost/ads}", table: minutes, create: true}}`,
@@ -37,6 +37,7 @@ type target struct {
 	pg.Target
 	sqlsink.Config
 
+	removesNULs     bool
 	warnedOfMarkers sync.Once
 }
 
@@ -48,7 +49,7 @@ func plan(in connectors.SinkInput) (_ *connectors.SinkPlan, err error) {
 	if many != nil {
 		return planCopy(in, *many)
 	}
-	t := &target{}
+	t := &target{removesNULs: removesNULs(in.Config)}
 	if t.Target, err = pg.Plan(in.Config); err != nil {
 		return nil, err
 	}

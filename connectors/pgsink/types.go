@@ -3,7 +3,6 @@ package pgsink
 import (
 	"bytes"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -27,12 +26,8 @@ const (
 	oidTimetz   = 1266
 )
 
-var (
-	// noText lists the types that take no string, because the server would change some in silence.
-	noText = []uint32{pg.Bytea, pg.Float4, pg.Float8, pg.Date, pg.Timestamp, pg.Timestamptz}
-
-	errNUL = errors.New("text cannot hold a NUL")
-)
+// noText lists the types that take no string, because the server would change some in silence.
+var noText = []uint32{pg.Bytea, pg.Float4, pg.Float8, pg.Date, pg.Timestamp, pg.Timestamptz}
 
 // typeName returns the type of the column that is created for values.
 func typeName(t columnar.Type) string {
@@ -92,7 +87,7 @@ func rendererOf(v *flat.Values, c pg.Column, zone *time.Location) sqlsink.Render
 			return hex.AppendEncode(append(dst, `\x`...), v.Bytes(row)), nil
 		}
 	case kind == columnar.String, kind == columnar.JSON && takesJSON:
-		return textRenderer(v, c)
+		return textRenderer(v.Bytes, c)
 	case kind == columnar.List && takesJSON:
 		return v.AppendJSON
 	}
@@ -135,7 +130,7 @@ func floatRenderer(v *flat.Values, bits int) sqlsink.Renderer {
 	}
 }
 
-func textRenderer(v *flat.Values, c pg.Column) sqlsink.Renderer {
+func textRenderer(textOf func(row int) []byte, c pg.Column) sqlsink.Renderer {
 	_, places, limited := c.Numeric()
 	length, exact := math.MaxInt, exactForm(c)
 	switch {
@@ -145,7 +140,7 @@ func textRenderer(v *flat.Values, c pg.Column) sqlsink.Renderer {
 		return nil
 	}
 	return func(dst []byte, row int) ([]byte, error) {
-		text := v.Bytes(row)
+		text := textOf(row)
 		switch {
 		case bytes.IndexByte(text, 0) >= 0:
 			return dst, errNUL
