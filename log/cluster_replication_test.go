@@ -69,12 +69,17 @@ func (p copies) led() (leader *replica.Partition) {
 	return leader
 }
 
-// begin appends a record; one of size 0 is a tombstone.
-func (p copies) begin(acks replica.Acks, key string, size int) *replica.Pending {
-	p.t.Helper()
+// batchOfSize returns a batch with one record; one of size 0 is a tombstone.
+func batchOfSize(key string, size int) []byte {
 	var b record.Builder
 	b.Append(time.Now().UnixMilli(), []byte(key), append([]byte(nil), make([]byte, size)...), nil)
-	a, err := p.led().Start(within(p.t), b.Finish(record.Plain()), replica.AppendOptions{Acks: acks, LeaderEpoch: -1})
+	return b.Finish(record.Plain())
+}
+
+// begin appends a record.
+func (p copies) begin(acks replica.Acks, key string, size int) *replica.Pending {
+	p.t.Helper()
+	a, err := p.led().Start(within(p.t), batchOfSize(key, size), replica.AppendOptions{Acks: acks, LeaderEpoch: -1})
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -347,9 +352,13 @@ func TestThrottledMoveOfABusyPartition(t *testing.T) {
 	c.await("the first batches", func() bool { return p.log(3) != nil && p.log(3).LogEnd() > 0 })
 	throttle("50000")
 	c.await("the move", func() bool {
-		p.commit("live", 20000)
+		_, err := p.led().Append(within(t), batchOfSize("live", 20000), replica.AppendOptions{Acks: replica.AcksAll, LeaderEpoch: -1})
+		if err != nil && !errors.Is(err, kerr.NotLeaderForPartition) { // the move ends with a new leader epoch
+			t.Fatal(err)
+		}
 		return slices.Equal(p.state().Nodes(), []int32{1, 3})
 	})
+	p.commit("after the move", 10)
 	p.checkEqual(p.led().LogEnd())
 	c.await("the old directory's removal", func() bool {
 		_, err := c.disk(2).Stat(p.dir())

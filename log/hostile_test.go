@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"reflect"
-	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
@@ -115,6 +114,7 @@ func grow(rng *rand.Rand, v reflect.Value, depth int) {
 // Anyone who reaches the port may send anything. The node answers or closes the
 // connection, stays under its limit of memory, and continues serving.
 func TestHostileFrames(t *testing.T) {
+	debug.FreeOSMemory() // what earlier tests have left
 	rng := seeded(t)
 	_, addr := newNode(t, func(o *Options) { o.Logger = discard() })
 	createTopic(t, addr, "t", 1, nil)
@@ -132,9 +132,17 @@ func TestHostileFrames(t *testing.T) {
 	t.Logf("at most %d MiB", peak.Load()>>20)
 }
 
-// throw sends a frame, and that no more will come, on a connection of its own, and
-// reads until the node closes it.
+// throw is sendFrame with a check of the process's memory, for tests that do not run in parallel.
 func throw(t testing.TB, addr string, b []byte) {
+	sendFrame(t, addr, b)
+	if m := notePeak(); m > maxMemory {
+		t.Errorf("the process has %d MiB after a frame of %d bytes", m>>20, len(b))
+	}
+}
+
+// sendFrame sends a frame, and that no more will come, on a connection of its own, and
+// reads until the node closes it.
+func sendFrame(t testing.TB, addr string, b []byte) {
 	nc, err := net.Dial("tcp", addr)
 	if err != nil {
 		t.Error(err)
@@ -148,9 +156,6 @@ func throw(t testing.TB, addr string, b []byte) {
 		if _, err = io.Copy(io.Discard, nc); errors.As(err, &timeout) && timeout.Timeout() {
 			t.Errorf("a frame of %d bytes is neither answered nor its connection closed: %x", len(b), b[:min(len(b), 100)])
 		}
-	}
-	if m := notePeak(); m > maxMemory {
-		t.Errorf("the process has %d MiB after a frame of %d bytes", m>>20, len(b))
 	}
 }
 
@@ -179,6 +184,7 @@ func checkAlive(t testing.TB, addr string) {
 
 // Large frames that claim all the memory there is, from many connections at once.
 func TestManyLargeFramesStayWithinTheBudget(t *testing.T) {
+	debug.FreeOSMemory() // what earlier tests have left
 	_, addr := newNode(t, func(o *Options) { o.Logger = discard() })
 	createTopic(t, addr, "t", 1, nil)
 	var wg sync.WaitGroup
@@ -199,15 +205,27 @@ func TestManyLargeFramesStayWithinTheBudget(t *testing.T) {
 	t.Logf("at most %d MiB", peak.Load()>>20)
 }
 
-// FuzzNode throws frames at a running node.
+// allocated is the sum of all allocations so far.
+func allocated() uint64 {
+	s := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+	metrics.Read(s)
+	return s[0].Value.Uint64()
+}
+
+// FuzzNode sends frames to a running node. It counts allocations, since it runs after the parallel tests,
+// whose clusters the process can still hold.
 func FuzzNode(f *testing.F) {
-	runtime.GC()         // pools keep their contents through one collection
-	debug.FreeOSMemory() // what earlier tests have left
 	rng := rand.New(rand.NewPCG(1, 1))
 	_, addr := newNode(f, func(o *Options) { o.Logger = discard() })
 	createTopic(f, addr, "t", 1, nil)
 	for range 40 {
 		f.Add(mutate(rng))
 	}
-	f.Fuzz(func(t *testing.T, b []byte) { throw(t, addr, b) })
+	f.Fuzz(func(t *testing.T, b []byte) {
+		before := allocated()
+		sendFrame(t, addr, b)
+		if n := allocated() - before; n > maxMemory {
+			t.Errorf("a frame of %d bytes has allocated %d MiB", len(b), n>>20)
+		}
+	})
 }
