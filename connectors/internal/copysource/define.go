@@ -35,9 +35,7 @@ func (p *plan) exclude(r *record, earlier []*record) bool {
 	for i, c := range d.Columns {
 		aliases := []string{c.Copy.Name}
 		for _, was := range earlier {
-			if old := was.counterpart(d, c); old != nil && was.ExcludedAs[old.Copy.ID] != "" {
-				aliases = append(aliases, was.ExcludedAs[old.Copy.ID])
-			}
+			aliases = append(aliases, was.excludedNames(d, c)...)
 		}
 		for _, alias := range aliases {
 			if slices.ContainsFunc(names, func(t tableName) bool { return p.excludesColumn(t, alias) }) {
@@ -53,6 +51,22 @@ func (p *plan) exclude(r *record, earlier []*record) bool {
 		}
 	}
 	return r.State == excluded
+}
+
+// excludedNames returns those under which the record may have excluded a column of a later definition. A table
+// that has replaced the record's does not tell what was renamed, so each of its new columns can be any that it lacks.
+func (r *record) excludedNames(d *Definition, c Column) (names []string) {
+	same := r.counterpart(d, c)
+	for id, name := range r.ExcludedAs {
+		switch {
+		case same != nil && same.Copy.ID == id:
+			return []string{name}
+		case same == nil && r.Definition.ID != d.ID && d.Named(r.Definition.Column(id).Copy.Name) == nil:
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // counterpart returns what a column of a later definition was in the record's, or nil.

@@ -40,6 +40,7 @@ func TestPlan(t *testing.T) {
 		"7 t id - a":                 "define 7 t id=1;",
 		"7 t id - pin a":             "begin 7 t id=1 a=4;",
 		"8 t id pin b a":             "begin 7 t id=1 b=4 a=2;",
+		"8 t id a code":              "begin 7 t id=1 a=2;",
 		"8 u id":                     "drop 7 t id=1 a=2;begin 8 u id=1;",
 		"7 t pin a":                  "suspend 7 t a=2;",
 		"7 t id a pin, 8 new id pin": "define 7 t id=1 a=2;begin 8 new id=1 pin=2;",
