@@ -12,6 +12,7 @@ import (
 	"os/signal"
 	"runtime"
 	"strings"
+	"sync"
 
 	"github.com/millrace/millrace/cli"
 )
@@ -48,11 +49,12 @@ func run(url string, rows int, against, only string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Println(header)
+	printHeader := sync.OnceFunc(func() { fmt.Println(header) })
 	for _, w := range db.works {
 		if !strings.HasPrefix(w.title, only) {
 			continue
 		}
+		printHeader()
 		for _, n := range []int{rows / 1000 * 100, rows / 1000 * 1000} {
 			if err := w.print(lab{database: db, url: url, program: self, rows: n}, against); err != nil {
 				return fmt.Errorf("%s: %w", w.title, err)
