@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -19,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/conformance/install"
+	"github.com/millrace/millrace/conformance/kafka"
 	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/internal/icebergtest"
 	"github.com/millrace/millrace/internal/sinktest"
@@ -43,6 +45,106 @@ func TestSeededHistoriesInOtherTargets(t *testing.T) {
 			eachCopy(t, func(c *copying) { runHistory(c, seed) }, postgres, mariadb)
 		})
 	}
+}
+
+func TestInfinityInOtherTargets(t *testing.T) {
+	t.Parallel()
+	c := newCopy(t, postgres, "")
+	c.source.must("CREATE TABLE t (id int PRIMARY KEY, day date, at timestamp, n numeric(9,2), wide numeric(30,2), x float8)",
+		"INSERT INTO t VALUES (1, '2020-01-02', '2020-01-02 03:04:05', 1.5, 2.5, 3.5)")
+	awaitEqual := c.startWithOtherTargets(rig.StartNode(t, "--sync", "os").Brokers)
+	for _, change := range []string{"INSERT INTO t (id, wide) VALUES (2, 'NaN')", "UPDATE t SET day = 'infinity', at = '-infinity', n = 'NaN' WHERE id = 2", "UPDATE t SET x = CASE id WHEN 1 THEN 'NaN'::float8 ELSE '-Infinity' END"} {
+		c.source.must(change)
+		awaitEqual()
+	}
+}
+
+// At full size, the log and the topics are in Apache Kafka.
+func TestCascadesInOtherTargets(t *testing.T) {
+	t.Parallel()
+	c := newCopy(t, mysql8, "")
+	c.source.must(`CREATE TABLE a (id int PRIMARY KEY, n decimal(30,2)); INSERT a VALUES (1, 1.5), (2, 2.5), (3, NULL);
+		CREATE TABLE b (id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES a (id) ON DELETE CASCADE ON UPDATE CASCADE); INSERT b VALUES (1), (2), (3);
+		CREATE TABLE c (id int PRIMARY KEY, b int, FOREIGN KEY (b) REFERENCES b (id) ON DELETE SET NULL ON UPDATE CASCADE); INSERT c VALUES (1, 1), (2, 2)`)
+	var brokers string
+	if testseed.Size(0, 1) == 1 {
+		brokers = kafka.Start(t, kafka.Options{Brokers: 1}).Plain[0]
+	} else {
+		brokers = rig.StartNode(t, "--sync", "os").Brokers
+	}
+	awaitEqual := c.startWithOtherTargets(brokers)
+	c.source.must("BEGIN; DELETE FROM a WHERE id = 1; UPDATE a SET id = 7 WHERE id = 2; COMMIT")
+	awaitEqual()
+	c.worker.Kill()
+	c.source.must("ALTER TABLE a MODIFY n varchar(40); RENAME TABLE c TO d; INSERT d VALUES (3, 3)")
+	c.start("--brokers", brokers)
+	awaitEqual()
+}
+
+// A copy that was restored between two runs lacked its last rows, since its position was committed only every minute.
+func TestRestoredCopyInOtherTargets(t *testing.T) {
+	t.Parallel()
+	c, lake := newCopy(t, postgres, ""), icebergtest.Start()
+	t.Cleanup(lake.Close)
+	c.file += fmt.Sprintf(`  lake: {from: shop, iceberg: {%s, tables: "shop.{table}", roll: 100ms}}`, lake.Options())
+	target := otherTarget{read: func() (map[string][]string, error) { return lake.Tables("shop"), nil }}
+	c.source.must("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
+	c.start()
+	c.awaitOther(target)
+	backup := lake.Table("shop.t")
+	c.source.must("INSERT INTO t VALUES (2)")
+	c.awaitOther(target)
+	c.stop()
+	lake.SetTable("shop.t", backup)
+	c.start()
+	c.awaitOther(target)
+}
+
+// A new type replaced a ClickHouse table, and lost what the user had added to it.
+func TestAdditionsStayInOtherTargets(t *testing.T) {
+	t.Parallel()
+	c, house := newCopy(t, postgres, ""), startClickHouse(t)
+	c.file += fmt.Sprintf(`  house: {from: shop, clickhouse: {url: %q, tables: "db.{table}"}}`, house)
+	target := otherTarget{read: house.tables}
+	expect := func(query string, want ...string) {
+		t.Helper()
+		if got, err := house.lines(query); err != nil || !slices.Equal(got, want) {
+			t.Fatalf("%s: got %q (%v), want %q", query, got, err, want)
+		}
+	}
+	c.source.must("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1)")
+	c.start()
+	c.awaitOther(target)
+	for i, addition := range []string{"ADD COLUMN note String DEFAULT 'mine'", "ADD INDEX mine n TYPE set(9)", "MODIFY SETTING old_parts_lifetime = 9", ""} {
+		if addition != "" {
+			expect("ALTER TABLE t " + addition)
+		}
+		c.source.must(fmt.Sprintf("ALTER TABLE t ALTER n TYPE numeric(9, %d) USING n + 1", i+1))
+		c.awaitOther(target)
+	}
+	expect("SHOW TABLES LIKE 't%' FORMAT TabSeparatedRaw", "t", "t__dropped", "t__dropped_2", "t__dropped_3")
+	expect("SELECT note FROM t__dropped FORMAT TabSeparatedRaw", "mine")
+	c.awaitOutput("stay in t__dropped_3")
+}
+
+// startWithOtherTargets starts the worker, and waits for all three copies. It returns that wait.
+func (c *copying) startWithOtherTargets(brokers string) (awaitEqual func()) {
+	targets := slices.Collect(maps.Values(c.addOtherTargets(brokers, "")))
+	c.start("--brokers", brokers)
+	c.awaitOther(targets...)
+	return func() { c.awaitOther(targets...) }
+}
+
+func (c *copying) awaitOther(targets ...otherTarget) {
+	c.Helper()
+	c.until(func() (all error) {
+		for _, target := range targets {
+			if err := target.difference(c.source, func(string) bool { return false }); err != nil {
+				all = errors.Join(all, fmt.Errorf("%s: %w", target.sink, err))
+			}
+		}
+		return all
+	})
 }
 
 // addOtherTargets adds the sinks to the file.
@@ -152,7 +254,7 @@ func (h clickHouse) tables() (map[string][]string, error) {
 	tables := map[string][]string{}
 	for _, name := range names {
 		if err == nil && !onlyInTarget.MatchString(name) {
-			tables[name], err = h.lines(fmt.Sprintf("SELECT * EXCEPT (_version, _deleted) FROM %q FINAL FORMAT JSONEachRow", name))
+			tables[name], err = h.lines(fmt.Sprintf("SELECT * EXCEPT (_version, _deleted) FROM %q FINAL SETTINGS output_format_json_quote_denormals = 1 FORMAT JSONEachRow", name))
 		}
 	}
 	return tables, err

@@ -101,6 +101,10 @@ func chCopies(t *testing.T, db clickhouse) {
 			return tables
 		},
 		Remove: func(database, table string) { db.Must("DROP TABLE " + database + "." + table) },
+		BackUp: func(database, table string) func() {
+			db.Must(fmt.Sprintf("CREATE TABLE backup AS %s.%s; INSERT INTO backup SELECT * FROM %[1]s.%[2]s", database, table))
+			return func() { db.Must(fmt.Sprintf("EXCHANGE TABLES backup AND %s.%s; DROP TABLE backup", database, table)) }
+		},
 	})
 }
 

@@ -24,8 +24,8 @@ type copies struct {
 
 // listed is a row of system.tables.
 type listed struct {
-	Name, Comment string
-	Empty         int
+	Name, UUID, Comment string
+	Empty               int
 }
 
 func planCopies(cfg spec.Config, o *copysink.Options) (*connectors.SinkPlan, error) {
@@ -54,7 +54,7 @@ func planCopies(cfg spec.Config, o *copysink.Options) (*connectors.SinkPlan, err
 
 // List implements pertable.Target. It drops the staging tables that a crash has left.
 func (cs *copies) List(ctx context.Context, database string) (found []pertable.Copy, _ error) {
-	tables, err := query[listed](ctx, cs.client, "SELECT name, ifNull(total_rows = 0, 0) AS empty, comment FROM system.tables WHERE database = "+databaseSQL(database))
+	tables, err := query[listed](ctx, cs.client, "SELECT name, uuid, ifNull(total_rows = 0, 0) AS empty, comment FROM system.tables WHERE database = "+databaseSQL(database))
 	if err != nil {
 		return nil, err
 	}
@@ -62,8 +62,10 @@ func (cs *copies) List(ctx context.Context, database string) (found []pertable.C
 	for _, t := range tables {
 		c := pertable.Copy{Name: pertable.Name{Schema: database, Table: t.Name}, Empty: t.Empty != 0}
 		c.State, c.Err = pertable.ParseState(t.Comment)
+		own := pertable.Own[copyState](c.State)
+		c.Lost = own.UUID != t.UUID
 		if !strings.HasPrefix(t.Name, cs.stagingPrefix()) && !c.State.Stale {
-			needed[pertable.Own[refill](c.State).Staging] = true
+			needed[own.Staging] = true
 		}
 		found = append(found, c)
 	}

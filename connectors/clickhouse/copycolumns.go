@@ -2,6 +2,7 @@ package clickhouse
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -12,6 +13,9 @@ import (
 
 // columnMark and its ID are the comment of a copy's column. So a migration that was interrupted can be continued.
 const columnMark = "millrace column "
+
+// userClause matches the parts of CREATE TABLE that the sink never writes.
+var userClause = regexp.MustCompile(`\s(INDEX|PROJECTION|CONSTRAINT|TTL|CODEC|STATISTICS|PARTITION BY|SAMPLE BY)[ (]`)
 
 func markOf(c pertable.Column) string { return fmt.Sprint(columnMark, c.ID) }
 
@@ -78,6 +82,17 @@ func (t *table) canBecome(shape pertable.Shape) bool {
 		}
 	}
 	return t.replacesByVersion() && flatRows(shape).IsKey(t.orderedBy())
+}
+
+// hasAdditions reports whether a table, with its CREATE statement, has anything of the user's. plain is one that has not.
+func (t *table) hasAdditions(statement string, plain *table) bool {
+	settings := func(t *table) string {
+		_, list, _ := strings.Cut(t.Definition, " SETTINGS ")
+		return strings.Replace(list, ", allow_nullable_key = 1", "", 1)
+	}
+	return userClause.MatchString(statement) || settings(t) != settings(plain) || slices.ContainsFunc(t.columns, func(c columnInfo) bool {
+		return c.Default != "" || !strings.HasPrefix(c.Comment, columnMark) && c.Name != versionColumn && c.Name != deletedColumn
+	})
 }
 
 // alterations returns the statements that give a table a shape. Columns without a mark are the user's, and stay.

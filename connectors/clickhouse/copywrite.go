@@ -12,9 +12,11 @@ import (
 	"github.com/millrace/millrace/connectors/internal/pertable"
 )
 
-// refill is the sink's own part of a copy's state, while old rows are being replaced.
-type refill struct {
-	// The rows before this version are old. It has the parts that block.keep describes.
+// copyState is the sink's own part of a copy's state.
+type copyState struct {
+	// UUID is that of the table. One that was restored or cloned has the same comment, but another UUID.
+	UUID string
+	// While rows are being replaced, those before this version are old. It has the parts that block.keep describes.
 	Ms, Offset int64 `json:",omitempty"`
 	// Staging takes the new rows if the copy's table cannot, and then its place.
 	Staging string `json:",omitempty"`
@@ -24,14 +26,14 @@ type refill struct {
 type copyWrite struct {
 	*copies
 	*pertable.Step
-	refill
+	copyState
 	table *table // the copy
 	into  *table // that, or the staging table
 }
 
 // Write implements pertable.Target.
 func (cs *copies) Write(ctx context.Context, step *pertable.Step) error {
-	w := &copyWrite{copies: cs, Step: step, refill: pertable.Own[refill](step.State)}
+	w := &copyWrite{copies: cs, Step: step, copyState: pertable.Own[copyState](step.State)}
 	if err := w.prepare(ctx); err != nil {
 		return err
 	}
@@ -51,6 +53,10 @@ func (w *copyWrite) prepare(ctx context.Context) (err error) {
 	if w.table, err = w.find(ctx, w.Copy); err != nil {
 		return err
 	}
+	if !w.Begins && w.UUID != w.table.UUID {
+		return pertable.ErrStale
+	}
+	w.UUID = w.table.UUID
 	if err := cmp.Or(checkNames(w.Next.Shape), w.table.describe(ctx, w.client)); err != nil {
 		return err
 	}
@@ -156,9 +162,9 @@ func (w *copyWrite) insert(ctx context.Context, into name, d connectors.Delivery
 
 // finish removes the old rows if the new ones are complete, and records the state.
 func (w *copyWrite) finish(ctx context.Context) error {
-	w.Next.SetOwn(w.refill)
+	w.Next.SetOwn(w.copyState)
 	if w.Complete() && w.Ms != 0 {
-		w.Next.SetOwn(refill{})
+		w.Next.SetOwn(copyState{UUID: w.into.UUID})
 		if err := w.run(ctx, w.sweepSQL()); err != nil {
 			return err
 		}
@@ -172,10 +178,32 @@ func (w *copyWrite) finish(ctx context.Context) error {
 	if err := w.run(ctx, commentSQL(w.into.name(), w.Next)); err != nil {
 		return err
 	}
-	if err := w.change(ctx, w.Copy, "EXCHANGE TABLES "+w.into.name().SQL()+" AND "+w.table.name().SQL()); err != nil {
+	return w.replace(ctx)
+}
+
+// replace puts the staging table in the copy's place. The old table stays if the user has added to it.
+func (w *copyWrite) replace(ctx context.Context) error {
+	created, err := query[struct{ Statement string }](ctx, w.client, "SHOW CREATE TABLE "+w.table.name().SQL())
+	if err != nil || created == nil {
+		return cmp.Or(err, pertable.ErrChanged)
+	}
+	other, keep := w.into.name(), w.table.hasAdditions(created[0].Statement, w.into)
+	if keep { // before the exchange, since List drops what a crash leaves under a staging name
+		other = nameOf(w.ReserveDroppedName())
+		if err := w.change(ctx, w.Copy, "RENAME TABLE "+w.into.name().SQL()+" TO "+other.SQL()); err != nil {
+			return err
+		}
+	}
+	if err := w.change(ctx, w.Copy, "EXCHANGE TABLES "+other.SQL()+" AND "+w.table.name().SQL()); err != nil {
 		return err
 	}
-	return w.drop(ctx, w.into.name())
+	if !keep {
+		return w.drop(ctx, other)
+	}
+	if logger := w.env.Logger; logger != nil {
+		logger.Warn(fmt.Sprintf("%s was replaced for a new type or key; your columns, indexes and settings stay in %s; add them again, and then drop that table", w.Name, other.table))
+	}
+	return nil
 }
 
 // sweepSQL deletes the old rows by a version that any new row of their key exceeds, however late this runs.

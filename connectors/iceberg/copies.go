@@ -66,6 +66,7 @@ func (cs *copies) List(ctx context.Context, namespace string) (found []pertable.
 		case c.Err == nil:
 			c.State, c.Err = pertable.ParseState(loaded.Properties[stateProperty])
 			c.Empty = loaded.Current() == nil || loaded.Current().Summary["total-records"] == "0"
+			c.Lost = c.State.Before == nil && loaded.RolledBack(pertable.Own[copyState](c.State).Sequence)
 		}
 		found = append(found, c)
 	}

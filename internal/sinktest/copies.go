@@ -29,7 +29,7 @@ type CopyTarget struct {
 
 // Copies tests a sink of many tables, with deliveries that end anywhere, are interrupted and are repeated.
 func Copies(t *testing.T, target CopyTarget) {
-	tests := map[string]func(*copying){"random": followsMigrations, "removed": refillsRemovedCopies, "suspended": suspendsTables}
+	tests := map[string]func(*copying){"random": followsMigrations, "removed": refillsRemovedCopies, "suspended": suspendsTables, "mended": retriesSuspendedTables}
 	if target.Renames {
 		tests["dropped"] = keepsWhatIsDropped
 	}
@@ -57,6 +57,10 @@ func followsMigrations(c *copying) {
 			c.changeAtRandom(c.tables[c.random.IntN(len(c.tables))])
 		}
 		c.expectEqual()
+		c.idle()
+		if c.events != nil {
+			c.Fatal("an idle sink has asked for a snapshot")
+		}
 	}
 }
 
@@ -186,6 +190,50 @@ func refillsRestoredCopies(c *copying) {
 	restore()
 	c.restart()
 	c.expectEqual()
+	restore = c.target.BackUp(c.schema, "t")
+	t.set(5)
+	c.expectEqual()
+	restore()
+	c.idle()
+	c.expectEqual()
+}
+
+func retriesSuspendedTables(c *copying) {
+	c.create("t", 1)
+	c.expectEqual()
+	c.node = "another"
+	c.startAfresh()
+	t := c.create("t", 2)
+	c.settle()
+	snapshot := t.Snapshot
+	for range 5 {
+		c.idle()
+	}
+	c.expectSuspended("this sink has not written it")
+	if t.Snapshot != snapshot {
+		c.Error("the table was read again while its name was taken")
+	}
+	c.target.Remove(c.schema, "t")
+	c.idle()
+	c.expectEqual()
+
+	// Only a snapshot shows that each target refuses one of these names.
+	t = c.create("a/b", 1)
+	c.events = nil
+	t.edit().Columns[1].Name = "_version"
+	t.snapshot()
+	c.expectSuspended("rename")
+	var retries []int
+	for minute := 1; minute <= 9; minute++ {
+		c.idle()
+		if c.events != nil {
+			retries = append(retries, minute)
+		}
+		c.settleWith(false)
+	}
+	if want := []int{1, 2, 4, 8}; !slices.Equal(retries, want) {
+		c.Errorf("snapshots at the minutes %v, want %v", retries, want)
+	}
 }
 
 func suspendsTables(c *copying) {

@@ -68,7 +68,13 @@ func (c *copying) startAfresh() {
 // settle delivers all events, and the snapshots that the sink asks for.
 func (c *copying) settle() {
 	c.Helper()
-	for troubled := true; len(c.events) > 0; troubled = false {
+	c.settleWith(true)
+}
+
+// settleWith has runs crash only if troubled is set.
+func (c *copying) settleWith(troubled bool) {
+	c.Helper()
+	for ; len(c.events) > 0; troubled = false {
 		for events := range slices.Chunk(c.events, 1+c.random.IntN(3)) {
 			var encoder dbcopy.Encoder
 			for _, e := range events {
@@ -80,10 +86,14 @@ func (c *copying) settle() {
 		for c.delivered < int64(len(c.outbox)) {
 			c.deliver(troubled && c.random.IntN(3) == 0)
 		}
-		for _, t := range c.tables {
-			if c.link.Wanted(t.Table) {
-				t.snapshot()
-			}
+		c.takeSnapshots()
+	}
+}
+
+func (c *copying) takeSnapshots() {
+	for _, t := range c.tables {
+		if c.link.Wanted(t.Table) {
+			t.snapshot()
 		}
 	}
 }
@@ -111,7 +121,17 @@ func (c *copying) deliver(crash bool) {
 		c.Fatal(err)
 	}
 	c.delivered = d.To
-	c.found, _ = c.plan.Verify(c.Context(), c.target.Env, connectors.Delivered{UID: c.uid})
+	c.found, _ = c.plan.Verify(c.Context(), c.target.Env, connectors.Delivered{UID: c.uid, To: d.To})
+}
+
+// idle sends the empty delivery that a sink can ask for every minute.
+func (c *copying) idle() {
+	c.Helper()
+	c.settle()
+	if c.found.Behind {
+		c.deliver(false)
+	}
+	c.takeSnapshots()
 }
 
 // read describes the target's tables, with or without what the source has dropped.

@@ -211,8 +211,12 @@ func (cs *copies) retire(ctx context.Context, c *Copy) error {
 	if cs.renamer == nil {
 		return cs.release(ctx, c)
 	}
-	taken := func(table string) bool { return cs.byName[Name{c.Name.Schema, table}] != nil }
-	return cs.rename(ctx, c, Name{c.Name.Schema, copysink.Dropped(c.Name.Table, maxNameBytes, taken)})
+	return cs.rename(ctx, c, cs.droppedName(c.Name))
+}
+
+func (cs *copies) droppedName(n Name) Name {
+	taken := func(table string) bool { return cs.byName[Name{n.Schema, table}] != nil }
+	return Name{n.Schema, copysink.Dropped(n.Table, maxNameBytes, taken)}
 }
 
 // move renames a table that stays a copy.

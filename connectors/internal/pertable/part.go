@@ -20,6 +20,7 @@ type part struct {
 	begins, clears, ends bool
 	dropped, suspended   bool
 	omits                bool // an update lacks large values, which only an SQL target can do without
+	audits               bool // it stands for no event; see sink.audit
 
 	// The rows that count are in the events from first on, and before the offset to.
 	first connectors.RowID

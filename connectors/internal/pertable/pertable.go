@@ -58,9 +58,10 @@ func (n Name) String() string {
 type Copy struct {
 	Name  Name
 	State State // zero if it has none
-	// Empty and Err are set by List. Err says why the State cannot be read.
+	// List sets the rest.
 	Empty bool
-	Err   error
+	Lost  bool  // it may lack rows that its State counts
+	Err   error // why the State cannot be read
 }
 
 // Config describes a sink and its kind of Target.

@@ -14,7 +14,7 @@ import (
 const recordEvery = time.Minute
 
 // progress remembers how far each copy has come, and so tells one that was restored from a backup. A gap in its
-// offsets could not, since the other tables leave gaps too. The engine commits it every minute, as Finding.Target.
+// offsets could not, since the other tables leave gaps too. The engine commits it with each delivery, as Finding.Target.
 type progress struct {
 	mu  sync.Mutex
 	UID string
@@ -48,7 +48,7 @@ func (p *progress) set(id string, to int64) {
 	}
 }
 
-// verify implements connectors.OutboxPlan.Verify.
+// verify implements connectors.OutboxPlan.Verify. Behind gets an idle sink the empty delivery for its audit.
 func (p *progress) verify(_ context.Context, _ connectors.Env, d connectors.Delivered) (connectors.Finding, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -56,5 +56,5 @@ func (p *progress) verify(_ context.Context, _ connectors.Env, d connectors.Deli
 		return connectors.Finding{}, nil
 	}
 	text, err := json.Marshal(p)
-	return connectors.Finding{Target: string(text)}, err
+	return connectors.Finding{Behind: d.To > d.Start, Target: string(text)}, err
 }

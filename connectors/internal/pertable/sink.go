@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/dbcopy"
@@ -33,6 +34,10 @@ type sink struct {
 	progress  *progress
 	resumed   bool                  // progress has what the engine has committed
 	suspended map[string]suspension // by the table's ID
+
+	known   map[string]*part // for audit, by the table's ID
+	waited  map[string]uint  // for retryDue, likewise
+	audited time.Time
 }
 
 type suspension struct {
@@ -41,7 +46,8 @@ type suspension struct {
 }
 
 func newSink(c Config, env connectors.Env, p *progress) *sink {
-	return &sink{Config: c, env: env, link: dbcopy.LinkOf(env), progress: p, suspended: map[string]suspension{}}
+	return &sink{Config: c, env: env, link: dbcopy.LinkOf(env), progress: p, suspended: map[string]suspension{},
+		known: map[string]*part{}, waited: map[string]uint{}, audited: time.Now()}
 }
 
 // Deliver implements connectors.OutboxSink. It has no error rows, since a row of the outbox holds many of a table.
@@ -50,12 +56,23 @@ func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, _ func(connec
 		s.progress.resume(d)
 		s.resumed = true
 	}
+	if d.From == d.To {
+		return s.audit(ctx, d)
+	}
 	parts, err := divide(ctx, &s.decoder, d)
 	if err != nil {
 		return err
 	}
+	if err := s.deliverParts(ctx, d, parts); err != nil || time.Since(s.audited) < auditEvery {
+		return err
+	}
+	return s.audit(ctx, d)
+}
+
+func (s *sink) deliverParts(ctx context.Context, d connectors.Delivery, parts []*part) error {
 	for n := 1; ; n++ {
-		if err = s.attempt(ctx, d, parts); err == nil {
+		err := s.attempt(ctx, d, parts)
+		if err == nil {
 			s.report()
 			return nil
 		}
@@ -92,6 +109,7 @@ func (s *sink) attempt(ctx context.Context, d connectors.Delivery, parts []*part
 			if err := s.deliverPart(ctx, d, p); err != nil {
 				return fmt.Errorf("table %s: %w", dbcopy.Display(p.latest.Schema, p.latest.Name), err)
 			}
+			s.remember(p)
 		}
 	}
 	return nil
@@ -99,7 +117,7 @@ func (s *sink) attempt(ctx context.Context, d connectors.Delivery, parts []*part
 
 func (s *sink) deliverPart(ctx context.Context, d connectors.Delivery, p *part) error {
 	id := p.latest.ID
-	if was, ok := s.suspended[id]; ok && !p.begins && !p.dropped && reflect.DeepEqual(was.table, p.latest) {
+	if was, ok := s.suspended[id]; ok && !p.audits && !p.begins && !p.dropped && reflect.DeepEqual(was.table, p.latest) {
 		return nil
 	}
 	if err := s.settle(ctx, p, s.follow(ctx, d, p)); err != nil || !p.dropped {
@@ -121,7 +139,7 @@ func (s *sink) settle(ctx context.Context, p *part, err error) error {
 	}
 	if isFault {
 		s.suspended[p.latest.ID] = suspension{p.latest, fault}
-	} else if !p.dropped && !p.suspended {
+	} else if !p.dropped && !p.suspended && (!p.audits || s.retryDue(p.latest.ID)) {
 		s.link.Ask(p.latest)
 	}
 	return nil
@@ -139,14 +157,15 @@ func (s *sink) follow(ctx context.Context, d connectors.Delivery, p *part) error
 		return ErrStale
 	case len(t.Key) == 0:
 		return errNoKey
-	case c != nil && c.State.Delivery == d.ID() && c.State.To == d.To:
+	case c != nil && c.State.Delivery == d.ID() && c.State.To == d.To && !p.audits:
+		s.progress.set(id, d.To)
 	case p.begins && p.continues(p.definitions[0].Table):
 		if err := s.begin(ctx, d, p); err != nil {
 			return err
 		}
 	case c == nil:
 		return cmp.Or(s.copies.checkFree(s.nameOf(t)), ErrStale)
-	case p.begins, !s.continues(c.State, d, p):
+	case p.begins, c.Lost, !s.continues(c.State, d, p):
 		return ErrStale
 	default:
 		if err := s.write(ctx, d, p, c, c.State.Shape.follow(t, s.copies.keepsDropped())); err != nil {
@@ -201,11 +220,11 @@ func (s *sink) write(ctx context.Context, d connectors.Delivery, p *part, c *Cop
 		next.Delivery, next.To = d.ID(), d.To
 		next.Opened = d.Opened.UTC()
 	}
-	step := &Step{Copy: *c, Next: next, Begins: p.begins, Clears: p.clears, part: p, delivery: d}
+	step := &Step{Copy: *c, Next: next, Begins: p.begins, Clears: p.clears, part: p, delivery: d, copies: s.copies}
 	if err := s.copies.target.Write(ctx, step); err != nil {
 		return err
 	}
-	c.State = step.Next
+	c.State, c.Lost = step.Next, false
 	s.progress.set(p.latest.ID, next.To)
 	return nil
 }
@@ -214,7 +233,7 @@ func (s *sink) report() {
 	var all []dbcopy.Suspension
 	for _, id := range slices.Sorted(maps.Keys(s.suspended)) {
 		t, fault := s.suspended[id].table, s.suspended[id].fault
-		fix := strings.TrimSuffix(fault.Fix, ";") + "; the next start tries the table again"
+		fix := strings.TrimSuffix(fault.Fix, ";") + "; the sink tries again at growing intervals, and at each start"
 		all = append(all, dbcopy.Suspension{Schema: t.Schema, Name: t.Name, Reason: fault.Problem, Fix: fix})
 	}
 	s.link.SetSuspended(all)

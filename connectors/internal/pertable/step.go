@@ -20,10 +20,18 @@ type Step struct {
 
 	part     *part
 	delivery connectors.Delivery
+	copies   *copies
 }
 
 // Complete reports whether the step leaves no snapshot unfinished.
 func (s *Step) Complete() bool { return s.Next.Before == nil }
+
+// ReserveDroppedName returns a free NAME__dropped, for a target that keeps the table which the step replaces.
+func (s *Step) ReserveDroppedName() Name {
+	name := s.copies.droppedName(s.Name)
+	s.copies.add(&Copy{Name: name})
+	return name
+}
 
 // CheckColumns finds those that a user has removed from the copy. A dropped one stays away, and any other takes a snapshot.
 func (s *Step) CheckColumns(exists func(Column) bool) error {

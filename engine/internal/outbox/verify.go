@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -102,7 +103,9 @@ func (p *partition) send(ctx context.Context, at committed.OutboxProgress, rowEr
 		if _, err := p.verify(ctx, at); err != nil {
 			p.verifyAt = time.Time{}
 		}
-	case err != nil && !transient(err) && ctx.Err() == nil: // a verdict may explain it
+	case err == nil:
+		err = p.noteCopies(ctx)
+	case !transient(err) && ctx.Err() == nil: // a verdict may explain it
 		if _, verdict := p.verify(ctx, at); isBroken(verdict) {
 			return verdict
 		}
@@ -110,6 +113,19 @@ func (p *partition) send(ctx context.Context, at committed.OutboxProgress, rowEr
 	if err == nil {
 		p.unverified.Store(false)
 	}
+	return err
+}
+
+// noteCopies has the positions of a sink of many tables commit with each completion, since the outbox's offset does not
+// tell how far one table should be. Such a sink answers from memory.
+func (p *partition) noteCopies(ctx context.Context) error {
+	if _, ok := connectors.Service[*dbcopy.Link](p.box.env); !ok {
+		return nil
+	}
+	found, err := p.box.plan.Verify(ctx, p.box.env, connectors.Delivered{UID: connectors.UID(p.reader.outbox.UID)})
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.target = cmp.Or(found.Target, p.target)
 	return err
 }
 
