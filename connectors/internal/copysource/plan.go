@@ -161,7 +161,11 @@ func mergeFaults(err error) *connectors.SetupError {
 	if problems == nil {
 		return nil
 	}
-	return &connectors.SetupError{Problem: oneLine(strings.Join(problems, ", and ")), Fix: oneLine(strings.Join(slices.Compact(fixes), " "))}
+	fix := strings.Join(slices.Compact(fixes), " ")
+	if escaped := oneLine(fix); escaped != fix { // MySQL has no escapes for names
+		fix = escaped + ` -- first replace \n, \r and \x1b with the characters that they stand for`
+	}
+	return &connectors.SetupError{Problem: oneLine(strings.Join(problems, ", and ")), Fix: fix}
 }
 
 // oneLine keeps a name from forging a line of the output.
