@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/internal/testseed"
 )
 
@@ -131,4 +132,21 @@ func TestCascadesOfALargeTransactionSurviveKills(t *testing.T) {
 		c.start()
 		c.awaitEqual()
 	}
+}
+
+func TestHealthShowsATableThatAwaitsItsSnapshot(t *testing.T) {
+	t.Parallel()
+	c, console := newCopy(t, mariadb, postgres), "127.0.0.1:"+rig.FreePort(t)
+	c.source.must(`CREATE TABLE parent (id int PRIMARY KEY); INSERT parent SELECT seq FROM seq_1_to_2000;
+		CREATE TABLE child (id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES parent (id) ON DELETE CASCADE); INSERT child SELECT id FROM parent`)
+	c.sourceOption("exclude: parent")
+	c.start("--brokers", rig.StartNode(t).Brokers, "--admin-listen", console)
+	c.awaitEqual("child")
+	health := page("http://" + console + "/v1/health")
+	c.awaitText("test.child is suspended: its copy may lack changes", func() string {
+		c.source.must("DELETE FROM parent LIMIT 1")
+		return health()
+	})
+	c.awaitEqual("child")
+	c.awaitText(`"problems":\[\]`, health)
 }

@@ -213,3 +213,60 @@ func page(url string) func() string {
 		return string(text)
 	}
 }
+
+// The repair that a comparison prints used to copy a secret that had been renamed.
+func TestRepairsLiftNoExclusion(t *testing.T) {
+	t.Parallel()
+	eachCopy(t, func(c *copying) {
+		c.source.must(twoTables)
+		c.sourceOption("exclude: users")
+		c.sourceOption(`exclude_columns: ["*.secret"]`)
+		c.start()
+		c.await("SELECT count(*) FROM shop.orders", "2")
+		c.source.must("ALTER TABLE orders RENAME COLUMN secret TO digest", "ALTER TABLE users RENAME TO people", "DELETE FROM orders WHERE id = 2")
+		c.await("SELECT count(*) FROM shop.orders", "1")
+		c.stop()
+		repair := func(flags ...string) {
+			c.target.must("UPDATE shop.orders SET note = 'wrong'")
+			c.start(flags...)
+			c.await("SELECT note FROM shop.orders", "a")
+			c.await("SELECT count(*) FROM information_schema.columns WHERE table_schema = 'shop' AND (column_name IN ('digest', 'hash') OR table_name IN ('people', 'folk'))", "0")
+			c.stop()
+		}
+		repair("--rebuild-state", "shop.orders", "--rebuild-state", "shop.people")
+		c.awaitOutput("because --rebuild-state asks")
+		repair("--rebuild-state", "all")
+		repair("--rebuild-state", "copy")
+		c.awaitOutput("because a sink needs")
+		c.source.must("ALTER TABLE orders RENAME COLUMN digest TO hash", "ALTER TABLE people RENAME TO folk")
+		c.prints(0, "", "pipeline rewind", "--to", "earliest", "--yes", "--data", c.data)
+		repair()
+	}, "postgres-postgres", "mariadb-postgres")
+}
+
+func TestLintsRemedyPublishesAllTables(t *testing.T) {
+	t.Parallel()
+	for _, right := range []string{"CREATE", "CONNECT"} {
+		c := newCopy(t, postgres, postgres)
+		c.source.must(twoTables, "CREATE ROLE app LOGIN REPLICATION; GRANT "+right+" ON DATABASE postgres TO app; GRANT SELECT ON orders, users TO app",
+			"CREATE TABLE mine (id int PRIMARY KEY); ALTER TABLE mine OWNER TO app")
+		c.source.url = strings.Replace(c.source.url, "//postgres", "//app", 1)
+		c.sourceOption(`exclude_columns: ["*.pasword"]`)
+		var printed string
+		if right == "CREATE" {
+			printed = c.prints(0, `pasword" matches no column.*2 warnings`, "lint --connect")[0]
+			c.start()
+			c.awaitEqual("mine")
+		} else {
+			found := c.prints(2, `set (publication: \w+).*?(CREATE PUBLICATION.*?;).*?no table can be copied`, "lint --connect")
+			printed = found[0]
+			c.sourceOption(found[1])
+			c.source.must(found[2])
+		}
+		c.source.must(regexp.MustCompile(`ALTER PUBLICATION.*?;`).FindAllString(printed, -1)...)
+		if c.worker == nil {
+			c.start()
+		}
+		c.awaitEqual()
+	}
+}

@@ -273,7 +273,7 @@ func (h clickHouse) lines(query string) ([]string, error) {
 	return strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' }), err
 }
 
-// otherDifference skips tables without a key, and those that MySQL's cascades leave behind for up to ten minutes.
+// otherDifference skips tables without a key, and those that MySQL's cascades leave behind until their next snapshot.
 func (h *seededHistory) otherDifference() error {
 	skip := func(table string) bool {
 		return slices.ContainsFunc(h.app.all, func(t *appTable) bool {

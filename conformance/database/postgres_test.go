@@ -139,7 +139,7 @@ func TestPostgresExclusions(t *testing.T) {
 	c.start()
 	c.await("SELECT id FROM shop.users", "3")
 	c.await(columns, "users.id users.note__dropped wallet.id")
-	name := c.awaitOutput(`column public.users.note stays excluded.* --rebuild-state ([\w.]+)`)[1]
+	c.awaitOutput(`column public.users.note stays excluded.* edit the pattern`)
 	c.stop()
 	err := fs.WalkDir(os.DirFS(c.data), ".", func(path string, _ fs.DirEntry, err error) error {
 		if data, _ := os.ReadFile(c.data + "/" + path); bytes.Contains(data, []byte(secret)) {
@@ -151,12 +151,11 @@ func TestPostgresExclusions(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	c.start("--rebuild-state", name)
+	c.edit("users.pin", "users.code")
+	c.start()
 	c.await("SELECT note FROM shop.users", secret)
-	run("ALTER TABLE users RENAME pin TO code")
-	c.awaitOutput("column public.users.code stays excluded")
 	c.stop()
-	c.edit("users.pin", "users.pin, users.note")
+	c.edit("users.code", "users.pin, users.note")
 	c.start()
 	c.await(columns, "users.id users.note__dropped wallet.id")
 }

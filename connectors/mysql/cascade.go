@@ -16,8 +16,6 @@ import (
 // maxCascades bounds the events of a stretch, each of which describes all tables of its route.
 const maxCascades = 64
 
-const staleWarning = "the copy may lack a foreign key's cascade that the sinks cannot repeat; the table is read again, at most every ten minutes"
-
 // cascade collects changes of a parent for a dbcopy.Cascade.
 //
 // The binlog lacks what foreign keys change, but has the rows that cause it. A copy's sinks repeat the actions after
@@ -142,10 +140,6 @@ func (m *member) miss(r *route) {
 	case m.skips:
 	case m.copied != nil:
 		m.stale = true
-		if m.warned != staleWarning {
-			m.warned = staleWarning
-			capture.Warn(m.env, staleWarning)
-		}
 	default:
 		m.env.Doubt(fmt.Sprintf("a row of %v was deleted or got another key; if a foreign key has cascaded that to %v, "+
 			"the source lacks those changes, because this server does not log them", r.parent, m.Table))

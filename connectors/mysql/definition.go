@@ -50,6 +50,7 @@ func (d *database) describe(ctx context.Context, conn *mysqlconn.Conn, histories
 		d.describeReferences(h)
 		definition := h.definition(d.catalog.get(h.name).table)
 		definition.Unrenamed = d.created[d.catalog.fold(h.name)]
+		definition.Untracked = !d.position.started()
 		all = append(all, definition)
 	}
 	return all, nil

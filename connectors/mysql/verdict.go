@@ -145,7 +145,7 @@ func (m *member) judgeTable(f facts, o *origin) connectors.Verdict {
 		switch now := f.table.Column(name); {
 		case !read:
 		case now == nil:
-			v := capture.Reversible("the column %s was dropped or renamed, and a rebuild needs a schema that fits", name)
+			v := capture.Reversible("the column %s was dropped or renamed (before a rebuild, edit the schema)", name)
 			v.Undo = "remove it from the schema" // renaming it back leaves the statements in the binlog
 			return v
 		case !was.Continues(now.Type):

@@ -110,6 +110,8 @@ func (d *database) Faults(m copysource.Member) error {
 		k.Add("give it a primary key and REPLICA IDENTITY DEFAULT", "publishing it would make its updates fail, because it has a virtual column")
 	case statements != nil:
 		k.Add(k.fullFix(statements), "it has no replica identity, such as a primary key that is not deferrable")
+	case f.publication == nil && d.publication == "" && (!f.Owned || !f.MayCreate):
+		k.Add(d.publishFix(k), "the user may not publish it, which takes owning it and the right CREATE on the database")
 	default:
 		k.checkPublication()
 	}

@@ -22,11 +22,15 @@ func (c *config) published() string {
 }
 
 func (c *config) publishStatement(f *facts) string {
+	return fmt.Sprintf("CREATE PUBLICATION %s FOR TABLE ONLY %s WITH (%s)", pg.Ident(f.publicationName), c.Table.SQL(), c.publishOptions(f))
+}
+
+func (c *config) publishOptions(f *facts) string {
 	options := "publish = " + pg.Literal(c.published()) + ", publish_via_partition_root = true"
 	if f.Version >= generatedVersion {
 		options += ", publish_generated_columns = stored" // without it, updates fail under REPLICA IDENTITY FULL
 	}
-	return fmt.Sprintf("CREATE PUBLICATION %s FOR TABLE ONLY %s WITH (%s)", pg.Ident(f.publicationName), c.Table.SQL(), options)
+	return options
 }
 
 // choosePublication returns the name of a source's publication, unless its position has one. A slot that the

@@ -2,6 +2,8 @@ package postgres
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/connectors/internal/copysource"
@@ -68,4 +70,23 @@ func (s *session) publishTables(ctx context.Context) (result error) {
 		}
 	}
 	return result
+}
+
+// publishFix says how a table that the user may not publish gets into a publication that does not exist yet.
+// The source never alters one that the pipeline names, so to name one would suspend the tables that it can publish.
+func (d *database) publishFix(k *checker) string {
+	name := k.publicationName
+	temporary := strings.HasPrefix(name, temporaryPrefix)
+	if temporary {
+		name = "millrace"
+	}
+	add := "ALTER PUBLICATION " + pg.Ident(name) + " ADD TABLE ONLY " + k.Table.SQL() + ";"
+	publishable := func(t *catalogTable) bool { return t.Owned && d.selection.Copies(t.name.Schema, t.name.Table, "") }
+	switch {
+	case !k.MayCreate || !slices.ContainsFunc(d.catalog.tables, publishable):
+		return fmt.Sprintf("set publication: %s, and have a superuser run these, the first only once: CREATE PUBLICATION %s WITH (%s); %s", name, pg.Ident(name), k.publishOptions(k.facts), add)
+	case temporary:
+		return "start the pipeline, which then prints the statement that adds the table to its publication"
+	}
+	return "start the pipeline, which creates its publication, and then have a superuser run: " + add
 }

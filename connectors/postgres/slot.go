@@ -61,7 +61,7 @@ func (s *session) awaitSlot(ctx context.Context) error {
 	case f.slot.Lost:
 		return fault("the server has invalidated the replication slot "+s.slot, dropSlot(s.slot)+";")
 	case !s.started():
-		capture.Warn(s.lead.env, "taking over the existing replication slot %s, as is normal after an interrupted first start; "+
+		capture.Warn(s.lead.env, "taking over the existing replication slot %s, as is normal after a rewind or an interrupted first start; "+
 			"if another deployment uses that slot, give one of them another with the option slot", s.slot)
 	}
 	return nil

@@ -31,6 +31,7 @@ type Survey struct {
 	Database      string // from PostgresIdentity or MySQLIdentity
 	DefaultSchema string
 	Tables        []Surveyed
+	Unmatched     []string // the patterns of exclude_columns with * that match no column
 }
 
 // Surveyed is a table of a Survey. If it is excluded or has a Reason, only its names need be set.

@@ -15,6 +15,8 @@ type Kind struct {
 	First *spec.Error
 	// More has a line for the nodes that draw the same warning, and one for each warning that says something else.
 	More []string
+
+	distinct int // the number of different warnings
 }
 
 // ByKind groups the warnings about g by their rules, in the order of the first of each.
@@ -33,12 +35,21 @@ func ByKind(g *dsl.Graph, warnings spec.Errors) (kinds []Kind) {
 			}
 			return true
 		})
+		k.distinct = 1 + len(k.More)
 		if alike != nil {
 			k.More = slices.Insert(k.More, 0, "likewise "+strings.Join(alike, ", "))
 		}
 		kinds = append(kinds, k)
 	}
 	return kinds
+}
+
+// Count returns the number of warnings. The same warning about several nodes counts once.
+func Count(kinds []Kind) (n int) {
+	for _, k := range kinds {
+		n += k.distinct
+	}
+	return n
 }
 
 // nodeAt returns the name of the last node that begins at or before a position, or "".

@@ -94,7 +94,7 @@ func lint(ctx context.Context, t *term.Terminal, paths []string, more checker, o
 			}
 		}
 		if output == "text" && found == nil {
-			_ = style.Fprint(t, term.Printable(path), ": pipeline ", g.Name, " is ", style.Success("valid"), ", ", term.Plural(len(kinds), "warning", "warnings"), "\n")
+			_ = style.Fprint(t, term.Printable(path), ": pipeline ", g.Name, " is ", style.Success("valid"), ", ", term.Plural(findings.Count(kinds), "warning", "warnings"), "\n")
 		}
 	}
 	if err := printFindings(t, all, output, version); err != nil || len(errs) == 0 {

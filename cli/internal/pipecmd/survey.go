@@ -42,6 +42,9 @@ func surveyTables(ctx context.Context, g *dsl.Graph) (lines []string, warnings s
 				warnings = append(warnings, w)
 			}
 		}
+		for _, pattern := range survey.Unmatched {
+			lines = append(lines, fmt.Sprintf("  note: exclude_columns %q matches no column at present; check its spelling", g.Hide(pattern)))
+		}
 	}
 	return lines, warnings
 }

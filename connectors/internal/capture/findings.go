@@ -39,12 +39,12 @@ var (
 
 // Retyped is the verdict on a column whose values may have been replaced.
 func Retyped(column string) connectors.Verdict {
-	return Broken("the column %s has changed its type or was recreated, and the server sends no rows for that", column)
+	return Broken("the column %s has changed its type or was recreated, and the server sends no rows for that (first edit the schema, if its type no longer fits)", column)
 }
 
 // Dropped is the verdict on a column that the table no longer has.
 func Dropped(column string) connectors.Verdict {
-	return Reversible("the column %s was dropped or renamed (to continue without it, first remove it from the schema)", column)
+	return Reversible("the column %s was dropped or renamed (before a rebuild, give it its new name in the schema, or remove it from the schema)", column)
 }
 
 // JudgeZone compares the zones in which a table's keys were and are read. "" means that they need none.

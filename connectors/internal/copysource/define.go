@@ -11,9 +11,6 @@ import (
 // records have excluded under another name stays so while the pipeline still has that pattern.
 func (p *plan) exclude(r *record, earlier []*record) bool {
 	d := r.Definition
-	if !p.running && p.link.Names(d.Schema, d.Name) {
-		earlier = nil
-	}
 	for _, was := range earlier {
 		for _, name := range append(slices.Clip(was.FormerNames), was.name()) {
 			if p.escapes(name, r.name()) && !slices.Contains(r.FormerNames, name) {
@@ -23,7 +20,7 @@ func (p *plan) exclude(r *record, earlier []*record) bool {
 	}
 	names := append(slices.Clip(r.FormerNames), r.name())
 	warn := func(what string) {
-		p.warn("%s stays excluded, as it was under another name; to copy it, run once with --rebuild-state %s.%s.%s", what, p.env.Node, oneLine(d.Schema), oneLine(d.Name))
+		p.warn("%s stays excluded, as it was under another name; to copy it, remove or edit the pattern that excludes its former name", what)
 	}
 	if slices.ContainsFunc(names, p.excludes) {
 		r.State = excluded
@@ -53,15 +50,15 @@ func (p *plan) exclude(r *record, earlier []*record) bool {
 	return r.State == excluded
 }
 
-// excludedNames returns those under which the record may have excluded a column of a later definition. A table
-// that has replaced the record's does not tell what was renamed, so each of its new columns can be any that it lacks.
+// excludedNames returns those under which the record may have excluded a column of a later definition. An untracked table, or one
+// that has replaced the record's, does not tell what was renamed, so each of its new columns can be any that it lacks.
 func (r *record) excludedNames(d *Definition, c Column) (names []string) {
 	same := r.counterpart(d, c)
 	for id, name := range r.ExcludedAs {
 		switch {
 		case same != nil && same.Copy.ID == id:
 			return []string{name}
-		case same == nil && r.Definition.ID != d.ID && d.Named(r.Definition.Column(id).Copy.Name) == nil:
+		case same == nil && (d.Untracked || r.Definition.ID != d.ID) && d.Named(r.Definition.Column(id).Copy.Name) == nil:
 			names = append(names, name)
 		}
 	}

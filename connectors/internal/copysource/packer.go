@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
@@ -22,12 +23,13 @@ type packer struct {
 	records []*record
 	stored  map[string][]byte // the marks
 
-	members  []*member
-	pending  *plan            // that of members, until their first stretch
-	outdated bool             // the members must be planned again
-	compared map[string]int64 // the snapshot of each table that was compared, by dbcopy.Table.ID
-	requests int              // as last answered
-	warned   []string
+	members    []*member
+	pending    *plan            // that of members, until their first stretch
+	outdated   bool             // the members must be planned again
+	compared   map[string]int64 // the snapshot of each table that was compared, by dbcopy.Table.ID
+	requests   int              // as last answered
+	warned     []string
+	unreported bool // the link lacks a change of the records
 
 	encoder dbcopy.Encoder
 	read    connectors.Read
@@ -88,6 +90,10 @@ func (p *packer) pack(reader *capture.Reader, stretch *connectors.ChangefeedRead
 	if p.pending == nil && !stretch.Partial {
 		p.settle()
 	}
+	if p.unreported {
+		p.unreported = false
+		p.report()
+	}
 	p.read.AtEnd = !stretch.Partial && !p.outdated && !slices.ContainsFunc(p.members, func(m *member) bool { return !stretch.Members[m.index].AtEnd })
 	p.read.Batch = p.encoder.Batch()
 	p.read.Batch.Pos = &p.offsets
@@ -111,7 +117,6 @@ func (p *packer) adopt() {
 		return
 	}
 	p.pending, p.records = nil, plan.records
-	p.running = true
 	gone := maps.Clone(p.stored)
 	for _, r := range p.records {
 		r.defined = true
@@ -130,7 +135,7 @@ func (p *packer) adopt() {
 		p.encoder.Add(e)
 	}
 	p.log(plan)
-	p.report()
+	p.unreported = true
 }
 
 // log prints each warning once. After the first start, news are warnings too: nobody has asked for them.
@@ -166,6 +171,11 @@ func (p *packer) report() {
 			tables = append(tables, r.Table)
 		} else if r.fault != nil {
 			suspensions = append(suspensions, dbcopy.Suspension{Schema: r.Table.Schema, Name: r.Table.Name, Reason: r.fault.Problem, Fix: r.fault.Fix})
+		}
+		// A doubt would outlast the snapshot, and a comparison finds out by itself whether the copy differs.
+		if r.State == following && r.Stale && !r.isDue() && p.link.Comparison == 0 {
+			fix := fmt.Sprintf("no action is needed: it still gets other changes, and is read again within %v", r.pause().Round(time.Second))
+			suspensions = append(suspensions, dbcopy.Suspension{Schema: r.Table.Schema, Name: r.Table.Name, Reason: staleReason, Fix: fix})
 		}
 	}
 	p.link.SetSuspended(suspensions)
@@ -232,6 +242,7 @@ func (p *packer) advance(m *member, read *connectors.Read, notes capture.Notes) 
 	lacking := r.Lacking || len(read.Errors) > 0
 	stale := r.Stale || notes.Stale || lacking && len(read.Batch.Unchanged) > 0 // the sinks may not have those values
 	if m.Comparison == 0 && (r.Own != string(read.Next) || r.Lacking != lacking || r.Stale != stale) {
+		p.unreported = p.unreported || r.Stale != stale
 		r.Own = string(read.Next)
 		r.Lacking, r.Stale = lacking, stale
 		p.store(r)
@@ -253,6 +264,8 @@ func (p *packer) settle() {
 		case r.State == filling:
 			p.encoder.Add(m.event(dbcopy.End))
 			r.State = following
+			r.SnapshotMs = max(time.Since(time.UnixMicro(r.Table.Snapshot)).Milliseconds(), 0)
+			p.unreported = p.unreported || r.Stale
 			p.store(r)
 		}
 		p.outdated = p.outdated || r.isDue() || !p.isCompared(r) || requests != p.requests && p.link.Wanted(r.Table)

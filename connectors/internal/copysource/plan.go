@@ -16,8 +16,13 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// rereadEvery bounds how often a stale table is read again.
-const rereadEvery = 10 * time.Minute
+// A snapshot holds up all tables, so between two of a stale table lies a multiple of the time that the last one took.
+const (
+	pauseFactor        = 20
+	minPause, maxPause = 5 * time.Second, 10 * time.Minute
+)
+
+const staleReason = "its copy may lack changes, as after a cascade or an error row"
 
 // plan is the step from a source's records to a catalog, however many migrations lie between. It takes effect
 // with the first stretch of its members, so one that the catalog outruns leaves no trace.
@@ -88,14 +93,18 @@ func (p *plan) decide(r, was *record) {
 	}
 	p.members = append(p.members, m)
 	fill, why := migrate(was, r, m.Schema)
-	r.RereadMs = was.RereadMs
+	r.RereadMs, r.SnapshotMs = was.RereadMs, was.SnapshotMs
 	switch {
-	case p.shared == nil, wanted:
-		why = "that was asked for"
+	case p.shared == nil:
+		why = "the source was rebuilt or rewound"
+	case wanted && p.awaitsRebuild(r.Table):
+		why = "--rebuild-state asks for that"
+	case wanted:
+		why = "a sink needs all its rows to fill or repair its copy"
 	case was.State == suspended:
 		why = "it was suspended"
 	case was.isDue():
-		why = "its copy may lack changes, as after a cascade or an error row"
+		why = staleReason
 		r.RereadMs = time.Now().UnixMilli()
 	}
 	p.announce(r, was, why)
@@ -121,7 +130,16 @@ func (r *record) resembles(was *record) bool {
 
 // isDue reports whether it is time to read a stale table again.
 func (r *record) isDue() bool {
-	return r.Stale && time.Since(time.UnixMilli(r.RereadMs)) >= rereadEvery
+	return r.Stale && time.Since(time.UnixMilli(r.RereadMs+r.SnapshotMs)) >= r.pause()
+}
+
+func (r *record) pause() time.Duration {
+	return min(max(pauseFactor*time.Duration(r.SnapshotMs)*time.Millisecond, minPause), maxPause)
+}
+
+// awaitsRebuild reports whether --rebuild-state includes a table, which this source has not read again yet.
+func (s *source) awaitsRebuild(t *dbcopy.Table) bool {
+	return t.Snapshot < s.created.UnixMicro() && (slices.Contains(s.link.Rebuild, "") || s.link.Names(t.Schema, t.Name))
 }
 
 func (p *plan) newMember(r *record) *member {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
@@ -61,6 +62,14 @@ func TestPlan(t *testing.T) {
 		}
 		if got.String() != want {
 			t.Errorf("%s: got %s, want %s", now, &got, want)
+		}
+	}
+}
+
+func TestPause(t *testing.T) {
+	for tookMs, want := range map[int64]time.Duration{0: 5 * time.Second, 3000: time.Minute, 60000: 10 * time.Minute} {
+		if got := (&record{SnapshotMs: tookMs}).pause(); got != want {
+			t.Errorf("after %d ms: got %v, want %v", tookMs, got, want)
 		}
 	}
 }

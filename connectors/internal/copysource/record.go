@@ -70,9 +70,10 @@ type record struct {
 	FormerNames []tableName    `json:"former_names,omitempty"`
 	ExcludedAs  map[int]string `json:"excluded_as,omitempty"` // of each excluded column, by the ID in Definition
 
-	Lacking  bool  `json:"lacking,omitempty"`   // a row has become an error row since the snapshot
-	Stale    bool  `json:"stale,omitempty"`     // see capture.Notes
-	RereadMs int64 `json:"reread_ms,omitempty"` // when it was last read again for that
+	Lacking    bool  `json:"lacking,omitempty"`     // a row has become an error row since the snapshot
+	Stale      bool  `json:"stale,omitempty"`       // see capture.Notes
+	RereadMs   int64 `json:"reread_ms,omitempty"`   // when it was last read again for that
+	SnapshotMs int64 `json:"snapshot_ms,omitempty"` // how long its last snapshot took
 
 	fault   *connectors.SetupError // that has suspended it
 	defined bool                   // this reader has sent its definition

@@ -120,3 +120,13 @@ func (s *Selection) checkSpelling(catalog []*Definition) error {
 	}
 	return errors.Join(faults...)
 }
+
+// unmatched returns the patterns of exclude_columns that match nothing, and that checkSpelling accepts.
+func (s *Selection) unmatched(catalog []*Definition) (texts []string) {
+	for _, p := range s.excludeColumns {
+		if !p.exact && !slices.ContainsFunc(catalog, p.occursIn) {
+			texts = append(texts, p.text)
+		}
+	}
+	return texts
+}

@@ -74,6 +74,8 @@ type Definition struct {
 	Partitions []string `json:",omitempty"`
 	// Unrenamed is set if the table is known to have been created under its name, and so is not part of a swap.
 	Unrenamed bool `json:"-"`
+	// Untracked is set if the IDs may have missed renames since the recorded definitions.
+	Untracked bool `json:"-"`
 	// State is whatever else the server must remember. It holds no value of a column.
 	State json.RawMessage `json:",omitempty"`
 	// Reread says why the recorded table's rows will not do, where the fields above do not show that.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/dbcopy"
@@ -26,7 +27,7 @@ type origin struct {
 }
 
 func (o *origin) newSource(env connectors.Env) *source {
-	return &source{Selection: o.Selection, server: o.newServer(env), env: env, link: dbcopy.LinkOf(env), failed: map[string]*record{}}
+	return &source{Selection: o.Selection, server: o.newServer(env), env: env, link: dbcopy.LinkOf(env), created: time.Now(), failed: map[string]*record{}}
 }
 
 // Survey implements dbcopy.Origin.
@@ -35,7 +36,7 @@ func (o *origin) Survey(ctx context.Context, env connectors.Env) (*dbcopy.Survey
 	if err != nil {
 		return nil, err
 	}
-	survey := &dbcopy.Survey{Database: database, DefaultSchema: o.schema}
+	survey := &dbcopy.Survey{Database: database, DefaultSchema: o.schema, Unmatched: o.unmatched(definitions(p.records))}
 	for _, r := range p.records {
 		d := r.Definition
 		t := dbcopy.Surveyed{Table: cmp.Or(r.Table, &dbcopy.Table{Schema: d.Schema, Name: d.Name}), Excluded: r.State == excluded, Options: d.Options}
@@ -103,12 +104,11 @@ func (o *origin) renew(ctx context.Context, env connectors.Env, data []byte) ([]
 // source is a source of many tables.
 type source struct {
 	*Selection
-	server Server
-	env    connectors.Env
-	link   *dbcopy.Link
-	marks  map[string][]byte // the committed ones
-	// running is set once a plan has taken effect. --rebuild-state lifts no exclusion after that.
-	running bool
+	server  Server
+	env     connectors.Env
+	link    *dbcopy.Link
+	created time.Time
+	marks   map[string][]byte // the committed ones
 	// failed holds the tables with a fault that the catalog does not show, by Definition.ID.
 	failed map[string]*record
 }
