@@ -40,6 +40,8 @@ type Problem struct {
 	Noticed bool `json:"since_noticed,omitempty"`
 	// Pipelines are those that have the problem, with the same cause.
 	Pipelines []string `json:"pipelines,omitempty"`
+	// Tables has the suspended tables that Cause lists, each with its remedy.
+	Tables []pipeview.SuspendedTable `json:"tables,omitempty"`
 
 	subject   string // tells it from others of its kind, from one check to the next
 	estimated bool   // Since is derived from a duration, and so wavers

@@ -75,7 +75,7 @@ var kinds = []kind{
 	{name: refused, severity: warning, many: "New versions of %d pipelines were refused",
 		advice: "The earlier version still applies. Correct the file, check it with `millrace plan`, and deploy it again."},
 	{name: suspended, severity: warning, many: "%d pipelines have suspended tables",
-		advice: "Their copies keep their last state. Remove the cause; a table is read again when its definition changes, and at each start."},
+		advice: "Each copy keeps its last state until its remedy is applied. A restart tries all of them again at once."},
 	{name: losing, severity: warning, many: "%d pipelines have lost rows",
 		advice: "Results lack these rows. Remove the cause; `millrace pipeline rewind` then reads again what the sources still have."},
 	{name: clockAhead, severity: warning, many: "The time of %d pipelines is ahead of the clock",

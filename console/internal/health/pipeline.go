@@ -55,6 +55,7 @@ func (r *Report) checkPipeline(p pipeview.Pipeline) {
 	}
 	if len(p.Suspended) > 0 {
 		add(suspended, "Pipeline %s has suspended tables", suspensions(p), time.Time{})
+		r.Problems[len(r.Problems)-1].Tables = p.Suspended
 	}
 	r.checkLosses(p)
 	switch why := p.Pause; {

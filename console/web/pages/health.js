@@ -4,6 +4,7 @@ import { connection, get, poll, url } from "../lib/api.js";
 import { fill, h, patch, setText } from "../lib/dom.js";
 import { duration, plural, time } from "../lib/format.js";
 import { href } from "../lib/router.js";
+import { codeBlock } from "../ui/json.js";
 import { badge, button, header, icon, notice, section } from "../ui/parts.js";
 import { askResume } from "./pipeline/control.js";
 import { lossText, moment, withCode } from "./pipeline/status.js";
@@ -22,7 +23,10 @@ import { lossText, moment, withCode } from "./pipeline/status.js";
  * @property {string} since
  * @property {boolean} [since_noticed]
  * @property {string[]} [pipelines]
+ * @property {SuspendedTable[]} [tables]
  */
+
+/** @typedef {{node: string, table: string, reason: string, fix?: string}} SuspendedTable */
 
 /**
  * @typedef {object} Health
@@ -133,6 +137,12 @@ function problemCard(problem, now) {
   const names = pipelines.map((name) => h("a", { href: href(["pipelines", name]) }, name));
   /** @param {string} term @param {import("../lib/dom.js").Child[]} content */
   const row = (term, ...content) => [h("dt", null, term), h("dd", null, ...content)];
+  const tables = problem.tables?.flatMap(({ node, table, reason, fix }) => [
+    h("dt", { class: "subject" }, "Table"),
+    h("dd", { class: "subject" }, h("strong", null, table), h("span", { class: "muted" }, ` in ${node}`)),
+    ...row("Cause", reason),
+    ...row("What to do", fix ? remedy(fix) : advice),
+  ]);
   return h(
     "article",
     { class: `card problem ${tone}` },
@@ -142,10 +152,17 @@ function problemCard(problem, now) {
       { class: "facts" },
       row(noticed ? "First seen" : kind === "pipeline_lost" ? "Last seen" : "Since", moment(since), age),
       names.length > 1 && row("Pipelines", h("span", { class: "links" }, names)),
-      cause && row("Cause", h("span", { class: "cause" }, cause)),
-      row("What to do", withCode(advice)),
+      tables ?? (cause && row("Cause", h("span", { class: "cause" }, cause))),
+      !tables && row("What to do", withCode(advice)),
     ),
+    tables && h("p", { class: "muted" }, advice),
   );
+}
+
+/** Sets apart the statement or command with which a remedy ends. @param {string} fix */
+function remedy(fix) {
+  const at = fix.search(/(?<=^|: )(?:[A-Z]{3,}|millrace) /);
+  return at < 0 ? fix : [fix.slice(0, at), codeBlock(fix.slice(at))];
 }
 
 /** @param {Health["paused"][0]} paused */

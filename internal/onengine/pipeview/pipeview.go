@@ -67,9 +67,11 @@ type Loss struct {
 
 // SuspendedTable is the JSON of an engine.SuspendedTable.
 type SuspendedTable struct {
-	Node  string `json:"node"`
-	Table string `json:"table"`
-	Text  string `json:"text"` // with the node, the reason and the remedy
+	Node   string `json:"node"`
+	Table  string `json:"table"`
+	Reason string `json:"reason"`
+	Fix    string `json:"fix,omitempty"`
+	Text   string `json:"text"` // with the node, the reason and the remedy
 }
 
 // Pause is the JSON of an engine.PauseInfo.
@@ -173,7 +175,7 @@ func LossesOf(losses []engine.Loss) (all []Loss) {
 func SuspendedOf(tables []engine.SuspendedTable) (all []SuspendedTable) {
 	for _, t := range tables {
 		text := fmt.Sprintf("%s %s: table %s is suspended: %s; %s", t.NodeKind, t.Node, t.Table, t.Reason, t.Fix)
-		all = append(all, SuspendedTable{NodeID(t.NodeKind, t.Node), t.Table, strings.TrimSuffix(text, "; ")})
+		all = append(all, SuspendedTable{NodeID(t.NodeKind, t.Node), t.Table, t.Reason, t.Fix, strings.TrimSuffix(text, "; ")})
 	}
 	return all
 }
