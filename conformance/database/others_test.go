@@ -53,10 +53,13 @@ func TestInfinityInOtherTargets(t *testing.T) {
 	c.source.must("CREATE TABLE t (id int PRIMARY KEY, day date, at timestamp, n numeric(9,2), wide numeric(30,2), x float8)",
 		"INSERT INTO t VALUES (1, '2020-01-02', '2020-01-02 03:04:05', 1.5, 2.5, 3.5)")
 	awaitEqual := c.startWithOtherTargets(rig.StartNode(t, "--sync", "os").Brokers)
-	for _, change := range []string{"INSERT INTO t (id, wide) VALUES (2, 'NaN')", "UPDATE t SET day = 'infinity', at = '-infinity', n = 'NaN' WHERE id = 2", "UPDATE t SET x = CASE id WHEN 1 THEN 'NaN'::float8 ELSE '-Infinity' END"} {
+	for _, change := range []string{"INSERT INTO t (id) VALUES (2)", "UPDATE t SET day = 'infinity', at = '-infinity', n = 'NaN' WHERE id = 2", "UPDATE t SET x = CASE id WHEN 1 THEN 'NaN'::float8 ELSE '-Infinity' END"} {
 		c.source.must(change)
 		awaitEqual()
 	}
+	// A wide number always travels as text, so the source does not notice its NaN.
+	c.source.must("UPDATE t SET wide = 'NaN'")
+	c.awaitOutput("(?s)(t is suspended: the target cannot hold a row: column wide.*){2}")
 }
 
 // At full size, the log and the topics are in Apache Kafka.

@@ -121,6 +121,18 @@ func (e *jsonEncoder) nullObject(i int, b *columnar.Batch, row int) *nullableObj
 // Header implements Encoder.
 func (*jsonEncoder) Header() []byte { return nil }
 
+// QuoteNonFinite makes NaN and the infinities strings, as PostgreSQL's to_json does. It is for the copy of a
+// database, which has no error rows.
+func (e *jsonEncoder) QuoteNonFinite() {
+	for i := range e.cols {
+		c := &e.cols[i]
+		c.quotesNonFinite = true
+		if c.list != nil {
+			c.list.elems.QuoteNonFinite()
+		}
+	}
+}
+
 // AppendJSON appends one value as JSON. To write many rows, use an Encoder.
 func AppendJSON(dst []byte, t columnar.Type, col arrow.Array, row int) ([]byte, error) {
 	if !col.IsNull(row) { // the usual keys need no writer
@@ -154,6 +166,8 @@ type valueWriter struct {
 	list  *listWriter
 
 	plainFrom, plainTo int // this part of data needs no escapes
+
+	quotesNonFinite bool
 }
 
 func newValueWriter(t columnar.Type) valueWriter {
@@ -217,6 +231,9 @@ func (w *valueWriter) json(dst []byte, row int) ([]byte, error) {
 	case columnar.Int64:
 		return appendInt(dst, w.i64[row]), nil
 	case columnar.Float64:
+		if w.quotesNonFinite {
+			return appendAnyFloat(dst, w.f64[row])
+		}
 		return appendFloat(dst, w.f64[row])
 	case columnar.Decimal:
 		return appendUnits(dst, w.i64[row], w.typ.Scale), nil

@@ -122,6 +122,19 @@ func appendFloat(dst []byte, f float64) ([]byte, error) {
 	return strconv.AppendFloat(dst, f, 'e', -1, 64), nil
 }
 
+// appendAnyFloat is appendFloat with strings for the values that JSON has no number for.
+func appendAnyFloat(dst []byte, f float64) ([]byte, error) {
+	switch {
+	case math.IsNaN(f):
+		return append(dst, `"NaN"`...), nil
+	case math.IsInf(f, 1):
+		return append(dst, `"Infinity"`...), nil
+	case math.IsInf(f, -1):
+		return append(dst, `"-Infinity"`...), nil
+	}
+	return appendFloat(dst, f)
+}
+
 // shortestFraction returns the digits after the point in the shortest decimal that reads back as f,
 // which is positive and not whole. They can end in zeros. places is 0 for the cases left to strconv.
 //

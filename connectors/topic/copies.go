@@ -54,6 +54,7 @@ func planCopies(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 		return nil, err
 	}
 	config := pertable.Config{Options: copysink.Options{Template: copysink.Template{Table: name.Text}}}
+	config.CheckName = func(n pertable.Name) error { return checkCopyName(n.Table) }
 	config.Open = func(_ context.Context, env connectors.Env) (pertable.Target, error) {
 		cs := &copies{env: env, format: in.Format, template: name.Text, states: states, client: client.New(Cluster(env), client.Options{Logger: env.Logger})}
 		cs.txn = cs.client.NewTxnProducer(client.TxnOptions{TransactionalID: cs.transactionalID(), Timeout: copyTimeout})
@@ -117,9 +118,6 @@ func (cs *copies) readStates(ctx context.Context) (map[string]string, error) {
 
 // Create implements pertable.Target. It also looks for foreign records, which List would have to do in every topic.
 func (cs *copies) Create(ctx context.Context, c pertable.Copy) error {
-	if err := checkCopyName(c.Name.Table); err != nil {
-		return err
-	}
 	if err := (&family{client: cs.client, compact: true}).ensure(ctx, c.Name.Table); err != nil {
 		return cs.failure(err)
 	}
@@ -161,6 +159,9 @@ func (cs *copies) newSink(topic string, shape pertable.Shape) (*sink, error) {
 		return nil, err
 	}
 	e, err := newEncoder(cs.env.Logger)
+	if json, ok := e.(interface{ QuoteNonFinite() }); ok {
+		json.QuoteNonFinite()
+	}
 	s := newSink(topic, e, nil)
 	s.key = newKeyEncoder(schema, shape.KeyNames(), true)
 	return s, err

@@ -217,7 +217,7 @@ func retriesSuspendedTables(c *copying) {
 	c.idle()
 	c.expectEqual()
 
-	// Only a snapshot shows that each target refuses one of these names.
+	// Each target refuses one of these names. Except for a topic, only a snapshot shows that.
 	t = c.create("a/b", 1)
 	c.events = nil
 	t.edit().Columns[1].Name = "_version"
@@ -231,7 +231,11 @@ func retriesSuspendedTables(c *copying) {
 		}
 		c.settleWith(false)
 	}
-	if want := []int{1, 2, 4, 8}; !slices.Equal(retries, want) {
+	var want []int
+	if c.target.Renames {
+		want = []int{1, 2, 4, 8}
+	}
+	if !slices.Equal(retries, want) {
 		c.Errorf("snapshots at the minutes %v, want %v", retries, want)
 	}
 }

@@ -137,6 +137,11 @@ func (cs *copies) place(ctx context.Context, id string) error {
 
 // checkFree returns why a table's copy cannot have a name.
 func (cs *copies) checkFree(name Name) error {
+	if cs.CheckName != nil {
+		if err := cs.CheckName(name); err != nil {
+			return err
+		}
+	}
 	c := cs.byName[name]
 	switch {
 	case c == nil:

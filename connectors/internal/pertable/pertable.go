@@ -68,6 +68,8 @@ type Copy struct {
 type Config struct {
 	copysink.Options
 	Open func(context.Context, connectors.Env) (Target, error)
+	// CheckName, if set, returns the fault of a name that no copy can have. That takes no snapshot to find.
+	CheckName func(Name) error
 	// Idempotent is set if repeated rows do no harm, so that rows alone need not change the State.
 	Idempotent bool
 }

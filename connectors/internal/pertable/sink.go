@@ -8,7 +8,6 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -233,8 +232,7 @@ func (s *sink) report() {
 	var all []dbcopy.Suspension
 	for _, id := range slices.Sorted(maps.Keys(s.suspended)) {
 		t, fault := s.suspended[id].table, s.suspended[id].fault
-		fix := strings.TrimSuffix(fault.Fix, ";") + "; the sink tries again at growing intervals, and at each start"
-		all = append(all, dbcopy.Suspension{Schema: t.Schema, Name: t.Name, Reason: fault.Problem, Fix: fix})
+		all = append(all, dbcopy.Suspension{Schema: t.Schema, Name: t.Name, Reason: fault.Problem, Fix: fault.Fix})
 	}
 	s.link.SetSuspended(all)
 }

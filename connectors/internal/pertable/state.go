@@ -180,7 +180,8 @@ func sameType(a, b dbcopy.Column) bool {
 }
 
 // IsDecimal reports whether a decimal type with a limit on its digits can have the column's own digits and scale.
+// A printed column has had a NaN, which no decimal holds.
 func (c Column) IsDecimal(maxDigits int) bool {
 	d := c.Def
-	return d.Numeric && d.Type.Kind != columnar.List && 0 < d.Digits && d.Digits <= maxDigits && 0 <= d.Scale && d.Scale <= d.Digits
+	return d.Numeric && d.Printed == "" && d.Type.Kind != columnar.List && 0 < d.Digits && d.Digits <= maxDigits && 0 <= d.Scale && d.Scale <= d.Digits
 }

@@ -101,5 +101,6 @@ func (s *Step) read(ctx context.Context, from, to int64) iter.Seq2[connectors.Ou
 
 // Rejected returns the fault of a table with a row that the target cannot hold.
 func Rejected(why error) error {
-	return &connectors.SetupError{Problem: "the target cannot hold a row: " + why.Error(), Fix: "correct the row in the source, or add the column to exclude_columns"}
+	return &connectors.SetupError{Problem: "the target cannot hold a row: " + why.Error(),
+		Fix: "correct the row in the source, or add the column to exclude_columns; the sink tries again at growing intervals, and at each start"}
 }
