@@ -135,6 +135,27 @@ func TestARunWithoutAnyCopyStops(t *testing.T) {
 	}
 	c.start("--rebuild-state", "copy")
 	c.awaitEqual()
+	c.awaitOutput("orders is no longer suspended")
+	if strings.Contains(c.worker.Output(), "run once with") {
+		c.Error("the run has repeated the remedy that it applies")
+	}
+}
+
+// A comparison succeeded although a sink that it does not cover had suspended a table.
+func TestAComparisonCountsEverySuspension(t *testing.T) {
+	t.Parallel()
+	c := newCopy(t, postgres, postgres)
+	c.file += "  topics: {from: shop, topic: 'shop.{table}'}\n"
+	c.source.must(twoTables, `CREATE TABLE "a b" (id int PRIMARY KEY)`)
+	c.target.must("CREATE SCHEMA shop; CREATE TABLE shop.users AS SELECT 9 AS id")
+	c.start()
+	c.awaitEqual("orders", "a b")
+	c.refusedFor("users", "has rows")
+	c.stop()
+	c.comparisonPrints(1, "users is suspended.*--rebuild-state copy.*2 of 3 tables equal")
+	c.target.must("DROP TABLE shop.users")
+	c.comparisonPrints(1, "users is no longer suspended")
+	c.comparisonPrints(1, `3 of 3 tables equal.*sink topics has suspended table public."a b": .*illegal`)
 }
 
 func TestALostSlotRenewsTheCopyAndItsMembers(t *testing.T) {
@@ -179,7 +200,7 @@ func TestWorkersShowASuspendedTable(t *testing.T) {
 	first := c.worker
 	console := start()
 	c.awaitText("in 2 shards.*"+suspended, status)
-	c.awaitText("tables_suspended.*"+suspended, page(console+"/v1/health"))
+	c.awaitText("tables_suspended.*"+suspended+`.*"fix":"ALTER TABLE`, page(console+"/v1/health"))
 	c.source.must("INSERT INTO orders VALUES (3)")
 	c.awaitEqual("orders")
 

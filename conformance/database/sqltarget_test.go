@@ -77,6 +77,22 @@ func TestTargetKeepsWhatIsItsOwn(t *testing.T) {
 	}, append(sqlTargets, "postgres-mysql8")...)
 }
 
+func TestAKeptColumnIsDroppedByHand(t *testing.T) {
+	eachCopy(t, func(c *copying) {
+		c.source.must(twoTables)
+		c.start()
+		c.awaitCurrent()
+		c.source.must("ALTER TABLE orders DROP secret")
+		c.await("SELECT count(secret__dropped) FROM shop.orders", "2")
+		c.target.must("ALTER TABLE shop.orders DROP secret__dropped")
+		for _, step := range []string{"UPDATE orders SET total = 1", "ALTER TABLE orders ALTER note TYPE int USING 7"} {
+			c.source.must(step)
+			c.awaitCurrent()
+		}
+		c.await("SELECT count(*) FROM information_schema.columns WHERE table_schema = 'shop' AND column_name LIKE 'secret%'", "0")
+	}, sqlTargets...)
+}
+
 func TestOddNamesInTheTarget(t *testing.T) {
 	eachCopy(t, func(c *copying) {
 		each := func(statements string) {

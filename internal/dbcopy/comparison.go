@@ -28,7 +28,7 @@ func (c *Comparison) Add(name string, sink *Link) {
 	c.sinks = append(c.sinks, comparedSink{name, sink})
 }
 
-// Outcomes returns nil until each sink has compared or suspended every table.
+// Outcomes returns nil until each sink has compared or suspended every table. It waits for those that are tried again.
 func (c *Comparison) Outcomes() (all []Outcome) {
 	for _, s := range c.sinks {
 		o, complete := s.outcome()
@@ -49,6 +49,8 @@ func (s comparedSink) outcome() (o Outcome, complete bool) {
 	o = Outcome{Source: s.OriginEnv.Node, Sink: s.name, Suspended: slices.Concat(source.Suspended, sink.Suspended)}
 	for _, t := range source.Tables {
 		switch d, compared := latest[t.ID]; {
+		case slices.ContainsFunc(sink.Suspended, func(s Suspension) bool { return s.Retrying && s.Schema == t.Schema && s.Name == t.Name }):
+			return o, false
 		case sink.Suspends(t.Schema, t.Name):
 		case !compared:
 			return o, false

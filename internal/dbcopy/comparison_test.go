@@ -15,11 +15,12 @@ func TestAComparisonWaitsForEveryTable(t *testing.T) {
 	unequal, suspended := Difference{Table: tables[1], Extra: 1}, []Suspension{{Name: "refused"}}
 	for i, step := range []func(){
 		func() { source.SetTables(tables) },
-		func() { sink.SetSuspended(suspended) },
+		func() { sink.SetSuspended([]Suspension{{Name: "refused", Retrying: true}}) },
 		func() { sink.Compared(shared.Comparison, unequal) },
 		func() { sink.Compared(shared.Comparison, unequal) },
 		func() { sink.Compared(shared.Comparison+1, Difference{Table: tables[0]}) }, // an earlier run has left it in the outbox
 		func() { sink.Compared(shared.Comparison, Difference{Table: tables[0]}) },
+		func() { sink.SetSuspended(suspended) },
 	} {
 		if got := c.Outcomes(); got != nil {
 			t.Fatalf("before step %d: %+v", i, got)

@@ -216,7 +216,7 @@ func (l *Link) SetSuspended(now []Suspension) {
 	}
 	for _, s := range before {
 		if !(Report{Suspended: now}).Suspends(s.Schema, s.Name) {
-			l.Logger.Info("table " + Display(s.Schema, s.Name) + " is no longer suspended")
+			l.Logger.Warn("table " + Display(s.Schema, s.Name) + " is no longer suspended") // a terminal hides Info
 		}
 	}
 }
@@ -243,6 +243,9 @@ func (r Report) Suspends(schema, name string) bool {
 }
 
 func (s Suspension) String() string {
+	if s.Retrying { // the user may have applied the remedy already
+		return "trying table " + Display(s.Schema, s.Name) + " again, with a snapshot"
+	}
 	return strings.TrimSuffix(fmt.Sprintf("table %s is suspended: %s; %s", Display(s.Schema, s.Name), s.Reason, s.Fix), "; ")
 }
 

@@ -27,13 +27,14 @@ func TestARequestStandsUntilALaterSnapshot(t *testing.T) {
 
 func TestALinkLogsEachThingOnce(t *testing.T) {
 	var log strings.Builder
-	l := &Link{Copy: &Copy{Rebuild: []string{"", "a", "b", "typo"}}, Logger: slog.New(slog.NewTextHandler(&log, nil))}
+	l := &Link{Copy: &Copy{Rebuild: []string{"", "a", "b", "typo"}}, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))}
+	l.SetSuspended([]Suspension{{Schema: "s", Name: "b", Reason: "no right", Fix: "grant it", Retrying: true}})
 	for range 2 {
 		l.SetSuspended([]Suspension{{Schema: "s", Name: "b", Reason: "no right", Fix: "grant it"}})
 		l.SetTables([]*Table{{Schema: "s", Name: "a"}})
 	}
 	l.SetSuspended(nil)
-	for _, want := range []string{"table s.b is suspended: no right; grant it", "typo does nothing", "does nothing", "s.b is no longer suspended"} {
+	for _, want := range []string{"trying table s.b again", "table s.b is suspended: no right; grant it", "typo does nothing", "does nothing", "s.b is no longer suspended"} {
 		if strings.Count(log.String(), want) != 1 {
 			t.Errorf("want %q once:\n%s", want, &log)
 		}

@@ -1,6 +1,7 @@
 package pipecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,11 +65,20 @@ func (r *runner) compare(ctx context.Context, p *engine.Pipeline, c *dbcopy.Comp
 	result := drive(ctx)
 	stopWatching()
 	if found != nil {
-		result.err = errors.Join(result.err, printComparison(r.term, found, r.term.Redact))
+		result.err = errors.Join(result.err, cmp.Or(printComparison(r.term, found, r.term.Redact), checkSuspended(p.Stats().Suspended)))
 	} else if result.err == nil {
 		result.err = unfinished
 	}
 	return result
+}
+
+// checkSuspended returns an error if a table is suspended, also in a sink that is not compared.
+func checkSuspended(tables []engine.SuspendedTable) error {
+	if len(tables) == 0 {
+		return nil
+	}
+	t := tables[0]
+	return fmt.Errorf("%s %s has suspended table %s: %s; %s", t.NodeKind, t.Node, t.Table, t.Reason, t.Fix)
 }
 
 // printComparison returns an error if a table differs or is suspended.

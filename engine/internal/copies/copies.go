@@ -96,6 +96,9 @@ func (s *Set) Compare() {
 func (s *Set) Suspended() (all []monitor.SuspendedTable) {
 	for _, l := range s.links {
 		for _, t := range l.Report().Suspended {
+			if t.Retrying {
+				t.Fix = "wait for the snapshot with which the sink is trying again"
+			}
 			all = append(all, monitor.SuspendedTable{
 				Node: l.node.Name, NodeKind: l.node.Kind, Table: dbcopy.Display(t.Schema, t.Name), Reason: s.graph.Hide(t.Reason), Fix: s.graph.Hide(t.Fix),
 			})
