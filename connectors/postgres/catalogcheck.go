@@ -131,6 +131,9 @@ func (s *session) blameCatalog(ctx context.Context, cause error) error {
 		return cause
 	}
 	conn, err := s.lead.connect(ctx, "", false)
+	if err != nil {
+		return err
+	}
 	defer conn.Close()
 	for i := 0; i < len(s.databases) && err == nil; i++ {
 		err = s.databases[i].checkCatalog(ctx, conn)
