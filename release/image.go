@@ -22,6 +22,7 @@ const (
 func packImage(b *bundle) ([]byte, error) {
 	rootfs, err := tarOf("", append(under("usr/share/licenses/millrace", b.licences...),
 		executable("usr/bin/millrace", b.binary),
+		regular(certificatesPath, publicCertificates()),
 		file{name: "data", mode: fs.ModeDir | 0o755, owner: imageUser}, // a new volume inherits the owner
 		file{name: "tmp", mode: fs.ModeDir | fs.ModeSticky | 0o777},
 	), b.date)

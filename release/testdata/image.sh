@@ -23,5 +23,10 @@ volume=podman/volumes/millrace/_data
 token=$(sed 's/.*#token=//' $volume/*.link)
 prints orders curl -fsS --cacert $volume/certs/ca.pem --oauth2-bearer "$token" https://localhost:9644/v1/topics
 prints 65532 stat -c %u $volume/log
+
+# The image has public CAs, in a file that the program reads.
+prints "BEGIN CERTIFICATE" cat "$($podman image mount "$image")/etc/ssl/cert.pem"
+$run -v /tmp/$volume/certs/ca.pem:/etc/ssl/cert.pem:ro "$image" ready https://localhost:9644
+
 $podman kill --signal TERM node
 wait $!

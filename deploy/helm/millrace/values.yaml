@@ -39,7 +39,7 @@ nodes:
     region: ""
     credentials: keys # or role, for that of serviceAccountName or of the machine; or none
     keysSecret: "" # a Secret with the keys access-key and secret-key
-    caSecret: "" # a Secret with ca.crt; needed for a public CA too, since the image has none
+    caSecret: "" # a Secret with ca.crt, to trust in place of the public CAs
   serviceAccountName: "" # an existing one
   resources:
     requests: {cpu: 500m, memory: 1Gi}
@@ -94,7 +94,7 @@ kafka:
   brokers: [] # HOST:PORT
   tls:
     enabled: true
-    caSecret: "" # a Secret with ca.crt; needed for a public CA too, since the image has none
+    caSecret: "" # a Secret with ca.crt, to trust in place of the public CAs
     clientSecret: "" # a Secret with tls.crt and tls.key, if the brokers ask for a certificate
   sasl:
     user: ""

@@ -5,4 +5,4 @@
 # not: AWS_ACCESS_KEY_ID
 nodes:
   serviceAccountName: archiver
-  tier: {url: "s3://history/prod", region: eu-central-1, credentials: role, caSecret: public-cas}
+  tier: {url: "s3://history/prod", region: eu-central-1, credentials: role}

@@ -10,8 +10,6 @@
   {{- fail "without nodes the workers need a cluster: set kafka.brokers" -}}
 {{- else if not (include "millrace.hasWorkers" .) -}}
   {{- fail "without nodes and pipelines there is nothing to run: set workers.pipelines or workers.pipelinesConfigMap" -}}
-{{- else if and $kafka.tls.enabled (not $kafka.tls.caSecret) -}}
-  {{- fail "the image trusts no CA, not even a public one: set kafka.tls.caSecret to a Secret with the key ca.crt, or kafka.tls.enabled=false" -}}
 {{- else if and (not $kafka.tls.enabled) (or $kafka.tls.caSecret $kafka.tls.clientSecret) -}}
   {{- fail "kafka.tls names a Secret, but is off: set kafka.tls.enabled=true" -}}
 {{- else if ne (empty $kafka.sasl.user) (empty $kafka.sasl.passwordSecret) -}}
@@ -27,8 +25,6 @@
 {{- else if hasPrefix "s3://" ($tier.url | default "") -}}
   {{- if eq $byKeys (empty $tier.keysSecret) -}}
     {{- fail "set either nodes.tier.keysSecret, a Secret with the keys access-key and secret-key, or nodes.tier.credentials=role" -}}
-  {{- else if not (or $tier.caSecret (hasPrefix "http://" ($tier.endpoint | default ""))) -}}
-    {{- fail "the image trusts no CA, not even Amazon's: set nodes.tier.caSecret to a Secret with the key ca.crt" -}}
   {{- end -}}
 {{- else if or $tier.endpoint $tier.region $tier.keysSecret $tier.caSecret (not $byKeys) -}}
   {{- fail "nodes.tier has settings for S3, but no bucket: set nodes.tier.url to s3://BUCKET/PATH" -}}

@@ -10,8 +10,10 @@
 {{- else -}}
   {{- $kafka := .Values.kafka -}}
   {{- $flags := dict "brokers" (join "," $kafka.brokers) -}}
-  {{- if $kafka.tls.enabled -}}
+  {{- if $kafka.tls.caSecret -}}
     {{- $flags = merge $flags (dict "tls-ca" "/run/secrets/millrace/ca.crt") -}}
+  {{- else if $kafka.tls.enabled -}}
+    {{- $flags = merge $flags (dict "tls" "true") -}}
   {{- end -}}
   {{- if $kafka.tls.clientSecret -}}
     {{- $flags = merge $flags (dict "tls-cert" "/run/secrets/millrace/tls.crt" "tls-key" "/run/secrets/millrace/tls.key") -}}
