@@ -56,7 +56,7 @@ func gatherAssets(program string, s stamp) (assets, error) {
 // documents returns the paths of the manual, the examples, the deployment files and the other files that they link to.
 // It leaves out what git does not track, such as the output of an example.
 func documents() []string {
-	names := []string{"README.md", "CHANGELOG.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "LICENSE", "pipeline.example.yaml", "docs/README.md", "docs/glossary.md"}
+	names := []string{"README.md", "CHANGELOG.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "LICENSE", "pipeline.example.yaml", "docs/README.md", "docs/glossary.md"}
 	tracked := strings.Fields(git("ls-files", "docs", "examples", "deploy"))
 	// No pattern matches deploy/compose/secrets, which must stay out even without git.
 	for _, pattern := range []string{

@@ -19,7 +19,7 @@ func TestFromGit(t *testing.T) {
 		mustRun(t, dir, append(env, "GOBIN="+dir), "go", "install", mainPackage+"@latest")
 		contains(t, mustRun(t, dir, nil, "./millrace", "version"), "millrace "+testVersion+" ")
 		copyFiles(t, dir, ".", "pipeline.example.yaml")
-		mustRun(t, dir, nil, "./millrace", "test", "pipeline.example.yaml")
+		contains(t, mustRun(t, dir, nil, "./millrace", "run", "pipeline.example.yaml", "--listen=none", "--admin-listen=none"), "guitars")
 	})
 
 	// These are the steps in the example's README.

@@ -42,7 +42,7 @@ func TestArchive(t *testing.T) {
 	mustRun(t, dir, nil, "tar", "-xf", filepath.Join(dist, stem+".tar.gz"))
 	dir = filepath.Join(dir, stem)
 	contains(t, mustRun(t, dir, nil, "./millrace", "version", "-o", "json"), testVersion, git("rev-parse", "HEAD"))
-	mustRun(t, dir, nil, "./millrace", "test", "pipeline.example.yaml")
+	contains(t, mustRun(t, dir, nil, "./millrace", "run", "pipeline.example.yaml", "--listen=none", "--admin-listen=none"), "guitars")
 	mustRun(t, dir, nil, "./millrace", "test", "examples/revenue")
 	contains(t, read(t, dir, "systemd/"+pipelineUnit), "ExecStart=/usr/local/bin/millrace run")
 	contains(t, read(t, dir, "systemd/"+folderUnit), "ExecStart=/usr/local/bin/millrace run", "ExecReload=")
