@@ -13,8 +13,6 @@ import (
 // Dating is how the columns of rows show their event time and their window. Planning carries it from each source
 // and window to the sinks. The zero value means that they show neither.
 type Dating struct {
-	// Event is the column with the event time, or "".
-	Event string
 	// Start and End are the columns with the bounds of the row's window, or "".
 	Start, End string
 	// Windows lists the aggregates whose windows those are. Behind a merge or a join there can be several.
@@ -23,6 +21,7 @@ type Dating struct {
 	// what it has yet to emit.
 	Holder *Node
 
+	event    string              // the column with the event time, or ""
 	times    map[string]timeRole // all columns that show a time, copies included
 	redated  bool                // the rows have had another event time since
 	anyOrder bool                // an operator has stored the rows, and can emit them at any later time
@@ -38,14 +37,6 @@ const (
 	periodRole // one of the others, rounded down
 )
 
-// Dating returns the Dating of the rows on the edge.
-func (e Edge) Dating() Dating {
-	if !e.hasResults() {
-		return Dating{}
-	}
-	return e.From.Dating
-}
-
 // hasResults reports whether the edge carries other than failed or late rows.
 func (e Edge) hasResults() bool { return !isErrors(e) && !e.From.IsLate(e.Port) }
 
@@ -58,7 +49,7 @@ func (d Dating) Bound(t int64) (column string, from int64, exact bool) {
 	case d.End != "":
 		return d.End, t + 1, true
 	case d.Start == "":
-		return d.Event, t, d.Event != ""
+		return d.event, t, d.event != ""
 	case d.Windows[0].Op.Timing.FirstStart != nil:
 		return d.Start, d.Windows[0].Op.Timing.FirstStart(t), true
 	}
@@ -70,7 +61,7 @@ func (d Dating) column() string {
 	if len(d.Windows) > 0 && windowOf(d.Windows[0])["cumulative"].Set { // its steps share their start
 		return cmp.Or(d.End, d.Start, d.find(periodRole, ""))
 	}
-	return cmp.Or(d.Start, d.Event, d.End, d.find(periodRole, ""))
+	return cmp.Or(d.Start, d.event, d.End, d.find(periodRole, ""))
 }
 
 // find returns a column with a role, or "". Of several it returns the preferred one.
@@ -86,7 +77,7 @@ func (d Dating) find(role timeRole, preferred string) string {
 // withTimes returns d with other columns. rename returns the present name of a former column, or "".
 func (d Dating) withTimes(times map[string]timeRole, rename func(string) string) Dating {
 	d.times = times
-	d.Event = d.find(eventRole, rename(d.Event))
+	d.event = d.find(eventRole, rename(d.event))
 	d.Start = d.find(startRole, rename(d.Start))
 	d.End = d.find(endRole, rename(d.End))
 	return d
@@ -99,7 +90,7 @@ func windowDating(aggregate *Node) Dating {
 
 func sourceDating(n *Node) Dating {
 	if t := n.EventTime; t != nil && kindOf(n.Schema, t.Field) == columnar.Timestamp {
-		return Dating{Event: t.Field, times: map[string]timeRole{t.Field: eventRole}}
+		return Dating{event: t.Field, times: map[string]timeRole{t.Field: eventRole}}
 	}
 	return Dating{}
 }
@@ -148,7 +139,7 @@ func (d Dating) through(n *Node, input int) Dating {
 		}
 	}
 	d = d.withTimes(times, func(name string) string { return nameAfter(n, input, name) })
-	if d.Event+d.Start+d.End == "" {
+	if d.event+d.Start+d.End == "" {
 		d.Holder = nil
 	}
 	if op.Key == nil || op.Regroups || op.Lookup {
@@ -156,7 +147,7 @@ func (d Dating) through(n *Node, input int) Dating {
 	}
 	byWatermark := op.Class == operators.Exact && op.Timing != nil && op.Timing.Hold == op.Timing.Lateness && slices.Contains([]string{"aggregate", "dedup", "top"}, n.Verb)
 	d.Holder = nil
-	if byWatermark && !d.redated && d.Event+d.Start+d.End != "" {
+	if byWatermark && !d.redated && d.event+d.Start+d.End != "" {
 		d.Holder = n
 	}
 	d.redated = d.Holder == nil || n.Verb == "top" && !windowOf(n)["of"].Set

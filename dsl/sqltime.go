@@ -15,7 +15,7 @@ type exactTime struct {
 // exactTimeOf returns the exactTime of a node that has been planned.
 func (r *reader) exactTimeOf(n *Node) (t exactTime) {
 	if n.Kind == Source {
-		return exactTime{column: sourceDating(n).Event}
+		return exactTime{column: sourceDating(n).event}
 	}
 	if isWindowed(n) {
 		return exactTime{grid: n.Op.Timing.Grid}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"log/slog"
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
@@ -30,8 +29,6 @@ type RestoreOptions struct {
 	Confirm func(RestorePlan) error
 	// Progress, if set, is told of each step, and now and then of how far it is. Calls do not overlap.
 	Progress func(text string)
-	// Logger gets the warnings of storage; nil means slog.Default.
-	Logger *slog.Logger
 
 	fs vfs.FS // nil outside tests
 }
@@ -62,7 +59,7 @@ func Restore(ctx context.Context, o RestoreOptions) (RestorePlan, error) {
 	}
 	plan, err := restore.NewPlan(ctx, restore.Options{
 		FS: cmp.Or(o.fs, vfs.OS()), Dir: o.DataDir, MetadataDir: metadataDir, Store: o.Tier, Cluster: o.ClusterID, At: o.At,
-		ReadOnly: o.TierReadOnly, Adopt: o.Adopt, Progress: o.Progress, Logger: o.Logger,
+		ReadOnly: o.TierReadOnly, Adopt: o.Adopt, Progress: o.Progress,
 	})
 	if err != nil {
 		return RestorePlan{}, err

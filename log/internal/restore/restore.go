@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"path"
 	"sync"
 	"sync/atomic"
@@ -40,7 +39,6 @@ type Options struct {
 	At               time.Time
 	ReadOnly, Adopt  bool
 	Progress         func(text string)
-	Logger           *slog.Logger
 }
 
 // Summary is log.RestorePlan.
@@ -170,7 +168,7 @@ func (p *Plan) lastHeader(ctx context.Context, ref meta.PartitionRef, below int6
 func (p *Plan) write(ctx context.Context) error {
 	disk, err := storage.Open(storage.Options{
 		FS: p.o.FS, Dir: p.o.Dir, ClusterID: p.manifest.Image.ClusterID(), Entries: []string{storage.RestoringFile},
-		Policy: storage.Interval, SyncInterval: syncInterval, Logger: p.o.Logger,
+		Policy: storage.Interval, SyncInterval: syncInterval,
 	})
 	if err != nil {
 		return err
