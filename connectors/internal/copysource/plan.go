@@ -143,7 +143,7 @@ func (s *source) awaitsRebuild(t *dbcopy.Table) bool {
 }
 
 func (p *plan) newMember(r *record) *member {
-	m := &member{record: r, Member: Member{Server: p.server, Env: p.env, Definition: r.Definition, Table: r.Table, Shared: p.shared}}
+	m := &member{record: r, Member: Member{Server: p.server, Env: p.env, Definition: r.Definition, Table: r.Table}}
 	m.Env.Node += "." + r.Definition.String()
 	m.Declaration = capture.Declaration{Key: r.Definition.Key, Mode: capture.AsTable, Zone: utc, Snapshot: true}
 	m.Schema, _ = r.Table.RowSchema() // a catalog has no name twice

@@ -56,9 +56,9 @@ type Member struct {
 	Definition *Definition
 	// Table is what events name. Its IDs need not be the Definition's.
 	Table *dbcopy.Table
-	// New is set if the member begins with a snapshot. Otherwise Shared and Own are its position.
-	New         bool
-	Shared, Own []byte
+	// New is set if the member begins with a snapshot. Otherwise Own is what its position adds to the shared one.
+	New bool
+	Own []byte
 	// Comparison is as in dbcopy.Event.
 	Comparison int64
 }

@@ -53,7 +53,6 @@ type Column struct {
 	NotNull   bool
 	Default   bool     // it has a default, or is an identity column
 	Generated bool     // GENERATED ALWAYS AS (expression)
-	Identity  bool     // GENERATED ALWAYS AS IDENTITY
 	Toastable bool     // its storage is not PLAIN
 	Labels    []string // of an enum, in the order of their creation
 	// Money is how the session prints 1234567 in that type, which depends on its locale.
@@ -82,7 +81,7 @@ const TableJSON = `pg_catalog.json_build_object('oid', t.oid::bigint, 'kind', pg
 	WHERE c.conrelid = t.oid AND c.contype = 'p' AND a.attrelid = c.conrelid AND a.attnum = k.attnum),
 'columns', (SELECT pg_catalog.json_agg(c ORDER BY number) FROM (SELECT a.attname AS name, a.attnum AS number, pg_catalog.format_type(a.atttypid, a.atttypmod) AS typeName,
 		a.atttypid::bigint AS declared, a.atttypmod AS declaredModifier, s.type::bigint, s.modifier, s.list AS array, a.attnotnull AS notNull,
-		a.atthasdef OR a.attidentity <> '' AS default, a.attgenerated <> '' AS generated, a.attidentity = 'a' AS identity, a.attstorage <> 'p' AS toastable,
+		a.atthasdef OR a.attidentity <> '' AS default, a.attgenerated <> '' AS generated, a.attstorage <> 'p' AS toastable,
 		1234567::pg_catalog.money AS money, (SELECT pg_catalog.json_agg(enumlabel ORDER BY oid) FROM pg_catalog.pg_enum WHERE enumtypid = s.type) AS labels
 	FROM pg_catalog.pg_attribute a, LATERAL (WITH RECURSIVE step(type, modifier, list, depth) AS (SELECT a.atttypid, a.atttypmod, false, 0 UNION ALL
 			SELECT CASE y.typtype WHEN 'd' THEN y.typbasetype ELSE y.typelem END,
