@@ -146,7 +146,7 @@ func rootCommand(t *term.Terminal, embedded bool) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "millrace",
 		Short:         "Stream processing with a built-in log",
-		Long:          "Millrace runs YAML pipelines exactly once, over its own Kafka-protocol log or over any Kafka.",
+		Long:          "Millrace runs pipelines in YAML and SQL exactly once, over its own Kafka-protocol log or over\nany Kafka. It also queries topics and files, and copies databases.",
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}

@@ -238,7 +238,7 @@ func TestBadTierFlags(t *testing.T) {
 		"--tier s3://history --tier-encryption AES256 --tier-kms-key k": "needs the encryption aws:kms",
 		"--tier-credentials none":                                       "needs --tier s3://",
 	} {
-		o := millrace(t, "", append([]string{"log", "verify", t.TempDir()}, strings.Fields(flags)...)...)
+		o := millrace(t, "", append([]string{"cluster", "restore", "--data", t.TempDir()}, strings.Fields(flags)...)...)
 		if o.want(t, 2, want); strings.Contains(o.stderr, "hunter2") {
 			t.Errorf("the message has the secret: %s", o.stderr)
 		}

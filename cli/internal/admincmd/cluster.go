@@ -31,7 +31,7 @@ func Cluster(t *term.Terminal, offline ...*cobra.Command) *cobra.Command {
 	for _, c := range online {
 		k.remote.AddFlags(c)
 	}
-	return term.Parent("cluster", "Describe, grow, shrink, upgrade and repair the cluster", append(online, offline...)...)
+	return term.Parent("cluster", "Describe, grow, shrink, upgrade, repair, restore and import a cluster", append(online, offline...)...)
 }
 
 // connect connects, runs do and disconnects.

@@ -52,7 +52,7 @@ interrupted, run it again.`,
 		},
 	}
 	c.Flags().StringVar(&r.data, "data", "", "the new data directory, which must be empty")
-	r.tier.add(c, "the old cluster's --tier: s3://BUCKET/PATH or a directory")
+	r.tier.addForWriting(c, "the old cluster's --tier: s3://BUCKET/PATH or a directory")
 	c.Flags().StringVar(&r.at, "at", "", "use the last backup up to this time, such as 2026-01-31T12:00:00Z or -2h (default: the newest)")
 	c.Flags().StringVar(&r.options.ClusterID, "cluster", "", "the cluster's id, if the tier has backups of several")
 	c.Flags().BoolVar(&r.options.TierReadOnly, "tier-read-only", false, "for a drill: write nothing to the tier, and leave it to its owner")

@@ -44,13 +44,17 @@ func (f *TierFlags) AddForReading(c *cobra.Command) {
 	f.add(c, "with --data: the node's --tier, to read the old records of tiered topics")
 }
 
+func (f *TierFlags) addForWriting(c *cobra.Command, usage string) {
+	f.add(c, usage)
+	c.Flags().StringVar(&f.encryption.Method, "tier-encryption", "", "for a --tier on S3: ask to encrypt new objects with AES256, aws:kms or aws:kms:dsse")
+	c.Flags().StringVar(&f.encryption.KMSKey, "tier-kms-key", "", "for a --tier on S3: the ARN of the KMS key for new objects")
+}
+
 func (f *TierFlags) add(c *cobra.Command, usage string) {
 	c.Flags().StringVar(&f.location, "tier", "", usage)
 	c.Flags().StringVar(&f.credentials, "tier-credentials", objectstore.FromKeys,
 		"for a --tier on S3: keys (from AWS_* variables or ~/.aws), role (of the instance, container or service account) or none")
 	c.Flags().StringVar(&f.addressing, "tier-addressing", "", "for a --tier on S3: virtual (the bucket is in the host name), path or auto")
-	c.Flags().StringVar(&f.encryption.Method, "tier-encryption", "", "for a --tier on S3: ask to encrypt new objects with AES256, aws:kms or aws:kms:dsse")
-	c.Flags().StringVar(&f.encryption.KMSKey, "tier-kms-key", "", "for a --tier on S3: the ARN of the KMS key for new objects")
 	term.CheckFirst(c, f.resolve)
 	term.OneOf(c, "tier-credentials", &f.credentials, objectstore.FromKeys, objectstore.FromRole, objectstore.Anonymous)
 }
