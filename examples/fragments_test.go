@@ -23,6 +23,9 @@ func TestDocsPipelines(t *testing.T) {
 		if name == "docs/guide/tutorial.md" {
 			continue // TestTutorial runs its blocks, with the edits between them
 		}
+		if name == "docs/guide/recipes.md" {
+			continue // the engine's TestRecipes runs its blocks, each after the first
+		}
 		previous := ""
 		for _, block := range fenced.FindAllStringSubmatch(page, -1) {
 			label, text := block[1], block[2]
