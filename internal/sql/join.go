@@ -148,7 +148,11 @@ func (j *join) prepare(e *emitter, side int, r *rows, keys []joinKey, wanted col
 	if !r.isStream() {
 		return e.numbered(&h, e.narrow(&h, r, keep), "this join"), on
 	}
-	e.permitStoring(j.at, r, "this join", "join a table FOR SYSTEM_TIME AS OF the stream's event time, or bound the event times of two streams, as in b.at BETWEEN a.at AND a.at + INTERVAL '1 hour'")
+	instead := "join a table FOR SYSTEM_TIME AS OF the stream's event time, or bound the event times of two streams, as in b.at BETWEEN a.at AND a.at + INTERVAL '1 hour'"
+	if r.EventTime && r.time == "" {
+		instead = "no column holds its event time, as after another join of streams, so join a table FOR SYSTEM_TIME AS OF proctime(), or find a sequence of events with the operator match"
+	}
+	e.permitStoring(j.at, r, "this join", instead)
 	return e.narrow(&h, r, keep, rowID), on
 }
 

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -58,7 +59,8 @@ func (o *over) emit(e *emitter) *rows {
 	if !slices.ContainsFunc(o.calls, func(d definition) bool { return e.trailing(r, d.value) == nil }) {
 		return o.emitEach(e, r, "trailing", "aggregate", func(x *expr) (Mapping, *expr) { return e.trailingCall(r, x) })
 	}
-	e.permitStoring(o.at, r, "this window", "order by the event time and end the frame at the current row, or keep only the first ranks")
+	e.permitStoring(o.at, r, "this window", fmt.Sprintf("order by the event time, with a lag of up to %d rows or an aggregate whose frame ends at the current row, "+
+		"or keep only the first ranks of row_number or rank; a frame, a rank and LIMIT can count up to %d rows", maxLag, maxRows))
 	r = e.narrow(&o.header, r, slices.Concat(r.namesOf(o.wanted), r.keyNames()), rowID)
 	return o.emitEach(e, r, "over", "over", func(x *expr) (Mapping, *expr) {
 		return slices.Concat(e.order(r, x.Over.OrderBy), e.frame(r, x.Over)), x
