@@ -33,6 +33,18 @@ func (c *checker) alignDates(nodes ...node) (_ []node, err *Error) {
 	return out, nil
 }
 
+// textAsTime converts n to a timestamp if it is constant text that is compared with one.
+func (c *checker) textAsTime(n, other node) (node, *Error) {
+	if n.info().t.kind != kString || !isConst(n) || other.info().t.kind != kTime {
+		return n, nil
+	}
+	n, err := c.overloaded("timestamp", span{n.info().from, n.info().to}, n)
+	if err != nil {
+		return nil, err
+	}
+	return c.fold(n)
+}
+
 // dateArith types arithmetic with a date on either side.
 func (c *checker) dateArith(n *ast.BinaryNode, l, r node) (node, *Error) {
 	lk := l.info().t.kind
