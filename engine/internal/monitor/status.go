@@ -205,7 +205,7 @@ func (w *worker) WarnOnce(source, text string) {
 	w.warned[warning] = true
 	w.mu.Unlock()
 	if !known {
-		w.logger.Warn("the rows of a source look wrong", "source", source, "error", text)
+		w.logger.Warn("check the input of a source", "source", source, "note", text)
 	}
 }
 

@@ -114,7 +114,13 @@ func (w warnings) WithGroup(string) slog.Handler              { return w }
 func (w warnings) Handle(_ context.Context, r slog.Record) error {
 	text := r.Message
 	for a := range r.Attrs {
-		if a.Key != "node" && a.Key != "pipeline" && a.Key != "source" {
+		switch a.Key {
+		case "node", "pipeline", "source":
+		case "note": // a whole sentence, which the message only announces
+			text = a.Value.String()
+		case "error":
+			text += ": " + a.Value.String()
+		default:
 			text += ", " + a.String()
 		}
 	}
