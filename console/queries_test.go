@@ -75,6 +75,15 @@ func (f fixture) as(caller *consoletest.Server) fixture {
 	return f
 }
 
+func TestQueryAnswerHasItsRange(t *testing.T) {
+	f, _ := startQueries(t, consoletest.Options{})
+	var plain, windowed struct{ Range any }
+	f.Get(ask("", "t"), &plain)
+	f.equal("map[]", plain.Range)
+	f.Get(ask("", "t", `time=timestamp("2020-01-02")`, "skew=unlimited", "window=200y", "from=2020-01-01"), &windowed)
+	f.equal("map[cut:[1970-01-01T00:00:00Z] from:2020-01-01T00:00:00Z open_from:1970-01-01T00:00:00Z]", windowed.Range)
+}
+
 func TestQueryAnswers(t *testing.T) {
 	f, _ := startQueries(t, consoletest.Options{})
 	var answer struct{ Rows, Columns, Counts any }

@@ -123,6 +123,7 @@ var Layers = []Placement{
 	{"internal/sourcetest", 61},
 
 	{"internal/outputs", 55},
+	{"internal/lineage", 52},
 	{"dsl", 50},
 	{"internal/objectstore", 46},
 	{"operators/internal/rowbuffer", 45},

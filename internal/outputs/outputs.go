@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/lineage"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -47,6 +48,8 @@ type Sink struct {
 	// Table is set if the last record of each record key is its row, or a tombstone.
 	Table bool `json:"table,omitzero"`
 	dsl.Results
+	// Lineage describes the columns that are estimates, totals or the bounds of windows.
+	Lineage lineage.Columns `json:"lineage,omitempty"`
 	// Bounded is set if the input ends, which closes all windows.
 	Bounded bool `json:"bounded,omitzero"`
 	// Provisional makes the consoles of earlier releases warn. They ignore the headers, and know only the key.
@@ -82,10 +85,11 @@ func None(pipeline string) *Outputs {
 func Of(g *dsl.Graph) *Outputs {
 	o := None(g.Name)
 	o.Zone, o.Charts = g.Zone.String(), append(o.Charts, g.Charts...)
+	columns := lineage.OfPipeline(g)
 	for _, n := range g.Nodes {
 		switch {
 		case n.Kind == dsl.Sink && n.Sink.Topic != "":
-			o.Sinks = append(o.Sinks, sinkOf(g, n))
+			o.Sinks = append(o.Sinks, sinkOf(g, n, columns[n]))
 		case n.Kind == dsl.Sink:
 			o.Others[n.Name] = cmp.Or(g.Results(n).From, "[...]")
 		case !strings.Contains(n.Name, "."): // the others are not in the file
@@ -95,8 +99,8 @@ func Of(g *dsl.Graph) *Outputs {
 	return o
 }
 
-func sinkOf(g *dsl.Graph, n *dsl.Node) Sink {
-	s := Sink{Name: n.Name, Topic: n.Sink.Topic, Table: n.Table != nil, Results: g.Results(n), Bounded: g.Bounded(), Tagged: n.Table == nil}
+func sinkOf(g *dsl.Graph, n *dsl.Node, columns lineage.Columns) Sink {
+	s := Sink{Name: n.Name, Topic: n.Sink.Topic, Table: n.Table != nil, Results: g.Results(n), Lineage: columns, Bounded: g.Bounded(), Tagged: n.Table == nil}
 	s.Format, s.Options = n.Format.Name, map[string]string{}
 	s.Provisional = s.Bounded && s.Windows != "" && s.Key == nil
 	if w := n.Dating.Windows; len(w) == 1 {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -24,13 +23,11 @@ const EmptyRow = "(empty row)"
 // ExactPercentiles is another such setting. It makes median and the other percentiles run as exact_percentile.
 const ExactPercentiles = "(exact percentiles)"
 
-// percentileCall matches the functions that are otherwise estimates.
-var percentileCall = regexp.MustCompile(`\b(median|percentile|p\d\d)\s*\(`)
-
 // The names of the steps of a Chain, in their order.
 const (
 	FieldsStep = "fields"
 	TotalsStep = "without_totals"
+	WatchStep  = "watched"
 	RangeStep  = "in_range"
 	WhereStep  = "matching"
 	TimedStep  = "timed"
@@ -177,7 +174,7 @@ func (p *planner) planTime() (err error) {
 
 func (p *planner) planFilters() error {
 	if p.Watch != nil && p.time != nil {
-		p.chain.Steps = append(p.chain.Steps, timed("watched", p.Schema, p.time, p.Watched, p.Watch))
+		p.chain.Steps = append(p.chain.Steps, timed(WatchStep, p.Schema, p.time, p.Watched, p.Watch))
 	}
 	operand := p.chain.Time
 	if p.chain.TimeColumn == "" {
@@ -238,9 +235,6 @@ func (p *planner) planGroups() error {
 	config := map[string]spec.Value{"by": by, "compute": p.entries(compute), EmptyRow: {Bool: true}, ExactPercentiles: {Bool: p.Exact}}
 	if err := p.add(GroupStep, "aggregate", config); err != nil {
 		return err
-	}
-	if !p.Exact && slices.ContainsFunc(p.q.Compute, percentileCall.MatchString) {
-		p.chain.Notes = []string{"medians and percentiles of more than 500 distinct values are estimates, within 1 %; exact_percentile(x, 50) keeps every value"}
 	}
 	plan := p.chain.Steps[at].Plan
 	if plan.Positions && p.Table == nil && (!p.EventTime || p.q.Time != "") { // first, last and the like

@@ -12,9 +12,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/cli/internal/memory"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/internal/onengine/ask"
 	"github.com/millrace/millrace/internal/style"
 )
@@ -78,9 +80,13 @@ func (cmd *command) answer(ctx context.Context, plan *ask.Plan) error {
 		})
 	}
 	defer memory.LimitHeap(plan.Graph().Options.StateMemory)()
+	zone, err := calendar.Zone(plan.Zone())
+	if err != nil {
+		return err
+	}
 	var summary ask.Summary
-	err := cmd.withOutput(func(w io.Writer) (err error) {
-		summary, err = plan.Run(ctx, cmd.writer(w))
+	err = cmd.withOutput(func(w io.Writer) (err error) {
+		summary, err = plan.Run(ctx, cmd.writer(w, zone))
 		return err
 	})
 	cmd.term.Clear()
@@ -92,13 +98,16 @@ func (cmd *command) answer(ctx context.Context, plan *ask.Plan) error {
 			cmd.note(note)
 		}
 	}
+	if summary.DatesDiffer && cmd.format != "text" && cmd.format != "parquet" {
+		cmd.note("the times are in UTC, where the windows of " + plan.Zone() + " begin on the day before; -o text shows local times")
+	}
 	if cmd.q.Limit == "0" {
 		return style.Fprint(cmd.term.Errors(), "columns: ", term.Printable(plan.Schema().String()), "\n")
 	}
 	return style.Fprint(cmd.term.Errors(), style.Faint(term.Quantity(summary.Rows, "row")+", of "+term.Thousands(summary.Read)+" read"), "\n")
 }
 
-func (cmd *command) writer(w io.Writer) ask.Writer {
+func (cmd *command) writer(w io.Writer, zone *time.Location) ask.Writer {
 	switch {
 	case cmd.format != "text":
 		return ask.NewWriter(w, cmd.format, false, ask.Warnings(func(text string) {
@@ -106,9 +115,9 @@ func (cmd *command) writer(w io.Writer) ask.Writer {
 			cmd.note(fact + "; it is written as it is")
 		}))
 	case cmd.out == "" && cmd.term.OutHeight() > 0:
-		return &screen{table{to: w}, cmd.term}
+		return &screen{table{to: w, zone: zone}, cmd.term}
 	}
-	return &table{to: w}
+	return &table{to: w, zone: zone}
 }
 
 // withOutput calls write with standard output or --out. A file appears only once it is complete, unless the query follows.

@@ -3,6 +3,7 @@ package querycmd
 import (
 	"io"
 	"strings"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -18,6 +19,7 @@ const pageRows = 10_000
 // table is an ask.Writer of aligned text. It repeats the heading only when a column has to widen.
 type table struct {
 	to      io.Writer
+	zone    *time.Location // of timestamps
 	columns []columnar.Column
 	heading []string
 	numeric []bool
@@ -27,7 +29,7 @@ type table struct {
 }
 
 func (t *table) Begin(schema *columnar.Schema) error {
-	*t = table{to: t.to, columns: schema.Columns, widths: make([]int, len(schema.Columns))}
+	*t = table{to: t.to, zone: t.zone, columns: schema.Columns, widths: make([]int, len(schema.Columns))}
 	for _, c := range schema.Columns {
 		k := c.Type.Kind
 		t.heading = append(t.heading, term.Printable(c.Name))
@@ -41,6 +43,9 @@ func (t *table) Write(b *columnar.Batch) error {
 		cells := make([]string, len(t.columns))
 		for i, c := range t.columns {
 			cells[i] = term.Printable(cell(c.Type, b.Cols[i], int(row)))
+			if c.Type.Kind == columnar.Timestamp {
+				cells[i] = inZone(cells[i], t.zone)
+			}
 		}
 		t.rows = append(t.rows, cells)
 	}
@@ -60,6 +65,17 @@ func cell(t columnar.Type, values arrow.Array, row int) string {
 		}
 	}
 	return values.ValueStr(row)
+}
+
+// inZone rewrites a time in UTC with a zone's offset. It keeps the digits of the fraction, so that a column stays aligned.
+func inZone(text string, zone *time.Location) string {
+	const seconds = "2006-01-02T15:04:05"
+	at, err := time.Parse(time.RFC3339, text)
+	at = at.In(zone)
+	if _, offset := at.Zone(); err != nil || offset%60 != 0 { // RFC 3339 cannot express local mean time
+		return text
+	}
+	return at.Format(seconds) + strings.TrimSuffix(text[len(seconds):], "Z") + at.Format("Z07:00")
 }
 
 func (t *table) Flush() error {

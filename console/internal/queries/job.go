@@ -48,6 +48,7 @@ type description struct {
 	Zone     string            `json:"zone"`
 	Key      []string          `json:"key,omitempty"`
 	Notes    []string          `json:"notes"`
+	Range    ask.Range         `json:"range"`
 	Counts   counts            `json:"counts"`
 	Pipeline string            `json:"pipeline"`
 	// PipelineError is why Pipeline is empty.
@@ -117,7 +118,7 @@ func (j *job) do(ctx context.Context, parent *logpipe.Client) (notes []string, e
 func writeDescription(w io.Writer, plan *ask.Plan, summary ask.Summary) error {
 	d := description{
 		Columns: pipeview.ColumnsOf(plan.Schema()), Time: summary.Time, Zone: plan.Zone(), Key: summary.Key, Notes: append([]string{}, summary.Notes...),
-		Counts: counts{summary.Read, summary.Skipped, summary.Rows},
+		Range: summary.Range, Counts: counts{summary.Read, summary.Skipped, summary.Rows},
 	}
 	var err error
 	if d.Pipeline, err = plan.Pipeline(); err != nil {

@@ -68,6 +68,8 @@ type Summary struct {
 	Notes               []string
 	Time                string   // the source's time column, or ""
 	Key                 []string // the columns that identify a row, if the answer has them all
+	Range               Range
+	DatesDiffer         bool // its windows are days or longer, and in UTC they begin on the day before
 }
 
 // Plan is a checked query. It runs once.

@@ -122,7 +122,8 @@ func (p *Plan) planSteps(from dsl.Edge, table *operators.Table, eventTime bool) 
 	in.Table = table
 	in.EventTime = eventTime
 	in.Exact = p.canKeepValues()
-	if p.q.From != "" || p.q.To != "" {
+	if open := p.openColumns(); open != nil || p.q.From != "" || p.q.To != "" {
+		in.Watched = slices.Concat(in.Watched, open)
 		in.Watch = p.times.observe
 	}
 	plan := question.Plan

@@ -13,9 +13,6 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// incomplete begins the notes that a dashboard shows as a label on its chart.
-const incomplete = "incomplete: "
-
 // noteSinkLosses names the results in the query's range that lack rows.
 func (p *Plan) noteSinkLosses() {
 	sink, from := p.sink(), p.settings.From

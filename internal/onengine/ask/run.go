@@ -40,6 +40,10 @@ type attempt struct {
 
 	last *position // of the row that has reached the limit; see takeUnsorted
 
+	now     int64           // in microseconds
+	windows []*windowColumn // of the answer
+	opens   []*openRows     // of the inputs that can have open windows
+
 	refits       int   // that are left
 	next         *Plan // set with errRefit
 	firstSkipped string
@@ -63,12 +67,14 @@ func (p *Plan) Run(ctx context.Context, out Writer) (Summary, error) {
 	}
 	for refits := maxRefits; ; {
 		r := p.newRun(out, refits)
+		r.label()
 		err := r.run(ctx)
 		if errors.Is(err, errRefit) {
 			*p, refits = *r.next, r.refits
 			continue
 		}
 		if err == nil && !p.env.Follow && p.settings.Limit > 0 {
+			r.noteWindows()
 			for _, in := range r.readers {
 				in.noteTimes(ctx)
 				in.noteRecords()
@@ -232,6 +238,7 @@ func (r *run) write(b *columnar.Batch) error {
 	if err := r.checkRows(r.summary.Rows); err != nil {
 		return err
 	}
+	r.observeWindows(&view)
 	if err := r.out.Write(&view); err != nil || r.summary.Rows < r.settings.Limit {
 		return err
 	}
