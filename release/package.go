@@ -8,7 +8,7 @@ import (
 const (
 	// maintainer has an undeliverable address: dpkg's tools require one, and the project has none.
 	maintainer  = "Millrace maintainers <maintainers@millrace.invalid>"
-	description = `Millrace runs YAML pipelines exactly once, on its own log or on Apache Kafka.
+	description = `Millrace runs YAML and SQL pipelines exactly once, on its own log or on Kafka.
 This package contains the millrace command with its manual, and systemd
 services that run a node of the log or a pipeline.`
 
