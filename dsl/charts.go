@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -25,16 +26,18 @@ const chartRows = 20
 
 // The values of `show`.
 const (
-	showLine   = "line"
-	showBar    = "bar"
-	showNumber = "number"
-	showTable  = "table"
+	showLine    = "line"
+	showStacked = "stacked"
+	showBar     = "bar"
+	showNumber  = "number"
+	showTable   = "table"
 )
 
 var chartFields = []spec.Field{
-	{Name: "from", Type: spec.String, Required: true, Example: "hourly", Doc: "A `topic` sink, or the component that feeds one."},
-	{Name: "show", Type: spec.Enum, Values: []string{showLine, showBar, showNumber, showTable}, Required: true, Example: showLine,
-		Doc: "How the rows are drawn. A `line` runs along the time column. A `number` shows one row, by default the newest."},
+	{Name: "from", Type: spec.String, Example: "hourly", Doc: "A `topic` sink, or the component that feeds one. A chart needs this or `sql`."},
+	{Name: "sql", Type: spec.String, Doc: "A [`SELECT` of such sinks](../guide/dashboards.md#a-chart-in-sql), in place of `from` and of the keys from `where` to `limit`."},
+	{Name: "show", Type: spec.Enum, Values: []string{showLine, showStacked, showBar, showNumber, showTable}, Required: true, Example: showLine,
+		Doc: "How the rows are drawn. A `line` runs along the time column. So do `stacked` bars, which take the same keys. A `number` shows one row, by default the newest."},
 	{Name: "title", Type: spec.String, Doc: "The heading; the chart's name if omitted."},
 	{Name: "unit", Type: spec.String, Doc: "Shown with the values: a currency sign before them, and any other text, such as `ms`, after them."},
 	{Name: "y", Type: spec.Names, Doc: "The columns with the values; those of `compute` if omitted. A `table` has all columns by default."},
@@ -47,6 +50,9 @@ var chartFields = []spec.Field{
 	{Name: "having", Type: spec.Expr, Doc: "Filters the results of `compute`."},
 	{Name: "order", Type: spec.Names, Example: "revenue desc", Doc: "Sorts by these columns. By default the longest bar and a table's newest row come first."},
 	{Name: "limit", Type: spec.Int, Min: "1", Max: "10000", Doc: "The most bars, or rows of a table; 20 if omitted. No more than 50 bars are drawn. A `line` keeps this many of its newest rows, however old they are."},
+	{Name: "compare", Type: spec.Boolean, Default: "false", Doc: "A `number` also shows its [change against the period before](../guide/dashboards.md#changes-and-thresholds)."},
+	{Name: "warn", Type: spec.Mapping, Fields: thresholdFields, Example: "{above: 100}", Doc: "Beyond these bounds a `number` turns amber, and says so."},
+	{Name: "critical", Type: spec.Mapping, Fields: thresholdFields, Example: "{above: 500}", Doc: "Beyond these bounds a `number` turns red, and says so."},
 }
 
 // Chart is a saved query of a topic sink, and how to draw its answer. X, Y, By and Final are columns of that answer.
@@ -65,6 +71,18 @@ type Chart struct {
 	Step  string   `json:"step,omitempty"`  // likewise
 
 	LastSeconds int64 `json:"last_seconds,omitzero"`
+
+	// Sinks lists all that a query with the parameter sql reads; Sink is one of them. Earlier consoles refuse that parameter.
+	Sinks []string `json:"sinks,omitempty"`
+	// Stacked draws the series of a line as stacked bars. Earlier consoles draw the lines.
+	Stacked bool `json:"stacked,omitzero"`
+	// Compare adds a number's change against the period before.
+	Compare bool `json:"compare,omitzero"`
+	// KeepSeconds is how long the topic must keep rows for the range and the comparison.
+	KeepSeconds int64 `json:"-"`
+	// Warn and Critical hold a number's thresholds, under "above" and "below".
+	Warn     map[string]float64 `json:"warn,omitempty"`
+	Critical map[string]float64 `json:"critical,omitempty"`
 }
 
 // chartDraft is a chart under construction.
@@ -86,7 +104,7 @@ func (r *reader) charts(v spec.Value, t *tree) {
 		r.errorf(v.Map[MaxCharts].Pos, "range", "the pipeline has %d charts, and can have %d", len(v.Map), MaxCharts).Hint = "one chart can show several columns: y: [a, b]"
 	}
 	t.each(func(t *tree) {
-		if len(t.variables) > 0 {
+		if slices.ContainsFunc(t.variables, func(v variable) bool { return v.name != "" }) {
 			r.errorf(t.pos, "chart", "a chart cannot use an environment variable, because every viewer would see its value").Hint = "write the value itself"
 		}
 	})
@@ -107,15 +125,39 @@ func (r *reader) chart(name string, config spec.Config) (Chart, *spec.Error) {
 		Name: name, Title: cmp.Or(config.Get("title").Text, name), Show: config.Get("show").Text, Unit: config.Get("unit").Text,
 		Y: texts(config.Get("y").Names), By: texts(config.Get("by").Names), LastSeconds: int64(config.Get("last").Duration / time.Second),
 	}}
-	sink, err := r.chartSink(c)
-	if err != nil {
+	if c.Show == showStacked {
+		c.Show, c.Stacked = showLine, true
+	}
+	c.query.Time = c.Get("time").Text
+	if c.LastSeconds > 0 {
+		c.query.From = fmt.Sprintf("-%ds", c.LastSeconds)
+	}
+	complete := r.keysChart
+	if c.Get("sql").Set {
+		complete = r.selectChart
+	}
+	if err := cmp.Or(complete(c), c.readNumber()); err != nil {
 		return Chart{}, err
 	}
-	c.Sink = sink.Name
-	c.in = sink.Schema
-	c.rows = r.graph.Results(sink)
+	c.Query = c.encode()
+	c.KeepSeconds = max(c.LastSeconds, int64(c.comparedSpan()/time.Second))
+	r.warnOfChart("chart-time", c.checkTime())
+	r.warnOfChart("chart-range", c.checkRange())
+	return c.Chart, nil
+}
+
+// keysChart completes a chart without sql.
+func (r *reader) keysChart(c *chartDraft) *spec.Error {
+	if !c.Get("from").Set {
+		return c.errorf("show", "name a topic sink in from, or write a SELECT in sql", "it has no rows to show")
+	}
+	sink, err := r.chartSink(c, c.Get("from").Text)
+	if err != nil {
+		return err
+	}
+	c.use(r.graph, sink)
 	if err := c.checkKeys(); err != nil {
-		return Chart{}, err
+		return err
 	}
 	c.buildQuery()
 	answer, failure := question.Check(c.query, c.in, c.rows.Key, c.rows.Time, r.catalog.Operators)
@@ -124,18 +166,31 @@ func (r *reader) chart(name string, config spec.Config) (Chart, *spec.Error) {
 		answer, failure = question.Check(c.query, c.in, nil, c.rows.Time, r.catalog.Operators)
 	}
 	if failure != nil {
-		return Chart{}, c.locate(failure)
+		return c.locate(failure)
 	}
-	c.Query = c.encode()
 	if err := c.checkValues(answer); err != nil {
-		return Chart{}, err
+		return err
 	}
-	r.warnOfChart("chart-time", c.checkTime())
 	if joined {
 		r.warnOfChart("chart-rows", c.checkOneRowEach())
-		return c.Chart, nil
+		return nil
 	}
-	return c.Chart, c.checkOneRowEach()
+	return c.checkOneRowEach()
+}
+
+// use makes the chart read a sink.
+func (c *chartDraft) use(g *Graph, sink *Node) {
+	c.Sink = sink.Name
+	c.in = sink.Schema
+	c.rows = g.Results(sink)
+}
+
+// noun names the kind of chart in messages.
+func (c *chartDraft) noun() string {
+	if c.Stacked {
+		return "stacked chart"
+	}
+	return c.Show
 }
 
 // warnOfChart keeps a finding for Lint, unless it is nil.
@@ -156,9 +211,35 @@ func (c *chartDraft) checkTime() *spec.Error {
 	return nil
 }
 
-// chartSink returns the topic sink that a chart reads.
-func (r *reader) chartSink(c *chartDraft) (*Node, *spec.Error) {
-	from := c.Get("from").Text
+// checkRange finds a range that at times holds no whole window.
+func (c *chartDraft) checkRange() *spec.Error {
+	last := c.Get("last")
+	shorter := func(period string) bool { return last.Set && last.Duration < longestWindow(period) }
+	switch {
+	case c.time() == c.rows.Time && shorter(c.rows.Step):
+		return c.errorf("last", "write at least last: "+spec.DurationText(longestWindow(c.rows.Step))+", or give the aggregate a shorter window",
+			"the windows of %s begin every %s, so at times none begins in the last %s and the chart is empty", c.Sink, c.rows.Step, last.Text)
+	case shorter(c.query.Window):
+		return c.errorf("last", "lengthen last, or shorten window", "the last %s are only a part of a window of %s", last.Text, c.query.Window)
+	}
+	return nil
+}
+
+// longestWindow returns the most time that a period takes in UTC, or 0 for "".
+func longestWindow(text string) time.Duration {
+	period, err := calendar.ParsePeriod(text)
+	if err != nil {
+		return 0
+	}
+	grid, err := calendar.NewGrid(period, calendar.Period{Unit: calendar.Elapsed}, time.UTC)
+	if err != nil {
+		return 0
+	}
+	return time.Duration(grid.Longest()) * time.Microsecond
+}
+
+// chartSink returns the topic sink that a chart reads by a name.
+func (r *reader) chartSink(c *chartDraft, from string) (*Node, *spec.Error) {
 	if d := r.sinks[from]; d != nil && d.Sink.Topic != "" {
 		return d.Node, nil
 	}
@@ -179,7 +260,11 @@ func (r *reader) chartSink(c *chartDraft) (*Node, *spec.Error) {
 	} else if r.byName[from] == nil {
 		return nil, c.errorf("from", spec.DidYouMean(from, slices.Compact(names)), "there is no sink or operator %q", from)
 	}
-	return nil, c.errorf("from", fmt.Sprintf("add the sink %s_topic: {from: %s, topic: %s-%[1]s}, and write from: %[1]s_topic", from, feeder, r.graph.Name),
+	clause := "from:"
+	if c.Get("sql").Set {
+		clause = "FROM"
+	}
+	return nil, c.errorf("from", fmt.Sprintf("add the sink %s_topic: {from: %s, topic: %s-%[1]s}, and write %[4]s %[1]s_topic", from, feeder, r.graph.Name, clause),
 		"charts read topics, and %s has no topic of its own", from)
 }
 
@@ -187,18 +272,18 @@ func (r *reader) chartSink(c *chartDraft) (*Node, *spec.Error) {
 func (c *chartDraft) checkKeys() *spec.Error {
 	for _, key := range map[string][]string{showLine: {"order"}, showBar: {"window"}, showNumber: {"by", "limit"}}[c.Show] {
 		if c.Get(key).Set {
-			return c.errorf(key, "remove it, or write show: table", "a %s has no %s", c.Show, key)
+			return c.errorf(key, "remove it, or write show: table", "a %s has no %s", c.noun(), key)
 		}
 	}
 	switch {
 	case c.Show != showTable && !c.groups && len(c.Y) == 0:
-		return c.errorf("show", "name a column in y, or count rows with compute: {count: count()}", "the %s has no values", c.Show)
+		return c.errorf("show", "name a column in y, or count rows with compute: {count: count()}", "the %s has no values", c.noun())
 	case c.Show == showBar && len(c.By) == 0:
 		return c.errorf("show", "add by, with the column that names the bars", "the bars have no names")
 	case c.Get("having").Set && !c.groups:
 		return c.errorf("having", "use where", "having needs compute")
 	case c.Show == showLine && c.time() == "":
-		return c.errorf("show", "give its aggregate a window, or write show: bar", "a line needs a time column, and %s has none", c.Sink)
+		return c.errorf("show", "give its aggregate a window, or write show: bar", "a %s needs a time column, and %s has none", c.noun(), c.Sink)
 	}
 	return nil
 }
@@ -208,13 +293,10 @@ func (c *chartDraft) time() string { return cmp.Or(c.Get("time").Text, c.rows.Ti
 // buildQuery sets the query, and the columns of its answer.
 func (c *chartDraft) buildQuery() {
 	q := &c.query
-	*q = question.Query{
-		Time: c.Get("time").Text, Where: c.Get("where").Text, Window: c.Get("window").Text, Having: c.Get("having").Text,
-		Order: texts(c.Get("order").Names),
-	}
-	if c.LastSeconds > 0 {
-		q.From = fmt.Sprintf("-%ds", c.LastSeconds)
-	}
+	q.Where = c.Get("where").Text
+	q.Window = c.Get("window").Text
+	q.Having = c.Get("having").Text
+	q.Order = texts(c.Get("order").Names)
 	switch {
 	case q.Window != "":
 		c.X, c.Step = windowStart, q.Window
@@ -270,7 +352,7 @@ func (c *chartDraft) aggregate() {
 func (c *chartDraft) encode() string {
 	q := c.query
 	values := url.Values{"by": q.By, "compute": q.Compute, "order": q.Order, "select": q.Select}
-	for name, text := range map[string]string{"time": q.Time, "from": q.From, "where": q.Where, "window": q.Window, "having": q.Having, "limit": q.Limit} {
+	for name, text := range map[string]string{"sql": q.SQL, "time": q.Time, "from": q.From, "where": q.Where, "window": q.Window, "having": q.Having, "limit": q.Limit} {
 		if text != "" {
 			values.Set(name, text)
 		}
@@ -282,11 +364,15 @@ func (c *chartDraft) encode() string {
 func (c *chartDraft) checkValues(answer *columnar.Schema) *spec.Error {
 	for _, name := range c.Y {
 		i := answer.Index(name)
-		if c.Show != showTable && (i < 0 || !slices.Contains([]columnar.Kind{columnar.Int64, columnar.Float64, columnar.Decimal}, answer.Columns[i].Type.Kind)) {
+		if c.Show != showTable && (i < 0 || !isNumber(answer.Columns[i].Type)) {
 			return c.errorf("y", "choose another column, or write show: table", "%s is not a column of numbers", name)
 		}
 	}
 	return nil
+}
+
+func isNumber(t columnar.Type) bool {
+	return t.Kind == columnar.Int64 || t.Kind == columnar.Float64 || t.Kind == columnar.Decimal
 }
 
 // checkOneRowEach refuses a chart with several rows for a point. Adding them up unasked would be wrong for an
@@ -311,7 +397,7 @@ func (c *chartDraft) checkOneRowEach() *spec.Error {
 	if c.Show == showLine {
 		hint += ", or add " + free + " to by"
 	}
-	return c.errorf("y", hint, "%s has a row for each %s, where the %s needs one", c.Sink, free, c.Show)
+	return c.errorf("y", hint, "%s has a row for each %s, where the %s needs one", c.Sink, free, c.noun())
 }
 
 // pinnedColumns returns the columns to which where leaves one value, as in city == "Lima" and not paid.

@@ -62,6 +62,7 @@ var rules = map[string]string{
 
 // warnings are the rules of Lint.
 var warnings = map[string]string{
+	"chart-range":    "a chart's `last` is shorter than its windows",
 	"chart-rows":     "a chart of a join's results can have several rows for one point",
 	"chart-time":     "a chart's `last` or `window` applies to a guessed time",
 	"class":          "the pipeline is not deterministic: the same input can give other output",

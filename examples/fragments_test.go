@@ -75,6 +75,10 @@ var sampleSources = map[string]string{
 // complete makes a pipeline of a fragment. One node joins the sample sources, and replaces the one of its name.
 // Anything else is taken for top-level keys of the previous pipeline.
 func complete(fragment, previous string) string {
+	if strings.HasPrefix(fragment, "charts:") { // they replace those at its end
+		rest, _, _ := strings.Cut(previous, "\ncharts:")
+		return rest + "\n" + fragment
+	}
 	var nodes map[string]map[string]any
 	if yaml.Unmarshal([]byte(fragment), &nodes) != nil || len(nodes) != 1 || nodes["options"] != nil || nodes["on_error"] != nil {
 		return previous + fragment

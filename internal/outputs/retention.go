@@ -19,7 +19,7 @@ const keptWindows = 1000
 
 // RetentionMs returns how long a new topic should keep the records of a stream's sink at least, or 0.
 func RetentionMs(g *dsl.Graph, sink *dsl.Node) int64 {
-	ms := longestChart(g, sink).LastSeconds * 1000
+	ms := longestChart(g, sink).KeepSeconds * 1000
 	if step, err := calendar.ParsePeriod(g.Results(sink).Step); err == nil {
 		if grid, err := calendar.NewGrid(step, calendar.Period{Unit: calendar.Elapsed}, time.UTC); err == nil {
 			ms = max(ms, grid.Longest()/1000*keptWindows)
@@ -31,7 +31,7 @@ func RetentionMs(g *dsl.Graph, sink *dsl.Node) int64 {
 // longestChart returns the chart of a sink that has the longest range, or the zero value if none has one.
 func longestChart(g *dsl.Graph, sink *dsl.Node) (longest dsl.Chart) {
 	for _, c := range g.Charts {
-		if c.Sink == sink.Name && c.LastSeconds > longest.LastSeconds {
+		if c.Sink == sink.Name && c.KeepSeconds > longest.KeepSeconds {
 			longest = c
 		}
 	}
@@ -51,7 +51,7 @@ func (w TopicWarning) String() string { return "sink " + w.Sink.Name + ": " + w.
 func CheckTopics(ctx context.Context, c *client.Client, g *dsl.Graph) (found []TopicWarning) {
 	for _, n := range g.Nodes {
 		chart := longestChart(g, n)
-		if n.Kind != dsl.Sink || n.Sink.Topic == "" || n.Table == nil && chart.LastSeconds == 0 {
+		if n.Kind != dsl.Sink || n.Sink.Topic == "" || n.Table == nil && chart.KeepSeconds == 0 {
 			continue
 		}
 		topic := n.Sink.Topic
@@ -64,11 +64,11 @@ func CheckTopics(ctx context.Context, c *client.Client, g *dsl.Graph) (found []T
 			found = append(found, TopicWarning{n,
 				fmt.Sprintf("topic %s has cleanup.policy=%s, so retention deletes the table's rows that do not change", topic, policy),
 				fmt.Sprintf("run `millrace config set topic/%s cleanup.policy=compact`", topic)})
-		case n.Table == nil && ms >= 0 && ms < chart.LastSeconds*1000:
+		case n.Table == nil && ms >= 0 && ms < chart.KeepSeconds*1000:
 			found = append(found, TopicWarning{n,
 				fmt.Sprintf("topic %s keeps records for %s, but the chart %s shows %s", topic,
-					spec.DurationText(time.Duration(ms)*time.Millisecond), chart.Name, spec.DurationText(time.Duration(chart.LastSeconds)*time.Second)),
-				fmt.Sprintf("run `millrace config set topic/%s retention.ms=%d`", topic, chart.LastSeconds*1000)})
+					spec.DurationText(time.Duration(ms)*time.Millisecond), chart.Name, spec.DurationText(time.Duration(chart.KeepSeconds)*time.Second)),
+				fmt.Sprintf("run `millrace config set topic/%s retention.ms=%d`", topic, chart.KeepSeconds*1000)})
 		}
 	}
 	return found

@@ -29,6 +29,7 @@ const (
 	TotalsStep = "without_totals"
 	WatchStep  = "watched"
 	RangeStep  = "in_range"
+	MatchStep  = "chosen"
 	WhereStep  = "matching"
 	TimedStep  = "timed"
 	GroupStep  = "groups"
@@ -90,6 +91,8 @@ type Chain struct {
 	// TimeColumn is the input's column if Time is only that. Timed is set if the answer depends on Time.
 	TimeColumn string
 	Timed      bool
+
+	matchable []string // the columns that match can name
 }
 
 // planner builds a Chain. Its Input describes the rows after the steps so far.
@@ -191,6 +194,9 @@ func (p *planner) planFilters() error {
 		return err
 	}
 	p.narrow("with_values", p.NarrowRest)
+	if err := p.planMatch(); err != nil {
+		return err
+	}
 	return p.filter(WhereStep, single("where", p.q.Where))
 }
 

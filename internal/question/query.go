@@ -35,6 +35,8 @@ type Query struct {
 	Schema, By, Compute, Order, Select []string
 
 	Time, Zone, From, To, Skew, Where, Window, Having, Limit string
+	// Match is a JSON object of columns and their values. Unlike Where, it also filters the sources of SQL.
+	Match string
 
 	SkipErrors, Records bool
 }
@@ -52,6 +54,8 @@ type Settings struct {
 	Skew     time.Duration // can be NoLimit
 	Limit    int64         // can be NoLimit
 	Types    []columnar.Column
+
+	match map[string]*string
 }
 
 // ParseValues reads the parameters of a URL. It ignores those that are empty.
@@ -59,7 +63,7 @@ func ParseValues(values url.Values) (q Query, _ error) {
 	fields := map[string]any{
 		"source": &q.Source, "schema": &q.Schema, "time": &q.Time, "zone": &q.Zone, "from": &q.From, "to": &q.To, "skew": &q.Skew,
 		"where": &q.Where, "by": &q.By, "window": &q.Window, "compute": &q.Compute, "having": &q.Having, "order": &q.Order,
-		"limit": &q.Limit, "select": &q.Select, "skip-errors": &q.SkipErrors, "records": &q.Records, "sql": &q.SQL,
+		"limit": &q.Limit, "select": &q.Select, "skip-errors": &q.SkipErrors, "records": &q.Records, "sql": &q.SQL, "match": &q.Match,
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if fields[name] == nil {
@@ -99,7 +103,7 @@ func (q Query) ShowsAll() bool {
 
 // Mentions reports whether a name occurs in the query's expressions, other than within a longer one.
 func (q Query) Mentions(name string) bool {
-	return slices.ContainsFunc(slices.Concat(q.By, q.Compute, q.Order, q.Select, []string{q.Time, q.Where, q.Having}),
+	return slices.ContainsFunc(slices.Concat(q.By, q.Compute, q.Order, q.Select, []string{q.Time, q.Match, q.Where, q.Having}),
 		func(text string) bool { return containsWord(text, name) })
 }
 
@@ -139,6 +143,9 @@ func (q Query) Parse(now time.Time) (s Settings, err error) {
 		if s.Limit, err = strconv.ParseInt(strings.TrimSpace(q.Limit), 10, 64); err != nil || s.Limit < 0 {
 			return s, Invalid("limit", "%q is not a number of rows", q.Limit)
 		}
+	}
+	if s.match, err = parseMatch(q.Match); err != nil {
+		return s, err
 	}
 	s.Types, err = parseTypes(q.Schema)
 	return s, err

@@ -59,10 +59,24 @@ sinks:
   errors:   {from: errors, topic: demo-errors}
 
 # The console's Dashboard tab shows these. Each is a query of a sink's topic.
+# Click a bar there, or choose a city, to narrow them all.
 charts:
   revenue: {title: Revenue, from: per_city, show: number, unit: $, compute: {revenue: sum(revenue)}}
-  orders:  {title: Orders, from: per_city, show: number, compute: {orders: sum(orders)}}
-  average: {title: Average order, from: per_city, show: number, unit: $, compute: {average: sum(revenue) / sum(orders)}}
+  orders:
+    title: Orders in ten seconds
+    from: per_city
+    show: number
+    window: 10s
+    compute: {orders: sum(orders)}
+    compare: true # with the ten seconds before
+  average:
+    title: Average order
+    from: per_city
+    show: number
+    unit: $
+    compute: {average: sum(revenue) / sum(orders)}
+    warn: {below: 60}
+    critical: {below: 40}
   refunds: {title: Refunded, from: refunds, show: number, unit: $, compute: {refunded: sum(total)}}
   pace:
     title: Revenue every two seconds
@@ -74,17 +88,16 @@ charts:
     limit: 240 # the newest rows; for data that follows the clock, write last: 2m
   cities:
     title: Revenue by city
-    from: per_city
+    sql: SELECT city, sum(revenue) AS revenue FROM per_city GROUP BY city ORDER BY revenue DESC
     show: bar
-    by: [city]
-    compute: {revenue: sum(revenue)}
     unit: $
   traffic:
     title: Orders every two seconds
     from: per_city
-    show: line
-    compute: {orders: sum(orders)}
-    limit: 60
+    show: stacked
+    y: orders
+    by: [city]
+    limit: 160
   best:
     title: Best seller every five seconds
     from: best_seller
@@ -92,4 +105,4 @@ charts:
     by: [product]
     y: revenue
     unit: $
-    limit: 6
+    limit: 5

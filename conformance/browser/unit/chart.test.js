@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { shift } from "../../../console/web/lib/period.js";
 import { roundTicks, timeTicks } from "../../../console/web/lib/scale.js";
 import { ARRIVAL, axisChoices, currentRows, toSeries, windowStep } from "../../../console/web/lib/series.js";
+import { fold, stack } from "../../../console/web/lib/stack.js";
 
 /** @param {Record<string, string>} schema */
 const fields = (schema) => Object.entries(schema).map(([name, type]) => ({ name, type }));
@@ -81,4 +83,30 @@ test("time ticks follow a zone, also when its clocks change", () => {
   assert.equal(ticks("2026-10-25T00:00Z", 2, "Europe/Berlin"), "0 02:00,1 02:00,2 03:00");
   assert.equal(ticks("2026-01-01T12:00Z", 2, "America/St_Johns"), "0.5 09:00,1.5 10:00");
   assert.equal(ticks("2026-01-01T12:00Z", 2, "No/Where"), "0 12:00,1 13:00,2 14:00");
+});
+
+// A chart over months had ticks 50 days apart.
+test("long axes have ticks where months begin", () => {
+  /** @param {string} to */
+  const ticks = (to) => timeTicks(Date.parse("2026-01-15"), Date.parse(to), 5, "Europe/Berlin");
+  const texts = ["2026-04-20", "2027-02-01", "2030-06-01"].map((to) =>
+    ticks(to)
+      .map(({ text }) => text)
+      .join(),
+  );
+  assert.deepEqual(texts, ["2026-02,2026-03,2026-04", "2026-04,2026-07,2026-10,2027-01", "2027,2028,2029,2030"]);
+  assert.equal(ticks("2026-04-20")[2].at, Date.parse("2026-03-31T22:00Z"));
+});
+
+test("days and months follow the zone's calendar", () => {
+  const april = Date.parse("2026-03-31T22:00Z");
+  assert.equal(shift(april, -2, "1mo", "Europe/Berlin"), Date.parse("2026-01-31T23:00Z"));
+  assert.equal(shift(april, -1, "1w", "Europe/Berlin"), Date.parse("2026-03-24T23:00Z"));
+  assert.equal(shift(april, -168, "1h", "Europe/Berlin"), Date.parse("2026-03-24T22:00Z"));
+});
+
+test("stacks grow both ways from zero, and lose no series", () => {
+  const series = [5, -4, 3, 0.1, 0.2, -1.3].map((y) => ({ name: String(y), points: [[7, y]] }));
+  const layers = stack(fold(series, 4)).map(({ name, points }) => `${name}: ${points}`);
+  assert.deepEqual(layers, ["5: 7,5,0", "-4: 7,-4,0", "3: 7,8,5", "3 others: 7,-5,-4"]);
 });

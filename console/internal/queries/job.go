@@ -21,7 +21,7 @@ import (
 
 // protocol must rise when a job, an outcome or a message of logpipe changes its meaning. Outside Linux,
 // the child is whichever version has since replaced its parent's file.
-const protocol = 3
+const protocol = 4
 
 // job is what a child has to do.
 type job struct {

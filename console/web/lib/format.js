@@ -101,6 +101,11 @@ export function plain(value) {
   return typeof value === "string" ? value : stringify(value);
 }
 
+/** Is plain, but tells empty text and the text "null" from no value. @param {unknown} value */
+export function valueName(value) {
+  return value === "" || value === "null" ? stringify(value) : plain(value);
+}
+
 /** Cuts text to a length, never inside a character. @param {string} text @param {number} length */
 export function clip(text, length) {
   return text.length <= length ? text : `${text.slice(0, length - 1).replace(/[\ud800-\udbff]$/, "")}…`;

@@ -5,21 +5,31 @@ import { reader } from "./series.js";
 
 /** @import { Rows } from "../pages/pipeline/model.js" */
 /** @typedef {Record<string, string>} Parameters */
-/** @typedef {Rows & {notes: string[], time?: string, counts: {read: number, skipped: number}, pipeline: string, pipeline_error?: string}} Answer */
+/** @typedef {{from?: string, to?: string, open_from?: string, cut?: string[]}} Range what the figures really cover */
+/** @typedef {Rows & {range: Range, notes: string[], time?: string, counts: {read: number, skipped: number}, pipeline: string, pipeline_error?: string}} Answer */
 
 export const REFRESH_MS = 5000;
 
 /** Accepts the answer that another viewer has got since this one's last refresh. */
-const SHARED = { "Cache-Control": `max-age=${REFRESH_MS / 1000}` };
+export const SHARED = { "Cache-Control": `max-age=${REFRESH_MS / 1000}` };
 
 /** A rewind or a rebuild changes closed windows too, so every so many refreshes read the whole range. */
-const WHOLE_EVERY = 12;
+export const WHOLE_EVERY = 12;
 
 /** Tells a note that doubts the answer's figures. @param {string} note */
 export const isWarning = (note) => note.startsWith("figures can be wrong");
 
-/** Tells a note that rows are missing from the answer's figures. @param {string} note */
-export const isIncomplete = (note) => note.startsWith("incomplete: ");
+/** Returns the notes of a kind, one on a line. @param {Answer} answer @param {"incomplete" | "estimated" | "unfinished" | "range"} kind */
+export const notesOn = (answer, kind) => answer.notes.filter((note) => note.startsWith(`${kind}: `)).join("\n");
+
+/** Reports whether the real start of an answer for the last seconds is off by more than 5 % of them. @param {Answer} answer */
+export function startsElsewhere(answer, seconds = 0) {
+  const covered = (server.now() - Date.parse(answer.range.from ?? "")) / 1000;
+  return notesOn(answer, "range") !== "" && Math.abs(covered - seconds) > seconds / 20;
+}
+
+/** Tells a note that still holds when only the newest rows are read again. @param {string} note */
+const lasts = (note) => isWarning(note) || /^(incomplete|estimated): /.test(note);
 
 /** Joins the values of a repeated parameter, which means the same. @param {URLSearchParams} search @returns {Parameters} */
 export function parametersOf(search) {
@@ -38,7 +48,7 @@ export async function ask(query, signal, headers) {
     seq: answer.rows.length - i,
     values: answer.columns.map(({ name }) => valueAt(row, name)),
   }));
-  return { ...answer, rows, key: answer.key ?? [], table: false };
+  return { ...answer, rows, key: answer.key ?? [], range: answer.range ?? {}, table: false };
 }
 
 /** The column "user.id" is either a key of the row, or one in its object "user". @param {any} row @param {string} name @returns {unknown} */
@@ -70,14 +80,16 @@ export class RepeatedQuery {
 
   /** @param {AbortSignal} signal */
   async ask(signal) {
-    const kept = this.#asked % WHOLE_EVERY ? this.#closed() : null;
+    const shifted = this.#last && startsElsewhere(this.#last, this.#windows.lastSeconds); // only a whole answer has the real start
+    const kept = this.#asked % WHOLE_EVERY && !shifted ? this.#closed() : null;
     const query = kept ? { ...this.#query, from: new Date(kept.until).toISOString() } : this.#query;
     const answer = await ask(query, signal, this.#asked ? SHARED : {});
     const rows = [...answer.rows, ...(kept?.rows ?? [])].slice(0, Number(this.#query.limit ?? Infinity));
     this.#asked++;
-    const ofKeptRows = kept ? (this.#last?.notes.filter((note) => isWarning(note) || isIncomplete(note)) ?? []) : [];
+    const ofKeptRows = kept ? (this.#last?.notes.filter(lasts) ?? []) : [];
     const notes = [...new Set([...answer.notes, ...ofKeptRows])];
-    this.#last = { ...answer, notes, rows: rows.map(({ values }, i) => ({ seq: rows.length - i, values })) };
+    const range = kept ? { ...answer.range, from: this.#last?.range.from } : answer.range;
+    this.#last = { ...answer, range, notes, rows: rows.map(({ values }, i) => ({ seq: rows.length - i, values })) };
     return this.#last;
   }
 

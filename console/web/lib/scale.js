@@ -1,10 +1,11 @@
 // Chooses the ticks of a chart's axes.
 
 import { compact } from "./format.js";
-import { localTime, offsetMs } from "./zone.js";
+import { instant, localTime, offsetMs } from "./zone.js";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
+const MONTH_MS = 30.44 * DAY_MS;
 const TIME_STEPS_MS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200].map(
   (s) => s * 1000,
 );
@@ -37,6 +38,7 @@ export function numberTicks(min, max, count) {
  */
 export function timeTicks(minMs, maxMs, count, zone) {
   const least = (maxMs - minMs || 1) / count;
+  if (least > 5 * DAY_MS && maxMs - minMs >= 58 * DAY_MS) return monthTicks(minMs, maxMs, least / MONTH_MS, zone);
   const ofDay = maxMs - minMs < 2000 ? Math.ceil(roundStep(least)) : TIME_STEPS_MS.find((ms) => ms >= least);
   const step = ofDay ?? Math.ceil(roundStep(least / DAY_MS)) * DAY_MS;
   const length = step < 1000 && (maxMs > minMs || minMs % 1000) ? 12 : step < 60_000 ? 8 : 5;
@@ -48,6 +50,22 @@ export function timeTicks(minMs, maxMs, count, zone) {
     const [date, clock = ""] = localTime(at, zone, true).split(" ");
     return { at, text: step >= DAY_MS || clock === "00:00:00.000" ? date : clock.slice(0, length) };
   });
+}
+
+/**
+ * Returns ticks where months, quarters or years begin.
+ * @param {number} minMs @param {number} maxMs @param {number} least months between two @param {string} [zone]
+ */
+function monthTicks(minMs, maxMs, least, zone) {
+  const step = [1, 2, 3, 6, 12].find((months) => months >= least) ?? 12 * roundStep(least / 12);
+  const [first, last] = [minMs, maxMs].map((ms) => {
+    const local = new Date(ms + offsetMs(ms, zone));
+    return Math.floor((12 * local.getUTCFullYear() + local.getUTCMonth()) / step);
+  });
+  return multiples(step, first, last)
+    .map((month) => new Date(0).setUTCFullYear(0, month))
+    .map((local) => ({ at: instant(local, zone), text: localTime(local).slice(0, step < 12 ? 7 : 4) }))
+    .filter(({ at }) => at >= minMs);
 }
 
 /** Returns the least of 1, 2, 5, 10, 20… that is not below n. @param {number} n */

@@ -1,6 +1,8 @@
 // Turns rows into the lines or bars of a chart, and into a table's current rows.
 
-import { compare, plain } from "./format.js";
+import { compare, plain, valueName } from "./format.js";
+import { periodMs } from "./period.js";
+import { instant } from "./zone.js";
 
 /** @import { Field, Row, Rows } from "../pages/pipeline/model.js" */
 
@@ -9,9 +11,6 @@ export const EVENT_TIME = "(event time)";
 export const ARRIVAL = "(arrival)";
 const ONE_LINE = "(none)";
 const AND = " + ";
-
-/** @type {Record<string, number>} Months and years vary, by less than it takes to make a gap. */
-const UNIT_SECONDS = { ms: 0.001, s: 1, m: 60, h: 3600, d: 86_400, w: 604_800, mo: 2_630_000, y: 31_560_000 };
 
 /**
  * @typedef {object} Axes
@@ -80,11 +79,11 @@ export function chosenColumns(columns, choice) {
 
 /**
  * Returns the lines, the one with the largest values first. A row without a number on both axes is left out.
- * @param {Pick<Rows, "columns" | "rows">} results @param {Axes} axes
+ * @param {Pick<Rows, "columns" | "rows" | "zone">} results @param {Axes} axes
  * @returns {import("../ui/chart.js").Series[]}
  */
-export function toSeries({ columns, rows }, axes) {
-  const x = reader(columns, axes.x);
+export function toSeries({ columns, rows, zone }, axes) {
+  const x = reader(columns, axes.x, zone);
   const final = columns.findIndex(({ name }) => name === axes.final);
   /** @type {Map<string, {name: string, points: number[][], weight: number, openFrom: number}>} */
   const lines = new Map();
@@ -108,7 +107,7 @@ export function toSeries({ columns, rows }, axes) {
 export function namedValues({ columns, rows }, { y, by }) {
   const names = columns.map(({ name }) => name);
   return rows.flatMap((row) => {
-    const key = by.map((name) => plain(row.values[names.indexOf(name)]));
+    const key = by.map((name) => valueName(row.values[names.indexOf(name)]));
     return (row.deleted ? [] : y).map((column) => ({
       name: (key.length && y.length === 1 ? key : [...key, column]).join(", "),
       value: row.values[names.indexOf(column)],
@@ -122,13 +121,27 @@ export function namedValues({ columns, rows }, { y, by }) {
  * @param {Pick<Rows, "columns" | "rows">} results @param {string} [x] @param {string} [period] such as "1m30s", if known
  */
 export function windowStep({ columns, rows }, x, period = "") {
-  const parts = [...period.matchAll(/([\d.]+)([a-z]+)/g)];
-  const known = parts.reduce((ms, [, n, unit]) => ms + Number(n) * UNIT_SECONDS[unit] * 1000, 0);
+  const known = periodMs(period);
   if (known || !/^window_(start|end)$/.test(x ?? "")) return known || Infinity;
   const [start, end] = [reader(columns, "window_start"), reader(columns, "window_end")];
   const longest = rows.reduce((ms, row) => Math.max(ms, end(row) - start(row)), 0);
-  const times = [...new Set(rows.map(reader(columns, x)))].sort((a, b) => a - b);
-  return longest || times.slice(1).reduce((ms, at, i) => Math.min(ms, at - times[i]), Infinity);
+  return longest || leastDistance(rows.map(reader(columns, x)));
+}
+
+/** Returns how close two different numbers come, or Infinity. @param {number[]} numbers */
+export function leastDistance(numbers) {
+  const sorted = [...new Set(numbers)].filter(Number.isFinite).sort((a, b) => a - b);
+  return sorted.slice(1).reduce((least, n, i) => Math.min(least, n - sorted[i]), Infinity);
+}
+
+/**
+ * Marks the points that an answer's range reports as unfinished or cut.
+ * @param {import("../ui/chart.js").Series[]} series over the query's time @param {import("./query.js").Range} range
+ */
+export function markPartial(series, range) {
+  const openFrom = range.open_from ? Date.parse(range.open_from) : Infinity;
+  const cut = range.cut?.map(Date.parse);
+  return series.map((s) => ({ ...s, cut, openFrom: Math.min(s.openFrom ?? Infinity, openFrom) }));
 }
 
 /**
@@ -146,12 +159,14 @@ export function currentRows({ columns, rows, table, key }) {
 
 /**
  * Returns a function that reads a number, a time in milliseconds, or NaN.
- * @param {Field[]} columns @param {string} [axis] @returns {(row: Row) => number}
+ * @param {Field[]} columns @param {string} [axis] @param {string} [zone] in which a date begins
+ * @returns {(row: Row) => number}
  */
-export function reader(columns, axis) {
+export function reader(columns, axis, zone) {
   if (axis === ARRIVAL) return (row) => Number(row.seq);
   if (axis === EVENT_TIME) return (row) => Date.parse(row.time ?? "");
   const i = columns.findIndex(({ name }) => name === axis);
+  if (columns[i]?.type.startsWith("date")) return (row) => instant(Date.parse(String(row.values[i])), zone);
   return i >= 0 && isTime(columns[i])
     ? (row) => Date.parse(String(row.values[i]))
     : (row) => Number(row.values[i] ?? Number.NaN);

@@ -23,6 +23,11 @@ export function offsetMs(ms, zone) {
   return (name[3] === "+" ? 1000 : -1000) * (3600 * hours + 60 * minutes + seconds);
 }
 
+/** Returns the time at which a zone's clock shows what UTC shows at local. @param {number} local @param {string} [zone] */
+export function instant(local, zone) {
+  return local - offsetMs(local - offsetMs(local, zone), zone);
+}
+
 /** Returns "2026-01-01 21:00:03". @param {number} ms @param {string} [zone] */
 export function localTime(ms, zone, milliseconds = false) {
   return time(ms + offsetMs(ms, zone), milliseconds);

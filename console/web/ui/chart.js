@@ -1,10 +1,13 @@
 import { fill, h, onResize, patch, set, svg } from "../lib/dom.js";
 import { clip, compact, integer, quantity, withUnit } from "../lib/format.js";
 import { numberTicks, roundTicks, timeTicks } from "../lib/scale.js";
+import { leastDistance } from "../lib/series.js";
+import { add, fold, stack } from "../lib/stack.js";
 import { localTime, offsetName } from "../lib/zone.js";
 
 const MAX_SERIES = 8; // more cannot be told apart
 const MARK_DISTANCE = 56; // pixels; closer marks would hide the line
+const MAX_BAR_WIDTH = 64; // pixels
 const GAP_STEPS = 1.5; // days and months differ in length
 
 // A series has a colour (in chart.css) and one of these marks.
@@ -15,10 +18,12 @@ const MARKS = ["m-3 0a3 3 0 1 0 6 0a3 3 0 1 0-6 0", "m-3-3h6v6h-6z", "m0-4l4 7h-
  * @property {string} name
  * @property {number[][]} points a point is [x, y]; x ascends
  * @property {number} [openFrom] the x of the first open window, from which the line is dashed
+ * @property {number[]} [cut] the x of each window that the range holds only in part
  */
 
 /**
- * Chart draws lines over time, or over a number. The pointer or the arrow keys move a crosshair that reads out the
+ * Chart draws lines or stacked bars over time, or over a number.
+ * The pointer or the arrow keys move a crosshair that reads out the
  * values, and the legend hides and shows lines. A line keeps its look while others come and go.
  */
 export class Chart {
@@ -36,6 +41,8 @@ export class Chart {
   #cursor;
   #step = Infinity;
   #until = -Infinity;
+  /** How much of x a stacked bar has for itself. */
+  #slot = 0;
   /** The size of the labels, which is larger on a wall. */
   #em = 0;
   #margin = { top: 10, right: 20, bottom: 0, left: 0 };
@@ -47,7 +54,7 @@ export class Chart {
   #legend = h("div", { class: "legend" });
 
   /**
-   * @param {{label: string, unit?: string, format?: (y: number) => string, x?: "time" | "number", zone?: string}} options
+   * @param {{label: string, unit?: string, format?: (y: number) => string, x?: "time" | "number", zone?: string, stacked?: boolean}} options
    *   x is time in ms by default
    */
   constructor(options) {
@@ -76,9 +83,12 @@ export class Chart {
   update(series, step = Infinity, until = -Infinity) {
     this.#step = step;
     this.#until = until;
-    this.#series = series;
-    const names = series.slice(0, MAX_SERIES).map((s) => s.name);
-    for (const name of names.filter((n) => !this.#looks.includes(n)).sort()) {
+    this.#series = this.#options.stacked ? fold(series, MAX_SERIES) : series;
+    const names = this.#series.slice(0, MAX_SERIES).map((s) => s.name);
+    const others = this.#series.length < series.length && names.at(-1);
+    /** The last look is grey. @param {string} a @param {string} b */
+    const othersLast = (a, b) => Number(a === others) - Number(b === others) || (a < b ? -1 : 1);
+    for (const name of names.filter((n) => !this.#looks.includes(n)).sort(othersLast)) {
       const free = this.#looks.findIndex((owner) => !names.includes(owner));
       this.#looks[free < 0 ? this.#looks.length : free] = name;
     }
@@ -96,13 +106,14 @@ export class Chart {
     const points = this.#visible.flatMap((s) => s.points);
     this.#stops = [...new Set(points.map(([x]) => x))].sort((a, b) => a - b);
     if (points.length) {
-      const values = points.map(([, y]) => y);
+      // By look, so that the layers keep their order when their sizes change.
+      const layers =
+        this.#options.stacked && stack(this.#looks.flatMap((name) => this.#visible.filter((s) => s.name === name)));
+      const values = (layers ? layers.flatMap((s) => s.points) : points).map(([, y]) => y);
+      const distance = Math.min(this.#step, leastDistance(this.#stops));
+      this.#slot = layers && distance < Infinity ? distance : 0;
       const axes = [...this.#yAxis(values, width, height), ...this.#xAxis(width, height)];
-      fill(
-        this.#drawing,
-        axes,
-        this.#visible.map((s) => this.#trace(s)),
-      );
+      fill(this.#drawing, axes, layers ? layers.map((s) => this.#layer(s)) : this.#visible.map((s) => this.#trace(s)));
     } else {
       fill(this.#drawing, svg("text", { x: "50%", y: "50%" }, "No values yet"));
     }
@@ -136,7 +147,7 @@ export class Chart {
   /** Sets the horizontal scale. @param {number} width @param {number} height */
   #xAxis(width, height) {
     const [min, max] = [this.#stops[0], Math.max(this.#until, this.#stops[this.#stops.length - 1])];
-    this.#x = linear(min, max, this.#margin.left + 8, width - this.#margin.right - 8);
+    this.#x = linear(min - this.#slot / 2, max + this.#slot / 2, this.#margin.left + 8, width - this.#margin.right - 8);
     const ticks = (this.#options.x === "number" ? numberTicks : timeTicks)(
       min,
       max,
@@ -154,16 +165,34 @@ export class Chart {
     return `${this.#x(x)} ${this.#y(y)}`;
   }
 
+  /** Draws one series of stacked bars. @param {Series} series a point is [x, end, start] */
+  #layer({ name, points, openFrom = Infinity, cut = [] }) {
+    const room = this.#slot ? this.#x(this.#stops[0] + this.#slot) - this.#x(this.#stops[0]) : Infinity;
+    const width = Math.max(1, Math.min(0.8 * room, MAX_BAR_WIDTH));
+    const paths = [false, true].map((partial) => {
+      const boxes = points
+        .filter(([x]) => (x >= openFrom || cut.includes(x)) === partial)
+        .map(([x, end, start]) => `M${this.#x(x) - width / 2} ${this.#y(start)}h${width}V${this.#y(end)}h${-width}z`);
+      return boxes.length > 0 && svg("path", { class: partial ? "box open" : "box", d: boxes.join("") });
+    });
+    return svg("g", { class: `series series-${this.#looks.indexOf(name)}` }, paths);
+  }
+
   /** Draws a series. Its last point has a mark, and so has one that no line touches. @param {Series} series */
-  #trace({ name, points, openFrom = Infinity }) {
+  #trace({ name, points, openFrom = Infinity, cut = [] }) {
+    /** @param {number} i */
+    const partial = (i) => points[i][0] >= openFrom || cut.includes(points[i][0]);
     /** @param {number} i */
     const joined = (i) => i > 0 && points[i][0] - points[i - 1][0] <= GAP_STEPS * this.#step;
     const marked = [];
     let [closed, open, markedAt] = ["", "", -Infinity];
     for (const [i, point] of points.entries()) {
-      const move = (joined(i) ? "L" : "M") + this.#pixel(point);
-      if (point[0] < openFrom) closed += move;
-      else open += !open && joined(i) ? `M${this.#pixel(points[i - 1])}${move}` : move;
+      const dashed = joined(i) && (partial(i) || partial(i - 1));
+      if (dashed) {
+        const from = this.#pixel(points[i - 1]);
+        open += `${open.endsWith(`L${from}`) ? "" : `M${from}`}L${this.#pixel(point)}`;
+      }
+      if (!partial(i)) closed += (joined(i) && !dashed ? "L" : "M") + this.#pixel(point);
       const needsMark = i === points.length - 1 || !(joined(i) || joined(i + 1));
       if (!needsMark && this.#x(point[0]) < markedAt + MARK_DISTANCE) continue;
       markedAt = this.#x(point[0]);
@@ -186,7 +215,11 @@ export class Chart {
 
   /** @param {string} name */
   #caption(name) {
-    const sample = svg("svg", { width: 30, height: 10, "aria-hidden": true }, this.#line(name, ["15 5"], "M0 5L30 5"));
+    const { stacked } = this.#options;
+    const shape = stacked
+      ? svg("path", { class: `box series-${this.#looks.indexOf(name)}`, d: "M0 0h10v10H0z" })
+      : this.#line(name, ["15 5"], "M0 5L30 5");
+    const sample = svg("svg", { width: stacked ? 10 : 30, height: 10, "aria-hidden": true }, shape);
     return [sample, h("span", null, clip(name, 40) || '""')];
   }
 
@@ -206,7 +239,8 @@ export class Chart {
         );
       });
     const more = this.#series.length - names.length;
-    const dashed = this.#drawing.querySelector(".open") && h("span", { class: "muted" }, "dashed: open window");
+    const why = this.#series[0]?.cut?.some((x) => this.#stops.includes(x)) ? "part of a window" : "open window";
+    const dashed = this.#drawing.querySelector(".open") && h("span", { class: "muted" }, `dashed: ${why}`);
     // The axis names the day only at midnight.
     const { zone } = this.#options;
     const day = (at = 0) => localTime(at, zone).slice(0, 10);
@@ -254,6 +288,7 @@ export class Chart {
       const point = points.findLast((p) => p[0] === x);
       return point ? { name, point, open: x >= openFrom } : [];
     });
+    const total = hits.reduce((sum, { point }) => add(sum, point[1]), 0);
     hits.sort((a, b) => b.point[1] - a.point[1]);
     const { clientWidth: width, clientHeight: height } = this.#plot;
     const pixel = this.#x(x);
@@ -261,7 +296,7 @@ export class Chart {
     fill(
       this.#crosshair,
       rule,
-      hits.map(({ name, point }) => this.#line(name, [this.#pixel(point)])),
+      !this.#options.stacked && hits.map(({ name, point }) => this.#line(name, [this.#pixel(point)])),
     );
     const format =
       this.#options.format ??
@@ -274,8 +309,17 @@ export class Chart {
         { class: "muted" },
         this.#options.x === "number" ? x : `${localTime(x, zone, x % 1000 !== 0)} ${offsetName(x, zone)}`,
         hits.some((hit) => hit.open) && ", still open",
+        this.#series[0]?.cut?.includes(x) && ", partly in the range",
       ),
       hits.map(({ name, point }) => h("p", null, this.#caption(name), h("b", null, format(point[1])))),
+      this.#options.stacked &&
+        hits.length > 1 &&
+        h(
+          "p",
+          null,
+          this.#visible.length < this.#series.length ? "Total of these" : "Total",
+          h("b", null, format(total)),
+        ),
     );
     const size = this.#readout.offsetWidth;
     this.#readout.style.left = `${pixel + 12 + size < width ? pixel + 12 : Math.max(0, pixel - 12 - size)}px`;

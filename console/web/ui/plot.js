@@ -5,6 +5,7 @@ import {
   currentRows,
   EVENT_TIME,
   isTime,
+  markPartial,
   namedValues,
   toSeries,
   windowStep,
@@ -15,7 +16,7 @@ import { Chart } from "./chart.js";
 import { field, select } from "./parts.js";
 
 /** @import { Rows } from "../pages/pipeline/model.js" */
-/** @typedef {{bars?: boolean, time?: string, step?: string, final?: string}} Hints step is that of the column time */
+/** @typedef {{bars?: boolean, time?: string, step?: string, final?: string, range?: import("../lib/query.js").Range}} Hints step and range are those of the column time */
 
 /** The parameter of the address that keeps each axis. "by" is taken by queries. */
 export const AXIS_PARAMETERS = { x: "x", y: "y", by: "per" };
@@ -71,7 +72,8 @@ export class Plot {
     // Along a table's key only the last change counts; along other axes its history shows.
     const rows = results.table && results.key.includes(axes.x) ? currentRows(results) : results.rows;
     const step = windowStep(results, axes.x, axes.x === this.#hints.time ? this.#hints.step : undefined);
-    this.#chart?.update(toSeries({ ...results, rows }, axes), step);
+    const range = (axes.x === this.#hints.time && this.#hints.range) || {};
+    this.#chart?.update(markPartial(toSeries({ ...results, rows }, axes), range), step);
   }
 
   /** @param {ReturnType<typeof axisChoices>} choices */

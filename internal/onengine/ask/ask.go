@@ -139,7 +139,7 @@ func (p *Plan) openFiles(ctx context.Context) error {
 	q := p.q
 	return p.guess(func(thorough bool) (*infer.Source, error) {
 		s, err := infer.FilesForQuery(ctx, connectors.Env{Logger: p.env.Logger}, q.Source, thorough)
-		onlyHead := p.sql == nil && !q.Groups() && q.Order == nil && q.Where+q.From+q.To == "" && p.settings.Limit <= infer.QueryRecords
+		onlyHead := p.sql == nil && !q.Groups() && q.Order == nil && q.Match+q.Where+q.From+q.To == "" && p.settings.Limit <= infer.QueryRecords
 		if err != nil || onlyHead && !thorough {
 			return s, err
 		}

@@ -19,7 +19,7 @@ import (
 
 // parameters has the parameter behind each step of a chain.
 var parameters = map[string]string{
-	question.FieldsStep: "a field of the line", question.RangeStep: "time", question.WhereStep: "where", question.GroupStep + ".keys": "by",
+	question.FieldsStep: "a field of the line", question.RangeStep: "time", question.MatchStep: "match", question.WhereStep: "where", question.GroupStep + ".keys": "by",
 	question.GroupStep: "compute", question.GroupStep + ".results": "compute", question.HavingStep: "having", question.SelectStep: "select or order",
 }
 

@@ -131,10 +131,12 @@ func (p *Plan) buildSelect() (err error) {
 		return p.sql.explain(err)
 	}
 	p.adapt(p.graph)
+	var chains []*question.Chain
 	for _, in := range s.inputs {
 		in.adapt(p.graph)
+		chains = append(chains, in.chain)
 	}
-	return nil
+	return p.settings.CheckMatched(chains...)
 }
 
 // asSubquery returns SELECT * FROM (s).

@@ -17,7 +17,8 @@ const HINTS = {
   chart: "Add it to the pipeline's file, under its `charts` if it has some, and start the pipeline again.",
 };
 const NEEDS_SINK =
-  "A chart reads a pipeline's results. Copy this query as a pipeline, run that with a `topic` sink, and explore `PIPELINE:SINK` by fields.";
+  "A chart reads a pipeline's results. Copy this query as a pipeline, run that with a `topic` sink, and explore `PIPELINE:SINK`.";
+const SINK_IN_SQL = /(\b(from|join)|[,(])\s*['"](?!\d+:\d)[\w-]+:[\w.-]+['"]/i;
 
 /**
  * @param {{query: Parameters, answer: Answer, plot: import("../../ui/plot.js").Plot, problem: Element, signal: AbortSignal}} view
@@ -35,7 +36,7 @@ export function actions({ query, answer, plot, problem, signal }) {
       Pipeline: () =>
         answer.pipeline ? offer("pipeline", answer.pipeline) : fill(problem, notice("info", answer.pipeline_error)),
       Chart: () =>
-        query.source?.includes(":")
+        query.source?.includes(":") || SINK_IN_SQL.test(query.sql ?? "")
           ? offer("chart", asChart(query, answer, plot.axes))
           : fill(problem, notice("info", withCode(NEEDS_SINK))),
     }),

@@ -23,15 +23,15 @@ export function asCommand({ sql, source = sql, ...flags }) {
 
 /**
  * Returns the YAML of a chart. A comment names the parameters that the chart cannot have.
- * @param {Parameters} query of a pipeline's sink @param {Pick<Answer, "columns">} answer
+ * @param {Parameters} query of a pipeline's sink @param {Pick<Answer, "columns"> & Partial<Answer>} answer
  * @param {import("../../lib/series.js").Axes} [axes] what the page draws
  */
-export function asChart({ source, ...query }, { columns }, axes) {
+export function asChart({ source = "sql", sql, ...query }, { columns, rows }, axes) {
   if (/[:(]/.test(query.by ?? "")) throw new Error("A chart groups only by columns. Compute this one in the pipeline.");
   const groups = Boolean(query.by || query.window || query.compute);
-  const oneRow = groups && !query.by && !query.window && columns.every(isNumber);
+  const oneRow = (sql ? !axes && rows?.length === 1 : groups && !query.by && !query.window) && columns.every(isNumber);
   const show = oneRow ? "number" : !axes ? "table" : axes.x ? "line" : "bar";
-  const ranked = show === "bar" || show === "table";
+  const ranked = !sql && (show === "bar" || show === "table");
   const sink = source.slice(source.indexOf(":") + 1);
   /** Returns a parameter that the chart has a key for. @param {string} name */
   function take(name) {
@@ -44,7 +44,8 @@ export function asChart({ source, ...query }, { columns }, axes) {
   const selectsColumns = items(query.select ?? "").every((item) => /^[\w.]+$/.test(item));
   const selected = selectsColumns ? items(take("select")) : [];
   const keys = {
-    from: yamlText(sink),
+    from: !sql && yamlText(sink),
+    sql: sql && statement(sql),
     show,
     y: list(axes?.y ?? selected),
     by: list(groups ? items(take("by")).filter((name) => name !== axes?.x) : (axes?.by ?? [])),
@@ -92,6 +93,14 @@ function list(names) {
 function computed(item) {
   const [, quoted, name, text = item] = item.match(NAMED) ?? [];
   return `${yamlText(quoted ?? name ?? item)}: ${expression(text)}`;
+}
+
+/** Returns SQL as YAML in which nothing is an environment variable. It keeps the lines if it can. @param {string} sql */
+function statement(sql) {
+  const text = sql.trim().replace(/\$(\{[A-Za-z_]\w*(:[^{}]*)?\})/g, (_, braces) => `\${${braces}}`);
+  const lines = text.split(/\r?\n/);
+  if (/[\p{C}\u2028\u2029]/u.test(lines.join(""))) return yamlText(text);
+  return ["|", ...lines].join("\n      ");
 }
 
 /** Escapes what is text in a query, but would be an environment variable in a file. @param {string} text */

@@ -18,6 +18,7 @@ const COMMON = [
   ["limit", "Limit", ""],
 ];
 const RARE = [
+  ["match", "Match", 'e.g. {"city": "Lima"}'],
   ["having", "Having", "e.g. count > 10"],
   ["select", "Select", "e.g. city, net: total - tax"],
   ["schema", "Schema", "e.g. price: float64"],

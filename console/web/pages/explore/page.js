@@ -13,6 +13,7 @@ import { Table } from "../../ui/table.js";
 import { fieldColumn } from "../pipeline/feed.js";
 import { actions } from "./actions.js";
 import { firstRows, QueryForm } from "./form.js";
+import { figureLabels, realRange } from "./labels.js";
 import { exploreLink, noteList, queriesOff, queryFailure } from "./parts.js";
 
 /** @import { Answer, Parameters } from "../../lib/query.js" */
@@ -111,11 +112,12 @@ function answerView(page, query, answer, signal) {
   const axes = h("div", { class: "toolbar" });
   const plot = new Plot(page, axes);
   // A chart of ungrouped events would be a scribble.
-  const overTime = columns.some(
+  const overTime = columns.find(
     (field) => isTime(field) && (key.includes(field.name) || field.name === "window_start"),
   );
+  const time = query.window ? "window_start" : query.sql ? overTime?.name : answer.time;
   if (overTime || key.length || (query.source?.includes(":") && answer.time))
-    plot.update(answer, { bars: !overTime && key.length > 0, time: "window_start", step: query.window });
+    plot.update(answer, { bars: !overTime && key.length > 0, time, step: query.window, range: answer.range });
   const table = new Table({
     label: "Answer",
     columns: [...columns.map(fieldColumn), { title: "", cell: () => null }],
@@ -129,7 +131,8 @@ function answerView(page, query, answer, signal) {
     "p",
     null,
     h("b", null, plural(rows.length, "row")),
-    h("span", { class: "muted" }, ` from ${integer(counts.read)} read`, skipped),
+    h("span", { class: "muted" }, ` from ${integer(counts.read)} read`, skipped, ` · ${realRange(query, answer)}`),
+    figureLabels(answer).flatMap((label) => [" ", label]),
   );
   const problem = h("div");
   return [

@@ -4,9 +4,11 @@ import { duration, time } from "../../lib/format.js";
 import { REFRESH_MS } from "../../lib/query.js";
 import { MAX_BARS } from "../../ui/bars.js";
 import { badge, button, empty, failure, select } from "../../ui/parts.js";
+import { rangeName } from "../explore/labels.js";
 import { exploreLink, queriesOff } from "../explore/parts.js";
+import { Narrowing } from "./narrowing.js";
 import { stateBadge } from "./status.js";
-import { rangeName, Tile } from "./tile.js";
+import { Tile } from "./tile.js";
 
 /** @import { Outputs, Pipeline } from "./model.js" */
 
@@ -31,6 +33,9 @@ export class Dashboard {
   #page;
   /** @type {Tile[]} */
   #tiles = [];
+  #narrowing;
+  /** @type {Outputs | undefined} */
+  #outputs;
   /** What the tiles were made from. */
   #plan = "";
   #signal = AbortSignal.abort();
@@ -52,12 +57,14 @@ export class Dashboard {
   /** @param {import("../../lib/router.js").Page} page */
   constructor(page) {
     this.#page = page;
+    this.#narrowing = new Narrowing(page, () => this.#start());
     this.#range.ariaLabel = "Time range";
     const head = h(
       "div",
       { class: "toolbar" },
       h("h1", null, page.params.name),
       this.#state,
+      this.#narrowing.el,
       this.#updated,
       this.#range,
       this.#fullScreen,
@@ -95,6 +102,7 @@ export class Dashboard {
   #start() {
     this.#refreshing.abort();
     this.#refreshing = new AbortController();
+    if (this.#outputs) this.#arrange(this.#outputs); // no figure stays under another choice, even in an outage
     keepUp(AbortSignal.any([this.#signal, this.#refreshing.signal]), REFRESH_MS, (visible) => this.#refresh(visible));
   }
 
@@ -112,25 +120,21 @@ export class Dashboard {
     for (const tile of this.#tiles) {
       if (await tile.refresh(signal)) setText(this.#updated, `Updated at ${time(server.now()).slice(-8)} UTC`);
     }
+    if (await this.#narrowing.refresh(signal)) for (const tile of this.#tiles) tile.drawBars();
     this.#fit();
   }
 
   /** @param {Outputs} outputs */
-  #arrange({ sinks, charts, zone }) {
-    const plan = JSON.stringify([sinks, charts, zone, this.#range.value]);
+  #arrange(outputs) {
+    this.#outputs = outputs;
+    const { sinks, charts, zone } = outputs;
+    const plan = JSON.stringify([sinks, charts, zone, this.#range.value, [...this.#narrowing.chosen]]);
     if (plan === this.#plan) return;
     this.#plan = plan;
     const pipeline = this.#page.params.name;
     const seconds = RANGES.get(this.#range.value);
-    this.#tiles = charts.map(
-      (chart) =>
-        new Tile(
-          pipeline,
-          chart,
-          sinks.find(({ name }) => name === chart.sink),
-          seconds,
-        ),
-    );
+    this.#tiles = charts.map((chart) => new Tile(pipeline, chart, sinks, this.#narrowing, seconds));
+    this.#narrowing.offer(this.#tiles.map((tile) => tile.reads));
     /** @param {boolean} numbers */
     const tiles = (numbers) =>
       this.#tiles.filter((_, i) => (charts[i].show === "number") === numbers).map(({ el }) => el);

@@ -133,6 +133,7 @@ const STALL_SECONDS = 10;
  * @property {"closed" | "open"} [windows]
  * @property {string} [step]
  * @property {string} [final]
+ * @property {Field[]} columns
  * @property {string} [unreadable]
  */
 
@@ -150,6 +151,11 @@ const STALL_SECONDS = 10;
  * @property {string} [final]
  * @property {string} [step]
  * @property {number} [last_seconds]
+ * @property {string[]} [sinks] all that its SQL reads
+ * @property {boolean} [stacked]
+ * @property {boolean} [compare]
+ * @property {{above?: number, below?: number}} [warn]
+ * @property {{above?: number, below?: number}} [critical]
  */
 
 /** @typedef {{sinks: TopicSink[], charts: SavedChart[], zone: string}} Outputs */

@@ -1,30 +1,32 @@
 import { ApiError, server } from "../../lib/api.js";
 import { fill, h, patch, set } from "../../lib/dom.js";
-import { NONE, plain, plural, quantity } from "../../lib/format.js";
-import { isIncomplete, isWarning, parametersOf, RepeatedQuery } from "../../lib/query.js";
-import { isNumber, namedValues, reader, toSeries, windowStep } from "../../lib/series.js";
-import { localTime, offsetName } from "../../lib/zone.js";
+import { NONE, plain, quantity } from "../../lib/format.js";
+import { isWarning, parametersOf, RepeatedQuery } from "../../lib/query.js";
+import { isNumber, markPartial, namedValues, reader, toSeries, windowStep } from "../../lib/series.js";
 import { bars, MAX_BARS } from "../../ui/bars.js";
 import { Chart } from "../../ui/chart.js";
 import { badge, empty, iconButton, notice } from "../../ui/parts.js";
 import { Table } from "../../ui/table.js";
+import { clock, figureLabels, rangeName, realRange } from "../explore/labels.js";
 import { exploreLink, noteList, queryFailure } from "../explore/parts.js";
+import { comparePeriods } from "./comparison.js";
 import { fieldColumn } from "./feed.js";
 import { keepsClosedWindows } from "./model.js";
+import { numbers } from "./number.js";
 
 /** @import { Answer } from "../../lib/query.js" */
 /** @import { Field, Row, SavedChart, TopicSink } from "./model.js" */
 
-const STALE_MS = 60_000;
-const UNITS = Object.entries({ day: 86_400, hour: 3600, minute: 60 });
+/**
+ * @typedef {object} Reads the rows behind a chart
+ * @property {string} pipeline
+ * @property {SavedChart} chart
+ * @property {TopicSink[]} sinks
+ * @property {string} [time] the column of its range, if that is not the sink's own
+ * @property {number} seconds its range; 0 for all time
+ */
 
-/** @param {number} seconds 0 for no limit */
-export function rangeName(seconds) {
-  if (!seconds) return "All time";
-  const [name, length] = UNITS.find(([, length]) => seconds % length === 0) ?? ["second", 1];
-  if (seconds === length) return name === "day" ? "Last 24 hours" : `Last ${name}`;
-  return `Last ${plural(seconds / length, name)}`;
-}
+const STALE_MS = 60_000;
 
 /** @param {string} note */
 const explainsEmpty = (note) => note.startsWith("no rows");
@@ -33,11 +35,15 @@ const explainsEmpty = (note) => note.startsWith("no rows");
 export class Tile {
   #chart;
   #query;
+  #parameters;
+  #narrowing;
   #seconds;
   #limit;
   #mostBars = MAX_BARS;
   /** @type {Answer | undefined} */
   #answer;
+  /** @type {import("./comparison.js").Comparison | undefined} */
+  #comparison;
   #answeredAt = 0;
   #failed = false;
   /** @type {Chart | undefined} */
@@ -46,46 +52,47 @@ export class Tile {
   #table;
   #body = h("div", { class: "tile-body" }, h("p", { class: "empty" }, "Loading…"));
   #status = h("div", { role: "status" });
-  #limited = h("span", { class: "limited" });
-  #incomplete = h("span", { class: "incomplete" });
+  #range = h("span");
+  #labels = h("span", { class: "contents" });
   #problem = h("div");
   #notes = h("div", { hidden: true });
   #showNotes = iconButton("info", "Notes", () => this.#toggleNotes());
 
   /**
-   * @param {string} pipeline @param {SavedChart} chart @param {TopicSink | undefined} sink
-   * @param {number} [seconds] replaces the chart's range, if its rows have a time
+   * @param {string} pipeline @param {SavedChart} chart @param {TopicSink[]} all the pipeline's sinks
+   * @param {import("./narrowing.js").Narrowing} narrowing
+   * @param {number} [seconds] replaces the chart's range, if it reads one sink whose rows have a time
    */
-  constructor(pipeline, chart, sink, seconds) {
+  constructor(pipeline, chart, all, narrowing, seconds) {
     const query = parametersOf(new URLSearchParams(chart.query));
-    const timed = Boolean(query.time ?? sink?.time ?? chart.last_seconds);
+    const sinks = all.filter(({ name }) => name === chart.sink || chart.sinks?.includes(name));
+    const [sink] = sinks;
+    const timed = sinks.length === 1 && Boolean(query.time ?? sink.time ?? chart.last_seconds);
     this.#chart = chart;
+    this.#parameters = query;
+    this.#narrowing = narrowing;
     this.#seconds = timed ? Number(seconds ?? chart.last_seconds ?? 0) : 0;
-    query.source = `${pipeline}:${chart.sink}`;
+    /** @type {Reads} */
+    this.reads = { pipeline, chart, sinks, time: query.time, seconds: this.#seconds };
+    if (!query.sql) query.source = `${pipeline}:${chart.sink}`;
+    query.match = narrowing.match(sinks);
     query.from = this.#seconds ? `-${this.#seconds}s` : "";
     if (chart.show === "line" && seconds !== undefined) delete query.limit;
-    this.#limit = chart.show === "bar" || chart.show === "table" ? Number(query.limit) : Infinity;
-    const overWindows = chart.show === "line" && chart.x === sink?.time && !query.window;
-    const resumes = overWindows && sink && keepsClosedWindows(sink, chart.final);
+    this.#limit = Number(query.limit ?? Infinity);
+    const overWindows = chart.show === "line" && chart.x === sink.time && !query.window && !query.sql;
+    const resumes = overWindows && keepsClosedWindows(sink, chart.final);
     this.#query = new RepeatedQuery(
       query,
       resumes ? { time: chart.x, final: chart.final, lastSeconds: this.#seconds } : {},
     );
-    const newestRows = query.limit && query.order === `${chart.x} desc` && (chart.show === "number" || !this.#seconds);
     const head = h(
       "div",
       { class: "tile-head" },
       h("h2", null, exploreLink({ ...query, y: chart.y?.[0] }, chart.title)),
-      h(
-        "span",
-        { class: "muted" },
-        this.#incomplete,
-        this.#limited,
-        newestRows ? "Latest" : timed && rangeName(this.#seconds),
-        set(this.#showNotes, { hidden: true, "aria-expanded": false }),
-      ),
+      h("span", { class: "muted" }, this.#range, set(this.#showNotes, { hidden: true, "aria-expanded": false })),
     );
-    const parts = [head, this.#notes, this.#body, this.#status, this.#problem];
+    const labels = h("div", { class: "labels" }, narrowing.labels(sinks), this.#labels);
+    const parts = [head, this.#notes, this.#body, labels, this.#status, this.#problem];
     this.el = h(
       "div",
       { class: "card tile", role: "group", "aria-label": chart.title, "data-show": chart.show },
@@ -97,15 +104,15 @@ export class Tile {
   async refresh(signal) {
     try {
       const answer = await this.#query.ask(signal);
+      if (this.#chart.compare) this.#comparison = await comparePeriods(this.reads, this.#parameters, answer, signal);
       this.#answeredAt = server.now();
       this.#failed = false;
       this.#answer = answer;
       const notes = answer.notes.filter((note) => !explainsEmpty(note) && !isWarning(note));
       this.#showNotes.hidden = !notes.length;
       patch(this.#notes, noteList(notes));
-      patch(this.#limited, answer.rows.length >= this.#limit && `First ${this.#limit}`);
-      const missing = answer.notes.filter(isIncomplete).join("\n");
-      patch(this.#incomplete, missing && set(badge("Incomplete", "warn"), { title: missing }));
+      patch(this.#range, this.#extent(answer));
+      patch(this.#labels, figureLabels(answer));
       const warning = answer.notes.find(isWarning);
       patch(this.#problem, warning && notice("warn", warning));
       this.drawStatus();
@@ -122,6 +129,10 @@ export class Tile {
   limitBars(most) {
     if (most === this.#mostBars) return;
     this.#mostBars = most;
+    this.drawBars();
+  }
+
+  drawBars() {
     if (this.#answer && this.#chart.show === "bar") this.#draw(this.#answer);
   }
 
@@ -138,6 +149,18 @@ export class Tile {
     patch(this.#status, stale && badge(`Not updated since ${clock(this.#answeredAt)}`, "warn"));
   }
 
+  /** Says which rows the chart shows. @param {Answer} answer */
+  #extent(answer) {
+    const { show, x } = this.#chart;
+    const { order, sql } = this.#parameters;
+    const full = answer.rows.length >= this.#limit;
+    if (full && order === `${x} desc`) return show === "table" ? `Latest ${this.#limit}` : "Latest";
+    const times = this.reads.sinks.map((sink) => sink.time);
+    const range = realRange(this.#parameters, answer, this.#seconds, times);
+    if (show === "number") return full && sql ? `First row · ${range}` : range;
+    return full ? `First ${this.#limit} · ${range}` : range;
+  }
+
   #toggleNotes() {
     this.#notes.hidden = !this.#notes.hidden;
     set(this.#showNotes, { "aria-expanded": !this.#notes.hidden });
@@ -145,22 +168,28 @@ export class Tile {
 
   /** @param {Answer} answer */
   #draw(answer) {
-    const { show, title, unit, x, y = [], by = [], final, step: period } = this.#chart;
+    const { show, title, unit, x, y = [], by = [], final, step: period, stacked } = this.#chart;
     const axes = { x, y, by, final };
     if (!answer.rows.length) {
-      const text = this.#seconds ? `No rows in the ${rangeName(this.#seconds).toLowerCase()}` : "No rows yet";
+      const none = this.#parameters.match ? "No matching rows" : "No rows";
+      const text = this.#seconds ? `${none} in the ${rangeName(this.#seconds).toLowerCase()}` : `${none} yet`;
       const hint = this.#seconds ? ["For older rows, choose All time above the charts."] : [];
       patch(this.#body, empty(text, ...noteList([...answer.notes.filter(explainsEmpty), ...hint])));
     } else if (show === "number") {
-      patch(this.#body, numbers(answer, axes, unit));
+      patch(this.#body, numbers(this.#chart, answer, this.#comparison));
     } else if (show === "bar") {
-      patch(this.#body, bars(namedValues(answer, axes), unit, y.length, this.#mostBars));
+      const all = namedValues(answer, axes).map((bar) => ({
+        ...bar,
+        choose: this.#narrowing.chooser(this.reads, answer.columns, bar.row),
+      }));
+      patch(this.#body, bars(all, unit, y.length, this.#mostBars));
     } else if (show === "line") {
       const step = windowStep(answer, x, period);
-      this.#lines ??= new Chart({ label: title, unit, zone: answer.zone });
+      this.#lines ??= new Chart({ label: title, unit, zone: answer.zone, stacked });
       this.#mount(this.#lines.el);
+      const rows = stacked && answer.rows.length >= this.#limit ? withoutOldest(answer, x) : answer.rows;
       this.#lines.update(
-        toSeries(answer, axes),
+        markPartial(toSeries({ ...answer, rows }, axes), answer.range),
         step,
         this.#seconds ? server.now() - (step < Infinity ? step : 0) : undefined,
       );
@@ -184,21 +213,11 @@ export class Tile {
   }
 }
 
-/** @param {Answer} answer @param {import("../../lib/series.js").Axes} axes @param {string} [unit] */
-function numbers(answer, axes, unit) {
-  return namedValues(answer, axes).map(({ name, value, row }, _, all) => {
-    const [at, final] = [axes.x, axes.final].map((column) => reader(answer.columns, column)(row));
-    const about = [
-      all.length > 1 && name,
-      value == null && "no value in this range",
-      Number.isFinite(at) && clock(at, answer.zone),
-      final === 0 && "still open",
-    ];
-    const text = quantity(value, unit);
-    const figure = h("b", { title: plain(value) }, text);
-    figure.style.setProperty("--characters", String(text.length - (text.match(/[.\s]/g)?.length ?? 0) / 2));
-    return h("p", { class: "number" }, figure, h("small", { class: "muted" }, about.filter(Boolean).join(", ")));
-  });
+/** Leaves out the oldest of several stacks, of which a limit may have cut a part. @param {Answer} answer @param {string} [x] */
+function withoutOldest({ columns, rows }, x) {
+  const at = reader(columns, x);
+  const newer = rows.filter((row) => at(row) > at(rows[rows.length - 1]));
+  return newer.length ? newer : rows;
 }
 
 /**
@@ -218,11 +237,4 @@ function tableColumn(field, i, key, unit, zone) {
 /** @param {number} i @returns {import("../../ui/table.js").Column<Row>} */
 function openColumn(i) {
   return { title: "", cell: ({ values }) => values[i] === false && h("small", { class: "muted" }, "still open") };
-}
-
-/** Returns a time, with its date unless that is today. @param {number | string} at @param {string} [zone] */
-function clock(at, zone) {
-  const ms = new Date(at).getTime();
-  if (Number.isNaN(ms)) return String(at);
-  return `${localTime(ms, zone).replace(localTime(server.now(), zone).slice(0, 11), "")} ${offsetName(ms, zone)}`;
 }
