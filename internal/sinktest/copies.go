@@ -29,7 +29,8 @@ type CopyTarget struct {
 
 // Copies tests a sink of many tables, with deliveries that end anywhere, are interrupted and are repeated.
 func Copies(t *testing.T, target CopyTarget) {
-	tests := map[string]func(*copying){"random": followsMigrations, "removed": refillsRemovedCopies, "suspended": suspendsTables, "mended": retriesSuspendedTables}
+	tests := map[string]func(*copying){"random": followsMigrations, "removed": refillsRemovedCopies, "suspended": suspendsTables, "mended": retriesSuspendedTables,
+		"ahead": followsARestoredLog}
 	if target.Renames {
 		tests["dropped"] = keepsWhatIsDropped
 	}
@@ -195,6 +196,23 @@ func refillsRestoredCopies(c *copying) {
 	c.expectEqual()
 	restore()
 	c.idle()
+	c.expectEqual()
+}
+
+// A table that was newer than the log's backup stayed suspended, since its name was "already the copy" of itself.
+func followsARestoredLog(c *copying) {
+	old := c.create("old", 1)
+	c.expectEqual()
+	delivered, found := c.delivered, c.found
+	old.set(2)
+	c.create("new", 1, 2)
+	c.expectEqual()
+
+	c.outbox, c.tables = c.outbox[:delivered], c.tables[:1]
+	c.delivered, c.found = delivered, found
+	c.restart()
+	old.set(2)
+	c.create("new", 2, 3)
 	c.expectEqual()
 }
 

@@ -3,6 +3,7 @@ package sinktest
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"net/http/httptrace"
@@ -104,7 +105,7 @@ func (c *copying) deliver(crash bool) {
 	d := Delivery(c.outbox...)
 	d.UID, d.Opened = c.uid, time.Now()
 	d.From, d.To = c.delivered, min(d.To, c.delivered+1<<c.random.IntN(5))
-	d.Target = c.found.Target
+	d.Target, d.Nonce = c.found.Target, fmt.Sprint(c.random.Uint32())
 	if crash {
 		ctx, cancel := context.WithCancel(c.Context())
 		var answers atomic.Int32

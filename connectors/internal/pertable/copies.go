@@ -106,19 +106,16 @@ func (cs *copies) add(c *Copy) {
 	}
 }
 
-// place gives a table's copy, if it has one, the name that it should have. A copy that is about to give up that name
-// moves aside first.
-func (cs *copies) place(ctx context.Context, id string) error {
-	name, exists := cs.wanted[id]
-	c, other := cs.byID[id], cs.byName[name]
+// place gives a table's copy, if it has one, the name that it should have.
+func (cs *copies) place(ctx context.Context, t *dbcopy.Table) error {
+	name, exists := cs.wanted[t.ID]
+	c, other := cs.byID[t.ID], cs.byName[name]
 	if !exists || c == other {
 		return nil
 	}
 	if cs.inUse(other) {
-		if next, known := cs.wanted[other.State.Source.ID]; known && next != name {
-			if err := cs.move(ctx, other, Name{name.Schema, "millrace_renaming_" + Hash(cs.uid, other.State.Source.ID)}); err != nil {
-				return err
-			}
+		if err := cs.giveWay(ctx, other, t); err != nil {
+			return err
 		}
 	}
 	if c == nil {
@@ -133,6 +130,21 @@ func (cs *copies) place(ctx context.Context, id string) error {
 		}
 	}
 	return cs.move(ctx, c, name)
+}
+
+// giveWay frees a copy's name for another table, unless its own table still needs it.
+func (cs *copies) giveWay(ctx context.Context, c *Copy, to *dbcopy.Table) error {
+	own := c.State.Source
+	switch next, known := cs.wanted[own.ID]; {
+	case known && next != c.Name:
+		return cs.move(ctx, c, Name{c.Name.Schema, "millrace_renaming_" + Hash(cs.uid, own.ID)})
+	case known, own.Schema != to.Schema, own.Name != to.Name:
+		return nil
+	case c.State.Stale: // as when the target has refused its drop
+		return cs.drop(ctx, own.ID)
+	}
+	// The log was restored from a backup that is older than the table, so the source has given it another ID.
+	return cs.release(ctx, c)
 }
 
 // checkFree returns why a table's copy cannot have a name.

@@ -147,7 +147,7 @@ func (s *sink) settle(ctx context.Context, p *part, err error) error {
 // follow brings a copy up to the end of its part.
 func (s *sink) follow(ctx context.Context, d connectors.Delivery, p *part) error {
 	id, t := p.latest.ID, p.table()
-	if err := s.copies.place(ctx, id); err != nil {
+	if err := s.copies.place(ctx, p.latest); err != nil {
 		return err
 	}
 	c := s.copies.byID[id]
