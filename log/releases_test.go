@@ -51,6 +51,7 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 			addr := serve(t, n)
 			checkRelease(t, n, addr)
 			checkLevel3(t, archive, n, addr)
+			checkReleasedImport(t, archive, addr)
 			if large {
 				var want []string
 				for i := range 160 {
@@ -123,7 +124,7 @@ func TestReleasedClustersOpen(t *testing.T) {
 		t.Fatalf("no archives: %v", err)
 	}
 	for _, archive := range archives {
-		if !testseed.Full() && filepath.ToSlash(archive) != "testdata/releases/90e5ba2f/cluster-killed.tar.gz" {
+		if !testseed.Full() && filepath.ToSlash(archive) != "testdata/releases/v0.1.0/cluster-killed.tar.gz" {
 			continue // that one holds the most
 		}
 		t.Run(strings.TrimPrefix(filepath.ToSlash(archive), "testdata/releases/"), func(t *testing.T) {
@@ -144,6 +145,7 @@ func TestReleasedClustersOpen(t *testing.T) {
 			c.awaitFormed()
 			checkRelease(t, c.node(1), c.addr(1))
 			checkLevel3(t, archive, c.node(1), c.addr(1))
+			checkReleasedImport(t, archive, c.addr(1))
 			for _, i := range c.rng.Perm(3)[:testseed.Size(1, 3)] {
 				id := int32(i + 1)
 				c.crash(id)

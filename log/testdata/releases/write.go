@@ -7,6 +7,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"math"
 	"net"
@@ -62,6 +63,8 @@ func write(program, name, archive string) {
 	n.tiered()
 	n.shareGroup()
 	n.transactions()
+	n.imported()
+	n.backUp()
 	if name == "journal" {
 		n.wide()
 	}
@@ -242,6 +245,38 @@ func (n *cluster) tiered() {
 	var start kadm.Offsets
 	start.AddOffset("history", 0, 2, -1)
 	check(must(n.admin.DeleteRecords(ctx, start)).Error())
+}
+
+// imported leaves the topic arrived after its cut-over, and arriving before it.
+func (n *cluster) imported() {
+	source := &cluster{program: n.program, dir: filepath.Join(n.dir, "source"), nodes: []*node{{data: "data", addr: freeAddress()}}}
+	check(os.MkdirAll(filepath.Join(source.dir, "tier"), 0o755))
+	source.start()
+	defer source.stop(syscall.SIGKILL)
+	cl := source.client(kgo.TransactionalID("mover"))
+	for _, topic := range []string{"arrived", "arriving"} {
+		source.create(topic, 1)
+		for _, outcome := range []string{"deleted", "aborted", "committed"} {
+			check(cl.BeginTransaction())
+			send(cl, topic, 0, "k", []byte(outcome))
+			check(cl.EndTransaction(ctx, outcome != "aborted"))
+		}
+		source.run("topic", "trim", topic, "--before", "2")
+	}
+	check(cl.BeginTransaction())
+	send(cl, "arriving", 0, "k", []byte("open"))
+	n.run("cluster", "import", "--source", source.nodes[0].addr)
+	n.run("cluster", "import", "--source", source.nodes[0].addr, "--topic", "arrived", "--cut-over", "--yes")
+}
+
+// backUp leaves one backup in the tier.
+func (n *cluster) backUp() {
+	n.run("config", "set", "broker", "backup.interval.ms=3600000")
+	var info struct{ Backup struct{ Time time.Time } }
+	for info.Backup.Time.IsZero() {
+		time.Sleep(200 * time.Millisecond)
+		check(json.Unmarshal([]byte(n.run("cluster", "info", "-o", "json")), &info))
+	}
 }
 
 // shareGroup leaves a member in the group, with a lock on offset 7.
