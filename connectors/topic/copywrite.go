@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/pertable"
 	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/tabletopic"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -16,12 +17,8 @@ import (
 // sweepKeys is about the most keys that a sweep has in memory. It reads a larger topic in rounds.
 const sweepKeys = 2 << 20
 
-// copyState is the sink's own part of a copy's state.
-type copyState struct {
-	TopicID string
-	// Old is set while a topic's rows are being replaced. It has the end of the old records in each partition.
-	Old map[int32]int64 `json:",omitempty"`
-}
+// copyState is the sink's own part of a copy's state. Queries read it too.
+type copyState = tabletopic.Copy
 
 // copyWrite is one step.
 type copyWrite struct {
@@ -60,12 +57,20 @@ func (w *copyWrite) run(ctx context.Context) error {
 	if err := w.findOld(ctx); err != nil {
 		return err
 	}
-	if err := w.writeRows(ctx, txnWriter{w.txn, int32(len(topic.Partitions))}); err != nil {
+	out := txnWriter{w.txn, make([]int64, len(topic.Partitions))}
+	if err := w.writeRows(ctx, out); err != nil {
 		return err
 	}
-	if w.Complete() {
+	if w.Complete() && w.Old != nil {
 		if err := w.sweep(ctx); err != nil {
 			return err
+		}
+		w.From, w.To = w.Old, map[int32]int64{}
+		for tp, end := range w.ends {
+			w.To[tp.Partition] = end
+		}
+		for partition, records := range out.appended {
+			w.To[int32(partition)] += records
 		}
 		w.Old = nil
 	}
@@ -158,11 +163,12 @@ func (w *copyWrite) oldKeys(ctx context.Context, chosen func(key []byte) bool) (
 // txnWriter is a transaction as the connectors.LogWriter of one topic.
 type txnWriter struct {
 	*client.TxnProducer
-	partitions int32
+	appended []int64 // records, by partition
 }
 
-func (w txnWriter) Partitions(string) (int32, error) { return w.partitions, nil }
+func (w txnWriter) Partitions(string) (int32, error) { return int32(len(w.appended)), nil }
 
 func (w txnWriter) Append(topic string, partition int32, timestampMs int64, key, value []byte) error {
+	w.appended[partition]++
 	return w.TxnProducer.Append(topic, partition, timestampMs, key, value)
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/internal/lineage"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -28,13 +29,16 @@ var (
 	writeOptions = []string{"compression", "formulas", "header", "subject", "version"}
 )
 
+// manyTables stands for the source of a copied database, and is the name of no component.
+const manyTables = ".tables"
+
 // Outputs is the record's value.
 type Outputs struct {
 	Pipeline string      `json:"-"`
 	Zone     string      `json:"zone"`
 	Sinks    []Sink      `json:"sinks"`
 	Charts   []dsl.Chart `json:"charts"`
-	// Others maps each remaining component to what a topic sink for its rows would have in `from`.
+	// Others maps each remaining component to what a topic sink for its rows would have in `from`, or to manyTables.
 	Others map[string]string `json:"others,omitempty"`
 
 	outdated map[string]span // by topic: where Read has seen its Outdated records
@@ -90,6 +94,8 @@ func Of(g *dsl.Graph) *Outputs {
 		switch {
 		case n.Kind == dsl.Sink && n.Sink.Topic != "":
 			o.Sinks = append(o.Sinks, sinkOf(g, n, columns[n]))
+		case dbcopy.OriginOf(n.Source) != nil, n.Kind == dsl.Sink && dbcopy.WritesTables(n.Sink):
+			o.Others[n.Name] = manyTables
 		case n.Kind == dsl.Sink:
 			o.Others[n.Name] = cmp.Or(g.Results(n).From, "[...]")
 		case !strings.Contains(n.Name, "."): // the others are not in the file
@@ -147,6 +153,8 @@ func (o *Outputs) Sink(name string) (*Sink, error) {
 		return &o.Sinks[i], nil
 	case i >= 0:
 		return nil, fmt.Errorf("%s:%s cannot be queried, because %s; add a topic sink with format: json, and query that", o.Pipeline, name, o.Sinks[i].Unreadable)
+	case o.Others[name] == manyTables:
+		return nil, fmt.Errorf(`%s:%s has many tables; a sink with topic: "PREFIX.{table}" gives each a topic, and you query those by name`, o.Pipeline, name)
 	case o.Others[name] != "":
 		return nil, fmt.Errorf("queries read topics, and %s:%s has no topic of its own; add this sink, and query %[1]s:%[2]s_topic\n  %[2]s_topic: {from: %[3]s, topic: %[1]s-%[2]s}",
 			o.Pipeline, name, o.Others[name])

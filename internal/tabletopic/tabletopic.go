@@ -1,4 +1,4 @@
-// Package tabletopic has the settings of a topic that is created for a table's sink.
+// Package tabletopic has the settings of a topic that is created for a table's sink, and the state of a copied table's.
 package tabletopic
 
 // Configs returns the settings. Compaction skips the active segment, which by default stays open for a week, so a

@@ -83,6 +83,9 @@ func (s *Server) request(c call) (kmsg.Request, error) {
 	if err := json.Unmarshal(c.Request, req); err != nil {
 		return nil, err
 	}
+	if listing, ok := req.(*kmsg.MetadataRequest); ok && listing.Topics == nil && s.Topics == nil {
+		return req, nil // the log lists only what the visitor may describe; a query finds the types of a copied table by it
+	}
 	topics, ok := topicsRead(req)
 	if !ok {
 		return nil, fmt.Errorf("%w send this %s request", ErrRefused, kmsg.NameForKey(c.Key))

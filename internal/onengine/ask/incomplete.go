@@ -57,7 +57,7 @@ func (p *Plan) findTrimmed(described *client.Topic) {
 	t := p.topic
 	t.trimmed = map[int32]bool{}
 	for tp, start := range t.starts {
-		var needed int64 // the records before it are outdated, or were written again
+		needed := t.rewritten[tp.Partition] // the records before it are outdated, or were written again
 		for _, m := range t.replacedBefore() {
 			needed = max(needed, m.Offset(described, tp.Partition))
 		}

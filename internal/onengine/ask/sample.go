@@ -25,6 +25,11 @@ func (p *Plan) guessTopic(ctx context.Context) error {
 		return err
 	}
 	t.byRecordKey = compacted
+	if compacted && !p.q.Records {
+		if err := p.declareCopy(ctx); err != nil {
+			return err
+		}
+	}
 	if compacted {
 		t.from = t.starts
 	}
@@ -71,7 +76,7 @@ func (p *Plan) sampleTopic(ctx context.Context, thorough bool) (*infer.Source, e
 	case err != nil:
 		return nil, question.Errorf(BadRow, "%v", err)
 	case s.Format != "":
-	case p.q.Schema != nil:
+	case len(p.settings.Types) > 0:
 		s.Format = "json"
 	case p.env.Follow:
 		if err := p.awaitRecords(ctx); err != nil {

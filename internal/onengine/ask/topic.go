@@ -36,6 +36,7 @@ type topicInput struct {
 	dropped      map[uint64][]dropped // of a sink: its outdated provisional rows, by hash
 	untagged     bool                 // the range may have provisional records without a header
 	trimmed      map[int32]bool       // the partitions whose deleted records may be in the range, and whether they have any left
+	rewritten    map[int32]int64      // of a copied table: where its last snapshot begins, and so starts
 	allKeyed     bool                 // every sampled record has a key, as a compacted topic demands
 	empty        bool                 // it has nothing to guess columns from
 }
