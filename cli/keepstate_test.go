@@ -36,6 +36,7 @@ func TestKeepState(t *testing.T) {
 	t.Run("spread", r.keepSpread)
 	t.Run("remote", r.keepRemote)
 	t.Run("joins", r.keepJoins)
+	t.Run("sql", r.keepSQL)
 	t.Run("files", func(t *testing.T) { r.keepEnded(t, "files", writeSales) })
 	t.Run("ended", func(t *testing.T) { r.keepEnded(t, "ended", writeClicks) })
 	t.Run("spilled", func(t *testing.T) { r.keepEnded(t, "spilled", writeVisits) })
@@ -153,7 +154,7 @@ func (r release) keepJoins(t *testing.T) {
 	dir, lake := t.TempDir(), startLake(t)
 	b, _ := run(dir, lake)
 	for third := range 3 {
-		feedJoins(t, b, addr, third)
+		feedJoins(t, b, addr, "joins", third)
 	}
 	if err := os.WriteFile(filepath.Join(r.dir, "joins.want"), []byte(finishJoins(t, b, addr, dir, lake)), 0o644); err != nil {
 		t.Fatal(err)
@@ -161,7 +162,7 @@ func (r release) keepJoins(t *testing.T) {
 
 	dir, lake = t.TempDir(), startLake(t)
 	b, _ = run(dir, lake)
-	feedJoins(t, b, addr, 0)
+	feedJoins(t, b, addr, "joins", 0)
 	// Neither the records nor the checkpoint may expire, however old the archive gets.
 	for _, topic := range append([]string{"stream.hourly"}, joinsTopics...) {
 		millrace(t, "", "config", "set", "topic/"+topic, "retention.ms=-1", "--brokers", addr).want(t, 0)
@@ -171,7 +172,7 @@ func (r release) keepJoins(t *testing.T) {
 
 	b, kill := run(dir, lake)
 	commits := holdCommits(lake)
-	feedJoins(t, b, addr, 1)
+	feedJoins(t, b, addr, "joins", 1)
 	for range lakeTables {
 		testwait.Receive(t, "a commit to each table", commits)
 	}
@@ -185,6 +186,42 @@ func (r release) keepJoins(t *testing.T) {
 		t.Fatal(err)
 	}
 	pack(t, dir, filepath.Join(r.dir, "joins.tar.gz"))
+}
+
+// keepSQL also writes sql.want, from the same history without the kill.
+func (r release) keepSQL(t *testing.T) {
+	addr := ownAddress(t)
+	run := func(dir, without string, flags ...string) (b *background, kill func()) {
+		args := []string{"run", r.pipeline(t, "sql.yaml", without, ""), "--data", "data", "--listen", addr, "--registry-listen", "none"}
+		b, kill = r.start(t, dir, append(args, flags...)...)
+		b.until(t, "running sql")
+		return b, kill
+	}
+	begin := func(dir string) (b *background, kill func()) {
+		b, _ = run(dir, ", sum(item) AS added")
+		feedJoins(t, b, addr, "sql", 0)
+		millrace(t, "", "topic", "trim", "orders", "views", "--before", "end", "--brokers", addr).want(t, 0)
+		// Neither the results nor the checkpoint may expire, however old the archive gets.
+		millrace(t, "", "config", "set", "topic/stream.running", "retention.ms=-1", "--brokers", addr).want(t, 0)
+		millrace(t, "", "config", "set", "topic/sql.changelog", "delete.retention.ms=3000000000000", "--brokers", addr).want(t, 0)
+		b.stop(t) // writes a checkpoint
+		b, kill = run(dir, "", "--rebuild-state", "edited")
+		feedJoins(t, b, addr, "sql", 1)
+		return b, kill
+	}
+	dir := t.TempDir()
+	b, _ := begin(dir)
+	if err := os.WriteFile(filepath.Join(r.dir, "sql.want"), []byte(finishSQL(t, b, addr, dir)), 0o644); err != nil {
+		t.Fatal(err)
+	}
+
+	dir = t.TempDir()
+	_, kill := begin(dir)
+	if !strings.Contains(strings.Join(currentRows(t, addr, "sql.splits"), ""), `"base":`) {
+		t.Fatal("the last epoch has written no delta")
+	}
+	kill()
+	pack(t, dir, filepath.Join(r.dir, "sql.tar.gz"))
 }
 
 // holdCommits leaves commits to tables unanswered, and reports each. Only those to shop.orders take effect.

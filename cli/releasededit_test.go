@@ -75,7 +75,7 @@ func TestSharedSetsOfAReleaseAreEditedWithoutInput(t *testing.T) {
 				"        pages: count_distinct(page)\n        early:", "        pages: count_distinct((page))\n        early:")
 			b := start(t, "run", pipeline, "--data", filepath.Join(dir, "data"), "--listen", addr, "--verbose", "--rebuild-state", "hourly")
 			b.until(t, "running joins")
-			feedJoins(t, b, addr, 2)
+			feedJoins(t, b, addr, "joins", 2)
 			want, err := os.ReadFile(filepath.Join(filepath.Dir(archive), "joins.want"))
 			if err != nil {
 				t.Fatal(err)

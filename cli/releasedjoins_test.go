@@ -28,7 +28,7 @@ func TestJoinsOfAReleaseResume(t *testing.T) {
 			pipeline := joinsPipeline(t, filepath.Dir(archive), lake)
 			b := start(t, "run", pipeline, "--data", filepath.Join(dir, "data"), "--listen", addr, "--verbose")
 			b.until(t, "running joins")
-			feedJoins(t, b, addr, 2)
+			feedJoins(t, b, addr, "joins", 2)
 			want, err := os.ReadFile(filepath.Join(filepath.Dir(archive), "joins.want"))
 			if err != nil {
 				t.Fatal(err)
@@ -110,7 +110,7 @@ func joinsInput(third int) map[string][]string {
 var joinsTopics = []string{"users", "refunds", "orders", "views"}
 
 // feedJoins produces a third of the input, and waits until b has committed it.
-func feedJoins(t *testing.T, b *background, addr string, third int) {
+func feedJoins(t *testing.T, b *background, addr, pipeline string, third int) {
 	t.Helper()
 	ctx := testwait.Context(t)
 	conn, err := client.Connect(ctx, client.ConnectOptions{ClientID: "releases-test", Seeds: []string{addr}})
@@ -125,7 +125,7 @@ func feedJoins(t *testing.T, b *background, addr string, third int) {
 		for i := range third + 1 {
 			total += int64(len(joinsInput(i)[topic]))
 		}
-		b.waitFor(t, "the end of "+topic, func() bool { return committed(ctx, cl, "joins", topic) == total })
+		b.waitFor(t, "the end of "+topic, func() bool { return committed(ctx, cl, pipeline, topic) == total })
 	}
 }
 
@@ -146,6 +146,11 @@ func finishJoins(t *testing.T, b *background, addr, dir string, lake *icebergtes
 	for _, table := range lakeTables {
 		results[table] = slices.Sorted(slices.Values(lake.Rows(table)))
 	}
+	return joinSections(results)
+}
+
+// joinSections is the inverse of sections.
+func joinSections(results map[string][]string) string {
 	var text strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(results)) {
 		fmt.Fprintf(&text, "# %s\n%s\n", name, strings.Join(results[name], "\n"))
