@@ -12,7 +12,6 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/conformance/kafka"
 	"github.com/millrace/millrace/conformance/rig"
@@ -81,12 +80,7 @@ func TestDrillAndRestoreOfThreeNodes(t *testing.T) {
 	wantRefusal(t, restored.background("server --listen none --admin-listen none --registry-listen none --data "+restored.data), "unfinished restore")
 	restored.restore("")
 	restored.startThree()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(restored.brokers))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
-	topics, err := kadm.NewClient(cl).ListTopicsWithInternal(t.Context())
+	topics, err := kadm.NewClient(restored.client()).ListTopicsWithInternal(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

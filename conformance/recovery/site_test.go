@@ -3,14 +3,15 @@
 package recovery
 
 import (
-	"encoding/json"
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"slices"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/internal/testseed"
@@ -26,6 +27,7 @@ type site struct {
 	t       *testing.T
 	env     []string
 	brokers string
+	console string
 	data    string // of the last node
 	nodes   []*rig.Process
 }
@@ -46,7 +48,9 @@ func (s *site) background(line string) *rig.Process {
 
 // try runs a client's command, and returns its standard output.
 func (s *site) try(input, line string) (string, error) {
-	cmd := exec.CommandContext(testwait.Context(s.t), rig.Program(s.t), strings.Fields(line+" -b "+s.brokers)...)
+	ctx, cancel := context.WithTimeout(s.t.Context(), testwait.Limit)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, rig.Program(s.t), strings.Fields(line+" -b "+s.brokers)...)
 	var said strings.Builder
 	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &said
 	out, err := cmd.Output()
@@ -78,9 +82,9 @@ func (s *site) await(line, text string) {
 }
 
 func (s *site) startNode(flags string) {
-	s.brokers = testseed.FreeAddress(s.t)
-	s.nodes = append(s.nodes, s.background(fmt.Sprintf("server --listen %s --tier %s --admin-listen none --registry-listen none --config log.retention.check.interval.ms=1000 %s",
-		s.brokers, tier, flags)))
+	s.brokers, s.console = testseed.FreeAddress(s.t), testseed.FreeAddress(s.t)
+	s.nodes = append(s.nodes, s.background(fmt.Sprintf("server --listen %s --tier %s --admin-listen %s --registry-listen none --config log.retention.check.interval.ms=1000 %s",
+		s.brokers, tier, s.console, flags)))
 }
 
 // startThree starts two empty nodes, and one on s.data.
@@ -93,18 +97,15 @@ func (s *site) startThree() {
 	s.must("", "cluster wait --nodes 3 --max-wait 2m")
 }
 
-// backUp waits for a backup of all that was written so far.
-func (s *site) backUp() {
-	now := time.Now()
-	s.must("", "config set broker backup.interval.ms=1000")
-	rig.Until(s.t, func() error {
-		var info struct{ Backup struct{ Time time.Time } }
-		out := s.must("", "cluster info -o json")
-		if err := json.Unmarshal([]byte(out), &info); err != nil || !info.Backup.Time.After(now) {
-			return fmt.Errorf("no new backup (%v): %s", err, out)
-		}
-		return nil
-	})
+func (s *site) backUp() { rig.BackUp(s.t, s.brokers) }
+
+func (s *site) client(opts ...kgo.Opt) *kgo.Client {
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(s.brokers))...)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(cl.Close)
+	return cl
 }
 
 func (s *site) kill() {

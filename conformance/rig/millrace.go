@@ -4,12 +4,15 @@ package rig
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/conformance/install"
 	"github.com/millrace/millrace/internal/testwait"
@@ -54,6 +57,22 @@ func Must(t testing.TB, args ...string) string {
 	return out
 }
 
+// BackUp turns on a cluster's backups, and waits for one of all that was written so far. It returns the --at that restores it.
+func BackUp(t testing.TB, brokers string) (at string) {
+	t.Helper()
+	now := time.Now()
+	Must(t, "config", "set", "broker", "backup.interval.ms=1000", "--brokers", brokers)
+	var info struct{ Backup struct{ Time time.Time } }
+	Until(t, func() error {
+		out := Must(t, "cluster", "info", "-o", "json", "--brokers", brokers)
+		if err := json.Unmarshal([]byte(out), &info); err != nil || !info.Backup.Time.After(now) {
+			return fmt.Errorf("no new backup (%v): %s", err, out)
+		}
+		return nil
+	})
+	return info.Backup.Time.Format(time.RFC3339Nano)
+}
+
 // WriteFile writes a file in a new directory, and returns its path.
 func WriteFile(t testing.TB, name, text string) string {
 	t.Helper()
@@ -68,13 +87,14 @@ func WriteFile(t testing.TB, name, text string) string {
 type Node struct {
 	*Process
 	Brokers string
+	Data    string
 }
 
 // StartNode starts `millrace server`.
 func StartNode(t testing.TB, flags ...string) *Node {
 	t.Helper()
-	n := &Node{Brokers: "127.0.0.1:" + FreePort(t)}
-	args := slices.Concat([]string{"server", "--data", t.TempDir(), "--listen", n.Brokers, "--admin-listen", "none"}, flags)
+	n := &Node{Brokers: "127.0.0.1:" + FreePort(t), Data: t.TempDir()}
+	args := slices.Concat([]string{"server", "--data", n.Data, "--listen", n.Brokers, "--admin-listen", "none"}, flags)
 	n.Process = Start(t, "the node", func() *exec.Cmd { return exec.Command(Program(t), args...) })
 	AwaitPort(t, n.Brokers)
 	return n

@@ -8,4 +8,5 @@
 //	go test ./workers -v                                    # the short form
 //	go test ./workers -v -workers.for=10m -timeout 30m      # random faults for ten minutes
 //	go test ./workers -v -workers.pauses=3 -timeout 30m     # only workers fail, each way three times
+//	go test ./workers -v -run Upgrade -workers.from=PROGRAM # nodes and workers begin with an earlier release
 package workers

@@ -75,12 +75,17 @@ func (tr *trial) roll(why string) {
 	tr.t.Helper()
 	tr.awaitGroup(tr.workers...)
 	for _, m := range shuffled(tr, tr.workers) {
-		tr.step("restart a worker "+why, func() {
-			m.Stop()
-			tr.launch(m, tr.file)
-			tr.awaitGroup(tr.workers...)
-		}, m)
+		tr.replace(m, why)
 	}
+}
+
+func (tr *trial) replace(m *cluster.Machine, why string) {
+	tr.t.Helper()
+	tr.step("restart a worker "+why, func() {
+		m.Stop()
+		tr.launch(m, tr.file)
+		tr.awaitGroup(tr.workers...)
+	}, m)
 }
 
 // update replaces the pipeline with its next version.

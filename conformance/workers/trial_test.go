@@ -49,6 +49,7 @@ type trial struct {
 	kafka            *kgo.Client
 	admin            *kadm.Client
 
+	program string // of the next worker
 	file    deployment
 	feed    *feed
 	results *results
@@ -58,10 +59,14 @@ type trial struct {
 
 // startTrial starts the input, and no worker yet.
 func startTrial(t *testing.T, nw *cluster.Network, brokers []*cluster.Machine, addrs []string) *trial {
+	program, err := install.Millrace()
+	if err != nil {
+		t.Fatal(err)
+	}
 	seed := testseed.Get(t)
 	tr := &trial{
 		Network: nw, t: t, rng: rand.New(rand.NewPCG(seed, 0)), began: time.Now(), addrs: addrs, brokers: brokers,
-		file: deployment{name: "rough", workers: 3, version: 1}, pauses: map[string][]time.Duration{},
+		program: program, file: deployment{name: "rough", workers: 3, version: 1}, pauses: map[string][]time.Duration{},
 	}
 	t.Cleanup(tr.keepLogs)
 	for i := range 4 {
@@ -103,13 +108,12 @@ func (tr *trial) create(partitions int32, topics ...string) {
 // launch starts a worker with the given file.
 func (tr *trial) launch(m *cluster.Machine, d deployment) {
 	tr.t.Helper()
-	program, err := install.Millrace()
 	file := filepath.Join(m.Disk(), "pipeline.yaml")
 	text := strings.NewReplacer("$NAME", d.name, "$WORKERS", fmt.Sprint(d.workers), "$VERSION", fmt.Sprint(d.version)).Replace(pipelineFile)
-	if err := errors.Join(err, os.WriteFile(file, []byte(text), 0o644)); err != nil {
+	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
 		tr.t.Fatal(err)
 	}
-	m.Launch(program, "run", file, "--verbose", "--brokers", strings.Join(tr.addrs, ","), "--data", filepath.Join(m.Disk(), "data"), "--worker", m.String())
+	m.Launch(tr.program, "run", file, "--verbose", "--admin-listen", "none", "--brokers", strings.Join(tr.addrs, ","), "--data", filepath.Join(m.Disk(), "data"), "--worker", m.String())
 }
 
 // step does something to the pipeline, waits for the results of later input, and logs how long they paused.

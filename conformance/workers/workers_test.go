@@ -31,11 +31,7 @@ func TestMain(m *testing.M) {
 func TestOnMillrace(t *testing.T) {
 	c := cluster.Start(t, cluster.Options{Isolated: true, Flags: []string{"--no-auto-create"}})
 	needCuts(t, c.Network)
-	var brokers []*cluster.Machine
-	for _, n := range c.Nodes() {
-		brokers = append(brokers, n.Machine)
-	}
-	startTrial(t, c.Network, brokers, c.Brokers()).run(func() {})
+	startTrial(t, c.Network, machinesOf(c), c.Brokers()).run(func() {})
 }
 
 // The cluster begins with the first version of the transaction protocol, and gets the second while three shards run.
@@ -56,6 +52,13 @@ func TestOnApacheKafka(t *testing.T) {
 			})
 		})
 	})
+}
+
+func machinesOf(c *cluster.Cluster) (machines []*cluster.Machine) {
+	for _, n := range c.Nodes() {
+		machines = append(machines, n.Machine)
+	}
+	return machines
 }
 
 func needCuts(t *testing.T, nw *cluster.Network) {
