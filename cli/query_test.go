@@ -112,7 +112,7 @@ func TestQueryCorrectsItsGuess(t *testing.T) {
 	query(t, broken, "--limit 2").wantAnswer(t, "k,n;a,1;b,2")
 	query(t, broken, "--limit 3").want(t, 1, "line 4")
 	json := file(t, "a.json", strings.Repeat(`{"n":1}`+"\n", 1500)+`{"n":2,"error":"x"}`)
-	query(t, json, "--where n == 2").wantAnswer(t, "n;2", "such as error")
+	query(t, json, "--where n == 2").wantAnswer(t, "n,error;2,x")
 	query(t, json, "--where error != nil").wantAnswer(t, "n,error;2,x")
 }
 

@@ -27,6 +27,7 @@ func (d *csvDecoder) Covers(clone Decoder) bool {
 func (d *jsonDecoder) Clone() Decoder {
 	clone := d.over(*d.Empty())
 	clone.sampled, clone.unsampled = d.sampled, slices.Clone(d.unsampled)
+	clone.watch(d.unseen)
 	return clone
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -21,6 +22,8 @@ func init() {
 			{Name: "header", Type: spec.Boolean, Default: "true", Doc: "whether a file begins with a line of column names"},
 			{Name: "missing_columns", Type: spec.Boolean, Default: "false",
 				Doc: "whether a file can lack columns of the schema that can be null. They are null in its rows; without this option the file is refused"},
+			{Name: "null_padding", Type: spec.Boolean, Default: "false",
+				Doc: "whether a row can end early. The fields that it lacks are then empty; without this option it is an error row"},
 			{Name: "quotes", Type: spec.Boolean, Default: "true",
 				Doc: "whether a field can be enclosed in double quotes. With `false` quotes are text, as in the dumps of databases with a tab between fields"},
 			{Name: "decimal", Type: spec.Enum, Values: []string{".", ","}, Example: `","`,
@@ -52,7 +55,7 @@ func init() {
 			return newCSVDecoder(schema, want, o), nil
 		},
 		NewEncoder: func(schema *columnar.Schema, cfg spec.Config) (Encoder, error) {
-			if err := rejectReadOptions(cfg, "missing_columns", "quotes", "decimal", "nulls", "comment", "extra_field", timeFormatField.Name, zoneField.Name); err != nil {
+			if err := rejectReadOptions(cfg, "missing_columns", "null_padding", "quotes", "decimal", "nulls", "comment", "extra_field", timeFormatField.Name, zoneField.Name); err != nil {
 				return nil, err
 			}
 			o, err := newCSVOptions(cfg)
@@ -80,7 +83,8 @@ type csvOptions struct {
 	lacks  bool // a file can lack columns
 	values textValues
 
-	guessed []spec.Value // see MarkGuessed
+	guessed []spec.Value            // see MarkGuessed
+	watched map[string]notation.Set // see notation.Watch
 
 	comment  string // "" if there are no comments
 	extra    string // firstField, lastField or ""
@@ -98,10 +102,10 @@ func newCSVOptions(cfg spec.Config) (o csvOptions, err error) {
 	}
 	quotes, given := cfg.Values["quotes"]
 	o = csvOptions{
-		csvSyntax: csvSyntax{delimiter: v.Text[0], quotes: !given || quotes.Bool},
+		csvSyntax: csvSyntax{delimiter: v.Text[0], quotes: !given || quotes.Bool, pads: cfg.Values["null_padding"].Bool},
 		fixed:     v.Set, header: cfg.Get("header").Bool, lacks: cfg.Values["missing_columns"].Bool,
 		comment: cfg.Values["comment"].Text, extra: cfg.Values["extra_field"].Text, formulas: cfg.Values["formulas"].Text,
-		guessed: cfg.Values[guessedOption].Names,
+		guessed: cfg.Values[guessedOption].Names, watched: notation.Watched(cfg),
 	}
 	if decimal := cfg.Values["decimal"].Text; decimal != "" {
 		o.values.decimal = decimal[0]

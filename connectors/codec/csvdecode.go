@@ -7,6 +7,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -14,10 +15,11 @@ import (
 type csvDecoder struct {
 	columns
 	csvOptions
-	names    []byte // the header line, if it has more than one name
-	order    []int  // by field: the schema column, or skipped
-	absent   []int  // columns that the file lacks: null in every row
-	emptyRow bool   // all fields of a row can be empty
+	names    []byte         // the header line, if it has more than one name
+	order    []int          // by field: the schema column, or skipped
+	absent   []int          // columns that the file lacks: null in every row
+	emptyRow bool           // all fields of a row can be empty
+	unseen   []notation.Set // watched, by schema column
 	scratch  []byte
 }
 
@@ -26,6 +28,7 @@ func newCSVDecoder(schema *columnar.Schema, want []string, o csvOptions) *csvDec
 	order := make([]int, len(schema.Columns))
 	for i := range order {
 		order[i] = i
+		d.unseen = append(d.unseen, o.watched[schema.Columns[i].Name])
 	}
 	d.setOrder(order, nil)
 	return d
@@ -90,11 +93,22 @@ func (d *csvDecoder) row(line []byte) (err error) {
 			if len(text) > 1 && text[0] == '0' && d.losesZero(d.order[n], text) {
 				return fmt.Errorf("field %s: %s would lose its leading zero as a number", d.fieldName(n), quoted(text))
 			}
-			if err := d.values.append(d.Cols[d.order[n]], text, isQuoted); err != nil {
+			err := d.values.append(d.Cols[d.order[n]], text, isQuoted)
+			if unseen := d.unseen[d.order[n]]; unseen != 0 && unseen.Has(notation.Of(text)) && !slices.Contains(d.values.nulls, string(text)) {
+				err = unseenError(text, err)
+			}
+			if err != nil {
 				return fmt.Errorf("field %s: %w", d.fieldName(n), err)
 			}
 		}
 		p = next
+	}
+	for ; n < len(d.order) && d.pads; n++ {
+		if i := d.order[n]; i != skipped && d.Cols[i] != nil {
+			if err := d.values.append(d.Cols[i], nil, false); err != nil {
+				return fmt.Errorf("field %s: %w", d.fieldName(n), err)
+			}
+		}
 	}
 	if n == len(d.order)+1 && d.extra == "" {
 		return fmt.Errorf("the row has %d fields, not %d; if every row has one more than there are names, set extra_field", n, len(d.order))

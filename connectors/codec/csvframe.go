@@ -8,6 +8,7 @@ type csvSyntax struct {
 	delimiter byte
 	quotes    bool // fields can be quoted
 	spaced    bool // spaces after a delimiter are ignored
+	pads      bool // a row can lack its last fields
 }
 
 // opens returns the index after the opening quote of the field at p, or 0 if it is unquoted. Spaces
@@ -150,7 +151,7 @@ func (s csvSyntax) rowEnd(text []byte, fields int, whole bool) (end int, found r
 		}
 		next := bytes.IndexByte(text[p:lineEnd], s.delimiter)
 		if next < 0 {
-			if lines > 1 && fields > 0 && n != fields {
+			if lines > 1 && fields > 0 && (n > fields || n < fields && !s.pads) {
 				return 0, rowBroken
 			}
 			return lineEnd, rowWhole

@@ -189,6 +189,21 @@ func (h *csvHeader) find(column string, schema *columnar.Schema) int {
 			return found
 		}
 	}
+	return h.findRepeated(column)
+}
+
+// findRepeated returns the index of the second field named a for a_1, of the third for a_2, and so on, or -1.
+func (h *csvHeader) findRepeated(column string) int {
+	base, earlier := column[:max(strings.LastIndexByte(column, '_'), 0)], 0
+	for i, name := range h.names {
+		if name == "" || name != base {
+			continue
+		}
+		if earlier > 0 && column == fmt.Sprint(base, "_", earlier) {
+			return i
+		}
+		earlier++
+	}
 	return -1
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -30,6 +31,27 @@ func (d *csvDecoder) losesZero(column int, text []byte) bool {
 	c := &d.Schema.Columns[column]
 	return c.Type.Kind == columnar.Int64 && '0' <= text[1] && text[1] <= '9' &&
 		slices.ContainsFunc(d.guessed, func(v spec.Value) bool { return v.Text == c.Name })
+}
+
+// unseenError returns the error of a value whose notation is watched for. cause is nil if the value has decoded.
+func unseenError(value []byte, cause error) error {
+	if cause == nil {
+		return fmt.Errorf("it has %s%s", quoted(value), notation.Unseen)
+	}
+	return fmt.Errorf("%w%s", cause, notation.Unseen)
+}
+
+// watch makes rows fail as notation.Watch describes.
+func (d *jsonDecoder) watch(unseen map[string]notation.Set) {
+	d.unseen = unseen
+	for i := range d.fields {
+		d.fields[i].unseen = unseen[d.fields[i].name]
+	}
+}
+
+// isUnseen reports whether the notation of a JSON value is watched for.
+func (f *jsonField) isUnseen(value []byte) bool {
+	return len(value) > 0 && f.unseen.Has(notation.OfJSON(value))
 }
 
 // maxUnsampled is how many fields a warning names.

@@ -3,6 +3,7 @@ package codec
 import (
 	_ "embed"
 
+	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -29,6 +30,7 @@ func jsonFormat(name string, kinds Kind, summary, doc string) *Format {
 			d := newJSONDecoder(schema, want, times)
 			d.base64Decimals = cfg.Values[decimalsField.Name].Text == "base64"
 			d.sampled = cfg.Values[guessedOption].Bool
+			d.watch(notation.Watched(cfg))
 			if rows := cfg.Values[rowsField.Name]; rows.Set {
 				return newEnvelopeDecoder(d, rows)
 			}

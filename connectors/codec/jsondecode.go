@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/internal/jsonscan"
+	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -43,8 +45,9 @@ type jsonDecoder struct {
 	compared int    // the number of known keys when mismatch was computed
 	mismatch string // a warning about a column that no row has
 
-	sampled   bool     // see MarkGuessed
-	unsampled []string // fields without a column
+	sampled   bool                    // see MarkGuessed
+	unsampled []string                // fields without a column
+	unseen    map[string]notation.Set // see watch
 }
 
 // jsonField is a wanted column.
@@ -54,6 +57,7 @@ type jsonField struct {
 	shortcut columnar.Kind  // which shortcut reads it; noShortcut for none
 	unit     plausibleRange // of a timestamp
 	zoned    bool           // a time with a zone means what it says, which Debezium's need not
+	unseen   notation.Set   // see watch
 
 	name   string
 	key    string // within its object
@@ -179,7 +183,9 @@ func (d *jsonDecoder) object(o *jsonObject, v []byte, p int) (_ int, err error) 
 			}
 		} else if f.seen != d.row {
 			if f.shortcut != columnar.Int64 {
-				end = f.read(v, p)
+				if end = f.read(v, p); f.unseen != 0 && end > 0 && f.isUnseen(v[p:end]) {
+					return 0, f.wrapError(unseenError(v[p:end], nil))
+				}
 			} else if n, after := jsonscan.ShortDigits(v, p); endsNumber(v, after) { // as read does
 				f.col.AppendInt64(n)
 				end = after
@@ -232,6 +238,8 @@ func (d *jsonDecoder) parsePart(o *jsonObject, before *layoutPart, v []byte, fro
 		field = &d.fields[i]
 	} else if i < skipped {
 		object = &d.objects[^i]
+	} else if !ok && len(name) > 0 && d.unseen[o.name].Has(notation.Member) {
+		return nil, 0, fmt.Errorf("it has the field %s%s", clipped(strings.TrimPrefix(o.name+"."+string(name), "."), 200), notation.Unseen)
 	} else if !ok && d.sampled && len(d.unsampled) < maxUnsampled {
 		d.noteUnsampled(o, name)
 	}
@@ -247,9 +255,15 @@ func (d *jsonDecoder) member(part *layoutPart, v []byte, p int) (end int, err er
 		f.seen = d.row
 		d.found++
 		if end, err = d.value(f, v, p); err != nil {
-			return 0, f.wrapError(err)
+			err = f.wrapError(err)
 		}
-		return end, nil
+		switch {
+		case f.unseen == 0 || !f.isUnseen(valueAt(v, p)):
+			return end, err
+		case err != nil:
+			return 0, unseenError(nil, err)
+		}
+		return 0, f.wrapError(unseenError(v[p:end], nil))
 	}
 	if o := part.object; o != nil && o.seen != d.row {
 		o.seen = d.row

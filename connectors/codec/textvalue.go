@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/internal/jsonscan"
+	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -28,10 +29,6 @@ type textValues struct {
 	lists map[*columnar.Buffer]*jsonField
 }
 
-// missing lists the case-insensitive spellings of null in numeric, time and boolean columns. In
-// text columns they could be real values.
-var missing = []string{"null", "na", "n/a", "#n/a", "<na>", "nan", "nat", "none", `\n`}
-
 // append appends a value. In a text column, a quoted empty string is not null.
 func (r *textValues) append(col *columnar.Buffer, text []byte, isQuoted bool) error {
 	if len(text) > 0 && r.nulls == nil && r.fastPath(col, text) {
@@ -39,7 +36,8 @@ func (r *textValues) append(col *columnar.Buffer, text []byte, isQuoted bool) er
 	}
 	switch kind := col.Type.Kind; kind {
 	case columnar.String, columnar.Bytes, columnar.JSON:
-		if !isQuoted && (len(text) == 0 && col.Type.Nullable || slices.Contains(r.nulls, string(text))) {
+		empty := len(text) == 0 && col.Type.Nullable
+		if empty && kind == columnar.JSON || !isQuoted && (empty || slices.Contains(r.nulls, string(text))) {
 			return appendNull(col, text)
 		}
 		return r.bytes(col, text)
@@ -52,7 +50,7 @@ func (r *textValues) append(col *columnar.Buffer, text []byte, isQuoted bool) er
 			return r.textList(col, text)
 		}
 		err := r.scalar(col, text)
-		if err != nil && slices.Contains(missing, strings.ToLower(string(text))) {
+		if err != nil && slices.Contains(notation.Nulls, strings.ToLower(string(text))) {
 			return appendNull(col, text)
 		}
 		return err
@@ -69,6 +67,11 @@ func (r *textValues) fastPath(col *columnar.Buffer, text []byte) bool {
 		}
 	case columnar.String:
 		if utf8.Valid(text) {
+			col.AppendBytes(text)
+			return true
+		}
+	case columnar.JSON:
+		if jsonscan.ValidEnd(text, 0) == len(text) {
 			col.AppendBytes(text)
 			return true
 		}

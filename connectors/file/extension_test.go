@@ -254,7 +254,13 @@ func TestASourcesExtensionCountsUnlessLinesServe(t *testing.T) {
 		containerRun(t, dir, `schema: {n: int64}, file: "*`+name[1:]+`"`).Expect("1")
 	}
 	containerRun(t, dir, "file: a.csv").Expect("s,n", "x,1")
-	containerRun(t, dir, "file: a.csv, schema: {s: string}").Expect("s,n", "x,1")
+	containerRun(t, dir, "file: a.csv, schema: {line: string}").Expect("s,n", "x,1")
+	containerRun(t, dir, "file: a.csv, schema: {raw: string}").Expect("s,n", "x,1")
+	containerRun(t, dir, "file: a.csv, schema: {s: string}").Expect("x")
+	containerRun(t, dir, "file: a.TSV, schema: {s: string}").Expect("x,y")
+	put(t, dir, "b.jsonl", `{"s":"x"}`)
+	containerRun(t, dir, "file: b.jsonl, schema: {s: string}").Expect("x")
+	containerRun(t, dir, "file: b.jsonl, schema: {raw: string}").Expect(`{"s":"x"}`)
 	if _, err := sourcetest.Plan(SourceSpec, "file: a.log, schema: {n: int64}"); err == nil || !strings.Contains(err.Error(), "format: csv") {
 		t.Errorf("without a known extension: %v", err)
 	}

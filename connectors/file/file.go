@@ -53,13 +53,17 @@ var SourceSpec = &connectors.SourceSpec{
 	Describer:   &connectors.Describer{Describe: describeContainers},
 }
 
-// formatFor returns the format that the extension names, unless the source can be read as lines.
+// formatFor returns the format that the extension names, unless the source can be read as lines; see oneColumn.
 func formatFor(cfg spec.Config, declared *columnar.Schema) string {
+	named := textform.ExtensionOf(cfg.Values["path"].Text).Format
+	if f, ok := codec.Lookup(named); ok && f.Reads(codec.Container) && declared != nil {
+		return named
+	}
 	lines, _ := codec.Lookup("lines")
 	if _, err := lines.Schema(declared, spec.Config{}); err == nil {
 		return ""
 	}
-	return textform.ExtensionOf(cfg.Values["path"].Text).Format
+	return named
 }
 
 // describeContainers takes a path in place of a URL. It returns nil for text, whose columns must be guessed.
@@ -117,7 +121,10 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 		Schema: schema, Bounded: !o.follow, SplitsEvery: discoverInterval, Rereads: !whole, Whole: whole, Changes: changes,
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {
 			o := o
-			o.decoder = func() (codec.Decoder, error) { return f.Decoder(schema, want, in.Key, in.Format.Config) }
+			o.decoder = func() (codec.Decoder, error) {
+				d, err := f.Decoder(schema, want, in.Key, in.Format.Config)
+				return orOneColumn(d, in, want), err
+			}
 			if whole {
 				return newTableSource(o, env)
 			}

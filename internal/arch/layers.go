@@ -163,6 +163,7 @@ var Layers = []Placement{
 
 	// What expressions, formats and windows know of time and of values in text.
 	{"internal/scalar", 21},
+	{"internal/notation", 21},
 	{"internal/calendar", 20},
 
 	// The log, its client and the state store are independent of each other.

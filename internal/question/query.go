@@ -39,6 +39,10 @@ type Query struct {
 	Match string
 
 	SkipErrors, Records bool
+
+	// These replace a guess of how text is written. Each of InputOptions is NAME=VALUE.
+	InputFormat, Header, Delimiter string
+	InputOptions                   []string
 }
 
 // NoLimit stands for a limit that is not set.
@@ -54,6 +58,8 @@ type Settings struct {
 	Skew     time.Duration // can be NoLimit
 	Limit    int64         // can be NoLimit
 	Types    []columnar.Column
+	Format   string            // "" to guess it
+	Options  map[string]string // of the format, and encoding
 
 	match map[string]*string
 }
@@ -64,6 +70,7 @@ func ParseValues(values url.Values) (q Query, _ error) {
 		"source": &q.Source, "schema": &q.Schema, "time": &q.Time, "zone": &q.Zone, "from": &q.From, "to": &q.To, "skew": &q.Skew,
 		"where": &q.Where, "by": &q.By, "window": &q.Window, "compute": &q.Compute, "having": &q.Having, "order": &q.Order,
 		"limit": &q.Limit, "select": &q.Select, "skip-errors": &q.SkipErrors, "records": &q.Records, "sql": &q.SQL, "match": &q.Match,
+		"input-format": &q.InputFormat, "header": &q.Header, "delimiter": &q.Delimiter, "input-option": &q.InputOptions,
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if fields[name] == nil {
@@ -71,7 +78,7 @@ func ParseValues(values url.Values) (q Query, _ error) {
 			return q, Errorf(BadQuery, "unknown parameter %q; %s", name, cmp.Or(spec.DidYouMean(name, names), "expected one of "+strings.Join(names, ", ")))
 		}
 		for _, text := range values[name] {
-			if strings.TrimSpace(text) == "" {
+			if text == "" || strings.TrimSpace(text) == "" && name != "delimiter" {
 				continue
 			}
 			var err error
@@ -103,8 +110,11 @@ func (q Query) ShowsAll() bool {
 
 // Mentions reports whether a name occurs in the query's expressions, other than within a longer one.
 func (q Query) Mentions(name string) bool {
-	return slices.ContainsFunc(slices.Concat(q.By, q.Compute, q.Order, q.Select, []string{q.Time, q.Match, q.Where, q.Having}),
-		func(text string) bool { return containsWord(text, name) })
+	return slices.ContainsFunc(q.expressions(), func(text string) bool { return hasName(text, name) })
+}
+
+func (q Query) expressions() []string {
+	return slices.Concat(q.By, q.Compute, q.Order, q.Select, []string{q.Time, q.Match, q.Where, q.Having})
 }
 
 func containsWord(text, word string) bool {
@@ -145,6 +155,9 @@ func (q Query) Parse(now time.Time) (s Settings, err error) {
 		}
 	}
 	if s.match, err = parseMatch(q.Match); err != nil {
+		return s, err
+	}
+	if s.Format, s.Options, err = q.parseInput(); err != nil {
 		return s, err
 	}
 	s.Types, err = parseTypes(q.Schema)

@@ -62,6 +62,9 @@ A terminal gets a table, and a pipe JSON Lines. Counts and notes go to standard 
   millrace query shop.yaml --node hourly
   millrace query clicks --window 1h --as-pipeline > hourly.yaml`,
 		Args: func(c *cobra.Command, args []string) error {
+			if len(args) > 1 && c.Flags().Changed("header") {
+				return term.Usagef("query takes one source, but %q follows it; write --header alone, or --header=false", args[1])
+			}
 			if len(args) > 1 {
 				return term.Usagef("query takes one source, but %q follows it; put SQL, expressions, and patterns such as 'logs/*.log', in quotes", args[1])
 			}
@@ -84,6 +87,11 @@ A terminal gets a table, and a pipe JSON Lines. Counts and notes go to standard 
 
 func (cmd *command) addFlags(c *cobra.Command) {
 	f, q := c.Flags(), &cmd.q
+	f.StringVar(&q.InputFormat, "input-format", "", "read the source as csv, json or lines (default: guessed)")
+	f.StringVar(&q.Header, "header", "", "the first line of CSV has the column names; with --header=false it is a row (default: guessed)")
+	f.Lookup("header").NoOptDefVal = "true"
+	f.StringVar(&q.Delimiter, "delimiter", "", `the character between the fields of CSV, or \t (default: guessed)`)
+	f.StringArrayVar(&q.InputOptions, "input-option", nil, "set encoding, or another option of the format, as in time_format=%m/%d/%Y or decimal=,")
 	f.StringArrayVar(&q.Schema, "schema", nil, "correct or add a column, as in 'price: float64'")
 	f.StringVar(&q.Time, "time", "", "the column or expression that gives a row's time (default: the declared or guessed one, or record_time)")
 	f.StringVar(&q.Zone, "zone", "", "the time zone of windows, dates and times without one (default: the pipeline's, or UTC)")
@@ -136,6 +144,7 @@ func (cmd *command) run(c *cobra.Command) error {
 	defer signal.Stop(closed)
 	cmd.term.SetGrace(term.StopGrace)
 	cmd.env.Flags = true
+	cmd.env.Typed = cmd.format == "parquet"
 	cmd.env.Thorough = cmd.asPipeline
 	cmd.env.Logger = cmd.term.Logger()
 	if cmd.env.Follow {

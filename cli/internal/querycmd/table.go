@@ -85,6 +85,9 @@ func (t *table) Flush() error {
 	return t.print()
 }
 
+// Holds reports whether Discard still works after so many more rows.
+func (t *table) Holds(rows int) bool { return len(t.rows)+rows < pageRows }
+
 func (t *table) Discard() bool { return !t.printed }
 
 func (t *table) End() error { return t.print() }

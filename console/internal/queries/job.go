@@ -92,7 +92,7 @@ func (j *job) do(ctx context.Context, parent *logpipe.Client) (notes []string, e
 		return nil, api.Codef(http.StatusServiceUnavailable, "unavailable", "another version has replaced the server's program; restart the server")
 	}
 	env := ask.Env{
-		Cluster: parent, TempDir: j.Dir, Logger: slog.Default(),
+		Cluster: parent, TempDir: j.Dir, Logger: slog.Default(), Typed: j.Extension == ".parquet",
 		StateMemory: j.Limits.MemoryBytes / 8, MaxRecords: j.Limits.Records, MaxRows: j.Limits.Rows, MaxSpillBytes: j.SortBytes,
 	}
 	if j.HasRegistry {

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/internal/onengine/infer"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/internal/shell"
@@ -55,6 +56,7 @@ type Env struct {
 
 	Follow   bool // keep reading until the context ends
 	Thorough bool // guess from as much of a file as create does
+	Typed    bool // the answer is for a format with types, so a column that is only shown needs one too
 	Flags    bool // messages spell parameters as flags
 
 	Logger   *slog.Logger     // for the log's client; can be nil
@@ -76,9 +78,10 @@ type Summary struct {
 //
 // Its source is guessed from a small sample, so that the answer comes at once. The guess never bends the answer:
 //
-//  1. A value that does not fit its column fails its row; it is not rounded or cut.
-//  2. Such rows join the sample, and the query starts again, unless a part of the answer is already out.
-//  3. What a sample cannot show, such as the type of a column without values, is named in a note.
+//  1. A column that the query only shows or groups gets a type that prints its values as they are written.
+//  2. A row fails if a value does not fit, or if it has a notation or a member that could have changed the guess.
+//  3. Such rows join the sample, and the query starts again. An answer that is too large to take back is rehearsed.
+//  4. A query that cannot start again, because it follows or reads a pipe, fails only the values that do not fit.
 //
 // The plan of a SELECT has no source itself. It has a plan for each of its inputs, and one graph with the steps of all.
 type Plan struct {
@@ -97,10 +100,15 @@ type Plan struct {
 	pipe     string        // see ReadFrom
 	notes    []string      // those that hold whatever the guess is
 	nullable []string      // the columns of a sink that rows were found to lack
+	final    bool          // only a value that does not fit changes the guess
+	surveys  bool          // see survey
+
+	lookFurther func() error // guesses source from more of the input; valid only while the plan is made
 
 	// These are set by build.
 	declared *infer.Source                 // source with the query's types, and the parts of records
 	decoded  *infer.Source                 // declared as the graph has it
+	unseen   map[string]notation.Set       // what the decoder watches for; nil if it does not
 	versions []version                     // nil unless the source is a sink
 	rowsOf   func(dsl.Edge) question.Input // returns what the graph does not know of the source's rows
 	chain    *question.Chain
@@ -137,8 +145,8 @@ func Files(ctx context.Context, q Query, env Env) (*Plan, error) {
 
 func (p *Plan) openFiles(ctx context.Context) error {
 	q := p.q
-	return p.guess(func(thorough bool) (*infer.Source, error) {
-		s, err := infer.FilesForQuery(ctx, connectors.Env{Logger: p.env.Logger}, q.Source, thorough)
+	return p.guess(ctx, func(thorough bool) (*infer.Source, error) {
+		s, err := infer.FilesForQuery(ctx, connectors.Env{Logger: p.env.Logger}, q.Source, p.hints(), thorough)
 		onlyHead := p.sql == nil && !q.Groups() && q.Order == nil && q.Match+q.Where+q.From+q.To == "" && p.settings.Limit <= infer.QueryRecords
 		if err != nil || onlyHead && !thorough {
 			return s, err
@@ -160,6 +168,7 @@ func onlyForTopics(q Query) error {
 // ReadFrom makes the plan read a pipe in place of a file that holds its beginning.
 func (p *Plan) ReadFrom(pipe, file string) error {
 	for _, in := range p.inputs() {
+		in.final = true
 		if in.q.Source == file {
 			in.pipe = pipe
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -85,6 +86,7 @@ func (r *run) ownerOf(node string) *run {
 func (r *run) failed(b *columnar.Batch, rows []int32) error {
 	var first errorRow
 	var misfits [][]byte
+	unseen := false // some row may only have failed for its notation
 	for _, row := range rows {
 		e := errorRow{b, row}
 		if r.last != nil && !e.precedes(*r.last) {
@@ -101,6 +103,7 @@ func (r *run) failed(b *columnar.Batch, rows []int32) error {
 		if first.batch == nil {
 			first = e
 		}
+		unseen = unseen || r.unseen != nil && strings.Contains(e.text("cause"), notation.Unseen)
 		if r.source != nil && r.refits > 0 && e.text("node") == r.name && e.text("raw") != "" {
 			misfits = append(misfits, []byte(e.text("raw")))
 		}
@@ -109,21 +112,39 @@ func (r *run) failed(b *columnar.Batch, rows []int32) error {
 		return nil
 	}
 	var changed []string
+	refused := false
+	r.next = nil
 	if misfits != nil {
+		r.next, changed, refused = r.refit(r.whole, misfits)
 		r.refits--
-		r.next, changed = r.refit(r.whole, misfits)
-		if r.next != nil && !r.whole.readsPipe() && r.out.Discard() {
-			if changed != nil {
-				r.next.notef("the guess is changed to %s, because of %s", strings.Join(changed, ", "), r.describe(first))
-			}
-			return errRefit
+		if r.next == nil {
+			r.refits -= failedRefit
 		}
+	}
+	if r.next == nil && unseen && (!refused || r.q.SkipErrors) {
+		r.next = r.withFinalGuess()
+	}
+	if r.next != nil && !r.whole.readsPipe() && r.out.Discard() {
+		if changed != nil {
+			r.next.notef("the guess is changed to %s, because of %s", strings.Join(changed, ", "), r.describe(first))
+		}
+		return errRefit
 	}
 	if !r.q.SkipErrors {
 		return question.Errorf(BadRow, "%s; %s, or skip such rows with %s", r.describe(first), r.remedy(first, changed), r.spell("skip-errors", ""))
 	}
 	if r.firstSkipped == "" {
 		r.firstSkipped = r.describe(first)
+	}
+	return nil
+}
+
+// withFinalGuess returns the whole plan, in which no row of this input fails only for its notation.
+func (r *run) withFinalGuess() *Plan {
+	in := *r.Plan
+	in.final = true
+	if next := r.whole.with(&in); next.build() == nil {
+		return next
 	}
 	return nil
 }
@@ -167,7 +188,7 @@ func (r *run) describe(e errorRow) string {
 	} else if r.file != nil {
 		parts = append(parts, step)
 	}
-	cause := e.text("cause")
+	cause := strings.Replace(e.text("cause"), notation.Unseen, "", 1)
 	if r.sink() != nil { // its pipeline declares the columns
 		cause, _, _ = strings.Cut(cause, "; declare it ")
 	}
@@ -207,6 +228,10 @@ func (r *run) remedy(e errorRow, changed []string) string {
 			}
 			return "set the type with " + r.spellTypes(c.Name()+": "+anyValue) + " and convert the values"
 		}
+	}
+	var has, needs int
+	if n, _ := fmt.Sscanf(e.text("cause"), "the row has %d %s not %d", &has, new(string), &needs); n == 3 && has < needs {
+		return "read short rows with " + r.spell("input-option", "null_padding=true")
 	}
 	return "correct the input"
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/internal/onengine/infer"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/operators"
@@ -21,17 +22,34 @@ func (p *Plan) build() error {
 	switch {
 	case p.selection != nil:
 		return p.buildSelect()
+	case (p.settings.Format != "" || len(p.settings.Options) > 0) && !p.several && (p.source == nil || !p.source.Guessed()) && (p.topic == nil || !p.topic.empty):
+		return question.Errorf(BadQuery, "the format of %s is not guessed, so it takes no input-format, input-option, header or delimiter", p.q.Source)
 	case p.file != nil:
 		p.times = newTimeWatch()
 		return p.parse(p.q.Source, p.file, dsl.Catalog{})
 	}
-	types := p.settings.Types
-	if p.sql != nil { // SQL has other functions for arrays than for JSON
-		types = append(p.source.Lists(), types...)
+	if err := p.buildSource(true); err != nil || p.chain.Timed || p.q.Zone != "" || !p.showsTimeAsWritten() {
+		return err
 	}
-	s, err := p.source.WithTypes(types)
+	return p.buildSource(false)
+}
+
+// showsTimeAsWritten reports whether the query reads a column of the source's time, and could do so with another type.
+func (p *Plan) showsTimeAsWritten() bool {
+	s := p.source
+	return s.HasNotations() && slices.ContainsFunc(p.guessedColumns(), func(c *infer.Column) bool {
+		return s.InEventTime(c) && p.reads(c) && s.TypeFor(c, p.useOf(c)) != c.Type
+	})
+}
+
+// buildSource is build for a file or a topic, with or without its guessed time.
+func (p *Plan) buildSource(timed bool) error {
+	s, err := p.source.WithTypes(append(p.guessedTypes(timed), p.settings.Types...))
 	if err != nil {
 		return question.Invalid("schema", "%v", err)
+	}
+	if !timed {
+		s.Time = nil
 	}
 	s.Path = cmp.Or(p.pipe, s.Path)
 	in := question.Input{Filter: s.Filter}
@@ -40,6 +58,11 @@ func (p *Plan) build() error {
 	}
 	if s.Format == "lines" {
 		p.addFields(s, &in)
+	}
+	for _, name := range s.Folders() {
+		if p.names(name) {
+			in.Fields = append(in.Fields, [2]string{name, infer.FolderValue(name, p.recordPart(s, &in, "path"))})
+		}
 	}
 	p.declared, p.times = s, newTimeWatch()
 	if p.topic != nil {
@@ -183,12 +206,18 @@ func (p *Plan) configure(n *dsl.Node) error {
 		return question.Errorf(BadQuery, "a query reads only topics, files and S3, but the source %s is of the type %s; "+
 			"run the pipeline with a topic sink, and query that as PIPELINE:NAME", n.Name, n.Verb)
 	}
-	if p.source != nil && p.source.Guessed() {
+	if p.unseen != nil {
+		notation.Watch(n.Format.Config, p.unseen)
+	} else if p.source != nil && p.source.Guessed() {
 		var guessed []string
+		whole := p.showsAll()
 		for _, c := range p.guessedColumns() {
-			guessed = append(guessed, c.Name())
+			if !p.skips(c) {
+				guessed = append(guessed, c.Name())
+			}
+			whole = whole || p.usesWhole(c.Path[:len(c.Path)-1])
 		}
-		codec.MarkGuessed(n.Format.Config, guessed, p.showsAll())
+		codec.MarkGuessed(n.Format.Config, guessed, whole)
 	}
 	return nil
 }

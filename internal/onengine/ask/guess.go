@@ -1,39 +1,134 @@
 package ask
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/internal/onengine/infer"
+	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
 )
 
-// guess sets the source and builds the plan. It takes a larger sample if the query uses a column that the
-// small one has no value of.
-func (p *Plan) guess(sample func(thorough bool) (*infer.Source, error)) (err error) {
-	for thorough := p.env.Thorough; ; thorough = true {
-		if p.source, err = sample(thorough); err != nil {
+// guess sets the source and builds the plan. It looks beyond the sample if the query does not fit that.
+func (p *Plan) guess(ctx context.Context, sample func(thorough bool) (*infer.Source, error)) (err error) {
+	if p.source, err = sample(p.env.Thorough); err != nil {
+		return p.blameOptions(err)
+	}
+	p.lookFurther = func() (err error) {
+		if p.topic == nil {
+			return p.survey(ctx)
+		}
+		p.source, err = sample(true)
+		return err
+	}
+	if err = p.build(); p.maySettle(err) || p.valueless() != nil {
+		if err := p.lookFurther(); err != nil {
 			return err
 		}
 		err = p.build()
-		fault, _ := errors.AsType[*Error](err)
-		unknown := fault != nil && fault.Rule == "unknown-column"
-		if unknown && p.source.Format == "lines" && p.source.Columns != nil { // the compiler has seen only those that are named
-			fault.Message = p.logFields(fault.Message)
-		}
-		rare := unknown && p.source.Partial() && p.source.Format == "json" && !strings.Contains(fault.Message, "did you mean")
-		if !thorough && (rare || p.valueless() != nil) {
-			continue
-		}
-		if rare {
-			fault.Message += "; if only rows outside the sample have it, add " + p.spellTypes("NAME: TYPE")
-		} else if fault != nil && !unknown {
-			fault.Message += p.whyGuessed(fault)
-		}
+	}
+	switch fault, _ := errors.AsType[*Error](err); {
+	case fault == nil:
+	case fault.Rule != "unknown-column":
+		fault.Message += p.whyGuessed(fault)
+	case p.source.Format == "lines" && p.source.Columns != nil: // the compiler has seen only those that are named
+		fault.Message = p.logFields(fault.Message)
+	default:
+		fault.Message += p.whyUnknown()
+	}
+	return err
+}
+
+// blameOptions returns an error in the source's declaration as one in the query's options, if it has any.
+func (p *Plan) blameOptions(err error) error {
+	fault, _ := errors.AsType[*spec.Error](err)
+	if faults, ok := errors.AsType[spec.Errors](err); ok {
+		fault = faults[0]
+	}
+	if fault == nil || p.q.InputOptions == nil {
 		return err
 	}
+	return question.Invalid("input-option", "%s", strings.TrimSuffix(fault.Msg+"; "+fault.Hint, "; "))
+}
+
+func (p *Plan) hints() infer.Hints {
+	return infer.Hints{Format: p.settings.Format, Options: p.settings.Options, Reads: p.reads, Skips: p.skips}
+}
+
+// reads reports whether the query may read a column, other than for its time.
+func (p *Plan) reads(c *infer.Column) bool { return p.names(c.Name()) || p.mentions(c.Path[0]) }
+
+// skips reports whether the query would rather leave out the rows that do not fit a column, than read it as text.
+func (p *Plan) skips(c *infer.Column) bool {
+	return p.q.SkipErrors && !p.surveys && p.useOf(c)&(question.Computed|question.Sorted) != 0
+}
+
+// maySettle reports whether rows outside the sample could remove an error of the query.
+func (p *Plan) maySettle(err error) bool {
+	fault, _ := errors.AsType[*Error](err)
+	if fault == nil || p.source == nil || !p.source.Partial() || !p.source.HasNotations() {
+		return false
+	}
+	return fault.Rule == "type-mismatch" || fault.Rule == "unknown-column" && p.source.Format == "json"
+}
+
+// whyUnknown returns what the guess adds to the error of an unknown column, or "".
+func (p *Plan) whyUnknown() string {
+	switch {
+	case p.source.Partial() && p.source.Format == "json":
+		return "; if only rows outside the sample have it, add " + p.spellTypes("NAME: TYPE")
+	case p.source.Format == "csv" && p.q.Header == "" && p.source.Columns[0].Name() == "column1":
+		return "; if the first line has the names, add " + p.spell("header", "")
+	}
+	return ""
+}
+
+// guessedTypes returns the types that the query needs in place of the source's, and sets unseen. timed means that
+// the query uses the source's time.
+func (p *Plan) guessedTypes(timed bool) (types []columnar.Column) {
+	s := p.source
+	p.unseen = nil
+	if !s.HasNotations() {
+		return nil
+	}
+	if p.sql != nil { // SQL has other functions for arrays than for JSON
+		types = s.Lists()
+	}
+	unseen := map[string]notation.Set{}
+	for _, c := range s.Columns {
+		is := func(t columnar.Column) bool {
+			return t.Name == c.Name() || len(c.Path) > 1 && strings.HasPrefix(c.Name(), t.Name+".")
+		}
+		for depth := range c.Path {
+			if s.Format == "json" && p.usesWhole(c.Path[:depth]) {
+				unseen[strings.Join(c.Path[:depth], ".")] = notation.Member
+			}
+		}
+		use := p.useOf(c)
+		if timed && s.InEventTime(c) || !p.reads(c) {
+			use = question.Computed
+		}
+		switch {
+		case slices.ContainsFunc(p.settings.Types, is):
+		case slices.ContainsFunc(types, is):
+			unseen[c.Name()] = c.UnseenInList()
+		default:
+			unseen[c.Name()] = s.Unseen(c, use)
+			if t := s.TypeFor(c, use); t != c.Type {
+				types = append(types, columnar.Column{Name: c.Name(), Type: t})
+			}
+		}
+	}
+	if s.Partial() && !p.final && !p.env.Follow {
+		p.unseen = unseen
+	}
+	return types
 }
 
 // whyGuessed returns the note that may explain an error, such as the value that has made a column text, or "".
@@ -74,8 +169,9 @@ func (p *Plan) guessedColumns() []*infer.Column {
 }
 
 // valueless returns the columns that the query names, and that are text only because the sample has no value of them.
+// It returns nil if the run will notice such a value.
 func (p *Plan) valueless() (names []string) {
-	if p.declared == nil || !p.source.Partial() {
+	if p.declared == nil || !p.source.Partial() || p.unseen != nil && p.settings.Limit > 0 {
 		return nil
 	}
 	for _, c := range p.guessedColumns() {
@@ -87,28 +183,31 @@ func (p *Plan) valueless() (names []string) {
 }
 
 // refit returns the whole plan for a guess that also fits some rows, and the columns whose types differ in it.
-// It returns nil if there is no better guess, or the query does not work with that.
-func (p *Plan) refit(whole *Plan, misfits [][]byte) (_ *Plan, changed []string) {
+// It returns nil if there is no better guess, or the query does not work with that. Then refused tells which.
+func (p *Plan) refit(whole *Plan, misfits [][]byte) (_ *Plan, changed []string, refused bool) {
 	next := *p
-	if next.source = p.source.Refit(misfits); next.source == nil || next.build() != nil || next.declared.YAML() == p.declared.YAML() {
-		return nil, nil
+	if next.source = p.source.Refit(misfits); next.source == nil {
+		return nil, nil, false
+	}
+	if err := next.build(); err != nil || next.declared.YAML() == p.declared.YAML() && maps.Equal(next.unseen, p.unseen) {
+		return nil, nil, err != nil
 	}
 	for _, c := range next.declared.Columns {
 		i := slices.IndexFunc(p.declared.Columns, func(old *infer.Column) bool { return old.Name() == c.Name() })
-		if i < 0 || p.declared.Columns[i].Type.String() == c.Type.String() {
+		if i < 0 || !p.reads(c) || p.declared.Columns[i].Type.String() == c.Type.String() {
 			continue
 		}
 		textual := c.Type.Kind == columnar.String || c.Type.Kind == columnar.JSON
-		if textual && p.q.SkipErrors { // then these are the rows to skip
-			return nil, nil
+		if textual && p.skips(c) { // then these are the rows to skip
+			return nil, nil, true
 		}
 		changed = append(changed, c.Name()+": "+c.Type.Values())
 	}
 	if p.chain.Timed && next.chain.TimeColumn != p.chain.TimeColumn && p.chain.TimeColumn != "" { // that would be another question
-		return nil, nil
+		return nil, nil, true
 	}
 	if whole = whole.with(&next); whole.selection != nil && whole.build() != nil {
-		return nil, nil
+		return nil, nil, true
 	}
-	return whole, changed
+	return whole, changed, false
 }

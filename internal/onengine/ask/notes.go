@@ -52,7 +52,8 @@ func (p *Plan) guessNotes() (notes []string) {
 // These match parts of the notes of package infer, which are written for a pipeline's source.
 var (
 	aboutTime    = regexp.MustCompile(`event[ _]time`)
-	sourceOption = regexp.MustCompile(`the format's|the alternative is|header: false|extra_field|change encoding|table\.key`)
+	sourceOption = regexp.MustCompile(`the format's|table\.key`)
+	alternative  = regexp.MustCompile(`(?:(decimal): ".", )?the alternative is (?:(\w+): )?"?([^"]+)"?$`)
 	timeSetting  = regexp.MustCompile(`use (expr|field): .* instead$`)
 )
 
@@ -61,6 +62,9 @@ func (p *Plan) concerns(note string) bool {
 	timed, guessed := p.chain.Timed && p.q.Time == "", p.guessedColumns()
 	showsTime := p.source.Format == "lines" && p.names("time")
 	if aboutTime.MatchString(note) && !timed && !showsTime || strings.HasSuffix(note, "set zone") && p.q.Zone != "" {
+		return false
+	}
+	if strings.HasPrefix(note, "each line is read as") && p.q.InputFormat != "" {
 		return false
 	}
 	return !slices.ContainsFunc(p.source.Columns, func(c *infer.Column) bool {
@@ -84,6 +88,11 @@ func (p *Plan) reword(note string) string {
 	if p.sql != nil {
 		note = adviceInSQL.Replace(note)
 	}
+	if m := alternative.FindStringSubmatch(note); m != nil {
+		fact, _, _ := strings.Cut(note, "the alternative is ")
+		note = fact + "the alternative is " + p.spell("input-option", m[1]+m[2]+"="+m[3])
+	}
+	noHeader := strings.Replace(p.spell("header", "false"), " ", "=", 1)
 	column, expression := p.spell("time", "COLUMN"), p.spell("time", "EXPRESSION")
 	return strings.NewReplacer(
 		"the event time", "the time",
@@ -98,7 +107,10 @@ func (p *Plan) reword(note string) string {
 		"declare it string", "add "+p.spellTypes("NAME: string"),
 		"declare it, as in decimal(2)", "add "+p.spellTypes("NAME: decimal(2)"),
 		"add it to the format's nulls and declare a number", "try(float(…)) gives the numbers, and null for the rest",
-		"; rename column1 and the others", ", so they are column1, column2 and so on",
+		"; rename column1 and the others", ", so they are column1, column2 and so on; if the first line has them, add "+p.spell("header", ""),
+		"set header: false", "add "+noHeader,
+		"change encoding", "add "+p.spell("input-option", "encoding=NAME"),
+		"and log lines with a time", "and log lines with a time; to choose, add "+p.spell("input-format", "FORMAT")+" or "+p.spell("delimiter", "CHARACTER"),
 	).Replace(timeSetting.ReplaceAllLiteralString(note, "choose the date with "+column))
 }
 

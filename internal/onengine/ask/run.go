@@ -14,8 +14,11 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// maxRefits is how often a query guesses again.
-const maxRefits = 10
+// How often a query guesses again, and how much of that an unchanged guess uses up.
+const (
+	maxRefits   = 100
+	failedRefit = 10
+)
 
 var (
 	errEnough = errors.New("the limit is reached")
@@ -72,6 +75,11 @@ func (p *Plan) Run(ctx context.Context, out Writer) (Summary, error) {
 		if errors.Is(err, errRefit) {
 			*p, refits = *r.next, r.refits
 			continue
+		}
+		if r.out != out { // see rehearseIfFull
+			if err = p.endRehearsal(err); err == nil {
+				continue
+			}
 		}
 		if err == nil && !p.env.Follow && p.settings.Limit > 0 {
 			r.noteWindows()
@@ -239,6 +247,7 @@ func (r *run) write(b *columnar.Batch) error {
 		return err
 	}
 	r.observeWindows(&view)
+	r.rehearseIfFull(view.Len())
 	if err := r.out.Write(&view); err != nil || r.summary.Rows < r.settings.Limit {
 		return err
 	}

@@ -33,7 +33,7 @@ func (p *Plan) guessTopic(ctx context.Context) error {
 	if compacted {
 		t.from = t.starts
 	}
-	err = p.guess(func(thorough bool) (*infer.Source, error) { return p.sampleTopic(ctx, thorough) })
+	err = p.guess(ctx, func(thorough bool) (*infer.Source, error) { return p.sampleTopic(ctx, thorough) })
 	if fault, ok := errors.AsType[*Error](err); ok && t.empty && p.sql == nil && fault.Rule == "unknown-column" {
 		p.notef("%s has no values, so its columns are unknown", t.name)
 		p.q, t.from = Query{Source: p.q.Source, Zone: p.q.Zone, Select: []string{"record_time"}}, t.ends
@@ -69,7 +69,7 @@ func (p *Plan) sampleTopic(ctx context.Context, thorough bool) (*infer.Source, e
 		return nil, err
 	}
 	t.allKeyed = len(records) > 0 && !slices.ContainsFunc(records, func(r infer.Record) bool { return r.Key == nil })
-	s, err := infer.TopicForQuery(ctx, p.env.Registry, t.name, records, whole && maps.Equal(t.from, t.starts), t.byRecordKey)
+	s, err := infer.TopicForQuery(ctx, p.env.Registry, t.name, records, p.hints(), whole && maps.Equal(t.from, t.starts), t.byRecordKey)
 	switch {
 	case codec.Halts(err):
 		return nil, err

@@ -47,14 +47,12 @@ func Select(ctx context.Context, q Query, local map[string]Local, env Env) (*Pla
 	if err := p.openInputs(ctx, local); err != nil {
 		return nil, err
 	}
-	err = p.build()
+	if err = p.build(); slices.ContainsFunc(p.inputs(), func(in *Plan) bool { return in.maySettle(err) }) {
+		err = p.buildFromMore(err)
+	}
 	fault, ok := errors.AsType[*Error](err)
 	if !ok {
 		return p, err
-	}
-	if fault.Rule == "unknown-column" && !env.Thorough && slices.ContainsFunc(p.inputs(), (*Plan).mayHaveMore) {
-		env.Thorough = true
-		return Select(ctx, q, local, env)
 	}
 	for _, in := range p.inputs() {
 		if why := in.whyRefused(fault); why != "" {
@@ -65,9 +63,17 @@ func Select(ctx context.Context, q Query, local map[string]Local, env Env) (*Pla
 	return nil, err
 }
 
-// mayHaveMore reports whether rows outside the sample can have other columns.
-func (p *Plan) mayHaveMore() bool {
-	return p.source != nil && p.source.Partial() && p.source.Format == "json"
+// buildFromMore builds again, after looking beyond the samples that may have caused an error.
+func (p *Plan) buildFromMore(cause error) error {
+	for _, in := range p.inputs() {
+		if !in.maySettle(cause) {
+			continue
+		}
+		if err := in.lookFurther(); err != nil {
+			return err
+		}
+	}
+	return p.build()
 }
 
 // whyRefused returns what the guess of an input adds to an error in the statement, or "".
@@ -83,8 +89,8 @@ func (p *Plan) whyRefused(fault *Error) string {
 		return fmt.Sprintf("; %s has no values, so declare its columns with %s", p.q.Source, p.spellTypes("NAME: TYPE"))
 	case p.source.Format == "lines" && p.source.Columns != nil:
 		return p.logFields("")
-	case p.mayHaveMore() && !strings.Contains(fault.Message, "did you mean"):
-		return "; if only rows outside the sample have it, add " + p.spellTypes("NAME: TYPE")
+	default:
+		return p.whyUnknown()
 	}
 	return ""
 }

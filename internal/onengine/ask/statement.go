@@ -12,8 +12,10 @@ import (
 // Statement is a parsed SELECT, with what its inputs must know before they can declare their columns.
 type Statement struct {
 	tree    *syntax.Statement
-	names   map[string]bool // in lower case: all that can name a column, an object or a member
-	star    bool            // it may use columns without naming them
+	names   map[string]bool         // in lower case: all that can name a column, an object or a member
+	star    bool                    // it may use columns without naming them
+	uses    map[string]question.Use // by useName
+	aliased []syntax.Item
 	ctes    []string
 	windows []*syntax.Windows
 	bare    map[*syntax.Source]*syntax.Table // those that could have an alias, but were written without
@@ -42,9 +44,10 @@ func Parse(q Query) (*Statement, error) {
 	if err != nil {
 		return nil, (&Statement{tree: &syntax.Statement{Text: q.SQL}}).explain(err)
 	}
-	s := &Statement{tree: tree, names: map[string]bool{}, bare: map[*syntax.Source]*syntax.Table{}}
+	s := &Statement{tree: tree, names: map[string]bool{}, uses: map[string]question.Use{}, bare: map[*syntax.Source]*syntax.Table{}}
 	w := walker{s, map[*syntax.Expr]bool{}}
-	w.query(tree.Query)
+	w.query(tree.Query, 0)
+	s.followAliases()
 	return s, nil
 }
 
@@ -87,77 +90,101 @@ type walker struct {
 	seen map[*syntax.Expr]bool // grouping sets and named windows share their expressions
 }
 
-func (w walker) query(q *syntax.Query) {
+// query walks a query. use is what is done with its columns, other than by their names.
+func (w walker) query(q *syntax.Query, use question.Use) {
 	if q == nil {
 		return
 	}
 	for _, cte := range q.With {
 		w.ctes = append(w.ctes, cte.Name.Name)
-		w.query(cte.Query)
+		w.query(cte.Query, useOfRenamed(cte.Columns))
 	}
-	if s := q.Select; s != nil {
-		for _, item := range s.Items {
-			w.exprs(item.Expr)
+	if q.Select != nil {
+		w.selection(q.Select, use)
+	} else if q.OrderBy != nil {
+		use |= question.Sorted
+	}
+	if q.Set != nil { // the two sides need a common type
+		w.query(q.Set.Left, use|question.Matched)
+		w.query(q.Set.Right, use|question.Matched)
+	}
+	w.query(q.Nested, use)
+	w.exprs(question.Computed, slices.Concat(q.Values...)...)
+	w.order(q.OrderBy, q.Select)
+}
+
+func (w walker) selection(s *syntax.Select, use question.Use) {
+	w.table(s.From)
+	if s.Distinct || s.GroupByAll {
+		use |= question.Grouped
+	}
+	for _, item := range s.Items {
+		w.exprs(use, item.Expr)
+		if item.As.Name != "" {
+			w.aliased = append(w.aliased, item)
 		}
-		w.table(s.From)
-		w.exprs(s.Where, s.Having, s.Qualify)
-		w.exprs(s.DistinctOn...)
-		w.exprs(slices.Concat(s.GroupBy...)...)
 	}
-	if q.Set != nil {
-		w.query(q.Set.Left)
-		w.query(q.Set.Right)
+	w.exprs(question.Computed, s.Where, s.Having, s.Qualify)
+	for _, key := range append(slices.Concat(s.GroupBy...), s.DistinctOn...) {
+		w.exprs(question.Grouped, resolve(key, s)...)
 	}
-	w.query(q.Nested)
-	w.exprs(slices.Concat(q.Values...)...)
-	w.order(q.OrderBy)
 }
 
 func (w walker) table(t *syntax.Table) {
 	if t == nil {
 		return
 	}
-	w.star = w.star || t.Columns != nil && t.Query == nil && t.Func == nil
-	w.query(t.Query)
-	w.exprs(t.Func, t.AsOf)
+	if t.Columns != nil && t.Query == nil && t.Func == nil {
+		w.exprs(question.Computed, &syntax.Expr{Kind: syntax.Star})
+	}
+	w.query(t.Query, useOfRenamed(t.Columns))
+	w.exprs(question.Computed, t.Func, t.AsOf)
 	switch {
 	case t.Source != nil && t.As.Name == "":
 		w.bare[t.Source] = t
 	case t.Join != nil:
 		w.table(t.Join.Left)
 		w.table(t.Join.Right)
-		w.exprs(t.Join.On)
-		w.idents(t.Join.Using)
+		w.exprs(question.Computed, t.Join.On)
+		for _, id := range t.Join.Using {
+			w.exprs(question.Matched, &syntax.Expr{Kind: syntax.Name, Path: []syntax.Ident{id}})
+		}
 	case t.Windows != nil:
 		w.windows = append(w.windows, t.Windows)
 		w.table(t.Windows.Input)
-		w.exprs(t.Windows.Time)
+		w.exprs(question.Computed, t.Windows.Time)
 		delete(w.bare, t.Windows.Input.Source)
 	}
 }
 
-func (w walker) exprs(all ...*syntax.Expr) {
+func (w walker) exprs(use question.Use, all ...*syntax.Expr) {
 	for _, e := range all {
-		if e == nil || w.seen[e] {
+		if e == nil {
+			continue
+		}
+		w.uses[useName(e)] |= use
+		if w.seen[e] {
 			continue
 		}
 		w.seen[e] = true
 		w.star = w.star || e.Kind == syntax.Star
 		w.idents(e.Path)
-		w.exprs(e.Args...)
-		w.exprs(e.Filter)
-		w.query(e.Query)
-		w.order(e.OrderBy)
+		w.exprs(useOfArguments(e), e.Args...)
+		w.exprs(question.Computed, e.Filter)
+		w.query(e.Query, useOfSubquery(e))
+		for _, term := range e.OrderBy { // WITHIN GROUP computes with them
+			w.exprs(question.Computed, term.Expr)
+		}
 		if e.Over != nil {
-			w.exprs(e.Over.PartitionBy...)
-			w.order(e.Over.OrderBy)
+			w.exprs(question.Grouped, e.Over.PartitionBy...)
+			w.order(e.Over.OrderBy, nil)
 		}
 	}
 }
 
-func (w walker) order(terms []syntax.Order) {
+func (w walker) order(terms []syntax.Order, s *syntax.Select) {
 	for _, term := range terms {
-		w.exprs(term.Expr)
+		w.exprs(question.Sorted, resolve(term.Expr, s)...)
 	}
 }
 

@@ -27,8 +27,11 @@ type Writer interface {
 	End() error
 }
 
-// heldBytes is how much of an answer waits in memory, where Discard can reach it.
-const heldBytes = 4 << 20
+// How much of an answer waits in memory: at first, where Discard can reach it, and after that.
+const (
+	heldBytes  = 32 << 20
+	chunkBytes = 4 << 20
+)
 
 // variantOf has the codec of each format that is not one itself.
 var variantOf = map[string]string{"array": "json", "tsv": "csv"}
@@ -113,8 +116,12 @@ func unwritable(cause error) error {
 	return question.Errorf(BadRow, "a row cannot be written in this format: %v; filter it out, or convert the column with select", cause)
 }
 
+// Holds implements holder. It leaves room for a batch.
+func (e *encoded) Holds(int) bool { return e.held.Len() < heldBytes/2 }
+
 func (e *encoded) flushIfFull() error {
-	if e.held.Len() < heldBytes {
+	_, isFile := e.to.(File)
+	if size := e.held.Len(); size < chunkBytes || size < heldBytes && !e.sent && !isFile {
 		return nil
 	}
 	return e.Flush()

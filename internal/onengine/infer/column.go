@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -22,6 +23,9 @@ type Column struct {
 	SerialDate bool
 	// KeyOnly is set for a column that the records' keys have, and their values lack.
 	KeyOnly bool
+
+	seen        notation.Set // of Values
+	eitherOrder bool         // its dates could have the day or the month first
 }
 
 // Name returns the column's name in a pipeline.

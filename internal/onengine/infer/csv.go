@@ -10,6 +10,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -22,6 +23,8 @@ type dialect struct {
 	first     []string // the header, or else the first row
 	header    bool
 	extra     string // the option extra_field
+	doubt     bool   // the extra field has values, so it could be at the other end
+	padded    bool   // the option null_padding
 	w3c       bool   // first is from the directive #Fields
 	rows      int    // lines with as many fields as first
 	others    int    // lines below the first of those that have another number
@@ -43,7 +46,7 @@ func sniff(head []string) dialect {
 			best = d
 		}
 	}
-	if single := tabulate(head, ',', 1); best.rows == 0 || best.others > best.rows && len(single.first) == 1 {
+	if single := tabulate(head, ',', 1); best.rows == 0 || best.others > best.rows && len(single.first) == 1 && !best.padded {
 		return single
 	}
 	return best
@@ -88,15 +91,41 @@ func tabulate(head []string, delimiter rune, minWidth int) dialect {
 		d.others -= titles
 	}
 	d.first, d.header = findHeader(byWidth[width][:min(d.rows, maxTitles)])
-	if !d.header && titles > 0 && width > 2 {
-		d.findShortHeader(records[titles-1], byWidth[width])
+	d.header = d.header || labelsColumns(d.first, byWidth[width][1:])
+	// Among rows of text any line looks like names. Then the top one has them, unless it reads like a title.
+	allText := d.rows > 1 && count(byWidth[width], isHeader) == d.rows
+	doubtful := !d.header || allText && titles == 1 && !strings.Contains(head[0], string(delimiter)+" ")
+	if doubtful && titles > 0 && width > 2 {
+		d.findShortHeader(records[titles-1], byWidth[width], head)
+	}
+	d.padded = d.header && titles == 0 && d.rows > 1 && len(byWidth[1]) > d.rows
+	if d.extra == "" {
+		d.findLongHeader(records, titles, doubtful)
 	}
 	return d
 }
 
+// findLongHeader looks for the header of rows that mostly omit their last fields. The first of those is records[start].
+// doubtful means that it need not be a header itself.
+func (d *dialect) findLongHeader(records [][]string, start int, doubtful bool) {
+	for i, r := range records[:min(start, maxTitles)] {
+		if len(r) <= len(d.first) || filled(r) < len(r) || !isHeader(r) || strings.HasPrefix(r[0], "#") {
+			continue
+		}
+		below := records[i+1:]
+		if !doubtful && !slices.ContainsFunc(records[start:], func(row []string) bool { return len(row) == len(r) }) {
+			continue // a title with delimiters
+		}
+		d.others = count(below, func(row []string) bool { return len(row) > len(r) || len(row) < min(len(d.first), 2) })
+		d.first, d.header = r, true
+		d.padded = true
+		return
+	}
+}
+
 // findShortHeader takes the line above the rows as their header if it lacks just one name: that of
-// R's row names, which are all different, or that of the field after a closing delimiter.
-func (d *dialect) findShortHeader(above []string, rows [][]string) {
+// R's row names, which are all different, or else that of the last field.
+func (d *dialect) findShortHeader(above []string, rows [][]string, head []string) {
 	if len(above) != len(rows[0])-1 || filled(above) < len(above) || !isHeader(above) {
 		return
 	}
@@ -104,16 +133,29 @@ func (d *dialect) findShortHeader(above []string, rows [][]string) {
 	for _, r := range rows {
 		firsts[r[0]] = true
 	}
-	switch {
-	case !slices.ContainsFunc(rows, func(r []string) bool { return r[len(above)] != "" }):
-		d.first = above
-		d.header = true
-		d.extra = "last"
-	case len(firsts) == len(rows):
-		d.first = above
-		d.header = true
+	d.first, d.header = above, true
+	d.extra = "last"
+	d.doubt = slices.ContainsFunc(rows, func(r []string) bool { return r[len(above)] != "" })
+	quoted := !slices.ContainsFunc(head, func(line string) bool { return line[0] != '"' }) && !dateLike.MatchString(rows[0][0])
+	matrix := !valueLike.MatchString(rows[0][0]) && count(rows[0], valueLike.MatchString) == len(above) && d.delimiter == '\t'
+	if d.doubt && len(firsts) == len(rows) && (quoted || matrix) {
 		d.extra = "first"
 	}
+}
+
+// labelsColumns reports whether a line with values has names all the same, as in a pivot table: dates above
+// numbers, a word above dates, or the statuses of HTTP.
+func labelsColumns(first []string, rows [][]string) bool {
+	for i, name := range first {
+		dates := count(rows, func(r []string) bool { return dateLike.MatchString(r[i]) })
+		values := count(rows, func(r []string) bool { return valueLike.MatchString(r[i]) })
+		namesTime := !valueLike.MatchString(name) && textColumn(name).Named(timeWords...)
+		if dateLike.MatchString(name) && dates == 0 && values > 0 || namesTime && dates > 0 && dates == len(rows) {
+			return true
+		}
+	}
+	codes := slices.DeleteFunc(slices.Clone(first), func(f string) bool { return !valueLike.MatchString(f) })
+	return slices.Contains(codes, "200") && slices.Contains(codes, "404") && slices.IsSorted(codes)
 }
 
 // split cuts lines into trimmed fields.
@@ -134,6 +176,7 @@ func split(lines []string, delimiter rune) [][]string {
 
 var (
 	valueLike = regexp.MustCompile(`^[-+(]?[\d.,' ]*\d\)?$|^\d+[-/.]\d+[-/.]\d+|\d\d:\d\d:\d\d|^(true|false)$`)
+	dateLike  = regexp.MustCompile(`^(\d{4}[-/.]\d\d?[-/.]\d\d?|\d\d?[-/.]\d\d?[-/.]\d{2,4})([T ]|$)`)
 	yearLike  = regexp.MustCompile(`^(19|20)\d\d$`)
 )
 
@@ -198,20 +241,48 @@ func (s *Source) readCSV(in *sample, d dialect) error {
 	if d.extra != "" {
 		s.options["extra_field"] = d.extra
 	}
-	if d.extra == "first" {
-		s.notef("the rows have one more field than there are names; the first is taken for a row name and skipped, see extra_field")
+	if d.doubt && !s.given("extra_field") {
+		s.notef("the rows have one more field than there are names; %s", map[string]string{
+			"first": "the first is taken for a row name and skipped, the alternative is extra_field: last",
+			"last":  "the last is skipped, the alternative is extra_field: first",
+		}[d.extra])
 	}
+	s.obey()
 	s.nameColumns(d)
+	return s.readCells(in, d)
+}
+
+// readCells adds the sample's values to the columns. It sets null_padding if rows end early.
+func (s *Source) readCells(in *sample, d dialect) error {
+	if d.padded && !s.given("null_padding") {
+		s.options["null_padding"] = "true"
+		s.notef("some rows end early, so their last fields are null; the alternative is null_padding: false")
+	}
 	decoder, err := s.decoder()
 	if err != nil {
 		return err
 	}
-	// The check reports rows that do not fit.
-	if err := in.eachRow(decoder, func(row []byte) { _ = decoder.Decode(row) }); err != nil {
+	short := 0
+	err = in.eachRow(decoder, func(row []byte) {
+		if decoder.Decode(row) != nil && d.isShort(string(row)) { // the check reports other rows that do not fit
+			short++
+		}
+	})
+	if err != nil {
 		return err
+	}
+	if !d.padded && (short > 1 || short == 1 && s.query) {
+		d.padded = true
+		return s.readCells(in, d)
 	}
 	s.addCells(decoder.Flush(), d)
 	return nil
+}
+
+// isShort reports whether a row lacks its last fields. A line without a delimiter is more likely a remark.
+func (d dialect) isShort(row string) bool {
+	records := split([]string{row}, d.delimiter)
+	return len(records) == 1 && len(records[0]) > 1 && len(records[0]) < len(d.first) && strings.Count(row, `"`)%2 == 0
 }
 
 // nameColumns declares a nullable text column for each field that the decoder can find.
@@ -220,9 +291,17 @@ func (s *Source) nameColumns(d dialect) {
 		if s.Topic == "" {
 			s.options["header"] = "false"
 		}
-		s.notef("found no line of column names; rename column1 and the others")
+		if !s.given("header") {
+			s.notef("found no line of column names; rename column1 and the others")
+		}
 	}
 	for i, name := range d.first[:min(len(d.first), maxColumns)] {
+		if earlier := count(d.first[:i], func(other string) bool { return other == name }); earlier > 0 && name != "" && d.header {
+			if numbered := fmt.Sprint(name, "_", earlier); !slices.Contains(d.first, numbered) {
+				s.notef("the name %s repeats, so field %d is %s", name, i+1, numbered)
+				name = numbered
+			}
+		}
 		if unusable := name == "" || s.column(name) != nil; !d.header || unusable && s.Topic != "" {
 			name = s.FreeName(fmt.Sprint("column", i+1))
 		} else if unusable {
@@ -250,6 +329,7 @@ func (s *Source) addCells(b *columnar.Batch, d dialect) {
 		for i, cell := range cells {
 			if cell != "" {
 				s.Columns[i].add(cell, literalKind(cell), columnar.String)
+				s.Columns[i].seen |= notation.Of([]byte(cell))
 			}
 		}
 	}

@@ -68,7 +68,7 @@ func (s *Source) declare(schema *columnar.Schema) {
 // pass decodes the sample once. It reports rows to rows, and those that do not fit to failed.
 type pass func(rows func(b *columnar.Batch, partition int32, place string, offsets []int64), failed func(place string, offset int64, cause error)) error
 
-func (s *Source) passOverNode(ctx context.Context) pass {
+func (s *Source) passOverNode(ctx context.Context, want ...string) pass {
 	return func(rows func(*columnar.Batch, int32, string, []int64), failed func(string, int64, error)) (err error) {
 		read := 0
 		s.Whole, err = readNode(ctx, s.YAML(), "UTC", s.Getenv, func(split connectors.Split, r *connectors.Read) bool {
@@ -78,7 +78,7 @@ func (s *Source) passOverNode(ctx context.Context) pass {
 			rows(r.Batch, split.Partition, "row", r.Batch.Pos.Offset)
 			read += r.Batch.Rows + len(r.Errors)
 			return read < declaredRows && (!s.query || read == 0)
-		})
+		}, want...)
 		return err
 	}
 }
@@ -97,7 +97,7 @@ func (s *Source) collect(decode pass) (got collected, err error) {
 		got.rows += b.Rows
 		for i, c := range s.Columns {
 			for row := range b.Rows {
-				if col := b.Cols[i]; col.IsValid(row) && !c.Type.Nested() && (!s.query || c.isTime()) {
+				if col := b.Cols[i]; (!s.query || c.isTime()) && col.IsValid(row) && !c.Type.Nested() {
 					c.Values = append(c.Values, strings.Clone(col.ValueStr(row)))
 				}
 			}
@@ -176,6 +176,20 @@ func (s *Source) sampleDeclared(decode pass) error {
 		s.chooseTime(got.rows)
 	}
 	return err
+}
+
+// sampleForQuery is sampleDeclared for only the times, and those numbers of the query that could be too wide.
+func (s *Source) sampleForQuery(ctx context.Context, hints Hints) error {
+	var want []string
+	for _, c := range s.Columns {
+		if k := c.Type.Kind; c.isTime() || (k == columnar.Decimal || k == columnar.Int64) && (hints.Reads == nil || hints.Reads(c)) {
+			want = append(want, c.Name())
+		}
+	}
+	if want == nil {
+		return nil
+	}
+	return s.sampleDeclared(s.passOverNode(ctx, want...))
 }
 
 // checkDeclared follows sampleDeclared with a pass that checks the rows.

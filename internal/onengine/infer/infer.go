@@ -204,20 +204,21 @@ func (s *Source) readSample(in *sample) error {
 	case in.isJSON():
 		return s.readJSON(in)
 	}
-	d := sniff(head)
-	if in.named != "csv" && !d.convincing() {
+	d := in.dialect()
+	if in.named == "lines" || in.named != "csv" && !d.convincing() {
 		s.readLog(in)
 		return nil
 	}
 	if err := s.readCSV(in, d); err != nil {
 		return err
 	}
+	s.dropStrays()
 	s.findNumbers()
 	s.findTimes()
 	if d.w3c && s.Time != nil { // its standard prescribes UTC
 		s.Time.Local = false
 	}
-	if d.header && !slices.ContainsFunc(s.Columns, func(c *Column) bool { return c.Type.Kind != columnar.String }) && s.Path != "" {
+	if d.header && !slices.ContainsFunc(s.Columns, func(c *Column) bool { return c.Type.Kind != columnar.String }) && s.Path != "" && !s.given("header") {
 		s.notef("all columns are text, so the line taken for their names could be a row; if so, set header: false")
 	}
 	return nil

@@ -46,7 +46,7 @@ func TestFile(t *testing.T) {
 		{"open.csv", "at,n\n03/04/2026,1\n03/05/2026,1\n", `"1/2/2006"`, `read as 4 March 2026, the alternative is time_format: "2/1/2006"`},
 		{"settled.csv", "at,n\n03/04/2026,1\n13/04/2026,1\n", `"2/1/2006"`, ""},
 		{"bare", "2026-01-01T00:00:00Z|a|1\n2026-01-01T00:00:01Z|b|2\n", "header: false schema: column1: timestamp(ms)", "no line of column names"},
-		{"pandas.csv", ",a,a\n0,1,2\n", "schema: a: int64 ", "field 3 has no name of its own"},
+		{"pandas.csv", ",a,a\n0,1,2\n", "schema: a: int64 a_1: int64 ", "field 1 has no name of its own"},
 		{"words.csv", "ann,red\nben,blue\n", "ann: string", "could be a row"},
 		{"dash.csv", "a,n\n" + strings.Repeat("1,1\n", 10) + "1,-\n", "n: string", `because of "-"`},
 		{"units.csv", "a,n\n1,5 kg\n2,$7.50\n", "n: string", "not plain numbers"},

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/internal/jsonscan"
+	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -61,15 +62,19 @@ func (s *Source) readJSON(in *sample) error {
 		if err := s.openEnvelope(in, list, objects); err != nil {
 			return err
 		}
+	} else if in.elements != nil {
+		objects = append(objects, in.elements...)
+		s.Columns = flatten(objectColumns(nil, objects), len(objects))
 	}
 	if len(s.Columns) == 0 {
 		return in.whyNoObject()
 	}
+	s.dropStrays()
 	for _, c := range s.Columns {
 		switch k := c.Type.Kind; {
 		case k == columnar.Float64 && allIntegers(c.Values):
 			c.Type.Kind = columnar.JSON // beyond int64, where a float would lose digits
-		case k == columnar.Float64 && c.isMoney("."):
+		case k == columnar.Float64 && s.isMoney(c, "."):
 			s.adopt(c, money)
 		case k != columnar.String && k != columnar.JSON || slices.ContainsFunc(c.Values, isNested):
 		case s.findQuotedNumbers(c):
@@ -117,6 +122,7 @@ func objectColumns(path, objects []string) []*Column {
 }
 
 func (c *Column) addJSON(value string) {
+	c.seen |= notation.OfJSON([]byte(value))
 	switch {
 	case value == "null":
 	case isNested(value):

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -37,17 +38,24 @@ func (s *Source) findNumbers() {
 		case t.decoded == 0:
 			if 2*count(c.Values, amount.MatchString) > len(c.Values) {
 				s.notef("%s is read as text, because values such as %.40q are not plain numbers; see millrace list csv", c.Name(), c.Values[0])
-			} else if !slices.ContainsFunc(c.Values, func(v string) bool { return len(v) == 1 }) { // F can be anything
+			} else if c.seemsBoolean() {
 				s.adopt(c, boolean)
 			}
 		case !t.fits():
 			s.notef("%s is read as text because of %.40q; if that means no value, add it to the format's nulls and declare a number", c.Name(), t.rejected[0])
 		case anyHas(c.Values, mark) == "" && (s.adopt(c, integer) || allIntegers(c.Values)): // beyond int64 they stay text
-		case c.isMoney(mark) && s.adopt(c, money):
+		case s.isMoney(c, mark) && s.adopt(c, money):
 		default:
 			c.Type = t.typ
 		}
 	}
+}
+
+// seemsBoolean reports whether the values are true and false, or have both words of another pair. ON alone is Ontario.
+func (c *Column) seemsBoolean() bool {
+	pair := func(yes, no string) notation.Set { return notation.Of([]byte(yes)) | notation.Of([]byte(no)) }
+	words := c.seen &^ (notation.Missing | notation.Boolean | pair("TRUE", "FALSE"))
+	return words == 0 || words == pair("yes", "no") || words == pair("on", "off")
 }
 
 // Words in the names of JSON members that decide whether digits in quotes are a number.
@@ -59,7 +67,10 @@ var (
 // findQuotedNumbers gives a numeric type to JSON text such as "12.50", with which APIs keep amounts
 // exact, and reports whether it has. Whole numbers in quotes are more often identifiers.
 func (s *Source) findQuotedNumbers(c *Column) bool {
-	quantity := c.Named(quantityWords...)
+	quantity := c.Named(quantityWords...) || s.query && c.seen.Has(notation.Bare)
+	if s.query && slices.ContainsFunc(c.Values, isNumber) { // as a number, the empty text is null
+		c.Values = slices.DeleteFunc(c.Values, func(v string) bool { return v == "" })
+	}
 	if len(c.Values) == 0 || c.Named(labelWords...) || !quantity && (allIntegers(c.Values) || c.Named(timeWords...)) {
 		return false
 	}
@@ -89,6 +100,9 @@ func (s *Source) findQuotedNumbers(c *Column) bool {
 // findDecimalMark returns the mark with which more columns are numbers. If the numbers allow both,
 // as 1,249 does, it follows the delimiter: semicolons are customary beside decimal commas.
 func (s *Source) findDecimalMark(columns []*Column) string {
+	if s.given("decimal") {
+		return s.options["decimal"]
+	}
 	semicolons := s.options["delimiter"] == ";"
 	points := 0
 	commas := 0
@@ -145,7 +159,7 @@ const enoughCents = 10
 
 // isMoney reports whether no fraction has more than two digits, and that seems no accident: the name says so, or
 // many have two, or one is padded to two with a zero, which a program would not print for a float.
-func (c *Column) isMoney(mark string) bool {
+func (s *Source) isMoney(c *Column, mark string) bool {
 	cents, padded := 0, false
 	for _, v := range c.Values {
 		switch _, fraction, _ := strings.Cut(strings.TrimRight(v, " -)"), mark); {
@@ -155,7 +169,7 @@ func (c *Column) isMoney(mark string) bool {
 			cents, padded = cents+1, padded || fraction[1] == '0'
 		}
 	}
-	return padded || cents >= enoughCents || c.Named(moneyWords...)
+	return padded || cents >= enoughCents || cents > 0 && s.isLarge() || c.Named(moneyWords...)
 }
 
 func allIntegers(numbers []string) bool { return anyHas(numbers, ".eE") == "" }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -26,7 +27,7 @@ const (
 )
 
 // FilesForQuery guesses how to read a file, a pattern or an S3 URL. With thorough it looks as far as File.
-func FilesForQuery(ctx context.Context, env connectors.Env, path string, thorough bool) (*Source, error) {
+func FilesForQuery(ctx context.Context, env connectors.Env, path string, hints Hints, thorough bool) (*Source, error) {
 	if strings.HasPrefix(path, "~") { // a name here, but the home directory in a pipeline
 		path = "./" + path
 	}
@@ -41,7 +42,7 @@ func FilesForQuery(ctx context.Context, env connectors.Env, path string, thoroug
 		s := described(verb, path, d)
 		s.query = true
 		if !thorough { // the second pass only measures the disorder, for a pipeline
-			return s, s.sampleDeclared(s.passOverNode(ctx))
+			return s, s.sampleForQuery(ctx, hints)
 		}
 		return s, s.checkDeclared(s.passOverNode(ctx))
 	case err == nil:
@@ -51,7 +52,11 @@ func FilesForQuery(ctx context.Context, env connectors.Env, path string, thoroug
 	case setup == nil || !strings.Contains(setup.Problem, "holds no schema"):
 		return nil, err
 	}
-	in := &sample{path: path, query: true, maxLines: SampleRecords, maxBytes: SampleBytes, checkRows: checkRows}
+	in := &sample{path: path, query: true, hints: hints, maxLines: SampleRecords, maxBytes: SampleBytes, checkRows: checkRows}
+	paths, _ := filepath.Glob(path)
+	for _, match := range paths {
+		in.addFolders(match)
+	}
 	if !thorough {
 		in.maxLines = QueryRecords
 		in.maxBytes = queryBytes
@@ -62,7 +67,7 @@ func FilesForQuery(ctx context.Context, env connectors.Env, path string, thoroug
 
 // TopicForQuery guesses how to read a topic from some of its records. Without a value or a subject to guess from,
 // the source has no Format. registry can be nil.
-func TopicForQuery(ctx context.Context, registry codec.Registry, name string, records []Record, whole, compacted bool) (*Source, error) {
+func TopicForQuery(ctx context.Context, registry codec.Registry, name string, records []Record, hints Hints, whole, compacted bool) (*Source, error) {
 	values := slices.DeleteFunc(slices.Clone(records), isTombstone)
 	switch {
 	case registry != nil && (Framed(values) || len(values) == 0 && HasSubject(ctx, registry, name)):
@@ -71,7 +76,7 @@ func TopicForQuery(ctx context.Context, registry codec.Registry, name string, re
 	case len(values) == 0:
 		return &Source{Topic: name}, nil
 	}
-	in := &sample{topic: name, records: values, whole: whole, query: true}
+	in := &sample{topic: name, records: values, whole: whole, query: true, hints: hints, named: hints.Format}
 	s, err := guess(in)
 	if err != nil {
 		return nil, err
@@ -84,7 +89,7 @@ func TopicForQuery(ctx context.Context, registry codec.Registry, name string, re
 
 // leaveOutHeader keeps a record of column names from counting as a row.
 func (s *Source) leaveOutHeader(head []string) {
-	d := sniff(head)
+	d := s.sample.dialect()
 	at := slices.IndexFunc(head, func(line string) bool {
 		return slices.ContainsFunc(split([]string{line}, d.delimiter), func(fields []string) bool { return slices.Equal(fields, d.first) })
 	})
@@ -126,7 +131,7 @@ func (s *Source) Refit(misfits [][]byte) *Source {
 	in.addMisfits(s, misfits)
 	next, err := guess(&in)
 	same := func(a, b *Column) bool {
-		return a.Name() == b.Name() && a.Type == b.Type && a.elementKind() == b.elementKind()
+		return a.Name() == b.Name() && a.Type == b.Type && a.seen == b.seen && a.elementKind() == b.elementKind()
 	}
 	if err != nil || next.Format != s.Format || next.encoding == s.encoding && maps.Equal(next.options, s.options) && slices.EqualFunc(next.Columns, s.Columns, same) {
 		return nil

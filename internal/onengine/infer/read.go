@@ -47,12 +47,13 @@ func parseNode(node, zone string, getenv func(string) (string, bool)) (*dsl.Node
 }
 
 // readNode reads the bounded source that node declares, and reports whether it reached the end.
-func readNode(ctx context.Context, node, zone string, getenv func(string) (string, bool), visit visitor) (whole bool, err error) {
+// Without want it decodes all columns.
+func readNode(ctx context.Context, node, zone string, getenv func(string) (string, bool), visit visitor, want ...string) (whole bool, err error) {
 	n, err := parseNode(node, zone, getenv)
 	if err != nil {
 		return false, err
 	}
-	src, err := n.Source.New(connectors.Env{Node: "rows"}, nil)
+	src, err := n.Source.New(connectors.Env{Node: "rows"}, want)
 	if err != nil {
 		return false, err
 	}

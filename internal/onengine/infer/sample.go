@@ -32,16 +32,19 @@ type sample struct {
 	records     []Record
 	named       string   // the format that the files' extension announces, or ""
 	fileStarts  []int    // the index in records of each file's first line
-	elements    []string // rows of envelopes that an earlier guess did not fit
+	elements    []string // rows of JSON that an earlier guess did not fit
 	whole       bool     // the input has nothing else
 	query       bool
+	hints       Hints
+	folders     []string // see Source.Folders
 
 	maxLines, maxBytes, checkRows int // of a file
 }
 
 func (in *sample) readFile(ctx context.Context) error {
-	in.named = namedFormat(in.path)
-	if err := in.readLines(ctx); err != nil {
+	in.named = cmp.Or(in.hints.Format, namedFormat(in.path))
+	in.encoding = cmp.Or(in.hints.Options["encoding"], in.encoding)
+	if err := in.readLines(ctx); err != nil || in.encoding != "" {
 		return err
 	}
 	in.findEncoding()
@@ -62,10 +65,13 @@ func (in *sample) readLines(ctx context.Context) (err error) {
 		left -= len(line)
 		in.records = append(in.records, Record{Value: line})
 	}
-	in.whole, err = readNode(ctx, in.linesNode(), "UTC", nil, func(split connectors.Split, r *connectors.Read) bool {
+	in.whole, err = readNode(ctx, in.linesNode()+"record: {path: path}\n", "UTC", nil, func(split connectors.Split, r *connectors.Read) bool {
 		if split.ID != file && r.Batch.Rows > 0 {
 			in.named = cmp.Or(in.named, namedFormat(split.ID))
 			file, in.fileStarts = split.ID, append(in.fileStarts, len(in.records))
+		}
+		if r.Batch.Rows > 0 && len(r.Record) > 0 {
+			in.addFolders(r.Record[0].ValueStr(0))
 		}
 		for i := range r.Batch.Rows {
 			add([]byte(r.Batch.Cols[0].(*array.String).Value(i)))
@@ -87,15 +93,15 @@ func (in *sample) linesNode() string {
 
 // addMisfits adds rows that s could not decode.
 func (in *sample) addMisfits(s *Source, misfits [][]byte) {
-	if s.options["rows"] == "" {
-		in.addLines(misfits)
-		return
-	}
+	var lines [][]byte
 	for _, row := range misfits {
-		if isObject(string(row)) {
+		if s.Format == "json" && utf8.Valid(row) && isObject(string(row)) { // the sample's text can end within a row
 			in.elements = append(in.elements, string(row))
+		} else if s.options["rows"] == "" {
+			lines = append(lines, row)
 		}
 	}
+	in.addLines(lines)
 }
 
 func (in *sample) addLines(lines [][]byte) {
@@ -120,7 +126,7 @@ func (in *sample) findEncoding() {
 			votes--
 		}
 	}
-	if votes > 0 {
+	if votes > 0 && in.encoding == "" {
 		in.encoding = "windows-1252"
 	}
 }
@@ -128,7 +134,8 @@ func (in *sample) findEncoding() {
 // source returns a Source that reads the input as lines.
 func (in *sample) source() *Source {
 	s := &Source{Path: in.path, Topic: in.topic, Format: "lines", encoding: in.encoding, options: map[string]string{}, query: in.query, sample: in}
-	if in.encoding != "" {
+	s.obey()
+	if in.encoding != "" && !s.given("encoding") {
 		s.notef("the text is not UTF-8 and is read as %s; if letters look wrong, change encoding", in.encoding)
 	}
 	return s

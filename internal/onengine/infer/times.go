@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -130,17 +131,17 @@ func isNumber(text string) bool {
 
 // findUnixTime makes a column of numbers a time if both its name and its values suggest one.
 func (s *Source) findUnixTime(c *Column) {
-	if len(c.Values) == 0 || !c.Named(timeWords...) || c.Named("id") {
+	if len(c.Values) == 0 || !c.Named(timeWords...) || c.Named("id") || c.seemsDuration() {
 		return
 	}
-	first := c.Values[0]
+	typical := slices.Sorted(slices.Values(c.Values))[len(c.Values)/2]
 	typ := timestamp
 	layout := s.options["time_format"]
-	if unit, ok := unixUnit(first); ok {
+	if unit, ok := unixUnit(typical); ok {
 		typ.Unit = unit
-	} else if !compactDate.MatchString(first) {
+	} else if !compactDate.MatchString(typical) {
 		return
-	} else if minutes := "200601021504"; len(first) == len(minutes) {
+	} else if minutes := "200601021504"; len(typical) == len(minutes) {
 		if layout = cmp.Or(layout, minutes); layout != minutes {
 			return
 		}
@@ -148,6 +149,11 @@ func (s *Source) findUnixTime(c *Column) {
 	if t := s.try(c, typ, "time_format", layout); t.fits() {
 		s.setTime(c, t, layout)
 	}
+}
+
+// seemsDuration reports whether a name such as response_time means a length of time. A unit does not tell.
+func (c *Column) seemsDuration() bool {
+	return c.Named("time") && c.Named("response", "elapsed", "duration", "latency", "cpu", "wait", "idle", "total", "taken", "spent", "avg")
 }
 
 // unixUnit returns the unit in which a number is a time from 1998 to 2099.
@@ -169,7 +175,7 @@ func (s *Source) findTextTime(c *Column, tolerant bool) {
 	layout, rival := s.options["time_format"], ""
 	best := s.try(c, timestamp, "time_format", layout)
 	if layout == "" && !best.fits() {
-		for _, l := range likelyLayouts(c.Values) {
+		for _, l := range likelyLayouts(slices.Concat(best.rejected[:min(len(best.rejected), 3)], c.Values)) {
 			if t := s.try(c, timestamp, "time_format", l); t.decoded > best.decoded {
 				best = t
 				layout = l
@@ -186,14 +192,24 @@ func (s *Source) findTextTime(c *Column, tolerant bool) {
 		return
 	}
 	if rival != "" {
-		if span(c.Values, rival) < span(c.Values, layout) { // consecutive days are likelier than months
+		if s.isLikelier(c, rival, layout) {
 			layout, rival = rival, layout
 		}
-		at, _ := time.Parse(layout, strings.TrimSpace(c.Values[0]))
+		c.eitherOrder = true
+		example := c.Values[max(slices.IndexFunc(c.Values, func(v string) bool { return fitsLayout(layout, v) }), 0)]
+		at, _ := time.Parse(layout, strings.TrimSpace(example))
 		s.notef("%s could have the day or the month first; %.40q is read as %s, the alternative is time_format: %q",
-			c.Name(), c.Values[0], at.Format("2 January 2006"), rival)
+			c.Name(), example, at.Format("2 January 2006"), rival)
 	}
 	s.setTime(c, best, layout)
+}
+
+// isLikelier reports whether dates that fit both layouts have the month first. Consecutive days are likelier than months.
+func (s *Source) isLikelier(c *Column, monthFirst, dayFirst string) bool {
+	if s.isLarge() {
+		return (c.seen & notation.Rights).Several() && !(c.seen & notation.Lefts).Several()
+	}
+	return span(c.Values, monthFirst) < span(c.Values, dayFirst)
 }
 
 func (s *Source) setTime(c *Column, t trial, layout string) {

@@ -97,7 +97,7 @@ func (s *Source) writeFormat(b *strings.Builder) {
 	for _, name := range slices.Sorted(maps.Keys(s.options)) {
 		value := s.options[name]
 		switch name {
-		case "header", "quotes", "extra_field":
+		case "header", "quotes", "extra_field", "null_padding", "missing_columns":
 			if !plainText.MatchString(value) {
 				value = Scalar(value)
 			}
@@ -107,7 +107,7 @@ func (s *Source) writeFormat(b *strings.Builder) {
 		case "rows":
 			fmt.Fprintf(b, "    %s: %s # each element of this list is a row\n", name, Scalar(value))
 		case "nulls":
-			fmt.Fprintf(b, "    %s: [%q]\n", name, value)
+			fmt.Fprintf(b, "    %s: [%s]\n", name, Scalar(value))
 		case "time_format":
 			fmt.Fprintf(b, "    %s: %q # how the data would write 2 January 2006, 15:04:05\n", name, value)
 		default:

@@ -1,0 +1,190 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
+)
+
+// usualValues has the values of ordinary columns, and rareValues those that stray into them. All are JSON.
+var (
+	usualValues = [][]string{
+		{"1", "7", "1000"}, {"1.5", "2.5"}, {"1.25", "2.50"}, {"0.125", "3"}, {"1.0", "2.0"}, {`"3.1"`, `"3.9"`}, {"true", "false"}, {"null"},
+		{`"ON"`}, {`"yes"`, `"no"`}, {`"2026-03-04"`}, {`"03/04/2026"`}, {`"03/04/2026"`, `"05/04/2026"`}, {"1500000000", "1500000007"}, {`{"a":1}`},
+	}
+	rareValues = []string{
+		`"007"`, "1.10", `"3.10"`, "1e3", "7.0", "0.375", "2.75", "-4", `"7"`, `"+7"`, `"1,000"`, "12345678901234567890", "true", "null",
+		`"ON"`, `"OFF"`, `"TRUE"`, `"many"`, `"13/04/2026"`, `"04/13/2026"`, `"03/09/2026"`, `"2026-03-08"`, `"2026-03-08T10:00:00Z"`, `{"a":2,"b":"x"}`,
+	}
+)
+
+// A query's answer depended on which rows its sample had, and it merged the versions 3.1 and 3.10.
+func TestQueryAnswersTheSameForShuffledRows(t *testing.T) {
+	t.Parallel()
+	for seed := range testseed.Explore(testseed.Size(4, 15)) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { checkShuffles(t, rand.New(rand.NewPCG(seed, 0))) })
+	}
+}
+
+func checkShuffles(t *testing.T, r *rand.Rand) {
+	pick := func(from ...string) string { return from[r.IntN(len(from))] }
+	name, column := pick("a.csv", "a.jsonl"), pick("v", "price", "ts")
+	usual := usualValues[r.IntN(len(usualValues))]
+	rare := []string{pick(rareValues...), pick(rareValues...)}[r.IntN(2):]
+	t.Logf("%s has %v and rarely %v in %s", name, usual, rare, column)
+	var common []string
+	for range []int{1500, 1500, 17_000}[r.IntN(3)] { // beyond the sample, or also beyond its check
+		common = append(common, pick(usual...))
+	}
+	shuffled := slices.Concat(common, rare)
+	r.Shuffle(len(shuffled), func(i, j int) { shuffled[i], shuffled[j] = shuffled[j], shuffled[i] })
+	var paths []string
+	for _, values := range [][]string{slices.Concat(common, rare), slices.Concat(rare, common), shuffled} {
+		paths = append(paths, file(t, name, rowsWith(name, column, values)))
+	}
+	shown := pick("--select V", "SELECT V FROM 'F'", "SELECT * FROM 'F'")
+	grouped := pick("--by V", "SELECT V, count(*) FROM 'F' GROUP BY 1")
+	computed := pick("--compute sum(V)", "--compute min(V), max(V)", "--compute sum(V) --skip-errors", "--by V --order V", "--window 1mo", "SELECT max(x) FROM (SELECT V AS x FROM 'F') t")
+	for _, question := range []string{shown, grouped, computed} {
+		ask := func(path, flags string) outcome {
+			text := strings.Replace(strings.ReplaceAll(question, "V", column), "'F'", "'"+path+"'", 1)
+			if strings.HasPrefix(text, "--") {
+				return query(t, path, text+" "+flags)
+			}
+			return query(t, text, flags)
+		}
+		want := ask(paths[0], "--output json")
+		for _, path := range paths[1:] {
+			if got := ask(path, "--output json"); !maps.Equal(countedRows(got), countedRows(want)) {
+				t.Errorf("%s gives %v %s, but shuffled %v %s", question, countedRows(want), want.stderr, countedRows(got), got.stderr)
+			}
+		}
+		if question == computed || want.status != 0 && name != "a.csv" && question == grouped { // objects are no keys
+			continue
+		}
+		for _, v := range slices.Concat(usual, rare) {
+			isText := v[0] == '"' || name == "a.csv" && v[0] != '{'
+			if isText && !strings.Contains(strings.NewReplacer(`"`, "", "}", ",").Replace(want.stdout), column+":"+strings.Trim(v, `"`)+",") {
+				t.Errorf("%s gives %v %s, without %s", question, countedRows(want), want.stderr, v)
+			}
+		}
+		if node := map[string]string{"--select V": "selected", "SELECT V FROM 'F'": "query"}[question]; node != "" {
+			got := query(t, file(t, "p.yaml", ask(paths[0], "--as-pipeline").stdout), "--output json --node "+node)
+			if !maps.Equal(countedRows(got), countedRows(want)) {
+				t.Errorf("%s gives %v, but its pipeline %v %s", question, countedRows(want), countedRows(got), got.stderr)
+			}
+		}
+	}
+}
+
+// rowsWith returns the text of a file that has the values in one column.
+func rowsWith(name, column string, values []string) string {
+	var b strings.Builder
+	if name == "a.csv" {
+		b.WriteString("k,n," + column + "\n")
+	}
+	for _, v := range values {
+		switch {
+		case name != "a.csv":
+			fmt.Fprintf(&b, `{"n":1,%q:%s}`+"\n", column, v)
+		case v == "null":
+			b.WriteString("a,1\n")
+		case v[0] == '{':
+			b.WriteString("a,1,object\n")
+		default:
+			b.WriteString("a,1," + v + "\n")
+		}
+	}
+	return b.String()
+}
+
+// countedRows returns how often an answer has each row, whatever the order of its columns. A refusal has none.
+func countedRows(o outcome) map[string]int {
+	rows := map[string]int{}
+	for d := json.NewDecoder(strings.NewReader(o.stdout)); o.status == 0; {
+		var row any
+		d.UseNumber()
+		if d.Decode(&row) != nil {
+			break
+		}
+		text, _ := json.Marshal(row)
+		rows[string(text)]++
+	}
+	return rows
+}
+
+func TestQueryReadsOddTables(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ text, flags, want, note string }{
+		{"k,n,remark\na,1\nb,2\nc,3,x\nd,4\n", "--where n > 2", "k,n,remark;c,3,x;d,4,", "--input-option null_padding=false"},
+		{"k,n\na,1\nb\nc,2\n", "--input-option null_padding=true", "k,n;a,1;b,;c,2", ""},
+		{"name,city,remark\nann,Lima\nben,Oslo\n", "", "name,city,remark;ann,Lima,;ben,Oslo,", "end early"},
+		{"k;remark\na\nb\nc\nd;x\n", "", "k,remark;a,;b,;c,;d,x", "end early"},
+		{"name,city\nann,Lima,x\nben,Oslo,y\n", "", "name,city;ann,Lima;ben,Oslo", "the last is skipped"},
+		{"k,2026-01-01,2026-01-02\na,1,2\n", "--select 2026-01-02", "2026-01-02;2", ""},
+		{"host,200,404,500\na,1,2,3\n", "--select host", "host;a", ""},
+		{"k,1,2\na,5,6\n", "--select column1", "column1;k;a", "add --header"},
+		{"k,1,2\na,5,6\n", "--header --select k", "k;a", ""},
+		{"ann,red\nben,blue\n", "", "ann,red;ben,blue", "add --header=false"},
+		{"ann,red\nben,blue\n", "--header false", "column1,column2;ann,red;ben,blue", ""},
+		{"k:n\na:1\n", "--delimiter :", "k,n;a,1", ""},
+		{`{"n":1}`, "--input-format json", "n;1", ""},
+		{"k;n\na;1\n", "--input-format lines", "line;k;n;a;1", ""},
+		{"a,a,a\n1,2,3\n", "", "a,a_1,a_2;1,2,3", "field 2 is a_1"},
+		{"id,side\n1,sell,0\n2,buy,0\n", "", "id,side;1,sell;2,buy", "--input-option extra_field=first"},
+		{"side,n\n1,sell,0\n2,buy,0\n", "--input-option extra_field=first", "side,n;sell,0;buy,0", ""},
+		{"n,at\n1,2024-03-08\n2,03/04/2024\n", "--compute m: min(at)", "m;2024-03-08", `"03/04/2024" is read as 3 April 2024`},
+		{"n,at\n1,2024-03-08\n2,03/04/2024\n", "--compute m: min(at) --input-option time_format=1/2/2006", "m;2024-03-04", ""},
+		{"k,n\na,\"1,249\"\n", "--compute s: sum(n)", "s;1249", "decimal=,"},
+		{"k,n\na,\"1,249\"\n", "--compute s: sum(n) --input-option decimal=,", "s;1.249", ""},
+		{"n,place\n1,ON\n2,NO\n", `--where place > "O"`, "n,place;1,ON", ""},
+		{"n,response_time\n1,1500000000\n", "--compute m: max(response_time)", "m;1500000000", ""},
+		{"n,v\n1,3.1\n2,3.10\n", `--where v == "3.10"`, "n,v;2,3.10", ""},
+		{"n,v\n1,10.25\n2,9.0\n", "--select w: v --order w --limit 1", "w;9", ""},
+	} {
+		query(t, file(t, "a.csv", c.text), c.flags).wantAnswer(t, c.want, c.note)
+	}
+	query(t, "-", "--input-option time_format=x").want(t, 2, "--input-option: ")
+	query(t, "-", "--input-option encoding=x").want(t, 2, "--input-option: ")
+}
+
+func TestQueryFindsLateFields(t *testing.T) {
+	t.Parallel()
+	path := file(t, "a.json", strings.Repeat(`{"amount":1,"p":{"a":1}}`+"\n", 15_000)+`{"amount2":2,"p":{"b":"007"}}`)
+	query(t, path, "--compute s: sum(amount2)").wantAnswer(t, "s;2")
+	query(t, "SELECT max(p.b) FROM '"+path+"'", "").wantAnswer(t, "max;007")
+	if o := query(t, path, "--select p --output text"); strings.Count(o.stdout, "\n") != 15_002 || !strings.HasSuffix(o.stdout, "007\n") {
+		t.Errorf("an answer of several pages has %d lines, and begins with %.30q: %s", strings.Count(o.stdout, "\n"), o.stdout, o.stderr)
+	}
+
+	addr, _ := server(t, t.TempDir())
+	usual := strings.Repeat(`{"v":7}`+"\n", 1500)
+	millrace(t, "", "topic", "create", "t", "-b", addr).want(t, 0)
+	millrace(t, usual+`{"v":"007","w":1}`+"\n"+usual, "produce", "t", "-b", addr).want(t, 0)
+	query(t, "t", "--output json --brokers "+addr).want(t, 0, `{"v":"007","w":1}`)
+}
+
+func TestQueryTakesColumnsFromFolders(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for _, folder := range []string{"day=2026-01-01", "day=a%2Fb+c", "day=__HIVE_DEFAULT_PARTITION__"} {
+		if err := os.MkdirAll(filepath.Join(dir, folder), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(dir, folder, "a.csv"), []byte("k,n\na,1\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	pattern, want := filepath.Join(dir, "*", "*.csv"), "k,n,day;a,1,2026-01-01;a,1,a/b+c;a,1,"
+	query(t, pattern, "--order day").wantAnswer(t, want)
+	query(t, "SELECT * FROM '"+pattern+"' ORDER BY day", "").wantAnswer(t, want)
+	query(t, file(t, "p.yaml", query(t, pattern, "--as-pipeline").stdout), "--node selected --order day").wantAnswer(t, want)
+}
