@@ -85,6 +85,51 @@ func checkShuffles(t *testing.T, r *rand.Rand) {
 	}
 }
 
+// Each of these guesses is about more than one column, or another format, and went by the first rows alone.
+func TestQueryAnswersTheSameWhereverOddRowsLie(t *testing.T) {
+	t.Parallel()
+	change := func(row string) string { return `{"op":"c","after":{"id":#,` + row + `}}` }
+	for _, c := range []struct {
+		name, header, usual, odd string // # is the row's number
+		odds                     int
+		flags, want              string
+		remedy                   string // if set, the query can be refused with this flag
+	}{
+		{"a.csv", "sold,sent", "2026-01-01,2026-02-01", "2026-01-01,2026-02-02", 1, "--window 1mo", "window_start,count;2026-01-01T00:00:00Z,19001", ""},
+		{"a.csv", "sold,sent", "2026-01-01,2026-02-01", ",2026-02-01", 200, "--window 1mo", "window_start,count;2026-02-01T00:00:00Z,19200", "--time sent"},
+		{"a.jsonl", "", `{"at":"2026-01-01"}`, `{"ts":"2026-02-01","at":"2026-01-01"}`, 1000, "--window 1mo", "window_start,count;2026-01-01T00:00:00Z,20000", "--time at"},
+		{"a.csv", "a|b", "1,249|3", "1,249|3,5", 1, "--compute m: max(a)", "m;1.249", ""},
+		{"a.csv", "a;b", "1.249;", "1.249;3.5", 1, "--compute m: max(a)", "m;1.249", ""},
+		{"a.csv", "k,total", "a,1", ",", 1, "--compute n: count()", "n;19000", ""},
+		{"a.csv", "k,n", "a,1", "East Total,#", 1, "--compute s: sum(n)", "s;19000", ""},
+		{"a.csv", "k,n", "a,1", "ИТОГО,#", 1, "--compute s: sum(n)", "s;19000", ""},
+		{"a.csv", "k,n", "a,1", "合計,#", 1, "--compute s: sum(n)", "s;19000", ""},
+		{"a.log", "", "k=a v=7", "k=a v=007", 1, "--by v", "v,count;007,1;7,19000", ""},
+		{"a.log", "", "k=a v=3.1", "k=a v=3.10", 1, "--by v", "v,count;3.1,19000;3.10,1", ""},
+		{"a.log", "", "k=a v=1", `k="b c" v=0.5 w=2`, 1, "--by k --compute v: sum(v), w: max(w)", "k,v,w;a,19000,;b c,0.5,2", ""},
+		{"a.jsonl", "", change(`"v":1`), change(`"v":2,"w":3`), 1, "--compute s: sum(w)", "s;3", ""},
+		{"a.jsonl", "", change(`"v":1`), `{"op":"c","after":{"id":-1,"v":2,"w":3}}`, 1, "--where v > 1", "id,v,w;-1,2,3", ""},
+		{"a.jsonl", "", change(`"v":null`), change(`"v":2`), 1, "--compute s: sum(v)", "s;2", ""},
+		{"a.jsonl", "", change(`"v":"2026-01-01"`), change(`"v":"2026-01-01T10:00:00Z"`), 1, "--compute m: max(v)", "m;2026-01-01T10:00:00Z", ""},
+	} {
+		for _, at := range []int{3, 16_500} { // in the sample, or beyond its check but not at the end
+			t.Run(fmt.Sprint(c.odd, " at ", at), func(t *testing.T) {
+				rows := slices.Insert(slices.Repeat([]string{c.usual}, 19_000), at, slices.Repeat([]string{c.odd}, c.odds)...)
+				for i, row := range rows {
+					rows[i] = strings.Replace(row, "#", fmt.Sprint(i), 1)
+				}
+				path := file(t, c.name, strings.TrimSpace(c.header+"\n"+strings.Join(rows, "\n")))
+				o := query(t, path, c.flags)
+				if o.status != 0 && c.remedy != "" {
+					o.want(t, 2, c.remedy)
+					o = query(t, path, c.flags+" "+c.remedy)
+				}
+				o.wantAnswer(t, c.want)
+			})
+		}
+	}
+}
+
 // rowsWith returns the text of a file that has the values in one column.
 func rowsWith(name, column string, values []string) string {
 	var b strings.Builder
@@ -149,9 +194,13 @@ func TestQueryReadsOddTables(t *testing.T) {
 		{"n,response_time\n1,1500000000\n", "--compute m: max(response_time)", "m;1500000000", ""},
 		{"n,v\n1,3.1\n2,3.10\n", `--where v == "3.10"`, "n,v;2,3.10", ""},
 		{"n,v\n1,10.25\n2,9.0\n", "--select w: v --order w --limit 1", "w;9", ""},
+		{"n,v\n1,10.25\n2,9.5\n3,1.0\n4,-2\n5,\n6,-10\n", "--by v", "v,count;-10,1;-2,1;1.0,1;9.5,1;10.25,1;,1", ""},
+		{"n,v\n1,10.25\n2,9.5\n3,1.50\n", "--by v --order v desc", "v,count;10.25,1;9.5,1;1.50,1", ""},
+		{"n,v\n1,01.02.2026\n2,31.01.2026\n", "--by v", "v,count;31.01.2026,1;01.02.2026,1", ""},
 	} {
 		query(t, file(t, "a.csv", c.text), c.flags).wantAnswer(t, c.want, c.note)
 	}
+	query(t, file(t, "a.jsonl", `{"tags":["a"],"o":[{"a":1}]}`), "--output json").want(t, 0, `{"tags":["a"],"o":[{"a":1}]}`)
 	query(t, "-", "--input-option time_format=x").want(t, 2, "--input-option: ")
 	query(t, "-", "--input-option encoding=x").want(t, 2, "--input-option: ")
 }

@@ -116,6 +116,32 @@ func TestQueryCorrectsItsGuess(t *testing.T) {
 	f.equal("22002 true", strings.Count(body, "\n"), strings.Contains(body, "\n0.5,"))
 }
 
+// The parameters of the format become part of a source's declaration, where other keys name files and addresses.
+func TestQueryTakesItsFormatAsData(t *testing.T) {
+	f, _ := startQueries(t, consoletest.Options{})
+	f.topic("text", 1, 0)
+	f.put("text", 0, nil, []byte("a:${TMPDIR}"))
+	csv := func(more ...string) string {
+		return ask(".csv", "text", append(more, "header=false", "delimiter=:")...)
+	}
+	f.equal("column1,column2\na,${TMPDIR}", f.body(csv()))
+	f.equal("column1,column2\na,", f.body(csv("input-option=nulls=${TMPDIR}")))
+	f.equal("line\na:${TMPDIR}", f.body(ask(".csv", "text", "input-format=lines")))
+	f.refuses(ask("", "text", "input-format=protobuf"), nil, 400, "not csv, json or lines")
+	for _, name := range []string{"schema", "file", "path", "registry", "url"} {
+		f.refuses(csv("input-option="+name+"=openapi.json"), nil, 400, "not NAME=VALUE")
+	}
+	for _, name := range []string{"comment", "decimal", "encoding", "extra_field", "missing_columns", "null_padding", "nulls", "quotes", "time_format"} {
+		for _, value := range []string{"x\"]\nfile: {path: openapi.json}\n#", "${UNSET}"} {
+			resp, body := f.Send("GET", csv("input-option="+name+"="+value), nil)
+			refused := resp.StatusCode/100 == 4 && !strings.Contains(string(body), "variable")
+			if !refused && string(body) != "column1,column2\na,${TMPDIR}\n" {
+				t.Errorf("%s=%q gives %d %s", name, value, resp.StatusCode, body)
+			}
+		}
+	}
+}
+
 func TestQueryMistakes(t *testing.T) {
 	f, _ := startQueries(t, consoletest.Options{})
 	p := f.refuses(ask("", "t", "where=nn > 1"), nil, 400, "^")

@@ -3,6 +3,7 @@ package codec
 import (
 	_ "embed"
 
+	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -63,6 +64,10 @@ func newDebeziumDecoder(schema *columnar.Schema, want, key []string, cfg spec.Co
 	times.numbers.Debezium = true
 	like := &jsonDecoder{connect: true, times: times, base64Decimals: cfg.Values[connectDecimalsField.Name].Text != "number"}
 	d, err := buildDebeziumDecoder(schema, want, key, dates, like)
+	if err == nil {
+		d.row.watch(notation.Watched(cfg))
+		d.flat.watch(notation.Watched(cfg))
+	}
 	if encoding := cfg.Values[encodingField.Name]; err == nil && encoding.Text == "avro" {
 		return newAvroFeed(d, schema, key, encoding.Pos)
 	}

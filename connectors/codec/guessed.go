@@ -54,6 +54,12 @@ func (f *jsonField) isUnseen(value []byte) bool {
 	return len(value) > 0 && f.unseen.Has(notation.OfJSON(value))
 }
 
+// isUnseenMember reports whether a member without a field is watched for. Debezium has no fields for unwanted columns.
+func (d *jsonDecoder) isUnseenMember(o *jsonObject, name []byte) bool {
+	_, known := d.unseen[string(name)]
+	return len(name) > 0 && d.unseen[o.name].Has(notation.Member) && !(known && d.connect)
+}
+
 // maxUnsampled is how many fields a warning names.
 const maxUnsampled = 5
 

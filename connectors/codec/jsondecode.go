@@ -238,7 +238,7 @@ func (d *jsonDecoder) parsePart(o *jsonObject, before *layoutPart, v []byte, fro
 		field = &d.fields[i]
 	} else if i < skipped {
 		object = &d.objects[^i]
-	} else if !ok && len(name) > 0 && d.unseen[o.name].Has(notation.Member) {
+	} else if !ok && d.isUnseenMember(o, name) {
 		return nil, 0, fmt.Errorf("it has the field %s%s", clipped(strings.TrimPrefix(o.name+"."+string(name), "."), 200), notation.Unseen)
 	} else if !ok && d.sampled && len(d.unsampled) < maxUnsampled {
 		d.noteUnsampled(o, name)

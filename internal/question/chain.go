@@ -74,6 +74,7 @@ type Step struct {
 type Term struct {
 	Column                 int
 	Descending, NullsFirst bool
+	Rank                   func(string) float64 // if set, text is sorted by this first
 }
 
 // Chain is a checked query. The rows of its last step begin with the columns of Answer, and may continue with

@@ -151,7 +151,7 @@ func (p *Plan) openFiles(ctx context.Context) error {
 		if err != nil || onlyHead && !thorough {
 			return s, err
 		}
-		return s.WithAllTotals(ctx)
+		return s.Scanned(ctx)
 	})
 }
 

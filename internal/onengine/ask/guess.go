@@ -27,7 +27,7 @@ func (p *Plan) guess(ctx context.Context, sample func(thorough bool) (*infer.Sou
 		p.source, err = sample(true)
 		return err
 	}
-	if err = p.build(); p.maySettle(err) || p.valueless() != nil {
+	if err = p.build(); p.maySettle(err) || p.valueless() != nil || p.needsDecimalMark() {
 		if err := p.lookFurther(); err != nil {
 			return err
 		}
@@ -75,7 +75,14 @@ func (p *Plan) maySettle(err error) bool {
 	if fault == nil || p.source == nil || !p.source.Partial() || !p.source.HasNotations() {
 		return false
 	}
-	return fault.Rule == "type-mismatch" || fault.Rule == "unknown-column" && p.source.Format == "json"
+	return fault.Rule == "type-mismatch" || fault.Rule == "unknown-column" && p.source.Format != "csv"
+}
+
+// needsDecimalMark reports whether the query's numbers depend on columns that its run may not read.
+func (p *Plan) needsDecimalMark() bool {
+	return p.source.Partial() && slices.ContainsFunc(p.source.Columns, func(c *infer.Column) bool {
+		return c.EitherMark && p.reads(c) && p.useOf(c)&^question.Grouped != 0
+	})
 }
 
 // whyUnknown returns what the guess adds to the error of an unknown column, or "".
@@ -94,7 +101,7 @@ func (p *Plan) whyUnknown() string {
 func (p *Plan) guessedTypes(timed bool) (types []columnar.Column) {
 	s := p.source
 	p.unseen = nil
-	if !s.HasNotations() {
+	if !s.Guessed() {
 		return nil
 	}
 	if p.sql != nil { // SQL has other functions for arrays than for JSON
@@ -106,7 +113,7 @@ func (p *Plan) guessedTypes(timed bool) (types []columnar.Column) {
 			return t.Name == c.Name() || len(c.Path) > 1 && strings.HasPrefix(c.Name(), t.Name+".")
 		}
 		for depth := range c.Path {
-			if s.Format == "json" && p.usesWhole(c.Path[:depth]) {
+			if s.Format != "csv" && p.usesWhole(c.Path[:depth]) {
 				unseen[strings.Join(c.Path[:depth], ".")] = notation.Member
 			}
 		}
@@ -116,6 +123,7 @@ func (p *Plan) guessedTypes(timed bool) (types []columnar.Column) {
 		}
 		switch {
 		case slices.ContainsFunc(p.settings.Types, is):
+			unseen[c.Name()] = 0
 		case slices.ContainsFunc(types, is):
 			unseen[c.Name()] = c.UnseenInList()
 		default:
@@ -125,10 +133,46 @@ func (p *Plan) guessedTypes(timed bool) (types []columnar.Column) {
 			}
 		}
 	}
-	if s.Partial() && !p.final && !p.env.Follow {
+	if s.Partial() && s.HasNotations() && !p.final && !p.env.Follow {
 		p.unseen = unseen
 	}
 	return types
+}
+
+// rankWritten makes the numbers and dates that the answer has as text sort by their values.
+func (p *Plan) rankWritten(answer *question.Chain) {
+	if p.source == nil || !p.source.Guessed() {
+		return
+	}
+	for _, c := range p.source.Columns {
+		at := answer.Answer.Index(c.Name())
+		declared := slices.ContainsFunc(p.settings.Types, func(t columnar.Column) bool { return t.Name == c.Name() })
+		if at < 0 || declared || answer.Answer.Columns[at].Type.Kind != columnar.String || p.source.TypeFor(c, p.useOf(c)) == c.Type {
+			continue
+		}
+		if i := slices.IndexFunc(answer.Order, func(t question.Term) bool { return t.Column == at }); i >= 0 {
+			answer.Order[i].Rank = p.source.Rank(c)
+		}
+	}
+}
+
+// rivalTime is infer.Source.RivalTime if the answer may depend on the guessed time, and otherwise "".
+func (p *Plan) rivalTime() string {
+	timed := p.q.From+p.q.To+p.q.Window != "" || p.q.Mentions("first") || p.q.Mentions("last")
+	if !timed || p.source == nil || p.q.Time != "" || p.env.Follow {
+		return ""
+	}
+	return p.source.RivalTime()
+}
+
+// checkTime refuses an answer for which another sample could have chosen another time.
+func (p *Plan) checkTime() error {
+	if rival := p.rivalTime(); rival != "" && p.chain.Timed && p.times.gaps.Load() {
+		chosen := p.source.Time.Field
+		return question.Errorf(BadQuery, "some rows of %s have no %s, so their time could also be %s; choose with %s or %s",
+			p.q.Source, chosen, rival, p.spell("time", p.source.Time.Text()), p.spell("time", rival))
+	}
+	return nil
 }
 
 // whyGuessed returns the note that may explain an error, such as the value that has made a column text, or "".

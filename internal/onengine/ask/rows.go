@@ -1,6 +1,8 @@
 package ask
 
 import (
+	"encoding/binary"
+	"math"
 	"slices"
 
 	"github.com/millrace/millrace/internal/question"
@@ -10,6 +12,7 @@ import (
 // rowEncoder turns the rows of a batch into bytes: a key that sorts as the query orders, and the answer's columns.
 type rowEncoder struct {
 	order   []question.Term
+	batch   *columnar.Batch
 	encoder columnar.KeyEncoder
 	keys    []columnar.Keys // for each term
 	columns []*columnar.Buffer
@@ -30,6 +33,7 @@ func buffersOf(schema *columnar.Schema) (columns []*columnar.Buffer) {
 
 // begin takes a batch, whose rows are then named by their index in rows.
 func (e *rowEncoder) begin(b *columnar.Batch) {
+	e.batch = b
 	if e.rows = slices.AppendSeq(e.rows[:0], b.Selected()); len(e.rows) == 0 {
 		return
 	}
@@ -47,6 +51,10 @@ func (e *rowEncoder) begin(b *columnar.Batch) {
 func (e *rowEncoder) appendKey(dst []byte, i int) []byte {
 	for term, t := range e.order {
 		key, at := e.keys[term].Key(e.rows[i]), len(dst)
+		if t.Rank != nil && key[0] != 0 {
+			bits := math.Float64bits(t.Rank(e.batch.Cols[t.Column].ValueStr(int(e.rows[i]))))
+			dst = binary.BigEndian.AppendUint64(append(dst, key[0]), bits^(uint64(int64(bits)>>63)|1<<63)) // these bytes sort as floats do
+		}
 		dst = append(dst, key...)
 		if null := key[0] == 0; null && !t.NullsFirst || !null && t.Descending {
 			for ; at < len(dst); at++ {

@@ -100,6 +100,7 @@ func (p *Plan) newRun(out Writer, refits int) *run {
 	}
 	for _, in := range p.inputs() {
 		a.readers = append(a.readers, &run{in, a})
+		in.rankWritten(p.chain)
 	}
 	return &run{p, a}
 }
@@ -171,6 +172,9 @@ func (r *run) read(ctx context.Context) error {
 		Logger: Warnings(r.note), Rows: r.take, EndsEarly: r.sorter == nil && r.settings.Limit != question.NoLimit, Progress: r.progress})
 	r.summary.Read = r.rowsRead(stats)
 	r.noteLosses(stats)
+	for _, in := range r.readers {
+		err = cmp.Or(err, in.checkTime())
+	}
 	if err == nil {
 		return cmp.Or(r.checkRead(r.summary.Read), r.checkLacking())
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/internal/onengine/infer"
@@ -18,6 +19,8 @@ import (
 type timeWatch struct {
 	recordTime        string // the column with the record's time, or ""
 	partition, offset string // likewise, if firstOf is needed
+
+	gaps atomic.Bool // some row has no time
 
 	mu          sync.Mutex
 	first, last int64
@@ -42,6 +45,8 @@ func (w *timeWatch) observe(b *columnar.Batch) {
 	for row := range b.Selected() {
 		if t := b.EventTime[row]; t != columnar.MinTime {
 			w.include(t, t, t-written[row], written[row]-t)
+		} else {
+			w.gaps.Store(true)
 		}
 	}
 	if w.offset == "" {

@@ -23,6 +23,8 @@ type Column struct {
 	SerialDate bool
 	// KeyOnly is set for a column that the records' keys have, and their values lack.
 	KeyOnly bool
+	// EitherMark is set for numbers such as 1,249 if no column shows the decimal mark.
+	EitherMark bool
 
 	seen        notation.Set // of Values
 	eitherOrder bool         // its dates could have the day or the month first

@@ -83,7 +83,7 @@ func (s *Source) typeChanged(all changes, c *Column, f connectschema.Node) {
 				all.adopt(c, timestamp)
 			}
 		}
-	case c.Type.Kind == columnar.JSON && slices.ContainsFunc(c.Values, isNumber): // perhaps with "NaN"
+	case c.Type.Kind == columnar.JSON && slices.ContainsFunc(c.Values, isNumber) && !slices.ContainsFunc(c.Values, code.MatchString): // perhaps with "NaN"
 		all.adopt(c, float)
 	default:
 		s.findChangedTime(all, c)

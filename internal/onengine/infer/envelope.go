@@ -29,8 +29,9 @@ func (s *Source) findEnvelope(in *sample, objects []string) *Column {
 	elements := elementsOf(list.Values[:min(len(list.Values), headLines)])
 	elements = elements[:min(len(elements), literalLines)]
 	timed := hasTime(flatten(objectColumns(nil, elements), len(elements)))
+	document := len(objects) <= len(in.fileStarts) && !slices.Contains([]string{".jsonl", ".ndjson"}, extension(in.path))
 	switch {
-	case len(s.Columns) == 1, len(objects) <= len(in.fileStarts), timed && (list.Named(batchWords...) || !hasTime(s.Columns)):
+	case len(s.Columns) == 1, document, timed && (list.Named(batchWords...) || !hasTime(s.Columns)):
 		return list
 	case timed:
 		s.notef("the elements of %s have times of their own; if they are the events, set the format's rows: %[1]s", list.Name())

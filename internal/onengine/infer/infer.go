@@ -76,6 +76,7 @@ type Source struct {
 	query      bool     // the guess is for a query
 	sample     *sample  // nil if the input declares its columns
 	checkNotes []string // those of Notes that are about totals and empty rows
+	logfmt     bool     // the lines consist of key=value pairs
 	full       bool     // some column has a value in every sampled row
 }
 
@@ -88,6 +89,10 @@ func guessChecked(ctx context.Context, in *sample) (*Source, error) {
 	if err := in.readFile(ctx); err != nil {
 		return nil, fmt.Errorf("%w; %s", err, lookedFor)
 	}
+	return guessUntilFit(ctx, in)
+}
+
+func guessUntilFit(ctx context.Context, in *sample) (*Source, error) {
 	var best *Source
 	for range maxGuesses {
 		s, err := guess(in)
@@ -238,15 +243,20 @@ func (s *Source) notef(format string, args ...any) {
 
 // namedFormat returns the format that a file's extension announces, or "".
 func namedFormat(path string) string {
-	name := strings.ToLower(path)
-	for _, compressed := range []string{".gz", ".zst", ".bz2"} {
-		name = strings.TrimSuffix(name, compressed)
-	}
-	switch filepath.Ext(name) {
+	switch extension(path) {
 	case ".json", ".jsonl", ".ndjson":
 		return "json"
 	case ".csv", ".tsv":
 		return "csv"
 	}
 	return ""
+}
+
+// extension returns a file's extension in lower case, apart from that of its compression.
+func extension(path string) string {
+	name := strings.ToLower(path)
+	for _, compressed := range []string{".gz", ".zst", ".bz2"} {
+		name = strings.TrimSuffix(name, compressed)
+	}
+	return filepath.Ext(name)
 }

@@ -2,11 +2,14 @@ package infer
 
 import (
 	"fmt"
+	"iter"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -59,17 +62,22 @@ var logKinds = [][]logField{
 
 // readLog finds the time and the fields in the first lines of text.
 func (s *Source) readLog(in *sample) {
-	all := in.lines(SampleRecords)
+	all := in.lines(len(in.records))
 	head := s.findStamp(in.head(), all)
 	if s.Time == nil {
 		s.notef("each line is read as plain text; %s", lookedFor)
 	}
-	for _, kind := range append([][]logField{logfmtFields(head[0])}, logKinds...) {
-		if len(kind) > 0 && 2*len(extract(head, kind[0].pattern)) > len(head) {
+	if 2*count(head, isLogfmt) > len(head) {
+		s.readLogfmt(all)
+		return
+	}
+	for _, kind := range logKinds {
+		if 2*len(extract(head, kind[0].pattern)) > len(head) {
 			for _, f := range kind {
-				c := f.column(head)
-				if k := c.Type.Kind; k == columnar.Int64 || k == columnar.Float64 {
-					c = f.column(all) // a later value that is no such number would fail its row
+				c := textColumn(f.name)
+				c.Values, c.Expr = extract(head, f.pattern), extraction(f.pattern)
+				if strings.Contains(f.pattern, `(\d`) {
+					c.Type, c.Expr = integer, "int("+c.Expr+")"
 				}
 				s.Columns = append(s.Columns, c)
 			}
@@ -123,36 +131,54 @@ func (s *Source) findStamp(head, all []string) []string {
 
 var logfmtPair = regexp.MustCompile(`(?:^| )([a-zA-Z_]\w{0,63})=(?:"(?:[^"\\]|\\.)*"|\S*)`)
 
-// logfmtFields returns the fields of a line that consists of key=value pairs.
-func logfmtFields(line string) (fields []logField) {
-	if strings.TrimSpace(logfmtPair.ReplaceAllString(line, "")) != "" {
-		return nil
-	}
-	seen := map[string]bool{"line": true}
-	for _, m := range logfmtPair.FindAllStringSubmatch(line, maxMembers) {
-		if !seen[m[1]] {
-			seen[m[1]] = true
-			fields = append(fields, logField{m[1], `(?:^| )` + m[1] + `=("(?:[^"\\]|\\.)*"|\S+)`})
-		}
-	}
-	return fields
+func isLogfmt(line string) bool {
+	return strings.TrimSpace(logfmtPair.ReplaceAllString(line, "")) == ""
 }
 
-func (f logField) column(lines []string) *Column {
-	c := textColumn(f.name)
-	for _, v := range extract(lines, f.pattern) {
-		c.add(v, literalKind(v), columnar.String)
+// logfmtPairs yields the keys and values of a line, many times faster than logfmtPair. Values keep their quotes.
+func logfmtPairs(line string) iter.Seq2[string, string] {
+	return func(yield func(key, value string) bool) {
+		for {
+			before, rest, found := strings.Cut(line, "=")
+			value, err := strconv.QuotedPrefix(rest)
+			if err != nil || value[0] != '"' {
+				value, _, _ = strings.Cut(rest, " ")
+			}
+			if !found || !yield(before[strings.LastIndexByte(before, ' ')+1:], value) {
+				return
+			}
+			line = rest[len(value):]
+		}
 	}
-	c.Expr = extraction(f.pattern)
-	switch {
-	case c.Type.Kind == columnar.Int64:
-		c.Expr = "int(" + c.Expr + ")"
-	case c.Type.Kind == columnar.Float64:
-		c.Expr = "float(" + c.Expr + ")"
-	case strings.Contains(f.pattern, "=") && anyHas(c.Values, `"`) != "": // logfmt's quotes
-		c.Expr = "trim(" + c.Expr + ", `\"`)"
+}
+
+// readLogfmt adds a column for each key of the lines.
+func (s *Source) readLogfmt(lines []string) {
+	s.logfmt = true
+	for _, line := range lines {
+		for key, value := range logfmtPairs(line) {
+			c := s.column(key)
+			if c == nil && key != "line" && len(s.Columns) < maxMembers && logfmtPair.FindString(key+"=") == key+"=" {
+				c = textColumn(key)
+				s.Columns = append(s.Columns, c)
+			}
+			if c != nil && value != "" {
+				c.add(value, literalKind(value), columnar.String)
+				c.seen |= notation.Of([]byte(value))
+			}
+		}
 	}
-	return c
+	for _, c := range s.Columns {
+		c.Expr = extraction(`(?:^| )` + c.Name() + `=("(?:[^"\\]|\\.)*"|\S+)`)
+		switch {
+		case c.Type.Kind == columnar.Int64:
+			c.Expr = "int(" + c.Expr + ")"
+		case c.Type.Kind == columnar.Float64:
+			c.Expr = "float(" + c.Expr + ")"
+		case s.query || anyHas(c.Values, `"`) != "":
+			c.Expr = "trim(" + c.Expr + ", `\"`)"
+		}
+	}
 }
 
 func extraction(pattern string) string { return "regex_extract(line, `" + pattern + "`)" }

@@ -122,7 +122,11 @@ func (s *Source) findDecimalMark(columns []*Column) string {
 			commas++
 		case point > 0:
 			doubt = example
+			c.EitherMark = true
 		}
+	}
+	for _, c := range columns {
+		c.EitherMark = c.EitherMark && points == commas
 	}
 	mark, other := ".", ","
 	open := points == commas && doubt != "" && (semicolons || grouped)

@@ -91,6 +91,20 @@ func (s *Source) findTimes() {
 	}
 }
 
+// RivalTime returns a column that another sample could have made the event time, or "". That cannot happen if every
+// row has the event time, since names and notations decide among such columns.
+func (s *Source) RivalTime() string {
+	if !s.Partial() || s.Time == nil || s.Time.Field == "" {
+		return ""
+	}
+	for _, c := range s.Columns {
+		if !s.InEventTime(c) && (c.isTime() || len(c.Values) == 0 && c.Named(timeWords...)) {
+			return c.Name()
+		}
+	}
+	return ""
+}
+
 // otherTimeWords name a time other than when the row happened, such as when it was handled.
 var otherTimeWords = []string{
 	"load", "loaded", "ingest", "ingested", "ingestion", "etl", "import", "imported", "export", "exported", "extract", "extracted",
@@ -120,6 +134,10 @@ func (s *Source) byPromise() []*Column {
 			word = len(timeWords)
 		}
 		ranks[c] = []int{flaw(sparse), flaw(constant), flaw(s.InEnvelope(c)), flaw(c.Named(otherTimeWords...)), flaw(onlyDays), -len(c.Values), word}
+		if s.isLarge() { // see RivalTime
+			onlyDays = onlyDays && !slices.ContainsFunc(c.Values, withClock.MatchString)
+			ranks[c] = []int{flaw(sparse), flaw(s.InEnvelope(c)), flaw(c.Named(otherTimeWords...)), flaw(onlyDays), -len(c.Values), word}
+		}
 	}
 	return slices.SortedStableFunc(slices.Values(s.Columns), func(a, b *Column) int { return slices.Compare(ranks[a], ranks[b]) })
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -82,16 +83,12 @@ func (t *totalsFinder) add(file string, b *columnar.Batch) {
 		t.rows++
 		t.scanned++
 		t.line = b.Pos.Offset[row]
-		t.lastLabel = nil
 		for i, c := range b.Cols {
 			t.last[i] = numberAt(c, row)
 		}
 		t.lastIsTotal = t.addsUp(nil)
 		addsUp := t.lastIsTotal || t.addsUp(t.closed)
-		// Matching every cell of a large file would take too long. Only empty rows follow the last.
-		if addsUp || t.scanned <= literalLines || row >= b.Rows-maxTitles {
-			t.lastLabel = t.labelOf(b, row)
-		}
+		t.lastLabel = t.labelOf(b, row)
 		if l := t.lastLabel; l != nil {
 			addsUp = addsUp || t.addsUp(l.sums)
 			l.wrong = l.wrong || !addsUp
@@ -205,7 +202,7 @@ func (t *totalsFinder) finish() {
 			t.notef("%s is the %q of the rows above it, so a filter leaves out rows with that label", l.where, l.text)
 		}
 	}
-	if t.query && t.empty && t.full && len(t.Columns) > 1 { // the decoder skips them unless all columns can be null
+	if t.query && t.empty && (t.full || t.isLarge()) && len(t.Columns) > 1 { // the decoder skips them unless all columns can be null
 		var filled []string
 		for _, c := range t.Columns {
 			filled = append(filled, c.Ref()+" != nil")
@@ -251,5 +248,25 @@ func numberAt(a arrow.Array, row int) float64 {
 
 // isGroupLabel matches "Total East" and "East Total". One expression for both would be tried at every byte of every cell.
 func isGroupLabel(text string) bool {
-	return leadingTotal.MatchString(text) || trailingTotal.MatchString(text)
+	return hasTotalWord(text) && (leadingTotal.MatchString(text) || trailingTotal.MatchString(text))
+}
+
+// hasTotalWord is fast enough for every line of a file: it matches only the words that have three bytes of a totalWord.
+func hasTotalWord(text string) bool {
+	var last uint32
+	for i := range len(text) {
+		last = last<<8 | uint32(text[i])
+		switch last&0xffffff | 0x202020 {
+		case 't'<<16 | 'o'<<8 | 't', 's'<<16 | 'u'<<8 | 'm', 'o'<<16 | 'm'<<8 | 'm', 'a'<<16 | 'm'<<8 | 't', 0xb3f0be, 0xe8a8a8, 0xe8aea1: // го, 計, 计
+			start := len(strings.TrimRightFunc(text[:i+1], unicode.IsLetter))
+			end := len(text) - len(strings.TrimLeftFunc(text[i+1:], unicode.IsLetter))
+			if totalLabel.MatchString(text[start:end]) {
+				return true
+			}
+			if end-start > 100 { // no prose, and too slow to search like this
+				return false
+			}
+		}
+	}
+	return false
 }

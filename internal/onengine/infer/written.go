@@ -1,8 +1,11 @@
 package infer
 
 import (
+	"math"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/internal/question"
@@ -20,8 +23,8 @@ var (
 	anyJSON = columnar.Type{Kind: columnar.JSON, Nullable: true}
 )
 
-// HasNotations reports whether TypeFor and Unseen apply to the source.
-func (s *Source) HasNotations() bool { return s.Guessed() && (s.Format == "csv" || s.Format == "json") }
+// HasNotations reports whether the source's decoder can watch for what Unseen returns.
+func (s *Source) HasNotations() bool { return s.Guessed() && s.Format != "lines" }
 
 // TypeFor returns the type of a column in a query that uses it in some way.
 func (s *Source) TypeFor(c *Column, use question.Use) columnar.Type { return s.typeFor(c, c.seen, use) }
@@ -29,6 +32,7 @@ func (s *Source) TypeFor(c *Column, use question.Use) columnar.Type { return s.t
 func (s *Source) typeFor(c *Column, seen notation.Set, use question.Use) columnar.Type {
 	switch {
 	case c.Type.Kind == columnar.String, c.Type.Kind == columnar.JSON, use&question.Computed != 0, use == question.Sorted:
+	case s.Format == "debezium", s.Format == "lines" && c.Type.Kind != columnar.Float64:
 	case s.NonRows != nil && strings.Contains(s.Filter, c.alwaysRead()): // its type is what leaves them out
 	case use&(question.Sorted|question.Matched) == 0:
 		return s.asWritten(c, seen, use)
@@ -65,6 +69,8 @@ func (s *Source) asWritten(c *Column, seen notation.Set, use question.Use) colum
 		return c.Type
 	case values.Within(notation.Integer | notation.Fractions), s.Format == "json" && !values.Has(notation.Long):
 		return columnar.Type{Kind: columnar.Float64, Nullable: true}
+	case s.Format == "lines":
+		return anyText
 	case s.Format == "json", use == 0 && !seen.Has(notation.Missing): // still numbers in an answer in JSON
 		return anyJSON
 	}
@@ -76,13 +82,35 @@ func (s *Source) asWritten(c *Column, seen notation.Set, use question.Use) colum
 	return anyText
 }
 
+// Rank returns the value by which to sort a column that TypeFor has made text. What has none comes last.
+func (s *Source) Rank(c *Column) func(text string) float64 {
+	plain := strings.NewReplacer(",", "", " ", "", "'", "")
+	if s.options["decimal"] == "," {
+		plain = strings.NewReplacer(".", "", " ", "", "'", "", ",", ".")
+	}
+	return func(text string) float64 {
+		if c.isTime() {
+			if at, err := time.Parse(s.options["time_format"], text); err == nil {
+				return float64(at.UnixMicro())
+			}
+		} else if n, err := strconv.ParseFloat(plain.Replace(text), 64); err == nil {
+			return n
+		}
+		return math.Inf(1)
+	}
+}
+
 // Unseen returns the notations that could change the result of TypeFor. Other values that would change it do not decode.
 func (s *Source) Unseen(c *Column, use question.Use) notation.Set {
 	typ := s.TypeFor(c, use)
 	onlyShown := use&^question.Grouped == 0
 	switch {
-	case typ.Kind == columnar.JSON && s.Format == "json":
+	case typ.Kind == columnar.JSON && s.Format != "csv":
 		return 0
+	case s.Format == "debezium" && typ.Kind == columnar.Int64:
+		return ^(c.seen | s.harmless(c))
+	case s.Format == "debezium":
+		return (notation.Quoted | notation.Bare | notation.Nested | notation.Clock) &^ c.seen
 	case typ.Kind != columnar.String:
 	case c.Type.Kind != columnar.String, !c.seen.Within(notation.Quoted | notation.Missing | notation.Words):
 		return 0
@@ -131,7 +159,7 @@ func (s *Source) harmless(c *Column) (set notation.Set) {
 
 // isLarge reports whether a query's input is beyond its first sample. Its guess must then not depend on counting values.
 func (s *Source) isLarge() bool {
-	return s.query && (!s.sample.whole || len(s.sample.records) >= QueryRecords)
+	return s.query && s.Guessed() && (!s.sample.whole || len(s.sample.records) >= QueryRecords)
 }
 
 // dropStrays ignores the few values that are no numbers, in the columns whose misfits a query skips.

@@ -109,9 +109,9 @@ func (s *Source) writeFormat(b *strings.Builder) {
 		case "nulls":
 			fmt.Fprintf(b, "    %s: [%s]\n", name, Scalar(value))
 		case "time_format":
-			fmt.Fprintf(b, "    %s: %q # how the data would write 2 January 2006, 15:04:05\n", name, value)
+			fmt.Fprintf(b, "    %s: %s # how the data would write 2 January 2006, 15:04:05\n", name, Scalar(value))
 		default:
-			fmt.Fprintf(b, "    %s: %q\n", name, value)
+			fmt.Fprintf(b, "    %s: %s\n", name, Scalar(value))
 		}
 	}
 }
