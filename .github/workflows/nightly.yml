@@ -15,7 +15,6 @@ jobs:
       options: --init --shm-size 10g --privileged # for namespaces and podman
     steps:
       - uses: actions/checkout@v5
-        with: {fetch-depth: 0} # earlier releases are built from their commits
       - uses: actions/setup-node@v5
         with: {node-version: 22}
       - uses: mamba-org/setup-micromamba@v2
