@@ -45,6 +45,8 @@ func TestQueryLabelsTheFiguresOfAFile(t *testing.T) {
 		{"SELECT count(*), approx_count_distinct(city) + 1 AS u, p95(qty) AS p FROM 'FILE'", "", "estimated: p, because|estimated: u, because"},
 		{"SELECT date_trunc('month', at), count(*) FROM 'FILE' GROUP BY 1", "--from 2020-03-29", "range: the window of 2020-03-01T"},
 		{"SELECT date_trunc('month', at)::date, count(*) FROM 'FILE' GROUP BY 1", "--from 2020-03-29", "range: the window of 2020-03-01T"},
+		{"SELECT date_bin('7 days', at, '2020-03-01 06:00'), count(*) FROM 'FILE' GROUP BY 1", "--from 2020-03-28 --zone Asia/Kolkata", "range: the window of 2020-03-22T06:00:00+05:30"},
+		{"SELECT date_bin('36500 days', at, timestamp '2020-01-01'), count(*) FROM 'FILE' GROUP BY 1", "", "unfinished: windows from 2020-01-01T00:00:00Z"},
 		{"SELECT window_start, count(*) FROM tumble('FILE', at, INTERVAL '1 day') GROUP BY 1", "--from 2020-03-28T23:00", "range: the window of 2020-03-28T"},
 	} {
 		query(t, strings.ReplaceAll(c[0], "FILE", path), c[1]).wantLabels(t, c[0]+" "+c[1], c[2])
@@ -57,6 +59,9 @@ sources:
   in: {topic: in, schema: {city: string, n: int64, at: timestamp}, event_time: {field: at, idle: never}}
 operators:
   daily: {from: in, aggregate: {window: {tumbling: 1d}, emit: on_change, compute: {n: sum(n), slow: p95(n)}}}
+  keyed: {from: in, aggregate: {by: {d: day(at)}, window: {tumbling: 1d}, emit: on_change, compute: {n: sum(n)}}}
+  utc: {from: in, aggregate: {window: {tumbling: 2h}, compute: {n: sum(n)}}}
+  local: {from: in, aggregate: {window: {tumbling: 2h, zone: Europe/Berlin}, compute: {n: sum(n)}}}
   renamed: {from: daily, map: {window_start: window_start, twice: 2 * slow, slow: n}}
   hopping: {from: in, aggregate: {window: {hopping: {size: 2d, slide: 1d}, offset: 6h}, compute: {n: sum(n)}}}
   growing: {from: in, aggregate: {window: {cumulative: {size: 1d, step: 6h}}, compute: {n: sum(n)}}}
@@ -69,7 +74,7 @@ sinks:
 // The last 24 hours of daily windows were only today, an open week looked like a collapse, and a sketch looked exact.
 func TestQueryLabelsTheFiguresOfASink(t *testing.T) {
 	t.Parallel()
-	text, sinks := labelledPipeline, strings.Fields("daily renamed hopping growing totals ages dates")
+	text, sinks := labelledPipeline, strings.Fields("daily keyed utc local renamed hopping growing totals ages dates")
 	for _, name := range sinks {
 		text += fmt.Sprintf("  %s: {from: %[1]s, topic: %[1]s}\n", name)
 	}
@@ -77,7 +82,7 @@ func TestQueryLabelsTheFiguresOfASink(t *testing.T) {
 	start(t, "run", path, "-b", p.addr, "--data", p.data)
 	for i, day := range []string{"02", "06", "07"} { // each day is first written as open
 		p.send("in", `k {"city":"lima","n":1,"at":"2020-01-`+day+`T12:00:00Z"}`)
-		for _, sink := range []string{"p:daily", "p:ages"} {
+		for _, sink := range []string{"p:daily", "p:keyed", "p:ages"} {
 			testwait.Until(t, "the results", func() bool {
 				return query(t, sink, "--compute n: sum(n) --brokers "+p.addr).stdout == fmt.Sprintf("n\n%d\n", i+1)
 			})
@@ -85,6 +90,9 @@ func TestQueryLabelsTheFiguresOfASink(t *testing.T) {
 	}
 	testwait.Until(t, "two final windows", func() bool {
 		return query(t, "p:daily", "--where final --select n --brokers "+p.addr).stdout == "n\n1\n1\n"
+	})
+	testwait.Until(t, "two closed windows", func() bool {
+		return query(t, "p:local", "--select n --brokers "+p.addr).stdout == "n\n1\n1\n"
 	})
 	const open = "unfinished: windows from 2020-01-07T00:00:00+01:00 on"
 	for _, c := range [][3]string{
@@ -98,6 +106,21 @@ func TestQueryLabelsTheFiguresOfASink(t *testing.T) {
 		{"p:daily", "--compute sum(n) --from 2020-01-06T09:00 --to 2020-01-06T15:00", "range: no window of p:daily begins in it"},
 		{"p:daily", "--window 1w --from 2020-01-02", "range: the window of 2019-12-30T|unfinished: windows from 2020-01-06T"},
 		{"p:daily", "--window 1h --where final", "range: the windows of p:daily do not fit"},
+		{"p:keyed", `--compute sum(n) --match {"d":2}`, open},
+		{"p:keyed", `--compute sum(n) --match {"d":2} --where final`, ""},
+		{"p:keyed", "--compute sum(n) --where d == 2", open},
+		{"p:keyed", "--compute sum(n) --where d == 2 and final", ""},
+		{"p:keyed", "--compute sum(n) --where d == 2 or d == 6 and final", open},
+		{"p:keyed", "--compute sum(n) --where d == 2 --to 2020-01-07", ""},
+		{"p:keyed", "--where d == 2", ""},
+		{"SELECT sum(n) FROM 'p:keyed' WHERE d = 2 AND window_start > '2020-01-01'", "", open},
+		{"SELECT sum(n) FROM 'p:keyed' WHERE d = 2 AND window_end <= '2020-01-07'", "", ""},
+		{"p:utc", "--window 1d --limit 1", "range: the windows of p:utc do not fit into those of 1d, so each counts whole where its time falls; write zone: Europe/Berlin in"},
+		{"p:local", "--window 1d --limit 1", ""},
+		{"p:local", "", ""},
+		{"p:local", "--compute sum(n)", ""},
+		{"p:local", "--window 1w", "unfinished: windows from 2020-01-06T00"},
+		{"p:local", "--window 1w --to 2020-01-06", ""},
 		{"p:renamed", "", "estimated: twice, because"},
 		{"p:hopping", "--from 2020-01-01 --to 2020-01-03", "range: since 2020-01-01T06:00:00+01:00 and until 2020-01-04T06:00:00+01:00"},
 		{"p:growing", "--from 2020-01-02T15:00", "range: since 2020-01-02T00:00:00+01:00"},
@@ -120,6 +143,9 @@ func TestQueryLabelsTheFiguresOfASink(t *testing.T) {
 	} {
 		query(t, c[0], strings.TrimSpace(c[1]+" --brokers "+p.addr)).wantLabels(t, c[0]+" "+c[1], c[2])
 	}
+	// An aggregate that gets a zone keeps such windows.
+	p.send("local", `k {"window_start":"2020-01-01T22:00:00Z","window_end":"2020-01-02T00:00:00Z","n":1}`)
+	query(t, "p:local", "--window 1d --limit 1 --brokers "+p.addr).wantLabels(t, "a window of UTC", "range: the windows of p:local do not fit")
 }
 
 // November in Berlin was labelled 2019-10-31T23:00:00Z.

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -171,6 +170,7 @@ func (r *reader) keysChart(c *chartDraft) *spec.Error {
 	if err := c.checkValues(answer); err != nil {
 		return err
 	}
+	r.warnOfChart("chart-zone", c.checkZone(sink, r.graph.Zone))
 	if joined {
 		r.warnOfChart("chart-rows", c.checkOneRowEach())
 		return nil
@@ -191,51 +191,6 @@ func (c *chartDraft) noun() string {
 		return "stacked chart"
 	}
 	return c.Show
-}
-
-// warnOfChart keeps a finding for Lint, unless it is nil.
-func (r *reader) warnOfChart(rule string, found *spec.Error) {
-	if found != nil {
-		found.Rule, r.graph.chartWarnings = rule, append(r.graph.chartWarnings, found)
-	}
-}
-
-// checkTime finds a range or a window that applies to a guessed time.
-func (c *chartDraft) checkTime() *spec.Error {
-	for _, key := range []string{"last", "window"} {
-		if c.Get(key).Set && c.rows.Guessed && !c.Get("time").Set {
-			return c.errorf(key, "name the column in time, or write time: record_time for the time of writing",
-				"%s applies to %s, because no column of %s is known to hold the event time", key, cmp.Or(c.rows.Time, "the time of writing"), c.Sink)
-		}
-	}
-	return nil
-}
-
-// checkRange finds a range that at times holds no whole window.
-func (c *chartDraft) checkRange() *spec.Error {
-	last := c.Get("last")
-	shorter := func(period string) bool { return last.Set && last.Duration < longestWindow(period) }
-	switch {
-	case c.time() == c.rows.Time && shorter(c.rows.Step):
-		return c.errorf("last", "write at least last: "+spec.DurationText(longestWindow(c.rows.Step))+", or give the aggregate a shorter window",
-			"the windows of %s begin every %s, so at times none begins in the last %s and the chart is empty", c.Sink, c.rows.Step, last.Text)
-	case shorter(c.query.Window):
-		return c.errorf("last", "lengthen last, or shorten window", "the last %s are only a part of a window of %s", last.Text, c.query.Window)
-	}
-	return nil
-}
-
-// longestWindow returns the most time that a period takes in UTC, or 0 for "".
-func longestWindow(text string) time.Duration {
-	period, err := calendar.ParsePeriod(text)
-	if err != nil {
-		return 0
-	}
-	grid, err := calendar.NewGrid(period, calendar.Period{Unit: calendar.Elapsed}, time.UTC)
-	if err != nil {
-		return 0
-	}
-	return time.Duration(grid.Longest()) * time.Microsecond
 }
 
 // chartSink returns the topic sink that a chart reads by a name.
@@ -413,22 +368,13 @@ func (c *chartDraft) pinnedColumns() (names []string) {
 			}
 		}
 	}
-	filter, term := compile(c.query.Where), ""
-	if filter == nil {
-		return nil
-	}
-	for part := range strings.SplitSeq(strings.ReplaceAll(filter.Canonical(), " and ", " && "), " && ") {
-		if term += part; compile(term) == nil { // the cut is within brackets or quotes
-			term += " && "
-			continue
-		}
+	for _, term := range question.Terms(c.query.Where, c.in) {
 		if left, right, ok := strings.Cut(term, " == "); ok {
 			pin(left, right)
 			pin(right, left)
 		} else {
 			pin(strings.TrimPrefix(strings.TrimPrefix(term, "not "), "!"), "true")
 		}
-		term = ""
 	}
 	return names
 }

@@ -131,7 +131,10 @@ charts:
 
 // Such charts were accepted without a word, and their files must stay valid.
 func TestLintOfCharts(t *testing.T) {
-	const file = chartedSource + `operators:
+	const file = chartedSource + `zone: Asia/Kolkata
+operators:
+  local: {from: s, aggregate: {window: {tumbling: 1h, zone: Asia/Kolkata}, compute: {v: sum(v)}}}
+  halves: {from: s, aggregate: {window: {tumbling: 30m}, compute: {v: sum(v)}}}
   hourly: {from: s, aggregate: {by: city, window: {tumbling: 1h}, compute: {v: sum(v)}}}
   totals: {from: s, aggregate: {by: city, compute: {all: sum(v)}}}
   days: {from: s, aggregate: {by: {day: date(at)}, compute: {v: sum(v)}}}
@@ -140,6 +143,8 @@ sinks:
   cities: {from: totals, topic: cities}
   daily: {from: days, topic: daily}
   joined: {from: shares, topic: joined}
+  local: {from: local, topic: local}
+  halves: {from: halves, topic: halves}
 charts:
   c: `
 	for chart, want := range map[string]string{
@@ -148,7 +153,13 @@ charts:
 		`from: daily, show: line, y: v, last: 7d`:                                         "",
 		`from: joined, show: line, y: v, by: city, last: 59m`:                             "chart-range",
 		`from: joined, show: line, y: v, by: city, last: 1h`:                              "",
-		`from: joined, show: line, window: 1d, last: 6h`:                                  "chart-range",
+		`from: joined, show: line, window: 1d`:                                            "chart-zone",
+		`from: joined, show: line, window: 6h`:                                            "chart-zone",
+		`from: halves, show: line, window: 1d`:                                            "",
+		`show: number, sql: SELECT 100 * count(*) / 7 AS r FROM daily`:                    "sql-division",
+		`show: number, sql: SELECT 100.0 * count(*) / 7 AS r FROM daily`:                  "",
+		`show: table, sql: SELECT v FROM daily`:                                           "",
+		`from: local, show: line, window: 1d, last: 6h`:                                   "chart-range",
 		`from: joined, show: line, y: v`:                                                  "chart-rows",
 		`from: joined, show: line, y: v, by: city`:                                        "",
 		`from: joined, show: number, compute: {v: last(v)}`:                               "",
@@ -160,7 +171,7 @@ charts:
 		}
 		got := ""
 		for _, w := range dsl.Lint(g) {
-			if strings.HasPrefix(w.Rule, "chart") {
+			if strings.HasPrefix(w.Msg, "chart") {
 				got += w.Rule
 			}
 		}

@@ -52,6 +52,11 @@ func (r *reader) selectChart(c *chartDraft) *spec.Error {
 	if err != nil {
 		return c.locateInSQL(err)
 	}
+	for _, note := range prompt.Result.Notes {
+		if note.Rule != "sql-row-id" { // a chart does not show that column
+			r.warnOfChart(note.Rule, c.locateInSQL(note))
+		}
+	}
 	switch {
 	case c.Show == showNumber:
 		c.query.Limit = "2" // so that it can say if there is more than one row

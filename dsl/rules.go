@@ -65,6 +65,7 @@ var warnings = map[string]string{
 	"chart-range":    "a chart's `last` is shorter than its windows",
 	"chart-rows":     "a chart of a join's results can have several rows for one point",
 	"chart-time":     "a chart's `last` or `window` applies to a guessed time",
+	"chart-zone":     "a chart's `window` follows the pipeline's zone, and cuts windows that follow UTC",
 	"class":          "the pipeline is not deterministic: the same input can give other output",
 	"extension":      "a file's extension names a format that its sink cannot write",
 	"guarantee":      "a sink may repeat rows after a crash",

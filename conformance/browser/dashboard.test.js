@@ -75,6 +75,7 @@ test("a dashboard takes a second question", async (t) => {
   await t.test("a stack adds up, and an unfinished week is dashed", async () => {
     await tile("stack").locator(".plot").press("End");
     await says("stack", /still open.*3 others\s+3\s.*Rome\s+-30\s+Total\s+50\s/s);
+    await says("halves", /Inexact periods/);
     await says("weeks", /dashed: open window/);
     await page.getByRole("button", { name: `Narrow to ${OTHER_STORE}` }).waitFor();
     await inspect(page, "dashboard-stacks");
@@ -109,6 +110,7 @@ test("a dashboard takes a second question", async (t) => {
     await page.getByRole("button", { name: "Show all" }).click();
     await tile("joined").locator("rect").last().click();
     await sumIs(5);
+    await says("sum", /Unfinished/); // although this store has no row in the open hour
     await says("newest", /▲ Up against 0 in the previous hour/);
     await says("windows", /Not compared: no value in the previous 2 hours/);
     await page.goto(`${address}&match.store=1 or true&match.city="&match.__proto__=x`);
@@ -118,7 +120,7 @@ test("a dashboard takes a second question", async (t) => {
 
   await t.test("a range that does not apply is not claimed", async () => {
     await page.goto(`${address}&last=30d`);
-    await says("sum", /Last 30 days/);
+    await says("sum", /Since .*:00 UTC|Last 30 days/); // the latter in an hour's last minute
     await says("ever", /All time.*Estimated/s);
     await says("windows", /Not compared: no rows in the previous 30 days/);
     await says("joined", /All time/);
@@ -140,7 +142,7 @@ test("a dashboard takes a second question", async (t) => {
     await worker.stop("SIGINT");
     await start([...run, "--admin-listen", new URL(worker.url).host]);
     await page.goto(address);
-    await says("copied_bar", /Last 7 days.*\s31\s/s);
+    await says("copied_bar", /(Since .*:00 UTC|Last 7 days).*\s31\s/s);
     await sumIs(250);
   });
 

@@ -167,7 +167,7 @@ test("from a question to a dashboard", async (t) => {
     assert.deepEqual(await page.locator(".bars > *").allTextContents(), ["Lima", "4\u00a0<img>", ODD, "1\u00a0<img>"]);
     assert.equal(await page.locator("main img").count(), 0);
     assert.equal(await strokes(page), "MLM,ML");
-    assert.match(await tile(page, "recent").innerText(), /No rows in the last hour.*All time/s);
+    assert.match(await tile(page, "recent").innerText(), /No rows (since .*|in the last hour).*All time/s);
     assert.match(await tile(page, "table").innerText(), /First 3/);
     assert.doesNotMatch(await tile(page, "bar").innerText(), /First/);
     assert.match(await tile(page, "broken").getByRole("alert").innerText(), /int/);

@@ -2,8 +2,10 @@ package lineage
 
 import (
 	"cmp"
+	"regexp"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/calendar"
@@ -11,6 +13,9 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 )
+
+// dateBin matches the translation of SQL's date_bin, and captures its time, origin and stride.
+var dateBin = regexp.MustCompile(`^truncate\((.+) - duration\(int\(timestamp\("([^"]+)"\)\)\), duration\("([^"]+)"\)\) \+ duration\(int\(timestamp\("[^"]+"\)\)\)$`)
 
 // Windows describes the fixed windows whose starts a column holds.
 type Windows struct {
@@ -29,6 +34,11 @@ func (cs Columns) Time(text string, schema *columnar.Schema, zone string) Column
 		if name, ok := p.Column(); ok {
 			return cs.Get(name)
 		}
+	}
+	if m := dateBin.FindStringSubmatch(text); m != nil {
+		c := cs.Time(m[1], schema, zone)
+		c.Windows, c.Grouped = bins(m[3], m[2], zone), false
+		return c
 	}
 	other := Column{Origin: text}.With(cs.readBy(text))
 	call, err := expr.ParseCall(text)
@@ -58,6 +68,22 @@ func (cs Columns) Time(text string, schema *columnar.Schema, zone string) Column
 		return other
 	}
 	return c
+}
+
+// bins returns the windows of date_bin, which are of elapsed time. Only the origin is read in the zone.
+func bins(stride, origin, zone string) Windows {
+	step, errStep := calendar.ParsePeriod(stride)
+	location, errZone := calendar.Zone(cmp.Or(zone, "UTC"))
+	if cmp.Or(errStep, errZone) != nil || step.Count <= 0 {
+		return Windows{}
+	}
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", time.DateOnly} {
+		if t, err := time.ParseInLocation(layout, origin, location); err == nil {
+			offset := calendar.Period{Count: calendar.FloorMod(t.UnixMicro(), step.In(nil).Count), Unit: calendar.Elapsed}
+			return Windows{Step: stride, Offset: offset.String(), Zone: "UTC"}
+		}
+	}
+	return Windows{}
 }
 
 // addWindows adds the bounds of an aggregate's windows, if it has fixed ones.

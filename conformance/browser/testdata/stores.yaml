@@ -26,6 +26,7 @@ charts:
   stack: { from: hours, show: stacked, by: city, compute: { v: sum(v) } }
   cities: { from: hours, show: bar, by: city, compute: { v: sum(v) } }
   weeks: { from: hours, show: line, window: 1w, compute: { v: sum(v) } }
+  halves: { from: hours, show: number, window: 30m, compute: { v: sum(v) } }
   joined:
     show: bar
     sql: SELECT "by-store".store, sum(hours.v) AS v FROM hours JOIN "by-store" USING (store) GROUP BY 1 ORDER BY 1

@@ -22,14 +22,11 @@ export const isWarning = (note) => note.startsWith("figures can be wrong");
 /** Returns the notes of a kind, one on a line. @param {Answer} answer @param {"incomplete" | "estimated" | "unfinished" | "range"} kind */
 export const notesOn = (answer, kind) => answer.notes.filter((note) => note.startsWith(`${kind}: `)).join("\n");
 
-/** Reports whether the real start of an answer for the last seconds is off by more than 5 % of them. @param {Answer} answer */
-export function startsElsewhere(answer, seconds = 0) {
-  const covered = (server.now() - Date.parse(answer.range.from ?? "")) / 1000;
-  return notesOn(answer, "range") !== "" && Math.abs(covered - seconds) > seconds / 20;
-}
+/** Reports whether an answer's real start is not the one that was asked for. @param {Answer} answer */
+export const startsElsewhere = (answer) => answer.notes.some((note) => /^range: (since|no window) /.test(note));
 
 /** Tells a note that still holds when only the newest rows are read again. @param {string} note */
-const lasts = (note) => isWarning(note) || /^(incomplete|estimated): /.test(note);
+const lasts = (note) => isWarning(note) || /^(incomplete:|estimated:|range: since) /.test(note);
 
 /** Joins the values of a repeated parameter, which means the same. @param {URLSearchParams} search @returns {Parameters} */
 export function parametersOf(search) {
@@ -80,8 +77,7 @@ export class RepeatedQuery {
 
   /** @param {AbortSignal} signal */
   async ask(signal) {
-    const shifted = this.#last && startsElsewhere(this.#last, this.#windows.lastSeconds); // only a whole answer has the real start
-    const kept = this.#asked % WHOLE_EVERY && !shifted ? this.#closed() : null;
+    const kept = this.#asked % WHOLE_EVERY && !this.#startHasMoved() ? this.#closed() : null;
     const query = kept ? { ...this.#query, from: new Date(kept.until).toISOString() } : this.#query;
     const answer = await ask(query, signal, this.#asked ? SHARED : {});
     const rows = [...answer.rows, ...(kept?.rows ?? [])].slice(0, Number(this.#query.limit ?? Infinity));
@@ -91,6 +87,12 @@ export class RepeatedQuery {
     const range = kept ? { ...answer.range, from: this.#last?.range.from } : answer.range;
     this.#last = { ...answer, range, notes, rows: rows.map(({ values }, i) => ({ seq: rows.length - i, values })) };
     return this.#last;
+  }
+
+  /** Reports whether the first window has left the range. Only a whole answer has the new start. */
+  #startHasMoved() {
+    if (!this.#last || !startsElsewhere(this.#last)) return false;
+    return Date.parse(this.#last.range.from ?? "") < server.now() - (this.#windows.lastSeconds ?? 0) * 1000;
   }
 
   /** Returns the rows before the oldest open window, or else before the newest, which may have been read in part. */

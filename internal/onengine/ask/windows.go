@@ -16,9 +16,9 @@ type windowColumn struct {
 	lineage.Column
 	index int
 	grid  *lineage.Grid
-	// ranged is set if it comes from the time of from and to. That has the windows source, which can be nil.
+	// ranged is set if it comes from the time of from and to. That has the windows source, which can be zero.
 	ranged bool
-	source *lineage.Grid
+	source lineage.Windows
 
 	first, last int64 // of its values
 	current     int64 // the least value whose window holds the present, or MaxTime
@@ -30,7 +30,7 @@ func (r *run) watchWindows(at lineage.Column, answer lineage.Columns) {
 	for i, column := range r.Schema().Columns {
 		c := answer.Get(column.Name)
 		if grid := r.gridOf(c, column); grid != nil {
-			r.windows = append(r.windows, &windowColumn{Column: c, index: i, grid: grid, ranged: c.Origin == at.Origin, source: at.Windows.Grid(),
+			r.windows = append(r.windows, &windowColumn{Column: c, index: i, grid: grid, ranged: c.Origin == at.Origin, source: at.Windows,
 				first: columnar.MaxTime, last: columnar.MinTime, current: columnar.MaxTime})
 		}
 	}
@@ -143,7 +143,29 @@ func (r *run) noteCut(w *windowColumn) {
 	if !covered.To.IsZero() && end > covered.To.UnixMicro() {
 		cut(w.last, "before", covered.To)
 	}
-	if w.source != nil && slices.ContainsFunc([]int64{w.first, w.last, end}, w.source.Splits) {
-		r.note(fmt.Sprintf(otherRange+"the windows of %s do not fit into those of %s, so each counts whole where its time falls", r.readers[0].q.Source, w.Windows.Step))
+	r.noteMisfit(w, []int64{w.first, w.last, end})
+}
+
+// noteMisfit says if one of the bounds of a column's windows lies inside a window of the source.
+func (r *run) noteMisfit(w *windowColumn, bounds []int64) {
+	fits := func(source lineage.Windows) bool {
+		grid := source.Grid()
+		return grid == nil || !slices.ContainsFunc(bounds, grid.Splits)
 	}
+	in, local := r.readers[0], w.source
+	local.Zone, local.LocalHours = r.Zone(), true
+	const rewind = "rewind the pipeline to earliest, if no input is gone"
+	addZone := "write zone: " + local.Zone + " in the aggregate's window"
+	remedy := "query shorter windows"
+	switch sink := in.sink(); {
+	case slices.ContainsFunc(r.opens, func(o *openRows) bool { return o.offGrid }):
+		remedy = "some are from before the window had a zone; " + rewind
+	case fits(w.source):
+		return
+	case fits(local) && in.file != nil:
+		remedy = addZone
+	case fits(local) && sink != nil && sink.Windows != "":
+		remedy = addZone + ", and " + rewind
+	}
+	r.note(fmt.Sprintf(otherRange+"the windows of %s do not fit into those of %s, so each counts whole where its time falls; %s", in.q.Source, w.Windows.Step, remedy))
 }

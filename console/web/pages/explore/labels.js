@@ -3,7 +3,7 @@
 import { server } from "../../lib/api.js";
 import { set } from "../../lib/dom.js";
 import { plural } from "../../lib/format.js";
-import { notesOn, startsElsewhere } from "../../lib/query.js";
+import { startsElsewhere } from "../../lib/query.js";
 import { localTime, offsetName } from "../../lib/zone.js";
 import { badge } from "../../ui/parts.js";
 
@@ -11,9 +11,10 @@ import { badge } from "../../ui/parts.js";
 
 const UNITS = Object.entries({ day: 86_400, hour: 3600, minute: 60 });
 const LABELS = /** @type {const} */ ([
-  ["incomplete", "Incomplete", "warn"],
-  ["estimated", "Estimated", "info"],
-  ["unfinished", "Unfinished", undefined],
+  ["incomplete", /^incomplete: /, "Incomplete", "warn"],
+  ["range", /^range: the windows of .* do not fit /, "Inexact periods", "warn"],
+  ["estimated", /^estimated: /, "Estimated", "info"],
+  ["unfinished", /^unfinished: /, "Unfinished", undefined],
 ]);
 /** The conditions of a SELECT, roughly. */
 const CONDITION = /\b(where|having|qualify)\b.*?(?=\b(group|order)\s+by\b|$)/gis;
@@ -54,16 +55,26 @@ function boundsName(answer, seconds) {
   const [start, end] = [from, to].map((at) => at && shortClock(at, answer.zone));
   if (!from) return end && `Before ${end}`;
   if (end) return `${start} to ${end}`;
-  if (seconds && !startsElsewhere(answer, seconds)) return rangeName(seconds);
+  if (seconds && !startsElsewhere(answer)) return rangeName(seconds);
   return seconds && Date.parse(from) > server.now()
     ? `No window began in the last ${lengthName(seconds)}`
     : `Since ${start}`;
 }
 
+/** Says in which time an answer has found nothing. @param {Parameters} query @param {Answer} answer @param {number} seconds */
+export function noRows(query, answer, seconds) {
+  const none = query.match ? "No matching rows" : "No rows";
+  const { from = "" } = answer.range;
+  if (!seconds) return `${none} yet`;
+  if (!startsElsewhere(answer)) return `${none} in the last ${lengthName(seconds)}`;
+  if (Date.parse(from) > server.now()) return "The range is shorter than this chart's windows";
+  return `${none} since ${shortClock(from, answer.zone)}`;
+}
+
 /** Returns a badge for each way in which the figures are not final and exact. @param {Answer} answer */
 export function figureLabels(answer) {
-  return LABELS.flatMap(([kind, text, tone]) => {
-    const title = notesOn(answer, kind);
+  return LABELS.flatMap(([kind, pattern, text, tone]) => {
+    const title = answer.notes.filter((note) => pattern.test(note)).join("\n");
     return title ? set(badge(text, tone), { title, "data-kind": kind }) : [];
   });
 }

@@ -7,7 +7,7 @@ import { bars, MAX_BARS } from "../../ui/bars.js";
 import { Chart } from "../../ui/chart.js";
 import { badge, empty, iconButton, notice } from "../../ui/parts.js";
 import { Table } from "../../ui/table.js";
-import { clock, figureLabels, rangeName, realRange } from "../explore/labels.js";
+import { clock, figureLabels, noRows, realRange } from "../explore/labels.js";
 import { exploreLink, noteList, queryFailure } from "../explore/parts.js";
 import { comparePeriods } from "./comparison.js";
 import { fieldColumn } from "./feed.js";
@@ -171,8 +171,7 @@ export class Tile {
     const { show, title, unit, x, y = [], by = [], final, step: period, stacked } = this.#chart;
     const axes = { x, y, by, final };
     if (!answer.rows.length) {
-      const none = this.#parameters.match ? "No matching rows" : "No rows";
-      const text = this.#seconds ? `${none} in the ${rangeName(this.#seconds).toLowerCase()}` : `${none} yet`;
+      const text = noRows(this.#parameters, answer, this.#seconds);
       const hint = this.#seconds ? ["For older rows, choose All time above the charts."] : [];
       patch(this.#body, empty(text, ...noteList([...answer.notes.filter(explainsEmpty), ...hint])));
     } else if (show === "number") {
