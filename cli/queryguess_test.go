@@ -104,6 +104,12 @@ func TestQueryAnswersTheSameWhereverOddRowsLie(t *testing.T) {
 		{"a.csv", "k,n", "a,1", "East Total,#", 1, "--compute s: sum(n)", "s;19000", ""},
 		{"a.csv", "k,n", "a,1", "ИТОГО,#", 1, "--compute s: sum(n)", "s;19000", ""},
 		{"a.csv", "k,n", "a,1", "合計,#", 1, "--compute s: sum(n)", "s;19000", ""},
+		{"a.csv", "k,v", "a,7", "a,012", 1, "--compute m: max(v)", "m;12", ""},
+		{"a.csv", "k,v", "a,7", "a,012", 1, "--where v > 8 --compute s: sum(v)", "s;12", ""},
+		{"a.csv", "k,v", "a,7", "a,012", 1, "--order v desc --limit 1 --skip-errors", "k,v;a,012", ""},
+		{"a.csv", "k,v", "a,7", "a,012", 1, `--where v startsWith "0"`, "k,v;a,012", ""},
+		{"a.csv", "k,v", "a,7", "a,10000000000000000000", 1, "--compute m: max(v) > 8", "m;true", ""},
+		{"a.csv", "k,v", "a,9007199254740993", "a,1.5", 1, "--by v --order v", "v,count;1.5,1;9007199254740993,19000", ""},
 		{"a.log", "", "k=a v=7", "k=a v=007", 1, "--by v", "v,count;007,1;7,19000", ""},
 		{"a.log", "", "k=a v=3.1", "k=a v=3.10", 1, "--by v", "v,count;3.1,19000;3.10,1", ""},
 		{"a.log", "", "k=a v=1", `k="b c" v=0.5 w=2`, 1, "--by k --compute v: sum(v), w: max(w)", "k,v,w;a,19000,;b c,0.5,2", ""},
@@ -126,6 +132,23 @@ func TestQueryAnswersTheSameWhereverOddRowsLie(t *testing.T) {
 				}
 				o.wantAnswer(t, c.want)
 			})
+		}
+	}
+}
+
+// With --skip-errors or --order, values that the query otherwise refuses to group were merged.
+func TestQueryMergesNoValuesOfJSON(t *testing.T) {
+	t.Parallel()
+	for usual, odd := range map[string]string{"5": `"5"`, "9007199254740993": "1.5"} {
+		for _, at := range []int{0, 2500} {
+			path := file(t, "a.json", rowsWith("a.json", "v", slices.Insert(slices.Repeat([]string{usual}, 3000), at, odd)))
+			for _, flags := range []string{"", " --skip-errors", " --order v"} {
+				query(t, path, "--by v"+flags).want(t, 2, "string(x)")
+			}
+			query(t, path, "--by v: string(v)").want(t, 0, usual+",300")
+			for _, text := range []string{"v::text", "v #>> '{}'"} {
+				query(t, "SELECT "+text+", count(*) FROM '"+path+"' GROUP BY 1", "").want(t, 0, usual+",300")
+			}
 		}
 	}
 }

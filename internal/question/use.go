@@ -16,6 +16,7 @@ const (
 	Sorted                   // it orders the answer
 	Matched                  // it is tested for being equal to what may be text
 	Computed                 // anything else
+	Numeric                  // with Computed: it is taken for a quantity, even if written as 007
 )
 
 // operand matches a column in an expression.
@@ -30,6 +31,12 @@ var mildUses = []struct {
 	{regexp.MustCompile(operand + `\s*[=!]=\s*nil\b`), 0},
 	{regexp.MustCompile(operand + `(?:\s*[=!]=|\s+(?:not\s+)?in\s*\[)\s*["']`), Matched},
 }
+
+// NumericCalls are the functions that make a column Numeric.
+var NumericCalls = []string{"sum", "avg", "mean", "min", "max", "median", "percentile", "stddev", "variance", "abs", "round"}
+
+var numericUse = regexp.MustCompile(`(\b(` + strings.Join(NumericCalls, "|") + `)\(|[*/%]| - |\b\d+\s*([<>]=?|\+))\s*` + operand +
+	`|` + operand + `\s*(([*/%]|- )\s*` + operand + `|([<>]=?|[-+*/%])\s*-?\d)`)
 
 var onlyOperand = regexp.MustCompile(`^` + operand + `$`)
 
@@ -78,6 +85,9 @@ func useIn(text, name string, alone Use) (use Use) {
 		return 0
 	case isOnly(text, name):
 		return alone
+	}
+	if hasName(strings.Join(numericUse.FindAllString(text, -1), " "), name) {
+		use = Numeric
 	}
 	for _, mild := range mildUses {
 		text = mild.form.ReplaceAllStringFunc(text, func(part string) string {

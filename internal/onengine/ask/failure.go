@@ -2,6 +2,7 @@ package ask
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -29,6 +30,9 @@ const shownRunes = 300
 
 // hiddenKey matches the column by which a compacted topic is a table, in a row's JSON.
 var hiddenKey = regexp.MustCompile(`,"record_key_bytes_*":"[^"]*"`)
+
+// onlyUnseen matches the cause of a row that has failed only for its notation.
+var onlyUnseen = regexp.MustCompile(`: it has .*` + notation.Unseen)
 
 // These match the SQL that the cause of a failed row quotes.
 var (
@@ -86,6 +90,7 @@ func (r *run) ownerOf(node string) *run {
 func (r *run) failed(b *columnar.Batch, rows []int32) error {
 	var first errorRow
 	var misfits [][]byte
+	fits := false   // some row has decoded, so that skipping errors would not leave it out
 	unseen := false // some row may only have failed for its notation
 	for _, row := range rows {
 		e := errorRow{b, row}
@@ -103,6 +108,7 @@ func (r *run) failed(b *columnar.Batch, rows []int32) error {
 		if first.batch == nil {
 			first = e
 		}
+		fits = fits || onlyUnseen.MatchString(e.text("cause"))
 		unseen = unseen || r.unseen != nil && strings.Contains(e.text("cause"), notation.Unseen)
 		if r.source != nil && r.refits > 0 && e.text("node") == r.name && e.text("raw") != "" {
 			misfits = append(misfits, []byte(e.text("raw")))
@@ -112,16 +118,19 @@ func (r *run) failed(b *columnar.Batch, rows []int32) error {
 		return nil
 	}
 	var changed []string
-	refused := false
+	var refusal error
 	r.next = nil
 	if misfits != nil {
-		r.next, changed, refused = r.refit(r.whole, misfits)
+		r.next, changed, refusal = r.refit(r.whole, misfits)
 		r.refits--
 		if r.next == nil {
 			r.refits -= failedRefit
 		}
 	}
-	if r.next == nil && unseen && (!refused || r.q.SkipErrors) {
+	if fits && refusal != nil && !errors.Is(refusal, errKeepGuess) { // as if the sample had the row
+		return refusal
+	}
+	if r.next == nil && unseen && (refusal == nil || r.q.SkipErrors) {
 		r.next = r.withFinalGuess()
 	}
 	if r.next != nil && !r.whole.readsPipe() && r.out.Discard() {
@@ -223,7 +232,7 @@ func (r *run) remedy(e errorRow, changed []string) string {
 	for _, c := range r.declared.Columns {
 		if cause := e.text("cause"); strings.Contains(cause, "field "+c.Name()+": ") || strings.Contains(cause, "column "+c.Name()+": ") {
 			anyValue := "string"
-			if r.source.Format == "json" {
+			if r.source.Format == "json" || r.source.Format == "debezium" {
 				anyValue = "json"
 			}
 			return "set the type with " + r.spellTypes(c.Name()+": "+anyValue) + " and convert the values"

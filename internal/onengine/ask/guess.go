@@ -15,6 +15,8 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
+var errKeepGuess = errors.New("the better guess would change the question")
+
 // guess sets the source and builds the plan. It looks beyond the sample if the query does not fit that.
 func (p *Plan) guess(ctx context.Context, sample func(thorough bool) (*infer.Source, error)) (err error) {
 	if p.source, err = sample(p.env.Thorough); err != nil {
@@ -147,7 +149,9 @@ func (p *Plan) rankWritten(answer *question.Chain) {
 	for _, c := range p.source.Columns {
 		at := answer.Answer.Index(c.Name())
 		declared := slices.ContainsFunc(p.settings.Types, func(t columnar.Column) bool { return t.Name == c.Name() })
-		if at < 0 || declared || answer.Answer.Columns[at].Type.Kind != columnar.String || p.source.TypeFor(c, p.useOf(c)) == c.Type {
+		use := p.useOf(c)
+		hasValue := p.source.TypeFor(c, use) != c.Type || c.Digits && use&question.Sorted != 0
+		if at < 0 || declared || answer.Answer.Columns[at].Type.Kind != columnar.String || !hasValue {
 			continue
 		}
 		if i := slices.IndexFunc(answer.Order, func(t question.Term) bool { return t.Column == at }); i >= 0 {
@@ -185,6 +189,7 @@ func (p *Plan) whyGuessed(fault *Error) string {
 			fact, _, _ := strings.Cut(note, "; ")
 			switch {
 			case !strings.HasPrefix(note, c.Name()+" ") || !(Query{Where: fault.Text}).Mentions(c.Name()):
+			case c.Type.Kind != columnar.JSON && p.source.TypeFor(c, p.useOf(c)).Kind == columnar.JSON: // the note is about another type
 			case p.sql != nil && adviceInSQL.Replace(note) != note:
 				return "; " + p.reword(note)
 			default:
@@ -227,14 +232,14 @@ func (p *Plan) valueless() (names []string) {
 }
 
 // refit returns the whole plan for a guess that also fits some rows, and the columns whose types differ in it.
-// It returns nil if there is no better guess, or the query does not work with that. Then refused tells which.
-func (p *Plan) refit(whole *Plan, misfits [][]byte) (_ *Plan, changed []string, refused bool) {
+// It returns nil if there is no better guess, or the query does not work with that. refusal is set in the second case.
+func (p *Plan) refit(whole *Plan, misfits [][]byte) (_ *Plan, changed []string, refusal error) {
 	next := *p
 	if next.source = p.source.Refit(misfits); next.source == nil {
-		return nil, nil, false
+		return nil, nil, nil
 	}
 	if err := next.build(); err != nil || next.declared.YAML() == p.declared.YAML() && maps.Equal(next.unseen, p.unseen) {
-		return nil, nil, err != nil
+		return nil, nil, err
 	}
 	for _, c := range next.declared.Columns {
 		i := slices.IndexFunc(p.declared.Columns, func(old *infer.Column) bool { return old.Name() == c.Name() })
@@ -242,16 +247,18 @@ func (p *Plan) refit(whole *Plan, misfits [][]byte) (_ *Plan, changed []string, 
 			continue
 		}
 		textual := c.Type.Kind == columnar.String || c.Type.Kind == columnar.JSON
-		if textual && p.skips(c) { // then these are the rows to skip
-			return nil, nil, true
+		if textual && !c.Digits && p.skips(c) { // then these are the rows to skip
+			return nil, nil, errKeepGuess
 		}
 		changed = append(changed, c.Name()+": "+c.Type.Values())
 	}
 	if p.chain.Timed && next.chain.TimeColumn != p.chain.TimeColumn && p.chain.TimeColumn != "" { // that would be another question
-		return nil, nil, true
+		return nil, nil, errKeepGuess
 	}
-	if whole = whole.with(&next); whole.selection != nil && whole.build() != nil {
-		return nil, nil, true
+	if whole = whole.with(&next); whole.selection != nil {
+		if err := whole.build(); err != nil {
+			return nil, nil, err
+		}
 	}
-	return whole, changed, false
+	return whole, changed, nil
 }

@@ -57,12 +57,18 @@ func useName(e *syntax.Expr) string {
 
 // useOfArguments returns what an expression does with its arguments.
 func useOfArguments(e *syntax.Expr) question.Use {
+	hasNumber := slices.ContainsFunc(e.Args, func(arg *syntax.Expr) bool { return arg != nil && arg.Kind == syntax.Number })
 	mayBeText := !slices.ContainsFunc(e.Args, func(arg *syntax.Expr) bool { return arg == nil || arg.Kind != syntax.String && arg.Kind != syntax.Name })
 	switch {
-	case e.Kind == syntax.Call && e.Text == "count", e.Kind == syntax.Operator && e.Text == "is null":
+	case e.Kind == syntax.Call && e.Text == "count", e.Kind == syntax.Operator && (e.Text == "is null" || e.Text == "#>>"),
+		e.Kind == syntax.Cast && (e.Type.Name == "text" || e.Type.Name == "varchar"):
 		return question.Grouped
 	case e.Kind == syntax.Operator && mayBeText && slices.Contains([]string{"=", "<>", "in", "like", "ilike"}, e.Text):
 		return question.Matched
+	case e.Kind == syntax.Call && slices.Contains(question.NumericCalls, e.Text),
+		e.Kind == syntax.Operator && slices.Contains([]string{"+", "-", "*", "/", "%"}, e.Text),
+		e.Kind == syntax.Operator && hasNumber && slices.Contains([]string{"<", "<=", ">", ">=", "between"}, e.Text):
+		return question.Computed | question.Numeric
 	}
 	return question.Computed
 }

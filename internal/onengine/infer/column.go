@@ -25,6 +25,8 @@ type Column struct {
 	KeyOnly bool
 	// EitherMark is set for numbers such as 1,249 if no column shows the decimal mark.
 	EitherMark bool
+	// Digits is set for numbers that are text only because of leading zeros, or their length.
+	Digits bool
 
 	seen        notation.Set // of Values
 	eitherOrder bool         // its dates could have the day or the month first

@@ -189,6 +189,7 @@ func guess(in *sample) (*Source, error) {
 		return nil, s.unreadable(err)
 	}
 	for _, c := range s.Columns {
+		c.Digits = s.hasOnlyDigits(c)
 		s.full = s.full || !c.Type.Nullable
 		c.Type.Nullable = c.Type.Nullable || in.query
 	}

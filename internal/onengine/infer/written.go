@@ -2,6 +2,7 @@ package infer
 
 import (
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,15 +32,34 @@ func (s *Source) TypeFor(c *Column, use question.Use) columnar.Type { return s.t
 
 func (s *Source) typeFor(c *Column, seen notation.Set, use question.Use) columnar.Type {
 	switch {
+	case use&question.Grouped != 0 && seen.Has(notation.Long) && (c.Digits || c.Type.Kind == columnar.Float64 && s.Format != "debezium"): // a float would merge them
+		if !c.Digits {
+			return s.asWritten(c, seen, use)
+		}
+	case c.Digits && use&question.Numeric != 0:
+		if seen.Has(notation.Long) || !allIntegers(c.Values) {
+			return columnar.Type{Kind: columnar.Float64, Nullable: true}
+		}
+		return columnar.Type{Kind: columnar.Int64, Nullable: true}
 	case c.Type.Kind == columnar.String, c.Type.Kind == columnar.JSON, use&question.Computed != 0, use == question.Sorted:
 	case s.Format == "debezium", s.Format == "lines" && c.Type.Kind != columnar.Float64:
 	case s.NonRows != nil && strings.Contains(s.Filter, c.alwaysRead()): // its type is what leaves them out
 	case use&(question.Sorted|question.Matched) == 0:
 		return s.asWritten(c, seen, use)
-	case c.seemsLabel(seen):
+	case c.seemsLabel(seen), use == question.Grouped|question.Sorted && seen.Has(notation.Quoted) && seen.Has(notation.Bare):
 		return s.asWritten(c, seen, question.Grouped)
 	}
 	return c.Type
+}
+
+var digits = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
+
+// hasOnlyDigits returns Column.Digits. JSON says itself what is text.
+func (s *Source) hasOnlyDigits(c *Column) bool {
+	other := func(v string) bool {
+		return !digits.MatchString(v) && !isNumber(v) && (s.Format != "csv" || notation.Of([]byte(v)) != notation.Missing)
+	}
+	return c.Type.Kind == columnar.String && c.seen.Has(notation.Code|notation.Long) && !c.seen.Has(notation.Quoted) && !slices.ContainsFunc(c.Values, other)
 }
 
 // seemsLabel reports whether values are better compared as text, such as the versions 3.9 and 3.10.
@@ -111,6 +131,8 @@ func (s *Source) Unseen(c *Column, use question.Use) notation.Set {
 		return ^(c.seen | s.harmless(c))
 	case s.Format == "debezium":
 		return (notation.Quoted | notation.Bare | notation.Nested | notation.Clock) &^ c.seen
+	case c.Digits && use != 0:
+		return ^c.seen
 	case typ.Kind != columnar.String:
 	case c.Type.Kind != columnar.String, !c.seen.Within(notation.Quoted | notation.Missing | notation.Words):
 		return 0
@@ -170,7 +192,7 @@ func (s *Source) dropStrays() {
 		}
 		kept := Column{Path: c.Path, seen: c.seen}
 		for _, v := range c.Values {
-			if isNumber(v) || s.Format == "csv" && notation.Of([]byte(v)).Has(notation.Comma) && amount.MatchString(v) {
+			if isNumber(v) || s.Format == "csv" && (digits.MatchString(v) || notation.Of([]byte(v)).Has(notation.Comma) && amount.MatchString(v)) {
 				kept.add(v, literalKind(v), columnar.String)
 			}
 		}
