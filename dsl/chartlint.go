@@ -56,7 +56,7 @@ func (c *chartDraft) checkZone(sink *Node, zone *time.Location) *spec.Error {
 		for _, month := range []time.Month{time.January, time.July} { // with and without summer time
 			bound := groups.At(time.Date(time.Now().Year(), month, 1, 0, 0, 0, 0, zone).UnixMicro()).Start
 			if steps.At(bound).Start != bound && local.At(bound).Start == bound {
-				return c.errorf("window", fmt.Sprintf("write zone: %s in the window of %s, which applies to new windows", zone, n.Name),
+				return c.errorf("window", fmt.Sprintf("write zone: %s in the window of %s; earlier windows then need a rewind", zone, n.Name),
 					"the windows of %s follow UTC and do not fit into those of %s, so some rows count in the period before", c.Sink, c.query.Window)
 			}
 		}

@@ -30,6 +30,18 @@ func (c *Epoch) loadFormerGrids(log *Recorded) {
 	}
 }
 
+// HasFormerGrid reports whether an operator's earlier windows lie on another grid.
+func (c *Epoch) HasFormerGrid(n *dsl.Node) bool {
+	_, has := c.formerGrids[c.StableName(n)]
+	return has
+}
+
+// DropFormerGrid puts all windows of such an operator on its present grid. The next epoch must replace its state.
+func (c *Epoch) DropFormerGrid(n *dsl.Node) {
+	delete(c.formerGrids, c.StableName(n))
+	n.Op.Timing.KeepFormer(columnar.MinTime)
+}
+
 // formerReach returns the latest event time that an operator has taken under its former layout, or MinTime.
 func (c *Epoch) formerReach(n *dsl.Node, last *Record) int64 {
 	as := c.StableName(n)

@@ -165,6 +165,39 @@ func TestRewindWritesWholeWindowsFromItsTime(t *testing.T) {
 	})
 }
 
+// A window got a zone, and the rewind that a warning advised wrote the past on UTC's grid again.
+func TestRewindMovesWindowsToTheirZone(t *testing.T) {
+	const (
+		utc   = "aggregate: {by: [k], window: {tumbling: 4m, lateness: 0s}, compute: {n: sum(v)}}"
+		india = "aggregate: {by: [k], window: {tumbling: 4m, lateness: 0s, zone: Asia/Kolkata}, compute: {n: sum(v)}}"
+	)
+	for name, try := range map[string]func(*meter){
+		"with the edit": func(m *meter) { m.again(time.Time{}, "58:12 2:24 6:24 10:24") },
+		"after a run": func(m *meter) {
+			m.run()
+			m.again(minute(5), "4:24 8:12 10:24")
+			m.again(time.Time{}, "58:12 2:24 6:24 10:24")
+			m.again(minute(5), "2:24 6:24 10:24")
+		},
+		"not if input is gone": func(m *meter) {
+			m.run()
+			m.trim(1)
+			m.policy.AcceptGap = true
+			m.again(time.Time{}, "4:24 8:12 10:24")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withMeter(t, utc, func(m *meter) {
+				m.closeUntil(4)
+				m.run()
+				m.operator = india
+				m.closeUntil(14)
+				try(m)
+			})
+		})
+	}
+}
+
 func TestRewindNeedsOnlyWhatWindowsReach(t *testing.T) {
 	withMeter(t, perMinute, func(m *meter) {
 		m.closeUntil(6)

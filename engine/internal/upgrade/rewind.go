@@ -140,6 +140,9 @@ func (r *rewind) takeOver(ctx context.Context) error {
 	if err := s.Resume(ctx, r.RecoveryScan); err != nil {
 		return err
 	}
+	for _, n := range r.rezoned {
+		s.Last.DropFormerGrid(n)
+	}
 	for _, mark := range r.refreshes {
 		mark()
 	}

@@ -47,6 +47,7 @@ type rewind struct {
 	to    int64 // MinTime for the beginning
 
 	operators []*dsl.Node // whose state is computed
+	rezoned   []*dsl.Node // those of them whose earlier windows leave UTC's grid
 	plans     *backfillPlan
 	removed   []string // the stable names of operators that the file no longer has
 	positions map[committed.SplitKey]*targetPosition
@@ -157,10 +158,20 @@ func (r *rewind) note(kind dsl.Kind, name, effect string) {
 }
 
 func (r *rewind) planOperators() {
+	// Windows that stay would overlap those of another grid. All operators move or none, since a join may pair their windows.
+	former := slices.DeleteFunc(slices.Clone(r.operators), func(n *dsl.Node) bool { return !r.last.HasFormerGrid(n) })
+	if r.to == columnar.MinTime && r.readsAllAgain(former) {
+		r.rezoned = former
+	}
 	for _, n := range r.operators {
 		effect := "its state is rebuilt as of that time"
 		if r.to == columnar.MinTime {
 			effect = "its state is set back to the beginning"
+		}
+		if slices.Contains(r.rezoned, n) {
+			effect += "; its earlier windows now follow the zone too, so a target that keeps old rows has them with both bounds"
+		} else if slices.Contains(former, n) {
+			effect += "; its earlier windows keep UTC's bounds, since not all input is read again"
 		}
 		if n.Op.Lookup {
 			effect += "; rows that are read again meet its table as it is now"

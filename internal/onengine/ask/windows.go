@@ -154,18 +154,18 @@ func (r *run) noteMisfit(w *windowColumn, bounds []int64) {
 	}
 	in, local := r.readers[0], w.source
 	local.Zone, local.LocalHours = r.Zone(), true
-	const rebuild = "to correct earlier windows, if no input is gone, rename the aggregate and run with --drop-state OLD --rebuild-state NEW --rebuild-state SINK"
+	const rewind = "rewind the pipeline to earliest, if no input is gone"
 	addZone := "write zone: " + local.Zone + " in the aggregate's window"
 	remedy := "query shorter windows"
 	switch sink := in.sink(); {
 	case slices.ContainsFunc(r.opens, func(o *openRows) bool { return o.offGrid }):
-		remedy = "some are from before the window had a zone; " + rebuild
+		remedy = "some are from before the window had a zone; " + rewind
 	case fits(w.source):
 		return
 	case fits(local) && in.file != nil:
 		remedy = addZone
 	case fits(local) && sink != nil && sink.Windows != "":
-		remedy = addZone + "; " + rebuild
+		remedy = addZone + ", and " + rewind
 	}
 	r.note(fmt.Sprintf(otherRange+"the windows of %s do not fit into those of %s, so each counts whole where its time falls; %s", in.q.Source, w.Windows.Step, remedy))
 }
