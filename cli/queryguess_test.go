@@ -93,30 +93,35 @@ func TestQueryAnswersTheSameWhereverOddRowsLie(t *testing.T) {
 		name, header, usual, odd string // # is the row's number
 		odds                     int
 		flags, want              string
-		remedy                   string // if set, the query can be refused with this flag
 	}{
-		{"a.csv", "sold,sent", "2026-01-01,2026-02-01", "2026-01-01,2026-02-02", 1, "--window 1mo", "window_start,count;2026-01-01T00:00:00Z,19001", ""},
-		{"a.csv", "sold,sent", "2026-01-01,2026-02-01", ",2026-02-01", 200, "--window 1mo", "window_start,count;2026-02-01T00:00:00Z,19200", "--time sent"},
-		{"a.jsonl", "", `{"at":"2026-01-01"}`, `{"ts":"2026-02-01","at":"2026-01-01"}`, 1000, "--window 1mo", "window_start,count;2026-01-01T00:00:00Z,20000", "--time at"},
-		{"a.csv", "a|b", "1,249|3", "1,249|3,5", 1, "--compute m: max(a)", "m;1.249", ""},
-		{"a.csv", "a;b", "1.249;", "1.249;3.5", 1, "--compute m: max(a)", "m;1.249", ""},
-		{"a.csv", "k,total", "a,1", ",", 1, "--compute n: count()", "n;19000", ""},
-		{"a.csv", "k,n", "a,1", "East Total,#", 1, "--compute s: sum(n)", "s;19000", ""},
-		{"a.csv", "k,n", "a,1", "ИТОГО,#", 1, "--compute s: sum(n)", "s;19000", ""},
-		{"a.csv", "k,n", "a,1", "合計,#", 1, "--compute s: sum(n)", "s;19000", ""},
-		{"a.csv", "k,v", "a,7", "a,012", 1, "--compute m: max(v)", "m;12", ""},
-		{"a.csv", "k,v", "a,7", "a,012", 1, "--where v > 8 --compute s: sum(v)", "s;12", ""},
-		{"a.csv", "k,v", "a,7", "a,012", 1, "--order v desc --limit 1 --skip-errors", "k,v;a,012", ""},
-		{"a.csv", "k,v", "a,7", "a,012", 1, `--where v startsWith "0"`, "k,v;a,012", ""},
-		{"a.csv", "k,v", "a,7", "a,10000000000000000000", 1, "--compute m: max(v) > 8", "m;true", ""},
-		{"a.csv", "k,v", "a,9007199254740993", "a,1.5", 1, "--by v --order v", "v,count;1.5,1;9007199254740993,19000", ""},
-		{"a.log", "", "k=a v=7", "k=a v=007", 1, "--by v", "v,count;007,1;7,19000", ""},
-		{"a.log", "", "k=a v=3.1", "k=a v=3.10", 1, "--by v", "v,count;3.1,19000;3.10,1", ""},
-		{"a.log", "", "k=a v=1", `k="b c" v=0.5 w=2`, 1, "--by k --compute v: sum(v), w: max(w)", "k,v,w;a,19000,;b c,0.5,2", ""},
-		{"a.jsonl", "", change(`"v":1`), change(`"v":2,"w":3`), 1, "--compute s: sum(w)", "s;3", ""},
-		{"a.jsonl", "", change(`"v":1`), `{"op":"c","after":{"id":-1,"v":2,"w":3}}`, 1, "--where v > 1", "id,v,w;-1,2,3", ""},
-		{"a.jsonl", "", change(`"v":null`), change(`"v":2`), 1, "--compute s: sum(v)", "s;2", ""},
-		{"a.jsonl", "", change(`"v":"2026-01-01"`), change(`"v":"2026-01-01T10:00:00Z"`), 1, "--compute m: max(v)", "m;2026-01-01T10:00:00Z", ""},
+		{"a.csv", "sold,sent", "2026-01-01,2026-02-01", "2026-01-01,2026-02-02", 1, "--window 1mo", "window_start,count;2026-01-01T00:00:00Z,19001"},
+		{"a.csv", "sold,sent", "2026-01-01,2026-02-01", ",2026-02-01", 200, "--window 1mo", "window_start,count;2026-02-01T00:00:00Z,19200"},
+		{"a.jsonl", "", `{"at":"2026-01-01"}`, `{"ts":"2026-02-01","at":"2026-01-01"}`, 1000, "--window 1mo", "window_start,count;2026-01-01T00:00:00Z,20000"},
+		{"a.csv", "sold,sent", "2026-01-01,2026-02-01", ",2026-02-01", 1, "--from 2026-02-01 --compute n: count()", "n;19001"},
+		{"a.csv", "sold,updated", "2026-01-01,2026-02-01", ",2026-02-01", 1200, "--window 1mo", "window_start,count;2026-01-01T00:00:00Z,19000;,1200"},
+		{"a.jsonl", "", `{"o":{"at":"2026-01-01T10:00:00Z"}}`, `{"ts":"2026-02-01T10:00:00Z"}`, 1200, "--window 1mo", "window_start,count;2026-01-01T00:00:00Z,19000;,1200"},
+		{"a.csv", "a;b", "2,5;1", "10,5;1.5", 1, "--compute m: max(a)", "m;10.5"},
+		{"a.csv", "a|b|c|d", "1,249|3,5|1|1", "1,249|3,5|1.5|1.5", 1, "--compute m: max(a)", "m;1249"},
+		{"a.csv", "a|b", "1,249|3,5", "1,249|3.5", 1200, "--compute m: max(a)", "m;1249"},
+		{"a.csv", "a|b", "1,249|3", "1,249|3,5", 1, "--compute m: max(a)", "m;1.249"},
+		{"a.csv", "a;b", "1.249;", "1.249;3.5", 1, "--compute m: max(a)", "m;1.249"},
+		{"a.csv", "k,total", "a,1", ",", 1, "--compute n: count()", "n;19000"},
+		{"a.csv", "k,n", "a,1", "East Total,#", 1, "--compute s: sum(n)", "s;19000"},
+		{"a.csv", "k,n", "a,1", "ИТОГО,#", 1, "--compute s: sum(n)", "s;19000"},
+		{"a.csv", "k,n", "a,1", "合計,#", 1, "--compute s: sum(n)", "s;19000"},
+		{"a.csv", "k,v", "a,7", "a,012", 1, "--compute m: max(v)", "m;12"},
+		{"a.csv", "k,v", "a,7", "a,012", 1, "--where v > 8 --compute s: sum(v)", "s;12"},
+		{"a.csv", "k,v", "a,7", "a,012", 1, "--order v desc --limit 1 --skip-errors", "k,v;a,012"},
+		{"a.csv", "k,v", "a,7", "a,012", 1, `--where v startsWith "0"`, "k,v;a,012"},
+		{"a.csv", "k,v", "a,7", "a,10000000000000000000", 1, "--compute m: max(v) > 8", "m;true"},
+		{"a.csv", "k,v", "a,9007199254740993", "a,1.5", 1, "--by v --order v", "v,count;1.5,1;9007199254740993,19000"},
+		{"a.log", "", "k=a v=7", "k=a v=007", 1, "--by v", "v,count;007,1;7,19000"},
+		{"a.log", "", "k=a v=3.1", "k=a v=3.10", 1, "--by v", "v,count;3.1,19000;3.10,1"},
+		{"a.log", "", "k=a v=1", `k="b c" v=0.5 w=2`, 1, "--by k --compute v: sum(v), w: max(w)", "k,v,w;a,19000,;b c,0.5,2"},
+		{"a.jsonl", "", change(`"v":1`), change(`"v":2,"w":3`), 1, "--compute s: sum(w)", "s;3"},
+		{"a.jsonl", "", change(`"v":1`), `{"op":"c","after":{"id":-1,"v":2,"w":3}}`, 1, "--where v > 1", "id,v,w;-1,2,3"},
+		{"a.jsonl", "", change(`"v":null`), change(`"v":2`), 1, "--compute s: sum(v)", "s;2"},
+		{"a.jsonl", "", change(`"v":"2026-01-01"`), change(`"v":"2026-01-01T10:00:00Z"`), 1, "--compute m: max(v)", "m;2026-01-01T10:00:00Z"},
 	} {
 		for _, at := range []int{3, 16_500} { // in the sample, or beyond its check but not at the end
 			t.Run(fmt.Sprint(c.odd, " at ", at), func(t *testing.T) {
@@ -125,13 +130,67 @@ func TestQueryAnswersTheSameWhereverOddRowsLie(t *testing.T) {
 					rows[i] = strings.Replace(row, "#", fmt.Sprint(i), 1)
 				}
 				path := file(t, c.name, strings.TrimSpace(c.header+"\n"+strings.Join(rows, "\n")))
-				o := query(t, path, c.flags)
-				if o.status != 0 && c.remedy != "" {
-					o.want(t, 2, c.remedy)
-					o = query(t, path, c.flags+" "+c.remedy)
-				}
-				o.wantAnswer(t, c.want)
+				query(t, path, c.flags).wantAnswer(t, c.want)
 			})
+		}
+	}
+}
+
+// The time was whichever field the first rows had.
+func TestQueryChoosesAmongTimesThatNoSampleHasTogether(t *testing.T) {
+	t.Parallel()
+	const at, other = `"at":"2026-01-01T10:00:00Z"`, `"updated":"2026-02-01T10:00:00Z"`
+	for _, c := range [][2]string{{at, other}, {at + "," + other, other}, {at, `"n":1`}} {
+		many, few := strings.Repeat("{"+c[0]+"}\n", 12_000), strings.Repeat("{"+c[1]+"}\n", 1100)
+		for _, text := range []string{many + few, few + many} {
+			path := file(t, "a.jsonl", text)
+			query(t, path, "--to 2026-02-01 --compute n: count()").wantAnswer(t, "n;12000")
+			query(t, "SELECT count(*) FROM '"+path+"'", "--to 2026-02-01").wantAnswer(t, "count;12000")
+			if o := query(t, path, "--to 2026-02-01 --output text"); strings.Count(o.stdout, "\n") != 12_001 {
+				t.Errorf("%v gives %d lines: %s", c, strings.Count(o.stdout, "\n"), o.stderr)
+			}
+		}
+	}
+}
+
+// These guesses went by the two ends of a topic alone.
+func TestQueryChecksTheMiddleOfATopic(t *testing.T) {
+	t.Parallel()
+	addr, _ := server(t, t.TempDir())
+	for topic, c := range map[string]struct{ usual, odd, flags, want string }{
+		"codes": {"k=a v=7", "k=a v=007", "--by v", "v,count;007,1;7,3000"},
+		"keys":  {"k=a v=1", "k=b v=0.5 w=2", "--where v < 1", "line,k,v,w;k=b v=0.5 w=2,b,0.5,2"},
+		"times": {`{"sold":"2026-01-01","sent":"2026-02-01"}`, `{"sent":"2026-02-01"}`, "--window 1mo", "window_start,count;2026-02-01T00:00:00Z,3001"},
+	} {
+		usual := strings.Repeat(c.usual+"\n", 1500)
+		millrace(t, "", "topic", "create", topic, "--partitions", "1", "-b", addr).want(t, 0)
+		millrace(t, usual+c.odd+"\n"+usual, "produce", topic, "-b", addr).want(t, 0)
+		query(t, topic, c.flags+" --brokers "+addr).wantAnswer(t, c.want)
+	}
+}
+
+// The check ended after 2 million rows, and looked for no totals inside a file of more than 64 MiB.
+func TestQueryChecksLargeFilesWhole(t *testing.T) {
+	testseed.Long(t)
+	t.Parallel()
+	if o := query(t, file(t, "a.csv", "k,v\n"+strings.Repeat("abcdefghijklmnop,3.1\n", 3_000_000)+"b,3.10\n"), ""); !strings.HasSuffix(o.stdout, "b,3.10\n") {
+		t.Errorf("the answer does not end with 3.10: %s", o.stderr)
+	}
+	query(t, file(t, "a.log", strings.Repeat("v=7\n", 2_100_000)+"v=007\n"), "--by v").wantAnswer(t, "v,count;007,1;7,2100000")
+	half := strings.Repeat(strings.Repeat("x", 1000)+",1\n", 35_000)
+	query(t, file(t, "a.csv", "k,n\n"+half+"Total,35000\n"+half), "--compute s: sum(n)").wantAnswer(t, "s;70000")
+}
+
+// A note advised the type string, with which the numbers without quotes failed.
+func TestQueryNamesATypeForMixedJSON(t *testing.T) {
+	t.Parallel()
+	for _, values := range [][2]string{{"5", `"10"`}, {`"5"`, "10"}} {
+		for _, at := range []int{0, 2500} {
+			path := file(t, "a.json", rowsWith("a.json", "v", slices.Insert(slices.Repeat(values[:1], 3000), at, values[1])))
+			query(t, path, "--compute m: max(v)").wantAnswer(t, "m;10", "--schema 'NAME: json' and read it with string()")
+			query(t, path, "--schema v: json --compute m: max(string(v))").wantAnswer(t, "m;5")
+			query(t, "SELECT max(v) FROM '"+path+"'", "").wantAnswer(t, "max;10", "#>> '{}'")
+			query(t, "SELECT max(v #>> '{}') FROM '"+path+"'", "--schema v: json").wantAnswer(t, "max;5")
 		}
 	}
 }

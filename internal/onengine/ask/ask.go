@@ -81,7 +81,8 @@ type Summary struct {
 //  1. A column that the query only shows or groups gets a type that prints its values as they are written.
 //  2. A row fails if a value does not fit, or if it has a notation or a member that could have changed the guess.
 //  3. Such rows join the sample, and the query starts again. An answer that is too large to take back is rehearsed.
-//  4. A query that cannot start again, because it follows or reads a pipe, fails only the values that do not fit.
+//  4. The time and the decimal mark also depend on columns that the query does not read. If in doubt, it surveys those.
+//  5. A query that cannot start again, because it follows or reads a pipe, fails only the values that do not fit.
 //
 // The plan of a SELECT has no source itself. It has a plan for each of its inputs, and one graph with the steps of all.
 type Plan struct {
@@ -102,6 +103,7 @@ type Plan struct {
 	nullable []string      // the columns of a sink that rows were found to lack
 	final    bool          // only a value that does not fit changes the guess
 	surveys  bool          // see survey
+	surveyed bool          // survey has seen all of the input, or cannot
 
 	lookFurther func() error // guesses source from more of the input; valid only while the plan is made
 
@@ -147,11 +149,10 @@ func (p *Plan) openFiles(ctx context.Context) error {
 	q := p.q
 	return p.guess(ctx, func(thorough bool) (*infer.Source, error) {
 		s, err := infer.FilesForQuery(ctx, connectors.Env{Logger: p.env.Logger}, q.Source, p.hints(), thorough)
-		onlyHead := p.sql == nil && !q.Groups() && q.Order == nil && q.Match+q.Where+q.From+q.To == "" && p.settings.Limit <= infer.QueryRecords
-		if err != nil || onlyHead && !thorough {
+		if err != nil || p.readsOnlyHead() && !thorough {
 			return s, err
 		}
-		return s.Scanned(ctx)
+		return s.Scanned(ctx, p.scanLimit())
 	})
 }
 

@@ -227,7 +227,7 @@ func (r *run) remedy(e errorRow, changed []string) string {
 	case r.sink() != nil:
 		return startOver
 	case step == question.FieldsStep:
-		return "set its type with " + r.spellTypes("NAME: string")
+		return "set its type with " + r.spellTypes("NAME: string") + " and convert the values"
 	}
 	for _, c := range r.declared.Columns {
 		if cause := e.text("cause"); strings.Contains(cause, "field "+c.Name()+": ") || strings.Contains(cause, "column "+c.Name()+": ") {

@@ -145,7 +145,7 @@ func (p *Plan) planSteps(from dsl.Edge, table *operators.Table, eventTime bool) 
 	in.Table = table
 	in.EventTime = eventTime
 	in.Exact = p.canKeepValues()
-	if open := p.openColumns(); open != nil || p.q.From != "" || p.q.To != "" || p.rivalTime() != "" {
+	if open := p.openColumns(); open != nil || p.q.From != "" || p.q.To != "" || p.guessesTime() && p.source.TimeInDoubt(true) {
 		in.Watched = slices.Concat(in.Watched, open)
 		in.Watch = p.times.observe
 	}

@@ -24,7 +24,7 @@ func (p *Plan) guess(ctx context.Context, sample func(thorough bool) (*infer.Sou
 	}
 	p.lookFurther = func() (err error) {
 		if p.topic == nil {
-			return p.survey(ctx)
+			return p.survey(ctx, quickRows)
 		}
 		p.source, err = sample(true)
 		return err
@@ -60,7 +60,7 @@ func (p *Plan) blameOptions(err error) error {
 }
 
 func (p *Plan) hints() infer.Hints {
-	return infer.Hints{Format: p.settings.Format, Options: p.settings.Options, Reads: p.reads, Skips: p.skips}
+	return infer.Hints{Format: p.settings.Format, Options: p.settings.Options, Reads: p.reads, Skips: p.skips, Use: p.useOf}
 }
 
 // reads reports whether the query may read a column, other than for its time.
@@ -77,7 +77,8 @@ func (p *Plan) maySettle(err error) bool {
 	if fault == nil || p.source == nil || !p.source.Partial() || !p.source.HasNotations() {
 		return false
 	}
-	return fault.Rule == "type-mismatch" || fault.Rule == "unknown-column" && p.source.Format != "csv"
+	lacksTime := fault.Param == "time" && p.q.Time == ""
+	return lacksTime || fault.Rule == "type-mismatch" || fault.Rule == "unknown-column" && p.source.Format != "csv"
 }
 
 // needsDecimalMark reports whether the query's numbers depend on columns that its run may not read.
@@ -110,6 +111,9 @@ func (p *Plan) guessedTypes(timed bool) (types []columnar.Column) {
 		types = s.Lists()
 	}
 	unseen := map[string]notation.Set{}
+	if p.guessesTime() && s.HasWeakTime() {
+		unseen[""] = notation.Member
+	}
 	for _, c := range s.Columns {
 		is := func(t columnar.Column) bool {
 			return t.Name == c.Name() || len(c.Path) > 1 && strings.HasPrefix(c.Name(), t.Name+".")
@@ -160,23 +164,11 @@ func (p *Plan) rankWritten(answer *question.Chain) {
 	}
 }
 
-// rivalTime is infer.Source.RivalTime if the answer may depend on the guessed time, and otherwise "".
-func (p *Plan) rivalTime() string {
-	timed := p.q.From+p.q.To+p.q.Window != "" || p.q.Mentions("first") || p.q.Mentions("last")
-	if !timed || p.source == nil || p.q.Time != "" || p.env.Follow {
-		return ""
-	}
-	return p.source.RivalTime()
-}
-
-// checkTime refuses an answer for which another sample could have chosen another time.
-func (p *Plan) checkTime() error {
-	if rival := p.rivalTime(); rival != "" && p.chain.Timed && p.times.gaps.Load() {
-		chosen := p.source.Time.Field
-		return question.Errorf(BadQuery, "some rows of %s have no %s, so their time could also be %s; choose with %s or %s",
-			p.q.Source, chosen, rival, p.spell("time", p.source.Time.Text()), p.spell("time", rival))
-	}
-	return nil
+// guessesTime reports whether the answer may depend on a guess of the time that the query can still change.
+func (p *Plan) guessesTime() bool {
+	calls := Query{Compute: p.q.Compute}
+	timed := p.q.From+p.q.To+p.q.Window != "" || calls.Mentions("first") || calls.Mentions("last")
+	return timed && p.source != nil && p.q.Time == "" && !p.env.Follow
 }
 
 // whyGuessed returns the note that may explain an error, such as the value that has made a column text, or "".
@@ -252,7 +244,10 @@ func (p *Plan) refit(whole *Plan, misfits [][]byte) (_ *Plan, changed []string, 
 		}
 		changed = append(changed, c.Name()+": "+c.Type.Values())
 	}
-	if p.chain.Timed && next.chain.TimeColumn != p.chain.TimeColumn && p.chain.TimeColumn != "" { // that would be another question
+	stillTime := slices.ContainsFunc(next.declared.Columns, func(c *infer.Column) bool {
+		return c.Name() == p.chain.TimeColumn && c.Type.Kind == columnar.Timestamp
+	})
+	if p.chain.Timed && next.chain.TimeColumn != p.chain.TimeColumn && p.chain.TimeColumn != "" && !stillTime { // that would be another question
 		return nil, nil, errKeepGuess
 	}
 	if whole = whole.with(&next); whole.selection != nil {

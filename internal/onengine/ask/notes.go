@@ -80,6 +80,7 @@ var adviceInSQL = strings.NewReplacer(
 	"see millrace list decimal", stripSymbols,
 	"see millrace list parse_time", "convert it with to_timestamp",
 	"string(), int() or float()", "#>> '{}' or a cast",
+	"read it with string()", "read it with #>> '{}'",
 	"add it to the format's nulls and declare a number", "TRY_CAST(… AS numeric) gives the numbers, and null for the rest",
 )
 
@@ -105,6 +106,7 @@ func (p *Plan) reword(note string) string {
 		" in event_time", " with "+expression,
 		"set zone", "add "+p.spell("zone", "ZONE"),
 		"declare it string", "add "+p.spellTypes("NAME: string"),
+		"declare it json", "add "+p.spellTypes("NAME: json"),
 		"declare it, as in decimal(2)", "add "+p.spellTypes("NAME: decimal(2)"),
 		"add it to the format's nulls and declare a number", "try(float(…)) gives the numbers, and null for the rest",
 		"; rename column1 and the others", ", so they are column1, column2 and so on; if the first line has them, add "+p.spell("header", ""),

@@ -3,14 +3,14 @@ package ask
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
+	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// rehearsedRows limits the answer of a rehearsal, so that the first rows of a huge file still come within a second or two.
-const rehearsedRows = 2_000_000
+// quickRows limits a check to a second or two, for a query that may not read all of its input.
+const quickRows = 2_000_000
 
 var errRehearsed = errors.New("the rehearsal is long enough")
 
@@ -21,7 +21,7 @@ type holder interface {
 }
 
 // rehearsal is the Writer of a run that only checks the guess.
-type rehearsal struct{ rows int }
+type rehearsal struct{ rows, limit int64 }
 
 func (r *rehearsal) Begin(*columnar.Schema) error {
 	r.rows = 0
@@ -29,7 +29,7 @@ func (r *rehearsal) Begin(*columnar.Schema) error {
 }
 
 func (r *rehearsal) Write(b *columnar.Batch) error {
-	if r.rows += b.Len(); r.rows > rehearsedRows {
+	if r.rows += int64(b.Len()); r.rows > r.limit {
 		return errRehearsed
 	}
 	return nil
@@ -44,7 +44,7 @@ func (p *Plan) Rehearse(ctx context.Context) error {
 	if !p.mayRefit() {
 		return nil
 	}
-	_, _ = p.Run(ctx, &rehearsal{})
+	_, _ = p.Run(ctx, &rehearsal{limit: quickRows})
 	return ctx.Err()
 }
 
@@ -56,34 +56,14 @@ func (p *Plan) mayRefit() bool {
 // rehearseIfFull turns the rest of a run into a rehearsal, rather than let out rows that a later one could prove wrong.
 func (r *run) rehearseIfFull(rows int) {
 	if h, ok := r.out.(holder); ok && r.sorter == nil && r.chain.Table == nil && r.mayRefit() && !h.Holds(rows) && r.out.Discard() {
-		r.out = &rehearsal{}
+		r.out = &rehearsal{limit: question.NoLimit}
 	}
 }
 
-// endRehearsal makes the guess final. cause is what has ended the rehearsal.
-func (p *Plan) endRehearsal(cause error) error {
-	if errors.Is(cause, errRehearsed) {
-		p.notef("the guess was checked on the first %d rows of the answer; to check all, add %s", rehearsedRows, p.spell("out", "FILE"))
-	} else if cause != nil {
-		return cause
-	}
+// endRehearsal makes the guess final.
+func (p *Plan) endRehearsal() error {
 	for _, in := range p.inputs() {
 		in.final = true
 	}
 	return p.build()
-}
-
-// survey corrects the guess of all columns of a file, for a query that the sample's columns cannot answer.
-func (p *Plan) survey(ctx context.Context) error {
-	all := Plan{q: Query{Source: p.q.Source, SkipErrors: true}, env: p.env, name: sourceName, source: p.source, surveys: true}
-	all.env.Follow, all.env.Note = false, nil
-	if err := all.setZone(p.q.Zone); err != nil {
-		return err
-	}
-	if err := all.build(); err != nil {
-		return fmt.Errorf("read all columns: %w", err)
-	}
-	err := all.Rehearse(ctx)
-	p.source = all.source
-	return err
 }

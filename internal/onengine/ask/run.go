@@ -76,8 +76,8 @@ func (p *Plan) Run(ctx context.Context, out Writer) (Summary, error) {
 			*p, refits = *r.next, r.refits
 			continue
 		}
-		if r.out != out { // see rehearseIfFull
-			if err = p.endRehearsal(err); err == nil {
+		if r.out != out && err == nil { // see rehearseIfFull
+			if err = p.endRehearsal(); err == nil {
 				continue
 			}
 		}
@@ -172,11 +172,13 @@ func (r *run) read(ctx context.Context) error {
 		Logger: Warnings(r.note), Rows: r.take, EndsEarly: r.sorter == nil && r.settings.Limit != question.NoLimit, Progress: r.progress})
 	r.summary.Read = r.rowsRead(stats)
 	r.noteLosses(stats)
-	for _, in := range r.readers {
-		err = cmp.Or(err, in.checkTime())
-	}
 	if err == nil {
-		return cmp.Or(r.checkRead(r.summary.Read), r.checkLacking())
+		err = cmp.Or(r.checkRead(r.summary.Read), r.checkLacking())
+	}
+	for _, in := range r.readers {
+		if err == nil || errors.Is(err, errEnough) {
+			err = cmp.Or(in.confirmGuess(ctx), err)
+		}
 	}
 	return err
 }

@@ -75,6 +75,8 @@ func (p *Plan) sampleTopic(ctx context.Context, thorough bool) (*infer.Source, e
 		return nil, err
 	case err != nil:
 		return nil, question.Errorf(BadRow, "%v", err)
+	case s.Format != "" && !p.env.Follow && (thorough || !p.readsOnlyHead()):
+		return s.ScannedTopic(ctx, t.client, t.from, t.ends, p.scanLimit())
 	case s.Format != "":
 	case len(p.settings.Types) > 0:
 		s.Format = "json"

@@ -84,6 +84,7 @@ func (p *Plan) observeSource(ctx context.Context, read int64) {
 		probe := *p
 		probe.topic = t
 		probe.sql = nil
+		probe.surveyed = true
 		probe.env.Progress = nil
 		probe.env.Note = nil
 		probe.q = Query{Source: p.q.Source, Time: p.q.Time, Zone: p.q.Zone, Skew: p.q.Skew, From: "0", Where: "false", Select: []string{"1"}, SkipErrors: true}

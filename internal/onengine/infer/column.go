@@ -23,7 +23,7 @@ type Column struct {
 	SerialDate bool
 	// KeyOnly is set for a column that the records' keys have, and their values lack.
 	KeyOnly bool
-	// EitherMark is set for numbers such as 1,249 if no column shows the decimal mark.
+	// EitherMark is set for numbers such as 1,249, whose decimal mark only other columns can show.
 	EitherMark bool
 	// Digits is set for numbers that are text only because of leading zeros, or their length.
 	Digits bool

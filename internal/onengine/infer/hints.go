@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/millrace/millrace/internal/question"
 )
 
 // Hints are what a query tells its guess. The zero value leaves everything to the data.
@@ -15,6 +17,8 @@ type Hints struct {
 	// These can be nil. Reads reports whether the query may read a column, and Skips whether it leaves out the
 	// rows in which that is no number.
 	Reads, Skips func(*Column) bool
+	// Use returns what the query does with a column that it reads. It is set together with Reads.
+	Use func(*Column) question.Use
 }
 
 // obey replaces guessed options by the given ones.

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/notation"
+	"github.com/millrace/millrace/internal/question"
+	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -93,7 +95,11 @@ func (s *Source) findQuotedNumbers(c *Column) bool {
 	if !((quantity || scale <= 2) && s.adopt(c, exact) || scale > 0 && s.adopt(c, float)) {
 		return false
 	}
-	s.notef("%s has numbers in quotes, such as %.40q, and is read as %s; if they are labels, declare it string", c.Name(), c.Values[0], c.Type)
+	remedy := "declare it string"
+	if c.seen.Has(notation.Bare) { // those are no strings
+		remedy = "declare it json and read it with string()"
+	}
+	s.notef("%s has numbers in quotes, such as %.40q, and is read as %s; if they are labels, %s", c.Name(), c.Values[0], c.Type, remedy)
 	return true
 }
 
@@ -108,25 +114,33 @@ func (s *Source) findDecimalMark(columns []*Column) string {
 	commas := 0
 	grouped := false
 	doubt := ""
+	shown := map[*Column]string{} // the mark of each column of numbers; "" for either
 	for _, c := range columns {
 		example := anyHas(c.Values, ".,")
 		if example == "" {
 			continue
 		}
-		point, comma := s.try(c, float, "decimal", ".").decoded, s.try(c, float, "decimal", ",").decoded
-		grouped = grouped || point > 0 && point >= comma && anyHas(c.Values, ",") != ""
+		point, comma := s.try(c, float, "decimal", "."), s.try(c, float, "decimal", ",")
+		grouped = grouped || point.decoded > 0 && point.decoded >= comma.decoded && anyHas(c.Values, ",") != ""
 		switch {
-		case point > comma:
+		case s.isLarge() && hasBothMarks(point, comma): // another sample could have more of the other
+		case point.decoded > comma.decoded:
 			points++
-		case comma > point:
+			shown[c] = "."
+		case comma.decoded > point.decoded:
 			commas++
-		case point > 0:
+			shown[c] = ","
+		case point.decoded > 0:
 			doubt = example
 			c.EitherMark = true
+			shown[c] = ""
 		}
 	}
-	for _, c := range columns {
-		c.EitherMark = c.EitherMark && points == commas
+	switch s.neededMark(shown) {
+	case ".":
+		commas = 0
+	case ",":
+		points = 0
 	}
 	mark, other := ".", ","
 	open := points == commas && doubt != "" && (semicolons || grouped)
@@ -140,6 +154,39 @@ func (s *Source) findDecimalMark(columns []*Column) string {
 		s.notef("%q could have decimals or thousands; it is read with decimal: %q, the alternative is %q", doubt, mark, other)
 	}
 	return mark
+}
+
+// hasBothMarks reports whether the better of two trials has rejected a number with the other's decimal mark.
+func hasBothMarks(point, comma trial) bool {
+	rejected, numbers := point.rejected, scalar.Numbers{Point: ','}
+	if comma.decoded > point.decoded {
+		rejected, numbers.Point = comma.rejected, '.'
+	}
+	return slices.ContainsFunc(rejected, func(v string) bool {
+		_, err := numbers.Float([]byte(v))
+		return err == nil
+	})
+}
+
+// neededMark returns the mark on which all columns agree that a query computes with, or "". They overrule the others,
+// whose further rows the query does not check.
+func (s *Source) neededMark(shown map[*Column]string) (needed string) {
+	hints := s.sample.hints
+	var uses question.Use
+	for c, mark := range shown {
+		if hints.Use == nil || !hints.Reads(c) || hints.Use(c)&^question.Grouped == 0 {
+			continue
+		}
+		if mark == "" || needed != "" && mark != needed {
+			return ""
+		}
+		needed = mark
+		uses |= hints.Use(c)
+	}
+	if uses&(question.Numeric|question.Sorted) == 0 { // it may want text
+		return ""
+	}
+	return needed
 }
 
 // adopt gives c the type if all its values decode as that.

@@ -81,10 +81,14 @@ func TopicForQuery(ctx context.Context, registry codec.Registry, name string, re
 	if err != nil {
 		return nil, err
 	}
+	return s, s.checkQueriedTopic()
+}
+
+func (s *Source) checkQueriedTopic() error {
 	if s.Format == "csv" {
-		s.leaveOutHeader(in.head())
+		s.leaveOutHeader(s.sample.head())
 	}
-	return s, s.checkRecords(in)
+	return s.checkRecords(s.sample)
 }
 
 // leaveOutHeader keeps a record of column names from counting as a row.
@@ -141,6 +145,30 @@ func (s *Source) Refit(misfits [][]byte) *Source {
 	next.Notes = append(next.Notes, s.checkNotes...)
 	next.checkNotes = s.checkNotes
 	return next
+}
+
+// Counted chooses the event time again, by the number of values that each column has in the whole input.
+func (s *Source) Counted(ctx context.Context, counts map[string]int) (*Source, error) {
+	in := *s.sample
+	in.counts = counts
+	next, err := guess(&in)
+	switch {
+	case err != nil:
+		return nil, err
+	case next.ReadsLike(s) && (s.Time == nil || !s.Time.First.IsZero()): // Refit measures no times
+		*next = *s // with what its check has found
+		next.sample = &in
+		return next, nil
+	case s.Topic != "":
+		return next, next.checkQueriedTopic()
+	}
+	_, err = next.checkFile(ctx)
+	return next, err
+}
+
+// ReadsLike reports whether two guesses have the same event time and the same options of the format.
+func (s *Source) ReadsLike(other *Source) bool {
+	return cmp.Or(s.Time, &Time{}).Text() == cmp.Or(other.Time, &Time{}).Text() && maps.Equal(s.options, other.options)
 }
 
 // WithTypes returns a copy of s in which columns have other types, or are added.

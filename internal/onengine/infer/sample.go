@@ -38,6 +38,8 @@ type sample struct {
 	hints       Hints
 	folders     []string // see Source.Folders
 
+	counts map[string]int // see Source.Counted
+
 	maxLines, maxBytes, checkRows int // of a file
 }
 

@@ -3,37 +3,69 @@ package infer
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
+	"unicode/utf8"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/notation"
+	"github.com/millrace/millrace/log/client"
 )
 
 const (
 	tailBytes = 4 << 10
 	// sheetLines is a little more than the rows of Excel's largest sheet.
 	sheetLines = 1_100_000
-	// sheetBytes limits the plain files that are searched whole, which takes a tenth of a second or two.
+	// sheetBytes is the size beyond which plain files are searched only if their lines are long enough for a sheet.
 	sheetBytes = 64 << 20
 )
 
 // Scanned returns a query's source after a search of its files for what no decoder reports: the totals and empty
-// rows of a spreadsheet, and the fields of logfmt. The search ignores errors, which the query reports.
-func (s *Source) Scanned(ctx context.Context) (*Source, error) {
+// rows of a spreadsheet, and the fields of up to limit lines of logfmt. The search ignores errors, which the query reports.
+func (s *Source) Scanned(ctx context.Context, limit int64) (*Source, error) {
 	switch {
 	case s.logfmt && s.Partial():
-		s.sample.addUnseenPairs(ctx)
+		pairs := pairFinder{seen: map[string]notation.Set{}}
+		s.sample.findLine(ctx, limit, pairs.add)
+		s.sample.addLines(pairs.lines)
 		return guessUntilFit(ctx, s.sample)
 	case s.Format == "csv" && !s.Whole && s.sample.seemsSpreadsheet(ctx):
 		s.sample.checkRows = math.MaxInt // only a pass over the whole file can confirm totals
 		return guessChecked(ctx, s.sample)
 	}
 	return s, nil
+}
+
+// ScannedTopic is Scanned for a range of a topic, in which it looks only for the fields of logfmt.
+func (s *Source) ScannedTopic(ctx context.Context, cl *client.Client, from, to logrange.Offsets, limit int64) (*Source, error) {
+	if !s.logfmt || !s.Partial() {
+		return s, nil
+	}
+	pairs := pairFinder{seen: map[string]notation.Set{}}
+	reader := logrange.Reader{Client: cl, Options: client.FetcherOptions{Isolation: client.ReadCommitted, MaxWait: time.Millisecond}}
+	err := reader.Read(ctx, from, to, func(_ client.TopicPartition, r *client.Records) error {
+		limit--
+		if limit < 0 || utf8.Valid(r.Value) && pairs.add(strings.TrimRight(string(r.Value), "\r\n")) {
+			return errSampleFull
+		}
+		return nil
+	})
+	if err != nil && !errors.Is(err, errSampleFull) {
+		return nil, err
+	}
+	next := s.Refit(pairs.lines)
+	if next == nil {
+		return s, nil
+	}
+	next.Time, next.maxAhead = s.Time, s.maxAhead // as checked on records in their order
+	return next, nil
 }
 
 func (in *sample) seemsSpreadsheet(ctx context.Context) bool {
@@ -57,7 +89,9 @@ func (in *sample) seemsSpreadsheet(ctx context.Context) bool {
 			return true
 		}
 	}
-	return (packed || size <= sheetBytes) && in.findLine(ctx, sheetLines, closes)
+	lineBytes := int64(len(slices.Concat(in.files()...))/len(in.records) + 1)
+	fitsSheet := size <= max(sheetBytes, 2*lineBytes*sheetLines) // later lines can be longer
+	return (packed || fitsSheet) && in.findLine(ctx, sheetLines, closes)
 }
 
 func tailOf(path string) (tail []byte, size int64) {
@@ -71,31 +105,34 @@ func tailOf(path string) (tail []byte, size int64) {
 	return tail, start + int64(len(tail))
 }
 
-// addUnseenPairs adds a line of logfmt to the sample for each key, and each notation of its values.
-func (in *sample) addUnseenPairs(ctx context.Context) {
-	seen := map[string]notation.Set{}
-	in.findLine(ctx, checkRows, func(line string) bool {
-		unseen := false
-		for key, value := range logfmtPairs(line) {
-			if set := notation.Of([]byte(value)) | notation.Member; !set.Within(seen[key]) {
-				seen[strings.Clone(key)] |= set
-				unseen = true
-			}
+// pairFinder keeps a line of logfmt for each key, and for each notation of its values.
+type pairFinder struct {
+	seen  map[string]notation.Set
+	lines [][]byte
+}
+
+// add looks at a line, and reports whether there are too many keys to continue.
+func (f *pairFinder) add(line string) (full bool) {
+	unseen := false
+	for key, value := range logfmtPairs(line) {
+		if set := notation.Of([]byte(value)) | notation.Member; !set.Within(f.seen[key]) {
+			f.seen[strings.Clone(key)] |= set
+			unseen = true
 		}
-		if unseen {
-			in.records = append(in.records, Record{Value: []byte(line)})
-		}
-		return len(seen) > maxColumns
-	})
+	}
+	if unseen {
+		f.lines = append(f.lines, []byte(line))
+	}
+	return len(f.seen) > maxColumns
 }
 
 // findLine reports whether one of about limit first lines matches. match must not retain the line.
-func (in *sample) findLine(ctx context.Context, limit int, match func(line string) bool) (found bool) {
+func (in *sample) findLine(ctx context.Context, limit int64, match func(line string) bool) (found bool) {
 	_, _ = readNode(ctx, in.linesNode(), "UTC", nil, func(_ connectors.Split, r *connectors.Read) bool {
 		for row := 0; row < r.Batch.Rows && !found; row++ {
 			found = match(r.Batch.Cols[0].ValueStr(row))
 		}
-		limit -= r.Batch.Rows
+		limit -= int64(r.Batch.Rows)
 		return !found && limit > 0
 	})
 	return found

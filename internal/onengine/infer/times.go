@@ -91,18 +91,31 @@ func (s *Source) findTimes() {
 	}
 }
 
-// RivalTime returns a column that another sample could have made the event time, or "". That cannot happen if every
-// row has the event time, since names and notations decide among such columns.
-func (s *Source) RivalTime() string {
-	if !s.Partial() || s.Time == nil || s.Time.Field == "" {
-		return ""
+// TimeInDoubt reports whether Counted could choose another event time. gaps means that some row lacks the present one.
+// Without gaps no column has more values, so only one with fewer flaws can win.
+func (s *Source) TimeInDoubt(gaps bool) bool {
+	chosen := s.sampledTime()
+	if chosen == nil {
+		return false
 	}
-	for _, c := range s.Columns {
-		if !s.InEventTime(c) && (c.isTime() || len(c.Values) == 0 && c.Named(timeWords...)) {
-			return c.Name()
-		}
+	return gaps && s.Format == "json" || slices.ContainsFunc(s.Columns, func(c *Column) bool {
+		mayBeTime := c.isTime() || len(c.Values) == 0 || zoneName.MatchString(c.Values[0]) || len(likelyLayouts(c.Values)) > 0
+		return mayBeTime && !s.InEventTime(c) && (gaps || slices.Compare(s.timeFlaws(c), s.timeFlaws(chosen)) < 0)
+	})
+}
+
+// HasWeakTime reports whether a field that the sample lacks could replace the event time, even if every row has that.
+func (s *Source) HasWeakTime() bool {
+	chosen := s.sampledTime()
+	return chosen != nil && s.Format == "json" && slices.Max(s.timeFlaws(chosen)) > 0
+}
+
+// sampledTime returns the column of the event time if a part of the input has decided on it, or else nil.
+func (s *Source) sampledTime() *Column {
+	if !s.Partial() || s.Time == nil {
+		return nil
 	}
-	return ""
+	return s.column(s.Time.Field)
 }
 
 // otherTimeWords name a time other than when the row happened, such as when it was handled.
@@ -116,30 +129,43 @@ var otherTimeWords = []string{
 func (s *Source) byPromise() []*Column {
 	rows := 0
 	for _, c := range s.Columns {
-		rows = max(rows, len(c.Values))
-	}
-	flaw := func(has bool) int {
-		if has {
-			return 1
-		}
-		return 0
+		rows = max(rows, s.valueCount(c))
 	}
 	ranks := map[*Column][]int{}
 	for _, c := range s.Columns {
-		sparse := 10*len(c.Values) < 9*rows
-		constant := !slices.ContainsFunc(c.Values, func(v string) bool { return v != c.Values[0] }) && s.clockOf(c) == nil
-		onlyDays := !slices.ContainsFunc(c.Values, func(v string) bool { return !midnight.MatchString(v) }) && s.clockOf(c) == nil
+		sparse := 10*s.valueCount(c) < 9*rows
+		constant := !s.isLarge() && !slices.ContainsFunc(c.Values, func(v string) bool { return v != c.Values[0] }) && s.clockOf(c) == nil
 		word := slices.IndexFunc(timeWords, func(w string) bool { return c.Named(w) })
 		if word < 0 {
 			word = len(timeWords)
 		}
-		ranks[c] = []int{flaw(sparse), flaw(constant), flaw(s.InEnvelope(c)), flaw(c.Named(otherTimeWords...)), flaw(onlyDays), -len(c.Values), word}
-		if s.isLarge() { // see RivalTime
-			onlyDays = onlyDays && !slices.ContainsFunc(c.Values, withClock.MatchString)
-			ranks[c] = []int{flaw(sparse), flaw(s.InEnvelope(c)), flaw(c.Named(otherTimeWords...)), flaw(onlyDays), -len(c.Values), word}
-		}
+		ranks[c] = slices.Concat([]int{flaw(sparse), flaw(constant)}, s.timeFlaws(c), []int{-s.valueCount(c), word})
 	}
 	return slices.SortedStableFunc(slices.Values(s.Columns), func(a, b *Column) int { return slices.Compare(ranks[a], ranks[b]) })
+}
+
+// valueCount returns how many rows have a value of a column: in the whole input if that is known, or else in the sample.
+func (s *Source) valueCount(c *Column) int {
+	if s.Guessed() && s.sample.counts != nil {
+		return s.sample.counts[c.Name()]
+	}
+	return len(c.Values)
+}
+
+// timeFlaws ranks a candidate for the event time by its name and notation, the gravest flaw first.
+func (s *Source) timeFlaws(c *Column) []int {
+	onlyDays := !slices.ContainsFunc(c.Values, func(v string) bool { return !midnight.MatchString(v) }) && s.clockOf(c) == nil
+	if s.isLarge() {
+		onlyDays = onlyDays && len(c.Values) > 0 && !slices.ContainsFunc(c.Values, withClock.MatchString)
+	}
+	return []int{flaw(s.InEnvelope(c)), flaw(c.Named(otherTimeWords...)), flaw(onlyDays)}
+}
+
+func flaw(has bool) int {
+	if has {
+		return 1
+	}
+	return 0
 }
 
 func isNumber(text string) bool {
