@@ -187,7 +187,7 @@ func TestQueryNamesATypeForMixedJSON(t *testing.T) {
 	for _, values := range [][2]string{{"5", `"10"`}, {`"5"`, "10"}} {
 		for _, at := range []int{0, 2500} {
 			path := file(t, "a.json", rowsWith("a.json", "v", slices.Insert(slices.Repeat(values[:1], 3000), at, values[1])))
-			query(t, path, "--compute m: max(v)").wantAnswer(t, "m;10", "--schema 'NAME: json' and read it with string()")
+			query(t, path, "--compute m: max(v)").wantAnswer(t, "m;10", "--schema 'v: json' and read it with string()")
 			query(t, path, "--schema v: json --compute m: max(string(v))").wantAnswer(t, "m;5")
 			query(t, "SELECT max(v) FROM '"+path+"'", "").wantAnswer(t, "max;10", "#>> '{}'")
 			query(t, "SELECT max(v #>> '{}') FROM '"+path+"'", "--schema v: json").wantAnswer(t, "max;5")
@@ -208,6 +208,66 @@ func TestQueryMergesNoValuesOfJSON(t *testing.T) {
 			for _, text := range []string{"v::text", "v #>> '{}'"} {
 				query(t, "SELECT "+text+", count(*) FROM '"+path+"' GROUP BY 1", "").want(t, 0, usual+",300")
 			}
+		}
+	}
+}
+
+// sum(2026-01-02) added up 2023 for each row, although a column had that name.
+func TestQueryTellsNamesFromNumbers(t *testing.T) {
+	t.Parallel()
+	path := file(t, "a.csv", "x,1,2025,2026,2026-01-02\n3000,4,5,6,7\n")
+	for name, all := range map[string][]string{
+		"2026-01-02": {"--compute sum(2026-01-02)", "--where x > 2026-01-02", "--by k: 2026-01-02 > 3", "--select x + 2026-01-02", "--order x * 2026-01-02"},
+		"2025":       {"--compute sum(2025)", "--compute sum(2026 - 2025)", "--where 2025 > 3", "--select d: 2025 * 2"},
+	} {
+		for _, flags := range all {
+			query(t, path, "--header "+flags).want(t, 2, `write $env["`+name+`"]`)
+		}
+	}
+	query(t, path, `--header --compute s: sum($env["2026-01-02"]), t: sum(2025.0)`).wantAnswer(t, "s,t;7,2025")
+	query(t, path, "--header --by 2025 --order 2025").wantAnswer(t, "2025,count;5,1")
+	query(t, path, "--header --where x > 2025 --compute n: sum(1)").wantAnswer(t, "n;1", `$env["2025"]`, `$env["1"]`)
+	query(t, `SELECT sum(2026-01-02) a, sum("2026-01-02") b FROM '`+path+"'", "--header").wantAnswer(t, "a,b;2023,7", `write "2026-01-02"`)
+}
+
+// Labels merged without a word if the query also computed with them.
+func TestQueryNotesLabelsThatBecomeNumbers(t *testing.T) {
+	t.Parallel()
+	const remedy = "--schema 'v: string'"
+	for usual, odd := range map[string]string{"1.1": "1.10", "7": "007", "1.125": "1.1250"} {
+		for _, at := range []int{0, 16_500} {
+			values := slices.Insert(slices.Repeat([]string{usual}, 19_000), at, odd)
+			for _, path := range []string{file(t, "a.csv", rowsWith("a.csv", "v", values)), file(t, "a.log", "k=a v="+strings.Join(values, "\nk=a v="))} {
+				query(t, path, "--by v --where v > 1").want(t, 0, ",19001", remedy)
+				query(t, path, "--by v --where float(v) > 1 --schema v: string").wantWithout(t, odd+",1\n", remedy)
+				query(t, "SELECT v, count(*), max(v) FROM '"+path+"' GROUP BY 1", "").want(t, 0, ",19001", remedy)
+				query(t, "SELECT v, count(*), max(v::numeric) FROM '"+path+"' GROUP BY 1", "--schema v: string").want(t, 0, odd+",1,")
+				query(t, "SELECT count(v), max(v) FROM '"+path+"'", "").wantWithout(t, "19001", remedy)
+			}
+		}
+	}
+	query(t, file(t, "a.csv", "k,v\na,7\n"), "--by v --where v > 1").wantWithout(t, "7,1", remedy)
+}
+
+// After a late row had settled the decimal mark, notes still advised setting it, in YAML or to the wrong one.
+func TestQueryGivesNoAdviceOnASettledDecimalMark(t *testing.T) {
+	t.Parallel()
+	for _, c := range [][3]string{{"2", "1,5", "38001.5"}, {"1,250", "1.234,50", "24984.5"}} {
+		for _, at := range []int{0, 16_500} {
+			path := file(t, "a.csv", "k;p\na;"+strings.Join(slices.Insert(slices.Repeat(c[:1], 19_000), at, c[1]), "\na;"))
+			query(t, path, "--compute s: sum(p)").wantWithout(t, c[2], "decimal:", "decimal=")
+		}
+	}
+	query(t, file(t, "a.csv", "k;p\na;1,5\n"), "--schema p: float64 --input-option decimal=.").want(t, 1, "add --input-option", "decimal=,")
+}
+
+// wantWithout checks a part of the answer, and that the notes lack some texts.
+func (o outcome) wantWithout(t *testing.T, part string, notes ...string) {
+	t.Helper()
+	o.want(t, 0, part)
+	for _, note := range notes {
+		if strings.Contains(o.stderr, note) {
+			t.Errorf("the notes have %q: %s", note, o.stderr)
 		}
 	}
 }
@@ -290,6 +350,7 @@ func TestQueryReadsOddTables(t *testing.T) {
 func TestQueryFindsLateFields(t *testing.T) {
 	t.Parallel()
 	path := file(t, "a.json", strings.Repeat(`{"amount":1,"p":{"a":1}}`+"\n", 15_000)+`{"amount2":2,"p":{"b":"007"}}`)
+	query(t, path, "--compute s: sum(tax)").want(t, 2, "--schema 'tax: TYPE'")
 	query(t, path, "--compute s: sum(amount2)").wantAnswer(t, "s;2")
 	query(t, "SELECT max(p.b) FROM '"+path+"'", "").wantAnswer(t, "max;007")
 	if o := query(t, path, "--select p --output text"); strings.Count(o.stdout, "\n") != 15_002 || !strings.HasSuffix(o.stdout, "007\n") {

@@ -1,6 +1,7 @@
 package question
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -14,7 +15,7 @@ import (
 func (p *planner) planAnswer() error {
 	shown := p.selected()
 	terms := p.terms(shown)
-	if err := p.refuseConstants(terms); err != nil {
+	if err := cmp.Or(p.checkNumerals(slices.Concat(shown, terms)...), p.refuseConstants(terms)); err != nil {
 		return err
 	}
 	var key []string

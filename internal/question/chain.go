@@ -115,7 +115,7 @@ func Plan(q Query, s Settings, in Input) (*Chain, error) {
 // PlanRows returns the steps between a source and the SQL that reads it. They remove in.Hidden. The error is an *Error.
 func PlanRows(q Query, s Settings, in Input) (*Chain, error) {
 	p := &planner{Input: in, q: q, settings: s}
-	return p.plan(p.planSieve, p.planFields, p.planTime, p.planFilters, p.removeHidden)
+	return p.plan(p.planSieve, p.planFields, p.planTime, p.planFilters, p.noteNumerals, p.removeHidden)
 }
 
 func (p *planner) plan(stages ...func() error) (*Chain, error) {
@@ -209,7 +209,7 @@ func (p *planner) planGroups() error {
 		return nil
 	}
 	keys := named("by", p.q.By, p.Schema)
-	if err := p.refuseConstants(keys); err != nil {
+	if err := cmp.Or(p.checkNumerals(keys...), p.refuseConstants(keys)); err != nil {
 		return err
 	}
 	if p.q.Window != "" {
@@ -228,7 +228,7 @@ func (p *planner) planGroups() error {
 	}
 	compute := named("compute", p.q.Compute, p.Schema)
 	for _, it := range compute {
-		if err := p.refuseQuoted(it, quotedArgument); err != nil {
+		if err := cmp.Or(p.checkNumerals(it), p.refuseQuoted(it, quotedArgument)); err != nil {
 			return err
 		}
 	}

@@ -23,6 +23,9 @@ func (p *planner) filter(step string, it item) error {
 	if err := p.refuseQuoted(it, quotedText); err != nil && p.isConstant(it) {
 		return err
 	}
+	if err := p.checkNumerals(it); err != nil {
+		return err
+	}
 	if expr.ReadsClock(it.text) { // the verb would make a table of the rows
 		return it.errorf("now() cannot be used here; for recent rows, set from to a duration ago such as -1h, or write the query in SQL")
 	}

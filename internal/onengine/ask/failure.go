@@ -34,6 +34,9 @@ var hiddenKey = regexp.MustCompile(`,"record_key_bytes_*":"[^"]*"`)
 // onlyUnseen matches the cause of a row that has failed only for its notation.
 var onlyUnseen = regexp.MustCompile(`: it has .*` + notation.Unseen)
 
+// numberAdvice matches the decoder's advice on a number, which a corrected guess makes needless.
+var numberAdvice = regexp.MustCompile(`(; if it has a decimal comma|; declare the column as| Choose the decimal mark).*`)
+
 // These match the SQL that the cause of a failed row quotes.
 var (
 	failedCast  = regexp.MustCompile(`(?i)\(in (cast\b.*|.*::[\w ]+(\([\d, ]+\))?(\[\])?)\)$`)
@@ -135,7 +138,7 @@ func (r *run) failed(b *columnar.Batch, rows []int32) error {
 	}
 	if r.next != nil && !r.whole.readsPipe() && r.out.Discard() {
 		if changed != nil {
-			r.next.notef("the guess is changed to %s, because of %s", strings.Join(changed, ", "), r.describe(first))
+			r.next.notef("the guess is changed to %s, because of %s", strings.Join(changed, ", "), numberAdvice.ReplaceAllString(r.describe(first), ""))
 		}
 		return errRefit
 	}
@@ -200,6 +203,14 @@ func (r *run) describe(e errorRow) string {
 	cause := strings.Replace(e.text("cause"), notation.Unseen, "", 1)
 	if r.sink() != nil { // its pipeline declares the columns
 		cause, _, _ = strings.Cut(cause, "; declare it ")
+	}
+	if r.source != nil && r.source.Guessed() { // the decoder's advice is for a pipeline file
+		comma := r.spell("input-option", "decimal=,")
+		cause = strings.NewReplacer(
+			`set decimal: ","`, "add "+comma,
+			`Set decimal: "." or decimal: "," to the mark before decimals`, "Choose the decimal mark with "+r.spell("input-option", "decimal=.")+" or "+comma,
+			"set quotes: false", "add "+r.spell("input-option", "quotes=false"),
+		).Replace(cause)
 	}
 	return strings.Clone(strings.Join(append(parts, cause), ": "))
 }

@@ -42,7 +42,7 @@ func (p *Plan) guess(ctx context.Context, sample func(thorough bool) (*infer.Sou
 	case p.source.Format == "lines" && p.source.Columns != nil: // the compiler has seen only those that are named
 		fault.Message = p.logFields(fault.Message)
 	default:
-		fault.Message += p.whyUnknown()
+		fault.Message += p.whyUnknown(fault)
 	}
 	return err
 }
@@ -89,10 +89,14 @@ func (p *Plan) needsDecimalMark() bool {
 }
 
 // whyUnknown returns what the guess adds to the error of an unknown column, or "".
-func (p *Plan) whyUnknown() string {
+func (p *Plan) whyUnknown(fault *Error) string {
 	switch {
 	case p.source.Partial() && p.source.Format == "json":
-		return "; if only rows outside the sample have it, add " + p.spellTypes("NAME: TYPE")
+		var name string
+		if _, err := fmt.Sscanf(fault.Message, "unknown column %q", &name); err != nil {
+			name = "NAME"
+		}
+		return "; if only rows outside the sample have it, add " + p.spellTypes(name+": TYPE")
 	case p.source.Format == "csv" && p.q.Header == "" && p.source.Columns[0].Name() == "column1":
 		return "; if the first line has the names, add " + p.spell("header", "")
 	}
@@ -134,6 +138,9 @@ func (p *Plan) guessedTypes(timed bool) (types []columnar.Column) {
 			unseen[c.Name()] = c.UnseenInList()
 		default:
 			unseen[c.Name()] = s.Unseen(c, use)
+			if s.Format == "csv" && p.groupsBy(c) { // for labelNotes
+				unseen[c.Name()] |= s.Unseen(c, question.Grouped)
+			}
 			if t := s.TypeFor(c, use); t != c.Type {
 				types = append(types, columnar.Column{Name: c.Name(), Type: t})
 			}
@@ -152,16 +159,19 @@ func (p *Plan) rankWritten(answer *question.Chain) {
 	}
 	for _, c := range p.source.Columns {
 		at := answer.Answer.Index(c.Name())
-		declared := slices.ContainsFunc(p.settings.Types, func(t columnar.Column) bool { return t.Name == c.Name() })
 		use := p.useOf(c)
 		hasValue := p.source.TypeFor(c, use) != c.Type || c.Digits && use&question.Sorted != 0
-		if at < 0 || declared || answer.Answer.Columns[at].Type.Kind != columnar.String || !hasValue {
+		if at < 0 || p.setsType(c) || answer.Answer.Columns[at].Type.Kind != columnar.String || !hasValue {
 			continue
 		}
 		if i := slices.IndexFunc(answer.Order, func(t question.Term) bool { return t.Column == at }); i >= 0 {
 			answer.Order[i].Rank = p.source.Rank(c)
 		}
 	}
+}
+
+func (p *Plan) setsType(c *infer.Column) bool {
+	return slices.ContainsFunc(p.settings.Types, func(t columnar.Column) bool { return t.Name == c.Name() })
 }
 
 // guessesTime reports whether the answer may depend on a guess of the time that the query can still change.

@@ -1,6 +1,7 @@
 package ask
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -45,6 +46,25 @@ func (p *Plan) guessNotes() (notes []string) {
 	}
 	if p.source.Format == "csv" && p.showsAll() && strings.ContainsAny(p.source.Path, "*?[") {
 		notes = append(notes, "the columns are those of the first file")
+	}
+	return append(notes, p.labelNotes()...)
+}
+
+// labelNotes names the keys of groups that are not as written, because the query also needs them as numbers.
+func (p *Plan) labelNotes() (notes []string) {
+	for _, c := range p.source.Columns {
+		if !p.source.Guessed() || !p.groupsBy(c) || p.setsType(c) || !p.source.Relabels(c, p.useOf(c)) {
+			continue
+		}
+		conversion := "float(…)"
+		if p.sql != nil {
+			conversion = "::numeric"
+		}
+		if slices.ContainsFunc(c.Values, func(v string) bool { return strings.Contains(v, ",") }) {
+			conversion = "replace(…) and " + conversion
+		}
+		notes = append(notes, fmt.Sprintf("%s is grouped as a number, because the query also uses it as one, so labels such as 007 or 1.10 can change and merge; "+
+			"to keep them as written, add %s, and get the number with %s", c.Name(), p.spellTypes(c.Name()+": string"), conversion))
 	}
 	return notes
 }
@@ -93,6 +113,7 @@ func (p *Plan) reword(note string) string {
 		fact, _, _ := strings.Cut(note, "the alternative is ")
 		note = fact + "the alternative is " + p.spell("input-option", m[1]+m[2]+"="+m[3])
 	}
+	name := p.subjectOf(note)
 	noHeader := strings.Replace(p.spell("header", "false"), " ", "=", 1)
 	column, expression := p.spell("time", "COLUMN"), p.spell("time", "EXPRESSION")
 	return strings.NewReplacer(
@@ -105,15 +126,25 @@ func (p *Plan) reword(note string) string {
 		" in event_time.expr", " with "+expression,
 		" in event_time", " with "+expression,
 		"set zone", "add "+p.spell("zone", "ZONE"),
-		"declare it string", "add "+p.spellTypes("NAME: string"),
-		"declare it json", "add "+p.spellTypes("NAME: json"),
-		"declare it, as in decimal(2)", "add "+p.spellTypes("NAME: decimal(2)"),
+		"declare it string", "add "+p.spellTypes(name+": string"),
+		"declare it json", "add "+p.spellTypes(name+": json"),
+		"declare it, as in decimal(2)", "add "+p.spellTypes(name+": decimal(2)"),
 		"add it to the format's nulls and declare a number", "try(float(…)) gives the numbers, and null for the rest",
 		"; rename column1 and the others", ", so they are column1, column2 and so on; if the first line has them, add "+p.spell("header", ""),
 		"set header: false", "add "+noHeader,
 		"change encoding", "add "+p.spell("input-option", "encoding=NAME"),
 		"and log lines with a time", "and log lines with a time; to choose, add "+p.spell("input-format", "FORMAT")+" or "+p.spell("delimiter", "CHARACTER"),
 	).Replace(timeSetting.ReplaceAllLiteralString(note, "choose the date with "+column))
+}
+
+// subjectOf returns the column with which a note begins, or a placeholder.
+func (p *Plan) subjectOf(note string) (name string) {
+	for _, c := range p.source.Columns {
+		if strings.HasPrefix(note, c.Name()+" ") && len(c.Name()) > len(name) {
+			name = c.Name()
+		}
+	}
+	return cmp.Or(name, "NAME")
 }
 
 // Warnings returns a logger that passes the text of each warning to note.

@@ -90,7 +90,7 @@ func (p *Plan) whyRefused(fault *Error) string {
 	case p.source.Format == "lines" && p.source.Columns != nil:
 		return p.logFields("")
 	default:
-		return p.whyUnknown()
+		return p.whyUnknown(fault)
 	}
 	return ""
 }

@@ -116,7 +116,7 @@ func (w walker) query(q *syntax.Query, use question.Use) {
 func (w walker) selection(s *syntax.Select, use question.Use) {
 	w.table(s.From)
 	if s.Distinct || s.GroupByAll {
-		use |= question.Grouped
+		use |= question.Grouped | asKey
 	}
 	for _, item := range s.Items {
 		w.exprs(use, item.Expr)
@@ -126,7 +126,7 @@ func (w walker) selection(s *syntax.Select, use question.Use) {
 	}
 	w.exprs(question.Computed, s.Where, s.Having, s.Qualify)
 	for _, key := range append(slices.Concat(s.GroupBy...), s.DistinctOn...) {
-		w.exprs(question.Grouped, resolve(key, s)...)
+		w.exprs(question.Grouped|asKey, resolve(key, s)...)
 	}
 }
 

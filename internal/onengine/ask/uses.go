@@ -13,6 +13,9 @@ import (
 // everyColumn is the name under which a Statement has the uses of a star.
 const everyColumn = "*"
 
+// asKey marks the keys of groups among a Statement's uses. Grouped alone can also mean count(x).
+const asKey question.Use = 1 << 7
+
 // useOf returns what the query does with a column of its source.
 func (p *Plan) useOf(c *infer.Column) question.Use {
 	if p.surveys || p.settings.Limit == 0 && p.showsAll() { // these find the types that expressions get
@@ -24,13 +27,21 @@ func (p *Plan) useOf(c *infer.Column) question.Use {
 	}
 	if p.sql != nil {
 		for _, name := range append([]string{c.Name(), everyColumn}, c.Path...) {
-			use |= p.sql.uses[strings.ToLower(name)]
+			use |= p.sql.uses[strings.ToLower(name)] &^ asKey
 		}
 	}
 	if p.env.Typed {
 		use |= question.Sorted
 	}
 	return use
+}
+
+// groupsBy reports whether a column's values are the labels of groups.
+func (p *Plan) groupsBy(c *infer.Column) bool {
+	if p.sql != nil {
+		return (p.sql.uses[strings.ToLower(c.Name())]|p.sql.uses[everyColumn])&asKey != 0
+	}
+	return Query{By: p.q.By}.UseOf(c.Name())&question.Grouped != 0
 }
 
 // usesWhole reports whether the query may use members of an object without naming them. No path is the row.

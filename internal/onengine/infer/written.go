@@ -52,6 +52,14 @@ func (s *Source) typeFor(c *Column, seen notation.Set, use question.Use) columna
 	return c.Type
 }
 
+// Relabels reports whether a use makes numbers of a column, which print otherwise than if it were only grouped.
+// JSON has numbers of its own, and a note on those in quotes.
+func (s *Source) Relabels(c *Column, use question.Use) bool {
+	typ := s.TypeFor(c, use)
+	numeric := typ.Kind == columnar.Int64 || typ.Kind == columnar.Float64 || typ.Kind == columnar.Decimal
+	return numeric && (s.Format == "csv" || s.Format == "lines") && typ.Values() != s.TypeFor(c, question.Grouped).Values()
+}
+
 var digits = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
 
 // hasOnlyDigits returns Column.Digits. JSON says itself what is text.
@@ -165,7 +173,7 @@ func (s *Source) harmless(c *Column) (set notation.Set) {
 	case columnar.Decimal:
 		return set | notation.Integer | notation.PointZero | notation.Padded | notation.UpToPlaces(int(c.Type.Scale))
 	case columnar.Float64:
-		if c.seen.Has(notation.Fractions &^ notation.UpToPlaces(int(money.Scale))) {
+		if c.seen.Has(notation.Fractions&^notation.UpToPlaces(int(money.Scale))) && !c.EitherMark { // other places can settle the mark
 			return set | notation.Numbers
 		}
 		return set | notation.Integer | notation.PointZero
