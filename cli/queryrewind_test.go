@@ -207,3 +207,39 @@ sinks: {plain: {from: in, topic: plain}}`)
 	p.run()
 	p.wantSum(3, true, "plain")
 }
+
+// A note advises a zone and a rewind. That was refused for emit: on_change, and advised again afterwards.
+func TestRewindFitsWindowsToAZone(t *testing.T) {
+	t.Parallel()
+	p := newQueriedPipeline(t, `pipeline: p
+sources:
+  in: {topic: {name: in, end: latest}, schema: {n: int64, at: timestamp}, event_time: at}
+operators:
+  closed: {from: in, aggregate: {window: {tumbling: 2h}, compute: {n: sum(n)}}}
+  changing: {from: in, aggregate: {window: {tumbling: 2h}, compute: {n: sum(n)}, emit: on_change}}
+sinks:
+  hours: {from: closed, topic: hours}
+  drafts: {from: changing, topic: drafts}
+`)
+	sinks := []string{"p:hours", "p:drafts"}
+	byDay := "--brokers " + p.addr + " --window 1d --zone Asia/Kolkata --compute n: sum(n) --select window_start,n"
+	p.produce("oslo 18", "oslo 19", "oslo 23") // India's day begins at 18:30
+	p.run()
+	for _, sink := range sinks {
+		query(t, sink, byDay).wantAnswer(t, "window_start,n;2025-12-31T18:30:00Z,2;2026-01-01T18:30:00Z,1", "write zone: Asia/Kolkata", "rewind the pipeline to earliest")
+	}
+
+	p.text = strings.ReplaceAll(p.text, "2h", "2h, zone: Asia/Kolkata")
+	p.rewind("earliest")
+	run := millrace(t, "", "run", file(t, "p.yaml", p.text), "-b", p.addr, "--data", p.data)
+	run.want(t, 0)
+	said := run.stderr
+	for _, sink := range sinks {
+		answer := query(t, sink, byDay)
+		answer.wantAnswer(t, "window_start,n;2025-12-31T18:30:00Z,1;2026-01-01T18:30:00Z,2")
+		said += answer.stderr
+	}
+	if strings.Contains(said, "earliest") {
+		t.Errorf("another rewind is advised:\n%s", said)
+	}
+}

@@ -102,7 +102,7 @@ func (m Mark) covers(earlier Mark) bool {
 }
 
 // Succeed returns the record next, with the marks that each sink needs after the record last. It also returns the
-// sinks whose Since is new. Call it when the last version can no longer write, and before the next one does.
+// sinks whose new Since hides results. Call it when the last version can no longer write, and before the next one does.
 func Succeed(ctx context.Context, c *client.Client, last, next []byte, rewinds Rewinds) (_ []byte, changed []Sink, err error) {
 	o, err := decode("", next)
 	if err != nil { // it was too large
@@ -128,12 +128,19 @@ func Succeed(ctx context.Context, c *client.Client, last, next []byte, rewinds R
 		if err != nil {
 			return nil, nil, err
 		}
-		if end != nil && s.follow(old, end, maxVersionBytes/len(o.Sinks)) {
+		if end != nil && s.follow(old, end, maxVersionBytes/len(o.Sinks)) && !s.rewoundUpTo(end) {
 			changed = append(changed, *s)
 		}
 	}
 	value, _ := o.Encode() // without a record, queries say that they cannot find the sinks
 	return value, changed, nil
+}
+
+// rewoundUpTo reports whether a rewind writes all results before end again.
+func (s *Sink) rewoundUpTo(end *Mark) bool {
+	return slices.ContainsFunc(s.Rewinds, func(m Mark) bool {
+		return m.From == nil && !m.Inexact && m.TopicID == end.TopicID && m.Reaches(*end)
+	})
 }
 
 // follow sets the marks of a sink whose records begin at end, after those of old. It reports whether Since is new.

@@ -68,6 +68,9 @@ func targetText(sink *dsl.Node) string {
 func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect string) {
 	n, shared := c.sink, r.plan.SharesTarget(c.sink)
 	if !listsRows(n) {
+		if !plan.Forgets(c.table) && r.canEmptyTarget(ctx, c) {
+			return r.planEmptying(n)
+		}
 		if !c.isNew && c.was.Rows == committed.Refreshing && c.was.Keys == c.now.Keys { // as after an earlier rewind
 			r.refreshes = append(r.refreshes, func() { r.last.BeginRefresh(n, c.was.Sweep) })
 		} else if plan.Keyed(c.table) && (c.isNew || c.was != c.now) {
@@ -75,10 +78,6 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 		}
 		if plan.Forgets(c.table) {
 			return r.planOpenWindows(n)
-		}
-		if r.canEmptyTarget(ctx, c) {
-			r.refreshes = append(r.refreshes, func() { r.last.BeginRefresh(n, true) })
-			return "every key in " + targetText(n) + " is deleted until it appears again, also one that something else has written"
 		}
 		if n.Sink.Topic != "" && !shared && n.Dating.Holder == c.table {
 			r.repeating = append(r.repeating, n)
@@ -112,6 +111,15 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 	}
 	r.refreshes = append(r.refreshes, mark)
 	return effect
+}
+
+// planEmptying is planTableSink for a target that begins again, so that no edit of its table or key matters.
+func (r *rewind) planEmptying(sink *dsl.Node) (effect string) {
+	r.refreshes = append(r.refreshes, func() { r.last.BeginRefresh(sink, true) })
+	if sink.Sink.Topic != "" && r.readsAllAgain([]*dsl.Node{sink}) { // the mark tells queries that they miss no earlier shape
+		r.repeating = append(r.repeating, sink)
+	}
+	return "every key in " + targetText(sink) + " is deleted until it appears again, also one that something else has written"
 }
 
 // planOpenWindows is planTableSink for an operator that forgets final windows.
