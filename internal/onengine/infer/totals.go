@@ -5,25 +5,14 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/operators/columnar"
-)
-
-const totalWord = `((grand|overall|sub)[ -]?)?(totals?|totale|totaal|sum|summe|suma|somme|zwischensumme|sous-total|gesamt(summe|ergebnis)?|insgesamt|итого|合計|合计|总计|小計|小计)`
-
-var (
-	totalLabel    = regexp.MustCompile(`(?i)^ *` + totalWord + `[ :]*$`)
-	leadingTotal  = regexp.MustCompile(`(?i)^ *` + totalWord + `([ :]|$)`)
-	trailingTotal = regexp.MustCompile(`(?i) ` + totalWord + `[ :]*$`)
-	subtotalLabel = regexp.MustCompile(`(?i)sub[ -]?total|zwischensumme|sous-total|小計|小计`)
 )
 
 // maxLabels limits the labels that a filter lists.
@@ -244,29 +233,4 @@ func numberAt(a arrow.Array, row int) float64 {
 		return a.Value(row)
 	}
 	return 0
-}
-
-// isGroupLabel matches "Total East" and "East Total". One expression for both would be tried at every byte of every cell.
-func isGroupLabel(text string) bool {
-	return hasTotalWord(text) && (leadingTotal.MatchString(text) || trailingTotal.MatchString(text))
-}
-
-// hasTotalWord is fast enough for every line of a file: it matches only the words that have three bytes of a totalWord.
-func hasTotalWord(text string) bool {
-	var last uint32
-	for i := range len(text) {
-		last = last<<8 | uint32(text[i])
-		switch last&0xffffff | 0x202020 {
-		case 't'<<16 | 'o'<<8 | 't', 's'<<16 | 'u'<<8 | 'm', 'o'<<16 | 'm'<<8 | 'm', 'a'<<16 | 'm'<<8 | 't', 0xb3f0be, 0xe8a8a8, 0xe8aea1: // го, 計, 计
-			start := len(strings.TrimRightFunc(text[:i+1], unicode.IsLetter))
-			end := len(text) - len(strings.TrimLeftFunc(text[i+1:], unicode.IsLetter))
-			if totalLabel.MatchString(text[start:end]) {
-				return true
-			}
-			if end-start > 100 { // no prose, and too slow to search like this
-				return false
-			}
-		}
-	}
-	return false
 }
