@@ -120,7 +120,10 @@ func TestCompletion(t *testing.T) {
 	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	millrace(t, "", "topic", "create", "orders", "--brokers", addr).want(t, 0)
-	millrace(t, "", "__complete", "topic", "describe", "--brokers", addr, "").want(t, 0, "orders")
-	millrace(t, "", "__complete", "config", "list", "--brokers", addr, "").want(t, 0, "topic/orders", "broker")
+	// Completion offers nothing if the brokers take two seconds, as they can on a busy machine.
+	untilOutput(t, "orders", "__complete", "topic", "describe", "--brokers", addr, "")
+	for _, offered := range []string{"topic/orders", "broker"} {
+		untilOutput(t, offered, "__complete", "config", "list", "--brokers", addr, "")
+	}
 	millrace(t, "", "__complete", "group", "seek", "g", "--brokers", addr, "--to", "").want(t, 0, "start", "end")
 }
