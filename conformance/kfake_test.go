@@ -71,9 +71,13 @@ func buildKafkaTests(t *testing.T) string {
 	return binary
 }
 
-// moduleDir is where a module of the build is in the module cache.
+// moduleDir returns a required module's folder in the module cache. It downloads the module,
+// which the build has not done if it imports none of its packages.
 func moduleDir(t *testing.T, module string) string {
 	t.Helper()
+	if out, err := exec.CommandContext(t.Context(), "go", "mod", "download", module).CombinedOutput(); err != nil {
+		t.Fatalf("download %s: %v\n%s", module, err, out)
+	}
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Dir}}", module).Output()
 	dir := strings.TrimSpace(string(out))
 	if err != nil || dir == "" {
