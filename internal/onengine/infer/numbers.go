@@ -156,6 +156,22 @@ func (s *Source) findDecimalMark(columns []*Column) string {
 	return mark
 }
 
+// couldBeNumber reports whether a query could compute with a value: in CSV, with either decimal mark.
+func (s *Source) couldBeNumber(v string) bool {
+	if s.Format != "csv" {
+		return isNumber(v)
+	}
+	if code.MatchString(v) {
+		return digits.MatchString(v)
+	}
+	for _, numbers := range []scalar.Numbers{{Point: '.'}, {Point: ','}} {
+		if _, _, err := numbers.Read([]byte(v)); err == nil {
+			return true
+		}
+	}
+	return false
+}
+
 // hasBothMarks reports whether the better of two trials has rejected a number with the other's decimal mark.
 func hasBothMarks(point, comma trial) bool {
 	rejected, numbers := point.rejected, scalar.Numbers{Point: ','}

@@ -195,12 +195,12 @@ func (s *Source) isLarge() bool {
 // dropStrays ignores the few values that are no numbers, in the columns whose misfits a query skips.
 func (s *Source) dropStrays() {
 	for _, c := range s.Columns {
-		if skips := s.sample.hints.Skips; skips == nil || !skips(c) || 2*count(c.Values, isNumber) <= len(c.Values) {
+		if skips := s.sample.hints.Skips; skips == nil || !skips(c) || 2*count(c.Values, s.couldBeNumber) <= len(c.Values) {
 			continue
 		}
 		kept := Column{Path: c.Path, seen: c.seen}
 		for _, v := range c.Values {
-			if isNumber(v) || s.Format == "csv" && (digits.MatchString(v) || notation.Of([]byte(v)).Has(notation.Comma) && amount.MatchString(v)) {
+			if s.couldBeNumber(v) {
 				kept.add(v, literalKind(v), columnar.String)
 			}
 		}
