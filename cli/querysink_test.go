@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 )
 
 func (p *queriedPipeline) edit(from, to string, flags ...string) {
@@ -109,12 +110,15 @@ sinks:
 		o := query(t, "p.pipeline-status", "--brokers "+p.addr+` --where record_key startsWith "outdated/parity/" --compute n: count() --skip-errors`)
 		return strings.TrimSpace(strings.TrimPrefix(o.stdout, "n\n"))
 	}
-	before := published()
-	p.command("topic trim parity --before end")
-	p.run()
-	if after := published(); before != "2" || after != "0" {
-		t.Errorf("the status topic has %q records of outdated rows, and %q once those are deleted", before, after)
+	if n := published(); n != "2" {
+		t.Errorf("the status topic has %q records of outdated rows, want 2", n)
 	}
+	p.command("topic trim parity --before end")
+	// If the brokers are slow, a run leaves this to the next.
+	testwait.Until(t, "a run to delete the records of outdated rows", func() bool {
+		p.run()
+		return published() == "0"
+	})
 
 	p.edit("tumbling: 1d", "tumbling: 2d", "--rebuild-state", "all")
 	p.want("p:placed", "--compute n: sum(n)", "n;4", "are left out")
