@@ -81,7 +81,13 @@ func withTestDefaults(args []string) []string {
 	if len(args) == 0 || args[0] != "run" && args[0] != "server" {
 		return args
 	}
-	return slices.Concat(args[:1], []string{"--admin-listen=none", "--registry-listen=none", "--sync=os"}, args[1:])
+	defaults := []string{"--admin-listen=none", "--registry-listen=none", "--sync=os"}
+	// The records of releases are past their retention, so a test that took over a minute would lose them.
+	const interval = "log.retention.check.interval.ms="
+	if !slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, interval) }) {
+		defaults = append(defaults, "--config", interval+"86400000")
+	}
+	return slices.Concat(args[:1], defaults, args[1:])
 }
 
 // millrace runs the command line in this process.

@@ -97,7 +97,8 @@ func (c releasedCopy) resume(archive string) {
 	for step := range releasedHistory {
 		c.apply(step)
 	}
-	c.start(strings.Fields(c.source.choose("--rebuild-state shop", "") + " --registry-listen none --listen " + c.brokers)...)
+	const keepOldRecords = " --config log.retention.check.interval.ms=86400000"
+	c.start(strings.Fields(c.source.choose("--rebuild-state shop", "") + keepOldRecords + " --registry-listen none --listen " + c.brokers)...)
 	c.awaitEqual("users", "emptied", "added")
 	c.await("SELECT * FROM shop.orders", "2|6.00|b")
 	c.await("SELECT count(*) FROM shop.gone__dropped", "0")

@@ -111,7 +111,8 @@ func (r *releasedBank) apply(step int) {
 func (r *releasedBank) run(program, address string) *rig.Process {
 	pipeline := rig.WriteFile(r.T, "changefeed.yaml", r.read(filepath.Join(r.release, "changefeed.yaml")))
 	return rig.Start(r.T, "millrace", func() *exec.Cmd {
-		cmd := exec.Command(program, "run", pipeline, "--data", "data", "--listen", r.brokers, "--admin-listen", "none", "--registry-listen", "none")
+		cmd := exec.Command(program, "run", pipeline, "--data", "data", "--listen", r.brokers, "--admin-listen", "none", "--registry-listen", "none",
+			"--config", "log.retention.check.interval.ms=86400000") // the release's records are past their retention
 		cmd.Dir = r.dir
 		cmd.Env = append(os.Environ(), "BANK_URL="+r.urlOf("root", address), "REPORT_URL="+r.report.server.URL())
 		return cmd
