@@ -100,6 +100,7 @@ type Pipeline struct {
 	shard      *shard.Shard // shard 0
 	intakes    *intake.Set
 	membership atomic.Pointer[groupMembership] // the latest
+	rebuilding atomic.Bool                     // see runner.rebuilding
 
 	reporter *statuslog.Reporter // of the latest run; only its goroutines use it
 
@@ -245,7 +246,7 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	for {
 		held, err := p.runMembership(ctx, policy, finishIntakes)
 		if held && p.awaitHold(ctx, false) {
-			if p.shard.Progress.Commits.Load() > 0 { // the run has rebuilt what it was asked to
+			if p.shard.Progress.Commits.Load() > 0 && !p.rebuilding.Load() { // the run has rebuilt what it was asked to
 				policy.Rebuild = nil
 			}
 			continue

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/membership"
@@ -18,6 +19,9 @@ type runner struct {
 	*shard.Shard
 	group  *workerGroup
 	policy *StatePolicy
+	// rebuilding is set from the start of a rebuild until one succeeds, also across a hold. A commit
+	// does not show that, since the new state can take several.
+	rebuilding *atomic.Bool
 	// await returns once the worker holds the shard, and may take it over.
 	await func(context.Context) (*membership.Lease, error)
 
@@ -173,9 +177,11 @@ func (r *runner) loadOrDistribute(ctx context.Context) error {
 		}
 	}
 	r.StayAlone()
+	r.rebuilding.Store(true)
 	if err := r.work.Rebuild(ctx, r.Shard); err != nil {
 		return err
 	}
+	r.rebuilding.Store(false)
 	if err := upgrade.DeleteUnused(ctx, r.Shard); err != nil {
 		return err
 	}

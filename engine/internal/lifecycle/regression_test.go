@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"fmt"
 	"testing"
 	"time"
 )
@@ -108,6 +109,30 @@ func TestRegressions(t *testing.T) {
 	} {
 		if v := play(t, s); v != nil {
 			t.Errorf("%s: %s\n\n%v\n%s", name, v.symptom, s, v.detail)
+		}
+	}
+}
+
+// A hold between two commits of a rebuild made the run forget --rebuild-state, so it then refused its own file.
+func TestHoldDuringARebuild(t *testing.T) {
+	t.Parallel()
+	counting := func(by string) verb {
+		return aggregate{by: []string{by}, compute: []computed{{name: "n", function: "count"}}}
+	}
+	p := pipeline{
+		endless: true, tasks: 1, statePartitions: 1,
+		sources: []source{{name: "t", connector: "topic", splits: 1, table: true}},
+		nodes:   []node{{name: "n1", inputs: [][]string{{"t"}}, verb: counting("g"), edit: 1, edited: counting("v")}},
+		sinks:   []sink{{name: "out", from: "n1", connector: "topic", target: "out"}},
+	}
+	var rows arrive
+	for i := range int64(20) {
+		rows = append(rows, record{source: "t", time: firstTime, values: values{"id": i, "k": fmt.Sprint("k", i), "g": "a", "v": i, "at": timestamp(firstTime)}})
+	}
+	for step := 1; step <= 12; step++ {
+		s := scenario{p, history{rows, run{}, budget{epochBytes: 300, checkpoint: time.Second}, edit(1), recess{step: step, hold: true}}}
+		if v := play(t, s); v != nil {
+			t.Fatalf("%s\n\n%v\n%s", v.symptom, s, v.detail)
 		}
 	}
 }
