@@ -79,6 +79,16 @@ func TestAgingCases(t *testing.T) {
 				deployment{revision: addParts(counting("early", daily, true, "k")), rebuildsAll: true}, until(4), until(5), queriesFrom(3 * day),
 			},
 		},
+		"after a rewind, a group of the former filter is never final": {
+			file: blueprint{parts: []part{counting("early", daily, true, "k")}},
+			steps: []step{
+				until(3), deployment{revision: func(f *blueprint) bool {
+					f.filter = expr{"v", ">", int64(1)}
+					return true
+				}},
+				agedRewind{to: 3*day + hour}, until(5), queriesFrom(3 * day),
+			},
+		},
 		"a second rewind forgot a deleted file": {
 			file:  blueprint{bounded: true, parts: []part{total, counting("early", daily, true, "k")}},
 			steps: []step{until(3), until(4), until(5), trim{[]string{"s1"}, 0}, agedRewind{to: never, consents: true}, agedRewind{to: never, consents: true}},

@@ -236,7 +236,12 @@ func (v verdict) compare(law string, wants []relation, inherited taint) {
 			judge(identity, got.values, "", false)
 			continue
 		}
+		// A rewind to a time deletes no row of emit: on_change, so a group that only a former filter had stays as it was.
+		stays := v.past.rewound && v.part.aggregate().onChange && len(wanted[identity]) < len(wants)
 		for _, column := range wants[0].names(text, number, instant, other) {
+			if stays && column == "final" {
+				continue
+			}
 			if !slices.ContainsFunc(wanted[identity], func(x values) bool { return same(x[column], got.values[column]) }) {
 				judge(identity, got.values, column, v.present(v.part, got)[column] == nil)
 			}

@@ -193,6 +193,9 @@ func (f blueprint) isValid() bool {
 		if ranking, ok := p.verb.(top); ok && len(without(ranking.order, ports[p.from[0]].names(number)...)) > 0 {
 			return true // the model orders only integers
 		}
+		if slices.ContainsFunc(p.calls(), func(c computed) bool { return slices.Contains(ports[p.from[0]].names(other), c.argument) }) {
+			return true // and computes with no averages
+		}
 		return len(p.from) == 2 && !slices.Equal(ports[p.from[right]].key, []string{"k"}) || !p.hasState() && len(f.behind(p.name)) == 1
 	})
 }
