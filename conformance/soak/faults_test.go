@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/conformance/cluster"
+	"github.com/millrace/millrace/conformance/install"
 )
 
 var (
@@ -78,7 +79,6 @@ func TestFaults(t *testing.T) {
 		{name: "share", inject: strikeShares},
 		{name: "retire-during-cut", inject: retireDuringCut},
 		{name: "grow-and-shrink", inject: growAndShrink},
-		{name: "upgrade", inject: rollingUpgrade},
 		{name: "pipeline-client", inject: pipelineAsClient},
 		{name: "pipeline-node", inject: pipelineOnNodes},
 	} {
@@ -92,6 +92,16 @@ func TestFaults(t *testing.T) {
 			tr.finish()
 		})
 	}
+	t.Run("upgrade", func(t *testing.T) {
+		// A running trial would starve the compiler. The flag replaces the tag in .ci/env, without which much is compiled again.
+		next, err := install.Build(t.TempDir(), "-tags", "nextlevel,arrow_json_stdlib")
+		if err != nil {
+			t.Fatal(err)
+		}
+		tr := startTrial(t, cluster.Options{Isolated: true}, "")
+		rollingUpgrade(tr, next)
+		tr.finish()
+	})
 }
 
 func (tr *trial) killAndRestart(role string, n *cluster.Node) {

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/conformance/cluster"
-	"github.com/millrace/millrace/conformance/install"
 )
 
 // awaitRetired waits until three other nodes have every partition and the votes.
@@ -65,10 +64,8 @@ func growAndShrink(tr *trial) {
 
 // rollingUpgrade replaces the program node by node with one that supports a further feature level. The way
 // back is open until that level is finalized.
-func rollingUpgrade(tr *trial) {
+func rollingUpgrade(tr *trial, next string) {
 	const nextLevel = "5"
-	next, err := install.Build(tr.t.TempDir(), "-tags", "nextlevel")
-	tr.must(err)
 	first, last := tr.Nodes()[0], tr.Nodes()[2]
 	current := first.Program
 	restart := func(what string, n *cluster.Node, program string) {
