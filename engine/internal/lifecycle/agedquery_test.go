@@ -84,6 +84,9 @@ func (a *aging) checkQuery(p part, from, to int64) {
 		if unmatched[shown] == 0 { // the values of a former call can be null
 			shown = a.present(p, r).format(columns)
 		}
+		if _, ranks := p.verb.(top); ranks && unmatched[shown] == 0 { // it has the columns of its input
+			shown = a.present(part{name: p.from[0]}, r).format(columns)
+		}
 		switch {
 		case !inRange(r.values):
 		case unmatched[shown] > 0:

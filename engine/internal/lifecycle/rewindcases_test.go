@@ -179,6 +179,22 @@ func TestRewindMovesWindowsToTheirZone(t *testing.T) {
 			m.again(time.Time{}, "58:12 2:24 6:24 10:24")
 			m.again(minute(5), "2:24 6:24 10:24")
 		},
+		"killed at each step": func(m *meter) {
+			m.run()
+			had := len(m.results())
+			for step := 1; len(m.results()) == had; step++ {
+				link, o := newLink(m.log.Session(log.SessionOptions{})), m.options()
+				o.Cluster = link
+				if rewindUntil(m.ctx, o, time.Time{}, link, step) == nil && step == 1 {
+					m.t.Error("no attempt was killed")
+				}
+				check(engine.Resume(m.ctx, m.client.Cluster(), "p"))
+				m.run()
+			}
+			if got := strings.Join(m.results()[had:], " "); got != "58:12 2:24 6:24 10:24" {
+				m.t.Errorf("the results after the rewind are %s", got)
+			}
+		},
 		"not if input is gone": func(m *meter) {
 			m.run()
 			m.trim(1)
