@@ -100,11 +100,17 @@ func TestQueryAnswersTheSameWhereverOddRowsLie(t *testing.T) {
 		{"a.csv", "sold,sent", "2026-01-01,2026-02-01", ",2026-02-01", 1, "--from 2026-02-01 --compute n: count()", "n;19001"},
 		{"a.csv", "sold,updated", "2026-01-01,2026-02-01", ",2026-02-01", 1200, "--window 1mo", "window_start,count;2026-01-01T00:00:00Z,19000;,1200"},
 		{"a.jsonl", "", `{"o":{"at":"2026-01-01T10:00:00Z"}}`, `{"ts":"2026-02-01T10:00:00Z"}`, 1200, "--window 1mo", "window_start,count;2026-01-01T00:00:00Z,19000;,1200"},
+		{"a.csv", "sold,sent", "2026-01-01,2026-02-01", "2026-01-01,2026-02-01T10:00:00Z", 1, "--window 1mo", "window_start,count;2026-02-01T00:00:00Z,19001"},
+		{"a.csv", "at,updated", "2026-01-01,2026-02-01", "2026-01-01,soon", 1, "--compute m: max(updated) --skip-errors", "m;2026-02-01"},
+		{"a.csv", "created,sent", "2026-01-01,2026-02-01T10:00:00Z", "2026-01-01T10:00:00Z,2026-02-01T10:00:00Z", 1, "--window 1mo", "window_start,count;2026-01-01T00:00:00Z,19001"},
+		{"a.csv", "k,v", "a,2", "a,007\na,+4\na,many", 1, "--compute s: sum(v) --skip-errors", "s;38011"},
+		{"a.jsonl", "", `{"v":1}`, `{"w":"many"}` + strings.Repeat("\n"+`{"w":1}`, 3), 10, "--compute s: sum(w) --skip-errors", "s;30"},
 		{"a.csv", "a;b", "2,5;1", "10,5;1.5", 1, "--compute m: max(a)", "m;10.5"},
 		{"a.csv", "a|b|c|d", "1,249|3,5|1|1", "1,249|3,5|1.5|1.5", 1, "--compute m: max(a)", "m;1249"},
 		{"a.csv", "a|b", "1,249|3,5", "1,249|3.5", 1200, "--compute m: max(a)", "m;1249"},
 		{"a.csv", "a|b", "1,249|3", "1,249|3,5", 1, "--compute m: max(a)", "m;1.249"},
 		{"a.csv", "a;b", "1.249;", "1.249;3.5", 1, "--compute m: max(a)", "m;1.249"},
+		{"a.csv", "k;v", "a;1,5", "a;many", 400, "--compute s: sum(v) --skip-errors", "s;28500"},
 		{"a.csv", "k;v", "a;1,5", "a;many", 1, "--compute s: sum(v) --skip-errors", "s;28500"},
 		{"a.csv", "k;v", "a;1,5", "a;2,5 kg", 1, "--compute s: sum(v) --skip-errors", "s;28500"},
 		{"a.csv", "k;v", "a;1.000,5", "a;many", 1, "--compute s: sum(v) --skip-errors", "s;19009500"},
@@ -139,6 +145,83 @@ func TestQueryAnswersTheSameWhereverOddRowsLie(t *testing.T) {
 				path := file(t, c.name, strings.TrimSpace(c.header+"\n"+strings.Join(rows, "\n")))
 				query(t, path, c.flags).wantAnswer(t, c.want)
 			})
+		}
+	}
+}
+
+// With --skip-errors, a query stopped correcting its guess after ten batches with bad rows, or at one with a new
+// notation. It then skipped good rows, and merged 3.10 with 3.1.
+func TestQueryCorrectsItsGuessAmongSkippedRows(t *testing.T) {
+	testseed.Long(t)
+	t.Parallel()
+	const sums = "--by k --compute s: sum(v)"
+	for _, c := range []struct{ name, header, usual, bad, odd, flags, want string }{ // # is the row's number
+		{"a.csv", "k,v", "a,1", "a,x#", "a,2.5", sums, "k,s;a,198002.5"},
+		{"a.csv", "k\tv", "7\t1", "7\tmany", "007\t1", sums, "k,s;007,1;7,198000"},
+		{"a.csv", "k,v", "3.1,1", "3.100,1,2,3", "3.10,1", sums, "k,s;3.1,198000;3.10,1"},
+		{"a.csv", "at,v", "2026-01-01,1", "soon,1", "2026-01-01,2.5", "--from 2026-01-01 --compute s: sum(v)", "s;198002.5"},
+		{"a.jsonl", "", `{"k":7,"v":1}`, `{"k":7,"v":"many"}`, `{"k":7,"v":2.5}`, sums, "k,s;7,198002.5"},
+		{"a.jsonl", "", `{"v":1}`, `{"v#":1,`, `{"v":2,"w":3}`, "--where v > 1", "v,w;2,3"},
+	} {
+		rows := slices.Repeat([]string{c.usual}, 200_000)
+		for i := 50; i < len(rows); i += 100 {
+			rows[i] = strings.Replace(c.bad, "#", fmt.Sprint(i), 1)
+		}
+		for _, at := range []int{3, 190_000} {
+			t.Run(fmt.Sprint(c.bad, " at ", at), func(t *testing.T) {
+				lines := slices.Concat([]string{c.header}, rows[:at], []string{c.odd}, rows[at:])
+				path := file(t, c.name, strings.TrimSpace(strings.Join(lines, "\n")))
+				query(t, path, c.flags+" --skip-errors").wantAnswer(t, c.want, "rows skipped: 2000")
+			})
+		}
+	}
+}
+
+// A bad row hid a good one next to it, since no guess fitted both.
+func TestQueryKeepsAnOddRowBesideABadOne(t *testing.T) {
+	t.Parallel()
+	path := file(t, "a.csv", "paid,v\n"+strings.Repeat("true,1\n", 19_000)+"maybe,1\ntrue,2.5\n")
+	query(t, path, "--where paid --compute s: sum(v) --skip-errors").wantAnswer(t, "s;19002.5", "rows skipped: 1,", "line 19003")
+}
+
+// With --skip-errors, the numbers with the sample's decimal mark counted, and the others did not.
+func TestQueryAddsNoNumbersWithTwoDecimalMarks(t *testing.T) {
+	t.Parallel()
+	for _, at := range []int{3, 16_500} {
+		rows := slices.Insert(slices.Repeat([]string{"a;1,5"}, 19_000), at, "a;2.5")
+		path := file(t, "a.csv", "k;v\n"+strings.Join(rows, "\n"))
+		query(t, path, "--compute s: sum(v) --skip-errors").want(t, 2, "both decimal marks", "decimal=")
+		query(t, "SELECT sum(v) FROM '"+path+"'", "--skip-errors").want(t, 2, "both decimal marks")
+		query(t, path, "--compute s: sum(v) --skip-errors --input-option decimal=,").wantAnswer(t, "s;28500", "rows skipped: 1,")
+	}
+}
+
+// A topic's time was record_time or a field, depending on whether its first and last records had that field.
+func TestQueryChoosesATopicsTimeByAllRecords(t *testing.T) {
+	t.Parallel()
+	addr, _ := server(t, t.TempDir())
+	const at = `{"n":1,"at":"2001-01-01T10:00:00Z"}`
+	for i, c := range []struct {
+		untimed, timed string
+		count          int
+		want, note     string
+	}{
+		{`{"n":1}`, at, 1000, "n;1000", ""},
+		{`{"n":1,"at":null}`, at, 1000, "n;1000", ""},
+		{`{"o":{"n":1}}`, `{"o":` + at + `}`, 1000, "n;1000", ""},
+		{`{"n":1}`, `{"at":"soon"}` + strings.Repeat("\n"+at, 100), 10, "n;1000", "rows skipped: 10,"},
+		{`{"n":1}`, at, 1, "n;0", "fewer than a tenth have at"},
+		{`{"n":1,"at":null}`, at, 300, "n;0", ""},
+	} {
+		for _, before := range []int{0, 1500} {
+			topic := fmt.Sprint("t", i, "-", before)
+			records := slices.Insert(slices.Repeat([]string{c.untimed}, 3000), before, slices.Repeat([]string{c.timed}, c.count)...)
+			millrace(t, "", "topic", "create", topic, "--partitions", "1", "-b", addr).want(t, 0)
+			millrace(t, strings.Join(records, "\n"), "produce", topic, "-b", addr).want(t, 0)
+			query(t, topic, "--to 2002-01-01 --skip-errors --compute n: count() --brokers "+addr).wantAnswer(t, c.want, c.note)
+			if c.want == "n;0" {
+				query(t, topic, "--time at --to 2002-01-01 --compute n: count() --brokers "+addr).wantAnswer(t, fmt.Sprint("n;", c.count))
+			}
 		}
 	}
 }

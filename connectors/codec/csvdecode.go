@@ -72,6 +72,7 @@ func (d *csvDecoder) row(line []byte) (err error) {
 	}
 	const ones, tops = 0x0101010101010101, 0x8080808080808080
 	n, delimiters := 0, ones*uint64(d.delimiter)
+	var onlyUnseen error // it yields to a fault later in the row
 	for p := 0; p <= len(line); n++ {
 		var text []byte
 		var isQuoted bool
@@ -95,7 +96,11 @@ func (d *csvDecoder) row(line []byte) (err error) {
 			}
 			err := d.values.append(d.Cols[d.order[n]], text, isQuoted)
 			if unseen := d.unseen[d.order[n]]; unseen != 0 && unseen.Has(notation.Of(text)) && !slices.Contains(d.values.nulls, string(text)) {
-				err = unseenError(text, err)
+				if err != nil {
+					err = unseenError(text, err)
+				} else if onlyUnseen == nil {
+					onlyUnseen = fmt.Errorf("field %s: %w", d.fieldName(n), unseenError(text, nil))
+				}
 			}
 			if err != nil {
 				return fmt.Errorf("field %s: %w", d.fieldName(n), err)
@@ -121,7 +126,7 @@ func (d *csvDecoder) row(line []byte) (err error) {
 			d.Cols[i].AppendNull()
 		}
 	}
-	return nil
+	return onlyUnseen
 }
 
 // fieldName returns a field's column name, or else its number, for messages.

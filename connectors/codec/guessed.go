@@ -1,10 +1,12 @@
 package codec
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -41,12 +43,33 @@ func unseenError(value []byte, cause error) error {
 	return fmt.Errorf("%w%s", cause, notation.Unseen)
 }
 
+// syntaxBeforeUnseen returns a document's syntax error in place of one about a notation. No guess can make it fit.
+func syntaxBeforeUnseen(v []byte, cause error) error {
+	if !strings.HasSuffix(cause.Error(), notation.Unseen) {
+		return cause
+	}
+	end, err := jsonscan.SkipValue(v, jsonscan.SkipSpace(v, 0))
+	if err != nil {
+		return at(end, err)
+	}
+	return cmp.Or(onlySpace(v, end), cause)
+}
+
 // watch makes rows fail as notation.Watch describes.
 func (d *jsonDecoder) watch(unseen map[string]notation.Set) {
 	d.unseen = unseen
+	if unseen != nil && !d.connect { // it may now have to enter objects that it has skipped
+		d.objects, d.fields = nil, nil
+		d.addObject("", 0, d.Schema.Entries())
+	}
 	for i := range d.fields {
 		d.fields[i].unseen = unseen[d.fields[i].name]
 	}
+}
+
+// watchesMembers reports whether an entry of an object is an object that must be searched for new members.
+func (d *jsonDecoder) watchesMembers(parent string, e columnar.Entry) bool {
+	return e.Column < 0 && d.unseen[strings.TrimPrefix(parent+"."+e.Name, ".")].Has(notation.Member)
 }
 
 // isUnseen reports whether the notation of a JSON value is watched for.

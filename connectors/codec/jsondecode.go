@@ -109,7 +109,7 @@ func (d *jsonDecoder) addObject(key string, parent int, entries []columnar.Entry
 	d.objects = append(d.objects, o)
 	for _, e := range entries {
 		switch {
-		case !d.wants(e):
+		case !d.wants(e) && !d.watchesMembers(o.name, e):
 			byName[e.Name] = skipped
 		case e.Column < 0:
 			byName[e.Name] = ^len(d.objects)
@@ -153,6 +153,9 @@ func (d *jsonDecoder) document(v []byte) error {
 	}
 	d.row, d.found = d.row+1, 0
 	p, err := d.object(&d.objects[0], v, p)
+	if err != nil && d.unseen != nil {
+		return syntaxBeforeUnseen(v, err)
+	}
 	if err == nil && p < len(v) {
 		err = onlySpace(v, p)
 	}

@@ -169,9 +169,13 @@ func (p *planner) planTime() (err error) {
 		return Invalid("time", "from, to and window need a time, and the source shows none; name its column, or give an expression")
 	case failed:
 		it.at = fault.From
-		return it.errorf("%s", reason(fault))
+		e := it.errorf("%s", reason(fault))
+		e.Rule = fault.Rule
+		return e
 	default:
-		return it.errorf(`this is %s, not a time; convert it with timestamp(x), parse_time(x, "%%d.%%m.%%Y") or from_unix(x, "s")`, program.Type().Values())
+		e := it.errorf(`this is %s, not a time; convert it with timestamp(x), parse_time(x, "%%d.%%m.%%Y") or from_unix(x, "s")`, program.Type().Values())
+		e.Rule = "type-mismatch"
+		return e
 	}
 	return nil
 }

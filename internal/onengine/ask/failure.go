@@ -32,7 +32,7 @@ const shownRunes = 300
 var hiddenKey = regexp.MustCompile(`,"record_key_bytes_*":"[^"]*"`)
 
 // onlyUnseen matches the cause of a row that has failed only for its notation.
-var onlyUnseen = regexp.MustCompile(`: it has .*` + notation.Unseen)
+var onlyUnseen = regexp.MustCompile(`(^|: )it has .*` + notation.Unseen)
 
 // numberAdvice matches the decoder's advice on a number, which a corrected guess makes needless.
 var numberAdvice = regexp.MustCompile(`(; if it has a decimal comma|; declare the column as| Choose the decimal mark).*`)
@@ -59,6 +59,12 @@ func (e errorRow) text(column string) string {
 		return raw.ValueString(int(e.row))
 	}
 	return values.ValueStr(int(e.row))
+}
+
+// decodes reports whether the row has failed only for its notation.
+func (e errorRow) decodes() bool {
+	cause := e.text("cause")
+	return strings.Contains(cause, notation.Unseen) && onlyUnseen.MatchString(cause) // the first test is much faster
 }
 
 // takeErrors gives each error row to the plan that has its node.
@@ -92,7 +98,7 @@ func (r *run) ownerOf(node string) *run {
 // failed handles error rows: it corrects the guess, skips them, or ends the query.
 func (r *run) failed(b *columnar.Batch, rows []int32) error {
 	var first errorRow
-	var misfits [][]byte
+	var misfits []errorRow
 	fits := false   // some row has decoded, so that skipping errors would not leave it out
 	unseen := false // some row may only have failed for its notation
 	for _, row := range rows {
@@ -111,34 +117,28 @@ func (r *run) failed(b *columnar.Batch, rows []int32) error {
 		if first.batch == nil {
 			first = e
 		}
-		fits = fits || onlyUnseen.MatchString(e.text("cause"))
+		fits = fits || e.decodes()
 		unseen = unseen || r.unseen != nil && strings.Contains(e.text("cause"), notation.Unseen)
-		if r.source != nil && r.refits > 0 && e.text("node") == r.name && e.text("raw") != "" {
-			misfits = append(misfits, []byte(e.text("raw")))
+		if r.mayCorrectGuess(e) {
+			misfits = append(misfits, e)
 		}
 	}
 	if first.batch == nil {
 		return nil
 	}
-	var changed []string
-	var refusal error
-	r.next = nil
-	if misfits != nil {
-		r.next, changed, refusal = r.refit(r.whole, misfits)
-		r.refits--
-		if r.next == nil {
-			r.refits -= failedRefit
-		}
+	changed, cause, refusal := r.correctGuess(misfits)
+	if mixed, ok := errors.AsType[mixedNumbers](refusal); ok {
+		return mixed.error
 	}
 	if fits && refusal != nil && !errors.Is(refusal, errKeepGuess) { // as if the sample had the row
 		return refusal
 	}
-	if r.next == nil && unseen && (refusal == nil || r.q.SkipErrors) {
+	if r.next == nil && unseen && (r.q.SkipErrors && fits || !r.q.SkipErrors && refusal == nil) {
 		r.next = r.withFinalGuess()
 	}
 	if r.next != nil && !r.whole.readsPipe() && r.out.Discard() {
 		if changed != nil {
-			r.next.notef("the guess is changed to %s, because of %s", strings.Join(changed, ", "), numberAdvice.ReplaceAllString(r.describe(first), ""))
+			r.next.notef("the guess is changed to %s, because of %s", strings.Join(changed, ", "), numberAdvice.ReplaceAllString(r.describe(cause), ""))
 		}
 		return errRefit
 	}
@@ -149,6 +149,43 @@ func (r *run) failed(b *columnar.Batch, rows []int32) error {
 		r.firstSkipped = r.describe(first)
 	}
 	return nil
+}
+
+// mayCorrectGuess reports whether a failed row is worth another guess.
+func (r *run) mayCorrectGuess(e errorRow) bool {
+	if r.source == nil || !r.source.Guessed() || r.refits <= 0 || e.text("node") != r.name || e.text("raw") == "" {
+		return false
+	}
+	return !r.q.SkipErrors || r.misfits.Add(r.source, e.text("raw")) || e.decodes()
+}
+
+// correctGuess sets next to a plan that fits some rows, or to nil. It returns what refit does, and a row that has
+// caused the change. A row that is rightly skipped must not hide another, so with SkipErrors each gets its own try.
+func (r *run) correctGuess(misfits []errorRow) (changed []string, cause errorRow, refusal error) {
+	r.next = nil
+	if misfits == nil {
+		return nil, cause, nil
+	}
+	var rows [][]byte
+	for _, e := range misfits {
+		rows = append(rows, []byte(e.text("raw")))
+	}
+	r.next, changed, refusal = r.refit(r.whole, rows)
+	if !r.q.SkipErrors || len(rows) == 1 || changed == nil && refusal == nil {
+		return changed, misfits[0], refusal
+	}
+	const maxTries = 20 // each takes a whole guess
+	for i, row := range rows[:min(len(rows), maxTries)] {
+		next, types, _ := r.refit(r.whole, [][]byte{row})
+		if next != nil && refusal != nil {
+			r.next = next
+			return types, misfits[i], nil
+		}
+		if types != nil {
+			return changed, misfits[i], nil
+		}
+	}
+	return changed, misfits[0], refusal
 }
 
 // withFinalGuess returns the whole plan, in which no row of this input fails only for its notation.

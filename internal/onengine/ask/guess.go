@@ -17,6 +17,10 @@ import (
 
 var errKeepGuess = errors.New("the better guess would change the question")
 
+// mixedNumbers is the error of a query whose numbers have no common type, as with two decimal marks. Skipping some
+// would leave it to the sample which of them count.
+type mixedNumbers struct{ error }
+
 // guess sets the source and builds the plan. It looks beyond the sample if the query does not fit that.
 func (p *Plan) guess(ctx context.Context, sample func(thorough bool) (*infer.Source, error)) (err error) {
 	if p.source, err = sample(p.env.Thorough); err != nil {
@@ -38,7 +42,7 @@ func (p *Plan) guess(ctx context.Context, sample func(thorough bool) (*infer.Sou
 	switch fault, _ := errors.AsType[*Error](err); {
 	case fault == nil:
 	case fault.Rule != "unknown-column":
-		fault.Message += p.whyGuessed(fault)
+		p.explain(fault)
 	case p.source.Format == "lines" && p.source.Columns != nil: // the compiler has seen only those that are named
 		fault.Message = p.logFields(fault.Message)
 	default:
@@ -115,15 +119,13 @@ func (p *Plan) guessedTypes(timed bool) (types []columnar.Column) {
 		types = s.Lists()
 	}
 	unseen := map[string]notation.Set{}
-	if p.guessesTime() && s.HasWeakTime() {
-		unseen[""] = notation.Member
-	}
+	weakTime := p.guessesTime() && s.HasWeakTime()
 	for _, c := range s.Columns {
 		is := func(t columnar.Column) bool {
 			return t.Name == c.Name() || len(c.Path) > 1 && strings.HasPrefix(c.Name(), t.Name+".")
 		}
 		for depth := range c.Path {
-			if s.Format != "csv" && p.usesWhole(c.Path[:depth]) {
+			if weakTime || s.Format != "csv" && p.usesWhole(c.Path[:depth]) {
 				unseen[strings.Join(c.Path[:depth], ".")] = notation.Member
 			}
 		}
@@ -181,6 +183,15 @@ func (p *Plan) guessesTime() bool {
 	return timed && p.source != nil && p.q.Time == "" && !p.env.Follow
 }
 
+// explain adds to an error what the guess has to do with it.
+func (p *Plan) explain(fault *Error) {
+	why := p.whyGuessed(fault)
+	if strings.Contains(why, infer.BothMarks) { // the conversion that it advises would skip every decimal comma
+		fault.Message, _, _ = strings.Cut(fault.Message, "; ")
+	}
+	fault.Message += why
+}
+
 // whyGuessed returns the note that may explain an error, such as the value that has made a column text, or "".
 func (p *Plan) whyGuessed(fault *Error) string {
 	if p.source.Whole && p.source.Rows == 0 && p.source.Guessed() {
@@ -192,7 +203,7 @@ func (p *Plan) whyGuessed(fault *Error) string {
 			switch {
 			case !strings.HasPrefix(note, c.Name()+" ") || !(Query{Where: fault.Text}).Mentions(c.Name()):
 			case c.Type.Kind != columnar.JSON && p.source.TypeFor(c, p.useOf(c)).Kind == columnar.JSON: // the note is about another type
-			case p.sql != nil && adviceInSQL.Replace(note) != note:
+			case p.sql != nil && adviceInSQL.Replace(note) != note, strings.HasSuffix(note, infer.BothMarks):
 				return "; " + p.reword(note)
 			default:
 				return fmt.Sprintf("; %s; to leave out such rows, add %s and %s", fact, p.spellTypes(c.Name()+": TYPE"), p.spell("skip-errors", ""))
@@ -240,8 +251,17 @@ func (p *Plan) refit(whole *Plan, misfits [][]byte) (_ *Plan, changed []string, 
 	if next.source = p.source.Refit(misfits); next.source == nil {
 		return nil, nil, nil
 	}
+	mixed := slices.DeleteFunc(next.source.MixedNumbers(p.source), func(c *infer.Column) bool { return !p.skips(c) || p.setsType(c) })
+	refuse := func(err error) error {
+		fault, ok := errors.AsType[*Error](err)
+		if !ok || len(mixed) == 0 {
+			return err
+		}
+		next.explain(fault)
+		return mixedNumbers{err}
+	}
 	if err := next.build(); err != nil || next.declared.YAML() == p.declared.YAML() && maps.Equal(next.unseen, p.unseen) {
-		return nil, nil, err
+		return nil, nil, refuse(err)
 	}
 	for _, c := range next.declared.Columns {
 		i := slices.IndexFunc(p.declared.Columns, func(old *infer.Column) bool { return old.Name() == c.Name() })
@@ -249,7 +269,7 @@ func (p *Plan) refit(whole *Plan, misfits [][]byte) (_ *Plan, changed []string, 
 			continue
 		}
 		textual := c.Type.Kind == columnar.String || c.Type.Kind == columnar.JSON
-		if textual && !c.Digits && p.skips(c) { // then these are the rows to skip
+		if textual && !c.Digits && p.skips(c) && !slices.Contains(mixed, c) { // then these are the rows to skip
 			return nil, nil, errKeepGuess
 		}
 		changed = append(changed, c.Name()+": "+c.Type.Values())
@@ -257,12 +277,12 @@ func (p *Plan) refit(whole *Plan, misfits [][]byte) (_ *Plan, changed []string, 
 	stillTime := slices.ContainsFunc(next.declared.Columns, func(c *infer.Column) bool {
 		return c.Name() == p.chain.TimeColumn && c.Type.Kind == columnar.Timestamp
 	})
-	if p.chain.Timed && next.chain.TimeColumn != p.chain.TimeColumn && p.chain.TimeColumn != "" && !stillTime { // that would be another question
+	if p.chain.Timed && p.source.Time != nil && next.chain.TimeColumn != p.chain.TimeColumn && p.chain.TimeColumn != "" && !stillTime { // that would be another question
 		return nil, nil, errKeepGuess
 	}
 	if whole = whole.with(&next); whole.selection != nil {
 		if err := whole.build(); err != nil {
-			return nil, nil, err
+			return nil, nil, refuse(err)
 		}
 	}
 	return whole, changed, nil

@@ -131,6 +131,7 @@ func (p *Plan) reword(note string) string {
 		"declare it, as in decimal(2)", "add "+p.spellTypes(name+": decimal(2)"),
 		"add it to the format's nulls and declare a number", "try(float(…)) gives the numbers, and null for the rest",
 		"; rename column1 and the others", ", so they are column1, column2 and so on; if the first line has them, add "+p.spell("header", ""),
+		infer.BothMarks, infer.BothMarks+"; to skip the rows with the rarer one, name the other, as in "+p.spell("input-option", "decimal=,"),
 		"set header: false", "add "+noHeader,
 		"change encoding", "add "+p.spell("input-option", "encoding=NAME"),
 		"and log lines with a time", "and log lines with a time; to choose, add "+p.spell("input-format", "FORMAT")+" or "+p.spell("delimiter", "CHARACTER"),

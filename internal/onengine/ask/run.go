@@ -10,15 +10,13 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/onengine/infer"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// How often a query guesses again, and how much of that an unchanged guess uses up.
-const (
-	maxRefits   = 100
-	failedRefit = 10
-)
+// maxRefits is how often a query starts again with a better guess.
+const maxRefits = 100
 
 var (
 	errEnough = errors.New("the limit is reached")
@@ -29,6 +27,7 @@ var (
 type run struct {
 	*Plan
 	*attempt
+	misfits infer.MisfitFilter // of an input whose errors are skipped
 }
 
 // attempt is one attempt at an answer.
@@ -73,7 +72,7 @@ func (p *Plan) Run(ctx context.Context, out Writer) (Summary, error) {
 		r.label()
 		err := r.run(ctx)
 		if errors.Is(err, errRefit) {
-			*p, refits = *r.next, r.refits
+			*p, refits = *r.next, refits-1
 			continue
 		}
 		if r.out != out && err == nil { // see rehearseIfFull
@@ -99,10 +98,10 @@ func (p *Plan) newRun(out Writer, refits int) *run {
 		a.skip = p.selection.result.Offset
 	}
 	for _, in := range p.inputs() {
-		a.readers = append(a.readers, &run{in, a})
+		a.readers = append(a.readers, &run{Plan: in, attempt: a})
 		in.rankWritten(p.chain)
 	}
-	return &run{p, a}
+	return &run{Plan: p, attempt: a}
 }
 
 // noteRecords names the records that the answer lacks, or that it may have counted wrongly.

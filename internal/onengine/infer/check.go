@@ -58,11 +58,15 @@ func (s *Source) checkFile(ctx context.Context) (misfits [][]byte, err error) {
 		return nil, err
 	}
 	size, totals := 0, totalsFinder{Source: s}
+	var filter MisfitFilter
 	s.Whole, err = readNode(ctx, s.YAML(), "UTC", nil, func(split connectors.Split, r *connectors.Read) bool {
 		file := filepath.Base(split.ID)
 		for _, e := range r.Errors {
 			c.fail(file+", line", e.Offset, e.Err)
 			totals.reject(file, e.Offset, e.Raw, e.Err)
+			if s.query && !filter.Add(s, string(e.Raw)) { // or rare bad rows would outweigh its small sample
+				continue
+			}
 			if size += len(e.Raw); len(misfits) < maxMisfits && size < SampleBytes {
 				misfits = append(misfits, bytes.Clone(e.Raw))
 			}

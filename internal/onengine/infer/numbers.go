@@ -18,6 +18,9 @@ var (
 	money   = columnar.Type{Kind: columnar.Decimal, Scale: 2}
 )
 
+// BothMarks ends the note on numbers that fit neither decimal mark, in a query that skips errors.
+const BothMarks = "both decimal marks"
+
 // code matches text that would decode as a number and lose its meaning: postal codes, phone
 // numbers and IP addresses.
 var code = regexp.MustCompile(`^ *(0\d|\+\d{7,}$|\d+\.\d+\.\d+\.\d+$)`)
@@ -37,6 +40,8 @@ func (s *Source) findNumbers() {
 	mark := s.findDecimalMark(candidates)
 	for _, c := range candidates {
 		switch t := s.try(c, float, "decimal", mark); {
+		case !t.fits() && s.skips(c) && s.onlyNumbers(c):
+			s.notef("%s is read as text, because the numbers have %s", c.Name(), BothMarks)
 		case t.decoded == 0:
 			if 2*count(c.Values, amount.MatchString) > len(c.Values) {
 				s.notef("%s is read as text, because values such as %.40q are not plain numbers; see millrace list csv", c.Name(), c.Values[0])
@@ -156,7 +161,7 @@ func (s *Source) findDecimalMark(columns []*Column) string {
 	return mark
 }
 
-// couldBeNumber reports whether a query could compute with a value: in CSV, with either decimal mark.
+// couldBeNumber reports whether a query could compute with a value: in CSV, with either decimal mark unless one is given.
 func (s *Source) couldBeNumber(v string) bool {
 	if s.Format != "csv" {
 		return isNumber(v)
@@ -165,11 +170,31 @@ func (s *Source) couldBeNumber(v string) bool {
 		return digits.MatchString(v)
 	}
 	for _, numbers := range []scalar.Numbers{{Point: '.'}, {Point: ','}} {
+		if s.given("decimal") && s.options["decimal"] != string(numbers.Point) {
+			continue
+		}
 		if _, _, err := numbers.Read([]byte(v)); err == nil {
 			return true
 		}
 	}
 	return false
+}
+
+func (s *Source) onlyNumbers(c *Column) bool {
+	return len(c.Values) > 0 && count(c.Values, s.couldBeNumber) == len(c.Values)
+}
+
+// MixedNumbers returns the columns of CSV that an earlier guess had as numbers, and that are now text although all
+// their values are numbers.
+func (s *Source) MixedNumbers(earlier *Source) (mixed []*Column) {
+	for _, c := range s.Columns {
+		was := earlier.column(c.Name())
+		becameText := was != nil && was.Type.Kind != columnar.String && c.Type.Kind == columnar.String
+		if s.Format == "csv" && becameText && s.onlyNumbers(c) {
+			mixed = append(mixed, c)
+		}
+	}
+	return mixed
 }
 
 // hasBothMarks reports whether the better of two trials has rejected a number with the other's decimal mark.

@@ -61,7 +61,7 @@ func (s *Source) findTimes() {
 		case c.Type.Kind != columnar.Timestamp && slices.ContainsFunc(c.Values, isNumber):
 			s.findUnixTime(c)
 		case c.Type.Kind == columnar.String || c.Type.Kind == columnar.Timestamp:
-			s.findTextTime(c, len(times) == 0)
+			s.findTextTime(c, len(times) == 0 || s.skips(c))
 		}
 		if c.Type.Kind == columnar.Timestamp {
 			times = append(times, c)
@@ -70,6 +70,10 @@ func (s *Source) findTimes() {
 	s.findSerialDates()
 	s.findDates(times)
 	for _, c := range candidates {
+		if c.isTime() && s.yieldsToRecordTime(c) {
+			s.notef("the event time is that of the records, because fewer than a tenth have %s; see event_time", c.Name())
+			continue
+		}
 		if c.isTime() {
 			s.Time = c.asEventTime()
 			s.Time.Local = !zoned.MatchString(c.Values[0])
@@ -81,7 +85,9 @@ func (s *Source) findTimes() {
 		}
 	}
 	if s.Time == nil {
-		if i := slices.IndexFunc(s.Columns, func(c *Column) bool { return len(c.Values) > 0 && c.Named(timeWords...) && !c.SerialDate }); i >= 0 {
+		if i := slices.IndexFunc(s.Columns, func(c *Column) bool {
+			return len(c.Values) > 0 && c.Named(timeWords...) && !c.SerialDate && !c.isTime()
+		}); i >= 0 {
 			s.notef("found no event time: %s has values such as %.40q; if they are times, convert them in event_time.expr", s.Columns[i].Name(), s.Columns[i].Values[0])
 		}
 		return
@@ -91,24 +97,41 @@ func (s *Source) findTimes() {
 	}
 }
 
+// yieldsToRecordTime reports whether too few of a queried topic's records have a column for it to be their time.
+func (s *Source) yieldsToRecordTime(c *Column) bool {
+	return s.query && s.Topic != "" && 10*s.valueCount(c) < s.mostValues()
+}
+
 // TimeInDoubt reports whether Counted could choose another event time. gaps means that some row lacks the present one.
-// Without gaps no column has more values, so only one with fewer flaws can win.
 func (s *Source) TimeInDoubt(gaps bool) bool {
 	chosen := s.sampledTime()
 	if chosen == nil {
-		return false
+		return s.sampledRecordTime() && slices.ContainsFunc(s.Columns, (*Column).mayBeTime)
 	}
-	return gaps && s.Format == "json" || slices.ContainsFunc(s.Columns, func(c *Column) bool {
-		mayBeTime := c.isTime() || len(c.Values) == 0 || zoneName.MatchString(c.Values[0]) || len(likelyLayouts(c.Values)) > 0
-		return mayBeTime && !s.InEventTime(c) && (gaps || slices.Compare(s.timeFlaws(c), s.timeFlaws(chosen)) < 0)
+	return gaps && (s.Format == "json" || s.Topic != "") || slices.ContainsFunc(s.Columns, func(c *Column) bool {
+		return c.mayBeTime() && !s.InEventTime(c) && (gaps || s.mayOutrank(c, chosen))
 	})
+}
+
+// mayOutrank reports whether a column would be preferred to one without gaps, if a later row had a time of day in it.
+func (s *Source) mayOutrank(c, chosen *Column) bool {
+	rest := func(c *Column) []int { return []int{-s.valueCount(c), c.timeWordRank(), slices.Index(s.Columns, c)} }
+	atBest := slices.Concat(s.nameFlaws(c), []int{flaw(false)}, rest(c))
+	return slices.Compare(atBest, slices.Concat(s.timeFlaws(chosen), rest(chosen))) < 0
+}
+
+func (c *Column) mayBeTime() bool {
+	return c.isTime() || len(c.Values) == 0 || zoneName.MatchString(c.Values[0]) || len(likelyLayouts(c.Values)) > 0
 }
 
 // HasWeakTime reports whether a field that the sample lacks could replace the event time, even if every row has that.
 func (s *Source) HasWeakTime() bool {
 	chosen := s.sampledTime()
-	return chosen != nil && s.Format == "json" && slices.Max(s.timeFlaws(chosen)) > 0
+	return s.Format == "json" && (s.sampledRecordTime() || chosen != nil && slices.Max(s.timeFlaws(chosen)) > 0)
 }
+
+// sampledRecordTime reports whether a query goes by the time of the records because a part of them has no other.
+func (s *Source) sampledRecordTime() bool { return s.Partial() && s.Topic != "" && s.Time == nil }
 
 // sampledTime returns the column of the event time if a part of the input has decided on it, or else nil.
 func (s *Source) sampledTime() *Column {
@@ -127,21 +150,21 @@ var otherTimeWords = []string{
 
 // byPromise returns the columns in their order as candidates for the event time.
 func (s *Source) byPromise() []*Column {
-	rows := 0
-	for _, c := range s.Columns {
-		rows = max(rows, s.valueCount(c))
-	}
+	rows := s.mostValues()
 	ranks := map[*Column][]int{}
 	for _, c := range s.Columns {
 		sparse := 10*s.valueCount(c) < 9*rows
 		constant := !s.isLarge() && !slices.ContainsFunc(c.Values, func(v string) bool { return v != c.Values[0] }) && s.clockOf(c) == nil
-		word := slices.IndexFunc(timeWords, func(w string) bool { return c.Named(w) })
-		if word < 0 {
-			word = len(timeWords)
-		}
-		ranks[c] = slices.Concat([]int{flaw(sparse), flaw(constant)}, s.timeFlaws(c), []int{-s.valueCount(c), word})
+		ranks[c] = slices.Concat([]int{flaw(sparse), flaw(constant)}, s.timeFlaws(c), []int{-s.valueCount(c), c.timeWordRank()})
 	}
 	return slices.SortedStableFunc(slices.Values(s.Columns), func(a, b *Column) int { return slices.Compare(ranks[a], ranks[b]) })
+}
+
+func (c *Column) timeWordRank() int {
+	if i := slices.IndexFunc(timeWords, func(w string) bool { return c.Named(w) }); i >= 0 {
+		return i
+	}
+	return len(timeWords)
 }
 
 // valueCount returns how many rows have a value of a column: in the whole input if that is known, or else in the sample.
@@ -152,13 +175,25 @@ func (s *Source) valueCount(c *Column) int {
 	return len(c.Values)
 }
 
+// mostValues returns the highest valueCount, which stands for the number of rows.
+func (s *Source) mostValues() (most int) {
+	for _, c := range s.Columns {
+		most = max(most, s.valueCount(c))
+	}
+	return most
+}
+
 // timeFlaws ranks a candidate for the event time by its name and notation, the gravest flaw first.
 func (s *Source) timeFlaws(c *Column) []int {
 	onlyDays := !slices.ContainsFunc(c.Values, func(v string) bool { return !midnight.MatchString(v) }) && s.clockOf(c) == nil
 	if s.isLarge() {
 		onlyDays = onlyDays && len(c.Values) > 0 && !slices.ContainsFunc(c.Values, withClock.MatchString)
 	}
-	return []int{flaw(s.InEnvelope(c)), flaw(c.Named(otherTimeWords...)), flaw(onlyDays)}
+	return append(s.nameFlaws(c), flaw(onlyDays))
+}
+
+func (s *Source) nameFlaws(c *Column) []int {
+	return []int{flaw(s.InEnvelope(c)), flaw(c.Named(otherTimeWords...))}
 }
 
 func flaw(has bool) int {

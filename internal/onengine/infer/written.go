@@ -65,6 +65,9 @@ var digits = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
 // hasOnlyDigits returns Column.Digits. JSON says itself what is text.
 func (s *Source) hasOnlyDigits(c *Column) bool {
 	other := func(v string) bool {
+		if !code.MatchString(v) { // or it is a phone number
+			v = strings.TrimPrefix(v, "+")
+		}
 		return !digits.MatchString(v) && !isNumber(v) && (s.Format != "csv" || notation.Of([]byte(v)) != notation.Missing)
 	}
 	return c.Type.Kind == columnar.String && c.seen.Has(notation.Code|notation.Long) && !c.seen.Has(notation.Quoted) && !slices.ContainsFunc(c.Values, other)
@@ -192,10 +195,15 @@ func (s *Source) isLarge() bool {
 	return s.query && s.Guessed() && (!s.sample.whole || len(s.sample.records) >= QueryRecords)
 }
 
+// skips reports whether a query leaves out the rows that do not fit a column.
+func (s *Source) skips(c *Column) bool {
+	return s.Guessed() && s.sample.hints.Skips != nil && s.sample.hints.Skips(c)
+}
+
 // dropStrays ignores the few values that are no numbers, in the columns whose misfits a query skips.
 func (s *Source) dropStrays() {
 	for _, c := range s.Columns {
-		if skips := s.sample.hints.Skips; skips == nil || !skips(c) || 2*count(c.Values, s.couldBeNumber) <= len(c.Values) {
+		if !s.skips(c) || 2*count(c.Values, s.couldBeNumber) <= len(c.Values) {
 			continue
 		}
 		kept := Column{Path: c.Path, seen: c.seen}
