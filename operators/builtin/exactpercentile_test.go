@@ -52,6 +52,25 @@ func TestExactPercentileWithoutWindow(t *testing.T) {
 	}
 }
 
+// An update of the value just above the percentile's rank left the result as it was, since no count had changed.
+func TestExactPercentileAfterUpdates(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
+	for _, budget := range []int64{0, rigUnlimited} {
+		config := operatortest.Config{"by": "k", "compute": exactPercentiles}
+		r := newTableRig(t, operatortest.Case{Spec: aggregateSpec, Table: &operators.Table{}, Config: config}, budget)
+		held := []int{0, 0, 0, 0}
+		r.send(0, 0, make([]rigRow, len(held)))
+		r.commit()
+		for range 100 {
+			i, v := rng.IntN(len(held)), rng.IntN(20)
+			r.send(0, 0, []rigRow{{v: int64(held[i]), back: true}, {v: int64(v)}})
+			r.commit()
+			held[i] = v
+			checkRigRows(t, "the result", r.out, rigOutput{"0 " + showPercentiles(held) + " ": 1})
+		}
+	}
+}
+
 func TestExactPercentileInWindows(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	c := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "k: int64, v: int64"), Config: operatortest.Config{

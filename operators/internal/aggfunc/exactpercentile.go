@@ -139,7 +139,8 @@ func (k *pivotPercentile) Add(p *Input, arg arrow.Array) error {
 }
 
 func (k *pivotPercentile) Finalize(g *Groups) error {
-	if k.retracted {
+	k.Touched = k.Touched[:0]
+	if k.retracted { // an update can replace the value after the pivot, and leave the group's row as it is
 		k.retracted = false
 		if err := k.Changes(g, func(statestore.Slot, []byte, uint64, uint64) error { return nil }); err != nil {
 			return err
@@ -147,10 +148,16 @@ func (k *pivotPercentile) Finalize(g *Groups) error {
 	}
 	_, k.groups = g.Table.Changed(k.groups[:0])
 	for _, c := range k.groups {
-		if !c.IsLive || int64(k.words(g.Table, c.Is)[pivotTally]) <= 0 {
+		if c.IsLive {
+			k.Touched = append(k.Touched, c.Is)
+		}
+	}
+	slices.Sort(k.Touched)
+	for _, group := range slices.Compact(k.Touched) {
+		if int64(k.words(g.Table, group)[pivotTally]) <= 0 {
 			continue
 		}
-		if err := k.movePivot(g, c.Is); err != nil {
+		if err := k.movePivot(g, group); err != nil {
 			return err
 		}
 	}
