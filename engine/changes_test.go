@@ -5,8 +5,10 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/log/client"
 )
 
 // TestVerbsOnTableChanges: one filter or rename between a source table and a join lost the table's
@@ -69,8 +71,9 @@ sinks:
 
 // TestTableHistoryGrows: clicks beyond the end of the table's file were joined for good, so they
 // never met the changes that the next run found.
-func TestTableHistoryGrows(t *testing.T) {
-	t.Parallel()
+func TestTableHistoryGrows(t *testing.T) { inCluster(t, testTableHistoryGrows) }
+
+func testTableHistoryGrows(t *testing.T, cluster client.Cluster) {
 	const yaml = `
 sources:
   clicks: {clicks: {}, event_time: at}
@@ -83,7 +86,12 @@ sinks:
 `
 	clicks := &memSource{step: 1000, splits: [][]memRow{{{"a", 1, 20}, {"a", 2, 40}, {"a", 3, 60}}}}
 	users := &memSource{step: 1, splits: [][]memRow{{{"a", 7, 10}, {"b", 8, 30}}}}
-	j := newMemJob(t, yaml, map[string]*memSource{"clicks": clicks, "users": users})
+	clicks.gate = func(int, int) error { // only the clicks after the table's end count as too many
+		time.Sleep(time.Millisecond)
+		return nil
+	}
+	sources := map[string]*memSource{"clicks": clicks, "users": users}
+	j := &memJob{t: t, yaml: "pipeline: job\n" + yaml, sources: sources, cluster: cluster, dir: t.TempDir()}
 	j.want(j.run(0)["out"], "1 7", "2 7", "3 7")
 	users.splits[0] = append(users.splits[0], memRow{"a", 9, 50})
 	j.want(j.run(0)["out"], "3 9")

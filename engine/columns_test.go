@@ -88,7 +88,7 @@ func (s *columnsSite) run(file string, policy *StatePolicy) {
 // holds waits until a topic has these rows, each as its values without the times; of a table, the last of each key.
 func (s *columnsSite) holds(topic string, want ...string) {
 	s.t.Helper()
-	slices.Sort(want)
+	want = slices.Sorted(slices.Values(want)) // parallel tests share it
 	testwait.For(s.t, func() error {
 		rows := map[string]string{}
 		eachRecord(s.t, s.cluster, topic, true, func(key, value string, deleted bool) {

@@ -74,7 +74,8 @@ func (j *memJob) run(rows int) map[string][]string {
 
 func (j *memJob) want(got []string, want ...string) {
 	j.t.Helper()
-	if slices.Sort(want); !slices.Equal(got, want) {
+	want = slices.Sorted(slices.Values(want))
+	if !slices.Equal(got, want) {
 		j.t.Errorf("got %d rows, want %d:\n%.600s\n%.600s", len(got), len(want), fmt.Sprintf("%q", got), fmt.Sprintf("%q", want))
 	}
 }

@@ -145,7 +145,7 @@ func (s *letterSite) wantRows(topic string, want ...string) {
 	s.t.Helper()
 	testwait.Until(s.t, "rows in "+topic, func() bool { return len(s.rows(topic)) >= len(want) })
 	s.halt()
-	slices.Sort(want)
+	want = slices.Sorted(slices.Values(want))
 	if got := readTopic(s.t, s.cluster, topic); !slices.Equal(got, want) {
 		s.t.Fatalf("%s has %v, want %v", topic, got, want)
 	}
