@@ -437,6 +437,29 @@ func TestQueryReadsOddTables(t *testing.T) {
 	query(t, "-", "--input-option encoding=x").want(t, 2, "--input-option: ")
 }
 
+// A file without a header lost its first row in silence, if that had NA or 1e3 in place of a plain number.
+func TestQueryTakesNoOddRowForTheHeader(t *testing.T) {
+	t.Parallel()
+	for _, c := range [][2]string{
+		{"bob,NA", "ann,10"},
+		{"bob,null,", "ann,10,2026-01-31"},
+		{"bob,N/A", "ann,2026-01-31"},
+		{"bob,1e3", "ann,10"},
+		{"bob,1.5E-3", "ann,2.5E-3"},
+		{"bob,TRUE", "ann,FALSE"},
+		{"bob,None", "ann,True"},
+	} {
+		for at := range 3 {
+			rows := slices.Insert([]string{c[1], c[1]}, at, c[0])
+			query(t, file(t, "a.csv", strings.Join(rows, "\n")), "--compute n: count()").wantAnswer(t, "n;3", "add --header")
+		}
+	}
+	for _, header := range []string{"game,NA,EU", "game,TRUE,FALSE", "game,no,null"} {
+		query(t, file(t, "a.csv", header+"\na,1,2\nb,3,4\n"), "").wantAnswer(t, header+";a,1,2;b,3,4")
+	}
+	query(t, file(t, "a.csv", "game,NA\na,1\n"), "--header").wantAnswer(t, "game,NA;a,1")
+}
+
 func TestQueryFindsLateFields(t *testing.T) {
 	t.Parallel()
 	path := file(t, "a.json", strings.Repeat(`{"amount":1,"p":{"a":1}}`+"\n", 15_000)+`{"amount2":2,"p":{"b":"007"}}`)

@@ -91,7 +91,7 @@ func tabulate(head []string, delimiter rune, minWidth int) dialect {
 		d.others -= titles
 	}
 	d.first, d.header = findHeader(byWidth[width][:min(d.rows, maxTitles)])
-	d.header = d.header || labelsColumns(d.first, byWidth[width][1:])
+	d.header = d.header && !fitsColumns(d.first, byWidth[width][1:]) || labelsColumns(d.first, byWidth[width][1:])
 	// Among rows of text any line looks like names. Then the top one has them, unless it reads like a title.
 	allText := d.rows > 1 && count(byWidth[width], isHeader) == d.rows
 	doubtful := !d.header || allText && titles == 1 && !strings.Contains(head[0], string(delimiter)+" ")
@@ -141,6 +141,51 @@ func (d *dialect) findShortHeader(above []string, rows [][]string, head []string
 	if d.doubt && len(firsts) == len(rows) && (quoted || matrix) {
 		d.extra = "first"
 	}
+}
+
+// fitsColumns reports whether a line that looks like names is a row all the same. Above each column of numbers, times
+// or booleans it then has a null such as NA, or a value of that kind, such as 1e3 or TRUE.
+func fitsColumns(first []string, rows [][]string) (fits bool) {
+	for i, field := range first {
+		kinds := map[fieldKind]int{}
+		for _, r := range rows {
+			kinds[kindOfField(r[i])]++
+		}
+		usual := numberOrTime
+		if kinds[booleanWord] > kinds[usual] {
+			usual = booleanWord
+		}
+		if field == "" || kinds[usual] <= kinds[otherText] {
+			continue
+		}
+		if kind := kindOfField(field); kind != usual && kind != noValue {
+			return false
+		}
+		fits = true
+	}
+	return fits
+}
+
+// fieldKind is what a field looks like, before the columns have types.
+type fieldKind int
+
+const (
+	otherText fieldKind = iota
+	noValue
+	booleanWord
+	numberOrTime
+)
+
+func kindOfField(field string) fieldKind {
+	switch written := notation.Of([]byte(field)); {
+	case written.Within(notation.Missing):
+		return noValue
+	case written.Has(notation.Boolean | notation.Words):
+		return booleanWord
+	case written.Has(notation.Exponent), valueLike.MatchString(field):
+		return numberOrTime
+	}
+	return otherText
 }
 
 // labelsColumns reports whether a line with values has names all the same, as in a pivot table: dates above
