@@ -68,13 +68,15 @@ operators:
   totals: {from: in, aggregate: {by: city, compute: {n: sum(n), seen: max(at), began: min(at)}}}
   ages: {from: in, aggregate: {by: {age: 'truncate(at, "200y")'}, compute: {n: sum(n)}}}
   dates: {sql: 'SELECT at::date AS day, count(*) AS n, approx_count_distinct(city) AS cities FROM "in" GROUP BY 1'}
+  recent: {sql: 'SELECT city, sum(n) AS n FROM "in" WHERE at > now() - INTERVAL ''200 years'' GROUP BY city'}
+  active: {from: totals, filter: 'seen > now() - duration("73000d")'}
 sinks:
 `
 
 // The last 24 hours of daily windows were only today, an open week looked like a collapse, and a sketch looked exact.
 func TestQueryLabelsTheFiguresOfASink(t *testing.T) {
 	t.Parallel()
-	text, sinks := labelledPipeline, strings.Fields("daily keyed utc local renamed hopping growing totals ages dates")
+	text, sinks := labelledPipeline, strings.Fields("daily keyed utc local renamed hopping growing totals ages dates recent active")
 	for _, name := range sinks {
 		text += fmt.Sprintf("  %s: {from: %[1]s, topic: %[1]s}\n", name)
 	}
@@ -129,6 +131,9 @@ func TestQueryLabelsTheFiguresOfASink(t *testing.T) {
 		{"p:totals", "--from 2020-01-07 --time record_time --compute n: sum(n)", "range: all time for n, which"},
 		{"p:totals", "--from 2020-01-07 --compute count()", ""},
 		{"p:totals", "--from 2020-01-01 --time began", ""},
+		{"p:recent", "", ""},
+		{"p:recent", "--from 2020-01-07 --compute n: sum(n)", "range: set by a filter by the clock for n, which"},
+		{"p:active", "--from 2020-01-07 --time seen", "range: all time for n, which"},
 		{"p:ages", "--compute sum(n)", "unfinished: windows from 1970"},
 		{"p:dates", "--from 2020-01-06T15:00", "estimated: cities, because|range: since 2020-01-07T00:00:00+01:00"},
 		{"SELECT sum(n) FROM 'p:daily'", "", open},

@@ -31,6 +31,8 @@ type Column struct {
 	Distinct   bool `json:"distinct,omitzero"`
 	// Total is set if a pipeline aggregates them over all its input.
 	Total bool `json:"total,omitzero"`
+	// ByClock is set if a pipeline filters that input by the clock, so that it need not cover all time.
+	ByClock bool `json:"by_clock,omitzero"`
 	// Windows is not zero if they are the bounds of windows. Grouped is set once rows were aggregated by those.
 	Windows Windows `json:"windows,omitzero"`
 	Grouped bool    `json:"grouped,omitzero"`
@@ -43,6 +45,7 @@ func (c Column) With(other Column) Column {
 	c.Percentile = c.Percentile || other.Percentile
 	c.Distinct = c.Distinct || other.Distinct
 	c.Total = c.Total || other.Total
+	c.ByClock = c.ByClock || other.ByClock
 	return c
 }
 
@@ -54,7 +57,7 @@ func OfQuery(g *dsl.Graph, inputs map[*dsl.Node]Columns) map[*dsl.Node]Columns {
 	return trace(g, inputs, false)
 }
 
-func trace(g *dsl.Graph, known map[*dsl.Node]Columns, totals bool) map[*dsl.Node]Columns {
+func trace(g *dsl.Graph, known map[*dsl.Node]Columns, ofPipeline bool) map[*dsl.Node]Columns {
 	all := map[*dsl.Node]Columns{}
 	for _, n := range g.Nodes {
 		if columns, ok := known[n]; ok || n.Kind == dsl.Source {
@@ -71,9 +74,9 @@ func trace(g *dsl.Graph, known map[*dsl.Node]Columns, totals bool) map[*dsl.Node
 		case from != nil && from.Op != nil && from.Op.After == n.Op: // its entries are described already
 			all[n] = inputs[0]
 		default:
-			all[n] = passedOn(n, inputs)
+			all[n] = passedOn(n, inputs, ofPipeline)
 			all[n].addComputed(n, inputs[0])
-			all[n].addAggregated(n, inputs[0], totals)
+			all[n].addAggregated(n, inputs[0], ofPipeline)
 		}
 	}
 	return all
@@ -110,7 +113,7 @@ func (cs Columns) Get(name string) Column {
 }
 
 // passedOn describes the columns that an operator leaves as they are, and its choice of rows.
-func passedOn(n *dsl.Node, inputs []Columns) Columns {
+func passedOn(n *dsl.Node, inputs []Columns, ofPipeline bool) Columns {
 	op, out := n.Op, Columns{}
 	var rows Column
 	for i, in := range inputs {
@@ -130,6 +133,7 @@ func passedOn(n *dsl.Node, inputs []Columns) Columns {
 		}
 	}
 	rows.Total = false
+	rows.ByClock = rows.ByClock || ofPipeline && op.ReadsClock
 	out[Rows] = rows
 	return out
 }
@@ -178,6 +182,7 @@ func (cs Columns) addAggregated(n *dsl.Node, in Columns, totals bool) {
 			Percentile: sketches && !n.Config.Values[question.ExactPercentiles].Bool && calls(text, "median", "percentile", "p50", "p75", "p90", "p95", "p99"),
 			Distinct:   sketches && calls(text, "approx_count_distinct"),
 			Total:      totals && !calls(text, "last", "max_by"),
+			ByClock:    totals && in[Rows].ByClock,
 		}
 		if isTime(cmp.Or(n.Op.After, n.Op).Output, e.Key) { // a range that has a group's first time has all its rows
 			own.Total = totals && !calls(text, "min", "first")

@@ -21,3 +21,12 @@ test("daily windows are labelled with their real range", (t) => {
   assert.equal(realRange({}, exact, 3600), "Last hour");
   assert.equal(noRows({}, exact, 3600), "No rows in the last hour");
 });
+
+// The revenue of the last seven days was called "All time".
+test("a pipeline's filter by the clock is not all time", () => {
+  /** @type {any} */
+  const recent = { range: { by_clock: true }, notes: [], zone: "UTC" };
+  assert.equal(realRange({}, recent), "Range set by the pipeline");
+  recent.range.from = "2026-01-31T22:20:00Z";
+  assert.equal(realRange({}, recent, 3600), "Last hour, within the pipeline's range");
+});

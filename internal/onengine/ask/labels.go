@@ -25,6 +25,8 @@ type Range struct {
 	// From and To are zero where it has no bound.
 	From time.Time `json:"from,omitzero"`
 	To   time.Time `json:"to,omitzero"`
+	// ByClock is set if a pipeline has filtered the rows by the clock, which can limit that time further.
+	ByClock bool `json:"by_clock,omitzero"`
 	// OpenFrom is the time of the first unfinished window, if there is one.
 	OpenFrom time.Time `json:"open_from,omitzero"`
 	// Cut has the starts of the answer's windows that reach beyond From or To.
@@ -47,6 +49,7 @@ func (r *run) label() {
 		"percentiles of more than 500 distinct values are estimates, within 1 %; exact_percentile(x, 50) keeps every value")
 	r.noteEstimates(answer, func(c lineage.Column) bool { return c.Distinct },
 		"approx_count_distinct is exact up to 128, and then usually within 2 %; count_distinct keeps every value")
+	r.summary.Range.ByClock = answer[lineage.Rows].ByClock
 	var at lineage.Column
 	if len(r.readers) == 1 { // several have no range
 		in := r.readers[0]
@@ -116,9 +119,7 @@ func (r *run) noteRange(at lineage.Column, answer lineage.Columns) {
 	if from.IsZero() && to.IsZero() {
 		return
 	}
-	totals := r.shown(answer, func(c lineage.Column) bool { return c.Total && c.Origin != at.Origin })
-	if at.Total && len(totals) > 0 {
-		r.note(fmt.Sprintf(otherRange+"all time for %s, which the pipeline aggregates without a window; the range only chooses the rows, by %s", strings.Join(totals, ", "), r.chain.Time))
+	if at.Total && r.noteTotals(at, answer) {
 		return
 	}
 	covered := &r.summary.Range
@@ -146,6 +147,20 @@ func (r *run) noteRange(at lineage.Column, answer lineage.Columns) {
 	case covered.From.Sub(from).Abs() > negligible || covered.To.Sub(to).Abs() > negligible:
 		r.note(fmt.Sprintf(otherRange+"%s, because the times of %s come in steps of %s", strings.Join(bounds, " and "), r.q.Source, at.Windows.Step))
 	}
+}
+
+// noteTotals names the columns whose figures the range does not limit, and reports whether there are any.
+func (r *run) noteTotals(at lineage.Column, answer lineage.Columns) (found bool) {
+	note := func(byClock bool, covered string) {
+		totals := r.shown(answer, func(c lineage.Column) bool { return c.Total && c.Origin != at.Origin && c.ByClock == byClock })
+		if len(totals) > 0 {
+			found = true
+			r.note(fmt.Sprintf(otherRange+"%s for %s, which the pipeline aggregates without a window; the range only chooses the rows, by %s", covered, strings.Join(totals, ", "), r.chain.Time))
+		}
+	}
+	note(false, "all time")
+	note(true, "set by a filter by the clock")
+	return found
 }
 
 func instant(micros int64) time.Time { return time.UnixMicro(micros).UTC() }

@@ -45,8 +45,9 @@ export function realRange(query, answer, seconds = 0, times = []) {
   const timeWords = [...times, answer.time, "window_start", "window_end", "now", "interval", "current_date"];
   const filtered = timeWords.some((word) => word && words.includes(word.toLowerCase()));
   const bounds = boundsName(answer, seconds);
-  if (!bounds) return filtered ? "Range set by the query" : "All time";
-  return filtered ? `${bounds}, within the query's range` : bounds;
+  if (!filtered && !answer.range.by_clock) return bounds || "All time";
+  const owner = filtered ? "query" : "pipeline";
+  return bounds ? `${bounds}, within the ${owner}'s range` : `Range set by the ${owner}`;
 }
 
 /** @param {Answer} answer @param {number} seconds */
