@@ -84,6 +84,24 @@ func TestQueryAnswerHasItsRange(t *testing.T) {
 	f.equal("map[cut:[1970-01-01T00:00:00Z] from:2020-01-01T00:00:00Z open_from:1970-01-01T00:00:00Z]", windowed.Range)
 }
 
+// A sink of the last hour looked like one of all time.
+func TestQueryAnswerHasThePipelinesRange(t *testing.T) {
+	f, _ := startQueries(t, consoletest.Options{})
+	f.RunElsewhere(`pipeline: p
+sources:
+  t: {topic: t, schema: {n: int64, at: timestamp|null}}
+operators:
+  recent: {from: t, filter: 'at > now() - duration("1h")'}
+  total: {from: recent, aggregate: {compute: {n: sum(n)}}}
+sinks:
+  out: {from: total, topic: total}
+`)
+	f.Until("the sink is known", func() bool { return f.Do("GET", ask("", "p:out"), nil, nil) == 200 })
+	var answer struct{ Range any }
+	f.Get(ask("", "p:out"), &answer)
+	f.equal("map[by_clock:true]", answer.Range)
+}
+
 func TestQueryAnswers(t *testing.T) {
 	f, _ := startQueries(t, consoletest.Options{})
 	var answer struct{ Rows, Columns, Counts any }
