@@ -99,6 +99,14 @@ func TestAgingCases(t *testing.T) {
 			file:  blueprint{parts: []part{withCall("max"), daysBest}},
 			steps: []step{until(3), trim{[]string{"s1"}, 1}, dropsAll, until(5), deployment{revision: reshape(withCall("count"))}},
 		},
+		"a ranking behind a filter has null for the former call of its table": {
+			file: blueprint{parts: []part{
+				withCall("avg"),
+				{name: "some", from: []string{"early"}, verb: filter{expr{"n", ">", int64(0)}}},
+				{name: "best", from: []string{"some"}, verb: daysBest.verb},
+			}},
+			steps: []step{until(3), until(5), trim{[]string{"s1"}, 0.5}, deployment{revision: reshape(withCall("max"))}},
+		},
 		"a query did not mention trimmed results that a rewind could not write again": {
 			file:  blueprint{bounded: true, parts: []part{total}},
 			steps: []step{probed, trim{[]string{probesPort}, 1}, sinkTrim{probesPort, 1}, agedRewind{to: never}},

@@ -82,10 +82,7 @@ func (a *aging) checkQuery(p part, from, to int64) {
 		wanted := modelRows(models, held.identity, r.values)
 		shown := r.values.format(columns)
 		if unmatched[shown] == 0 { // the values of a former call can be null
-			shown = a.present(p, r).format(columns)
-		}
-		if _, ranks := p.verb.(top); ranks && unmatched[shown] == 0 { // it has the columns of its input
-			shown = a.present(part{name: p.from[0]}, r).format(columns)
+			shown = a.present(a.file.columnsFrom(p), r).format(columns)
 		}
 		switch {
 		case !inRange(r.values):
@@ -110,6 +107,17 @@ func (a *aging) checkQuery(p part, from, to int64) {
 			fail("a query has a row too many", x)
 		}
 	}
+}
+
+// columnsFrom returns the part that computes the columns of p. Rankings and filters pass on those of their input.
+func (f blueprint) columnsFrom(p part) part {
+	switch p.verb.(type) {
+	case top, filter:
+		if in := f.part(p.from[0]); in != nil {
+			return f.columnsFrom(*in)
+		}
+	}
+	return p
 }
 
 // wasWrittenPartial reports whether the window of a result may already have lacked rows when that was written.
