@@ -163,13 +163,14 @@ func (e compaction) play(a *aging) {
 	if a.file.bounded || !slices.Contains(a.file.sources(), e.source) {
 		return
 	}
-	const forever, twoRounds = "999999999999", 31 * time.Second
+	const forever = "999999999999"
+	const rollAndClean = 76 * time.Second // the log rolls an idle segment once a minute, and compacts every 15 seconds
 	topic := a.file.place(e.source)
 	a.stop() // idle workers would make the wait expensive
 	a.configure(topic, "min.compaction.lag.ms", "0")
 	a.configure(topic, "max.compaction.lag.ms", "1000")
 	a.configure(topic, "cleanup.policy", "compact,delete")
-	time.Sleep(twoRounds)
+	time.Sleep(rollAndClean)
 	a.configure(topic, "max.compaction.lag.ms", forever)
 	a.configure(topic, "min.compaction.lag.ms", forever)
 	left := a.readTopic(topic)
