@@ -22,6 +22,24 @@ type Holes struct {
 	LatestMs int64
 }
 
+// Compaction is a gap that a rewind has found in a partition. A plan looks for holes only up to the position, so
+// it would miss this one until the workers have read that far again.
+type Compaction struct {
+	Until   int64 `json:"until"`   // the position before the rewind
+	Highest int64 `json:"highest"` // the highest event time that the gap affects
+}
+
+// KeepCompactions makes the next epoch record the gaps of a rewind, by partition, in place of the earlier ones.
+func (c *Epoch) KeepCompactions(all map[string]Compaction) { c.compactions = all }
+
+// CompactionAhead returns the gap of a partition if its position is still before that, and otherwise nil.
+func (c *Epoch) CompactionAhead(tp client.TopicPartition, position int64) *Compaction {
+	if found := c.compactions[tp.String()]; position < found.Until {
+		return &found
+	}
+	return nil
+}
+
 // Compacted returns the holes in the offsets [from, until). Nothing but the batches shows them, so it reads them all,
 // unless the topic is known not to be compacted.
 func (l *Log) Compacted(ctx context.Context, tp client.TopicPartition, from, until int64) (holes Holes, err error) {

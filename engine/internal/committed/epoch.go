@@ -42,8 +42,9 @@ type Epoch struct {
 	marks       splitMarks
 	forgotten   []Forgotten // by the next epoch
 	topicSplits map[SplitKey]client.TopicPartition
-	origins     map[string]Origin // see Record
-	topicIDs    map[string]string // in hex, by topic name
+	origins     map[string]Origin     // see Record
+	compactions map[string]Compaction // see Record
+	topicIDs    map[string]string     // in hex, by topic name
 	Changelog   Extent
 
 	Names          StableNames
@@ -165,6 +166,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.loadMarks(log)
 	c.loadUnusedTopics(&log.Epoch)
 	c.origins = log.Epoch.Origins
+	c.compactions = log.Epoch.Compactions
 	c.Rewinds, c.Refreshes = log.Epoch.Rewinds, log.Epoch.Refreshes
 	c.Reopened = log.Epoch.Reopened
 	c.loadProvenance(log)

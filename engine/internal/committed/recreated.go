@@ -76,6 +76,7 @@ func (r *Record) beginAgain(t *client.Topic, id string) {
 	}
 	r.Offsets, r.Watermarks = withoutTopic(r.Offsets, t.Name), withoutTopic(r.Watermarks, t.Name)
 	r.Highest, r.Origins = withoutTopic(r.Highest, t.Name), withoutTopic(r.Origins, t.Name)
+	r.Compactions = withoutTopic(r.Compactions, t.Name)
 	r.TopicIDs = merged(r.TopicIDs, map[string]string{t.Name: id})
 	for _, tp := range logrange.Partitions(t.Name, len(t.Partitions)) {
 		r.Offsets[tp.String()], r.Origins[tp.String()] = 0, Origin{}

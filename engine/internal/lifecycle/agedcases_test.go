@@ -34,6 +34,12 @@ func TestAgingCases(t *testing.T) {
 	probe := probed.closing[0]
 	probe.source = probesPort
 	probed.records = []record{probe}
+	// Compaction leaves the row of b, and so a part of its day.
+	twoKeys := until(3)
+	twoKeys.records[0].values["k"] = "b"
+	twoKeys.records[0].time = twoKeys.records[1].time
+	twoKeys.records[0].values["at"] = twoKeys.records[1].values["at"]
+	rewindsTwice := agedRewind{to: never, consents: true, killedAt: 1000} // the first attempt ends before that step
 	dropsAll := deployment{revision: changeFilter(expr{"v", ">", int64(1)})}
 	daysBest := part{name: "best", from: []string{"early"}, verb: top{rows: 1, by: []string{"window_start"}, order: []string{"newest"}}}
 	for story, l := range map[string]life{
@@ -114,6 +120,18 @@ func TestAgingCases(t *testing.T) {
 		"a second rewind forgot a deleted file": {
 			file:  blueprint{bounded: true, parts: []part{total, counting("early", daily, true, "k")}},
 			steps: []step{until(3), until(4), until(5), trim{[]string{"s1"}, 0}, agedRewind{to: never, consents: true}, agedRewind{to: never, consents: true}},
+		},
+		"a second rewind did not see the compacted records that were yet to be read again": {
+			file:  blueprint{parts: []part{closed}},
+			steps: []step{twoKeys, until(5), compaction{"s1"}, rewindsTwice},
+		},
+		"a second rewind ended the loss of a total over compacted records": {
+			file:  blueprint{parts: []part{total}},
+			steps: []step{twoKeys, until(5), compaction{"s1"}, rewindsTwice},
+		},
+		"a second rewind after a trim keeps the final windows": {
+			file:  blueprint{parts: []part{closed, total}},
+			steps: []step{twoKeys, until(5), trim{[]string{"s1"}, 0.2}, rewindsTwice},
 		},
 		"a query counted an outdated session that a rewind had written again": {
 			file:  blueprint{bounded: true, parts: []part{counting("visits", session, false, "k")}},

@@ -77,6 +77,7 @@ type partitionReplay struct {
 	origin, logStart, end int64
 	oldest                time.Time // the timestamp of the first record that is left; zero if none is
 	holes                 committed.Holes
+	ahead                 *committed.Compaction // nil unless a rewind has moved end back over holes
 }
 
 // first returns the first offset that a replay can read.
@@ -253,6 +254,7 @@ func (all *replays) inspectTopic(ctx context.Context, n *dsl.Node, source connec
 		if p.holes, err = all.findHoles(ctx, n, p); err != nil {
 			return err
 		}
+		p.ahead = all.last.CompactionAhead(p.tp, p.end)
 	}
 	r.gaps = topicGaps(n, r.partitions, all.plan.IsTableSource(n), all.last)
 	if unknownOrigin {
@@ -302,35 +304,48 @@ type timeIndex interface {
 	HighestBefore(source *dsl.Node, tp client.TopicPartition, offset int64) (t int64, known bool)
 }
 
+// highestBefore returns a bound of the event times before an offset, or MaxTime.
+func (p *partitionReplay) highestBefore(n *dsl.Node, offset int64, index timeIndex) int64 {
+	if t, known := index.HighestBefore(n, p.tp, offset); known {
+		return t
+	}
+	return columnar.MaxTime
+}
+
+// compaction returns the gap that holes leave in all that the pipeline has ever read of a partition, or nil.
+func (p *partitionReplay) compaction(n *dsl.Node, table bool, index timeIndex) *committed.Compaction {
+	if p.holes.End == 0 {
+		return p.ahead
+	}
+	c := &committed.Compaction{Until: p.end, Highest: p.highestBefore(n, p.holes.End, index)}
+	if table { // a version was valid until the record that has replaced it
+		c.Highest = p.holes.LatestMs * 1000
+		if n.EventTime != nil {
+			c.Highest = max(c.Highest, p.highestBefore(n, p.end, index))
+		}
+	}
+	if p.ahead != nil {
+		c.Until = p.ahead.Until
+		c.Highest = max(c.Highest, p.ahead.Highest)
+	}
+	return c
+}
+
 // topicGaps returns what retention and compaction have taken from the partitions of a source.
 func topicGaps(n *dsl.Node, partitions []partitionReplay, table bool, index timeIndex) (gaps []gap) {
-	highestBefore := func(p partitionReplay, offset int64) int64 {
-		if t, known := index.HighestBefore(n, p.tp, offset); known {
-			return t
-		}
-		return columnar.MaxTime
-	}
 	var deleted, compacted []string
 	deletedEnd, compactedEnd := columnar.MinTime, columnar.MinTime
 	for _, p := range partitions {
 		if p.trimmed() {
-			end := highestBefore(p, p.first())
+			end := p.highestBefore(n, p.first(), index)
 			if t := n.EventTime; t != nil && t.MaxAhead > 0 && !p.oldest.IsZero() {
 				end = min(end, eventtime.Add(p.oldest.UnixMicro(), t.MaxAhead.Microseconds()))
 			}
 			deleted, deletedEnd = append(deleted, fmt.Sprintf("%s before offset %d", p.tp, p.logStart)), max(deletedEnd, end)
 		}
-		if p.holes.End == 0 {
-			continue
+		if c := p.compaction(n, table, index); c != nil {
+			compacted, compactedEnd = append(compacted, p.tp.String()), max(compactedEnd, c.Highest)
 		}
-		end := highestBefore(p, p.holes.End)
-		if table { // a version was valid until the record that has replaced it
-			end = p.holes.LatestMs * 1000
-			if n.EventTime != nil {
-				end = max(end, highestBefore(p, p.end))
-			}
-		}
-		compacted, compactedEnd = append(compacted, p.tp.String()), max(compactedEnd, end)
 	}
 	if deleted != nil {
 		g := newGap(fmt.Sprintf("records of source %s are deleted (%s)", n.Name, someOf(deleted)), deletedEnd)

@@ -162,6 +162,7 @@ func (r *rewind) earliestWithoutGap(ctx context.Context, splits shard.Splits) in
 func (r *rewind) recordGaps() {
 	r.plans.record(r.operators, true)
 	r.last.LoseUnread(r.RecoveryScan)
+	r.last.KeepCompactions(r.compacted)
 	for _, f := range r.plan.Sources {
 		n, gaps := f.Head, []gap(nil)
 		if r.plan.SourceTopic(n) != "" || r.positionsOf(n) == nil { // otherwise it begins again, and forgets what it has read

@@ -53,6 +53,7 @@ type rewind struct {
 	positions map[committed.SplitKey]*targetPosition
 	retired   map[*dsl.Node]gap                // by source, the files that no worker would open again
 	changed   map[*dsl.Node]bool               // the tables that cannot be read as they were
+	compacted map[string]committed.Compaction  // by partition
 	refreshes []func()                         // each marks a sink in the next epoch
 	renewing  map[*dsl.Node]connectors.Verdict // the tables that continue from a new snapshot, stale or not
 	restarted []*dsl.Node                      // the stale sinks whose verdicts end
@@ -96,7 +97,8 @@ func (p *planner) planRewind(ctx context.Context, s *shard.Shard, to time.Time) 
 
 func (p *planner) planRewindTo(ctx context.Context, s *shard.Shard, splits shard.Splits, to int64) (*rewind, error) {
 	r := &rewind{planner: p, shard: s, to: to, positions: map[committed.SplitKey]*targetPosition{},
-		retired: map[*dsl.Node]gap{}, changed: map[*dsl.Node]bool{}, renewing: map[*dsl.Node]connectors.Verdict{}}
+		retired: map[*dsl.Node]gap{}, changed: map[*dsl.Node]bool{}, renewing: map[*dsl.Node]connectors.Verdict{},
+		compacted: map[string]committed.Compaction{}}
 	for _, f := range p.plan.Stages {
 		if !plan.EmitsChanges(f.Head) { // it keeps nothing beyond an epoch
 			r.operators = append(r.operators, f.Head)

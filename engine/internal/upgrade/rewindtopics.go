@@ -40,6 +40,9 @@ func (r *rewind) positionTopic(ctx context.Context, s *sourcePlan) error {
 			moves = append(moves, fmt.Sprintf("%s from offset %d to %d", p.tp, p.end, at))
 		}
 		r.checkReread(n, read, p, timed[p.tp])
+		if c := p.compaction(n, r.plan.IsTableSource(n), r.last); c != nil {
+			r.compacted[p.tp.String()] = *c
+		}
 	}
 	s.effect.Effect = "it goes back in " + someOf(moves)
 	if moves == nil {
