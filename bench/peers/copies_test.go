@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 func TestCopiesPerEvent(t *testing.T) {
 	testseed.Long(t)
 	t.Setenv("GOGC", "off") // a collection empties the pools
-	const rows, rounds = 50_000, 6
+	const rows, leastRounds, mostRounds = 50_000, 6, 24
 	ctx := t.Context()
 	l, err := openLab(ctx, options{broker: millrace}, nil)
 	if err != nil {
@@ -49,11 +49,13 @@ func TestCopiesPerEvent(t *testing.T) {
 			j, err := l.newStreamJob(ctx, selected(options{works: choice{name}})[0], &trial{engine: engine})
 			check(err)
 			check(j.begin(ctx, stage{}))
-			fresh := math.Inf(1) // of the best round, in which no pool or table has grown
-			for k := range rounds {
+			// The best round counts, in which no pool or table has grown. The scheduler decides how soon one comes,
+			// but a copy shows in all of them.
+			fresh, rounds := math.Inf(1), 0
+			for ; rounds < leastRounds || fresh > most.freshBytes && rounds < mostRounds; rounds++ {
 				before, err := engine.ask(ctx, "allocated")
 				check(err)
-				_, err = j.feed(ctx, between(k*rows, (k+1)*rows), "time", nil)
+				_, err = j.feed(ctx, between(rounds*rows, (rounds+1)*rows), "time", nil)
 				check(err)
 				after, err := engine.ask(ctx, "allocated")
 				check(err)
@@ -64,7 +66,7 @@ func TestCopiesPerEvent(t *testing.T) {
 			changes := 0.0
 			ends.Each(func(end kadm.ListedOffset) {
 				if end.Topic == j.id+".changelog" {
-					changes += float64(end.Offset) / (rows * rounds)
+					changes += float64(end.Offset) / float64(rows*rounds)
 				}
 			})
 			if t.Logf("%.0f bytes allocated and %.2f changelog records per event", fresh, changes); fresh > most.freshBytes || changes > most.changes {
