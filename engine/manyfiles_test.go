@@ -95,6 +95,7 @@ func (s *folderSite) reader(file string, follow bool) func() {
 	return func() {
 		time.Sleep(30 * time.Second)
 		s.await(w, StatusRunning)
+		synctest.Wait() // or a listing at this instant could see a part of the test's next changes
 	}
 }
 
