@@ -49,7 +49,8 @@ func (e edit) play(w *world) {
 			violated("a plan fails", "%v", err)
 		}
 		for _, s := range plan {
-			if keepsState && s.Fate != engine.StateKept && !w.followsOuter(e, s.Operator) {
+			merges := s.Fate == engine.StateMigrated && !s.Refused && w.mergesCalls(e, s.Operator)
+			if keepsState && s.Fate != engine.StateKept && !merges && !w.followsOuter(e, s.Operator) {
 				violated("an edit does not keep state", "%s is %s: %s", s.Operator, s.Fate, s.Why())
 			}
 		}

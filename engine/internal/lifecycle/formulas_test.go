@@ -87,6 +87,18 @@ func (s scenario) followsOuter(e edit, name string) bool {
 	})
 }
 
+// mergesCalls reports whether an edit puts an expression around a call that a node has twice. The two then share
+// their state, so that is migrated.
+func (s scenario) mergesCalls(e edit, name string) bool {
+	return slices.ContainsFunc(s.pipeline.nodes, func(n node) bool {
+		f, outer := n.edited.(formulas)
+		return outer && n.edit == int(e) && n.name == name && slices.ContainsFunc(f.compute[1:], func(c computed) bool {
+			c.name = f.compute[0].name
+			return c.String() == f.compute[0].String()
+		})
+	})
+}
+
 // neighbor returns the value of previous or next for row i of a key's sorted rows, whose window begins at from.
 func (c computed) neighbor(rows []row, from, i int, next int64) any {
 	if c.function == "next" {
