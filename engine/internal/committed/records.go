@@ -53,7 +53,7 @@ type Record struct {
 	Highest map[string]indexEntry `json:"highest,omitempty"`
 	// Origins holds where the pipeline has begun to read partitions, unless it was simply at offset 0.
 	Origins map[string]Origin `json:"origins,omitempty"`
-	// Compactions holds what the last rewind knew of the partitions whose compacted records it had to read again.
+	// Compactions holds the gaps that the last rewind found in compacted partitions.
 	Compactions map[string]Compaction `json:"compactions,omitempty"`
 	// TopicIDs holds the hex IDs of the topics in Offsets and of the changelog, if any, by name.
 	TopicIDs map[string]string `json:"topic_ids,omitempty"`
