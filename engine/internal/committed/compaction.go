@@ -20,6 +20,8 @@ type Holes struct {
 	End int64
 	// LatestMs is the highest timestamp in the batches that are left.
 	LatestMs int64
+	// Possible is set unless the topic is known not to be compacted.
+	Possible bool
 }
 
 // Compaction is a gap that a rewind has found in a partition. A plan looks for holes only up to the position, so
@@ -47,6 +49,11 @@ func (l *Log) Compacted(ctx context.Context, tp client.TopicPartition, from, unt
 	if err != nil && !errors.Is(err, client.ErrNotAuthorized) || err == nil && !strings.Contains(configs["cleanup.policy"], "compact") {
 		return holes, err
 	}
+	return l.readHoles(ctx, tp, from, until)
+}
+
+func (l *Log) readHoles(ctx context.Context, tp client.TopicPartition, from, until int64) (Holes, error) {
+	holes := Holes{Possible: true}
 	t, err := l.client.DescribeTopic(ctx, tp.Topic)
 	if err != nil {
 		return holes, err

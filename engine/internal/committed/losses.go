@@ -87,6 +87,7 @@ const unreadPrefix = "unread//"
 //
 // A shard among others leaves that to the take-over after the next cut.
 func (c *Epoch) LoseUnread(s *RecoveryScan) {
+	c.acceptHoles(&s.Resume)
 	if c.Layout.Distributed() {
 		for _, gap := range s.Resume.Gaps {
 			c.setSideRecord(fmt.Sprintf("%s%s/%d", unreadPrefix, c.StableName(gap.Node), c.shard), true)

@@ -87,7 +87,7 @@ func (l *Log) RecoveryScan(ctx context.Context, policy ResumePolicy) (*RecoveryS
 	if s.OutboxLosses, err = l.findOutboxLosses(ctx, s.Recorded.Epoch.Outboxes); err != nil {
 		return nil, err
 	}
-	if s.Resume, err = l.planResumption(s, policy); err != nil {
+	if s.Resume, err = l.planResumption(ctx, s, policy); err != nil {
 		return nil, err
 	}
 	if changelog := topics[l.plan.ChangelogTopic()]; changelog != nil {

@@ -1,6 +1,7 @@
 package committed
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -74,6 +75,8 @@ type Resumption struct {
 	Moved   *OffsetsMoved // Current holds only the offsets that were moved
 	Rewound []*dsl.Node   // sources that read rows again, unless the user has accepted that
 	Gaps    []Loss        // unread records that are gone, counted in offsets
+
+	compacted []client.TopicPartition // those with a gap in a rewoundRange
 }
 
 // Loss is rows that a run continues without.
@@ -91,7 +94,7 @@ func textsOf(losses []Loss) (texts []string) {
 }
 
 // planResumption decides where each partition of the source topics continues.
-func (l *Log) planResumption(s *RecoveryScan, policy ResumePolicy) (Resumption, error) {
+func (l *Log) planResumption(ctx context.Context, s *RecoveryScan, policy ResumePolicy) (Resumption, error) {
 	r := Resumption{policy: policy, at: map[client.TopicPartition]SplitState{}, Moved: &OffsetsMoved{l.plan.Graph.Name, s.Recorded.Epoch.Offsets, map[string]int64{}}}
 	r.adopted = s.Recorded.adopted
 	for _, f := range l.plan.Sources {
@@ -113,6 +116,9 @@ func (l *Log) planResumption(s *RecoveryScan, policy ResumePolicy) (Resumption, 
 			if offset < start {
 				r.Gaps, offset = append(r.Gaps, Loss{f.Head, start - offset, offsetRange(tp, offset, start)}), start
 			}
+			if err := l.scanRewound(ctx, s.Recorded, &r, f.Head, tp, offset); err != nil {
+				return r, err
+			}
 			if at.Known || offset > 0 {
 				at.Position = PositionOf(offset)
 				r.at[tp] = at
@@ -120,7 +126,7 @@ func (l *Log) planResumption(s *RecoveryScan, policy ResumePolicy) (Resumption, 
 		}
 	}
 	if len(r.Gaps) > 0 && !policy.AcceptGap {
-		return r, fmt.Errorf("%w: records that pipeline %s has not read are gone, removed by retention or DeleteRecords: %s; to keep its state and continue without them, run with --accept-gap",
+		return r, fmt.Errorf("%w: records that pipeline %s has not read are gone, removed by retention, compaction or DeleteRecords: %s; to keep its state and continue without them, run with --accept-gap",
 			connectors.ErrOutOfRange, l.plan.Graph.Name, firstOf(textsOf(r.Gaps)))
 	}
 	return r, nil

@@ -177,6 +177,12 @@ func (p *Plan) KeepsOwnWatermarks(source *dsl.Node) bool {
 	return feedsTable
 }
 
+// NeedsReplacedRecords reports whether compaction of a source's topic can change results. A table needs an older
+// row only for a join by time.
+func (p *Plan) NeedsReplacedRecords(source *dsl.Node) bool {
+	return !p.IsTableSource(source) || p.JoinsByTime(source)
+}
+
 // JoinsByTime reports whether a join gives a stream's rows the version of a source's table as of their time.
 func (p *Plan) JoinsByTime(source *dsl.Node) bool {
 	return slices.ContainsFunc(p.Stages, func(f *Fragment) bool { return f.Head.ReadsChanges(source) && !f.Head.Op.Lookup })

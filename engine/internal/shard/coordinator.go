@@ -185,6 +185,11 @@ func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool
 	if err != nil || acks == nil {
 		return false, err
 	}
+	for _, r := range acks.Splits {
+		if err := s.Log.CheckRewound(ctx, s.Last, r.Node, r.Split.ID, r.Position); err != nil {
+			return false, err
+		}
+	}
 	ex.Pace(acks, time.Since(s.Commits.Began()))
 	s.released.advance(acks, ended || stopping || s.peers.Draining() || len(acks.Unfinished) > 0 || s.released.overdue())
 	complete := true

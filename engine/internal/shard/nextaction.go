@@ -69,12 +69,13 @@ func nextAction(err error, s situation) action {
 	}
 	regrouped := membership.MustRejoin(err) || s.leaseEnded && (is[memberLost](err) || errors.Is(err, client.ErrFenced))
 	newInput := errors.Is(err, errSplitsChanged) || errors.Is(err, errRedriveAsked)
+	needsReview := errors.Is(err, errTargetRecreated) || errors.Is(err, committed.ErrCompacted)
 	switch {
 	case is[*connectors.BrokenError](err) && !s.alone && s.owned:
 		return reportBroken
 	case is[*connectors.BrokenError](err) && !s.alone && !s.stopping:
 		return yield // a successor moves slots and markers too
-	case s.stopping && (regrouped || newInput || errors.Is(err, errTargetRecreated) || is[*dataflow.Outage](err)):
+	case s.stopping && (regrouped || newInput || needsReview || is[*dataflow.Outage](err)):
 		return stopQuietly
 	case s.stopping && errors.Is(err, client.ErrFenced) && !s.timedOut:
 		return stopQuietly // a replaced worker has woken, which an epoch notices only when it commits
@@ -82,7 +83,7 @@ func nextAction(err error, s situation) action {
 		return stopUncommitted
 	case errors.Is(err, statestore.ErrDisk):
 		return afterDiskFault(err)
-	case s.layoutBroken, errors.Is(err, errTargetRecreated):
+	case s.layoutBroken, needsReview:
 		return rejoin
 	case !regrouped && s.leaseEnded && !s.owned && !s.alone:
 		return yield

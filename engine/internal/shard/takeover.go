@@ -113,7 +113,7 @@ func (s *Shard) LoadEpoch(recorded *committed.Recorded) error {
 func (s *Shard) Resume(ctx context.Context, found *committed.RecoveryScan) error {
 	found.Resume.ReportMoved(s.Logger)
 	for _, gap := range found.Resume.Gaps {
-		s.Progress.Lose(gap.Node, "gap", gap.Rows, "continuing without unread records that are gone: "+gap.Text+"; raise the topic's retention")
+		s.Progress.Lose(gap.Node, "gap", gap.Rows, "continuing without unread records that are gone: "+gap.Text+"; raise the topic's retention, or min.compaction.lag.ms if it is compacted")
 	}
 	if err := s.Last.ResumeAt(found, s.State.ChangelogID); err != nil {
 		return err

@@ -280,10 +280,9 @@ func (all *replays) findOrigin(ctx context.Context, source connectors.Source, p 
 	return !moves, err
 }
 
-// findHoles looks for what compaction has removed. A table needs an older row only for a join by time, and the record
-// that has replaced it may be unread.
+// findHoles looks for what compaction has removed. The record that has replaced a table's row may be unread.
 func (all *replays) findHoles(ctx context.Context, n *dsl.Node, p *partitionReplay) (committed.Holes, error) {
-	if all.plan.IsTableSource(n) && !all.plan.JoinsByTime(n) {
+	if !all.plan.NeedsReplacedRecords(n) {
 		return committed.Holes{}, nil
 	}
 	holes, err := all.topics.Compacted(ctx, p.tp, p.first(), p.end)

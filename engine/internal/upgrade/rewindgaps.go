@@ -163,6 +163,9 @@ func (r *rewind) recordGaps() {
 	r.plans.record(r.operators, true)
 	r.last.LoseUnread(r.RecoveryScan)
 	r.last.KeepCompactions(r.compacted)
+	for _, p := range r.rewound {
+		r.last.ExpectComplete(p.tp, p.holes.End, p.end)
+	}
 	for _, f := range r.plan.Sources {
 		n, gaps := f.Head, []gap(nil)
 		if r.plan.SourceTopic(n) != "" || r.positionsOf(n) == nil { // otherwise it begins again, and forgets what it has read

@@ -40,6 +40,9 @@ func (r *rewind) positionTopic(ctx context.Context, s *sourcePlan) error {
 			moves = append(moves, fmt.Sprintf("%s from offset %d to %d", p.tp, p.end, at))
 		}
 		r.checkReread(n, read, p, timed[p.tp])
+		if p.holes.Possible {
+			r.rewound = append(r.rewound, p)
+		}
 		if c := p.compaction(n, r.plan.IsTableSource(n), r.last); c != nil {
 			r.compacted[p.tp.String()] = *c
 		}

@@ -1,0 +1,110 @@
+package committed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/log/client"
+)
+
+// rewoundPrefix begins the keys of the side records TOPIC/PARTITION, each a rewoundRange.
+const rewoundPrefix = "rewound//"
+
+// ErrCompacted ends an epoch that may lack records which a rewind has relied on. A take-over then names the gap.
+var ErrCompacted = errors.New("records were removed since the rewind")
+
+// rewoundRange is the offsets [From, Until) of a compacted partition that a rewind has taken to be complete.
+//
+// The log can compact them before the workers have read them again, and a fetch does not fail at a hole. So each
+// epoch checks what it has read of the range before it commits, and a recovery scan checks the rest.
+type rewoundRange struct {
+	TopicID string `json:"topic_id,omitempty"`
+	From    int64  `json:"from"`
+	Until   int64  `json:"until"`
+	// Accepted is set once a run has recorded the loss. Another rewind can end that loss, so it clears this too.
+	Accepted bool `json:"accepted,omitempty"`
+}
+
+func rewoundKey(tp client.TopicPartition) string { return rewoundPrefix + tp.String() }
+
+// ExpectComplete makes the next epoch record that a rewind has found no holes in the offsets [from, until).
+// If the workers have not caught up with an earlier rewind, the rest of its range is still expected.
+func (c *Epoch) ExpectComplete(tp client.TopicPartition, from, until int64) {
+	r := rewoundRange{TopicID: c.topicIDs[tp.Topic], From: from, Until: until}
+	var earlier rewoundRange
+	if c.sideRecord(rewoundKey(tp), &earlier) && earlier.TopicID == r.TopicID {
+		r.From, r.Until = max(r.From, earlier.From), max(r.Until, earlier.Until)
+	}
+	c.setSideRecord(rewoundKey(tp), r)
+}
+
+// CheckRewound returns ErrCompacted if a split has passed a new hole between the last epoch and position.
+// It makes the next epoch delete a range that the last one has left behind.
+func (l *Log) CheckRewound(ctx context.Context, last *Epoch, source *dsl.Node, split string, position []byte) error {
+	tp, isTopic := last.topicSplits[SplitKey{source.Name, split}]
+	var r rewoundRange
+	if !isTopic || !last.sideRecord(rewoundKey(tp), &r) {
+		return nil
+	}
+	from, known := last.Position(source, split).Offset()
+	if !known || from >= r.Until || r.TopicID != last.topicIDs[tp.Topic] {
+		last.setSideRecord(rewoundKey(tp), nil)
+		return nil
+	}
+	until, err := topicOffset(position)
+	if err != nil {
+		return err
+	}
+	holes, err := l.newHoles(ctx, source, tp, r, from, until)
+	if holes.End > 0 || errors.Is(err, kerr.OffsetOutOfRange) {
+		return fmt.Errorf("%s: %w", tp, ErrCompacted)
+	}
+	return err
+}
+
+// scanRewound adds a gap to a resumption if a partition has new holes from an offset on.
+func (l *Log) scanRewound(ctx context.Context, log *Recorded, resume *Resumption, source *dsl.Node, tp client.TopicPartition, from int64) error {
+	var r rewoundRange
+	if !log.sideRecord(rewoundKey(tp), &r) || r.TopicID != log.sourceTopics[tp.Topic] {
+		return nil
+	}
+	holes, err := l.newHoles(ctx, source, tp, r, from, r.Until)
+	if holes.End > 0 {
+		text := fmt.Sprintf("some of the %s, compacted since the rewind", offsetRange(tp, max(from, r.From), holes.End))
+		resume.Gaps = append(resume.Gaps, Loss{Node: source, Text: text})
+		resume.compacted = append(resume.compacted, tp)
+	}
+	if errors.Is(err, kerr.OffsetOutOfRange) || errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return nil // the source's reader explains these
+	}
+	return err
+}
+
+// newHoles returns the holes that need consent in the offsets [from, until) of a range.
+func (l *Log) newHoles(ctx context.Context, source *dsl.Node, tp client.TopicPartition, r rewoundRange, from, until int64) (Holes, error) {
+	from, until = max(from, r.From), min(until, r.Until)
+	if from >= until || r.Accepted || !l.plan.NeedsReplacedRecords(source) {
+		return Holes{}, nil
+	}
+	holes, err := l.readHoles(ctx, tp, from, until)
+	if err != nil {
+		return holes, fmt.Errorf("%w: %w", connectors.ErrTransient, err)
+	}
+	return holes, nil
+}
+
+// acceptHoles makes the next epoch record the consent to the holes that a recovery scan has found.
+func (c *Epoch) acceptHoles(resume *Resumption) {
+	for _, tp := range resume.compacted {
+		var r rewoundRange
+		if c.sideRecord(rewoundKey(tp), &r) {
+			r.Accepted = true
+			c.setSideRecord(rewoundKey(tp), r)
+		}
+	}
+}
