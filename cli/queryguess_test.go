@@ -493,3 +493,11 @@ func TestQueryTakesColumnsFromFolders(t *testing.T) {
 	query(t, "SELECT * FROM '"+pattern+"' ORDER BY day", "").wantAnswer(t, want)
 	query(t, file(t, "p.yaml", query(t, pattern, "--as-pipeline").stdout), "--node selected --order day").wantAnswer(t, want)
 }
+
+// The error for CSV in a .json file did not name the flag that reads it.
+func TestQueryOfAMisnamedFile(t *testing.T) {
+	t.Parallel()
+	path := file(t, "sales.json", "k,n\na,1\n")
+	query(t, path, "").want(t, 1, "line 1 is not valid JSON", "--input-format csv")
+	query(t, path, "--input-format csv").wantAnswer(t, "k,n;a,1")
+}

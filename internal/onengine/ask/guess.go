@@ -2,6 +2,7 @@ package ask
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -24,6 +25,9 @@ type mixedNumbers struct{ error }
 // guess sets the source and builds the plan. It looks beyond the sample if the query does not fit that.
 func (p *Plan) guess(ctx context.Context, sample func(thorough bool) (*infer.Source, error)) (err error) {
 	if p.source, err = sample(p.env.Thorough); err != nil {
+		if errors.As(err, new(*json.SyntaxError)) {
+			return fmt.Errorf("%w; if it is not JSON, name its format, as in %s", err, p.spell("input-format", "csv"))
+		}
 		return p.blameOptions(err)
 	}
 	p.lookFurther = func() (err error) {
