@@ -29,12 +29,14 @@ func (s *site) trimPartition(topic string, partition int32) {
 	}
 }
 
-func (s *site) setPolicy(topic, policy string) {
+func (s *site) setPolicy(topic, policy string) { s.setConfig(topic, "cleanup.policy", policy) }
+
+func (s *site) setConfig(topic, name, value string) {
 	s.t.Helper()
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "cleanup.policy", Value: &policy}},
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
 	}}
 	_, err := req.RequestWith(s.t.Context(), s.client.Cluster())
 	s.must(err)

@@ -26,10 +26,10 @@ sinks: {o: {from: t, topic: out}}
 	compactedGap = "some of the offsets 0 to 2 of keyed/1, compacted since the rewind"
 )
 
-// rewindKeyed sums a compacted topic to 111, and rewinds before the log has removed the record of 1.
-func (s *site) rewindKeyed() {
+// rewindKeyed sums a topic to 111, and rewinds before compaction has removed the record of 1.
+func (s *site) rewindKeyed(cleanupPolicy string) {
 	s.t.Helper()
-	configs := map[string]string{"cleanup.policy": "compact", "max.compaction.lag.ms": "120000"}
+	configs := map[string]string{"cleanup.policy": cleanupPolicy, "max.compaction.lag.ms": "120000"}
 	s.must(s.client.CreateTopics(s.t.Context(), client.TopicSpec{Name: "keyed", Partitions: 3, Configs: configs}))
 	p := s.client.NewProducer(client.ProducerOptions{})
 	defer p.Close()
@@ -68,6 +68,7 @@ func (s *site) awaitKeyedTotal(after, total int) {
 
 func (s *site) awaitCompaction() {
 	s.t.Helper()
+	s.setPolicy("keyed", "compact")
 	time.Sleep(4 * time.Minute)
 	if left := readTopic(s.t, s.cluster, "keyed"); len(left) != 2 {
 		s.t.Fatalf("compaction has left %q", left)
@@ -143,6 +144,14 @@ func TestCompactionAfterARewind(t *testing.T) {
 			}
 			s.sumKeyed(acceptGap, 110)
 		},
+		"is put off by a minimum lag": func(_ *testing.T, s *site) {
+			s.setConfig("keyed", "max.compaction.lag.ms", "600000")
+			s.setConfig("keyed", "min.compaction.lag.ms", "600000")
+			s.setPolicy("keyed", "compact")
+			time.Sleep(9 * time.Minute)
+			s.sumKeyed(nil, 111)
+			s.awaitCompaction()
+		},
 		"after the workers have caught up": func(_ *testing.T, s *site) {
 			s.sumKeyed(nil, 111)
 			s.awaitCompaction()
@@ -159,19 +168,21 @@ func TestCompactionAfterARewind(t *testing.T) {
 			s.expectLosses()
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			inSite(t, func(t *testing.T, s *site) {
-				s.rewindKeyed()
-				test(t, s)
+		for _, policy := range []string{"compact", "delete"} {
+			t.Run(name+", rewound with "+policy, func(t *testing.T) {
+				inSite(t, func(t *testing.T, s *site) {
+					s.rewindKeyed(policy)
+					test(t, s)
+				})
 			})
-		})
+		}
 	}
 }
 
 func TestCompactionAfterARewindStopsAShard(t *testing.T) {
 	inSpreadSite(t, func(t *testing.T, s *spreadSite) {
 		file := strings.Replace(keyedTotalsFile, "options: {", "options: {workers: 3, ", 1)
-		s.rewindKeyed()
+		s.rewindKeyed("compact")
 		release := s.holdKeyed()
 		workers := s.spread(file, 0)
 		s.awaitCompaction()

@@ -18,7 +18,7 @@ const rewoundPrefix = "rewound//"
 // ErrCompacted ends an epoch that may lack records which a rewind has relied on. A take-over then names the gap.
 var ErrCompacted = errors.New("records were removed since the rewind")
 
-// rewoundRange is the offsets [From, Until) of a compacted partition that a rewind has taken to be complete.
+// rewoundRange is the offsets [From, Until) of a partition that a rewind has taken to be complete.
 //
 // The log can compact them before the workers have read them again, and a fetch does not fail at a hole. So each
 // epoch checks what it has read of the range before it commits, and a recovery scan checks the rest.
@@ -26,19 +26,22 @@ type rewoundRange struct {
 	TopicID string `json:"topic_id,omitempty"`
 	From    int64  `json:"from"`
 	Until   int64  `json:"until"`
+	// Uncompacted is set if the topic's policy had no compaction at the rewind. The range is then checked only once it has.
+	Uncompacted bool `json:"uncompacted,omitempty"`
 	// Accepted is set once a run has recorded the loss. Another rewind can end that loss, so it clears this too.
 	Accepted bool `json:"accepted,omitempty"`
 }
 
 func rewoundKey(tp client.TopicPartition) string { return rewoundPrefix + tp.String() }
 
-// ExpectComplete makes the next epoch record that a rewind has found no holes in the offsets [from, until).
+// ExpectComplete makes the next epoch record that a rewind has found only these holes before the offset until.
 // If the workers have not caught up with an earlier rewind, the rest of its range is still expected.
-func (c *Epoch) ExpectComplete(tp client.TopicPartition, from, until int64) {
-	r := rewoundRange{TopicID: c.topicIDs[tp.Topic], From: from, Until: until}
+func (c *Epoch) ExpectComplete(tp client.TopicPartition, holes Holes, until int64) {
+	r := rewoundRange{TopicID: c.topicIDs[tp.Topic], From: holes.End, Until: until, Uncompacted: !holes.Possible}
 	var earlier rewoundRange
 	if c.sideRecord(rewoundKey(tp), &earlier) && earlier.TopicID == r.TopicID {
 		r.From, r.Until = max(r.From, earlier.From), max(r.Until, earlier.Until)
+		r.Uncompacted = r.Uncompacted && earlier.Uncompacted
 	}
 	c.setSideRecord(rewoundKey(tp), r)
 }
@@ -91,7 +94,11 @@ func (l *Log) newHoles(ctx context.Context, source *dsl.Node, tp client.TopicPar
 	if from >= until || r.Accepted || !l.plan.NeedsReplacedRecords(source) {
 		return Holes{}, nil
 	}
-	holes, err := l.readHoles(ctx, tp, from, until)
+	search := l.readHoles
+	if r.Uncompacted {
+		search = l.Compacted
+	}
+	holes, err := search(ctx, tp, from, until)
 	if err != nil {
 		return holes, fmt.Errorf("%w: %w", connectors.ErrTransient, err)
 	}

@@ -164,7 +164,7 @@ func (r *rewind) recordGaps() {
 	r.last.LoseUnread(r.RecoveryScan)
 	r.last.KeepCompactions(r.compacted)
 	for _, p := range r.rewound {
-		r.last.ExpectComplete(p.tp, p.holes.End, p.end)
+		r.last.ExpectComplete(p.tp, p.holes, p.end)
 	}
 	for _, f := range r.plan.Sources {
 		n, gaps := f.Head, []gap(nil)

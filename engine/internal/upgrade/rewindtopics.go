@@ -40,7 +40,7 @@ func (r *rewind) positionTopic(ctx context.Context, s *sourcePlan) error {
 			moves = append(moves, fmt.Sprintf("%s from offset %d to %d", p.tp, p.end, at))
 		}
 		r.checkReread(n, read, p, timed[p.tp])
-		if p.holes.Possible {
+		if p.holes.Possible || at < p.end && r.plan.NeedsReplacedRecords(n) {
 			r.rewound = append(r.rewound, p)
 		}
 		if c := p.compaction(n, r.plan.IsTableSource(n), r.last); c != nil {
