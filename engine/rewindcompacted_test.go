@@ -201,3 +201,41 @@ func TestCompactionAfterARewindStopsAShard(t *testing.T) {
 		s.awaitKeyedTotal(0, 110)
 	})
 }
+
+// After a rewind, the index knew only the rows that were left. So the next one took a partial window for complete.
+func TestRewindsKeepTheWindowOfACompactedRow(t *testing.T) {
+	const file = `pipeline: p
+sources: {s: {topic: keyed, schema: {at: timestamp(s)}, event_time: {field: at, out_of_order: 0s, idle: never}}}
+operators:
+  w: {from: s, aggregate: {window: {tumbling: 1m}, compute: {n: count()}}}
+sinks: {o: {from: w, topic: out}}
+`
+	inSite(t, func(t *testing.T, s *site) {
+		configs := map[string]string{"cleanup.policy": "compact", "max.compaction.lag.ms": "120000"}
+		s.must(s.client.CreateTopics(t.Context(), client.TopicSpec{Name: "keyed", Partitions: 1, Configs: configs}))
+		p := s.client.NewProducer(client.ProducerOptions{})
+		defer p.Close()
+		keys := "xzyzu"
+		for i, second := range []int{10, 250, 260, 360, 480} {
+			s.must(p.Append("keyed", 0, time.Now().UnixMilli(), []byte{keys[i]}, fmt.Appendf(nil, `{"at":%d}`, second)))
+			s.must(p.Flush(t.Context()))
+		}
+		expectWindows := func(starts ...string) {
+			before := len(s.results())
+			w := s.start(file, Options{})
+			s.await(w, StatusRunning)
+			testwait.Until(t, "the windows", func() bool { return len(s.results()) >= before+len(starts) })
+			s.must(w.stop())
+			begins := func(result, start string) bool { return strings.Contains(result, `"window_start":"1970-01-01T`+start) }
+			if written := s.results()[before:]; !slices.EqualFunc(written, starts, begins) {
+				t.Fatalf("the run has written %q, want the windows of %q", written, starts)
+			}
+		}
+		expectWindows("00:00", "00:04", "00:06")
+		time.Sleep(4 * time.Minute)
+		for range 3 {
+			s.must(Rewind(t.Context(), s.options(file, Options{State: acceptGap}), time.Time{}, PauseInfo{}))
+			expectWindows("00:06")
+		}
+	})
+}

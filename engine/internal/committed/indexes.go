@@ -35,6 +35,9 @@ func indexKey(tp client.TopicPartition) string { return indexKind + "/" + tp.Str
 // partition before an offset. It is MinTime if there were none.
 func (c *Epoch) HighestBefore(source *dsl.Node, tp client.TopicPartition, offset int64) (t int64, known bool) {
 	t = c.indexOf(source, tp).highestBefore(offset)
+	if offset > 0 {
+		t = max(t, c.highestRemoved(source, tp))
+	}
 	return t, t != unknownTime
 }
 

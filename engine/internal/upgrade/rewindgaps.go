@@ -165,6 +165,9 @@ func (r *rewind) recordGaps() {
 	r.last.KeepCompactions(r.compacted)
 	for _, p := range r.rewound {
 		r.last.ExpectComplete(p.tp, p.holes, p.end)
+		if p.holes.End > 0 && p.removed != columnar.MaxTime {
+			r.last.KeepRemoved(p.source, p.tp, p.removed)
+		}
 	}
 	for _, f := range r.plan.Sources {
 		n, gaps := f.Head, []gap(nil)

@@ -54,7 +54,7 @@ type rewind struct {
 	retired   map[*dsl.Node]gap                // by source, the files that no worker would open again
 	changed   map[*dsl.Node]bool               // the tables that cannot be read as they were
 	compacted map[string]committed.Compaction  // by partition
-	rewound   []partitionReplay                // those that compaction can still take records from
+	rewound   []rewoundPartition               // those that compaction can still take records from
 	refreshes []func()                         // each marks a sink in the next epoch
 	renewing  map[*dsl.Node]connectors.Verdict // the tables that continue from a new snapshot, stale or not
 	restarted []*dsl.Node                      // the stale sinks whose verdicts end

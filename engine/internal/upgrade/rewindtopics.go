@@ -14,6 +14,13 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
+// rewoundPartition is a partition as it was before the rewind.
+type rewoundPartition struct {
+	partitionReplay
+	source  *dsl.Node
+	removed int64 // a bound of the event times in its holes, or MaxTime
+}
+
 // positionTopic positions each partition at its first record of the time, within what the pipeline has read.
 func (r *rewind) positionTopic(ctx context.Context, s *sourcePlan) error {
 	n := s.node
@@ -41,7 +48,7 @@ func (r *rewind) positionTopic(ctx context.Context, s *sourcePlan) error {
 		}
 		r.checkReread(n, read, p, timed[p.tp])
 		if p.holes.Possible || at < p.end && r.plan.NeedsReplacedRecords(n) {
-			r.rewound = append(r.rewound, p)
+			r.rewound = append(r.rewound, rewoundPartition{p, n, p.highestBefore(n, p.holes.End, r.last)})
 		}
 		if c := p.compaction(n, r.plan.IsTableSource(n), r.last); c != nil {
 			r.compacted[p.tp.String()] = *c

@@ -1,0 +1,31 @@
+package committed
+
+import (
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// removedRows is a side record that bounds the event times of the rows that compaction had taken from a partition
+// before a rewind. Final windows still count them, but the index is built again from the rows that are left.
+type removedRows struct {
+	TopicID   string `json:"topic_id,omitempty"`
+	EventTime string `json:"event_time"` // see eventTimeHash
+	Highest   int64  `json:"highest"`
+}
+
+func removedKey(tp client.TopicPartition) string { return "removed//" + tp.String() }
+
+// KeepRemoved makes the next epoch record the highest event time that the holes of a partition can have had.
+func (c *Epoch) KeepRemoved(source *dsl.Node, tp client.TopicPartition, highest int64) {
+	c.setSideRecord(removedKey(tp), removedRows{c.topicID(tp.Topic), eventTimeHash(source), highest})
+}
+
+// highestRemoved returns what KeepRemoved has recorded for this topic and event time, or MinTime.
+func (c *Epoch) highestRemoved(source *dsl.Node, tp client.TopicPartition) int64 {
+	var r removedRows
+	if !c.sideRecord(removedKey(tp), &r) || r.TopicID != c.topicID(tp.Topic) || r.EventTime != eventTimeHash(source) {
+		return columnar.MinTime
+	}
+	return r.Highest
+}
