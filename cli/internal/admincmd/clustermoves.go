@@ -110,14 +110,35 @@ func planRebalance(ctx context.Context, ctl *clusterctl.Client, s *clusterapi.St
 			return nil, fmt.Errorf("node %d is %s: rebalance once it is up, or after millrace cluster retire %[1]d --dead", n.ID, n.State)
 		}
 	}
-	all, err := ctl.Partitions(ctx)
+	all, err := allPartitions(ctx, ctl, s)
 	if err != nil {
 		return nil, err
 	}
-	if len(all) < s.Replication.Partitions {
-		return nil, fmt.Errorf("this user sees %d of %d partitions: a plan needs DESCRIBE on all topics", len(all), s.Replication.Partitions)
-	}
 	return &movePlan{s, all, placement.Rebalance(clusterctl.Targets(s), all)}, nil
+}
+
+// partitionLister is the part of a clusterctl.Client that allPartitions needs.
+type partitionLister interface {
+	Status(context.Context) (*clusterapi.Status, error)
+	Partitions(context.Context) ([]placement.Partition, error)
+}
+
+// allPartitions fails if the user sees fewer partitions than the status counts. A topic that is deleted between the
+// two requests looks the same, so it first repeats both.
+func allPartitions(ctx context.Context, ctl partitionLister, s *clusterapi.Status) ([]placement.Partition, error) {
+	const attempts = 5
+	for attempt := 1; ; attempt++ {
+		all, err := ctl.Partitions(ctx)
+		if err != nil || len(all) >= s.Replication.Partitions {
+			return all, err
+		}
+		if attempt == attempts {
+			return nil, fmt.Errorf("this user sees %d of %d partitions: a plan needs DESCRIBE on all topics", len(all), s.Replication.Partitions)
+		}
+		if s, err = ctl.Status(ctx); err != nil {
+			return nil, err
+		}
+	}
 }
 
 func planResize(ctx context.Context, ctl *clusterctl.Client, s *clusterapi.Status, topics []string, replicas int) (*movePlan, error) {

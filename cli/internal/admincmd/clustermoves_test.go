@@ -1,8 +1,11 @@
 package admincmd
 
 import (
+	"context"
+	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/clusterapi"
 	"github.com/millrace/millrace/internal/placement"
 	"github.com/millrace/millrace/log/client"
 )
@@ -17,5 +20,31 @@ func TestDeletedTopicDoesNotFailAMove(t *testing.T) {
 	all[0].Replicas = []int32{1}
 	if _, err := arrivals(all, targets); err == nil {
 		t.Error("a canceled move counts as done")
+	}
+}
+
+// countedCluster has a number of partitions, of which the user sees some.
+type countedCluster struct{ partitions, visible int }
+
+func (c countedCluster) Status(context.Context) (*clusterapi.Status, error) {
+	var s clusterapi.Status
+	s.Replication.Partitions = c.partitions
+	return &s, nil
+}
+
+func (c countedCluster) Partitions(context.Context) ([]placement.Partition, error) {
+	return make([]placement.Partition, c.visible), nil
+}
+
+// A rebalance blamed the user's rights for a topic that was deleted after the status was read.
+func TestDeletedTopicDoesNotFailAPlan(t *testing.T) {
+	var before clusterapi.Status
+	before.Replication.Partitions = 4
+	if all, err := allPartitions(t.Context(), countedCluster{partitions: 2, visible: 2}, &before); err != nil || len(all) != 2 {
+		t.Errorf("with a deleted topic: %v, %v", all, err)
+	}
+	_, err := allPartitions(t.Context(), countedCluster{partitions: 4, visible: 2}, &before)
+	if err == nil || !strings.Contains(err.Error(), "sees 2 of 4") {
+		t.Errorf("with a hidden topic: %v", err)
 	}
 }
