@@ -222,11 +222,13 @@ func (n *Network) CheckAddress(ctx context.Context) (err error) {
 // dialBack responds with the reason why it cannot reach the caller, or with nothing.
 func (n *Network) dialBack(ctx context.Context, from int32, address []byte) ([]byte, error) {
 	c, err := n.dial(ctx, from, string(address), greetStream)
-	switch _, rejected := errors.AsType[*Rejection](err); {
+	switch r, rejected := errors.AsType[*Rejection](err); {
 	case err == nil:
 		c.fail(ErrClosed)
 		return nil, nil
 	case ctx.Err() != nil, wait.Ready(n.closed):
+		return nil, err
+	case rejected && r.Retired: // since the call began; the handshake has said so, and the address is not to blame
 		return nil, err
 	case rejected, errors.Is(err, ErrUntrusted), errors.Is(err, ErrNotNode), hungUp(err):
 		return []byte("something else answers there"), nil

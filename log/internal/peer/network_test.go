@@ -110,6 +110,34 @@ func TestWrongIdentityIsRejectedInBothDirections(t *testing.T) {
 	}
 }
 
+// A node that was retired while it checked its address stopped with the advice to change that.
+func TestRetirementIsNoWrongAddress(t *testing.T) {
+	t.Parallel()
+	f, told := peertest.New(t), make(chan peer.Rejection, 100)
+	var retired atomic.Bool
+	member := f.Unstarted(1, func(o *peer.Options) {
+		dial := o.Dial
+		o.Dial = func(ctx context.Context, to int32, address string) (net.Conn, error) {
+			retired.Store(true)
+			return dial(ctx, to, address)
+		}
+	})
+	// It knows no other node, so it dials only when asked to.
+	member.Start(view{addresses: f.Addresses(), admit: func(peer.Hello) error {
+		if retired.Load() {
+			return &peer.Rejection{Reason: "retired", Final: true, Retired: true}
+		}
+		return nil
+	}})
+	moved := f.Network(2, func(o *peer.Options) { o.Rejected = func(_ int32, r *peer.Rejection) { told <- *r } })
+	if err := moved.CheckAddress(testwait.Context(t)); err != nil {
+		t.Error(err)
+	}
+	if r := testwait.Receive(t, "the rejection", told); !r.Retired {
+		t.Errorf("got %+v", r)
+	}
+}
+
 func TestRemovedNodeIsToldWhy(t *testing.T) {
 	t.Parallel()
 	for _, dialer := range []int32{1, 2} {
