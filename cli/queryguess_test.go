@@ -119,6 +119,7 @@ func TestQueryAnswersTheSameWhereverOddRowsLie(t *testing.T) {
 		{"a.csv", "k;v", "a;+7", "a;many", 1, "--compute s: sum(v) --skip-errors", "s;133000"},
 		{"a.csv", "k;v", "a;007", "a;many", 1, "--compute s: sum(v) --skip-errors", "s;133000"},
 		{"a.csv", "k,total", "a,1", ",", 1, "--compute n: count()", "n;19000"},
+		{"a.csv", "k,n", "a,1", "\xe9,1", 1, "--by k", "k,count;a,19000;é,1"},
 		{"a.csv", "k,n", "a,1", "East Total,#", 1, "--compute s: sum(n)", "s;19000"},
 		{"a.csv", "k,n", "a,1", "ИТОГО,#", 1, "--compute s: sum(n)", "s;19000"},
 		{"a.csv", "k,n", "a,1", "合計,#", 1, "--compute s: sum(n)", "s;19000"},
@@ -396,6 +397,25 @@ func countedRows(o outcome) map[string]int {
 		rows[string(text)]++
 	}
 	return rows
+}
+
+// A stray byte in the sample garbled the letters of all other rows.
+func TestQueryTakesTheEncodingOfMostLines(t *testing.T) {
+	t.Parallel()
+	const legacy, unicode = "\xe9,1\n", "é,1\n"
+	plain := strings.Repeat("a,1\n", 17_000)
+	for _, c := range []struct{ rare, usual, note string }{{legacy, unicode, "rows skipped: 1"}, {unicode, legacy, "windows-1252"}} {
+		usual := strings.Repeat(c.usual, 3)
+		for _, rows := range []string{c.rare + plain + usual, usual + plain + c.rare, plain + c.rare + plain + usual} {
+			query(t, file(t, "a.csv", "k,n\n"+rows), `--where k == "é" --by k --skip-errors`).wantAnswer(t, "k,count;é,3", c.note)
+		}
+	}
+}
+
+func TestQueryNamesTheValueThatIsNoNumber(t *testing.T) {
+	t.Parallel()
+	path := file(t, "a.csv", "k,v\na,1\na,1\na,1\na,abc\na,abc\n")
+	query(t, path, "--compute m: max(v)").wantAnswer(t, "m;abc", `such as "abc"`)
 }
 
 func TestQueryReadsOddTables(t *testing.T) {

@@ -70,6 +70,9 @@ func (d *csvDecoder) row(line []byte) (err error) {
 	if d.isComment(line) {
 		return d.commentError(line)
 	}
+	if len(line) > 0 && line[0] == d.delimiter && d.isWatchedEmptyRow(line) {
+		return notation.ErrEmptyRow
+	}
 	const ones, tops = 0x0101010101010101, 0x8080808080808080
 	n, delimiters := 0, ones*uint64(d.delimiter)
 	var onlyUnseen error // it yields to a fault later in the row
@@ -101,6 +104,9 @@ func (d *csvDecoder) row(line []byte) (err error) {
 				} else if onlyUnseen == nil {
 					onlyUnseen = fmt.Errorf("field %s: %w", d.fieldName(n), unseenError(text, nil))
 				}
+			}
+			if err != nil && d.isMissingNumber(d.order[n], text) {
+				err = appendNull(d.Cols[d.order[n]], text)
 			}
 			if err != nil {
 				return fmt.Errorf("field %s: %w", d.fieldName(n), err)

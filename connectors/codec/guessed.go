@@ -35,6 +35,20 @@ func (d *csvDecoder) losesZero(column int, text []byte) bool {
 		slices.ContainsFunc(d.guessed, func(v spec.Value) bool { return v.Text == c.Name })
 }
 
+// isWatchedEmptyRow reports whether a line fails with notation.ErrEmptyRow.
+func (d *csvDecoder) isWatchedEmptyRow(line []byte) bool {
+	filled := slices.ContainsFunc(line, func(b byte) bool { return b != d.delimiter })
+	return !filled && d.watched[""].Has(notation.Missing)
+}
+
+// isMissingNumber reports whether text is NA or the like, among numbers that a guess keeps as written by the type json.
+// If that notation is watched for, the query would rather guess again.
+func (d *csvDecoder) isMissingNumber(column int, text []byte) bool {
+	unseen := d.unseen[column]
+	guessed := unseen != 0 && d.Schema.Columns[column].Type.Kind == columnar.JSON
+	return guessed && !unseen.Has(notation.Missing) && notation.Of(text) == notation.Missing
+}
+
 // unseenError returns the error of a value whose notation is watched for. cause is nil if the value has decoded.
 func unseenError(value []byte, cause error) error {
 	if cause == nil {

@@ -5,6 +5,7 @@ package notation
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/millrace/millrace/operators/spec"
@@ -58,6 +59,9 @@ const (
 
 // Unseen ends the error of a row that has a notation which its decoder watches for.
 const Unseen = ", unlike the sample"
+
+// ErrEmptyRow fails a row of CSV that has only delimiters, if the row itself is watched for Missing.
+var ErrEmptyRow = errors.New("every field is empty")
 
 // option is no field of a format, so a pipeline file cannot set it.
 const option = "(unseen)"

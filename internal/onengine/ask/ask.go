@@ -82,7 +82,7 @@ type Summary struct {
 //  2. A row fails if a value does not fit, or if it has a notation or a member that could have changed the guess.
 //  3. Such rows join the sample, and the query starts again. An answer that is too large to take back is rehearsed.
 //  4. The time and the decimal mark also depend on columns that the query does not read. If in doubt, it surveys those.
-//  5. A query that cannot start again, because it follows or reads a pipe, fails only the values that do not fit.
+//  5. A query that follows or reads a pipe may be unable to start again. It fails only values that do not fit or would be altered.
 //
 // The plan of a SELECT has no source itself. It has a plan for each of its inputs, and one graph with the steps of all.
 type Plan struct {
@@ -99,6 +99,7 @@ type Plan struct {
 	source   *infer.Source // as guessed; nil for a component of a pipeline file
 	topic    *topicInput   // nil unless source is a topic
 	pipe     string        // see ReadFrom
+	piped    bool          // the query runs, and one of its inputs is a pipe
 	notes    []string      // those that hold whatever the guess is
 	nullable []string      // the columns of a sink that rows were found to lack
 	final    bool          // only a value that does not fit changes the guess
@@ -110,7 +111,8 @@ type Plan struct {
 	// These are set by build.
 	declared *infer.Source                 // source with the query's types, and the parts of records
 	decoded  *infer.Source                 // declared as the graph has it
-	unseen   map[string]notation.Set       // what the decoder watches for; nil if it does not
+	unseen   map[string]notation.Set       // what the decoder watches for, to correct the guess; nil if it does not
+	altered  map[string]notation.Set       // what it watches for instead, if the source is Live
 	versions []version                     // nil unless the source is a sink
 	rowsOf   func(dsl.Edge) question.Input // returns what the graph does not know of the source's rows
 	chain    *question.Chain
@@ -170,6 +172,7 @@ func onlyForTopics(q Query) error {
 func (p *Plan) ReadFrom(pipe, file string) error {
 	for _, in := range p.inputs() {
 		in.final = true
+		in.piped = !p.env.Thorough
 		if in.q.Source == file {
 			in.pipe = pipe
 		}

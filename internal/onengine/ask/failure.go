@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/notation"
+	"github.com/millrace/millrace/internal/onengine/infer"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -112,6 +113,10 @@ func (r *run) failed(b *columnar.Batch, rows []int32) error {
 		}
 		if r.source != nil && slices.Contains(r.source.NonRows, e.text("raw")) {
 			continue // a note of the guess names them
+		}
+		if e.text("cause") == notation.ErrEmptyRow.Error() {
+			r.note(infer.EmptyRowsNote)
+			continue
 		}
 		r.summary.Skipped++
 		if first.batch == nil {
@@ -238,6 +243,9 @@ func (r *run) describe(e errorRow) string {
 		parts = append(parts, step)
 	}
 	cause := strings.Replace(e.text("cause"), notation.Unseen, "", 1)
+	if e.text("node") == r.stepPrefix()+question.FieldsStep { // the guard of ExprFor names its field
+		cause, _, _ = strings.Cut(cause, ` (in "regex_match(`)
+	}
 	if r.sink() != nil { // its pipeline declares the columns
 		cause, _, _ = strings.Cut(cause, "; declare it ")
 	}

@@ -3,6 +3,7 @@ package ask
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/millrace/millrace/connectors/codec"
@@ -108,8 +109,12 @@ func (p *Plan) addFields(s *infer.Source, in *question.Input) {
 		in.Fields = append(in.Fields, [2]string{name, in.Time})
 	}
 	for _, c := range s.Columns {
-		if c.Expr != "" && p.names(c.Name()) {
+		switch {
+		case c.Expr == "" || !p.names(c.Name()):
+		case p.setsType(c):
 			in.Fields = append(in.Fields, [2]string{c.Name(), c.Expr})
+		default:
+			in.Fields = append(in.Fields, [2]string{c.Name(), s.ExprFor(c, p.useOf(c))})
 		}
 	}
 }
@@ -206,9 +211,17 @@ func (p *Plan) configure(n *dsl.Node) error {
 		return question.Errorf(BadQuery, "a query reads only topics, files and S3, but the source %s is of the type %s; "+
 			"run the pipeline with a topic sink, and query that as PIPELINE:NAME", n.Name, n.Verb)
 	}
-	if p.unseen != nil {
-		notation.Watch(n.Format.Config, p.unseen)
-	} else if p.source != nil && p.source.Guessed() {
+	if p.source != nil && p.source.Guessed() {
+		p.checkGuessIn(n.Format.Config)
+	}
+	return nil
+}
+
+// checkGuessIn makes the decoders of a format report what the guess does not cover.
+func (p *Plan) checkGuessIn(format spec.Config) {
+	watched := maps.Clone(p.unseen)
+	if watched == nil {
+		watched = maps.Clone(p.altered)
 		var guessed []string
 		whole := p.showsAll()
 		for _, c := range p.guessedColumns() {
@@ -217,9 +230,14 @@ func (p *Plan) configure(n *dsl.Node) error {
 			}
 			whole = whole || p.usesWhole(c.Path[:len(c.Path)-1])
 		}
-		codec.MarkGuessed(n.Format.Config, guessed, whole)
+		codec.MarkGuessed(format, guessed, whole)
 	}
-	return nil
+	if p.source.MayHideEmptyRows() {
+		watched[""] |= notation.Missing
+	}
+	if len(watched) > 0 {
+		notation.Watch(format, watched)
+	}
 }
 
 // Component plans a query of a component in a pipeline file, whose name is q.Source and which holds text.

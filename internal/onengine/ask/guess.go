@@ -111,14 +111,16 @@ func (p *Plan) whyUnknown(fault *Error) string {
 	return ""
 }
 
-// guessedTypes returns the types that the query needs in place of the source's, and sets unseen. timed means that
-// the query uses the source's time.
+// guessedTypes returns the types that the query needs in place of the source's, and sets unseen and altered. timed
+// means that the query uses the source's time.
 func (p *Plan) guessedTypes(timed bool) (types []columnar.Column) {
 	s := p.source
 	p.unseen = nil
+	p.altered = map[string]notation.Set{}
 	if !s.Guessed() {
 		return nil
 	}
+	s.Live = p.env.Follow || p.piped
 	if p.sql != nil { // SQL has other functions for arrays than for JSON
 		types = s.Lists()
 	}
@@ -146,6 +148,9 @@ func (p *Plan) guessedTypes(timed bool) (types []columnar.Column) {
 			unseen[c.Name()] = s.Unseen(c, use)
 			if s.Format == "csv" && p.groupsBy(c) { // for labelNotes
 				unseen[c.Name()] |= s.Unseen(c, question.Grouped)
+			}
+			if s.Live && s.HasNotations() {
+				p.altered[c.Name()] = s.Altered(c, use)
 			}
 			if t := s.TypeFor(c, use); t != c.Type {
 				types = append(types, columnar.Column{Name: c.Name(), Type: t})

@@ -66,6 +66,8 @@ type Source struct {
 	Rows, Failed int  // checked rows, and those of them that do not fit
 	Whole        bool // the check reached the end of the input
 
+	Live bool // the query follows or reads a pipe
+
 	encoding  string
 	binary    bool              // the file is a container
 	several   bool              // see connectors.Description

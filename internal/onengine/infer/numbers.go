@@ -44,7 +44,8 @@ func (s *Source) findNumbers() {
 			s.notef("%s is read as text, because the numbers have %s", c.Name(), BothMarks)
 		case t.decoded == 0:
 			if 2*count(c.Values, amount.MatchString) > len(c.Values) {
-				s.notef("%s is read as text, because values such as %.40q are not plain numbers; see millrace list csv", c.Name(), c.Values[0])
+				odd := max(slices.IndexFunc(c.Values, func(v string) bool { return !s.couldBeNumber(v) }), 0)
+				s.notef("%s is read as text, because values such as %.40q are not plain numbers; see millrace list csv", c.Name(), c.Values[odd])
 			} else if c.seemsBoolean() {
 				s.adopt(c, boolean)
 			}

@@ -38,7 +38,8 @@ type sample struct {
 	hints       Hints
 	folders     []string // see Source.Folders
 
-	counts map[string]int // see Source.Counted
+	counts       map[string]int // see Source.Counted
+	mostlyLegacy func() bool    // if set, it judges the encoding by all lines; see recheckEncoding
 
 	maxLines, maxBytes, checkRows int // of a file
 }
@@ -113,23 +114,6 @@ func (in *sample) addLines(lines [][]byte) {
 	in.findEncoding()
 	for i := len(in.records) - len(lines); i < len(in.records); i++ { // types do not depend on the letters
 		in.records[i].Value = bytes.ToValidUTF8(in.records[i].Value, []byte("?"))
-	}
-}
-
-// findEncoding assumes the most common legacy encoding if most lines beyond ASCII are not UTF-8.
-func (in *sample) findEncoding() {
-	votes := 0
-	for _, r := range in.records {
-		switch {
-		case len(r.Value) == in.maxBytes: // cut, perhaps within a character
-		case !utf8.Valid(r.Value):
-			votes++
-		case utf8.RuneCount(r.Value) < len(r.Value):
-			votes--
-		}
-	}
-	if votes > 0 && in.encoding == "" {
-		in.encoding = "windows-1252"
 	}
 }
 

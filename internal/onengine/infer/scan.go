@@ -28,9 +28,13 @@ const (
 )
 
 // Scanned returns a query's source after a search of its files for what no decoder reports: the totals and empty
-// rows of a spreadsheet, and the fields of up to limit lines of logfmt. The search ignores errors, which the query reports.
+// rows of a spreadsheet, and the encoding and the fields of logfmt in up to limit lines.
+// The search ignores errors, which the query reports.
 func (s *Source) Scanned(ctx context.Context, limit int64) (*Source, error) {
+	s, err := s.recheckEncoding(ctx, limit)
 	switch {
+	case err != nil:
+		return nil, err
 	case s.logfmt && s.Partial():
 		pairs := pairFinder{seen: map[string]notation.Set{}}
 		s.sample.findLine(ctx, limit, pairs.add)

@@ -18,6 +18,9 @@ import (
 // maxLabels limits the labels that a filter lists.
 const maxLabels = 100
 
+// EmptyRowsNote is the note of a query that has met empty rows.
+const EmptyRowsNote = "rows in which every field is empty are left out"
+
 // label is a text with which rows call themselves totals.
 type label struct {
 	column *Column
@@ -191,13 +194,13 @@ func (t *totalsFinder) finish() {
 			t.notef("%s is the %q of the rows above it, so a filter leaves out rows with that label", l.where, l.text)
 		}
 	}
-	if t.query && t.empty && (t.full || t.isLarge()) && len(t.Columns) > 1 { // the decoder skips them unless all columns can be null
+	if t.empty && t.leavesOutEmptyRows() { // the decoder skips them unless all columns can be null
 		var filled []string
 		for _, c := range t.Columns {
 			filled = append(filled, c.Ref()+" != nil")
 		}
 		conditions = append(conditions, "("+strings.Join(filled, " || ")+")")
-		t.notef("rows in which every field is empty are left out")
+		t.notef(EmptyRowsNote)
 	}
 	if t.labeled != nil {
 		conditions = append(conditions, t.labeled.alwaysRead())
@@ -208,6 +211,15 @@ func (t *totalsFinder) finish() {
 			t.notef("%s", note)
 		}
 	}
+}
+
+func (s *Source) leavesOutEmptyRows() bool {
+	return s.query && (s.full || s.isLarge()) && len(s.Columns) > 1
+}
+
+// MayHideEmptyRows reports whether a query must leave out empty rows itself, because the check has met none for Filter.
+func (s *Source) MayHideEmptyRows() bool {
+	return s.Format == "csv" && s.Topic == "" && s.leavesOutEmptyRows() && !slices.Contains(s.Notes, EmptyRowsNote)
 }
 
 func isEmptyRow(b *columnar.Batch, row int) bool {

@@ -28,7 +28,9 @@ var (
 func (s *Source) HasNotations() bool { return s.Guessed() && s.Format != "lines" }
 
 // TypeFor returns the type of a column in a query that uses it in some way.
-func (s *Source) TypeFor(c *Column, use question.Use) columnar.Type { return s.typeFor(c, c.seen, use) }
+func (s *Source) TypeFor(c *Column, use question.Use) columnar.Type {
+	return s.typeFor(c, s.expected(c, use), use)
+}
 
 func (s *Source) typeFor(c *Column, seen notation.Set, use question.Use) columnar.Type {
 	switch {

@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+)
+
+// followAndAppend follows a file, and adds lines to it once the query has printed a row.
+func followAndAppend(t *testing.T, path, lines string, flags ...string) *background {
+	t.Helper()
+	following := start(t, append([]string{"query", path, "--follow"}, flags...)...)
+	following.waitFor(t, "a row", func() bool { return following.stdout.String() != "" })
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = f.WriteString(lines + "\n")
+	if err := errors.Join(err, f.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return following
+}
+
+// A query that followed counted a late 3.10 as 3.1.
+func TestFollowingQueryKeepsLateValuesAsWritten(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name, first, late, flag, want string
+		remedy                        string // the type that the query asks for, if it stops
+	}{
+		{"a.csv", "k,v\na,3.1", "a,3.10", "--by=v", `"v":"3.10","count":1`, ""},
+		{"a.csv", "k,v\na,3.1", "a,3.10\na,NA\na,3.0", "--select=v", `{"v":3.10}{"v":null}{"v":3.0}`, ""},
+		{"a.csv", "k, v\na, 3.1", "a, 3.10", "--select=v", `{"v":3.10}`, ""},
+		{"a.csv", "k,v\na,2.5", "a,2.50\na,1e1", "--compute=s: sum(v)", `"s":15`, ""},
+		{"a.csv", "k,v\na,1", ",\na,2", "--select=v", `{"v":1}{"v":2}`, ""},
+		{"a.csv", "k,v\na,7", "a,+7", "--by=v", `"v":"+7","count":1`, "string"},
+		{"a.csv", "k,v\na,true", "a,TRUE", "--by=v", `"v":"TRUE","count":1`, "string"},
+		{"a.jsonl", `{"v":1.5}`, `{"v":2.50}`, "--select=v", `{"v":2.5}`, ""},
+		{"a.jsonl", `{"v":7}`, `{"v":"7"}`, "--select=v", `{"v":"7"}`, "json"},
+		{"a.jsonl", `{"v":1.5}`, `{"v":9007199254740993}`, "--select=v", `{"v":9007199254740993}`, "json"},
+		{"a.log", "k=a v=3.1", "k=a v=3.10", "--by=v", `"v":"3.10","count":1`, ""},
+		{"a.log", "k=a v=7", "k=a v=007", "--by=v", `"v":"007","count":1`, "string"},
+	} {
+		t.Run(c.late, func(t *testing.T) {
+			t.Parallel()
+			flags := []string{c.flag}
+			if c.remedy != "" {
+				stopped := followAndAppend(t, file(t, c.name, c.first+"\n"), c.late, flags...)
+				if stopped.status(t) != 1 || !strings.Contains(stopped.stderr.String(), ": "+c.remedy+"'") {
+					t.Errorf("got %s, want a failure that asks for %s", &stopped.stderr, c.remedy)
+				}
+				flags = append(flags, "--schema=v: "+c.remedy)
+			}
+			following := followAndAppend(t, file(t, c.name, c.first+"\n"), c.late, flags...)
+			following.waitFor(t, c.want, func() bool {
+				return strings.Contains(strings.ReplaceAll(following.stdout.String(), "\n", ""), c.want)
+			})
+		})
+	}
+}
