@@ -37,10 +37,14 @@ func TestFollowingQueryKeepsLateValuesAsWritten(t *testing.T) {
 		{"a.csv", "k,v\na,1", ",\na,2", "--select=v", `{"v":1}{"v":2}`, ""},
 		{"a.csv", "k,v\na,7", "a,+7", "--by=v", `"v":"+7","count":1`, "string"},
 		{"a.csv", "k,v\na,true", "a,TRUE", "--by=v", `"v":"TRUE","count":1`, "string"},
+		{"a.csv", "k,v\na,2", "a,007", "--compute=m: max(v)", `"m":7`, ""},
+		{"a.csv", "k,v,w\na,,1", "a,9,1\na,10,1", "--compute=m: max(v)", `"m":10`, "int64"},
+		{"a.csv", "k,v\n1,2026-01-31T00:00:00Z", "2,2026-01-31", "--by=v", `"v":"2026-01-31","count":1`, "string"},
 		{"a.jsonl", `{"v":1.5}`, `{"v":2.50}`, "--select=v", `{"v":2.5}`, ""},
 		{"a.jsonl", `{"v":7}`, `{"v":"7"}`, "--select=v", `{"v":"7"}`, "json"},
 		{"a.jsonl", `{"v":1.5}`, `{"v":9007199254740993}`, "--select=v", `{"v":9007199254740993}`, "json"},
 		{"a.log", "k=a v=3.1", "k=a v=3.10", "--by=v", `"v":"3.10","count":1`, ""},
+		{"a.log", "k=a v=1000", "k=a v=1e3", "--by=v", `"v":"1e3","count":1`, "string"},
 		{"a.log", "k=a v=7", "k=a v=007", "--by=v", `"v":"007","count":1`, "string"},
 	} {
 		t.Run(c.late, func(t *testing.T) {
@@ -48,7 +52,7 @@ func TestFollowingQueryKeepsLateValuesAsWritten(t *testing.T) {
 			flags := []string{c.flag}
 			if c.remedy != "" {
 				stopped := followAndAppend(t, file(t, c.name, c.first+"\n"), c.late, flags...)
-				if stopped.status(t) != 1 || !strings.Contains(stopped.stderr.String(), ": "+c.remedy+"'") {
+				if stopped.status(t) != 1 || !strings.Contains(stopped.stderr.String(), "'v: "+c.remedy+"'") {
 					t.Errorf("got %s, want a failure that asks for %s", &stopped.stderr, c.remedy)
 				}
 				flags = append(flags, "--schema=v: "+c.remedy)

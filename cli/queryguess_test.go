@@ -410,6 +410,9 @@ func TestQueryTakesTheEncodingOfMostLines(t *testing.T) {
 			query(t, file(t, "a.csv", "k,n\n"+rows), `--where k == "é" --by k --skip-errors`).wantAnswer(t, "k,count;é,3", c.note)
 		}
 	}
+	mixed := file(t, "a.csv", "k,n\n"+unicode+unicode+legacy)
+	query(t, mixed, "--by k").want(t, 1, "encoding=windows-1252")
+	query(t, mixed, "--by k --input-option encoding=windows-1252").want(t, 0)
 }
 
 func TestQueryNamesTheValueThatIsNoNumber(t *testing.T) {

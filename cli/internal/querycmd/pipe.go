@@ -88,7 +88,7 @@ func (cmd *command) stream(ctx context.Context, plan *ask.Plan, name, file strin
 		return err
 	}
 	path := fmt.Sprint("/dev/fd/", r.Fd())
-	cmd.names = strings.NewReplacer(path, name, file, name)
+	cmd.names = strings.NewReplacer(path, name, file, name, filepath.Base(file), name)
 	ctx, cancel := context.WithCancelCause(ctx)
 	var copying sync.WaitGroup
 	copying.Go(func() {

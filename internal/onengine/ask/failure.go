@@ -38,6 +38,9 @@ var onlyUnseen = regexp.MustCompile(`(^|: )it has .*` + notation.Unseen)
 // numberAdvice matches the decoder's advice on a number, which a corrected guess makes needless.
 var numberAdvice = regexp.MustCompile(`(; if it has a decimal comma|; declare the column as| Choose the decimal mark).*`)
 
+// failedKey matches the key in the expression of a field of logfmt.
+var failedKey = regexp.MustCompile(`\(\?:\^\| \)([^=]+)=`)
+
 // These match the SQL that the cause of a failed row quotes.
 var (
 	failedCast  = regexp.MustCompile(`(?i)\(in (cast\b.*|.*::[\w ]+(\([\d, ]+\))?(\[\])?)\)$`)
@@ -283,7 +286,13 @@ func (r *run) remedy(e errorRow, changed []string) string {
 	case r.sink() != nil:
 		return startOver
 	case step == question.FieldsStep:
-		return "set its type with " + r.spellTypes("NAME: string") + " and convert the values"
+		name := "NAME"
+		if m := failedKey.FindStringSubmatch(e.text("cause")); m != nil {
+			name = m[1]
+		}
+		return "set its type with " + r.spellTypes(name+": string") + " and convert the values"
+	case r.topic == nil && r.source.Guessed() && strings.Contains(e.text("cause"), "UTF-8"):
+		return "name the encoding, as in " + r.spell("input-option", "encoding=windows-1252")
 	}
 	for _, c := range r.declared.Columns {
 		if cause := e.text("cause"); strings.Contains(cause, "field "+c.Name()+": ") || strings.Contains(cause, "column "+c.Name()+": ") {

@@ -225,7 +225,8 @@ func (p *Plan) checkGuessIn(format spec.Config) {
 		var guessed []string
 		whole := p.showsAll()
 		for _, c := range p.guessedColumns() {
-			if !p.skips(c) {
+			onlyNumber := p.useOf(c)&question.Numeric != 0 && !p.groupsBy(c) // then 007 is 7
+			if !p.skips(c) && !onlyNumber {
 				guessed = append(guessed, c.Name())
 			}
 			whole = whole || p.usesWhole(c.Path[:len(c.Path)-1])

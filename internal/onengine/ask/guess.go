@@ -150,7 +150,7 @@ func (p *Plan) guessedTypes(timed bool) (types []columnar.Column) {
 				unseen[c.Name()] |= s.Unseen(c, question.Grouped)
 			}
 			if s.Live && s.HasNotations() {
-				p.altered[c.Name()] = s.Altered(c, use)
+				p.altered[c.Name()] = p.alteredIn(c, use)
 			}
 			if t := s.TypeFor(c, use); t != c.Type {
 				types = append(types, columnar.Column{Name: c.Name(), Type: t})
@@ -161,6 +161,15 @@ func (p *Plan) guessedTypes(timed bool) (types []columnar.Column) {
 		p.unseen = unseen
 	}
 	return types
+}
+
+// alteredIn is Source.Altered. The source's time counts as computed, even if the query only shows or groups it.
+func (p *Plan) alteredIn(c *infer.Column, use question.Use) notation.Set {
+	altered := p.source.Altered(c, use)
+	if q := p.q; p.reads(c) && q.From+q.To+q.Window+q.Zone == "" {
+		altered |= p.source.Altered(c, p.useOf(c)) & notation.Date
+	}
+	return altered
 }
 
 // rankWritten makes the numbers and dates that the answer has as text sort by their values.

@@ -22,6 +22,9 @@ func (s *Source) expected(c *Column, use question.Use) notation.Set {
 // Altered returns those notations of Unseen for which TypeFor would choose another type, although they may decode.
 func (s *Source) Altered(c *Column, use question.Use) (altered notation.Set) {
 	typ := s.TypeFor(c, use)
+	if len(c.Values) == 0 && typ.Kind == columnar.String && use&(question.Numeric|question.Sorted) != 0 {
+		return notation.Numbers // they would be compared as text
+	}
 	watched := s.Unseen(c, use) &^ notation.Missing
 	if c.seen.Has(notation.Bare) { // JSON's own numbers need only keep their value
 		watched &^= notation.Numbers &^ notation.Long
@@ -43,6 +46,6 @@ func (s *Source) ExprFor(c *Column, use question.Use) string {
 	if !s.Live || !s.logfmt || c.Type.Kind != columnar.Int64 || use&question.Numeric != 0 {
 		return c.Expr
 	}
-	return fmt.Sprintf("regex_match(line, `(?:^| )%s=(?:\\+|-0|0\\d)`) ? fail(%q) : %s",
-		c.Name(), c.Name()+" would lose its leading zero or sign as a number", c.Expr)
+	return fmt.Sprintf("regex_match(line, `(?:^| )%s=(?:\\+|-0|0\\d|-?\\d+[.eE])`) ? fail(%q) : %s",
+		c.Name(), c.Name()+" would not stay as written as an integer", c.Expr)
 }
