@@ -12,7 +12,11 @@ import (
 // the epoch ended, and the run stopped with "state memory is used up", although no row had many partners.
 func TestBurstsCommitInSteps(t *testing.T) {
 	testseed.Slow(t)
-	const keys, partners = 100, 10
+	const partners = 10
+	keys := 100
+	if testing.Short() { // for the race detector; the burst is still over three times the memory
+		keys = 30
+	}
 	const pipeline = `pipeline: shop
 options: {state_memory: 4MiB, state_partitions: 2}
 sources:
