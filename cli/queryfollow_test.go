@@ -64,3 +64,36 @@ func TestFollowingQueryKeepsLateValuesAsWritten(t *testing.T) {
 		})
 	}
 }
+
+// A query that followed added a late row of totals to its sums.
+func TestFollowingQueryLeavesOutLateTotals(t *testing.T) {
+	t.Parallel()
+	const rows = "k,v,w\na,1,0.5\nb,2,1.5\n"
+	for _, c := range []struct{ first, late, flag, want, note string }{
+		{rows, "Total,3,\nc,100,", "", `"s":103`, "totals=false"},
+		{rows, "Total,7,2.0\nc,100,", "", `"s":103`, "line 4"},
+		{rows, "Subtotal,3,\nc,4,\nSubtotal,4,\nGrand Total,7,\nc,100,", "", `"s":107`, "Grand Total"},
+		{rows, "Total,3,\nc,100,", "--input-option=totals=false", `"s":106`, ""},
+		{rows, "Total,9,\nc,100,", "", `"s":112`, "if they hold totals"},
+		{rows, "\xe9,4,many\nc,100,", "", `"s":107`, ""},
+		{"k,v\na,1\nTotal Wine,1\nTotal Wine,5\n", "c,100", "", `"s":107`, ""},
+		{"at,v\n2026-01-01,1\n2026-01-02,2\n", "Total,3\n2026-01-03,100", "", `"s":103`, "in place of a time"},
+	} {
+		t.Run(c.late+c.flag, func(t *testing.T) {
+			t.Parallel()
+			following := followAndAppend(t, file(t, "a.csv", c.first), c.late, append(strings.Fields(c.flag), "--compute=s: sum(v)")...)
+			following.waitFor(t, c.want+" and "+c.note, func() bool {
+				return strings.Contains(following.stdout.String(), c.want) && strings.Contains(following.stderr.String(), c.note)
+			})
+		})
+	}
+}
+
+// A label that the sample had on a sum hid all later rows with it.
+func TestFollowingQueryStopsAtAMistakenTotal(t *testing.T) {
+	t.Parallel()
+	stopped := followAndAppend(t, file(t, "a.csv", "k,v\nShell,1\nBP,2\nTotal,3\n"), "Total,9", "--by=k")
+	if stopped.status(t) != 1 || !strings.Contains(stopped.stderr.String(), "a.csv has that label and is no such sum") {
+		t.Errorf("got %s", &stopped.stderr)
+	}
+}

@@ -119,6 +119,13 @@ func TestQueryAnswersTheSameWhereverOddRowsLie(t *testing.T) {
 		{"a.csv", "k;v", "a;+7", "a;many", 1, "--compute s: sum(v) --skip-errors", "s;133000"},
 		{"a.csv", "k;v", "a;007", "a;many", 1, "--compute s: sum(v) --skip-errors", "s;133000"},
 		{"a.csv", "k,total", "a,1", ",", 1, "--compute n: count()", "n;19000"},
+		{"a.csv", "k,n", "a,1", `"",""`, 1, "--compute n: count()", "n;19000"},
+		{"a.csv", "k,n", "a,1", " , ", 1, "--compute n: count()", "n;19000"},
+		{"a.csv", "m,n", "1,1", "NA,NA", 1, "--compute n: count()", "n;19001"},
+		{"a.csv", "year,n", "2026,1", "2026 Total,#", 1, "--compute s: sum(n)", "s;19000"},
+		{"a.csv", "at,n", "2026-01-01,1", "May Total,#", 1, "--compute s: sum(n)", "s;19000"},
+		{"a.csv", "k,n", "a,1", "Total,#", 1, "--compute n: count() --input-option totals=false", "n;19001"},
+		{"a.csv", "k,n", "a,1", "Total Wine,1", 1, "--compute s: sum(n)", "s;19001"},
 		{"a.csv", "k,n", "a,1", "\xe9,1", 1, "--by k", "k,count;a,19000;é,1"},
 		{"a.csv", "k,n", "a,1", "East Total,#", 1, "--compute s: sum(n)", "s;19000"},
 		{"a.csv", "k,n", "a,1", "ИТОГО,#", 1, "--compute s: sum(n)", "s;19000"},
@@ -270,6 +277,8 @@ func TestQueryChecksLargeFilesWhole(t *testing.T) {
 	query(t, file(t, "a.log", strings.Repeat("v=7\n", 2_100_000)+"v=007\n"), "--by v").wantAnswer(t, "v,count;007,1;7,2100000")
 	half := strings.Repeat(strings.Repeat("x", 1000)+",1\n", 35_000)
 	query(t, file(t, "a.csv", "k,n\n"+half+"Total,35000\n"+half), "--compute s: sum(n)").wantAnswer(t, "s;70000")
+	half = strings.Repeat("a,1\n", 1_200_000)
+	query(t, file(t, "a.csv", "k,n\n"+half+"Total,1200000\n"+half), "--compute s: sum(n)").wantAnswer(t, "s;2400000")
 }
 
 // A note advised the type string, with which the numbers without quotes failed.

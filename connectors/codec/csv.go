@@ -85,6 +85,8 @@ type csvOptions struct {
 
 	guessed []spec.Value            // see MarkGuessed
 	watched map[string]notation.Set // see notation.Watch
+	totals  map[string]bool         // see notation.Totals
+	unused  map[string]bool         // see notation.Unused
 
 	comment  string // "" if there are no comments
 	extra    string // firstField, lastField or ""
@@ -106,6 +108,7 @@ func newCSVOptions(cfg spec.Config) (o csvOptions, err error) {
 		fixed:     v.Set, header: cfg.Get("header").Bool, lacks: cfg.Values["missing_columns"].Bool,
 		comment: cfg.Values["comment"].Text, extra: cfg.Values["extra_field"].Text, formulas: cfg.Values["formulas"].Text,
 		guessed: cfg.Values[guessedOption].Names, watched: notation.Watched(cfg),
+		totals: notation.Totals.Columns(cfg), unused: notation.Unused.Columns(cfg),
 	}
 	if decimal := cfg.Values["decimal"].Text; decimal != "" {
 		o.values.decimal = decimal[0]

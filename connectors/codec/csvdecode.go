@@ -20,6 +20,7 @@ type csvDecoder struct {
 	absent   []int          // columns that the file lacks: null in every row
 	emptyRow bool           // all fields of a row can be empty
 	unseen   []notation.Set // watched, by schema column
+	labels   []bool         // totals, by field; nil if none is watched
 	scratch  []byte
 }
 
@@ -43,6 +44,7 @@ func (d *csvDecoder) setOrder(order, absent []int) {
 		order = append(order, skipped)
 	}
 	d.order, d.absent = order, absent
+	d.labels = d.labelFields()
 	d.emptyRow = len(order) > 1 || order[0] != skipped
 	for _, i := range order {
 		if i != skipped {
@@ -70,7 +72,7 @@ func (d *csvDecoder) row(line []byte) (err error) {
 	if d.isComment(line) {
 		return d.commentError(line)
 	}
-	if len(line) > 0 && line[0] == d.delimiter && d.isWatchedEmptyRow(line) {
+	if len(line) > 0 && (line[0] == d.delimiter || line[0] <= '"') && d.isWatchedEmptyRow(line) {
 		return notation.ErrEmptyRow
 	}
 	const ones, tops = 0x0101010101010101, 0x8080808080808080
@@ -93,6 +95,9 @@ func (d *csvDecoder) row(line []byte) (err error) {
 		} else if text, isQuoted, next, err = d.field(line, p); err != nil {
 			return fmt.Errorf("field %s: %w", d.fieldName(n), err)
 		}
+		if n < len(d.labels) && mayBeLabel(text) && d.labels[n] && notation.IsTotal(text) {
+			return notation.ErrTotal
+		}
 		if n < len(d.order) && d.order[n] != skipped && d.Cols[d.order[n]] != nil {
 			if len(text) > 1 && text[0] == '0' && d.losesZero(d.order[n], text) {
 				return fmt.Errorf("field %s: %s would lose its leading zero as a number", d.fieldName(n), quoted(text))
@@ -104,6 +109,9 @@ func (d *csvDecoder) row(line []byte) (err error) {
 				} else if onlyUnseen == nil {
 					onlyUnseen = fmt.Errorf("field %s: %w", d.fieldName(n), unseenError(text, nil))
 				}
+			}
+			if err != nil && d.unused[d.fieldName(n)] {
+				err = d.values.append(d.Cols[d.order[n]], bytes.ToValidUTF8(text, []byte("?")), isQuoted)
 			}
 			if err != nil && d.isMissingNumber(d.order[n], text) {
 				err = appendNull(d.Cols[d.order[n]], text)

@@ -37,8 +37,35 @@ func (d *csvDecoder) losesZero(column int, text []byte) bool {
 
 // isWatchedEmptyRow reports whether a line fails with notation.ErrEmptyRow.
 func (d *csvDecoder) isWatchedEmptyRow(line []byte) bool {
-	filled := slices.ContainsFunc(line, func(b byte) bool { return b != d.delimiter })
-	return !filled && d.watched[""].Has(notation.Missing)
+	for _, b := range line { // most rows end here, at their first letter or digit
+		if b != d.delimiter && b != '"' && b != ' ' && b != '\t' {
+			return false
+		}
+	}
+	for p := 0; p <= len(line); {
+		text, _, next, err := d.field(line, p)
+		if err != nil || !blank(text) {
+			return false
+		}
+		p = next
+	}
+	return d.watched[""].Has(notation.Missing)
+}
+
+// labelFields returns csvDecoder.labels for the present order of the fields.
+func (d *csvDecoder) labelFields() (watched []bool) {
+	if len(d.totals) == 0 {
+		return nil
+	}
+	for _, column := range d.order {
+		watched = append(watched, column != skipped && d.totals[d.Schema.Columns[column].Name])
+	}
+	return watched
+}
+
+// mayBeLabel spares numbers and dates a call of notation.IsTotal.
+func mayBeLabel(text []byte) bool {
+	return len(text) > 2 && (text[0]-'0' > 9 || text[len(text)-1]-'0' > 9)
 }
 
 // isMissingNumber reports whether text is NA or the like, among numbers that a guess keeps as written by the type json.

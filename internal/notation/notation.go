@@ -60,7 +60,7 @@ const (
 // Unseen ends the error of a row that has a notation which its decoder watches for.
 const Unseen = ", unlike the sample"
 
-// ErrEmptyRow fails a row of CSV that has only delimiters, if the row itself is watched for Missing.
+// ErrEmptyRow fails a row of CSV whose fields are all blank, if the row itself is watched for Missing.
 var ErrEmptyRow = errors.New("every field is empty")
 
 // option is no field of a format, so a pipeline file cannot set it.

@@ -10,7 +10,7 @@ import (
 // inputOptions has the format that each value of the parameter input-option implies, if any.
 var inputOptions = map[string]string{
 	"comment": "csv", "decimal": "csv", "extra_field": "csv", "missing_columns": "csv", "null_padding": "csv", "nulls": "csv", "quotes": "csv",
-	"encoding": "", "time_format": "",
+	"encoding": "", "time_format": "", "totals": "",
 }
 
 // parseInput returns the format and the options that replace a guess.
@@ -37,6 +37,8 @@ func (q Query) parseInput() (format string, options map[string]string, _ error) 
 		switch {
 		case !known || value == "":
 			return "", nil, Invalid("input-option", "%q is not NAME=VALUE with one of %s", text, strings.Join(slices.Sorted(maps.Keys(inputOptions)), ", "))
+		case name == "totals" && value != "true" && value != "false":
+			return "", nil, Invalid("input-option", "totals is %q, which is neither true nor false", value)
 		case options[name] != "":
 			return "", nil, Invalid("input-option", "%s is given twice, but takes one value", name)
 		}

@@ -91,7 +91,7 @@ func (cmd *command) addFlags(c *cobra.Command) {
 	f.StringVar(&q.Header, "header", "", "the first line of CSV has the column names; with --header=false it is a row (default: guessed)")
 	f.Lookup("header").NoOptDefVal = "true"
 	f.StringVar(&q.Delimiter, "delimiter", "", `the character between the fields of CSV, or \t (default: guessed)`)
-	f.StringArrayVar(&q.InputOptions, "input-option", nil, "set encoding, or another option of the format, as in time_format=%m/%d/%Y or decimal=,")
+	f.StringArrayVar(&q.InputOptions, "input-option", nil, "set encoding, totals, or an option of the format, as in time_format=%m/%d/%Y or decimal=,")
 	f.StringArrayVar(&q.Schema, "schema", nil, "correct or add a column, as in 'price: float64'")
 	f.StringVar(&q.Time, "time", "", "the column or expression that gives a row's time (default: the declared or guessed one, or record_time)")
 	f.StringVar(&q.Zone, "zone", "", "the time zone of windows, dates and times without one (default: the pipeline's, or UTC)")

@@ -118,9 +118,10 @@ type Plan struct {
 	chain    *question.Chain
 	graph    *dsl.Graph
 	times    *timeWatch
-	lacking  *lacking     // nil unless the source is a sink
-	dropping *dropping    // nil unless the range has outdated provisional records
-	undated  *atomic.Bool // with a sieve: it has left out a record that lacks the time of a rewind's mark
+	totals   *infer.LiveTotals // nil unless sumsLive
+	lacking  *lacking          // nil unless the source is a sink
+	dropping *dropping         // nil unless the range has outdated provisional records
+	undated  *atomic.Bool      // with a sieve: it has left out a record that lacks the time of a rewind's mark
 }
 
 func newPlan(q Query, env Env) (*Plan, error) {

@@ -15,7 +15,6 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/notation"
-	"github.com/millrace/millrace/internal/onengine/infer"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -118,7 +117,13 @@ func (r *run) failed(b *columnar.Batch, rows []int32) error {
 			continue // a note of the guess names them
 		}
 		if e.text("cause") == notation.ErrEmptyRow.Error() {
-			r.note(infer.EmptyRowsNote)
+			r.note("rows in which every field is empty are left out")
+			continue
+		}
+		if e.text("cause") == notation.ErrTotal.Error() {
+			if err := r.metLabel(e); err != nil {
+				return err
+			}
 			continue
 		}
 		r.summary.Skipped++

@@ -54,6 +54,10 @@ func (p *Plan) buildSource(timed bool) error {
 	}
 	s.Path = cmp.Or(p.pipe, s.Path)
 	in := question.Input{Filter: s.Filter}
+	p.totals = nil
+	if p.sumsLive() {
+		p.planLiveTotals(&in)
+	}
 	if s.Time != nil {
 		in.Time = s.Time.Text()
 	}
@@ -233,7 +237,8 @@ func (p *Plan) checkGuessIn(format spec.Config) {
 		}
 		codec.MarkGuessed(format, guessed, whole)
 	}
-	if p.source.MayHideEmptyRows() {
+	p.markForTotals(format)
+	if p.source.LeavesOutEmptyRows() {
 		watched[""] |= notation.Missing
 	}
 	if len(watched) > 0 {

@@ -142,6 +142,8 @@ func (p *Plan) guessedTypes(timed bool) (types []columnar.Column) {
 		switch {
 		case slices.ContainsFunc(p.settings.Types, is):
 			unseen[c.Name()] = 0
+		case p.onlySums(c): // no value of it may fail the query
+			types = append(types, columnar.Column{Name: c.Name(), Type: columnar.Type{Kind: columnar.String, Nullable: true}})
 		case slices.ContainsFunc(types, is):
 			unseen[c.Name()] = c.UnseenInList()
 		default:

@@ -84,6 +84,9 @@ func (p *Plan) concerns(note string) bool {
 	if aboutTime.MatchString(note) && !timed && !showsTime || strings.HasSuffix(note, "set zone") && p.q.Zone != "" {
 		return false
 	}
+	if strings.HasSuffix(note, infer.TotalsLeftOut) && p.sumsLive() { // it gives its own
+		return false
+	}
 	if strings.HasPrefix(note, "each line is read as") && p.q.InputFormat != "" {
 		return false
 	}
@@ -132,6 +135,7 @@ func (p *Plan) reword(note string) string {
 		"add it to the format's nulls and declare a number", "try(float(…)) gives the numbers, and null for the rest",
 		"; rename column1 and the others", ", so they are column1, column2 and so on; if the first line has them, add "+p.spell("header", ""),
 		infer.BothMarks, infer.BothMarks+"; to skip the rows with the rarer one, name the other, as in "+p.spell("input-option", "decimal=,"),
+		infer.TotalsLeftOut, infer.TotalsLeftOut+"; to count them, add "+p.spellNoTotals(),
 		"set header: false", "add "+noHeader,
 		"change encoding", "add "+p.spell("input-option", "encoding=NAME"),
 		"and log lines with a time", "and log lines with a time; to choose, add "+p.spell("input-format", "FORMAT")+" or "+p.spell("delimiter", "CHARACTER"),

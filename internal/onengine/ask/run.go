@@ -98,7 +98,11 @@ func (p *Plan) newRun(out Writer, refits int) *run {
 		a.skip = p.selection.result.Offset
 	}
 	for _, in := range p.inputs() {
-		a.readers = append(a.readers, &run{Plan: in, attempt: a})
+		reader := &run{Plan: in, attempt: a}
+		if in.totals != nil {
+			in.totals.Note = func(note string) { reader.note(in.reword(note)) }
+		}
+		a.readers = append(a.readers, reader)
 		in.rankWritten(p.chain)
 	}
 	return &run{Plan: p, attempt: a}
@@ -172,14 +176,14 @@ func (r *run) read(ctx context.Context) error {
 	r.summary.Read = r.rowsRead(stats)
 	r.noteLosses(stats)
 	if err == nil {
-		err = cmp.Or(r.checkRead(r.summary.Read), r.checkLacking())
+		err = cmp.Or(r.checkRead(r.summary.Read), r.checkLacking(), r.checkLiveTotals())
 	}
 	for _, in := range r.readers {
 		if err == nil || errors.Is(err, errEnough) {
 			err = cmp.Or(in.confirmGuess(ctx), err)
 		}
 	}
-	return err
+	return checkTotals(ctx, err)
 }
 
 // rowsRead leaves out the row from which a SELECT makes its constants.
@@ -268,6 +272,9 @@ func (p *Plan) checkRows(rows int64) error {
 
 // progress ends an epoch.
 func (r *run) progress(stats engine.Stats) error {
+	if err := r.checkLiveTotals(); err != nil {
+		return err
+	}
 	if r.last != nil {
 		return errEnough
 	}

@@ -367,7 +367,7 @@ func (s *Source) addCells(b *columnar.Batch, d dialect) {
 		for i := range cells {
 			cells[i] = b.Cols[i].(*array.String).Value(row)
 		}
-		if slices.Max(cells) == "" || d.header && slices.Equal(cells, d.first) {
+		if strings.TrimSpace(strings.Join(cells, "")) == "" || d.header && slices.Equal(cells, d.first) {
 			continue
 		}
 		rows++

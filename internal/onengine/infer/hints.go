@@ -12,7 +12,7 @@ import (
 // Hints are what a query tells its guess. The zero value leaves everything to the data.
 type Hints struct {
 	Format  string            // csv, json or lines
-	Options map[string]string // of the format, and encoding
+	Options map[string]string // of the format, and encoding and totals
 
 	// These can be nil. Reads reports whether the query may read a column, and Skips whether it leaves out the
 	// rows in which that is no number.
@@ -25,6 +25,7 @@ type Hints struct {
 func (s *Source) obey() {
 	maps.Copy(s.options, s.sample.hints.Options)
 	delete(s.options, "encoding")
+	delete(s.options, "totals")
 }
 
 // given reports whether an option is not left to the guess.

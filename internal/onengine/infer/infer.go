@@ -75,11 +75,12 @@ type Source struct {
 	keyFormat string            // of a topic's keys, if they give the table's
 	options   map[string]string // of the format
 
-	query      bool     // the guess is for a query
-	sample     *sample  // nil if the input declares its columns
-	checkNotes []string // those of Notes that are about totals and empty rows
-	logfmt     bool     // the lines consist of key=value pairs
-	full       bool     // some column has a value in every sampled row
+	query       bool     // the guess is for a query
+	sample      *sample  // nil if the input declares its columns
+	checkNotes  []string // those of Notes that are about totals
+	wrongLabels []label  // those that the check has found on rows that hold no totals
+	logfmt      bool     // the lines consist of key=value pairs
+	full        bool     // some column has a value in every sampled row
 }
 
 // File guesses how to read a file of text, or the files of a pattern, and checks the guess.

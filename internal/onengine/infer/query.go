@@ -52,7 +52,7 @@ func FilesForQuery(ctx context.Context, env connectors.Env, path string, hints H
 	case setup == nil || !strings.Contains(setup.Problem, "holds no schema"):
 		return nil, err
 	}
-	in := &sample{path: path, query: true, hints: hints, maxLines: SampleRecords, maxBytes: SampleBytes, checkRows: checkRows}
+	in := &sample{path: path, query: true, thorough: thorough, hints: hints, maxLines: SampleRecords, maxBytes: SampleBytes, checkRows: checkRows}
 	paths, _ := filepath.Glob(path)
 	for _, match := range paths {
 		in.addFolders(match)
@@ -142,6 +142,9 @@ func (s *Source) Refit(misfits [][]byte) *Source {
 	}
 	next.Filter = s.Filter
 	next.NonRows = s.NonRows
+	next.Whole = s.Whole
+	next.Rows = s.Rows
+	next.wrongLabels = s.wrongLabels
 	next.Notes = append(next.Notes, s.checkNotes...)
 	next.checkNotes = s.checkNotes
 	return next

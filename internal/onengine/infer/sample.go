@@ -35,6 +35,7 @@ type sample struct {
 	elements    []string // rows of JSON that an earlier guess did not fit
 	whole       bool     // the input has nothing else
 	query       bool
+	thorough    bool // the query is to become a pipeline
 	hints       Hints
 	folders     []string // see Source.Folders
 

@@ -19,16 +19,10 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-const (
-	tailBytes = 4 << 10
-	// sheetLines is a little more than the rows of Excel's largest sheet.
-	sheetLines = 1_100_000
-	// sheetBytes is the size beyond which plain files are searched only if their lines are long enough for a sheet.
-	sheetBytes = 64 << 20
-)
+const tailBytes = 4 << 10
 
-// Scanned returns a query's source after a search of its files for what no decoder reports: the totals and empty
-// rows of a spreadsheet, and the encoding and the fields of logfmt in up to limit lines.
+// Scanned returns a query's source after a search of its files for what no decoder reports: the encoding and the
+// fields of logfmt in up to limit lines. It also looks for totals at their ends, which saves the query a second start.
 // The search ignores errors, which the query reports.
 func (s *Source) Scanned(ctx context.Context, limit int64) (*Source, error) {
 	s, err := s.recheckEncoding(ctx, limit)
@@ -40,11 +34,18 @@ func (s *Source) Scanned(ctx context.Context, limit int64) (*Source, error) {
 		s.sample.findLine(ctx, limit, pairs.add)
 		s.sample.addLines(pairs.lines)
 		return guessUntilFit(ctx, s.sample)
-	case s.Format == "csv" && !s.Whole && s.sample.seemsSpreadsheet(ctx):
-		s.sample.checkRows = math.MaxInt // only a pass over the whole file can confirm totals
-		return guessChecked(ctx, s.sample)
+	case s.CanHaveTotals() && !s.Whole && s.sample.endsWithTotals():
+		return s.CheckedWhole(ctx)
 	}
 	return s, nil
+}
+
+// CheckedWhole returns the source after a check of all its rows. Only that can confirm totals.
+func (s *Source) CheckedWhole(ctx context.Context) (*Source, error) {
+	in := *s.sample
+	in.records = slices.Clip(in.records)
+	in.checkRows = math.MaxInt
+	return guessUntilFit(ctx, &in)
 }
 
 // ScannedTopic is Scanned for a range of a topic, in which it looks only for the fields of logfmt.
@@ -72,41 +73,26 @@ func (s *Source) ScannedTopic(ctx context.Context, cl *client.Client, from, to l
 	return next, nil
 }
 
-func (in *sample) seemsSpreadsheet(ctx context.Context) bool {
-	delimiter, head := string(in.dialect().delimiter), in.lines(maxTitles)
-	closes := func(line string) bool {
-		if strings.HasPrefix(line, delimiter) && strings.Trim(line, delimiter+" \r") == "" {
-			return true
-		}
-		return hasTotalWord(line) && !slices.Contains(head, line) && // a column can be named total
-			slices.ContainsFunc(strings.Split(strings.ReplaceAll(line, `"`, ""), delimiter), isGroupLabel)
-	}
+// endsWithTotals reports whether the last lines of some plain local file have the label of a total.
+func (in *sample) endsWithTotals() bool {
+	delimiter := in.dialect().delimiter
+	separates := func(r rune) bool { return r == delimiter || r == '"' || r == '\r' || r == '\n' }
 	paths, _ := filepath.Glob(in.path)
-	var size int64
-	packed := false // compressed, or in UTF-16
-	for _, path := range paths {
-		tail, end := tailOf(path)
-		size += end
-		if bytes.ContainsFunc(tail, func(r rune) bool { return r < '\t' }) {
-			packed = true
-		} else if slices.ContainsFunc(strings.Split(strings.ReplaceAll(string(tail), "\r", ""), "\n")[1:], closes) {
-			return true
-		}
-	}
-	lineBytes := int64(len(slices.Concat(in.files()...))/len(in.records) + 1)
-	fitsSheet := size <= max(sheetBytes, 2*lineBytes*sheetLines) // later lines can be longer
-	return (packed || fitsSheet) && in.findLine(ctx, sheetLines, closes)
+	return slices.ContainsFunc(paths, func(path string) bool {
+		_, rows, _ := bytes.Cut(tailOf(path), []byte("\n")) // the first line is cut, or has the names
+		return slices.ContainsFunc(bytes.FieldsFunc(rows, separates), notation.IsTotal)
+	})
 }
 
-func tailOf(path string) (tail []byte, size int64) {
+func tailOf(path string) []byte {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, 0
+		return nil
 	}
 	defer f.Close()
-	start, _ := f.Seek(-tailBytes, io.SeekEnd) // a shorter file is read whole
-	tail, _ = io.ReadAll(io.LimitReader(f, tailBytes))
-	return tail, start + int64(len(tail))
+	_, _ = f.Seek(-tailBytes, io.SeekEnd) // a shorter file is read whole
+	tail, _ := io.ReadAll(io.LimitReader(f, tailBytes))
+	return tail
 }
 
 // pairFinder keeps a line of logfmt for each key, and for each notation of its values.
