@@ -3,6 +3,7 @@ package log
 import (
 	"errors"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,7 +21,8 @@ func belowLevel4(archive string) bool {
 // Only the tier of a release is left, and its backup brings back what the disks held.
 func TestReleasedBackupsAreRestored(t *testing.T) {
 	t.Parallel()
-	archives, _ := filepath.Glob("testdata/releases/v*/*.tar.gz")
+	archives, _ := filepath.Glob("testdata/releases/*/*.tar.gz")
+	archives = slices.DeleteFunc(archives, belowLevel4)
 	if len(archives) == 0 {
 		t.Fatal("no archives")
 	}

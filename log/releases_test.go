@@ -124,7 +124,7 @@ func TestReleasedClustersOpen(t *testing.T) {
 		t.Fatalf("no archives: %v", err)
 	}
 	for _, archive := range archives {
-		if !testseed.Full() && filepath.ToSlash(archive) != "testdata/releases/v0.1.0/cluster-killed.tar.gz" {
+		if !testseed.Full() && filepath.ToSlash(archive) != "testdata/releases/a31245e9/cluster-killed.tar.gz" {
 			continue // that one holds the most
 		}
 		t.Run(strings.TrimPrefix(filepath.ToSlash(archive), "testdata/releases/"), func(t *testing.T) {
