@@ -364,6 +364,9 @@ type Read struct {
 	// Loaded is set once the reader has passed all that the split held when it was opened; AtEnd
 	// implies it. A stream waits for it before it is joined with a table that the source feeds.
 	Loaded bool
+	// AsOf is a time, in microseconds, at which the split held nothing beyond Next, or MinTime while none is known.
+	// Unless AtEnd is set, now() waits there. If a reader leaves it 0, now() waits for AtEnd, but only for a minute.
+	AsOf int64
 	// Bytes is the encoded size of the records, for statistics. If 0, the decoded size is used.
 	Bytes int
 	// Waited is how long the call waited for its first record. Statistics count the rest of the

@@ -138,8 +138,9 @@ type intakeReader struct {
 // Read implements connectors.Reader.
 func (r intakeReader) Read(ctx context.Context) (*connectors.Read, error) {
 	got, err := r.findingReader.Read(ctx)
-	if err == nil && got.AtEnd && !r.intake.Connected() {
-		got.AtEnd, got.Loaded = false, true
+	if err == nil && !r.intake.Connected() {
+		got.AtEnd, got.Loaded = false, got.Loaded || got.AtEnd
+		got.AsOf = columnar.MinTime
 	}
 	return got, err
 }

@@ -49,6 +49,7 @@ type reader struct {
 	records client.Records
 	held    bool // the current record is yet to be decoded
 	message codec.Message
+	ends    pastEnds
 	next    int64
 	begun   bool  // a fetch has arrived
 	backlog int64 // the last stable offset in the first one
@@ -103,6 +104,7 @@ func (r *reader) fill(ctx context.Context) error {
 			if !r.begun {
 				r.begun, r.backlog = true, got.LastStable
 			}
+			r.ends.add(got.HighWatermark, got.Received)
 			r.fetched = got
 			r.records.Reset(got)
 		}
@@ -324,6 +326,7 @@ func (r *reader) result() *connectors.Read {
 	out := r.decoded()
 	binary.BigEndian.PutUint64(r.posBuf[:], uint64(r.next))
 	out.Next = r.posBuf[:]
+	out.AsOf = r.ends.asOf(r.next)
 	out.Loaded = r.begun && r.next >= r.backlog
 	out.AtEnd = r.fetched == nil && r.cursor.AtEnd()
 	return out

@@ -61,6 +61,8 @@ type Fetched struct {
 	LogStart      int64
 	AtEnd         bool // Next is the high watermark
 	Bytes         int  // size of the record data received
+	// Received is when the broker's response arrived.
+	Received time.Time
 
 	decompressBytes int64
 	buffer          []byte   // holds Batches
@@ -132,6 +134,7 @@ func (c *Cursor) take() (*Fetched, error, bool) {
 // push queues a fetch result; f.mu is held. Consecutive empty results are merged, so an
 // unread cursor's queue does not grow.
 func (c *Cursor) push(got *Fetched) {
+	got.Received = time.Now()
 	if n := len(c.queue); n > 0 && len(got.Batches) == 0 && len(c.queue[n-1].Batches) == 0 {
 		got.From = c.queue[n-1].From
 		c.count(int64(got.Bytes - c.queue[n-1].Bytes))

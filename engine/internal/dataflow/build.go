@@ -22,6 +22,8 @@ import (
 
 // Builder instantiates fragments of the plan. Close releases all that it has built.
 type Builder struct {
+	began int64 // before any reader was opened
+
 	calls    context.Context // see connect
 	env      Env
 	ctx      context.Context // the execution's
@@ -332,6 +334,7 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 		s.Silence()
 	}
 	t.own = b.newOwnTable(t)
+	t.clock.feeds, t.clock.bounded = f.Keyed, b.env.Plan.Graph.Bounded()
 	b.closers = append(b.closers, t.op.Close)
 	if err := openKeyed(t.node, t.op, b.env.Progress.Context(t.node), t.view); err != nil {
 		return err
@@ -397,6 +400,7 @@ func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Rea
 	}
 	t.use(b.ctx, at.Source, at.Split, reader)
 	t.acknowledges = b.env.Plan.SourceTopic(n) == "" && !n.Source.Rereads
+	t.asOf.began = b.began
 	t.distributed = b.link != nil
 	t.over = b.link.hasReleased(f)
 	t.reading = b.link.newReading(n)

@@ -1,6 +1,7 @@
 package dataflow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // feedTask reads a changefeed, and runs the chains of all its members.
@@ -208,6 +210,8 @@ func (f *feedTask) read(ctx, readCtx context.Context) error {
 		f.reads = append(f.reads, *rd.Members[i])
 		own := &f.reads[i]
 		own.Partial = rd.Partial && busy >= 0 // no epoch waits for the rows of an outage
+		own.AsOf = cmp.Or(rd.Clock, columnar.MinTime)
+		m.asOf.readAt = time.Now().UnixMicro()
 		if hasChanges(own) {
 			m.measure(own)
 		}

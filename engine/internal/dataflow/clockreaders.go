@@ -7,20 +7,49 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
 // taskClock is the time of an operator with Plan.ReadsClock.
 //
-//  1. It is the time of arrival, read once for all tasks when a barrier begins.
+//  1. It is the time of arrival, read once for all tasks when a barrier begins, less the age of the operator's
+//     unread input; see unread.go.
 //  2. The epoch commits it with the state, and the next execution continues from there, so it never goes back.
 //  3. It stands still while the pipeline must come to rest, and after the end of bounded input.
+//  4. In two cases it goes to the time at which the pipeline has resumed, and the operator holds its table until the input
+//     is there too. A table's first rows need some time to be judged by, although later rows may replace them. And a
+//     stream's rows from a stop would otherwise enter before the older ones have left.
 type taskClock struct {
 	reader operators.ClockReader // nil for any other operator
 	now    int64                 // MinTime before the first barrier, unless one was committed
 	due    atomic.Int64          // the operator's NextChange, as of the last barrier
+
+	feeds   []*dsl.Node // the keyed operators that the task sends to
+	bounded bool        // the pipeline is
+
+	resumed   int64 // the last inputTimes.resumed
+	behind    bool  // input from before that is unread
+	holds     bool  // see rule 4
+	first     bool  // it holds a table's first rows
+	finishing bool  // an earlier execution has left it steps, so it held nothing
+}
+
+// tableHolder is an operators.ClockReader whose time can be ahead of its input.
+type tableHolder interface {
+	// HoldTable says whether FlushEpoch must put off the changes that unread input could prove wrong.
+	HoldTable(bool)
+}
+
+// committed returns the time that an epoch commits. Without one, the next execution holds the first rows again.
+func (c *taskClock) committed() int64 {
+	if c.first && c.holds {
+		return columnar.MinTime
+	}
+	return c.now
 }
 
 // openClock gives an open operator the time of the last commit.
@@ -41,10 +70,13 @@ func (b *Builder) openClock(t *task) error {
 
 // readClock sets the time of an epoch whose barrier begins.
 func (ex *Execution) readClock(e *Epoch) {
-	if !slices.ContainsFunc(ex.tasks, func(t *task) bool { return t.clock.reader != nil }) {
+	if !slices.ContainsFunc(ex.build.env.Plan.Stages, func(f *plan.Fragment) bool { return f.Head.Op.ReadsClock }) {
 		return
 	}
 	e.now, e.clockStands = ex.build.arrival.now(), e.EndFlush || ex.comesToRest()
+	if !e.EndFlush {
+		e.input = ex.measureInput()
+	}
 	if at := time.UnixMicro(e.now); time.Until(at) > monitor.ClockTolerance {
 		ex.clockWarning.Do(func() { ex.build.warnOfClock(at) })
 	}
@@ -72,8 +104,9 @@ func (t *task) flushByClock(e *Epoch) error {
 	if c.reader == nil {
 		return t.flushOperator()
 	}
+	now := t.followInput(e)
 	if !e.clockStands || c.now == columnar.MinTime {
-		if err := t.setClock(e.now); err != nil {
+		if err := t.setClock(now); err != nil {
 			return err
 		}
 	}
@@ -81,9 +114,42 @@ func (t *task) flushByClock(e *Epoch) error {
 		return err
 	}
 	return guard(t.node, func() error {
-		c.due.Store(c.reader.NextChange())
+		if c.behind { // only further epochs end that
+			c.due.Store(e.now)
+		} else {
+			c.due.Store(c.reader.NextChange())
+		}
 		return nil
 	})
+}
+
+// followInput returns the time that the operator's input allows, and makes it hold its table or not.
+func (t *task) followInput(e *Epoch) int64 {
+	c, in := &t.clock, e.input
+	holder, canHold := t.op.(tableHolder)
+	if canHold {
+		defer func() { holder.HoldTable(c.holds) }()
+	}
+	if in == nil || c.finishing {
+		c.behind, c.holds = false, false
+		return e.now
+	}
+	isNew := c.now == columnar.MinTime
+	if in.resumed > c.resumed {
+		isTable := plan.IsTableInput(t.node, 0)
+		c.first = isTable && (isNew || c.holds)
+		c.holds = canHold && (c.first || !isTable && !isNew)
+		c.behind = true
+	}
+	c.resumed = in.resumed
+	asOf := in.of(t.node)
+	if asOf >= c.resumed {
+		c.behind, c.holds = false, false
+	}
+	if c.holds || isNew {
+		asOf = max(asOf, c.resumed)
+	}
+	return e.now - (in.present - asOf)
 }
 
 func (t *task) setClock(now int64) error {

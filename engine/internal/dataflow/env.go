@@ -52,6 +52,8 @@ type Env struct {
 	Quiet *QuietTimes // nil keeps none
 	Shard int         // for Quiet
 
+	Unread *Unread // nil: now() waits for no input
+
 	Isolation     Isolations
 	Wakeup        wait.Signal   // the epoch may be ready to end
 	ExchangeBytes int64         // the memory budget of all inboxes

@@ -34,6 +34,7 @@ type Epoch struct {
 	// See taskClock.
 	now         int64
 	clockStands bool
+	input       *inputTimes // nil: all input counts as read
 }
 
 // NewEpoch returns an open epoch.

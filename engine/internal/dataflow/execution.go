@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/monitor"
@@ -80,6 +81,8 @@ func Build(ctx context.Context, env Env, splits map[*dsl.Node][]Split) (*Executi
 }
 
 func (ex *Execution) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error {
+	ex.build.began = time.Now().UnixMicro()
+	ex.build.env.Unread.begin()
 	ex.Link = ex.build.newLink()
 	ex.build.arrival = newArrivalClock(splits, p.Tables, ex.build.env.Progress)
 	ex.build.makeStages(splits)
@@ -280,6 +283,7 @@ func (ex *Execution) EndSpans() {
 // Bound prepares an execution to end where another has been. final returns the least watermark that a
 // split ends with, and whether it then sends MaxTime. limit returns the highest that an operator gets.
 func (ex *Execution) Bound(final func(source *dsl.Node, split string) (watermark int64, release bool), limit func(*dsl.Node) int64) {
+	ex.build.env.Unread = nil
 	for _, s := range ex.splits {
 		watermark, release := final(s.node, s.split.ID)
 		s.finalWatermark, s.backfilling = watermark, true

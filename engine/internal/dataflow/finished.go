@@ -106,6 +106,7 @@ func (t *sharedTask) hasNews(s *sharedSplit) bool {
 func (t *sharedTask) checkVersions() error {
 	if !t.checked {
 		t.checked = true
+		t.polled = time.Now().UnixMicro()
 		t.waiting = slices.DeleteFunc(t.waiting, func(s *sharedSplit) bool {
 			if t.over || s.version != 0 && t.entries[s] == nil && !t.hasNews(s) {
 				t.finish(s)
@@ -137,6 +138,7 @@ func (t *sharedTask) checkVersions() error {
 // pollAll polls every finished split. An idle one follows the others only here, so it never passes rows that
 // it has not seen.
 func (t *sharedTask) pollAll(now time.Time) {
+	t.polled = now.UnixMicro()
 	elapsed := now.Sub(t.started)
 	for i := range t.all {
 		switch s := &t.all[i]; {

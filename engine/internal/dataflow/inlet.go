@@ -162,6 +162,7 @@ func (r *receiver) hear(barriers [][]byte) (*Heard, error) {
 			return nil, fmt.Errorf("the shuffle topic, epoch %d of shard %d: %w", r.epoch, shard, err)
 		}
 		h.Any, h.All = h.Any|b.Flags, h.All&b.Flags
+		h.tallies = append(h.tallies, b.Tallies...)
 		for hop, front := range b.Fronts {
 			h.Fronts[hop] = h.Fronts[hop].Behind(front)
 		}

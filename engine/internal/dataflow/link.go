@@ -35,8 +35,9 @@ type Heard struct {
 	Fronts   []exchange.Front // by hop; the same in every shard
 	Offsets  shuffle.Offsets  // after that input
 
-	taken []int64                      // rows, by hop
-	times map[*dsl.Node]exchange.Times // of the other shards
+	tallies []exchange.Tally             // of all shards
+	taken   []int64                      // rows, by hop
+	times   map[*dsl.Node]exchange.Times // of the other shards
 }
 
 // Seen returns the least watermark of a source's splits in other shards, or MaxTime if none holds windows open.
@@ -84,6 +85,7 @@ type Link struct {
 	said        lastBarrier         // its Fronts are nil before the first
 	newest      map[*dsl.Node]int64 // by source, a time that no row has exceeded which the tasks have taken; nil if unknown
 	truncations []*truncation
+	asOf        *inputTimes // of the open epoch, or the last
 }
 
 // truncation is a table's truncation that a split of this shard waits for.
@@ -219,6 +221,8 @@ func (l *Link) passBarrier(e *Epoch) {
 		return
 	}
 	e.heard = l.input.Any
+	l.asOf = e.input
+	l.asOf.hear(l.hops, l.input.tallies)
 	for hop, in := range l.inlets {
 		if in.sender != nil {
 			_ = in.sender.Barrier(l.input.Fronts[hop].Loaded) // fails only with the execution
@@ -231,6 +235,7 @@ func (l *Link) passBarrier(e *Epoch) {
 // tasks. The caller adds its flags.
 func (l *Link) Barrier() (b exchange.Barrier, news bool) {
 	b = l.standing()
+	b.Tallies = append(b.Tallies, l.asOf.tallies(l.hops)...)
 	for hop, outlets := range l.outlets {
 		for _, o := range outlets {
 			if o.Truncation != nil {

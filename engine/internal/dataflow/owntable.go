@@ -36,6 +36,7 @@ type streamPosition struct {
 	end       int64 // see rowHolder.HeldRows
 	watermark int64
 	loaded    bool
+	asOf      int64 // see inputTimes
 }
 
 // ownTable decides when a task of such a lookup joins its rows. It is nil in other tasks.
@@ -82,7 +83,7 @@ func (t *task) joinDueRows(e *Epoch) error {
 		return nil
 	}
 	end, waiting := o.holder.HeldRows()
-	now := streamPosition{end: end, watermark: t.min.min, loaded: len(t.load.unloaded) == 0}
+	now := streamPosition{end: end, watermark: t.min.min, loaded: len(t.load.unloaded) == 0, asOf: e.input.of(t.node)}
 	o.count(now, e.heard)
 	if t.load.awaiting {
 		return nil

@@ -48,6 +48,9 @@ func (ex *Execution) CaughtUp(sink *dsl.Node, acks *Acks) bool {
 		return false
 	}
 	before := plan.UpstreamOf(ex.build.env.Plan.Graph, []*dsl.Node{sink})
+	if ex.clockIsBehind(before) {
+		return false
+	}
 	return !slices.ContainsFunc(acks.Splits, func(r SplitReport) bool { return !r.Loaded && slices.Contains(before, r.Node) })
 }
 

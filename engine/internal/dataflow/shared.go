@@ -81,6 +81,7 @@ type sharedTask struct {
 	openedAt  time.Time
 	turn      int64 // the rows that current has read in this turn
 	checked   bool  // the versions were compared with the committed ones
+	polled    int64 // when the versions of all finished splits were last compared
 	unloaded  int   // splits that have not passed what they held when the execution began
 	sent      int64 // the chain's watermark
 	waitingAt int64 // the least watermark of waiting, or MaxTime
@@ -188,6 +189,7 @@ func (t *sharedTask) step(ctx, readCtx context.Context) error {
 	}
 	switch {
 	case t.current == nil && len(t.waiting) == 0:
+		t.asOf.at.Store(t.polled)
 		return t.rest(readCtx)
 	case t.current == nil:
 		return t.openNext(ctx)
@@ -206,6 +208,9 @@ func (t *sharedTask) step(ctx, readCtx context.Context) error {
 	t.turn += t.rows - before
 	if atEnd {
 		t.load(t.current)
+	}
+	if atEnd && len(t.waiting) == 0 {
+		t.asOf.at.Store(min(t.polled, t.asOf.readAt))
 	}
 	return t.giveWay(atEnd)
 }

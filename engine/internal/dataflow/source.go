@@ -47,6 +47,7 @@ type splitTask struct {
 	record  *recordColumns // nil: all columns are the source's own
 	event   *eventTime     // nil: the source declares none
 	arrival *arrivalClock
+	asOf    splitAsOf
 	rises   *riseFinder // nil: the split has no event-time index
 
 	redriveQueue redriveQueue // see redrive.go
@@ -156,6 +157,7 @@ func (s *splitTask) fetch(ctx, readCtx context.Context) (ended bool, err error) 
 		return false, fmt.Errorf("source %s, split %s: %w", s.node.Name, s.split.ID, err)
 	}
 	s.pending = rd
+	s.asOf.readAt = time.Now().UnixMicro()
 	return false, s.startWatermark(ctx, rd)
 }
 
@@ -191,6 +193,9 @@ func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
 	s.pending, s.truncation = nil, nil
 	if err := s.deliver(ctx, rd); err != nil {
 		return err
+	}
+	if s.shared == nil {
+		s.asOf.delivered(rd)
 	}
 	if turn {
 		s.splitProgress.leave()

@@ -297,7 +297,8 @@ func (t *task) report(req *barrierRequest) error {
 		return err
 	}
 	t.old.report(t.chain.lose)
-	t.chain.loaded = t.load.loadedIn(req.epoch) && t.own.loaded() && !t.steps.unfinished
+	t.passAsOf(req.epoch.input)
+	t.chain.loaded = t.load.loadedIn(req.epoch) && t.own.loaded() && !t.steps.unfinished && !t.clock.behind
 	if err := t.chain.barrier(); err != nil {
 		return err
 	}

@@ -238,7 +238,7 @@ func (s *steps) setUnfinished(unfinished bool) {
 }
 
 func (t *task) reached() Reached {
-	r := Reached{Watermark: t.min.min, Tables: columnar.MinTime, Loaded: t.load.ready, Clock: t.clock.now}
+	r := Reached{Watermark: t.min.min, Tables: columnar.MinTime, Loaded: t.load.ready, Clock: t.clock.committed()}
 	if t.tables != nil {
 		r.Tables = t.tables.min
 	}
@@ -258,6 +258,7 @@ func (ex *Execution) Finish(unfinished map[*dsl.Node]Reached) {
 			t.tables.raise(r.Tables)
 		}
 		t.load.ready = r.Loaded
+		t.clock.finishing = true
 	}
 }
 

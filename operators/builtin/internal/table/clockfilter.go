@@ -45,6 +45,7 @@ var clockRowLayout = statestore.Layout{Words: 3, Blobs: 1}
 //  2. Its status says whether it is shown, and on which side each index has it. So a retraction matches what was
 //     emitted, whatever the clock says.
 //  3. Input and clock only write or touch rows. The end of the epoch judges all of those, and emits the differences.
+//  4. A row that HoldTable keeps out is indexed on the wrong side, so the next search finds it, also after a restart.
 type clockFilter struct {
 	verb.NoHooks
 	*clockPlan
@@ -53,6 +54,7 @@ type clockFilter struct {
 	changes NetChanges // of such a table
 	indexes []*clockIndex
 	now     int64
+	held    bool
 
 	condition *expr.Eval
 	evaluator *verb.Evaluator
@@ -191,6 +193,21 @@ func (f *clockFilter) SetClock(now int64) (err error) {
 	return nil
 }
 
+// HoldTable keeps rows from entering, and the clock from removing any, while the input is behind the clock. A table's rows
+// wait only if time can make them enter: any other row that passes now has also passed when it was written.
+func (f *clockFilter) HoldTable(held bool) {
+	f.held = held && (f.ofStream || slices.ContainsFunc(f.indexes, func(x *clockIndex) bool { return x.Enters }))
+}
+
+// keptOut returns the status of a row that would be shown, as if it had failed the first bound.
+func (f *clockFilter) keptOut(status uint64) uint64 {
+	failed := passed
+	if f.indexes[0].Enters {
+		failed = notPassed
+	}
+	return status&^(shownBit|(1<<sideBits-1)) | uint64(failed)
+}
+
 // NextChange implements operators.ClockReader.
 func (f *clockFilter) NextChange() int64 {
 	after := func(ms int) int64 { return f.now + int64(ms)*time.Millisecond.Microseconds() }
@@ -249,6 +266,9 @@ func (f *clockFilter) storeChanges() error {
 
 // touchCrossed marks the rows that a cutoff has crossed as changed. It can return operators.ErrUnfinished.
 func (f *clockFilter) touchCrossed() error {
+	if f.held {
+		return nil
+	}
 	rows := f.store.rows.At(0)
 	touchedBytes := 0
 	touch := func(page *statestore.Table, entries []statestore.Slot) error {
@@ -297,6 +317,9 @@ func (f *clockFilter) emitChanged(out operators.Output) error {
 		}
 		if c.IsLive {
 			is = f.judge(rows.Blob(c.Is, 0))
+			if f.held && is.shown() && !was.shown() {
+				is.status = f.keptOut(is.status)
+			}
 			rows.Words()[c.Is+statusWord] = is.status
 		}
 		if c.IsLive && is.timedRow == nil {

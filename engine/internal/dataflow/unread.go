@@ -1,0 +1,215 @@
+package dataflow
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// now() must not overtake unread input, or a device whose heartbeat waits in a backlog would count as silent. So each
+// epoch says as of when the input of each keyed operator is complete, on the machine's clock.
+//
+//  1. A split is complete as of its last read at the end, or as of what its reader says.
+//  2. A task passes on the least time of its senders with its barrier, unless it still owes rows.
+//  3. Among several shards the time travels in the barriers, so it takes as many epochs as the rows.
+//  4. A source whose readers do not say holds the clock for maxUndatedWait at most: it may never reach its end.
+
+const (
+	maxUndatedWait = time.Minute
+	// shortBreak is the longest time between two executions that does not count as a stop.
+	shortBreak = 10 * time.Second
+)
+
+// splitAsOf is the time as of which a split has delivered all its rows.
+type splitAsOf struct {
+	at    atomic.Int64 // 0 while it is unknown
+	dated atomic.Bool  // its reader sets Read.AsOf
+
+	began    int64 // no reader was opened earlier
+	readAt   int64 // of the pending read
+	findsEnd bool  // a read was AtEnd
+}
+
+// delivered takes note of a read whose rows have passed the chain.
+func (a *splitAsOf) delivered(rd *connectors.Read) {
+	dated := rd.AsOf != 0
+	a.dated.Store(dated)
+	a.findsEnd = a.findsEnd || rd.AtEnd
+	at := rd.AsOf
+	switch {
+	case rd.AtEnd, rd.Loaded && !dated && !a.findsEnd: // a generator has no backlog
+		at = a.readAt
+	case !rd.Loaded:
+		// Only timestamps tell how far a reader has come in the rows of a stop. They cannot end that wait, since
+		// the writer's clock may be ahead.
+		if n := len(rd.Timestamps); n > 0 && rd.Timestamps[n-1] < a.began {
+			at = max(at, rd.Timestamps[n-1])
+		}
+		at = min(at, a.began-1)
+	}
+	a.at.Store(min(max(at, a.at.Load()), a.readAt))
+}
+
+// Unread carries a shard's wait for its input from one execution to the next, since every new file begins one.
+// The zero value is that of a shard that has been stopped.
+type Unread struct {
+	resumed int64 // when the last stop or pause ended
+	paused  bool
+	looked  time.Time // at the last barrier
+	sources map[*dsl.Node]sourceWait
+}
+
+// sourceWait is for how long a source has been read without becoming complete as of a later time.
+type sourceWait struct {
+	asOf   int64
+	waited time.Duration
+}
+
+// begin notes the start of an execution. u can be nil.
+func (u *Unread) begin() {
+	if u != nil && time.Since(u.looked) > shortBreak {
+		u.resume(time.Now())
+	}
+}
+
+func (u *Unread) resume(now time.Time) {
+	*u = Unread{resumed: now.UnixMicro(), looked: now, sources: map[*dsl.Node]sourceWait{}}
+}
+
+// inputTimes holds, for one epoch, the time as of which each keyed operator's input is complete.
+type inputTimes struct {
+	present, resumed int64
+
+	heard map[*dsl.Node]int64 // from all shards, in the epoch before; nil in a single shard
+	mu    sync.Mutex
+	sent  map[*dsl.Node]int64 // guarded by mu
+}
+
+// measureInput returns the times of an epoch whose barrier begins. It returns nil in a backfill, which must end with
+// the table of the present.
+func (ex *Execution) measureInput() *inputTimes {
+	u, now := ex.build.env.Unread, time.Now()
+	if u == nil {
+		return nil
+	}
+	switch {
+	case ex.build.pause.suspended.Load():
+		u.paused = true
+	case u.paused:
+		u.resume(now)
+	}
+	u.resumed = min(u.resumed, now.UnixMicro()) // the clock can be set back
+	in := &inputTimes{present: now.UnixMicro(), resumed: u.resumed, sent: map[*dsl.Node]int64{}}
+	for _, f := range ex.build.env.Plan.Sources {
+		asOf, dated := ex.sourceAsOf(f.Head, in.present)
+		w := u.sources[f.Head]
+		if asOf > w.asOf {
+			w = sourceWait{asOf: asOf}
+		} else if !ex.comesToRest() {
+			w.waited += now.Sub(u.looked)
+		}
+		u.sources[f.Head] = w
+		if !dated && w.waited >= maxUndatedWait {
+			asOf = in.present
+		}
+		in.send(f.Keyed, asOf)
+	}
+	u.looked = now
+	return in
+}
+
+// sourceAsOf sums up the splitAsOf of a source's splits.
+func (ex *Execution) sourceAsOf(source *dsl.Node, present int64) (asOf int64, dated bool) {
+	asOf = present
+	for _, s := range ex.splits {
+		if s.node == source && !s.ended.Load() {
+			asOf = min(asOf, s.asOf.at.Load())
+			dated = dated || s.asOf.dated.Load()
+		}
+	}
+	return asOf, dated
+}
+
+// send notes the time of a sender, before its barrier.
+func (in *inputTimes) send(to []*dsl.Node, asOf int64) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	for _, n := range to {
+		lower(in.sent, n, asOf)
+	}
+}
+
+func lower(times map[*dsl.Node]int64, n *dsl.Node, to int64) {
+	if was, known := times[n]; !known || to < was {
+		times[n] = to
+	}
+}
+
+// of returns the time of an operator that has the barriers of all its senders. in can be nil.
+func (in *inputTimes) of(n *dsl.Node) int64 {
+	switch {
+	case in == nil:
+		return columnar.MaxTime
+	case in.heard != nil:
+		return min(in.heard[n], in.present)
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	lower(in.sent, n, in.present)
+	return in.sent[n]
+}
+
+// passAsOf tells the operators downstream as of when the task's output is complete.
+func (t *task) passAsOf(in *inputTimes) {
+	if in == nil {
+		return
+	}
+	asOf := in.of(t.node)
+	switch {
+	case t.steps.unfinished || t.clock.holds:
+		asOf = 0
+	case t.clock.bounded: // a lookup may wait for the end-of-input flush, in which the clock stands
+	case t.load.awaiting:
+		asOf = 0
+	case t.own != nil:
+		asOf = min(asOf, t.own.due.asOf)
+	}
+	in.send(t.clock.feeds, asOf)
+}
+
+// In a barrier, the time of hop i is the tally named -1-i, which earlier releases ignore.
+
+// tallies returns what the shard has sent, once all tasks have reported. in can be nil.
+func (in *inputTimes) tallies(hops []plan.Hop) (all []exchange.Tally) {
+	for i := 0; in != nil && i < len(hops); i++ {
+		if asOf, sent := in.sent[hops[i].To]; sent {
+			all = append(all, exchange.Tally{Node: int64(-1 - i), Rows: asOf})
+		}
+	}
+	return all
+}
+
+// hear takes the tallies of all shards. Those of an earlier release hold nothing back. in can be nil.
+func (in *inputTimes) hear(hops []plan.Hop, tallies []exchange.Tally) {
+	if in == nil {
+		return
+	}
+	in.heard = map[*dsl.Node]int64{}
+	for _, t := range tallies {
+		if i := -1 - t.Node; i >= 0 && i < int64(len(hops)) {
+			lower(in.heard, hops[i].To, t.Rows)
+		}
+	}
+}
+
+// clockIsBehind reports whether one of some operators has yet to make up for a stop. Tasks must be paused.
+func (ex *Execution) clockIsBehind(among []*dsl.Node) bool {
+	return slices.ContainsFunc(ex.tasks, func(t *task) bool { return t.clock.behind && slices.Contains(among, t.node) })
+}
