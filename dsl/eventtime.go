@@ -19,6 +19,7 @@ func (r *reader) eventTime(c spec.Config, pos spec.Pos) *EventTime {
 		Field:      c.Get("field").Text,
 		OutOfOrder: c.Get("out_of_order").Duration,
 		Idle:       c.Get("idle").Duration,
+		Waits:      c.Get("on_silence").Text == "wait",
 		MaxAhead:   c.Get("max_ahead").Duration,
 	}
 	field, expr := c.Get("field"), c.Get("expr")
@@ -30,6 +31,9 @@ func (r *reader) eventTime(c spec.Config, pos spec.Pos) *EventTime {
 		et.Pos = field.Pos
 	default:
 		et.Pos, et.Expr = expr.Pos, expr
+	}
+	if v := c.Get("on_silence"); v.Set && !et.Waits && et.Idle == 0 {
+		r.errorf(v.Pos, "event-time", "on_silence: advance applies once all partitions are idle, but idle is never").Hint = "give idle a duration, or remove on_silence"
 	}
 	et.Stated = c.Get("out_of_order").Set
 	et.IdleStated = c.Get("idle").Set

@@ -317,6 +317,9 @@ func (et *EventTime) describe() string {
 	} else {
 		parts = append(parts, "idle after "+spec.DurationText(et.Idle))
 	}
+	if et.Waits {
+		parts = append(parts, "waits in silence")
+	}
 	if et.MaxAhead > 0 {
 		parts = append(parts, "at most "+spec.DurationText(et.MaxAhead)+" ahead")
 	}

@@ -175,6 +175,8 @@ type EventTime struct {
 	// Idle is how long a split must have been at its end before its watermark
 	// follows the other splits or the clock; 0 is `never`.
 	Idle time.Duration
+	// Waits is `on_silence: wait`: idle splits follow neither the clock nor other sources.
+	Waits bool
 	// MaxAhead is how far event time may lie after the record's own log timestamp, or jump ahead of the rows around it,
 	// before the row is an error; 0 means no limit.
 	MaxAhead time.Duration

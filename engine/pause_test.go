@@ -169,7 +169,7 @@ func TestEventTimeStandsStillDuringAPause(t *testing.T) {
 		w := s.start(`pipeline: p
 options: {state_partitions: 1, epoch_max: 10ms}
 sources: {s: {topic: in, schema: {t: timestamp}, event_time: {field: t, out_of_order: 0s, idle: 1s}}}
-operators: {n: {from: s, aggregate: {window: {tumbling: 1h}, compute: {n: count()}}}}
+operators: {n: {from: s, aggregate: {window: {hopping: {size: 1m, slide: 2s}}, compute: {n: count()}}}}
 sinks: {o: {from: n, topic: out}}
 `, Options{})
 		s.addText(`{"t":"2024-01-01T00:00:00Z"}`)
@@ -181,6 +181,11 @@ sinks: {o: {from: n, topic: out}}
 		time.Sleep(5 * time.Second) // idle time moves in steps of a second, half a second late
 		if now := w.Stats(); !now.Watermark.Equal(before.Watermark) || now.Commits != before.Commits {
 			t.Errorf("the watermark has moved from %v to %v, in %d commits", before.Watermark, now.Watermark, now.Commits-before.Commits)
+		}
+		s.resume()
+		testwait.Until(t, "the next window", func() bool { return w.Stats().Watermark.After(before.Watermark) })
+		if moved := w.Stats().Watermark.Sub(before.Watermark); moved != 2*time.Second {
+			t.Errorf("the watermark has leapt by %v", moved)
 		}
 	})
 }

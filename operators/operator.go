@@ -280,10 +280,11 @@ type EpochFlusher interface {
 }
 
 // Forecaster is an Operator that knows when the watermark can next make it emit. Workers that share a pipeline
-// rest until then. Otherwise they may have to commit every advance of the watermark while it has state.
+// rest until then, and the watermark of a silent source stands still. Otherwise that follows the clock while the
+// operator has state, which makes delayed rows late.
 type Forecaster interface {
 	// NextDue returns a watermark below which the operator emits nothing unless it gets a row: columnar.MaxTime
-	// if no result waits, columnar.MinTime if it cannot tell. Too early a time only costs commits; too late a
+	// if no result waits, columnar.MinTime if it cannot tell. Too early a time has the costs above; too late a
 	// time delays results. It is called between epochs, when no call is unfinished, and changes no state.
 	NextDue() int64
 }

@@ -81,6 +81,11 @@ func (t *Table) upsertTimer(partition int32, key []byte) (Slot, error) {
 	return slot, err
 }
 
+// HasTimers reports whether a timer may be set.
+func (v *View) HasTimers() bool {
+	return v.spaces[spaceTimers] != nil && v.spaces[spaceTimers].hasKeys()
+}
+
 // PopTimer removes and returns the first timer with time <= upTo, in (time, key, partition)
 // order; ok is false if there is none. The engine calls it in a loop before Operator.Watermark,
 // since a firing timer may set another that is due. key is valid until the next PopTimer.

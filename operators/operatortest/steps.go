@@ -3,6 +3,7 @@ package operatortest
 import (
 	"errors"
 
+	"github.com/millrace/millrace/internal/forecast"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -78,7 +79,11 @@ func (tr *trial) checkForecast() {
 		if !ok {
 			return
 		}
-		t = min(t, max(f.NextDue(), columnar.MinTime+1)-1)
+		next := f.NextDue()
+		if searcher, exact := f.(forecast.Searcher); exact && t != columnar.MaxTime {
+			next = max(next, tr.firstDue(searcher, t))
+		}
+		t = min(t, max(next, columnar.MinTime+1)-1)
 	}
 	if t <= tr.given || t == columnar.MaxTime {
 		return
@@ -89,6 +94,18 @@ func (tr *trial) checkForecast() {
 	if len(tr.out.committed) > had {
 		tr.t.Errorf("row %q was emitted at the watermark %d, which is below NextDue", tr.out.committed[had].text, t)
 	}
+}
+
+// firstDue returns a watermark below which a search up to t rules out a result.
+func (tr *trial) firstDue(op forecast.Searcher, t int64) int64 {
+	s := forecast.New(t)
+	if err := op.SearchDue(s); err != nil {
+		tr.t.Fatalf("SearchDue: %v", err)
+	}
+	if s.Last != columnar.MinTime {
+		return columnar.MinTime
+	}
+	return s.Next
 }
 
 // attempt fires timers and passes a watermark on, and reports whether all instances have finished with it.

@@ -213,6 +213,9 @@ func (c *Committer) record(ctx context.Context, e *Epoch) error {
 			return err
 		}
 	}
+	if e.Acks.Clocks != nil {
+		e.Outcome.AddClocks(e.Acks.Clocks)
+	}
 	return e.Outcome.AddEpoch(e.recordSteps())
 }
 

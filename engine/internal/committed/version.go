@@ -53,6 +53,9 @@ func describeNode(w io.Writer, n *dsl.Node) {
 		describeValue(w, k)
 	}
 	describeRecord(w, n)
+	if n.EventTime != nil && n.EventTime.Waits {
+		io.WriteString(w, "waits\n")
+	}
 	if n.Op != nil {
 		describeNotes(w, n.Op.Notes, "")
 	}

@@ -46,8 +46,8 @@ func (sp *splitProgress) enter(watermark int64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	sp.set(splitBehind, watermark)
-	for _, g := range sp.groups {
-		g.shown = columnar.MinTime
+	for _, g := range sp.source.groups {
+		g.clock.known = g.clock.known && sp.table // a row of a stream ends the silence
 	}
 	a.waiting = append(a.waiting, sp)
 	a.admit()
@@ -134,7 +134,7 @@ func (g *timeGroup) measure(used, queued, limit int64) {
 	grown := expected-g.baseline > (limit-g.baseline)/2
 	full, unended := grown || expected > limit/4*3, g.unended()
 	g.stalled = leastOf(g.tracked, func(sp *splitProgress) bool {
-		return grown && sp.mayIdle && (sp.status == splitQuiet || sp.status == splitIdle) || full && sp.status == splitEnded && sp.watermark < unended
+		return grown && sp.source.idle > 0 && (sp.status == splitQuiet || sp.status == splitIdle) || full && sp.status == splitEnded && sp.watermark < unended
 	})
 }
 
@@ -156,7 +156,7 @@ func (g *timeGroup) unended() int64 {
 // ahead reports whether the split must wait.
 func (sp *splitProgress) ahead(pressure bool) bool {
 	lead := min(sp.lead, sp.watermark)
-	return slices.ContainsFunc(sp.groups, func(g *timeGroup) bool {
+	return slices.ContainsFunc(sp.source.groups, func(g *timeGroup) bool {
 		return pressure && lead > min(g.behind, g.stalled) || sp.aligner.maxSkew > 0 && sp.watermark > eventtime.Add(g.skew, sp.aligner.maxSkew)
 	})
 }
@@ -176,7 +176,7 @@ func (sp *splitProgress) endedTarget() int64 {
 	if used, limit := sp.aligner.memory(); used <= limit/2 || sp.status != splitEnded {
 		return target
 	}
-	for _, g := range sp.groups {
+	for _, g := range sp.source.groups {
 		least := g.unended()
 		if least == columnar.MaxTime {
 			least = leastOf(g.tracked, func(sp *splitProgress) bool { return !sp.table && sp.lead != columnar.MaxTime })

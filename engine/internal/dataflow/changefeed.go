@@ -161,7 +161,7 @@ func (f *feedTask) awaitSteps(ctx context.Context) bool {
 	}
 	for _, m := range f.members[1:] {
 		if m.pause.suspended.Load() {
-			m.clock.wake()
+			m.endIdleness()
 		}
 		m.chain.clock.Set(stopwatch.Blocked)
 		defer m.clock.skip(time.Now())

@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/ledger"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
@@ -49,8 +50,9 @@ type Env struct {
 	// AwaitStopGrace returns an error once a run that was asked to end has waited enough for calls, or nil when ctx ends.
 	AwaitStopGrace func(ctx context.Context) error
 
-	Quiet *QuietTimes // nil keeps none
-	Shard int         // for Quiet
+	Quiet  *QuietTimes                // nil keeps none
+	Clocks map[string]eventtime.Clock // see Acks
+	Shard  int                        // for Quiet
 
 	Unread *Unread // nil: now() waits for no input
 

@@ -80,6 +80,8 @@ type SplitReport struct {
 	Released   bool // downstream tasks no longer wait for its watermark
 	Superseded bool // see succession
 
+	Writer string // the pipeline that writes its topic and holds its watermark back, or ""
+
 	KeepsWatermark bool // see plan.Plan.KeepsOwnWatermarks
 }
 
@@ -109,7 +111,11 @@ type Acks struct {
 	Unfinished map[*dsl.Node]bool // the operators that have steps left
 	EndFlush   bool               // as in the Epoch
 	Scanned    ScanProgress
-	complete   chan struct{}
+	// Due holds the operators with a result that may wait for the watermark, and the least that it needs.
+	Due map[*dsl.Node]int64
+	// Clocks holds those of silent sources, by their names. It is nil unless tasks have run.
+	Clocks   map[string]eventtime.Clock
+	complete chan struct{}
 
 	splits         int               // how many tasks of splits have yet to report
 	allSplits      map[*dsl.Node]int // by source, the index in Splits of plan.AllSplits

@@ -22,7 +22,7 @@ import (
 type Execution struct {
 	splits  []*splitTask
 	loops   []*readLoop
-	groups  []*timeGroup
+	aligner *aligner
 	wholes  []*wholeEpochs
 	tasks   []*task
 	meters  []*stateMeter
@@ -117,19 +117,19 @@ func (ex *Execution) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error 
 			return err
 		}
 	}
-	aligner := ex.build.trackSplits(ex.splits)
-	ex.groups = aligner.groups
-	ex.build.env.Quiet.resume(ex.build.env.Shard, ex.groups)
+	ex.aligner = ex.build.trackSplits(ex.splits)
+	ex.build.env.Quiet.resume(ex.build.env.Shard, ex.aligner)
 	for _, f := range p.Stages {
 		for _, t := range ex.build.stages[f.Head].tasks {
 			if err := ex.build.keyedTask(t, f); err != nil {
 				return err
 			}
 			t.current, t.log = ex.open.Load, ex.build.env.NewWriter(ex.ctx)
+			t.waiting = newWaitingResults(p, t.node, ex.aligner)
 			ex.tasks = append(ex.tasks, t)
 		}
 	}
-	ex.Link.resume(ex.splits, aligner)
+	ex.Link.resume(ex.splits, ex.aligner)
 	ex.parties = len(ex.splits) + len(ex.tasks)
 	return nil
 }
@@ -184,7 +184,7 @@ func (ex *Execution) fail(err error) {
 func (ex *Execution) Stop() error {
 	ex.cancel(errAborted)
 	ex.wait.Wait()
-	ex.build.env.Quiet.keep(ex.build.env.Shard, ex.splits, ex.groups)
+	ex.build.env.Quiet.keep(ex.build.env.Shard, ex.splits, ex.aligner)
 	for _, t := range ex.tasks {
 		t.finalizeState()
 	}
@@ -235,6 +235,7 @@ func (ex *Execution) EndBarrier() (*Acks, error) {
 		return nil, err
 	}
 	ex.build.hasOutput.on.Store(false)
+	ex.reportWaiting(acks)
 	return acks, nil
 }
 

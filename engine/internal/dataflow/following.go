@@ -19,12 +19,29 @@ func (s *splitTask) idle(atEnd bool) {
 		s.table.followStreams(s.clock, now)
 		return
 	}
-	if s.clock.isIdle && s.splitProgress != nil && !s.shared.hasWaiting() {
-		s.clock.follow(now, func() int64 {
-			s.splitProgress.update(splitIdle, s.clock.watermark)
-			return s.splitProgress.idleTarget(now)
-		})
+	if !s.clock.isIdle || s.splitProgress == nil || s.shared.hasWaiting() {
+		return
 	}
+	target := func() int64 {
+		s.splitProgress.update(splitIdle, s.clock.watermark)
+		if s.splitProgress == s.splitProgress.source.tracked[0] {
+			s.wakeup.Notify() // see Execution.SearchDue
+		}
+		return s.splitProgress.idleTarget(now)
+	}
+	if s.node.EventTime.Waits {
+		s.clock.followAtOnce(now, target)
+	} else {
+		s.clock.follow(now, target)
+	}
+}
+
+// endIdleness makes the split wait for event_time.idle anew, which stops its source's clock.
+func (s *splitTask) endIdleness() {
+	if s.clock.isIdle && (s.shared == nil || s.shared.current != nil) {
+		s.splitProgress.update(splitQuiet, s.heldAt())
+	}
+	s.clock.wake()
 }
 
 // followStreams advances a table that is quiet; see tableSplit.

@@ -269,7 +269,7 @@ func (l *Link) standing() (b exchange.Barrier) {
 	}
 	times := map[*dsl.Node]exchange.Times{}
 	for source := range l.seen {
-		times[source] = exchange.NoTimes
+		times[source] = l.aligner.requestedOf(source)
 	}
 	for _, s := range l.splits {
 		times[s.node] = times[s.node].With(s.splitProgress.times(s.seen.Load()))

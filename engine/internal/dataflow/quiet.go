@@ -18,7 +18,7 @@ import (
 type QuietTimes struct {
 	mu     sync.Mutex
 	splits map[quietKey]quietSplit
-	clocks map[int][]int64 // by shard, what the quietClock of each timeGroup showed
+	last   map[int]*aligner // by shard, that of the last execution
 }
 
 type quietKey struct {
@@ -45,27 +45,38 @@ func (q *QuietTimes) of(source *dsl.Node, at Split) time.Duration {
 	return 0
 }
 
-// resume lets the clocks of a shard's groups continue.
-func (q *QuietTimes) resume(shard int, groups []*timeGroup) {
+// resume lets the clocks and histories of a shard continue.
+func (q *QuietTimes) resume(shard int, a *aligner) {
 	if q == nil {
 		return
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for i, shown := range q.clocks[shard] {
-		groups[i].shown = shown
+	last := q.last[shard]
+	if last == nil {
+		return
+	}
+	for n, s := range a.sources {
+		if was := last.sources[n]; was != nil {
+			s.continueFrom(&was.splitSet)
+		}
+	}
+	for i, was := range last.groups {
+		g := a.groups[i]
+		g.continueFrom(&was.splitSet)
+		g.clock = silenceClock{last: was.clock.last, known: was.clock.known}
 	}
 }
 
 // keep replaces a shard's times with those of an execution that has stopped.
-func (q *QuietTimes) keep(shard int, tasks []*splitTask, groups []*timeGroup) {
+func (q *QuietTimes) keep(shard int, tasks []*splitTask, a *aligner) {
 	if q == nil {
 		return
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.splits == nil {
-		q.splits, q.clocks = map[quietKey]quietSplit{}, map[int][]int64{}
+		q.splits, q.last = map[quietKey]quietSplit{}, map[int]*aligner{}
 	}
 	maps.DeleteFunc(q.splits, func(_ quietKey, was quietSplit) bool { return was.shard == shard })
 	for _, t := range tasks {
@@ -75,11 +86,9 @@ func (q *QuietTimes) keep(shard int, tasks []*splitTask, groups []*timeGroup) {
 			}
 		})
 	}
-	clocks := make([]int64, len(groups))
-	for i, g := range groups {
-		clocks[i] = g.shown
-	}
-	q.clocks[shard] = clocks
+	a.clocks(time.Now())
+	a.spilled = nil // it would keep the whole execution in memory
+	q.last[shard] = a
 }
 
 // eachQuiet calls do with the time for which each split of the task has been quiet.

@@ -8,12 +8,11 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// A shard that would only repeat its last barrier leaves the epoch open. The watermarks of idle splits make that
-// hard: they follow the clock, and only a commit takes them to the tasks. So the two ends divide the work:
+// A shard that would only repeat its last barrier leaves the epoch open. Watermarks that move without rows, as by the time
+// of arrival, make that hard: only a commit takes them to the tasks. So the two ends divide the work:
 //
 //  1. A shard whose watermarks have just moved says exchange.Ticking. From then on it keeps to itself every
 //     advance that is no faster than the clock.
@@ -86,6 +85,9 @@ func (l *Link) say(b *exchange.Barrier) {
 func (l *Link) Slack(acks *Acks, longest time.Duration) time.Duration {
 	slack := longest.Microseconds()
 	for n, st := range l.build.stages {
+		if slices.ContainsFunc(st.tasks, (*task).awaitsRequest) {
+			return 0
+		}
 		watermark := acks.Reached[n].Watermark
 		waits := (plan.EmitsByWatermark(n) || n.Op.Expires) && watermark != columnar.MinTime && watermark != columnar.MaxTime
 		if !waits {
@@ -110,13 +112,7 @@ func (l *Link) Slack(acks *Acks, longest time.Duration) time.Duration {
 func (st *stage) nextDue() int64 {
 	due := columnar.MaxTime
 	for _, t := range st.tasks {
-		if !t.view.HasEntries() {
-			continue
-		}
-		f, ok := t.op.(operators.Forecaster)
-		if !ok || guard(t.node, func() error { due = min(due, f.NextDue()); return nil }) != nil {
-			return columnar.MinTime
-		}
+		due = min(due, t.nextDue())
 	}
 	return due
 }

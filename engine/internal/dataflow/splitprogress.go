@@ -3,17 +3,17 @@ package dataflow
 import (
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// aligner relates the splits of an execution in event time. It tells idle splits where to follow,
+// aligner relates the splits of an execution in event time. It tells idle splits where to follow (silence.go),
 // and makes splits that are ahead wait (alignment.go).
 type aligner struct {
 	memory  func() (used, limit int64) // of all state
@@ -26,28 +26,33 @@ type aligner struct {
 	waiting []*splitProgress // for a turn, in order of arrival
 	turns   int              // free ones
 
-	elsewhere map[*dsl.Node]exchange.Times // by source, its splits in other shards, as of their last barriers
+	sources map[*dsl.Node]*timeSource
+}
+
+// timeSource is the splits of one source.
+type timeSource struct {
+	splitSet
+	groups    []*timeGroup
+	idle      time.Duration
+	waits     bool  // see dsl.EventTime
+	requested int64 // the watermark that a result needs, which the clock has passed; or MinTime
 }
 
 // timeGroup is the splits whose watermarks meet in an operator that needs event time.
 type timeGroup struct {
-	tracked   []*splitProgress
-	sources   map[*dsl.Node]bool
-	elsewhere exchange.Times // of all those sources
-	quietClock
-	shown int64 // by the quietClock, also of an earlier execution, since the last row; or MinTime
+	splitSet
+	name    string // made of its sources' names
+	sources []*timeSource
+	clock   silenceClock
 	laggards
 }
 
 // splitProgress is one split as the other splits see it. A split without event time has a nil splitProgress.
 type splitProgress struct {
-	aligner  *aligner
-	source   *dsl.Node
-	groups   []*timeGroup
-	siblings []*splitProgress // of its source, itself included
-	table    bool             // it carries a table's changes
-	mayIdle  bool
-	turn     chan struct{} // signals that it was given one
+	aligner *aligner
+	source  *timeSource
+	table   bool          // it carries a table's changes
+	turn    chan struct{} // signals that it was given one
 
 	status    splitStatus
 	watermark int64
@@ -72,48 +77,81 @@ func (sp *splitProgress) active() bool {
 
 // trackSplits gives each split a splitProgress, under one aligner.
 func (b *Builder) trackSplits(splits []*splitTask) *aligner {
-	pc := &aligner{memory: b.env.State.Memory, queued: &b.inboxes.Used, spilled: &b.spilled, maxSkew: b.env.Plan.Graph.Options.MaxSkew.Microseconds(), turns: 2 * runtime.GOMAXPROCS(0)}
-	sets, tracked := b.env.Plan.TimeSources(), map[*dsl.Node][]*splitProgress{}
+	a := &aligner{
+		memory: b.env.State.Memory, queued: &b.inboxes.Used, spilled: &b.spilled, maxSkew: b.env.Plan.Graph.Options.MaxSkew.Microseconds(),
+		turns: 2 * runtime.GOMAXPROCS(0), sources: map[*dsl.Node]*timeSource{},
+	}
+	for _, set := range b.env.Plan.TimeSources() {
+		g := a.addGroup(set, b.env.Plan.Tables)
+		g.clock.last, g.clock.known = b.env.Clocks[g.name]
+	}
 	for _, s := range splits {
-		if !slices.ContainsFunc(sets, func(set map[*dsl.Node]bool) bool { return set[s.node] }) {
+		source := a.sources[s.node]
+		if source == nil {
 			continue
 		}
-		s.splitProgress = &splitProgress{aligner: pc, source: s.node, table: s.table != nil, mayIdle: s.clock.idle > 0, turn: make(chan struct{}, 1), watermark: s.heldAt(), lead: columnar.MaxTime}
+		status := splitBehind
 		if len(s.awaits) > 0 {
-			s.splitProgress.status = splitPaused
+			status = splitPaused
 		}
-		tracked[s.node] = append(tracked[s.node], s.splitProgress)
+		s.splitProgress = a.track(source, s.table != nil, status, s.heldAt())
 		if s.shared != nil {
-			s.shared.progress = &splitProgress{aligner: pc, source: s.node, mayIdle: s.clock.idle > 0, status: splitReleased, watermark: columnar.MinTime, lead: columnar.MaxTime}
-			tracked[s.node] = append(tracked[s.node], s.shared.progress)
+			s.shared.progress = a.track(source, false, splitReleased, columnar.MinTime)
 		}
 	}
-	for _, set := range sets {
-		g := &timeGroup{sources: set, elsewhere: exchange.NoTimes, shown: columnar.MinTime, laggards: laggards{least: columnar.MinTime}}
-		for source := range set {
-			g.tracked = append(g.tracked, tracked[source]...)
-			for _, l := range tracked[source] {
-				l.groups, l.siblings = append(l.groups, g), tracked[source]
+	return a
+}
+
+// addGroup adds a group, and those of its sources that are new.
+func (a *aligner) addGroup(sources, tables map[*dsl.Node]bool) *timeGroup {
+	g := &timeGroup{splitSet: newSplitSet(), laggards: laggards{least: columnar.MinTime}}
+	var names []string
+	for n := range sources {
+		s := a.sources[n]
+		if s == nil {
+			s = &timeSource{splitSet: newSplitSet(), requested: columnar.MinTime}
+			if n.EventTime != nil && !tables[n] {
+				s.idle, s.waits = n.EventTime.Idle, n.EventTime.Waits
 			}
+			s.history.span = s.idle
+			a.sources[n] = s
 		}
-		pc.groups = append(pc.groups, g)
+		s.groups, g.sources = append(s.groups, g), append(g.sources, s)
+		g.history.span = max(g.history.span, s.idle)
+		names = append(names, n.Name)
 	}
-	return pc
+	slices.Sort(names)
+	g.name = strings.Join(names, ",")
+	a.groups = append(a.groups, g)
+	return g
+}
+
+// track adds a split to a source and its groups.
+func (a *aligner) track(source *timeSource, table bool, status splitStatus, watermark int64) *splitProgress {
+	sp := &splitProgress{aligner: a, source: source, table: table, turn: make(chan struct{}, 1), status: splitReleased, lead: columnar.MaxTime}
+	source.tracked = append(source.tracked, sp)
+	for _, g := range source.groups {
+		g.tracked = append(g.tracked, sp)
+	}
+	sp.set(status, watermark)
+	return sp
 }
 
 // hear takes the watermarks of the other shards' splits. They are an epoch old, which only delays.
 func (a *aligner) hear(elsewhere map[*dsl.Node]exchange.Times) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.elsewhere = elsewhere
+	for n, s := range a.sources {
+		s.elsewhere = elsewhere[n]
+	}
 	for _, g := range a.groups {
 		g.elsewhere = exchange.NoTimes
-		for source := range g.sources {
-			g.elsewhere = g.elsewhere.With(elsewhere[source])
+		for _, s := range g.sources {
+			g.elsewhere = g.elsewhere.With(s.elsewhere)
 		}
-		if g.elsewhere.Active != columnar.MaxTime {
-			g.quietClock = quietClock{}
-		}
+	}
+	for _, s := range a.sources {
+		s.change(0, s.elsewhere.Highest)
 	}
 	a.admit()
 }
@@ -151,11 +189,16 @@ func (sp *splitProgress) update(status splitStatus, watermark int64) {
 }
 
 func (sp *splitProgress) set(status splitStatus, watermark int64) {
+	woken := 0
+	if sp.active() {
+		woken--
+	}
 	sp.status, sp.watermark = status, watermark
 	if sp.active() {
-		for _, g := range sp.groups {
-			g.quietClock = quietClock{}
-		}
+		woken++
+	}
+	if !sp.table {
+		sp.source.change(woken, watermark)
 	}
 }
 
@@ -168,54 +211,4 @@ func leastOf(tracked []*splitProgress, match func(*splitProgress) bool) int64 {
 		}
 	}
 	return least
-}
-
-// quietClock is the event time of a group while none of its splits is active. It is zero otherwise.
-type quietClock struct {
-	since time.Time
-	base  int64 // the group's highest watermark at that moment
-}
-
-// idleTarget returns the watermark at which an idle split holds no window open:
-//
-//  1. that of its source's active splits, if there are any;
-//  2. otherwise, for each operator that it feeds, that of the operator's active inputs;
-//  3. if those are all idle too, the highest of their watermarks plus the time since then.
-func (sp *splitProgress) idleTarget(now time.Time) int64 {
-	sp.aligner.mu.Lock()
-	defer sp.aligner.mu.Unlock()
-	siblings := leastOf(sp.siblings, (*splitProgress).active)
-	if others, distributed := sp.aligner.elsewhere[sp.source]; distributed {
-		siblings = min(siblings, others.Active)
-	}
-	if siblings != columnar.MaxTime {
-		return siblings
-	}
-	target := columnar.MinTime
-	for _, g := range sp.groups {
-		least := min(leastOf(g.tracked, (*splitProgress).active), g.elsewhere.Active)
-		if least == columnar.MaxTime {
-			least = g.quietTime(now)
-		}
-		target = max(target, least)
-	}
-	return target
-}
-
-// quietTime reads the group's clock. It moves in whole seconds, because each step costs a commit.
-func (g *timeGroup) quietTime(now time.Time) int64 {
-	highest := g.elsewhere.Highest
-	for _, l := range g.tracked {
-		if !l.table {
-			highest = max(highest, l.watermark)
-		}
-	}
-	if highest == columnar.MinTime {
-		return highest
-	}
-	if g.since.IsZero() || highest > eventtime.Add(g.base, max(0, now.Sub(g.since).Microseconds())) {
-		g.since, g.base = now, max(highest, g.shown)
-	}
-	g.shown = eventtime.Add(g.base, max(0, now.Sub(g.since).Microseconds()))
-	return eventtime.Add(g.base, max(0, now.Sub(g.since).Truncate(time.Second).Microseconds()))
 }

@@ -6,54 +6,25 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
 // testSplits returns the splits of one group, in sources of the given sizes.
 func testSplits(memory func() (used, limit int64), sources ...int) []*splitProgress {
-	g := &timeGroup{elsewhere: exchange.NoTimes, laggards: laggards{least: columnar.MinTime}}
-	a := &aligner{memory: memory, queued: new(atomic.Int64), spilled: new(atomic.Bool), groups: []*timeGroup{g}, turns: 2}
-	for _, splits := range sources {
-		siblings := make([]*splitProgress, splits)
-		for i := range siblings {
-			siblings[i] = &splitProgress{aligner: a, groups: a.groups, siblings: siblings, mayIdle: true, turn: make(chan struct{}, 1), watermark: columnar.MinTime, lead: columnar.MaxTime}
+	a := &aligner{memory: memory, queued: new(atomic.Int64), spilled: new(atomic.Bool), turns: 2, sources: map[*dsl.Node]*timeSource{}}
+	nodes, set := make([]*dsl.Node, len(sources)), map[*dsl.Node]bool{}
+	for i := range nodes {
+		nodes[i] = &dsl.Node{EventTime: &dsl.EventTime{Idle: 30 * time.Second}}
+		set[nodes[i]] = true
+	}
+	g := a.addGroup(set, nil)
+	for i, splits := range sources {
+		for range splits {
+			a.track(a.sources[nodes[i]], false, splitBehind, columnar.MinTime)
 		}
-		g.tracked = append(g.tracked, siblings...)
 	}
 	return g.tracked
-}
-
-// TestIdleTarget: a partition whose last record was a day old delayed every result by a day.
-func TestIdleTarget(t *testing.T) {
-	const s = 1_000_000
-	tracked := testSplits(nil, 3, 1)
-	tracked[0].update(splitIdle, 1*s)
-	for i, step := range []struct {
-		splitProgress int
-		status        splitStatus
-		watermark     int64
-		nowMs         int64
-		want          int64
-	}{
-		{1, splitQuiet, 500 * s, 0, columnar.MinTime}, // a sibling has not begun
-		{2, splitBehind, 300 * s, 0, 300 * s},
-		{3, splitBehind, 100 * s, 0, 300 * s}, // its own source counts first
-		{2, splitIdle, 300 * s, 0, 500 * s},
-		{1, splitIdle, 500 * s, 0, 100 * s}, // then the operator's other input
-		{3, splitPaused, 100 * s, 9000, 100 * s},
-		{3, splitIdle, 100 * s, 10_000, 500 * s}, // all are idle
-		{2, splitIdle, 502 * s, 12_900, 502 * s}, // following the clock does not speed it up
-		{2, splitIdle, 502 * s, 13_000, 503 * s},
-		{3, splitQuiet, 504 * s, 60_000, 504 * s}, // a row stops the clock
-		{3, splitIdle, 504 * s, 90_000, 504 * s},
-		{3, splitReleased, 900 * s, 91_000, 900 * s}, // a file has ended
-	} {
-		tracked[step.splitProgress].update(step.status, step.watermark)
-		if got := tracked[0].idleTarget(time.UnixMilli(step.nowMs)); got != step.want {
-			t.Fatalf("step %d: target %d, want %d", i, got, step.want)
-		}
-	}
 }
 
 // passes reports whether a split may deliver a batch now, which then takes it to the watermark to.

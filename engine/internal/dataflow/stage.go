@@ -54,8 +54,9 @@ type task struct {
 	reads       taskReads
 	steps       steps
 	clock       taskClock
-	temporary   bool       // see plan.Plan.Temporary
-	scan        *tableScan // nil unless one is in progress
+	waiting     *waitingResults // nil if the clock of no source concerns it
+	temporary   bool            // see plan.Plan.Temporary
+	scan        *tableScan      // nil unless one is in progress
 
 	closed int64 // see taskReport
 	// newest is the highest event time that an operator with Timing has taken, if it emits a table, whose rows have none.
@@ -104,6 +105,9 @@ func (t *task) run(ctx context.Context) error {
 
 // handle processes one message. A barrier ends the epoch only once it is aligned.
 func (t *task) handle(sender int, m exchange.Message) error {
+	if m.Kind != exchange.BarrierKind {
+		t.waiting.outdate()
+	}
 	switch m.Kind {
 	case exchange.RowsKind:
 		defer m.Rows.Release()
@@ -294,6 +298,9 @@ func (t *task) report(req *barrierRequest) error {
 	} else if err := t.joinDueRows(req.epoch); err != nil {
 		return err
 	} else if err := t.flushByClock(req.epoch); err != nil {
+		return err
+	}
+	if err := t.findDue(); err != nil {
 		return err
 	}
 	t.old.report(t.chain.lose)

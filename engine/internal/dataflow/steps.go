@@ -328,7 +328,7 @@ func (s *splitTask) awaitSteps(ctx context.Context) bool {
 		return true
 	}
 	if s.pause.suspended.Load() { // as after a restart, it is idle only once it has found nothing for long enough
-		s.clock.wake()
+		s.endIdleness()
 	}
 	s.chain.clock.Set(stopwatch.Blocked)
 	defer s.chain.clock.Set(stopwatch.Busy)

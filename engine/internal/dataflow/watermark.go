@@ -108,6 +108,15 @@ func (c *splitClock) follow(now time.Time, target func() int64) {
 	c.sampled, c.target = now, target()
 }
 
+// followAtOnce is follow for a target that is delayed already. All splits take their steps together, since results
+// wait for the last one.
+func (c *splitClock) followAtOnce(now time.Time, target func() int64) {
+	if step := now.Truncate(idleStep); !step.Equal(c.sampled) {
+		c.sampled = step
+		c.raise(target())
+	}
+}
+
 // raise moves the watermark to t if that is later.
 func (c *splitClock) raise(t int64) { c.watermark = max(c.watermark, t) }
 

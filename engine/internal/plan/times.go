@@ -208,3 +208,28 @@ func DatedBy(n *dsl.Node) []*dsl.Node {
 	found[n] = true
 	return slices.DeleteFunc(slices.Collect(maps.Keys(found)), func(m *dsl.Node) bool { return !DatesChanges(m) })
 }
+
+// WatermarkDelays returns the streams with event time whose watermarks reach a node. For each it has by how many
+// microseconds the operators in between hold the watermark back, at most.
+func (p *Plan) WatermarkDelays(to *dsl.Node) map[*dsl.Node]int64 {
+	delays := map[*dsl.Node]int64{to: 0}
+	for _, n := range slices.Backward(p.Graph.Nodes) {
+		delay, reaches := delays[n]
+		if !reaches {
+			continue
+		}
+		if n != to && n.Op != nil && n.Op.Timing != nil {
+			delay += n.Op.Timing.Hold
+		}
+		for i, edges := range n.Inputs {
+			if n.Op != nil && JoinsTable(n) && IsTableInput(n, i) {
+				continue
+			}
+			for _, e := range edges {
+				delays[e.From] = max(delays[e.From], delay)
+			}
+		}
+	}
+	maps.DeleteFunc(delays, func(n *dsl.Node, _ int64) bool { return n == nil || n.EventTime == nil || p.Tables[n] })
+	return delays
+}

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -55,12 +56,15 @@ type lastCommit struct {
 	rowsOut int64
 }
 
-// timeNeedsCommit reports whether an epoch must commit for its watermarks alone.
+// timeNeedsCommit reports whether an epoch must commit for its watermarks and clocks alone.
 //
-// Those of idle splits follow the clock, which would cost a transaction every second for ever. As long as that has
-// changed no state and emitted no row, nobody can tell if a crash takes it back: windows only close that much later.
+// They also move without rows, which could cost a transaction every second. As long as that has changed no
+// state and emitted no row, nobody can tell if a crash takes it back: windows only close that much later.
 func (s *Shard) timeNeedsCommit(ctx context.Context, acks *dataflow.Acks) bool {
 	due := s.stopped(ctx) || s.Progress.RowsOut() != s.lastCommit.rowsOut || time.Since(s.lastCommit.at) >= commit.IdleEvery
+	if due && !maps.Equal(acks.Clocks, s.Last.Clocks()) {
+		return true
+	}
 	return slices.ContainsFunc(acks.Splits, func(r dataflow.SplitReport) bool {
 		at := s.Last.Position(r.Node, r.Split.ID)
 		return r.Watermark > at.WatermarkOrMin() && (due || r.Ended || r.Released)

@@ -83,7 +83,7 @@ func (s *Shard) epochEnd(ex *dataflow.Execution, ends *epochEnds) time.Time {
 		return ends.shortest
 	case !ex.Drained():
 		return ends.longest
-	case s.open.sweeping:
+	case s.open.sweeping || ex.SearchDue():
 		return ends.shortest
 	case !ex.HasRows() && !s.Outboxes.Due():
 		return ends.longest

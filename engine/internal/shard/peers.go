@@ -80,7 +80,7 @@ func (s *Shard) awaitPeers(ctx context.Context, ex *dataflow.Execution) error {
 
 // rest reports whether the open epoch, whose barrier has begun, stays open. Its splits then continue.
 func (s *Shard) rest(ex *dataflow.Execution, e *dataflow.Epoch) (bool, error) {
-	if !s.peers.MayRest(s.condition(), time.Since(s.lastCommit.at)) || ex.UntilClockChange() == 0 {
+	if !s.peers.MayRest(s.condition(), time.Since(s.lastCommit.at)) || ex.UntilClockChange() == 0 || ex.SearchDue() {
 		return false, nil
 	}
 	acks, err := ex.AwaitSplits()

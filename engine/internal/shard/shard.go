@@ -239,7 +239,7 @@ func (s *Shard) env() (env dataflow.Env, err error) {
 	s.firstAttempt.resume(s.Last.Number.Load())
 	stop := s.stop
 	return dataflow.Env{
-		Inexact: s.inexact, Quiet: s.quiet, Shard: s.Index, Unread: &s.unread,
+		Inexact: s.inexact, Unread: &s.unread, Quiet: s.quiet, Clocks: s.Last.Clocks(), Shard: s.Index,
 		Plan: s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy, Spared: s.Last.Spared,
 		NewWriter: s.txn.NewWriter, NewSinkWriter: s.newSinkWriter, Connector: s.Connector, Sinks: s.sinks.All, Outbox: s.Outboxes.NewWriter, Ledger: s.ledgers.of,
 		EpochFull: s.txn.Exhausted, Isolation: s.isolation, Wakeup: s.txn.Wakeup, ExchangeBytes: s.ExchangeBytes, PacedTo: s.pacedTo(),

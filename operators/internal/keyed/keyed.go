@@ -63,6 +63,12 @@ type Prefilterer interface {
 	Prefilter(b *columnar.Batch, out operators.Output) ([]int32, error)
 }
 
+// Cleaner is a Handler with timers that only delete state. The clock of a silent source need not fire those.
+type Cleaner interface {
+	// EachResult calls at with the times at which a key's timers have a result, if it gets no further row.
+	EachResult(state []byte, at func(t int64))
+}
+
 // Migrator is a Handler whose state can have been written by another version of the program.
 type Migrator interface {
 	// Format identifies the present encoding of Call.State.

@@ -49,6 +49,7 @@ type operator struct {
 	ended   bool // the input has ended
 	fired   int  // timers
 	stopped bool // the step is over
+	rapid   bool // the last watermark has fired rapidTimers
 
 	call     Call
 	panicked bool
@@ -104,6 +105,7 @@ func (o *operator) Watermark(t int64, out operators.Output) error {
 	o.ended = t == columnar.MaxTime
 	o.fired = 0
 	o.stopped = false
+	o.rapid = false
 	t = verb.Cutoff(t, o.config.Lateness)
 	err := o.rows.ReleaseWhile(t, o.deliver)
 	for err == nil && o.timerQueue.due(t) {
@@ -115,11 +117,6 @@ func (o *operator) Watermark(t int64, out operators.Output) error {
 		return err
 	}
 	return cmp.Or(o.results.flush(o.handler, out), err)
-}
-
-// NextDue implements operators.Forecaster.
-func (o *operator) NextDue() int64 {
-	return verb.DueAt(min(o.rows.Earliest(), o.timerQueue.firstItem()), o.config.Lateness)
 }
 
 // EmitsAtBarrier tells the engine whether FlushEpoch may have results.
@@ -196,9 +193,11 @@ func (o *operator) wake(t int64) error {
 func (o *operator) advance(e entry, t int64) error {
 	expiry := o.expiry(e)
 	for !o.stopped && e.timer() <= min(t, expiry, Never-1) {
+		at := e.timer()
 		if err := o.callTimer(e, t == Never && expiry == Never); err != nil {
 			return err
 		}
+		o.rapid = o.rapid || e.timer()-rapidTimers <= at
 		o.fired++
 		o.stopped = o.fired == timersPerStep || o.fired%timersPerCheck == 0 && o.ctx.State.EpochFull()
 	}

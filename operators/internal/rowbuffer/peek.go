@@ -11,12 +11,7 @@ import (
 // Peek calls fn with the results that Release would have for one key if all windows were due. at returns
 // the event time of a window's results. It changes no state.
 func (r *Ranked) Peek(partition int32, key []byte, at func(label int64) int64, fn func(b *columnar.Batch, ranks []int64) error) error {
-	labels := slices.Clone(r.spilled)
-	for _, w := range r.windows {
-		labels = append(labels, w.label)
-	}
-	slices.Sort(labels)
-	for _, label := range slices.Compact(labels) {
+	for _, label := range r.Labels() {
 		if err := r.peek(&closing{label: label, at: at(label), fn: fn}, partition, key); err != nil {
 			return err
 		}

@@ -278,21 +278,6 @@ func (a *aggregate) Watermark(t int64, out operators.Output) error {
 	return a.step(t, out)
 }
 
-// NextDue implements operators.Forecaster. For other windows than these, Timing.Reach tells enough.
-func (a *aggregate) NextDue() int64 {
-	if a.sessions != nil {
-		return a.sessions.nextDue()
-	}
-	f, fills := a.strategy.(*filling)
-	if !fills {
-		return columnar.MinTime
-	}
-	if label, found := f.next(); found {
-		return verb.DueAt(a.windows.End(label), a.windows.Lateness)
-	}
-	return columnar.MaxTime
-}
-
 // step emits results that are final at a watermark, until the epoch is full.
 func (a *aggregate) step(t int64, out operators.Output) error {
 	a.closing.progressed = false

@@ -8,7 +8,6 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/internal/statekey"
-	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -113,19 +112,6 @@ func (s *sessions) advance(watermark int64, out operators.Output, c *resultEmitt
 		pane = columnar.MaxTime
 	}
 	return s.tidy(pane)
-}
-
-// nextDue returns a watermark below which advance decides no fragment.
-func (s *sessions) nextDue() int64 {
-	pane, found := s.panes.rows.First()
-	if !found {
-		return columnar.MaxTime
-	}
-	end := s.windows.End(pane)
-	if slot, known := s.order.first(pane); known {
-		end = s.time(fragment{pane, slot}, spanLast) + s.windows.Gap
-	}
-	return verb.DueAt(end, s.windows.Lateness)
 }
 
 // tidy deletes what belongs to no fragment, given the first pane that has one. A restart can give a task

@@ -3,6 +3,7 @@ package aggregate
 import (
 	"slices"
 
+	"github.com/millrace/millrace/internal/forecast"
 	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
@@ -30,6 +31,9 @@ func (t *totals) Watermark(w int64, out operators.Output) error {
 
 // NextDue implements operators.Forecaster.
 func (t *totals) NextDue() int64 { return t.expiry.NextDue() }
+
+// SearchDue implements forecast.Searcher.
+func (t *totals) SearchDue(s *forecast.Search) error { return t.expiry.SearchDue(s) }
 
 // Keys implements table.Expiring.
 func (t *totals) Keys() *statestore.Table { return t.state.rows.At(0) }

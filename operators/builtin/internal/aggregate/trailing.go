@@ -8,6 +8,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/millrace/millrace/internal/forecast"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
@@ -226,6 +227,15 @@ func (t *trailing) NextDue() int64 {
 		first = min(first, t.ahead.rows.Earliest())
 	}
 	return verb.DueAt(first, t.window.Lateness+t.window.Next)
+}
+
+// SearchDue implements forecast.Searcher.
+func (t *trailing) SearchDue(s *forecast.Search) error {
+	delay := t.window.Lateness + t.window.Next
+	if err := t.rows.SearchDue(s, delay); err != nil || t.ahead == nil {
+		return err
+	}
+	return t.ahead.rows.SearchDue(s, delay)
 }
 
 // EmitsAtBarrier tells the engine whether FlushEpoch may have results.

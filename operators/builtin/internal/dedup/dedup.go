@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/millrace/millrace/internal/forecast"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/rowbuffer"
@@ -144,6 +145,9 @@ func (d *dedup) Watermark(t int64, out operators.Output) error {
 
 // NextDue implements operators.Forecaster.
 func (d *dedup) NextDue() int64 { return verb.DueAt(d.rows.Earliest(), d.lateness) }
+
+// SearchDue implements forecast.Searcher.
+func (d *dedup) SearchDue(s *forecast.Search) error { return d.rows.SearchDue(s, d.lateness) }
 
 // EmitsAtBarrier tells the engine whether FlushEpoch may have results.
 func (d *dedup) EmitsAtBarrier() bool { return false }

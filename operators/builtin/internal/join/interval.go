@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/millrace/millrace/internal/forecast"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/rowbuffer"
@@ -213,4 +214,16 @@ func (j *join) NextDue() int64 {
 		}
 	}
 	return due
+}
+
+// SearchDue implements forecast.Searcher.
+func (j *join) SearchDue(search *forecast.Search) error {
+	for i := range j.sides {
+		if s := &j.sides[i]; s.outer {
+			if err := s.rows.SearchDue(search, j.lateness+s.reach.Ahead); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }

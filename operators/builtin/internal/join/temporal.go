@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 
+	"github.com/millrace/millrace/internal/forecast"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -136,6 +137,9 @@ func (j *temporalJoin) Watermark(t int64, out operators.Output) error {
 	}
 	return j.versions.Advance(t)
 }
+
+// SearchDue implements forecast.Searcher. A quiet table's watermark is just ahead of its stream's.
+func (j *temporalJoin) SearchDue(s *forecast.Search) error { return j.rows.SearchDue(s, -1) }
 
 // EmitsAtBarrier tells the engine whether FlushEpoch may have results.
 func (j *temporalJoin) EmitsAtBarrier() bool { return j.index != nil }

@@ -100,6 +100,17 @@ func (m *matcher) Timer(c *keyed.Call) (err error) {
 	return m.conclude(c, m.partials)
 }
 
+// EachResult implements keyed.Cleaner. Only an absence at the end of the pattern completes without a row.
+func (m *matcher) EachResult(state []byte, at func(t int64)) {
+	m.partials, _ = appendPartials(m.partials[:0], state, len(m.pattern.steps)) // the key's next call reports the error
+	for i := range m.partials {
+		p := &m.partials[i]
+		if end := m.pattern.end(p); m.pattern.complete(p, end) {
+			at(end)
+		}
+	}
+}
+
 // conclude reports the complete matches, and stores the partial ones that remain.
 func (m *matcher) conclude(c *keyed.Call, partials []partial) error {
 	pattern, overlapped := m.pattern, uint64(0)

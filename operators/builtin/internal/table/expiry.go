@@ -1,8 +1,10 @@
 package table
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/millrace/millrace/internal/forecast"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/statekey"
@@ -234,6 +236,21 @@ func (e *Expiry) NextDue() int64 {
 		due = min(due, e.doubtful.rows.Earliest(), verb.DueAt(e.ahead.rows.Earliest(), -e.after))
 	}
 	return due
+}
+
+// SearchDue is the exact form of NextDue. e may be nil.
+func (e *Expiry) SearchDue(s *forecast.Search) error {
+	if e == nil || e.after == 0 {
+		return nil
+	}
+	if e.ordered {
+		if err := cmp.Or(e.doubtful.rows.SearchDue(s, 0), e.ahead.rows.SearchDue(s, -e.after)); err != nil {
+			return err
+		}
+	}
+	return statekey.SearchListed(s, e.times.due.At(0), e.times.last.At(0), e.after, func(slot statestore.Slot) {
+		s.Add(verb.DueAt(e.times.of(slot), e.after))
+	})
 }
 
 // release calls fn with all waiting rows before t, in order.

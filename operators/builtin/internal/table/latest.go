@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/millrace/millrace/internal/forecast"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -320,6 +321,9 @@ func (l *Latest) Watermark(t int64, out operators.Output) error {
 
 // NextDue implements operators.Forecaster.
 func (l *Latest) NextDue() int64 { return l.expiry.NextDue() }
+
+// SearchDue implements forecast.Searcher.
+func (l *Latest) SearchDue(s *forecast.Search) error { return l.expiry.SearchDue(s) }
 
 // Silence leaves the rows to ScanTable. The engine calls it if only the final table is needed.
 func (l *Latest) Silence() { l.silent = true }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/forecast"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
 	"github.com/millrace/millrace/operators/columnar"
@@ -181,6 +182,22 @@ func (t *top) emit(b *columnar.Batch, ranks []int64, out operators.Output) error
 	return verb.EmitWhole(b, func(column int) bool {
 		return column < len(t.input.Columns) && t.pruner.Lacking(column, b.Cols[column])
 	}, out)
+}
+
+// NextDue implements operators.Forecaster.
+func (t *top) NextDue() int64 {
+	if labels := t.rows.Labels(); len(labels) > 0 {
+		return verb.DueAt(t.windows.End(labels[0]), t.windows.Lateness)
+	}
+	return columnar.MaxTime
+}
+
+// SearchDue implements forecast.Searcher.
+func (t *top) SearchDue(s *forecast.Search) error {
+	for _, label := range t.rows.Labels() {
+		s.Add(verb.DueAt(t.windows.End(label), t.windows.Lateness))
+	}
+	return nil
 }
 
 // EmitsAtBarrier tells the engine whether FlushEpoch may have results.

@@ -1,0 +1,132 @@
+package dataflow
+
+import (
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/forecast"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// waitingResults connects a task with the clocks of its sources; see silence.go. At a barrier the task searches for
+// the last result that the clock has passed, and requests that watermark of the sources.
+//
+// The task writes these fields only at a barrier, apart from current, so the coordinator can read them.
+type waitingResults struct {
+	aligner *aligner
+	delays  map[*dsl.Node]int64 // see plan.Plan.WatermarkDelays
+
+	current   bool  // the operator has had no message since next was found
+	next      int64 // no result is due between requested and this watermark; MaxTime if none waits
+	requested int64
+	searched  int64 // the clock's time at the last barrier
+}
+
+func newWaitingResults(p *plan.Plan, n *dsl.Node, a *aligner) *waitingResults {
+	if p.Graph.Bounded() || p.Pipeline != nil { // only live input is ever silent
+		return nil
+	}
+	return &waitingResults{aligner: a, delays: p.WatermarkDelays(n), next: columnar.MaxTime, requested: columnar.MinTime, searched: columnar.MinTime}
+}
+
+// outdate accepts a nil receiver.
+func (w *waitingResults) outdate() {
+	if w != nil {
+		w.current = false
+	}
+}
+
+// findDue updates t.waiting at a barrier.
+func (t *task) findDue() error {
+	w := t.waiting
+	if w == nil {
+		return nil
+	}
+	w.searched = w.aligner.clockAt(w.delays, time.Now())
+	if t.steps.unfinished || t.scan != nil {
+		w.current = false
+		return nil
+	}
+	if !w.current || w.searched < w.requested { // a row has stopped the clock
+		w.next, w.requested = t.nextDue(), columnar.MinTime
+		w.current = true
+	}
+	if w.searched == columnar.MinTime {
+		return nil
+	}
+	if plan.DatesChanges(t.node) { // a silent source must not backdate the changes that another one causes
+		w.requested = min(w.searched, w.aligner.highestAt(w.delays))
+	} else if w.next <= w.searched {
+		s := forecast.New(w.searched)
+		if err := t.searchDue(s); err != nil {
+			return err
+		}
+		w.next, w.requested = s.Next, max(w.requested, s.Last)
+	}
+	w.aligner.request(w.delays, w.requested)
+	return nil
+}
+
+// nextDue returns a watermark below which the operator emits no row, or MinTime if it cannot tell.
+func (t *task) nextDue() (due int64) {
+	if waits := plan.EmitsByWatermark(t.node) || t.node.Op.Expires || t.view.HasTimers(); !waits || !t.view.HasEntries() {
+		return columnar.MaxTime
+	}
+	due = columnar.MinTime
+	_ = guard(t.node, func() error { // after a failure it cannot tell
+		switch op := t.op.(type) {
+		case operators.Forecaster:
+			due = op.NextDue()
+		case forecast.Searcher:
+			if s := forecast.New(columnar.MinTime); op.SearchDue(s) == nil {
+				due = s.Next
+			}
+		}
+		return nil
+	})
+	return due
+}
+
+func (t *task) searchDue(s *forecast.Search) error {
+	if op, exact := t.op.(forecast.Searcher); exact {
+		return guard(t.node, func() error { return op.SearchDue(s) })
+	}
+	s.AddFrom(t.waiting.next)
+	return nil
+}
+
+// awaitsRequest reports whether the task has requested a watermark that it has not got yet.
+func (t *task) awaitsRequest() bool { return t.waiting != nil && t.waiting.requested > t.min.min }
+
+// SearchDue reports whether a clock may have passed a result, which only a barrier finds out.
+func (ex *Execution) SearchDue() bool {
+	now := time.Now()
+	return !ex.comesToRest() && slices.ContainsFunc(ex.tasks, func(t *task) bool {
+		w := t.waiting
+		return w != nil && w.next != columnar.MaxTime && ex.aligner.clockAt(w.delays, now) >= max(w.next, w.searched+1)
+	})
+}
+
+// reportWaiting sets acks.Due and acks.Clocks. Tasks must be paused.
+func (ex *Execution) reportWaiting(acks *Acks) {
+	acks.Due = map[*dsl.Node]int64{}
+	for _, t := range ex.tasks {
+		if t.waiting == nil {
+			continue
+		}
+		due := t.waiting.next
+		if t.awaitsRequest() {
+			due = t.waiting.requested
+		}
+		if other, known := acks.Due[t.node]; due != columnar.MaxTime && (!known || due < other) {
+			acks.Due[t.node] = due
+		}
+	}
+	acks.Clocks = ex.aligner.clocks(time.Now())
+	if len(acks.Due) == 0 && ex.Link == nil { // nothing needs them
+		clear(acks.Clocks)
+	}
+}

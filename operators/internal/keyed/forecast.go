@@ -1,0 +1,40 @@
+package keyed
+
+import (
+	"time"
+
+	"github.com/millrace/millrace/internal/forecast"
+	"github.com/millrace/millrace/operators/internal/statekey"
+	"github.com/millrace/millrace/operators/internal/verb"
+	"github.com/millrace/millrace/statestore"
+)
+
+// rapidTimers is the interval up to which timers that set each other would fall behind the clock, if each
+// had to be found by a search of its own.
+const rapidTimers = int64(2 * time.Second / time.Microsecond)
+
+// NextDue implements operators.Forecaster.
+func (o *operator) NextDue() int64 {
+	return verb.DueAt(min(o.rows.Earliest(), o.timerQueue.firstItem()), o.config.Lateness)
+}
+
+// SearchDue implements forecast.Searcher.
+func (o *operator) SearchDue(s *forecast.Search) error {
+	lateness := o.config.Lateness
+	if err := o.rows.SearchDue(s, lateness); err != nil || o.timerQueue.firstItem() == Never {
+		return err
+	}
+	entries := o.entries.At(0)
+	cleaner, cleans := o.handler.(Cleaner)
+	return statekey.SearchListed(s, o.timerQueue.items.At(0), entries, lateness, func(slot statestore.Slot) {
+		switch e := entryAt(entries, slot); {
+		case e.timer() > o.expiry(e): // it never fires
+		case cleans:
+			cleaner.EachResult(e.state(), func(t int64) { s.Add(verb.DueAt(t, lateness)) })
+		case o.rapid:
+			s.AddFrom(verb.DueAt(e.timer(), lateness))
+		default:
+			s.Add(verb.DueAt(e.timer(), lateness))
+		}
+	})
+}
