@@ -46,6 +46,14 @@ func (r *reader) describeChanges(in *operators.PlanInput, edges []Edge) {
 	in.Changes = append(in.Changes, source != nil)
 	in.Whole = append(in.Whole, source != nil && source.Source.Whole)
 	in.Derived = append(in.Derived, source != nil && r.tableSource(e) == nil)
+	in.Dated = append(in.Dated, source != nil && source.hasDatedBacklog())
+}
+
+// hasDatedBacklog reports whether a table source holds versions at its first start, rather than a snapshot. Only a
+// declared event time says so: a record's timestamp may be when the table was loaded.
+func (d *draft) hasDatedBacklog() bool {
+	database := d.Source.Changefeed != nil || d.Source.ReplaysAhead
+	return d.EventTime != nil && !d.EventTime.Arrival && !d.statesHistory && !database
 }
 
 // readChanges connects the operators that read raw changes to their sources.

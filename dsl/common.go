@@ -86,8 +86,8 @@ func (k Kind) HasKey(name string) bool {
 
 var tableFields = []spec.Field{
 	{Name: "key", Type: spec.Names, Required: true, Example: "id", Doc: "The primary key columns."},
-	{Name: "history", Type: spec.Boolean, Default: "false",
-		Doc: "For a `join` with a stream: the source has the table's full history, so each change applies from its own timestamp. Otherwise the source's contents at the pipeline's first start also apply to all earlier times."},
+	{Name: "history", Type: spec.Boolean, Example: "true",
+		Doc: "For a [`join`](operators.md#join) with a stream: what the source holds at the pipeline's first start. `true`: the full history, so each change applies from its own time. `false`: a snapshot, which applies to all earlier times. By default, rows with an `event_time` are versions, and a key's first also applies to earlier times; other rows, and a database's, are a snapshot."},
 	{Name: "expire", Type: spec.Duration, Default: never, Values: []string{never}, Min: "1ms", Example: "30d",
 		Doc: "[Deletes a key](../guide/state.md#expiry) that has had no row for this long, in event time."},
 }

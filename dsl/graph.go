@@ -95,7 +95,7 @@ type Node struct {
 	// RecordTimes is set if a source has no event time but a downstream node needs record timestamps.
 	RecordTimes bool
 	// History is set if a table source has its full history. Otherwise its contents when first
-	// read also apply to all earlier times.
+	// read also apply to all earlier times: each key's last row, or its first for operators.Plan.Dated.
 	History bool
 	// Table is set if the main port, or a sink's input, is a table.
 	Table *operators.Table

@@ -32,6 +32,8 @@ type draft struct {
 	late    bool // its rows come from a `.late` port
 	time    exactTime
 	before  []*draft // of an sql operator: its other parts, until insertParts
+
+	statesHistory bool // its `table` has `history`, true or false
 }
 
 // reference is a name in `from`.
@@ -242,6 +244,7 @@ func (r *reader) commonValue(d *draft, name string, t *tree, v spec.Value) {
 		d.record = v
 	case "table":
 		d.table, d.History = t, v.Sub.Get("history").Bool
+		d.statesHistory = v.Sub.Get("history").Set
 	case "event_time":
 		d.EventTime = r.eventTime(*v.Sub, v.Pos)
 	case "key":

@@ -27,7 +27,7 @@ func TestChecksAtTheStart(t *testing.T) {
 		{fmt.Errorf("%w%.0w", &connectors.SetupError{Problem: "bad password", Fix: "correct it"}, errors.New("its cause")), []string{"source mem: bad password; correct it"}, true},
 		{wrong, []string{"source mem: no table; create it", "source mem: no right; grant it"}, true},
 	} {
-		g := parseAsOf(t, true, &memSource{step: 1, splits: [][]memRow{{{"a", 1, 1}}}}, &memSource{step: 1, splits: [][]memRow{{}}})
+		g := parseAsOf(t, fullHistory, &memSource{step: 1, splits: [][]memRow{{{"a", 1, 1}}}}, &memSource{step: 1, splits: [][]memRow{{}}})
 		mem := g.Nodes[slices.IndexFunc(g.Nodes, func(n *dsl.Node) bool { return n.Name == "mem" })]
 		mem.Source.Check = func(context.Context, connectors.Env) error { return c.found }
 		var got []string

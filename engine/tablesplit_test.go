@@ -20,7 +20,7 @@ const asOfPipeline = `
 pipeline: asof
 sources:
   mem: {mem: {}, event_time: {field: at, out_of_order: 1s}}
-  users: {users: {}, event_time: {field: at, out_of_order: 0s}, table: {key: key, history: %v}}
+  users: {users: {}, event_time: {field: at, out_of_order: 0s}, table: {key: key%s}}
 operators:
   joined: {from: {left: mem, right: users}, join: {on: key, keep: left, prefix: user_}}
   short: {from: joined, map: {key: key, value: value, user: user_value}}
@@ -28,7 +28,14 @@ sinks:
   out: {from: short, topic: out}
 `
 
-func parseAsOf(t *testing.T, history bool, mem, users *memSource) *dsl.Graph {
+// What the table of asOfPipeline states.
+const (
+	onlyDated   = ""
+	fullHistory = ", history: true"
+	noHistory   = ", history: false"
+)
+
+func parseAsOf(t *testing.T, history string, mem, users *memSource) *dsl.Graph {
 	t.Helper()
 	verbs := &connectors.Registry{}
 	for name, src := range map[string]*memSource{"mem": mem, "users": users} {
@@ -53,13 +60,13 @@ func parseAsOf(t *testing.T, history bool, mem, users *memSource) *dsl.Graph {
 
 // TestJoinWithTableAcrossRuns joins clicks that grow from run to run with a table that was there
 // at first, with failures and lost state directories between. Each click has to come out once,
-// with the user of its time, or, without the table's history, with the latest one.
+// with the user of its time, or, with history: false, with the latest one.
 func TestJoinWithTableAcrossRuns(t *testing.T) {
 	t.Parallel()
 	seed := testseed.Get(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
-	for range testseed.Size(2, 8) {
-		cluster, dir, history := newCluster(t), t.TempDir(), rng.IntN(2) == 0
+	for _, history := range slices.Repeat([]string{onlyDated, fullHistory, noHistory}, testseed.Size(1, 4)) {
+		cluster, dir := newCluster(t), t.TempDir()
 		clicks, users := make([][]memRow, 1+rng.IntN(2)), make([][]memRow, 1+rng.IntN(2))
 		for _, splits := range [][][]memRow{clicks, users} {
 			for s := range splits {
@@ -84,7 +91,7 @@ func TestJoinWithTableAcrossRuns(t *testing.T) {
 			p.Close()
 		}
 		if got, want := joinedRows(t, cluster), withUsers(clicks, users, history); !slices.Equal(got, want) {
-			t.Fatalf("history %v, %d runs: got %d rows, want %d\n%v\n%v", history, attempts, len(got), len(want), got, want)
+			t.Fatalf("table %q, %d runs: got %d rows, want %d\n%v\n%v", history, attempts, len(got), len(want), got, want)
 		}
 	}
 }
@@ -97,16 +104,26 @@ func joinedRows(t *testing.T, cluster client.Cluster) (rows []string) {
 }
 
 // withUsers is what the pipeline of the test makes of its input.
-func withUsers(clicks, users [][]memRow, history bool) (want []string) {
+func withUsers(clicks, users [][]memRow, history string) (want []string) {
 	for _, click := range slices.Concat(clicks...) {
 		user, since := "null", columnar.MinTime
+		first, firstAt := "null", columnar.MaxTime
 		for _, rows := range users { // of equal times the higher split
 			top := columnar.MinTime
 			for _, r := range rows {
-				if top = max(top, r.at); r.key == click.key && top >= since && (top <= click.at || !history) {
+				if r.key == click.key || history != onlyDated {
+					top = max(top, r.at)
+				}
+				if r.key == click.key && top >= since && (top <= click.at || history == noHistory) {
 					user, since = fmt.Sprint(r.value), top
 				}
+				if r.key == click.key && top < firstAt {
+					first, firstAt = fmt.Sprint(r.value), top
+				}
 			}
+		}
+		if user == "null" && history == onlyDated {
+			user = first
 		}
 		want = append(want, fmt.Sprintf(`{"key":%q,"value":%d,"user":%s}`, click.key, click.value, user))
 	}
@@ -120,7 +137,7 @@ func TestQuietTableLetsStreamsPass(t *testing.T) {
 	mem := &memSource{step: 10, open: true, splits: [][]memRow{{{"a", 1, 20_000}, {"b", 2, 21_000}, {"a", 3, 3_000_000}}}}
 	users := &memSource{step: 10, open: true, splits: [][]memRow{{{"a", 7, 10_000}}, {}}}
 	cluster := newCluster(t)
-	p, err := open(Options{Graph: parseAsOf(t, true, mem, users), Cluster: cluster, StateDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)})
+	p, err := open(Options{Graph: parseAsOf(t, fullHistory, mem, users), Cluster: cluster, StateDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

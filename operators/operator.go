@@ -63,6 +63,7 @@ type PlanInput struct {
 	Changes   []bool             // whether each input is eligible for Plan.Changes
 	Whole     []bool             // whether such an input is always read in full, and so has no versions
 	Derived   []bool             // whether stateless operators run on its changes first
+	Dated     []bool             // whether it is eligible for Plan.Dated
 	Config    spec.Config
 
 	// Watermarks tells of each input that is a table whether its sources have event time.
@@ -135,6 +136,9 @@ type Plan struct {
 	// non-decreasing within its split, and below SinceEver if it is valid from the beginning of
 	// time. Changes are never late. The operator may implement TableWatcher.
 	Changes []bool
+	// Dated is set if the operator takes the Changes below SinceEver for versions rather than a snapshot.
+	// They then keep the times of their rows, minus Ever, even if those decrease.
+	Dated bool
 	// Lookup is set if the operator joins stream rows with whatever its table inputs hold at that
 	// moment. It must implement TableLoader, and gets no watermark before TableLoaded.
 	Lookup bool

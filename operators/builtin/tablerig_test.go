@@ -32,6 +32,7 @@ type tableRig struct {
 	op     operators.Operator
 
 	out     rigOutput
+	split   int32 // of the next batches
 	offset  int64
 	steps   int   // calls that were unfinished
 	written int   // bytes of changelog in the last epoch
@@ -95,7 +96,7 @@ func (r *tableRig) trySend(input int, reading int64, rows []rigRow) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	b := &columnar.Batch{Schema: r.schema, Rows: len(rows), Keys: &columnar.Keys{}, Pos: &columnar.Positions{Reading: reading}}
+	b := &columnar.Batch{Schema: r.schema, Rows: len(rows), Keys: &columnar.Keys{}, Pos: &columnar.Positions{Partition: r.split, Reading: reading}}
 	var cols [3][]int64
 	for i, row := range rows {
 		r.offset++

@@ -93,7 +93,7 @@ func (t *task) catchUp() error {
 }
 
 func (t *task) nextCall() timeCall {
-	switch w := min(t.min.min, t.limit, t.own.watermark()); {
+	switch w := t.dueWatermark(); {
 	case t.steps.repeat.kind != noCall:
 		return t.steps.repeat
 	case t.steps.truncation != nil:
@@ -112,7 +112,11 @@ func (t *task) nextCall() timeCall {
 	return timeCall{}
 }
 
+// dueWatermark returns the watermark that the operator can be given.
+func (t *task) dueWatermark() int64 { return min(t.min.min, t.limit, t.own.watermark()) }
+
 func (t *task) makeCall(c timeCall) (err error) {
+	t.announceWatermark()
 	switch c.kind {
 	case truncateCall:
 		err = t.truncate()

@@ -24,7 +24,8 @@ import (
 //     no emitted row has to be retracted.
 //  4. Unless the table has its history, no watermark is sent before the initial snapshot is read.
 //     Snapshot rows are valid from the beginning of time: their times, and the watermarks
-//     committed meanwhile, are shifted below operators.SinceEver.
+//     committed meanwhile, are shifted below operators.SinceEver. The join may still tell their
+//     versions apart; see operators.Plan.Dated.
 //  5. When it ends in a bounded pipeline it keeps its watermark, because its file may grow. Later
 //     stream rows wait for the end-of-input flush, so their results are provisional. A task stops
 //     waiting beyond maxAfterTable such rows.
@@ -133,6 +134,13 @@ func (st *stage) registerSender(n *dsl.Node, sender int, f *plan.Fragment) {
 		if t.tables != nil && !changes {
 			t.tables.each[sender] = columnar.MaxTime
 		}
+	}
+}
+
+// announceWatermark lets the join of a dated table drop the versions that it passes within one call.
+func (t *task) announceWatermark() {
+	if j, ok := t.op.(interface{ ExpectWatermark(t int64) }); ok && t.node.Op.Dated {
+		j.ExpectWatermark(t.dueWatermark())
 	}
 }
 

@@ -271,11 +271,15 @@ func (s *Sender) monotonicTimes(b *columnar.Batch) *columnar.Batch {
 
 // effectiveTimes stamps table changes with the times at which they take effect.
 func (s *Sender) effectiveTimes(b *columnar.Batch) *columnar.Batch {
+	dated := s.Snapshot && s.Node.Op.Dated
 	s.times = slices.Grow(s.times[:0], b.Rows)[:b.Rows]
 	for i := range b.Selected() {
 		t := max(s.TableWatermark, operators.SinceEver)
 		if b.Before != nil {
 			t = max(b.EventTime[i], b.Before[i])
+			if dated && b.EventTime[i] != columnar.MinTime { // a delete may have no time
+				t = b.EventTime[i]
+			}
 		}
 		if s.Snapshot {
 			t -= operators.Ever

@@ -22,6 +22,7 @@ type source struct {
 	table      bool
 	ends       bool // it is a file that an endless pipeline does not follow
 	history    bool // of a table in a topic or journal
+	dated      bool // a table in a topic has an event time, and does not state history
 	byArrival  bool // the model ignores its event times
 }
 
@@ -97,6 +98,8 @@ func (s source) yaml(p pipeline) (source, operator string) {
 		return fmt.Sprintf("  %s: {journal: %[1]s-0.json, schema: {g: string|null, v: int64|null, at: timestamp, k: string}, table: {key: k, history: %t}}\n", name, s.history), ""
 	case s.isReferenceFile():
 		keys += ", schema: {g: string|null, v: int64|null, at: timestamp, k: string}, table: {key: k}"
+	case s.dated:
+		keys += ", schema: {g: string|null, v: int64|null, at: timestamp}, record: {k: key}, table: {key: k}, " + eventTime
 	case s.table:
 		keys += fmt.Sprintf(", schema: {g: string|null, v: int64|null, at: timestamp}, record: {k: key}, table: {key: k, history: %t}", s.history)
 	default:
@@ -146,6 +149,9 @@ func (s source) read(sc scenario, past history) relation {
 	}
 	r.grows = slices.ContainsFunc(sc.history.pieces()[1:], func(a arrive) bool { return a.of(s.name) != nil })
 	r.grows = r.grows || s.connector == "feed" // its intake is empty at the first start
+	if s.dated && !r.grows {                   // or else the moment of the first start decides which keys are valid since ever
+		r.asOf = func(t int64) relation { return s.tableAt(past, t) }
+	}
 	r.flushedEarly = count[follow](sc.history) > 0
 	return r
 }
@@ -184,11 +190,15 @@ func (s source) events(p pipeline, past history) relation {
 }
 
 // tableAt returns the table after its changes up to time t. A key stays in one split.
+// In a dated table, each key's first change is valid since ever.
 func (s source) tableAt(past history, t int64) relation {
 	out := relation{columns: tableColumns, table: true, key: []string{"k"}, lineage: lineage{keyed: true}}
+	seen := map[any]bool{}
 	for _, a := range past.pieces() {
 		for _, r := range a.of(s.name) {
-			if r.time > t {
+			sinceEver := s.dated && !seen[r.values["k"]]
+			seen[r.values["k"]] = true
+			if r.time > t && !sinceEver {
 				continue
 			}
 			out.rows = slices.DeleteFunc(out.rows, func(o row) bool { return r.truncates || o.values["k"] == r.values["k"] })

@@ -95,6 +95,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		plan.Timing.Reach = 1
 	}
 	if !plan.Lookup {
+		plan.Dated = in.Dated != nil && in.Dated[other]
 		plan.Keeps = "the latest row of each key of the table"
 		if lateness > 0 {
 			plan.Keeps += fmt.Sprintf(", and those of the last %v", verb.Duration(lateness))
@@ -140,6 +141,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 			return j, nil
 		}
 		versions := table.NewVersioned(in.Inputs[other], key, lateness)
+		versions.Dated = plan.Dated
 		m.table = versions
 		index(versions.Index)
 		j := &temporalJoin{matcher: m, versions: versions}

@@ -19,6 +19,9 @@ import (
 // A row is buffered until the table's watermark passes it. The release progress is
 // persisted: a restart resets the watermark, and a late row must not be buffered in a range
 // that was already released.
+//
+// After a dated table's backlog, very many rows and versions can be due at once. If the versions are on disk, a
+// lookup reads all from the horizon to its time. So the rows are then joined in order, and the horizon moves with them.
 type temporalJoin struct {
 	verb.NoHooks
 	matcher
@@ -28,6 +31,8 @@ type temporalJoin struct {
 	rows     *rowbuffer.Rows    // buffered stream rows
 	released *statestore.Tables // release progress, by state partition
 	known    int64              // the table's watermark
+	coming   int64              // see ExpectWatermark
+	behind   bool               // a watermark is unfinished, and its repetition joins the rows that arrive meanwhile
 	saved    int64              // the value of known last written to released
 	before   map[int32]int64    // the contents of released at Open
 	now      []int32            // rows that need not wait
@@ -54,6 +59,7 @@ func (j *temporalJoin) Open(ctx *operators.Context) (err error) {
 	}
 	j.known = columnar.MinTime
 	j.saved = columnar.MinTime
+	j.coming = columnar.MinTime
 	j.before = map[int32]int64{}
 	left := j.released.At(0)
 	for _, p := range ctx.State.Partitions() {
@@ -96,6 +102,9 @@ func (j *temporalJoin) Process(input int, b *columnar.Batch, out operators.Outpu
 
 // joinNow joins rows that need not wait for the table. Those that the burst has no room for wait all the same.
 func (j *temporalJoin) joinNow(b *columnar.Batch, out operators.Output) error {
+	if j.behind {
+		return j.rows.AddDue(b)
+	}
 	n, err := j.join(b, out)
 	if err != nil || n == b.Len() {
 		return err
@@ -113,14 +122,35 @@ func (j *temporalJoin) releasedBefore(partition int32) int64 {
 // Truncate implements operators.Truncater.
 func (j *temporalJoin) Truncate(at int64) error { return j.versions.Truncate(at) }
 
+// ExpectWatermark takes the watermark that the inputs have reached, before Watermark can be called with it.
+// The engine calls it for a dated table.
+func (j *temporalJoin) ExpectWatermark(t int64) { j.coming = t }
+
 // TableWatermark implements operators.TableWatcher.
 func (j *temporalJoin) TableWatermark(t int64, out operators.Output) error {
 	j.known = max(j.known, t)
-	return j.release(t, out)
+	return j.noteProgress(j.release(t, out))
+}
+
+// noteProgress sets j.behind from the result of a watermark, and returns that.
+func (j *temporalJoin) noteProgress(err error) error {
+	j.behind = errors.Is(err, operators.ErrUnfinished) && (j.behind || j.versions.DatedOnDisk())
+	return err
 }
 
 func (j *temporalJoin) release(t int64, out operators.Output) error {
-	return j.rows.ReleaseWhile(t, func(b *columnar.Batch) (int, error) { return j.join(b, out) })
+	return j.rows.ReleaseWhile(t, func(b *columnar.Batch) (int, error) {
+		if !j.versions.DatedOnDisk() {
+			return j.join(b, out)
+		}
+		switch err := j.versions.Advance(min(j.coming, b.EventTime[0])); {
+		case errors.Is(err, operators.ErrUnfinished):
+			return 0, nil
+		case err != nil:
+			return 0, err
+		}
+		return j.join(b, out)
+	})
 }
 
 // continueBurst joins the rows that wait only because a burst was full.
@@ -132,10 +162,12 @@ func (j *temporalJoin) continueBurst(out operators.Output) error {
 }
 
 func (j *temporalJoin) Watermark(t int64, out operators.Output) error {
-	if err := j.continueBurst(out); err != nil {
-		return err
+	if j.index != nil || j.behind {
+		if err := j.release(j.known, out); err != nil {
+			return j.noteProgress(err)
+		}
 	}
-	return j.versions.Advance(t)
+	return j.noteProgress(j.versions.Advance(t))
 }
 
 // SearchDue implements forecast.Searcher. A quiet table's watermark is just ahead of its stream's.

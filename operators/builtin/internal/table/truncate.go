@@ -51,6 +51,9 @@ func (l *Latest) Truncate(int64) (err error) {
 // times still find their rows. It can return operators.ErrUnfinished.
 func (p *Versioned) Truncate(at int64) error {
 	if at < p.horizon {
+		if err := p.truncateBacklog(); err != nil {
+			return err
+		}
 		return p.rows.Truncate(at)
 	}
 	if err := p.begin(); err != nil {

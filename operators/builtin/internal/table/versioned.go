@@ -23,13 +23,17 @@ import (
 // Pending changes are indexed by key while they are all in memory. Once some are evicted they are
 // scanned instead, until they fit again. So a table can be any distance ahead of its stream.
 type Versioned struct {
+	// Dated is operators.Plan.Dated.
+	Dated   bool
+	backlog backlog
+
 	lateness int64
 	rows     *Latest // as of the horizon, in spaces 0 and 1
 	horizon  int64   // no lookup asks for an earlier time
 
 	view      *statestore.View
 	state     *statestore.Tables // the pending changes; see laterLayout
-	later     *statestore.Table  // the only table in state
+	later     *statestore.Table  // their table in state
 	indexed   bool               // index has all of later
 	evictions uint64             // of state, when index was built
 	index     changeIndex
@@ -142,17 +146,25 @@ func (p *Versioned) row(slot statestore.Slot) ([]byte, bool) {
 }
 
 // Apply applies a batch of changes, and reports those that fail to out.
-func (p *Versioned) Apply(b *columnar.Batch, out operators.Output) error {
+func (p *Versioned) Apply(b *columnar.Batch, out operators.Output) (err error) {
 	if err := p.begin(); err != nil {
 		return err
 	}
 	p.now, p.ahead = p.now[:0], p.ahead[:0]
+	p.backlog.rows = p.backlog.rows[:0]
+	dated := p.keepsBacklog() && b.Pos != nil
 	for i := range b.Selected() {
-		if b.EventTime[i] < p.horizon {
-			p.now = append(p.now, i)
-		} else {
+		switch t := b.EventTime[i]; {
+		case t >= p.horizon:
 			p.ahead = append(p.ahead, i)
+		case dated && t < operators.SinceEver:
+			p.backlog.rows = append(p.backlog.rows, i)
+		default:
+			p.now = append(p.now, i)
 		}
+	}
+	if b, err = p.placeBacklog(b); err != nil {
+		return err
 	}
 	if len(p.now) > 0 {
 		if err := p.rows.Process(0, b.Select(p.now), out); err != nil {
@@ -160,7 +172,7 @@ func (p *Versioned) Apply(b *columnar.Batch, out operators.Output) error {
 		}
 	}
 	if len(p.ahead) == 0 {
-		return nil
+		return p.index.account(p.view)
 	}
 	b = b.Select(p.ahead)
 	if len(b.Unchanged) > 0 {
@@ -278,6 +290,9 @@ func (p *Versioned) Advance(watermark int64) error {
 	}
 	if err := p.begin(); err != nil {
 		return err
+	}
+	if p.state.Lookup(lastTimesNamespace) != nil { // every split has left its backlog
+		p.state.Drop(lastTimesNamespace)
 	}
 	promoteBefore := p.promoteScanned
 	if p.indexed {

@@ -1,0 +1,160 @@
+package table
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
+	"github.com/millrace/millrace/statestore"
+)
+
+// lastTimesNamespace is the table of laterSpace that serves rule 2 of backlog. It maps a split and a key to
+// the time of their last change, and is dropped once the horizon moves.
+const lastTimesNamespace = 1
+
+// backlog is the part of a Versioned that keeps the versions which a dated source held at its first start.
+// They arrive below operators.SinceEver, like a snapshot; see operators.Plan.Dated.
+//
+//  1. A key's earliest version is valid since ever, because compaction or retention may have removed those
+//     before it. It is stored like a snapshot's row, so a table with one version of each key costs no more.
+//  2. Every other version is pending from its own time, but not before its key's previous one in the split.
+//     So the last one wins in the end, as it does in the table.
+//
+// The outcome does not depend on how the splits interleave.
+type backlog struct {
+	rows   []int32           // of a batch
+	slots  []statestore.Slot // parallel to them: their keys in Versioned.rows
+	times  []int64           // the batch's event times, with those of rule 2
+	origin uint64            // of the batch
+	one    statekey.Builder
+	key    []byte
+}
+
+// DatedOnDisk reports whether the table is dated, and its pending changes are not all in memory.
+func (p *Versioned) DatedOnDisk() bool { return p.Dated && p.state.At(0).Partial() }
+
+// keepsBacklog reports whether changes below operators.SinceEver are versions. That outlasts an edit of the
+// source, or else the pending versions would replace the rest of the snapshot.
+func (p *Versioned) keepsBacklog() bool {
+	return p.Dated || p.state.Lookup(lastTimesNamespace) != nil
+}
+
+// placeBacklog adds the backlog's rows of b to p.now or p.ahead. It returns b with the times at which they take effect.
+func (p *Versioned) placeBacklog(b *columnar.Batch) (*columnar.Batch, error) {
+	k := &p.backlog
+	if len(k.rows) == 0 {
+		return b, nil
+	}
+	k.origin = columnar.NewOrigin(b.Pos.Source, b.Pos.Partition).Rank()
+	k.times = append(k.times[:0], b.EventTime...)
+	k.slots = slices.Grow(k.slots[:0], len(k.rows))[:len(k.rows)]
+	if err := p.rows.rows.Upsert((*statestore.Keys)(b.Keys), k.rows, k.slots); err != nil {
+		return nil, err
+	}
+	for n, i := range k.rows {
+		if err := p.placeVersion(b, i, k.slots[n]); err != nil {
+			return nil, err
+		}
+	}
+	slices.Sort(p.now)
+	slices.Sort(p.ahead)
+	dated := *b
+	dated.EventTime = k.times
+	return &dated, nil
+}
+
+// placeVersion does that for row i, whose key has slot s in p.rows.
+func (p *Versioned) placeVersion(b *columnar.Batch, i int32, s statestore.Slot) (err error) {
+	k, words := &p.backlog, p.rows.rows.Words()[s:]
+	next := change{time: b.EventTime[i] + operators.Ever, origin: k.origin, offset: uint64(b.Pos.Offset[i])}
+	if words[latestKind] == 0 {
+		return p.reserve(i, s, next)
+	}
+	held := change{time: columnar.FromOrderedInt64(words[latestTime]), origin: words[latestOrigin], offset: words[latestOffset], slot: s}
+	sinceEver := held.time < operators.SinceEver // otherwise the split is new, and the horizon has passed that row
+	if sinceEver {
+		held.time += operators.Ever
+	}
+	if held.origin == next.origin {
+		next.time = max(next.time, held.time)
+	}
+	partition, key := b.Keys.Partition[i], b.Keys.Key(i)
+	if next.time, err = p.raiseLastTime(partition, key, next); err != nil {
+		return err
+	}
+	switch {
+	case held.origin == next.origin || next.compare(held) > 0:
+		k.times[i] = next.time
+		p.ahead = append(p.ahead, i)
+	case sinceEver:
+		if err := p.postpone(partition, key, held); err != nil {
+			return err
+		}
+		return p.reserve(i, s, next)
+	}
+	return nil
+}
+
+// reserve makes row i the earliest version of its key. Until the row is applied, a delete that loses against it
+// holds its place, for the batch's later rows to compare with.
+func (p *Versioned) reserve(i int32, s statestore.Slot, c change) error {
+	p.now = append(p.now, i)
+	words := [latestWords]uint64{isDeleted, columnar.OrderedInt64(p.backlog.times[i]), c.origin, c.offset}
+	copy(p.rows.rows.Words()[s:], words[:])
+	return p.rows.rows.SetBlob(s, latestValues, nil)
+}
+
+// postpone copies a row of p.rows to the pending changes, since another split has an earlier version.
+func (p *Versioned) postpone(partition int32, key []byte, c change) (err error) {
+	if _, err := p.raiseLastTime(partition, key, c); err != nil {
+		return err
+	}
+	k, held := &p.backlog, c.slot
+	order := c.order()
+	k.key = append(append(k.key[:0], order[:]...), key...)
+	if c.slot, err = k.one.UpsertOne(p.later, partition, k.key); err != nil {
+		return err
+	}
+	if p.indexed && p.later.Words()[c.slot] == 0 {
+		p.index.add(c, key)
+	}
+	p.scan.floor = nil
+	p.later.Words()[c.slot] = p.rows.rows.Words()[held+latestKind]
+	return p.later.SetBlob(c.slot, 0, p.rows.rows.Blob(held, latestValues))
+}
+
+// raiseLastTime records a change, and returns the highest time of its key in its split.
+func (p *Versioned) raiseLastTime(partition int32, key []byte, c change) (int64, error) {
+	k, times := &p.backlog, p.state.At(lastTimesNamespace)
+	k.key = append(binary.BigEndian.AppendUint64(k.key[:0], c.origin), key...)
+	s, err := k.one.UpsertOne(times, partition, k.key)
+	if err != nil {
+		return 0, err
+	}
+	last := &times.Words()[s]
+	*last = max(*last, columnar.OrderedInt64(c.time))
+	return columnar.FromOrderedInt64(*last), nil
+}
+
+// truncateBacklog removes the pending versions, as a truncation within a snapshot removes its rows. It can
+// return operators.ErrUnfinished.
+func (p *Versioned) truncateBacklog() (err error) {
+	if p.state.Lookup(lastTimesNamespace) == nil {
+		return nil
+	}
+	p.indexed = false
+	p.index.clear(p.view)
+	later := p.state.At(0)
+	err = p.truncating.step(p.view, later, nil, func(page *statestore.Table, slots []statestore.Slot) error {
+		if p.due, err = upsertFrom(later, page, slots, p.due); err != nil {
+			return err
+		}
+		return removeAll(later, p.due)
+	})
+	if err == nil {
+		p.state.Drop(lastTimesNamespace)
+	}
+	return err
+}
