@@ -264,7 +264,7 @@ func tracesIn(t *testing.T, c *client.Client, topic string) string {
 			}
 			var headers []string
 			for h := records.Headers(); h.Next(); {
-				if string(h.Key) != "millrace-failed-in" {
+				if string(h.Key) != "millrace-failed-in" && string(h.Key) != "millrace-watermark" {
 					headers = append(headers, fmt.Sprintf("%s:%s", h.Key, h.Value))
 				}
 			}

@@ -47,6 +47,7 @@ type reader struct {
 
 	fetched *client.Fetched // being decoded; nil between fetches
 	records client.Records
+	tagged  taggedBatches
 	held    bool // the current record is yet to be decoded
 	message codec.Message
 	ends    pastEnds
@@ -88,6 +89,7 @@ func (r *reader) reset() {
 	r.out.Waited = 0
 	r.parts.reset()
 	r.traces.Reset()
+	r.tagged.keepFrom(r.next)
 }
 
 // fill decodes buffered records until the batch is full. It blocks only for an empty batch.
@@ -105,8 +107,7 @@ func (r *reader) fill(ctx context.Context) error {
 				r.begun, r.backlog = true, got.LastStable
 			}
 			r.ends.add(got.HighWatermark, got.Received)
-			r.fetched = got
-			r.records.Reset(got)
+			r.beginFetch(got)
 		}
 		n, err := r.decodeFetch(ctx, targetBytes-r.out.Bytes)
 		r.out.Bytes += n
@@ -165,6 +166,12 @@ func (r *reader) decodeFetch(ctx context.Context, budget int) (int, error) {
 			}
 			r.finishFetch(r.fetched.Next)
 			return size, nil
+		}
+		if it.Offset >= r.tagged.end {
+			r.tagged.enter(&it.Record)
+		}
+		if it.Offset < r.fetched.From {
+			continue
 		}
 		if it.Offset >= r.until || it.Timestamp > r.stopAfterMs {
 			r.until = min(r.until, it.Offset)
@@ -274,6 +281,7 @@ func (r *reader) fail(rec *record.Record, cause error) {
 func (r *reader) finishFetch(next int64) {
 	r.records.Release()
 	r.fetched.Release()
+	r.tagged.unseen = nil
 	r.next, r.fetched = next, nil
 }
 

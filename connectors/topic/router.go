@@ -80,6 +80,7 @@ type router struct {
 	suffix *expr.Eval
 	typ    columnar.Type // of the suffix
 	create func(topic string) (*sink, error)
+	tagger *batchTagger // of all its sinks
 
 	routes map[string]*route // by topic
 	used   []*route          // those with rows
@@ -175,6 +176,7 @@ func (r *router) route(create bool) (*route, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.tagger = r.tagger
 	// Where each day has a topic, the old ones are deleted.
 	maps.DeleteFunc(r.routes, func(name string, to *route) bool { return !r.family.members[name] && len(to.rows) == 0 })
 	r.routes[topic] = &route{sink: s}

@@ -24,7 +24,8 @@ type sink struct {
 	headers       *headerEncoder
 	traces        traceEncoder
 	chunk         chunk
-	hashes        []uint64 // see Tag
+	tagger        *batchTagger // nil: batches carry no watermark
+	hashes        []uint64     // see Tag
 }
 
 func newSink(topic string, e codec.Encoder, headers []headerProgram) *sink {
@@ -149,6 +150,9 @@ func (w *batchWrite) encode(row int32) (err error) {
 	if b.Traces != nil && w.takesHeaders {
 		m.Headers = w.traces.with(m.Headers, b.Traces.At(row))
 		w.borrows = w.borrows || len(m.Headers) > len(w.untraced)
+	}
+	if t := w.tagger; t != nil && b.EventTime != nil {
+		t.times[c.n], m.BatchHeader = b.EventTime[row], t.headers[c.n]
 	}
 	c.rows[c.n] = row
 	c.n++

@@ -212,6 +212,7 @@ var Layers = []Placement{
 	{"internal/bind", 11},
 	{"internal/dirstore", 11},
 	{"internal/fielddoc", 11},
+	{"internal/sinkwatermark", 11},
 	{"internal/vfs/pebblefs", 11},
 	{"internal/vfs/vfstest", 11},
 	{"operators/columnar", 10},

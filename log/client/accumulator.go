@@ -3,7 +3,9 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -86,7 +88,7 @@ const maxRecordBytes = 1<<30 - 1
 
 // append is appendAll for one record.
 func (a *accumulator) append(topic string, partition int32, timestampMs int64, key, value []byte, headers []Header) error {
-	_, err := a.appendRun(topic, []Message{{partition, timestampMs, key, value, headers}})
+	_, err := a.appendRun(topic, []Message{{Partition: partition, TimestampMs: timestampMs, Key: key, Value: value, Headers: headers}})
 	return err
 }
 
@@ -120,7 +122,7 @@ func (a *accumulator) appendRun(topic string, messages []Message) (n int, err er
 		if m.Partition != first.Partition || !admitted && rules != nil && rules.check(m.TimestampMs, m.Key) != nil {
 			return i, nil // admit may send a request, so it judges that message outside the lock
 		}
-		if q.open == nil || !q.open.AppendWithin(limit, m.TimestampMs, m.Key, m.Value, m.Headers) {
+		if q.open == nil || q.open.Len() == 0 || !q.open.AppendWithin(limit, m.TimestampMs, m.Key, m.Value, m.Headers) {
 			if err := a.appendToNewBatch(q, m); err != nil {
 				return i, err
 			}
@@ -135,10 +137,25 @@ func (a *accumulator) appendToNewBatch(q *queue, m *Message) error {
 	if err == nil && q.open == nil {
 		q.open, err = a.builder()
 	}
-	if err != nil || q.open.AppendWithin(int(q.limits.bytes.Load()), m.TimestampMs, m.Key, m.Value, m.Headers) {
+	if err != nil {
 		return err
 	}
-	return a.appendAlone(q, m.TimestampMs, m.Key, m.Value, m.Headers)
+	if m.BatchHeader != nil {
+		err := a.appendFirst(q, m, append(slices.Clip(m.Headers), m.BatchHeader()))
+		if !errors.Is(err, ErrRecordTooLarge) || a.failed.Load() {
+			return err
+		}
+	}
+	return a.appendFirst(q, m, m.Headers)
+}
+
+// appendFirst appends m with the given headers to an empty batch; q.mu is held.
+func (a *accumulator) appendFirst(q *queue, m *Message, headers []Header) error {
+	q.headed = len(headers) > len(m.Headers)
+	if q.open.AppendWithin(int(q.limits.bytes.Load()), m.TimestampMs, m.Key, m.Value, headers) {
+		return nil
+	}
+	return a.appendAlone(q, m.TimestampMs, m.Key, m.Value, headers)
 }
 
 // builder returns an empty builder, blocking while too many bytes are unacknowledged.

@@ -34,6 +34,9 @@ type Message struct {
 	TimestampMs int64
 	Key, Value  []byte
 	Headers     []Header
+	// BatchHeader, if set, is called if the record begins a batch. The record then gets that header too, if it has room.
+	// If a broker makes the producer split the batch, each further part repeats the header with "+" before its value.
+	BatchHeader func() Header
 }
 
 // AppendAll appends messages in order, and returns how many it has appended. An error belongs to the next message,

@@ -35,6 +35,8 @@ type queue struct {
 	retries  backoff
 	retryAt  time.Time
 	end      int64 // offset after the last acknowledged record, or -1
+
+	headed bool // see closedBatch, for open; guarded by mu
 }
 
 // closedBatch is a finished, unacknowledged batch. data aliases builder's memory.
@@ -42,6 +44,8 @@ type closedBatch struct {
 	builder *record.Builder
 	data    []byte
 	count   int32
+
+	headed bool // the last header of its first record is a Message.BatchHeader
 }
 
 // queue returns a partition's queue, looking the partition up if it may be new.
@@ -148,7 +152,7 @@ func (a *accumulator) close(q *queue) error {
 		attributes |= record.AttrTransactional
 	}
 	data := b.Finish(record.Header{LeaderEpoch: -1, Attributes: attributes, ProducerID: id.id, ProducerEpoch: id.epoch, BaseSequence: q.seq})
-	batch := &closedBatch{builder: b, data: data, count: int32(b.Len())}
+	batch := &closedBatch{builder: b, data: data, count: int32(b.Len()), headed: q.headed}
 	q.seq = record.NextSequence(q.seq, batch.count)
 
 	a.mu.Lock()

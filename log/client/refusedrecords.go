@@ -135,6 +135,7 @@ func (b *closedBatch) halve() ([]*closedBatch, error) {
 	first, second := new(record.Builder), new(record.Builder)
 	to := first
 	var headers []Header
+	var repeated Header
 	for rec := (record.Record{}); r.Next(&rec); {
 		if first.Len() > 0 && (first.Size() >= b.builder.Size()/2 || first.Len() == int(b.count)-1) {
 			to = second
@@ -143,6 +144,14 @@ func (b *closedBatch) halve() ([]*closedBatch, error) {
 		for it := rec.Headers(); it.Next(); {
 			headers = append(headers, it.KV)
 		}
+		switch {
+		case !b.headed || to.Len() > 0:
+		case to == first:
+			own := headers[len(headers)-1]
+			repeated = Header{Key: own.Key, Value: append([]byte("+"), bytes.TrimPrefix(own.Value, []byte("+"))...)}
+		default:
+			headers = append(headers, repeated)
+		}
 		to.Append(rec.Timestamp, rec.Key, rec.Value, headers)
 	}
 	if err := r.Err(); err != nil {
@@ -150,7 +159,7 @@ func (b *closedBatch) halve() ([]*closedBatch, error) {
 	}
 	var halves []*closedBatch
 	for _, part := range []*record.Builder{first, second} {
-		halves = append(halves, &closedBatch{builder: part, data: part.Finish(h), count: int32(part.Len())})
+		halves = append(halves, &closedBatch{builder: part, data: part.Finish(h), count: int32(part.Len()), headed: b.headed})
 		h.BaseSequence = record.NextSequence(h.BaseSequence, int32(part.Len()))
 	}
 	return halves, nil

@@ -252,3 +252,42 @@ func TestRefusalOfThePresentNamesTheClock(t *testing.T) {
 		t.Errorf("of a time that the caller has chosen: %q", got)
 	}
 }
+
+func TestEveryBatchHasItsHeader(t *testing.T) {
+	t.Parallel()
+	for name, cluster := range ways(t) {
+		c, ctx := newTestClient(cluster), testwait.Context(t)
+		if err := c.EnsureTopics(ctx, TopicSpec{Name: name, Partitions: 1, Configs: map[string]string{"max.message.bytes": "2000"}}); err != nil {
+			t.Fatal(err)
+		}
+		header := func() Header { return Header{Key: []byte("h"), Value: []byte("v")} }
+		p := c.NewProducer(ProducerOptions{})
+		_, err := p.AppendAll(name, slices.Repeat([]Message{{TimestampMs: 1, Value: make([]byte, 300), BatchHeader: header}}, 40))
+		if err := errors.Join(err, p.Flush(ctx), p.Close()); err != nil {
+			t.Fatal(err)
+		}
+		f := c.NewFetcher(FetcherOptions{})
+		defer f.Close()
+		got, err := f.Open(TopicPartition{Topic: name}, 0).Next(ctx)
+		if err != nil || len(got.Batches) < 7 {
+			t.Fatalf("%s: %v, %v", name, got, err)
+		}
+		for i, batch := range got.Batches {
+			var it Records
+			var headers []string
+			it.Reset(&Fetched{Batches: [][]byte{batch}})
+			for n := 0; it.Next(); n++ {
+				for h := it.Headers(); h.Next(); {
+					headers = append(headers, fmt.Sprintf("%d %s=%s", n, h.Key, h.Value))
+				}
+			}
+			want := "0 h=v"
+			if i > 0 && name != "known" { // the broker has made it split one batch
+				want = "0 h=+v"
+			}
+			if !slices.Equal(headers, []string{want}) {
+				t.Errorf("%s: batch %d has the headers %q, want %q", name, i, headers, want)
+			}
+		}
+	}
+}

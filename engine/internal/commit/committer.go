@@ -114,7 +114,7 @@ func (c *Committer) Due() bool { return slices.ContainsFunc(c.participants, Part
 
 // HasChanges reports whether the open epoch changed anything but watermarks, or the last one must be recorded again.
 func (c *Committer) HasChanges(acks *dataflow.Acks) bool {
-	if len(c.Last.Unfinished)+len(acks.Unfinished)+len(acks.Entered) > 0 || c.Due() {
+	if len(c.Last.Unfinished)+len(acks.Unfinished)+len(acks.Entered) > 0 || c.Due() || acks.ReleasesReaders {
 		return true
 	}
 	renews := c.Last.NeedsCommit() && (len(acks.Splits) > 0 || !c.Last.Layout.Distributed()) // a shard without splits has no offsets to renew
@@ -204,7 +204,7 @@ func (c *Committer) record(ctx context.Context, e *Epoch) error {
 		}
 	}
 	for _, r := range e.Acks.Splits {
-		at := committed.SplitState{Known: true, Position: r.Position, Watermark: r.Watermark, Superseded: r.Superseded, Finished: r.Finished}
+		at := committed.SplitState{Known: true, Position: r.Position, Watermark: r.Watermark, Superseded: r.Superseded, Finished: r.Finished, Hold: r.Hold}
 		if err := e.Outcome.AddSplit(r.Node, r.Split.ID, at); err != nil {
 			return err
 		}
@@ -212,6 +212,9 @@ func (c *Committer) record(ctx context.Context, e *Epoch) error {
 		if err := e.Outcome.AddMarks(r.Node, r.Split.ID, r.Marks); err != nil {
 			return err
 		}
+	}
+	if e.Acks.SinkWatermarks != nil {
+		e.Outcome.SinkWatermarks = e.Acks.SinkWatermarks
 	}
 	if e.Acks.Clocks != nil {
 		e.Outcome.AddClocks(e.Acks.Clocks)

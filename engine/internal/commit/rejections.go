@@ -69,6 +69,9 @@ func (r *Rejections) first(topic string, messages []client.Message) (int, error)
 			if err := r.check(topic, m.Key, m.Value, len(m.Headers)); err != nil {
 				return i, err
 			}
+			if r.known[r.hash(topic, m.Key, m.Value)] != nil { // it has passed because it has fewer headers
+				messages[i].BatchHeader = nil
+			}
 		}
 	}
 	return len(messages), nil

@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -96,6 +97,8 @@ type versioned struct {
 	EndFlush   bool                  // an end-of-input flush has committed a part of its results
 	Outboxes   map[string]Outbox     // by stable name; the map is replaced, never changed
 	sourceUIDs map[string]UID        // likewise
+
+	SinkWatermarks map[sinkwatermark.Target]int64 // likewise; a part of CommitID
 
 	indexes map[client.TopicPartition]timeIndex // likewise; nil until an epoch has committed since Load
 }
@@ -177,6 +180,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 func (c *Epoch) ResumeAt(s *RecoveryScan, changelogID [16]byte) error {
 	c.Number.Store(s.Recorded.Epoch.Epoch)
 	c.CommitID = s.offsets[c.Home()].Metadata
+	c.SinkWatermarks = sinkwatermark.CommittedIn(c.CommitID)
 	c.refreshed = time.Time{}
 	c.Changelog = s.Recorded.Epoch.Changelog
 	if len(s.Changelog.Lost) > 0 && !s.Changelog.Covered {
@@ -225,6 +229,7 @@ type SplitState struct {
 	Known      bool
 	Superseded bool   // a newer file has begun where this one ends, and it has not grown since
 	Finished   uint64 // the version of its data at which it was read to its end, or 0
+	Hold       sinkwatermark.Hold
 
 	epoch uint64 // of its record
 }

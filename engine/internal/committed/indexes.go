@@ -41,6 +41,18 @@ func (c *Epoch) HighestBefore(source *dsl.Node, tp client.TopicPartition, offset
 	return t, t != unknownTime
 }
 
+// Newest returns an upper bound of the event times that a split has had, or nil if none is known.
+func (c *Epoch) Newest(source *dsl.Node, split string) *int64 {
+	tp, isTopic := c.topicSplits[SplitKey{source.Name, split}]
+	if !isTopic || !c.plan.Indexed(source) {
+		return nil
+	}
+	if t := c.indexOf(source, tp).end.Highest; t != unknownTime {
+		return &t
+	}
+	return nil
+}
+
 // OffsetBelow returns the highest known offset before which every row has an event time below t, or 0.
 func (c *Epoch) OffsetBelow(source *dsl.Node, tp client.TopicPartition, t int64) int64 {
 	return c.indexOf(source, tp).offsetBelow(t)

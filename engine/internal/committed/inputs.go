@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/offsetmeta"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
@@ -268,6 +269,11 @@ func (l *Recorded) highestOf(in Input) (end int64, read bool) {
 	for tp, at := range l.groupOffsets {
 		if _, watermark, foreign := offsetmeta.Parse(at.Metadata); tp.Topic == in.Topic && foreign == nil && at.Offset > l.Epoch.Origins[tp.String()].First {
 			watermarks[tp.String()] = watermark
+		}
+	}
+	for tp, at := range l.groupOffsets {
+		if hold := sinkwatermark.HoldIn(at.Metadata); tp.Topic == in.Topic && hold.Pipeline != "" { // its rows are ahead of its watermark
+			watermarks["held "+tp.String()] = hold.Newest
 		}
 	}
 	for tp, offset := range l.Epoch.OffsetsIn(in.Topic) {

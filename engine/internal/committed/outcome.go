@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/offsetmeta"
 	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -98,7 +99,7 @@ func (o *Outcome) AddSplit(source *dsl.Node, split string, now SplitState) error
 	// A partition that has no offset yet gets a split record, which marks it as known.
 	if tp, isTopic := o.last.topicSplits[key]; isTopic && position != nil {
 		at, err := topicOffset(position)
-		o.offsets[tp] = client.Committed{Offset: at, LeaderEpoch: -1, Metadata: offsetmeta.Format(o.Epoch, watermark)}
+		o.offsets[tp] = client.Committed{Offset: at, LeaderEpoch: -1, Metadata: sinkwatermark.WithHold(offsetmeta.Format(o.Epoch, watermark), now.Hold)}
 		return err
 	}
 	r := splitRecord{Epoch: o.Epoch, Position: position, Superseded: now.Superseded, Finished: now.Finished}
@@ -150,7 +151,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 			}
 			r.Offsets[tp.String()] = at
 			if o.refreshed.IsZero() && at != c.loaded.Offsets[tp.String()] { // a take-over has moved it, and no task has reported it yet
-				o.offsets[tp] = client.Committed{Offset: at, LeaderEpoch: -1, Metadata: offsetmeta.Format(o.Epoch, s.Watermark)}
+				o.offsets[tp] = client.Committed{Offset: at, LeaderEpoch: -1, Metadata: sinkwatermark.WithHold(offsetmeta.Format(o.Epoch, s.Watermark), s.Hold)}
 			}
 			if s.Watermark != columnar.MinTime {
 				r.Watermarks[tp.String()] = s.Watermark
@@ -200,6 +201,7 @@ func (o *Outcome) Seal() map[client.TopicPartition]client.Committed {
 	for i, tp := range logrange.Partitions(c.plan.ChangelogTopic(), len(c.Changelog.Ends)) {
 		o.changelog.Ends[i] = max(o.changelog.Ends[i], o.w.EndOffset(tp))
 	}
+	o.CommitID = sinkwatermark.WithCommitted(o.CommitID, o.SinkWatermarks)
 	o.CommitID = offsetmeta.WithEnds(o.CommitID, o.changelog.writtenSince(c.Changelog))
 	// The offset of the records' partition is unused. Commit its end so that tools show no lag.
 	home := c.Home()

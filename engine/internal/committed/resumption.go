@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/offsetmeta"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -141,6 +142,9 @@ func (r *Resumption) resume(s *RecoveryScan, source *dsl.Node, tp client.TopicPa
 	last := s.Recorded.Epoch.Offsets[tp.String()]
 	group, committed := s.offsets[tp]
 	_, watermark, foreign := offsetmeta.Parse(group.Metadata)
+	if group.Offset == last || mayBeAhead {
+		at.Hold = sinkwatermark.HoldIn(group.Metadata)
+	}
 	switch {
 	case !recorded && !committed && !s.Recorded.knows(tp) && s.Recorded.knows(client.TopicPartition{Topic: tp.Topic}):
 		return 0, SplitState{Watermark: columnar.MinTime}, nil // it was added since

@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shuffle"
 	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -305,7 +306,13 @@ func (l *Log) writeCut(ctx context.Context, w Flusher, cut layout.Layout, record
 	if err := cmp.Or(writeTo(w, tp, LayoutKey, cut), writeTo(w, tp, EpochKey, record), w.Flush(ctx)); err != nil {
 		return nil, nil, err
 	}
-	return &cut, map[client.TopicPartition]client.Committed{tp: {Offset: w.EndOffset(tp), LeaderEpoch: -1, Metadata: offsetmeta.CommitID(record.Epoch, attempt)}}, nil
+	offsets, err := l.client.FetchOffsets(ctx, l.plan.Graph.Name, false)
+	if err != nil {
+		return nil, nil, err
+	}
+	watermarks := sinkwatermark.CommittedIn(offsets[shardPartition(l.plan, 0)].Metadata)
+	id := sinkwatermark.WithCommitted(offsetmeta.CommitID(record.Epoch, attempt), watermarks)
+	return &cut, map[client.TopicPartition]client.Committed{tp: {Offset: w.EndOffset(tp), LeaderEpoch: -1, Metadata: id}}, nil
 }
 
 // WatchLayout calls seen with every layout that is committed, until ctx ends or the log fails.

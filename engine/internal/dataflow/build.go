@@ -47,6 +47,9 @@ type Builder struct {
 	errorChains map[*dsl.Node]*chain // see Reject
 
 	watermarks map[*dsl.Node][]*monitor.Gauge // of the chains that run each node
+	sinks      map[*dsl.Node][]*sinkInput     // likewise
+	writers    map[*dsl.Node]*topicWriters    // by source
+	pauses     pauses
 }
 
 // NewBuilder returns a builder whose chains live until ctx ends.
@@ -55,7 +58,7 @@ func NewBuilder(ctx context.Context, env Env) *Builder {
 		env: env, ctx: ctx, pause: &pause{wakeup: env.Wakeup}, throttle: &pause{}, stages: map[*dsl.Node]*stage{},
 		combiners: map[plan.Hop]*exchange.Combiners{}, errorChains: map[*dsl.Node]*chain{}, watermarks: map[*dsl.Node][]*monitor.Gauge{},
 		empty:     &emptyRows{plan: cmp.Or(env.Plan.Pipeline, env.Plan), progress: env.Progress},
-		hasOutput: outputFlag{wakeup: env.Wakeup},
+		hasOutput: outputFlag{wakeup: env.Wakeup}, sinks: map[*dsl.Node][]*sinkInput{}, writers: map[*dsl.Node]*topicWriters{},
 	}
 }
 
@@ -122,11 +125,11 @@ func (b *Builder) senders(chains int) int {
 
 // chain instantiates a fragment.
 func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
-	c := &chain{ports: map[plan.Port]*port{}, clock: &stopwatch.Task{}, reached: monitor.NewGauge(), fails: &failureSink{
+	c := &chain{head: f.Head, lastBarrier: columnar.MinTime, ports: map[plan.Port]*port{}, clock: &stopwatch.Task{}, reached: monitor.NewGauge(), fails: &failureSink{
 		routes: map[*dsl.Node]*port{}, stats: b.env.Progress.Node, rows: map[*dsl.Node]*errorRows{}, hide: b.env.Plan.Graph.Hide,
 		recent: b.env.Progress.Rejections(), link: b.link, rebuild: b.env.Failures, empty: b.empty,
 	}}
-	c.late, c.lose = lateRows{head: f.Head, total: &b.env.Progress.LateRows, file: b.env.Plan.Graph.Path}, b.env.Progress.LoseInEpoch
+	c.late, c.lose = lateRows{head: f.Head, pauses: &b.pauses, total: &b.env.Progress.LateRows, file: b.env.Plan.Graph.Path}, b.env.Progress.LoseInEpoch
 	if f.Head.Kind != dsl.Source {
 		c.fails.entered = b.env.Redrives
 	}
@@ -167,6 +170,7 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 			s.streamLedger, s.tableLedger = b.env.Ledger(n)
 			s.onlyFinal, s.holdsTable = plan.EmitsChanges(f.Head), b.env.Plan.HoldsTable(n)
 		}
+		s.chain, b.sinks[n] = c, append(b.sinks[n], s)
 		inputs[plan.Input{Node: n, Index: 0}] = s
 		members = append(members, n)
 	}
@@ -411,6 +415,8 @@ func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Rea
 	if n.EventTime != nil && t.table == nil {
 		t.clock = newSplitClock(n.EventTime.OutOfOrder, n.EventTime.Idle, watermark)
 	}
+	b.followWriters(t, at)
+	b.pauses.watch(t, at)
 	t.clock.quiet = b.env.Quiet.of(n, at)
 	if b.env.Plan.Indexed(n) {
 		t.rises = newRiseFinder()

@@ -20,6 +20,7 @@ import (
 // retained, so buffers can be reused. A stateless node with merged inputs (`from: [a, b]`) has
 // one instance in each chain that feeds it.
 type chain struct {
+	head      *dsl.Node
 	ports     map[plan.Port]*port
 	nodes     []*opNode // stateless operators in topological order
 	exchanges []*exchange.Sender
@@ -32,6 +33,8 @@ type chain struct {
 	spans     *spans.Task
 	clock     *stopwatch.Task
 	reached   *monitor.Gauge
+
+	lastBarrier int64 // its watermark then
 }
 
 // consumer receives the batches of one port. It must not retain them.
@@ -265,6 +268,7 @@ func (c *chain) barrier() error {
 	}
 	c.reportLosses()
 	c.spans.Barrier()
+	c.lastBarrier = c.present()
 	for _, s := range c.exchanges {
 		if err := s.Barrier(c.loaded); err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/spans"
+	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/statestore"
 )
@@ -56,6 +57,9 @@ type Env struct {
 
 	Unread *Unread // nil: now() waits for no input
 
+	// SinkWatermarks returns those of the last commit. It can be nil.
+	SinkWatermarks func() map[sinkwatermark.Target]int64
+
 	Isolation     Isolations
 	Wakeup        wait.Signal   // the epoch may be ready to end
 	ExchangeBytes int64         // the memory budget of all inboxes
@@ -96,6 +100,8 @@ type Split struct {
 	From      []byte // the position to open it at; nil for the source's configured start
 	Position  []byte // the committed one; nil if there is none
 	Watermark int64
+	Hold      sinkwatermark.Hold
+	Newest    *int64            // no row so far has a later event time; nil if unknown
 	Marks     map[string][]byte // the committed ones
 	Entries   []*redrive.Entry  // the records of dead letters that enter before it is read
 

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/redrive"
+	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -81,6 +82,7 @@ type SplitReport struct {
 	Superseded bool // see succession
 
 	Writer string // the pipeline that writes its topic and holds its watermark back, or ""
+	Hold   sinkwatermark.Hold
 
 	KeepsWatermark bool // see plan.Plan.KeepsOwnWatermarks
 }
@@ -113,6 +115,9 @@ type Acks struct {
 	Scanned    ScanProgress
 	// Due holds the operators with a result that may wait for the watermark, and the least that it needs.
 	Due map[*dsl.Node]int64
+	// SinkWatermarks is nil unless tasks have run. ReleasesReaders is set if a reader may wait for their commit.
+	SinkWatermarks  map[sinkwatermark.Target]int64
+	ReleasesReaders bool
 	// Clocks holds those of silent sources, by their names. It is nil unless tasks have run.
 	Clocks   map[string]eventtime.Clock
 	complete chan struct{}

@@ -63,7 +63,7 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 	out := *b
 	out.EventTime, out.Before = e.times, e.before[:b.Rows]
 	if e.maxAhead == 0 && len(e.timed) == b.Rows {
-		clock.observe(out.EventTime, out.Before)
+		clock.observeRows(&out, 0, b.Rows)
 		return &out, nil
 	}
 	e.kept = e.kept[:0]
@@ -77,13 +77,13 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 			fails.row(e.node, b, i, cause)
 			continue
 		}
-		clock.observe(e.times[i:i+1], out.Before[i:i+1])
+		clock.observeRows(&out, int(i), int(i)+1)
 		e.kept = append(e.kept, i)
 	}
 	return out.Select(e.kept), nil
 }
 
-// first returns the event time of a read's first row that has one, or MinTime if that row
+// first returns the timeReached by a read's first row with an event time, or MinTime if that row
 // violates max_ahead. It reports no failure and leaves the clock as it is.
 func (e *eventTime) first(ctx context.Context, record *recordColumns, rd *connectors.Read, clock *splitClock) (int64, error) {
 	if e == nil || e.node.RecordTimes {
@@ -100,7 +100,7 @@ func (e *eventTime) first(ctx context.Context, record *recordColumns, rd *connec
 	if cause, err := e.checkMaxAhead(ctx, 0, rd, clock); cause != nil || err != nil {
 		return columnar.MinTime, err
 	}
-	return e.times[e.timed[0]], nil
+	return timeReached(clock.hold.tagged(), rd.Batch, int(e.timed[0]), e.times[e.timed[0]]), nil
 }
 
 // use takes times, unless they are nil, as the event times of b.

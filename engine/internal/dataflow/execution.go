@@ -28,6 +28,8 @@ type Execution struct {
 	meters  []*stateMeter
 	parties int // number of splits and tasks that answer a barrier
 
+	sinkWatermarks sinkWatermarks
+
 	Link *Link // nil unless the pipeline is distributed
 
 	build  *Builder
@@ -54,6 +56,9 @@ func (ex *Execution) Run() {
 	}
 	for _, t := range ex.tasks {
 		ex.start(t.run)
+	}
+	for _, w := range ex.build.writers {
+		ex.start(w.run)
 	}
 	if ex.Link != nil {
 		ex.start(ex.Link.run)
@@ -129,7 +134,8 @@ func (ex *Execution) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error 
 			ex.tasks = append(ex.tasks, t)
 		}
 	}
-	ex.Link.resume(ex.splits, ex.aligner)
+	ex.carryWatermarks()
+	ex.Link.resume(ex.splits, ex.aligner, ex.sinkWatermarks)
 	ex.parties = len(ex.splits) + len(ex.tasks)
 	return nil
 }
@@ -236,6 +242,7 @@ func (ex *Execution) EndBarrier() (*Acks, error) {
 	}
 	ex.build.hasOutput.on.Store(false)
 	ex.reportWaiting(acks)
+	ex.reportSinkWatermarks(acks)
 	return acks, nil
 }
 

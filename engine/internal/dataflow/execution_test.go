@@ -10,11 +10,12 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators"
 )
 
 func newTestExecution(ctx context.Context) *Execution {
-	ex := &Execution{build: &Builder{input: new(epochInput)}, Failed: make(chan struct{})}
+	ex := &Execution{build: &Builder{input: new(epochInput), env: Env{Plan: &plan.Plan{}}}, Failed: make(chan struct{})}
 	ex.ctx, ex.cancel = context.WithCancelCause(ctx)
 	return ex
 }

@@ -149,6 +149,7 @@ func (t *sharedTask) pollAll(now time.Time) {
 				t.recent = append(t.recent, s)
 			}
 		case t.isIdle(s, elapsed):
+			s.advance = s.advance.extended(s.watermark, t.target)
 			s.watermark = max(s.watermark, t.target)
 		}
 	}

@@ -19,6 +19,7 @@ func (s *splitTask) idle(atEnd bool) {
 		s.table.followStreams(s.clock, now)
 		return
 	}
+	s.followWriter(now)
 	if !s.clock.isIdle || s.splitProgress == nil || s.shared.hasWaiting() {
 		return
 	}
@@ -29,11 +30,16 @@ func (s *splitTask) idle(atEnd bool) {
 		}
 		return s.splitProgress.idleTarget(now)
 	}
-	if s.node.EventTime.Waits {
+	from := s.clock.watermark
+	switch {
+	case s.clock.held(): // a time column unlike the writer's may never be released
+		s.clock.followAtOnce(now, func() int64 { return s.splitProgress.highestBefore(now) })
+	case s.node.EventTime.Waits:
 		s.clock.followAtOnce(now, target)
-	} else {
+	default:
 		s.clock.follow(now, target)
 	}
+	s.noteAdvance(from)
 }
 
 // endIdleness makes the split wait for event_time.idle anew, which stops its source's clock.

@@ -152,6 +152,7 @@ func (in *inlet) write(a exchange.Arrival) error {
 func (r *receiver) hear(barriers [][]byte) (*Heard, error) {
 	sources := r.build.env.Plan.Sources
 	var tallies []exchange.Tally
+	var others []exchange.Barrier
 	h := &Heard{All: ^exchange.Flags(0), Fronts: slices.Repeat([]exchange.Front{exchange.Complete}, len(r.hops)), times: map[*dsl.Node]exchange.Times{}}
 	for _, f := range sources {
 		h.times[f.Head] = exchange.NoTimes
@@ -163,6 +164,7 @@ func (r *receiver) hear(barriers [][]byte) (*Heard, error) {
 		}
 		h.Any, h.All = h.Any|b.Flags, h.All&b.Flags
 		h.tallies = append(h.tallies, b.Tallies...)
+		others = append(others, b)
 		for hop, front := range b.Fronts {
 			h.Fronts[hop] = h.Fronts[hop].Behind(front)
 		}
@@ -180,6 +182,7 @@ func (r *receiver) hear(barriers [][]byte) (*Heard, error) {
 		}
 	}
 	r.share(h.times)
+	r.sinks.hear(others)
 	r.tallies.Store(&tallies)
 	unfinished := h.Any&exchange.Unfinished != 0
 	r.build.pause.change(r.paused, unfinished)

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/monitor"
@@ -26,18 +27,23 @@ type lateRows struct {
 	total *atomic.Int64 // of the shard
 	file  string        // the pipeline's
 
+	pauses *pauses
+	split  *splitTask // nil unless the chain is that of a split which can be idle
+
 	batch   []lateRow // of the head's batch that is passing through the chain
 	dropped []string  // the operators whose late rows no sink reads
 
-	rows, late int64     // since the chain was built
-	lost, kept int64     // since the last barrier
-	leader     mover     // the row with the split's highest event time
-	current    mover     // that of the latest late row
-	worst      mover     // since the last barrier
-	final      finalRows // likewise
+	rows, late int64      // since the chain was built
+	lost, kept int64      // since the last barrier
+	leader     mover      // the row with the split's highest event time
+	current    mover      // that of the latest late row
+	worst      mover      // since the last barrier
+	final      finalRows  // likewise
+	paused     pausedRows // likewise
 }
 
 type lateRow struct {
+	at                  *dsl.Node
 	id, time, watermark int64
 	dropped             bool
 }
@@ -58,7 +64,7 @@ func (l *lateRows) add(at *dsl.Node, b *columnar.Batch, rows, final []int32, kep
 		l.dropped = append(l.dropped, at.Name)
 	}
 	for _, i := range rows {
-		row := lateRow{id: int64(i), time: b.EventTime[i], watermark: columnar.MinTime, dropped: !kept}
+		row := lateRow{at: at, id: int64(i), time: b.EventTime[i], watermark: columnar.MinTime, dropped: !kept}
 		if b.Pos != nil && b.Pos.From == nil {
 			row.id = b.Pos.Offset[i] // an operator may have moved the row
 		}
@@ -86,7 +92,9 @@ func (l *lateRows) endBatch(b *columnar.Batch) {
 		} else {
 			l.kept++
 		}
-		l.blame(row, b)
+		if !l.addIfPaused(row) {
+			l.blame(row, b)
+		}
 	}
 	l.batch = l.batch[:0]
 	if l.late > late {
@@ -130,7 +138,9 @@ func (l *lateRows) report(lose func(monitor.Lost)) {
 		return
 	}
 	most := 2*l.late > l.rows
-	if l.lost > 0 {
+	if l.paused.rows > 0 && l.paused.rows >= l.worst.late {
+		lose(l.afterPause())
+	} else if l.lost > 0 {
 		lost := monitor.Lost{Node: l.head, Kind: monitor.LossLate, Rows: l.lost, Text: "late at " + strings.Join(l.dropped, ", ")}
 		switch {
 		case l.final.rows > 0 && (l.worst.late < blameRows || l.final.rows >= l.worst.late):
@@ -150,6 +160,17 @@ func (l *lateRows) report(lose func(monitor.Lost)) {
 	l.kept = 0
 	l.worst = mover{}
 	l.final = finalRows{}
+	l.paused = pausedRows{}
+}
+
+// afterPause returns the loss since the last barrier, if a pause is its main cause.
+func (l *lateRows) afterPause() monitor.Lost {
+	text, rows := l.pauses.explain(l.paused, l.file)
+	lost := monitor.Lost{Node: l.head, Kind: monitor.LossLateKept, Rows: l.lost, Text: "rows are late; " + text, Blamed: rows, Paused: true}
+	if l.lost > 0 {
+		lost.Kind, lost.Text = monitor.LossLate, "late at "+strings.Join(l.dropped, ", ")+"; "+text
+	}
+	return lost
 }
 
 // explain names the worst mover, and the remedies.
@@ -166,6 +187,10 @@ func (l *lateRows) explain() string {
 	if set := l.head.EventTime.MaxAhead; set > 0 && set <= limit {
 		remedy = "it may have passed max_ahead because no row followed it yet; to judge it again and count the late rows,"
 	}
-	return fmt.Sprintf("%s. If the rows are not sorted, raise out_of_order. If that row is misdated, %s run %s",
-		cause, remedy, shell.Rewind(cmp.Or(l.file, "FILE"), "earliest"))
+	unsorted := "raise out_of_order"
+	if connectors.LogTopic(l.head.Source) != "" {
+		unsorted += ", or set event_time in the pipeline that writes the topic, if one does"
+	}
+	return fmt.Sprintf("%s. If the rows are not sorted, %s. If that row is misdated, %s run %s",
+		cause, unsorted, remedy, shell.Rewind(cmp.Or(l.file, "FILE"), "earliest"))
 }

@@ -69,6 +69,7 @@ type Link struct {
 	sent    []atomic.Int64       // the rows of the open epoch, by hop
 	splits  []*splitTask
 	aligner *aligner
+	sinks   sinkWatermarks
 	tallies atomic.Pointer[[]exchange.Tally] // of the other shards
 	seen    map[*dsl.Node]*atomic.Int64      // see splitPeers
 
@@ -150,11 +151,12 @@ func (l *Link) seenElsewhere(sources map[*dsl.Node]bool) (seen []*atomic.Int64) 
 
 // resume puts the tasks where the last committed epoch has left them, so that they finish their steps
 // before they take a row. Until the other shards are heard, no idle split moves.
-func (l *Link) resume(splits []*splitTask, a *aligner) {
+func (l *Link) resume(splits []*splitTask, a *aligner, sinks sinkWatermarks) {
 	if l == nil {
 		return
 	}
 	l.splits, l.aligner = splits, a
+	l.sinks = sinks
 	unknown := map[*dsl.Node]exchange.Times{}
 	for source := range l.seen {
 		unknown[source] = exchange.Times{Active: columnar.MinTime, Skew: columnar.MinTime, Highest: columnar.MinTime, Seen: columnar.MinTime}
@@ -267,6 +269,7 @@ func (l *Link) standing() (b exchange.Barrier) {
 			b.Fronts[hop] = b.Fronts[hop].Behind(o.Front)
 		}
 	}
+	b.SinkWatermarks = l.sinks.ofShard()
 	times := map[*dsl.Node]exchange.Times{}
 	for source := range l.seen {
 		times[source] = l.aligner.requestedOf(source)

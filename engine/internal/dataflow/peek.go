@@ -5,11 +5,12 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/internal/splitend"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// NextEventTime returns the event time of the first row of a topic's reader that the source accepts, or
+// NextEventTime returns the timeReached by the first row of a topic's reader that the source accepts, or
 // MaxTime if the reader ends before. A time without a year is taken to be close to near.
 func NextEventTime(ctx context.Context, n *dsl.Node, r connectors.Reader, near int64) (int64, error) {
 	for {
@@ -28,13 +29,17 @@ func NextEventTime(ctx context.Context, n *dsl.Node, r connectors.Reader, near i
 		}
 		e := newEventTime(n)
 		e.lookThrough(r)
-		if t, found, err := e.firstAccepted(ctx, rd, near); found || err != nil {
+		var tagged []sinkwatermark.Batch
+		if tags, finds := r.(sinkwatermark.Reader); finds && n.Table == nil {
+			tagged = tags.Tagged()
+		}
+		if t, found, err := e.firstAccepted(ctx, rd, near, tagged); found || err != nil {
 			return t, err
 		}
 	}
 }
 
-func (e *eventTime) firstAccepted(ctx context.Context, rd *connectors.Read, near int64) (t int64, found bool, err error) {
+func (e *eventTime) firstAccepted(ctx context.Context, rd *connectors.Read, near int64, tagged []sinkwatermark.Batch) (t int64, found bool, err error) {
 	if e.eval != nil {
 		e.eval.Follow(near)
 	}
@@ -44,7 +49,7 @@ func (e *eventTime) firstAccepted(ctx context.Context, rd *connectors.Read, near
 	clock := newSplitClock(0, 0, columnar.MinTime)
 	for i, row := range e.timed {
 		if cause, err := e.checkMaxAhead(ctx, i, rd, clock); cause == nil {
-			return e.times[row], true, err
+			return timeReached(tagged, rd.Batch, int(row), e.times[row]), true, err
 		}
 	}
 	return 0, false, nil

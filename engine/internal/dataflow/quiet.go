@@ -99,3 +99,17 @@ func (s *splitTask) eachQuiet(do func(split string, position []byte, quiet time.
 		do(s.split.ID, s.position, s.clock.quiet)
 	}
 }
+
+// eachQuiet is splitTask.eachQuiet, once the task has stopped.
+func (t *sharedTask) eachQuiet(do func(split string, position []byte, quiet time.Duration)) {
+	if t.ends() {
+		return
+	}
+	if t.current != nil {
+		t.save()
+	}
+	now := time.Since(t.started)
+	for i := range t.all {
+		do(t.all[i].id, t.all[i].position, now-t.all[i].quietSince)
+	}
+}

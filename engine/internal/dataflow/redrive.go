@@ -141,6 +141,7 @@ func (s *splitTask) timeOfEntry(ctx context.Context, rd *connectors.Read) (*colu
 		return b, err
 	}
 	clock, open := *s.clock, s.event.open
+	clock.hold = nil   // the reader has not read it
 	s.event.open = nil // no rows follow it
 	b, err = s.event.assign(ctx, b, rd, &clock, s.chain.fails)
 	s.event.open = open

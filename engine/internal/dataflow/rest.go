@@ -1,6 +1,7 @@
 package dataflow
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -32,7 +33,11 @@ type lastBarrier struct {
 // EndBarrier. If they report nothing new, it may instead announce the epoch, which then stays open for the tasks.
 func (ex *Execution) AwaitSplits() (*Acks, error) {
 	acks := ex.open.Load().acks
-	return acks, ex.await(acks.splitsComplete)
+	if err := ex.await(acks.splitsComplete); err != nil {
+		return nil, err
+	}
+	ex.reportSinkWatermarks(acks)
+	return acks, nil
 }
 
 // HasNews reports, after AwaitSplits, whether the open epoch has had input, or the other shards need its barrier.
@@ -42,7 +47,7 @@ func (l *Link) HasNews() bool {
 		return true
 	}
 	var pace time.Duration
-	if l.said.Flags&exchange.Ticking != 0 {
+	if l.said.Flags&exchange.Ticking != 0 && len(l.sinks) == 0 { // another pipeline may wait for any advance
 		pace = time.Since(l.said.at) + tickLag
 	}
 	return l.said.differs(l.standing(), pace, l.build.env.Plan.Graph.Options.MaxSkew > 0)
@@ -52,7 +57,7 @@ func (l *Link) HasNews() bool {
 // each other, they need every advance.
 func (b *lastBarrier) differs(now exchange.Barrier, pace time.Duration, splitsWait bool) bool {
 	near := func(was, is int64) bool { return was <= is && is <= eventtime.Add(was, pace.Microseconds()) }
-	return !slices.EqualFunc(b.Fronts, now.Fronts, func(was, is exchange.Front) bool {
+	return !maps.Equal(b.SinkWatermarks, now.SinkWatermarks) || !slices.EqualFunc(b.Fronts, now.Fronts, func(was, is exchange.Front) bool {
 		return was.Loaded == is.Loaded && near(was.Watermark, is.Watermark)
 	}) || !slices.EqualFunc(b.Times, now.Times, func(was, is exchange.Times) bool {
 		return near(was.Active, is.Active) && near(was.Highest, is.Highest) && near(was.Seen, is.Seen) &&

@@ -104,6 +104,7 @@ type sharedSplit struct {
 	version        uint64        // at which it was finished, or 0
 	rows           int64         // since the last barrier
 	quietSince     time.Duration // after the task's start
+	advance        *idleAdvance  // as in splitTask
 	file           successor
 	partition      int32
 
@@ -278,6 +279,7 @@ func (t *sharedTask) openNext(ctx context.Context) error {
 	t.event = cmp.Or(o.event, t.event) // with its buffers
 	t.position = append(t.position[:0], s.position...)
 	t.clock.restart(s.watermark, time.Since(t.started)-s.quietSince)
+	t.advance.Store(s.advance)
 	t.file = s.file
 	t.redriveQueue.waiting = t.entries[s]
 	delete(t.entries, s)
@@ -300,7 +302,7 @@ func (t *sharedTask) save() {
 		s.changed = true
 	}
 	s.changed = s.changed || t.rows > 0
-	s.watermark = t.clock.watermark
+	s.watermark, s.advance = t.clock.watermark, t.advance.Load()
 	s.quietSince = time.Since(t.started) - t.clock.quiet
 	s.rows, t.rows = s.rows+t.rows, 0
 	s.file.old = t.file.old
@@ -483,18 +485,4 @@ func (t *sharedTask) newFinder(partition int32) connectors.Finder {
 		}
 	}
 	return nil
-}
-
-// eachQuiet is splitTask.eachQuiet, once the task has stopped.
-func (t *sharedTask) eachQuiet(do func(split string, position []byte, quiet time.Duration)) {
-	if t.ends() {
-		return
-	}
-	if t.current != nil {
-		t.save()
-	}
-	now := time.Since(t.started)
-	for i := range t.all {
-		do(t.all[i].id, t.all[i].position, now-t.all[i].quietSince)
-	}
 }

@@ -47,6 +47,13 @@ func (s *timeSource) behind(others *splitSet, now time.Time) int64 {
 	return others.leastActive()
 }
 
+// highestBefore returns the highest watermark that the split's source had event_time.idle ago.
+func (sp *splitProgress) highestBefore(now time.Time) int64 {
+	sp.aligner.mu.Lock()
+	defer sp.aligner.mu.Unlock()
+	return sp.source.history.at(now.Add(-sp.source.idle))
+}
+
 // change is splitSet.note for a source and its groups. It starts and stops their clocks.
 func (s *timeSource) change(woken int, watermark int64) {
 	s.note(woken, watermark)

@@ -132,6 +132,7 @@ type sinkInput struct {
 	fails *failureSink
 
 	hasOutput *outputFlag
+	sinkProgress
 
 	timer   *stopwatch.Timer
 	results *monitor.Sampler
@@ -208,6 +209,7 @@ func (s *sinkInput) send(b *columnar.Batch) error {
 		return fmt.Errorf("sink %s: %w", s.node.Name, err)
 	}
 	s.observe(b)
+	s.wrote(b)
 	s.hasOutput.raise()
 	return nil
 }

@@ -50,6 +50,8 @@ type splitTask struct {
 	asOf    splitAsOf
 	rises   *riseFinder // nil: the split has no event-time index
 
+	advance atomic.Pointer[idleAdvance] // the last one, or nil
+
 	redriveQueue redriveQueue // see redrive.go
 	file         successor
 	shared       *sharedTask // nil unless it reads several splits in turn
@@ -164,7 +166,7 @@ func (s *splitTask) fetch(ctx, readCtx context.Context) (ended bool, err error) 
 // startWatermark gives a new split the watermark of its first row before that row is delivered,
 // so that the split can wait without holding all windows open.
 func (s *splitTask) startWatermark(ctx context.Context, rd *connectors.Read) error {
-	if s.splitProgress == nil || s.table != nil || s.clock.watermark != columnar.MinTime || !hasRows(rd) {
+	if s.splitProgress == nil || s.table != nil || s.clock.watermark != columnar.MinTime || s.clock.held() || !hasRows(rd) {
 		return nil
 	}
 	first, err := s.event.first(ctx, s.record, rd, s.clock)
@@ -205,7 +207,7 @@ func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
 	case s.shared.hasWaiting():
 		drained = false
 		s.splitProgress.update(splitBehind, s.heldAt())
-	case s.clock.isIdle:
+	case s.clock.isIdle && !s.clock.held():
 		s.splitProgress.update(splitIdle, s.heldAt())
 	case rd.AtEnd || drained && len(rd.Errors) == 0:
 		s.splitProgress.update(splitQuiet, s.heldAt())
@@ -448,6 +450,8 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 	report := SplitReport{Node: s.node, Split: s.split, Watermark: s.table.committed(s.clock.watermark), Rows: s.rows, ReadUpTo: s.readUpTo, Holds: !s.released && s.table == nil, Ended: s.ended.Load(), Released: s.released}
 	report.Superseded, report.KeepsWatermark = s.file.superseded, s.keepsWatermark
 	report.Loaded = s.chain.loaded
+	report.Hold = s.clock.committedHold()
+	report.Writer = report.Hold.Pipeline
 	if s.position != nil {
 		report.Position = append([]byte(nil), s.position...)
 		s.committed = report.Position

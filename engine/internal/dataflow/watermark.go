@@ -21,6 +21,7 @@ type splitClock struct {
 
 	watermark int64 // MinTime until the first row
 	maxEvent  int64
+	hold      *writerHold // nil unless another pipeline may write the split
 
 	atEndSince time.Time     // zero while there is something to read
 	quiet      time.Duration // how long it was known to have no rows, also by earlier executions
@@ -56,10 +57,10 @@ func (c *splitClock) observe(eventTimes, before []int64) {
 	}
 }
 
-// maxEventTime returns the highest event time that the watermark implies, or MinTime.
+// maxEventTime returns the highest event time of its rows, or that the watermark implies, or MinTime.
 func (c *splitClock) maxEventTime() int64 {
-	if c.watermark == columnar.MinTime {
-		return columnar.MinTime
+	if c.watermark == columnar.MinTime || c.held() {
+		return c.maxEvent
 	}
 	return eventtime.Add(c.watermark, c.outOfOrder)
 }

@@ -3,18 +3,22 @@ package exchange
 import (
 	"encoding/binary"
 	"errors"
+	"maps"
+	"slices"
 
+	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
 // Barrier is the last thing that a shard tells every shard in an epoch. Watermarks travel only here, so
 // their cost does not depend on the number of partitions.
 type Barrier struct {
-	Flags       Flags
-	Fronts      []Front // by hop
-	Times       []Times // by source
-	Tallies     []Tally // of the nodes with an on_error.max_rate, which another version may have changed
-	Truncations []TruncatedHop
+	Flags          Flags
+	Fronts         []Front // by hop
+	Times          []Times // by source
+	Tallies        []Tally // of the nodes with an on_error.max_rate, which another version may have changed
+	Truncations    []TruncatedHop
+	SinkWatermarks map[sinkwatermark.Target]int64
 }
 
 // Flags is what a shard says of itself.
@@ -76,6 +80,20 @@ type Tally struct {
 	Rows, Failed int64
 }
 
+// sinkTallies is the highest Node of a tally that encodes one of the SinkWatermarks. Earlier releases ignore it.
+const sinkTallies = -1 << 32
+
+func (b *Barrier) addTally(t Tally) {
+	if t.Node > sinkTallies {
+		b.Tallies = append(b.Tallies, t)
+		return
+	}
+	if b.SinkWatermarks == nil {
+		b.SinkWatermarks = map[sinkwatermark.Target]int64{}
+	}
+	b.SinkWatermarks[sinkwatermark.Target(sinkTallies-t.Node)] = t.Rows
+}
+
 // TruncatedHop asks the tasks at the end of a hop to empty their table, after the epoch's rows.
 type TruncatedHop struct {
 	Hop int
@@ -100,7 +118,10 @@ func (b *Barrier) Append(dst []byte) []byte {
 	for _, t := range b.Times {
 		put(t.Active, t.Skew, t.Highest, t.Seen)
 	}
-	put(int64(len(b.Tallies)))
+	put(int64(len(b.Tallies) + len(b.SinkWatermarks)))
+	for _, target := range slices.Sorted(maps.Keys(b.SinkWatermarks)) {
+		put(sinkTallies-int64(target), b.SinkWatermarks[target], 0)
+	}
 	for _, t := range b.Tallies {
 		put(t.Node, t.Rows, t.Failed)
 	}
@@ -135,7 +156,7 @@ func ReadBarrier(src []byte, hops, sources int) (b Barrier, err error) {
 		b.Times[i] = Times{next(), next(), next(), next()}
 	}
 	for n := next(); n > 0 && err == nil; n-- {
-		b.Tallies = append(b.Tallies, Tally{next(), next(), next()})
+		b.addTally(Tally{next(), next(), next()})
 	}
 	for len(src) > 0 {
 		hop, at := next(), next()

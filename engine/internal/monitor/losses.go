@@ -103,6 +103,8 @@ type Lost struct {
 	// Blamed is how many rows the text traces to one cause. Such a text outranks those with fewer, and is
 	// logged even if the loss has been named before.
 	Blamed int64
+	// Paused is set if that cause is a pause of the input. Its text replaces any other, and is logged besides.
+	Paused bool
 }
 
 type lossKey struct {
@@ -127,12 +129,14 @@ type lossBook struct {
 type lossEntry struct {
 	Loss
 	blamed int64
+	paused bool
 }
 
 // lossName identifies a warning.
 type lossName struct {
 	lossKey
 	blames bool
+	paused bool
 	text   string // of a loss outside epochs, each of which is an event of its own
 }
 
@@ -274,8 +278,9 @@ func (w *worker) book(l Lost, now time.Time) *lossEntry {
 		b.entries[key] = e
 		w.Changed.Notify() // so that the status has it before the run can be killed
 	}
-	if l.Blamed >= e.blamed || now.Sub(e.Last) > textOutranks {
+	if l.Paused || l.Blamed >= e.blamed || now.Sub(e.Last) > textOutranks {
 		e.Text, e.blamed = w.graph.Hide(l.Text), l.Blamed
+		e.paused = l.Paused
 	}
 	e.Rows, e.Last = e.Rows+l.Rows, now
 	if l.Kind != LossLate && l.Kind != LossFailed {
@@ -297,7 +302,7 @@ func (w *worker) nameLosses() {
 		slices.Sort(kinds)
 		for _, kind := range kinds {
 			if e := w.losses.entries[lossKey{n, kind}]; kind != LossFailed || !e.Serious.IsZero() {
-				w.nameOnce(lossName{lossKey: lossKey{n, kind}, blames: e.blamed > 0}, e.Loss)
+				w.nameOnce(lossName{lossKey: lossKey{n, kind}, blames: e.blamed > 0, paused: e.paused}, e.Loss)
 			}
 		}
 	}

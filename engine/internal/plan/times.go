@@ -233,3 +233,16 @@ func (p *Plan) WatermarkDelays(to *dsl.Node) map[*dsl.Node]int64 {
 	maps.DeleteFunc(delays, func(n *dsl.Node, _ int64) bool { return n == nil || n.EventTime == nil || p.Tables[n] })
 	return delays
 }
+
+// CarriesWatermark reports whether a sink writes a stream to topics whose readers can use its watermark. The time of
+// arrival says nothing about the rows' own times, and late rows are behind any watermark.
+func (p *Plan) CarriesWatermark(n *dsl.Node) bool {
+	if n.Kind != dsl.Sink || n.Sink.Topic+n.Sink.TopicPrefix == "" || !n.HasEventTime || n.Table != nil {
+		return false
+	}
+	if !slices.ContainsFunc(n.Inputs[0], func(e dsl.Edge) bool { return e.From != nil && !e.From.IsLate(e.Port) }) {
+		return false
+	}
+	sources := slices.Collect(maps.Keys(p.WatermarkDelays(n)))
+	return len(sources) > 0 && !slices.ContainsFunc(sources, func(s *dsl.Node) bool { return s.EventTime.Arrival })
+}

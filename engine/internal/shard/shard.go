@@ -26,6 +26,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/state"
+	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -240,7 +241,8 @@ func (s *Shard) env() (env dataflow.Env, err error) {
 	stop := s.stop
 	return dataflow.Env{
 		Inexact: s.inexact, Unread: &s.unread, Quiet: s.quiet, Clocks: s.Last.Clocks(), Shard: s.Index,
-		Plan: s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy, Spared: s.Last.Spared,
+		SinkWatermarks: func() map[sinkwatermark.Target]int64 { return s.Last.SinkWatermarks },
+		Plan:           s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy, Spared: s.Last.Spared,
 		NewWriter: s.txn.NewWriter, NewSinkWriter: s.newSinkWriter, Connector: s.Connector, Sinks: s.sinks.All, Outbox: s.Outboxes.NewWriter, Ledger: s.ledgers.of,
 		EpochFull: s.txn.Exhausted, Isolation: s.isolation, Wakeup: s.txn.Wakeup, ExchangeBytes: s.ExchangeBytes, PacedTo: s.pacedTo(),
 		EpochBegan: s.firstAttempt.time, AwaitStopGrace: func(ctx context.Context) error { return awaitStopGrace(ctx, stop) },
@@ -299,7 +301,7 @@ func (s *Shard) starts(ctx context.Context, listed Splits) (map[*dsl.Node][]data
 			}
 			splits[n] = append(splits[n], dataflow.Split{
 				Split: split, Source: s.Sources[n], From: from, Position: at.Position, Watermark: at.Watermark, Marks: marks,
-				Known: at.Known, Superseded: at.Superseded, Finished: at.Finished,
+				Known: at.Known, Superseded: at.Superseded, Finished: at.Finished, Hold: at.Hold, Newest: s.Last.Newest(n, split.ID),
 			})
 		}
 	}

@@ -224,6 +224,9 @@ func (r *rewind) limit(n *dsl.Node) int64 {
 // report returns where a split continues after the backfill.
 func (r *rewind) report(c *targetPosition, backfill *committed.Epoch) dataflow.SplitReport {
 	report := dataflow.SplitReport{Node: c.source, Split: c.split, Position: c.to.Position, Watermark: c.to.Watermark}
+	if !c.moves() {
+		report.Hold = c.was.Hold
+	}
 	inSnapshot := r.plan.Tables[c.source] && c.was.Watermark < operators.SinceEver
 	if c.to.Position != nil && !inSnapshot {
 		report.Watermark = max(report.Watermark, backfill.Position(c.source, c.split.ID).WatermarkOrMin())

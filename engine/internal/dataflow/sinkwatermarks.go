@@ -1,0 +1,148 @@
+package dataflow
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/internal/sinkwatermark"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// sinkWatermark is the least watermark of all chains, in all shards, that write a topic. writers.go has the readers' side.
+//
+// A chain's watermark rises only after its rows were appended, and another shard's is that of a committed epoch. So
+// no row that is behind it can follow in the topic, unless that row was out of order in its own split.
+type sinkWatermark struct {
+	inputs    []*sinkInput
+	elsewhere atomic.Int64 // that of the other shards
+	newest    int64        // no row of an earlier execution is later
+}
+
+// sinkProgress is one chain's part of a sinkWatermark.
+type sinkProgress struct {
+	chain      *chain
+	carries    bool
+	outOfOrder int64
+	newest     atomic.Int64 // the highest event time that it has written
+}
+
+// sinkWatermarks holds those of an execution.
+type sinkWatermarks map[sinkwatermark.Target]*sinkWatermark
+
+// carryWatermarks makes the sinks of all tasks tag their batches.
+func (ex *Execution) carryWatermarks() {
+	env := &ex.build.env
+	ex.sinkWatermarks = sinkWatermarks{}
+	newest := columnar.MinTime
+	for _, s := range ex.splits {
+		newest = max(newest, s.clock.maxEventTime())
+	}
+	for _, n := range env.Plan.Graph.Nodes {
+		if !env.Plan.CarriesWatermark(n) {
+			continue
+		}
+		target := sinkwatermark.TargetOf(n.Sink.Topic + n.Sink.TopicPrefix)
+		if ex.sinkWatermarks[target] == nil {
+			ex.sinkWatermarks[target] = &sinkWatermark{newest: newest}
+		}
+		w := ex.sinkWatermarks[target]
+		w.inputs = append(w.inputs, ex.build.sinks[n]...)
+	}
+	for target, w := range ex.sinkWatermarks {
+		w.begin(env, sinkwatermark.Writer{Pipeline: env.Plan.Graph.Name, Target: target})
+	}
+}
+
+func (w *sinkWatermark) begin(env *Env, writer sinkwatermark.Writer) {
+	w.elsewhere.Store(columnar.MaxTime)
+	if env.Peers != nil {
+		w.elsewhere.Store(columnar.MinTime)
+		w.newest = columnar.MaxTime
+	}
+	for _, in := range w.inputs {
+		in.outOfOrder = env.Plan.OutOfOrder(in.chain.head)
+		in.newest.Store(columnar.MinTime)
+		keepsOrder := env.Peers == nil && len(w.inputs) == 1 && in.chain.head.Source != nil
+		if sink, able := in.log.(sinkwatermark.Sink); able && !keepsOrder {
+			sink.CarryWatermark(writer, w.load)
+			in.carries = true
+		}
+	}
+}
+
+// local returns the least watermark of this shard's chains.
+func (w *sinkWatermark) local(of func(*chain) int64) int64 {
+	least := columnar.MaxTime
+	for _, in := range w.inputs {
+		at := of(in.chain)
+		if at == columnar.MinTime {
+			return at
+		}
+		least = min(least, eventtime.Add(at, in.outOfOrder))
+	}
+	return least
+}
+
+func (w *sinkWatermark) load() int64 { return min(w.local((*chain).present), w.elsewhere.Load()) }
+
+func (c *chain) present() int64 { return monitor.Holding([]*monitor.Gauge{c.reached}) }
+
+// atBarrier returns what an epoch can commit. A split reads on meanwhile, but an abort takes that back.
+func (c *chain) atBarrier() int64 { return c.lastBarrier }
+
+// wrote notes the rows of a sink that carries its watermark.
+func (p *sinkProgress) wrote(b *columnar.Batch) {
+	if p.carries && len(b.EventTime) > 0 {
+		p.newest.Store(max(p.newest.Load(), slices.Max(b.EventTime)))
+	}
+}
+
+// ofShard returns the watermarks of this shard's chains at their last barriers.
+func (all sinkWatermarks) ofShard() map[sinkwatermark.Target]int64 {
+	watermarks := map[sinkwatermark.Target]int64{}
+	for target, w := range all {
+		watermarks[target] = w.local((*chain).atBarrier)
+	}
+	return watermarks
+}
+
+// hear takes the barriers of the other shards. One of an earlier release names no watermark, and holds nothing back.
+func (all sinkWatermarks) hear(others []exchange.Barrier) {
+	for target, w := range all {
+		least := columnar.MaxTime
+		for _, b := range others {
+			if at, known := b.SinkWatermarks[target]; known {
+				least = min(least, at)
+			}
+		}
+		w.elsewhere.Store(least)
+	}
+}
+
+// reportSinkWatermarks completes acks. Shard 0 commits them for all.
+func (ex *Execution) reportSinkWatermarks(acks *Acks) {
+	if ex.build.env.Shard != 0 || ex.build.env.SinkWatermarks == nil {
+		return
+	}
+	acks.SinkWatermarks = map[sinkwatermark.Target]int64{}
+	committed := ex.build.env.SinkWatermarks()
+	for target, w := range ex.sinkWatermarks {
+		now := min(w.local((*chain).atBarrier), w.elsewhere.Load())
+		acks.SinkWatermarks[target] = now
+		was, known := committed[target]
+		acks.ReleasesReaders = acks.ReleasesReaders || known && was < min(now, w.newestRow())
+	}
+	acks.ReleasesReaders = acks.ReleasesReaders || len(committed) > len(ex.sinkWatermarks)
+}
+
+// newestRow returns an event time that no tagged row exceeds.
+func (w *sinkWatermark) newestRow() int64 {
+	newest := w.newest
+	for _, in := range w.inputs {
+		newest = max(newest, in.newest.Load())
+	}
+	return newest
+}

@@ -1,0 +1,66 @@
+package engine
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/log/client"
+)
+
+// A writer has stopped with the rows of one partition far ahead. Its reader must neither pass the other partition's
+// rows while they can still come, nor wait for a writer that has gone.
+func TestAReaderBehindAStoppedWriter(t *testing.T) {
+	const writer = `pipeline: p
+sources: {s: {topic: raw, schema: {v: int64}, event_time: {expr: 'from_unix(v, "s")', idle: never}}}
+sinks: {out: {from: s, topic: in}}
+`
+	const reader = `pipeline: reader
+sources: {s: {topic: in, schema: {v: int64}, event_time: {expr: 'from_unix(v + 3600, "s")', idle: 1s, on_silence: %s}}}
+operators: {o: {from: s, aggregate: {window: {tumbling: 1h}, compute: {n: count()}}}}
+sinks: {out: {from: o, topic: out}}
+`
+	add := func(s *site, partition int32, hours ...int) {
+		p := s.client.NewProducer(client.ProducerOptions{})
+		defer p.Close()
+		for _, hour := range hours {
+			s.must(p.Append("raw", partition, 1, nil, fmt.Appendf(nil, `{"v":%d}`, 1_699_999_200+3600*hour)))
+		}
+		s.must(p.Flush(s.t.Context()))
+	}
+	for name, test := range map[string]struct {
+		onSilence string
+		then      func(*site)
+		windows   int
+	}{
+		"waits":    {"wait", func(*site) {}, 1},
+		"gives up": {"advance", func(*site) {}, 3},
+		"deleted":  {"wait", func(s *site) { s.deletePipeline() }, 3},
+		"resumed": {"wait", func(s *site) {
+			add(s, 1, 1, 2)
+			s.start(writer, Options{})
+		}, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(t *testing.T, s *site) {
+				s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "raw", Partitions: 2}))
+				add(s, 0, 0, 1, 2, 3)
+				add(s, 1, 0, 1)
+				w := s.start(writer, Options{})
+				time.Sleep(5 * time.Second)
+				s.must(w.stop())
+				read := func(d time.Duration, windows int) {
+					r := s.start(fmt.Sprintf(reader, test.onSilence), Options{})
+					time.Sleep(d)
+					if got, losses := s.results(), r.Stats().Losses; len(got) != windows || len(losses) > 0 {
+						t.Fatalf("the results are %q with the losses %v, want %d", got, losses, windows)
+					}
+					s.must(r.stop())
+				}
+				read(30*time.Second, 1)
+				test.then(s)
+				read(90*time.Second, test.windows)
+			})
+		})
+	}
+}
