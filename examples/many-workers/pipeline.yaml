@@ -11,7 +11,7 @@ sources:
     topic: views
     format: json
     schema: {page: string, user: string, at: timestamp}
-    event_time: {field: at, out_of_order: 0s, idle: never}
+    event_time: {field: at, out_of_order: 0s, idle: never} # every partition gets views, so wait for all
 
 operators:
   per_minute:

@@ -15,6 +15,7 @@ sources:
         parse_time(regex_extract(line, `^[A-Z][a-z]{2} [ 0-9][0-9] [0-9:]{8}`, 0), "Jan _2 15:04:05", ${YEAR:2024})
       out_of_order: 5s
       idle: 30s
+      on_silence: advance       # if you follow the log, an alert must not wait for its next line
 
 operators:
   failures:

@@ -165,6 +165,9 @@ func (s *Source) writeTime(b *strings.Builder) {
 	if s.Topic != "" {
 		b.WriteString("  idle: 30s # a partition that is silent for this long no longer holds windows open\n")
 	}
+	if s.Topic != "" && !s.query {
+		b.WriteString("  on_silence: wait # a pause of the whole topic loses no row; with advance, the clock closes the last windows\n")
+	}
 }
 
 // roundUp returns rounded as text.
