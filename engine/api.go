@@ -21,6 +21,8 @@ type (
 	EdgeStats = monitor.EdgeStats
 	// Lag is the input that a pipeline has not committed yet.
 	Lag = monitor.Lag
+	// Delay says why results that are due wait for the watermark of a source.
+	Delay = monitor.Delay
 	// Loss is the rows or results that one node has lost for one reason.
 	Loss = monitor.Loss
 	// SuspendedTable is a table that the copy of a database leaves as it is, because of a fault.

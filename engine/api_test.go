@@ -13,7 +13,7 @@ import (
 func TestAliasedAPI(t *testing.T) {
 	var got strings.Builder
 	for _, v := range []any{
-		Stats{}, NodeStats{}, EdgeStats{}, Lag{}, Loss{}, SuspendedTable{}, Remote{}, Histogram{}, Bucket{}, StatusRunning,
+		Stats{}, NodeStats{}, EdgeStats{}, Lag{}, Delay{}, Loss{}, SuspendedTable{}, Remote{}, Histogram{}, Bucket{}, StatusRunning,
 		Monitor{}, Tap{}, Sample{}, SampleColumn{}, Row{}, RejectedRow{},
 		StatePolicy{}, FollowOffsets, OperatorState{}, StateKept, Reread{},
 		RowFailure{}, StateLossError{}, OffsetsMoved{}, RightsMissing{},

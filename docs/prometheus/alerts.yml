@@ -180,7 +180,7 @@ groups:
         expr: changes(millrace_pipeline_watermark_timestamp_seconds{kind="source"}[15m]) == 0 and rate(millrace_pipeline_rows_in_total[5m]) > 0
         for: 10m
         annotations:
-          summary: "{{ $labels.node }} of {{ $labels.pipeline }} reads rows but its watermark stands still, so no window closes: if a partition is quiet, set event_time.idle"
+          summary: "{{ $labels.node }} of {{ $labels.pipeline }} reads rows but its watermark stands still, so no window closes: millrace pipeline status names the cause"
       - alert: MillracePipelineRowsFail
         expr: rate(millrace_pipeline_failed_rows_total[5m]) / rate(millrace_pipeline_rows_in_total[5m]) > 0.01
         for: 10m

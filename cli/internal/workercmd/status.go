@@ -32,7 +32,7 @@ func status(t *term.Terminal) *cobra.Command {
 		Use:   "status PIPELINE",
 		Short: "Show a pipeline's workers, shards, lag and state",
 		Long: `Show a pipeline's last error, its workers, each shard's share and lag, whom the others wait for,
-backlogs, and each operator's state in memory and on disk.
+what holds results, backlogs, and each operator's state in memory and on disk.
 
 If --brokers, --profile, the environment or the current profile names brokers, the command reads the
 log, which needs no worker. With --data it reads the log of a run that has ended.
@@ -148,7 +148,7 @@ func headline(p pipeview.Pipeline) string {
 // hasLastError reports whether the pipeline's present error is also its last one.
 func hasLastError(p pipeview.Pipeline) bool { return p.LastError != nil && p.LastError.Text == p.Error }
 
-// stateNotes returns since when the pipeline has its state, its counters and losses, its pause and its last error.
+// stateNotes returns since when the pipeline has its state, its counters, delays and losses, its pause and its last error.
 func stateNotes(p pipeview.Pipeline) (lines []string) {
 	if !p.Since.IsZero() {
 		since := "since"
@@ -159,6 +159,9 @@ func stateNotes(p pipeview.Pipeline) (lines []string) {
 	}
 	if p.RowsOut != nil {
 		lines = append(lines, fmt.Sprintf("rows: %s in, %s out, %s late, %s failed", count(p.RowsIn), count(p.RowsOut), count(p.Late), count(p.Errors)))
+	}
+	for _, d := range p.Delays {
+		lines = append(lines, d.Text)
 	}
 	for _, l := range p.Losses {
 		if l.Kind == "incomplete" { // its text has the time that matters

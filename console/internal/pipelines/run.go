@@ -137,6 +137,7 @@ func (r *run) fill(p *Pipeline, recent interval) {
 	p.Late = &now.Late
 	p.Errors = &now.Errors
 	p.Watermark = pipeview.Time(now.Watermark)
+	p.Delays = pipeview.DelaysOf(now.Delays)
 	p.Epoch = now.Epoch
 	p.LastCommit = pipeview.Time(now.LastCommit)
 	if now.Lag.Known {

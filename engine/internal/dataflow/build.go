@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
@@ -422,6 +423,7 @@ func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Rea
 		t.rises = newRiseFinder()
 	}
 	t.keepsWatermark = b.env.Plan.KeepsOwnWatermarks(n)
+	t.lastRow = lastRow{time.Now().Add(-t.clock.quiet), watermark}
 	t.seen.Store(watermark)
 	t.releasable.Store(b.env.Plan.ReleasesAtEnd(n))
 	return t, nil

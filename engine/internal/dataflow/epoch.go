@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/internal/wait"
@@ -128,6 +129,8 @@ type Acks struct {
 
 	// Elsewhere is Heard.Seen, or nil unless the pipeline is distributed.
 	Elsewhere func(source *dsl.Node) int64
+
+	Fronts monitor.Fronts // without its Needs
 
 	input     *epochInput
 	nextInput *epochInput // counts what a split reads after it has reported

@@ -472,6 +472,7 @@ func (t *sharedTask) endEpoch(req *barrierRequest) error {
 	t.dirty.Store(false)
 	t.requested.Store(false)
 	t.gate.prev, t.input = req.epoch, req.acks.nextInput
+	t.reportFront(req.acks, "")
 	req.acks.shared(all, changed, t.redriveQueue.entered)
 	t.redriveQueue.entered = nil
 	return nil

@@ -63,7 +63,8 @@ type splitTask struct {
 	committed []byte // position to confirm to the reader, once the gate is open
 
 	pending  *connectors.Read // read, but not delivered while the split is too far ahead
-	readUpTo time.Time        // see lag.Progress.Time
+	lastRow  lastRow
+	readUpTo time.Time // see lag.Progress.Time
 
 	// See transactions.go.
 	partial     bool // position lies within a transaction
@@ -369,6 +370,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 		if err != nil {
 			return fmt.Errorf("source %s, split %s: event time: %w", s.node.Name, s.split.ID, err)
 		}
+		s.lastRow = lastRow{time.Now(), max(s.lastRow.watermark, s.clock.watermark)}
 		s.rises.add(b, s.clock)
 		if s.table != nil {
 			s.chain.setTableTime(s.clock.watermark, s.table.snapshot)
@@ -462,6 +464,7 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 	s.dirty.Store(false)
 	s.requested.Store(false)
 	s.gate.prev, s.input = req.epoch, req.acks.nextInput
+	s.reportFront(req.acks, report.Writer)
 	req.acks.split(report, s.redriveQueue.entered)
 	s.redriveQueue.entered = nil
 	return nil

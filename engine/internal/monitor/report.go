@@ -22,6 +22,7 @@ type report struct {
 	Aborts       int64         `json:"aborts,omitzero"`
 	CommitMedian time.Duration `json:"commit_ns,omitzero"`
 	Watermark    time.Time     `json:"watermark,omitzero"`
+	Fronts       Fronts        `json:"fronts,omitzero"`
 	Nodes        []nodeReport  `json:"nodes"`
 	Edges        [][2]int64    `json:"edges"` // rows and bytes, in the order of Stats.Edges
 }
@@ -60,6 +61,7 @@ func (p *Progress) Summary() (Stats, func() []byte) {
 
 func (p *Progress) encode(s tally) []byte {
 	r := report{Run: p.run, Status: s.Status, RowsIn: s.RowsIn, RowsWritten: &s.RowsWritten, Late: s.Late, Commits: s.Commits, Aborts: s.Aborts, CommitMedian: s.CommitMedian}
+	r.Fronts = s.fronts
 	r.Watermark = eventtime.Time(p.Watermark.Load())
 	for i, n := range s.Nodes {
 		node := nodeReport{
@@ -80,7 +82,7 @@ func (p *Progress) encode(s tally) []byte {
 
 // tally reverses Report. Its edges have no Edge.
 func (r *report) tally() tally {
-	t := tally{Stats: Stats{
+	t := tally{fronts: r.Fronts, Stats: Stats{
 		Status: r.Status, RowsIn: r.RowsIn, Late: r.Late, Commits: r.Commits, Aborts: r.Aborts, CommitMedian: r.CommitMedian,
 		Watermark: r.Watermark, HasTime: !r.Watermark.IsZero(),
 	}}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/wait"
@@ -17,6 +18,8 @@ import (
 type worker struct {
 	Monitor *Monitor
 	Changed wait.Signal // the status of a shard has changed
+	// FrontChanges counts the changes of the shards' Fronts.
+	FrontChanges atomic.Int64
 	// Suspended, if set before the first Snapshot, supplies Stats.Suspended.
 	Suspended func() []SuspendedTable
 

@@ -50,6 +50,9 @@ type Stats struct {
 	Losses []Loss
 	// Suspended is empty on a worker that does not run shard 0.
 	Suspended []SuspendedTable
+	// Delays has an entry for each source that has kept results waiting for five seconds, while the status is StatusRunning.
+	// Among several workers, only an Overview has enough shards to tell.
+	Delays []Delay
 }
 
 // SuspendedTable is a table that the copy of a database leaves as it is, because of a fault. Secrets are hidden.
@@ -131,7 +134,7 @@ type Lag struct {
 
 // measure returns the shard's current counters, except Epoch.
 func (p *Progress) measure() tally {
-	s := tally{metered: make([]bool, len(p.stats))}
+	s := tally{metered: make([]bool, len(p.stats)), fronts: *p.fronts.Load()}
 	p.Life.report(&s.Stats) // first, so that a final status comes with final counters
 	s.Ended = p.Ended.Load()
 	s.RowsIn = p.RowsIn.Load()

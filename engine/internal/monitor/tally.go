@@ -14,6 +14,7 @@ import (
 type tally struct {
 	Stats
 	metered []bool // by node: its Lag counts, known or not
+	fronts  Fronts
 }
 
 // add adds the shards of o, which it may modify.
@@ -34,6 +35,7 @@ func (t *tally) add(o tally) {
 	if o.LastCommit.After(t.LastCommit) {
 		t.LastCommit = o.LastCommit
 	}
+	t.fronts = t.fronts.with(o.fronts)
 	t.Epoch = max(t.Epoch, o.Epoch)
 	t.CommitMedian = max(t.CommitMedian, o.CommitMedian)
 	t.Ended = t.Ended || o.Ended
@@ -64,8 +66,12 @@ func (t *tally) add(o tally) {
 	t.total()
 }
 
-// total computes the sums over nodes.
+// total computes the sums over nodes, and the delays.
 func (t *tally) total() {
+	t.Delays = nil
+	if t.Status == StatusRunning {
+		t.Delays = t.fronts.delays(time.Now())
+	}
 	t.RowsOut = 0
 	t.Errors = 0
 	t.Lag = Lag{}
@@ -86,6 +92,7 @@ func (t *tally) total() {
 func (t *tally) dropLevels() {
 	t.Watermark = time.Time{}
 	t.HasTime = false
+	t.fronts, t.Delays = Fronts{}, nil
 	t.CommitMedian = 0
 	t.Lag = Lag{}
 	clear(t.metered)

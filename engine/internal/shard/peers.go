@@ -87,6 +87,9 @@ func (s *Shard) rest(ex *dataflow.Execution, e *dataflow.Epoch) (bool, error) {
 	if err != nil || s.Commits.HasChanges(acks) || ex.Link.HasNews() || ex.AwaitsWhole() || s.Outboxes.CatchingUp() {
 		return false, err
 	}
+	if !s.pause.on && s.Progress.HasOtherCauses(acks.Fronts) { // only a commit reports them
+		return false, nil
+	}
 	s.publishWatermark(acks)
 	s.trackSplits(acks)
 	s.firstAttempt.begin(s.Last.Number.Load())

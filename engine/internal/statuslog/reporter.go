@@ -97,6 +97,7 @@ type gist struct {
 	in, out, written           int64
 	late, errors, lag, backlog int64
 	lagKnown                   bool
+	frontChanges               int64
 }
 
 // Start returns a reporter that works in the background, until Finish.
@@ -280,6 +281,7 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 		return
 	}
 	defer r.describeOutputs(ctx) // after the report, from which the run before learns that it no longer leads
+	frontChanges := r.Progress.FrontChanges.Load()
 	stats, counters := r.Progress.Summary()
 	if status == "" && monitor.Final(r.last.status) && !monitor.Final(stats.Status) {
 		return // the run is ending
@@ -298,6 +300,7 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 	report.Since = r.date(report.Status, stats.Cause, report.Since)
 	report.Suspended = abridge(stats.Suspended)
 	now := gistOf(report, stats)
+	now.frontChanges = frontChanges
 	losses, lossState := r.losses.update(board, report.Worker, r.Progress, stats)
 	if _, listed := board.reports[r.key]; now == r.last && losses == nil && !untidy && (listed || time.Since(r.lastAt) < countEvery) && time.Since(r.lastAt) < aliveEvery {
 		return
@@ -363,7 +366,7 @@ func abridge(tables []monitor.SuspendedTable) []monitor.SuspendedTable {
 }
 
 func gistOf(r Report, s monitor.Stats) gist {
-	g := gist{r.Status, s.Cause, fmt.Sprint(r.Suspended), r.Began, r.Led, r.Obeys, s.RowsIn, s.RowsOut, s.RowsWritten, s.Late, s.Errors, s.Lag.Rows, 0, s.Lag.Known}
+	g := gist{r.Status, s.Cause, fmt.Sprint(r.Suspended), r.Began, r.Led, r.Obeys, s.RowsIn, s.RowsOut, s.RowsWritten, s.Late, s.Errors, s.Lag.Rows, 0, s.Lag.Known, 0}
 	for _, n := range s.Nodes {
 		g.backlog += n.Remote.BacklogBytes
 	}

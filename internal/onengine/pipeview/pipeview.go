@@ -40,6 +40,7 @@ type Pipeline struct {
 	Errors      *int64           `json:"errors,omitempty"`
 	Losses      []Loss           `json:"losses,omitempty"`
 	Suspended   []SuspendedTable `json:"suspended_tables,omitempty"`
+	Delays      []Delay          `json:"delays,omitempty"`
 	History     []Point          `json:"history"`
 	Nodes       []Node           `json:"nodes,omitempty"`
 	Edges       []Edge           `json:"edges,omitempty"`
@@ -72,6 +73,18 @@ type SuspendedTable struct {
 	Reason string `json:"reason"`
 	Fix    string `json:"fix,omitempty"`
 	Text   string `json:"text"` // with the node, the reason and the remedy
+}
+
+// Delay is the JSON of an engine.Delay.
+type Delay struct {
+	Source    string  `json:"source"`
+	Partition string  `json:"partition,omitempty"`
+	Operator  string  `json:"operator"`
+	Cause     string  `json:"cause"`
+	Writer    string  `json:"writer,omitempty"`
+	Seconds   float64 `json:"seconds"`
+	Fix       string  `json:"fix"`
+	Text      string  `json:"text"` // with all of those
 }
 
 // Pause is the JSON of an engine.PauseInfo.
@@ -156,6 +169,9 @@ func Of(name string, o engine.Overview) Pipeline {
 		p.RowsOut = &s.RowsWritten
 		p.Late = &s.Late
 		p.Errors = &s.Errors
+		if o.Status == engine.StatusRunning { // a lost worker has left its last report
+			p.Delays = DelaysOf(s.Delays)
+		}
 		for _, n := range s.Nodes {
 			p.Nodes = append(p.Nodes, NodeOf(n, n.StateBytes > 0 || n.StateKeys > 0))
 		}
@@ -176,6 +192,16 @@ func SuspendedOf(tables []engine.SuspendedTable) (all []SuspendedTable) {
 	for _, t := range tables {
 		text := fmt.Sprintf("%s %s: table %s is suspended: %s; %s", t.NodeKind, t.Node, t.Table, t.Reason, t.Fix)
 		all = append(all, SuspendedTable{NodeID(t.NodeKind, t.Node), t.Table, t.Reason, t.Fix, strings.TrimSuffix(text, "; ")})
+	}
+	return all
+}
+
+// DelaysOf returns the JSON of delays.
+func DelaysOf(delays []engine.Delay) (all []Delay) {
+	for _, d := range delays {
+		waited := d.For.Round(time.Second)
+		text := fmt.Sprintf("results of %s have waited %v for %s; %s", d.Operator, waited, d.Reason, d.Fix)
+		all = append(all, Delay{d.Source, d.Partition, d.Operator, d.Cause, d.Writer, waited.Seconds(), d.Fix, text})
 	}
 	return all
 }

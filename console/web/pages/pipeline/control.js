@@ -5,7 +5,7 @@ import { h, setText } from "../../lib/dom.js";
 import { openDialog } from "../../ui/dialog.js";
 import { button, field, notice } from "../../ui/parts.js";
 import { isOver } from "./model.js";
-import { lossText, moment } from "./status.js";
+import { lossText, moment, sentence } from "./status.js";
 
 /** @import { Pipeline } from "./model.js" */
 /** @typedef {NonNullable<Pipeline["pause"]>} Pause */
@@ -70,7 +70,8 @@ export function factsLine({ state, since, version }) {
 }
 
 /**
- * Returns who has paused the pipeline, what it has suspended or lost, and its last error unless the page shows that already.
+ * Returns who has paused the pipeline, what it has suspended or lost, what holds its results, and its last error
+ * unless the page shows that already.
  * @param {Pipeline} pipeline
  */
 export function reportNotices(pipeline) {
@@ -79,7 +80,8 @@ export function reportNotices(pipeline) {
   const paused = pause && notice("info", pausedBy(pause), pending);
   const losses = (pipeline.losses ?? []).map((loss) => notice(loss.serious ? "warn" : "idle", lossText(loss)));
   const suspended = (pipeline.suspended_tables ?? []).map((table) => notice("warn", table.text));
-  if (!last?.text || (local && last.text === error)) return [paused, ...suspended, ...losses];
+  const delays = (pipeline.delays ?? []).map((delay) => notice("idle", sentence(delay.text)));
+  if (!last?.text || (local && last.text === error)) return [paused, ...suspended, ...losses, ...delays];
   const tone = state === "failed" ? "bad" : last.refused || state === "retrying" ? "warn" : "idle";
   const otherwise = tone === "idle" ? "An earlier error" : "Last error";
   const what = state === "failed" ? "The pipeline failed" : last.refused ? "A new version was refused" : otherwise;
@@ -87,6 +89,7 @@ export function reportNotices(pipeline) {
     paused,
     ...suspended,
     ...losses,
+    ...delays,
     notice(
       tone,
       h("b", null, what),

@@ -36,6 +36,7 @@ const STALL_SECONDS = 10;
  * @property {number} [late]
  * @property {number} [errors]
  * @property {Loss[]} [losses]
+ * @property {{text: string}[]} [delays]
  * @property {{node: string, table: string, text: string}[]} [suspended_tables]
  * @property {{time: string, in: number, out: number}[]} history
  * @property {NodeStats[]} [nodes]

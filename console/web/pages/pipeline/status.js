@@ -41,11 +41,15 @@ export function withCode(text) {
   return text.split("`").map((part, i) => (i % 2 ? h("code", null, part) : part));
 }
 
+/** Returns a message of the server as a sentence. @param {string} text */
+export function sentence(text) {
+  return withCode(`${text[0].toUpperCase()}${text.slice(1)}. `);
+}
+
 /** Returns what a node has lost, why and when. @param {import("./model.js").Loss} loss */
 export function lossText({ text, first, last }) {
-  const sentence = `${text[0].toUpperCase()}${text.slice(1)}. `;
   return [
-    ...withCode(sentence),
+    ...sentence(text),
     h("span", { class: "muted" }, "First at ", moment(first), ", last at ", moment(last), "."),
   ];
 }

@@ -1,0 +1,124 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+const (
+	// shortestDelay is above the delay of a prompt pipeline plus the age of its last report.
+	shortestDelay = 5 * time.Second
+	// longestDelay keeps a difference of event times within a Duration.
+	longestDelay = 100 * 365 * 24 * time.Hour
+)
+
+// Delay says why results that are due wait for the watermark of a source. It is no fault.
+type Delay struct {
+	Source    string
+	Partition string // or file; "" if the whole source is silent
+	Operator  string // whose result has waited longest
+	Cause     string // "quiet", "idle", "older", "backlog", "silent" or "writer"
+	Writer    string // the pipeline, if that is the cause
+	For       time.Duration
+	Reason    string // what they wait for, in words
+	Fix       string // what ends it
+}
+
+// delays returns the longest delay of each source.
+func (f Fronts) delays(now time.Time) (all []Delay) {
+	for _, n := range f.Needs {
+		if d := f.Sources[n.Source].delay(n, f.overdue(n.Operator, now), now); d.For >= shortestDelay {
+			all = append(all, d)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Delay) int { return cmp.Or(cmp.Compare(a.Source, b.Source), cmp.Compare(b.For, a.For)) })
+	return slices.CompactFunc(all, func(a, b Delay) bool { return a.Source == b.Source })
+}
+
+// overdue returns how long ago an operator's next result became due: by the newest row, and the time since then.
+func (f Fronts) overdue(operator string, now time.Time) (longest time.Duration) {
+	limit := longestDelay.Microseconds()
+	for _, n := range f.Needs {
+		if s, known := f.Sources[n.Source]; known && n.Operator == operator && s.Newest != columnar.MinTime {
+			due := min(max(n.Watermark, eventtime.Sub(s.Newest, limit)), eventtime.Add(s.Newest, limit))
+			longest = max(longest, time.Duration(s.Newest-due)*time.Microsecond+now.Sub(s.LastRow))
+		}
+	}
+	return longest
+}
+
+// delay returns what keeps the source from a watermark, or the zero Delay. Event time can run faster than the clock,
+// so a delay is never longer than its cause has lasted.
+func (s SourceFront) delay(n Need, overdue time.Duration, now time.Time) Delay {
+	split, idle := s.Slowest, !s.Slowest.below(n.Watermark)
+	if idle {
+		split = s.SlowestIdle
+	}
+	if !split.below(n.Watermark) {
+		return Delay{}
+	}
+	d := Delay{Source: n.Source, Partition: split.ID, Operator: n.Operator, Writer: split.Writer}
+	name := fmt.Sprintf("%s of source %s", split.ID, n.Source)
+	if s.Topic {
+		name = "partition " + name
+	}
+	quiet, silent := now.Sub(split.LastRow), now.Sub(s.LastRow)
+	switch {
+	case !split.Behind.IsZero():
+		d.Cause, d.For = "backlog", now.Sub(split.Behind)
+		d.Reason = name + ", which has unread rows or is out of reach"
+		d.Fix = "they follow as it is read"
+	case split.Writer != "":
+		d.Cause, d.For = "writer", min(overdue, max(quiet, now.Sub(n.Since)))
+		d.Reason = fmt.Sprintf("pipeline %s, which writes %s", split.Writer, name)
+		d.Fix = "lower that pipeline's `event_time.idle`, start it if it has stopped, or delete it if it is gone for good"
+	case s.Newest < n.Watermark && silent >= shortestDelay:
+		d.Cause, d.For = "silent", min(overdue, silent)
+		d.Partition = ""
+		d.Reason = fmt.Sprintf("source %s, which has had no rows for %v", n.Source, silent.Round(time.Second))
+		d.Fix = s.silenceFix()
+	case idle:
+		d.Cause, d.For = "idle", min(overdue, s.Idle)
+		d.Reason = name + ", which is idle and trails the others"
+		d.Fix = s.splitFix()
+	case quiet >= shortestDelay:
+		d.Cause, d.For = "quiet", min(overdue, quiet)
+		d.Reason = fmt.Sprintf("%s, which has had no rows for %v", name, quiet.Round(time.Second))
+		d.Fix = s.splitFix()
+	default:
+		d.Cause, d.For = "older", min(overdue-silent, now.Sub(n.Since))
+		d.Reason = name + ", whose rows are older than those of other input"
+		d.Fix = "check its producer's delay and clock, and `event_time.out_of_order`"
+	}
+	return d
+}
+
+func (s SourceFront) idleFix() string {
+	if s.Idle == 0 {
+		return "`event_time.idle` is never: set a duration to end such waits"
+	}
+	return fmt.Sprintf("`event_time.idle` is %v: lower it to shorten such waits", s.Idle)
+}
+
+// splitFix is idleFix while other splits have rows. A short idle alone would also let the clock close results early.
+func (s SourceFront) splitFix() string {
+	if s.Waits {
+		return s.idleFix()
+	}
+	return s.idleFix() + ", with `on_silence: wait` if the producers can pause"
+}
+
+func (s SourceFront) silenceFix() string {
+	switch {
+	case s.Waits && s.Idle == 0:
+		return "only newer rows close them, unless you set `event_time.idle` and `on_silence: advance`"
+	case s.Waits:
+		return "only newer rows close them, unless you set `event_time.on_silence: advance`"
+	}
+	return s.idleFix()
+}

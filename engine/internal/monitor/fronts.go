@@ -1,0 +1,114 @@
+package monitor
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// Fronts is what some shards know of the results that wait for a watermark, and of the splits that make it.
+//
+// A result and the split that holds it can be in different shards, and a shard without input reports nothing new. So
+// shards report facts that stay true, and their reader derives each Delay. A Fronts is not modified once it is published.
+type Fronts struct {
+	Needs   []Need                 `json:"needs,omitempty"`
+	Sources map[string]SourceFront `json:"sources,omitempty"`
+}
+
+// Need is the watermark that a source must reach for an operator's next result.
+type Need struct {
+	Operator  string    `json:"operator"`
+	Source    string    `json:"source"`
+	Watermark int64     `json:"watermark"`
+	Since     time.Time `json:"since"`
+}
+
+// SourceFront sums up some splits of a source.
+type SourceFront struct {
+	Idle  time.Duration `json:"idle_ns,omitzero"` // as in dsl.EventTime
+	Waits bool          `json:"waits,omitzero"`   // likewise
+	Topic bool          `json:"topic,omitzero"`   // its splits are partitions
+
+	Newest  int64     `json:"newest"` // the highest watermark that a row alone would cause
+	LastRow time.Time `json:"last_row"`
+
+	// Idle splits trail the others, so one of them is the cause only if Slowest is not.
+	Slowest     SplitFront `json:"slowest,omitzero"`
+	SlowestIdle SplitFront `json:"slowest_idle,omitzero"`
+}
+
+// SplitFront is how far a split has come. The zero value is no split.
+type SplitFront struct {
+	ID        string    `json:"id"`
+	Watermark int64     `json:"watermark"`
+	LastRow   time.Time `json:"last_row"`        // or when the worker began to look for one
+	Behind    time.Time `json:"behind,omitzero"` // since when it has unread input
+	Writer    string    `json:"writer,omitzero"` // the pipeline that holds it back
+}
+
+// Add adds further splits of a source.
+func (f *Fronts) Add(source string, s SourceFront) {
+	if f.Sources == nil {
+		f.Sources = map[string]SourceFront{}
+	}
+	if o, known := f.Sources[source]; known {
+		s.Newest = max(s.Newest, o.Newest)
+		if o.LastRow.After(s.LastRow) {
+			s.LastRow = o.LastRow
+		}
+		s.Slowest, s.SlowestIdle = slower(s.Slowest, o.Slowest), slower(s.SlowestIdle, o.SlowestIdle)
+	}
+	f.Sources[source] = s
+}
+
+// AddSplit counts a split among the slowest.
+func (s *SourceFront) AddSplit(split SplitFront, idle bool) {
+	if idle && split.Writer == "" && split.Behind.IsZero() {
+		s.SlowestIdle = slower(s.SlowestIdle, split)
+	} else {
+		s.Slowest = slower(s.Slowest, split)
+	}
+}
+
+func slower(a, b SplitFront) SplitFront {
+	if a.ID == "" || b.below(a.Watermark) || b.ID != "" && b.Watermark == a.Watermark && b.ID < a.ID {
+		return b
+	}
+	return a
+}
+
+func (s SplitFront) below(watermark int64) bool { return s.ID != "" && s.Watermark < watermark }
+
+// with returns the fronts of both sets of shards.
+func (f Fronts) with(o Fronts) Fronts {
+	sum := Fronts{slices.Concat(f.Needs, o.Needs), maps.Clone(f.Sources)}
+	for name, s := range o.Sources {
+		sum.Add(name, s)
+	}
+	return sum
+}
+
+// SetFronts publishes the fronts at a barrier, and dates their needs.
+func (p *Progress) SetFronts(f Fronts) {
+	was := p.fronts.Load()
+	for i := range f.Needs {
+		n := &f.Needs[i]
+		n.Since = time.Now()
+		for _, o := range was.Needs {
+			if o.Operator == n.Operator && o.Source == n.Source && o.Watermark == n.Watermark {
+				n.Since = o.Since
+			}
+		}
+	}
+	if !slices.Equal(f.Needs, was.Needs) || !maps.Equal(f.Sources, was.Sources) {
+		p.fronts.Store(&f)
+		p.FrontChanges.Add(1)
+	}
+}
+
+// HasOtherCauses reports whether some fronts differ from the published ones in more than time would tell.
+func (p *Progress) HasOtherCauses(f Fronts) bool {
+	return !maps.EqualFunc(f.Sources, p.fronts.Load().Sources, func(a, b SourceFront) bool {
+		return a.Slowest.Writer == b.Slowest.Writer && a.Slowest.Behind.IsZero() == b.Slowest.Behind.IsZero()
+	})
+}
