@@ -87,3 +87,13 @@ func TestTimeAheadIsAProblemOfItsOwn(t *testing.T) {
 		t.Errorf("the report is %+v", r)
 	}
 }
+
+func TestLossHealsWhileASilentPipelineRuns(t *testing.T) {
+	for state, problems := range map[engine.Status]int{engine.StatusRunning: 0, engine.StatusStopped: 1} {
+		r := &Report{Checked: noon.Add(lossHeals)}
+		r.checkLosses(pipeview.Pipeline{Name: "p", State: state, LastCommit: noon, Losses: []pipeview.Loss{{Kind: "late", First: noon, Serious: noon}}})
+		if len(r.Problems) != problems {
+			t.Errorf("%s: the report is %+v", state, r)
+		}
+	}
+}

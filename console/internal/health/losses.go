@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/onengine/pipeview"
 )
 
@@ -24,6 +25,10 @@ func (r *Report) checkLosses(p pipeview.Pipeline) {
 	problem := Problem{Kind: losing, Link: "#/pipelines/" + url.PathEscape(p.Name), Pipelines: []string{p.Name}, subject: p.Name}
 	var causes []string
 	onlyLate := true
+	ranUntil := p.LastCommit
+	if p.State == engine.StatusRunning { // without input it commits nothing
+		ranUntil = r.Checked
+	}
 	for _, l := range p.Losses {
 		if l.Kind == "clock" {
 			ahead := problem
@@ -32,7 +37,7 @@ func (r *Report) checkLosses(p pipeview.Pipeline) {
 			r.add(ahead)
 			continue
 		}
-		if l.Serious.IsZero() || p.LastCommit.Sub(l.Serious) >= lossHeals {
+		if l.Serious.IsZero() || ranUntil.Sub(l.Serious) >= lossHeals {
 			r.Losses = append(r.Losses, Loss{p.Name, l})
 			continue
 		}
