@@ -305,3 +305,12 @@ func (ex *Execution) Bound(final func(source *dsl.Node, split string) (watermark
 		t.limit = limit(t.node)
 	}
 }
+
+// LimitTables keeps the rows from an event time on waiting in temporal joins, however far their tables have come.
+func (ex *Execution) LimitTables(until int64) {
+	for _, t := range ex.tasks {
+		if plan.EmitsByWatermark(t.node) {
+			t.tablesLimit = until
+		}
+	}
+}

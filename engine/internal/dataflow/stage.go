@@ -61,8 +61,8 @@ type task struct {
 	closed int64 // see taskReport
 	// newest is the highest event time that an operator with Timing has taken, if it emits a table, whose rows have none.
 	newest int64
-	// limit is the highest watermark that the operator gets.
-	limit int64
+	// limit is the highest watermark that the operator gets, and tablesLimit that of its tables.
+	limit, tablesLimit int64
 	// highest is the highest watermark of any sender before MaxTime, if keys expire here or downstream. Which
 	// of those the minimum meets on its way to MaxTime depends on the order in which the senders end.
 	highest     int64

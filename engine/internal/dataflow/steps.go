@@ -98,8 +98,8 @@ func (t *task) nextCall() timeCall {
 		return t.steps.repeat
 	case t.steps.truncation != nil:
 		return timeCall{kind: truncateCall}
-	case t.tables != nil && t.tables.min > t.steps.tables:
-		return timeCall{tablesCall, t.tables.min}
+	case t.tables != nil && min(t.tables.min, t.tablesLimit) > t.steps.tables:
+		return timeCall{tablesCall, min(t.tables.min, t.tablesLimit)}
 	case t.load.awaiting && t.load.ready:
 		return timeCall{kind: loadedCall}
 	case t.own.rowsDue():

@@ -15,6 +15,11 @@ func TestRewindsOfDatedTables(t *testing.T) {
 	playSeeds(t, withRewinds(datedScenario), testseed.Size(1, 6))
 }
 
+// A rewind did not write a file's rows again: their quiet table had followed them, so they did not wait for it.
+func TestRewindOfAFileJoinedWithATable(t *testing.T) {
+	playSeeds(t, func(uint64) scenario { return withRewinds(datedScenario)(26) }, 1)
+}
+
 func datedScenario(seed uint64) scenario {
 	return drawWith(seed, func(d *drawer) {
 		if seed%4 == 3 {
@@ -23,7 +28,7 @@ func datedScenario(seed uint64) scenario {
 			d.drawSingle()
 		}
 		sources := d.pipeline.sources
-		stream := slices.IndexFunc(sources, func(s source) bool { return !s.table && s.connector == "topic" })
+		stream := slices.IndexFunc(sources, func(s source) bool { return !s.table })
 		table := slices.IndexFunc(sources, func(s source) bool { return s.table && s.connector == "topic" && !s.history })
 		if stream < 0 || table < 0 {
 			panic(undetermined("the sources allow no temporal join"))

@@ -182,6 +182,9 @@ func (r *rewind) backfill(ctx context.Context, commit func(*shard.Shard, []dataf
 			key := committed.SplitKey{Source: source.Name, Split: split}
 			return again.ends[key].Watermark, again.releasable[key]
 		}, r.limit)
+		if r.to != columnar.MinTime {
+			ex.LimitTables(r.to)
+		}
 	})
 	if err := r.replays.checkRead(ctx, r.plans.graph, err); err != nil {
 		return fmt.Errorf("rebuild state: %w", err)
