@@ -37,8 +37,21 @@ func (s *splitTask) idle(atEnd bool) {
 	case s.node.EventTime.Waits:
 		s.clock.followAtOnce(now, target)
 	default:
-		s.clock.follow(now, target)
+		if to := s.clock.follow(now, target); to > from {
+			s.clock.raise(s.splitProgress.take(to, now))
+		}
 	}
+	s.noteAdvance(from)
+}
+
+// joinAdvance goes where another split has taken their silent source. A file that shares its task may not have been
+// checked for rows then.
+func (s *splitTask) joinAdvance() {
+	if s.splitProgress == nil || s.shared != nil {
+		return
+	}
+	from := s.clock.watermark
+	s.clock.raise(s.splitProgress.source.taken.Load())
 	s.noteAdvance(from)
 }
 

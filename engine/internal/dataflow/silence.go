@@ -39,6 +39,19 @@ func (sp *splitProgress) idleTarget(now time.Time) int64 {
 	return target
 }
 
+// take returns how far an idle split goes now towards its idleTarget of a step ago. A silent source advances with all its
+// splits or with none. Otherwise a row between their steps could be late for a result that nothing has closed.
+func (sp *splitProgress) take(target int64, now time.Time) int64 {
+	sp.aligner.mu.Lock()
+	defer sp.aligner.mu.Unlock()
+	s := sp.source
+	if !s.silent() {
+		return min(target, s.behind(&s.splitSet, now))
+	}
+	s.taken.Store(max(s.taken.Load(), target))
+	return target
+}
+
 // behind returns how far an idle split of the source may follow the rows of some splits.
 func (s *timeSource) behind(others *splitSet, now time.Time) int64 {
 	if s.waits || now.Sub(others.resumed) < s.idle {

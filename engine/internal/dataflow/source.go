@@ -353,6 +353,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 		counted = dbcopy.CountRows(rd.Batch) + int64(len(rd.Errors))
 	}
 	s.stats.In.Add(counted) // first, because the error rate is relative to it
+	s.joinAdvance()
 	if rd.Warning != "" {
 		s.warn(s.node.Name, rd.Warning)
 	}

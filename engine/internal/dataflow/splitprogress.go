@@ -34,8 +34,9 @@ type timeSource struct {
 	splitSet
 	groups    []*timeGroup
 	idle      time.Duration
-	waits     bool  // see dsl.EventTime
-	requested int64 // the watermark that a result needs, which the clock has passed; or MinTime
+	waits     bool         // see dsl.EventTime
+	requested int64        // the watermark that a result needs, which the clock has passed; or MinTime
+	taken     atomic.Int64 // see splitProgress.take
 }
 
 // timeGroup is the splits whose watermarks meet in an operator that needs event time.
@@ -113,6 +114,7 @@ func (a *aligner) addGroup(sources, tables map[*dsl.Node]bool) *timeGroup {
 			if n.EventTime != nil && !tables[n] {
 				s.idle, s.waits = n.EventTime.Idle, n.EventTime.Waits
 			}
+			s.taken.Store(columnar.MinTime)
 			s.history.span = s.idle
 			a.sources[n] = s
 		}

@@ -97,19 +97,21 @@ func (c *splitClock) skip(paused time.Time) {
 // idleStep is the minimum interval between advances of an idle split: each costs a commit.
 const idleStep = 500 * time.Millisecond
 
-// follow advances an idle split to the target of one step ago. When a producer writes old rows
+// follow returns, once a step, the target of one step ago, and otherwise MinTime. When a producer writes old rows
 // to all partitions at once, that delay keeps the first to arrive from making the others late.
-func (c *splitClock) follow(now time.Time, target func() int64) {
+func (c *splitClock) follow(now time.Time, target func() int64) int64 {
+	earlier := columnar.MinTime
 	if !c.sampled.IsZero() {
 		if now.Sub(c.sampled) < idleStep {
-			return
+			return earlier
 		}
-		c.raise(c.target)
+		earlier = c.target
 	}
 	c.sampled, c.target = now, target()
+	return earlier
 }
 
-// followAtOnce is follow for a target that is delayed already. All splits take their steps together, since results
+// followAtOnce advances an idle split to a target that is delayed already. All splits take their steps together, since results
 // wait for the last one.
 func (c *splitClock) followAtOnce(now time.Time, target func() int64) {
 	if step := now.Truncate(idleStep); !step.Equal(c.sampled) {

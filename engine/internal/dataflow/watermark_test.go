@@ -48,7 +48,7 @@ func TestWatermarkOfIdleSplit(t *testing.T) {
 		now := time.UnixMilli(step.nowMs)
 		disabled.tick(now, step.atEnd)
 		if c.tick(now, step.atEnd); c.isIdle {
-			c.follow(now, func() int64 { return step.target })
+			c.raise(c.follow(now, func() int64 { return step.target }))
 		}
 		if c.watermark != step.want || disabled.isIdle {
 			t.Fatalf("%+v: watermark %d; idle without a timeout: %t", step, c.watermark, disabled.isIdle)
