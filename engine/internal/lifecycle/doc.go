@@ -42,15 +42,19 @@
 //  14. An operator behind a table equals its query over that table, after any history, unless it has a loss. A row that
 //     feeds a lookup's table finds itself there.
 //  15. A query of a sink equals the model's rows, also by range, or says why not.
+//  16. Ordered input gives the results of a backlog, whenever it arrives, also through two pipelines. The exception: a row
+//     is late if the clock has emitted a result that closes its time. Results come when they are due, and no sooner.
 //
-// TestAging plays the last four on scenarios of their own, which last for days. Input is trimmed, compacted or deleted,
+// TestLive plays the last law, with sparse partitions, pauses of the input, and workers that stop and catch up.
+//
+// TestAging plays laws 12 to 15 on scenarios of their own, which last for days. Input is trimmed, compacted or deleted,
 // sources are moved, and the user edits, rewinds and follows the advice of each refusal, with or without consent. With -v
 // it counts the refusals, since they obey every law. Every fourth seed is about operators that forget final windows.
 //
 // Streams are compared by their rows and tables by their last values. Where a result depends on
 // the order of arrival, the columns concerned are ignored, which leaves lost and doubled rows.
 //
-//	go test ./engine/internal/lifecycle -run 'TestLaws|TestAging' -seeds 5000 -timeout 1h
+//	go test ./engine/internal/lifecycle -run 'TestLaws|TestAging|TestLive' -seeds 5000 -timeout 1h
 //	go test ./engine/internal/lifecycle -seed 17 -seeds 1 -v
 //	go test ./engine/internal/lifecycle -run FaultAtEveryStep -every-step
 //
@@ -58,7 +62,7 @@
 // fixes the scenario but not the order of goroutines, so a rare failure may need -count.
 //
 // The model gives up where the manual allows several results, and such a scenario is not drawn.
-// Nor are idle partitions, or arithmetic on floats and decimals.
+// Nor is arithmetic on floats and decimals. Only TestLive has idle partitions.
 //
 // The files, without their suffix _test.go:
 //
@@ -96,6 +100,8 @@
 //	agedinput, agededit                           their events: input and its deletion; edits, rewinds and refusals
 //	agedmodel, agedshortfall                      their model, and which results an event may leave incomplete
 //	agedcheck, agedquery                          their checks of sinks, and of queries
+//	live, livefile, livedraw                      law 16: its events, its pipelines, and how a seed draws them
+//	livemodel, livecheck                          its model, and its checks of sinks
 //	overtaken                                     a worker that starts while another one applies the edit
 //	rest                                          shards without input
 //	shrink                                        smaller scenarios

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/millrace/millrace/internal/icebergtest"
 	"github.com/millrace/millrace/log/client"
@@ -52,6 +53,7 @@ type message struct {
 
 	partition int32 // in a topic
 	offset    int64
+	written   time.Time
 }
 
 // messages returns what a reader of committed data finds in the sink's target.
@@ -133,7 +135,7 @@ func (w *world) readTopicFrom(name string, from map[int32]int64) (all []message)
 			check(err)
 			var records client.Records
 			for records.Reset(fetched); records.Next(); {
-				all = append(all, message{fmt.Sprintf("%d/%s", partition.Partition, records.Key), bytes.Clone(records.Value), partition.Partition, records.Offset})
+				all = append(all, message{fmt.Sprintf("%d/%s", partition.Partition, records.Key), bytes.Clone(records.Value), partition.Partition, records.Offset, time.UnixMilli(records.Timestamp)})
 			}
 			check(records.Err())
 		}

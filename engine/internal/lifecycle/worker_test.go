@@ -48,6 +48,11 @@ func (w *world) newWorker(m *machine) *worker {
 	if len(w.pipeline.nodes) > 0 { // or Open would plan its joins again, without the pauses
 		o.Graph = engine.GraphForPositions(w.ctx, o)
 	}
+	return w.openWorker(m, o)
+}
+
+// openWorker opens any pipeline on a machine.
+func (w *world) openWorker(m *machine, o engine.Options) *worker {
 	k := &worker{machine: m, endless: !o.Graph.Bounded(), link: newLink(w.log.Session(log.SessionOptions{})), done: make(chan struct{})}
 	o.Cluster, o.Worker, o.FS, o.StateDir = k.link, m.worker, m.disk, "state"
 	o.Logger = slog.New(slog.NewTextHandler(&k.logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
