@@ -73,8 +73,13 @@ func (b *fixture) output(ctx context.Context) (string, error) {
 
 // topic creates a topic with unlimited retention, because the records carry old event times.
 func (b *fixture) topic(ctx context.Context, name string) error {
+	return b.topicOf(ctx, name, partitions)
+}
+
+// topicOf is like topic with a given number of partitions.
+func (b *fixture) topicOf(ctx context.Context, name string, partitions int) error {
 	forever := map[string]string{"retention.ms": "-1"}
-	return b.client.EnsureTopics(ctx, client.TopicSpec{Name: name, Partitions: partitions, Configs: forever})
+	return b.client.EnsureTopics(ctx, client.TopicSpec{Name: name, Partitions: int32(partitions), Configs: forever})
 }
 
 // kgoClient returns a franz-go client of the node, over TCP.

@@ -38,6 +38,11 @@ func (b *fixture) input(ctx context.Context, s stream, n int) (string, error) {
 
 // write writes the first n events to a topic, round-robin over its partitions.
 func (s stream) write(ctx context.Context, c *client.Client, topic string, n int) error {
+	return s.writeTo(ctx, c, topic, partitions, n)
+}
+
+// writeTo is like write for a topic with a given number of partitions.
+func (s stream) writeTo(ctx context.Context, c *client.Client, topic string, partitions, n int) error {
 	p := c.NewProducer(client.ProducerOptions{})
 	defer p.Close()
 	var buf []byte

@@ -128,7 +128,7 @@ func run(ctx context.Context, c config) error {
 	for _, s := range wanted {
 		fmt.Fprintf(os.Stderr, "bench: %s\n", s.name)
 		run := runScenario
-		if twins && s.name != "node" && s.name != "growth" && !strings.HasPrefix(s.name, "iceberg_") { // node starts the other build itself
+		if twins && s.name != "node" && s.name != "growth" && s.name != "due" && !strings.HasPrefix(s.name, "iceberg_") { // node starts the other build itself
 			run = withTwin
 		}
 		if err := run(ctx, c, s, rep); err != nil {

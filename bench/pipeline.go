@@ -50,7 +50,7 @@ func (b *fixture) millrace(ctx context.Context, c comparison, input, output stri
 	if err = errors.Join(err, closer()); err != nil {
 		return err
 	}
-	if got := p.Stats(); got.RowsIn != int64(n) || got.Errors > 0 || got.Late > 0 {
+	if got := p.Stats(); got.RowsIn != int64(n) || got.Errors > 0 || got.Late > 0 && !c.allowsLate {
 		return fmt.Errorf("the pipeline read %d rows, %d late and %d errors, want %d rows", got.RowsIn, got.Late, got.Errors, n)
 	}
 	return nil

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-var scenarios = slices.Concat(tidyScenarios, workScenarios(), formatScenarios, workerScenarios, otherScenarios)
+var scenarios = slices.Concat(tidyScenarios, workScenarios(), formatScenarios, workerScenarios, chainScenarios, otherScenarios)
 
 var tidyScenarios = []scenario{
 	{"filter_map", comparison{yaml: filterMapYAML, naive: naiveFilterMap}.run},
@@ -39,6 +39,7 @@ var otherScenarios = []scenario{
 	{"produce", produce},
 	{"fetch", fetch},
 	{"latency", latencies},
+	{"due", dueResults},
 	{"trickle", trickles},
 	{"sync", syncRounds},
 	{"idle", idle},
@@ -108,6 +109,8 @@ type comparison struct {
 	drain time.Duration
 	// moreRows is how many rows the pipeline reads besides the events.
 	moreRows int
+	// allowsLate accepts a run with late rows.
+	allowsLate bool
 	// table says that the output is a table, of which only the last row of each key is determined.
 	table bool
 	// watch, if not "", is the query of a console event stream that is read during the run.

@@ -61,7 +61,7 @@ func (s spread) side(ctx context.Context, b *fixture, workers int, same *outputC
 	return side{
 		name: workersName(workers), events: b.rows,
 		prepare: func() (err error) {
-			if c, err = b.startCrew(ctx, s.yaml, workers, s.workers); err != nil {
+			if c, err = b.startCrew(ctx, s.yaml, workers, s.workers, max(16, s.workers)); err != nil {
 				return err
 			}
 			if feeder, err = s.feed(ctx, b, c.input); err != nil {
@@ -131,7 +131,7 @@ type crew struct {
 }
 
 // startCrew starts a pipeline on a new input topic, and waits until each worker runs a shard.
-func (b *fixture) startCrew(ctx context.Context, yaml string, workers, inputPartitions int) (_ *crew, err error) {
+func (b *fixture) startCrew(ctx context.Context, yaml string, workers, inputPartitions, statePartitions int) (_ *crew, err error) {
 	name := b.unique("bench")
 	c := &crew{input: b.unique("in"), state: filepath.Join(b.data, "state", name), ended: make(chan error, workers)}
 	if c.output, err = b.output(ctx); err != nil {
@@ -140,7 +140,7 @@ func (b *fixture) startCrew(ctx context.Context, yaml string, workers, inputPart
 	if err := b.client.EnsureTopics(ctx, client.TopicSpec{Name: c.input, Partitions: int32(inputPartitions)}); err != nil {
 		return nil, err
 	}
-	options := fmt.Sprint("state_partitions: ", max(16, inputPartitions))
+	options := fmt.Sprint("state_partitions: ", statePartitions)
 	if workers > 1 {
 		options += fmt.Sprint(", workers: ", workers)
 	}
@@ -228,7 +228,7 @@ func idleWorkers(ctx context.Context, b *fixture) error {
 		counts, period = []int{2}, 100*time.Millisecond
 	}
 	for _, n := range counts {
-		c, err := b.startCrew(ctx, windows("auction", 10, 1).yaml, n, 32)
+		c, err := b.startCrew(ctx, windows("auction", 10, 1).yaml, n, 32, 32)
 		if err != nil {
 			return err
 		}
