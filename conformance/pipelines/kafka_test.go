@@ -30,6 +30,7 @@ func TestOnApacheKafka(t *testing.T) {
 		{"Outbox", outbox},
 		{"Queries", queries},
 		{"Rewound", rewound},
+		{"BehindAnotherPipeline", behindAnotherPipeline},
 		{"EditedAfterATrim", editedAfterATrim},
 		{"KilledProcesses", killedProcesses},
 	} {
