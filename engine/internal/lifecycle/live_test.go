@@ -46,6 +46,17 @@ func TestLive(t *testing.T) {
 	}
 }
 
+// A reader that got a second shard forgot which rows waited for its writer, and emitted them only after more input.
+func TestRowsWaitForTheirWriterThroughARebalance(t *testing.T) {
+	writer := liveFile{name: "writer", topics: []string{"in"}, partitions: 2, column: "at", idle: 10 * time.Second, waits: true, workers: 1, verb: liveCopy{"at", 0}}
+	reader := liveFile{name: "reader", topics: []string{writer.output()}, partitions: 2, column: "at", idle: time.Second, waits: true, workers: 2, verb: liveSums{}}
+	rows := steady{{time.Second, 0, "a"}, {time.Second, 0, "d"}}
+	s := liveScenario{[]liveFile{writer, reader}, []liveStep{startWorkers{stage: 0}, startWorkers{stage: 1}, rows, expect{}}}
+	if v := s.play(t); v != nil {
+		t.Errorf("%s\n\n%s", v.symptom, v.detail)
+	}
+}
+
 // A liveScenario has a reader, perhaps behind a writer. No worker runs at its beginning.
 type liveScenario struct {
 	files []liveFile

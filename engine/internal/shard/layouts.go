@@ -109,7 +109,7 @@ func (s *Shard) CommitLayout(ctx context.Context, next *layout.Layout) error {
 			if at.Finished != 0 {
 				continue // it has its record, and there can be thousands
 			}
-			acks.Splits = append(acks.Splits, dataflow.SplitReport{Node: f.Head, Split: at.Split, Position: at.From, Watermark: at.Watermark})
+			acks.Splits = append(acks.Splits, dataflow.SplitReport{Node: f.Head, Split: at.Split, Position: at.From, Watermark: at.Watermark, Hold: at.Hold})
 			topic := s.Plan.SourceTopic(f.Head)
 			if !plan.InShardZero(f.Head) {
 				next.Input[topic] = append(next.Input[topic], int32(turn%next.Shards))
