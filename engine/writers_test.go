@@ -64,3 +64,19 @@ sinks: {out: {from: o, topic: out}}
 		})
 	}
 }
+
+// A bounded reader ends before it would poll. Its windows must become final all the same.
+func TestABoundedReaderAsksItsWriter(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		const source = "{schema: {v: timestamp(s)}, event_time: v, topic: {end: latest, name: %s}}"
+		s.add(1_700_000_040, 1_700_000_400)
+		s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "empty", Partitions: 1}, client.TopicSpec{Name: "copy", Partitions: 1}))
+		writer := "pipeline: writer\nsources: {a: " + source + ", b: " + source + "}\nsinks: {out: {from: [a, b], topic: copy}}"
+		s.must(s.start(fmt.Sprintf(writer, "in", "empty"), Options{}).wait())
+		reader := "pipeline: p\nsources: {s: " + source + "}\noperators: {o: {from: s, " + perMinute + "}}\nsinks: {out: {from: o, topic: out}}"
+		s.must(s.start(fmt.Sprintf(reader, "copy"), Options{}).wait())
+		if got := s.lastRecord().Watermarks["copy/0"]; got != 1_700_000_400e6 {
+			t.Errorf("the watermark is %d", got)
+		}
+	})
+}

@@ -1,7 +1,7 @@
 package dataflow
 
 import (
-	"bytes"
+	"context"
 	"slices"
 	"sort"
 	"time"
@@ -24,7 +24,7 @@ const stalledWriter = time.Minute
 //  3. Until it is there, the split is held, and not idle. So no clock closes results whose rows the writer still has.
 type writerHold struct {
 	reader  sinkwatermark.Reader
-	writers *topicWriters // nil in a backfill
+	writers *topicWriters // nil in a backfill, or if the end of input ends the hold
 
 	writer   sinkwatermark.Writer // of the last tag
 	shift    int64                // see sinkwatermark.Hold
@@ -46,7 +46,8 @@ func (b *Builder) followWriters(t *splitTask, at Split) {
 	if !tagged || n.EventTime == nil || byArrival(n) || b.env.Plan.IsTableSource(n) {
 		return
 	}
-	if source, live := at.Source.(sinkwatermark.Source); live && b.writers[n] == nil {
+	endsForGood := b.env.Plan.Temporary && n.Source.Bounded
+	if source, live := at.Source.(sinkwatermark.Source); live && !endsForGood && b.writers[n] == nil {
 		b.writers[n] = &topicWriters{source: source, wakeup: wait.NewSignal(), byName: map[sinkwatermark.Writer]*topicWriter{}}
 	}
 	t.clock.hold = &writerHold{reader: reader, writers: b.writers[n], writer: at.Hold.Writer, shift: at.Hold.Shift}
@@ -162,12 +163,11 @@ func (s *splitTask) followWriter(now time.Time) {
 		return
 	}
 	a := h.writers.latest(h.writer)
-	if a == nil || a.ends[s.split.Partition] == nil || bytes.Compare(s.position, a.ends[s.split.Partition]) < 0 {
+	if !a.appliesTo(s.split.Partition, s.position) {
 		return
 	}
-	reached := columnar.MinTime
 	if a.asked.After(h.taggedAt) { // a writer's watermark falls when it is rewound, or gets new files
-		reached = shifted(a.watermark, h.shift)
+		c.releaseTo(a.watermark)
 	}
 	switch {
 	case c.idle == 0 || s.node.EventTime.Waits:
@@ -179,5 +179,21 @@ func (s *splitTask) followWriter(now time.Time) {
 		s.noteAdvance(from)
 		h.stall = stall{}
 	}
-	c.raise(eventtime.Sub(min(reached, c.maxEvent), c.outOfOrder))
+}
+
+// askWriter advances a held split at the end of bounded input, or its results would stay provisional. They do if that fails.
+func (s *splitTask) askWriter(ctx context.Context) error {
+	h := s.clock.hold
+	if !s.clock.held() || h.writers == nil {
+		return nil
+	}
+	if a, _ := h.writers.ask(ctx, h.writer); a.appliesTo(s.split.Partition, s.position) {
+		s.clock.releaseTo(a.watermark)
+	}
+	return s.sendWatermark()
+}
+
+// releaseTo follows the writer's committed watermark.
+func (c *splitClock) releaseTo(watermark int64) {
+	c.raise(eventtime.Sub(min(shifted(watermark, c.hold.shift), c.maxEvent), c.outOfOrder))
 }

@@ -1,6 +1,7 @@
 package dataflow
 
 import (
+	"cmp"
 	"bytes"
 	"context"
 	"fmt"
@@ -138,7 +139,7 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 		return s.enterNext(ctx)
 	}
 	if ended, err := s.fetch(ctx, readCtx); ended {
-		return s.end()
+		return cmp.Or(s.askWriter(ctx), s.end())
 	} else if err != nil || s.pending == nil {
 		return err
 	}

@@ -1,9 +1,9 @@
 package dataflow
 
 import (
+	"bytes"
 	"context"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -49,6 +49,11 @@ type writerAnswer struct {
 	ends      map[int32][]byte
 }
 
+// appliesTo reports whether a split has read all that precedes the watermark. a can be nil.
+func (a *writerAnswer) appliesTo(partition int32, position []byte) bool {
+	return a != nil && a.ends[partition] != nil && bytes.Compare(position, a.ends[partition]) >= 0
+}
+
 // writer returns the entry of a writer; w.mu is held.
 func (w *topicWriters) writer(name sinkwatermark.Writer) *topicWriter {
 	if w.byName[name] == nil {
@@ -84,11 +89,8 @@ func (w *topicWriters) run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		w.mu.Lock()
-		names := slices.Collect(maps.Keys(w.byName))
-		w.mu.Unlock()
-		for _, name := range names {
-			_ = w.ask(ctx, name)
+		for _, name := range w.takeWanted() {
+			_, _ = w.ask(ctx, name)
 		}
 		if err := wait.For(ctx, askEvery); err != nil {
 			return nil
@@ -96,16 +98,24 @@ func (w *topicWriters) run(ctx context.Context) error {
 	}
 }
 
-// ask renews a writer's answer, if that is wanted.
-func (w *topicWriters) ask(ctx context.Context, name sinkwatermark.Writer) (err error) {
+func (w *topicWriters) takeWanted() (names []sinkwatermark.Writer) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for name, writer := range w.byName {
+		if writer.wanted {
+			writer.wanted = false
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// ask renews a writer's answer, and returns it.
+func (w *topicWriters) ask(ctx context.Context, name sinkwatermark.Writer) (_ *writerAnswer, err error) {
 	w.mu.Lock()
 	writer := w.writer(name)
 	known := *writer
-	writer.wanted = false
 	w.mu.Unlock()
-	if !known.wanted {
-		return nil
-	}
 	a := &writerAnswer{asked: time.Now(), watermark: known.tagged}
 	gone := a.asked.Sub(known.taggedAt) >= goneAfter
 	if gone {
@@ -114,7 +124,7 @@ func (w *topicWriters) ask(ctx context.Context, name sinkwatermark.Writer) (err 
 	if gone || a.asked.Sub(known.missedAt) >= retryMissedAfter {
 		id, err := w.source.CommitID(ctx, name.Pipeline)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if committed, found := sinkwatermark.CommittedIn(id)[name.Target]; found {
 			a.watermark = committed
@@ -123,10 +133,10 @@ func (w *topicWriters) ask(ctx context.Context, name sinkwatermark.Writer) (err 
 		}
 	}
 	if a.ends, err = w.source.Ends(ctx); err != nil { // after the watermark, so that they include all rows before it
-		return err
+		return nil, err
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	writer.answer, writer.missedAt = a, known.missedAt
-	return nil
+	return a, nil
 }

@@ -105,7 +105,7 @@ func (s *Shard) endFlushStep(ctx context.Context, ex *dataflow.Execution, e *dat
 	if err != nil {
 		return err
 	}
-	if changed || s.Plan.Temporary || s.Progress.RowsOut() > s.endFlush.rowsOut || s.Last.EndFlush == e.Last {
+	if changed || acks.ReleasesReaders || s.Plan.Temporary || s.Progress.RowsOut() > s.endFlush.rowsOut || s.Last.EndFlush == e.Last {
 		if err := s.Commits.Commit(ctx, commit.Epoch{Acks: acks, Flushing: s.endFlush.more}); err != nil {
 			return err
 		}
