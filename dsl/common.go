@@ -110,7 +110,7 @@ var eventTimeFields = []spec.Field{
 		Doc: "How long a fully read partition must be silent before it stops holding windows open. Its watermark then follows the other partitions. `never` disables this."},
 	{Name: "on_silence", Type: spec.Enum, Values: []string{"advance", "wait"}, Default: "advance",
 		Doc: "What happens while all partitions are idle. With `advance`, other sources or the clock close the results that wait, and rows that come for those later are late. " +
-			"With `wait` only the source's own rows do, so a pause loses nothing. See [quiet input](../guide/pipelines.md#quiet-input)."},
+			"With `wait` only the source's own rows do, so a pause loses nothing if the partitions resume within `idle` of each other. See [quiet input](../guide/pipelines.md#quiet-input)."},
 	{Name: "max_ahead", Type: spec.Duration, Default: unlimited, Values: []string{unlimited},
 		Doc: "How far a row's event time may be ahead of its record's timestamp, or jump ahead of the rows around it. A row further ahead fails instead of closing every window up to that time. " +
 			"A real gap in the data passes. See [rows from the future](../guide/pipelines.md#rows-from-the-future)."},

@@ -107,3 +107,23 @@ func TestLateRowsNameAPause(t *testing.T) {
 		})
 	}
 }
+
+// The status went on advising the rewind that had counted the rows.
+func TestARewindEndsTheLossOfAPause(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		file := silentFile("o: {from: s, " + perMinute + "}")
+		s.start(file, Options{})
+		s.addAt(50_000)
+		time.Sleep(30 * time.Second)
+		s.addAt(55_000)
+		s.expectLosses("s late 1")
+		s.must(Rewind(t.Context(), s.options(file, Options{}), trickleStart.Add(time.Hour), PauseInfo{}))
+		s.expectLosses("s late 1")
+		s.must(Rewind(t.Context(), s.options(file, Options{}), trickleStart.Add(50*time.Second), PauseInfo{}))
+		s.expectLosses()
+		time.Sleep(30 * time.Second)
+		if got := s.results(); len(got) != 2 || !strings.Contains(got[1], `"n":2`) {
+			t.Errorf("the results are %q", got)
+		}
+	})
+}

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -77,6 +78,26 @@ func TestABoundedReaderAsksItsWriter(t *testing.T) {
 		s.must(s.start(fmt.Sprintf(reader, "copy"), Options{}).wait())
 		if got := s.lastRecord().Watermarks["copy/0"]; got != 1_700_000_400e6 {
 			t.Errorf("the watermark is %d", got)
+		}
+	})
+}
+
+// The reader of a rewound writer blamed a pause, and advised a rewind that doubled its totals.
+func TestLateRowsNameARewoundWriter(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		const source = "sources: {s: {topic: %s, schema: {v: int64, at: timestamp(ms)}, event_time: {field: at, idle: 1s, on_silence: wait}}}\n"
+		s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "copy", Partitions: 1}))
+		writer := fmt.Sprintf("pipeline: writer\n"+source+"operators: {o: {from: s, dedup: {by: [v], within: 1m}}}\nsinks: {out: {from: o, topic: copy}}", "in")
+		for minute := range 5 {
+			s.addAt(minute * 60_000)
+		}
+		s.start(writer, Options{})
+		r := s.start(fmt.Sprintf("pipeline: p\n"+source+"operators: {o: {from: s, "+perMinute+"}}\nsinks: {out: {from: o, topic: out}}", "copy"), Options{})
+		time.Sleep(10 * time.Second)
+		s.must(Rewind(t.Context(), s.options(writer, Options{}), time.Time{}, PauseInfo{}))
+		s.expectLosses("s late 3")
+		if text := r.Stats().Losses[0].Text; !strings.Contains(text, "pipeline writer, which writes the topic, has gone back") {
+			t.Error(text)
 		}
 	})
 }

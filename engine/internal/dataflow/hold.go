@@ -148,15 +148,26 @@ func (c *splitClock) committedHold() sinkwatermark.Hold {
 	return sinkwatermark.Hold{Writer: c.hold.writer, Newest: c.maxEvent, Shift: c.hold.shift}
 }
 
+// noteTags takes those of a read, before the split's position moves past them.
+func (s *splitTask) noteTags() {
+	h := s.clock.hold
+	if h == nil || h.writers == nil {
+		return
+	}
+	for _, batch := range h.tagged() {
+		h.taggedAt = time.Now()
+		a := h.writers.saw(batch.Tag, h.taggedAt)
+		if a.appliesTo(s.split.Partition, s.position) && max(batch.Watermark, batch.Time) < eventtime.Sub(a.watermark, s.clock.outOfOrder) {
+			s.chain.late.rewound = batch.Pipeline
+		}
+	}
+}
+
 // followWriter advances a held split after a read.
 func (s *splitTask) followWriter(now time.Time) {
 	c, h := s.clock, s.clock.hold
 	if h == nil || h.writers == nil {
 		return
-	}
-	if batches := h.tagged(); len(batches) > 0 {
-		h.taggedAt = now
-		h.writers.saw(batches[len(batches)-1].Tag, now)
 	}
 	if !c.held() {
 		h.stall = stall{}

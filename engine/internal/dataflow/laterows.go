@@ -40,6 +40,8 @@ type lateRows struct {
 	worst      mover      // since the last barrier
 	final      finalRows  // likewise
 	paused     pausedRows // likewise
+	oldest     int64      // likewise, the earliest event time
+	rewound    string     // likewise, a pipeline that has written rows behind its earlier watermark
 }
 
 type lateRow struct {
@@ -86,6 +88,9 @@ func (l *lateRows) endBatch(b *columnar.Batch) {
 		row := rest[0]
 		for ; len(rest) > 0 && rest[0].id == row.id && rest[0].time == row.time; rest = rest[1:] {
 			row.dropped = row.dropped || rest[0].dropped
+		}
+		if l.lost+l.kept == 0 || row.time < l.oldest {
+			l.oldest = row.time
 		}
 		if row.dropped {
 			l.lost++
@@ -134,42 +139,47 @@ func (l *lateRows) find(t int64, b *columnar.Batch) mover {
 
 // report adds the late rows since the last barrier to the open epoch.
 func (l *lateRows) report(lose func(monitor.Lost)) {
-	if l.lost+l.kept == 0 {
-		return
-	}
-	most := 2*l.late > l.rows
-	if l.paused.rows > 0 && l.paused.rows >= l.worst.late {
-		lose(l.afterPause())
-	} else if l.lost > 0 {
-		lost := monitor.Lost{Node: l.head, Kind: monitor.LossLate, Rows: l.lost, Text: "late at " + strings.Join(l.dropped, ", ")}
-		switch {
-		case l.final.rows > 0 && (l.worst.late < blameRows || l.final.rows >= l.worst.late):
-			lost.Text, lost.Blamed = lost.Text+"; "+l.final.explain(l.file), l.final.rows
-		case l.worst.late >= blameRows || most && l.worst.late > 0:
-			lost.Text, lost.Blamed = lost.Text+"; "+l.explain(), l.worst.late
-		default:
-			lost.Text += "; raise out_of_order or lateness to wait for such rows, or add a sink with `from: " + l.dropped[0] + ".late` to keep them"
-		}
+	if lost := l.loss(); lost.Text != "" {
 		lose(lost)
-	} else if l.final.rows > 0 {
-		lose(monitor.Lost{Node: l.head, Kind: monitor.LossLateKept, Text: l.final.explain(l.file), Blamed: l.final.rows})
-	} else if most && l.worst.late > 0 {
-		lose(monitor.Lost{Node: l.head, Kind: monitor.LossLateKept, Text: "most rows are late; " + l.explain(), Blamed: l.worst.late})
 	}
 	l.lost = 0
 	l.kept = 0
 	l.worst = mover{}
 	l.final = finalRows{}
 	l.paused = pausedRows{}
+	l.rewound = ""
 }
 
-// afterPause returns the loss since the last barrier, if a pause is its main cause.
-func (l *lateRows) afterPause() monitor.Lost {
-	text, rows := l.pauses.explain(l.paused, l.file)
-	lost := monitor.Lost{Node: l.head, Kind: monitor.LossLateKept, Rows: l.lost, Text: "rows are late; " + text, Blamed: rows, Paused: true}
-	if l.lost > 0 {
-		lost.Kind, lost.Text = monitor.LossLate, "late at "+strings.Join(l.dropped, ", ")+"; "+text
+// loss describes them by their main cause. It has no text if there are none, or only stragglers that a sink keeps.
+func (l *lateRows) loss() monitor.Lost {
+	lost := monitor.Lost{Node: l.head, Kind: monitor.LossLateKept, Rows: l.lost, Oldest: eventtime.Time(l.oldest)}
+	most := 2*l.late > l.rows && l.worst.late > 0
+	subject := "rows are late; "
+	switch {
+	case l.lost+l.kept == 0:
+		return lost
+	case l.rewound != "":
+		lost.Blamed = l.late
+		lost.Text = "pipeline " + l.rewound + ", which writes the topic, has gone back in event time. If it was rewound, " +
+			"these rows repeat earlier ones, and a rewind of this pipeline could count them twice"
+	case l.paused.rows > 0 && l.paused.rows >= l.worst.late:
+		lost.Text, lost.Blamed = l.pauses.explain(l.paused, l.file)
+		lost.Paused = true
+	case l.final.rows > 0 && (l.lost == 0 || l.worst.late < blameRows || l.final.rows >= l.worst.late):
+		lost.Text, lost.Blamed = l.final.explain(l.file), l.final.rows
+		subject = ""
+	case most || l.lost > 0 && l.worst.late >= blameRows:
+		lost.Text, lost.Blamed = l.explain(), l.worst.late
+		subject = "most rows are late; "
+	case l.lost > 0:
+		lost.Text = "raise out_of_order or lateness to wait for such rows, or add a sink with `from: " + l.dropped[0] + ".late` to keep them"
+	default:
+		return lost
 	}
+	if l.lost > 0 {
+		lost.Kind, subject = monitor.LossLate, "late at "+strings.Join(l.dropped, ", ")+"; "
+	}
+	lost.Text = subject + lost.Text
 	return lost
 }
 

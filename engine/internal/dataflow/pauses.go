@@ -61,7 +61,7 @@ type pausedRows struct {
 	// These are of the oldest:
 	row    lateRow
 	source *dsl.Node
-	split  string // "" if unknown
+	split  string // in words; "" if unknown
 }
 
 // addIfPaused reports whether an idle split has made a row late. Behind a keyed operator, any split may have.
@@ -86,6 +86,9 @@ func (l *lateRows) addIfPaused(row lateRow) bool {
 		p.row, p.source = row, splits[i].node
 		if l.split != nil {
 			p.split = l.split.split.ID
+			if h := l.split.clock.hold; h != nil && h.writer.Pipeline != "" {
+				p.split += ", which pipeline " + h.writer.Pipeline + " writes,"
+			}
 		}
 	}
 	return true

@@ -1,8 +1,8 @@
 package dataflow
 
 import (
-	"cmp"
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -355,6 +355,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 	}
 	s.stats.In.Add(counted) // first, because the error rate is relative to it
 	s.joinAdvance()
+	s.noteTags()
 	if rd.Warning != "" {
 		s.warn(s.node.Name, rd.Warning)
 	}

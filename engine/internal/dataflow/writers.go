@@ -40,6 +40,7 @@ type topicWriter struct {
 	missedAt time.Time // when the log last had no watermark of it
 	wanted   bool      // by a split, since the last question
 	answer   *writerAnswer
+	highest  *writerAnswer // the first with the highest committed watermark, apart from the end of input
 }
 
 // writerAnswer says that no row behind a watermark follows some positions.
@@ -63,12 +64,13 @@ func (w *topicWriters) writer(name sinkwatermark.Writer) *topicWriter {
 	return w.byName[name]
 }
 
-// saw notes a tag that a split has read.
-func (w *topicWriters) saw(tag sinkwatermark.Tag, now time.Time) {
+// saw notes a tag that a split has read, and returns the writer's highest answer so far, or nil.
+func (w *topicWriters) saw(tag sinkwatermark.Tag, now time.Time) *writerAnswer {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	writer := w.writer(tag.Writer)
 	writer.tagged, writer.taggedAt = tag.Watermark, now
+	return writer.highest
 }
 
 // latest returns the last answer for a writer, or nil, and asks for another.
@@ -138,5 +140,8 @@ func (w *topicWriters) ask(ctx context.Context, name sinkwatermark.Writer) (_ *w
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	writer.answer, writer.missedAt = a, known.missedAt
+	if a.watermark != columnar.MaxTime && (writer.highest == nil || a.watermark > writer.highest.watermark) {
+		writer.highest = a
+	}
 	return a, nil
 }

@@ -76,7 +76,7 @@ func (s SourceFront) delay(n Need, overdue time.Duration, now time.Time) Delay {
 	case split.Writer != "":
 		d.Cause, d.For = "writer", min(overdue, max(quiet, now.Sub(n.Since)))
 		d.Reason = fmt.Sprintf("pipeline %s, which writes %s", split.Writer, name)
-		d.Fix = "lower that pipeline's `event_time.idle`, start it if it has stopped, or delete it if it is gone for good"
+		d.Fix = "start that pipeline if it has stopped, or delete it if it is gone for good; if it runs, it waits for its own input: lower its `event_time.idle`, or check what writes that"
 	case s.Newest < n.Watermark && silent >= shortestDelay:
 		d.Cause, d.For = "silent", min(overdue, silent)
 		d.Partition = ""
@@ -102,7 +102,7 @@ func (s SourceFront) idleFix() string {
 	if s.Idle == 0 {
 		return "`event_time.idle` is never: set a duration to end such waits"
 	}
-	return fmt.Sprintf("`event_time.idle` is %v: lower it to shorten such waits", s.Idle)
+	return fmt.Sprintf("`event_time.idle` is %v: lower it to shorten such waits, as far as no partition lags by more", s.Idle)
 }
 
 // splitFix is idleFix while other splits have rows. A short idle alone would also let the clock close results early.

@@ -54,6 +54,8 @@ type Loss struct {
 	Last  time.Time `json:"last"`
 	// Serious is Last, except for late and failed rows: it is zero unless they were over 1 % of the recent rows then.
 	Serious time.Time `json:"serious,omitzero"`
+	// Oldest is the earliest event time of late rows, or zero if that is unknown.
+	Oldest time.Time `json:"oldest,omitzero"`
 }
 
 // String returns the node, the number of rows and the text.
@@ -87,6 +89,7 @@ func SumLosses(lists ...[]Loss) (sum []Loss) {
 			l.Rows, l.Provisional = l.Rows+was.Rows, l.Provisional+was.Provisional
 			l.First = slices.MinFunc([]time.Time{l.First, was.First}, time.Time.Compare)
 			l.Serious = slices.MaxFunc([]time.Time{l.Serious, was.Serious}, time.Time.Compare)
+			l.Oldest = slices.MinFunc([]time.Time{l.Oldest, was.Oldest}, time.Time.Compare)
 			sum = sum[:n-1]
 		}
 		sum = append(sum, l)
@@ -105,6 +108,7 @@ type Lost struct {
 	Blamed int64
 	// Paused is set if that cause is a pause of the input. Its text replaces any other, and is logged besides.
 	Paused bool
+	Oldest time.Time // see Loss
 }
 
 type lossKey struct {
@@ -274,7 +278,7 @@ func (w *worker) book(l Lost, now time.Time) *lossEntry {
 	b, key := &w.losses, lossKey{l.Node, l.Kind}
 	e := b.entries[key]
 	if e == nil {
-		e = &lossEntry{Loss: Loss{Node: l.Node.Name, NodeKind: l.Node.Kind, Kind: l.Kind, First: now}}
+		e = &lossEntry{Loss: Loss{Node: l.Node.Name, NodeKind: l.Node.Kind, Kind: l.Kind, First: now, Oldest: l.Oldest}}
 		b.entries[key] = e
 		w.Changed.Notify() // so that the status has it before the run can be killed
 	}
@@ -282,6 +286,7 @@ func (w *worker) book(l Lost, now time.Time) *lossEntry {
 		e.Text, e.blamed = w.graph.Hide(l.Text), l.Blamed
 		e.paused = l.Paused
 	}
+	e.Oldest = slices.MinFunc([]time.Time{l.Oldest, e.Oldest}, time.Time.Compare)
 	e.Rows, e.Last = e.Rows+l.Rows, now
 	if l.Kind != LossLate && l.Kind != LossFailed {
 		e.Serious = now

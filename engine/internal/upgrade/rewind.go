@@ -93,16 +93,17 @@ func Rewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap bool) (
 	return r.recount(), nil
 }
 
-// recount returns the nodes that will get all their rows again. The source of a table is not read again whole, but
+// recount returns the nodes that will get their rows again. The source of a table is not read again whole, but
 // its rows are all there for the nodes behind it.
 func (r *rewind) recount() monitor.Recount {
-	if r.to != columnar.MinTime {
-		return nil
-	}
 	nodes := monitor.Recount{}
 	for _, n := range r.plan.Graph.Nodes {
-		if r.hasAllInput(n) && (n.Kind != dsl.Source || !r.plan.IsTableSource(n)) {
+		switch {
+		case n.Kind == dsl.Source && r.plan.IsTableSource(n):
+		case r.to == columnar.MinTime && r.hasAllInput(n):
 			nodes[n.Kind] = append(nodes[n.Kind], n.Name)
+		case r.to != columnar.MinTime && (!r.policy.AcceptGap || r.hasAllInput(n)):
+			nodes.AddFrom(n, time.UnixMicro(r.to).UTC())
 		}
 	}
 	return nodes
