@@ -59,8 +59,8 @@ func (g *workerGroup) Alone() bool { return len(g.look().Workers) <= 1 }
 
 func (g *workerGroup) holds(shard int) bool { return slices.Contains(g.look().Assigned, shard) }
 
-// has reports whether a worker of a version is in the group.
-func (g *workerGroup) has(version string) bool {
+// Has implements shard.Group.
+func (g *workerGroup) Has(version string) bool {
 	return slices.ContainsFunc(g.look().Workers, func(w membership.Worker) bool { return w.Version == version })
 }
 

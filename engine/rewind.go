@@ -158,7 +158,10 @@ func checkDrainable(ctx context.Context, s *shard.Shard) error {
 	if outside {
 		return fmt.Errorf("pipeline %s was not stopped cleanly, so %w, and only its workers can finish them: start those, and then rewind", s.Plan.Graph.Name, upgrade.ErrUncut)
 	}
-	return s.CheckDrainable(ctx, s.Last.Layout)
+	if !s.Drainable(ctx, s.Last.Layout) {
+		return s.UndrainableError()
+	}
+	return nil
 }
 
 // drain brings the shards of workers that were killed to a cut, as the last worker to leave does. The backfill

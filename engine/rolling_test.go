@@ -143,20 +143,26 @@ func (f *fleet) start(e edition) *process {
 
 func (f *fleet) startAs(name string, e edition) *process {
 	f.Helper()
-	g, err := dsl.Parse("p.yaml", []byte(e.file()), dsl.Catalog{})
+	if e.factor != 1 {
+		return f.startFile(name, e.file(), []string{"sums"})
+	}
+	return f.startFile(name, e.file(), nil)
+}
+
+func (f *fleet) startFile(name, file string, rebuild []string) *process {
+	f.Helper()
+	g, err := dsl.Parse("p.yaml", []byte(file), dsl.Catalog{})
 	noError(f.T, err)
 	p := &process{Cluster: f.node.Session(log.SessionOptions{})}
 	o := Options{Graph: g, Cluster: p, Worker: name, FS: vfstest.NewMem(), StateDir: "state", Parallelism: 1, Logger: f.logger.With("worker", name)}
-	if e.factor != 1 {
-		o.State = &StatePolicy{Rebuild: []string{"sums"}}
-	}
+	o.State = &StatePolicy{Rebuild: rebuild}
 	p.Pipeline, err = Open(o)
 	noError(f.T, err)
 	ctx, cancel := context.WithCancel(f.Context())
 	result := make(chan error, 1)
 	go func() { result <- errors.Join(p.Run(ctx), p.Close()) }()
 	p.cancel, p.wait = cancel, sync.OnceValue(func() error { return <-result })
-	f.Cleanup(func() { _ = p.stop() })
+	f.Cleanup(func() { o.Logger.Info("the worker has ended", "error", p.stop()) })
 	return p
 }
 
@@ -271,12 +277,12 @@ func TestRollingUpdate(t *testing.T) {
 		how             string
 	}{
 		{2, 1, "kill"}, {3, 2, "stop first"}, {4, 1, "start first"},
-		{2, 1, "stop first"}, {2, 2, "start first"}, {3, 1, "stop first"}, {3, 2, "kill"}, {4, 2, "stop first"},
-	}[:testseed.Size(1, 8)] {
+		{2, 1, "stop first"}, {2, 2, "start first"}, {3, 1, "stop first"}, {3, 2, "kill"}, {2, 2, "kill"}, {4, 2, "stop first"},
+	}[:testseed.Size(1, 9)] {
 		t.Run(fmt.Sprintf("%d workers, factor %d, %s", test.workers, test.factor, test.how), func(t *testing.T) {
 			inFleet(t, func(f *fleet) {
 				next := edition{"B", test.workers, test.factor}
-				for i, old := range f.spread(edition{"A", test.workers, 1}) {
+				for _, old := range f.spread(edition{"A", test.workers, 1}) {
 					switch test.how {
 					case "stop first":
 						noError(f.T, old.stop())
@@ -286,9 +292,6 @@ func TestRollingUpdate(t *testing.T) {
 						f.until("the new worker", func() bool { return len(f.workers()) > test.workers })
 						noError(f.T, old.stop())
 					case "kill":
-						if test.factor != 1 && i == test.workers-1 { // only a worker of the old shape can reach the cut
-							f.until("the switch", func() bool { _, by := f.copies(); return by == "AB" })
-						}
 						old.kill()
 						f.startAs(old.options.Worker, next)
 					}
@@ -410,21 +413,10 @@ func TestANewVersionAfterACrash(t *testing.T) {
 			f.expect("AB", 1)
 		})
 	})
-	t.Run("refuses another", func(t *testing.T) {
+	t.Run("rebuilds with another", func(t *testing.T) {
 		testseed.Slow(t)
 		inFleet(t, func(f *fleet) {
 			crash(f)
-			refused := f.start(edition{"B", 2, 2})
-			f.until("a refusal", func() bool { return refused.Status() == StatusFailed })
-			if err := refused.stop(); !strings.HasSuffix(err.Error(), "run the previous file until it stops cleanly") || strings.Contains(err.Error(), "\n") {
-				f.Fatal(err)
-			}
-			if _, err := PlanState(f.Context(), refused.options); !strings.Contains(fmt.Sprint(err), "run the previous file") {
-				f.Fatalf("the plan says: %v", err)
-			}
-			previous := f.start(edition{"A", 2, 1})
-			f.flows()
-			noError(f.T, previous.stop())
 			f.spread(edition{"B", 2, 2})
 			f.expect("AB", 2)
 		})

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -24,6 +25,9 @@ type runner struct {
 	rebuilding *atomic.Bool
 	// await returns once the worker holds the shard, and may take it over.
 	await func(context.Context) (*membership.Lease, error)
+	// leave makes the worker stop at the next cut. failure is then the result of the run.
+	leave   func()
+	failure error
 
 	work       *upgrade.Work // of the latest take-over
 	ended      uint64        // the epoch of the last layout that is known to be over
@@ -35,6 +39,11 @@ type runner struct {
 // run takes the shard over and runs executions, until the pipeline ends, is stopped, or fails permanently. A
 // shard other than 0 also ends with membership.ErrReplaced.
 func (r *runner) run(ctx context.Context) error {
+	err := r.runExecutions(ctx)
+	return cmp.Or(r.failure, err)
+}
+
+func (r *runner) runExecutions(ctx context.Context) error {
 	for {
 		for !r.Owned() {
 			switch err := r.takeOver(ctx); {
@@ -58,7 +67,10 @@ func (r *runner) run(ctx context.Context) error {
 		default:
 			err = r.AfterFailure(ctx, err)
 		}
-		if err != nil {
+		if r.DrainAfter(err) {
+			r.failure = err
+			r.leave()
+		} else if err != nil {
 			return err
 		}
 	}
@@ -118,7 +130,7 @@ func (r *runner) takeOver(ctx context.Context) (err error) {
 	case errors.Is(err, committed.ErrNoShare):
 		r.ended = expected.Epoch
 		return nil
-	case err != nil && r.Distributed() && r.Last.Layout.Version != r.Version && r.group.has(r.Last.Layout.Version):
+	case err != nil && r.Distributed() && r.Last.Layout.Version != r.Version && r.group.Has(r.Last.Layout.Version):
 		return r.group.awaitChange(ctx) // likewise, now that the group knows the layout
 	case err != nil:
 		return err

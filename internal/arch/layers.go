@@ -85,7 +85,7 @@ var Layers = []Placement{
 	{"engine/internal/intake", 64},
 	{"engine/internal/*", 63},
 	{"engine/internal/plan", 62},
-	{"engine/internal/layout", 62},
+	{"engine/internal/layout", 61},
 	{"engine/internal/eventtime", 62},
 	{"engine/internal/tablerows", 62},
 

@@ -44,6 +44,9 @@ func Accepts(n *dsl.Node, watermark int64) int64 {
 
 // HoldBack returns the highest watermark that emits no result with rows at or after written.
 func HoldBack(t *operators.Timing, written int64) int64 {
+	if written == columnar.MinTime {
+		return written
+	}
 	return eventtime.Sub(eventtime.Add(t.FirstEnd(written), t.Lateness), 1)
 }
 

@@ -25,6 +25,8 @@ type LossyRecovery struct {
 	broken   *BrokenLayout
 	pipeline string
 	record   Record
+
+	mostEmitted map[string]int64 // by any shard
 }
 
 // LossyRecovery puts the shards' last commits together. Unless all shards are fenced, they may still commit more.
@@ -61,8 +63,14 @@ func (l *Log) LossyRecovery(ctx context.Context, b *BrokenLayout) (*LossyRecover
 		s.Lost = []Loss{{Node: l.plan.Sources[0].Head, Text: "the rows that were between its shards, whose number is unknown"}}
 		return s, l.followGroup(ctx, &s.record, of, offsets)
 	}
+	s.mostEmitted = s.record.Emitted
 	s.record.Emitted, s.Lost = emitted, inTransit(l.plan, all)
-	s.record.Ended = nil // rows in flight are lost
+	if b.Cause == Abandoned {
+		s.holdBack(l.plan)
+		s.leaveToRebuild(l.plan, balanceOf(all))
+	} else {
+		s.record.Ended = nil // rows in flight are lost
+	}
 	return s, nil
 }
 
@@ -85,15 +93,19 @@ func leastEmitted(before map[string]int64, all []Record) (least map[string]int64
 	return least
 }
 
-// inTransit returns the rows that were sent and not taken, by hop.
-func inTransit(p *plan.Plan, all []Record) (lost []Loss) {
-	var rows []int64
+// balanceOf returns how many rows were sent and not taken, by hop.
+func balanceOf(all []Record) (rows []int64) {
 	for _, r := range all {
 		if r.Lockstep != nil {
 			rows = Sum(rows, r.Lockstep.Balance)
 		}
 	}
-	hops := p.Hops()
+	return rows
+}
+
+// inTransit returns those rows as losses.
+func inTransit(p *plan.Plan, all []Record) (lost []Loss) {
+	rows, hops := balanceOf(all), p.Hops()
 	for hop, n := range rows {
 		switch {
 		case n == 0:

@@ -72,6 +72,8 @@ type Record struct {
 	Views        map[string]string `json:"views,omitempty"`
 	// Stale holds the verdicts on the nodes that are not what a fresh start would have made them.
 	Stale Verdicts `json:"stale,omitempty"`
+	// Lacking lists the stable names of the operators that must be rebuilt after a cut; see Abandoned.
+	Lacking []string `json:"lacking,omitempty"`
 	// Ledgers is set if a sink's ledger has entries.
 	Ledgers bool `json:"ledgers,omitempty"`
 	// Unfinished holds the operators that have steps left, by stable name.

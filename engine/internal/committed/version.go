@@ -76,7 +76,9 @@ func describeRecord(w io.Writer, n *dsl.Node) {
 // Shape returns a hash of all that gives the rows in the exchange topic and the shards' records their
 // meaning. A version of the same shape can drain what another has left there, so a failing expression
 // or an error policy can be changed after a crash.
-func Shape(p *plan.Plan) string {
+func Shape(p *plan.Plan) string { return shapeWith(p, describeStageShape) }
+
+func shapeWith(p *plan.Plan, describeStage func(io.Writer, *dsl.Node)) string {
 	return digest(func(w io.Writer) {
 		fmt.Fprintf(w, "format %d, %d partitions\n", layout.ExchangeFormat, p.Graph.Options.StatePartitions)
 		for _, hop := range p.Hops() {
@@ -89,7 +91,7 @@ func Shape(p *plan.Plan) string {
 			case n.Kind == dsl.Sink:
 				describeSinkShape(w, n)
 			case plan.Keyed(n):
-				describeStageShape(w, n)
+				describeStage(w, n)
 			}
 		}
 	})

@@ -34,6 +34,7 @@ func (l *Link) openInlets() error {
 			st := l.build.stages[n]
 			in.sender = st.exchange.NewSender(clock, nil)
 			st.registerSender(n, in.sender.Index, hop.From)
+			l.refitInputs(in.sender)
 		case sinks[n] != nil:
 			in = sinks[n]
 		case l.Shard == 0:

@@ -27,6 +27,10 @@ type Peers struct {
 	Epoch uint64 // the execution's first
 	// Last is what the last committed epoch has heard, or nil if it was not of this layout.
 	Last *Heard
+
+	// These are set if a version of another shape has begun the layout; see refit.go.
+	Refits map[plan.Input]*plan.Refit
+	Detour string // the remedy if a refit fails
 }
 
 // Heard sums up the input of an epoch: the barriers that all shards have sent in the epoch before.

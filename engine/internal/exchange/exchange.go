@@ -87,6 +87,8 @@ type Input struct {
 	changes bool
 	pool    *batchPool
 	decoder *Decoder // see Sender.Receive
+
+	refit func(*columnar.Batch) (*columnar.Batch, error) // see Refit
 }
 
 // NewSender adds the next sender.

@@ -140,6 +140,11 @@ func (a Arrival) Rows(d *Decoder) (*columnar.Batch, error) {
 	return d.Decode(a.rest)
 }
 
+// Refit makes Receive decode the input's rows with another schema, and convert them.
+func (in *Input) Refit(sent *columnar.Schema, convert func(*columnar.Batch) (*columnar.Batch, error)) {
+	in.decoder, in.refit = NewDecoder(sent), convert
+}
+
 // Receive hands a message to the tasks, in place of the sender that has shipped it in the given epoch. id
 // tells it from the epoch's other messages, and is not 0.
 func (s *Sender) Receive(a Arrival, epoch uint64, id int64) error {
@@ -154,6 +159,9 @@ func (s *Sender) Receive(a Arrival, epoch uint64, id int64) error {
 		in.decoder = NewDecoder(in.schema)
 	}
 	b, err := a.Rows(in.decoder)
+	if err == nil && in.refit != nil {
+		b, err = in.refit(b)
+	}
 	if err != nil {
 		return err
 	}

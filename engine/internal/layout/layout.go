@@ -21,6 +21,8 @@ type Layout struct {
 	// Version identifies the pipeline that runs. Another version with the same Shape can read its exchange.
 	Version string `json:"version"`
 	Shape   string `json:"shape,omitempty"`
+	// Traffic is nil in the layouts of earlier releases.
+	Traffic *Traffic `json:"traffic,omitempty"`
 
 	// State holds the shard of each state partition.
 	State []int32 `json:"state,omitempty"`

@@ -39,7 +39,7 @@ func (s *Shard) AfterBrokenLayout(ctx context.Context, b *committed.BrokenLayout
 	if err != nil {
 		return b.Layout, fmt.Errorf("gather the shards: %w", err)
 	}
-	if len(recovery.Lost) == 0 {
+	if len(recovery.Lost) == 0 && b.Cause != committed.Abandoned {
 		s.Logger.Warn(b.Cause + "; no row was between them, so the pipeline continues and has lost nothing")
 	}
 	for _, l := range recovery.Lost {

@@ -26,6 +26,8 @@ type Group interface {
 	Wanted() (shards int, version string)
 	// Alone reports whether the group has no other worker.
 	Alone() bool
+	// Has reports whether a worker of a version is in the group.
+	Has(version string) bool
 	// Leaving is closed once this worker waits for a cut in order to stop.
 	Leaving() <-chan struct{}
 	// Layout returns the latest layout that this worker has seen.
@@ -41,6 +43,8 @@ type cuts struct {
 	refused    time.Time // when the log last refused what a layout of several shards needs
 	refusal    string    // as it was reported
 	allowed    int       // the shards whose transactional IDs are known to be allowed
+
+	readsNothing bool // see Shard.DrainAfter
 }
 
 func (s *Shard) leaving() bool { return wait.Ready(s.group.Leaving()) }
@@ -81,6 +85,7 @@ func (s *Shard) AfterCut(ctx context.Context) (*layout.Layout, error) {
 	s.disown()
 	s.Outboxes.Hurry = false
 	s.cuts.needed = false
+	s.cuts.readsNothing = false
 	s.cuts.delivering = time.Time{}
 	s.State.Abort()
 	s.cuts.parked = true

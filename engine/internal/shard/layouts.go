@@ -19,7 +19,6 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/layout"
-	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
@@ -40,6 +39,7 @@ func (s *Shard) NextLayout(ctx context.Context) (*layout.Layout, error) {
 		return nil, nil
 	}
 	next := &layout.Layout{Shards: shards, Version: s.Version, Shape: s.Shape, State: layout.Place(s.Plan.Graph.Options.StatePartitions, shards)}
+	next.Traffic = committed.TrafficOf(s.Plan)
 	err := s.prepareDistributed(ctx, next)
 	if err == nil {
 		s.cuts.refusal = ""
@@ -172,32 +172,13 @@ func RewoundError(pipeline string, found *committed.RecoveryScan) error {
 	return fmt.Errorf("pipeline %s was not stopped cleanly while it was distributed, and can drop state to read rows again only after a clean stop: %w", pipeline, found.Resume.Moved)
 }
 
-func otherShapeError(pipeline string) error {
-	return fmt.Errorf("pipeline %s was not stopped cleanly while it was distributed, and this version cannot take the rows that are between its shards: run the previous file until it stops cleanly", pipeline)
-}
-
-// CheckDrainable fails if a layout needs a cut that neither this version nor a running worker can make.
-func (s *Shard) CheckDrainable(ctx context.Context, of *layout.Layout) error {
-	if !of.Distributed() || of.Shape == s.Shape {
-		return nil
-	}
-	workers, err := membership.Describe(ctx, s.Client, s.Plan.Graph.Name)
-	if err != nil || slices.ContainsFunc(workers, func(w membership.Worker) bool { return w.Version == of.Version }) {
-		return nil // a user who only plans may be unable to see the group
-	}
-	return otherShapeError(s.Plan.Graph.Name)
-}
-
 // CheckLayout fails if this worker cannot run a shard of the layout that a take-over has found.
 func (s *Shard) CheckLayout(found *committed.RecoveryScan) error {
 	if err := s.checkTransactional(); err != nil {
 		return err
 	}
-	switch of, name := found.Recorded.Layout, s.Plan.Graph.Name; {
-	case of.Shape != s.Shape:
-		return otherShapeError(name)
-	case len(found.Resume.Rewound) > 0:
-		return RewoundError(name, found)
+	if len(found.Resume.Rewound) > 0 {
+		return RewoundError(s.Plan.Graph.Name, found)
 	}
 	if len(found.Resume.Gaps) > 0 { // see committed.Epoch.LoseUnread
 		s.cuts.needed = true

@@ -264,7 +264,7 @@ func (s *Shard) build(ctx context.Context, splits map[*dsl.Node][]dataflow.Split
 	if err != nil {
 		return nil, err
 	}
-	env.Peers = s.peers.Start(s.cuts.needed)
+	env.Peers = s.startPeers()
 	env.Redrives = s.redriver.index
 	env.Failures = s.failedRows
 	if s.Index == 0 {

@@ -53,7 +53,7 @@ func (p *planner) oldState() oldState {
 		}
 		_, stale := p.last.Verdict(n)
 		stale = stale || slices.ContainsFunc(p.last.Losses(n), func(l committed.StateLoss) bool { return !l.Final })
-		old.doubted[n] = stale || p.LostRows || p.last.OutsideVerdict(n).Broken
+		old.doubted[n] = stale || p.LostRows || slices.Contains(p.Recorded.Epoch.Lacking, p.last.StableName(n)) || p.last.OutsideVerdict(n).Broken
 	}
 	for n := range p.verdicts {
 		old.doubted[n] = n.Kind == dsl.Source && n.Source.ReplaysAhead

@@ -58,6 +58,8 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 		}
 	case p.past.interrupted(n):
 		s.set(unfit, "a rebuild of its state was interrupted")
+	case slices.Contains(p.Recorded.Epoch.Lacking, s.as):
+		s.set(unfit, lacksRowsInTransit)
 	case p.last.RetractsOtherRows(columns.former(n), &p.Recorded.Epoch):
 		s.set(unfit, cmp.Or(p.last.OutsideVerdict(n).Reason, "its expressions or the way from its table have changed, so updates and deletes would not match the rows that it holds"))
 	case p.past.lacksTables(n):

@@ -80,8 +80,10 @@ func Plan(ctx context.Context, s *shard.Shard, policy *StatePolicy) ([]OperatorS
 	if err != nil || p.Recorded.Epoch.Epoch == 0 {
 		return nil, err
 	}
-	if err := s.CheckDrainable(ctx, p.Recorded.Layout); err != nil {
-		return nil, err
+	if of := p.Recorded.Layout; !s.Drainable(ctx, of) && of.Broken == "" && !p.LostRows {
+		if _, err := p.planAbandoned(ctx, s); err != nil {
+			return nil, err
+		}
 	}
 	if err := p.checkNoRewind(); err != nil {
 		return nil, err
@@ -255,7 +257,7 @@ func (p *planner) review(ctx context.Context, covered func(context.Context, *com
 // unchanged reports whether the last epoch shows that every operator can use its state as it is.
 func (p *planner) unchanged() bool {
 	last := &p.Recorded.Epoch
-	return last.Names != nil && last.Rewinding == nil && p.setBack == nil && len(p.policy.Rebuild) == 0 && len(p.Changelog.Lost) == 0 && len(p.Resume.Rewound) == 0 && !p.unfinishedEdited() &&
+	return last.Names != nil && last.Rewinding == nil && last.Lacking == nil && p.setBack == nil && len(p.policy.Rebuild) == 0 && len(p.Changelog.Lost) == 0 && len(p.Resume.Rewound) == 0 && !p.unfinishedEdited() &&
 		len(p.planOutboxes()) == 0 && len(p.last.RemovedIntakes(last)) == 0 && !slices.ContainsFunc(p.plan.Graph.Nodes, p.needsAction) &&
 		sameKeys(last.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)) &&
 		maps.Equal(last.Layouts, p.last.LayoutHashes()) && p.last.Fingerprints.Equal(last.Fingerprints) &&
@@ -338,6 +340,9 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 func (p *planner) reviewShard(ctx context.Context, s *shard.Shard) (err error) {
 	if lost := slices.DeleteFunc(p.planOutboxes(), func(s OperatorState) bool { return !s.Refused }); len(lost) > 0 {
 		return &StateLossError{Pipeline: p.plan.Graph.Name, Lost: lost}
+	}
+	if !s.Drains(p.Recorded.Layout) {
+		return abandonLayout(ctx, s, p.asked)
 	}
 	if err := s.CheckLayout(p.RecoveryScan); err != nil || len(p.Changelog.Lost) == 0 {
 		return err

@@ -1,0 +1,81 @@
+package committed
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/engine/internal/plan"
+)
+
+// TrafficOf describes what the shards of a pipeline send each other.
+func TrafficOf(p *plan.Plan) *layout.Traffic {
+	t := &layout.Traffic{Frame: shapeWith(p, describeStageFrame), Operators: map[string]layout.Receiver{}}
+	for _, hop := range p.Hops() {
+		t.Hops = append(t.Hops, layout.Hop{From: hop.From.Head.Name, To: hop.To.Name, Sink: hop.To.Kind == dsl.Sink})
+	}
+	for _, f := range p.Stages {
+		n := f.Head
+		r := layout.Receiver{StateLayout: p.Graph.Hide(n.Op.StateLayout), Inputs: make([][]layout.Column, len(n.Inputs))}
+		for i, edges := range n.Inputs {
+			for _, c := range edges[0].Schema().Columns {
+				sent := layout.Column{Name: c.Name}
+				if plan.Travels(n, i, c.Name) {
+					sent.Type = c.Type.String()
+				}
+				r.Inputs[i] = append(r.Inputs[i], sent)
+			}
+		}
+		t.Operators[n.Name] = r
+	}
+	return t
+}
+
+func describeStageFrame(w io.Writer, n *dsl.Node) {
+	op := n.Op
+	fmt.Fprintf(w, "operator %q %q state %d key %q\n", n.Name, n.Verb, op.StateVersion, op.Key)
+	fmt.Fprintf(w, "positions %t before %t %t changes %v\n", op.Positions, op.Timing != nil, n.DecidesLate, op.Changes)
+	if !evolves(n) {
+		fmt.Fprintf(w, "layout %q\n", op.StateLayout)
+	}
+	if c := op.Combine; c.BetweenWorkers() {
+		fmt.Fprintf(w, "partials %d\n", c.Version)
+		describeSchema(w, c.Partials)
+	}
+}
+
+// evolves reports whether an operator can take up state of another layout by itself, without the work of a take-over.
+func evolves(n *dsl.Node) bool {
+	op := n.Op
+	return op.ReadsLayout != nil && op.Combine == nil && n.Table == nil && (op.Timing == nil || op.Timing.FormerLayout == "")
+}
+
+// Refits returns how a pipeline takes the rows in a layout of another shape, or false if it cannot drain that layout.
+func Refits(p *plan.Plan, sent *layout.Traffic) (_ map[plan.Input]*plan.Refit, ok bool) {
+	if sent == nil || sent.Frame != shapeWith(p, describeStageFrame) {
+		return nil, false
+	}
+	refits := map[plan.Input]*plan.Refit{}
+	for _, f := range p.Stages {
+		n := f.Head
+		was := sent.Operators[n.Name]
+		if len(was.Inputs) != len(n.Inputs) {
+			return nil, false
+		}
+		if evolves(n) && was.StateLayout != n.Op.StateLayout && n.Op.ReadsLayout(was.StateLayout) != nil {
+			return nil, false
+		}
+		for i, columns := range was.Inputs {
+			in := plan.Input{Node: n, Index: i}
+			r, ok := p.RefitOf(in, columns)
+			if !ok || r != nil && r.Missing != nil && n.Op.Holds != nil && !evolves(n) { // its buffered rows lack them too
+				return nil, false
+			}
+			if r != nil {
+				refits[in] = r
+			}
+		}
+	}
+	return refits, true
+}

@@ -1,0 +1,72 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/shard"
+)
+
+const lacksRowsInTransit = "it lacks rows that were between the shards when their workers ended"
+
+// abandonLayout decides about a layout that this version cannot drain. It returns the *committed.BrokenLayout that ends
+// it if all results stay exact, and otherwise refuses the run before anything has changed.
+func abandonLayout(ctx context.Context, s *shard.Shard, policy *StatePolicy) error {
+	of := s.Last.Layout
+	if s.Index != 0 {
+		return committed.ErrNoShare
+	}
+	if err := s.FenceOthers(ctx); err != nil {
+		return err
+	}
+	p, err := newPlanner(ctx, envOf(s, s.Log.Preview()), policy)
+	if err != nil {
+		return err
+	}
+	refused, err := p.planAbandoned(ctx, s)
+	if err != nil {
+		return err
+	}
+	if len(refused) > 0 {
+		return errors.Join(&StateLossError{Pipeline: s.Plan.Graph.Name, Lost: refused},
+			fmt.Errorf("to let the previous version take the rows between the shards instead, %s", shard.Detour(s.Plan.Graph.Name)))
+	}
+	return &committed.BrokenLayout{Layout: of, Cause: committed.Abandoned}
+}
+
+// planAbandoned makes a preview plan for the time after its layout was ended by force. It fails if no flag keeps
+// all results exact, and returns the state that lacks a flag.
+func (p *planner) planAbandoned(ctx context.Context, s *shard.Shard) (refused []OperatorState, err error) {
+	recovery, err := p.topics.LossyRecovery(ctx, &committed.BrokenLayout{Layout: p.Recorded.Layout, Cause: committed.Abandoned})
+	if err != nil {
+		return nil, err
+	}
+	if len(recovery.Lost) > 0 {
+		return nil, s.UndrainableError()
+	}
+	cut := recovery.Record()
+	p.Recorded.Epoch.Lacking = cut.Lacking
+	p.Recorded.Epoch.Emitted = cut.Emitted
+	if _, err := p.last.Load(p.Recorded); err != nil {
+		return nil, err
+	}
+	all, err := p.planAll(ctx)
+	if err != nil {
+		return nil, err
+	}
+	repeats := func(n *dsl.Node) bool { return recovery.Repeats(n, p.last.StableName(n)) }
+	for _, state := range all {
+		loses := slices.Contains(cut.Lacking, state.as) && state.node != nil && (state.Fate != StateRebuilt || state.incomplete)
+		if loses || slices.ContainsFunc(state.rebuilds, repeats) {
+			return nil, s.UndrainableError()
+		}
+		if state.Refused {
+			refused = append(refused, state)
+		}
+	}
+	return refused, nil
+}
