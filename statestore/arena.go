@@ -21,6 +21,7 @@ type arena struct {
 
 	start   uint64 // the lowest ref of the open epoch; lower ones are immutable
 	atStart struct{ chunks, lastLen, used, dead int }
+	room    map[uint64]int // the capacity of strings that the open epoch keeps replacing, by their refs without the length
 }
 
 const (
@@ -31,6 +32,8 @@ const (
 	maxString = 1<<refLenBits - 1
 	// maxChunks leaves room for the strings of a row. It is far above any memory budget.
 	maxChunks = 1<<(64-refChunkShift) - 1<<16
+	// minRoom is the length from which replace reuses a string's memory. Shorter garbage is no larger than the rows that make it.
+	minRoom = 256
 	// noRef never equals a valid ref.
 	noRef = 1<<64 - 1
 )
@@ -52,6 +55,30 @@ func (a *arena) alloc(n int) (ref uint64, room []byte) {
 	a.chunks[last] = a.chunks[last][:off+n]
 	a.used += n
 	return uint64(last+1)<<refChunkShift | uint64(off)<<refLenBits | uint64(min(n, maxString)), a.chunks[last][off:]
+}
+
+// replace is drop and alloc, but the new string may begin where the old one does. A string that changes again and again
+// in one epoch gets room to grow, so that it leaves garbage in proportion to its length, and not to its versions.
+func (a *arena) replace(old uint64, n int) (ref uint64, room []byte) {
+	a.drop(old)
+	if n < minRoom || old&maxString < minRoom || !a.mutable(old) { // an empty string has the place of the next
+		return a.alloc(n)
+	}
+	place := old &^ maxString
+	if n > a.room[place] {
+		capacity := min(n+n/2, maxString)
+		delete(a.room, place)
+		ref, _ = a.alloc(capacity)
+		a.drop(ref)
+		if a.room == nil {
+			a.room = map[uint64]int{}
+		}
+		place = ref &^ maxString
+		a.room[place] = capacity
+	}
+	a.dead -= n
+	ref = place | uint64(n)
+	return ref, a.get(ref)
 }
 
 // grow returns the index of a last chunk that has room for n bytes.
@@ -104,6 +131,7 @@ func (a *arena) mutable(ref uint64) bool { return ref >= a.start && ref != 0 }
 func (a *arena) drop(ref uint64) { a.dead += int(ref & maxString) }
 
 func (a *arena) commit() {
+	a.room = nil
 	s := &a.atStart
 	s.chunks = len(a.chunks)
 	s.lastLen = 0
@@ -116,6 +144,7 @@ func (a *arena) commit() {
 }
 
 func (a *arena) abort() {
+	a.room = nil
 	s := &a.atStart
 	for _, c := range a.chunks[s.chunks:] {
 		a.size -= cap(c)

@@ -41,3 +41,34 @@ func TestArena(t *testing.T) {
 		}
 	}
 }
+
+// Each version of a growing list stayed in memory until the epoch's end, so that 600 KB took 900 MB.
+func TestArenaReusesAReplacedString(t *testing.T) {
+	rng := newRand(t)
+	var a arena
+	first := bytes.Repeat([]byte{1}, 1000)
+	committed := a.add(first)
+	a.commit()
+	refs, want := []uint64{committed, a.add(nil), 0}, [][]byte{first, nil, nil}
+	for range 3000 {
+		i := rng.IntN(len(refs))
+		want[i] = bytes.Repeat([]byte{byte(rng.Uint32())}, max(0, len(want[i])+rng.IntN(400)-100))
+		var room []byte
+		refs[i], room = a.replace(refs[i], len(want[i]))
+		copy(room, want[i])
+		live := 0
+		for i, ref := range refs {
+			live += len(want[i])
+			if !bytes.Equal(a.get(ref), want[i]) {
+				t.Fatalf("string %d is wrong", i)
+			}
+		}
+		if a.used-a.dead != live || a.size > 6*live+2*chunkBytes {
+			t.Fatalf("%d bytes take %d, and are counted as %d", live, a.size, a.used-a.dead)
+		}
+	}
+	a.abort()
+	if !bytes.Equal(a.get(committed), first) {
+		t.Error("the committed string has changed")
+	}
+}

@@ -34,8 +34,9 @@ func (t *Table) SetBlob(s Slot, i int, b []byte) error {
 	if old != 0 && bytes.Equal(t.arena.get(old), b) {
 		return nil
 	}
-	t.arena.drop(old)
-	t.rows[at] = t.arena.add(b)
+	ref, room := t.arena.replace(old, len(b))
+	copy(room, b)
+	t.rows[at] = ref
 	t.compactScratch()
 	return t.account()
 }
@@ -61,9 +62,8 @@ func (t *Table) GrowBlob(s Slot, i, n int) ([]byte, error) {
 	if n > maxString {
 		return nil, fmt.Errorf("operator %s: a value of %d bytes; at most %d fit into state", t.family.view.operator, n, maxString)
 	}
-	ref, room := t.arena.alloc(n)
+	ref, room := t.arena.replace(old, n)
 	clear(room[copy(room, t.arena.get(old)):])
-	t.arena.drop(old)
 	t.rows[at] = ref
 	return t.arena.get(t.rows[at]), t.account()
 }
