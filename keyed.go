@@ -11,15 +11,17 @@ import (
 // Keyed registers a verb that keeps a State and a timer for each key. A node's keys are the fields of Config, and:
 //
 //	by        the key columns, which can be computed
-//	lateness  how far behind the watermark a row may arrive; later ones go to the port late
+//	lateness  with event time, how far behind the watermark a row may arrive; later ones go to the port late
 //	expire    how long after its last row a key loses its state and its timer
 //
 // The fields of In are columns of the input. The output has the key columns, and then the fields of Out.
 // build is called when a pipeline is checked, and then for each instance, which runs on one goroutine.
 //
-// Stored state survives new fields of State; any other change needs [From]. Rows wait in state too, so a new
-// field of In must be a pointer at first, which is nil in those rows, with a warning. Otherwise the pipeline
-// refuses to start until the state is rebuilt.
+// Without event time, rows come as they arrive and timers follow the clock; see [Process].
+//
+// Stored state survives new fields of State; any other change needs [From]. With event time, rows wait in state
+// too, so a new field of In must be a pointer at first, which is nil in those rows, with a warning. Otherwise
+// the pipeline refuses to start until the state is rebuilt.
 func Keyed[Config, In, State, Out any](name string, build func(Config) Process[In, State, Out], opts ...Option) {
 	s, err := typed.Keyed(name, apply(opts).summary, build)
 	if err == nil {
@@ -30,8 +32,23 @@ func Keyed[Config, In, State, Out any](name string, build func(Config) Process[I
 	}
 }
 
+// Keyed2 is like [Keyed] with two inputs, each with its own struct and callback. A node reads
+// `from: {left: a, right: b}`. by names the key of both, unless right_by names that of the right one.
+func Keyed2[Config, Left, Right, State, Out any](name string, build func(Config) Process2[Left, Right, State, Out], opts ...Option) {
+	s, err := typed.Keyed2(name, apply(opts).summary, build)
+	if err == nil {
+		err = addVerb(dsl.Operator, name, s, operators.Default.Add)
+	}
+	if err != nil {
+		panic(fmt.Sprintf("millrace.Keyed2(%q): %v", name, err))
+	}
+}
+
 // Process has the callbacks of [Keyed]: Row, Timer and Migrate. See [typed.Process] for their order.
 type Process[In, State, Out any] = typed.Process[In, State, Out]
+
+// Process2 has the callbacks of [Keyed2]: Left, Right, Timer and Migrate. See [typed.Process2].
+type Process2[Left, Right, State, Out any] = typed.Process2[Left, Right, State, Out]
 
 // Key is a callback's access to its key: the field State, and the methods Time, Emit, SetTimer, ClearTimer,
 // ClearState, Log and Count. See [typed.Key].

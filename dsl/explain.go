@@ -215,7 +215,9 @@ func describeOperator(g *Graph, n *Node, d *nodeDescription) {
 		}
 	}
 	d.Keeps = g.show(n.Op.Keeps + keptColumns(n))
-	if n.Op.ReadsClock {
+	if n.Op.ReadsClock && n.Table == nil {
+		d.Clock = "rows come as they arrive; timers and expire follow the worker's clock at each commit, which waits for unread input"
+	} else if n.Op.ReadsClock {
 		d.Clock = "now() is the time of arrival, not event time: the worker's clock at each commit, which never goes back"
 	}
 	if t := n.Op.Timing; t != nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -109,6 +110,7 @@ type testReader struct {
 	*reader
 	test  *Test
 	times map[*Node]int64 // the event time of each source's last row
+	clock int64           // the latest time of any advance
 }
 
 // addOwnRows gives the sources that queries have added their one row, in the first epoch.
@@ -177,7 +179,7 @@ func (r *testReader) rowsOf(m member, k Kind) []Rows {
 	return all
 }
 
-// advance reads a step that moves event time.
+// advance reads a step that moves event time, or the clock.
 func (r *testReader) advance(m member) []Advance {
 	if m.value.shape != isMapping {
 		r.errorf(m.value.pos, "type", "advance takes a mapping from sources to times")
@@ -191,19 +193,26 @@ func (r *testReader) advance(m member) []Advance {
 		}
 		typ := columnar.Type{Kind: columnar.Timestamp}
 		to := testColumn{Column: columnar.Column{Type: typ}, values: columnar.NewBuffer(typ, 1)}
-		if err := r.read(&to, node.value); err != nil {
+		if by, err := parseDuration(node.value.text); err == nil && by > 0 && d.EventTime == nil {
+			to.values.AppendInt64(r.clock + by.Microseconds())
+		} else if err := r.read(&to, node.value); err != nil {
 			r.errorf(node.value.pos, "type", "%q is not a time", node.value.text).Hint = `write it as "2026-01-31T12:00:00Z"`
 			continue
 		}
 		if d.EventTime == nil && !d.broken && !slices.ContainsFunc(r.drafts, readsClock) {
 			r.testErrorf(node.pos, "%s has no event time to advance", node.key)
 		}
+		r.clock = max(r.clock, to.values.I64[0])
 		all = append(all, Advance{d.Node, to.values.I64[0]})
 	}
 	return all
 }
 
-func readsClock(d *draft) bool { return d.Op != nil && d.Op.ReadsClock }
+// readsClock reports whether an operator's results can depend on the clock.
+func readsClock(d *draft) bool {
+	op := d.Op
+	return op != nil && (op.ReadsClock || op.Key != nil && op.Class == operators.Arrival && !op.KeepsEventTime)
+}
 
 // known looks up the source or sink that a step names. It reports an unknown one and returns nil.
 func (r *reader) known(node member, k Kind) *draft {

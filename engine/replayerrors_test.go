@@ -456,7 +456,7 @@ sinks: {o: {from: n, topic: out}, b: {from: behind, topic: wide}, dead: {from: e
 		s.trim("in")
 		s.deploy(fixedNumber, Options{})
 		r := s.replay(ErrorFilter{}, 2, 0, 0, 0)
-		s.wantText(r.Unreplayable, "[{ behind the row failed downstream of an operator with state, which has had its record and would get it twice; `millrace pipeline rewind p --to TIME` with the run's --data or --brokers computes it again 1} "+
+		s.wantText(r.Unreplayable, "[{ behind the row failed in or downstream of an operator with state, which has had its record and would get it twice; `millrace pipeline rewind p --to TIME` with the run's --data or --brokers computes it again 1} "+
 			"{s n the record is gone from its topic, and the letter does not hold the record 1}]")
 		s.wantText(r.Warnings, "1 of the records have letters of an earlier release")
 		s.wantRows("out", `{"n":1}`, `{"n":2}`, `{"n":3}`)

@@ -126,7 +126,8 @@ type Plan struct {
 	// Expires declares that a keyed operator without Timing deletes keys by the watermark. It gets
 	// Batch.Before, and its last watermark before MaxTime is the highest that any of its splits has reached.
 	Expires bool
-	// ReadsClock declares that the table of a keyed operator changes as time passes. It must implement ClockReader.
+	// ReadsClock declares that the table of a keyed operator changes as time passes, or that its stream has results
+	// of timers on the clock. It must implement ClockReader.
 	ReadsClock bool
 	// RisingTimes makes event times non-decreasing within each split. If the source declares no
 	// event time, the record timestamp is used where there is one.
@@ -297,7 +298,8 @@ type Forecaster interface {
 type ClockReader interface {
 	EpochFlusher
 	// SetClock sets the time as of which FlushEpoch emits the table. It precedes the first FlushEpoch, but can
-	// follow rows. The time rises with each call, and is committed with the state.
+	// follow rows. The time rises with each call, and is committed with the state. For a stream it stands
+	// still in a rebuild, and is columnar.MaxTime at the end of bounded input.
 	SetClock(now int64) error
 	// NextChange returns a time before which the table stays as it is unless it gets a row. It follows FlushEpoch.
 	NextChange() int64

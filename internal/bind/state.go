@@ -17,6 +17,7 @@ type State[T any] struct {
 	root   *part
 	leaves []string // "lines[].price int64", sorted
 	flat   bool
+	skips  bool
 }
 
 // part is a type within a state.
@@ -60,7 +61,7 @@ func StateOf[T any]() (*State[T], error) {
 		return nil, err
 	}
 	slices.Sort(in.leaves)
-	return &State[T]{root, in.leaves, in.flat}, nil
+	return &State[T]{root, in.leaves, in.flat, in.skips}, nil
 }
 
 // Layout names every stored field with its type.
@@ -68,6 +69,9 @@ func (s *State[T]) Layout() string { return strings.Join(s.leaves, leafSeparator
 
 // Flat reports whether T holds no pointer, so that its memory is all of its value.
 func (s *State[T]) Flat() bool { return s.flat }
+
+// Skips reports whether T has fields that are not stored.
+func (s *State[T]) Skips() bool { return s.skips }
 
 // Reads returns nil if bytes of the old Layout can be decoded whole, and otherwise says what has changed.
 func (s *State[T]) Reads(old string) error {
@@ -118,6 +122,7 @@ func (s *State[T]) Decode(src []byte, dst *T) error {
 type stateInspector struct {
 	leaves []string
 	flat   bool
+	skips  bool
 }
 
 func (in *stateInspector) inspect(t reflect.Type, path string, at place) (p *part, err error) {
@@ -177,7 +182,8 @@ func (in *stateInspector) inspectFields(p *part, path string, at place) error {
 	if err != nil {
 		return at.errorf("%w", err)
 	}
-	in.flat = in.flat && !skipsFields(p.typ)
+	in.skips = in.skips || skipsFields(p.typ)
+	in.flat = in.flat && !in.skips
 	for _, m := range members {
 		f := stateField{tag: crc32.ChecksumIEEE([]byte(m.name)), offset: m.Offset}
 		if strings.Contains(m.name, ";") || slices.ContainsFunc(p.fields, func(o stateField) bool { return o.tag == f.tag }) {

@@ -133,7 +133,7 @@ func passedOn(n *dsl.Node, inputs []Columns, ofPipeline bool) Columns {
 		}
 	}
 	rows.Total = false
-	rows.ByClock = rows.ByClock || ofPipeline && op.ReadsClock
+	rows.ByClock = rows.ByClock || ofPipeline && op.ReadsClock && op.Table != nil
 	out[Rows] = rows
 	return out
 }

@@ -247,6 +247,9 @@ func cell(a arrow.Array, i int) string {
 func rowText(port string, b *columnar.Batch, i int) string {
 	var parts []string
 	for _, col := range b.Cols {
+		if col == nil && port == "errors" { // a buffered row has only the columns that are read
+			continue
+		}
 		parts = append(parts, cell(col, i))
 	}
 	if b.EventTime != nil {

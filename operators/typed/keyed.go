@@ -19,87 +19,119 @@ var keyedFields = []spec.Field{
 	verb.By("the key columns; without any, all rows have one key", "[device]"),
 	verb.LatenessField,
 	{Name: "expire", Type: spec.Duration, Default: "never", Min: "1ms", Values: []string{"never"}, Example: "30d",
-		Doc: "how long after its last row a key loses its state and its timer, in event time"},
+		Doc: "how long after its last row a key loses its state and its timer; in event time, if the input has one"},
 }
 
 // Keyed returns the spec of a verb that runs a [Process] for each key. Its keys are by, lateness, expire and the
 // fields of Config. build is called when a pipeline is checked, and then for each instance. The error names
 // the field whose type is not supported.
 func Keyed[Config, In, State, Out any](name, summary string, build func(Config) Process[In, State, Out]) (*operators.Spec, error) {
-	v := &keyedVerb[Config, In, State, Out]{name: name, build: build}
-	var errs [4]error
+	withoutRight := func(c Config) Process2[In, struct{}, State, Out] {
+		p := build(c)
+		return Process2[In, struct{}, State, Out]{Left: p.Row, Timer: p.Timer, Migrate: p.Migrate}
+	}
+	return completeSpec(&operators.Spec{Name: name, Summary: summary, Fields: keyedFields}, withoutRight)
+}
+
+// Keyed2 is like [Keyed] for a [Process2]. The verb has the inputs left and right, and the further key right_by.
+func Keyed2[Config, Left, Right, State, Out any](name, summary string, build func(Config) Process2[Left, Right, State, Out]) (*operators.Spec, error) {
+	fields := slices.Insert(slices.Clone(keyedFields), 1, rightByField())
+	return completeSpec(&operators.Spec{Name: name, Summary: summary, Fields: fields, Inputs: inputNames}, build)
+}
+
+// completeSpec adds the fields of Config and the Plan to a spec.
+func completeSpec[Config, Left, Right, State, Out any](s *operators.Spec, build func(Config) Process2[Left, Right, State, Out]) (*operators.Spec, error) {
+	v := &keyedVerb[Config, Left, Right, State, Out]{name: s.Name, build: build}
+	var errs [5]error
 	v.config, errs[0] = bind.ConfigOf[Config]()
-	v.in, errs[1] = bind.Of[In]()
-	v.state, errs[2] = bind.StateOf[State]()
-	v.out, errs[3] = bind.Of[Out]()
+	v.left, errs[1] = bind.Of[Left]()
+	v.right, errs[2] = bind.Of[Right]()
+	v.state, errs[3] = bind.StateOf[State]()
+	v.out, errs[4] = bind.Of[Out]()
 	if err := errors.Join(errs[:]...); err != nil {
 		return nil, err
 	}
 	for _, f := range v.config.Fields() {
-		if slices.ContainsFunc(keyedFields, func(own spec.Field) bool { return own.Name == f.Name }) {
+		if slices.ContainsFunc(s.Fields, func(own spec.Field) bool { return own.Name == f.Name }) {
 			return nil, fmt.Errorf("every keyed operator has the key %s; give that field of %T another name", f.Name, *new(Config))
 		}
 	}
-	return &operators.Spec{Name: name, Summary: summary, Fields: slices.Concat(keyedFields, v.config.Fields()), Plan: v.plan}, nil
+	s.Fields, s.Plan = slices.Concat(s.Fields, v.config.Fields()), v.plan
+	return s, nil
 }
 
-type keyedVerb[Config, In, State, Out any] struct {
+type keyedVerb[Config, Left, Right, State, Out any] struct {
 	name   string
-	build  func(Config) Process[In, State, Out]
+	build  func(Config) Process2[Left, Right, State, Out]
 	config *bind.Config[Config]
-	in     *bind.Row[In]
+	left   *bind.Row[Left]
+	right  *bind.Row[Right]
 	state  *bind.State[State]
 	out    *bind.Row[Out]
 }
 
-func (v *keyedVerb[Config, In, State, Out]) plan(in operators.PlanInput) (*operators.Plan, error) {
-	r := verb.Read(in)
-	by := r.Key("by")
-	node, input := in.Config, r.Schema
-	core := keyed.Config{Verb: v.name, Input: input, By: by, Lateness: r.Micros("lateness"), Expire: r.Micros("expire")}
-	if err := r.Err(); err != nil {
-		return nil, err
-	}
-	config, err := v.config.Decode(node)
+// keyedNode is a use of a keyedVerb in a pipeline.
+type keyedNode[Config, Left, Right any] struct {
+	config  Config
+	left    *bind.Match[Left]
+	right   *bind.Match[Right] // nil if there is one input
+	byClock bool
+}
+
+func (v *keyedVerb[Config, Left, Right, State, Out]) plan(in operators.PlanInput) (*operators.Plan, error) {
+	core, err := readKeyed(in)
 	if err != nil {
 		return nil, err
 	}
-	match, err := v.in.Match(input)
+	n := keyedNode[Config, Left, Right]{byClock: core.ByClock}
+	if n.config, err = v.config.Decode(in.Config); err != nil {
+		return nil, err
+	}
+	n.left, err = matchInput(v.left, &core.Inputs[0])
+	if err == nil && len(core.Inputs) > 1 {
+		n.right, err = matchInput(v.right, &core.Inputs[1])
+	}
 	if err != nil {
-		return nil, spec.Errorf(node.Pos, "type-mismatch", "%s: %v", v.name, err)
+		return nil, spec.Errorf(in.Config.Pos, "type-mismatch", "%s: %v", v.name, err)
 	}
-	checked, err := v.newHandler(config, match, nil)
+	checked, err := v.newHandler(n, nil)
 	if err != nil {
-		return nil, spec.Errorf(node.Pos, "plan", "%s: %v", v.name, err)
+		return nil, spec.Errorf(in.Config.Pos, "plan", "%s: %v", v.name, err)
 	}
-	core.Reads, core.Results = match.Columns(), v.out.Schema().Columns
-	for i, name := range core.Reads {
-		if v.in.Schema().Columns[i].Type.Nullable {
-			core.Optional = append(core.Optional, name)
-		}
-	}
-	core.New = func(ctx *operators.Context) (keyed.Handler, error) { return v.newHandler(config, match, ctx) }
+	core.Verb = v.name
+	core.Results = v.out.Schema().Columns
+	core.NoTimers = checked.process.Timer == nil
+	core.Caches = !v.state.Skips() // each call must find such fields zero
+	core.New = func(ctx *operators.Context) (keyed.Handler, error) { return v.newHandler(n, ctx) }
 	plan, err := core.Plan()
 	if err != nil {
-		e := spec.Errorf(node.Get("by").Pos, "duplicate", "%s: %v", v.name, err)
+		e := spec.Errorf(in.Config.Get("by").Pos, "duplicate", "%s: %v", v.name, err)
 		e.Hint = fmt.Sprintf("results have the key's columns already; remove that field of %T", *new(Out))
 		return nil, e
 	}
-	layout := newKeyedLayout(plan.StateLayout, core, v.in.Schema(), checked)
+	layout := newKeyedLayout(plan.StateLayout, core, checked)
 	plan.StateLayout, plan.ReadsLayout = layout.String(), layout.reads
-	describeExpiry(plan, in, v.state.Layout() != "" && len(by.Names) > 0)
+	describeExpiry(plan, in, v.state.Layout() != "" && len(plan.Key[0]) > 0)
 	return plan, nil
 }
 
-func (v *keyedVerb[Config, In, State, Out]) newHandler(c Config, match *bind.Match[In], ctx *operators.Context) (h *handler[In, State, Out], err error) {
+func (v *keyedVerb[Config, Left, Right, State, Out]) newHandler(n keyedNode[Config, Left, Right], ctx *operators.Context) (h *handler[Left, Right, State, Out], err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			err = gocall.Recovered(cause)
 		}
 	}()
-	h = &handler[In, State, Out]{process: v.build(c), reader: match.Reader(), key: Key[State, Out]{ctx: ctx, writer: v.out.Writer()}}
-	if h.process.Row == nil {
+	h = &handler[Left, Right, State, Out]{process: v.build(n.config), byClock: n.byClock}
+	h.key = Key[State, Out]{ctx: ctx, writer: v.out.Writer(), counts: &h.counts}
+	h.left.Reader = n.left.Reader()
+	switch {
+	case n.right == nil && h.process.Left == nil:
 		return nil, errors.New("its Process has no Row")
+	case n.right == nil:
+	case h.process.Left == nil || h.process.Right == nil:
+		return nil, errors.New("its Process2 needs both Left and Right")
+	default:
+		h.right.Reader = n.right.Reader()
 	}
 	h.evolution, err = newEvolution(v.state, h.process.Migrate)
 	return h, err
@@ -108,7 +140,10 @@ func (v *keyedVerb[Config, In, State, Out]) newHandler(c Config, match *bind.Mat
 // describeExpiry says for explain how long state stays, and warns if it can grow and the file does not mind that.
 func describeExpiry(plan *operators.Plan, in operators.PlanInput, grows bool) {
 	expire := in.Config.Get("expire")
-	plan.Keeps = "rows until the watermark has passed them, and each key's state and timer until the program clears them"
+	plan.Keeps = "each key's state and timer until the program clears them"
+	if plan.Timing != nil {
+		plan.Keeps = "rows until the watermark has passed them, and " + plan.Keeps
+	}
 	if expire.Duration > 0 {
 		plan.Keeps += ", or for " + spec.DurationText(expire.Duration) + " after its last row"
 	}

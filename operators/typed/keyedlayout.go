@@ -1,11 +1,11 @@
 package typed
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/keyed"
 )
 
@@ -20,18 +20,28 @@ type keyedLayout struct {
 const (
 	rowsMark  = " rows {"
 	stateMark = "} state {"
+	noRows    = "do not wait" // stands for the columns if there is no event time
 )
 
-func newKeyedLayout(key string, c keyed.Config, in *columnar.Schema, state keyed.Migrator) keyedLayout {
-	describe := func(name string) string { return name + ": " + c.Input.Columns[c.Input.Index(name)].Type.Values() }
+func newKeyedLayout(key string, c keyed.Config, state keyed.Migrator) keyedLayout {
 	l := keyedLayout{key: key, state: state}
-	for i, name := range c.Reads {
-		if slices.Contains(c.By.Names, name) {
-			continue
-		}
-		l.columns = append(l.columns, describe(name))
-		if !in.Columns[i].Type.Nullable {
-			l.required = append(l.required, describe(name))
+	if c.ByClock {
+		l.columns = []string{noRows}
+		return l
+	}
+	for _, in := range c.Inputs {
+		for _, name := range in.Reads {
+			if slices.Contains(in.By.Names, name) {
+				continue
+			}
+			column := name + ": " + in.Schema.Columns[in.Schema.Index(name)].Type.Values()
+			if in.Name != "" {
+				column = in.Name + " " + column
+			}
+			l.columns = append(l.columns, column)
+			if !slices.Contains(in.Optional, name) {
+				l.required = append(l.required, column)
+			}
 		}
 	}
 	slices.Sort(l.columns)
@@ -47,6 +57,9 @@ func (l keyedLayout) reads(stored string) error {
 	columns, format, found := strings.Cut(strings.TrimSuffix(rest, "}"), stateMark)
 	if !sameKey || !found {
 		return fmt.Errorf("its state has layout %q, and it now needs %q", stored, l)
+	}
+	if columns == noRows && !slices.Contains(l.columns, noRows) {
+		return errors.New("its input has event time now, but its state was made by the clock, in the order of arrival")
 	}
 	for _, column := range l.required {
 		if !slices.Contains(strings.Split(columns, "; "), column) {

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/callbacks"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -23,10 +24,16 @@ import (
 //  4. In two cases it goes to the time at which the pipeline has resumed, and the operator holds its table until the input
 //     is there too. A table's first rows need some time to be judged by, although later rows may replace them. And a
 //     stream's rows from a stop would otherwise enter before the older ones have left.
+//  5. Timers differ from a table in that each has its results once. So none fires in a backfill, whose output is
+//     discarded, nor by rule 4. Like those of event time, all fire in the end-of-input flush.
 type taskClock struct {
 	reader operators.ClockReader // nil for any other operator
 	now    int64                 // MinTime before the first barrier, unless one was committed
 	due    atomic.Int64          // the operator's NextChange, as of the last barrier
+
+	callbacks callbacks.Operator // nil unless the operator's rows have their time of arrival
+	arrival   func() int64
+	backfills bool
 
 	feeds   []*dsl.Node // the keyed operators that the task sends to
 	bounded bool        // the pipeline is
@@ -56,6 +63,10 @@ func (c *taskClock) committed() int64 {
 func (b *Builder) openClock(t *task) error {
 	c := &t.clock
 	c.now = columnar.MinTime
+	if t.node.Op.Timing == nil {
+		c.callbacks, _ = t.op.(callbacks.Operator)
+		c.arrival = b.arrival.now
+	}
 	if !t.node.Op.ReadsClock {
 		return nil
 	}
@@ -66,6 +77,20 @@ func (b *Builder) openClock(t *task) error {
 		return t.setClock(at)
 	}
 	return nil
+}
+
+// noteArrival tells the operator the time of the rows that it is about to get.
+func (c *taskClock) noteArrival() {
+	if c.callbacks == nil {
+		return
+	}
+	now := c.arrival()
+	if c.now != columnar.MaxTime {
+		now = max(now, c.now)
+	}
+	if now != columnar.MaxTime { // to which a trial can advance
+		c.callbacks.SetArrival(now)
+	}
 }
 
 // readClock sets the time of an epoch whose barrier begins.
@@ -92,7 +117,9 @@ func (ex *Execution) comesToRest() bool {
 // warnOfClock reports that the machine's clock was set back under operators that read it.
 func (b *Builder) warnOfClock(now time.Time) {
 	for n := range b.stages {
-		if n.Op.ReadsClock {
+		if plan.HasClockTimers(n) {
+			b.env.Progress.Context(n).Log().Warn("its time is ahead of the clock, so timers fire early; millrace plan says how to set it back", "now", now.UTC())
+		} else if n.Op.ReadsClock {
 			b.env.Progress.Context(n).Log().Warn("now() is ahead of the clock, so rows enter and leave early; millrace plan says how to set it back", "now", now.UTC())
 		}
 	}
@@ -104,11 +131,8 @@ func (t *task) flushByClock(e *Epoch) error {
 	if c.reader == nil {
 		return t.flushOperator()
 	}
-	now := t.followInput(e)
-	if !e.clockStands || c.now == columnar.MinTime {
-		if err := t.setClock(now); err != nil {
-			return err
-		}
+	if err := t.setClock(t.clockOf(e)); err != nil {
+		return err
 	}
 	if err := t.flushOperator(); err != nil {
 		return err
@@ -121,6 +145,20 @@ func (t *task) flushByClock(e *Epoch) error {
 		}
 		return nil
 	})
+}
+
+// clockOf returns the operator's time in an epoch.
+func (t *task) clockOf(e *Epoch) int64 {
+	c, now := &t.clock, t.followInput(e)
+	switch timers := plan.HasClockTimers(t.node); {
+	case timers && c.backfills:
+		return 0
+	case timers && e.EndFlush && t.steps.watermark == columnar.MaxTime:
+		return columnar.MaxTime
+	case e.clockStands && c.now != columnar.MinTime:
+		return c.now
+	}
+	return now
 }
 
 // followInput returns the time that the operator's input allows, and makes it hold its table or not.
@@ -146,7 +184,7 @@ func (t *task) followInput(e *Epoch) int64 {
 	if asOf >= c.resumed {
 		c.behind, c.holds = false, false
 	}
-	if c.holds || isNew {
+	if c.holds || isNew && t.node.Table != nil {
 		asOf = max(asOf, c.resumed)
 	}
 	return e.now - (in.present - asOf)

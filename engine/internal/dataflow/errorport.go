@@ -35,6 +35,7 @@ type failureSink struct {
 	read      liveRead
 	originals *originals
 	empty     *emptyRows
+	waited    waitedRows
 	entering  *redrive.Entry    // the redriven record whose rows are passing through a split's chain, or nil
 	entered   *RedriveIndex     // in other chains, finds such records; may be nil
 	rebuild   *redrive.Failures // nil unless the chain rebuilds state
@@ -104,6 +105,7 @@ func (r *errorRows) batch() *columnar.Batch {
 
 // row records a decoded row that failed at a node.
 func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause error) {
+	b = s.waited.place(node, b, row)
 	s.spans.Failed(node, b.Traces.At(row))
 	failure := redrive.Failure{Node: node, Cause: cause}
 	if b.Pos != nil && b.Pos.From == nil {

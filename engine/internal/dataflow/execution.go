@@ -303,6 +303,7 @@ func (ex *Execution) Bound(final func(source *dsl.Node, split string) (watermark
 	}
 	for _, t := range ex.tasks {
 		t.limit = limit(t.node)
+		t.clock.backfills = true
 	}
 }
 

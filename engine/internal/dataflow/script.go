@@ -117,6 +117,7 @@ func (t *Script) Advance(source string, to int64) {
 func (t *Script) Begin(ex *Execution, loaded bool) error {
 	t.g = ex
 	for _, task := range ex.tasks {
+		task.clock.arrival = func() int64 { return t.now }
 		task.load.ready = loaded && task.load.awaiting
 		if err := task.catchUp(); err != nil {
 			return err

@@ -175,6 +175,7 @@ func (t *task) call(f func() error) error {
 
 // process gives the operator the rows b of a message.
 func (t *task) process(m exchange.Message, b *columnar.Batch) error {
+	t.clock.noteArrival()
 	if t.isolation.rowByRow.Load() {
 		return t.processRowByRow(m, b)
 	}

@@ -175,7 +175,7 @@ func (t *task) awaitsFlush(w int64) bool {
 	if _, flushes := t.op.(operators.EpochFlusher); flushes && w == columnar.MaxTime && t.node.Table != nil {
 		return plan.ReadsOnlyTables(t.node) || t.node.Op.FollowsTables
 	}
-	return t.node.Op.EmitsChanges || t.node.Op.ByCommit || t.byWindow != nil
+	return t.node.Op.EmitsChanges || t.node.Op.ByCommit || t.byWindow != nil || plan.HasClockTimers(t.node) && w == columnar.MaxTime
 }
 
 // advance lets timers and windows up to w fire, then passes the watermark on.

@@ -135,7 +135,11 @@ func (s *selection) lacksRecord(l *deadletter.Letter) string {
 	case l.Source != "":
 		return ""
 	}
-	return "the row failed downstream of an operator with state, which has had its record and would get it twice; " +
+	if slices.ContainsFunc(s.options.Plan.Stages, func(f *plan.Fragment) bool { return f.Head.Name == l.Node && plan.HasClockTimers(f.Head) }) {
+		return "a timer has failed, or a result of another operator with state, and neither has a record; " +
+			shell.Rewind(s.options.Plan.Graph.Name, "TIME") + " computes it again"
+	}
+	return "the row failed in or downstream of an operator with state, which has had its record and would get it twice; " +
 		shell.Rewind(s.options.Plan.Graph.Name, "TIME") + " computes it again"
 }
 

@@ -123,6 +123,12 @@ func EmitsByWatermark(n *dsl.Node) bool {
 	return n.Kind == dsl.Operator && n.Op.Timing != nil && !n.Op.Lookup
 }
 
+// HasClockTimers reports whether an operator emits a stream, with timers or an expiry that follow the clock.
+func HasClockTimers(n *dsl.Node) bool { return n.Op != nil && n.Op.ReadsClock && n.Table == nil }
+
+// FiltersByClock reports whether an operator emits a table whose rows enter and leave by the clock.
+func FiltersByClock(n *dsl.Node) bool { return n.Op != nil && n.Op.ReadsClock && n.Table != nil }
+
 // PausedFor returns, by source, the lookups for whose tables it pauses.
 func (p *Plan) PausedFor() map[*dsl.Node][]*dsl.Node {
 	awaited, streams := map[*dsl.Node]bool{}, map[*dsl.Node]map[*dsl.Node]bool{}

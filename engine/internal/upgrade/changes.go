@@ -96,7 +96,7 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 
 // hasDroppedRows reports whether an operator may have had rows even if its state is empty.
 func (p *planner) hasDroppedRows(n *dsl.Node) bool {
-	return p.last.HasForgotten(n) || n.Op.ReadsClock && p.past.existed(n)
+	return p.last.HasForgotten(n) || plan.FiltersByClock(n) && p.past.existed(n)
 }
 
 func (s *OperatorState) set(c change, reason string) {
@@ -142,7 +142,7 @@ func describeKept(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 	if layout != nil && (layout.Version < n.Op.StateVersion || layout.Text != n.Op.StateLayout) {
 		s.Fate, s.Reason = StateMigrated, "it is written in a newer format, which older programs refuse"
 	}
-	if s.Fate == StateMigrated && n.Op.ReadsClock {
+	if s.Fate == StateMigrated && plan.FiltersByClock(n) {
 		s.Reason = "it holds all rows that its new bounds need"
 	}
 	if s.refill != nil {

@@ -14,6 +14,9 @@ import (
 // --drop-state with the name of such a source discards its watermarks, and keeps its positions. Rows that were
 // misdated keep their times, so to the operators the following rows are far out of order.
 
+// timersRestart is what a backfill does to an operator with plan.HasClockTimers.
+const timersRestart = "rows that are read again count as arriving now, so their timers and expire begin again, also those that had run out"
+
 // setBack is the plan for that.
 type setBack struct {
 	to      int64

@@ -40,7 +40,7 @@ func outdatesRows(n *dsl.Node, operators []OperatorState) bool {
 		dropped := reloaded(origin) || slices.ContainsFunc(operators, func(s OperatorState) bool { return s.node == origin && s.Fate == StateLost })
 		return dropped && !outdatesRows(origin, operators) || !plan.KeepsAllRows(origin) && !plan.Forgets(n)
 	}
-	return isRanking(n) || n.Op != nil && n.Op.ReadsClock || reloaded(n) && plan.ReadsOnlyTables(n) && !slices.ContainsFunc(plan.Origins(n), lacksRows)
+	return isRanking(n) || plan.FiltersByClock(n) || reloaded(n) && plan.ReadsOnlyTables(n) && !slices.ContainsFunc(plan.Origins(n), lacksRows)
 }
 
 // isRanking reports whether an operator chooses several of its input rows for each key. It leaves out a key with a time,

@@ -130,6 +130,9 @@ func (f *gapFinder) on(e dsl.Edge) (gaps []gap) {
 		lost.total = true
 		return []gap{lost}
 	}
+	if n := f.graph.original(node); plan.HasClockTimers(n) && !slices.Contains(f.graph.operators, n) { // rebuilt timers fire again
+		gaps = append(gaps, newGap(fmt.Sprintf("nothing records when the timers of %s fired, or its keys expired", n.Name), columnar.MaxTime))
+	}
 	for _, g := range f.into(node) {
 		g.reaches = min(lastAffected(node, g.reaches), f.lastReplayed(f.graph.original(node)))
 		g.ofTable, g.givenUp = false, g.givenUp && !plan.Windowed(node) // its final results had the rows

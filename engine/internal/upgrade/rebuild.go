@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
 )
 
@@ -100,6 +101,9 @@ func (w *Work) run(ctx context.Context, s *shard.Shard, planned *backfillPlan, r
 	var names []string
 	for _, n := range slices.Concat(planned.graph.operators, planned.graph.listed) {
 		names = append(names, n.Name)
+		if plan.HasClockTimers(n) {
+			s.Logger.Warn(timersRestart, "operator", n.Name)
+		}
 	}
 	s.Logger.Info("reading the input again to rebuild state", "operators", names)
 	s.Progress.Life.Set(monitor.StatusRebuilding, "")

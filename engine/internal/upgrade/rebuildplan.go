@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 )
 
 // rebuilds decides what becomes of each operator, from the sources down; see the package's table.
@@ -209,6 +210,9 @@ func (r *rebuilds) refuse(s *OperatorState, u *rebuild) {
 	s.Fate, s.Refused = StateRebuilt, true
 	s.Reads, s.rebuilds = u.reads(), r.p.plan.KeyedFrom(u.members...)
 	noteOtherColumns(r.p.past, s)
+	if plan.HasClockTimers(s.node) {
+		s.Reason += "; in a rebuild, " + timersRestart
+	}
 	flags, reads := "--rebuild-state "+s.Operator, describeReads(s.Reads)
 	if gaps := slices.Concat(u.lost, u.lacking); len(gaps) > 0 {
 		s.Reason += "; a rebuild would be incomplete, because " + describeGaps(gaps)

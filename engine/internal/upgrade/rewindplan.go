@@ -179,6 +179,9 @@ func (r *rewind) planOperators() {
 		if n.Op.Lookup {
 			effect += "; rows that are read again meet its table as it is now"
 		}
+		if plan.HasClockTimers(n) {
+			effect += "; " + timersRestart
+		}
 		r.note(dsl.Operator, n.Name, effect)
 	}
 	for _, n := range r.plan.Graph.Nodes {

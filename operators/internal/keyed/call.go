@@ -16,14 +16,15 @@ var (
 )
 
 // callRow passes a row to the handler.
-func (o *operator) callRow(e entry, b *columnar.Batch, row int32) error {
-	at := b.EventTime[row]
-	if failure := o.try(e, at, row); failure != nil {
-		o.handler.Truncate(len(o.results.times))
-		o.out.RowError(b, row, failure)
+func (o *operator) callRow(e entry, at int64, input int, b *columnar.Batch, row int32) error {
+	isNew := o.isEmpty(e)
+	if failure := o.try(e, at, input, row); o.discard(failure) {
+		if !o.run.open {
+			o.out.RowError(b, row, failure)
+		}
 		return nil
 	}
-	if e.empty() || at > e.last() { // a later run can read a file of older rows
+	if isNew || at > e.last() { // a later run can read a file of older rows
 		e.setLast(at)
 	}
 	e.words[repeatsWord] = 0
@@ -33,8 +34,8 @@ func (o *operator) callRow(e entry, b *columnar.Batch, row int32) error {
 // callTimer fires a key's timer. endless is set if neither a row, the watermark nor expiry will stop the key's timers.
 func (o *operator) callTimer(e entry, endless bool) error {
 	at, repeats := e.timer(), e.words[repeatsWord]+1
+	failure := o.try(e, at, 0, noRow)
 	e.setTimer(Never)
-	failure := o.try(e, at, noRow)
 	switch next := o.call.Timer; {
 	case failure != nil:
 	case next == Never || next > at && !endless:
@@ -44,26 +45,44 @@ func (o *operator) callTimer(e entry, endless bool) error {
 	case repeats > maxRepeats:
 		failure = errNoEnd
 	}
-	if failure != nil {
-		o.handler.Truncate(len(o.results.times))
+	if o.discard(failure) {
+		if o.run.open {
+			return nil
+		}
 		return o.results.failTimer(e, at, failure, o.out)
 	}
 	e.words[repeatsWord] = repeats
 	return o.accept(e, nil)
 }
 
+// discard drops the results of a call if that has failed, and reports whether it has.
+func (o *operator) discard(failure error) bool {
+	o.run.failed = failure != nil
+	if o.run.failed {
+		o.handler.Truncate(len(o.results.times))
+	}
+	return o.run.failed
+}
+
 // try runs the handler on a copy of an entry, and leaves the outcome in o.call.
-func (o *operator) try(e entry, at int64, row int32) (failure error) {
+func (o *operator) try(e entry, at int64, input int, row int32) (failure error) {
 	defer o.rescue(&failure)
 	c := &o.call
-	c.Time, c.Timer = at, e.timer()
-	if c.State, failure = o.formats.stateOf(e); failure != nil {
-		return failure
+	*c = Call{Time: at, Timer: e.timer()}
+	decoded := false
+	if o.run.open {
+		c.Cached, decoded = o.run.number(e)
+	}
+	if !decoded {
+		if c.State, failure = o.formats.stateOf(e); failure != nil {
+			return failure
+		}
 	}
 	if row == noRow {
+		c.Timer = Never
 		failure = o.handler.Timer(c)
 	} else {
-		failure = o.handler.Row(c, row)
+		failure = o.handler.Row(c, input, row)
 	}
 	if failure != nil {
 		return failure
@@ -94,16 +113,15 @@ func (o *operator) rescue(failure *error) {
 // accept makes the outcome of a call take effect.
 func (o *operator) accept(e entry, trace []byte) error {
 	c := &o.call
-	e.setTimer(max(c.Timer, c.Time))
-	if err := e.setState(c.State, o.formats.present); err != nil {
-		return err
+	// A timer in the past fires at the call's time. But one that waits for a backlog must not be put off by each row.
+	e.setTimer(max(c.Timer, min(c.Time, e.timer())))
+	if c.Cached == 0 {
+		if err := e.setState(c.State, o.formats.present); err != nil {
+			return err
+		}
 	}
-	n := o.handler.Len()
-	if n == len(o.results.times) {
-		return nil
+	if n := o.handler.Len(); n > len(o.results.times) {
+		return o.results.extend(n, e, c.Time, trace)
 	}
-	if err := o.results.extend(n, e, c.Time, trace); err != nil || n < resultRows {
-		return err
-	}
-	return o.results.flush(o.handler, o.out)
+	return nil
 }

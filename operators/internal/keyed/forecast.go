@@ -15,13 +15,19 @@ const rapidTimers = int64(2 * time.Second / time.Microsecond)
 
 // NextDue implements operators.Forecaster.
 func (o *operator) NextDue() int64 {
-	return verb.DueAt(min(o.rows.Earliest(), o.timerQueue.firstItem()), o.config.Lateness)
+	if o.config.ByClock {
+		return Never
+	}
+	return verb.DueAt(min(o.waiting.Earliest(), o.timerQueue.firstItem()), o.config.Lateness)
 }
 
 // SearchDue implements forecast.Searcher.
 func (o *operator) SearchDue(s *forecast.Search) error {
+	if o.config.ByClock {
+		return nil
+	}
 	lateness := o.config.Lateness
-	if err := o.rows.SearchDue(s, lateness); err != nil || o.timerQueue.firstItem() == Never {
+	if err := o.waiting.SearchDue(s, lateness); err != nil || o.timerQueue.firstItem() == Never {
 		return err
 	}
 	entries := o.entries.At(0)

@@ -13,6 +13,8 @@
 //  4. A call that fails or panics is an error row and has no effect, except that a timer fires only once.
 //
 // Different keys are in no particular order.
+//
+// Without event time, rows do not wait and timers follow the clock, in place of rules 1 and 2; see clock.go.
 package keyed
 
 import (
@@ -28,7 +30,7 @@ import (
 // Never is the time of a timer that is not set.
 const Never = columnar.MaxTime
 
-// MaxStateBytes limits the state of a key, which is copied by each call and logged by each epoch that has one.
+// MaxStateBytes limits the state of a key, which is logged by each epoch that changes it.
 const MaxStateBytes = 4 << 20
 
 // maxRepeats limits the timers in a row that nothing else would end: those that set themselves to the same
@@ -40,14 +42,16 @@ type Call struct {
 	Time  int64  // of the row or timer; the event time of the call's results
 	Timer int64  // when to call Handler.Timer next, or Never
 	State []byte // empty if there is none. A Handler may replace it, but not write to it
+	// Cached, unless 0, numbers the key among those whose state a Cache keeps decoded.
+	Cached int
 }
 
 // Handler is the logic of one instance. It collects its results until Emit.
 type Handler interface {
-	// Begin announces the batch of the following calls of Row. Columns that are not in Config.Reads
-	// are nil. In rows that an earlier version has buffered, any column can be null.
-	Begin(b *columnar.Batch) error
-	Row(c *Call, row int32) error
+	// Begin announces the batch of the following calls of Row. Columns that are not in Input.Reads
+	// can be nil. In rows that an earlier version has buffered, any column can be null.
+	Begin(input int, b *columnar.Batch) error
+	Row(c *Call, input int, row int32) error
 	Timer(c *Call) error
 
 	// Len returns the number of results, and Truncate drops those from n on.
@@ -61,6 +65,15 @@ type Handler interface {
 type Prefilterer interface {
 	// Prefilter returns the other rows of a batch that has just arrived.
 	Prefilter(b *columnar.Batch, out operators.Output) ([]int32, error)
+}
+
+// Cache is a Handler that can keep states decoded from one call to the next; see run.go. The first call with some
+// Call.Cached has the next unused number, and is the only one that reads Call.State. None replaces it.
+type Cache interface {
+	// Encode returns a cached state as a call would have left it in Call.State. It is valid until the next call.
+	Encode(cached int) []byte
+	// Evict empties the cache. undone is set if the calls that have used it will be made again.
+	Evict(undone bool)
 }
 
 // Cleaner is a Handler with timers that only delete state. The clock of a silent source need not fire those.
@@ -79,47 +92,85 @@ type Migrator interface {
 	Migrate(format string, state []byte) ([]byte, error)
 }
 
+// Input describes an input of an operator.
+type Input struct {
+	Name     string           // "" for the only one
+	Schema   *columnar.Schema // with the computed keys
+	By       verb.Key
+	Reads    []string // the columns that the Handler reads
+	Optional []string // those of them that it takes as null from rows that were buffered without them
+}
+
+// columns returns the columns that the operator needs.
+func (in Input) columns() []columnar.Column {
+	return slices.DeleteFunc(slices.Clone(in.Schema.Columns), func(c columnar.Column) bool {
+		return !slices.Contains(in.By.Names, c.Name) && !slices.Contains(in.Reads, c.Name)
+	})
+}
+
 // Config describes an operator. Durations are microseconds.
 type Config struct {
 	Verb     string
-	Input    *columnar.Schema // with the computed keys
-	By       verb.Key
-	Reads    []string          // the columns that the Handler reads
-	Optional []string          // those of them that it takes as null from rows that were buffered without them
-	Results  []columnar.Column // those that it adds to the key columns
+	Inputs   []Input           // whose keys have the same types; the first names them in the output
+	Results  []columnar.Column // the columns that the Handler adds to the keys
 	Lateness int64
 	Expire   int64 // 0 means never
+	ByClock  bool  // the input has no event time
+	NoTimers bool  // the Handler sets none
+	Caches   bool  // the Handler is a Cache
 	New      func(*operators.Context) (Handler, error)
 }
 
 // Plan returns the operator's plan, to which the caller adds Keeps, and to whose StateLayout it appends.
 // It fails if two columns of the output have one name.
 func (c Config) Plan() (*operators.Plan, error) {
-	output, err := columnar.NewSchema(slices.Concat(c.By.Columns, c.Results)...)
+	keys := c.keyColumns()
+	output, err := columnar.NewSchema(slices.Concat(keys, c.Results)...)
 	if err != nil {
 		return nil, err
 	}
-	waiting, read := []columnar.Column{}, []string{}
-	for _, column := range c.Input.Columns {
-		if slices.Contains(c.By.Names, column.Name) || slices.Contains(c.Reads, column.Name) {
-			column.Type.Nullable = true
-			waiting, read = append(waiting, column), append(read, column.Name)
+	layout, err := newRowLayout(c.Inputs)
+	if err != nil {
+		return nil, err
+	}
+	p := &operators.Plan{
+		Output: output, StateVersion: 1, StateLayout: c.Verb, MayFail: true, Positions: true, KeepsTraces: true,
+		Holds: func([][]string) operators.HeldRows { return rowbuffer.Audit(layout.buffer) },
+		New: func() (operators.Operator, error) {
+			return &operator{config: c, waiting: newWaitingRows(layout), results: results{schema: output, keys: verb.NewBuffers(keys)}}, nil
+		},
+	}
+	for _, in := range c.Inputs {
+		read := []string{}
+		for _, column := range in.columns() {
+			read = append(read, column.Name)
+		}
+		p.Columns = append(p.Columns, read)
+		p.Key = append(p.Key, in.By.Names)
+		p.StateLayout += fmt.Sprintf(" by {%s}", in.By)
+		if in.Name == "" {
+			in.By.Attach(p)
+		} else {
+			in.By.AttachNext(p)
 		}
 	}
-	stored, err := columnar.NewSchema(waiting...)
-	if err != nil {
-		return nil, err
+	if c.ByClock {
+		p.Class = operators.Arrival
+		p.ReadsClock = !c.NoTimers || c.Expire > 0
+	} else {
+		p.Timing = verb.PointTiming(c.Lateness, 0)
+		p.KeepsEventTime = true
 	}
-	return c.By.Attach(&operators.Plan{
-		Output: output, Columns: [][]string{read}, Key: [][]string{c.By.Names}, Class: operators.Exact,
-		StateVersion: 1, StateLayout: fmt.Sprintf("%s by {%s}", c.Verb, c.By),
-		MayFail: true, Positions: true, KeepsEventTime: true, KeepsTraces: true,
-		Timing: verb.PointTiming(c.Lateness, 0),
-		Holds: func([][]string) operators.HeldRows {
-			return rowbuffer.Audit(rowbuffer.Buffer{Space: rowSpace, Needs: verb.Kept(c.Input, read, nil), Optional: c.Optional})
-		},
-		New: func() (operators.Operator, error) {
-			return &operator{config: c, held: stored, results: results{schema: output, keys: verb.NewBuffers(c.By.Columns)}}, nil
-		},
-	}), nil
+	return p, nil
+}
+
+// keyColumns returns the keys of the output, which are nullable if those of any input are.
+func (c Config) keyColumns() []columnar.Column {
+	keys := slices.Clone(c.Inputs[0].By.Columns)
+	for _, in := range c.Inputs {
+		for i, column := range in.By.Columns {
+			keys[i].Type.Nullable = keys[i].Type.Nullable || column.Type.Nullable
+		}
+	}
+	return keys
 }

@@ -5,11 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/apache/arrow-go/v18/arrow"
-
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/rowbuffer"
 	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/statestore"
@@ -34,17 +31,19 @@ const (
 type operator struct {
 	verb.NoHooks
 	config  Config
-	held    *columnar.Schema // of buffered rows
 	ctx     *operators.Context
 	handler Handler
 
-	rows       *rowbuffer.Rows
+	waiting    *waitingRows
 	entries    *statestore.Tables
 	timerQueue timerQueue
 	results    results
 	formats    formats
+	clock      clock
+	agenda     agenda
+	run        run
 
-	// These describe the running call of Watermark.
+	// These describe the running step.
 	out     operators.Output
 	ended   bool // the input has ended
 	fired   int  // timers
@@ -53,8 +52,8 @@ type operator struct {
 
 	call     Call
 	panicked bool
-	inputs   []int // by column of held: its index in the input
-	cols     []arrow.Array
+	arrived  []columnar.Batch // by input
+	selected []int32
 	all      []int32
 	slots    []statestore.Slot
 }
@@ -64,17 +63,16 @@ func (o *operator) Open(ctx *operators.Context) (err error) {
 	if ctx.State == nil {
 		return errors.New("opened without state")
 	}
-	var key []int
-	for _, name := range o.config.By.Names {
-		key = append(key, o.held.Index(name))
-	}
-	for _, c := range o.held.Columns {
-		o.inputs = append(o.inputs, o.config.Input.Index(c.Name))
-	}
+	o.clock.committed = columnar.MinTime
+	o.results.undated = o.config.ByClock
+	o.arrived = make([]columnar.Batch, len(o.config.Inputs))
 	if o.handler, err = o.config.New(ctx); err != nil {
 		return err
 	}
-	if o.rows, err = rowbuffer.Open(ctx.State, rowSpace, o.held, key); err != nil {
+	if o.config.Caches {
+		o.run = run{cache: o.handler.(Cache), cached: map[statestore.Slot]int{}}
+	}
+	if err := o.waiting.open(ctx.State); err != nil {
 		return err
 	}
 	if o.entries, err = ctx.State.Paged(entrySpace, entryLayout); err != nil {
@@ -83,7 +81,10 @@ func (o *operator) Open(ctx *operators.Context) (err error) {
 	return cmp.Or(o.timerQueue.open(ctx.State, o.entries), o.loadFormats())
 }
 
-func (o *operator) Process(_ int, b *columnar.Batch, out operators.Output) error {
+func (o *operator) Process(input int, b *columnar.Batch, out operators.Output) error {
+	if o.config.ByClock {
+		return o.processAtOnce(input, b, out)
+	}
 	c := *b
 	if s, ok := o.handler.(Prefilterer); ok {
 		rows, err := s.Prefilter(b, out)
@@ -92,22 +93,28 @@ func (o *operator) Process(_ int, b *columnar.Batch, out operators.Output) error
 		}
 		c.Sel = rows
 	}
-	o.cols = o.cols[:0]
-	for _, i := range o.inputs {
-		o.cols = append(o.cols, b.Cols[i])
-	}
-	c.Schema, c.Cols = o.held, o.cols
-	return o.rows.Add(&c)
+	return o.waiting.put(input, c)
 }
 
 func (o *operator) Watermark(t int64, out operators.Output) error {
+	if o.config.ByClock {
+		return nil
+	}
+	return o.advance(verb.Cutoff(t, o.config.Lateness), out)
+}
+
+func (o *operator) beginStep(out operators.Output) {
 	o.out = out
-	o.ended = t == columnar.MaxTime
 	o.fired = 0
 	o.stopped = false
 	o.rapid = false
-	t = verb.Cutoff(t, o.config.Lateness)
-	err := o.rows.ReleaseWhile(t, o.deliver)
+}
+
+// advance delivers the waiting rows before t and fires the timers up to it, or returns operators.ErrUnfinished.
+func (o *operator) advance(t int64, out operators.Output) error {
+	o.beginStep(out)
+	o.ended = t == columnar.MaxTime
+	err := o.waiting.ReleaseWhile(t, o.deliver)
 	for err == nil && o.timerQueue.due(t) {
 		if err = o.wake(t); err == nil && o.timerQueue.due(t) && (o.stopped || o.ctx.State.EpochFull()) {
 			err = operators.ErrUnfinished
@@ -119,96 +126,59 @@ func (o *operator) Watermark(t int64, out operators.Output) error {
 	return cmp.Or(o.results.flush(o.handler, out), err)
 }
 
-// EmitsAtBarrier tells the engine whether FlushEpoch may have results.
-func (o *operator) EmitsAtBarrier() bool { return false }
-
 // FlushEpoch implements operators.EpochFlusher.
-func (o *operator) FlushEpoch(operators.Output) error {
-	if err := cmp.Or(o.rows.Flush(), o.sweep()); err != nil {
+func (o *operator) FlushEpoch(out operators.Output) (unfinished error) {
+	if o.config.ByClock {
+		unfinished = o.followClock(out)
+	}
+	if unfinished != nil && !errors.Is(unfinished, operators.ErrUnfinished) {
+		return unfinished
+	}
+	if err := cmp.Or(o.waiting.Flush(), o.sweep()); err != nil {
 		return err
 	}
-	return o.timerQueue.flush()
+	return cmp.Or(o.timerQueue.flush(), unfinished)
 }
 
 // deliver hands sorted rows to the handler, each after the timers before it. It returns how many rows
 // the step has had room for.
 func (o *operator) deliver(b *columnar.Batch) (n int, err error) {
-	table := o.entries.At(0)
-	o.all, o.slots = statekey.Iota(o.all, b.Rows), slices.Grow(o.slots[:0], b.Rows)[:b.Rows]
-	if err := cmp.Or(table.Upsert((*statestore.Keys)(b.Keys), o.all[:b.Rows], o.slots), o.begin(b)); err != nil {
+	o.all = statekey.Iota(o.all, b.Rows)
+	rows := o.all[:b.Rows]
+	if err := o.upsert(b, rows); err != nil {
 		return 0, err
 	}
-	for ; n < b.Rows; n++ {
-		e, at := entryAt(table, o.slots[n]), b.EventTime[n]
-		if o.due(e) <= at {
-			if err := o.advance(e, at); err != nil {
-				return 0, err
-			}
-			if o.stopped {
-				break
-			}
-		}
-		if err := o.callRow(e, b, int32(n)); err != nil {
+	views, inputs := o.waiting.separate(b)
+	for input := range views {
+		if err := o.handler.Begin(input, &views[input]); err != nil {
 			return 0, err
 		}
-		o.schedule(e)
 	}
-	return n, nil
+	return o.work(agenda{slots: o.slots, times: b.EventTime, rows: rows, batches: views, inputs: inputs})
 }
 
-// begin shows the handler a batch of buffered rows with the input's schema.
-func (o *operator) begin(b *columnar.Batch) error {
-	c := *b
-	c.Schema, c.Cols = o.config.Input, append(o.cols[:0], make([]arrow.Array, len(o.config.Input.Columns))...)
-	for at, i := range o.inputs {
-		c.Cols[i] = b.Cols[at]
-	}
-	o.cols = c.Cols
-	return o.handler.Begin(&c)
+// upsert sets o.slots to the entries of some rows.
+func (o *operator) upsert(b *columnar.Batch, rows []int32) error {
+	o.slots = slices.Grow(o.slots[:0], len(rows))[:len(rows)]
+	return o.entries.At(0).Upsert((*statestore.Keys)(b.Keys), rows, o.slots)
 }
 
 // wake advances a page of the keys that the timer queue lists up to t.
 func (o *operator) wake(t int64) error {
-	slots, err := o.timerQueue.next(t)
+	found, err := o.timerQueue.next(t)
 	if err != nil {
 		return err
 	}
 	table := o.entries.At(0)
-	for _, slot := range slots {
-		e := entryAt(table, slot)
-		if e.listed() > t {
-			continue
+	o.slots = o.slots[:0]
+	for _, slot := range found {
+		if e := entryAt(table, slot); e.listed() <= t {
+			e.setListed(Never)
+			o.slots = append(o.slots, slot)
 		}
-		e.setListed(Never)
-		if err := o.advance(e, t); err != nil {
-			return err
-		}
-		o.schedule(e)
 	}
-	return nil
-}
-
-// advance fires a key's timers up to t and lets it expire, unless the step ends first. Nothing expires
-// at the end of input, which may grow before the next run.
-func (o *operator) advance(e entry, t int64) error {
-	expiry := o.expiry(e)
-	for !o.stopped && e.timer() <= min(t, expiry, Never-1) {
-		at := e.timer()
-		if err := o.callTimer(e, t == Never && expiry == Never); err != nil {
-			return err
-		}
-		o.rapid = o.rapid || e.timer()-rapidTimers <= at
-		o.fired++
-		o.stopped = o.fired == timersPerStep || o.fired%timersPerCheck == 0 && o.ctx.State.EpochFull()
-	}
-	if o.stopped || expiry > t || t == Never || e.empty() {
-		return nil
-	}
-	if e.timer() != Never {
-		o.ctx.Loss("expired_timers", "their keys expired before their timers were due, so those never fired; raise expire").Add(1)
-	}
-	e.setTimer(Never)
-	return e.setState(nil, 0)
+	_, err = o.work(agenda{slots: o.slots, until: t})
+	return err
 }
 
 func (o *operator) expiry(e entry) int64 {

@@ -15,6 +15,8 @@ type results struct {
 	keys   []*columnar.Buffer
 	times  []int64
 	traces columnar.Traces
+	// undated is set if the times are not event times.
+	undated bool
 
 	key   []byte
 	batch columnar.Batch
@@ -38,17 +40,25 @@ func (r *results) flush(h Handler, out operators.Output) error {
 		return nil
 	}
 	r.batch = columnar.Batch{Schema: r.schema, Cols: r.batch.Cols[:0], Rows: len(r.times), EventTime: r.times, Traces: r.traces.OrNil()}
+	if r.undated {
+		r.batch.EventTime = nil
+	}
 	for _, c := range r.keys {
 		r.batch.Cols = append(r.batch.Cols, c.Array())
 	}
 	err := h.Emit(&r.batch, out)
+	r.drop(h)
+	return err
+}
+
+// drop forgets all results.
+func (r *results) drop(h Handler) {
 	h.Truncate(0)
 	for _, c := range r.keys {
 		c.Reset(c.Type)
 	}
 	r.times = r.times[:0]
 	r.traces.Reset()
-	return err
 }
 
 // failTimer reports a timer's failure as a result that has only its key and time.

@@ -94,6 +94,9 @@ func (k Key) Attach(plan *operators.Plan) *operators.Plan {
 	return plan
 }
 
+// AttachNext is Attach for the next of several inputs.
+func (k Key) AttachNext(plan *operators.Plan) { plan.BeforeEach = append(plan.BeforeEach, k.before) }
+
 // KeyOf reads a list of columns of a schema.
 func (r *Reader) KeyOf(v spec.Value, schema *columnar.Schema) Key { return r.keyOf(v, schema, false) }
 

@@ -67,7 +67,8 @@ func planMatch(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	reads := p.columnsRead()
 	plan, err := keyed.Config{
-		Verb: "match", Input: c.Schema, By: by, Reads: reads, Results: slices.Concat(bounds, p.columns), Lateness: lateness, Expire: p.within,
+		Verb: "match", Inputs: []keyed.Input{{Schema: c.Schema, By: by, Reads: reads}},
+		Results: slices.Concat(bounds, p.columns), Lateness: lateness, Expire: p.within,
 		New: func(ctx *operators.Context) (keyed.Handler, error) { return newMatcher(p, ctx), nil },
 	}.Plan()
 	if err != nil {

@@ -46,12 +46,12 @@ func newMatcher(p *pattern, ctx *operators.Context) *matcher {
 	return m
 }
 
-func (m *matcher) Begin(b *columnar.Batch) error {
+func (m *matcher) Begin(_ int, b *columnar.Batch) error {
 	m.rows.gather(b)
 	return m.evaluate(b)
 }
 
-func (m *matcher) Row(c *keyed.Call, row int32) (err error) {
+func (m *matcher) Row(c *keyed.Call, _ int, row int32) (err error) {
 	if m.partials, err = appendPartials(m.partials[:0], c.State, len(m.pattern.steps)); err != nil {
 		return err
 	}

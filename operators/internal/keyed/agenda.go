@@ -1,0 +1,104 @@
+package keyed
+
+import (
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/statestore"
+)
+
+// agenda is the work at hand. Each item is a key whose timers fire up to some time, and which then may get a row.
+type agenda struct {
+	table *statestore.Table
+	slots []statestore.Slot
+
+	until int64   // the time of all items, unless
+	times []int64 // their rows have event times
+
+	rows    []int32          // by item; nil if they have none
+	batches []columnar.Batch // by input
+	input   int              // of all rows, unless
+	inputs  []int64          // they differ
+}
+
+func (a *agenda) entry(item int) entry { return entryAt(a.table, a.slots[item]) }
+
+func (a *agenda) timeOf(item int) int64 {
+	if a.times == nil {
+		return a.until
+	}
+	return a.times[item]
+}
+
+func (a *agenda) inputOf(item int) int {
+	if a.inputs == nil {
+		return a.input
+	}
+	return int(a.inputs[item])
+}
+
+// work carries out an agenda, and returns how many of its items the step has had room for.
+func (o *operator) work(a agenda) (done int, err error) {
+	a.table = o.entries.At(0)
+	o.agenda = a
+	if done, err = o.makeCalls(); err != nil {
+		return 0, err
+	}
+	for item := range a.slots {
+		o.schedule(a.entry(item))
+	}
+	return done, nil
+}
+
+// callNext makes the next call of an item, if it has one left. It returns the item with which to continue.
+func (o *operator) callNext(item int) (next int, err error) {
+	a := &o.agenda
+	e, t := a.entry(item), a.timeOf(item)
+	if o.timerDue(e, t) {
+		return item, o.fire(e, t)
+	}
+	if o.expiresNext(item) {
+		if err := o.expire(e); err != nil {
+			return 0, err
+		}
+	}
+	if a.rows == nil {
+		return item + 1, nil
+	}
+	if a.times == nil {
+		t = o.clock.arrival
+	}
+	input := a.inputOf(item)
+	return item + 1, o.callRow(e, t, input, &a.batches[input], a.rows[item])
+}
+
+func (o *operator) timerDue(e entry, t int64) bool { return e.timer() <= min(t, o.expiry(e), Never-1) }
+
+// fire calls a key's timer on the way to t, and ends the step if that is full.
+func (o *operator) fire(e entry, t int64) error {
+	at := e.timer()
+	err := o.callTimer(e, t == Never && o.config.Expire == 0)
+	o.rapid = o.rapid || e.timer()-rapidTimers <= at
+	o.fired++
+	o.stopped = o.fired == timersPerStep || o.fired%timersPerCheck == 0 && o.ctx.State.EpochFull()
+	return err
+}
+
+// expiresNext reports whether an item's key expires before its next call. Nothing expires at the end of input,
+// which may grow before the next run.
+func (o *operator) expiresNext(item int) bool {
+	if o.config.Expire == 0 {
+		return false
+	}
+	e, t := o.agenda.entry(item), o.agenda.timeOf(item)
+	return o.expiry(e) <= t && t != Never && !o.timerDue(e, t) && !o.isEmpty(e)
+}
+
+// isEmpty is entry.empty for a key whose state can be in the cache.
+func (o *operator) isEmpty(e entry) bool { return e.empty() && o.run.cached[e.slot] == 0 }
+
+func (o *operator) expire(e entry) error {
+	if e.timer() != Never {
+		o.ctx.Loss("expired_timers", "their keys expired before their timers were due, so those never fired; raise expire").Add(1)
+	}
+	e.setTimer(Never)
+	return e.setState(nil, 0)
+}

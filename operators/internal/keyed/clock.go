@@ -1,0 +1,85 @@
+package keyed
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/callbacks"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// clock has the times of an operator whose input has no event time.
+//
+//  1. A row is handled at once, at its time of arrival. So a timer that it sets is never early.
+//  2. Timers fire and keys expire at the end of an epoch, by the clock that the epoch commits. That does not overtake
+//     unread input, so a row that came in time cancels its timer even if it has waited in a backlog.
+type clock struct {
+	arrival   int64
+	committed int64
+}
+
+// timersSoon is longer than an epoch without output lasts. The engine learns of later timers in time.
+const timersSoon = int64(2 * time.Second / time.Microsecond)
+
+// SetArrival implements callbacks.Operator.
+func (o *operator) SetArrival(now int64) { o.clock.arrival = now }
+
+// SetClock implements operators.ClockReader.
+func (o *operator) SetClock(now int64) error {
+	o.clock.committed = now
+	return nil
+}
+
+// NextChange implements operators.ClockReader.
+func (o *operator) NextChange() int64 { return o.timerQueue.firstItem() }
+
+// EmitsAtBarrier tells the engine whether FlushEpoch may have results, now or soon.
+func (o *operator) EmitsAtBarrier() bool {
+	return o.config.ByClock && o.timerQueue.recent.due(o.clock.arrival+timersSoon)
+}
+
+// processAtOnce is Process without event time.
+func (o *operator) processAtOnce(input int, b *columnar.Batch, out operators.Output) error {
+	if err := o.drain(out); err != nil {
+		return err
+	}
+	o.beginStep(out)
+	o.selected = slices.AppendSeq(o.selected[:0], b.Selected())
+	o.arrived[input] = *b
+	if err := o.upsert(b, o.selected); err != nil {
+		return err
+	}
+	if err := o.handler.Begin(input, b); err != nil {
+		return err
+	}
+	if _, err := o.work(agenda{slots: o.slots, until: columnar.MinTime, rows: o.selected, batches: o.arrived, input: input}); err != nil {
+		return err
+	}
+	return o.results.flush(o.handler, out)
+}
+
+// followClock fires the timers that the clock has passed.
+func (o *operator) followClock(out operators.Output) error {
+	if err := o.drain(out); err != nil {
+		return err
+	}
+	return o.advance(o.clock.committed, out)
+}
+
+// drain delivers the rows that were waiting when an edit removed the event time. They must precede all others, so it takes no steps.
+func (o *operator) drain(out operators.Output) error {
+	for o.waiting.Earliest() != Never {
+		o.beginStep(out)
+		if err := o.waiting.ReleaseWhile(Never, o.deliver); !errors.Is(err, operators.ErrUnfinished) {
+			return err
+		}
+	}
+	return nil
+}
+
+var (
+	_ operators.ClockReader = (*operator)(nil)
+	_ callbacks.Operator    = (*operator)(nil)
+)

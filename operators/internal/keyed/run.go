@@ -1,0 +1,167 @@
+package keyed
+
+import (
+	"github.com/millrace/millrace/statestore"
+)
+
+// To decode and encode a key's state for each call makes a failed call easy to discard, but a growing list then costs
+// the square of its length. So a large state begins a run: a series of calls between which the Cache keeps states decoded.
+//
+//  1. A run stores its states at its end, and emits nothing before. Until then it can be undone.
+//  2. A call that fails may have spoilt a cached state. The run is undone and repeated up to that call, which then
+//     is made by itself. Results are undone too, so they agree with the state even if a call answers otherwise now.
+//  3. A state above MaxStateBytes shows only at the end. The run is repeated with half of its calls, down to the one at fault.
+//  4. A failure shortens the following runs, and each full run doubles the next, so that little work is lost.
+
+const (
+	// largeState is the size above which coding a state costs more than the rest of a call.
+	largeState = 256
+	// maxRunBytes and maxRunCalls bound the memory of the cached states.
+	maxRunBytes = 32 << 20
+	maxRunCalls = 4096
+)
+
+// run is the open run of an operator, if there is one.
+type run struct {
+	cache Cache // nil if the operator makes no runs
+	limit int   // of the next run's calls
+
+	open    bool
+	failed  bool                    // its last call has
+	cached  map[statestore.Slot]int // see Call.Cached
+	entries []cachedEntry           // in the same order
+	bytes   int                     // of their states before the run
+	states  []byte                  // and those states after it
+
+	fired int // operator.fired before the run
+}
+
+type cachedEntry struct {
+	entry
+	before [entryWords]uint64
+	end    int // of its state in run.states
+}
+
+// number returns Call.Cached for an entry of the open run, and whether its state is in the cache already.
+func (r *run) number(e entry) (cached int, known bool) {
+	if cached, known = r.cached[e.slot]; known {
+		return cached, true
+	}
+	r.entries = append(r.entries, cachedEntry{entry: e, before: *e.words})
+	r.cached[e.slot] = len(r.entries)
+	r.bytes += len(e.state())
+	return len(r.entries), false
+}
+
+// makeCalls works through the agenda, and returns how many of its items the step has had room for.
+func (o *operator) makeCalls() (done int, err error) {
+	for done < len(o.agenda.slots) && !o.stopped && err == nil {
+		if o.run.cache != nil && len(o.agenda.entry(done).state()) > largeState {
+			done, err = o.callInRun(done)
+		} else {
+			done, err = o.callNext(done)
+		}
+		if err == nil && len(o.results.times) >= resultRows {
+			err = o.results.flush(o.handler, o.out)
+		}
+	}
+	return done, err
+}
+
+// callInRun is like callNext, but makes as many calls as it can in a run.
+func (o *operator) callInRun(from int) (next int, err error) {
+	r := &o.run
+	for cut := false; r.limit > 1; {
+		next, calls, err := o.tryRun(from)
+		switch {
+		case err != nil:
+			return 0, err
+		case r.failed:
+			r.limit, cut = calls-1, true
+		case !r.encode():
+			r.limit, cut = calls/2, false
+		default:
+			if calls == r.limit {
+				r.limit = min(2*r.limit, maxRunCalls)
+			}
+			if err := o.keepRun(); err != nil || !cut || o.stopped || next == len(o.agenda.slots) {
+				return next, err
+			}
+			return o.callNext(next)
+		}
+		o.undoRun()
+	}
+	next, err = o.callNext(from)
+	if !r.failed {
+		r.limit = 2
+	}
+	return next, err
+}
+
+// tryRun opens a run, and makes its calls.
+func (o *operator) tryRun(from int) (next, calls int, err error) {
+	if err := o.results.flush(o.handler, o.out); err != nil {
+		return 0, 0, err
+	}
+	r := &o.run
+	r.open, r.failed = true, false
+	r.fired = o.fired
+	for next = from; calls < r.limit && next < len(o.agenda.slots); calls++ {
+		if err != nil || r.failed || o.stopped || r.bytes > maxRunBytes || len(o.results.times) > maxRunCalls {
+			break
+		}
+		if calls > 0 && o.expiresNext(next) { // that deletes the stored state, which nothing could undo
+			break
+		}
+		next, err = o.callNext(next)
+	}
+	return next, calls, err
+}
+
+// encode fills r.states, and reports whether each is within the limit.
+func (r *run) encode() bool {
+	r.states = r.states[:0]
+	for i := range r.entries {
+		state := r.cache.Encode(i + 1)
+		if len(state) > MaxStateBytes {
+			return false
+		}
+		r.states = append(r.states, state...)
+		r.entries[i].end = len(r.states)
+	}
+	return true
+}
+
+func (o *operator) keepRun() error {
+	r, start := &o.run, 0
+	defer r.close(false)
+	for _, e := range r.entries {
+		if err := e.setState(r.states[start:e.end], o.formats.present); err != nil {
+			return err
+		}
+		start = e.end
+	}
+	return nil
+}
+
+func (o *operator) undoRun() {
+	r := &o.run
+	for _, e := range r.entries {
+		copy(e.words[:stateWord], e.before[:])
+	}
+	o.results.drop(o.handler)
+	o.fired, o.stopped = r.fired, false
+	r.close(true)
+}
+
+func (r *run) close(undone bool) {
+	r.cache.Evict(undone)
+	r.open = false
+	r.bytes = 0
+	clear(r.cached)
+	clear(r.entries)
+	r.entries = r.entries[:0]
+	if cap(r.states) > MaxStateBytes {
+		r.states = nil
+	}
+}

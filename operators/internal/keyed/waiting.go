@@ -1,0 +1,137 @@
+package keyed
+
+import (
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
+	"github.com/millrace/millrace/operators/internal/verb"
+	"github.com/millrace/millrace/statestore"
+)
+
+// inputColumn says of which input a buffered row is, if there are several. No column of a user begins like this.
+const inputColumn = "= input"
+
+// rowLayout is the schema of buffered rows. All inputs share one buffer, which merges them by event time. They share
+// the key's columns too, and a row has nulls in the other columns of the other inputs.
+type rowLayout struct {
+	inputs  []Input
+	schema  *columnar.Schema
+	key     []int
+	columns []map[int]int // by input and by column of schema: its index in the input
+	buffer  rowbuffer.Buffer
+}
+
+func newRowLayout(inputs []Input) (l *rowLayout, err error) {
+	l = &rowLayout{inputs: inputs, buffer: rowbuffer.Buffer{Space: rowSpace}}
+	for _, in := range inputs {
+		l.add(in)
+	}
+	columns := slices.Clone(l.buffer.Needs)
+	for i := range columns {
+		columns[i].Type.Nullable = true
+	}
+	if len(inputs) > 1 {
+		l.buffer.Needs = columns
+		columns = append(columns, columnar.Column{Name: inputColumn, Type: columnar.Type{Kind: columnar.Int64}})
+	}
+	l.schema, err = columnar.NewSchema(columns...)
+	return l, err
+}
+
+func (l *rowLayout) add(in Input) {
+	first := l.columns == nil
+	if first {
+		l.key = make([]int, len(in.By.Names))
+	}
+	indexes := map[int]int{}
+	for _, c := range in.columns() {
+		next, k := len(l.buffer.Needs), slices.Index(in.By.Names, c.Name)
+		if k >= 0 && !first {
+			indexes[l.key[k]] = in.Schema.Index(c.Name)
+			continue
+		}
+		if k >= 0 {
+			l.key[k] = next
+		}
+		indexes[next] = in.Schema.Index(c.Name)
+		optional := slices.Contains(in.Optional, c.Name)
+		if in.Name != "" {
+			c = columnar.Column{Name: in.Name + " " + c.Name, Type: c.Type}
+		}
+		if optional {
+			l.buffer.Optional = append(l.buffer.Optional, c.Name)
+		}
+		l.buffer.Needs = append(l.buffer.Needs, c)
+	}
+	l.columns = append(l.columns, indexes)
+}
+
+// waitingRows holds the rows of an instance until the watermark has passed them.
+type waitingRows struct {
+	*rowbuffer.Rows
+	*rowLayout
+	fillers [][]*columnar.Buffer // by input and by column of schema: the values of those that the input lacks
+	views   []columnar.Batch     // by input
+	cols    []arrow.Array
+}
+
+func newWaitingRows(l *rowLayout) *waitingRows {
+	w := &waitingRows{rowLayout: l}
+	for _, in := range l.inputs {
+		w.fillers = append(w.fillers, verb.NewBuffers(l.schema.Columns))
+		w.views = append(w.views, columnar.Batch{Cols: make([]arrow.Array, len(in.Schema.Columns))})
+	}
+	return w
+}
+
+func (w *waitingRows) open(v *statestore.View) (err error) {
+	w.Rows, err = rowbuffer.Open(v, rowSpace, w.schema, w.key)
+	return err
+}
+
+// put buffers rows of an input.
+func (w *waitingRows) put(input int, b columnar.Batch) error {
+	w.cols = w.cols[:0]
+	for column := range w.schema.Columns {
+		if i, has := w.columns[input][column]; has {
+			w.cols = append(w.cols, b.Cols[i])
+		} else {
+			w.cols = append(w.cols, w.filler(input, column, b.Rows))
+		}
+	}
+	b.Schema, b.Cols = w.schema, w.cols
+	return w.Add(&b)
+}
+
+// filler returns at least n values for a column that an input lacks.
+func (w *waitingRows) filler(input, column, n int) arrow.Array {
+	values := w.fillers[input][column]
+	for values.Len() < n {
+		if w.schema.Columns[column].Name == inputColumn {
+			values.AppendInt64(int64(input))
+		} else {
+			values.AppendNull()
+		}
+	}
+	return values.Array()
+}
+
+// separate returns released rows with the schema of each input, and the input of each row unless there is only one.
+func (w *waitingRows) separate(b *columnar.Batch) (views []columnar.Batch, inputs []int64) {
+	for input, in := range w.inputs {
+		view := &w.views[input]
+		cols := view.Cols
+		for column, i := range w.columns[input] {
+			cols[i] = b.Cols[column]
+		}
+		*view = *b
+		view.Schema, view.Cols = in.Schema, cols
+	}
+	if len(w.inputs) > 1 {
+		inputs = columnar.Int64s(b.Cols[len(b.Cols)-1])
+	}
+	return w.views, inputs
+}

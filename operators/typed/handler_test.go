@@ -1,0 +1,137 @@
+package typed
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/operators/operatortest"
+)
+
+// listed is a state that is cached once it is large. That of unlisted never is, since it has a skipped field.
+type (
+	listed   struct{ Texts []string }
+	unlisted struct {
+		listed
+		Seen bool `millrace:"-"`
+	}
+)
+
+// keepTexts adds a text for each row, and removes one with each timer. It spoils the list in place before it fails.
+func keepTexts[State any](texts func(*State) *[]string) func(struct{}) Process[order, State, report] {
+	show := func(k *Key[State, report], what string, list []string) {
+		k.Emit(report{what, int64(len(strings.Join(list, "")))})
+	}
+	return func(struct{}) Process[order, State, report] {
+		return Process[order, State, report]{
+			Row: func(k *Key[State, report], o order) error {
+				list := texts(&k.State)
+				*list = append(*list, o.Do+strings.Repeat(".", int(o.N)))
+				show(k, o.Do, *list)
+				k.SetTimer(k.Time().Add(6 * time.Millisecond))
+				switch o.Do {
+				case "clear":
+					k.ClearState()
+					k.ClearTimer()
+				case "fail":
+					clear(*list)
+					return errors.New("failed")
+				}
+				return nil
+			},
+			Timer: func(k *Key[State, report]) error {
+				list := texts(&k.State)
+				if strings.HasPrefix((*list)[0], "trap") {
+					clear(*list)
+					return errors.New("trapped")
+				}
+				*list = (*list)[1:]
+				show(k, "timer", *list)
+				if len(*list) > 0 {
+					k.SetTimer(k.Time().Add(2 * time.Millisecond))
+				}
+				return nil
+			},
+		}
+	}
+}
+
+func TestCachedStateGivesTheSameResults(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
+	for i := range testseed.Size(3, 9) {
+		c := orderCase(t, []int64{0, 11, 0}[i%3])
+		c.NoEventTime = i%3 == 2
+		for at := range int64(150) {
+			do := append(slices.Repeat([]string{"add"}, 20), "fail", "trap", "clear")[rng.IntN(23)]
+			row := orderRow(at, do, rng.Int64N(200))
+			row.Values[0] = fmt.Sprint("k", rng.IntN(1+rng.IntN(4)))
+			c.Rows = append(c.Rows, row)
+		}
+		c.Spec = mustKeyed(t, keepTexts(func(s *unlisted) *[]string {
+			if s.Seen {
+				t.Error("a skipped field has outlived its call")
+			}
+			s.Seen = true
+			return &s.Texts
+		}))
+		c.Want = operatortest.Run(t, c)
+		c.Spec = mustKeyed(t, keepTexts(func(s *listed) *[]string { return &s.Texts }))
+		operatortest.Test(t, c)
+	}
+}
+
+// A list was decoded and encoded for each of its rows.
+func TestLargeStateIsDecodedSeldom(t *testing.T) {
+	const rows, failing = 1000, 700
+	var last *byte
+	calls, decoded := 0, 0
+	c := orderCase(t, 0)
+	c.Spec = mustKeyed(t, func(struct{}) Process[order, []byte, report] {
+		return Process[order, []byte, report]{Row: func(k *Key[[]byte, report], o order) error {
+			if k.State == nil {
+				k.State = make([]byte, 1000)
+			}
+			calls++
+			if last != &k.State[0] {
+				decoded++
+			}
+			last = &k.State[0]
+			before := k.State[0]
+			k.State[0] = byte(calls) // differs if the call is repeated
+			k.Emit(report{fmt.Sprintf("%04d %d", o.N, before), int64(k.State[0])})
+			if o.N == failing {
+				return errors.New("failed")
+			}
+			return nil
+		}}
+	})
+	for n := range rows {
+		c.Rows = append(c.Rows, orderRow(1, "", n))
+	}
+	got := slices.Sorted(slices.Values(operatortest.Run(t, c)))
+	if len(got) != rows || decoded > 20 || calls > 2*rows {
+		t.Fatalf("%d results from %d calls, for which the state was decoded %d times", len(got), calls, decoded)
+	}
+	for i := 1; i < rows-1; i++ {
+		if strings.Fields(got[i-1])[3] != strings.Fields(got[i])[2] {
+			t.Fatalf("the state of %q is not that of %q", got[i], got[i-1])
+		}
+	}
+}
+
+func TestCachedStateFailsOnlyTheRowsAboveItsLimit(t *testing.T) {
+	c := orderCase(t, 0)
+	c.Spec, c.NoEventTime = mustKeyed(t, keepTexts(func(s *listed) *[]string { return &s.Texts })), true
+	for n := range 40 {
+		c.Rows = append(c.Rows, orderRow(1, "", 1000))
+		c.Want = append(c.Want, fmt.Sprintf("a  %d", 1000*(n+1)))
+	}
+	c.Rows = slices.Insert(c.Rows, 27, orderRow(1, "", 4<<20))
+	c.Want = append(c.Want, "errors: a  4194304: the state of this key would have 4221368 bytes, and the limit is 4 MiB")
+	expectRows(t, c)
+}
