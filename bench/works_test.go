@@ -72,7 +72,8 @@ func TestNoAllocationPerEvent(t *testing.T) {
 		})
 	}
 	tidy := work{name: "filter_map", stream: bids, comparison: comparison{yaml: filterMapYAML}}
-	for _, w := range append([]work{tidy}, works...) {
+	forwards := work{name: "forward", stream: bids, comparison: comparison{yaml: forwardYAML}}
+	for _, w := range append([]work{tidy, forwards}, works...) {
 		check(w.name, func() (side, error) { return w.side(ctx, b) })
 	}
 	for _, v := range growingVerbs {

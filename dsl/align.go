@@ -69,13 +69,22 @@ type aligner struct {
 }
 
 func (a *aligner) Process(_ int, b *columnar.Batch, out operators.Output) error {
+	return out.Emit(a.align(b))
+}
+
+// SelectTombstones implements forward.Selector.
+func (a *aligner) SelectTombstones(b *columnar.Batch, emit func(string, *columnar.Batch) error) error {
+	return emit("", a.align(b))
+}
+
+func (a *aligner) align(b *columnar.Batch) *columnar.Batch {
 	a.cols = a.cols[:0]
 	for _, i := range a.from {
 		a.cols = append(a.cols, b.Cols[i])
 	}
 	c := *b
 	c.Schema, c.Cols = a.schema, a.cols
-	return out.Emit(&c)
+	return &c
 }
 
 func (*aligner) Open(*operators.Context) error                      { return nil }

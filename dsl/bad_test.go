@@ -76,8 +76,8 @@ func TestEveryRuleHasABadFile(t *testing.T) {
 		switch rule {
 		case "too-large":
 			continue // TestLimits: it would be a large file
-		case "many-tables":
-			continue // it needs the real connectors; see database_test.go
+		case "many-tables", "forward":
+			continue // they need the real connectors; see database_test.go and forward_test.go
 		case "setup", "unreachable":
 			continue // they need the other side; see TestLintConnect in package cli
 		}

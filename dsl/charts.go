@@ -195,12 +195,12 @@ func (c *chartDraft) noun() string {
 
 // chartSink returns the topic sink that a chart reads by a name.
 func (r *reader) chartSink(c *chartDraft, from string) (*Node, *spec.Error) {
-	if d := r.sinks[from]; d != nil && d.Sink.Topic != "" {
+	if d := r.sinks[from]; d != nil && d.Sink.Topic != "" && d.Forwards == nil {
 		return d.Node, nil
 	}
 	var names []string
 	for _, n := range r.graph.Nodes {
-		if n.Kind != Sink || n.Sink.Topic == "" {
+		if n.Kind != Sink || n.Sink.Topic == "" || n.Forwards != nil {
 			continue
 		}
 		feeder := r.graph.Results(n).From
@@ -219,8 +219,12 @@ func (r *reader) chartSink(c *chartDraft, from string) (*Node, *spec.Error) {
 	if c.Get("sql").Set {
 		clause = "FROM"
 	}
+	problem := "charts read topics, and %s has no topic of its own"
+	if d := r.sinks[from]; d != nil && d.Forwards != nil {
+		problem = "charts read rows, and %s forwards records"
+	}
 	return nil, c.errorf("from", fmt.Sprintf("add the sink %s_topic: {from: %s, topic: %s-%[1]s}, and write %[4]s %[1]s_topic", from, feeder, r.graph.Name, clause),
-		"charts read topics, and %s has no topic of its own", from)
+		problem, from)
 }
 
 // checkKeys refuses keys that do not go together.

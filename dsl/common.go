@@ -58,7 +58,7 @@ var commonFields = []commonField{
 	{spec.Field{Name: "event_time", Type: spec.Mapping, Scalar: "field", Fields: eventTimeFields,
 		Doc: "How rows get their event time and how the watermark advances."}, onSources},
 	{spec.Field{Name: "key", Type: spec.Names, Example: "ad",
-		Doc: "The columns that form the record key. Rows with the same key stay in order."}, onSinks},
+		Doc: "The columns that form the record key. Rows with the same key stay in order. `[]` states that the records have none."}, onSinks},
 	{spec.Field{Name: "on_error", Type: spec.Mapping, Scalar: "action", Fields: policyFields,
 		Doc: "What happens to a row that fails here."}, everywhere},
 	{spec.Field{Name: "parallelism", Type: spec.Int, Min: "1", Max: "1024",

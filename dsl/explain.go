@@ -115,6 +115,7 @@ type nodeDescription struct {
 	Tables       string   `json:"tables,omitempty"`       // of a source of many, or its sink
 	Changefeed   []string `json:"changefeed,omitempty"`   // the sources that are read as one stream with this one
 	Transactions string   `json:"transactions,omitempty"` // how those of a changefeed reach a sink
+	Forwards     []string `json:"forwards,omitempty"`     // the topics whose records a sink writes unchanged
 }
 
 type columnDescription struct {
@@ -180,6 +181,7 @@ func describeNode(g *Graph, n *Node) nodeDescription {
 	case Sink:
 		d.Guarantee, d.Condition = n.Sink.Guarantee.String(), g.show(n.Sink.Condition)
 		d.Transactions = describeTransactions(g, n)
+		d.Forwards = describeForwarding(g, n)
 		for _, k := range n.Key {
 			d.Key = append(d.Key, k.Show())
 		}

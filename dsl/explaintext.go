@@ -70,6 +70,7 @@ func (n *nodeDescription) text(b *bytes.Buffer) {
 	line("was", n.Was)
 	line("from", strings.Join(n.From, ", "))
 	line("format", n.Format)
+	line("forwards", strings.Join(n.Forwards, ", "))
 	line("tables", n.Tables)
 	if n.Kind != Sink.String() && n.Tables == "" || len(n.Schema) > 0 {
 		line("schema", columnsText(n.Schema))

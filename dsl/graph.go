@@ -117,8 +117,10 @@ type Node struct {
 	// before the next exchange can fail on a row.
 	NeedPos bool
 
-	// Key lists a sink's key columns, all of which exist.
+	// Key lists a sink's key columns, all of which exist. It is empty but not nil for `key: []`.
 	Key []spec.Value
+	// Forwards lists the topics whose records pass this node unchanged, on their way to a sink with `forward`.
+	Forwards []string
 
 	Source *connectors.SourcePlan
 	Op     *operators.Plan

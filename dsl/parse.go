@@ -173,6 +173,7 @@ func (r *reader) document(t *tree) {
 	r.insertStages()
 	r.markParts()
 	r.policies()
+	r.markForwarding()
 	r.tests(t.get("tests"))
 	for _, d := range r.drafts {
 		r.graph.Nodes = append(r.graph.Nodes, d.Node)

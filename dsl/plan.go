@@ -47,6 +47,11 @@ func (r *reader) planSource(d *draft) {
 	s, _ := r.catalog.Connectors.Source(d.Verb)
 	in := connectors.SourceInput{Name: d.Name, Config: d.Config, Format: d.Format, Schema: d.schema, Table: d.table != nil, Key: d.tableKey, History: d.History, Separate: r.legacy.separate}
 	p, err := s.Plan(in)
+	if r.needsNoSchema(d, err) {
+		d.Format = connectors.Format{Name: "bytes", Default: true}
+		in.Format = d.Format
+		p, err = s.Plan(in)
+	}
 	if err == nil && (p == nil || p.Schema == nil || p.New == nil) {
 		err = fmt.Errorf("the connector %s returned no plan", d.Verb)
 	}
@@ -214,7 +219,7 @@ func (r *reader) ports(d *draft, names []string, in operators.PlanInput) {
 
 func (r *reader) planSink(d *draft) {
 	m, ok := r.merge(d, 0, d.Inputs[0])
-	if !ok {
+	if !ok || d.forwards() && !r.checkForwarding(d) {
 		return
 	}
 	for _, key := range d.Key {

@@ -21,12 +21,14 @@ func (r *testReader) rows(d *draft, list *tree) Rows {
 	rows := Rows{Node: d.Node, Pos: list.pos}
 	columns := make([]testColumn, 0)
 	schema := d.Schema
+	deletes := d.tableOp != nil || d.takesTombstones()
 	if schema != nil {
 		schema = d.ChangeSchema()
-		if d.tableOp != nil {
+		if deletes {
 			schema = withChange(schema)
 		}
 		for _, c := range schema.Columns {
+			c.Type.Nullable = c.Type.Nullable || d.forwards() // as in a tombstone
 			columns = append(columns, testColumn{Column: c, values: columnar.NewBuffer(c.Type, len(list.items))})
 		}
 	}
@@ -39,14 +41,14 @@ func (r *testReader) rows(d *draft, list *tree) Rows {
 		if schema != nil { // otherwise an error is already reported
 			r.members(d, schema, columns, &row, item, "")
 		}
-		if d.Table != nil || d.tableOp != nil {
+		if d.Table != nil || deletes {
 			r.change(&row, &columns[0], len(rows.Each)+1)
 		}
 		r.fill(d, columns, len(rows.Each)+1)
 		rows.Each = append(rows.Each, row)
 	}
 	rows.Batch = &columnar.Batch{Schema: schema, Rows: len(rows.Each)}
-	if d.tableOp != nil && schema != d.Schema {
+	if deletes && schema != d.Schema {
 		for i := range rows.Each {
 			rows.Batch.Back = append(rows.Batch.Back, columns[0].text(i) == connectors.ChangeDelete)
 		}
@@ -56,6 +58,11 @@ func (r *testReader) rows(d *draft, list *tree) Rows {
 		rows.Batch.Cols = append(rows.Batch.Cols, c.values.Array())
 	}
 	return rows
+}
+
+// takesTombstones reports whether a test can mark the rows of a stream's source with `change`.
+func (d *draft) takesTombstones() bool {
+	return d.Kind == Source && d.Forwards != nil && d.Schema.Index(connectors.ChangeColumn) < 0
 }
 
 // change defaults and validates the `change` column of a table's nth row.
@@ -119,7 +126,13 @@ func isObject(s *columnar.Schema, name string) bool {
 
 // fill pads omitted columns to n values with null or zero. Event time repeats the previous row's.
 func (r *testReader) fill(d *draft, columns []testColumn, n int) {
+	tombstone := d.takesTombstones() && columns[0].text(n-1) == connectors.ChangeDelete
 	for _, c := range columns {
+		if tombstone && d.Source.Schema.Index(c.Name) >= 0 {
+			c.values.Truncate(n - 1)
+			c.values.AppendNull()
+			continue
+		}
 		isTime := d.EventTime != nil && c.Name == d.EventTime.Field
 		switch {
 		case c.values.Len() == n:

@@ -30,6 +30,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/state"
 	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/engine/internal/upgrade"
+	"github.com/millrace/millrace/internal/forward"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/client"
@@ -219,6 +220,9 @@ func (o *Options) env(n *dsl.Node) connectors.Env {
 	env := connectors.Env{Pipeline: g.Name, Node: n.Name, Dir: o.Dir, Stdout: o.Stdout, Logger: o.Logger.With("pipeline", g.Name, "node", n.Name), Endless: !g.Bounded()}
 	if n.Record != nil {
 		env = env.WithService(connectors.RecordParts(n.Record.Want))
+	}
+	if n.Forwards != nil {
+		env = env.WithService(forward.Topics{Sources: n.Forwards, Named: plan.NamedTopics(g)})
 	}
 	if o.Services != nil {
 		env = o.Services.Extend(env)

@@ -49,7 +49,7 @@ func TestPipelinesPrintWhatTheirReadmeShows(t *testing.T) {
 	t.Parallel()
 	var running sync.WaitGroup // all at once: they mostly wait
 	for _, dir := range folders(t) {
-		if !slices.Contains([]string{"webhook", "clicks-to-parquet", "database-copy", "postgres", "postgres-to-iceberg", "many-workers"}, dir) { // they do not end, and have their own tests
+		if !slices.Contains([]string{"webhook", "clicks-to-parquet", "database-copy", "postgres", "postgres-to-iceberg", "many-workers", "router"}, dir) { // they do not end, and have their own tests
 			running.Go(func() { t.Run(dir, func(t *testing.T) { printsWhatItsReadmeShows(t, dir) }) })
 		}
 	}

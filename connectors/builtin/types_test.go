@@ -28,7 +28,7 @@ const errorRowsFile = "testdata/errorrows.txt"
 var update = flag.Bool("update", false, "rewrite "+errorRowsFile)
 
 // quickTypes are declared types among samples.
-var quickTypes = []string{"int64|null", "float64", "decimal(2)", "string", "timestamp(ms)", "[int64]"}
+var quickTypes = []string{"int64|null", "float64", "decimal(2)", "string", "bytes", "timestamp(ms)", "[int64]"}
 
 // takesType reports whether this run tests a declared type.
 func takesType(declared string) bool {
@@ -55,6 +55,7 @@ var formats = []format{
 	{name: "debezium", written: "json", table: true, lacks: map[string]string{"float64: -0": "0"},
 		skips: []string{"json as json", "json|null as json|null", "[json] as [json]", "int64 as timestamp(ms)", "int64 as date"}},
 	{name: "lines", lacks: map[string]string{"string|null alone: null": `""`}},
+	{name: "bytes"},
 	{name: "avro"},
 	{name: "protobuf", lacks: map[string]string{"[int64]: null": "[]", `{"*": int64}: null`: "[]"}},
 	{name: "json_schema", lacks: oneNull},
@@ -236,7 +237,7 @@ func (tr *trial) roundTrip(r route, f format) (failed []string, tried bool) {
 	for _, l := range legs {
 		failed = append(failed, tr.judge(l, f)...)
 	}
-	if refused != nil && f.name != "lines" && !f.table { // those take only one column, and only rows with a key
+	if refused != nil && f.name != "lines" && f.name != "bytes" && !f.table { // those take only one column, and only rows with a key
 		tr.Error(refused)
 	}
 	return failed, true

@@ -60,6 +60,7 @@ var samples = []sample{
 	{declared: "string|null", values: []any{"a", "", "NULL", "null", `\N`, nil}},
 	{declared: "string|null", values: []any{"a", "", nil}, alone: true},
 	{declared: "bytes", values: []any{"a", "", "\x00", "\xff\xfe", "a\n", "\xfb\xff", `\x41`, "\x35\x42\xcb", "\x36\x89\xde"}}, // in Base64 the last are NULL and None
+	{declared: "bytes", values: []any{"a", "\x00", "\xff\xfe", "a\r\n", " "}, alone: true},
 	{declared: "bytes|null", values: []any{"a", "", "\x35\x42\xcb", "\x36\x89\xde", "\x9e\xe9\x65", nil}},
 	{declared: "timestamp(s)", values: times},
 	{declared: "timestamp(ms)", values: times},

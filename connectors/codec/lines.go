@@ -38,6 +38,15 @@ func init() {
 
 // newLineValueEncoder writes the one column that the rest of the record does not hold.
 func newLineValueEncoder(schema *columnar.Schema, beside []string, cfg spec.Config) (Encoder, error) {
+	at := valueColumn(schema, beside)
+	if at < 0 {
+		return nil, notOneColumn(schema, cfg, " or bytes, beside those of key and headers")
+	}
+	return &lineEncoder{valueWriter: newValueWriter(schema.Columns[at].Type), column: at}, nil
+}
+
+// valueColumn returns the index of that column, or -1 unless there is one, of type string or bytes.
+func valueColumn(schema *columnar.Schema, beside []string) int {
 	names := schema.Names()
 	if len(names) > 1 {
 		names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(beside, name) })
@@ -45,10 +54,10 @@ func newLineValueEncoder(schema *columnar.Schema, beside []string, cfg spec.Conf
 	if len(names) == 1 {
 		at := schema.Index(names[0])
 		if t := schema.Columns[at].Type; t.Kind == columnar.String || t.Kind == columnar.Bytes {
-			return &lineEncoder{valueWriter: newValueWriter(t), column: at}, nil
+			return at
 		}
 	}
-	return nil, notOneColumn(schema, cfg, " or bytes, beside those of key and headers")
+	return -1
 }
 
 func notOneColumn(schema *columnar.Schema, cfg spec.Config, alternatives string) error {

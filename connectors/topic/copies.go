@@ -50,7 +50,7 @@ func planCopies(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	if in.Format.Name != "json" {
 		return nil, spec.Errorf(in.Config.Pos, "bad-value", "the topics of a source with tables are in JSON; remove format")
 	}
-	if err := pertable.Refuse(in.Config, "suffix", "max_topics", "timestamp", "headers", keyFormatOption); err != nil {
+	if err := pertable.Refuse(in.Config, "suffix", "max_topics", "timestamp", "headers", keyFormatOption, partitionByOption); err != nil {
 		return nil, err
 	}
 	config := pertable.Config{Options: copysink.Options{Template: copysink.Template{Table: name.Text}}}

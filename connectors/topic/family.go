@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/forward"
+	"github.com/millrace/millrace/internal/forwardtopic"
 	"github.com/millrace/millrace/internal/tabletopic"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/internal/wait"
@@ -28,6 +30,7 @@ type family struct {
 	prefix   string
 	limit    int
 	compact  bool           // of the topics that it creates
+	forwards forward.Topics // zero unless the sink forwards
 	client   *client.Client // nil if there is no log
 	creating wait.Lock      // shared by a worker's tasks, so that they do not pass the limit together
 
@@ -99,11 +102,16 @@ func (f *family) list(ctx context.Context) error {
 
 // ensure creates a topic if it is missing, and checks the right to write it. A denied write would fail
 // the whole transaction.
-func (f *family) ensure(ctx context.Context, topic string) error {
+func (f *family) ensure(ctx context.Context, topic string) (err error) {
 	if f.client == nil {
 		return nil
 	}
 	spec := client.TopicSpec{Name: topic}
+	if f.forwards.Sources != nil {
+		if spec, err = forwardtopic.Spec(ctx, f.client, topic, f.forwards.Sources); err != nil {
+			return err
+		}
+	}
 	if f.compact {
 		spec.Tuning = tabletopic.Configs()
 	}

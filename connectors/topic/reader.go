@@ -34,11 +34,14 @@ type reader struct {
 	messages    codec.MessageDecoder // the decoder, if it looks up schemas
 	keys        *keyColumns          // nil: the decoder reads all columns
 	propagators tracecontext.Propagators
-	parts       *parts // nil: only values are read
-	table       bool   // a record without a value deletes a row
-	undeletable error  // see decoding
-	intake      bool   // the records' keys are those of package intakelog
-	head        []byte // the last one that the decoder was given
+	parts       *parts       // nil: only values are read
+	table       bool         // a record without a value deletes a row
+	undeletable error        // see decoding
+	intake      bool         // the records' keys are those of package intakelog
+	head        []byte       // the last one that the decoder was given
+	kept        *keptRecords // nil: no sink forwards them
+	takesNull   bool         // a record without a value is an ordinary row
+	sawKey      bool
 	// batchRows is the maximum number of rows per Read.
 	batchRows   int
 	until       int64 // end offset; math.MaxInt64 if unbounded
@@ -88,13 +91,14 @@ func (r *reader) reset() {
 	r.out.Bytes = 0
 	r.out.Waited = 0
 	r.parts.reset()
+	r.kept.reset()
 	r.traces.Reset()
 	r.tagged.keepFrom(r.next)
 }
 
 // fill decodes buffered records until the batch is full. It blocks only for an empty batch.
 func (r *reader) fill(ctx context.Context) error {
-	for r.taken() < r.batchRows && r.out.Bytes < targetBytes {
+	for r.taken() < r.batchRows && r.out.Bytes < targetBytes && !r.kept.full() {
 		if r.fetched == nil {
 			if r.next >= r.until {
 				return r.finish()
@@ -159,7 +163,7 @@ func wrapError(err error) error {
 func (r *reader) decodeFetch(ctx context.Context, budget int) (int, error) {
 	size := 0
 	it, plain := &r.records, r.plain()
-	for r.taken() < r.batchRows && size < budget {
+	for r.taken() < r.batchRows && size < budget && !r.kept.full() {
 		if !r.held && !it.Next() {
 			if err := it.Err(); err != nil {
 				return size, err
@@ -185,6 +189,9 @@ func (r *reader) decodeFetch(ctx context.Context, budget int) (int, error) {
 				r.fail(&it.Record, err)
 				break
 			}
+			if r.kept != nil {
+				r.kept.add(&it.Record, false)
+			}
 			r.pos.Offset = append(r.pos.Offset, it.Offset)
 			r.out.Timestamps = append(r.out.Timestamps, it.Timestamp*1000)
 		case r.intake && it.Key != nil && !r.takeKey(&it.Record):
@@ -198,6 +205,7 @@ func (r *reader) decodeFetch(ctx context.Context, budget int) (int, error) {
 		if r.held = halt != nil; r.held {
 			return size, halt
 		}
+		r.sawKey = r.sawKey || it.Key != nil
 		r.next = it.Offset + 1
 		size += len(it.Key) + len(it.Value)
 	}
@@ -241,6 +249,9 @@ func (r *reader) addBlank(ctx context.Context, rec *record.Record) error {
 func (r *reader) describe(rec *record.Record) {
 	if r.parts != nil {
 		r.parts.add(rec)
+	}
+	if r.kept != nil {
+		r.kept.add(rec, rec.Value == nil && !r.takesNull)
 	}
 	if r.table {
 		r.back = append(r.back, rec.Value == nil)
@@ -294,8 +305,14 @@ func (r *reader) time(rec *record.Record) int64 {
 	return rec.Timestamp * 1000
 }
 
+// takesTombstones reports whether they become rows. For a table, planDecoding has checked that the decoder can do that.
+func (r *reader) takesTombstones() bool {
+	_, able := r.decoder.(codec.Nuller)
+	return r.table || able && (r.takesNull || r.kept != nil)
+}
+
 func (r *reader) decode(ctx context.Context, rec *record.Record) error {
-	if rec.Value == nil && !r.table {
+	if rec.Value == nil && !r.takesTombstones() {
 		return errTombstone
 	}
 	if rec.Value == nil && r.undeletable != nil {
@@ -323,7 +340,7 @@ func (r *reader) decode(ctx context.Context, rec *record.Record) error {
 		return r.changes.DecodeRecord(rec.Key, rec.Value)
 	}
 	if rec.Value == nil {
-		r.decoder.(codec.Nuller).DecodeNull() // planDecoding has checked that it can
+		r.decoder.(codec.Nuller).DecodeNull() // see takesTombstones
 		return nil
 	}
 	return r.decoder.Decode(rec.Value)
@@ -349,6 +366,9 @@ func (r *reader) decoded() *connectors.Read {
 	b.Pos, b.Traces = &r.pos, r.traces.OrNil()
 	if r.table && r.changes == nil {
 		b.Back = r.back
+	}
+	if r.kept != nil && len(r.kept.Tombstones) > 0 {
+		b = b.Select(r.kept.rows)
 	}
 	r.out.Batch = b
 	r.out.Record = r.parts.result(r.pos.Offset, r.out.Timestamps)

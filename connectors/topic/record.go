@@ -23,6 +23,7 @@ const (
 	partitionPart = "partition"
 	offsetPart    = "offset"
 	headersPart   = "headers"
+	tombstonePart = "tombstone"
 )
 
 var recordParts = []connectors.Part{
@@ -33,6 +34,7 @@ var recordParts = []connectors.Part{
 	{Name: topicPart, Type: columnar.Type{Kind: columnar.String}, Doc: "the topic's name"},
 	{Name: partitionPart, Type: columnar.Type{Kind: columnar.Int64}, Doc: "the partition's number"},
 	{Name: offsetPart, Type: columnar.Type{Kind: columnar.Int64}, Doc: "the record's offset in its partition"},
+	{Name: tombstonePart, Type: columnar.Type{Kind: columnar.Bool}, Doc: "whether the record has no value, for the conditions before a sink that [forwards](../guide/routing.md#tombstones)"},
 	{Name: headersPart, Type: columnar.Type{Kind: columnar.String, Nullable: true}, Members: true,
 		Doc: "the value of a header as text; null if the record has none of that name, and the last one if it has several. A record in which it is not UTF-8 fails"},
 }
@@ -45,6 +47,7 @@ type parts struct {
 	text, time bool             // require a UTF-8 key; require a timestamp
 	key        *columnar.Buffer // nil: not read
 	keyBytes   *columnar.Buffer // nil: not read
+	tombstone  *columnar.Buffer // nil: not read
 	headers    []header
 	topic      *columnar.Constant
 	partition  *columnar.Constant
@@ -73,6 +76,8 @@ func newParts(names []string, tp client.TopicPartition) *parts {
 			p.text, p.key = true, columnar.NewBuffer(columnar.Type{Kind: columnar.String}, 0)
 		case keyBytesPart:
 			p.keyBytes = columnar.NewBuffer(columnar.Type{Kind: columnar.Bytes}, 0)
+		case tombstonePart:
+			p.tombstone = columnar.NewBuffer(columnar.Type{Kind: columnar.Bool}, 0)
 		case timePart:
 			p.time = true
 		case headersPart:
@@ -87,7 +92,7 @@ func (p *parts) reset() {
 	if p == nil {
 		return
 	}
-	for _, c := range []*columnar.Buffer{p.key, p.keyBytes} {
+	for _, c := range []*columnar.Buffer{p.key, p.keyBytes, p.tombstone} {
 		if c != nil {
 			c.Reset(c.Type)
 		}
@@ -138,6 +143,9 @@ func (p *parts) check(r *record.Record) error {
 func (p *parts) add(r *record.Record) {
 	appendOrNull(p.key, r.Key)
 	appendOrNull(p.keyBytes, r.Key)
+	if p.tombstone != nil {
+		p.tombstone.AppendBool(r.Value == nil)
+	}
 	for _, h := range p.headers {
 		appendOrNull(h.column, h.value)
 	}
@@ -167,6 +175,8 @@ func (p *parts) result(offsets, times []int64) []arrow.Array {
 			p.arrays[i] = p.keyBytes.Array()
 		case timePart:
 			p.arrays[i] = columnar.Integers(columnar.Type{Kind: columnar.Timestamp}, times)
+		case tombstonePart:
+			p.arrays[i] = p.tombstone.Array()
 		case topicPart:
 			p.arrays[i] = p.topic.Array(len(offsets))
 		case partitionPart:

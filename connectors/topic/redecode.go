@@ -22,7 +22,7 @@ func (s *intakeSource) NewRedecoder(ctx context.Context, split connectors.Split)
 
 // redecoder gives records to a reader that fetches none.
 type redecoder struct {
-	reader  *reader
+	*reader
 	builder record.Builder // only a record in a batch has headers
 }
 

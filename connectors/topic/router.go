@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/forward"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
@@ -18,7 +19,7 @@ import (
 )
 
 // planRouter plans a sink whose rows choose their topics. create returns the sink of one of them.
-func planRouter(in connectors.SinkInput, prefix string, create func(connectors.Env, string) (*sink, error)) (*connectors.SinkPlan, error) {
+func planRouter(in connectors.SinkInput, prefix string, create newTopicSink) (*connectors.SinkPlan, error) {
 	if strings.HasPrefix(prefix, "_") {
 		return nil, spec.Errorf(in.Config.Get("name").Pos, "topic-name", "with suffix, name cannot begin with _, as the log's own topics do")
 	}
@@ -31,13 +32,14 @@ func planRouter(in connectors.SinkInput, prefix string, create func(connectors.E
 		Guarantee: connectors.ExactlyOnce, TopicPrefix: prefix, Target: prefix + "*", PlacedBy: placedBy,
 		Log: func(env connectors.Env) (connectors.LogSink, error) {
 			f := &family{prefix: prefix, limit: int(in.Config.Get("max_topics").Int), compact: in.Table, creating: creating, members: map[string]bool{}}
+			f.forwards, _ = connectors.Service[forward.Topics](env)
 			if cluster := Cluster(env); cluster != nil {
 				f.client = client.New(cluster, client.Options{Logger: env.Logger})
 			}
-			return &router{ctx: context.Background(), family: f, suffix: suffix.New(), typ: suffix.Type(), routes: map[string]*route{},
+			return &router{ctx: context.Background(), family: f, suffix: suffix.New(), typ: suffix.Type(), reads: suffix.Columns(), routes: map[string]*route{},
 				create: func(topic string) (*sink, error) {
 					s, err := create(env, topic)
-					if err == nil && f.client != nil && in.Config.Values["timestamp"].Text == eventTime {
+					if err == nil && f.client != nil && writesOldTimes(in.Config) {
 						s.retention = &retention{client: f.client}
 					}
 					return s, err
@@ -85,6 +87,12 @@ type router struct {
 	routes map[string]*route // by topic
 	used   []*route          // those with rows
 	name   []byte            // reused
+
+	// See forward.go.
+	records *forward.Records // nil unless it forwards
+	reads   []string         // the suffix's columns
+	listed  bool
+	all     []string // reused
 }
 
 // route is a topic's sink, and its rows of the current batch.
@@ -108,10 +116,16 @@ func (r *router) Write(b *columnar.Batch, out connectors.LogWriter, rowError fun
 		to.rows = to.rows[:0]
 	}
 	r.used = r.used[:0]
+	if r.records != nil && !hasRecords(b, r.records) {
+		return errNoRecords
+	}
 	if err := r.sort(b, rowError); err != nil {
 		return err
 	}
 	for _, to := range r.used {
+		if r.records != nil {
+			to.Forward(r.records)
+		}
 		if err := to.Write(b.Select(to.rows), out, rowError); err != nil {
 			return err
 		}
@@ -121,11 +135,17 @@ func (r *router) Write(b *columnar.Batch, out connectors.LogWriter, rowError fun
 
 // sort adds each row to its route. A retraction without one is dropped, since its row was never written.
 func (r *router) sort(b *columnar.Batch, rowError func(row int32, err error)) error {
-	suffixes, faults, err := r.suffix.Run(b)
+	suffixes, faults, err := r.suffix.Run(r.withSuffix(b))
 	if err != nil {
 		return err
 	}
 	for row := range b.Selected() {
+		if r.lacksSuffix(b, row) {
+			if err := r.addToAll(row, rowError); err != nil {
+				return err
+			}
+			continue
+		}
 		var to *route
 		retracts := b.Back != nil && b.Back[row]
 		if fault := faults.Get(row); fault != nil {
@@ -137,10 +157,7 @@ func (r *router) sort(b *columnar.Batch, rowError func(row int32, err error)) er
 		}
 		switch bad, isBad := err.(badTopic); {
 		case err == nil:
-			if len(to.rows) == 0 {
-				r.used = append(r.used, to)
-			}
-			to.rows = append(to.rows, row)
+			r.add(to, row)
 		case !isBad:
 			return err
 		case !retracts:
@@ -148,6 +165,13 @@ func (r *router) sort(b *columnar.Batch, rowError func(row int32, err error)) er
 		}
 	}
 	return nil
+}
+
+func (r *router) add(to *route, row int32) {
+	if len(to.rows) == 0 {
+		r.used = append(r.used, to)
+	}
+	to.rows = append(to.rows, row)
 }
 
 var errNoSuffix = badTopic{errors.New(`the topic's suffix is null or empty; give it a default, as in kind ?? "other"`)}
@@ -163,6 +187,8 @@ func (r *router) route(create bool) (*route, error) {
 		return nil, errNoSuffix
 	case err != nil:
 		return nil, badTopic{err}
+	case slices.Contains(r.family.forwards.Sources, topic):
+		return nil, badTopic{fmt.Errorf("the sink forwards from %s, so the record would come back again and again", topic)}
 	case topicname.PipelineOf(topic) != "":
 		return nil, badTopic{fmt.Errorf("%s is the name of a pipeline's internal topic", topic)}
 	}

@@ -20,12 +20,21 @@ type sink struct {
 	opened        bool
 	key           recordKeys // nil: records have no key
 	nextPartition int32      // partition of the next batch without keys
-	retention     *retention // nil: records carry the time of writing, not the event time
+	retention     *retention // nil: records carry the time of writing
 	headers       *headerEncoder
 	traces        traceEncoder
 	chunk         chunk
 	tagger        *batchTagger // nil: batches carry no watermark
 	hashes        []uint64     // see Tag
+	forwarding    *forwarding  // nil: it encodes rows
+}
+
+// newTopicSink returns the sink of one topic.
+type newTopicSink func(env connectors.Env, topic string) (*sink, error)
+
+// nullEncoder is a codec.Encoder whose values can be null.
+type nullEncoder interface {
+	IsNull(b *columnar.Batch, row int32) bool
 }
 
 func newSink(topic string, e codec.Encoder, headers []headerProgram) *sink {
@@ -81,6 +90,10 @@ func (s *sink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(
 	s.nextPartition = w.keyless + 1
 	_, w.takesHeaders = out.(connectors.HeaderWriter)
 	s.chunk.reset() // an encoder may have panicked
+	if s.forwarding != nil {
+		return w.forward()
+	}
+	w.nulls, _ = s.encoder.(nullEncoder)
 	for row := range b.Selected() {
 		fault := w.encode(row)
 		if fault != nil || w.borrows || s.chunk.full() { // so errors stay in the order of their rows
@@ -100,7 +113,8 @@ type batchWrite struct {
 	*sink
 	batch        *columnar.Batch
 	out          connectors.LogWriter
-	takesHeaders bool // out does
+	takesHeaders bool        // out does
+	nulls        nullEncoder // the encoder, if it is one
 	rowError     func(row int32, err error)
 
 	partitions, keyless int32
@@ -121,7 +135,7 @@ func (w *batchWrite) encode(row int32) (err error) {
 		}
 	}
 	deleted := b.Back != nil && b.Back[row]
-	if !deleted {
+	if !deleted && (w.nulls == nil || !w.nulls.IsNull(b, row)) {
 		text, err := w.encoder.Encode(c.text, b, row)
 		if err != nil {
 			return err
@@ -166,7 +180,7 @@ func (w *batchWrite) flush() error {
 		n, err := appendAll(w.out, w.topic, c.messages[next:c.n])
 		switch next += n; {
 		case err == nil:
-		case len(c.messages[next].Headers) > len(w.untraced) && errors.Is(err, client.ErrRecordTooLarge):
+		case w.forwarding == nil && len(c.messages[next].Headers) > len(w.untraced) && errors.Is(err, client.ErrRecordTooLarge):
 			c.messages[next].Headers = w.untraced // lose the trace rather than the row
 		case errors.Is(err, connectors.ErrRecordRefused):
 			w.rowError(c.rows[next], err)

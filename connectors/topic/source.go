@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/forward"
 	"github.com/millrace/millrace/internal/tracecontext"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
@@ -136,6 +137,12 @@ func (s *source) newReader(ctx context.Context, split connectors.Split) (*reader
 	r.changes, _ = d.(codec.ChangeDecoder)
 	r.messages, _ = d.(codec.MessageDecoder)
 	r.unpacker, _ = d.(codec.Unpacker)
+	if nullable, ok := d.(interface{ TakesNull() bool }); ok {
+		r.takesNull = nullable.TakesNull()
+	}
+	if _, forwarded := connectors.Service[forward.Topics](s.env); forwarded {
+		r.kept = newKeptRecords(split.Partition)
+	}
 	r.propagators, _ = tracecontext.FromEnv()
 	r.pos = columnar.Positions{Source: s.node, Split: split.ID, Partition: split.Partition}
 	return r, nil

@@ -102,6 +102,10 @@ var SinkSpec = &connectors.SinkSpec{
 		{Name: "headers", Type: spec.ExprMap, Example: "{trace: trace}",
 			Doc: "the records' headers: name and expression. Text and dates are written without quotes, other values as JSON; a null leaves its header out. A row's `traceparent` and `tracestate` are added unless they are named here"},
 		keyFormatField("writes the records' keys with a schema of the registry"),
+		{Name: forwardOption, Type: spec.Boolean, Example: "true",
+			Doc: "writes each row's record [as it was read](../guide/routing.md): key, value, headers and timestamp, and tombstones too. Only `filter` and `split` can lie between the topic sources and this sink"},
+		{Name: partitionByOption, Type: spec.Enum, Values: []string{"input", "key"}, Example: "key",
+			Doc: "with `forward`: `input`, the default, keeps a record's partition number, modulo the topic's count. `key` places records that have a key as Kafka's default partitioner does"},
 	},
 	Formats:     formats,
 	FormatKinds: codec.Messages,
@@ -154,39 +158,13 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	if in.Schema == dbcopy.Schema {
 		return planCopies(in)
 	}
-	f, fault := lookup(in.Format, in.Config)
-	if fault != nil {
-		return nil, fault
-	}
 	name, fault := topicName(in.Config.Get("name"))
 	if fault != nil {
 		return nil, fault
 	}
-	keys := make([]string, len(in.Key))
-	for i, k := range in.Key {
-		keys[i] = k.Text
-	}
-	headers, err := planHeaders(in.Config.Values["headers"].Map, in.Schema)
+	create, err := planRecords(in)
 	if err != nil {
 		return nil, err
-	}
-	newEncoder, err := f.RecordEncoders(in.Schema, besideValue(keys, headers), in.Format.Config)
-	if err != nil {
-		return nil, err
-	}
-	newKeys, err := planKeys(in, keys)
-	if err != nil {
-		return nil, err
-	}
-	create := func(env connectors.Env, name string) (*sink, error) {
-		e, err := newEncoder(env.Logger)
-		if err != nil {
-			return nil, err
-		}
-		s := newSink(name, e, headers)
-		s.env = env.Codec(name)
-		s.key, err = newKeys()
-		return s, err
 	}
 	if in.Config.Values["suffix"].Set {
 		if _, err := create(connectors.Env{}, name); err != nil {
@@ -202,7 +180,7 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	plan := &connectors.SinkPlan{
 		Guarantee: connectors.ExactlyOnce, Topic: name,
 		Log: func(env connectors.Env) (connectors.LogSink, error) {
-			if in.Config.Values["timestamp"].Text == eventTime {
+			if writesOldTimes(in.Config) {
 				once.Do(func() { kept = &retention{client: client.New(Cluster(env), client.Options{Logger: env.Logger})} })
 			}
 			s, err := create(env, name)
@@ -224,6 +202,51 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 		}
 	}
 	return plan, err
+}
+
+// writesOldTimes reports whether a sink's records can be older than their topic's retention.
+func writesOldTimes(cfg spec.Config) bool {
+	return cfg.Values["timestamp"].Text == eventTime || cfg.Values[forwardOption].Bool
+}
+
+// planRecords checks the options that decide what a sink's records hold.
+func planRecords(in connectors.SinkInput) (newTopicSink, error) {
+	if in.Config.Values[forwardOption].Bool {
+		return planForwarding(in)
+	}
+	if v := in.Config.Values[partitionByOption]; v.Set {
+		return nil, spec.Errorf(v.Pos, "missing-key", "partition_by is set, but without forward the sink's key chooses the partition")
+	}
+	f, fault := lookup(in.Format, in.Config)
+	if fault != nil {
+		return nil, fault
+	}
+	keys := make([]string, len(in.Key))
+	for i, k := range in.Key {
+		keys[i] = k.Text
+	}
+	headers, err := planHeaders(in.Config.Values["headers"].Map, in.Schema)
+	if err != nil {
+		return nil, err
+	}
+	newEncoder, err := f.RecordEncoders(in.Schema, besideValue(keys, headers), in.Format.Config)
+	if err != nil {
+		return nil, err
+	}
+	newKeys, err := planKeys(in, keys)
+	if err != nil {
+		return nil, err
+	}
+	return func(env connectors.Env, name string) (*sink, error) {
+		e, err := newEncoder(env.Logger)
+		if err != nil {
+			return nil, err
+		}
+		s := newSink(name, e, headers)
+		s.env = env.Codec(name)
+		s.key, err = newKeys()
+		return s, err
+	}, nil
 }
 
 // planKeys returns the constructor of a sink's key encoders, which are nil if records have no key.

@@ -149,6 +149,7 @@ var Layers = []Placement{
 	{"connectors/internal/fit", 25},
 	{"connectors/codec/internal/rows", 25},
 	{"operators/internal/statekey", 25},
+	{"internal/forwardtopic", 25},
 	{"operators/internal/unpack", 20},
 	{"internal/funcnames", 20},
 	{"operators/internal/spelling", 20},
@@ -212,6 +213,7 @@ var Layers = []Placement{
 	{"internal/bind", 11},
 	{"internal/dirstore", 11},
 	{"internal/fielddoc", 11},
+	{"internal/forward", 11},
 	{"internal/sinkwatermark", 11},
 	{"internal/vfs/pebblefs", 11},
 	{"internal/vfs/vfstest", 11},
@@ -255,7 +257,7 @@ var Importers = map[string][]string{
 	// Kafka's protocol: the dataflow, its exchange, the plan and the operators know none of it.
 	module + "/log/client": {
 		"internal/onengine/ask", "internal/onengine/infer",
-		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/onengine/launch", "internal/onengine/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
+		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/forwardtopic", "internal/onengine/launch", "internal/onengine/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
 		"engine/internal/deadletter", "engine/internal/errorreplay", "internal/outputs",
 		"engine/internal/overview", "engine/internal/statuslog", "engine/internal/commit", "engine/internal/lockstep", "internal/logrange", "internal/sinktest",

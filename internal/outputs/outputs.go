@@ -130,6 +130,9 @@ func sinkOf(g *dsl.Graph, n *dsl.Node, columns lineage.Columns) Sink {
 	if s.Format == "" || s.Format == "lines" && len(s.Columns) > 1 {
 		s.Unreadable = "the values of its records do not have all its columns"
 	}
+	if n.Forwards != nil {
+		s.Unreadable = "it forwards records rather than writing rows"
+	}
 	return s
 }
 

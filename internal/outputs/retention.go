@@ -38,18 +38,20 @@ func longestChart(g *dsl.Graph, sink *dsl.Node) (longest dsl.Chart) {
 	return longest
 }
 
-// TopicWarning says that the topic of a sink deletes records which are still needed.
+// TopicWarning says that the topic of a sink loses records which are still needed, or their keys or places.
 type TopicWarning struct {
 	Sink         *dsl.Node
+	Rule         string // of lint
 	Problem, Fix string
 }
 
 func (w TopicWarning) String() string { return "sink " + w.Sink.Name + ": " + w.Problem + "; " + w.Fix }
 
-// CheckTopics finds the existing topics that would lose a table's rows, or a part of a chart's range. It skips
-// those whose settings it cannot read, which takes an ACL that a pipeline does not need.
+// CheckTopics finds the existing topics that would lose a table's rows, or a part of a chart's range, or do not fit forwarded keys.
+// It skips those whose settings it cannot read, which takes an ACL that a pipeline does not need.
 func CheckTopics(ctx context.Context, c *client.Client, g *dsl.Graph) (found []TopicWarning) {
 	for _, n := range g.Nodes {
+		found = append(found, checkPartitions(ctx, c, n)...)
 		chart := longestChart(g, n)
 		if n.Kind != dsl.Sink || n.Sink.Topic == "" || n.Table == nil && chart.KeepSeconds == 0 {
 			continue
@@ -61,11 +63,11 @@ func CheckTopics(ctx context.Context, c *client.Client, g *dsl.Graph) (found []T
 		switch {
 		case err != nil || !strings.Contains(policy, "delete"):
 		case n.Table != nil && (ms >= 0 || configs["retention.bytes"] != "-1"):
-			found = append(found, TopicWarning{n,
+			found = append(found, TopicWarning{n, "retention",
 				fmt.Sprintf("topic %s has cleanup.policy=%s, so retention deletes the table's rows that do not change", topic, policy),
 				fmt.Sprintf("run `millrace config set topic/%s cleanup.policy=compact`", topic)})
 		case n.Table == nil && ms >= 0 && ms < chart.KeepSeconds*1000:
-			found = append(found, TopicWarning{n,
+			found = append(found, TopicWarning{n, "retention",
 				fmt.Sprintf("topic %s keeps records for %s, but the chart %s shows %s", topic,
 					spec.DurationText(time.Duration(ms)*time.Millisecond), chart.Name, spec.DurationText(time.Duration(chart.KeepSeconds)*time.Second)),
 				fmt.Sprintf("run `millrace config set topic/%s retention.ms=%d`", topic, chart.KeepSeconds*1000)})

@@ -92,8 +92,8 @@ func withTopics(ctx context.Context, c *client.Client, check checker) checker {
 		errs, warnings = check(g)
 		ctx, cancel := context.WithTimeout(ctx, topicsTimeout)
 		defer cancel()
-		for _, w := range outputs.CheckTopics(ctx, c, g) {
-			e := spec.Errorf(w.Sink.Pos, "retention", "sink %s: %s", w.Sink.Name, w.Problem)
+		for _, w := range append(outputs.CheckTopics(ctx, c, g), outputs.CheckKeys(ctx, c, g)...) {
+			e := spec.Errorf(w.Sink.Pos, w.Rule, "sink %s: %s", w.Sink.Name, w.Problem)
 			e.Hint, warnings = w.Fix, append(warnings, e)
 		}
 		return errs, warnings

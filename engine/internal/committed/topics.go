@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/forwardtopic"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/tabletopic"
 	"github.com/millrace/millrace/log/client"
@@ -105,6 +106,10 @@ func (l *Log) EnsureTopics(ctx context.Context) error {
 			spec.Tuning = tabletopic.Configs()
 		} else if t.Table { // a source may need the table's history
 			spec.Tuning = map[string]string{"cleanup.policy": "compact"}
+		} else if sources := l.plan.ForwardedTo(t.Name); sources != nil {
+			if spec, err = forwardtopic.Spec(ctx, l.client, t.Name, sources); err != nil {
+				return fmt.Errorf("create the pipeline's topics: %w", err)
+			}
 		} else if ms, longer := retention[t.Name]; longer {
 			spec.Tuning = map[string]string{"retention.ms": strconv.FormatInt(ms, 10)}
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/provisional"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -172,7 +173,7 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 			s.onlyFinal, s.holdsTable = plan.EmitsChanges(f.Head), b.env.Plan.HoldsTable(n)
 		}
 		s.chain, b.sinks[n] = c, append(b.sinks[n], s)
-		inputs[plan.Input{Node: n, Index: 0}] = s
+		inputs[plan.Input{Node: n, Index: 0}] = c.forwarding.input(s)
 		members = append(members, n)
 	}
 	for _, n := range f.Nodes {
@@ -406,6 +407,7 @@ func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Rea
 	}
 	t.use(b.ctx, at.Source, at.Split, reader)
 	t.acknowledges = b.env.Plan.SourceTopic(n) == "" && !n.Source.Rereads
+	t.droppedKeys = outputs.DroppedKeys(b.env.Plan.Graph, n)
 	t.asOf.began = b.began
 	t.distributed = b.link != nil
 	t.over = b.link.hasReleased(f)

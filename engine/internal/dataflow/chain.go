@@ -34,6 +34,7 @@ type chain struct {
 	clock     *stopwatch.Task
 	reached   *monitor.Gauge
 
+	forwarding  forwarding
 	lastBarrier int64 // its watermark then
 }
 

@@ -18,13 +18,13 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// forward is a stateless operator that passes rows on and panics at a negative event time.
-type forward struct {
+// relay is a stateless operator that passes rows on and panics at a negative event time.
+type relay struct {
 	operators.Operator
 	atWatermark *columnar.Batch // emitted by Watermark, if not nil
 }
 
-func (*forward) Process(_ int, b *columnar.Batch, out operators.Output) error {
+func (*relay) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	for i := range b.Selected() {
 		if b.EventTime[i] < 0 {
 			panic("negative time")
@@ -33,7 +33,7 @@ func (*forward) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	return out.Emit(b)
 }
 
-func (f *forward) Watermark(_ int64, out operators.Output) error {
+func (f *relay) Watermark(_ int64, out operators.Output) error {
 	if f.atWatermark == nil {
 		return nil
 	}
@@ -87,7 +87,7 @@ func wantInbox(t *testing.T, in *exchange.Inbox, want ...string) {
 	}
 }
 
-// testChain is a forward operator that feeds two exchanges.
+// testChain is a relay operator that feeds two exchanges.
 type testChain struct {
 	*chain
 	inboxes []*exchange.Inbox // of the two operators
@@ -95,14 +95,14 @@ type testChain struct {
 	failed  []string // offsets of the rows that reached the error port
 }
 
-func newTestChain(op *forward) *testChain {
+func newTestChain(op *relay) *testChain {
 	c := &testChain{chain: &chain{clock: testClock(), reached: monitor.NewGauge()}}
 	for range 2 {
 		n := &dsl.Node{Inputs: [][]dsl.Edge{{{From: &dsl.Node{Schema: timesSchema}}}}, Op: &operators.Plan{Key: [][]string{{"at"}}}}
 		x := exchange.New(n, 1, []int32{0}, &exchange.Budget{Limit: exchange.Unbounded}, &monitor.Node{}, &atomic.Bool{})
 		c.exchanges, c.inboxes = append(c.exchanges, x.NewSender(c.clock, nil)), append(c.inboxes, x.Inboxes[0])
 	}
-	n, stats := &dsl.Node{Name: "forward", Op: &operators.Plan{KeepsTraces: true}, OnError: dsl.Policy{Action: dsl.Route}}, &monitor.Node{}
+	n, stats := &dsl.Node{Name: "relay", Op: &operators.Plan{KeepsTraces: true}, OnError: dsl.Policy{Action: dsl.Route}}, &monitor.Node{}
 	errorPort := &port{stats: &monitor.Port{}, outs: []consumer{consumerFunc(func(b *columnar.Batch) error {
 		for i := range b.Rows {
 			c.failed = append(c.failed, b.Cols[b.Schema.Index("offset")].ValueStr(i))
@@ -122,7 +122,7 @@ func newTestChain(op *forward) *testChain {
 }
 
 func TestChainEmitsRowsBeforeTheirWatermark(t *testing.T) {
-	c := newTestChain(&forward{atWatermark: batchAt(3)})
+	c := newTestChain(&relay{atWatermark: batchAt(3)})
 	succeed(t, errors.Join(c.op.input(0).Push(batchAt(1, 2)), c.watermark(5), c.barrier()))
 	for _, in := range c.inboxes {
 		wantInbox(t, in, "[1 2]", "[3]", "watermark 5", "barrier")
@@ -133,7 +133,7 @@ func TestChainEmitsRowsBeforeTheirWatermark(t *testing.T) {
 }
 
 func TestChainIsolatesAFailingRow(t *testing.T) {
-	c := newTestChain(&forward{})
+	c := newTestChain(&relay{})
 	b := batchAt(1, -1, 3)
 	if _, own := asNodeFailure(c.op.input(0).Push(b), c.op.node); !own {
 		t.Fatal("the panic was not reported as the operator's failure")
@@ -148,7 +148,7 @@ func TestChainIsolatesAFailingRow(t *testing.T) {
 
 func TestChainDoesNotBlameAnOperatorForDownstreamErrors(t *testing.T) {
 	for _, rowByRow := range []bool{false, true} {
-		c := newTestChain(&forward{})
+		c := newTestChain(&relay{})
 		c.op.isolation.rowByRow.Store(rowByRow)
 		c.inboxes[1].Close(errAborted)
 		if err := c.op.input(0).Push(batchAt(0)); err != errAborted {
@@ -158,7 +158,7 @@ func TestChainDoesNotBlameAnOperatorForDownstreamErrors(t *testing.T) {
 }
 
 func TestChainIgnoresErrorsOfRetractions(t *testing.T) {
-	c := newTestChain(&forward{})
+	c := newTestChain(&relay{})
 	b := batchAt(0, 0)
 	b.Back = []bool{true, false}
 	for row := range b.Selected() {
@@ -171,10 +171,10 @@ func TestChainIgnoresErrorsOfRetractions(t *testing.T) {
 }
 
 func TestChainRejectsAnUndeclaredPort(t *testing.T) {
-	c := newTestChain(&forward{})
+	c := newTestChain(&relay{})
 	c.op.out.ports = map[string]*port{"declared": c.op.out.main}
 	succeed(t, c.op.out.EmitTo("declared", batchAt(1)))
-	const want = `operator forward emits to side output "side", which its plan does not declare`
+	const want = `operator relay emits to side output "side", which its plan does not declare`
 	if err := c.op.out.EmitTo("side", batchAt(2)); err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
 	}

@@ -166,5 +166,5 @@ func (c *chain) pushRead(source *dsl.Node, b *columnar.Batch) error {
 			return err
 		}
 	}
-	return nil
+	return c.forwardRead(b)
 }

@@ -126,6 +126,7 @@ func (s *splitTask) enterRows(ctx context.Context, e *redrive.Entry, rd *connect
 		s.chain.setTableTime(s.clock.watermark, s.table.snapshot)
 	}
 	s.noteLateDownstream(e, b)
+	s.chain.forwarding.begin(s.redriveQueue.decoder, s.record)
 	if err := s.chain.pushRead(s.node, b); err != nil || !redriveFilter.missed() {
 		return err
 	}

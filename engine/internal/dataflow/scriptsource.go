@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/forward"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -153,9 +154,10 @@ func (*trialSource) Close() error { return nil }
 
 // trialReader reads a partition chunk by chunk.
 type trialReader struct {
-	source *trialSource
-	split  connectors.Split
-	at     int // index of the next chunk
+	source  *trialSource
+	split   connectors.Split
+	at      int             // index of the next chunk
+	records forward.Records // only the tombstones of the last one
 }
 
 // next returns the next chunk without consuming it, or nil.
@@ -183,10 +185,34 @@ func (r *trialReader) Read(context.Context) (*connectors.Read, error) {
 				read.Timestamps = append(read.Timestamps, recordTime(p.number)+int64(i))
 			}
 		}
-		read.Batch = &rows
+		read.Batch = r.withoutTombstones(&rows)
 	}
 	return read, nil
 }
+
+// withoutTombstones takes the deletes of a source whose records are forwarded out of the selection, as a topic does.
+func (r *trialReader) withoutTombstones(b *columnar.Batch) *columnar.Batch {
+	r.records.Tombstones = nil
+	if r.source.node.Forwards == nil || b.Back == nil {
+		return b
+	}
+	var rows []int32
+	for row := range b.Selected() {
+		if b.Back[row] {
+			r.records.Tombstones = append(r.records.Tombstones, row)
+		} else {
+			rows = append(rows, row)
+		}
+	}
+	b.Back = nil
+	return b.Select(rows)
+}
+
+// Records implements forward.Reader.
+func (r *trialReader) Records() *forward.Records { return &r.records }
+
+// SawKey implements forward.Reader.
+func (*trialReader) SawKey() bool { return false }
 
 // Committed implements connectors.Reader.
 func (*trialReader) Committed(context.Context, []byte) error { return nil }

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/splitend"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
@@ -44,6 +45,7 @@ type splitTask struct {
 	bounded       bool        // the pipeline is
 	table         *tableSplit // nil for a stream
 	warn          func(source, text string)
+	droppedKeys   []outputs.TopicWarning // see warnOfDroppedKeys
 
 	record  *recordColumns // nil: all columns are the source's own
 	event   *eventTime     // nil: the source declares none
@@ -378,6 +380,8 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 		if s.table != nil {
 			s.chain.setTableTime(s.clock.watermark, s.table.snapshot)
 		}
+		s.warnOfDroppedKeys()
+		s.chain.forwarding.begin(s.reader, s.record)
 		if err := s.chain.pushStamped(s.node, b, rd.Timestamps); err != nil {
 			return err
 		}

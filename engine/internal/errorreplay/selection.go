@@ -181,6 +181,8 @@ func (s *selection) useLetter(c *choice) string {
 		return gone + "the letter holds only the record's beginning"
 	case gone == "":
 		return ""
+	case c.source.Forwards != nil:
+		return gone + "the letter lacks its headers and timestamp, which the pipeline forwards"
 	case c.source.RecordTimes && c.letter.Time == nil:
 		return gone + "the letter lacks its timestamp"
 	case c.source.RecordTimes:

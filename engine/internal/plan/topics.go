@@ -69,6 +69,26 @@ func (p *Plan) Topics() []Topic {
 	return all
 }
 
+// NamedTopics returns the topics of a graph's sources and sinks.
+func NamedTopics(g *dsl.Graph) (topics []string) {
+	for _, n := range g.Nodes {
+		if topic := topicOf(n); topic != "" {
+			topics = append(topics, topic)
+		}
+	}
+	return topics
+}
+
+// ForwardedTo returns the topics whose records some sink forwards to the given one.
+func (p *Plan) ForwardedTo(topic string) (sources []string) {
+	for _, n := range p.Graph.Nodes {
+		if n.Kind == dsl.Sink && n.Sink.Topic == topic {
+			sources = append(sources, n.Forwards...)
+		}
+	}
+	return sources
+}
+
 func topicOf(n *dsl.Node) string {
 	switch n.Kind {
 	case dsl.Source:

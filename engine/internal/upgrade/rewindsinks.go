@@ -45,6 +45,8 @@ func streamEffect(sink *dsl.Node) string {
 	switch {
 	case copies.SourceOf(sink) != nil:
 		return "its tables continue to follow the source, and get no duplicates"
+	case sink.Forwards != nil:
+		return fmt.Sprintf("records are forwarded again to %s, which keeps the old ones: it gets duplicates", targetText(sink))
 	case len(sink.Key) > 0 && sink.Sink.Topic != "":
 		return fmt.Sprintf("%s are appended again to %s, under their keys: consumers get duplicates, and a key's last record is right", what, targetText(sink))
 	case len(sink.Key) > 0:

@@ -41,6 +41,7 @@ func planFilter(in operators.PlanInput) (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	tombstones := newTombstoneCondition(where, schema)
 	return &operators.Plan{
 		Output:         schema,
 		Columns:        [][]string{verb.ColumnsOf(schema, []*expr.Program{p})},
@@ -51,7 +52,7 @@ func planFilter(in operators.PlanInput) (*operators.Plan, error) {
 		Notes:          []operators.Note{verb.Note("filter", p)},
 		KeepsEventTime: true,
 		KeepsTraces:    true,
-		New:            func() (operators.Operator, error) { return &filter{eval: p.New()}, nil },
+		New:            func() (operators.Operator, error) { return &filter{eval: p.New(), tombstones: tombstones}, nil },
 	}, nil
 }
 
@@ -59,6 +60,8 @@ type filter struct {
 	verb.NoHooks
 	eval *expr.Eval
 	sel  []int32
+
+	tombstones tombstoneCondition
 }
 
 func (f *filter) Process(_ int, b *columnar.Batch, out operators.Output) error {

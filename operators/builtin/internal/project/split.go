@@ -50,6 +50,7 @@ func planSplit(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	var programs []*expr.Program
 	var names []string
+	var tombstones []tombstoneCondition
 	for _, e := range entries.Map {
 		switch {
 		case slices.Contains([]string{restPort, "late", "errors"}, e.Key):
@@ -64,6 +65,7 @@ func planSplit(in operators.PlanInput) (*operators.Plan, error) {
 			continue
 		}
 		programs, names = append(programs, p), append(names, e.Key)
+		tombstones = append(tombstones, newTombstoneCondition(e.Value, schema))
 		plan.Ports[e.Key] = schema
 		plan.Notes = append(plan.Notes, verb.Note(e.Key, p))
 	}
@@ -73,7 +75,7 @@ func planSplit(in operators.PlanInput) (*operators.Plan, error) {
 	plan.Columns = [][]string{verb.ColumnsOf(schema, programs)}
 	plan.MayFail = verb.AnyMayFail(programs)
 	plan.New = func() (operators.Operator, error) {
-		s := &splitter{names: names}
+		s := &splitter{names: names, tombstones: slices.Clone(tombstones)}
 		for _, p := range programs {
 			s.evals = append(s.evals, p.New())
 		}
@@ -85,8 +87,9 @@ func planSplit(in operators.PlanInput) (*operators.Plan, error) {
 // splitter evaluates each condition on the rows that no earlier condition took.
 type splitter struct {
 	verb.NoHooks
-	names []string
-	evals []*expr.Eval
+	names      []string
+	evals      []*expr.Eval
+	tombstones []tombstoneCondition
 
 	taken []int32
 	rest  [2][]int32 // rows remaining after this condition and after the previous one

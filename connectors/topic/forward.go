@@ -1,0 +1,168 @@
+package topic
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/forward"
+	"github.com/millrace/millrace/log/record"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+const (
+	forwardOption     = "forward"
+	partitionByOption = "partition_by"
+)
+
+var errNoRecords = errors.New("forward needs the built-in topic source and sink, and operators that leave rows in their places")
+
+// forwarding is the part of a sink that writes its input's records in place of rows; see package forward.
+type forwarding struct {
+	records *forward.Records // of the current batch
+	byKey   bool
+	expired func(timestampMs int64) // warns of a record that retention will soon delete
+}
+
+// planForwarding returns the constructor of a sink with `forward`.
+func planForwarding(in connectors.SinkInput) (newTopicSink, error) {
+	var faults spec.Errors
+	refuse := func(at spec.Pos, option string) {
+		e := spec.Errorf(at, "forward", "forward writes each record as it was read, so the sink takes no %s", option)
+		e.Hint = "remove one of the two"
+		faults = append(faults, e)
+	}
+	for _, option := range []string{"timestamp", "headers", keyFormatOption} {
+		if v := in.Config.Values[option]; v.Set {
+			refuse(v.Pos, option)
+		}
+	}
+	if len(in.Key) > 0 {
+		refuse(in.Key[0].Pos, "key")
+	}
+	if !in.Format.Default {
+		refuse(in.Format.Config.Pos, "format")
+	}
+	if faults != nil {
+		return nil, faults
+	}
+	var warned sync.Once
+	return func(env connectors.Env, topic string) (*sink, error) {
+		s := newSink(topic, nil, nil)
+		s.forwarding = &forwarding{byKey: in.Config.Values[partitionByOption].Text == "key", expired: func(timestampMs int64) {
+			warned.Do(func() { warnOfRetention(env, topic, timestampMs) })
+		}}
+		return s, nil
+	}, nil
+}
+
+func warnOfRetention(env connectors.Env, topic string, timestampMs int64) {
+	if env.Logger != nil {
+		env.Logger.Warn(fmt.Sprintf("a forwarded record of %s is older than the retention of topic %s, which can delete it at once; to keep such records, run `millrace config set topic/%[2]s retention.ms=-1`",
+			time.UnixMilli(timestampMs).UTC().Format(time.RFC3339), topic))
+	}
+}
+
+// Forward implements forward.Sink.
+func (s *sink) Forward(records *forward.Records) { s.forwarding.records = records }
+
+// Forward implements forward.Sink.
+func (r *router) Forward(records *forward.Records) { r.records = records }
+
+// hasRecords reports whether each row of b has one.
+func hasRecords(b *columnar.Batch, records *forward.Records) bool {
+	return records != nil && len(records.ByRow) == b.Rows
+}
+
+// forward appends the records of the batch's rows.
+func (w *batchWrite) forward() error {
+	f, c := w.forwarding, &w.chunk
+	if !hasRecords(w.batch, f.records) {
+		return errNoRecords
+	}
+	partition := f.records.Partition % w.partitions
+	tags := f.records.Tagged && w.tagger != nil && w.batch.EventTime != nil
+	for row := range w.batch.Selected() {
+		rec, m := &f.records.ByRow[row], &c.messages[c.n]
+		m.Partition, m.TimestampMs = partition, rec.TimestampMs
+		m.Key, m.Value = rec.Key, rec.Value
+		m.Headers, m.BatchHeader = rec.Headers, nil
+		if f.byKey && rec.Key != nil {
+			m.Partition = record.Partition(rec.Key, w.partitions)
+		}
+		if rec.TimestampMs < w.oldestMs && rec.TimestampMs >= 0 {
+			f.expired(rec.TimestampMs)
+		}
+		if tags {
+			w.tagger.times[c.n], m.BatchHeader = w.batch.EventTime[row], w.tagger.headers[c.n]
+			if rec.Value == nil { // it has no event time
+				w.tagger.times[c.n] = rec.TimestampMs * 1000
+			}
+		}
+		c.rows[c.n] = row
+		c.n++
+		if !c.full() {
+			continue
+		}
+		if err := w.flush(); err != nil {
+			return err
+		}
+	}
+	return w.flush()
+}
+
+// lacksSuffix reports whether a row is a tombstone that does not show which topics have its key.
+func (r *router) lacksSuffix(b *columnar.Batch, row int32) bool {
+	return r.records != nil && r.records.ByRow[row].Value == nil && forward.Lacks(b, row, r.reads)
+}
+
+// withSuffix returns the other rows.
+func (r *router) withSuffix(b *columnar.Batch) *columnar.Batch {
+	if r.records == nil || len(r.records.Tombstones) == 0 {
+		return b
+	}
+	return b.Select(slices.DeleteFunc(slices.Collect(b.Selected()), func(row int32) bool { return r.lacksSuffix(b, row) }))
+}
+
+// addToAll adds a tombstone to every topic of the family, except those that the pipeline uses otherwise. One listing is
+// enough: the key's earlier records were written before this router was created, or else by it.
+func (r *router) addToAll(row int32, rowError func(row int32, err error)) error {
+	if !r.listed {
+		if err := r.family.list(r.ctx); err != nil {
+			return err
+		}
+		r.listed = true
+	}
+	r.all = r.all[:0]
+	for topic := range r.family.members { // route changes them
+		if !slices.Contains(r.family.forwards.Named, topic) {
+			r.all = append(r.all, topic)
+		}
+	}
+	var refused error
+	for _, topic := range r.all {
+		r.name = append(r.name[:0], topic...)
+		to, err := r.route(false)
+		switch bad, isBad := err.(badTopic); {
+		case err == nil:
+			r.add(to, row)
+		case !isBad:
+			return err
+		case r.family.members[topic]:
+			refused = bad.error
+		}
+	}
+	if refused != nil {
+		rowError(row, refused)
+	}
+	return nil
+}
+
+var (
+	_ forward.Sink = (*sink)(nil)
+	_ forward.Sink = (*router)(nil)
+)

@@ -1,0 +1,83 @@
+package topic
+
+import (
+	"github.com/millrace/millrace/internal/forward"
+	"github.com/millrace/millrace/internal/sinkwatermark"
+	"github.com/millrace/millrace/log/record"
+)
+
+// keptRecords copies the records of a read for the sinks that forward them. A fetch is released before its rows are delivered.
+type keptRecords struct {
+	forward.Records
+	rows    []int32     // those that are not among Tombstones
+	text    []byte      // never nil, which would make an empty value null
+	headers []record.KV // of all records
+}
+
+func newKeptRecords(partition int32) *keptRecords {
+	return &keptRecords{Records: forward.Records{Partition: partition}, text: []byte{}}
+}
+
+func (k *keptRecords) reset() {
+	if k == nil {
+		return
+	}
+	k.ByRow = k.ByRow[:0]
+	k.Tombstones = k.Tombstones[:0]
+	k.rows = k.rows[:0]
+	k.text = k.text[:0]
+	k.headers = k.headers[:0]
+}
+
+// full bounds a batch whose size lies in its headers.
+func (k *keptRecords) full() bool { return k != nil && len(k.text) >= targetBytes }
+
+// add keeps the record of the next row. A writer's watermark is true only of the topic that it has written, so it stays behind.
+func (k *keptRecords) add(rec *record.Record, tombstone bool) {
+	row := int32(len(k.ByRow))
+	if tombstone {
+		k.Tombstones = append(k.Tombstones, row)
+	} else {
+		k.rows = append(k.rows, row)
+	}
+	k.ByRow = append(k.ByRow, forward.Record{})
+	kept := &k.ByRow[row]
+	kept.TimestampMs = rec.Timestamp
+	kept.Key, kept.Value = k.copy(rec.Key), k.copy(rec.Value)
+	if rec.HeaderCount == 0 {
+		return
+	}
+	first := len(k.headers)
+	all := rec.Headers()
+	for all.Next() {
+		if string(all.Key) != sinkwatermark.Header {
+			k.headers = append(k.headers, record.KV{Key: k.copy(all.Key), Value: k.copy(all.Value)})
+		}
+	}
+	kept.Headers = k.headers[first:]
+}
+
+func (k *keptRecords) copy(b []byte) []byte {
+	if b == nil {
+		return nil
+	}
+	k.text = append(k.text, b...)
+	return k.text[len(k.text)-len(b):]
+}
+
+// Records implements forward.Reader.
+func (r *reader) Records() *forward.Records {
+	if r.kept == nil {
+		return nil
+	}
+	r.kept.Tagged = r.kept.Tagged || len(r.tagged.found) > 0
+	return &r.kept.Records
+}
+
+// SawKey implements forward.Reader.
+func (r *reader) SawKey() bool { return r.sawKey }
+
+var (
+	_ forward.Reader = (*reader)(nil)
+	_ forward.Reader = (*redecoder)(nil)
+)

@@ -1,0 +1,259 @@
+package engine
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/sinkwatermark"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/log/record"
+)
+
+// wholeRecord returns a record with pairs of headers. The text "null" stands for a null.
+func wholeRecord(key, value string, headers ...string) client.Message {
+	orNull := func(text string) []byte {
+		if text == "null" {
+			return nil
+		}
+		return []byte(text)
+	}
+	m := client.Message{TimestampMs: time.Now().UnixMilli() - 1234, Key: orNull(key), Value: orNull(value)}
+	for pair := range slices.Chunk(headers, 2) {
+		m.Headers = append(m.Headers, client.Header{Key: []byte(pair[0]), Value: orNull(pair[1])})
+	}
+	return m
+}
+
+func wholeText(m client.Message) string {
+	text := fmt.Sprintf("%d %d %q/%t %q/%t", m.Partition, m.TimestampMs, m.Key, m.Key == nil, m.Value, m.Value == nil)
+	for _, h := range m.Headers {
+		text += fmt.Sprintf(" %q=%q/%t", h.Key, h.Value, h.Value == nil)
+	}
+	return text
+}
+
+func (s *site) sendWhole(topic string, records ...client.Message) []client.Message {
+	s.t.Helper()
+	p := s.client.NewProducer(client.ProducerOptions{})
+	defer p.Close()
+	_, err := p.AppendAll(topic, records)
+	s.must(err)
+	s.must(p.Flush(s.t.Context()))
+	return records
+}
+
+// readWhole lets the workers come to rest, and returns the wholeText of a topic's records, partition by partition.
+func (s *site) readWhole(topic string) (texts []string) {
+	s.t.Helper()
+	time.Sleep(3 * time.Second)
+	n, err := s.client.Partitions(s.t.Context(), topic)
+	s.must(err)
+	reader := logrange.Reader{Client: s.client, Options: client.FetcherOptions{Isolation: client.ReadCommitted}}
+	for _, tp := range logrange.Partitions(topic, int(n)) {
+		starts, ends, err := logrange.Bounds(s.t.Context(), s.client, client.LastStable, tp)
+		s.must(err)
+		s.must(reader.Read(s.t.Context(), starts, ends, func(_ client.TopicPartition, r *client.Records) error {
+			m := client.Message{Partition: tp.Partition, TimestampMs: r.Timestamp, Key: r.Key, Value: r.Value}
+			for h := r.Headers(); h.Next(); {
+				m.Headers = append(m.Headers, h.KV)
+			}
+			texts = append(texts, wholeText(m))
+			return nil
+		}))
+	}
+	return texts
+}
+
+func (s *site) expectWhole(topic string, records ...client.Message) {
+	s.t.Helper()
+	var want []string
+	for _, m := range slices.SortedStableFunc(slices.Values(records), func(a, b client.Message) int { return int(a.Partition - b.Partition) }) {
+		want = append(want, wholeText(m))
+	}
+	if got := s.readWhole(topic); !slices.Equal(got, want) {
+		s.t.Errorf("%s has\n%s\nwant\n%s", topic, strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+}
+
+// A filter between topics lost keys, headers and fields, and scattered a key's records.
+func TestForwardKeepsEveryByte(t *testing.T) {
+	inLetterSite(t, "topic: wide", `sinks:
+  created: {from: s, topic: {name: created, forward: true}}
+  fewer: {from: s, topic: {name: fewer, forward: true}}
+  keyed: {from: s, topic: {name: keyed, forward: true, partition_by: key}}`, func(t *testing.T, s *letterSite) {
+		s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "fewer", Partitions: 2}, client.TopicSpec{Name: "keyed", Partitions: 7}))
+		s.setConfig("wide", "retention.ms", "-1")
+		in := []client.Message{
+			wholeRecord("", ""), wholeRecord("null", "null"), wholeRecord("k", "null", "h", "1"), wholeRecord("null", "text\r\n"),
+			wholeRecord("\xff", "\x00\xfe", "h", "1", "", "", "h", "null", "h", "\xff"),
+			wholeRecord("k", "v", "TraceParent", "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"),
+		}
+		in[0].TimestampMs, in[3].TimestampMs = -1, 0
+		in = slices.Repeat(in, 30)
+		for i := range in {
+			in[i].Partition = 3
+		}
+		s.sendWhole("wide", in...)
+		s.deploy("", Options{})
+		s.expectWhole("created", in...)
+		if configs, err := s.client.TopicConfigs(t.Context(), "created"); configs["retention.ms"] != "-1" {
+			t.Errorf("the new topic has %v, %v", configs, err)
+		}
+		for i, m := range in {
+			if m.Key != nil {
+				in[i].Partition = record.Partition(m.Key, 7)
+			}
+		}
+		s.expectWhole("keyed", in...)
+		for i := range in {
+			in[i].Partition = 1
+		}
+		s.expectWhole("fewer", in...)
+	})
+}
+
+func TestForwardRoutesTombstones(t *testing.T) {
+	inLetterSite(t, "topic: in, schema: {v: int64, at: timestamp}, event_time: at, record: {k: key, h: headers.h, deleted: tombstone}", `operators:
+  f: {from: s, filter: not (h == "no" or 10 / v < 0)}
+  r: {from: f, split: {a: k == "a", big: v > 5}}
+  live: {from: s, filter: not deleted and v > 5}
+  count: {from: s, aggregate: {compute: {n: count()}}}
+sinks:
+  a: {from: r.a, topic: {name: a, forward: true}}
+  big: {from: r.big, topic: {name: big, forward: true}}
+  all: {from: [r.rest, r.big, r.a], topic: {name: all, forward: true}}
+  live: {from: live, topic: {name: live, forward: true}}
+  count: {from: count, topic: out}`, func(t *testing.T, s *letterSite) {
+		in := s.sendWhole("in", wholeRecord("b", `{"v":1,"at":1}`, "h", "yes"), wholeRecord("b", "null"), wholeRecord("b", `{"v":9,"at":2}`, "h", "yes"),
+			wholeRecord("a", "null", "h", "yes"), wholeRecord("a", `{"v":1,"at":3}`, "h", "yes"), wholeRecord("a", "null", "h", "no"))
+		s.deploy("", Options{})
+		s.expectWhole("a", in[3:5]...)
+		s.expectWhole("big", in[1:3]...)
+		s.expectWhole("all", in[:5]...)
+		s.expectWhole("live", in[2])
+		s.wantRows("out", `{"n":3}`)
+
+		s.must(Rewind(t.Context(), s.options(s.file, Options{}), time.Time{}, PauseInfo{}))
+		s.deploy("", Options{})
+		s.expectWhole("all", slices.Repeat(in[:5], 2)...)
+	})
+}
+
+func TestForwardMergesSources(t *testing.T) {
+	inLetterSite(t, "topic: in, schema: {v: int64}, record: {k: key}}, t: {topic: wide, schema: {k: string}, record: {v: int(key)}", `operators: {f: {from: [s, t], filter: v > 1}}
+sinks: {o: {from: f, topic: {name: out, forward: true}}, dead: {from: errors, topic: dead}}`, func(t *testing.T, s *letterSite) {
+		first := s.sendWhole("in", wholeRecord("1", `{"v":2}`), wholeRecord("1", "null"))
+		s.deploy("", Options{})
+		s.expectWhole("out", first...)
+		second := s.sendWhole("wide", wholeRecord("2", "null"), wholeRecord("2", `{"k":""}`), wholeRecord("1", "null"), wholeRecord("x", "null"))
+		s.expectWhole("out", append(first, second[:2]...)...)
+		s.awaitLetters(1)
+	})
+}
+
+func TestForwardToATopicPerRecord(t *testing.T) {
+	inLetterSite(t, plainSource+", record: {k: key}", `sinks:
+  by_value: {from: s, topic: {name: v-, suffix: v, forward: true}}
+  by_key: {from: s, topic: {name: k-, suffix: k, forward: true}}
+  dead: {from: errors, topic: v-dead}`, func(t *testing.T, s *letterSite) {
+		old := s.sendWhole("in", wholeRecord("a", `{"v":"x"}`))
+		s.deploy("", Options{})
+		s.expectWhole("v-x", old...)
+		s.deploy("", Options{})
+		in := s.sendWhole("in", wholeRecord("b", `{"v":"y"}`), wholeRecord("a", "null"), wholeRecord("a", `{"v":"y"}`))
+		s.expectWhole("v-x", old[0], in[1])
+		s.expectWhole("v-y", in...)
+		s.expectWhole("k-b", in[0])
+		s.expectWhole("v-dead")
+	})
+}
+
+func TestForwardReplaysWholeRecords(t *testing.T) {
+	inLetterSite(t, plainSource+", record: {k: key}", `operators: {f: {from: s, filter: k != nil}}
+sinks: {o: {from: f, topic: {name: out, forward: true}}, dead: {from: errors, topic: dead}}`, func(t *testing.T, s *letterSite) {
+		s.sendWhole("in", wholeRecord("gone", "?"))
+		s.deploy("", Options{})
+		s.awaitLetters(1)
+		s.trim("in")
+		in := s.sendWhole("in", wholeRecord("", "\xff\x00", "h", "", "h", "null", "", "\xfe"), wholeRecord("\xff", "null"), wholeRecord("k", ""))
+		s.awaitLetters(4)
+		if letter := s.rows("dead")[1]; !strings.Contains(letter, `"raw":"/wA="`) {
+			t.Errorf("the letter is %s", letter)
+		}
+		s.source = "topic: in, record: {k: key_bytes}"
+		s.deploy("", Options{})
+		if refused := s.replay(ErrorFilter{}, 3, 0, 0, 0).Unreplayable; len(refused) != 1 || !strings.Contains(refused[0].Reason, "lacks its headers") {
+			t.Errorf("the preview refuses %v", refused)
+		}
+		s.expectWhole("out", in...)
+	})
+}
+
+func TestForwardReplacesAWritersWatermark(t *testing.T) {
+	inLetterSite(t, "topic: wide, schema: {at: timestamp}", "sinks: {o: {from: s, topic: {name: out, forward: true}}}", func(t *testing.T, s *letterSite) {
+		tag := sinkwatermark.Tag{Writer: sinkwatermark.Writer{Pipeline: "upstream"}}.Append(nil)
+		plain, tagged := wholeRecord("k", `{"at":1}`), wholeRecord("k", `{"at":1}`, sinkwatermark.Header, string(tag))
+		s.sendWhole("wide", tagged)
+		s.deploy("", Options{})
+		s.expectWhole("out", plain)
+		s.source += ", event_time: at"
+		s.deploy("", Options{})
+		s.sendWhole("wide", plain)
+		s.expectWhole("out", plain, plain)
+		s.sendWhole("wide", tagged)
+		if last := s.readWhole("out")[2]; !strings.Contains(last, sinkwatermark.Header+`"="p `) || strings.Contains(last, "upstream") {
+			t.Errorf("the record is %s", last)
+		}
+	})
+}
+
+func TestBytesKeepNullApartFromEmpty(t *testing.T) {
+	inLetterSite(t, "topic: in, format: bytes, schema: {v: bytes|null}, record: {k: key_bytes, at: time}, event_time: at", `operators: {m: {from: s, drop: [at]}}
+sinks: {o: {from: m, topic: {name: out, timestamp: event_time}, format: bytes, key: k}}`, func(t *testing.T, s *letterSite) {
+		in := s.sendWhole("in", wholeRecord("", ""), wholeRecord("\xff", "null"), wholeRecord("null", "\x00\xff\r\n"))
+		s.deploy("", Options{})
+		s.expectWhole("out", in...)
+	})
+}
+
+// warningLines passes on each line of a log.
+type warningLines chan string
+
+func (w warningLines) Write(line []byte) (int, error) {
+	w <- string(line)
+	return len(line), nil
+}
+
+func TestDroppedKeysDrawAWarning(t *testing.T) {
+	inLetterSite(t, plainSource, `operators: {m: {from: s, map: {w: v}}, n: {from: s, aggregate: {compute: {n: count()}}}}
+sinks:
+  drops: {from: m, topic: a}
+  keyed: {from: m, topic: b, key: w}
+  keyless: {from: m, topic: c, key: []}
+  counted: {from: n, topic: d}
+  forwarded: {from: s, topic: {name: e, forward: true}}
+  dead: {from: s.errors, topic: dead}`, func(t *testing.T, s *letterSite) {
+		logged := make(warningLines, 100)
+		s.tune = func(o *Options) {
+			o.Logger = slog.New(slog.NewTextHandler(logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		}
+		s.deploy("", Options{})
+		for i, key := range []string{"null", "k", "k"} {
+			s.sendWhole("in", wholeRecord(key, `{"v":"x"}`))
+			time.Sleep(time.Second)
+			found := outputs.CheckKeys(t.Context(), s.client, s.options(s.file, Options{}).Graph)
+			if want := min(i, 1); len(found) != want || len(logged) != want {
+				t.Fatalf("after record %d, lint finds %v, and the run has warned %d times", i, found, len(logged))
+			}
+		}
+		if line := <-logged; !strings.Contains(line, "sink drops: it drops the keys of topic in") {
+			t.Error(line)
+		}
+	})
+}

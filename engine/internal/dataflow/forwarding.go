@@ -1,0 +1,132 @@
+package dataflow
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/forward"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// forwarding is the part of a split's chain that leads to sinks which forward records; see package forward.
+type forwarding struct {
+	sinks      []*forwardingInput
+	records    *forward.Records // of the read that is being pushed
+	tombstones []int32          // those of its rows that have not failed
+}
+
+// forwardingInput collects the rows of one read for a sink. They arrive port by port, and the tombstones last, but
+// must be written in their partition's order.
+type forwardingInput struct {
+	sink  *sinkInput
+	batch columnar.Batch // all pushes of a read have the same columns
+	rows  []int32
+}
+
+// input returns the consumer for a sink's rows.
+func (f *forwarding) input(s *sinkInput) consumer {
+	if s.node.Forwards == nil {
+		return s
+	}
+	in := &forwardingInput{sink: s}
+	f.sinks = append(f.sinks, in)
+	return in
+}
+
+// begin takes the records of a reader's last result, which columns has completed.
+func (f *forwarding) begin(reader any, columns *recordColumns) {
+	f.records, f.tombstones = nil, f.tombstones[:0]
+	if r, ok := reader.(forward.Reader); ok {
+		f.records = r.Records()
+	}
+	if f.records == nil {
+		return
+	}
+	for _, row := range f.records.Tombstones {
+		if columns == nil || len(columns.lost) == 0 || !columns.lost[row] {
+			f.tombstones = append(f.tombstones, row)
+		}
+	}
+}
+
+func (in *forwardingInput) Push(b *columnar.Batch) error {
+	in.batch = *b
+	in.rows = slices.AppendSeq(in.rows, b.Selected())
+	return nil
+}
+
+func (in *forwardingInput) flush(records *forward.Records) error {
+	if len(in.rows) == 0 {
+		return nil
+	}
+	slices.Sort(in.rows)
+	in.batch.Sel = slices.Compact(in.rows)
+	in.rows = in.rows[:0]
+	if sink, ok := in.sink.log.(forward.Sink); ok {
+		sink.Forward(records)
+	}
+	return in.sink.Push(&in.batch)
+}
+
+// forwardRead follows the push of a read's rows. It adds the tombstones, and writes the records.
+func (c *chain) forwardRead(b *columnar.Batch) error {
+	f := &c.forwarding
+	if len(f.tombstones) > 0 {
+		if err := c.pushTombstones(plan.Port{Node: c.head}, b.Select(f.tombstones)); err != nil {
+			return err
+		}
+	}
+	for _, in := range f.sinks {
+		if err := in.flush(f.records); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// pushTombstones passes tombstones to those readers of a port that lead to a sink which forwards.
+func (c *chain) pushTombstones(from plan.Port, b *columnar.Batch) error {
+	if b.Len() == 0 {
+		return nil
+	}
+	for _, to := range c.ports[from].readers {
+		if redriven := c.fails.entering; to.Forwards == nil || redriven != nil && !redriven.Route.Takes(from, to) {
+			continue
+		}
+		if err := c.giveTombstones(to, b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *chain) giveTombstones(n *dsl.Node, b *columnar.Batch) error {
+	for _, in := range c.forwarding.sinks {
+		if in.sink.node == n {
+			return in.Push(b)
+		}
+	}
+	emit := func(port string, b *columnar.Batch) error { return c.pushTombstones(plan.Port{Node: n, Name: port}, b) }
+	node := c.nodes[slices.IndexFunc(c.nodes, func(o *opNode) bool { return o.node == n })]
+	if selector, ok := node.op.(forward.Selector); ok {
+		return selector.SelectTombstones(b, emit)
+	}
+	for port := range n.Op.Ports {
+		if err := emit(port, b); err != nil {
+			return err
+		}
+	}
+	return emit(plan.MainPort, b)
+}
+
+// warnOfDroppedKeys warns at the split's first record with a key.
+func (s *splitTask) warnOfDroppedKeys() {
+	if r, ok := s.reader.(forward.Reader); !ok || !r.SawKey() {
+		return
+	}
+	for _, w := range s.droppedKeys {
+		s.warn(s.node.Name, w.String())
+	}
+	s.droppedKeys = nil
+}
