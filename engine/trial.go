@@ -110,6 +110,16 @@ func (t *Trial) Epoch(ctx context.Context, crash Crash) error {
 	}
 }
 
+// Withheld reports whether an operator has had late rows, and whether it has results that wait for the watermark.
+func (t *Trial) Withheld(operator string) (late, waiting bool) {
+	for _, f := range t.p.shard.Plan.Stages {
+		if n := f.Head; n.Name == operator {
+			return t.p.shard.Progress.Node(n).Late.Load() > 0, t.g.AwaitsWatermark(n)
+		}
+	}
+	return false, false
+}
+
 // errCrash signals a simulated crash.
 var errCrash = errors.New("the trial crashes here")
 

@@ -64,6 +64,8 @@ type Check struct {
 	Came     *columnar.Batch
 	// Differences are the rows without a match; none if the sink got what was expected.
 	Differences []Difference
+
+	causes []string // see explain
 }
 
 // Passed reports whether the pipeline ran and every check matched.
@@ -160,7 +162,9 @@ func (r *Report) run(ctx context.Context, g *dsl.Graph) (err error) {
 			}
 			for j := range step.Expect {
 				e := &step.Expect[j]
-				r.Checks = append(r.Checks, compare(e, copySelected(sinks[e.Node.Name].Take()), r.Way))
+				check := compare(e, copySelected(sinks[e.Node.Name].Take()), r.Way)
+				check.explain(g, trial)
+				r.Checks = append(r.Checks, check)
 			}
 		default:
 			for _, rows := range step.In {

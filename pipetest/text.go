@@ -28,6 +28,9 @@ func (r *Report) String() string {
 			fmt.Fprintf(&b, "%s: sink %s is not as expected%s\n", c.Expected.Pos, c.Expected.Node.Name, way)
 			c.table(&b)
 		}
+		for _, cause := range c.causes {
+			fmt.Fprintf(&b, "  %s\n", cause)
+		}
 	}
 	return b.String()
 }

@@ -70,6 +70,11 @@ func (t *task) findDue() error {
 	return nil
 }
 
+// AwaitsWatermark reports whether a later watermark may give an operator results. No task may be running.
+func (ex *Execution) AwaitsWatermark(n *dsl.Node) bool {
+	return slices.ContainsFunc(ex.build.stages[n].tasks, func(t *task) bool { return t.nextDue() != columnar.MaxTime })
+}
+
 // nextDue returns a watermark below which the operator emits no row, or MinTime if it cannot tell.
 func (t *task) nextDue() (due int64) {
 	if waits := plan.EmitsByWatermark(t.node) || t.node.Op.Expires || t.view.HasTimers(); !waits || !t.view.HasEntries() {
