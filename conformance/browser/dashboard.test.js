@@ -68,7 +68,7 @@ test("a dashboard takes a second question", async (t) => {
   await t.test("a change leaves out the open window, and a threshold has words", async () => {
     await says("sum", /250.*Warning: above 100.*Unfinished/s);
     await says("windows", /▲ \+50% in the 2 hours to .*: 30, against 20 in the previous 2 hours$/m);
-    await says("newest", /still open.*▲ \+100% in the hour to .*: 20, against 10 in the previous hour$/ms);
+    await says("newest", /^20$(?!.*still open).*▲ \+100% against 10 in the previous hour$/ms);
     await says("events", /▲ \+100% against 50 in the previous 24 hours/);
   });
 

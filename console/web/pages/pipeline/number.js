@@ -16,8 +16,19 @@ const LEVELS = /** @type {const} */ ([
   ["warn", "Warning", "warn"],
 ]);
 
-/** Returns each value of an answer's first row. @param {SavedChart} chart @param {Answer} answer @param {Comparison} [comparison] */
+/**
+ * Returns each value of an answer's first row. Of a single window, it shows the one that is compared: an open one
+ * would contradict the change below it.
+ * @param {SavedChart} chart @param {Answer} answer @param {Comparison} [comparison]
+ */
 export function numbers(chart, answer, comparison) {
+  if (chart.x && typeof comparison === "object" && comparison.recent.rows.length)
+    return figures(chart, comparison.recent, { ...comparison, until: "" });
+  return figures(chart, answer, comparison);
+}
+
+/** @param {SavedChart} chart @param {Answer} answer @param {Comparison} [comparison] */
+function figures(chart, answer, comparison) {
   const { x, y = [], unit } = chart;
   const { open_from: openFrom = "", cut = [] } = answer.range;
   const [at, final] = [x, chart.final].map((column) => reader(answer.columns, column, answer.zone)(answer.rows[0]));
