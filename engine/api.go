@@ -23,6 +23,8 @@ type (
 	Lag = monitor.Lag
 	// Delay says why results that are due wait for the watermark of a source.
 	Delay = monitor.Delay
+	// Migration is how far an operator has converted the state of an earlier program.
+	Migration = monitor.Migration
 	// Loss is the rows or results that one node has lost for one reason.
 	Loss = monitor.Loss
 	// SuspendedTable is a table that the copy of a database leaves as it is, because of a fault.

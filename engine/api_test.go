@@ -19,7 +19,7 @@ func TestAliasedAPI(t *testing.T) {
 		RowFailure{}, StateLossError{}, OffsetsMoved{}, RightsMissing{},
 		ErrorFilter{}, ErrorReplay{}, ErrorCount{}, ErrorEffect{}, ErrorOutcomes{},
 		Table{}, KeyValue{}, Rows{}, TableError{}, Owner{},
-		Overview{}, ShardOverview{}, WorkerOverview{}, LastError{}, PauseInfo{},
+		Overview{}, ShardOverview{}, WorkerOverview{}, LastError{}, PauseInfo{}, Migration{},
 		RewindPlan{}, RewindEffect{},
 	} {
 		typ := reflect.TypeOf(v)

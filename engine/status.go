@@ -105,7 +105,7 @@ func (p *Pipeline) reportUnopened(cause error) {
 // startReporter returns the link of a run to the status topic.
 func (p *Pipeline) startReporter(ctx context.Context) *statuslog.Reporter {
 	o, s := &p.options, p.shard
-	self := statuslog.Report{Worker: o.Worker, Version: s.Version, Console: o.Console, File: o.File}
+	self := statuslog.Report{Worker: o.Worker, Version: s.Version, Build: statuslog.Build(), Console: o.Console, File: o.File}
 	self.Host, _ = os.Hostname() // a report does without either
 	self.Dir, _ = filepath.Abs(o.Dir)
 	described, err := outputs.Of(o.Graph).Encode()

@@ -204,7 +204,7 @@ func TestKeyedMigratesIdleKeys(t *testing.T) {
 	r.must(r.start(inCents(t, toCents), "never"))
 	r.commit()
 	err := r.start(inCents(t, Migration[cents]{}), "never")
-	if _, ok := errors.AsType[*statestore.LayoutError](err); !ok || !strings.Contains(err.Error(), "until it logs that the state is migrated") {
+	if _, ok := errors.AsType[*statestore.LayoutError](err); !ok || !strings.Contains(err.Error(), "until `millrace pipeline status` says that the state is migrated") {
 		t.Fatalf("without the migration, before it is complete: %v", err)
 	}
 

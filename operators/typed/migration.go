@@ -19,7 +19,7 @@ type Migration[State any] struct {
 // of its fields identify Old, so they must differ from State's. Keys whose state is the zero value are left out.
 //
 // All keys are converted during the first epochs. The next program can drop or replace the migration once
-// every task has logged "the state is migrated".
+// `millrace pipeline status` says "the state is migrated".
 func From[Old, State any](convert func(Old) State) Migration[State] {
 	codec, err := bind.StateOf[Old]()
 	if err != nil {
@@ -56,6 +56,9 @@ func newEvolution[State any](codec *bind.State[State], m Migration[State]) (evol
 }
 
 func (e *evolution[State]) Format() string { return e.codec.Layout() }
+
+// HasMigration keeps the end of the migration in the status, also after a restart.
+func (e *evolution[State]) HasMigration() bool { return e.migration.convert != nil }
 
 func (e *evolution[State]) Reads(format string) error {
 	err := e.codec.Reads(format)

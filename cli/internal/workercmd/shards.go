@@ -34,6 +34,9 @@ func sharingNotes(p pipeview.Pipeline) (lines []string) {
 	if len(p.Workers) > 0 && len(p.Shards) == 0 {
 		lines = append(lines, fmt.Sprintf("its shards are not shown: that needs read on the topics %s.splits and %[1]s.shards", p.Name))
 	}
+	if p.MixedBuilds != "" {
+		lines = append(lines, p.MixedBuilds)
+	}
 	if p.Warning != "" {
 		lines = append(lines, p.Warning)
 	}
@@ -68,7 +71,7 @@ func shardRows(p pipeview.Pipeline) [][]string {
 }
 
 func workerRows(p pipeview.Pipeline) [][]string {
-	rows := [][]string{{"WORKER", "STATUS", "HOST", "VERSION", "CONSOLE", "ROLE"}}
+	rows := [][]string{{"WORKER", "STATUS", "HOST", "VERSION", "BUILD", "CONSOLE", "ROLE"}}
 	for _, w := range p.Workers {
 		role := strings.TrimSuffix("standby: "+w.Why, ": ")
 		for i, shard := range w.Shards {
@@ -78,7 +81,7 @@ func workerRows(p pipeview.Pipeline) [][]string {
 				role += fmt.Sprint(", shard ", shard)
 			}
 		}
-		rows = append(rows, []string{w.Name, cmp.Or(string(w.State), none), cmp.Or(w.Host, none), cmp.Or(w.Version, none), cmp.Or(w.Console, none), role})
+		rows = append(rows, []string{w.Name, cmp.Or(string(w.State), none), cmp.Or(w.Host, none), cmp.Or(w.Version, none), cmp.Or(w.Build, none), cmp.Or(w.Console, none), role})
 	}
 	return rows
 }

@@ -163,6 +163,9 @@ func stateNotes(p pipeview.Pipeline) (lines []string) {
 	for _, d := range p.Delays {
 		lines = append(lines, d.Text)
 	}
+	for _, m := range p.Migrations {
+		lines = append(lines, m.Text)
+	}
 	for _, l := range p.Losses {
 		if l.Kind == "incomplete" { // its text has the time that matters
 			lines = append(lines, l.Text)

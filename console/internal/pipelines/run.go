@@ -138,6 +138,7 @@ func (r *run) fill(p *Pipeline, recent interval) {
 	p.Errors = &now.Errors
 	p.Watermark = pipeview.Time(now.Watermark)
 	p.Delays = pipeview.DelaysOf(now.Delays)
+	p.Migrations = pipeview.MigrationsOf(now.Nodes)
 	p.Epoch = now.Epoch
 	p.LastCommit = pipeview.Time(now.LastCommit)
 	if now.Lag.Known {

@@ -107,7 +107,7 @@ type Acks struct {
 	Splits     []SplitReport
 	Entered    []*redrive.Entry    // the records of redriven dead letters
 	Changed    bool                // a task changed state, or a closed split
-	Sweeping   bool                // a task has tombstones left for later epochs
+	Sweeping   bool                // a task has tombstones or a migration left for later epochs
 	Waiting    bool                // a lookup has rows for later epochs; see owntable.go
 	Closed     map[*dsl.Node]int64 // by operator
 	Reached    map[*dsl.Node]Reached

@@ -195,7 +195,8 @@ func (ex *Execution) Stop() error {
 		t.finalizeState()
 	}
 	for _, m := range ex.meters {
-		m.count() // an aborted epoch has read the disk too
+		m.count()                    // an aborted epoch has read the disk too
+		m.stats.Migration.Store(nil) // the next execution can have other partitions
 	}
 	return ex.build.Close()
 }
@@ -273,6 +274,7 @@ func (ex *Execution) MeasureState() {
 	for _, m := range ex.meters {
 		m.measure()
 	}
+	ex.build.showMigrations()
 }
 
 // WatermarkAt returns the event time before which no row will reach a node.

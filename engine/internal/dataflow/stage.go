@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -51,6 +52,7 @@ type task struct {
 	load        loadProgress
 	own         *ownTable
 	byWindow    *byWindow
+	migration   stored.Migration // at the last barrier
 	reads       taskReads
 	steps       steps
 	clock       taskClock
@@ -323,7 +325,7 @@ func (t *task) report(req *barrierRequest) error {
 	if err != nil {
 		return fmt.Errorf("operator %s: write changelog: %w", t.node.Name, err)
 	}
-	report.sweeping, report.waiting = t.state.Sweeping() || t.byWindow.sweeping(), t.awaitsEpochs()
+	report.sweeping, report.waiting = t.noteMigration() || t.state.Sweeping() || t.byWindow.sweeping(), t.awaitsEpochs()
 	t.reported = req.epoch
 	req.acks.task(report)
 	return nil

@@ -62,6 +62,8 @@ type Node struct {
 	StateDiskBytes, StateKeysOnDisk atomic.Int64
 	StateMisses, StateEvictions     atomic.Int64
 	StateStalled                    atomic.Int64 // in nanoseconds
+
+	Migration atomic.Pointer[Migration] // of the running execution, or nil
 }
 
 type rowErrorText struct{ at, cause string }

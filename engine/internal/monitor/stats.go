@@ -115,6 +115,25 @@ type NodeStats struct {
 	// including waits for the disk, summed over tasks.
 	StateMisses, StateEvictions int64
 	StateStalled                time.Duration
+
+	Migration Migration
+}
+
+// Migration is how far an operator has converted the state of an earlier program, as of its last commit.
+type Migration struct {
+	// Partitions is the number of the pipeline's state partitions, or 0 if the operator has no migration.
+	// Done counts those in which all state has the present format.
+	Partitions, Done int64
+	// Visited counts the keys that its running tasks have looked at, and Failed those that they could not convert.
+	Visited, Failed int64
+}
+
+// add adds the part of another shard.
+func (m *Migration) add(o Migration) {
+	m.Partitions = max(m.Partitions, o.Partitions)
+	m.Done += o.Done
+	m.Visited += o.Visited
+	m.Failed += o.Failed
 }
 
 // EdgeStats counts what a port has sent to each node that reads it.
@@ -189,6 +208,9 @@ func (st *Node) snapshot(n *dsl.Node) NodeStats {
 		s.BytesIn = st.RecordBytes.Load()
 	case dsl.Sink:
 		s.BytesOut = st.RecordBytes.Load()
+	}
+	if m := st.Migration.Load(); m != nil {
+		s.Migration = *m
 	}
 	if e := st.lastError.Load(); e != nil {
 		s.LastError, s.LastErrorPosition = e.cause, e.at

@@ -105,6 +105,7 @@ func (t *tally) dropLevels() {
 		n.StateKeys = 0
 		n.StateDiskBytes = 0
 		n.StateKeysOnDisk = 0
+		n.Migration = Migration{}
 	}
 }
 
@@ -150,6 +151,7 @@ func (s *NodeStats) add(o NodeStats) {
 	s.StateMisses += o.StateMisses
 	s.StateEvictions += o.StateEvictions
 	s.StateStalled += o.StateStalled
+	s.Migration.add(o.Migration)
 }
 
 // add adds a histogram with the same buckets, or with none.

@@ -88,6 +88,8 @@ type Worker struct {
 	// Status and Host are "" if it writes no reports, and then it cannot be paused either.
 	Status monitor.Status
 	Host   string
+	// Build identifies its program, whose Go code Version does not cover. Earlier releases report none.
+	Build string
 }
 
 // facts is what the log held at one moment.

@@ -91,6 +91,7 @@ func (f *facts) addWorkers(o *Overview) {
 			r = statuslog.Report{}
 		}
 		w.Status, w.Host = r.Status, r.Host
+		w.Build = r.Build
 		// A group that rebalances reports no assignments, but its workers go on.
 		if status := f.statusOf(r); (len(w.Shards) > 0 || vacant && r.Status == monitor.StatusRetrying) && monitor.Outranks(status, o.Status) {
 			o.Status, o.Since = status, r.Since

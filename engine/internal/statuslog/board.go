@@ -33,6 +33,7 @@ const maxReports = 2048
 type Report struct {
 	Worker  string `json:"worker"`
 	Version string `json:"version"`
+	Build   string `json:"build,omitempty"`
 	Host    string `json:"host,omitempty"`
 	Console string `json:"console,omitempty"`
 	File    string `json:"file,omitempty"`

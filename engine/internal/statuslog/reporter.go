@@ -97,7 +97,7 @@ type gist struct {
 	in, out, written           int64
 	late, errors, lag, backlog int64
 	lagKnown                   bool
-	frontChanges               int64
+	frontChanges, migrated     int64
 }
 
 // Start returns a reporter that works in the background, until Finish.
@@ -366,9 +366,10 @@ func abridge(tables []monitor.SuspendedTable) []monitor.SuspendedTable {
 }
 
 func gistOf(r Report, s monitor.Stats) gist {
-	g := gist{r.Status, s.Cause, fmt.Sprint(r.Suspended), r.Began, r.Led, r.Obeys, s.RowsIn, s.RowsOut, s.RowsWritten, s.Late, s.Errors, s.Lag.Rows, 0, s.Lag.Known, 0}
+	g := gist{r.Status, s.Cause, fmt.Sprint(r.Suspended), r.Began, r.Led, r.Obeys, s.RowsIn, s.RowsOut, s.RowsWritten, s.Late, s.Errors, s.Lag.Rows, 0, s.Lag.Known, 0, 0}
 	for _, n := range s.Nodes {
 		g.backlog += n.Remote.BacklogBytes
+		g.migrated += n.Migration.Done + n.Migration.Visited
 	}
 	return g
 }

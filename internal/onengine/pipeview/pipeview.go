@@ -41,6 +41,7 @@ type Pipeline struct {
 	Losses      []Loss           `json:"losses,omitempty"`
 	Suspended   []SuspendedTable `json:"suspended_tables,omitempty"`
 	Delays      []Delay          `json:"delays,omitempty"`
+	Migrations  []Migration      `json:"migrations,omitempty"`
 	History     []Point          `json:"history"`
 	Nodes       []Node           `json:"nodes,omitempty"`
 	Edges       []Edge           `json:"edges,omitempty"`
@@ -171,6 +172,9 @@ func Of(name string, o engine.Overview) Pipeline {
 		p.Errors = &s.Errors
 		if o.Status == engine.StatusRunning { // a lost worker has left its last report
 			p.Delays = DelaysOf(s.Delays)
+		}
+		if o.Status == engine.StatusRunning || o.Status == engine.StatusPaused && len(o.Workers) > 0 {
+			p.Migrations = MigrationsOf(s.Nodes)
 		}
 		for _, n := range s.Nodes {
 			p.Nodes = append(p.Nodes, NodeOf(n, n.StateBytes > 0 || n.StateKeys > 0))

@@ -1,7 +1,11 @@
 package pipeview
 
 import (
+	"cmp"
+	"maps"
 	"net/url"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/engine"
@@ -13,6 +17,8 @@ type Sharing struct {
 	Workers []Worker `json:"workers,omitempty"`
 	Shards  []Shard  `json:"shards,omitempty"`
 	Waiting *Waiting `json:"waiting,omitempty"`
+	// MixedBuilds names the builds and their workers, if the version that runs has several.
+	MixedBuilds string `json:"mixed_builds,omitempty"`
 }
 
 // Worker is the JSON of an engine.WorkerOverview.
@@ -25,6 +31,7 @@ type Worker struct {
 
 	State engine.Status `json:"state,omitempty"`
 	Host  string        `json:"host,omitempty"`
+	Build string        `json:"build,omitempty"`
 }
 
 // Shard is the JSON of an engine.ShardOverview.
@@ -52,8 +59,9 @@ type Waiting struct {
 // SharingOf returns the workers and shards of an overview.
 func SharingOf(o engine.Overview) (s Sharing) {
 	for _, w := range o.Workers {
-		s.Workers = append(s.Workers, Worker{w.Name, w.Version, Origin(w.Console), w.Shards, w.Why, w.Status, w.Host})
+		s.Workers = append(s.Workers, Worker{w.Name, w.Version, Origin(w.Console), w.Shards, w.Why, w.Status, w.Host, w.Build})
 	}
+	s.MixedBuilds = mixedBuilds(o)
 	for k, from := range o.Shards {
 		shard := Shard{
 			Shard: k, Worker: from.Worker, Standbys: from.Standbys, StatePartitions: from.StatePartitions, InputPartitions: from.InputPartitions,
@@ -70,6 +78,24 @@ func SharingOf(o engine.Overview) (s Sharing) {
 		s.Waiting = &Waiting{o.Awaited, o.Waited.Round(100 * time.Millisecond).Seconds()}
 	}
 	return s
+}
+
+// mixedBuilds includes the standbys, which can get a shard at any time.
+func mixedBuilds(o engine.Overview) string {
+	workers := map[string][]string{}
+	for _, w := range o.Workers {
+		if w.Version == o.Version && w.Status != "" {
+			workers[w.Build] = append(workers[w.Build], w.Name)
+		}
+	}
+	if len(workers) < 2 {
+		return ""
+	}
+	var each []string
+	for _, build := range slices.Sorted(maps.Keys(workers)) {
+		each = append(each, cmp.Or(build, "an unknown one")+" on "+strings.Join(workers[build], ", "))
+	}
+	return "different builds share the pipeline: " + strings.Join(each, "; ") + ". Until all workers run one, a row's result can depend on its worker"
 }
 
 // Origin returns a console's address as scheme and host, or "" if no console can have it. Any member of a

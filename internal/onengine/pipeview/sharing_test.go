@@ -26,3 +26,19 @@ func TestOnlyAConsoleIsLinked(t *testing.T) {
 		}
 	}
 }
+
+func TestMixedBuilds(t *testing.T) {
+	o := engine.Overview{Workers: []engine.WorkerOverview{
+		{Name: "a", Version: "v", Build: "1", Status: engine.StatusRunning, Shards: []int{0}},
+		{Name: "b", Version: "v", Build: "1", Status: engine.StatusRunning, Shards: []int{1}},
+		{Name: "c", Version: "w", Build: "2", Status: engine.StatusStandby},
+		{Name: "d", Version: "v"}, // has not reported yet
+	}, Version: "v"}
+	if got := SharingOf(o).MixedBuilds; got != "" {
+		t.Error(got)
+	}
+	o.Workers[2].Version = "v"
+	if got := SharingOf(o).MixedBuilds; got != "different builds share the pipeline: 1 on a, b; 2 on c. Until all workers run one, a row's result can depend on its worker" {
+		t.Error(got)
+	}
+}

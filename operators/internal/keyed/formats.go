@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/unpack"
 	"github.com/millrace/millrace/statestore"
@@ -28,7 +29,7 @@ type formats struct {
 
 	sweeping bool
 	from     []byte // the sweep's next key; it begins again in a new instance
-	failed   error  // of a key that it could not convert
+	progress stored.Migration
 	cursor   statestore.Cursor
 }
 
@@ -61,12 +62,22 @@ func (o *operator) loadFormats() error {
 	}
 	for _, format := range f.known {
 		if err := f.migrator.Reads(format); err != nil {
-			return fmt.Errorf("run the previous program until it logs that the state is migrated: %w",
+			return fmt.Errorf("run the previous program until `millrace pipeline status` says that the state is migrated: %w",
 				&statestore.LayoutError{Operator: o.ctx.Name, StoredVersion: 1, StoredLayout: format, Version: 1, Layout: f.migrator.Format()})
 		}
 	}
 	f.sweeping = f.sweeping || len(f.known) > 1
+	declared, ok := f.migrator.(interface{ HasMigration() bool })
+	f.progress.Shown = len(f.known) > 1 || ok && declared.HasMigration()
 	return o.storeFormats()
+}
+
+// Migration implements stored.Migrator.
+func (o *operator) Migration() stored.Migration {
+	m := o.formats.progress
+	m.Sweeping = o.formats.sweeping
+	m.Done = len(o.formats.known) == 1
+	return m
 }
 
 func (o *operator) storeFormats() error {
@@ -79,8 +90,8 @@ func (o *operator) storeFormats() error {
 		record = append(binary.AppendUvarint(record, uint64(len(format))), format...)
 	}
 	for _, p := range o.ctx.State.Partitions() {
-		stored, err := o.ctx.State.Get(p, 0, formatsKey)
-		if err == nil && !bytes.Equal(stored, record) {
+		was, err := o.ctx.State.Get(p, 0, formatsKey)
+		if err == nil && !bytes.Equal(was, record) {
 			err = o.ctx.State.Put(p, 0, formatsKey, record)
 		}
 		if err != nil {
@@ -126,6 +137,7 @@ func (o *operator) sweep() error {
 }
 
 func (o *operator) sweepPage(table, page *statestore.Table, theirs []statestore.Slot) error {
+	o.formats.progress.Visited += int64(len(theirs))
 	theirs = slices.DeleteFunc(theirs, func(slot statestore.Slot) bool {
 		e := entryAt(page, slot)
 		return o.due(e) >= e.listed() && (e.state() == nil || e.words[formatWord] == o.formats.present)
@@ -137,7 +149,7 @@ func (o *operator) sweepPage(table, page *statestore.Table, theirs []statestore.
 	for _, slot := range o.slots {
 		e := entryAt(table, slot)
 		if state, failure := o.tryMigrate(e); failure != nil {
-			o.formats.failed = failure
+			o.noteFailedMigration(failure)
 		} else if err := e.setState(state, o.formats.present); err != nil {
 			return err
 		}
@@ -152,15 +164,19 @@ func (o *operator) tryMigrate(e entry) (state []byte, failure error) {
 	return state, cmp.Or(failure, checkSize(state))
 }
 
+func (o *operator) noteFailedMigration(cause error) {
+	if o.formats.progress.Failed == 0 {
+		o.ctx.Log().Warn("the migration fails for some keys, whose rows are error rows until it is corrected", "err", cause)
+	}
+	o.formats.progress.Failed++
+}
+
 // endSweep forgets the earlier formats, unless a key still has one.
 func (o *operator) endSweep() error {
-	f, logger := &o.formats, o.ctx.Log()
+	f := &o.formats
 	f.sweeping = false
-	switch {
-	case f.failed != nil:
-		logger.Warn("the migration fails for some keys, whose rows are error rows until it is corrected", "err", f.failed)
-	case len(f.known) > 1:
-		logger.Info("the state is migrated", "state_partitions", o.ctx.State.Partitions())
+	if f.progress.Failed == 0 && len(f.known) > 1 {
+		o.ctx.Log().Info("the state is migrated", "state_partitions", o.ctx.State.Partitions())
 		f.known = map[uint64]string{f.present: f.known[f.present]}
 	}
 	return o.storeFormats()

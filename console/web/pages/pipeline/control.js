@@ -59,19 +59,21 @@ function pausedBy({ by, reason, at, held }) {
 }
 
 /** @param {Pipeline} pipeline */
-export function factsLine({ state, since, version }) {
+export function factsLine({ state, since, version, workers = [] }) {
+  const builds = [...new Set(workers.map((w) => w.build).filter(Boolean))].join(", ");
   return h(
     "span",
     { class: "muted" },
     since && [state === "lost" ? "last seen " : "since ", moment(since)],
     since && version && " · ",
     version && ["version ", h("code", null, version)],
+    builds && [" · build ", h("code", null, builds)],
   );
 }
 
 /**
- * Returns who has paused the pipeline, what it has suspended or lost, what holds its results, and its last error
- * unless the page shows that already.
+ * Returns who has paused the pipeline, what it has suspended or lost, what holds its results, how far a release
+ * has come, and its last error unless the page shows that already.
  * @param {Pipeline} pipeline
  */
 export function reportNotices(pipeline) {
@@ -81,15 +83,17 @@ export function reportNotices(pipeline) {
   const losses = (pipeline.losses ?? []).map((loss) => notice(loss.serious ? "warn" : "idle", lossText(loss)));
   const suspended = (pipeline.suspended_tables ?? []).map((table) => notice("warn", table.text));
   const delays = (pipeline.delays ?? []).map((delay) => notice("idle", sentence(delay.text)));
-  if (!last?.text || (local && last.text === error)) return [paused, ...suspended, ...losses, ...delays];
+  const migrations = (pipeline.migrations ?? []).map((m) =>
+    notice(m.state === "failed" ? "warn" : "idle", sentence(m.text)),
+  );
+  const builds = pipeline.mixed_builds && notice("warn", sentence(pipeline.mixed_builds));
+  const standing = [paused, builds, ...suspended, ...losses, ...delays, ...migrations];
+  if (!last?.text || (local && last.text === error)) return standing;
   const tone = state === "failed" ? "bad" : last.refused || state === "retrying" ? "warn" : "idle";
   const otherwise = tone === "idle" ? "An earlier error" : "Last error";
   const what = state === "failed" ? "The pipeline failed" : last.refused ? "A new version was refused" : otherwise;
   return [
-    paused,
-    ...suspended,
-    ...losses,
-    ...delays,
+    ...standing,
     notice(
       tone,
       h("b", null, what),

@@ -37,6 +37,8 @@ const STALL_SECONDS = 10;
  * @property {number} [errors]
  * @property {Loss[]} [losses]
  * @property {{text: string}[]} [delays]
+ * @property {{state: string, text: string}[]} [migrations]
+ * @property {string} [mixed_builds]
  * @property {{node: string, table: string, text: string}[]} [suspended_tables]
  * @property {{time: string, in: number, out: number}[]} history
  * @property {NodeStats[]} [nodes]
@@ -52,6 +54,7 @@ const STALL_SECONDS = 10;
  * @property {string} name
  * @property {string} [state]
  * @property {string} [host]
+ * @property {string} [build]
  * @property {string} [version]
  * @property {string} [console]
  * @property {number[]} [shards]

@@ -57,6 +57,7 @@ export function workersPart(page) {
       { title: "Host", value: (w) => w.host, optional: true },
       { title: "Role", value: role, grow: true },
       { title: "Version", value: (w) => w.version, mono: true },
+      { title: "Build", value: (w) => w.build, mono: true, optional: true },
       { title: "Console", value: (w) => w.console, mono: true, optional: true },
     ],
   });

@@ -1,0 +1,39 @@
+package dataflow
+
+import (
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/internal/stored"
+)
+
+// noteMigration records how far the operator's migration is at a barrier, and reports whether that needs another
+// epoch. Its end does too: a shard's report shows the epoch before, and must be complete before a rest.
+func (t *task) noteMigration() (continues bool) {
+	op, ok := t.op.(stored.Migrator)
+	if !ok {
+		return false
+	}
+	was := t.migration
+	t.migration = op.Migration()
+	return t.migration.Sweeping || t.migration != was
+}
+
+// showMigrations publishes those of an epoch that has committed. Tasks must be paused.
+func (b *Builder) showMigrations() {
+	for n, st := range b.stages {
+		if _, ok := st.tasks[0].op.(stored.Migrator); !ok {
+			continue
+		}
+		var sum monitor.Migration
+		for _, t := range st.tasks {
+			if t.migration.Shown {
+				sum.Partitions = int64(b.env.Plan.Graph.Options.StatePartitions)
+			}
+			if t.migration.Done {
+				sum.Done += int64(len(t.view.Partitions()))
+			}
+			sum.Visited += t.migration.Visited
+			sum.Failed += t.migration.Failed
+		}
+		b.env.Progress.Node(n).Migration.Store(&sum)
+	}
+}
