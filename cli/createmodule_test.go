@@ -37,7 +37,7 @@ func TestCreateModule(t *testing.T) {
 		want   string
 	}{
 		{[]string{"--go", dir}, 0, "go test && go run . run pipeline.yaml"}, // the working directory is in a clone
-		{[]string{"--go", dir}, 2, "go.mod already exists"},
+		{[]string{"--go", dir}, 2, "Dockerfile already exists"},
 		{[]string{"--go", dir, "--force", "--clone", clone}, 0, "builds against " + clone},
 		{[]string{"--go", filepath.Join(clone, "inside")}, 0, "builds against " + clone},
 		{[]string{"--go", clone, "--force"}, 2, "is the clone itself"},
@@ -55,6 +55,7 @@ func TestCreateModule(t *testing.T) {
 			"\n\nrequire (\n\ta.example/b v1.0.0 // indirect\n\tc.example/d v0.1.0 // indirect\n)\n",
 		"go.sum":        "sums\n",
 		"pipeline.yaml": "\npipeline: my_ops\n",
+		"Dockerfile":    "docker build -t my_ops:v1 .",
 		"main.go":       "// Command my_ops is",
 	} {
 		if text, err := os.ReadFile(filepath.Join(dir, name)); !strings.Contains(string(text), want) {

@@ -32,7 +32,7 @@ type Clone struct {
 // IsMillrace reports whether the clone's go.mod is that of Millrace.
 func (c Clone) IsMillrace() bool { return moduleLine.MatchString(c.GoMod) }
 
-// Module returns the files of a Go module with an operator, a pipeline and a test, by name. It has all requirements and
+// Module returns the files of a Go module with an operator, a pipeline, a test and a Dockerfile, by name. It has all requirements and
 // checksums of the clone, so it builds wherever that does, without a download.
 func Module(name string, clone Clone) map[string]string {
 	files := map[string]string{"go.mod": goMod(name, clone), "go.sum": clone.GoSum}

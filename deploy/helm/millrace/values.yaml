@@ -60,6 +60,8 @@ nodes:
 
 # Workers exist once there are pipelines. Each worker runs all of them.
 workers:
+  # Your own program, if pipelines use Go; see docs/guide/shipping.md. A change restarts no node.
+  image: {repository: "", tag: ""} # default: those of image
   # File names and their text: --set-file 'workers.pipelines.clicks\.yaml=clicks.yaml'
   # They go into a ConfigMap, so write a secret as ${NAME}, and supply it with env or envFrom.
   pipelines: {}

@@ -56,7 +56,9 @@ affinity:
 
 {{- define "millrace.container" -}}
 {{- $ := first . -}}{{- $values := last . -}}
-image: {{ printf "%s:%s" $.Values.image.repository ($.Values.image.tag | default $.Chart.AppVersion) | quote }}
+{{- $own := $values.image | default dict -}}
+{{- $tag := $own.tag | default $.Values.image.tag | default $.Chart.AppVersion -}}
+image: {{ printf "%s:%s" ($own.repository | default $.Values.image.repository) $tag | quote }}
 imagePullPolicy: {{ $.Values.image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext:
