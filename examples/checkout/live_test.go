@@ -1,0 +1,185 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
+)
+
+// Whether a payment comes before a timer depends on the machine. So the tests expect paid orders where no timer
+// fires, and the outcomes of timers for keys that have a single row.
+const (
+	never = "24h"
+	soon  = "2s"
+)
+
+func TestReadmePaidOrders(t *testing.T) {
+	testseed.Slow(t)
+	t.Parallel()
+	s := newSite(t, never)
+	want, _ := s.followReadme()
+	if got := s.consume("outcomes", len(want)); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if got := s.consume("checkout-errors", 1); len(got) != 1 || !strings.Contains(got[0], "an order of -5 cents") {
+		t.Errorf("the errors are %q", got)
+	}
+}
+
+func TestReadmeTimers(t *testing.T) {
+	testseed.Slow(t)
+	t.Parallel()
+	s := newSite(t, soon)
+	_, want := s.followReadme()
+	for _, line := range want {
+		testwait.Until(t, line, func() bool { return slices.Contains(s.consume("outcomes", 0), line) })
+	}
+}
+
+// followReadme runs the README's commands, and returns the outcomes that it shows.
+func (s *site) followReadme() (paid, ofTimers []string) {
+	parts := strings.Split(s.read("README.md"), "```\n")
+	for _, line := range strings.Split(parts[1], "\n"+program+" ")[1:] {
+		line = strings.Replace(strings.TrimSpace(line), " --brokers 127.0.0.1:9092", "", 1)
+		if line, background := strings.CutSuffix(line, " &"); background {
+			s.start(line)
+		} else {
+			s.run(line)
+		}
+	}
+	return slices.Sorted(strings.Lines(parts[3])), slices.Sorted(strings.Lines(parts[5]))
+}
+
+// An order's three rows are many steps apart, so every fault meets open orders.
+func TestPaidOrdersAreExactThroughFaults(t *testing.T) {
+	const apart = 50
+	exactThroughFaults(t, never, func(n int) ([]*kgo.Record, string) {
+		records := []*kgo.Record{paymentOf(n+2*apart, 400), orderOf(n+apart, 1000), paymentOf(n, 600+n)}
+		if n < apart {
+			records = append(records, orderOf(n, 1000))
+		}
+		if n < 2*apart {
+			records = slices.Insert(records, 0, paymentOf(n, 400))
+		}
+		return records, outcomeOf(n, "paid", n)
+	})
+}
+
+func TestTimersAreExactThroughFaults(t *testing.T) {
+	exactThroughFaults(t, soon, func(n int) ([]*kgo.Record, string) {
+		if n%2 == 0 {
+			return []*kgo.Record{orderOf(n, 1000)}, outcomeOf(n, "cancelled", 0)
+		}
+		return []*kgo.Record{paymentOf(n, n)}, outcomeOf(n, "unknown", n)
+	})
+}
+
+// traffic returns the records of step n, and the one outcome that they add.
+type traffic func(n int) (records []*kgo.Record, outcome string)
+
+// exactThroughFaults kills one of two workers, then both, and then replaces one after the other, all under steady input.
+func exactThroughFaults(t *testing.T, within string, step traffic) {
+	testseed.Slow(t)
+	t.Parallel()
+	s := newSite(t, within)
+	s.start("server --data log --sync os")
+	s.run("cluster wait --nodes 1 --max-wait 3m")
+	s.run("topic create orders -p 4")
+	s.run("topic create payments -p 3")
+	steps, endInput := s.feed(step)
+	worker := func(data string) process { return s.start("run pipeline.yaml --data " + data) }
+	catchUp := func(sharing ...process) {
+		t.Helper()
+		for _, p := range sharing {
+			testwait.Until(t, "a worker to get a shard", func() bool { return strings.Contains(s.read(p.logFile), " of 2") })
+		}
+		s.consume("outcomes", int(steps.Load())+20)
+	}
+	a, b := worker("a"), worker("b")
+	catchUp(a, b)
+
+	s.kill(a)
+	catchUp()
+	a = worker("a")
+	catchUp(a)
+
+	s.kill(a)
+	s.kill(b)
+	a, b = worker("a"), worker("b")
+	catchUp(a, b)
+
+	s.stop(a)
+	a = worker("new-a")
+	catchUp(a)
+	s.stop(b)
+	b = worker("new-b")
+	catchUp(b)
+
+	endInput()
+	surplus := map[string]int{}
+	for n := range int(steps.Load()) {
+		_, line := step(n)
+		surplus[line]--
+	}
+	s.consume("outcomes", len(surplus))
+	s.stop(a)
+	s.stop(b)
+	for _, line := range s.consume("outcomes", 0) {
+		surplus[line]++
+	}
+	for line, n := range surplus {
+		if n != 0 {
+			t.Errorf("%+d of %s", n, line)
+		}
+	}
+	if got := s.consume("checkout-errors", 0); len(got) > 0 {
+		t.Errorf("the errors are %q", got)
+	}
+}
+
+// feed writes up to 100 steps a second, and counts them, until end is called.
+func (s *site) feed(step traffic) (steps *atomic.Int64, end func()) {
+	producer, err := kgo.NewClient(kgo.SeedBrokers(s.address), kgo.ProducerLinger(0))
+	s.must(err)
+	steps = new(atomic.Int64)
+	ctx, cancel := context.WithCancel(s.Context())
+	var feeding sync.WaitGroup
+	feeding.Go(func() {
+		for pace := time.Tick(10 * time.Millisecond); ctx.Err() == nil; <-pace {
+			records, _ := step(int(steps.Load()))
+			if err := producer.ProduceSync(s.Context(), records...).FirstErr(); err != nil {
+				s.Error(err)
+				return
+			}
+			steps.Add(1)
+		}
+	})
+	s.Cleanup(feeding.Wait)
+	s.Cleanup(producer.Close) // first, since a write can wait for a server that has ended
+	return steps, func() {
+		cancel()
+		feeding.Wait()
+	}
+}
+
+func orderOf(id, cents int) *kgo.Record {
+	return &kgo.Record{Topic: "orders", Key: fmt.Append(nil, id), Value: fmt.Appendf(nil, `{"id":"%d","cents":%d}`, id, cents)}
+}
+
+func paymentOf(id, cents int) *kgo.Record {
+	return &kgo.Record{Topic: "payments", Key: fmt.Append(nil, id), Value: fmt.Appendf(nil, `{"order":"%d","cents":%d}`, id, cents)}
+}
+
+func outcomeOf(id int, status string, refund int) string {
+	return fmt.Sprintf(`{"id":"%d","status":%q,"refund":%d}`+"\n", id, status, refund)
+}
