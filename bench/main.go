@@ -101,6 +101,11 @@ type scenario struct {
 	run  func(context.Context, *fixture) error
 }
 
+// hasTwin reports whether -against runs the scenario in turns with a twin. node starts the other build itself.
+func (s scenario) hasTwin() bool {
+	return !slices.ContainsFunc([]string{"node", "growth", "due", "iceberg_", "go_service_"}, func(prefix string) bool { return strings.HasPrefix(s.name, prefix) })
+}
+
 // run runs each selected scenario on its own node and prints the results.
 func run(ctx context.Context, c config) error {
 	if c.quick {
@@ -128,7 +133,7 @@ func run(ctx context.Context, c config) error {
 	for _, s := range wanted {
 		fmt.Fprintf(os.Stderr, "bench: %s\n", s.name)
 		run := runScenario
-		if twins && s.name != "node" && s.name != "growth" && s.name != "due" && !strings.HasPrefix(s.name, "iceberg_") { // node starts the other build itself
+		if twins && s.hasTwin() {
 			run = withTwin
 		}
 		if err := run(ctx, c, s, rep); err != nil {

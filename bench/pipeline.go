@@ -35,10 +35,11 @@ func (b *fixture) millrace(ctx context.Context, c comparison, input, output stri
 	n += c.moreRows
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	unfinished := func(s engine.Stats) bool { return c.pending != nil && c.pending(s) || s.RowsIn < int64(n) }
 	watched := make(chan struct{})
 	go func() {
 		defer close(watched)
-		for ctx.Err() == nil && p.Stats().RowsIn < int64(n) {
+		for ctx.Err() == nil && unfinished(p.Stats()) {
 			time.Sleep(time.Millisecond)
 		}
 		time.Sleep(c.drain)

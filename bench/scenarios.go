@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/millrace/millrace/engine"
 )
 
 var scenarios = slices.Concat(tidyScenarios, workScenarios(), formatScenarios, workerScenarios, chainScenarios, otherScenarios)
@@ -107,6 +109,8 @@ type comparison struct {
 	scale int
 	// drain is how long the pipeline keeps running after the last event, to flush buffered rows.
 	drain time.Duration
+	// pending, if not nil, is polled during the run, which continues while it returns true.
+	pending func(engine.Stats) bool
 	// moreRows is how many rows the pipeline reads besides the events.
 	moreRows int
 	// allowsLate accepts a run with late rows.

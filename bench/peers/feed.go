@@ -102,7 +102,7 @@ func (j *streamJob) await(ctx context.Context, producer *kgo.Client, ends kadm.L
 	if j.work.part == processorsPart {
 		every /= 5 // the wall clock is read no more exactly than this
 	}
-	if strings.Contains(j.work.file(".yaml"), "window") { // windows can close after their input is committed
+	if strings.Contains(j.work.file(".yaml"), "window") || j.work.instances > 1 { // results can follow the commit of their input
 		quiet = time.Duration(max(j.work.instances, 1))*j.commit + time.Second // an epoch more between workers
 	}
 	if j.work.alone {

@@ -83,8 +83,8 @@ func javaKit(name string, sources ...string) kit {
 
 var kits = map[string]kit{
 	flink:   javaKit("flink", "Flink.java"),
-	streams: javaKit("kafka", "Broker.java", "Streams.java"),
-	kafka:   javaKit("kafka", "Broker.java", "Streams.java"),
+	streams: javaKit("kafka", "Broker.java", "Streams.java", "Checkout.java"),
+	kafka:   javaKit("kafka", "Broker.java", "Streams.java", "Checkout.java"),
 	mirror:  javaKit("mirror", "Mirror.java"),
 	duckdb: {"duckdb", []string{"duck.py"}, []string{"python3"}, [][]string{
 		{"python3", "-m", "pip", "install", "--quiet", "--target", ".", "duckdb==" + duckdbVersion, "duckdb-cli==" + duckdbVersion},

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ type lab struct {
 	options
 	dir     string
 	twin    string            // this program, built on the revision of -against
+	service string            // examples/checkout, if a work needs it; it is then the engine of the side millrace
 	kits    map[string]string // by side
 	engines map[string]*process
 	brokers map[string]*broker
@@ -69,8 +71,16 @@ func openLab(ctx context.Context, o options, works []work) (l *lab, err error) {
 			return nil, fmt.Errorf("-against: %w", err)
 		}
 	}
-	l.dir, err = os.MkdirTemp("", "millrace-peers-")
-	return l, err
+	if l.dir, err = os.MkdirTemp("", "millrace-peers-"); err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(works, func(w work) bool { return w.part == servicePart && w.sides[0] == millrace }) {
+		if l.service, err = buildService(ctx, filepath.Join(l.dir, servicePart)); err != nil {
+			l.close()
+			return nil, err
+		}
+	}
+	return l, nil
 }
 
 func (l *lab) close() {
@@ -104,6 +114,7 @@ func (l *lab) instance(side, name string) (p *process, cold bool, err error) {
 	switch side {
 	case millrace:
 		cmd = self("engine", l.cpuProfile)
+		cmd.Path = cmp.Or(l.service, cmd.Path)
 	case inSQL:
 		cmd = self("engine", l.sqlProfile())
 	case inMemory, oneProcessor, twoProcessors:

@@ -61,7 +61,7 @@ func main() {
 func drive() error {
 	var o options
 	cache, _ := os.UserCacheDir() // else the working directory
-	o.parts.flag("parts", []string{enginesPart, workersPart, nexmarkPart, processorsPart, logPart, statePart, queriesPart, tpchPart, stepsPart, importPart})
+	o.parts.flag("parts", []string{enginesPart, workersPart, servicePart, nexmarkPart, processorsPart, logPart, statePart, queriesPart, tpchPart, stepsPart, importPart})
 	o.sides.flag("sides", []string{millrace, inMemory, flink, streams, duckdb, dbsp, kafka, mirror})
 	o.works.flag("works", workNames())
 	flag.IntVar(&o.rows, "rows", 1_000_000, "measured events of a work")

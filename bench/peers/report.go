@@ -58,6 +58,7 @@ var sections = []struct {
 }{
 	{enginesPart, "Engines", []string{flink, streams, duckdb}},
 	{workersPart, "Several workers", []string{streams}},
+	{servicePart, "A service", []string{streams}},
 	{nexmarkPart, "Nexmark", []string{flink}},
 	{statePart, "State larger than memory", []string{inMemory, flink}},
 	{queriesPart, "Queries", []string{duckdb}},

@@ -92,6 +92,7 @@ func allWorks() (works []work) {
 	works = append(works,
 		work{part: statePart, name: "spill", sides: []string{millrace, inMemory, flink}, measure: measureState((*stateJob).spill)},
 		work{part: statePart, name: "crash", sides: []string{millrace}, measure: measureState((*stateJob).crash)})
+	works = append(works, work{part: servicePart, name: "checkout", sides: []string{millrace, streams}, event: events.Checkout, measure: measureInstances})
 	stepped := []string{millrace, dbsp}
 	works = append(works,
 		work{part: stepsPart, name: "join", sides: stepped, event: events.Change, measure: measureSteps},
@@ -129,13 +130,13 @@ func selected(o options) (works []work) {
 	for _, w := range allWorks() {
 		w.sides = slices.DeleteFunc(slices.Clone(w.sides), func(side string) bool { return !o.sides.has(side) })
 		w.checkpoint = o.checkpoint
-		unasked := len(o.parts) == 0 && (w.part == processorsPart || w.part == stepsPart || w.part == importPart || w.part == statePart && len(o.works) == 0)
+		unasked := len(o.parts) == 0 && (w.part == processorsPart || w.part == stepsPart || w.part == importPart || w.part == servicePart || w.part == statePart && len(o.works) == 0)
 		switch {
 		case unasked || !o.parts.has(w.part) || !o.works.has(w.name) || len(w.sides) == 0:
 			continue
 		case w.part == processorsPart:
 			w.sides = []string{oneProcessor, twoProcessors}
-		case o.against != "" && w.part != stepsPart && w.sides[0] == millrace && w.file(".yaml") != "":
+		case o.against != "" && w.part != stepsPart && w.part != servicePart && w.sides[0] == millrace && w.file(".yaml") != "":
 			w.sides = slices.Insert(w.sides, 1, otherRevision)
 		}
 		switch {
@@ -187,7 +188,7 @@ var placeholder = regexp.MustCompile(`\$\{(\w+)\}`)
 // inputs returns the topics that the work reads.
 func (w work) inputs() (topics []string) {
 	for _, m := range placeholder.FindAllStringSubmatch(w.file(".yaml"), -1) {
-		if m[1] != "results" {
+		if m[1] != "results" && m[1] != "errors" {
 			topics = append(topics, m[1])
 		}
 	}
@@ -215,6 +216,9 @@ func (w work) pipeline(id string, stateMiB int) string {
 
 // checkpointEvery returns the longest time between two of Millrace's checkpoints, or 0 if the work keeps no state.
 func (w work) checkpointEvery() (time.Duration, error) {
+	if w.part == servicePart {
+		w.name = "tumbling" // this program lacks the service's verb, and all works have the same options
+	}
 	g, err := dsl.Parse(w.name+".yaml", []byte(w.pipeline("job", stateMiB)), dsl.Catalog{})
 	if err != nil || !slices.ContainsFunc(g.Nodes, func(n *dsl.Node) bool { return n.Kind == dsl.Operator && n.Op.Key != nil }) {
 		return 0, err

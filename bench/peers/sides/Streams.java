@@ -16,6 +16,7 @@ import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.KeyValue;
 import org.apache.kafka.streams.StreamsBuilder;
+import org.apache.kafka.streams.Topology;
 import org.apache.kafka.streams.kstream.Consumed;
 import org.apache.kafka.streams.kstream.Grouped;
 import org.apache.kafka.streams.kstream.KStream;
@@ -51,7 +52,7 @@ public final class Streams {
     Side.serve(job -> new Streams(job).start());
   }
 
-  private AutoCloseable start() {
+  private Topology topology() {
     Function<Sums, String> bids = s -> "\"bids\":" + s.count();
     Function<Sums, String> totals = s -> bids.apply(s) + ",\"total\":" + s.total();
     switch (job.work()) {
@@ -69,9 +70,16 @@ public final class Streams {
                   o.coupon() == null ? 0 : o.items().size(),
                   o.items().stream().mapToLong(i -> i.qty() * i.price().movePointRight(2).longValueExact()).sum()))),
           "country", 10, 10, s -> "\"discounted\":" + s.count() + ",\"revenue\":" + BigDecimal.valueOf(s.total(), 2));
+      case "checkout" -> {
+        return Checkout.topology(job.id());
+      }
       default -> throw new IllegalArgumentException("unknown work " + job.work());
     }
-    KafkaStreams streams = new KafkaStreams(builder.build(), settings());
+    return builder.build();
+  }
+
+  private AutoCloseable start() {
+    KafkaStreams streams = new KafkaStreams(topology(), settings());
     streams.setUncaughtExceptionHandler(e -> {
       Side.fail(e);
       return null;
@@ -96,17 +104,21 @@ public final class Streams {
     return p;
   }
 
-  private <T> KStream<byte[], T> read(String topic, Class<T> type, ToLongFunction<T> time) {
+  /** Returns a serde that only reads. */
+  static <T> Serde<T> json(Class<T> type) {
     ObjectReader json = new ObjectMapper().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES).readerFor(type);
-    Serde<T> serde = Serdes.serdeFrom((t, unwritten) -> null, (t, b) -> {
+    return Serdes.serdeFrom((t, unwritten) -> null, (t, b) -> {
       try {
         return json.<T>readValue(b);
       } catch (IOException e) {
         throw new UncheckedIOException(e);
       }
     });
+  }
+
+  private <T> KStream<byte[], T> read(String topic, Class<T> type, ToLongFunction<T> time) {
     return builder.stream(job.id() + "-" + topic,
-        Consumed.with(Serdes.ByteArray(), serde).withTimestampExtractor((r, before) -> time.applyAsLong(type.cast(r.value()))));
+        Consumed.with(Serdes.ByteArray(), json(type)).withTimestampExtractor((r, before) -> time.applyAsLong(type.cast(r.value()))));
   }
 
   private KStream<String, Sums> bidsBy(ToLongFunction<Bid> key) {

@@ -1,0 +1,16 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
+)
+
+// The scenarios themselves check their results.
+func TestGoService(t *testing.T) {
+	testseed.Long(t)
+	t.Parallel()
+	if rep := runAll(t, serviceScenarios); len(rep.Figures) != 5 {
+		t.Errorf("got the figures %v, want 5", rep.Figures)
+	}
+}
