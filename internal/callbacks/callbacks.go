@@ -5,4 +5,6 @@ package callbacks
 type Operator interface {
 	// SetArrival gives the time of the following rows, in microseconds, if the operator has no Plan.Timing.
 	SetArrival(now int64)
+	// Custom reports whether the calls run a user's code, which can change with any build. It needs no Open.
+	Custom() bool
 }

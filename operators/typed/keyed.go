@@ -99,6 +99,7 @@ func (v *keyedVerb[Config, Left, Right, State, Out]) plan(in operators.PlanInput
 		return nil, spec.Errorf(in.Config.Pos, "plan", "%s: %v", v.name, err)
 	}
 	core.Verb = v.name
+	core.Custom = true
 	core.Results = v.out.Schema().Columns
 	core.NoTimers = checked.process.Timer == nil
 	core.Caches = !v.state.Skips() // each call must find such fields zero

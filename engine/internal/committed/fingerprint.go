@@ -44,6 +44,8 @@ type Fingerprints struct {
 	Streams map[string][]string          `json:"streams,omitempty"`
 	// Parts holds the PartHash of each part of a query that keeps a stream, by stable name.
 	Parts map[string]string `json:"parts,omitempty"`
+	// Programs holds the programHash of each Go operator that no other program has run since its rebuild, by stable name.
+	Programs map[string]string `json:"programs,omitempty"`
 	// Assumed lists the operators and targets that are older than fingerprints, and so may have
 	// missed an edit.
 	Assumed []string `json:"assumed,omitempty"`
@@ -67,6 +69,7 @@ const Refreshing = "refreshing"
 func (f *Fingerprints) Equal(o *Fingerprints) bool {
 	return o != nil && maps.Equal(f.Operators, o.Operators) && maps.EqualFunc(f.Targets, o.Targets, sameTarget) &&
 		maps.Equal(f.Topics, o.Topics) && maps.Equal(f.Expressions, o.Expressions) && maps.Equal(f.Formats, o.Formats) &&
+		maps.Equal(f.Programs, o.Programs) &&
 		maps.Equal(f.Held, o.Held) && slices.Equal(f.Assumed, o.Assumed) && (o.Columns == nil || maps.EqualFunc(f.Columns, o.Columns, maps.Equal))
 }
 
@@ -80,7 +83,7 @@ func sameTarget(now, was TargetRecord) bool {
 func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 	last, was := &log.Epoch, cmp.Or(log.Epoch.Fingerprints, &Fingerprints{})
 	f := &Fingerprints{Operators: map[string]string{}, Targets: map[string]TargetRecord{}, Topics: map[string]string{},
-		Expressions: map[string]string{}, Formats: map[string]string{}, Held: map[string]string{},
+		Expressions: map[string]string{}, Formats: map[string]string{}, Held: map[string]string{}, Programs: map[string]string{},
 		Paths: map[string][]string{}, Columns: map[string]map[string]string{}, Streams: map[string][]string{}, Parts: map[string]string{}}
 	for id := range was.Targets {
 		if !strings.HasPrefix(id, ownTarget) {
@@ -93,6 +96,9 @@ func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 		n, as := stage.Head, c.StableName(stage.Head)
 		maps.Copy(f.Formats, c.FormatsOfState(n, last))
 		c.addPaths(f, n, last)
+		if hash := was.Programs[as]; hash != "" && hash == programHash(n) {
+			f.Programs[as] = hash
+		}
 		if n.PartOf != "" && !plan.ReadsOnlyTables(n) {
 			f.Parts[as] = PartHash(n)
 		}
@@ -359,6 +365,9 @@ func (c *Epoch) EndRefresh(sink *dsl.Node) {
 func (c *Epoch) Rebuilt(n *dsl.Node) {
 	as := c.StableName(n)
 	c.upstreamHashes[as] = UpstreamHash(c.plan.Graph, n)
+	if hash := programHash(n); hash != "" {
+		c.Fingerprints.Programs[as] = hash
+	}
 	c.noteRebuild(n)
 	c.noteForgetting(n)
 	c.clearVerdict(n)

@@ -172,6 +172,8 @@ func requestedDoubt(p *planner, n *dsl.Node) string {
 		return "an older Millrace built its state, and did not notice every edit"
 	case renewed != nil:
 		return fmt.Sprintf("source %s has read %s, as an earlier release did", renewed[0].Name, oldWay(p.past, renewed[0]))
+	case slices.Contains(p.policy.Rebuild, n.Name) && p.past.doubt(n) == "" && p.last.CodeMayDiffer(n):
+		return "its Go code or its settings may have changed"
 	}
 	return ""
 }

@@ -117,6 +117,7 @@ type Config struct {
 	Expire   int64 // 0 means never
 	ByClock  bool  // the input has no event time
 	NoTimers bool  // the Handler sets none
+	Custom   bool  // the Handler runs a user's code
 	Caches   bool  // the Handler is a Cache
 	New      func(*operators.Context) (Handler, error)
 }

@@ -81,6 +81,9 @@ func (o *operator) Open(ctx *operators.Context) (err error) {
 	return cmp.Or(o.timerQueue.open(ctx.State, o.entries), o.loadFormats())
 }
 
+// Custom implements callbacks.Operator.
+func (o *operator) Custom() bool { return o.config.Custom }
+
 func (o *operator) Process(input int, b *columnar.Batch, out operators.Output) error {
 	if o.config.ByClock {
 		return o.processAtOnce(input, b, out)
