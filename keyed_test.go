@@ -50,6 +50,7 @@ func deploy[In, State any](count func(*State, In) int, migrate typed.Migration[S
 func TestKeyedAcrossReleases(t *testing.T) {
 	dir := t.TempDir()
 	in, out, input := filepath.Join(dir, "in.jsonl"), filepath.Join(dir, "out.jsonl"), ""
+	onError := "fail"
 	run := func(want string) {
 		t.Helper()
 		input += fmt.Sprintf(`{"user": "ann", "pages": 1, "bonus": 1000, "at": %d}`+"\n", 1000*strings.Count(input, "\n"))
@@ -57,10 +58,11 @@ func TestKeyedAcrossReleases(t *testing.T) {
 		must(os.RemoveAll(out))
 		p, err := millrace.Open(fmt.Sprintf(`
 pipeline: visits
+on_error: %s
 options: {state_partitions: 1}
 sources: {in: {file: %q, format: json, schema: {user: string, pages: int64, bonus: int64, at: timestamp}, event_time: at}}
 operators: {seen: {from: in, visits: {by: {name: upper(user)}, expire: never}}}
-sinks: {out: {from: seen, file: %q}}`, in, out), millrace.Data(filepath.Join(dir, "data")), millrace.Logger(slog.New(slog.DiscardHandler)))
+sinks: {out: {from: seen, file: %q}}`, onError, in, out), millrace.Data(filepath.Join(dir, "data")), millrace.Logger(slog.New(slog.DiscardHandler)))
 		if err == nil {
 			err = p.Run(t.Context())
 			must(p.Close())
@@ -102,6 +104,14 @@ sinks: {out: {from: seen, file: %q}}`, in, out), millrace.Data(filepath.Join(dir
 		return count(s, v.visit)
 	}, typed.Migration[retyped]{})
 	run(`"value":2205}`)
+
+	// A plan approved a release without the migration that had failed.
+	words := func(*[]string, visit) int { return 0 }
+	deploy(words, millrace.From(func(retyped) []string { panic("unfinished") }))
+	onError = "drop"
+	run("<nil>")
+	deploy(words, typed.Migration[[]string]{})
+	run("some keys may still have the state {pages float64}, for which it has no Migrate")
 }
 
 func TestKeyedPanicsOnAnUnsupportedType(t *testing.T) {

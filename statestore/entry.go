@@ -41,6 +41,7 @@ func (e Entry) Blob(l Layout) ([]byte, error) {
 type EntryReader struct{ pieces assembly }
 
 // Read takes the next record of a partition. ok is false if it completes no entry in the operator's own spaces.
+// For a write of View.Put, e is set all the same, with the Space OperatorSpaces.
 func (r *EntryReader) Read(partition int32, key, value []byte) (e Entry, ok bool, err error) {
 	rec, err := parseKey(key)
 	switch {

@@ -14,7 +14,7 @@ sources:
 operators:
   real:
     from: parcels
-    filter: not (id startsWith "test-")
+    filter: id == nil or not (id startsWith "test-")
   route:
     from: real
     split:

@@ -92,6 +92,7 @@ func (p *part) encodeMap(dst []byte, word unsafe.Pointer) []byte {
 type decoder struct {
 	rest   []byte
 	failed bool
+	text   string // a copy of the input from its first string on, which all strings share
 }
 
 func (d *decoder) fail() { d.rest, d.failed = nil, true }
@@ -128,6 +129,17 @@ func (d *decoder) bytes(n int) []byte {
 	return b
 }
 
+func (d *decoder) string(n int) string {
+	if n <= 0 {
+		return ""
+	}
+	if d.text == "" {
+		d.text = string(d.rest)
+	}
+	from := len(d.text) - len(d.rest)
+	return d.text[from : from+len(d.bytes(n))]
+}
+
 func (d *decoder) decode(p *part, v unsafe.Pointer) {
 	switch p.kind {
 	case wholePart:
@@ -137,7 +149,7 @@ func (d *decoder) decode(p *part, v unsafe.Pointer) {
 		copy(bits[:], d.bytes(int(p.integer.size)))
 		p.integer.store(v, int64(binary.LittleEndian.Uint64(bits[:])))
 	case stringPart:
-		*(*string)(v) = string(d.bytes(d.count()))
+		*(*string)(v) = d.string(d.count())
 	case bytesPart:
 		*(*[]byte)(v) = bytes.Clone(d.bytes(d.count()))
 	case timePart:

@@ -53,6 +53,11 @@ type NullFiller interface {
 	NullsWouldFit() bool
 }
 
+// ValueAudit is an operators.HeldRows that also takes the writes of statestore.View.Put.
+type ValueAudit interface {
+	ReadValue(e statestore.Entry) error
+}
+
 // WindowTable is an operator that can emit a table of windows, and forgets those that are final. The last column of
 // its key is the start of the window.
 type WindowTable interface {

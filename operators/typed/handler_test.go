@@ -135,3 +135,36 @@ func TestCachedStateFailsOnlyTheRowsAboveItsLimit(t *testing.T) {
 	c.Want = append(c.Want, "errors: a  4194304: the state of this key would have 4221368 bytes, and the limit is 4 MiB")
 	expectRows(t, c)
 }
+
+// A backlog for a full key held up all others for minutes.
+func TestFullKeyFailsItsRowsInGroups(t *testing.T) {
+	var last *byte
+	decoded := 0
+	c := orderCase(t, 0)
+	c.Spec = mustKeyed(t, func(struct{}) Process[order, [][]byte, int] {
+		return Process[order, [][]byte, int]{Row: func(k *Key[[][]byte, int], o order) error {
+			k.State = append(k.State, make([]byte, o.N))
+			if first := k.State[0]; len(first) > 1 && last != &first[0] {
+				last = &first[0]
+				decoded++
+			}
+			k.Emit(len(k.State))
+			if o.Do == "clear" {
+				k.ClearState()
+			}
+			return nil
+		}}
+	})
+	c.Rows = []operatortest.Row{orderRow(1, "", 4<<20-100)}
+	for range 1000 {
+		c.Rows = append(c.Rows, orderRow(1, "", 200), operatortest.Row{Values: []any{"b", "", 1}, At: ms})
+	}
+	c.Rows = append(c.Rows, orderRow(2, "clear", 0), orderRow(3, "", 1))
+	got := operatortest.Run(t, c)
+	count := func(prefix string) int {
+		return len(slices.DeleteFunc(slices.Clone(got), func(row string) bool { return !strings.HasPrefix(row, prefix) }))
+	}
+	if len(got) != len(c.Rows) || count("errors: a  200") != 1000 || count("b 1000 ") != 1 || count("a 1 @3000") != 1 || decoded > 50 {
+		t.Errorf("%d results, %d errors; the state was decoded %d times", len(got), count("errors"), decoded)
+	}
+}

@@ -112,6 +112,7 @@ func (v *keyedVerb[Config, Left, Right, State, Out]) plan(in operators.PlanInput
 	}
 	layout := newKeyedLayout(plan.StateLayout, core, checked)
 	plan.StateLayout, plan.ReadsLayout = layout.String(), layout.reads
+	keyed.AuditFormats(plan, checked)
 	describeExpiry(plan, in, v.state.Layout() != "" && len(plan.Key[0]) > 0)
 	return plan, nil
 }

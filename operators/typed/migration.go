@@ -57,8 +57,7 @@ func newEvolution[State any](codec *bind.State[State], m Migration[State]) (evol
 
 func (e *evolution[State]) Format() string { return e.codec.Layout() }
 
-// HasMigration keeps the end of the migration in the status, also after a restart.
-func (e *evolution[State]) HasMigration() bool { return e.migration.convert != nil }
+func (e *evolution[State]) MigratesFrom() string { return e.migration.format }
 
 func (e *evolution[State]) Reads(format string) error {
 	err := e.codec.Reads(format)

@@ -101,7 +101,7 @@ func (p *pipeline) options(ctx context.Context) (o engine.Options, err error) {
 		return o, err
 	}
 	needsFile := func(why string) (engine.Options, error) {
-		return o, fmt.Errorf("this needs the file of pipeline %s, and %s: give the file in place of the name", p.Name, why)
+		return o, fmt.Errorf("this needs the file of pipeline %s, and %s: give the file in place of the name, and use your own build if it has additions in Go", p.Name, why)
 	}
 	if ran.File == "" {
 		return needsFile("its workers have not reported one")

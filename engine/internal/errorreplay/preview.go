@@ -72,7 +72,7 @@ func (r *Replay) warningsOf(e *redrive.Entry) (texts []string) {
 	}
 	switch e.Requests[0].Version {
 	case r.Version:
-		texts = append(texts, "failed in this very version, and will fail again unless the cause lay outside the file")
+		texts = append(texts, "failed in this very version of the file, and will fail again unless the cause lay elsewhere, as in a service or in Go code")
 	case "":
 		texts = append(texts, "have letters of an earlier release, which do not name their pipeline; they count twice "+
 			"if they are another pipeline's, or if that release has rebuilt state since")

@@ -108,7 +108,7 @@ func (r *Roster) Why(w Worker) string {
 		return "another worker runs the pipeline"
 	case w.Version != r.Version:
 		return fmt.Sprintf("it has version %s of the pipeline, but version %s runs until more workers have another; "+
-			"if all have the same file, their releases of Millrace differ, so upgrade the rest; otherwise start it with the others' file, or them with its file", w.Version, r.Version)
+			"if all have the same file, their Go types or their releases of Millrace differ, so upgrade the rest; otherwise start it with the others' file, or them with its file", w.Version, r.Version)
 	case r.Runner != r.Version:
 		return fmt.Sprintf("version %s takes over once version %s has drained", r.Version, r.Runner)
 	case r.Limit == r.Partitions && w.Workers > r.Limit:

@@ -62,6 +62,8 @@ func (audits heldAudits) read(as string, partition int32, key, value []byte) {
 	e, ok, err := a.entries.Read(partition, key, value)
 	if ok {
 		err = a.Read(e)
+	} else if values, reads := a.HeldRows.(stored.ValueAudit); reads && err == nil && e.Space == statestore.OperatorSpaces {
+		err = values.ReadValue(e)
 	}
 	a.err = err
 }

@@ -17,6 +17,7 @@ type agenda struct {
 	batches []columnar.Batch // by input
 	input   int              // of all rows, unless
 	inputs  []int64          // they differ
+	refused []bool           // by item, or nil; see fullkeys.go
 }
 
 func (a *agenda) entry(item int) entry { return entryAt(a.table, a.slots[item]) }
@@ -35,6 +36,8 @@ func (a *agenda) inputOf(item int) int {
 	return int(a.inputs[item])
 }
 
+func (a *agenda) isRefused(item int) bool { return a.refused != nil && a.refused[item] }
+
 // work carries out an agenda, and returns how many of its items the step has had room for.
 func (o *operator) work(a agenda) (done int, err error) {
 	a.table = o.entries.At(0)
@@ -42,6 +45,7 @@ func (o *operator) work(a agenda) (done int, err error) {
 	if done, err = o.makeCalls(); err != nil {
 		return 0, err
 	}
+	o.reportRefused(done)
 	for item := range a.slots {
 		o.schedule(a.entry(item))
 	}
@@ -60,14 +64,10 @@ func (o *operator) callNext(item int) (next int, err error) {
 			return 0, err
 		}
 	}
-	if a.rows == nil {
+	if a.rows == nil || a.isRefused(item) {
 		return item + 1, nil
 	}
-	if a.times == nil {
-		t = o.clock.arrival
-	}
-	input := a.inputOf(item)
-	return item + 1, o.callRow(e, t, input, &a.batches[input], a.rows[item])
+	return item + 1, o.callRow(item)
 }
 
 func (o *operator) timerDue(e entry, t int64) bool { return e.timer() <= min(t, o.expiry(e), Never-1) }
@@ -96,9 +96,13 @@ func (o *operator) expiresNext(item int) bool {
 func (o *operator) isEmpty(e entry) bool { return e.empty() && o.run.cached[e.slot] == 0 }
 
 func (o *operator) expire(e entry) error {
+	o.countLostTimer(e)
+	e.setTimer(Never)
+	return e.setState(nil, 0)
+}
+
+func (o *operator) countLostTimer(e entry) {
 	if e.timer() != Never {
 		o.ctx.Loss("expired_timers", "their keys expired before their timers were due, so those never fired; raise expire").Add(1)
 	}
-	e.setTimer(Never)
-	return e.setState(nil, 0)
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/gocall"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
 // noRow stands for the timer where a row is expected.
@@ -15,14 +14,22 @@ var (
 	errNoEnd      = fmt.Errorf("the timer has set itself %d times after the end of input; set expire, which ends it", maxRepeats)
 )
 
-// callRow passes a row to the handler.
-func (o *operator) callRow(e entry, at int64, input int, b *columnar.Batch, row int32) error {
+// callRow passes the row of an item to the handler.
+func (o *operator) callRow(item int) error {
+	a := &o.agenda
+	e, input := a.entry(item), a.inputOf(item)
+	b, row := &a.batches[input], a.rows[item]
+	at := o.clock.arrival
+	if a.times != nil {
+		at = a.times[item]
+	}
 	isNew := o.isEmpty(e)
 	if failure := o.try(e, at, input, row); o.discard(failure) {
-		if !o.run.open {
-			o.out.RowError(b, row, failure)
+		if o.run.open {
+			return nil
 		}
-		return nil
+		o.out.RowError(b, row, failure)
+		return o.refuseIfFull(item, failure)
 	}
 	if isNew || at > e.last() { // a later run can read a file of older rows
 		e.setLast(at)
@@ -88,13 +95,6 @@ func (o *operator) try(e entry, at int64, input int, row int32) (failure error) 
 		return failure
 	}
 	return checkSize(c.State)
-}
-
-func checkSize(state []byte) error {
-	if len(state) > MaxStateBytes {
-		return fmt.Errorf("the state of this key would have %d bytes, and the limit is %d MiB", len(state), MaxStateBytes>>20)
-	}
-	return nil
 }
 
 // rescue turns a panic into a failure. The first one is also logged, since error rows may be dropped.

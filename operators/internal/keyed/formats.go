@@ -35,6 +35,8 @@ type formats struct {
 
 var formatsKey = []byte("formats")
 
+const finishMigration = "run the previous program until `millrace pipeline status` says that the state is migrated"
+
 // sweepPages limits an epoch's part of a sweep, if that finds too little to fill the epoch.
 const sweepPages = 64
 
@@ -50,26 +52,36 @@ func (o *operator) loadFormats() error {
 		if err != nil {
 			return err
 		}
-		r := unpack.Reader{Src: record}
-		f.sweeping = record != nil && r.Varint() != o.config.Expire || f.sweeping
-		for len(r.Src) > 0 {
-			format := r.Text()
-			f.known[columnar.HashKey([]byte(format))] = format
+		if record == nil {
+			continue
 		}
-		if r.Err != nil {
-			return fmt.Errorf("the formats of state partition %d: %w", p, r.Err)
+		expire, formats, err := parseFormats(record)
+		if err != nil {
+			return fmt.Errorf("the formats of state partition %d: %w", p, err)
+		}
+		f.sweeping = f.sweeping || expire != o.config.Expire
+		for _, format := range formats {
+			f.known[columnar.HashKey([]byte(format))] = format
 		}
 	}
 	for _, format := range f.known {
 		if err := f.migrator.Reads(format); err != nil {
-			return fmt.Errorf("run the previous program until `millrace pipeline status` says that the state is migrated: %w",
+			return fmt.Errorf("%s: %w", finishMigration,
 				&statestore.LayoutError{Operator: o.ctx.Name, StoredVersion: 1, StoredLayout: format, Version: 1, Layout: f.migrator.Format()})
 		}
 	}
 	f.sweeping = f.sweeping || len(f.known) > 1
-	declared, ok := f.migrator.(interface{ HasMigration() bool })
-	f.progress.Shown = len(f.known) > 1 || ok && declared.HasMigration()
+	f.progress.Shown = len(f.known) > 1 || f.migrator.MigratesFrom() != ""
 	return o.storeFormats()
+}
+
+func parseFormats(record []byte) (expire int64, formats []string, err error) {
+	r := unpack.Reader{Src: record}
+	expire = r.Varint()
+	for len(r.Src) > 0 {
+		formats = append(formats, r.Text())
+	}
+	return expire, formats, r.Err
 }
 
 // Migration implements stored.Migrator.

@@ -86,6 +86,8 @@ type Cleaner interface {
 type Migrator interface {
 	// Format identifies the present encoding of Call.State.
 	Format() string
+	// MigratesFrom names the format for which the program declares a migration, or is "".
+	MigratesFrom() string
 	// Reads returns nil if Migrate can convert from a format.
 	Reads(format string) error
 	// Migrate converts state to the present format. The result is valid until the next call.

@@ -42,6 +42,7 @@ type operator struct {
 	clock      clock
 	agenda     agenda
 	run        run
+	overflows  map[statestore.Slot]int // the open epoch's rows that full keys have failed
 
 	// These describe the running step.
 	out     operators.Output
@@ -71,6 +72,7 @@ func (o *operator) Open(ctx *operators.Context) (err error) {
 	}
 	if o.config.Caches {
 		o.run = run{cache: o.handler.(Cache), cached: map[statestore.Slot]int{}}
+		o.overflows = map[statestore.Slot]int{}
 	}
 	if err := o.waiting.open(ctx.State); err != nil {
 		return err
@@ -131,6 +133,7 @@ func (o *operator) advance(t int64, out operators.Output) error {
 
 // FlushEpoch implements operators.EpochFlusher.
 func (o *operator) FlushEpoch(out operators.Output) (unfinished error) {
+	defer clear(o.overflows)
 	if o.config.ByClock {
 		unfinished = o.followClock(out)
 	}
@@ -180,7 +183,10 @@ func (o *operator) wake(t int64) error {
 			o.slots = append(o.slots, slot)
 		}
 	}
-	_, err = o.work(agenda{slots: o.slots, until: t})
+	done, err := o.work(agenda{slots: o.slots, until: t})
+	for item := 0; o.ended && item < done; item++ {
+		o.countLostTimer(o.agenda.entry(item))
+	}
 	return err
 }
 

@@ -56,7 +56,7 @@ func (r *run) number(e entry) (cached int, known bool) {
 // makeCalls works through the agenda, and returns how many of its items the step has had room for.
 func (o *operator) makeCalls() (done int, err error) {
 	for done < len(o.agenda.slots) && !o.stopped && err == nil {
-		if o.run.cache != nil && len(o.agenda.entry(done).state()) > largeState {
+		if o.run.cache != nil && len(o.agenda.entry(done).state()) > largeState && !o.agenda.isRefused(done) {
 			done, err = o.callInRun(done)
 		} else {
 			done, err = o.callNext(done)
@@ -98,14 +98,16 @@ func (o *operator) callInRun(from int) (next int, err error) {
 	return next, err
 }
 
+func (o *operator) openRun() error {
+	o.run.open, o.run.failed = true, false
+	o.run.fired = o.fired
+	return o.results.flush(o.handler, o.out)
+}
+
 // tryRun opens a run, and makes its calls.
 func (o *operator) tryRun(from int) (next, calls int, err error) {
-	if err := o.results.flush(o.handler, o.out); err != nil {
-		return 0, 0, err
-	}
 	r := &o.run
-	r.open, r.failed = true, false
-	r.fired = o.fired
+	err = o.openRun()
 	for next = from; calls < r.limit && next < len(o.agenda.slots); calls++ {
 		if err != nil || r.failed || o.stopped || r.bytes > maxRunBytes || len(o.results.times) > maxRunCalls {
 			break

@@ -1,0 +1,66 @@
+package keyed
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/statestore"
+)
+
+// AuditFormats makes the engine check, before a run and in a plan, that a program which has dropped or replaced its
+// migration leaves no key behind. The state's layout cannot tell: it changes when a migration begins.
+func AuditFormats(p *operators.Plan, m Migrator) {
+	holds := p.Holds
+	p.Holds = func(wanted [][]string) operators.HeldRows {
+		rows := holds(wanted)
+		return &formatAudit{rows, rows.(stored.NullFiller), m, map[int32]string{}}
+	}
+}
+
+type formatAudit struct {
+	operators.HeldRows
+	filler     stored.NullFiller
+	migrator   Migrator
+	unreadable map[int32]string // a format of each state partition that has such a one
+}
+
+func (a *formatAudit) Columns() string { return a.HeldRows.Columns() + a.migrator.MigratesFrom() }
+
+// ReadValue implements stored.ValueAudit.
+func (a *formatAudit) ReadValue(e statestore.Entry) error {
+	if !bytes.Equal(e.Key, formatsKey) {
+		return nil
+	}
+	delete(a.unreadable, e.Partition)
+	if e.Deleted() {
+		return nil
+	}
+	record, err := e.Blob(statestore.Layout{Words: 1, Blobs: 1})
+	if err != nil {
+		return err
+	}
+	_, formats, err := parseFormats(record)
+	for _, format := range formats {
+		if a.migrator.Reads(format) != nil {
+			a.unreadable[e.Partition] = format
+		}
+	}
+	return err
+}
+
+func (a *formatAudit) Lack() *operators.Lack {
+	if len(a.unreadable) == 0 {
+		return a.HeldRows.Lack()
+	}
+	format := slices.Min(slices.Collect(maps.Values(a.unreadable)))
+	return &operators.Lack{Text: fmt.Sprintf("some keys may still have the state {%s}, for which it has no Migrate (%s)", format, finishMigration)}
+}
+
+func (a *formatAudit) NullsFit() bool      { return len(a.unreadable) == 0 && a.filler.NullsFit() }
+func (a *formatAudit) NullsWouldFit() bool { return len(a.unreadable) == 0 && a.filler.NullsWouldFit() }
+
+var _ stored.ValueAudit = (*formatAudit)(nil)
