@@ -5,8 +5,8 @@ FROM golang:1.26 AS build
 WORKDIR /src
 COPY . .
 RUN test -d vendor || { echo 'run "go mod vendor" first' >&2; exit 1; }
-RUN --mount=type=cache,target=/root/.cache/go-build \
-    CGO_ENABLED=0 go build -mod=vendor -trimpath -o /image/usr/bin/millrace .
+RUN --mount=type=cache,target=/cache \
+    GOCACHE=/cache CGO_ENABLED=0 go build -mod=vendor -trimpath -o /image/usr/bin/millrace .
 RUN mkdir /data && mkdir -m 1777 /image/tmp
 
 # The paths and the user are those of Millrace's own image, which its Helm chart expects.
