@@ -48,14 +48,14 @@ func TestCopiesPerEvent(t *testing.T) {
 			defer engine.kill()
 			j, err := l.newStreamJob(ctx, selected(options{works: choice{name}})[0], &trial{engine: engine})
 			check(err)
-			check(j.begin(ctx, stage{}))
+			check(j.begin(ctx, stage{}.events()))
 			// The best round counts, in which no pool or table has grown. The scheduler decides how soon one comes,
 			// but a copy shows in all of them.
 			fresh, rounds := math.Inf(1), 0
 			for ; rounds < leastRounds || fresh > most.freshBytes && rounds < mostRounds; rounds++ {
 				before, err := engine.ask(ctx, "allocated")
 				check(err)
-				_, err = j.feed(ctx, between(rounds*rows, (rounds+1)*rows), "time", nil)
+				_, err = j.feed(ctx, between(rounds*rows, (rounds+1)*rows), nil)
 				check(err)
 				after, err := engine.ask(ctx, "allocated")
 				check(err)

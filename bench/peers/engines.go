@@ -29,13 +29,9 @@ const (
 func (s stage) firstCloser() int { return s.first + (s.rows/pause+2)*pause }
 
 // events returns the number of each event.
-func (s stage) events() iter.Seq[int] { return s.piece(0, 1) }
-
-// piece returns the events in the k-th of several equal pieces.
-func (s stage) piece(k, pieces int) iter.Seq[int] {
+func (s stage) events() iter.Seq[int] {
 	return func(yield func(int) bool) {
-		all := s.rows + closers
-		for i := range between(all*k/pieces, all*(k+1)/pieces) {
+		for i := range s.rows + closers {
 			n := s.first + i
 			if i >= s.rows {
 				n = s.firstCloser() + i - s.rows
@@ -61,43 +57,64 @@ type trial struct {
 	engine  *process
 	cost    cost // of the measured events
 	epochs  int  // that wrote their results
+	err     error
+
+	latency     time.Duration // the median, if the work is timed
+	storedBytes int64         // of the results, if they are compressed
+	remark      string        // what a reader of the figures must know
 }
 
 // A cost is the processor time of an engine and of its broker, and the time on the wall clock.
 type cost struct{ engine, broker, wall time.Duration }
 
-// measureEngines runs a work on each side, and compares the results with those of the first.
+func (c cost) minus(d cost) cost {
+	return cost{c.engine - d.engine, c.broker - d.broker, c.wall - d.wall}
+}
+
+// A checker compares the results of a work's trials with those of the first that has succeeded.
+type checker struct{ first *rows }
+
+// add returns why a trial does not count, or nil.
+func (c *checker) add(t *trial) error {
+	err := t.err
+	if err == nil && t.results != nil {
+		err = t.results.finish()
+	}
+	if err == nil && c.first != nil {
+		err = t.results.compare(c.first)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", t.side, err)
+	}
+	c.first = cmp.Or(c.first, t.results)
+	return nil
+}
+
+// measureEngines gives each side a backlog, and compares the results.
 func measureEngines(ctx context.Context, l *lab, w work, r *report) error {
 	_, measured := stages(l.rows)
-	var groups [][]*trial
+	var streaming, batch []*trial
 	for _, side := range w.sides {
-		t := &trial{side: side, results: newRows(side, events.TimeMs(measured.firstCloser()))}
-		if side == otherRevision || side == inSQL { // the closer in time, the better a pair
-			groups[0] = append(groups[0], t)
+		t := &trial{side: side}
+		if !w.alone {
+			t.results = newRows(side, events.TimeMs(measured.firstCloser()))
+		}
+		if side == duckdb {
+			batch = append(batch, t)
 		} else {
-			groups = append(groups, []*trial{t})
+			streaming = append(streaming, t)
 		}
 	}
+	l.endMillrace()
 	var errs []error
-	var first *rows
-	for _, group := range groups {
-		failed := l.run(ctx, w, group...)
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		for _, t := range group {
-			err := failed
-			if err == nil && !w.alone {
-				err = t.results.finish()
-			}
-			if err == nil && !w.alone && first != nil {
-				err = t.results.compare(first)
-			}
-			if err != nil {
-				errs = append(errs, fmt.Errorf("%s: %w", t.side, err))
+	var check checker
+	for _, trials := range [][]*trial{streaming, batch} {
+		l.runAll(ctx, w, trials)
+		for _, t := range trials {
+			if err := check.add(t); err != nil {
+				errs = append(errs, err)
 				continue
 			}
-			first = cmp.Or(first, t.results)
 			l.note(r, w, t)
 		}
 	}
@@ -108,43 +125,63 @@ func measureEngines(ctx context.Context, l *lab, w work, r *report) error {
 func (l *lab) note(r *report, w work, t *trial) {
 	engine, broker := float64(t.cost.engine)/float64(l.rows), float64(t.cost.broker)/float64(l.rows)
 	r.add(w, w.title(), nsPerEvent, t.side, engine)
-	r.add(w, w.title(), nsPerEvent, brokerOf(t.side), broker)
-	fmt.Fprintf(os.Stderr, "%-9s %-9s %7.0f + %5.0f ns/event %8d rows\n", w.name, t.side, engine, broker, t.results.total)
+	if t.side != flink10 { // the broker's time until a rare checkpoint is mostly that of the other jobs
+		r.add(w, w.title(), nsPerEvent, brokerOf(t.side), broker)
+	}
+	fmt.Fprintf(os.Stderr, "%-9s %-9s %7.0f + %5.0f ns/event %8d rows in %.1f s\n",
+		w.name, t.side, engine, broker, cmp.Or(t.results, new(rows)).total, t.cost.wall.Seconds())
+	r.remark(w, t)
 }
 
-// run runs the trials of a work in turns, and sets their costs and results.
-func (l *lab) run(ctx context.Context, w work, trials ...*trial) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, l.timeout)
-	defer cancel()
-	engine, once := l.engine, l.stream
+// run is runAll for one trial.
+func (l *lab) run(ctx context.Context, w work, t *trial) error {
+	l.runAll(ctx, w, []*trial{t})
+	return t.err
+}
+
+// runAll runs the trials of a work, and sets their costs and results, or their errors.
+func (l *lab) runAll(ctx context.Context, w work, trials []*trial) {
+	engine, counted := l.engine, l.duration
 	if w.instances == 2 {
 		engine = l.pair
 	}
-	if trials[0].side == duckdb {
-		once = l.batch
+	if w.byWallClock() {
+		counted = 0
+	}
+	once := func(trials []*trial, counted time.Duration) {
+		ctx, cancel := context.WithTimeout(ctx, l.timeout+counted)
+		defer cancel()
+		if len(trials) == 1 && trials[0].side == duckdb {
+			trials[0].try(func() error { return l.batch(ctx, w, trials[0]) })
+		} else {
+			l.stream(ctx, w, trials, counted)
+		}
 	}
 	for _, t := range trials {
 		var cold bool
-		if t.engine, cold, err = engine(t.side); err != nil {
-			return err
-		}
-		defer func() {
-			if err != nil {
-				t.engine.kill()
-			}
-		}()
+		t.engine, cold, t.err = engine(t.side)
 		if cold && !isMillrace(t.side) { // a peer's new process first runs a job that does not count
-			if err := once(ctx, w, &trial{side: t.side, engine: t.engine}); err != nil {
-				return err
-			}
+			first := &trial{side: t.side, engine: t.engine, err: t.err}
+			once([]*trial{first}, 0)
+			t.err = first.err
 		}
 	}
-	return once(ctx, w, trials...)
+	once(trials, counted)
 }
 
-// batch has DuckDB process each stage as a file, for the only trial.
-func (l *lab) batch(ctx context.Context, w work, trials ...*trial) error {
-	t, j := trials[0], l.newJob(w.name, "")
+// try runs a step, unless an earlier one has failed. A failure ends the engine.
+func (t *trial) try(step func() error) {
+	if t.err != nil {
+		return
+	}
+	if t.err = step(); t.err != nil {
+		t.engine.kill()
+	}
+}
+
+// batch has DuckDB process each stage as a file.
+func (l *lab) batch(ctx context.Context, w work, t *trial) error {
+	j := l.newJob(w.name, "")
 	defer os.RemoveAll(j.dir)
 	if err := writeFiles(j.dir, map[string][]byte{w.name + ".duckdb.sql": []byte(w.file(".duckdb.sql"))}); err != nil {
 		return err

@@ -6,19 +6,40 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"maps"
-	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// feed returns what it costs to process some events. They are one transaction, so the engine finds them
-// all at once, however slowly they were written. mark is the command that reads the clock before.
-// meanwhile, unless nil, runs while the engine works.
-func (j *streamJob) feed(ctx context.Context, events iter.Seq[int], mark string, meanwhile func() error) (cost, error) {
+// A backlog is events in an open transaction. So the engine finds them all at once, however slowly they were written.
+type backlog struct {
+	producer *kgo.Client
+	ends     kadm.ListedOffsets
+}
+
+// feed returns what it costs to work off a backlog of events. meanwhile, unless nil, runs while the engine works.
+func (j *streamJob) feed(ctx context.Context, events iter.Seq[int], meanwhile func() error) (cost, error) {
+	b, err := j.write(ctx, events)
+	if err != nil {
+		return cost{}, err
+	}
+	defer b.producer.Close()
+	before, err := j.release(ctx, b, "time")
+	if err == nil && meanwhile != nil {
+		err = meanwhile()
+	}
+	if err != nil {
+		return cost{}, err
+	}
+	after, err := j.await(ctx, b)
+	return after.minus(before), err
+}
+
+// write writes a backlog. The caller closes its producer.
+func (j *streamJob) write(ctx context.Context, events iter.Seq[int]) (*backlog, error) {
 	codec := kgo.NoCompression()
 	if j.work.lz4 {
 		codec = kgo.Lz4Compression()
@@ -26,54 +47,63 @@ func (j *streamJob) feed(ctx context.Context, events iter.Seq[int], mark string,
 	client, err := j.broker.client(kgo.TransactionalID(j.id+"-input"), kgo.TransactionTimeout(10*time.Minute), kgo.ProducerBatchCompression(codec),
 		kgo.ProducerBatchMaxBytes(512<<10), kgo.ProducerLinger(time.Second)) // full batches, however busy the machine is
 	if err != nil {
-		return cost{}, err
-	}
-	defer client.Close()
-	if err := client.BeginTransaction(); err != nil {
-		return cost{}, err
+		return nil, err
 	}
 	topics := map[string]string{}
 	for _, name := range j.work.inputs() {
 		topics[name] = j.id + "-" + name
 	}
-	if err := produce(ctx, client, j.work.event, events, topics, partitions); err != nil {
-		return cost{}, err
+	b := &backlog{producer: client}
+	err = client.BeginTransaction()
+	if err == nil {
+		err = produce(ctx, client, j.work.event, events, topics, j.work.inputPartitions())
 	}
-	ends, err := j.broker.admin.ListEndOffsets(ctx, slices.Collect(maps.Values(topics))...)
-	if err := cmp.Or(err, ends.Error()); err != nil {
-		return cost{}, err
+	if err == nil {
+		b.ends, err = j.inputEnds(ctx)
 	}
-	select {
-	case <-time.After(time.Until(j.notBefore)):
-	case <-ctx.Done():
+	if err != nil {
+		client.Close()
+		return nil, err
 	}
+	return b, nil
+}
+
+func (j *streamJob) inputEnds(ctx context.Context) (kadm.ListedOffsets, error) {
+	var topics []string
+	for _, name := range j.work.inputs() {
+		topics = append(topics, j.id+"-"+name)
+	}
+	ends, err := j.broker.admin.ListEndOffsets(ctx, topics...)
+	return ends, cmp.Or(err, ends.Error())
+}
+
+// release commits a backlog, and returns the times just before.
+func (j *streamJob) release(ctx context.Context, b *backlog, mark string) (cost, error) {
 	j.fedAt = time.Now()
 	before, err := j.clocks(ctx, mark)
 	if err != nil {
 		return cost{}, err
 	}
-	if mark == "measure" {
-		j.measuredFrom = before.engine
-	}
-	if err := client.EndTransaction(ctx, kgo.TryCommit); err != nil {
-		return cost{}, err
-	}
-	if meanwhile != nil {
-		if err := meanwhile(); err != nil {
-			return cost{}, err
-		}
-	}
-	after, err := j.await(ctx, client, ends)
-	return cost{after.engine - before.engine, after.broker - before.broker, after.wall - before.wall}, err
+	return before, b.producer.EndTransaction(ctx, kgo.TryCommit)
 }
 
-// clocks returns the times so far. mark is the command that asks the engine.
+// clocks returns the times so far. mark is the command that asks for them.
 func (j *streamJob) clocks(ctx context.Context, mark string) (now cost, err error) {
-	if now.engine, err = j.engine.ask(ctx, mark); err == nil {
-		now.broker, err = j.broker.ask(ctx, "time")
+	var brokerErr error
+	var asked sync.WaitGroup // at once, since it takes a while to end a profile
+	asked.Go(func() {
+		if j.engine == nil || j.engine.side == millrace {
+			now.broker, brokerErr = j.broker.ask(ctx, mark, "."+j.work.name)
+		} else { // another side's job must not replace the broker's profile
+			now.broker, brokerErr = j.broker.ask(ctx, "time")
+		}
+	})
+	if j.engine != nil {
+		now.engine, err = j.engine.ask(ctx, mark)
 	}
+	asked.Wait()
 	now.wall = time.Since(j.fedAt)
-	return now, err
+	return now, cmp.Or(err, brokerErr)
 }
 
 // produce writes the events that belong to one of the topics, which maps their names to the log's.
@@ -95,29 +125,36 @@ func produce(ctx context.Context, client *kgo.Client, event generator, numbers i
 	return promise.Err()
 }
 
-// await waits until the engine has committed its input up to ends, and its results. It returns the
+// await waits until the engine has committed a backlog and its results. It returns the
 // times at its last progress, so the wait for more does not count.
-func (j *streamJob) await(ctx context.Context, producer *kgo.Client, ends kadm.ListedOffsets) (at cost, err error) {
-	every, quiet := pollEvery, pollEvery
-	if j.work.part == processorsPart {
+func (j *streamJob) await(ctx context.Context, b *backlog) (at cost, err error) {
+	every, quiet, commit, mark := pollEvery, pollEvery, j.commit, "time"
+	switch {
+	case j.work.byWallClock():
 		every /= 5 // the wall clock is read no more exactly than this
+	case j.rare && j.counting:
+		every, commit = 5*pollEvery, 0 // count waits for late results
+	case j.rare:
+		every, commit, mark = 5*pollEvery, time.Second, "commit"
 	}
-	if strings.Contains(j.work.file(".yaml"), "window") || j.work.instances > 1 { // results can follow the commit of their input
-		quiet = time.Duration(max(j.work.instances, 1))*j.commit + time.Second // an epoch more between workers
-	}
-	if j.work.alone {
-		quiet = 2*j.commit + time.Second
+	switch {
+	case j.work.alone:
+		quiet = 2*commit + time.Second
+	case j.work.resultsLag() && !j.leadIn:
+		quiet = time.Duration(max(j.work.instances, 1))*commit + time.Second // an epoch more between workers
 	}
 	var last progress
 	var polled time.Duration
+	var nudged time.Time
 	for changed := time.Now(); !last.done || time.Since(changed) < quiet; time.Sleep(every) {
-		if j.engine.side == flink && !last.done {
-			if err := nudge(ctx, producer, ends); err != nil {
+		if (j.engine.side == flink || j.rare) && !last.done && time.Since(nudged) >= pollEvery {
+			nudged = time.Now()
+			if err := nudge(ctx, b.producer, b.ends); err != nil {
 				return cost{}, err
 			}
 		}
-		p, failed := j.progress(ctx, ends) // fails while the engine creates topics
-		now, err := j.clocks(ctx, "time")
+		p, failed := j.progress(ctx, b.ends) // fails while the engine creates topics
+		now, err := j.clocks(ctx, mark)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return cost{}, fmt.Errorf("%d records before the end: %w", last.unread, errors.Join(err, failed))
 		}
@@ -133,7 +170,7 @@ func (j *streamJob) await(ctx context.Context, producer *kgo.Client, ends kadm.L
 }
 
 // nudge aborts a record in each partition. Flink commits its offsets only between two polls, and a poll
-// that finds nothing lasts ten seconds. The checkpoints of that time would count against Flink.
+// that finds nothing lasts ten seconds.
 func nudge(ctx context.Context, producer *kgo.Client, partitions kadm.ListedOffsets) error {
 	var records []*kgo.Record
 	partitions.Each(func(p kadm.ListedOffset) {
@@ -148,22 +185,33 @@ type progress struct {
 }
 
 func (j *streamJob) progress(ctx context.Context, input kadm.ListedOffsets) (p progress, err error) {
-	read, err1 := j.broker.admin.FetchOffsets(ctx, j.id)
-	committed, err2 := j.broker.admin.ListCommittedOffsets(ctx, j.id+"-results")
-	ends, err3 := j.broker.admin.ListEndOffsets(ctx)
-	if err := errors.Join(err1, err2, err3, committed.Error(), ends.Error()); err != nil {
+	topics := []string{j.id + "-results"}
+	committed, err1 := j.broker.admin.ListCommittedOffsets(ctx, topics...)
+	if j.engine.side == streams {
+		topics = nil // all, since it names its own
+	}
+	var read kadm.OffsetResponses
+	for _, group := range j.pipelineNames() {
+		if read, err = j.broker.admin.FetchOffsets(ctx, group); err != nil {
+			return p, err
+		}
+		input.Each(func(end kadm.ListedOffset) {
+			position, _ := read.Lookup(end.Topic, end.Partition)
+			p.unread += max(0, end.Offset-position.At)
+		})
+	}
+	ends, err2 := j.broker.admin.ListEndOffsets(ctx, topics...)
+	if err := errors.Join(err1, err2, committed.Error(), ends.Error()); err != nil {
 		return p, err
 	}
 	uncommitted := int64(0)
 	ends.Each(func(end kadm.ListedOffset) {
-		position, _ := read.Lookup(end.Topic, end.Partition)
-		if last, ok := input.Lookup(end.Topic, end.Partition); ok {
-			p.unread += max(0, last.Offset-position.At)
-		} else if stable, ok := committed.Lookup(end.Topic, end.Partition); ok {
+		if stable, ok := committed.Lookup(end.Topic, end.Partition); ok {
 			p.written += stable.Offset
 			uncommitted += end.Offset - stable.Offset
 		} else if strings.HasPrefix(end.Topic, j.id+"-") && strings.HasSuffix(end.Topic, "-repartition") {
-			p.unread += max(0, end.Offset-1-position.At) // of Kafka Streams; it ends with a transaction's marker
+			position, _ := read.Lookup(end.Topic, end.Partition)
+			p.unread += max(0, end.Offset-1-position.At) // it ends with a transaction's marker
 		}
 	})
 	p.done = p.unread == 0 && uncommitted == 0 && p.written >= j.results

@@ -15,6 +15,7 @@ const (
 	millrace = "millrace"
 	inMemory = "memory" // Millrace with a budget that its state fits in
 	flink    = "flink"
+	flink10  = "flink10" // with a checkpoint every rareCommit
 	streams  = "streams"
 	duckdb   = "duckdb"
 	dbsp     = "dbsp"
@@ -41,6 +42,7 @@ var titles = map[string]string{
 	millrace: "Millrace",
 	inMemory: "Millrace in memory",
 	flink:    "Flink SQL 2.2",
+	flink10:  "Flink, 10 s checkpoints",
 	streams:  "Kafka Streams 4.4",
 	duckdb:   "DuckDB 2.0",
 	dbsp:     "DBSP 0.349",
@@ -83,6 +85,7 @@ func javaKit(name string, sources ...string) kit {
 
 var kits = map[string]kit{
 	flink:   javaKit("flink", "Flink.java"),
+	flink10: javaKit("flink", "Flink.java"),
 	streams: javaKit("kafka", "Broker.java", "Streams.java", "Checkout.java"),
 	kafka:   javaKit("kafka", "Broker.java", "Streams.java", "Checkout.java"),
 	mirror:  javaKit("mirror", "Mirror.java"),

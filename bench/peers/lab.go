@@ -28,20 +28,30 @@ type lab struct {
 	service string            // examples/checkout, if a work needs it; it is then the engine of the side millrace
 	kits    map[string]string // by side
 	engines map[string]*process
-	brokers map[string]*broker
+	brokers map[logSetup]*broker
 	jobs    int
 }
 
 // A broker is a log that runs.
 type broker struct {
 	*process
-	addr  string
-	admin *kadm.Client
+	addr       string
+	admin      *kadm.Client
+	dir        string
+	advertised string // where engines connect: addr, or a proxy
+	stopProxy  func()
+}
+
+// A logSetup says which broker to run, and how. Only Millrace's has a choice.
+type logSetup struct {
+	side    string
+	synced  bool // as by default; otherwise it acknowledges before it syncs, like Apache Kafka
+	distant bool // engines reach it through a proxy that delays
 }
 
 // openLab installs what the works need.
 func openLab(ctx context.Context, o options, works []work) (l *lab, err error) {
-	l = &lab{options: o, kits: map[string]string{}, engines: map[string]*process{}, brokers: map[string]*broker{}}
+	l = &lab{options: o, kits: map[string]string{}, engines: map[string]*process{}, brokers: map[logSetup]*broker{}}
 	var sides []string
 	for _, w := range works {
 		sides = append(sides, w.sides...)
@@ -50,7 +60,7 @@ func openLab(ctx context.Context, o options, works []work) (l *lab, err error) {
 			sides = append(sides, duckdb) // it writes the files
 		case w.part == tpchPart:
 			sides = append(sides, tpchgen)
-		case w.part != logPart && w.part != processorsPart && !slices.Equal(w.sides, []string{duckdb}):
+		case w.part != logPart && w.part != linkPart && w.part != processorsPart && !slices.Equal(w.sides, []string{duckdb}):
 			sides = append(sides, o.broker)
 		}
 	}
@@ -88,12 +98,37 @@ func (l *lab) close() {
 		p.kill()
 	}
 	for _, b := range l.brokers {
-		b.admin.Close()
-		b.kill()
+		b.close()
 	}
 	if err := os.RemoveAll(l.dir); err != nil {
 		fmt.Fprintln(os.Stderr, "peers:", err)
 	}
+}
+
+// endMillrace ends Millrace's processes, so that the next trial pays for nothing that the last has left. They need no warming up.
+func (l *lab) endMillrace() {
+	for _, p := range l.engines {
+		if isMillrace(p.side) {
+			p.kill()
+		}
+	}
+	for setup, b := range l.brokers {
+		if isMillrace(setup.side) {
+			b.close()
+			delete(l.brokers, setup)
+		}
+	}
+}
+
+func (b *broker) close() {
+	b.admin.Close()
+	if b.process != nil {
+		b.kill()
+	}
+	if b.stopProxy != nil {
+		b.stopProxy()
+	}
+	_ = os.RemoveAll(b.dir) // the lab tries again, and reports it
 }
 
 func (l *lab) newJob(work, brokers string) job {
@@ -122,7 +157,7 @@ func (l *lab) instance(side, name string) (p *process, cold bool, err error) {
 	case otherRevision:
 		cmd = self("engine", "")
 		cmd.Path = l.twin
-	case flink:
+	case flink, flink10:
 		cmd = l.java(side, heapGiB, "-XX:+UseParallelGC", // it takes less processor time than G1
 			"--add-opens=java.base/java.lang=ALL-UNNAMED", "--add-opens=java.base/java.util=ALL-UNNAMED", "Flink")
 	case streams:
@@ -150,40 +185,82 @@ func (l *lab) sqlProfile() string {
 	return l.cpuProfile + "." + inSQL
 }
 
-// log returns a side's broker, once it answers.
+// log returns a side's broker that does not sync.
 func (l *lab) log(ctx context.Context, side string) (*broker, error) {
-	if b := l.brokers[side]; b != nil {
+	return l.logWith(ctx, logSetup{side: side})
+}
+
+// logUnder returns the broker for a side's engine. If that is Millrace's, each revision has its own.
+func (l *lab) logUnder(ctx context.Context, w work, side string) (*broker, error) {
+	switch {
+	case w.part == processorsPart:
+		return l.log(ctx, side)
+	case l.broker == kafka && w.part != linkPart:
+		return l.log(ctx, kafka)
+	case side != otherRevision:
+		side = millrace
+	}
+	return l.logWith(ctx, logSetup{side: side, synced: true, distant: w.distant})
+}
+
+// logWith returns a broker, once it answers.
+func (l *lab) logWith(ctx context.Context, setup logSetup) (*broker, error) {
+	if b := l.brokers[setup]; b != nil {
 		if _, err := b.ask(ctx, "time"); err == nil {
 			return b, nil
 		}
-		b.admin.Close()
+		b.close()
+		delete(l.brokers, setup)
 	}
 	addrs, err := freeAddresses()
 	if err != nil {
 		return nil, err
 	}
-	cmd, j := confine(side, self("node", "")), l.newJob(side, addrs[0])
-	if side == kafka { // with the heap and the collector of Kafka's own scripts
-		cmd = l.java(side, 1, "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "Broker", addrs[1])
-	}
-	b := &broker{addr: j.brokers}
+	j := l.newJob("broker", addrs[0])
+	b := &broker{addr: j.brokers, advertised: j.brokers, dir: j.dir}
 	client, err := b.client()
 	if err != nil {
 		return nil, err
 	}
 	b.admin = kadm.NewClient(client)
-	if err = writeFiles(j.dir, nil); err == nil {
-		b.process, err = startProcess(side, cmd, j.dir)
+	err = writeFiles(j.dir, nil)
+	if err == nil && setup.distant {
+		b.advertised = addrs[1]
+		b.stopProxy, err = startProxy(b.advertised, b.addr)
+	}
+	if err == nil {
+		b.process, err = startProcess(setup.side, l.logCommand(setup, addrs[1]), j.dir)
 	}
 	if err != nil {
-		client.Close()
+		b.process = nil // it has not started
+		b.close()
 		return nil, err
 	}
-	l.brokers[side] = b
+	l.brokers[setup] = b
 	for _, err = b.start(ctx, j); err == nil && client.Ping(ctx) != nil; _, err = b.ask(ctx, "time") {
 		time.Sleep(pollEvery)
 	}
 	return b, err
+}
+
+// logCommand returns a broker's command. second is the address of Apache Kafka's controller, or of the proxy.
+func (l *lab) logCommand(setup logSetup, second string) *exec.Cmd {
+	cmd := self("node", "")
+	switch setup.side {
+	case kafka: // with the heap and the collector of Kafka's own scripts
+		return l.java(kafka, 1, "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "Broker", second)
+	case millrace:
+		cmd = self("node", l.cpuProfile)
+	case otherRevision:
+		cmd.Path = l.twin
+	}
+	if !setup.synced {
+		cmd.Args = append(cmd.Args, "--sync", "os")
+	}
+	if setup.distant {
+		cmd.Args = append(cmd.Args, "--advertise", second)
+	}
+	return confine(setup.side, cmd)
 }
 
 func (l *lab) java(side string, heapGiB int, args ...string) *exec.Cmd {
@@ -209,9 +286,12 @@ func freeAddresses() (addrs [2]string, err error) {
 	return addrs, nil
 }
 
-// client returns a client that does not compress.
+// client returns a client that does not compress, and goes through no proxy.
 func (b *broker) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append([]kgo.Opt{
+		kgo.Dialer(func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, b.addr)
+		}),
 		kgo.SeedBrokers(b.addr), kgo.MetadataMinAge(pollEvery), kgo.UnknownTopicRetries(-1), kgo.DisableClientMetrics(),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedRecords(200_000),
 	}, opts...)...)

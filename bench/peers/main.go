@@ -25,7 +25,7 @@ type options struct {
 	sql                    bool
 	scale                  float64
 	commit, timeout        time.Duration
-	checkpoint             time.Duration
+	duration               time.Duration
 	broker, against        string
 	out, cache, cpuProfile string
 }
@@ -61,38 +61,40 @@ func main() {
 func drive() error {
 	var o options
 	cache, _ := os.UserCacheDir() // else the working directory
-	o.parts.flag("parts", []string{enginesPart, workersPart, servicePart, nexmarkPart, processorsPart, logPart, statePart, queriesPart, tpchPart, stepsPart, importPart})
-	o.sides.flag("sides", []string{millrace, inMemory, flink, streams, duckdb, dbsp, kafka, mirror})
+	o.parts.flag("parts", []string{steadyPart, linkPart, enginesPart, workersPart, servicePart, nexmarkPart, processorsPart, logPart, statePart, queriesPart, tpchPart, stepsPart, importPart})
+	o.sides.flag("sides", []string{millrace, inMemory, flink, flink10, streams, duckdb, dbsp, kafka, mirror})
 	o.works.flag("works", workNames())
-	flag.IntVar(&o.rows, "rows", 1_000_000, "measured events of a work")
-	flag.IntVar(&o.keys, "keys", 10_000_000, "keys of the part state")
+	flag.IntVar(&o.rows, "rows", 1_000_000, "measured events of a backlog")
+	flag.IntVar(&o.keys, "keys", 10_000_000, "keys of the part state; the work totals10k has half as many")
 	flag.Float64Var(&o.scale, "scale", 0.1, "the scale factor of the part tpch; 1 is six million lines")
 	flag.IntVar(&o.rounds, "rounds", 1, "how often to measure everything; the tables show medians")
-	flag.DurationVar(&o.commit, "commit", time.Second, "the peers' time between commits; Millrace keeps its default")
-	flag.DurationVar(&o.checkpoint, "checkpoint", 0, "Millrace's time between checkpoints, if not its default; a work with state waits for two")
+	flag.DurationVar(&o.commit, "commit", time.Second, "the peers' time between commits, except for flink10; Millrace keeps its default")
+	flag.DurationVar(&o.duration, "duration", 30*time.Second, "how long each side's time counts; windows and checkpoints need a multiple of 10s")
 	flag.DurationVar(&o.timeout, "timeout", 5*time.Minute, "the longest time for one side of one work")
 	flag.StringVar(&o.broker, "broker", kafka, "the log under the engines: kafka, or millrace, which needs no Java")
 	flag.StringVar(&o.against, "against", "", "also run the engine of this git `revision`, in turns with today's")
 	flag.BoolVar(&o.sql, "sql", false, "also run Nexmark and TPC-H in Millrace's SQL, in turns with the verbs")
 	flag.StringVar(&o.out, "out", "peers-result", "write `NAME`.json, NAME.md and NAME.svg")
 	flag.StringVar(&o.cache, "cache", filepath.Join(cache, "millrace-peers"), "the `directory` for jars, crates and Python packages")
-	flag.Func("cpuprofile", "write the profiles of Millrace's engine to `FILE`.WORK", func(file string) (err error) {
+	flag.Func("cpuprofile", "write the profiles of Millrace's engine to `FILE`.WORK, and of its log to FILE.broker.WORK", func(file string) (err error) {
 		o.cpuProfile, err = filepath.Abs(file)
 		return err
 	})
-	from := flag.String("from", "", "measure nothing; make the tables and the chart from this JSON `file`")
+	from := flag.String("from", "", "measure nothing; make the tables and the chart from these JSON `files`, with commas")
 	flag.Parse()
 	switch {
 	case flag.NArg() > 0:
 		return fmt.Errorf("unexpected argument %q; see -help", flag.Arg(0))
 	case min(o.rows, o.keys) < 1000 || o.rounds < 1 || o.commit < 10*time.Millisecond:
 		return errors.New("-rows and -keys must be at least 1000, -rounds 1 and -commit 10ms")
+	case o.duration < time.Second:
+		return errors.New("-duration must be at least 1s")
 	case o.scale < 0.01:
 		return errors.New("-scale must be at least 0.01")
 	case o.broker != kafka && o.broker != millrace:
 		return fmt.Errorf("-broker is %q, want kafka or millrace", o.broker)
 	case *from != "":
-		r, err := readReport(*from)
+		r, err := readReports(strings.Split(*from, ",")...)
 		if err != nil {
 			return err
 		}
@@ -118,7 +120,9 @@ func compare(ctx context.Context, o options) error {
 	r := newReport(o)
 	for range o.rounds {
 		for _, w := range works {
+			began := time.Now()
 			err := w.measure(ctx, l, w, r)
+			fmt.Fprintf(os.Stderr, "%s took %.0f s\n", w.name, time.Since(began).Seconds())
 			if ctx.Err() != nil {
 				return errors.New("interrupted")
 			}

@@ -22,6 +22,9 @@ const (
 	profileEnv = "MILLRACE_PEERS_PROFILE"
 )
 
+// folder holds the files of a job that has several pipelines.
+const folder = "pipelines"
+
 // self returns the command that runs this program in a role.
 func self(role, profile string) *exec.Cmd {
 	exe, err := os.Executable()
@@ -56,8 +59,11 @@ func serve(role string) error {
 			work = w[2]
 			dir, brokers := w[3], w[4]
 			args := []string{"run", filepath.Join(dir, work+".yaml"), "--quiet", "--brokers", brokers}
-			if role == "node" { // like Apache Kafka, it acknowledges before it syncs
-				args = []string{"server", "--listen", brokers, "--sync", "os"}
+			if _, err := os.Stat(filepath.Join(dir, folder)); err == nil {
+				args[1] = filepath.Join(dir, folder)
+			}
+			if role == "node" {
+				args = append([]string{"server", "--listen", brokers}, os.Args[1:]...)
 			}
 			if w[6] != "none" {
 				args = append(args, "--admin-token-file", filepath.Join(dir, "token"))
@@ -67,6 +73,8 @@ func serve(role string) error {
 			if err := profile(work + strings.Join(w[1:], "")); err != nil {
 				return err
 			}
+		case "measured":
+			pprof.StopCPUProfile()
 		case "allocated": // answered in bytes
 			var stats runtime.MemStats
 			runtime.ReadMemStats(&stats)

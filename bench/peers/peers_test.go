@@ -53,25 +53,10 @@ func TestClosersReachEveryPartition(t *testing.T) {
 	}
 }
 
-func TestPiecesMakeUpTheStage(t *testing.T) {
-	_, s := stages(1001)
-	var got []int
-	for k := range checkpoints {
-		got = slices.AppendSeq(got, s.piece(k, checkpoints))
-	}
-	if len(got) != 1001+closers || !slices.Equal(got, slices.Collect(s.events())) {
-		t.Errorf("the pieces have %d events, or others than the stage", len(got))
-	}
-}
-
 func TestWorks(t *testing.T) {
-	for _, w := range selected(options{parts: choice{enginesPart, workersPart, nexmarkPart, statePart, stepsPart}}) {
-		if _, err := dsl.Parse(w.name+".yaml", []byte(w.pipeline("job", stateMiB)), dsl.Catalog{}); err != nil {
+	for _, w := range selected(options{parts: choice{steadyPart, linkPart, enginesPart, workersPart, nexmarkPart, statePart, stepsPart}}) {
+		if _, err := dsl.Parse(w.name+".yaml", []byte(w.pipeline("job", 0)), dsl.Catalog{}); err != nil {
 			t.Error(err)
-		}
-		stateless := slices.Contains([]string{"filter", "q0", "q1", "q2", "q10", "q14", "q21", "q22"}, w.name)
-		if every, err := w.checkpointEvery(); err != nil || (every == 0) != stateless {
-			t.Errorf("%s waits %v for a checkpoint: %v", w.name, every, err)
 		}
 		for _, topic := range w.inputs() {
 			if slices.Contains(w.sides, flink) && !strings.Contains(w.file(".sql"), "${"+topic+"}") {
@@ -155,12 +140,13 @@ func TestReport(t *testing.T) {
 		r.add(w, "a < b", nsPerEvent, otherRevision, 400)
 		for _, ns := range theirs {
 			r.add(w, "a < b", nsPerEvent, flink, ns)
+			r.add(w, "a < b", nsPerEvent, brokerOf(flink), 0)
 		}
 	}
 	if err := r.save(name); err != nil {
 		t.Fatal(err)
 	}
-	r, err := readReport(name + ".json")
+	r, err := readReports(name + ".json")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -19,17 +20,21 @@ import (
 //	start ID WORK DIR BROKERS COMMIT_MS CONSOLE    start a job
 //	time                                   do nothing
 //	measure [SUFFIX]                       the same; what is measured and profiled begins
+//	measured                               the same; it ends
+//	commit                                 let Flink begin a checkpoint
 //	stop                                   stop the job
 //
 // and answers each with the user and system time that it has used, in nanoseconds. It exits
 // when a job fails, and at the end of its input, so none survives this program.
 type process struct {
-	side    string
-	cmd     *exec.Cmd
-	in      io.Writer
-	out     *bufio.Scanner
-	logFile string
-	ended   bool
+	side      string
+	cmd       *exec.Cmd
+	in        io.Writer
+	out       *bufio.Scanner
+	logFile   string
+	ended     bool
+	asking    sync.Mutex // held for a command and its answer, since jobs share a broker
+	rehearsed bool       // it has had steady input
 	// second, if not nil, is another instance that gets the same commands. Its time is added.
 	second *process
 }
@@ -88,13 +93,15 @@ func (p *process) ask(ctx context.Context, words ...string) (time.Duration, erro
 }
 
 func (p *process) askAlone(ctx context.Context, words ...string) (time.Duration, error) {
+	p.asking.Lock()
+	defer p.asking.Unlock()
 	defer context.AfterFunc(ctx, func() { _ = p.cmd.Process.Kill() })()
 	if _, err := fmt.Fprintln(p.in, strings.Join(words, "\t")); err == nil && p.out.Scan() {
 		if ns, err := strconv.ParseInt(p.out.Text(), 10, 64); err == nil {
 			return time.Duration(ns), nil
 		}
 	}
-	p.kill()
+	p.end()
 	if ctx.Err() != nil {
 		return 0, ctx.Err()
 	}
@@ -106,6 +113,13 @@ func (p *process) kill() {
 	if p.second != nil {
 		p.second.kill()
 	}
+	p.asking.Lock()
+	defer p.asking.Unlock()
+	p.end()
+}
+
+// end is kill for one instance, while asking is held.
+func (p *process) end() {
 	if !p.ended {
 		_ = p.cmd.Process.Kill() // it may have exited
 		_ = p.cmd.Wait()

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,25 +16,25 @@ import (
 
 // The units of a line.
 const (
-	nsPerEvent   = "ns"
-	milliseconds = "ms"
-	kibibytes    = "KiB"
-	mebibytes    = "MiB"
+	nsPerEvent    = "ns"
+	usPerEvent    = "µs"
+	bytesPerEvent = "bytes"
+	milliseconds  = "ms"
+	kibibytes     = "KiB"
+	mebibytes     = "MiB"
 
 	thousandsPerSecond = "k/s"
 )
 
 // A report is the JSON file. Tables and chart are made from it alone.
 type report struct {
-	Date     string   `json:"date"`
-	Machine  string   `json:"machine"`
-	Rows     int      `json:"rows"`
-	Scale    float64  `json:"tpch_scale"`
-	Commit   string   `json:"commit_interval"`
-	Broker   string   `json:"broker"`
-	Against  string   `json:"against,omitempty"`
-	Lines    []*line  `json:"lines"`
-	Failures []string `json:"failures,omitempty"`
+	Date     string            `json:"date"`
+	Machine  string            `json:"machine"`
+	Methods  map[string]string `json:"methods"` // by part: the flags that its figures depend on, in words
+	Against  string            `json:"against,omitempty"`
+	Lines    []*line           `json:"lines"`
+	Remarks  []string          `json:"remarks,omitempty"`
+	Failures []string          `json:"failures,omitempty"`
 }
 
 // A line is one figure of a work. Less is better, except for a rate.
@@ -56,10 +57,13 @@ var sections = []struct {
 	part, title string
 	peers       []string
 }{
-	{enginesPart, "Engines", []string{flink, streams, duckdb}},
+	{steadyPart, "Steady input", []string{flink, flink10}},
+	{latencyPart, "Latency under steady input", []string{flink, flink10}},
+	{enginesPart, "Backlogs", []string{flink, flink10, streams, duckdb}},
 	{workersPart, "Several workers", []string{streams}},
 	{servicePart, "A service", []string{streams}},
-	{nexmarkPart, "Nexmark", []string{flink}},
+	{nexmarkPart, "Nexmark", []string{flink, flink10}},
+	{linkPart, "The link to the broker", []string{flink}},
 	{statePart, "State larger than memory", []string{inMemory, flink}},
 	{queriesPart, "Queries", []string{duckdb}},
 	{tpchPart, "TPC-H", []string{duckdb}},
@@ -74,23 +78,70 @@ func newReport(o options) *report {
 	if m := regexp.MustCompile(`model name\s*: (.*)`).FindSubmatch(info); m != nil {
 		model = string(m[1])
 	}
+	setup := fmt.Sprintf("The log is %s. Peers commit every %g s, unless the column says otherwise.", titles[o.broker], o.commit.Seconds())
+	counted := fmt.Sprintf("counted for %g s. %s", o.duration.Seconds(), setup)
+	backlog := fmt.Sprintf("A backlog of %d events, %s", o.rows, counted)
 	return &report{
 		Date:    time.Now().Format(time.DateOnly),
 		Machine: fmt.Sprintf("%d CPUs (%s), %s, %s", runtime.NumCPU(), model, runtime.GOOS, runtime.Version()),
-		Rows:    o.rows, Scale: o.scale, Commit: o.commit.String(), Broker: o.broker, Against: o.against,
+		Against: o.against,
+		Methods: map[string]string{
+			steadyPart:  fmt.Sprintf("%d requests a second, %s", requestsPerSecond, counted),
+			latencyPart: "The median time until a `read_committed` consumer has a result.",
+			enginesPart: backlog,
+			workersPart: backlog,
+			servicePart: backlog,
+			stepsPart:   backlog,
+			nexmarkPart: backlog + "\n" + notRun,
+			linkPart:    fmt.Sprintf("Wall time for a backlog of %d events in one partition, and stored bytes per event. The log is Millrace.", o.rows),
+			statePart:   fmt.Sprintf("%d keys. %s", o.keys, setup),
+			queriesPart: fmt.Sprintf("With `-rows %d`.", o.rows),
+			tpchPart:    fmt.Sprintf("Processor time of the whole command, at scale %g.", o.scale),
+		},
 	}
 }
 
-func readReport(path string) (r *report, err error) {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
+// readReports joins the reports of several runs. Figures of the same work count like rounds.
+func readReports(paths ...string) (*report, error) {
+	all := &report{Methods: map[string]string{}}
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return nil, err
+		}
+		var r report
+		if err := json.Unmarshal(text, &r); err != nil {
+			return nil, fmt.Errorf("read %s: %w", path, err)
+		}
+		all.Date, all.Machine = r.Date, r.Machine
+		all.Against = cmp.Or(all.Against, r.Against)
+		if r.Against != "" && r.Against != all.Against {
+			return nil, fmt.Errorf("%s compares with %s, and an earlier file with %s", path, r.Against, all.Against)
+		}
+		for _, l := range r.Lines {
+			if method, seen := all.Methods[l.Part]; seen && method != r.Methods[l.Part] {
+				return nil, fmt.Errorf("%s has measured the part %s with other flags than an earlier file", path, l.Part)
+			}
+			all.Methods[l.Part] = r.Methods[l.Part]
+			for side, values := range l.Values {
+				for _, v := range values {
+					all.add(work{part: l.Part, name: l.Work}, l.Title, l.Unit, side, v)
+				}
+			}
+		}
+		all.Remarks = append(all.Remarks, r.Remarks...)
+		all.Failures = append(all.Failures, r.Failures...)
 	}
-	r = new(report)
-	if err := json.Unmarshal(text, r); err != nil {
-		return nil, fmt.Errorf("read %s: %w", path, err)
+	return all, nil
+}
+
+// remark keeps and prints a trial's remark, if it has one.
+func (r *report) remark(w work, t *trial) {
+	if t.remark != "" {
+		text := fmt.Sprintf("%s, %s: %s.", w.name, t.side, t.remark)
+		r.Remarks = append(r.Remarks, text)
+		fmt.Fprintln(os.Stderr, text)
 	}
-	return r, nil
 }
 
 func (r *report) add(w work, title, unit, side string, value float64) {
@@ -116,14 +167,17 @@ func (r *report) save(name string) error {
 // tables returns the report as Markdown.
 func (r *report) tables() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s, %s. %d events after a warm-up; the log is %s, and the peers commit every %s.\n", r.Date, r.Machine, r.Rows, titles[r.Broker], r.Commit)
-	b.WriteString("Nanoseconds are processor time per event, the engine's + the broker's. A ratio is the peer's figure over Millrace's, " +
+	fmt.Fprintf(&b, "%s, %s.\n", r.Date, r.Machine)
+	b.WriteString("Nanoseconds and microseconds are processor time per event, the engine's + the broker's. A ratio is the peer's figure over Millrace's, " +
 		"in brackets with the broker, and bold where Millrace loses.\n")
 	for _, s := range sections {
 		lines := r.part(s.part)
 		if len(lines) == 0 {
 			continue
 		}
+		s.peers = slices.DeleteFunc(slices.Clone(s.peers), func(peer string) bool {
+			return !slices.ContainsFunc(lines, func(l *line) bool { return len(l.Values[peer]) > 0 })
+		})
 		fmt.Fprintf(&b, "\n### %s\n\n| | %s |", s.title, titles[millrace])
 		for _, peer := range s.peers {
 			fmt.Fprintf(&b, " %s | ratio |", titles[peer])
@@ -136,20 +190,27 @@ func (r *report) tables() string {
 			}
 			b.WriteString("\n")
 		}
-		if s.part == nexmarkPart {
-			mean, n := geometricMean(lines, flink, (*line).ratio)
-			withBroker, _ := geometricMean(lines, flink, (*line).ratioWithBroker)
-			fmt.Fprintf(&b, "| geometric mean of %d queries | | | %s |\n\n%s\n", n, ratiosCell(mean, withBroker), notRun)
+		if (s.part == nexmarkPart || s.part == tpchPart) && len(s.peers) > 0 {
+			_, n := geometricMean(lines, s.peers[0], (*line).ratio)
+			fmt.Fprintf(&b, "| geometric mean of %d queries | |", n)
+			for _, peer := range s.peers {
+				mean, _ := geometricMean(lines, peer, (*line).ratio)
+				withBroker, _ := geometricMean(lines, peer, (*line).ratioWithBroker)
+				fmt.Fprintf(&b, " | %s |", ratiosCell(mean, withBroker))
+			}
+			b.WriteString("\n")
 		}
-		if s.part == tpchPart {
-			mean, n := geometricMean(lines, duckdb, (*line).ratio)
-			fmt.Fprintf(&b, "| geometric mean of %d queries | | | %s |\n\nProcessor time of the whole command, at scale %g.\n", n, ratioCell(mean), r.Scale)
+		if method := r.Methods[s.part]; method != "" {
+			fmt.Fprintf(&b, "\n%s\n", method)
 		}
 	}
 	r.pairs(&b, "Events per second, by the wall clock", oneProcessor, twoProcessors)
 	r.pairs(&b, "Against "+r.Against, otherRevision, millrace)
 	r.pairs(&b, "SQL against the verbs", millrace, inSQL)
 	r.pairs(&b, "SQL without declared sources against the verbs", millrace, atPrompt)
+	if len(r.Remarks) > 0 {
+		fmt.Fprintf(&b, "\n### Remarks\n\n- %s\n", strings.Join(r.Remarks, "\n- "))
+	}
 	for _, f := range r.Failures {
 		fmt.Fprintf(&b, "\nFailed:\n\n```\n%s\n```\n", f)
 	}
@@ -161,7 +222,7 @@ func (r *report) pairs(b *strings.Builder, title, first, second string) {
 	head := fmt.Sprintf("\n### %s\n\n| | %s | %s | ratio |\n|---|---:|---:|---:|\n", title, titles[first], titles[second])
 	for _, l := range r.Lines {
 		if l.median(first) > 0 && l.median(second) > 0 {
-			fmt.Fprintf(b, "%s| %s | %s | %s | %.2f |\n", head, l.label(), l.figure(first), l.figure(second), l.median(second)/l.median(first))
+			fmt.Fprintf(b, "%s| %s | %s | %s | %s |\n", head, l.label(), l.figure(first), l.figure(second), l.change(first, second))
 			head = ""
 		}
 	}
@@ -177,6 +238,18 @@ func (r *report) pairs(b *strings.Builder, title, first, second string) {
 	if mean, n := geometricMean(r.part(tpchPart), second, ratio); n > 0 {
 		fmt.Fprintf(b, "| geometric mean of %d queries of TPC-H | | | %.2f |\n", n, mean)
 	}
+}
+
+// change returns the second side's figure over the first's, and the same for their brokers. Of latencies it gives the difference.
+func (l *line) change(first, second string) string {
+	if l.Part == latencyPart {
+		return fmt.Sprintf("%+.0f ms", l.median(second)-l.median(first))
+	}
+	text := fmt.Sprintf("%.2f", l.median(second)/l.median(first))
+	if broker := l.median(brokerOf(first)); broker > 0 {
+		text += fmt.Sprintf(", broker %.2f", l.median(brokerOf(second))/broker)
+	}
+	return text
 }
 
 func (r *report) part(name string) []*line {
@@ -204,15 +277,17 @@ func (l *line) median(side string) float64 {
 }
 
 func (l *line) figure(side string) string {
+	places := 0
+	if l.Unit == usPerEvent || l.Unit == milliseconds && l.median(side) < 100 {
+		places = 1
+	}
 	switch {
 	case len(l.Values[side]) == 0:
 		return ""
-	case l.Unit == milliseconds:
-		return fmt.Sprintf("%.1f ms", l.median(side))
 	case l.median(brokerOf(side)) > 0:
-		return fmt.Sprintf("%.0f + %.0f %s", l.median(side), l.median(brokerOf(side)), l.Unit)
+		return fmt.Sprintf("%.*f + %.*f %s", places, l.median(side), places, l.median(brokerOf(side)), l.Unit)
 	}
-	return fmt.Sprintf("%.0f %s", l.median(side), l.Unit)
+	return fmt.Sprintf("%.*f %s", places, l.median(side), l.Unit)
 }
 
 // ratio returns a peer's figure over Millrace's, or 0 if one is missing.
@@ -225,7 +300,7 @@ func (l *line) ratio(peer string) float64 {
 
 // ratioWithBroker is ratio with the broker's time on both sides, or 0 if the line has none.
 func (l *line) ratioWithBroker(peer string) float64 {
-	if broker := l.median(brokerOf(millrace)); broker > 0 {
+	if broker := l.median(brokerOf(millrace)); broker > 0 && len(l.Values[brokerOf(peer)]) > 0 {
 		return (l.median(peer) + l.median(brokerOf(peer))) / (l.median(millrace) + broker)
 	}
 	return 0

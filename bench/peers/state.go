@@ -112,7 +112,7 @@ func (j *stateJob) note(title, unit string, value float64) {
 // bid feeds bids, deletes them once they are read, and returns the engine's time. For meanwhile, see feed.
 func (j *stateJob) bid(ctx context.Context, bidders iter.Seq[int], meanwhile func() error) (time.Duration, error) {
 	j.work.event = j.crowd.bid
-	spent, err := j.feed(ctx, bidders, "time", meanwhile)
+	spent, err := j.feed(ctx, bidders, meanwhile)
 	if err != nil {
 		return 0, err
 	}

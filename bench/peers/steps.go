@@ -23,9 +23,6 @@ func measureSteps(ctx context.Context, l *lab, w work, r *report) error {
 		if err := l.run(ctx, w, ours); err != nil {
 			return err
 		}
-		if err := ours.results.finish(); err != nil {
-			return err
-		}
 		l.note(r, w, ours)
 		r.add(w, w.title(), nsPerEvent, eventsPerEpoch, float64(l.rows/ours.epochs))
 		if !slices.Contains(w.sides, dbsp) {

@@ -5,10 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -16,78 +21,144 @@ const (
 	// partitions is the size of the engines' topics.
 	partitions = 4
 	pollEvery  = 100 * time.Millisecond
+	rareCommit = 10 * time.Second
 )
 
 // A streamJob is a job of an engine that reads and writes topics.
 type streamJob struct {
 	job
 	work    work
-	engine  *process
+	engine  *process // nil if only the broker is measured
 	broker  *broker
 	results int64 // the least that the job must have written to be done
 
-	notBefore    time.Time     // feed holds its events back until then
-	fedAt        time.Time     // when the engine last got events
-	measuredFrom time.Duration // the engine's time at the mark "measure"
+	fedAt    time.Time // when the engine last got events
+	rare     bool      // it commits every rareCommit, and when await asks for it
+	counting bool      // await must not ask
+	leadIn   bool      // one follows, so await need not wait for late results
 
 	commits [partitions][]time.Time // of the results, once they are read
 }
 
-// checkpoints is how many of Millrace's checkpoints a work with state pays for.
-const checkpoints = 3
-
-// stream feeds the stages to a job for each trial.
+// stream gives each trial's job the same backlog, and counts the engine's time from then on for the same duration.
 //
-// Millrace would finish before its first checkpoint. So it gets the events of a work with state in pieces, each of which
-// a checkpoint follows. The last is that of a clean stop, which also completes the others. All of this time counts.
-func (l *lab) stream(ctx context.Context, w work, trials ...*trial) (err error) {
-	interval, err := w.checkpointEvery()
-	if err != nil {
-		return err
-	}
-	pieces := 1
-	if interval > 0 && trials[0].side == millrace {
-		pieces = checkpoints
-	}
+// Most of that is waiting. So the jobs warm up together, and each gets its backlog once the one before has worked off its own.
+func (l *lab) stream(ctx context.Context, w work, trials []*trial, counted time.Duration) {
 	warmUp, measured := stages(l.rows)
-	jobs := make([]*streamJob, len(trials))
-	for i, t := range trials {
-		if jobs[i], err = l.newStreamJob(ctx, w, t); err != nil {
-			return err
+	jobs, backlogs := make([]*streamJob, len(trials)), make([]*backlog, len(trials))
+	ends := make([]func() error, len(trials))
+	together := func(step func(i int) error) {
+		var all sync.WaitGroup
+		for i, t := range trials {
+			all.Go(func() { t.try(func() error { return step(i) }) })
 		}
-		defer func() { err = errors.Join(err, jobs[i].remove(ctx)) }()
-		if err := jobs[i].begin(ctx, warmUp); err != nil {
-			return err
+		all.Wait()
+	}
+	inTurn := func(step func(i int) error) {
+		for i, t := range trials {
+			t.try(func() error { return step(i) })
 		}
 	}
-	began := time.Now()
-	for k := range pieces {
-		for i, j := range jobs {
-			if err := j.feedPiece(ctx, measured, k, pieces, interval, &trials[i].cost); err != nil {
+	inTurn(func(i int) (err error) {
+		jobs[i], err = l.newStreamJob(ctx, w, trials[i])
+		return err
+	})
+	together(func(i int) error { return jobs[i].begin(ctx, warmUp.events()) })
+	together(func(i int) (err error) {
+		backlogs[i], err = jobs[i].write(ctx, measured.events())
+		return err
+	})
+	inTurn(func(i int) (err error) {
+		ends[i], err = jobs[i].count(ctx, backlogs[i], trials[i], counted)
+		return err
+	})
+	together(func(i int) error {
+		if jobs[i].rare && w.resultsLag() { // some may wait for the next checkpoint
+			return errors.Join(ends[i](), jobs[i].collect(ctx, trials[i]))
+		}
+		return errors.Join(jobs[i].collect(ctx, trials[i]), ends[i]())
+	})
+	for i, t := range trials {
+		if backlogs[i] != nil {
+			backlogs[i].producer.Close()
+		}
+		if jobs[i] != nil {
+			t.err = cmp.Or(t.err, jobs[i].remove(ctx))
+		}
+	}
+}
+
+// count releases a backlog, and returns once it is worked off. end waits for the rest of the counted time, completes the
+// trial's cost and stops the job. An engine that needs longer is counted until its last result.
+func (j *streamJob) count(ctx context.Context, b *backlog, t *trial, counted time.Duration) (end func() error, err error) {
+	j.counting = counted > 0
+	before, err := j.release(ctx, b, "measure")
+	if err != nil {
+		return nil, err
+	}
+	var atEnd cost
+	read := make(chan error, 1)
+	readClocks := func() {
+		var err error
+		atEnd, err = j.clocks(ctx, "measured")
+		read <- err
+	}
+	timer := time.AfterFunc(cmp.Or(counted, time.Hour), readClocks)
+	after, err := j.await(ctx, b)
+	if (err != nil || counted == 0) && timer.Stop() {
+		readClocks()
+	}
+	t.cost = after.minus(before)
+	if j.counting && t.cost.wall > counted {
+		t.remark = fmt.Sprintf("counted for %.1f s, until its last commit", t.cost.wall.Seconds())
+	}
+	return func() (err error) {
+		select {
+		case err = <-read:
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+		if err != nil {
+			return err
+		}
+		t.cost.engine = max(after.engine, atEnd.engine) - before.engine
+		j.counting = false
+		if j.rare && j.work.resultsLag() {
+			if _, err := j.await(ctx, b); err != nil {
 				return err
 			}
 		}
+		_, err = j.engine.ask(ctx, "stop")
+		return err
+	}, err
+}
+
+// collect gives the trial its results, if it wants them.
+func (j *streamJob) collect(ctx context.Context, t *trial) (err error) {
+	if t.results == nil {
+		return nil
 	}
-	for i, t := range trials {
-		if t.results != nil {
-			err = cmp.Or(err, jobs[i].readResults(ctx, t.results.add))
-			t.epochs = jobs[i].commitsSince(began)
-		}
+	if err := j.readResults(ctx, t.results.add); err != nil {
+		return err
 	}
-	return err
+	t.epochs = j.commitsSince(j.fedAt)
+	if j.work.snappy {
+		t.storedBytes, err = j.storedBytes(ctx)
+	}
+	return cmp.Or(err, t.results.finish())
 }
 
 func (l *lab) newStreamJob(ctx context.Context, w work, t *trial) (*streamJob, error) {
-	side := l.broker
-	if w.part == processorsPart {
-		side = t.side
-	}
-	b, err := l.log(ctx, side)
+	b, err := l.logUnder(ctx, w, t.side)
 	if err != nil {
 		return nil, err
 	}
 	w.sql = t.side == inSQL
-	return &streamJob{job: l.newJob(w.name, b.addr), work: w, engine: t.engine, broker: b}, nil
+	j := &streamJob{job: l.newJob(w.name, b.advertised), work: w, engine: t.engine, broker: b, rare: t.side == flink10}
+	if j.rare {
+		j.commit = rareCommit
+	}
+	return j, nil
 }
 
 func (j *streamJob) remove(ctx context.Context) error {
@@ -95,8 +166,8 @@ func (j *streamJob) remove(ctx context.Context) error {
 }
 
 // begin starts the job, and warms it up.
-func (j *streamJob) begin(ctx context.Context, warmUp stage) error {
-	if err := j.prepare(ctx, heapGiB<<10); err != nil { // its state may take as much as a JVM's heap
+func (j *streamJob) begin(ctx context.Context, warmUp iter.Seq[int]) error {
+	if err := j.prepare(ctx, 0); err != nil {
 		return err
 	}
 	if _, err := j.engine.start(ctx, j.job); err != nil {
@@ -107,27 +178,17 @@ func (j *streamJob) begin(ctx context.Context, warmUp stage) error {
 			return err
 		}
 	}
-	_, err := j.feed(ctx, warmUp.events(), "time", nil)
+	_, err := j.feed(ctx, warmUp, nil)
 	return err
 }
 
-// feedPiece feeds the k-th piece of a stage, an interval after the one before, and adds to the stage's cost.
-// After the last piece it stops the job.
-func (j *streamJob) feedPiece(ctx context.Context, s stage, k, pieces int, interval time.Duration, sum *cost) error {
-	mark := "measure"
-	if k > 0 {
-		mark, j.notBefore = "time", j.fedAt.Add(interval)
+// pipelineNames returns the names of the job's pipelines, which are those of their consumer groups.
+func (j *streamJob) pipelineNames() []string {
+	names := []string{j.id}
+	for i := range between(1, j.work.pipelines) {
+		names = append(names, fmt.Sprint(j.id, "-", i))
 	}
-	spent, err := j.feed(ctx, s.piece(k, pieces), mark, nil)
-	*sum = cost{sum.engine + spent.engine, sum.broker + spent.broker, sum.wall + spent.wall}
-	if err != nil || k < pieces-1 {
-		return err
-	}
-	stopped, err := j.engine.ask(ctx, "stop")
-	if pieces > 1 {
-		sum.engine = stopped - j.measuredFrom
-	}
-	return err
+	return names
 }
 
 // prepare writes the job's files and creates its topics.
@@ -136,7 +197,26 @@ func (j *streamJob) prepare(ctx context.Context, stateMiB int) error {
 	if err := writeFiles(j.dir, map[string][]byte{w.name + ".yaml": []byte(w.pipeline(j.id, stateMiB)), w.name + ".sql": []byte(w.file(".sql"))}); err != nil {
 		return err
 	}
-	return j.broker.createTopics(ctx, j.job, partitions, append(w.inputs(), "results")...)
+	if w.pipelines > 1 {
+		copies := map[string][]byte{}
+		for _, name := range j.pipelineNames() {
+			copies[name+".yaml"] = []byte(strings.Replace(w.pipeline(j.id, stateMiB), j.id, name, 1))
+		}
+		if err := writeFiles(filepath.Join(j.dir, folder), copies); err != nil {
+			return err
+		}
+	}
+	if err := j.broker.createTopics(ctx, j.job, w.inputPartitions(), w.inputs()...); err != nil {
+		return err
+	}
+	if err := j.broker.createTopics(ctx, j.job, min(w.inputPartitions(), partitions), "results"); err != nil || !w.snappy {
+		return err
+	}
+	altered, err := j.broker.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "compression.type", Value: new("snappy")}}, j.id+"-results")
+	for _, topic := range altered {
+		err = cmp.Or(err, topic.Err)
+	}
+	return err
 }
 
 func (j *streamJob) readResults(ctx context.Context, add func(key, value []byte)) error {

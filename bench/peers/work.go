@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"embed"
 	"fmt"
@@ -10,12 +11,14 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/bench/internal/events"
-	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/nexmark"
 )
 
 // The parts of the comparison.
 const (
+	steadyPart  = "steady"
+	latencyPart = "latency" // only in the report, for the steady works
+	linkPart    = "link"
 	logPart     = "log"
 	enginesPart = "engines"
 	nexmarkPart = "nexmark"
@@ -46,8 +49,17 @@ type work struct {
 	lz4 bool
 	// sql is set if the pipeline is the twin in SQL.
 	sql bool
-	// epochMax and checkpoint are Millrace's options, or 0 for their defaults.
-	epochMax, checkpoint time.Duration
+	// epochMax is Millrace's option, or 0 for its default.
+	epochMax time.Duration
+	// path and label, unless empty, replace the name of the work's files and the title in its pipeline.
+	path, label string
+	// partitions of each input and copies of the pipeline, or 0 for the usual numbers.
+	partitions, pipelines int
+	// flow is the input, if that is steady. timed is set if resultDue can date the results.
+	flow  flow
+	timed bool
+	// distant is set if the broker is roundTrip away, and snappy if the topic of results asks for that compression.
+	distant, snappy bool
 }
 
 // A generator appends event i to b. Events with one key go to one partition of their topic.
@@ -62,27 +74,32 @@ var auctionSite = nexmark.Generator{TimeMs: events.TimeMs, Prices: 6e6}.Event
 // notRun says why two queries of Nexmark have no ratio.
 const notRun = "Only Millrace runs q10 and q12 here: the one writes files and the other follows the clock, so the run cannot compare their rows."
 
-func allWorks() (works []work) {
-	bids, engines := oneTopic("bid", events.Bid), []string{millrace, flink, streams, duckdb}
+func allWorks(o options) []work {
+	works := steadyWorks(o)
+	bids, engines := oneTopic("bid", events.Bid), []string{millrace, flink, streams, flink10, duckdb}
+	works = append(works,
+		work{part: linkPart, name: "farwindow", path: "engines/tumbling", distant: true, partitions: 1, sides: engines[:2], event: bids, measure: measureLink},
+		work{part: linkPart, name: "farcopy", path: "engines/copy", distant: true, partitions: 1, sides: engines[:2], event: bids, measure: measureLink},
+		work{part: linkPart, name: "snappy", path: "engines/copy", snappy: true, sides: engines[:1], event: bids, measure: measureLink})
 	for _, name := range []string{"filter", "tumbling", "keys", "hopping"} {
 		works = append(works, work{part: enginesPart, name: name, sides: engines, event: bids, measure: measureEngines})
 	}
 	works = append(works, work{part: enginesPart, name: "orders", sides: engines, event: oneTopic("order", events.Order), measure: measureEngines})
 	works = append(works,
-		work{part: enginesPart, name: "filter", lz4: true, sides: engines[:3], event: bids, measure: measureEngines},
+		work{part: enginesPart, name: "filter", lz4: true, sides: engines[:4], event: bids, measure: measureEngines},
 		work{part: enginesPart, name: "tables", sides: engines[:1], event: auctionSite, measure: measureEngines},
 		work{part: enginesPart, name: "join", sides: engines[:1], event: events.Change, measure: measureEngines},
 		work{part: enginesPart, name: "wide", sides: engines[:1], event: events.WideChange, measure: measureEngines})
 	works = append(works, work{part: workersPart, name: "tumbling", sides: []string{millrace, streams}, event: bids, measure: measureInstances})
 	for q := range 24 {
-		w := work{part: nexmarkPart, name: fmt.Sprint("q", q), sides: []string{millrace, flink}, event: auctionSite, measure: measureEngines}
+		w := work{part: nexmarkPart, name: fmt.Sprint("q", q), sides: []string{millrace, flink, flink10}, event: auctionSite, measure: measureEngines}
 		if w.alone = w.file(".sql") == ""; w.alone {
 			w.sides = w.sides[:1]
 		}
 		works = append(works, w)
 	}
 	for _, w := range works {
-		if w.part != workersPart && !w.alone {
+		if (w.part == enginesPart || w.part == nexmarkPart) && !w.alone {
 			w.part = processorsPart
 			w.sides = []string{millrace}
 			w.measure = measureProcessors
@@ -117,7 +134,7 @@ func allWorks() (works []work) {
 }
 
 func workNames() (names []string) {
-	for _, w := range allWorks() {
+	for _, w := range allWorks(options{}) {
 		if !slices.Contains(names, w.name) {
 			names = append(names, w.name)
 		}
@@ -127,9 +144,8 @@ func workNames() (names []string) {
 
 // selected returns the works and sides that the flags ask for.
 func selected(o options) (works []work) {
-	for _, w := range allWorks() {
+	for _, w := range allWorks(o) {
 		w.sides = slices.DeleteFunc(slices.Clone(w.sides), func(side string) bool { return !o.sides.has(side) })
-		w.checkpoint = o.checkpoint
 		unasked := len(o.parts) == 0 && (w.part == processorsPart || w.part == stepsPart || w.part == importPart || w.part == servicePart || w.part == statePart && len(o.works) == 0)
 		switch {
 		case unasked || !o.parts.has(w.part) || !o.works.has(w.name) || len(w.sides) == 0:
@@ -153,7 +169,7 @@ func selected(o options) (works []work) {
 
 // file returns the work's file with this extension, or "".
 func (w work) file(ext string) string {
-	path := "engines/" + w.name
+	path := cmp.Or(w.path, "engines/"+w.name)
 	switch {
 	case w.part == statePart:
 		path = "state/window"
@@ -173,6 +189,17 @@ func isNexmark(work string) bool { return strings.HasPrefix(work, "q") }
 // title returns the comment in the pipeline's first line.
 func (w work) title() string {
 	line, _, _ := strings.Cut(w.file(".yaml"), "\n")
+	line = cmp.Or(w.label, line)
+	switch {
+	case w.flow.rate >= 10_000:
+		line += fmt.Sprintf(", %d 000/s", w.flow.rate/1000)
+	case w.flow.rate > 0:
+		line += fmt.Sprintf(", %d/s", w.flow.rate)
+	case w.distant:
+		line += fmt.Sprintf(", %d ms away", roundTrip.Milliseconds())
+	case w.snappy:
+		line += " to a topic with snappy"
+	}
 	if w.epochMax > 0 {
 		line += fmt.Sprint(", ", w.epochMax)
 	}
@@ -195,33 +222,31 @@ func (w work) inputs() (topics []string) {
 	return topics
 }
 
-// pipeline returns the complete pipeline file of a job.
+func (w work) inputPartitions() int { return cmp.Or(w.partitions, partitions) }
+
+// pipeline returns the complete pipeline file of a job. A stateMiB of 0 leaves the default.
 func (w work) pipeline(id string, stateMiB int) string {
 	text := w.file(".yaml")
 	if w.sql {
 		text = w.file(".sql.yaml")
 	}
-	options := fmt.Sprintf("state_memory: %dMiB", stateMiB)
-	if w.epochMax > 0 {
-		options += fmt.Sprint(", epoch_max: ", w.epochMax)
+	var options []string
+	if stateMiB > 0 {
+		options = append(options, fmt.Sprintf("state_memory: %dMiB", stateMiB))
 	}
-	if w.checkpoint > 0 {
-		options += fmt.Sprint(", checkpoint: ", w.checkpoint)
+	if w.epochMax > 0 {
+		options = append(options, fmt.Sprint("epoch_max: ", w.epochMax))
 	}
 	if w.instances > 1 {
-		options += fmt.Sprint(", workers: ", w.instances)
+		options = append(options, fmt.Sprint("workers: ", w.instances))
 	}
-	return fmt.Sprintf("pipeline: %s\noptions: {%s}\n%s", id, options, placeholder.ReplaceAllString(text, id+"-$1"))
+	return fmt.Sprintf("pipeline: %s\noptions: {%s}\n%s", id, strings.Join(options, ", "), placeholder.ReplaceAllString(text, id+"-$1"))
 }
 
-// checkpointEvery returns the longest time between two of Millrace's checkpoints, or 0 if the work keeps no state.
-func (w work) checkpointEvery() (time.Duration, error) {
-	if w.part == servicePart {
-		w.name = "tumbling" // this program lacks the service's verb, and all works have the same options
-	}
-	g, err := dsl.Parse(w.name+".yaml", []byte(w.pipeline("job", stateMiB)), dsl.Catalog{})
-	if err != nil || !slices.ContainsFunc(g.Nodes, func(n *dsl.Node) bool { return n.Kind == dsl.Operator && n.Op.Key != nil }) {
-		return 0, err
-	}
-	return g.Options.Checkpoint + g.Options.EpochMax, nil
+// byWallClock reports whether the work's figure is something else than processor time, so that it ends with its last result.
+func (w work) byWallClock() bool { return w.part == processorsPart || w.part == linkPart }
+
+// resultsLag reports whether results can follow the commit of their input.
+func (w work) resultsLag() bool {
+	return strings.Contains(w.file(".yaml"), "window") || w.instances > 1 || w.flow.paired
 }

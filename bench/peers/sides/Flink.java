@@ -1,3 +1,4 @@
+import java.lang.reflect.Field;
 import java.nio.file.Files;
 import java.util.HashMap;
 import java.util.Map;
@@ -6,6 +7,7 @@ import java.util.regex.Pattern;
 import org.apache.flink.configuration.Configuration;
 import org.apache.flink.core.execution.JobClient;
 import org.apache.flink.runtime.client.JobCancellationException;
+import org.apache.flink.runtime.minicluster.MiniCluster;
 import org.apache.flink.table.api.TableEnvironment;
 import org.apache.flink.table.api.TableResult;
 import org.apache.flink.table.functions.FunctionContext;
@@ -17,6 +19,8 @@ public final class Flink {
   private static final Pattern PLACEHOLDER = Pattern.compile("\\$\\{(\\w+)}");
   /** A statement that only Flink's SQL client runs. */
   private static final Pattern SET = Pattern.compile("SET '(.+)' = '(.+)';\n");
+
+  private static CompletableFuture<?> checkpoint = CompletableFuture.completedFuture(null);
 
   private Flink() {}
 
@@ -42,6 +46,15 @@ public final class Flink {
       }
       return null;
     });
+    Field field = client.getClass().getDeclaredField("miniCluster"); // a JobClient only takes savepoints, which commit nothing
+    field.setAccessible(true);
+    MiniCluster cluster = (MiniCluster) field.get(client);
+    checkpoint.cancel(false);
+    Side.commit = () -> {
+      if (checkpoint.isDone()) {
+        checkpoint = cluster.triggerCheckpoint(client.getJobID()); // fails until all tasks run
+      }
+    };
     return () -> {
       client.cancel();
       ended.get();

@@ -22,6 +22,9 @@ final class Side {
     AutoCloseable start(Job job) throws Exception;
   }
 
+  /** What the command "commit" does. */
+  static Runnable commit = () -> {};
+
   private Side() {}
 
   static void serve(Starter starter) {
@@ -35,6 +38,8 @@ final class Side {
         String[] w = line.split("\t");
         if (w[0].equals("start")) {
           running = starter.start(new Job(w[1], w[2], Path.of(w[3]), w[4], Duration.ofMillis(Long.parseLong(w[5]))));
+        } else if (w[0].equals("commit")) {
+          commit.run();
         } else if (w[0].equals("stop")) {
           running.close();
           System.gc(); // the next job does not pay for this one's garbage
