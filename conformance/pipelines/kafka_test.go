@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/kafka"
+	"github.com/millrace/millrace/internal/producertest"
 )
 
 // All tests share one cluster, since its start costs more than most of them. Offsets are forgotten after a
@@ -23,6 +24,7 @@ func TestOnApacheKafka(t *testing.T) {
 		{"AddedPartition", addedPartition},
 		{"RecreatedTopic", recreatedTopic},
 		{"RefusedRows", refusedRows},
+		{"Producer", func(t *testing.T, k *kafka.Cluster) { producertest.Run(t, k.Plain) }},
 		{"ReplayedLetters", replayedLetters},
 		{"RightsOfAUser", rightsOfAUser},
 		{"Standbys", standbys},

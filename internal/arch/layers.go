@@ -205,6 +205,7 @@ var Layers = []Placement{
 	{"log/internal/sasl", 20},
 	{"log/internal/quota", 20},
 	{"log/internal/metrics", 20},
+	{"internal/producertest", 21},
 	{"log/client", 20},
 	{"statestore", 20},
 
@@ -260,7 +261,7 @@ var Importers = map[string][]string{
 		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/forwardtopic", "internal/onengine/launch", "internal/onengine/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
 		"engine/internal/deadletter", "engine/internal/errorreplay", "internal/outputs",
-		"engine/internal/overview", "engine/internal/statuslog", "engine/internal/commit", "engine/internal/lockstep", "internal/logrange", "internal/sinktest",
+		"engine/internal/overview", "engine/internal/statuslog", "engine/internal/commit", "engine/internal/lockstep", "internal/logrange", "internal/sinktest", "internal/producertest",
 	},
 	module + "/internal/vfs/vfstest": {"operators/operatortest"},
 }

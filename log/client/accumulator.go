@@ -23,15 +23,15 @@ import (
 //  1. Lock order: queue.mu, then accumulator.mu.
 //  2. Sequence numbers are assigned under queue.mu when a batch is closed, so a
 //     partition's batches are numbered consecutively in append order.
-//  3. A partition's batches are sent in order, one at a time; a batch leaves the
+//  3. A partition's batches are sent in order (see outgoing); a batch leaves the
 //     queue when it is acknowledged or when everything is discarded.
 //  4. The bytes of a batch are reused only when no request refers to them.
 //  5. After an error nothing more is sent until reset.
 type accumulator struct {
 	c     *Client
 	o     ProducerOptions
-	txnID *string // nil: idempotent only
-	codec record.Codec
+	txnID *string      // nil: idempotent only
+	codec record.Codec // from the options; see codecFor
 
 	optionsErr error // invalid options; permanent
 
@@ -52,10 +52,11 @@ type accumulator struct {
 	err         error
 	closed      bool
 	begun       bool  // something was appended since the last reset
-	unacked     int64 // bytes of closed batches
+	unacked     int64 // bytes of closed batches before compression, which their builders still hold
 	pending     int   // closed batches
 	changed     chan struct{}
 	free        []*record.Builder
+	compressors []*record.Compressor // idle; one in each builder would take megabytes per partition
 	sending     sending
 }
 
@@ -163,6 +164,7 @@ func (a *accumulator) builder() (*record.Builder, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for a.err == nil && a.unacked >= a.o.BufferBytes {
+		a.wake.Notify() // a flush may have filled the buffer, and now wait for this queue
 		if err := a.await(a.lifetime); err != nil {
 			break
 		}
@@ -179,12 +181,18 @@ func (a *accumulator) builder() (*record.Builder, error) {
 		}
 	}
 	a.begun = true
-	if n := len(a.free); n > 0 {
-		b := a.free[n-1]
-		a.free = a.free[:n-1]
-		return b, nil
+	return takeLast(&a.free), nil
+}
+
+// takeLast removes and returns the last element of a free list, or a new one.
+func takeLast[T any](free *[]*T) *T {
+	n := len(*free)
+	if n == 0 {
+		return new(T)
 	}
-	return new(record.Builder), nil
+	last := (*free)[n-1]
+	*free = (*free)[:n-1]
+	return last
 }
 
 // identify requests a producer id. a.mu is held, and released during the request.
@@ -201,20 +209,32 @@ func (a *accumulator) identify() error {
 	return err
 }
 
-// flush closes all open batches and waits for every acknowledgement.
+// flush closes all open batches and waits for every acknowledgement. It wakes the sender only
+// for a full request and at the end, so that small batches share a request.
 func (a *accumulator) flush(ctx context.Context) error {
+	size := 0
 	for _, t := range *a.topics.Load() {
 		for _, q := range t.queues {
 			q.mu.Lock()
-			err := a.close(q)
+			if q.open != nil {
+				size += q.open.Size()
+			}
+			err := a.enqueue(q)
 			q.mu.Unlock()
 			if err != nil {
 				return err
+			}
+			if size >= maxRequestBytes {
+				size = 0
+				a.wake.Notify()
 			}
 		}
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if a.pending > 0 {
+		a.wake.Notify()
+	}
 	for a.err == nil && a.pending > 0 {
 		if err := a.await(ctx); err != nil {
 			return fmt.Errorf("wait for %d batches to be acknowledged: %w", a.pending, err)
@@ -264,7 +284,7 @@ func (a *accumulator) ack(q *queue) {
 	q.ready = q.ready[1:]
 	q.retries = backoff{}
 	a.pending--
-	a.unacked -= int64(len(batch.data))
+	a.unacked -= int64(batch.builder.Size())
 	a.recycle(batch.builder)
 	a.broadcast()
 }

@@ -24,6 +24,7 @@ func (a *accumulator) discard(cause error) {
 			for len(q.ready) > 0 {
 				a.ack(q)
 			}
+			q.inFlight = nil
 			q.retryAt = time.Time{}
 			if open != nil {
 				a.recycle(open)
@@ -55,6 +56,7 @@ func (a *accumulator) next(id identity) {
 	for _, t := range *a.topics.Load() {
 		for _, q := range t.queues {
 			q.added = false
+			q.ackedAt = time.Time{}
 		}
 	}
 	a.producer, a.begun = id, false

@@ -206,6 +206,7 @@ func (b kgoBroker) produce(ctx context.Context, r *kmsg.ProduceRequest) (kmsg.Re
 		limit = produceV2 - 1
 	}
 	borrowed := &borrowedProduce{ProduceRequest: r, max: limit}
+	borrowed.onOrdered, _ = ctx.Value(onOrderedKey{}).(func())
 	defer borrowed.release()
 	return b.k.watchdog.do(ctx, b.id, b.broker, borrowed)
 }
@@ -222,7 +223,8 @@ func (c capped) MaxVersion() int16 { return c.max }
 // release. Encoding it later yields no topics.
 type borrowedProduce struct {
 	*kmsg.ProduceRequest
-	max int16
+	max       int16
+	onOrdered func() // see onOrderedKey; may be nil
 
 	mu       sync.Mutex
 	released bool // guarded by mu
@@ -231,6 +233,9 @@ type borrowedProduce struct {
 func (l *borrowedProduce) MaxVersion() int16 { return l.max }
 
 func (l *borrowedProduce) AppendTo(dst []byte) []byte {
+	if l.onOrdered != nil {
+		l.onOrdered() // kgo encodes and writes a broker's requests in turn, and has one connection for Produce
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.released {

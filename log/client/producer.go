@@ -54,7 +54,7 @@ func (p *Producer) Flush(ctx context.Context) error { return p.a.flush(ctx) }
 func (p *Producer) Written(tp TopicPartition) int64 { return p.a.written(tp) }
 
 // Unacknowledged returns the number of bytes in closed batches that are not
-// acknowledged.
+// acknowledged, before compression.
 func (p *Producer) Unacknowledged() int64 { return p.a.unacknowledged() }
 
 // Close discards unacknowledged records (call Flush first) and waits for in-flight
@@ -64,7 +64,7 @@ func (p *Producer) Close() error {
 	return nil
 }
 
-// ProducerOptions configures a producer. The default is uncompressed batches of nearly 1 MiB.
+// ProducerOptions configures a producer. The default is batches of nearly 1 MiB.
 type ProducerOptions struct {
 	// BatchBytes is the size at which a batch is closed and sent; default 1 MiB less 16
 	// KiB. A topic's max.message.bytes caps it. A larger record gets its own batch.
@@ -72,8 +72,9 @@ type ProducerOptions struct {
 	// BufferBytes limits the unacknowledged full batches before Append blocks; default 64
 	// MiB. Each partition's open batch is not counted.
 	BufferBytes int64
-	// Compression is none (the default), gzip, snappy, lz4 or zstd. Any other name fails
-	// the first Append.
+	// Compression is none, gzip, snappy, lz4 or zstd. Any other name fails the first Append.
+	// The default is each topic's compression.type, which is read again every five minutes,
+	// or none if that names no codec or may not be described. Sizes count before compression.
 	Compression string
 	// Logger logs prolonged retries; the default is the client's.
 	Logger *slog.Logger

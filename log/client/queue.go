@@ -28,10 +28,11 @@ type queue struct {
 	used time.Time       // see noteUse; guarded by mu
 
 	// The rest is guarded by accumulator.mu.
-	ready    []*closedBatch // in order of sequence; the head may be in flight
-	inFlight bool
-	added    bool   // added to the transaction (version 1 only)
-	stale    *Topic // metadata that proved wrong
+	ready    []*closedBatch // in order of sequence
+	inFlight []*outgoing    // oldest first
+	ackedAt  time.Time      // of the last batch; zero after a failure, and when a transaction begins
+	added    bool           // added to the transaction (version 1 only)
+	stale    *Topic         // metadata that proved wrong
 	retries  backoff
 	retryAt  time.Time
 	end      int64 // offset after the last acknowledged record, or -1
@@ -94,7 +95,7 @@ func (a *accumulator) addQueues(ctx context.Context, t *Topic) *topicQueues {
 	if known := a.queuesOf(t.Name); known != nil {
 		limits = known.limits
 	} else {
-		limits = &topicLimits{}
+		limits = &topicLimits{renewedAt: time.Now()}
 		limits.bytes.Store(int64(a.o.BatchBytes))
 		a.learnRules(ctx, t.Name, limits)
 	}
@@ -137,8 +138,16 @@ func (a *accumulator) renew(t *Topic, limits *topicLimits) {
 	})
 }
 
-// close finishes the open batch and hands it to the sender; q.mu is held.
+// close finishes the open batch, if it has records, and wakes the sender; q.mu is held.
 func (a *accumulator) close(q *queue) error {
+	if q.open != nil && q.open.Len() > 0 {
+		defer a.wake.Notify()
+	}
+	return a.enqueue(q)
+}
+
+// enqueue is close, but leaves it to the caller to wake the sender.
+func (a *accumulator) enqueue(q *queue) error {
 	b := q.open
 	if b == nil || b.Len() == 0 {
 		return nil
@@ -146,23 +155,24 @@ func (a *accumulator) close(q *queue) error {
 	q.open = nil
 	a.mu.Lock()
 	id := a.producer
+	compressor := takeLast(&a.compressors)
 	a.mu.Unlock()
-	attributes := int16(a.codec)
+	attributes := int16(a.codecFor(q.limits))
 	if a.txnID != nil {
 		attributes |= record.AttrTransactional
 	}
-	data := b.Finish(record.Header{LeaderEpoch: -1, Attributes: attributes, ProducerID: id.id, ProducerEpoch: id.epoch, BaseSequence: q.seq})
+	data := b.FinishWith(compressor, record.Header{LeaderEpoch: -1, Attributes: attributes, ProducerID: id.id, ProducerEpoch: id.epoch, BaseSequence: q.seq})
 	batch := &closedBatch{builder: b, data: data, count: int32(b.Len()), headed: q.headed}
 	q.seq = record.NextSequence(q.seq, batch.count)
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.compressors = append(a.compressors, compressor)
 	if a.err != nil {
 		return a.err
 	}
 	q.ready = append(q.ready, batch)
 	a.pending++
-	a.unacked += int64(len(data))
-	a.wake.Notify()
+	a.unacked += int64(b.Size())
 	return nil
 }

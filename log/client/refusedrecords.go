@@ -59,7 +59,7 @@ func tooLarge(code int16) bool {
 // isolate finds the records that caused a batch to be rejected; a.mu is held. The broker may
 // name them (KIP-467). If it does not, or the batch is too large, the batch is resent in two
 // halves. The producer fails only on records that cannot be written in any batch.
-func (a *accumulator) isolate(o outgoing, p *kmsg.ProduceResponseTopicPartition, cause error) {
+func (a *accumulator) isolate(o *outgoing, p *kmsg.ProduceResponseTopicPartition, cause error) {
 	if o.batch.count > 1 && (tooLarge(p.ErrorCode) || len(p.ErrorRecords) == 0) {
 		if err := a.splitHead(o.q, tooLarge(p.ErrorCode)); err != nil {
 			a.fail(errors.Join(cause, err))
@@ -111,9 +111,9 @@ func (a *accumulator) splitHead(q *queue, tooLarge bool) error {
 	if err != nil {
 		return err
 	}
-	a.unacked -= int64(len(whole.data))
+	a.unacked -= int64(whole.builder.Size())
 	for _, h := range halves {
-		a.unacked += int64(len(h.data))
+		a.unacked += int64(h.builder.Size())
 	}
 	a.pending++
 	q.ready = slices.Concat(halves, q.ready[1:])

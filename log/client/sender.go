@@ -47,13 +47,6 @@ func (s *sending) init(lifetime context.Context) {
 	s.addingTxn = false
 }
 
-// outgoing is one partition's part in a Produce.
-type outgoing struct {
-	q     *queue
-	batch *closedBatch
-	topic *Topic // the metadata that named the leader
-}
-
 // runSender sends ready batches until shutdown. It starts one goroutine per request,
 // which wakes it when done.
 func (a *accumulator) runSender() {
@@ -80,11 +73,11 @@ func (a *accumulator) dispatch() time.Duration {
 		return pause
 	}
 	now := time.Now()
-	ready := map[int32][]outgoing{}
+	ready := map[int32][]*outgoing{}
 	var add []*queue
 	for _, t := range *a.topics.Load() {
 		for _, q := range t.queues {
-			if len(q.ready) == 0 || q.inFlight {
+			if !q.maySend(now) {
 				continue
 			}
 			if left := q.retryAt.Sub(now); left > 0 {
@@ -96,10 +89,12 @@ func (a *accumulator) dispatch() time.Duration {
 				continue
 			}
 			leader, topic, ok := a.leader(q)
-			if !ok || a.sending.busy[leader] > 0 {
+			behind := len(q.inFlight) > 0
+			if !ok || behind && q.inFlight[0].leader != leader {
 				continue
 			}
-			ready[leader] = append(ready[leader], outgoing{q, q.ready[0], topic})
+			a.renewRules(t, now)
+			ready[leader] = append(ready[leader], &outgoing{q: q, batch: q.ready[len(q.inFlight)], topic: topic, leader: leader, behind: behind})
 		}
 	}
 	if len(add) > 0 && !a.sending.addingTxn {
@@ -112,7 +107,7 @@ func (a *accumulator) dispatch() time.Duration {
 			rest = rest[len(out):]
 			a.sending.busy[leader]++
 			for _, o := range out {
-				o.q.inFlight = true
+				o.q.inFlight = append(o.q.inFlight, o)
 			}
 			a.start(func(ctx context.Context) { a.send(ctx, leader, out) })
 		}
@@ -121,7 +116,7 @@ func (a *accumulator) dispatch() time.Duration {
 }
 
 // fitRequest returns how many of the batches go into the next Produce; at least one.
-func fitRequest(out []outgoing) int {
+func fitRequest(out []*outgoing) int {
 	size := 0
 	for i, o := range out {
 		if size += len(o.batch.data) + len(o.q.tp.Topic) + batchOverhead; size > maxRequestBytes && i > 0 {
@@ -194,14 +189,12 @@ func (a *accumulator) backOff(q *queue, cause error) {
 }
 
 // send sends one Produce with one batch per partition.
-func (a *accumulator) send(ctx context.Context, leader int32, out []outgoing) {
+func (a *accumulator) send(ctx context.Context, leader int32, out []*outgoing) {
+	ctx = context.WithValue(ctx, onOrderedKey{}, func() { a.markOrdered(out) })
 	resp, err := a.c.cluster.Broker(leader).Request(ctx, a.request(out))
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.sending.busy[leader]--
-	for _, o := range out {
-		o.q.inFlight = false
-	}
 	if ctx.Err() != nil {
 		return // discarded, regardless of the response
 	}
@@ -209,20 +202,18 @@ func (a *accumulator) send(ctx context.Context, leader int32, out []outgoing) {
 		a.fail(err)
 		return
 	}
-	if err != nil {
-		for _, o := range out {
-			o.q.stale = o.topic
-			a.backOff(o.q, err)
-		}
-		return
+	var answers map[TopicPartition]*kmsg.ProduceResponseTopicPartition
+	if err == nil {
+		answers = partitionResponses(resp.(*kmsg.ProduceResponse), out)
 	}
-	answers := partitionResponses(resp.(*kmsg.ProduceResponse), out)
 	for _, o := range out {
-		a.completeBatch(o, answers[o.q.tp])
+		o.done = true
+		o.answer, o.err = answers[o.q.tp], err
+		a.completeInOrder(o.q)
 	}
 }
 
-func (a *accumulator) request(out []outgoing) *kmsg.ProduceRequest {
+func (a *accumulator) request(out []*outgoing) *kmsg.ProduceRequest {
 	req := kmsg.NewPtrProduceRequest()
 	req.TransactionID = a.txnID
 	req.Acks = -1
@@ -242,7 +233,7 @@ func (a *accumulator) request(out []outgoing) *kmsg.ProduceRequest {
 	return req
 }
 
-func partitionResponses(resp *kmsg.ProduceResponse, out []outgoing) map[TopicPartition]*kmsg.ProduceResponseTopicPartition {
+func partitionResponses(resp *kmsg.ProduceResponse, out []*outgoing) map[TopicPartition]*kmsg.ProduceResponseTopicPartition {
 	names := map[[16]byte]string{}
 	for _, o := range out {
 		names[o.topic.ID] = o.q.tp.Topic
@@ -258,8 +249,15 @@ func partitionResponses(resp *kmsg.ProduceResponse, out []outgoing) map[TopicPar
 	return answers
 }
 
-// completeBatch handles one partition's response; a.mu is held.
-func (a *accumulator) completeBatch(o outgoing, p *kmsg.ProduceResponseTopicPartition) {
+// completeBatch handles the outcome for the head of a queue; a.mu is held.
+func (a *accumulator) completeBatch(o *outgoing) {
+	o.q.ackedAt = time.Time{}
+	if o.err != nil {
+		o.q.stale = o.topic
+		a.backOff(o.q, o.err)
+		return
+	}
+	p := o.answer
 	if p == nil {
 		a.backOff(o.q, fmt.Errorf("the response omits %s", o.q.tp))
 		return
@@ -270,11 +268,14 @@ func (a *accumulator) completeBatch(o outgoing, p *kmsg.ProduceResponseTopicPart
 		if p.BaseOffset >= 0 {
 			o.q.end = p.BaseOffset + int64(o.batch.count)
 		}
+		o.q.ackedAt = time.Now()
 		a.ack(o.q)
 	case k == kindRefresh, p.ErrorCode == kerr.RequestTimedOut.Code: // a deposed leader commits nothing
 		o.q.stale = o.topic
 		a.backOff(o.q, brokerErr)
 	case k == kindRetriable:
+		a.backOff(o.q, brokerErr)
+	case o.behind && p.ErrorCode == kerr.OutOfOrderSequenceNumber.Code: // it may have overtaken on a new connection
 		a.backOff(o.q, brokerErr)
 	case rejectsRecords(p.ErrorCode):
 		a.isolate(o, p, brokerErr)

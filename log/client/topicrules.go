@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -15,8 +16,9 @@ import (
 // topicRules holds the limits that a topic's configs put on records. A broker rejects the whole
 // batch for one violation, so the producer checks each record before batching it.
 type topicRules struct {
-	maxBytes  int  // per batch; 0 if unknown
-	compacted bool // every record needs a key
+	maxBytes  int          // per batch; 0 if unknown
+	codec     record.Codec // compression.type
+	compacted bool         // every record needs a key
 	// before and after are how far a timestamp may lie on either side of the broker's
 	// clock, in milliseconds; MaxInt64 is no limit.
 	before, after int64
@@ -31,6 +33,8 @@ type topicLimits struct {
 	// rejected is the smallest single-record batch size that was too large, or 0. renew
 	// clears it.
 	rejected atomic.Int64
+
+	renewedAt time.Time // see renewRules; guarded by accumulator.mu
 }
 
 func (l *topicLimits) noteTooLarge(batchBytes int) {
@@ -55,6 +59,7 @@ func (c *Client) topicRules(ctx context.Context, topic string) (*topicRules, err
 		after:     configLimit(configs, "message.timestamp.after.max.ms"),
 		fetchedAt: time.Now(),
 	}
+	r.codec, _ = record.ParseCodec(configs["compression.type"]) // None for "producer", "uncompressed" and unknown codecs
 	if configs["message.timestamp.type"] == "LogAppendTime" {
 		r.before, r.after = math.MaxInt64, math.MaxInt64
 	}
@@ -104,10 +109,24 @@ func (a *accumulator) learnRules(ctx context.Context, topic string, l *topicLimi
 	}
 	l.rules.Store(r)
 	l.rejected.Store(0)
-	l.bytes.Store(int64(a.o.BatchBytes))
-	if r.maxBytes > 0 {
-		l.bytes.Store(int64(min(a.o.BatchBytes, r.maxBytes)))
+	l.bytes.Store(int64(min(a.o.BatchBytes, cmp.Or(r.maxBytes, math.MaxInt))))
+}
+
+// renewRules refetches the rules of a topic that is being written, every metadataAge; a.mu is held.
+// The request outlives the transaction, which may be shorter than a round trip.
+func (a *accumulator) renewRules(t *topicQueues, now time.Time) {
+	if now.Sub(t.limits.renewedAt) >= metadataAge {
+		t.limits.renewedAt = now
+		a.wg.Go(func() { a.learnRules(a.lifetime, t.name, t.limits) })
 	}
+}
+
+// codecFor returns the codec that the options name, or else the topic's.
+func (a *accumulator) codecFor(l *topicLimits) record.Codec {
+	if r := l.rules.Load(); r != nil && a.o.Compression == "" {
+		return r.codec
+	}
+	return a.codec
 }
 
 // freshRules returns the topic's rules, refetched if older than rulesAge, or nil if unknown.
@@ -132,7 +151,8 @@ func (a *accumulator) admit(q *queue, timestampMs int64, key []byte) error {
 }
 
 // appendAlone adds an oversized record as its own batch; q.mu is held and q.open is
-// empty. With compression, the size check is left to the broker.
+// empty. With ProducerOptions.Compression, the size check is left to the broker. A topic's codec
+// does not lift it, since a broker's refusal costs the whole transaction.
 func (a *accumulator) appendAlone(q *queue, timestampMs int64, key, value []byte, headers []Header) error {
 	limit := a.singleRecordLimit(q.limits)
 	if q.open.AppendWithin(limit, timestampMs, key, value, headers) {

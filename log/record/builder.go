@@ -82,13 +82,16 @@ func (b *Builder) start(timestampMs int64) {
 // attributes, producer and sequence from h (see Plain) and computes the rest of the
 // header. It applies h's codec only if that saves space. The slice is valid until the
 // next Reset or Append; the caller may stamp base offset and leader epoch into it.
-func (b *Builder) Finish(h Header) []byte {
+func (b *Builder) Finish(h Header) []byte { return b.FinishWith(&b.compressor, h) }
+
+// FinishWith is like Finish, but compresses with c, so that many builders can share its encoders.
+func (b *Builder) FinishWith(c *Compressor, h Header) []byte {
 	if b.count == 0 {
 		return nil
 	}
 	batch := b.buf
 	if codec := h.Codec(); codec != None {
-		batch = b.compress(codec)
+		batch = b.compress(c, codec)
 	}
 	if len(batch) == len(b.buf) {
 		batch = b.buf
@@ -106,9 +109,9 @@ func (b *Builder) Finish(h Header) []byte {
 }
 
 // compress returns the compressed batch, or the original if compression saves nothing.
-func (b *Builder) compress(codec Codec) []byte {
+func (b *Builder) compress(c *Compressor, codec Codec) []byte {
 	b.packed = slices.Grow(b.packed[:0], HeaderSize)[:HeaderSize]
-	packed, err := b.compressor.Compress(b.packed, codec, b.buf[HeaderSize:])
+	packed, err := c.Compress(b.packed, codec, b.buf[HeaderSize:])
 	if err != nil || len(packed) >= len(b.buf) {
 		return b.buf
 	}

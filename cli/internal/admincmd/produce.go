@@ -107,11 +107,7 @@ func (f *produceFlags) openSchemas(ctx context.Context, r *remote.Cluster, cl *c
 }
 
 func (f *produceFlags) produce(ctx context.Context, cl *client.Client, topic string, in io.Reader, flushTimeout time.Duration) (int, error) {
-	codec := f.compression
-	if codec == "none" {
-		codec = ""
-	}
-	p := cl.NewProducer(client.ProducerOptions{Compression: codec})
+	p := cl.NewProducer(client.ProducerOptions{Compression: f.compression})
 	defer p.Close()
 	if err := cl.EnsureTopics(ctx, client.TopicSpec{Name: topic}); err != nil {
 		return 0, err

@@ -31,7 +31,7 @@ func init() {
 		deviations: []string{
 			"Served from version 0; Kafka 4 serves from 2.",
 			"A config that is given twice is refused with INVALID_CONFIG; Kafka takes the last.",
-			"`compression.type` and the levels of codecs are kept and shown, and change nothing: batches are stored as they came.",
+			"Batches are stored as they came, whatever `compression.type` is; pipelines follow it when they write. The levels of codecs are kept and shown, and change nothing.",
 			"`segment.bytes` may be as low as 1024; Kafka takes from 1 MiB.",
 		},
 	}, createTopics)

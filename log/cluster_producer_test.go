@@ -1,0 +1,12 @@
+package log
+
+import (
+	"testing"
+
+	"github.com/millrace/millrace/internal/producertest"
+)
+
+func TestOwnProducerOnACluster(t *testing.T) {
+	t.Parallel()
+	producertest.Run(t, newCluster(t, 3).addrs())
+}
