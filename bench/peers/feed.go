@@ -161,8 +161,10 @@ func (j *streamJob) await(ctx context.Context, b *backlog) (at cost, err error) 
 		busy := j.work.alone && now.engine-polled > pollEvery/5 // with files, which the log does not show
 		polled = now.engine
 		if failed == nil && (p != last || busy) {
+			if !j.work.distant || p.written != last.written { // Flink commits offsets after results, and no reader waits for that
+				at = now
+			}
 			last = p
-			at = now
 			changed = time.Now()
 		}
 	}

@@ -243,10 +243,11 @@ func (w work) pipeline(id string, stateMiB int) string {
 	return fmt.Sprintf("pipeline: %s\noptions: {%s}\n%s", id, strings.Join(options, ", "), placeholder.ReplaceAllString(text, id+"-$1"))
 }
 
-// byWallClock reports whether the work's figure is something else than processor time, so that it ends with its last result.
+// byWallClock reports whether the work ends with its last result, since its figure is not processor time.
 func (w work) byWallClock() bool { return w.part == processorsPart || w.part == linkPart }
 
 // resultsLag reports whether results can follow the commit of their input.
 func (w work) resultsLag() bool {
-	return strings.Contains(w.file(".yaml"), "window") || w.instances > 1 || w.flow.paired
+	text := w.file(".yaml")
+	return strings.Contains(text, "window") || w.instances > 1 || w.part == steadyPart && strings.Contains(text, "event_time")
 }
