@@ -7,7 +7,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
-	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
 // Buffer is a growable column. Values are appended directly to slices in Arrow's layout and wrapped
@@ -31,6 +30,8 @@ type Buffer struct {
 
 	picked []int32   // scratch: elements of lists
 	moved  []*Buffer // scratch: the entries of a map that is being sorted
+
+	header *arrayHeader // for the first Array after a Reset; nil until the buffer is reused
 }
 
 // NewBuffer returns an empty column with capacity for rows values.
@@ -53,6 +54,7 @@ func NewBuffer(t Type, rows int) *Buffer {
 
 // Reset empties the column, which may change its type, and keeps its memory.
 func (b *Buffer) Reset(t Type) {
+	b.freeHeader()
 	b.Type = t
 	b.I64 = b.I64[:0]
 	b.F64 = b.F64[:0]
@@ -306,32 +308,6 @@ func gather[T any](dst, src []T, sel []int32) []T {
 		added[j] = src[i]
 	}
 	return dst
-}
-
-// Array wraps the column. The array refers to the buffer's memory.
-func (b *Buffer) Array() arrow.Array {
-	var valid *memory.Buffer
-	if b.nulls > 0 {
-		valid = memory.NewBufferBytes(b.valid)
-	}
-	bufs := []*memory.Buffer{valid, nil}
-	t := b.Type.Arrow()
-	var elems []arrow.ArrayData
-	switch b.Type.Kind {
-	case Int64, Timestamp, Date, Decimal:
-		bufs[1] = memory.NewBufferBytes(arrow.Int64Traits.CastToBytes(b.I64[:b.n]))
-	case Float64:
-		bufs[1] = memory.NewBufferBytes(arrow.Float64Traits.CastToBytes(b.F64[:b.n]))
-	case Bool:
-		bufs[1] = memory.NewBufferBytes(b.Bits)
-	case List:
-		bufs[1] = memory.NewBufferBytes(arrow.Int32Traits.CastToBytes(b.Off[:b.n+1]))
-		elems = []arrow.ArrayData{b.elemData(t.(*arrow.ListType).Elem())}
-	default:
-		bufs[1] = memory.NewBufferBytes(arrow.Int32Traits.CastToBytes(b.Off[:b.n+1]))
-		bufs = append(bufs, memory.NewBufferBytes(b.Data))
-	}
-	return array.MakeFromData(array.NewData(t, b.n, bufs, elems, b.nulls, 0))
 }
 
 // NullArray returns a column of n nulls.

@@ -17,12 +17,12 @@ type Columns struct {
 	flushed bool // the caller of Flush is using the buffers
 
 	batch columnar.Batch
-	nulls []*columnar.Constant // stand in for unwanted columns
+	nulls []nulls // stand in for unwanted columns
 }
 
 // New allocates buffers for the columns in want, or for all if want is nil.
 func New(schema *columnar.Schema, want []string) *Columns {
-	c := &Columns{Schema: schema, Cols: make([]*columnar.Buffer, len(schema.Columns)), nulls: make([]*columnar.Constant, len(schema.Columns))}
+	c := &Columns{Schema: schema, Cols: make([]*columnar.Buffer, len(schema.Columns)), nulls: make([]nulls, len(schema.Columns))}
 	if want == nil {
 		want = schema.Names()
 	}
@@ -33,7 +33,7 @@ func New(schema *columnar.Schema, want []string) *Columns {
 	}
 	for i, column := range schema.Columns {
 		if c.Cols[i] == nil {
-			c.nulls[i] = columnar.NewConstant(column.Type, (*columnar.Buffer).AppendNull)
+			c.nulls[i] = newNulls(column.Type)
 		}
 	}
 	return c
@@ -113,7 +113,7 @@ func (c *Columns) Flush() *columnar.Batch {
 		if b != nil {
 			arrays[i] = b.Array()
 		} else {
-			arrays[i] = c.nulls[i].Array(c.N)
+			arrays[i] = c.nulls[i].array(c.N)
 		}
 	}
 	c.batch = columnar.Batch{Schema: c.Schema, Cols: arrays, Rows: c.N}
