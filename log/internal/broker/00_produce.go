@@ -82,6 +82,7 @@ func produce(ctx context.Context, c *call, req *kmsg.ProduceRequest) (result, er
 		pt.Topic, pt.TopicID = rt.Topic, rt.TopicID
 		pt.Partitions = make([]kmsg.ProduceResponseTopicPartition, len(rt.Partitions))
 		t, unknown := c.authorizedTopic(acl.Write, req.Version >= 13, rt.TopicID, rt.Topic)
+		all = slices.Grow(all, len(rt.Partitions))
 		var rules batchRules
 		if unknown == nil {
 			rules = rulesOf(t, now)
@@ -94,6 +95,7 @@ func produce(ctx context.Context, c *call, req *kmsg.ProduceRequest) (result, er
 				failProduce(pp, unknown)
 			} else {
 				w := batchWrite{topic: t, req: &rt.Partitions[j], position: len(all)}
+				w.more = i < len(req.Topics)-1 || j < len(rt.Partitions)-1
 				if a.pending, err = w.begin(appendCtx, c, req, &rules, pp); err == route.ErrUnverified {
 					unverified = append(unverified, w)
 				} else if err != nil {
@@ -179,7 +181,8 @@ func newProduceResponsePartition(index int32) kmsg.ProduceResponseTopicPartition
 type batchWrite struct {
 	topic    *meta.Topic
 	req      *kmsg.ProduceRequestTopicPartition
-	position int // among the request's partitions
+	position int  // among the request's partitions
+	more     bool // another batch is appended right after it
 
 	// Set by begin.
 	leader      *replica.Partition
@@ -229,7 +232,7 @@ func (w *batchWrite) begin(ctx context.Context, c *call, req *kmsg.ProduceReques
 func (w *batchWrite) start(ctx context.Context, c *call, req *kmsg.ProduceRequest) (*replica.Pending, error) {
 	header := w.header
 	pending, err := w.leader.Start(ctx, w.req.Records, replica.AppendOptions{
-		Origin: replica.FromClient, Acks: replica.Acks(req.Acks), LeaderEpoch: w.leaderEpoch, Header: &header,
+		Origin: replica.FromClient, Acks: replica.Acks(req.Acks), LeaderEpoch: w.leaderEpoch, Header: &header, More: w.more,
 		FromZero: header.Transactional() && req.Version >= 12 || c.firstBatches.awaited(w.topic.ID, w.req.Partition, &header),
 	})
 	switch {
@@ -287,6 +290,7 @@ func verifyAndAppend(ctx context.Context, c *call, req *kmsg.ProduceRequest, wri
 	}
 	for i, err := range errs {
 		w, a := &writes[i], &all[writes[i].position]
+		w.more = i < len(writes)-1
 		if err == nil {
 			a.pending, err = w.startInTransaction(ctx, c, req)
 		}

@@ -122,7 +122,7 @@ func (p *Partition) append(a *Pending, batches []byte, o AppendOptions) (err err
 	case FromImport:
 		origin = storage.Import
 	}
-	ticket, err := p.log.Append(batches, storage.AppendOptions{Origin: origin, LeaderEpoch: p.epoch.Load(), FromZero: o.FromZero, Header: o.Header, End: o.End})
+	ticket, err := p.log.Append(batches, storage.AppendOptions{Origin: origin, LeaderEpoch: p.epoch.Load(), FromZero: o.FromZero, Header: o.Header, End: o.End, More: o.More})
 	if err != nil {
 		return fmt.Errorf("%s/%d: %w", p.name, p.index, withCode(err))
 	}

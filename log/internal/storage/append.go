@@ -46,6 +46,8 @@ type AppendOptions struct {
 	// Header, if not nil, is the parsed header of a client's only batch and has passed
 	// CheckClientHeader. Append then repeats neither step.
 	Header *record.Header
+	// More announces appends to other logs, which should share this one's commit round.
+	More bool
 }
 
 // Ticket is the result of an append. Acknowledge it once Durable() > LastOffset.
@@ -171,7 +173,7 @@ func (a *appender) submit(batches []byte, headers []record.Header, o AppendOptio
 	if !t.Duplicate && l.disk.waitsForSync() {
 		// stage has queued the log. If a round has taken it since, queueing it again would
 		// cause a round with nothing for the journal, which syncs the segment.
-		l.disk.commit.notify()
+		l.disk.commit.request(o.More)
 	}
 	return t, nil
 }
