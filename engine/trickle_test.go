@@ -68,6 +68,7 @@ func TestEpochsWithoutOutputWait(t *testing.T) {
 				if commits := s.trickle(w, 3); commits < 2 || commits > 4 {
 					t.Errorf("%d commits in 3 s, want one a second", commits)
 				}
+				time.Sleep(200 * time.Millisecond) // until fetches are no longer held
 				s.addAt(61_000)
 				time.Sleep(instant)
 				if got := s.results(); len(got) != 1 {

@@ -59,6 +59,8 @@ type reader struct {
 	backlog int64 // the last stable offset in the first one
 	failed  error // to be returned by the next Read, after the rows before it
 
+	atOpenTxn bool // the last fetch had rows, and ended where an open transaction begins
+
 	// The result's memory, reused from Read to Read.
 	back   []bool // marks the deletes of a table
 	out    connectors.Read
@@ -110,6 +112,7 @@ func (r *reader) fill(ctx context.Context) error {
 			if !r.begun {
 				r.begun, r.backlog = true, got.LastStable
 			}
+			r.atOpenTxn = len(got.Batches) > 0 && !got.AtEnd && got.Next >= got.LastStable
 			r.ends.add(got.HighWatermark, got.Received)
 			r.beginFetch(got)
 		}
@@ -140,12 +143,14 @@ func (r *reader) nextFetch(ctx context.Context) (*client.Fetched, error) {
 	if got, ok, err := r.cursor.TryNext(); ok {
 		return got, wrapError(err)
 	}
-	linger, cancel := context.WithTimeout(ctx, wait.ToTick(connectors.Linger))
-	defer cancel()
+	if r.atOpenTxn { // only a read without rows tells the engine that there is nothing more for now
+		r.atOpenTxn = false
+		return nil, nil
+	}
 	began := time.Now()
-	got, err := r.cursor.Next(linger)
+	got, err := r.cursor.Poll(ctx, wait.ToTick(connectors.Linger))
 	r.out.Waited += time.Since(began)
-	if err != nil && linger.Err() != nil {
+	if err != nil && ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
 	return got, wrapError(err)
@@ -348,7 +353,10 @@ func (r *reader) decode(ctx context.Context, rec *record.Record) error {
 
 // result wraps what was decoded, and says where the reader is.
 func (r *reader) result() *connectors.Read {
-	out := r.decoded()
+	out := &r.out
+	if stillEmpty := r.taken() == 0 && out.Batch != nil && out.Batch.Rows == 0; !stillEmpty {
+		out = r.decoded()
+	}
 	binary.BigEndian.PutUint64(r.posBuf[:], uint64(r.next))
 	out.Next = r.posBuf[:]
 	out.AsOf = r.ends.asOf(r.next)

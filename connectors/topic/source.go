@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/fetchpace"
 	"github.com/millrace/millrace/internal/forward"
 	"github.com/millrace/millrace/internal/tracecontext"
 	"github.com/millrace/millrace/internal/wait"
@@ -67,9 +68,10 @@ const (
 func newSource(env connectors.Env, node, topic string, start start, batchRows int, decoders openDecoders) *source {
 	connect := func() *client.Client { return client.New(Cluster(env), client.Options{Logger: env.Logger}) }
 	c := connect()
+	pacer, _ := connectors.Service[*fetchpace.Pacer](env)
 	return &source{
 		node: node, topic: topic, start: start, decoders: decoders, parts: env.Record(), client: c, batchRows: batchRows, env: env,
-		fetcher:   c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, BufferBytes: bufferBytes, MaxBytes: fetchBytes}),
+		fetcher:   c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, BufferBytes: bufferBytes, MaxBytes: fetchBytes, PartitionMaxBytes: fetchBytes, Pacer: pacer}),
 		refetcher: &refetcher{connect: connect, turn: wait.NewLock()},
 	}
 }

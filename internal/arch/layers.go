@@ -213,6 +213,7 @@ var Layers = []Placement{
 	{"internal/gocall", 12},
 	{"internal/bind", 11},
 	{"internal/dirstore", 11},
+	{"internal/fetchpace", 11},
 	{"internal/fielddoc", 11},
 	{"internal/forward", 11},
 	{"internal/sinkwatermark", 11},

@@ -13,7 +13,7 @@ import (
 )
 
 // split cuts a response's record data into batches, validates each and keeps the
-// visible ones. f.Next advances past all of them.
+// visible ones. f.Next advances past all of them. If f.unverified is set, it leaves most checksums to Cursor.verify.
 //
 // The first batch may start below the position (brokers send whole batches), the last may be
 // truncated, and compaction or removed markers may leave gaps. Batches before a corrupt one are
@@ -26,7 +26,12 @@ func (f *Fetched) split(data []byte, aborted *abortedFilter) error {
 		}
 		var h record.Header
 		if err == nil {
-			h, err = record.Check(batch, record.Limits{Sparse: true})
+			h, err = record.ParseHeader(batch)
+		}
+		// Cursor.verify sees only the batches that are kept, and damage must not make one look like any other.
+		kept := aborted == nil && !h.Control() && h.Count > 0 && h.LastOffset() >= f.From
+		if err == nil && !(kept && f.unverified && h.CheckCounts() == nil) {
+			err = h.CheckBatch(batch, record.Limits{Sparse: true})
 		}
 		if err != nil && f.Next > f.From {
 			return nil
@@ -48,6 +53,29 @@ func (f *Fetched) split(data []byte, aborted *abortedFilter) error {
 		}
 	}
 	return nil
+}
+
+// verify checks the checksums of a result that was just taken. The reader does that, since one fetch loop serves many.
+// If a batch is damaged, the result becomes empty, and the loop fetches and checks it again. got can be nil.
+func (c *Cursor) verify(got *Fetched) *Fetched {
+	if got == nil || !got.unverified || !slices.ContainsFunc(got.Batches, damagedBatch) {
+		return got
+	}
+	got.Release()
+	got.Next, got.AtEnd = got.From, false
+	c.f.mu.Lock()
+	defer c.f.mu.Unlock()
+	c.suspect = true
+	if errors.Is(c.err, record.ErrCorrupt) { // it is about a later offset
+		c.err = nil
+	}
+	c.seek(got.From)
+	return got
+}
+
+func damagedBatch(batch []byte) bool {
+	_, err := record.Check(batch, record.Limits{Sparse: true})
+	return err != nil
 }
 
 // abortedFilter decides which batches of a response belong to aborted

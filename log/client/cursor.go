@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/millrace/millrace/internal/fetchpace"
 	"github.com/millrace/millrace/internal/wait"
 )
 
@@ -19,6 +20,7 @@ type Cursor struct {
 	f      *Fetcher
 	signal wait.Signal // wakes Next
 	until  int64       // see OpenRange
+	timer  *time.Timer // of Poll
 
 	// The rest is guarded by f.mu.
 	next     int64 // offset of the next fetch
@@ -32,7 +34,11 @@ type Cursor struct {
 	paused   bool
 	closed   bool
 	ready    bool // is in f.ready
+	suspect  bool // it has met a damaged batch; see verify
 	err      error
+
+	held  bool             // its next fetch is
+	round *fetchpace.Round // waits until the reader has come back for more; or nil
 
 	topicID [16]byte
 	leader  int32  // -1 until the locator finds it
@@ -65,6 +71,7 @@ type Fetched struct {
 	Received time.Time
 
 	decompressBytes int64
+	unverified      bool     // see Cursor.verify
 	buffer          []byte   // holds Batches
 	recycler        recycler // takes buffer back; nil if it is left to the collector
 }
@@ -84,20 +91,41 @@ func (f *Fetched) Release() {
 // fetch reached the end or passed only markers and aborted records. Errors other than ctx's
 // stop the cursor: *OffsetOutOfRangeError (resume with SeekTo), ErrTopicRecreated,
 // ErrUnknownTopic, a corrupt or old-format batch, or an authorization failure.
-func (c *Cursor) Next(ctx context.Context) (*Fetched, error) {
+func (c *Cursor) Next(ctx context.Context) (*Fetched, error) { return c.await(ctx, nil) }
+
+// Poll is like Next, but returns nil and no error after timeout.
+func (c *Cursor) Poll(ctx context.Context, timeout time.Duration) (*Fetched, error) {
+	c.f.mu.Lock()
+	if c.held { // nobody looks for records meanwhile, so the partition must not seem quiet
+		timeout += staleAfter
+	}
+	c.f.mu.Unlock()
+	if c.timer == nil {
+		c.timer = time.NewTimer(timeout)
+	} else {
+		c.timer.Reset(timeout)
+	}
+	defer c.timer.Stop()
+	return c.await(ctx, c.timer.C)
+}
+
+func (c *Cursor) await(ctx context.Context, timeout <-chan time.Time) (*Fetched, error) {
 	for {
 		c.f.mu.Lock()
 		got, err, ok := c.take()
 		if !ok && !c.waiting {
 			c.waiting = true
+			c.leaveRound()
 			c.wakeLoop()
 		}
 		c.f.mu.Unlock()
 		if ok {
-			return got, err
+			return c.verify(got), err
 		}
 		select {
 		case <-c.signal:
+		case <-timeout:
+			return nil, nil
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}
@@ -107,9 +135,15 @@ func (c *Cursor) Next(ctx context.Context) (*Fetched, error) {
 // TryNext is like Next but does not block; ok is false if nothing is buffered.
 func (c *Cursor) TryNext() (got *Fetched, ok bool, err error) {
 	c.f.mu.Lock()
-	defer c.f.mu.Unlock()
 	got, err, ok = c.take()
-	return got, ok, err
+	c.f.mu.Unlock()
+	return c.verify(got), ok, err
+}
+
+// leaveRound ends the reader's part in a round; f.mu is held.
+func (c *Cursor) leaveRound() {
+	c.round.Done()
+	c.round = nil
 }
 
 // take removes the head of the queue; f.mu is held.
@@ -119,7 +153,11 @@ func (c *Cursor) take() (*Fetched, error, bool) {
 	}
 	got := c.queue[0]
 	c.queue[0] = nil
-	c.queue = c.queue[1:]
+	if len(c.queue) == 1 {
+		c.queue = c.queue[:0] // which keeps the memory
+	} else {
+		c.queue = c.queue[1:]
+	}
 	c.count(-int64(got.Bytes))
 	c.taken = got.Next
 	if len(c.queue) > 0 || c.err != nil {
@@ -183,6 +221,7 @@ func (c *Cursor) fail(err error) {
 // forgetLeader hands the cursor back to the locator; f.mu is held.
 func (c *Cursor) forgetLeader() {
 	c.leader, c.seenAt = -1, time.Time{}
+	c.held = false
 	c.backOff()
 	c.f.locate.Notify()
 }
@@ -224,6 +263,11 @@ func (c *Cursor) Position() int64 {
 func (c *Cursor) SeekTo(offset int64) {
 	c.f.mu.Lock()
 	defer c.f.mu.Unlock()
+	c.seek(offset)
+}
+
+// seek is SeekTo; f.mu is held.
+func (c *Cursor) seek(offset int64) {
 	c.drop()
 	c.seeks++
 	c.unreadableSince = time.Time{}
@@ -272,6 +316,7 @@ func (c *Cursor) Close() {
 func (c *Cursor) drop() {
 	c.count(-c.queued)
 	c.queue = nil
+	c.leaveRound()
 }
 
 // wakeLoop makes the fetch loop reconsider the cursor; f.mu is held.

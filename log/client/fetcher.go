@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/fetchpace"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/buffers"
 	"github.com/millrace/millrace/log/record"
@@ -35,7 +36,8 @@ type FetcherOptions struct {
 	// MaxWait is how long a broker waits for data before it sends an empty response;
 	// default 100 ms, and a second once nothing has arrived for a while. It also bounds the delay before a new cursor's first fetch.
 	MaxWait time.Duration
-	// PartitionMaxBytes limits one partition's data in a response; default 1 MiB.
+	// PartitionMaxBytes limits one partition's data in a response; default 1 MiB. Fetches grow
+	// beyond 1 MiB only while a reader has to wait for a backlog.
 	PartitionMaxBytes int32
 	// MaxBytes limits one response; default nearly 16 MiB.
 	MaxBytes int32
@@ -45,11 +47,13 @@ type FetcherOptions struct {
 	BufferBytes int64
 	// DecompressBytes limits a batch's decompressed size; default record.MaxBytes.
 	DecompressBytes int64
+	// Pacer holds fetches under steady input. Only a pipeline's sources have one.
+	Pacer *fetchpace.Pacer
 }
 
 func (o *FetcherOptions) defaults() {
 	o.MaxWait = cmp.Or(o.MaxWait, defaultMaxWait)
-	o.PartitionMaxBytes = cmp.Or(o.PartitionMaxBytes, 1<<20)
+	o.PartitionMaxBytes = cmp.Or(o.PartitionMaxBytes, usualShare)
 	o.MaxBytes = cmp.Or(o.MaxBytes, buffers.MaxPooled-256<<10) // with room for what a response has besides records
 	o.BufferBytes = cmp.Or(o.BufferBytes, 64<<20)
 	o.DecompressBytes = cmp.Or(o.DecompressBytes, record.MaxBytes)
@@ -85,6 +89,7 @@ type Fetcher struct {
 	cursors  map[TopicPartition]*Cursor
 	loops    map[int32]*fetchLoop
 	buffered int64
+	maxShare int64     // see grow
 	ready    []*Cursor // cursors with data or an error, in order of arrival
 	closed   bool
 }
@@ -93,7 +98,7 @@ type Fetcher struct {
 func (c *Client) NewFetcher(o FetcherOptions) *Fetcher {
 	o.defaults()
 	f := &Fetcher{
-		c: c, o: o,
+		c: c, o: o, maxShare: int64(min(o.PartitionMaxBytes, usualShare)),
 		locate:  wait.NewSignal(),
 		wake:    wait.NewSignal(),
 		cursors: map[TopicPartition]*Cursor{},
@@ -128,22 +133,29 @@ func (f *Fetcher) OpenRange(tp TopicPartition, offset, end int64) *Cursor {
 	return c
 }
 
-// minShare is the smallest fetch size of a partition.
-const minShare = 16 << 10
+// The smallest fetch size of a partition, and the largest that a near broker needs.
+const (
+	minShare   = 16 << 10
+	usualShare = 1 << 20
+)
 
-// share returns the fetch size per partition: PartitionMaxBytes, reduced so that BufferBytes
+// share returns the fetch size per partition: maxShare, reduced so that BufferBytes
 // holds two fetches of each, one being read and one in flight. f.mu is held.
 func (f *Fetcher) share() int32 {
 	even := max(f.o.BufferBytes/int64(2*max(len(f.cursors), 1)), minShare)
-	return int32(min(even, int64(f.o.PartitionMaxBytes)))
+	return int32(min(even, f.maxShare))
 }
+
+// grow doubles the fetch size after a reader has run dry during a backlog: a fetch must bring enough
+// for a whole round trip. f.mu is held.
+func (f *Fetcher) grow() { f.maxShare = min(2*f.maxShare, int64(f.o.PartitionMaxBytes)) }
 
 // Next waits for data from any cursor. If a cursor fails, Next returns it with its
 // error and a nil Fetched. If ctx ends, the Cursor is nil too.
 func (f *Fetcher) Next(ctx context.Context) (*Cursor, *Fetched, error) {
 	for {
 		if c, got, err, ok := f.takeAny(); ok {
-			return c, got, err
+			return c, c.verify(got), err
 		}
 		select {
 		case <-f.wake:
@@ -281,7 +293,7 @@ func (f *Fetcher) assignLeader(c *Cursor, t *Topic) bool {
 	c.stale = t
 	loop := f.loops[p.Leader]
 	if loop == nil {
-		loop = &fetchLoop{f: f, broker: p.Leader, wake: wait.NewSignal()}
+		loop = &fetchLoop{f: f, broker: p.Leader, wake: wait.NewSignal(), input: fetchpace.Input{Pacer: f.o.Pacer}}
 		f.loops[p.Leader] = loop
 		f.wg.Go(loop.run)
 	}

@@ -2,17 +2,13 @@ package client
 
 import (
 	"cmp"
-	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/fetchpace"
 	"github.com/millrace/millrace/internal/wait"
-	"github.com/millrace/millrace/log/record"
 )
 
 // pollWithWaiters is the maximum wait while one of the broker's cursors lacks buffer
@@ -31,22 +27,37 @@ type fetchLoop struct {
 	f      *Fetcher
 	broker int32
 	wake   wait.Signal
-	turn   int // rotates the partitions, so that MaxBytes starves none
-	quiet  int // responses in a row without records
-	asked  int // partitions in the last request
+	turn   int  // rotates the partitions, so that MaxBytes starves none
+	quiet  int  // responses in a row without records
+	asked  int  // partitions in the last request
+	full   bool // it left out a cursor that lacks buffer space
+
+	input fetchpace.Input
+	round *fetchpace.Round // that the next fetch, or the one in flight, belongs to; or nil
 }
 
 // fetching is a cursor's state at the time a fetch was sent.
 type fetching struct {
-	c      *Cursor
-	seeks  int
-	offset int64
+	c       *Cursor
+	seeks   int
+	offset  int64
+	suspect bool
+
+	// The response sets these.
+	answer *kmsg.FetchResponseTopicPartition // nil if it omits the partition
+	got    *Fetched
+	err    error
 }
 
 func (l *fetchLoop) run() {
+	defer l.enterRound(nil)
 	for b := (backoff{}); ; {
+		if !l.awaitRound() {
+			return
+		}
 		req, parts := l.build()
 		if len(parts) == 0 {
+			l.enterRound(nil)
 			select {
 			case <-l.wake:
 				continue
@@ -64,18 +75,38 @@ func (l *fetchLoop) run() {
 			continue
 		}
 		l.failed(parts)
+		l.enterRound(nil)
 		if b.wait(l.f.ctx) != nil {
 			return
 		}
 	}
 }
 
+// awaitRound waits while the next fetch is held. It returns false if the fetcher closes.
+func (l *fetchLoop) awaitRound() bool {
+	if l.round == nil {
+		return true
+	}
+	select {
+	case <-l.round.Begun():
+		return true
+	case <-l.f.ctx.Done():
+		return false
+	}
+}
+
+// enterRound ends the loop's part in its round. next can be nil.
+func (l *fetchLoop) enterRound(next *fetchpace.Round) {
+	l.round.Done()
+	l.round = next
+}
+
 // build returns a request for all fetchable cursors of this broker.
 func (l *fetchLoop) build() (*kmsg.FetchRequest, []fetching) {
 	l.f.mu.Lock()
 	defer l.f.mu.Unlock()
-	var mine []*Cursor
-	waiting := false
+	mine := make([]*Cursor, 0, l.asked)
+	l.full = false
 	for _, c := range l.f.cursors {
 		if c.leader != l.broker || c.paused || c.err != nil || c.next >= c.until {
 			continue
@@ -83,7 +114,7 @@ func (l *fetchLoop) build() (*kmsg.FetchRequest, []fetching) {
 		if c.fetchable() {
 			mine = append(mine, c)
 		} else {
-			waiting = true
+			l.full = true
 		}
 	}
 	if len(mine) == 0 {
@@ -98,7 +129,7 @@ func (l *fetchLoop) build() (*kmsg.FetchRequest, []fetching) {
 	}
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID = -1
-	req.MaxWaitMillis = int32(l.maxWait(waiting).Milliseconds())
+	req.MaxWaitMillis = int32(l.maxWait().Milliseconds())
 	req.MinBytes = 1
 	req.MaxBytes = l.f.o.MaxBytes
 	req.IsolationLevel = int8(l.f.o.Isolation)
@@ -106,17 +137,19 @@ func (l *fetchLoop) build() (*kmsg.FetchRequest, []fetching) {
 	parts := make([]fetching, 0, len(mine))
 	for _, c := range mine {
 		c.inFlight = true
-		parts = append(parts, fetching{c, c.seeks, c.next})
+		parts = append(parts, fetching{c: c, seeks: c.seeks, offset: c.next, suspect: c.suspect})
 		appendPartition(req, c)
 	}
 	return req, parts
 }
 
-// maxWait returns how long the broker may hold the next fetch. waiting is set if a cursor lacks buffer space.
-func (l *fetchLoop) maxWait(waiting bool) time.Duration {
+// maxWait returns how long the broker may hold the next fetch.
+func (l *fetchLoop) maxWait() time.Duration {
 	longest := l.f.o.MaxWait
 	switch {
-	case waiting || longest < 0:
+	case l.round != nil: // an epoch waits for the answer
+		return 0
+	case l.full || longest < 0:
 		return min(longest, pollWithWaiters)
 	case l.quiet == 0:
 		return longest
@@ -155,141 +188,4 @@ func (l *fetchLoop) failed(parts []fetching) {
 		p.c.inFlight = false
 		p.c.forgetLeader()
 	}
-}
-
-// deliver distributes a response to the cursors. It returns only top-level errors.
-func (l *fetchLoop) deliver(resp *kmsg.FetchResponse, parts []fetching, memory *fetchMemory) error {
-	if err := brokerError(resp.ErrorCode, nil, "fetch"); err != nil {
-		return err
-	}
-	answers := map[TopicPartition]*kmsg.FetchResponseTopicPartition{}
-	names := map[[16]byte]string{}
-	for _, p := range parts {
-		names[p.c.topicID] = p.c.Partition.Topic
-	}
-	for i := range resp.Topics {
-		t := &resp.Topics[i]
-		name := cmp.Or(t.Topic, names[t.TopicID])
-		for j := range t.Partitions {
-			answers[TopicPartition{name, t.Partitions[j].Partition}] = &t.Partitions[j]
-		}
-	}
-	received := 0
-	for _, a := range answers {
-		received += len(a.RecordBatches)
-	}
-	l.quiet++
-	if received > 0 {
-		l.quiet = 0
-	}
-	for _, p := range parts {
-		var got *Fetched
-		var err error
-		a := answers[p.c.Partition]
-		if a != nil && a.ErrorCode == 0 {
-			var owner recycler
-			a.RecordBatches, owner = memory.lend(a.RecordBatches, received)
-			got, err = l.f.read(p, a, owner) // outside of the lock: it checks every byte
-		} else if a != nil && a.ErrorCode == kerr.OffsetOutOfRange.Code {
-			l.f.completeRange(p.c.Partition, a)
-		}
-		l.f.mu.Lock()
-		p.c.inFlight = false
-		if a != nil && p.seeks == p.c.seeks && !p.c.closed {
-			p.c.accept(a, received, got, err)
-		}
-		l.f.mu.Unlock()
-	}
-	return nil
-}
-
-// rangeTimeout bounds the lookup of the log's range for an out-of-range error.
-const rangeTimeout = 5 * time.Second
-
-// completeRange looks up the log's range if an out-of-range response omits it, as Kafka's does.
-func (f *Fetcher) completeRange(tp TopicPartition, a *kmsg.FetchResponseTopicPartition) {
-	ctx, cancel := context.WithTimeout(f.ctx, rangeTimeout)
-	defer cancel()
-	for at, offset := range map[OffsetSpec]*int64{Earliest: &a.LogStartOffset, HighWatermark: &a.HighWatermark} {
-		if *offset >= 0 {
-			continue
-		}
-		if found, err := f.c.ListOffsets(ctx, at, tp); err == nil {
-			*offset = found[tp]
-		}
-	}
-}
-
-// accept handles one partition's response; f.mu is held. received is the size of all
-// records in the whole response.
-func (c *Cursor) accept(a *kmsg.FetchResponseTopicPartition, received int, got *Fetched, err error) {
-	switch {
-	case a.ErrorCode == kerr.OffsetOutOfRange.Code:
-		c.fail(&OffsetOutOfRangeError{Partition: c.Partition, Offset: c.next, LogStart: a.LogStartOffset, End: a.HighWatermark})
-	case a.ErrorCode == kerr.KafkaStorageError.Code:
-		c.forgetLeader()
-		if err := c.f.c.unreadable(c.Partition, &c.unreadableSince); err != nil {
-			c.fail(err)
-		}
-	case retriable(a.ErrorCode):
-		c.forgetLeader()
-	case a.ErrorCode != 0:
-		c.fail(brokerError(a.ErrorCode, nil, "fetch %s at offset %d", c.Partition, c.next))
-	case errors.Is(err, record.ErrCorrupt):
-		c.fail(fmt.Errorf("fetch %s at offset %d: %w: the batch there is damaged, on the broker's disk or in transit; resume from a later offset, or restore the partition from a backup", c.Partition, c.next, err))
-	case err != nil:
-		c.fail(fmt.Errorf("fetch %s at offset %d: %w", c.Partition, c.next, err))
-	default:
-		// A new leader's high watermark may briefly be behind its predecessor's.
-		c.end = max(c.end, a.HighWatermark)
-		c.seenAt = time.Now()
-		c.retries = backoff{}
-		if got.Next > c.next || got.Next >= a.LastStableOffset {
-			c.unreadableSince = time.Time{}
-		} else if c.unreadableSince.IsZero() { // a broker that waits for its tier sends empty responses
-			c.unreadableSince = c.seenAt
-		}
-		c.resize(got, a, received)
-		if len(got.Batches) > 0 || got.Next > c.next || len(a.RecordBatches) == 0 {
-			c.push(got)
-		}
-	}
-}
-
-// resize grows the fetch size until a batch fits, and keeps it while batches stay that
-// large. Some brokers truncate an oversized batch; others omit it, as they do when the
-// response is full.
-func (c *Cursor) resize(got *Fetched, a *kmsg.FetchResponseTopicPartition, received int) {
-	switch {
-	case got.Next > got.From:
-		if c.large > 0 {
-			c.large = 0
-			for _, b := range got.Batches {
-				c.large = max(c.large, int32(len(b)))
-			}
-		}
-	case len(a.RecordBatches) > 0:
-		c.large = min(c.fetchBytes()*2, maxPartitionBytes)
-	case got.From < a.HighWatermark && received+int(c.fetchBytes()) <= int(c.f.o.MaxBytes):
-		c.large = max(c.large, min(c.fetchBytes()*2, c.f.o.PartitionMaxBytes))
-	}
-}
-
-// read validates a partition's record data and filters out invisible batches.
-func (f *Fetcher) read(p fetching, a *kmsg.FetchResponseTopicPartition, owner recycler) (*Fetched, error) {
-	got := &Fetched{
-		Partition: p.c.Partition, From: p.offset, Next: p.offset,
-		HighWatermark: a.HighWatermark, LastStable: a.LastStableOffset, LogStart: a.LogStartOffset,
-		Bytes: len(a.RecordBatches), decompressBytes: f.o.DecompressBytes,
-		buffer: a.RecordBatches, recycler: owner,
-	}
-	var aborted *abortedFilter
-	if f.o.Isolation == ReadCommitted {
-		aborted = newAbortedFilter(a.AbortedTransactions)
-	}
-	if err := got.split(a.RecordBatches, aborted); err != nil {
-		return nil, err
-	}
-	got.AtEnd = got.Next >= got.HighWatermark
-	return got, nil
 }

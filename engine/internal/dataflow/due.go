@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/forecast"
 	"github.com/millrace/millrace/operators"
@@ -113,6 +114,21 @@ func (ex *Execution) SearchDue() bool {
 		w := t.waiting
 		return w != nil && w.next != columnar.MaxTime && ex.aligner.clockAt(w.delays, now) >= max(w.next, w.searched+1)
 	})
+}
+
+// UntilDue returns how far event time must still go until a result is due, if that is less than limit.
+func (ex *Execution) UntilDue(limit time.Duration) (left time.Duration, ok bool) {
+	left = limit
+	for _, t := range ex.tasks {
+		w := t.waiting
+		if w == nil || w.next == columnar.MaxTime {
+			continue
+		}
+		if at := ex.aligner.activeAt(w.delays); at < w.next && w.next < eventtime.Add(at, left.Microseconds()) {
+			left = time.Duration(w.next-at) * time.Microsecond
+		}
+	}
+	return left, left < limit
 }
 
 // reportWaiting sets acks.Due and acks.Clocks. Tasks must be paused.

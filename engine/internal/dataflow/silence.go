@@ -167,6 +167,17 @@ func (a *aligner) highestAt(delays map[*dsl.Node]int64) int64 {
 	return highest
 }
 
+// activeAt returns the watermark that an operator would have from its active splits alone.
+func (a *aligner) activeAt(delays map[*dsl.Node]int64) int64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	least := columnar.MaxTime
+	for n, delay := range delays {
+		least = min(least, eventtime.Sub(a.sources[n].leastActive(), delay))
+	}
+	return least
+}
+
 // request makes an operator's silent sources advance until it has a watermark.
 func (a *aligner) request(delays map[*dsl.Node]int64, watermark int64) {
 	a.mu.Lock()

@@ -28,6 +28,7 @@ type openEpoch struct {
 	sweeping    bool          // it has tombstones, corrections or waiting rows to write, even without input
 	awaitsWhole bool          // see dataflow.Execution.AwaitsWhole
 	afterEmpty  bool          // the epoch before it had nothing to commit
+	dueRounds   int           // see fetchWhenDue
 }
 
 // Run runs one execution: epochs until the input ends, the run is stopped, or the first failure.
@@ -166,6 +167,7 @@ func (s *Shard) NextEpoch() *dataflow.Epoch { return dataflow.NewEpoch(s.Last.Nu
 func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool, err error) {
 	s.Commits.Begin()
 	s.open.waited = 0
+	s.open.dueRounds = 0
 	if s.peers.Draining() {
 		ex.StopReading()
 	}

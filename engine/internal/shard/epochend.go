@@ -66,7 +66,11 @@ func (s *Shard) newEpochEnds(ex *dataflow.Execution) epochEnds {
 	shortest := max(s.Commits.ShortestEpoch(s.Plan.Graph.Options.EpochMin), s.peers.ShortestEpoch())
 	withoutOutput := min(s.EpochWithoutOutput, s.Plan.DiscoverEvery(), ex.UntilArrivalStep(), max(ex.UntilClockChange(), s.EpochMax))
 	now := time.Now()
-	budgeted := min(max(shortest, s.budget.Wait(now)), longest)
+	saved := s.budget.Wait(now)
+	if _, ok := s.pacer.Holding(); ok && saved > 0 { // so that one round serves both the tick and the commit
+		saved = min(saved, wait.ToTick(s.budget.Interval))
+	}
+	budgeted := min(max(shortest, saved), longest)
 	return epochEnds{
 		shortest:      now.Add(min(shortest, longest)),
 		budgeted:      now.Add(budgeted),
@@ -78,22 +82,26 @@ func (s *Shard) newEpochEnds(ex *dataflow.Execution) epochEnds {
 // epochEnd returns when the open epoch ends if nothing else happens. Deliveries that keep up let it run its course,
 // since many small epochs would slow down a pipeline that is behind.
 func (s *Shard) epochEnd(ex *dataflow.Execution, ends *epochEnds) time.Time {
-	switch {
+	switch round := s.pacer.UnderWay(); {
 	case s.Owner.Wanted() || s.Outboxes.Urgent() || s.pause.underWay():
 		return ends.shortest
+	case round > 0:
+		return time.Now().Add(min(round, time.Until(ends.longest)))
 	case !ex.Drained():
 		return ends.longest
 	case s.open.sweeping || ex.SearchDue():
 		return ends.shortest
 	case !ex.HasRows() && !s.Outboxes.Due():
+		s.fetchWhenDue(ex, ends)
 		return ends.longest
 	}
 	switch urgency := ex.Urgency(); {
 	case urgency == dataflow.InputWaits:
 		return ends.shortest
 	case urgency == dataflow.OutputWaits || s.Commits.Due() || s.Last.HasLedgers: // ledgers are corrected at a barrier
-		return ends.budgeted
+		return s.afterRound(ends.budgeted)
 	}
+	s.fetchWhenDue(ex, ends)
 	ex.AdvanceTables()
 	// A split can be behind for a moment with every row. Only a backlog that lasts should end the wait.
 	ends.longest = time.Now().Add(min(s.EpochMax, time.Until(ends.withoutOutput)))

@@ -53,7 +53,7 @@ func (s *Shard) endLeadership() error {
 }
 
 func (s *Shard) openSource(n *dsl.Node) error {
-	src, err := n.Source.New(s.sourceEnv(n), plan.SourceColumns(n))
+	src, err := n.Source.New(s.withPacer(s.sourceEnv(n), n), plan.SourceColumns(n))
 	if err != nil {
 		return fmt.Errorf("open source %s: %w", n.Name, err)
 	}

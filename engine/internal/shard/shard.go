@@ -26,6 +26,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/state"
+	"github.com/millrace/millrace/internal/fetchpace"
 	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/client"
@@ -105,6 +106,7 @@ type Shard struct {
 
 	open         openEpoch
 	budget       commit.Budget
+	pacer        *fetchpace.Pacer
 	firstAttempt firstAttempt
 	endFlush     endFlush
 	finalFlush   finalFlush
@@ -128,6 +130,7 @@ func New(o Options) *Shard {
 	}
 	committed.AsShard(s.Last, s.Log, o.Index)
 	s.budget.Interval = o.Plan.Graph.Options.CommitInterval
+	s.pacer = fetchpace.New(s.roundInterval(), s.txn.Wakeup)
 	s.Owner = ownership.New(s.txn.Wakeup)
 	s.Rights = Rights{&s.Options, s.Last}
 	s.released = releasedSplits{plan: o.Plan, last: s.Last}

@@ -1,0 +1,58 @@
+package shard
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+)
+
+// Under steady input the sources fetch in rounds; see package fetchpace. This file places those rounds so that
+// no result waits longer than it would for its commit anyway.
+
+const (
+	// dueMargin is added to the time at which a result is expected, since a round that comes too early is wasted.
+	dueMargin = 5 * time.Millisecond
+	// maxDueRounds bounds an epoch's extra rounds, in case the watermark stops just short of a result.
+	maxDueRounds = 4
+)
+
+// roundInterval returns for how long a fetch may be held.
+func (s *Shard) roundInterval() time.Duration {
+	o := s.Plan.Graph.Options
+	return max(min(cmp.Or(o.CommitInterval, o.EpochMin), s.EpochMax/2, connectors.Linger), time.Millisecond)
+}
+
+// withPacer lets a source's fetches be held, unless more than a commit waits for them: rows wait for the table
+// that they are joined with, and senders for room in an intake.
+func (s *Shard) withPacer(env connectors.Env, n *dsl.Node) connectors.Env {
+	if n.Source.Bounded || n.Source.Intake != nil || s.Plan.Tables[n] {
+		return env
+	}
+	return env.WithService(s.pacer)
+}
+
+// afterRound returns when an epoch ends that should have all input up to end.
+func (s *Shard) afterRound(end time.Time) time.Time {
+	if last, ok := s.pacer.Holding(); ok && last.Before(end) {
+		s.pacer.FetchBy(end)
+	}
+	if left := s.pacer.UnderWay(); left > 0 {
+		return time.Now().Add(left)
+	}
+	return end
+}
+
+// fetchWhenDue asks for a round at the time when a window should close, if event time goes on like the clock.
+func (s *Shard) fetchWhenDue(ex *dataflow.Execution, ends *epochEnds) {
+	last, ok := s.pacer.Holding()
+	if !ok || s.open.dueRounds >= maxDueRounds {
+		return
+	}
+	left, ok := ex.UntilDue(s.roundInterval())
+	if at := last.Add(left + dueMargin); ok && at.After(ends.budgeted) && s.pacer.FetchBy(at) {
+		s.open.dueRounds++
+	}
+}
