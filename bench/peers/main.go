@@ -66,7 +66,7 @@ func drive() error {
 	o.works.flag("works", workNames())
 	flag.IntVar(&o.rows, "rows", 1_000_000, "measured events of a backlog")
 	flag.IntVar(&o.keys, "keys", 10_000_000, "keys of the part state; the work totals10k has half as many")
-	flag.Float64Var(&o.scale, "scale", 0.1, "the scale factor of the part tpch; 1 is six million lines")
+	flag.Float64Var(&o.scale, "scale", 1, "the scale factor of the part tpch; 1 is six million lines")
 	flag.IntVar(&o.rounds, "rounds", 1, "how often to measure everything; the tables show medians")
 	flag.DurationVar(&o.commit, "commit", time.Second, "the peers' time between commits, except for flink10; Millrace keeps its default")
 	flag.DurationVar(&o.duration, "duration", 30*time.Second, "how long each side's time counts; windows and checkpoints need a multiple of 10s")

@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	queryRuns = 5 // of each side, in turns
+	queryRuns = 3 // of each side, in turns
 	smallRows = 1000
 )
 
 // A fileQuery is the same question as flags of `millrace query` and as SQL. Both give their rows in the same order.
 type fileQuery struct {
-	title string // "" for the number of its groups
-	flags []string
-	sql   string // %s is the file
+	title string   // "" for the number of its groups
+	flags []string // nil if Millrace too gets the SQL
+	sql   string   // %s is the file
 }
 
 var (
@@ -49,12 +49,23 @@ var (
 		err := runCommand(ctx, cmd, func() {})
 		return float64(time.Since(began)) / float64(time.Millisecond), err
 	}}
+	commandTime = meter{milliseconds, queryRuns, func(ctx context.Context, cmd *exec.Cmd) (float64, error) {
+		if err := runCommand(ctx, cmd, func() {}); err != nil {
+			return 0, err
+		}
+		return processorMs(cmd), nil
+	}}
 	// The peak that Linux reports at a process's end includes that of its parent.
 	peakMemory = meter{mebibytes, 1, func(ctx context.Context, cmd *exec.Cmd) (mib float64, err error) {
 		err = runCommand(ctx, cmd, func() { mib = max(mib, processFigure(cmd, "status", "VmHWM")/1024) })
 		return mib, err
 	}}
 )
+
+// processorMs returns the processor time of a command that has ended.
+func processorMs(cmd *exec.Cmd) float64 {
+	return float64(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()) / float64(time.Millisecond)
+}
 
 // measureFormat times the queries on a file in the format that the work is named after.
 func measureFormat(title string) func(context.Context, *lab, work, *report) error {
@@ -85,6 +96,11 @@ func (l *lab) queryFile(ctx context.Context, w work, r *report, title, format st
 	if err := l.writeInput(ctx, w, dir, file, rows); err != nil {
 		return err
 	}
+	return l.compareQueries(ctx, w, r, title, dir, file, m, queries...)
+}
+
+// compareQueries measures each query on each side, and fails unless their results are equal.
+func (l *lab) compareQueries(ctx context.Context, w work, r *report, title, dir, file string, m meter, queries ...fileQuery) error {
 	for _, q := range queries {
 		var first []byte
 		for _, side := range slices.Repeat(w.sides, m.runs) {
@@ -122,9 +138,17 @@ func (l *lab) writeInput(ctx context.Context, w work, dir, file string, rows int
 func (l *lab) query(ctx context.Context, side, dir, file string, q fileQuery, m meter) (float64, []byte, error) {
 	const out = "results.json"
 	defer os.Remove(filepath.Join(dir, out))
-	cmd := l.duckdbCopy(dir, fmt.Sprintf(q.sql, file), out)
-	if side == millrace {
+	var cmd *exec.Cmd
+	switch sql := fmt.Sprintf(q.sql, file); {
+	case side == duckdb:
+		cmd = l.duckdbCopy(dir, sql, out)
+	case q.flags == nil:
+		cmd = commandLine(dir, "query", sql, "--out", out)
+	default:
 		cmd = commandLine(dir, append([]string{"query", file, "--out", out}, q.flags...)...)
+	}
+	if side == otherRevision {
+		cmd.Path = l.twin
 	}
 	figure, err := m.read(ctx, cmd)
 	if err != nil {

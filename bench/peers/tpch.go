@@ -16,7 +16,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 )
 
 const answerFile = "results.json"
@@ -49,7 +48,7 @@ func measureTPCH(ctx context.Context, l *lab, w work, r *report) error {
 		} else if err := got.compare(first); err != nil {
 			return fmt.Errorf("%s differs from %s: %w", side, w.sides[0], err)
 		}
-		ms := float64(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()) / float64(time.Millisecond)
+		ms := processorMs(cmd)
 		r.add(w, strings.TrimPrefix(w.name, tpchPart)+": "+w.title(), milliseconds, side, ms)
 		fmt.Fprintf(os.Stderr, "%-9s %-9s %7.0f ms %5.0f MiB %8d rows\n", w.name, side, ms, peakMiB, len(got))
 	}

@@ -122,6 +122,7 @@ func allWorks(o options) []work {
 	works = append(works,
 		work{part: queriesPart, name: "small", sides: both, event: bids, measure: measureSmallFile},
 		work{part: queriesPart, name: "growth", sides: both, event: bids, measure: measureGrowth},
+		work{part: queriesPart, name: "views", sides: both, measure: measureViews},
 		work{part: queriesPart, name: "hour", sides: both[:1], measure: measureLastHour})
 	for q := range 22 {
 		works = append(works, work{part: tpchPart, name: fmt.Sprint(tpchPart, q+1), sides: both, measure: measureTPCH})
@@ -150,6 +151,8 @@ func selected(o options) (works []work) {
 		switch {
 		case unasked || !o.parts.has(w.part) || !o.works.has(w.name) || len(w.sides) == 0:
 			continue
+		case o.against != "" && w.part == queriesPart && w.name != "hour" && w.sides[0] == millrace:
+			w.sides = slices.Insert(w.sides, 1, otherRevision)
 		case w.part == processorsPart:
 			w.sides = []string{oneProcessor, twoProcessors}
 		case o.against != "" && w.part != stepsPart && w.part != servicePart && w.sides[0] == millrace && w.file(".yaml") != "":
