@@ -292,3 +292,29 @@ func TestQueryOfTopics(t *testing.T) {
 	query(t, "sales_query:groups", on+" --select trips").wantAnswer(t, "trips;7")
 	query(t, "sales_query:rows", on).want(t, 1, "topic")
 }
+
+func TestMemoryOfAQuery(t *testing.T) {
+	t.Parallel()
+	path := file(t, "sales.csv", queriedSales)
+	query(t, path, "--by city --state-memory 1MiB").wantAnswer(t, "city,count;Lima,2;Oslo,1;,1")
+	query(t, path, "--state-memory 100KiB").want(t, 2, "--state-memory", "at least 1MiB")
+	for _, c := range []struct {
+		options string
+		env     ask.Env
+		want    int64
+	}{
+		{"", ask.Env{}, 256 << 20},
+		{"", ask.Env{DefaultMemory: 1 << 30}, 1 << 30},
+		{"state_memory: 256MiB", ask.Env{DefaultMemory: 1 << 30}, 256 << 20},
+		{"state_memory: 256MiB", ask.Env{DefaultMemory: 1 << 30, StateMemory: 1 << 20}, 1 << 20},
+	} {
+		text := fmt.Appendf(nil, "pipeline: p\noptions: {%s}\nsources:\n  sales: {file: %q, format: csv, schema: {qty: int64}}\n", c.options, path)
+		plan, err := ask.Component(ask.Query{Source: "p.yaml"}, text, "sales", c.env)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := plan.Graph().Options.StateMemory; got != c.want {
+			t.Errorf("%+v: the query has %d bytes", c, got)
+		}
+	}
+}

@@ -220,6 +220,9 @@ func (r *reader) head(top spec.Config) {
 		CommitInterval:      defaultCommitInterval,
 		EpochWithoutOutput:  defaultEpochWithoutOutput,
 	}
+	if p := r.catalog.part; p != nil && p.StateMemory > 0 && !o.Get("state_memory").Set {
+		r.graph.Options.StateMemory = p.StateMemory
+	}
 	if o.Get("epoch_min").Set {
 		r.graph.Options.CommitInterval = 0
 	}

@@ -29,6 +29,8 @@ type UpTo struct {
 	// Then returns the operators that follow, one after the other, with their Name, Verb, Config and Op.
 	// table is nil for a stream. With SQL it is first called for each input of the query, which reads the last of them.
 	Then func(from Edge, table *operators.Table, eventTime bool) ([]*Node, error)
+	// StateMemory, unless 0, replaces the default of options.state_memory.
+	StateMemory int64
 }
 
 // ParseUpTo is Parse for the components that lead to u.From. It ignores the file's sinks, charts and tests, and the

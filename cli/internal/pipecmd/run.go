@@ -16,7 +16,6 @@ import (
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/bytesize"
 )
 
 // runFlags holds the flags of run.
@@ -101,7 +100,7 @@ it resumes; otherwise it starts from scratch, and input topics keep their record
 	term.DurationVar(flags, &f.session, "session-timeout", engine.DefaultSessionTimeout, "how long a worker may be silent before a standby takes over; doubled while the brokers refuse it")
 	flags.IntVar(&f.parallelism, "parallelism", 0, "tasks per keyed operator (default: one per processor)")
 	term.DurationVar(flags, &f.epoch, "epoch", 0, "longest time between commits (default: the pipeline's options.epoch_max)")
-	flags.Func("state-memory", "`size` of the state that all pipelines together keep in memory (default: for a folder, a third of the machine's or container's memory)", f.setStateMemory)
+	flags.Func("state-memory", "`size` of the state that all pipelines together keep in memory (default: for a folder, a third of the machine's or container's memory)", memory.SizeFlag(&f.stateMemory))
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "print no progress or summary")
 	flags.BoolVar(&f.keepOpen, "keep-open", false, "keep the log and the console up after all pipelines have ended or failed, until Ctrl-C")
 	flags.BoolVarP(&f.watch, "watch", "w", false, "start again whenever a pipeline file is saved; implies --keep-open")
@@ -112,13 +111,6 @@ it resumes; otherwise it starts from scratch, and input topics keep their record
 	f.node.Add(c, b)
 	f.remote.AddExplicitProfileFlag(c)
 	return c
-}
-
-func (f *runFlags) setStateMemory(text string) (err error) {
-	if f.stateMemory, err = bytesize.Parse(text); err == nil && f.stateMemory < 1<<20 {
-		return errors.New("it must be at least 1MiB")
-	}
-	return err
 }
 
 // poolSize returns the memory for the state of all pipelines. A single one has its options.state_memory.

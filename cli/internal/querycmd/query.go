@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/millrace/millrace/cli/internal/memory"
 	"github.com/millrace/millrace/cli/internal/pipefile"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
@@ -115,6 +116,7 @@ func (cmd *command) addFlags(c *cobra.Command) {
 	f.BoolVar(&cmd.asPipeline, "as-pipeline", false, "print a pipeline file that computes the same, instead of the answer")
 	f.StringVar(&cmd.node, "node", "", "the source, operator or side output to read, if SOURCE is a pipeline file")
 	f.BoolVar(&cmd.topic, "topic", false, "read a topic even if the name looks like a file's; --brokers and --profile imply it")
+	f.Func("state-memory", "`size` of the groups and joined rows to keep in memory; the rest spills to disk (default: a third of the machine's or container's memory)", memory.SizeFlag(&cmd.env.StateMemory))
 	for _, name := range []string{"where", "having"} {
 		f.Lookup(name).Value = condition{f.Lookup(name).Value}
 	}
@@ -147,6 +149,9 @@ func (cmd *command) run(c *cobra.Command) error {
 	cmd.env.Typed = cmd.format == "parquet"
 	cmd.env.Thorough = cmd.asPipeline
 	cmd.env.Logger = cmd.term.Logger()
+	if size := memory.DefaultSize(); size < memory.Unlimited {
+		cmd.env.DefaultMemory = size
+	}
 	if cmd.env.Follow {
 		cmd.env.Note = cmd.note
 	} else {
@@ -262,5 +267,5 @@ func (cmd *command) explain(ctx context.Context, err error) error {
 		}
 		return term.Usagef("%s", cmd.names.Replace(fault.Error()))
 	}
-	return errors.New(cmd.names.Replace(err.Error()))
+	return errors.New(strings.Replace(cmd.names.Replace(err.Error()), "raise options.state_memory", "raise --state-memory", 1))
 }

@@ -49,8 +49,9 @@ type Env struct {
 	Cluster  client.Cluster // for topics
 	Registry codec.Registry // can be nil
 
-	TempDir     string // "" for the system's
-	StateMemory int64  // 0 for a pipeline's default; sorting takes at most as much again
+	TempDir       string // "" for the system's
+	StateMemory   int64  // 0 for a pipeline file's own, or else DefaultMemory; sorting takes at most as much again
+	DefaultMemory int64  // 0 for a pipeline's default
 	// A query fails beyond these, unless they are 0. MaxSpillBytes is for sorting, whose file has no name.
 	MaxRecords, MaxRows, MaxSpillBytes int64
 
@@ -105,6 +106,7 @@ type Plan struct {
 	final    bool          // only a value that does not fit changes the guess
 	surveys  bool          // see survey
 	surveyed bool          // survey has seen all of the input, or cannot
+	readsAll bool          // no source may skip rows that the filters would drop
 
 	lookFurther func() error // guesses source from more of the input; valid only while the plan is made
 

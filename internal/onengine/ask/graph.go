@@ -140,7 +140,7 @@ func (p *Plan) mentions(column string) bool {
 
 // parse sets graph and chain.
 func (p *Plan) parse(name string, text []byte, catalog dsl.Catalog) (err error) {
-	if p.graph, err = dsl.ParseUpTo(name, text, catalog, dsl.UpTo{From: p.name, Source: p.configure, Then: p.planSteps}); err != nil {
+	if p.graph, err = dsl.ParseUpTo(name, text, catalog, dsl.UpTo{From: p.name, Source: p.configure, Then: p.planSteps, StateMemory: p.env.DefaultMemory}); err != nil {
 		return err
 	}
 	p.adapt(p.graph)

@@ -133,7 +133,7 @@ func (p *Plan) buildSelect() (err error) {
 		return nil, p.planAnswer(from.Schema(), table)
 	}
 	name, text, catalog := p.declareInputs()
-	if p.graph, err = dsl.ParseUpTo(name, text, catalog, dsl.UpTo{From: p.name, SQL: prompt, Source: configure, Then: then}); err != nil {
+	if p.graph, err = dsl.ParseUpTo(name, text, catalog, dsl.UpTo{From: p.name, SQL: prompt, Source: configure, Then: then, StateMemory: p.env.DefaultMemory}); err != nil {
 		return p.sql.explain(err)
 	}
 	p.adapt(p.graph)

@@ -1,0 +1,17 @@
+package memory
+
+import (
+	"errors"
+
+	"github.com/millrace/millrace/internal/bytesize"
+)
+
+// SizeFlag returns the function that parses --state-memory into size.
+func SizeFlag(size *int64) func(string) error {
+	return func(text string) (err error) {
+		if *size, err = bytesize.Parse(text); err == nil && *size < 1<<20 {
+			return errors.New("it must be at least 1MiB")
+		}
+		return err
+	}
+}
