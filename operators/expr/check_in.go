@@ -1,6 +1,9 @@
 package expr
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/expr-lang/expr/ast"
 )
 
@@ -140,7 +143,14 @@ func (c *checker) constSet(x node, items []node, at span) (out node, ok bool, er
 	case len(texts) > 0:
 		fn = fn1[string, uint8](func(s string) (uint8, error) { _, in := texts[s]; return uint8(b2i(in)), nil })
 	default:
-		fn = fn1[int64, uint8](func(v int64) (uint8, error) { _, in := ints[v]; return uint8(b2i(in)), nil })
+		has := func(v int64) (uint8, error) { _, in := ints[v]; return uint8(b2i(in)), nil }
+		fn = intSet{has, slices.Sorted(maps.Keys(ints))}
 	}
 	return newApply(typ{kind: kBool}, fn, false, costCall, at.from, at.to, x), true, nil
+}
+
+// intSet is the kernel of a search among constants, which it keeps for Foresee.
+type intSet struct {
+	fn1[int64, uint8]
+	sorted []int64
 }

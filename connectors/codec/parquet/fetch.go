@@ -81,7 +81,10 @@ func (f *fetcher) open(s *stream, group, column int) error {
 // extend adds the small chunks that closely follow one.
 func (f *fetcher) extend(e extent, group, column int) extent {
 	next, _ := slices.BinarySearch(f.columns, column+1)
-	for _, g := range f.groups[group:] {
+	for i, g := range f.groups[group:] {
+		if f.skipped[group+i] {
+			break
+		}
 		for _, c := range f.columns[next:] {
 			at, err := f.locate(&g.Chunks[c])
 			if err != nil || at.from < e.to || at.from > e.to+maxGap || at.size() > f.window || at.to > e.from+maxSpan {

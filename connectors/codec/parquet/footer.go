@@ -64,9 +64,11 @@ func (c *columnChunk) extent() extent {
 // file is a Parquet file whose metadata has been read.
 type file struct {
 	codec.File
-	root   *node
-	groups []rowGroup
-	tail   span
+	root    *node
+	groups  []rowGroup
+	tail    span
+	footer  extent
+	skipped map[int]bool // by row group; see SkipGroups
 }
 
 func openFile(in codec.File) (*file, error) {
@@ -114,7 +116,12 @@ func (f *file) readFooter() (encoded []byte, err error) {
 	case length > maxFooterBytes:
 		return nil, fmt.Errorf("the Parquet footer has %d bytes, and the limit is %d: write fewer row groups", length, maxFooterBytes)
 	}
-	at, s := extent{end - length, end}, f.tail
+	f.footer = extent{end - length, end}
+	return f.encodedFooter()
+}
+
+func (f *file) encodedFooter() (encoded []byte, err error) {
+	at, s := f.footer, f.tail
 	if !s.holds(at) {
 		if s, err = f.load(at); err != nil {
 			return nil, err

@@ -17,7 +17,7 @@ const (
 // alone reads the file and reports errors and warnings: once a group has any, or is too large, it decodes the rest itself.
 type groupQueue struct {
 	limit  int
-	groups []*queuedGroup // consecutive
+	groups []*queuedGroup // consecutive, apart from those that are skipped
 	spare  *queuedGroup
 }
 
@@ -46,7 +46,13 @@ func (r *reader) enqueue(limit int) {
 	} else if !r.entered {
 		return // the fetcher must get the groups in order
 	}
-	if len(q.groups) >= q.limit || !r.fetcher.fitsQueue(index, limit) {
+	if len(q.groups) >= q.limit {
+		return
+	}
+	for r.fetcher.skipped[index] {
+		index++
+	}
+	if !r.fetcher.fitsQueue(index, limit) {
 		return
 	}
 	g := q.spare

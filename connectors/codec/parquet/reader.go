@@ -138,6 +138,7 @@ func (r *reader) passFinishedGroups() {
 // Read implements codec.FileReader.
 func (r *reader) Read(limit int, rowError func(row int64, err error)) (_ *columnar.Batch, err error) {
 	defer recoverTo(&err)
+	r.passSkippedGroups()
 	if r.group == len(r.fetcher.groups) {
 		return nil, io.EOF
 	}
@@ -168,7 +169,7 @@ func (r *reader) decode(limit int) (rows int, err error) {
 		c.out.Reset(c.out.Type)
 	}
 	r.faults = r.faults[:0]
-	for rows < limit && r.group < len(r.fetcher.groups) && size(r.flat)+size(r.nested) < batchBytes {
+	for rows < limit && r.group < len(r.fetcher.groups) && !r.fetcher.skipped[r.group] && size(r.flat)+size(r.nested) < batchBytes {
 		n, err := r.step(rows, limit-rows)
 		if err != nil {
 			return 0, err

@@ -7,7 +7,9 @@ import (
 	"runtime"
 	"sync"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/skipping"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -32,6 +34,10 @@ func (s *source) openContainer(f codec.File, schema *columnar.Schema, want []str
 		return nil, err
 	}
 	err = r.SeekRow(from.row)
+	skip, _ := connectors.Service[skipping.Decider](s.env)
+	if groups, ok := r.(skipping.Reader); ok && skip != nil && err == nil {
+		err = groups.SkipGroups(skip)
+	}
 	if parallel, ok := r.(interface{ ReadAhead(processors int) }); ok {
 		parallel.ReadAhead(runtime.GOMAXPROCS(0) / max(s.Readers, 1))
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
@@ -50,6 +51,7 @@ type attempt struct {
 	next         *Plan // set with errRefit
 	firstSkipped string
 	tombstones   int64
+	unread       atomic.Int64 // rows in the groups that sources have skipped
 
 	mu      sync.Mutex // guards summary.Notes
 	summary Summary
@@ -171,7 +173,7 @@ func (r *run) run(ctx context.Context) (err error) {
 }
 
 func (r *run) read(ctx context.Context) error {
-	stats, err := engine.Once(ctx, engine.OnceOptions{Graph: r.graph, Cluster: r.env.Cluster, Services: services{r.Plan}, TempDir: r.env.TempDir,
+	stats, err := engine.Once(ctx, engine.OnceOptions{Graph: r.graph, Cluster: r.env.Cluster, Services: services{r}, TempDir: r.env.TempDir,
 		Logger: Warnings(r.note), Rows: r.take, EndsEarly: r.sorter == nil && r.settings.Limit != question.NoLimit, Progress: r.progress})
 	r.summary.Read = r.rowsRead(stats)
 	r.noteLosses(stats)
@@ -296,14 +298,14 @@ func (r *run) progress(stats engine.Stats) error {
 }
 
 // services are those of the query's connectors.
-type services struct{ plan *Plan }
+type services struct{ run *run }
 
 // Extend implements engine.Services.
 func (s services) Extend(env connectors.Env) connectors.Env {
-	for _, in := range s.plan.inputs() {
+	for _, in := range s.run.inputs() {
 		if in.topic != nil && in.name == env.Node {
 			env = env.WithService(in.topicRange())
 		}
 	}
-	return env.WithService(s.plan.env.Registry)
+	return env.WithService(s.run.env.Registry).WithService(s.run.decider(env.Node))
 }

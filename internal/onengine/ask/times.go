@@ -78,13 +78,14 @@ func (w *timeWatch) include(first, last, lead, lag int64) {
 const maxRereadRows = 200_000
 
 // observeSource adds times that the query has not looked at: those at both ends of a topic, or those of a
-// small file. It serves only notes, so it ignores errors.
-func (p *Plan) observeSource(ctx context.Context, read int64) {
+// file that is small, or of which a range has left rows unread. It serves only notes, so it ignores errors.
+func (p *Plan) observeSource(ctx context.Context, read, unread int64) {
 	observe := func(t *topicInput) {
 		probe := *p
 		probe.topic = t
 		probe.sql = nil
 		probe.surveyed = true
+		probe.readsAll = true
 		probe.env.Progress = nil
 		probe.env.Note = nil
 		probe.q = Query{Source: p.q.Source, Time: p.q.Time, Zone: p.q.Zone, Skew: p.q.Skew, From: "0", Where: "false", Select: []string{"1"}, SkipErrors: true}
@@ -95,13 +96,14 @@ func (p *Plan) observeSource(ctx context.Context, read int64) {
 			p.times.include(seen.first, seen.last, seen.lead, seen.lag)
 		}
 	}
+	ranged := p.q.From+p.q.To != ""
 	if p.topic != nil {
 		head, tail := *p.topic, *p.topic
 		head.from = head.starts
 		head.ends, tail.from = head.bothEnds(head.starts, infer.QueryRecords)
 		observe(&head)
 		observe(&tail)
-	} else if p.source != nil && p.pipe == "" && p.q.From+p.q.To == "" && read <= maxRereadRows {
+	} else if p.pipe == "" && (ranged && unread > 0 || !ranged && p.source != nil && read+unread <= maxRereadRows) {
 		observe(nil)
 	}
 }
@@ -113,12 +115,12 @@ func (r *run) noteTimes(ctx context.Context) {
 	}
 	w := r.times
 	seeks := r.topic != nil && !maps.Equal(r.topic.from, r.topic.starts)
-	empty := r.summary.Rows == 0 || r.summary.Read == 0
+	empty := r.summary.Rows == 0 || r.summary.Read+r.unread.Load() == 0
 	if s := r.settings; !s.To.IsZero() && s.To.Equal(s.From) {
 		r.note("the range is empty, since its end is not a part of it; to get one day, end with the next")
 	}
 	if empty {
-		r.observeSource(ctx, r.summary.Read)
+		r.observeSource(ctx, r.summary.Read, r.unread.Load())
 	}
 	if empty && w.first <= w.last {
 		r.note(fmt.Sprintf("no rows match; the times seen in %s run from %s to %s", r.q.Source, question.TimeText(time.UnixMicro(w.first)), question.TimeText(time.UnixMicro(w.last))))

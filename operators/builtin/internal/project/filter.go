@@ -3,6 +3,7 @@ package project
 import (
 	_ "embed"
 
+	"github.com/millrace/millrace/internal/skipping"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -52,14 +53,17 @@ func planFilter(in operators.PlanInput) (*operators.Plan, error) {
 		Notes:          []operators.Note{verb.Note("filter", p)},
 		KeepsEventTime: true,
 		KeepsTraces:    true,
-		New:            func() (operators.Operator, error) { return &filter{eval: p.New(), tombstones: tombstones}, nil },
+		New: func() (operators.Operator, error) {
+			return &filter{condition: p, eval: p.New(), tombstones: tombstones}, nil
+		},
 	}, nil
 }
 
 type filter struct {
 	verb.NoHooks
-	eval *expr.Eval
-	sel  []int32
+	condition *expr.Program
+	eval      *expr.Eval
+	sel       []int32
 
 	tombstones tombstoneCondition
 }
@@ -82,4 +86,9 @@ func (f *filter) Process(_ int, b *columnar.Batch, out operators.Output) error {
 		return out.Emit(b)
 	}
 	return out.Emit(b.Select(sel))
+}
+
+// Foresee implements skipping.Filter.
+func (f *filter) Foresee(ranges skipping.Ranges) (mayPass, mayFail bool) {
+	return f.condition.Foresee(ranges)
 }
