@@ -139,7 +139,8 @@ func (l *lab) query(ctx context.Context, side, dir, file string, q fileQuery, m 
 	const out = "results.json"
 	defer os.Remove(filepath.Join(dir, out))
 	var cmd *exec.Cmd
-	switch sql := fmt.Sprintf(q.sql, file); {
+	sql := fmt.Sprintf(q.sql, file)
+	switch {
 	case side == duckdb:
 		cmd = l.duckdbCopy(dir, sql, out)
 	case q.flags == nil:

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 )
@@ -40,10 +41,12 @@ func measureViews(ctx context.Context, l *lab, w work, r *report) error {
 		return err
 	}
 	title := fmt.Sprint(views, " page views")
-	if err := l.compareQueries(ctx, w, r, "processor time, "+title, dir, file, commandTime, topTenQuery, distinctQuery, oneSiteQuery); err != nil {
-		return err
+	measure := func(figure string, m meter, runs int, queries ...fileQuery) error {
+		m.runs = runs
+		return l.compareQueries(ctx, w, r, figure+", "+title, dir, file, m, queries...)
 	}
-	memory := peakMemory
-	memory.runs = queryRuns
-	return l.compareQueries(ctx, w, r, "memory, "+title, dir, file, memory, regionsQuery)
+	return errors.Join( // short runs scatter more
+		measure("processor time", commandTime, 1, topTenQuery, distinctQuery),
+		measure("processor time", commandTime, 7, oneSiteQuery),
+		measure("memory", peakMemory, queryRuns, regionsQuery))
 }
