@@ -128,14 +128,17 @@ func produce(ctx context.Context, client *kgo.Client, event generator, numbers i
 // await waits until the engine has committed a backlog and its results. It returns the
 // times at its last progress, so the wait for more does not count.
 func (j *streamJob) await(ctx context.Context, b *backlog) (at cost, err error) {
-	every, quiet, commit, mark := pollEvery, pollEvery, j.commit, "time"
+	every, quiet := pollEvery, pollEvery
+	commit := j.commit
+	mark := "time"
 	switch {
 	case j.work.byWallClock():
 		every /= 5 // the wall clock is read no more exactly than this
 	case j.rare && j.counting:
 		every, commit = 5*pollEvery, 0 // count waits for late results
 	case j.rare:
-		every, commit, mark = 5*pollEvery, time.Second, "commit"
+		every, commit = 5*pollEvery, time.Second
+		mark = "commit"
 	}
 	switch {
 	case j.work.alone:

@@ -116,19 +116,24 @@ func (ex *Execution) SearchDue() bool {
 	})
 }
 
-// UntilDue returns how far event time must still go until a result is due, if that is less than limit.
-func (ex *Execution) UntilDue(limit time.Duration) (left time.Duration, ok bool) {
-	left = limit
+// UntilDue returns how far the foremost and the slowest split must still go in event time until a result is due.
+// ok is false unless both are less than limit.
+func (ex *Execution) UntilDue(limit time.Duration) (foremost, slowest time.Duration, ok bool) {
+	slowest = limit
 	for _, t := range ex.tasks {
 		w := t.waiting
 		if w == nil || w.next == columnar.MaxTime {
 			continue
 		}
-		if at := ex.aligner.activeAt(w.delays); at < w.next && w.next < eventtime.Add(at, left.Microseconds()) {
-			left = time.Duration(w.next-at) * time.Microsecond
+		least := ex.aligner.activeAt(w.delays)
+		if least >= w.next || eventtime.Add(least, slowest.Microseconds()) <= w.next {
+			continue
 		}
+		highest := min(max(ex.aligner.highestAt(w.delays), least), w.next)
+		foremost = time.Duration(w.next-highest) * time.Microsecond
+		slowest = time.Duration(w.next-least) * time.Microsecond
 	}
-	return left, left < limit
+	return foremost, slowest, slowest < limit
 }
 
 // reportWaiting sets acks.Due and acks.Clocks. Tasks must be paused.

@@ -15,8 +15,10 @@ import (
 const (
 	// dueMargin is added to the time at which a result is expected, since a round that comes too early is wasted.
 	dueMargin = 5 * time.Millisecond
+	// dueEvery is the time between rounds while a result waits only for the next rows of sparse partitions.
+	dueEvery = 25 * time.Millisecond
 	// maxDueRounds bounds an epoch's extra rounds, in case the watermark stops just short of a result.
-	maxDueRounds = 4
+	maxDueRounds = 10
 )
 
 // roundInterval returns for how long a fetch may be held.
@@ -51,8 +53,9 @@ func (s *Shard) fetchWhenDue(ex *dataflow.Execution, ends *epochEnds) {
 	if !ok || s.open.dueRounds >= maxDueRounds {
 		return
 	}
-	left, ok := ex.UntilDue(s.roundInterval())
-	if at := last.Add(left + dueMargin); ok && at.After(ends.budgeted) && s.pacer.FetchBy(at) {
+	foremost, slowest, ok := ex.UntilDue(maxDueRounds * dueEvery)
+	at := last.Add(min(foremost+dueEvery, slowest+dueMargin))
+	if ok && at.After(ends.budgeted) && s.pacer.FetchBy(at) {
 		s.open.dueRounds++
 	}
 }
