@@ -19,7 +19,7 @@ import (
 
 const (
 	steadyGap        = 5 * time.Millisecond
-	steadyPartitions = 4
+	steadyPartitions = 24
 	perSecond        = "o: {from: s, aggregate: {window: {tumbling: 1s}, compute: {n: count(), v: max(v)}}}"
 )
 
@@ -95,7 +95,7 @@ func TestSteadyInputIsFetchedOnceACommit(t *testing.T) {
 		median             time.Duration
 	}{
 		"filter":         {"", each, 120, 55 * time.Millisecond},
-		"window":         {"", perSecond, 130, (steadyPartitions + 2) * steadyGap},
+		"window":         {"", perSecond, 150, (steadyPartitions + 2) * steadyGap},
 		"epoch_min 1ms":  {"epoch_min: 1ms", each, 1010, 2 * time.Millisecond},
 		"epoch_min 30ms": {"epoch_min: 30ms", each, 360, 20 * time.Millisecond},
 	} {

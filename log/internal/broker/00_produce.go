@@ -95,7 +95,6 @@ func produce(ctx context.Context, c *call, req *kmsg.ProduceRequest) (result, er
 				failProduce(pp, unknown)
 			} else {
 				w := batchWrite{topic: t, req: &rt.Partitions[j], position: len(all)}
-				w.more = i < len(req.Topics)-1 || j < len(rt.Partitions)-1
 				if a.pending, err = w.begin(appendCtx, c, req, &rules, pp); err == route.ErrUnverified {
 					unverified = append(unverified, w)
 				} else if err != nil {
@@ -106,6 +105,7 @@ func produce(ctx context.Context, c *call, req *kmsg.ProduceRequest) (result, er
 		}
 		resp.Topics = append(resp.Topics, pt)
 	}
+	requestCommit(all)
 	verifyAndAppend(appendCtx, c, req, unverified, all)
 	if req.Acks == 0 {
 		return result{}, firstFailure(all) // there is no other way to tell the client
@@ -181,8 +181,7 @@ func newProduceResponsePartition(index int32) kmsg.ProduceResponseTopicPartition
 type batchWrite struct {
 	topic    *meta.Topic
 	req      *kmsg.ProduceRequestTopicPartition
-	position int  // among the request's partitions
-	more     bool // another batch is appended right after it
+	position int // among the request's partitions
 
 	// Set by begin.
 	leader      *replica.Partition
@@ -232,7 +231,7 @@ func (w *batchWrite) begin(ctx context.Context, c *call, req *kmsg.ProduceReques
 func (w *batchWrite) start(ctx context.Context, c *call, req *kmsg.ProduceRequest) (*replica.Pending, error) {
 	header := w.header
 	pending, err := w.leader.Start(ctx, w.req.Records, replica.AppendOptions{
-		Origin: replica.FromClient, Acks: replica.Acks(req.Acks), LeaderEpoch: w.leaderEpoch, Header: &header, More: w.more,
+		Origin: replica.FromClient, Acks: replica.Acks(req.Acks), LeaderEpoch: w.leaderEpoch, Header: &header, Deferred: true,
 		FromZero: header.Transactional() && req.Version >= 12 || c.firstBatches.awaited(w.topic.ID, w.req.Partition, &header),
 	})
 	switch {
@@ -290,12 +289,22 @@ func verifyAndAppend(ctx context.Context, c *call, req *kmsg.ProduceRequest, wri
 	}
 	for i, err := range errs {
 		w, a := &writes[i], &all[writes[i].position]
-		w.more = i < len(writes)-1
 		if err == nil {
 			a.pending, err = w.startInTransaction(ctx, c, req)
 		}
 		if err != nil {
 			w.fail(c, a.resp, producerError(err))
+		}
+	}
+	requestCommit(all)
+}
+
+// requestCommit starts one sync for all batches that have been appended.
+func requestCommit(all []appended) {
+	for _, a := range slices.Backward(all) {
+		if a.pending != nil {
+			a.pending.RequestCommit()
+			return
 		}
 	}
 }

@@ -25,6 +25,9 @@ type Pending struct {
 // Result returns the append's offsets, which are not acknowledged until Wait succeeds.
 func (a *Pending) Result() Result { return a.result }
 
+// RequestCommit starts the sync of this append, and of all that were deferred before it.
+func (a *Pending) RequestCommit() { a.p.log.RequestCommit() }
+
 // Wait blocks until the append is acknowledged. If ctx or the leadership ends first, the
 // append may still commit. Errors carry a Kafka code where one applies.
 func (a *Pending) Wait(ctx context.Context) (Result, error) {
@@ -93,7 +96,8 @@ func (p *Partition) enter(ctx context.Context) error {
 			return nil
 		}
 		<-p.gate
-		<-*resumed // within a fraction of a second
+		p.log.RequestCommit() // the backup may wait for what the caller has deferred
+		<-*resumed            // within a fraction of a second
 	}
 }
 
@@ -122,7 +126,7 @@ func (p *Partition) append(a *Pending, batches []byte, o AppendOptions) (err err
 	case FromImport:
 		origin = storage.Import
 	}
-	ticket, err := p.log.Append(batches, storage.AppendOptions{Origin: origin, LeaderEpoch: p.epoch.Load(), FromZero: o.FromZero, Header: o.Header, End: o.End, More: o.More})
+	ticket, err := p.log.Append(batches, storage.AppendOptions{Origin: origin, LeaderEpoch: p.epoch.Load(), FromZero: o.FromZero, Header: o.Header, End: o.End, Deferred: o.Deferred})
 	if err != nil {
 		return fmt.Errorf("%s/%d: %w", p.name, p.index, withCode(err))
 	}

@@ -56,8 +56,8 @@ type AppendOptions struct {
 	LeaderEpoch int32
 	// FromZero requires an unknown producer to start at sequence 0.
 	FromZero bool
-	// More is optional; see storage.AppendOptions.
-	More bool
+	// Deferred lets several appends share a sync. The caller must call RequestCommit on the last.
+	Deferred bool
 	// End is the log end that FromImport expects.
 	End int64
 	// Header is optional; see storage.AppendOptions.

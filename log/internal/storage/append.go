@@ -46,8 +46,9 @@ type AppendOptions struct {
 	// Header, if not nil, is the parsed header of a client's only batch and has passed
 	// CheckClientHeader. Append then repeats neither step.
 	Header *record.Header
-	// More announces appends to other logs, which should share this one's commit round.
-	More bool
+	// Deferred lets a small append leave its commit round to RequestCommit, which the caller must call before it
+	// waits. Otherwise a request for many logs would cost several rounds, the first with too few for the journal.
+	Deferred bool
 }
 
 // Ticket is the result of an append. Acknowledge it once Durable() > LastOffset.
@@ -97,6 +98,13 @@ func (l *Log) Append(batches []byte, o AppendOptions) (Ticket, error) {
 		return Ticket{}, l.wrapError("append to", err)
 	}
 	return l.appender.submit(batches, headers, o)
+}
+
+// RequestCommit starts a commit round for the deferred appends to all logs of the disk.
+func (l *Log) RequestCommit() {
+	if l.disk.waitsForSync() {
+		l.disk.commit.notify()
+	}
 }
 
 // headerLists recycles the headers of replicated appends, which have many batches.
@@ -170,10 +178,10 @@ func (a *appender) submit(batches []byte, headers []record.Header, o AppendOptio
 	if err != nil {
 		return Ticket{}, l.wrapError("append to", err)
 	}
-	if !t.Duplicate && l.disk.waitsForSync() {
+	if !t.Duplicate && l.disk.waitsForSync() && !(o.Deferred && l.disk.commit.mayDefer(l)) {
 		// stage has queued the log. If a round has taken it since, queueing it again would
 		// cause a round with nothing for the journal, which syncs the segment.
-		l.disk.commit.request(o.More)
+		l.disk.commit.notify()
 	}
 	return t, nil
 }

@@ -18,7 +18,7 @@ import (
 // A disk manages a few thousand syncs a second, so syncing each append would make appends
 // queue. Instead one loop runs rounds. A round takes every log written since the previous
 // round, makes the appends durable and wakes the waiters. Appends that arrive meanwhile
-// join the next round. The only added delay is for the rest of a request; see request.
+// join the next round; there is no added delay, except by AppendOptions.Deferred.
 //
 // A round either syncs the segments in parallel, at a cost per segment, or writes the
 // appends to the journal and syncs once, at a cost per byte, leaving the segments to the
@@ -43,14 +43,12 @@ type committer struct {
 	wake    chan struct{}    // capacity 1
 	quit    chan struct{}
 	done    chan struct{}
-	overdue *time.Timer // starts a round that request has put off
 
 	mu         sync.Mutex
 	queue      []*Log         // guarded by mu: logs to sync or announce, without duplicates
 	staged     journal.Record // guarded by mu: what the next round may write to the journal
 	stageLimit int            // guarded by mu: maximum size of staged
 	voids      []voidRequest  // guarded by mu
-	deferred   bool           // guarded by mu: overdue is running
 
 	spare      journal.Record // loop only: the next buffer for staged
 	journaling bool           // loop only: recent rounds used the journal
@@ -61,8 +59,6 @@ func startCommitter(d *Disk, j *journal.Journal) *committer {
 		d: d, journal: j, stageLimit: int(min(maxStagedIdle, d.o.JournalFileBytes/4)),
 		wake: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{}),
 	}
-	c.overdue = time.AfterFunc(time.Hour, func() { c.request(false) })
-	c.overdue.Stop()
 	go c.loop()
 	return c
 }
@@ -91,26 +87,6 @@ func (c *committer) enqueue(l *Log) {
 
 // notify requests a round without blocking.
 func (c *committer) notify() { mailbox.Notify(c.wake) }
-
-// maxDeferral bounds the wait for an append that was announced, which can be slow or fail.
-const maxDeferral = 2 * time.Millisecond
-
-// request is notify after an append. If more follow, the last of them starts the round. Otherwise a Produce for
-// many partitions would cost several, the first with too few logs for the journal.
-func (c *committer) request(more bool) {
-	c.mu.Lock()
-	switch {
-	case more && !c.deferred:
-		c.overdue.Reset(maxDeferral)
-	case !more && c.deferred:
-		c.overdue.Stop()
-	}
-	c.deferred = more
-	c.mu.Unlock()
-	if !more {
-		c.notify()
-	}
-}
 
 func (c *committer) loop() {
 	defer close(c.done)

@@ -1,9 +1,9 @@
 package storage
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
@@ -11,8 +11,8 @@ import (
 func TestARoundWaitsForTheRestOfARequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, logs := journalDisk(t, vfstest.NewMem(), 2, func(*Options) {})
-		add := func(l *Log, more bool) {
-			if _, err := l.Append(plainBatch("a"), AppendOptions{More: more}); err != nil {
+		add := func(l *Log, value string) {
+			if _, err := l.Append(plainBatch(value), AppendOptions{Deferred: true}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -23,14 +23,13 @@ func TestARoundWaitsForTheRestOfARequest(t *testing.T) {
 			}
 		}
 		expect("at first", 0, 0)
-		add(logs[0], true)
+		add(logs[0], "a")
+		add(logs[1], "b")
 		expect("within a request", 0, 0)
-		add(logs[1], false)
+		logs[1].RequestCommit()
 		expect("after it", 1, 1)
-
-		add(logs[0], true)
-		time.Sleep(maxDeferral)
-		expect("after a request whose last append failed", 2, 1)
+		add(logs[0], strings.Repeat("c", maxStagedAppend))
+		expect("after a large append", 2, 1)
 		if err := n.Close(-1); err != nil {
 			t.Fatal(err)
 		}

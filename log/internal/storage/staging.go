@@ -59,6 +59,14 @@ func (c *committer) stage(l *Log, planned []plannedBatch, batches []byte, origin
 	l.commit.stagedEnd = last.LastOffset() + 1
 }
 
+// mayDefer reports whether the log's appends are staged, with room for more. Any others should be synced
+// while the next are written.
+func (c *committer) mayDefer(l *Log) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.journal != nil && !l.commit.unstaged && c.staged.SizeWith(nil) < c.stageLimit/2
+}
+
 // shouldJournal reports whether to journal a round with this many fully staged logs.
 func (c *committer) shouldJournal(staged int) bool {
 	from := journalFrom
