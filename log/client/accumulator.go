@@ -52,7 +52,7 @@ type accumulator struct {
 	err         error
 	closed      bool
 	begun       bool  // something was appended since the last reset
-	unacked     int64 // bytes of closed batches before compression, which their builders still hold
+	unacked     int64 // bytes of closed batches; see sizeOf
 	pending     int   // closed batches
 	changed     chan struct{}
 	free        []*record.Builder
@@ -284,7 +284,7 @@ func (a *accumulator) ack(q *queue) {
 	q.ready = q.ready[1:]
 	q.retries = backoff{}
 	a.pending--
-	a.unacked -= int64(batch.builder.Size())
+	a.unacked -= a.sizeOf(batch)
 	a.recycle(batch.builder)
 	a.broadcast()
 }

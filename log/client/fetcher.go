@@ -91,6 +91,7 @@ type Fetcher struct {
 	buffered int64
 	maxShare int64     // see grow
 	ready    []*Cursor // cursors with data or an error, in order of arrival
+	waiting  bool      // Next last found nothing
 	closed   bool
 }
 
@@ -182,9 +183,11 @@ func (f *Fetcher) takeAny() (*Cursor, *Fetched, error, bool) {
 			if len(f.ready) > 0 {
 				f.wake.Notify()
 			}
+			f.waiting = false
 			return c, got, err, true
 		}
 	}
+	f.waiting = true
 	return nil, nil, nil, false
 }
 

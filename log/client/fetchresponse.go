@@ -88,10 +88,10 @@ func (l *fetchLoop) handOver(parts []fetching, received int, holds bool) {
 		switch {
 		case p.got.Next == c.next && onlyNews && !first && end == c.end:
 			continue
-		case !c.waiting || len(p.got.Batches) == 0:
+		case len(p.got.Batches) == 0:
 		case p.behind():
-			starved = starved || !first
-		case l.round != nil:
+			starved = starved || !first && (c.waiting || l.f.waiting)
+		case l.round != nil && c.waiting:
 			l.round.Add()
 			c.round = l.round
 		}

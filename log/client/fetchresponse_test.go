@@ -49,6 +49,23 @@ func TestFetchesGrowOnlyDuringABacklog(t *testing.T) {
 	}
 }
 
+func TestFetchesGrowForAReaderOfAllPartitions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var asked atomic.Int32
+		f := newTestClient(endless(20*time.Millisecond, 1000, &asked)).NewFetcher(FetcherOptions{PartitionMaxBytes: 8 << 20})
+		defer f.Close()
+		f.Open(TopicPartition{"t", 0}, 0)
+		for range 10 {
+			if _, _, err := f.Next(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := asked.Load(); got != 8<<20 {
+			t.Errorf("it asks for %d bytes, want 8 MiB", got)
+		}
+	})
+}
+
 // A poll that ends without a result counts towards event_time.idle.
 func TestPollOutlastsAHeldFetch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

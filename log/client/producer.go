@@ -54,7 +54,7 @@ func (p *Producer) Flush(ctx context.Context) error { return p.a.flush(ctx) }
 func (p *Producer) Written(tp TopicPartition) int64 { return p.a.written(tp) }
 
 // Unacknowledged returns the number of bytes in closed batches that are not
-// acknowledged, before compression.
+// acknowledged.
 func (p *Producer) Unacknowledged() int64 { return p.a.unacknowledged() }
 
 // Close discards unacknowledged records (call Flush first) and waits for in-flight
@@ -74,7 +74,8 @@ type ProducerOptions struct {
 	BufferBytes int64
 	// Compression is none, gzip, snappy, lz4 or zstd. Any other name fails the first Append.
 	// The default is each topic's compression.type, which is read again every five minutes,
-	// or none if that names no codec or may not be described. Sizes count before compression.
+	// or none if that names no codec or may not be described. With the topic's codec,
+	// BufferBytes and Unacknowledged count uncompressed bytes.
 	Compression string
 	// Logger logs prolonged retries; the default is the client's.
 	Logger *slog.Logger

@@ -173,6 +173,15 @@ func (a *accumulator) enqueue(q *queue) error {
 	}
 	q.ready = append(q.ready, batch)
 	a.pending++
-	a.unacked += int64(b.Size())
+	a.unacked += a.sizeOf(batch)
 	return nil
+}
+
+// sizeOf returns what a batch counts towards BufferBytes. Only the caller's own choice of a codec lowers that:
+// the builder keeps the uncompressed bytes, and a topic's config must not raise a program's memory.
+func (a *accumulator) sizeOf(b *closedBatch) int64 {
+	if a.codec != record.None {
+		return int64(len(b.data))
+	}
+	return int64(b.builder.Size())
 }

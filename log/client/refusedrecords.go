@@ -111,9 +111,9 @@ func (a *accumulator) splitHead(q *queue, tooLarge bool) error {
 	if err != nil {
 		return err
 	}
-	a.unacked -= int64(whole.builder.Size())
+	a.unacked -= a.sizeOf(whole)
 	for _, h := range halves {
-		a.unacked += int64(h.builder.Size())
+		a.unacked += a.sizeOf(h)
 	}
 	a.pending++
 	q.ready = slices.Concat(halves, q.ready[1:])

@@ -79,17 +79,18 @@ func TestAChangedCodecIsFollowed(t *testing.T) {
 	})
 }
 
-// A batch keeps its uncompressed bytes, so counting the compressed ones would not bound the memory.
-func TestTheBufferCountsUncompressedBytes(t *testing.T) {
+func TestOnlyTheCallersCodecLowersUnacknowledged(t *testing.T) {
 	t.Parallel()
 	stalled := intercepted{sessionWith(t, zstdTopic), func(ctx context.Context, send func()) {
 		<-ctx.Done()
 		send()
 	}}
-	p := newTestClient(stalled).NewProducer(ProducerOptions{BatchBytes: 1000})
-	defer p.Close()
-	err := p.Append("out", 0, 0, nil, make([]byte, 50_000))
-	if err != nil || p.Unacknowledged() < 50_000 {
-		t.Errorf("%d bytes are counted: %v", p.Unacknowledged(), err)
+	for compression, lowers := range map[string]bool{"": false, "zstd": true} {
+		p := newTestClient(stalled).NewProducer(ProducerOptions{BatchBytes: 1000, Compression: compression})
+		err := p.Append("out", 0, 0, nil, make([]byte, 50_000))
+		if n := p.Unacknowledged(); err != nil || n == 0 || (n < 50_000) != lowers {
+			t.Errorf("with compression %q, %d bytes are counted: %v", compression, n, err)
+		}
+		p.Close()
 	}
 }

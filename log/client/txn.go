@@ -117,7 +117,7 @@ func (p *TxnProducer) AppendAll(topic string, messages []Message) (int, error) {
 func (p *TxnProducer) Written(tp TopicPartition) int64 { return p.a.written(tp) }
 
 // Unacknowledged returns the number of bytes in closed batches that are not
-// acknowledged, before compression.
+// acknowledged.
 func (p *TxnProducer) Unacknowledged() int64 { return p.a.unacknowledged() }
 
 // Flush sends everything and waits for all acknowledgements. After an error other than
