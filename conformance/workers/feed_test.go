@@ -70,6 +70,7 @@ func (f *feed) writeReadings(second int, nextValue func() int) {
 		}
 		f.write("readings", lane%readingPartitions, `{"id":%d,"lane":%d,"sensor":"s%d","at":%q,"value":%d}`,
 			first+lane, lane, f.rng.IntN(sensors), eventTime(second-f.rng.IntN(5)), value)
+		time.Sleep(tick / (lanes + 1)) // steady input, so that faults meet held fetches
 	}
 }
 

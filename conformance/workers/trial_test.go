@@ -105,6 +105,18 @@ func (tr *trial) create(partitions int32, topics ...string) {
 	})
 }
 
+// configure sets a topic's config. A worker follows it from its next start at the latest.
+func (tr *trial) configure(topic, name, value string) {
+	tr.t.Helper()
+	tr.Await("a config of "+topic, func() error {
+		altered, err := tr.admin.AlterTopicConfigs(tr.briefly(), []kadm.AlterConfig{{Name: name, Value: &value}}, topic)
+		if err != nil {
+			return err
+		}
+		return altered[0].Err
+	})
+}
+
 // launch starts a worker with the given file.
 func (tr *trial) launch(m *cluster.Machine, d deployment) {
 	tr.t.Helper()

@@ -69,7 +69,11 @@ func needCuts(t *testing.T, nw *cluster.Network) {
 
 // run takes the pipeline through 1, 3, 2 and 1 shards. It calls midway just before the rolling update.
 func (tr *trial) run(midway func()) {
+	// A few copies fill a batch, so that faults meet several batches of one partition in flight.
+	tr.configure(tr.file.name+"-copies", "max.message.bytes", "200")
 	tr.step("start one worker", func() { tr.launch(tr.workers[0], tr.file) })
+	// Later workers restore from both plain and compressed batches.
+	tr.configure(tr.file.name+".changelog", "compression.type", "zstd")
 	tr.disturb(0.08, againstBrokers)
 	tr.grow()
 	tr.disturb(0.35, againstAll, blow{freeze, 1, 1})
