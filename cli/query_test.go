@@ -298,6 +298,7 @@ func TestMemoryOfAQuery(t *testing.T) {
 	path := file(t, "sales.csv", queriedSales)
 	query(t, path, "--by city --state-memory 1MiB").wantAnswer(t, "city,count;Lima,2;Oslo,1;,1")
 	query(t, path, "--state-memory 100KiB").want(t, 2, "--state-memory", "at least 1MiB")
+	query(t, path, "--state-memory lots").want(t, 2, "--state-memory", "like 64MiB")
 	for _, c := range []struct {
 		options string
 		env     ask.Env

@@ -9,9 +9,9 @@ import (
 // SizeFlag returns the function that parses --state-memory into size.
 func SizeFlag(size *int64) func(string) error {
 	return func(text string) (err error) {
-		if *size, err = bytesize.Parse(text); err == nil && *size < 1<<20 {
-			return errors.New("it must be at least 1MiB")
+		if *size, err = bytesize.Parse(text); err != nil || *size < 1<<20 {
+			return errors.New("it must be at least 1MiB, written like 64MiB or 2GiB")
 		}
-		return err
+		return nil
 	}
 }
