@@ -5,20 +5,14 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"time"
 
-	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/buffers"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/record"
 )
 
-const (
-	// downloadsAhead hides the store's latency. The chains that are being read share it, which bounds memory.
-	downloadsAhead = 16
-	// A failed download is repeated after 1, 2, 4 … seconds up to this, since a restore would start over.
-	maxDownloadPause = 16 * time.Second
-)
+// downloadsAhead hides the store's latency. The chains that are being read share it, which bounds memory.
+const downloadsAhead = 16
 
 // download reads a part of an object.
 type download[T any] struct {
@@ -86,15 +80,11 @@ func (f folder) spansFrom(o Object, offset int64) download[[]download[[]byte]] {
 }
 
 func (d download[T]) run(ctx context.Context) (T, error) {
-	for pause := time.Second; ; pause *= 2 {
-		result, err := d.get(ctx)
-		if err == nil {
-			return result, nil
-		}
-		if isLoss(err) || pause > maxDownloadPause || wait.For(ctx, pause) != nil {
-			return result, &downloadError{d.name, err}
-		}
+	result, err := d.get(ctx)
+	if err != nil {
+		return result, &downloadError{d.name, err}
 	}
+	return result, nil
 }
 
 // downloadQueue runs its share of downloadsAhead. It passes their results to use in order, on its caller's goroutine.

@@ -45,7 +45,7 @@ func BackupClusters(ctx context.Context, store Store) (clusters []meta.ID, err e
 
 // OpenBackups returns the Backups of a cluster. It sends no request.
 func OpenBackups(store Store, cluster meta.ID) *Backups {
-	return &Backups{store: &meteredStore{store: store}, cluster: cluster}
+	return &Backups{store: &meteredStore{store: store, retries: restoreRetries}, cluster: cluster}
 }
 
 func (t *Tier) backups() *Backups { return &Backups{store: t.store, cluster: t.o.Image().ClusterID()} }
@@ -59,7 +59,7 @@ func (b *Backups) List(ctx context.Context) (names []BackupName, err error) {
 		}
 	})
 	slices.SortFunc(names, BackupName.compare)
-	return names, err
+	return slices.Compact(names), err
 }
 
 // Manifest reads a manifest. It refuses one that is damaged, too new, or that of another backup.

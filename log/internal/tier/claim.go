@@ -37,7 +37,7 @@ func AwaitSilence(ctx context.Context, store Store, cluster meta.ID) error {
 // Claim writes a marker far above all others, and returns it for meta.ClaimTier once no earlier owner can
 // write any more. If that is never committed, no cluster owns the tier until the next claim.
 func Claim(ctx context.Context, store Store, im *meta.Image) (meta.Marker, error) {
-	return (&meteredStore{store: store}).claim(ctx, im, cmp.Or(im.Tier().Seen.Period(), maxPeriod))
+	return (&meteredStore{store: store, retries: restoreRetries}).claim(ctx, im, cmp.Or(im.Tier().Seen.Period(), maxPeriod))
 }
 
 // claim waits by the last owner's period, or by period if no marker states one.

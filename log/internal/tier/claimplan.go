@@ -52,7 +52,7 @@ func LastHeader(log *storage.Log, below int64) ([]byte, error) {
 // PlanClaim compares the store with im, and only reads. Unless adopt is nil, it extends the chains over
 // the objects that continue them, and fails if a log has other records at their offsets.
 func PlanClaim(ctx context.Context, store Store, im *meta.Image, adopt LastBatch) (*ClaimPlan, error) {
-	return planClaim(ctx, &meteredStore{store: store}, im, adopt, nil)
+	return planClaim(ctx, &meteredStore{store: store, retries: nodeRetries}, im, adopt, nil)
 }
 
 // planClaim shortens no chain if start is nil.

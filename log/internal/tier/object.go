@@ -55,15 +55,17 @@ func (f folder) list(ctx context.Context) (objects []Object, err error) {
 
 // listFrom is list for the objects that begin at or above an offset.
 func (f folder) listFrom(ctx context.Context, store tailLister, offset int64) (objects []Object, err error) {
-	err = f.store.do(ctx, 0, func(ctx context.Context) error {
+	err = f.store.do(ctx, 0, nil, func(ctx context.Context) error {
 		return store.ListAfter(ctx, f.prefix, fmt.Sprintf("%s%020d", f.prefix, offset), f.collect(&objects))
 	})
 	return objects, err
 }
 
 func (f folder) collect(objects *[]Object) func(key string, size int64) {
+	seen := map[Object]bool{}
 	return func(key string, size int64) {
-		if o, ok := parseObject(strings.TrimPrefix(key, f.prefix), size); ok {
+		if o, ok := parseObject(strings.TrimPrefix(key, f.prefix), size); ok && !seen[o] {
+			seen[o] = true
 			*objects = append(*objects, o)
 		}
 	}

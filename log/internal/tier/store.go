@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/progress"
+	"github.com/millrace/millrace/internal/wait"
 )
 
 const (
@@ -17,6 +19,15 @@ const (
 	unseenRate     = 256 << 10
 	// stallTime is how long all requests must stand still before a search blames the store.
 	stallTime = 6 * time.Second
+
+	// A failed request is repeated after firstPause, which doubles each time.
+	firstPause = time.Second / 16
+	// fewRetries is for checks, and for a store that has never answered, which is probably misconfigured.
+	fewRetries = 2
+	// nodeRetries take two seconds. A node reports a longer outage, and repeats the whole task later.
+	nodeRetries = 5
+	// restoreRetries take half a minute, since a restore would start over.
+	restoreRetries = 9
 )
 
 var (
@@ -45,16 +56,20 @@ type tailLister interface {
 	ListAfter(ctx context.Context, prefix, after string, found func(key string, size int64)) error
 }
 
-// meteredStore counts the requests to a Store, and ends those that make no progress.
+// meteredStore counts the requests to a Store, ends those that make no progress, and repeats those that fail.
 type meteredStore struct {
 	store                                 Store // may be nil
+	retries                               int   // 0 means fewRetries
 	uploaded, downloaded, deleted, failed atomic.Int64
-	running                               atomic.Int64
+	running, succeeded                    atomic.Int64
 	movedAt                               atomic.Int64 // Unix nanoseconds of any request's last progress
 
 	// permit, unless it is nil, must allow each write and deletion.
 	permit func(ctx context.Context, deletion bool) error
 }
+
+// finalError is the failure of a request that no repetition can help.
+type finalError struct{ error }
 
 // stalled reports whether requests are running, and none has advanced lately.
 func (s *meteredStore) stalled() bool {
@@ -63,11 +78,46 @@ func (s *meteredStore) stalled() bool {
 
 func (s *meteredStore) moved() { s.movedAt.Store(time.Now().UnixNano()) }
 
-// do runs a request that moves that many bytes.
-func (s *meteredStore) do(ctx context.Context, bytes int64, request func(context.Context) error) error {
-	if s.store == nil {
-		return errNoStore
+// do runs a request that moves that many bytes, and repeats it after a failure. allow, unless it is nil,
+// precedes each try, since a lease can end between two.
+func (s *meteredStore) do(ctx context.Context, bytes int64, allow func() error, request func(context.Context) error) error {
+	for n := 0; ; n++ {
+		if allow != nil {
+			if err := allow(); err != nil {
+				return err
+			}
+		}
+		if s.store == nil {
+			return errNoStore
+		}
+		before := s.succeeded.Load()
+		err := s.try(ctx, bytes, request)
+		if final, ok := err.(finalError); ok {
+			return final.error
+		}
+		if err == nil || n >= s.retriesAfter(err, before) {
+			return err
+		}
+		if err := wait.For(ctx, firstPause<<n); err != nil {
+			return err
+		}
 	}
+}
+
+// retriesAfter returns the limit for a request whose last try began when that many others had succeeded.
+func (s *meteredStore) retriesAfter(err error, before int64) int {
+	limit := cmp.Or(s.retries, fewRetries)
+	succeeded := s.succeeded.Load()
+	if succeeded == 0 {
+		limit = fewRetries
+	}
+	if err == errSilent && succeeded == before && limit < restoreRetries {
+		return 0 // the whole store hangs, not just one connection
+	}
+	return limit
+}
+
+func (s *meteredStore) try(ctx context.Context, bytes int64, request func(context.Context) error) error {
 	if s.running.Add(1) == 1 {
 		s.moved()
 	}
@@ -78,6 +128,7 @@ func (s *meteredStore) do(ctx context.Context, bytes int64, request func(context
 	defer stop()
 	err := request(ctx)
 	if err == nil {
+		s.succeeded.Add(1)
 		progress.Report(ctx)
 		return nil
 	}
@@ -89,22 +140,31 @@ func (s *meteredStore) do(ctx context.Context, bytes int64, request func(context
 }
 
 func (s *meteredStore) put(ctx context.Context, key string, size int64, crc32c uint32, open func() io.Reader) error {
-	if err := s.allow(ctx, false); err != nil {
+	err := s.do(ctx, size, s.permission(ctx, false), func(ctx context.Context) error {
+		var unreadable atomic.Bool
+		err := s.store.Put(ctx, key, size, crc32c, func() io.Reader { return progress.Reader(ctx, watchedReader{open(), &unreadable}) })
+		if err != nil && unreadable.Load() {
+			return finalError{err}
+		}
 		return err
-	}
-	err := s.do(ctx, size, func(ctx context.Context) error {
-		return s.store.Put(ctx, key, size, crc32c, func() io.Reader { return progress.Reader(ctx, open()) })
 	})
 	return count(&s.uploaded, size, err)
 }
 
 func (s *meteredStore) readAt(ctx context.Context, key string, p []byte, off int64) error {
-	err := s.do(ctx, int64(len(p)), func(ctx context.Context) error { return s.store.ReadAt(ctx, key, p, off) })
+	err := s.do(ctx, int64(len(p)), nil, func(ctx context.Context) error {
+		err := s.store.ReadAt(ctx, key, p, off)
+		if isLoss(err) {
+			return finalError{err}
+		}
+		return err
+	})
 	return count(&s.downloaded, int64(len(p)), err)
 }
 
+// list can find an object twice, since a listing that fails starts over.
 func (s *meteredStore) list(ctx context.Context, prefix string, found func(key string, size int64)) error {
-	return s.do(ctx, 0, func(ctx context.Context) error {
+	return s.do(ctx, 0, nil, func(ctx context.Context) error {
 		return s.store.List(ctx, prefix, func(key string, size int64) {
 			progress.Report(ctx)
 			found(key, size)
@@ -113,18 +173,15 @@ func (s *meteredStore) list(ctx context.Context, prefix string, found func(key s
 }
 
 func (s *meteredStore) delete(ctx context.Context, key string) error {
-	if err := s.allow(ctx, true); err != nil {
-		return err
-	}
-	err := s.do(ctx, 0, func(ctx context.Context) error { return s.store.Delete(ctx, key) })
+	err := s.do(ctx, 0, s.permission(ctx, true), func(ctx context.Context) error { return s.store.Delete(ctx, key) })
 	return count(&s.deleted, 1, err)
 }
 
-func (s *meteredStore) allow(ctx context.Context, deletion bool) error {
+func (s *meteredStore) permission(ctx context.Context, deletion bool) func() error {
 	if s.permit == nil {
 		return nil
 	}
-	return s.permit(ctx, deletion)
+	return func() error { return s.permit(ctx, deletion) }
 }
 
 // name returns an object's name for messages.
@@ -135,4 +192,18 @@ func count(counter *atomic.Int64, n int64, err error) error {
 		counter.Add(n)
 	}
 	return err
+}
+
+// watchedReader notes a failure of an upload's own content.
+type watchedReader struct {
+	content io.Reader
+	failed  *atomic.Bool
+}
+
+func (r watchedReader) Read(p []byte) (int, error) {
+	n, err := r.content.Read(p)
+	if err != nil && err != io.EOF {
+		r.failed.Store(true)
+	}
+	return n, err
 }

@@ -107,7 +107,7 @@ type Tier struct {
 
 // New returns a Tier, which works once Run is called.
 func New(o Options) *Tier {
-	t := &Tier{o: o, store: &meteredStore{store: o.Store}, blocks: newCache(o.CacheBytes), indexes: newCache(o.CacheBytes / 4), again: wait.NewSignal()}
+	t := &Tier{o: o, store: &meteredStore{store: o.Store, retries: nodeRetries}, blocks: newCache(o.CacheBytes), indexes: newCache(o.CacheBytes / 4), again: wait.NewSignal()}
 	t.backupNode, t.backupHold = &backupNode{t: t}, &backupHold{t: t, reading: wait.NewLock()}
 	t.markers = &meteredStore{store: o.Store}
 	t.store.permit = t.permit

@@ -17,7 +17,7 @@ func Verify(ctx context.Context, store Store, im *meta.Image, r *storage.VerifyR
 	if im.Tier() == nil {
 		return errors.New("this cluster has never had a tier: leave out --tier")
 	}
-	metered := &meteredStore{store: store}
+	metered := &meteredStore{store: store, retries: nodeRetries}
 	defer func() { r.Bytes += metered.downloaded.Load() }()
 	if err := metered.findMarker(ctx, im); err != nil {
 		return err
