@@ -21,20 +21,17 @@ import (
 type committed struct {
 	Partition
 	start, highWatermark int64
-	compacted            bool
-	uneven               bool // the replicas can begin at different offsets
+	compacted, tiered    bool
 }
 
 // StopAndCompare waits until all replicas are in sync, stops the nodes and runs `millrace log verify` on each.
 // It then compares the segment files of all replicas, internal topics included, from the log start offset to
 // the high watermark. Clients must have stopped, and retention must have nothing left to delete. Of a tiered
 // partition it compares what every replica still has, and the first node also verifies the tier.
-// The same goes for the expiring topics, whose records a leader can have deleted while it was cut off.
-func (c *Cluster) StopAndCompare(expiring ...string) {
+func (c *Cluster) StopAndCompare() {
 	c.t.Helper()
 	partitions, size := c.stop(), 0
 	for _, p := range partitions {
-		p.uneven = p.uneven || slices.Contains(expiring, p.Topic)
 		n, err := c.compare(p)
 		if size += n; err != nil {
 			c.t.Errorf("replicas of %v: %v", p.Partition, err)
@@ -122,7 +119,7 @@ func (c *Cluster) compare(p committed) (size int, err error) {
 			}
 			logs[i] = append(logs[i], segment...)
 		}
-		if size += len(logs[i]); p.uneven {
+		if size += len(logs[i]); p.tiered {
 			p.start = max(p.start, c.Node(id).FirstSegment(p.Partition))
 		}
 	}

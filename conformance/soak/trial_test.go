@@ -157,8 +157,7 @@ func (tr *trial) finish() {
 	t := tr.t
 	t.Helper()
 	tr.AwaitInSync()
-	expiring := []string{"short", "brief"}
-	for _, name := range expiring { // log starts must stand still for the comparison
+	for _, name := range []string{"short", "brief"} { // log starts must stand still for the comparison
 		tr.Others()[0].Run("config", "set", "topic/"+name, "retention.ms=-1", "retention.bytes=-1")
 	}
 	tr.awaitProgress()
@@ -180,7 +179,7 @@ func (tr *trial) finish() {
 	}
 	tr.stopWatch()
 	judge(t, tr.h)
-	tr.StopAndCompare(expiring...)
+	tr.StopAndCompare()
 }
 
 func (tr *trial) close() {
