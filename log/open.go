@@ -112,6 +112,9 @@ func (n *Node) open(ctx context.Context, nodeID int32) error {
 	if err := n.membership.announce(ctx, n.meta, n.opts.Cluster.Waiting); err != nil {
 		return err
 	}
+	if err := n.recordBackupSettings(ctx); err != nil { // before any backup can expire
+		return err
+	}
 	n.replicas, err = replica.Open(ctx, replica.Options{
 		Disk: n.disk, Meta: n.meta, NodeID: n.opts.NodeID, Rack: n.opts.Cluster.Rack, SyncPolicy: string(n.opts.Sync), Logger: n.opts.Logger,
 		RetentionInterval: n.opts.RetentionInterval, Peers: n.peers, ClockTrusted: n.clockTrusted, MaxLag: n.opts.Cluster.maxLag,
@@ -162,6 +165,9 @@ func (n *Node) openCoordinators() {
 	topics := func() coord.Topics { return topicsView{n.meta.Image()} }
 	groups := n.opts.Groups.config(n.opts.groups)
 	groups.OffsetsRetention = n.opts.OffsetsRetention
+	if n.opts.TierReadOnly { // a drill keeps all that its backup has
+		groups.OffsetsRetention = -1
+	}
 	txns := n.opts.Transactions.config()
 	if n.peers != nil {
 		groups.Clock, txns.Clock = &n.clock, &n.clock

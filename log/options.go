@@ -84,6 +84,7 @@ type Options struct {
 	// All nodes of a cluster need the same.
 	Tier TierStore
 	// TierReadOnly makes the node read from Tier, but neither upload nor delete there, nor become its owner.
+	// It also expires no records or offsets, and compacts nothing.
 	TierReadOnly bool
 	// NodeID is this node's id, starting at 1. It must match the directory's; 0 means the
 	// directory's id, or for a new directory the cluster's next free one.
@@ -137,6 +138,8 @@ type Options struct {
 	scrubInterval time.Duration
 	// tierCacheBytes is likewise.
 	tierCacheBytes int
+	// backupInterval and backupRetention are milliseconds, or "" unless Set was given them.
+	backupInterval, backupRetention string
 	// groups is the base that Groups and OffsetsRetention override. Tests set it.
 	groups group.Config
 	// authTimeout is server.Limits.AuthTimeout. Tests set it.
@@ -204,6 +207,9 @@ func (o *Options) validate() error {
 	}
 	if o.CompactionMemory < 0 {
 		fault("CompactionMemory is %d: it cannot be negative", o.CompactionMemory)
+	}
+	if o.backupInterval != "" && o.backupInterval != "0" && o.Tier == nil {
+		fault("backup.interval.ms needs a tier: start every node with --tier")
 	}
 	if o.MaxIdle < 0 {
 		fault("MaxIdle is %v: it cannot be negative", o.MaxIdle)

@@ -52,6 +52,8 @@ func (o *Options) Set(key, value string) error {
 
 // settings is sorted by key.
 var settings = withShareSettings([]Setting{
+	backupSetting(meta.BackupInterval, func(o *Options) *string { return &o.backupInterval }),
+	backupSetting(meta.BackupRetention, func(o *Options) *string { return &o.backupRetention }),
 	{"auto.create.topics.enable", "true", "topics that clients ask for are created", func(o *Options, v string) error {
 		on, err := parseBool(v)
 		o.NoAutoCreate = !on

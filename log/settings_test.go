@@ -17,6 +17,8 @@ import (
 // others are values of all settings that are not their defaults.
 var others = map[string]string{
 	"auto.create.topics.enable":                  "false",
+	"backup.interval.ms":                         "60000",
+	"backup.retention.ms":                        "2592000000",
 	"broker.rack":                                "zone-a",
 	"connections.max.idle.ms":                    "60000",
 	"group.consumer.heartbeat.interval.ms":       "1000",
@@ -71,6 +73,7 @@ var others = map[string]string{
 func TestDescribeConfigsTellsWhatWasGivenAtTheStart(t *testing.T) {
 	plain := dial(t, serve(t, openNode(t, vfstest.NewMem(), func(o *Options) { o.DefaultPartitions = 0 })))
 	given := dial(t, serve(t, openNode(t, vfstest.NewMem(), func(o *Options) {
+		o.Tier = newMemStore()
 		for key, value := range others {
 			if err := o.Set(key, " "+value); err != nil {
 				t.Error(err)
@@ -108,6 +111,8 @@ func TestSettingsRefuseWhatCannotBe(t *testing.T) {
 		{"num.partition", "1", "num.partition: unknown setting"},
 		{"log.retention.ms", "5", "millrace config set broker log.retention.ms=5"},
 		{"num.partitions", "", "num.partitions=: write a whole number from 1"},
+		{"backup.interval.ms", "999", "at least 1000"},
+		{"backup.retention.ms", "1d", "whole number"},
 		{"num.partitions", "0", "from 1 to"},
 		{"num.partitions", "2147483648", "to 2147483647"},
 		{"auto.create.topics.enable", "no", "write true or false"},
@@ -123,6 +128,7 @@ func TestSettingsRefuseWhatCannotBe(t *testing.T) {
 	}
 	for _, c := range [][3]string{
 		{"group.share.min.record.lock.duration.ms", "40000", "group.share.record.lock.duration.ms=30000 is less than 40000"},
+		{"backup.interval.ms", "1000", "needs a tier"},
 		{"group.share.session.timeout.ms", "5000", "must be more than group.share.heartbeat.interval.ms=5000"},
 		{"group.min.session.timeout.ms", "1800001", "the longest session cannot be shorter than the shortest"},
 		{"max.connections.per.ip.overrides", "example.com:1", "write an IP address"},

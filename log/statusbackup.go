@@ -14,6 +14,9 @@ func (n *Node) backupStatus() *clusterapi.Backup {
 	if n.opts.TierReadOnly { // it takes none, so none is overdue
 		b.IntervalMs = 0
 	}
+	if b.IntervalMs > 0 && im.Feature(meta.FeatureVersion) < meta.RecoveryLevel {
+		b.Faults = append(b.Faults, clusterapi.BackupFault{Text: `no backups are taken at this feature level: run "millrace cluster finalize"`})
+	}
 	for _, f := range health.Faults {
 		b.Faults = append(b.Faults, clusterapi.BackupFault(f))
 	}

@@ -138,7 +138,7 @@ groups:
         expr: millrace_backup_faults > 0
         for: 5m
         annotations:
-          summary: "backups of {{ $labels.job }} are damaged, or are not deleted: millrace cluster info says which and why"
+          summary: "backups of {{ $labels.job }} need attention: millrace cluster info says which and why"
   - name: millrace-pipelines
     rules:
       - alert: MillracePipelineDown

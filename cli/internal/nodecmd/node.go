@@ -50,7 +50,7 @@ func (n *Flags) Add(c *cobra.Command, b Build) {
 	n.listen.flags(c)
 	n.cluster.flags(c)
 	n.tier.addForWriting(c, "where backups and the old records of tiered topics go: s3://BUCKET/PATH or a shared directory, the same on all nodes")
-	c.Flags().BoolVar(&n.tierReadOnly, "tier-read-only", false, "never write to the tier or delete there: for a copy of a cluster that still runs")
+	c.Flags().BoolVar(&n.tierReadOnly, "tier-read-only", false, "never write to the tier, and expire or compact nothing: for a copy of a cluster that still runs")
 	n.first.flags(c)
 	n.admin.flags(c, b)
 	f.StringVar(&n.registryListen, "registry-listen", defaultRegistryListen,

@@ -181,6 +181,9 @@ func defaultConfigs(im *meta.Image) []configEntry {
 		if v, ok := set[key]; ok {
 			synonyms = append(synonyms, synonym{key, v, kmsg.ConfigSourceDynamicDefaultBrokerConfig})
 		}
+		if v := im.StartupValue(key); v != "" {
+			synonyms = append(synonyms, synonym{key, v, kmsg.ConfigSourceStaticBrokerConfig})
+		}
 		synonyms = append(synonyms, synonym{key, def.Default, kmsg.ConfigSourceDefaultConfig})
 		entries = append(entries, entryOf(def, synonyms, false))
 	}

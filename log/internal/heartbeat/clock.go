@@ -12,7 +12,6 @@ import (
 //
 // The controller's verdict alone is not enough, because the clock may jump right after it. So
 // Clock keeps the reading that was confirmed, and carries it forward with the monotonic clock.
-// That also keeps retention running while there is no controller.
 type Clock struct{ confirmed atomic.Pointer[time.Time] }
 
 // Trusted reports whether now, a recent reading of the time of day, agrees with the cluster.

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -18,8 +19,11 @@ const (
 	BackupRetention = "backup.retention.ms"
 )
 
-// minBackupIntervalMs keeps the pauses of backups a small part of the time.
-const minBackupIntervalMs = 1000
+// MinBackupIntervalMs keeps the pauses of backups a small part of the time.
+const MinBackupIntervalMs = 1000
+
+// startupPrefix marks a config that a node was started with. As in Kafka, a dynamic one takes precedence.
+const startupPrefix = "startup."
 
 var backupConfigs = []TopicConfig{
 	{Key: BackupInterval, Type: ConfigLong, Default: "0", Max: maxLong, Effect: "time between backups to the tier, at least 1000; 0 is off"},
@@ -81,8 +85,8 @@ func BackupConfigs() []TopicConfig { return slices.Clone(backupConfigs) }
 
 // BackupMs returns the value of BackupInterval or BackupRetention.
 func (im *Image) BackupMs(key string) int64 {
-	def, _ := findBackupConfig(key)
-	value := def.Default
+	def, _ := FindBackupConfig(key)
+	value := cmp.Or(im.StartupValue(key), def.Default)
 	if c, ok := treeGet(im.configs, configKey{clusterNode, key}); ok {
 		value = c.Value
 	}
@@ -90,7 +94,21 @@ func (im *Image) BackupMs(key string) int64 {
 	return ms
 }
 
-func findBackupConfig(key string) (TopicConfig, bool) {
+// StartupConfig returns the record for a config of backups that a node was started with.
+func StartupConfig(key, value string) *Config {
+	return &Config{Resource: ResourceBroker, NodeID: clusterNode, Key: startupPrefix + key, Value: value}
+}
+
+// StartupValue returns the value of a key's last StartupConfig, or "".
+func (im *Image) StartupValue(key string) string {
+	if c, ok := treeGet(im.configs, configKey{clusterNode, startupPrefix + key}); ok {
+		return c.Value
+	}
+	return ""
+}
+
+// FindBackupConfig returns the definition of BackupInterval or BackupRetention.
+func FindBackupConfig(key string) (TopicConfig, bool) {
 	i := slices.IndexFunc(backupConfigs, func(c TopicConfig) bool { return c.Key == key })
 	if i < 0 {
 		return TopicConfig{}, false
@@ -109,8 +127,8 @@ func changedBackupConfig(im *Image, node int32, def TopicConfig, ch ConfigChange
 		return nil, Errorf(kerr.InvalidRequest, "%s applies to the whole cluster: omit the node", ch.Key)
 	case im.Feature(FeatureVersion) < RecoveryLevel:
 		return nil, Errorf(kerr.InvalidRequest, `%s cannot be set at this feature level: run "millrace cluster finalize %d" first`, ch.Key, RecoveryLevel)
-	case on && ms < minBackupIntervalMs:
-		return nil, Errorf(kerr.InvalidRequest, "%s=%d is too short: give at least %d, or 0 for no backups", ch.Key, ms, minBackupIntervalMs)
+	case on && ms < MinBackupIntervalMs:
+		return nil, Errorf(kerr.InvalidRequest, "%s=%d is too short: give at least %d, or 0 for no backups", ch.Key, ms, MinBackupIntervalMs)
 	case on && im.tier == nil:
 		return nil, Errorf(kerr.InvalidRequest, `%s needs a tier: start every node with --tier, and see "millrace cluster info" if they have it`, ch.Key)
 	}

@@ -73,7 +73,7 @@ func (im *Image) NodeConfigs(node int32) iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
 		for k, c := range treeAll(im.configs) {
 			_, rate := findThrottleRate(k.key)
-			_, backup := findBackupConfig(k.key)
+			_, backup := FindBackupConfig(k.key)
 			if k.node == node && (rate || backup || topicKeys[k.key] != "") && !yield(k.key, c.Value) {
 				return
 			}
@@ -110,7 +110,7 @@ func (b *batch) applyDefault(r *Config) {
 type AlterDefaults struct {
 	// Node is the node whose configs change; 0 means all nodes.
 	Node int32
-	// Replace removes every config that Changes does not set.
+	// Replace removes every config that Changes does not set, except those of backups, which Kafka's tools do not know.
 	Replace      bool
 	Changes      []ConfigChange
 	ValidateOnly bool
@@ -135,7 +135,7 @@ func (req AlterDefaults) decide(c *Controller) (any, []Record, error) {
 	}
 	if req.Replace {
 		for key := range c.image.NodeConfigs(node) {
-			if !named[key] {
+			if _, backup := FindBackupConfig(key); !named[key] && !backup {
 				records = append(records, removedConfig(node, key))
 			}
 		}
@@ -159,7 +159,7 @@ func (c *Controller) changedDefault(node int32, ch ConfigChange) (*Config, error
 		}
 		return nil, nil
 	}
-	if def, ok := findBackupConfig(ch.Key); ok {
+	if def, ok := FindBackupConfig(ch.Key); ok {
 		return changedBackupConfig(c.image, node, def, ch)
 	}
 	def, rate := findThrottleRate(ch.Key)

@@ -38,7 +38,8 @@ type Options struct {
 	Meta *host.Meta
 	// Peers connects the node to the others; it is nil on a lone node.
 	Peers *peer.Network
-	// Tier is the store for tiered topics, or nil. With TierReadOnly it only serves reads.
+	// Tier is the store for tiered topics, or nil. With TierReadOnly it only serves reads, and the
+	// node neither expires nor compacts records.
 	Tier         tier.Store
 	TierReadOnly bool
 	// MaxLag is how long a follower may be behind and stay in the ISR; 0 means 10 s.
@@ -130,7 +131,7 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 	m.deleter = newDeleter(m)
 	m.reporter = newReporter(m)
 	m.repairer, m.tier = &repairer{m: m}, newTier(m)
-	o.Disk.Replicas().SetClockCheck(o.ClockTrusted)
+	o.Disk.Replicas().SetCompactionCheck(m.mayCompact)
 	if err := m.createUnopened(o.Meta.Image()); err != nil {
 		return nil, err
 	}

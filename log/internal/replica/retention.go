@@ -105,10 +105,13 @@ func (p *Partition) raiseStart(ctx context.Context, deletion func() error) error
 // retain enforces retention. Only leaders choose what to delete, and followers adopt their
 // log start, so a follower's clock deletes nothing.
 func (m *Manager) retain(ctx context.Context) {
+	now := m.retentionTime() // first, so that the configs are at least as new, however long the process stalls
+	allowed := m.mayDelete(ctx)
 	for _, r := range m.all() {
-		now := m.retentionTime()
 		var err error
-		if p, u := r.leader, r.uploader(); u != nil {
+		if p, u := r.leader, r.uploader(); p != nil && !allowed {
+			err = p.followStart(ctx)
+		} else if u != nil {
 			err = cmp.Or(p.followStart(ctx), p.raiseStart(ctx, func() error { return u.Evict(now, p.HighWatermark()) }))
 		} else if p != nil {
 			err = p.raiseStart(ctx, func() error { return p.log.Retain(now, p.HighWatermark()) })
@@ -121,10 +124,25 @@ func (m *Manager) retain(ctx context.Context) {
 	}
 }
 
+// mayDelete reports whether the replicas' roles and configs are current, and may be applied. A node that was
+// frozen or cut off has missed changes, such as a longer retention. A drill keeps all that its backup has.
+func (m *Manager) mayDelete(ctx context.Context) bool {
+	return !m.o.TierReadOnly && m.catchUp(ctx) == nil
+}
+
+// mayCompact also needs the clock, since compaction expires tombstones.
+func (m *Manager) mayCompact(ctx context.Context, now time.Time) bool {
+	return m.clockTrusted(now) && m.mayDelete(ctx)
+}
+
+func (m *Manager) clockTrusted(now time.Time) bool {
+	return m.o.ClockTrusted == nil || m.o.ClockTrusted(now)
+}
+
 // retentionTime returns the time by which records expire.
 func (m *Manager) retentionTime() time.Time {
 	now := time.Now()
-	if m.o.ClockTrusted != nil && !m.o.ClockTrusted(now) {
+	if !m.clockTrusted(now) {
 		return time.UnixMilli(0) // nothing is old, but limits on size still apply
 	}
 	return now

@@ -104,9 +104,14 @@ func (p *Partition) admitTiered(o AppendOptions) error {
 	return nil
 }
 
-// catchUp waits until the node's metadata has all that is committed.
+// catchUp waits until the node's metadata and replicas reflect all that is committed.
 func (m *Manager) catchUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, proposalTimeout)
 	defer cancel()
-	return m.o.Meta.Barrier(ctx)
+	if m.o.Peers != nil {
+		if err := m.o.Meta.Barrier(ctx); err != nil {
+			return err
+		}
+	}
+	return m.Sync(ctx, m.o.Meta.Image().Index())
 }

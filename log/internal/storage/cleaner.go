@@ -76,10 +76,12 @@ func (c *cleaner) loop(ctx context.Context) {
 // runOnce compacts each log that needs it, dirtiest first.
 func (c *cleaner) runOnce(ctx context.Context, now time.Time) {
 	for _, l := range c.dirtyLogs(now) {
-		if ctx.Err() != nil || c.d.Err() != nil || !c.d.replicas.clockTrusted(now) {
+		if ctx.Err() != nil || c.d.Err() != nil || !c.d.replicas.mayCompact(ctx, now) {
 			return
 		}
-		c.clean(ctx, l.log, now, l.highWatermark)
+		if l.log.cfg.Load().Compact { // it may have changed since dirtyLogs
+			c.clean(ctx, l.log, now, l.highWatermark)
+		}
 	}
 }
 

@@ -97,10 +97,15 @@ func (l *Log) Size() int64 {
 	return size
 }
 
-// SetConfig replaces the configuration.
+// SetConfig replaces the configuration. It stops a running compaction that could remove what c keeps.
 func (l *Log) SetConfig(c Config) {
 	c = c.withDefaults()
-	l.cfg.Store(&c)
+	was := l.cfg.Swap(&c)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.compactor.cancel != nil && (was.Compact && !c.Compact || c.MinCompactionLag > was.MinCompactionLag || c.DeleteRetention > was.DeleteRetention) {
+		l.compactor.cancel()
+	}
 }
 
 // lastSegment returns the active segment. Requires mu.

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -271,13 +272,34 @@ func TestCleanerWaitsForATrustedClock(t *testing.T) {
 		rollNow(t, l)
 		l.Replica().SetHighWatermark(2)
 		for removed, trusted := range []bool{false, true} {
-			n.Replicas().SetClockCheck(func(time.Time) bool { return trusted })
+			n.Replicas().SetCompactionCheck(func(context.Context, time.Time) bool { return trusted })
 			time.Sleep(time.Minute)
 			if got := values(t, l, 0, 2); len(got) != 2-removed {
 				t.Errorf("trusted %v: %q", trusted, got)
 			}
 		}
 	})
+}
+
+func TestCleanerObeysAConfigThatChangesDuringItsRound(t *testing.T) {
+	for _, delay := range []time.Duration{0, time.Second} { // before the compaction, and during it
+		synctest.Test(t, func(t *testing.T) {
+			n := enabledDisk(t, vfstest.NewMem(), func(o *Options) { o.CleanerBytesPerSecond = 10 })
+			l := openTestLog(t, n, followerConfig)
+			mustAppend(t, l, keyed(record.Plain(), "a", "1", "a", "2"))
+			rollNow(t, l)
+			l.Replica().SetHighWatermark(2)
+			n.Replicas().SetCompactionCheck(func(context.Context, time.Time) bool {
+				time.AfterFunc(delay, func() { l.SetConfig(Config{}) })
+				time.Sleep(time.Millisecond)
+				return true
+			})
+			time.Sleep(10 * time.Minute)
+			if got := values(t, l, 0, 2); len(got) != 2 {
+				t.Errorf("a change after %v leaves %q", delay, got)
+			}
+		})
+	}
 }
 
 // A leader must notice damage in its active segment, or a new follower would reject the

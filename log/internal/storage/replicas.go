@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -30,10 +31,10 @@ type Replicas struct {
 	cacheID  string // of this run; see vfs.Cached
 	sameBoot bool
 
-	enabled    atomic.Bool
-	changed    atomic.Bool // the file of high watermarks is out of date
-	clockCheck atomic.Pointer[func(time.Time) bool]
-	savedAt    time.Time // housekeeper only
+	enabled         atomic.Bool
+	changed         atomic.Bool // the file of high watermarks is out of date
+	compactionCheck atomic.Pointer[func(context.Context, time.Time) bool]
+	savedAt         time.Time // housekeeper only
 
 	writing    ioLock // held to write any of the three files
 	registered bool   // guarded by writing
@@ -104,12 +105,15 @@ func (rs *Replicas) forgetBoot() {
 	}
 }
 
-// SetClockCheck pauses compaction, which expires tombstones, while trusted returns false.
-func (rs *Replicas) SetClockCheck(trusted func(now time.Time) bool) { rs.clockCheck.Store(&trusted) }
+// SetCompactionCheck makes the cleaner call allowed before each log, and pause while it returns false.
+// The log's configuration is read afterwards.
+func (rs *Replicas) SetCompactionCheck(allowed func(ctx context.Context, now time.Time) bool) {
+	rs.compactionCheck.Store(&allowed)
+}
 
-func (rs *Replicas) clockTrusted(now time.Time) bool {
-	trusted := rs.clockCheck.Load()
-	return trusted == nil || *trusted == nil || (*trusted)(now)
+func (rs *Replicas) mayCompact(ctx context.Context, now time.Time) bool {
+	allowed := rs.compactionCheck.Load()
+	return allowed == nil || (*allowed)(ctx, now)
 }
 
 func (rs *Replicas) path(name string) string { return rs.d.o.Dir + "/" + name }

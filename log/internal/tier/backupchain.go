@@ -9,9 +9,15 @@ import (
 	"github.com/millrace/millrace/log/internal/storage"
 )
 
-// smallObjectBytes is the size below which a chain's last object is replaced rather than continued.
-// Otherwise a trickle would leave a hundred thousand objects a year.
-const smallObjectBytes = 1 << 20
+// A chain's last object is replaced rather than continued while it is small. Otherwise a trickle would leave
+// a hundred thousand objects a year.
+const (
+	smallObjectBytes = 1 << 20
+	// maxRewrite bounds what is uploaded again, as a multiple of what is new.
+	maxRewrite = 8
+	// tinyObjectBytes is exempt from that bound, since such an upload costs little more than its request.
+	tinyObjectBytes = 8 << 10
+)
 
 var (
 	errNewLeader = errors.New("its leader has changed, or it was created or deleted, during the backup")
@@ -124,6 +130,7 @@ func (w *chainWriter) upload(ctx context.Context, d *draft) error {
 func (w chainWriter) withoutSmallObject() BackupChain {
 	switch c := &w.chain; {
 	case c.LastBytes >= smallObjectBytes, w.hurried:
+	case c.LastBytes >= max(maxRewrite*w.Log.BytesFrom(c.End), tinyObjectBytes):
 	case c.LastFrom <= c.Start:
 		w.restart(c.Start)
 	case w.continues(c.Start, c.LastFrom):

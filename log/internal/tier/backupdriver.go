@@ -18,8 +18,9 @@ const routineFailures = 3
 // backupDriver takes backups while the node is the controller. It reads the last one from the store
 // each time, so a new controller needs nothing from the old.
 type backupDriver struct {
-	t     *Tier
-	began *meta.Image // the metadata at its start
+	t       *Tier
+	began   *meta.Image // the metadata at its start
+	beganAt time.Time
 
 	failures   int
 	warned     bool // the log says that backups have stopped
@@ -41,7 +42,7 @@ func (t *Tier) runBackups(ctx context.Context) {
 		if im := t.o.Image(); !t.o.Controls() || im.Tier() == nil || im.Feature(meta.FeatureVersion) < meta.RecoveryLevel {
 			continue
 		}
-		d := &backupDriver{t: t, began: t.o.Image()}
+		d := &backupDriver{t: t, began: t.o.Image(), beganAt: time.Now()}
 		t.backupHealth.reset(time.Now().UnixMilli())
 		term, end := context.WithCancel(ctx)
 		var work sync.WaitGroup

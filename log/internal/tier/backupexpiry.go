@@ -13,6 +13,9 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
+// sweepIntervals is the time between sweeps, which list all objects: an hour by default.
+const sweepIntervals = 60
+
 // Manifests expire by age, and everything else follows from the oldest that is left:
 //
 //  1. A backup uses only its own objects and those of its predecessor. So an object is garbage if the
@@ -28,7 +31,7 @@ func (d *backupDriver) expire(ctx context.Context) {
 		return
 	}
 	d.expiredAt, d.expiredFor = time.Now(), state
-	more, err := d.deleteManifests(ctx, im)
+	more, err := d.deleteManifests(ctx)
 	if more {
 		d.expiredAt = time.Time{}
 	}
@@ -36,13 +39,26 @@ func (d *backupDriver) expire(ctx context.Context) {
 }
 
 // deleteManifests works for about a tick, so that a shorter retention holds up no backup.
-func (d *backupDriver) deleteManifests(ctx context.Context, im *meta.Image) (more bool, err error) {
+func (d *backupDriver) deleteManifests(ctx context.Context) (more bool, err error) {
 	t, b := d.t, d.t.backups()
 	names, err := b.List(ctx)
 	if err != nil {
 		return false, err
 	}
-	doomed := expiredBackups(names, im.Backup().Number, t.o.RetentionTime().UnixMilli(), im.BackupMs(meta.BackupRetention))
+	nowMs := t.o.RetentionTime().UnixMilli()
+	if err := t.o.CatchUp(ctx); err != nil { // a deposed controller may have missed a longer retention
+		return false, err
+	}
+	im := t.o.Image()
+	if !d.current(im) {
+		return false, nil
+	}
+	doomed := expiredBackups(names, im.Backup().Number, nowMs, im.BackupMs(meta.BackupRetention))
+	if len(doomed) > 0 {
+		if recent, err := d.claimIsRecent(ctx, names, nowMs, im.BackupMs(meta.BackupRetention)); recent || err != nil {
+			return false, err
+		}
+	}
 	if !backsUp(im) && im.BackupMs(meta.BackupRetention) == 0 {
 		// The number of an unfinished backup is used up too, which makes its objects garbage.
 		if !d.cleared {
@@ -62,6 +78,24 @@ func (d *backupDriver) deleteManifests(ctx context.Context, im *meta.Image) (mor
 	return len(doomed) > 0, nil
 }
 
+// claimIsRecent reports whether the last claim may be less than a retention ago. Until then no backup expires,
+// so that a restore from the wrong one can be repeated. The claim's time is not recorded, but it precedes this
+// driver, and every backup that knows of it.
+func (d *backupDriver) claimIsRecent(ctx context.Context, names []BackupName, nowMs, retentionMs int64) (bool, error) {
+	if d.began.Tier().Claimed == 0 || time.Since(d.beganAt).Milliseconds() >= retentionMs {
+		return false, nil
+	}
+	for _, n := range slices.Backward(names) {
+		if nowMs-n.TimeMs < retentionMs {
+			continue
+		}
+		if m, err := d.t.backups().Manifest(ctx, n); !isLoss(err) {
+			return err != nil || predatesClaim(m.Image, d.began), err
+		}
+	}
+	return true, nil
+}
+
 // expiredBackups returns a prefix of names. It spares the newest, and the last that was committed:
 // only that one is known to be readable. One from the future goes with its successor.
 func expiredBackups(names []BackupName, committed, nowMs, retentionMs int64) (expired []BackupName) {
@@ -79,11 +113,14 @@ func expiredBackups(names []BackupName, committed, nowMs, retentionMs int64) (ex
 	return expired
 }
 
-// runSweeps deletes garbage whenever the oldest backup has changed, until ctx ends.
+// runSweeps deletes garbage now and then, if the oldest backup has changed, until ctx ends.
 func (t *Tier) runSweeps(ctx context.Context) {
+	var sweptAt time.Time
 	for swept := int64(0); wait.For(ctx, t.o.Interval) == nil; {
 		im := t.o.Image() // first, so that the listing has its backup
-		if !t.recognized.Load() || im.Backup().Number == swept {
+		// With a short retention, the garbage of an hour would outweigh the backups.
+		pauseMs := min(sweepIntervals*t.o.Interval.Milliseconds(), im.BackupMs(meta.BackupRetention)/8)
+		if !t.recognized.Load() || im.Backup().Number == swept || time.Since(sweptAt).Milliseconds() < pauseMs {
 			continue
 		}
 		names, err := t.backups().List(ctx)
@@ -94,7 +131,7 @@ func (t *Tier) runSweeps(ctx context.Context) {
 		// If manifests have vanished, their objects stay until there is another backup.
 		if err == nil && oldest != swept && (len(names) > 0 || im.Backup().TimeMs == 0) {
 			if err = t.backups().sweep(ctx, oldest, names); err == nil {
-				swept = oldest
+				swept, sweptAt = oldest, time.Now()
 			}
 		}
 		if !errors.Is(err, fs.ErrNotExist) { // or a manifest has just expired

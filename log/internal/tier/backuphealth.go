@@ -46,7 +46,7 @@ func (t *Tier) BackupHealth() (health BackupHealth) {
 		return health
 	}
 	health.Running, health.Failure = time.Since(time.UnixMilli(sinceMs)), asBackupFault(h.failure.get())
-	for _, err := range []error{h.loss.get(), cmp.Or(h.expiry.get(), h.sweep.get()), h.leftover.get()} {
+	for _, err := range []error{t.predecessor.get(), h.loss.get(), cmp.Or(h.expiry.get(), h.sweep.get()), h.leftover.get()} {
 		if err != nil {
 			health.Faults = append(health.Faults, *asBackupFault(err))
 		}

@@ -38,7 +38,7 @@ func (e *expiry) due(now time.Time) bool {
 	return now.Sub(e.ranAt) >= e.p.t.o.Interval || len(e.garbage) > 0
 }
 
-func (e *expiry) run(ctx context.Context, limits storage.Retention, log *storage.Log) error {
+func (e *expiry) run(ctx context.Context, limits func() storage.Retention, log *storage.Log) error {
 	t, s := e.p.t, e.p.State()
 	e.ranAt = time.Now()
 	e.p.retryFailures()
@@ -63,16 +63,27 @@ func (e *expiry) run(ctx context.Context, limits storage.Retention, log *storage
 			}
 			s, deleting = e.chain.State, false
 		}
-		start, expired := e.chain.Expire(s, limits, t.o.RetentionTime(), log.BytesFrom(s.End))
-		if start > s.Start || expired != s.ExpiredBytes {
-			if err := t.o.Ask(ctx, meta.TrimTier{Leader: s.Leader(e.leader.LeaderEpoch()), Start: start, ExpiredBytes: expired}); err != nil {
-				return fmt.Errorf("retention of %s/%d in the tier has stopped: %w", e.p.topic, s.Index, err)
-			}
+		if err := e.trim(ctx, s, limits, log.BytesFrom(s.End)); err != nil {
+			return fmt.Errorf("retention of %s/%d in the tier has stopped: %w", e.p.topic, s.Index, err)
 		}
 		if s = e.p.State(); !e.exhausted(s) {
 			return cmp.Or(e.collect(ctx), e.fault(s), held)
 		}
 	}
+}
+
+// trim commits the start that the limits call for. The controller checks the leadership, but not the limits,
+// so the leader first makes sure that they are current.
+func (e *expiry) trim(ctx context.Context, s *meta.TierState, limits func() storage.Retention, localBytes int64) error {
+	t, applied := e.p.t, limits()
+	start, expired := e.chain.Expire(s, applied, t.o.RetentionTime(), localBytes)
+	if start <= s.Start && expired == s.ExpiredBytes {
+		return nil
+	}
+	if err := t.o.CatchUp(ctx); err != nil || limits() != applied {
+		return err
+	}
+	return t.o.Ask(ctx, meta.TrimTier{Leader: s.Leader(e.leader.LeaderEpoch()), Start: start, ExpiredBytes: expired})
 }
 
 // exhausted reports whether the start has passed all objects that are known, but not all that exist.

@@ -52,7 +52,7 @@ type Options struct {
 	Alone bool
 	// Broker returns the registration of this process.
 	Broker func() *meta.Broker
-	// CatchUp waits until Image has all that is committed.
+	// CatchUp waits until Image and every Uploader have all that is committed.
 	CatchUp func(context.Context) error
 	// Image returns the node's newest metadata.
 	Image func() *meta.Image
@@ -103,6 +103,7 @@ type Tier struct {
 	backupNode   *backupNode
 	backupHold   *backupHold
 	backupHealth backupHealth
+	predecessor  fault
 }
 
 // New returns a Tier, which works once Run is called.
@@ -120,7 +121,7 @@ func (t *Tier) Run(ctx context.Context) {
 	var work sync.WaitGroup
 	loops := []func(context.Context){t.blocks.run, t.indexes.run, t.watchStore}
 	if !t.o.ReadOnly {
-		loops = append(loops, t.runUploaders, t.runPurges, t.runBackups)
+		loops = append(loops, t.runUploaders, t.runPurges, t.runBackups, t.watchPredecessors)
 	}
 	for _, run := range loops {
 		work.Go(func() { run(ctx) })

@@ -147,7 +147,7 @@ func (u *Uploader) step(ctx context.Context) (more bool) {
 		}
 	}
 	if u.expiry.due(now) {
-		u.report(ctx, &u.expiryFault, u.expiry.run(ctx, policy.Total, u.log))
+		u.report(ctx, &u.expiryFault, u.expiry.run(ctx, func() storage.Retention { return u.policy.Load().Total }, u.log))
 	}
 	return more
 }
