@@ -22,6 +22,7 @@ func TestChart(t *testing.T) {
 	t.Run("bad values", func(t *testing.T) { testBadValues(t, p.newNamespace(t, "bad")) })
 	t.Run("secrets", func(t *testing.T) { testSecrets(t, p.newNamespace(t, "secrets")) })
 	t.Run("life", func(t *testing.T) { testLife(t, newKubelet(p.newNamespace(t, "life"))) })
+	t.Run("restore", func(t *testing.T) { testRestore(t, newKubelet(p.newNamespace(t, "restore"))) })
 }
 
 // testValues has the API server check what the chart makes of each file in testdata/values. A comment "# want: TEXT"
@@ -55,6 +56,7 @@ func testBadValues(t *testing.T, n *namespace) {
 	const external = "nodes.enabled=false,workers.pipelinesConfigMap=mine,kafka.brokers={kafka:9093},"
 	for values, want := range map[string]string{
 		"nodes.replicas=2":                                         "/nodes/replicas",
+		"nodes.restore.enabled=true":                               "set nodes.tier",
 		"nodes.replica=5":                                          "'replica' not allowed",
 		"nodes.storage.size=50GB":                                  "/nodes/storage/size",
 		"nodes.tier.url=history":                                   "/nodes/tier/url",

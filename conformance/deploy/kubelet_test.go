@@ -126,12 +126,13 @@ func (k *kubelet) supervise(p *pod) {
 		p.process, p.started, p.answered = k.site.start(p.machine, p.Metadata.Name+"."+c.Name, k.container(p, c)), false, time.Now()
 	}
 	switch status, ended := p.process.Exited(); {
+	case p.Spec.RestartPolicy == "Never" && (!ended || status == 0): // it has no probes
 	case !ended && !initializing:
 		k.setReady(p, k.probe(p, c))
 	case ended && initializing && status == 0:
 		p.step, p.process = p.step+1, nil
 	case ended && status == 2 && p.Metadata.Name == k.misconfigured: // and would at every restart
-	case ended && (status != 1 || c.Name == "node"):
+	case ended && (status != 1 || c.Name == "node" || p.Spec.RestartPolicy == "Never"):
 		k.t.Fatalf("%s of %s has ended with status %d", c.Name, p.Metadata.Name, status)
 	case ended: // the nodes were out of reach
 		k.t.Logf("%s of %s starts again after: %s", c.Name, p.Metadata.Name, p.process.Output())

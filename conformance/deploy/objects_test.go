@@ -15,6 +15,7 @@ type podObject struct {
 	Metadata metadata
 	Spec     struct {
 		Hostname, Subdomain           string
+		RestartPolicy                 string
 		TerminationGracePeriodSeconds int
 		SecurityContext               struct{ RunAsUser, RunAsGroup, FSGroup int }
 		InitContainers, Containers    []containerObject

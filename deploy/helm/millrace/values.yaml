@@ -40,6 +40,10 @@ nodes:
     credentials: keys # or role, for that of serviceAccountName or of the machine; or none
     keysSecret: "" # a Secret with the keys access-key and secret-key
     caSecret: "" # a Secret with ca.crt, to trust in place of the public CAs
+  # Fills the first node's new volume from a backup in the tier. No node or worker runs meanwhile.
+  restore:
+    enabled: false
+    args: [] # for millrace cluster restore, such as --at=2026-01-31T12:00:00Z
   serviceAccountName: "" # an existing one
   resources:
     requests: {cpu: 500m, memory: 1Gi}

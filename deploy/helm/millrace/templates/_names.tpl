@@ -48,3 +48,8 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- define "millrace.hasWorkers" -}}
 {{- if or .Values.workers.pipelines .Values.workers.pipelinesConfigMap }}true{{ end -}}
 {{- end -}}
+
+{{/* Not empty while the release restores a backup, and so runs no node or worker. */}}
+{{- define "millrace.restoring" -}}
+{{- if (.Values.nodes.restore | default dict).enabled }}true{{ end -}}
+{{- end -}}

@@ -3,7 +3,7 @@
 {{- define "millrace.statefulSet" -}}
 {{- $ := first . -}}{{- $role := index . 1 -}}{{- $values := last . -}}
 serviceName: {{ include "millrace.name" $ }}-{{ $role }}
-replicas: {{ $values.replicas }}
+replicas: {{ if include "millrace.restoring" $ }}0{{ else }}{{ $values.replicas }}{{ end }}
 # No node is ready without a majority, so no pod may wait for another. Updates still go one by one.
 podManagementPolicy: Parallel
 minReadySeconds: {{ $values.minReadySeconds }}
@@ -12,14 +12,18 @@ selector:
 volumeClaimTemplates:
   - metadata:
       name: data
-    spec:
-      accessModes: [ReadWriteOnce]
-      {{- with $values.storage.className }}
-      storageClassName: {{ . | quote }}
-      {{- end }}
-      resources:
-        requests:
-          storage: {{ $values.storage.size }}
+    spec: {{- include "millrace.claim" $values.storage | nindent 6 }}
+{{- end -}}
+
+{{/* Takes the storage of a role. */}}
+{{- define "millrace.claim" -}}
+accessModes: [ReadWriteOnce]
+{{- with .className }}
+storageClassName: {{ . | quote }}
+{{- end }}
+resources:
+  requests:
+    storage: {{ .size }}
 {{- end -}}
 
 {{- define "millrace.podLabels" -}}

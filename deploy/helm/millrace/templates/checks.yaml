@@ -38,6 +38,10 @@
   {{- end -}}
 {{- end -}}
 
+{{- if and (include "millrace.restoring" .) (not $tier.url) -}}
+  {{- fail "nodes.restore needs the backups: set nodes.tier as the lost cluster had it" -}}
+{{- end -}}
+
 {{- if and $workers.pipelines $workers.pipelinesConfigMap -}}
   {{- fail "set workers.pipelines or workers.pipelinesConfigMap, not both" -}}
 {{- end -}}
