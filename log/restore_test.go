@@ -141,6 +141,7 @@ func TestRestoreAdoptsNewerTieredRecords(t *testing.T) {
 // The backup falls between the coordinator's records and its markers. Producer i writes offset i.
 func TestRestoreRuleEndsTransactionsAsDecided(t *testing.T) {
 	onTierNode(t, "", func(n *tierNode) {
+		n.pass(1) // a coordinator that is still loading would complete these transactions
 		coordinator, err := n.replicas.PartitionByName(topicname.TransactionState, 0)
 		n.must(err)
 		for producer, states := range [][]kmsg.TransactionState{
