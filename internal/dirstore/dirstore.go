@@ -167,8 +167,8 @@ func (s *Store) checkRoot() error {
 	return nil
 }
 
-// walk visits the files at or below a key. It skips what is deleted meanwhile, and hidden names such as
-// uploadsDir and NFS's own.
+// walk visits the files at or below a key. It skips what is deleted meanwhile, hidden names such as
+// uploadsDir and NFS's own, and a volume's lost+found, which only root can read.
 func (s *Store) walk(key, after string, visit func(key string, size int64) error) error {
 	info, err := s.fs.Stat(s.nameOf(key))
 	if err != nil {
@@ -183,7 +183,7 @@ func (s *Store) walk(key, after string, visit func(key string, size int64) error
 	names, err := s.fs.List(s.nameOf(key))
 	for _, name := range names {
 		child := path.Join(key, name)
-		if err == nil && !strings.HasPrefix(name, ".") && (child > after || strings.HasPrefix(after, child)) {
+		if err == nil && !strings.HasPrefix(name, ".") && child != "lost+found" && (child > after || strings.HasPrefix(after, child)) {
 			err = s.walk(child, after, visit)
 		}
 	}

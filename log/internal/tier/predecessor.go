@@ -32,6 +32,7 @@ type predecessor struct {
 func (t *Tier) watchPredecessors(ctx context.Context) {
 	defer t.reportPredecessors(ctx, nil)
 	var found []predecessor
+	var failure fault
 	for pause := t.tick(); wait.For(ctx, pause) == nil; {
 		r := t.o.Image().Tier()
 		if r == nil || !t.up.Load() {
@@ -48,6 +49,9 @@ func (t *Tier) watchPredecessors(ctx context.Context) {
 		}
 		if err == nil && len(found) == 0 {
 			return
+		}
+		if ctx.Err() == nil && failure.set(err) {
+			t.o.Logger.Warn("cannot search the tier for the backups of an earlier cluster; still trying", "error", err)
 		}
 		t.reportPredecessors(ctx, found)
 		pause = t.period()
