@@ -226,6 +226,7 @@ type topicsView struct{ *meta.Image }
 var (
 	_ coord.Catalog  = topicsView{}
 	_ group.Settings = topicsView{}
+	_ group.Returns  = topicsView{}
 	_ group.Formats  = topicsView{}
 )
 
@@ -254,7 +255,18 @@ func (v topicsView) Topic(name string) (id [16]byte, partitions int32, ok bool) 
 	if t == nil {
 		return id, 0, false
 	}
+	if v.Returning(t) {
+		return t.ID, 0, true
+	}
 	return t.ID, int32(len(t.Partitions)), true
+}
+
+// ReturningPartitions implements group.Returns.
+func (v topicsView) ReturningPartitions(id [16]byte) int32 {
+	if t := v.Image.Topic(id); t != nil && v.Returning(t) {
+		return int32(len(t.Partitions))
+	}
+	return 0
 }
 
 // Names iterates over all topic names.

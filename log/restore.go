@@ -20,6 +20,8 @@ type RestoreOptions struct {
 	ClusterID string
 	// At selects the last backup up to that time; zero selects the newest.
 	At time.Time
+	// Topics are patterns for path.Match; one that begins with ! excludes. Without any other, all remaining topics are restored.
+	Topics []string
 	// TierReadOnly makes a copy for a drill: nothing is written to the store, and its owner may be running.
 	TierReadOnly bool
 	// Adopt keeps the records that tiered topics have uploaded since the backup. That can tear
@@ -42,8 +44,10 @@ type RestorePlan struct {
 	Topics, Partitions int
 	// Bytes is the most that will be downloaded.
 	Bytes int64
-	// Warnings name the tiered records that are missing, or newer than the backup.
+	// Warnings name the tiered records that are missing, or newer than the backup, and the topics that are given up.
 	Warnings []string
+	// TopicNames lists the topics that Topics counts, in order.
+	TopicNames []string
 }
 
 // Restore fills a data directory from a backup in the tier, and makes it the tier's owner. A node
@@ -59,7 +63,7 @@ func Restore(ctx context.Context, o RestoreOptions) (RestorePlan, error) {
 	}
 	plan, err := restore.NewPlan(ctx, restore.Options{
 		FS: cmp.Or(o.fs, vfs.OS()), Dir: o.DataDir, MetadataDir: metadataDir, Store: o.Tier, Cluster: o.ClusterID, At: o.At,
-		ReadOnly: o.TierReadOnly, Adopt: o.Adopt, Progress: o.Progress,
+		Topics: o.Topics, ReadOnly: o.TierReadOnly, Adopt: o.Adopt, Progress: o.Progress,
 	})
 	if err != nil {
 		return RestorePlan{}, err

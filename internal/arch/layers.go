@@ -157,6 +157,7 @@ var Layers = []Placement{
 	// What the command line and the console show of a cluster.
 	{"internal/logview", 30},
 
+	{"internal/restoredtopic", 22},
 	{"internal/logrange", 21},
 
 	// The schemas of a registry: their identity and compatibility.
@@ -262,7 +263,7 @@ var Importers = map[string][]string{
 		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/forwardtopic", "internal/onengine/launch", "internal/onengine/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
 		"engine/internal/deadletter", "engine/internal/errorreplay", "internal/outputs",
-		"engine/internal/overview", "engine/internal/statuslog", "engine/internal/commit", "engine/internal/lockstep", "internal/logrange", "internal/sinktest", "internal/producertest",
+		"engine/internal/overview", "engine/internal/statuslog", "engine/internal/commit", "engine/internal/lockstep", "internal/logrange", "internal/restoredtopic", "internal/sinktest", "internal/producertest",
 	},
 	module + "/internal/vfs/vfstest": {"operators/operatortest"},
 }

@@ -2,6 +2,8 @@ package clusterapi
 
 import (
 	"encoding/base64"
+	"encoding/binary"
+	"hash/crc32"
 	"strings"
 )
 
@@ -13,6 +15,12 @@ const (
 	// KeptIDBytes is how much of its source's ID an imported topic keeps if the cluster has had that ID before.
 	// So the topic's origin shows even after the cut-over.
 	KeptIDBytes = 12
+	// ImportClient is the client ID of an import at its target. Only that client sees a returning topic: one that is
+	// being imported from a copy of the same cluster. This keeps consumers from starting early, and guards no secret.
+	ImportClient = "millrace-import"
+	// ReturnedEpoch is the leader epoch with which a returning topic opens. So the log itself shows where the
+	// restored records end. No other partition gets near it.
+	ReturnedEpoch int32 = 1 << 30
 )
 
 // ImportRequest asks to append a partition's batches at the offsets that they have.
@@ -41,4 +49,13 @@ func ParseImportSource(value string) (s ImportSource, ok bool) {
 // String returns CLUSTER/TOPIC, with both IDs as Kafka's tools print them.
 func (s ImportSource) String() string {
 	return s.Cluster + "/" + base64.RawURLEncoding.EncodeToString(s.Topic[:])
+}
+
+// SuccessorID returns an ID for the import of a topic whose own ID is taken. After the kept bytes it has two of a
+// checksum of the source's ID, and then the last two of random.
+func SuccessorID(source, random [16]byte) [16]byte {
+	id := random
+	copy(id[:], source[:KeptIDBytes])
+	binary.BigEndian.PutUint16(id[KeptIDBytes:], uint16(crc32.ChecksumIEEE(source[:])))
+	return id
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/restoredtopic"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -63,10 +64,13 @@ func markAt(ctx context.Context, c *client.Client, topic string, at client.Offse
 	return m, nil
 }
 
-// Offset returns where the mark lies in a partition of a topic.
-func (m *Mark) Offset(t *client.Topic, partition int32) int64 {
-	if m.TopicID != hex.EncodeToString(t.ID[:]) || int(partition) >= len(m.Offsets) {
+// Offset returns where the mark lies in a partition of a topic, given its restoredtopic.Ends.
+func (m *Mark) Offset(t *client.Topic, restored map[int32]int64, partition int32) int64 {
+	switch id := hex.EncodeToString(t.ID[:]); {
+	case !restoredtopic.Related(m.TopicID, id) || int(partition) >= len(m.Offsets):
 		return 0
+	case m.TopicID != id:
+		return min(m.Offsets[partition], restored[partition])
 	}
 	return m.Offsets[partition]
 }
@@ -74,7 +78,7 @@ func (m *Mark) Offset(t *client.Topic, partition int32) int64 {
 // Reaches reports whether no record lies after m and before o. That also holds if o is a mark in a topic that m's has replaced.
 func (m *Mark) Reaches(o Mark) bool {
 	for i, offset := range o.Offsets {
-		if m.TopicID == o.TopicID && offset > 0 && (i >= len(m.Offsets) || m.Offsets[i] < offset) {
+		if restoredtopic.Related(m.TopicID, o.TopicID) && offset > 0 && (i >= len(m.Offsets) || m.Offsets[i] < offset) {
 			return false
 		}
 	}
@@ -98,7 +102,7 @@ func (m Mark) After(earlier []Mark) []Mark {
 
 // covers reports whether m outdates all records that an earlier mark does.
 func (m Mark) covers(earlier Mark) bool {
-	return m.TopicID != earlier.TopicID || m.From == nil || earlier.From != nil && m.Column == earlier.Column && *m.From <= *earlier.From
+	return !restoredtopic.Related(m.TopicID, earlier.TopicID) || m.From == nil || earlier.From != nil && m.Column == earlier.Column && *m.From <= *earlier.From
 }
 
 // Succeed returns the record next, with the marks that each sink needs after the record last. It also returns the

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/millrace/millrace/internal/restoredtopic"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -112,8 +113,8 @@ func (e *Encoding) check() (*columnar.Schema, error) {
 // endVersion notes that the records up to end have the Encoding of old, unless old has written none.
 func (s *Sink) endVersion(old *Sink, end *Mark) {
 	last := Mark{TopicID: end.TopicID}
-	s.Versions = slices.DeleteFunc(slices.Clone(s.Versions), func(v Version) bool { return v.Until.TopicID != end.TopicID })
-	if n := len(s.Versions); n > 0 {
+	s.Versions = slices.DeleteFunc(slices.Clone(s.Versions), func(v Version) bool { return !restoredtopic.Related(v.Until.TopicID, end.TopicID) })
+	if n := len(s.Versions); n > 0 && s.Versions[n-1].Until.TopicID == end.TopicID {
 		last = s.Versions[n-1].Until
 	}
 	if !last.Reaches(*end) {

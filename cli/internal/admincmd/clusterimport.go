@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -16,7 +15,9 @@ import (
 	"github.com/millrace/millrace/cli/internal/importer"
 	"github.com/millrace/millrace/cli/internal/profile"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/clusterapi"
 	"github.com/millrace/millrace/internal/onengine/launch"
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
@@ -54,7 +55,11 @@ refuse producers.
 
 --cut-over asks whether the source's clients have stopped. It then copies the
 last records, the groups' offsets, ACLs and quotas, and opens the topics.
-Passwords cannot move. The connection flags apply to the target only.`,
+Passwords cannot move. The connection flags apply to the target only.
+
+From a drill of this cluster ("millrace cluster restore --tier-read-only"), only
+deleted topics and their groups' offsets return. Clients can keep running, and
+see those topics after the cut-over.`,
 		Example: `  millrace cluster import --source kafka:9092 -b new:9092 --follow
   millrace cluster import --source kafka:9092 -b new:9092 --verify
   millrace cluster import --source kafka:9092 -b new:9092 --cut-over
@@ -64,6 +69,7 @@ Passwords cannot move. The connection flags apply to the target only.`,
 			if err := f.check(); err != nil {
 				return err
 			}
+			k.remote.ClientID = clusterapi.ImportClient
 			err := k.remote.WithConnection(c, func(ctx context.Context, target *client.Connection) error { return f.run(ctx, c, target) })
 			if errors.Is(err, context.Canceled) {
 				return errors.New("stopped before the end: run the command again")
@@ -94,10 +100,8 @@ func (f *importCommand) check() error {
 	case !f.acceptLoss && f.source == "" && (f.sourceProfile == "" || f.sourceProfile == profile.None):
 		return term.Usagef("name the cluster to import with --source or --source-profile")
 	}
-	for _, pattern := range f.topics {
-		if _, err := path.Match(pattern, ""); err != nil || pattern == "" {
-			return term.Usagef("--topic %q: write a name, or a pattern such as 'shop.*'", pattern)
-		}
+	if err := topicname.Patterns(f.topics).Check(); err != nil {
+		return term.Usagef("%v", err)
 	}
 	return nil
 }
@@ -176,6 +180,10 @@ func (f *importCommand) finish(ctx context.Context, c *cobra.Command, im *import
 	stop := f.showProgress(ctx, im)
 	moved, err := im.CutOver(ctx, func(m importer.Moved) error {
 		stop()
+		if im.FromDrill() {
+			f.term.Warn("notice", "records and offsets that are newer than the drill's backup do not return, nor do the results that pipelines have written since")
+			return f.ask.Confirm(c, "Bring back "+strings.Join(m.Topics, ", ")+"?")
+		}
 		return f.ask.Confirm(c, "The cut-over moves "+describeMoved(m)+". Later records of the source cannot follow.\n"+
 			"Have the producers, consumers and pipelines of these topics stopped?")
 	})

@@ -15,6 +15,8 @@ import (
 // perRequest bounds the topics or groups of a request that describes or creates them.
 const perRequest = 200
 
+const minInSync = "min.insync.replicas"
+
 // configs holds the effective configs of a topic or group.
 type configs map[string]config
 
@@ -35,7 +37,7 @@ func (c config) equals(other config) bool {
 
 // stays reports whether a config describes a cluster's own nodes or import, and so does not move.
 func stays(key string) bool {
-	return key == "min.insync.replicas" || key == clusterapi.ImportSourceKey || strings.HasSuffix(key, ".replication.throttled.replicas")
+	return key == minInSync || key == clusterapi.ImportSourceKey || strings.HasSuffix(key, ".replication.throttled.replicas")
 }
 
 // missingFrom returns, in order, the keys that the target must set to behave like c: overrides, and values that differ.
@@ -47,6 +49,19 @@ func (c configs) missingFrom(target configs) (keys []string) {
 		}
 	}
 	return keys
+}
+
+// missingConfigs returns the keys that the target's topic must set. One that returns gets the overrides that it had:
+// a drill's defaults come from its own command line, and could shorten the retention.
+func (t *topic) missingConfigs() []string {
+	keys := t.sourceConfigs.missingFrom(t.targetConfigs)
+	if !t.returns {
+		return keys
+	}
+	if t.sourceConfigs[minInSync] != t.targetConfigs[minInSync] {
+		keys = append(keys, minInSync)
+	}
+	return slices.DeleteFunc(keys, func(key string) bool { return !t.sourceConfigs[key].overrides() })
 }
 
 // set returns the changes that set keys to c's values.

@@ -69,6 +69,9 @@ func (im *Importer) CutOver(ctx context.Context, confirm func(Moved) error) (Mov
 	if err != nil {
 		return moved, err
 	}
+	if err := im.retry(ctx, func() error { return im.awaitRelease(ctx, s.groups) }); err != nil {
+		return moved, err
+	}
 	for _, g := range s.groups {
 		if err := im.retry(ctx, func() error { return im.copyOffsets(ctx, g) }); err != nil {
 			return moved, err

@@ -54,7 +54,7 @@ func (im *Importer) groups(ctx context.Context, topics []*topic) (groups []*grou
 		if err != nil {
 			return nil, err
 		}
-		if !slices.ContainsFunc(topics, func(t *topic) bool { return g.reads[t.name] }) {
+		if !slices.ContainsFunc(topics, func(t *topic) bool { return g.reads[t.name] }) || im.staysBehind(g, moves) {
 			continue
 		}
 		if other, exists := existing[name]; exists && (other.Type == logview.Share) != g.share {
@@ -91,7 +91,7 @@ func (im *Importer) describeGroup(ctx context.Context, view *logview.View, liste
 	for tp := range g.offsets {
 		g.reads[tp.Topic] = true
 	}
-	if strings.EqualFold(listed.State, "Empty") || strings.EqualFold(listed.State, "Dead") {
+	if im.FromDrill() || strings.EqualFold(listed.State, "Empty") || strings.EqualFold(listed.State, "Dead") {
 		return g, nil
 	}
 	described, err := view.Group(ctx, g.name)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/clusterapi"
 	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
@@ -34,7 +35,8 @@ var compact = []string{"cleanup.policy=compact", "segment.ms=1000", "min.cleanab
 type site struct {
 	*testing.T
 	*client.Client
-	node *log.Node
+	node    *log.Node
+	session client.Cluster // the import's
 	// tamper, if not nil, gets each response to the import, and can change or lose it.
 	tamper   func(kmsg.Request, kmsg.Response) error
 	readOnly bool
@@ -109,13 +111,17 @@ func equal[T comparable](t testing.TB, got, want T) {
 }
 
 func newSite(t *testing.T, o log.Options) *site {
-	o.DataDir, o.FS = "log", vfstest.NewMem()
+	o.DataDir = "log"
+	if o.FS == nil {
+		o.FS = vfstest.NewMem()
+	}
 	o.Sync = log.SyncOS
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.Authorize, o.SuperUsers = true, []string{"User:ANONYMOUS"}
 	node, err := log.Open(t.Context(), o)
 	must(t, err)
 	s := &site{T: t, node: node, Client: client.New(node.Session(log.SessionOptions{}), client.Options{})}
+	s.session = node.Session(log.SessionOptions{ClientID: clusterapi.ImportClient})
 	t.Cleanup(s.close)
 	return s
 }
@@ -123,10 +129,10 @@ func newSite(t *testing.T, o log.Options) *site {
 func (s *site) close() { must(s, s.node.Close(context.Background())) }
 
 func (s *site) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return watched{s, s.Cluster()}.Request(ctx, req)
+	return watched{s, s.session}.Request(ctx, req)
 }
 
-func (s *site) Broker(id int32) kmsg.Requestor { return watched{s, s.Cluster().Broker(id)} }
+func (s *site) Broker(id int32) kmsg.Requestor { return watched{s, s.session.Broker(id)} }
 
 type watched struct {
 	*site

@@ -11,14 +11,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
@@ -35,8 +34,7 @@ var retryDelays = wait.Backoff{First: 20 * time.Millisecond, Max: time.Second}
 
 // Options configures an Importer.
 type Options struct {
-	// Topics are patterns for path.Match; one that begins with ! excludes. Without any other, all topics move.
-	Topics []string
+	Topics topicname.Patterns
 	// Notify gets each sentence about what is left out, refused or waited for. Calls do not overlap.
 	Notify func(text string)
 }
@@ -60,7 +58,7 @@ type Importer struct {
 }
 
 // New returns an Importer. The caller has made sure that target is Millrace, since other brokers ignore the
-// tag of an import. source may be nil for Abandon.
+// tag of an import, and connects to it as clusterapi.ImportClient. source may be nil for Abandon.
 func New(source, target client.Cluster, o Options) *Importer {
 	return &Importer{
 		source: &side{name: "source", cluster: source}, target: &side{name: "target", cluster: target},
@@ -69,19 +67,7 @@ func New(source, target client.Cluster, o Options) *Importer {
 }
 
 // selects reports whether the patterns include a topic.
-func (im *Importer) selects(name string) bool {
-	all, included := true, false
-	for _, pattern := range im.opts.Topics {
-		pattern, excludes := strings.CutPrefix(pattern, "!")
-		matches, _ := path.Match(pattern, name)
-		if matches && excludes {
-			return false
-		}
-		all = all && excludes
-		included = included || matches
-	}
-	return all || included
-}
+func (im *Importer) selects(name string) bool { return im.opts.Topics.Selects(name) }
 
 // notify passes on a sentence, unless it has done so before.
 func (im *Importer) notify(format string, args ...any) {

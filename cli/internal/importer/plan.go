@@ -27,6 +27,10 @@ func (im *Importer) Plan(ctx context.Context) error {
 		if err := im.syncTopics(ctx, true); err != nil {
 			return err
 		}
+		if err := im.reserveNames(ctx); err != nil {
+			return err
+		}
+		im.notifyPresent()
 		moving := im.inState(Absent, Importing)
 		partitions, err := im.partitions(ctx, moving)
 		if err != nil {
@@ -57,13 +61,18 @@ func (im *Importer) checkSelection() error {
 // notifyPipelines names the pipelines that cannot continue at the target.
 func (im *Importer) notifyPipelines(groups []*group) {
 	source, target := im.source.layout.Load(), im.target.layout.Load()
+	for _, t := range im.topics {
+		if pipeline := topicname.PipelineOf(t.name); t.returns && t.newID && pipeline != "" {
+			im.notify("if topic %s is pipeline %s's own, the pipeline cannot continue with it; restore the whole cluster, or start the pipeline over", t.name, pipeline)
+		}
+	}
 	for _, g := range groups {
 		if source.topics[g.name+topicname.SplitsSuffix] == nil {
 			continue
 		}
 		uses := func(name string) bool { return topicname.PipelineOf(name) == g.name || g.reads[name] }
 		for _, t := range im.topics {
-			if t.newID && uses(t.name) {
+			if t.newID && !t.returns && uses(t.name) {
 				im.notify("pipeline %s cannot continue at the target: topic %s has been there before, so it gets a new ID; import into a new cluster, or start the pipeline over", g.name, t.name)
 			}
 		}

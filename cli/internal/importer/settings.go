@@ -20,6 +20,9 @@ import (
 // move. If dry, it only counts and notifies.
 func (im *Importer) copySettings(ctx context.Context, groups []*group, dry bool) (moved Moved, err error) {
 	moved.Groups = len(groups)
+	if im.FromDrill() {
+		return moved, nil
+	}
 	if err := im.copyGroupConfigs(ctx, groups, dry); err != nil {
 		return moved, err
 	}

@@ -37,6 +37,7 @@ type topic struct {
 	state    State
 	refusal  error
 	newID    bool // the target's ID is, or will be, another
+	returns  bool // the source is a drill
 	// Set by describeTopics.
 	sourceConfigs, targetConfigs configs
 }
@@ -77,6 +78,7 @@ func (im *Importer) survey(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(source.topics)) {
 		if from := source.topics[name]; !from.internal && im.selects(name) {
 			t := &topic{name: name, origin: clusterapi.ImportSource{Cluster: source.clusterID, Topic: from.id}, from: from, to: target.topics[name]}
+			t.returns = im.FromDrill()
 			t.classify(origins[name])
 			im.topics = append(im.topics, t)
 		}
@@ -126,6 +128,9 @@ func (t *topic) classify(origin clusterapi.ImportSource) {
 	case origin != clusterapi.ImportSource{} && origin.Cluster == t.origin.Cluster:
 		t.state = Refused
 		t.refusal = fmt.Errorf("topic %s was deleted and recreated at the source since its import began: %s, or leave it out with --topic '!%[1]s'", t.name, importAgain)
+	case t.returns:
+		t.state = Refused
+		t.refusal = nameTakenError(t.name)
 	default:
 		t.state = Refused
 		t.refusal = fmt.Errorf("topic %s exists at the target, and is no import of the source's topic: delete it there, or leave it out with --topic '!%[1]s'", t.name)
@@ -187,7 +192,7 @@ func (im *Importer) syncTopics(ctx context.Context, dry bool) error {
 		im.notifyUnknown("topic "+t.name, t.sourceConfigs, t.targetConfigs)
 	}
 	for _, t := range im.inState(Importing) {
-		changes := t.sourceConfigs.set(t.sourceConfigs.missingFrom(t.targetConfigs)...)
+		changes := t.sourceConfigs.set(t.missingConfigs()...)
 		if err := t.refuse(cmp.Or(im.alterConfigs(ctx, kmsg.ConfigResourceTypeTopic, t.name, dry, changes...), im.addPartitions(ctx, t, dry))); err != nil {
 			return err
 		}
@@ -195,18 +200,22 @@ func (im *Importer) syncTopics(ctx context.Context, dry bool) error {
 	return nil
 }
 
-// createTopics creates topics with the configs that their targetConfigs lack, and then updates those.
-func (im *Importer) createTopics(ctx context.Context, topics []*topic, dry bool) error {
+func createRequest(topics []*topic, dry bool) *kmsg.CreateTopicsRequest {
 	req := &kmsg.CreateTopicsRequest{TimeoutMillis: changeTimeoutMs, ValidateOnly: dry}
 	for _, t := range topics {
 		rt := kmsg.CreateTopicsRequestTopic{Topic: t.name, NumPartitions: int32(len(t.from.leaders)), ReplicationFactor: -1}
 		rt.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: clusterapi.ImportSourceKey, Value: new(t.origin.String())}}
-		for _, key := range t.sourceConfigs.missingFrom(t.targetConfigs) {
+		for _, key := range t.missingConfigs() {
 			rt.Configs = append(rt.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(t.sourceConfigs[key].value)})
 		}
 		req.Topics = append(req.Topics, rt)
 	}
-	resp, err := req.RequestWith(ctx, im.target)
+	return req
+}
+
+// createTopics creates topics with the configs that their targetConfigs lack, and then updates those.
+func (im *Importer) createTopics(ctx context.Context, topics []*topic, dry bool) error {
+	resp, err := createRequest(topics, dry).RequestWith(ctx, im.target)
 	if err != nil {
 		return err
 	}

@@ -81,7 +81,7 @@ func (t *topic) compare() error {
 		return fmt.Errorf("topic %s has %d partitions at the source, and %d at the target", t.name, len(t.from.leaders), len(t.to.leaders))
 	}
 	var differences []error
-	for _, key := range t.sourceConfigs.missingFrom(t.targetConfigs) {
+	for _, key := range t.missingConfigs() {
 		if from, to := t.sourceConfigs[key], t.targetConfigs[key]; !from.equals(to) {
 			differences = append(differences, fmt.Errorf("topic %s has %s=%s at the source, and %s at the target", t.name, key, from.value, to.value))
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/logview"
 	"github.com/millrace/millrace/internal/onengine/launch"
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log"
 )
@@ -44,7 +45,10 @@ a server on the directory with the same --tier, and any other nodes empty.
 
 The command refuses while the old cluster runs, and otherwise takes over its tier. For a drill
 beside the original, pass --tier-read-only here and to the server. If the command is
-interrupted, run it again.`,
+interrupted, run it again.
+
+To bring back a deleted topic, restore a drill with --topic, start a server on it, and run
+"millrace cluster import --cut-over" with that server as its source.`,
 		Args: term.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			t.SetGrace(term.StopGrace)
@@ -54,6 +58,7 @@ interrupted, run it again.`,
 	c.Flags().StringVar(&r.data, "data", "", "the new data directory, which must be empty")
 	r.tier.addForWriting(c, "the old cluster's --tier: s3://BUCKET/PATH or a directory")
 	c.Flags().StringVar(&r.at, "at", "", "use the last backup up to this time, such as 2026-01-31T12:00:00Z or -2h (default: the newest)")
+	c.Flags().StringArrayVarP(&r.options.Topics, "topic", "t", nil, "a topic, or a pattern with * and ?; !PATTERN excludes; repeatable (default: all)")
 	c.Flags().StringVar(&r.options.ClusterID, "cluster", "", "the cluster's id, if the tier has backups of several")
 	c.Flags().BoolVar(&r.options.TierReadOnly, "tier-read-only", false, "for a drill: write nothing to the tier, and leave it to its owner")
 	c.Flags().BoolVar(&r.options.Adopt, "adopt", false, "keep tiered records that are newer than the backup; can tear transactions and repeat results")
@@ -70,6 +75,9 @@ func (r *restoreCommand) run(c *cobra.Command) error {
 		return term.Usagef("%s needs --data, an empty directory, and the old cluster's --tier", c.CommandPath())
 	case c.Flags().Changed("at") && !valid:
 		return term.Usagef("--at %q: use a time like 2026-01-31T12:00:00Z, or a duration ago like -2h", r.at)
+	}
+	if err := topicname.Patterns(o.Topics).Check(); err != nil {
+		return term.Usagef("%v", err)
 	}
 	if err := checkOnlyLog(r.data); err != nil {
 		return err
@@ -107,6 +115,11 @@ func (r *restoreCommand) printPlan(w io.Writer, plan log.RestorePlan) {
 	fmt.Fprintf(w, "backup   %s (the oldest is %s)\n", plan.Time.Format(backupTimeLayout), plan.Oldest.Format(backupTimeLayout))
 	fmt.Fprintf(w, "content  %s, %s, up to %s to download\n", term.Plural(plan.Topics, "topic", "topics"),
 		term.Plural(plan.Partitions, "partition", "partitions"), clusterctl.Bytes(plan.Bytes))
+	if r.dryRun || len(r.options.Topics) > 0 {
+		for _, name := range plan.TopicNames {
+			fmt.Fprintf(w, "topic    %s\n", name)
+		}
+	}
 	if r.options.TierReadOnly {
 		fmt.Fprintln(w, "tier     stays with its owner")
 	} else {

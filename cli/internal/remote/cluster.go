@@ -28,6 +28,7 @@ type Cluster struct {
 	term           *term.Terminal
 	Brokers        string
 	Profile        string
+	ClientID       string // "" for the default
 	origin         string // where brokers came from, if not from its flag
 	Timeout        time.Duration
 	Security       Security
@@ -104,6 +105,7 @@ func (r *Cluster) Connect(ctx context.Context) (_ *client.Connection, err error)
 	defer cancel()
 	o := *r.credentials
 	o.Seeds = addrs
+	o.ClientID = r.ClientID
 	conn, err := client.Connect(ctx, o)
 	switch {
 	case errors.Is(err, client.ErrCredentials):

@@ -1,15 +1,12 @@
 package committed
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 )
@@ -59,7 +56,7 @@ func (l *Log) readHoles(ctx context.Context, tp client.TopicPartition, from, unt
 		return holes, err
 	}
 	for from < until {
-		batches, err := l.fetchBatches(ctx, t, tp.Partition, from)
+		batches, err := logrange.FetchBatches(ctx, l.client, t, tp.Partition, from, readAheadBytes/2)
 		if err != nil {
 			return holes, fmt.Errorf("look for compacted records in %s: %w", tp, err)
 		}
@@ -92,28 +89,4 @@ func (holes *Holes) add(h record.Header, from, until int64) {
 		holes.End = min(h.LastOffset()+1, until)
 	}
 	holes.LatestMs = max(holes.LatestMs, h.MaxTimestamp)
-}
-
-// fetchBatches returns the batches at an offset. A Fetcher would leave out transaction markers, which would then
-// look like gaps.
-func (l *Log) fetchBatches(ctx context.Context, t *client.Topic, partition int32, offset int64) ([]byte, error) {
-	at := kmsg.NewFetchRequestTopicPartition()
-	at.Partition = partition
-	at.FetchOffset = offset
-	at.PartitionMaxBytes = readAheadBytes / 2
-	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID = -1
-	req.SessionEpoch = -1
-	req.MaxBytes = at.PartitionMaxBytes
-	req.MinBytes, req.MaxWaitMillis = 1, int32(LookUpTimeout.Milliseconds())
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{at}}}
-	resp, err := req.RequestWith(ctx, l.client.Cluster().Broker(t.Partitions[partition].Leader))
-	if err != nil {
-		return nil, err
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("the response lacks the partition"))
-	}
-	got := resp.Topics[0].Partitions[0]
-	return got.RecordBatches, kerr.ErrorForCode(got.ErrorCode)
 }

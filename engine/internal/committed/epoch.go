@@ -46,6 +46,8 @@ type Epoch struct {
 	origins     map[string]Origin     // see Record
 	compactions map[string]Compaction // see Record
 	topicIDs    map[string]string     // in hex, by topic name
+	restored    map[string]string     // see Recorded
+	frozen      []string              // see Recorded
 	Changelog   Extent
 
 	Names          StableNames
@@ -133,7 +135,8 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.Names = names
 	c.loaded, c.setBack = log.Epoch, log.setBack
 	c.beforeAdoption = log.beforeAdoption
-	c.side, c.newSide = merged(log.side, nil), sideRecords{}
+	c.restored, c.frozen = log.restored, log.frozen
+	c.loadSideRecords(log)
 	c.indexes = nil
 	c.interim = nil
 	c.forgotten = nil
@@ -142,7 +145,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.Lockstep = log.Epoch.Lockstep
 	c.nextLayout = nil
 	c.Fingerprints = c.presentFingerprints(log)
-	c.renamed = log.Epoch.Epoch > 0 && (!maps.EqualFunc(names, log.Epoch.Names, maps.Equal) || log.adopted != nil ||
+	c.renamed = log.Epoch.Epoch > 0 && (!maps.EqualFunc(names, log.Epoch.Names, maps.Equal) || log.beforeAdoption != nil ||
 		len(c.Dropped) > len(log.Epoch.Dropped) || len(c.RemovedIntakes(&log.Epoch)) > 0 || !c.Fingerprints.Equal(log.Epoch.Fingerprints))
 	c.positions, c.Handles = map[SplitKey]SplitState{}, map[string][]byte{}
 	sources, sinks := names.Owners(dsl.Source), names.Owners(dsl.Sink)
@@ -326,12 +329,15 @@ func (c *Epoch) InitialWatermark(source *dsl.Node, splits map[*dsl.Node][]connec
 }
 
 // A recreated topic has the same name, but committed offsets and state do not match its records.
-// So every epoch records the IDs of its topics, and the pipeline stops if one changes; but see recreated.go.
+// So every epoch records the IDs of its topics, and the pipeline stops if one changes; but see recreated.go and restored.go.
 
 // checkTopicID compares a topic's ID with the recorded one and stores it for the next epoch.
 func (c *Epoch) checkTopicID(topic string, id [16]byte) error {
 	if id == [16]byte{} {
 		return nil // the cluster predates topic IDs
+	}
+	if slices.Contains(c.frozen, topic) {
+		return nil
 	}
 	now := hex.EncodeToString(id[:])
 	if was := c.topicIDs[topic]; was != "" && was != now {
@@ -350,6 +356,8 @@ func (c *Epoch) CheckSplitsTopic(last uint64) error {
 	return c.recreatedError(c.plan.SplitsTopic(), "does not hold epoch %d of pipeline %s, which is committed: it was deleted or has lost records, and positions are lost with them", last, c.plan.Graph.Name)
 }
 
+const restoreAdvice = "if it was deleted by mistake, bring it back from a backup instead (`millrace cluster restore --help`); "
+
 // recreatedError returns a client.ErrTopicRecreated with advice.
 func (c *Epoch) recreatedError(topic, format string, args ...any) error {
 	advice := startOver(c.plan)
@@ -357,9 +365,9 @@ func (c *Epoch) recreatedError(topic, format string, args ...any) error {
 		switch {
 		case c.plan.SourceTopic(f.Head) != topic || plan.HasIntake(f.Head):
 		case adoptable(c.plan, f.Head):
-			advice = "to keep all state and results, and add all records of a new topic of that name, run with --accept-gap once it exists; " + advice
+			advice = "to keep all state and results, and add all records of a new topic of that name, run with --accept-gap once it exists; " + restoreAdvice + advice
 		default:
-			advice = fmt.Sprintf("to keep all state and results, send the new records to a topic of another name, and point source %s at it; %s", f.Head.Name, advice)
+			advice = fmt.Sprintf("to keep all state and results, send the new records to a topic of another name, and point source %s at it; %s", f.Head.Name, restoreAdvice+advice)
 		}
 	}
 	return fmt.Errorf("%w: topic %s %s; %s", client.ErrTopicRecreated, topic, fmt.Sprintf(format, args...), advice)

@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/restoredtopic"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/spec"
@@ -138,9 +139,9 @@ func HeldRows(n *dsl.Node) operators.HeldRows {
 }
 
 // tableTopicIDs returns the hex ID of each topic that a table is written to, where the cluster tells it.
-// A topic that does not exist has an ID that no other has.
-func (l *Log) tableTopicIDs(ctx context.Context) (map[string]string, error) {
-	ids := map[string]string{}
+// A topic that does not exist has an ID that no other has. It also returns which of them were restored.
+func (l *Log) tableTopicIDs(ctx context.Context) (map[string]string, map[string]bool, error) {
+	ids, restored := map[string]string{}, map[string]bool{}
 	for _, n := range l.plan.TableSinks() {
 		if n.Sink.Topic == "" {
 			continue
@@ -149,12 +150,13 @@ func (l *Log) tableTopicIDs(ctx context.Context) (map[string]string, error) {
 		case errors.Is(err, client.ErrUnknownTopic):
 			ids[n.Sink.Topic] = "none"
 		case err != nil && !l.mayIgnore(err):
-			return nil, err
+			return nil, nil, err
 		case err == nil && t.ID != [16]byte{}:
 			ids[t.Name] = hex.EncodeToString(t.ID[:])
+			restored[t.Name] = restoredtopic.Is(t)
 		}
 	}
-	return ids, nil
+	return ids, restored, nil
 }
 
 // Assumes reports whether the node with the stable name as is older than its fingerprint, which is

@@ -150,7 +150,8 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 				return err
 			}
 			r.Offsets[tp.String()] = at
-			if o.refreshed.IsZero() && at != c.loaded.Offsets[tp.String()] { // a take-over has moved it, and no task has reported it yet
+			_, restored := c.restored[tp.Topic]
+			if o.refreshed.IsZero() && (restored || at != c.loaded.Offsets[tp.String()]) { // a take-over has moved it, and no task has reported it yet
 				o.offsets[tp] = client.Committed{Offset: at, LeaderEpoch: -1, Metadata: sinkwatermark.WithHold(offsetmeta.Format(o.Epoch, s.Watermark), s.Hold)}
 			}
 			if s.Watermark != columnar.MinTime {
@@ -206,6 +207,7 @@ func (o *Outcome) Seal() map[client.TopicPartition]client.Committed {
 	// The offset of the records' partition is unused. Commit its end so that tools show no lag.
 	home := c.Home()
 	o.offsets[home] = client.Committed{Offset: o.w.EndOffset(home), LeaderEpoch: -1, Metadata: o.CommitID}
+	maps.DeleteFunc(o.offsets, func(tp client.TopicPartition, _ client.Committed) bool { return slices.Contains(c.frozen, tp.Topic) })
 	return o.offsets
 }
 

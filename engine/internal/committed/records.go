@@ -194,7 +194,12 @@ type Recorded struct {
 	groupOffsets map[client.TopicPartition]client.Committed
 
 	adopted        []string // topics; see recreated.go
-	beforeAdoption *Record  // Epoch as it was committed; nil if there are none
+	beforeAdoption *Record  // Epoch as it was committed; nil unless a topic is adopted or restored
+
+	// See restored.go.
+	restored      map[string]string // by topic: its gap in words, or ""
+	frozen        []string          // topics that await a cut
+	committedSide sideRecords       // nil if side is as it was committed
 }
 
 // NewRecorded returns the content of an empty topic.

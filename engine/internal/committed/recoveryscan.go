@@ -28,8 +28,9 @@ type RecoveryScan struct {
 	// has read the changelog.
 	Stored map[string]bool
 
-	restarts       map[string]bool // see RestartOutbox
-	trimmedTargets map[string]bool // by topic; see Trimmed
+	restarts        map[string]bool // see RestartOutbox
+	trimmedTargets  map[string]bool // by topic; see Trimmed
+	restoredTargets map[string]bool // by topic; see Restored
 }
 
 // RecoveryScan reads the last epoch, and fails if no run can continue from it. It changes nothing.
@@ -62,11 +63,14 @@ func (l *Log) RecoveryScan(ctx context.Context, policy ResumePolicy) (*RecoveryS
 	if l.nameIntakes(&s.Recorded.Epoch) {
 		return l.RecoveryScan(ctx, policy) // it has looked at the wrong topics
 	}
-	if s.Recorded.tableTopics, err = l.tableTopicIDs(ctx); err != nil {
+	if s.Recorded.tableTopics, s.restoredTargets, err = l.tableTopicIDs(ctx); err != nil {
 		return nil, err
 	}
 	s.Recorded.sourceTopics, s.Recorded.groupOffsets = sourceTopicIDs(topics), s.offsets
 	if s.trimmedTargets, err = l.findTrimmedTargets(ctx, s.Recorded.Epoch.Refreshes); err != nil {
+		return nil, err
+	}
+	if err := l.followRestored(ctx, s, topics, policy); err != nil {
 		return nil, err
 	}
 	if policy.AcceptGap {
@@ -129,6 +133,7 @@ func (l *Log) scanTopics(ctx context.Context, s *RecoveryScan) (map[string]*clie
 func (l *Log) checkTopics(s *RecoveryScan, topics map[string]*client.Topic) error {
 	last, record := NewEpoch(l.plan), &s.Recorded.Epoch
 	last.Number.Store(record.Epoch)
+	last.frozen = s.Recorded.frozen
 	maps.Copy(last.topicIDs, record.TopicIDs)
 	for _, need := range l.plan.Topics() {
 		var err error

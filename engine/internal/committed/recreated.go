@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/offsetmeta"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/log/client"
@@ -52,17 +51,12 @@ func (l *Log) adoptTopics(ctx context.Context, s *RecoveryScan, topics map[strin
 		}
 		return err
 	}
-	if log.adopted = l.recreatedTopics(log.sourceTopics, log.Epoch); log.adopted == nil {
-		return nil
-	}
-	log.beforeAdoption = new(log.Epoch)
-	for _, topic := range log.adopted {
+	for _, topic := range l.recreatedTopics(log.sourceTopics, log.Epoch) {
+		log.keepCommitted()
+		log.adopted = append(log.adopted, topic)
 		log.Epoch.beginAgain(topics[topic], log.sourceTopics[topic])
+		s.keepSeeks(topic)
 	}
-	maps.DeleteFunc(s.offsets, func(tp client.TopicPartition, at client.Committed) bool {
-		_, _, foreign := offsetmeta.Parse(at.Metadata)
-		return slices.Contains(log.adopted, tp.Topic) && foreign == nil // a seek in the new topic counts
-	})
 	return nil
 }
 

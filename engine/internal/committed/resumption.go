@@ -70,12 +70,13 @@ type ResumePolicy struct {
 
 // Resumption says where a run continues in the partitions of its source topics.
 type Resumption struct {
-	policy  ResumePolicy
-	at      map[client.TopicPartition]SplitState
-	adopted []string      // see Recorded
-	Moved   *OffsetsMoved // Current holds only the offsets that were moved
-	Rewound []*dsl.Node   // sources that read rows again, unless the user has accepted that
-	Gaps    []Loss        // unread records that are gone, counted in offsets
+	policy   ResumePolicy
+	at       map[client.TopicPartition]SplitState
+	adopted  []string          // see Recorded
+	restored map[string]string // see Recorded
+	Moved    *OffsetsMoved     // Current holds only the offsets that were moved
+	Rewound  []*dsl.Node       // sources that read rows again, unless the user has accepted that
+	Gaps     []Loss            // unread records that are gone, counted in offsets
 
 	compacted []client.TopicPartition // those with a gap in a rewoundRange
 }
@@ -97,7 +98,7 @@ func textsOf(losses []Loss) (texts []string) {
 // planResumption decides where each partition of the source topics continues.
 func (l *Log) planResumption(ctx context.Context, s *RecoveryScan, policy ResumePolicy) (Resumption, error) {
 	r := Resumption{policy: policy, at: map[client.TopicPartition]SplitState{}, Moved: &OffsetsMoved{l.plan.Graph.Name, s.Recorded.Epoch.Offsets, map[string]int64{}}}
-	r.adopted = s.Recorded.adopted
+	r.adopted, r.restored = s.Recorded.adopted, s.Recorded.restored
 	for _, f := range l.plan.Sources {
 		for tp := (client.TopicPartition{Topic: l.plan.SourceTopic(f.Head)}); ; tp.Partition++ {
 			start, exists := s.starts[tp]
@@ -195,6 +196,10 @@ func (r *Resumption) Report(logger *slog.Logger) {
 // ReportMoved is Report without the gaps.
 func (r *Resumption) ReportMoved(logger *slog.Logger) {
 	for _, topic := range r.adopted {
+		if gap := r.restored[topic]; gap != "" {
+			logger.Warn(gap + "; continuing with the new records")
+			continue
+		}
 		logger.Warn(fmt.Sprintf("topic %s was deleted and created again; continuing with the records of the new topic, and without any of the old one that were unread", topic))
 	}
 	switch {

@@ -37,6 +37,16 @@ func encodeSide(v any) []byte {
 	return value
 }
 
+// loadSideRecords leaves what the recovery scan has changed to the next epoch.
+func (c *Epoch) loadSideRecords(log *Recorded) {
+	c.side, c.newSide = merged(log.side, log.committedSide), sideRecords{}
+	for key, was := range log.committedSide {
+		if !bytes.Equal(was, log.side[key]) {
+			c.newSide[key] = log.side[key]
+		}
+	}
+}
+
 // sideRecord reads a side record as the next epoch has it, and reports whether there is one.
 func (c *Epoch) sideRecord(key string, into any) bool { return decodeSide(c.sideValue(key), into) }
 

@@ -11,7 +11,7 @@ func (l *Log) RecreatedTarget(ctx context.Context, last *Epoch) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, LookUpTimeout)
 	defer cancel()
-	now, err := l.tableTopicIDs(ctx)
+	now, _, err := l.tableTopicIDs(ctx)
 	if err != nil || written == nil {
 		return ""
 	}

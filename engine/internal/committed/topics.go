@@ -93,8 +93,9 @@ func (l *Log) checkCleanupPolicy(ctx context.Context, topic string, hasRun bool)
 	return nil
 }
 
-// EnsureTopics creates missing source, sink and internal topics.
-func (l *Log) EnsureTopics(ctx context.Context) error {
+// EnsureTopics creates missing source, sink and internal topics. If again is set, it leaves out those of sources: they were
+// deleted under the run, and an empty topic would stand in the way of their restore.
+func (l *Log) EnsureTopics(ctx context.Context, again bool) error {
 	specs := []client.TopicSpec{SplitsSpec(l.plan)}
 	retention, err := l.sinkRetention(ctx)
 	if err != nil {
@@ -113,7 +114,7 @@ func (l *Log) EnsureTopics(ctx context.Context) error {
 		} else if ms, longer := retention[t.Name]; longer {
 			spec.Tuning = map[string]string{"retention.ms": strconv.FormatInt(ms, 10)}
 		}
-		if !t.Own {
+		if !t.Own && !(again && t.Reads) {
 			specs = append(specs, spec)
 		}
 	}
@@ -123,7 +124,10 @@ func (l *Log) EnsureTopics(ctx context.Context) error {
 	for _, n := range l.plan.Intakes() {
 		specs = append(specs, intakeSpec(l.plan.SourceTopic(n)))
 	}
-	absent := l.absentSources(ctx)
+	var absent []*dsl.Node
+	if !again {
+		absent = l.absentSources(ctx)
+	}
 	if err := l.client.EnsureTopics(ctx, specs...); err != nil {
 		return fmt.Errorf("create the pipeline's topics: %w", err)
 	}

@@ -180,6 +180,9 @@ func (s *Shard) CheckLayout(found *committed.RecoveryScan) error {
 	if len(found.Resume.Rewound) > 0 {
 		return RewoundError(s.Plan.Graph.Name, found)
 	}
+	if found.AwaitsCut() {
+		s.cuts.needed, s.cuts.readsNothing = true, true
+	}
 	if len(found.Resume.Gaps) > 0 { // see committed.Epoch.LoseUnread
 		s.cuts.needed = true
 	}

@@ -97,6 +97,8 @@ func nextAction(err error, s situation) action {
 		return rejoin // the take-over must load the state first
 	case is[*client.OffsetOutOfRangeError](err):
 		return afterOutOfRange(err, s)
+	case errors.Is(err, client.ErrTopicRecreated) && !s.alone && !s.wasOutOfRange:
+		return reviewInput // it may have been restored
 	case errors.Is(err, shuffle.ErrRecord) && !s.wasOutOfRange:
 		return reviewInput // a successor may have moved on
 	case is[*client.RefusedRecords](err):

@@ -119,6 +119,8 @@ type Shard struct {
 	unread       dataflow.Unread
 	lastCommit   lastCommit
 	outOfRange   uint64 // the last epoch in which an offset was not in the log
+
+	createdTopics bool // CreateTopics has succeeded
 }
 
 // New returns a shard without sources and sinks.

@@ -48,9 +48,10 @@ func (s *Shard) CreateTopics(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := s.Log.EnsureTopics(ctx); err != nil {
+	if err := s.Log.EnsureTopics(ctx, s.createdTopics); err != nil {
 		return err
 	}
+	s.createdTopics = true
 	return s.State.Attach(ctx)
 }
 

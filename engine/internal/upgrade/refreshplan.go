@@ -17,6 +17,7 @@ type sinkChange struct {
 	was, now    committed.TargetRecord
 	isNew       bool   // nothing was written to its target
 	rebuilt     bool   // the table's state is being rebuilt
+	restored    bool   // it is new, but has the rows of a backup
 	lost        bool   // the state that the target mirrors is being dropped
 	edited      bool   // the table's state gets other columns
 	discarded   bool   // changes that waited in its outbox are lost
@@ -84,6 +85,7 @@ func (p *planner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkChange
 		was, known := recorded.Targets[id]
 		topicID := recorded.Topics[n.Sink.Topic]
 		c.was, c.isNew = was, !known || topicID != "" && topicID != p.last.Fingerprints.Topics[n.Sink.Topic]
+		c.restored = c.isNew && known && p.Restored(n)
 	} else {
 		c.was, c.isNew = c.now, !assumed
 	}
@@ -124,6 +126,8 @@ func (c *sinkChange) reason() string {
 	switch {
 	case c.verdict != "":
 		return c.verdict
+	case c.restored:
+		return "its topic was restored from a backup"
 	case c.isNew:
 		return fmt.Sprintf("its target lacks the rows of %s", c.table.Name)
 	case c.lost:
@@ -164,9 +168,11 @@ func (p *planner) planStaleKeys(s *OperatorState, c *sinkChange) {
 	}
 	// Others may write to a remote table too, so --drop-state can spare their rows.
 	sweepable := p.plan.ListsOwnKeys(c.sink) && !(listed && p.policy.drops(s.Operator))
-	named := c.was.Keys == c.now.Keys && !c.was.Sweep && !c.rebuilt && !c.discarded && !shared
+	named := c.was.Keys == c.now.Keys && !c.was.Sweep && !c.rebuilt && !c.discarded && !c.restored && !shared
 	switch {
-	case c.isNew, c.trimmed && shared && !c.differs() && c.verdict == "":
+	case c.restored && (!sweepable || p.policy.drops(s.Operator)):
+		s.Reason, s.warn = s.Reason+"; rows that were deleted since then stay", true
+	case c.isNew && !c.restored, c.trimmed && shared && !c.differs() && c.verdict == "":
 	case named && !((c.unchecked || c.verdict != "") && sweepable):
 		if c.verdict != "" && len(c.sink.Key) > 0 {
 			s.Reason, s.warn = s.Reason+"; its old rows stay, unless the table has their keys", true
@@ -174,7 +180,7 @@ func (p *planner) planStaleKeys(s *OperatorState, c *sinkChange) {
 		if plan.PathTo(c.sink.Inputs[0][0]).KeepsKey() && c.sink.Sink.PlacedBy == "" {
 			s.refresh.stale = deleteStale
 		}
-	case sweepable && (c.rebuilt || c.was.Sweep || p.refreshRequested(c)):
+	case sweepable && (c.rebuilt || c.restored || c.was.Sweep || p.refreshRequested(c)):
 		s.refresh.stale = sweepStale
 		s.Reason += "; keys that the table lacks are deleted from " + target
 		if column, _ := c.sink.WindowKey(); column != "" {

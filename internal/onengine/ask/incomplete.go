@@ -59,7 +59,7 @@ func (p *Plan) findTrimmed(described *client.Topic) {
 	for tp, start := range t.starts {
 		needed := t.rewritten[tp.Partition] // the records before it are outdated, or were written again
 		for _, m := range t.replacedBefore() {
-			needed = max(needed, m.Offset(described, tp.Partition))
+			needed = max(needed, m.Offset(described, t.restored, tp.Partition))
 		}
 		// A record from before the range shows that all deleted ones are older still.
 		if start > needed && (t.from[tp] <= start || start == t.ends[tp]) {

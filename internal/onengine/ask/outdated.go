@@ -104,7 +104,7 @@ func (r *run) watchMarks(ctx context.Context) (stop func()) {
 func (t *topicInput) offsets(m *outputs.Mark, described *client.Topic) (before []int64, applies bool) {
 	before = make([]int64, max(len(described.Partitions), len(t.ends)))
 	for tp, end := range t.ends {
-		before[tp.Partition] = min(m.Offset(described, tp.Partition), end)
+		before[tp.Partition] = min(m.Offset(described, t.restored, tp.Partition), end)
 		applies = applies || t.from[tp] < before[tp.Partition]
 	}
 	return before, applies

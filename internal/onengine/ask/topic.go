@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/internal/onengine/infer"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/question"
+	"github.com/millrace/millrace/internal/restoredtopic"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
@@ -37,6 +38,7 @@ type topicInput struct {
 	untagged     bool                 // the range may have provisional records without a header
 	trimmed      map[int32]bool       // the partitions whose deleted records may be in the range, and whether they have any left
 	rewritten    map[int32]int64      // of a copied table: where its last snapshot begins, and so starts
+	restored     map[int32]int64      // of a sink: see restoredtopic.Ends
 	allKeyed     bool                 // every sampled record has a key, as a compacted topic demands
 	empty        bool                 // it has nothing to guess columns from
 }
@@ -135,6 +137,9 @@ func (p *Plan) openTopic(ctx context.Context) (err error) {
 		return err
 	}
 	if t.sink != nil {
+		if t.restored, err = restoredtopic.Ends(ctx, t.client, described); err != nil {
+			return err
+		}
 		return p.openSink(ctx, described)
 	}
 	if err := p.guessTopic(ctx); err != nil {

@@ -52,7 +52,7 @@ func (t *topicInput) findVersions(described *client.Topic) {
 	for _, earlier := range t.sink.Versions {
 		v, read := version{Encoding: &earlier.Encoding, until: map[int32]int64{}}, false
 		for tp, end := range t.ends {
-			until := min(earlier.Until.Offset(described, tp.Partition), end)
+			until := min(earlier.Until.Offset(described, t.restored, tp.Partition), end)
 			read = read || begin[tp] < until
 			v.until[tp.Partition], begin[tp] = until, max(begin[tp], until)
 		}

@@ -69,7 +69,7 @@ func metadata(ctx context.Context, c *call, req *kmsg.MetadataRequest) (kmsg.Res
 	resp.Topics = []kmsg.MetadataResponseTopic{}
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		for t := range im.Topics() {
-			if c.allowedSilently(acl.Describe, acl.Topic, t.Name) {
+			if c.allowedSilently(acl.Describe, acl.Topic, t.Name) && !c.hides(t) {
 				resp.Topics = append(resp.Topics, describeTopic(t, brokers))
 			}
 		}
@@ -184,7 +184,7 @@ func lookUpTopic(c *call, im *meta.Image, brokers roster, version int16, rt kmsg
 	default:
 		t, code = im.TopicByName(*rt.Topic), kerr.UnknownTopicOrPartition.Code
 	}
-	if t != nil {
+	if t != nil && !c.hides(t) {
 		return describeTopic(t, brokers)
 	}
 	if unknown := code == kerr.UnknownTopicID.Code || code == kerr.UnknownTopicOrPartition.Code; unknown && !refreshForUnknown(c) {

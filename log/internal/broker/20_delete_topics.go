@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -53,6 +54,7 @@ func deleteTopics(ctx context.Context, c *call, req *kmsg.DeleteTopicsRequest) (
 			change.Topics = append(change.Topics, ref)
 		}
 	}
+	began := time.Now()
 	ctx, cancel := withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
 	results := withMutationQuota(c, change.Topics, req.Version >= strictDeleteTopics, false, c.deletedBy,
@@ -69,10 +71,21 @@ func deleteTopics(ctx context.Context, c *call, req *kmsg.DeleteTopicsRequest) (
 		}
 		if rt.ErrorCode, rt.ErrorMessage = errorCode(results[i].Err); rt.ErrorCode == 0 {
 			rt.Topic, rt.TopicID = &results[i].Topic.Name, results[i].Topic.ID
+			logDeletion(c, results[i].Topic, began)
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
 	return resp, nil
+}
+
+// logDeletion warns, so that a log at its default level shows who has deleted a topic, and the --at that restores it.
+func logDeletion(c *call, t *meta.Topic, began time.Time) {
+	level := slog.LevelWarn
+	if c.InProcess && c.Caller.Host == "" { // a command on a data directory reports it itself
+		level = slog.LevelInfo
+	}
+	c.opts.Logger.Log(context.Background(), level, "deleted a topic", "topic", t.Name, "id", t.ID.String(), "at", began.UTC(),
+		"principal", c.Caller.Principal, "client", c.Caller.Host)
 }
 
 // denyDeletion returns the result for a topic that the caller may not delete. Without

@@ -59,6 +59,9 @@ func offsetForLeaderEpoch(_ context.Context, c *call, req *kmsg.OffsetForLeaderE
 func epochEnd(c *call, t *meta.Topic, rp kmsg.OffsetForLeaderEpochRequestTopicPartition,
 	pp *kmsg.OffsetForLeaderEpochResponseTopicPartition,
 ) error {
+	if c.hides(t) {
+		return kerr.NotLeaderForPartition
+	}
 	p, err := c.leader(t, rp.Partition, rp.CurrentLeaderEpoch)
 	if err != nil {
 		return err

@@ -53,6 +53,8 @@ func addPartitionsToTxn(ctx context.Context, c *call, req *kmsg.AddPartitionsToT
 		case t == nil || denied[rt.Topic] != nil:
 		case t.Internal: // clients never write to these
 			denied[rt.Topic] = kerr.TopicAuthorizationFailed
+		case c.hides(t):
+			denied[rt.Topic] = kerr.UnknownTopicOrPartition
 		case t.Importing(): // the transaction's marker would take an offset of the source
 			denied[rt.Topic] = kerr.PolicyViolation
 		}

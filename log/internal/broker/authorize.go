@@ -106,15 +106,15 @@ func (c *call) audit(ok bool, op acl.Operation, kind acl.ResourceType, name stri
 // authorizedTopic is like topic, but also authorizes op. An unauthorized caller does not
 // learn whether a name exists; as in Kafka, ids are not secret.
 func (c *call) authorizedTopic(op acl.Operation, byID bool, id [16]byte, name string) (*meta.Topic, *kerr.Error) {
-	if !byID {
-		if !c.allowed(op, acl.Topic, name) {
-			return nil, kerr.TopicAuthorizationFailed
-		}
-		return c.topic(false, id, name)
-	}
-	t, unknown := c.topic(true, id, name)
-	if unknown == nil && !c.allowed(op, acl.Topic, t.Name) {
+	if !byID && !c.allowed(op, acl.Topic, name) {
 		return nil, kerr.TopicAuthorizationFailed
+	}
+	t, unknown := c.topic(byID, id, name)
+	switch {
+	case byID && unknown == nil && !c.allowed(op, acl.Topic, t.Name):
+		return nil, kerr.TopicAuthorizationFailed
+	case c.hides(t):
+		return nil, kerr.NotLeaderForPartition
 	}
 	return t, unknown
 }

@@ -59,3 +59,9 @@ func (w *batchWrite) startImport(ctx context.Context, c *call, req *clusterapi.I
 func (c *call) deniedConfig(key string) bool {
 	return key == clusterapi.ImportSourceKey && !c.allowedOnCluster(acl.ClusterAction)
 }
+
+// hides reports whether a topic is returning, and the caller is not its import. A consumer that saw the topic before it
+// has all records and its group's offsets would start over.
+func (c *call) hides(t *meta.Topic) bool {
+	return t != nil && t.Importing() && c.Caller.ClientID != clusterapi.ImportClient && c.image().Returning(t)
+}

@@ -51,7 +51,7 @@ func (g *consumerGroup) updateTarget(topics coord.Topics) {
 		subscribers = append(subscribers, s)
 	}
 	for _, name := range g.topics() {
-		if id, n, ok := topics.Topic(name); ok {
+		if id, n, ok := topics.Topic(name); ok && n > 0 {
 			counts[id] = n
 		}
 	}

@@ -12,8 +12,18 @@ import (
 // GROUP_ID_NOT_FOUND. 10: topic IDs instead of names.
 
 func (c *Core) commit(r coord.Request, req *kmsg.OffsetCommitRequest) {
-	g, err := c.commitGroup(r, req)
+	returning := asImport(r, req.Topics, func(view coord.Topics, t kmsg.OffsetCommitRequestTopic) topicInfo {
+		return resolve(view, req.Version >= 10, t.Topic, t.TopicID)
+	})
+	if returning != nil {
+		r.Topics = returning
+	}
+	g, err := c.commitGroup(r, req, returning != nil)
 	resp := commitResponse(req, r.Topics, func(t topicInfo, p kmsg.OffsetCommitRequestTopicPartition) int16 {
+		if t.isHidden(r.Topics) {
+			// The position is in a deleted topic. A Java consumer would repeat a refused commit until it replaced the restored offset.
+			return errorCode(err)
+		}
 		if err := c.env.cfg.checkOffset(t, p.Partition, p.Metadata, err); err != nil {
 			return errorCode(err)
 		}
@@ -60,7 +70,7 @@ func commitResponse(req *kmsg.OffsetCommitRequest, topics coord.Topics, one func
 // commitGroup validates a commit and returns its group, which it creates for a standalone
 // consumer. Old clients without a group.id commit to the group "", which cannot be joined
 // but stores offsets like any other.
-func (c *Core) commitGroup(r coord.Request, req *kmsg.OffsetCommitRequest) (*group, error) {
+func (c *Core) commitGroup(r coord.Request, req *kmsg.OffsetCommitRequest, returning bool) (*group, error) {
 	g := c.groups[req.Group]
 	switch {
 	case g == nil && req.Generation < 0:
@@ -69,6 +79,8 @@ func (c *Core) commitGroup(r coord.Request, req *kmsg.OffsetCommitRequest) (*gro
 		return nil, kerr.GroupIDNotFound
 	case g == nil:
 		return nil, kerr.IllegalGeneration
+	case returning && g.share() == nil:
+		return g, c.env.cfg.checkCommitSize(req)
 	}
 	if err := g.membership.validateCommit(r, req); err != nil {
 		return g, err

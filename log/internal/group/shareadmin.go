@@ -76,14 +76,21 @@ func (g *shareGroup) describe(d *kmsg.ShareGroupDescribeResponseGroup, topics co
 
 func (c *Core) alterShareOffsets(r coord.Request, req *kmsg.AlterShareGroupOffsetsRequest) {
 	resp := req.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
-	g, err := c.emptyShareGroup(req.GroupID, true)
+	find := func(view coord.Topics, t kmsg.AlterShareGroupOffsetsRequestTopic) topicInfo {
+		return resolve(view, false, t.Topic, [16]byte{})
+	}
+	topics, open := asImport(r, req.Topics, find), c.shareGroup
+	if topics == nil {
+		topics, open = c.env.catalog(r), c.emptyShareGroup
+	}
+	g, err := open(req.GroupID, true)
 	resp.ErrorCode, resp.ErrorMessage = codeAndMessage(err)
 	if err != nil {
 		c.env.replyAfterAll(r.ID, resp)
 		return
 	}
 	for _, t := range req.Topics {
-		known := resolve(c.env.catalog(r), false, t.Topic, [16]byte{})
+		known := find(topics, t)
 		rt := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic, TopicID: known.id}
 		for _, p := range t.Partitions {
 			rp := kmsg.AlterShareGroupOffsetsResponseTopicPartition{Partition: p.Partition}

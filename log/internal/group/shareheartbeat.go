@@ -122,7 +122,7 @@ func assignShares(subscribers map[string][]string, topics coord.Topics) map[stri
 	assigned, turn := map[string]partitions{}, 0
 	for _, name := range sortedKeys(subscribers) {
 		id, count, ok := topics.Topic(name)
-		if !ok {
+		if !ok || count == 0 {
 			continue
 		}
 		members := subscribers[name]

@@ -146,7 +146,7 @@ func (cg *consumerState) subscribedIDs(m *consumerMember, topics coord.Topics) [
 	var ids [][16]byte
 	add := func(names []string) {
 		for _, name := range names {
-			if id, _, ok := topics.Topic(name); ok {
+			if id, n, ok := topics.Topic(name); ok && n > 0 {
 				ids = append(ids, id)
 			}
 		}

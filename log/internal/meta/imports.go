@@ -20,6 +20,18 @@ func (t *Topic) Importing() bool {
 	return ok
 }
 
+// Returning reports whether a topic is being imported from a copy of this cluster, such as a drill.
+func (im *Image) Returning(t *Topic) bool {
+	value, ok := t.Config(clusterapi.ImportSourceKey)
+	return ok && im.importsOwn(ConfigValue{Key: clusterapi.ImportSourceKey, Value: value})
+}
+
+// importsOwn reports whether a config makes a topic a returning one.
+func (im *Image) importsOwn(v ConfigValue) bool {
+	source, ok := clusterapi.ParseImportSource(v.Value)
+	return ok && v.Key == clusterapi.ImportSourceKey && source.Cluster == im.ClusterID().String()
+}
+
 // checkImportSource validates the config of a new topic.
 func checkImportSource(im *Image, value string) error {
 	const maxBytes = 255
@@ -42,8 +54,7 @@ func (c *Controller) newTopicID(configs []ConfigValue) ID {
 	source, _ := clusterapi.ParseImportSource(configs[i].Value)
 	id := ID(source.Topic)
 	for c.image.Topic(id) != nil || c.image.Removed(id) {
-		random := NewID(c.opts.Source)
-		copy(id[clusterapi.KeptIDBytes:], random[clusterapi.KeptIDBytes:])
+		id = clusterapi.SuccessorID(source.Topic, NewID(c.opts.Source))
 	}
 	return id
 }

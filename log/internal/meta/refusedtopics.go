@@ -26,6 +26,10 @@ func (r refusedTopics) note(name string, err error, now time.Duration) {
 		delete(r, name)
 		return
 	}
+	r.add(name, now)
+}
+
+func (r refusedTopics) add(name string, now time.Duration) {
 	if len(r) == maxRefusals {
 		maps.DeleteFunc(r, func(name string, _ time.Duration) bool { return !r.has(name, now) })
 	}

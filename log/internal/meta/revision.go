@@ -3,6 +3,8 @@ package meta
 import (
 	"iter"
 	"slices"
+
+	"github.com/millrace/millrace/internal/clusterapi"
 )
 
 // revision is a change of one partition. Every change passes through revise, which alone
@@ -130,9 +132,15 @@ func reviseConfigured(before *Image, records []Record) ([]Record, error) {
 			return nil, err
 		}
 		records = append(records, switched...)
+		returned := before.Returning(was) && !t.Importing()
 		for _, p := range t.Partitions {
-			if touch, restart := was.MinInSync(p) != t.MinInSync(p), switched != nil; touch || restart || p.Leader == -1 {
-				records = appendChange(records, revise(im, t, p, func(r *revision) { r.touch, r.restart = touch, restart }))
+			if touch, restart := was.MinInSync(p) != t.MinInSync(p), switched != nil || returned; touch || restart || p.Leader == -1 {
+				records = appendChange(records, revise(im, t, p, func(r *revision) {
+					r.touch, r.restart = touch, restart
+					if returned {
+						r.LeaderEpoch = max(r.LeaderEpoch, clusterapi.ReturnedEpoch-1)
+					}
+				}))
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -123,7 +124,11 @@ func (req CreateTopics) decide(c *Controller) (any, []Record, error) {
 			return ID{}, nil, Errorf(kerr.UnknownTopicOrPartition, "topic %q is not created with defaults, since a request to create it was just refused", t.Name)
 		}
 		id, records, err := c.createTopic(t, false)
-		if !req.Automatic && !req.ValidateOnly {
+		switch {
+		case errors.Is(err, kerr.TopicAlreadyExists) && slices.ContainsFunc(t.Configs, c.image.importsOwn):
+			// The operator must delete the topic that is in the way, and its clients would at once create it again.
+			c.refusedTopics.add(t.Name, c.sessions.now)
+		case !req.Automatic && !req.ValidateOnly:
 			c.refusedTopics.note(t.Name, err, c.sessions.now)
 		}
 		return id, records, err

@@ -50,9 +50,7 @@ func (p *Plan) choose(ctx context.Context) error {
 func (p *Plan) unusable(ctx context.Context, err error) error {
 	remedy := "correct that and run the restore again"
 	earlier := slices.DeleteFunc(slices.Clone(p.names), func(n tier.BackupName) bool { return !n.Time().Before(p.Time) })
-	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
-	defer cancel()
-	switch older, searchErr := p.backups.LastComplete(ctx, earlier, err); {
+	switch older, searchErr := p.lastUsable(ctx, earlier, err); {
 	case searchErr != nil:
 		remedy += fmt.Sprintf(" (the search for an earlier backup has failed: %v)", searchErr)
 	case older == tier.BackupName{}:

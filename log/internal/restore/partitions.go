@@ -90,7 +90,7 @@ func (p *Plan) fill(ctx context.Context, log *storage.Log, t *meta.Topic, ref me
 		return err
 	})
 	if err == nil && log.LogEnd() != chain.End {
-		return p.unusable(ctx, fmt.Errorf("its records end at offset %d instead of %d", log.LogEnd(), chain.End))
+		return p.damaged(ctx, ref, fmt.Errorf("its records end at offset %d instead of %d", log.LogEnd(), chain.End))
 	}
 	return err
 }
@@ -104,7 +104,7 @@ func (p *Plan) read(ctx context.Context, ref meta.PartitionRef, use func(batches
 		return useErr
 	})
 	if err != nil && useErr == nil {
-		return p.unusable(ctx, err)
+		return p.damaged(ctx, ref, err)
 	}
 	return useErr
 }

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/meta"
@@ -37,6 +38,7 @@ type Options struct {
 	Store            tier.Store
 	Cluster          string
 	At               time.Time
+	Topics           topicname.Patterns
 	ReadOnly, Adopt  bool
 	Progress         func(text string)
 }
@@ -48,6 +50,7 @@ type Summary struct {
 	Topics, Partitions int
 	Bytes              int64
 	Warnings           []string
+	TopicNames         []string
 }
 
 // Plan is the restore of one backup.
@@ -74,11 +77,17 @@ func NewPlan(ctx context.Context, o Options) (*Plan, error) {
 	if o.Adopt && o.ReadOnly {
 		return nil, errors.New("only the tier's owner can adopt objects: leave out --adopt or --tier-read-only")
 	}
+	if err := o.Topics.Check(); err != nil {
+		return nil, err
+	}
 	if _, err := storage.CheckRestorable(o.FS, o.Dir, o.MetadataDir); err != nil {
 		return nil, err
 	}
 	p := &Plan{o: o}
 	if err := p.choose(ctx); err != nil {
+		return nil, err
+	}
+	if err := p.selectTopics(ctx); err != nil {
 		return nil, err
 	}
 	missing, err := p.backups.Missing(ctx, p.manifest)
@@ -88,12 +97,13 @@ func NewPlan(ctx context.Context, o Options) (*Plan, error) {
 	for t := range p.manifest.Image.Topics() {
 		for _, part := range t.Partitions {
 			if err := missing[refOf(part)]; err != nil {
-				return nil, p.unusable(ctx, err)
+				return nil, p.damaged(ctx, refOf(part), err)
 			}
 			p.Bytes += p.manifest.Chains[refOf(part)].Bytes
 		}
 		if !t.Internal {
 			p.Topics++
+			p.TopicNames = append(p.TopicNames, t.Name)
 			p.Partitions += len(t.Partitions)
 		}
 	}

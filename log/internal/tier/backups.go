@@ -86,9 +86,9 @@ func (b *Backups) Missing(ctx context.Context, m *Manifest) (map[meta.PartitionR
 	return b.missingFrom(listed, m), nil
 }
 
-// LastComplete returns the last of the backups that has its manifest and all its objects, or the zero value.
+// Last returns the last of the backups that usable accepts, given what Missing returns for it, or the zero value.
 // If failure is an error of Read, its object counts as missing. The other objects are not read.
-func (b *Backups) LastComplete(ctx context.Context, names []BackupName, failure error) (BackupName, error) {
+func (b *Backups) Last(ctx context.Context, names []BackupName, failure error, usable func(*Manifest, map[meta.PartitionRef]error) bool) (BackupName, error) {
 	listed, err := b.list(ctx, b.dir(), math.MaxInt64)
 	if err != nil {
 		return BackupName{}, err
@@ -103,7 +103,7 @@ func (b *Backups) LastComplete(ctx context.Context, names []BackupName, failure 
 		case isLoss(err):
 		case err != nil:
 			return BackupName{}, err
-		case len(b.missingFrom(listed, m)) == 0:
+		case usable(m, b.missingFrom(listed, m)):
 			return name, nil
 		}
 	}

@@ -1,0 +1,145 @@
+package committed
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/offsetmeta"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/restoredtopic"
+	"github.com/millrace/millrace/log/client"
+)
+
+// A source continues in a topic that was deleted, and then restored from a backup under a new ID:
+//
+//  1. If the topic has all records that were read, it is the same input, and only the recorded ID changes.
+//  2. Otherwise the state has rows that no replay finds. With consent the source continues at the first new record,
+//     and the old topic becomes a former input, as in recreated.go.
+//  3. One commit does that for all partitions. So shards first drain to a cut, under the old ID and without reading.
+
+// AwaitsCut reports whether a shard must read no source, since a topic was restored during its layout.
+func (s *RecoveryScan) AwaitsCut() bool { return s.Recorded.frozen != nil }
+
+// Restored reports whether the topic of a table's sink has ever been restored.
+func (s *RecoveryScan) Restored(sink *dsl.Node) bool { return s.restoredTargets[sink.Sink.Topic] }
+
+// followRestored moves the scan to the source topics that were restored since the last epoch.
+func (l *Log) followRestored(ctx context.Context, s *RecoveryScan, topics map[string]*client.Topic, policy ResumePolicy) (err error) {
+	log := s.Recorded
+	for _, f := range l.plan.Sources {
+		t := topics[l.plan.SourceTopic(f.Head)]
+		switch {
+		case plan.HasIntake(f.Head) || !restoredtopic.Is(t):
+		case log.Layout.Distributed() && !l.readOnly:
+			err = l.freeze(ctx, s, t.Name)
+		case log.Recreated(Input{Topic: t.Name, TopicID: log.Epoch.TopicIDs[t.Name]}):
+			err = l.continueIn(ctx, s, t, policy)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// freeze keeps a shard at its positions in the deleted topic, if any shard has read that one.
+func (l *Log) freeze(ctx context.Context, s *RecoveryScan, topic string) error {
+	log := s.Recorded
+	shards, err := l.Preview().readShards(ctx, log.Layout, nil)
+	for _, r := range append(shards, log.Epoch) {
+		if was := r.TopicIDs[topic]; log.Recreated(Input{Topic: topic, TopicID: was}) {
+			log.frozen = append(log.frozen, topic)
+			log.sourceTopics[topic] = was
+			maps.DeleteFunc(s.offsets, func(tp client.TopicPartition, _ client.Committed) bool { return tp.Topic == topic })
+			break
+		}
+	}
+	return err
+}
+
+// continueIn shows the last epoch as if it had read the restored topic.
+func (l *Log) continueIn(ctx context.Context, s *RecoveryScan, t *client.Topic, policy ResumePolicy) error {
+	ends, err := restoredtopic.Ends(ctx, l.client, t)
+	if err != nil {
+		return err
+	}
+	log := s.Recorded
+	log.keepCommitted()
+	was, now := log.Epoch.TopicIDs[t.Name], log.sourceTopics[t.Name]
+	log.Epoch.TopicIDs = merged(log.Epoch.TopicIDs, map[string]string{t.Name: now})
+	lost := log.Epoch.limitTo(t.Name, ends)
+	gap := fmt.Sprintf("topic %s was restored without records that pipeline %s has read: %s", t.Name, l.plan.Graph.Name, firstOf(lost))
+	switch {
+	case !restoredtopic.From(t, was):
+		gap = fmt.Sprintf("topic %s was restored from another topic of that name than pipeline %s has last read, so the pipeline must skip all restored records or may count them twice", t.Name, l.plan.Graph.Name)
+		for partition, end := range ends {
+			log.Epoch.Offsets[client.TopicPartition{Topic: t.Name, Partition: partition}.String()] = end
+		}
+	case lost == nil:
+		gap = ""
+	}
+	switch {
+	case gap == "":
+		log.replaceTopicID(was, now)
+	case !policy.AcceptGap:
+		return fmt.Errorf("%w: %s; to keep all state and results, and continue with the new records, run with --accept-gap", connectors.ErrOutOfRange, gap)
+	default:
+		log.adopted = append(log.adopted, t.Name)
+		log.Epoch.Highest = withoutTopic(log.Epoch.Highest, t.Name)
+	}
+	log.restored = merged(log.restored, map[string]string{t.Name: gap})
+	s.keepSeeks(t.Name)
+	return nil
+}
+
+// keepSeeks forgets the group's offsets in a new topic, except those that a user has set.
+func (s *RecoveryScan) keepSeeks(topic string) {
+	maps.DeleteFunc(s.offsets, func(tp client.TopicPartition, at client.Committed) bool {
+		_, _, foreign := offsetmeta.Parse(at.Metadata)
+		return tp.Topic == topic && foreign == nil
+	})
+}
+
+// keepCommitted must precede a change of l.Epoch that moves it to a new topic.
+func (l *Recorded) keepCommitted() {
+	if l.beforeAdoption == nil {
+		l.beforeAdoption = new(l.Epoch)
+	}
+}
+
+// replaceTopicID makes the side records about one topic apply to another. An ID is too long to occur by chance.
+func (l *Recorded) replaceTopicID(was, now string) {
+	if l.committedSide == nil {
+		l.committedSide = maps.Clone(l.side)
+	}
+	for key, value := range l.side {
+		l.side[key] = bytes.ReplaceAll(value, []byte(was), []byte(now))
+	}
+}
+
+// limitTo lowers the offsets in a topic to its ends, and describes what was read beyond those. It replaces the
+// maps that it changes.
+func (r *Record) limitTo(topic string, ends map[int32]int64) (lost []string) {
+	r.Offsets, r.Origins = merged(r.Offsets, nil), merged(r.Origins, nil)
+	for tp, offset := range r.OffsetsIn(topic) {
+		end := ends[tp.Partition]
+		if offset > end {
+			r.Offsets[tp.String()] = end
+			lost = append(lost, offsetRange(tp, end, offset))
+		}
+		if origin, ok := r.Origins[tp.String()]; ok {
+			origin.First = min(origin.First, end)
+			if origin.Snapshot != nil {
+				origin.Snapshot = new(min(*origin.Snapshot, end))
+			}
+			r.Origins[tp.String()] = origin
+		}
+	}
+	slices.Sort(lost)
+	return lost
+}
