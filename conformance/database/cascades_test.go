@@ -88,11 +88,43 @@ func TestCascadesAreRepeated(t *testing.T) {
 	}, "mariadb-postgres", "mysql8-mysql8")
 }
 
+// With UUIDs in the default collation, each cascade left orphans until the children were read again.
+func TestCascadesOnTextKeys(t *testing.T) {
+	t.Parallel()
+	eachCopy(t, func(c *copying) {
+		c.source.must(`CREATE TABLE a (id char(36) PRIMARY KEY);
+			CREATE TABLE b (a char(36), n int, PRIMARY KEY (a, n), FOREIGN KEY (a) REFERENCES a (id) ON DELETE CASCADE ON UPDATE CASCADE);
+			CREATE TABLE c (id serial PRIMARY KEY, a char(36), n int, FOREIGN KEY (a, n) REFERENCES b (a, n) ON DELETE SET NULL ON UPDATE CASCADE);
+			INSERT a VALUES (uuid()), (uuid()), ('ka'), ('kb'), ('kc'), ('kd'), ('ke');
+			INSERT b WITH RECURSIVE s(n) AS (SELECT 1 UNION SELECT n + 1 FROM s WHERE n < 250) SELECT id, n FROM a, s; INSERT c (a, n) SELECT a, n FROM b`)
+		c.start()
+		c.awaitEqual()
+		for _, writes := range []string{
+			"DELETE FROM a WHERE id < 'k'",
+			"INSERT b VALUES ('KA', 0); INSERT c (a, n) VALUES ('kA', 0), ('Kc', 1); DELETE FROM a WHERE id = 'ka'",
+			"UPDATE a SET id = 'KB' WHERE id = 'kb'; INSERT b VALUES ('kb', 0); UPDATE a SET id = 'z' WHERE id = 'kb'",
+		} {
+			c.source.must(writes)
+			c.awaitEqual()
+		}
+		c.stop()
+		output := c.worker.Output()
+		c.source.must("DELETE FROM a WHERE id = 'kc'")
+		c.start()
+		c.awaitEqual()
+		if strings.Contains(output+c.worker.Output(), "reading table") {
+			c.Error("a table was read again")
+		}
+		c.source.must("INSERT b VALUES ('ké', 0); DELETE FROM a WHERE id = 'ke'")
+		c.awaitEqual()
+	}, "mariadb-postgres", "mariadb-mariadb", "mysql8-mysql8")
+}
+
 func TestCascadesThatCannotBeRepeated(t *testing.T) {
 	t.Parallel()
 	eachCopy(t, func(c *copying) {
 		c.source.must(`CREATE TABLE top (id int PRIMARY KEY, name varchar(9) UNIQUE); INSERT top VALUES (1, 'a'), (2, 'b');
-			CREATE TABLE blind (name varchar(9) PRIMARY KEY, FOREIGN KEY (name) REFERENCES top (name) ON DELETE CASCADE); INSERT blind VALUES ('A'), ('B');
+			CREATE TABLE blind (name varchar(9) PRIMARY KEY, FOREIGN KEY (name) REFERENCES top (name) ON DELETE CASCADE); INSERT blind VALUES ('Á'), ('B');
 			CREATE TABLE keyless (id int, FOREIGN KEY (id) REFERENCES top (id) ON DELETE SET NULL); INSERT keyless VALUES (1), (1), (2);
 			CREATE TABLE hidden (id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES top (id) ON DELETE CASCADE); INSERT hidden VALUES (1), (2);
 			CREATE TABLE below (id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES hidden (id) ON DELETE CASCADE); INSERT below VALUES (1), (2)`)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/crc64"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -133,26 +134,40 @@ func (r *route) repeatable(h hop) bool {
 	}
 	for i := range h.Columns {
 		p, c := parent.columnIndex(h.ParentColumns[i]), child.columnIndex(h.Columns[i])
-		if p < 0 || c < 0 || !comparesExactly(parent.columns[p], child.columns[c]) {
+		if p < 0 || c < 0 {
+			return false
+		}
+		if _, ok := equalityOf(parent.columns[p], child.columns[c]); !ok {
 			return false
 		}
 	}
 	return true
 }
 
-// comparesExactly reports whether the server takes values of two columns for equal just if their copies are.
-func comparesExactly(a, b mysqlconn.Column) bool {
-	if !a.Continues(b.Type) || !b.Continues(a.Type) {
-		return false
+// plainCollation matches those in which a printable ASCII character equals no other, apart from its case. Those of
+// most languages are left out: in Turkish i is not I, and in Danish aa is one letter.
+var plainCollation = regexp.MustCompile(`_bin$|^(ascii|latin1|utf8(mb[34])?)_(general|unicode|unicode_520|0900|uca1400)(_nopad)?(_a[is])?_c[is]$|^latin1_swedish(_nopad)?_ci$`)
+
+// equalityOf returns when the server takes values of two columns for equal, if their copies can tell.
+func equalityOf(a, b mysqlconn.Column) (_ dbcopy.Equality, ok bool) {
+	isText := func(c mysqlconn.Column) bool { return c.Kind == mysqlconn.Char || c.Kind == mysqlconn.Text }
+	if isText(a) && isText(b) {
+		// Most collations ignore trailing spaces, which a CHAR does not have.
+		switch pads := !strings.Contains(a.Collation, "_nopad_") && !strings.Contains(a.Collation, "_0900_"); {
+		case !plainCollation.MatchString(a.Collation):
+			return 0, false
+		case strings.HasSuffix(a.Collation, "_ci"):
+			return dbcopy.Caseless, true
+		case strings.HasSuffix(a.Collation, "_bin") && a.Kind == b.Kind && pads == (a.Kind == mysqlconn.Char):
+			return dbcopy.Exact, true
+		}
+		return dbcopy.Collated, true
 	}
 	switch a.Kind {
 	case mysqlconn.Int, mysqlconn.Decimal, mysqlconn.Year, mysqlconn.Binary, mysqlconn.Blob, mysqlconn.UUID, mysqlconn.Enum:
-		return a.Labels == nil || slices.Equal(a.Labels, b.Labels)
-	case mysqlconn.Char, mysqlconn.Text: // most collations ignore trailing spaces, which a CHAR does not have
-		pads := !strings.Contains(a.Collation, "_nopad_") && !strings.Contains(a.Collation, "_0900_")
-		return strings.HasSuffix(a.Collation, "_bin") && pads == (a.Kind == mysqlconn.Char)
+		return dbcopy.Exact, a.Continues(b.Type) && b.Continues(a.Type) && slices.Equal(a.Labels, b.Labels)
 	}
-	return false
+	return 0, false
 }
 
 // foreignKeys returns some repeatable hops as sinks take them.
@@ -162,15 +177,26 @@ func (r *route) foreignKeys(hops []int) (keys []dbcopy.ForeignKey) {
 		h := r.hops[i]
 		id := [2]string{h.child.SQL(), h.Name}
 		if _, ok := indexes[id]; !ok {
-			parent, child := r.members[h.Parent], r.members[h.child]
 			indexes[id] = len(keys)
-			keys = append(keys, dbcopy.ForeignKey{Parent: parent.copied.Table, Child: child.copied.Table,
-				ParentColumns: parent.columnIndexes(h.ParentColumns), ChildColumns: child.columnIndexes(h.Columns)})
+			keys = append(keys, r.foreignKey(h))
 		}
 		k := &keys[indexes[id]]
 		k.OnDelete, k.OnUpdate = max(k.OnDelete, actions[h.OnDelete]), max(k.OnUpdate, actions[h.OnUpdate])
 	}
 	return keys
+}
+
+// foreignKey returns one without its actions.
+func (r *route) foreignKey(h hop) dbcopy.ForeignKey {
+	parent, child := r.members[h.Parent], r.members[h.child]
+	key := dbcopy.ForeignKey{Parent: parent.copied.Table, Child: child.copied.Table, Equalities: map[int]dbcopy.Equality{},
+		ParentColumns: parent.columnIndexes(h.ParentColumns), ChildColumns: child.columnIndexes(h.Columns)}
+	for n, i := range key.ChildColumns {
+		if equality, _ := equalityOf(parent.columns[key.ParentColumns[n]], child.columns[i]); equality != dbcopy.Exact {
+			key.Equalities[n] = equality
+		}
+	}
+	return key
 }
 
 // digest returns a short text for descriptions of foreign keys in any order, or "" for none.

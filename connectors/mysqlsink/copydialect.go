@@ -150,6 +150,14 @@ func (*copyConn) Differs(a, b string) string {
 	return fmt.Sprintf("NOT (CAST(%s AS BINARY) <=> CAST(%s AS BINARY))", a, b)
 }
 
+func (*copyConn) Lower(text string) string { return "LOWER(" + uncollated(text) + ")" }
+
+func (*copyConn) Matches(text, pattern string) string {
+	return uncollated(text) + " REGEXP " + mysqlconn.Literal(pattern)
+}
+
+func uncollated(text string) string { return "CONVERT(" + text + " USING utf8mb4) COLLATE utf8mb4_bin" }
+
 func (*copyConn) UpdateFrom(t, s string, columns []string, where string) string {
 	return fmt.Sprintf("UPDATE %s t, %s s SET %s WHERE %s", t, s, list(sqlcopy.Each("t.%s = s.%[1]s", columns)), where)
 }

@@ -86,6 +86,12 @@ func (dialect) LiteralOf(c sqlcopy.Column) string {
 
 func (dialect) Differs(a, b string) string { return a + "::text IS DISTINCT FROM " + b + "::text" }
 
+func (dialect) Lower(text string) string { return "pg_catalog.lower(" + text + `::text COLLATE "C")` }
+
+func (dialect) Matches(text, pattern string) string {
+	return text + `::text COLLATE "C" ~ ` + pg.Literal(pattern)
+}
+
 func (dialect) UpdateFrom(t, s string, columns []string, where string) string {
 	return fmt.Sprintf("UPDATE %s t SET %s FROM %s s WHERE %s", t, list(sqlcopy.Each("%s = s.%[1]s", columns)), s, where)
 }

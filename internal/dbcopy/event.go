@@ -90,7 +90,19 @@ type ForeignKey struct {
 	// ParentColumns and ChildColumns hold indexes of the tables' Columns.
 	ParentColumns, ChildColumns []int
 	OnDelete, OnUpdate          Action
+	// Equalities has those that are not Exact, by the index in ChildColumns.
+	Equalities map[int]Equality `json:",omitempty"`
 }
+
+// Equality is when the source takes two values for equal. A text is plain if it is printable ASCII without a trailing space.
+type Equality uint8
+
+// The equalities. Their numbers are stored.
+const (
+	Exact    Equality = iota
+	Collated          // plain texts are equal if their bytes are; only the source can compare others
+	Caseless          // like Collated, but it ignores case
+)
 
 // Action is what happens to a row when its parent goes, or gets another key.
 type Action uint8

@@ -27,6 +27,7 @@ type packer struct {
 	pending    *plan            // that of members, until their first stretch
 	outdated   bool             // the members must be planned again
 	compared   map[string]int64 // the snapshot of each table that was compared, by dbcopy.Table.ID
+	collated   map[string]bool  // the tables below a cascade that a sink may fail to repeat, by dbcopy.Table.ID
 	requests   int              // as last answered
 	warned     []string
 	unreported bool // the link lacks a change of the records
@@ -37,7 +38,7 @@ type packer struct {
 }
 
 func newPacker(s *source, position []byte) (p *packer, err error) {
-	p = &packer{source: s, stored: map[string][]byte{}, compared: map[string]int64{}}
+	p = &packer{source: s, stored: map[string][]byte{}, compared: map[string]int64{}, collated: map[string]bool{}}
 	if p.at, err = decodePosition(position); err != nil {
 		return nil, err
 	}
@@ -237,6 +238,11 @@ func (m *member) printable(err error) *Column {
 func (p *packer) advance(m *member, read *connectors.Read, notes capture.Notes) {
 	for _, e := range notes.Events {
 		p.encoder.Add(e)
+		for _, key := range e.ForeignKeys {
+			if len(key.Equalities) > 0 || p.collated[key.Parent.ID] {
+				p.collated[key.Child.ID] = true
+			}
+		}
 	}
 	r := m.record
 	lacking := r.Lacking || len(read.Errors) > 0
@@ -268,7 +274,14 @@ func (p *packer) settle() {
 			p.unreported = p.unreported || r.Stale
 			p.store(r)
 		}
-		p.outdated = p.outdated || r.isDue() || !p.isCompared(r) || requests != p.requests && p.link.Wanted(r.Table)
+		wanted := requests != p.requests && p.link.Wanted(r.Table)
+		if wanted && p.collated[r.Table.ID] { // each cascade may ask again, so the snapshots need their pauses
+			wanted = false
+			r.Stale = true
+			p.unreported = true
+			p.store(r)
+		}
+		p.outdated = p.outdated || r.isDue() || !p.isCompared(r) || wanted
 	}
 	p.requests = requests
 }

@@ -99,7 +99,7 @@ func (p *plan) decide(r, was *record) {
 		why = "the source was rebuilt or rewound"
 	case wanted && p.awaitsRebuild(r.Table):
 		why = "--rebuild-state asks for that"
-	case wanted:
+	case wanted && !was.isDue():
 		why = "a sink needs all its rows to fill or repair its copy"
 	case was.State == suspended:
 		why = "it was suspended"

@@ -11,6 +11,7 @@ import (
 func (a *attempt) applyEvents(ctx context.Context) error {
 	a.buffer.reset()
 	err := a.events(ctx, a.summary.from, func(e dbcopy.Event) error {
+		a.spellings.note(e)
 		j := a.byID[e.Table.ID]
 		return j.blame(a.apply(ctx, j, e))
 	})

@@ -21,6 +21,8 @@ type attempt struct {
 	audits bool
 	lost   bool // the database is not at any offset that the outbox has
 
+	scanning time.Duration // see maxScanning
+
 	jobs    []*job
 	byID    map[string]*job
 	catalog map[string]map[string]*Relation // the schemas that were needed so far
@@ -58,6 +60,9 @@ func (a *attempt) lock(ctx context.Context) (err error) {
 	}
 	expected := a.marker
 	a.marker, err = a.conn.Lock(ctx, a.id)
+	if a.marker != expected {
+		clear(a.spellings)
+	}
 	a.audits = a.marker != expected || a.delivery.From == a.delivery.To || time.Since(a.audited) >= auditEvery
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/operators/columnar"
@@ -12,6 +13,9 @@ import (
 
 // cascadeRows is the number of rows that a statement of a cascade names, and that each of its levels holds.
 const cascadeRows = 200
+
+// maxScanning is how long a delivery searches for children without an index. A snapshot is cheaper than falling behind.
+const maxScanning = 10 * time.Second
 
 // values is a part of a row, as literals by the IDs of their columns.
 type values map[int]string
@@ -27,6 +31,9 @@ func (a *attempt) cascade(ctx context.Context, e dbcopy.Event) error {
 		return err
 	}
 	c, rows := cascade{a, e.ForeignKeys}, make([]values, e.Rows.Rows)
+	if err := c.learnSpellings(ctx, e); err != nil {
+		return err
+	}
 	for row := range rows {
 		rows[row] = values{}
 	}
@@ -78,7 +85,7 @@ func (c cascade) follow(ctx context.Context, parent *dbcopy.Table, rows []values
 		t := j.tableFor(key.Child)
 		if t == nil || slices.ContainsFunc(key.ChildColumns, func(i int) bool { return t.column(key.Child.Columns[i].ID) == nil }) {
 			c.doubt(key.Child, map[string]bool{})
-		} else if err := c.change(ctx, key.Child, t, c.children(key, t, rows), childSet); err != nil {
+		} else if err := c.changeChildren(ctx, key, t, rows, childSet); err != nil {
 			return j.blame(err)
 		}
 	}
@@ -107,12 +114,41 @@ func action(key dbcopy.ForeignKey, parents values) (children values, acts bool) 
 	return followed, rule == dbcopy.Follow
 }
 
+// changeChildren is change for the rows that refer to some parents.
+func (c cascade) changeChildren(ctx context.Context, key dbcopy.ForeignKey, t *table, parents []values, set values) error {
+	caseless := c.caseless(key)
+	if caseless != nil && (t.Doubtful || c.scanning > maxScanning) {
+		c.doubt(key.Child, map[string]bool{})
+		caseless = nil
+	}
+	where := c.children(key, t, parents, caseless)
+	if caseless == nil {
+		return c.change(ctx, key.Child, t, where, set)
+	}
+	if set != nil { // a row still matches if only its case has changed
+		var differs []string
+		for id, value := range set {
+			differs = append(differs, c.conn.Differs(c.conn.Ident(t.column(id).Name), value))
+		}
+		where = "(" + where + ") AND (" + strings.Join(differs, " OR ") + ")"
+	}
+	before, began := c.scanning, time.Now()
+	err := c.change(ctx, key.Child, t, where, set)
+	c.scanning = before + time.Since(began)
+	return err
+}
+
 // children returns the condition for the rows that refer to some parents.
-func (c cascade) children(key dbcopy.ForeignKey, t *table, parents []values) string {
-	return anyOf(parents, func(parent values) (equal []string) {
+func (c cascade) children(key dbcopy.ForeignKey, t *table, parents []values, caseless []int) string {
+	lowered := map[string][]string{}
+	where := anyOf(parents, func(parent values) (equal []string) {
 		for n, i := range key.ChildColumns {
 			source := key.Child.Columns[i]
 			name, value := c.conn.Ident(t.column(source.ID).Name), parent[key.Parent.Columns[key.ParentColumns[n]].ID]
+			if slices.Contains(caseless, n) {
+				name, value = c.conn.Lower(name), c.conn.Lower(value)
+				lowered[name] = append(lowered[name], value)
+			}
 			equal = append(equal, name+" = "+value)
 			if source.Type.Kind == columnar.String && !source.Numeric { // the target's collation may ignore case
 				equal = append(equal, "NOT ("+c.conn.Differs(name, value)+")")
@@ -120,6 +156,10 @@ func (c cascade) children(key dbcopy.ForeignKey, t *table, parents []values) str
 		}
 		return equal
 	})
+	for name, texts := range lowered { // so that most rows are converted once, and not for each parent
+		where = name + " IN (" + list(texts) + ") AND (" + where + ")"
+	}
+	return where
 }
 
 // change updates or deletes the rows that meet a condition, after which they no longer do. If they can have

@@ -66,6 +66,10 @@ type Dialect interface {
 	LiteralOf(c Column) string
 	// Differs returns the condition that two values are not exactly the same.
 	Differs(a, b string) string
+	// Lower returns an ASCII text in lower case, and Matches the condition that a text has a match of a regular
+	// expression. Neither depends on a collation.
+	Lower(text string) string
+	Matches(text, pattern string) string
 	// UpdateFrom returns the statement that sets columns of the table t to those of s. All names are quoted.
 	UpdateFrom(t, s string, columns []string, where string) string
 }

@@ -23,10 +23,11 @@ type sink struct {
 	started bool // it has completed a delivery
 
 	// What the database has, while its marker is this one:
-	conn    Conn
-	marker  Marker
-	records []*record
-	audited time.Time
+	conn      Conn
+	marker    Marker
+	records   []*record
+	audited   time.Time
+	spellings spellings
 
 	// By the ID of the source's table:
 	known       map[string]history // all of this run, in case the database loses its records
@@ -36,7 +37,7 @@ type sink struct {
 
 func newSink(c *config, env connectors.Env) *sink {
 	id := sha256.Sum256(fmt.Appendf(nil, "%q", []string{env.Pipeline, dbcopy.Owner(env), c.home}))
-	return &sink{config: c, env: env, link: dbcopy.LinkOf(env), id: fmt.Sprintf("millrace_%x", id[:8]),
+	return &sink{config: c, env: env, link: dbcopy.LinkOf(env), id: fmt.Sprintf("millrace_%x", id[:8]), spellings: spellings{},
 		known: map[string]history{}, refusals: map[string]*refusal{}, differences: map[string]dbcopy.Difference{}}
 }
 
@@ -69,6 +70,7 @@ func (s *sink) Close() error {
 		s.conn.Close()
 	}
 	s.conn, s.audited = nil, time.Time{}
+	clear(s.spellings)
 	return nil
 }
 

@@ -111,6 +111,7 @@ func (s *summary) add(d Dialect, e dbcopy.Event) {
 		h.suspended = &suspension{printable(e.Reason), printable(e.Fix), true}
 	case dbcopy.Cascade:
 		for _, key := range e.ForeignKeys {
+			s.of(key.Parent)
 			child, id := s.of(key.Child), key.Child.Columns[key.ChildColumns[0]].ID
 			if !slices.Contains(child.referring, id) {
 				child.referring = append(child.referring, id)
