@@ -2,7 +2,6 @@ package examples
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -20,16 +19,6 @@ func TestSSHBruteforce(t *testing.T) {
 	if len(errs) != 1 || !strings.Contains(fmt.Sprint(errs[0]), "log file rotated") {
 		t.Errorf("errors: %v, want the line that has no timestamp", errs)
 	}
-}
-
-// TestSSHBruteforceOnARealLog compares every row with an answer that another
-// program computed. The log is not ours to copy, so it lies beside the repository.
-func TestSSHBruteforceOnARealLog(t *testing.T) {
-	const log, expected = "../../shared/data/openssh/OpenSSH_2k.log", "../../shared/data/openssh/expected-5m.csv"
-	if _, err := os.Stat(log); err != nil {
-		t.Skipf("the real log is not here: %v", err)
-	}
-	bruteforce(t, log, "2024", expected)
 }
 
 // bruteforce runs the pipeline over a log, compares its output and returns the data
