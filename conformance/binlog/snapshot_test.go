@@ -43,13 +43,16 @@ func testSnapshot(s *server) {
 	var done atomic.Bool
 	stop := func() { done.Store(true); clients.Wait() }
 	defer stop()
-	for _, sql := range []string{"INSERT test.s1 VALUES (1)", "INSERT test.s1 VALUES (2)", "INSERT test.s2 VALUES (3)", "SHOW STATUS LIKE 'binlog%'"} {
+	const backwards = "BEGIN; DELETE FROM test.s2 WHERE FALSE; INSERT test.s1 VALUES (1); COMMIT" // it deadlocked with a lock on both tables
+	for _, statements := range []string{backwards, "INSERT test.s1 VALUES (2)", "INSERT test.s2 VALUES (3)", "SHOW STATUS LIKE 'binlog%'"} {
 		conn := s.connect("root")
 		clients.Go(func() {
 			for ; !done.Load(); time.Sleep(time.Millisecond) {
-				if err := conn.Run(ctx, sql); err != nil {
-					s.Error(err)
-					return
+				for sql := range strings.SplitSeq(statements, "; ") {
+					if err := conn.Run(ctx, sql); err != nil {
+						s.Error(err)
+						return
+					}
 				}
 			}
 		})

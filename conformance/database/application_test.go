@@ -98,11 +98,7 @@ func isDeadlock(err error) bool {
 func (a *application) run(format string, args ...any) {
 	statements := fmt.Sprintf(format, args...)
 	a.history = append(a.history, statements+";")
-	_, err := a.rows(statements)
-	for isDeadlock(err) { // with the locks of a snapshot
-		_, err = a.rows(statements)
-	}
-	if err != nil {
+	if _, err := a.rows(statements); err != nil {
 		a.t.Fatalf("%s: %v", statements, err)
 	}
 }

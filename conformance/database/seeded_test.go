@@ -79,7 +79,7 @@ func inBackground(t *testing.T, step func() error) (stop func()) {
 	var group sync.WaitGroup
 	group.Go(func() {
 		for {
-			if err := step(); err != nil && !isDeadlock(err) {
+			if err := step(); err != nil {
 				t.Error(err)
 				return
 			}
@@ -105,7 +105,7 @@ func (h *seededHistory) transfer() error {
 
 func (h *seededHistory) checkSum() error {
 	err := h.target.returns("SELECT round((SELECT sum(balance) FROM shop.checking) + (SELECT sum(balance) FROM shop.savings))", "1000")
-	if err != nil && strings.Contains(err.Error(), "Table definition has changed") { // MySQL asks the reader to try again
+	if isDeadlock(err) || err != nil && strings.Contains(err.Error(), "Table definition has changed") { // the target asks the reader to try again
 		return nil
 	}
 	return err

@@ -6,6 +6,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,9 +18,10 @@ import (
 
 // The kinds of server.
 const (
-	postgres = "postgres"
-	mariadb  = "mariadb"
-	mysql8   = "mysql8"
+	postgres   = "postgres"
+	postgres18 = "postgres18"
+	mariadb    = "mariadb"
+	mysql8     = "mysql8"
 )
 
 // server is a database server of any kind. Exactly one of pg and my is set.
@@ -35,8 +37,8 @@ type server struct {
 
 func startServer(t *testing.T, kind string) *server {
 	t.Helper()
-	if kind == postgres {
-		pg := rig.StartPostgres(t, rig.PostgresVersions[0], "--timezone=UTC")
+	if i := slices.Index([]string{postgres, postgres18}, kind); i >= 0 {
+		pg := rig.StartPostgres(t, rig.PostgresVersions[i], "--timezone=UTC")
 		return &server{t: t, pg: pg, connector: "postgres", url: pg.URL(), schema: "public"}
 	}
 	my := rig.StartMySQL(t, map[string]string{mariadb: rig.MariaDB, mysql8: rig.MySQL8}[kind], "--default-time-zone=+00:00")

@@ -11,7 +11,7 @@ import (
 // snapshotTests interrupt a snapshot after each chunk, and change rows on both sides of its last key.
 func snapshotTests() tests {
 	all := tests{"snapshot: no key": resumesWithoutAKey, "snapshot: truncated": followsATruncateInASnapshot,
-		"snapshot: another order": stopsIfTheOrderChanges, "snapshot: held": holdsAllTablesFirst, "snapshot: replayed": replaysAnUnfinishedSnapshot,
+		"snapshot: another order": stopsIfTheOrderChanges, "snapshot: blocks nobody": blocksNobody, "snapshot: replayed": replaysAnUnfinishedSnapshot,
 		"snapshot: empty": beginsAgainWithoutRows}
 	for name, c := range map[string]struct{ columns, declared, key, values string }{
 		"text":     {"a varchar(40) PRIMARY KEY", "a: string", "a", "CONCAT(ELT(i % 5 + 1, 'a', 'B', 'é', 'Z', '_'), HEX(CRC32(i)))"},
@@ -74,17 +74,18 @@ func followsATruncateInASnapshot(db *database) {
 	p.compare("SELECT * FROM t")
 }
 
-// holdsAllTablesFirst: a table that is truncated before its turn would not be in the snapshot.
-func holdsAllTablesFirst(db *database) {
-	db.must(createPlain, "CREATE TABLE u LIKE t; INSERT t SELECT i, 0 FROM test.numbers WHERE i < 5000; INSERT u VALUES (1, 1)")
-	f := db.feed()
-	t, u := f.add("", plainTable), f.add("table: u", plainTable)
-	t.readSome()
-	go func() { _, _ = db.try("TRUNCATE u") }()
-	db.await("SELECT COUNT(*) FROM information_schema.processlist WHERE db = DATABASE() AND state LIKE '%metadata lock'", yes)
-	db.match(u.verdict().Reason, "^$") // which does not queue behind it
-	f.Until(func() bool { return len(u.Events) == 2 })
-	u.expect("snapshot 1|1", "truncate")
+// blocksNobody: a migration of any of the snapshot's tables waited for as long as the pipeline took no rows.
+func blocksNobody(db *database) {
+	db.must(createPlain, "CREATE TABLE u LIKE t; INSERT t SELECT i, 0 FROM test.numbers WHERE i < 9000; INSERT u VALUES (1, 1)")
+	for _, migration := range []string{"TRUNCATE u; INSERT u VALUES (2, 2)", "ALTER TABLE t ADD extra int; UPDATE t SET n = 1 WHERE id IN (1, 8999)"} {
+		f := db.feed()
+		t, u := f.add("", plainTable), f.add("table: u", plainTable)
+		t.readSome()
+		db.must(migration)
+		f.CatchUp()
+		t.compare("SELECT id, n FROM t")
+		u.compare("SELECT * FROM u")
+	}
 }
 
 func stopsIfTheOrderChanges(db *database) {

@@ -8,7 +8,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/millrace/millrace/conformance/changefeed"
@@ -16,7 +15,7 @@ import (
 )
 
 var changefeedTests = map[string]func(*testing.T, *database){
-	"changefeed: added": addsMembers, "changefeed: removed": removesAMember, "changefeed: locks": locksAllTablesFirst,
+	"changefeed: added": addsMembers, "changefeed: removed": removesAMember, "changefeed: locks": locksEachTableAtItsTurn,
 	"changefeed: truncate": truncatesSeveralMembers, "changefeed: lost slot": renewsAllMembers, "changefeed: replaced table": renewsOneMember,
 	"changefeed: interrupted": showsOnlyRealStates, "changefeed: edits": judgesEdits, "changefeed: widening": followsAWidening,
 }
@@ -134,16 +133,13 @@ func removesAMember(t *testing.T, db *database) {
 	db.await(nothingLeft)
 }
 
-// locksAllTablesFirst: a table that is truncated before its turn would be empty in the snapshot.
-func locksAllTablesFirst(t *testing.T, db *database) {
+// locksEachTableAtItsTurn: a table that is truncated before its turn would be empty in the snapshot.
+func locksEachTableAtItsTurn(t *testing.T, db *database) {
 	db.must(createTwo, "insert into t select i, 0 from generate_series(1, 20000) i")
 	large, small := db.tap("", plainTable), db.tap("table: u", plainTable)
-	small.onConnect = sync.OnceFunc(func() { _, _ = db.try("truncate u; insert into u values (1, 1)") })
 	f := db.feed(large, small)
 	f.Until(func() bool { return len(large.Events) > 0 })
-	if _, err := db.try("do 'begin lock u nowait; end'"); !strings.Contains(fmt.Sprint(err), "could not obtain lock") {
-		t.Errorf("the second table is not locked while the first is read: %v", err)
-	}
+	db.must("lock u nowait; truncate u; insert into u values (1, 1)")
 	f.Until(func() bool { return !f.Partial })
 	sameRows(t, small.Events, []string{"snapshot 1|1"})
 }

@@ -64,7 +64,7 @@ func faultTests() map[string]func(*testing.T, *database) {
 		{"create table t (id int, n int)", "snapshot: false", plainTable, "does not include a key"},
 		{"create table t (id int, n int primary key)", "", plainTable, "set table: {key: [n]}"},
 		{"create table t (id int primary key deferrable, n int)", "", plainTable, "is deferrable"},
-		{createPlain + "; alter table t replica identity nothing", "", plainTable, "ALTER TABLE public.t REPLICA IDENTITY FULL"},
+		{createPlain + "; alter table t replica identity nothing", "", plainTable, "ALTER TABLE public.t REPLICA IDENTITY USING INDEX t_pkey"},
 		{createPlain, "changes: all", plainStream, "a delete would lack the column n"},
 		{"create table t (id int primary key, body text)", "", body, "omits a large value of body"},
 		{"create table t (id int primary key, body text) partition by list (id); create table rest partition of t default; alter table t replica identity full",

@@ -60,7 +60,24 @@ func snapshotTests() map[string]func(*testing.T, *database) {
 			}
 		}
 	}
+	tests["snapshot: blocks nobody"] = blocksNobody
 	return tests
+}
+
+// blocksNobody: a migration waited for as long as the pipeline took no rows.
+func blocksNobody(t *testing.T, db *database) {
+	db.must("create table t (id int, n int); insert into t select i, 0 from generate_series(1, 20000) i; create table other (id int)")
+	p := db.tap("", plainStream)
+	for _, migration := range []string{"alter table t add extra int", "create index concurrently on other (id)"} {
+		had := len(p.Events)
+		p.until(func() bool { return len(p.Events) > had })
+		db.must(migration, "insert into t values (0, 1)")
+	}
+	p.catchUp()
+	for i, event := range p.Events {
+		_, p.Events[i], _ = strings.Cut(event, " ")
+	}
+	sameRows(t, p.Events, db.must("select id, n from t"))
 }
 
 // replay returns the table that events lead to. Their last column counts the updates of a row.

@@ -102,20 +102,16 @@ func (m *member) judgeCopied() error {
 // beginDefinedSnapshot is beginSnapshot, but fails if a table of a copy is no longer as defined by then.
 func (s *session) beginDefinedSnapshot(ctx context.Context) error {
 	tables := slices.DeleteFunc(slices.Clone(s.tables), func(m *member) bool { return m.copied == nil || !m.pos.Snapshot })
+	s.ahead = scanner{connect: s.connect, passed: s.server.Load().Executed.Clone()}
 	if len(tables) == 0 {
 		return s.beginSnapshot(ctx)
 	}
-	scan := scanner{connect: s.connect, passed: s.server.Load().Executed}
-	defer scan.close()
 	for _, leader := range s.leaders {
-		scan.passed = scan.passed.Intersect(union(leader.pos.Known, leader.pos.Read))
+		s.ahead.passed = s.ahead.passed.Intersect(union(leader.pos.Known, leader.pos.Read))
 	}
 	confirm := func() error {
-		changed := false
-		_, err := scan.toEnd(ctx, s.conn, func(e *binlog.Event) {
-			changed = changed || slices.ContainsFunc(tables, func(m *member) bool { return migrates(e.Statement.Effect(m.Table, s.conn.FoldsNames)) })
-		})
-		if changed || errors.Is(err, binlog.ErrGap) { // Catalog reports the gap
+		err := s.scanAhead(ctx, s.conn)
+		if slices.ContainsFunc(tables, func(m *member) bool { return errors.Is(m.outdated, copysource.ErrCatalogChanged) }) {
 			return copysource.ErrCatalogChanged
 		}
 		return err

@@ -23,8 +23,9 @@ type member struct {
 	key       []int              // the indexes of the columns that identify a row, in their index's order
 	wantsGTID bool
 
-	pos   position
-	stale bool // for the next capture.Notes
+	pos      position
+	stale    bool  // for the next capture.Notes
+	outdated error // why the open snapshot no longer suits its table
 	changes
 }
 

@@ -16,6 +16,7 @@ type scanner struct {
 
 	conn   *mysqlconn.Conn // nil until there is something to read
 	events *binlog.Stream
+	opened time.Time
 }
 
 // toEnd inspects the server through conn, and passes on the statements up to its last transaction.
@@ -24,7 +25,9 @@ func (s *scanner) toEnd(ctx context.Context, conn *mysqlconn.Conn, each func(*bi
 	if err != nil || s.passed.Covers(server.Executed) {
 		return server, err
 	}
-	if s.conn == nil {
+	if time.Since(s.opened) > time.Minute { // the server ends a stream that is not read
+		s.close()
+		s.opened = time.Now()
 		if s.conn, err = s.connect(ctx); err != nil {
 			return nil, err
 		}

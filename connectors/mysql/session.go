@@ -31,6 +31,11 @@ type session struct {
 	snapshot *mysqlconn.Conn // nil while there is no need, like work
 	work     *mysqlconn.Conn
 
+	ahead     scanner                          // while the snapshot is open
+	locked    atomic.Pointer[[]mysqlconn.Name] // by the snapshot
+	stopGuard func()                           // nil until a snapshot begins
+	cascaded  bool                             // foreign keys change copied tables of the snapshot, unseen by the binlog
+
 	snapshotAt   binlog.Set
 	snapshotTime int64
 	clock        int64                 // the latest stamp
@@ -69,15 +74,24 @@ func (s *session) run(ctx context.Context, r *capture.Reader) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() { fail(s.watch(ctx)) })
-	fail(s.read(ctx))
+	fail(s.read(ctx, fail))
 	watcher.Wait()
-	if err := context.Cause(ctx); !errors.Is(err, errAltered) {
-		return err
+	err := context.Cause(ctx)
+	switch {
+	case errors.Is(err, errAltered):
+		return nil
+	case errors.Is(err, capture.ErrInterrupted):
+		capture.Warn(s.members[len(s.members)-1].env, "%v", err) // a leader's, if there is one
 	}
-	return nil
+	return err
 }
 
-func (s *session) read(ctx context.Context) error {
+func (s *session) read(ctx context.Context, fail func(error)) error {
+	if s.snapshot != nil {
+		if err := s.guardSnapshot(ctx, fail); err != nil {
+			return err
+		}
+	}
 	if s.until != nil {
 		return cmp.Or(s.readSnapshots(ctx, s.snapshotAt), io.EOF)
 	}
@@ -278,7 +292,7 @@ func (s *session) send(ctx context.Context, p capture.Progress) error {
 }
 
 func (s *session) close() {
+	s.endSnapshot()
 	s.conn.Close()
-	s.snapshot.Close()
 	s.work.Close()
 }

@@ -13,10 +13,16 @@ import (
 
 // beginSnapshot sets where members begin that have read nothing. It begins a snapshot there if one is to be read.
 func (s *session) beginSnapshot(ctx context.Context) (err error) {
-	var tables []mysqlconn.Name
+	var tables, parents []mysqlconn.Name
 	for _, m := range s.members {
 		if m.pos.Snapshot && !slices.Contains(tables, m.Table) {
 			tables = append(tables, m.Table)
+		}
+		if m.pos.Snapshot {
+			for _, r := range m.references(m.facts) {
+				parents = append(parents, r.Parent)
+				s.cascaded = s.cascaded || m.copied != nil
+			}
 		}
 	}
 	server := s.server.Load()
@@ -32,16 +38,14 @@ func (s *session) beginSnapshot(ctx context.Context) (err error) {
 	if err := s.doubtPrepared(ctx); err != nil {
 		return err
 	}
-	if s.snapshotAt, s.snapshotTime, err = binlog.Snapshot(ctx, s.snapshot, s.connect, tables); err != nil {
+	if s.snapshotAt, s.snapshotTime, err = binlog.Snapshot(ctx, s.snapshot, s.connect, tables, parents...); err != nil {
 		return err
 	}
 	if !s.snapshotAt.Covers(s.reach()) {
 		return errOtherServer
 	}
-	for _, table := range tables { // so that none is altered or truncated before its turn
-		if _, err := s.snapshot.Query(ctx, "SELECT 1 FROM "+table.SQL()+" LIMIT 1"); err != nil {
-			return err
-		}
+	if err := s.snapshot.Run(ctx, "SAVEPOINT unlocked"); err != nil {
+		return err
 	}
 	return s.doubtPrepared(ctx)
 }
@@ -71,6 +75,9 @@ func (s *session) readSnapshots(ctx context.Context, stream binlog.Set) error {
 			if !m.pos.Snapshot || m.isTable() != tables || !tables && !streamsDue {
 				continue
 			}
+			if err := m.lockTable(ctx); err != nil {
+				return err
+			}
 			if tables && !streamsDue && s.clock > 0 {
 				s.tick(0) // the earlier transactions that follow keep their times
 			} else {
@@ -82,8 +89,7 @@ func (s *session) readSnapshots(ctx context.Context, stream binlog.Set) error {
 		}
 	}
 	if !s.any((*member).pending) {
-		s.snapshot.Close()
-		s.snapshot = nil
+		s.endSnapshot()
 	}
 	return nil
 }
@@ -101,12 +107,20 @@ func (m *member) readSnapshot(ctx context.Context) error {
 	if err := read(ctx); err != nil {
 		return err
 	}
+	if err := s.unlockTable(ctx); err != nil {
+		return err
+	}
 	p.Snapshot = false
 	p.Checksum = 0
 	p.Ranges = p.Ranges.AheadOf(p.Read)
 	// First, since a session that resumes after the last chunk has no snapshot whose end it could report.
 	m.env.Health().Snapshot(p.Offset, 0)
-	return s.send(ctx, capture.Progress{})
+	return m.sendSnapshot(ctx)
+}
+
+// sendSnapshot outlasts any pause where an interruption could have tables read again; see route.choose.
+func (m *member) sendSnapshot(ctx context.Context) error {
+	return m.session.send(ctx, capture.Progress{Resumable: m.key != nil && !m.session.cascaded})
 }
 
 func (m *member) reportSnapshot() {
@@ -124,7 +138,7 @@ func (m *member) copyRow(ctx context.Context, row [][]byte) error {
 		m.pos.Ranges = m.pos.Ranges.Extend(s.snapshotAt, c.Texts(len(c.Rows)-1, m.key))
 	}
 	m.reportSnapshot()
-	return s.send(ctx, capture.Progress{})
+	return m.sendSnapshot(ctx)
 }
 
 func (m *member) copyByKey(ctx context.Context) error {

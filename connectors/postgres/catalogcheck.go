@@ -109,15 +109,15 @@ func (s *stream) checkIfDue(ctx context.Context) error {
 	return nil
 }
 
-// checkLocked makes sure that a snapshot's tables are as they were planned. The others' check can wait.
-func (s *session) checkLocked(ctx context.Context, d *database) error {
-	if err := d.checkCatalog(ctx, s.catalog); !errors.Is(err, copysource.ErrCatalogChanged) {
-		d.checks.owed = true // the locks do not keep out a partition, or a new name for a label
+// checkTables makes sure that some tables are as they were planned. The others' check can wait.
+func (s *session) checkTables(ctx context.Context, d *database, matters func(*member) bool) error {
+	if err := s.checkCatalog(ctx, d); !errors.Is(err, copysource.ErrCatalogChanged) {
+		d.checks.owed = true // a snapshot's lock does not keep out a partition, or a new name for a label
 		return err
 	}
-	now, err := d.readCatalog(ctx, s.catalog)
+	now, err := d.readCatalog(ctx, s.work)
 	altered := func(m *member) bool {
-		return m.belongsTo(d) && m.pos.Snapshot && !m.copied.equal(now.byID[m.copied.id()])
+		return m.belongsTo(d) && matters(m) && !m.copied.equal(now.byID[m.copied.id()])
 	}
 	if err == nil && slices.ContainsFunc(s.members, altered) {
 		return copysource.ErrCatalogChanged

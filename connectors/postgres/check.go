@@ -43,11 +43,16 @@ func (c *config) checkNow(ctx context.Context, env connectors.Env) error {
 		c.warnOfPartitions(env, f, nil)
 		c.warnOfMoves(env, f)
 	}
-	return c.checkReplication(ctx, env, f, faults)
+	err = c.checkReplication(ctx, env, f, faults)
+	if faults != nil && f.Refusal != "" && c.publication == "" && f.isPublished() && f.publication.Rest {
+		return &connectors.PassableError{Err: err} // a run removes the table from the publication before it stops
+	}
+	return err
 }
 
 // checkReplication adds to other faults, if any, those of the user's right and the slot.
 func (c *config) checkReplication(ctx context.Context, env connectors.Env, f *facts, faults error) error {
+	c.warnOfStandbyNames(env, f, f.slotName)
 	// Managed servers grant replication in ways of their own, so only an attempt tells.
 	replication, err := c.connect(ctx, pg.Session{Dir: env.Dir, Replication: true})
 	replication.Close()
@@ -105,6 +110,7 @@ func (c *config) faults(f *facts) error {
 		k.checkKey()
 		k.checkIdentity()
 		k.checkPublication()
+		k.checkRefusal()
 	}
 	return errors.Join(k.Faults...)
 }
@@ -213,7 +219,7 @@ func (k *checker) checkIdentity() {
 	var why string
 	var statements []string
 	for _, m := range k.Relations {
-		if m.Full && len(k.Virtual) > 0 {
+		if m.Full && k.Refusal == virtualColumn {
 			k.Add("read only its inserts, or make the column STORED", "%s has REPLICA IDENTITY FULL and the virtual column %s, so publishing it would make its updates fail", m.Name, k.Virtual[0])
 			return
 		}
@@ -221,8 +227,28 @@ func (k *checker) checkIdentity() {
 			why, statements = reason, append(statements, m.fullSQL())
 		}
 	}
-	if why != "" {
+	switch i := slices.IndexFunc(k.Unique, k.suffices); {
+	case why == "":
+	case i >= 0 && k.lacksIdentity():
+		k.Add(k.Unique[i].IdentitySQL, "%v has no replica identity", k.Table)
+	default:
 		k.Add(k.fullFix(statements), "%v needs REPLICA IDENTITY FULL, because %s", k.Table, why)
+	}
+}
+
+// suffices reports whether an index would do as the replica identity. The server logs less for it than for FULL.
+func (k *checker) suffices(u uniqueKey) bool {
+	return !slices.ContainsFunc(k.Relations, func(m relation) bool {
+		m.Identity = u.Columns
+		return k.needsFull(m) != ""
+	})
+}
+
+// checkRefusal comes last, so that no table is published whose updates would fail. The other checks have a remedy
+// for each reason but unsentColumn.
+func (k *checker) checkRefusal() {
+	if k.Refusal != "" && k.Faults == nil && k.Mode != capture.InsertsOnly {
+		k.Add("ALTER PUBLICATION "+pg.Ident(k.publicationName)+" SET (publish_generated_columns = stored);", "publishing %v would make its updates fail, because %s", k.Table, k.Refusal)
 	}
 }
 

@@ -63,7 +63,7 @@ func (s *source) remove(ctx context.Context, conn *pg.Conn, name string) (remove
 		if !isPublicationOf(name, row[0]) {
 			continue
 		}
-		if err := conn.Run(ctx, dropPublication(row[0])); err != nil {
+		if err := conn.Run(ctx, shortLockTimeout+"; "+dropPublication(row[0])); err != nil {
 			return removed, err
 		}
 		removed = append(removed, "dropped the publication "+row[0])

@@ -14,8 +14,9 @@ import (
 var sessionSettings = strings.ReplaceAll(pg.LocalSettings, "SET LOCAL", "SET") + `; SELECT pg_catalog.set_config(name, '0', false)
 FROM pg_catalog.pg_settings WHERE name IN ('statement_timeout', 'lock_timeout', 'transaction_timeout', 'idle_session_timeout', 'idle_in_transaction_session_timeout', 'jit')`
 
-// shortLockTimeout is below the default deadlock_timeout, so that the source gives way to an application's migration.
-const shortLockTimeout = "SET LOCAL lock_timeout = '500ms'"
+// shortLockTimeout precedes each statement for which the application could wait while that itself waits for a lock.
+// It is well below the default deadlock_timeout, after which the server might end the application's statement.
+const shortLockTimeout = "SET LOCAL lock_timeout = '200ms'"
 
 // queryTimeout bounds the queries that take no time on a healthy server.
 const queryTimeout = 30 * time.Second

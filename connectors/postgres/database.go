@@ -79,8 +79,14 @@ func (d *database) Catalog(ctx context.Context, shared []byte, recorded []*copys
 	if changed {
 		d.from.Ahead = max(d.from.Ahead, d.catalog.head)
 	}
-	if shared != nil { // no reader follows if that was the last table
-		err = d.protectApplication(ctx, conn)
+	if shared == nil {
+		return all, nil
+	}
+	// No reader follows if that was the last table.
+	own := cmp.Or(d.protector.own.Load(), &ownPublications{env: d.env, slot: d.slotName(false), named: []string{d.publication}})
+	locked, err := own.protect(ctx, conn)
+	if err == nil && !slices.ContainsFunc(d.catalog.tables, func(t *catalogTable) bool { return t.isPublished() && t.Refusal == "" }) {
+		err = awaitUnpublished(locked)
 	}
 	return all, err
 }
@@ -106,15 +112,18 @@ func (d *database) Faults(m copysource.Member) error {
 		}
 	}
 	switch {
-	case len(f.Virtual) > 0 && (m.Key == nil || slices.ContainsFunc(f.Relations, func(r relation) bool { return r.Full })):
+	case f.lacksIdentity() && len(f.Unique) > 0:
+		k.Add(f.Unique[0].IdentitySQL, noIdentity+", such as a primary key that is not deferrable")
+	case f.Refusal == virtualColumn, len(f.Virtual) > 0 && m.Key == nil:
 		k.Add("give it a primary key and REPLICA IDENTITY DEFAULT", "publishing it would make its updates fail, because it has a virtual column")
 	case statements != nil:
-		k.Add(k.fullFix(statements), "it has no replica identity, such as a primary key that is not deferrable")
+		k.Add(k.fullFix(statements), noIdentity+", such as a primary key that is not deferrable")
 	case f.publication == nil && d.publication == "" && (!f.Owned || !f.MayCreate):
 		k.Add(d.publishFix(k), "the user may not publish it, which takes owning it and the right CREATE on the database")
 	default:
 		k.checkPublication()
 	}
+	k.checkRefusal()
 	return errors.Join(k.Faults...)
 }
 

@@ -30,13 +30,15 @@ type serverFacts struct {
 	FreeSlots      int
 	MayCreate      bool // a publication
 	Standby        bool
-	Head           lsn // the end of the durable log
+	StandbyNames   string // synchronous_standby_names
+	Head           lsn    // the end of the durable log
 }
 
 const serverQuery = `SELECT current_setting('server_version_num')::int AS version, current_user AS user, current_database() AS database,
 	current_setting('wal_level') AS walLevel, current_setting('max_replication_slots')::int AS slots,
 	current_setting('max_replication_slots')::int - (SELECT count(*) FROM pg_replication_slots) AS freeSlots,
 	has_database_privilege(current_database(), 'CREATE') AS mayCreate, pg_is_in_recovery() AS standby,
+	current_setting('synchronous_standby_names') AS standbyNames,
 	CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() - '0/0' END AS head`
 
 type tableFacts struct {
@@ -51,6 +53,7 @@ type tableFacts struct {
 	Rows          int64             // an estimate
 	Relations     []relation
 	Heirs         []string // tables that inherit from it at any depth, other than partitions
+	Refusal       string   // see refusalQuery
 	Narrow        []string // publications that would make the server reject updates under REPLICA IDENTITY FULL
 }
 
@@ -59,6 +62,8 @@ type uniqueKey struct {
 	Columns  []string
 	Identity bool // it is the replica identity
 	Index    keyIndex
+	// IdentitySQL makes it the replica identity of the table and all partitions.
+	IdentitySQL string
 }
 
 // relation is the table, or one of its partitions at any depth.
@@ -83,9 +88,12 @@ func treeQuery(oid string) string {
 // tableQuery selects the tableFacts of the table t.
 var tableQuery = treeQuery("t.oid") + `SELECT pg_has_role(t.relowner, 'USAGE') AS owned, row_security_active(t.oid) AS hidden,
 	has_schema_privilege(t.relnamespace, 'USAGE') AS mayUseSchema,
+	(SELECT (` + refusalQuery + `) FROM (SELECT) one LEFT JOIN pg_publication p ON p.pubname = wanted.publication) AS refusal,
 	(SELECT json_agg(u) FROM (SELECT array_agg(a.attname ORDER BY k.place) AS columns, i.indisreplident AS identity,
 			json_build_object('oid', coalesce((SELECT oid FROM pg_constraint WHERE conindid = i.indexrelid AND conrelid = t.oid AND contype IN ('p', 'u')),
-				i.indexrelid)::bigint, 'file', pg_relation_filenode(i.indexrelid)::bigint) AS index
+				i.indexrelid)::bigint, 'file', pg_relation_filenode(i.indexrelid)::bigint) AS index,
+			(` + treeQuery("i.indexrelid") + `SELECT string_agg(format('ALTER TABLE %s.%I REPLICA IDENTITY USING INDEX %I;', c.relnamespace::regnamespace, c.relname, x.relname), ' ' ORDER BY c.oid)
+				FROM pg_class x, pg_class c WHERE x.oid = ANY (ARRAY(TABLE tree)) AND c.oid = (SELECT indrelid FROM pg_index WHERE indexrelid = x.oid)) AS identitySQL
 		FROM pg_index i, unnest(i.indkey[:i.indnkeyatts - 1]) WITH ORDINALITY k(attnum, place), pg_attribute a
 		WHERE i.indrelid = t.oid AND i.indisunique AND i.indisvalid AND i.indimmediate AND i.indpred IS NULL AND i.indexprs IS NULL
 			AND a.attrelid = t.oid AND a.attnum = k.attnum
@@ -100,8 +108,7 @@ var tableQuery = treeQuery("t.oid") + `SELECT pg_has_role(t.relowner, 'USAGE') A
 	(SELECT json_agg(m) FROM (SELECT format('%s.%I', c.relnamespace::regnamespace, c.relname) AS name, c.relkind AS kind, c.relfilenode::bigint AS file,
 		c.oid = t.oid AS root, c.relpersistence = 'p' AS logged, c.reltoastrelid <> 0 AS toast, c.relreplident = 'f' AS full,
 		ARRAY(SELECT a.attname FROM pg_index i JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = ANY (i.indkey[:i.indnkeyatts - 1])
-			WHERE i.indrelid = c.oid AND i.indimmediate AND i.indisvalid
-			AND CASE c.relreplident WHEN 'd' THEN i.indisprimary WHEN 'i' THEN i.indisreplident END) AS identity
+			WHERE ` + isIdentity + `) AS identity
 		FROM pg_class c WHERE c.oid = ANY (ARRAY(TABLE tree)) ORDER BY 1) m) AS relations,
 	ARRAY(WITH RECURSIVE heirs(oid) AS (SELECT t.oid UNION SELECT inhrelid FROM heirs JOIN pg_inherits ON inhparent = heirs.oid)
 		SELECT format('%s.%I', c.relnamespace::regnamespace, c.relname) FROM pg_class c
@@ -255,6 +262,11 @@ func queryJSON(ctx context.Context, conn *pg.Conn, into any, query string, args 
 // sends reports whether the server can send a column's values.
 func (f *facts) sends(c pg.Column) bool {
 	return !c.Generated || f.Version >= generatedVersion && !slices.Contains(f.Virtual, c.Name)
+}
+
+// lacksIdentity reports whether neither the table nor any partition has a replica identity, on which others could rely.
+func (f *facts) lacksIdentity() bool {
+	return f.Refusal == noIdentity && !slices.ContainsFunc(f.Relations, func(r relation) bool { return r.Full || len(r.Identity) > 0 })
 }
 
 // rowKey returns the columns that identify a row, if there are any.

@@ -9,6 +9,7 @@ import (
 	_ "embed"
 	"fmt"
 	"strings"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
@@ -56,6 +57,8 @@ type config struct {
 	waiveToast    bool
 	slot          string // "" for the default
 	publication   string // "" for one of our own
+
+	warnedOfStandby *atomic.Bool // by the check or a session
 }
 
 func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
@@ -107,7 +110,8 @@ func newConfig(in connectors.SourceInput) (*config, error) {
 	}
 	get := in.Config.Get
 	c := &config{Target: target, Declaration: declared, selection: selection, separate: in.Separate && selection == nil, only: get("only").Bool,
-		statesChanges: get("changes").Set, waiveToast: get("toast").Text == "error", slot: get("slot").Text, publication: get("publication").Text}
+		statesChanges: get("changes").Set, waiveToast: get("toast").Text == "error", slot: get("slot").Text, publication: get("publication").Text,
+		warnedOfStandby: new(atomic.Bool)}
 	switch {
 	case c.slot != "" && !slotPattern.MatchString(c.slot):
 		return nil, spec.Errorf(get("slot").Pos, "bad-value", "a slot's name has up to %d lower-case letters, digits and underscores", pg.MaxName)

@@ -6,12 +6,16 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
 // dropTimeout bounds the removal of a temporary publication at the end of a run.
 const dropTimeout = 5 * time.Second
+
+// lockNotAvailable is a SQLSTATE.
+const lockNotAvailable = "55P03"
 
 // published returns the kinds of change that the source needs. Inserts alone ask nothing of the table.
 func (c *config) published() string {
@@ -103,7 +107,25 @@ func (m *member) addToPublication(ctx context.Context, exists bool, owner *sourc
 	if exists {
 		statement = "ALTER PUBLICATION " + pg.Ident(name) + " ADD TABLE ONLY " + m.Table.SQL()
 	}
-	return s.awaitLocks(ctx, conn, "creating the publication", func() error { return conn.Run(ctx, statement) })
+	oid := fmt.Sprint(m.facts.table.OID)
+	if err := alterPublication(ctx, conn, oid, statement); pg.Code(err) != lockNotAvailable {
+		return err
+	}
+	who := listProcesses(ctx, conn, selectProcesses+"("+holdersQuery("$1")+") b USING (pid)", oid)
+	return connectors.Transient(fmt.Errorf("publishing %v waits for the open transaction of %s", m.Table, cmp.Or(who, "another session")))
+}
+
+// holdersQuery selects the processes whose locks keep a table from being published.
+func holdersQuery(oid string) string {
+	return `SELECT DISTINCT pid FROM pg_locks WHERE relation = ` + oid + `::oid AND granted AND mode !~ '^(AccessShare|Row|SIRead)'
+	AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`
+}
+
+// alterPublication runs a statement that adds or removes a table. It waits longer only for autovacuum, which has no
+// user: the server cancels that after deadlock_timeout, and it could otherwise take hours.
+func alterPublication(ctx context.Context, conn *pg.Conn, oid, statement string) error {
+	return conn.Run(ctx, shortLockTimeout+`; SELECT set_config('lock_timeout', (setting::bigint + 500)::text, true) FROM pg_settings
+WHERE name = 'deadlock_timeout' AND EXISTS (SELECT FROM pg_stat_activity WHERE usesysid IS NULL AND pid IN (`+holdersQuery(oid)+`)); `+statement)
 }
 
 // youngQuery finds the publications with the prefix $2 that may be younger than the place of the slot $1.
@@ -117,7 +139,7 @@ AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE application_name = left(pubna
 func (s *session) dropAbandonedPublications(ctx context.Context) error {
 	abandoned, err := s.catalog.Query(ctx, abandonedQuery, temporaryPrefix)
 	for i := 0; i < len(abandoned) && err == nil; i++ {
-		err = s.catalog.Run(ctx, dropPublication(abandoned[i][0]))
+		err = s.catalog.Run(ctx, shortLockTimeout+"; "+dropPublication(abandoned[i][0]))
 	}
 	return err
 }
@@ -130,7 +152,7 @@ func (s *source) dropTemporaryPublication(name string) {
 	conn, err := s.connect(ctx, "", false)
 	if err == nil {
 		defer conn.Close()
-		err = conn.Run(ctx, dropPublication(name))
+		err = conn.Run(ctx, shortLockTimeout+"; "+dropPublication(name))
 	}
 	if err != nil {
 		capture.Warn(s.env, "the temporary publication remains (%v); the next such run drops it, or run: %s;", err, dropPublication(name))

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -95,11 +96,16 @@ func (r *reader) runSession(ctx context.Context) error {
 	s.reader = r
 	s.cursor = r.from
 	r.from = 0
-	if err := s.run(ctx); !errors.Is(err, errPublicationDue) {
-		return s.blameCatalog(ctx, err)
+	err := s.run(ctx)
+	if errors.Is(err, errPublicationDue) {
+		r.from = s.cursor
+		return nil
 	}
-	r.from = s.cursor
-	return nil
+	err = s.blameCatalog(ctx, err)
+	if errors.As(err, new(*connectors.SetupError)) || errors.As(err, new(*connectors.BrokenError)) { // the run may stop
+		return cmp.Or(s.lead.protectNow(ctx, s.ownPublications()), err)
+	}
+	return err
 }
 
 // standing returns ChangefeedRead's Partial and Clock at the members' positions.

@@ -104,15 +104,18 @@ func (m *member) completeOldChanges(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout) // it may queue behind an ALTER TABLE that waits for the session's snapshot
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	found := conn.ExecParams(ctx, m.lookupQuery(keys), nil, nil, nil, nil)
-	for found.NextRow() {
-		texts := found.Values()
-		c.Complete(int(pg.Int(string(texts[0]))), texts[1:])
+	results := conn.Exec(ctx, shortLockTimeout+"; "+m.lookupQuery(keys))
+	for results.NextResult() {
+		found := results.ResultReader()
+		for found.NextRow() {
+			texts := found.Values()
+			c.Complete(int(pg.Int(string(texts[0]))), texts[1:])
+		}
+		_, _ = found.Close() // results has the error too
 	}
-	_, err = found.Close()
-	return pg.Classify(err)
+	return pg.Classify(results.Close())
 }
 
 // lookupQuery selects the table's rows for a list of (number, key), each after its number.

@@ -46,11 +46,12 @@ type session struct {
 	begun        lsn   // the commit of the latest transaction that has a stamp
 	clock        int64 // the latest stamp
 
-	passed   atomic.Uint64 // cursor, as of the last stretch
-	verified atomic.Uint64 // the committed LSN, as of before the last verification
-	head     atomic.Uint64 // the end of the server's log, as last seen
-	tasks    sync.WaitGroup
-	fail     context.CancelCauseFunc
+	passed    atomic.Uint64 // cursor, as of the last stretch
+	verified  atomic.Uint64 // the committed LSN, as of before the last verification
+	head      atomic.Uint64 // the end of the server's log, as last seen
+	tasks     sync.WaitGroup
+	fail      context.CancelCauseFunc
+	stopGuard func() // nil until a snapshot begins
 }
 
 func newSession(sources []*source, at []position, separate bool) *session {
@@ -80,6 +81,9 @@ func (s *session) run(ctx context.Context) error {
 	s.tasks.Wait()
 	err := context.Cause(ctx)
 	s.close()
+	if errors.Is(err, capture.ErrInterrupted) {
+		capture.Warn(s.lead.env, "%v", err)
+	}
 	return err
 }
 
@@ -87,6 +91,7 @@ func (s *session) read(ctx context.Context) error {
 	if until := s.reader.until; until != nil {
 		return s.replay(ctx, *until)
 	}
+	s.lead.protector.start(s)
 	verify := func(ctx context.Context) error { return s.stopIfBroken(ctx, (*member).verdict) }
 	for _, step := range []func(context.Context) error{s.open, s.inspect, verify, s.publish, s.awaitSlot, s.publishTables, s.establish, s.begin} {
 		if err := step(ctx); err != nil {
@@ -235,7 +240,15 @@ func (s *session) begin(ctx context.Context) error {
 		m.chunk = s.reader.Chunk(i)
 	}
 	s.reader.Begin(columns)
-	return s.lockTables(ctx)
+	if !s.needsSnapshot() {
+		return nil
+	}
+	for _, d := range s.databases {
+		if err := s.checkTables(ctx, d, func(m *member) bool { return m.pos.Snapshot }); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *session) started() bool {
@@ -304,8 +317,8 @@ func (s *session) send(ctx context.Context, p capture.Progress) error {
 }
 
 func (s *session) close() {
+	s.endSnapshot()
 	s.catalog.Close()
-	s.snapshot.Close()
 	s.work.Close()
 	if held, _ := s.lead.held.get(); held != s.replication {
 		s.replication.Close()

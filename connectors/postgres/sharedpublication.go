@@ -10,38 +10,6 @@ import (
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
-// listedQuery selects the tables t of the publication $1, if the user may alter it.
-const listedQuery = `SELECT format('%s.%I', t.relnamespace::regnamespace, t.relname) FROM pg_publication p
-JOIN pg_publication_rel r ON r.prpubid = p.oid JOIN pg_class t ON t.oid = r.prrelid WHERE p.pubname = $1 AND pg_has_role(p.pubowner, 'USAGE') AND `
-
-// lacksIdentity is true if the table t, or a partition, has no replica identity.
-const lacksIdentity = `t.oid IN (SELECT coalesce(pg_partition_root(c.oid), c.oid) FROM pg_class c WHERE c.oid >= 16384 AND c.relkind = 'r' AND c.relreplident <> 'f'
-AND NOT EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indimmediate AND i.indisvalid
-	AND CASE c.relreplident WHEN 'd' THEN i.indisprimary WHEN 'i' THEN i.indisreplident END))`
-
-// protectApplication removes the tables from the source's own publication whose updates fail while they are in it.
-func (d *database) protectApplication(ctx context.Context, conn *pg.Conn) error {
-	return d.unpublish(ctx, conn, lacksIdentity)
-}
-
-// unpublish removes the tables t with a condition from the source's own publication. It leaves one that is locked, or
-// has just been renamed, to the next call.
-func (d *database) unpublish(ctx context.Context, conn *pg.Conn, condition string) error {
-	if d.publication != "" {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	rows, err := conn.Query(ctx, listedQuery+condition, d.publicationName())
-	for _, row := range rows {
-		err := conn.Run(ctx, shortLockTimeout+"; ALTER PUBLICATION "+pg.Ident(d.publicationName())+" DROP TABLE ONLY "+row[0])
-		if err != nil && pg.Code(err) == "" {
-			return err
-		}
-	}
-	return err
-}
-
 // publishTables makes each source's own publication list its members. Their definitions then are outdated.
 func (s *session) publishTables(ctx context.Context) (result error) {
 	for _, d := range s.databases {
@@ -49,8 +17,14 @@ func (s *session) publishTables(ctx context.Context) (result error) {
 			return err
 		}
 		exists := d.catalog.tables[0].publication != nil
+		missing := func(m *member) bool { return m.belongsTo(d) && !m.facts.isPublished() }
+		if slices.ContainsFunc(s.members, missing) { // an earlier session may have waited for their migration
+			if err := s.checkTables(ctx, d, missing); err != nil {
+				return err
+			}
+		}
 		for _, m := range s.members {
-			if !m.belongsTo(d) || m.facts.isPublished() {
+			if !missing(m) {
 				continue
 			}
 			if err := m.addToPublication(ctx, exists, d.source); err != nil {
@@ -58,18 +32,31 @@ func (s *session) publishTables(ctx context.Context) (result error) {
 			}
 			exists, result = true, copysource.ErrCatalogChanged
 		}
-		// A suspended table stays, or its changed definition would resume it. So does one that the user could not add again.
-		var needed []string
-		for _, t := range d.catalog.tables {
-			if d.selection.Copies(t.name.Schema, t.name.Table, "") {
-				needed = append(needed, t.id())
-			}
-		}
-		if err := d.unpublish(ctx, s.catalog, "pg_has_role(t.relowner, 'USAGE') AND t.oid NOT IN ("+strings.Join(needed, ", ")+")"); err != nil {
+		if err := d.unpublishUnselected(ctx, s.catalog); err != nil {
 			return err
 		}
 	}
 	return result
+}
+
+// unpublishUnselected leaves a suspended table, whose changed definition would resume it, and one that the user could not add again.
+func (d *database) unpublishUnselected(ctx context.Context, conn *pg.Conn) error {
+	if d.publication != "" {
+		return nil
+	}
+	var needed []string
+	for _, t := range d.catalog.tables {
+		if d.selection.Copies(t.name.Schema, t.name.Table, "") {
+			needed = append(needed, t.id())
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	rows, err := conn.Query(ctx, listedQuery+"p.pubname = $1 AND pg_has_role(t.relowner, 'USAGE') AND t.oid NOT IN ("+strings.Join(needed, ", ")+")", d.publicationName())
+	for i := 0; i < len(rows) && err == nil; i++ {
+		_, err = unpublish(ctx, conn, rows[i])
+	}
+	return err
 }
 
 // publishFix says how a table that the user may not publish gets into a publication that does not exist yet.

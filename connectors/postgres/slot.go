@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -72,6 +73,7 @@ func (s *session) createSlot(ctx context.Context, snapshot bool) (lsn, error) {
 	at, err := s.newSlot(ctx, s.replication, s.slot, s.temporary(), snapshot)
 	if err == nil && s.temporary() {
 		s.lead.held.hold(s.replication, s.slot)
+		_, err = s.command(ctx, "IDENTIFY_SYSTEM") // any command ends the exported snapshot, which must not outlast the session
 	}
 	return at, err
 }
@@ -93,7 +95,7 @@ func (s *session) newSlot(ctx context.Context, conn *pg.Conn, name string, tempo
 		options += ", FAILOVER true"
 	}
 	var created []string // the name, the LSN and the snapshot
-	err := s.awaitLocks(ctx, conn, "creating a replication slot", func() (err error) {
+	err := s.awaitLocks(ctx, conn, func() (err error) {
 		created, err = conn.Row(ctx, fmt.Sprintf("CREATE_REPLICATION_SLOT %s %s pgoutput (%s)", pg.Ident(name), kind, options))
 		return err
 	})
@@ -106,12 +108,20 @@ func (s *session) newSlot(ctx context.Context, conn *pg.Conn, name string, tempo
 	return parseLSN(created[1]), err
 }
 
-const blockersQuery = `SELECT CASE b.pid WHEN 0 THEN 'a prepared transaction (see pg_prepared_xacts)'
-	ELSE format('process %s (user %s, application %s)', b.pid, a.usename, quote_literal(a.application_name)) END
-FROM unnest(pg_blocking_pids($1)) b(pid) LEFT JOIN pg_stat_activity a USING (pid)`
+// selectProcesses describes the processes b(pid) that follow it.
+const selectProcesses = `SELECT CASE coalesce(b.pid, 0) WHEN 0 THEN 'a prepared transaction (see pg_prepared_xacts)'
+	ELSE format('process %s (user %s, application %s)', b.pid, a.usename, quote_literal(a.application_name)) END FROM pg_stat_activity a RIGHT JOIN `
 
-// awaitLocks runs a command on a connection, and names the transactions that it waits for.
-func (s *session) awaitLocks(ctx context.Context, conn *pg.Conn, what string, command func() error) error {
+const blockersQuery = selectProcesses + `unnest(pg_blocking_pids($1)) b(pid) USING (pid)`
+
+// listProcesses runs a query that begins with selectProcesses. It is for a message, so it returns "" if that fails.
+func listProcesses(ctx context.Context, conn *pg.Conn, query, argument string) string {
+	rows, _ := conn.Query(ctx, query, argument)
+	return strings.Join(slices.Concat(rows...), ", ")
+}
+
+// awaitLocks runs the command that creates a slot, and names the transactions that it waits for. It holds up nobody.
+func (s *session) awaitLocks(ctx context.Context, conn *pg.Conn, command func() error) error {
 	pid, done := fmt.Sprint(conn.PID()), make(chan error)
 	go func() { done <- command() }()
 	for told := ""; ; {
@@ -120,15 +130,10 @@ func (s *session) awaitLocks(ctx context.Context, conn *pg.Conn, what string, co
 			return err
 		case <-time.After(blockedAfter):
 		}
-		rows, _ := s.catalog.Query(ctx, blockersQuery, pid) // if the server has gone, the command fails too
-		var blockers []string
-		for _, row := range rows {
-			blockers = append(blockers, row[0])
-		}
-		if who := strings.Join(blockers, ", "); who != "" && who != told {
+		if who := listProcesses(ctx, s.catalog, blockersQuery, pid); who != "" && who != told {
 			told = who
 			for _, m := range s.members {
-				m.env.Health().Outage(fmt.Errorf("%s waits for the open transaction of %s", what, who))
+				m.env.Health().Outage(fmt.Errorf("creating a replication slot waits for the open transaction of %s", who))
 			}
 		}
 	}
@@ -184,7 +189,7 @@ func (m *member) dropRetired(ctx context.Context) {
 	if m.publication == "" {
 		drop += "; " + dropPublication(name)
 	}
-	if err := m.session.catalog.Run(ctx, drop); err == nil {
+	if err := m.session.catalog.Run(ctx, shortLockTimeout+"; "+drop); err == nil {
 		m.pos.Retired = ""
 	} else if ctx.Err() == nil {
 		capture.Warn(m.env, "its former replication slot may remain, and keep the server's WAL (%v); the next start tries again, or run: %s;", err, drop)

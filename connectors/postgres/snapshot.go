@@ -7,15 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
-
-// rewrittenQuery reports whether a table was rewritten after the snapshot, which would then see no rows. It
-// also returns the time.
-var rewrittenQuery = treeQuery("$1::oid") + `SELECT bool_or(c.relfilenode <> pg_relation_filenode(oid)), (extract(epoch FROM now()) * 1000000)::bigint
-FROM pg_class c WHERE oid = ANY (ARRAY(TABLE tree))`
 
 // beginSnapshot lets the session see the database as of the start of a new slot.
 func (s *session) beginSnapshot(ctx context.Context, name string, at lsn) (err error) {
@@ -23,41 +17,13 @@ func (s *session) beginSnapshot(ctx context.Context, name string, at lsn) (err e
 		return err
 	}
 	s.snapshotAt = at
-	return s.snapshot.Run(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY; SET TRANSACTION SNAPSHOT "+pg.Literal(name))
-}
-
-// lockTables locks all tables of the snapshot before any is read. One that was truncated or rewritten before
-// its turn would appear empty.
-func (s *session) lockTables(ctx context.Context) error {
-	if !s.needsSnapshot() {
-		return nil
+	now, err := s.snapshot.Row(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY; SET TRANSACTION SNAPSHOT "+pg.Literal(name)+"; "+
+		shortLockTimeout+"; SAVEPOINT unlocked; SELECT (extract(epoch FROM now()) * 1000000)::bigint")
+	if err != nil {
+		return err
 	}
-	if s.databases != nil {
-		if err := s.snapshot.Run(ctx, shortLockTimeout); err != nil {
-			return err
-		}
-	}
-	for _, m := range s.members {
-		if !m.pos.Snapshot {
-			continue
-		}
-		if err := s.snapshot.Run(ctx, m.selectRows()+" LIMIT 0"); err != nil {
-			return m.blame(err)
-		}
-		found, err := s.snapshot.Row(ctx, rewrittenQuery, fmt.Sprint(m.facts.table.OID))
-		if err != nil {
-			return err
-		}
-		if found[0] == "t" {
-			return connectors.Transient(fmt.Errorf("%v was rewritten while its snapshot began", m.Table))
-		}
-		s.snapshotTime = pg.Int(found[1])
-	}
-	for _, d := range s.databases {
-		if err := s.checkLocked(ctx, d); err != nil {
-			return err
-		}
-	}
+	s.snapshotTime = pg.Int(now[0])
+	s.guardSnapshot(ctx)
 	return nil
 }
 
@@ -82,14 +48,16 @@ func (s *session) readSnapshots(ctx context.Context, at lsn) error {
 			if m.snapshotDue() > at || (m.Mode == capture.AsTable) != tables {
 				continue
 			}
+			if err := m.lockTable(ctx); err != nil {
+				return err
+			}
 			if err := m.readSnapshot(ctx); err != nil {
 				return m.blame(err)
 			}
 		}
 	}
 	if !s.needsSnapshot() {
-		s.snapshot.Close()
-		s.snapshot = nil
+		s.endSnapshot()
 	}
 	return nil
 }
@@ -106,7 +74,8 @@ func (m *member) readSnapshot(ctx context.Context) (err error) {
 	} else {
 		s.tick(s.snapshotTime)
 	}
-	if m.key == nil || m.pos.Unkeyed != nil {
+	unkeyed := m.key == nil || m.pos.Unkeyed != nil
+	if unkeyed {
 		err = m.copyUnkeyed(ctx, s.snapshotTime)
 	} else {
 		err = m.copyByKey(ctx, s.snapshotAt, s.snapshotTime)
@@ -114,9 +83,12 @@ func (m *member) readSnapshot(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := s.snapshot.Run(ctx, unlockTable); err != nil {
+		return err
+	}
 	// First, since a session that resumes after the last chunk has no snapshot whose end it could report.
 	m.env.Health().Snapshot(m.pos.Offset, 0)
-	return s.send(ctx, capture.Progress{})
+	return s.send(ctx, capture.Progress{Resumable: !unkeyed})
 }
 
 func (m *member) copyByKey(ctx context.Context, at lsn, time int64) error {
@@ -131,10 +103,7 @@ func (m *member) copyUnkeyed(ctx context.Context, time int64) error {
 		err = m.copyRows(ctx, query, m.pos.LSN, time, func() { m.pos.Unkeyed = first })
 	}
 	m.pos.Snapshot, m.pos.Unkeyed = false, nil
-	if err != nil {
-		return err
-	}
-	return m.session.snapshot.Run(ctx, keyOrder)
+	return err
 }
 
 // copyRows sends all but the last chunk. Before each, advance records in the position how to resume after it.
@@ -149,8 +118,9 @@ func (m *member) copyRows(ctx context.Context, query string, at lsn, time int64,
 			continue
 		}
 		advance()
-		if m.session.send(ctx, capture.Progress{}) != nil {
-			break // ctx has ended, which also ends the query
+		if err := m.session.send(ctx, capture.Progress{Resumable: m.pos.Unkeyed == nil}); err != nil {
+			m.session.fail(err) // which also ends the query
+			break
 		}
 		report()
 	}

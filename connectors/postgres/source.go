@@ -21,6 +21,7 @@ type source struct {
 	held      heldSlot
 	created   atomic.Pointer[string] // a publication that the run may have created
 
+	protector       protector // runs only for the lead of a session
 	warnedOfPadding sync.Once
 }
 
@@ -59,6 +60,7 @@ func (s *source) readAlone(ctx context.Context, at position, until *position) (c
 
 // Close implements connectors.Source.
 func (s *source) Close() error {
+	s.protector.stop()
 	s.held.release()
 	if name := s.created.Swap(nil); name != nil {
 		s.dropTemporaryPublication(*name)

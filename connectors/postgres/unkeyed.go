@@ -27,9 +27,6 @@ type unkeyedSnapshot struct {
 const storageOrder = `SET LOCAL synchronize_seqscans = off; SET LOCAL max_parallel_workers_per_gather = 0; SET LOCAL enable_seqscan = on;
 SET LOCAL enable_indexscan = off; SET LOCAL enable_indexonlyscan = off; SET LOCAL enable_bitmapscan = off`
 
-// keyOrder lets the snapshot's next table be read by its index again.
-const keyOrder = "SET LOCAL enable_indexscan = on; SET LOCAL enable_indexonlyscan = on"
-
 const checksumQuery = `SELECT concat(count(*), '/', sum(hashtextextended(concat_ws(' ', tableoid, ctid, xmin), 0))) FROM %s WHERE %s`
 
 // unkeyedQuery returns a query for the rows that are left, and the snapshot that they belong to.

@@ -27,11 +27,11 @@ func (s *session) watch(ctx context.Context) error {
 			return err
 		}
 		s.verified.Store(committed)
-		for _, d := range s.databases {
-			if err := d.protectApplication(ctx, s.catalog); err != nil {
-				return err
-			}
+		if _, err := s.ownPublications().protect(ctx, s.catalog); err != nil {
+			return err
 		}
+		s.lead.protector.watched.Store(true)
+		s.lead.warnOfStandbyNames(s.lead.env, now[0], s.application)
 		for i, m := range s.ordinary {
 			m.warnOfLostPartitions(now[i], before[i].Relations)
 			m.warnOfPartitions(m.env, now[i], before[i].Relations)

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/mysqlconn"
@@ -19,15 +19,16 @@ const (
 	snapshotSettings = slowReader + ", wait_timeout = 600, sql_mode = CONCAT(@@sql_mode, ',ALLOW_INVALID_DATES'), max_sort_length = 8192"
 	beginSnapshot    = "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY"
 
-	// lockSettings bound how long writers wait for us: while we wait for a further table, and if we freeze.
+	// lockSettings bound how long we wait for a table, which delays no writer, and how long writers wait if we freeze.
 	lockSettings = "SET lock_wait_timeout = 1, wait_timeout = 2"
 	oldestWriter = "SELECT trx_mysql_thread_id FROM information_schema.innodb_trx WHERE trx_rows_locked + trx_rows_modified > 0 ORDER BY trx_started LIMIT 1"
 )
 
 // Snapshot begins a transaction on conn that sees, in the tables, exactly the transactions of at. now is the server's
-// time in µs. MySQL cannot tell a snapshot's position, so there a second connection stops the tables' writers for a moment.
-func Snapshot(ctx context.Context, conn *mysqlconn.Conn, connect func(context.Context) (*mysqlconn.Conn, error), tables []mysqlconn.Name) (at Set, now int64, err error) {
-	if err := conn.Run(ctx, snapshotSettings+either(conn, ", max_execution_time = 0", ", max_statement_time = 0")); err != nil {
+// time in µs. MySQL cannot tell a snapshot's position, so there a second connection stops a table's writers for a moment;
+// for several tables see search. parents are those whose changes cascade to the tables, unseen by the binlog.
+func Snapshot(ctx context.Context, conn *mysqlconn.Conn, connect func(context.Context) (*mysqlconn.Conn, error), tables []mysqlconn.Name, parents ...mysqlconn.Name) (at Set, now int64, err error) {
+	if err := conn.Run(ctx, snapshotSettings+either(conn, ", max_execution_time = 0, lock_wait_timeout = 1", ", max_statement_time = 0, lock_wait_timeout = 0")); err != nil {
 		return at, 0, err
 	}
 	if err := conn.Run(ctx, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ"); err != nil {
@@ -36,13 +37,23 @@ func Snapshot(ctx context.Context, conn *mysqlconn.Conn, connect func(context.Co
 	if conn.MariaDB {
 		return begin(ctx, conn)
 	}
+	before, err := readSet(ctx, conn, "gtid_executed")
+	if err != nil {
+		return at, 0, err
+	}
 	locker, err := connect(ctx)
 	if err != nil {
 		return at, 0, err
 	}
 	defer locker.Close()
-	if err := lock(ctx, locker, conn, tables); err != nil {
+	if err := lockInTurn(ctx, locker, conn, tables); err != nil {
 		return at, 0, err
+	}
+	if len(tables) > 1 {
+		if err := locker.Run(ctx, "UNLOCK TABLES"); err != nil {
+			return at, 0, err
+		}
+		return newSearch(connect, before, slices.Concat(tables, parents)).run(ctx, conn, locker)
 	}
 	if at, now, err = begin(ctx, conn); err != nil {
 		return at, 0, err
@@ -68,10 +79,16 @@ func begin(ctx context.Context, conn *mysqlconn.Conn) (at Set, now int64, err er
 	if parseSpans(row[0], at.add) != nil {
 		return at, 0, connectors.Transient(errors.New("the server cannot find the snapshot's place in its binlog"))
 	}
-	if row, err = conn.Row(ctx, selectNow); err == nil {
-		now, err = strconv.ParseInt(row[0], 10, 64)
-	}
+	now, err = readNow(ctx, conn)
 	return at, now, err
+}
+
+func readNow(ctx context.Context, conn *mysqlconn.Conn) (int64, error) {
+	row, err := conn.Row(ctx, selectNow)
+	if err != nil {
+		return 0, err
+	}
+	return strconv.ParseInt(row[0], 10, 64)
 }
 
 // snapshotPosition returns an expression for the GTIDs of MariaDB's snapshot. It asks until the answer repeats, since
@@ -90,13 +107,12 @@ func snapshotPosition(ctx context.Context, conn *mysqlconn.Conn) (string, error)
 	return "BINLOG_GTID_POS(" + mysqlconn.Literal(last["binlog_snapshot_file"]) + ", " + mysqlconn.Literal(last["binlog_snapshot_position"]) + ")", nil
 }
 
-func lock(ctx context.Context, locker, reader *mysqlconn.Conn, tables []mysqlconn.Name) error {
-	var locks, names []string
-	for i, table := range tables {
+// lockInTurn waits for each table's open transactions, among them prepared ones. Only the last table stays locked.
+func lockInTurn(ctx context.Context, locker, reader *mysqlconn.Conn, tables []mysqlconn.Name) error {
+	for _, table := range slices.CompactFunc(slices.Clone(tables), func(a, b mysqlconn.Name) bool { return a.Database == b.Database }) {
 		if err := CheckSnapshot(ctx, locker, table); err != nil {
 			return err
 		}
-		locks, names = append(locks, fmt.Sprintf("%s AS t%d READ", table.SQL(), i)), append(names, table.String())
 	}
 	if err := requireOneServer(ctx, locker, reader); err != nil {
 		return err
@@ -104,14 +120,27 @@ func lock(ctx context.Context, locker, reader *mysqlconn.Conn, tables []mysqlcon
 	if err := locker.Run(ctx, lockSettings); err != nil {
 		return err
 	}
-	if err := locker.Run(ctx, "LOCK TABLES "+strings.Join(locks, ", ")); mysqlconn.Code(err) != codeLockTimeout {
-		return err
+	for _, table := range tables {
+		if err := lock(ctx, locker, table); mysqlconn.Code(err) == codeLockTimeout {
+			return blameWriter(ctx, reader, table)
+		} else if err != nil {
+			return err
+		}
 	}
+	return nil
+}
+
+// lock first releases the connection's last lock, so it can be part of no deadlock.
+func lock(ctx context.Context, conn *mysqlconn.Conn, table mysqlconn.Name) error {
+	return conn.Run(ctx, "LOCK TABLES "+table.SQL()+" READ")
+}
+
+func blameWriter(ctx context.Context, reader *mysqlconn.Conn, table mysqlconn.Name) error {
 	hint := "an administrator finds it in information_schema.innodb_trx"
 	if row, err := reader.Row(ctx, oldestWriter); err == nil { // it needs the right PROCESS
 		hint = "the oldest writer is the connection " + row[0]
 	}
-	return connectors.Transient(fmt.Errorf("the snapshot waits for an open transaction that writes %s; %s", strings.Join(names, " or "), hint))
+	return connectors.Transient(fmt.Errorf("the snapshot waits for an open transaction that writes %s; %s", table, hint))
 }
 
 // requireOneServer guards against a load balancer, behind which the lock would stop another server's writers.

@@ -25,6 +25,8 @@ type Member struct {
 type Progress struct {
 	Partial bool
 	Clock   int64
+	// Resumable marks rows of a snapshot that an interruption does not set back. Send then waits only for a while.
+	Resumable bool
 
 	atEnd, loaded bool
 	keepsUp       bool // a member without rows is at its end, however busy the others are
@@ -52,6 +54,8 @@ type Reader struct {
 	// Two stretches take turns. The channel has no buffer, so once Read has taken one, the engine is done with the other.
 	filled        chan *stretch
 	filling, sent *stretch
+	reading       chan struct{} // takes a value only while Read waits
+	pauseLimit    time.Duration
 
 	// These belong to the caller of Read.
 	decoders []*decoder
@@ -66,7 +70,8 @@ type Reader struct {
 func NewReader(d *Dialect, members []Member, at Progress) (*Reader, error) {
 	empty := func() stretch { return stretch{at, make([]Chunk, len(members))} }
 	r := &Reader{members: members, timer: time.NewTimer(connectors.Linger), ended: make(chan struct{}),
-		filled: make(chan *stretch), filling: new(empty()), sent: new(empty()), last: empty()}
+		filled: make(chan *stretch), filling: new(empty()), sent: new(empty()), last: empty(),
+		reading: make(chan struct{}), pauseLimit: firstPauseLimit}
 	for i, m := range members {
 		decoder, err := newDecoder(d, m)
 		if err != nil {
@@ -95,6 +100,13 @@ func (r *Reader) run(ctx context.Context, session func(context.Context) error) e
 		}
 		if err == nil {
 			continue
+		}
+		if errors.Is(err, ErrInterrupted) {
+			select {
+			case r.reading <- struct{}{}:
+				continue
+			case <-ctx.Done():
+			}
 		}
 		if ctx.Err() != nil || !errors.Is(err, connectors.ErrTransient) {
 			return err
@@ -127,8 +139,15 @@ func (r *Reader) Chunk(member int) *Chunk { return &r.filling.chunks[member] }
 // Send passes the chunks to Read, unless ctx ends first. Each needs its Next.
 func (r *Reader) Send(ctx context.Context, p Progress) error {
 	r.filling.Progress = p
+	var paused <-chan time.Time
+	if p.Resumable {
+		paused = time.After(r.pauseLimit)
+	}
 	select {
 	case r.filled <- r.filling:
+	case <-paused:
+		r.pauseLimit *= 2
+		return errPaused
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -151,14 +170,15 @@ func (r *Reader) Read(ctx context.Context) (*connectors.ChangefeedRead, error) {
 		return nil, ctx.Err()
 	case <-r.ended:
 		return nil, r.err
-	case <-r.timer.C:
-		if !r.connected.Load() {
-			r.last.atEnd, r.last.keepsUp = false, false
-		}
-		return r.decode(&r.last, 0), nil
 	case s := <-r.filled:
 		return r.decode(s, time.Since(began)), nil
+	case <-r.timer.C:
+	case <-r.reading:
 	}
+	if !r.connected.Load() {
+		r.last.atEnd, r.last.keepsUp = false, false
+	}
+	return r.decode(&r.last, 0), nil
 }
 
 func (r *Reader) decode(s *stretch, waited time.Duration) *connectors.ChangefeedRead {
