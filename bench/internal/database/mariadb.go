@@ -28,6 +28,7 @@ var mariaDB = &database{
 
 	sql:        (*lab).mariadb,
 	fill:       func(l *lab, first, last int) { l.mariaFill(first, last, 100) },
+	findQuery:  "SELECT id FROM information_schema.processlist WHERE info",
 	createLike: "CREATE TABLE %s LIKE millrace_bench.t",
 }
 

@@ -27,6 +27,7 @@ var postgres = &database{
 	sql:           (*lab).psql,
 	fill:          func(l *lab, first, last int) { l.psql(transactions(first, last, 100, []string{"t"})) },
 	createLike:    "CREATE TABLE %s (LIKE millrace_bench.t INCLUDING ALL); ALTER TABLE %[1]s REPLICA IDENTITY FULL",
+	findQuery:     "SELECT pid FROM pg_stat_activity WHERE state = 'active' AND query",
 	sourceOptions: slot,
 }
 

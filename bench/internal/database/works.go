@@ -17,6 +17,7 @@ type database struct {
 	sql           func(l *lab, statements ...string) (string, result)
 	fill          func(l *lab, first, last int) // commits these rows of t, 100 at a time
 	createLike    string                        // creates the table %s like t
+	findQuery     string                        // selects the running queries whose text meets the condition that follows
 	sourceOptions string
 }
 
