@@ -30,20 +30,20 @@ func TestFollowingQueryKeepsLateValuesAsWritten(t *testing.T) {
 		name, first, late, flag, want string
 		remedy                        string // the type that the query asks for, if it stops
 	}{
-		{"a.csv", "k,v\na,3.1", "a,3.10", "--by=v", `"v":"3.10","count":1`, ""},
+		{"a.csv", "k,v\na,3.1", "a,3.10", "--by=v", `"v":"3.10","count":1`, "string"},
 		{"a.csv", "k,v\na,3.1", "a,3.10\na,NA\na,3.0", "--select=v", `{"v":3.10}{"v":null}{"v":3.0}`, ""},
 		{"a.csv", "k, v\na, 3.1", "a, 3.10", "--select=v", `{"v":3.10}`, ""},
 		{"a.csv", "k,v\na,2.5", "a,2.50\na,1e1", "--compute=s: sum(v)", `"s":15`, ""},
 		{"a.csv", "k,v\na,1", ",\na,2", "--select=v", `{"v":1}{"v":2}`, ""},
-		{"a.csv", "k,v\na,7", "a,+7", "--by=v", `"v":"+7","count":1`, "string"},
-		{"a.csv", "k,v\na,true", "a,TRUE", "--by=v", `"v":"TRUE","count":1`, "string"},
+		{"a.csv", "k,v\na,7", "a,+7", "--by=v", `"v":7,"count":2`, ""},
+		{"a.csv", "k,v\na,true", "a,TRUE", "--by=v", `"v":true,"count":2`, ""},
 		{"a.csv", "k,v\na,2", "a,007", "--compute=m: max(v)", `"m":7`, ""},
 		{"a.csv", "k,v,w\na,,1", "a,9,1\na,10,1", "--compute=m: max(v)", `"m":10`, "int64"},
-		{"a.csv", "k,v\n1,2026-01-31T00:00:00Z", "2,2026-01-31", "--by=v", `"v":"2026-01-31","count":1`, "string"},
+		{"a.csv", "k,v\n1,2026-01-31T00:00:00Z", "2,2026-01-31", "--by=v", `"v":"2026-01-31T00:00:00Z","count":2`, ""},
 		{"a.jsonl", `{"v":1.5}`, `{"v":2.50}`, "--select=v", `{"v":2.5}`, ""},
 		{"a.jsonl", `{"v":7}`, `{"v":"7"}`, "--select=v", `{"v":"7"}`, "json"},
 		{"a.jsonl", `{"v":1.5}`, `{"v":9007199254740993}`, "--select=v", `{"v":9007199254740993}`, "json"},
-		{"a.log", "k=a v=3.1", "k=a v=3.10", "--by=v", `"v":"3.10","count":1`, ""},
+		{"a.log", "k=a v=3.1", "k=a v=3.10", "--by=v", `"v":"3.10","count":1`, "string"},
 		{"a.log", "k=a v=1000", "k=a v=1e3", "--by=v", `"v":"1e3","count":1`, "string"},
 		{"a.log", "k=a v=7", "k=a v=007", "--by=v", `"v":"007","count":1`, "string"},
 	} {

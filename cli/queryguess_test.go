@@ -71,8 +71,7 @@ func checkShuffles(t *testing.T, r *rand.Rand) {
 			continue
 		}
 		for _, v := range slices.Concat(usual, rare) {
-			isText := v[0] == '"' || name == "a.csv" && v[0] != '{'
-			if isText && !strings.Contains(strings.NewReplacer(`"`, "", "}", ",").Replace(want.stdout), column+":"+strings.Trim(v, `"`)+",") {
+			if !holdsValue(want, column, v) {
 				t.Errorf("%s gives %v %s, without %s", question, countedRows(want), want.stderr, v)
 			}
 		}
@@ -331,18 +330,18 @@ func TestQueryTellsNamesFromNumbers(t *testing.T) {
 }
 
 // Labels merged without a word if the query also computed with them.
-func TestQueryNotesLabelsThatBecomeNumbers(t *testing.T) {
+func TestQueryKeepsLabelsThatItComputesWith(t *testing.T) {
 	t.Parallel()
-	const remedy = "--schema 'v: string'"
+	const remedy = "--schema 'v: float64'"
 	for usual, odd := range map[string]string{"1.1": "1.10", "7": "007", "1.125": "1.1250"} {
 		for _, at := range []int{0, 16_500} {
 			values := slices.Insert(slices.Repeat([]string{usual}, 19_000), at, odd)
 			for _, path := range []string{file(t, "a.csv", rowsWith("a.csv", "v", values)), file(t, "a.log", "k=a v="+strings.Join(values, "\nk=a v="))} {
-				query(t, path, "--by v --where v > 1").want(t, 0, ",19001", remedy)
-				query(t, path, "--by v --where float(v) > 1 --schema v: string").wantWithout(t, odd+",1\n", remedy)
-				query(t, "SELECT v, count(*), max(v) FROM '"+path+"' GROUP BY 1", "").want(t, 0, ",19001", remedy)
-				query(t, "SELECT v, count(*), max(v::numeric) FROM '"+path+"' GROUP BY 1", "--schema v: string").want(t, 0, odd+",1,")
-				query(t, "SELECT count(v), max(v) FROM '"+path+"'", "").wantWithout(t, "19001", remedy)
+				query(t, path, "--by v --where v > 1").want(t, 0, odd+",1\n", remedy)
+				query(t, path, "--by v --where v > 1 --schema v: float64").wantWithout(t, ",19001", remedy)
+				query(t, path, "--by v --compute count(), sum(float(v))").want(t, 0, odd+",1,")
+				query(t, "SELECT v, count(*), max(v::float8) FROM '"+path+"' GROUP BY 1", "").want(t, 0, odd+",1,")
+				query(t, "SELECT count(v), max(v) FROM '"+path+"'", "").want(t, 0, "19001", "--schema 'v: string'")
 			}
 		}
 	}
@@ -458,9 +457,9 @@ func TestQueryReadsOddTables(t *testing.T) {
 		{"n,response_time\n1,1500000000\n", "--compute m: max(response_time)", "m;1500000000", ""},
 		{"n,v\n1,3.1\n2,3.10\n", `--where v == "3.10"`, "n,v;2,3.10", ""},
 		{"n,v\n1,10.25\n2,9.0\n", "--select w: v --order w --limit 1", "w;9", ""},
-		{"n,v\n1,10.25\n2,9.5\n3,1.0\n4,-2\n5,\n6,-10\n", "--by v", "v,count;-10,1;-2,1;1.0,1;9.5,1;10.25,1;,1", ""},
-		{"n,v\n1,10.25\n2,9.5\n3,1.50\n", "--by v --order v desc", "v,count;10.25,1;9.5,1;1.50,1", ""},
-		{"n,v\n1,01.02.2026\n2,31.01.2026\n", "--by v", "v,count;31.01.2026,1;01.02.2026,1", ""},
+		{"n,v\n1,10.25\n2,9.5\n3,1.0\n4,-2\n5,\n6,-10\n", "--by v", "v,count;-10,1;-2,1;1,1;9.5,1;10.25,1;,1", ""},
+		{"n,v\n1,10.25\n2,9.5\n3,1.50\n", "--by v --order v desc", "v,count;10.25,1;9.50,1;1.50,1", "v: string"},
+		{"n,v\n1,01.02.2026\n2,31.01.2026\n", "--by v", "v,count;2026-01-31,1;2026-02-01,1", ""},
 	} {
 		query(t, file(t, "a.csv", c.text), c.flags).wantAnswer(t, c.want, c.note)
 	}

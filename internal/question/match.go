@@ -66,6 +66,8 @@ func equals(column string, t columnar.Type, value *string) string {
 	switch t.Kind {
 	case columnar.Float64:
 		return fmt.Sprintf("%s != nil and %[1]s == try(float(%q))", column, *value)
+	case columnar.Bool:
+		return fmt.Sprintf("%s != nil and %[1]s == try(bool(%q))", column, *value)
 	case columnar.Timestamp:
 		return fmt.Sprintf("%s != nil and %[1]s == try(timestamp(%q))", column, *value)
 	case columnar.Decimal:

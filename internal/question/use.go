@@ -7,17 +7,24 @@ import (
 	"strings"
 )
 
-// Use is what a query does with a column, beyond showing it.
+// Use is what a query does with a column.
 type Use uint8
 
 // A column can have several uses.
 const (
-	Grouped  Use = 1 << iota // its values are told apart or counted
+	Grouped  Use = 1 << iota // its values are told apart
 	Sorted                   // it orders the answer
 	Matched                  // it is tested for being equal to what may be text
 	Computed                 // anything else
 	Numeric                  // with Computed: it is taken for a quantity, even if written as 007
+	Shown                    // the answer has it
 )
+
+// Visible reports whether the answer has the column's values, or tells them apart.
+func (u Use) Visible() bool { return u&(Shown|Grouped) != 0 }
+
+// OnlyQuantity reports whether the query needs the column as a number, and not as it is written.
+func (u Use) OnlyQuantity() bool { return u&Numeric != 0 && !u.Visible() && u&Matched == 0 }
 
 // operand matches a column in an expression.
 const operand = `(\$env\["[^"]*"\]|[\pL_][\pL\d_.]*)`
@@ -27,7 +34,8 @@ var mildUses = []struct {
 	form *regexp.Regexp
 	use  Use
 }{
-	{regexp.MustCompile(`\b(?:count|count_distinct|string)\(\s*` + operand + `\s*\)`), Grouped},
+	{regexp.MustCompile(`\bcount\(\s*` + operand + `\s*\)`), 0},
+	{regexp.MustCompile(`\b(?:count_distinct|string)\(\s*` + operand + `\s*\)`), Grouped},
 	{regexp.MustCompile(operand + `\s*[=!]=\s*nil\b`), 0},
 	{regexp.MustCompile(operand + `(?:\s*[=!]=|\s+(?:not\s+)?in\s*\[)\s*["']`), Matched},
 }
@@ -41,7 +49,7 @@ var numericUse = regexp.MustCompile(`(\b(` + strings.Join(NumericCalls, "|") + `
 var onlyOperand = regexp.MustCompile(`^` + operand + `$`)
 
 // UseOf returns the uses of a column, by the last name of its path. It goes by the query's text, since the column's
-// type depends on the result. In doubt a column is Computed.
+// decoder depends on the result. In doubt a column is Computed.
 func (q Query) UseOf(name string) Use {
 	if strings.Contains(name, ",") && q.Mentions(name) { // lists cannot be split without the schema
 		return Computed
@@ -66,7 +74,11 @@ func (q Query) UseOf(name string) Use {
 	}
 	scan(split("by", q.By, nil), Grouped)
 	scan(append(split("compute", q.Compute, nil), single("having", q.Having)), Computed)
-	scan(split("select", q.Select, nil), 0)
+	selected := Shown
+	if q.Groups() { // the name is that of a key or a result
+		selected = 0
+	}
+	scan(split("select", q.Select, nil), selected)
 	order := split("order", q.Order, nil)
 	for i, it := range order {
 		order[i].text = direction.ReplaceAllString(it.text, "")

@@ -33,12 +33,13 @@ func (c *checker) alignDates(nodes ...node) (_ []node, err *Error) {
 	return out, nil
 }
 
-// textAsTime converts n to a timestamp if it is constant text that is compared with one.
-func (c *checker) textAsTime(n, other node) (node, *Error) {
-	if n.info().t.kind != kString || !isConst(n) || other.info().t.kind != kTime {
+// textAsOther converts n to a timestamp or a boolean if it is constant text that is compared with one.
+func (c *checker) textAsOther(n, other node) (node, *Error) {
+	function := map[kind]string{kTime: "timestamp", kBool: "bool"}[other.info().t.kind]
+	if n.info().t.kind != kString || !isConst(n) || function == "" {
 		return n, nil
 	}
-	n, err := c.overloaded("timestamp", span{n.info().from, n.info().to}, n)
+	n, err := c.overloaded(function, span{n.info().from, n.info().to}, n)
 	if err != nil {
 		return nil, err
 	}

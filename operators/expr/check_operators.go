@@ -204,11 +204,11 @@ func untypedSide(l kind) string {
 
 // compare types a comparison of two values that are not the literal nil.
 func (c *checker) compare(op cmpOp, l, r node, at span) (node, *Error) {
-	l, err := c.textAsTime(l, r)
+	l, err := c.textAsOther(l, r)
 	if err != nil {
 		return nil, err
 	}
-	if r, err = c.textAsTime(r, l); err != nil {
+	if r, err = c.textAsOther(r, l); err != nil {
 		return nil, err
 	}
 	aligned, err := c.alignDates(l, r)

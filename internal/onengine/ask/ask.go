@@ -79,7 +79,7 @@ type Summary struct {
 //
 // Its source is guessed from a small sample, so that the answer comes at once. The guess never bends the answer:
 //
-//  1. A column that the query only shows or groups gets a type that prints its values as they are written.
+//  1. A column has the same type in every answer. Codes such as 007 are text.
 //  2. A row fails if a value does not fit, or if it has a notation or a member that could have changed the guess.
 //  3. Such rows join the sample, and the query starts again. An answer that is too large to take back is rehearsed.
 //  4. The time and the decimal mark also depend on columns that the query does not read. If in doubt, it surveys those.

@@ -301,11 +301,7 @@ func (r *run) remedy(e errorRow, changed []string) string {
 	}
 	for _, c := range r.declared.Columns {
 		if cause := e.text("cause"); strings.Contains(cause, "field "+c.Name()+": ") || strings.Contains(cause, "column "+c.Name()+": ") {
-			anyValue := "string"
-			if r.source.Format == "json" || r.source.Format == "debezium" {
-				anyValue = "json"
-			}
-			return "set the type with " + r.spellTypes(c.Name()+": "+anyValue) + " and convert the values"
+			return "set the type with " + r.spellTypes(c.Name()+": "+r.anyValue()) + " and convert the values"
 		}
 	}
 	var has, needs int

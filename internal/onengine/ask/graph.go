@@ -165,7 +165,7 @@ func (p *Plan) planSteps(from dsl.Edge, table *operators.Table, eventTime bool) 
 			in.Hidden = nil
 		}
 	}
-	if p.chain, err = plan(p.q, p.settings, in); err != nil {
+	if p.chain, err = plan(p.withConversions(), p.settings, in); err != nil {
 		return nil, err
 	}
 	if t := p.chain.Table; t != nil && t.Key == nil {
@@ -229,8 +229,7 @@ func (p *Plan) checkGuessIn(format spec.Config) {
 		var guessed []string
 		whole := p.showsAll()
 		for _, c := range p.guessedColumns() {
-			onlyNumber := p.useOf(c)&question.Numeric != 0 && !p.groupsBy(c) // then 007 is 7
-			if !p.skips(c) && !onlyNumber {
+			if !p.skips(c) && !p.useOf(c).OnlyQuantity() { // or 007 is 7
 				guessed = append(guessed, c.Name())
 			}
 			whole = whole || p.usesWhole(c.Path[:len(c.Path)-1])

@@ -92,7 +92,7 @@ func (p *Plan) maySettle(err error) bool {
 // needsDecimalMark reports whether the query's numbers depend on columns that its run may not read.
 func (p *Plan) needsDecimalMark() bool {
 	return p.source.Partial() && slices.ContainsFunc(p.source.Columns, func(c *infer.Column) bool {
-		return c.EitherMark && p.reads(c) && p.useOf(c)&^question.Grouped != 0
+		return c.EitherMark && p.reads(c)
 	})
 }
 
@@ -148,11 +148,8 @@ func (p *Plan) guessedTypes(timed bool) (types []columnar.Column) {
 			unseen[c.Name()] = c.UnseenInList()
 		default:
 			unseen[c.Name()] = s.Unseen(c, use)
-			if s.Format == "csv" && p.groupsBy(c) { // for labelNotes
-				unseen[c.Name()] |= s.Unseen(c, question.Grouped)
-			}
 			if s.Live && s.HasNotations() {
-				p.altered[c.Name()] = p.alteredIn(c, use)
+				p.altered[c.Name()] = s.Altered(c, use)
 			}
 			if t := s.TypeFor(c, use); t != c.Type {
 				types = append(types, columnar.Column{Name: c.Name(), Type: t})
@@ -163,15 +160,6 @@ func (p *Plan) guessedTypes(timed bool) (types []columnar.Column) {
 		p.unseen = unseen
 	}
 	return types
-}
-
-// alteredIn is Source.Altered. The source's time counts as computed, even if the query only shows or groups it.
-func (p *Plan) alteredIn(c *infer.Column, use question.Use) notation.Set {
-	altered := p.source.Altered(c, use)
-	if q := p.q; p.reads(c) && q.From+q.To+q.Window+q.Zone == "" {
-		altered |= p.source.Altered(c, p.useOf(c)) & notation.Date
-	}
-	return altered
 }
 
 // rankWritten makes the numbers and dates that the answer has as text sort by their values.
@@ -217,13 +205,17 @@ func (p *Plan) whyGuessed(fault *Error) string {
 	if p.source.Whole && p.source.Rows == 0 && p.source.Guessed() {
 		return "; the source has no rows, so all its columns are text unless set with " + p.spellTypes("NAME: TYPE")
 	}
+	for _, c := range p.numerals() {
+		if (Query{Where: fault.Text}).Mentions(c.Name()) {
+			return "; " + p.whyText(c)
+		}
+	}
 	for _, note := range p.source.Notes {
 		for _, c := range p.source.Columns {
 			fact, _, _ := strings.Cut(note, "; ")
 			switch {
 			case !strings.HasPrefix(note, c.Name()+" ") || !(Query{Where: fault.Text}).Mentions(c.Name()):
-			case c.Type.Kind != columnar.JSON && p.source.TypeFor(c, p.useOf(c)).Kind == columnar.JSON: // the note is about another type
-			case p.sql != nil && adviceInSQL.Replace(note) != note, strings.HasSuffix(note, infer.BothMarks):
+			case p.sql != nil && adviceInSQL.Replace(note) != note, strings.HasSuffix(note, infer.BothMarks), c.Type.Kind != columnar.String && strings.Contains(note, "if they are labels"):
 				return "; " + p.reword(note)
 			default:
 				return fmt.Sprintf("; %s; to leave out such rows, add %s and %s", fact, p.spellTypes(c.Name()+": TYPE"), p.spell("skip-errors", ""))
@@ -289,7 +281,8 @@ func (p *Plan) refit(whole *Plan, misfits [][]byte) (_ *Plan, changed []string, 
 			continue
 		}
 		textual := c.Type.Kind == columnar.String || c.Type.Kind == columnar.JSON
-		if textual && !c.Digits && p.skips(c) && !slices.Contains(mixed, c) { // then these are the rows to skip
+		numerals := slices.ContainsFunc(next.source.Columns, func(n *infer.Column) bool { return n.Name() == c.Name() && next.source.Numerals(n) })
+		if textual && !numerals && p.skips(c) && !slices.Contains(mixed, c) { // then these are the rows to skip
 			return nil, nil, errKeepGuess
 		}
 		changed = append(changed, c.Name()+": "+c.Type.Values())

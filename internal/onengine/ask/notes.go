@@ -50,25 +50,6 @@ func (p *Plan) guessNotes() (notes []string) {
 	return append(notes, p.labelNotes()...)
 }
 
-// labelNotes names the keys of groups that are not as written, because the query also needs them as numbers.
-func (p *Plan) labelNotes() (notes []string) {
-	for _, c := range p.source.Columns {
-		if !p.source.Guessed() || !p.groupsBy(c) || p.setsType(c) || !p.source.Relabels(c, p.useOf(c)) {
-			continue
-		}
-		conversion := "float(…)"
-		if p.sql != nil {
-			conversion = "::numeric"
-		}
-		if slices.ContainsFunc(c.Values, func(v string) bool { return strings.Contains(v, ",") }) {
-			conversion = "replace(…) and " + conversion
-		}
-		notes = append(notes, fmt.Sprintf("%s is grouped as a number, because the query also uses it as one, so labels such as 007 or 1.10 can change and merge; "+
-			"to keep them as written, add %s, and get the number with %s", c.Name(), p.spellTypes(c.Name()+": string"), conversion))
-	}
-	return notes
-}
-
 // These match parts of the notes of package infer, which are written for a pipeline's source.
 var (
 	aboutTime    = regexp.MustCompile(`event[ _]time`)

@@ -119,6 +119,7 @@ func (p *Plan) buildSelect() (err error) {
 		if err := in.build(); err != nil {
 			return err
 		}
+		in.castNumerals()
 	}
 	prompt := &sql.Prompt{Statement: p.sql.tree, Inputs: s.reads, Now: s.now}
 	if s.nested {

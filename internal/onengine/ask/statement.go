@@ -11,14 +11,15 @@ import (
 
 // Statement is a parsed SELECT, with what its inputs must know before they can declare their columns.
 type Statement struct {
-	tree    *syntax.Statement
-	names   map[string]bool         // in lower case: all that can name a column, an object or a member
-	star    bool                    // it may use columns without naming them
-	uses    map[string]question.Use // by useName
-	aliased []syntax.Item
-	ctes    []string
-	windows []*syntax.Windows
-	bare    map[*syntax.Source]*syntax.Table // those that could have an alias, but were written without
+	tree     *syntax.Statement
+	names    map[string]bool         // in lower case: all that can name a column, an object or a member
+	star     bool                    // it may use columns without naming them
+	uses     map[string]question.Use // by useName
+	aliased  []syntax.Item
+	compared []*syntax.Expr // the operands of comparisons with a number
+	ctes     []string
+	windows  []*syntax.Windows
+	bare     map[*syntax.Source]*syntax.Table // those that could have an alias, but were written without
 }
 
 // Parse parses q.SQL, and refuses the parameters whose place it takes. The error is an *Error.
@@ -46,7 +47,7 @@ func Parse(q Query) (*Statement, error) {
 	}
 	s := &Statement{tree: tree, names: map[string]bool{}, uses: map[string]question.Use{}, bare: map[*syntax.Source]*syntax.Table{}}
 	w := walker{s, map[*syntax.Expr]bool{}}
-	w.query(tree.Query, 0)
+	w.query(tree.Query, question.Shown)
 	s.followAliases()
 	return s, nil
 }
@@ -116,7 +117,7 @@ func (w walker) query(q *syntax.Query, use question.Use) {
 func (w walker) selection(s *syntax.Select, use question.Use) {
 	w.table(s.From)
 	if s.Distinct || s.GroupByAll {
-		use |= question.Grouped | asKey
+		use |= question.Grouped
 	}
 	for _, item := range s.Items {
 		w.exprs(use, item.Expr)
@@ -126,7 +127,7 @@ func (w walker) selection(s *syntax.Select, use question.Use) {
 	}
 	w.exprs(question.Computed, s.Where, s.Having, s.Qualify)
 	for _, key := range append(slices.Concat(s.GroupBy...), s.DistinctOn...) {
-		w.exprs(question.Grouped|asKey, resolve(key, s)...)
+		w.exprs(question.Grouped, resolve(key, s)...)
 	}
 }
 
@@ -169,6 +170,9 @@ func (w walker) exprs(use question.Use, all ...*syntax.Expr) {
 		w.seen[e] = true
 		w.star = w.star || e.Kind == syntax.Star
 		w.idents(e.Path)
+		if ranksByNumber(e) {
+			w.compared = append(w.compared, e.Args...)
+		}
 		w.exprs(useOfArguments(e), e.Args...)
 		w.exprs(question.Computed, e.Filter)
 		w.query(e.Query, useOfSubquery(e))

@@ -13,35 +13,26 @@ import (
 // everyColumn is the name under which a Statement has the uses of a star.
 const everyColumn = "*"
 
-// asKey marks the keys of groups among a Statement's uses. Grouped alone can also mean count(x).
-const asKey question.Use = 1 << 7
-
 // useOf returns what the query does with a column of its source.
 func (p *Plan) useOf(c *infer.Column) question.Use {
-	if p.surveys || p.settings.Limit == 0 && p.showsAll() { // these find the types that expressions get
+	if p.surveys {
 		return question.Computed
 	}
 	use := p.q.UseOf(c.Path[len(c.Path)-1])
 	for _, object := range c.Path[:len(c.Path)-1] {
-		use |= p.q.UseOf(object) & question.Grouped
+		use |= p.q.UseOf(object) & (question.Grouped | question.Shown)
 	}
 	if p.sql != nil {
 		for _, name := range append([]string{c.Name(), everyColumn}, c.Path...) {
-			use |= p.sql.uses[strings.ToLower(name)] &^ asKey
+			use |= p.sql.uses[strings.ToLower(name)]
 		}
+	} else if p.q.ShowsAll() {
+		use |= question.Shown
 	}
 	if p.env.Typed {
 		use |= question.Sorted
 	}
 	return use
-}
-
-// groupsBy reports whether a column's values are the labels of groups.
-func (p *Plan) groupsBy(c *infer.Column) bool {
-	if p.sql != nil {
-		return (p.sql.uses[strings.ToLower(c.Name())]|p.sql.uses[everyColumn])&asKey != 0
-	}
-	return Query{By: p.q.By}.UseOf(c.Name())&question.Grouped != 0
 }
 
 // usesWhole reports whether the query may use members of an object without naming them. No path is the row.
@@ -68,20 +59,27 @@ func useName(e *syntax.Expr) string {
 
 // useOfArguments returns what an expression does with its arguments.
 func useOfArguments(e *syntax.Expr) question.Use {
-	hasNumber := slices.ContainsFunc(e.Args, func(arg *syntax.Expr) bool { return arg != nil && arg.Kind == syntax.Number })
 	mayBeText := !slices.ContainsFunc(e.Args, func(arg *syntax.Expr) bool { return arg == nil || arg.Kind != syntax.String && arg.Kind != syntax.Name })
 	switch {
-	case e.Kind == syntax.Call && e.Text == "count", e.Kind == syntax.Operator && (e.Text == "is null" || e.Text == "#>>"),
+	case e.Kind == syntax.Call && e.Text == "count" && !e.Distinct, e.Kind == syntax.Operator && e.Text == "is null":
+		return 0
+	case e.Kind == syntax.Call && e.Text == "count", e.Kind == syntax.Operator && e.Text == "#>>",
 		e.Kind == syntax.Cast && (e.Type.Name == "text" || e.Type.Name == "varchar"):
 		return question.Grouped
 	case e.Kind == syntax.Operator && mayBeText && slices.Contains([]string{"=", "<>", "in", "like", "ilike"}, e.Text):
 		return question.Matched
 	case e.Kind == syntax.Call && slices.Contains(question.NumericCalls, e.Text),
 		e.Kind == syntax.Operator && slices.Contains([]string{"+", "-", "*", "/", "%"}, e.Text),
-		e.Kind == syntax.Operator && hasNumber && slices.Contains([]string{"<", "<=", ">", ">=", "between"}, e.Text):
+		ranksByNumber(e):
 		return question.Computed | question.Numeric
 	}
 	return question.Computed
+}
+
+// ranksByNumber reports whether e tests for being less or greater than a number.
+func ranksByNumber(e *syntax.Expr) bool {
+	return e.Kind == syntax.Operator && slices.Contains([]string{"<", "<=", ">", ">=", "between"}, e.Text) &&
+		slices.ContainsFunc(e.Args, func(arg *syntax.Expr) bool { return arg != nil && arg.Kind == syntax.Number })
 }
 
 // useOfSubquery returns what an expression does with the columns of its subquery.

@@ -30,6 +30,8 @@ type Column struct {
 
 	seen        notation.Set // of Values
 	eitherOrder bool         // its dates could have the day or the month first
+	twins       bool         // Values has one fraction in two spellings, such as 3.1 and 3.10
+	strays      bool         // it holds times, and a few other values
 }
 
 // Name returns the column's name in a pipeline.

@@ -193,6 +193,7 @@ func guess(in *sample) (*Source, error) {
 	}
 	for _, c := range s.Columns {
 		c.Digits = s.hasOnlyDigits(c)
+		c.twins = c.hasTwins()
 		s.full = s.full || !c.Type.Nullable
 		c.Type.Nullable = c.Type.Nullable || in.query
 	}

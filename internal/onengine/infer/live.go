@@ -8,44 +8,53 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// This file keeps values as written in a query that may be unable to start again. Its types leave room for the
-// notations that are likely to come, and a row fails only if its value would be altered.
+// This file is for a query that may be unable to start again. A row fails only if its value would be altered.
 
-// expected returns the notations for which TypeFor chooses a type. Where 2.5 has come, 3.0 and 2.50 are likely.
-func (s *Source) expected(c *Column, use question.Use) notation.Set {
-	if s.Live && s.Format != "json" && use&^question.Grouped == 0 && c.seen.Has(notation.Fractions) {
-		return c.seen | notation.Fractions | notation.Padded
-	}
-	return c.seen
+// takesAnyPlaces reports whether fractions pass through as json. They are numbers in the answer either way, but a
+// decimal would fail a later one with more places.
+func (s *Source) takesAnyPlaces(c *Column, seen notation.Set, use question.Use) bool {
+	return s.Live && s.Format == "csv" && use == question.Shown && c.isNumeric() && s.options["decimal"] == "" &&
+		seen.Has(notation.Fractions) && seen.Within(notation.Numbers|notation.Missing)
 }
 
-// Altered returns those notations of Unseen for which TypeFor would choose another type, although they may decode.
+// Altered returns those notations of Unseen that may decode, but would lose their meaning.
 func (s *Source) Altered(c *Column, use question.Use) (altered notation.Set) {
 	typ := s.TypeFor(c, use)
 	if len(c.Values) == 0 && typ.Kind == columnar.String && use&(question.Numeric|question.Sorted) != 0 {
 		return notation.Numbers // they would be compared as text
 	}
 	watched := s.Unseen(c, use) &^ notation.Missing
-	if c.seen.Has(notation.Bare) { // JSON's own numbers need only keep their value
-		watched &^= notation.Numbers &^ notation.Long
+	switch {
+	case typ.Kind == columnar.JSON && s.Format == "csv":
+		return watched &^ notation.Numbers
+	case typ != c.Type || !c.isNumeric() || !use.Visible():
+		return 0
 	}
 	for one := notation.Set(1); one != 0; one <<= 1 {
-		seen := s.expected(c, use) | one
-		if one == notation.Padded { // 3.10 also brings its places
-			seen |= notation.Fractions
+		seen := c.seen | one
+		if one == notation.Padded && !seen.Has(notation.Places(2)) { // 3.10 also brings its places
+			seen |= notation.Places(2)
 		}
-		if watched.Has(one) && s.typeFor(c, seen, use).Values() != typ.Values() {
+		mayMerge := use&question.Grouped != 0 && c.mayHoldLabels(seen) && !c.mayHoldLabels(c.seen)
+		if one == notation.Code || c.holdsLabels(seen) || mayMerge {
 			altered |= one
 		}
 	}
-	return altered
+	return altered & watched
 }
 
-// ExprFor returns the Expr of a log's field. No decoder sees its integers, so it fails those that it would alter.
+// ExprFor returns the Expr of a log's field. No decoder sees its numbers, so it fails those that it would alter.
 func (s *Source) ExprFor(c *Column, use question.Use) string {
-	if !s.Live || !s.logfmt || c.Type.Kind != columnar.Int64 || use&question.Numeric != 0 {
+	if !s.Live || !s.logfmt || !c.isNumeric() || use.OnlyQuantity() {
 		return c.Expr
 	}
-	return fmt.Sprintf("regex_match(line, `(?:^| )%s=(?:\\+|-0|0\\d|-?\\d+[.eE])`) ? fail(%q) : %s",
-		c.Name(), c.Name()+" would not stay as written as an integer", c.Expr)
+	altered := `\+|-0|0\d|-?\d+[.eE]`
+	if c.Type.Kind == columnar.Float64 {
+		altered = `0\d|-?\d{16}`
+		if s.Altered(c, use).Has(notation.Padded) {
+			altered += `|\d+\.\d+0\b`
+		}
+	}
+	return fmt.Sprintf("regex_match(line, `(?:^| )%s=(?:%s)`) ? fail(%q) : %s",
+		c.Name(), altered, c.Name()+" would not stay as written as a number", c.Expr)
 }

@@ -211,12 +211,12 @@ func hasBothMarks(point, comma trial) bool {
 }
 
 // neededMark returns the mark on which all columns agree that a query computes with, or "". They overrule the others,
-// whose further rows the query does not check.
+// whose further rows the query does not check, unless the answer has one of them.
 func (s *Source) neededMark(shown map[*Column]string) (needed string) {
 	hints := s.sample.hints
 	var uses question.Use
 	for c, mark := range shown {
-		if hints.Use == nil || !hints.Reads(c) || hints.Use(c)&^question.Grouped == 0 {
+		if hints.Use == nil || !hints.Reads(c) || hints.Use(c) == 0 {
 			continue
 		}
 		if mark == "" || needed != "" && mark != needed {
@@ -225,7 +225,7 @@ func (s *Source) neededMark(shown map[*Column]string) (needed string) {
 		needed = mark
 		uses |= hints.Use(c)
 	}
-	if uses&(question.Numeric|question.Sorted) == 0 { // it may want text
+	if uses.Visible() || uses&(question.Numeric|question.Sorted) == 0 {
 		return ""
 	}
 	return needed

@@ -135,7 +135,8 @@ func (s *Source) Refit(misfits [][]byte) *Source {
 	in.addMisfits(s, misfits)
 	next, err := guess(&in)
 	same := func(a, b *Column) bool {
-		return a.Name() == b.Name() && a.Type == b.Type && a.seen == b.seen && a.Digits == b.Digits && a.elementKind() == b.elementKind()
+		return a.Name() == b.Name() && a.Type == b.Type && a.seen == b.seen && a.Digits == b.Digits &&
+			a.twins == b.twins && a.strays == b.strays && a.elementKind() == b.elementKind()
 	}
 	if err != nil || next.Format != s.Format || next.encoding == s.encoding && maps.Equal(next.options, s.options) && slices.EqualFunc(next.Columns, s.Columns, same) {
 		return nil

@@ -293,6 +293,7 @@ func (s *Source) isLikelier(c *Column, monthFirst, dayFirst string) bool {
 
 func (s *Source) setTime(c *Column, t trial, layout string) {
 	c.Type = t.typ
+	c.strays = !t.fits()
 	if layout != "" {
 		s.options["time_format"] = layout
 	}

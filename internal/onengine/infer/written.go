@@ -15,8 +15,8 @@ import (
 
 // This file keeps a guess from bending the answer of a query:
 //
-//  1. A column's type depends on which notations its values have, and not on their order.
-//  2. Unless the query computes with the column, that type prints the values as they are written.
+//  1. A column's type depends on its name and on which notations its values have, and not on the query that shows it.
+//  2. Codes, labels and integers that a float would round are text. Arithmetic can read them if the answer does not have them.
 //  3. The decoder reports each notation that the sample lacks, and that could change the type.
 
 var (
@@ -27,39 +27,30 @@ var (
 // HasNotations reports whether the source's decoder can watch for what Unseen returns.
 func (s *Source) HasNotations() bool { return s.Guessed() && s.Format != "lines" }
 
-// TypeFor returns the type of a column in a query that uses it in some way.
+// TypeFor returns the type in which a query decodes a column. A use changes it only where the answer cannot show
+// that, or where the query asks for times among other text.
 func (s *Source) TypeFor(c *Column, use question.Use) columnar.Type {
-	return s.typeFor(c, s.expected(c, use), use)
+	return s.typeFor(c, c.seen, use)
 }
 
 func (s *Source) typeFor(c *Column, seen notation.Set, use question.Use) columnar.Type {
 	switch {
-	case use&question.Grouped != 0 && seen.Has(notation.Long) && (c.Digits || c.Type.Kind == columnar.Float64 && s.Format != "debezium"): // a float would merge them
-		if !c.Digits {
-			return s.asWritten(c, seen, use)
-		}
-	case c.Digits && use&question.Numeric != 0:
+	case c.Digits && use.OnlyQuantity():
 		if seen.Has(notation.Long) || !allIntegers(c.Values) {
 			return columnar.Type{Kind: columnar.Float64, Nullable: true}
 		}
 		return columnar.Type{Kind: columnar.Int64, Nullable: true}
-	case c.Type.Kind == columnar.String, c.Type.Kind == columnar.JSON, use&question.Computed != 0, use == question.Sorted:
-	case s.Format == "debezium", s.Format == "lines" && c.Type.Kind != columnar.Float64:
+	case s.Format == "debezium", use.OnlyQuantity(), use == question.Sorted:
 	case s.NonRows != nil && strings.Contains(s.Filter, c.alwaysRead()): // its type is what leaves them out
-	case use&(question.Sorted|question.Matched) == 0:
-		return s.asWritten(c, seen, use)
-	case c.seemsLabel(seen), use == question.Grouped|question.Sorted && seen.Has(notation.Quoted) && seen.Has(notation.Bare):
-		return s.asWritten(c, seen, question.Grouped)
+	case c.strays && use&(question.Computed|question.Sorted|question.Matched) == 0, c.holdsLabels(seen):
+		if seen.Has(notation.Bare) {
+			return anyJSON
+		}
+		return anyText
+	case s.takesAnyPlaces(c, seen, use):
+		return anyJSON
 	}
 	return c.Type
-}
-
-// Relabels reports whether a use makes numbers of a column, which print otherwise than if it were only grouped.
-// JSON has numbers of its own, and a note on those in quotes.
-func (s *Source) Relabels(c *Column, use question.Use) bool {
-	typ := s.TypeFor(c, use)
-	numeric := typ.Kind == columnar.Int64 || typ.Kind == columnar.Float64 || typ.Kind == columnar.Decimal
-	return numeric && (s.Format == "csv" || s.Format == "lines") && typ.Values() != s.TypeFor(c, question.Grouped).Values()
 }
 
 var digits = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
@@ -75,44 +66,72 @@ func (s *Source) hasOnlyDigits(c *Column) bool {
 	return c.Type.Kind == columnar.String && c.seen.Has(notation.Code|notation.Long) && !c.seen.Has(notation.Quoted) && !slices.ContainsFunc(c.Values, other)
 }
 
-// seemsLabel reports whether values are better compared as text, such as the versions 3.9 and 3.10.
-func (c *Column) seemsLabel(seen notation.Set) bool {
-	if c.isTime() || c.Named(moneyWords...) || c.Named(quantityWords...) || seen.Has(notation.Bare|notation.Comma) {
-		return false
-	}
-	return seen.Has(notation.Quoted|notation.Words) || seen.Has(notation.Padded) && (seen&notation.Fractions).Several() ||
-		seen.Has(notation.Exponent) && !seen.Has(notation.Fractions)
+func (c *Column) isNumeric() bool {
+	return c.Type.Kind == columnar.Int64 || c.Type.Kind == columnar.Float64 || c.Type.Kind == columnar.Decimal
 }
 
-// asWritten returns a type that prints the values as they are written. Nulls, ISO times and JSON's own numbers
-// have only one meaning, and keep that.
-func (s *Source) asWritten(c *Column, seen notation.Set, use question.Use) columnar.Type {
-	values := seen &^ (notation.Missing | notation.Quoted | notation.Bare)
-	fixed := values &^ (notation.Padded | notation.PointZero | notation.Precise)
+func (c *Column) isAmount() bool { return c.Named(moneyWords...) || c.Named(quantityWords...) }
+
+// holdsLabels reports whether a column's numeric type would merge values that differ.
+func (c *Column) holdsLabels(seen notation.Set) bool {
 	switch {
-	case seen.Has(notation.Quoted) && seen.Has(notation.Bare):
-		return anyJSON
-	case values == notation.Date, values == notation.Clock, values == notation.Boolean:
-		return c.Type
-	case seen.Has(notation.Quoted), !values.Within(notation.Numbers), s.options["decimal"] == "," && values.Has(notation.Fractions):
-		return anyText
-	case values.Within(notation.Integer | notation.Long):
-		return columnar.Type{Kind: columnar.Int64, Nullable: true}
-	case c.Type.Kind == columnar.Decimal && fixed == notation.Places(int(c.Type.Scale)):
-		return c.Type
-	case values.Within(notation.Integer | notation.Fractions), s.Format == "json" && !values.Has(notation.Long):
-		return columnar.Type{Kind: columnar.Float64, Nullable: true}
-	case s.Format == "lines":
-		return anyText
-	case s.Format == "json", use == 0 && !seen.Has(notation.Missing): // still numbers in an answer in JSON
-		return anyJSON
+	case c.Type.Kind == columnar.Float64 && seen.Has(notation.Long):
+		return true
+	case !c.isNumeric() || c.isAmount():
+		return false
+	case seen.Has(notation.Bare):
+		return seen.Has(notation.Quoted) && !seen.Has(notation.Fractions)
+	case seen.Has(notation.Quoted) || c.Named(labelWords...):
+		return c.mayHoldLabels(seen) || c.Type.Kind == columnar.Decimal && (seen&notation.Fractions).Several()
 	}
-	for scale := 1; scale < notation.MaxPlaces; scale++ {
-		if fixed == notation.Places(scale) && !values.Has(notation.Precise) {
-			return columnar.Type{Kind: columnar.Decimal, Scale: uint8(scale), Nullable: true}
+	return c.twins && c.mayHoldLabels(seen)
+}
+
+// mayHoldLabels reports whether numbers are written as no program prints them: 3.9 and 3.10, or 12 and 1E5.
+func (c *Column) mayHoldLabels(seen notation.Set) bool {
+	if !c.isNumeric() || c.isAmount() || seen.Has(notation.Bare|notation.Comma) {
+		return false
+	}
+	return seen.Has(notation.Padded) && (seen&notation.Fractions).Several() || seen.Has(notation.Exponent) && !seen.Has(notation.Fractions)
+}
+
+// hasTwins returns Column.twins.
+func (c *Column) hasTwins() bool {
+	if !c.mayHoldLabels(c.seen) {
+		return false
+	}
+	spellings := map[string]string{}
+	for _, v := range c.Values {
+		short := strings.TrimRight(v, "0")
+		if !digits.MatchString(short) || !strings.Contains(short, ".") {
+			continue
+		}
+		if other, ok := spellings[short]; ok && other != v {
+			return true
+		}
+		spellings[short] = v
+	}
+	return false
+}
+
+// Numerals reports whether a column is text or json although all its values are numbers.
+func (s *Source) Numerals(c *Column) bool {
+	return c.Digits || c.isNumeric() && s.TypeFor(c, question.Grouped) != c.Type
+}
+
+// beyondFloat matches a number with more than 17 significant digits.
+var beyondFloat = regexp.MustCompile(`[1-9]([.,]?\d){16,}[1-9]`)
+
+// Respelled returns a value that may lose its meaning as a number, or "".
+func (c *Column) Respelled() string {
+	labels := c.Digits || c.holdsLabels(c.seen) || c.mayHoldLabels(c.seen)
+	for _, v := range c.Values {
+		odd := labels && notation.Of([]byte(v)).Has(notation.Code|notation.Long|notation.Padded|notation.Exponent)
+		if odd || c.Type.Kind == columnar.Float64 && beyondFloat.MatchString(v) {
+			return v
 		}
 	}
-	return anyText
+	return ""
 }
 
 // Rank returns the value by which to sort a column that TypeFor has made text. What has none comes last.
@@ -136,28 +155,24 @@ func (s *Source) Rank(c *Column) func(text string) float64 {
 // Unseen returns the notations that could change the result of TypeFor. Other values that would change it do not decode.
 func (s *Source) Unseen(c *Column, use question.Use) notation.Set {
 	typ := s.TypeFor(c, use)
-	onlyShown := use&^question.Grouped == 0
 	switch {
-	case typ.Kind == columnar.JSON && s.Format != "csv":
+	case c.Type.Kind == columnar.JSON && s.Format != "csv":
 		return 0
 	case s.Format == "debezium" && typ.Kind == columnar.Int64:
 		return ^(c.seen | s.harmless(c))
 	case s.Format == "debezium":
 		return (notation.Quoted | notation.Bare | notation.Nested | notation.Clock) &^ c.seen
-	case c.Digits && use != 0:
+	case c.Digits && use != question.Shown:
 		return ^c.seen
-	case typ.Kind != columnar.String:
-	case c.Type.Kind != columnar.String, !c.seen.Within(notation.Quoted | notation.Missing | notation.Words):
+	case c.Type.Kind == columnar.String && !c.seen.Within(notation.Quoted|notation.Missing|notation.Words|notation.Integer):
 		return 0
-	case onlyShown:
-		return (notation.Numbers | notation.Boolean | notation.Date | notation.Clock) &^ c.seen
 	}
 	fits, harmless := c.seen, s.harmless(c)
-	if onlyShown && typ.Kind != columnar.Decimal && c.seen.Has(notation.Fractions) {
-		harmless |= notation.Numbers
+	if use.Visible() { // for Respelled
+		harmless &^= notation.Precise
 	}
 	for one := notation.Set(1); one != 0; one <<= 1 {
-		if harmless.Has(one) && s.typeFor(c, fits|one, use) == typ {
+		if harmless.Has(one) && s.typeFor(c, fits|one, use) == typ && (use.OnlyQuantity() || c.mayHoldLabels(fits|one) == c.mayHoldLabels(c.seen)) {
 			fits |= one
 		}
 	}
