@@ -15,6 +15,7 @@ jobs:
       options: --init --shm-size 10g --privileged # for namespaces and podman
     steps:
       - uses: actions/checkout@v5
+        with: {fetch-depth: 0} # the step compat builds the releases
       - uses: actions/setup-node@v5
         with: {node-version: 22}
       - uses: mamba-org/setup-micromamba@v2

@@ -1,0 +1,127 @@
+//go:build unix
+
+package compat
+
+import (
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/conformance/install"
+	"github.com/millrace/millrace/conformance/rig"
+)
+
+const (
+	root      = "../.."
+	goExample = "examples/custom-operator"
+)
+
+// releases has the commit of each release.
+var releases = []string{"ce40516", "01e7e26", "a2684968", "90e5ba2f", "a31245e9"}
+
+func TestMain(m *testing.M) { rig.Main(m) }
+
+func TestAnswersOfReleases(t *testing.T) {
+	for _, release := range releases {
+		t.Run(release, func(t *testing.T) {
+			commit := resolve(t, release)
+			then := newSession(t, commit)
+			then.program = cached(t, commit, "cmd/millrace")
+			then.goProgram = cached(t, commit, goExample)
+			then.runAll()
+
+			now := newSession(t, commit)
+			now.program = rig.Program(t)
+			now.goProgram = buildWithToday(t, filepath.Join(now.tree, goExample))
+			now.runAll()
+
+			for _, d := range allowed[release] {
+				then.allow(d)
+			}
+			for _, name := range slices.Sorted(maps.Keys(then.outputs)) {
+				if was, is := then.outputs[name], now.outputs[name]; was != is {
+					t.Errorf("%s\nthe release, with its allowed differences, gives\n%.1500s\ntoday's program gives\n%.1500s", name, fromDifference(was, is), fromDifference(is, was))
+				}
+			}
+			t.Logf("compared %d outputs", len(then.outputs))
+		})
+	}
+}
+
+// fromDifference returns text from the first line in which the other differs.
+func fromDifference(text, other string) string {
+	for line := range strings.Lines(other) {
+		rest, same := strings.CutPrefix(text, line)
+		if !same {
+			break
+		}
+		text = rest
+	}
+	return text
+}
+
+// resolve returns the full name of a commit.
+func resolve(t *testing.T, release string) string {
+	out, err := exec.Command(install.Need(t, "git"), "rev-parse", "--verify", release+"^{commit}").Output()
+	if err != nil {
+		install.Missing(t, "the repository lacks commit %s; fetch its whole history", release)
+	}
+	return strings.TrimSpace(string(out))
+}
+
+// extract returns a new folder with the files of a commit.
+func extract(t *testing.T, commit string) string {
+	tree := t.TempDir()
+	runTool(t, root, "git", "archive", "-o", filepath.Join(tree, "tree.tar"), commit)
+	runTool(t, tree, "tar", "-xf", "tree.tar")
+	return tree
+}
+
+// cached returns a program of a release, and builds it if the cache lacks it.
+func cached(t *testing.T, commit, pkg string) string {
+	cache, err := os.UserCacheDir()
+	check(t, err)
+	dir := filepath.Join(cache, "millrace-releases", commit)
+	path := filepath.Join(dir, filepath.Base(pkg))
+	if _, err := os.Stat(path); err == nil {
+		return path
+	}
+	check(t, os.MkdirAll(dir, 0o755))
+	partial, err := os.MkdirTemp(dir, "") // an interrupted build must not count
+	check(t, err)
+	defer os.RemoveAll(partial)
+	runTool(t, extract(t, commit), "go", "build", "-o", partial, "./"+pkg)
+	check(t, os.Rename(filepath.Join(partial, filepath.Base(pkg)), path))
+	return path
+}
+
+// buildWithToday builds the Go files of a folder against today's library.
+func buildWithToday(t *testing.T, dir string) string {
+	files, err := filepath.Glob(filepath.Join(dir, "*.go"))
+	check(t, err)
+	files = slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") })
+	path := filepath.Join(t.TempDir(), "program")
+	runTool(t, root, "go", append([]string{"build", "-o", path}, files...)...)
+	return path
+}
+
+func runTool(t *testing.T, dir, tool string, args ...string) {
+	t.Helper()
+	cmd := exec.Command(tool, args...)
+	cmd.Dir = dir
+	cmd.Env = append(cmd.Environ(), "GOWORK=off")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, out)
+	}
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

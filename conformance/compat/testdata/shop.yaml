@@ -1,0 +1,28 @@
+# The manual's queries read these sinks. Some rows of the input are dated 2099, so that "the last hour" always has them.
+pipeline: shop
+sources:
+  orders:
+    file: orders.jsonl
+    schema: {shop: string, amount: decimal(2), at: timestamp}
+    event_time: {field: at, out_of_order: 10s}
+operators:
+  hourly:
+    from: orders
+    aggregate:
+      by: [shop]
+      window: {tumbling: 1h, lateness: 0s}
+      compute: {orders: count(), revenue: sum(amount)}
+  daily:
+    from: orders
+    aggregate:
+      window: {tumbling: 1d, lateness: 0s}
+      compute: {orders: count()}
+  total:
+    from: orders
+    aggregate:
+      compute: {orders: count(), revenue: sum(amount)}
+sinks:
+  out: {from: hourly, topic: hours}
+  days: {from: daily, topic: days}
+  all: {from: total, topic: all}
+  late: {from: [hourly.late, daily.late], topic: late}
