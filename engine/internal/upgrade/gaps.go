@@ -100,6 +100,9 @@ func (f *gapFinder) into(node *dsl.Node) []gap {
 		dropped.givenUp = true
 		gaps = append(gaps, dropped)
 	}
+	if f.contradictsReaders(n) {
+		gaps = append(gaps, f.earlierVersionGaps(n)...)
+	}
 	if f.graph.skipsFinals(n) {
 		gaps = append(gaps, f.openOnlyGap(n))
 	}
@@ -138,12 +141,22 @@ func (f *gapFinder) on(e dsl.Edge) (gaps []gap) {
 		g.ofTable, g.givenUp = false, g.givenUp && !plan.Windowed(node) // its final results had the rows
 		gaps = append(gaps, g)
 	}
-	if n := f.graph.original(node); f.graph.replaysFinals(n) {
-		if at, known := f.past.last.EmittedBy(n); known && f.past.doubt(n) != "" {
-			gaps = append(gaps, newGap(fmt.Sprintf("the final windows of %s are those of an earlier version", n.Name), eventtime.Sub(at, 1)))
-		}
+	return append(gaps, f.earlierVersionGaps(f.graph.original(node))...)
+}
+
+// earlierVersionGaps returns a gap if a replay would not give the final windows that a kept operator has emitted.
+func (f *gapFinder) earlierVersionGaps(n *dsl.Node) []gap {
+	at, known := f.past.last.EmittedBy(n)
+	if !known || !f.graph.replaysFinals(n) || f.past.doubt(n) == "" {
+		return nil
 	}
-	return gaps
+	return []gap{newGap(fmt.Sprintf("the final windows of %s are those of an earlier version", n.Name), eventtime.Sub(at, 1))}
+}
+
+// contradictsReaders reports whether the sink of a listed table would get other final windows from a replay than the
+// table's readers have had.
+func (f *gapFinder) contradictsReaders(table *dsl.Node) bool {
+	return slices.Contains(f.graph.listed, table) && f.earlierVersionGaps(table) != nil && len(holdersOf(f.past.plan, table)) > 1
 }
 
 // lastReplayed returns the highest event time of an operator's results that come from the replay. The open windows

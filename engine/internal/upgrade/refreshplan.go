@@ -228,6 +228,10 @@ func planEarlierRows(ctx context.Context, p *planner, s *OperatorState, c *sinkC
 	gaps := b.allGapsOf(c.table)
 	if impossible != "" {
 		s.Reason += ", and they cannot be computed again, because " + impossible
+	} else if b.finder.contradictsReaders(c.table) && !p.rebuildRequested(c.table) && c.was.Rows != committed.Refreshing {
+		s.Reason += ", and its readers have had final windows that a replay would not give: " + p.past.doubt(c.table)
+		flags, consents = "--rebuild-state "+c.table.Name, false
+		reads += ", and rebuild the readers too (if input for that is gone, the sink gets only the open windows)"
 	} else if len(gaps) > 0 && plan.Windowed(c.table) {
 		reads += "; earlier windows are left as they are, because " + describeGaps(gaps)
 	} else if len(gaps) > 0 {
