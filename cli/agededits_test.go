@@ -230,3 +230,12 @@ func TestAgedUnreadRecordsAreALoss(t *testing.T) {
 		t.Errorf("want one loss for each operator:\n%s", o.stdout)
 	}
 }
+
+// With --quiet, a run that removed a lifetime total printed nothing.
+func TestAgedRemovedColumnIsNamed(t *testing.T) {
+	p := newAgedPipeline(t, strings.Replace(agedTotal, "count()", "count(), total: sum(n)", 1))
+	p.text = strings.Replace(p.text, ", total: sum(n)", "", 1)
+	p.command("plan FILE").want(t, 0, "those of total")
+	p.command("run FILE --quiet --data "+p.data).want(t, 0, "the values of sum(n: int64) are discarded", "those of total")
+	p.want("p:a", "", "rows;6")
+}

@@ -15,17 +15,18 @@ import (
 // The edits of these tests remove the calls that are named in removedCalls, and give added ones the name addedCall.
 const addedCall = "added"
 
-var removedCalls = []string{"spread", "low", "of_ann", "products"}
+var removedCalls = []string{"users", "products"}
 
-// shopEdits remove, reorder, reword and add calls of each kind of aggregate in running.yaml.
+// shopEdits remove, reorder, reword and add calls of each kind of aggregate in running.yaml. None both loses and gains
+// one, which would need consent.
 var shopEdits = []string{
-	"        spread: variance(rate)\n", "        added: max(id)\n",
-	"{n: count(), total: sum(rate), low: min(cost), ads: count_distinct(ad),", "{ads: count_distinct(ad), added: count_distinct(id), total: sum((rate)), n: count(),",
+	"        spread: variance(rate)\n", "        added: max(id)\n        spread: variance(rate)\n",
+	"{n: count(), total: sum(rate), low: min(cost), ads: count_distinct(ad),", "{ads: count_distinct(ad), added: count_distinct(id), total: sum((rate)), n: count(), low: min(cost),",
 	"{n: count(), spend: sum(cost)}", "{spend: sum(cost), added: min(id), n: count()}",
 	"compute: {high: max(price)}}", "compute: {high: max((price))}}",
 	"{session: 20s}, compute: {n: count(), ads: count_distinct(ad)}", "{session: 20s}, compute: {added: sum(id), ads: count_distinct(ad), n: count()}",
 	"on_change, compute: {n: count()}", "on_change, compute: {added: sum(id), n: count()}",
-	"{n: count(), users: count_distinct(user), middle: median(price)}", "{middle: median(price), n: count(), users: count_distinct(user)}",
+	"{n: count(), users: count_distinct(user), middle: median(price)}", "{middle: median(price), n: count()}",
 	"{n: count(), ads: count_distinct(ad), middle: median(price)}", "{middle: median(price), added: sum(id), n: count(), ads: count_distinct(ad)}",
 	"{n: count(), sum: sum(total), high: max(total),", "{added: min(total), high: max(total), n: count(), sum: sum(total),",
 }
@@ -71,7 +72,7 @@ func TestSharedSetsOfAReleaseAreEditedWithoutInput(t *testing.T) {
 			lake, addr := loadLake(t, filepath.Join(dir, "lake.json")), ownAddress(t)
 			pipeline := editedFile(t, joinsPipeline(t, filepath.Dir(archive), lake),
 				", products: sum(page * item)", "",
-				`        of_ann: count_distinct(page) where user == "ann"`, `        added: count_distinct(page) where user != "ann"`,
+				`        of_ann: count_distinct(page) where user == "ann"`, "        added: count_distinct(page) where user != 'ann'\n        of_ann: count_distinct(page) where user == 'ann'",
 				"        pages: count_distinct(page)\n        early:", "        pages: count_distinct((page))\n        early:")
 			b := start(t, "run", pipeline, "--data", filepath.Join(dir, "data"), "--listen", addr, "--verbose", "--rebuild-state", "hourly")
 			b.until(t, "running joins")

@@ -93,8 +93,9 @@ func (s *site) deploy(template, to string, replacements ...string) {
 }
 
 func (s *site) deployEdited() {
-	s.deploy("edited.yaml", "pipelines/reloaded.yaml", "$NAME", "reloaded", "$EDIT", fmt.Sprint(s.edits))
-	s.deploy("edited.yaml", "restarted.yaml", "$NAME", "restarted", "$EDIT", fmt.Sprint(s.edits))
+	function := []string{"sum", "max"}[s.edits%2]
+	s.deploy("edited.yaml", "pipelines/reloaded.yaml", "$NAME", "reloaded", "$EDIT", fmt.Sprint(s.edits), "$FUNCTION", function)
+	s.deploy("edited.yaml", "restarted.yaml", "$NAME", "restarted", "$EDIT", fmt.Sprint(s.edits), "$FUNCTION", function)
 }
 
 // edit gives two pipelines a new column, when all but a week of their input is gone.

@@ -1,4 +1,5 @@
-# Each edit replaces the column of revenue by a new one.
+# Each edit replaces the column of revenue by a new one. That of the total alternates between two functions,
+# since a change of its call would need consent.
 pipeline: $NAME
 options: {state_partitions: 2, checkpoint: 2s}
 sources:
@@ -10,7 +11,7 @@ operators:
   daily:
     from: orders
     aggregate: {window: {tumbling: 1d}, emit: on_change, compute: {orders: count(), revenue$EDIT: sum(amount + $EDIT)}}
-  total: {from: orders, aggregate: {compute: {orders: count(), revenue$EDIT: sum(amount + $EDIT)}}}
+  total: {from: orders, aggregate: {compute: {orders: count(), revenue$EDIT: $FUNCTION(amount + $EDIT)}}}
 sinks:
   days: {from: daily, topic: $NAME-days}
   all: {from: total, topic: $NAME-all}

@@ -37,7 +37,7 @@ type Fingerprints struct {
 	// Held holds a hash of the columns that each operator's buffered rows are known to have, by stable name.
 	Held map[string]string `json:"held,omitempty"`
 	// Paths holds, for each reader of tables, a hash of the way to each input and one of its own expressions. Columns
-	// holds a hash of each column of the tables that keep their state when those are edited. Streams holds, for each
+	// holds a hash of each computed column of an aggregate, whose state outlasts their edits. Streams holds, for each
 	// input, a hash of the way that the stored rows of a stream have come. All are by stable name; see paths.go.
 	// Paths also has the pathBehindResults of each sink, by targetID.
 	Paths   map[string][]string          `json:"paths,omitempty"`
@@ -71,7 +71,17 @@ func (f *Fingerprints) Equal(o *Fingerprints) bool {
 	return o != nil && maps.Equal(f.Operators, o.Operators) && maps.EqualFunc(f.Targets, o.Targets, sameTarget) &&
 		maps.Equal(f.Topics, o.Topics) && maps.Equal(f.Expressions, o.Expressions) && maps.Equal(f.Formats, o.Formats) &&
 		maps.Equal(f.Programs, o.Programs) &&
-		maps.Equal(f.Held, o.Held) && slices.Equal(f.Assumed, o.Assumed) && (o.Columns == nil || maps.EqualFunc(f.Columns, o.Columns, maps.Equal))
+		maps.Equal(f.Held, o.Held) && slices.Equal(f.Assumed, o.Assumed) && f.hasColumnsOf(o)
+}
+
+// hasColumnsOf reports whether the aggregates that o has recorded have the same columns in f.
+func (f *Fingerprints) hasColumnsOf(o *Fingerprints) bool {
+	for as, columns := range o.Columns {
+		if !maps.Equal(f.Columns[as], columns) {
+			return false
+		}
+	}
+	return true
 }
 
 func sameTarget(now, was TargetRecord) bool {

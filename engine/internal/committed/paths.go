@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/bycolumn"
 	"github.com/millrace/millrace/internal/stored"
 )
 
@@ -88,12 +89,9 @@ func (c *Epoch) describeOrigin(w io.Writer, n *dsl.Node, input int, origin *dsl.
 	}
 }
 
-// definitions returns a hash for each computed column of a table, if its operator is a stored.Definer.
+// definitions returns a hash for each computed column of an aggregate.
 func (c *Epoch) definitions(n *dsl.Node) map[string]string {
-	if n.Table == nil {
-		return nil
-	}
-	definer, ok := plan.As[stored.Definer](n)
+	definer, ok := bycolumn.Of(n.Op).(stored.Definer)
 	if !ok {
 		return nil
 	}

@@ -42,6 +42,7 @@ func TestAgingCases(t *testing.T) {
 	rewindsTwice := agedRewind{to: never, consents: true, killedAt: 1000} // the first attempt ends before that step
 	dropsAll := deployment{revision: changeFilter(expr{"v", ">", int64(1)})}
 	daysBest := part{name: "best", from: []string{"early"}, verb: top{rows: 1, by: []string{"window_start"}, order: []string{"newest"}}}
+	movesEarly := changePart("early", func(p *part) { p.moves++ })
 	for story, l := range map[string]life{
 		"a rewind ended the loss of a day that was final, and partial": {
 			file:  blueprint{parts: []part{total}},
@@ -66,9 +67,17 @@ func TestAgingCases(t *testing.T) {
 				deployment{revision: addParts(counting("added", window{}, false, "g")), rebuildsAll: true},
 			},
 		},
-		"a call of another type was refused, because a ranking held final windows": {
+		"a call of another type had no remedy, because a ranking held final windows": {
 			file:  blueprint{parts: []part{withCall("max"), {name: "best", from: []string{"early"}, verb: top{rows: 2, order: []string{"newest"}}}}},
-			steps: []step{until(3), until(4), trim{[]string{"s1"}, 0}, deployment{revision: reshape(withCall("avg")), rebuildsAll: true}},
+			steps: []step{until(3), until(4), trim{[]string{"s1"}, 0}, deployment{revision: reshape(withCall("avg")), rebuildsAll: true, answer: answerConsent}},
+		},
+		"after an edit of the filter, a new topic got other final windows than a ranking had": {
+			file:  blueprint{parts: []part{withCall("max"), daysBest}},
+			steps: []step{until(3), dropsAll, deployment{revision: movesEarly}},
+		},
+		"the same, while a part of the open window was gone": {
+			file:  blueprint{parts: []part{withCall("max"), daysBest}},
+			steps: []step{until(3), until(4), dropsAll, trim{[]string{"s1"}, 1}, deployment{revision: movesEarly}},
 		},
 		"after a drop, a new reader over a gap silenced the open window of its table": {
 			file: blueprint{parts: []part{counting("total", daily, true, "k"), best}},
@@ -103,7 +112,7 @@ func TestAgingCases(t *testing.T) {
 		},
 		"while no window was open, a column kept the values of its former call in silence": {
 			file:  blueprint{parts: []part{withCall("max"), daysBest}},
-			steps: []step{until(3), trim{[]string{"s1"}, 1}, dropsAll, until(5), deployment{revision: reshape(withCall("count"))}},
+			steps: []step{until(3), trim{[]string{"s1"}, 1}, dropsAll, until(5), deployment{revision: reshape(withCall("count")), answer: answerConsent}},
 		},
 		"a ranking behind a filter has null for the former call of its table": {
 			file: blueprint{parts: []part{
@@ -111,7 +120,7 @@ func TestAgingCases(t *testing.T) {
 				{name: "some", from: []string{"early"}, verb: filter{expr{"n", ">", int64(0)}}},
 				{name: "best", from: []string{"some"}, verb: daysBest.verb},
 			}},
-			steps: []step{until(3), until(5), trim{[]string{"s1"}, 0.5}, deployment{revision: reshape(withCall("max"))}},
+			steps: []step{until(3), until(5), trim{[]string{"s1"}, 0.5}, deployment{revision: reshape(withCall("max")), answer: answerConsent}},
 		},
 		"a query did not mention trimmed results that a rewind could not write again": {
 			file:  blueprint{bounded: true, parts: []part{total}},

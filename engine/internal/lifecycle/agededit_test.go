@@ -94,6 +94,7 @@ func (e deployment) negotiate(a *aging, next blueprint) bool {
 		}
 		refused := slices.DeleteFunc(plan, func(s engine.OperatorState) bool { return !s.Refused })
 		if len(refused) == 0 {
+			a.checkKeepsTotals(next)
 			a.counts.add(outcome)
 			return true
 		}
@@ -161,6 +162,31 @@ func addedCalls(was, now part) []computed {
 	return slices.DeleteFunc(slices.Clone(now.calls()), func(c computed) bool { return slices.Contains(was.calls(), c) })
 }
 
+// replacesCall reports whether an edit takes a call from an aggregate and gives it another.
+func replacesCall(was, now *part) bool {
+	return now != nil && len(addedCalls(*was, *now)) > 0 && len(addedCalls(*now, *was)) > 0
+}
+
+// checkKeepsTotals checks that an edit which runs without consent replaces no total of rows that are gone.
+func (a *aging) checkKeepsTotals(next blueprint) {
+	was, now := columnEdit(a.file, next)
+	if !replacesCall(was, now) || a.policy.AcceptGap || was.from[0] != streamPort || was.aggregate().window.kind != "" {
+		return
+	}
+	shares := func(c computed) bool { // its state stays under another name
+		return slices.ContainsFunc(now.calls(), func(o computed) bool {
+			return o.function == c.function && o.argument == c.argument && o.where == c.where
+		})
+	}
+	isGone := func(r sentRecord) bool {
+		return r.feedsStream() && r.lost && r.retired == 0 && r.step > a.career(was.name).born
+	}
+	discards := !slices.ContainsFunc(addedCalls(*now, *was), shares)
+	if discards && len(a.holding(*was, a.evaluate(reading{})[was.name]).rows) > 0 && a.lastReplaced(was.name) == 0 && slices.ContainsFunc(a.sent, isGone) {
+		violated("law 12: a total is replaced without consent", "%s", was.name)
+	}
+}
+
 // checkNeedsFlag checks a refusal of the user's first command.
 func (a *aging) checkNeedsFlag(next blueprint, refused []engine.OperatorState) {
 	was, now := columnEdit(a.file, next)
@@ -182,7 +208,7 @@ func (a *aging) checkNeedsConsent(next blueprint, refused []engine.OperatorState
 	for _, s := range refused {
 		p := next.part(strings.TrimSuffix(s.Operator, "_out"))
 		switch earlier, followed := advised[s.Operator]; {
-		case edited != nil && (p == nil || !usesAny(next, *p, edited.name, addedCalls(*was, *edited))):
+		case edited != nil && (p == nil || !replacesCall(was, edited) && !usesAny(next, *p, edited.name, addedCalls(*was, *edited))):
 			violated("law 12: an edit of columns is refused", "%s", s.Operator)
 		case p == nil || a.policy.AcceptGap || !strings.Contains(s.Why(), acceptGapFlag):
 			violated("a refusal has no remedy", "%s", s.Operator)

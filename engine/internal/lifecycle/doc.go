@@ -35,7 +35,7 @@
 //     that stops at a rejected row leaves such a version too, and a correction of the target or the row lets it continue.
 //  12. Retention is neutral. After input that was read is deleted, a step is refused and changes nothing, or all that it
 //     does not touch equals the model. No flag changes a final window whose input is gone. An edit of an aggregate's
-//     columns is never refused, and needs a flag only to add a call.
+//     columns needs a flag only to add a call, and consent only to replace one. No total is replaced without that.
 //  13. Nothing is partial in silence. Any other value equals the model, is null or absent, or its sink publishes a loss.
 //     An added call is right or null until the user consents. A group that has all its rows has its values. While all
 //     input is there, a rebuild leaves no loss and needs no consent.

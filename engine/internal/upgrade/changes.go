@@ -50,6 +50,7 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 	stored := p.stored[s.as]
 	s.Entries = stored.entries()
 	columns, misfit := conversionOf(p, n), p.past.misfit(n)
+	s.discard = discardOf(p.past, columns)
 	switch {
 	case p.changelogLost() && !p.past.isNew(n): // nothing tells whose records are gone
 		s.set(unfit, p.Changelog.Error())

@@ -33,6 +33,9 @@ type conversion struct {
 	reach    int64         // the highest event time that the replay lacks
 	highest  int64         // that of all rows so far
 	sameRows bool          // see bycolumn.Conversion
+
+	// irreplaceable says why no replay could give the stored calls their values again; "" if one could.
+	irreplaceable string
 }
 
 // conversionOf returns the conversion that an operator's state needs, or nil if it needs none or allows none.
@@ -130,11 +133,17 @@ func (r *rebuilds) judgeColumns(ctx context.Context, s *OperatorState, requested
 			return false, nil
 		}
 	}
-	if adds {
-		if err := r.planReplay(ctx, s.conversion); err != nil || s.conversion.replay == nil && len(n.TableInputs()) > 0 { // its table will retract rows
+	if adds || s.discard.replaced {
+		if err := r.planReplay(ctx, s.conversion); err != nil {
 			return false, err
 		}
 	}
+	if !adds {
+		s.conversion.replay = nil
+	} else if s.conversion.replay == nil && len(n.TableInputs()) > 0 { // its table will retract rows
+		return false, nil
+	}
+	s.incomplete = s.conversion.irreplaceable != ""
 	s.Fate, s.converted = StateMigrated, true
 	describeConversion(p, s, requested)
 	return true, nil
@@ -154,6 +163,8 @@ func (r *rebuilds) planReplay(ctx context.Context, c *conversion) error {
 	gaps := slices.DeleteFunc(b.allGapsOf(n), func(g gap) bool { return g.givenUp })
 	c.replay, c.cause = nil, cmp.Or(b.blocked, causeOf(gaps))
 	c.reach, c.highest = reachOf(gaps), p.past.highestInto(n)
+	harmless := func(g gap) bool { return g.givenUp || p.past.onlyForgotten(n, g) }
+	c.irreplaceable = cmp.Or(b.blocked, describeGaps(slices.DeleteFunc(b.gapsOf(n), harmless)))
 	if differs := whyRowsDiffer(p.past, n); differs != "" && plan.Windowed(n) { // the new columns would not match the others
 		c.reach, c.cause = max(c.reach, c.highest), strings.TrimPrefix(c.cause+", and "+differs, ", and ")
 	}
@@ -198,9 +209,12 @@ const (
 // describeConversion completes the plan of an operator that is converted, which is refused if it needs a flag.
 func describeConversion(p *planner, s *OperatorState, requested bool) {
 	c := s.conversion
-	discards := describeDiscarded(s)
+	if s.discard.replaced && s.Entries > 0 && c.irreplaceable != "" && !p.policy.AcceptGap && !p.policy.drops(s.Operator) {
+		refuseDiscard(p, s)
+		return
+	}
 	if len(c.added) == 0 {
-		s.Reason = c.reason() + ", and those that stay keep their values" + discards
+		s.Reason = c.reason() + ", and those that stay keep their values"
 		if doubt := p.past.doubt(s.node); doubt != "" {
 			s.Reason += "; " + doubt
 			s.warn = requested
@@ -211,7 +225,7 @@ func describeConversion(p *planner, s *OperatorState, requested bool) {
 	if p.policy.AcceptGap {
 		lacking = withConsent
 	}
-	outcome, reads := "the other columns keep their values, final results stay, and "+lacking+discards, "no input"
+	outcome, reads := "the other columns keep their values, final results stay, and "+lacking, "no input"
 	if c.replay != nil {
 		s.Reads = c.replay.reads()
 		reads = describeReads(s.Reads)
@@ -228,16 +242,23 @@ func describeConversion(p *planner, s *OperatorState, requested bool) {
 	s.Remedy = fmt.Sprintf("run with --rebuild-state %s to read %s, after which %s; or %s", s.Operator, reads, outcome, p.wayBack())
 }
 
-// describeDiscarded returns a clause on the calls that an aggregate no longer has, or "".
-func describeDiscarded(s *OperatorState) string {
-	removed := s.conversion.edit.Removed()
-	if removed == nil || s.Entries == 0 {
-		return ""
+// refuseDiscard keeps the run from replacing values that it could not give back to the previous file.
+func refuseDiscard(p *planner, s *OperatorState) {
+	c := s.conversion
+	s.Fate, s.Refused = StateRebuilt, true
+	s.Reason = "the edit replaces values that cannot be computed again, because " + c.irreplaceable
+	s.LateColumns = c.columns()
+	outcome := "the other columns keep their values, and final results stay"
+	if len(c.added) > 0 {
+		outcome += "; " + withConsent
 	}
-	if s.node.PartOf != "" { // their SQL is gone
-		removed = []string{"the aggregates that the query no longer has"}
+	reads := "no input"
+	if c.replay != nil && len(c.added) > 0 {
+		s.Reads = c.replay.reads()
+		reads = describeReads(s.Reads)
 	}
-	return "; the values of " + strings.Join(removed, ", ") + " are discarded from its state"
+	s.Remedy = fmt.Sprintf("to keep them, leave those functions and the types of their arguments as they were, and add the new ones as further columns; "+
+		"to discard them, run with --rebuild-state %s --accept-gap to read %s, after which %s; or %s", s.Operator, reads, outcome, p.wayBack())
 }
 
 // noteOtherColumns says what the rebuild of an aggregate whose columns were edited does to those that it had. It
@@ -246,7 +267,6 @@ func noteOtherColumns(p past, s *OperatorState) (noted bool) {
 	if s.conversion == nil {
 		return false
 	}
-	s.Reason += describeDiscarded(s)
 	differs := whyRowsDiffer(p, s.node)
 	if differs != "" {
 		s.Reason += "; a rebuild can change its other columns too, since " + differs

@@ -18,6 +18,8 @@
 //	  reworded
 //	is an aggregate with new calls  refused        rebuilt                     converted; the new calls get what
 //	                                                                           is left, with a loss
+//	is an aggregate whose new calls refused        rebuilt                     refused; with --accept-gap, as in
+//	  replace others                                                           the row above
 //	is a join of tables of which    refilled       refilled                    refilled
 //	  other columns are read
 //	is unfit: it cannot use its     refused        rebuilt                     refused; with --accept-gap, built
@@ -28,6 +30,7 @@
 // In place of a refusal, --drop-state discards what the operator has from streams, with a loss. An operator is
 // judged together with those that hold rows of its table. No flag deletes or rewrites a final window that is not
 // complete. A conversion keeps the state of every call that stays, and every final result; see columnsplan.go.
+// A gap also counts if it reaches only the values that an edit replaces; see discards.go.
 // An operator that forgets the final windows of its tables counts as windowed; see forgotten.go. The parts of a query
 // are judged more strictly, and a rebuild discards those that it no longer has; see queries.go.
 //

@@ -68,6 +68,7 @@ type OperatorState struct {
 
 	conversion *conversion // if only its calls differ from those of its state
 	converted  bool        // the run carries that out, unless it is refused
+	discard    discard     // whether it is converted or rebuilt
 
 	refill *backfillGraph // if its state fits, except for the columns that it stores
 

@@ -30,6 +30,8 @@ type gap struct {
 	ofTable    bool // it is in the table of a join with a stream
 	keptRows   bool // rows from the state stand in for it
 	givenUp    bool // the operator's state lacks it already
+
+	ofFormerWindows bool // only the state that is replaced needs its rows
 }
 
 func newGap(cause string, end int64) gap { return gap{cause: cause, end: end, reaches: end} }

@@ -25,6 +25,8 @@ type listing struct {
 	from    []int    // by column of schema: its index in the stored rows, or -1 for null
 	missing []string // the columns that are null for that reason, and are read
 	keep    func(stored *columnar.Batch, row int) bool
+
+	discarded []string // the stored columns whose values the rows go without
 }
 
 // scanOf returns the rows of an operator's table. Of a table of windows, those are the open ones.
@@ -52,6 +54,11 @@ func (in *inputs) storedAs(n *dsl.Node, input int, schema *columnar.Schema, kind
 		}
 		l.from = append(l.from, at)
 	}
+	for _, name := range l.Schema.Names() {
+		if schema.Index(name) < 0 && name != "row_id" { // the operator adds that itself
+			l.discarded = append(l.discarded, name)
+		}
+	}
 	return l
 }
 
@@ -74,6 +81,7 @@ func (l *listing) drop(outdated func(name string) bool) bool {
 			return false
 		}
 		l.from[i], l.missing = -1, append(l.missing, c.Name)
+		l.discarded = append(l.discarded, c.Name)
 	}
 	return true
 }
@@ -114,10 +122,14 @@ const keptNulls = "rows that it has kept from its state have null in "
 
 // lack says in what rows that are not exact differ from those of a complete replay.
 func (l *listing) lack() string {
+	text := "it has kept rows from its state, which may be those of an earlier version"
 	if l.missing != nil {
-		return keptNulls + strings.Join(l.missing, ", ")
+		text = keptNulls + strings.Join(l.missing, ", ")
 	}
-	return "it has kept rows from its state, which may be those of an earlier version"
+	if l.discarded != nil {
+		text += ", and lack their former values of " + strings.Join(l.discarded, ", ")
+	}
+	return text
 }
 
 // scan emits the rows. A column that is null is nil.

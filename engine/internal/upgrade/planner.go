@@ -81,6 +81,7 @@ func (p *planner) planFates(ctx context.Context) ([]OperatorState, error) {
 		return nil, err
 	}
 	warnOfMissedChanges(p.past, all)
+	warnOfDiscards(all)
 	rewordParts(p.past, all)
 	all = append(all, p.planOutboxes()...)
 	sinks, err := planSinks(ctx, p, all)

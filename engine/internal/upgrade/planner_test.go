@@ -98,13 +98,13 @@ func TestFates(t *testing.T) {
 		{"new behind final windows", []string{early}, nil, 53, having(early, overall), "rebuild=all", "early kept, overall rebuilt! with a loss since 02-23"},
 		{"new behind stale windows", []string{early}, newFilter, 0, func(string) string { return newFilter(fileOf(early, overall)) }, "rebuild=overall", "early rebuilt, overall rebuilt"},
 
-		{"a column is removed", []string{newCall(total), newCall(early)}, nil, 60, noCall, "", "early migrated, total migrated"},
+		{"a column is removed", []string{newCall(total), newCall(early)}, nil, 60, noCall, "", "early migrated!, total migrated!"},
 		{"columns are reordered", []string{newCall(daily)}, nil, 60, replacing("n: count(), most: max(amount)", "most: max(amount), n: count()"), "", "daily migrated"},
 		{"a column is reworded", []string{newCall(visits)}, nil, 60, replacing("(amount)", "((amount))"), "drop=all", "visits migrated"},
-		{"a column is removed, complete", []string{newCall(total)}, nil, 0, noCall, "rebuild=all", "total rebuilt"},
-		{"a column is removed, with a gap", []string{newCall(total)}, nil, 53, noCall, "rebuild=all", "total migrated"},
-		{"a column is removed before a ranking", []string{newCall(total), best}, nil, 53, noCall, "", "best rebuilt, total migrated"},
-		{"a column is removed that its reader does not use", []string{newCall(early), overall}, nil, 53, noCall, "", "early migrated, overall kept"},
+		{"a column is removed, complete", []string{newCall(total)}, nil, 0, noCall, "rebuild=all", "total rebuilt!"},
+		{"a column is removed, with a gap", []string{newCall(total)}, nil, 53, noCall, "rebuild=all", "total migrated!"},
+		{"a column is removed before a ranking", []string{newCall(total), best}, nil, 53, noCall, "", "best rebuilt, total migrated!"},
+		{"a column is removed that its reader does not use", []string{newCall(early), overall}, nil, 53, noCall, "", "early migrated!, overall kept"},
 
 		{"a new call", []string{total}, nil, 53, newCall, "", "total refused"},
 		{"a new call, complete", []string{total}, nil, 0, newCall, "rebuild=total", "total rebuilt"},

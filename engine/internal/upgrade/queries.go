@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"regexp"
@@ -153,27 +154,31 @@ func aggregatesNulls(p *plan.Plan, n *dsl.Node, g gap) bool {
 
 // judgeRemoved decides the fate of state without an operator. The rebuild of a query discards that of its former parts,
 // unless it lacks input: then that state may be the only copy of results.
-func (r *rebuilds) judgeRemoved(s *OperatorState) {
+func (r *rebuilds) judgeRemoved(ctx context.Context, s *OperatorState) error {
 	policy, query := r.p.policy, r.p.past.queryOf(s.Operator)
 	if query == "" {
 		s.markLost(policy)
-		return
+		return nil
 	}
 	s.Reason, s.Remedy = "the query "+query+" no longer has this part", "run with --rebuild-state "+query
-	incomplete := false
+	incomplete, err := r.isOnlyCopy(ctx, s)
+	if err != nil {
+		return err
+	}
 	for n, part := range r.states {
 		incomplete = incomplete || n.PartOf == query && part.incomplete
 	}
 	if incomplete {
-		s.Reason += ", and input for its other parts is gone"
+		s.Reason += ", and input that it may have had is gone"
 		s.Remedy = fmt.Sprintf("%s; or to rebuild from what is left, %s --accept-gap", r.p.wayBack(), s.Remedy)
 	}
 	if policy.rebuilds(query) && (!incomplete || policy.AcceptGap) {
 		s.Fate, s.dropped = StateLost, true
-		s.Remedy, s.warn = "", incomplete
-		return
+		s.Remedy, s.warn = "", true
+		return nil
 	}
 	s.markLost(policy)
+	return nil
 }
 
 // shareConsent adds --accept-gap to the rebuilds that are advised for a query's parts, if one of them needs it.

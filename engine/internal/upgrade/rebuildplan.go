@@ -35,8 +35,8 @@ func planOperators(ctx context.Context, p *planner, operators []OperatorState) (
 		err = r.judge(ctx, r.states[r.queue[0]])
 	}
 	for i := range operators {
-		if s := &operators[i]; s.node == nil && s.change == unusable {
-			r.judgeRemoved(s)
+		if s := &operators[i]; err == nil && s.node == nil && s.change == unusable {
+			err = r.judgeRemoved(ctx, s)
 		}
 	}
 	if err == nil {
@@ -167,8 +167,8 @@ func (r *rebuilds) begin(s *OperatorState, u *rebuild) {
 		s.Reads = u.reads()
 		s.Reason += "; the run reads " + describeReads(s.Reads)
 	}
-	if gaps := slices.Concat(u.lost, u.lacking); len(gaps) > 0 {
-		s.Reason += "; it will be incomplete, because " + describeGaps(gaps)
+	if shortfall := u.shortfall("it will be incomplete"); shortfall != "" {
+		s.Reason += shortfall
 		s.warn = true
 	}
 	s.warn = noteOtherColumns(r.p.past, s) || s.warn || slices.ContainsFunc(s.Reads, func(r Reread) bool { return r.Changed })
@@ -214,8 +214,8 @@ func (r *rebuilds) refuse(s *OperatorState, u *rebuild) {
 		s.Reason += "; in a rebuild, " + timersRestart
 	}
 	flags, reads := "--rebuild-state "+s.Operator, describeReads(s.Reads)
-	if gaps := slices.Concat(u.lost, u.lacking); len(gaps) > 0 {
-		s.Reason += "; a rebuild would be incomplete, because " + describeGaps(gaps)
+	if shortfall := u.shortfall("a rebuild would be incomplete"); shortfall != "" {
+		s.Reason += shortfall
 		reads += ", all the same"
 	}
 	if len(u.lost) > 0 {

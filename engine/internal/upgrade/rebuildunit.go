@@ -75,8 +75,10 @@ func (r *rebuilds) closeOver(ctx context.Context, seeds []*dsl.Node) (*rebuild, 
 		if len(unreadable) > 0 && (len(gaps) > 0 || slices.Contains(u.emptied, n)) {
 			gaps = unreadable
 		}
+		keepsLess := u.graph.keepsOnlyWinners(n) || r.replacesStoredColumns(u.graph, n)
+		u.lost = append(u.lost, r.gapsOfFormerWindows(u.backfillPlan, n)...)
 		for _, g := range gaps {
-			if r.states[n].hasState(r.p) && !g.givenUp && !r.p.past.onlyForgotten(n, g) && (!g.keptRows || u.graph.keepsOnlyWinners(n) || aggregatesNulls(r.p.plan, n, g)) {
+			if r.states[n].hasState(r.p) && !g.givenUp && !r.p.past.onlyForgotten(n, g) && (!g.keptRows || keepsLess || aggregatesNulls(r.p.plan, n, g)) {
 				u.lost = append(u.lost, g)
 			} else {
 				u.lacking = append(u.lacking, g)
@@ -84,6 +86,18 @@ func (r *rebuilds) closeOver(ctx context.Context, seeds []*dsl.Node) (*rebuild, 
 		}
 	}
 	return u, nil
+}
+
+// shortfall returns a clause on the gaps of the rebuild, or "". incomplete introduces those that reach the new state.
+func (u *rebuild) shortfall(incomplete string) string {
+	gaps := slices.Concat(u.lost, u.lacking)
+	switch {
+	case len(gaps) == 0:
+		return ""
+	case !slices.ContainsFunc(gaps, func(g gap) bool { return !g.ofFormerWindows }):
+		return "; a rebuild discards results that cannot be computed again, because " + describeGaps(gaps)
+	}
+	return "; " + incomplete + ", because " + describeGaps(gaps)
 }
 
 // firstUnreadable returns a member with a source that cannot be read again, or nil. A lookup comes last: it

@@ -21,8 +21,8 @@ func define(entries []*entry, schema *columnar.Schema) map[string]string {
 	return texts
 }
 
-// definitionsWithRules adds to the definitions the rules of their late calls, which decide their values too.
-func (c *computation) definitionsWithRules() map[string]string {
+// Definitions implements stored.Definer. It adds the rules of late calls, which decide their values too.
+func (c *computation) Definitions() map[string]string {
 	texts := maps.Clone(c.definitions)
 	for _, call := range c.Calls() {
 		for _, name := range call.Entries {
@@ -35,7 +35,7 @@ func (c *computation) definitionsWithRules() map[string]string {
 }
 
 // Definitions implements stored.Definer.
-func (a *aggregate) Definitions() map[string]string { return a.compute.definitionsWithRules() }
+func (a *aggregate) Definitions() map[string]string { return a.compute.Definitions() }
 
 // Definitions implements stored.Definer.
-func (t *totals) Definitions() map[string]string { return t.compute.definitionsWithRules() }
+func (t *totals) Definitions() map[string]string { return t.compute.Definitions() }

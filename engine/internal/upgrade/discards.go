@@ -1,0 +1,181 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// Gaps show what new state would lack. An edit can also discard values that the new state does not need, and that the
+// previous file could not compute again. If something takes their place, that needs consent:
+//
+//   - a call of an aggregate is changed, or a column of stored rows goes while another comes;
+//   - a total, a session or a long window becomes a window that needs less input;
+//   - a query loses a part that has such state.
+//
+// A column that is only removed needs none, but the plan and the run name it.
+
+// discard is the calls that an aggregate no longer has.
+type discard struct {
+	text string // a clause; empty if all calls stay
+	// replaced is set if another call takes the place of one: it has that one's column, or its function. Where the
+	// names of the columns are unknown, any added call may.
+	replaced bool
+}
+
+// discardOf returns what an edit of an aggregate's calls discards. c may be nil.
+func discardOf(p past, c *conversion) discard {
+	if c == nil || c.edit.Removed() == nil {
+		return discard{}
+	}
+	removed, added := c.edit.Removed(), c.edit.Added()
+	d := discard{text: "the values of " + strings.Join(removed, ", ") + " are discarded from its state"}
+	as := p.last.StableName(c.node)
+	was, now := cmp.Or(p.recorded.Epoch.Fingerprints, &committed.Fingerprints{}).Columns[as], p.last.Fingerprints.Columns[as]
+	if was == nil || c.node.PartOf != "" { // the columns of a part are not the user's
+		d.replaced = len(added) > 0
+		return d
+	}
+	for _, call := range added {
+		function, _, _ := strings.Cut(call.ID, "(")
+		d.replaced = d.replaced || slices.ContainsFunc(removed, func(text string) bool { return strings.HasPrefix(text, function+"(") })
+	}
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(was)) {
+		// A definition does not name the types of its arguments.
+		retyped := now[name] == was[name] && slices.ContainsFunc(added, func(call bycolumn.Call) bool { return slices.Contains(call.Entries, name) })
+		if retyped || !slices.Contains(slices.Collect(maps.Values(now)), was[name]) {
+			names = append(names, name)
+			d.replaced = d.replaced || now[name] != ""
+		}
+	}
+	if names != nil {
+		d.text += ", and with them those of " + strings.Join(names, ", ")
+	}
+	return d
+}
+
+// warnOfDiscards names the calls that go, unless all of an operator's state does.
+func warnOfDiscards(all []OperatorState) {
+	for i := range all {
+		if s := &all[i]; s.discard.text != "" && s.Fate != StateLost {
+			s.Reason += "; " + s.discard.text
+			s.warn = true
+		}
+	}
+}
+
+// replacesStoredColumns reports whether an operator keeps its stored rows for want of input, but without a column
+// whose place another takes, there or in an aggregate behind it.
+func (r *rebuilds) replacesStoredColumns(g *backfillGraph, n *dsl.Node) bool {
+	replacesCalls := slices.ContainsFunc(r.p.plan.KeyedFrom(n), func(behind *dsl.Node) bool { return r.states[behind].discard.replaced })
+	return slices.ContainsFunc(g.feeds[n], func(f feed) bool {
+		return f.lack != "" && f.rows != nil && f.rows.discarded != nil && (f.rows.missing != nil || replacesCalls)
+	})
+}
+
+// gapsOfFormerWindows returns the gaps that reach the stored state of an operator, and not that of its new windows.
+func (r *rebuilds) gapsOfFormerWindows(b *backfillPlan, n *dsl.Node) (gaps []gap) {
+	s := r.states[n]
+	if s.Entries == 0 || r.p.stored[s.as].layout == nil || !plan.Windowed(n) && !HasCalls(n) {
+		return nil
+	}
+	needed := formerlyNeeded(r.p.past, n, r.p.stored[s.as].layout.Text, b.open(n))
+	if needed == columnar.MaxTime {
+		return nil
+	}
+	for _, g := range b.allGapsOf(n) {
+		counted := g.harms(n, b.open(n)) && !r.p.past.onlyForgotten(n, g)
+		if !counted && !g.givenUp && g.reaches != columnar.MinTime && g.reaches >= needed {
+			g.ofFormerWindows = true
+			gaps = append(gaps, g)
+		}
+	}
+	return gaps
+}
+
+// formerlyNeeded returns the earliest event time of the input that state of a layout depends on, or MaxTime if
+// the operator still needs as much. open is the earliest time that it accepts.
+func formerlyNeeded(p past, n *dsl.Node, layout string, open int64) int64 {
+	if layout == n.Op.StateLayout {
+		return columnar.MaxTime
+	}
+	if plan.Forgets(n) {
+		if key := stored.Groups(layout); p.last.HasForgotten(n) || len(key) > 0 && strings.Contains(key[0], "window_") {
+			return columnar.MaxTime
+		}
+		return columnar.MinTime
+	}
+	reach, bounded := reachOfLayout(layout)
+	switch timing := n.Op.Timing; {
+	case timing == nil || timing.Grid != "" && strings.Contains(layout, "} "+timing.Grid+" "):
+		return columnar.MaxTime
+	case !bounded:
+		return columnar.MinTime
+	case reach == 0:
+		return columnar.MaxTime
+	}
+	return eventtime.Sub(open, reach)
+}
+
+// layoutWindow finds the kind and the length of a window in a state layout, which is the same text in every release.
+var layoutWindow = regexp.MustCompile(`^join \{|\} (?:tumbling|windows of the input|next |(?:hopping|cumulative|last) (\S+))`)
+
+// reachOfLayout returns how long before the earliest time that its operator accepts the rows of some state can be.
+// bounded is false if they can have any age.
+func reachOfLayout(layout string) (reach int64, bounded bool) {
+	found := layoutWindow.FindStringSubmatch(layout)
+	if found == nil || found[1] == "" {
+		return 0, found != nil
+	}
+	length, err := calendar.ParsePeriod(found[1])
+	if err != nil { // it is unlimited
+		return 0, false
+	}
+	grid, err := calendar.NewGrid(length, calendar.Period{}, time.UTC)
+	if err != nil {
+		return 0, false
+	}
+	return grid.Longest(), true
+}
+
+// isOnlyCopy reports whether a part that its query no longer has needs all rows of its streams, and some may be gone.
+// Nothing records which sources it has read, so all count.
+func (r *rebuilds) isOnlyCopy(ctx context.Context, s *OperatorState) (bool, error) {
+	p := r.p
+	recorded, layout := p.Recorded.Epoch.Fingerprints, p.stored[s.as].layout
+	if recorded == nil || recorded.Parts[s.as] == "" || layout == nil {
+		return false, nil
+	}
+	if _, bounded := reachOfLayout(layout.Text); bounded {
+		return false, nil
+	}
+	for name := range committed.RemovedSources(p.Recorded, p.last.Names) {
+		if p.past.queryOf(name) == "" {
+			return true, nil
+		}
+	}
+	for _, f := range p.plan.Sources {
+		if f.Head.PartOf != "" || p.plan.IsTableSource(f.Head) {
+			continue
+		}
+		read, err := p.replays.of(ctx, f.Head)
+		if err != nil || len(read.gaps) > 0 {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
