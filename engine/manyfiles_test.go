@@ -150,8 +150,9 @@ func TestFinishedFilesAreClosedAndStillNoticed(t *testing.T) {
 			t.Helper()
 			catchUp()
 			s.expectEachRowOnce(after)
-			if n := s.openFiles(); n > 0 {
-				t.Fatalf("after %s: %d files are open", after, n)
+			files, _ := os.ReadDir(s.path("")) // a followed one stays open, but only once
+			if n := s.openFiles(); n > len(files) || n > 0 && !follow {
+				t.Fatalf("after %s: %d of %d files are open", after, n, len(files))
 			}
 		}
 		check("the start")
@@ -188,6 +189,50 @@ func TestFinishedFilesAreClosedAndStillNoticed(t *testing.T) {
 		s.rename("../volume", "")
 		check("mounting")
 	})
+}
+
+// Among a hundred followed logs, ten got a last line and were removed at once. None of those lines was read.
+func TestLastRowsOfFilesThatLeave(t *testing.T) {
+	t.Parallel()
+	for _, restart := range []bool{false, true} {
+		t.Run(fmt.Sprint("restart=", restart), func(t *testing.T) {
+			inFolderSite(t, func(t *testing.T, s *folderSite) {
+				s.fill()
+				s.write("empty")
+				s.write("packed.gz", 0)
+				if restart { // which opens no reader for a finished file
+					w := s.start(copyFilesFile, Options{})
+					time.Sleep(30 * time.Second)
+					s.must(w.stop())
+				}
+				catchUp := s.reader(copyFilesFile, true)
+				catchUp()
+				for _, name := range []string{"f1x", "empty", "packed.gz"} {
+					s.write(name, 0)
+					s.must(os.Remove(s.path(name)))
+				}
+				for _, name := range []string{"f2x", "f3x", "f4x", "f5x"} {
+					s.write(name, 0)
+					s.rename(name, "../"+name)
+				}
+				s.write("f3x", 0)
+				s.write("f4x")
+				s.write("f6x", 0)
+				s.write("../next", 0)
+				s.rename("../next", "f6x")
+				time.Sleep(5 * time.Second)
+				s.write("../f4x", 0) // their writers have not switched yet
+				s.write("../f5x", 0)
+				catchUp()
+				s.write("f4x", 0)
+				catchUp()
+				s.expectEachRowOnce("their removal")
+				if files, _ := os.ReadDir(s.path("")); s.openFiles() > len(files) {
+					t.Errorf("%d files are open, and only %d are left", s.openFiles(), len(files))
+				}
+			})
+		})
+	}
 }
 
 // The positions of deleted files stayed in the splits topic for ever.

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/connectors/internal/textform"
 )
 
-// A descriptor would show the last rows of a file wherever it went. For a followed file that was closed, the source
+// A descriptor would show the last rows of a file wherever it went. If a followed file lacks one, the source
 // searches the places where log rotation leaves them.
 
 // unreadableExts mark compressions that rotation uses, and the source cannot read.

@@ -14,6 +14,7 @@ import (
 // version has changed, and closes them.
 func (r *runs) polling() func() string {
 	s, versions := r.source(true).(*source), map[string]uint64{}
+	r.t.Cleanup(func() { r.must(s.Close()) })
 	return func() string {
 		s.Resume(r.committed)
 		splits, err := s.Splits(r.t.Context())
@@ -45,6 +46,7 @@ func (r *runs) polling() func() string {
 
 // A quiet log got a last line just before its rotation, which was never read.
 func TestTheLastRowOfAClosedFile(t *testing.T) {
+	leaveRoomFor(t, -1000)
 	for _, to := range []string{"a.log.1", "a.log.gz", "a.log.old", "a.log.old.gz", "old/a.log", "old/a.log.1.gz", "a.log.1.xz"} {
 		for _, c := range []struct{ first, next string }{{}, {"first", ""}, {"", "next"}, {"first", "next"}} {
 			t.Run(fmt.Sprint(to, c), func(t *testing.T) {
@@ -80,6 +82,7 @@ func TestTheLastRowOfAClosedFile(t *testing.T) {
 }
 
 func TestOtherLogsAreNotTakenForAClosedFile(t *testing.T) {
+	leaveRoomFor(t, -1000)
 	synctest.Test(t, func(t *testing.T) {
 		r := newRuns(t, "*.log")
 		r.must(os.Mkdir(r.file("host"), 0o755))

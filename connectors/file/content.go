@@ -20,19 +20,19 @@ type content interface {
 	// ReadAt differs from io.ReaderAt in two ways: a short read without an error means that more may
 	// arrive, and io.EOF only means that there is no more yet.
 	io.ReaderAt
-	Close() error
 }
 
 // input is a file that is open for reading.
 type input struct {
 	content
-	path      string
-	file      *os.File    // nil if it cannot be read twice
-	info      os.FileInfo // of the file, when it was opened
-	birthTime int64       // creation time in microseconds; 0 if unknown
-	form      textform.Form
-	head      []byte // the first bytes of the content, up to headBytes
-	formKnown bool   // form has been detected
+	path       string
+	file       *os.File    // nil if it cannot be read twice
+	descriptor *descriptor // of file; nil after Close
+	info       os.FileInfo // of the file, when it was opened
+	birthTime  int64       // creation time in microseconds; 0 if unknown
+	form       textform.Form
+	head       []byte // the first bytes of the content, up to headBytes
+	formKnown  bool   // form has been detected
 
 	limit int64 // where a replay ends in the content; 0: no limit
 }
@@ -50,16 +50,34 @@ func openInput(path string) (*input, error) {
 	if err != nil {
 		return nil, err
 	}
-	info, err := f.Stat()
+	return newInput(path, descriptors.add(f))
+}
+
+// newInput takes over one use of a descriptor, also if it fails.
+func newInput(path string, d *descriptor) (*input, error) {
+	info, err := d.file.Stat()
 	if err == nil && !info.Mode().IsRegular() {
 		err = fmt.Errorf("%s %w", path, errNotRegular)
 	}
 	if err != nil {
-		return nil, errors.Join(err, f.Close())
+		descriptors.release(d)
+		return nil, err
 	}
-	in := &input{content: f, path: path, file: f, info: info, birthTime: birthTime(f)}
+	in := &input{content: d.file, path: path, file: d.file, descriptor: d, info: info, birthTime: birthTime(d.file)}
 	in.decompress()
 	return in, nil
+}
+
+// Close closes the file, unless it is kept or another input shares it. A pipe stays open for the next reader.
+func (in *input) Close() error {
+	if p, ok := in.content.(*decompressor); ok {
+		p.close()
+	}
+	if in.descriptor != nil {
+		descriptors.release(in.descriptor)
+		in.descriptor = nil
+	}
+	return nil
 }
 
 // ReadAt implements content, up to the limit.
@@ -218,10 +236,4 @@ func (p *decompressor) close() {
 		_ = p.from.Close() // it only reads
 		p.from = nil
 	}
-}
-
-// Close implements content.
-func (p *decompressor) Close() error {
-	p.close()
-	return p.file.Close()
 }

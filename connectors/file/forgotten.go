@@ -160,6 +160,7 @@ func (s *source) Gone() (splits []string, position []byte) {
 	counted := all.byPath()
 	for _, path := range s.gone {
 		all.add(path, committed[path], counted)
+		s.kept.forget(path) // without a position it would be read again
 		splits = append(splits, s.names.idOf(path))
 	}
 	return splits, all.bytes()

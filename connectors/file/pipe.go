@@ -141,9 +141,6 @@ func (p *pipe) forget(off int64) {
 	p.freed.Notify()
 }
 
-// Close implements content. The pipe stays open for the next reader.
-func (p *pipe) Close() error { return nil }
-
 // end stops reading the pipe.
 func (p *pipe) end() error {
 	close(p.closed)

@@ -71,7 +71,7 @@ func (r *reader) start(at position) error {
 		r.source.logger.Warn("no matching file has new data", "path", r.path, "waiting", r.source.follow)
 		return nil
 	case at.file == identity{} || at.old:
-		if inode, left := r.source.leftSinceListing(r.path, info); left {
+		if inode, left := r.source.leftUnread(r.path, info); left {
 			return r.startLeft(inode, err == nil)
 		}
 		if err != nil && r.source.follow {
@@ -96,6 +96,11 @@ func (r *reader) resume(files *folder, at position) (bool, error) {
 	if !ok && wasClosed && at.file.read == 0 && files.seen[r.path].inode == at.file.inode && !isReused(r.path, at.file) {
 		wasClosed = false // it has got its first rows
 	}
+	if !ok || files.seen[found].inode != at.file.inode {
+		if on, err := r.enterKept(files, at.file.inode, at); on || err != nil {
+			return on, err
+		}
+	}
 	if !ok && wasClosed {
 		found, ok = r.source.findClosed(files, r.path, at.file)
 	}
@@ -111,6 +116,7 @@ func (r *reader) resume(files *folder, at position) (bool, error) {
 	switch {
 	case err != nil:
 	case r.source.wasReplaced(at, info) || wasClosed && at.file.read == 0:
+		r.source.kept.noteGone(r.path, at.file.inode)
 		r.source.reportUnreadable(files, r.path, at.file)
 	default:
 		r.lost(at.file)
@@ -190,6 +196,9 @@ func (r *reader) begin(in *input, at position) error {
 	r.claim()
 	if r.source.pattern && !r.finding {
 		r.source.foundAt(r.path, in.path)
+	}
+	if r.source.keepsFiles() && !r.finding && in.descriptor != nil {
+		r.source.kept.add(r.path, in)
 	}
 	if errors.Is(err, errReplaced) {
 		return nil // rotated just now; Read will locate it

@@ -70,8 +70,11 @@ type source struct {
 	summary      summary
 	missingSince map[string]time.Time
 	gone         []string
+	nextCount    time.Time // of the process's descriptors
+	warnedShort  bool
 
 	names      names
+	kept       keptFiles
 	probeCache probeCache
 }
 
@@ -128,6 +131,9 @@ func (s *source) Splits(context.Context) ([]connectors.Split, error) {
 	paths := []string{s.target}
 	s.gone = nil
 	var folders uint64
+	if s.keepsFiles() {
+		defer s.watchDescriptors()
+	}
 	if s.pattern {
 		folders = s.folderVersion()
 		if s.isSharing() {
@@ -153,6 +159,9 @@ func (s *source) Splits(context.Context) ([]connectors.Split, error) {
 		return nil, err
 	}
 	s.splits.Store(int64(len(paths)))
+	if s.keepsFiles() {
+		s.kept.want(len(paths))
+	}
 	splits := make([]connectors.Split, len(paths))
 	for i, p := range paths {
 		splits[i] = connectors.Split{ID: s.names.idOf(p), Partition: int32(i)}
@@ -269,6 +278,9 @@ func (s *source) unread(matches []match) []string {
 			others[split] = true
 		}
 	}
+	for _, split := range s.reviewKept(matches, paths, committed) {
+		others[split] = true
+	}
 	missing := map[string]bool{}
 	for split := range committed {
 		if _, open := claims[split]; open || listed(split) || split == s.target {
@@ -303,6 +315,9 @@ func (s *source) hasMore(split string, at position, files *folder) bool {
 		} else if !known {
 			s.reportUnreadable(files, split, at.file)
 		}
+	}
+	if !ok {
+		s.kept.noteGone(split, at.file.inode)
 	}
 	return ok && files.hasMore(path, at)
 }
@@ -480,6 +495,7 @@ func (s *source) openedPipe(path string) *pipe {
 
 // Close implements connectors.Source.
 func (s *source) Close() error {
+	s.kept.clear()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var errs []error

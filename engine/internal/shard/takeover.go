@@ -82,6 +82,11 @@ func (s *Shard) StandBy(ctx context.Context) {
 		s.abandonTransaction(ctx) // of a rebuild that was cut short
 	}
 	s.State.Release()
+	for _, source := range s.Sources {
+		if idle, ok := source.(interface{ StandBy() }); ok { // it holds files between executions
+			idle.StandBy()
+		}
+	}
 }
 
 // Fence makes the holder of a lease the only worker that can commit, and ends the last one's transaction.
