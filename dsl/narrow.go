@@ -10,7 +10,8 @@ import (
 )
 
 // WithNarrowJoins returns the same pipeline, in which the named joins of tables store only the columns that are
-// read, and all others whole rows. The engine calls it, since the choice depends on the state in the log.
+// read, and all others whole rows. The whole result of a sql operator counts as read, unless that operator is named too.
+// The engine calls it for the parts of queries, since the choice depends on the state in the log.
 func (g *Graph) WithNarrowJoins(names []string) *Graph {
 	needs := narrowNeeds(g, names)
 	differs := func(n *Node) bool {
@@ -51,6 +52,9 @@ func narrowNeeds(g *Graph, names []string) map[*Node][][]string {
 	for _, n := range slices.Backward(g.Nodes) {
 		// A table without a reader is there to be read by key, and an error row shows all columns.
 		whole := wanted[n] == nil || n.Kind == Operator && n.Op.MayFail && n.OnError.Action == Route
+		if !whole && n.PartOf == n.Name && !slices.Contains(names, n.Name) { // it can be read by key
+			wanted[n] = setOf(n.Schema.Names())
+		}
 		join := narrowerOf(n)
 		for i, edges := range n.Inputs {
 			in := edges[0].Schema()

@@ -15,7 +15,7 @@ import (
 
 // GraphForPositions returns o.Graph, or the same pipeline without changefeeds if an earlier release has begun
 // to read its sources one by one. To merge their positions would change what its joins mean. In the result, the columns
-// allow null that an aggregate has got, or gets by o.State, when input was gone, and joins of tables store only the columns
+// allow null that an aggregate has got, or gets by o.State, when input was gone, and the joins within queries store only the columns
 // that are read, unless their state has whole rows. Open and the functions that plan or rewind make these choices themselves.
 // It requires only Graph and Cluster.
 func GraphForPositions(ctx context.Context, o Options) *dsl.Graph {

@@ -7,14 +7,17 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/log/client"
 )
 
-// graphForJoins returns o.Graph, or the same pipeline in which joins of tables store only the columns that are read. A join
-// whose state has whole rows keeps them, so that an earlier release can share or continue the pipeline. Either choice
-// gives the same results: a take-over refills a join whose state has other columns.
+// graphForJoins returns o.Graph, or the same pipeline in which the joins within queries store only the columns that are
+// read. Any other join can be read by key, so it stores whole rows, unless the caller has narrowed it. A join whose state
+// has whole rows keeps them, so that an earlier release can share or continue the pipeline. Each choice gives the same
+// results: a take-over refills a join whose state has other columns.
 func graphForJoins(ctx context.Context, o Options) *dsl.Graph {
 	joins := slices.DeleteFunc(slices.Clone(o.Graph.Nodes), func(n *dsl.Node) bool {
 		return len(n.Inputs) < 2 || n.Table == nil || !plan.Implements[stored.Narrower](n)
@@ -33,11 +36,62 @@ func graphForJoins(ctx context.Context, o Options) *dsl.Graph {
 	if err != nil && !isNew {
 		return o.Graph
 	}
-	var names []string
+	var names, all []string
 	for _, n := range joins {
-		if isNew || !last.HasWholeRows(n) {
+		if !isNew && last.HasWholeRows(n) {
+			continue
+		}
+		if n.PartOf != "" || isNarrow(n) {
 			names = append(names, n.Name)
 		}
+		all = append(all, n.Name)
 	}
-	return o.Graph.WithNarrowJoins(names)
+	o.Graph = o.Graph.WithNarrowJoins(names)
+	if isNew {
+		return o.Graph
+	}
+	for _, n := range o.Graph.Nodes {
+		if n.PartOf == n.Name {
+			all = append(all, n.Name)
+		}
+	}
+	// Release a31245e9 narrowed every join. Only that form can share its workers' shards, or take the rows between them.
+	if former := o.Graph.WithNarrowJoins(all); former != o.Graph && isShared(ctx, o, last, plan.New(former)) {
+		return former
+	}
+	return o.Graph
+}
+
+func isNarrow(n *dsl.Node) bool {
+	return n.Op != nil && stored.WholeLayout(n.Op.StateLayout) != n.Op.StateLayout
+}
+
+// isShared reports whether several workers run a plan, or have left it without a cut.
+func isShared(ctx context.Context, o Options, last *committed.Epoch, p *plan.Plan) bool {
+	if last.Layout.Distributed() {
+		return last.Layout.Shape == committed.Shape(p)
+	}
+	if o.Graph.Options.Workers < 2 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	// After an error this worker has another version, which the group replaces or makes stand by.
+	workers, _ := membership.Describe(ctx, client.New(o.Cluster, client.Options{Logger: o.Logger}), o.Graph.Name)
+	version := committed.Version(p)
+	return slices.ContainsFunc(workers, func(w membership.Worker) bool { return w.Version == version })
+}
+
+// warnOfNarrowJoins says so if several workers continue with joins that lack columns for reads by key.
+func warnOfNarrowJoins(g *dsl.Graph, logger *slog.Logger) {
+	var parts []string
+	for _, n := range g.Nodes {
+		if n.PartOf != "" && isNarrow(n) {
+			parts = append(parts, n.Name)
+		}
+	}
+	if g.Options.Workers > 1 && g.WithNarrowJoins(parts) != g {
+		logger.Warn("reads by key of a join lack the columns that nothing else reads, as with the release whose workers began this run; " +
+			"to get them, stop all workers cleanly once, and start them again")
+	}
 }

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -20,9 +23,28 @@ import (
 const (
 	salesTable = "t: {from: sales, table: at}\n"
 	salesJoin  = salesTable + "j: {from: {left: t, right: shops}, join: {on: shop}}\n"
+	salesQuery = salesTable + "j: {sql: 'SELECT shop, city, at FROM t JOIN shops USING (shop)'} # from: shops\n"
+	byCity     = "last: {from: j, aggregate: {by: [city], compute: {n: count()}}}"
 	salesChain = salesJoin + "v: {from: visits, table: shop}\nk: {from: {left: j, right: v}, join: {on: shop, keep: left}}\n" +
 		"n: {from: k, aggregate: {by: [shop], compute: {n: count()}}}\nlast: {from: k, map: {at: at, shop: shop«|, city: city»}}"
 )
+
+// narrowAll makes every join store only the columns that are read, as release a31245e9 did.
+func narrowAll(o *Options) {
+	var names []string
+	for _, n := range o.Graph.Nodes {
+		names = append(names, n.Name)
+	}
+	o.Graph = o.Graph.WithNarrowJoins(names)
+}
+
+// inNarrowRun is inTwinRun with narrowAll.
+func inNarrowRun(t *testing.T, test func(*twinRun)) {
+	inTwinRun(t, func(r *twinRun) {
+		r.tune = narrowAll
+		test(r)
+	})
+}
 
 // storedColumns returns what the joins of pipeline p would store of each input; nothing stands for all.
 func (r *twinRun) storedColumns(operators string) string {
@@ -84,10 +106,10 @@ func TestJoinIsRefilledWithoutInput(t *testing.T) {
 			}
 			r.wantFreshResults(editedVersion(c.operators, 1))
 		}
-		t.Run(name, func(t *testing.T) { inTwinRun(t, edit) })
+		t.Run(name, func(t *testing.T) { inNarrowRun(t, edit) })
 		t.Run(name+", on disk", func(t *testing.T) {
 			testseed.Slow(t)
-			inTwinRun(t, func(r *twinRun) {
+			inNarrowRun(t, func(r *twinRun) {
 				r.prepare = func(g *dsl.Graph) { g.Options.StateMemory = 1 << 10 }
 				edit(r)
 			})
@@ -96,7 +118,7 @@ func TestJoinIsRefilledWithoutInput(t *testing.T) {
 }
 
 func TestRebuildBehindARefilledJoin(t *testing.T) {
-	inTwinRun(t, func(r *twinRun) {
+	inNarrowRun(t, func(r *twinRun) {
 		r.edit(salesJoin+"last: {from: j, aggregate: {by: [shop], compute: {n: count()«|, total: sum(amount)»}}}", "")
 	})
 }
@@ -106,7 +128,7 @@ func TestInterruptedRefill(t *testing.T) {
 	for i := range 2 * testseed.Size(2, 6) {
 		commit, next := int64(1+i/2), i%2
 		t.Run(fmt.Sprintf("at commit %d, then version %d", commit, next), func(t *testing.T) {
-			inTwinRun(t, func(r *twinRun) {
+			inNarrowRun(t, func(r *twinRun) {
 				r.age(editedVersion(salesChain, 0))
 				ctx, cancel := context.WithCancel(r.t.Context())
 				defer cancel()
@@ -130,19 +152,19 @@ func TestInterruptedRefill(t *testing.T) {
 
 // Whole rows are what earlier releases store, and their workers share a pipeline only with those of the same version.
 func TestWholeRowsStayWhole(t *testing.T) {
-	inTwinRun(t, func(r *twinRun) {
+	inNarrowRun(t, func(r *twinRun) {
 		r.age(salesJoin + "last: {from: j, filter: amount >= 0}")
 		const fewer = salesJoin + "last: {from: j, map: {at: at}}"
 		r.wantFreshResults(fewer)
 		o := r.options(r.file("p", fewer), Options{})
-		if got, want := Version(GraphForPositions(r.t.Context(), o)), Version(o.Graph); got != want {
+		if got, want := Version(GraphForPositions(r.t.Context(), o)), Version(o.Graph.WithNarrowJoins(nil)); got != want {
 			r.t.Errorf("the version is %s, want %s", got, want)
 		}
 	})
 }
 
 func TestErrorRowsBehindAJoinHaveAllColumns(t *testing.T) {
-	inTwinRun(t, func(r *twinRun) {
+	inNarrowRun(t, func(r *twinRun) {
 		r.write(0, 5)
 		file := r.file("p", salesJoin+"last: {from: j, map: {at: at, n: int(shop)}}") + "  failed: {from: errors, topic: failed}\n"
 		p, err := open(r.options(file, Options{StateDir: r.dir}))
@@ -155,41 +177,112 @@ func TestErrorRowsBehindAJoinHaveAllColumns(t *testing.T) {
 	})
 }
 
-func TestReadOfAJoinShowsWhatItStores(t *testing.T) {
-	const some = salesJoin + "last: {from: j, map: {at: at, city: city}}"
-	for operators, want := range map[string]string{
-		some: `{"at":"2026-01-01T01:00:00Z","shop":"s1","city":"c1"}`,
-		some + "\nserved: {from: j, filter: 'true'}": `{"at":"2026-01-01T01:00:00Z","shop":"s1","amount":2,"city":"c1"}`,
+// A file joined carts with users and summed by city. A read of the join by key had four of its six columns.
+func TestReadOfAJoinHasAllColumns(t *testing.T) {
+	const sale = `"at":"2026-01-01T01:00:00Z","shop":"s1","amount":2,"city":"c1"`
+	joinWith := func(keep string) string { return strings.Replace(salesJoin, "on: shop", "on: shop, keep: "+keep, 1) }
+	for name, c := range map[string]struct{ operators, want string }{
+		"inner": {salesJoin + byCity, sale},
+		"left":  {joinWith("left") + byCity, sale},
+		"full":  {joinWith("full") + byCity, sale},
+		"a chain": {strings.Replace(salesJoin, "j:", "i:", 1) + "v: {from: visits, table: shop}\n" +
+			"j: {from: {left: i, right: v}, join: {on: shop, keep: left}}\n" + byCity, sale + `,"id":null`},
+		"a query": {strings.Replace(salesQuery, "shop, city, at", "at, shop, amount, city", 1) + byCity, sale},
 	} {
-		read := func(r *twinRun) {
-			r.write(0, 2)
-			p, err := open(r.options(strings.ReplaceAll(r.file("p", operators), ", end: latest", ""), Options{StateDir: r.dir}))
-			r.must(err)
-			ctx, cancel := context.WithCancel(r.t.Context())
-			done := make(chan error, 1)
-			go func() { done <- p.Run(ctx) }()
-			var got Rows
-			testwait.Until(r.t, "a joined row", func() bool {
-				got, _ = p.Get(ctx, "j", KeyValue{Text: "s1"})
-				return len(got.Rows) > 0
+		for _, upgraded := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", upgraded=", upgraded), func(t *testing.T) {
+				inTwinRun(t, func(r *twinRun) {
+					r.write(0, 2)
+					if upgraded {
+						r.tune = narrowAll
+						r.must(r.run("p", c.operators, nil))
+						r.tune = nil
+						r.trim("p_sales")
+					}
+					w := r.start(strings.ReplaceAll(r.file("p", c.operators), ", end: latest", ""), Options{})
+					var got, all Rows
+					testwait.Until(r.t, "a joined row", func() bool {
+						got, _ = w.Get(r.t.Context(), "j", KeyValue{Text: "s1"})
+						all, _ = w.Scan(r.t.Context(), "j", "", 100)
+						return strings.Contains(fmt.Sprint(rowTexts(got)), `"c1"`) && strings.Contains(fmt.Sprint(rowTexts(all)), `"c1"`)
+					})
+					for _, rows := range []Rows{got, all} {
+						if !strings.Contains(fmt.Sprint(rowTexts(rows)), c.want) {
+							r.t.Errorf("the rows are %s, want %s", rows.Rows, c.want)
+						}
+					}
+				})
 			})
-			cancel()
-			<-done
-			r.must(p.Close())
-			if !slices.Equal(rowTexts(got), []string{want}) {
-				r.t.Errorf("the key has %s, want %s", got.Rows, want)
+		}
+	}
+}
+
+func TestAJoinWithinAQueryStoresWhatIsSelected(t *testing.T) {
+	inTwinRun(t, func(r *twinRun) {
+		const query = salesTable + "j: {sql: 'SELECT shop, city«|, amount» FROM t JOIN shops USING (shop)'} # from: shops\n" + byCity
+		for version, want := range []string{"[[at shop] []]", "[]"} {
+			if got := strings.ReplaceAll(r.storedColumns(editedVersion(query, version)), "[[] []]", "[]"); got != want {
+				r.t.Errorf("the join stores %s, want %s", got, want)
 			}
 		}
-		t.Run(want, func(t *testing.T) { inTwinRun(t, read) })
-	}
+	})
+}
+
+// The rows that killed workers have left between their shards lack the columns, so only a cut allows the refill.
+func TestWorkersOfNarrowJoinsAreUpgraded(t *testing.T) {
+	skipIfShort(t)
+	inTwinRun(t, func(r *twinRun) {
+		file := strings.ReplaceAll(r.file("p", salesJoin+byCity), ", end: latest", "") + "options: {workers: 2}\n"
+		var warned atomic.Bool
+		start := func(narrow bool, names ...string) map[string]*worker {
+			r.tune = func(o *Options) {
+				if narrow {
+					narrowAll(o)
+					return
+				}
+				o.Logger = slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+					warned.CompareAndSwap(false, strings.Contains(a.Value.String(), "stop all workers cleanly once"))
+					return a
+				}}))
+			}
+			workers := map[string]*worker{}
+			for _, name := range names {
+				workers[name] = r.start(file, Options{Worker: name, Console: name})
+				time.Sleep(10 * time.Second)
+			}
+			r.awaitShards(workers[names[0]], 2)
+			return workers
+		}
+		read := func(workers map[string]*worker) string {
+			time.Sleep(10 * time.Second)
+			rows, _ := r.askOwner(workers, func(w *worker) (Rows, error) { return w.Get(r.t.Context(), "j", KeyValue{Text: "s1"}) })
+			return fmt.Sprint(rowTexts(rows))
+		}
+		r.write(0, 2)
+		for _, w := range start(true, "x", "y") {
+			w.paused.Lock()
+			r.t.Cleanup(w.paused.Unlock)
+		}
+		r.expel("x")
+		r.expel("y")
+		workers := start(false, "a", "b")
+		if got := read(workers); !strings.Contains(got, `"c1"`) || !warned.Load() {
+			r.t.Fatalf("after the crash the rows are %s, and warned is %t", got, warned.Load())
+		}
+		r.must(errors.Join(workers["a"].stop(), workers["b"].stop()))
+		warned.Store(false)
+		if got := read(start(false, "a", "b")); !strings.Contains(got, `"amount":2`) || warned.Load() {
+			r.t.Errorf("after a clean stop the rows are %s, and warned is %t", got, warned.Load())
+		}
+	})
 }
 
 func TestANarrowJoinKeepsTheCallersGraph(t *testing.T) {
 	inTwinRun(t, func(r *twinRun) {
-		o := r.options(r.file("p", salesJoin+"last: {from: j, map: {at: at, city: city}}"), Options{StateDir: r.dir})
-		at := slices.IndexFunc(o.Graph.Nodes, func(n *dsl.Node) bool { return n.Name == "j" })
+		o := r.options(r.file("p", salesQuery+byCity), Options{StateDir: r.dir})
+		at := slices.IndexFunc(o.Graph.Nodes, func(n *dsl.Node) bool { return len(n.Inputs) > 1 })
 		o.Graph.Nodes[at].Parallelism = 3
-		if j := GraphForPositions(r.t.Context(), o).Nodes[at]; j.Needs[0] == nil || j.Parallelism != 3 {
+		if j := GraphForPositions(r.t.Context(), o).Nodes[at]; !isNarrow(j) || j.Parallelism != 3 {
 			r.t.Errorf("the join stores %v, with a parallelism of %d", j.Needs, j.Parallelism)
 		}
 		p, err := open(o)

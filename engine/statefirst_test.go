@@ -281,10 +281,7 @@ func TestStrayRetractionStopsTheRun(t *testing.T) {
 				some := func(g *dsl.Graph) *dsl.Node {
 					return g.Nodes[slices.IndexFunc(g.Nodes, func(n *dsl.Node) bool { return n.Name == "some" })]
 				}
-				r.prepare = func(g *dsl.Graph) {
-					*g = *GraphForPositions(r.t.Context(), Options{Graph: g, Cluster: r.cluster}) // or Open would plan it again
-					some(g).Op.New = some(other).Op.New
-				}
+				r.prepare = func(g *dsl.Graph) { some(g).Op.New = some(other).Op.New }
 				r.write(0, 25)
 				r.must(r.run("p", operators, nil))
 				r.prepare = nil

@@ -184,6 +184,7 @@ func (w *groupMembership) prepare(ctx context.Context) error {
 // join enters the group, and begins to follow it.
 func (w *groupMembership) join() {
 	s, g := w.shard, w.options.Graph
+	warnOfNarrowJoins(g, s.Logger)
 	w.group.learn(s.Last.Layout)
 	w.group.join(membership.New(membership.Options{
 		Client: s.Client, Name: g.Name, Instance: s.WorkerID(), Topic: s.Plan.SplitsTopic(), Session: w.options.SessionTimeout, Logger: s.Logger,

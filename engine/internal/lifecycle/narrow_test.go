@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/testseed"
 )
@@ -108,12 +109,20 @@ func TestNarrowJoinsAreDrawn(t *testing.T) {
 	}
 }
 
-func narrowLayouts(p pipeline) (layouts []string) {
-	var names []string
-	for _, n := range p.nodes {
-		names = append(names, n.name)
+// narrowed makes the joins of a pipeline with such a branch store what they would as parts of a query.
+func (p pipeline) narrowed(g *dsl.Graph) *dsl.Graph {
+	if !slices.ContainsFunc(p.nodes, func(n node) bool { return n.refills }) {
+		return g
 	}
-	for _, n := range must(p.parse()).WithNarrowJoins(names).Nodes {
+	var names []string
+	for _, n := range g.Nodes {
+		names = append(names, n.Name)
+	}
+	return g.WithNarrowJoins(names)
+}
+
+func narrowLayouts(p pipeline) (layouts []string) {
+	for _, n := range p.narrowed(must(p.parse())).Nodes {
 		if len(n.Inputs) > 1 {
 			layouts = append(layouts, n.Op.StateLayout)
 		}

@@ -72,7 +72,7 @@ func (w *world) openWorker(m *machine, o engine.Options) *worker {
 func (w *world) options() engine.Options {
 	policy := w.policy
 	return engine.Options{
-		Graph: w.budget.limit(must(w.current().parse())), Cluster: w.client.Cluster(), Dir: w.dir, Stdout: &w.stdout, State: &policy,
+		Graph: w.budget.limit(w.pipeline.narrowed(must(w.current().parse()))), Cluster: w.client.Cluster(), Dir: w.dir, Stdout: &w.stdout, State: &policy,
 		Parallelism: 1 + (len(w.workers)+1)%w.pipeline.tasks, SessionTimeout: sessionTimeout, Logger: slog.New(slog.DiscardHandler),
 	}
 }

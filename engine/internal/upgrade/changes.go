@@ -147,7 +147,7 @@ func describeKept(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 		s.Reason = "it holds all rows that its new bounds need"
 	}
 	if s.refill != nil {
-		s.Reason = "other columns of it are read now; the run takes them from the state of its tables"
+		s.Reason = "it stores other columns now; the run takes them from the state of its tables"
 	}
 	if t := n.Op.Timing; layout != nil && t != nil && t.FormerLayout != "" && layout.Text == t.FormerLayout {
 		s.Reason = "its open windows finish on their old grid, and later ones follow the zone"

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// A join of tables stores only the columns that are read; see stored.Narrower. If an edit behind it reads others, it
+// A join of tables can store only the columns that are read; see stored.Narrower. If it needs others, as after an edit, it
 // is refilled: a backfill gives it the same rows with those columns, from state alone. Unlike a rebuild, that changes no
 // result. So it needs no flag, the operators and sinks behind it keep what they have, and so do its verdict and losses.
 
