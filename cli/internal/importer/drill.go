@@ -51,7 +51,7 @@ func (im *Importer) awaitRelease(ctx context.Context, groups []*group) error {
 	if err != nil || !slices.ContainsFunc(groups, runs) {
 		return err
 	}
-	im.notify("waiting %v, so that running consumers notice the deletion", releasePause)
+	im.notify("waiting %v, so that running consumers notice the deletion; stop those on librdkafka 2.0 or an untested client, which can keep their old positions", releasePause)
 	return wait.For(ctx, releasePause)
 }
 

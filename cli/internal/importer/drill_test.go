@@ -67,7 +67,7 @@ func TestOnlyTopicAndOffsetsReturnFromADrill(t *testing.T) {
 		fails(m, err, "unknown topic")
 
 		must(m, m.cutOver())
-		equal(m, m.said[len(m.said)-1], "waiting 10s, so that running consumers notice the deletion")
+		equal(m, m.said[len(m.said)-1], "waiting 10s, so that running consumers notice the deletion; stop those on librdkafka 2.0 or an untested client, which can keep their old positions")
 		equal(m, assigned(), 2)
 		m.wantEqual("orders")
 		for _, g := range []group{billing, modern, workers} {
