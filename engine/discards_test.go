@@ -94,6 +94,18 @@ func TestChangedCallOtherWaysOn(t *testing.T) {
 	})
 }
 
+// The refusal's remedy, where the source's column must change.
+func TestChangedTypeIsConvertedBack(t *testing.T) {
+	inColumnsSite(t, func(s *columnsSite) {
+		s.age(columnsFile("", "v: sum(total)"))
+		edited := strings.NewReplacer("total: int64", "total: float64", "operators:\n", "operators:\n  back: {from: s, map: {city: city, at: at, total: int(total), exact: total}}\n",
+			"a: {from: s,", "a: {from: back,").Replace(columnsFile("", "v: sum(total), w: sum(exact)"))
+		s.run(edited, rebuildA)
+		s.order(3, 1, "lima")
+		s.holds("a", "lima 13 null")
+	})
+}
+
 // Input that only final windows have needed is no reason to ask.
 func TestChangedCallWithItsInput(t *testing.T) {
 	inColumnsSite(t, func(s *columnsSite) {
@@ -153,6 +165,7 @@ func TestSQLDiscardsNeedConsent(t *testing.T) {
 	for name, c := range map[string]struct{ first, second, had string }{
 		"function":         {"SELECT city, sum(total) v FROM s GROUP BY 1", "SELECT city, max(total) v FROM s GROUP BY 1", "lima 13"},
 		"filter":           {"SELECT sum(total) v FROM s", "SELECT sum(total) FILTER (WHERE total > 0) v FROM s", "13"},
+		"to a sibling":     {"SELECT count(*) n, sum(total) v FROM s", "SELECT count(*) n, count(*) * 2 v FROM s", "3 13"},
 		"behind a join":    {"SELECT code, sum(total) v" + joined, "SELECT code, count(*) v" + joined, "LIMA 13"},
 		"no aggregate":     {"SELECT city, sum(total) v FROM s GROUP BY 1", "SELECT city, total v FROM s", "lima 13"},
 		"windows in a CTE": {"SELECT sum(total) v FROM s", "WITH w AS (SELECT sum(total) v FROM tumble(s, at, INTERVAL '1 minute') GROUP BY window_start) TABLE w", "13"},

@@ -45,6 +45,8 @@ type Fingerprints struct {
 	Streams map[string][]string          `json:"streams,omitempty"`
 	// Parts holds the PartHash of each part of a query that keeps a stream, by stable name.
 	Parts map[string]string `json:"parts,omitempty"`
+	// Selected holds, for each aggregate that is a part of a query, the names of the query's columns.
+	Selected map[string][]string `json:"selected,omitempty"`
 	// Programs holds the programHash of each Go operator that no other program has run since its rebuild, by stable name.
 	Programs map[string]string `json:"programs,omitempty"`
 	// Assumed lists the operators and targets that are older than fingerprints, and so may have
@@ -95,7 +97,8 @@ func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 	last, was := &log.Epoch, cmp.Or(log.Epoch.Fingerprints, &Fingerprints{})
 	f := &Fingerprints{Operators: map[string]string{}, Targets: map[string]TargetRecord{}, Topics: map[string]string{},
 		Expressions: map[string]string{}, Formats: map[string]string{}, Held: map[string]string{}, Programs: map[string]string{},
-		Paths: map[string][]string{}, Columns: map[string]map[string]string{}, Streams: map[string][]string{}, Parts: map[string]string{}}
+		Paths: map[string][]string{}, Columns: map[string]map[string]string{}, Streams: map[string][]string{}, Parts: map[string]string{},
+		Selected: map[string][]string{}}
 	for id := range was.Targets {
 		if !strings.HasPrefix(id, ownTarget) {
 			f.Targets[id] = TargetRecord{}

@@ -27,6 +27,10 @@ func (c *Epoch) addPaths(f *Fingerprints, n *dsl.Node, last *Record) {
 	}
 	if columns := c.definitions(n); len(columns) > 0 {
 		f.Columns[as] = columns
+		nodes := c.plan.Graph.Nodes
+		if last := slices.IndexFunc(nodes, func(part *dsl.Node) bool { return part.PartOf == n.PartOf && part.Name == n.PartOf }); last >= 0 {
+			f.Selected[as] = nodes[last].Schema.Names()
+		}
 	}
 	if plan.ReadsOnlyTables(n) || !plan.MayStoreRows(n) {
 		return

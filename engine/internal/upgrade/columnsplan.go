@@ -257,7 +257,7 @@ func refuseDiscard(p *planner, s *OperatorState) {
 		s.Reads = c.replay.reads()
 		reads = describeReads(s.Reads)
 	}
-	s.Remedy = fmt.Sprintf("to keep them, leave those functions and the types of their arguments as they were, and add the new ones as further columns; "+
+	s.Remedy = fmt.Sprintf("to keep them, leave those functions and the types of their arguments as they were (a map before it can convert a column back), and add the new ones as further columns; "+
 		"to discard them, run with --rebuild-state %s --accept-gap to read %s, after which %s; or %s", s.Operator, reads, outcome, p.wayBack())
 }
 

@@ -32,7 +32,7 @@ import (
 type discard struct {
 	text string // a clause; empty if all calls stay
 	// replaced is set if another call takes the place of one: it has that one's column, or its function. Where the
-	// names of the columns are unknown, any added call may.
+	// names of the columns are unknown, any added call may, and so may any other if a query keeps all its columns.
 	replaced bool
 }
 
@@ -44,9 +44,11 @@ func discardOf(p past, c *conversion) discard {
 	removed, added := c.edit.Removed(), c.edit.Added()
 	d := discard{text: "the values of " + strings.Join(removed, ", ") + " are discarded from its state"}
 	as := p.last.StableName(c.node)
-	was, now := cmp.Or(p.recorded.Epoch.Fingerprints, &committed.Fingerprints{}).Columns[as], p.last.Fingerprints.Columns[as]
+	recorded := cmp.Or(p.recorded.Epoch.Fingerprints, &committed.Fingerprints{})
+	was, now := recorded.Columns[as], p.last.Fingerprints.Columns[as]
 	if was == nil || c.node.PartOf != "" { // the columns of a part are not the user's
-		d.replaced = len(added) > 0
+		gone := func(name string) bool { return !slices.Contains(p.last.Fingerprints.Selected[as], name) }
+		d.replaced = len(added) > 0 || recorded.Selected[as] != nil && !slices.ContainsFunc(recorded.Selected[as], gone)
 		return d
 	}
 	for _, call := range added {
