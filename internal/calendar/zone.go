@@ -30,6 +30,7 @@ type database struct {
 	files   fs.FS
 	names   []string // of the zones
 	version string   // such as 2026f
+	loaded  sync.Map // of *time.Location, by name
 }
 
 // zones is the database of this process. It is chosen once, so all operators agree.
@@ -89,6 +90,9 @@ func Zone(name string) (*time.Location, error) {
 }
 
 func (db *database) zone(name string) (*time.Location, error) {
+	if zone, ok := db.loaded.Load(name); ok {
+		return zone.(*time.Location), nil
+	}
 	if !slices.Contains(db.names, name) {
 		e := spec.Errorf(spec.Pos{}, "unknown-zone", "unknown time zone %q", name)
 		e.Hint = db.nearest(name)
@@ -105,6 +109,7 @@ func (db *database) zone(name string) (*time.Location, error) {
 	if bytes.HasSuffix(data, []byte("\nUTC0\n")) {
 		zone = time.UTC
 	}
+	db.loaded.Store(name, zone)
 	return zone, nil
 }
 

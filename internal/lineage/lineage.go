@@ -7,10 +7,11 @@ package lineage
 import (
 	"cmp"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/question"
@@ -208,8 +209,25 @@ func (cs Columns) readBy(text string) (out Column) {
 }
 
 func mentions(text, column string) bool {
-	bare, _ := regexp.MatchString(`(^|[^\pL\pN_."'])`+regexp.QuoteMeta(column)+`($|[^\pL\pN_("'])`, text)
-	return bare || strings.Contains(text, "["+strconv.Quote(column)+"]") || strings.Contains(text, "['"+column+"']")
+	return mentionsBare(text, column) || strings.Contains(text, "["+strconv.Quote(column)+"]") || strings.Contains(text, "['"+column+"']")
+}
+
+// mentionsBare reports whether text has a column's name other than in a longer one, in quotes, as a member or as a function.
+func mentionsBare(text, column string) bool {
+	continues := func(r rune, signs string) bool {
+		return unicode.IsLetter(r) || unicode.IsNumber(r) || strings.ContainsRune(signs, r)
+	}
+	for at := range text {
+		if !strings.HasPrefix(text[at:], column) {
+			continue
+		}
+		before, _ := utf8.DecodeLastRuneInString(text[:at])
+		after, _ := utf8.DecodeRuneInString(text[at+len(column):])
+		if !continues(before, `_."'`) && !continues(after, `_("'`) {
+			return true
+		}
+	}
+	return false
 }
 
 func isTime(s *columnar.Schema, column string) bool {

@@ -1,11 +1,6 @@
 package expr
 
-import (
-	"maps"
-	"slices"
-
-	"github.com/expr-lang/expr/ast"
-)
+import "github.com/expr-lang/expr/ast"
 
 // checkIn types `x in [a, b, c]` and `x in lo..hi`. Where x is a scalar, neither builds a list.
 func (c *checker) checkIn(n *ast.BinaryNode) (node, *Error) {
@@ -134,23 +129,11 @@ func (c *checker) constSet(x node, items []node, at span) (out node, ok bool, er
 			return nil, false, nil
 		}
 	}
-	var fn kernel
 	switch {
 	case len(ints) == 1 || len(texts) == 1:
 		return nil, false, nil
 	case len(list) > 0 && len(list) <= maxTextKeys:
 		return newInText(x, list, at.from, at.to), true, nil
-	case len(texts) > 0:
-		fn = fn1[string, uint8](func(s string) (uint8, error) { _, in := texts[s]; return uint8(b2i(in)), nil })
-	default:
-		has := func(v int64) (uint8, error) { _, in := ints[v]; return uint8(b2i(in)), nil }
-		fn = intSet{has, slices.Sorted(maps.Keys(ints))}
 	}
-	return newApply(typ{kind: kBool}, fn, false, costCall, at.from, at.to, x), true, nil
-}
-
-// intSet is the kernel of a search among constants, which it keeps for Foresee.
-type intSet struct {
-	fn1[int64, uint8]
-	sorted []int64
+	return newInSet(x, ints, texts, at.from, at.to), true, nil
 }

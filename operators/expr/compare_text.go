@@ -122,6 +122,8 @@ func (n *equalText) filter(e *Eval, sel []int32) []int32 {
 			from := a.off[i]
 			k += key.short(a.off[i+1]-from, headAt(a.data, from)) ^ flip
 		}
+	case !n.not && len(a.data) >= 8:
+		k = n.filterByTail(out, &a, rows)
 	default:
 		for _, i := range rows {
 			out[k] = i
@@ -145,6 +147,24 @@ func (n *equalText) filterAll(out []int32, a *vec) int {
 		out[k] = int32(i)
 		k += key.short(to-from, headAt(a.data, from)) ^ flip
 		from = to
+	}
+	return k
+}
+
+// filterByTail is filter by a long key. It reads the beginnings only of the rows that end like it.
+func (n *equalText) filterByTail(out []int32, a *vec, rows []int32) int {
+	key := &n.key
+	off, data := a.off, a.data
+	candidates := 0
+	for _, i := range rows {
+		out[candidates] = i
+		to := off[i+1]
+		candidates += b2i(to-off[i] == key.size) & b2i(binary.LittleEndian.Uint64(data[max(to-8, 0):]) == key.tail)
+	}
+	k := 0
+	for _, i := range out[:candidates] {
+		out[k] = i
+		k += b2i(binary.LittleEndian.Uint64(data[off[i]:]) == key.head && (key.size <= 16 || a.str(i) == key.want))
 	}
 	return k
 }

@@ -52,12 +52,10 @@ func foresee(n node, rangeOf func(node) (valueRange, bool)) outlook {
 		if r, known := rangeOf(n.l); known && constant {
 			return r.compared(n.op, c.i)
 		}
-	case *apply:
-		if set, ok := n.fn.(intSet); ok {
-			if r, known := rangeOf(n.args[0]); known {
-				i, _ := slices.BinarySearch(set.sorted, r.low)
-				return newOutlook(i < len(set.sorted) && set.sorted[i] <= r.high, true, r.nulls)
-			}
+	case *inSet:
+		if r, known := rangeOf(n.arg); known && n.ints != nil {
+			i, _ := slices.BinarySearch(n.sorted, r.low)
+			return newOutlook(i < len(n.sorted) && n.sorted[i] <= r.high, true, r.nulls)
 		}
 	}
 	o := newOutlook(true, true, true)
