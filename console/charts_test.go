@@ -133,7 +133,7 @@ func TestChartEqualsAFreshQuery(t *testing.T) {
 	}
 }
 
-func TestChartOfATableWithoutACopy(t *testing.T) {
+func TestChartOfATableThatIsNotHeld(t *testing.T) {
 	h := startHourly(t, consoletest.Options{})
 	for n := range 30 {
 		h.set(n%3, n+1)
@@ -189,7 +189,7 @@ func (f fixture) shares(path string, other fixture) {
 	f.t.Helper()
 	f.Until("the answer is shared", func() bool {
 		want := f.body(path)
-		resp, body := other.Send("GET", path, nil)
+		resp, body := other.With("Cache-Control", "max-age=5").Send("GET", path, nil)
 		return resp.Header.Get("Age") != "" && string(body) == want
 	})
 }

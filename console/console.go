@@ -101,7 +101,6 @@ type gatedLog struct {
 // New returns a console. Its API answers 503 until SetLog is called.
 func New(o Options) *Console {
 	c := &Console{options: o, mux: http.NewServeMux(), readerRoutes: map[string]bool{}}
-	c.queries = queries.Resource{Runner: o.Queries.runner(), TableTopics: c.pipelines.TableTopics}
 	c.pipelines.Server = o.Command == "server"
 	c.pipelines.Cluster = func() client.Cluster {
 		if l := c.log.Load(); l != nil {
@@ -109,6 +108,7 @@ func New(o Options) *Console {
 		}
 		return nil
 	}
+	c.queries = queries.Resource{Runner: o.Queries.runner(), TableTopics: c.pipelines.TableTopics, Cluster: c.pipelines.Cluster}
 	for pattern, handler := range c.operations() {
 		c.mux.HandleFunc(pattern, handler)
 	}

@@ -11,23 +11,23 @@ import (
 
 // Queries configures /v1/query. The zero value turns it off.
 //
-// The console runs each query by starting the program again, without its environment. A program
-// that sets Slots must therefore call QueryMain, as package cli does.
+// The console runs queries in processes that it starts from the same program, without its environment.
+// A program that sets Slots must therefore call QueryMain, as package cli does.
 type Queries struct {
 	// Slots is how many queries run at once.
 	Slots int
 	// Timeout bounds a query, including its wait for a slot; 0 means 20 seconds.
 	Timeout time.Duration
-	// MemoryBytes bounds the memory of each query's process; 0 means 512 MiB. The console itself takes up to a
-	// quarter as much for its copies of the tables that are queried.
+	// MemoryBytes bounds the memory of each query's process; 0 means 512 MiB. Up to half of it holds the
+	// rows of the sinks that are queried.
 	MemoryBytes int64
 	// Dir is where queries create their temporary directories; "" means os.TempDir().
 	Dir string
-	// Logger reports processes that end without an answer, and tables that are not copied; nil means slog.Default().
+	// Logger reports processes that end without an answer; nil means slog.Default().
 	Logger *slog.Logger
 }
 
-// QueryMain runs a query and never returns, if a console has started this process for one. Otherwise it does nothing.
+// QueryMain runs queries and never returns, if a console has started this process for them. Otherwise it does nothing.
 // Call it early in main with os.Args[1:], after registering functions and formats.
 func QueryMain(args []string) { queries.Main(args) }
 

@@ -10,10 +10,13 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/registryclient"
@@ -31,12 +34,20 @@ func registerFunctions() {
 	for name, fn := range map[string]func(int64) bool{
 		"chatty": func(n int64) bool { fmt.Println("looking at", n); return n == 1 },
 		"exits":  func(int64) bool { os.Exit(3); return true },
+		"fills":  fill,
 		"hangs":  func(int64) bool { _, _ = os.CreateTemp("", "hanging"); select {} },
 	} {
 		if err := expr.Register(name, "", fn); err != nil {
 			panic(err)
 		}
 	}
+}
+
+// fill reserves more memory than a query can have, without touching it.
+func fill(int64) bool {
+	reserved := make([]byte, 8<<30)
+	defer runtime.KeepAlive(reserved)
+	select {}
 }
 
 // startQueries returns a console with one slot and the topic t, and the directory of its queries.
@@ -204,6 +215,22 @@ func TestQueryLimits(t *testing.T) {
 	f.refuses(ask("", "t", "where=hangs(n)"), nil, 504, "--query-timeout")
 }
 
+func TestProcessStaysUntilAQueryEndsIt(t *testing.T) {
+	f, dir := startQueries(t, consoletest.Options{})
+	process := func() string { // each has a directory
+		f.equal("n\n5", f.body(ask(".csv", "t", "compute=n: count()")))
+		entries, err := os.ReadDir(dir)
+		f.must(err)
+		f.equal("1", len(entries))
+		return entries[0].Name()
+	}
+	first := process()
+	f.refuses(ask("", "t", "where=nn > 1"), nil, 400, "^")
+	f.equal(first, process())
+	f.refuses(ask("", "t", "where=fills(n)"), nil, 422, "--query-memory")
+	f.equal("false", process() == first)
+}
+
 func TestQueriesWaitAndAreEnded(t *testing.T) {
 	f, dir := startQueries(t, consoletest.Options{})
 	statuses := make(chan int, slots.MaxWaiting+2)
@@ -307,7 +334,9 @@ func TestQueryOfRegisteredSchema(t *testing.T) {
 	f.equal("name\nada", anna.body(people))
 
 	// An answer is not shared with a visitor who cannot get its schema.
-	anna.shares(people, anna)
+	f.shares(people, f)
+	ben := f.as(f.As("ben").With("Cache-Control", "max-age=5"))
+	f.SetACL(kmsg.ACLPermissionTypeAllow, "ben", read, topic, "people")
 	refusing.Store(true)
-	f.equal("false", strings.Contains(anna.body(people), "name\nada"))
+	f.equal("false", strings.Contains(ben.body(people), "name\nada"))
 }

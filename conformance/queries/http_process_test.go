@@ -126,7 +126,7 @@ func httpLoweredChild(parent int) (int, error) {
 	for _, entry := range all {
 		pid, _ := strconv.Atoi(entry.Name())
 		if stat := httpStat(pid); stat != nil && stat[1] == strconv.Itoa(parent) {
-			if nice, _ := strconv.Atoi(stat[16]); nice >= 10 {
+			if nice, _ := strconv.Atoi(stat[16]); nice >= 5 {
 				return pid, nil
 			}
 		}

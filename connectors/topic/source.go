@@ -122,7 +122,7 @@ func (s *source) read(ctx context.Context, split connectors.Split, offset, until
 	if err != nil {
 		return splitReader{}, err
 	}
-	r.cursor = s.fetcher.Open(client.TopicPartition{Topic: s.topic, Partition: split.Partition}, offset)
+	r.cursor = s.fetcher.OpenRange(client.TopicPartition{Topic: s.topic, Partition: split.Partition}, offset, until)
 	r.next = offset
 	r.until = until
 	return splitReader{r, s}, nil

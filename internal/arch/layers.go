@@ -58,10 +58,10 @@ var Layers = []Placement{
 	{"console/internal/child", 76},
 	{"console/internal/logpipe", 76},
 	{"console/internal/slots", 76},
-	{"console/internal/tablecache", 76},
 	{"pipetest", 80},
 	{"internal/onengine/ask", 76},
 	{"internal/onengine/pipeview", 75},
+	{"internal/onengine/held", 74},
 	{"internal/onengine/infer", 74},
 	{"internal/onengine/trialsink", 74},
 
@@ -259,7 +259,7 @@ var Importers = map[string][]string{
 	module + "/log": {"cli/internal/nodecmd", "cli/internal/pipecmd", "console/internal/consoletest", "internal/onengine/embedded"},
 	// Kafka's protocol: the dataflow, its exchange, the plan and the operators know none of it.
 	module + "/log/client": {
-		"internal/onengine/ask", "internal/onengine/infer",
+		"internal/onengine/ask", "internal/onengine/held", "internal/onengine/infer",
 		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/forwardtopic", "internal/onengine/launch", "internal/onengine/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
 		"engine/internal/deadletter", "engine/internal/errorreplay", "internal/outputs",

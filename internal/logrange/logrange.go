@@ -3,6 +3,7 @@ package logrange
 
 import (
 	"context"
+	"slices"
 
 	"github.com/millrace/millrace/log/client"
 )
@@ -89,4 +90,11 @@ func Bounds(ctx context.Context, c *client.Client, end client.OffsetSpec, partit
 		ends, err = c.ListOffsets(ctx, end, partitions...)
 	}
 	return starts, ends, err
+}
+
+// SameOffsets reports whether an offset names the same record in two descriptions of a topic, of which the earlier may be nil.
+// It need not after an unclean election, or if the brokers give topics no ID.
+func SameOffsets(earlier, now *client.Topic) bool {
+	sameLeader := func(a, b client.Partition) bool { return a.LeaderEpoch == b.LeaderEpoch }
+	return earlier != nil && now.ID != [16]byte{} && now.ID == earlier.ID && slices.EqualFunc(now.Partitions, earlier.Partitions, sameLeader)
 }

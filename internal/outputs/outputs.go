@@ -40,6 +40,8 @@ type Outputs struct {
 	Charts   []dsl.Chart `json:"charts"`
 	// Others maps each remaining component to what a topic sink for its rows would have in `from`, or to manyTables.
 	Others map[string]string `json:"others,omitempty"`
+	// Shared is set if several workers can share the pipeline. Each commits its own transaction.
+	Shared bool `json:"shared,omitzero"`
 
 	outdated map[string]span // by topic: where Read has seen its Outdated records
 }
@@ -89,6 +91,7 @@ func None(pipeline string) *Outputs {
 func Of(g *dsl.Graph) *Outputs {
 	o := None(g.Name)
 	o.Zone, o.Charts = g.Zone.String(), append(o.Charts, g.Charts...)
+	o.Shared = g.Options.Workers > 1
 	columns := lineage.OfPipeline(g)
 	for _, n := range g.Nodes {
 		switch {

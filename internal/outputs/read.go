@@ -1,10 +1,12 @@
 package outputs
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -41,11 +43,30 @@ func (unknownPipeline) Unwrap() []error { return []error{ErrNone, client.ErrUnkn
 // Whoever can write to the status topic can have written them. Read checks that they name no file, and leaves it to
 // the brokers whether the caller may read their topics.
 func Read(ctx context.Context, cluster client.Cluster, pipeline string) (*Outputs, error) {
+	r := Reader{Pipeline: pipeline}
+	return r.Read(ctx, cluster)
+}
+
+// Reader reads the outputs of one pipeline again and again, and fetches only the records that are new. So the brokers
+// may not be asked for the right to read them.
+type Reader struct {
+	Pipeline string
+
+	topic    *client.Topic // in which next is an offset
+	next     int64
+	value    []byte
+	outdated map[string]span
+	decoded  *Outputs // of value, or nil
+}
+
+// Read is like the function. Results share their Sinks while the record stays the same, so callers must not modify those.
+func (r *Reader) Read(ctx context.Context, cluster client.Cluster) (*Outputs, error) {
+	pipeline := r.Pipeline
 	topic := pipeline + topicname.StatusSuffix
 	if !topicname.Valid(topic) {
 		return nil, unknownPipeline(pipeline)
 	}
-	value, outdated, err := readStatus(ctx, client.New(cluster, client.Options{}), client.TopicPartition{Topic: topic})
+	err := r.readStatus(ctx, client.New(cluster, client.Options{}), client.TopicPartition{Topic: topic})
 	switch {
 	case errors.Is(err, client.ErrUnknownTopic):
 		return nil, unknownPipeline(pipeline)
@@ -53,48 +74,60 @@ func Read(ctx context.Context, cluster client.Cluster, pipeline string) (*Output
 		return nil, fmt.Errorf("finding the sinks of pipeline %s needs read on topic %s: %w", pipeline, topic, client.ErrNotAuthorized)
 	case err != nil:
 		return nil, fmt.Errorf("read %s: %w", topic, err)
-	case len(value) == 0:
+	case len(r.value) == 0:
 		return nil, fmt.Errorf("pipeline %s has %w in %s yet; run it with this release, or query a sink's topic by name", pipeline, ErrNone, topic)
 	}
-	o, err := decode(pipeline, value)
-	if err != nil {
-		return nil, fmt.Errorf("pipeline %s has %w in %s (%.200v); run it to replace that", pipeline, ErrInvalid, topic, err)
+	if r.decoded == nil {
+		if r.decoded, err = decode(pipeline, r.value); err != nil {
+			return nil, fmt.Errorf("pipeline %s has %w in %s (%.200v); run it to replace that", pipeline, ErrInvalid, topic, err)
+		}
 	}
-	o.outdated = outdated
-	return o, nil
+	o := *r.decoded
+	o.outdated = maps.Clone(r.outdated)
+	return &o, nil
 }
 
 var statusFetches = client.FetcherOptions{MaxBytes: 1 << 20, BufferBytes: 4 << 20}
 
-// readStatus returns the last value of Key, and where the Outdated records of each topic are.
-func readStatus(ctx context.Context, c *client.Client, at client.TopicPartition) (value []byte, outdated map[string]span, err error) {
-	if _, err := c.DescribeTopic(ctx, at.Topic); err != nil {
-		return nil, nil, err
+// readStatus finds the last value of Key, and where the Outdated records of each topic are.
+func (r *Reader) readStatus(ctx context.Context, c *client.Client, at client.TopicPartition) error {
+	topic, err := c.DescribeTopic(ctx, at.Topic)
+	if err != nil {
+		return err
 	}
 	ends, err := c.ListOffsets(ctx, client.HighWatermark, at)
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
-	reader, outdated := logrange.Reader{Client: c, End: logrange.MayPassEnd, Options: statusFetches}, map[string]span{}
-	for from := int64(0); ; {
-		err := reader.ReadPartition(ctx, at, from, ends[at], func(r *client.Records) error {
-			if string(r.Key) == Key {
-				value = append(value[:0], r.Value...)
-			} else if topic := OutdatedTopic(string(r.Key)); topic != "" && r.Value != nil {
-				seen, found := outdated[topic]
-				if !found {
-					seen.start = r.Offset
-				}
-				outdated[topic] = span{seen.start, r.Offset + 1}
-			}
-			return nil
-		})
+	if !logrange.SameOffsets(r.topic, topic) || r.next > ends[at] {
+		*r = Reader{Pipeline: r.Pipeline, topic: topic, outdated: map[string]span{}}
+	}
+	reader := logrange.Reader{Client: c, End: logrange.MayPassEnd, Options: statusFetches, AfterFetch: func(next int64) error {
+		r.next = next
+		return nil
+	}}
+	for {
+		err := reader.ReadPartition(ctx, at, r.next, ends[at], r.visit)
 		gone, ok := errors.AsType[*client.OffsetOutOfRangeError](err)
-		if !ok || gone.LogStart <= from {
-			return value, outdated, err
+		if !ok || gone.LogStart <= r.next {
+			return err
 		}
-		from = gone.LogStart
+		r.next = gone.LogStart
 	}
+}
+
+func (r *Reader) visit(record *client.Records) error {
+	if string(record.Key) == Key && !bytes.Equal(record.Value, r.value) {
+		r.value, r.decoded = bytes.Clone(record.Value), nil
+	}
+	if topic := OutdatedTopic(string(record.Key)); topic != "" && record.Value != nil {
+		seen, found := r.outdated[topic]
+		if !found {
+			seen.start = record.Offset
+		}
+		r.outdated[topic] = span{seen.start, record.Offset + 1}
+	}
+	return nil
 }
 
 // decode ignores the fields that a later release may add. A sink that it cannot use leaves the others readable.

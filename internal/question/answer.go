@@ -19,8 +19,9 @@ func (p *planner) planAnswer() error {
 		return err
 	}
 	var key []string
-	if p.Table != nil {
-		key = p.Table.Key
+	table := cmp.Or(p.Table, p.FinalOf)
+	if table != nil {
+		key = table.Key
 	}
 	stated := len(terms)
 	for _, name := range slices.Concat(p.Order, key) { // these also break ties, so that answers repeat
@@ -51,7 +52,7 @@ func (p *planner) planAnswer() error {
 			p.chain.Key = append(p.chain.Key, at)
 		}
 	}
-	p.chain.Table, p.chain.Selected = p.Table, entries.Map[:len(shown)]
+	p.chain.Table, p.chain.Selected = table, entries.Map[:len(shown)]
 	p.chain.Answer, _ = columnar.NewSchema(p.Schema.Columns[:len(p.Schema.Columns)-len(all)+len(shown)]...) // a part of a valid one
 	return nil
 }

@@ -53,6 +53,8 @@ type Input struct {
 
 	// These can be nil. The first applies to all rows, the second to those in the range of time.
 	NarrowTime, NarrowRest *Narrowing
+	// FinalOf is set for a stream of a table's last rows. The answer is then that of the table.
+	FinalOf *operators.Table
 
 	// Watch, if set, sees each batch before from and to apply, with the query's time as its EventTime.
 	// Calls can overlap. It can read the columns Watched.

@@ -41,10 +41,10 @@ func (p *planner) planSieve() error {
 
 // Narrowing leaves out rows so that some columns are never null.
 type Narrowing struct {
-	// Select and Columns are as in Sieve. Select must treat a row and its retraction alike.
-	Select  func(b *columnar.Batch, sel []int32) []int32
+	// Observe sees each batch first. It can read Columns, and calls can overlap.
+	Observe func(b *columnar.Batch)
 	Columns []string
-	// Required lists the columns in which Select leaves no null.
+	// Required lists those of Columns in which no null is left.
 	Required []string
 }
 
@@ -60,9 +60,35 @@ func (p *planner) narrow(step string, n *Narrowing) {
 	narrow, _ := columnar.NewSchema(columns...) // they have the names of a valid one
 	p.chain.Steps = append(p.chain.Steps, Step{Name: step, Plan: &operators.Plan{
 		Output: narrow, Columns: [][]string{n.Columns}, Through: []map[string]string{through}, InPlace: true, KeepsEventTime: true,
-		New: func() (operators.Operator, error) { return &sieving{keep: n.Select, schema: narrow}, nil },
+		New: func() (operators.Operator, error) { return &narrowing{Narrowing: n, schema: narrow}, nil },
 	}})
 	p.Schema = narrow
+}
+
+type narrowing struct {
+	noHooks
+	*Narrowing
+	schema *columnar.Schema
+	batch  columnar.Batch
+	sel    []int32
+}
+
+func (n *narrowing) Process(_ int, b *columnar.Batch, out operators.Output) error {
+	n.Observe(b)
+	n.batch = *b
+	n.batch.Schema = n.schema
+	for _, name := range n.Required {
+		values := b.Cols[b.Schema.Index(name)]
+		if values.NullN() == 0 {
+			continue
+		}
+		n.sel = slices.AppendSeq(n.sel[:0], n.batch.Selected())
+		n.batch.Sel = slices.DeleteFunc(n.sel, func(row int32) bool { return values.IsNull(int(row)) })
+		if len(n.batch.Sel) == 0 {
+			return nil
+		}
+	}
+	return out.Emit(&n.batch)
 }
 
 type sieving struct {

@@ -5,14 +5,15 @@
 package child
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
+	"strings"
 	"sync"
 	"time"
 
@@ -30,8 +31,8 @@ const (
 	// A process can fill about 10 MB of memory between two checks.
 	checkMemoryEvery = 5 * time.Millisecond
 	checkFilesEvery  = 100 * time.Millisecond
-	// lowerAfter lets short work finish at normal priority, even while pipelines use all processors.
-	lowerAfter = time.Second
+	// stopWithin is how long a child has to end work that is no longer wanted.
+	stopWithin = time.Second
 
 	// maxOutputBytes has room for the first stack of a panic.
 	maxOutputBytes = 4 << 10
@@ -64,67 +65,114 @@ type Failure struct {
 func (f *Failure) Error() string { return f.State + ": " + f.Err.Error() }
 func (f *Failure) Unwrap() error { return f.Err }
 
-// Run starts a child, and calls talk with its pipes. It kills the child once ctx ends, a limit is exceeded, or talk
-// returns or closes out. The child has ended when Run returns.
-func Run(ctx context.Context, dir *Dir, limits Limits, talk func(ctx context.Context, in io.Reader, out io.WriteCloser) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	p, err := start(ctx, dir, limits)
+// Process is a child, which does one piece of work at a time. Between them nothing watches it.
+type Process struct {
+	// In is not the child's standard output, to which a program's own code can print. Out is its standard input.
+	In  io.ReadCloser
+	Out io.Writer
+	Dir *Dir
+
+	cmd    *exec.Cmd
+	output head
+	ended  chan struct{}
+}
+
+// Start starts a child with a directory in parent. The caller must Close it.
+func Start(parent string, memoryBytes int64) (*Process, error) {
+	dir, err := NewDir(parent)
 	if err != nil {
-		return cmp.Or(context.Cause(ctx), err)
+		return nil, err
 	}
-	defer p.in.Close()
-	// Whatever the program has started may hold the other ends open.
-	defer context.AfterFunc(ctx, func() { _ = p.in.Close() })()
+	p := &Process{Dir: dir, ended: make(chan struct{})}
+	if err := p.start(memoryBytes); err != nil {
+		dir.Remove()
+		return nil, err
+	}
+	lowerPriority(p.cmd.Process.Pid)
+	go func() {
+		_ = p.cmd.Wait() // ProcessState has the status
+		close(p.ended)
+	}()
+	return p, nil
+}
+
+// Run calls talk, and watches the child meanwhile. It kills the child if that exceeds a limit, if talk fails, or if talk
+// has not returned a second after ctx has ended.
+func (p *Process) Run(ctx context.Context, limits Limits, talk func() error) error {
+	p.output.reset()
+	talking, stop := context.WithCancelCause(context.Background())
 	var watching sync.WaitGroup
-	watching.Go(func() { cancel(watchMemory(ctx, p.cmd.Process.Pid, limits.MemoryBytes)) })
-	watching.Go(func() { cancel(dir.watch(ctx, limits)) })
-	watching.Go(func() {
-		if wait.For(ctx, lowerAfter) == nil {
-			lowerPriority(p.cmd.Process.Pid)
-		}
-	})
-	err = talk(ctx, p.in, p)
-	cause := context.Cause(ctx)
-	cancel(nil)
+	watch := func(until func() error) {
+		watching.Go(func() {
+			if err := until(); err != nil {
+				stop(err)
+				p.kill()
+			}
+		})
+	}
+	watch(func() error { return watchMemory(talking, p.cmd.Process.Pid, limits.MemoryBytes) })
+	watch(func() error { return p.Dir.watch(talking, limits) })
+	watch(func() error { return overdue(talking, ctx) })
+	err := talk()
+	stop(nil)
 	watching.Wait()
-	_ = p.cmd.Wait() // ProcessState has the status
-	switch {
-	case cause != nil: // even with an answer: the child may have taken the canceled requests for an outage
+	if err != nil {
+		p.kill()
+	}
+	switch cause := context.Cause(talking); {
+	case ctx.Err() != nil: // even with an answer: the child may have taken the canceled requests for an outage
+		return context.Cause(ctx)
+	case cause != context.Canceled:
 		return cause
 	case err == nil:
 		return nil
 	case p.cmd.ProcessState.ExitCode() == exitMemory:
 		return ErrMemory
 	}
-	return &Failure{p.cmd.ProcessState.String(), string(p.output), err}
+	return &Failure{p.cmd.ProcessState.String(), p.output.String(), err}
 }
 
-// process is a running child. Writes go to its standard input.
-type process struct {
-	io.Writer
-	cmd    *exec.Cmd
-	in     *os.File // not its standard output, to which a program's own code can print
-	output head
+// overdue returns nil when talking ends, or the cause of work if that has ended too long before.
+func overdue(talking, work context.Context) error {
+	select {
+	case <-talking.Done():
+	case <-work.Done():
+	}
+	if wait.For(talking, stopWithin) != nil {
+		return nil
+	}
+	return context.Cause(work)
 }
 
-// Close kills the child. Closing its input would tell it that its parent has died, and it would remove its files.
-func (p *process) Close() error { return p.cmd.Process.Kill() }
+// Ended reports whether the child has exited or been killed.
+func (p *Process) Ended() bool { return wait.Ready(p.ended) }
 
-func start(ctx context.Context, dir *Dir, limits Limits) (*process, error) {
+// Close kills the child, and removes its files.
+func (p *Process) Close() {
+	p.kill()
+	p.Dir.Remove()
+}
+
+func (p *Process) kill() {
+	_ = p.cmd.Process.Kill() // fails if it has ended
+	_ = p.In.Close()         // whatever the program has started may hold the other end open
+	<-p.ended
+}
+
+func (p *Process) start(memoryBytes int64) error {
 	program, err := executable()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	in, childOut, err := os.Pipe()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer childOut.Close()
-	cmd := exec.CommandContext(ctx, program)
-	p := &process{cmd: cmd, in: in}
-	cmd.Args = []string{os.Args[0], fmt.Sprintf(argument, prepare(cmd, childOut), limits.MemoryBytes)}
-	cmd.Env = []string{"GOMAXPROCS=1", fmt.Sprint("GOMEMLIMIT=", limits.MemoryBytes/3*2), "TMPDIR=" + dir.Path, "TMP=" + dir.Path}
+	cmd := exec.Command(program)
+	p.cmd, p.In = cmd, in
+	cmd.Args = []string{os.Args[0], fmt.Sprintf(argument, prepare(cmd, childOut), memoryBytes)}
+	cmd.Env = []string{"GOMAXPROCS=1", fmt.Sprint("GOMEMLIMIT=", memoryBytes/3*2), "TMPDIR=" + p.Dir.Path, "TMP=" + p.Dir.Path}
 	for _, name := range inherited {
 		if value, ok := os.LookupEnv(name); ok {
 			cmd.Env = append(cmd.Env, name+"="+value)
@@ -133,13 +181,13 @@ func start(ctx context.Context, dir *Dir, limits Limits) (*process, error) {
 	cmd.Stdout = &p.output
 	cmd.Stderr = &p.output
 	cmd.WaitDelay = time.Second
-	if p.Writer, err = cmd.StdinPipe(); err == nil {
+	if p.Out, err = cmd.StdinPipe(); err == nil {
 		err = cmd.Start()
 	}
 	if err != nil {
-		return nil, errors.Join(err, in.Close())
+		return errors.Join(err, in.Close())
 	}
-	return p, nil
+	return nil
 }
 
 // executable returns the path of this program. On Linux that is the running version, even after an upgrade has replaced its file.
@@ -150,28 +198,67 @@ func executable() (string, error) {
 	return os.Executable()
 }
 
-// Enter reports whether args are those of a child. If so, it limits this process and returns the pipe to the
-// parent, which writes to standard input. That input ends only if the parent has died.
-func Enter(args []string) (toParent *os.File, ok bool) {
+// Self is a child as it sees itself.
+type Self struct {
+	// ToParent is the pipe to the parent, which writes to standard input. That input ends only if the parent has died.
+	ToParent    *os.File
+	MemoryBytes int64
+}
+
+// Enter reports whether args are those of a child.
+func Enter(args []string) (_ Self, ok bool) {
 	var descriptor uintptr
 	var memoryBytes int64
 	if len(args) != 1 {
-		return nil, false
+		return Self{}, false
 	}
 	if _, err := fmt.Sscanf(args[0], argument, &descriptor, &memoryBytes); err != nil {
-		return nil, false
+		return Self{}, false
 	}
 	if runtime.GOOS == "linux" { // if the machine runs out of memory, the kernel kills this process first
 		_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
 	}
-	go exitAbove(memoryBytes)
-	return os.NewFile(descriptor, "parent"), true
+	return Self{os.NewFile(descriptor, "parent"), memoryBytes}, true
 }
 
-// head keeps the first maxOutputBytes that are written to it.
-type head []byte
+// RemoveDir deletes the child's directory.
+func (Self) RemoveDir() {
+	if dir := os.TempDir(); strings.HasPrefix(filepath.Base(dir), dirPrefix) {
+		_ = os.RemoveAll(dir)
+	}
+}
+
+// Work calls work, and meanwhile ends the process if it exceeds its memory.
+func (s Self) Work(work func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var watching sync.WaitGroup
+	watching.Go(func() { exitAbove(ctx, s.MemoryBytes) })
+	work()
+	cancel()
+	watching.Wait()
+}
+
+// head keeps the first maxOutputBytes that are written to it. It is safe for concurrent use.
+type head struct {
+	mu   sync.Mutex
+	text []byte
+}
 
 func (h *head) Write(p []byte) (int, error) {
-	*h = append(*h, p[:min(len(p), maxOutputBytes-len(*h))]...)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.text = append(h.text, p[:min(len(p), maxOutputBytes-len(h.text))]...)
 	return len(p), nil
+}
+
+func (h *head) String() string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return string(h.text)
+}
+
+func (h *head) reset() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.text = h.text[:0]
 }

@@ -1,6 +1,7 @@
 package child
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -14,21 +15,26 @@ import (
 	"testing"
 )
 
-// TestMain is also the child, which does what its first line says.
+// TestMain is also the child, which does what each line says.
 func TestMain(m *testing.M) {
-	parent, ok := Enter(os.Args[1:])
+	self, ok := Enter(os.Args[1:])
 	if !ok {
 		m.Run()
 		return
 	}
-	defer runtime.KeepAlive(parent) // a closed pipe would get it killed before it has printed its panic
-	var task string
+	defer runtime.KeepAlive(self) // a closed pipe would get it killed before it has printed its panic
+	for tasks := bufio.NewScanner(os.Stdin); tasks.Scan(); {
+		self.Work(func() { do(tasks.Text(), self.ToParent) })
+	}
+}
+
+func do(task string, parent io.Writer) {
 	var held []byte
-	_, _ = fmt.Scanln(&task)
 	switch task {
 	case "describe":
 		fmt.Println("this is not for the parent")
 		fmt.Fprintf(parent, "%d/%s\n", runtime.GOMAXPROCS(0), os.Getenv("MILLRACE_PASSWORD"))
+		return
 	case "fill":
 		held = bytes.Repeat([]byte{1}, 1<<30)
 	case "reserve": // only the child itself can see this
@@ -52,14 +58,29 @@ func newDir(t *testing.T, parent string) *Dir {
 	return d
 }
 
-func run(t *testing.T, task string, limits Limits) (answer string, err error) {
-	limits.MemoryBytes = 256 << 20 // with room for the race detector
-	err = Run(t.Context(), newDir(t, t.TempDir()), limits, func(_ context.Context, in io.Reader, out io.WriteCloser) error {
-		fmt.Fprintln(out, task)
-		_, err := fmt.Fscanln(in, &answer)
+const memoryBytes = 256 << 20 // with room for the race detector
+
+func start(t *testing.T) *Process {
+	p, err := Start(t.TempDir(), memoryBytes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.Close)
+	return p
+}
+
+func (p *Process) ask(ctx context.Context, task string, limits Limits) (answer string, err error) {
+	limits.MemoryBytes = memoryBytes
+	err = p.Run(ctx, limits, func() error {
+		fmt.Fprintln(p.Out, task)
+		_, err := fmt.Fscanln(p.In, &answer)
 		return err
 	})
 	return answer, err
+}
+
+func run(t *testing.T, task string, limits Limits) (answer string, err error) {
+	return start(t).ask(t.Context(), task, limits)
 }
 
 func TestOneProcessorAndNoEnvironment(t *testing.T) {
@@ -92,13 +113,25 @@ func TestLimits(t *testing.T) {
 // A query that timed out could report an unavailable log, if its child answered before it was killed.
 func TestAnAnswerAfterTheEndDoesNotCount(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	err := Run(ctx, newDir(t, t.TempDir()), Limits{MemoryBytes: 1 << 30}, func(context.Context, io.Reader, io.WriteCloser) error {
+	p := start(t)
+	err := p.Run(ctx, Limits{MemoryBytes: memoryBytes}, func() error {
 		cancel()
 		return nil
 	})
 	if err != context.Canceled {
 		t.Errorf("got %v", err)
+	}
+	if got, err := p.ask(t.Context(), "describe", Limits{}); got == "" || err != nil {
+		t.Errorf("a child that had stopped in time gives %q, %v", got, err)
+	}
+}
+
+func TestChildThatDoesNotStopIsKilled(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	p := start(t)
+	if _, err := p.ask(ctx, "hang", Limits{}); err != context.Canceled || !p.Ended() {
+		t.Errorf("got %v; it has ended: %v", err, p.Ended())
 	}
 }
 

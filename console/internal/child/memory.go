@@ -5,16 +5,15 @@ import (
 	"fmt"
 	"os"
 	"runtime/metrics"
-	"time"
 
 	"github.com/millrace/millrace/internal/wait"
 )
 
-// exitAbove ends this process once the Go runtime holds more than limit bytes. It works on every system, but can be
-// late, because it shares one processor with the work.
-func exitAbove(limit int64) {
+// exitAbove ends this process if the Go runtime holds more than limit bytes before ctx ends. It works on every
+// system, but can be late, because it shares one processor with the work.
+func exitAbove(ctx context.Context, limit int64) {
 	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
-	for range time.Tick(checkMemoryEvery) {
+	for wait.For(ctx, checkMemoryEvery) == nil {
 		metrics.Read(samples)
 		if samples[0].Value.Uint64()-samples[1].Value.Uint64() > uint64(limit) {
 			os.Exit(exitMemory)

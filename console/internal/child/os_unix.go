@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// niceness gives a child a tenth of a busy processor. At 19 it would get a seventieth, and only ever time out.
-const niceness = 10
+// niceness gives a child a quarter of a busy processor. It is the same for all queries, since a process cannot regain a priority.
+const niceness = 5
 
 // prepare makes the child inherit a file, and returns its descriptor there. The child gets a process group of its
 // own, because Linux otherwise changes the priority of a single thread.

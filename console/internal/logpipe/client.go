@@ -17,8 +17,11 @@ import (
 
 var errReadOnly = errors.New("a query cannot register a schema")
 
-// Client is the child's end of the pipe. It is safe for concurrent use.
-type Client struct {
+// A Worker does a job, and returns its outcome. It can use c until it returns.
+type Worker func(ctx context.Context, job json.RawMessage, c *Client) (outcome any)
+
+// childEnd is the child's end of the pipe.
+type childEnd struct {
 	in      *bufio.Reader
 	lastID  atomic.Int64
 	waiting sync.Map // of chan reply, by ID
@@ -27,36 +30,59 @@ type Client struct {
 	out     *json.Encoder
 }
 
-// Open decodes the job. Calls get their replies once Receive runs.
-func Open(in io.Reader, out io.Writer, job any) (*Client, error) {
-	c := &Client{in: bufio.NewReader(in), out: json.NewEncoder(out)}
-	return c, c.readLine(job)
+// Client makes the calls of one job. It is safe for concurrent use.
+type Client struct {
+	*childEnd
+	finished bool // guarded by sending; later calls would have the next job's rights
 }
 
-// Receive hands replies to their callers, until the parent closes the pipe or dies.
-func (c *Client) Receive() {
+// Work does the parent's jobs, until that closes the pipe or dies. It does not wait for the last one.
+func Work(in io.Reader, out io.Writer, work Worker) {
+	end := &childEnd{in: bufio.NewReader(in), out: json.NewEncoder(out)}
+	cancel := func() {}
+	defer func() { cancel() }()
 	for {
-		var r reply
-		if c.readLine(&r) != nil {
+		r, err := end.receive()
+		switch {
+		case err != nil:
 			return
-		}
-		r.response = make([]byte, r.Size)
-		if _, err := io.ReadFull(c.in, r.response); err != nil {
-			return
-		}
-		if caller, ok := c.waiting.LoadAndDelete(r.ID); ok {
-			caller.(chan reply) <- r
+		case r.Job != nil:
+			cancel()
+			cancel = end.start(r.Job, work)
+		case r.Cancel:
+			cancel()
+		default:
+			if caller, ok := end.waiting.LoadAndDelete(r.ID); ok {
+				caller.(chan reply) <- r
+			}
 		}
 	}
 }
 
-// Finish sends the outcome. The parent reads nothing after it.
-func (c *Client) Finish(outcome any) error {
-	text, err := json.Marshal(outcome)
-	if err != nil {
-		return err
+func (e *childEnd) receive() (r reply, err error) {
+	line, err := e.in.ReadBytes('\n')
+	if err == nil {
+		err = json.Unmarshal(line, &r)
 	}
-	return c.send(call{Outcome: text})
+	if err != nil {
+		return r, err
+	}
+	r.response = make([]byte, r.Size)
+	_, err = io.ReadFull(e.in, r.response)
+	return r, err
+}
+
+func (e *childEnd) start(job json.RawMessage, work Worker) context.CancelFunc {
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() {
+		c := &Client{childEnd: e}
+		outcome, err := json.Marshal(work(ctx, job, c))
+		if err != nil {
+			panic("logpipe: an outcome has no JSON: " + err.Error())
+		}
+		_ = c.send(call{Outcome: outcome}) // fails only if the parent has died
+	}()
+	return cancel
 }
 
 // Request implements client.Cluster.
@@ -113,15 +139,11 @@ func (c *Client) call(ctx context.Context, message call) (reply, error) {
 func (c *Client) send(message call) error {
 	c.sending.Lock()
 	defer c.sending.Unlock()
-	return c.out.Encode(message)
-}
-
-func (c *Client) readLine(v any) error {
-	line, err := c.in.ReadBytes('\n')
-	if err != nil {
-		return err
+	if c.finished {
+		return client.ErrClosed
 	}
-	return json.Unmarshal(line, v)
+	c.finished = message.Outcome != nil
+	return c.out.Encode(message)
 }
 
 func onlySchema(r reply, err error) (*codec.Schema, error) {

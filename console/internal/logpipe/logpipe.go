@@ -1,14 +1,16 @@
 // Package logpipe lets a process without credentials read the log and the schema registry through its parent.
 //
-// The child writes calls, one JSON value each. The parent sends a reply to each, in any order: a line of JSON,
-// followed by the Kafka response that it announces. A request is JSON because its version is not chosen yet,
-// so it must keep both the names and the ids of its topics.
+// The child does one job at a time, and writes calls for it, one JSON value each. The parent sends a reply to each, in any
+// order: a line of JSON, followed by the Kafka response that it announces. A request is JSON because its version is not
+// chosen yet, so it must keep both the names and the ids of its topics.
 //
 //	parent                        child
-//	  the job              ->
+//	  a job                ->
 //	                       <-     call, call, …
 //	  reply, reply, …      ->
+//	  cancel, perhaps      ->
 //	                       <-     the outcome
+//	  the next job         ->
 package logpipe
 
 import (
@@ -34,13 +36,16 @@ type call struct {
 	Outcome json.RawMessage `json:",omitempty"`
 }
 
-// reply is the parent's answer to a call.
+// reply is a message from the parent: a job, its cancellation, or else the answer to a call.
 type reply struct {
+	Job    json.RawMessage `json:",omitempty"`
+	Cancel bool            `json:",omitzero"`
+
 	ID      int64
-	Failure *failure
-	Schemas []*codec.Schema
-	Version int16 // of the response
-	Size    int   // of the response
+	Failure *failure        `json:",omitempty"`
+	Schemas []*codec.Schema `json:",omitempty"`
+	Version int16           // of the response
+	Size    int             // of the response
 
 	response []byte
 }

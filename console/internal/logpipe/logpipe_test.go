@@ -2,6 +2,7 @@ package logpipe
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,27 +12,55 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/log/client"
 )
 
-// talk runs child against s, and returns how Serve has ended.
-func talk(t *testing.T, s *Server, child func(context.Context, *Client)) error {
+// connect returns the parent of a child that does each job with work.
+func connect(t *testing.T, work func(context.Context, *Client)) *Server {
 	calls, toParent := io.Pipe()
 	replies, toChild := io.Pipe()
-	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	defer running.Wait()
-	defer calls.Close()
-	defer cancel()
 	running.Go(func() {
-		c, err := Open(replies, toParent, new(string))
-		if err != nil {
+		Work(replies, toParent, func(ctx context.Context, _ json.RawMessage, c *Client) any {
+			work(ctx, c)
+			return "done"
+		})
+	})
+	t.Cleanup(func() {
+		_ = toChild.Close()
+		running.Wait()
+	})
+	return NewServer(calls, toChild)
+}
+
+// talk runs one job, and returns its refusal or how Serve has failed.
+func talk(t *testing.T, access Access, work func(context.Context, *Client)) error {
+	served, err := connect(t, work).Serve(t.Context(), access, "job", new(string))
+	return errors.Join(served.Refusal, err)
+}
+
+func TestCanceledJobLeavesThePipeToTheNext(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var first *Client
+	s := connect(t, func(ctx context.Context, c *Client) {
+		if first == nil {
+			first = c
+			cancel()
+			<-ctx.Done()
+			return
+		}
+		if _, err := first.Schema(ctx, codec.SchemaID{}); err != client.ErrClosed {
+			t.Errorf("a call of the last job gives %v", err)
+		}
+		if _, err := c.Schema(ctx, codec.SchemaID{}); err != nil {
 			t.Error(err)
 		}
-		running.Go(c.Receive)
-		child(ctx, c)
-		_ = c.Finish("done")
 	})
-	return s.Serve(ctx, calls, toChild, "job", new(string))
+	for _, ctx := range []context.Context{ctx, t.Context()} {
+		if _, err := s.Serve(ctx, Access{Registry: registry{}}, "job", new(string)); err != nil {
+			t.Error(err)
+		}
+	}
 }
 
 func TestOnlyReadsOfAllowedTopicsPass(t *testing.T) {
@@ -44,9 +73,11 @@ func TestOnlyReadsOfAllowedTopicsPass(t *testing.T) {
 		&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("other")}}},
 		&kmsg.ListOffsetsRequest{Topics: []kmsg.ListOffsetsRequestTopic{{Topic: "other"}}},
 		&kmsg.FetchRequest{Topics: []kmsg.FetchRequestTopic{{Topic: "mine"}, {Topic: "other"}}},
+		&kmsg.OffsetForLeaderEpochRequest{Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "other"}}},
+		&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"other/0"}},
 		&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "mine"}}},
 	} {
-		err := talk(t, &Server{Topics: []string{"mine"}}, func(ctx context.Context, c *Client) { _, _ = c.Request(ctx, req) })
+		err := talk(t, Access{Topics: []string{"mine"}}, func(ctx context.Context, c *Client) { _, _ = c.Request(ctx, req) })
 		if !errors.Is(err, ErrRefused) {
 			t.Errorf("%#v: got %v", req, err)
 		}
@@ -68,7 +99,7 @@ func (registry) Versions(context.Context, string) ([]*codec.Schema, error) {
 }
 
 func TestRepliesReachTheirCallers(t *testing.T) {
-	err := talk(t, &Server{Registry: registry{}}, func(ctx context.Context, c *Client) {
+	err := talk(t, Access{Registry: registry{}}, func(ctx context.Context, c *Client) {
 		var callers sync.WaitGroup
 		defer callers.Wait()
 		for id := range int32(2 * maxCalls) {

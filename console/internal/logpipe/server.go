@@ -1,17 +1,21 @@
 package logpipe
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -25,65 +29,99 @@ const (
 // ErrRefused means that the child has asked for something other than reading its topics.
 var ErrRefused = errors.New("a query is not allowed to")
 
-// Server is the parent's end of the pipe.
-type Server struct {
+// Access is what one job can read.
+type Access struct {
 	Cluster  client.Cluster
 	Registry codec.Registry // may be nil
-	// Topics, if not nil, are the only ones that the child can read.
+	// Topics, if not nil, are the only ones that it can read.
 	Topics []string
-	// Cached, if not nil, answers requests in place of Cluster. It returns nil for those that it cannot answer.
-	Cached func(context.Context, kmsg.Request) kmsg.Response
-	// Reads, if not nil, records the child's calls.
-	Reads *Reads
-
-	sending sync.Mutex // is held while a reply is written
-	buffer  []byte
+	// Transactions describes those of pipelines, by which a query finds a commit. Its visitor needs no right to that.
+	Transactions client.Cluster
 }
 
-// Serve sends the job, answers calls, and decodes the outcome. It closes out before it returns.
-// A refused call ends it, since the child would take an error for an outage and retry.
-func (s *Server) Serve(ctx context.Context, in io.Reader, out io.WriteCloser, job, outcome any) error {
+// Server is the parent's end of the pipe.
+type Server struct {
+	in    io.LimitedReader
+	calls *json.Decoder
+
+	sending sync.Mutex // is held while a reply is written
+	out     io.Writer
+	buffer  bytes.Buffer
+	encoded []byte
+}
+
+// Served describes the calls of a job.
+type Served struct {
+	Topics []string // that they have named
+	// Refusal is an ErrRefused if one was not allowed. The job was then canceled, since it would take an error for an outage and retry.
+	Refusal error
+}
+
+// NewServer returns the end of a pipe to a child that calls Work.
+func NewServer(in io.Reader, out io.Writer) *Server {
+	s := &Server{in: io.LimitedReader{R: in}, out: out}
+	s.calls = json.NewDecoder(&s.in)
+	return s
+}
+
+// Serve sends a job, answers its calls, and decodes its outcome. If ctx ends, it cancels the job and still waits for that.
+// After an error the pipe is of no more use.
+func (s *Server) Serve(ctx context.Context, access Access, job, outcome any) (served Served, err error) {
+	text, err := json.Marshal(job)
+	if err == nil {
+		err = s.send(reply{Job: text}, nil)
+	}
+	if err != nil {
+		return served, err
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	var answering sync.WaitGroup
 	defer answering.Wait()
-	defer out.Close()
 	defer cancel()
-	if err := json.NewEncoder(out).Encode(job); err != nil {
-		return err
-	}
-	limited := &io.LimitedReader{R: in}
-	calls, inProgress := json.NewDecoder(limited), make(chan struct{}, maxCalls)
+	answering.Add(1)
+	stop := context.AfterFunc(ctx, func() {
+		defer answering.Done()
+		_ = s.send(reply{Cancel: true}, nil) // the next read notices that the child has ended
+	})
+	defer func() {
+		if stop() {
+			answering.Done()
+		}
+	}()
+	inProgress := make(chan struct{}, maxCalls)
 	for {
 		var c call
-		limited.N = maxCallBytes
-		if err := calls.Decode(&c); err != nil {
-			return err
+		s.in.N = maxCallBytes
+		if err := s.calls.Decode(&c); err != nil {
+			return served, err
 		}
 		if c.Outcome != nil {
-			return json.Unmarshal(c.Outcome, outcome)
+			return served, json.Unmarshal(c.Outcome, outcome)
 		}
-		req, err := s.request(c)
+		req, err := access.request(c, &served)
 		if err != nil {
-			return err
+			served.Refusal = cmp.Or(served.Refusal, err)
+			cancel()
+			continue
 		}
 		inProgress <- struct{}{}
 		answering.Go(func() {
-			s.answer(ctx, c, req, out)
+			s.answer(ctx, access, c, req)
 			<-inProgress
 		})
 	}
 }
 
 // request decodes and checks a call's request. It returns nil for a call to the registry.
-func (s *Server) request(c call) (kmsg.Request, error) {
+func (a Access) request(c call, served *Served) (kmsg.Request, error) {
 	if c.Request == nil {
 		return nil, nil
 	}
 	req := kmsg.RequestForKey(c.Key)
 	if err := json.Unmarshal(c.Request, req); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w send an invalid request: %w", ErrRefused, err)
 	}
-	if listing, ok := req.(*kmsg.MetadataRequest); ok && listing.Topics == nil && s.Topics == nil {
+	if listing, ok := req.(*kmsg.MetadataRequest); ok && listing.Topics == nil && a.Topics == nil {
 		return req, nil // the log lists only what the visitor may describe; a query finds the types of a copied table by it
 	}
 	topics, ok := topicsRead(req)
@@ -91,10 +129,12 @@ func (s *Server) request(c call) (kmsg.Request, error) {
 		return nil, fmt.Errorf("%w send this %s request", ErrRefused, kmsg.NameForKey(c.Key))
 	}
 	for _, topic := range topics {
-		if s.Topics != nil && !slices.Contains(s.Topics, topic) {
+		if a.Topics != nil && !slices.Contains(a.Topics, topic) {
 			return nil, fmt.Errorf("%w read topic %.250s with this token", ErrRefused, topic)
 		}
-		s.Reads.addTopic(topic)
+		if !slices.Contains(served.Topics, topic) {
+			served.Topics = append(served.Topics, topic)
+		}
 	}
 	return req, nil
 }
@@ -118,6 +158,15 @@ func topicsRead(req kmsg.Request) (topics []string, ok bool) {
 		for _, t := range req.Topics {
 			topics = append(topics, t.Topic)
 		}
+	case *kmsg.OffsetForLeaderEpochRequest:
+		for _, t := range req.Topics {
+			topics = append(topics, t.Topic)
+		}
+	case *kmsg.DescribeTransactionsRequest:
+		for _, id := range req.TransactionalIDs {
+			pipeline, _, _ := strings.Cut(id, "/")
+			topics = append(topics, pipeline+topicname.StatusSuffix)
+		}
 	case *kmsg.DescribeConfigsRequest:
 		for _, r := range req.Resources {
 			if r.ResourceType != kmsg.ConfigResourceTypeTopic {
@@ -132,37 +181,44 @@ func topicsRead(req kmsg.Request) (topics []string, ok bool) {
 }
 
 // answer carries out a call, and writes its reply.
-func (s *Server) answer(ctx context.Context, c call, req kmsg.Request, out io.Writer) {
-	var to kmsg.Requestor = s.Cluster
-	if c.Broker != nil {
-		to = s.Cluster.Broker(*c.Broker)
+func (s *Server) answer(ctx context.Context, access Access, c call, req kmsg.Request) {
+	var to kmsg.Requestor = access.Cluster
+	switch {
+	case c.Key == kmsg.DescribeTransactions.Int16():
+		to = access.Transactions
+	case c.Broker != nil:
+		to = access.Cluster.Broker(*c.Broker)
 	}
 	r := reply{ID: c.ID}
 	var resp kmsg.Response
 	var err error
-	if req != nil && s.Cached != nil {
-		resp = s.Cached(ctx, req)
+	if req == nil {
+		r.Schemas, err = lookUp(ctx, access.Registry, c)
+	} else if resp, err = to.Request(ctx, req); err == nil {
+		defer recycle(to, resp)
 	}
-	switch {
-	case req == nil:
-		r.Schemas, err = lookUp(ctx, s.Registry, c)
-		s.Reads.addLookup(lookup{c, r.Schemas, err})
-	case resp == nil:
-		if resp, err = to.Request(ctx, req); err == nil {
-			defer recycle(to, resp)
-		}
+	if err != nil {
+		r.Failure, resp = newFailure(err), nil
 	}
+	_ = s.send(r, resp) // Serve notices that the child has ended
+}
+
+// send writes a message, and a response unless that is nil. One write wakes the child once.
+func (s *Server) send(r reply, resp kmsg.Response) error {
 	s.sending.Lock()
 	defer s.sending.Unlock()
-	if err != nil {
-		r.Failure = newFailure(err)
-	} else if resp != nil {
-		s.buffer = resp.AppendTo(s.buffer[:0])
-		r.Version, r.Size = resp.GetVersion(), len(s.buffer)
+	s.encoded = s.encoded[:0]
+	if resp != nil {
+		s.encoded = resp.AppendTo(s.encoded)
+		r.Version, r.Size = resp.GetVersion(), len(s.encoded)
 	}
-	if json.NewEncoder(out).Encode(r) == nil && r.Size > 0 {
-		_, _ = out.Write(s.buffer) // Serve notices that the child has ended
+	s.buffer.Reset()
+	if err := json.NewEncoder(&s.buffer).Encode(r); err != nil {
+		return err
 	}
+	s.buffer.Write(s.encoded)
+	_, err := s.buffer.WriteTo(s.out)
+	return err
 }
 
 func lookUp(ctx context.Context, registry codec.Registry, c call) ([]*codec.Schema, error) {

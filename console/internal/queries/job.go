@@ -21,7 +21,7 @@ import (
 
 // protocol must rise when a job, an outcome or a message of logpipe changes its meaning. Outside Linux,
 // the child is whichever version has since replaced its parent's file.
-const protocol = 4
+const protocol = 5
 
 // job is what a child has to do.
 type job struct {
@@ -30,6 +30,7 @@ type job struct {
 	Extension      string // a key of contentTypes
 	EscapeFormulas bool
 	HasRegistry    bool
+	HoldsNothing   bool // it needs the memory for itself
 	Dir            string
 	Limits         Limits
 	SortBytes      int64 // on disk
@@ -61,39 +62,40 @@ type counts struct {
 	Rows    int64 `json:"rows"`
 }
 
-// Main returns at once unless args are those of a child. A child does its job, and waits for its parent to kill it.
+// Main returns at once unless args are those of a child. A child does jobs until its parent kills it.
 func Main(args []string) {
-	toParent, ok := child.Enter(args)
+	self, ok := child.Enter(args)
 	if !ok {
 		return
 	}
-	var j job
-	parent, err := logpipe.Open(os.Stdin, toParent, &j)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "read the query from the console:", err)
-		os.Exit(1)
-	}
-	go func() {
-		notes, err := j.do(context.Background(), parent)
-		result := outcome{Notes: notes}
+	memory := ask.NewMemory(self.MemoryBytes / 2)
+	logpipe.Work(os.Stdin, self.ToParent, func(ctx context.Context, text json.RawMessage, parent *logpipe.Client) any {
+		var j job
+		var result outcome
+		err := json.Unmarshal(text, &j)
+		if err == nil {
+			self.Work(func() { result.Notes, err = j.do(ctx, parent, memory) })
+		}
 		if err != nil {
 			result.Problem = problemOf(err)
 		}
-		_ = parent.Finish(result) // fails only if the parent has died
-	}()
-	parent.Receive()
-	_ = os.RemoveAll(j.Dir) // the parent has died
+		return result
+	})
+	self.RemoveDir() // the parent has died
 	os.Exit(1)
 }
 
 // do writes the answer's file.
-func (j *job) do(ctx context.Context, parent *logpipe.Client) (notes []string, err error) {
+func (j *job) do(ctx context.Context, parent *logpipe.Client, memory *ask.Memory) (notes []string, err error) {
 	if j.Protocol != protocol {
 		return nil, api.Codef(http.StatusServiceUnavailable, "unavailable", "another version has replaced the server's program; restart the server")
 	}
 	env := ask.Env{
 		Cluster: parent, TempDir: j.Dir, Logger: slog.Default(), Typed: j.Extension == ".parquet",
 		StateMemory: j.Limits.MemoryBytes / 8, MaxRecords: j.Limits.Records, MaxRows: j.Limits.Rows, MaxSpillBytes: j.SortBytes,
+	}
+	if !j.HoldsNothing {
+		env.Memory = memory
 	}
 	if j.HasRegistry {
 		env.Registry = struct{ codec.Registry }{parent} // connectors would take a service that is also a cluster for only that

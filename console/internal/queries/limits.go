@@ -29,12 +29,6 @@ func NewLimits(timeout time.Duration, memoryBytes int64) Limits {
 	}
 }
 
-// tableBytes is the memory for the copies of tables.
-func (l Limits) tableBytes() int64 { return l.MemoryBytes / 4 }
-
-// shortcutTimeout bounds a step that a query can do without, so that it keeps the time to read the log by itself.
-func (l Limits) shortcutTimeout() time.Duration { return l.Timeout / 10 }
-
 // explain returns the response for a child that was killed at a limit, and any other error as it is.
 func (l Limits) explain(err error) error {
 	switch err {

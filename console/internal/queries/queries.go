@@ -3,18 +3,18 @@ package queries
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/console/internal/api"
+	"github.com/millrace/millrace/console/internal/logpipe"
 	"github.com/millrace/millrace/internal/onengine/ask"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/log/client"
@@ -26,18 +26,17 @@ type Resource struct {
 	Runner *Runner
 	// TableTopics returns the topics that a read token needs for a source, or nil if it cannot query that source.
 	TableTopics func(source string) []string
+	// Cluster returns the log with the rights of the process.
+	Cluster func() client.Cluster
 }
 
 // query is a request that is ready to run.
 type query struct {
 	user    string // with whom it shares turns
+	visitor api.Viewer
 	job     job
 	sources []string // each a topic or PIPELINE:NAME, if it is valid
-
-	// These have the visitor's rights; see logpipe.Server.
-	cluster  client.Cluster
-	registry codec.Registry
-	topics   []string
+	access  logpipe.Access
 
 	arrived time.Time
 	maxAge  time.Duration // by how much its answer may be older than that
@@ -73,10 +72,11 @@ func (s *Resource) prepare(r *api.Request, extension string) (*query, error) {
 	if err != nil {
 		return nil, problemOf(err)
 	}
-	q := &query{user: cmp.Or(r.Principal, r.Viewer().Host), job: j, cluster: r.Cluster, registry: r.Registry()}
+	q := &query{user: cmp.Or(r.Principal, r.Viewer().Host), visitor: r.Viewer(), job: j}
+	q.access = logpipe.Access{Cluster: r.Cluster, Registry: r.Registry(), Transactions: s.Cluster()}
 	q.arrived, q.maxAge = time.Now(), acceptedAge(r.Header)
 	q.job.Limits = s.Runner.Limits
-	q.job.HasRegistry = q.registry != nil
+	q.job.HasRegistry = q.access.Registry != nil
 	if q.sources, err = sourcesOf(j.Query); err != nil {
 		return nil, problemOf(err)
 	}
@@ -105,27 +105,26 @@ func (s *Resource) limitToTables(q *query) error {
 	// A table's records include rows that it no longer has. A schema can make a query skip or quote them, and
 	// a skew can end it before their successors.
 	history := q.job.Query.Records || q.job.Query.Schema != nil || q.job.Query.Skew != ""
-	q.topics = []string{} // nil would allow all
+	q.access.Topics = []string{} // nil would allow all
 	for _, source := range q.sources {
 		topics := s.TableTopics(source)
 		if topics == nil || history {
 			return api.Codef(http.StatusForbidden, "forbidden",
 				"this token only reads tables: each source must be PIPELINE:SINK for a table that a pipeline of this process writes to a topic, without records, schema or skew; for anything else use the console's own login")
 		}
-		q.topics = append(q.topics, topics...)
+		q.access.Topics = append(q.access.Topics, topics...)
 	}
 	return nil
 }
 
-// key is equal for queries that make the same answer of the same records.
-func (q *query) key() string { return fmt.Sprintf("%#v", q.job) }
-
-// clockWord matches all that reads the clock, and more.
-var clockWord = regexp.MustCompile(`(?i)now|current_|localtime|_timestamp|\bage\b|today|tomorrow|yesterday`)
-
-// usesClock reports whether the answer can change while the records do not.
-func (q *query) usesClock() bool {
-	return q.job.Query.From+q.job.Query.To != "" || clockWord.MatchString(fmt.Sprint(q.job.Query))
+// key is equal for queries that make the same answer of the same records. That of sinks is the same for all who can
+// read their topics. Other topics need further rights, which only the same visitor is sure to have.
+func (q *query) key() string {
+	text, _ := json.Marshal(q.job) // it has only numbers and text
+	if slices.ContainsFunc(q.sources, func(source string) bool { return !strings.Contains(source, ":") }) {
+		return fmt.Sprintf("%q %s", q.visitor, text)
+	}
+	return string(text)
 }
 
 // acceptedAge returns the max-age of a request's Cache-Control, up to maxAge, or 0.

@@ -1,7 +1,6 @@
 package queries
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -9,8 +8,6 @@ import (
 	"io"
 	"mime"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -35,28 +32,23 @@ var contentTypes = map[string]string{
 	".parquet": "application/vnd.apache.parquet",
 }
 
-// send sends the answer of a run. It needs no slot, so a slow reader delays nobody.
-func (r *Runner) send(ctx context.Context, w http.ResponseWriter, q *query, from *run) error {
-	var body io.Reader = bytes.NewReader(from.body)
-	if from.dir != nil {
-		f, err := os.Open(filepath.Join(from.dir.Path, answerFile))
-		if err != nil {
-			return r.problem(err)
-		}
-		defer f.Close()
-		body = f
+// serve runs a query and sends its answer. If it returns an error, it has sent nothing.
+func (r *Runner) serve(ctx context.Context, w http.ResponseWriter, q *query) error {
+	setDeadline(w, r.Limits.Timeout+sendTimeout)
+	a, err := r.answer(ctx, q)
+	if err != nil {
+		return err
 	}
-	if !r.runs.beginDownload(from, r.Limits.UnsentBytes) {
-		return busy("the limit of %d MiB for answers that are being downloaded is reached; try again", r.Limits.UnsentBytes>>20)
-	}
-	defer r.runs.endDownload(from)
+	defer a.Close()
+	ctx, cancel := r.untilClosed(ctx)
+	defer cancel()
 	q.describe(w.Header())
-	if age := q.arrived.Sub(from.began); age > 0 {
+	if age := q.arrived.Sub(a.began); age > 0 {
 		w.Header().Set("Age", strconv.Itoa(int(age.Seconds())))
 	}
-	w.Header().Set("Content-Length", strconv.FormatInt(from.size, 10)) // by which a reader notices a broken download
-	if len(from.notes) > 0 {
-		w.Header().Set(NotesHeader, encodeNotes(from.notes))
+	w.Header().Set("Content-Length", strconv.FormatInt(a.size, 10)) // by which a reader notices a broken download
+	if len(a.Notes) > 0 {
+		w.Header().Set(NotesHeader, encodeNotes(a.Notes))
 	}
 	setDeadline(w, sendTimeout)
 	interrupted := make(chan struct{})
@@ -64,7 +56,7 @@ func (r *Runner) send(ctx context.Context, w http.ResponseWriter, q *query, from
 		setDeadline(w, 0)
 		close(interrupted)
 	})
-	_, _ = io.Copy(w, body)
+	_, _ = io.Copy(w, a)
 	if !stop() {
 		<-interrupted // w is valid only until the handler returns
 	}

@@ -66,13 +66,6 @@ func (p *Pool) Release() {
 	p.remove(next.waiting[0])
 }
 
-// Waits reports whether any query of a user is waiting.
-func (p *Pool) Waits(user string) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return slices.ContainsFunc(p.queues, func(q *queue) bool { return q.user == user })
-}
-
 func (p *Pool) join(user string, turn chan error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

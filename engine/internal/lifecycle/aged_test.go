@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/onengine/ask"
 	"github.com/millrace/millrace/internal/testseed"
 )
 
@@ -82,6 +83,7 @@ type aging struct {
 	past    // the model
 	inputs  inputs
 	archive map[string]*transcript // by a sink's topic
+	memory  *ask.Memory            // of the queries
 }
 
 func (l life) play(t *testing.T, counts *outcomes) *violation {

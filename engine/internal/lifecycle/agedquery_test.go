@@ -1,7 +1,6 @@
 package lifecycle
 
 import (
-	"bytes"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -152,18 +151,31 @@ func (a *aging) isPartial(p part, x values, wanted []values, columns []string) b
 	})
 }
 
+// ask returns the answer of a fresh read of the log. It also checks that held rows give the same.
 func (a *aging) ask(q ask.Query) (rows []values, notes []string) {
-	var out bytes.Buffer
+	if a.memory == nil {
+		a.memory = ask.NewMemory(64 << 20)
+	}
+	text, notes := a.answer(q, nil)
+	held, heldNotes := a.answer(q, a.memory)
+	if !slices.Equal(slices.Sorted(strings.Lines(held)), slices.Sorted(strings.Lines(text))) || !slices.Equal(heldNotes, notes) {
+		violated("law 15: held rows differ from the log", "%s from %q to %q:\n%s%q\nthe log has:\n%s%q", q.Source, q.From, q.To, held, heldNotes, text, notes)
+	}
+	for line := range strings.Lines(text) {
+		rows = append(rows, decodeValues([]byte(line)))
+	}
+	return rows, notes
+}
+
+func (a *aging) answer(q ask.Query, memory *ask.Memory) (rows string, notes []string) {
+	var out strings.Builder
 	var summary ask.Summary
-	plan, err := ask.Topic(a.ctx, q, ask.Env{Cluster: a.client.Cluster(), TempDir: a.dir})
+	plan, err := ask.Topic(a.ctx, q, ask.Env{Cluster: a.client.Cluster(), TempDir: a.dir, Memory: memory})
 	if err == nil {
 		summary, err = plan.Run(a.ctx, ask.NewWriter(&out, "json", false, nil))
 	}
 	if err != nil {
 		violated("law 15: a query fails", "%s from %q to %q: %v", q.Source, q.From, q.To, err)
 	}
-	for line := range bytes.Lines(out.Bytes()) {
-		rows = append(rows, decodeValues(line))
-	}
-	return rows, summary.Notes
+	return out.String(), summary.Notes
 }

@@ -41,7 +41,8 @@
 //     input is there, a rebuild leaves no loss and needs no consent.
 //  14. An operator behind a table equals its query over that table, after any history, unless it has a loss. A row that
 //     feeds a lookup's table finds itself there.
-//  15. A query of a sink equals the model's rows, also by range, or says why not.
+//  15. A query of a sink equals the model's rows, also by range, or says why not. Rows that are held from one query to
+//     the next give the answer of a fresh read of the log.
 //  16. Ordered input gives the results of a backlog, whenever it arrives, also through two pipelines. The exception: a row
 //     is late if the clock has emitted a result that closes its time. Results come when they are due, and no sooner.
 //

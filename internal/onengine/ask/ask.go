@@ -48,6 +48,7 @@ const (
 type Env struct {
 	Cluster  client.Cluster // for topics
 	Registry codec.Registry // can be nil
+	Memory   *Memory        // nil unless the process answers many queries
 
 	TempDir       string // "" for the system's
 	StateMemory   int64  // 0 for a pipeline file's own, or else DefaultMemory; sorting takes at most as much again

@@ -20,6 +20,14 @@ const sourceName = "rows"
 
 // build plans the query for its present guess. Only the source's declaration is YAML, and it sees no variable.
 func (p *Plan) build() error {
+	err := p.buildGraph()
+	if (err != nil || p.dependsOnOrder()) && p.restoreTables() {
+		return p.buildGraph()
+	}
+	return err
+}
+
+func (p *Plan) buildGraph() error {
 	switch {
 	case p.selection != nil:
 		return p.buildSelect()
@@ -85,7 +93,7 @@ func (p *Plan) parseSource(s *infer.Source, in question.Input) error {
 	read := func() *infer.Source {
 		untimed := *s // an event time would cost every query its column, and fail the rows without one
 		untimed.Time = nil
-		if in.Sieve != nil && in.Sieve.Key != nil {
+		if in.Sieve != nil && in.Sieve.Key != nil || p.readsTableAsStream() {
 			untimed.Key = nil
 		}
 		return &untimed
@@ -152,6 +160,9 @@ func (p *Plan) planSteps(from dsl.Edge, table *operators.Table, eventTime bool) 
 	in := p.rowsOf(from)
 	in.Schema = from.Schema()
 	in.Table = table
+	if p.readsTableAsStream() {
+		in.FinalOf = &operators.Table{Key: p.declared.Key}
+	}
 	in.EventTime = eventTime
 	in.Exact = p.canKeepValues()
 	if open := p.openColumns(); open != nil || p.q.From != "" || p.q.To != "" || p.guessesTime() && p.source.TimeInDoubt(true) {
@@ -190,7 +201,11 @@ func (p *Plan) adapt(g *dsl.Graph) {
 	if p.env.Follow && p.pipe != "" {
 		p.sourceIn(g).Bounded = false // it ends with the pipe, but results must not wait for that
 	}
-	if p.versions != nil {
+	switch {
+	case p.versions == nil:
+	case p.topic.holds:
+		p.topic.readHeld(p.sourceIn(g))
+	default:
 		readByVersion(p.sourceIn(g), p.versions, p.topic.byRecordKey && !p.q.Records)
 	}
 	o := &g.Options

@@ -41,6 +41,7 @@ func (p *Plan) openInputs(ctx context.Context, local map[string]Local) error {
 	if err := p.findTopics(ctx, inputs); err != nil {
 		return err
 	}
+	shareCommits(p.inputs()...)
 	for _, in := range inputs {
 		if err := p.open(ctx, in); err != nil {
 			return p.sql.errorAt(in.at, err)

@@ -66,7 +66,7 @@ func (l *lacking) narrowing(columns []*lackingColumn) *question.Narrowing {
 	if columns == nil {
 		return nil
 	}
-	n := &question.Narrowing{Select: func(b *columnar.Batch, sel []int32) []int32 { return l.keep(columns, b, sel) }}
+	n := &question.Narrowing{Observe: func(b *columnar.Batch) { l.count(columns, b) }}
 	for _, c := range columns {
 		n.Columns = append(n.Columns, c.Name)
 		if !c.Type.Nullable {
@@ -82,9 +82,8 @@ func (l *lacking) narrowing(columns []*lackingColumn) *question.Narrowing {
 // namesObjectOf reports whether the query may use the object that has a column as its member.
 func (p *Plan) namesObjectOf(c *infer.Column) bool { return len(c.Path) > 1 && p.mentions(c.Path[0]) }
 
-// keep counts the rows of b, and appends to sel those that fit the types.
-func (l *lacking) keep(columns []*lackingColumn, b *columnar.Batch, sel []int32) []int32 {
-	sel = slices.AppendSeq(sel, b.Selected())
+// count counts the rows of b that lack a value, or have a former one.
+func (l *lacking) count(columns []*lackingColumn, b *columnar.Batch) {
 	for _, c := range columns {
 		values := b.Cols[b.Schema.Index(c.Name)]
 		if c.redefined {
@@ -105,11 +104,7 @@ func (l *lacking) keep(columns []*lackingColumn, b *columnar.Batch, sel []int32)
 			}
 		}
 		c.rows.Add(rows)
-		if !c.Type.Nullable {
-			sel = slices.DeleteFunc(sel, func(row int32) bool { return values.IsNull(int(row)) })
-		}
 	}
-	return sel
 }
 
 // lacks returns a function that reports whether a row's null in a column is one that the sink would not write now.

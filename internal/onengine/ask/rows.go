@@ -1,6 +1,7 @@
 package ask
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -8,6 +9,9 @@ import (
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/operators/columnar"
 )
+
+// A batch that selects less than one row in sparse is copied before it is encoded, since that takes time for the other rows too.
+const sparse = 8
 
 // rowEncoder turns the rows of a batch into bytes: a key that sorts as the query orders, and the answer's columns.
 type rowEncoder struct {
@@ -18,6 +22,10 @@ type rowEncoder struct {
 	columns []*columnar.Buffer
 	rows    []int32 // those of the batch that are selected
 	one     [1]int32
+
+	copies []*columnar.Buffer // the columns of a sparse batch
+	passed []int32            // by mayPrecede
+	term   []byte
 }
 
 func newRowEncoder(c *question.Chain) *rowEncoder {
@@ -38,7 +46,7 @@ func (e *rowEncoder) begin(b *columnar.Batch) {
 		return
 	}
 	for i, t := range e.order {
-		e.encoder.Encode(b, []int{t.Column}, 1, &e.keys[i])
+		e.encoder.EncodeValues(b, []int{t.Column}, &e.keys[i])
 	}
 	for i, c := range e.columns {
 		c.Reset(c.Type)
@@ -46,20 +54,57 @@ func (e *rowEncoder) begin(b *columnar.Batch) {
 	}
 }
 
-// appendKey relies on null having the least encoding. No value's encoding is a prefix of another's, so inverting
-// its bits reverses the order.
-func (e *rowEncoder) appendKey(dst []byte, i int) []byte {
-	for term, t := range e.order {
-		key, at := e.keys[term].Key(e.rows[i]), len(dst)
-		if t.Rank != nil && key[0] != 0 {
-			bits := math.Float64bits(t.Rank(e.batch.Cols[t.Column].ValueStr(int(e.rows[i]))))
-			dst = binary.BigEndian.AppendUint64(append(dst, key[0]), bits^(uint64(int64(bits)>>63)|1<<63)) // these bytes sort as floats do
+// dense returns the rows of b in a batch that selects a good part of its own. It is valid until the next call.
+func (e *rowEncoder) dense(b *columnar.Batch) *columnar.Batch {
+	if b.Len() == 0 || b.Len()*sparse >= b.Rows {
+		return b
+	}
+	if e.copies == nil {
+		e.copies = buffersOf(b.Schema)
+	}
+	copied := &columnar.Batch{Schema: b.Schema, Rows: b.Len()}
+	for i, c := range e.copies {
+		c.Reset(c.Type)
+		c.Gather(b.Cols[i], b.Sel)
+		copied.Cols = append(copied.Cols, c.Array())
+	}
+	return copied
+}
+
+// mayPrecede returns the rows of b that its first term does not put after a key. They are valid until the next call.
+func (e *rowEncoder) mayPrecede(b *columnar.Batch, key []byte) *columnar.Batch {
+	e.batch = b
+	e.encoder.EncodeValues(b, []int{e.order[0].Column}, &e.keys[0])
+	e.passed = e.passed[:0]
+	for row := range b.Selected() {
+		e.term = e.appendTerm(e.term[:0], 0, row)
+		if bytes.Compare(e.term, key) <= 0 {
+			e.passed = append(e.passed, row)
 		}
-		dst = append(dst, key...)
-		if null := key[0] == 0; null && !t.NullsFirst || !null && t.Descending {
-			for ; at < len(dst); at++ {
-				dst[at] = ^dst[at]
-			}
+	}
+	return b.Select(e.passed)
+}
+
+func (e *rowEncoder) appendKey(dst []byte, i int) []byte {
+	for term := range e.order {
+		dst = e.appendTerm(dst, term, e.rows[i])
+	}
+	return dst
+}
+
+// appendTerm relies on null having the least encoding. No value's encoding is a prefix of another's, so inverting
+// its bits reverses the order.
+func (e *rowEncoder) appendTerm(dst []byte, term int, row int32) []byte {
+	t := &e.order[term]
+	key, at := e.keys[term].Key(row), len(dst)
+	if t.Rank != nil && key[0] != 0 {
+		bits := math.Float64bits(t.Rank(e.batch.Cols[t.Column].ValueStr(int(row))))
+		dst = binary.BigEndian.AppendUint64(append(dst, key[0]), bits^(uint64(int64(bits)>>63)|1<<63)) // these bytes sort as floats do
+	}
+	dst = append(dst, key...)
+	if null := key[0] == 0; null && !t.NullsFirst || !null && t.Descending {
+		for ; at < len(dst); at++ {
+			dst[at] = ^dst[at]
 		}
 	}
 	return dst

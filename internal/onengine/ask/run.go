@@ -52,6 +52,7 @@ type attempt struct {
 	firstSkipped string
 	tombstones   int64
 	unread       atomic.Int64 // rows in the groups that sources have skipped
+	dead         atomic.Int64 // see deadRows
 
 	mu      sync.Mutex // guards summary.Notes
 	summary Summary
@@ -68,6 +69,9 @@ func (p *Plan) Run(ctx context.Context, out Writer) (Summary, error) {
 		var stop func()
 		ctx, stop = in.watchPartitions(ctx)
 		defer stop()
+	}
+	if err := p.holdRows(ctx); err != nil {
+		return Summary{}, p.classify(err)
 	}
 	for refits := maxRefits; ; {
 		r := p.newRun(out, refits)
@@ -195,7 +199,7 @@ func (r *run) rowsRead(stats engine.Stats) (rows int64) {
 			rows += n.In
 		}
 	}
-	return rows
+	return rows - r.dead.Load()
 }
 
 // take receives the rows of the graph's sinks.
@@ -304,7 +308,7 @@ type services struct{ run *run }
 func (s services) Extend(env connectors.Env) connectors.Env {
 	for _, in := range s.run.inputs() {
 		if in.topic != nil && in.name == env.Node {
-			env = env.WithService(in.topicRange())
+			env = env.WithService(in.topicRange()).WithService(deadRows{&s.run.dead})
 		}
 	}
 	return env.WithService(s.run.env.Registry).WithService(s.run.decider(env.Node))

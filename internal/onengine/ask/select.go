@@ -207,6 +207,10 @@ func (p *Plan) planAnswer(rows *columnar.Schema, table *operators.Table) (err er
 			c.Key = append(c.Key, rows.Index(name))
 			c.Order = append(c.Order, question.Term{Column: rows.Index(name)})
 		}
+	} else if slices.ContainsFunc(p.inputs(), (*Plan).readsTableAsStream) { // or each update would move its row to the end
+		for column := range shown {
+			c.Order = append(c.Order, question.Term{Column: column})
+		}
 	}
 	for _, note := range result.Notes {
 		c.Notes = append(c.Notes, note.Error())

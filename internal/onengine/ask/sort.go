@@ -47,8 +47,11 @@ func newSorter(c *question.Chain, limit int64, env Env) *sorter {
 }
 
 func (s *sorter) add(b *columnar.Batch) error {
-	s.encoder.begin(b)
 	s.added += int64(b.Len())
+	if s.worst != nil && b.Len()*sparse >= b.Rows {
+		b = s.encoder.mayPrecede(b, s.worst)
+	}
+	s.encoder.begin(s.encoder.dense(b))
 	s.data, s.entries = withRoom(s.data, s.memory), withRoom(s.entries, s.memory/entryBytes)
 	for i := range s.encoder.rows {
 		at := len(s.data)

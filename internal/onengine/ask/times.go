@@ -99,6 +99,8 @@ func (p *Plan) observeSource(ctx context.Context, read, unread int64) {
 	ranged := p.q.From+p.q.To != ""
 	if p.topic != nil {
 		head, tail := *p.topic, *p.topic
+		head.readFromLog()
+		tail.readFromLog()
 		head.from = head.starts
 		head.ends, tail.from = head.bothEnds(head.starts, infer.QueryRecords)
 		observe(&head)

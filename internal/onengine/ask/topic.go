@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/onengine/held"
 	"github.com/millrace/millrace/internal/onengine/infer"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/question"
@@ -41,6 +42,8 @@ type topicInput struct {
 	restored     map[int32]int64      // of a sink: see restoredtopic.Ends
 	allKeyed     bool                 // every sampled record has a key, as a compacted topic demands
 	empty        bool                 // it has nothing to guess columns from
+	commit       *commit              // of a sink, unless the query follows
+	holding
 }
 
 // Topic plans a query of a topic, of PIPELINE:NAME, or a SELECT of those. It reads no file and no environment variable,
@@ -56,6 +59,7 @@ func Topic(ctx context.Context, q Query, env Env) (*Plan, error) {
 	if err := p.findTopic(ctx); err != nil {
 		return nil, err
 	}
+	shareCommits(p)
 	return p, p.openWatched(ctx)
 }
 
@@ -91,7 +95,7 @@ func (p *Plan) sink() *outputs.Sink {
 
 // findSink takes the source from what a pipeline has recorded of its sinks.
 func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) {
-	all, err := outputs.Read(ctx, p.env.Cluster, pipeline)
+	all, err := p.env.Memory.Outputs(ctx, p.env.Cluster, pipeline)
 	for cause, kind := range map[error]Kind{outputs.ErrNone: NotFound, outputs.ErrInvalid: BadRow, client.ErrNotAuthorized: Forbidden} {
 		if errors.Is(err, cause) {
 			return question.Errorf(kind, "%v", err)
@@ -105,7 +109,8 @@ func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) 
 		return question.Errorf(NotFound, "%v", err)
 	}
 	p.topic.name = sink.Topic
-	p.topic.sink, p.topic.outputs = sink, all
+	p.topic.sink, p.topic.outputs = new(*sink), all
+	p.planHolding(sink)
 	p.topic.byRecordKey = sink.Table
 	p.source = infer.Declared(sink.Topic, sink.Format, sink.Options, sink.Schema())
 	if sink.Time != "" {
@@ -122,7 +127,11 @@ func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) 
 
 func (p *Plan) openTopic(ctx context.Context) (err error) {
 	t := p.topic
-	if t.starts, t.ends, err = infer.Bounds(ctx, t.client, t.name); err != nil {
+	described, err := t.client.DescribeTopic(ctx, t.name)
+	if err != nil {
+		return err
+	}
+	if err := p.findBounds(ctx, logrange.Partitions(t.name, len(described.Partitions))); err != nil {
 		return err
 	}
 	t.from = t.starts
@@ -132,11 +141,8 @@ func (p *Plan) openTopic(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	described, err := t.client.DescribeTopic(ctx, t.name)
-	if err != nil {
-		return err
-	}
 	if t.sink != nil {
+		t.described = described
 		if t.restored, err = restoredtopic.Ends(ctx, t.client, described); err != nil {
 			return err
 		}
@@ -171,6 +177,9 @@ func (p *Plan) openSink(ctx context.Context, described *client.Topic) error {
 	t.findVersions(described)
 	if err := p.findDropped(ctx, described); err != nil {
 		return err
+	}
+	if t.dropped != nil { // they are matched by counting, which includes the records that were replaced
+		t.readFromLog()
 	}
 	if len(t.trimmed)+len(t.outdated)+len(t.versions)+len(t.dropped) == 0 {
 		return nil
@@ -242,6 +251,9 @@ func (p *Plan) declareTopic(s *infer.Source, in *question.Input) {
 	if len(t.trimmed) > 0 && p.q.From != "" {
 		p.times.partition, p.times.offset = part("partition"), part("offset")
 		in.Watched = append(in.Watched, p.times.partition, p.times.offset)
+	}
+	if slices.ContainsFunc(s.Record, func(o connectors.Option) bool { return !held.HasPart(o.Value) }) {
+		t.readFromLog()
 	}
 }
 

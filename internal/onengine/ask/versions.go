@@ -46,7 +46,7 @@ func (v *version) end(partition int32) int64 {
 	return v.until[partition]
 }
 
-// findVersions sets t.versions to the earlier ones that have records in the query's range.
+// findVersions sets t.versions to the earlier ones that have records from t.from to t.ends.
 func (t *topicInput) findVersions(described *client.Topic) {
 	begin := maps.Clone(t.from)
 	for _, earlier := range t.sink.Versions {
@@ -83,6 +83,9 @@ func (p *Plan) mayLack(c *infer.Column) bool {
 // planVersions returns the versions in the query's range, with sources that read as much of s as they have.
 func (p *Plan) planVersions(s *infer.Source) ([]version, error) {
 	versions := append(slices.Clone(p.topic.versions), version{Encoding: &p.sink().Encoding})
+	if p.topic.holds && len(versions) == 1 { // it lacks nothing, and is decoded already
+		return versions, nil
+	}
 	for i := range versions {
 		v := &versions[i]
 		own, err := p.versionSource(v.Encoding, s)
