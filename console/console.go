@@ -20,6 +20,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/console/internal/access"
 	"github.com/millrace/millrace/console/internal/api"
+	"github.com/millrace/millrace/console/internal/pgwire"
 	"github.com/millrace/millrace/console/internal/pipelines"
 	"github.com/millrace/millrace/console/internal/queries"
 	"github.com/millrace/millrace/dsl"
@@ -90,6 +91,7 @@ type Console struct {
 	pipelines    pipelines.Resource
 	log          atomic.Pointer[gatedLog] // nil while the log starts
 	queries      queries.Resource
+	sessions     *pgwire.Server
 	readerRoutes map[string]bool // by pattern; see api.Route.Readers
 }
 
@@ -108,7 +110,8 @@ func New(o Options) *Console {
 		}
 		return nil
 	}
-	c.queries = queries.Resource{Runner: o.Queries.runner(), TableTopics: c.pipelines.TableTopics, Cluster: c.pipelines.Cluster}
+	c.queries = queries.Resource{Runner: o.Queries.runner(), TableTopics: c.pipelines.TableTopics, Tables: c.pipelines.Tables, Cluster: c.pipelines.Cluster}
+	c.sessions = pgwire.NewServer(sqlHost{c})
 	for pattern, handler := range c.operations() {
 		c.mux.HandleFunc(pattern, handler)
 	}
@@ -164,9 +167,10 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Close ends all queries, and sends open pages their last event. Call it before the log and the HTTP server close.
+// Close ends all queries and SQL sessions, and sends open pages their last event. Call it before the log and the HTTP server close.
 // It can be called twice.
 func (c *Console) Close() {
+	c.sessions.Close() // first, since the runner waits for their downloads
 	c.queries.Runner.Close()
 	c.streams.Close()
 }

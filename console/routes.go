@@ -72,14 +72,8 @@ func (c *Console) serveResource(w http.ResponseWriter, r *http.Request, l *gated
 		api.Fail(w, access.ErrReadsTablesOnly)
 		return
 	}
-	asProcess := caller.Owner || caller.Reader || l.As == nil
-	req := &api.Request{Request: bounded, Principal: caller.Principal, Reader: caller.Reader, Cluster: l.Cluster, Unrestricted: asProcess || l.NoACLs}
-	// A process that is anonymous, or whose log has no ACLs, has no rights to lend.
-	req.Borrowed = asProcess && !l.NoACLs && !(l.As == nil && l.Anonymous)
-	if !asProcess {
-		req.Cluster = l.As(caller.Principal, httpguard.RemoteHost(r))
-	}
-	req.Registry = func() codec.Registry { return l.registryFor(req) }
+	req := l.requestOf(caller, httpguard.RemoteHost(r))
+	req.Request = bounded
 	result, err := route.Handle(req)
 	cancel()
 	if stream, ok := result.(api.Stream); ok && err == nil {
@@ -91,6 +85,19 @@ func (c *Console) serveResource(w http.ResponseWriter, r *http.Request, l *gated
 		return
 	}
 	api.Respond(w, result, err)
+}
+
+// requestOf returns the rights of a caller at an IP address, in a request that lacks its HTTP part.
+func (l *gatedLog) requestOf(caller access.Caller, host string) *api.Request {
+	asProcess := caller.Owner || caller.Reader || l.As == nil
+	req := &api.Request{Principal: caller.Principal, Reader: caller.Reader, Cluster: l.Cluster, Unrestricted: asProcess || l.NoACLs}
+	// A process that is anonymous, or whose log has no ACLs, has no rights to lend.
+	req.Borrowed = asProcess && !l.NoACLs && !(l.As == nil && l.Anonymous)
+	if !asProcess {
+		req.Cluster = l.As(caller.Principal, host)
+	}
+	req.Registry = func() codec.Registry { return l.registryFor(req) }
+	return req
 }
 
 func (l *gatedLog) registryFor(r *api.Request) codec.Registry {

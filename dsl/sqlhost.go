@@ -49,7 +49,7 @@ func (h *sqlHost) options() sql.Options {
 	o := sql.Options{Name: q.name, Was: h.owner.Was, Zone: h.zone}
 	if q.prompt != nil {
 		o.Prompt, o.KeepRows = true, true
-		o.Now = q.prompt.Now
+		o.Now, o.Client = q.prompt.Now, q.prompt.Client
 		return o
 	}
 	setting := func(name string) translate.Text {

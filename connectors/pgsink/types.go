@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/connectors/internal/pg"
 	"github.com/millrace/millrace/connectors/internal/sqlsink"
 	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/pgtypes"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -30,16 +31,7 @@ const (
 var noText = []uint32{pg.Bytea, pg.Float4, pg.Float8, pg.Date, pg.Timestamp, pg.Timestamptz}
 
 // typeName returns the type of the column that is created for values.
-func typeName(t columnar.Type) string {
-	switch {
-	case t.Kind == columnar.Decimal:
-		return fmt.Sprintf("numeric(%d,%d)", columnar.DecimalDigits, t.Scale)
-	case t.Kind == columnar.List && t.Elem.Plain() && t.Elem.Columns[0].Type.Kind != columnar.List:
-		return typeName(t.Elem.Columns[0].Type) + "[]"
-	}
-	return [...]string{columnar.Bool: "boolean", columnar.Int64: "bigint", columnar.Float64: "double precision", columnar.String: "text",
-		columnar.Bytes: "bytea", columnar.Timestamp: "timestamptz", columnar.Date: "date", columnar.JSON: "jsonb", columnar.List: "jsonb"}[t.Kind]
-}
+func typeName(t columnar.Type) string { return pgtypes.Of(t).String() }
 
 // conversion returns the expression that gives a column's values the typeName of t. Most go through their text.
 // Between numbers and times it counts seconds since 1970.

@@ -52,6 +52,7 @@ var Layers = []Placement{
 	{"console/internal/consoletest", 81},
 	{"console", 80},
 	{"console/internal/health", 79},
+	{"console/internal/pgwire", 79},
 	{"console/internal/*", 78},
 	{"console/internal/api", 76},
 	{"console/internal/search", 76},
@@ -164,6 +165,7 @@ var Layers = []Placement{
 	{"internal/schemas/*", 20},
 
 	// What expressions, formats and windows know of time and of values in text.
+	{"internal/pgtypes", 21},
 	{"internal/scalar", 21},
 	{"internal/notation", 21},
 	{"internal/calendar", 20},
@@ -241,7 +243,7 @@ var Importers = map[string][]string{
 	"github.com/twmb/franz-go/pkg/sr":          {"connectors/registryclient"},
 	"github.com/twmb/franz-go/pkg/kfake":       {},
 	"github.com/twmb/avro":                     {},
-	"github.com/jackc/pgx/v5":                  {"connectors/internal/pg", "connectors/postgres/...", "connectors/pgsink"},
+	"github.com/jackc/pgx/v5":                  {"connectors/internal/pg", "connectors/postgres/...", "connectors/pgsink", "internal/pgtypes", "console/internal/pgwire"},
 	"github.com/go-sql-driver/mysql":           {"internal/mysqlconn"},
 	"github.com/bufbuild/protocompile":         {"internal/schemas/protoschema"},
 	"github.com/parquet-go/parquet-go":         {"connectors/codec/parquet"},

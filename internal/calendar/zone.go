@@ -89,6 +89,16 @@ func Zone(name string) (*time.Location, error) {
 	return db.zone(name)
 }
 
+// ZoneSpelling returns the name of the zone that differs from name only in case, or else name.
+func ZoneSpelling(name string) string {
+	if db, err := zones(); err == nil {
+		if i := slices.IndexFunc(db.names, func(known string) bool { return strings.EqualFold(known, name) }); i >= 0 {
+			return db.names[i]
+		}
+	}
+	return name
+}
+
 func (db *database) zone(name string) (*time.Location, error) {
 	if zone, ok := db.loaded.Load(name); ok {
 		return zone.(*time.Location), nil

@@ -27,6 +27,7 @@ type Error struct {
 	Param   string // the parameter at fault, or ""
 	Text    string // its value, if At is set
 	At      int    // the rune of Text that is at fault, or -1
+	To      int    // the rune after the fault, in SQL
 	Message string
 	Rule    string // as in spec.Error, or ""
 }

@@ -154,6 +154,9 @@ func identity(x *expr) string {
 	var s strings.Builder
 	walk(x, func(x *expr) {
 		fmt.Fprintf(&s, "(%d %q %d %d", x.Kind, x.Text, x.ID, len(x.Args))
+		if x.Parameter != nil {
+			fmt.Fprintf(&s, " %p", x.Parameter)
+		}
 		switch x.Kind {
 		case syntax.Member:
 			fmt.Fprintf(&s, " %q", x.Path[0].Name)

@@ -3,6 +3,7 @@ package sql
 import (
 	"time"
 
+	"github.com/millrace/millrace/internal/pgtypes"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/translate"
 	"github.com/millrace/millrace/operators"
@@ -76,6 +77,8 @@ type Options struct {
 	Prompt bool
 	// Now is the value of now() in a query that ends, and otherwise zero.
 	Now time.Time
+	// Client is set for a prompt whose answer goes to a client of PostgreSQL. A value that is a jsonb there becomes JSON.
+	Client bool
 }
 
 // A Result describes a lowered query. Its last part is a map.
@@ -88,6 +91,14 @@ type Result struct {
 	Order  []Order
 	Limit  int64 // negative for none
 	Offset int64
+
+	Columns []Column // set only with Options.Client
+}
+
+// A Column is one of the select list. Several can have the same name.
+type Column struct {
+	Name string
+	Type pgtypes.Type
 }
 
 // An Order is a column to sort by.

@@ -11,6 +11,7 @@ import (
 // A field is a column as a query names it.
 type field struct {
 	table, name string
+	source      string // that of a table, with all its dots
 	value       *expr
 	merged      bool // by USING, so it needs its table's name
 	extra       bool // not part of *
@@ -51,6 +52,8 @@ func matching(fields []field, name syntax.Ident, of func(field) string) []field 
 
 func tableOf(f field) string { return f.table }
 
+func sourceOf(f field) string { return f.source }
+
 func nameOf(f field) string { return f.name }
 
 func bareNameOf(f field) string {
@@ -90,6 +93,14 @@ func (n *names) lookup(path []syntax.Ident) (*field, []syntax.Ident) {
 			}
 			if table != nil {
 				break
+			}
+		}
+	}
+	if len(path) > 2 { // schema.table.column
+		source := syntax.Ident{Name: spelled(path[:2]), Quoted: path[1].Quoted}
+		for level := n; level != nil; level = level.outer {
+			if f := pick(matching(level.fields, source, sourceOf), path[2], nameOf); f != nil {
+				return n.reach(level, f, path), path[3:]
 			}
 		}
 	}
@@ -181,8 +192,9 @@ func (n *names) star(x *expr) []field {
 	if x.Path != nil {
 		name := x.Path[0]
 		name.Name = spelled(x.Path)
-		fields = matching(fields, name, tableOf)
-		if fields == nil {
+		if own := matching(fields, name, tableOf); own != nil {
+			fields = own
+		} else if fields = matching(fields, name, sourceOf); fields == nil {
 			refuse(unknownTable(name, n.fields))
 		}
 	}

@@ -12,6 +12,7 @@ type Prompt struct {
 	// Inputs has what each input reads, as in from. Any other input is looked up by its name.
 	Inputs map[*syntax.Source]string
 	Now    time.Time // see Options
+	Client bool      // see Options
 
 	Result *Result // set once the query is lowered
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/translate"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // finish emits a query and its last part, which alone knows the names and the order of the result's columns.
@@ -20,6 +21,10 @@ func (e *emitter) finish(q relation, at syntax.Span, result *Result) {
 	byCode := map[string]string{}
 	for i, f := range q.fields {
 		v := e.value(r, f.value)
+		if e.options.Client {
+			v = e.forClient(r, f.value, v)
+			result.Columns = append(result.Columns, Column{f.name, v.Type.Postgres()})
+		}
 		config[i].Value = v.Text
 		byCode[v.Code] = config[i].Key
 	}
@@ -48,6 +53,14 @@ func (e *emitter) finish(q relation, at syntax.Span, result *Result) {
 			result.Unused = append(result.Unused, name)
 		}
 	}
+}
+
+// forClient returns the value v of x, as JSON if PostgreSQL has no other type for it.
+func (e *emitter) forClient(r *rows, x *expr, v translate.Value) translate.Value {
+	if v.Type.Kind != columnar.List || v.Type.Postgres().Array {
+		return v
+	}
+	return e.value(r, call(x.Span, "to_jsonb", x))
 }
 
 // resultNames returns an entry for each field. A repeated name gets a number.

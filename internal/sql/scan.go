@@ -31,7 +31,7 @@ func (b *binder) scan(source *syntax.Source) relation {
 		ids[entry.Name] = id
 		s.has[id] = true
 		s.columns[id] = column{name: entry.Name, sql: "the column " + entry.Name + " of " + table}
-		r.fields = append(r.fields, field{table: table, name: entry.Name, value: columnAt(source.Span, id)})
+		r.fields = append(r.fields, field{table: table, source: source.Name, name: entry.Name, value: columnAt(source.Span, id)})
 	}
 	if in.Table != nil {
 		key := each(in.Table.Key, func(name string) int { return ids[name] })

@@ -50,6 +50,7 @@ type Build struct {
 // adminFlags configures the admin HTTP server.
 type adminFlags struct {
 	listen    string
+	sqlListen string
 	insecure  bool
 	pair      remote.KeyPair
 	tokens    string // the file of read tokens
@@ -69,9 +70,10 @@ func (f *adminFlags) flags(c *cobra.Command, b Build) {
 	f.given = func() bool { return flags.Changed("admin-listen") }
 	flags.StringVar(&f.listen, "admin-listen", listen, "address for the console, /metrics, /livez and /readyz, or none")
 	flags.BoolVar(&f.insecure, "admin-insecure", false, "allow a non-loopback --admin-listen; anyone who can reach it can read metrics and health")
-	flags.StringVar(&f.pair.Cert, "admin-tls-cert", "", "PEM file with the certificate chain for HTTPS on --admin-listen; the console needs it beyond loopback")
+	flags.StringVar(&f.pair.Cert, "admin-tls-cert", "", "PEM file with the certificate chain for TLS on --admin-listen and --sql-listen; both need it beyond loopback")
 	flags.StringVar(&f.pair.Key, "admin-tls-key", "", "PEM file with the key of --admin-tls-cert")
 	flags.StringArrayVar(&f.origins, "admin-allow-origin", nil, "origin of a web page that can run queries and read tables, such as https://example.com; repeatable")
+	flags.StringVar(&f.sqlListen, "sql-listen", "none", "address at which PostgreSQL's clients can read the sinks of pipelines, such as 127.0.0.1:5433, or none")
 	f.queries.flags(flags)
 	if f.command == "run" {
 		flags.StringVar(&f.tokens, "admin-token-file", "", "file with tokens, one per line, that let applications read every pipeline's tables and nothing else")
@@ -87,6 +89,8 @@ func (f *adminFlags) flags(c *cobra.Command, b Build) {
 // therefore listens on loopback by default, where it also checks the Host header to defeat DNS rebinding.
 type Admin struct {
 	listener     net.Listener
+	sqlListener  net.Listener // nil without --sql-listen
+	servingSQL   sync.WaitGroup
 	server       *http.Server
 	certificates *renew.Listener // nil without TLS
 	node         atomic.Pointer[log.Node]
@@ -105,6 +109,9 @@ type Admin struct {
 // open starts the server, or returns nil if it has no address. The server reports the node as
 // starting until setNode is called.
 func (f *adminFlags) open(logger *slog.Logger) (*Admin, error) {
+	if err := f.checkSQL(); err != nil {
+		return nil, err
+	}
 	if f.listen == "none" && f.tokenFlag() == "" {
 		return nil, nil
 	}
@@ -128,10 +135,17 @@ func (f *adminFlags) open(logger *slog.Logger) (*Admin, error) {
 		return nil, err
 	}
 	l, err := f.bind(logger)
+	if l == nil && err == nil && f.servesSQL() {
+		err = term.Usagef("--sql-listen needs the console, which has no address; choose one with --admin-listen HOST:PORT")
+	}
 	if l == nil {
 		return nil, err
 	}
-	a := &Admin{listener: l, certificates: certificates, fileTokens: tokens, done: make(chan struct{})}
+	sqlListener, err := f.bindSQL()
+	if err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
+	a := &Admin{listener: l, sqlListener: sqlListener, certificates: certificates, fileTokens: tokens, done: make(chan struct{})}
 	a.advertise = pipeview.Origin(f.advertise)
 	o := console.Options{Version: f.build.Version, Command: f.command, Exposed: a.exposed(), AllowedOrigins: origins, Queries: queries}
 	if certificates != nil {
@@ -149,6 +163,7 @@ func (f *adminFlags) open(logger *slog.Logger) (*Admin, error) {
 			logger.Error("the metrics and health server stopped", "address", l.Addr().String(), "error", err)
 		}
 	}()
+	a.serveSQL(logger)
 	return a, nil
 }
 
@@ -308,6 +323,7 @@ func (a *Admin) Close() {
 		return
 	}
 	a.console.Close()
+	a.servingSQL.Wait()
 	if a.linkFile != "" {
 		_ = os.Remove(a.linkFile) // its token is worthless from now on
 	}

@@ -93,7 +93,7 @@ func (a *Admin) openConsole(l console.Log) {
 	if a == nil {
 		return
 	}
-	if a.fileTokens.Get().login == "" && l.Authenticate == nil && (!l.Anonymous || a.exposed()) {
+	if a.fileTokens.Get().login == "" && l.Authenticate == nil && (!l.Anonymous || a.exposed() || a.exposesSQL()) {
 		a.token = rand.Text()
 	}
 	l.Tokens = func() (string, []string) {
@@ -132,6 +132,10 @@ func (a *Admin) closeConsole() {
 func (a *Admin) PrintLink(t *term.Terminal, dir string) {
 	if a == nil {
 		return
+	}
+	if a.sqlListener != nil {
+		address := a.sqlListener.Addr().String()
+		t.Notify("sql", "PostgreSQL clients can connect to "+address, "address", address)
 	}
 	link := a.link()
 	withToken := link + "/#token=" + a.token

@@ -30,6 +30,9 @@ type Caller struct {
 	Valid func() bool
 }
 
+// Anonymous is the caller without a login.
+var Anonymous = Caller{Principal: "User:ANONYMOUS", Valid: always}
+
 // Credentials is a user with a password, or a token.
 type Credentials struct {
 	User     string `json:"user"`
@@ -76,7 +79,7 @@ func (g *Gate) Identify(r *http.Request) (Caller, error) {
 	own, readers := g.tokens()
 	switch method := g.Method(r); {
 	case method == "none":
-		return Caller{Principal: "User:ANONYMOUS", Valid: always}, nil
+		return Anonymous, nil
 	case method == "password":
 		return Caller{}, unauthorized("log in with a user of the log")
 	case len(readers) > 0:
@@ -117,18 +120,22 @@ func (g *Gate) Challenge(r *http.Request) string {
 }
 
 func (g *Gate) check(r *http.Request, with Credentials) (Caller, error) {
+	return g.Check(r.Context(), httpguard.RemoteHost(r), with)
+}
+
+// Check returns the caller who has sent credentials from an IP address.
+func (g *Gate) Check(ctx context.Context, host string, with Credentials) (Caller, error) {
 	switch {
 	case with.Token != "":
 		return g.checkToken(with.Token)
 	case g.Authenticate == nil:
 		return Caller{}, unauthorized("this console takes no passwords; use the link that Millrace gave when it started")
 	}
-	host := httpguard.RemoteHost(r)
 	if !g.pending.Begin(host) {
 		return Caller{}, api.Errorf(http.StatusTooManyRequests, "too many passwords are being checked at once; try again")
 	}
 	defer g.pending.End(host)
-	valid, err := g.Authenticate(r.Context(), with.User, with.Password, host)
+	valid, err := g.Authenticate(ctx, with.User, with.Password, host)
 	if errors.Is(err, client.ErrAuthentication) {
 		return Caller{}, unauthorized("the user or the password is wrong")
 	} else if err != nil {

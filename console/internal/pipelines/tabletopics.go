@@ -18,7 +18,7 @@ func (s *Resource) TableTopics(source string) (topics []string) {
 	}
 	feeds := func(e dsl.Edge) bool { return e.From != nil && e.From.Name == name }
 	for _, n := range local.graph.Nodes {
-		if n.Kind == dsl.Sink && n.Table != nil && n.Sink.Topic != "" && (n.Name == name || slices.ContainsFunc(n.Inputs[0], feeds)) {
+		if writesTable(n) && (n.Name == name || slices.ContainsFunc(n.Inputs[0], feeds)) {
 			topics = append(topics, n.Sink.Topic)
 		}
 	}
@@ -27,3 +27,17 @@ func (s *Resource) TableTopics(source string) (topics []string) {
 	}
 	return append(topics, pipeline+topicname.StatusSuffix)
 }
+
+// Tables returns PIPELINE:SINK for each sink that has TableTopics.
+func (s *Resource) Tables() (sinks []string) {
+	for _, local := range s.locals.all() {
+		for _, n := range local.graph.Nodes {
+			if writesTable(n) {
+				sinks = append(sinks, local.graph.Name+":"+n.Name)
+			}
+		}
+	}
+	return sinks
+}
+
+func writesTable(n *dsl.Node) bool { return n.Kind == dsl.Sink && n.Table != nil && n.Sink.Topic != "" }

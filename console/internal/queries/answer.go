@@ -15,7 +15,7 @@ const answerFile = "answer"
 type answer struct {
 	ask.Writer
 	job  *job
-	file limitedFile
+	file *limitedFile
 }
 
 // Begin implements ask.Writer.
@@ -23,21 +23,18 @@ func (a *answer) Begin(schema *columnar.Schema) error {
 	format := "array"
 	switch a.job.Extension {
 	case "":
-		if _, err := io.WriteString(&a.file, `{"rows":`); err != nil {
+		if _, err := io.WriteString(a.file, `{"rows":`); err != nil {
 			return err
 		}
 	case ".csv", ".parquet":
 		format = a.job.Extension[1:]
 	}
-	a.Writer = ask.NewWriter(&a.file, format, a.job.EscapeFormulas, nil)
+	a.Writer = ask.NewWriter(a.file, format, a.job.EscapeFormulas, nil)
 	return a.Writer.Begin(schema)
 }
 
 // Discard implements ask.Writer.
-func (a *answer) Discard() bool {
-	a.file.size = 0
-	return a.file.f.Truncate(0) == nil
-}
+func (a *answer) Discard() bool { return a.file.empty() }
 
 // limitedFile fails once an answer is too large.
 type limitedFile struct {
@@ -47,9 +44,15 @@ type limitedFile struct {
 
 func (l *limitedFile) Write(p []byte) (int, error) {
 	if l.size+int64(len(p)) > l.limit {
-		return 0, overLimit("the answer is larger than %s; select fewer columns, narrow it with from, where or limit", l.limit)
+		return 0, overLimit("the answer is larger than %s; select fewer columns or rows", l.limit)
 	}
 	n, err := l.f.WriteAt(p, l.size)
 	l.size += int64(n)
 	return n, err
+}
+
+// empty reports whether it could take back all that was written.
+func (l *limitedFile) empty() bool {
+	l.size = 0
+	return l.f.Truncate(0) == nil
 }

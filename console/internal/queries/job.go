@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -29,6 +30,8 @@ type job struct {
 	Query          ask.Query
 	Extension      string // a key of contentTypes
 	EscapeFormulas bool
+	Statement      *Statement // nil unless a session has sent the query
+	Readable       []string   // see ask.Env
 	HasRegistry    bool
 	HoldsNothing   bool // it needs the memory for itself
 	Dir            string
@@ -39,7 +42,9 @@ type job struct {
 // outcome is a child's last message.
 type outcome struct {
 	Problem *api.Problem // nil if the answer is complete
+	Fault   *ask.Error   // its cause, if that is the query
 	Notes   []string
+	Shape   Shape // of a statement
 }
 
 // description is the JSON of /v1/query, except its rows.
@@ -74,10 +79,11 @@ func Main(args []string) {
 		var result outcome
 		err := json.Unmarshal(text, &j)
 		if err == nil {
-			self.Work(func() { result.Notes, err = j.do(ctx, parent, memory) })
+			self.Work(func() { err = j.do(ctx, parent, memory, &result) })
 		}
 		if err != nil {
 			result.Problem = problemOf(err)
+			result.Fault, _ = errors.AsType[*ask.Error](err)
 		}
 		return result
 	})
@@ -85,13 +91,13 @@ func Main(args []string) {
 	os.Exit(1)
 }
 
-// do writes the answer's file.
-func (j *job) do(ctx context.Context, parent *logpipe.Client, memory *ask.Memory) (notes []string, err error) {
+// do writes the answer's file, and sets what the outcome says of it.
+func (j *job) do(ctx context.Context, parent *logpipe.Client, memory *ask.Memory, result *outcome) error {
 	if j.Protocol != protocol {
-		return nil, api.Codef(http.StatusServiceUnavailable, "unavailable", "another version has replaced the server's program; restart the server")
+		return api.Codef(http.StatusServiceUnavailable, "unavailable", "another version has replaced the server's program; restart the server")
 	}
 	env := ask.Env{
-		Cluster: parent, TempDir: j.Dir, Logger: slog.Default(), Typed: j.Extension == ".parquet",
+		Cluster: parent, Readable: j.Readable, TempDir: j.Dir, Logger: slog.Default(), Typed: j.Extension == ".parquet",
 		StateMemory: j.Limits.MemoryBytes / 8, MaxRecords: j.Limits.Records, MaxRows: j.Limits.Rows, MaxSpillBytes: j.SortBytes,
 	}
 	if !j.HoldsNothing {
@@ -100,20 +106,31 @@ func (j *job) do(ctx context.Context, parent *logpipe.Client, memory *ask.Memory
 	if j.HasRegistry {
 		env.Registry = struct{ codec.Registry }{parent} // connectors would take a service that is also a cluster for only that
 	}
-	plan, err := ask.Topic(ctx, j.Query, env)
-	if err != nil {
-		return nil, err
-	}
 	f, err := os.Create(filepath.Join(j.Dir, answerFile))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	out := &answer{job: j, file: limitedFile{f: f, limit: j.Limits.AnswerBytes}}
-	summary, err := plan.Run(ctx, out)
+	file := &limitedFile{f: f, limit: j.Limits.AnswerBytes}
+	if j.Statement != nil {
+		err = j.Statement.answer(ctx, env, file, result)
+	} else {
+		err = j.answer(ctx, env, file, result)
+	}
+	return cmp.Or(err, f.Close())
+}
+
+// answer writes the body of a response.
+func (j *job) answer(ctx context.Context, env ask.Env, file *limitedFile, result *outcome) error {
+	plan, err := ask.Topic(ctx, j.Query, env)
+	if err != nil {
+		return err
+	}
+	summary, err := plan.Run(ctx, &answer{job: j, file: file})
 	if err == nil && j.Extension == "" {
-		return nil, cmp.Or(writeDescription(&out.file, plan, summary), f.Close())
+		return writeDescription(file, plan, summary)
 	}
-	return summary.Notes, cmp.Or(err, f.Close())
+	result.Notes = summary.Notes
+	return err
 }
 
 // writeDescription completes the object that has begun with the rows.

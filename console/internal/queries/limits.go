@@ -35,11 +35,11 @@ func (l Limits) explain(err error) error {
 	case child.ErrMemory:
 		return overLimit("the query needs more than %s of memory; compute smaller values or fewer groups, raise --query-memory", l.MemoryBytes)
 	case child.ErrFiles:
-		return overLimit("the query needs more than %s of temporary files; narrow it with from or where", l.FileBytes)
+		return overLimit("the query needs more than %s of temporary files; filter its input", l.FileBytes)
 	case child.ErrDisk:
-		return overLimit("the query needs temporary files, but the server's disk has less than %s free; narrow it with from or where", l.FreeBytes)
+		return overLimit("the query needs temporary files, but the server's disk has less than %s free; filter its input", l.FreeBytes)
 	case errTimeout:
-		return api.Codef(http.StatusGatewayTimeout, "timeout", "the query did not finish within %v, including its wait for a slot; narrow it with from, query a pipeline's results, raise --query-timeout, %s", l.Timeout, noLimits)
+		return api.Codef(http.StatusGatewayTimeout, "timeout", "the query did not finish within %v, including its wait for a slot; shorten its range of time, query a pipeline's results, raise --query-timeout, %s", l.Timeout, noLimits)
 	}
 	return err
 }

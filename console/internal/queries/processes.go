@@ -54,6 +54,8 @@ func (s *processes) run(ctx context.Context, j job, access logpipe.Access) (*res
 		return nil, api.Codef(http.StatusForbidden, "forbidden", "%v", served.Refusal)
 	case err != nil:
 		return nil, err
+	case found.Fault != nil && j.Statement != nil:
+		return nil, found.Fault
 	case found.Problem != nil:
 		return nil, found.Problem
 	}

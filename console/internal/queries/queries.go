@@ -1,4 +1,5 @@
-// Package queries serves /v1/query. It decides who waits and what a query can cost; package ask decides what it means.
+// Package queries serves /v1/query, and runs the queries of PostgreSQL's clients. It decides who waits and what a query can cost;
+// package ask decides what it means.
 package queries
 
 import (
@@ -13,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/logpipe"
 	"github.com/millrace/millrace/internal/onengine/ask"
@@ -26,8 +28,19 @@ type Resource struct {
 	Runner *Runner
 	// TableTopics returns the topics that a read token needs for a source, or nil if it cannot query that source.
 	TableTopics func(source string) []string
+	// Tables returns those sources by the names of their sinks.
+	Tables func() []string
 	// Cluster returns the log with the rights of the process.
 	Cluster func() client.Cluster
+}
+
+// Visitor is who sends a query.
+type Visitor struct {
+	api.Viewer
+	Reader bool // it holds a read token
+	// These have its rights. Registry may be nil.
+	Cluster  client.Cluster
+	Registry codec.Registry
 }
 
 // query is a request that is ready to run.
@@ -72,11 +85,8 @@ func (s *Resource) prepare(r *api.Request, extension string) (*query, error) {
 	if err != nil {
 		return nil, problemOf(err)
 	}
-	q := &query{user: cmp.Or(r.Principal, r.Viewer().Host), visitor: r.Viewer(), job: j}
-	q.access = logpipe.Access{Cluster: r.Cluster, Registry: r.Registry(), Transactions: s.Cluster()}
-	q.arrived, q.maxAge = time.Now(), acceptedAge(r.Header)
-	q.job.Limits = s.Runner.Limits
-	q.job.HasRegistry = q.access.Registry != nil
+	q := s.newQuery(Visitor{r.Viewer(), r.Reader, r.Cluster, r.Registry()}, j)
+	q.maxAge = acceptedAge(r.Header)
 	if q.sources, err = sourcesOf(j.Query); err != nil {
 		return nil, problemOf(err)
 	}
@@ -84,6 +94,16 @@ func (s *Resource) prepare(r *api.Request, extension string) (*query, error) {
 		return q, s.limitToTables(q)
 	}
 	return q, nil
+}
+
+func (s *Resource) newQuery(v Visitor, j job) *query {
+	j.Protocol, j.Limits = protocol, s.Runner.Limits
+	j.HasRegistry = v.Registry != nil
+	if v.Reader {
+		j.Readable = append([]string{}, s.Tables()...) // nil would allow all
+	}
+	access := logpipe.Access{Cluster: v.Cluster, Registry: v.Registry, Transactions: s.Cluster()}
+	return &query{user: cmp.Or(v.Principal, v.Host), visitor: v.Viewer, job: j, access: access, arrived: time.Now()}
 }
 
 func sourcesOf(q ask.Query) (names []string, _ error) {
@@ -107,6 +127,9 @@ func (s *Resource) limitToTables(q *query) error {
 	history := q.job.Query.Records || q.job.Query.Schema != nil || q.job.Query.Skew != ""
 	q.access.Topics = []string{} // nil would allow all
 	for _, source := range q.sources {
+		if q.job.Query.SQL != "" {
+			source = strings.Replace(source, ".", ":", 1)
+		}
 		topics := s.TableTopics(source)
 		if topics == nil || history {
 			return api.Codef(http.StatusForbidden, "forbidden",
@@ -121,7 +144,7 @@ func (s *Resource) limitToTables(q *query) error {
 // read their topics. Other topics need further rights, which only the same visitor is sure to have.
 func (q *query) key() string {
 	text, _ := json.Marshal(q.job) // it has only numbers and text
-	if slices.ContainsFunc(q.sources, func(source string) bool { return !strings.Contains(source, ":") }) {
+	if q.job.Statement != nil || slices.ContainsFunc(q.sources, func(source string) bool { return !strings.Contains(source, ":") }) {
 		return fmt.Sprintf("%q %s", q.visitor, text)
 	}
 	return string(text)
@@ -149,7 +172,7 @@ func parseJob(rawQuery, extension string) (job, error) {
 	}
 	values.Del("formulas")
 	q, err := question.ParseValues(values)
-	return job{Protocol: protocol, Query: q, Extension: extension, EscapeFormulas: formulas == "escape"}, err
+	return job{Query: q, Extension: extension, EscapeFormulas: formulas == "escape"}, err
 }
 
 // statuses has the status of each kind of failed query. The kind itself is the code.

@@ -49,25 +49,26 @@ func (r *result) take(path, parent string) error {
 	return errors.Join(renaming, err)
 }
 
-// download is a result on its way to one client.
-type download struct {
+// Download is a result on its way to one client.
+type Download struct {
 	*result
 	io.Reader
 	closed func()
 }
 
-func (r *result) download(closed func()) *download {
+func (r *result) open(closed func()) *Download {
 	if r.file != nil {
-		return &download{r, r.file, closed}
+		return &Download{r, r.file, closed}
 	}
-	return &download{r, bytes.NewReader(r.body), closed}
+	return &Download{r, bytes.NewReader(r.body), closed}
 }
 
-// Close removes the answer's file, if it has one.
-func (d *download) Close() {
+// Close removes the answer's file, if it has one. Call it once.
+func (d *Download) Close() error {
 	if d.file != nil {
 		_ = d.file.Close() // it was only read
 		d.dir.Remove()
 	}
 	d.closed()
+	return nil
 }

@@ -72,7 +72,7 @@ func (r *Runner) untilClosed(ctx context.Context) (context.Context, context.Canc
 }
 
 // answer runs a query. The caller must close the download, also once the runner is closing.
-func (r *Runner) answer(ctx context.Context, q *query) (*download, error) {
+func (r *Runner) answer(ctx context.Context, q *query) (*Download, error) {
 	r.requests.RLock()
 	found, err := r.await(ctx, q)
 	if err != nil {
@@ -80,7 +80,7 @@ func (r *Runner) answer(ctx context.Context, q *query) (*download, error) {
 		return nil, r.problem(r.Limits.explain(err))
 	}
 	unsent := r.unsentBytes.Add(found.size)
-	d := found.download(func() {
+	d := found.open(func() {
 		r.unsentBytes.Add(-found.size)
 		r.requests.RUnlock()
 	})
@@ -124,7 +124,11 @@ func (q *query) accepts(ctx context.Context, other *result) bool {
 
 // execute waits for a slot and runs a query.
 func (r *Runner) execute(ctx context.Context, q *query) (*result, error) {
-	switch err := r.slots.Acquire(ctx, q.user); err {
+	acquire := r.slots.Acquire
+	if q.job.Statement != nil { // a session has one at a time
+		acquire = r.slots.Wait
+	}
+	switch err := acquire(ctx, q.user); err {
 	case nil:
 	case slots.ErrFull:
 		return nil, busy("%d queries are waiting already; try again, send fewer at once, or raise --query-slots", slots.MaxWaiting)
@@ -147,7 +151,7 @@ func (r *Runner) execute(ctx context.Context, q *query) (*result, error) {
 func (r *Runner) problem(err error) error {
 	failure, ended := errors.AsType[*child.Failure](err)
 	switch {
-	case errors.As(err, new(*api.Problem)), errors.Is(err, context.Canceled):
+	case errors.As(err, new(*api.Problem)), errors.As(err, new(*ask.Error)), errors.Is(err, context.Canceled):
 		return err
 	case ended:
 		r.logger.Warn("a query's process ended without an answer", "error", err, "output", failure.Output)

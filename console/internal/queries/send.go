@@ -20,8 +20,8 @@ const (
 	NotesHeader = "Millrace-Notes"
 	// maxNotesBytes keeps all headers within the 4 KiB that a proxy may allow.
 	maxNotesBytes = 3000
-	// sendTimeout lets the largest answer pass at 4 Mbit/s.
-	sendTimeout = 5 * time.Minute
+	// SendTimeout lets the largest answer pass at 4 Mbit/s.
+	SendTimeout = 5 * time.Minute
 )
 
 // contentTypes has the formats, by the extension of their route.
@@ -34,7 +34,7 @@ var contentTypes = map[string]string{
 
 // serve runs a query and sends its answer. If it returns an error, it has sent nothing.
 func (r *Runner) serve(ctx context.Context, w http.ResponseWriter, q *query) error {
-	setDeadline(w, r.Limits.Timeout+sendTimeout)
+	setDeadline(w, r.Limits.Timeout+SendTimeout)
 	a, err := r.answer(ctx, q)
 	if err != nil {
 		return err
@@ -50,7 +50,7 @@ func (r *Runner) serve(ctx context.Context, w http.ResponseWriter, q *query) err
 	if len(a.Notes) > 0 {
 		w.Header().Set(NotesHeader, encodeNotes(a.Notes))
 	}
-	setDeadline(w, sendTimeout)
+	setDeadline(w, SendTimeout)
 	interrupted := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		setDeadline(w, 0)

@@ -19,15 +19,20 @@ var ErrFull = errors.New("too many queries are waiting")
 // With one queue, a user's script could keep all others waiting, or out. So each user has a queue:
 //
 //  1. Users take turns at free slots.
-//  2. Beyond MaxWaiting, the user with the longest queue loses its newest query.
+//  2. Beyond MaxWaiting, the user with the longest queue loses its newest query. Those that use Wait do not count.
 type Pool struct {
 	mu     sync.Mutex
 	free   int
 	queues []*queue // in the order of their turns; none is empty
 }
 
-type queue struct {
+type owner struct {
 	user    string
+	bounded bool
+}
+
+type queue struct {
+	owner
 	waiting []chan error // oldest first; each gets nil with a slot, or ErrFull
 }
 
@@ -36,8 +41,17 @@ func NewPool(n int) *Pool { return &Pool{free: n} }
 
 // Acquire waits for a slot. If it returns nil, the caller must call Release.
 func (p *Pool) Acquire(ctx context.Context, user string) error {
+	return p.await(ctx, owner{user, true})
+}
+
+// Wait is Acquire for a caller that itself bounds how many wait. It never returns ErrFull.
+func (p *Pool) Wait(ctx context.Context, user string) error {
+	return p.await(ctx, owner{user, false})
+}
+
+func (p *Pool) await(ctx context.Context, o owner) error {
 	turn := make(chan error, 1)
-	p.join(user, turn)
+	p.join(o, turn)
 	select {
 	case err := <-turn:
 		return err
@@ -66,7 +80,7 @@ func (p *Pool) Release() {
 	p.remove(next.waiting[0])
 }
 
-func (p *Pool) join(user string, turn chan error) {
+func (p *Pool) join(o owner, turn chan error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.free > 0 {
@@ -74,19 +88,22 @@ func (p *Pool) join(user string, turn chan error) {
 		turn <- nil
 		return
 	}
-	i := slices.IndexFunc(p.queues, func(q *queue) bool { return q.user == user })
+	i := slices.IndexFunc(p.queues, func(q *queue) bool { return q.owner == o })
 	if i < 0 {
-		i, p.queues = len(p.queues), append(p.queues, &queue{user: user})
+		i, p.queues = len(p.queues), append(p.queues, &queue{owner: o})
 	}
 	p.queues[i].waiting = append(p.queues[i].waiting, turn)
 	longest, total := p.queues[i], 0
 	for _, q := range p.queues {
+		if !q.bounded {
+			continue
+		}
 		total += len(q.waiting)
 		if len(q.waiting) > len(longest.waiting) {
 			longest = q
 		}
 	}
-	if total > MaxWaiting {
+	if o.bounded && total > MaxWaiting {
 		newest := longest.waiting[len(longest.waiting)-1]
 		newest <- ErrFull
 		p.remove(newest)

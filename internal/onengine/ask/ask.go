@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/notation"
 	"github.com/millrace/millrace/internal/onengine/infer"
+	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/log/client"
@@ -49,6 +50,9 @@ type Env struct {
 	Cluster  client.Cluster // for topics
 	Registry codec.Registry // can be nil
 	Memory   *Memory        // nil unless the process answers many queries
+	Session  *Session       // nil unless a client of PostgreSQL has sent the query
+	// Readable, if not nil, lists the only sources that a SELECT can read, each as PIPELINE:SINK.
+	Readable []string
 
 	TempDir       string // "" for the system's
 	StateMemory   int64  // 0 for a pipeline file's own, or else DefaultMemory; sorting takes at most as much again
@@ -64,6 +68,8 @@ type Env struct {
 	Logger   *slog.Logger     // for the log's client; can be nil
 	Progress func(read int64) // can be nil
 	Note     func(string)     // if set, it gets each note as soon as that is known
+
+	read map[string]*outputs.Outputs // by pipeline; see outputsOf
 }
 
 // Summary describes an answer.
@@ -129,6 +135,7 @@ type Plan struct {
 
 func newPlan(q Query, env Env) (*Plan, error) {
 	env.Logger = cmp.Or(env.Logger, slog.New(slog.DiscardHandler))
+	env.read = map[string]*outputs.Outputs{}
 	if !env.Follow && env.Cluster != nil {
 		env.Cluster = client.FailUnreadable(env.Cluster)
 	}

@@ -155,6 +155,9 @@ func (r *run) failed(b *columnar.Batch, rows []int32) error {
 		}
 		return errRefit
 	}
+	if r.env.Session != nil {
+		return question.Errorf(BadRow, "%s; %s", r.describe(first), r.remedy(first, changed))
+	}
 	if !r.q.SkipErrors {
 		return question.Errorf(BadRow, "%s; %s, or skip such rows with %s", r.describe(first), r.remedy(first, changed), r.spell("skip-errors", ""))
 	}

@@ -3,7 +3,6 @@ package ask
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"path"
 	"regexp"
@@ -13,8 +12,6 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/internal/sql/syntax"
-	"github.com/millrace/millrace/internal/topicname"
-	"github.com/millrace/millrace/log/client"
 )
 
 // Local is a source outside the log.
@@ -34,7 +31,10 @@ type input struct {
 
 // openInputs gives the selection a plan for each distinct source.
 func (p *Plan) openInputs(ctx context.Context, local map[string]Local) error {
-	inputs := p.listInputs(ctx, local)
+	inputs, err := p.listInputs(ctx, local)
+	if err != nil {
+		return err
+	}
 	if err := cmp.Or(p.checkParameters(inputs), p.divideTypes(inputs)); err != nil {
 		return err
 	}
@@ -50,14 +50,19 @@ func (p *Plan) openInputs(ctx context.Context, local map[string]Local) error {
 	return nil
 }
 
-func (p *Plan) listInputs(ctx context.Context, local map[string]Local) (inputs []input) {
+func (p *Plan) listInputs(ctx context.Context, local map[string]Local) (inputs []input, err error) {
 	s := p.selection
 	for _, source := range p.sql.Sources() {
 		in := input{Plan: &Plan{q: p.q, env: p.env, sql: p.sql}, at: source.Span}
 		if source.Literal {
 			in.local = local[source.Name]
 		}
-		in.q.Source = cmp.Or(in.local.Path, p.spelling(ctx, source))
+		in.q.Source = in.local.Path
+		if in.local.Path == "" {
+			if in.q.Source, err = p.resolve(ctx, source); err != nil {
+				return nil, p.sql.errorAt(source.Span, err)
+			}
+		}
 		i := slices.IndexFunc(inputs, func(other input) bool { return other.q.Source == in.q.Source && other.local.Path == in.local.Path })
 		if i < 0 {
 			i = len(inputs)
@@ -70,7 +75,7 @@ func (p *Plan) listInputs(ctx context.Context, local map[string]Local) (inputs [
 	for _, in := range inputs {
 		in.several = len(inputs) > 1
 	}
-	return inputs
+	return inputs, nil
 }
 
 // keepQualifier gives a source its stem as an alias, if its node cannot have that name. Of two files with one stem,
@@ -82,22 +87,6 @@ func (p *Plan) keepQualifier(source *syntax.Source) {
 	if table != nil && node != alias && (!source.Literal || node == alias+"_2" && !second) {
 		table.As = syntax.Ident{Span: source.Span, Name: alias}
 	}
-}
-
-// spelling returns an unquoted name in lower case if only that is a topic. A query has no right to list the topics.
-func (p *Plan) spelling(ctx context.Context, source *syntax.Source) string {
-	lower := strings.ToLower(source.Name)
-	if source.Literal || source.Quoted || lower == source.Name || !topicname.Valid(source.Name) {
-		return source.Name
-	}
-	c := client.New(p.env.Cluster, client.Options{Logger: p.env.Logger})
-	if _, err := c.DescribeTopic(ctx, source.Name); !errors.Is(err, client.ErrUnknownTopic) {
-		return source.Name
-	}
-	if _, err := c.DescribeTopic(ctx, lower); err != nil {
-		return source.Name
-	}
-	return lower
 }
 
 var notInNode = regexp.MustCompile(`[^A-Za-z0-9]+`)

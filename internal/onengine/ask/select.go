@@ -36,7 +36,7 @@ func Select(ctx context.Context, q Query, local map[string]Local, env Env) (*Pla
 	if err != nil {
 		return nil, err
 	}
-	if p.sql, err = Parse(q); err != nil {
+	if p.sql, err = parse(q, env.Session); err != nil {
 		return nil, err
 	}
 	p.name = selectName
@@ -121,7 +121,7 @@ func (p *Plan) buildSelect() (err error) {
 		}
 		in.castNumerals()
 	}
-	prompt := &sql.Prompt{Statement: p.sql.tree, Inputs: s.reads, Now: s.now}
+	prompt := &sql.Prompt{Statement: p.sql.tree, Inputs: s.reads, Now: s.now, Client: p.env.Session != nil}
 	if s.nested {
 		prompt.Statement = asSubquery(p.sql.tree)
 	}

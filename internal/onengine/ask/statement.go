@@ -23,7 +23,10 @@ type Statement struct {
 }
 
 // Parse parses q.SQL, and refuses the parameters whose place it takes. The error is an *Error.
-func Parse(q Query) (*Statement, error) {
+func Parse(q Query) (*Statement, error) { return parse(q, nil) }
+
+// parse is Parse for the query of a session, which may be nil.
+func parse(q Query, session *Session) (_ *Statement, err error) {
 	for _, p := range []struct {
 		name, instead string
 		set           bool
@@ -41,7 +44,12 @@ func Parse(q Query) (*Statement, error) {
 			return nil, question.Invalid(p.name, "it does not apply to SQL; use %s", p.instead)
 		}
 	}
-	tree, err := syntax.Parse(q.SQL, nil)
+	var tree *syntax.Statement
+	if session != nil {
+		tree, err = syntax.ParseWith(q.SQL, session.Parameters)
+	} else {
+		tree, err = syntax.Parse(q.SQL, nil)
+	}
 	if err != nil {
 		return nil, (&Statement{tree: &syntax.Statement{Text: q.SQL}}).explain(err)
 	}
@@ -80,7 +88,8 @@ func (s *Statement) explain(err error) error {
 func (s *Statement) errorAt(at syntax.Span, err error) error {
 	if fault, ok := errors.AsType[*Error](err); ok && (fault.Param == "" || fault.Param == "source") {
 		fault.Param = "sql"
-		fault.Text, fault.At = s.tree.Text, at.From
+		fault.Text = s.tree.Text
+		fault.At, fault.To = at.From, at.To
 	}
 	return err
 }

@@ -95,12 +95,7 @@ func (p *Plan) sink() *outputs.Sink {
 
 // findSink takes the source from what a pipeline has recorded of its sinks.
 func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) {
-	all, err := p.env.Memory.Outputs(ctx, p.env.Cluster, pipeline)
-	for cause, kind := range map[error]Kind{outputs.ErrNone: NotFound, outputs.ErrInvalid: BadRow, client.ErrNotAuthorized: Forbidden} {
-		if errors.Is(err, cause) {
-			return question.Errorf(kind, "%v", err)
-		}
-	}
+	all, err := p.outputsOf(ctx, pipeline)
 	if err != nil {
 		return p.classify(err)
 	}

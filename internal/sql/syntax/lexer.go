@@ -17,6 +17,7 @@ const (
 	stringToken
 	numberToken
 	boolToken // the value of a variable
+	parameterToken
 	operatorToken
 	punctuationToken
 )
@@ -41,6 +42,7 @@ type lexer struct {
 	at            int
 	expand        func(string) (string, error)
 	expandedBytes int
+	client        bool // see ParseWith
 }
 
 // all returns the tokens. The last is an endToken, or a badToken if there is an error.

@@ -138,6 +138,9 @@ func (l *lexer) code(base, most int) (code rune, n int) {
 func (l *lexer) dollarString() token {
 	from := l.at
 	l.at++
+	if l.client && isDigit(l.peek(0)) {
+		return l.parameter(from)
+	}
 	quote := "$" + l.take(inWord) + "$"
 	if !l.skip("$") {
 		refuse(Span{from, l.at}, "a parameter", parameterHint)

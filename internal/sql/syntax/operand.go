@@ -50,6 +50,8 @@ func (p *parser) operand() *Expr {
 	}
 	var e *Expr
 	switch {
+	case t.kind == parameterToken:
+		return p.parameter()
 	case p.accept("null"):
 		e = &Expr{Kind: Null}
 	case p.acceptAny("true", "false"):

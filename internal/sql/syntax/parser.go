@@ -21,15 +21,18 @@ type parser struct {
 	at        int    // the next token
 	depth     int
 
+	client     bool // see ParseWith
+	parameters []*Parameter
+
 	ctes    []*CTE // those in scope, the innermost last
 	windows map[*Select][]namedWindow
 	uses    []windowUse      // of named windows that are not yet resolved
 	written map[*Expr]string // the names of calls that the tree spells differently
 }
 
-func newParser(s *Statement, expand func(string) (string, error)) *parser {
-	l := lexer{text: []rune(s.Text), expand: expand}
-	p := &parser{statement: s, windows: map[*Select][]namedWindow{}, written: map[*Expr]string{}}
+func newParser(s *Statement, l lexer, parameters []*Parameter) *parser {
+	l.text = []rune(s.Text)
+	p := &parser{statement: s, client: l.client, parameters: parameters, windows: map[*Select][]namedWindow{}, written: map[*Expr]string{}}
 	p.tokens, p.bad = l.all()
 	return p
 }

@@ -58,6 +58,9 @@ func (p *parser) item() Item {
 	if p.accept("as") || p.isAlias() {
 		item.As = p.label()
 	}
+	if p.client {
+		item.As.Name = folded(item.As)
+	}
 	return item
 }
 

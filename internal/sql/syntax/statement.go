@@ -20,12 +20,16 @@ type Statement struct {
 // expand gets the text of each token that has a ${…}, without quotes, and substitutes the variables. What it returns is never
 // read as SQL. If expand is nil, ${ is plain text.
 func Parse(text string, expand func(raw string) (string, error)) (*Statement, error) {
+	return parse(text, lexer{expand: expand}, nil)
+}
+
+func parse(text string, l lexer, parameters []*Parameter) (*Statement, error) {
 	s := &Statement{Text: text}
 	if len(text) > maxBytes {
 		return nil, Errorf(Span{0, 1}, "too-large", "the query is longer than %d bytes", maxBytes).
 			WithHint("put a long list of values into a file, and join that")
 	}
-	p := newParser(s, expand)
+	p := newParser(s, l, parameters)
 	if err := catch(p.parse); err != nil {
 		return nil, err
 	}

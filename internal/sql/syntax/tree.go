@@ -156,6 +156,8 @@ type Expr struct {
 	Query *Query
 	ID    int
 
+	Parameter *Parameter // of a literal that stands for one which is being described
+
 	Type Type
 	Try  bool
 

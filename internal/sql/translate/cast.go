@@ -66,7 +66,9 @@ func unpadded(e *syntax.Expr) *syntax.Expr {
 func (t *translator) castArray(x term, element func(term) term) term {
 	switch {
 	case x.null:
-		return null(arrayOf(element(untyped(null(textType))).Type))
+		to := arrayOf(element(untyped(null(textType))).Type)
+		infer(x, to)
+		return null(to)
 	case x.Untyped:
 		x.items = t.readArray(x)
 	case !x.isArray():
@@ -186,6 +188,7 @@ func (t *translator) toDecimal(x term, scale int64) term {
 
 // toNumeric casts to numeric without a scale, which keeps a number's digits.
 func (t *translator) toNumeric(x term) term {
+	infer(x, typeOf(columnar.Decimal))
 	s, _ := x.value.(string)
 	switch s = strings.TrimSpace(s); {
 	case x.null:

@@ -135,6 +135,7 @@ func (t *translator) rowIn(row *syntax.Expr, items []*syntax.Expr) term {
 func (t *translator) anyElement(op string, x, list term) term {
 	switch {
 	case list.null:
+		infer(list, arrayOf(x.Type))
 		return null(booleanType)
 	case list.Untyped:
 		list.items = t.readArray(list)

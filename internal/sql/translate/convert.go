@@ -18,6 +18,7 @@ func (t *translator) convert(x term, to Type) term {
 	}
 	at := x.at
 	to.Untyped = false
+	infer(x, to)
 	switch both, ok := wider(x.Type, to); {
 	case x.fails:
 		x.Type = to
@@ -118,10 +119,14 @@ func (t *translator) read(x term, to Type) term {
 		return t.toDecimal(x, int64(to.Scale))
 	case to.isWhole():
 		s, _ := x.value.(string)
-		if _, err := strconv.ParseInt(strings.TrimSpace(s), 10, 64); err != nil {
+		n, err := strconv.ParseInt(strings.TrimSpace(s), 10, 64)
+		if err != nil {
 			return t.invalid(x, to, "42")
 		}
-		return t.folded(t.build("int($1)", x)).like(to)
+		if x.Shown != "" || x.Derived {
+			return t.build("int($1)", x).like(to)
+		}
+		return integer(n).like(to)
 	}
 	return t.castTo(x, to).like(to)
 }

@@ -45,16 +45,17 @@ type term struct {
 	null   bool // it is the literal NULL, perhaps with a type
 	fails  bool // it is a call of fail, which takes any type
 
-	value     any       // of a literal: a string, an int64 or a bool
-	digits    *Text     // of a literal with a fraction, as a float64
-	trimmed   *term     // see withoutZeros
-	items     []term    // of an array that is spelled out
-	divided   []term    // the operands of /
-	joined    []term    // the operands of ||
-	interval  *Interval // of a constant interval
-	months    *term     // of an interval that has some; Code is the rest
-	standIn   string    // code of the same type, if no column has that type; see typed
-	unwrapped *Text     // of an aggregate call with a condition: without its parentheses
+	parameter *syntax.Parameter // of a literal; see infer
+	value     any               // of a literal: a string, an int64 or a bool
+	digits    *Text             // of a literal with a fraction, as a float64
+	trimmed   *term             // see withoutZeros
+	items     []term            // of an array that is spelled out
+	divided   []term            // the operands of /
+	joined    []term            // the operands of ||
+	interval  *Interval         // of a constant interval
+	months    *term             // of an interval that has some; Code is the rest
+	standIn   string            // code of the same type, if no column has that type; see typed
+	unwrapped *Text             // of an aggregate call with a condition: without its parentheses
 }
 
 // like returns x with what another type says beyond a column's.

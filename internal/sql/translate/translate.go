@@ -170,7 +170,9 @@ func (t *translator) exprs(list []*syntax.Expr) []term {
 func (t *translator) node(e *syntax.Expr) term {
 	switch e.Kind {
 	case syntax.Null, syntax.Bool, syntax.Number, syntax.String:
-		return t.literal(e)
+		x := t.literal(e)
+		x.parameter = e.Parameter
+		return x
 	case syntax.Column:
 		return t.column(e.ID)
 	case syntax.Operator:
