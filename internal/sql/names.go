@@ -11,7 +11,7 @@ import (
 // A field is a column as a query names it.
 type field struct {
 	table, name string
-	source      string // that of a table, with all its dots
+	source      string // the name of a table with its schema
 	value       *expr
 	merged      bool // by USING, so it needs its table's name
 	extra       bool // not part of *

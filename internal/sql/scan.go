@@ -20,7 +20,8 @@ func (b *binder) scan(source *syntax.Source) relation {
 	in := must(b.input(source))
 	s := &scan{header: b.header(source.Span, word(in.Name), columns{}), input: in, columns: map[int]column{}}
 	b.words = append(b.words, s.label)
-	table := source.Name[strings.LastIndexByte(source.Name, '.')+1:]
+	parts := strings.Split(source.Name, ".")
+	table, qualified := parts[len(parts)-1], strings.Join(parts[max(len(parts)-2, 0):], ".")
 	if source.Literal {
 		table = in.Name
 	}
@@ -31,7 +32,7 @@ func (b *binder) scan(source *syntax.Source) relation {
 		ids[entry.Name] = id
 		s.has[id] = true
 		s.columns[id] = column{name: entry.Name, sql: "the column " + entry.Name + " of " + table}
-		r.fields = append(r.fields, field{table: table, source: source.Name, name: entry.Name, value: columnAt(source.Span, id)})
+		r.fields = append(r.fields, field{table: table, source: qualified, name: entry.Name, value: columnAt(source.Span, id)})
 	}
 	if in.Table != nil {
 		key := each(in.Table.Key, func(name string) int { return ids[name] })

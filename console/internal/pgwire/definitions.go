@@ -73,7 +73,7 @@ var reportedSettings = []string{
 func only(spelling, value string, others ...string) definition {
 	return definition{spelling, value, func(given string) (string, error) {
 		if !slices.ContainsFunc(slices.Concat(others, []string{value}), func(same string) bool { return strings.EqualFold(given, same) }) {
-			return "", errorf(featureNotSupported, "it is always %q on this server; leave it as it is", value)
+			return "", errorf(featureNotSupported, "it is always %q on this server; let the client ask for that, or for nothing", value)
 		}
 		return value, nil
 	}}

@@ -1,0 +1,115 @@
+package console_test
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/console/internal/consoletest"
+	"github.com/millrace/millrace/console/internal/slots"
+)
+
+// session is a client of PostgreSQL's protocol.
+type session struct {
+	fixture
+	conn *pgconn.PgConn
+	err  error // of its login
+}
+
+// serveSQL returns a function that logs in.
+func (f fixture) serveSQL() func(user, password string) session {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	f.must(err)
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		if err := f.Console.ServeSQL(l, nil); err != nil {
+			f.t.Error(err)
+		}
+	})
+	f.t.Cleanup(func() {
+		f.Console.Close()
+		serving.Wait()
+	})
+	return func(user, password string) session {
+		config, err := pgconn.ParseConfig("postgres://" + l.Addr().String() + "/sums?sslmode=disable")
+		f.must(err)
+		config.User, config.Password = user, password
+		conn, err := pgconn.ConnectConfig(f.t.Context(), config)
+		return session{f, conn, err}
+	}
+}
+
+// ask returns the rows, or else the SQLSTATE.
+func (s session) ask(sql string) string {
+	result := &pgconn.Result{Err: s.err}
+	if s.err == nil {
+		result = s.conn.ExecParams(s.t.Context(), sql, nil, nil, nil, nil).Read()
+	}
+	if failed, ok := errors.AsType[*pgconn.PgError](result.Err); ok {
+		return failed.Code
+	}
+	return fmt.Sprintf("%s %v", result.Rows, result.Err)
+}
+
+const ten = "[[10]] <nil>"
+
+func TestSessionHasTheRightsOfItsLogin(t *testing.T) {
+	f, _ := startQueries(t, consoletest.Options{Authorize: true})
+	f.Run(sums)
+	logIn := f.serveSQL()
+	anonymous := logIn("anonymous", "")
+	f.Until("the total is there", func() bool { return anonymous.ask("SELECT n FROM total") == ten })
+
+	app := logIn("token", consoletest.ReadToken)
+	f.equal(ten+" 42501 42501", app.ask("SELECT n FROM sums.table"), app.ask("SELECT n FROM stream"), app.ask("SELECT n FROM other.total"))
+	f.equal(ten, logIn("token", consoletest.Token).ask("SELECT sum(n) FROM stream"))
+	f.equal("28P01 28P01", logIn("token", "guess").ask(""), logIn("token", "").ask(""))
+
+	f.As("anna")
+	anna := logIn("anna", consoletest.Password)
+	f.equal("42501", anna.ask("SELECT n FROM total"))
+	f.allowAnna(read, topic, "sums.pipeline-status")
+	f.allowAnna(read, topic, "total")
+	f.equal(ten, anna.ask("SELECT n FROM total"))
+	f.SetACL(kmsg.ACLPermissionTypeDeny, "anna", read, topic, "total")
+	f.equal("42501", anna.ask("SELECT n FROM total"))
+	f.equal("28P01", logIn("anna", "guess").ask(""))
+}
+
+func TestNobodyIsAnonymousWhereALoginIsNeeded(t *testing.T) {
+	f, _ := startQueries(t, consoletest.Options{Login: true})
+	f.equal("28P01", f.serveSQL()("anonymous", "").ask(""))
+}
+
+func TestSessionOutlivesItsQueries(t *testing.T) {
+	f, _ := startQueries(t, consoletest.Options{})
+	f.Run(sums)
+	logIn := f.serveSQL()
+	s := logIn("anonymous", "")
+	f.Until("the total is there", func() bool { return s.ask("SELECT n FROM total") == ten })
+	for sql, code := range map[string]string{
+		"SELECT (":             "42601",
+		"SELECT nn FROM total": "42703",
+		"SELECT n FROM u":      "42P01",
+		"SELECT 'x' || n::text::date::text FROM total": "22000",
+		"SELECT fills(n) FROM total":                   "53000",
+		"SELECT exits(n) FROM total":                   "XX000",
+		"DELETE FROM total":                            "25006",
+	} {
+		f.equal(code+" "+ten, s.ask(sql), s.ask("SELECT n FROM total"))
+	}
+	s.ask("SET statement_timeout = 50")
+	f.equal("57014", s.ask("SELECT hangs(n) FROM total"))
+
+	var pool sync.WaitGroup // is larger than the queue of HTTP requests
+	for i := range 2 * slots.MaxWaiting {
+		member := logIn("anonymous", "")
+		pool.Go(func() { f.equal(ten, member.ask(fmt.Sprint("SELECT n FROM total LIMIT ", i+1))) })
+	}
+	pool.Wait()
+}
