@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/millrace/millrace/bench/internal/processes"
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log"
@@ -288,5 +289,5 @@ func costOfViewers(viewers int, view func(viewer int) error) (ms float64, err er
 func cpuTimeWithChildren() time.Duration {
 	var u syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_CHILDREN, &u) // fails only for other arguments
-	return cpuTime() + time.Duration(u.Utime.Nano()+u.Stime.Nano())
+	return cpuTime() + time.Duration(u.Utime.Nano()+u.Stime.Nano()) + processes.Time(processes.Children(os.Getpid())...)
 }

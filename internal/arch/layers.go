@@ -243,7 +243,7 @@ var Importers = map[string][]string{
 	"github.com/twmb/franz-go/pkg/sr":          {"connectors/registryclient"},
 	"github.com/twmb/franz-go/pkg/kfake":       {},
 	"github.com/twmb/avro":                     {},
-	"github.com/jackc/pgx/v5":                  {"connectors/internal/pg", "connectors/postgres/...", "connectors/pgsink", "internal/pgtypes", "console/internal/pgwire"},
+	"github.com/jackc/pgx/v5":                  {"connectors/internal/pg", "connectors/postgres/...", "connectors/pgsink", "internal/pgtypes", "console/internal/pgwire", "bench/internal/database"},
 	"github.com/go-sql-driver/mysql":           {"internal/mysqlconn"},
 	"github.com/bufbuild/protocompile":         {"internal/schemas/protoschema"},
 	"github.com/parquet-go/parquet-go":         {"connectors/codec/parquet"},
