@@ -129,6 +129,7 @@ var Layers = []Placement{
 	{"internal/objectstore", 46},
 	{"operators/internal/rowbuffer", 45},
 	{"internal/lookup", 45},
+	{"internal/pgcatalog", 45},
 	{"internal/question", 45},
 	{"internal/sql", 44},
 	{"internal/bycolumn", 43},

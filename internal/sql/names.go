@@ -136,6 +136,9 @@ func (n *names) reach(owner *names, f *field, path []syntax.Ident) *field {
 // resolve returns the value of a Name.
 func (n *names) resolve(x *expr) *expr {
 	f, members := n.lookup(x.Path)
+	if f == nil && x.Otherwise != nil {
+		return x.Otherwise
+	}
 	if f == nil {
 		refuse(n.unknown(x))
 	}

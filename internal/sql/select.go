@@ -3,6 +3,7 @@ package sql
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/translate"
@@ -89,8 +90,10 @@ func (b *binder) item(item syntax.Item, in *names) []field {
 	case value.Kind == syntax.Member:
 		name = value.Path[0].Name
 	case x.Kind == syntax.Name:
-		f, _ := in.lookup(x.Path)
-		name = f.name
+		name = strings.ToLower(x.Path[0].Name)
+		if f, _ := in.lookup(x.Path); f != nil {
+			name = f.name
+		}
 	case x.Kind == syntax.Scalar:
 		name = b.subqueries[value.ID].fields[0].name
 	}

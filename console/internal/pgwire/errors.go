@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/queries"
 	"github.com/millrace/millrace/internal/onengine/ask"
+	"github.com/millrace/millrace/internal/pgcatalog"
 )
 
 // The SQLSTATEs, by PostgreSQL's names.
@@ -98,6 +99,7 @@ var (
 		"unknown-name": undefinedTable, "unknown-column": undefinedColumn, "unknown-parameter": undefinedParameter,
 		"unknown-function": undefinedFunction, "argument-count": undefinedFunction, "type-mismatch": undefinedFunction,
 		"bad-argument": dataException, "always-fails": dataException, queries.BadParameter: invalidBinaryValue,
+		pgcatalog.UnknownObject: undefinedObject,
 	}
 	byKind = map[ask.Kind]string{
 		ask.BadQuery: syntaxOrAccessViolation, ask.NotFound: undefinedTable, ask.Forbidden: insufficientPrivilege,

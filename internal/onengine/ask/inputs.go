@@ -53,6 +53,9 @@ func (p *Plan) openInputs(ctx context.Context, local map[string]Local) error {
 func (p *Plan) listInputs(ctx context.Context, local map[string]Local) (inputs []input, err error) {
 	s := p.selection
 	for _, source := range p.sql.Sources() {
+		if s.relations[s.reads[source]] != nil {
+			continue
+		}
 		in := input{Plan: &Plan{q: p.q, env: p.env, sql: p.sql}, at: source.Span}
 		if source.Literal {
 			in.local = local[source.Name]

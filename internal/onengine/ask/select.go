@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/pgcatalog"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/internal/sql"
 	"github.com/millrace/millrace/internal/sql/syntax"
@@ -28,6 +29,8 @@ type selection struct {
 	nested  bool                      // operators apply the statement's order and limit, as they do a subquery's
 	changes bool                      // the answer is the changes of a table, which mean nothing without its key
 	result  *sql.Result               // set by build
+
+	relations map[string]*pgcatalog.Rows // those of the catalog that it reads, by the names of their nodes
 }
 
 // Select plans q.SQL. local has those sources in single quotes that are outside the log, by their text. It reads no other file.
@@ -36,13 +39,17 @@ func Select(ctx context.Context, q Query, local map[string]Local, env Env) (*Pla
 	if err != nil {
 		return nil, err
 	}
-	if p.sql, err = parse(q, env.Session); err != nil {
+	catalog := p.newCatalog(ctx)
+	if p.sql, err = parse(q, env.Session, catalog); err != nil {
 		return nil, err
 	}
 	p.name = selectName
 	p.selection = &selection{reads: map[*syntax.Source]string{}, limit: p.settings.Limit}
 	if !env.Follow {
 		p.selection.now = time.Now()
+	}
+	if err := p.openRelations(catalog); err != nil {
+		return nil, err
 	}
 	if err := p.openInputs(ctx, local); err != nil {
 		return nil, err
@@ -125,8 +132,16 @@ func (p *Plan) buildSelect() (err error) {
 	if s.nested {
 		prompt.Statement = asSubquery(p.sql.tree)
 	}
-	configure := func(n *dsl.Node) error { return s.inputOf(n).configure(n) }
+	configure := func(n *dsl.Node) error {
+		if s.relations[n.Name] != nil {
+			return p.configure(n)
+		}
+		return s.inputOf(n).configure(n)
+	}
 	then := func(from dsl.Edge, table *operators.Table, eventTime bool) ([]*dsl.Node, error) {
+		if prompt.Result == nil && s.relations[from.From.Name] != nil {
+			return nil, nil
+		}
 		if prompt.Result == nil {
 			return s.inputOf(from.From).planSteps(from, table, eventTime)
 		}
@@ -138,6 +153,7 @@ func (p *Plan) buildSelect() (err error) {
 		return p.sql.explain(err)
 	}
 	p.adapt(p.graph)
+	s.readRelations(p.graph)
 	var chains []*question.Chain
 	for _, in := range s.inputs {
 		in.adapt(p.graph)
@@ -160,7 +176,7 @@ func asSubquery(s *syntax.Statement) *syntax.Statement {
 
 // declareInputs returns the pipeline that the statement continues.
 func (p *Plan) declareInputs() (name string, text []byte, _ dsl.Catalog) {
-	var entries []string
+	entries := p.selection.declareRelations()
 	for _, in := range p.inputs() {
 		if in.file != nil {
 			return in.q.Source, in.file, dsl.Catalog{}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/pgcatalog"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/internal/sql/syntax"
 )
@@ -23,10 +24,10 @@ type Statement struct {
 }
 
 // Parse parses q.SQL, and refuses the parameters whose place it takes. The error is an *Error.
-func Parse(q Query) (*Statement, error) { return parse(q, nil) }
+func Parse(q Query) (*Statement, error) { return parse(q, nil, nil) }
 
-// parse is Parse for the query of a session, which may be nil.
-func parse(q Query, session *Session) (_ *Statement, err error) {
+// parse is Parse for the query of a session with its catalog. Both may be nil.
+func parse(q Query, session *Session, catalog *pgcatalog.Catalog) (_ *Statement, err error) {
 	for _, p := range []struct {
 		name, instead string
 		set           bool
@@ -46,7 +47,7 @@ func parse(q Query, session *Session) (_ *Statement, err error) {
 	}
 	var tree *syntax.Statement
 	if session != nil {
-		tree, err = syntax.ParseWith(q.SQL, session.Parameters)
+		tree, err = catalog.Parse(q.SQL, session.Parameters)
 	} else {
 		tree, err = syntax.Parse(q.SQL, nil)
 	}

@@ -106,7 +106,7 @@ func (p *parser) bareTable() *Table {
 		refuse(p.here(), "ROWS FROM", "call each function WITH ORDINALITY, and join on that")
 	case p.is("values", "("):
 		fail(p.here(), "VALUES in FROM takes parentheses", "write (VALUES (1), (2)) AS t(n)")
-	case p.isName() && p.peek(1).key == "(":
+	case p.isName() && p.peek(1).key == "(", p.acceptFunctionSchema():
 		return p.tableFunction()
 	case !p.isSubquery() && p.accept("("):
 		t = p.joins()

@@ -25,7 +25,12 @@ func limitDepth(at Span, depth int) {
 }
 
 // A measure checks the depth and size of a finished tree, since the parser builds chains without recursion.
-type measure struct{ nodes int }
+// It is also the walk of Statement.Rewrite.
+type measure struct {
+	nodes    int
+	rewriter Rewriter         // can be nil
+	sources  map[*Source]bool // if not nil, it gets those that the tree has
+}
 
 func (m *measure) node(at Span, depth int) {
 	m.nodes++
@@ -38,6 +43,9 @@ func (m *measure) query(q *Query, depth int) {
 		return
 	}
 	m.node(q.Span, depth)
+	if m.rewriter != nil {
+		m.rewriter.Query(q)
+	}
 	depth++
 	for _, cte := range q.With {
 		m.query(cte.Query, depth)
@@ -70,6 +78,12 @@ func (m *measure) table(t *Table, depth int) {
 		return
 	}
 	m.node(t.Span, depth)
+	if m.rewriter != nil {
+		m.rewriter.Table(t)
+	}
+	if m.sources != nil {
+		m.sources[t.Source] = true
+	}
 	depth++
 	m.query(t.Query, depth)
 	m.exprs(depth, t.Func, t.AsOf)
@@ -99,6 +113,9 @@ func (m *measure) exprs(depth int, exprs ...*Expr) {
 			m.exprs(depth+1, o.PartitionBy...)
 			m.orders(o.OrderBy, depth+1)
 			m.exprs(depth+1, o.Frame.Start.Offset, o.Frame.End.Offset)
+		}
+		if m.rewriter != nil {
+			m.rewriter.Expr(e)
 		}
 	}
 }

@@ -15,6 +15,7 @@ func (p *parser) suffixed() *Expr {
 		switch {
 		case p.accept("::"):
 			e = p.finish(start, &Expr{Kind: Cast, Args: []*Expr{e}, Type: p.castType()})
+		case p.acceptCollation():
 		case p.accept("["):
 			e = p.subscript(start, e)
 		case p.accept(".", "*"):
@@ -98,7 +99,7 @@ func (p *parser) named() *Expr {
 		return &Expr{Kind: Name, Path: path}
 	case p.accept("(", "+", ")"):
 		refuse(p.since(first.Span), "(+)", "write LEFT JOIN")
-	case len(path) == 2 && first.key == "pg_catalog":
+	case len(path) == 2 && (first.key == "pg_catalog" || p.client && first.key == "information_schema"):
 		return p.call(path[1])
 	case len(path) > 1:
 		refuse(p.since(first.Span), "a function's name with a dot", "write the name alone, with all arguments in the parentheses")

@@ -75,6 +75,8 @@ func (p *parser) above(floor precedence) *Expr {
 func (p *parser) precedence() precedence {
 	t := p.peek(0)
 	switch {
+	case p.isQualifiedOperator():
+		return precOther
 	case p.is("at", "time"):
 		return precZone
 	case p.is("similar", "to"), p.is("not", "similar"), p.is("overlaps", "("), p.is("not") && precedences[p.peek(1).key] == precLike:
@@ -194,7 +196,7 @@ func (p *parser) overlaps(start Span, left *Expr) *Expr {
 
 // binary reads an operator that is a symbol, and its right operand.
 func (p *parser) binary(start Span, left *Expr, prec precedence) *Expr {
-	op, not := p.next().key, false
+	op, not := p.symbol(), false
 	if name, ok := patternOperators[strings.TrimPrefix(op, "!")]; ok {
 		op, not = name, op[0] == '!'
 	}

@@ -157,6 +157,7 @@ type Expr struct {
 	ID    int
 
 	Parameter *Parameter // of a literal that stands for one which is being described
+	Otherwise *Expr      // of a Name: its value if no column has that name
 
 	Type Type
 	Try  bool

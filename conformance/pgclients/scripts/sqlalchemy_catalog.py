@@ -1,0 +1,19 @@
+"""SQLAlchemy with psycopg, which asks the catalog when it connects, and pandas, which asks whether a query is a table's name."""
+
+import pandas
+import sqlalchemy
+from checks import check, rows
+
+engine = sqlalchemy.create_engine("postgresql+psycopg://")
+with engine.connect() as conn:
+    check("the connection", engine.dialect.default_schema_name, (engine.dialect.server_version_info or ())[:1])
+    rows("a query", conn.execute(sqlalchemy.text("SELECT city, orders FROM totals WHERE orders > :n ORDER BY city"), {"n": 333}))
+
+inspector = sqlalchemy.inspect(engine)
+check("has_table", inspector.has_table("totals"), inspector.has_table("totals", "shop"), inspector.has_table("nothing"))
+check("names", inspector.get_schema_names(), sorted(inspector.get_table_names()))
+
+frame = pandas.read_sql("SELECT * FROM totals ORDER BY city", engine)
+check("read_sql", frame.dtypes.to_dict(), frame.to_dict("list"))
+frame = pandas.read_sql_query("SELECT * FROM sales WHERE id <= %(n)s ORDER BY id", engine, params={"n": 2})
+check("read_sql_query", frame.dtypes.to_dict(), frame.to_dict("list"))
