@@ -83,7 +83,7 @@ func TestHTTPRecipes(t *testing.T) {
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, g.blocks("A web page")[0]) }))
 	defer site.Close()
 	console, brokers, prometheus := "127.0.0.1:"+rig.FreePort(t), "127.0.0.1:"+rig.FreePort(t), "127.0.0.1:"+rig.FreePort(t)
-	g.text = strings.NewReplacer("127.0.0.1:9640", console, "http://localhost:8000", site.URL, "localhost:9090", prometheus).Replace(string(text))
+	g.text = strings.NewReplacer("127.0.0.1:9640", console, "5433", rig.FreePort(t), "http://localhost:8000", site.URL, "localhost:9090", prometheus).Replace(string(text))
 	g.env = []string{"MILLRACE_BROKERS=" + brokers, "PATH=" + g.dir + ":" + os.Getenv("PATH")}
 	httpMust(t, os.Symlink(rig.Program(t), filepath.Join(g.dir, "millrace")))
 	httpMust(t, os.WriteFile(filepath.Join(g.dir, "tokens"), []byte(token), 0o600))
@@ -108,7 +108,17 @@ func TestHTTPRecipes(t *testing.T) {
 		return exec.Command(server, "--config.file="+config, "--storage.tsdb.path="+t.TempDir(), "--web.listen-address="+prometheus)
 	})
 
-	t.Run("notebook", func(t *testing.T) {
+	t.Run("psql", func(t *testing.T) {
+		install.Need(t, "psql")
+		recipe := g.blocks("psql")
+		httpMust(t, g.prints(t, recipe[1], "sh", "-c", recipe[0]))
+	})
+	t.Run("pandas", func(t *testing.T) {
+		python := filepath.Join(install.Conda(t, "pandas", "sqlalchemy", "psycopg"), "bin", "python")
+		recipe := g.blocks("pandas")
+		httpMust(t, g.prints(t, recipe[1], python, "-c", recipe[0]))
+	})
+	t.Run("Parquet", func(t *testing.T) {
 		// The proxy counts queries. Its header makes the console ask for a login.
 		var queries atomic.Int32
 		proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
@@ -120,7 +130,7 @@ func TestHTTPRecipes(t *testing.T) {
 		}})
 		defer proxy.Close()
 		python := filepath.Join(install.Conda(t, "duckdb-extension-httpfs=1.5", "python-duckdb", "pandas", "pyarrow"), "bin", "python")
-		recipe := g.blocks("A notebook")
+		recipe := g.blocks("Parquet over HTTP")
 		want := recipe[1] + strings.Repeat("Lima Oslo Lima 2 7 40 9 7 7\n", 6)
 		httpMust(t, g.prints(t, want, python, "-c", httpPrelude+recipe[0]+httpFormats, proxy.URL, token))
 		if n := queries.Load(); n != 6 {
@@ -138,9 +148,9 @@ func TestHTTPRecipes(t *testing.T) {
 		want, _, _ := strings.Cut(recipe[2], "[")
 		rig.Until(t, func() error { return g.prints(t, want, "sh", "-c", recipe[1]) })
 	})
-	t.Run("psql", func(t *testing.T) {
+	t.Run("a copy in a database", func(t *testing.T) {
 		install.Need(t, "psql")
-		recipe := g.blocks("psql")
+		recipe := g.blocks("When to use a database instead")
 		g.env = append(g.env, "PG_URL="+rig.StartPostgres(t, rig.PostgresVersions[0]).URL())
 		httpMust(t, shop.Stop(syscall.SIGINT))
 		httpMust(t, os.WriteFile(file, []byte(setup[0]+"  "+recipe[0]), 0o644))
