@@ -147,7 +147,8 @@ func (t *translator) readBytes(x term) term {
 }
 
 var (
-	timeLiteral = regexp.MustCompile(`(?i)^(.+?)(?:[ T]+(\d\d?):(\d\d?)(?::(\d\d?)(\.\d+)?)? *([ap]m)? *(z|utc|gmt|[ecmp][sd]t|ces?t|jst|[-+]\d\d?(?::?\d\d)?|[a-z]+/[\w/+-]+)?)?$`)
+	// A day can have an offset without a time, which is how JDBC sends a date.
+	timeLiteral = regexp.MustCompile(`(?i)^(.+?)(?:[ T]+(\d\d?):(\d\d?)(?::(\d\d?)(\.\d+)?)? *([ap]m)? *(z|utc|gmt|[ecmp][sd]t|ces?t|jst|[-+]\d\d?(?::?\d\d)?|[a-z]+/[\w/+-]+)?| +([-+]\d\d?(?::?\d\d)?))?$`)
 	isoTime     = regexp.MustCompile(`^\d{4}-\d\d-\d\d[-+ :.\dTZ]*$`)
 	dateLayouts = []string{"2006-1-2", "2006/1/2", "2006.1.2", "20060102", "1/2/2006", "1-2-2006", "January 2 2006", "Jan 2 2006",
 		"2 January 2006", "2 Jan 2006", "2-Jan-2006", "2006-Jan-2", "Jan-2-2006"}
@@ -202,7 +203,7 @@ func parseTime(s string) (wall time.Time, zone string, ok bool) {
 	clock := " " + cmp.Or(parts[2], "0") + ":" + cmp.Or(parts[3], "0") + ":" + cmp.Or(parts[4], "0") + parts[5] + strings.ToUpper(parts[6])
 	for _, day := range dateLayouts {
 		if wall, err := time.Parse(day+layout, strings.ReplaceAll(parts[1], ",", " ")+clock); err == nil {
-			return wall.Round(time.Microsecond), parts[7], true
+			return wall.Round(time.Microsecond), parts[7] + parts[8], true
 		}
 	}
 	return wall, "", false
