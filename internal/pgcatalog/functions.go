@@ -39,10 +39,12 @@ var functions = map[string]function{
 	"to_regtype":          {1, 1, ofConstant("bigint", toRegtype)},
 	"pg_table_is_visible": {1, 1, (*Catalog).isVisible},
 
-	"pg_advisory_unlock_all": {0, 0, template("''::text")}, // no session can hold a lock
-	"pg_encoding_to_char":    {1, 1, template(fmt.Sprintf("CASE a WHEN %d THEN 'UTF8' ELSE '' END", utf8Encoding))},
-	"pg_get_expr":            {2, 3, template("NULL::text")},
-	"pg_get_userbyid":        {1, 1, template("'" + owner + "'::text")},
+	"pg_advisory_unlock_all":  {0, 0, template("''::text")}, // no session can hold a lock
+	"pg_encoding_to_char":     {1, 1, template(fmt.Sprintf("CASE a WHEN %d THEN 'UTF8' ELSE '' END", utf8Encoding))},
+	"pg_get_expr":             {2, 3, template("NULL::text")},
+	"pg_get_userbyid":         {1, 1, template("'" + owner + "'::text")},
+	"pg_is_other_temp_schema": {1, 1, template("false")},
+	"pg_type_is_visible":      {1, 1, template("true")}, // all types are in pg_catalog
 }
 
 var (

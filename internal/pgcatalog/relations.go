@@ -74,6 +74,7 @@ var relations = map[string]relation{
 
 	// Clients read these only in selects that are not lowered; see isEmpty.
 	"pg_catalog.pg_collation":             empty("oid", "collname"),
+	"pg_catalog.pg_constraint":            empty("oid conrelid", "conname contype"),
 	"pg_catalog.pg_extension":             empty("oid", "extname extversion"),
 	"pg_catalog.pg_index":                 empty("indexrelid indrelid", ""),
 	"pg_catalog.pg_inherits":              empty("inhrelid inhparent", ""),
