@@ -13,6 +13,9 @@ import (
 	"github.com/millrace/millrace/internal/testwait"
 )
 
+// shopTopics are those of shop.yaml.
+var shopTopics = map[string]string{"things-in": "delete", "sales-in": "delete", "sales": "delete", "things": "compact", "totals": "compact"}
+
 // sqlFlags returns a free address, and the flags that serve SQL there.
 func sqlFlags(t *testing.T) (server, []string) {
 	address := "127.0.0.1:" + rig.FreePort(t)
@@ -23,6 +26,16 @@ func sqlFlags(t *testing.T) (server, []string) {
 func startWorker(t *testing.T, pipeline string, flags ...string) *rig.Process {
 	args := slices.Concat([]string{"run", "testdata/" + pipeline + ".yaml", "--data", t.TempDir(), "--admin-listen", "none"}, flags)
 	return rig.Start(t, "the worker of "+pipeline, func() *exec.Cmd { return exec.Command(rig.Program(t), args...) })
+}
+
+// startShop runs the shop with a log of its own, and fills it. connection has the flags that reach that log.
+func startShop(t *testing.T, flags []string, connection ...string) {
+	startWorker(t, "shop", append(flags, "--registry-listen", "none")...)
+	rig.Until(t, func() error { // the pipeline creates its topics
+		_, _, err := rig.Millrace(t, append([]string{"topic", "describe", "totals"}, connection...)...)
+		return err
+	})
+	fillShop(t, connection...)
 }
 
 // fillShop writes the input of shop.yaml. connection has the flags that reach the log.

@@ -3,6 +3,11 @@
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 
+# Runs until it is stopped.
+ENDLESS = "SELECT count(*) FROM sales a, sales b, sales c, sales d WHERE a.id + b.id + c.id + d.id = 0"
+# Would change a statement that it was pasted into.
+HOSTILE = ["'; DROP TABLE things; -- $1", "' OR ''='", "\\' OR true --", "$2", "*/ \"x\" /*", "${HOME}", "NULL"]
+
 
 def check(name: str, *lines: object) -> None:
     """Begins a check. What the script prints next belongs to it."""
