@@ -17,10 +17,15 @@ import (
 )
 
 const (
-	// commitTimeout bounds the search for a commit. One takes milliseconds to become visible.
-	commitTimeout = time.Second
+	// The search for a commit ends after commitSearch, since one takes milliseconds to become visible. But on a busy
+	// machine that is time for few tries, and the next commit can spoil each. So it also gets commitTries, within commitTimeout.
+	commitSearch  = time.Second
+	commitTries   = 20
+	commitTimeout = 5 * time.Second
 	commitPoll    = time.Millisecond
 )
+
+var errNoCommit = errors.New("none was seen to be complete in time; ask again")
 
 // commit finds the ends of a pipeline's sinks at one of its commits.
 //
@@ -88,7 +93,7 @@ func (c *commit) seek(ctx context.Context, cl *client.Client, known *remembered)
 	case errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
 		return "its transaction cannot be described; an administrator can grant that with: millrace acl create --allow User:NAME --operation describe --transactional-id " + id
 	case ctx.Err() != nil:
-		return fmt.Sprintf("none was seen to be complete within %v; ask again", commitTimeout)
+		return errNoCommit.Error()
 	default:
 		return err.Error()
 	}
@@ -109,7 +114,11 @@ func (c *commit) await(ctx context.Context, cl *client.Client, id string, known 
 		return err
 	}
 	c.ends = before
-	for !isPartOf(c.ends, known) {
+	began := time.Now()
+	for tries := 0; !isPartOf(c.ends, known); tries++ {
+		if tries >= commitTries && time.Since(began) > commitSearch {
+			return errNoCommit
+		}
 		committing, err := isCommitting(ctx, cl.Cluster(), id)
 		if err == nil && committing {
 			err = wait.For(ctx, commitPoll)

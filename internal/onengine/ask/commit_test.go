@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -79,6 +80,25 @@ func TestQueryWaitsForACommitThatIsHalfVisible(t *testing.T) {
 		f.commitBoth(3)
 		f.halfVisible(1 << 30)
 		if got := f.ask(both); !strings.Contains(fmt.Sprint(got.Notes), "can mix commits of pipeline p") {
+			f.Errorf("got %+v", got)
+		}
+	})
+}
+
+// On a busy machine an answer had the note without any fault, because a second was over after a few tries.
+func TestSlowQueryFindsACommit(t *testing.T) {
+	onLog(t, func(f *fixture) {
+		f.addBoth()
+		f.commitBoth(2)
+		f.halfVisible(8)
+		hide := f.cluster.after
+		f.cluster.after = func(req kmsg.Request, resp kmsg.Response) {
+			if _, ok := req.(*kmsg.DescribeTransactionsRequest); ok {
+				time.Sleep(400 * time.Millisecond)
+			}
+			hide(req, resp)
+		}
+		if got := f.ask(both); got.rows != "v,w\n2,2\n" || got.Notes != nil {
 			f.Errorf("got %+v", got)
 		}
 	})
