@@ -36,6 +36,9 @@ func (h *holding) readFromLog() { h.holds, h.asStream = false, false }
 func (p *Plan) planHolding(sink *outputs.Sink) {
 	holds := p.env.Memory != nil && !p.env.Follow && !p.q.Records && p.q.Schema == nil && !p.promisesSkew()
 	p.topic.holding = holding{holds: holds, asStream: holds, description: sink}
+	if holds {
+		p.topic.client = client.New(shareMetadata(p.env.Cluster, sink.Topic), client.Options{Logger: p.env.Logger})
+	}
 }
 
 func (p *Plan) readsTableAsStream() bool {
@@ -102,9 +105,6 @@ func (p *Plan) holdRows(ctx context.Context) error {
 
 func (p *Plan) loadRows(ctx context.Context) (err error) {
 	t := p.topic
-	if !CanRead(ctx, p.env.Cluster, t.name) {
-		return client.ErrNotAuthorized
-	}
 	env := connectors.Env{Node: sourceName, Logger: p.env.Logger}.WithService(p.env.Cluster).WithService(p.env.Registry)
 	t.rows, err = p.env.Memory.rows.Rows(ctx, held.Sink{
 		Description: t.description, Topic: t.described, Starts: t.starts, From: t.from, Ends: t.ends, Plan: t.planLoad, Env: env,

@@ -200,6 +200,25 @@ func TestOnlyNewRecordsAreFetched(t *testing.T) {
 	})
 }
 
+func TestHeldQueryAsksOnceAboutEachTopic(t *testing.T) {
+	onLog(t, func(f *fixture) {
+		f.addTable("t")
+		f.write("t", "a=1")
+		f.end(true)
+		f.checkHeld()
+		var asked []string
+		f.cluster.after = func(req kmsg.Request, _ kmsg.Response) {
+			if metadata, ok := req.(*kmsg.MetadataRequest); ok {
+				asked = append(asked, *metadata.Topics[0].Topic)
+			}
+		}
+		f.must(f.ask(whole).err)
+		if got := strings.Join(asked, " "); got != "p.pipeline-status t" {
+			f.Errorf("asked about %s", got)
+		}
+	})
+}
+
 func TestAnotherLeaderMayHaveOtherRecords(t *testing.T) {
 	onLog(t, func(f *fixture) {
 		f.addTable("t")

@@ -33,10 +33,12 @@ func NewMemory(rowBytes int64) *Memory {
 
 // Outputs is outputs.Read. m may be nil.
 func (m *Memory) Outputs(ctx context.Context, cluster client.Cluster, pipeline string) (*outputs.Outputs, error) {
-	if m == nil || !CanRead(ctx, cluster, pipeline+topicname.StatusSuffix) {
+	status := pipeline + topicname.StatusSuffix
+	shared := shareMetadata(cluster, status)
+	if m == nil || !CanRead(ctx, shared, status) {
 		return outputs.Read(ctx, cluster, pipeline)
 	}
-	return m.of(pipeline).outputs.Read(ctx, cluster)
+	return m.of(pipeline).outputs.Read(ctx, shared)
 }
 
 // of returns what is known of a pipeline. Changes are forgotten if m is nil.

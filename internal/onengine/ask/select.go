@@ -123,6 +123,9 @@ func (p *Plan) with(changed *Plan) *Plan {
 func (p *Plan) buildSelect() (err error) {
 	s := p.selection
 	for _, in := range s.inputs { // their steps count rows, so each graph needs its own
+		if s.result == nil && in.topic != nil && in.topic.asStream { // it is as it was opened
+			continue
+		}
 		if err := in.build(); err != nil {
 			return err
 		}

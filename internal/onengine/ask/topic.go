@@ -122,6 +122,9 @@ func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) 
 
 func (p *Plan) openTopic(ctx context.Context) (err error) {
 	t := p.topic
+	if t.holds && !CanRead(ctx, t.client.Cluster(), t.name) {
+		t.readFromLog() // which reports the missing right
+	}
 	described, err := t.client.DescribeTopic(ctx, t.name)
 	if err != nil {
 		return err
