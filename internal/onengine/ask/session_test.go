@@ -58,6 +58,33 @@ func TestParametersStayData(t *testing.T) {
 	})
 }
 
+// A list of 3000 keys was too long.
+func TestLongArrayAsParameter(t *testing.T) {
+	onLog(t, func(f *fixture) {
+		f.addTable("t")
+		f.commit("t", "k=8999")
+		var numbers, uuids []string
+		for i := range 9000 {
+			numbers = append(numbers, fmt.Sprint(i-1))
+			uuids = append(uuids, fmt.Sprintf("00000000-0000-0000-0000-%012d", i))
+		}
+		for _, c := range []struct {
+			condition string
+			base      pgtypes.Base
+			items     []string
+		}{
+			{"v::bigint - 1 = ANY ($1)", pgtypes.Bigint, numbers},
+			{"v::bigint - 1 = ANY ($1::int[])", pgtypes.Bigint, numbers},
+			{"'00000000-0000-0000-0000-00000000' || v = ANY ($1)", pgtypes.Text, uuids},
+		} {
+			env := f.inSession(&syntax.Parameter{Text: "{" + strings.Join(c.items, ",") + "}", Type: pgtypes.Type{Base: c.base, Array: true}})
+			if got := query(f.Context(), ask.Query{SQL: "SELECT k FROM t WHERE " + c.condition}, env); got.rows != "k\nk\n" {
+				f.Errorf("%s gives %v", c.condition, got)
+			}
+		}
+	})
+}
+
 func TestNamesOfSinks(t *testing.T) {
 	onLog(t, func(f *fixture) {
 		f.addTable("t")

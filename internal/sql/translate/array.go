@@ -14,11 +14,16 @@ func (t *translator) array(items []term) term {
 	return t.arrayAs(items, typ)
 }
 
-func (t *translator) arrayAs(items []term, element Type) term {
+func (t *translator) convertAll(items []term, to Type) []term {
 	converted := make([]term, len(items))
 	for i, x := range items {
-		converted[i] = t.convert(x, element)
+		converted[i] = t.convert(x, to)
 	}
+	return converted
+}
+
+func (t *translator) arrayAs(items []term, element Type) term {
+	converted := t.convertAll(items, element)
 	var out term
 	if len(items) == 0 {
 		out = t.build("slice([$1], 1)", null(element))

@@ -77,6 +77,27 @@ func (t *translator) castArray(x term, element func(term) term) term {
 	return t.mapElements(x, element)
 }
 
+// castElements returns the elements of text that is cast to an array, as a driver's list is, or nil for another expression.
+// It builds no array, which would have to be much shorter than a list after IN.
+func (t *translator) castElements(e *syntax.Expr) (items []term) {
+	to, known := castTypes[e.Type.Name]
+	switch {
+	case e.Kind != syntax.Cast || !e.Type.Array || e.Try || !known:
+		return nil
+	case e.Args[0].Kind == syntax.String:
+		items = t.readArray(t.expr(e.Args[0]))
+	default:
+		items = t.castElements(e.Args[0])
+	}
+	if len(items) == 0 {
+		return items
+	}
+	for i, item := range items {
+		items[i] = t.castWith(item, to, e.Type)
+	}
+	return t.convertAll(t.unify(items...))
+}
+
 // castWith casts to a type that can have a length, a scale or a unit.
 func (t *translator) castWith(x term, to Type, written syntax.Type) term {
 	mods := written.Modifiers

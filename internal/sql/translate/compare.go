@@ -142,23 +142,29 @@ func (t *translator) anyElement(op string, x, list term) term {
 	case !list.isArray():
 		return t.mismatch(list, arrayOf(x.Type))
 	}
-	switch {
-	case list.items != nil && len(list.items) == 0:
-		return boolean(false)
-	case list.items != nil && op == "=":
-		return t.in(x, list.items)
-	case list.items != nil:
-		return t.let(x, func(x term) term {
-			tests := make([]term, len(list.items))
-			for i, item := range list.items {
-				tests[i] = t.compare(op, x, item)
-			}
-			return t.infix("or", tests...)
-		})
+	if list.items != nil {
+		return t.anyItem(op, x, list.items)
 	}
 	return t.letAll([]term{x, list}, func(a []term) term {
 		tests := t.mapElements(a[1], func(element term) term { return t.compare(op, a[0], element) })
 		return t.typed("len($2) == 0 ? false : $1 == nil ? nil : any($3, #)", []term{a[0], a[1], tests})
+	})
+}
+
+// anyItem is anyElement for an array that is spelled out.
+func (t *translator) anyItem(op string, x term, items []term) term {
+	switch {
+	case len(items) == 0:
+		return boolean(false)
+	case op == "=":
+		return t.in(x, items)
+	}
+	return t.let(x, func(x term) term {
+		tests := make([]term, len(items))
+		for i, item := range items {
+			tests[i] = t.compare(op, x, item)
+		}
+		return t.infix("or", tests...)
 	})
 }
 

@@ -193,7 +193,11 @@ func (t *translator) node(e *syntax.Expr) term {
 		return t.unsupported(e.Span, "a row as a value", "list its fields without the parentheses")
 	case syntax.Any:
 		if e.Query == nil {
-			return t.anyElement(e.Text, t.expr(e.Args[0]), t.expr(e.Args[1]))
+			x := t.expr(e.Args[0])
+			if items := t.castElements(e.Args[1]); items != nil {
+				return t.anyItem(e.Text, x, items)
+			}
+			return t.anyElement(e.Text, x, t.expr(e.Args[1]))
 		}
 	}
 	return t.unsupported(e.Span, t.Quote(e.Span)+" in this place", "compute it in a subquery in FROM")
