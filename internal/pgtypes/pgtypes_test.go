@@ -48,6 +48,17 @@ func texts(items ...any) *columnar.Buffer {
 	return b
 }
 
+func TestTextHasNoNUL(t *testing.T) {
+	for _, appendTo := range []Appender{
+		Type{Base: Text}.Text(column(columnar.String, "a\x00b").Array(), time.UTC),
+		Type{Base: Text, Array: true}.Binary(texts("a\x00b").Array(), time.UTC),
+	} {
+		if got := appendTo(nil, 0); !bytes.HasSuffix(got, []byte("a\uFFFDb")) {
+			t.Errorf("got %q", got)
+		}
+	}
+}
+
 // checkBinary lets pgx encode the value of a text, and compares that with the binary format.
 func checkBinary(t *testing.T, typ Type, values *columnar.Buffer, zone *time.Location) {
 	t.Helper()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -62,7 +63,8 @@ func bytesAppender(values arrow.Array) Appender {
 		return func(dst []byte, row int) []byte { return append(dst, a.Value(row)...) }
 	}
 	a := values.(*array.String)
-	return func(dst []byte, row int) []byte { return append(dst, a.Value(row)...) }
+	// PostgreSQL's text has no NUL, so psql would silently end the value there.
+	return func(dst []byte, row int) []byte { return append(dst, strings.ReplaceAll(a.Value(row), "\x00", "\uFFFD")...) }
 }
 
 func (t Type) element() Type {

@@ -38,14 +38,17 @@ var writes = strings.Fields("alter cluster comment create delete drop grant impo
 // unsupported has what to do in place of PostgreSQL's other statements.
 var unsupported = map[string]string{
 	"copy":    `run the SELECT itself; psql --csv prints it as CSV`,
-	"declare": "give the driver a fetch size", "fetch": "give the driver a fetch size", "move": "give the driver a fetch size",
+	"declare": noCursors, "fetch": noCursors, "move": noCursors,
 	"prepare": "let the driver prepare the statement", "execute": "let the driver prepare the statement",
 	"listen": "consume the sink's topic, or use millrace query --follow",
 	"table":  "write SELECT * FROM", "explain": onlySelect, "analyze": onlySelect, "call": onlySelect, "checkpoint": onlySelect,
 	"do": onlySelect, "load": onlySelect, "lock": onlySelect, "notify": onlySelect,
 }
 
-const onlySelect = "this server runs SELECT, SET and SHOW"
+const (
+	onlySelect = "this server runs SELECT, SET and SHOW"
+	noCursors  = "run the SELECT itself, without a named cursor or psql's FETCH_COUNT"
+)
 
 // parseCommand parses a statement that is not a query.
 func parseCommand(c syntax.Command) (*command, error) {

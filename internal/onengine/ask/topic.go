@@ -265,6 +265,8 @@ func (p *Plan) classify(err error) error {
 	case p.topic == nil:
 	case errors.Is(err, client.ErrNotAuthorized):
 		return question.Errorf(Forbidden, "not allowed to read the topic %s; an administrator can grant that with: millrace acl create --allow User:NAME --operation read --topic %[1]s", p.topic.name)
+	case errors.Is(err, client.ErrUnknownTopic) && p.sink() != nil:
+		return question.Errorf(NotFound, "the topic %s of %s does not exist; start the pipeline again to create it", p.topic.name, p.q.Source)
 	case errors.Is(err, client.ErrUnknownTopic):
 		return question.Errorf(NotFound, "the topic %s does not exist; see millrace topic list, or write PIPELINE:NAME for a pipeline's sink", p.topic.name)
 	case errors.Is(err, client.ErrUnreadable):

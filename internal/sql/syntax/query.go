@@ -62,7 +62,11 @@ func (p *parser) with() []*CTE {
 		return nil
 	}
 	if p.is("recursive") && !p.is("recursive", "as") {
-		refuse(p.here(), "WITH RECURSIVE", "write a join for each level, or generate_series for a sequence")
+		remedy := "write a join for each level, or generate_series for a sequence"
+		if p.client { // asyncpg asks so about every array but text[]
+			remedy += "; if a driver has sent this to look up an array's type, pass and select that array as text[]"
+		}
+		refuse(p.here(), "WITH RECURSIVE", remedy)
 	}
 	scope := len(p.ctes)
 	return list(p, func() *CTE {
