@@ -72,7 +72,7 @@ func newRig(t *testing.T) *rig {
 	t.Cleanup(cl.Close)
 	r.plan, r.client = plan.New(g), client.New(client.FromKgo(cl), client.Options{Logger: quiet})
 	r.log = committed.NewLog(r.client, r.plan, false, quiet)
-	r.must(r.log.EnsureTopics(t.Context()))
+	r.must(r.log.EnsureTopics(t.Context(), false))
 	return r
 }
 
