@@ -24,7 +24,8 @@ var databases = map[string]*database{"postgres": postgres, "postgresql": postgre
 
 // Main runs the command. The scheme of its -url selects the database.
 func Main() {
-	if os.Getenv(roleEnv) != "" {
+	runsQueries := len(os.Args) == 2 && strings.HasPrefix(os.Args[1], "--query-process=") // such a child has no environment
+	if os.Getenv(roleEnv) != "" || runsQueries {
 		os.Exit(cli.Main(os.Args[1:]))
 	}
 	url := flag.String("url", "", "the database, in which the schemas millrace_bench and millrace_bench_copy are created and dropped")
