@@ -64,7 +64,9 @@ func bytesAppender(values arrow.Array) Appender {
 	}
 	a := values.(*array.String)
 	// PostgreSQL's text has no NUL, so psql would silently end the value there.
-	return func(dst []byte, row int) []byte { return append(dst, strings.ReplaceAll(a.Value(row), "\x00", "\uFFFD")...) }
+	return func(dst []byte, row int) []byte {
+		return append(dst, strings.ReplaceAll(a.Value(row), "\x00", "\uFFFD")...)
+	}
 }
 
 func (t Type) element() Type {
