@@ -223,7 +223,7 @@ func Enter(args []string) (_ Self, ok bool) {
 
 // RemoveDir deletes the child's directory.
 func (Self) RemoveDir() {
-	if dir := os.TempDir(); strings.HasPrefix(filepath.Base(dir), dirPrefix) {
+	if dir := os.Getenv("TMPDIR"); strings.HasPrefix(filepath.Base(dir), dirPrefix) {
 		_ = os.RemoveAll(dir)
 	}
 }
