@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/millrace/millrace/internal/clusterapi"
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
@@ -41,6 +42,21 @@ func TestRestoreNamesTheLastBackupOfADeletedTopic(t *testing.T) {
 		n.mentions(n.restore(RestoreOptions{Topics: []string{"a*"}}), "--at "+last.Format("2006-01-02T15:04:05.000Z"))
 		n.must(n.restore(RestoreOptions{Topics: []string{"a*"}, At: last, Confirm: func(p RestorePlan) error {
 			n.equal("topics", p.TopicNames, "[a]")
+			return nil
+		}}))
+	})
+}
+
+// A backup that was taken during an import restored a topic that no client could see, without a word.
+func TestRestoreNamesAnUnfinishedImport(t *testing.T) {
+	onTierNode(t, "", func(n *tierNode) {
+		source := clusterapi.ImportSource{Cluster: "other", Topic: [16]byte{1}}
+		topic := meta.NewTopic{Name: "b", Partitions: 1, ReplicationFactor: 1, Configs: []meta.ConfigValue{{Key: clusterapi.ImportSourceKey, Value: source.String()}}}
+		n.must(n.outcome(n.meta.CreateTopics(n.t.Context(), meta.CreateTopics{Topics: []meta.NewTopic{topic}})))
+		n.takeBackup()
+		n.loseDisk()
+		n.must(n.restore(RestoreOptions{Confirm: func(p RestorePlan) error {
+			n.mentions(fmt.Errorf("%v", p.Warnings), "topic b was being imported")
 			return nil
 		}}))
 	})

@@ -34,6 +34,10 @@ func (p *Plan) selectTopics(ctx context.Context) (err error) {
 	var removals []meta.Record
 	for t := range m.Image.Topics() {
 		if p.wants(t) {
+			if t.Importing() {
+				p.Warnings = append(p.Warnings, fmt.Sprintf("topic %s was being imported, so clients cannot use it yet: repeat the import, "+
+					"or open it as it is with millrace cluster import --cut-over --accept-data-loss", t.Name))
+			}
 			continue
 		}
 		for _, part := range t.Partitions {
