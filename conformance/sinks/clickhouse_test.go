@@ -305,6 +305,7 @@ func chKeys(t *testing.T, db clickhouse) {
 		{"timestamp(us)", "DateTime64(9, 'Asia/Tokyo')", `"1938-01-02T03:04:05.000006Z"`, "1938-01-02T03:04:05.000006Z"},
 		{"timestamp", "DateTime", `"2026-10-25T01:00:00Z"`, "2026-10-25T01:00:00Z"}, {"timestamp", "Date32", `"1969-06-30T23:00:00Z"`, "1969-06-30T23:00:00Z"},
 		{"date", "Date", `"2149-06-06"`, "2149-06-06"}, {"date", "Date32", `"1900-01-01"`, "1900-01-01"}, {"date", "DateTime64(6, 'UTC')", `"1969-07-01"`, "1969-07-01"},
+		{"date", "Date32", `"9999-12-31"`, "9999-12-31"}, {"timestamp(us)", "DateTime64(6, 'UTC')", `"9999-12-31T23:59:59.999999Z"`, "9999-12-31T23:59:59.999999Z"},
 	} {
 		s := db.sink("id: int64, k: "+c.declared, "table: {key: [k, id]}", "zone: Europe/Berlin")
 		db.Must("DROP TABLE IF EXISTS t; CREATE TABLE t (id Int64, k " + c.column + ", _version UInt128, _deleted UInt8) " +

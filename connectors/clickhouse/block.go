@@ -40,9 +40,19 @@ type rejection struct {
 	err error
 }
 
+// valueError is why a column cannot hold a value.
+type valueError struct {
+	name, typ string
+	cause     error
+}
+
+func (e *valueError) Error() string { return fmt.Sprintf("column %s (%s): %v", e.name, e.typ, e.cause) }
+func (e *valueError) Unwrap() error { return e.cause }
+
 // newBlock returns a SetupError for each column that the table lacks or cannot take.
-func (t *target) newBlock(described []columnInfo) (*block, error) {
+func (t *target) newBlock(table *table) (*block, error) {
 	b := &block{}
+	described, dates := table.columns, dating{t.zone, table.days()}
 	var faults []error
 	add := func(f field, want string, columnOf func(typ string) *column) {
 		alter := "ALTER TABLE " + t.table.SQL()
@@ -59,7 +69,7 @@ func (t *target) newBlock(described []columnInfo) (*block, error) {
 		b.fields = append(b.fields, f)
 	}
 	for _, c := range t.rows.Columns {
-		add(field{name: c.Name, key: c.Key}, typeName(c.Type), func(typ string) *column { return newColumn(flat.NewValues(c.Type), typ, t.zone) })
+		add(field{name: c.Name, key: c.Key}, typeName(c.Type), func(typ string) *column { return newColumn(flat.NewValues(c.Type), typ, dates) })
 	}
 	if t.rows.Changes {
 		add(field{name: versionColumn}, versionType, only(versionType))
@@ -115,7 +125,7 @@ func (b *block) write(batch connectors.OutboxBatch) map[int]error {
 			if batch.Back != nil && batch.Back[row] && !f.key {
 				f.appendZero()
 			} else if err := f.append(row); err != nil && failed[row] == nil {
-				failed[row] = fmt.Errorf("column %s (%s): %w", f.name, f.typ, err)
+				failed[row] = &valueError{f.name, f.typ, err}
 			}
 		}
 	}

@@ -25,7 +25,7 @@ func blockOf(t testing.TB, batch *columnar.Batch, types ...string) (*block, erro
 		types = append(types, typeName(c.Type))
 		columns = append(columns, columnInfo{Name: c.Name, Type: types[i]})
 	}
-	b, err := (&target{rows: rows, zone: time.UTC}).newBlock(columns)
+	b, err := (&target{rows: rows, zone: time.UTC}).newBlock(&table{columns: columns})
 	if err == nil {
 		err = b.fill(t.Context(), sinktest.Delivery(batch), nil)
 	}
@@ -57,6 +57,8 @@ func TestValues(t *testing.T) {
 		{"timestamp", `"1938-01-01T00:00:00Z"`, "DateTime", outside},
 		{"timestamp", `"1969-12-31T00:00:00Z"`, "Date32", "ffffffff"},
 		{"timestamp", `"2149-06-07T00:00:00Z"`, "Date", outside},
+		{"date", `"2300-01-01"`, "Date32", outside},
+		{"timestamp", `"1899-12-31T23:59:59Z"`, "DateTime64(6)", outside},
 		{"timestamp", `"2263-01-01T00:00:00Z"`, "DateTime64(9)", outside},
 		{"timestamp", `"1970-01-01T00:00:01.5Z"`, "DateTime('Asia/Tokyo')", rounded},
 		{"string", `"a"`, "FixedString(2)", "! has 1 bytes"},
@@ -77,6 +79,15 @@ func TestValues(t *testing.T) {
 		}
 		if why, fails := strings.CutPrefix(c.want, "! "); fails && !strings.Contains(fmt.Sprint(err), why) || !fails && got != c.want {
 			t.Errorf("%s in %s: got %s, %v; want %s", c.json, c.column, got, err, c.want)
+		}
+	}
+}
+
+func TestNanosecondsKeepTheirRangeOnAnyServer(t *testing.T) {
+	for year, fits := range map[int]bool{1677: false, 1678: true, 2262: true, 2263: false} {
+		values := &flat.Values{Ints: []int64{time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro()}}
+		if _, err := timeScalar(values, "DateTime64", []string{"9"}, dating{time.UTC, allDays}).put(nil, 0); (err == nil) != fits {
+			t.Errorf("year %d: got %v", year, err)
 		}
 	}
 }

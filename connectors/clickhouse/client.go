@@ -33,10 +33,11 @@ const (
 
 // The codes of exceptions that are handled by name.
 const (
-	codeSyntax       = 62
-	codeTooManyParts = 252 // also for too many partitions in one insert
-	codeConstraint   = 469
-	codeDenied       = 497
+	codeSyntax         = 62
+	codeTooManyParts   = 252 // also for too many partitions in one insert
+	codeTooLargeToDrop = 359
+	codeConstraint     = 469
+	codeDenied         = 497
 )
 
 // outages lists the codes of exceptions that pass with time.

@@ -2,7 +2,6 @@ package clickhouse
 
 import (
 	"errors"
-	"time"
 
 	"github.com/millrace/millrace/connectors/internal/flat"
 )
@@ -31,22 +30,22 @@ type contents struct {
 }
 
 // newColumn returns nil if a column of the type takes no such values.
-func newColumn(v *flat.Values, typ string, zone *time.Location) *column {
+func newColumn(v *flat.Values, typ string, dates dating) *column {
 	switch name, args := call(typ); {
 	case name == "LowCardinality" && len(args) == 1: // the server builds the dictionary
-		return newColumn(v, args[0], zone)
+		return newColumn(v, args[0], dates)
 	case name == "Nullable" && len(args) == 1:
-		c := newColumn(v, args[0], zone)
+		c := newColumn(v, args[0], dates)
 		if c != nil {
 			c.typ, c.nullable = "Nullable("+c.typ+")", true
 		}
 		return c
 	case name == "Array" && len(args) == 1 && v.Elem != nil:
-		if elem := newColumn(v.Elem, args[0], zone); elem != nil {
+		if elem := newColumn(v.Elem, args[0], dates); elem != nil {
 			return &column{values: v, typ: "Array(" + elem.typ + ")", elem: elem}
 		}
 	default:
-		if s := scalarOf(v, name, args, zone); s.put != nil {
+		if s := scalarOf(v, name, args, dates); s.put != nil {
 			return &column{values: v, typ: typ, scalar: s}
 		}
 	}

@@ -2,6 +2,7 @@ package clickhouse
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -102,7 +103,10 @@ func (cs *copies) Rename(ctx context.Context, c pertable.Copy, to pertable.Name)
 
 // Drop implements pertable.Renamer.
 func (cs *copies) Drop(ctx context.Context, c pertable.Copy) error {
-	return cs.change(ctx, c, "DROP TABLE "+nameOf(c.Name).SQL())
+	if _, err := cs.find(ctx, c); err != nil {
+		return err
+	}
+	return cs.runDrop(ctx, "DROP TABLE "+nameOf(c.Name).SQL())
 }
 
 // Close implements pertable.Target.
@@ -147,7 +151,22 @@ func (cs *copies) create(ctx context.Context, n name, shape pertable.Shape, comm
 }
 
 func (cs *copies) drop(ctx context.Context, staging name) error {
-	return cs.run(ctx, "DROP TABLE IF EXISTS "+staging.SQL()+" SYNC")
+	return cs.runDrop(ctx, "DROP TABLE IF EXISTS "+staging.SQL()+" SYNC")
+}
+
+// runDrop lifts the server's limit on the size of a dropped table only if need be, since versions before 23.12 lack
+// that setting, and a profile can forbid it.
+func (cs *copies) runDrop(ctx context.Context, statement string) error {
+	err := cs.run(ctx, statement)
+	if exceptionOf(err, codeTooLargeToDrop) == nil {
+		return err
+	}
+	err = cs.run(ctx, statement+" SETTINGS max_table_size_to_drop = 0")
+	if refused, ok := errors.AsType[*exception](err); ok {
+		return fault("let the user set max_table_size_to_drop, or raise the server's and run: "+statement,
+			"the table is too large to drop, and the sink cannot lift that limit: %s", refused.Problem)
+	}
+	return err
 }
 
 func (cs *copies) run(ctx context.Context, statement string) error {

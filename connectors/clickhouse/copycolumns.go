@@ -14,6 +14,10 @@ import (
 // columnMark and its ID are the comment of a copy's column. So a migration that was interrupted can be continued.
 const columnMark = "millrace column "
 
+// fittedScale has room for the 16 to 28 places of PostgreSQL's usual quotients. The server adds the scales of a product
+// and lets it overflow unchecked, so with 38 places no product could exceed 5. With 30 it can have 16 digits.
+const fittedScale = 30
+
 // userClause matches the parts of CREATE TABLE that the sink never writes.
 var userClause = regexp.MustCompile(`\s(INDEX|PROJECTION|CONSTRAINT|TTL|CODEC|STATISTICS|PARTITION BY|SAMPLE BY)[ (]`)
 
@@ -29,6 +33,8 @@ func copyType(c pertable.Column) string {
 	switch {
 	case c.IsDecimal(maxDecimalDigits):
 		typ = fmt.Sprintf("Decimal(%d, %d)", c.Def.Digits, c.Def.Scale)
+	case isFitted(c):
+		typ = fmt.Sprintf("Decimal(%d, %d)", maxDecimalDigits, fittedScale)
 	case c.Def.Type.Kind == columnar.List:
 		typ = "String"
 	default:
@@ -39,6 +45,9 @@ func copyType(c pertable.Column) string {
 	}
 	return typ
 }
+
+// isFitted reports whether a column is a decimal that cannot hold all that the source's type can.
+func isFitted(c pertable.Column) bool { return c.Fitted && !c.IsDecimal(maxDecimalDigits) }
 
 func flatRows(shape pertable.Shape) *flat.Table {
 	rows := &flat.Table{Key: shape.KeyNames(), Changes: true}

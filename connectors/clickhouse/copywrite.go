@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -156,8 +157,20 @@ func (w *copyWrite) insert(ctx context.Context, into name, d connectors.Delivery
 	var rejected error
 	single := &sink{target: w.target(into, w.Next.Shape), env: w.env, client: w.client}
 	single.first.delivery = "earlier" // a Strict insert leaves out no row, so watchDrop has nothing to find
-	err := single.Deliver(ctx, d, func(_ connectors.RowID, why error) { rejected = cmp.Or(rejected, pertable.Rejected(why)) })
+	err := single.Deliver(ctx, d, func(_ connectors.RowID, why error) { rejected = cmp.Or(rejected, w.explain(why)) })
 	return cmp.Or(err, rejected)
+}
+
+// explain returns the error of a step with a rejected row.
+func (w *copyWrite) explain(why error) error {
+	if value, ok := errors.AsType[*valueError](why); ok {
+		for _, c := range w.Next.Shape.Columns {
+			if c.Def.Name == value.name && isFitted(c) {
+				return &pertable.MisfitError{Column: c, Why: why}
+			}
+		}
+	}
+	return pertable.Rejected(why)
 }
 
 // finish removes the old rows if the new ones are complete, and records the state.

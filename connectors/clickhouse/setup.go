@@ -83,7 +83,7 @@ func (in *inspection) run(ctx context.Context) (*table, error) {
 	if err := table.describe(ctx, in.client); err != nil {
 		return nil, err
 	}
-	if b, err := in.newBlock(table.columns); err != nil {
+	if b, err := in.newBlock(table); err != nil {
 		in.faults = append(in.faults, err)
 	} else {
 		in.checkNullKeys(b)

@@ -65,7 +65,7 @@ func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, rowError func
 	known := map[connectors.RowID]error{}
 	maps.Copy(known, s.first.leftOut)
 	for range maxViolations + 1 {
-		b, err := s.newBlock(table.columns)
+		b, err := s.newBlock(table)
 		if err != nil {
 			return err
 		}

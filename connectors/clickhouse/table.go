@@ -11,7 +11,8 @@ import (
 // tableSQL selects by a pattern, since older servers lack the columns of a view's target.
 const tableSQL = `SELECT COLUMNS('^(database|name|uuid|comment|engine|engine_full|sorting_key|partition_key|dependencies_(database|table)|target_(database|table))$'),
 	(SELECT count() FROM system.settings WHERE name = 'deduplicate_insert' AND value = 'disable') > 0 ? 'yes' : '' AS disabled, uptime() AS uptime,
-	toInt32(now() - metadata_modification_time) AS unaltered
+	toInt32(now() - metadata_modification_time) AS unaltered,
+	toString(toDate32OrZero('9999-12-31')) AS latest
 FROM system.tables WHERE `
 
 var windowSetting = regexp.MustCompile(`\b((?:non_)?replicated_deduplication_window(?:_seconds)?) = '?(\d+)`)
@@ -30,6 +31,7 @@ type table struct {
 	Disabled                     string   // not empty if the user's settings turn deduplication off
 	UptimeSeconds                int64    `json:"uptime"`    // of the server
 	UnalteredSeconds             int64    `json:"unaltered"` // since it was created or altered
+	Latest                       string   // the last day of 9999, if the server has it; Date32 got that after DateTime64
 
 	columns []columnInfo
 }
@@ -74,6 +76,14 @@ func (t *table) describe(ctx context.Context, c *client) (err error) {
 }
 
 func (t *table) name() name { return name{t.Database, t.Name} }
+
+// days returns those that the server can hold. It would store others too, but show them as its first or last.
+func (t *table) days() days {
+	if t.Latest == "9999-12-31" {
+		return allDays
+	}
+	return fewDays
+}
 
 // window assumes the server's usual defaults for what the table does not set, since most users may not read them.
 func (t *table) window() (w window) {

@@ -43,9 +43,9 @@ var (
 	integerType = regexp.MustCompile(`^(U?)Int(8|16|32|64|128|256)$`)
 	plainNumber = regexp.MustCompile(`^(-?)(\d+)(?:\.(\d*?)0*)?$`)
 
-	// Date32 and DateTime64 hold the days [firstDay, endDay) in every version of the server.
-	firstDay = calendar.DayNumber(1900, 1, 1)
-	endDay   = calendar.DayNumber(2300, 1, 1)
+	// What Date32 and DateTime64 hold in every version of the server, and in those since 2026.
+	fewDays = days{calendar.DayNumber(1900, 1, 1), calendar.DayNumber(2300, 1, 1)}
+	allDays = days{calendar.DayNumber(1, 1, 1), calendar.DayNumber(10000, 1, 1)}
 
 	errNoUUID = errors.New("the text is not a UUID")
 )
@@ -55,6 +55,15 @@ var (
 type scalar struct {
 	put  func(dst []byte, row int) ([]byte, error)
 	zero []byte // a valid value
+}
+
+// days is the day numbers [first, end).
+type days struct{ first, end int64 }
+
+// dating is the zone of a sink's dates, and the days that its server can hold.
+type dating struct {
+	zone *time.Location
+	days
 }
 
 // typeName returns the type of the column that is created for values.
@@ -85,7 +94,7 @@ func typeName(t columnar.Type) string {
 }
 
 // scalarOf returns the zero scalar if the type takes no such values.
-func scalarOf(v *flat.Values, name string, args []string, zone *time.Location) scalar {
+func scalarOf(v *flat.Values, name string, args []string, dates dating) scalar {
 	switch v.Type.Kind {
 	case columnar.Bool:
 		if name == "Bool" || name == "UInt8" {
@@ -94,9 +103,9 @@ func scalarOf(v *flat.Values, name string, args []string, zone *time.Location) s
 	case columnar.Int64, columnar.Decimal, columnar.Float64:
 		return numberScalar(v, name, args)
 	case columnar.Timestamp:
-		return timeScalar(v, name, args, zone)
+		return timeScalar(v, name, args, dates)
 	case columnar.Date:
-		return dateScalar(v, name, args, zone)
+		return dateScalar(v, name, args, dates)
 	case columnar.String, columnar.Bytes, columnar.JSON:
 		return textScalar(v, name, args)
 	case columnar.List:
@@ -201,12 +210,12 @@ func floatScalar(v *flat.Values, width int) scalar {
 }
 
 // dateScalar writes dates, or to a column of times their midnights in the zone.
-func dateScalar(v *flat.Values, name string, args []string, zone *time.Location) scalar {
+func dateScalar(v *flat.Values, name string, args []string, dates dating) scalar {
 	if name == "Date" || name == "Date32" {
-		zone = time.UTC
+		dates.zone = time.UTC
 	}
-	clock, midnight := calendar.NewClock(zone), &flat.Values{Ints: make([]int64, 1)}
-	times := timeScalar(midnight, name, args, zone)
+	clock, midnight := calendar.NewClock(dates.zone), &flat.Values{Ints: make([]int64, 1)}
+	times := timeScalar(midnight, name, args, dates)
 	if times.put == nil {
 		return scalar{}
 	}
@@ -219,17 +228,17 @@ func dateScalar(v *flat.Values, name string, args []string, zone *time.Location)
 	}}
 }
 
-func timeScalar(v *flat.Values, name string, args []string, zone *time.Location) scalar {
+func timeScalar(v *flat.Values, name string, args []string, dates dating) scalar {
 	switch digits := argument(args, 0, 9); {
 	case name == "Date":
-		return tickScalar(v, zone, 2, calendar.Day, 1, 0, math.MaxUint16+1)
+		return tickScalar(v, dates.zone, 2, calendar.Day, 1, 0, math.MaxUint16+1)
 	case name == "Date32":
-		return tickScalar(v, zone, 4, calendar.Day, 1, firstDay, endDay)
+		return tickScalar(v, dates.zone, 4, calendar.Day, 1, dates.first, dates.end)
 	case name == "DateTime":
 		return tickScalar(v, time.UTC, 4, calendar.Second, 1, 0, math.MaxUint32+1)
 	case name == "DateTime64" && digits >= 0:
 		tick, factor := columnar.PowersOfTen[max(6-digits, 0)], columnar.PowersOfTen[max(digits-6, 0)]
-		return tickScalar(v, time.UTC, 8, tick, factor, firstDay*calendar.Day/tick, min(endDay*calendar.Day/tick, math.MaxInt64/factor))
+		return tickScalar(v, time.UTC, 8, tick, factor, max(dates.first*calendar.Day/tick, math.MinInt64/factor), min(dates.end*calendar.Day/tick, math.MaxInt64/factor))
 	}
 	return scalar{}
 }
@@ -238,7 +247,7 @@ func timeScalar(v *flat.Values, name string, args []string, zone *time.Location)
 func tickScalar(v *flat.Values, zone *time.Location, size int, tickMicros, factor, first, end int64) scalar {
 	clock := calendar.NewClock(zone)
 	return scalar{zero: make([]byte, size), put: func(dst []byte, row int) ([]byte, error) {
-		wall := clock.Read(min(max(v.Ints[row], (firstDay-1)*calendar.Day), (endDay+1)*calendar.Day))
+		wall := clock.Read(min(max(v.Ints[row], (allDays.first-2)*calendar.Day), (allDays.end+1)*calendar.Day))
 		ticks, why := wall/tickMicros, ""
 		switch {
 		case ticks < first || ticks >= end:

@@ -191,6 +191,9 @@ func (s *sink) begin(ctx context.Context, d connectors.Delivery, p *part) error 
 		return err
 	}
 	shape := c.State.shown().follow(p.table(), s.copies.keepsDropped())
+	for i, column := range shape.Columns {
+		shape.Columns[i].Fitted = column.Fitted && !slices.Contains(c.State.Misfits, column.Def.ID)
+	}
 	if shape.Dropped() == nil || shape.sameKey(c.State.shown()) {
 		return s.write(ctx, d, p, c, shape)
 	}
@@ -209,7 +212,7 @@ func (s *sink) write(ctx context.Context, d connectors.Delivery, p *part, c *Cop
 		next.Before = new(c.State.shown())
 	}
 	if p.ends {
-		next.Before = nil
+		next.Before, next.Misfits = nil, nil
 	}
 	onlyRows := !p.clears && next.String() == c.State.String()
 	if onlyRows && len(p.sizes) == 0 {
@@ -220,12 +223,31 @@ func (s *sink) write(ctx context.Context, d connectors.Delivery, p *part, c *Cop
 		next.Opened = d.Opened.UTC()
 	}
 	step := &Step{Copy: *c, Next: next, Begins: p.begins, Clears: p.clears, part: p, delivery: d, copies: s.copies}
-	if err := s.copies.target.Write(ctx, step); err != nil {
+	err := s.copies.target.Write(ctx, step)
+	if misfit, ok := errors.AsType[*MisfitError](err); ok {
+		return s.unfit(ctx, c, misfit)
+	}
+	if err != nil {
 		return err
 	}
 	c.State, c.Lost = step.Next, false
 	s.progress.set(p.latest.ID, next.To)
 	return nil
+}
+
+// unfit makes a column text from the next snapshot on, and returns ErrStale to get one.
+func (s *sink) unfit(ctx context.Context, c *Copy, misfit *MisfitError) error {
+	next := c.State
+	next.Stale = true
+	next.Misfits = append(slices.Clip(next.Misfits), misfit.Column.Def.ID)
+	if err := s.copies.save(ctx, c, next); err != nil {
+		return err
+	}
+	if logger := s.env.Logger; logger != nil {
+		logger.Warn(fmt.Sprintf("sink %s: %s is read again, and a column becomes text so that it loses nothing: %v; "+
+			"for numbers, correct such values and give the source's column a precision and scale, as in numeric(38, 10)", s.env.Node, c.Name, misfit))
+	}
+	return ErrStale
 }
 
 func (s *sink) report() {

@@ -34,6 +34,8 @@ type State struct {
 	Before *Shape `json:",omitempty"`
 	// Stale is set if the copy has missed changes.
 	Stale bool `json:",omitempty"`
+	// Misfits has the source's IDs of the columns that the next complete snapshot leaves without Column.Fitted.
+	Misfits []int `json:",omitempty"`
 	// Own is for the Target.
 	Own json.RawMessage `json:",omitempty"`
 }
@@ -94,6 +96,9 @@ type Column struct {
 	Def dbcopy.Column
 	// Dropped marks a column that only the copy has. A row that is written with a null there keeps its old value.
 	Dropped bool `json:",omitempty"`
+	// Fitted lets a target hold exact numbers that travel as text in a decimal with less room than the source allows.
+	// It is set unless the column has had a MisfitError since its last change of type, or is from an earlier release.
+	Fitted bool `json:",omitempty"`
 }
 
 // Schema returns that of the rows.
@@ -129,11 +134,12 @@ func (s Shape) follow(t *dbcopy.Table, keepDropped bool) Shape {
 	next, rest := Shape{Key: t.Key, LastID: s.LastID}, slices.Clone(s.Columns)
 	for _, def := range t.Columns {
 		if i := slices.IndexFunc(rest, func(c Column) bool { return c.Def.ID == def.ID }); i >= 0 {
-			next.Columns = append(next.Columns, Column{ID: rest[i].ID, Def: def})
+			fitted := canFit(def) && (rest[i].Fitted || !sameType(rest[i].Def, def))
+			next.Columns = append(next.Columns, Column{ID: rest[i].ID, Def: def, Fitted: fitted})
 			rest = slices.Delete(rest, i, i+1)
 		} else {
 			next.LastID++
-			next.Columns = append(next.Columns, Column{ID: next.LastID, Def: def})
+			next.Columns = append(next.Columns, Column{ID: next.LastID, Def: def, Fitted: canFit(def)})
 		}
 	}
 	for _, c := range rest {
@@ -147,6 +153,10 @@ func (s Shape) follow(t *dbcopy.Table, keepDropped bool) Shape {
 		next.Columns = append(next.Columns, c)
 	}
 	return next
+}
+
+func canFit(c dbcopy.Column) bool {
+	return c.Numeric && c.Printed == "" && c.Type.Kind == columnar.String
 }
 
 // matchByName gives the columns the IDs that they have in another history of the source. One that is now
@@ -171,7 +181,7 @@ func (s Shape) has(name string) bool {
 
 func (s Shape) sameKey(o Shape) bool {
 	return slices.EqualFunc(s.Key, o.Key, func(i, j int) bool {
-		return s.Columns[i].ID == o.Columns[j].ID && sameType(s.Columns[i].Def, o.Columns[j].Def)
+		return s.Columns[i].ID == o.Columns[j].ID && s.Columns[i].Fitted == o.Columns[j].Fitted && sameType(s.Columns[i].Def, o.Columns[j].Def)
 	})
 }
 

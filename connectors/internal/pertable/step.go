@@ -104,3 +104,11 @@ func Rejected(why error) error {
 	return &connectors.SetupError{Problem: "the target cannot hold a row: " + why.Error(),
 		Fix: "correct the row in the source, or add the column to exclude_columns; the sink tries again at growing intervals, and at each start"}
 }
+
+// MisfitError is what Target.Write returns for a value that a Fitted column holds only as text.
+type MisfitError struct {
+	Column Column
+	Why    error
+}
+
+func (e *MisfitError) Error() string { return e.Why.Error() }
