@@ -186,7 +186,11 @@ func TestRemediesInTheTarget(t *testing.T) {
 			c.await("SELECT sum(v) FROM shop."+o.table, "3")
 			c.target.must(remedy)
 		}
-		c.refusedFor("unfit", c.target.choose("Unicode", "column f of the row id=7"))
+		if c.target.pg != nil {
+			c.awaitEqual("unfit")
+		} else {
+			c.refusedFor("unfit", "column f of the row id=7")
+		}
 		c.source.must("UPDATE unfit SET f = 1, j = '1'")
 		c.stop()
 		c.start()

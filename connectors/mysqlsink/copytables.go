@@ -117,6 +117,8 @@ func (c *copyConn) alterSQL(a sqlcopy.Alteration, replace bool) string {
 	for _, change := range a.Change {
 		from := c.Ident(change.From.Name)
 		switch {
+		case change.Retypes() && change.To.Key: // only a wider type keeps a key
+			steps = append(steps, "CHANGE "+from+" "+declare(change.To)+" NOT NULL")
 		case change.Retypes() && replace:
 			steps = append(steps, "DROP COLUMN "+from, "ADD COLUMN "+declare(change.To))
 		case change.Retypes(), change.From.Key != change.To.Key:

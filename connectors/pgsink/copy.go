@@ -17,8 +17,9 @@ import (
 
 // A sink of many tables has one marker, whichever outbox it has.
 const (
-	// Values are compared as text, so floats need all their digits.
-	lockCopySQL = `; SET LOCAL extra_float_digits = 3; SET LOCAL jit = off; SELECT pg_catalog.pg_advisory_xact_lock(pg_catalog.hashtextextended(%[2]s, 0));
+	// Values are compared as text, so floats need all their digits. For money, see withoutLocale.
+	lockCopySQL = `; SET LOCAL extra_float_digits = 3; SET LOCAL lc_monetary = 'C'; SET LOCAL xmloption = content; SET LOCAL jit = off;
+SELECT pg_catalog.pg_advisory_xact_lock(pg_catalog.hashtextextended(%[2]s, 0));
 SELECT outbox, delivered, rejected::json->>'nonce' FROM %[1]s WHERE target = %[2]s`
 	moveCopyMarkerSQL = `DELETE FROM %s WHERE target = %s OR outbox = %s;
 INSERT INTO %[1]s (target, outbox, writer, pipeline, delivered, rejected) VALUES (%s, %s, 0, %s, %d, %s)`

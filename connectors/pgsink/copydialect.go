@@ -1,6 +1,7 @@
 package pgsink
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -35,9 +36,11 @@ func (dialect) CheckName(name string) error {
 	return nil
 }
 
-func (dialect) Type(t *dbcopy.Table, column int) string { return copyOf(t.Columns[column]).TypeName }
+func (dialect) Type(t *dbcopy.Table, column int) string {
+	return cmp.Or(t.Columns[column].Declared, copyOf(t.Columns[column]).TypeName)
+}
 
-// copyOf returns the column that holds one of the source.
+// copyOf returns a column that holds one of the source. The Declared type reads the same cells.
 func copyOf(source dbcopy.Column) pg.Column {
 	if t, err := columnar.ParseType(source.Printed); err == nil {
 		source.Type, source.Printed = t, ""
@@ -69,6 +72,9 @@ func (d dialect) Renderer(t *dbcopy.Table, column int, v *flat.Values) sqlsink.R
 	f := &field{Values: v, column: &c, escaped: needsEscapes(v.Type), render: rendererOf(v, c, time.UTC)}
 	if d.removesNULs && !slices.Contains(t.Key, column) {
 		f.removeNULs()
+	}
+	if element, array := strings.CutSuffix(t.Columns[column].Declared, "[]"); element == "money" {
+		f.render = withoutLocale(f.render, array)
 	}
 	return func(dst []byte, row int) ([]byte, error) { return f.encode(dst, row, false) }
 }

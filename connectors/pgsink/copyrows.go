@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/millrace/millrace/connectors/internal/pg"
@@ -19,6 +20,9 @@ const (
 
 // inArray turns a cell into the text between an element's quotes.
 var inArray = strings.NewReplacer(`\\`, `\\`, `\t`, "\t", `\n`, "\n", `\r`, "\r", `"`, `\"`)
+
+// textLength is left out of casts, which would cut a longer text where an assignment fails.
+var textLength = regexp.MustCompile(`^character varying\(\d+\)`)
 
 func (c *copyConn) Load(ctx context.Context, rows sqlcopy.Rows) (bool, error) {
 	c.text = c.text[:0]
@@ -58,7 +62,7 @@ func (c *copyConn) Delete(ctx context.Context, rows sqlcopy.Rows) error {
 func unnestSQL(rows sqlcopy.Rows) string {
 	var columns []string
 	for i, column := range rows.Columns {
-		columns = append(columns, fmt.Sprintf("pg_catalog.unnest($%d::text[])::%s", i+1, column.Type))
+		columns = append(columns, fmt.Sprintf("pg_catalog.unnest($%d::text[])::%s", i+1, textLength.ReplaceAllString(column.Type, "character varying")))
 	}
 	return "SELECT " + list(columns)
 }

@@ -147,7 +147,7 @@ func columnSteps(a sqlcopy.Alteration) (steps []string) {
 		if !change.To.Key {
 			steps = append(steps, "ALTER "+name+" DROP NOT NULL")
 		}
-		if change.Retypes() && a.Refilled {
+		if change.Retypes() && a.Refilled && !change.Widens() {
 			retypes = append(retypes, fmt.Sprintf("ALTER %s DROP DEFAULT, ALTER %[1]s TYPE %s USING NULL", name, change.To.Type))
 		} else if change.Retypes() {
 			retypes = append(retypes, fmt.Sprintf("ALTER %s TYPE %s USING %[1]s::%s", name, change.To.Type))

@@ -78,6 +78,7 @@ func copyOf(c pg.Column) dbcopy.Column {
 	if digits, scale, bounded := c.Numeric(); bounded {
 		column.Digits, column.Scale = max(digits-min(scale, 0), scale), max(scale, 0)
 	}
+	column.Declared = declaredType(c, column)
 	if column.Digits > columnar.DecimalDigits {
 		c.Modifier = -1
 	}

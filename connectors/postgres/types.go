@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -71,6 +72,41 @@ func naturalType(c pg.Column) columnar.Type {
 	}
 	return t
 }
+
+// portable lists the built-in types whose text means the same on every server. That of regclass or aclitem does not.
+var portable = []uint32{
+	pg.Bool, pg.Bytea, pg.Int2, pg.Int4, pg.Int8, pg.OID, pg.Float4, pg.Float8, pg.Numeric, pg.Money, pg.UUID,
+	pg.Text, pg.Varchar, pg.Char, 18, 19, // "char", name
+	pg.Date, pg.Timestamp, pg.Timestamptz, 1083, 1266, 1186, // time, timetz, interval
+	pg.JSON, pg.JSONB, 4072, 142, // jsonpath, xml
+	869, 650, 829, 774, // inet, cidr, macaddr, macaddr8
+	1560, 1562, // bit, varbit
+	3614, 3615, // tsvector, tsquery
+	600, 601, 602, boxOID, 604, 628, 718, // point, lseg, path, box, polygon, line, circle
+	3904, 3906, 3908, 3910, 3912, 3926, // the ranges
+	4451, 4532, 4533, 4534, 4535, 4536, // the multiranges
+	27, 28, 29, 5069, 3220, 2970, 5038, // tid, xid, cid, xid8, pg_lsn, txid_snapshot, pg_snapshot
+}
+
+// declaredType returns the dbcopy.Column.Declared of a column, given the digits of its copy.
+func declaredType(c pg.Column, copied dbcopy.Column) string {
+	name := c.BaseName
+	switch {
+	case !slices.Contains(portable, c.Type):
+		name = "text"
+	case copied.Digits > maxPrecision:
+		name = "numeric"
+	case copied.Digits > 0: // a scale below 0 or above the precision needs a target of version 15
+		name = fmt.Sprintf("numeric(%d,%d)", copied.Digits, copied.Scale)
+	}
+	if c.Array {
+		name += "[]"
+	}
+	return name
+}
+
+// maxPrecision is the most digits that a numeric can declare.
+const maxPrecision = 1000
 
 // maxInlinePrecision is the precision up to which a numeric is too short for TOAST to move it out of its row.
 const maxInlinePrecision = 32

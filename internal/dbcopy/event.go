@@ -40,6 +40,9 @@ type Column struct {
 	// Printed is set for a string that PostgreSQL has printed, because a value such as infinity did not fit. It is the
 	// Type that the column would otherwise have, as a schema writes it.
 	Printed string `json:",omitempty"`
+	// Declared is the type of the column in a copy between PostgreSQL servers, as their catalogs spell it. It is empty
+	// if the source is another server, or an earlier release (ADR 54).
+	Declared string `json:",omitempty"`
 }
 
 // Kind is what an Event says.

@@ -91,7 +91,7 @@ func (p *plan) define(r, was *record) {
 		r.ColumnIDs[c.Copy.ID] = column.ID
 		column.Type.Nullable = !slices.Contains(d.Key, column.Name)
 		if !column.Type.Nullable && column.Type.Nested() {
-			column = dbcopy.Column{ID: column.ID, Name: column.Name, Type: columnar.Type{Kind: columnar.String}}
+			column = dbcopy.Column{ID: column.ID, Name: column.Name, Type: columnar.Type{Kind: columnar.String}, Declared: column.Declared}
 		} else if c.Printable && old != nil && slices.Contains(was.Printed, old.Copy.ID) {
 			r.Printed = append(r.Printed, c.Copy.ID)
 			column.Printed, column.Type = column.Type.String(), columnar.Type{Kind: columnar.String, Nullable: column.Type.Nullable}

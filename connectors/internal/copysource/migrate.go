@@ -13,7 +13,7 @@ import (
 // migrate returns why a table needs a snapshot to get from one record to the next. If it needs none and has new
 // columns, fill is the row of its dbcopy.Define.
 func migrate(was, now *record, schema *columnar.Schema) (fill *columnar.Batch, why string) {
-	from, to := was.Table, now.Table
+	from, to := widened(was.Table, now.Table), now.Table
 	switch why := cmp.Or(was.Reread, now.Definition.Reread); {
 	case was.Definition.ID != now.Definition.ID:
 		return nil, "another table has taken its name"
@@ -47,6 +47,16 @@ func migrate(was, now *record, schema *columnar.Schema) (fill *columnar.Batch, w
 		row.Cols = append(row.Cols, value.Array())
 	}
 	return fill, ""
+}
+
+// widened returns a table with those Declared types of its successor that the sinks can adopt without its rows.
+func widened(from, to *dbcopy.Table) *dbcopy.Table {
+	return from.Redeclared(func(c dbcopy.Column) string {
+		if next := columnOf(to, c.ID); next != nil && (c.Declared == "" || dbcopy.Widens(c.Declared, next.Declared)) {
+			return next.Declared
+		}
+		return c.Declared
+	})
 }
 
 // appendFill reports false if the value is unknown, or does not fit.

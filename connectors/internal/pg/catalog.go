@@ -49,6 +49,7 @@ type Column struct {
 	// typmod, or -1.
 	Type      uint32
 	Modifier  int32
+	BaseName  string // of Type with Modifier, as in SQL
 	Array     bool
 	NotNull   bool
 	Default   bool     // it has a default, or is an identity column
@@ -81,6 +82,7 @@ const TableJSON = `pg_catalog.json_build_object('oid', t.oid::bigint, 'kind', pg
 	WHERE c.conrelid = t.oid AND c.contype = 'p' AND a.attrelid = c.conrelid AND a.attnum = k.attnum),
 'columns', (SELECT pg_catalog.json_agg(c ORDER BY number) FROM (SELECT a.attname AS name, a.attnum AS number, pg_catalog.format_type(a.atttypid, a.atttypmod) AS typeName,
 		a.atttypid::bigint AS declared, a.atttypmod AS declaredModifier, s.type::bigint, s.modifier, s.list AS array, a.attnotnull AS notNull,
+		pg_catalog.format_type(s.type, s.modifier) AS baseName,
 		a.atthasdef OR a.attidentity <> '' AS default, a.attgenerated <> '' AS generated, a.attstorage <> 'p' AS toastable,
 		1234567::pg_catalog.money AS money, (SELECT pg_catalog.json_agg(enumlabel ORDER BY oid) FROM pg_catalog.pg_enum WHERE enumtypid = s.type) AS labels
 	FROM pg_catalog.pg_attribute a, LATERAL (WITH RECURSIVE step(type, modifier, list, depth) AS (SELECT a.atttypid, a.atttypmod, false, 0 UNION ALL

@@ -57,6 +57,9 @@ func (a *attempt) lock(ctx context.Context) (err error) {
 		if err := a.conn.Prepare(ctx, Name{a.home, RecordsTable}, recordColumns); err != nil {
 			return err
 		}
+		if err := a.chooseTypes(ctx); err != nil {
+			return err
+		}
 	}
 	expected := a.marker
 	a.marker, err = a.conn.Lock(ctx, a.id)

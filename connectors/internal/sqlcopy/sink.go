@@ -20,6 +20,7 @@ type sink struct {
 	id      string // the same in every run; begins the names of its staging tables
 	decoder dbcopy.Decoder
 	buffer  buffer
+	generic genericTypes
 	started bool // it has completed a delivery
 
 	// What the database has, while its marker is this one:
@@ -38,7 +39,8 @@ type sink struct {
 func newSink(c *config, env connectors.Env) *sink {
 	id := sha256.Sum256(fmt.Appendf(nil, "%q", []string{env.Pipeline, dbcopy.Owner(env), c.home}))
 	return &sink{config: c, env: env, link: dbcopy.LinkOf(env), id: fmt.Sprintf("millrace_%x", id[:8]), spellings: spellings{},
-		known: map[string]history{}, refusals: map[string]*refusal{}, differences: map[string]dbcopy.Difference{}}
+		generic: genericTypes{last: map[string]redeclared{}},
+		known:   map[string]history{}, refusals: map[string]*refusal{}, differences: map[string]dbcopy.Difference{}}
 }
 
 // Deliver repeats the delivery without each table that the target refuses.

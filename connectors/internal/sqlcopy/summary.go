@@ -44,6 +44,7 @@ func (a *attempt) events(ctx context.Context, from int64, each func(dbcopy.Event
 			pinged = time.Now()
 		}
 		if err == nil && (e.Comparison == 0 || e.Comparison == a.link.Comparison) {
+			e.Table = a.generic.tableOf(e)
 			err = each(e)
 		}
 		if err != nil {

@@ -47,6 +47,7 @@ type column struct {
 	Kept     bool `json:",omitempty"` // the source has dropped it, or never had it
 	Unfilled bool `json:",omitempty"` // it awaits the Define with the value of the older rows
 	Indexed  bool `json:",omitempty"` // for cascades
+	Wider    bool `json:",omitempty"` // see adoptWiderKey
 }
 
 // withHash returns a definition in which the hash is the key, unless the table has one.
@@ -125,6 +126,7 @@ func (t *table) observe(found *Relation) {
 func (t *table) reshape(wanted *table, defaults map[int]string, drops func(column) bool) (a Alteration, next *table) {
 	next = t.clone()
 	next.Columns, next.ByName = nil, false
+	wanted = t.adoptWiderKey(wanted)
 	keepsKey := t.hasKeyOf(wanted)
 	a.DropKey = !keepsKey && t.keyed()
 	taken := func(name string) bool {
@@ -138,7 +140,7 @@ func (t *table) reshape(wanted *table, defaults map[int]string, drops func(colum
 		switch match := t.match(was, wanted); {
 		case match != nil:
 			now.Column, now.ID = match.Column, match.ID
-			now.Kept = false
+			now.Kept, now.Wider = false, match.Wider
 		case was.ID == hashID, drops(now):
 			a.Drop = append(a.Drop, was.Name)
 			continue
@@ -165,6 +167,19 @@ func (t *table) reshape(wanted *table, defaults map[int]string, drops func(colum
 	return a, next
 }
 
+// adoptWiderKey returns the wanted columns with the wider types that t's key had when it was taken over. Narrowing
+// them would drop the key, and so part the user's columns from their rows.
+func (t *table) adoptWiderKey(wanted *table) *table {
+	wanted = wanted.clone()
+	for _, c := range t.Columns {
+		match := t.match(c, wanted)
+		if (t.ByName || c.Wider) && c.Key && match != nil && match.Key && match.Type != c.Type && dbcopy.Widens(match.Type, c.Type) {
+			match.Type, match.Wider = c.Type, true
+		}
+	}
+	return wanted
+}
+
 // match returns the column of another table that stands for one of t, or nil.
 func (t *table) match(c column, other *table) *column {
 	if t.ByName {
@@ -181,7 +196,7 @@ func (t *table) hasKeyOf(other *table) bool {
 			continue
 		}
 		match := t.match(c, other)
-		if match == nil || !match.identifies() || match.Type != c.Type {
+		if match == nil || !match.identifies() || match.Type != c.Type && !dbcopy.Widens(c.Type, match.Type) {
 			return false
 		}
 		shared[match.ID] = true
@@ -193,3 +208,6 @@ func (a Alteration) changesColumns() bool { return len(a.Drop)+len(a.Change)+len
 
 // Retypes reports whether the column gets another type.
 func (c Change) Retypes() bool { return c.From.Type != c.To.Type }
+
+// Widens reports whether the new type keeps the column's values, and so a key.
+func (c Change) Widens() bool { return dbcopy.Widens(c.From.Type, c.To.Type) }
