@@ -19,7 +19,7 @@ const reachTimeout = 2 * time.Second
 // graphForCalls returns o.Graph, or the same pipeline in which the columns allow null that were added to its aggregates
 // over a gap, or that this run adds so. If that fails, a take-over reports the error, or the wrong choice.
 func graphForCalls(ctx context.Context, o Options) *dsl.Graph {
-	if o.Cluster == nil || !slices.ContainsFunc(o.Graph.Nodes, upgrade.HasCalls) {
+	if o.Cluster == nil || !slices.ContainsFunc(o.Graph.Nodes, upgrade.MayHaveLateCalls) {
 		return o.Graph
 	}
 	o.Logger = slog.New(slog.DiscardHandler)

@@ -35,6 +35,8 @@ type ClockBound struct {
 	Enters bool
 	// Setback is 0 if the cutoff never falls. Otherwise it never falls below what it was that long ago.
 	Setback time.Duration
+
+	rising *risingValue // nil unless Value rises with one timestamp
 }
 
 // ReadsClock reports whether an expression calls now(). It is false for invalid syntax.
@@ -129,6 +131,7 @@ func (s *solver) solve(term ast.Node) []ClockBound {
 	if _, err := b.Clock.New().At(0); err != nil {
 		return s.refuse(clock, fmt.Sprintf("the bound cannot be computed: %s", err))
 	}
+	b.rising = s.rising(value, b.Value)
 	if sign < 0 {
 		return b.compared(mirrored[comparison.Operator])
 	}

@@ -176,6 +176,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.Rewinds, c.Refreshes = log.Epoch.Rewinds, log.Epoch.Refreshes
 	c.Reopened = log.Epoch.Reopened
 	c.loadProvenance(log)
+	c.endPassedLosses()
 	return moved, nil
 }
 

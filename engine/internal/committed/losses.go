@@ -205,6 +205,26 @@ func (c *Epoch) outlasts(l StateLoss, n *dsl.Node, before int64) bool {
 	}
 }
 
+// endPassedLosses ends the losses of filters by the clock, once all the rows that they concern would have left.
+func (c *Epoch) endPassedLosses() {
+	for _, f := range c.plan.Stages {
+		n := f.Head
+		if !plan.FiltersByClock(n) {
+			continue
+		}
+		now, known := c.EmittedBy(n)
+		losses := c.Losses(n)
+		count := len(losses)
+		losses = slices.DeleteFunc(losses, func(l StateLoss) bool {
+			own := !l.Inherited || l.Unread // any other would be inherited again
+			return own && known && l.Since != nil && *l.Since <= plan.FirstKept(n, n.Op.StateLayout, now)
+		})
+		if len(losses) < count {
+			c.SetLosses(n, losses)
+		}
+	}
+}
+
 // ClearLosses makes the next epoch record that all results of some nodes are computed again.
 func (c *Epoch) ClearLosses(nodes []*dsl.Node) {
 	for _, n := range nodes {

@@ -221,6 +221,7 @@ func (c *Epoch) Advance(o *Outcome) {
 	c.advanceMarks(o)
 	c.advanceVerdicts(o)
 	c.advanceSideRecords(o)
+	c.endPassedLosses()
 	c.Lockstep = o.lockstep
 	if o.layout != nil {
 		c.Layout, c.nextLayout = o.layout, nil

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // JoinedStreams returns the sources of the streams that are joined with a table source's changes.
@@ -128,6 +130,31 @@ func HasClockTimers(n *dsl.Node) bool { return n.Op != nil && n.Op.ReadsClock &&
 
 // FiltersByClock reports whether an operator emits a table whose rows enter and leave by the clock.
 func FiltersByClock(n *dsl.Node) bool { return n.Op != nil && n.Op.ReadsClock && n.Table != nil }
+
+// FirstKept returns the earliest event time of the stream's rows that a filter by the clock holds at some time, in
+// state of a layout. It is MinTime for any other operator, and if no bound is on the event time.
+func FirstKept(n *dsl.Node, layout string, now int64) int64 {
+	first := columnar.MinTime
+	if !FiltersByClock(n) || IsTableInput(n, 0) {
+		return first
+	}
+	filter, ok := As[stored.ClockFilter](n)
+	if !ok || len(n.Inputs[0]) != 1 || n.Inputs[0][0].Port != MainPort {
+		return first
+	}
+	dating := n.Inputs[0][0].From.Dating
+	dated, _, _ := dating.Bound(0)
+	for column, t := range filter.FirstKept(layout, now) {
+		switch {
+		case dated == "":
+		case column == dating.End: // one above the event time
+			first = max(first, t-1)
+		case column == dated, column == dating.Start:
+			first = max(first, t)
+		}
+	}
+	return first
+}
 
 // PausedFor returns, by source, the lookups for whose tables it pauses.
 func (p *Plan) PausedFor() map[*dsl.Node][]*dsl.Node {

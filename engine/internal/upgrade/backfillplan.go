@@ -43,7 +43,7 @@ func (p *planner) planRebuild(ctx context.Context, rebuilt, reloaded []*dsl.Node
 		}
 	}
 	for _, n := range rebuilt {
-		if len(b.gapsOf(n))+len(b.unreadable(n)) > 0 {
+		if len(b.gapsOf(n))+len(b.unreadable(n)) > 0 && !b.replaysKeptRows(n) {
 			sources = union(sources, plan.SourcesOf(b.graph.node(n)))
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/stored"
 )
 
 // The type of a late call's column reaches every operator and sink behind it. So a worker finds those calls before it
@@ -31,9 +32,18 @@ func (all LateCalls) add(n *dsl.Node, id string, rule bycolumn.Rule) {
 // HasCalls reports whether an operator keeps its state by call.
 func HasCalls(n *dsl.Node) bool { return bycolumn.Of(n.Op) != nil }
 
+// MayHaveLateCalls reports whether the types of an operator's columns can depend on when they were added.
+func MayHaveLateCalls(n *dsl.Node) bool { return HasCalls(n) || len(callsOf(n)) > 0 }
+
 func callsOf(n *dsl.Node) []bycolumn.Call {
 	if state := bycolumn.Of(n.Op); state != nil {
 		return state.Calls()
+	}
+	if !plan.FiltersByClock(n) {
+		return nil
+	}
+	if filter, ok := plan.As[stored.ClockFilter](n); ok {
+		return filter.Calls()
 	}
 	return nil
 }
@@ -44,7 +54,7 @@ func KnownLateCalls(g *dsl.Graph, last *committed.Epoch, policy *StatePolicy) (a
 	all = LateCalls{}
 	edited, chosen := false, false
 	for _, n := range g.Nodes {
-		if !HasCalls(n) {
+		if !MayHaveLateCalls(n) {
 			continue
 		}
 		recorded := last.LateCalls(n)
@@ -90,7 +100,7 @@ func AddLateCalls(ctx context.Context, s *shard.Shard, policy *StatePolicy, know
 		all[name] = maps.Clone(late)
 	}
 	for _, n := range p.addUnplanned(all, found) {
-		again = again || slices.ContainsFunc(p.plan.KeyedFrom(n), func(behind *dsl.Node) bool { return behind != n && HasCalls(behind) })
+		again = again || slices.ContainsFunc(p.plan.KeyedFrom(n), func(behind *dsl.Node) bool { return behind != n && MayHaveLateCalls(behind) })
 	}
 	return all, again, nil
 }
@@ -102,6 +112,9 @@ func (p *planner) addUnplanned(all LateCalls, found []OperatorState) (operators 
 		rule = bycolumn.Accepted
 	}
 	for _, s := range found {
+		if s.lacked != nil && all.addLateColumns(p.plan.Graph, s.node, s.lacked) {
+			operators = append(operators, s.node)
+		}
 		if !s.converted || s.Refused {
 			continue
 		}

@@ -92,7 +92,7 @@ func (r *rebuilds) replacesStoredColumns(g *backfillGraph, n *dsl.Node) bool {
 // gapsOfFormerWindows returns the gaps that reach the stored state of an operator, and not that of its new windows.
 func (r *rebuilds) gapsOfFormerWindows(b *backfillPlan, n *dsl.Node) (gaps []gap) {
 	s := r.states[n]
-	if s.Entries == 0 || r.p.stored[s.as].layout == nil || !plan.Windowed(n) && !HasCalls(n) {
+	if s.Entries == 0 || r.p.stored[s.as].layout == nil || !plan.Windowed(n) && !HasCalls(n) && !plan.FiltersByClock(n) {
 		return nil
 	}
 	needed := formerlyNeeded(r.p.past, n, r.p.stored[s.as].layout.Text, b.open(n))
@@ -114,6 +114,9 @@ func (r *rebuilds) gapsOfFormerWindows(b *backfillPlan, n *dsl.Node) (gaps []gap
 func formerlyNeeded(p past, n *dsl.Node, layout string, open int64) int64 {
 	if layout == n.Op.StateLayout {
 		return columnar.MaxTime
+	}
+	if plan.FiltersByClock(n) {
+		return firstKept(n, layout)
 	}
 	if plan.Forgets(n) {
 		if key := stored.Groups(layout); p.last.HasForgotten(n) || len(key) > 0 && strings.Contains(key[0], "window_") {

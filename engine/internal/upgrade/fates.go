@@ -70,6 +70,8 @@ type OperatorState struct {
 	converted  bool        // the run carries that out, unless it is refused
 	discard    discard     // whether it is converted or rebuilt
 
+	lacked []string // see rebuild.lackedColumns
+
 	refill *backfillGraph // if its state fits, except for the columns that it stores
 
 	// What the run does for it:

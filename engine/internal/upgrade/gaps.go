@@ -234,6 +234,10 @@ func lastAffected(n *dsl.Node, t int64) int64 {
 	switch timing := plan.TimingOf(n); {
 	case !remembers(n) || t == columnar.MinTime || n.ByWindow != nil:
 		return t
+	case t < firstKept(n, n.Op.StateLayout):
+		return columnar.MinTime
+	case suppressesFor(n) > 0 && !eventtime.Time(t).IsZero():
+		return eventtime.Add(t, suppressesFor(n))
 	case timing == nil || timing.Reach == 0 || eventtime.Time(t).IsZero():
 		return columnar.MaxTime
 	case timing.FirstStart != nil:
@@ -257,6 +261,8 @@ func firstNeeded(n *dsl.Node, t int64) int64 {
 	switch timing := plan.TimingOf(n); {
 	case !remembers(n) || t == columnar.MaxTime && timing != nil && timing.Reach > 0:
 		return t
+	case plan.FiltersByClock(n):
+		return firstKept(n, n.Op.StateLayout)
 	case timing == nil || timing.Reach == 0 || eventtime.Time(t).IsZero():
 		return columnar.MinTime
 	case timing.FirstStart != nil:
@@ -288,6 +294,8 @@ func (g gap) harms(n *dsl.Node, open int64) bool {
 		return g.ofTable
 	case g.reaches == columnar.MinTime:
 		return g.total
+	case suppressesFor(n) > 0: // firstNeeded is earlier, so that a replay reads all that is left
+		return g.total || lastAffected(n, g.reaches) >= open
 	}
 	return g.total || g.reaches >= firstNeeded(n, open)
 }

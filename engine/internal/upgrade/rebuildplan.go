@@ -78,6 +78,9 @@ func (r *rebuilds) judge(ctx context.Context, s *OperatorState) error {
 	s.incomplete = s.change == unfit && len(u.lost)+len(u.lacking) > 0
 	s.implied = !requested && r.followsColumns(s, u)
 	requested = requested || s.implied
+	if requested && s.change == unfit {
+		s.lacked = u.lackedColumns(n)
+	}
 	consents := len(u.lost) == 0 || p.policy.AcceptGap
 	if s.change == unfit && p.policy.drops(s.Operator) && slices.ContainsFunc(n.Inputs, hasConstants) { // only a rebuild gives those back
 		requested, consents = true, true

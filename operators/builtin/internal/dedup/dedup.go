@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/forecast"
+	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/rowbuffer"
@@ -154,3 +155,8 @@ func (d *dedup) EmitsAtBarrier() bool { return false }
 
 // FlushEpoch implements operators.EpochFlusher.
 func (d *dedup) FlushEpoch(operators.Output) error { return d.rows.Flush() }
+
+// Within implements stored.Deduplicator.
+func (d *dedup) Within() int64 { return d.seen.within }
+
+var _ stored.Deduplicator = (*dedup)(nil)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/millrace/millrace/internal/bycolumn"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -27,6 +28,10 @@ type clockPlan struct {
 	ofStream bool
 	bounds   []expr.ClockBound
 	others   *expr.Program // the terms without now()
+
+	stateLayout string
+	options     expr.Options
+	calls       []bycolumn.Call // see stored.ClockFilter
 }
 
 // PlanClockFilter plans a filter whose condition reads the clock.
@@ -38,7 +43,12 @@ func PlanClockFilter(in operators.PlanInput, where spec.Value) (*operators.Plan,
 	if err != nil {
 		return nil, verb.WithPosition(where, 0, err)
 	}
-	p := &clockPlan{output: input, numbered: table == nil || table.Key == nil, ofStream: table == nil}
+	p := &clockPlan{output: input, numbered: table == nil || table.Key == nil, ofStream: table == nil, options: opts}
+	if p.ofStream {
+		if input, err = p.withLateColumns(input, whole.Columns(), bycolumn.LateOf(in.Config)); err != nil {
+			return nil, err
+		}
+	}
 	var hashing *operators.Plan
 	if p.numbered {
 		id := RowID
@@ -62,15 +72,33 @@ func PlanClockFilter(in operators.PlanInput, where spec.Value) (*operators.Plan,
 		keeps = "every row, since none leaves by the clock"
 	}
 	layout := p.layout(table.Key, whole.Zone())
+	p.stateLayout = layout + p.shifts()
 	return &operators.Plan{
 		Before: hashing, Output: p.output, Through: verb.AllThrough(input), Table: table, Key: [][]string{table.Key},
 		Class: operators.Convergent, ReadsClock: true, FollowsTables: p.ofStream, KeepsTraces: true,
 		MayFail: p.others.MayFail() || verb.AnyMayFail(p.values()),
 		Notes:   []operators.Note{verb.Note("filter", whole)}, Keeps: keeps,
-		StateVersion: tableStateVersion, StateLayout: layout + p.shifts(),
+		StateVersion: tableStateVersion, StateLayout: p.stateLayout,
 		ReadsLayout: func(stored string) error { return p.checkEdit(layout, stored) },
 		New:         func() (operators.Operator, error) { return newClockFilter(p), nil },
 	}, nil
+}
+
+// withLateColumns sets p.calls, and returns the input with null allowed in the late columns. Those that the condition
+// reads cannot be late, since a row without them would leave.
+func (p *clockPlan) withLateColumns(input *columnar.Schema, read []string, late bycolumn.Late) (*columnar.Schema, error) {
+	columns := slices.Clone(input.Columns)
+	for i, c := range columns {
+		if slices.Contains(read, c.Name) {
+			continue
+		}
+		p.calls = append(p.calls, bycolumn.Call{ID: c.Name, Late: late[c.Name]})
+		columns[i].Type.Nullable = c.Type.Nullable || late[c.Name] != ""
+	}
+	if len(late) == 0 {
+		return input, nil
+	}
+	return columnar.NewSchema(columns...)
 }
 
 func (p *clockPlan) values() (all []*expr.Program) {

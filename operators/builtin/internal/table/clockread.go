@@ -2,10 +2,15 @@ package table
 
 import (
 	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/bycolumn"
 	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -58,3 +63,46 @@ func (f *clockFilter) StoredRows(layout statestore.StateLayout, _ int) *stored.R
 		return was.scan(AllKeys, true, out)
 	}}
 }
+
+// Calls implements stored.ClockFilter.
+func (f *clockFilter) Calls() []bycolumn.Call { return f.calls }
+
+// FirstKept implements stored.ClockFilter.
+func (f *clockFilter) FirstKept(layout string, now int64) map[string]int64 {
+	bounds := f.bounds
+	if layout != f.stateLayout {
+		bounds = f.boundsOf(layout)
+	}
+	kept := map[string]int64{}
+	for _, b := range bounds {
+		column, first := b.FirstKept(now)
+		if was, has := kept[column]; column != "" && (!has || first > was) {
+			kept[column] = first
+		}
+	}
+	return kept
+}
+
+// layoutBound begins each bound in a layout.
+var layoutBound = regexp.MustCompile(` (until|once) `)
+
+// boundsOf returns the bounds by which rows have left the state of a stream, as far as its layout can be read.
+func (f *clockFilter) boundsOf(layout string) (bounds []expr.ClockBound) {
+	rest, shiftList, _ := strings.Cut(layout, shiftsPrefix)
+	shifts, starts := strings.Split(shiftList, ", "), layoutBound.FindAllStringSubmatchIndex(rest, -1)
+	if !strings.HasPrefix(layout, clockStreamPrefix) || len(starts) < len(shifts) {
+		return nil
+	}
+	for i, at := range slices.Backward(starts[len(starts)-len(shifts):]) { // a text in the other terms can look like more
+		text, _, _ := strings.Cut(rest[at[1]:], " in ") // the zone
+		clock, value, _ := strings.Cut(text, " passes ")
+		found, _, err := expr.CompileBounds(fmt.Sprintf("%s + (%s) <= %s", clock, shifts[i], value), f.output, f.options)
+		if err == nil && rest[at[2]:at[3]] == "until" {
+			bounds = append(bounds, found...)
+		}
+		rest = rest[:at[0]]
+	}
+	return bounds
+}
+
+var _ stored.ClockFilter = (*clockFilter)(nil)
