@@ -33,7 +33,7 @@ const (
 )
 
 var chartFields = []spec.Field{
-	{Name: "from", Type: spec.String, Example: "hourly", Doc: "A `topic` sink, or the component that feeds one. A chart needs this or `sql`."},
+	{Name: "from", Type: spec.String, Example: "hourly", Doc: "A `topic` sink, the component that feeds one, or a [copied table's topic](../guide/databases.md#chart-and-query-the-tables). A chart needs this or `sql`."},
 	{Name: "sql", Type: spec.String, Doc: "A [`SELECT` of such sinks](../guide/dashboards.md#a-chart-in-sql), in place of `from` and of the keys from `where` to `limit`."},
 	{Name: "show", Type: spec.Enum, Values: []string{showLine, showStacked, showBar, showNumber, showTable}, Required: true, Example: showLine,
 		Doc: "How the rows are drawn. A `line` runs along the time column. So do `stacked` bars, which take the same keys. A `number` shows one row, by default the newest."},
@@ -73,6 +73,8 @@ type Chart struct {
 
 	// Sinks lists all that a query with the parameter sql reads; Sink is one of them. Earlier consoles refuse that parameter.
 	Sinks []string `json:"sinks,omitempty"`
+	// Topics lists the topics of copied tables that it reads. If it reads nothing else, Sink is the one that writes the first.
+	Topics []string `json:"topics,omitempty"`
 	// Stacked draws the series of a line as stacked bars. Earlier consoles draw the lines.
 	Stacked bool `json:"stacked,omitzero"`
 	// Compare adds a number's change against the period before.
@@ -151,6 +153,9 @@ func (r *reader) keysChart(c *chartDraft) *spec.Error {
 		return c.errorf("show", "name a topic sink in from, or write a SELECT in sql", "it has no rows to show")
 	}
 	sink, err := r.chartSink(c, c.Get("from").Text)
+	if err != nil && r.readsCopy(c, c.Get("from").Text) {
+		return c.copyChart()
+	}
 	if err != nil {
 		return err
 	}
@@ -200,6 +205,9 @@ func (r *reader) chartSink(c *chartDraft, from string) (*Node, *spec.Error) {
 	}
 	var names []string
 	for _, n := range r.graph.Nodes {
+		if topics := topicsOf(n); topics != "" && topics.Has(topics.Topic(from)) && r.byName[from] == nil {
+			names = append(names, topics.Topic(from))
+		}
 		if n.Kind != Sink || n.Sink.Topic == "" || n.Forwards != nil {
 			continue
 		}
@@ -209,22 +217,29 @@ func (r *reader) chartSink(c *chartDraft, from string) (*Node, *spec.Error) {
 		}
 		names = append(names, n.Name, cmp.Or(feeder, n.Name))
 	}
+	if err := r.adviseCopy(c, from); err != nil {
+		return nil, err
+	}
 	feeder := from
 	if d := r.sinks[from]; d != nil {
 		feeder = cmp.Or(r.graph.Results(d.Node).From, "[...]")
 	} else if r.byName[from] == nil {
 		return nil, c.errorf("from", spec.DidYouMean(from, slices.Compact(names)), "there is no sink or operator %q", from)
 	}
-	clause := "from:"
-	if c.Get("sql").Set {
-		clause = "FROM"
-	}
 	problem := "charts read topics, and %s has no topic of its own"
 	if d := r.sinks[from]; d != nil && d.Forwards != nil {
 		problem = "charts read rows, and %s forwards records"
 	}
-	return nil, c.errorf("from", fmt.Sprintf("add the sink %s_topic: {from: %s, topic: %s-%[1]s}, and write %[4]s %[1]s_topic", from, feeder, r.graph.Name, clause),
+	return nil, c.errorf("from", fmt.Sprintf("add the sink %s_topic: {from: %s, topic: %s-%[1]s}, and write %[4]s %[1]s_topic", from, feeder, r.graph.Name, c.fromClause()),
 		problem, from)
+}
+
+// fromClause returns what precedes the name of the chart's sink.
+func (c *chartDraft) fromClause() string {
+	if c.Get("sql").Set {
+		return "FROM"
+	}
+	return "from:"
 }
 
 // checkKeys refuses keys that do not go together.
@@ -311,7 +326,7 @@ func (c *chartDraft) aggregate() {
 func (c *chartDraft) encode() string {
 	q := c.query
 	values := url.Values{"by": q.By, "compute": q.Compute, "order": q.Order, "select": q.Select}
-	for name, text := range map[string]string{"sql": q.SQL, "time": q.Time, "from": q.From, "where": q.Where, "window": q.Window, "having": q.Having, "limit": q.Limit} {
+	for name, text := range map[string]string{"sql": q.SQL, "time": q.Time, "from": q.From, "where": q.Where, "window": q.Window, "having": q.Having, "limit": q.Limit, "zone": q.Zone} {
 		if text != "" {
 			values.Set(name, text)
 		}

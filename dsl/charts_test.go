@@ -180,3 +180,37 @@ charts:
 		}
 	}
 }
+
+// A chart could not read the topics of a copy, and the advice named a sink that lint refused.
+func TestChartsOfACopy(t *testing.T) {
+	const (
+		source = "pipeline: p\nzone: Asia/Tokyo\nsources:\n  shop: {postgres: {url: 'postgres://u@localhost/shop', tables: '*'}}\nsinks:\n"
+		topics = "  copy: {from: shop, topic: 'db.{table}'}\n"
+		other  = "  copy: {from: shop, postgres: {url: 'postgres://u@localhost/reports', tables: '{table}'}}\n"
+	)
+	for _, c := range []struct{ sink, chart, want string }{
+		{topics, `from: db.orders, show: bar, by: city, compute: {v: sum(v)}`, "[db.orders] by=city&compute=v: sum(v)&limit=20&order=v desc&select=city&select=v&zone=Asia/Tokyo"},
+		{topics, `from: db.orders, show: line, window: 1d, time: at, last: 7d`, "time=at&window=1d"},
+		{topics, `show: bar, sql: 'SELECT * FROM DB.orders JOIN "db.Users" USING (id)'`, `[db.Users db.orders] limit=20&sql=SELECT * FROM DB.orders JOIN "db.Users"`},
+		{topics, `show: table, sql: SELECT * FROM db.orders LIMIT 50`, "[db.orders] sql="},
+		{topics, `from: db.orders, show: table, last: 1d`, "last needs the time column of db.orders"},
+		{topics, `from: db.orders, show: line, y: v`, "a line needs the time column"},
+		{topics, `from: db.orders, show: number, y: v`, "compute: {v: sum(v)}"},
+		{topics, `show: table, sql: "SELECT 1 FROM db.a, db.b", last: 1d, time: at`, "needs a single sink"},
+		{topics, `from: db.millrace_tables, show: table`, "there is no sink"},
+		{topics, `from: orders, show: table`, "db.orders"},
+		{topics, `from: shop.orders, show: table`, "write from: db.orders"},
+		{topics, `show: table, sql: SELECT * FROM copy`, `write FROM "db.TABLE"`},
+		{other, `show: table, sql: SELECT * FROM copy`, `add the sink shop_topics: {from: shop, topic: "shop.{table}"}, and write FROM "shop.TABLE"`},
+		{other + `  shop_topics: {from: shop, topic: "shop.{table}"}` + "\n", `show: table, sql: SELECT * FROM "shop.orders"`, "[shop.orders]"},
+	} {
+		g, err := dsl.Parse("t.yaml", []byte(source+c.sink+"charts:\n  c: {"+c.chart+"}"), catalog)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got, _ = url.QueryUnescape(fmt.Sprint(g.Charts[0].Topics, " ", g.Charts[0].Query))
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%s\n got %s\nwant %s", c.chart, got, c.want)
+		}
+	}
+}

@@ -44,6 +44,10 @@ func (r *reader) selectChart(c *chartDraft) *spec.Error {
 	if err := cmp.Or(r.resolveSinks(c, prompt), c.checkSinks()); err != nil {
 		return err
 	}
+	if c.Topics != nil {
+		c.limitRows(statement.Query.Limit != nil)
+		return cmp.Or(c.checkCopyTime(), c.checkAxes())
+	}
 	c.use(r.graph, r.sinks[c.Sinks[0]].Node)
 	if _, err := question.Check(question.Query{Time: c.query.Time}, c.in, nil, c.rows.Time, r.catalog.Operators); err != nil {
 		return c.locate(err)
@@ -57,13 +61,18 @@ func (r *reader) selectChart(c *chartDraft) *spec.Error {
 			r.warnOfChart(note.Rule, c.locateInSQL(note))
 		}
 	}
+	c.limitRows(prompt.Result.Limit >= 0)
+	return cmp.Or(c.chooseColumns(answer, key), c.checkValues(answer))
+}
+
+// limitRows sets how many rows the chart asks for. limited is set if its statement says that.
+func (c *chartDraft) limitRows(limited bool) {
 	switch {
 	case c.Show == showNumber:
 		c.query.Limit = "2" // so that it can say if there is more than one row
-	case c.Show != showLine && prompt.Result.Limit < 0:
+	case c.Show != showLine && !limited:
 		c.query.Limit = fmt.Sprint(chartRows)
 	}
-	return cmp.Or(c.chooseColumns(answer, key), c.checkValues(answer))
 }
 
 // resolveSinks sets the chart's sinks, the prompt's inputs, and SQL that names the sinks as any query does.
@@ -76,6 +85,9 @@ func (r *reader) resolveSinks(c *chartDraft, prompt *sql.Prompt) *spec.Error {
 			name = spelling(spelling(name, r.byName), r.sinks)
 		}
 		sink, err := r.chartSink(c, name)
+		if err != nil && (r.readsCopy(c, source.Name) || !source.Quoted && r.readsCopy(c, strings.ToLower(source.Name))) {
+			continue
+		}
 		if other := written[sink]; other != "" && other != name {
 			err = c.errorf("sql", "write the same name in both places", "%s and %s are the same sink", name, other)
 		}
@@ -99,12 +111,13 @@ func (r *reader) resolveSinks(c *chartDraft, prompt *sql.Prompt) *spec.Error {
 
 // checkSinks refuses a SELECT of no sink, and a range that could mean the times of several.
 func (c *chartDraft) checkSinks() *spec.Error {
-	if len(c.Sinks) == 0 {
+	count := len(c.Sinks) + len(c.Topics)
+	if count == 0 {
 		return c.errorf("sql", "name a topic sink in FROM", "the query reads no sink")
 	}
 	for _, key := range []string{"last", "time", "compare"} {
-		if c.Get(key).Set && len(c.Sinks) > 1 {
-			return c.errorf(key, "remove it, and compare a time with now() - INTERVAL '1 day' in WHERE", "%s needs a single sink, but the query reads %d", key, len(c.Sinks))
+		if c.Get(key).Set && count > 1 {
+			return c.errorf(key, "remove it, and compare a time with now() - INTERVAL '1 day' in WHERE", "%s needs a single sink, but the query reads %d", key, count)
 		}
 	}
 	return nil
@@ -190,17 +203,27 @@ func (c *chartDraft) chooseColumns(answer *columnar.Schema, key []string) *spec.
 	if len(c.By) == 0 && (c.Show == showLine || c.Show == showBar) {
 		c.By = names
 	}
+	if err := c.checkAxes(); err != nil {
+		return err
+	}
 	switch {
-	case c.Show == showTable && c.Get("y").Set:
-		return c.errorf("y", "remove it, and use the select list", "a table with sql has no y")
-	case c.Show == showNumber && c.Get("by").Set:
-		return c.errorf("by", "remove it, or write show: table", "a number has no by")
 	case c.Show != showTable && len(c.Y) == 0:
 		return c.errorf("show", "select a number such as count(*), or name one in y", "the %s has no values", c.noun())
 	case c.Show == showLine && c.X == "":
 		return c.errorf("show", "select a timestamp or a date, or write show: bar", "a %s needs a time column, and the query has none", c.noun())
 	case c.Show == showBar && len(c.By) == 0:
 		return c.errorf("show", "select the column that names the bars, and add it to by", "the bars have no names")
+	}
+	return nil
+}
+
+// checkAxes refuses those that the kind of chart does not have.
+func (c *chartDraft) checkAxes() *spec.Error {
+	switch {
+	case c.Show == showTable && c.Get("y").Set:
+		return c.errorf("y", "remove it, and use the select list", "a table with sql has no y")
+	case c.Show == showNumber && c.Get("by").Set:
+		return c.errorf("by", "remove it, or write show: table", "a number has no by")
 	}
 	return nil
 }

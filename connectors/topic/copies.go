@@ -43,7 +43,7 @@ type copies struct {
 
 func planCopies(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	name := in.Config.Get("name")
-	states := copysink.Expand(name.Text, &dbcopy.Table{Schema: tabletopic.StatesSchema, Name: tabletopic.StatesTable})
+	states := tabletopic.Template(name.Text).States()
 	if !strings.Contains(name.Text, "{table}") || checkCopyName(states) != nil {
 		return nil, spec.Errorf(name.Pos, "topic-name", `behind a source with tables, want a name such as "shop.{table}": {table}, optionally {schema}, letters, digits, and . _ -`)
 	}

@@ -159,6 +159,7 @@ var Layers = []Placement{
 	// What the command line and the console show of a cluster.
 	{"internal/logview", 30},
 
+	{"internal/tabletopic", 22},
 	{"internal/restoredtopic", 22},
 	{"internal/logrange", 21},
 

@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/internal/lineage"
+	"github.com/millrace/millrace/internal/tabletopic"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -38,6 +39,8 @@ type Outputs struct {
 	Zone     string      `json:"zone"`
 	Sinks    []Sink      `json:"sinks"`
 	Charts   []dsl.Chart `json:"charts"`
+	// Copies lists the sinks that write each table of a database to a topic.
+	Copies []Copy `json:"copies,omitempty"`
 	// Others maps each remaining component to what a topic sink for its rows would have in `from`, or to manyTables.
 	Others map[string]string `json:"others,omitempty"`
 	// Shared is set if several workers can share the pipeline. Each commits its own transaction.
@@ -82,6 +85,12 @@ type Sink struct {
 	Unreadable string `json:"unreadable,omitempty"`
 }
 
+// Copy is a sink that writes a topic for each table. Those come and go, so only the log can list them.
+type Copy struct {
+	Name   string              `json:"name"`
+	Topics tabletopic.Template `json:"topics"`
+}
+
 // None returns the outputs of a pipeline that has none.
 func None(pipeline string) *Outputs {
 	return &Outputs{Pipeline: pipeline, Zone: "UTC", Sinks: []Sink{}, Charts: []dsl.Chart{}, Others: map[string]string{}}
@@ -99,6 +108,9 @@ func Of(g *dsl.Graph) *Outputs {
 			o.Sinks = append(o.Sinks, sinkOf(g, n, columns[n]))
 		case dbcopy.OriginOf(n.Source) != nil, n.Kind == dsl.Sink && dbcopy.WritesTables(n.Sink):
 			o.Others[n.Name] = manyTables
+			if n.Kind == dsl.Sink && n.Verb == "topic" {
+				o.Copies = append(o.Copies, Copy{n.Name, tabletopic.Template(n.Sink.Target)})
+			}
 		case n.Kind == dsl.Sink:
 			o.Others[n.Name] = cmp.Or(g.Results(n).From, "[...]")
 		case !strings.Contains(n.Name, "."): // the others are not in the file
@@ -164,6 +176,8 @@ func (o *Outputs) Sink(name string) (*Sink, error) {
 	case o.Others[name] != "":
 		return nil, fmt.Errorf("queries read topics, and %s:%s has no topic of its own; add this sink, and query %[1]s:%[2]s_topic\n  %[2]s_topic: {from: %[3]s, topic: %[1]s-%[2]s}",
 			o.Pipeline, name, o.Others[name])
+	case len(o.Copies) > 0:
+		return nil, fmt.Errorf("pipeline %s has no sink or copied table %.100q; millrace topic list shows the tables, as %q", o.Pipeline, name, o.Copies[0].Topics)
 	case len(o.Sinks) == 0:
 		return nil, fmt.Errorf("pipeline %s has no component %.100q, and no topic sink to query", o.Pipeline, name)
 	}

@@ -162,11 +162,21 @@ func decode(pipeline string, value []byte) (*Outputs, error) {
 	}
 	for _, c := range o.Charts {
 		query, err := url.ParseQuery(c.Query)
-		if err != nil || query.Has("source") || !slices.ContainsFunc(o.Sinks, func(s Sink) bool { return s.Name == c.Sink }) {
+		if err != nil || query.Has("source") || !o.hasSourcesOf(c) {
 			return nil, fmt.Errorf("chart %q is not a query of one of the sinks", c.Name)
 		}
 	}
 	return o, nil
+}
+
+// hasSourcesOf reports whether a chart names only what the pipeline writes.
+func (o *Outputs) hasSourcesOf(c dsl.Chart) bool {
+	if len(c.Topics) == 0 {
+		return slices.ContainsFunc(o.Sinks, func(s Sink) bool { return s.Name == c.Sink })
+	}
+	return !slices.ContainsFunc(c.Topics, func(topic string) bool {
+		return !slices.ContainsFunc(o.Copies, func(of Copy) bool { return of.Topics.Has(topic) })
+	})
 }
 
 // hasControls reports whether text could steer the terminal that shows a message.

@@ -44,10 +44,11 @@ type Catalog struct {
 	tables  []object
 }
 
-// Table is a topic sink.
+// Table is a topic sink, or the topic of a copied table.
 type Table struct {
 	Schema, Name string
 	Columns      func() *columnar.Schema
+	Numerics     []string // the columns that are a numeric without a precision, whatever Columns says
 }
 
 // An object is what a row of a relation describes: a schema, a table, a column of that, or a type.

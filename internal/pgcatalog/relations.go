@@ -128,7 +128,9 @@ func (c *Catalog) allColumns() (all []object, err error) {
 		schema := o.Columns()
 		for _, entry := range schema.Entries() {
 			t := pgtypes.Type{Base: pgtypes.JSONB}
-			if entry.Column >= 0 {
+			if slices.Contains(o.Numerics, entry.Name) {
+				t.Base = pgtypes.Numeric
+			} else if entry.Column >= 0 {
 				t = pgtypes.Of(schema.Columns[entry.Column].Type)
 			}
 			o.column, o.typ = entry.Name, named(t)

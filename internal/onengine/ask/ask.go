@@ -115,7 +115,7 @@ type Plan struct {
 	surveyed bool          // survey has seen all of the input, or cannot
 	readsAll bool          // no source may skip rows that the filters would drop
 
-	lookFurther func() error // guesses source from more of the input; valid only while the plan is made
+	lookFurther func(context.Context) error // guesses source from more of the input; valid only while the plan is made
 
 	// These are set by build.
 	declared *infer.Source                 // source with the query's types, and the parts of records
@@ -160,7 +160,7 @@ func Files(ctx context.Context, q Query, env Env) (*Plan, error) {
 
 func (p *Plan) openFiles(ctx context.Context) error {
 	q := p.q
-	return p.guess(ctx, func(thorough bool) (*infer.Source, error) {
+	return p.guess(ctx, func(ctx context.Context, thorough bool) (*infer.Source, error) {
 		s, err := infer.FilesForQuery(ctx, connectors.Env{Logger: p.env.Logger}, q.Source, p.hints(), thorough)
 		if err != nil || p.readsOnlyHead() && !thorough {
 			return s, err

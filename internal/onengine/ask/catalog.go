@@ -27,7 +27,7 @@ func (p *Plan) newCatalog(ctx context.Context) *pgcatalog.Catalog {
 	}
 }
 
-// readableSinks returns the sinks that the visitor can query now.
+// readableSinks returns the sinks and the copied tables that the visitor can query now.
 func (p *Plan) readableSinks(ctx context.Context) (tables []pgcatalog.Table, err error) {
 	pipelines, allowed, err := p.findPipelines(ctx)
 	if err != nil {
@@ -47,6 +47,11 @@ func (p *Plan) readableSinks(ctx context.Context) (tables []pgcatalog.Table, err
 				tables = append(tables, pgcatalog.Table{Schema: pipeline, Name: sink.Name, Columns: sink.Schema})
 			}
 		}
+		copied, err := p.copiedTables(ctx, all, allowed)
+		if err != nil {
+			return nil, err
+		}
+		tables = append(tables, copied...)
 	}
 	return tables, nil
 }

@@ -23,22 +23,22 @@ var errKeepGuess = errors.New("the better guess would change the question")
 type mixedNumbers struct{ error }
 
 // guess sets the source and builds the plan. It looks beyond the sample if the query does not fit that.
-func (p *Plan) guess(ctx context.Context, sample func(thorough bool) (*infer.Source, error)) (err error) {
-	if p.source, err = sample(p.env.Thorough); err != nil {
+func (p *Plan) guess(ctx context.Context, sample func(ctx context.Context, thorough bool) (*infer.Source, error)) (err error) {
+	if p.source, err = sample(ctx, p.env.Thorough); err != nil {
 		if errors.As(err, new(*json.SyntaxError)) {
 			return fmt.Errorf("%w; if it is not JSON, name its format, as in %s", err, p.spell("input-format", "csv"))
 		}
 		return p.blameOptions(err)
 	}
-	p.lookFurther = func() (err error) {
+	p.lookFurther = func(ctx context.Context) (err error) {
 		if p.topic == nil {
 			return p.survey(ctx, quickRows)
 		}
-		p.source, err = sample(true)
+		p.source, err = sample(ctx, true)
 		return err
 	}
 	if err = p.build(); p.maySettle(err) || p.valueless() != nil || p.needsDecimalMark() {
-		if err := p.lookFurther(); err != nil {
+		if err := p.lookFurther(ctx); err != nil {
 			return err
 		}
 		err = p.build()

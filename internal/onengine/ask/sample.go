@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // guessTopic finds out whether a topic is a table, and what its columns are.
@@ -33,7 +34,7 @@ func (p *Plan) guessTopic(ctx context.Context) error {
 	if compacted {
 		t.from = t.starts
 	}
-	err = p.guess(ctx, func(thorough bool) (*infer.Source, error) { return p.sampleTopic(ctx, thorough) })
+	err = p.guess(ctx, p.sampleTopic)
 	if fault, ok := errors.AsType[*Error](err); ok && t.empty && p.sql == nil && fault.Rule == "unknown-column" {
 		p.notef("%s has no values, so its columns are unknown", t.name)
 		p.q, t.from = Query{Source: p.q.Source, Zone: p.q.Zone, Select: []string{"record_time"}}, t.ends
@@ -69,7 +70,9 @@ func (p *Plan) sampleTopic(ctx context.Context, thorough bool) (*infer.Source, e
 		return nil, err
 	}
 	t.allKeyed = len(records) > 0 && !slices.ContainsFunc(records, func(r infer.Record) bool { return r.Key == nil })
-	s, err := infer.TopicForQuery(ctx, p.env.Registry, t.name, records, p.hints(), whole && maps.Equal(t.from, t.starts), t.byRecordKey)
+	hints := p.hints()
+	hints.Numbers = t.numerics
+	s, err := infer.TopicForQuery(ctx, p.env.Registry, t.name, records, hints, whole && maps.Equal(t.from, t.starts), t.byRecordKey)
 	switch {
 	case codec.Halts(err):
 		return nil, err
@@ -80,6 +83,9 @@ func (p *Plan) sampleTopic(ctx context.Context, thorough bool) (*infer.Source, e
 	case s.Format != "":
 	case len(p.settings.Types) > 0:
 		s.Format = "json"
+		for _, name := range t.numerics {
+			s.Columns = append(s.Columns, &infer.Column{Path: []string{name}, Type: columnar.Type{Kind: columnar.Decimal, Nullable: true}})
+		}
 	case p.env.Follow:
 		if err := p.awaitRecords(ctx); err != nil {
 			return nil, err

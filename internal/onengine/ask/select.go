@@ -55,7 +55,7 @@ func Select(ctx context.Context, q Query, local map[string]Local, env Env) (*Pla
 		return nil, err
 	}
 	if err = p.build(); slices.ContainsFunc(p.inputs(), func(in *Plan) bool { return in.maySettle(err) }) {
-		err = p.buildFromMore(err)
+		err = p.buildFromMore(ctx, err)
 	}
 	fault, ok := errors.AsType[*Error](err)
 	if !ok {
@@ -71,12 +71,12 @@ func Select(ctx context.Context, q Query, local map[string]Local, env Env) (*Pla
 }
 
 // buildFromMore builds again, after looking beyond the samples that may have caused an error.
-func (p *Plan) buildFromMore(cause error) error {
+func (p *Plan) buildFromMore(ctx context.Context, cause error) error {
 	for _, in := range p.inputs() {
 		if !in.maySettle(cause) {
 			continue
 		}
-		if err := in.lookFurther(); err != nil {
+		if err := in.lookFurther(ctx); err != nil {
 			return err
 		}
 	}

@@ -15,8 +15,11 @@ import (
 
 // resolve returns the topic or the PIPELINE:NAME that a source of a SELECT names.
 func (p *Plan) resolve(ctx context.Context, source *syntax.Source) (string, error) {
-	if p.env.Session != nil || p.env.Readable != nil {
+	if p.env.Readable != nil {
 		return p.resolveSink(ctx, source)
+	}
+	if p.env.Session != nil {
+		return p.resolveInSession(ctx, source)
 	}
 	if source.Literal || !topicname.Valid(source.Name) {
 		return source.Name, nil
@@ -60,6 +63,18 @@ func foldUnless(quoted bool, name string) string {
 	return strings.ToLower(name)
 }
 
+// resolveInSession is resolve for a client of PostgreSQL, which reads sinks and copied tables.
+func (p *Plan) resolveInSession(ctx context.Context, source *syntax.Source) (string, error) {
+	found, err := p.resolveSink(ctx, source)
+	if fault, ok := errors.AsType[*Error](err); !ok || fault.Kind != NotFound && fault.Kind != Forbidden {
+		return found, err
+	}
+	if topic, copyErr := p.findCopyByTopic(ctx, source); topic != "" {
+		return topic, copyErr
+	}
+	return "", err
+}
+
 // resolveSink is resolve for a query that reads only sinks.
 func (p *Plan) resolveSink(ctx context.Context, source *syntax.Source) (string, error) {
 	separator := "."
@@ -93,7 +108,7 @@ func (p *Plan) resolveSink(ctx context.Context, source *syntax.Source) (string, 
 	return "", question.Errorf(NotFound, "the search path has no pipeline with the sink %q; write PIPELINE.%s, or connect with the pipeline's name as the database", source.Name, source.Name)
 }
 
-// findInPipeline returns PIPELINE:NAME for a sink. Unless they are quoted, the names can be in another case.
+// findInPipeline returns PIPELINE:NAME for a sink, or the topic of a copied table. Unless they are quoted, the names can be in another case.
 func (p *Plan) findInPipeline(ctx context.Context, pipeline, name string, quoted bool) (string, error) {
 	pipeline = foldUnless(quoted, pipeline)
 	forbidden := question.Errorf(Forbidden, "this token only reads tables that a pipeline of this process writes to a topic, and %s.%s is none; for anything else use the console's own login", pipeline, name)
@@ -112,6 +127,9 @@ func (p *Plan) findInPipeline(ctx context.Context, pipeline, name string, quoted
 	}
 	switch {
 	case err != nil:
+		if topic, err := p.findCopiedTable(ctx, all, name, quoted); topic != "" || err != nil {
+			return topic, err
+		}
 		return "", question.Errorf(NotFound, "%v", err)
 	case p.env.Readable != nil && !slices.Contains(p.env.Readable, pipeline+":"+sink.Name):
 		return "", forbidden

@@ -13,6 +13,8 @@ import (
 type Hints struct {
 	Format  string            // csv, json or lines
 	Options map[string]string // of the format, and encoding and totals
+	// Numbers names the members of JSON that are known to be numbers, of any precision, even in quotes.
+	Numbers []string
 
 	// These can be nil. Reads reports whether the query may read a column, and Skips whether it leaves out the
 	// rows in which that is no number.

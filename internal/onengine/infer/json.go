@@ -70,8 +70,12 @@ func (s *Source) readJSON(in *sample) error {
 		return in.whyNoObject()
 	}
 	s.dropStrays()
+	for _, name := range in.hints.Numbers {
+		s.typeNumber(name)
+	}
 	for _, c := range s.Columns {
 		switch k := c.Type.Kind; {
+		case slices.Contains(in.hints.Numbers, c.Name()):
 		case k == columnar.Float64 && allIntegers(c.Values):
 			c.Type.Kind = columnar.JSON // beyond int64, where a float would lose digits
 		case k == columnar.Float64 && s.isMoney(c, "."):

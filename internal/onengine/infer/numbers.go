@@ -89,14 +89,10 @@ func (s *Source) findQuotedNumbers(c *Column) bool {
 		}
 		return false
 	}
-	scale := 0
-	for _, v := range c.Values {
-		_, fraction, _ := strings.Cut(v, ".")
-		scale = max(scale, len(fraction))
-	}
-	exact := integer
-	if scale > 0 {
-		exact = columnar.Type{Kind: columnar.Decimal, Scale: uint8(min(max(scale, 2), columnar.DecimalDigits))}
+	exact := decimalFor(c.Values)
+	scale := exact.Scale
+	if scale == 0 {
+		exact = integer
 	}
 	if !((quantity || scale <= 2) && s.adopt(c, exact) || scale > 0 && s.adopt(c, float)) {
 		return false
@@ -107,6 +103,33 @@ func (s *Source) findQuotedNumbers(c *Column) bool {
 	}
 	s.notef("%s has numbers in quotes, such as %.40q, and is read as %s; if they are labels, %s", c.Name(), c.Values[0], c.Type, remedy)
 	return true
+}
+
+// decimalFor returns the decimal with the places of some numbers. Any fraction gets two at least.
+func decimalFor(values []string) columnar.Type {
+	scale := 0
+	for _, v := range values {
+		if _, fraction, _ := strings.Cut(v, "."); fraction != "" {
+			scale = max(scale, len(fraction), 2)
+		}
+	}
+	return columnar.Type{Kind: columnar.Decimal, Scale: uint8(min(scale, columnar.DecimalDigits))}
+}
+
+// typeNumber gives one of Hints.Numbers a decimal if that holds its values, and otherwise a float. It adds a column
+// that the sample lacks.
+func (s *Source) typeNumber(name string) {
+	at := slices.IndexFunc(s.Columns, func(c *Column) bool { return c.Name() == name })
+	if at < 0 {
+		at, s.Columns = len(s.Columns), append(s.Columns, textColumn(name))
+	}
+	c := s.Columns[at]
+	if len(c.Values) == 0 {
+		c.Type = decimalFor(nil)
+	} else if !s.adopt(c, decimalFor(c.Values)) {
+		c.Type = float
+	}
+	c.Type.Nullable = true
 }
 
 // findDecimalMark returns the mark with which more columns are numbers. If the numbers allow both,

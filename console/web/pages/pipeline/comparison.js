@@ -7,6 +7,7 @@ import { periodMs, shift } from "../../lib/period.js";
 import { ask, notesOn, SHARED } from "../../lib/query.js";
 import { reader } from "../../lib/series.js";
 import { lengthName, shortClock } from "../explore/labels.js";
+import { sourceOf } from "./model.js";
 
 /** @import { Answer, Parameters } from "../../lib/query.js" */
 /** @import { Reads } from "./tile.js" */
@@ -100,7 +101,7 @@ async function survey(reads, from, signal) {
   const column = (name) => (sink.columns.some((c) => c.name === name) ? `$env[${JSON.stringify(name)}]` : name);
   const at = column(time);
   const compute = `oldest: min(${at}), newest: max(${at})${sink.final ? `, open: min(${at}) where not ${column(sink.final)}` : ""}`;
-  const query = { source: `${pipeline}:${sink.name}`, time, from: sink.table ? "" : iso(from), compute };
+  const query = { source: sourceOf(pipeline, sink), time, from: sink.table ? "" : iso(from), compute };
   const { columns, rows, zone } = await ask(query, signal, SHARED);
   const [oldest, newest, open] = ["oldest", "newest", "open"].map((name) => reader(columns, name, zone)(rows[0]));
   const step = sinkStep(reads);

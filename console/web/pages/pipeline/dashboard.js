@@ -6,6 +6,7 @@ import { MAX_BARS } from "../../ui/bars.js";
 import { badge, button, empty, failure, select } from "../../ui/parts.js";
 import { rangeName } from "../explore/labels.js";
 import { exploreLink, queriesOff } from "../explore/parts.js";
+import { CopiedTables } from "./copies.js";
 import { Narrowing } from "./narrowing.js";
 import { stateBadge } from "./status.js";
 import { Tile } from "./tile.js";
@@ -34,6 +35,7 @@ export class Dashboard {
   /** @type {Tile[]} */
   #tiles = [];
   #narrowing;
+  #copied = new CopiedTables();
   /** @type {Outputs | undefined} */
   #outputs;
   /** What the tiles were made from. */
@@ -109,7 +111,10 @@ export class Dashboard {
   /** @param {AbortSignal} signal */
   async #refresh(signal) {
     try {
-      this.#arrange(await get(url(["pipelines", this.#page.params.name, "outputs"]), signal));
+      /** @type {Outputs} */
+      const outputs = await get(url(["pipelines", this.#page.params.name, "outputs"]), signal);
+      const copied = await this.#copied.describe(outputs.charts, signal);
+      this.#arrange({ ...outputs, sinks: [...outputs.sinks, ...copied] });
       fill(this.#problem);
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
@@ -120,6 +125,7 @@ export class Dashboard {
     for (const tile of this.#tiles) {
       if (await tile.refresh(signal)) setText(this.#updated, `Updated at ${time(server.now()).slice(-8)} UTC`);
     }
+    this.#narrowing.offer(); // a chart of copied tables knows its axes only now
     if (await this.#narrowing.refresh(signal)) for (const tile of this.#tiles) tile.drawBars();
     this.#fit();
   }

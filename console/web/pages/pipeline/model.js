@@ -139,6 +139,7 @@ const STALL_SECONDS = 10;
  * @property {string} [final]
  * @property {Field[]} columns
  * @property {string} [unreadable]
+ * @property {boolean} [copied] it stands for the topic of a copied table
  */
 
 /**
@@ -156,6 +157,7 @@ const STALL_SECONDS = 10;
  * @property {string} [step]
  * @property {number} [last_seconds]
  * @property {string[]} [sinks] all that its SQL reads
+ * @property {string[]} [topics] those of the copied tables that it reads
  * @property {boolean} [stacked]
  * @property {boolean} [compare]
  * @property {{above?: number, below?: number}} [warn]
@@ -211,3 +213,6 @@ export function isRejects({ from, port }) {
 export function edgeName(graph, { from, port, to }) {
   return `${port && from !== ERROR_PORT ? `${from}.${port}` : from} → ${graph.nodes.find((node) => node.id === to)?.name}`;
 }
+
+/** Returns the source by which a query reads a sink. @param {string} pipeline @param {TopicSink} sink */
+export const sourceOf = (pipeline, sink) => (sink.copied ? sink.topic : `${pipeline}:${sink.name}`);

@@ -3,6 +3,7 @@ import { fill, h, set } from "../../lib/dom.js";
 import { clip, compare, plain, valueName } from "../../lib/format.js";
 import { ask, SHARED, WHOLE_EVERY } from "../../lib/query.js";
 import { badge, button, select } from "../../ui/parts.js";
+import { sourceOf } from "./model.js";
 
 /** @import { Field, Row, TopicSink } from "./model.js" */
 /** @import { Reads } from "./tile.js" */
@@ -64,16 +65,16 @@ export class Narrowing {
       const value = toValue(row.values[columns.findIndex(({ name }) => name === column)]);
       const list = this.#lists.get(column);
       // SQL can give a column's name to other values, as in upper(city) AS city.
-      const stored = !chart.sinks || list?.values.has(value) || list?.remark;
+      const stored = !new URLSearchParams(chart.query).has("sql") || list?.values.has(value) || list?.remark;
       return stored && !chosen.has(column) && sinks.some((sink) => has(sink, column)) ? [[column, encode(value)]] : [];
     });
     return pairs.length ? () => this.#choose(pairs) : undefined;
   }
 
-  /** Shows a list for each column by which a chart, or the windows that it reads, are grouped. @param {Reads[]} reads */
-  offer(reads) {
+  /** Shows a list for each column by which a chart, or the windows that it reads, are grouped. @param {Reads[]} [reads] */
+  offer(reads = this.#reads) {
+    if (reads !== this.#reads) this.#refreshes = 0;
     this.#reads = reads;
-    this.#refreshes = 0;
     const grouped = reads.flatMap(({ chart, sinks }) =>
       sinks.flatMap((sink) =>
         [...(chart.by ?? []), ...((sink.windows && sink.key) || [])].filter((name) => has(sink, name)),
@@ -109,7 +110,7 @@ export class Narrowing {
     const longest = new Map(byRange.flatMap((reads) => reads.sinks.map((sink) => [sink, reads])));
     for (const [sink, { pipeline, time = "", seconds }] of longest) {
       if (!has(sink, column)) continue;
-      const range = { source: `${pipeline}:${sink.name}`, time, from: seconds ? `-${seconds}s` : "" };
+      const range = { source: sourceOf(pipeline, sink), time, from: seconds ? `-${seconds}s` : "" };
       try {
         const { rows } = await ask(
           { ...range, by: column, order: "2 desc", limit: String(MAX_VALUES) },

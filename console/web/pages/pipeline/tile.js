@@ -10,8 +10,9 @@ import { Table } from "../../ui/table.js";
 import { clock, figureLabels, noRows, realRange } from "../explore/labels.js";
 import { exploreLink, noteList, queryFailure } from "../explore/parts.js";
 import { comparePeriods } from "./comparison.js";
+import { withAxes } from "./copies.js";
 import { fieldColumn } from "./feed.js";
-import { keepsClosedWindows } from "./model.js";
+import { keepsClosedWindows, sourceOf } from "./model.js";
 import { numbers } from "./number.js";
 
 /** @import { Answer } from "../../lib/query.js" */
@@ -33,6 +34,7 @@ const explainsEmpty = (note) => note.startsWith("no rows");
 
 /** Tile is one chart of a dashboard, with its title, its range, and what is wrong with it. */
 export class Tile {
+  #saved;
   #chart;
   #query;
   #parameters;
@@ -65,16 +67,17 @@ export class Tile {
    */
   constructor(pipeline, chart, all, narrowing, seconds) {
     const query = parametersOf(new URLSearchParams(chart.query));
-    const sinks = all.filter(({ name }) => name === chart.sink || chart.sinks?.includes(name));
+    const sinks = all.filter(({ name }) => [chart.sink, chart.sinks, chart.topics].flat().includes(name));
     const [sink] = sinks;
     const timed = sinks.length === 1 && Boolean(query.time ?? sink.time ?? chart.last_seconds);
+    this.#saved = chart;
     this.#chart = chart;
     this.#parameters = query;
     this.#narrowing = narrowing;
     this.#seconds = timed ? Number(seconds ?? chart.last_seconds ?? 0) : 0;
     /** @type {Reads} */
     this.reads = { pipeline, chart, sinks, time: query.time, seconds: this.#seconds };
-    if (!query.sql) query.source = `${pipeline}:${chart.sink}`;
+    if (!query.sql) query.source = sourceOf(pipeline, sink);
     query.match = narrowing.match(sinks);
     query.from = this.#seconds ? `-${this.#seconds}s` : "";
     if (chart.show === "line" && seconds !== undefined) delete query.limit;
@@ -104,6 +107,7 @@ export class Tile {
   async refresh(signal) {
     try {
       const answer = await this.#query.ask(signal);
+      if (!this.#chooseAxes(answer)) return false;
       if (this.#chart.compare) this.#comparison = await comparePeriods(this.reads, this.#parameters, answer, signal);
       this.#answeredAt = server.now();
       this.#failed = false;
@@ -147,6 +151,19 @@ export class Tile {
     const stale = this.#answeredAt > 0 && (this.#failed || server.now() - this.#answeredAt > STALE_MS);
     this.el.classList.toggle("stale", stale);
     patch(this.#status, stale && badge(`Not updated since ${clock(this.#answeredAt)}`, "warn"));
+  }
+
+  /** Completes a chart in SQL of copied tables, and reports whether the answer can be drawn. @param {Answer} answer */
+  #chooseAxes(answer) {
+    const chart = this.#saved.topics && this.#parameters.sql ? withAxes(this.#saved, answer) : this.#saved;
+    if (typeof chart === "string") {
+      patch(this.#problem, notice("warn", chart));
+      this.fail();
+      return false;
+    }
+    this.#chart = chart;
+    this.reads.chart = chart;
+    return true;
   }
 
   /** Says which rows the chart shows. @param {Answer} answer */
