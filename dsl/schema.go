@@ -137,7 +137,7 @@ func decimalHint(text string) string {
 
 // otherTypes are names for types in other languages and systems.
 var otherTypes = map[string]string{
-	"int": "int64", "integer": "int64", "long": "int64", "bigint": "int64", "int32": "int64", "uint64": "int64",
+	"int": "int64", "integer": "int64", "long": "int64", "bigint": "int64", "uint64": "int64",
 	"float": "float64", "double": "float64", "number": "float64", "decimal": "decimal(2)", "numeric": "decimal(2)", "money": "decimal(2)", "float32": "float64",
 	"str": "string", "text": "string", "varchar": "string", "boolean": "bool", "binary": "bytes",
 	"time": "timestamp(ms)", "datetime": "timestamp(ms)", "date": "date", "object": "json", "struct": "json", "array": "json", "any": "json",

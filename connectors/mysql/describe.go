@@ -82,6 +82,7 @@ func declare(d *connectors.Description, t *mysqlconn.Table) (err error) {
 		case c.Kind == mysqlconn.Int && c.Size == 8 && c.Unsigned, c.Kind == mysqlconn.Bit && c.Size == 64:
 			note("The column %s is %s; a value beyond int64 is an error row, unless you declare it string.", c.Name, c.TypeName)
 		}
+		typ.Narrow = typ.Kind == columnar.Int64 && c.Kind == mysqlconn.Int && (c.Size < 4 || c.Size == 4 && !c.Unsigned)
 		columns = append(columns, columnar.Column{Name: c.Name, Type: typ})
 	}
 	if zeroDates != nil {

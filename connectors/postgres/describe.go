@@ -66,6 +66,7 @@ func (c *config) description(f *facts) (_ *connectors.Description, err error) {
 			continue
 		}
 		t := naturalType(column)
+		t.Narrow = !column.Array && (column.Type == pg.Int2 || column.Type == pg.Int4)
 		if text := numericNote(column); text != "" {
 			note("The column %s is %s; %s.", column.Name, column.TypeName, text)
 		}

@@ -21,11 +21,11 @@ func ListOf(elem *Schema) Type { return Type{Kind: List, Nullable: true, Elem: e
 func (s *Schema) Plain() bool { return len(s.Columns) == 1 && s.Columns[0].Name == "" }
 
 // elemText returns the type of a list's elements as a schema writes it.
-func (s *Schema) elemText() string {
+func (s *Schema) elemText(typeText func(Type) string) string {
 	if s.Plain() {
-		return s.Columns[0].Type.String()
+		return typeText(s.Columns[0].Type)
 	}
-	return s.String()
+	return s.text(s.Entries(), typeText)
 }
 
 // elemArrow returns the layout of a list's elements: objects are a struct of all their columns.

@@ -44,14 +44,17 @@ const (
 	Nanosecond
 )
 
-// Type is a column's type. Unit and Nullable do not affect the in-memory layout (see SameValues).
+// Type is a column's type. Unit, Nullable and Narrow do not affect the in-memory layout (see SameValues).
 type Type struct {
 	Kind     Kind
 	Unit     Unit  // of Timestamp only
 	Scale    uint8 // of Decimal only: the number of decimal places
 	Nullable bool
-	Elem     *Schema // of List only: see ListOf
-	Map      *Schema // of a List that is a map, else nil: its values; see MapOf
+	// Narrow marks an Int64 that its source declares with at most 32 bits. It matters only in a source's schema, and
+	// only to SQL, which sums such an integer to a bigint. No value is checked, and no stored text shows it.
+	Narrow bool
+	Elem   *Schema // of List only: see ListOf
+	Map    *Schema // of a List that is a map, else nil: its values; see MapOf
 }
 
 var kindNames = [...]string{"invalid", "bool", "int64", "float64", "string", "bytes", "timestamp", "json", "decimal", "list", "date"}
@@ -82,15 +85,18 @@ func (t Type) Nested() bool { return t.Kind == JSON || t.Kind == List }
 
 // Values names what a column holds in memory and in state, the same for types with
 // SameValues: "int64", "timestamp", "decimal(2)".
-func (t Type) Values() string {
+func (t Type) Values() string { return t.values(Type.String) }
+
+// values is Values. text writes the types inside a list or a map.
+func (t Type) values(text func(Type) string) string {
 	switch t.Kind {
 	case Decimal:
 		return fmt.Sprintf("decimal(%d)", t.Scale)
 	case List:
 		if t.Map != nil {
-			return mapOpening + " " + t.Map.elemText() + "}"
+			return mapOpening + " " + t.Map.elemText(text) + "}"
 		}
-		return "[" + t.Elem.elemText() + "]"
+		return "[" + t.Elem.elemText(text) + "]"
 	}
 	return t.Kind.String()
 }
@@ -107,11 +113,25 @@ func (t Type) String() string {
 	return s
 }
 
+// narrowName is the type of a Narrow column.
+const narrowName = "int32"
+
+// Declaration is String for the schema of a source: it writes int32 for a Narrow type.
+func (t Type) Declaration() string {
+	switch {
+	case t.Kind == List:
+		return t.values(Type.Declaration)
+	case t.Kind == Int64 && t.Narrow:
+		return narrowName + strings.TrimPrefix(t.String(), t.Values())
+	}
+	return t.String()
+}
+
 // ErrType is wrapped by every error of ParseType.
 var ErrType = errors.New("unknown type")
 
 // TypeNames lists what ParseType accepts, for messages and docs. decimal(2) represents all decimals.
-var TypeNames = []string{"bool", "int64", "float64", "decimal(2)", "string", "bytes", "timestamp(s)", "timestamp(ms)", "timestamp(us)", "timestamp(ns)", "date", "json"}
+var TypeNames = []string{"bool", "int64", narrowName, "float64", "decimal(2)", "string", "bytes", "timestamp(s)", "timestamp(ms)", "timestamp(us)", "timestamp(ns)", "date", "json"}
 
 // ParseType reads a type as a schema writes it. "timestamp" alone means
 // timestamp(ms); "|null" makes a column nullable.
@@ -154,6 +174,10 @@ func ParseType(text string) (Type, error) {
 			return Type{}, err
 		}
 		t.Kind, t.Scale = Decimal, scale
+		return t, nil
+	}
+	if s == narrowName {
+		t.Kind, t.Narrow = Int64, true
 		return t, nil
 	}
 	for _, k := range []Kind{Bool, Int64, Float64, String, Bytes, JSON, Date} {
@@ -271,15 +295,15 @@ func (s *Schema) Equal(o *Schema) bool {
 }
 
 // String returns the schema as a pipeline writes it: "{ad: string, at: timestamp(ms)}".
-func (s *Schema) String() string { return s.text(s.Entries()) }
+func (s *Schema) String() string { return s.text(s.Entries(), Type.String) }
 
-func (s *Schema) text(entries []Entry) string {
+func (s *Schema) text(entries []Entry, typeText func(Type) string) string {
 	parts := make([]string, len(entries))
 	for i, e := range entries {
 		if e.Column < 0 {
-			parts[i] = e.Name + ": " + s.text(e.Entries)
+			parts[i] = e.Name + ": " + s.text(e.Entries, typeText)
 		} else {
-			parts[i] = e.Name + ": " + s.Columns[e.Column].Type.String()
+			parts[i] = e.Name + ": " + typeText(s.Columns[e.Column].Type)
 		}
 	}
 	return "{" + strings.Join(parts, ", ") + "}"

@@ -31,7 +31,7 @@ func Database(name string, s *infer.Source) (string, error) {
 func TableSource(u dbcopy.Undeclared, t dbcopy.Surveyed) string {
 	var columns, key, options []string
 	for _, c := range t.Columns {
-		columns = append(columns, infer.Key(c.Name)+": "+c.Type.String())
+		columns = append(columns, infer.Key(c.Name)+": "+c.Type.Declaration())
 	}
 	for _, i := range t.Key {
 		key = append(key, infer.Scalar(t.Columns[i].Name))

@@ -154,7 +154,7 @@ func columnType(t *avroschema.Type) columnar.Type {
 	case t.Kind == avroschema.Boolean:
 		kind = columnar.Bool
 	case t.Kind == avroschema.Int, t.Kind == avroschema.Long:
-		kind = columnar.Int64
+		return columnar.Type{Kind: columnar.Int64, Narrow: t.Kind == avroschema.Int}
 	case t.Kind == avroschema.Float, t.Kind == avroschema.Double:
 		kind = columnar.Float64
 	case t.Kind == avroschema.Bytes, t.Kind == avroschema.Fixed:

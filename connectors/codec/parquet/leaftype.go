@@ -179,7 +179,7 @@ func (t leafType) natural() columnar.Type {
 	case boolean:
 		return columnar.Type{Kind: columnar.Bool}
 	case signed, unsigned:
-		return columnar.Type{Kind: columnar.Int64}
+		return columnar.Type{Kind: columnar.Int64, Narrow: t.physical == format.Int32 && t.meaning == signed}
 	case floating, half:
 		return columnar.Type{Kind: columnar.Float64}
 	case decimal:

@@ -196,6 +196,8 @@ func (d *describer) one(f *field, sample []value) columnar.Type {
 		kind = columnar.Float64
 	case f.isText(), f.enum != nil, f.isUint64() && len(sample) > 0 && slices.Max(sample) > math.MaxInt64:
 		kind = columnar.String
+	case f.kind == protoreflect.Int32Kind, f.kind == protoreflect.Sint32Kind, f.kind == protoreflect.Sfixed32Kind:
+		return columnar.Type{Kind: kind, Narrow: true}
 	}
 	return columnar.Type{Kind: kind}
 }

@@ -50,7 +50,7 @@ func mergeEntry(name string, versions [][]columnar.Column, allRead func(*columna
 }
 
 func sameColumn(a, b columnar.Column) bool {
-	return a.Name == b.Name && a.Type.String() == b.Type.String()
+	return a.Name == b.Name && a.Type.Declaration() == b.Type.Declaration()
 }
 
 func topName(c columnar.Column) string {
@@ -115,5 +115,6 @@ func (m merger) types(a, b columnar.Type) columnar.Type {
 		}
 	}
 	t.Nullable = a.Nullable || b.Nullable
+	t.Narrow = a.Narrow && b.Narrow
 	return t
 }

@@ -55,6 +55,7 @@ func (p *Plan) declareCopy(ctx context.Context) error {
 	for _, c := range state.Source.Columns {
 		chosen := slices.ContainsFunc(p.settings.Types, func(own columnar.Column) bool { return strings.HasPrefix(own.Name+".", c.Name+".") })
 		if !chosen && !slices.Contains(t.numerics, c.Name) {
+			c.Type.Narrow = c.Declared == "smallint" || c.Declared == "integer"
 			types = append(types, columnar.Column{Name: c.Name, Type: c.Type})
 		}
 	}

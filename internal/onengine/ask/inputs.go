@@ -160,7 +160,7 @@ func (p *Plan) divideTypes(inputs []input) error {
 			return question.Invalid("schema", "it needs a single source, or the source's name before each column, as in %s.%s; the sources are %s",
 				names[0], c.Name, strings.Join(names, ", "))
 		}
-		inputs[i].q.Schema = append(inputs[i].q.Schema, `"`+column+`": `+c.Type.String())
+		inputs[i].q.Schema = append(inputs[i].q.Schema, `"`+column+`": `+c.Type.Declaration())
 	}
 	return nil
 }

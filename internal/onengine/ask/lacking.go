@@ -170,7 +170,7 @@ func (r *run) checkOwnLacking() error {
 		default:
 			next.nullable = append(slices.Clip(next.nullable), c.Name)
 			next.notes = append(slices.Clip(next.notes), lacksNote(c.Name))
-			changed = append(changed, c.Name+": "+c.Type.String()+"|null")
+			changed = append(changed, c.Name+": "+c.Type.Declaration()+"|null")
 		}
 	}
 	if changed == nil {

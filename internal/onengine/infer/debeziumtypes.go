@@ -56,7 +56,7 @@ var (
 
 // plainTypes are the types of a Kafka Connect schema that need no look at the values.
 var plainTypes = map[string]columnar.Type{
-	"int8": integer, "int16": integer, "int32": integer, "int64": integer, "float": float, "double": float,
+	"int8": narrow, "int16": narrow, "int32": narrow, "int64": integer, "float": float, "double": float,
 	"boolean": boolean, "bytes": {Kind: columnar.Bytes}, "array": {Kind: columnar.JSON},
 }
 

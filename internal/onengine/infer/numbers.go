@@ -14,6 +14,7 @@ import (
 var (
 	boolean = columnar.Type{Kind: columnar.Bool}
 	integer = columnar.Type{Kind: columnar.Int64}
+	narrow  = columnar.Type{Kind: columnar.Int64, Narrow: true}
 	float   = columnar.Type{Kind: columnar.Float64}
 	money   = columnar.Type{Kind: columnar.Decimal, Scale: 2}
 )

@@ -137,10 +137,11 @@ var plainType = regexp.MustCompile(`^([\w()|\[\]{}]|[,:] |"\*")+$`)
 
 // typeText returns a type as a YAML value. The members of a list's objects can have any name.
 func typeText(t columnar.Type) string {
-	if plainType.MatchString(t.String()) {
-		return t.String()
+	text := t.Declaration()
+	if plainType.MatchString(text) {
+		return text
 	}
-	return Scalar(t.String())
+	return Scalar(text)
 }
 
 func (s *Source) writeTime(b *strings.Builder) {
