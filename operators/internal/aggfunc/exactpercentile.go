@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-var errManyValues = fmt.Errorf("exact_percentile takes at most %d values of a key in a window; use percentile, or a shorter window", maxListed)
+var errManyValues = fmt.Errorf("an exact percentile takes at most %d values of a key in a window; use percentile, or a shorter window", maxListed)
 
 var exactPercentileFunction = &Function{
 	Name: "exact_percentile",
@@ -22,20 +22,44 @@ var exactPercentileFunction = &Function{
 	planAt:   planExactPercentile,
 }
 
+// PercentileDisc is the percentile that is one of the values.
+var PercentileDisc = &Function{
+	Name: "percentile_disc",
+	Doc: "the first number, time or date at or after a fraction of the sorted values, as in SQL; a negative fraction counts from the largest." +
+		" It has the state and the limits of `exact_percentile`",
+	Fallback: true,
+	planAt:   planPercentileDisc,
+}
+
 func planExactPercentile(arg columnar.Type, percent float64) (*Plan, error) {
 	if err := cmp.Or(numeric("exact_percentile", arg), checkPercent(percent)); err != nil {
 		return nil, err
 	}
-	result := columnar.Type{Kind: columnar.Float64, Nullable: arg.Nullable}
+	return planAllValues(columnar.Type{Kind: columnar.Float64, Nullable: arg.Nullable}, percentile{percent: percent}), nil
+}
+
+func planPercentileDisc(arg columnar.Type, fraction float64) (*Plan, error) {
+	if arg.Kind != columnar.Timestamp && arg.Kind != columnar.Date {
+		if err := numeric("percentile_disc", arg); err != nil {
+			return nil, err
+		}
+	}
+	if !(fraction >= -1 && fraction <= 1) {
+		return nil, SecondArgError{fmt.Errorf("percentile_disc takes a fraction such as 0.95, not %v", fraction)}
+	}
+	arg.Nullable = true
+	return planAllValues(arg, percentile{percent: fraction, discrete: true}), nil
+}
+
+// planAllValues plans a percentile that keeps every value. of has no location yet.
+func planAllValues(result columnar.Type, of percentile) *Plan {
 	return &Plan{
 		Result: result, Words: 2, Blobs: 1, MayFail: true, KeepsValues: true,
-		New: func(p Location) Accumulator {
-			return &listedPercentile{percentile{tally: tally{p.Word}, list: wordList{p.Word + 1, p.Blob}, percent: percent}}
-		},
-		OverTable: &Plan{Result: result, Words: pivotWords, Elements: true, SuitsStreams: true, Final: planFinalPercentile(result, percent), New: func(p Location) Accumulator {
-			return &pivotPercentile{Multiset: NewMultiset(p), of: percentile{percent: percent}}
+		New: func(p Location) Accumulator { return &listedPercentile{of.at(p)} },
+		OverTable: &Plan{Result: result, Words: pivotWords, Elements: true, SuitsStreams: true, Final: planFinalPercentile(result, of), New: func(p Location) Accumulator {
+			return &pivotPercentile{Multiset: NewMultiset(p), of: of}
 		}},
-	}, nil
+	}
 }
 
 // listedPercentile is exact_percentile in windows, whose groups must merge. Its list never becomes a histogram.
@@ -43,7 +67,7 @@ func planExactPercentile(arg columnar.Type, percent float64) (*Plan, error) {
 type listedPercentile struct{ percentile }
 
 func (c *listedPercentile) Add(p *Input, arg arrow.Array) error {
-	sortKey, err := orderedFloat(arg)
+	sortKey, err := c.sortKeys(arg)
 	for j := 0; j < len(p.Rows) && err == nil; j++ {
 		if arg.IsNull(int(p.Rows[j])) {
 			continue
@@ -115,7 +139,7 @@ func (k *pivotPercentile) words(t *statestore.Table, s statestore.Slot) []uint64
 }
 
 func (k *pivotPercentile) Add(p *Input, arg arrow.Array) error {
-	sortKey, err := orderedFloat(arg)
+	sortKey, err := k.of.sortKeys(arg)
 	if err != nil {
 		return err
 	}

@@ -33,14 +33,18 @@ type finalPercentile struct {
 	digits   []uint64
 }
 
-func planFinalPercentile(result columnar.Type, percent float64) *Plan {
-	return &Plan{Result: result, Words: 2, Blobs: 1, Elements: true, SuitsStreams: true, Shared: "blocks", New: func(p Location) Accumulator {
-		return &finalPercentile{Multiset: NewMultiset(p), of: percentile{tally: tally{p.Word}, list: wordList{p.Word + 1, p.Blob}, percent: percent}}
+func planFinalPercentile(result columnar.Type, of percentile) *Plan {
+	shared := "blocks"
+	if of.discrete { // its sort keys are others
+		shared = "discrete blocks"
+	}
+	return &Plan{Result: result, Words: 2, Blobs: 1, Elements: true, SuitsStreams: true, Shared: shared, New: func(p Location) Accumulator {
+		return &finalPercentile{Multiset: NewMultiset(p), of: of.at(p)}
 	}}
 }
 
 func (k *finalPercentile) Add(p *Input, arg arrow.Array) error {
-	sortKey, err := orderedFloat(arg)
+	sortKey, err := k.of.sortKeys(arg)
 	if err != nil {
 		return err
 	}

@@ -76,9 +76,16 @@ func (f *Function) Params() string {
 	case f.planBy != nil:
 		return "x, y"
 	case f.planAt != nil:
-		return "x, 99.9"
+		return "x, " + f.sampleConstant()
 	}
 	return "x"
+}
+
+func (f *Function) sampleConstant() string {
+	if f == PercentileDisc {
+		return "0.95"
+	}
+	return "99.9"
 }
 
 // TakesConstant reports whether the second argument is a number, not an expression.
@@ -116,7 +123,7 @@ func (f *Function) Plan(args []Argument) (*Plan, error) {
 	if args[1].Text == "" {
 		example := "price, at"
 		if f.planAt != nil {
-			example = "price, 99.9"
+			example = "price, " + f.sampleConstant()
 		}
 		return nil, fmt.Errorf("%s needs two arguments, for instance %s(%s)", f.Name, f.Name, example)
 	}
@@ -125,7 +132,7 @@ func (f *Function) Plan(args []Argument) (*Plan, error) {
 	}
 	number, err := strconv.ParseFloat(args[1].Text, 64)
 	if err != nil {
-		return nil, SecondArgError{fmt.Errorf("%s needs a number here, for instance 99.9", f.Name)}
+		return nil, SecondArgError{fmt.Errorf("%s needs a number here, for instance %s", f.Name, f.sampleConstant())}
 	}
 	return f.planAt(args[0].Type, number)
 }

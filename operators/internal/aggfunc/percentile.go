@@ -2,6 +2,7 @@ package aggfunc
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -60,9 +61,7 @@ func planPercentile(name string, arg columnar.Type, percent float64) (*Plan, err
 	if err := numeric(name, arg); err != nil {
 		return nil, err
 	}
-	of := func(p Location) percentile {
-		return percentile{tally: tally{p.Word}, list: wordList{p.Word + 1, p.Blob}, percent: percent}
-	}
+	of := percentile{percent: percent}.at
 	f := &Plan{
 		Result: columnar.Type{Kind: columnar.Float64, Nullable: arg.Nullable},
 		Words:  2,
@@ -90,12 +89,20 @@ type percentile struct {
 	tally   tally
 	list    wordList
 	percent float64
+	// discrete makes it percentile_disc, whose percent is a fraction. No histogram holds its values.
+	discrete bool
 
 	sorted          []uint64
 	into, from, sum histogram
 }
 
 const exactValues = 100
+
+// at returns c with its state at a location.
+func (c percentile) at(p Location) percentile {
+	c.tally, c.list = tally{p.Word}, wordList{p.Word + 1, p.Blob}
+	return c
+}
 
 func (c *percentile) Add(p *Input, arg arrow.Array) error {
 	sortKey, err := orderedFloat(arg)
@@ -212,8 +219,25 @@ func (c *percentile) Emit(t *statestore.Table, slots []statestore.Slot, out *col
 	}
 }
 
+// sortKeys returns the function that gives each row's sort key.
+func (c *percentile) sortKeys(arg arrow.Array) (func(row int32) uint64, error) {
+	if c.discrete {
+		return ordered(arg)
+	}
+	return orderedFloat(arg)
+}
+
 // rank returns where the percentile lies among n sorted values, counted from 0.
-func (c *percentile) rank(n uint64) float64 { return c.percent * float64(n-1) / 100 }
+func (c *percentile) rank(n uint64) float64 {
+	switch count := float64(n); {
+	case !c.discrete:
+		return c.percent * float64(n-1) / 100
+	case c.percent < 0:
+		return count - math.Ceil(count*-c.percent)
+	default:
+		return max(math.Ceil(count*c.percent)-1, 0)
+	}
+}
 
 // emit appends the percentile of n values. sortKey returns that of the i-th smallest.
 func (c *percentile) emit(n uint64, sortKey func(i uint64) uint64, out *columnar.Buffer) {
@@ -223,6 +247,10 @@ func (c *percentile) emit(n uint64, sortKey func(i uint64) uint64, out *columnar
 	}
 	rank := c.rank(n)
 	below := uint64(rank)
+	if c.discrete {
+		appendOrdered(out, sortKey(below))
+		return
+	}
 	low, part := columnar.FromOrderedFloat64(sortKey(below)), rank-float64(below)
 	if part > 0 {
 		if high := columnar.FromOrderedFloat64(sortKey(min(below+1, n-1))); high != low {

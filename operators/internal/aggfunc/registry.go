@@ -16,7 +16,7 @@ import (
 var Builtins = []*Function{Count, Sum, minFunction, maxFunction, avgFunction, CountDistinct,
 	approxDistinctFunction, firstFunction, lastFunction, minByFunction, maxByFunction, collectFunction,
 	collectDistinctFunction, medianFunction, Percentile, p50Function, p75Function, p90Function, p95Function, p99Function,
-	exactPercentileFunction, stddevFunction, varianceFunction}
+	exactPercentileFunction, PercentileDisc, stddevFunction, varianceFunction}
 
 var registry = struct {
 	sync.RWMutex

@@ -209,7 +209,7 @@ func (c *computation) add(e spec.Entry, parsed *expr.Call, schema *columnar.Sche
 		w.Hint = fmt.Sprintf("to count those where it is true write count() where %s", args[0].Text)
 		c.warnings = append(c.warnings, w)
 	}
-	if percent, _ := strconv.ParseFloat(args[1].Text, 64); f.TakesConstant() && percent >= 0.5 && percent < 1 {
+	if percent, _ := strconv.ParseFloat(args[1].Text, 64); f.TakesConstant() && f != aggfunc.PercentileDisc && percent >= 0.5 && percent < 1 {
 		w := spec.Errorf(e.Value.At(parsed.Args[1].From), "percent", "percentiles are from 0 to 100, so %s is near the minimum", args[1].Text)
 		w.Hint = fmt.Sprintf("did you mean %.10g?", percent*100)
 		c.warnings = append(c.warnings, w)
