@@ -24,20 +24,27 @@ type Legacy struct {
 	UntriedArguments bool
 	// UnprefixedObjects leaves the objects of a join's right input their names in its results, despite a prefix.
 	UnprefixedObjects bool
+	// ListedPercentiles makes a query's percentile_disc collect a list of each group's values.
+	ListedPercentiles bool
+	// RankedFirstRows makes the first row of each key a table, even in a query with expire.
+	RankedFirstRows bool
 
 	separate bool                      // see Graph.WithChangefeeds
 	late     *map[string]bycolumn.Late // see Graph.WithLateCalls; a pointer keeps Legacy comparable
 	narrow   *[]string                 // see Graph.WithNarrowJoins
+
+	integers    *[]string // see Graph.WithIntegerQueries
+	allIntegers bool      // that rule holds for every query
 }
 
 // WithLegacy returns the same pipeline under older rules, or nil if they change the state layout,
 // the expressions and the columns of no operator.
 func (g *Graph) WithLegacy(rules Legacy) *Graph {
-	if g.withLegacy == nil || g.rules != (Legacy{separate: g.rules.separate, late: g.rules.late, narrow: g.rules.narrow}) {
+	if g.withLegacy == nil || g.rules != (Legacy{separate: g.rules.separate, late: g.rules.late, narrow: g.rules.narrow, integers: g.rules.integers}) {
 		return nil
 	}
 	rules.separate, rules.late = g.rules.separate, g.rules.late
-	rules.narrow = g.rules.narrow
+	rules.narrow, rules.integers = g.rules.narrow, g.rules.integers
 	old, err := g.reparse(rules)
 	sameState := func(a, b *Node) bool {
 		return a.Op == nil || b.Op == nil ||

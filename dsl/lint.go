@@ -157,7 +157,7 @@ func mayBeLate(n *Node) bool {
 func (l *linter) operator(n *Node) {
 	if n.Kind == Operator {
 		for _, w := range n.Op.Warnings {
-			if n.part == nil || !slices.Contains(spellingRules, w.Rule) {
+			if n.part == nil || !slices.Contains(spellingRules, w.Rule) && !isAboutKeys(w) {
 				l.warn(w.Pos, w.Rule, "%s", n.Reword(w.Msg)).Hint = l.g.Hide(w.Hint)
 			}
 		}
@@ -166,6 +166,11 @@ func (l *linter) operator(n *Node) {
 
 // spellingRules are the warnings of verbs about what is easily miswritten in YAML. In a part they concern generated text.
 var spellingRules = []string{"count-where", "percent", "window-week", "window-zone"}
+
+// isAboutKeys reports whether a warning is that a trailing window keeps its keys. A query knows better which keys grow.
+func isAboutKeys(w *spec.Error) bool {
+	return w.Rule == "state-unbounded" && strings.Contains(w.Msg, "every key")
+}
 
 // query forwards the notes on a query.
 func (l *linter) query(n *Node) {

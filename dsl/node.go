@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/sql/translate"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -31,6 +32,7 @@ type draft struct {
 	decided bool // lateness is already decided for its output
 	late    bool // its rows come from a `.late` port
 	time    exactTime
+	classes translate.Classes
 	before  []*draft // of an sql operator: its other parts, until insertParts
 
 	statesHistory bool // its `table` has `history`, true or false

@@ -40,6 +40,7 @@ func (r *reader) planVerb(d *draft) {
 	}
 	if r.count == before && d.Kind != Sink && d.Schema != nil {
 		d.time = r.exactTimeOf(d.Node)
+		d.classes = r.classesOf(d.Node)
 	}
 }
 

@@ -106,6 +106,24 @@ func TestSQLPlans(t *testing.T) {
 	dsl.Golden(t, "testdata/sql/plans.golden", all.String())
 }
 
+// The wanted layouts are those of release a31245e9.
+func TestSQLPlansOfARelease(t *testing.T) {
+	const first = "SELECT id, d FROM (SELECT id, at, lag(total) OVER (PARTITION BY city ORDER BY at) AS d FROM orders) o QUALIFY row_number() OVER (PARTITION BY id ORDER BY at) = 1"
+	for _, c := range []struct {
+		operator string
+		rules    dsl.Legacy
+		want     string
+	}{
+		{`q: {sql: "SELECT percentile_disc(0.5) WITHIN GROUP (ORDER BY total) FROM orders"}`, dsl.Legacy{ListedPercentiles: true}, "compute collect(total: int64)"},
+		{fmt.Sprintf("q: {sql: {query: %q, expire: 1d}}", first), dsl.Legacy{RankedFirstRows: true}, "q__top: top"},
+	} {
+		g := mustParse(t, shop(c.operator))
+		if former := g.WithLegacy(c.rules); former == nil || !strings.Contains(storedPlan(former), c.want) || strings.Contains(storedPlan(g), c.want) {
+			t.Errorf("%s: only the former rules must give %q", c.operator, c.want)
+		}
+	}
+}
+
 // checkYAML checks that the file with the parts gives the same nodes as the file with the queries.
 func checkYAML(t *testing.T, g *dsl.Graph) {
 	t.Helper()

@@ -47,6 +47,8 @@ func (r *reader) lower(d *draft) {
 func (h *sqlHost) options() sql.Options {
 	q := h.owner.query
 	o := sql.Options{Name: q.name, Was: h.owner.Was, Zone: h.zone}
+	o.Legacy.Integers = h.legacy.takesIntegers(q.name)
+	o.Legacy.ListedPercentiles, o.Legacy.RankedFirstRows = h.legacy.ListedPercentiles, h.legacy.RankedFirstRows
 	if q.prompt != nil {
 		o.Prompt, o.KeepRows = true, true
 		o.Now, o.Client = q.prompt.Now, q.prompt.Client
@@ -76,9 +78,9 @@ func (h *sqlHost) rewordErrors(errs spec.Errors) {
 
 // takers says what takes each setting of a query.
 var takers = map[string]string{
-	"lateness": "windows, and joins by time",
-	"emit":     "a GROUP BY over windows",
-	"expire":   "state that is kept by key without a window, such as that of a stream's GROUP BY",
+	"lateness": "windows on the event time, and joins by time",
+	"emit":     "a GROUP BY over windows on the event time",
+	"expire":   "state that is kept by key without a window, such as that of a stream's GROUP BY, or of the first row by event time alone",
 }
 
 // finish keeps the parts that lead to the result.
@@ -93,6 +95,7 @@ func (h *sqlHost) finish(result *sql.Result) {
 	if q.prompt != nil {
 		q.prompt.Result = result
 	}
+	h.owner.classes = result.Classes
 	needed := leadingTo(h.owner.Node, h.added)
 	parts := slices.DeleteFunc(h.added, func(d *draft) bool { return !needed[d.Node] })
 	h.owner.before, q.parts = parts[:len(parts)-1], nil
@@ -263,6 +266,7 @@ func (h *sqlHost) output(name string, e Edge, at spec.Pos) (sql.Output, error) {
 		Bounded: !slices.ContainsFunc(sourcesOf(e.From), func(n *Node) bool { return !n.Source.Bounded }),
 		Dated:   slices.ContainsFunc(sourcesOf(e.From), func(n *Node) bool { return n.EventTime != nil }),
 		Lookup:  e.From.Op != nil && e.From.Op.Lookup,
+		Classes: h.classesOn(e),
 	}, nil
 }
 

@@ -20,6 +20,7 @@ import (
 // It requires only Graph and Cluster.
 func GraphForPositions(ctx context.Context, o Options) *dsl.Graph {
 	o.Graph = graphForChangefeeds(ctx, o)
+	o.Graph = graphForIntegers(ctx, o)
 	o.Graph = graphForCalls(ctx, o)
 	return graphForJoins(ctx, o)
 }

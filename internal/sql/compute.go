@@ -34,6 +34,7 @@ func (c *compute) emit(e *emitter) *rows {
 	for _, d := range c.added {
 		result := added.hold(e.value(r, d.value))
 		result.aggregated = r.aggregatesIn(d.value) != nil
+		result.dated = e.isDated(r, d.value)
 		r.columns[d.id] = result
 		if flag := r.lacks(d.value); flag != nil {
 			r.columns[flagOf(d.id)] = added.hold(e.value(r, flag))

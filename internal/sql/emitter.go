@@ -57,6 +57,7 @@ func (e *emitter) add(h *header, r *rows, role, verb string, config Value, other
 		p.Was = e.partName(e.options.Was, role)
 	}
 	out.Output = must(e.host.Add(p))
+	out.grows = !out.isStream() && (r.isEndless() || slices.ContainsFunc(others, (*rows).isEndless))
 	if !out.isTimed() {
 		out.time, out.window = "", nil
 	}

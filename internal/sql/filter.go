@@ -42,16 +42,20 @@ func (f *filter) emit(e *emitter) *rows {
 	if timed == nil {
 		return r
 	}
-	if r.window != nil && r.window.pending != nil {
-		unsupported(timed[0].Span, "a bound by the clock before a window", "write it in HAVING, on window_start or window_end")
+	if w := r.window; w != nil && w.pending != nil && !w.pending.isFixed() {
+		unsupported(timed[0].Span, "a bound by the clock before "+w.pending.kind, "write it in HAVING, on window_start or window_end")
 	}
+	r = e.addBounds(r)
 	r = e.narrow(&f.header, r, slices.Concat(r.namesOf(f.wanted.and(reads(timed...))), r.keyNames()))
 	env := e.env(r).Env // the verb takes only plain comparisons
 	env.Clock = true
-	if leaves := each(timed, func(term *expr) bool { return must(env.ClockBound(term)) }); !slices.Contains(leaves, true) {
+	leaves := slices.Contains(each(timed, func(term *expr) bool { return must(env.ClockBound(term)) }), true)
+	if !leaves {
 		e.permitStoring(timed[0].Span, r, "a bound by which no row leaves", "add one such as at > now() - INTERVAL '7 days'")
 	}
-	return e.add(&f.header, r, "clock_"+f.label, "filter", must(env.Condition(chain("and", timed))).Text)
+	r = e.add(&f.header, r, "clock_"+f.label, "filter", must(env.Condition(chain("and", timed))).Text)
+	r.grows = r.grows && !leaves
+	return r
 }
 
 func (e *emitter) followsClock(term *expr) bool { return e.options.Now.IsZero() && readsClock(term) }

@@ -50,6 +50,7 @@ func (g *group) emit(e *emitter) *rows {
 	if r.isTimed() {
 		config = e.option("expire")
 	}
+	e.noteDatedKeys(r, g.keys.values(), r.isTimed())
 	out := g.aggregate(e, r, g.keys, config)
 	if g.keys == nil && r.isStream() && !g.mayBeEmpty {
 		return g.withEmptyRow(e, out)

@@ -35,6 +35,7 @@ type Output struct {
 	// Windows is the Timing.Grid of the aggregate whose results the rows are, if they still have its window_start and window_end.
 	// Add sets it for such an aggregate, too.
 	Windows string
+	Classes translate.Classes
 }
 
 // A Part is an operator.
@@ -72,6 +73,7 @@ type Options struct {
 	Lateness, Emit, Expire translate.Text
 	// KeepRows permits storing an endless stream.
 	KeepRows bool
+	Legacy   Legacy
 
 	// Prompt is set for a query outside a pipeline file. No row is late, and the caller applies the Result's order and limit.
 	Prompt bool
@@ -81,10 +83,19 @@ type Options struct {
 	Client bool
 }
 
+// Legacy selects the lowerings of release a31245e9.
+type Legacy struct {
+	translate.Legacy
+	// RankedFirstRows lowers the first row of each key to top, even with Options.Expire.
+	RankedFirstRows bool
+}
+
 // A Result describes a lowered query. Its last part is a map.
 type Result struct {
 	Notes  []*syntax.Error // for lint
 	Unused []string        // those of lateness, emit and expire that are set, but that no part takes
+	// Classes describes the result's integers to the queries that read them.
+	Classes translate.Classes
 
 	// The rest is set only with Options.Prompt.
 	Hidden []string // columns of the last part that only sort or identify its rows

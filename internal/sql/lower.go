@@ -37,8 +37,8 @@ func Lower(s *syntax.Statement, host Host, o Options) (result *Result, err error
 			panic(r)
 		}
 	}()
-	result = &Result{Limit: -1}
-	constants := translate.Env{Schema: must(columnar.NewSchema()), Quote: s.Quote, Zone: o.Zone, Now: o.Now, Note: result.note}
+	result = &Result{Limit: -1, Classes: translate.Classes{}}
+	constants := translate.Env{Schema: must(columnar.NewSchema()), Quote: s.Quote, Zone: o.Zone, Now: o.Now, Note: result.note, Legacy: o.Legacy.Legacy}
 	b := &binder{input: host.Input, constants: constants, ctes: map[*syntax.CTE]*cte{}, tableKeys: map[int][]int{}}
 	if o.Prompt && !o.Now.IsZero() {
 		b.presumedKeys = map[int]int{}

@@ -165,8 +165,12 @@ operators:
 sinks:
   out: {from: q, stdout: {}}`
 	for code, isEventTime := range map[string]bool{"timestamp(line)": true, "timestamp(date(line))": false} {
-		if _, err := dsl.Parse("p.yaml", fmt.Appendf(nil, file, code), dsl.Catalog{}); (err == nil) != isEventTime {
-			t.Errorf("%s: got the error %v", code, err)
+		g, err := dsl.Parse("p.yaml", fmt.Appendf(nil, file, code), dsl.Catalog{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if closes := slices.ContainsFunc(g.Nodes, func(n *dsl.Node) bool { return n.Op != nil && n.Op.Timing != nil }); closes != isEventTime {
+			t.Errorf("%s: the watermark closes the windows: %t", code, closes)
 		}
 	}
 }

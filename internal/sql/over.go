@@ -57,6 +57,7 @@ func (o *over) emit(e *emitter) *rows {
 		return t.emit(e, r)
 	}
 	if !slices.ContainsFunc(o.calls, func(d definition) bool { return e.trailing(r, d.value) == nil }) {
+		o.noteTrailing(e, r)
 		return o.emitEach(e, r, "trailing", "aggregate", func(x *expr) (Mapping, *expr) { return e.trailingCall(r, x) })
 	}
 	e.permitStoring(o.at, r, "this window", fmt.Sprintf("order by the event time, with a lag of up to %d rows or an aggregate whose frame ends at the current row, "+

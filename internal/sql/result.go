@@ -26,6 +26,7 @@ func (e *emitter) finish(q relation, at syntax.Span, result *Result) {
 			result.Columns = append(result.Columns, Column{f.name, v.Type.Postgres()})
 		}
 		config[i].Value = v.Text
+		result.Classes.Note(config[i].Key, v.Type)
 		byCode[v.Code] = config[i].Key
 	}
 	include := func(name string, value translate.Text) string {

@@ -18,6 +18,7 @@ type rows struct {
 	window   *window    // that each row belongs to, if any
 	unique   [][]string // further keys of a table
 	prefixes []string   // that joins have given to the columns
+	grows    bool       // a table keeps every row of an endless stream
 }
 
 // A column is a column or an object of a schema.
@@ -27,6 +28,7 @@ type column struct {
 	sql  string // for messages; set for the columns of inputs and the keys of groups
 
 	aggregated bool // it is computed from the results of aggregates
+	dated      bool // it is no time, but computed from one, and has ever new values; see emitter.isDated
 }
 
 func (r *rows) clone() *rows {

@@ -31,7 +31,11 @@ func (b *binder) scan(source *syntax.Source) relation {
 		id := b.newColumn()
 		ids[entry.Name] = id
 		s.has[id] = true
-		s.columns[id] = column{name: entry.Name, sql: "the column " + entry.Name + " of " + table}
+		c := column{name: entry.Name, sql: "the column " + entry.Name + " of " + table}
+		if !b.constants.Integers {
+			c.typ = in.Classes.TypeOf(in.Schema, entry)
+		}
+		s.columns[id] = c
 		r.fields = append(r.fields, field{table: table, source: qualified, name: entry.Name, value: columnAt(source.Span, id)})
 	}
 	if in.Table != nil {

@@ -17,9 +17,16 @@ type top struct {
 
 // asTop returns nil unless the only call is a rank that a term limits.
 func (o *over) asTop(e *emitter) *top {
-	rank := o.calls[0]
+	if len(o.calls) > 1 {
+		return nil
+	}
+	return o.limited(e, o.calls[0])
+}
+
+// limited returns nil unless a call is a rank that a term limits.
+func (o *over) limited(e *emitter, rank definition) *top {
 	x := rank.value
-	if len(o.calls) > 1 || x.Text != "row_number" && (x.Text != "rank" || x.Over.OrderBy == nil) {
+	if x.Text != "row_number" && (x.Text != "rank" || x.Over.OrderBy == nil) {
 		return nil
 	}
 	t := &top{over: o, rank: rank, rows: maxRows + 1}
@@ -61,8 +68,18 @@ func (t *top) emit(e *emitter, r *rows) *rows {
 	single := t.rows == 1 && x.Text == "row_number"
 	windowed := r.window.decidedBy(by)
 	order := x.Over.OrderBy
-	if single && !windowed && by != nil && len(order) == 1 && order[0].Desc && r.time != "" && r.nameOf(order[0].Expr) == r.time {
+	byTime := len(order) == 1 && r.time != "" && r.nameOf(order[0].Expr) == r.time
+	switch {
+	case windowed || by == nil:
+	case single && byTime && order[0].Desc:
+		e.noteDatedKeys(r, x.Over.PartitionBy, true)
 		return t.latest(e, r, by)
+	case single && (byTime || order == nil && r.isTimed()) && e.expires() && !e.options.Legacy.RankedFirstRows:
+		return t.first(e, r, by)
+	case t.deduplicates(e, r):
+		e.noteDeduplication(r, x)
+	default:
+		e.noteDatedKeys(r, x.Over.PartitionBy, false)
 	}
 	if order == nil {
 		order = []syntax.Order{{Expr: number(t.at, 0)}}
@@ -76,6 +93,7 @@ func (t *top) emit(e *emitter, r *rows) *rows {
 	}
 	out := e.add(&t.header, r, "top", "top", config)
 	out.columns[t.rank.id] = column{name: "rank"}
+	out.grows = false
 	if windowed {
 		w := r.window
 		out.time, out.window = w.last, &window{start: w.start, end: w.end, last: w.last, length: w.length}
@@ -92,6 +110,17 @@ func (t *top) emit(e *emitter, r *rows) *rows {
 func (t *top) latest(e *emitter, r *rows, by []string) *rows {
 	config := append(Mapping{{"key", list(sortedSet(by))}, {"order", read(r.time)}}, e.option("expire")...)
 	out := e.add(&t.header, r, "latest", "table", config)
+	out.grows = false
+	return t.withRankOne(e, out)
+}
+
+// first passes each key's first row, and forgets the key after expire. The result is a stream with r's event time.
+func (t *top) first(e *emitter, r *rows, by []string) *rows {
+	within := Entry{"within", e.option("expire")[0].Value}
+	return t.withRankOne(e, e.add(&t.header, r, "first", "dedup", slices.Concat(byEntry(by), Mapping{within}, e.option("lateness"))))
+}
+
+func (t *top) withRankOne(e *emitter, out *rows) *rows {
 	added := newColumns(out)
 	out.columns[t.rank.id] = column{name: added.add("rank", text("1"))}
 	return e.set(&t.header, out, added)

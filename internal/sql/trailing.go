@@ -66,13 +66,18 @@ func (e *emitter) wholeNumber(x *expr) (int64, bool) {
 func (e *emitter) trailingCall(r *rows, x *expr) (Mapping, *expr) {
 	window := e.trailing(r, x)
 	config := Mapping{{"window", slices.Concat(window, e.option("lateness"))}}
-	if window[0].Key == "last_rows" || window[0].Value.(translate.Text).Code == "unlimited" {
+	if keepsKeys(window) {
 		config = append(config, e.option("expire")...)
 	}
 	if x.Text == "row_number" {
 		x = call(x.Span, "count")
 	}
 	return config, x
+}
+
+// keepsKeys reports whether a trailing window keeps a key however long ago its last row was.
+func keepsKeys(window Mapping) bool {
+	return window[0].Key == "last_rows" || window[0].Value.(translate.Text).Code == "unlimited"
 }
 
 // withoutLagDefaults turns the third argument of lag, which a trailing window lacks, into a CASE.

@@ -37,7 +37,7 @@ func (e *emitter) addBounds(r *rows) *rows {
 	w := *r.window
 	n := w.pending
 	w.pending = nil
-	if n.kind == "session" || n.kind == "cumulate" {
+	if !n.isFixed() {
 		unsupported(n.at, n.kind+" without a GROUP BY on its bounds right after it", "group by window_start and window_end, and read them in HAVING or an outer query")
 	}
 	slide, size := n.lengths[0], n.lengths[len(n.lengths)-1]
@@ -49,13 +49,18 @@ func (e *emitter) addBounds(r *rows) *rows {
 		for i := range steps {
 			steps[i] = strconv.Itoa(-i)
 		}
-		r = e.add(&n.header, r, "hop_"+n.label, "unnest", Mapping{{"list", derived("["+strings.Join(steps, ", ")+"]", n.lengths...)}, {"as", text(w.start)}})
+		list := "[" + strings.Join(steps, ", ") + "]"
+		if w.untimed { // a row without a time stays a single row, as with tumble
+			list = "(" + w.time + ") == nil ? [0] : " + list
+		}
+		r = e.add(&n.header, r, "hop_"+n.label, "unnest", Mapping{{"list", derived(list, n.lengths...)}, {"as", text(w.start)}})
+		r.unique = nil
 		r = e.add(&n.header, r, "window_"+n.label, "set", Mapping{{w.start, e.shifted(start, slide, translate.Name(w.start))}})
 	}
 	end := e.shifted(read(w.start), size, "1")
 	r = e.add(&n.header, r, "window_end_"+n.label, "set", Mapping{{w.end, end}, {w.last, lastOf(end)}})
 	r.window = &w
-	if n.kind == "hop" {
+	if n.kind == "hop" || w.untimed {
 		r.window = nil
 	}
 	return r

@@ -44,6 +44,7 @@ type window struct {
 	pending   *windows
 	time      string
 	partition []string
+	untimed   bool // no watermark closes them, so their bounds become plain columns
 }
 
 func (b *binder) bindWindows(t *syntax.Table, outer *names) relation {
@@ -82,7 +83,7 @@ func (w *windows) require(wanted columns) {
 
 func (w *windows) emit(e *emitter) *rows {
 	r := e.rowsOf(w.input).clone()
-	at := w.check(e, r)
+	at, timed := w.check(e, r)
 	names := newColumns(r)
 	size := w.lengths[len(w.lengths)-1]
 	length, margin := e.elapsed(e.interval(size))
@@ -91,46 +92,56 @@ func (w *windows) emit(e *emitter) *rows {
 		spread: length + margin, config: w.config(e),
 		pending: w, time: at, partition: each(w.partition, r.nameOf),
 	}
-	if w.kind == "tumble" || w.kind == "hop" {
+	if w.isFixed() {
 		r.window.length = e.period(size).Code
 	}
 	for i, name := range r.window.names() {
 		r.columns[w.bounds[i]] = column{name: name}
 	}
-	if e.options.Prompt {
+	if !timed {
+		r.window.untimed = true
 		r = e.addBounds(r)
-		r.window = nil
 	}
 	return r
 }
 
-// check refuses windows that r cannot have. It returns the code of their time.
-func (w *windows) check(e *emitter, r *rows) string {
+// check refuses windows that r cannot have. It returns the code of their time, and whether that is the event time.
+func (w *windows) check(e *emitter, r *rows) (code string, timed bool) {
 	at := e.value(r, w.time)
+	timed = r.time != "" && r.nameOf(w.time) == r.time
 	for _, x := range w.lengths {
 		if length, _ := e.elapsed(e.interval(x)); length <= 0 {
 			refuse(invalid(x.Span, "the length of a window must be positive"))
 		}
 	}
 	switch {
-	case e.options.Prompt && (w.kind == "session" || w.kind == "cumulate"):
+	case e.options.Prompt && !w.isFixed():
 		unsupported(w.at, w.kind+" at the prompt", "write a pipeline file whose source has an event_time")
-	case e.options.Prompt && at.Type.Kind == columnar.Date:
-		return "timestamp(" + at.Code + ")"
+	case w.isFixed() && at.Type.Kind == columnar.Date:
+		return "timestamp(" + at.Code + ")", false
 	case at.Type.Kind != columnar.Timestamp:
 		refuse(syntax.Errorf(w.time.Span, "type-mismatch", "%s is not a timestamp", e.constants.Quote(w.time.Span)).WithHint("name a column that is, or declare this one as a timestamp"))
-	case e.options.Prompt:
+	case timed, w.isFixed():
 	case !r.isStream():
-		unsupported(w.at, "a window on a table", "group by date_trunc")
-	case r.time == "" && r.EventTime:
-		unsupported(w.time.Span, "a window on a column that is not the event time",
-			"select window_time from windows; repeat a source's event_time expression in a set that reads it; or group by date_trunc")
-	case r.time == "":
-		unsupported(w.time.Span, "a window on a column that is not the event time", "make it the source's event_time, or group by date_trunc")
-	case r.nameOf(w.time) != r.time:
-		unsupported(w.time.Span, "a window on a column that is not the event time", "name "+r.timeInSQL()+", change the source's event_time, or group by date_trunc")
+		unsupported(w.at, w.kind+" on a table", "write tumble or hop")
+	default:
+		unsupported(w.time.Span, w.kind+" on a column that is not the event time", r.eventTimeHint()+"; or write tumble or hop")
 	}
-	return at.Code
+	return at.Code, timed
+}
+
+// isFixed reports whether the windows can be computed as columns of each row, which need no watermark.
+func (w *windows) isFixed() bool { return w.kind == "tumble" || w.kind == "hop" }
+
+// eventTimeHint says how a stream's window can go by the event time.
+func (r *rows) eventTimeHint() string {
+	switch {
+	case r.time != "":
+		return "name " + r.timeInSQL() + ", or change the source's event_time"
+	case r.EventTime:
+		return "select window_time from earlier windows, or repeat a source's event_time expression in a set that reads it"
+	}
+	return "make the time its source's event_time"
 }
 
 func (r *rows) timeInSQL() string { return cmp.Or(r.written(r.time), "the event time") }

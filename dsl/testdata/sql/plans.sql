@@ -70,3 +70,7 @@ SELECT o.city AS town FROM orders o UNION DISTINCT SELECT c.city FROM customers 
 
 SELECT id, tax FROM customers JOIN (VALUES ('lima', 18), ('oslo', 25)) v(town, tax) ON town = city
 SELECT rate, id FROM customers JOIN (VALUES ('lima', 18), ('oslo', 25)) rates(place, rate) ON city = place
+
+SELECT city, percentile_disc(0.9) WITHIN GROUP (ORDER BY total DESC) FROM orders GROUP BY 1
+
+SELECT window_start, count(*) FROM hop((SELECT at + INTERVAL '1 hour' AS due FROM orders), due, INTERVAL '1 minute', INTERVAL '2 minutes') GROUP BY 1

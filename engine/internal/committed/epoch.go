@@ -146,7 +146,8 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.nextLayout = nil
 	c.Fingerprints = c.presentFingerprints(log)
 	c.renamed = log.Epoch.Epoch > 0 && (!maps.EqualFunc(names, log.Epoch.Names, maps.Equal) || log.beforeAdoption != nil ||
-		len(c.Dropped) > len(log.Epoch.Dropped) || len(c.RemovedIntakes(&log.Epoch)) > 0 || !c.Fingerprints.Equal(log.Epoch.Fingerprints))
+		len(c.Dropped) > len(log.Epoch.Dropped) || len(c.RemovedIntakes(&log.Epoch)) > 0 || !c.Fingerprints.Equal(log.Epoch.Fingerprints) ||
+		c.integersChanged(log.Epoch.Fingerprints))
 	c.positions, c.Handles = map[SplitKey]SplitState{}, map[string][]byte{}
 	sources, sinks := names.Owners(dsl.Source), names.Owners(dsl.Sink)
 	for k, s := range log.Splits {

@@ -49,6 +49,8 @@ type Fingerprints struct {
 	Selected map[string][]string `json:"selected,omitempty"`
 	// Programs holds the programHash of each Go operator that no other program has run since its rebuild, by stable name.
 	Programs map[string]string `json:"programs,omitempty"`
+	// IntegerQueries holds dsl.Graph.IntegerQueries. It is nil, and not empty, if an earlier release wrote the record.
+	IntegerQueries []string `json:"integer_queries,omitzero"`
 	// Assumed lists the operators and targets that are older than fingerprints, and so may have
 	// missed an edit.
 	Assumed []string `json:"assumed,omitempty"`
@@ -98,7 +100,7 @@ func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 	f := &Fingerprints{Operators: map[string]string{}, Targets: map[string]TargetRecord{}, Topics: map[string]string{},
 		Expressions: map[string]string{}, Formats: map[string]string{}, Held: map[string]string{}, Programs: map[string]string{},
 		Paths: map[string][]string{}, Columns: map[string]map[string]string{}, Streams: map[string][]string{}, Parts: map[string]string{},
-		Selected: map[string][]string{}}
+		Selected: map[string][]string{}, IntegerQueries: append([]string{}, c.plan.Graph.IntegerQueries()...)}
 	for id := range was.Targets {
 		if !strings.HasPrefix(id, ownTarget) {
 			f.Targets[id] = TargetRecord{}

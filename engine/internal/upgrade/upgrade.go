@@ -213,6 +213,9 @@ func (p *planner) review(ctx context.Context, covered func(context.Context, *com
 	if err := p.checkChangefeeds(); err != nil {
 		return nil, err
 	}
+	if err := p.checkIntegers(); err != nil {
+		return nil, err
+	}
 	if p.Recorded.Epoch.Epoch == 0 || p.unchanged() {
 		return nil, nil
 	}
@@ -413,7 +416,7 @@ func (p *planner) reportUnusedPolicy(found []OperatorState) {
 			return s.dropped && p.past.queryOf(s.Operator) == name || named(s.outside) || s.change != unchanged && named(s.node) || slices.ContainsFunc(s.rebuilds, named)
 		})
 		used = used || slices.ContainsFunc(p.plan.Graph.Nodes, func(n *dsl.Node) bool {
-			return n.Kind == dsl.Source && named(n) && renewedSources(p.past, p.policy, n) != nil
+			return named(n) && (n.Kind == dsl.Source && renewedSources(p.past, p.policy, n) != nil || p.changesIntegers(n))
 		})
 		if !slices.ContainsFunc(p.plan.Graph.Nodes, named) {
 			p.logger.Warn(fmt.Sprintf("--rebuild-state %s does nothing: the pipeline has no operator or sink of that name", name))

@@ -31,11 +31,29 @@ var legacyRules = []legacyRule{
 		"no count of failed arguments, so a row still fails in the argument of an aggregate function inside try", "to get null instead"},
 	{func(l *dsl.Legacy) { l.UnprefixedObjects = true },
 		"objects without their join's prefix, so sinks still get them without it", "to add the prefix"},
+	{func(l *dsl.Legacy) { l.ListedPercentiles = true },
+		"the values of percentile_disc in lists, so a group can still fail beyond 100,000 of them", "to lift that limit"},
+	{func(l *dsl.Legacy) { l.RankedFirstRows = true },
+		"the first row of each key as a table, so expire does not bound it", "to make it a stream with bounded state, whose sinks then need a `key` of their own"},
 }
 
 // GraphForState returns o.Graph, unless its existing state needs the rules of dsl.Graph.WithLegacy. It then takes
 // the fewest rules that keep the most state, and returns a warning. The user chooses when to rebuild the state.
+// The warning also names the queries that keep their types; see dsl.Graph.WithIntegerQueries.
 func GraphForState(ctx context.Context, o engine.Options) (best *dsl.Graph, notice string) {
+	best, notice = graphForRules(ctx, o)
+	if queries := best.IntegerQueries(); len(queries) > 0 {
+		notice = strings.TrimSuffix(integersNotice(queries)+"; also, "+notice, "; also, ")
+	}
+	return best, notice
+}
+
+func integersNotice(queries []string) string {
+	return fmt.Sprintf("the columns of %s keep the types of an earlier release, which took an int64 for an integer, so a quotient of its sums still drops the fraction; "+
+		"to get PostgreSQL's results for a bigint, run once with --rebuild-state %s", strings.Join(queries, ", "), strings.Join(queries, " --rebuild-state "))
+}
+
+func graphForRules(ctx context.Context, o engine.Options) (best *dsl.Graph, notice string) {
 	o.Logger = slog.New(slog.DiscardHandler)
 	o.Graph = engine.GraphForPositions(ctx, o)
 	best = o.Graph
@@ -60,7 +78,7 @@ func GraphForState(ctx context.Context, o engine.Options) (best *dsl.Graph, noti
 		if ok && len(kept) > most {
 			best = old.Graph
 			most = len(kept)
-			notice = legacyNotice(kept, choice)
+			notice = legacyNotice(o.Graph, kept, choice)
 		}
 	}
 	if most > 0 { // its calls are others
@@ -93,11 +111,11 @@ func withRules(g *dsl.Graph, rules ...legacyRule) *dsl.Graph {
 	return g.WithLegacy(legacy)
 }
 
-func legacyNotice(kept []refusal, rules []legacyRule) string {
+func legacyNotice(g *dsl.Graph, kept []refusal, rules []legacyRule) string {
 	var names, holds, remedies []string
 	for _, s := range kept {
-		if (!s.sink || kept[0].sink) && !slices.Contains(names, s.name) { // a sink is rebuilt with its table
-			names = append(names, s.name)
+		if name := writtenName(g, s.name); (!s.sink || kept[0].sink) && !slices.Contains(names, name) { // a sink is rebuilt with its table
+			names = append(names, name)
 		}
 	}
 	for _, rule := range rules {
@@ -105,6 +123,16 @@ func legacyNotice(kept []refusal, rules []legacyRule) string {
 	}
 	return fmt.Sprintf("the state of %s holds %s; %s, run once with --rebuild-state %s", strings.Join(names, ", "),
 		strings.Join(holds, "; and "), strings.Join(slices.Compact(remedies), " and "), strings.Join(names, " --rebuild-state "))
+}
+
+// writtenName returns the query that has or had a part of this name, or else the name.
+func writtenName(g *dsl.Graph, name string) string {
+	for _, n := range g.Nodes {
+		if n.PartOf == n.Name && strings.HasPrefix(name, n.Name+"__") {
+			return n.Name
+		}
+	}
+	return name
 }
 
 // valuesDiffer reports whether an operator before the named one computes other values in old, which may be keys.

@@ -186,7 +186,7 @@ func (p *parser) windowsCall() *Windows {
 	described := p.accept("descriptor", "(")
 	w.Time = p.expr()
 	if w.Time.Kind != Name {
-		fail(w.Time.Span, "the second argument of "+w.Kind+" must be the column with the event time", windowsHint)
+		fail(w.Time.Span, "the second argument of "+w.Kind+" must be the name of a column with a time", windowsHint)
 	}
 	if described {
 		p.expect(")")

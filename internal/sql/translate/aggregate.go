@@ -116,7 +116,7 @@ func (t *translator) nativeAggregate(f *funcnames.Aggregate, args []term) term {
 	case f.Selects:
 		return t.rowsCall(f.Name, args[0].Type, args)
 	}
-	return t.rowsCall(f.Name, Type{Type: result}, args)
+	return t.nativeResult(t.rowsCall(f.Name, Type{Type: result}, args))
 }
 
 // numberText returns a number for an argument that cannot be an expression. 15 digits hide the error of a product such as 0.07 * 100.

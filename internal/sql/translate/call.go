@@ -235,5 +235,5 @@ func (t *translator) native(e *syntax.Expr) term {
 		x.fails, x.Untyped = true, true
 		x.fixed, x.standIn = false, `fail("")`
 	}
-	return x
+	return t.nativeResult(x)
 }

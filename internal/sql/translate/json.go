@@ -72,7 +72,7 @@ func (t *translator) jsonMember(args []term) term {
 		out.Text = fill("$1."+name, []term{x})
 	}
 	out.simple = x.simple && x.Object
-	return out
+	return out.partOf(x.Type, name)
 }
 
 func (t *translator) jsonText(x term) term {

@@ -1,6 +1,10 @@
 package translate
 
-import "strconv"
+import (
+	"strconv"
+
+	"github.com/millrace/millrace/internal/funcnames"
+)
 
 // ofSample returns the translation to variance or stddev.
 func ofSample(name string) translation {
@@ -93,8 +97,18 @@ func (t *translator) sorted(of sortKey) term {
 }
 
 func (t *translator) discrete(of sortKey, fraction float64) term {
-	exactly := constantTerm(strconv.FormatFloat(fraction, 'g', -1, 64), doubleType)
-	return t.build("len($1) > 0 ? $1[int(ceil(len($1) * $2)) - int($2 > 0)] : nil", t.sorted(of), exactly).like(of.Type)
+	const name = "percentile_disc"
+	exactly := func(f float64) term { return constantTerm(strconv.FormatFloat(f, 'g', -1, 64), doubleType) }
+	if t.ListedPercentiles || funcnames.IsOwn(name) || !of.isNumber() && !of.isInterval() && !of.isTime() {
+		return t.build("len($1) > 0 ? $1[int(ceil(len($1) * $2)) - int($2 > 0)] : nil", t.sorted(of), exactly(fraction)).like(of.Type)
+	}
+	switch {
+	case of.desc && fraction == 0:
+		fraction = 1
+	case of.desc:
+		fraction = -fraction
+	}
+	return t.overRows(name, of.Type, of.term, exactly(fraction))
 }
 
 // mode finds the first of the longest runs of equal values.

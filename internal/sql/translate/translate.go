@@ -27,6 +27,15 @@ type Env struct {
 	Clock bool
 	// Note gets remarks for lint. It can be nil.
 	Note func(*syntax.Error)
+	Legacy
+}
+
+// Legacy selects the translations of release a31245e9.
+type Legacy struct {
+	// Integers makes an int64 an integer, and not a bigint, unless the query itself has computed it.
+	Integers bool
+	// ListedPercentiles makes percentile_disc collect a list.
+	ListedPercentiles bool
 }
 
 // A Value is a translated expression.

@@ -18,6 +18,8 @@ type Type struct {
 	Local    bool // a timestamp without time zone, held as the instant at which the pipeline's zone has that time
 	Class    Class
 	Days     Days
+
+	members *map[string]Type // of an input's objects; a pointer keeps Type comparable
 }
 
 // A Class is PostgreSQL's type of an int64 or a float64, which decides how it is divided, summed and rounded.
