@@ -13,8 +13,8 @@ import (
 
 // All inputs have the same columns, so that names collide in every join.
 const (
-	schema         = "{id: int64, k: int64|null, n: int64|null, s: string|null, d: decimal(2)|null, f: float64|null, b: bool|null, day: date|null, at: timestamp|null, l: [int64]}"
-	postgresSchema = "(id int, k int, n int, s text, d numeric(12, 2), f float8, b bool, day date, at timestamptz, l int[])"
+	schema         = "{id: int32, k: int32|null, n: int64|null, s: string|null, d: decimal(2)|null, f: float64|null, b: bool|null, day: date|null, at: timestamp|null, l: [int32]}"
+	postgresSchema = "(id int, k int, n bigint, s text, d numeric(12, 2), f float8, b bool, day date, at timestamptz, l int[])"
 )
 
 var (

@@ -143,6 +143,8 @@ func (g *generator) body(out scope) string {
 		return g.body(out) + g.choose(" {UNION;UNION ALL;UNION ALL;INTERSECT;EXCEPT} (") + g.query(right) + ")"
 	case (g.shapes[0] == timed || g.prompt && g.oneIn(6)) && g.spend(2):
 		return g.overTime(out)
+	case g.spend(15):
+		return g.windowsAfter(out)
 	case g.shapes[0] == stream && g.shapes[1] == table && g.spend(10):
 		return g.lookup(out)
 	case g.spend(20):

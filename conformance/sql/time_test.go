@@ -76,6 +76,19 @@ func (g *generator) windowTotals(form string) (string, scope) {
 	return fmt.Sprintf("(SELECT window_start, window_end, k, count(*) AS n, %s AS x FROM %s GROUP BY 1, 2, 3) %s", g.aggregate(k, s, false), from, name), results
 }
 
+// windowsAfter returns a SELECT that groups any rows by tumble or hop, on any of their times.
+func (g *generator) windowsAfter(out scope) string {
+	columns := scope{{"at", instant}, {"k", integer}, {"x", g.kind()}}
+	from, s := g.from()
+	rows := fmt.Sprintf("(SELECT %s AS at, %s AS k, %s AS x%s)", g.expr(instant, s), g.expr(integer, s), g.expr(columns[2].kind, s), from)
+	inner, s := g.alias(columns)
+	windows := fmt.Sprintf(g.pick(windowForms[:2]...), "(SELECT * FROM "+rows+" r WHERE at IS NOT NULL)«‖ timed»")
+	k := g.kind()
+	name, results := g.alias(scope{{"window_start", instant}, {"window_end", instant}, {"n", integer}, {"x", k}})
+	return fmt.Sprintf("SELECT %s FROM (SELECT window_start, window_end, count(*) AS n, %s AS x FROM %s %s GROUP BY 1, 2) %s",
+		g.items(out, results), g.aggregate(k, s, false), windows, inner, name)
+}
+
 // lookup joins the stream t with the table u, which is loaded first and does not change.
 func (g *generator) lookup(out scope) string {
 	left, l := g.alias(inputColumns)
