@@ -62,8 +62,8 @@ func TestRun(t *testing.T) {
 	results, latencies := testseed.Size(3, 53), testseed.Size(4, 11)
 	var wanted []scenario
 	for _, s := range slices.Concat(tidyScenarios, otherScenarios) {
-		if strings.HasPrefix(s.name, "cluster_") || s.name == "growth" {
-			continue // see TestCluster and TestGrowth
+		if strings.HasPrefix(s.name, "cluster_") || s.name == "growth" || s.name == "state_level" {
+			continue // they have tests of their own
 		}
 		if !testseed.Full() && s.name != "filter_map" && s.name != "latency" {
 			continue

@@ -54,6 +54,9 @@ func (b *fixture) millrace(ctx context.Context, c comparison, input, output stri
 	if got := p.Stats(); got.RowsIn != int64(n) || got.Errors > 0 || got.Late > 0 && !c.allowsLate {
 		return fmt.Errorf("the pipeline read %d rows, %d late and %d errors, want %d rows", got.RowsIn, got.Late, got.Errors, n)
 	}
+	if c.ended != nil {
+		c.ended(p.Stats())
+	}
 	return nil
 }
 

@@ -30,6 +30,7 @@ type report struct {
 	Restarts    []restart    `json:"restarts,omitempty"`
 	Steps       []step       `json:"steps,omitempty"`
 	Growth      []growth     `json:"growth,omitempty"`
+	StateLevels []stateLevel `json:"state_levels,omitempty"`
 	Idle        []idleCost   `json:"idle_workers,omitempty"`
 	Folders     []folderCost `json:"idle_folders,omitempty"`
 	Figures     []figure     `json:"figures,omitempty"`
@@ -94,6 +95,7 @@ func (r *report) print(w io.Writer) {
 			l.Scenario, l.Side, l.Events, l.PerSecond, l.P50, l.P99, l.P999, l.Max)
 	}
 	printGrowth(w, r.Growth)
+	printStateLevels(w, r.StateLevels)
 	printRounds(w, r.Rounds)
 	printFootprints(w, r.Footprints)
 	printIdleCosts(w, r.Idle)

@@ -35,6 +35,7 @@ var tidyScenarios = []scenario{
 
 var otherScenarios = []scenario{
 	{"growth", growthTable},
+	{"state_level", stateLevels},
 	// The cheapest pipelines, in which watching has its largest share.
 	{"watch_filter", watching{comparison{yaml: filterMapYAML}, "bids~dear"}.run},
 	{"watch_window", watching{windows("category", 1, 1), "bids~totals"}.run},
@@ -111,6 +112,8 @@ type comparison struct {
 	drain time.Duration
 	// pending, if not nil, is polled during the run, which continues while it returns true.
 	pending func(engine.Stats) bool
+	// ended, if not nil, gets the statistics after the run.
+	ended func(engine.Stats)
 	// moreRows is how many rows the pipeline reads besides the events.
 	moreRows int
 	// allowsLate accepts a run with late rows.
