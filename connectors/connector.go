@@ -14,6 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/reread"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -359,6 +360,8 @@ type Read struct {
 	// those in Timestamps.
 	Truncated   bool
 	TruncatedAt int64
+	// Reread, with Truncated, replaces rows instead of emptying the table. Only built-in sources can set it.
+	Reread *reread.Step
 	// AtEnd is set if the reader is known to have caught up. It drives idle detection.
 	AtEnd bool
 	// Loaded is set once the reader has passed all that the split held when it was opened; AtEnd

@@ -92,6 +92,15 @@ func reads(n *Node, input int, in *columnar.Schema, wanted, late map[string]bool
 // sourceColumns computes Node.Want: the wanted and event-time columns in schema order, or nil
 // for all. It also sets Record.Want.
 func sourceColumns(n *Node, wanted map[string]bool) []string {
+	wanted = withEventTime(n, wanted)
+	if n.Record != nil {
+		n.Record.want(n.Schema, wanted)
+	}
+	return inOrder(n.Schema, wanted)
+}
+
+// withEventTime adds the columns from which a source computes its event time to a copy of a set.
+func withEventTime(n *Node, wanted map[string]bool) map[string]bool {
 	if et := n.EventTime; et != nil {
 		wanted = maps.Clone(wanted)
 		if wanted == nil {
@@ -104,10 +113,7 @@ func sourceColumns(n *Node, wanted map[string]bool) []string {
 			}
 		}
 	}
-	if n.Record != nil {
-		n.Record.want(n.Schema, wanted)
-	}
-	return inOrder(n.Schema, wanted)
+	return wanted
 }
 
 // needPositions marks the nodes whose batches must carry each row's source position: those

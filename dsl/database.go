@@ -141,17 +141,41 @@ func declareHint(from string) string {
 	return fmt.Sprintf("read one table through a source such as `NAME: {from: %s, schema: {id: int64}, table: id}`", from)
 }
 
+// unknownPort is a reference to a side output that a source lacks.
+type unknownPort struct {
+	reference
+	reader *draft
+}
+
+// allColumns matches what makes a query use columns that it does not name.
+var allColumns = regexp.MustCompile(`(?i)(select|distinct|all|[,.])\s*\*|\bnatural\b`)
+
+// mayUse goes by the text of the queries that read a table, since they cannot be planned without its columns.
+func (r *reader) mayUse(table *tableRef, column string) bool {
+	named := regexp.MustCompile(`(?i)(^|\W)` + regexp.QuoteMeta(strings.ReplaceAll(column, `"`, `""`)) + `(\W|$)`)
+	for _, port := range r.unknownPorts {
+		if other := parseTableRef(port.reference); other == nil || other.table != table.table {
+			continue
+		}
+		if query := port.reader.Config.Values["query"].Text; !port.reader.isQuery() || allColumns.MatchString(query) || named.MatchString(query) {
+			return true
+		}
+	}
+	return false
+}
+
 // explainUndeclared rewords the errors about side outputs that have turned out to mean tables.
 func (r *reader) explainUndeclared() (all []dbcopy.Undeclared) {
 	for e, written := range r.unknownPorts {
-		ref := parseTableRef(written)
+		ref := parseTableRef(written.reference)
 		if ref == nil || !r.byName[ref.source].hasManyTables() {
 			continue
 		}
 		source, from := r.byName[ref.source], r.hidden.hide(written.text, minRedactedLen)
 		e.Rule, e.Msg = "many-tables", "the columns of "+from+" are not declared"
 		e.Hint = declareHint(from) + "; `millrace lint --connect` prints that line"
-		all = append(all, dbcopy.Undeclared{Error: e, Origin: dbcopy.OriginOf(source.Source), Verb: source.Verb, From: from, Schema: ref.schema, Table: ref.table})
+		all = append(all, dbcopy.Undeclared{Error: e, Origin: dbcopy.OriginOf(source.Source), Verb: source.Verb, From: from, Schema: ref.schema, Table: ref.table,
+			MayUse: func(column string) bool { return r.mayUse(ref, column) }})
 	}
 	return all
 }

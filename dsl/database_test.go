@@ -77,3 +77,43 @@ func TestManyTablesAreNotOne(t *testing.T) {
 		}
 	}
 }
+
+func TestFollowersKnowTheirUsedColumns(t *testing.T) {
+	const sources = `pipeline: p
+sources:
+  shop: {postgres: {url: "postgres://db/shop", tables: "*"}}
+  t: {from: shop.t, schema: {id: int64, a: int64, b: int64, at: timestamp}, table: id}
+  u: {from: shop.u, schema: {id: int64}, table: id}
+  s: {from: shop.s, schema: {id: int64}}
+sinks:
+  out: {from: q, stdout: {}}
+  rest: {from: u, stdout: {}}
+  more: {from: s, stdout: {}}
+operators:
+`
+	for operator, want := range map[string]string{
+		`sql: "SELECT * FROM t"`: "",
+		`sql: "SELECT a, count(*) AS n FROM t WHERE b > 0 GROUP BY a"`:                                            "at",
+		`sql: "SELECT a, count(*) AS n FROM t JOIN u ON u.id = t.b GROUP BY a"`:                                   "at",
+		`sql: "SELECT u.id FROM u WHERE EXISTS (SELECT 1 FROM t WHERE t.a = u.id)"`:                               "b at",
+		`map: {id: id, a: a}, from: j}` + "\n" + `  j: {from: {left: s, right: t}, join: {on: id, where: b > id}`: "at",
+		`sql: "SELECT id, sum(a) OVER (PARTITION BY b) AS total FROM t"`:                                          "at",
+		`sql: "SELECT id FROM t ORDER BY a LIMIT 3"`:                                                              "b at",
+		`sql: "SELECT id, rank() OVER (ORDER BY b) AS r FROM t"`:                                                  "a at",
+		`sql: "SELECT a, count(*) AS n FROM t WHERE at > now() - INTERVAL '1 day' GROUP BY a"`:                    "b",
+	} {
+		g, err := dsl.Parse("p.yaml", []byte(sources+"  q: {"+operator+"}\n"), dsl.Catalog{})
+		if err != nil {
+			t.Errorf("%s: %v", operator, err)
+			continue
+		}
+		for _, n := range g.Nodes {
+			if n.Name != "t" {
+				continue
+			}
+			if got := strings.Join(n.Source.Origin.(interface{ Unused() []string }).Unused(), " "); got != want {
+				t.Errorf("%s: unused are %q, want %q", operator, got, want)
+			}
+		}
+	}
+}

@@ -76,7 +76,7 @@ func parse(name string, text []byte, catalog Catalog, legacy Legacy) (*Graph, er
 		sinks:   map[string]*draft{},
 		readers: map[string]*draft{},
 
-		unknownPorts: map[*spec.Error]reference{},
+		unknownPorts: map[*spec.Error]unknownPort{},
 	}
 	r.files = catalog.files
 	r.legacy, r.partial = legacy, catalog.part != nil
@@ -110,7 +110,7 @@ type reader struct {
 	own     *Policy           // the pipeline's on_error, if it is given
 	ownPos  spec.Pos
 
-	unknownPorts map[*spec.Error]reference // of sources; see explainUndeclared
+	unknownPorts map[*spec.Error]unknownPort // of sources; see explainUndeclared
 }
 
 // sorted returns the errors in file order.
@@ -182,6 +182,7 @@ func (r *reader) document(t *tree) {
 		markArrivalOrder(r.graph)
 		markArrivalTimes(r.graph)
 		prune(r.graph)
+		r.markFollowers()
 		needPositions(r.graph)
 		needTimes(r.graph)
 		nameKeyZones(r.graph)

@@ -87,7 +87,7 @@ func (r *reader) edge(d *draft, ref reference) (Edge, bool) {
 	case hasPort && from.Kind == Source:
 		e := r.errorf(ref.pos, "unknown-port", "source %s has no side output %q", name, port)
 		e.Hint = "it has " + name + ".errors"
-		r.unknownPorts[e] = ref
+		r.unknownPorts[e] = unknownPort{ref, d}
 		return Edge{}, false
 	}
 	return Edge{From: from.Node, Port: port}, true

@@ -71,9 +71,11 @@ func newApplication(source *server, random *rand.Rand) *application {
 	a.run("CREATE TABLE parents (id int PRIMARY KEY, ref int, mood %s DEFAULT 'glad')", a.choose("mood", "enum('sad', 'glad')"))
 	a.run("CREATE TABLE children (id int PRIMARY KEY, ref int, FOREIGN KEY (ref) REFERENCES parents (id) ON DELETE CASCADE ON UPDATE CASCADE)")
 	a.run("CREATE TABLE toys (id int PRIMARY KEY, ref int, FOREIGN KEY (ref) REFERENCES children (id) ON DELETE SET NULL ON UPDATE CASCADE)")
-	a.run("CREATE TABLE parted (id int PRIMARY KEY, ref int) PARTITION BY HASH (id) %s", a.choose(`;
-		CREATE TABLE p0 PARTITION OF parted FOR VALUES WITH (MODULUS 2, REMAINDER 0);
-		CREATE TABLE p1 PARTITION OF parted FOR VALUES WITH (MODULUS 2, REMAINDER 1)`, "PARTITIONS 2"))
+	a.run("CREATE TABLE parted (id int PRIMARY KEY, ref int) PARTITION BY %s", a.choose(`RANGE (id);
+		CREATE TABLE negative PARTITION OF parted FOR VALUES FROM (MINVALUE) TO (0);
+		CREATE TABLE positive PARTITION OF parted FOR VALUES FROM (0) TO (MAXVALUE) PARTITION BY HASH (id);
+		CREATE TABLE p0 PARTITION OF positive FOR VALUES WITH (MODULUS 2, REMAINDER 0);
+		CREATE TABLE p1 PARTITION OF positive FOR VALUES WITH (MODULUS 2, REMAINDER 1)`, "HASH (id) PARTITIONS 2"))
 	parents := &appTable{name: "parents", fixed: true}
 	children := &appTable{name: "children", fixed: true, parent: parents}
 	a.all = []*appTable{parents, children, {name: "toys", fixed: true, parent: children}, {name: "parted", fixed: true}}
@@ -276,8 +278,9 @@ func (a *application) renameLabel(*appTable) {
 }
 
 func (a *application) emptyPartition(*appTable) {
-	reattach := "ALTER TABLE parted DETACH PARTITION p0; DELETE FROM p0; ALTER TABLE parted ATTACH PARTITION p0 FOR VALUES WITH (MODULUS 2, REMAINDER 0)"
-	a.run("%s", a.choose(oneOf(a.random, reattach, "TRUNCATE p1"), "ALTER TABLE parted TRUNCATE PARTITION p0"))
+	reattach := "ALTER TABLE positive DETACH PARTITION p0; DELETE FROM p0; ALTER TABLE positive ATTACH PARTITION p0 FOR VALUES WITH (MODULUS 2, REMAINDER 0)"
+	recreate := "DROP TABLE negative; CREATE TABLE negative PARTITION OF parted FOR VALUES FROM (MINVALUE) TO (0)"
+	a.run("%s", a.choose(oneOf(a.random, reattach, recreate, "TRUNCATE p1"), "ALTER TABLE parted TRUNCATE PARTITION p0"))
 }
 
 func (a *application) addColumn(t *appTable) {

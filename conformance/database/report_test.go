@@ -24,9 +24,6 @@ func newReporting(c *copying, brokers string) *reporting {
 	c.source.must(`CREATE TABLE users (id int PRIMARY KEY, city text, zip text, age int);
 		INSERT INTO users VALUES (0, 'lima', '007', 20), (1, 'oslo', '7', 31), (2, 'lima', '10', NULL), (3, 'rome', '07', 53);
 		CREATE TABLE orders (id int PRIMARY KEY, buyer int, total decimal(16,2), items int, tip int)`)
-	if c.source.pg != nil {
-		c.source.must("ALTER TABLE users REPLICA IDENTITY FULL")
-	}
 	c.edit("sinks:\n", `  users: {from: shop.users, schema: {id: int64, city: string|null, zip: string|null, age: int64|null}, table: id}
   orders: {from: shop.orders, schema: {id: int64, buyer: int64|null, total: decimal(2)|null, items: int64|null}, table: id}
 operators:

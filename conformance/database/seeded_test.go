@@ -18,7 +18,8 @@ import (
 var seededRounds = flag.Int("database.rounds", testseed.Size(16, 100), "the rounds of each seeded history")
 
 // TestSeededHistories migrates and writes at random, while workers run, are stopped, killed and frozen. After each
-// round the target equals the source, and all along a sum over two of its tables stays the same.
+// round the target equals the source, and so does a query over declared tables. All along, a sum over two of the
+// target's tables stays the same.
 func TestSeededHistories(t *testing.T) {
 	t.Parallel()
 	for seed := range testseed.Explore(1) {
@@ -27,6 +28,16 @@ func TestSeededHistories(t *testing.T) {
 		})
 	}
 }
+
+// The columns a, b and c of the declared tables come and go, and change their types. The query uses none of them.
+const (
+	seededSources = `  parents: {from: shop.parents, schema: {id: int64, mood: string|null, a: string|null, b: int64}, table: id}
+  parted: {from: shop.parted, schema: {id: int64, a: int64|null, b: string, c: string|null}, table: id}
+  checking: {from: shop.checking, schema: {id: int64, balance: decimal(2)|null}, table: id}
+`
+	seededQuery = "SELECT mood, abs(q.id) % 5 AS k, count(*) AS n, sum(q.id) AS ids, sum(CAST(coalesce(balance, 0) AS decimal(12,2))) AS balance " +
+		"FROM parents p JOIN parted q ON abs(q.id) % 3 = abs(p.id) % 3 LEFT JOIN checking c ON c.id = abs(p.id) % 2 + 1 GROUP BY 1, 2"
+)
 
 type seededHistory struct {
 	*copying
@@ -55,6 +66,7 @@ func runHistory(c *copying, seed uint64) {
 	} else {
 		c.sinkOption(drops)
 	}
+	c.edit("sinks:\n", fmt.Sprintf("%soperators:\n  sums: {sql: %q}\nsinks:\n  report: {from: sums, topic: report}\n", seededSources, seededQuery))
 	defer inBackground(c.T, h.transfer)()
 	h.startWorker()
 	h.compare()
@@ -119,6 +131,8 @@ func (h *seededHistory) compare() {
 	} else {
 		h.until(h.otherDifference)
 	}
+	report := reporting{copying: h.copying, brokers: h.brokers, query: seededQuery}
+	h.until(func() error { return report.answers("reports:report") })
 	if h.Failed() {
 		h.FailNow()
 	}
@@ -148,6 +162,9 @@ func (h *seededHistory) work() {
 		if !h.worker.Ended() {
 			h.pause()
 		}
+	}
+	if h.random.IntN(3) == 0 {
+		oneOf(h.random, h.app.renameLabel, h.app.emptyPartition, h.app.emptyPartition)(nil)
 	}
 	if h.random.IntN(3) == 0 { // on PostgreSQL, the log has only the second half of this transfer
 		h.app.run(h.source.choose("ALTER TABLE checking ALTER balance TYPE %s USING balance + 5; UPDATE savings SET balance = balance - 5", "ALTER TABLE checking MODIFY balance %s"),

@@ -46,6 +46,9 @@ func (cs *copies) Write(ctx context.Context, step *pertable.Step) error {
 			return err
 		}
 	}
+	if err := w.remove(ctx); err != nil {
+		return err
+	}
 	return w.finish(ctx)
 }
 
@@ -178,7 +181,7 @@ func (w *copyWrite) finish(ctx context.Context) error {
 	w.Next.SetOwn(w.copyState)
 	if w.Complete() && w.Ms != 0 {
 		w.Next.SetOwn(copyState{UUID: w.into.UUID})
-		if err := w.run(ctx, w.sweepSQL()); err != nil {
+		if err := w.run(ctx, w.sweepSQL(w.Ms, w.Offset)); err != nil {
 			return err
 		}
 	}
@@ -219,9 +222,9 @@ func (w *copyWrite) replace(ctx context.Context) error {
 	return nil
 }
 
-// sweepSQL deletes the old rows by a version that any new row of their key exceeds, however late this runs.
-func (w *copyWrite) sweepSQL() string {
-	first := fmt.Sprintf("bitShiftLeft(toUInt128(%d), 80) + bitShiftLeft(toUInt128(%d), 32)", w.Ms, w.Offset)
+// sweepSQL deletes the rows before a version, by one that any new row of their key exceeds, however late this runs.
+func (w *copyWrite) sweepSQL(ms, offset int64) string {
+	first := fmt.Sprintf("bitShiftLeft(toUInt128(%d), 80) + bitShiftLeft(toUInt128(%d), 32)", ms, offset)
 	return fmt.Sprintf("INSERT INTO %s (%s, %s, %s) SETTINGS insert_deduplicate = 0 SELECT %[2]s, toUInt128(%[5]s - 1), 1 FROM %[1]s FINAL WHERE %[3]s < %[5]s",
 		w.into.name().SQL(), idents(w.Next.Shape.KeyNames()), versionColumn, deletedColumn, first)
 }

@@ -22,6 +22,7 @@ type changeSet struct {
 	from, to int64
 	key      []int
 	last     map[string]connectors.RowID
+	removed  func(key []byte) bool // if set, it selects further rows of files that go
 	bytes    int
 	sorted   []string // the keys, once overlaps has needed them
 
@@ -51,7 +52,7 @@ func (c *changeSet) latest(b *columnar.Batch, offset int64) *columnar.Batch {
 func (c *changeSet) unchanged(b *columnar.Batch, columns []int) *columnar.Batch {
 	return c.filter(b, columns, func(_ int32, key []byte) bool {
 		_, changed := c.last[string(key)]
-		return !changed
+		return !changed && (c.removed == nil || !c.removed(key))
 	})
 }
 

@@ -66,7 +66,7 @@ func (cs *copies) writeRows(ctx context.Context, loaded, base *catalog.Table, st
 	}
 	rows := step.Rows()
 	d := &draft{input: cs.newInput(rows, b, base), basis: basis{from: rows.From}, env: cs.env, session: cs.session, discard: cs.discard, table: base,
-		clears: step.Clears, dropped: droppedColumns{step.Next.Shape.Dropped(), loaded}}
+		clears: step.Clears, removed: step.IsRemoved, dropped: droppedColumns{step.Next.Shape.Dropped(), loaded}}
 	if err = d.write(ctx); err != nil {
 		d.dropFiles(0)
 	}

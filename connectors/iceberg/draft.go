@@ -29,7 +29,8 @@ type draft struct {
 	begun   time.Time
 
 	// Of a copy:
-	clears  bool // the rows replace all that the table has
+	clears  bool                  // the rows replace all that the table has
+	removed func(key []byte) bool // if set, it selects rows of the table that go
 	dropped droppedColumns
 
 	change     table.Change

@@ -31,7 +31,11 @@ func (d *draft) mirror(ctx context.Context) error {
 	}
 	for from := d.from; from < d.delivery.To && err == nil; {
 		var changes *changeSet
-		if changes, err = d.collect(ctx, from); err == nil && len(changes.last) > 0 {
+		changes, err = d.collect(ctx, from)
+		if from == d.from { // before any file has new rows
+			changes.removed = d.removed
+		}
+		if err == nil && (len(changes.last) > 0 || changes.removed != nil) {
 			old, err = d.apply(ctx, changes, old)
 		}
 		from = changes.to
@@ -99,7 +103,7 @@ func (d *draft) divide(ctx context.Context, changes *changeSet, files []table.Da
 	keys := scan{fields: d.binding.fields, columns: d.target.keyColumns(d.binding.stored)}
 	for _, f := range files {
 		affected := f.Bytes() < mirrorLimits.smallFileBytes
-		if !affected && changes.overlaps(f, &d.binding.columns[changes.key[0]]) {
+		if !affected && (changes.removed != nil || changes.overlaps(f, &d.binding.columns[changes.key[0]])) {
 			err := d.session.readFile(ctx, f, keys, func(b *columnar.Batch) error {
 				if affected = changes.unchanged(b, nil).Len() < b.Len(); affected {
 					return errEnough

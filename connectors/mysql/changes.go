@@ -21,8 +21,9 @@ type logged struct {
 // changes is what a member knows of its table's events in the stream.
 type changes struct {
 	logged
-	fills  [][]byte // in a copy, the values of layout.Missing
-	warned string   // the last loss that it has reported
+	fills  [][]byte    // if it is copied or follows migrations, the values of layout.Missing
+	ahead  rangesAhead // until the position has them
+	warned string      // the last loss that it has reported
 
 	// The last sections in which it had a change, and one that has been sent; see savepoints.
 	changedIn, sentIn uint64
@@ -98,10 +99,15 @@ func (s *stream) describe(ctx context.Context, m *member, table *binlog.Table) e
 		m.described, m.layout = table, layout
 		return m.fitCopy(layout)
 	}
-	if len(layout.Missing)+len(layout.Retyped) > 0 || layout.Widened { // a missing column that exists was added after these changes
+	isRead := func(i int) bool { return m.columns[i].Name != "" }
+	if slices.ContainsFunc(layout.Missing, isRead) || len(layout.Retyped) > 0 || layout.Widened { // a missing column that exists was added after these changes
 		if err := s.aside(ctx, s.verify); err != nil {
 			return err
 		}
+	}
+	if m.Follows() {
+		m.described, m.layout = table, layout
+		return m.fitFollowing(layout)
 	}
 	if len(layout.Retyped) > 0 && s.cursor.Covers(m.pos.Accepted) {
 		return m.env.Broken(capture.Retyped(m.columns[layout.Retyped[0]].Name))

@@ -121,6 +121,7 @@ func (c *config) references(f facts) []reference {
 func (k *checker) checkColumns() {
 	for i, name := range k.ColumnNames(k.rowKey(k.table)...) {
 		switch column := k.table.Column(name); {
+		case !k.Needs(name):
 		case column == nil:
 			var names []string
 			for _, c := range k.table.Columns {

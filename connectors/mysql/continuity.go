@@ -50,6 +50,7 @@ func (c *config) renew(ctx context.Context, env connectors.Env, pos []byte) (ren
 			p.Snapshot = false
 			p.Ranges = nil
 			p.Accepted = binlog.Set{}
+			p.Following = capture.Following{}
 		} else {
 			m.skipGap(&was)
 		}
@@ -94,7 +95,7 @@ func replayed(pos, last []byte) ([]byte, error) {
 		return pos, err
 	}
 	at.moveTo(end.Read, end.Latest)
-	at.Ranges = end.Ranges
+	at.Ranges, at.Skipped = end.Ranges, end.Skipped
 	if end.Offset == 0 && at.Offset == 1 { // the table is still empty, and only the renewal has counted a row
 		at.Offset = 0
 	}

@@ -36,8 +36,8 @@ func openTables(ctx context.Context, ordinary []connectors.Member, tables []copy
 			at = position{}
 		case err != nil:
 			return nil, err
-		case !at.started():
-			at = position{Version: positionVersion, Read: d.position.Read}
+		case at.Read.IsZero() && !at.Snapshot:
+			at.Version, at.Read = positionVersion, d.position.Read
 		}
 		sources, positions = append(sources, d.tableSource(t)), append(positions, at)
 	}
@@ -63,11 +63,14 @@ func (d *database) start() position {
 	return p
 }
 
-// encodePosition returns nil for a table of a copy that is where its leader is.
+// encodePosition returns only the partitions, or nil, for a table of a copy that is where its leader is.
 func (m *member) encodePosition() []byte {
 	p := &m.pos
 	if m.copied != nil && !p.Snapshot && len(p.Ranges)+len(p.Begun) == 0 && m.leader.pos.Read.Covers(p.Read) {
-		return nil
+		if p.Partitions == nil {
+			return nil
+		}
+		p = &position{Version: positionVersion, Partitions: p.Partitions}
 	}
 	return p.encode()
 }
@@ -151,9 +154,11 @@ func (s *source) loggedAs(at binlog.Set, table mysqlconn.Name, columns []mysqlco
 	return logged{loggedTable: table, loggedColumns: columns}
 }
 
+const otherColumns = "its changes have other columns than the catalog"
+
 // fitCopy sets the values of the columns that are newer than a layout's rows. If those do not fit, the table is read again.
 func (m *member) fitCopy(layout *binlog.Layout) error {
-	unfit := m.env.Broken(capture.Broken("its changes have other columns than the catalog"))
+	unfit := m.env.Broken(capture.Broken(otherColumns))
 	m.fills = m.fills[:0]
 	for _, i := range layout.Missing {
 		switch fill := m.copied.Definition.Named(m.columns[i].Name).Fill; {

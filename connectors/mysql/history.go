@@ -67,6 +67,9 @@ func decodeHistories(recorded []*copysource.Definition, at position) (all []*his
 
 // apply follows a statement that migrates the table.
 func (h *history) apply(e binlog.Effect, at binlog.GTID) {
+	if e.Partitions != nil { // the stream follows that
+		return
+	}
 	moves := e.Becomes != mysqlconn.Name{}
 	if moves || len(e.Dropped)+len(e.Added) > 0 {
 		former := formerNames{Table: h.name, Columns: map[int]string{}}

@@ -19,7 +19,7 @@ type member struct {
 	// These do not change once the watcher runs.
 	facts     facts
 	origin    origin
-	columns   []mysqlconn.Column // the schema's, then the remaining ones of the key
+	columns   []mysqlconn.Column // the schema's, then the remaining ones of the key; a skipped one has no name
 	key       []int              // the indexes of the columns that identify a row, in their index's order
 	wantsGTID bool
 
@@ -46,8 +46,13 @@ func (m *member) selectColumns() (parsers []capture.Column) {
 		}
 		parsers = append(parsers, parser)
 	}
-	for _, name := range m.ColumnNames() {
-		add(name)
+	for i, name := range m.ColumnNames() {
+		if m.Needs(name) || !m.pos.Skips(name) && m.canRead(i, name) {
+			add(name)
+			continue
+		}
+		m.pos.Skip(m.env, name)
+		m.columns, parsers = append(m.columns, mysqlconn.Column{}), append(parsers, &columnParser{})
 	}
 	for _, name := range m.rowKey(m.facts.table) {
 		if m.columnIndex(name) < 0 {

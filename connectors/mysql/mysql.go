@@ -83,7 +83,7 @@ func planSource(in connectors.SourceInput) (_ *connectors.SourcePlan, err error)
 	return &connectors.SourcePlan{
 		Schema: in.Schema, Changes: in.Table, ReplaysAhead: c.Replayable(), Check: c.check,
 		Guarantee: connectors.ExactlyOnce, Condition: condition,
-		RowOptions: rowOptions,
+		RowOptions: rowOptions, Origin: c.Follower(),
 		Continuity: &connectors.Continuity{Verify: c.verify, Renew: c.renew, Replayed: replayed},
 		Changefeed: changefeed,
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {

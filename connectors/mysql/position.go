@@ -35,6 +35,9 @@ type position struct {
 	Snapshot bool                       `json:"snapshot,omitempty"` // it is unfinished
 	Ranges   capture.Ranges[binlog.Set] `json:"ranges,omitempty"`   // until the stream has passed them
 	Checksum uint64                     `json:"checksum,omitempty"` // in place of Ranges; see member.copyUnkeyed
+
+	capture.Following
+	Partitions *ranges `json:"partitions,omitempty"`
 }
 
 // origin describes the table that a position refers to.
@@ -78,6 +81,7 @@ func (p *position) moveTo(at binlog.Set, time int64) {
 	p.Latest = max(p.Latest, time)
 	p.Begun = nil
 	p.Ahead = binlog.Set{}
+	p.Partitions = nil
 }
 
 // reach returns all transactions whose effects have been read.

@@ -18,7 +18,10 @@ const keysPerQuery = 128
 func (m *member) selectList() string {
 	expressions := make([]string, len(m.columns))
 	for i, c := range m.columns {
-		expressions[i] = c.Select()
+		expressions[i] = "NULL"
+		if c.Name != "" {
+			expressions[i] = c.Select()
+		}
 	}
 	return strings.Join(expressions, ", ") + " FROM " + m.Table.SQL()
 }

@@ -161,8 +161,11 @@ func (s *session) establish(ctx context.Context) error {
 			if err := m.judgeCopied(); err != nil {
 				return err
 			}
-		} else if s.until == nil && m.BeginsAgain(m.pos.Offset, m.pos.Origin.has) {
-			m.pos.Snapshot, m.pos.Ranges = true, nil
+		} else if s.until == nil {
+			m.followMigrations()
+			if m.BeginsAgain(m.pos.Offset, m.pos.Origin.has) {
+				m.pos.Snapshot, m.pos.Ranges = true, nil
+			}
 		}
 	}
 	if err := s.beginDefinedSnapshot(ctx); err != nil {
@@ -279,6 +282,7 @@ func (s *session) send(ctx context.Context, p capture.Progress) error {
 		if m.leads() {
 			m.share()
 		} else {
+			m.pos.Blank(m.env, &m.Declaration, m.chunk())
 			m.chunk().Next = m.encodePosition()
 		}
 	}

@@ -124,7 +124,8 @@ func (m *member) sendSnapshot(ctx context.Context) error {
 }
 
 func (m *member) reportSnapshot() {
-	m.env.Health().Snapshot(m.pos.Offset, max(m.facts.table.Rows, m.pos.Offset+1))
+	read := m.pos.Offset - m.pos.Replaces
+	m.env.Health().Snapshot(read, max(m.facts.table.Rows, read+1))
 }
 
 // copyRow adds a row of the snapshot, and sends the chunk if it is full.
@@ -134,6 +135,12 @@ func (m *member) copyRow(ctx context.Context, row [][]byte) error {
 	if !c.Overfull() {
 		return nil
 	}
+	return m.sendRange(ctx)
+}
+
+// sendRange sends a chunk of the snapshot that has rows, and is not the last.
+func (m *member) sendRange(ctx context.Context) error {
+	s, c := m.session, m.chunk()
 	if m.key != nil {
 		m.pos.Ranges = m.pos.Ranges.Extend(s.snapshotAt, c.Texts(len(c.Rows)-1, m.key))
 	}
@@ -147,7 +154,16 @@ func (m *member) copyByKey(ctx context.Context) error {
 		where = m.keyAbove(last)
 	}
 	query := "SELECT " + m.selectList() + " WHERE " + where + " ORDER BY " + strings.Join(m.keyColumns(), ", ")
+	step := m.pos.Step()
+	if len(m.pos.Ranges) == 0 {
+		m.chunk().BeginReread(step, s.clock)
+	}
 	err := s.snapshot.Scan(ctx, query, func(row [][]byte) error { return m.copyRow(ctx, row) })
+	if err == nil && step != nil && len(m.chunk().Rows) > 0 {
+		err = m.sendRange(ctx)
+	}
+	m.chunk().EndReread(step, s.clock)
+	m.pos.Replaces = 0
 	m.pos.Ranges = m.pos.Ranges.Extend(s.snapshotAt, nil)
 	return err
 }

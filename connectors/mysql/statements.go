@@ -32,6 +32,14 @@ func (s *stream) takeStatement(ctx context.Context, m *member, e binlog.Effect) 
 	if m.Mode == capture.InsertsOnly && (e.AddsNothing || e.Kind == binlog.Truncates) {
 		return nil
 	}
+	if migrates(e) && m.followsPartitions() {
+		if done, err := s.takePartitions(ctx, m, e); done || err != nil {
+			return err
+		}
+	}
+	if m.copied != nil && e.Partitions != nil {
+		return m.env.Broken(capture.Broken("its partitions have changed, and their bounds do not tell which rows they had"))
+	}
 	if m.copied != nil && migrates(e) { // its definition accounts for that
 		return nil
 	}
@@ -57,11 +65,17 @@ func (s *stream) takeStatement(ctx context.Context, m *member, e binlog.Effect) 
 	return nil
 }
 
+// flushBeforeTruncation makes sure that one precedes all rows of its stretch.
+func (s *stream) flushBeforeTruncation(ctx context.Context) error {
+	if s.pace.HasRows() || len(s.cascades) > 0 {
+		return s.flush(ctx)
+	}
+	return nil
+}
+
 func (s *stream) truncate(ctx context.Context, m *member) error {
-	if s.pace.HasRows() || len(s.cascades) > 0 { // a truncation precedes all rows of its stretch
-		if err := s.flush(ctx); err != nil {
-			return err
-		}
+	if err := s.flushBeforeTruncation(ctx); err != nil {
+		return err
 	}
 	c := m.chunk()
 	switch {
@@ -85,20 +99,27 @@ func (s *stream) alter(ctx context.Context, m *member, e binlog.Effect) error {
 	if err := s.aside(ctx, s.verify); err != nil || !s.cursor.Covers(m.pos.Accepted) {
 		return err
 	}
-	for _, c := range m.columns[:len(m.Schema.Columns)] {
+	if e.Rewrites && m.Follows() {
+		return m.report(capture.Broken("%s may have changed its rows", e.Verb))
+	}
+	for at, c := range m.columns[:len(m.Schema.Columns)] {
+		var err error
 		i := slices.IndexFunc(e.Modified, func(r binlog.Definition) bool { return strings.EqualFold(r.Column, c.Name) })
 		switch {
 		case hasName(e.Dropped, c.Name), i >= 0 && c.Generated:
-			return m.env.Broken(capture.Retyped(c.Name))
+			err = m.reportColumn(at, capture.Retyped(c.Name))
 		case i >= 0 && !(e.Strict && keepsValues(e.Modified[i].As, c.Kind)), e.Recodes && c.Collation != "":
-			m.env.Doubt("the column " + c.Name + " was altered; if that changed values, the server has sent no rows for it")
+			err = m.reportColumn(at, capture.Doubtful("the column %s was altered; if that changed values, the server has sent no rows for it", c.Name))
+		}
+		if err != nil {
+			return err
 		}
 	}
 	if e.Cascades && m.missesCascades(m.facts.server) && m.origin.References == "" {
 		m.env.Doubt(referencesChanged.Reason)
 	}
 	if m.isTable() && slices.ContainsFunc(e.Keys, m.isKey) {
-		m.env.Doubt(capture.KeyReplaced.Reason)
+		return m.report(capture.KeyReplaced)
 	}
 	return nil
 }
@@ -115,5 +136,5 @@ func (s *stream) swap(ctx context.Context, m *member) error {
 	if err := s.aside(ctx, s.verify); err != nil || m.followSwaps || !s.cursor.Covers(m.pos.Accepted) {
 		return err
 	}
-	return m.env.Broken(capture.Broken("RENAME TABLE has put another table in the place of %v (if such copies always have the same rows, set swaps: follow for the next)", m.Table))
+	return m.report(capture.Broken("RENAME TABLE has put another table in the place of %v (if such copies always have the same rows, set swaps: follow for the next)", m.Table))
 }

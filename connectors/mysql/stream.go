@@ -27,6 +27,7 @@ type stream struct {
 
 	savepoints savepoints
 	cascades   []*cascade // of the stretch
+	rangesDue  bool       // a member has rangesAhead
 
 	pace     capture.Pace
 	moved    bool       // the cursor, since the last stretch
@@ -62,6 +63,9 @@ func (s *session) readStream(ctx context.Context) error {
 		}
 	}
 	st.indexNames()
+	if err := st.lookAtPartitions(ctx, conn, s.tables...); err != nil {
+		return err
+	}
 	for st.events, err = binlog.Dump(ctx, conn, st.cursor); err == nil; {
 		err = cmp.Or(st.step(ctx), ctx.Err())
 	}
@@ -151,7 +155,7 @@ func (s *stream) each(do func(*member) error) (broken error) {
 // lose stops at changes that a member cannot read, unless the user has accepted that.
 func (s *stream) lose(m *member, v connectors.Verdict) error {
 	if s.cursor.Covers(m.pos.Accepted) {
-		return m.env.Broken(v)
+		return m.report(v)
 	}
 	if m.warned != v.Reason {
 		m.warned = v.Reason
@@ -215,7 +219,8 @@ func (s *stream) settle(ctx context.Context) error {
 		return nil
 	}
 	whole := s.reader.Partial() && s.snapshot == nil && s.cursor.Covers(s.wholeAt)
-	if !s.pace.Due(capture.Stand{Loaded: s.cursor.Covers(s.loadedAt), AtHead: s.atHead(), Moved: s.moved, Whole: whole}) {
+	adopted := s.adoptRanges()
+	if !s.pace.Due(capture.Stand{Loaded: s.cursor.Covers(s.loadedAt), AtHead: s.atHead(), Moved: s.moved, Whole: whole}) && !adopted {
 		return nil
 	}
 	return s.flush(ctx)

@@ -40,7 +40,7 @@ func (m *member) verdict(ctx context.Context, p *position) (connectors.Verdict, 
 		return m.shared(v), err
 	}
 	v := m.judgeTable(m.facts, &p.Origin)
-	if !v.Broken && m.hasNewOrder(p) {
+	if !v.Broken && !m.Follows() && m.hasNewOrder(p) {
 		return capture.KeyChanged, nil
 	}
 	return v, nil
@@ -140,16 +140,9 @@ func (m *member) judgeTable(f facts, o *origin) connectors.Verdict {
 		v.Undo = "if it is the right, grant it again"
 		return v
 	}
-	for _, name := range m.ColumnNames() {
-		was, read := o.Columns[name]
-		switch now := f.table.Column(name); {
-		case !read:
-		case now == nil:
-			v := capture.Reversible("the column %s was dropped or renamed (before a rebuild, edit the schema)", name)
-			v.Undo = "remove it from the schema" // renaming it back leaves the statements in the binlog
+	for _, name := range m.NeededNames() {
+		if v := judgeColumn(name, f.table, o); v.Reversible || v.Broken && !m.Follows() {
 			return v
-		case !was.Continues(now.Type):
-			return capture.Retyped(name)
 		}
 	}
 	switch v := capture.JudgeZone(o.Zone, m.keyZone(f.table)); {
@@ -165,6 +158,20 @@ func (m *member) judgeTable(f facts, o *origin) connectors.Verdict {
 	return capture.Fine
 }
 
+func judgeColumn(name string, t *mysqlconn.Table, o *origin) connectors.Verdict {
+	was, read := o.Columns[name]
+	switch now := t.Column(name); {
+	case !read:
+	case now == nil:
+		v := capture.Reversible("the column %s was dropped or renamed (before a rebuild, edit the schema)", name)
+		v.Undo = "remove it from the schema" // renaming it back leaves the statements in the binlog
+		return v
+	case !was.Continues(now.Type):
+		return capture.Retyped(name)
+	}
+	return capture.Fine
+}
+
 // originOf returns the origin of facts without faults. unread is set if the member has never read a snapshot.
 func (m *member) originOf(f facts, unread bool) origin {
 	if m.copied != nil {
@@ -174,7 +181,9 @@ func (m *member) originOf(f facts, unread bool) origin {
 		References: m.watchedReferences(f), NoSnapshot: unread && !m.Snapshot}
 	o.NoCascades = m.needsCascades() && o.References == ""
 	for _, name := range m.ColumnNames() {
-		o.Columns[name] = f.table.Column(name).Type
+		if c := f.table.Column(name); c != nil { // or it is unused
+			o.Columns[name] = c.Type
+		}
 	}
 	return o
 }

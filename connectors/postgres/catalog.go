@@ -61,6 +61,10 @@ type migrationFacts struct {
 type partition struct {
 	Version string // changes if it is truncated or rewritten, or detached and attached again
 	Created bool   // it began as an empty partition, and still has its first file
+
+	Parent uint32
+	Column string // by which the parent is partitioned, if that is one column with its type's usual comparison
+	Bound  string // as in ATTACH PARTITION
 }
 
 // migrationQuery selects the migrationFacts of the table t. ATTACH PARTITION alters all but the system columns.
@@ -68,7 +72,11 @@ var migrationQuery = treeQuery("t.oid") + `SELECT t.relnatts AS attributes,
 	EXISTS (SELECT FROM pg_type y, pg_attribute s WHERE y.oid = t.reltype AND s.attrelid = t.oid AND s.attnum = -1 AND y.xmin = s.xmin AND y.cmin = s.cmin) AS unrenamed,
 	(SELECT json_object_agg(c.oid, json_build_object('version', concat(c.relfilenode, '/', i.xmin), 'created', c.relfilenode IN (0, c.oid) AND EXISTS (
 			SELECT FROM pg_attribute a JOIN pg_attribute s USING (attrelid)
-			WHERE attrelid = c.oid AND a.attnum > 0 AND s.attnum = -1 AND a.xmin = s.xmin AND a.cmin = s.cmin)))
+			WHERE attrelid = c.oid AND a.attnum > 0 AND s.attnum = -1 AND a.xmin = s.xmin AND a.cmin = s.cmin),
+			'parent', i.inhparent::bigint, 'bound', pg_get_expr(c.relpartbound, 0), 'column', (
+			SELECT attname FROM pg_partitioned_table k JOIN pg_attribute a ON (attrelid, attnum) = (partrelid, partattrs[0])
+			WHERE partrelid = i.inhparent AND partnatts = 1 AND (SELECT opcdefault FROM pg_opclass WHERE oid = partclass[0])
+				AND NOT EXISTS (SELECT FROM pg_collation WHERE oid IN (partcollation[0], attcollation) AND NOT collisdeterministic))))
 		FROM pg_class c JOIN pg_inherits i ON i.inhrelid = c.oid WHERE t.relkind = 'p' AND c.oid = ANY (ARRAY(TABLE tree))) AS partitions,
 	(SELECT json_object_agg(c.oid, (SELECT json_object_agg(attname, array_to_string(attmissingval, '')) FROM pg_attribute WHERE attrelid = c.oid AND atthasmissing))
 		FROM pg_class c WHERE c.oid = ANY (ARRAY(TABLE tree)) AND c.relkind = 'r') AS missing,
@@ -89,6 +97,7 @@ type catalog struct {
 type catalogTable struct {
 	name pg.Name
 	*facts
+	stale *stalePartitions // since the recorded definition; define sets it
 }
 
 func (t *catalogTable) id() string { return fmt.Sprint(t.table.OID) }
@@ -148,7 +157,7 @@ func (d *database) fillCatalog(ctx context.Context, conn *pg.Conn, c *catalog) (
 			return fault("the name "+dbcopy.Display(wanted[i].Schema, wanted[i].Table)+" is not UTF-8", "rename the table, or narrow tables")
 		}
 		f.table.Key = f.loggedKey()
-		t := &catalogTable{wanted[i].Name, f}
+		t := &catalogTable{name: wanted[i].Name, facts: f}
 		c.tables, c.byID[t.id()] = append(c.tables, t), t
 	}
 	return err

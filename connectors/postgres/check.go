@@ -158,7 +158,7 @@ func (k *checker) checkTable() bool {
 	if !k.Snapshot {
 		return true
 	}
-	read := k.ColumnNames(k.table.Key...)
+	read := k.NeededNames(k.table.Key...)
 	if k.table.Key == nil {
 		read = append(read, "ctid", "xmin", "tableoid") // see unkeyedSnapshot
 	}
@@ -174,6 +174,7 @@ func (k *checker) checkTable() bool {
 func (k *checker) checkColumns() {
 	for i, name := range k.ColumnNames(k.rowKey(k.facts)...) {
 		switch column := k.table.Column(name); {
+		case !k.Needs(name):
 		case column == nil:
 			var names []string
 			for _, c := range k.table.Columns {
@@ -281,7 +282,7 @@ func (k *checker) needsFull(m relation) string {
 		case column == nil || slices.Contains(m.Identity, name):
 		case k.Mode == capture.AllChanges:
 			return "a delete would lack the column " + name
-		case m.Toast && canBeLarge(*column) && !k.waiveToast:
+		case m.Toast && canBeLarge(*column) && !k.waiveToast && !k.Follows():
 			return "an update omits a large value of " + name + " that it leaves unchanged (toast: error accepts that)"
 		}
 	}
@@ -316,7 +317,7 @@ func (k *checker) checkPublication() {
 }
 
 func (k *checker) checkPublishedColumns(alter string) {
-	for _, name := range k.ColumnNames(k.rowKey(k.facts)...) {
+	for _, name := range k.NeededNames(k.rowKey(k.facts)...) {
 		column, fix := k.table.Column(name), "use a publication without a list of columns"
 		if column == nil || !k.sends(*column) || slices.Contains(k.facts.publication.Columns, name) {
 			continue

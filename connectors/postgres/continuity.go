@@ -59,7 +59,7 @@ func replayed(pos, last []byte) ([]byte, error) {
 		return pos, err
 	}
 	at.moveTo(end.LSN)
-	at.Ranges = end.Ranges
+	at.Ranges, at.Skipped = end.Ranges, end.Skipped
 	if end.Offset == 0 && at.Offset == 1 { // the table is still empty, and only the renewal has counted a row
 		at.Offset = 0
 	}
@@ -137,6 +137,8 @@ func (m *member) renewPosition() {
 		p.Snapshot = false
 		p.Ranges = nil
 		p.Unkeyed = nil
+		p.Following = capture.Following{}
+		p.Stale = nil
 		return
 	}
 	p.Accepted = s.server.Head

@@ -10,6 +10,12 @@ import (
 	"github.com/millrace/millrace/connectors/internal/copysource"
 )
 
+// The stream shows these migrations, which a later one has hidden from the catalog.
+const (
+	unknownColumns = "a change has columns that it has had only for a while"
+	renamedLabel   = "a change has a label that was renamed since"
+)
+
 // copiedTable is what a member has if it is one of a database's tables. Its facts never change: the reader ends instead.
 type copiedTable struct {
 	*catalogTable
@@ -31,6 +37,8 @@ func (m *member) copiedVerdict() connectors.Verdict {
 		return capture.Fine
 	case at.Unkeyed != nil:
 		return cmp.Or(m.session.judgeLog(at), capture.Broken("its snapshot was interrupted, and it has no key"))
+	case m.judgeStale() != "":
+		return cmp.Or(m.session.judgeLog(at), capture.Broken(unboundedPartition))
 	}
 	return m.session.judgeLog(at)
 }
@@ -47,8 +55,14 @@ func (m *member) addCopied(ctx context.Context, msg *message, in commit) error {
 		}
 	}
 	if !m.knowsLabels(msg.new) || !m.knowsLabels(msg.old) {
-		return cmp.Or(m.session.awaitCheck(ctx, m.copied.database), m.env.Broken(capture.Broken("a change has a label that was renamed since")))
+		return cmp.Or(m.session.awaitCheck(ctx, m.copied.database), m.env.Broken(capture.Broken(renamedLabel)))
 	}
+	m.addChange(msg, in)
+	return nil
+}
+
+// addChange adds the rows of an insert, update or delete that fits the layout.
+func (m *member) addChange(msg *message, in commit) {
 	switch {
 	case msg.kind == kindInsert:
 		m.addTuple(in, capture.Insert, msg.new, nil)
@@ -60,12 +74,10 @@ func (m *member) addCopied(ctx context.Context, msg *message, in commit) error {
 	default:
 		m.addTuple(in, capture.Update, msg.new, msg.old)
 	}
-	return nil
 }
 
 // matchColumns sets the layout and the fills, or returns why the described columns are not the table's.
 func (m *member) matchColumns() string {
-	const unknown = "a change has columns that it has had only for a while"
 	former := stateOf(m.copied.definition).Former
 	numbers := make([]int, len(m.described))
 	for i, c := range m.described {
@@ -74,7 +86,7 @@ func (m *member) matchColumns() string {
 			known = formerColumn{now.Number, typeIdentity(now.Declared, now.DeclaredModifier)}
 		}
 		if known.Type != typeIdentity(c.typ, c.modifier) || i > 0 && known.Number <= numbers[i-1] {
-			return unknown
+			return unknownColumns
 		}
 		numbers[i] = known.Number
 	}
@@ -82,7 +94,7 @@ func (m *member) matchColumns() string {
 	for _, f := range m.fields {
 		i, fill := slices.Index(numbers, f.Number), m.copied.definition.Column(f.Number).Fill
 		if i < 0 && fill == nil {
-			return unknown
+			return unknownColumns
 		}
 		m.layout, m.fills = append(m.layout, i), append(m.fills, fill)
 	}
@@ -93,11 +105,8 @@ func (m *member) matchColumns() string {
 func (m *member) matchIdentity() string {
 	columns := m.described
 	if m.facts.table.Kind == 'p' {
-		if m.partition == 0 {
-			return ""
-		}
-		if _, known := m.facts.migration.Partitions[m.partition]; !known {
-			return "a change is of a partition that it has had only for a while"
+		if why := m.matchPartition(); why != "" || m.partition == 0 {
+			return why
 		}
 		columns = m.partitionColumns
 	}
@@ -114,14 +123,14 @@ func (m *member) matchIdentity() string {
 func (m *member) knowsLabels(tuple []capture.Value) bool {
 	for field, i := range m.layout {
 		f := &m.fields[field]
-		if f.Labels != nil && !f.Array && 0 <= i && i < len(tuple) && tuple[i].Presence == capture.Present && !slices.Contains(f.Labels, string(tuple[i].Text)) {
+		if f.Labels != nil && m.Needs(f.Name) && !f.Array && 0 <= i && i < len(tuple) && tuple[i].Presence == capture.Present && !slices.Contains(f.Labels, string(tuple[i].Text)) {
 			return false
 		}
 	}
 	return true
 }
 
-// addTuple adds a row. It leaves to completeCopied the large values that neither old nor the sinks have.
+// addTuple adds a row. It leaves to a query the large values that neither old nor the readers have.
 func (m *member) addTuple(in commit, op capture.Op, tuple, old []capture.Value) {
 	m.beginRow(op, in.Time, in.LSN)
 	for field, i := range m.layout {
@@ -132,13 +141,21 @@ func (m *member) addTuple(in commit, op capture.Op, tuple, old []capture.Value) 
 			m.chunk.Add(tuple[i])
 		case len(old) > 0 && old[i].Presence == capture.Present:
 			m.chunk.Add(old[i])
-		case op == capture.Update && m.copied.keepsValues, m.key == nil:
+		case op == capture.Update && m.keepsValues(), m.key == nil:
 			m.chunk.Add(tuple[i])
 		default:
 			m.chunk.Add(capture.Value{Presence: capture.TooNew})
 			m.lacking = true
 		}
 	}
+}
+
+// keepsValues reports whether the readers have the large values that an update omits.
+func (m *member) keepsValues() bool {
+	if m.copied != nil {
+		return m.copied.keepsValues
+	}
+	return m.waiveToast && m.pos.Stale == nil
 }
 
 // completeCopied is completeOldChanges for a copied table. Its query must see the changes, and no migration.

@@ -162,6 +162,9 @@ func openTables(ctx context.Context, ordinary []connectors.Member, tables []copy
 			return nil, err
 		}
 		copied := &copiedTable{database: d, catalogTable: d.catalog.byID[m.Definition.ID], definition: m.Definition, keepsValues: dbcopy.LinkOf(d.env).OnlySQL}
+		if !m.New {
+			at.Stale = at.Stale.with(copied.stale)
+		}
 		sources, positions = append(sources, &source{config: d.configOf(m), env: m.Env, copied: copied}), append(positions, at)
 	}
 	r, err := newReader(sources, positions, false)

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/copysource"
 	"github.com/millrace/millrace/connectors/internal/pg"
@@ -17,12 +16,12 @@ import (
 
 // tableState is the copysource.Definition.State of a table.
 type tableState struct {
-	Files       string              `json:"files"`
-	Publication string              `json:"publication,omitempty"` // its Identity and Version
-	Attributes  int                 `json:"attributes"`
-	KeyIndexes  []keyIndex          `json:"key_indexes,omitempty"`
-	Partitions  map[uint32]string   `json:"partitions,omitempty"` // see partition.Version
-	Columns     map[int]columnState `json:"columns"`              // by attnum
+	Files       string     `json:"files"`
+	Publication string     `json:"publication,omitempty"` // its Identity and Version
+	Attributes  int        `json:"attributes"`
+	KeyIndexes  []keyIndex `json:"key_indexes,omitempty"`
+	partitioning
+	Columns map[int]columnState `json:"columns"` // by attnum
 	// Former has the names that columns have lost, while unread changes may use them.
 	Former map[string]formerColumn `json:"former,omitempty"`
 }
@@ -60,13 +59,10 @@ func (t *catalogTable) define(was *copysource.Definition, behind bool) *copysour
 		}
 		d.Columns = append(d.Columns, column)
 	}
-	if d.Key != nil && slices.ContainsFunc(t.Relations, func(r relation) bool { return r.Toast && !r.Full }) {
-		d.Options = []connectors.Option{{Name: "toast", Value: "error"}}
-	}
 	state := t.state()
 	if was != nil {
 		m := migration{catalogTable: t, was: was, now: d, from: stateOf(was), to: &state, behind: behind}
-		d.Reread = m.judge()
+		d.Reread, t.stale = m.judge(), t.staleSince(m.from.partitioning)
 	}
 	d.State, _ = json.Marshal(state) // it holds only strings and numbers
 	return d
@@ -89,12 +85,9 @@ func copyOf(c pg.Column) dbcopy.Column {
 func (t *catalogTable) state() tableState {
 	keyed := config{Declaration: capture.Declaration{Mode: capture.AsTable, Key: t.table.Key}}
 	s := tableState{Files: t.files(), Attributes: t.migration.Attributes, KeyIndexes: keyed.keyIndexes(t.facts),
-		Partitions: map[uint32]string{}, Columns: map[int]columnState{}, Former: map[string]formerColumn{}}
+		partitioning: t.partitioning(), Columns: map[int]columnState{}, Former: map[string]formerColumn{}}
 	if t.isPublished() {
 		s.Publication = t.publication.Identity + " " + t.publication.Version
-	}
-	for oid, p := range t.migration.Partitions {
-		s.Partitions[oid] = p.Version
 	}
 	for _, c := range t.table.Columns {
 		column := columnState{Type: typeIdentity(c.Declared, c.DeclaredModifier), Version: t.Versions[c.Name], Nested: t.migration.Nested[c.Name]}
@@ -117,7 +110,7 @@ type migration struct {
 
 // judge returns why the table must be read again. Otherwise it notes how to read the changes from before.
 func (m *migration) judge() string {
-	for _, judge := range []func() string{m.judgeTable, m.judgePartitions, m.judgeColumns, m.judgeNames} {
+	for _, judge := range []func() string{m.judgeTable, m.judgeColumns, m.judgeNames} {
 		if why := judge(); why != "" {
 			return why
 		}
@@ -125,7 +118,7 @@ func (m *migration) judge() string {
 	return ""
 }
 
-// rewritten is for a table without partitions. Any other is read again if a file changes.
+// rewritten is for a table without partitions. The rows of a partition are replaced if its file changes.
 func (m *migration) rewritten() bool { return m.table.Kind == 'r' && m.from.Files != m.to.Files }
 
 func (m *migration) judgeTable() string {
@@ -136,20 +129,6 @@ func (m *migration) judgeTable() string {
 		return "its key was defined anew"
 	case m.rewritten() && m.isPublished() && strings.HasSuffix(m.publication.Identity, "/"):
 		return "it was rewritten, and may have been unlogged" // only a publication that lists the table prevents that
-	}
-	return ""
-}
-
-func (m *migration) judgePartitions() string {
-	for oid, version := range m.from.Partitions {
-		if m.to.Partitions[oid] != version {
-			return "a partition was dropped, detached, truncated or rewritten"
-		}
-	}
-	for oid, p := range m.migration.Partitions {
-		if m.from.Partitions[oid] == "" && !p.Created {
-			return "a partition was attached"
-		}
 	}
 	return ""
 }
@@ -185,8 +164,8 @@ func (m *migration) missingValue(column string) (value *capture.Value) {
 		return nil
 	}
 	for oid, values := range m.migration.Missing {
-		if oid != m.table.OID && m.from.Partitions[oid] == "" {
-			continue // it may be younger than the column
+		if oid != m.table.OID && m.from.Partitions[oid] != m.to.Partitions[oid] {
+			continue // it may be younger than the column, or its rows are replaced
 		}
 		own := capture.Value{Presence: capture.Null}
 		if text, ok := values[column]; ok {

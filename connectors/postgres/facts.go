@@ -190,7 +190,7 @@ func inspectServer(ctx context.Context, conn *pg.Conn, slot string) (*facts, err
 
 // inspectTable returns those together with the source's own.
 func (c *config) inspectTable(ctx context.Context, conn *pg.Conn, server *facts, publication string) (*facts, error) {
-	all, err := inspectTables(ctx, conn, server, []inquiry{{Name: c.Table, Publication: publication}})
+	all, err := inspectTables(ctx, conn, server, []inquiry{{Name: c.Table, Publication: publication, Migrations: c.Replayable()}})
 	if err != nil {
 		return nil, err
 	}

@@ -35,7 +35,7 @@ type member struct {
 func (s *session) inspectMembers(ctx context.Context, conn *pg.Conn, server *facts, publication func(*member) string) ([]*facts, error) {
 	var wanted []inquiry
 	for _, m := range s.ordinary {
-		wanted = append(wanted, inquiry{Name: m.Table, Publication: publication(m)})
+		wanted = append(wanted, inquiry{Name: m.Table, Publication: publication(m), Migrations: m.Replayable()})
 	}
 	all, err := inspectTables(ctx, conn, server, wanted)
 	for i, f := range all {
@@ -66,7 +66,12 @@ func (m *member) setFacts(ctx context.Context, likely *facts) error {
 func (m *member) selectFields() {
 	key := m.rowKey(m.facts)
 	names, padded := m.ColumnNames(key...), m.decidePadding()
-	for _, name := range names {
+	for i, name := range names {
+		if !m.Needs(name) && (m.pos.Skips(name) || !m.canRead(i, name)) {
+			m.pos.Skip(m.env, name)
+			m.fields = append(m.fields, field{Column: pg.Column{Name: name}, skipped: true})
+			continue
+		}
 		m.fields = append(m.fields, field{Column: *m.facts.table.Column(name), key: slices.Contains(m.Key, name), padded: padded})
 	}
 	for _, name := range key {

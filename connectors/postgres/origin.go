@@ -30,6 +30,8 @@ type origin struct {
 	Labels             map[string]labels `json:"labels,omitempty"`
 	Zone               string            `json:"zone,omitempty"` // if a table's keys depend on it
 	KeyIndexes         []keyIndex        `json:"key_indexes,omitempty"`
+	Nested             map[string]string `json:"nested,omitempty"` // see columnState
+	partitioning
 }
 
 // keyIndex identifies an index that keeps a table's key unique. A longer varchar replaces only its OID, and VACUUM FULL
@@ -68,11 +70,19 @@ func (m *member) originOf(f *facts, was *origin) *origin {
 		AllChanges: m.Mode != capture.InsertsOnly, NoSnapshot: !m.Snapshot && (was.NoSnapshot || was.isOutdated()), Files: f.files(), Zone: m.keyZone(f),
 		KeyIndexes: m.keyIndexes(f),
 		Columns:    map[string]string{}, Versions: map[string]string{}, Labels: map[string]labels{},
+		Nested: map[string]string{}, partitioning: f.partitioning(),
 	}
 	for _, name := range m.ColumnNames() {
-		o.Columns[name], o.Versions[name] = columnIdentity(*f.table.Column(name)), f.Versions[name]
-		if all := f.table.Column(name).Labels; all != nil {
-			o.Labels[name] = labelsOf(all)
+		c := f.table.Column(name)
+		if c == nil { // it is unused
+			continue
+		}
+		o.Columns[name], o.Versions[name] = columnIdentity(*c), f.Versions[name]
+		if c.Labels != nil {
+			o.Labels[name] = labelsOf(c.Labels)
+		}
+		if nested := f.migration.Nested[name]; m.Follows() && nested != "" && (c.Labels == nil || c.Array) {
+			o.Nested[name] = nested
 		}
 	}
 	return o

@@ -27,7 +27,7 @@ const charArrayOID = 1014
 func (m *member) decidePadding() bool {
 	var names []string
 	for _, name := range m.ColumnNames() {
-		if m.facts.table.Column(name).Type == pg.Char && m.pos.Origin.Columns[name] != "" {
+		if c := m.facts.table.Column(name); c != nil && c.Type == pg.Char && m.pos.Origin.Columns[name] != "" {
 			names = append(names, name)
 		}
 	}

@@ -82,14 +82,14 @@ func (c *config) warnOfMoves(env connectors.Env, f *facts) {
 	}
 }
 
-func (s *source) warnOfLostPartitions(f *facts, before []relation) {
-	if s.Mode == capture.InsertsOnly || f.table.Kind != 'p' {
+func (m *member) warnOfLostPartitions(f *facts, before []relation) {
+	if m.Mode == capture.InsertsOnly || m.rereads() || f.table.Kind != 'p' {
 		return
 	}
-	for _, m := range before {
-		if !slices.ContainsFunc(f.Relations, func(n relation) bool { return n.File == m.File }) {
-			capture.Warn(s.env, "the partition %s was dropped, detached, truncated or rewritten; "+
-				"the server sends no deletes for that, unless the whole table is truncated", m.Name)
+	for _, r := range before {
+		if !slices.ContainsFunc(f.Relations, func(n relation) bool { return n.File == r.File }) {
+			capture.Warn(m.env, "the partition %s was dropped, detached, truncated or rewritten; "+
+				"the server sends no deletes for that, unless the whole table is truncated", r.Name)
 		}
 	}
 }

@@ -63,6 +63,9 @@ type position struct {
 	Unkeyed  *unkeyedSnapshot    `json:"unkeyed,omitempty"`  // in place of Ranges, while it is unfinished
 
 	Padding padding `json:"padding,omitempty"`
+
+	capture.Following
+	Stale *stalePartitions `json:"stale,omitempty"`
 }
 
 // decodePosition returns the zero position for nil.
@@ -123,6 +126,9 @@ func (p *position) moveTo(at lsn) {
 }
 
 func (p position) started() bool { return p.Version != 0 }
+
+// awaitsSnapshot reports whether some rows are still to come from one.
+func (p *position) awaitsSnapshot() bool { return p.Snapshot || p.Stale != nil }
 
 // reach returns the highest LSN whose effects have been read.
 func (p position) reach() lsn {

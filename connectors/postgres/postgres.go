@@ -81,7 +81,7 @@ func (c *config) plan() *connectors.SourcePlan {
 	}
 	return &connectors.SourcePlan{
 		Schema: c.Schema, Changes: c.Mode == capture.AsTable, ReplaysAhead: c.Replayable(), Check: c.check,
-		RowOptions: []string{"changes", "toast", "zone"}, Outdated: c.outdated,
+		RowOptions: []string{"changes", "toast", "zone"}, Outdated: c.outdated, Origin: c.origin(),
 		Continuity: &connectors.Continuity{Verify: c.verify, Renew: c.renew, Replayed: replayed},
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {
 			s := c.newSource(env, want)
@@ -91,6 +91,14 @@ func (c *config) plan() *connectors.SourcePlan {
 			return s, nil
 		},
 	}
+}
+
+// origin returns nil for a source with a slot of its own, whose stamps do not let it replace rows.
+func (c *config) origin() any {
+	if c.separate {
+		return nil
+	}
+	return c.Follower()
 }
 
 func newConfig(in connectors.SourceInput) (*config, error) {

@@ -101,6 +101,9 @@ func (r *reader) runSession(ctx context.Context) error {
 		r.from = s.cursor
 		return nil
 	}
+	if errors.Is(err, errAltered) {
+		return nil
+	}
 	err = s.blameCatalog(ctx, err)
 	if errors.As(err, new(*connectors.SetupError)) || errors.As(err, new(*connectors.BrokenError)) { // the run may stop
 		return cmp.Or(s.lead.protectNow(ctx, s.ownPublications()), err)
@@ -113,7 +116,7 @@ func (r *reader) standing(at []position) (partial bool, clock int64) {
 	lowest, stampOpen := lowestLSN(at), false
 	for i := range at {
 		p := &at[i]
-		pending := !p.started() || p.Snapshot
+		pending := !p.started() || p.awaitsSnapshot()
 		partial = partial || pending || p.reach() > lowest
 		clock, stampOpen = max(clock, p.Time), stampOpen || pending && r.sources[i].Mode == capture.AsTable
 	}

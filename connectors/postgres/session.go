@@ -179,6 +179,7 @@ func (s *session) inspect(ctx context.Context) (err error) {
 // establish gives each member a position, and begins a snapshot if one is to be read.
 func (s *session) establish(ctx context.Context) error {
 	for _, m := range s.members {
+		m.followMigrations()
 		m.selectFields()
 		m.dropRetired(ctx)
 		m.pos.Snapshot = m.pos.Snapshot || !m.pos.started() && m.Snapshot
@@ -244,7 +245,7 @@ func (s *session) begin(ctx context.Context) error {
 		return nil
 	}
 	for _, d := range s.databases {
-		if err := s.checkTables(ctx, d, func(m *member) bool { return m.pos.Snapshot }); err != nil {
+		if err := s.checkTables(ctx, d, func(m *member) bool { return m.pos.awaitsSnapshot() }); err != nil {
 			return err
 		}
 	}
@@ -295,6 +296,7 @@ func (s *session) send(ctx context.Context, p capture.Progress) error {
 	at := make([]position, len(s.members))
 	for i, m := range s.members {
 		m.catchUp()
+		m.pos.Blank(m.env, &m.Declaration, m.chunk)
 		if m.copied == nil {
 			m.chunk.Next = m.encodePosition()
 		}

@@ -30,7 +30,7 @@ func (s *session) splitPositions(d *database) {
 			continue
 		}
 		m.chunk.Shared = encoded
-		if p := &m.pos; p.LSN != shared.LSN || p.Changes > 0 || p.Snapshot || p.Ranges != nil {
+		if p := &m.pos; p.LSN != shared.LSN || p.Changes > 0 || p.awaitsSnapshot() || p.Ranges != nil {
 			m.chunk.Next, _ = json.Marshal(p.sharing(position{})) // it holds only strings and numbers
 		}
 	}

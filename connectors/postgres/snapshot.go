@@ -31,8 +31,10 @@ func (s *session) beginSnapshot(ctx context.Context, name string, at lsn) (err e
 // A stream's rows are joined once, so they must not get ahead of the tables.
 func (m *member) snapshotDue() lsn {
 	switch {
-	case !m.pos.Snapshot:
+	case !m.pos.awaitsSnapshot():
 		return maxLSN
+	case !m.pos.Snapshot:
+		return m.session.snapshotAt
 	case m.Mode == capture.AsTable || !slices.ContainsFunc(m.session.members, func(m *member) bool { return m.Mode == capture.AsTable }):
 		return 0
 	case m.pos.Unkeyed != nil:
@@ -63,7 +65,7 @@ func (s *session) readSnapshots(ctx context.Context, at lsn) error {
 }
 
 func (s *session) needsSnapshot() bool {
-	return slices.ContainsFunc(s.members, func(m *member) bool { return m.pos.Snapshot })
+	return slices.ContainsFunc(s.members, func(m *member) bool { return m.pos.awaitsSnapshot() })
 }
 
 // readSnapshot sends the rows after the position's last key.
@@ -74,11 +76,14 @@ func (m *member) readSnapshot(ctx context.Context) (err error) {
 	} else {
 		s.tick(s.snapshotTime)
 	}
-	unkeyed := m.key == nil || m.pos.Unkeyed != nil
-	if unkeyed {
+	resumable := false
+	switch {
+	case !m.pos.Snapshot:
+		err = m.copyStale(ctx)
+	case m.key == nil || m.pos.Unkeyed != nil:
 		err = m.copyUnkeyed(ctx, s.snapshotTime)
-	} else {
-		err = m.copyByKey(ctx, s.snapshotAt, s.snapshotTime)
+	default:
+		resumable, err = true, m.copyByKey(ctx, s.snapshotAt, s.snapshotTime)
 	}
 	if err != nil {
 		return err
@@ -88,11 +93,22 @@ func (m *member) readSnapshot(ctx context.Context) (err error) {
 	}
 	// First, since a session that resumes after the last chunk has no snapshot whose end it could report.
 	m.env.Health().Snapshot(m.pos.Offset, 0)
-	return s.send(ctx, capture.Progress{Resumable: !unkeyed})
+	return s.send(ctx, capture.Progress{Resumable: resumable})
 }
 
 func (m *member) copyByKey(ctx context.Context, at lsn, time int64) error {
-	err := m.copyRows(ctx, m.snapshotQuery(), at, time, func() { m.pos.extend(at, m.chunk.Texts(len(m.chunk.Rows)-1, m.key)) })
+	s, step := m.session, m.pos.Step()
+	if len(m.pos.Ranges) == 0 {
+		m.chunk.BeginReread(step, s.clock)
+	}
+	advance := func() { m.pos.extend(at, m.chunk.Texts(len(m.chunk.Rows)-1, m.key)) }
+	err := m.copyRows(ctx, m.snapshotQuery(), at, time, advance)
+	if err == nil && step != nil && len(m.chunk.Rows) > 0 {
+		advance()
+		err = s.send(ctx, capture.Progress{Resumable: true})
+	}
+	m.chunk.EndReread(step, s.clock)
+	m.pos.Replaces = 0
 	m.pos.extend(at, nil)
 	return err
 }
@@ -108,7 +124,10 @@ func (m *member) copyUnkeyed(ctx context.Context, time int64) error {
 
 // copyRows sends all but the last chunk. Before each, advance records in the position how to resume after it.
 func (m *member) copyRows(ctx context.Context, query string, at lsn, time int64, advance func()) error {
-	report := func() { m.env.Health().Snapshot(m.pos.Offset, max(m.facts.Rows, m.pos.Offset+1)) }
+	report := func() {
+		read := m.pos.Offset - m.pos.Replaces
+		m.env.Health().Snapshot(read, max(m.facts.Rows, read+1))
+	}
 	report()
 	rows := m.session.snapshot.ExecParams(ctx, query, nil, nil, nil, nil)
 	for rows.NextRow() {
@@ -118,7 +137,7 @@ func (m *member) copyRows(ctx context.Context, query string, at lsn, time int64,
 			continue
 		}
 		advance()
-		if err := m.session.send(ctx, capture.Progress{Resumable: m.pos.Unkeyed == nil}); err != nil {
+		if err := m.session.send(ctx, capture.Progress{Resumable: m.pos.Snapshot && m.pos.Unkeyed == nil}); err != nil {
 			m.session.fail(err) // which also ends the query
 			break
 		}
@@ -132,9 +151,13 @@ func (m *member) copyRows(ctx context.Context, query string, at lsn, time int64,
 func (m *member) selectRows() string {
 	var columns []string
 	for _, f := range m.fields {
-		columns = append(columns, f.Name)
+		if f.skipped {
+			columns = append(columns, "NULL")
+		} else {
+			columns = append(columns, pg.Ident(f.Name))
+		}
 	}
-	return "SELECT " + pg.Idents(columns) + " FROM " + m.from()
+	return "SELECT " + strings.Join(columns, ", ") + " FROM " + m.from()
 }
 
 func (m *member) from() string {

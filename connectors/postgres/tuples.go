@@ -16,7 +16,7 @@ type tuples struct {
 	partial   partialIdentities
 	lacking   bool // the chunk has a new row that is older than a column
 
-	// These are for a copied table.
+	// These are for a table that is copied, or follows migrations.
 	fills            []*capture.Value // by field
 	partition        uint32           // that of the next change, if the server has just described it
 	partitionColumns []relationColumn
@@ -63,6 +63,8 @@ func (m *member) take(ctx context.Context, msg *message, in commit) error {
 		return fmt.Errorf("%w: a row does not have the %d columns of its table", errMalformed, len(m.described))
 	case m.copied != nil:
 		return m.addCopied(ctx, msg, in)
+	case m.Follows():
+		return m.addFollowed(ctx, msg, in)
 	case len(m.layout) == 0:
 		if err := m.findFields(ctx, in); err != nil {
 			return err
@@ -84,6 +86,9 @@ func (m *member) hasReadNext() bool {
 
 // findFields sets the layout. The stream can be behind a widening, or ahead of the session's fields.
 func (m *member) findFields(ctx context.Context, in commit) (err error) {
+	if why := m.matchPartition(); why != "" && m.rereads() {
+		return m.readAgain(ctx, why)
+	}
 	differs := false
 	for _, f := range m.fields {
 		i := slices.IndexFunc(m.described, func(c relationColumn) bool { return c.name == f.Name })
@@ -158,6 +163,9 @@ func (m *member) addNew(msg *message, in commit, op capture.Op) {
 			m.lacking = true
 		case msg.new[i].Presence == capture.Unchanged && len(msg.old) > 0 && msg.old[i].Presence == capture.Present:
 			m.chunk.Add(msg.old[i])
+		case msg.new[i].Presence == capture.Unchanged && m.pos.Stale != nil: // the row may be of an attached partition
+			m.chunk.Add(capture.Value{Presence: capture.TooNew})
+			m.lacking = true
 		default:
 			m.chunk.Add(msg.new[i])
 		}

@@ -12,8 +12,9 @@ import (
 // field is a column that a session reads.
 type field struct {
 	pg.Column
-	key    bool // of a table
-	padded bool // a char(n) keeps its trailing spaces; see padding
+	key     bool // of a table
+	padded  bool // a char(n) keeps its trailing spaces; see padding
+	skipped bool // it has only a name; see capture.Following
 }
 
 // readable lists the types that each kind can hold, except strings, which hold the text of any.

@@ -31,12 +31,16 @@ func (m *member) verdict() connectors.Verdict {
 	if !m.pos.started() {
 		return capture.Fine
 	}
-	o := &m.pos.Origin
-	v := cmp.Or(m.session.history.judge(&m.pos), m.judge(m.facts, o, m.pos.LSN))
-	if !v.Broken && len(m.pos.Ranges) > 0 && !slices.Equal(o.Key, m.facts.table.Key) {
+	v := cmp.Or(m.session.history.judge(&m.pos), m.judge(m.facts, &m.pos.Origin, m.pos.LSN))
+	if !v.Broken && !m.Follows() && m.hasNewOrder() {
 		return capture.KeyChanged
 	}
 	return v
+}
+
+// hasNewOrder reports whether the key has changed while the position still relies on the order of its snapshot.
+func (m *member) hasNewOrder() bool {
+	return len(m.pos.Ranges) > 0 && !slices.Equal(m.pos.Origin.Key, m.facts.table.Key)
 }
 
 // judgeLog is the part of a verdict that concerns no table.
@@ -61,10 +65,23 @@ func (s *session) judgeSlot(f *facts, o *origin, from lsn) connectors.Verdict {
 
 // judge finds out whether the server has all changes of an origin from an LSN on.
 func (m *member) judge(f *facts, o *origin, from lsn) connectors.Verdict {
-	switch v := m.session.judgeSlot(f, o, from); {
-	case v.Broken, m.copied != nil:
+	if v := m.session.judgeSlot(f, o, from); v.Broken || m.copied != nil {
 		return v
-	case f.table == nil || f.table.OID != o.Table || len(f.Relations) == 0:
+	}
+	if v := m.judgeTable(f, o); !m.mends(v) {
+		return v
+	}
+	return capture.Fine
+}
+
+// judgeTable is the part of that which concerns only the table.
+func (m *member) judgeTable(f *facts, o *origin) connectors.Verdict {
+	switch {
+	case f.table == nil || len(f.Relations) == 0:
+		return capture.OtherTable
+	case f.table.OID != o.Table && m.Follows() && o.PublicationName == f.publicationName: // that name tells a swap from an edit
+		return capture.Broken("another table has taken its name")
+	case f.table.OID != o.Table:
 		return capture.OtherTable
 	case o.PublicationName != "" && o.PublicationName != f.publicationName:
 		return capture.Reversible("the source has been reading the publication %s, not %s", o.PublicationName, f.publicationName)
@@ -95,32 +112,48 @@ func (m *member) narrowed(f *facts, o *origin) bool {
 		return o.Columns[name] != "" && f.table.Column(name) != nil && !slices.Contains(p.Columns, name)
 	}
 	needsRest := m.Mode != capture.InsertsOnly && (o.AllChanges || o.isOutdated() && m.Mode == capture.AsTable)
-	return !p.Inserts || p.Filtered || !p.Rest && needsRest || slices.ContainsFunc(m.ColumnNames(), omitted)
+	return !p.Inserts || p.Filtered || !p.Rest && needsRest || slices.ContainsFunc(m.NeededNames(), omitted)
 }
 
 func (m *member) judgeColumns(f *facts, o *origin) connectors.Verdict {
-	for _, name := range m.ColumnNames() {
-		labels, isEnum := o.Labels[name]
-		switch was, now := o.Columns[name], f.table.Column(name); {
-		case was == "":
-		case now == nil:
-			return capture.Dropped(name)
-		case !continuesColumn(was, *now):
-			return capture.Retyped(name)
-		case isEnum && !labels.begin(now.Labels):
-			return capture.Broken("a label of the column %s (%s) was renamed, and the server sends no rows for that", name, now.TypeName)
+	for _, name := range m.NeededNames() {
+		if v := judgeColumn(name, f, o); v.Broken {
+			return v
 		}
 	}
 	return capture.JudgeZone(o.Zone, m.keyZone(f))
 }
 
-// doubt names a change that may have lost nothing. VACUUM FULL and TRUNCATE change only the table's files,
+func judgeColumn(name string, f *facts, o *origin) connectors.Verdict {
+	labels, isEnum := o.Labels[name]
+	switch was, now := o.Columns[name], f.table.Column(name); {
+	case was == "":
+	case now == nil:
+		return capture.Dropped(name)
+	case !continuesColumn(was, *now):
+		return capture.Retyped(name)
+	case isEnum && !labels.begin(now.Labels):
+		return capture.Broken("a label of the column %s (%s) was renamed, and the server sends no rows for that", name, now.TypeName)
+	case o.Nested[name] != "" && o.Nested[name] != f.migration.Nested[name]:
+		return capture.Retyped(name)
+	}
+	return capture.Fine
+}
+
+// doubtColumn finds a change that may have lost nothing. VACUUM FULL and TRUNCATE change only the table's files,
 // and SET NOT NULL or a longer varchar only a column's version. USING changes both, but so does int to bigint.
+func doubtColumn(name string, f *facts, o *origin) connectors.Verdict {
+	if was := o.Versions[name]; was != "" && was != f.Versions[name] && o.Files != f.files() {
+		return capture.Doubtful("the column %s was altered and the table rewritten; if that changed values, as USING can, the server has sent no rows for it", name)
+	}
+	return capture.Fine
+}
+
+// doubt names a change that may have lost nothing.
 func (m *member) doubt(f *facts, o *origin) connectors.Verdict {
-	rewritten := o.Files != f.files()
-	for _, name := range m.ColumnNames() {
-		if was := o.Versions[name]; rewritten && was != "" && was != f.Versions[name] {
-			return capture.Doubtful("the column %s was altered and the table rewritten; if that changed values, as USING can, the server has sent no rows for it", name)
+	for _, name := range m.NeededNames() {
+		if v := doubtColumn(name, f, o); v != capture.Fine {
+			return v
 		}
 	}
 	indexes := m.keyIndexes(f)
@@ -168,7 +201,7 @@ func (m *member) follow(f *facts, was *origin) {
 		m.origin.Store(new(m.pos.Origin))
 		return
 	}
-	if v := m.doubt(f, was); v != capture.Fine {
+	if v := m.doubt(f, was); v != capture.Fine && !m.Follows() {
 		m.env.Doubt(v.Reason)
 	}
 	m.origin.CompareAndSwap(was, m.originOf(f, was))

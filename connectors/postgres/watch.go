@@ -68,6 +68,9 @@ func (s *session) verify(ctx context.Context, conn *pg.Conn) ([]*facts, error) {
 		if err := m.faults(all[i]); err != nil {
 			return nil, m.blame(err)
 		}
+		if m.isAltered(all[i], was[i]) {
+			return nil, errAltered
+		}
 		m.follow(all[i], was[i])
 		m.env.Health().Backlog(server.slot.Retained)
 	}

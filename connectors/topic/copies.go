@@ -188,7 +188,7 @@ func (cs *copies) failure(err error) error {
 	const allow = "an administrator can allow it with: millrace acl create --allow User:NAME --operation "
 	var fix string
 	switch {
-	case err == nil, errors.As(err, new(*connectors.SetupError)):
+	case err == nil, errors.Is(err, pertable.ErrStale), errors.As(err, new(*connectors.SetupError)):
 		return err
 	case errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
 		fix = allow + "write --transactional-id " + cs.transactionalID()

@@ -61,8 +61,13 @@ func (w *copyWrite) run(ctx context.Context) error {
 	if err := w.writeRows(ctx, out); err != nil {
 		return err
 	}
+	if w.Removed != nil {
+		if err := w.remove(ctx); err != nil {
+			return err
+		}
+	}
 	if w.Complete() && w.Old != nil {
-		if err := w.sweep(ctx); err != nil {
+		if err := w.sweep(ctx, func([]byte) bool { return true }); err != nil {
 			return err
 		}
 		w.From, w.To = w.Old, map[int32]int64{}
@@ -79,10 +84,11 @@ func (w *copyWrite) run(ctx context.Context) error {
 }
 
 func (w *copyWrite) findOld(ctx context.Context) (err error) {
-	if w.Clears || w.Old != nil {
+	replaces := w.Clears || w.Removed != nil
+	if replaces || w.Old != nil {
 		w.starts, w.ends, err = w.bounds(ctx, w.Name.Table)
 	}
-	if w.Clears {
+	if replaces {
 		w.Old = map[int32]int64{}
 		for tp, end := range w.ends {
 			w.Old[tp.Partition] = end
@@ -107,8 +113,19 @@ func (w *copyWrite) writeRows(ctx context.Context, out txnWriter) (err error) {
 	return nil
 }
 
-// sweep writes a tombstone for each key whose last record is an old row.
-func (w *copyWrite) sweep(ctx context.Context) error {
+// remove deletes the rows of pertable.Step.Removed. The other old ones stay.
+func (w *copyWrite) remove(ctx context.Context) error {
+	removed, err := newRemovedKeys(w.Step)
+	if err != nil {
+		return err
+	}
+	err = w.sweep(ctx, removed.has)
+	w.Old = nil
+	return cmp.Or(err, removed.err)
+}
+
+// sweep writes a tombstone for each chosen key whose last record is an old row.
+func (w *copyWrite) sweep(ctx context.Context, chosen func(key []byte) bool) error {
 	var records int64
 	for tp, start := range w.starts {
 		records += max(w.Old[tp.Partition]-start, 0)
@@ -122,7 +139,7 @@ func (w *copyWrite) sweep(ctx context.Context) error {
 	}
 	rounds := uint64(records+sweepKeys-1) / sweepKeys
 	for round := range rounds {
-		old, err := w.oldKeys(ctx, func(key []byte) bool { return columnar.HashKey(key)%rounds == round })
+		old, err := w.oldKeys(ctx, func(key []byte) bool { return columnar.HashKey(key)%rounds == round && chosen(key) })
 		if err != nil {
 			return err
 		}

@@ -152,6 +152,7 @@ var Layers = []Placement{
 	{"connectors/codec/internal/rows", 25},
 	{"operators/internal/statekey", 25},
 	{"internal/forwardtopic", 25},
+	{"internal/reread", 25},
 	{"operators/internal/unpack", 20},
 	{"internal/funcnames", 20},
 	{"operators/internal/spelling", 20},

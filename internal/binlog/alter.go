@@ -23,6 +23,7 @@ func (p *parser) alter() Effect {
 	clause := p.otherClause
 	if e.Kind == Alters {
 		e.Strict = p.mode&modeStrict != 0
+		e.Repartitions = p.repartitions()
 		clause = p.ownClause
 		if ignores { // it drops the rows that a new unique index rejects
 			e = Effect{Kind: Replaces, Verb: "ALTER IGNORE TABLE", Rewrites: true}
@@ -50,12 +51,17 @@ func (p *parser) ownClause(e *Effect) {
 			e.Kind = Replaces
 			e.Verb = verb
 			e.AddsNothing = removes
+			if verb == "DROP PARTITION" || verb == "TRUNCATE PARTITION" {
+				e.Partitions = p.partitionNames()
+			}
 			return
 		}
 	}
 	switch {
-	case p.accept("DROP", "SYSTEM", "VERSIONING"), p.accept("ADD", "SYSTEM", "VERSIONING"), p.accept("REORGANIZE", "PARTITION"):
+	case p.accept("DROP", "SYSTEM", "VERSIONING"), p.accept("ADD", "SYSTEM", "VERSIONING"):
 		e.Rewrites = true
+	case p.accept("REORGANIZE", "PARTITION"):
+		e.Rewrites, e.Partitions = true, p.partitionNames()
 	case p.accept("DROP", "PERIOD", "FOR"), p.accept("ADD", "PERIOD", "FOR"):
 	case p.accept("ALTER"):
 		p.defaulted = append(p.defaulted, strings.ToLower(p.columnName()))
@@ -89,6 +95,28 @@ func (p *parser) ownClause(e *Effect) {
 			}
 		}
 	}
+}
+
+// repartitions looks ahead for a clause that needs no comma before it.
+func (p *parser) repartitions() bool {
+	for ahead := p.tokenizer; ahead.kind != endToken; ahead.next() {
+		if ahead.accept("PARTITION", "BY") || ahead.accept("REMOVE", "PARTITIONING") {
+			return true
+		}
+	}
+	return false
+}
+
+// partitionNames reads a list of them. It returns nil for all, or if the table itself is only guessed.
+func (p *parser) partitionNames() (names []string) {
+	p.accept("IF", "EXISTS")
+	if p.is("ALL") || p.kind == endToken || p.guessed {
+		return nil
+	}
+	for more := true; more; more = p.accept(",") {
+		names = append(names, p.identifier())
+	}
+	return names
 }
 
 // change reads what follows CHANGE or RENAME COLUMN.

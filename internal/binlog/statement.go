@@ -40,6 +40,9 @@ type Effect struct {
 	Recodes  bool       // it may turn any text of the table into bytes, or lose characters
 	Rewrites bool       // it may add or lose rows
 	Cascades bool       // it adds a foreign key that changes rows
+
+	Partitions   []string // those that it drops, truncates or reorganizes, if it does nothing else
+	Repartitions bool     // it partitions the table in another way, or not at all
 }
 
 // Statement is what the binlog has as SQL. It hides the text, which can hold secrets.

@@ -7,6 +7,7 @@ package dbcopy
 
 import (
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/reread"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -68,6 +69,8 @@ const (
 	// Cascade follows a Change of keys that other tables' rows have followed, unseen by the source's log. Its rows
 	// have only the referenced columns. They are all deletes, or pairs of a delete and the new row.
 	Cascade
+	// Remove deletes the rows so far in Event.Span, as when a partition is dropped.
+	Remove
 )
 
 // Event is something that has happened to a table.
@@ -83,6 +86,8 @@ type Event struct {
 	Comparison int64 `json:",omitempty"`
 	// ForeignKeys has those that a Cascade passes through, at any depth.
 	ForeignKeys []ForeignKey `json:",omitempty"`
+	// Span is that of a Remove. Its columns need not be in the key of a table that has none.
+	Span reread.Span `json:",omitempty"`
 	// At is where a Decoder has found the end of the event.
 	At connectors.RowID `json:"-"`
 }

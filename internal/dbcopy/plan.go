@@ -26,6 +26,12 @@ type Origin interface {
 	Survey(ctx context.Context, env connectors.Env) (*Survey, error)
 }
 
+// Follower is the SourcePlan.Origin of a source of one table that can follow migrations as a copy does.
+type Follower interface {
+	// Follow makes it do so. used lists the columns that results depend on. It is called once, before the plan is used.
+	Follow(used []string)
+}
+
 // Survey is what a source's `tables` matches at present.
 type Survey struct {
 	Database      string // from PostgresIdentity or MySQLIdentity
@@ -60,6 +66,8 @@ type Undeclared struct {
 	Origin        Origin
 	Verb, From    string // as in the file
 	Schema, Table string // the schema can be ""
+	// MayUse reports whether the table's readers may use a column.
+	MayUse func(column string) bool
 }
 
 // OriginOf returns the Origin of a source of many tables. For any other plan, or none, it returns nil.

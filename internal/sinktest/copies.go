@@ -110,6 +110,8 @@ func (c *copying) changeAtRandom(t *sourceTable) {
 	case n == 13:
 		delete(t.rows, key)
 		t.emit(dbcopy.Change, key)
+	case n == 14 || n == 15:
+		t.remove(key)
 	default:
 		t.set(key)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/reread"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -98,6 +99,27 @@ func (t *sourceTable) fill(key int) {
 func (t *sourceTable) set(key int) {
 	t.fill(key)
 	t.emit(dbcopy.Change, key)
+}
+
+// remove deletes a key and the next, as if their partition were dropped.
+func (t *sourceTable) remove(key int) {
+	c := t.Columns[0]
+	encode := func(key int) []byte {
+		value := columnar.NewBuffer(c.Type, 1)
+		if c.Type.Kind == columnar.String {
+			value.AppendString(fmt.Sprint("s", key))
+		} else {
+			value.AppendInt64(int64(key))
+		}
+		return reread.Encode(c.Type, value.Array())
+	}
+	bound := reread.Bound{Column: c.Name, From: encode(key), To: encode(key + 2)}
+	if c.Type.Kind == columnar.String {
+		bound = reread.Bound{Column: c.Name, Values: [][]byte{encode(key), encode(key + 1)}}
+	}
+	delete(t.rows, key)
+	delete(t.rows, key+1)
+	t.db.events = append(t.db.events, dbcopy.Event{Kind: dbcopy.Remove, Table: t.Table, Span: reread.Span{{bound}}})
 }
 
 func (t *sourceTable) rename(name string) {

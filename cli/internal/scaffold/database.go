@@ -3,6 +3,7 @@ package scaffold
 import (
 	_ "embed"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
@@ -27,11 +28,16 @@ func Database(name string, s *infer.Source) (string, error) {
 	return render(database, map[string]any{"Name": name, "Node": node, "Verb": s.Verb, "Options": s.Options, "Target": TargetVariable}, variables)
 }
 
-// TableSource returns the line that declares one table of a source of many.
+// TableSource returns the line that declares one table of a source of many, with the columns that its readers may use.
 func TableSource(u dbcopy.Undeclared, t dbcopy.Surveyed) string {
 	var columns, key, options []string
-	for _, c := range t.Columns {
-		columns = append(columns, infer.Key(c.Name)+": "+c.Type.Declaration())
+	for i, c := range t.Columns {
+		if slices.Contains(t.Key, i) || u.MayUse(c.Name) {
+			columns = append(columns, infer.Key(c.Name)+": "+c.Type.Declaration())
+		}
+	}
+	if columns == nil { // a schema needs one
+		columns = []string{infer.Key(t.Columns[0].Name) + ": " + t.Columns[0].Type.Declaration()}
 	}
 	for _, i := range t.Key {
 		key = append(key, infer.Scalar(t.Columns[i].Name))

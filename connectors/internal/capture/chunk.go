@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/reread"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -38,6 +39,7 @@ const (
 	Unchanged Presence = 'u' // a large value that an update left as it was
 	Unsent    Presence = 'k' // the server has not logged it
 	TooNew    Presence = '+' // the change is older than the column
+	skipped   Presence = 's' // see Following.Skipped
 )
 
 // Value is a column's value as the database prints it.
@@ -62,6 +64,7 @@ type Chunk struct {
 
 	Truncated   bool // the table is emptied before the rows
 	TruncatedAt int64
+	Reread      *reread.Step // as in connectors.Read
 
 	columns []Column // the schema's, then the remaining ones of the key
 	cells   []cell

@@ -138,7 +138,7 @@ func (d *decoder) reset(c *Chunk) {
 	d.batch = columnar.Batch{Schema: d.schema, Cols: make([]arrow.Array, len(d.nulls)), Pos: &d.pos, Unchanged: d.batch.Unchanged[:0]}
 	d.read = connectors.Read{
 		Batch: &d.batch, Timestamps: d.read.Timestamps[:0], Record: d.read.Record[:0], Bytes: len(c.data),
-		Next: c.Next, Truncated: c.Truncated, TruncatedAt: c.TruncatedAt,
+		Next: c.Next, Truncated: c.Truncated, TruncatedAt: c.TruncatedAt, Reread: c.Reread,
 	}
 }
 
@@ -168,6 +168,13 @@ func (d *decoder) appendValue(w wantedColumn, column Column, v Value) error {
 		return AppendNull(w.buffer)
 	case TooNew:
 		return errTooNew
+	case skipped:
+		if w.buffer.Type.Nullable {
+			w.buffer.AppendNull()
+		} else {
+			w.buffer.AppendZero()
+		}
+		return nil
 	}
 	if v.Presence != Unchanged || !d.table || w.key || d.keyless {
 		return d.dialect.Lacking[v.Presence]

@@ -93,10 +93,17 @@ func (r *Reader) Start(ctx context.Context, session func(context.Context) error)
 }
 
 func (r *Reader) run(ctx context.Context, session func(context.Context) error) error {
+	var began time.Time // of the failures
 	for n := 0; ; n++ {
 		err := session(ctx)
 		if r.connected.Swap(false) {
 			n = 0
+		}
+		if n == 0 {
+			began = time.Now()
+		}
+		if time.Since(began) < migrationPause && r.midMigration(err) {
+			err = connectors.Transient(err)
 		}
 		if err == nil {
 			continue

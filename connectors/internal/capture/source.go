@@ -42,6 +42,10 @@ type Declaration struct {
 	Mode     Mode
 	Zone     spec.Value
 	Snapshot bool
+
+	// See Follow.
+	follows bool
+	unused  []string
 }
 
 // Declare reads the options of Fields.
@@ -82,7 +86,7 @@ func (d *Declaration) Replayable() bool { return d.Mode == AsTable && d.Snapshot
 // BeginsAgain reports whether a source that has yielded so many rows takes a new snapshot by itself, because it has not
 // been reading one of its columns. An empty table needs no rebuild for that, but its changes can predate a migration too.
 func (d *Declaration) BeginsAgain(rows int64, hasRead func(column string) bool) bool {
-	return d.Replayable() && rows == 0 && slices.ContainsFunc(d.ColumnNames(), func(name string) bool { return !hasRead(name) })
+	return d.Replayable() && rows == 0 && slices.ContainsFunc(d.NeededNames(), func(name string) bool { return !hasRead(name) })
 }
 
 // ColumnName returns the database's name of a column: a_b for the member b of the object a.

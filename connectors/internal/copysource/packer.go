@@ -190,7 +190,12 @@ func (p *packer) addRows(m *member, read *connectors.Read) {
 	if !m.record.isRead() {
 		return
 	}
-	if read.Truncated {
+	switch {
+	case read.Reread != nil && read.Reread.Begins:
+		remove := m.event(dbcopy.Remove)
+		remove.Span = read.Reread.Span
+		p.encoder.Add(remove)
+	case read.Reread == nil && read.Truncated:
 		p.encoder.Add(m.event(dbcopy.Truncate))
 	}
 	if read.Batch.Rows > 0 {

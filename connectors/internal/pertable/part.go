@@ -23,9 +23,10 @@ type part struct {
 	audits               bool // it stands for no event; see sink.audit
 
 	// The rows that count are in the events from first on, and before the offset to.
-	first connectors.RowID
-	to    int64
-	sizes []recordSize
+	first    connectors.RowID
+	to       int64
+	sizes    []recordSize
+	removals []dbcopy.Event // among those
 
 	// Many small tables lie between each other, so each would read all of the outbox again. Only large ones do.
 	held      []dbcopy.Event
@@ -78,6 +79,8 @@ func (p *part) add(e dbcopy.Event) {
 		*p = part{first: e.At, clears: true, begins: p.begins, ends: p.ends, suspended: p.suspended, definitions: p.definitions}
 	case dbcopy.Change:
 		p.addRows(e)
+	case dbcopy.Remove:
+		p.removals = append(p.removals, e)
 	case dbcopy.End:
 		p.ends = true
 	case dbcopy.Drop:

@@ -214,7 +214,7 @@ func (s *sink) write(ctx context.Context, d connectors.Delivery, p *part, c *Cop
 	if p.ends {
 		next.Before, next.Misfits = nil, nil
 	}
-	onlyRows := !p.clears && next.String() == c.State.String()
+	onlyRows := !p.clears && p.removals == nil && next.String() == c.State.String()
 	if onlyRows && len(p.sizes) == 0 {
 		return nil
 	}
@@ -223,6 +223,9 @@ func (s *sink) write(ctx context.Context, d connectors.Delivery, p *part, c *Cop
 		next.Opened = d.Opened.UTC()
 	}
 	step := &Step{Copy: *c, Next: next, Begins: p.begins, Clears: p.clears, part: p, delivery: d, copies: s.copies}
+	if err := step.planRemovals(); err != nil {
+		return err
+	}
 	err := s.copies.target.Write(ctx, step)
 	if misfit, ok := errors.AsType[*MisfitError](err); ok {
 		return s.unfit(ctx, c, misfit)

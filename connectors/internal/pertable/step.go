@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/reread"
 )
 
 // Step is all that one delivery does to one copy.
@@ -17,6 +18,10 @@ type Step struct {
 	Begins bool
 	// Clears is set if no earlier row counts, as when a snapshot begins. Those rows stay until a step is Complete.
 	Clears bool
+	// Removed, unless it is nil, has the rows from before the step that it deletes. It names columns of Next.Source.
+	// IsRemoved tests the encoded key of one.
+	Removed   reread.Span
+	IsRemoved func(key []byte) bool
 
 	part     *part
 	delivery connectors.Delivery
@@ -85,6 +90,9 @@ func (s *Step) read(ctx context.Context, from, to int64) iter.Seq2[connectors.Ou
 			return len(rows.back) == 0 || yield(connectors.OutboxBatch{Batch: rows.batch(), Offset: offset}, nil)
 		}
 		for e, err := range s.part.changes(ctx, s.delivery, from, to) {
+			if err == nil {
+				e, err = s.part.undoRemoved(e)
+			}
 			if err != nil {
 				yield(connectors.OutboxBatch{}, err)
 				return

@@ -39,6 +39,8 @@ func (a *attempt) apply(ctx context.Context, j *job, e dbcopy.Event) error {
 		return a.fill(ctx, t, e)
 	case e.Kind == dbcopy.Truncate, e.Kind == dbcopy.Begin && t != j.Copy:
 		return a.runAfterRows(ctx, "DELETE FROM "+t.Name.SQL(a.conn)) // TRUNCATE would empty it for older snapshots too
+	case e.Kind == dbcopy.Remove:
+		return a.remove(ctx, t, e)
 	case e.Kind == dbcopy.End && e.Comparison != 0:
 		return a.compare(ctx, j, e.Table)
 	}

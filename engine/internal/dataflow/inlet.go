@@ -195,7 +195,7 @@ func (r *receiver) truncate(all []exchange.TruncatedHop) error {
 	for _, t := range all {
 		r.dueIn.Store(r.epoch + 1)
 		if s := r.inlets[t.Hop].sender; s != nil {
-			if err := s.Truncate(exchange.NewTruncation(t.At)); err != nil {
+			if err := s.Truncate(exchange.NewTruncation(t.At, t.Step)); err != nil {
 				return err
 			}
 		}

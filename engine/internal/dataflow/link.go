@@ -314,7 +314,7 @@ func (l *Link) askForTruncations() (asked []exchange.TruncatedHop) {
 			t.Finish()
 			return true
 		default:
-			t.saidIn, asked = l.open, append(asked, exchange.TruncatedHop{Hop: t.hop, At: t.TimeFor(l.hops[t.hop].To)})
+			t.saidIn, asked = l.open, append(asked, exchange.TruncatedHop{Hop: t.hop, At: t.TimeFor(l.hops[t.hop].To), Step: t.Step})
 		}
 		return false
 	})

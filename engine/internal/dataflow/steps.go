@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/reread"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -45,6 +46,7 @@ type steps struct {
 
 	truncation *exchange.Truncation // asked for and not finished
 	emptied    bool                 // no change has arrived since the last one finished
+	lastStep   *reread.Step         // of that one
 
 	repeat     timeCall // the operator has not finished it
 	unfinished bool     // the task holds the pause

@@ -4,16 +4,19 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"reflect"
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/reread"
 	"github.com/millrace/millrace/operators"
 )
 
-// This file holds what the changes of a database need: whole transactions, and TRUNCATE.
+// This file holds what the changes of a database need: whole transactions, TRUNCATE, and tables that are read again.
 
 // transactionWait is how long a barrier waits for the rest of a source's transaction.
 const transactionWait = time.Second
@@ -71,7 +74,12 @@ func (s *splitTask) beginTruncation(rd *connectors.Read) error {
 	}
 	s.clock.wake()
 	s.truncatedAt = max(rd.TruncatedAt, eventtime.Add(s.clock.watermark, 1))
-	s.truncation = exchange.NewTruncation(rd.TruncatedAt)
+	step := rd.Reread
+	if step != nil && s.node.EventTime != nil { // a new row can have an earlier time than the old one, and would lose
+		step = new(*step)
+		step.Ends = step.Begins
+	}
+	s.truncation = exchange.NewTruncation(rd.TruncatedAt, step)
 	s.truncation.At = s.truncatedAt
 	if s.table != nil && s.table.snapshot {
 		s.truncation.At -= operators.Ever
@@ -82,17 +90,36 @@ func (s *splitTask) beginTruncation(rd *connectors.Read) error {
 
 // truncate takes the next step of the task's truncation.
 func (t *task) truncate() error {
-	op, ok := t.op.(operators.Truncater)
-	if !ok {
+	s := &t.steps
+	at, step := s.truncation.TimeFor(t.node), s.truncation.Step
+	var call func() error
+	truncater, truncates := t.op.(operators.Truncater)
+	holder, rereads := t.op.(reread.Holder)
+	switch {
+	case step == nil && truncates:
+		call = func() error { return truncater.Truncate(at) }
+	case step != nil && rereads:
+		call = func() error { return holder.Reread(at, step, t.inSource) }
+	case step != nil:
+		return fmt.Errorf("operator %s: its table is read again after a migration, which the operator type %s cannot follow; run with --rebuild-state and the name of the table's source", t.node.Name, t.node.Verb)
+	default:
 		return fmt.Errorf("operator %s: its table was truncated, but the operator type %s does not implement operators.Truncater", t.node.Name, t.node.Verb)
 	}
-	s := &t.steps
-	if !s.emptied { // shards ask until all have finished, so to begin again would never end
-		if err := t.try(timeCall{kind: truncateCall}, func() error { return op.Truncate(s.truncation.TimeFor(t.node)) }); err != nil || s.spent {
+	if !s.emptied || !reflect.DeepEqual(step, s.lastStep) { // shards ask until all have finished, so to begin again would never end
+		if err := t.try(timeCall{kind: truncateCall}, call); err != nil || s.spent {
 			return err
 		}
 	}
 	s.truncation.Finish()
 	s.truncation, s.emptied = nil, true
+	s.lastStep = step
 	return nil
+}
+
+// inSource returns the source's name for a column of the table that the task stores.
+func (t *task) inSource(column string) string {
+	if input := slices.Index(t.node.Op.Changes, true); input >= 0 {
+		return t.node.SourceColumn(input, column)
+	}
+	return column
 }

@@ -2,10 +2,12 @@ package exchange
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
 
+	"github.com/millrace/millrace/internal/reread"
 	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -96,11 +98,13 @@ func (b *Barrier) addTally(t Tally) {
 
 // TruncatedHop asks the tasks at the end of a hop to empty their table, after the epoch's rows.
 type TruncatedHop struct {
-	Hop int
-	At  int64
+	Hop  int
+	At   int64
+	Step *reread.Step // see Truncation
 }
 
-// Append encodes the barrier: the flags, and then all numbers as varints.
+// Append encodes the barrier: the flags, and then all numbers as varints. A truncation with a step has
+// the complement of its hop, and ends with the length and the JSON of the step.
 func (b *Barrier) Append(dst []byte) []byte {
 	dst = append(dst, byte(b.Flags))
 	put := func(numbers ...int64) {
@@ -126,7 +130,13 @@ func (b *Barrier) Append(dst []byte) []byte {
 		put(t.Node, t.Rows, t.Failed)
 	}
 	for _, t := range b.Truncations {
-		put(int64(t.Hop), t.At)
+		if t.Step == nil {
+			put(int64(t.Hop), t.At)
+			continue
+		}
+		step, _ := json.Marshal(t.Step) // it holds only strings and numbers
+		put(^int64(t.Hop), t.At, int64(len(step)))
+		dst = append(dst, step...)
 	}
 	return dst
 }
@@ -160,10 +170,18 @@ func ReadBarrier(src []byte, hops, sources int) (b Barrier, err error) {
 	}
 	for len(src) > 0 {
 		hop, at := next(), next()
-		if hop < 0 || hop >= int64(hops) {
+		var step *reread.Step
+		if hop < 0 {
+			size := next()
+			if size < 0 || size > int64(len(src)) || json.Unmarshal(src[:size], &step) != nil {
+				return b, errBarrier
+			}
+			hop, src = ^hop, src[size:]
+		}
+		if hop >= int64(hops) {
 			return b, errBarrier
 		}
-		b.Truncations = append(b.Truncations, TruncatedHop{int(hop), at})
+		b.Truncations = append(b.Truncations, TruncatedHop{int(hop), at, step})
 	}
 	return b, err
 }

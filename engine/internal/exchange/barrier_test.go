@@ -4,12 +4,13 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/millrace/millrace/internal/reread"
 	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
 func FuzzBarrier(f *testing.F) {
-	seed := Barrier{Draining | Quiet, []Front{Complete, {Watermark: columnar.MinTime}}, []Times{NoTimes}, []Tally{{-5, 9, 2}}, []TruncatedHop{{1, -7}}, map[sinkwatermark.Target]int64{0: 4, 1<<32 - 1: -3}}
+	seed := Barrier{Draining | Quiet, []Front{Complete, {Watermark: columnar.MinTime}}, []Times{NoTimes}, []Tally{{-5, 9, 2}}, []TruncatedHop{{1, -7, nil}, {0, 3, &reread.Step{Ends: true, Before: 9, Span: reread.Span{{{Column: "day", To: []byte{1, 2}}}}}}}, map[sinkwatermark.Target]int64{0: 4, 1<<32 - 1: -3}}
 	if got, err := ReadBarrier(seed.Append(nil), 2, 1); err != nil || !reflect.DeepEqual(got, seed) {
 		f.Fatalf("got %+v, %v", got, err)
 	}

@@ -4,19 +4,21 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/reread"
 )
 
 // Truncation asks tasks to empty a table, and tells its sender when all of them have.
 type Truncation struct {
-	At    int64 // the event time at which it takes effect
-	Stamp int64 // the same on the commit clock
+	At    int64        // the event time at which it takes effect
+	Stamp int64        // the same on the commit clock
+	Step  *reread.Step // if set, it replaces rows instead
 	left  atomic.Int64
 	done  chan struct{}
 }
 
 // NewTruncation returns a truncation. Its sender calls Finish once it has sent it to all operators.
-func NewTruncation(at int64) *Truncation {
-	t := &Truncation{At: at, Stamp: at, done: make(chan struct{})}
+func NewTruncation(at int64, step *reread.Step) *Truncation {
+	t := &Truncation{At: at, Stamp: at, Step: step, done: make(chan struct{})}
 	t.left.Store(1)
 	return t
 }

@@ -128,6 +128,9 @@ func (p *overPlan) programs() []*expr.Program {
 	return slices.Concat(p.compute.programs, p.order.Programs)
 }
 
+// Used implements stored.User.
+func (p *overPlan) Used(int) []string { return verb.ColumnsOf(p.input, p.programs()) }
+
 // layoutPrefix is what precedes the input's schema in the layout.
 func (p *overPlan) layoutPrefix() string {
 	if p.ofTable {

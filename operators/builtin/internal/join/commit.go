@@ -7,7 +7,9 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/millrace/millrace/internal/reread"
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -83,14 +85,21 @@ func ownTimes(b *columnar.Batch) (times, before []int64) {
 }
 
 // Truncate implements operators.Truncater.
-func (j *commitJoin) Truncate(at int64) error {
+func (j *commitJoin) Truncate(at int64) error { return j.truncate(at, nil) }
+
+// Reread implements reread.Holder.
+func (j *commitJoin) Reread(at int64, step *reread.Step, inSource func(string) string) error {
+	return j.versions.Reread(step, inSource, func(filter table.KeyFilter) error { return j.truncate(at, filter) })
+}
+
+func (j *commitJoin) truncate(at int64, filter table.KeyFilter) error {
 	j.truncating = true
 	if !j.voided {
-		if err := j.versions.Void(at); err != nil {
+		if err := j.versions.Void(at, filter); err != nil {
 			return err
 		}
 	}
-	err := j.versions.Truncate(at)
+	err := j.versions.Truncate(at, filter)
 	j.truncating, j.voided = err != nil, err != nil
 	return err
 }

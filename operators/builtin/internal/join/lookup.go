@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 
+	"github.com/millrace/millrace/internal/reread"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -108,6 +109,11 @@ func (j *lookupJoin) afterSnapshot(err error) error {
 
 // Truncate implements operators.Truncater.
 func (j *lookupJoin) Truncate(at int64) error { return j.rows.Truncate(at) }
+
+// Reread implements reread.Holder.
+func (j *lookupJoin) Reread(at int64, step *reread.Step, inSource func(string) string) error {
+	return j.rows.Reread(at, step, inSource)
+}
 
 // TableWatermark implements operators.TableWatcher.
 func (j *lookupJoin) TableWatermark(t int64, out operators.Output) error {

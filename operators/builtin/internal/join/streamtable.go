@@ -122,6 +122,8 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	plan.New = func() (operators.Operator, error) {
 		m := matcher{stream: stream, schema: held, on: on[stream].Indexes, key: routed[stream].Indexes, outer: kept[stream], out: newMatches(shape, stream)}
 		m.lister = &lister{in: in, keys: on, waits: !in.ByCommit}
+		reads := planNarrowing(in, on, where, [2][]string{}).reads
+		m.Uses = reads[:]
 		index := func(of func(key, indexed []int) *table.Index) {
 			if !keyed {
 				m.index = of(key, on[other].Indexes)

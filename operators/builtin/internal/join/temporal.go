@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/millrace/millrace/internal/forecast"
+	"github.com/millrace/millrace/internal/reread"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -120,7 +121,12 @@ func (j *temporalJoin) releasedBefore(partition int32) int64 {
 }
 
 // Truncate implements operators.Truncater.
-func (j *temporalJoin) Truncate(at int64) error { return j.versions.Truncate(at) }
+func (j *temporalJoin) Truncate(at int64) error { return j.versions.Truncate(at, nil) }
+
+// Reread implements reread.Holder.
+func (j *temporalJoin) Reread(at int64, step *reread.Step, inSource func(string) string) error {
+	return j.versions.Reread(step, inSource, func(filter table.KeyFilter) error { return j.versions.Truncate(at, filter) })
+}
 
 // ExpectWatermark takes the watermark that the inputs have reached, before Watermark can be called with it.
 // The engine calls it for a dated table.

@@ -101,6 +101,9 @@ func (p *clockPlan) withLateColumns(input *columnar.Schema, read []string, late 
 	return columnar.NewSchema(columns...)
 }
 
+// Used implements stored.User.
+func (p *clockPlan) Used(int) []string { return verb.ColumnsOf(p.output, append(p.values(), p.others)) }
+
 func (p *clockPlan) values() (all []*expr.Program) {
 	for _, b := range p.bounds {
 		all = append(all, b.Value)

@@ -28,11 +28,12 @@ import (
 // passes the delete or, with `order`, until the key expires.
 type Latest struct {
 	verb.NoHooks
-	others []int // columns that are not in the key
-	eval   *verb.Evaluator
-	order  int // index of the program; -1 for none
-	remove int
-	layout string // of the table operator
+	keyIndexes []int
+	others     []int // columns that are not in the key
+	eval       *verb.Evaluator
+	order      int // index of the program; -1 for none
+	remove     int
+	layout     string // of the table operator
 
 	view     *statestore.View
 	state    *statestore.Tables // one table, the rows by key
@@ -83,7 +84,7 @@ const latestSpace, deletesSpace = 0, 1
 
 // newLatest returns a table with the given columns as its key.
 func newLatest(schema *columnar.Schema, key []int, programs []*expr.Program, order, remove int) *Latest {
-	l := &Latest{eval: verb.NewEvaluator(programs), order: order, remove: remove, out: NewChanges(schema)}
+	l := &Latest{keyIndexes: key, eval: verb.NewEvaluator(programs), order: order, remove: remove, out: NewChanges(schema)}
 	for _, p := range programs {
 		l.omitted.read = append(l.omitted.read, p.Columns()...)
 	}
@@ -141,6 +142,9 @@ func (l *Latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	}
 	return l.Apply(b, out)
 }
+
+// Used implements stored.User.
+func (l *Latest) Used(int) []string { return l.omitted.read }
 
 // Keys implements Expiring.
 func (l *Latest) Keys() *statestore.Table { return l.state.At(0) }

@@ -1,9 +1,12 @@
 package table
 
 import (
+	"math"
 	"slices"
 
+	"github.com/millrace/millrace/internal/reread"
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -34,38 +37,89 @@ func (w *walk) step(v *statestore.View, t *statestore.Table, to []byte, fn func(
 }
 
 // Truncate implements operators.Truncater.
-func (l *Latest) Truncate(int64) (err error) {
+func (l *Latest) Truncate(int64) error {
 	if l.rows = l.state.At(0); !l.rows.Partial() && l.rows.Len() <= truncationStep {
 		l.truncating.from = nil
 		return removeAll(l.rows, l.rows.Slots(nil))
 	}
+	return l.removeWhere(nil, math.MaxUint64)
+}
+
+// Reread implements reread.Holder. It deletes at the end what the source has not sent again.
+func (l *Latest) Reread(_ int64, step *reread.Step, inSource func(string) string) error {
+	has, err := l.filter(step.Span, inSource)
+	due := step.Ends
+	if l.order >= 0 { // a new row could lose against the old one
+		due = step.Begins
+	}
+	if err != nil || !due {
+		return err
+	}
+	return l.removeWhere(has, uint64(step.Before))
+}
+
+// KeyFilter selects rows by their encoded key. nil selects all.
+type KeyFilter func(key []byte) bool
+
+func (f KeyFilter) has(key []byte) bool { return f == nil || f(key) }
+
+func (l *Latest) filter(span reread.Span, inSource func(string) string) (KeyFilter, error) {
+	var key []columnar.Column
+	for _, i := range l.keyIndexes {
+		c := l.out.schema.Columns[i]
+		key = append(key, columnar.Column{Name: inSource(c.Name), Type: c.Type})
+	}
+	return span.Filter(key)
+}
+
+// removeWhere removes some of the rows before an offset. It can return operators.ErrUnfinished.
+func (l *Latest) removeWhere(filter KeyFilter, before uint64) (err error) {
+	l.rows = l.state.At(0)
+	var old []statestore.Slot
 	return l.truncating.step(l.view, l.rows, nil, func(page *statestore.Table, slots []statestore.Slot) error {
-		if l.slots, err = upsertFrom(l.rows, page, slots, l.slots); err != nil {
+		old = slices.DeleteFunc(append(old[:0], slots...), func(s statestore.Slot) bool {
+			l.key = page.Key(l.key[:0], s)
+			return page.Words()[s+latestOffset] >= before || !filter.has(l.key)
+		})
+		if l.slots, err = upsertFrom(l.rows, page, old, l.slots); err != nil {
 			return err
 		}
 		return removeAll(l.rows, l.slots)
 	})
 }
 
-// Truncate deletes every key as of a time that is later than all changes so far. Lookups for earlier
+// Reread is reread.Holder.Reread for a join that has its own way to call Truncate. It deletes at the beginning: a lookup
+// waits until the table has passed that time, and so sees the new rows.
+func (p *Versioned) Reread(step *reread.Step, inSource func(string) string, truncate func(KeyFilter) error) error {
+	has, err := p.rows.filter(step.Span, inSource)
+	if err != nil || !step.Begins {
+		return err
+	}
+	return truncate(has)
+}
+
+// Truncate deletes keys as of a time that is later than all changes so far. Lookups for earlier
 // times still find their rows. It can return operators.ErrUnfinished.
-func (p *Versioned) Truncate(at int64) error {
+func (p *Versioned) Truncate(at int64, filter KeyFilter) error {
 	if at < p.horizon {
 		if err := p.truncateBacklog(); err != nil {
 			return err
 		}
-		return p.rows.Truncate(at)
+		if filter == nil {
+			return p.rows.Truncate(at)
+		}
+		return p.rows.removeWhere(filter, math.MaxUint64)
 	}
 	if err := p.begin(); err != nil {
 		return err
 	}
 	if !p.pendingTruncated {
-		if err := p.truncating.step(p.view, p.later, timeKey(at), p.deleteAt(at, changeOrder)); err != nil {
+		if err := p.truncating.step(p.view, p.later, timeKey(at), p.deleteAt(at, changeOrder, filter)); err != nil {
 			return err
 		}
 		p.pendingTruncated = true
 	}
-	if err := p.truncating.step(p.view, p.rows.rows, nil, p.deleteAt(at, 0)); err != nil {
+	if err := p.truncating.step(p.view, p.rows.rows, nil, p.deleteAt(at, 0, filter)); err != nil {
 		return err
 	}
 	p.pendingTruncated = false
@@ -74,7 +128,7 @@ func (p *Versioned) Truncate(at int64) error {
 
 // Void turns the pending changes from a time on into deletes, so that Truncate can be called with the time of
 // the last ones. It can return operators.ErrUnfinished.
-func (p *Versioned) Void(at int64) (err error) {
+func (p *Versioned) Void(at int64, filter KeyFilter) (err error) {
 	if err := p.begin(); err != nil {
 		return err
 	}
@@ -86,7 +140,9 @@ func (p *Versioned) Void(at int64) (err error) {
 			return err
 		}
 		for _, slot := range p.due {
-			p.later.Words()[slot] = isDeleted
+			if _, key := p.read(slot); filter.has(key) {
+				p.later.Words()[slot] = isDeleted
+			}
 		}
 		return nil
 	})
@@ -94,13 +150,15 @@ func (p *Versioned) Void(at int64) (err error) {
 
 // deleteAt returns a function that adds a pending delete for each key of a page, without its first
 // skip bytes. The delete precedes all other changes of its time.
-func (p *Versioned) deleteAt(at int64, skip int) func(*statestore.Table, []statestore.Slot) error {
+func (p *Versioned) deleteAt(at int64, skip int, filter KeyFilter) func(*statestore.Table, []statestore.Slot) error {
 	order := change{time: at}.order()
 	return func(page *statestore.Table, slots []statestore.Slot) error {
 		p.keys.Reset()
 		for _, s := range slots {
 			p.key = page.Key(p.key[:0], s)
-			p.keys.Add(page.Partition(s), order[:], p.key[skip:])
+			if filter.has(p.key[skip:]) {
+				p.keys.Add(page.Partition(s), order[:], p.key[skip:])
+			}
 		}
 		deletes, err := p.keys.Upsert(p.later)
 		if err != nil {
@@ -119,4 +177,7 @@ func (p *Versioned) deleteAt(at int64, skip int) func(*statestore.Table, []state
 	}
 }
 
-var _ operators.Truncater = (*Latest)(nil)
+var (
+	_ operators.Truncater = (*Latest)(nil)
+	_ reread.Holder       = (*Latest)(nil)
+)

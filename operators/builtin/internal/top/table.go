@@ -30,6 +30,7 @@ func planTopTable(in operators.PlanInput, by verb.Key, order *verb.Order, limit 
 		New: func() (operators.Operator, error) {
 			t := newTopTable(output, by.Columns, limit, in.Tables[0] != nil, order)
 			t.lister = lister{in.Inputs[0], by, layout, in.Tables[0] != nil}
+			t.Uses = stored.Uses{verb.ColumnsOf(in.Inputs[0], order.Programs)}
 			return t, nil
 		},
 	}, nil
@@ -41,6 +42,7 @@ type topTable struct {
 	verb.NoHooks
 	topRows
 	lister
+	stored.Uses
 	ranker  ranker
 	eval    *verb.Evaluator
 	order   *verb.Sorter

@@ -54,7 +54,7 @@ func planTiedTable(in operators.PlanInput, by verb.Key, order *verb.Order, limit
 		Keeps: kept, Notes: order.Notes, KeepsTraces: true,
 		New: func() (operators.Operator, error) {
 			return &tiedTable{tiedShape: shape, lister: lister{schema, by, layout, ofTable}, eval: verb.NewEvaluator(order.Programs),
-				order: order.Sorter(), results: newTiedResults(shape, output)}, nil
+				order: order.Sorter(), results: newTiedResults(shape, output), Uses: stored.Uses{verb.ColumnsOf(schema, order.Programs)}}, nil
 		},
 	}, nil
 }
@@ -83,6 +83,7 @@ type tiedShape struct {
 type tiedTable struct {
 	verb.NoHooks
 	stored.Strays
+	stored.Uses
 	tiedShape
 	lister
 	eval  *verb.Evaluator
