@@ -31,6 +31,8 @@ func TestSelectOfFiles(t *testing.T) {
 		{"SELECT qty FROM SALES LIMIT 2 OFFSET 1", "", "qty;0;5"},
 		{"SELECT var_pop(x)::text AS v, covar_pop(1, x)::text AS c FROM (SELECT 'NaN'::float8 AS x) s", "", "v,c;NaN,NaN"},
 		{"SELECT qty FROM SALES OFFSET 9", "", "qty"},
+		{"SELECT sum(qty) / 16 AS part FROM SALES", "", "part;0.5"},
+		{"SELECT window_start IS NULL AS none, count(*) FROM hop((SELECT NULL::timestamptz AS t FROM SALES), t, INTERVAL '1 hour', INTERVAL '3 hours') GROUP BY 1", "", "none,count;true,4"},
 		{"SELECT qty FROM SALES LIMIT 3", "--limit 1", "qty;2"},
 		{"SELECT * FROM SALES LIMIT 0", "", "at,city,Unit price,qty"},
 		{"SELECT count(*) FROM SALES", "--from 2026-03-29 --zone Europe/Berlin", "count;3"},
@@ -48,6 +50,9 @@ func TestSelectOfFiles(t *testing.T) {
 		t.Run(c[0], func(t *testing.T) { query(t, sql(c[0]), c[1]).wantAnswer(t, c[2]) })
 	}
 	query(t, sql("SELECT qty / 2 AS half FROM SALES LIMIT 1"), "").wantAnswer(t, "half;1", "note:", "qty / 2")
+	query(t, sql("SELECT sum(qty) / 3 AS part FROM SALES"), "--schema qty: int32").wantAnswer(t, "part;2", "note:", "sum(qty) / 3")
+	// Only the former rule for integers accepts this one.
+	query(t, sql("SELECT repeat('#', sum(qty) / 3) AS bar FROM SALES"), "").wantAnswer(t, "bar;##", "note:", "sum(qty) / 3")
 	query(t, "SELECT 1 AS n", "").wantAnswer(t, "n;1", "of 0 read")
 	log := file(t, "a.log", "Jan  5 10:00:00 web sshd[1]: hello\nJan  5 10:00:01 web sshd[1]: bye\n")
 	query(t, "SELECT HOST, count(*) FROM '"+log+"' GROUP BY 1", "").wantAnswer(t, "host,count;web,2")

@@ -20,10 +20,12 @@ func interpolated(values []int, percent int) float64 {
 	return float64(low) + float64((high-low)*(rank%100))/100
 }
 
-var exactPercentiles = operatortest.Map{{"a", "exact_percentile(v, 0)"}, {"b", "exact_percentile(v, 25)"}, {"d", "count_distinct(k)"}, {"c", "exact_percentile(v, 100)"}}
+var exactPercentiles = operatortest.Map{{"a", "exact_percentile(v, 0)"}, {"b", "exact_percentile(v, 25)"}, {"d", "count_distinct(k)"}, {"c", "exact_percentile(v, 100)"},
+	{"e", "percentile_disc(v, 0.25)"}, {"f", "percentile_disc(v, -0.5)"}}
 
 func showPercentiles(values []int) string {
-	return showAll(interpolated(values, 0), interpolated(values, 25), 1, interpolated(values, 100))
+	sorted, n := slices.Sorted(slices.Values(values)), len(values)
+	return showAll(interpolated(values, 0), interpolated(values, 25), 1, interpolated(values, 100), sorted[(n+3)/4-1], sorted[n/2])
 }
 
 // The result is right after every epoch, of a stream and of a table, with few and with many distinct values.

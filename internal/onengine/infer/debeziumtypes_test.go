@@ -20,7 +20,7 @@ func TestTypesOfChanges(t *testing.T) {
 		{"", `{"scale":1,"value":"ATU="}`, "decimal(6)", "the database allows more digits"},
 		{`"type":"double"`, `"NaN"`, "float64", ""},
 		{"", `1.5 "NaN"`, "float64", ""},
-		{`"type":"int32","optional":true`, `null`, "int64|null", ""},
+		{`"type":"int32","optional":true`, `null`, "int32|null", ""},
 		{`"type":"int32","name":"io.debezium.time.Date"`, `20513`, "date", ""},
 		{"", `"2026-03-01Z"`, "date", ""},
 		{"", `"infinity" "2026-03-01T10:00:00Z"`, "timestamp(ms)", ""},

@@ -229,7 +229,8 @@ func (c *percentile) sortKeys(arg arrow.Array) (func(row int32) uint64, error) {
 
 // rank returns where the percentile lies among n sorted values, counted from 0.
 func (c *percentile) rank(n uint64) float64 {
-	switch count := float64(n); {
+	count := float64(n)
+	switch {
 	case !c.discrete:
 		return c.percent * float64(n-1) / 100
 	case c.percent < 0:
