@@ -15,7 +15,7 @@ import (
 // Lint returns warnings about risky or surprising constructs, in file order. It never reports
 // anything that Parse rejects.
 func Lint(g *Graph) spec.Errors {
-	l := linter{g: g, read: map[Edge]bool{}}
+	l := linter{g: g, read: map[Edge]bool{}, few: map[*Node]bool{}}
 	for _, n := range g.Nodes {
 		for _, e := range slices.Concat(n.Inputs...) {
 			l.read[e] = true
@@ -33,6 +33,7 @@ func Lint(g *Graph) spec.Errors {
 		l.provisional(n)
 		l.ownTable(n)
 		l.keptWindows(n)
+		l.cost(n)
 		l.lostCommits(n)
 	}
 	if c := g.Class(); c != operators.Exact {
@@ -80,7 +81,8 @@ func (g *Graph) Bounded() bool {
 
 type linter struct {
 	g     *Graph
-	read  map[Edge]bool // ports that something reads
+	read  map[Edge]bool  // ports that something reads
+	few   map[*Node]bool // the results of hasFewRows
 	found spec.Errors
 }
 

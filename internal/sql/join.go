@@ -16,6 +16,7 @@ type join struct {
 	terms       []*expr
 	asOf        *expr
 	ofSubquery  bool
+	bridge      *header // see noteOrder
 	wanted      columns
 }
 
@@ -87,6 +88,9 @@ func (j *join) emit(e *emitter) *rows {
 	right := e.rowsOf(j.right)
 	keys, others := j.keys(e, left, right)
 	timing := j.timing(e, left, right, keys)
+	if timing == nil {
+		j.noteOrder(e, left, right, keys)
+	}
 
 	wanted := j.wanted.and(reads(others...))
 	left, leftOn := j.prepare(e, 0, left, keys, wanted, timing == nil)

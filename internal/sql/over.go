@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -60,8 +59,9 @@ func (o *over) emit(e *emitter) *rows {
 		o.noteTrailing(e, r)
 		return o.emitEach(e, r, "trailing", "aggregate", func(x *expr) (Mapping, *expr) { return e.trailingCall(r, x) })
 	}
-	e.permitStoring(o.at, r, "this window", fmt.Sprintf("order by the event time, with a lag of up to %d rows or an aggregate whose frame ends at the current row, "+
-		"or keep only the first ranks of row_number or rank; a frame, a rank and LIMIT can count up to %d rows", maxLag, maxRows))
+	if r.isStream() && !r.Bounded && !e.options.KeepRows {
+		e.permitStoring(o.at, r, "this window", o.cheapForm(e, r))
+	}
 	r = e.narrow(&o.header, r, slices.Concat(r.namesOf(o.wanted), r.keyNames()), rowID)
 	return o.emitEach(e, r, "over", "over", func(x *expr) (Mapping, *expr) {
 		return slices.Concat(e.order(r, x.Over.OrderBy), e.frame(r, x.Over)), x

@@ -43,8 +43,8 @@ func (p *product) push(terms []*expr) node {
 		next := firstTied(joined, rest, terms)
 		right := rest[next]
 		h := header{at: right.head().at, scope: p.scope, label: p.label, has: joined.head().has.and(right.head().has)}
-		joined = &join{header: h, kind: "inner", left: joined, right: right}
 		rest = slices.Delete(rest, next, next+1)
+		joined = &join{header: h, kind: "inner", left: joined, right: right, bridge: bridge(joined, right, rest, terms)}
 	}
 	return joined.push(terms)
 }

@@ -17,8 +17,8 @@ func (env Env) ClockBound(e *syntax.Expr) (leaves bool, err error) {
 	bounds, _, err := expr.CompileBounds(condition.Code, env.Schema, expr.Options{Zone: env.Zone})
 	if err != nil {
 		return false, syntax.Unsupported(e.Span, "this use of the current time in a query that keeps running",
-			"compare a row's time with it in a term of AND, as in at > now() - INTERVAL '7 days', at + ttl * INTERVAL '1 day' > now() "+
-				"or coalesce(ends, '9999-01-01') > now()")
+			"compare a row's time with it in a term of AND, as in at > now() - INTERVAL '7 days' or at + ttl * INTERVAL '1 day' > now(); "+
+				"for OR, write coalesce(ends, '9999-01-01') > now() or CASE WHEN pinned THEN '9999-01-01' ELSE ends END > now()")
 	}
 	return slices.ContainsFunc(bounds, func(b expr.ClockBound) bool { return !b.Enters }), nil
 }

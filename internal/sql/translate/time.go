@@ -30,7 +30,8 @@ func (t *translator) now([]term) term {
 		return term{Text: Text{Code: "now()"}, Type: timestampType, binds: atom, simple: true}
 	}
 	return t.unsupported(t.at, "the current time in this place of a query that keeps running",
-		"compare a row's time with it in WHERE, as in at > now() - INTERVAL '1 hour', or group by a window")
+		"compare a row's time with it in WHERE or HAVING, as in at > now() - INTERVAL '1 hour', or group by a window; "+
+			"for FILTER or CASE, select the recent rows or groups in such a subquery, and LEFT JOIN that")
 }
 
 func (t *translator) today([]term) term { return t.build("date($1)", t.now(nil)) }
