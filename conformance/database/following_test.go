@@ -330,11 +330,11 @@ func TestMySQLMaintenanceReadsNoRows(t *testing.T) {
 				"ALTER TABLE @ DROP PARTITION b |" + fill + "| ALTER TABLE @ TRUNCATE PARTITION c"},
 			{"live", fill + "| ALTER TABLE @ DROP PARTITION a, d"},
 		} {
+			each("UPDATE @ SET a = a + 1") // the bounds that the catalog has now are committed with that
+			f.awaitSums()
 			f.migrate(step[0], func() { each(step[1]) })
 			f.awaitSums()
 			c.awaitEqual()
-			each("UPDATE @ SET a = a + 1") // the bounds that the catalog has now are committed with that
-			f.awaitSums()
 			f.expectNoSnapshot()
 		}
 	}, fromMySQL...)
