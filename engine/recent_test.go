@@ -112,7 +112,7 @@ func TestAClockFilterKeepsItsRowsWithoutANewColumn(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		s.ageOrdersEvery(time.Minute, lastDays(countOnly, since("2 hours")), `{"n":120}`)
 		edited := lastDays(countAndSum, since("2 hours"))
-		_ = s.refused(edited, Options{State: rebuildAll}, "null in amount", "--accept-gap")
+		_ = s.refused(edited, Options{State: rebuildAll}, "null in amount", "--accept-gap to read only the rows that it holds", "pipeline rewind p")
 		s.runUntil(edited, rebuildAtGap, `{"n":120,"revenue":null}`)
 		s.addOrder(1000, time.Now().Add(time.Hour))
 		s.runUntil(edited, rebuildAll, `{"n":121,"revenue":5}`)

@@ -83,4 +83,10 @@ func TestChartsAndClientsReadACopy(t *testing.T) {
 	c.awaitText("Oslo,11.25\nLima,9.50", chart)
 	c.awaitText(regexp.QuoteMeta("[[id bigint] [customer bigint] [total numeric] [paid boolean]]"),
 		client("SELECT column_name, data_type FROM information_schema.columns WHERE table_schema = 'reports' AND table_name = 'orders' ORDER BY ordinal_position"))
+
+	// The old topic answered with its last rows, without a word.
+	c.source.must("ALTER TABLE customers RENAME TO clients")
+	c.awaitText("no longer follows a table.*42P01", client("SELECT * FROM customers"))
+	c.awaitText(`^..clients. .orders.. <nil>`, client("SELECT table_name FROM information_schema.tables WHERE table_schema = 'reports' ORDER BY 1"))
+	c.awaitText("figures can be wrong: shop.customers", page("http://"+console+"/v1/query?source=shop.customers"))
 }

@@ -163,7 +163,7 @@ func judgeColumn(name string, t *mysqlconn.Table, o *origin) connectors.Verdict 
 	switch now := t.Column(name); {
 	case !read:
 	case now == nil:
-		v := capture.Reversible("the column %s was dropped or renamed (before a rebuild, edit the schema)", name)
+		v := capture.Dropped(name)
 		v.Undo = "remove it from the schema" // renaming it back leaves the statements in the binlog
 		return v
 	case !was.Continues(now.Type):

@@ -92,7 +92,7 @@ func (w *windows) copies(e *emitter) int {
 	size, sizeMargin := e.elapsed(intervals[1])
 	switch {
 	case size%slide != 0 || (slideMargin == 0) != (sizeMargin == 0) || (intervals[0].Months == 0) != (intervals[1].Months == 0):
-		unsupported(w.lengths[1].Span, "a size that is no multiple of the slide", "write hop(table, time, slide, size), with both in one unit")
+		unsupported(w.lengths[1].Span, "a size that is no multiple of the slide", "write hop(table, time, slide, size), with both in one unit; in a zone, a day is not always 24 hours")
 	case size/slide > maxCopies:
 		refuse(syntax.Errorf(w.at, "too-large", "each row would lie in more than %d windows", maxCopies).WithHint("choose a longer slide, or group by the window in a pipeline"))
 	}

@@ -44,7 +44,7 @@ func Retyped(column string) connectors.Verdict {
 
 // Dropped is the verdict on a column that the table no longer has.
 func Dropped(column string) connectors.Verdict {
-	return Reversible("the column %s was dropped or renamed (before a rebuild, give it its new name in the schema, or remove it from the schema)", column)
+	return Reversible("the column %s was dropped or renamed (a rebuild needs an edit first: write its new name in the schema and in the queries, or stop using it and remove it from the schema)", column)
 }
 
 // JudgeZone compares the zones in which a table's keys were and are read. "" means that they need none.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/shell"
 )
 
 // rebuilds decides what becomes of each operator, from the sources down; see the package's table.
@@ -168,7 +169,7 @@ func (r *rebuilds) begin(s *OperatorState, u *rebuild) {
 	s.rebuilds, s.reloads = without(u.members, u.emptied), u.emptied
 	if !s.follows || s.change == unfit {
 		s.Reads = u.reads()
-		s.Reason += "; the run reads " + describeReads(s.Reads)
+		s.Reason += "; the run reads " + u.describeInput(s)
 	}
 	if shortfall := u.shortfall("it will be incomplete"); shortfall != "" {
 		s.Reason += shortfall
@@ -216,7 +217,7 @@ func (r *rebuilds) refuse(s *OperatorState, u *rebuild) {
 	if plan.HasClockTimers(s.node) {
 		s.Reason += "; in a rebuild, " + timersRestart
 	}
-	flags, reads := "--rebuild-state "+s.Operator, describeReads(s.Reads)
+	flags, reads := "--rebuild-state "+s.Operator, u.describeInput(s)
 	if shortfall := u.shortfall("a rebuild would be incomplete"); shortfall != "" {
 		s.Reason += shortfall
 		reads += ", all the same"
@@ -226,6 +227,9 @@ func (r *rebuilds) refuse(s *OperatorState, u *rebuild) {
 		reads += remedyOf(u.lost, "; to need no --accept-gap, ")
 	}
 	s.Remedy = fmt.Sprintf("run with %s to read %s; with --drop-state %s to discard its state; or %s", flags, reads, s.Operator, r.wayBack(s.node))
+	if len(u.lost) > 0 && u.keepsRecentRows(s.node) {
+		s.Remedy += "; to compute it from the remaining input instead, run " + shell.Rewind(r.p.plan.Graph.Name, "earliest --accept-gap")
+	}
 	if way := r.wayToKeep(s); len(u.lost) > 0 && way != "" {
 		s.Remedy = "to keep its state, " + way + "; or " + s.Remedy
 	}

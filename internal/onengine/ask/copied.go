@@ -23,6 +23,7 @@ import (
 
 // copyState is what a query needs of the state that a sink keeps for each table of a copied database.
 type copyState struct {
+	UID    string // "" once the source no longer has a table of this name
 	Source dbcopy.Table
 	Stale  bool
 	Own    tabletopic.Copy
@@ -40,7 +41,12 @@ func (p *Plan) declareCopy(ctx context.Context) error {
 	for tp, end := range t.ends {
 		whole = whole && end >= state.Own.To[tp.Partition]
 	}
-	if state.Stale || !whole {
+	switch gone := t.name + " no longer follows a table, since that was renamed, dropped or excluded"; {
+	case state.UID == "" && p.env.Session != nil: // drivers ignore notes
+		return question.Errorf(NotFound, "%s; millrace query still reads its last rows", gone)
+	case state.UID == "":
+		p.notef("figures can be wrong: %s; see millrace topic list", gone)
+	case state.Stale || !whole:
 		p.notef(incomplete+"%s lacks changes of its table until a new snapshot has arrived; see millrace pipeline status", t.name)
 	}
 	if !whole {
@@ -150,6 +156,9 @@ func (p *Plan) copiedTables(ctx context.Context, all *outputs.Outputs, readable 
 			return nil, question.Errorf(Unavailable, "list the tables of %s:%s: %v", all.Pipeline, of.Name, err)
 		}
 		for topic, state := range states {
+			if state.UID == "" {
+				continue
+			}
 			name := of.Topics.Short(topic)
 			if _, err := all.Sink(name); err == nil || strings.Contains(name, ".") || len(copiesNamed(all, name, topics)) > 1 {
 				name = topic
