@@ -172,5 +172,5 @@ func TestQueryNotesASourcesWarningAsASentence(t *testing.T) {
 
 func TestQueryDividesASumAsItsTypeDoes(t *testing.T) {
 	t.Parallel()
-	query(t, "SELECT sum(qty) / 5 AS a, sum(qty::bigint) / 5 AS b FROM '-'", "").wantAnswer(t, "a,b;1,1.6", "note:")
+	query(t, "SELECT sum(qty::int) / 5 AS a, sum(qty) / 5 AS b FROM '-'", "").wantAnswer(t, "a,b;1,1.6", "note:")
 }

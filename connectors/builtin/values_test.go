@@ -46,6 +46,7 @@ var samples = []sample{
 	{declared: "bool", values: []any{true, false}},
 	{declared: "bool|null", values: []any{true, nil}},
 	{declared: "int64", values: []any{1, 0, -1, 1000, 1<<53 + 1, maxDecimal, math.MaxInt64, math.MinInt64}},
+	{declared: "int32", values: []any{1, 0, math.MaxInt32, math.MinInt32}},
 	{declared: "int64|null", values: []any{1, 0, nil}},
 	{declared: "int64|null", values: []any{1, 0, nil}, alone: true},
 	{declared: "float64", values: []any{1.5, 0.0, math.Copysign(0, -1), 0.1, 0.30000000000000004, 1.249, 12.0, 1e21, 1e-7, 1e23, 9007199254740993.0,
