@@ -115,7 +115,7 @@ func TestParseType(t *testing.T) {
 	for _, name := range TypeNames {
 		for _, null := range []string{"", "|null"} {
 			typ, err := ParseType(name + null)
-			if err != nil || typ.String() != name+null {
+			if err != nil || typ.Declaration() != name+null {
 				t.Errorf("ParseType(%q) = %v, %v", name+null, typ, err)
 			}
 		}

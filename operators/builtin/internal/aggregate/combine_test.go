@@ -69,7 +69,8 @@ func tameEvents(rng *rand.Rand, n int) []event {
 // The random runs of operatortest combine most rows, and must equal its plain run, which combines none.
 func TestCombinedRowsGiveTheSameResults(t *testing.T) {
 	names, compute := combiningCalls(t, nil)
-	if len(names) != len(aggfunc.Builtins)-3 || slices.Contains(names, "collect_distinct") || slices.Contains(names, "collect") {
+	keepAll := []string{"collect", "collect_distinct", "exact_percentile", "percentile_disc"}
+	if len(names) != len(aggfunc.Builtins)-len(keepAll) || slices.ContainsFunc(names, func(name string) bool { return slices.Contains(keepAll, name) }) {
 		t.Errorf("the functions that combine are %v", names)
 	}
 	compute = append(compute, [2]string{"sharing", "count_distinct(ad) where page < 3"})

@@ -26,7 +26,7 @@ func everyCall(t *testing.T, schema *columnar.Schema, by []columnar.Column) *com
 	for _, f := range aggfunc.Builtins {
 		calls := []string{f.Name + "()"}
 		for _, c := range schema.Columns {
-			calls = append(calls, fmt.Sprintf("%s(%s)", f.Name, c.Name), fmt.Sprintf("%s(%s, 99.9)", f.Name, c.Name), fmt.Sprintf("%s(%s) where ok", f.Name, c.Name))
+			calls = append(calls, fmt.Sprintf("%s(%s)", f.Name, c.Name), f.Name+"("+c.Name+", "+constantOf(f)+")", fmt.Sprintf("%s(%s) where ok", f.Name, c.Name))
 			for _, by := range schema.Columns {
 				calls = append(calls, fmt.Sprintf("%s(%s, %s)", f.Name, c.Name, by.Name))
 			}
@@ -184,4 +184,12 @@ func (m *merger) results(end int64) string {
 		text += fmt.Sprintln(m.c.columns[i].Name, out.Array())
 	}
 	return text
+}
+
+// constantOf returns a second argument for a function that takes a number there.
+func constantOf(f *aggfunc.Function) string {
+	if f == aggfunc.PercentileDisc {
+		return "0.9"
+	}
+	return "99.9"
 }
