@@ -162,6 +162,22 @@ func TestAnUnusedColumnComesIntoUse(t *testing.T) {
 	}, "postgres-postgres", "mariadb-postgres")
 }
 
+// A fraction in an unused column that was declared as an integer stopped the run.
+func TestAnUnusedColumnCanHaveAnyValue(t *testing.T) {
+	t.Parallel()
+	eachCopy(t, func(c *copying) {
+		f := &following{copying: c}
+		f.run("t", strings.Replace(declaredTable, "fax int", "fax decimal(9,2)", 1))
+		f.declare("t", "id: int64, s: string|null, a: int64|null, fax: int64", "id")
+		f.addQuery()
+		c.start()
+		f.awaitSums()
+		f.run("t", "UPDATE @ SET fax = 0.5, a = 0 WHERE id = 1 | DELETE FROM @ WHERE id = 2")
+		f.awaitSums()
+		c.awaitOutput("the column fax is no longer read")
+	}, "postgres-postgres", "mariadb-postgres")
+}
+
 func TestLintDeclaresTheColumnsThatQueriesName(t *testing.T) {
 	t.Parallel()
 	c := newCopy(t, postgres, postgres)

@@ -107,7 +107,7 @@ func TestJavasTextAndPythonsDescriptorHaveOneID(t *testing.T) {
 	if record := n.consume("orders", "--format", "%s"); len(record) < 5 || int(record[4]) != id {
 		t.Errorf("the text has ID %d, and Python wrote %q", id, record)
 	}
-	n.creates("orders", "format: protobuf", "total: decimal(1)|null", `tags: {"*": int64}`, "gift_note: string|null")
+	n.creates("orders", "format: protobuf", "total: decimal(1)|null", `tags: {"*": int32}`, "gift_note: string|null")
 }
 
 func TestPythonReadsOurProtobuf(t *testing.T) {

@@ -282,7 +282,9 @@ func (s *session) send(ctx context.Context, p capture.Progress) error {
 		if m.leads() {
 			m.share()
 		} else {
-			m.pos.Blank(m.env, &m.Declaration, m.chunk())
+			m.pos.Blank(m.env, &m.Declaration, m.chunk(), func(i int) capture.Column {
+				return &columnParser{column: m.columns[i], nullZeroDates: m.nullZeroDates}
+			})
 			m.chunk().Next = m.encodePosition()
 		}
 	}

@@ -296,7 +296,7 @@ func (s *session) send(ctx context.Context, p capture.Progress) error {
 	at := make([]position, len(s.members))
 	for i, m := range s.members {
 		m.catchUp()
-		m.pos.Blank(m.env, &m.Declaration, m.chunk)
+		m.pos.Blank(m.env, &m.Declaration, m.chunk, func(i int) capture.Column { return &fieldParser{field: m.fields[i]} })
 		if m.copied == nil {
 			m.chunk.Next = m.encodePosition()
 		}

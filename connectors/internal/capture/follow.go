@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/internal/reread"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // A table that is declared with `from` follows migrations as a copy does:
@@ -71,7 +72,7 @@ func (f *Following) Skips(column string) bool { return slices.Contains(f.Skipped
 func (f *Following) Skip(env connectors.Env, column string) {
 	if !f.Skips(column) {
 		f.Skipped = append(slices.Clip(f.Skipped), column)
-		Warn(env, "the column %s is no longer read, because it is missing or was altered; no result uses it, so you can remove it from the schema", column)
+		Warn(env, "the column %s is no longer read, because it is missing, was altered or does not fit its type; no result uses it, so you can remove it from the schema", column)
 	}
 }
 
@@ -103,16 +104,15 @@ func (f *Following) Step() *reread.Step {
 	return &reread.Step{Before: f.Replaces}
 }
 
-// Blank takes the values of the skipped columns out of a chunk. It first skips those that have got a null against
-// their declaration.
-func (f *Following) Blank(env connectors.Env, d *Declaration, c *Chunk) {
+// Blank takes the values of the skipped columns out of a chunk. It first skips the unused ones with a value that does
+// not fit their declaration. newColumn must return one that the Reader does not have, since that runs meanwhile.
+func (f *Following) Blank(env connectors.Env, d *Declaration, c *Chunk, newColumn func(index int) Column) {
 	if len(d.unused) == 0 || len(c.Rows) == 0 {
 		return
 	}
 	for i, column := range d.Schema.Columns {
 		name := ColumnName(column)
-		isNull := func(r Row) bool { return r.Op != Delete && c.cells[r.cell+i].presence == Null }
-		if !d.Needs(name) && !column.Type.Nullable && slices.ContainsFunc(c.Rows, isNull) {
+		if !d.Needs(name) && !f.Skips(name) && !c.fits(d, i, newColumn(i)) {
 			f.Skip(env, name)
 		}
 		if f.Skips(name) {
@@ -121,6 +121,22 @@ func (f *Following) Blank(env connectors.Env, d *Declaration, c *Chunk) {
 			}
 		}
 	}
+}
+
+// fits reports whether all values of the declared column with an index can be read as its type.
+func (c *Chunk) fits(d *Declaration, index int, column Column) bool {
+	declared := d.Schema.Columns[index].Type
+	parser, values := NewParser(d.Zone), columnar.NewBuffer(declared, len(c.Rows))
+	for row, r := range c.Rows {
+		switch v := c.Value(row, index); {
+		case r.Op == Delete:
+		case v.Presence == Null && !declared.Nullable, v.Presence == TooNew:
+			return false
+		case v.Presence == Present && (len(v.Text) > maxValue || column.Append(parser, values, v.Text) != nil):
+			return false
+		}
+	}
+	return true
 }
 
 // BeginReread makes a chunk without rows begin a replacement, if there is one, at a stamp.
