@@ -41,7 +41,8 @@ func (p *Plan) declareCopy(ctx context.Context) error {
 	for tp, end := range t.ends {
 		whole = whole && end >= state.Own.To[tp.Partition]
 	}
-	switch gone := t.name + " no longer follows a table, since that was renamed, dropped or excluded"; {
+	gone := t.name + " no longer follows a table, since that was renamed, dropped or excluded"
+	switch {
 	case state.UID == "" && p.env.Session != nil: // drivers ignore notes
 		return question.Errorf(NotFound, "%s; millrace query still reads its last rows", gone)
 	case state.UID == "":
