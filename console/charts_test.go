@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/console/internal/consoletest"
-	direct "github.com/millrace/millrace/internal/onengine/ask"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/provisional"
-	"github.com/millrace/millrace/internal/question"
+	direct "github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/log/client"
 )
 

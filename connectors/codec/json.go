@@ -3,7 +3,7 @@ package codec
 import (
 	_ "embed"
 
-	"github.com/millrace/millrace/internal/notation"
+	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )

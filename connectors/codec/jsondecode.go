@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/jsonscan"
-	"github.com/millrace/millrace/internal/notation"
+	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )

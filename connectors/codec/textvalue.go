@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/internal/jsonscan"
-	"github.com/millrace/millrace/internal/notation"
+	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )

@@ -43,7 +43,7 @@ var Layers = []Placement{
 	{"cli/internal/watch", 85},
 	{"cli/internal/memory", 85},
 
-	// In the root's internal, only the packages of onengine stand above the engine.
+	// In the root's internal, only onengine, query/ask and query/infer stand above the engine.
 	{"internal/onengine/embedded", 83},
 	{"internal/onengine/launch", 82},
 	{"registry", 80},
@@ -60,10 +60,10 @@ var Layers = []Placement{
 	{"console/internal/logpipe", 76},
 	{"console/internal/slots", 76},
 	{"pipetest", 80},
-	{"internal/onengine/ask", 76},
+	{"internal/query/ask", 76},
 	{"internal/onengine/pipeview", 75},
 	{"internal/onengine/held", 74},
-	{"internal/onengine/infer", 74},
+	{"internal/query/infer", 74},
 	{"internal/onengine/trialsink", 74},
 
 	{"engine", 72},
@@ -130,7 +130,7 @@ var Layers = []Placement{
 	{"operators/internal/rowbuffer", 45},
 	{"internal/lookup", 45},
 	{"internal/pgcatalog", 45},
-	{"internal/question", 45},
+	{"internal/query/question", 45},
 	{"internal/sql", 44},
 	{"internal/bycolumn", 43},
 	{"internal/dbcopy", 43},
@@ -170,7 +170,7 @@ var Layers = []Placement{
 	// What expressions, formats and windows know of time and of values in text.
 	{"internal/pgtypes", 21},
 	{"internal/scalar", 21},
-	{"internal/notation", 21},
+	{"internal/query/notation", 21},
 	{"internal/calendar", 20},
 
 	// The log, its client and the state store are independent of each other.
@@ -264,7 +264,7 @@ var Importers = map[string][]string{
 	module + "/log": {"cli/internal/nodecmd", "cli/internal/pipecmd", "console/internal/consoletest", "internal/onengine/embedded"},
 	// Kafka's protocol: the dataflow, its exchange, the plan and the operators know none of it.
 	module + "/log/client": {
-		"internal/onengine/ask", "internal/onengine/held", "internal/onengine/infer",
+		"internal/query/ask", "internal/onengine/held", "internal/query/infer",
 		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/forwardtopic", "internal/onengine/launch", "internal/onengine/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
 		"engine/internal/deadletter", "engine/internal/errorreplay", "internal/outputs",

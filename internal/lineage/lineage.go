@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/question"
+	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 )

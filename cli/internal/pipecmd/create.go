@@ -24,7 +24,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/scaffold"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/onengine/infer"
+	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/internal/style"
 	"github.com/millrace/millrace/log/client"

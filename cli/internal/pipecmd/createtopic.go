@@ -7,7 +7,7 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/internal/onengine/infer"
+	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/log/client"
 )
 

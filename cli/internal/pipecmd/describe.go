@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/dbcopy"
-	"github.com/millrace/millrace/internal/onengine/infer"
+	"github.com/millrace/millrace/internal/query/infer"
 )
 
 // urlScheme matches the beginning of a URL.

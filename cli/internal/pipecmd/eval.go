@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/calendar"
-	"github.com/millrace/millrace/internal/onengine/infer"
+	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"

@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/memory"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/calendar"
-	"github.com/millrace/millrace/internal/onengine/ask"
+	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/internal/style"
 )
 

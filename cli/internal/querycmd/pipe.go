@@ -13,7 +13,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/millrace/millrace/internal/onengine/ask"
+	"github.com/millrace/millrace/internal/query/ask"
 )
 
 // A pipe that may never end is sampled for this long after its first line, or up to this size.

@@ -21,7 +21,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/onengine/ask"
+	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/internal/style"
 	"github.com/millrace/millrace/log/client"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/dbcopy"
-	"github.com/millrace/millrace/internal/onengine/infer"
+	"github.com/millrace/millrace/internal/query/infer"
 )
 
 // TargetVariable names the environment variable with the URL to which the pipeline of Database writes.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/onengine/infer"
+	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -4,7 +4,7 @@ import (
 	_ "embed"
 	"strings"
 
-	"github.com/millrace/millrace/internal/onengine/infer"
+	"github.com/millrace/millrace/internal/query/infer"
 )
 
 //go:embed tables.tmpl

@@ -11,8 +11,8 @@ import (
 
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/queries"
-	"github.com/millrace/millrace/internal/onengine/ask"
 	"github.com/millrace/millrace/internal/pgcatalog"
+	"github.com/millrace/millrace/internal/query/ask"
 )
 
 // The SQLSTATEs, by PostgreSQL's names.

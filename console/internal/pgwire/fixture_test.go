@@ -17,8 +17,8 @@ import (
 
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/queries"
-	"github.com/millrace/millrace/internal/onengine/ask"
 	"github.com/millrace/millrace/internal/pgtypes"
+	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/internal/sql"
 )
 

@@ -4,7 +4,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/millrace/millrace/internal/onengine/ask"
+	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

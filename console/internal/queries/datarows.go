@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/calendar"
-	"github.com/millrace/millrace/internal/onengine/ask"
 	"github.com/millrace/millrace/internal/pgtypes"
+	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/logpipe"
-	"github.com/millrace/millrace/internal/onengine/ask"
-	"github.com/millrace/millrace/internal/question"
+	"github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/child"
 	"github.com/millrace/millrace/console/internal/slots"
-	"github.com/millrace/millrace/internal/onengine/ask"
+	"github.com/millrace/millrace/internal/query/ask"
 )
 
 var (

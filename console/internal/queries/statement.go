@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/onengine/ask"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/pgtypes"
-	"github.com/millrace/millrace/internal/question"
+	"github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/sql"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/log/client"

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/onengine/ask"
+	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/internal/testseed"
 )
 

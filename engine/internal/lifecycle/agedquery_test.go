@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/onengine/ask"
+	"github.com/millrace/millrace/internal/query/ask"
 )
 
 // The other laws have compared the sinks with the model. So law 15 compares a query with its sink's transcript,

@@ -1,0 +1,192 @@
+package ask
+
+import (
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/internal/query/infer"
+	"github.com/millrace/millrace/internal/query/question"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// lacking counts the rows of a sink that have no value for a column, because an earlier version wrote them.
+//
+// A query begins with the sink's own types, since a refresh has usually replaced such rows. If some are left in a
+// column that cannot be null, it begins again with a type that can. Retractions count down, so at the end of a
+// table the numbers are those of its last rows.
+type lacking struct {
+	columns           []*lackingColumn // those that the query uses
+	partition, offset string           // the columns with a record's place; "" if no version is known to lack or redefine any
+	versions          []version
+}
+
+type lackingColumn struct {
+	columnar.Column
+	inVersions bool // a version is known to lack it
+	rows       atomic.Int64
+	redefined  bool         // a version has computed it in another way
+	former     atomic.Int64 // the rows that have such a value
+}
+
+// planLacking sets p.lacking, and the steps that give the rows the types of s. A row outside the query's range
+// does not count, unless it lacks the time itself.
+func (p *Plan) planLacking(s *infer.Source, versions []version, in *question.Input) {
+	l := &lacking{versions: versions}
+	var ofTime, others []*lackingColumn
+	timed := p.q.From+p.q.To+p.q.Window != ""
+	for _, c := range s.Columns {
+		name := c.Name()
+		dates := timed && (p.q.Time == "" && name == p.sink().Time || Query{Time: p.q.Time}.Mentions(name))
+		if !p.mayLack(c) || !p.names(name) && !p.namesObjectOf(c) && !dates {
+			continue
+		}
+		used := &lackingColumn{Column: columnar.Column{Name: name, Type: c.Type}}
+		used.inVersions = slices.ContainsFunc(versions, func(v version) bool { return slices.Contains(v.lacks, name) })
+		used.redefined = slices.ContainsFunc(versions, func(v version) bool { return p.sink().Redefines(name, v.Encoding) })
+		if used.inVersions || used.redefined {
+			l.partition, l.offset = p.recordPart(s, in, "partition"), p.recordPart(s, in, "offset")
+		}
+		// Nothing replaces the rows of a stream, and one that is followed cannot begin again.
+		if slices.Contains(p.nullable, name) || used.inVersions && (s.Key == nil || p.env.Follow) {
+			used.Type.Nullable = true
+		}
+		if dates {
+			ofTime = append(ofTime, used)
+		} else {
+			others = append(others, used)
+		}
+	}
+	in.NarrowTime, in.NarrowRest = l.narrowing(ofTime), l.narrowing(others)
+	l.columns, p.lacking = slices.Concat(ofTime, others), l
+}
+
+// narrowing returns the step for some columns, or nil if there are none.
+func (l *lacking) narrowing(columns []*lackingColumn) *question.Narrowing {
+	if columns == nil {
+		return nil
+	}
+	n := &question.Narrowing{Observe: func(b *columnar.Batch) { l.count(columns, b) }}
+	for _, c := range columns {
+		n.Columns = append(n.Columns, c.Name)
+		if !c.Type.Nullable {
+			n.Required = append(n.Required, c.Name)
+		}
+	}
+	if l.offset != "" {
+		n.Columns = append(n.Columns, l.partition, l.offset)
+	}
+	return n
+}
+
+// namesObjectOf reports whether the query may use the object that has a column as its member.
+func (p *Plan) namesObjectOf(c *infer.Column) bool { return len(c.Path) > 1 && p.mentions(c.Path[0]) }
+
+// count counts the rows of b that lack a value, or have a former one.
+func (l *lacking) count(columns []*lackingColumn, b *columnar.Batch) {
+	for _, c := range columns {
+		values := b.Cols[b.Schema.Index(c.Name)]
+		if c.redefined {
+			l.countFormer(b, c)
+		}
+		if values.NullN() == 0 || c.Type.Nullable && !c.inVersions {
+			continue
+		}
+		var rows int64
+		lacks := l.lacks(b, c)
+		for row := range b.Selected() {
+			switch {
+			case !values.IsNull(int(row)) || !lacks(row):
+			case b.Back != nil && b.Back[row]:
+				rows--
+			default:
+				rows++
+			}
+		}
+		c.rows.Add(rows)
+	}
+}
+
+// lacks returns a function that reports whether a row's null in a column is one that the sink would not write now.
+func (l *lacking) lacks(b *columnar.Batch, c *lackingColumn) func(row int32) bool {
+	if !c.Type.Nullable {
+		return func(int32) bool { return true }
+	}
+	versionOf := l.versionsOf(b)
+	return func(row int32) bool { return slices.Contains(versionOf(row).lacks, c.Name) }
+}
+
+// countFormer counts the rows of b whose value in a column an earlier version has computed in another way.
+func (l *lacking) countFormer(b *columnar.Batch, c *lackingColumn) {
+	var rows int64
+	values := b.Cols[b.Schema.Index(c.Name)]
+	versionOf, present := l.versionsOf(b), l.versions[len(l.versions)-1]
+	for row := range b.Selected() {
+		switch {
+		case values.IsNull(int(row)) || !present.Redefines(c.Name, versionOf(row).Encoding):
+		case b.Back != nil && b.Back[row]:
+			rows--
+		default:
+			rows++
+		}
+	}
+	c.former.Add(rows)
+}
+
+// versionsOf returns a function that finds the version of a row of b.
+func (l *lacking) versionsOf(b *columnar.Batch) func(row int32) *version {
+	partitions, offsets := columnar.Int64s(b.Cols[b.Schema.Index(l.partition)]), columnar.Int64s(b.Cols[b.Schema.Index(l.offset)])
+	return func(row int32) *version {
+		i := slices.IndexFunc(l.versions, func(v version) bool { return offsets[row] < v.end(int32(partitions[row])) })
+		return &l.versions[i]
+	}
+}
+
+// checkLacking names the columns that rows have lacked so far. If their types rule that out, it returns errRefit
+// unless a part of the answer is already out.
+func (r *run) checkLacking() error {
+	for _, in := range r.readers {
+		if err := in.checkOwnLacking(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *run) checkOwnLacking() error {
+	if r.lacking == nil {
+		return nil
+	}
+	next := *r.Plan
+	var changed []string
+	for _, c := range r.lacking.columns {
+		if c.former.Load() > 0 {
+			r.note(fmt.Sprintf(incomplete+"%s was computed in another way before an edit, and the rows that have not been written again have those values", c.Name))
+		}
+		switch {
+		case c.rows.Load() <= 0:
+		case c.Type.Nullable:
+			r.note(lacksNote(c.Name))
+		default:
+			next.nullable = append(slices.Clip(next.nullable), c.Name)
+			next.notes = append(slices.Clip(next.notes), lacksNote(c.Name))
+			changed = append(changed, c.Name+": "+c.Type.Declaration()+"|null")
+		}
+	}
+	if changed == nil {
+		return nil
+	}
+	whole := r.whole.with(&next)
+	if err := whole.build(); err != nil {
+		return err
+	}
+	if !r.out.Discard() {
+		return question.Errorf(BadRow, "older records of %s lack values; ask again with %s", r.q.Source, r.spellTypes(changed...))
+	}
+	r.next = whole
+	return errRefit
+}
+
+func lacksNote(column string) string {
+	return fmt.Sprintf("older records lack %s, so it is null in the rows that have not been written again", column)
+}

@@ -1,0 +1,70 @@
+package ask
+
+import (
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/connectors/topic"
+	"github.com/millrace/millrace/internal/query/question"
+)
+
+// seekTime returns the record time from which rows can be in the range, or zero if any can.
+func (p *Plan) seekTime() time.Time {
+	if s := p.settings; !s.From.IsZero() && s.Skew != question.NoLimit {
+		return s.From.Add(-s.Skew)
+	}
+	return time.Time{}
+}
+
+// promisesSkew reports whether the query itself bounds the difference between a row's time and its record's.
+func (p *Plan) promisesSkew() bool { return p.q.Skew != "" && p.settings.Skew != question.NoLimit }
+
+// canSeek reports whether earlier records can be skipped. In a table they cannot, unless the time is in its key.
+func (p *Plan) canSeek() bool {
+	key := p.declared.Key
+	if key != nil && p.topic.sink != nil {
+		return slices.Contains(p.topic.sink.Key, p.chain.TimeColumn)
+	}
+	return key == nil
+}
+
+// topicRange returns the records to read.
+func (p *Plan) topicRange() topic.Range {
+	r := topic.Range{From: map[int32]int64{}, Until: map[int32]int64{}}
+	for tp, end := range p.topic.ends {
+		r.From[tp.Partition], r.Until[tp.Partition] = min(p.topic.from[tp], end), end
+	}
+	// A table's row can be replaced or deleted at any later time.
+	if s := p.settings; !s.To.IsZero() && p.promisesSkew() && p.declared.Key == nil && !p.env.Follow {
+		r.StopAfter = s.To.Add(s.Skew)
+	}
+	return r
+}
+
+// exactShare is by how much a query must stay below Env.MaxRecords for its percentiles to be exact. They take several
+// times as long, and memory for each value, so a chart of a larger topic would exceed the other limits.
+const exactShare = 200
+
+// canKeepValues reports whether the query's percentiles are exact.
+func (p *Plan) canKeepValues() bool {
+	if p.env.MaxRecords == 0 || p.topic == nil {
+		return !p.env.Follow
+	}
+	from := p.topic.from
+	if p.declared.Key != nil { // it may be read whole
+		from = p.topic.starts
+	}
+	var offsets int64
+	for tp, end := range p.topic.ends {
+		offsets += max(end-from[tp], 0)
+	}
+	return offsets <= p.env.MaxRecords/exactShare
+}
+
+// checkRead counts what was read. A range of offsets says nothing: most can be markers, or removed by compaction.
+func (p *Plan) checkRead(records int64) error {
+	if most := p.env.MaxRecords; most > 0 && records > most {
+		return question.Errorf(OverLimit, "the query reads more than the limit of %d records; shorten the range with from, query a pipeline's sink, or use millrace query", most)
+	}
+	return nil
+}

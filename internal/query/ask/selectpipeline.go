@@ -1,0 +1,171 @@
+package ask
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/query/infer"
+	"github.com/millrace/millrace/internal/query/question"
+	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// selectPipeline is Pipeline for a SELECT. A pipeline has stricter rules than the prompt, so it checks the file.
+func (p *Plan) selectPipeline() (string, error) {
+	if p.inputs() == nil {
+		return "", question.Errorf(BadQuery, "a pipeline needs a source, and this query reads none")
+	}
+	for keepRows := false; ; keepRows = true {
+		text := p.selectText(keepRows)
+		_, err := dsl.Parse("the pipeline", []byte(text), dsl.Catalog{Getenv: p.selection.getenv})
+		faults, refused := errors.AsType[spec.Errors](err)
+		switch {
+		case !refused:
+			return text, err
+		case keepRows || faults[0].Rule != "sql-keep-rows":
+			return "", question.Errorf(BadQuery, "a pipeline cannot have this query: %s", strings.TrimSuffix(faults[0].Msg+"; "+faults[0].Hint, "; "))
+		}
+	}
+}
+
+func (p *Plan) selectText(keepRows bool) string {
+	var b, sources, operators strings.Builder
+	var names []string
+	for _, in := range p.inputs() {
+		p.writeInput(&sources, &operators, in)
+		names = append(names, in.name)
+	}
+	p.writeHead(&b, withChecksum(strings.Join(names, "_"), p.q.SQL, p.q.Schema, p.q.Zone, p.q.Records, operators.String()))
+	for _, in := range p.inputs() {
+		in.writeDifferences(&b)
+	}
+	b.WriteString("\nsources:\n" + sources.String())
+	fmt.Fprintf(&b, "\noperators:\n%s  %s:\n", &operators, p.name)
+	if p.sql.windows != nil {
+		b.WriteString("    # Unlike in a query, a row is late if its window has closed; see out_of_order.\n")
+	}
+	query := blockText(p.rewritten())
+	if keepRows {
+		b.WriteString("    sql:\n      keep_rows: true # the state grows with every row of the input\n" + infer.Indent("query: "+query, 6))
+	} else {
+		b.WriteString(infer.Indent("sql: "+query, 4))
+	}
+	b.WriteString("\nsinks:\n")
+	if p.sql.tree.Query.OrderBy != nil || p.q.Limit != "" {
+		b.WriteString("  # A pipeline's results have no order, and only the LIMIT in the SQL. Sort and cut them when you query its sink.\n")
+	}
+	return b.String() + sinkText(p.name)
+}
+
+// writeInput writes an input's source and steps. The last of them has the input's name, and the others a hyphen, which no input has.
+func (p *Plan) writeInput(sources, operators *strings.Builder, in *Plan) {
+	w := pipelineWriter{Plan: in, last: in.name}
+	if column := p.windowTime(in); column != nil {
+		w.Plan = new(*in)
+		w.chain = new(*in.chain)
+		w.chain.TimeColumn, w.chain.Time = column.Name(), column.Ref()
+		w.timed = true
+	}
+	steps := slices.DeleteFunc(slices.Clone(in.chain.Steps), func(s question.Step) bool { return s.Verb == "" || s.Verb == "table" })
+	if len(steps) > 0 {
+		w.last += "-source"
+	}
+	fmt.Fprintf(sources, "  %s:\n%s", infer.Key(w.last), infer.Indent(w.sourceText(), 4))
+	for i, s := range steps {
+		s.Name = in.name + "-" + s.Name
+		if i == len(steps)-1 {
+			s.Name = in.name
+		}
+		w.step(s)
+	}
+	operators.WriteString(w.operators.String())
+}
+
+// windowTime returns the column of an input by which the statement makes windows, or nil.
+func (p *Plan) windowTime(in *Plan) *infer.Column {
+	columns := slices.Clone(in.declared.Columns)
+	for _, part := range in.declared.Record {
+		if part.Value == "time" {
+			columns = append(columns, &infer.Column{Path: []string{part.Name}, Type: columnar.Type{Kind: columnar.Timestamp}})
+		}
+	}
+	for _, w := range p.sql.windows {
+		if name, direct := p.selection.reads[w.Input.Source]; direct && name != in.name {
+			continue
+		}
+		for _, c := range columns {
+			if c.Type.Kind == columnar.Timestamp && strings.EqualFold(c.Path[len(c.Path)-1], w.Time.Path[len(w.Time.Path)-1].Name) {
+				return c
+			}
+		}
+	}
+	return nil
+}
+
+// rewritten returns the statement with the names of its inputs' nodes, and without an ORDER BY that only sorts.
+func (p *Plan) rewritten() string {
+	cut := p.sql.finalSort()
+	text := slices.Delete([]rune(p.q.SQL), cut.From, cut.To)
+	for _, source := range slices.Backward(p.sql.Sources()) {
+		name := p.selection.reads[source]
+		if name == source.Name && !source.Literal || cut.From <= source.From && source.To <= cut.To {
+			continue
+		}
+		spelled := identifier(name)
+		if table := p.sql.bare[source]; table != nil && table.As.Name != "" {
+			spelled += " AS " + identifier(table.As.Name)
+		}
+		if !unicode.IsSpace(text[source.From-1]) && text[source.From-1] != '(' {
+			spelled = " " + spelled
+		}
+		if source.To < len(text) && !unicode.IsSpace(text[source.To]) && !strings.ContainsRune(",);", text[source.To]) {
+			spelled += " "
+		}
+		text = slices.Replace(text, source.From, source.To, []rune(spelled)...)
+	}
+	return strings.TrimSpace(string(text))
+}
+
+// finalSort returns the outermost ORDER BY if it chooses no rows, and otherwise an empty span.
+func (s *Statement) finalSort() syntax.Span {
+	text, q := []rune(s.tree.Text), s.tree.Query
+	if q.OrderBy == nil || q.Limit != nil || q.Offset != nil || q.Select != nil && q.Select.DistinctOn != nil {
+		return syntax.Span{}
+	}
+	for to := q.To; to > q.OrderAt.To; to-- { // the query's span includes any parentheses around it
+		if to < q.To && text[to] != ')' {
+			continue
+		}
+		if _, err := syntax.Parse(string(text[:q.OrderAt.From])+string(text[to:]), nil); err == nil {
+			return syntax.Span{From: q.OrderAt.From, To: to}
+		}
+	}
+	return syntax.Span{}
+}
+
+var plainIdentifier = regexp.MustCompile(`^\w+$`)
+
+// identifier returns a name in quotes, unless the parser takes it without.
+func identifier(name string) string {
+	if s, err := syntax.Parse("SELECT 1 FROM "+name+" AS "+name, nil); err == nil && len(s.Inputs) == 1 && plainIdentifier.MatchString(name) {
+		return name
+	}
+	return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
+}
+
+// blockText returns text as a YAML value in which no variable is substituted. It keeps the lines if it can.
+func blockText(text string) string {
+	quoted := infer.Scalar(text)
+	escaped, err := strconv.Unquote(quoted)
+	if err != nil || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) && r != '\n' && r != '\t' }) {
+		return quoted + "\n"
+	}
+	return "|\n" + infer.Indent(escaped+"\n", 2)
+}

@@ -1,0 +1,202 @@
+package infer
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/millrace/millrace/internal/jsonscan"
+	"github.com/millrace/millrace/internal/query/notation"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// A deeper object stays json. So does one with more members: its keys are probably data.
+const (
+	maxDepth   = 4
+	maxMembers = 50
+)
+
+var errNoObject = errors.New(`a row must be a JSON object with fields, such as {"price": 5}`)
+
+var jsonStart = regexp.MustCompile(`^[\s\x1e\[]*\{\s*["}]`)
+
+func (in *sample) isJSON() bool {
+	head := in.head()
+	if in.named != "" {
+		return in.named == "json"
+	}
+	return jsonStart.MatchString(strings.Join(head, "")) || 2*count(head, isObject) > len(head)
+}
+
+// objects returns the rows that are JSON objects.
+func (in *sample) objects() []string {
+	// Framing does not depend on the schema, and JSON has no header that could be wrong.
+	d, _ := (&Source{Format: "json", Columns: []*Column{textColumn("any")}}).decoder()
+	var objects []string
+	_ = in.eachRow(d, func(row []byte) {
+		if text := string(row); isObject(text) {
+			objects = append(objects, text)
+		}
+	})
+	return objects
+}
+
+func (s *Source) readJSON(in *sample) error {
+	var objects []string
+	if envelope, ok := in.cutEnvelope(); ok && !in.whole {
+		objects = []string{envelope}
+	} else {
+		objects = in.objects()
+	}
+	if len(objects) > 0 && isChange(objects[0]) {
+		return s.readChanges(in, objects)
+	}
+	s.Format, s.Columns = "json", flatten(objectColumns(nil, objects), len(objects))
+	if list := s.findEnvelope(in, objects); list != nil {
+		if err := s.openEnvelope(in, list, objects); err != nil {
+			return err
+		}
+	} else if in.elements != nil {
+		objects = append(objects, in.elements...)
+		s.Columns = flatten(objectColumns(nil, objects), len(objects))
+	}
+	if len(s.Columns) == 0 {
+		return in.whyNoObject()
+	}
+	s.dropStrays()
+	for _, name := range in.hints.Numbers {
+		s.typeNumber(name)
+	}
+	for _, c := range s.Columns {
+		switch k := c.Type.Kind; {
+		case slices.Contains(in.hints.Numbers, c.Name()):
+		case k == columnar.Float64 && allIntegers(c.Values):
+			c.Type.Kind = columnar.JSON // beyond int64, where a float would lose digits
+		case k == columnar.Float64 && s.isMoney(c, "."):
+			s.adopt(c, money)
+		case k != columnar.String && k != columnar.JSON || slices.ContainsFunc(c.Values, isNested):
+		case s.findQuotedNumbers(c):
+		case k == columnar.JSON:
+			s.notef("%s has values of several types and is read as json; convert it with string(), int() or float()", c.Name())
+		}
+	}
+	s.findTimes()
+	return nil
+}
+
+// whyNoObject returns the syntax error of a file that was read whole, or else errNoObject.
+func (in *sample) whyNoObject() error {
+	if in.topic != "" || !in.whole {
+		return errNoObject
+	}
+	text := in.files()[0]
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.NewDecoder(bytes.NewReader(text)).Decode(new(json.RawMessage))); ok {
+		return fmt.Errorf("line %d is not valid JSON: %w", 1+bytes.Count(text[:max(syntax.Offset-1, 0)], []byte("\n")), syntax)
+	}
+	return errNoObject
+}
+
+// objectColumns returns a column, below path, for each member that any of the objects has.
+func objectColumns(path, objects []string) []*Column {
+	var columns []*Column
+	byName := map[string]*Column{}
+	for _, object := range objects {
+		for name, value := range members(object) {
+			c := byName[name]
+			if c == nil {
+				if name == "" || len(columns) == maxColumns {
+					continue
+				}
+				c = textColumn(append(slices.Clone(path), name)...)
+				byName[name], columns = c, append(columns, c)
+			}
+			c.addJSON(value)
+		}
+	}
+	for _, c := range columns {
+		c.Type.Nullable = len(c.Values) < len(objects)
+	}
+	return columns
+}
+
+func (c *Column) addJSON(value string) {
+	c.seen |= notation.OfJSON([]byte(value))
+	switch {
+	case value == "null":
+	case isNested(value):
+		c.add(value, columnar.JSON, columnar.JSON)
+	case value[0] == '"':
+		text := unquote(value)
+		c.add(text, textKind(text), columnar.JSON)
+	default:
+		c.add(value, literalKind(value), columnar.JSON)
+	}
+}
+
+// flatten replaces each column of objects by its members.
+func flatten(columns []*Column, rows int) []*Column {
+	var flat []*Column
+	for _, c := range columns {
+		c.Type.Nullable = len(c.Values) < rows
+		clashes := func(other *Column) bool { return strings.HasPrefix(other.Name(), c.Name()+".") }
+		if c.Type.Kind == columnar.JSON && len(c.Path) < maxDepth && count(c.Values, isObject) == len(c.Values) && !slices.ContainsFunc(columns, clashes) {
+			if inner := objectColumns(c.Path, c.Values); len(inner) > 0 && len(inner) <= maxMembers {
+				flat = append(flat, flatten(inner, rows)...)
+				continue
+			}
+		}
+		flat = append(flat, c)
+	}
+	return flat[:min(len(flat), maxColumns)]
+}
+
+// members yields the names and the JSON values of an object in order, and nothing for other text.
+func members(object string) iter.Seq2[string, string] {
+	return func(yield func(name, value string) bool) {
+		v := []byte(object)
+		for p, mark := jsonscan.SkipSpace(v, 0), byte('{'); p < len(v) && v[p] == mark; mark = ',' {
+			name, colon := valueAfter(object, v, p)
+			if name == "" || name[0] != '"' || colon == len(v) || v[colon] != ':' {
+				return
+			}
+			var value string
+			if value, p = valueAfter(object, v, colon); value == "" || !yield(unquote(name), value) {
+				return
+			}
+		}
+	}
+}
+
+// valueAfter returns the JSON value behind the mark at p, or "", and the index of the next mark. v holds text.
+func valueAfter(text string, v []byte, p int) (value string, next int) {
+	if p = jsonscan.SkipSpace(v, p+1); p == len(v) {
+		return "", p
+	}
+	end, err := jsonscan.SkipValue(v, p)
+	if err != nil {
+		return "", p
+	}
+	return text[p:end], jsonscan.SkipSpace(v, end)
+}
+
+// unquote returns the text of a JSON string.
+func unquote(quoted string) string {
+	if !strings.Contains(quoted, `\`) && utf8.ValidString(quoted) {
+		return quoted[1 : len(quoted)-1]
+	}
+	var text string
+	_ = json.Unmarshal([]byte(quoted), &text) // a bad escape gives "", and the check reports its row
+	return text
+}
+
+func isObject(text string) bool {
+	return strings.HasPrefix(strings.TrimSpace(text), "{") && json.Valid([]byte(text))
+}
+
+func isNested(text string) bool { return strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[") }
