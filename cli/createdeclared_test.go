@@ -80,7 +80,7 @@ sinks:
 		millrace(t, "", "create", path, "--out", "-").want(t, 0, "k: string|null", "Running totals", "may overlap in time")
 	}
 	millrace(t, "", "create", "text").want(t, 2, "'text/*/*'")
-	millrace(t, "", "create", "text/**.csv").want(t, 2, "write */ for each level")
+	millrace(t, "", "create", "text/**.csv", "--out", "-").want(t, 0, "format: csv")
 	millrace(t, "", "create", "empty.parquet").want(t, 2, "it is empty")
 
 	for path, want := range map[string]string{"lkae/": "nothing matches lkae/", "in.csv": "not a Parquet file"} {

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/connectors/internal/textform"
+	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -136,7 +137,7 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 // planContainers reads files that are written once, as the objects of a store are.
 func planContainers(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	return lake.PlanSource(in, lake.SourceOptions{Readers: 1, Every: discoverInterval, Settle: quietPeriod,
-		Open: func(env connectors.Env) (lake.Store, *lake.Pattern, error) {
+		Open: func(env connectors.Env) (lake.Store, *glob.Pattern, error) {
 			files := lake.Local{Dir: env.Dir}
 			pattern, err := files.Pattern(in.Config.Get("path").Text)
 			return files, pattern, err

@@ -2,7 +2,6 @@ package file
 
 import (
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/zeebo/xxh3"
@@ -21,15 +20,15 @@ const (
 // grow, and some file systems do not date their folders.
 type lastListing struct {
 	splits  []connectors.Split
-	folders uint64 // see folderVersion
+	dirs    []string // those that were listed; a new one changes its parent
+	folders uint64   // see folderVersion
 	expires time.Time
 }
 
 // folderVersion returns a hash of the metadata of the pattern's folders, or 0 if a further change might not alter it.
 func (s *source) folderVersion() uint64 {
-	folders, _ := filepath.Glob(filepath.Dir(s.target)) // matches reports the error
 	var b []byte
-	for _, folder := range folders {
+	for _, folder := range s.last.dirs {
 		info, err := os.Stat(folder)
 		if err != nil || time.Since(info.ModTime()).Abs() < coarsestTime {
 			return 0

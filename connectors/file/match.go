@@ -1,10 +1,8 @@
 package file
 
 import (
-	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -34,12 +32,9 @@ func findMatch(matches []match, path string) (int, bool) {
 	return slices.BinarySearchFunc(matches, path, func(m match, path string) int { return strings.Compare(m.path, path) })
 }
 
-// matches returns the regular files that match the pattern, without duplicate links.
-func (s *source) matches() ([]match, error) {
-	paths, err := filepath.Glob(s.target)
-	if err != nil {
-		return nil, fmt.Errorf("path %q is not a valid pattern: %w", s.path, err)
-	}
+// matches returns the regular files that match the pattern, without duplicate links, and the directories that it listed.
+func (s *source) matches() (_ []match, dirs []string) {
+	paths, dirs := s.glob.List()
 	slices.Sort(paths)
 	files := make([]match, 0, len(paths))
 	var links []match
@@ -55,7 +50,7 @@ func (s *source) matches() ([]match, error) {
 		}
 	}
 	if len(links) == 0 {
-		return files, nil
+		return files, dirs
 	}
 	inodes := map[uint64]bool{}
 	for _, f := range files {
@@ -66,5 +61,5 @@ func (s *source) matches() ([]match, error) {
 			files, inodes[l.inode] = append(files, l), true
 		}
 	}
-	return files, nil
+	return files, dirs
 }

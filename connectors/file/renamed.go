@@ -108,7 +108,7 @@ func (s *source) paths() []string {
 	if !s.pattern {
 		return []string{s.target}
 	}
-	matches, _ := s.matches() // Splits reports the error
+	matches, _ := s.matches()
 	paths := make([]string, len(matches))
 	for i, m := range matches {
 		paths[i] = m.path

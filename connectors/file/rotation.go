@@ -131,10 +131,7 @@ func (r *reader) enterNext(files *folder, from string, id identity) (bool, error
 	if id != (identity{}) {
 		paths = append(files.between(r.path, from, id.mtime), r.path)
 	}
-	holders, err := r.source.holders()
-	if err != nil {
-		return false, err
-	}
+	holders := r.source.holders()
 	for _, path := range paths {
 		if !files.seen[path].filled || path == r.path && files.isRestored(path, from) {
 			continue

@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/lake"
+	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -44,6 +45,7 @@ type source struct {
 	env     connectors.Env
 	target  string // path, absolute
 	pattern bool
+	glob    *glob.Pattern // of target, if pattern is set
 	logger  *slog.Logger
 	record  []string // the metadata columns to produce
 
@@ -92,11 +94,21 @@ func newSource(o sourceOptions, env connectors.Env) (*source, error) {
 		return nil, err
 	}
 	logger := cmp.Or(env.Logger, slog.New(slog.DiscardHandler))
-	_, err = os.Stat(target)
-	return &source{
-		sourceOptions: o, env: env, target: target, logger: logger, record: env.Record(), pattern: err != nil && strings.ContainsAny(target, "*?["),
+	s := &source{
+		sourceOptions: o, env: env, target: target, logger: logger, record: env.Record(),
 		claims: map[string]claim{}, pipes: map[string]*pipe{}, renamed: map[string]string{},
-	}, nil
+	}
+	if _, err := os.Stat(target); err == nil || !glob.HasWildcard(target) {
+		return s, nil
+	}
+	if strings.HasSuffix(filepath.ToSlash(o.path), "/") { // Absolute may have dropped the slash
+		target += "/"
+	}
+	s.pattern = true
+	if s.glob, err = glob.ParsePath(target); err != nil {
+		return nil, fmt.Errorf("path %q is not a valid pattern: %w", o.path, err)
+	}
+	return s, nil
 }
 
 // Resume implements connectors.Resumer.
@@ -131,6 +143,7 @@ func (s *source) Splits(context.Context) ([]connectors.Split, error) {
 	paths := []string{s.target}
 	s.gone = nil
 	var folders uint64
+	var dirs []string
 	if s.keepsFiles() {
 		defer s.watchDescriptors()
 	}
@@ -143,10 +156,8 @@ func (s *source) Splits(context.Context) ([]connectors.Split, error) {
 			}
 			s.takeResumed()
 		}
-		matches, err := s.matches()
-		if err != nil {
-			return nil, err
-		}
+		var matches []match
+		matches, dirs = s.matches()
 		sortMatches(matches)
 		s.noteReturned(matches)
 		if paths = s.unread(matches); len(paths) == 0 {
@@ -166,7 +177,7 @@ func (s *source) Splits(context.Context) ([]connectors.Split, error) {
 	for i, p := range paths {
 		splits[i] = connectors.Split{ID: s.names.idOf(p), Partition: int32(i)}
 	}
-	s.last = lastListing{splits, folders, time.Now().Add(time.Duration(max(len(splits), len(s.committed))) * listingCost)}
+	s.last = lastListing{splits, dirs, folders, time.Now().Add(time.Duration(max(len(splits), len(s.committed))) * listingCost)}
 	return splits, nil
 }
 
@@ -187,12 +198,12 @@ func (s *source) mayWait() error {
 	if len(s.committed) > 0 {
 		return nil
 	}
-	if _, err := os.Stat(filepath.Dir(s.target)); s.follow && err == nil {
-		return nil
+	dir := filepath.Dir(s.target)
+	if s.pattern {
+		dir = filepath.Clean(s.glob.Folder())
 	}
-	if strings.Contains(s.path, "**") {
-		return fmt.Errorf("no file matches %s: ** crosses folders only for Parquet and Avro, so write */ for each level of folders; "+
-			"a folder such as day=1 is no column of text either, but `record: {path: path}` gives the path", s.target)
+	if _, err := os.Stat(dir); s.follow && err == nil {
+		return nil
 	}
 	return fmt.Errorf("no file matches %s: check the path (a relative one starts from the directory in which the command runs)", s.target)
 }
@@ -283,12 +294,12 @@ func (s *source) folders() func(path string) *folder {
 }
 
 // holders maps each matching path to the split that reads or has read the file. It can omit those that name their split.
-func (s *source) holders() (map[string]string, error) {
+func (s *source) holders() map[string]string {
 	if !s.pattern {
-		return nil, nil
+		return nil
 	}
-	matches, err := s.matches()
-	return s.holdersOf(matches, s.folders()), err
+	matches, _ := s.matches()
+	return s.holdersOf(matches, s.folders())
 }
 
 // holdersOf is holders for matches, which it sorts by path.
@@ -409,8 +420,7 @@ func (s *source) setIdle(split string, idle bool) {
 
 // hasOwnSplit reports whether path itself matches the pattern.
 func (s *source) hasOwnSplit(path string) bool {
-	ok, _ := filepath.Match(filepath.Clean(s.target), path) // Glob returns clean paths
-	return s.pattern && ok
+	return s.pattern && s.glob.Match(filepath.ToSlash(path))
 }
 
 // stillFound returns the files in past that match the pattern under a name other than the split's.

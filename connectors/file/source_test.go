@@ -174,7 +174,6 @@ func TestSourceFaults(t *testing.T) {
 	}{
 		{"missing.csv", "no file matches", nil},
 		{"*.json", "no file matches", nil},
-		{"[", "is not a valid pattern", nil},
 		{"sub", "is a directory", nil},
 		{"other.csv", "no column n in the column names (line 1), which are a, b", nil},
 		{"other.csv", "is not a file position", []byte("abc")},
@@ -182,6 +181,9 @@ func TestSourceFaults(t *testing.T) {
 		if err := open(test.path, "csv", test.pos); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: %v, want %s", test.path, err, test.want)
 		}
+	}
+	if _, err := newSource(sourceOptions{path: "["}, connectors.Env{Dir: dir}); err == nil || !strings.Contains(err.Error(), "is not a valid pattern") {
+		t.Errorf("an open set: %v", err)
 	}
 	if err := open("empty.csv", "csv", nil); err != nil {
 		t.Errorf("an empty file: %v", err)

@@ -88,10 +88,7 @@ type listing struct {
 func (w *tableSource) look() (listing, error) {
 	var all []match
 	if w.files.pattern {
-		var err error
-		if all, err = w.files.matches(); err != nil {
-			return listing{}, err
-		}
+		all, _ = w.files.matches()
 	} else if info, err := os.Stat(w.files.target); err == nil {
 		all = []match{matchOf(w.files.target, info)}
 	} else if !isMissing(err) {

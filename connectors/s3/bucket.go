@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/lake"
+	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/internal/objectstore"
 )
 
@@ -15,7 +16,7 @@ import (
 type bucket struct{ *objectstore.Bucket }
 
 // List implements lake.Store.
-func (b bucket) List(ctx context.Context, p *lake.Pattern, found func(lake.Object) bool) error {
+func (b bucket) List(ctx context.Context, p *glob.Pattern, found func(lake.Object) bool) error {
 	return b.Bucket.List(ctx, objectstore.Listing{Prefix: p.Prefix, Recursive: p.Depth != 0}, func(o objectstore.Object) bool {
 		return found(lake.Object{Key: o.Key, Size: o.Size, Version: o.ETag, Modified: o.Modified})
 	})

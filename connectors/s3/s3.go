@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/connectors/internal/s3conf"
 	"github.com/millrace/millrace/connectors/internal/textform"
+	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/internal/objectstore"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -79,13 +80,13 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	pattern, err := lake.ParsePattern(key)
+	pattern, err := glob.Parse(key)
 	if err != nil {
 		return nil, spec.Errorf(in.Config.Get("url").Pos, "range", "url is not a valid pattern: %v", err)
 	}
 	return lake.PlanSource(in, lake.SourceOptions{
 		Readers: int(in.Config.Get("readers").Int), Every: in.Config.Get("every").Duration,
-		Open: func(env connectors.Env) (lake.Store, *lake.Pattern, error) { return bucket{a.open(env)}, pattern, nil },
+		Open: func(env connectors.Env) (lake.Store, *glob.Pattern, error) { return bucket{a.open(env)}, pattern, nil },
 	})
 }
 
@@ -119,7 +120,7 @@ func describe(ctx context.Context, env connectors.Env, url, _ string) (*connecto
 	if !ok {
 		return nil, errURL
 	}
-	pattern, err := lake.ParsePattern(key)
+	pattern, err := glob.Parse(key)
 	if err != nil {
 		return nil, fmt.Errorf("the URL is not a valid pattern: %w", err)
 	}

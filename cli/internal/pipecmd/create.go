@@ -24,6 +24,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/scaffold"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/internal/style"
@@ -229,7 +230,7 @@ func guessFile(ctx context.Context, path string) (*infer.Source, error) {
 	source, err := infer.Containers(ctx, written)
 	if source == nil && err == nil {
 		err = infer.CheckText(path)
-		if matches, _ := filepath.Glob(path); err == nil && (len(matches) == 0 || matches[0] == path) {
+		if matches := glob.Paths(path); err == nil && (len(matches) == 0 || matches[0] == path) {
 			err = checkSampleFile(path, "create")
 		}
 		if err == nil {

@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/onengine/pipeview"
 	"github.com/millrace/millrace/internal/shell"
@@ -75,7 +75,7 @@ func readAgain(g *dsl.Graph) string {
 // explainEmptyFile explains why a file source read nothing.
 func explainEmptyFile(g *dsl.Graph, n *dsl.Node, resumed, remote bool) string {
 	pattern := n.Config.Get("path")
-	names, _ := filepath.Glob(pattern.Text)
+	names := glob.Paths(pattern.Text)
 	var size int64
 	for _, name := range names {
 		if info, err := os.Stat(name); err == nil {

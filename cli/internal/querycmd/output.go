@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/memory"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/internal/style"
 )
@@ -62,10 +63,12 @@ func (cmd *command) checkOut(source string) error {
 func reads(source, path string) bool {
 	in, errIn := os.Stat(source)
 	out, errOut := os.Stat(path)
+	if glob.HasWildcard(source) && strings.HasSuffix(source, "/") { // Abs drops the slash
+		source += "**"
+	}
 	source, _ = filepath.Abs(source)
 	path, _ = filepath.Abs(path)
-	matches, _ := filepath.Match(source, path)
-	return matches || errIn == nil && errOut == nil && os.SameFile(in, out)
+	return glob.Covers(source, path) || errIn == nil && errOut == nil && os.SameFile(in, out)
 }
 
 func (cmd *command) answer(ctx context.Context, plan *ask.Plan) error {

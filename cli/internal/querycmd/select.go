@@ -3,7 +3,6 @@ package querycmd
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/internal/sql/syntax"
 )
@@ -34,7 +34,7 @@ func isSQL(argument string) bool {
 	if !syntax.IsQuery(argument) && !otherSQL.MatchString(argument) {
 		return false
 	}
-	matches, _ := filepath.Glob(argument)
+	matches := glob.Paths(argument)
 	return matches == nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/topicname"
 )
@@ -52,7 +53,7 @@ func (cmd *command) kindOf(c *cobra.Command, source string) (sourceKind, error) 
 	case missing == nil, infer.IsS3(source):
 	case strings.Contains(source, "://"):
 		return 0, term.Usagef("query reads only s3:// URLs; pipe a download to millrace query -, or see millrace create for databases")
-	case errors.Is(missing, fs.ErrNotExist) && !strings.ContainsAny(source, "*?["):
+	case errors.Is(missing, fs.ErrNotExist) && !glob.HasWildcard(source):
 		return 0, fmt.Errorf("file %s does not exist", source)
 	}
 	return files, nil

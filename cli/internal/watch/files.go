@@ -6,10 +6,10 @@ import (
 	"context"
 	"maps"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/internal/wait"
 )
 
@@ -39,7 +39,7 @@ func Inputs(g *dsl.Graph) *Files {
 	return Paths(func() (paths []string) {
 		for _, n := range g.Nodes {
 			if n.Kind == dsl.Source && n.Verb == "file" {
-				matches, _ := filepath.Glob(n.Config.Get("path").Text) // the source reports a bad pattern
+				matches := glob.Paths(n.Config.Get("path").Text) // the source reports a bad pattern
 				paths = append(paths, matches[max(0, len(matches)-maxInputs):]...)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -27,12 +28,12 @@ var errNoSchema = &connectors.SetupError{Problem: "it holds no schema, as Parque
 
 // Describe returns the format of the objects, and a schema that reads those of all ages, with the columns in their
 // folders' names. narrowed is set if the source needs that pattern in place of p, to pass over other objects.
-func Describe(ctx context.Context, store Store, p *Pattern) (d *connectors.Description, narrowed string, err error) {
+func Describe(ctx context.Context, store Store, p *glob.Pattern) (d *connectors.Description, narrowed string, err error) {
 	objects, err := sample(ctx, store, p)
 	if err != nil {
-		return nil, "", fmt.Errorf("list %s: %w", store.Name(p.text), err)
+		return nil, "", fmt.Errorf("list %s: %w", store.Name(p.String()), err)
 	} else if len(objects) == 0 {
-		return nil, "", noMatch(store.Name(p.text))
+		return nil, "", noMatch(store.Name(p.String()))
 	}
 	return describe(ctx, store, p, objects, describedObjects)
 }
@@ -75,7 +76,7 @@ type variant struct {
 	schema *columnar.Schema
 }
 
-func describe(ctx context.Context, store Store, p *Pattern, objects []Object, most int) (_ *connectors.Description, narrowed string, err error) {
+func describe(ctx context.Context, store Store, p *glob.Pattern, objects []Object, most int) (_ *connectors.Description, narrowed string, err error) {
 	d := &description{store: store}
 	defer d.close()
 	for _, o := range spread(objects, most) {
@@ -163,10 +164,10 @@ func (d *description) allRead(columns *columnar.Schema) bool {
 }
 
 // narrow returns a pattern without the other objects, or "" if their extension does not tell them apart.
-func (d *description) narrow(p *Pattern) string {
+func (d *description) narrow(p *glob.Pattern) string {
 	extension, other := path.Ext(d.own[0].Key), d.store.Name(d.others[0].Key)
 	has := func(o Object) bool { return path.Ext(o.Key) == extension }
-	narrowed, ok := p.withExtension(extension)
+	narrowed, ok := withExtension(p, extension)
 	if !ok || slices.ContainsFunc(d.others, has) || slices.ContainsFunc(d.own, func(o Object) bool { return !has(o) }) {
 		d.notef("%s is no file of the format %s, and stops the run; move it away, or narrow the pattern.", other, d.format.Name)
 		return ""
@@ -176,7 +177,7 @@ func (d *description) narrow(p *Pattern) string {
 }
 
 // withFolders adds the columns that only the folders of the objects have.
-func (d *description) withFolders(p *Pattern, objects []Object, columns []columnar.Column) []columnar.Column {
+func (d *description) withFolders(p *glob.Pattern, objects []Object, columns []columnar.Column) []columnar.Column {
 	seen := map[string]bool{}
 	for _, o := range objects {
 		for _, v := range folderValues(o.Key) {
@@ -188,7 +189,7 @@ func (d *description) withFolders(p *Pattern, objects []Object, columns []column
 			case !slices.ContainsFunc(columns, func(c columnar.Column) bool { return topName(c) == v.name }):
 				columns = append(columns, columnar.Column{Name: v.name, Type: columnar.Type{Kind: columnar.String, Nullable: true}})
 				d.notef("Column %s is in the names of folders, and can also be declared as a number, date or timestamp.", v.name)
-			case v.end > p.spelled(o.Key):
+			case v.end > spelledBytes(p, o.Key):
 				d.notef("Column %s is in the files and in the names of folders, whose values replace those of the files.", v.name)
 			}
 		}

@@ -54,7 +54,7 @@ func (s *source) folderColumns(key string, has func(c columnar.Column, forWarnin
 			f.warnf("the folders %s=%s are read as the empty text; if they hold nulls, declare the column string|null", c.Name, nullFolder)
 		}
 		value, err := v.constant(c, s.in.Format.Config)
-		switch spelled := v.end <= s.pattern.spelled(key); {
+		switch spelled := v.end <= spelledBytes(s.pattern, key); {
 		case spelled && has(c, false):
 			inside = append(inside, c)
 			if used {

@@ -1,6 +1,7 @@
 package lake
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -19,7 +21,7 @@ type Local struct {
 }
 
 // Pattern parses a path. One that exists is taken as it is, even if it has wildcards.
-func (l Local) Pattern(path string) (*Pattern, error) {
+func (l Local) Pattern(path string) (*glob.Pattern, error) {
 	key := filepath.ToSlash(filepath.Clean(path))
 	if key == "." {
 		key = ""
@@ -30,12 +32,9 @@ func (l Local) Pattern(path string) (*Pattern, error) {
 		if info.IsDir() && key != "" {
 			key = strings.TrimSuffix(key, "/") + "/"
 		}
-		return Literal(key), nil
+		return glob.Literal(key), nil
 	}
-	if strings.HasSuffix(filepath.ToSlash(path), "/") {
-		key += "/"
-	}
-	p, err := ParsePattern(key)
+	p, err := glob.ParsePath(path)
 	if err != nil {
 		return nil, fmt.Errorf("path %q is not a valid pattern: %w", path, err)
 	}
@@ -46,43 +45,31 @@ func (l Local) Pattern(path string) (*Pattern, error) {
 func (Local) Name(key string) string { return key }
 
 // List implements Store.
-func (l Local) List(ctx context.Context, p *Pattern, found func(Object) bool) error {
-	folder := p.Prefix[:strings.LastIndexByte(p.Prefix, '/')+1]
-	dir, err := Absolute(l.Dir, filepath.FromSlash(folder))
+func (l Local) List(ctx context.Context, p *glob.Pattern, found func(Object) bool) error {
+	dir, err := Absolute(l.Dir, filepath.FromSlash(p.Folder()))
 	if err != nil {
 		return err
 	}
-	if err = walk(ctx, filepath.Clean(dir), folder, p, p.Depth, found); err == fs.SkipAll {
+	err = p.Walk(dir, func(e glob.Entry) error {
+		spelled := len(e.Key)-len(e.Name()) < len(p.Prefix)
+		switch {
+		case !spelled && isHidden(e.Name()):
+			return fs.SkipDir
+		case e.Enters && !e.IsDir() && p.Depth < 0 && e.Key != p.Prefix: // a link such as "latest" would repeat a folder's rows
+			return fs.SkipDir
+		case e.Enters:
+			return ctx.Err()
+		}
+		info, err := os.Stat(e.Path)
+		if err == nil && info.Mode().IsRegular() && !found(objectOf(e.Key, info)) {
+			return fs.SkipAll
+		}
+		return unlessGone(err)
+	}, unlessGone)
+	if err == fs.SkipAll {
 		return nil
 	}
-	return err
-}
-
-// walk lists a directory and depth levels below it. folder is its key.
-func walk(ctx context.Context, dir, folder string, p *Pattern, depth int, found func(Object) bool) error {
-	entries, err := os.ReadDir(dir)
-	if err = errors.Join(unlessGone(err), ctx.Err()); err != nil {
-		return err
-	}
-	for _, e := range entries {
-		key, path := folder+e.Name(), filepath.Join(dir, e.Name())
-		spelled := len(folder) < len(p.Prefix)
-		if spelled && !strings.HasPrefix(key, p.Prefix) || !spelled && isHidden(e.Name()) || p.text == p.Prefix && spelled && key != p.Prefix {
-			continue
-		}
-		switch info, statErr := os.Stat(path); {
-		case statErr != nil:
-			err = unlessGone(statErr)
-		case info.Mode().IsRegular() && !found(objectOf(key, info)):
-			err = fs.SkipAll
-		case info.IsDir() && (depth > 0 || depth < 0 && (e.IsDir() || key == p.Prefix)): // links could lead in circles
-			err = walk(ctx, path, key+"/", p, depth-1, found)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(err, ctx.Err())
 }
 
 func unlessGone(err error) error {

@@ -3,6 +3,8 @@ package lake
 import (
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/glob"
 )
 
 func TestPatterns(t *testing.T) {
@@ -17,20 +19,20 @@ func TestPatterns(t *testing.T) {
 		{"t/[a-c][!x][[]", "t/ay[", "t/ax[ t/dy[ t/a/["},
 		{"_t/_*", "_t/_a", "_t/a"},
 	} {
-		p, err := ParsePattern(test.pattern)
+		p, err := glob.Parse(test.pattern)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for keys, want := range map[string]bool{test.matches: true, test.others: false} {
 			for key := range strings.FieldsSeq(keys) {
-				if p.Match(key) != want {
+				if selects(p, key) != want {
 					t.Errorf("%q matches %q: want %t", test.pattern, key, want)
 				}
 			}
 		}
 	}
 	for _, invalid := range []string{"a[", "a[]", "a[z-a]"} {
-		if _, err := ParsePattern(invalid); err == nil {
+		if _, err := glob.Parse(invalid); err == nil {
 			t.Errorf("%q is accepted", invalid)
 		}
 	}

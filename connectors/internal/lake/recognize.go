@@ -125,7 +125,7 @@ type clue struct {
 }
 
 func (s *source) cluesOf(o Object) [4]clue {
-	return [4]clue{{0, s.store.Name(o.Key)}, {1, o.Key[s.pattern.spelled(o.Key):]}, {2, o.Version}, {3, strconv.FormatInt(o.Inode, 10)}}
+	return [4]clue{{0, s.store.Name(o.Key)}, {1, o.Key[spelledBytes(s.pattern, o.Key):]}, {2, o.Version}, {3, strconv.FormatInt(o.Inode, 10)}}
 }
 
 func indexKnown(all []*known) map[clue][]*known {

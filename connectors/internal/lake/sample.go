@@ -7,15 +7,16 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/glob"
 )
 
 // maxSampled limits the objects among which a sample is chosen.
 const maxSampled = 5000
 
 // listMatches returns up to limit objects that match and are not empty, sorted by name.
-func listMatches(ctx context.Context, store Store, p *Pattern, limit int) (objects []Object, err error) {
+func listMatches(ctx context.Context, store Store, p *glob.Pattern, limit int) (objects []Object, err error) {
 	err = store.List(ctx, p, func(o Object) bool {
-		if o.Size > 0 && p.Match(o.Key) {
+		if o.Size > 0 && selects(p, o.Key) {
 			objects = append(objects, o)
 		}
 		return len(objects) < limit
@@ -25,7 +26,7 @@ func listMatches(ctx context.Context, store Store, p *Pattern, limit int) (objec
 }
 
 // sample returns up to maxSampled objects that match, the newest first.
-func sample(ctx context.Context, store Store, p *Pattern) ([]Object, error) {
+func sample(ctx context.Context, store Store, p *glob.Pattern) ([]Object, error) {
 	objects, err := listMatches(ctx, store, p, maxSampled)
 	slices.SortStableFunc(objects, func(a, b Object) int { return a.Modified.Compare(b.Modified) })
 	slices.Reverse(objects)

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/textform"
+	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -29,7 +30,7 @@ type SourceOptions struct {
 	// been unchanged for that long, and takes one that it cannot open as incomplete.
 	Settle time.Duration
 	// Open returns the store and what to read in it. It contacts nothing.
-	Open func(connectors.Env) (Store, *Pattern, error)
+	Open func(connectors.Env) (Store, *glob.Pattern, error)
 }
 
 type sourcePlan struct {
@@ -85,7 +86,7 @@ func LookupFormat(f connectors.Format, cfg spec.Config) (*codec.Format, error) {
 type source struct {
 	*sourcePlan
 	store   Store
-	pattern *Pattern
+	pattern *glob.Pattern
 	env     connectors.Env
 	want    []string
 	logger  *slog.Logger
@@ -194,7 +195,7 @@ func (s *source) list(ctx context.Context, since time.Time) ([]Object, error) {
 }
 
 // name returns the pattern as users know it.
-func (s *source) name() string { return s.store.Name(s.pattern.text) }
+func (s *source) name() string { return s.store.Name(s.pattern.String()) }
 
 func (s *source) owns(split connectors.Split, name string) bool {
 	return xxh3.HashString(name)%uint64(s.Readers) == uint64(split.Partition)

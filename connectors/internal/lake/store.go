@@ -10,6 +10,8 @@ import (
 	"errors"
 	"io"
 	"time"
+
+	"github.com/millrace/millrace/internal/glob"
 )
 
 // ErrChanged means that an object was replaced or removed after it was listed.
@@ -31,7 +33,7 @@ type Store interface {
 	// Name returns what users call an object: its key after a fixed prefix. Marks are stored under it.
 	Name(key string) string
 	// List calls found, in any order, until it returns false. It may include objects that do not match.
-	List(ctx context.Context, p *Pattern, found func(Object) bool) error
+	List(ctx context.Context, p *glob.Pattern, found func(Object) bool) error
 	// Open returns the listed version of an object, whose reads last as long as ctx. Either fails with
 	// ErrChanged if that version is gone.
 	Open(ctx context.Context, o Object) (Content, error)

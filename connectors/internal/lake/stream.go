@@ -259,5 +259,5 @@ func (r *streamReader) moveMarks(findings []finding) {
 // matches reports whether a listing would have an object of that name.
 func (s *source) matches(name string) bool {
 	key, ok := strings.CutPrefix(name, s.store.Name(""))
-	return ok && s.pattern.Match(key)
+	return ok && selects(s.pattern, key)
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/internal/topicname"
 )
@@ -39,11 +40,9 @@ func verbOf(path string) (verb, key string) {
 
 // CheckText refuses a folder, an empty file and a pattern without matches.
 func CheckText(path string) error {
-	switch matches, _ := filepath.Glob(path); {
+	switch matches := glob.Paths(path); {
 	case isFolder(path):
 		return fmt.Errorf("%s is a folder; name a file in it, or a pattern such as %s", path, shell.Quote(patternIn(path)))
-	case len(matches) == 0 && strings.Contains(path, "**"):
-		return fmt.Errorf("no file matches the pattern %s; ** crosses folders only for Parquet and Avro, so for text write */ for each level", path)
 	case len(matches) == 0 && strings.Contains(path, "*"):
 		return fmt.Errorf("no file matches the pattern %s", path)
 	}
@@ -56,7 +55,7 @@ func CheckText(path string) error {
 // patternIn returns the pattern of the first level of a folder that has files.
 func patternIn(folder string) string {
 	for pattern := filepath.Join(folder, "*"); ; pattern = filepath.Join(pattern, "*") {
-		matches, _ := filepath.Glob(pattern)
+		matches := glob.Paths(pattern)
 		if len(matches) == 0 {
 			return filepath.Join(folder, "*")
 		}

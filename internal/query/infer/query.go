@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -53,7 +53,7 @@ func FilesForQuery(ctx context.Context, env connectors.Env, path string, hints H
 		return nil, err
 	}
 	in := &sample{path: path, query: true, thorough: thorough, hints: hints, maxLines: SampleRecords, maxBytes: SampleBytes, checkRows: checkRows}
-	paths, _ := filepath.Glob(path)
+	paths := glob.Paths(path)
 	for _, match := range paths {
 		in.addFolders(match)
 	}

@@ -7,13 +7,13 @@ import (
 	"io"
 	"math"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/log/client"
@@ -77,7 +77,7 @@ func (s *Source) ScannedTopic(ctx context.Context, cl *client.Client, from, to l
 func (in *sample) endsWithTotals() bool {
 	delimiter := in.dialect().delimiter
 	separates := func(r rune) bool { return r == delimiter || r == '"' || r == '\r' || r == '\n' }
-	paths, _ := filepath.Glob(in.path)
+	paths := glob.Paths(in.path)
 	return slices.ContainsFunc(paths, func(path string) bool {
 		_, rows, _ := bytes.Cut(tailOf(path), []byte("\n")) // the first line is cut, or has the names
 		return slices.ContainsFunc(bytes.FieldsFunc(rows, separates), notation.IsTotal)
