@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/console/internal/consoletest"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/outputs"
-	"github.com/millrace/millrace/internal/provisional"
 	direct "github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/log/client"
@@ -148,7 +148,7 @@ func TestChartOfATableWithOutdatedRecords(t *testing.T) {
 	h.set(0, 1)
 	h.set(0, 2)
 	h.equal("1", h.compare())
-	for key, value := range outputs.OutdatedRecords("hours", "hours", 1, h.mark(), []provisional.Rows{{Hash: 1, Count: 1}}) {
+	for key, value := range outputs.OutdatedRecords("hours", "hours", 1, h.mark(), []connector.ProvisionalRows{{Hash: 1, Count: 1}}) {
 		h.put("shop.pipeline-status", 0, []byte(key), value)
 	}
 	h.equal("2", h.compare())

@@ -5,6 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -72,7 +73,7 @@ func (a *aligner) Process(_ int, b *columnar.Batch, out operators.Output) error 
 	return out.Emit(a.align(b))
 }
 
-// SelectTombstones implements forward.Selector.
+// SelectTombstones implements operator.TombstoneSelector.
 func (a *aligner) SelectTombstones(b *columnar.Batch, emit func(string, *columnar.Batch) error) error {
 	return emit("", a.align(b))
 }
@@ -91,3 +92,5 @@ func (*aligner) Open(*operators.Context) error                      { return nil
 func (*aligner) Timer(int32, []byte, int64, operators.Output) error { return nil }
 func (*aligner) Watermark(int64, operators.Output) error            { return nil }
 func (*aligner) Close() error                                       { return nil }
+
+var _ operator.TombstoneSelector = (*aligner)(nil)

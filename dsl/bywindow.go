@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 )
 
 // ByWindow describes an operator behind `emit: on_change` that keeps the rows of each tumbling window apart. Once a
@@ -81,7 +81,7 @@ func markByWindow(g *Graph) {
 // canForget is false for a program's own operator that has replaced a built-in one.
 func canForget(n *Node) bool {
 	op, err := n.Op.New()
-	_, forgets := op.(stored.Forgetter)
+	_, forgets := op.(operator.Forgetter)
 	return forgets && err == nil
 }
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/dbcopy"
-	"github.com/millrace/millrace/internal/tabletopic"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -15,11 +15,11 @@ import (
 // query finds them, and the dashboard chooses the axes that the file omits.
 
 // topicsOf returns the template of a sink that copies a database to topics, or "".
-func topicsOf(n *Node) tabletopic.Template {
+func topicsOf(n *Node) connector.TopicTemplate {
 	if n.Kind != Sink || n.Verb != "topic" || !dbcopy.WritesTables(n.Sink) {
 		return ""
 	}
-	return tabletopic.Template(n.Sink.Target)
+	return connector.TopicTemplate(n.Sink.Target)
 }
 
 // readsCopy makes a chart read a topic, and reports whether that is one of a copy.
@@ -47,7 +47,7 @@ func (r *reader) adviseCopy(c *chartDraft, name string) *spec.Error {
 	if dbcopy.OriginOf(n.Source) == nil {
 		return nil
 	}
-	template := tabletopic.Template(n.Name + ".{table}")
+	template := connector.TopicTemplate(n.Name + ".{table}")
 	add := fmt.Sprintf("add the sink %s_topics: {from: %[1]s, topic: %q}, and ", n.Name, template)
 	for _, sink := range r.graph.Nodes {
 		if topicsOf(sink) != "" && sink.Inputs[0][0].From == n {

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// This file checks and marks the ways to the sinks that forward records; see package forward.
+// This file checks and marks the ways to the sinks that forward records; see internal/contract/connector/forward.go.
 
 func (d *draft) forwards() bool {
 	return d.Kind == Sink && d.Verb == "topic" && d.Config.Values["forward"].Bool

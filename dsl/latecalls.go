@@ -4,15 +4,15 @@ import (
 	"errors"
 	"maps"
 
-	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/spec"
 )
 
 // WithLateCalls returns the same pipeline, in which some calls of its aggregates, by operator, were added when input was
 // gone. Their columns allow null, so it fails if something that reads them does not. The engine calls it with what the
 // log has recorded.
-func (g *Graph) WithLateCalls(late map[string]bycolumn.Late) (*Graph, error) {
-	rules, had := g.rules, map[string]bycolumn.Late{}
+func (g *Graph) WithLateCalls(late map[string]operator.LateCalls) (*Graph, error) {
+	rules, had := g.rules, map[string]operator.LateCalls{}
 	if rules.late != nil {
 		had = *rules.late
 	}
@@ -36,7 +36,7 @@ func (rules Legacy) configOf(n *Node) spec.Config {
 	if rules.late != nil && len((*rules.late)[n.Name]) > 0 {
 		c.Values = maps.Clone(c.Values)
 		(*rules.late)[n.Name].AddTo(c)
-		c.Values[bycolumn.ShowLacking] = spec.Value{Bool: n.part != nil}
+		c.Values[operator.ShowLacking] = spec.Value{Bool: n.part != nil}
 	}
 	return c
 }

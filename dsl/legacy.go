@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -29,9 +29,9 @@ type Legacy struct {
 	// RankedFirstRows makes the first row of each key a table, even in a query with expire.
 	RankedFirstRows bool
 
-	separate bool                      // see Graph.WithChangefeeds
-	late     *map[string]bycolumn.Late // see Graph.WithLateCalls; a pointer keeps Legacy comparable
-	narrow   *[]string                 // see Graph.WithNarrowJoins
+	separate bool                           // see Graph.WithChangefeeds
+	late     *map[string]operator.LateCalls // see Graph.WithLateCalls; a pointer keeps Legacy comparable
+	narrow   *[]string                      // see Graph.WithNarrowJoins
 
 	integers    *[]string // see Graph.WithIntegerQueries
 	allIntegers bool      // that rule holds for every query

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/statestore"
 )
@@ -18,7 +18,7 @@ func (g *Graph) WithNarrowJoins(names []string) *Graph {
 		if !isKeyed(n) {
 			return false
 		}
-		_, had := stored.SplitLayout(n.Op.StateLayout)
+		_, had := operator.SplitLayout(n.Op.StateLayout)
 		return !slices.EqualFunc(had, needs[n], slices.Equal)
 	}
 	if !slices.ContainsFunc(g.Nodes, differs) {
@@ -28,7 +28,7 @@ func (g *Graph) WithNarrowJoins(names []string) *Graph {
 	for _, n := range c.Nodes {
 		if isKeyed(n) {
 			n.Op = new(*n.Op)
-			n.Op.StateLayout = stored.WholeLayout(n.Op.StateLayout)
+			n.Op.StateLayout = operator.WholeLayout(n.Op.StateLayout)
 		}
 	}
 	prune(c)
@@ -41,7 +41,7 @@ func (g *Graph) WithNarrowJoins(names []string) *Graph {
 func narrowJoins(g *Graph, names []string) {
 	for n, needs := range narrowNeeds(g, names) {
 		n.Needs = needs
-		n.Op.StateLayout = stored.NarrowLayout(n.Op.StateLayout, needs)
+		n.Op.StateLayout = operator.NarrowLayout(n.Op.StateLayout, needs)
 	}
 }
 
@@ -93,7 +93,7 @@ func addWanted(wanted map[*Node]map[string]bool, edges []Edge, columns []string)
 }
 
 // joinReads returns the columns of an input that a join needs, given those needed from its output.
-func joinReads(n *Node, join stored.Narrower, input int, wanted map[string]bool) map[string]bool {
+func joinReads(n *Node, join operator.Narrower, input int, wanted map[string]bool) map[string]bool {
 	need := setOf(join.Reads(input))
 	for out, name := range n.Op.Through[input] {
 		need[name] = need[name] || wanted[out]
@@ -111,16 +111,16 @@ func setOf(names []string) map[string]bool {
 
 // narrowerOf returns a node's operator if that can store fewer columns, or nil. It must be able to list the inputs that it
 // stores whole, since a refill copies those.
-func narrowerOf(n *Node) stored.Narrower {
+func narrowerOf(n *Node) operator.Narrower {
 	if !isKeyed(n) || n.Table == nil || len(n.Inputs) < 2 {
 		return nil
 	}
 	op, err := n.Op.New()
-	join, ok := op.(stored.Narrower)
+	join, ok := op.(operator.Narrower)
 	if err != nil || !ok {
 		return nil
 	}
-	layout := statestore.StateLayout{Version: n.Op.StateVersion, Text: stored.WholeLayout(n.Op.StateLayout)}
+	layout := statestore.StateLayout{Version: n.Op.StateVersion, Text: operator.WholeLayout(n.Op.StateLayout)}
 	for i := range n.Inputs {
 		if join.StoredRows(layout, i) == nil {
 			return nil

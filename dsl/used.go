@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/dbcopy"
-	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -60,9 +60,9 @@ func uses(n *Node, input int, in *columnar.Schema, wanted, late map[string]bool)
 		n.Op = new(*n.Op)
 		n.Op.Columns = make([][]string, len(n.Inputs))
 		switch op, _ := n.Op.New(); op := op.(type) { // one that fails counts as using all
-		case stored.User:
+		case operator.ColumnUser:
 			n.Op.Columns[input] = slices.Concat(n.Op.Key[input], op.Used(input))
-		case stored.Narrower:
+		case operator.Narrower:
 			n.Op.Columns[input] = op.Reads(input)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -20,7 +20,7 @@ import (
 // results: a take-over refills a join whose state has other columns.
 func graphForJoins(ctx context.Context, o Options) *dsl.Graph {
 	joins := slices.DeleteFunc(slices.Clone(o.Graph.Nodes), func(n *dsl.Node) bool {
-		return len(n.Inputs) < 2 || n.Table == nil || !plan.Implements[stored.Narrower](n)
+		return len(n.Inputs) < 2 || n.Table == nil || !plan.Implements[operator.Narrower](n)
 	})
 	// Without transactions, a crash can leave a join with other rows than its tables.
 	if o.Cluster == nil || len(joins) == 0 || o.AtLeastOnce {
@@ -63,7 +63,7 @@ func graphForJoins(ctx context.Context, o Options) *dsl.Graph {
 }
 
 func isNarrow(n *dsl.Node) bool {
-	return n.Op != nil && stored.WholeLayout(n.Op.StateLayout) != n.Op.StateLayout
+	return n.Op != nil && operator.WholeLayout(n.Op.StateLayout) != n.Op.StateLayout
 }
 
 // isShared reports whether several workers run a plan, or have left it without a cut.

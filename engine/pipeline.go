@@ -30,7 +30,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/state"
 	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/engine/internal/upgrade"
-	"github.com/millrace/millrace/internal/forward"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/client"
@@ -222,7 +222,7 @@ func (o *Options) env(n *dsl.Node) connectors.Env {
 		env = env.WithService(connectors.RecordParts(n.Record.Want))
 	}
 	if n.Forwards != nil {
-		env = env.WithService(forward.Topics{Sources: n.Forwards, Named: plan.NamedTopics(g)})
+		env = env.WithService(connector.ForwardedTopics{Sources: n.Forwards, Named: plan.NamedTopics(g)})
 	}
 	if o.Services != nil {
 		env = o.Services.Extend(env)

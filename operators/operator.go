@@ -118,7 +118,7 @@ type Plan struct {
 
 	MayFail bool   // whether Process may report row errors
 	Keeps   string // for explain: what input is retained, and for how long
-	Notes   []Note // for explain: one per expression
+	Notes   []Note // for explain: one per expression; they also identify stored state, so rewording one counts as an edit
 
 	// Positions requests Batch.Pos, for instance to break ties. An operator that emits at most
 	// one row per input row should request it and pass it on; behind any other, Pos is nil.

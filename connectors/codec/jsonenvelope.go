@@ -200,3 +200,5 @@ func eachItem(v []byte, p int, closing byte, read func(p int) (int, error)) (end
 	}
 	return 0, at(p, jsonscan.ErrEnd)
 }
+
+var _ Unpacker = (*envelopeDecoder)(nil)

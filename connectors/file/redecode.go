@@ -7,21 +7,21 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/lake"
-	"github.com/millrace/millrace/internal/redecode"
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
-// NewRedecoder implements redecode.Source. A format with a header reads that of the file which is at the split's path now.
-func (s *source) NewRedecoder(_ context.Context, split connectors.Split) (redecode.Decoder, error) {
+// NewRedecoder implements connector.RedecodingSource. A format with a header reads that of the file which is at the split's path now.
+func (s *source) NewRedecoder(_ context.Context, split connectors.Split) (connector.Redecoder, error) {
 	r := &reader{source: s, path: s.names.pathOf(split.ID)}
 	if err := r.newDecoder(); err != nil {
 		return nil, err
 	}
-	if redecode.NeedsHead(r.decoder) {
+	if connector.NeedsHead(r.decoder) {
 		if err := r.readOnlyHead(); err != nil {
-			return nil, fmt.Errorf("%w: %w", redecode.ErrNoHead, err)
+			return nil, fmt.Errorf("%w: %w", connector.ErrNoHead, err)
 		}
 	}
-	return &redecode.Text{Source: s.name, Split: split, Format: r.decoder, Parts: lake.NewParts(s.record, r.path).Columns}, nil
+	return &connector.TextRedecoder{Source: s.name, Split: split, Format: r.decoder, Parts: lake.NewParts(s.record, r.path).Columns}, nil
 }
 
 // readOnlyHead gives the decoder the file's header, without claiming the file.

@@ -268,8 +268,3 @@ func (w *tableSource) Extent(ctx context.Context, split connectors.Split, until 
 	}
 	return e, ctx.Err()
 }
-
-var (
-	_ connectors.Replayer = (*source)(nil)
-	_ connectors.Replayer = (*tableSource)(nil)
-)

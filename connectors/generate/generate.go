@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -244,3 +245,8 @@ func (r *reader) Committed(context.Context, []byte) error { return nil }
 
 // Close implements connectors.Reader.
 func (r *reader) Close() error { return nil }
+
+var (
+	_ connectors.Replayer = (*source)(nil)
+	_ connector.Restarter = (*source)(nil)
+)

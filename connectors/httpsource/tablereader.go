@@ -213,3 +213,5 @@ func (r *tableReader) Close() error {
 	}
 	return nil
 }
+
+var _ connectors.OriginalReader = (*tableReader)(nil)

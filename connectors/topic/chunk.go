@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/provisional"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -33,11 +33,11 @@ func (c *chunk) extend(text []byte) (added []byte) {
 	return added
 }
 
-var provisionalHeader = []byte(provisional.Header)
+var provisionalHeader = []byte(connector.ProvisionalHeader)
 
 // tag returns the headers of the next message, followed by that of a provisional row.
 func (c *chunk) tag(headers []client.Header, hash uint64) []client.Header {
-	c.tags[c.n] = client.Header{Key: provisionalHeader, Value: c.extend(provisional.AppendTag(c.text, hash))}
+	c.tags[c.n] = client.Header{Key: provisionalHeader, Value: c.extend(connector.AppendProvisional(c.text, hash))}
 	if len(headers) == 0 {
 		return c.tags[c.n : c.n+1]
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/copysink"
 	"github.com/millrace/millrace/connectors/internal/pertable"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/internal/logrange"
-	"github.com/millrace/millrace/internal/tabletopic"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/spec"
@@ -43,7 +43,7 @@ type copies struct {
 
 func planCopies(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	name := in.Config.Get("name")
-	states := tabletopic.Template(name.Text).States()
+	states := connector.TopicTemplate(name.Text).States()
 	if !strings.Contains(name.Text, "{table}") || checkCopyName(states) != nil {
 		return nil, spec.Errorf(name.Pos, "topic-name", `behind a source with tables, want a name such as "shop.{table}": {table}, optionally {schema}, letters, digits, and . _ -`)
 	}
@@ -103,7 +103,7 @@ func (cs *copies) List(ctx context.Context, _ string) (found []pertable.Copy, _ 
 }
 
 func (cs *copies) readStates(ctx context.Context) (map[string]string, error) {
-	compact, tuning := map[string]string{"cleanup.policy": "compact"}, tabletopic.Configs()
+	compact, tuning := map[string]string{"cleanup.policy": "compact"}, connector.TableTopicConfigs()
 	delete(tuning, "cleanup.policy") // a cluster may refuse the tuning, but states must never expire
 	if err := cs.client.EnsureTopics(ctx, client.TopicSpec{Name: cs.states, Partitions: 1, Configs: compact, Tuning: tuning}); err != nil {
 		return nil, err

@@ -8,8 +8,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/pertable"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/logrange"
-	"github.com/millrace/millrace/internal/tabletopic"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -18,7 +18,7 @@ import (
 const sweepKeys = 2 << 20
 
 // copyState is the sink's own part of a copy's state. Queries read it too.
-type copyState = tabletopic.Copy
+type copyState = connector.TopicCopy
 
 // copyWrite is one step.
 type copyWrite struct {

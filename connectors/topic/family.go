@@ -8,9 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/millrace/millrace/internal/forward"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/forwardtopic"
-	"github.com/millrace/millrace/internal/tabletopic"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
@@ -29,10 +28,10 @@ const (
 type family struct {
 	prefix   string
 	limit    int
-	compact  bool           // of the topics that it creates
-	forwards forward.Topics // zero unless the sink forwards
-	client   *client.Client // nil if there is no log
-	creating wait.Lock      // shared by a worker's tasks, so that they do not pass the limit together
+	compact  bool                      // of the topics that it creates
+	forwards connector.ForwardedTopics // zero unless the sink forwards
+	client   *client.Client            // nil if there is no log
+	creating wait.Lock                 // shared by a worker's tasks, so that they do not pass the limit together
 
 	members map[string]bool
 	refused map[string]error
@@ -113,7 +112,7 @@ func (f *family) ensure(ctx context.Context, topic string) (err error) {
 		}
 	}
 	if f.compact {
-		spec.Tuning = tabletopic.Configs()
+		spec.Tuning = connector.TableTopicConfigs()
 	}
 	if err := f.client.EnsureTopics(ctx, spec); err != nil {
 		return err

@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/forward"
+	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/log/record"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -21,9 +22,9 @@ const (
 
 var errNoRecords = errors.New("forward needs the built-in topic source and sink, and operators that leave rows in their places")
 
-// forwarding is the part of a sink that writes its input's records in place of rows; see package forward.
+// forwarding is the part of a sink that writes its input's records in place of rows; see internal/contract/connector/forward.go.
 type forwarding struct {
-	records *forward.Records // of the current batch
+	records *connector.ForwardedRecords // of the current batch
 	byKey   bool
 	expired func(timestampMs int64) // warns of a record that retention will soon delete
 }
@@ -67,14 +68,14 @@ func warnOfRetention(env connectors.Env, topic string, timestampMs int64) {
 	}
 }
 
-// Forward implements forward.Sink.
-func (s *sink) Forward(records *forward.Records) { s.forwarding.records = records }
+// Forward implements connector.ForwardingSink.
+func (s *sink) Forward(records *connector.ForwardedRecords) { s.forwarding.records = records }
 
-// Forward implements forward.Sink.
-func (r *router) Forward(records *forward.Records) { r.records = records }
+// Forward implements connector.ForwardingSink.
+func (r *router) Forward(records *connector.ForwardedRecords) { r.records = records }
 
 // hasRecords reports whether each row of b has one.
-func hasRecords(b *columnar.Batch, records *forward.Records) bool {
+func hasRecords(b *columnar.Batch, records *connector.ForwardedRecords) bool {
 	return records != nil && len(records.ByRow) == b.Rows
 }
 
@@ -117,7 +118,7 @@ func (w *batchWrite) forward() error {
 
 // lacksSuffix reports whether a row is a tombstone that does not show which topics have its key.
 func (r *router) lacksSuffix(b *columnar.Batch, row int32) bool {
-	return r.records != nil && r.records.ByRow[row].Value == nil && forward.Lacks(b, row, r.reads)
+	return r.records != nil && r.records.ByRow[row].Value == nil && operator.TombstoneLacks(b, row, r.reads)
 }
 
 // withSuffix returns the other rows.
@@ -161,8 +162,3 @@ func (r *router) addToAll(row int32, rowError func(row int32, err error)) error 
 	}
 	return nil
 }
-
-var (
-	_ forward.Sink = (*sink)(nil)
-	_ forward.Sink = (*router)(nil)
-)

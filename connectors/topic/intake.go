@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/internal/intakelog"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/log/record"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -42,14 +42,14 @@ func PlanIntake(in connectors.SourceInput, p connectors.SourcePlan) (*connectors
 		}
 	}
 	p.New = func(env connectors.Env, want []string) (connectors.Source, error) {
-		reading, ok := connectors.Service[intakelog.Reading](env)
+		reading, ok := connectors.Service[connector.IntakeReading](env)
 		if !ok {
 			return nil, fmt.Errorf("source %s has an intake, so only a running pipeline can read it", in.Name)
 		}
 		open := func(ctx context.Context) (codec.Decoder, *keyColumns, error) {
 			return d.prepared(ctx, env.Codec(""), want, codec.Open)
 		}
-		return &intakeSource{Reading: reading, byTopic: map[string]*source{}, create: func(topic string) *source {
+		return &intakeSource{IntakeReading: reading, byTopic: map[string]*source{}, create: func(topic string) *source {
 			s := newSource(env.WithService(asHeaders(env.Record())), in.Name, topic, start{}, intakeRows, open)
 			s.table, s.intake = in.Table, true
 			return s
@@ -72,7 +72,7 @@ func asHeaders(names []string) (parts connectors.RecordParts) {
 // intakeSource reads an intake. A source is opened before its stable name is known, and so before
 // the name of its topic is.
 type intakeSource struct {
-	intakelog.Reading
+	connector.IntakeReading
 	create func(topic string) *source
 
 	mu      sync.Mutex
@@ -101,7 +101,7 @@ func (s *intakeSource) Open(ctx context.Context, split connectors.Split, pos []b
 	if err != nil {
 		return nil, err
 	}
-	return intakeReader{r.(findingReader), s.Reading}, nil
+	return intakeReader{r.(findingReader), s.IntakeReading}, nil
 }
 
 // Lag implements connectors.LagReporter.
@@ -132,7 +132,7 @@ func (s *intakeSource) Close() (err error) {
 // intakeReader never reports the end while its source is disconnected, which would make it idle.
 type intakeReader struct {
 	findingReader
-	intake intakelog.Reading
+	intake connector.IntakeReading
 }
 
 // Read implements connectors.Reader.
@@ -161,13 +161,13 @@ func (f keyless) Find(ctx context.Context, offset int64, recent bool) (key, valu
 func (r *reader) takeKey(rec *record.Record) bool {
 	key := rec.Key
 	rec.Key = nil
-	if reason, ok := bytes.CutPrefix(key, []byte(intakelog.FaultPrefix)); ok {
+	if reason, ok := bytes.CutPrefix(key, []byte(connector.IntakeFaultPrefix)); ok {
 		r.fail(rec, errors.New(string(reason)))
 		return false
 	}
-	head, ok := bytes.CutPrefix(key, []byte(intakelog.HeadPrefix))
+	head, ok := bytes.CutPrefix(key, []byte(connector.IntakeHeadPrefix))
 	if !ok || bytes.Equal(head, r.head) {
-		return string(key) != intakelog.CursorKey
+		return string(key) != connector.IntakeCursorKey
 	}
 	r.head = bytes.Clone(head)
 	if _, _, err := codec.FramerOf(r.decoder).Head(r.head, true); err != nil {

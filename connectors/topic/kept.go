@@ -1,21 +1,21 @@
 package topic
 
 import (
-	"github.com/millrace/millrace/internal/forward"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/log/record"
 )
 
 // keptRecords copies the records of a read for the sinks that forward them. A fetch is released before its rows are delivered.
 type keptRecords struct {
-	forward.Records
+	connector.ForwardedRecords
 	rows    []int32     // those that are not among Tombstones
 	text    []byte      // never nil, which would make an empty value null
 	headers []record.KV // of all records
 }
 
 func newKeptRecords(partition int32) *keptRecords {
-	return &keptRecords{Records: forward.Records{Partition: partition}, text: []byte{}}
+	return &keptRecords{ForwardedRecords: connector.ForwardedRecords{Partition: partition}, text: []byte{}}
 }
 
 func (k *keptRecords) reset() {
@@ -40,7 +40,7 @@ func (k *keptRecords) add(rec *record.Record, tombstone bool) {
 	} else {
 		k.rows = append(k.rows, row)
 	}
-	k.ByRow = append(k.ByRow, forward.Record{})
+	k.ByRow = append(k.ByRow, connector.ForwardedRecord{})
 	kept := &k.ByRow[row]
 	kept.TimestampMs = rec.Timestamp
 	kept.Key, kept.Value = k.copy(rec.Key), k.copy(rec.Value)
@@ -65,19 +65,14 @@ func (k *keptRecords) copy(b []byte) []byte {
 	return k.text[len(k.text)-len(b):]
 }
 
-// Records implements forward.Reader.
-func (r *reader) Records() *forward.Records {
+// Records implements connector.ForwardingReader.
+func (r *reader) Records() *connector.ForwardedRecords {
 	if r.kept == nil {
 		return nil
 	}
 	r.kept.Tagged = r.kept.Tagged || len(r.tagged.found) > 0
-	return &r.kept.Records
+	return &r.kept.ForwardedRecords
 }
 
-// SawKey implements forward.Reader.
+// SawKey implements connector.ForwardingReader.
 func (r *reader) SawKey() bool { return r.sawKey }
-
-var (
-	_ forward.Reader = (*reader)(nil)
-	_ forward.Reader = (*redecoder)(nil)
-)

@@ -19,8 +19,6 @@ type splitReader struct {
 	source *source
 }
 
-var _ connectors.LookaheadReader = splitReader{}
-
 // Lookahead implements connectors.LookaheadReader.
 func (r splitReader) Lookahead(ctx context.Context, pos []byte) (connectors.Reader, error) {
 	s, tp := r.source, r.cursor.Partition

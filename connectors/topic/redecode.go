@@ -5,18 +5,18 @@ import (
 	"iter"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/redecode"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/log/record"
 )
 
-// NewRedecoder implements redecode.Source.
-func (s *source) NewRedecoder(ctx context.Context, split connectors.Split) (redecode.Decoder, error) {
+// NewRedecoder implements connector.RedecodingSource.
+func (s *source) NewRedecoder(ctx context.Context, split connectors.Split) (connector.Redecoder, error) {
 	r, err := s.newReader(ctx, split)
 	return &redecoder{reader: r}, err
 }
 
-// NewRedecoder implements redecode.Source.
-func (s *intakeSource) NewRedecoder(ctx context.Context, split connectors.Split) (redecode.Decoder, error) {
+// NewRedecoder implements connector.RedecodingSource.
+func (s *intakeSource) NewRedecoder(ctx context.Context, split connectors.Split) (connector.Redecoder, error) {
 	return s.current().NewRedecoder(ctx, split)
 }
 
@@ -26,8 +26,8 @@ type redecoder struct {
 	builder record.Builder // only a record in a batch has headers
 }
 
-// Decode implements redecode.Decoder.
-func (d *redecoder) Decode(ctx context.Context, from *redecode.Record) (_ *connectors.Read, halt error) {
+// Decode implements connector.Redecoder.
+func (d *redecoder) Decode(ctx context.Context, from *connector.FailedRecord) (_ *connectors.Read, halt error) {
 	d.reader.reset()
 	d.builder.Reset()
 	d.builder.Append(from.TimestampMs, from.Key, from.Value, from.Headers)
@@ -43,10 +43,10 @@ func (d *redecoder) Decode(ctx context.Context, from *redecode.Record) (_ *conne
 }
 
 // add adds the rows or the errors of rec, which is from in a batch. It returns an error that is not the record's fault.
-func (d *redecoder) add(ctx context.Context, rec record.Record, from *redecode.Record) error {
+func (d *redecoder) add(ctx context.Context, rec record.Record, from *connector.FailedRecord) error {
 	r := d.reader
-	if r.intake && from.Bare && redecode.NeedsHead(r.decoder) {
-		r.fail(&rec, redecode.ErrNoHead)
+	if r.intake && from.Bare && connector.NeedsHead(r.decoder) {
+		r.fail(&rec, connector.ErrNoHead)
 		return nil
 	}
 	if r.intake && rec.Key != nil && !r.takeKey(&rec) {

@@ -9,8 +9,6 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-var _ connectors.Replayer = (*source)(nil)
-
 // Replay implements connectors.Replayer.
 func (s *source) Replay(ctx context.Context, split connectors.Split, from, until []byte) (connectors.Reader, error) {
 	r, err := s.replayRange(ctx, split, until)

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/forward"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
@@ -32,7 +32,7 @@ func planRouter(in connectors.SinkInput, prefix string, create newTopicSink) (*c
 		Guarantee: connectors.ExactlyOnce, TopicPrefix: prefix, Target: prefix + "*", PlacedBy: placedBy,
 		Log: func(env connectors.Env) (connectors.LogSink, error) {
 			f := &family{prefix: prefix, limit: int(in.Config.Get("max_topics").Int), compact: in.Table, creating: creating, members: map[string]bool{}}
-			f.forwards, _ = connectors.Service[forward.Topics](env)
+			f.forwards, _ = connectors.Service[connector.ForwardedTopics](env)
 			if cluster := Cluster(env); cluster != nil {
 				f.client = client.New(cluster, client.Options{Logger: env.Logger})
 			}
@@ -89,8 +89,8 @@ type router struct {
 	name   []byte            // reused
 
 	// See forward.go.
-	records *forward.Records // nil unless it forwards
-	reads   []string         // the suffix's columns
+	records *connector.ForwardedRecords // nil unless it forwards
+	reads   []string                    // the suffix's columns
 	listed  bool
 	all     []string // reused
 }

@@ -65,7 +65,7 @@ func (s *sink) prepare(ctx context.Context, do prepare) error {
 	return do(ctx, s.encoder, s.env)
 }
 
-// Tag implements provisional.Tagger.
+// Tag implements connector.ProvisionalSink.
 func (s *sink) Tag(hashes []uint64) { s.hashes = hashes }
 
 // Write implements connectors.LogSink.

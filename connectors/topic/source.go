@@ -12,8 +12,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/fetchpace"
-	"github.com/millrace/millrace/internal/forward"
 	"github.com/millrace/millrace/internal/tracecontext"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
@@ -142,7 +142,7 @@ func (s *source) newReader(ctx context.Context, split connectors.Split) (*reader
 	if nullable, ok := d.(interface{ TakesNull() bool }); ok {
 		r.takesNull = nullable.TakesNull()
 	}
-	if _, forwarded := connectors.Service[forward.Topics](s.env); forwarded {
+	if _, forwarded := connectors.Service[connector.ForwardedTopics](s.env); forwarded {
 		r.kept = newKeptRecords(split.Partition)
 	}
 	r.propagators, _ = tracecontext.FromEnv()

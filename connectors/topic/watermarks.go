@@ -17,13 +17,6 @@ import (
 
 // This file writes and reads the watermarks of package sinkwatermark.
 
-var (
-	_ sinkwatermark.Sink   = (*sink)(nil)
-	_ sinkwatermark.Sink   = (*router)(nil)
-	_ sinkwatermark.Reader = (*reader)(nil)
-	_ sinkwatermark.Source = (*source)(nil)
-)
-
 var watermarkHeader = []byte(sinkwatermark.Header)
 
 // batchTagger has a client.Message.BatchHeader for each message of a chunk. Only the producer knows which of them
@@ -45,12 +38,12 @@ func newBatchTagger(w sinkwatermark.Writer, watermark func() int64) *batchTagger
 	return t
 }
 
-// CarryWatermark implements sinkwatermark.Sink.
+// CarryWatermark implements connector.WatermarkSink.
 func (s *sink) CarryWatermark(w sinkwatermark.Writer, watermark func() int64) {
 	s.tagger = newBatchTagger(w, watermark)
 }
 
-// CarryWatermark implements sinkwatermark.Sink.
+// CarryWatermark implements connector.WatermarkSink.
 func (r *router) CarryWatermark(w sinkwatermark.Writer, watermark func() int64) {
 	r.tagger = newBatchTagger(w, watermark)
 }
@@ -101,10 +94,10 @@ func (t *taggedBatches) keepFrom(offset int64) {
 	t.found = slices.DeleteFunc(t.found, func(b sinkwatermark.Batch) bool { return b.Last < offset })
 }
 
-// Tagged implements sinkwatermark.Reader.
+// Tagged implements connector.WatermarkReader.
 func (r *reader) Tagged() []sinkwatermark.Batch { return r.tagged.found }
 
-// CommitID implements sinkwatermark.Source. It waits for a pending commit, whose records may be visible already.
+// CommitID implements connector.WatermarkSource. It waits for a pending commit, whose records may be visible already.
 func (s *source) CommitID(ctx context.Context, pipeline string) (id string, err error) {
 	offsets, err := s.client.FetchOffsets(ctx, pipeline, true)
 	if errors.Is(err, client.ErrNotAuthorized) {
@@ -121,7 +114,7 @@ func (s *source) CommitID(ctx context.Context, pipeline string) (id string, err 
 	return id, err
 }
 
-// Ends implements sinkwatermark.Source.
+// Ends implements connector.WatermarkSource.
 func (s *source) Ends(ctx context.Context) (map[int32][]byte, error) {
 	offsets, err := s.client.ListOffsets(ctx, client.HighWatermark, logrange.Partitions(s.topic, int(s.partitions.Load()))...)
 	ends := make(map[int32][]byte, len(offsets))

@@ -26,9 +26,10 @@ import (
 //  6. A package has a comment that begins "Package x", or "Command x" for a main.
 //  7. No file puts work off with a TODO or a FIXME.
 //  8. An if or a switch holds only a statement that it tests, and no assignment has more than two values.
+//  9. The engine asserts no value to an interface of its own, except an error.
 //
 // Test files may import anything but the standard log: they wire packages together
-// to see them work. Rule 8 does not apply to them.
+// to see them work. Rules 8 and 9 do not apply to them.
 func Check(repository fs.FS) ([]string, error) {
 	c := checker{packages: map[string]*pkg{}}
 	err := fs.WalkDir(repository, ".", func(name string, d fs.DirEntry, err error) error {
@@ -51,12 +52,14 @@ func Check(repository fs.FS) ([]string, error) {
 		return nil, err
 	}
 	c.comments()
+	c.checkAssertions()
 	slices.Sort(c.faults)
 	return c.faults, nil
 }
 
 type checker struct {
 	packages map[string]*pkg // by directory
+	engine   assertions
 	faults   []string
 }
 
@@ -113,6 +116,9 @@ func (c *checker) file(name string, text []byte) error {
 		return nil
 	}
 	c.statements(f, source{positions.File(f.Pos()), text})
+	if (Placement{Path: "engine/..."}).holds(dir) {
+		c.engine.add(f, positions)
+	}
 	p := c.packages[dir]
 	if p == nil {
 		p = &pkg{name: f.Name.Name}

@@ -132,14 +132,11 @@ var Layers = []Placement{
 	{"internal/pgcatalog", 45},
 	{"internal/query/question", 45},
 	{"internal/sql", 44},
-	{"internal/bycolumn", 43},
+	{"internal/contract/*", 43},
 	{"internal/dbcopy", 43},
 	{"internal/sql/translate", 43},
 	{"internal/sql/syntax", 42},
 	{"internal/spill", 45},
-	{"internal/splitend", 45},
-	{"internal/stored", 45},
-	{"internal/redecode", 45},
 
 	// The contracts, and what they are made of. A format and an expression are part
 	// of what a pipeline file says, so the dsl stands above both.
@@ -160,7 +157,6 @@ var Layers = []Placement{
 	// What the command line and the console show of a cluster.
 	{"internal/logview", 30},
 
-	{"internal/tabletopic", 22},
 	{"internal/restoredtopic", 22},
 	{"internal/logrange", 21},
 
@@ -221,7 +217,6 @@ var Layers = []Placement{
 	{"internal/dirstore", 11},
 	{"internal/fetchpace", 11},
 	{"internal/fielddoc", 11},
-	{"internal/forward", 11},
 	{"internal/sinkwatermark", 11},
 	{"internal/vfs/pebblefs", 11},
 	{"internal/vfs/vfstest", 11},

@@ -1,4 +1,4 @@
-// Package forecast lets the engine ask a built-in operator at exactly which watermarks its waiting results are due.
+// Package forecast finds exactly at which watermarks the waiting results of an operator.DueSearcher are due.
 //
 // operators.Forecaster is cheap, but may answer too early. That will not do for the clock of a silent source: whatever
 // it adds to the watermark without a result only makes rows late.
@@ -8,12 +8,6 @@ import "math"
 
 // MaxFetched is how many keys a search reads from disk at most. Beyond that it uses AddFrom.
 const MaxFetched = 100_000
-
-// Searcher is an operator whose forecast is exact, at the cost of reading its state.
-type Searcher interface {
-	// SearchDue adds the waiting results to s. It is called like NextDue, and changes no state.
-	SearchDue(s *Search) error
-}
 
 // Search finds the watermarks on both sides of Until at which a result is due.
 type Search struct {

@@ -277,11 +277,11 @@ func (o *operator) Close() error {
 	return nil
 }
 
-var _ operators.Caller = (*operator)(nil)
-
 // outageError is the cause of a row that the service has not judged. A rebuild of state refuses to lose such a row.
 type outageError struct{ error }
 
 func (outageError) Outage() {}
 
 func (e outageError) Unwrap() error { return e.error }
+
+var _ operators.Caller = (*operator)(nil)

@@ -8,12 +8,11 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/bycolumn"
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 )
 
 // withoutRules removes the rules of late calls from a definition. They do not change what a value means.
-var withoutRules = strings.NewReplacer(" #"+string(bycolumn.Masked), "", " #"+string(bycolumn.Accepted), "")
+var withoutRules = strings.NewReplacer(" #"+string(operator.Masked), "", " #"+string(operator.Accepted), "")
 
 // Redefines reports whether a column is known to be computed in another way than for an earlier Encoding.
 func (e *Encoding) Redefines(column string, earlier *Encoding) bool {
@@ -40,13 +39,13 @@ func definitionsOf(g *dsl.Graph, sink *dsl.Node) map[string]string {
 	return hashes
 }
 
-// definitionsBy returns the definitions of a node that is a stored.Definer, and otherwise nil.
+// definitionsBy returns the definitions of a node that is an operator.Definer, and otherwise nil.
 func definitionsBy(n *dsl.Node) map[string]string {
 	if n.Op == nil || n.Op.Key == nil {
 		return nil
 	}
 	op, err := n.Op.New()
-	if definer, ok := op.(stored.Definer); ok && err == nil {
+	if definer, ok := op.(operator.Definer); ok && err == nil {
 		return definer.Definitions()
 	}
 	return nil

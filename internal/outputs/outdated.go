@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/logrange"
-	"github.com/millrace/millrace/internal/provisional"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
@@ -32,7 +32,7 @@ type Outdated struct {
 }
 
 // OutdatedRecords returns the keys and values of the records with which an epoch outdates rows of a sink.
-func OutdatedRecords(topic, sink string, epoch uint64, before Mark, rows []provisional.Rows) iter.Seq2[string, []byte] {
+func OutdatedRecords(topic, sink string, epoch uint64, before Mark, rows []connector.ProvisionalRows) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
 		for i, chunk := range slices.Collect(slices.Chunk(rows, maxOutdatedRows)) {
 			o := Outdated{Before: before}
@@ -58,11 +58,11 @@ func OutdatedTopic(key string) string {
 }
 
 // All returns the rows.
-func (o *Outdated) All() iter.Seq[provisional.Rows] {
-	return func(yield func(provisional.Rows) bool) {
+func (o *Outdated) All() iter.Seq[connector.ProvisionalRows] {
+	return func(yield func(connector.ProvisionalRows) bool) {
 		for rest := o.Rows; len(rest) > 8; {
 			count, n := binary.Uvarint(rest[8:])
-			if n <= 0 || !yield(provisional.Rows{Hash: binary.LittleEndian.Uint64(rest), Count: count}) {
+			if n <= 0 || !yield(connector.ProvisionalRows{Hash: binary.LittleEndian.Uint64(rest), Count: count}) {
 				return
 			}
 			rest = rest[8+n:]

@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/internal/lineage"
-	"github.com/millrace/millrace/internal/tabletopic"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -87,8 +87,8 @@ type Sink struct {
 
 // Copy is a sink that writes a topic for each table. Those come and go, so only the log can list them.
 type Copy struct {
-	Name   string              `json:"name"`
-	Topics tabletopic.Template `json:"topics"`
+	Name   string                  `json:"name"`
+	Topics connector.TopicTemplate `json:"topics"`
 }
 
 // None returns the outputs of a pipeline that has none.
@@ -109,7 +109,7 @@ func Of(g *dsl.Graph) *Outputs {
 		case dbcopy.OriginOf(n.Source) != nil, n.Kind == dsl.Sink && dbcopy.WritesTables(n.Sink):
 			o.Others[n.Name] = manyTables
 			if n.Kind == dsl.Sink && n.Verb == "topic" {
-				o.Copies = append(o.Copies, Copy{n.Name, tabletopic.Template(n.Sink.Target)})
+				o.Copies = append(o.Copies, Copy{n.Name, connector.TopicTemplate(n.Sink.Target)})
 			}
 		case n.Kind == dsl.Sink:
 			o.Others[n.Name] = cmp.Or(g.Results(n).From, "[...]")

@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/intakelog"
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 // inlet is an app source.
@@ -80,7 +80,7 @@ func (l *Link) append(ctx context.Context, in *inlet, records []connectors.Intak
 	for ctx.Err() == nil {
 		select {
 		case in.sends <- offer:
-			if obstacle = <-done; !errors.As(obstacle, new(intakelog.Unwritten)) {
+			if obstacle = <-done; !errors.As(obstacle, new(connector.Unwritten)) {
 				return obstacle
 			}
 		case <-l.stopped:

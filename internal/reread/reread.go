@@ -33,12 +33,6 @@ type Bound struct {
 	Values   [][]byte `json:",omitempty"`
 }
 
-// Holder is an operators.Truncater that can also take a Step. It is called in the same way.
-type Holder interface {
-	// Reread deletes the old rows, if this is its point for that. inSource names a column of its table as the Span does.
-	Reread(at int64, step *Step, inSource func(column string) string) error
-}
-
 // Encode returns the only value of an array for a Bound.
 func Encode(t columnar.Type, value arrow.Array) []byte {
 	schema, _ := columnar.NewSchema(columnar.Column{Name: "value", Type: t}) // one column has no duplicate

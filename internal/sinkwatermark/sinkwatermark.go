@@ -9,7 +9,6 @@ package sinkwatermark
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"hash/crc32"
 	"maps"
@@ -129,28 +128,8 @@ func CommittedIn(id string) map[Target]int64 {
 	return watermarks
 }
 
-// Sink is a connectors.LogSink that can tag its batches.
-type Sink interface {
-	// CarryWatermark precedes the first Write.
-	CarryWatermark(w Writer, watermark func() int64)
-}
-
 // Batch is a record batch with a Tag, from the offset of the record that has it to the last.
 type Batch struct {
 	Tag
 	First, Last int64
-}
-
-// Reader is a connectors.Reader that finds tags.
-type Reader interface {
-	// Tagged returns, in order, the batches that may have rows in the last Read.
-	Tagged() []Batch
-}
-
-// Source is a connectors.Source whose readers find tags.
-type Source interface {
-	// CommitID returns that of a pipeline's last epoch, or "" if the log does not show one.
-	CommitID(ctx context.Context, pipeline string) (string, error)
-	// Ends returns the position after each partition's last record, committed or not. Positions sort as bytes.
-	Ends(ctx context.Context) (map[int32][]byte, error)
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/redecode"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/testwait"
 	_ "github.com/millrace/millrace/operators/builtin" // a table needs its verb
 	"github.com/millrace/millrace/operators/columnar"
@@ -265,13 +265,13 @@ func (r *Run) Redecode(offset int64, raw string) []string {
 	defer r.Stop()
 	err := r.start()
 	splits, _ := r.source.Splits(r.T.Context())
-	var d redecode.Decoder
+	var d connector.Redecoder
 	var got *connectors.Read
 	if err == nil {
-		d, err = r.source.(redecode.Source).NewRedecoder(r.T.Context(), splits[0])
+		d, err = r.source.(connector.RedecodingSource).NewRedecoder(r.T.Context(), splits[0])
 	}
 	if err == nil {
-		got, err = d.Decode(r.T.Context(), &redecode.Record{Offset: offset, Value: []byte(raw)})
+		got, err = d.Decode(r.T.Context(), &connector.FailedRecord{Offset: offset, Value: []byte(raw)})
 	}
 	if err != nil {
 		r.T.Fatal(err)

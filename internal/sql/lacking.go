@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/millrace/millrace/internal/bycolumn"
+	contract "github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/translate"
 )
@@ -23,7 +23,7 @@ func (r *rows) markAggregate(id int) {
 	c := r.columns[id]
 	c.aggregated = true
 	r.columns[id] = c
-	if flag := bycolumn.Lacking(c.name); r.Schema.Index(flag) >= 0 {
+	if flag := contract.Lacking(c.name); r.Schema.Index(flag) >= 0 {
 		r.columns[flagOf(id)] = column{name: flag}
 	}
 }

@@ -3,6 +3,7 @@ package operatortest
 import (
 	"errors"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/forecast"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -80,7 +81,7 @@ func (tr *trial) checkForecast() {
 			return
 		}
 		next := f.NextDue()
-		if searcher, exact := f.(forecast.Searcher); exact && t != columnar.MaxTime {
+		if searcher, exact := f.(operator.DueSearcher); exact && t != columnar.MaxTime {
 			next = max(next, tr.firstDue(searcher, t))
 		}
 		t = min(t, max(next, columnar.MinTime+1)-1)
@@ -97,7 +98,7 @@ func (tr *trial) checkForecast() {
 }
 
 // firstDue returns a watermark below which a search up to t rules out a result.
-func (tr *trial) firstDue(op forecast.Searcher, t int64) int64 {
+func (tr *trial) firstDue(op operator.DueSearcher, t int64) int64 {
 	s := forecast.New(t)
 	if err := op.SearchDue(s); err != nil {
 		tr.t.Fatalf("SearchDue: %v", err)

@@ -145,3 +145,5 @@ func definitions(records []*record) (all []*Definition) {
 	}
 	return all
 }
+
+var _ connectors.Marker = (*source)(nil)

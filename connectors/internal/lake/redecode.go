@@ -11,7 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/internal/redecode"
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 // maxPassedRows is how many rows a redecoder decodes and discards rather than seek.
@@ -28,8 +28,8 @@ type redecoder struct {
 	object   Object // the open one
 }
 
-// NewRedecoder implements redecode.Source. It ends the split's previous decoder.
-func (s *source) NewRedecoder(ctx context.Context, split connectors.Split) (redecode.Decoder, error) {
+// NewRedecoder implements connector.RedecodingSource. It ends the split's previous decoder.
+func (s *source) NewRedecoder(ctx context.Context, split connectors.Split) (connector.Redecoder, error) {
 	d := &redecoder{objectReader: newObjectReader(s, split, position{}), split: split}
 	s.mu.Lock()
 	m, previous := s.memories[split.ID], s.redecoders[split.ID]
@@ -46,8 +46,8 @@ func (s *source) NewRedecoder(ctx context.Context, split connectors.Split) (rede
 	return d, err
 }
 
-// Decode implements redecode.Decoder.
-func (d *redecoder) Decode(ctx context.Context, r *redecode.Record) (*connectors.Read, error) {
+// Decode implements connector.Redecoder.
+func (d *redecoder) Decode(ctx context.Context, r *connector.FailedRecord) (*connectors.Read, error) {
 	read, err := d.decodeRecord(ctx, r)
 	switch {
 	case err == nil:
@@ -58,7 +58,7 @@ func (d *redecoder) Decode(ctx context.Context, r *redecode.Record) (*connectors
 	return &connectors.Read{Errors: []connectors.DecodeError{{Offset: r.Offset, Raw: r.Value, Err: err}}}, nil
 }
 
-func (d *redecoder) decodeRecord(ctx context.Context, r *redecode.Record) (*connectors.Read, error) {
+func (d *redecoder) decodeRecord(ctx context.Context, r *connector.FailedRecord) (*connectors.Read, error) {
 	i := sort.Search(len(d.passages), func(i int) bool { return d.passages[i].first+d.passages[i].rows >= r.Offset })
 	found := i < len(d.passages) && d.passages[i].holds(r.Offset)
 	switch inContainer := d.format.Reads(codec.Container); {
@@ -73,10 +73,10 @@ func (d *redecoder) decodeRecord(ctx context.Context, r *redecode.Record) (*conn
 	if err != nil {
 		return nil, err
 	}
-	if redecode.NeedsHead(decoder) || len(d.env.Record()) > 0 {
+	if connector.NeedsHead(decoder) || len(d.env.Record()) > 0 {
 		return nil, errObjectGone
 	}
-	return (&redecode.Text{Source: d.in.Name, Split: d.split, Format: decoder}).Decode(ctx, r)
+	return (&connector.TextRedecoder{Source: d.in.Name, Split: d.split, Format: decoder}).Decode(ctx, r)
 }
 
 // openAt opens the object of a passage after some rows.
@@ -91,7 +91,7 @@ func (d *redecoder) openAt(ctx context.Context, p passage, rows int64) error {
 	return err
 }
 
-func (d *redecoder) readAgain(ctx context.Context, p passage, r *redecode.Record) (read *connectors.Read, err error) {
+func (d *redecoder) readAgain(ctx context.Context, p passage, r *connector.FailedRecord) (read *connectors.Read, err error) {
 	number := r.Offset - p.first
 	if d.rows == nil || d.object != p.Object || d.at.row >= number || number-d.at.row > maxPassedRows {
 		err = d.openAt(ctx, p, number-1)
@@ -116,13 +116,13 @@ func (d *redecoder) readAgain(ctx context.Context, p passage, r *redecode.Record
 	return read, nil
 }
 
-func (d *redecoder) decodeText(ctx context.Context, p passage, r *redecode.Record) (*connectors.Read, error) {
+func (d *redecoder) decodeText(ctx context.Context, p passage, r *connector.FailedRecord) (*connectors.Read, error) {
 	if d.rows == nil || d.object != p.Object {
 		if err := d.openAt(ctx, p, 0); err != nil {
 			return nil, err
 		}
 	}
-	read, err := (&redecode.Text{Source: d.in.Name, Split: d.split, Format: d.rows.(*text).decoder}).Decode(ctx, r)
+	read, err := (&connector.TextRedecoder{Source: d.in.Name, Split: d.split, Format: d.rows.(*text).decoder}).Decode(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -130,5 +130,3 @@ func (d *redecoder) decodeText(ctx context.Context, p passage, r *redecode.Recor
 	read.Batch, read.Record = d.folders.complete(read.Batch), d.parts.Columns(numbers)
 	return read, nil
 }
-
-var _ redecode.Source = (*source)(nil)

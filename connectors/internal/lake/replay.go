@@ -173,8 +173,3 @@ func (r *replayReader) step(ctx context.Context) (*connectors.Read, error) {
 	}
 	return nil, io.EOF
 }
-
-var (
-	_ connectors.Replayer = (*source)(nil)
-	_ connectors.Marker   = (*source)(nil)
-)

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/wait"
@@ -147,3 +148,8 @@ func (w *TaskWriter) TakeAppended() (n int64) {
 }
 
 func (*TaskWriter) TooLarge(err error) bool { return errors.Is(err, client.ErrRecordTooLarge) }
+
+var (
+	_ connectors.BatchWriter  = (*TaskWriter)(nil)
+	_ connectors.HeaderWriter = (*TaskWriter)(nil)
+)

@@ -6,7 +6,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -77,7 +77,7 @@ func recoveredBy(p *plan.Plan, hop layout.Hop) (operator string, ok bool) {
 
 // neverDeletes reports whether n is an aggregate of a stream without windows. A refresh would not repeat a lost delete.
 func neverDeletes(n *dsl.Node) bool {
-	return n.Table != nil && n.Op.Timing == nil && len(n.TableInputs()) == 0 && plan.Implements[bycolumn.Operator](n)
+	return n.Table != nil && n.Op.Timing == nil && len(n.TableInputs()) == 0 && plan.Implements[operator.ByColumn](n)
 }
 
 func nodeThatWas(p *plan.Plan, kind dsl.Kind, name string) *dsl.Node {

@@ -18,9 +18,9 @@ import (
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/sinkwatermark"
-	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -392,12 +392,12 @@ func (c *Epoch) LayoutHashes() map[string]string {
 	return hashes
 }
 
-// HasWholeRows reports whether the last epoch had a stored.Narrower with all columns of its present inputs.
+// HasWholeRows reports whether the last epoch had an operator.Narrower with all columns of its present inputs.
 func (c *Epoch) HasWholeRows(n *dsl.Node) bool {
 	if c.loaded.Layouts == nil { // the first two releases recorded none
 		return c.loaded.Epoch > 0 && (c.loaded.Names == nil || c.loaded.Names.Owners(dsl.Operator)[c.StableName(n)] != "")
 	}
-	return c.loaded.Layouts[c.StableName(n)] == layoutHash(n.Op.StateVersion, stored.WholeLayout(n.Op.StateLayout))
+	return c.loaded.Layouts[c.StableName(n)] == layoutHash(n.Op.StateVersion, operator.WholeLayout(n.Op.StateLayout))
 }
 
 func layoutHash(version int, layout string) string {

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/intakelog"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -20,7 +20,7 @@ import (
 // intakeSpec returns the settings of an intake's topic.
 func intakeSpec(topic string) client.TopicSpec {
 	spec := TrimmedSpec(topic, 1)
-	spec.Tuning["max.message.bytes"] = strconv.Itoa(intakelog.MaxBatchBytes)
+	spec.Tuning["max.message.bytes"] = strconv.Itoa(connector.IntakeMaxBatchBytes)
 	return spec
 }
 

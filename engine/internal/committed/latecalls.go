@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -14,10 +14,10 @@ import (
 
 const latePrefix = "late/"
 
-// lateCall is the record of one, by bycolumn.Call.ID.
+// lateCall is the record of one, by operator.Call.ID.
 type lateCall struct {
-	Rule    bycolumn.Rule `json:"rule"`
-	Entries []string      `json:"entries,omitempty"` // the columns that its loss names
+	Rule    operator.LateRule `json:"rule"`
+	Entries []string          `json:"entries,omitempty"` // the columns that its loss names
 }
 
 func (c *Epoch) lateCalls(n *dsl.Node) (calls map[string]lateCall) {
@@ -26,8 +26,8 @@ func (c *Epoch) lateCalls(n *dsl.Node) (calls map[string]lateCall) {
 }
 
 // LateCalls returns the recorded rules of an operator's late calls. The file may no longer have them.
-func (c *Epoch) LateCalls(n *dsl.Node) bycolumn.Late {
-	late := bycolumn.Late{}
+func (c *Epoch) LateCalls(n *dsl.Node) operator.LateCalls {
+	late := operator.LateCalls{}
 	for id, call := range c.lateCalls(n) {
 		late[id] = call.Rule
 	}
@@ -36,7 +36,7 @@ func (c *Epoch) LateCalls(n *dsl.Node) bycolumn.Late {
 
 // SetCalls makes the next epoch record which of an operator's calls are late. Their losses follow them to other
 // columns, and end with them.
-func (c *Epoch) SetCalls(n *dsl.Node, calls []bycolumn.Call) {
+func (c *Epoch) SetCalls(n *dsl.Node, calls []operator.Call) {
 	was, now := c.lateCalls(n), map[string]lateCall{}
 	for _, call := range calls {
 		if call.Late != "" {
@@ -66,7 +66,7 @@ func (l *StateLoss) follow(was, now map[string]lateCall) bool {
 	for id, call := range was {
 		if slices.ContainsFunc(call.Entries, func(name string) bool { return slices.Contains(l.Columns, name) }) {
 			columns = append(columns, now[id].Entries...)
-			l.Accepted = l.Accepted || now[id].Rule == bycolumn.Accepted
+			l.Accepted = l.Accepted || now[id].Rule == operator.Accepted
 		}
 	}
 	slices.Sort(columns)

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -252,7 +252,7 @@ func (c *Epoch) inheritLosses() {
 // passesBy reports whether a node does not inherit a loss. An aggregate gets a column that final windows lack from a
 // replay, and records its own loss for that.
 func (l StateLoss) passesBy(n *dsl.Node) bool {
-	return l.Final && (copiesLosses(n) || l.Columns != nil && bycolumn.Of(n.Op) != nil)
+	return l.Final && (copiesLosses(n) || l.Columns != nil && operator.CallStateOf(n.Op) != nil)
 }
 
 func copiesLosses(n *dsl.Node) bool {

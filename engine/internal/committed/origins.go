@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -17,16 +18,10 @@ type Origin struct {
 	Snapshot *int64 `json:"snapshot,omitempty"`
 }
 
-// Beginner is a source of a topic that tells where its configured start is now, and whether that moves
-// with the partition's end.
-type Beginner interface {
-	Begin(ctx context.Context, split connectors.Split) (offset int64, moves bool, err error)
-}
-
 // Begin makes the next epoch record the origin of a split that has no position. It returns the position at
 // which to open the split, or nil if the source finds the same.
 func (l *Log) Begin(ctx context.Context, last *Epoch, n *dsl.Node, source connectors.Source, split connectors.Split) (from []byte, err error) {
-	beginner, tells := source.(Beginner)
+	beginner, tells := source.(connector.Beginner)
 	tp, isTopic := last.topicSplits[SplitKey{n.Name, split.ID}]
 	if !tells || !isTopic {
 		return nil, nil

@@ -8,8 +8,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/bycolumn"
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 )
 
 // An OperatorFingerprint changes with every column of a table, and does not tell which input was edited. Earlier
@@ -57,7 +56,7 @@ func (c *Epoch) sameFormats(n *dsl.Node, last *Record) bool {
 
 // paths returns a hash for each input of a table's reader, and then one of its own expressions.
 func (c *Epoch) paths(n *dsl.Node) (hashes []string) {
-	defines := plan.Implements[stored.Definer](n)
+	defines := plan.Implements[operator.Definer](n)
 	for i, edges := range n.Inputs {
 		hashes = append(hashes, digest(func(w io.Writer) {
 			if !slices.Contains(n.TableInputs(), edges[0].From) {
@@ -65,7 +64,7 @@ func (c *Epoch) paths(n *dsl.Node) (hashes []string) {
 			}
 			for _, path := range plan.PathsTo(edges...) {
 				c.describeOrigin(w, n, i, path.Origin)
-				if plan.Keyed(path.Origin) && plan.Implements[stored.Definer](path.Origin) {
+				if plan.Keyed(path.Origin) && plan.Implements[operator.Definer](path.Origin) {
 					_, path = path.Results()
 				}
 				c.describeSteps(w, path)
@@ -88,14 +87,14 @@ func (c *Epoch) paths(n *dsl.Node) (hashes []string) {
 // describeOrigin writes whose table arrives at an input of n.
 func (c *Epoch) describeOrigin(w io.Writer, n *dsl.Node, input int, origin *dsl.Node) {
 	fmt.Fprintf(w, "%s %q\n", origin.Kind, c.StableName(origin))
-	if join, ok := plan.As[stored.Joiner](n); ok && origin.Kind == dsl.Source {
+	if join, ok := plan.As[operator.Joiner](n); ok && origin.Kind == dsl.Source {
 		fmt.Fprintf(w, "by %q\n", join.TableKey(input))
 	}
 }
 
 // definitions returns a hash for each computed column of an aggregate.
 func (c *Epoch) definitions(n *dsl.Node) map[string]string {
-	definer, ok := bycolumn.Of(n.Op).(stored.Definer)
+	definer, ok := operator.CallStateOf(n.Op).(operator.Definer)
 	if !ok {
 		return nil
 	}
@@ -233,7 +232,7 @@ func (c *Epoch) SameFormat(n, source *dsl.Node, last *Record) bool {
 	return last.Fingerprints != nil && last.Fingerprints.Formats[c.StableName(n)+" "+c.StableName(source)] == now
 }
 
-// SameStream reports whether all rows that a stored.Lister has of a stream came the way that they would come now.
+// SameStream reports whether all rows that an operator.Lister has of a stream came the way that they would come now.
 func (c *Epoch) SameStream(n *dsl.Node, input int) bool {
 	was := c.Fingerprints.Streams[c.StableName(n)]
 	return input < len(was) && was[input] == c.streams(n)[input]

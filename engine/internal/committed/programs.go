@@ -5,7 +5,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/statuslog"
-	"github.com/millrace/millrace/internal/callbacks"
+	"github.com/millrace/millrace/internal/contract/operator"
 )
 
 // CodeMayDiffer reports whether a rebuild may give a Go operator another state. Nothing shows whether its code has
@@ -20,7 +20,7 @@ func programHash(n *dsl.Node) string {
 		return ""
 	}
 	instance, _ := n.Op.New() // a run reports the error
-	if op, is := instance.(callbacks.Operator); !is || !op.Custom() {
+	if op, is := instance.(operator.Callbacks); !is || !op.Custom() {
 		return ""
 	}
 	return digest(func(w io.Writer) {

@@ -14,9 +14,9 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/forwardtopic"
 	"github.com/millrace/millrace/internal/outputs"
-	"github.com/millrace/millrace/internal/tabletopic"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -104,7 +104,7 @@ func (l *Log) EnsureTopics(ctx context.Context, again bool) error {
 	for _, t := range l.plan.Topics() {
 		spec := client.TopicSpec{Name: t.Name}
 		if t.Table && t.Writes {
-			spec.Tuning = tabletopic.Configs()
+			spec.Tuning = connector.TableTopicConfigs()
 		} else if t.Table { // a source may need the table's history
 			spec.Tuning = map[string]string{"cleanup.policy": "compact"}
 		} else if sources := l.plan.ForwardedTo(t.Name); sources != nil {

@@ -15,8 +15,9 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/outputs"
-	"github.com/millrace/millrace/internal/provisional"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -301,7 +302,7 @@ func (b *Builder) sink(c *chain, n *dsl.Node, g *gate) (*sinkInput, error) {
 		return nil, fmt.Errorf("open sink %s: %w", n.Name, err)
 	}
 	s.log, s.out = log, b.env.NewSinkWriter(b.ctx, n)
-	s.tagger, _ = log.(provisional.Tagger)
+	s.tagger, _ = log.(connector.ProvisionalSink)
 	b.closers = append(b.closers, log.Close)
 	if o, ok := log.(connectors.LogOpener); ok {
 		if err := o.Open(b.ctx); err != nil {
@@ -336,7 +337,7 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 	if err := checkLayout(t.node, t.view); err != nil {
 		return err
 	}
-	if s, ok := t.op.(plan.Silencer); ok && slices.Contains(b.env.Plan.Silent, t.node) {
+	if s, ok := t.op.(operator.Silencer); ok && slices.Contains(b.env.Plan.Silent, t.node) {
 		s.Silence()
 	}
 	t.own = b.newOwnTable(t)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -83,8 +83,8 @@ func (t *task) forgetFinalWindows() error {
 		w.unfinished = false
 		return nil
 	}
-	pass := &stored.Pass{Final: func(key []byte) bool { return w.timeOf(key) < open }, Room: forgottenPerEpoch + 2*w.rows, EpochFull: t.view.EpochFull}
-	if op, ok := t.op.(stored.Forgetter); ok {
+	pass := &operator.ForgetPass{Final: func(key []byte) bool { return w.timeOf(key) < open }, Room: forgottenPerEpoch + 2*w.rows, EpochFull: t.view.EpochFull}
+	if op, ok := t.op.(operator.Forgetter); ok {
 		if err := guard(t.node, func() error { return op.ForgetGroups(pass) }); err != nil {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/callbacks"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -31,7 +31,7 @@ type taskClock struct {
 	now    int64                 // MinTime before the first barrier, unless one was committed
 	due    atomic.Int64          // the operator's NextChange, as of the last barrier
 
-	callbacks callbacks.Operator // nil unless the operator's rows have their time of arrival
+	callbacks operator.Callbacks // nil unless the operator's rows have their time of arrival
 	arrival   func() int64
 	backfills bool
 
@@ -43,12 +43,6 @@ type taskClock struct {
 	holds     bool  // see rule 4
 	first     bool  // it holds a table's first rows
 	finishing bool  // an earlier execution has left it steps, so it held nothing
-}
-
-// tableHolder is an operators.ClockReader whose time can be ahead of its input.
-type tableHolder interface {
-	// HoldTable says whether FlushEpoch must put off the changes that unread input could prove wrong.
-	HoldTable(bool)
 }
 
 // committed returns the time that an epoch commits. Without one, the next execution holds the first rows again.
@@ -64,7 +58,7 @@ func (b *Builder) openClock(t *task) error {
 	c := &t.clock
 	c.now = columnar.MinTime
 	if t.node.Op.Timing == nil {
-		c.callbacks, _ = t.op.(callbacks.Operator)
+		c.callbacks, _ = t.op.(operator.Callbacks)
 		c.arrival = b.arrival.now
 	}
 	if !t.node.Op.ReadsClock {
@@ -164,7 +158,7 @@ func (t *task) clockOf(e *Epoch) int64 {
 // followInput returns the time that the operator's input allows, and makes it hold its table or not.
 func (t *task) followInput(e *Epoch) int64 {
 	c, in := &t.clock, e.input
-	holder, canHold := t.op.(tableHolder)
+	holder, canHold := t.op.(operator.ChangeHolder)
 	if canHold {
 		defer func() { holder.HoldTable(c.holds) }()
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/forecast"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -86,7 +87,7 @@ func (t *task) nextDue() (due int64) {
 		switch op := t.op.(type) {
 		case operators.Forecaster:
 			due = op.NextDue()
-		case forecast.Searcher:
+		case operator.DueSearcher:
 			if s := forecast.New(columnar.MinTime); op.SearchDue(s) == nil {
 				due = s.Next
 			}
@@ -97,7 +98,7 @@ func (t *task) nextDue() (due int64) {
 }
 
 func (t *task) searchDue(s *forecast.Search) error {
-	if op, exact := t.op.(forecast.Searcher); exact {
+	if op, exact := t.op.(operator.DueSearcher); exact {
 		return guard(t.node, func() error { return op.SearchDue(s) })
 	}
 	s.AddFrom(t.waiting.next)

@@ -8,15 +8,10 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
-
-// emptyRower is a keyed operator that can have a row while its input has none.
-type emptyRower interface {
-	// EmptyRow returns that row, or nil. The operator need not be open.
-	EmptyRow() *columnar.Batch
-}
 
 // emptyRows recognizes the row for an empty table in the operators downstream. Every table begins empty, so
 // a failure on that row, such as a division by its count, is no fault of the input: the operator just has no result for it.
@@ -53,7 +48,7 @@ func (r *emptyRows) findValues() {
 	for _, f := range r.plan.Stages {
 		if n := f.Head; n.Table != nil && len(n.Table.Key) == 0 {
 			op, _ := n.Op.New()
-			if rower, ok := op.(emptyRower); ok {
+			if rower, ok := op.(operator.EmptyRower); ok {
 				r.follow(plan.Port{Node: n}, rower.EmptyRow())
 			}
 		}

@@ -73,7 +73,7 @@ type SplitReport struct {
 	Rows      int64             // rows read in this epoch
 	ReadUpTo  time.Time         // see lag.Progress.Time
 	Marks     map[string][]byte // those that changed in this epoch; nil is a delete
-	Finished  uint64            // the liveSource.Version at which it was read to its end, or 0
+	Finished  uint64            // the connector.LiveSource.Version at which it was read to its end, or 0
 	Rises     *eventtime.Rises  // nil unless the split has an event-time index
 
 	Holds      bool // it is a stream that holds windows open

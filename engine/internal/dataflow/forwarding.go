@@ -5,15 +5,16 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/forward"
+	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// forwarding is the part of a split's chain that leads to sinks which forward records; see package forward.
+// forwarding is the part of a split's chain that leads to sinks which forward records; see internal/contract/connector/forward.go.
 type forwarding struct {
 	sinks      []*forwardingInput
-	records    *forward.Records // of the read that is being pushed
-	tombstones []int32          // those of its rows that have not failed
+	records    *connector.ForwardedRecords // of the read that is being pushed
+	tombstones []int32                     // those of its rows that have not failed
 }
 
 // forwardingInput collects the rows of one read for a sink. They arrive port by port, and the tombstones last, but
@@ -37,7 +38,7 @@ func (f *forwarding) input(s *sinkInput) consumer {
 // begin takes the records of a reader's last result, which columns has completed.
 func (f *forwarding) begin(reader any, columns *recordColumns) {
 	f.records, f.tombstones = nil, f.tombstones[:0]
-	if r, ok := reader.(forward.Reader); ok {
+	if r, ok := reader.(connector.ForwardingReader); ok {
 		f.records = r.Records()
 	}
 	if f.records == nil {
@@ -56,14 +57,14 @@ func (in *forwardingInput) Push(b *columnar.Batch) error {
 	return nil
 }
 
-func (in *forwardingInput) flush(records *forward.Records) error {
+func (in *forwardingInput) flush(records *connector.ForwardedRecords) error {
 	if len(in.rows) == 0 {
 		return nil
 	}
 	slices.Sort(in.rows)
 	in.batch.Sel = slices.Compact(in.rows)
 	in.rows = in.rows[:0]
-	if sink, ok := in.sink.log.(forward.Sink); ok {
+	if sink, ok := in.sink.log.(connector.ForwardingSink); ok {
 		sink.Forward(records)
 	}
 	return in.sink.Push(&in.batch)
@@ -109,7 +110,7 @@ func (c *chain) giveTombstones(n *dsl.Node, b *columnar.Batch) error {
 	}
 	emit := func(port string, b *columnar.Batch) error { return c.pushTombstones(plan.Port{Node: n, Name: port}, b) }
 	node := c.nodes[slices.IndexFunc(c.nodes, func(o *opNode) bool { return o.node == n })]
-	if selector, ok := node.op.(forward.Selector); ok {
+	if selector, ok := node.op.(operator.TombstoneSelector); ok {
 		return selector.SelectTombstones(b, emit)
 	}
 	for port := range n.Op.Ports {
@@ -122,7 +123,7 @@ func (c *chain) giveTombstones(n *dsl.Node, b *columnar.Batch) error {
 
 // warnOfDroppedKeys warns at the split's first record with a key.
 func (s *splitTask) warnOfDroppedKeys() {
-	if r, ok := s.reader.(forward.Reader); !ok || !r.SawKey() {
+	if r, ok := s.reader.(connector.ForwardingReader); !ok || !r.SawKey() {
 		return
 	}
 	for _, w := range s.droppedKeys {

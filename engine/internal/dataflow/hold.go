@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
@@ -23,7 +24,7 @@ const stalledWriter = time.Minute
 //  2. A split that has caught up follows the writer's committed watermark, as far as its own rows would have taken it.
 //  3. Until it is there, the split is held, and not idle. So no clock closes results whose rows the writer still has.
 type writerHold struct {
-	reader  sinkwatermark.Reader
+	reader  connector.WatermarkReader
 	writers *topicWriters // nil in a backfill, or if the end of input ends the hold
 
 	writer   sinkwatermark.Writer // of the last tag
@@ -42,12 +43,12 @@ type stall struct {
 // followWriters gives a stream's split a writerHold, if it can have tags.
 func (b *Builder) followWriters(t *splitTask, at Split) {
 	n := t.node
-	reader, tagged := t.reader.(sinkwatermark.Reader)
+	reader, tagged := t.reader.(connector.WatermarkReader)
 	if !tagged || n.EventTime == nil || byArrival(n) || b.env.Plan.IsTableSource(n) {
 		return
 	}
 	endsForGood := b.env.Plan.Temporary && n.Source.Bounded
-	if source, live := at.Source.(sinkwatermark.Source); live && !endsForGood && b.writers[n] == nil {
+	if source, live := at.Source.(connector.WatermarkSource); live && !endsForGood && b.writers[n] == nil {
 		b.writers[n] = &topicWriters{source: source, wakeup: wait.NewSignal(), byName: map[sinkwatermark.Writer]*topicWriter{}}
 	}
 	t.clock.hold = &writerHold{reader: reader, writers: b.writers[n], writer: at.Hold.Writer, shift: at.Hold.Shift}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/misdated"
-	"github.com/millrace/millrace/internal/splitend"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -122,7 +122,7 @@ func (e *eventTime) readAhead(ctx context.Context, after *connectors.Read, until
 	record := newRecordColumns(e.node)
 	for len(e.following) < len(e.timed)+misdated.Following {
 		rd, err := r.Read(ctx)
-		if splitend.Is(err) {
+		if connector.SplitEnded(err) {
 			return nil
 		}
 		if err != nil {

@@ -2,13 +2,13 @@ package dataflow
 
 import (
 	"github.com/millrace/millrace/engine/internal/monitor"
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 )
 
 // noteMigration records how far the operator's migration is at a barrier, and reports whether that needs another
 // epoch. Its end does too: a shard's report shows the epoch before, and must be complete before a rest.
 func (t *task) noteMigration() (continues bool) {
-	op, ok := t.op.(stored.Migrator)
+	op, ok := t.op.(operator.Migrator)
 	if !ok {
 		return false
 	}
@@ -20,7 +20,7 @@ func (t *task) noteMigration() (continues bool) {
 // showMigrations publishes those of an epoch that has committed. Tasks must be paused.
 func (b *Builder) showMigrations() {
 	for n, st := range b.stages {
-		if _, ok := st.tasks[0].op.(stored.Migrator); !ok {
+		if _, ok := st.tasks[0].op.(operator.Migrator); !ok {
 			continue
 		}
 		var sum monitor.Migration

@@ -5,7 +5,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/exchange"
-	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -21,19 +21,9 @@ import (
 //     begins again, since those further downstream include this one.
 //  5. The watermark, and that the stream is loaded, are passed on after the rows that came before them.
 
-// rowHolder is a lookup that can leave it to the engine when its stream rows are joined.
-type rowHolder interface {
-	// HoldRows is called before Open. Stream rows are then joined only by JoinHeld.
-	HoldRows()
-	// HeldRows returns a number above those of all rows so far, which never falls, and whether any row waits.
-	HeldRows() (end int64, waiting bool)
-	// JoinHeld joins the rows that are numbered below end. It may return operators.ErrUnfinished.
-	JoinHeld(end int64, out operators.Output) error
-}
-
 // streamPosition is how far the input of a lookup's task had come at a barrier.
 type streamPosition struct {
-	end       int64 // see rowHolder.HeldRows
+	end       int64 // see operator.RowHolder.HeldRows
 	watermark int64
 	loaded    bool
 	asOf      int64 // see inputTimes
@@ -41,7 +31,7 @@ type streamPosition struct {
 
 // ownTable decides when a task of such a lookup joins its rows. It is nil in other tasks.
 type ownTable struct {
-	holder rowHolder
+	holder operator.RowHolder
 	path   []*task // see rule 2; nil among several shards
 	// waited holds at index i the latest position that has waited i epochs. The last has waited long enough.
 	waited []streamPosition
@@ -51,7 +41,7 @@ type ownTable struct {
 
 // newOwnTable returns nil unless a source feeds both inputs of the task's operator, which is not open yet.
 func (b *Builder) newOwnTable(t *task) *ownTable {
-	holder, holds := t.op.(rowHolder)
+	holder, holds := t.op.(operator.RowHolder)
 	path, shared := b.env.Plan.OwnTablePath(t.node)
 	if !holds || !shared {
 		return nil

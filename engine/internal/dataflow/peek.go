@@ -5,8 +5,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/sinkwatermark"
-	"github.com/millrace/millrace/internal/splitend"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -15,7 +15,7 @@ import (
 func NextEventTime(ctx context.Context, n *dsl.Node, r connectors.Reader, near int64) (int64, error) {
 	for {
 		rd, err := r.Read(ctx)
-		if splitend.Is(err) {
+		if connector.SplitEnded(err) {
 			return columnar.MaxTime, nil
 		}
 		if err != nil {
@@ -30,7 +30,7 @@ func NextEventTime(ctx context.Context, n *dsl.Node, r connectors.Reader, near i
 		e := newEventTime(n)
 		e.lookThrough(r)
 		var tagged []sinkwatermark.Batch
-		if tags, finds := r.(sinkwatermark.Reader); finds && n.Table == nil {
+		if tags, finds := r.(connector.WatermarkReader); finds && n.Table == nil {
 			tagged = tags.Tagged()
 		}
 		if t, found, err := e.firstAccepted(ctx, rd, near, tagged); found || err != nil {

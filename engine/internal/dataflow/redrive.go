@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
-	"github.com/millrace/millrace/internal/redecode"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -28,9 +28,9 @@ type redriveQueue struct {
 	table    bool                 // its records are changes of a table, and the newest of their keys; see RefuseSuperseded
 	stages   map[*dsl.Node]*stage // for their floors
 	waiting  []*redrive.Entry
-	entered  []*redrive.Entry // since the last barrier
-	decoder  redecode.Decoder // of the last record
-	decoding string           // that record's split
+	entered  []*redrive.Entry    // since the last barrier
+	decoder  connector.Redecoder // of the last record
+	decoding string              // that record's split
 }
 
 // enterNext delivers the next waiting record.
@@ -54,7 +54,7 @@ func (s *splitTask) enterNext(ctx context.Context) error {
 }
 
 // redecode decodes a record with the present version. If the source cannot, the record fails again.
-func (s *splitTask) redecode(ctx context.Context, r *redecode.Record) (*connectors.Read, error) {
+func (s *splitTask) redecode(ctx context.Context, r *connector.FailedRecord) (*connectors.Read, error) {
 	in := &s.redriveQueue
 	if in.decoder == nil || in.decoding != r.Split {
 		d, err := newRedecoder(ctx, s.node, in.source, connectors.Split{ID: r.Split, Partition: s.split.Partition})
@@ -69,24 +69,24 @@ func (s *splitTask) redecode(ctx context.Context, r *redecode.Record) (*connecto
 	return in.decoder.Decode(ctx, r)
 }
 
-func newRedecoder(ctx context.Context, n *dsl.Node, source connectors.Source, split connectors.Split) (redecode.Decoder, error) {
-	if s, ok := source.(redecode.Source); ok {
+func newRedecoder(ctx context.Context, n *dsl.Node, source connectors.Source, split connectors.Split) (connector.Redecoder, error) {
+	if s, ok := source.(connector.RedecodingSource); ok {
 		return s.NewRedecoder(ctx, split)
 	}
 	d, err := redrive.NewDecoder(n)
 	switch {
 	case err != nil:
 		return nil, err
-	case redecode.NeedsHead(d):
-		return nil, redecode.ErrNoHead
+	case connector.NeedsHead(d):
+		return nil, connector.ErrNoHead
 	case n.Record != nil && len(n.Record.Want) > 0:
 		return nil, fmt.Errorf("the record cannot be reprocessed, because the source %s cannot supply its %s again", n.Name, n.Record.Want[0])
 	}
-	return &redecode.Text{Source: n.Name, Split: split, Format: d}, nil
+	return &connector.TextRedecoder{Source: n.Name, Split: split, Format: d}, nil
 }
 
 // shownKey returns the key that an error row shows for a record. Those of an intake are not the sender's.
-func shownKey(source *dsl.Node, r *redecode.Record) []byte {
+func shownKey(source *dsl.Node, r *connector.FailedRecord) []byte {
 	if plan.HasIntake(source) {
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/forward"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -156,8 +156,8 @@ func (*trialSource) Close() error { return nil }
 type trialReader struct {
 	source  *trialSource
 	split   connectors.Split
-	at      int             // index of the next chunk
-	records forward.Records // only the tombstones of the last one
+	at      int                        // index of the next chunk
+	records connector.ForwardedRecords // only the tombstones of the last one
 }
 
 // next returns the next chunk without consuming it, or nil.
@@ -208,10 +208,10 @@ func (r *trialReader) withoutTombstones(b *columnar.Batch) *columnar.Batch {
 	return b.Select(rows)
 }
 
-// Records implements forward.Reader.
-func (r *trialReader) Records() *forward.Records { return &r.records }
+// Records implements connector.ForwardingReader.
+func (r *trialReader) Records() *connector.ForwardedRecords { return &r.records }
 
-// SawKey implements forward.Reader.
+// SawKey implements connector.ForwardingReader.
 func (*trialReader) SawKey() bool { return false }
 
 // Committed implements connectors.Reader.
@@ -236,3 +236,5 @@ func nextSplit(splits []*splitTask, rng *rand.Rand) *splitTask {
 	}
 	return next
 }
+
+var _ connector.ForwardingReader = (*trialReader)(nil)

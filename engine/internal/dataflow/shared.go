@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -29,33 +30,8 @@ const (
 	turnTime = time.Second
 )
 
-// maxTasks is how many tasks read a SharingSource.
+// maxTasks is how many tasks read a connector.SharingSource.
 var maxTasks = max(32, runtime.GOMAXPROCS(0))
-
-// SharingSource is a source that can have too many splits for a task and a reader each, such as the files of a pattern.
-// It numbers their partitions from 0.
-type SharingSource interface {
-	SharesTasks() bool
-}
-
-// liveSource is a SharingSource that is not being replayed, so its splits can change while they are closed.
-type liveSource interface {
-	// BeginSharing announces an execution that opens only a few splits at a time. It calls stop when its readers are closed.
-	BeginSharing() (stop func())
-	// Version returns a number that changes with a split's data, without opening it, or 0 if there is no data.
-	Version(split string) uint64
-	// NewFinder is that of a connectors.FindingReader, whether or not the split is open.
-	NewFinder(connectors.Split) connectors.Finder
-}
-
-// pausingReader is a reader of a SharingSource that can be closed before io.EOF.
-type pausingReader interface {
-	// CanPause reports whether a new reader can continue cheaply after the last Read. If that was AtEnd, no row
-	// may follow before the split's version changes.
-	CanPause() bool
-	// Paused precedes Close. The execution keeps the position, and does not modify it.
-	Paused(position []byte)
-}
 
 // sharedTask reads several splits of a source in turn, through one splitTask and its chain.
 //
@@ -69,7 +45,7 @@ type pausingReader interface {
 type sharedTask struct {
 	*splitTask
 	source connectors.Source
-	live   liveSource // nil in a backfill
+	live   connector.LiveSource // nil in a backfill
 
 	all     []sharedSplit
 	current *sharedSplit               // nil while none is open; the splitTask has its position, rows and clock
@@ -122,7 +98,7 @@ func (s *sharedSplit) split() connectors.Split {
 // tasksFor returns how many tasks read the splits of a source. Those of a table share none, since each has a snapshot.
 func (b *Builder) tasksFor(source *dsl.Node, splits []Split) int {
 	if len(splits) > maxTasks && !b.env.Plan.Tables[source] {
-		if s, ok := splits[0].Source.(SharingSource); ok && s.SharesTasks() {
+		if s, ok := splits[0].Source.(connector.SharingSource); ok && s.SharesTasks() {
 			return maxTasks
 		}
 	}
@@ -132,7 +108,7 @@ func (b *Builder) tasksFor(source *dsl.Node, splits []Split) int {
 // sharedTasks divides the splits of a source among maxTasks.
 func (b *Builder) sharedTasks(f *plan.Fragment, splits []Split, files *succession) ([]*sharedTask, error) {
 	n, tasks := f.Head, make([]*sharedTask, maxTasks)
-	live, isLive := splits[0].Source.(liveSource)
+	live, isLive := splits[0].Source.(connector.LiveSource)
 	if isLive {
 		stop := live.BeginSharing()
 		b.closers = append(b.closers, func() error {
@@ -232,7 +208,7 @@ func (t *sharedTask) giveWay(atEnd bool) error {
 	default:
 		due = t.turn >= turnRows
 	}
-	if r, ok := t.reader.(pausingReader); due && ok && r.CanPause() {
+	if r, ok := t.reader.(connector.PausingReader); due && ok && r.CanPause() {
 		return t.closeCurrent(atEnd)
 	}
 	return nil
@@ -312,7 +288,7 @@ func (t *sharedTask) save() {
 func (t *sharedTask) closeCurrent(finished bool) error {
 	t.save()
 	s := t.current
-	if r, ok := t.reader.(pausingReader); ok {
+	if r, ok := t.reader.(connector.PausingReader); ok {
 		r.Paused(s.position)
 	}
 	if err := t.closeReader(); err != nil {

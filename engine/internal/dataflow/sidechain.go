@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/tablerows"
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -156,11 +156,11 @@ func ScanTable(state State, n *dsl.Node, emit func(*columnar.Batch) error) error
 // ScanOpenWindows is ScanTable for a table that forgets its closed windows.
 func ScanOpenWindows(state State, n *dsl.Node, emit func(*columnar.Batch) error) error {
 	if plan.IsWindowTable(n) {
-		return scanViews(state, n, func(op stored.WindowTable, _ *statestore.View) error { return op.ScanOpenWindows(scanOutput(emit)) })
+		return scanViews(state, n, func(op operator.WindowTable, _ *statestore.View) error { return op.ScanOpenWindows(scanOutput(emit)) })
 	}
 	return scanViews(state, n, func(op operators.KeyReader, view *statestore.View) error {
 		for _, partition := range view.Partitions() {
-			if err := stored.ReadAll(op, partition, scanOutput(emit)); err != nil {
+			if err := operator.ReadAllKeys(op, partition, scanOutput(emit)); err != nil {
 				return err
 			}
 		}
@@ -169,7 +169,7 @@ func ScanOpenWindows(state State, n *dsl.Node, emit func(*columnar.Batch) error)
 }
 
 // ScanStored is ScanTable for the rows that an operator has stored of an input. It need not be able to run on that state.
-func ScanStored(state State, n *dsl.Node, rows *stored.Rows, emit func(*columnar.Batch) error) error {
+func ScanStored(state State, n *dsl.Node, rows *operator.StoredRows, emit func(*columnar.Batch) error) error {
 	name, tasks, _ := state.Of(n)
 	for _, t := range tasks {
 		if err := guard(n, func() error { return rows.List(t.View(name), scanOutput(emit)) }); err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/dbcopy"
-	"github.com/millrace/millrace/internal/provisional"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -145,9 +145,9 @@ type sinkInput struct {
 	onlyFinal    bool // see ledger.Stream.HoldBack
 	holdsTable   bool // see plan.Plan.HoldsTable
 
-	log    connectors.LogSink // this chain's own instance
-	tagger provisional.Tagger // log, if it is one
-	hashes []uint64           // for tagger, by row
+	log    connectors.LogSink        // this chain's own instance
+	tagger connector.ProvisionalSink // log, if it is one
+	hashes []uint64                  // for tagger, by row
 	out    Writer
 	write  func(*columnar.Batch, func(int32, error)) error // used if log is nil
 }

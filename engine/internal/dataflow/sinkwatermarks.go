@@ -7,6 +7,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -66,7 +67,7 @@ func (w *sinkWatermark) begin(env *Env, writer sinkwatermark.Writer) {
 		in.outOfOrder = env.Plan.OutOfOrder(in.chain.head)
 		in.newest.Store(columnar.MinTime)
 		keepsOrder := env.Peers == nil && len(w.inputs) == 1 && in.chain.head.Source != nil
-		if sink, able := in.log.(sinkwatermark.Sink); able && !keepsOrder {
+		if sink, able := in.log.(connector.WatermarkSink); able && !keepsOrder {
 			sink.CarryWatermark(writer, w.load)
 			in.carries = true
 		}

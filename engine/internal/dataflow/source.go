@@ -15,9 +15,9 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/internal/outputs"
-	"github.com/millrace/millrace/internal/splitend"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -155,7 +155,7 @@ func (s *splitTask) fetch(ctx, readCtx context.Context) (ended bool, err error) 
 	}
 	rd, err := s.read(readCtx)
 	switch {
-	case splitend.Is(err):
+	case connector.SplitEnded(err):
 		return true, nil
 	case err != nil && readCtx.Err() != nil:
 		return false, nil // a barrier, or the end of the execution

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -52,7 +52,7 @@ type task struct {
 	load        loadProgress
 	own         *ownTable
 	byWindow    *byWindow
-	migration   stored.Migration // at the last barrier
+	migration   operator.Migration // at the last barrier
 	reads       taskReads
 	steps       steps
 	clock       taskClock

@@ -5,7 +5,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 )
 
 // strayRetraction is the verdict on an operator whose state does not match its tables.
@@ -14,7 +14,7 @@ const strayRetraction = "a table has retracted a row that it never had, so its r
 // checkRetractions stops a run in which a table retracts a row that its reader never had. That reader's state was
 // computed from other rows, or an expression before it is not deterministic. It is called after FlushEpoch.
 func (t *task) checkRetractions() error {
-	if r, ok := t.op.(stored.Retractor); !ok || !r.StrayRetraction() {
+	if r, ok := t.op.(operator.Retractor); !ok || !r.StrayRetraction() {
 		return nil
 	}
 	if t.tolerate != nil {

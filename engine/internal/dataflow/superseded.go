@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/redrive"
-	"github.com/millrace/millrace/internal/splitend"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -89,7 +89,7 @@ func (k *tableKeys) scan(ctx context.Context, at Split, after int64, do func(key
 		if err == nil {
 			err = k.each(rd, do)
 		}
-		if splitend.Is(err) {
+		if connector.SplitEnded(err) {
 			return nil
 		} else if err != nil {
 			return err

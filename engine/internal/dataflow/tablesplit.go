@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -139,7 +140,7 @@ func (st *stage) registerSender(n *dsl.Node, sender int, f *plan.Fragment) {
 
 // announceWatermark lets the join of a dated table drop the versions that it passes within one call.
 func (t *task) announceWatermark() {
-	if j, ok := t.op.(interface{ ExpectWatermark(t int64) }); ok && t.node.Op.Dated {
+	if j, ok := t.op.(operator.WatermarkExpecter); ok && t.node.Op.Dated {
 		j.ExpectWatermark(t.dueWatermark())
 	}
 }

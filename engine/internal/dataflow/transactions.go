@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
-	"github.com/millrace/millrace/internal/reread"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 )
 
@@ -94,7 +94,7 @@ func (t *task) truncate() error {
 	at, step := s.truncation.TimeFor(t.node), s.truncation.Step
 	var call func() error
 	truncater, truncates := t.op.(operators.Truncater)
-	holder, rereads := t.op.(reread.Holder)
+	holder, rereads := t.op.(operator.Rereader)
 	switch {
 	case step == nil && truncates:
 		call = func() error { return truncater.Truncate(at) }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators"
 )
@@ -50,12 +51,6 @@ func (f *outputFlag) raise() {
 	}
 }
 
-// barrierEmitter is an operators.EpochFlusher that can tell whether FlushEpoch may emit rows if it is called now.
-// Any other is assumed to.
-type barrierEmitter interface {
-	EmitsAtBarrier() bool
-}
-
 // holdsOutput reports whether a message that the task has handled may have results at the barrier.
 func (t *task) holdsOutput(m exchange.Message) bool {
 	if t.own != nil || t.awaitsFlush(t.steps.watermark) {
@@ -64,7 +59,7 @@ func (t *task) holdsOutput(m exchange.Message) bool {
 	if _, flushes := t.op.(operators.EpochFlusher); !flushes {
 		return false
 	}
-	if e, tells := t.op.(barrierEmitter); tells && !e.EmitsAtBarrier() {
+	if e, tells := t.op.(operator.BarrierEmitter); tells && !e.EmitsAtBarrier() {
 		return false
 	}
 	return m.Kind != exchange.WatermarkKind || t.node.Op.Expires || t.state.Changed()

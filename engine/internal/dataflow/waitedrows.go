@@ -6,11 +6,11 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/callbacks"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// waitedRows restores the positions of rows that fail in a callbacks.Operator after they have waited in its state, so
+// waitedRows restores the positions of rows that fail in an operator.Callbacks after they have waited in its state, so
 // that their dead letters can be reprocessed. That works by the time of arrival: by its own time such a row would be late.
 type waitedRows struct {
 	node   *dsl.Node
@@ -18,7 +18,7 @@ type waitedRows struct {
 }
 
 func newWaitedRows(p *plan.Plan, t *task) waitedRows {
-	if _, is := t.op.(callbacks.Operator); !is {
+	if _, is := t.op.(operator.Callbacks); !is {
 		return waitedRows{}
 	}
 	w := waitedRows{t.node, map[string]string{}}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
@@ -26,7 +27,7 @@ const (
 
 // topicWriters asks the log how far the pipelines have come that write a source's topic, once for all its splits.
 type topicWriters struct {
-	source sinkwatermark.Source
+	source connector.WatermarkSource
 	wakeup wait.Signal
 
 	mu     sync.Mutex

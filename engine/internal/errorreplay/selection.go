@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
-	"github.com/millrace/millrace/internal/redecode"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/shell"
 )
 
@@ -147,7 +147,7 @@ func (s *selection) lacksRecord(l *deadletter.Letter) string {
 func (s *selection) request(l *deadletter.Letter, source *dsl.Node) *redrive.Request {
 	q := &redrive.Request{
 		RecordID: l.RecordID(), Source: l.Source, Epoch: l.Stamp.Epoch, Version: l.Stamp.Version,
-		Record: redecode.Record{Split: l.Split, Offset: l.Offset, TimestampMs: l.Written.UnixMilli(), Key: l.Key, Value: l.Raw, Bare: true, Cause: l.Cause},
+		Record: connector.FailedRecord{Split: l.Split, Offset: l.Offset, TimestampMs: l.Written.UnixMilli(), Key: l.Key, Value: l.Raw, Bare: true, Cause: l.Cause},
 	}
 	q.Key = fmt.Sprintf("%s/%s/%s/%d/%08x", q.RecordID, l.Source, l.Node, q.Epoch, crc32.ChecksumIEEE([]byte(l.Row)))
 	// If a redrive has failed on its way to a node, the other branches behind the failure still have the record.

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/intakelog"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
@@ -81,7 +81,7 @@ func New(o Options) *Set {
 // Extend adds to a connector's environment what the reader of its intake needs, if it has one.
 func (s *Set) Extend(n *dsl.Node, env connectors.Env) connectors.Env {
 	if q := s.queues[n]; q != nil {
-		return env.WithService(intakelog.Reading(q))
+		return env.WithService(connector.IntakeReading(q))
 	}
 	return env
 }

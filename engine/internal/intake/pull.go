@@ -12,7 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/access"
-	"github.com/millrace/millrace/internal/intakelog"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 )
@@ -135,7 +135,7 @@ func (p *puller) store(ctx context.Context, records []connectors.IntakeRecord, c
 	stop := closeAfter(ctx, p.out)
 	err := p.out.add(records)
 	if err == nil {
-		err = p.out.Append(p.out.topic, 0, time.Now().UnixMilli(), []byte(intakelog.CursorKey), cursor)
+		err = p.out.Append(p.out.topic, 0, time.Now().UnixMilli(), []byte(connector.IntakeCursorKey), cursor)
 	}
 	if !stop() {
 		return ctx.Err()
@@ -156,7 +156,7 @@ func (q *queue) lastCursor(ctx context.Context, topic string, until client.Offse
 	offset = end
 	for to, size := end, int64(firstWindow); err == nil && offset == end && to > start; to, size = to-size, 8*size {
 		err = scan(ctx, q.client, topic, max(to-size, start), to, func(r *record.Record) bool {
-			if string(r.Key) == intakelog.CursorKey {
+			if string(r.Key) == connector.IntakeCursorKey {
 				cursor, offset = bytes.Clone(r.Value), r.Offset
 			}
 			return true
@@ -167,3 +167,5 @@ func (q *queue) lastCursor(ctx context.Context, topic string, until client.Offse
 	}
 	return nil, offset, err
 }
+
+var _ connectors.Intake = (*puller)(nil)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/intakelog"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -76,14 +76,14 @@ func (p *pusher) Append(ctx context.Context, records []connectors.IntakeRecord, 
 func (p *pusher) submit(ctx context.Context, records []connectors.IntakeRecord) error {
 	topic, err := p.awaitRoom(ctx)
 	if err != nil {
-		return intakelog.Unwritten{Err: err}
+		return connector.Unwritten{Err: err}
 	}
 	r := &request{topic, records, sizeOf(records), make(chan error, 1)}
 	select {
 	case p.requests <- r:
 		return <-r.done
 	case <-ctx.Done():
-		return intakelog.Unwritten{Err: errNoAnswer}
+		return connector.Unwritten{Err: errNoAnswer}
 	}
 }
 
@@ -182,7 +182,7 @@ func (p *pusher) openProducer(ctx context.Context, topic string) error {
 	if err != nil && !errors.Is(err, client.ErrNotAuthorized) {
 		return err
 	}
-	limit := intakelog.MaxBatchBytes
+	limit := connector.IntakeMaxBatchBytes
 	if n, err := strconv.Atoi(configs["max.message.bytes"]); err == nil { // some clusters do not let us set it
 		limit = min(limit, n)
 	}
@@ -196,3 +196,5 @@ func (p *pusher) closeProducer() {
 		p.out = nil
 	}
 }
+
+var _ connectors.Intake = (*pusher)(nil)

@@ -9,8 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
@@ -67,10 +69,10 @@ func newQueue(n *dsl.Node, p *plan.Plan, c *client.Client, hurry wait.Signal) *q
 	return &queue{node: n, plan: p, client: c, maxBacklog: cmp.Or(n.Source.Intake.MaxBacklog, defaultMaxBacklog), hurry: hurry, changed: make(chan struct{})}
 }
 
-// Topic implements intakelog.Reading.
+// Topic implements connector.IntakeReading.
 func (q *queue) Topic() string { return q.plan.SourceTopic(q.node) }
 
-// Connected implements intakelog.Reading.
+// Connected implements connector.IntakeReading.
 func (q *queue) Connected() bool { return q.connected.Load() }
 
 func (q *queue) view() view {
@@ -170,3 +172,8 @@ func (q *queue) measure(ctx context.Context, at plan.Intake) (unread, mean int64
 	})
 	return end - from, bytes / max(records, 1), err
 }
+
+var (
+	_ connectors.LogOrigin    = (*queue)(nil)
+	_ connector.IntakeReading = (*queue)(nil)
+)

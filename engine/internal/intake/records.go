@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/intakelog"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
@@ -30,7 +30,7 @@ type producer interface {
 	Close() error
 }
 
-// encoder writes records in the form of package intakelog.
+// encoder writes records in the form that internal/contract/connector/intake.go defines.
 type encoder struct {
 	producer
 	topic   string
@@ -62,9 +62,9 @@ func (e *encoder) addOne(r *connectors.IntakeRecord, timestampMs int64) error {
 	var key []byte
 	switch {
 	case r.Fault != nil:
-		key = []byte(intakelog.FaultPrefix + r.Fault.Error())
+		key = []byte(connector.IntakeFaultPrefix + r.Fault.Error())
 	case len(r.Head) > 0:
-		e.key = append(append(e.key[:0], intakelog.HeadPrefix...), r.Head...)
+		e.key = append(append(e.key[:0], connector.IntakeHeadPrefix...), r.Head...)
 		key = e.key
 	}
 	return e.Append(e.topic, 0, timestampMs, key, r.Value, e.headers...)

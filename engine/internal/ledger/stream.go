@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/engine/internal/tablerows"
-	"github.com/millrace/millrace/internal/provisional"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
@@ -27,8 +27,8 @@ type Stream struct {
 	entries
 	rows     tablerows.Encoder
 	keys     statestore.Keys
-	held     atomic.Int64       // see HoldBack
-	outdated []provisional.Rows // see TakeOutdated
+	held     atomic.Int64                // see HoldBack
+	outdated []connector.ProvisionalRows // see TakeOutdated
 
 	// The earliest event times that Expire has kept, in its last pass and so far in this one.
 	earliest, keeps int64
@@ -218,13 +218,13 @@ func (s *Stream) Expire(watermark int64) (outdated int64, done bool, err error) 
 func (s *Stream) outdate(page *statestore.Table, at statestore.Slot, copies uint64) int64 {
 	if copies > 0 {
 		var key [8]byte
-		s.outdated = append(s.outdated, provisional.Rows{Hash: binary.LittleEndian.Uint64(page.Key(key[:0], at)), Count: copies})
+		s.outdated = append(s.outdated, connector.ProvisionalRows{Hash: binary.LittleEndian.Uint64(page.Key(key[:0], at)), Count: copies})
 	}
 	return int64(copies)
 }
 
 // TakeOutdated returns the rows that Reconcile and Expire have forgotten since the last call.
-func (s *Stream) TakeOutdated() (rows []provisional.Rows) {
+func (s *Stream) TakeOutdated() (rows []connector.ProvisionalRows) {
 	rows, s.outdated = s.outdated, nil
 	return rows
 }

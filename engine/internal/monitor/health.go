@@ -70,3 +70,9 @@ func (p *Progress) remoteOf(n *dsl.Node) Remote {
 	}
 	return s
 }
+
+var (
+	_ connectors.Health   = health{}
+	_ connectors.Losses   = health{}
+	_ connectors.Rewrites = health{}
+)

@@ -192,3 +192,5 @@ func (s service) ask(ctx context.Context, confirm bool) (uid connectors.UID, err
 	})
 	return uid, err
 }
+
+var _ connectors.Ownership = service{}

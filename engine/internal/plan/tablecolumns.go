@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 )
 
 // Results returns the origin's stage that computes its results, if it has one, and the rest of the path. The first
@@ -78,7 +78,7 @@ func ColumnsUsed(reader, table *dsl.Node) (names []string) {
 
 // IsWindowTable reports whether a node emits a table of windows, and has only the open ones in its state.
 func IsWindowTable(n *dsl.Node) bool {
-	return Forgets(n) || Keyed(n) && n.Table != nil && Implements[stored.WindowTable](n)
+	return Forgets(n) || Keyed(n) && n.Table != nil && Implements[operator.WindowTable](n)
 }
 
 // ChangesAt returns the table source whose raw changes arrive at an input of a keyed operator, or nil. That
@@ -90,7 +90,7 @@ func ChangesAt(n *dsl.Node, input int) *dsl.Node {
 	return n.ChangeSource(input)
 }
 
-// MayStoreRows reports whether a keyed operator is a stored.Lister. Only tables and joins are, so no other is instantiated to find out.
+// MayStoreRows reports whether a keyed operator is an operator.Lister. Only tables and joins are, so no other is instantiated to find out.
 func MayStoreRows(n *dsl.Node) bool {
-	return (n.Table != nil || len(n.Inputs) > 1) && Implements[stored.Lister](n)
+	return (n.Table != nil || len(n.Inputs) > 1) && Implements[operator.Lister](n)
 }

@@ -5,14 +5,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/operator"
 )
-
-// Silencer is an operator that can emit each row of its table once, when that is final.
-type Silencer interface {
-	// Silence is called before Open. An operators.TableScanner then leaves all rows, and their failures, to
-	// one scan after the end of input, and may then drop its state.
-	Silence()
-}
 
 // NewTemporary returns a plan whose state ends with the run. Its Graph can be a copy of g. With endsEarly, no
 // stream that reaches a sink waits for the end of input.
@@ -22,7 +16,7 @@ func NewTemporary(g *dsl.Graph, endsEarly bool) *Plan {
 		switch {
 		case n.Op.Final != nil && onlyInserts(n, silent) && (!n.Op.Positions || hasOwnPositions(n)):
 			silent, final = append(silent, n), append(final, n)
-		case n.Table != nil && Implements[Silencer](n):
+		case n.Table != nil && Implements[operator.Silencer](n):
 			silent = slices.Insert(silent, scanPosition(g, n, silent), n)
 		}
 	}
@@ -34,7 +28,7 @@ func NewTemporary(g *dsl.Graph, endsEarly bool) *Plan {
 	return p
 }
 
-// scanPosition returns where a Silencer belongs among the earlier silent operators: ahead of the last joins, unless
+// scanPosition returns where an operator.Silencer belongs among the earlier silent operators: ahead of the last joins, unless
 // they feed it. Their results could evict its state, which costs far more per row than to evict a join's blocks.
 func scanPosition(g *dsl.Graph, n *dsl.Node, earlier []*dsl.Node) int {
 	at, feeds := len(earlier), Feeding(g, n)
@@ -100,7 +94,7 @@ func hasOwnPositions(n *dsl.Node) bool {
 
 // IgnoresKeys reports whether a keyed operator needs its keys only for the choice of a task.
 func (p *Plan) IgnoresKeys(n *dsl.Node) bool {
-	return slices.Contains(p.Silent, n) && n.ByWindow == nil && Implements[interface{ IgnoresKeys() }](n)
+	return slices.Contains(p.Silent, n) && n.ByWindow == nil && Implements[operator.KeyIgnorer](n)
 }
 
 // HoldsTable reports whether a sink's table waits in its ledger for the end of input. That keeps the changes

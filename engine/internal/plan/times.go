@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -138,7 +138,7 @@ func FirstKept(n *dsl.Node, layout string, now int64) int64 {
 	if !FiltersByClock(n) || IsTableInput(n, 0) {
 		return first
 	}
-	filter, ok := As[stored.ClockFilter](n)
+	filter, ok := As[operator.ClockFilter](n)
 	if !ok || len(n.Inputs[0]) != 1 || n.Inputs[0][0].Port != MainPort {
 		return first
 	}

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/redecode"
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 // Request asks for a record to enter again, towards where it has failed.
@@ -27,7 +27,7 @@ type Request struct {
 	// Row is the row that has failed, as its letter shows it. It is set only for a Route.Filtered.
 	Row json.RawMessage `json:"row,omitempty"`
 
-	Record redecode.Record `json:"record"`
+	Record connector.FailedRecord `json:"record"`
 }
 
 // Result is what has become of a record.
@@ -57,7 +57,7 @@ type Outcome struct {
 // Entry is a record on its way into the pipeline. It enters once for all its requests.
 type Entry struct {
 	Requests []*Request
-	Record   *redecode.Record
+	Record   *connector.FailedRecord
 	Source   *dsl.Node // nil if the pipeline no longer has it
 	Route    *Route    // nil if it is refused
 	Sink     *dsl.Node // set in place of both for a row that goes straight to its outbox

@@ -179,3 +179,5 @@ func (w letterWriter) Append(topic string, partition int32, timestampMs int64, k
 func (w letterWriter) AppendWithHeaders(topic string, partition int32, timestampMs int64, key, value []byte, headers []client.Header) error {
 	return w.task.AppendWithHeaders(topic, partition, timestampMs, key, value, append(slices.Clip(headers), w.stamp()))
 }
+
+var _ connectors.HeaderWriter = letterWriter{}

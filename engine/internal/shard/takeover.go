@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -83,7 +84,7 @@ func (s *Shard) StandBy(ctx context.Context) {
 	}
 	s.State.Release()
 	for _, source := range s.Sources {
-		if idle, ok := source.(interface{ StandBy() }); ok { // it holds files between executions
+		if idle, ok := source.(connector.StandbySource); ok {
 			idle.StandBy()
 		}
 	}

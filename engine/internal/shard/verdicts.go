@@ -159,3 +159,5 @@ func (d *doubts) Record(context.Context, *commit.Epoch) error {
 	d.collect()
 	return nil
 }
+
+var _ connectors.Doubts = doubtsOf{}

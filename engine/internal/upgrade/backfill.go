@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/engine/internal/tablerows"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -93,7 +94,7 @@ func (w *Work) listState(ctx context.Context, s *shard.Shard, graph *backfillGra
 			loaded = true
 		}
 		add := func(b *columnar.Batch) error { return cmp.Or(list.Add(b), ctx.Err()) }
-		if rows.Rows == nil {
+		if rows.StoredRows == nil {
 			add = withoutSpared(s.Last, rows.owner, add)
 		}
 		if err := rows.scan(presentState{s.State, w.converted}, add); err != nil {
@@ -247,9 +248,9 @@ func (s *backfillSource) Open(ctx context.Context, split connectors.Split, pos [
 	return s.Replay(ctx, split, pos, s.ends[key].Position)
 }
 
-// SharesTasks implements dataflow.SharingSource.
+// SharesTasks implements connector.SharingSource.
 func (s *backfillSource) SharesTasks() bool {
-	source, ok := s.Replayer.(dataflow.SharingSource)
+	source, ok := s.Replayer.(connector.SharingSource)
 	return ok && source.SharesTasks()
 }
 
@@ -266,3 +267,8 @@ func (discardSink) Committed(context.Context) error { return nil }
 func (discardSink) Aborted() {}
 
 func (discardSink) Close() error { return nil }
+
+var (
+	_ connectors.Replayer     = (*backfillSource)(nil)
+	_ connector.SharingSource = (*backfillSource)(nil)
+)

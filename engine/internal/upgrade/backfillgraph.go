@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -236,7 +236,7 @@ func silenced(op *operators.Plan) *operators.Plan {
 	c.New = func() (operators.Operator, error) {
 		instance, err := op.New()
 		if err == nil {
-			instance.(plan.Silencer).Silence()
+			instance.(operator.Silencer).Silence()
 		}
 		return instance, err
 	}
@@ -246,7 +246,7 @@ func silenced(op *operators.Plan) *operators.Plan {
 // addScan returns the source that emits the rows of a table's state. It adds that if need be.
 func (g *backfillGraph) addScan(table *dsl.Node) *dsl.Node {
 	for source, rows := range g.added {
-		if rows != nil && rows.Rows == nil && rows.owner == table && source.Table != nil {
+		if rows != nil && rows.StoredRows == nil && rows.owner == table && source.Table != nil {
 			return source
 		}
 	}
@@ -312,7 +312,7 @@ func (g *backfillGraph) replaysFinals(n *dsl.Node) bool {
 // keepsOnlyWinners reports whether an operator gets the rows that have won under its old settings, for want of the others.
 func (g *backfillGraph) keepsOnlyWinners(n *dsl.Node) bool {
 	return slices.ContainsFunc(g.feeds[n], func(f feed) bool {
-		return f.supply == fromOwnState && f.rows.Kind == stored.Winners && f.rows.missing == nil
+		return f.supply == fromOwnState && f.rows.Kind == operator.WinningRows && f.rows.missing == nil
 	})
 }
 

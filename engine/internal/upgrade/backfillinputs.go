@@ -6,7 +6,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -123,11 +123,11 @@ func (in *inputs) sourceTable(n *dsl.Node, input int) feed {
 	if rows := in.holderOf(source); rows != nil && (n.Op.Changes != nil || !in.existed(n) && !n.Op.Expires) {
 		return feed{supply: fromHolder, rows: rows}
 	}
-	own := in.stored(n, input, stored.Table, stored.Winners)
+	own := in.stored(n, input, operator.TableRows, operator.WinningRows)
 	if own == nil || !in.last.SamePath(n, input, in.recorded) {
 		return feed{}
 	}
-	return in.ownIf(own.Kind == stored.Table && in.holdsAll(own, source), own, source)
+	return in.ownIf(own.Kind == operator.TableRows && in.holdsAll(own, source), own, source)
 }
 
 // holderOf returns the whole table of a source from the state of an operator, or nil.
@@ -142,7 +142,7 @@ func (in *inputs) holderOf(source *dsl.Node) *listing {
 			if !in.last.HadWholeTable(f.Head, input, source, in.recorded) {
 				continue
 			}
-			if rows := in.storedAs(f.Head, input, source.Schema, stored.Table); rows != nil && in.holdsAll(rows, source) {
+			if rows := in.storedAs(f.Head, input, source.Schema, operator.TableRows); rows != nil && in.holdsAll(rows, source) {
 				return rows
 			}
 		}
@@ -165,7 +165,7 @@ func (in *inputs) finalWindows(n *dsl.Node, input int) feed {
 	if !slices.ContainsFunc(paths, forgets) || slices.ContainsFunc(paths, changes) {
 		return feed{}
 	}
-	own := in.stored(n, input, stored.Table)
+	own := in.stored(n, input, operator.TableRows)
 	usable := own != nil && in.last.SamePath(n, input, in.recorded) && in.dropRedefined(own, paths)
 	switch {
 	case slices.Contains(in.openOnly, n):
@@ -210,7 +210,7 @@ func (in *inputs) dropRedefined(rows *listing, paths []plan.TablePath) bool {
 
 // stream decides an input that gets a stream.
 func (in *inputs) stream(n *dsl.Node, input int, read bool) feed {
-	own, lack := in.stored(n, input, stored.Stream, stored.Winners, stored.Waiting), in.lacks[n]
+	own, lack := in.stored(n, input, operator.StreamRows, operator.WinningRows, operator.WaitingRows), in.lacks[n]
 	if n.Op.Lookup && !read && !in.awaitsEndFlush(n) {
 		return waitingRows(own, lack)
 	}
@@ -225,9 +225,9 @@ func (in *inputs) stream(n *dsl.Node, input int, read bool) feed {
 	same := in.last.SameStream(n, input) && !in.doubted[n] && !slices.Contains(from, nil) &&
 		!slices.ContainsFunc(in.rebuilt, func(m *dsl.Node) bool { return upstream[m] })
 	switch own.Kind {
-	case stored.Winners: // they alone could not show what a rebuild is asked for, whatever that is
+	case operator.WinningRows: // they alone could not show what a rebuild is asked for, whatever that is
 		return in.ownIf(false, own, from...)
-	case stored.Waiting:
+	case operator.WaitingRows:
 		if read || lack != nil && !lack.nullsFit || !same && !n.Op.Lookup { // after an edit they may have no event times
 			return feed{}
 		}
@@ -271,7 +271,7 @@ func (f feed) as(s supply) feed {
 }
 
 // stored returns the rows that an operator has of an input, if they are of one of some kinds and fit its columns.
-func (in *inputs) stored(n *dsl.Node, input int, kinds ...stored.Kind) *listing {
+func (in *inputs) stored(n *dsl.Node, input int, kinds ...operator.RowsKind) *listing {
 	return in.storedAs(n, input, n.Inputs[input][0].Schema(), kinds...)
 }
 

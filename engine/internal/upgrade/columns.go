@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/engine/internal/state"
-	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -23,7 +23,7 @@ type convertedState struct {
 	*conversion           // nil for a refill
 	node, as    *dsl.Node // in the pipeline, and in state
 	state       *state.Backend
-	lack        bycolumn.Lack
+	lack        operator.Lack
 }
 
 // convert carries out the conversions and refills, from the sources down. Backfills then scan their results; see presentState.
@@ -99,7 +99,7 @@ func (c *convertedState) fill(ctx context.Context, stored, replay *state.Backend
 	if replay != nil {
 		_, replayed, _ = replay.Of(c.replay.graph.node(c.node))
 	}
-	lacks, errs := make([]bycolumn.Lack, len(from)), make([]error, len(from))
+	lacks, errs := make([]operator.Lack, len(from)), make([]error, len(from))
 	var tasks sync.WaitGroup
 	for i := range from {
 		tasks.Go(func() { lacks[i], errs[i] = c.convertTask(ctx, name, from[i], to[i], replayed[i]) })
@@ -110,8 +110,8 @@ func (c *convertedState) fill(ctx context.Context, stored, replay *state.Backend
 }
 
 // convertTask converts the state of one task. replay may be nil.
-func (c *conversion) convertTask(ctx context.Context, name string, from, to, replay *statestore.Task) (bycolumn.Lack, error) {
-	views := bycolumn.Conversion{From: from.View(name), To: to.View(name), Since: eventtime.Add(c.reach, 1), SameRows: c.sameRows}
+func (c *conversion) convertTask(ctx context.Context, name string, from, to, replay *statestore.Task) (operator.Lack, error) {
+	views := operator.Conversion{From: from.View(name), To: to.View(name), Since: eventtime.Add(c.reach, 1), SameRows: c.sameRows}
 	growing := []*statestore.Task{to}
 	if replay != nil {
 		views.Replay, growing = replay.View(name), append(growing, replay)
@@ -129,7 +129,7 @@ func (c *conversion) convertTask(ctx context.Context, name string, from, to, rep
 	if err := views.To.CheckLayout(op.StateVersion, op.StateLayout); err != nil {
 		return 0, err
 	}
-	lack, err := bycolumn.Of(op).EditOf(c.stored).Convert(views)
+	lack, err := operator.CallStateOf(op).EditOf(c.stored).Convert(views)
 	if err == nil {
 		err = views.Step()
 	}

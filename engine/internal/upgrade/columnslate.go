@@ -10,39 +10,38 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
-	"github.com/millrace/millrace/internal/bycolumn"
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 )
 
 // The type of a late call's column reaches every operator and sink behind it. So a worker finds those calls before it
 // opens any, and plans its file again. A take-over only checks that choice, and records it.
 
 // LateCalls holds the rules of late calls, by operator.
-type LateCalls map[string]bycolumn.Late
+type LateCalls map[string]operator.LateCalls
 
-func (all LateCalls) add(n *dsl.Node, id string, rule bycolumn.Rule) {
+func (all LateCalls) add(n *dsl.Node, id string, rule operator.LateRule) {
 	if all[n.Name] == nil {
-		all[n.Name] = bycolumn.Late{}
+		all[n.Name] = operator.LateCalls{}
 	}
-	if all[n.Name][id] != bycolumn.Accepted {
+	if all[n.Name][id] != operator.Accepted {
 		all[n.Name][id] = rule
 	}
 }
 
 // HasCalls reports whether an operator keeps its state by call.
-func HasCalls(n *dsl.Node) bool { return bycolumn.Of(n.Op) != nil }
+func HasCalls(n *dsl.Node) bool { return operator.CallStateOf(n.Op) != nil }
 
 // MayHaveLateCalls reports whether the types of an operator's columns can depend on when they were added.
 func MayHaveLateCalls(n *dsl.Node) bool { return HasCalls(n) || len(callsOf(n)) > 0 }
 
-func callsOf(n *dsl.Node) []bycolumn.Call {
-	if state := bycolumn.Of(n.Op); state != nil {
+func callsOf(n *dsl.Node) []operator.Call {
+	if state := operator.CallStateOf(n.Op); state != nil {
 		return state.Calls()
 	}
 	if !plan.FiltersByClock(n) {
 		return nil
 	}
-	if filter, ok := plan.As[stored.ClockFilter](n); ok {
+	if filter, ok := plan.As[operator.ClockFilter](n); ok {
 		return filter.Calls()
 	}
 	return nil
@@ -60,7 +59,7 @@ func KnownLateCalls(g *dsl.Graph, last *committed.Epoch, policy *StatePolicy) (a
 		recorded := last.LateCalls(n)
 		for id, rule := range recorded {
 			if policy.AcceptGap && mayLiftMasks(g, last, n) {
-				rule = bycolumn.Accepted
+				rule = operator.Accepted
 			}
 			all.add(n, id, rule)
 		}
@@ -107,9 +106,9 @@ func AddLateCalls(ctx context.Context, s *shard.Shard, policy *StatePolicy, know
 
 // addUnplanned adds the calls that the run makes late, and that the graph was not planned with. It returns their operators.
 func (p *planner) addUnplanned(all LateCalls, found []OperatorState) (operators []*dsl.Node) {
-	rule := bycolumn.Masked
+	rule := operator.Masked
 	if p.policy.AcceptGap {
-		rule = bycolumn.Accepted
+		rule = operator.Accepted
 	}
 	for _, s := range found {
 		if s.lacked != nil && all.addLateColumns(p.plan.Graph, s.node, s.lacked) {
@@ -131,7 +130,7 @@ func (p *planner) checkLateCalls(found []OperatorState) error {
 	all, _ := KnownLateCalls(p.plan.Graph, p.last, &StatePolicy{})
 	lacking := p.addUnplanned(all, found)
 	for _, f := range p.plan.Stages {
-		if slices.ContainsFunc(callsOf(f.Head), func(call bycolumn.Call) bool { return call.Late == "" && all[f.Head.Name][call.ID] != "" }) {
+		if slices.ContainsFunc(callsOf(f.Head), func(call operator.Call) bool { return call.Late == "" && all[f.Head.Name][call.ID] != "" }) {
 			lacking = append(lacking, f.Head)
 		}
 	}
@@ -149,7 +148,7 @@ func (p *planner) checkLateCalls(found []OperatorState) error {
 func (p *planner) recordCalls() {
 	for _, f := range p.plan.Stages {
 		p.last.SetCalls(f.Head, callsOf(f.Head))
-		if p.policy.AcceptGap && slices.ContainsFunc(callsOf(f.Head), func(call bycolumn.Call) bool { return call.Late == bycolumn.Masked }) {
+		if p.policy.AcceptGap && slices.ContainsFunc(callsOf(f.Head), func(call operator.Call) bool { return call.Late == operator.Masked }) {
 			p.logger.Warn(fmt.Sprintf("--accept-gap leaves the nulls in the new columns of %s: it works only after all workers were stopped, and unless another operator reads its early results", f.Head.Name))
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -24,15 +24,15 @@ import (
 type conversion struct {
 	node   *dsl.Node
 	stored statestore.StateLayout
-	edit   bycolumn.Edit
-	added  []bycolumn.Call // those that lack rows unless a replay gives them
+	edit   operator.CallEdit
+	added  []operator.Call // those that lack rows unless a replay gives them
 
 	// The rest concerns the added calls.
 	replay   *backfillPlan // nil if no input can be read again
 	cause    string        // why they lack rows
 	reach    int64         // the highest event time that the replay lacks
 	highest  int64         // that of all rows so far
-	sameRows bool          // see bycolumn.Conversion
+	sameRows bool          // see operator.Conversion
 
 	// irreplaceable says why no replay could give the stored calls their values again; "" if one could.
 	irreplaceable string
@@ -40,7 +40,7 @@ type conversion struct {
 
 // conversionOf returns the conversion that an operator's state needs, or nil if it needs none or allows none.
 func conversionOf(p *planner, n *dsl.Node) *conversion {
-	stored, calls := p.stored[p.last.StableName(n)], bycolumn.Of(n.Op)
+	stored, calls := p.stored[p.last.StableName(n)], operator.CallStateOf(n.Op)
 	switch {
 	case calls == nil || stored == nil || stored.layout == nil || whyUnreadable(n.Op, stored.layout) == "":
 		return nil
@@ -75,8 +75,8 @@ func hasFormerWindows(p past, n *dsl.Node) bool {
 }
 
 // unplanned returns the added calls whose columns do not allow null yet.
-func (c *conversion) unplanned() []bycolumn.Call {
-	return slices.DeleteFunc(slices.Clone(c.added), func(call bycolumn.Call) bool { return call.Late != "" })
+func (c *conversion) unplanned() []operator.Call {
+	return slices.DeleteFunc(slices.Clone(c.added), func(call operator.Call) bool { return call.Late != "" })
 }
 
 // columns returns the sorted names of the added calls' columns.
@@ -350,23 +350,23 @@ func planReopening(p *plan.Plan, c *sinkChange) OperatorState {
 }
 
 // recordLoss makes the next epoch record what the added calls lack, if anything.
-func (c *conversion) recordLoss(last *committed.Epoch, lack bycolumn.Lack) {
+func (c *conversion) recordLoss(last *committed.Epoch, lack operator.Lack) {
 	n, until := c.node, c.reach
-	if len(c.columns()) == 0 || lack == bycolumn.LacksNothing && !plan.IsWindowTable(n) {
+	if len(c.columns()) == 0 || lack == operator.LacksNothing && !plan.IsWindowTable(n) {
 		return
 	}
 	if open, known := last.EmittedBy(n); known && plan.Windowed(n) {
 		until = max(until, eventtime.Sub(open, 1)) // final results lack the columns
 	}
-	if lack == bycolumn.LacksStored || lack == bycolumn.LacksUnreplayed && (c.replay == nil || c.reach == columnar.MinTime) {
+	if lack == operator.LacksStored || lack == operator.LacksUnreplayed && (c.replay == nil || c.reach == columnar.MinTime) {
 		until = c.highest
 	}
 	cause := strings.TrimSuffix("it was added later, and "+c.cause, ", and ")
-	if lack == bycolumn.LacksNothing { // the date is not that of a gap
+	if lack == operator.LacksNothing { // the date is not that of a gap
 		cause = "it was added later, when the earlier windows were final"
 	}
 	loss := last.NewLoss(n, cause, firstComplete(n, until))
-	loss.Columns, loss.Final = c.columns(), lack == bycolumn.LacksNothing
-	loss.Accepted = !loss.Final && c.added[0].Late == bycolumn.Accepted
+	loss.Columns, loss.Final = c.columns(), lack == operator.LacksNothing
+	loss.Accepted = !loss.Final && c.added[0].Late == operator.Accepted
 	last.AddLoss(n, loss)
 }

@@ -13,9 +13,8 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/bycolumn"
 	"github.com/millrace/millrace/internal/calendar"
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -58,7 +57,7 @@ func discardOf(p past, c *conversion) discard {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(was)) {
 		// A definition does not name the types of its arguments.
-		retyped := now[name] == was[name] && slices.ContainsFunc(added, func(call bycolumn.Call) bool { return slices.Contains(call.Entries, name) })
+		retyped := now[name] == was[name] && slices.ContainsFunc(added, func(call operator.Call) bool { return slices.Contains(call.Entries, name) })
 		if retyped || !slices.Contains(slices.Collect(maps.Values(now)), was[name]) {
 			names = append(names, name)
 			d.replaced = d.replaced || now[name] != ""
@@ -119,7 +118,7 @@ func formerlyNeeded(p past, n *dsl.Node, layout string, open int64) int64 {
 		return firstKept(n, layout)
 	}
 	if plan.Forgets(n) {
-		if key := stored.Groups(layout); p.last.HasForgotten(n) || len(key) > 0 && strings.Contains(key[0], "window_") {
+		if key := operator.LayoutGroups(layout); p.last.HasForgotten(n) || len(key) > 0 && strings.Contains(key[0], "window_") {
 			return columnar.MaxTime
 		}
 		return columnar.MinTime

@@ -131,3 +131,5 @@ func (f *finalsFilter) Process(input int, b *columnar.Batch, out operators.Outpu
 	}
 	return f.Operator.Process(input, b.Select(final), out)
 }
+
+var _ operators.EpochFlusher = (*finalsFilter)(nil)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/statestore"
 )
@@ -62,7 +62,7 @@ func (audits heldAudits) read(as string, partition int32, key, value []byte) {
 	e, ok, err := a.entries.Read(partition, key, value)
 	if ok {
 		err = a.Read(e)
-	} else if values, reads := a.HeldRows.(stored.ValueAudit); reads && err == nil && e.Space == statestore.OperatorSpaces {
+	} else if values, reads := a.HeldRows.(operator.ValueAudit); reads && err == nil && e.Space == statestore.OperatorSpaces {
 		err = values.ReadValue(e)
 	}
 	a.err = err
@@ -85,7 +85,7 @@ func (p *planner) finishAudits(ctx context.Context, audits heldAudits, partition
 	p.lacks = map[*dsl.Node]*heldLack{}
 	for _, a := range audits {
 		if lack := a.Lack(); lack != nil {
-			filler, fills := a.HeldRows.(stored.NullFiller)
+			filler, fills := a.HeldRows.(operator.NullFiller)
 			p.lacks[a.node] = &heldLack{lack, fills && filler.NullsFit(), fills && filler.NullsWouldFit()}
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/shard"
-	"github.com/millrace/millrace/internal/intakelog"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -46,7 +46,7 @@ func (p *planner) countUnread(ctx context.Context, as string) (count int, err er
 		return 0, nil
 	}
 	err = p.topics.ReadTopic(ctx, intake.Topic, []int64{intake.Read}, func(_ int32, key, _ []byte) error {
-		if string(key) != intakelog.CursorKey {
+		if string(key) != connector.IntakeCursorKey {
 			count++
 		}
 		if count == MaxEntries {

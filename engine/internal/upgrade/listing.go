@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -21,7 +21,7 @@ type listing struct {
 	schema *columnar.Schema // as they are needed
 
 	// The rest is unset for the rows of the owner's own table.
-	*stored.Rows
+	*operator.StoredRows
 	from    []int    // by column of schema: its index in the stored rows, or -1 for null
 	missing []string // the columns that are null for that reason, and are read
 	keep    func(stored *columnar.Batch, row int) bool
@@ -33,14 +33,14 @@ type listing struct {
 func scanOf(table *dsl.Node) *listing { return &listing{owner: table, schema: table.Schema} }
 
 // storedAs returns the rows that an operator has of an input, if they are of one of some kinds and fit a schema.
-func (in *inputs) storedAs(n *dsl.Node, input int, schema *columnar.Schema, kinds ...stored.Kind) *listing {
+func (in *inputs) storedAs(n *dsl.Node, input int, schema *columnar.Schema, kinds ...operator.RowsKind) *listing {
 	layout, isThere := in.layouts[n]
 	if !isThere || !plan.MayStoreRows(n) || slices.Contains(in.reloaded, n) {
 		return nil
 	}
-	lister, _ := plan.As[stored.Lister](n)
-	l := &listing{owner: n, schema: schema, Rows: lister.StoredRows(layout, input)}
-	if l.Rows == nil || !slices.Contains(kinds, l.Kind) {
+	lister, _ := plan.As[operator.Lister](n)
+	l := &listing{owner: n, schema: schema, StoredRows: lister.StoredRows(layout, input)}
+	if l.StoredRows == nil || !slices.Contains(kinds, l.Kind) {
 		return nil
 	}
 	for _, c := range schema.Columns {
@@ -102,7 +102,7 @@ func (l *listing) keepFinal(path plan.TablePath, last *committed.Epoch) bool {
 		}
 		return bound >= 0
 	}
-	if final := find(stored.FinalColumn); final >= 0 {
+	if final := find(operator.FinalColumn); final >= 0 {
 		l.keep = func(b *columnar.Batch, row int) bool { return b.Cols[final].(*array.Boolean).Value(row) }
 		return true
 	}
@@ -135,14 +135,14 @@ func (l *listing) lack() string {
 // scan emits the rows. A column that is null is nil.
 func (l *listing) scan(state dataflow.State, emit func(*columnar.Batch) error) error {
 	switch {
-	case l.Rows == nil && plan.Scannable(l.owner):
+	case l.StoredRows == nil && plan.Scannable(l.owner):
 		return dataflow.ScanTable(state, l.owner, emit)
-	case l.Rows == nil:
+	case l.StoredRows == nil:
 		return dataflow.ScanOpenWindows(state, l.owner, emit)
 	}
 	cols := make([]arrow.Array, len(l.from))
 	var kept []int32
-	return dataflow.ScanStored(state, l.owner, l.Rows, func(b *columnar.Batch) error {
+	return dataflow.ScanStored(state, l.owner, l.StoredRows, func(b *columnar.Batch) error {
 		converted := *b
 		if l.keep != nil {
 			kept = slices.DeleteFunc(slices.AppendSeq(kept[:0], b.Selected()), func(row int32) bool { return !l.keep(b, int(row)) })

@@ -7,8 +7,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/bycolumn"
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 )
 
 // A filter by the clock needs only the rows that the clock has not passed, and dedup only those that can still suppress
@@ -24,7 +23,7 @@ func firstKept(n *dsl.Node, layout string) int64 {
 
 // suppressesFor returns the time in which a row of dedup suppresses others, and 0 for any other operator.
 func suppressesFor(n *dsl.Node) int64 {
-	if d, ok := plan.As[stored.Deduplicator](n); ok {
+	if d, ok := plan.As[operator.Deduplicator](n); ok {
 		return d.Within()
 	}
 	return 0
@@ -57,7 +56,7 @@ func (u *rebuild) lackedColumns(n *dsl.Node) (names []string) {
 	if !plan.FiltersByClock(n) || !hasState || len(u.lost) == 0 || u.replaysKeptRows(n) || !u.graph.replaysStream(n) {
 		return nil
 	}
-	lister, _ := plan.As[stored.Lister](n)
+	lister, _ := plan.As[operator.Lister](n)
 	rows, calls := lister.StoredRows(layout, 0), callsOf(n)
 	if rows == nil {
 		return nil
@@ -65,7 +64,7 @@ func (u *rebuild) lackedColumns(n *dsl.Node) (names []string) {
 	for _, c := range n.Inputs[0][0].Schema().Columns {
 		switch at := rows.Schema.Index(c.Name); {
 		case at < 0 && c.Type.Nullable, at >= 0 && fits(rows.Schema.Columns[at].Type, c.Type):
-		case at < 0 && slices.ContainsFunc(calls, func(call bycolumn.Call) bool { return call.ID == c.Name }):
+		case at < 0 && slices.ContainsFunc(calls, func(call operator.Call) bool { return call.ID == c.Name }):
 			names = append(names, c.Name)
 		default:
 			return nil
@@ -80,7 +79,7 @@ func (all LateCalls) addLateColumns(g *dsl.Graph, n *dsl.Node, columns []string)
 	trial := maps.Clone(all)
 	trial[n.Name] = maps.Clone(all[n.Name])
 	for _, name := range columns {
-		trial.add(n, name, bycolumn.Accepted)
+		trial.add(n, name, operator.Accepted)
 	}
 	if _, err := g.WithLateCalls(trial); err != nil {
 		return false

@@ -10,11 +10,11 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/shard"
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/statestore"
 )
 
-// A join of tables can store only the columns that are read; see stored.Narrower. If it needs others, as after an edit, it
+// A join of tables can store only the columns that are read; see operator.Narrower. If it needs others, as after an edit, it
 // is refilled: a backfill gives it the same rows with those columns, from state alone. Unlike a rebuild, that changes no
 // result. So it needs no flag, the operators and sinks behind it keep what they have, and so do its verdict and losses.
 
@@ -37,11 +37,11 @@ func planRefill(p *planner, s *OperatorState, layout *statestore.StateLayout) st
 }
 
 // sameRows reports whether two layouts differ at most in the columns that a join stores.
-func sameRows(a, b string) bool { return stored.WholeLayout(a) == stored.WholeLayout(b) }
+func sameRows(a, b string) bool { return operator.WholeLayout(a) == operator.WholeLayout(b) }
 
 // refillFeed decides an input of the join that is refilled. It keeps the rows that it has whole, whichever way they came.
 func (in *inputs) refillFeed(input int) feed {
-	if own := in.stored(in.refilled, input, stored.Table, stored.Stream); own != nil {
+	if own := in.stored(in.refilled, input, operator.TableRows, operator.StreamRows); own != nil {
 		return feed{supply: fromOwnState, rows: own}
 	}
 	return feed{}

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -269,7 +270,7 @@ func (all *replays) inspectTopic(ctx context.Context, n *dsl.Node, source connec
 func (all *replays) findOrigin(ctx context.Context, source connectors.Source, p *partitionReplay) (known bool, err error) {
 	origin, recorded := all.last.Origin(p.tp)
 	p.origin = origin.First
-	beginner, tells := source.(committed.Beginner)
+	beginner, tells := source.(connector.Beginner)
 	if recorded || !tells {
 		return true, nil
 	}

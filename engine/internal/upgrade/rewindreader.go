@@ -6,7 +6,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/committed"
-	"github.com/millrace/millrace/internal/splitend"
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 // rewindSource reads the part of each split that a rewind needs.
@@ -51,7 +51,7 @@ func (r *snapshotReader) Read(ctx context.Context) (*connectors.Read, error) {
 		return &connectors.Read{Next: r.end}, nil
 	}
 	rd, err := r.Reader.Read(ctx)
-	if r.changes == nil || !splitend.Is(err) {
+	if r.changes == nil || !connector.SplitEnded(err) {
 		return rd, err
 	}
 	if err := r.Close(); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -34,11 +35,6 @@ func (c *targetPosition) key() committed.SplitKey {
 }
 
 func (c *targetPosition) moves() bool { return !bytes.Equal(c.was.Position, c.to.Position) }
-
-// restarter is a source that can tell whether a split without position and marks yields the rows up to until again.
-type restarter interface {
-	Restarts(split connectors.Split, until []byte) bool
-}
 
 // sourcePlan collects what the user is told of a source.
 type sourcePlan struct {
@@ -141,7 +137,7 @@ func (r *rewind) keepTable(s *sourcePlan, read Reread) {
 // restart positions all splits of a source at their beginning.
 func (r *rewind) restart(s *sourcePlan) {
 	source := r.sources[s.node]
-	again, able := source.(restarter)
+	again, able := source.(connector.Restarter)
 	for _, split := range withRetired(s.node, source, s.splits, r.last.PositionsOf(s.node.Name)) {
 		was := r.last.Position(s.node, split.ID)
 		if !able || !again.Restarts(split, was.Position) {

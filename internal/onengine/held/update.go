@@ -11,7 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/topic"
-	"github.com/millrace/millrace/internal/splitend"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -85,7 +85,7 @@ func (u *update) read(ctx context.Context, split connectors.Split, until int64) 
 	defer reader.Close()
 	for ctx.Err() == nil {
 		read, err := reader.Read(ctx)
-		if splitend.Is(err) {
+		if connector.SplitEnded(err) {
 			return nil
 		}
 		if err == nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/outputs"
@@ -16,7 +17,6 @@ import (
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/sql/syntax"
-	"github.com/millrace/millrace/internal/tabletopic"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -26,7 +26,7 @@ type copyState struct {
 	UID    string // "" once the source no longer has a table of this name
 	Source dbcopy.Table
 	Stale  bool
-	Own    tabletopic.Copy
+	Own    connector.TopicCopy
 }
 
 // declareCopy gives a topic that is the copy of a database's table the types of that table, which JSON does not show.
@@ -98,8 +98,8 @@ func findCopy(ctx context.Context, c *client.Client, name string) (*copyState, e
 		return nil, ctx.Err()
 	}
 	for _, states := range topics {
-		prefix, _, _ := strings.Cut(states.Name, tabletopic.StatesSchema)
-		if !strings.Contains(states.Name, tabletopic.StatesTable) || !strings.HasPrefix(name, prefix) {
+		prefix, _, _ := strings.Cut(states.Name, connector.StatesSchema)
+		if !strings.Contains(states.Name, connector.StatesTable) || !strings.HasPrefix(name, prefix) {
 			continue
 		}
 		if found, err := readCopies(ctx, c, states.Name, topics[self]); err != nil || found[name] != nil {

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/outputs"
-	"github.com/millrace/millrace/internal/provisional"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/internal/wait"
@@ -136,7 +136,7 @@ func (p *Plan) sieve(part func(string) string) *question.Sieve {
 	}
 	var provisionals *dropping
 	if t.dropped != nil {
-		provisionals = newDropping(t.dropped, part("headers."+provisional.Header))
+		provisionals = newDropping(t.dropped, part("headers."+connector.ProvisionalHeader))
 		columns = append(columns, provisionals.tags)
 	}
 	p.dropping, p.undated = provisionals, undated

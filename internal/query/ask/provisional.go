@@ -7,7 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 
-	"github.com/millrace/millrace/internal/provisional"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -77,7 +77,7 @@ func (d *dropping) keep(b *columnar.Batch, sel []int32, partitions, offsets []in
 		if tags.IsNull(int(row)) {
 			return false
 		}
-		hash, ok := provisional.ParseTag(tags.Value(int(row)))
+		hash, ok := connector.ParseProvisional(tags.Value(int(row)))
 		return ok && d.take(hash, partitions[row], offsets[row])
 	})
 }

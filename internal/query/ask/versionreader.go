@@ -13,7 +13,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/topic"
-	"github.com/millrace/millrace/internal/splitend"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -119,7 +119,7 @@ func (r *versionReader) open(ctx context.Context, offset int64) error {
 // Read implements connectors.Reader.
 func (r *versionReader) Read(ctx context.Context) (*connectors.Read, error) {
 	read, err := r.reader.Read(ctx)
-	for splitend.Is(err) && r.version < len(r.versions)-1 {
+	for connector.SplitEnded(err) && r.version < len(r.versions)-1 {
 		ended := r.reader
 		if err := r.open(ctx, r.versions[r.version].end(r.split.Partition)); err != nil {
 			return nil, err

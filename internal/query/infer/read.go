@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	_ "github.com/millrace/millrace/connectors/builtin" // the verbs of node's pipeline
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/splitend"
+	"github.com/millrace/millrace/internal/contract/connector"
 	_ "github.com/millrace/millrace/operators/builtin"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -78,7 +78,7 @@ func readSplit(ctx context.Context, src connectors.Source, split connectors.Spli
 	defer r.Close()
 	for {
 		read, err := r.Read(ctx)
-		if splitend.Is(err) {
+		if connector.SplitEnded(err) {
 			return true, nil
 		}
 		if err != nil || read.Batch != nil && !visit(split, read) {

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/millrace/millrace/internal/stored"
+	contract "github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/statestore"
 )
@@ -17,20 +17,20 @@ func AuditFormats(p *operators.Plan, m Migrator) {
 	holds := p.Holds
 	p.Holds = func(wanted [][]string) operators.HeldRows {
 		rows := holds(wanted)
-		return &formatAudit{rows, rows.(stored.NullFiller), m, map[int32]string{}}
+		return &formatAudit{rows, rows.(contract.NullFiller), m, map[int32]string{}}
 	}
 }
 
 type formatAudit struct {
 	operators.HeldRows
-	filler     stored.NullFiller
+	filler     contract.NullFiller
 	migrator   Migrator
 	unreadable map[int32]string // a format of each state partition that has such a one
 }
 
 func (a *formatAudit) Columns() string { return a.HeldRows.Columns() + a.migrator.MigratesFrom() }
 
-// ReadValue implements stored.ValueAudit.
+// ReadValue implements contract.ValueAudit.
 func (a *formatAudit) ReadValue(e statestore.Entry) error {
 	if !bytes.Equal(e.Key, formatsKey) {
 		return nil
@@ -62,5 +62,3 @@ func (a *formatAudit) Lack() *operators.Lack {
 
 func (a *formatAudit) NullsFit() bool      { return len(a.unreadable) == 0 && a.filler.NullsFit() }
 func (a *formatAudit) NullsWouldFit() bool { return len(a.unreadable) == 0 && a.filler.NullsWouldFit() }
-
-var _ stored.ValueAudit = (*formatAudit)(nil)

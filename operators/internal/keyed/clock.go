@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/internal/callbacks"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -23,7 +22,7 @@ type clock struct {
 // timersSoon is longer than an epoch without output lasts. The engine learns of later timers in time.
 const timersSoon = int64(2 * time.Second / time.Microsecond)
 
-// SetArrival implements callbacks.Operator.
+// SetArrival implements contract.Callbacks.
 func (o *operator) SetArrival(now int64) { o.clock.arrival = now }
 
 // SetClock implements operators.ClockReader.
@@ -78,8 +77,3 @@ func (o *operator) drain(out operators.Output) error {
 	}
 	return nil
 }
-
-var (
-	_ operators.ClockReader = (*operator)(nil)
-	_ callbacks.Operator    = (*operator)(nil)
-)

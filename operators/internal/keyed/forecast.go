@@ -21,7 +21,7 @@ func (o *operator) NextDue() int64 {
 	return verb.DueAt(min(o.waiting.Earliest(), o.timerQueue.firstItem()), o.config.Lateness)
 }
 
-// SearchDue implements forecast.Searcher.
+// SearchDue implements contract.DueSearcher.
 func (o *operator) SearchDue(s *forecast.Search) error {
 	if o.config.ByClock {
 		return nil

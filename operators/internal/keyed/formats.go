@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/millrace/millrace/internal/stored"
+	contract "github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/unpack"
 	"github.com/millrace/millrace/statestore"
@@ -29,7 +29,7 @@ type formats struct {
 
 	sweeping bool
 	from     []byte // the sweep's next key; it begins again in a new instance
-	progress stored.Migration
+	progress contract.Migration
 	cursor   statestore.Cursor
 }
 
@@ -84,8 +84,8 @@ func parseFormats(record []byte) (expire int64, formats []string, err error) {
 	return expire, formats, r.Err
 }
 
-// Migration implements stored.Migrator.
-func (o *operator) Migration() stored.Migration {
+// Migration implements contract.Migrator.
+func (o *operator) Migration() contract.Migration {
 	m := o.formats.progress
 	m.Sweeping = o.formats.sweeping
 	m.Done = len(o.formats.known) == 1

@@ -83,7 +83,7 @@ func (o *operator) Open(ctx *operators.Context) (err error) {
 	return cmp.Or(o.timerQueue.open(ctx.State, o.entries), o.loadFormats())
 }
 
-// Custom implements callbacks.Operator.
+// Custom implements contract.Callbacks.
 func (o *operator) Custom() bool { return o.config.Custom }
 
 func (o *operator) Process(input int, b *columnar.Batch, out operators.Output) error {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/unpack"
@@ -229,7 +230,7 @@ func (a *audit) Lack() (worst *operators.Lack) {
 	return worst
 }
 
-// NullsFit implements stored.NullFiller.
+// NullsFit implements operator.NullFiller.
 func (a *audit) NullsFit() bool {
 	for _, l := range a.lacking {
 		if !a.released(l) && !l.takesNull() && !l.optional() {
@@ -239,7 +240,7 @@ func (a *audit) NullsFit() bool {
 	return true
 }
 
-// NullsWouldFit implements stored.NullFiller.
+// NullsWouldFit implements operator.NullFiller.
 func (a *audit) NullsWouldFit() bool {
 	for _, l := range a.lacking {
 		if !a.released(l) && strings.HasPrefix(l.buffer.Needs[l.column].Name, "= ") {
@@ -254,3 +255,5 @@ func (a *audit) released(l lacking) bool {
 	mark, ok := a.marks[l.pane]
 	return ok && l.latest < mark
 }
+
+var _ operator.NullFiller = (*audit)(nil)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
-	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
@@ -61,10 +61,10 @@ type computation struct {
 	emptyRow  bool     // there is a result for no input; see emptyrow.go
 	guarded   []string // the arguments of the last call that are null where they fail; see tried.go
 	combined  bool     // the entry that is being planned has different calls; see late.go
-	late      bycolumn.Late
+	late      operator.LateCalls
 	flags     []string // the columns that waiting rows have for the late calls; see late.go
 	masks     []uint32 // the words of the masked calls
-	// definitions has a text for each entry; see stored.Definer.
+	// definitions has a text for each entry; see operator.Definer.
 	definitions map[string]string
 	// validating is set once a call has failed on a row; see validators.
 	validating atomic.Bool
@@ -100,7 +100,7 @@ type call struct {
 	bit uint64
 
 	id, definition string // see identify
-	late           bycolumn.Rule
+	late           operator.LateRule
 	flag           int    // of a late call: its index in computation.flags
 	masked         bool   // its groups have a mask
 	mask           uint32 // the word, if it is masked
@@ -126,7 +126,7 @@ func (k *call) pick(dst, values []arrow.Array) []arrow.Array {
 
 // newComputation returns a computation without calls.
 func newComputation(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fill) *computation {
-	c := &computation{input: r.Schema, late: bycolumn.LateOf(r.Config), key: verb.Kinds(by), maxElements: statestore.OperatorSpaces - elementSpace}
+	c := &computation{input: r.Schema, late: operator.LateCallsOf(r.Config), key: verb.Kinds(by), maxElements: statestore.OperatorSpaces - elementSpace}
 	c.exact = r.Values[question.ExactPercentiles].Bool
 	if w.Panes > 1 || w.Steps != nil || f != nil {
 		c.maxElements -= paneSpace
@@ -154,7 +154,7 @@ func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fil
 	}
 	given, windowed := r.Values["window"]
 	grouped := !windowed || !window.IsTrailing(given)
-	if grouped && r.Values[bycolumn.ShowLacking].Bool {
+	if grouped && r.Values[operator.ShowLacking].Bool {
 		v = newComputation(r, by, w, f).withLacking(r, v)
 	}
 	c.addEntries(r, v)

@@ -3,7 +3,7 @@ package aggregate
 import (
 	"bytes"
 
-	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
@@ -15,8 +15,8 @@ import (
 // an added one from the same group of the replay. All state that knows no calls is copied as it is.
 type converter struct {
 	*edit
-	bycolumn.Conversion
-	lack bycolumn.Lack
+	operator.Conversion
+	lack operator.Lack
 
 	claimed     [statestore.OperatorSpaces]bool // the spaces whose contents depend on the calls, in either layout
 	cursor      statestore.Cursor
@@ -159,10 +159,10 @@ func (v *converter) keep(to, old group) error {
 // add sets the state of the added calls.
 func (v *converter) add(to, replayed group, has coverage) error {
 	if has != allRows {
-		v.lack = max(v.lack, bycolumn.LacksUnreplayed)
+		v.lack = max(v.lack, operator.LacksUnreplayed)
 	}
 	if has == foreignRows {
-		v.lack = bycolumn.LacksStored
+		v.lack = operator.LacksStored
 	}
 	for i, from := range v.from {
 		k := &v.now.calls[i]
@@ -202,7 +202,7 @@ func (v *converter) rest(keep func(ns int64) bool, waiting ...uint8) error {
 			return keep == nil || keep(ns)
 		}
 		if !v.claimed[space] && v.adds() && bytes.IndexByte(waiting, space) >= 0 {
-			v.lack = bycolumn.LacksStored
+			v.lack = operator.LacksStored
 		}
 		return !v.claimed[space]
 	}, v.Step)

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -73,7 +73,7 @@ func randomCompute(rng *rand.Rand, kind string) (compute operatortest.Map) {
 }
 
 // editedPlan plans a kind of aggregate.
-func editedPlan(t *testing.T, kind string, compute operatortest.Map, late bycolumn.Late) *operators.Plan {
+func editedPlan(t *testing.T, kind string, compute operatortest.Map, late operator.LateCalls) *operators.Plan {
 	config := maps.Clone(editedKinds[kind])
 	config["by"], config["compute"] = []string{"ad", "page"}, compute
 	if kind == "last" && !slices.ContainsFunc(compute, func(e [2]string) bool { return strings.HasPrefix(e[1], "next") }) {
@@ -185,12 +185,12 @@ func (r *editedRun) reach(watermark int64) *editedRun {
 
 // edited returns a run of another plan on converted state. Like a refreshed sink, it has the table's present rows.
 func (r *editedRun) edited(plan *operators.Plan, budget int64, replay *editedRun, since int64) *editedRun {
-	edit := bycolumn.Of(plan).EditOf(statestore.StateLayout{Version: r.plan.StateVersion, Text: r.plan.StateLayout})
+	edit := operator.CallStateOf(plan).EditOf(statestore.StateLayout{Version: r.plan.StateVersion, Text: r.plan.StateLayout})
 	if edit == nil {
 		r.t.Fatalf("no edit leads from %s to %s", r.plan.StateLayout, plan.StateLayout)
 	}
 	next := newEditedRun(r.t, plan, budget)
-	c := bycolumn.Conversion{From: r.task.View("op"), To: next.task.View("op"), Since: since, SameRows: true, Step: func() error {
+	c := operator.Conversion{From: r.task.View("op"), To: next.task.View("op"), Since: since, SameRows: true, Step: func() error {
 		next.task.Commit()
 		return errors.Join(next.task.Evict(), r.task.Evict())
 	}}
@@ -260,9 +260,9 @@ func tryEdit(t *testing.T, rng *rand.Rand, kind string) {
 	}
 	before, after := editedPlan(t, kind, randomCompute(rng, kind), nil), randomCompute(rng, kind)
 	plain := editedPlan(t, kind, after, nil)
-	added := bycolumn.Of(plain).EditOf(statestore.StateLayout{Text: before.StateLayout}).Added()
-	planWith := func(rule bycolumn.Rule) *operators.Plan {
-		late := bycolumn.Late{}
+	added := operator.CallStateOf(plain).EditOf(statestore.StateLayout{Text: before.StateLayout}).Added()
+	planWith := func(rule operator.LateRule) *operators.Plan {
+		late := operator.LateCalls{}
 		for _, k := range added {
 			late[k.ID] = rule
 			if slices.Contains(before.Output.Names(), k.Entries[0]) {
@@ -271,15 +271,15 @@ func tryEdit(t *testing.T, rng *rand.Rand, kind string) {
 		}
 		return editedPlan(t, kind, after, late)
 	}
-	rule := []bycolumn.Rule{bycolumn.Masked, bycolumn.Accepted}[rng.IntN(2)]
+	rule := []operator.LateRule{operator.Masked, operator.Accepted}[rng.IntN(2)]
 	t.Logf("from %s to %s after %d seconds, of which %d are gone", before.StateLayout, planWith(rule).StateLayout, cut, gone)
 
 	replay := newEditedRun(t, planWith(rule), budget()).open().play(gone, epochs[gone:cut]).reach(int64(cut-1) * 1e6)
 	got := newEditedRun(t, before, budget()).open().play(0, epochs[:cut]).edited(planWith(rule), budget(), replay, int64(gone)*1e6)
-	if again := rng.IntN(3); again > 0 && rule == bycolumn.Masked {
+	if again := rng.IntN(3); again > 0 && rule == operator.Masked {
 		slices.Reverse(after)
 		if again == 2 {
-			rule = bycolumn.Accepted
+			rule = operator.Accepted
 		}
 		got = got.edited(planWith(rule), budget(), nil, 0)
 	}
@@ -299,13 +299,13 @@ func tryEdit(t *testing.T, rng *rand.Rand, kind string) {
 		for _, e := range after {
 			name := e[0]
 			value, want := row[name], all.results[key][name]
-			isAdded := slices.ContainsFunc(added, func(k bycolumn.Call) bool { return k.Entries[0] == name })
+			isAdded := slices.ContainsFunc(added, func(k operator.Call) bool { return k.Entries[0] == name })
 			switch neighbor := name == "before" || name == "after" || name == "second"; {
 			case value == want:
 			case !isAdded || isComplete(kind, begins, gone, cut):
 				t.Errorf("%s of %s is %s, want %s", name, key, value, want)
-			case value == "(null)" && (rule == bycolumn.Masked || neighbor):
-			case rule == bycolumn.Masked:
+			case value == "(null)" && (rule == operator.Masked || neighbor):
+			case rule == operator.Masked:
 				t.Errorf("%s of %s is %s, want %s or null", name, key, value, want)
 			case slices.Contains([]string{"totals", "tumbling", "early", "hopping", "cumulative"}, kind) && left.results[key] != nil && value != left.results[key][name]:
 				t.Errorf("%s of %s is %s, want %s for the rows that were left", name, key, value, left.results[key][name])
@@ -336,7 +336,7 @@ func TestAcceptedSessionKeepsCarriedElements(t *testing.T) {
 		epochs = append(epochs, editedEpoch{events: []event{{at: second * 1e6, price: second % 6}, {at: second*1e6 + 5e5, price: int64(0)}}})
 	}
 	for _, kind := range []string{"sessions", "early sessions"} {
-		plan := editedPlan(t, kind, operatortest.Map{{"prices", "count_distinct(price)"}, {"n", "count()"}}, bycolumn.Late{"count_distinct(price: int64)": bycolumn.Accepted})
+		plan := editedPlan(t, kind, operatortest.Map{{"prices", "count_distinct(price)"}, {"n", "count()"}}, operator.LateCalls{"count_distinct(price: int64)": operator.Accepted})
 		replay := newEditedRun(t, plan, 1<<30).open().play(4, epochs[4:8])
 		got := newEditedRun(t, editedPlan(t, kind, operatortest.Map{{"n", "count()"}}, nil), 1<<30).open().play(0, epochs[:8]).edited(plan, 1<<30, replay, 4e6)
 		rows := slices.Collect(maps.Values(got.play(8, epochs[8:]).reach(columnar.MaxTime).results))
@@ -348,7 +348,7 @@ func TestAcceptedSessionKeepsCarriedElements(t *testing.T) {
 
 // A key that expires and returns has lost its mask, unless a row that is older than the call has waited for it.
 func TestMaskGoesWithExpiredKey(t *testing.T) {
-	plan := editedPlan(t, "expire", operatortest.Map{{"n", "count()"}, {"total", "sum(price)"}}, bycolumn.Late{"sum(price: int64)": bycolumn.Masked})
+	plan := editedPlan(t, "expire", operatortest.Map{{"n", "count()"}, {"total", "sum(price)"}}, operator.LateCalls{"sum(price: int64)": operator.Masked})
 	at := func(page, second int64) event { return event{page: page, at: second * 1e6, price: int64(5)} }
 	old := newEditedRun(t, editedPlan(t, "expire", operatortest.Map{{"n", "count()"}}, nil), 1<<30).open()
 	old.play(0, []editedEpoch{{events: []event{at(1, 0), at(2, 4)}}})
@@ -363,8 +363,8 @@ func (r *slidingRun) convertTo(plan *operators.Plan, layout string) {
 	m, to := merger{t: r.t}, r.task.View("edited")
 	m.fail(r.op.Close())
 	r.task.Commit()
-	edit := bycolumn.Of(plan).EditOf(statestore.StateLayout{Version: 1, Text: layout})
-	_, err := edit.Convert(bycolumn.Conversion{From: r.view, To: to, Step: func() error { r.task.Commit(); return nil }})
+	edit := operator.CallStateOf(plan).EditOf(statestore.StateLayout{Version: 1, Text: layout})
+	_, err := edit.Convert(operator.Conversion{From: r.view, To: to, Step: func() error { r.task.Commit(); return nil }})
 	m.fail(err)
 	r.view.Clear()
 	r.view = to

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/internal/unpack"
@@ -46,7 +46,7 @@ func (v *converter) history() error {
 		var rows []byte
 		err = v.eachRow(f, func(_ int64, to, old, _ group) (err error) {
 			if v.adds() {
-				v.lack = bycolumn.LacksStored
+				v.lack = operator.LacksStored
 			}
 			copy(to.words()[:part.layout.Words-1], old.words())
 			if rows, err = part.rewrite(rows[:0], old.table.Blob(old.slot, 0)); err != nil || len(rows) == 0 {

@@ -3,7 +3,7 @@ package aggregate
 import (
 	"cmp"
 
-	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -81,7 +81,7 @@ func (v *converter) carried(start func(label int64) int64) error {
 		complete := found && start(int64(last)) >= v.Since
 		for i, from := range v.from {
 			k := &v.now.calls[i]
-			if from != nil && k.hides() && from.late == bycolumn.Accepted { // its result may be partial
+			if from != nil && k.hides() && from.late == operator.Accepted { // its result may be partial
 				continue
 			}
 			if from != nil {
@@ -91,7 +91,7 @@ func (v *converter) carried(start func(label int64) int64) error {
 				continue
 			}
 			if whole := complete && !k.skipsRows; !whole {
-				v.lack = max(v.lack, bycolumn.LacksUnreplayed)
+				v.lack = max(v.lack, operator.LacksUnreplayed)
 				if !found || k.hides() {
 					continue
 				}

@@ -21,7 +21,7 @@ func define(entries []*entry, schema *columnar.Schema) map[string]string {
 	return texts
 }
 
-// Definitions implements stored.Definer. It adds the rules of late calls, which decide their values too.
+// Definitions implements operator.Definer. It adds the rules of late calls, which decide their values too.
 func (c *computation) Definitions() map[string]string {
 	texts := maps.Clone(c.definitions)
 	for _, call := range c.Calls() {
@@ -34,8 +34,8 @@ func (c *computation) Definitions() map[string]string {
 	return texts
 }
 
-// Definitions implements stored.Definer.
+// Definitions implements operator.Definer.
 func (a *aggregate) Definitions() map[string]string { return a.compute.Definitions() }
 
-// Definitions implements stored.Definer.
+// Definitions implements operator.Definer.
 func (t *totals) Definitions() map[string]string { return t.compute.Definitions() }

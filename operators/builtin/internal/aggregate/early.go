@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
@@ -16,7 +16,7 @@ import (
 )
 
 // finalColumn is true for an early result that can no longer change.
-const finalColumn = stored.FinalColumn
+const finalColumn = operator.FinalColumn
 
 // onChange is the value of `emit` for early results.
 const onChange = "on_change"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/internal/verb"
@@ -24,23 +24,23 @@ type editable struct {
 	convert    func(*converter) error
 }
 
-// ByColumn implements bycolumn.Operator.
-func (a *aggregate) ByColumn() bycolumn.State { return a.compute }
+// ByColumn implements operator.ByColumn.
+func (a *aggregate) ByColumn() operator.CallState { return a.compute }
 
-// ByColumn implements bycolumn.Operator.
-func (t *totals) ByColumn() bycolumn.State { return t.compute }
+// ByColumn implements operator.ByColumn.
+func (t *totals) ByColumn() operator.CallState { return t.compute }
 
-// ByColumn implements bycolumn.Operator.
-func (t *trailing) ByColumn() bycolumn.State { return t.compute }
+// ByColumn implements operator.ByColumn.
+func (t *trailing) ByColumn() operator.CallState { return t.compute }
 
-// Calls implements bycolumn.State.
-func (c *computation) Calls() (calls []bycolumn.Call) {
+// Calls implements operator.CallState.
+func (c *computation) Calls() (calls []operator.Call) {
 	for i := range c.notes {
 		k := &c.calls[i]
 		if k.isProbe() { // they come last
 			break
 		}
-		calls = append(calls, bycolumn.Call{ID: k.id, Entries: c.entriesOf(c.columns[i].Name), Late: c.late[k.id]})
+		calls = append(calls, operator.Call{ID: k.id, Entries: c.entriesOf(c.columns[i].Name), Late: c.late[k.id]})
 	}
 	return calls
 }
@@ -87,8 +87,8 @@ type edit struct {
 	from []*call
 }
 
-// EditOf implements bycolumn.State.
-func (c *computation) EditOf(layout statestore.StateLayout) bycolumn.Edit {
+// EditOf implements operator.CallState.
+func (c *computation) EditOf(layout statestore.StateLayout) operator.CallEdit {
 	was := c.readStored(layout.Text)
 	if was == nil || layout.Version > c.newest {
 		return nil
@@ -119,8 +119,8 @@ func (c *computation) EditOf(layout statestore.StateLayout) bycolumn.Edit {
 	return e
 }
 
-// Added implements bycolumn.Edit.
-func (e *edit) Added() (added []bycolumn.Call) {
+// Added implements operator.CallEdit.
+func (e *edit) Added() (added []operator.Call) {
 	for i, k := range e.now.Calls() {
 		if e.from[i] == nil {
 			added = append(added, k)
@@ -129,7 +129,7 @@ func (e *edit) Added() (added []bycolumn.Call) {
 	return added
 }
 
-// Removed implements bycolumn.Edit.
+// Removed implements operator.CallEdit.
 func (e *edit) Removed() (removed []string) {
 	for _, k := range e.was.calls {
 		if !k.isProbe() && !slices.ContainsFunc(e.from, func(kept *call) bool { return kept != nil && kept.id == k.id }) {
@@ -139,13 +139,13 @@ func (e *edit) Removed() (removed []string) {
 	return removed
 }
 
-// ChangesResults implements bycolumn.Edit.
+// ChangesResults implements operator.CallEdit.
 func (e *edit) ChangesResults() bool {
 	same := func(a, b call) bool { return a.definition == b.definition && a.late == b.late }
 	return slices.Contains(e.from, nil) || !slices.EqualFunc(e.was.calls, e.now.calls[:len(e.from)], same)
 }
 
-// FormerNotes implements bycolumn.Edit. They are those of totals, since no other aggregate reads a table.
+// FormerNotes implements operator.CallEdit. They are those of totals, since no other aggregate reads a table.
 func (e *edit) FormerNotes() (notes []operators.Note) {
 	for _, text := range e.was.texts {
 		if p := e.now.compileIn(e.was.zone, text); p != nil {
@@ -155,8 +155,8 @@ func (e *edit) FormerNotes() (notes []operators.Note) {
 	return notes
 }
 
-// Convert implements bycolumn.Edit.
-func (e *edit) Convert(c bycolumn.Conversion) (bycolumn.Lack, error) {
+// Convert implements operator.CallEdit.
+func (e *edit) Convert(c operator.Conversion) (operator.Lack, error) {
 	v := &converter{edit: e, Conversion: c}
 	if !v.adds() {
 		v.Replay = nil

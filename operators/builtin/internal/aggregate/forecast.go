@@ -16,7 +16,7 @@ func (a *aggregate) NextDue() int64 {
 	return verb.DueAt(a.firstEnd(), a.windows.Lateness)
 }
 
-// SearchDue implements forecast.Searcher.
+// SearchDue implements operator.DueSearcher.
 func (a *aggregate) SearchDue(s *forecast.Search) error {
 	if a.sessions != nil {
 		return a.sessions.searchDue(s)

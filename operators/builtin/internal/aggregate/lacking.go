@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -20,7 +20,7 @@ const probePrefix = `count("probe of the late call `
 
 func (k *call) isProbe() bool { return strings.HasPrefix(k.id, probePrefix) }
 
-// withLacking returns the entries of compute, and the columns of bycolumn.Lacking for them. It uses up c, which must be new.
+// withLacking returns the entries of compute, and the columns of operator.Lacking for them. It uses up c, which must be new.
 func (c *computation) withLacking(r *verb.Reader, entries spec.Value) spec.Value {
 	before := r.ErrorCount()
 	c.addEntries(r, entries)
@@ -37,7 +37,7 @@ func (c *computation) withLacking(r *verb.Reader, entries spec.Value) spec.Value
 			}
 		}
 		if tests != nil {
-			e.Key, e.Value.Text = bycolumn.Lacking(e.Key), strings.Join(tests, " or ")+" ? true : nil"
+			e.Key, e.Value.Text = operator.Lacking(e.Key), strings.Join(tests, " or ")+" ? true : nil"
 			entries.Map = append(entries.Map, e)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
-	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// A late call was added when some of the input was gone; see bycolumn.Rule. One more word of each group, the mask,
+// A late call was added when some of the input was gone; see operator.LateRule. One more word of each group, the mask,
 // is not zero while the call lacks rows of that group, and its result is then null. Masks merge with their groups.
 // The call goes on counting behind the null, so to accept its values is only to ignore the word.
 //
@@ -25,7 +25,7 @@ import (
 // flag for each late call, which is null in those. They set the mask when they join their group.
 
 // lateSuffix returns what follows a call with a rule in a state layout. No expression can end in it.
-func lateSuffix(rule bycolumn.Rule) string {
+func lateSuffix(rule operator.LateRule) string {
 	if rule == "" {
 		return ""
 	}
@@ -41,7 +41,7 @@ func (c *computation) applyRule(maskable bool) bool {
 		return false
 	}
 	if c.combined || k.isProbe() {
-		k.late = bycolumn.Masked
+		k.late = operator.Masked
 	}
 	k.masked = maskable
 	c.notes[last] += lateSuffix(k.late)
@@ -70,7 +70,7 @@ func (k *call) reads(program int) bool {
 func (k *call) isLate() bool { return k.late != "" }
 
 // hides reports whether the call is null for a group whose mask is set.
-func (k *call) hides() bool { return k.masked && k.late == bycolumn.Masked }
+func (k *call) hides() bool { return k.masked && k.late == operator.Masked }
 
 // lateColumns returns the columns of the input that only late calls need.
 func (c *computation) lateColumns(key []string) []string {

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// ScanOpenWindows implements stored.WindowTable. It takes each row from where its retraction will, and so needs no copy
+// ScanOpenWindows implements operator.WindowTable. It takes each row from where its retraction will, and so needs no copy
 // of a key's state as ReadKey does.
 func (a *aggregate) ScanOpenWindows(out operators.Output) error {
 	switch e := a.strategy.(type) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -73,7 +73,7 @@ func (c *computation) addEntries(r *verb.Reader, list spec.Value) {
 			if columns[id] == "" {
 				columns[id], c.guarded = freeName(id, r.Schema), nil
 				r.Add(c.add(spec.Entry{Key: columns[id], Pos: e.Pos, Value: e.Value}, call, r.Schema))
-				if n := len(c.calls); n > 0 && c.late[c.calls[n-1].id] == bycolumn.Accepted {
+				if n := len(c.calls); n > 0 && c.late[c.calls[n-1].id] == operator.Accepted {
 					accepted[id] = c.combined
 				}
 				failures[id] = c.countFailures(r, e, c.guarded)

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -174,8 +174,8 @@ func (o *over) reportFailed(e *overEntry, results []byte, cause error, out opera
 	return nil
 }
 
-// StrayRetraction implements stored.Retractor.
+// StrayRetraction implements operator.Retractor.
 func (o *over) StrayRetraction() bool { return o.loaded.StrayRetraction() }
 
-// ForgetGroups implements stored.Forgetter.
-func (o *over) ForgetGroups(pass *stored.Pass) error { return table.ForgetGroups(pass, o.rows) }
+// ForgetGroups implements operator.Forgetter.
+func (o *over) ForgetGroups(pass *operator.ForgetPass) error { return table.ForgetGroups(pass, o.rows) }

@@ -128,7 +128,7 @@ func (p *overPlan) programs() []*expr.Program {
 	return slices.Concat(p.compute.programs, p.order.Programs)
 }
 
-// Used implements stored.User.
+// Used implements operator.ColumnUser.
 func (p *overPlan) Used(int) []string { return verb.ColumnsOf(p.input, p.programs()) }
 
 // layoutPrefix is what precedes the input's schema in the layout.

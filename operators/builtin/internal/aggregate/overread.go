@@ -3,7 +3,7 @@ package aggregate
 import (
 	"strings"
 
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -105,20 +105,20 @@ func (o *over) emitAll(out operators.Output) error {
 	return nil
 }
 
-// StoredRows implements stored.Lister.
-func (o *over) StoredRows(layout statestore.StateLayout, _ int) *stored.Rows {
-	groups := stored.Groups(layout.Text)
+// StoredRows implements operator.Lister.
+func (o *over) StoredRows(layout statestore.StateLayout, _ int) *operator.StoredRows {
+	groups := operator.LayoutGroups(layout.Text)
 	if layout.Version != overVersion || len(groups) == 0 || !strings.HasPrefix(layout.Text, o.layoutPrefix()) {
 		return nil
 	}
-	schema, kind := stored.Schema(groups[0], o.input), stored.Stream
+	schema, kind := operator.GroupSchema(groups[0], o.input), operator.StreamRows
 	if schema == nil {
 		return nil
 	}
 	if o.ofTable {
-		kind = stored.Table
+		kind = operator.TableRows
 	}
-	return &stored.Rows{Kind: kind, Schema: schema, List: func(v *statestore.View, out operators.Output) error {
+	return &operator.StoredRows{Kind: kind, Schema: schema, List: func(v *statestore.View, out operators.Output) error {
 		state, err := v.Paged(overRowSpace, overLayout)
 		if err != nil {
 			return err

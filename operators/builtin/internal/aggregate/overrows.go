@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/statestore"
@@ -43,7 +43,7 @@ func overValues(key []byte) []byte {
 
 // overRows is a copy of the state of some whole partitions. Small ones are computed together, to fill a batch.
 type overRows struct {
-	stored.Strays
+	operator.Strays
 	partitions []overPartition
 	entries    []overEntry
 	first      int    // the entry of the last copy 0

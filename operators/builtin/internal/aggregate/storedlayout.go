@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/bycolumn"
 	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/internal/spelling"
@@ -34,7 +34,7 @@ type description struct {
 	name           string
 	args           []describedArg
 	where, keeping string
-	late           bycolumn.Rule
+	late           operator.LateRule
 	ofTable        bool
 }
 
@@ -46,7 +46,7 @@ type describedArg struct {
 // parseDescription reads a call of a layout.
 func parseDescription(text string) (d description, ok bool) {
 	text, d.ofTable = strings.CutSuffix(text, ofTableSuffix)
-	for _, rule := range []bycolumn.Rule{bycolumn.Masked, bycolumn.Accepted} {
+	for _, rule := range []operator.LateRule{operator.Masked, operator.Accepted} {
 		if rest, late := strings.CutSuffix(text, lateSuffix(rule)); late {
 			text, d.late = rest, rule
 		}
@@ -101,7 +101,7 @@ func splitOutside(text, separator string) (parts []string) {
 	return append(parts, text[from:])
 }
 
-// identify returns the bycolumn.Call.ID of a described call, and a text that is the same for calls that differ only in
+// identify returns the operator.Call.ID of a described call, and a text that is the same for calls that differ only in
 // their spelling.
 func identify(note string, plan *aggfunc.Plan) (id, definition string) {
 	d, ok := parseDescription(note)

@@ -3,7 +3,7 @@ package aggregate
 import (
 	"testing"
 
-	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/operatortest"
 	"github.com/millrace/millrace/statestore"
 )
@@ -47,7 +47,7 @@ func TestEditOf(t *testing.T) {
 	} {
 		plan := editedPlan(t, "totals", operatortest.Map{{"v", c.call}}, nil)
 		got := "other"
-		if e := bycolumn.Of(plan).EditOf(statestore.StateLayout{Version: 1, Text: c.stored}); e != nil {
+		if e := operator.CallStateOf(plan).EditOf(statestore.StateLayout{Version: 1, Text: c.stored}); e != nil {
 			got = []string{"kept", "added"}[len(e.Added())]
 		}
 		if got != c.want {

@@ -10,8 +10,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/query/question"
-	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
@@ -128,7 +128,7 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key, final bool)
 // number of rows in the first word of each key.
 type totals struct {
 	verb.NoHooks
-	stored.Strays
+	operator.Strays
 	compute    *computation
 	accs       []aggfunc.Accumulator
 	emitters   []aggfunc.Accumulator // accs, as they emit

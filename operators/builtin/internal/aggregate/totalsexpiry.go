@@ -3,8 +3,8 @@ package aggregate
 import (
 	"slices"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/forecast"
-	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -32,7 +32,7 @@ func (t *totals) Watermark(w int64, out operators.Output) error {
 // NextDue implements operators.Forecaster.
 func (t *totals) NextDue() int64 { return t.expiry.NextDue() }
 
-// SearchDue implements forecast.Searcher.
+// SearchDue implements operator.DueSearcher.
 func (t *totals) SearchDue(s *forecast.Search) error { return t.expiry.SearchDue(s) }
 
 // Keys implements table.Expiring.
@@ -43,7 +43,7 @@ func (t *totals) Forget(keys *statekey.Builder) error {
 	return t.state.forget(keys)
 }
 
-// ForgetGroups implements stored.Forgetter.
-func (t *totals) ForgetGroups(pass *stored.Pass) error {
+// ForgetGroups implements operator.Forgetter.
+func (t *totals) ForgetGroups(pass *operator.ForgetPass) error {
 	return table.ForgetGroups(pass, append(slices.Clip(t.state.elements), t.state.rows)...)
 }

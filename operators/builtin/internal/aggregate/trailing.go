@@ -229,7 +229,7 @@ func (t *trailing) NextDue() int64 {
 	return verb.DueAt(first, t.window.Lateness+t.window.Next)
 }
 
-// SearchDue implements forecast.Searcher.
+// SearchDue implements operator.DueSearcher.
 func (t *trailing) SearchDue(s *forecast.Search) error {
 	delay := t.window.Lateness + t.window.Next
 	if err := t.rows.SearchDue(s, delay); err != nil || t.ahead == nil {

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/forecast"
-	"github.com/millrace/millrace/internal/stored"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/rowbuffer"
@@ -147,7 +147,7 @@ func (d *dedup) Watermark(t int64, out operators.Output) error {
 // NextDue implements operators.Forecaster.
 func (d *dedup) NextDue() int64 { return verb.DueAt(d.rows.Earliest(), d.lateness) }
 
-// SearchDue implements forecast.Searcher.
+// SearchDue implements operator.DueSearcher.
 func (d *dedup) SearchDue(s *forecast.Search) error { return d.rows.SearchDue(s, d.lateness) }
 
 // EmitsAtBarrier tells the engine whether FlushEpoch may have results.
@@ -156,7 +156,13 @@ func (d *dedup) EmitsAtBarrier() bool { return false }
 // FlushEpoch implements operators.EpochFlusher.
 func (d *dedup) FlushEpoch(operators.Output) error { return d.rows.Flush() }
 
-// Within implements stored.Deduplicator.
+// Within implements operator.Deduplicator.
 func (d *dedup) Within() int64 { return d.seen.within }
 
-var _ stored.Deduplicator = (*dedup)(nil)
+var (
+	_ operators.EpochFlusher  = (*dedup)(nil)
+	_ operators.Forecaster    = (*dedup)(nil)
+	_ operator.BarrierEmitter = (*dedup)(nil)
+	_ operator.Deduplicator   = (*dedup)(nil)
+	_ operator.DueSearcher    = (*dedup)(nil)
+)

@@ -87,7 +87,7 @@ func ownTimes(b *columnar.Batch) (times, before []int64) {
 // Truncate implements operators.Truncater.
 func (j *commitJoin) Truncate(at int64) error { return j.truncate(at, nil) }
 
-// Reread implements reread.Holder.
+// Reread implements operator.Rereader.
 func (j *commitJoin) Reread(at int64, step *reread.Step, inSource func(string) string) error {
 	return j.versions.Reread(step, inSource, func(filter table.KeyFilter) error { return j.truncate(at, filter) })
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -70,7 +70,7 @@ func planExistence(in operators.PlanInput, on [2]verb.Key, streams [2]bool) (*op
 //	right   `on` values, values for the condition -> the number of rows
 type existenceJoin struct {
 	verb.NoHooks
-	stored.Strays
+	operator.Strays
 	*lister
 	narrowing
 	matched         bool
@@ -329,7 +329,7 @@ func (j *existenceJoin) emit(before, after []byte, out operators.Output) error {
 	return nil
 }
 
-// ForgetGroups implements stored.Forgetter.
-func (j *existenceJoin) ForgetGroups(pass *stored.Pass) error {
+// ForgetGroups implements operator.Forgetter.
+func (j *existenceJoin) ForgetGroups(pass *operator.ForgetPass) error {
 	return table.ForgetGroups(pass, j.left, j.right)
 }

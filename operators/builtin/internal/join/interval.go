@@ -216,7 +216,7 @@ func (j *join) NextDue() int64 {
 	return due
 }
 
-// SearchDue implements forecast.Searcher.
+// SearchDue implements operator.DueSearcher.
 func (j *join) SearchDue(search *forecast.Search) error {
 	for i := range j.sides {
 		if s := &j.sides[i]; s.outer {

@@ -110,7 +110,7 @@ func (j *lookupJoin) afterSnapshot(err error) error {
 // Truncate implements operators.Truncater.
 func (j *lookupJoin) Truncate(at int64) error { return j.rows.Truncate(at) }
 
-// Reread implements reread.Holder.
+// Reread implements operator.Rereader.
 func (j *lookupJoin) Reread(at int64, step *reread.Step, inSource func(string) string) error {
 	return j.rows.Reread(at, step, inSource)
 }

@@ -3,7 +3,7 @@ package join
 import (
 	"github.com/apache/arrow-go/v18/arrow"
 
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -13,7 +13,7 @@ import (
 // matcher looks stream rows up in a table and emits the results.
 type matcher struct {
 	*lister
-	stored.Uses
+	operator.Uses
 	stream int // index of the input
 	schema *columnar.Schema
 	on     []int // columns of the stream that are matched

@@ -29,7 +29,7 @@ func planNarrowing(in operators.PlanInput, on [2]verb.Key, where *condition, key
 	return n
 }
 
-// Reads implements stored.Narrower.
+// Reads implements operator.Narrower.
 func (n narrowing) Reads(input int) []string { return n.reads[input] }
 
 // storedColumns returns the columns in the stored rows of an input, ascending. The IDs of a stream's rows depend on all.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -34,10 +34,10 @@ type lister struct {
 	read *verb.Key
 }
 
-// StoredRows implements stored.Lister.
-func (l *lister) StoredRows(layout statestore.StateLayout, input int) *stored.Rows {
-	text, only := stored.SplitLayout(layout.Text)
-	groups := stored.Groups(text)
+// StoredRows implements operator.Lister.
+func (l *lister) StoredRows(layout statestore.StateLayout, input int) *operator.StoredRows {
+	text, only := operator.SplitLayout(layout.Text)
+	groups := operator.LayoutGroups(text)
 	switch {
 	case input < len(only) && only[input] != nil: // its table has the whole rows
 		return nil
@@ -61,7 +61,7 @@ func (l *lister) StoredRows(layout statestore.StateLayout, input int) *stored.Ro
 	return nil
 }
 
-// TableKey implements stored.Joiner.
+// TableKey implements operator.Joiner.
 func (l *lister) TableKey(input int) []string {
 	if l.in.Tables[input] == nil {
 		return nil
@@ -73,11 +73,11 @@ func braced(k verb.Key) string { return "{" + k.String() + "}" }
 
 // side returns the stored schema of an input, and where the columns of a key are in it. The schema is nil if either is unknown.
 func (l *lister) side(keyGroup, schemaGroup string, input int) (*columnar.Schema, []int) {
-	schema := stored.Schema(schemaGroup, l.in.Inputs[input])
+	schema := operator.GroupSchema(schemaGroup, l.in.Inputs[input])
 	if schema == nil {
 		return nil, nil
 	}
-	key, ok := stored.Columns(keyGroup, schema)
+	key, ok := operator.GroupColumns(keyGroup, schema)
 	if !ok {
 		return nil, nil
 	}
@@ -93,12 +93,12 @@ func (l *lister) missesNulls(schema *columnar.Schema, on []int, input int) bool 
 }
 
 // appended returns the rows of an appendingJoin. Right rows are stored without the columns of their key.
-func (l *lister) appended(onGroup, schemaGroup string, input int) *stored.Rows {
+func (l *lister) appended(onGroup, schemaGroup string, input int) *operator.StoredRows {
 	schema, on := l.side(onGroup, schemaGroup, input)
 	if schema == nil || l.missesNulls(schema, on, input) {
 		return nil
 	}
-	return &stored.Rows{Kind: stored.Stream, Schema: schema, List: func(v *statestore.View, out operators.Output) error {
+	return &operator.StoredRows{Kind: operator.StreamRows, Schema: schema, List: func(v *statestore.View, out operators.Output) error {
 		var lists rowLists
 		if err := lists.open(v, uint8(input)); err != nil {
 			return err
@@ -126,7 +126,7 @@ func buffersOf(all []*columnar.Buffer, columns []int) (of, others []*columnar.Bu
 }
 
 // joined returns the rows of a tablesJoin or an existenceJoin.
-func (l *lister) joined(text string, groups []string, input int) *stored.Rows {
+func (l *lister) joined(text string, groups []string, input int) *operator.StoredRows {
 	bothMany, schemas := strings.Contains(text, groups[2]+" and right by {"), groups[3:]
 	if bothMany {
 		schemas = groups[4:]
@@ -136,9 +136,9 @@ func (l *lister) joined(text string, groups []string, input int) *stored.Rows {
 	}
 	_, rest, _ := strings.Cut(text, schemas[0]+" and "+schemas[1]+", keep ")
 	keep, _, _ := strings.Cut(rest, ",")
-	kind := stored.Table
+	kind := operator.TableRows
 	if strings.Contains(rest, ", "+sideNames[input]+" is a stream") {
-		kind = stored.Stream
+		kind = operator.StreamRows
 	}
 	if isExistence(keep) && input == 1 {
 		return l.elements(groups[1], schemas[1], kind)
@@ -153,7 +153,7 @@ func (l *lister) joined(text string, groups []string, input int) *stored.Rows {
 	if bothMany && kept {
 		layout = countedLayout
 	}
-	return &stored.Rows{Kind: kind, Schema: schema, List: func(v *statestore.View, out operators.Output) error {
+	return &operator.StoredRows{Kind: kind, Schema: schema, List: func(v *statestore.View, out operators.Output) error {
 		side, err := v.Paged(uint8(input), layout)
 		if err != nil {
 			return err
@@ -172,7 +172,7 @@ func (l *lister) joined(text string, groups []string, input int) *stored.Rows {
 }
 
 // elements returns the right rows of an existenceJoin. They have only the columns that it reads, so those must be the same.
-func (l *lister) elements(onGroup, readGroup string, kind stored.Kind) *stored.Rows {
+func (l *lister) elements(onGroup, readGroup string, kind operator.RowsKind) *operator.StoredRows {
 	if l.read == nil || onGroup != braced(l.keys[1]) || readGroup != braced(*l.read) {
 		return nil
 	}
@@ -185,7 +185,7 @@ func (l *lister) elements(onGroup, readGroup string, kind stored.Kind) *stored.R
 		element = append(element, slices.Index(columns, c))
 	}
 	schema, _ := columnar.NewSchema(columns...) // they are a part of a schema
-	return &stored.Rows{Kind: kind, Schema: schema, OthersUnread: true, List: func(v *statestore.View, out operators.Output) error {
+	return &operator.StoredRows{Kind: kind, Schema: schema, OthersUnread: true, List: func(v *statestore.View, out operators.Output) error {
 		right, err := v.Paged(1, statestore.Layout{Words: 1})
 		if err != nil {
 			return err
@@ -197,20 +197,20 @@ func (l *lister) elements(onGroup, readGroup string, kind stored.Kind) *stored.R
 }
 
 // lookedUp returns the table of a join with a stream.
-func (l *lister) lookedUp(keyGroup, schemaGroup string, input int) *stored.Rows {
+func (l *lister) lookedUp(keyGroup, schemaGroup string, input int) *operator.StoredRows {
 	schema, key := l.side(keyGroup, schemaGroup, input)
 	if schema == nil {
 		return nil
 	}
-	return &stored.Rows{Kind: stored.Table, Schema: schema, List: func(v *statestore.View, out operators.Output) error {
+	return &operator.StoredRows{Kind: operator.TableRows, Schema: schema, List: func(v *statestore.View, out operators.Output) error {
 		return table.ListJoined(v, schema, key, out)
 	}}
 }
 
 // waiting returns the stream's rows that wait for the table. They name their columns themselves; see Plan.Holds.
-func (l *lister) waiting(input int) *stored.Rows {
+func (l *lister) waiting(input int) *operator.StoredRows {
 	schema := l.in.Inputs[input]
-	return &stored.Rows{Kind: stored.Waiting, Schema: schema, List: func(v *statestore.View, out operators.Output) error {
+	return &operator.StoredRows{Kind: operator.WaitingRows, Schema: schema, List: func(v *statestore.View, out operators.Output) error {
 		queue, err := rowbuffer.OpenQueue(v, waitingSpace, schema, l.keys[input].Indexes, l.in.EventTime[input])
 		for more := err == nil; more; more = errors.Is(err, operators.ErrUnfinished) {
 			err = queue.Drain(out.Emit)

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -24,7 +24,7 @@ import (
 // have too many results for one epoch.
 type tablesJoin struct {
 	verb.NoHooks
-	stored.Strays
+	operator.Strays
 	*lister
 	tablesShape
 	tables  [2]*statestore.Tables // by input
@@ -436,8 +436,8 @@ func (j *tablesJoin) appendSide(name string) {
 	}
 }
 
-// ForgetGroups implements stored.Forgetter.
-func (j *tablesJoin) ForgetGroups(pass *stored.Pass) error {
+// ForgetGroups implements operator.Forgetter.
+func (j *tablesJoin) ForgetGroups(pass *operator.ForgetPass) error {
 	j.matches.drop()
 	return table.ForgetGroups(pass, j.tables[j.many], j.tables[1-j.many])
 }

@@ -123,7 +123,7 @@ func (j *temporalJoin) releasedBefore(partition int32) int64 {
 // Truncate implements operators.Truncater.
 func (j *temporalJoin) Truncate(at int64) error { return j.versions.Truncate(at, nil) }
 
-// Reread implements reread.Holder.
+// Reread implements operator.Rereader.
 func (j *temporalJoin) Reread(at int64, step *reread.Step, inSource func(string) string) error {
 	return j.versions.Reread(step, inSource, func(filter table.KeyFilter) error { return j.versions.Truncate(at, filter) })
 }
@@ -176,7 +176,7 @@ func (j *temporalJoin) Watermark(t int64, out operators.Output) error {
 	return j.noteProgress(j.versions.Advance(t))
 }
 
-// SearchDue implements forecast.Searcher. A quiet table's watermark is just ahead of its stream's.
+// SearchDue implements operator.DueSearcher. A quiet table's watermark is just ahead of its stream's.
 func (j *temporalJoin) SearchDue(s *forecast.Search) error { return j.rows.SearchDue(s, -1) }
 
 // EmitsAtBarrier tells the engine whether FlushEpoch may have results.

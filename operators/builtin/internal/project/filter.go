@@ -3,6 +3,7 @@ package project
 import (
 	_ "embed"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/skipping"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
@@ -92,3 +93,5 @@ func (f *filter) Process(_ int, b *columnar.Batch, out operators.Output) error {
 func (f *filter) Foresee(ranges skipping.Ranges) (mayPass, mayFail bool) {
 	return f.condition.Foresee(ranges)
 }
+
+var _ operator.TombstoneSelector = (*filter)(nil)

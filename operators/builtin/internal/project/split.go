@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -138,3 +139,5 @@ func (s *splitter) Process(_ int, b *columnar.Batch, out operators.Output) error
 	}
 	return out.EmitTo(restPort, b)
 }
+
+var _ operator.TombstoneSelector = (*splitter)(nil)

@@ -3,7 +3,7 @@ package project
 import (
 	"sync"
 
-	"github.com/millrace/millrace/internal/forward"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/internal/verb"
@@ -79,7 +79,7 @@ func (c *tombstoneCondition) judgeTerm(t *expr.Terms, b *columnar.Batch) ([]trut
 	truths := make([]truth, b.Rows)
 	var known []int32
 	for row := range b.Selected() {
-		if t.Program == nil || forward.Lacks(b, row, t.Program.Columns()) {
+		if t.Program == nil || operator.TombstoneLacks(b, row, t.Program.Columns()) {
 			truths[row] = maybe
 		} else {
 			known = append(known, row)
@@ -101,7 +101,7 @@ func (c *tombstoneCondition) judgeTerm(t *expr.Terms, b *columnar.Batch) ([]trut
 	return truths, err
 }
 
-// SelectTombstones implements forward.Selector.
+// SelectTombstones implements operator.TombstoneSelector.
 func (f *filter) SelectTombstones(b *columnar.Batch, emit func(string, *columnar.Batch) error) error {
 	taken, _, err := f.tombstones.divide(b)
 	if err != nil {
@@ -110,7 +110,7 @@ func (f *filter) SelectTombstones(b *columnar.Batch, emit func(string, *columnar
 	return emit("", taken)
 }
 
-// SelectTombstones implements forward.Selector.
+// SelectTombstones implements operator.TombstoneSelector.
 func (s *splitter) SelectTombstones(b *columnar.Batch, emit func(string, *columnar.Batch) error) error {
 	for i, name := range s.names {
 		taken, rest, err := s.tombstones[i].divide(b)
@@ -124,8 +124,3 @@ func (s *splitter) SelectTombstones(b *columnar.Batch, emit func(string, *column
 	}
 	return emit(restPort, b)
 }
-
-var (
-	_ forward.Selector = (*filter)(nil)
-	_ forward.Selector = (*splitter)(nil)
-)

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/millrace/millrace/internal/bycolumn"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -31,7 +31,7 @@ type clockPlan struct {
 
 	stateLayout string
 	options     expr.Options
-	calls       []bycolumn.Call // see stored.ClockFilter
+	calls       []operator.Call // see operator.ClockFilter
 }
 
 // PlanClockFilter plans a filter whose condition reads the clock.
@@ -45,7 +45,7 @@ func PlanClockFilter(in operators.PlanInput, where spec.Value) (*operators.Plan,
 	}
 	p := &clockPlan{output: input, numbered: table == nil || table.Key == nil, ofStream: table == nil, options: opts}
 	if p.ofStream {
-		if input, err = p.withLateColumns(input, whole.Columns(), bycolumn.LateOf(in.Config)); err != nil {
+		if input, err = p.withLateColumns(input, whole.Columns(), operator.LateCallsOf(in.Config)); err != nil {
 			return nil, err
 		}
 	}
@@ -86,13 +86,13 @@ func PlanClockFilter(in operators.PlanInput, where spec.Value) (*operators.Plan,
 
 // withLateColumns sets p.calls, and returns the input with null allowed in the late columns. Those that the condition
 // reads cannot be late, since a row without them would leave.
-func (p *clockPlan) withLateColumns(input *columnar.Schema, read []string, late bycolumn.Late) (*columnar.Schema, error) {
+func (p *clockPlan) withLateColumns(input *columnar.Schema, read []string, late operator.LateCalls) (*columnar.Schema, error) {
 	columns := slices.Clone(input.Columns)
 	for i, c := range columns {
 		if slices.Contains(read, c.Name) {
 			continue
 		}
-		p.calls = append(p.calls, bycolumn.Call{ID: c.Name, Late: late[c.Name]})
+		p.calls = append(p.calls, operator.Call{ID: c.Name, Late: late[c.Name]})
 		columns[i].Type.Nullable = c.Type.Nullable || late[c.Name] != ""
 	}
 	if len(late) == 0 {
@@ -101,7 +101,7 @@ func (p *clockPlan) withLateColumns(input *columnar.Schema, read []string, late 
 	return columnar.NewSchema(columns...)
 }
 
-// Used implements stored.User.
+// Used implements operator.ColumnUser.
 func (p *clockPlan) Used(int) []string { return verb.ColumnsOf(p.output, append(p.values(), p.others)) }
 
 func (p *clockPlan) values() (all []*expr.Program) {

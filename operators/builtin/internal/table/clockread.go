@@ -7,8 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/bycolumn"
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/statestore"
@@ -45,17 +44,17 @@ func (f *clockFilter) scan(span statestore.Span, asInput bool, out operators.Out
 	})
 }
 
-// StoredRows implements stored.Lister. With it, the rows of a stream outlast an edit even if their input is gone.
-func (f *clockFilter) StoredRows(layout statestore.StateLayout, _ int) *stored.Rows {
-	groups := stored.Groups(layout.Text)
+// StoredRows implements operator.Lister. With it, the rows of a stream outlast an edit even if their input is gone.
+func (f *clockFilter) StoredRows(layout statestore.StateLayout, _ int) *operator.StoredRows {
+	groups := operator.LayoutGroups(layout.Text)
 	if !f.ofStream || !strings.HasPrefix(layout.Text, clockStreamPrefix) || layout.Version != tableStateVersion || len(groups) == 0 {
 		return nil
 	}
 	old := *f.clockPlan
-	if old.output = stored.Schema(groups[0], f.output); old.output == nil {
+	if old.output = operator.GroupSchema(groups[0], f.output); old.output == nil {
 		return nil
 	}
-	return &stored.Rows{Kind: stored.Winners, Schema: old.output, List: func(v *statestore.View, out operators.Output) error {
+	return &operator.StoredRows{Kind: operator.WinningRows, Schema: old.output, List: func(v *statestore.View, out operators.Output) error {
 		was := newClockFilter(&old)
 		if err := was.Open(&operators.Context{State: v}); err != nil {
 			return err
@@ -64,10 +63,10 @@ func (f *clockFilter) StoredRows(layout statestore.StateLayout, _ int) *stored.R
 	}}
 }
 
-// Calls implements stored.ClockFilter.
-func (f *clockFilter) Calls() []bycolumn.Call { return f.calls }
+// Calls implements operator.ClockFilter.
+func (f *clockFilter) Calls() []operator.Call { return f.calls }
 
-// FirstKept implements stored.ClockFilter.
+// FirstKept implements operator.ClockFilter.
 func (f *clockFilter) FirstKept(layout string, now int64) map[string]int64 {
 	bounds := f.bounds
 	if layout != f.stateLayout {
@@ -104,5 +103,3 @@ func (f *clockFilter) boundsOf(layout string) (bounds []expr.ClockBound) {
 	}
 	return bounds
 }
-
-var _ stored.ClockFilter = (*clockFilter)(nil)

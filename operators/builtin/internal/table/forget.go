@@ -3,16 +3,16 @@ package table
 import (
 	"errors"
 
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
 var errEnough = errors.New("enough keys for one epoch")
 
-// ForgetGroups implements stored.Forgetter for families whose keys begin with the operator's key. A family
+// ForgetGroups implements operator.Forgetter for families whose keys begin with the operator's key. A family
 // loses no key before those in front of it have lost all of theirs.
-func ForgetGroups(pass *stored.Pass, families ...*statestore.Tables) error {
+func ForgetGroups(pass *operator.ForgetPass, families ...*statestore.Tables) error {
 	var found statekey.Builder
 	var key []byte
 	for _, family := range families {
@@ -50,7 +50,7 @@ func ForgetGroups(pass *stored.Pass, families ...*statestore.Tables) error {
 const removedAtOnce = 256
 
 // removeWhileRoom removes keys until the epoch is full, since their rows are read into memory for that.
-func removeWhileRoom(pass *stored.Pass, t *statestore.Table, found *statekey.Builder) error {
+func removeWhileRoom(pass *operator.ForgetPass, t *statestore.Table, found *statekey.Builder) error {
 	keys, rows, slots := found.Args()
 	for len(rows) > 0 {
 		n := min(len(rows), removedAtOnce)

@@ -143,7 +143,7 @@ func (l *Latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	return l.Apply(b, out)
 }
 
-// Used implements stored.User.
+// Used implements operator.ColumnUser.
 func (l *Latest) Used(int) []string { return l.omitted.read }
 
 // Keys implements Expiring.
@@ -326,7 +326,7 @@ func (l *Latest) Watermark(t int64, out operators.Output) error {
 // NextDue implements operators.Forecaster.
 func (l *Latest) NextDue() int64 { return l.expiry.NextDue() }
 
-// SearchDue implements forecast.Searcher.
+// SearchDue implements operator.DueSearcher.
 func (l *Latest) SearchDue(s *forecast.Search) error { return l.expiry.SearchDue(s) }
 
 // Silence leaves the rows to ScanTable. The engine calls it if only the final table is needed.

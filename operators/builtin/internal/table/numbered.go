@@ -6,7 +6,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/statekey"
@@ -27,7 +27,7 @@ var numberedRowLayout = statestore.Layout{Words: 2, Blobs: 1}
 //	tops  row -> the ID of its top copy; absent if that is its hash
 type numbered struct {
 	verb.NoHooks
-	stored.Strays
+	operator.Strays
 	ofTable    bool
 	columns    []int // without the ID
 	partitions int32
@@ -255,12 +255,12 @@ func (n *numbered) scan(span statestore.Span, asInput bool, out operators.Output
 	})
 }
 
-// StoredRows implements stored.Lister. The hashes are those of the stored columns. A table must still have exactly
+// StoredRows implements operator.Lister. The hashes are those of the stored columns. A table must still have exactly
 // these, or its retractions would not find their rows.
-func (n *numbered) StoredRows(layout statestore.StateLayout, _ int) *stored.Rows {
-	rows := &stored.Rows{Kind: stored.Table, Schema: n.out.schema}
-	if groups := stored.Groups(layout.Text); !n.ofTable && len(groups) == 1 {
-		rows.Kind, rows.Schema = stored.Stream, stored.Schema(groups[0], n.out.schema)
+func (n *numbered) StoredRows(layout statestore.StateLayout, _ int) *operator.StoredRows {
+	rows := &operator.StoredRows{Kind: operator.TableRows, Schema: n.out.schema}
+	if groups := operator.LayoutGroups(layout.Text); !n.ofTable && len(groups) == 1 {
+		rows.Kind, rows.Schema = operator.StreamRows, operator.GroupSchema(groups[0], n.out.schema)
 	}
 	if rows.Schema == nil || layout.Version != tableStateVersion || layout.Text != numberedLayout(rows.Schema, n.ofTable) {
 		return nil

@@ -3,7 +3,7 @@ package table
 import (
 	"slices"
 
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -20,7 +20,7 @@ import (
 // first element becomes its row in Latest, which emits the difference.
 type rekeyed struct {
 	Latest
-	stored.Strays
+	operator.Strays
 	elements *statestore.Tables
 	kinds    []columnar.Kind // of the key
 	ranked   []columnar.Kind // of the order expression, if any
@@ -173,7 +173,7 @@ func invert(value []byte) {
 // Watermark does nothing: retracted rows leave no tombstones.
 func (r *rekeyed) Watermark(int64, operators.Output) error { return nil }
 
-// ForgetGroups implements stored.Forgetter.
-func (r *rekeyed) ForgetGroups(pass *stored.Pass) error {
+// ForgetGroups implements operator.Forgetter.
+func (r *rekeyed) ForgetGroups(pass *operator.ForgetPass) error {
 	return ForgetGroups(pass, r.state, r.elements)
 }

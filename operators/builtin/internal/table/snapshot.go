@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
@@ -153,5 +152,3 @@ func (l *Latest) Close() error {
 	l.snapshot.discard()
 	return nil
 }
-
-var _ operators.Completer = (*Latest)(nil)

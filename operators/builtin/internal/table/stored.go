@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -22,31 +22,31 @@ type storedTable struct {
 
 // parseTable returns nil unless a layout is that of a table operator. present is the schema of its input now.
 func parseTable(layout string, present *columnar.Schema) *storedTable {
-	groups := stored.Groups(layout)
+	groups := operator.LayoutGroups(layout)
 	if !strings.HasPrefix(layout, "table by ") || len(groups) < 2 {
 		return nil
 	}
-	t := &storedTable{schema: stored.Schema(groups[1], present)}
+	t := &storedTable{schema: operator.GroupSchema(groups[1], present)}
 	if t.schema == nil {
 		return nil
 	}
 	var ok bool
-	if t.key, ok = stored.Columns(groups[0], t.schema); !ok {
+	if t.key, ok = operator.GroupColumns(groups[0], t.schema); !ok {
 		return nil
 	}
 	_, t.order, _ = strings.Cut(layout, " of "+groups[1])
 	return t
 }
 
-// StoredRows implements stored.Lister. Only the latest rows are left, so key and order must be the same. They keep
+// StoredRows implements operator.Lister. Only the latest rows are left, so key and order must be the same. They keep
 // their times, but deleted keys are forgotten, and the times at which keys expire would be.
-func (l *Latest) StoredRows(layout statestore.StateLayout, _ int) *stored.Rows {
+func (l *Latest) StoredRows(layout statestore.StateLayout, _ int) *operator.StoredRows {
 	t := parseTable(layout.Text, l.out.schema)
 	if t == nil || layout.Version != tableStateVersion || l.expires.after > 0 || l.order >= 0 && l.remove >= 0 ||
 		strings.Replace(layout.Text, " of "+t.schema.String(), " of "+l.out.schema.String(), 1) != l.layout {
 		return nil
 	}
-	return &stored.Rows{Kind: stored.Winners, Schema: t.schema, List: func(v *statestore.View, out operators.Output) error {
+	return &operator.StoredRows{Kind: operator.WinningRows, Schema: t.schema, List: func(v *statestore.View, out operators.Output) error {
 		was := NewLookup(t.schema, t.key)
 		if err := was.OpenRows(v); err != nil {
 			return err
@@ -79,8 +79,8 @@ func (o *timedOutput) Emit(b *columnar.Batch) error {
 	return o.Output.Emit(&timed)
 }
 
-// StoredRows implements stored.Lister.
-func (r *rekeyed) StoredRows(layout statestore.StateLayout, _ int) *stored.Rows {
+// StoredRows implements operator.Lister.
+func (r *rekeyed) StoredRows(layout statestore.StateLayout, _ int) *operator.StoredRows {
 	text, ofTable := strings.CutPrefix(layout.Text, ofTablePrefix)
 	t := parseTable(text, r.out.schema)
 	if t == nil || !ofTable || layout.Version != tableStateVersion {
@@ -95,7 +95,7 @@ func (r *rekeyed) StoredRows(layout statestore.StateLayout, _ int) *stored.Rows 
 		}
 		was.ranked = []columnar.Kind{order.Kind}
 	}
-	return &stored.Rows{Kind: stored.Table, Schema: t.schema, List: was.listElements}
+	return &operator.StoredRows{Kind: operator.TableRows, Schema: t.schema, List: was.listElements}
 }
 
 func (r *rekeyed) listElements(v *statestore.View, out operators.Output) error {
@@ -148,7 +148,7 @@ func ListJoined(v *statestore.View, schema *columnar.Schema, key []int, out oper
 	}
 	reader := p.Reader()
 	for _, partition := range v.Partitions() {
-		if err := stored.ReadAll(reader, partition, out); err != nil {
+		if err := operator.ReadAllKeys(reader, partition, out); err != nil {
 			return err
 		}
 	}

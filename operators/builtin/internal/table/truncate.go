@@ -45,7 +45,7 @@ func (l *Latest) Truncate(int64) error {
 	return l.removeWhere(nil, math.MaxUint64)
 }
 
-// Reread implements reread.Holder. It deletes at the end what the source has not sent again.
+// Reread implements operator.Rereader. It deletes at the end what the source has not sent again.
 func (l *Latest) Reread(_ int64, step *reread.Step, inSource func(string) string) error {
 	has, err := l.filter(step.Span, inSource)
 	due := step.Ends
@@ -88,7 +88,7 @@ func (l *Latest) removeWhere(filter KeyFilter, before uint64) (err error) {
 	})
 }
 
-// Reread is reread.Holder.Reread for a join that has its own way to call Truncate. It deletes at the beginning: a lookup
+// Reread is operator.Rereader.Reread for a join that has its own way to call Truncate. It deletes at the beginning: a lookup
 // waits until the table has passed that time, and so sees the new rows.
 func (p *Versioned) Reread(step *reread.Step, inSource func(string) string, truncate func(KeyFilter) error) error {
 	has, err := p.rows.filter(step.Span, inSource)
@@ -176,8 +176,3 @@ func (p *Versioned) deleteAt(at int64, skip int, filter KeyFilter) func(*statest
 		return p.index.account(p.view)
 	}
 }
-
-var (
-	_ operators.Truncater = (*Latest)(nil)
-	_ reread.Holder       = (*Latest)(nil)
-)

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -23,18 +23,18 @@ type lister struct {
 	retracts bool // the input is a table
 }
 
-// StoredRows implements stored.Lister. Of a stream only the top rows are left, so it must be ranked as before.
-func (l lister) StoredRows(layout statestore.StateLayout, _ int) *stored.Rows {
-	groups := stored.Groups(layout.Text)
+// StoredRows implements operator.Lister. Of a stream only the top rows are left, so it must be ranked as before.
+func (l lister) StoredRows(layout statestore.StateLayout, _ int) *operator.StoredRows {
+	groups := operator.LayoutGroups(layout.Text)
 	if !strings.HasPrefix(layout.Text, "top ") || len(groups) < 2 || layout.Version > streamVersion || !strings.Contains(layout.Text, groups[0]+" of "+groups[1]) {
 		return nil
 	}
-	schema := stored.Schema(groups[1], l.schema)
+	schema := operator.GroupSchema(groups[1], l.schema)
 	if schema == nil {
 		return nil
 	}
 	kinds, known := l.storedKinds(groups[0], schema)
-	rows := &stored.Rows{Kind: stored.Table, Schema: schema, List: func(v *statestore.View, out operators.Output) error { return listElements(v, schema, kinds, out) }}
+	rows := &operator.StoredRows{Kind: operator.TableRows, Schema: schema, List: func(v *statestore.View, out operators.Output) error { return listElements(v, schema, kinds, out) }}
 	switch {
 	case !known:
 		return nil
@@ -45,7 +45,7 @@ func (l lister) StoredRows(layout statestore.StateLayout, _ int) *stored.Rows {
 	case layout.Version == streamVersion:
 		rows.List = func(v *statestore.View, out operators.Output) error { return listRanked(v, schema, out) }
 	}
-	rows.Kind = stored.Winners
+	rows.Kind = operator.WinningRows
 	return rows
 }
 
@@ -54,7 +54,7 @@ func (l lister) storedKinds(by string, schema *columnar.Schema) (kinds []columna
 	if by == "{"+l.by.String()+"}" {
 		return verb.Kinds(l.by.Columns), true
 	}
-	columns, known := stored.Columns(by, schema)
+	columns, known := operator.GroupColumns(by, schema)
 	for _, c := range columns {
 		kinds = append(kinds, schema.Columns[c].Type.Kind)
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -30,7 +30,7 @@ func planTopTable(in operators.PlanInput, by verb.Key, order *verb.Order, limit 
 		New: func() (operators.Operator, error) {
 			t := newTopTable(output, by.Columns, limit, in.Tables[0] != nil, order)
 			t.lister = lister{in.Inputs[0], by, layout, in.Tables[0] != nil}
-			t.Uses = stored.Uses{verb.ColumnsOf(in.Inputs[0], order.Programs)}
+			t.Uses = operator.Uses{verb.ColumnsOf(in.Inputs[0], order.Programs)}
 			return t, nil
 		},
 	}, nil
@@ -42,7 +42,7 @@ type topTable struct {
 	verb.NoHooks
 	topRows
 	lister
-	stored.Uses
+	operator.Uses
 	ranker  ranker
 	eval    *verb.Evaluator
 	order   *verb.Sorter
@@ -54,7 +54,7 @@ type topTable struct {
 
 // topRows is what topTable shares with its ranker.
 type topRows struct {
-	stored.Strays
+	operator.Strays
 	groups   *statestore.Tables // in state space 0
 	limit    int
 	keyKinds []columnar.Kind
@@ -201,7 +201,7 @@ func (l *topTable) emitRows(page *statestore.Table, slots []statestore.Slot, out
 	return l.out.Flush(out)
 }
 
-// ForgetGroups implements stored.Forgetter.
-func (l *topTable) ForgetGroups(pass *stored.Pass) error {
+// ForgetGroups implements operator.Forgetter.
+func (l *topTable) ForgetGroups(pass *operator.ForgetPass) error {
 	return table.ForgetGroups(pass, l.groups, l.ranker.(*tableRanker).elements)
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/stored"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -54,7 +54,7 @@ func planTiedTable(in operators.PlanInput, by verb.Key, order *verb.Order, limit
 		Keeps: kept, Notes: order.Notes, KeepsTraces: true,
 		New: func() (operators.Operator, error) {
 			return &tiedTable{tiedShape: shape, lister: lister{schema, by, layout, ofTable}, eval: verb.NewEvaluator(order.Programs),
-				order: order.Sorter(), results: newTiedResults(shape, output), Uses: stored.Uses{verb.ColumnsOf(schema, order.Programs)}}, nil
+				order: order.Sorter(), results: newTiedResults(shape, output), Uses: operator.Uses{verb.ColumnsOf(schema, order.Programs)}}, nil
 		},
 	}, nil
 }
@@ -82,8 +82,8 @@ type tiedShape struct {
 // A stream retracts nothing, so only its top levels are kept.
 type tiedTable struct {
 	verb.NoHooks
-	stored.Strays
-	stored.Uses
+	operator.Strays
+	operator.Uses
 	tiedShape
 	lister
 	eval  *verb.Evaluator
@@ -249,7 +249,7 @@ func (t *tiedTable) scanGroup(partition int32, group, top []byte, out operators.
 	return nil
 }
 
-// ForgetGroups implements stored.Forgetter.
-func (t *tiedTable) ForgetGroups(pass *stored.Pass) error {
+// ForgetGroups implements operator.Forgetter.
+func (t *tiedTable) ForgetGroups(pass *operator.ForgetPass) error {
 	return table.ForgetGroups(pass, t.groups, t.levels, t.elements)
 }

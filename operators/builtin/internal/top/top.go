@@ -192,7 +192,7 @@ func (t *top) NextDue() int64 {
 	return columnar.MaxTime
 }
 
-// SearchDue implements forecast.Searcher.
+// SearchDue implements operator.DueSearcher.
 func (t *top) SearchDue(s *forecast.Search) error {
 	for _, label := range t.rows.Labels() {
 		s.Add(verb.DueAt(t.windows.End(label), t.windows.Lateness))

@@ -1,0 +1,47 @@
+package topic
+
+import (
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
+)
+
+// The engine finds these interfaces by type assertion.
+var (
+	_ connectors.FindingReader   = findingReader{}
+	_ connectors.LookaheadReader = findingReader{}
+	_ connector.ForwardingReader = findingReader{}
+	_ connector.WatermarkReader  = findingReader{}
+
+	_ connectors.FindingReader   = intakeReader{}
+	_ connectors.LookaheadReader = intakeReader{}
+	_ connector.ForwardingReader = intakeReader{}
+	_ connector.WatermarkReader  = intakeReader{}
+
+	_ connectors.LagReporter     = (*intakeSource)(nil)
+	_ connectors.Replayer        = (*intakeSource)(nil)
+	_ connector.RedecodingSource = (*intakeSource)(nil)
+
+	_ connector.ForwardingReader = (*reader)(nil)
+	_ connector.WatermarkReader  = (*reader)(nil)
+
+	_ connector.ForwardingReader = (*redecoder)(nil)
+
+	_ connectors.LogOpener     = (*router)(nil)
+	_ connector.ForwardingSink = (*router)(nil)
+	_ connector.WatermarkSink  = (*router)(nil)
+
+	_ connectors.LogOpener      = (*sink)(nil)
+	_ connector.ForwardingSink  = (*sink)(nil)
+	_ connector.ProvisionalSink = (*sink)(nil)
+	_ connector.WatermarkSink   = (*sink)(nil)
+
+	_ connectors.LagReporter     = (*source)(nil)
+	_ connectors.Replayer        = (*source)(nil)
+	_ connector.Beginner         = (*source)(nil)
+	_ connector.RedecodingSource = (*source)(nil)
+	_ connector.WatermarkSource  = (*source)(nil)
+
+	_ connectors.LookaheadReader = splitReader{}
+	_ connector.ForwardingReader = splitReader{}
+	_ connector.WatermarkReader  = splitReader{}
+)

@@ -1,0 +1,27 @@
+package connector
+
+import (
+	"context"
+
+	"github.com/millrace/millrace/internal/sinkwatermark"
+)
+
+// WatermarkSink is a connectors.LogSink that can give its batches a sinkwatermark.Tag.
+type WatermarkSink interface {
+	// CarryWatermark precedes the first Write.
+	CarryWatermark(w sinkwatermark.Writer, watermark func() int64)
+}
+
+// WatermarkReader is a connectors.Reader that finds tags.
+type WatermarkReader interface {
+	// Tagged returns, in order, the batches that may have rows in the last Read.
+	Tagged() []sinkwatermark.Batch
+}
+
+// WatermarkSource is a connectors.Source whose readers find tags.
+type WatermarkSource interface {
+	// CommitID returns that of a pipeline's last epoch, or "" if the log does not show one.
+	CommitID(ctx context.Context, pipeline string) (string, error)
+	// Ends returns the position after each partition's last record, committed or not. Positions sort as bytes.
+	Ends(ctx context.Context) (map[int32][]byte, error)
+}

@@ -1,0 +1,15 @@
+package operator
+
+// Silencer is an operator that can emit each row of its table once, when that is final.
+type Silencer interface {
+	// Silence is called before Open. An operators.TableScanner then leaves all rows, and their failures, to
+	// one scan after the end of input, and may then drop its state.
+	Silence()
+}
+
+// KeyIgnorer is a keyed operator whose Process does not read Batch.Keys. If it emits only after the end of input,
+// the engine uses its keys only to choose a task.
+type KeyIgnorer interface {
+	// IgnoresKeys marks the type, and is never called.
+	IgnoresKeys()
+}

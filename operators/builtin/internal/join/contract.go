@@ -1,0 +1,83 @@
+package join
+
+import (
+	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/operators"
+)
+
+// The engine finds these interfaces by type assertion.
+var (
+	_ operators.EpochFlusher  = (*appendingJoin)(nil)
+	_ operator.BarrierEmitter = (*appendingJoin)(nil)
+	_ operator.Joiner         = (*appendingJoin)(nil)
+	_ operator.Lister         = (*appendingJoin)(nil)
+
+	_ operators.EpochFlusher  = (*boundedJoin)(nil)
+	_ operators.TableScanner  = (*boundedJoin)(nil)
+	_ operator.BarrierEmitter = (*boundedJoin)(nil)
+	_ operator.KeyIgnorer     = (*boundedJoin)(nil)
+
+	_ operators.EpochFlusher     = (*commitJoin)(nil)
+	_ operators.TableWatcher     = (*commitJoin)(nil)
+	_ operators.Truncater        = (*commitJoin)(nil)
+	_ operator.BarrierEmitter    = (*commitJoin)(nil)
+	_ operator.ColumnUser        = (*commitJoin)(nil)
+	_ operator.DueSearcher       = (*commitJoin)(nil)
+	_ operator.Joiner            = (*commitJoin)(nil)
+	_ operator.Lister            = (*commitJoin)(nil)
+	_ operator.Rereader          = (*commitJoin)(nil)
+	_ operator.WatermarkExpecter = (*commitJoin)(nil)
+
+	_ operators.EpochFlusher = (*existenceJoin)(nil)
+	_ operators.KeyReader    = (*existenceJoin)(nil)
+	_ operators.TableScanner = (*existenceJoin)(nil)
+	_ operator.Forgetter     = (*existenceJoin)(nil)
+	_ operator.Joiner        = (*existenceJoin)(nil)
+	_ operator.Lister        = (*existenceJoin)(nil)
+	_ operator.Narrower      = (*existenceJoin)(nil)
+	_ operator.Retractor     = (*existenceJoin)(nil)
+
+	_ operators.EpochFlusher  = (*join)(nil)
+	_ operators.Forecaster    = (*join)(nil)
+	_ operator.BarrierEmitter = (*join)(nil)
+	_ operator.DueSearcher    = (*join)(nil)
+
+	_ operators.TableHolder = keyedCommit{}
+
+	_ operators.TableHolder = keyedLookup{}
+
+	_ operators.TableHolder = keyedTemporal{}
+
+	_ operators.Completer     = (*lookupJoin)(nil)
+	_ operators.EpochFlusher  = (*lookupJoin)(nil)
+	_ operators.Merger        = (*lookupJoin)(nil)
+	_ operators.TableLoader   = (*lookupJoin)(nil)
+	_ operators.TableWatcher  = (*lookupJoin)(nil)
+	_ operators.Truncater     = (*lookupJoin)(nil)
+	_ operator.BarrierEmitter = (*lookupJoin)(nil)
+	_ operator.ColumnUser     = (*lookupJoin)(nil)
+	_ operator.Joiner         = (*lookupJoin)(nil)
+	_ operator.Lister         = (*lookupJoin)(nil)
+	_ operator.Rereader       = (*lookupJoin)(nil)
+	_ operator.RowHolder      = (*lookupJoin)(nil)
+
+	_ operators.EpochFlusher = (*tablesJoin)(nil)
+	_ operators.KeyReader    = (*tablesJoin)(nil)
+	_ operators.TableScanner = (*tablesJoin)(nil)
+	_ operator.Forgetter     = (*tablesJoin)(nil)
+	_ operator.Joiner        = (*tablesJoin)(nil)
+	_ operator.Lister        = (*tablesJoin)(nil)
+	_ operator.Narrower      = (*tablesJoin)(nil)
+	_ operator.Retractor     = (*tablesJoin)(nil)
+
+	_ operators.EpochFlusher     = (*temporalJoin)(nil)
+	_ operators.TableWatcher     = (*temporalJoin)(nil)
+	_ operators.Truncater        = (*temporalJoin)(nil)
+	_ operator.BarrierEmitter    = (*temporalJoin)(nil)
+	_ operator.ColumnUser        = (*temporalJoin)(nil)
+	_ operator.DueSearcher       = (*temporalJoin)(nil)
+	_ operator.Joiner            = (*temporalJoin)(nil)
+	_ operator.Lister            = (*temporalJoin)(nil)
+	_ operator.Rereader          = (*temporalJoin)(nil)
+	_ operator.WatermarkExpecter = (*temporalJoin)(nil)
+)
