@@ -41,16 +41,21 @@ func TestDocs(t *testing.T) {
 		}
 		return flagRows(c)
 	}
-	// both returns the flags that two commands share, except those that nearly all have.
+	// both returns the flags that two commands share, except those that an earlier group has.
 	output := rowsOf("version")
+	grouped := slices.Concat(connection, output)
 	both := func(a, b []string) []string {
-		return slices.DeleteFunc(a, func(row string) bool {
-			return !slices.Contains(b, row) || slices.Contains(connection, row) || slices.Contains(output, row)
-		})
+		rows := slices.DeleteFunc(a, func(row string) bool { return !slices.Contains(b, row) || slices.Contains(grouped, row) })
+		grouped = append(grouped, rows...)
+		return rows
 	}
 	var shared []sharedFlags
 	for _, s := range []sharedFlags{
 		{"Connection flags", connection},
+		{"Registry flags", both(rowsOf("produce"), rowsOf("run"))},
+		{"Tier flags", both(rowsOf("log", "verify"), rowsOf("run"))},
+		{"Encryption flags", both(rowsOf("cluster", "restore"), rowsOf("run"))},
+		{"Data directory flag", both(rowsOf("pipeline", "list"), rowsOf("pipeline", "pause"))},
 		{"Node flags", both(rowsOf("server"), rowsOf("run"))},
 		{"Pipeline flags", both(rowsOf("plan"), rowsOf("run"))},
 		{"ACL flags", both(rowsOf("acl", "create"), rowsOf("acl", "list"))},

@@ -107,13 +107,25 @@ func (w *docWriter) section(title string, k Kind) {
 		if takesUserMap(v.fields) {
 			w.add("The value is a mapping: %s.\n", v.fields[0].Doc)
 		} else {
-			w.fields(v.fields)
+			w.fields(withShortForm(name, v.fields))
 		}
 		w.parts(v.record)
 		if v.example != "" {
 			w.add("\n```yaml\n%s\n```\n", strings.Trim(v.example, "\n"))
 		}
 	}
+}
+
+// withShortForm returns a verb's fields, with the primary field's shorthand shown rather than explained.
+func withShortForm(verb string, fields []spec.Field) []spec.Field {
+	fields = slices.Clone(fields)
+	for i, f := range fields {
+		if f.Primary {
+			fields[i].Primary = false
+			fields[i].Doc = fmt.Sprintf("%s Short form: `%s: %s`.", fielddoc.Sentence(f.Doc), verb, strings.ToUpper(f.Name))
+		}
+	}
+	return fields
 }
 
 // parts writes the metadata available to a source's `record` key.

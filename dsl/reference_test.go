@@ -17,7 +17,7 @@ type page struct{ name, text string }
 // TestDocsAreCurrent compares the reference of pipelines with the declarations of keys and verbs.
 func TestDocsAreCurrent(t *testing.T) {
 	const notice = "\n\n<!-- Generated: go test ./dsl -run TestDocsAreCurrent -update -->\n"
-	pages := splitDocs(string(dsl.Docs(catalog)))
+	pages := shareKeys(t, splitDocs(string(dsl.Docs(catalog))))
 	for _, p := range pages {
 		path, want := "../docs/reference/"+p.name, strings.Replace(p.linkedTo(pages), "\n", notice, 1)
 		if flag.Lookup("update").Value.String() == "true" {

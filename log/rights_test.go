@@ -243,13 +243,14 @@ func TestRightsAreDocumented(t *testing.T) {
 	}
 }
 
+// rightsTable has a row for each set of rights, with the requests that need it.
 func rightsTable() string {
-	var b strings.Builder
-	b.WriteString("| request | needs |\n|---|---|\n")
+	var order []string
+	requests := map[string][]string{}
 	for _, q := range requirements {
 		what := kmsg.NameForKey(q.key)
 		if q.what != "" {
-			what += ": " + q.what
+			what += " (" + q.what + ")"
 		}
 		var needs []string
 		for _, n := range q.needs {
@@ -265,7 +266,15 @@ func rightsTable() string {
 		} else if q.denial != nil && q.denial != denialOf(q.needs[0][0].kind) {
 			need += "; otherwise " + q.denial.Message
 		}
-		fmt.Fprintf(&b, "| %s | %s |\n", what, need)
+		if requests[need] == nil {
+			order = append(order, need)
+		}
+		requests[need] = append(requests[need], what)
+	}
+	var b strings.Builder
+	b.WriteString("| requests | need |\n|---|---|\n")
+	for _, need := range order {
+		fmt.Fprintf(&b, "| %s | %s |\n", strings.Join(requests[need], ", "), need)
 	}
 	return b.String()
 }

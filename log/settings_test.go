@@ -175,8 +175,20 @@ const settingsPage = "../docs/reference/settings.md"
 func settingsTable() string {
 	var b strings.Builder
 	b.WriteString("| setting | default | what it is |\n|---|---|---|\n")
+	defaults := map[string]string{}
 	for _, s := range settings {
-		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", s.Key, s.Default, s.Effect)
+		defaults[s.Key] = s.Default
+	}
+	for _, s := range settings {
+		// A pair of bounds for the configs of groups shares a row.
+		upper := strings.NewReplacer("consumer.min.", "consumer.max.", "share.min.", "share.max.").Replace(s.Key)
+		lower := strings.NewReplacer("consumer.max.", "consumer.min.", "share.max.", "share.min.").Replace(s.Key)
+		switch {
+		case upper == lower || defaults[upper] == "" || defaults[lower] == "":
+			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", s.Key, s.Default, s.Effect)
+		case s.Key == lower:
+			fmt.Fprintf(&b, "| `%s`, `%s` | %s, %s | bounds for a [group's own value](groups.md) |\n", lower, upper, s.Default, defaults[upper])
+		}
 	}
 	b.WriteString("\n## Topic configs\n\n| config | default | what it is |\n|---|---|---|\n")
 	var ignored []string

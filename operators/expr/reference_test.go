@@ -126,7 +126,8 @@ func meaning(f Function) string {
 	if nulls := strings.TrimPrefix(strings.TrimPrefix(f.Nulls, "null in, null out"), "; "); nulls != "" {
 		text += " " + fielddoc.Sentence(nulls)
 	}
-	if f.Errors != "" && !strings.HasPrefix(f.Errors, "JSON that is not an array") {
+	saidOnce := []string{"", "a result longer than 1 MiB", "JSON that is not an object"}
+	if !slices.Contains(saidOnce, f.Errors) && !strings.HasPrefix(f.Errors, "JSON that is not an array") {
 		text += " Fails on " + f.Errors + "."
 	}
 	return inCell(text)
