@@ -34,6 +34,11 @@
 // An operator that forgets the final windows of its tables counts as windowed; see forgotten.go. The parts of a query
 // are judged more strictly, and a rebuild discards those that it no longer has; see queries.go.
 //
+// A conversion copies an aggregate's state into the layout of its edited calls. A refill gives a join of tables
+// the columns that an edit reads, from the state of those tables. A plan reports both as "migrated". A late call
+// is an aggregate function that was added after input had been deleted. A target position is where a rewind
+// leaves a split. The switch is the commit from which new state replaces the old.
+//
 // A plan takes four steps:
 //
 //  1. What has changed: changes.go, from what stored.go finds in the changelog and verify.go outside.
