@@ -9,34 +9,17 @@ import (
 
 // tryLines decodes lines for as long as each is a row, and reports whether the batch is full.
 func (r *reader) tryLines() (full bool) {
-	first, from := len(r.pos.Offset), r.took
-	for !full && r.tryLine() {
-		full = r.found() >= r.maxRows
-	}
-	p := passage{first: first, end: len(r.pos.Offset), text: r.buf[from:r.took], lines: true}
+	first, unread := len(r.rows.Lines), r.buf[r.took:]
+	n, lines := r.rows.DecodeLines(unread, r.at.line+1, r.maxRows)
+	r.takeLines(n, lines)
+	full = r.rows.Found() >= r.maxRows
+	p := passage{first: first, end: len(r.rows.Lines), text: unread[:n], lines: true}
 	if full {
 		r.originals.borrow(p)
 	} else {
 		r.originals.copy(p)
 	}
 	return full
-}
-
-// tryLine tries to decode the next line as a row, and consumes nothing if that fails. In most files
-// every line is a row, so this saves searching for the row's end.
-func (r *reader) tryLine() bool {
-	n := bytes.IndexByte(r.buf[r.took:], '\n') + 1
-	if n == 0 || n > r.source.maxLine {
-		return false
-	}
-	row := r.framer.Line(r.buf[r.took : r.took+n])
-	if row == nil || r.decoder.Decode(row) != nil {
-		return false
-	}
-	r.number(r.at.line + 1)
-	r.rowBytes += len(row)
-	r.takeLines(n, 1)
-	return true
 }
 
 // line consumes the next row and returns its text and first line number. ok is false if no complete
@@ -50,34 +33,27 @@ func (r *reader) line() (text []byte, number int64, ok bool, err error) {
 			return nil, 0, false, err
 		}
 	}
-	for {
-		unread, whole := r.buf[r.took:], r.whole()
+	for !r.over {
 		number = r.at.line + 1
-		row, n := r.framer.Next(unread, r.source.maxLine, whole)
-		if row != nil {
-			if whole && n == len(unread) && unread[n-1] != '\n' {
-				r.leaveCut(unread)
-			}
-			if r.at.cut == 0 || !r.wasRead(unread[:n]) {
-				r.take(n)
-				return row, number, true, nil
-			}
+		row, n, err := r.rows.Next(r)
+		if err != nil || n == 0 {
+			return row, number, row != nil && err == nil, err
 		}
-		r.take(n)
-		switch {
-		case r.over:
-			return nil, 0, false, nil
-		case n > 0:
-			continue
-		case len(unread) > r.source.maxLine:
-			text, err = r.skip()
-			return text, number, err == nil, err
+		unread, whole := r.Unread()
+		if row != nil && whole && n == len(unread) && unread[n-1] != '\n' {
+			r.leaveCut(unread)
 		}
-		if more, err := r.fill(); err != nil || !more && (len(unread) == 0 || !r.whole()) {
-			return nil, 0, false, err
+		isNew := row != nil && (r.at.cut == 0 || !r.wasRead(unread[:n]))
+		r.Take(n)
+		if isNew {
+			return row, number, true, nil
 		}
 	}
+	return nil, 0, false, nil
 }
+
+// Unread implements textrows.Text.
+func (r *reader) Unread() (text []byte, whole bool) { return r.buf[r.took:], r.whole() }
 
 // whole reports whether buf holds the final text, so that an unterminated last line is a row. In a
 // growing file that line is incomplete.
@@ -102,22 +78,6 @@ func (r *reader) wasRead(line []byte) bool {
 	}
 	r.source.logger.Warn("the last line of the file was read before it was finished; reading the complete line again", "file", r.in.path, "line", r.at.line+1)
 	return false
-}
-
-// skip discards an oversized row and returns its beginning.
-func (r *reader) skip() ([]byte, error) {
-	head := append([]byte(nil), r.buf[r.took:r.took+r.source.maxLine+1]...)
-	over := r.framer.Skip()
-	for {
-		n, done := over(r.buf[r.took:])
-		r.take(n)
-		if done {
-			return head, nil
-		}
-		if more, err := r.fill(); err != nil || !more {
-			return head, err
-		}
-	}
 }
 
 // readHead detects the encoding, reads any header and seeks to the position. If a followed file has
@@ -145,19 +105,19 @@ func (r *reader) readHeadAndSeek(to position) error {
 		if r.source.follow { // the last line may be incomplete
 			text = text[:bytes.LastIndexByte(text, '\n')+1]
 		}
-		n, ok, err := r.framer.Head(text, r.whole())
+		n, ok, err := r.rows.Framer.Head(text, r.whole())
 		if err != nil {
 			return err
 		}
 		if ok {
-			r.take(n)
+			r.Take(n)
 			if to.offset > r.at.offset || to.offset == r.at.offset && (to.skip > r.at.skip || to.cut > 0) {
 				if err := r.seek(r.lineStart(to)); err != nil {
 					return err
 				}
 			}
 			if r.took == len(r.buf) { // read ahead, so that the identity differs from the next file's
-				if _, err := r.fill(); err != nil {
+				if _, err := r.Fill(); err != nil {
 					return err
 				}
 			}
@@ -172,7 +132,7 @@ func (r *reader) readHeadAndSeek(to position) error {
 		if len(r.buf)-r.took > textform.MaxHeadBytes {
 			return textform.ErrLongHead
 		}
-		if _, err := r.fill(); err != nil {
+		if _, err := r.Fill(); err != nil {
 			return err
 		}
 	}
@@ -204,5 +164,5 @@ func (r *reader) reportBroken() {
 		return
 	}
 	r.over, r.final = true, r.here().bytes()
-	r.fail(r.buf[r.took:], r.at.line+1, r.broken)
+	r.rows.Fail(r.buf[r.took:], r.at.line+1, r.broken)
 }

@@ -61,7 +61,7 @@ func TestTryLine(t *testing.T) {
 			}
 			put(t, dir, "f", text.String())
 			s := newTestSource(t, dir, "f", test.format, test.schema, false, 1000)
-			want := readPieces(t, s, filepath.Join(dir, "f"), func(r *reader) { r.framer = noLines{r.framer} })
+			want := readPieces(t, s, filepath.Join(dir, "f"), func(r *reader) { r.rows.Framer = noLines{r.rows.Framer} })
 			got := readPieces(t, s, filepath.Join(dir, "f"), func(in *reader) { in.in.content = pieces{in.in.content, r} })
 			if !slices.Equal(got, want) {
 				t.Fatalf("%s %q:\n got %q\nwant %q", test.format, text.String(), got, want)

@@ -48,6 +48,11 @@ func (o *originals) copy(p passage) {
 	}
 }
 
+// copyRecord keeps a copy of the record that gave the rows in [first, end).
+func (o *originals) copyRecord(first, end int, text []byte) {
+	o.copy(passage{first: first, end: end, text: text})
+}
+
 // Original implements connectors.OriginalReader. The text is in UTF-8, whatever the file's encoding.
 func (r *reader) Original(row int) []byte {
 	for _, p := range r.originals.passages {

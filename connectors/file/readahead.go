@@ -9,7 +9,7 @@ import (
 // yet, and in transcoded text the offsets of lines are unknown.
 func (r *reader) startQueue() {
 	if r.in.file != nil && r.in.form.Decoder == nil {
-		r.queue = readahead.New(readahead.Options{Text: r.in, Decoder: r.decoder, MaxRows: r.maxRows, MaxLine: r.source.maxLine, Readers: int(r.source.splits.Load())})
+		r.queue = readahead.New(readahead.Options{Text: r.in, Decoder: r.rows.Decoder, MaxRows: r.maxRows, MaxLine: r.source.maxLine, Readers: int(r.source.splits.Load())})
 	}
 }
 
@@ -34,10 +34,10 @@ func (r *reader) takeQueued() *columnar.Batch {
 	}
 	for range rows.Batch.Rows {
 		r.at.line++
-		r.pos.Offset = append(r.pos.Offset, r.at.line)
+		r.rows.Lines = append(r.rows.Lines, r.at.line)
 	}
 	r.at.offset += int64(n)
-	r.rowBytes = rows.Bytes
+	r.rows.Bytes = rows.Bytes
 	r.originals.borrow(passage{end: rows.Batch.Rows, text: rows.Text, lines: true})
 	return rows.Batch
 }

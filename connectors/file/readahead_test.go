@@ -86,7 +86,7 @@ func transcript(t *testing.T, seed uint64, processors int) (lines []string, queu
 		}
 		_, at, err := parseCommitted(got.Next)
 		lines = append(lines, fmt.Sprintln(at.offset, at.line, at.cut, err, got.Warning, got.AtEnd))
-		if got.Batch != r.decoder.Flush() {
+		if got.Batch != r.rows.Decoder.Flush() {
 			if queued++; at.file.read <= at.offset {
 				t.Fatalf("seed %d: a replay would take %+v for the end of the file", seed, at)
 			}

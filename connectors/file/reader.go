@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/lake"
-	"github.com/millrace/millrace/connectors/internal/textform"
+	"github.com/millrace/millrace/connectors/internal/textrows"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -23,8 +23,7 @@ type reader struct {
 	source     *source
 	path       string // names the split
 	textReader        // its input is nil while no file is open
-	framer     codec.Framer
-	decoder    codec.Decoder
+	rows       textrows.Cutter
 	parts      lake.Parts
 	history    history
 	originals  originals
@@ -32,18 +31,15 @@ type reader struct {
 	maxRows    int  // of a Read
 	finding    bool // it belongs to a finder, and claims no file
 
-	singleLine bool      // the last row was one line, so the next one may be too
-	headRead   bool      // the header has been read
-	over       bool      // an unterminated last line has been read
-	final      []byte    // the position before that line
-	last       bool      // the writer has moved on, so the last line needs no terminator
-	replaced   bool      // another file with text was at the path when the reader last looked
-	lingers    time.Time // since when; see linger
-	moved      time.Time // when another file was found at the path
+	headRead bool      // the header has been read
+	over     bool      // an unterminated last line has been read
+	final    []byte    // the position before that line
+	last     bool      // the writer has moved on, so the last line needs no terminator
+	replaced bool      // another file with text was at the path when the reader last looked
+	lingers  time.Time // since when; see linger
+	moved    time.Time // when another file was found at the path
 
 	pos      columnar.Positions
-	errs     []connectors.DecodeError
-	rowBytes int // of the rows and errors in the current Read
 	result   connectors.Read
 	reported []byte // the last position returned
 	before   []byte // the position at which the current Read began
@@ -124,11 +120,14 @@ func (r *reader) resume(files *folder, at position) (bool, error) {
 	return on, err
 }
 
-func (r *reader) newDecoder() (err error) {
-	if r.decoder, err = r.source.decoder(); err == nil {
-		r.framer = codec.FramerOf(r.decoder)
+func (r *reader) newDecoder() error {
+	d, err := r.source.decoder()
+	if err != nil {
+		return err
 	}
-	return err
+	r.rows = textrows.Cutter{MaxLine: r.source.maxLine, Decoded: r.originals.copyRecord}
+	r.rows.Use(d)
+	return nil
 }
 
 // lost reports that the rest of a file cannot be found.
@@ -186,7 +185,7 @@ func (r *reader) begin(in *input, at position) error {
 		_ = r.in.Close() // it was only read
 	}
 	r.textReader.begin(in, at)
-	r.singleLine = false
+	r.rows.SingleLine = false
 	r.headRead = false
 	r.over = false
 	r.final = nil
@@ -220,19 +219,18 @@ func (r *reader) claim() {
 // Read implements connectors.Reader.
 func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	r.pos.Offset = r.pos.Offset[:0]
-	r.errs = r.errs[:0]
-	r.rowBytes = 0
+	r.rows.Reset()
 	r.originals.reset()
 	if b := r.takeQueued(); b != nil {
 		return r.report(b, r.history.prepend(r.position())), nil
 	}
-	for r.found() < r.maxRows && !r.originals.full() {
-		if r.singleLine && r.tryLines() {
+	for r.rows.Found() < r.maxRows && !r.originals.full() {
+		if r.rows.SingleLine && r.tryLines() {
 			break
 		}
 		text, line, ok, err := r.line()
 		if ok {
-			r.row(text, line)
+			r.rows.Decode(text, line, r.at.line)
 			continue
 		}
 		if err != nil && !errors.Is(err, errReplaced) {
@@ -241,7 +239,7 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 		if err == nil {
 			r.reportBroken()
 		}
-		if r.found() > 0 {
+		if r.rows.Found() > 0 {
 			break // return these first: a result holds rows of one file only
 		}
 		if on, err := r.advance(err != nil); err != nil {
@@ -251,7 +249,7 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 		}
 	}
 	next := r.history.prepend(r.position())
-	if r.found() == 0 && string(next) == string(r.reported) {
+	if r.rows.Found() == 0 && string(next) == string(r.reported) {
 		if r.ended() {
 			return nil, io.EOF
 		}
@@ -259,25 +257,23 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 			return nil, err
 		}
 	}
-	if r.singleLine && !r.end {
-		r.queue.Observe(r.pos.Offset)
+	if r.rows.SingleLine && !r.end {
+		r.queue.Observe(r.rows.Lines)
 	}
-	return r.report(r.decoder.Flush(), next), nil
+	return r.report(r.rows.Decoder.Flush(), next), nil
 }
 
 // report returns the result of a Read that ends at the position next.
 func (r *reader) report(b *columnar.Batch, next []byte) *connectors.Read {
+	r.pos.Offset = r.rows.Lines
 	r.reported = append(r.reported[:0], next...)
 	r.bookmark()
 	r.before = append(r.before[:0], next...)
 	r.claim()
 	b.Pos = &r.pos
-	r.result = connectors.Read{Batch: b, Errors: r.errs, Bytes: r.rowBytes, Next: next, AtEnd: r.end || r.in == nil, Warning: codec.Warning(r.decoder), Record: r.parts.Columns(r.pos.Offset)}
+	r.result = connectors.Read{Batch: b, Errors: r.rows.Errors, Bytes: r.rows.Bytes, Next: next, AtEnd: r.end || r.in == nil, Warning: codec.Warning(r.rows.Decoder), Record: r.parts.Columns(r.pos.Offset)}
 	return &r.result
 }
-
-// found returns the number of rows and errors in the current Read.
-func (r *reader) found() int { return r.decoder.Rows() + len(r.errs) }
 
 // position returns the encoded position of the next row.
 func (r *reader) position() []byte {
@@ -294,56 +290,6 @@ func (r *reader) position() []byte {
 
 // ended reports whether the split is exhausted.
 func (r *reader) ended() bool { return !r.source.follow && (r.in == nil || r.end) }
-
-// row decodes a row that starts at the given line, or the rows of an envelope.
-func (r *reader) row(text []byte, line int64) {
-	r.rowBytes += len(text)
-	r.singleLine = false
-	if len(text) > r.source.maxLine {
-		r.fail(text, line, textform.Hint(text, fmt.Errorf("the row has more than %d bytes (max_line)", r.source.maxLine)))
-		return
-	}
-	unpacker, ok := r.decoder.(codec.Unpacker)
-	if !ok {
-		r.singleLine = r.decode(text, line) && r.at.line == line
-		return
-	}
-	rows, err := unpacker.Unpack(text)
-	if err != nil {
-		r.fail(text, line, textform.Hint(text, err))
-		return
-	}
-	for row := range rows {
-		r.decode(row, line)
-	}
-}
-
-// decode adds a row to the batch, or else to the errors, and reports which.
-func (r *reader) decode(text []byte, line int64) (ok bool) {
-	if err := r.decoder.Decode(text); err != nil {
-		r.fail(text, line, textform.Hint(text, err))
-		return false
-	}
-	first := len(r.pos.Offset)
-	r.number(line)
-	r.originals.copy(passage{first: first, end: len(r.pos.Offset), text: text})
-	return true
-}
-
-// number gives the rows that were just decoded their line. A table's change is up to two rows.
-func (r *reader) number(line int64) {
-	for rows := r.decoder.Rows(); len(r.pos.Offset) < rows; {
-		r.pos.Offset = append(r.pos.Offset, line)
-	}
-}
-
-// fail records an error row.
-func (r *reader) fail(text []byte, line int64, err error) {
-	if len(text) > r.source.maxLine {
-		text = text[:min(len(text), 1024)]
-	}
-	r.errs = append(r.errs, connectors.DecodeError{Offset: line, Raw: append([]byte(nil), text...), Err: err})
-}
 
 // linger waits before the end of the file is reported again. After an interruption it waits only for the rest, or
 // barriers that come as often as Linger would keep every Read from returning.

@@ -16,12 +16,12 @@ func (s *source) NewRedecoder(_ context.Context, split connectors.Split) (connec
 	if err := r.newDecoder(); err != nil {
 		return nil, err
 	}
-	if connector.NeedsHead(r.decoder) {
+	if connector.NeedsHead(r.rows.Decoder) {
 		if err := r.readOnlyHead(); err != nil {
 			return nil, fmt.Errorf("%w: %w", connector.ErrNoHead, err)
 		}
 	}
-	return &connector.TextRedecoder{Source: s.name, Split: split, Format: r.decoder, Parts: lake.NewParts(s.record, r.path).Columns}, nil
+	return &connector.TextRedecoder{Source: s.name, Split: split, Format: r.rows.Decoder, Parts: lake.NewParts(s.record, r.path).Columns}, nil
 }
 
 // readOnlyHead gives the decoder the file's header, without claiming the file.

@@ -107,7 +107,7 @@ func (s *source) foundAt(split, path string) {
 // CanPause reports whether a new reader can continue cheaply after the last Read, and at the end has nothing to do
 // before the version changes.
 func (r *reader) CanPause() bool {
-	switch found := len(r.pos.Offset) + len(r.errs); {
+	switch found := r.rows.Found(); {
 	case r.in == nil:
 		return true
 	case !r.end:

@@ -264,8 +264,8 @@ func TestStrayQuote(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Close()
-	c := &counting{Framer: r.(*reader).framer}
-	r.(*reader).framer = c
+	c := &counting{Framer: r.(*reader).rows.Framer}
+	r.(*reader).rows.Framer = c
 	for _, want := range []string{"2 1", "1000004 4"} { // the first row fills a batch
 		got, err := r.Read(t.Context())
 		if err != nil {

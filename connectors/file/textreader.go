@@ -74,19 +74,19 @@ func (t *textReader) seek(at position) error {
 		return nil
 	}
 	for t.at.skip = 0; int64(len(t.buf)) < at.skip; {
-		if more, err := t.fill(); err != nil || !more {
+		if more, err := t.Fill(); err != nil || !more {
 			return errors.Join(errReplaced, err)
 		}
 	}
-	t.take(int(at.skip))
+	t.Take(int(at.skip))
 	t.at.line = at.line
 	return nil
 }
 
 func lastOf(b []byte, n int) []byte { return b[len(b)-min(len(b), n):] }
 
-// take consumes n bytes.
-func (t *textReader) take(n int) { t.takeLines(n, countLines(t.buf[t.took:t.took+n])) }
+// Take consumes n bytes.
+func (t *textReader) Take(n int) { t.takeLines(n, countLines(t.buf[t.took:t.took+n])) }
 
 // takeLines consumes n bytes that contain the given number of newlines.
 func (t *textReader) takeLines(n int, lines int64) {
@@ -105,9 +105,9 @@ func (t *textReader) takeLines(n int, lines int64) {
 	}
 }
 
-// fill appends more text to buf and reports whether there was any. It asks for at least as much as
+// Fill appends more text to buf and reports whether there was any. It asks for at least as much as
 // buf holds, so rescanning a long row costs at most twice its length.
-func (t *textReader) fill() (bool, error) {
+func (t *textReader) Fill() (bool, error) {
 	t.buf = append(t.buf[:0], t.buf[t.took:]...)
 	t.took = 0
 	n := len(t.buf)
@@ -125,7 +125,7 @@ func (t *textReader) fill() (bool, error) {
 	return got > 0, err
 }
 
-// decode implements fill for content that is not UTF-8.
+// decode implements Fill for content that is not UTF-8.
 func (t *textReader) decode(size int) (bool, error) {
 	rest := len(t.undecoded)
 	raw := append(t.undecoded, make([]byte, size)...)

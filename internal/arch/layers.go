@@ -107,6 +107,7 @@ var Layers = []Placement{
 	{"internal/mysqlconn", 56},
 	{"connectors/internal/*", 56},
 	{"internal/batching", 56},
+	{"connectors/internal/textform", 55},
 	{"internal/netconf", 55},
 	{"connectors/codec/*", 54},
 	{"connectors/codec/internal/*", 52},

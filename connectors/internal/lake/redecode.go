@@ -122,7 +122,7 @@ func (d *redecoder) decodeText(ctx context.Context, p passage, r *connector.Fail
 			return nil, err
 		}
 	}
-	read, err := (&connector.TextRedecoder{Source: d.in.Name, Split: d.split, Format: d.rows.(*text).decoder}).Decode(ctx, r)
+	read, err := (&connector.TextRedecoder{Source: d.in.Name, Split: d.split, Format: d.rows.(*text).rows.Decoder}).Decode(ctx, r)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/readahead"
 	"github.com/millrace/millrace/connectors/internal/textform"
+	"github.com/millrace/millrace/connectors/internal/textrows"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -23,9 +24,7 @@ const (
 
 // text is the rows of an object in a format of text. Unlike a file that is followed, it cannot change.
 type text struct {
-	decoder codec.Decoder
-	framer  codec.Framer
-	maxLine int
+	rows textrows.Cutter
 
 	from     io.Reader // UTF-8
 	unpacked io.Closer // nil unless it is compressed
@@ -37,10 +36,8 @@ type text struct {
 	queue    readahead.Queue // may hold text beyond unread
 
 	progress
-	singleLine bool // the last row was one line, so the next one may be too
-	failed     int  // rows of this read
-	maxRows    int  // of a read
-	pos        columnar.Positions
+	maxRows int // of a read
+	pos     columnar.Positions
 }
 
 func (s *source) openText(f codec.File, schema *columnar.Schema, want []string, from progress) (rows, error) {
@@ -48,13 +45,14 @@ func (s *source) openText(f codec.File, schema *columnar.Schema, want []string, 
 	if err != nil {
 		return nil, err
 	}
-	t := &text{decoder: decoder, framer: codec.FramerOf(decoder), maxLine: s.maxLine, maxRows: s.env.BatchRows(batchRows, 1)}
+	t := &text{rows: textrows.Cutter{MaxLine: s.maxLine}, maxRows: s.env.BatchRows(batchRows, 1)}
+	t.rows.Use(decoder)
 	raw := bufio.NewReaderSize(io.NewSectionReader(f, 0, f.Size), int(max(min(f.Size, requestBytes), textform.LineSearch)))
 	form, err := t.detect(raw, s)
 	if err == nil {
 		err = t.head()
 	}
-	t.queue = readahead.New(readahead.Options{Text: t, Decoder: decoder, MaxRows: t.maxRows, MaxLine: t.maxLine, Readers: s.Readers})
+	t.queue = readahead.New(readahead.Options{Text: t, Decoder: decoder, MaxRows: t.maxRows, MaxLine: s.maxLine, Readers: s.Readers})
 	if err != nil || from.offset <= t.offset {
 		return t, err
 	}
@@ -99,19 +97,19 @@ func (t *text) detect(r *bufio.Reader, s *source) (form textform.Form, err error
 
 func (t *text) head() error {
 	for len(t.unread) <= textform.MaxHeadBytes {
-		if err := t.fill(); err != nil {
+		if _, err := t.Fill(); err != nil {
 			return err
 		}
-		if n, ok, err := t.framer.Head(t.unread, t.end); err != nil || ok || t.end {
-			t.take(n)
+		if n, ok, err := t.rows.Framer.Head(t.unread, t.end); err != nil || ok || t.end {
+			t.Take(n)
 			return err
 		}
 	}
 	return textform.ErrLongHead
 }
 
-// fill reads at least as much as is unread, so rescanning a long row costs at most twice its length.
-func (t *text) fill() error {
+// Fill reads at least as much as is unread, so rescanning a long row costs at most twice its length.
+func (t *text) Fill() (more bool, _ error) {
 	had := len(t.unread)
 	t.buf = slices.Grow(append(t.buf[:0], t.unread...), max(chunkBytes, had))
 	var err error
@@ -125,9 +123,9 @@ func (t *text) fill() error {
 	}
 	t.unread, t.end = t.buf, err == io.EOF
 	if t.end {
-		return nil
+		err = nil
 	}
-	return err
+	return len(t.unread) > had, err
 }
 
 // ReadAt reads the next text, whatever the offset. An error repeats.
@@ -141,8 +139,14 @@ func (t *text) ReadAt(p []byte, _ int64) (n int, _ error) {
 	return n, t.err
 }
 
-func (t *text) take(n int) {
-	t.row += int64(bytes.Count(t.unread[:n], []byte{'\n'}))
+// Unread implements textrows.Text.
+func (t *text) Unread() (text []byte, whole bool) { return t.unread, t.end }
+
+// Take implements textrows.Text.
+func (t *text) Take(n int) { t.takeLines(n, int64(bytes.Count(t.unread[:n], []byte{'\n'}))) }
+
+func (t *text) takeLines(n int, lines int64) {
+	t.row += lines
 	t.offset, t.unread = t.offset+int64(n), t.unread[n:]
 }
 
@@ -156,28 +160,30 @@ func (t *text) discard(n int64) error {
 }
 
 func (t *text) read(until int64, fail func(int64, []byte, error)) (*columnar.Batch, error) {
-	t.pos.Offset, t.failed = t.pos.Offset[:0], 0
+	t.pos.Offset = t.pos.Offset[:0]
+	t.rows.Reset()
 	if until != toTheEnd {
 		t.queue.Stop()
 	} else if rows := t.queue.Next(t.offset, t.unread); rows != nil {
 		return t.takeQueued(rows), nil
 	}
 	start, until := t.offset, min(until, t.offset+batchBytes)
-	for t.decoder.Rows()+t.failed < t.maxRows && t.offset < until && (len(t.unread) > 0 || !t.end) {
-		if t.singleLine && t.tryLine() {
-			continue
-		}
-		if err := t.next(fail); err != nil {
+	for t.rows.Found() < t.maxRows && t.offset < until && (len(t.unread) > 0 || !t.end) {
+		if err := t.cut(until); err != nil {
 			return nil, err
 		}
 	}
+	for _, e := range t.rows.Errors {
+		fail(e.Offset, e.Raw, e.Err)
+	}
+	t.pos.Offset = t.rows.Lines
 	if t.offset == start {
 		return nil, io.EOF
 	}
-	if t.singleLine && !t.end {
+	if t.rows.SingleLine && !t.end {
 		t.queue.Observe(t.pos.Offset)
 	}
-	b := t.decoder.Flush()
+	b := t.rows.Decoder.Flush()
 	b.Pos = &t.pos
 	return b, nil
 }
@@ -193,101 +199,32 @@ func (t *text) takeQueued(rows *readahead.Rows) *columnar.Batch {
 	return rows.Batch
 }
 
-// tryLine decodes the next line if that is a row, which saves searching for the row's end.
-func (t *text) tryLine() bool {
-	n := bytes.IndexByte(t.unread, '\n') + 1
-	if n == 0 || n > t.maxLine {
-		return false
-	}
-	if row := t.framer.Line(t.unread[:n]); row == nil || t.decoder.Decode(row) != nil {
-		return false
-	}
-	t.row++
-	t.offset += int64(n)
-	t.unread = t.unread[n:]
-	t.number(t.row)
-	return true
-}
-
-// next consumes a row or the text between two, or else reads more.
-func (t *text) next(fail func(int64, []byte, error)) error {
+// cut consumes the next lines that are rows, or else one row or the text between two. No row begins at until or later.
+func (t *text) cut(until int64) error {
 	line := t.row + 1
-	reject := func(row []byte, err error) {
-		t.failed++
-		fail(line, bytes.Clone(row), textform.Hint(row, err))
-	}
-	row, n := t.framer.Next(t.unread, t.maxLine, t.end)
-	t.singleLine = false
-	switch {
-	case n == 0 && len(t.unread) <= t.maxLine:
-		return t.fill()
-	case n == 0:
-		reject(t.unread[:min(len(t.unread), 1024)], t.errLong())
-		return t.skip()
-	case len(row) > t.maxLine:
-		reject(row[:min(len(row), 1024)], t.errLong())
-	case row != nil:
-		t.singleLine = t.decode(row, reject)
-		t.number(line)
-	}
-	t.take(n)
-	t.singleLine = t.singleLine && t.row == line
-	return nil
-}
-
-func (t *text) errLong() error {
-	return fmt.Errorf("the row has more than %d bytes (max_line)", t.maxLine)
-}
-
-// decode appends a row, or those of an envelope, and reports whether the text was one good row.
-func (t *text) decode(text []byte, reject func([]byte, error)) bool {
-	unpacker, ok := t.decoder.(codec.Unpacker)
-	if !ok {
-		err := t.decoder.Decode(text)
-		if err != nil {
-			reject(text, err)
-		}
-		return err == nil
-	}
-	rows, err := unpacker.Unpack(text)
-	if err != nil {
-		reject(text, err)
-		return false
-	}
-	for row := range rows {
-		if err := t.decoder.Decode(row); err != nil {
-			reject(row, err)
-		}
-	}
-	return false
-}
-
-// number gives the rows that were just decoded their line.
-func (t *text) number(line int64) {
-	for rows := t.decoder.Rows(); len(t.pos.Offset) < rows; {
-		t.pos.Offset = append(t.pos.Offset, line)
-	}
-}
-
-// skip discards a row that is too long.
-func (t *text) skip() error {
-	for over := t.framer.Skip(); ; {
-		n, done := over(t.unread)
-		t.take(n)
-		if done || t.end {
+	if t.rows.SingleLine {
+		within := t.unread[:min(int64(len(t.unread)), until-t.offset)]
+		if n, lines := t.rows.DecodeLines(within, line, t.maxRows); n > 0 {
+			t.takeLines(n, lines)
 			return nil
 		}
-		if err := t.fill(); err != nil {
-			return err
-		}
 	}
+	row, n, err := t.rows.Next(t)
+	if err != nil {
+		return err
+	}
+	t.Take(n)
+	if row != nil {
+		t.rows.Decode(row, line, t.row)
+	}
+	return nil
 }
 
 func (t *text) at() progress { return t.progress }
 
 func (t *text) count() int64 { return t.row + 1 }
 
-func (t *text) warning() string { return codec.Warning(t.decoder) }
+func (t *text) warning() string { return codec.Warning(t.rows.Decoder) }
 
 func (t *text) Close() error {
 	t.queue.Stop()
