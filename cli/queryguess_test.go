@@ -522,7 +522,11 @@ func TestQueryTakesColumnsFromFolders(t *testing.T) {
 	pattern, want := filepath.Join(dir, "*", "*.csv"), "k,n,day;a,1,2026-01-01;a,1,a/b+c;a,1,"
 	query(t, pattern, "--order day").wantAnswer(t, want)
 	query(t, "SELECT * FROM '"+pattern+"' ORDER BY day", "").wantAnswer(t, want)
-	query(t, file(t, "p.yaml", query(t, pattern, "--as-pipeline").stdout), "--node selected --order day").wantAnswer(t, want)
+	query(t, file(t, "p.yaml", query(t, pattern, "--as-pipeline").stdout), "--node rows --order day").wantAnswer(t, want)
+	if err := os.WriteFile(filepath.Join(dir, "b.csv"), []byte("k,n\nb,2\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	query(t, filepath.Join(dir, "**.csv"), "--order k,day").wantAnswer(t, want+";b,2,")
 }
 
 // The error for CSV in a .json file did not name the flag that reads it.

@@ -45,7 +45,7 @@ func (d *csvDecoder) setOrder(order, absent []int) {
 	}
 	d.order, d.absent = order, absent
 	d.labels = d.labelFields()
-	d.emptyRow = len(order) > 1 || order[0] != skipped
+	d.emptyRow = len(order) > 1 || len(order) == 1 && order[0] != skipped // folders can give all columns
 	for _, i := range order {
 		if i != skipped {
 			t := d.Schema.Columns[i].Type

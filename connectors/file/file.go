@@ -7,6 +7,7 @@ package file
 import (
 	"context"
 	_ "embed"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -125,6 +126,9 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 			o.decoder = func() (codec.Decoder, error) {
 				d, err := f.Decoder(schema, want, in.Key, in.Format.Config)
 				return orOneColumn(d, in, want), err
+			}
+			o.folderColumns = func(path string) *lake.TextFolders {
+				return lake.NewTextFolders(in, f, schema, want, filepath.ToSlash(path))
 			}
 			if whole {
 				return newTableSource(o, env)

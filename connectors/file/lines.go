@@ -105,7 +105,7 @@ func (r *reader) readHeadAndSeek(to position) error {
 		if r.source.follow { // the last line may be incomplete
 			text = text[:bytes.LastIndexByte(text, '\n')+1]
 		}
-		n, ok, err := r.rows.Framer.Head(text, r.whole())
+		n, ok, err := r.head(text, r.whole())
 		if err != nil {
 			return err
 		}
@@ -136,6 +136,18 @@ func (r *reader) readHeadAndSeek(to position) error {
 			return err
 		}
 	}
+}
+
+// head is Framer.Head. If folders name columns, it first chooses the decoder for the columns that this file has.
+func (r *reader) head(text []byte, whole bool) (n int, ok bool, err error) {
+	if r.folders != nil {
+		d, err := r.folders.Decoder(text, whole)
+		if err != nil || d == nil {
+			return 0, false, err
+		}
+		r.rows.Use(d)
+	}
+	return r.rows.Framer.Head(text, whole)
 }
 
 // lineStart moves a legacy position at the end of an unterminated line to the start of that line.

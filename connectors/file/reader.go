@@ -24,6 +24,7 @@ type reader struct {
 	path       string // names the split
 	textReader        // its input is nil while no file is open
 	rows       textrows.Cutter
+	folders    *lake.TextFolders // nil unless they name a column
 	parts      lake.Parts
 	history    history
 	originals  originals
@@ -127,6 +128,7 @@ func (r *reader) newDecoder() error {
 	}
 	r.rows = textrows.Cutter{MaxLine: r.source.maxLine, Decoded: r.originals.copyRecord}
 	r.rows.Use(d)
+	r.folders = r.source.folderColumns(r.path)
 	return nil
 }
 
@@ -270,8 +272,10 @@ func (r *reader) report(b *columnar.Batch, next []byte) *connectors.Read {
 	r.bookmark()
 	r.before = append(r.before[:0], next...)
 	r.claim()
+	b = r.folders.Complete(b)
 	b.Pos = &r.pos
-	r.result = connectors.Read{Batch: b, Errors: r.rows.Errors, Bytes: r.rows.Bytes, Next: next, AtEnd: r.end || r.in == nil, Warning: codec.Warning(r.rows.Decoder), Record: r.parts.Columns(r.pos.Offset)}
+	r.result = connectors.Read{Batch: b, Errors: r.rows.Errors, Bytes: r.rows.Bytes, Next: next, AtEnd: r.end || r.in == nil,
+		Warning: r.folders.Warning(codec.Warning(r.rows.Decoder)), Record: r.parts.Columns(r.pos.Offset)}
 	return &r.result
 }
 

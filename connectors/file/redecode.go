@@ -16,12 +16,28 @@ func (s *source) NewRedecoder(_ context.Context, split connectors.Split) (connec
 	if err := r.newDecoder(); err != nil {
 		return nil, err
 	}
-	if connector.NeedsHead(r.rows.Decoder) {
+	if _, known, _ := r.head(nil, false); !known {
 		if err := r.readOnlyHead(); err != nil {
 			return nil, fmt.Errorf("%w: %w", connector.ErrNoHead, err)
 		}
 	}
-	return &connector.TextRedecoder{Source: s.name, Split: split, Format: r.rows.Decoder, Parts: lake.NewParts(s.record, r.path).Columns}, nil
+	text := connector.TextRedecoder{Source: s.name, Split: split, Format: r.rows.Decoder, Parts: lake.NewParts(s.record, r.path).Columns}
+	return &redecoder{text, r.folders}, nil
+}
+
+// redecoder adds the folders' columns to the records of dead letters.
+type redecoder struct {
+	text    connector.TextRedecoder
+	folders *lake.TextFolders
+}
+
+// Decode returns the rows of a record.
+func (d *redecoder) Decode(ctx context.Context, r *connector.FailedRecord) (*connectors.Read, error) {
+	read, err := d.text.Decode(ctx, r)
+	if err == nil {
+		read.Batch = d.folders.Complete(read.Batch)
+	}
+	return read, err
 }
 
 // readOnlyHead gives the decoder the file's header, without claiming the file.

@@ -26,12 +26,13 @@ import (
 )
 
 type sourceOptions struct {
-	name     string
-	path     string // as configured
-	follow   bool
-	maxLine  int
-	encoding encoding.Encoding // for text without a byte order mark; nil: UTF-8
-	decoder  func() (codec.Decoder, error)
+	name          string
+	path          string // as configured
+	follow        bool
+	maxLine       int
+	encoding      encoding.Encoding // for text without a byte order mark; nil: UTF-8
+	decoder       func() (codec.Decoder, error)
+	folderColumns func(path string) *lake.TextFolders
 }
 
 // source reads the files that match a path or pattern.

@@ -34,8 +34,8 @@ type overruledFolder struct {
 }
 
 // folderColumns divides the columns of an object. has reports whether the object holds a column itself. If the
-// answer is only for a warning, it need not find out.
-func (s *source) folderColumns(key string, has func(c columnar.Column, forWarning bool) bool) (*folderColumns, error) {
+// answer is only for a warning, it need not find out. Folders within spelledBytes of the key yield to the object.
+func (s *source) folderColumns(key string, spelledBytes int, has func(c columnar.Column, forWarning bool) bool) (*folderColumns, error) {
 	f := &folderColumns{declared: s.schema, inside: s.schema, constants: make([]*columnar.Constant, len(s.schema.Columns))}
 	if s.changes { // a change names its columns itself
 		return f, nil
@@ -48,13 +48,13 @@ func (s *source) folderColumns(key string, has func(c columnar.Column, forWarnin
 			inside = append(inside, c)
 			continue
 		}
-		v, used := values[at], s.want == nil || slices.Contains(s.want, c.Name)
+		v, used := values[at], s.uses(c.Name)
 		if v.raw == nullFolder && c.Type.Kind == columnar.String && !c.Type.Nullable {
 			v.raw, v.value = "", ""
 			f.warnf("the folders %s=%s are read as the empty text; if they hold nulls, declare the column string|null", c.Name, nullFolder)
 		}
 		value, err := v.constant(c, s.in.Format.Config)
-		switch spelled := v.end <= spelledBytes(s.pattern, key); {
+		switch spelled := v.end <= spelledBytes; {
 		case spelled && has(c, false):
 			inside = append(inside, c)
 			if used {
@@ -71,6 +71,16 @@ func (s *source) folderColumns(key string, has func(c columnar.Column, forWarnin
 	var err error
 	f.inside, err = columnar.NewSchema(inside...)
 	return f, err
+}
+
+func (s *source) uses(column string) bool { return s.want == nil || slices.Contains(s.want, column) }
+
+// warningWith adds the folders' warning to that of the rows.
+func (f *folderColumns) warningWith(rows string) string {
+	if f.warning == "" || rows == "" {
+		return f.warning + rows
+	}
+	return f.warning + "; " + rows
 }
 
 func (f *folderColumns) warnf(format string, args ...any) {

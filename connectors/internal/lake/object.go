@@ -141,16 +141,8 @@ func (r *objectReader) decode(ctx context.Context, o Object, name string, until 
 	}
 	b = r.folders.complete(b)
 	b.Pos = &r.pos
-	r.result = connectors.Read{Batch: b, Errors: errs, Warning: r.warning(), Record: r.parts.Columns(numbers)}
+	r.result = connectors.Read{Batch: b, Errors: errs, Warning: r.folders.warningWith(r.rows.warning()), Record: r.parts.Columns(numbers)}
 	return &r.result, nil
-}
-
-func (r *objectReader) warning() string {
-	folders, rows := r.folders.warning, r.rows.warning()
-	if folders == "" || rows == "" {
-		return folders + rows
-	}
-	return folders + "; " + rows
 }
 
 func (r *objectReader) enter(ctx context.Context, o Object) (err error) {
@@ -171,7 +163,7 @@ func (r *objectReader) enter(ctx context.Context, o Object) (err error) {
 		open = r.openContainer
 		r.opened = identityOf(o, checksum(end.tail))
 	}
-	if r.folders, err = r.folderColumns(o.Key, r.columnsIn(file)); err != nil || r.content.err != nil {
+	if r.folders, err = r.folderColumns(o.Key, spelledBytes(r.pattern, o.Key), r.columnsIn(file)); err != nil || r.content.err != nil {
 		return cmp.Or(r.content.err, err)
 	}
 	r.parts = NewParts(r.env.Record(), r.store.Name(o.Key))

@@ -53,7 +53,7 @@ func (p *Plan) showsTimeAsWritten() bool {
 
 // buildSource is build for a file or a topic, with or without its guessed time.
 func (p *Plan) buildSource(timed bool) error {
-	s, err := p.source.WithTypes(append(p.guessedTypes(timed), p.settings.Types...))
+	s, err := p.source.WithFolders(p.names).WithTypes(append(p.guessedTypes(timed), p.settings.Types...))
 	if err != nil {
 		return question.Invalid("schema", "%v", err)
 	}
@@ -71,11 +71,6 @@ func (p *Plan) buildSource(timed bool) error {
 	}
 	if s.Format == "lines" {
 		p.addFields(s, &in)
-	}
-	for _, name := range s.Folders() {
-		if p.names(name) {
-			in.Fields = append(in.Fields, [2]string{name, infer.FolderValue(name, p.recordPart(s, &in, "path"))})
-		}
 	}
 	p.declared, p.times = s, newTimeWatch()
 	if p.topic != nil {

@@ -1,37 +1,68 @@
 package infer
 
 import (
-	"fmt"
+	"maps"
+	"net/url"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Folders returns the names of folders such as day=2026-01-31 above the files of text, unless the rows have such a column.
-func (s *Source) Folders() (names []string) {
-	if !s.HasNotations() {
-		return nil
-	}
-	for _, name := range s.sample.folders {
-		if !s.hasMember(name) {
-			names = append(names, name)
-		}
-	}
-	return names
+// folders has the names of folders such as day=2026-01-31 above the files.
+type folders struct {
+	names  []string
+	common []string // those that every file has
+	seen   bool     // some file was added
 }
 
-// FolderValue returns the expression that takes a folder's value from the column with a file's path, as Hive writes it.
-func FolderValue(name, path string) string {
-	pattern := `^(?:.*[/\\])?` + regexp.QuoteMeta(name) + `=(?:__(?:HIVE_)?DEFAULT_PARTITION__|([^/\\]*))[/\\]`
-	return fmt.Sprintf(`url_decode(replace(regex_extract(%s, %q), "+", "%%2B"))`, path, pattern)
+// WithFolders returns s with a column for each wanted name of a folder, unless the rows have such a column.
+// The source fills it.
+func (s *Source) WithFolders(wanted func(name string) bool) *Source {
+	if !s.Guessed() || s.Format != "csv" && s.Format != "json" {
+		return s
+	}
+	with := *s
+	with.Columns, with.options = slices.Clone(s.Columns), maps.Clone(s.options)
+	for _, name := range s.sample.folders.names {
+		if s.hasMember(name) || !wanted(name) {
+			continue
+		}
+		with.Columns = append(with.Columns, &Column{Path: []string{name}, Type: columnar.Type{Kind: columnar.String, Nullable: true}})
+		if s.Format == "csv" && !slices.Contains(s.sample.folders.common, name) {
+			with.allowMissing()
+		}
+	}
+	return &with
+}
+
+// allowMissing lets a file of CSV lack a folder's column, which is among the last.
+func (s *Source) allowMissing() {
+	if s.options["header"] == "false" {
+		s.options["null_padding"] = "true"
+	} else {
+		s.options["missing_columns"] = "true"
+	}
 }
 
 // addFolders records the names that the folders of a file give.
 func (in *sample) addFolders(path string) {
+	f := &in.folders
+	var own []string
 	for folder := range strings.SplitSeq(filepath.ToSlash(filepath.Dir(path)), "/") {
-		if name, _, ok := strings.Cut(folder, "="); ok && name != "" && !strings.ContainsAny(name, "*?[.") && !slices.Contains(in.folders, name) {
-			in.folders = append(in.folders, name)
+		name, _, ok := strings.Cut(folder, "=")
+		if plain, err := url.PathUnescape(name); err == nil {
+			name = plain
+		}
+		if !ok || name == "" || strings.ContainsAny(name, "*?[.") {
+			continue
+		}
+		own = append(own, name)
+		if !slices.Contains(f.names, name) {
+			f.names = append(f.names, name)
 		}
 	}
+	f.common = slices.DeleteFunc(own, func(name string) bool { return f.seen && !slices.Contains(f.common, name) })
+	f.seen = true
 }

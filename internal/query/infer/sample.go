@@ -37,7 +37,7 @@ type sample struct {
 	query       bool
 	thorough    bool // the query is to become a pipeline
 	hints       Hints
-	folders     []string // see Source.Folders
+	folders     folders
 
 	counts       map[string]int // see Source.Counted
 	mostlyLegacy func() bool    // if set, it judges the encoding by all lines; see recheckEncoding
