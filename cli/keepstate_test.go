@@ -37,6 +37,7 @@ func TestKeepState(t *testing.T) {
 	t.Run("remote", r.keepRemote)
 	t.Run("joins", r.keepJoins)
 	t.Run("sql", r.keepSQL)
+	t.Run("chain", r.keepChain)
 	t.Run("files", func(t *testing.T) { r.keepEnded(t, "files", writeSales) })
 	t.Run("ended", func(t *testing.T) { r.keepEnded(t, "ended", writeClicks) })
 	t.Run("spilled", func(t *testing.T) { r.keepEnded(t, "spilled", writeVisits) })
@@ -51,6 +52,7 @@ func (r release) start(t *testing.T, dir string, args ...string) (b *background,
 	cmd := exec.CommandContext(t.Context(), r.program, append(args, "--admin-listen", "none")...)
 	b = &background{cancel: func() { _ = cmd.Process.Signal(os.Interrupt) }, done: make(chan int, 1)}
 	cmd.Dir, cmd.Stderr = dir, &b.stderr
+	cmd.Env = append(os.Environ(), withTrail+"=1")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -222,6 +224,44 @@ func (r release) keepSQL(t *testing.T) {
 	}
 	kill()
 	pack(t, dir, filepath.Join(r.dir, "sql.tar.gz"))
+}
+
+func (r release) keepChain(t *testing.T) {
+	dir, tier := t.TempDir(), t.TempDir()
+	addr := ownAddress(t)
+	node, killNode := r.start(t, dir, "server", "--data", ".", "--listen", addr, "--registry-listen", "none",
+		"--tier", tier, "--config", "log.retention.check.interval.ms=200")
+	node.until(t, "listening on")
+	for topic, partitions := range map[string]string{"views": "2", "plans": "1", "offers": "1", "orders": "1", "seen": "1"} {
+		millrace(t, "", "topic", "create", topic, "--partitions", partitions, "--brokers", addr).want(t, 0)
+	}
+	produceTo(t, addr, "plans", 0, `{"user": "ann", "plan": "free", "at": "2026-01-01T00:00:00Z"}`, `{"user": "ann", "plan": "paid", "at": "2026-01-01T00:20:00Z"}`)
+	produceTo(t, addr, "offers", 0, `{"user": "ann", "offer": "tea", "at": "2026-01-01T00:00:00Z"}`, `{"user": "ann", "offer": "cake", "at": "2026-01-01T00:30:00Z"}`)
+	workers, kill := r.startChain(t, addr)
+	untilOutput(t, "in 2 shards", "pipeline", "status", "chain", "--brokers", addr)
+	produceTo(t, addr, "views", 0, viewAt(1, "00:05"), viewAt(4, "02:10"))
+	produceTo(t, addr, "views", 1, viewAt(2, "00:10"))
+	untilOutput(t, "[1]", "consume", "stream.timed", "--brokers", addr)
+	produceTo(t, addr, "orders", 0, `{"user": "ann", "page": 1}`, `{"user": "ann", "page": 2}`)
+	untilOutput(t, "[1,2]", "consume", "stream.untimed", "--brokers", addr)
+	untilOutput(t, "clocks", "consume", "behind.splits", "--format", `%k\n`, "--brokers", addr)
+	workers[2].stop(t)
+	kill()
+	r.deleteAndRestore(t, addr, tier, "orders")
+	killNode()
+	pack(t, dir, filepath.Join(r.dir, "chain.tar.gz"))
+}
+
+// deleteAndRestore brings a topic back from a backup that has all its records.
+func (r release) deleteAndRestore(t *testing.T, addr, tier, topic string) {
+	dir, source := t.TempDir(), ownAddress(t)
+	millrace(t, "", "config", "set", "broker", "backup.interval.ms=3600000", "--brokers", addr).want(t, 0)
+	untilOutput(t, "restored the backup", "cluster", "restore", "--data", dir, "--tier", tier, "--tier-read-only", "--topic", topic, "--yes")
+	millrace(t, "", "topic", "delete", topic, "--brokers", addr).want(t, 0)
+	drill, kill := r.start(t, dir, "server", "--data", ".", "--listen", source, "--registry-listen", "none", "--tier", tier, "--tier-read-only")
+	defer kill()
+	drill.until(t, "listening on")
+	millrace(t, "", "cluster", "import", "--source", source, "--topic", topic, "--cut-over", "--yes", "--brokers", addr).want(t, 0)
 }
 
 // holdCommits leaves commits to tables unanswered, and reports each. Only those to shop.orders take effect.
