@@ -19,10 +19,10 @@ import (
 func TestReadmeRuns(t *testing.T) {
 	t.Parallel()
 	commands := blocks(t, "../README.md", "")[0]
-	if !slices.Contains(commands, "go test ./...") {
+	if !slices.Contains(commands, ". .ci/env && go test ./...") {
 		t.Errorf("README.md does not name the test command first: %q", commands)
 	}
-	const program = "go run ./cmd/millrace "
+	const program = ". .ci/env && go run ./cmd/millrace "
 	at := slices.IndexFunc(commands, func(c string) bool { return strings.HasPrefix(c, program) })
 	if at < 0 {
 		t.Fatalf("README.md has no command that begins %q", program)
@@ -72,6 +72,29 @@ func TestReadmePipelineIsValid(t *testing.T) {
 		}
 		millrace(t, "lint", path)
 	}
+}
+
+// TestReadmeWalkThrough adds README's operator to README's pipeline, and types the transcript.
+func TestReadmeWalkThrough(t *testing.T) {
+	t.Parallel()
+	r := newReader(t)
+	block := func(language string) string { return strings.Join(blocks(t, "../README.md", language)[0], "\n") }
+	compiled, err := os.ReadFile("readme_operator_test.go")
+	r.must(err)
+	if !strings.Contains(squeeze(string(compiled)), squeeze(block("go"))) {
+		t.Error("README.md and readme_operator_test.go have different operators")
+	}
+	page, err := os.ReadFile("../README.md")
+	r.must(err)
+	use := regexp.MustCompile("overspent: [^`]+").FindString(string(page))
+	pipeline := strings.Replace(block("yaml"), "sinks:", "  "+use+"\nsinks:\n  alerts: {from: overspent, topic: alerts}", 1)
+	r.must(os.WriteFile(filepath.Join(r.dir, "ads.yaml"), []byte(pipeline), 0o644))
+
+	for _, step := range strings.Split("\n"+block("console"), "\n$ ")[1:] {
+		command, shown, _ := strings.Cut(step, "\n")
+		r.enter(command, shown)
+	}
+	r.enter("millrace consume alerts", `{"ad":"tea","spent":70}`)
 }
 
 // TestCommonCommandsExist asks every command that the guide's overview lists for its help.
