@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/spec"
@@ -171,7 +172,7 @@ var spellingRules = []string{"count-where", "percent", "window-week", "window-zo
 
 // isAboutKeys reports whether a warning is that a trailing window keeps its keys. A query knows better which keys grow.
 func isAboutKeys(w *spec.Error) bool {
-	return w.Rule == "state-unbounded" && strings.Contains(w.Msg, "every key")
+	return diagnosis.Of(w).Kind == diagnosis.KeepsEveryKey
 }
 
 // query forwards the notes on a query.

@@ -10,14 +10,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/sql"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/translate"
 	"github.com/millrace/millrace/operators/expr"
 )
-
-// tryAdvice ends the message of an aggregate's failed result. SQL has no try.
-const tryAdvice = "; try(...) around the expression gives null instead"
 
 // Reword returns a message about the node in the terms of the file. For a part of a query it quotes
 // the SQL in place of the expressions and columns that were generated.
@@ -33,14 +31,17 @@ func (n *Node) RewordCause(err error) error {
 	if n.part == nil {
 		return err
 	}
-	text := strings.TrimSuffix(err.Error(), tryAdvice)
+	text := err.Error()
+	if advised, ok := errors.AsType[*diagnosis.Advised](err); ok {
+		text = advised.Cause.Error()
+	}
 	fault, ok := errors.AsType[*expr.Fault](err)
 	if !ok {
 		return reworded{n.Reword(text), err}
 	}
 	before, after, _ := strings.Cut(text, fault.Error())
 	written := n.query.statement.Quote(n.part.originOf(fault))
-	return reworded{fmt.Sprintf("%s%s (in %s)%s", n.Reword(before), translate.Reword(fault.Msg), written, after), err}
+	return reworded{fmt.Sprintf("%s%s (in %s)%s", n.Reword(before), cmp.Or(translate.Explain(fault), fault.Msg), written, after), err}
 }
 
 type reworded struct {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -21,6 +22,7 @@ type csvEncoder struct {
 	delimiter byte
 	escape    bool         // put an apostrophe before text that a spreadsheet would evaluate
 	undecided bool         // the option formulas is not set, and no such text has been written
+	advice    string       // what the warning says after the fact
 	warn      func(string) // may be nil
 	names     []string
 	cols      []valueWriter
@@ -30,6 +32,10 @@ type csvEncoder struct {
 
 func newCSVEncoder(schema *columnar.Schema, o csvOptions) *csvEncoder {
 	e := &csvEncoder{delimiter: o.delimiter, escape: o.formulas == escapeFormulas, undecided: o.formulas == ""}
+	e.advice = "set format: {csv: {formulas: escape}} to keep it text there, or formulas: keep to write it as it is"
+	if o.formulas == diagnosis.NoteFormulas {
+		e.undecided, e.advice = true, "it is written as it is"
+	}
 	for i, c := range schema.Columns {
 		e.names = append(e.names, c.Name)
 		e.cols = append(e.cols, newValueWriter(c.Type))
@@ -127,8 +133,7 @@ func (e *csvEncoder) text(dst, s []byte, column int) []byte {
 func (e *csvEncoder) noteFormula(column int) {
 	if e.warn != nil {
 		e.undecided = false
-		e.warn(fmt.Sprintf("column %s has text that a spreadsheet would take for a formula; "+
-			"set format: {csv: {formulas: escape}} to keep it text there, or formulas: keep to write it as it is", e.names[column]))
+		e.warn(fmt.Sprintf("column %s has text that a spreadsheet would take for a formula; %s", e.names[column], e.advice))
 	}
 }
 

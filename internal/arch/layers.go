@@ -231,6 +231,7 @@ var Layers = []Placement{
 	{"internal/testseed", 5},
 	{"internal/testwait", 5},
 	{"operators/internal/typo", 5},
+	{"internal/diagnosis", 5},
 }
 
 // Importers restricts heavy or replaceable modules to a few packages. Tests are exempt.

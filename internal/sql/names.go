@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -172,7 +173,8 @@ func (n *names) unknown(x *expr) *syntax.Error {
 	if all == nil || first.Quoted && spec.Nearest(first.Name, each(all, nameOf)) == "" {
 		hint = "text stands in single quotes"
 	}
-	return syntax.Errorf(x.Span, "unknown-column", "unknown column %q", first.Name).WithHint("%s", hint)
+	err := syntax.Errorf(x.Span, "unknown-column", "unknown column %q", first.Name).WithHint("%s", hint)
+	return diagnosis.With(err, diagnosis.Diagnosis{Kind: diagnosis.UnknownColumn, Name: first.Name})
 }
 
 func unknownTable(name syntax.Ident, known []field) *syntax.Error {

@@ -77,7 +77,7 @@ func (n *apply) row(e *Eval, i int32) (value, *Fault) {
 	case err == errNull:
 		return nullValue, nil
 	}
-	return nullValue, e.fault(&n.base, err.Error())
+	return nullValue, e.faultOf(&n.base, err)
 }
 
 // call runs the function, if its work fits into Options.MaxWork.
@@ -114,7 +114,7 @@ func (n *apply) columns(e *Eval, sel []int32) vec {
 // reject handles the error of a scalar function at row i.
 func (n *apply) reject(e *Eval, out *vec, i int32, err error) {
 	if err != errNull {
-		e.fail(&n.base, i, err.Error())
+		e.failWith(&n.base, i, err)
 	}
 	e.setNull(out, i)
 }

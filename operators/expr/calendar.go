@@ -1,10 +1,6 @@
 package expr
 
-import (
-	"errors"
-
-	"github.com/millrace/millrace/internal/calendar"
-)
+import "github.com/millrace/millrace/internal/calendar"
 
 const (
 	usPerSecond = calendar.Second
@@ -54,7 +50,7 @@ func isoWeekOf(t int64) (int64, error) {
 	return (isoThursday(t)-calendar.DayNumber(y, 1, 1))/7 + 1, nil
 }
 
-var errMonths = errors.New("add_months: outside the years 0 to 9999")
+var errMonths = failedIn("add_months", "outside the years 0 to 9999")
 
 func addMonths(t, n int64) (int64, error) {
 	const end = 10000 * 12

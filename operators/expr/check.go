@@ -7,6 +7,7 @@ import (
 
 	"github.com/expr-lang/expr/ast"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -197,7 +198,8 @@ func (c *checker) fold(n node) (node, *Error) {
 		return n, nil
 	}
 	if fault != nil {
-		return nil, &Error{From: fault.From, To: max(fault.To, fault.From+1), Rule: "always-fails", Msg: "this fails for every row: " + fault.Msg}
+		err := &Error{From: fault.From, To: max(fault.To, fault.From+1), Rule: "always-fails", Msg: "this fails for every row: " + fault.Msg}
+		return nil, diagnosis.With(err, diagnosis.Of(fault))
 	}
 	v.s = strings.Clone(v.s)
 	return newConstant(i.t, i.from, i.to, v), nil
@@ -235,9 +237,9 @@ func (c *checker) columnNamed(name string, at ast.Node) (node, *Error) {
 	}
 	switch name {
 	case "null", "NULL", "None", "none", "undefined":
-		return nil, errorAt(at, "unknown-column", "write nil", "unknown column %q", name)
+		return nil, errorAt(at, "unknown-column", "write nil", "unknown column %q", name).about(diagnosis.MisspeltLiteral, name)
 	case "True", "TRUE", "False", "FALSE":
-		return nil, errorAt(at, "unknown-column", "write "+strings.ToLower(name), "unknown column %q", name)
+		return nil, errorAt(at, "unknown-column", "write "+strings.ToLower(name), "unknown column %q", name).about(diagnosis.MisspeltLiteral, name)
 	}
 	names := c.schema.Names()
 	for _, e := range c.schema.Entries() {
@@ -259,7 +261,7 @@ func (c *checker) columnNamed(name string, at ast.Node) (node, *Error) {
 			hint = "the columns are " + strings.Join(names, ", ")
 		}
 	}
-	return nil, errorAt(at, "unknown-column", hint, "unknown column %q", name)
+	return nil, errorAt(at, "unknown-column", hint, "unknown column %q", name).about(diagnosis.UnknownColumn, name)
 }
 
 func (c *checker) checkLet(n *ast.VariableDeclaratorNode) (node, *Error) {

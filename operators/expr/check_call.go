@@ -98,11 +98,11 @@ func (c *checker) callWith(name string, at span, args []node) (node, *Error) {
 }
 
 func (c *checker) unknownFunction(cl *call) *Error {
-	hint := cmp.Or(aggregateHint(cl.name), otherNameHint(cl), didYouMean(cl.name, slices.AppendSeq(own.names(), maps.Keys(builtins))))
+	hint := cmp.Or(otherNameHint(cl), didYouMean(cl.name, slices.AppendSeq(own.names(), maps.Keys(builtins))))
 	if hint == "" && c.schema.Index(cl.name) >= 0 {
 		hint = cl.name + " is a column"
 	}
-	return errorAt(cl.at, "unknown-function", hint, "unknown function %q", cl.name)
+	return errorAt(cl.at, "unknown-function", hint, "unknown function %q", cl.name).ifAggregate(cl.name)
 }
 
 // otherNames maps function names from expr-lang and SQL to hints.
@@ -218,7 +218,7 @@ func (c *checker) bind(o *overload, at span, args []node) (node, *Error) {
 
 // noOverload explains why no overload fits, using the closest one.
 func (c *checker) noOverload(b *builtin, at span, args []node) *Error {
-	usage := "usage: " + strings.Join(b.Signatures, ", or ")
+	usage := strings.Join(b.Signatures, ", or ")
 	best, bestAt := -1, -1
 	for k := range b.overloads {
 		o := &b.overloads[k]
@@ -234,13 +234,14 @@ func (c *checker) noOverload(b *builtin, at span, args []node) *Error {
 		}
 	}
 	if best < 0 {
-		return &Error{From: at.from, To: at.to, Rule: "argument-count", Hint: usage,
+		err := &Error{From: at.from, To: at.to, Rule: "argument-count",
 			Msg: fmt.Sprintf("%s does not take %d argument%s", b.Name, len(args), plural(len(args)))}
+		return err.withUsage(usage)
 	}
 	arg, want := args[bestAt].info(), b.overloads[best].params[bestAt]
 	switch {
 	case want.takes(arg.t.kind):
-		return c.errorf(arg, "not-constant", usage, "%s of %s must be a constant", want.name, b.Name)
+		return c.errorf(arg, "not-constant", "", "%s of %s must be a constant", want.name, b.Name).withUsage(usage)
 	case arg.t.kind == kNull:
 		return c.errorf(arg, "always-null", "", "%s of nil is always null", b.Name)
 	case bestAt == 0 && len(b.overloads) > 1:

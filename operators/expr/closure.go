@@ -224,7 +224,7 @@ func (n *closureCall) row(e *Eval, i int32) (value, *Fault) {
 func (n *closureCall) element(e *Eval, i int32, k int, elem value) (value, *Fault) {
 	elem, err := elem.as(n.elem.kind)
 	if err != nil {
-		return nullValue, e.fault(&n.base, err.Error())
+		return nullValue, e.faultOf(&n.base, err)
 	}
 	e.rowVars[n.slot], e.rowVars[n.slot+1] = elem, value{i: int64(k)}
 	before := len(e.arena)
@@ -236,7 +236,7 @@ func (n *closureCall) element(e *Eval, i int32, k int, elem value) (value, *Faul
 		err = e.work(n.body.info().cost)
 	}
 	if err != nil {
-		return nullValue, e.fault(&n.base, err.Error())
+		return nullValue, e.faultOf(&n.base, err)
 	}
 	return v, nil
 }

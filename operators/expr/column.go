@@ -38,7 +38,7 @@ func (c *column) row(e *Eval, i int32) (value, *Fault) {
 	}
 	v, err := e.readPart(arr, c.shape, int(i))
 	if err != nil {
-		return nullValue, e.fault(&c.base, err.Error())
+		return nullValue, e.faultOf(&c.base, err)
 	}
 	return v, nil
 }

@@ -46,7 +46,7 @@ func (n *concat) row(e *Eval, i int32) (value, *Fault) {
 		return nullValue, e.fault(&n.base, msgTooLong)
 	}
 	if err := e.work(size); err != nil {
-		return nullValue, e.fault(&n.base, err.Error())
+		return nullValue, e.faultOf(&n.base, err)
 	}
 	dst := e.arena
 	for _, s := range texts {

@@ -12,6 +12,8 @@ type Error struct {
 	Msg      string // what is wrong
 	Hint     string // what to do about it; may be empty
 	Rule     string // a short stable name such as unknown-column or type-mismatch
+
+	carrier
 }
 
 func (e *Error) Error() string {
@@ -48,6 +50,8 @@ type Fault struct {
 	Text     string // the whole expression
 	From, To int    // runes of Text that failed
 	Msg      string
+
+	carrier
 }
 
 func (f *Fault) Error() string {

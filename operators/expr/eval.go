@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/regex"
 )
@@ -273,6 +274,15 @@ func (e *Eval) fail(n *base, i int32, msg string) {
 	}
 }
 
+// failWith is fail for an error, which may have a diagnosis.
+func (e *Eval) failWith(n *base, i int32, err error) {
+	if e.attempting {
+		e.mark(i)
+	} else if e.failed == nil || e.failed[i] == 0 {
+		e.addFault(i, e.faultOf(n, err))
+	}
+}
+
 func (e *Eval) addFault(i int32, f *Fault) {
 	e.mark(i)
 	e.errs.List = append(e.errs.List, RowError{Row: i, Err: f})
@@ -280,6 +290,10 @@ func (e *Eval) addFault(i int32, f *Fault) {
 
 func (e *Eval) fault(n *base, msg string) *Fault {
 	return &Fault{Text: e.p.text, From: n.from, To: n.to, Msg: msg}
+}
+
+func (e *Eval) faultOf(n *base, err error) *Fault {
+	return diagnosis.With(e.fault(n, err.Error()), diagnosis.Of(err))
 }
 
 // filter returns the rows of sel where n is true, in a slice from e.sels.

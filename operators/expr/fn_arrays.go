@@ -41,7 +41,7 @@ func arrayFunction(name, signature, doc string, example Example, check func(*che
 }
 
 func argumentCount(cl *call) *Error {
-	return errorAt(cl.at, "argument-count", "usage: "+builtins[cl.name].Signatures[0], "%s does not take %d argument%s", cl.name, len(cl.args), plural(len(cl.args)))
+	return errorAt(cl.at, "argument-count", "", "%s does not take %d argument%s", cl.name, len(cl.args), plural(len(cl.args))).withUsage(builtins[cl.name].Signatures[0])
 }
 
 // needList checks that the argument of a function is a list, or makes JSON check it for each row.
@@ -52,8 +52,8 @@ func (c *checker) needList(n node, function string) (node, *Error) {
 	case kJSON, kAny:
 		return c.convert(n, untypedList), nil
 	default:
-		hint := cmp.Or(aggregateHint(function), "arrays come from lists, split(s, sep), JSON and [a, b]")
-		return nil, c.errorf(i, "type-mismatch", hint, "%s works on an array, got %s", function, i.t.kind)
+		hint := "arrays come from lists, split(s, sep), JSON and [a, b]"
+		return nil, c.errorf(i, "type-mismatch", hint, "%s works on an array, got %s", function, i.t.kind).ifAggregate(function)
 	}
 }
 

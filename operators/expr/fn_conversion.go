@@ -1,7 +1,6 @@
 package expr
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -9,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -106,9 +106,9 @@ var conversionFunctions = []builtin{
 }
 
 var (
-	errNotFinite = errors.New("int: not a finite number")
-	errIntRange  = errors.New("int: beyond the range of int64")
-	errNotUTF8   = errors.New("string: the bytes are not UTF-8")
+	errNotFinite = failedIn("int", "not a finite number")
+	errIntRange  = failedIn("int", "beyond the range of int64")
+	errNotUTF8   = failedIn("string", "the bytes are not UTF-8")
 )
 
 func sameInt(x int64) (int64, error)    { return x, nil }
@@ -136,7 +136,7 @@ func textToInt(s string) (int64, error) {
 	case scalar.ErrAmbiguous:
 		return 0, errAmbiguous("int", s)
 	}
-	return 0, fmt.Errorf("int: %q is not an integer", clip(s, 40))
+	return 0, failedIn("int", "%q is not an integer", clip(s, 40))
 }
 
 func textToFloat(s string) (float64, error) {
@@ -146,24 +146,24 @@ func textToFloat(s string) (float64, error) {
 	case nil:
 		return x, nil
 	case scalar.ErrRange:
-		return 0, fmt.Errorf("float: %q is beyond the range of float64", clip(s, 40))
+		return 0, failedIn("float", "%q is beyond the range of float64", clip(s, 40))
 	case scalar.ErrAmbiguous:
 		return 0, errAmbiguous("float", s)
 	}
 	if x, err := strconv.ParseFloat(s, 64); err == nil { // hexadecimal, which no format reads
 		return x, nil
 	}
-	return 0, fmt.Errorf("float: %q is not a number", clip(s, 40))
+	return 0, failedIn("float", "%q is not a number", clip(s, 40))
 }
 
 func errAmbiguous(function, s string) error {
-	return fmt.Errorf("%s: %q is %w Remove or change the separator with replace", function, clip(s, 40), scalar.ErrAmbiguous)
+	return failedIn(function, "%q is %v Remove or change the separator with replace", clip(s, 40), scalar.ErrAmbiguous)
 }
 
 func textToBool(s string) (uint8, error) {
 	b, ok := scalar.Bool(scalar.Text(s))
 	if !ok {
-		return 0, fmt.Errorf("bool: %q is neither true nor false", clip(s, 40))
+		return 0, failedIn("bool", "%q is neither true nor false", clip(s, 40))
 	}
 	return uint8(b2i(b)), nil
 }
@@ -197,7 +197,7 @@ func textToTime(s string) (t int64, local bool, err error) {
 	n, end := scalar.Scan(text, 0)
 	switch {
 	case err == scalar.ErrDayFirst:
-		return 0, false, fmt.Errorf("%q is %w Use parse_time", clip(s, 60), err)
+		return 0, false, diagnosed(diagnosis.AmbiguousTime, fmt.Sprintf("%q is %v", clip(s, 60), err), " Use parse_time")
 	case end == 0 || end != len(text):
 		return 0, false, fmt.Errorf("%q is %w", clip(s, 60), err)
 	case n.LikeDate():
@@ -208,7 +208,7 @@ func textToTime(s string) (t int64, local bool, err error) {
 	if t, err := n.Scaled(3, true); err == nil && t >= calendar.DayNumber(1977, 1, 1)*usPerDay && t < calendar.DayNumber(2100, 1, 1)*usPerDay {
 		return t, false, nil
 	}
-	return 0, false, fmt.Errorf("%q is not a time; for a number since 1970, name its unit in from_unix", clip(s, 60))
+	return 0, false, diagnosed(diagnosis.NumberAsTime, fmt.Sprintf("%q is not a time", clip(s, 60)), "; for a number since 1970, name its unit in from_unix")
 }
 
 func boolToText(b uint8) (string, error) {

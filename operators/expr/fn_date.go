@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -41,7 +42,7 @@ func textToDate(s string) (int64, error) {
 	case nil:
 		return date, nil
 	case scalar.ErrDayFirst:
-		return 0, fmt.Errorf("%q is %w Use date(parse_time(s, layout))", clip(s, 60), err)
+		return 0, diagnosed(diagnosis.AmbiguousDate, fmt.Sprintf("%q is %v", clip(s, 60), err), " Use date(parse_time(s, layout))")
 	default:
 		return 0, fmt.Errorf("%q is %w", clip(s, 60), err)
 	}

@@ -8,7 +8,6 @@ import (
 	"crypto/sha512"
 	"encoding/base64"
 	"encoding/hex"
-	"errors"
 	stdhash "hash"
 	"strings"
 
@@ -135,8 +134,8 @@ func appendUUID(dst, sum []byte) []byte {
 
 // These do not quote their argument, which may be a key.
 var (
-	errNotBase64 = errors.New("from_base64: the text is not Base64")
-	errNotHex    = errors.New("from_hex: the text is not pairs of hexadecimal digits")
+	errNotBase64 = failedIn("from_base64", "the text is not Base64")
+	errNotHex    = failedIn("from_hex", "the text is not pairs of hexadecimal digits")
 )
 
 func toBase64(dst []byte, s string) ([]byte, error) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/internal/scalar"
@@ -28,7 +27,7 @@ var jsonFunctions = []builtin{
 }
 
 var (
-	errNotJSON = errors.New("fromJSON: the text is not JSON")
+	errNotJSON = failedIn("fromJSON", "the text is not JSON")
 	errBadJSON = errors.New("the JSON value is malformed")
 )
 
@@ -141,7 +140,7 @@ func jsonLen(j string) (int64, error) {
 		text, err := unquoteJSON(nil, s)
 		return int64(utf8.RuneCount(text)), err
 	}
-	return 0, fmt.Errorf("len: %s has no length", clip(s, 40))
+	return 0, failedIn("len", "%s has no length", clip(s, 40))
 }
 
 func jsonToInt(j string) (int64, error) {
@@ -151,7 +150,7 @@ func jsonToInt(j string) (int64, error) {
 	}
 	x, err := textToInt(s)
 	if err != nil && err != errIntRange {
-		return 0, fmt.Errorf("int: %s is not an integer", clip(trimJSON(j), 40))
+		return 0, failedIn("int", "%s is not an integer", clip(trimJSON(j), 40))
 	}
 	return x, err
 }
@@ -163,7 +162,7 @@ func jsonToFloat(j string) (float64, error) {
 	}
 	x, err := textToFloat(s)
 	if err != nil {
-		return 0, fmt.Errorf("float: %s is not a valid float64", clip(trimJSON(j), 40))
+		return 0, failedIn("float", "%s is not a valid float64", clip(trimJSON(j), 40))
 	}
 	return x, nil
 }
@@ -175,7 +174,7 @@ func jsonToBool(j string) (uint8, error) {
 	}
 	b, err := textToBool(s)
 	if err != nil {
-		return 0, fmt.Errorf("bool: %s is neither true nor false", clip(trimJSON(j), 40))
+		return 0, failedIn("bool", "%s is neither true nor false", clip(trimJSON(j), 40))
 	}
 	return b, nil
 }

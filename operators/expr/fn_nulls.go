@@ -1,6 +1,10 @@
 package expr
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/diagnosis"
+)
 
 var nullFunctions = []builtin{
 	{
@@ -15,7 +19,7 @@ var nullFunctions = []builtin{
 // checkArgs types a call's arguments and checks their minimum number.
 func (c *checker) checkArgs(cl *call, least int) ([]node, *Error) {
 	if len(cl.args) < least {
-		return nil, errorAt(cl.at, "argument-count", "usage: "+builtins[cl.name].Signatures[0], "%s needs at least %d arguments", cl.name, least)
+		return nil, errorAt(cl.at, "argument-count", "", "%s needs at least %d arguments", cl.name, least).withUsage(builtins[cl.name].Signatures[0])
 	}
 	args := make([]node, len(cl.args))
 	for i, a := range cl.args {
@@ -74,7 +78,7 @@ func (c *checker) checkExtreme(cl *call, greater bool) (node, *Error) {
 		return c.extremeOfLists(cl, args, greater)
 	}
 	if len(args) == 1 {
-		return nil, errorAt(cl.at, "argument-count", aggregateHint(cl.name), "%s compares at least 2 values", cl.name)
+		return nil, errorAt(cl.at, "argument-count", "", "%s compares at least 2 values", cl.name).ifAggregate(cl.name)
 	}
 	if args, err = c.unify("the arguments of "+cl.name, args...); err != nil {
 		return nil, err
@@ -98,7 +102,8 @@ func checkNow(c *checker, cl *call) (node, *Error) {
 		return nil, errorAt(cl.at, "argument-count", "", "now takes no arguments")
 	}
 	if c.opts.Deterministic {
-		return nil, errorAt(cl.at, "not-deterministic", `use the event time column, or keep recent rows with filter: at > now() - duration("7d")`, "now() would give different results when the input is reprocessed")
+		return nil, errorAt(cl.at, "not-deterministic", `use the event time column, or keep recent rows with filter: at > now() - duration("7d")`, "now() would give different results when the input is reprocessed").
+			about(diagnosis.ReadsClock, cl.name)
 	}
 	at := spanOf(cl.at)
 	return &clock{newBase(typ{kind: kTime}, at.from, at.to, costLoop)}, nil

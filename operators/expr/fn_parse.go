@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/scalar"
 )
 
@@ -146,7 +147,7 @@ func (p *timeParser) parse(s string) (time.Time, error) {
 	}
 	t, err := p.layout.Parse(s)
 	if err != nil {
-		return t, fmt.Errorf("%q does not fit the layout %q", clip(s, 60), p.layout)
+		return t, diagnosed(diagnosis.TimeMisfit, fmt.Sprintf("%q does not fit", clip(s, 60)), fmt.Sprintf(" the layout %q", p.layout))
 	}
 	p.text, p.time = append(p.text[:0], s...), t
 	return t, nil

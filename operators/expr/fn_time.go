@@ -118,7 +118,9 @@ func addDaysToWall(wall, n int64) (int64, error) {
 	return wall + n*usPerDay, nil
 }
 
-var errNotPositive = errors.New("truncate: the duration must be positive")
+const msgNotPositive = "the duration must be positive"
+
+var errNotPositive = failedIn("truncate", msgNotPositive)
 
 func truncate(t, d int64) (int64, error) {
 	if d <= 0 {
@@ -164,7 +166,7 @@ func startIn(grid *calendar.Grid) kernel {
 
 func truncateBy(p calendar.Period, zone *time.Location) (kernel, *argError) {
 	if p.Count <= 0 {
-		return nil, &argError{1, errNotPositive.Error(), ""}
+		return nil, &argError{1, msgNotPositive, ""}
 	}
 	if fixed := p.In(zone); fixed.Unit == calendar.Elapsed && p.Unit != calendar.Weeks {
 		return fn1[int64, int64](func(t int64) (int64, error) { return truncateTo(t, fixed.Count), nil }), nil

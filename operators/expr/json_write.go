@@ -3,7 +3,6 @@ package expr
 import (
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"math"
 	"strconv"
 	"strings"
@@ -14,7 +13,7 @@ import (
 // floatDigits is the length up to which a number survives the way through a float64.
 const floatDigits = 16
 
-var errJSONTooLong = errors.New("json: " + msgTooLong)
+var errJSONTooLong = failedIn("json", "%s", msgTooLong)
 
 // appendOriginalJSON is like appendJSON, but keeps the text of a value that was read from JSON.
 func appendOriginalJSON(dst []byte, v *value) ([]byte, error) {
@@ -61,7 +60,7 @@ func appendJSONFloat(dst []byte, v *value) ([]byte, error) {
 	case len(v.s) > floatDigits:
 		return append(dst, v.s...), nil
 	case v.f != v.f || math.IsInf(v.f, 0):
-		return nil, errors.New("json: cannot represent " + strconv.FormatFloat(v.f, 'g', -1, 64) + " in JSON")
+		return nil, failedIn("json", "cannot represent %g in JSON", v.f)
 	}
 	return appendFloat(dst, v.f)
 }

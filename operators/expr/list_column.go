@@ -132,7 +132,7 @@ func (e *Eval) runLists(sel []int32, mode Mode) (arrow.Array, error) {
 		if fault == nil {
 			if err := w.write(&w.column, e.p.shape, &v); err != nil {
 				w.column.Truncate(int(i))
-				fault = e.fault(e.p.root.info(), err.Error())
+				fault = e.faultOf(e.p.root.info(), err)
 			}
 		}
 		if e.tooMuch || w.left < 0 {

@@ -3,6 +3,8 @@ package expr
 import (
 	"errors"
 	"fmt"
+
+	"github.com/millrace/millrace/internal/diagnosis"
 )
 
 // MaxSteps is how many elements of arrays one array function may look at for one row, together
@@ -17,8 +19,8 @@ const (
 )
 
 var (
-	errSteps = fmt.Errorf("more than %d steps over the elements of arrays", MaxSteps)
-	errBuilt = fmt.Errorf("the arrays would have more than %d elements in total", maxBuilt)
+	errSteps = diagnosed(diagnosis.TooManyElements, fmt.Sprintf("more than %d steps over the elements of arrays", MaxSteps), "")
+	errBuilt = diagnosed(diagnosis.TooManyElements, fmt.Sprintf("the arrays would have more than %d elements in total", maxBuilt), "")
 	errWork  = errors.New("the expression takes too much work for this row; use a simpler pattern or less text")
 )
 

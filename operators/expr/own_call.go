@@ -30,7 +30,7 @@ func (n *ownCall) row(e *Eval, i int32) (value, *Fault) {
 	}
 	v, err := n.invoke.row(e, e.stack[bottom:])
 	if err != nil {
-		return nullValue, e.fault(&n.base, err.Error())
+		return nullValue, e.faultOf(&n.base, err)
 	}
 	return v, nil
 }
@@ -53,7 +53,7 @@ func (n *ownCall) columns(e *Eval, sel []int32) vec {
 		}
 		v, err := invoke.row(e, values)
 		if err != nil {
-			e.fail(&n.base, i, err.Error())
+			e.failWith(&n.base, i, err)
 		}
 		e.set(&out, i, v)
 	}

@@ -8,9 +8,8 @@ import (
 // check types a call. The call is never made here, not even for constant arguments: lint must not run the
 // program's code, and that may need what main sets up later.
 func (f *ownFunction) check(c *checker, cl *call) (node, *Error) {
-	usage := "usage: " + f.signature()
 	if len(cl.args) != len(f.params) {
-		return nil, errorAt(cl.at, "argument-count", usage, "%s does not take %d argument%s", f.name, len(cl.args), plural(len(cl.args)))
+		return nil, errorAt(cl.at, "argument-count", "", "%s does not take %d argument%s", f.name, len(cl.args), plural(len(cl.args))).withUsage(f.signature())
 	}
 	args, err := c.checkArgs(cl, 0)
 	if err != nil {
@@ -42,7 +41,7 @@ func (f *ownFunction) argument(c *checker, i int, arg node) (node, *Error) {
 	want, have := p.shape, shapeOf(arg)
 	switch {
 	case have.kind == kNull && !p.pointer:
-		return nil, c.errorf(info, "always-null", "usage: "+f.signature(), "%s of nil is always null", f.name)
+		return nil, c.errorf(info, "always-null", "", "%s of nil is always null", f.name).withUsage(f.signature())
 	case have.kind == kNull && want.kind.nested():
 		return arg, nil
 	case have.kind == kNull:
@@ -57,15 +56,15 @@ func (f *ownFunction) argument(c *checker, i int, arg node) (node, *Error) {
 		return c.narrow(arg, want.kind), nil
 	}
 	if where, want, got := misfit(want, have); want != nil {
-		hint := castHint(got.kind, want.kind)
-		if want.kind.nested() || got.kind == kNull || hint == "" {
-			hint = "usage: " + f.signature()
-		}
 		found := got.kind.String()
 		if got.kind == kNull {
 			found = "no such member"
 		}
-		return nil, c.errorf(info, "type-mismatch", hint, "%sargument %d of %s must be %s, got %s", where, i+1, f.name, goTypeName(want, false), found)
+		err := c.errorf(info, "type-mismatch", castHint(got.kind, want.kind), "%sargument %d of %s must be %s, got %s", where, i+1, f.name, goTypeName(want, false), found)
+		if want.kind.nested() || got.kind == kNull || err.Hint == "" {
+			return nil, err.withUsage(f.signature())
+		}
+		return nil, err
 	}
 	return arg, nil
 }

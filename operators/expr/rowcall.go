@@ -69,7 +69,7 @@ func (n *rowOnly) result(e *Eval, v value, err error) (value, *Fault) {
 		v, err = v.as(n.t.kind)
 	}
 	if err != nil {
-		return nullValue, e.fault(&n.base, err.Error())
+		return nullValue, e.faultOf(&n.base, err)
 	}
 	return v, nil
 }
@@ -89,7 +89,7 @@ func (e *Eval) taggedRow(n node, i int32) (value, *Fault) {
 		v, err = e.tagged(v, b.t.kind)
 	}
 	if err != nil {
-		return nullValue, e.fault(b, err.Error())
+		return nullValue, e.faultOf(b, err)
 	}
 	return v, nil
 }

@@ -1,7 +1,6 @@
 package expr
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"github.com/expr-lang/expr/file"
 	"github.com/expr-lang/expr/parser/lexer"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/funcnames"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -153,22 +153,25 @@ func explainSyntax(toks []lexer.Token, schema *columnar.Schema, err *Error) *Err
 		} else if t.Kind == lexer.Operator && schema.Index(t.Value) >= 0 {
 			err.Hint = fmt.Sprintf("for the column write $env[%q]", t.Value)
 		}
-		if t.Value == ")" && i >= 2 && toks[i-1].Value == "(" {
-			err.Hint = aggregateHint(toks[i-2].Value)
-		}
 		if t.Value == ">" && i > 0 && toks[i-1].Value == "<" {
 			err.Hint = foreignTokens["<>"]
 		}
-		err.Hint = cmp.Or(sqlHint(toks, i), err.Hint)
+		if hint := sqlHint(toks, i); hint != "" {
+			err.Hint = hint
+		} else if t.Value == ")" && i >= 2 && toks[i-1].Value == "(" {
+			err.Hint = ""
+			return err.ifAggregate(toks[i-2].Value)
+		}
 		return err
 	}
 	return err
 }
 
-// aggregateHint returns a hint if name is an aggregate function used outside an aggregate, else "".
-func aggregateHint(name string) string {
+// ifAggregate replaces the hint if name is an aggregate function, which is then used outside an aggregate. It returns e.
+func (e *Error) ifAggregate(name string) *Error {
 	if slices.Contains([]string{"count", "sum", "min", "max", "avg", "count_distinct", "previous", "next"}, name) || funcnames.FindAggregate(name) != nil {
-		return name + " over rows belongs in the compute of an aggregate operator"
+		e.Hint = name + " over rows belongs in the compute of an aggregate operator"
+		return e.about(diagnosis.MisplacedAggregate, name)
 	}
-	return ""
+	return e
 }

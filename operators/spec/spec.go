@@ -9,6 +9,8 @@ import (
 	"log/slog"
 	"strings"
 	"time"
+
+	"github.com/millrace/millrace/internal/diagnosis"
 )
 
 // Type is the type of a field's value.
@@ -156,7 +158,11 @@ type Error struct {
 	Msg  string
 	Hint string // what to do: "did you mean tumbling?"
 	Rule string // a short stable name, printed in brackets: unknown-key, type-mismatch
+
+	carrier
 }
+
+type carrier = diagnosis.Carrier
 
 func (e *Error) Error() string {
 	s := e.Pos.String() + ": " + e.Msg

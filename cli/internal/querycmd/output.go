@@ -118,10 +118,7 @@ func (cmd *command) answer(ctx context.Context, plan *ask.Plan) error {
 func (cmd *command) writer(w io.Writer, zone *time.Location) ask.Writer {
 	switch {
 	case cmd.format != "text":
-		return ask.NewWriter(w, cmd.format, false, ask.Warnings(func(text string) {
-			fact, _, _ := strings.Cut(text, "; ") // the rest is advice for a sink
-			cmd.note(fact + "; it is written as it is")
-		}))
+		return ask.NewWriter(w, cmd.format, false, ask.Warnings(cmd.note))
 	case cmd.out == "" && cmd.term.OutHeight() > 0:
 		return &screen{table{to: w, zone: zone}, cmd.term}
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/internal/style"
 	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/statestore"
 )
 
 // command is one run of query.
@@ -266,6 +267,8 @@ func (cmd *command) explain(ctx context.Context, err error) error {
 			fault.Param = "--" + fault.Param
 		}
 		return term.Usagef("%s", cmd.names.Replace(fault.Error()))
+	case errors.Is(err, statestore.ErrMemory):
+		err = fmt.Errorf("%w; a query sets state_memory with --state-memory", err)
 	}
-	return errors.New(strings.Replace(cmd.names.Replace(err.Error()), "raise options.state_memory", "raise --state-memory", 1))
+	return errors.New(cmd.names.Replace(err.Error()))
 }

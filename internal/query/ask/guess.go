@@ -1,6 +1,7 @@
 package ask
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/internal/query/question"
@@ -48,7 +50,7 @@ func (p *Plan) guess(ctx context.Context, sample func(ctx context.Context, thoro
 	case fault.Rule != "unknown-column":
 		p.explain(fault)
 	case p.source.Format == "lines" && p.source.Columns != nil: // the compiler has seen only those that are named
-		fault.Message = p.logFields(fault.Message)
+		fault.Message = p.logFields(fault.Fact)
 	default:
 		fault.Message += p.whyUnknown(fault)
 	}
@@ -64,7 +66,7 @@ func (p *Plan) blameOptions(err error) error {
 	if fault == nil || p.q.InputOptions == nil {
 		return err
 	}
-	return question.Invalid("input-option", "%s", strings.TrimSuffix(fault.Msg+"; "+fault.Hint, "; "))
+	return question.Invalid("input-option", "%s", fault.Msg).WithHint(fault.Hint)
 }
 
 func (p *Plan) hints() infer.Hints {
@@ -100,10 +102,7 @@ func (p *Plan) needsDecimalMark() bool {
 func (p *Plan) whyUnknown(fault *Error) string {
 	switch {
 	case p.source.Partial() && p.source.Format == "json":
-		var name string
-		if _, err := fmt.Sscanf(fault.Message, "unknown column %q", &name); err != nil {
-			name = "NAME"
-		}
+		name := cmp.Or(diagnosis.Of(fault).Name, "NAME")
 		return "; if only rows outside the sample have it, add " + p.spellTypes(name+": TYPE")
 	case p.source.Format == "csv" && p.q.Header == "" && p.source.Columns[0].Name() == "column1":
 		return "; if the first line has the names, add " + p.spell("header", "")
@@ -195,7 +194,7 @@ func (p *Plan) guessesTime() bool {
 func (p *Plan) explain(fault *Error) {
 	why := p.whyGuessed(fault)
 	if strings.Contains(why, infer.BothMarks) { // the conversion that it advises would skip every decimal comma
-		fault.Message, _, _ = strings.Cut(fault.Message, "; ")
+		fault.Message = fault.Fact
 	}
 	fault.Message += why
 }
@@ -229,7 +228,6 @@ func (p *Plan) whyGuessed(fault *Error) string {
 }
 
 func (p *Plan) logFields(message string) string {
-	message, _, _ = strings.Cut(message, "; ")
 	message += "; the source has line"
 	for _, c := range p.source.Columns {
 		message += ", " + c.Name()

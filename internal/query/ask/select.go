@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/pgcatalog"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/sql"
@@ -87,7 +88,7 @@ func (p *Plan) buildFromMore(ctx context.Context, cause error) error {
 func (p *Plan) whyRefused(fault *Error) string {
 	switch {
 	case p.source == nil:
-	case fault.Rule == "type-mismatch" && p.source.Guessed() && strings.Contains(fault.Message, "(json") && strings.Contains(fault.Message, "(array"):
+	case p.source.Guessed() && diagnosis.Of(fault).Kind == diagnosis.JSONForArray:
 		return "; a list is guessed as json unless its elements are scalars of one type, so use jsonb_array_elements and the like"
 	case fault.Rule == "type-mismatch":
 		return p.whyGuessed(fault)

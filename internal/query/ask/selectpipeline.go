@@ -30,7 +30,7 @@ func (p *Plan) selectPipeline() (string, error) {
 		case !refused:
 			return text, err
 		case keepRows || faults[0].Rule != "sql-keep-rows":
-			return "", question.Errorf(BadQuery, "a pipeline cannot have this query: %s", strings.TrimSuffix(faults[0].Msg+"; "+faults[0].Hint, "; "))
+			return "", question.Errorf(BadQuery, "a pipeline cannot have this query: %s", faults[0].Msg).WithHint(faults[0].Hint)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/pgcatalog"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/sql/syntax"
@@ -80,7 +81,8 @@ func (s *Statement) mentions(column string) bool {
 // explain returns a *syntax.Error as an *Error, and any other as it is.
 func (s *Statement) explain(err error) error {
 	if fault, ok := errors.AsType[*syntax.Error](err); ok {
-		return s.errorAt(fault.Span, &Error{Kind: BadQuery, Message: fault.Error(), Rule: fault.Rule})
+		e := &Error{Kind: BadQuery, Message: fault.Error(), Rule: fault.Rule, Fact: fault.Msg}
+		return s.errorAt(fault.Span, diagnosis.With(e, diagnosis.Of(fault)))
 	}
 	return err
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -64,6 +65,7 @@ func (e *encoded) Begin(schema *columnar.Schema) (err error) {
 		return fmt.Errorf("this program lacks the format %s", e.format)
 	}
 	config := question.Defaults(f.Fields)
+	config.Values["formulas"] = spec.Value{Text: diagnosis.NoteFormulas}
 	if e.escape {
 		config.Values["formulas"] = spec.Value{Set: true, Text: "escape"}
 	}

@@ -170,10 +170,7 @@ func (p *planner) planTime() (err error) {
 	case p.q.Time == "":
 		return Invalid("time", "from, to and window need a time, and the source shows none; name its column, or give an expression")
 	case failed:
-		it.at = fault.From
-		e := it.errorf("%s", reason(fault))
-		e.Rule = fault.Rule
-		return e
+		return it.refuse(fault, fault.From)
 	default:
 		e := it.errorf(`this is %s, not a time; convert it with timestamp(x), parse_time(x, "%%d.%%m.%%Y") or from_unix(x, "s")`, program.Type().Values())
 		e.Rule = "type-mismatch"

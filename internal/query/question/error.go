@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -30,11 +31,17 @@ type Error struct {
 	To      int    // the rune after the fault, in SQL
 	Message string
 	Rule    string // as in spec.Error, or ""
+	Fact    string // Message without the hint of an expression or an operator
+
+	carrier
 }
+
+type carrier = diagnosis.Carrier // private, since an Error is encoded between processes
 
 // Errorf returns an Error that concerns no single parameter.
 func Errorf(kind Kind, format string, args ...any) *Error {
-	return &Error{Kind: kind, At: -1, Message: fmt.Sprintf(format, args...)}
+	text := fmt.Sprintf(format, args...)
+	return &Error{Kind: kind, At: -1, Message: text, Fact: text}
 }
 
 // Invalid returns the Error for a parameter as a whole.
@@ -80,13 +87,24 @@ func (e *Error) inSQL() string {
 	return fmt.Sprintf("sql:%d:%d: %s\n  %s%s\n  %s^", len(lines), column, e.Message, string(before), string(after), strings.Repeat(" ", len(before)))
 }
 
-// reason returns an error's message and hint, without a position.
-func reason(err error) string {
-	switch e := err.(type) {
-	case *spec.Error:
-		return strings.TrimSuffix(e.Msg+"; "+e.Hint, "; ")
-	case *expr.Error:
-		return strings.TrimSuffix(e.Msg+"; "+e.Hint, "; ")
+// WithHint adds what to do, unless hint is empty, and returns e.
+func (e *Error) WithHint(hint string) *Error {
+	if hint != "" {
+		e.Message += "; " + hint
 	}
-	return err.Error()
+	return e
+}
+
+// Refused returns an error of planning as that of a parameter, which can be "". It leaves out the position.
+func Refused(param string, err error) *Error {
+	e := Invalid(param, "%v", err)
+	switch fault := err.(type) {
+	case *spec.Error:
+		e = Invalid(param, "%s", fault.Msg).WithHint(fault.Hint)
+		e.Rule = fault.Rule
+	case *expr.Error:
+		e = Invalid(param, "%s", fault.Msg).WithHint(fault.Hint)
+		e.Rule = fault.Rule
+	}
+	return diagnosis.With(e, diagnosis.Of(err))
 }

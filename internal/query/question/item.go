@@ -1,6 +1,7 @@
 package question
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -118,9 +119,14 @@ func expression(schema *columnar.Schema, text string) string {
 }
 
 func (it item) errorf(format string, args ...any) *Error {
-	e := Invalid(it.param, format, args...)
+	return it.refuse(fmt.Errorf(format, args...), 0)
+}
+
+// refuse returns an error at a rune of the item's text.
+func (it item) refuse(err error, offset int) *Error {
+	e := Refused(it.param, err)
 	if it.whole != "" {
-		e.Text, e.At = it.whole, it.at
+		e.Text, e.At = it.whole, it.at+offset
 	}
 	return e
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -92,9 +93,9 @@ func (s Settings) CheckMatched(chains ...*Chain) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.match)) {
 		if !slices.Contains(known, name) {
-			e := Invalid("match", "%s", reason(&spec.Error{Msg: fmt.Sprintf("unknown column %q", name), Hint: spec.DidYouMean(name, known)}))
+			e := Invalid("match", "unknown column %q", name).WithHint(spec.DidYouMean(name, known))
 			e.Rule = "unknown-column"
-			return e
+			return diagnosis.With(e, diagnosis.Diagnosis{Kind: diagnosis.UnknownColumn, Name: name})
 		}
 	}
 	return nil

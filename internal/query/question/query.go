@@ -131,7 +131,7 @@ func containsWord(text, word string) bool {
 func (q Query) Parse(now time.Time) (s Settings, err error) {
 	s.Skew, s.Limit = DefaultSkew, NoLimit
 	if s.Zone, err = calendar.Zone(cmp.Or(q.Zone, "UTC")); err != nil {
-		return s, Invalid("zone", "%s", reason(err))
+		return s, Refused("zone", err)
 	}
 	if s.From, err = parseTime("from", q.From, now, s.Zone); err != nil {
 		return s, err

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -92,12 +93,12 @@ func (p *planner) explain(err error) error {
 	}
 	fault, ok := errors.AsType[*spec.Error](err)
 	if !ok || fault.Pos.Line == 0 {
-		return Errorf(BadQuery, "%s", reason(err))
+		return Refused("", err)
 	}
 	it := p.items[fault.Pos.Line-1]
 	grouped := slices.ContainsFunc(p.chain.Steps, func(s Step) bool { return s.Name == GroupStep })
-	switch { // some hints are written for pipelines
-	case strings.Contains(fault.Hint, "compute of an aggregate"):
+	switch kind := diagnosis.Of(fault).Kind; { // some hints are written for pipelines
+	case kind == diagnosis.MisplacedAggregate:
 		fault.Hint = "an aggregate function belongs in compute, as in n: count(), and other parameters use its name"
 	case grouped && fault.Rule == "unknown-column":
 		fault.Hint, fault.Rule = "the groups have only the columns of by, window and compute: "+strings.Join(p.Schema.Names(), ", "), ""
@@ -105,16 +106,13 @@ func (p *planner) explain(err error) error {
 		fault.Msg += " (text needs quotes)"
 	case it.param == "window" && strings.HasSuffix(p.q.Window, "M"):
 		fault.Hint = "write mo for months, or m for minutes"
-	case strings.HasPrefix(fault.Msg, "now() "):
+	case kind == diagnosis.ReadsClock:
 		fault.Hint = "for recent rows, set from to a duration ago such as -1h"
-	case strings.HasSuffix(fault.Hint, "with map first"):
+	case kind == diagnosis.NestedKey:
 		fault.Hint = "group by a value from it, as in name: string(x)"
 	}
 	if m := sqlAlias.FindStringSubmatch(it.name); m != nil {
 		fault.Hint = "write " + m[2] + ": " + m[1]
 	}
-	it.at += fault.Pos.Col - 1
-	e := it.errorf("%s", reason(fault))
-	e.Rule = fault.Rule
-	return e
+	return it.refuse(fault, fault.Pos.Col-1)
 }

@@ -1,6 +1,10 @@
 package syntax
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/millrace/millrace/internal/diagnosis"
+)
 
 // An Error is a fault of a query, or a note on it.
 type Error struct {
@@ -8,6 +12,8 @@ type Error struct {
 	Rule string // as in lint: sql-syntax, sql-unsupported, unknown-column
 	Msg  string
 	Hint string // what to write instead
+
+	diagnosis.Carrier
 }
 
 func (e *Error) Error() string {

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/funcnames"
 	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -149,11 +151,9 @@ func (f function) signature() string {
 
 // call translates by the first signature in the table that takes the arguments.
 func (t *translator) call(name string, args ...term) term {
-	var signatures, given []string
 	for _, f := range functions[name] {
 		params, ok := f.match(args)
 		if !ok {
-			signatures = append(signatures, "("+f.signature()+")")
 			continue
 		}
 		for i, x := range args {
@@ -166,11 +166,29 @@ func (t *translator) call(name string, args ...term) term {
 		}
 		return f.translate(t, args)
 	}
+	return t.refuseArguments(name, args)
+}
+
+// refuseArguments refuses a call that fits none of the function's signatures.
+func (t *translator) refuseArguments(name string, args []term) term {
+	if t.err != nil {
+		return term{}
+	}
+	var signatures, given []string
+	var kind diagnosis.Kind
+	for _, f := range functions[name] {
+		signatures = append(signatures, "("+f.signature()+")")
+		if len(args) > 0 && args[0].Kind == columnar.JSON && strings.HasPrefix(f.params, "array") {
+			kind = diagnosis.JSONForArray
+		}
+	}
 	for _, x := range args {
 		given = append(given, x.name())
 	}
-	return t.refuse(t.at, "type-mismatch", "it takes "+strings.Join(signatures, " or ")+"; CAST(... AS type) converts a value",
+	t.refuse(t.at, "type-mismatch", "it takes "+strings.Join(signatures, " or ")+"; CAST(... AS type) converts a value",
 		"%s does not take (%s)", name, strings.Join(given, ", "))
+	diagnosis.WithKind(t.err, kind)
+	return term{}
 }
 
 func (t *translator) scalarCall(e *syntax.Expr) term {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/funcnames"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/operators/columnar"
@@ -286,10 +287,12 @@ func (t *translator) compile(code string, schema *columnar.Schema) *expr.Program
 		t.refuse(t.at, "bad-argument", "check its arguments", "%s cannot be computed", t.Quote(t.at))
 	case t.variables && (fault.Rule == "always-fails" || fault.Rule == "bad-argument"):
 		t.refuse(t.at, fault.Rule, "check its arguments and the values of their variables", "%s cannot be computed", t.Quote(t.at))
-	case strings.HasPrefix(fault.Hint, "usage: "):
+	case diagnosis.Of(fault).Kind == diagnosis.WrongCall:
 		t.refuse(t.at, fault.Rule, fault.Hint, "%s: %s", t.Quote(t.at), fault.Msg)
+	case fault.Rule == "always-fails" && Explain(fault) != "":
+		t.refuse(t.at, fault.Rule, "", "%s: this fails for every row: %s", t.Quote(t.at), Explain(fault))
 	default:
-		t.refuse(t.at, fault.Rule, "", "%s: %s", t.Quote(t.at), Reword(fault.Msg))
+		t.refuse(t.at, fault.Rule, "", "%s: %s", t.Quote(t.at), fault.Msg)
 	}
 	return p
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -116,8 +117,9 @@ func (r *Reader) keyOf(v spec.Value, schema *columnar.Schema, computable bool) K
 		case seen[name.Text]:
 			r.Errorf(name.Pos, "duplicate", "column %q appears twice", name.Text)
 		case schema.Columns[i].Type.Nested():
-			r.Errorf(name.Pos, "type-mismatch", "column %q is %s, which is not comparable and cannot be a key", name.Text, schema.Columns[i].Type.Values()).
-				Hint = "extract a value from it with map first"
+			e := r.Errorf(name.Pos, "type-mismatch", "column %q is %s, which is not comparable and cannot be a key", name.Text, schema.Columns[i].Type.Values())
+			e.Hint = "extract a value from it with map first"
+			diagnosis.WithKind(e, diagnosis.NestedKey)
 		default:
 			k.Columns = append(k.Columns, schema.Columns[i])
 			k.Names = append(k.Names, schema.Columns[i].Name)
@@ -152,7 +154,7 @@ func (r *Reader) UnknownColumn(name spec.Value, schema *columnar.Schema) *spec.E
 	if members := schema.Find(name.Text); members != nil {
 		e.Hint = fmt.Sprintf("%s is an object: name its members, such as %s", name.Text, schema.Columns[members[0]].Name)
 	}
-	return e
+	return diagnosis.With(e, diagnosis.Diagnosis{Kind: diagnosis.UnknownColumn, Name: name.Text})
 }
 
 // ComputeFirst is the hint for an expression in place of a column's name.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -38,7 +39,7 @@ func WithPosition(v spec.Value, from int, err error) error {
 	if !ok {
 		return spec.Errorf(v.Pos, "expression", "%s", err)
 	}
-	return &spec.Error{Pos: v.At(from + e.From), Msg: e.Msg, Hint: e.Hint, Rule: e.Rule}
+	return diagnosis.With(&spec.Error{Pos: v.At(from + e.From), Msg: e.Msg, Hint: e.Hint, Rule: e.Rule}, diagnosis.Of(e))
 }
 
 // Note describes a program for explain.

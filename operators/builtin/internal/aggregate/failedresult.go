@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -29,7 +30,7 @@ func failedResult(b *columnar.Batch, row int32, group []columnar.Column, cause e
 	if len(parts) > 0 {
 		cause = fmt.Errorf("for %s: %w", strings.Join(parts, ", "), cause)
 	}
-	return fmt.Errorf("%w; try(...) around the expression gives null instead", cause)
+	return &diagnosis.Advised{Cause: cause, Advice: "try(...) around the expression gives null instead"}
 }
 
 // nameGroups makes the stage that computes an aggregate's entries report failures as failedResult does.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -228,7 +229,7 @@ func explainOuter(err error, text string, input *columnar.Schema) error {
 	case e.Rule == "unknown-column" && input.Find(name) != nil:
 		e.Rule, e.Msg = "not-aggregated", "column "+name+" has a value in each row, but stands outside of an aggregate function"
 		e.Hint = "write sum(" + name + "), last(" + name + ") or the like, or add it to by"
-	case e.Rule == "unknown-column" && !strings.HasPrefix(e.Hint, "write "):
+	case e.Rule == "unknown-column" && diagnosis.Of(e).Kind != diagnosis.MisspeltLiteral:
 		e.Hint = "the columns of compute do not see each other: repeat the call, which is computed once"
 	case e.Rule == "unknown-function" && e.Hint == "":
 		e.Hint = aggfunc.Hint(name)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
@@ -95,7 +96,7 @@ func trailingWarnings(c *verb.Reader, by verb.Key, w window.Trailing, compute *c
 	if w.KeepsKeys() && len(by.Names) > 0 && !expire.Set {
 		e := spec.Errorf(c.Get("window").Pos, "state-unbounded", "this window keeps every key forever")
 		e.Hint = "set expire: 30d to forget keys that are idle for that long, or expire: never if there are few"
-		found = append(found, e)
+		found = append(found, diagnosis.WithKind(e, diagnosis.KeepsEveryKey))
 	}
 	for _, k := range compute.calls {
 		if w.Unlimited && (k.plan.Elements || k.plan.KeepsValues) && !(expire.Set && expire.Duration == 0) {

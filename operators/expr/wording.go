@@ -1,0 +1,44 @@
+package expr
+
+import (
+	"fmt"
+
+	"github.com/millrace/millrace/internal/diagnosis"
+)
+
+type carrier = diagnosis.Carrier
+
+// diagnosedError is a function's failure that SQL words differently, because SQL has other functions.
+type diagnosedError struct {
+	carrier
+	rest string // what follows the fact in an expression's message
+}
+
+// diagnosed returns the error whose message is fact and rest.
+func diagnosed(kind diagnosis.Kind, fact, rest string) error {
+	return diagnosis.With(&diagnosedError{rest: rest}, diagnosis.Diagnosis{Kind: kind, Fact: fact})
+}
+
+// failedIn returns the error whose message begins with the name of a built-in function.
+func failedIn(function, format string, args ...any) error {
+	return diagnosis.With(&diagnosedError{}, diagnosis.Diagnosis{Kind: diagnosis.FailedFunction, Name: function, Fact: fmt.Sprintf(format, args...)})
+}
+
+func (e *diagnosedError) Error() string {
+	d := diagnosis.Of(e)
+	if d.Name != "" {
+		return d.Name + ": " + d.Fact
+	}
+	return d.Fact + e.rest
+}
+
+// withUsage makes a function's signatures the hint, and returns e.
+func (e *Error) withUsage(signatures string) *Error {
+	e.Hint = "usage: " + signatures
+	return diagnosis.WithKind(e, diagnosis.WrongCall)
+}
+
+// about records the name that the error concerns, and returns e.
+func (e *Error) about(kind diagnosis.Kind, name string) *Error {
+	return diagnosis.With(e, diagnosis.Diagnosis{Kind: kind, Name: name})
+}
