@@ -78,6 +78,8 @@ type jsonObject struct {
 	keys   []string       // in order of first appearance, up to maxKeys
 	layout layout
 	seen   uint64 // the row in which it was last seen
+
+	presence *jsonPresence // usually nil
 }
 
 // maxKeys limits how many keys of an object are kept for hints.
@@ -121,6 +123,7 @@ func (d *jsonDecoder) addObject(key string, parent int, entries []columnar.Entry
 				shortcut: d.shortcutFor(c.Type.Kind), unit: plausible[c.Type.Unit], zoned: !d.connect})
 		}
 	}
+	d.trackPresence(index, entries)
 }
 
 // wants reports whether a part of the row has a wanted column.
@@ -270,6 +273,9 @@ func (d *jsonDecoder) member(part *layoutPart, v []byte, p int) (end int, err er
 	}
 	if o := part.object; o != nil && o.seen != d.row {
 		o.seen = d.row
+		if v[p] == '{' && o.presence != nil {
+			return d.objectWithPresence(o, v, p)
+		}
 		if v[p] == '{' {
 			return d.object(o, v, p)
 		}

@@ -169,6 +169,7 @@ var Layers = []Placement{
 	{"internal/scalar", 21},
 	{"internal/query/notation", 21},
 	{"internal/calendar", 20},
+	{"internal/presence", 20},
 
 	// The log, its client and the state store are independent of each other.
 	{"log", 29},

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/presence"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/translate"
 	"github.com/millrace/millrace/operators/columnar"
@@ -24,6 +25,9 @@ func (e *emitter) finish(q relation, at syntax.Span, result *Result) {
 		if e.options.Client {
 			v = e.forClient(r, f.value, v)
 			result.Columns = append(result.Columns, Column{f.name, v.Type.Postgres()})
+		}
+		if before, after := presence.Removal(v.Type.Type, v.Type.Object); before != "" {
+			v.Text = v.Wrap(before, after)
 		}
 		config[i].Value = v.Text
 		result.Classes.Note(config[i].Key, v.Type)

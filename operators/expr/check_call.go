@@ -68,8 +68,8 @@ func (c *checker) nestedCall(name string, at span, args []node) node {
 	case name == "string" && k.nested():
 		return c.toJSON(args[0], kString, at, appendJSON)
 	case name == "len" && k.nested():
-		n := c.strictCall(plain(kInt), at, func(_ *Eval, args []value) (value, error) {
-			return value{k: kInt, i: int64(len(args[0].elems()))}, nil
+		n := c.strictCall(plain(kInt), at, func(e *Eval, args []value) (value, error) {
+			return value{k: kInt, i: int64(len(e.present(args[0].x).values))}, nil
 		}, args[0])
 		if k == kList {
 			n = withColumns(n, lenColumns)

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/expr-lang/expr/ast"
+
+	"github.com/millrace/millrace/internal/presence"
 )
 
 // Lists and objects: their literals, parts and comparisons.
@@ -159,6 +161,7 @@ func (s *shape) orUntyped() *shape {
 }
 
 func memberHint(name string, members []string) string {
+	members = slices.DeleteFunc(slices.Clone(members), func(m string) bool { return m == presence.Member })
 	if hint := didYouMean(name, members); hint != "" {
 		return hint
 	}
@@ -300,8 +303,8 @@ func (e *Eval) isIn(x, in *value, stepsEach int) (value, error) {
 	case in.null:
 		return boolValue(false), nil
 	case in.k == kObject:
-		_, ok := in.member(x.s)
-		return boolValue(ok && x.k == kString), nil
+		i, ok := slices.BinarySearch(in.x.names, x.s)
+		return boolValue(ok && x.k == kString && !in.x.hides(i)), nil
 	case in.k != kList:
 		return nullValue, errors.New("in needs a list, got " + in.k.String())
 	}

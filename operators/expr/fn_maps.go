@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+
+	"github.com/millrace/millrace/internal/presence"
 )
 
 func init() { addBuiltins(mapFunctions) }
@@ -67,7 +69,7 @@ func listing(elem func(*shape) *shape, of func(e *Eval, key, v value) value) fun
 		}
 		s := listOf(elem(shapeOf(args[0]).anyMember().orUntyped()))
 		return c.strictCall(s, spanOf(cl.at), func(e *Eval, args []value) (value, error) {
-			m := args[0].x
+			m := e.present(args[0].x)
 			if err := cmp.Or(e.step(len(m.names)), e.build(len(m.names))); err != nil {
 				return nullValue, err
 			}
@@ -113,7 +115,9 @@ var errEntries = errors.New("to_map takes an object, or an array of objects with
 
 func toMap(e *Eval, args []value) (value, error) {
 	if args[0].k == kObject {
-		return args[0], nil
+		m := args[0]
+		m.x = e.present(m.x)
+		return m, nil
 	}
 	if args[0].k != kList {
 		return nullValue, errEntries
@@ -170,7 +174,7 @@ func merged(a, b *shape) *shape {
 		switch i := slices.IndexFunc(fields, func(o field) bool { return o.name == f.name }); {
 		case i < 0:
 			fields = append(fields, field{name: f.name, shape: f.orNull(b.null)})
-		case b.null:
+		case b.null, b.field(presence.Member) != nil:
 			fields[i].shape = common(fields[i].shape, f.shape)
 		default:
 			fields[i].shape = f.shape
@@ -190,11 +194,16 @@ func (e *Eval) merge(always []string, objects []value) (value, error) {
 	if err := cmp.Or(e.step(n), e.build(n)); err != nil {
 		return nullValue, err
 	}
-	names, values := fromSlab(&e.names, n)[:0], fromSlab(&e.values, n)[:0]
+	names, values := fromSlab(&e.names, n+1)[:0], fromSlab(&e.values, n+1)[:0]
 	for _, o := range slices.Backward(objects) {
 		if !o.null {
-			names, values = append(names, o.x.names...), append(values, o.x.values...)
+			m := e.present(o.x)
+			names, values = append(names, m.names...), append(values, m.values...)
 		}
+	}
+	if slices.Contains(always, presence.Member) {
+		values = append(values, e.absentFrom(always, names))
+		names = append(names, presence.Member)
 	}
 	for _, name := range always {
 		names, values = append(names, name), append(values, nullValue)

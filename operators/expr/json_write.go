@@ -48,9 +48,9 @@ func appendJSON(dst []byte, v *value) (_ []byte, err error) {
 	case kDate:
 		return append(columnar.AppendDate(append(dst, '"'), v.i), '"'), nil
 	case kList:
-		return appendJSONParts(dst, "[]", nil, v.elems())
+		return appendJSONParts(dst, "[]", v.x)
 	case kObject:
-		return appendJSONParts(dst, "{}", v.x.names, v.x.values)
+		return appendJSONParts(dst, "{}", v.x)
 	}
 	return columnar.AppendDecimal(dst, v.i, fractionDigits(v.k)), nil
 }
@@ -66,19 +66,23 @@ func appendJSONFloat(dst []byte, v *value) ([]byte, error) {
 }
 
 // appendJSONParts writes an array, or with names an object.
-func appendJSONParts(dst []byte, brackets string, names []string, values []value) (_ []byte, err error) {
+func appendJSONParts(dst []byte, brackets string, x *composite) (_ []byte, err error) {
 	dst = append(dst, brackets[0])
-	for i := range values {
-		if i > 0 {
+	start := len(dst)
+	for i := range x.values {
+		if x.hides(i) {
+			continue
+		}
+		if len(dst) > start {
 			dst = append(dst, ',')
 		}
-		if names != nil {
-			if dst, err = appendJSONText(dst, names[i]); err != nil {
+		if x.names != nil {
+			if dst, err = appendJSONText(dst, x.names[i]); err != nil {
 				return nil, err
 			}
 			dst = append(dst, ':')
 		}
-		if dst, err = appendJSON(dst, &values[i]); err != nil {
+		if dst, err = appendJSON(dst, &x.values[i]); err != nil {
 			return nil, err
 		}
 	}

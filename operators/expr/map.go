@@ -5,6 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/millrace/millrace/internal/presence"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -24,7 +25,9 @@ func (s *shape) anyMember() *shape {
 	}
 	out := plain(kNull)
 	for _, f := range s.fields {
-		out = common(out, f.shape)
+		if f.name != presence.Member {
+			out = common(out, f.shape)
+		}
 	}
 	return out
 }
@@ -44,11 +47,14 @@ func (e *Eval) readMap(maps *array.List, s *shape, row int) (_ value, err error)
 }
 
 func (w *listWriter) writeMap(to *columnar.Buffer, s *shape, v *value) error {
-	for _, name := range v.x.names {
-		to.Elems[0].AppendString(name)
-		w.left -= len(name)
+	var err error
+	for i, name := range v.x.names {
+		if err == nil && !v.x.hides(i) {
+			to.Elems[0].AppendString(name)
+			w.left -= len(name)
+			err = w.writeElements(to.Elems[1:], s.elem, v.x.values[i:i+1])
+		}
 	}
-	err := w.writeElements(to.Elems[1:], s.elem, v.x.values)
 	to.AppendList()
 	return err
 }

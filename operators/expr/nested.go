@@ -133,7 +133,7 @@ func (e *Eval) equal(a, b *value) (bool, error) {
 	case a.k == kList && b.k == kList:
 		return e.allEqual(a.elems(), b.elems())
 	case a.k == kObject && b.k == kObject:
-		x, y := a.x, b.x
+		x, y := e.present(a.x), e.present(b.x)
 		if !slices.Equal(x.names, y.names) {
 			return false, e.work(len(x.names))
 		}

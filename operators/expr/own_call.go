@@ -146,6 +146,7 @@ func (e *Eval) listToGo(cell *bind.Cell, s *shape, dst unsafe.Pointer, elems []v
 var keyShape = plain(kString)
 
 func (e *Eval) mapToGo(cell *bind.Cell, s *shape, dst unsafe.Pointer, m *composite) error {
+	m = e.present(m)
 	if err := e.step(len(m.names)); err != nil {
 		return err
 	}

@@ -57,6 +57,7 @@ func (p *Plan) buildSource(timed bool) error {
 	if err != nil {
 		return question.Invalid("schema", "%v", err)
 	}
+	s.Columns = p.withPresence(s)
 	if !timed {
 		s.Time = nil
 	}

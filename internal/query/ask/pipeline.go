@@ -132,7 +132,7 @@ func (w *pipelineWriter) step(s question.Step) {
 	case "aggregate":
 		w.operator(s.Name, "aggregate:\n"+infer.Indent(w.aggregateText(s.Config), 2))
 	case "map":
-		if w.q.Select != nil || !w.q.Groups() && w.declared.Record != nil {
+		if w.q.Select != nil || !w.q.Groups() && w.declared.Record != nil || w.recordsPresence() {
 			w.operator(s.Name, "map:\n"+entriesText(w.chain.Selected, "  ")+w.keyText(s))
 		}
 	}

@@ -22,6 +22,8 @@ type Statement struct {
 	ctes     []string
 	windows  []*syntax.Windows
 	bare     map[*syntax.Source]*syntax.Table // those that could have an alias, but were written without
+
+	inspected map[string]bool // by useName; see Plan.inspects
 }
 
 // Parse parses q.SQL, and refuses the parameters whose place it takes. The error is an *Error.
@@ -56,6 +58,7 @@ func parse(q Query, session *Session, catalog *pgcatalog.Catalog) (_ *Statement,
 		return nil, (&Statement{tree: &syntax.Statement{Text: q.SQL}}).explain(err)
 	}
 	s := &Statement{tree: tree, names: map[string]bool{}, uses: map[string]question.Use{}, bare: map[*syntax.Source]*syntax.Table{}}
+	s.inspected = map[string]bool{}
 	w := walker{s, map[*syntax.Expr]bool{}}
 	w.query(tree.Query, question.Shown)
 	s.followAliases()
@@ -182,6 +185,7 @@ func (w walker) exprs(use question.Use, all ...*syntax.Expr) {
 		w.seen[e] = true
 		w.star = w.star || e.Kind == syntax.Star
 		w.idents(e.Path)
+		w.noteInspected(e)
 		if ranksByNumber(e) {
 			w.compared = append(w.compared, e.Args...)
 		}

@@ -116,5 +116,8 @@ func resolve(e *syntax.Expr, s *syntax.Select) (items []*syntax.Expr) {
 func (s *Statement) followAliases() {
 	for _, item := range slices.Backward(s.aliased) {
 		s.uses[useName(item.Expr)] |= s.uses[strings.ToLower(item.As.Name)]
+		if s.inspected[strings.ToLower(item.As.Name)] {
+			s.inspected[useName(item.Expr)] = true
+		}
 	}
 }

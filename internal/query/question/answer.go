@@ -7,13 +7,15 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/millrace/millrace/internal/presence"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
 )
 
 // planAnswer adds one projection for both select and order, since either can read what the other leaves out.
 func (p *planner) planAnswer() error {
-	shown := p.selected()
+	shown := p.withoutPresence(p.selected())
 	terms := p.terms(shown)
 	if err := cmp.Or(p.checkNumerals(slices.Concat(shown, terms)...), p.refuseConstants(terms)); err != nil {
 		return err
@@ -75,6 +77,20 @@ func (p *planner) selected() (shown []item) {
 		}
 	}
 	return shown
+}
+
+// withoutPresence keeps every presence.Member out of the answer.
+func (p *planner) withoutPresence(shown []item) []item {
+	if !presence.In(p.Schema) {
+		return shown
+	}
+	for i, it := range shown {
+		if program, err := expr.Compile(it.text, p.Schema, expr.Options{Objects: true, Deterministic: true}); err == nil {
+			before, after := presence.Removal(program.Type(), program.Members() != nil)
+			shown[i].text = before + it.text + after
+		}
+	}
+	return slices.DeleteFunc(shown, func(it item) bool { return strings.HasSuffix(it.name, "."+presence.Member) })
 }
 
 func (p *planner) column(name string) item {

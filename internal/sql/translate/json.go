@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/millrace/millrace/internal/presence"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -33,7 +34,9 @@ func (t *translator) member(x term, name syntax.Ident) term {
 func memberNames(object Type) []string {
 	var names []string
 	for _, e := range object.Elem.Entries() {
-		names = append(names, e.Name)
+		if e.Name != presence.Member {
+			names = append(names, e.Name)
+		}
 	}
 	return names
 }

@@ -1,0 +1,79 @@
+package ask
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/presence"
+	"github.com/millrace/millrace/internal/query/infer"
+	"github.com/millrace/millrace/internal/query/question"
+	"github.com/millrace/millrace/internal/sql/syntax"
+)
+
+// A guessed object has the members of all rows. If a query computes with the whole object, as keys(o) does, the source
+// must also record which of them each row lacks.
+
+// withPresence returns the columns of s, and a presence.Member for each object that needs one.
+func (p *Plan) withPresence(s *infer.Source) []*infer.Column {
+	inspected := func(c *infer.Column) bool { return slices.ContainsFunc(c.Path[:len(c.Path)-1], p.inspects) }
+	if !s.Guessed() || s.Format != "json" || !slices.ContainsFunc(s.Columns, inspected) {
+		return s.Columns
+	}
+	has := map[string]bool{}
+	for _, c := range s.Columns {
+		has[c.Name()] = true
+	}
+	var columns []*infer.Column
+	for _, c := range s.Columns {
+		for depth := 1; depth < len(c.Path); depth++ {
+			added := &infer.Column{Path: append(c.Path[:depth:depth], presence.Member), Type: presence.Type}
+			if !has[added.Name()] && p.mentions(c.Path[0]) { // objects that meet, as in a UNION, must keep one type
+				has[added.Name()] = true
+				columns = append(columns, added)
+			}
+		}
+		columns = append(columns, c)
+	}
+	return columns
+}
+
+// recordsPresence reports whether the source has a presence.Member.
+func (p *Plan) recordsPresence() bool {
+	return slices.ContainsFunc(p.declared.Columns, func(c *infer.Column) bool { return slices.Contains(c.Path, presence.Member) })
+}
+
+// inspects reports whether the query may do more with an object than show it, take a member or test it for null.
+func (p *Plan) inspects(object string) bool {
+	if p.sql != nil {
+		return p.sql.inspected[strings.ToLower(object)]
+	}
+	if !p.q.UsesWhole(object) {
+		return false
+	}
+	members := strings.NewReplacer(object+".", object+"_.", object+"?.", object+"_.", object+"[", object+"_[")
+	whole := func(texts ...string) (masked []string) {
+		for _, text := range texts {
+			masked = append(masked, members.Replace(text))
+		}
+		return masked
+	}
+	q := Query{By: whole(p.q.By...), Select: whole(p.q.Select...), Order: whole(p.q.Order...),
+		Compute: append(whole(p.q.Compute...), whole(p.q.Where, p.q.Having, p.q.Time)...)}
+	return q.UseOf(object)&(question.Computed|question.Grouped) != 0
+}
+
+// noteInspected records the names that an expression inspects, if they turn out to be objects.
+func (s *Statement) noteInspected(e *syntax.Expr) {
+	if e.Kind == syntax.Member || useOfArguments(e) == 0 {
+		return
+	}
+	if e.Kind == syntax.Operator && (e.Text == "->" || e.Text == "->>") && e.Args[1].Kind == syntax.String {
+		s.inspected[strings.ToLower(e.Args[1].Text)] = true // the member, and not its object
+		return
+	}
+	for _, arg := range e.Args {
+		if arg != nil {
+			s.inspected[useName(arg)] = true
+		}
+	}
+}
