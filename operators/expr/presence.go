@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/internal/presence"
 )
 
-// absent returns an object's presence.Member, and whether it has one. Data under that name does not count as one.
+// absent returns an object's presence.Member, and whether it has one. Other text under that name is data.
 func (x *composite) absent() (names string, recorded bool) {
 	if len(x.names) == 0 || x.names[0] > presence.Member { // most names sort after it
 		return "", false
