@@ -41,10 +41,13 @@ func Lists(absent, name string) bool {
 	return false
 }
 
+// IsColumn reports whether a column's name is that of an object's Member.
+func IsColumn(name string) bool { return strings.HasSuffix(name, "."+Member) }
+
 // In reports whether a schema, which can be nil, has a Member at any depth.
 func In(s *columnar.Schema) bool {
 	return s != nil && slices.ContainsFunc(s.Columns, func(c columnar.Column) bool {
-		return c.Name == Member || slices.Contains(c.Path(), Member) || In(c.Type.Elem)
+		return c.Name == Member || IsColumn(c.Name) || In(c.Type.Elem)
 	})
 }
 
@@ -74,7 +77,8 @@ func objectWithout(code string, s *columnar.Schema, entries []columnar.Entry) st
 	var members []string
 	for _, e := range entries {
 		name := strings.ReplaceAll(strconv.Quote(e.Name), "${", `$\u007b`) // no variable of a pipeline file
-		switch value := code + "[" + name + "]"; {
+		value := code + "[" + name + "]"
+		switch {
 		case e.Name == Member:
 		case e.Column < 0:
 			members = append(members, name+": "+objectWithout(value, s, e.Entries))

@@ -3,11 +3,13 @@ package expr
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/expr-lang/expr/ast"
 
 	"github.com/millrace/millrace/internal/diagnosis"
+	"github.com/millrace/millrace/internal/presence"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -241,7 +243,7 @@ func (c *checker) columnNamed(name string, at ast.Node) (node, *Error) {
 	case "True", "TRUE", "False", "FALSE":
 		return nil, errorAt(at, "unknown-column", "write "+strings.ToLower(name), "unknown column %q", name).about(diagnosis.MisspeltLiteral, name)
 	}
-	names := c.schema.Names()
+	names := slices.DeleteFunc(c.schema.Names(), presence.IsColumn)
 	for _, e := range c.schema.Entries() {
 		if e.Column < 0 {
 			names = append(names, e.Name)

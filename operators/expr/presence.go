@@ -40,6 +40,14 @@ func (e *Eval) present(x *composite) *composite {
 	return e.compositeValue(kObject, names, values).x
 }
 
+// withPresenceOf adds a presence.Member to an object's shape if another has one, so that the two have a common shape.
+func (s *shape) withPresenceOf(other *shape) *shape {
+	if s.field(presence.Member) != nil || other.field(presence.Member) == nil {
+		return s
+	}
+	return objectOf(append(slices.Clone(s.fields), field{name: presence.Member, shape: columnShape(presence.Type)}))
+}
+
 // absentFrom returns the presence.Member of an object whose shape has the names all, and whose row has only some.
 func (e *Eval) absentFrom(all, some []string) value {
 	text := append(e.arena, presence.None...)

@@ -113,7 +113,7 @@ func common(a, b *shape) *shape {
 	case a.kind == b.kind && (a.isMap() || b.isMap()):
 		out = mapOf(common(a.anyMember(), b.anyMember()))
 	case a.kind == kObject && b.kind == kObject:
-		if slices.Equal(a.names, b.names) {
+		if a, b := a.withPresenceOf(b), b.withPresenceOf(a); slices.Equal(a.names, b.names) {
 			fields := slices.Clone(a.fields)
 			for i, f := range fields {
 				fields[i].shape = common(f.shape, b.field(f.name))

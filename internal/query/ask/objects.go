@@ -24,16 +24,17 @@ func (p *Plan) withPresence(s *infer.Source) []*infer.Column {
 		has[c.Name()] = true
 	}
 	var columns []*infer.Column
-	for _, c := range s.Columns {
+	for _, c := range slices.Backward(s.Columns) { // hints name an object's first member, so this one comes last
 		for depth := 1; depth < len(c.Path); depth++ {
 			added := &infer.Column{Path: append(c.Path[:depth:depth], presence.Member), Type: presence.Type}
-			if !has[added.Name()] && p.mentions(c.Path[0]) { // objects that meet, as in a UNION, must keep one type
+			if !has[added.Name()] && (inspected(c) || p.mentions(c.Path[0])) { // objects that meet, as in a UNION, must keep one type
 				has[added.Name()] = true
 				columns = append(columns, added)
 			}
 		}
 		columns = append(columns, c)
 	}
+	slices.Reverse(columns)
 	return columns
 }
 
@@ -45,7 +46,7 @@ func (p *Plan) recordsPresence() bool {
 // inspects reports whether the query may do more with an object than show it, take a member or test it for null.
 func (p *Plan) inspects(object string) bool {
 	if p.sql != nil {
-		return p.sql.inspected[strings.ToLower(object)]
+		return p.sql.inspected[strings.ToLower(object)] || p.sql.uses[everyColumn]&question.Computed != 0
 	}
 	if !p.q.UsesWhole(object) {
 		return false

@@ -136,6 +136,9 @@ func (w walker) selection(s *syntax.Select, use question.Use) {
 	}
 	for _, item := range s.Items {
 		w.exprs(use, item.Expr)
+		if use&question.Computed != 0 { // the column is used under a name that is not followed
+			w.inspected[useName(item.Expr)] = true
+		}
 		if item.As.Name != "" {
 			w.aliased = append(w.aliased, item)
 		}

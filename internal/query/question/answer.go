@@ -90,7 +90,7 @@ func (p *planner) withoutPresence(shown []item) []item {
 			shown[i].text = before + it.text + after
 		}
 	}
-	return slices.DeleteFunc(shown, func(it item) bool { return strings.HasSuffix(it.name, "."+presence.Member) })
+	return slices.DeleteFunc(shown, func(it item) bool { return presence.IsColumn(it.name) })
 }
 
 func (p *planner) column(name string) item {
