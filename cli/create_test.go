@@ -31,7 +31,7 @@ func TestCreatedPipelinesRun(t *testing.T) {
 			"03/04/2026,x,1,2.50,a\n03/04/2026,x,4,1.00,b\n03/04/2026,y,1,1.00,c\n",
 		"deep.json":  `{"a.b": 7, "o": {"x y": 1.5, "at": 1767225600000}, "null": null, "<<": "x"}`,
 		"total.csv":  "k,amount\na,1\n,2\n" + strings.Repeat("a,1\n", 100) + "Total,103\n",
-		"groups.csv": "k,amount\na,1\na,2\nSubtotal,3\na,4\nEast: Total,4\nTotal,7\n",
+		"groups.csv": "k,amount\na,1\na,2\nSubtotal,3\na,4\nSubtotal,4\nTotal,7\n",
 		"trail.json": `{"Records": [{"eventTime": "2026-03-04T10:00:00Z", "bytes": 7}]}`,
 		"p/1.log":    "time=2026-01-01T00:00:00Z msg=\"a b\" bytes=2\n",
 		"p/2.log":    "time=2026-01-01T00:00:00Z msg=c bytes=3\n",

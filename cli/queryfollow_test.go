@@ -11,6 +11,11 @@ import (
 func followAndAppend(t *testing.T, path, lines string, flags ...string) *background {
 	t.Helper()
 	following := start(t, append([]string{"query", path, "--follow"}, flags...)...)
+	return appendOnceAnswered(t, following, path, lines)
+}
+
+func appendOnceAnswered(t *testing.T, following *background, path, lines string) *background {
+	t.Helper()
 	following.waitFor(t, "a row", func() bool { return following.stdout.String() != "" })
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
@@ -43,6 +48,15 @@ func TestFollowingQueryKeepsLateValuesAsWritten(t *testing.T) {
 		{"a.jsonl", `{"v":1.5}`, `{"v":2.50}`, "--select=v", `{"v":2.5}`, ""},
 		{"a.jsonl", `{"v":7}`, `{"v":"7"}`, "--select=v", `{"v":"7"}`, "json"},
 		{"a.jsonl", `{"v":1.5}`, `{"v":9007199254740993}`, "--select=v", `{"v":9007199254740993}`, "json"},
+		{"a.csv", "k,v\na,12", "a,12.5", "--select=v", `{"v":12}{"v":12.5}`, ""},
+		{"a.csv", "k,v\na,12", "a,0.125", "--compute=s: sum(v)", `"s":12.125`, ""},
+		{"a.csv", "k,v\na,12", "a,007", "--by=v", `"v":"007"`, "string"},
+		{"a.csv", "k,v\na,12", "a,13", "--select=r: v % 5", `{"r":2}{"r":3}`, ""},
+		{"a.csv", "k,v\na,0.10", "a,0.20", "--compute=s: sum(v)", `"s":0.30`, ""},
+		{"a.jsonl", `{"v":12}`, `{"v":12.5}`, "--by=v", `"v":12.5,"count":1`, ""},
+		{"a.jsonl", `{"v":1.50}`, `{"v":1.125}`, "--select=v", `{"v":1.50}{"v":1.125}`, ""},
+		{"a.jsonl", `{"v":12,"k":1}`, `{"v":12.5,"k":"x","o":{"e":1}}`, "--where=v > 1", `{"v":12.5,"k":"x","o":{"e":1}}`, ""},
+		{"a.log", "k=a v=12", "k=a v=12.5", "--by=v", `"v":12.5,"count":1`, ""},
 		{"a.log", "k=a v=3.1", "k=a v=3.10", "--by=v", `"v":"3.10","count":1`, "string"},
 		{"a.log", "k=a v=1000", "k=a v=1e3", "--by=v", `"v":"1e3","count":1`, "string"},
 		{"a.log", "k=a v=7", "k=a v=007", "--by=v", `"v":"007","count":1`, "string"},
@@ -71,13 +85,16 @@ func TestFollowingQueryLeavesOutLateTotals(t *testing.T) {
 	const rows = "k,v,w\na,1,0.5\nb,2,1.5\n"
 	for _, c := range []struct{ first, late, flag, want, note string }{
 		{rows, "Total,3,\nc,100,", "", `"s":103`, "totals=false"},
-		{rows, "Total,7,2.0\nc,100,", "", `"s":103`, "line 4"},
+		{rows, "Total,7,2.0\nc,100,", "--input-option=totals=true", `"s":103`, "line 4"},
+		{rows, "Total,7,2.0\nc,100,", "", `"s":110`, "line 4"},
+		{rows, "Colgate Total,3,2.0\nc,100,", "", `"s":106`, "totals=true"},
 		{rows, "Subtotal,3,\nc,4,\nSubtotal,4,\nGrand Total,7,\nc,100,", "", `"s":107`, "Grand Total"},
 		{rows, "Total,3,\nc,100,", "--input-option=totals=false", `"s":106`, ""},
 		{rows, "Total,9,\nc,100,", "", `"s":112`, "if they hold totals"},
 		{rows, "\xe9,4,many\nc,100,", "", `"s":107`, ""},
 		{"k,v\na,1\nTotal Wine,1\nTotal Wine,5\n", "c,100", "", `"s":107`, ""},
-		{"at,v\n2026-01-01,1\n2026-01-02,2\n", "Total,3\n2026-01-03,100", "", `"s":103`, "in place of a time"},
+		{"at,v\n2026-01-01,1\n2026-01-02,2\n", "Total,3\n2026-01-03,100", "--input-option=totals=true", `"s":103`, "in place of a time"},
+		{"at,v\n2026-01-01,1\n2026-01-02,2\n", "Total,3\n2026-01-03,100", "", `"s":103`, "line 4"},
 	} {
 		t.Run(c.late+c.flag, func(t *testing.T) {
 			t.Parallel()
@@ -95,5 +112,19 @@ func TestFollowingQueryStopsAtAMistakenTotal(t *testing.T) {
 	stopped := followAndAppend(t, file(t, "a.csv", "k,v\nShell,1\nBP,2\nTotal,3\n"), "Total,9", "--by=k")
 	if stopped.status(t) != 1 || !strings.Contains(stopped.stderr.String(), "a.csv has that label and is no such sum") {
 		t.Errorf("got %s", &stopped.stderr)
+	}
+}
+
+// A SELECT that followed stopped at the first fraction. Reading floats instead must not change a division of integers.
+func TestFollowingSelectTakesAFraction(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ sql, late, want string }{
+		{"SELECT * FROM 'F' WHERE ms > 10", `{"ms":12.5,"err":"x"}`, `{"ms":12.5,"err":"x"}`},
+		{"SELECT sum(ms) / count(*) AS mean FROM 'F'", `{"ms":12.5}`, `"mean":12.25`},
+		{"SELECT ms / 5 AS n FROM 'F'", `{"ms":16}`, `{"n":3}`},
+	} {
+		path := file(t, "a.jsonl", `{"ms":12}`+"\n")
+		following := start(t, "query", strings.Replace(c.sql, "'F'", "'"+path+"'", 1), "--follow")
+		appendOnceAnswered(t, following, path, c.late).waitFor(t, c.want, func() bool { return strings.Contains(following.stdout.String(), c.want) })
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -71,6 +72,7 @@ func Once(ctx context.Context, o OnceOptions) (_ Stats, err error) {
 	s := run.newPrivateShard(plan.NewTemporary(run.Graph, o.EndsEarly))
 	out.progress = s.Progress
 	s.Progress.KeepNoResults()
+	s.Progress.Causes, _ = o.Services.(diagnosis.Observer)
 	s.ExchangeBytes = min(s.ExchangeBytes, int64(run.Parallelism)*onceQueueBytes)
 	if err = s.Open(); err == nil {
 		err = s.RunOnce(ctx)

@@ -26,8 +26,8 @@ func (d *csvDecoder) Covers(clone Decoder) bool {
 // Clone returns a decoder with d's options that shares nothing that Decode writes.
 func (d *jsonDecoder) Clone() Decoder {
 	clone := d.over(*d.Empty())
-	clone.sampled, clone.unsampled = d.sampled, slices.Clone(d.unsampled)
-	clone.watch(d.unseen)
+	clone.unsampled = slices.Clone(d.unsampled)
+	clone.setWatch(d.watch)
 	return clone
 }
 

@@ -17,7 +17,7 @@ func TestACloneCannotHideAFieldThatTheSampleLacks(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := newJSONDecoder(schema, nil, timeReader{})
-	d.sampled = true
+	d.watch.NewFields = true
 	if err := d.Decode([]byte(row + "}")); err != nil {
 		t.Fatal(err)
 	}

@@ -33,7 +33,7 @@ func init() {
 			{Name: "comment", Type: spec.String, Example: `"#"`,
 				Doc: "lines that begin with this text are skipped. One that goes on with `Fields:`, as in the W3C logs of IIS and CloudFront, has the column names"},
 			{Name: "extra_field", Type: spec.Enum, Values: []string{firstField, lastField},
-				Doc: "where each row has a field that the column names lack, and that is skipped: `first` for the row names of R, `last` if rows end in a delimiter"},
+				Doc: "where each row has a field that the column names lack: `first` for the row names of R, `last` if rows end in a delimiter"},
 			timeFormatField, zoneField,
 			{Name: "formulas", Type: spec.Enum, Values: []string{escapeFormulas, keepFormulas},
 				Doc: "for sinks: whether to put an apostrophe before text that a spreadsheet would take for a formula. Without it the text is kept, and the first such field draws a warning"},
@@ -82,11 +82,7 @@ type csvOptions struct {
 	header bool
 	lacks  bool // a file can lack columns
 	values textValues
-
-	guessed []spec.Value            // see MarkGuessed
-	watched map[string]notation.Set // see notation.Watch
-	totals  map[string]bool         // see notation.Totals
-	unused  map[string]bool         // see notation.Unused
+	watch  notation.Watch
 
 	comment  string // "" if there are no comments
 	extra    string // firstField, lastField or ""
@@ -107,8 +103,7 @@ func newCSVOptions(cfg spec.Config) (o csvOptions, err error) {
 		csvSyntax: csvSyntax{delimiter: v.Text[0], quotes: !given || quotes.Bool, pads: cfg.Values["null_padding"].Bool},
 		fixed:     v.Set, header: cfg.Get("header").Bool, lacks: cfg.Values["missing_columns"].Bool,
 		comment: cfg.Values["comment"].Text, extra: cfg.Values["extra_field"].Text, formulas: cfg.Values["formulas"].Text,
-		guessed: cfg.Values[guessedOption].Names, watched: notation.Watched(cfg),
-		totals: notation.Totals.Columns(cfg), unused: notation.Unused.Columns(cfg),
+		watch: notation.Watched(cfg),
 	}
 	if decimal := cfg.Values["decimal"].Text; decimal != "" {
 		o.values.decimal = decimal[0]

@@ -2,11 +2,13 @@ package codec
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"math/bits"
 	"slices"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -21,6 +23,7 @@ type csvDecoder struct {
 	emptyRow bool           // all fields of a row can be empty
 	unseen   []notation.Set // watched, by schema column
 	labels   []bool         // totals, by field; nil if none is watched
+	unnamed  []bool         // by field: it has neither name nor column, and is watched for a value
 	scratch  []byte
 }
 
@@ -29,20 +32,25 @@ func newCSVDecoder(schema *columnar.Schema, want []string, o csvOptions) *csvDec
 	order := make([]int, len(schema.Columns))
 	for i := range order {
 		order[i] = i
-		d.unseen = append(d.unseen, o.watched[schema.Columns[i].Name])
+		d.unseen = append(d.unseen, o.watch.Unseen[schema.Columns[i].Name])
 	}
-	d.setOrder(order, nil)
+	d.setOrder(withExtra(d.extra, order, skipped), nil)
 	return d
+}
+
+// withExtra adds the field of the option extra_field to those that have names.
+func withExtra[T any](extra string, fields []T, field T) []T {
+	switch extra {
+	case firstField:
+		return slices.Insert(fields, 0, field)
+	case lastField:
+		return append(fields, field)
+	}
+	return fields
 }
 
 // setOrder sets the mapping from fields to columns.
 func (d *csvDecoder) setOrder(order, absent []int) {
-	switch d.extra {
-	case firstField:
-		order = slices.Insert(order, 0, skipped)
-	case lastField:
-		order = append(order, skipped)
-	}
 	d.order, d.absent = order, absent
 	d.labels = d.labelFields()
 	d.emptyRow = len(order) > 1 || len(order) == 1 && order[0] != skipped // folders can give all columns
@@ -72,6 +80,9 @@ func (d *csvDecoder) row(line []byte) (err error) {
 	if d.isComment(line) {
 		return d.commentError(line)
 	}
+	if d.watch.Verbatim {
+		return d.verbatimRow(line)
+	}
 	if len(line) > 0 && (line[0] == d.delimiter || line[0] <= '"') && d.isWatchedEmptyRow(line) {
 		return notation.ErrEmptyRow
 	}
@@ -93,39 +104,37 @@ func (d *csvDecoder) row(line []byte) (err error) {
 		if next > 0 {
 			text = line[p : next-1]
 		} else if text, isQuoted, next, err = d.field(line, p); err != nil {
-			return fmt.Errorf("field %s: %w", d.fieldName(n), err)
+			return d.badValue(n, text, err)
 		}
-		if n < len(d.labels) && mayBeLabel(text) && d.labels[n] && notation.IsTotal(text) {
+		if n < len(d.labels) && mayBeLabel(text) && d.labels[n] && d.isLabel(text) {
 			return notation.ErrTotal
 		}
 		if n < len(d.order) && d.order[n] != skipped && d.Cols[d.order[n]] != nil {
 			if len(text) > 1 && text[0] == '0' && d.losesZero(d.order[n], text) {
-				return fmt.Errorf("field %s: %s would lose its leading zero as a number", d.fieldName(n), quoted(text))
+				return d.badValue(n, text, fmt.Errorf("%s would lose its leading zero as a number", quoted(text)))
 			}
 			err := d.values.append(d.Cols[d.order[n]], text, isQuoted)
 			if unseen := d.unseen[d.order[n]]; unseen != 0 && unseen.Has(notation.Of(text)) && !slices.Contains(d.values.nulls, string(text)) {
-				if err != nil {
-					err = unseenError(text, err)
-				} else if onlyUnseen == nil {
-					onlyUnseen = fmt.Errorf("field %s: %w", d.fieldName(n), unseenError(text, nil))
-				}
+				onlyUnseen = cmp.Or(onlyUnseen, d.badValue(n, text, unseenError(text)))
 			}
-			if err != nil && d.unused[d.fieldName(n)] {
+			if err != nil && d.watch.Unused[d.fieldName(n)] {
 				err = d.values.append(d.Cols[d.order[n]], bytes.ToValidUTF8(text, []byte("?")), isQuoted)
 			}
 			if err != nil && d.isMissingNumber(d.order[n], text) {
 				err = appendNull(d.Cols[d.order[n]], text)
 			}
 			if err != nil {
-				return fmt.Errorf("field %s: %w", d.fieldName(n), err)
+				return d.badValue(n, text, err)
 			}
+		} else if n < len(d.unnamed) && d.unnamed[n] && !blank(text) {
+			onlyUnseen = &diagnosis.BadValue{Column: positionalName(n), Text: string(text), Cause: unseenError(text)}
 		}
 		p = next
 	}
 	for ; n < len(d.order) && d.pads; n++ {
 		if i := d.order[n]; i != skipped && d.Cols[i] != nil {
 			if err := d.values.append(d.Cols[i], nil, false); err != nil {
-				return fmt.Errorf("field %s: %w", d.fieldName(n), err)
+				return d.badValue(n, nil, err)
 			}
 		}
 	}
@@ -133,7 +142,7 @@ func (d *csvDecoder) row(line []byte) (err error) {
 		return fmt.Errorf("the row has %d fields, not %d; if every row has one more than there are names, set extra_field", n, len(d.order))
 	}
 	if n != len(d.order) {
-		return fmt.Errorf("the row has %s, not %d", count(n, "field"), len(d.order))
+		return diagnosis.FieldCount{Has: n, Needs: len(d.order)}
 	}
 	for _, i := range d.absent {
 		if d.Cols[i] != nil {
@@ -151,17 +160,15 @@ func (d *csvDecoder) fieldName(n int) string {
 	return fmt.Sprint(n + 1)
 }
 
-// count formats n with a singular or plural noun.
-func count(n int, thing string) string {
-	if n == 1 {
-		return "1 " + thing
-	}
-	return fmt.Sprintf("%d %ss", n, thing)
+func (d *csvDecoder) badValue(field int, text []byte, cause error) error {
+	return &diagnosis.BadValue{Column: d.fieldName(field), Text: string(text), Cause: cause}
 }
 
 var (
-	errOpenQuote = errors.New(`the field's opening quote is never closed; double it if it is text, or set quotes: false`)
-	errAfter     = errors.New(`text after the closing quote; double the quotes within the field, or set quotes: false if quotes are text`)
+	errOpenQuote = &diagnosis.Advised{Kind: diagnosis.StrayQuote, Cause: errors.New("the field's opening quote is never closed"),
+		Advice: "double it if it is text, or set quotes: false"}
+	errAfter = &diagnosis.Advised{Kind: diagnosis.StrayQuote, Cause: errors.New("text after the closing quote"),
+		Advice: "double the quotes within the field, or set quotes: false if quotes are text"}
 )
 
 // field reads the field at p. next is the start of the following field, or past the end of the line
@@ -206,4 +213,12 @@ func (d *csvDecoder) unquote(text []byte) []byte {
 	}
 	d.scratch = append(d.scratch, text...)
 	return d.scratch
+}
+
+// count formats n with a singular or plural noun.
+func count(n int, thing string) string {
+	if n == 1 {
+		return "1 " + thing
+	}
+	return fmt.Sprintf("%d %ss", n, thing)
 }

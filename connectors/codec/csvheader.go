@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 
@@ -99,11 +100,12 @@ type csvHeader struct {
 	text      []byte
 	below     int // the number of a later line that has all columns, 0 if there is none
 	delimiter byte
-	names     []string
-	filled    int   // names that are not empty
-	spaced    bool  // a space follows every delimiter
-	order     []int // by field: the schema column, or skipped
-	lacks     []int // schema columns missing from it
+	names     []string // by field, so with an empty one for extra_field
+	several   bool     // the line has more than one field
+	filled    int      // names that are not empty
+	spaced    bool     // a space follows every delimiter
+	order     []int    // by field: the schema column, or skipped
+	lacks     []int    // schema columns missing from it
 	twice     string
 }
 
@@ -111,8 +113,8 @@ type csvHeader struct {
 // some columns are missing.
 func (h *csvHeader) isHeader() bool {
 	found := 0
-	for _, column := range h.order {
-		if column != skipped {
+	for i, column := range h.order {
+		if column != skipped && h.names[i] != "" {
 			found++
 		}
 	}
@@ -148,6 +150,8 @@ func (d *csvDecoder) match(row []byte, line int, delimiter byte) *csvHeader {
 			h.spaced = false
 		}
 	}
+	h.several = len(h.names) > 1
+	h.names = withExtra(d.extra, h.names, "")
 	h.order = slices.Repeat([]int{skipped}, len(h.names))
 	for i, column := range d.Schema.Columns {
 		if at := h.find(column.Name, d.Schema); at >= 0 {
@@ -189,17 +193,41 @@ func (h *csvHeader) find(column string, schema *columnar.Schema) int {
 			return found
 		}
 	}
-	return h.findRepeated(column)
+	if at := h.findRepeated(column); at >= 0 {
+		return at
+	}
+	return h.findUnnamed(column)
 }
+
+// findUnnamed returns the index of the third field for column3, if that has no name, and otherwise -1.
+// If another field is called column3, the name is column3_.
+func (h *csvHeader) findUnnamed(column string) int {
+	n, _ := strconv.Atoi(strings.Trim(column, "column_")) // another name gives 0
+	if n < 1 || n > len(h.names) || h.names[n-1] != "" || column != h.free(positionalName(n-1)) {
+		return -1
+	}
+	return n - 1
+}
+
+// free extends a generated name until no field has it.
+func (h *csvHeader) free(name string) string {
+	for slices.Contains(h.names, name) {
+		name += "_"
+	}
+	return name
+}
+
+func positionalName(field int) string { return fmt.Sprint("column", field+1) }
 
 // findRepeated returns the index of the second field named a for a_1, of the third for a_2, and so on, or -1.
 func (h *csvHeader) findRepeated(column string) int {
-	base, earlier := column[:max(strings.LastIndexByte(column, '_'), 0)], 0
+	numbered := strings.TrimRight(column, "_")
+	base, earlier := column[:max(strings.LastIndexByte(numbered, '_'), 0)], 0
 	for i, name := range h.names {
 		if name == "" || name != base {
 			continue
 		}
-		if earlier > 0 && column == fmt.Sprint(base, "_", earlier) {
+		if earlier > 0 && numbered == fmt.Sprint(base, "_", earlier) && column == h.free(numbered) {
 			return i
 		}
 		earlier++
@@ -236,12 +264,13 @@ func (d *csvDecoder) take(h *csvHeader) error {
 			return d.lacksColumn(h, d.Schema.Columns[i])
 		}
 	}
-	d.delimiter, d.spaced = h.delimiter, h.spaced && len(h.names) > 1
+	d.delimiter, d.spaced = h.delimiter, h.spaced && h.several
 	d.names = nil
-	if len(h.names) > 1 {
+	if h.several {
 		d.names = h.text
 	}
 	d.setOrder(h.order, h.lacks)
+	d.unnamed = d.unnamedFields(h)
 	return nil
 }
 

@@ -65,8 +65,9 @@ func newDebeziumDecoder(schema *columnar.Schema, want, key []string, cfg spec.Co
 	like := &jsonDecoder{connect: true, times: times, base64Decimals: cfg.Values[connectDecimalsField.Name].Text != "number"}
 	d, err := buildDebeziumDecoder(schema, want, key, dates, like)
 	if err == nil {
-		d.row.watch(notation.Watched(cfg))
-		d.flat.watch(notation.Watched(cfg))
+		watch := notation.Watch{Unseen: notation.Watched(cfg).Unseen}
+		d.row.setWatch(watch)
+		d.flat.setWatch(watch)
 	}
 	if encoding := cfg.Values[encodingField.Name]; err == nil && encoding.Text == "avro" {
 		return newAvroFeed(d, schema, key, encoding.Pos)

@@ -29,8 +29,7 @@ func jsonFormat(name string, kinds Kind, summary, doc string) *Format {
 			}
 			d := newJSONDecoder(schema, want, times)
 			d.base64Decimals = cfg.Values[decimalsField.Name].Text == "base64"
-			d.sampled = cfg.Values[guessedOption].Bool
-			d.watch(notation.Watched(cfg))
+			d.setWatch(notation.Watched(cfg))
 			if rows := cfg.Values[rowsField.Name]; rows.Set {
 				return newEnvelopeDecoder(d, rows)
 			}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/millrace/millrace/internal/diagnosis"
 )
 
 // An absent JSON field is null, not an error. But a misspelt name or an extra wrapping object looks
@@ -91,5 +93,5 @@ func (d *jsonDecoder) missing(f *jsonField) error {
 	if !slices.ContainsFunc(d.fields, wasSeen) && len(d.fields) > 1 && len(d.objects[0].unknown()) > 0 {
 		return fmt.Errorf("%s", d.noColumn())
 	}
-	return fmt.Errorf("field %s is missing; declare it %s|null if that is allowed", f.name, f.typ)
+	return diagnosis.NotNullable(fmt.Errorf("field %s is missing", f.name), f.typ)
 }

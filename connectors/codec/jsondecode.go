@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/internal/scalar"
@@ -45,9 +46,9 @@ type jsonDecoder struct {
 	compared int    // the number of known keys when mismatch was computed
 	mismatch string // a warning about a column that no row has
 
-	sampled   bool                    // see MarkGuessed
-	unsampled []string                // fields without a column
-	unseen    map[string]notation.Set // see watch
+	watch     notation.Watch
+	unsampled []string         // fields without a column
+	wholeRow  *columnar.Buffer // of watch.Row, or nil
 }
 
 // jsonField is a wanted column.
@@ -57,7 +58,7 @@ type jsonField struct {
 	shortcut columnar.Kind  // which shortcut reads it; noShortcut for none
 	unit     plausibleRange // of a timestamp
 	zoned    bool           // a time with a zone means what it says, which Debezium's need not
-	unseen   notation.Set   // see watch
+	unseen   notation.Set   // see notation.Watch
 
 	name   string
 	key    string // within its object
@@ -128,7 +129,7 @@ func (d *jsonDecoder) addObject(key string, parent int, entries []columnar.Entry
 
 // wants reports whether a part of the row has a wanted column.
 func (d *jsonDecoder) wants(e columnar.Entry) bool {
-	return e.Column >= 0 && d.Cols[e.Column] != nil || slices.ContainsFunc(e.Entries, d.wants)
+	return e.Column >= 0 && d.Cols[e.Column] != nil && d.Cols[e.Column] != d.wholeRow || slices.ContainsFunc(e.Entries, d.wants)
 }
 
 // Decode implements Decoder.
@@ -156,14 +157,14 @@ func (d *jsonDecoder) document(v []byte) error {
 	}
 	d.row, d.found = d.row+1, 0
 	p, err := d.object(&d.objects[0], v, p)
-	if err != nil && d.unseen != nil {
-		return syntaxBeforeUnseen(v, err)
-	}
 	if err == nil && p < len(v) {
 		err = onlySpace(v, p)
 	}
 	if err == nil && d.found < len(d.fields) {
 		err = d.absent()
+	}
+	if err == nil && d.wholeRow != nil {
+		err = d.keepRow(v)
 	}
 	return err
 }
@@ -190,7 +191,7 @@ func (d *jsonDecoder) object(o *jsonObject, v []byte, p int) (_ int, err error) 
 		} else if f.seen != d.row {
 			if f.shortcut != columnar.Int64 {
 				if end = f.read(v, p); f.unseen != 0 && end > 0 && f.isUnseen(v[p:end]) {
-					return 0, f.wrapError(unseenError(v[p:end], nil))
+					return 0, f.badValue(v[p:end], unseenError(v[p:end]))
 				}
 			} else if n, after := jsonscan.ShortDigits(v, p); endsNumber(v, after) { // as read does
 				f.col.AppendInt64(n)
@@ -245,8 +246,8 @@ func (d *jsonDecoder) parsePart(o *jsonObject, before *layoutPart, v []byte, fro
 	} else if i < skipped {
 		object = &d.objects[^i]
 	} else if !ok && d.isUnseenMember(o, name) {
-		return nil, 0, fmt.Errorf("it has the field %s%s", clipped(strings.TrimPrefix(o.name+"."+string(name), "."), 200), notation.Unseen)
-	} else if !ok && d.sampled && len(d.unsampled) < maxUnsampled {
+		return nil, 0, fmt.Errorf("it has the field %s, %w", clipped(strings.TrimPrefix(o.name+"."+string(name), "."), 200), notation.ErrUnseen)
+	} else if !ok && d.watch.NewFields && len(d.unsampled) < maxUnsampled {
 		d.noteUnsampled(o, name)
 	}
 	return o.layout.learn(before, v[from:p], field, object), p, nil
@@ -261,15 +262,12 @@ func (d *jsonDecoder) member(part *layoutPart, v []byte, p int) (end int, err er
 		f.seen = d.row
 		d.found++
 		if end, err = d.value(f, v, p); err != nil {
-			err = f.wrapError(err)
+			return 0, f.badValue(valueAt(v, p), err)
 		}
-		switch {
-		case f.unseen == 0 || !f.isUnseen(valueAt(v, p)):
-			return end, err
-		case err != nil:
-			return 0, unseenError(nil, err)
+		if f.unseen != 0 && f.isUnseen(v[p:end]) {
+			return 0, f.badValue(v[p:end], unseenError(v[p:end]))
 		}
-		return 0, f.wrapError(unseenError(v[p:end], nil))
+		return end, nil
 	}
 	if o := part.object; o != nil && o.seen != d.row {
 		o.seen = d.row
@@ -282,7 +280,8 @@ func (d *jsonDecoder) member(part *layoutPart, v []byte, p int) (end int, err er
 		if end := jsonscan.Literal(v, p, "null"); end > 0 {
 			return end, nil
 		}
-		return 0, fmt.Errorf("field %s: %s is not an object", o.name, quoted(valueAt(v, p)))
+		value := valueAt(v, p)
+		return 0, &diagnosis.BadValue{Column: o.name, Text: string(value), Cause: fmt.Errorf("%s is not an object", quoted(value))}
 	}
 	if end, err = jsonscan.SkipValue(v, p); err != nil {
 		return 0, at(end, err)
@@ -330,15 +329,15 @@ func (d *jsonDecoder) absent() error {
 	return nil
 }
 
-// wrapError adds the field's name to err.
-func (f *jsonField) wrapError(err error) error {
+// badValue adds the field's name and value to err.
+func (f *jsonField) badValue(value []byte, err error) error {
 	switch {
 	case errors.Is(err, scalar.ErrRange):
 		err = fmt.Errorf("the number is out of range for %s", f.typ)
 	case errors.Is(err, scalar.ErrFraction):
 		err = errors.New("the number has a fraction, but the column is an int64")
 	}
-	return fmt.Errorf("field %s: %w", f.name, err)
+	return &diagnosis.BadValue{Column: f.name, Text: string(value), Cause: err}
 }
 
 // at adds a byte offset to err.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
@@ -119,7 +120,7 @@ func (d *jsonDecoder) null(f *jsonField, v []byte, p int) (int, error) {
 	case end == 0:
 		return p, fmt.Errorf("%s is not %s", quoted(valueAt(v, p)), article(f.typ.Kind))
 	case !f.typ.Nullable:
-		return p, fmt.Errorf("null; declare it %s|null if that is allowed", f.typ)
+		return p, diagnosis.NotNullable(errors.New("null"), f.typ)
 	}
 	f.col.AppendNull()
 	return end, nil

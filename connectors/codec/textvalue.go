@@ -11,6 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/internal/scalar"
@@ -106,7 +107,7 @@ func (r *textValues) fastPath(col *columnar.Buffer, text []byte) bool {
 
 func appendNull(col *columnar.Buffer, text []byte) error {
 	if !col.Type.Nullable {
-		return fmt.Errorf("%s is null; declare it %s|null if that is allowed", quoted(text), col.Type)
+		return diagnosis.NotNullable(fmt.Errorf("%s is null", quoted(text)), col.Type)
 	}
 	col.AppendNull()
 	return nil
@@ -184,14 +185,14 @@ func (r *textValues) scalar(col *columnar.Buffer, text []byte) error {
 
 // numberError says why text is no number, and what makes it one.
 func numberError(text []byte, err error) error {
-	advice := ""
+	cause := fmt.Errorf("%s is %w", quoted(text), err)
 	switch err {
 	case scalar.ErrAmbiguous:
-		advice = ` Set decimal: "." or decimal: "," to the mark before decimals`
+		return &diagnosis.Advised{Kind: diagnosis.AmbiguousNumber, Cause: cause, Advice: `Set decimal: "." or decimal: "," to the mark before decimals`}
 	case scalar.ErrComma:
-		advice = `; if it has a decimal comma, set decimal: ","`
+		return &diagnosis.Advised{Kind: diagnosis.DecimalComma, Cause: cause, Advice: `if it has a decimal comma, set decimal: ","`}
 	case scalar.ErrUnit:
-		advice = `; declare the column as string and strip the rest, as in float(replace(price, "$", ""))`
+		return &diagnosis.Advised{Cause: cause, Advice: `declare the column as string and strip the rest, as in float(replace(price, "$", ""))`}
 	}
-	return fmt.Errorf("%s is %w%s", quoted(text), err, advice)
+	return cause
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/tracecontext"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
@@ -21,9 +22,6 @@ import (
 // targetBytes bounds a batch of large records. Small records reach the row limit first, whose
 // default of 4096 amortises the per-batch cost and keeps the columns in the L2 cache.
 const targetBytes = 4 << 20
-
-// errTombstone is the decode error of a record without a value.
-var errTombstone = errors.New("the record has no value (a tombstone)")
 
 // reader reads one partition. Its batches need not align with fetches.
 type reader struct {
@@ -318,7 +316,7 @@ func (r *reader) takesTombstones() bool {
 
 func (r *reader) decode(ctx context.Context, rec *record.Record) error {
 	if rec.Value == nil && !r.takesTombstones() {
-		return errTombstone
+		return diagnosis.ErrTombstone
 	}
 	if rec.Value == nil && r.undeletable != nil {
 		return r.undeletable

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 )
@@ -140,7 +141,7 @@ func TestSourceReportsBadRows(t *testing.T) {
 		t.Fatal(err)
 	}
 	rows, _ := drain(t, r)
-	want := []string{"0:0", "3:3", `1!{"n": key k: byte 5: the document ends too early`, "2! key k: " + errTombstone.Error()}
+	want := []string{"0:0", "3:3", `1!{"n": key k: byte 5: the document ends too early`, "2! key k: " + diagnosis.ErrTombstone.Error()}
 	if !slices.Equal(rows, want) {
 		t.Fatalf("read %q", rows)
 	}

@@ -37,6 +37,14 @@ const (
 	TooManyElements                                 // the work on arrays exceeds a limit
 )
 
+// The kinds of an Advised error of a decoder.
+const (
+	DecimalComma    Kind = iota + TooManyElements + 1 // a number seems to have a decimal comma
+	AmbiguousNumber                                   // its comma or point could mark decimals or thousands
+	StrayQuote                                        // a quote of CSV does not enclose a field
+	NotUTF8
+)
+
 // Diagnosis is a Kind with its values.
 type Diagnosis struct {
 	Kind Kind
@@ -75,12 +83,3 @@ func Of(err error) Diagnosis {
 // NoteFormulas is a value of CSV's option formulas that no pipeline file can set. The encoder then warns of a formula
 // without its advice for sinks.
 const NoteFormulas = "(note)"
-
-// Advised is an error with advice that only the language of expressions can follow. SQL shows only Cause.
-type Advised struct {
-	Cause  error
-	Advice string
-}
-
-func (e *Advised) Error() string { return e.Cause.Error() + "; " + e.Advice }
-func (e *Advised) Unwrap() error { return e.Cause }

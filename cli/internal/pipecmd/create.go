@@ -274,7 +274,7 @@ func printGuess(w io.Writer, s *infer.Source) {
 		what = "read the schema of " + term.Printable(cmp.Or(s.Name, s.Topic, s.Path))
 	}
 	fmt.Fprintf(w, "%s: %s, %s\n", what, term.Plural(max(len(s.Columns), 1), "column", "columns"), when)
-	for _, note := range s.Notes {
+	for _, note := range s.Notes() {
 		_ = style.Fprint(w, style.Warning("check:"), " ", term.Printable(note), "\n")
 	}
 }

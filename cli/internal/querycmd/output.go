@@ -73,11 +73,6 @@ func reads(source, path string) bool {
 
 func (cmd *command) answer(ctx context.Context, plan *ask.Plan) error {
 	if cmd.asPipeline {
-		err := plan.Rehearse(ctx)
-		cmd.term.Clear()
-		if err != nil {
-			return err
-		}
 		text, err := plan.Pipeline()
 		if err != nil {
 			return err

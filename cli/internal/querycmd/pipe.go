@@ -14,9 +14,10 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/query/infer"
 )
 
-// A pipe that may never end is sampled for this long after its first line, or up to this size.
+// A pipe that may never end is sampled for this long after its first row, or up to this size.
 const (
 	sampleTime  = time.Second
 	sampleBytes = 4 << 20
@@ -138,7 +139,7 @@ func (c *chunks) sample(ctx context.Context) (head []byte, ended bool) {
 				return head, true
 			}
 			head = append(head, chunk...)
-			if enough == nil && bytes.Contains(chunk, []byte("\n")) {
+			if enough == nil && bytes.Contains(chunk, []byte("\n")) && !infer.MayBeHeader(string(head[:bytes.LastIndexByte(head, '\n')])) {
 				enough = time.After(sampleTime)
 			}
 		case <-enough:

@@ -2,6 +2,7 @@ package avro
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/connectors/codec/internal/rows"
 	"github.com/millrace/millrace/connectors/internal/fit"
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/schemas/avroschema"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -317,7 +319,8 @@ func missing(to target, e columnar.Entry) (steps []step) {
 		column := to.schema.Columns[i]
 		s := step{op: opNull, col: to.cols[i], name: column.Name}
 		if !column.Type.Nullable {
-			s.op, s.err = opFail, fmt.Errorf("the record's schema lacks it; declare it %s|null, or set the format's version to one that has a default", column.Type)
+			advice := fmt.Sprintf("declare it %s|null, or set the format's version to one that has a default", column.Type)
+			s.op, s.err = opFail, &diagnosis.Advised{Cause: errors.New("the record's schema lacks it"), Advice: advice}
 		}
 		steps = append(steps, s)
 	}

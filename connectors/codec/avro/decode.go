@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/connectors/codec/internal/rows"
 	"github.com/millrace/millrace/connectors/internal/fit"
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/internal/schemas/avroschema"
 	"github.com/millrace/millrace/operators/columnar"
@@ -171,7 +172,7 @@ func (s *step) wrap(err error) error {
 	if err == nil || s.name == "" {
 		return err
 	}
-	return fmt.Errorf("field %s: %w", s.name, err)
+	return &diagnosis.BadValue{Column: s.name, Cause: err}
 }
 
 func (d *decoder) runNested(s *step) error {

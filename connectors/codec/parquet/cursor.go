@@ -6,6 +6,7 @@ import (
 
 	"github.com/parquet-go/parquet-go/format"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -161,7 +162,7 @@ func (c *cursor) take(out *columnar.Buffer, n int, fault func(i int, err error))
 	}
 	for i, pick := range picks {
 		if err := c.values.fault(pick); err != nil {
-			fault(i, fmt.Errorf("column %s: %w", c.name, err))
+			fault(i, &diagnosis.BadValue{Column: c.name, Cause: err, InColumn: true})
 		}
 	}
 }

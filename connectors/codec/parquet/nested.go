@@ -3,6 +3,7 @@ package parquet
 import (
 	"fmt"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -122,7 +123,7 @@ func (a *jsonAssembler) read(out *columnar.Buffer, row *nestedRow) {
 	}
 	out.AppendNull()
 	if !out.Type.Nullable {
-		row.fail(0, fmt.Errorf("column %s: %w", a.name, checkNull(out.Type)))
+		row.fail(0, &diagnosis.BadValue{Column: a.name, Cause: checkNull(out.Type), InColumn: true})
 	}
 }
 
@@ -163,7 +164,7 @@ func (a *jsonAssembler) appendLeaf(dst []byte, row *nestedRow) []byte {
 	pick, texts := c.picks[c.at], c.values.typed
 	c.at++
 	if err := c.values.fault(pick); err != nil {
-		row.fail(0, fmt.Errorf("column %s: %w", a.name, err))
+		row.fail(0, &diagnosis.BadValue{Column: a.name, Cause: err, InColumn: true})
 		had := len(dst)
 		dst = c.values.appendStored(dst, int(pick))
 		row.bytes += len(dst) - had

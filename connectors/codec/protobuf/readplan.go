@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/connectors/codec/internal/rows"
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -261,7 +262,7 @@ func nulls(e columnar.Entry, cols []*columnar.Buffer, why string) read {
 	if e.Column >= 0 {
 		col := cols[e.Column]
 		if !col.Type.Nullable {
-			return fail(fmt.Errorf("%s; declare it %s|null if that is allowed", why, col.Type))
+			return fail(diagnosis.NotNullable(errors.New(why), col.Type))
 		}
 		return func([]value) error { col.AppendNull(); return nil }
 	}

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
@@ -154,7 +155,7 @@ func Text(col *columnar.Buffer, text []byte) error {
 // Null appends a null to a column that allows it.
 func Null(col *columnar.Buffer) error {
 	if !col.Type.Nullable {
-		return fmt.Errorf("null; declare it %s|null if that is allowed", col.Type)
+		return diagnosis.NotNullable(errors.New("null"), col.Type)
 	}
 	col.AppendNull()
 	return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -23,8 +24,13 @@ const (
 	describedExtensions = 8 // further ones, each for being the first with its extension
 )
 
-var errNoSchema = &connectors.SetupError{Problem: "it holds no schema, as Parquet and Avro files do",
-	Fix: "if it is text, download it, run `millrace create` on the copy, and replace `file:` with this URL under `s3:`"}
+var errNoSchema = noSchemaError{&connectors.SetupError{Problem: diagnosis.ErrNoSchema.Error(),
+	Fix: "if it is text, download it, run `millrace create` on the copy, and replace `file:` with this URL under `s3:`"}}
+
+// noSchemaError is a SetupError that a query can recognize, to guess the columns instead.
+type noSchemaError struct{ *connectors.SetupError }
+
+func (e noSchemaError) Unwrap() []error { return []error{e.SetupError, diagnosis.ErrNoSchema} }
 
 // Describe returns the format of the objects, and a schema that reads those of all ages, with the columns in their
 // folders' names. narrowed is set if the source needs that pattern in place of p, to pass over other objects.

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -180,5 +181,5 @@ func Hint(text []byte, err error) error {
 	if utf8.Valid(text) {
 		return err
 	}
-	return fmt.Errorf("%w; if the file is in another encoding, name it at the source, such as encoding: windows-1252", err)
+	return &diagnosis.Advised{Kind: diagnosis.NotUTF8, Cause: err, Advice: "if the file is in another encoding, name it at the source, such as encoding: windows-1252"}
 }

@@ -130,7 +130,7 @@ func (b *Builder) senders(chains int) int {
 func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 	c := &chain{head: f.Head, lastBarrier: columnar.MinTime, ports: map[plan.Port]*port{}, clock: &stopwatch.Task{}, reached: monitor.NewGauge(), fails: &failureSink{
 		routes: map[*dsl.Node]*port{}, stats: b.env.Progress.Node, rows: map[*dsl.Node]*errorRows{}, hide: b.env.Plan.Graph.Hide,
-		recent: b.env.Progress.Rejections(), link: b.link, rebuild: b.env.Failures, empty: b.empty,
+		recent: b.env.Progress.Rejections(), link: b.link, rebuild: b.env.Failures, empty: b.empty, causes: b.env.Progress.Causes,
 	}}
 	c.late, c.lose = lateRows{head: f.Head, pauses: &b.pauses, total: &b.env.Progress.LateRows, file: b.env.Plan.Graph.Path}, b.env.Progress.LoseInEpoch
 	if f.Head.Kind != dsl.Source {

@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/spans"
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -31,6 +32,7 @@ type failureSink struct {
 	dropped   map[*dsl.Node]*monitor.Lost // since the last barrier
 	spans     *spans.Task
 	hide      func(string) string // dsl.Graph.Hide
+	causes    diagnosis.Observer  // can be nil
 	recent    *monitor.Rejections
 	read      liveRead
 	originals *originals
@@ -204,6 +206,9 @@ func (s *failureSink) take(node *dsl.Node, cause error, at string, redriven *red
 	r.depth = max(r.depth, s.depth+1)
 	if r.cols[0].Len() == 0 {
 		s.order = append(s.order, node)
+	}
+	if s.causes != nil {
+		s.causes.RowFailed(text, cause)
 	}
 	r.cols[0].AppendString(node.Name)
 	r.cols[1].AppendString(text)

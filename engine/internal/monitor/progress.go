@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/lag"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -25,7 +26,8 @@ import (
 // Progress holds what one shard adds to Stats. Tasks update it per batch, and the coordinator per epoch.
 type Progress struct {
 	*worker
-	Life Lifecycle
+	Life   Lifecycle
+	Causes diagnosis.Observer // nil except in a query
 
 	Watermark, CommitMedian atomic.Int64
 	Commits, Aborts, RowsIn atomic.Int64

@@ -88,8 +88,8 @@ type Summary struct {
 //
 //  1. A column has the same type in every answer. Codes such as 007 are text.
 //  2. A row fails if a value does not fit, or if it has a notation or a member that could have changed the guess.
-//  3. Such rows join the sample, and the query starts again. An answer that is too large to take back is rehearsed.
-//  4. The time and the decimal mark also depend on columns that the query does not read. If in doubt, it surveys those.
+//  3. The first such row ends the run. A survey of the input then gives the final guess, and the query runs once more.
+//  4. So it does before an answer grows too large to take back. A doubt that no row would report leads to the survey at once.
 //  5. A query that follows or reads a pipe may be unable to start again. It fails only values that do not fit or would be altered.
 //
 // The plan of a SELECT has no source itself. It has a plan for each of its inputs, and one graph with the steps of all.
@@ -110,12 +110,12 @@ type Plan struct {
 	piped    bool          // the query runs, and one of its inputs is a pipe
 	notes    []string      // those that hold whatever the guess is
 	nullable []string      // the columns of a sink that rows were found to lack
-	final    bool          // only a value that does not fit changes the guess
-	surveys  bool          // see survey
-	surveyed bool          // survey has seen all of the input, or cannot
+	wholeRow string        // see showAsWritten
 	readsAll bool          // no source may skip rows that the filters would drop
 
-	lookFurther func(context.Context) error // guesses source from more of the input; valid only while the plan is made
+	facts    *infer.Survey // nil before a survey
+	surveyed int64         // how many rows that could read
+	refusal  error         // why the query does not work with the guess that fits all rows; see correct
 
 	// These are set by build.
 	declared *infer.Source                 // source with the query's types, and the parts of records
@@ -159,14 +159,11 @@ func Files(ctx context.Context, q Query, env Env) (*Plan, error) {
 }
 
 func (p *Plan) openFiles(ctx context.Context) error {
-	q := p.q
-	return p.guess(ctx, func(ctx context.Context, thorough bool) (*infer.Source, error) {
-		s, err := infer.FilesForQuery(ctx, connectors.Env{Logger: p.env.Logger}, q.Source, p.hints(), thorough)
-		if err != nil || p.readsOnlyHead() && !thorough {
-			return s, err
-		}
-		return s.Scanned(ctx, p.scanLimit())
-	})
+	s, err := infer.FilesForQuery(ctx, connectors.Env{Logger: p.env.Logger}, p.q.Source, p.hints(), p.env.Thorough)
+	if err != nil {
+		return p.blameOptions(err)
+	}
+	return p.guess(ctx, s)
 }
 
 func onlyForTopics(q Query) error {
@@ -182,7 +179,6 @@ func onlyForTopics(q Query) error {
 // ReadFrom makes the plan read a pipe in place of a file that holds its beginning.
 func (p *Plan) ReadFrom(pipe, file string) error {
 	for _, in := range p.inputs() {
-		in.final = true
 		in.piped = !p.env.Thorough
 		if in.q.Source == file {
 			in.pipe = pipe
@@ -196,22 +192,27 @@ func (p *Plan) Schema() *columnar.Schema { return p.chain.Answer }
 
 // spell returns a parameter as the user would write it. value is "" for a switch.
 func (p *Plan) spell(name, value string) string {
+	if name == "schema" && p.several {
+		value = p.name + "." + value
+	}
 	switch {
 	case !p.env.Flags:
 		return name + "=" + cmp.Or(value, "true")
 	case value == "":
 		return "--" + name
+	case name == "header":
+		return "--header=" + value
 	}
 	return "--" + name + " " + shell.Quote(value)
 }
 
 // spellTypes returns the parameter schema for some of the source's columns, each as NAME: TYPE.
 func (p *Plan) spellTypes(types ...string) string {
-	prefix := ""
+	separator := ", "
 	if p.several {
-		prefix = p.name + "."
+		separator += p.name + "."
 	}
-	return p.spell("schema", prefix+strings.Join(types, ", "+prefix))
+	return p.spell("schema", strings.Join(types, separator))
 }
 
 // inputs returns the plans that read a source.

@@ -6,17 +6,17 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
-	"github.com/apache/arrow-go/v18/arrow/array"
-
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/diagnosis"
+	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
 )
 
 // parameters has the parameter behind each step of a chain.
@@ -31,58 +31,15 @@ const shownRunes = 300
 // hiddenKey matches the column by which a compacted topic is a table, in a row's JSON.
 var hiddenKey = regexp.MustCompile(`,"record_key_bytes_*":"[^"]*"`)
 
-// onlyUnseen matches the cause of a row that has failed only for its notation.
-var onlyUnseen = regexp.MustCompile(`(^|: )it has .*` + notation.Unseen)
-
-// numberAdvice matches the decoder's advice on a number, which a corrected guess makes needless.
-var numberAdvice = regexp.MustCompile(`(; if it has a decimal comma|; declare the column as| Choose the decimal mark).*`)
-
-// failedKey matches the key in the expression of a field of logfmt.
-var failedKey = regexp.MustCompile(`\(\?:\^\| \)([^=]+)=`)
-
-// These match the SQL that the cause of a failed row quotes.
-var (
-	failedCast  = regexp.MustCompile(`(?i)\(in (cast\b.*|.*::[\w ]+(\([\d, ]+\))?(\[\])?)\)$`)
-	failedGroup = regexp.MustCompile(`(?i)\(in \w+_agg\(`)
-)
-
-// errorRow is a row of dsl.ErrorSchema.
-type errorRow struct {
-	batch *columnar.Batch
-	row   int32
-}
-
-// text returns "" for null.
-func (e errorRow) text(column string) string {
-	values := e.batch.Cols[dsl.ErrorSchema.Index(column)]
-	if values.IsNull(int(e.row)) {
-		return ""
-	}
-	if raw, ok := values.(*array.Binary); ok {
-		return raw.ValueString(int(e.row))
-	}
-	return values.ValueStr(int(e.row))
-}
-
-// decodes reports whether the row has failed only for its notation.
-func (e errorRow) decodes() bool {
-	cause := e.text("cause")
-	return strings.Contains(cause, notation.Unseen) && onlyUnseen.MatchString(cause) // the first test is much faster
-}
-
 // takeErrors gives each error row to the plan that has its node.
 func (r *run) takeErrors(b *columnar.Batch) error {
-	rows := map[*run][]int32{}
 	for row := range b.Selected() {
-		owner := r.ownerOf(errorRow{b, row}.text("node"))
-		rows[owner] = append(rows[owner], row)
-	}
-	for _, in := range r.readers {
-		if err := in.failed(b, rows[in]); err != nil {
+		e := r.causes.take(b, row)
+		if err := r.ownerOf(e.text("node")).failed(e); err != nil {
 			return err
 		}
 	}
-	return r.failed(b, rows[r])
+	return nil
 }
 
 func (r *run) ownerOf(node string) *run {
@@ -98,133 +55,54 @@ func (r *run) ownerOf(node string) *run {
 	return r
 }
 
-// failed handles error rows: it corrects the guess, skips them, or ends the query.
-func (r *run) failed(b *columnar.Batch, rows []int32) error {
-	var first errorRow
-	var misfits []errorRow
-	fits := false   // some row has decoded, so that skipping errors would not leave it out
-	unseen := false // some row may only have failed for its notation
-	for _, row := range rows {
-		e := errorRow{b, row}
-		if r.last != nil && !e.precedes(*r.last) {
-			continue
-		}
-		if r.q.Records && r.isTombstone(e) {
-			r.tombstones++
-			continue
-		}
-		if r.source != nil && slices.Contains(r.source.NonRows, e.text("raw")) {
-			continue // a note of the guess names them
-		}
-		if e.text("cause") == notation.ErrEmptyRow.Error() {
-			r.note("rows in which every field is empty are left out")
-			continue
-		}
-		if e.text("cause") == notation.ErrTotal.Error() {
-			if err := r.metLabel(e); err != nil {
-				return err
-			}
-			continue
-		}
-		r.summary.Skipped++
-		if first.batch == nil {
-			first = e
-		}
-		fits = fits || e.decodes()
-		unseen = unseen || r.unseen != nil && strings.Contains(e.text("cause"), notation.Unseen)
-		if r.mayCorrectGuess(e) {
-			misfits = append(misfits, e)
-		}
-	}
-	if first.batch == nil {
+// failed handles an error row: it has the guess corrected, leaves the row out, or ends the query.
+func (r *run) failed(e errorRow) error {
+	switch bad := e.badValue(); {
+	case r.last != nil && !e.precedes(*r.last):
 		return nil
-	}
-	changed, cause, refusal := r.correctGuess(misfits)
-	if mixed, ok := errors.AsType[mixedNumbers](refusal); ok {
-		return mixed.error
-	}
-	if fits && refusal != nil && !errors.Is(refusal, errKeepGuess) { // as if the sample had the row
-		return refusal
-	}
-	if r.next == nil && unseen && (r.q.SkipErrors && fits || !r.q.SkipErrors && refusal == nil) {
-		r.next = r.withFinalGuess()
-	}
-	if r.next != nil && !r.whole.readsPipe() && r.out.Discard() {
-		if changed != nil {
-			r.next.notef("the guess is changed to %s, because of %s", strings.Join(changed, ", "), numberAdvice.ReplaceAllString(r.describe(cause), ""))
+	case r.q.Records && errors.Is(e.cause, diagnosis.ErrTombstone):
+		r.tombstones++
+		return nil
+	case bad != nil && r.source != nil && r.source.LeavesOut(bad): // a finding names such rows
+		return nil
+	case errors.Is(e.cause, notation.ErrTotal):
+		return r.metLabel(e)
+	case errors.Is(e.cause, notation.ErrEmptyRow):
+		r.note("rows in which every field is empty are left out")
+		if r.surveyed > 0 {
+			return nil
 		}
-		return errRefit
+		return r.surprised(r.rowsNeeded()) // unless every column turns out to have gaps
+	case r.mayCorrectGuess(e):
+		if err := r.surprisedByRow(e); err != nil {
+			return err
+		}
 	}
-	if r.env.Session != nil {
-		return question.Errorf(BadRow, "%s; %s", r.describe(first), r.remedy(first, changed))
-	}
-	if !r.q.SkipErrors {
-		return question.Errorf(BadRow, "%s; %s, or skip such rows with %s", r.describe(first), r.remedy(first, changed), r.spell("skip-errors", ""))
-	}
-	if r.firstSkipped == "" {
-		r.firstSkipped = r.describe(first)
+	r.summary.Skipped++
+	switch {
+	case r.refusal != nil && errors.Is(e.cause, notation.ErrUnseen): // as if the sample had the row
+		return r.refusal
+	case r.env.Session != nil:
+		return question.Errorf(BadRow, "%s; %s", r.describe(e), r.remedy(e))
+	case !r.q.SkipErrors:
+		return question.Errorf(BadRow, "%s; %s, or skip such rows with %s", r.describe(e), r.remedy(e), r.spell("skip-errors", ""))
+	case r.firstSkipped == "":
+		r.firstSkipped = r.describe(e)
 	}
 	return nil
 }
 
-// mayCorrectGuess reports whether a failed row is worth another guess.
+// mayCorrectGuess reports whether another guess could fit a row. None fits bad syntax.
 func (r *run) mayCorrectGuess(e errorRow) bool {
-	if r.source == nil || !r.source.Guessed() || r.refits <= 0 || e.text("node") != r.name || e.text("raw") == "" {
+	switch bad := e.badValue(); {
+	case e.text("node") != r.name || !r.maySurvey(question.NoLimit) || e.advice() == diagnosis.StrayQuote:
 		return false
+	case errors.Is(e.cause, notation.ErrUnseen), e.advice() == diagnosis.NotUTF8:
+		return true
+	case bad != nil:
+		return !r.source.IsNoNumber(bad)
 	}
-	return !r.q.SkipErrors || r.misfits.Add(r.source, e.text("raw")) || e.decodes()
-}
-
-// correctGuess sets next to a plan that fits some rows, or to nil. It returns what refit does, and a row that has
-// caused the change. A row that is rightly skipped must not hide another, so with SkipErrors each gets its own try.
-func (r *run) correctGuess(misfits []errorRow) (changed []string, cause errorRow, refusal error) {
-	r.next = nil
-	if misfits == nil {
-		return nil, cause, nil
-	}
-	var rows [][]byte
-	for _, e := range misfits {
-		rows = append(rows, []byte(e.text("raw")))
-	}
-	r.next, changed, refusal = r.refit(r.whole, rows)
-	if !r.q.SkipErrors || len(rows) == 1 || changed == nil && refusal == nil {
-		return changed, misfits[0], refusal
-	}
-	const maxTries = 20 // each takes a whole guess
-	for i, row := range rows[:min(len(rows), maxTries)] {
-		next, types, _ := r.refit(r.whole, [][]byte{row})
-		if next != nil && refusal != nil {
-			r.next = next
-			return types, misfits[i], nil
-		}
-		if types != nil {
-			return changed, misfits[i], nil
-		}
-	}
-	return changed, misfits[0], refusal
-}
-
-// withFinalGuess returns the whole plan, in which no row of this input fails only for its notation.
-func (r *run) withFinalGuess() *Plan {
-	in := *r.Plan
-	in.final = true
-	if next := r.whole.with(&in); next.build() == nil {
-		return next
-	}
-	return nil
-}
-
-func (p *Plan) readsPipe() bool {
-	return slices.ContainsFunc(p.inputs(), func(in *Plan) bool { return in.pipe != "" })
-}
-
-func (e errorRow) precedes(p position) bool {
-	offset, _ := strconv.ParseInt(e.text("offset"), 10, 64)
-	return e.text("split") == p.split && offset <= p.offset
-}
-
-func (r *run) isTombstone(e errorRow) bool {
-	return e.text("node") == r.name && e.text("raw") == "" && strings.Contains(e.text("cause"), "tombstone")
+	return infer.IsShortRow(e.cause)
 }
 
 // describe returns where and why a row has failed.
@@ -253,65 +131,77 @@ func (r *run) describe(e errorRow) string {
 	} else if r.file != nil {
 		parts = append(parts, step)
 	}
-	cause := strings.Replace(e.text("cause"), notation.Unseen, "", 1)
-	if e.text("node") == r.stepPrefix()+question.FieldsStep { // the guard of ExprFor names its field
-		cause, _, _ = strings.Cut(cause, ` (in "regex_match(`)
+	cause := e.cause.Error()
+	if fault, ok := errors.AsType[*expr.Fault](e.cause); ok && e.text("node") == r.stepPrefix()+question.FieldsStep {
+		cause = fault.Msg // the user has not written its expression
+	} else if r.source != nil && e.text("node") == r.name { // the decoder's advice is for a pipeline file
+		cause = diagnosis.WithoutAdvice(e.cause).Error()
 	}
-	if r.sink() != nil { // its pipeline declares the columns
-		cause, _, _ = strings.Cut(cause, "; declare it ")
-	}
-	if r.source != nil && r.source.Guessed() { // the decoder's advice is for a pipeline file
-		comma := r.spell("input-option", "decimal=,")
-		cause = strings.NewReplacer(
-			`set decimal: ","`, "add "+comma,
-			`Set decimal: "." or decimal: "," to the mark before decimals`, "Choose the decimal mark with "+r.spell("input-option", "decimal=.")+" or "+comma,
-			"set quotes: false", "add "+r.spell("input-option", "quotes=false"),
-		).Replace(cause)
-	}
-	return strings.Clone(strings.Join(append(parts, cause), ": "))
+	return r.graph.Hide(strings.Clone(strings.Join(append(parts, cause), ": ")))
 }
 
-// remedy returns what to do about a row. changed lists types that would fit it.
-func (r *run) remedy(e errorRow, changed []string) string {
+// remedy returns what to do about a row.
+func (r *run) remedy(e errorRow) string {
 	step, ours := strings.CutPrefix(e.text("node"), r.stepPrefix())
+	fault, _ := errors.AsType[*expr.Fault](e.cause)
 	switch {
-	case changed != nil:
-		return "ask again with " + r.spellTypes(changed...)
-	case r.selection != nil && strings.Contains(e.text("cause"), "; "): // it has its own advice
+	case r.selection != nil && (fault == nil || diagnosis.Of(fault).Kind == diagnosis.TooManyElements):
 		return "correct the query"
-	case r.selection != nil && failedCast.MatchString(e.text("cause")):
+	case r.selection != nil && r.sql.casts:
 		return "guard the expression with CASE or TRY_CAST"
-	case r.selection != nil && e.text("split") == "" && failedGroup.MatchString(e.text("cause")):
-		return "use smaller groups"
 	case r.selection != nil:
 		return "guard the expression with CASE"
 	case ours && step != question.FieldsStep:
 		return "put the expression in try(…) to get null"
 	case r.source == nil:
 		return "correct " + r.q.Source
-	case r.isTombstone(e):
+	case errors.Is(e.cause, diagnosis.ErrTombstone):
 		return "leave out tombstones with " + r.spell("records", "")
 	case r.sink() != nil:
 		return startOver
-	case step == question.FieldsStep:
+	case ours:
 		name := "NAME"
-		if m := failedKey.FindStringSubmatch(e.text("cause")); m != nil {
-			name = m[1]
+		for _, c := range r.declared.Columns {
+			if fault != nil && strings.HasSuffix(fault.Text, c.Expr) {
+				name = c.Name()
+			}
 		}
 		return "set its type with " + r.spellTypes(name+": string") + " and convert the values"
-	case r.topic == nil && r.source.Guessed() && strings.Contains(e.text("cause"), "UTF-8"):
-		return "name the encoding, as in " + r.spell("input-option", "encoding=windows-1252")
 	}
-	for _, c := range r.declared.Columns {
-		if cause := e.text("cause"); strings.Contains(cause, "field "+c.Name()+": ") || strings.Contains(cause, "column "+c.Name()+": ") {
-			return "set the type with " + r.spellTypes(c.Name()+": "+r.anyValue()) + " and convert the values"
-		}
+	return r.decodingRemedy(e)
+}
+
+// decodingRemedy is remedy for a row that the source could not decode.
+func (r *run) decodingRemedy(e errorRow) string {
+	option := func(text string) string { return r.spell("input-option", text) }
+	switch e.advice() {
+	case diagnosis.NotUTF8:
+		return "name the encoding, as in " + option("encoding=windows-1252")
+	case diagnosis.StrayQuote:
+		return "if quotes are text, add " + option("quotes=false")
+	case diagnosis.DecimalComma:
+		return "if it has a decimal comma, add " + option("decimal=,")
+	case diagnosis.AmbiguousNumber:
+		return "choose the decimal mark with " + option("decimal=.") + " or " + option("decimal=,")
 	}
-	var has, needs int
-	if n, _ := fmt.Sscanf(e.text("cause"), "the row has %d %s not %d", &has, new(string), &needs); n == 3 && has < needs {
-		return "read short rows with " + r.spell("input-option", "null_padding=true")
+	if fields, ok := errors.AsType[diagnosis.FieldCount](e.cause); ok && fields.Has < fields.Needs {
+		return "read short rows with " + option("null_padding=true")
 	}
-	return "correct the input"
+	bad := e.badValue()
+	if bad == nil {
+		return "correct the input"
+	}
+	if r.source.IsLabelForTime(bad) {
+		return "if it holds totals, add " + option("totals=true")
+	}
+	if t, ok := r.source.TypeWith(bad); ok && t.Values() != r.anyValue() && !r.declares(bad.Column, t) {
+		return "ask again with " + r.spellTypes(bad.Column+": "+t.Values())
+	}
+	return "set the type with " + r.spellTypes(bad.Column+": "+r.anyValue()) + " and convert the values"
+}
+
+func (p *Plan) declares(column string, t columnar.Type) bool {
+	return slices.ContainsFunc(p.declared.Columns, func(c *infer.Column) bool { return c.Name() == column && c.Type.Values() == t.Values() })
 }
 
 // noteLosses names all rows that are not in the answer for another reason than the query.

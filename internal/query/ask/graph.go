@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/notation"
@@ -227,33 +226,30 @@ func (p *Plan) configure(n *dsl.Node) error {
 			"run the pipeline with a topic sink, and query that as PIPELINE:NAME", n.Name, n.Verb)
 	}
 	if p.source != nil && p.source.Guessed() {
-		p.checkGuessIn(n.Format.Config)
+		p.watch().Apply(n.Format.Config)
 	}
 	return nil
 }
 
-// checkGuessIn makes the decoders of a format report what the guess does not cover.
-func (p *Plan) checkGuessIn(format spec.Config) {
-	watched := maps.Clone(p.unseen)
-	if watched == nil {
-		watched = maps.Clone(p.altered)
-		var guessed []string
+// watch returns what the decoders must report, because the guess does not cover it.
+func (p *Plan) watch() notation.Watch {
+	w := notation.Watch{Unseen: maps.Clone(p.unseen), EmptyRows: p.source.LeavesOutEmptyRows(), Row: p.wholeRow}
+	if w.Unseen == nil {
+		w.Unseen = maps.Clone(p.altered)
 		whole := p.showsAll()
 		for _, c := range p.guessedColumns() {
 			if !p.skips(c) && !p.useOf(c).OnlyQuantity() { // or 007 is 7
-				guessed = append(guessed, c.Name())
+				w.Guessed = append(w.Guessed, c.Name())
 			}
 			whole = whole || p.usesWhole(c.Path[:len(c.Path)-1])
 		}
-		codec.MarkGuessed(format, guessed, whole)
+		w.NewFields = whole && p.wholeRow == ""
 	}
-	p.markForTotals(format)
-	if p.source.LeavesOutEmptyRows() {
-		watched[""] |= notation.Missing
+	if p.source.HasEmptyField() && p.showsAll() {
+		w.Unseen[""] |= notation.Member
 	}
-	if len(watched) > 0 {
-		notation.Watch(format, watched)
-	}
+	p.watchTotals(&w)
+	return w
 }
 
 // Component plans a query of a component in a pipeline file, whose name is q.Source and which holds text.

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -18,37 +17,32 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-var errKeepGuess = errors.New("the better guess would change the question")
-
-// mixedNumbers is the error of a query whose numbers have no common type, as with two decimal marks. Skipping some
-// would leave it to the sample which of them count.
-type mixedNumbers struct{ error }
-
-// guess sets the source and builds the plan. It looks beyond the sample if the query does not fit that.
-func (p *Plan) guess(ctx context.Context, sample func(ctx context.Context, thorough bool) (*infer.Source, error)) (err error) {
-	if p.source, err = sample(ctx, p.env.Thorough); err != nil {
-		if errors.As(err, new(*json.SyntaxError)) {
-			return fmt.Errorf("%w; if it is not JSON, name its format, as in %s", err, p.spell("input-format", "csv"))
-		}
-		return p.blameOptions(err)
+// guess builds the plan for a source.
+func (p *Plan) guess(ctx context.Context, s *infer.Source) error {
+	p.source = s
+	if err := p.settle(ctx); err != nil || !p.env.Thorough || !s.Guessed() {
+		return p.explainRefusal(err)
 	}
-	p.lookFurther = func(ctx context.Context) (err error) {
-		if p.topic == nil {
-			return p.survey(ctx, quickRows)
-		}
-		p.source, err = sample(ctx, true)
+	if err := p.source.Check(ctx); err != nil {
 		return err
 	}
-	if err = p.build(); p.maySettle(err) || p.valueless() != nil || p.needsDecimalMark() {
-		if err := p.lookFurther(ctx); err != nil {
-			return err
-		}
-		err = p.build()
-	}
+	return p.build()
+}
+
+// explainRefusal adds to the error of a plan what the guesses have to do with it.
+func (p *Plan) explainRefusal(err error) error {
 	switch fault, _ := errors.AsType[*Error](err); {
 	case fault == nil:
+	case p.selection != nil:
+		for _, in := range p.inputs() {
+			if why := in.whyRefused(fault); why != "" {
+				fault.Message += why
+				break
+			}
+		}
 	case fault.Rule != "unknown-column":
-		p.explain(fault)
+		why := p.whyGuessed(fault)
+		fault.Message += why
 	case p.source.Format == "lines" && p.source.Columns != nil: // the compiler has seen only those that are named
 		fault.Message = p.logFields(fault.Fact)
 	default:
@@ -57,8 +51,11 @@ func (p *Plan) guess(ctx context.Context, sample func(ctx context.Context, thoro
 	return err
 }
 
-// blameOptions returns an error in the source's declaration as one in the query's options, if it has any.
+// blameOptions returns an error of the guess as one in the query's options, if they can be its cause.
 func (p *Plan) blameOptions(err error) error {
+	if errors.As(err, new(*json.SyntaxError)) {
+		return fmt.Errorf("%w; if it is not JSON, name its format, as in %s", err, p.spell("input-format", "csv"))
+	}
 	fault, _ := errors.AsType[*spec.Error](err)
 	if faults, ok := errors.AsType[spec.Errors](err); ok {
 		fault = faults[0]
@@ -78,24 +75,21 @@ func (p *Plan) reads(c *infer.Column) bool { return p.names(c.Name()) || p.menti
 
 // skips reports whether the query would rather leave out the rows that do not fit a column, than read it as text.
 func (p *Plan) skips(c *infer.Column) bool {
-	return p.q.SkipErrors && !p.surveys && p.useOf(c)&(question.Computed|question.Sorted) != 0
+	return p.q.SkipErrors && p.computesWith(c)
+}
+
+func (p *Plan) computesWith(c *infer.Column) bool {
+	return p.useOf(c)&(question.Computed|question.Sorted) != 0
 }
 
 // maySettle reports whether rows outside the sample could remove an error of the query.
 func (p *Plan) maySettle(err error) bool {
 	fault, _ := errors.AsType[*Error](err)
-	if fault == nil || p.source == nil || !p.source.Partial() || !p.source.HasNotations() {
+	if fault == nil || p.source.Settled() {
 		return false
 	}
 	lacksTime := fault.Param == "time" && p.q.Time == ""
-	return lacksTime || fault.Rule == "type-mismatch" || fault.Rule == "unknown-column" && p.source.Format != "csv"
-}
-
-// needsDecimalMark reports whether the query's numbers depend on columns that its run may not read.
-func (p *Plan) needsDecimalMark() bool {
-	return p.source.Partial() && slices.ContainsFunc(p.source.Columns, func(c *infer.Column) bool {
-		return c.EitherMark && p.reads(c)
-	})
+	return lacksTime || fault.Rule == "type-mismatch" || fault.Rule == "unknown-column" && (p.source.Format != "csv" || p.source.HasEmptyField())
 }
 
 // whyUnknown returns what the guess adds to the error of an unknown column, or "".
@@ -104,7 +98,7 @@ func (p *Plan) whyUnknown(fault *Error) string {
 	case p.source.Partial() && p.source.Format == "json":
 		name := cmp.Or(diagnosis.Of(fault).Name, "NAME")
 		return "; if only rows outside the sample have it, add " + p.spellTypes(name+": TYPE")
-	case p.source.Format == "csv" && p.q.Header == "" && p.source.Columns[0].Name() == "column1":
+	case p.source.Format == "csv" && p.q.Header == "" && !p.source.HasHeader():
 		return "; if the first line has the names, add " + p.spell("header", "")
 	}
 	return ""
@@ -155,7 +149,7 @@ func (p *Plan) guessedTypes(timed bool) (types []columnar.Column) {
 			}
 		}
 	}
-	if s.Partial() && s.HasNotations() && !p.final && !p.env.Follow {
+	if (!s.Settled() || p.refusal != nil) && s.HasNotations() && !s.Live {
 		p.unseen = unseen
 	}
 	return types
@@ -185,23 +179,19 @@ func (p *Plan) setsType(c *infer.Column) bool {
 
 // guessesTime reports whether the answer may depend on a guess of the time that the query can still change.
 func (p *Plan) guessesTime() bool {
-	calls := Query{Compute: p.q.Compute}
-	timed := p.q.From+p.q.To+p.q.Window != "" || calls.Mentions("first") || calls.Mentions("last")
-	return timed && p.source != nil && p.q.Time == "" && !p.env.Follow
+	return p.mayUseTime() && p.source != nil && p.q.Time == "" && !p.env.Follow
 }
 
-// explain adds to an error what the guess has to do with it.
-func (p *Plan) explain(fault *Error) {
-	why := p.whyGuessed(fault)
-	if strings.Contains(why, infer.BothMarks) { // the conversion that it advises would skip every decimal comma
-		fault.Message = fault.Fact
-	}
-	fault.Message += why
+func (p *Plan) mayUseTime() bool {
+	calls := Query{Compute: p.q.Compute}
+	return p.q.From+p.q.To+p.q.Window != "" || calls.Mentions("first") || calls.Mentions("last")
 }
 
 // whyGuessed returns the note that may explain an error, such as the value that has made a column text, or "".
+// It removes advice from the error that would mislead.
 func (p *Plan) whyGuessed(fault *Error) string {
-	if p.source.Whole && p.source.Rows == 0 && p.source.Guessed() {
+	hasValues := func(c *infer.Column) bool { return len(c.Values) > 0 }
+	if s := p.source; s.HasNotations() && s.Settled() && !slices.ContainsFunc(s.Columns, hasValues) {
 		return "; the source has no rows, so all its columns are text unless set with " + p.spellTypes("NAME: TYPE")
 	}
 	for _, c := range p.numerals() {
@@ -209,20 +199,17 @@ func (p *Plan) whyGuessed(fault *Error) string {
 			return "; " + p.whyText(c)
 		}
 	}
-	for _, note := range p.source.Notes {
-		for _, c := range p.source.Columns {
-			fact, _, _ := strings.Cut(note, "; ")
-			switch {
-			case !strings.HasPrefix(note, c.Name()+" ") || !(Query{Where: fault.Text}).Mentions(c.Name()):
-			case p.sql != nil && adviceInSQL.Replace(note) != note, strings.HasSuffix(note, infer.BothMarks), c.Type.Kind != columnar.String && strings.Contains(note, "if they are labels"):
-				return "; " + p.reword(note)
-			default:
-				return fmt.Sprintf("; %s; to leave out such rows, add %s and %s", fact, p.spellTypes(c.Name()+": TYPE"), p.spell("skip-errors", ""))
-			}
+	for _, f := range p.source.Findings {
+		switch {
+		case fault.Param == "time" && f.Kind == infer.PossibleTime:
+		case f.Column == "" || !(Query{Where: fault.Text}).Mentions(f.Column):
+			continue
+		case f.Kind == infer.BothMarks: // the conversion that it advises would skip every decimal comma
+			fault.Message = fault.Fact
+		case f.Kind == infer.StrayValues && p.sql == nil:
+			return fmt.Sprintf("; %s; to leave out such rows, add %s and %s", f.Fact(), p.spellTypes(f.Column+": TYPE"), p.spell("skip-errors", ""))
 		}
-		if fault.Param == "time" && strings.Contains(note, "event_time.expr") {
-			return "; " + p.reword(note)
-		}
+		return "; " + p.sentence(f)
 	}
 	return ""
 }
@@ -243,7 +230,7 @@ func (p *Plan) guessedColumns() []*infer.Column {
 // valueless returns the columns that the query names, and that are text only because the sample has no value of them.
 // It returns nil if the run will notice such a value.
 func (p *Plan) valueless() (names []string) {
-	if p.declared == nil || !p.source.Partial() || p.unseen != nil && p.settings.Limit > 0 {
+	if p.declared == nil || p.source.Settled() || p.unseen != nil && p.settings.Limit > 0 {
 		return nil
 	}
 	for _, c := range p.guessedColumns() {
@@ -252,49 +239,4 @@ func (p *Plan) valueless() (names []string) {
 		}
 	}
 	return names
-}
-
-// refit returns the whole plan for a guess that also fits some rows, and the columns whose types differ in it.
-// It returns nil if there is no better guess, or the query does not work with that. refusal is set in the second case.
-func (p *Plan) refit(whole *Plan, misfits [][]byte) (_ *Plan, changed []string, refusal error) {
-	next := *p
-	if next.source = p.source.Refit(misfits); next.source == nil {
-		return nil, nil, nil
-	}
-	mixed := slices.DeleteFunc(next.source.MixedNumbers(p.source), func(c *infer.Column) bool { return !p.skips(c) || p.setsType(c) })
-	refuse := func(err error) error {
-		fault, ok := errors.AsType[*Error](err)
-		if !ok || len(mixed) == 0 {
-			return err
-		}
-		next.explain(fault)
-		return mixedNumbers{err}
-	}
-	if err := next.build(); err != nil || next.declared.YAML() == p.declared.YAML() && maps.Equal(next.unseen, p.unseen) {
-		return nil, nil, refuse(err)
-	}
-	for _, c := range next.declared.Columns {
-		i := slices.IndexFunc(p.declared.Columns, func(old *infer.Column) bool { return old.Name() == c.Name() })
-		if i < 0 || !p.reads(c) || p.declared.Columns[i].Type.String() == c.Type.String() {
-			continue
-		}
-		textual := c.Type.Kind == columnar.String || c.Type.Kind == columnar.JSON
-		numerals := slices.ContainsFunc(next.source.Columns, func(n *infer.Column) bool { return n.Name() == c.Name() && next.source.Numerals(n) })
-		if textual && !numerals && p.skips(c) && !slices.Contains(mixed, c) { // then these are the rows to skip
-			return nil, nil, errKeepGuess
-		}
-		changed = append(changed, c.Name()+": "+c.Type.Values())
-	}
-	stillTime := slices.ContainsFunc(next.declared.Columns, func(c *infer.Column) bool {
-		return c.Name() == p.chain.TimeColumn && c.Type.Kind == columnar.Timestamp
-	})
-	if p.chain.Timed && p.source.Time != nil && next.chain.TimeColumn != p.chain.TimeColumn && p.chain.TimeColumn != "" && !stillTime { // that would be another question
-		return nil, nil, errKeepGuess
-	}
-	if whole = whole.with(&next); whole.selection != nil {
-		if err := whole.build(); err != nil {
-			return nil, nil, refuse(err)
-		}
-	}
-	return whole, changed, nil
 }

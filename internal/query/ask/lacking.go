@@ -142,7 +142,7 @@ func (l *lacking) versionsOf(b *columnar.Batch) func(row int32) *version {
 	}
 }
 
-// checkLacking names the columns that rows have lacked so far. If their types rule that out, it returns errRefit
+// checkLacking names the columns that rows have lacked so far. If their types rule that out, it returns errReplan
 // unless a part of the answer is already out.
 func (r *run) checkLacking() error {
 	for _, in := range r.readers {
@@ -184,7 +184,7 @@ func (r *run) checkOwnLacking() error {
 		return question.Errorf(BadRow, "older records of %s lack values; ask again with %s", r.q.Source, r.spellTypes(changed...))
 	}
 	r.next = whole
-	return errRefit
+	return errReplan
 }
 
 func lacksNote(column string) string {

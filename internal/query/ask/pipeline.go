@@ -112,7 +112,7 @@ func (w *pipelineWriter) sourceText() string {
 	if sink := w.sink(); sink != nil && !sink.Table && s.Key != nil {
 		return s.YAML() + "# This topic has no tombstones, so ignore lint's warning table-deletes.\n"
 	}
-	if s.NonRows != nil {
+	if s.LeavesOutMisfits() {
 		return s.YAML() + "on_error: drop # totals and names do not fit the schema\n"
 	}
 	if w.q.Records {

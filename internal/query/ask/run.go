@@ -11,24 +11,21 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// maxRefits is how often a query starts again with a better guess.
-const maxRefits = 100
-
 var (
 	errEnough = errors.New("the limit is reached")
-	errRefit  = errors.New("the guess has changed")
+	errReplan = errors.New("a column needs a type that can be null")
 )
 
 // run is an attempt as one plan sees it: that of the whole query, or that of an input.
 type run struct {
 	*Plan
 	*attempt
-	misfits infer.MisfitFilter // of an input whose errors are skipped
 }
 
 // attempt is one attempt at an answer.
@@ -47,8 +44,8 @@ type attempt struct {
 	windows []*windowColumn // of the answer
 	opens   []*openRows     // of the inputs that can have open windows
 
-	refits       int   // that are left
-	next         *Plan // set with errRefit
+	causes       causes
+	next         *Plan // set with errReplan
 	firstSkipped string
 	tombstones   int64
 	unread       atomic.Int64 // rows in the groups that sources have skipped
@@ -61,6 +58,9 @@ type attempt struct {
 // Run writes the answer to out. A query that follows returns nil once ctx ends.
 func (p *Plan) Run(ctx context.Context, out Writer) (Summary, error) {
 	if p.env.Follow {
+		if err := p.showAsWritten(out); err != nil {
+			return Summary{}, err
+		}
 		if err := p.prepareToFollow(out); err != nil {
 			return Summary{}, err
 		}
@@ -73,18 +73,22 @@ func (p *Plan) Run(ctx context.Context, out Writer) (Summary, error) {
 	if err := p.holdRows(ctx); err != nil {
 		return Summary{}, p.classify(err)
 	}
-	for refits := maxRefits; ; {
-		r := p.newRun(out, refits)
+	for {
+		if err := p.allowFractions(); err != nil {
+			return Summary{}, err
+		}
+		r := p.newRun(out)
 		r.label()
 		err := r.run(ctx)
-		if errors.Is(err, errRefit) {
-			*p, refits = *r.next, refits-1
+		if errors.Is(err, errReplan) {
+			*p = *r.next
 			continue
 		}
-		if r.out != out && err == nil { // see rehearseIfFull
-			if err = p.endRehearsal(); err == nil {
-				continue
+		if s, ok := errors.AsType[surprise](err); ok {
+			if err := p.correct(ctx, s); err != nil {
+				return r.summary, p.classify(err)
 			}
+			continue
 		}
 		if err == nil && !p.env.Follow && p.settings.Limit > 0 {
 			r.noteWindows()
@@ -98,15 +102,15 @@ func (p *Plan) Run(ctx context.Context, out Writer) (Summary, error) {
 	}
 }
 
-func (p *Plan) newRun(out Writer, refits int) *run {
-	a := &attempt{whole: p, out: out, refits: refits}
+func (p *Plan) newRun(out Writer) *run {
+	a := &attempt{whole: p, out: out}
 	if p.selection != nil {
 		a.skip = p.selection.result.Offset
 	}
 	for _, in := range p.inputs() {
 		reader := &run{Plan: in, attempt: a}
 		if in.totals != nil {
-			in.totals.Note = func(note string) { reader.note(in.reword(note)) }
+			in.totals.Note = func(f infer.Finding) { reader.note(in.sentence(f)) }
 		}
 		a.readers = append(a.readers, reader)
 		in.rankWritten(p.chain)
@@ -184,12 +188,10 @@ func (r *run) read(ctx context.Context) error {
 	if err == nil {
 		err = cmp.Or(r.checkRead(r.summary.Read), r.checkLacking(), r.checkLiveTotals())
 	}
-	for _, in := range r.readers {
-		if err == nil || errors.Is(err, errEnough) {
-			err = cmp.Or(in.confirmGuess(ctx), err)
-		}
+	if err == nil || errors.Is(err, errEnough) {
+		return cmp.Or(r.checkGuesses(0), err)
 	}
-	return checkTotals(ctx, err)
+	return err
 }
 
 // rowsRead leaves out the row from which a SELECT makes its constants.
@@ -262,7 +264,9 @@ func (r *run) write(b *columnar.Batch) error {
 		return err
 	}
 	r.observeWindows(&view)
-	r.rehearseIfFull(view.Len())
+	if err := r.checkGuesses(view.Len()); err != nil {
+		return err
+	}
 	if err := r.out.Write(&view); err != nil || r.summary.Rows < r.settings.Limit {
 		return err
 	}
@@ -313,3 +317,13 @@ func (s services) Extend(env connectors.Env) connectors.Env {
 	}
 	return env.WithService(s.run.env.Registry).WithService(s.run.decider(env.Node))
 }
+
+// RowFailed implements diagnosis.Observer.
+func (s services) RowFailed(text string, cause error) {
+	ownRoutes := func(in *Plan) bool { return in.file != nil } // its error rows may never come
+	if !slices.ContainsFunc(s.run.inputs(), ownRoutes) {
+		s.run.causes.add(text, cause)
+	}
+}
+
+var _ diagnosis.Observer = services{}

@@ -34,7 +34,11 @@ func (p *Plan) guessTopic(ctx context.Context) error {
 	if compacted {
 		t.from = t.starts
 	}
-	err = p.guess(ctx, p.sampleTopic)
+	s, err := p.sampleTopic(ctx)
+	if err != nil {
+		return p.blameOptions(err)
+	}
+	err = p.guess(ctx, s)
 	if fault, ok := errors.AsType[*Error](err); ok && t.empty && p.sql == nil && fault.Rule == "unknown-column" {
 		p.notef("%s has no values, so its columns are unknown", t.name)
 		p.q, t.from = Query{Source: p.q.Source, Zone: p.q.Zone, Select: []string{"record_time"}}, t.ends
@@ -57,9 +61,9 @@ func (p *Plan) guessTopic(ctx context.Context) error {
 	return err
 }
 
-func (p *Plan) sampleTopic(ctx context.Context, thorough bool) (*infer.Source, error) {
+func (p *Plan) sampleTopic(ctx context.Context) (*infer.Source, error) {
 	t, size := p.topic, int64(infer.QueryRecords)
-	if thorough {
+	if p.env.Thorough {
 		size = infer.SampleRecords / 4
 	}
 	records, whole, err := t.sample(ctx, t.from, size)
@@ -78,8 +82,6 @@ func (p *Plan) sampleTopic(ctx context.Context, thorough bool) (*infer.Source, e
 		return nil, err
 	case err != nil:
 		return nil, question.Errorf(BadRow, "%v", err)
-	case s.Format != "" && !p.env.Follow && (thorough || !p.readsOnlyHead()):
-		return s.ScannedTopic(ctx, t.client, t.from, t.ends, p.scanLimit())
 	case s.Format != "":
 	case len(p.settings.Types) > 0:
 		s.Format = "json"
@@ -90,11 +92,43 @@ func (p *Plan) sampleTopic(ctx context.Context, thorough bool) (*infer.Source, e
 		if err := p.awaitRecords(ctx); err != nil {
 			return nil, err
 		}
-		return p.sampleTopic(ctx, thorough)
+		return p.sampleTopic(ctx)
 	default:
 		s.Format, t.empty = "lines", true
 	}
 	return s, nil
+}
+
+// surveyTopic surveys the query's range, or about so many records at its two ends.
+func (p *Plan) surveyTopic(ctx context.Context, records int64) (_ *infer.Survey, err error) {
+	t := *p.topic
+	if p.source.Key != nil { // a table is read whole
+		t.from = t.starts
+	}
+	if p.env.Follow {
+		if _, t.ends, err = infer.Bounds(ctx, t.client, t.name); err != nil {
+			return nil, err
+		}
+	}
+	var size int64
+	for tp, end := range t.ends {
+		size += max(end-t.from[tp], 0)
+	}
+	headEnds, tailStarts := t.ends, t.ends
+	if size > records {
+		headEnds, tailStarts = t.bothEnds(t.from, records/2)
+	}
+	reader := logrange.Reader{Client: t.client, Options: client.FetcherOptions{Isolation: client.ReadCommitted, MaxWait: time.Millisecond}}
+	return p.source.SurveyRecords(func(add func([]byte)) (whole bool, err error) {
+		visit := func(_ client.TopicPartition, r *client.Records) error {
+			add(r.Value)
+			return nil
+		}
+		if err := reader.Read(ctx, t.from, headEnds, visit); err != nil {
+			return false, err
+		}
+		return size <= records, reader.Read(ctx, tailStarts, t.ends, visit)
+	})
 }
 
 // awaitRecords returns once the topic has grown.

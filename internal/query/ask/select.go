@@ -2,7 +2,6 @@ package ask
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -55,33 +54,10 @@ func Select(ctx context.Context, q Query, local map[string]Local, env Env) (*Pla
 	if err := p.openInputs(ctx, local); err != nil {
 		return nil, err
 	}
-	if err = p.build(); slices.ContainsFunc(p.inputs(), func(in *Plan) bool { return in.maySettle(err) }) {
-		err = p.buildFromMore(ctx, err)
+	if err := p.settle(ctx); err != nil {
+		return nil, p.explainRefusal(err)
 	}
-	fault, ok := errors.AsType[*Error](err)
-	if !ok {
-		return p, err
-	}
-	for _, in := range p.inputs() {
-		if why := in.whyRefused(fault); why != "" {
-			fault.Message += why
-			break
-		}
-	}
-	return nil, err
-}
-
-// buildFromMore builds again, after looking beyond the samples that may have caused an error.
-func (p *Plan) buildFromMore(ctx context.Context, cause error) error {
-	for _, in := range p.inputs() {
-		if !in.maySettle(cause) {
-			continue
-		}
-		if err := in.lookFurther(ctx); err != nil {
-			return err
-		}
-	}
-	return p.build()
+	return p, nil
 }
 
 // whyRefused returns what the guess of an input adds to an error in the statement, or "".

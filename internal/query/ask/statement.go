@@ -13,15 +13,17 @@ import (
 
 // Statement is a parsed SELECT, with what its inputs must know before they can declare their columns.
 type Statement struct {
-	tree     *syntax.Statement
-	names    map[string]bool         // in lower case: all that can name a column, an object or a member
-	star     bool                    // it may use columns without naming them
-	uses     map[string]question.Use // by useName
-	aliased  []syntax.Item
-	compared []*syntax.Expr // the operands of comparisons with a number
-	ctes     []string
-	windows  []*syntax.Windows
-	bare     map[*syntax.Source]*syntax.Table // those that could have an alias, but were written without
+	tree        *syntax.Statement
+	names       map[string]bool         // in lower case: all that can name a column, an object or a member
+	star        bool                    // it may use columns without naming them
+	uses        map[string]question.Use // by useName
+	casts       bool                    // it has a cast
+	mayTruncate bool                    // it may divide integers
+	aliased     []syntax.Item
+	compared    []*syntax.Expr // the operands of comparisons with a number
+	ctes        []string
+	windows     []*syntax.Windows
+	bare        map[*syntax.Source]*syntax.Table // those that could have an alias, but were written without
 
 	inspected map[string]bool // by useName; see Plan.inspects
 }
@@ -187,6 +189,8 @@ func (w walker) exprs(use question.Use, all ...*syntax.Expr) {
 		}
 		w.seen[e] = true
 		w.star = w.star || e.Kind == syntax.Star
+		w.casts = w.casts || e.Kind == syntax.Cast
+		w.mayTruncate = w.mayTruncate || mayTruncate(e)
 		w.idents(e.Path)
 		w.noteInspected(e)
 		if ranksByNumber(e) {

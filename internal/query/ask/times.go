@@ -84,14 +84,14 @@ func (p *Plan) observeSource(ctx context.Context, read, unread int64) {
 		probe := *p
 		probe.topic = t
 		probe.sql = nil
-		probe.surveyed = true
+		probe.surveyed = question.NoLimit
 		probe.readsAll = true
 		probe.env.Progress = nil
 		probe.env.Note = nil
 		probe.q = Query{Source: p.q.Source, Time: p.q.Time, Zone: p.q.Zone, Skew: p.q.Skew, From: "0", Where: "false", Select: []string{"1"}, SkipErrors: true}
 		probe.settings.To = time.Time{}
 		if probe.build() == nil {
-			_ = probe.newRun(NewWriter(io.Discard, "json", false, nil), 0).run(ctx)
+			_ = probe.newRun(NewWriter(io.Discard, "json", false, nil)).run(ctx)
 			seen := probe.times
 			p.times.include(seen.first, seen.last, seen.lead, seen.lag)
 		}
@@ -105,7 +105,7 @@ func (p *Plan) observeSource(ctx context.Context, read, unread int64) {
 		head.ends, tail.from = head.bothEnds(head.starts, infer.QueryRecords)
 		observe(&head)
 		observe(&tail)
-	} else if p.pipe == "" && (ranged && unread > 0 || !ranged && p.source != nil && read+unread <= maxRereadRows) {
+	} else if p.pipe == "" && (ranged && unread > 0 || !ranged && p.source != nil && p.surveyed <= headRows && read+unread <= maxRereadRows) {
 		observe(nil)
 	}
 }

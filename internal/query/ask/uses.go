@@ -15,9 +15,6 @@ const everyColumn = "*"
 
 // useOf returns what the query does with a column of its source.
 func (p *Plan) useOf(c *infer.Column) question.Use {
-	if p.surveys {
-		return question.Computed
-	}
 	use := p.q.UseOf(c.Path[len(c.Path)-1])
 	for _, object := range c.Path[:len(c.Path)-1] {
 		use |= p.q.UseOf(object) & (question.Grouped | question.Shown)

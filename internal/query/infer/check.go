@@ -1,7 +1,6 @@
 package infer
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -51,37 +50,27 @@ func (s *Source) newCheck() (*check, error) {
 	return &check{Source: s, eventTime: p.New()}, nil
 }
 
-// checkFile reads the file as the pipeline will, and returns the first rows that do not decode.
-func (s *Source) checkFile(ctx context.Context) (misfits [][]byte, err error) {
+// Check reads a guessed source as a pipeline will, to count the rows that fail and to measure how disordered they are.
+func (s *Source) Check(ctx context.Context) error {
+	if s.Topic != "" {
+		return s.checkRecords(s.sample)
+	}
 	c, err := s.newCheck()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	size, totals := 0, totalsFinder{Source: s}
-	var filter MisfitFilter
-	s.Whole, err = readNode(ctx, s.YAML(), "UTC", nil, func(split connectors.Split, r *connectors.Read) bool {
-		file := filepath.Base(split.ID)
+	_, err = s.read(ctx, "UTC", func(split connectors.Split, r *connectors.Read) bool {
+		place := filepath.Base(split.ID) + ", line"
 		for _, e := range r.Errors {
-			c.fail(file+", line", e.Offset, e.Err)
-			totals.reject(file, e.Offset, e.Raw, e.Err)
-			if s.query && !filter.Add(s, string(e.Raw)) { // or rare bad rows would outweigh its small sample
-				continue
-			}
-			if size += len(e.Raw); len(misfits) < maxMisfits && size < SampleBytes {
-				misfits = append(misfits, bytes.Clone(e.Raw))
-			}
+			c.fail(place, e.Offset, e.Err)
 		}
-		c.batch(r.Batch, split.Partition, file+", line", r.Batch.Pos.Offset)
-		totals.add(split.ID, r.Batch)
-		return s.Rows < s.sample.checkRows
+		c.batch(r.Batch, split.Partition, place, r.Batch.Pos.Offset)
+		return s.Rows < QuickRows
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	guessed := len(s.Notes)
-	totals.finish()
-	s.checkNotes = slices.Clone(s.Notes[guessed:])
-	return misfits, c.finish()
+	return c.finish()
 }
 
 // checkRecords decodes the sample of a topic as the pipeline will.
@@ -113,7 +102,7 @@ func (s *Source) checkRecords(in *sample) error {
 			}
 		}
 	}
-	s.Whole = in.whole
+	s.Whole = s.Whole || in.whole
 	return c.finish()
 }
 
@@ -167,10 +156,10 @@ func (c *check) fail(place string, offset int64, cause error) {
 // finish adds the check's notes, or returns an error if no row fits.
 func (c *check) finish() error {
 	if c.query { // it reports the rows that fail itself, and none is late in it
-		notes := c.Notes
+		findings := c.Findings
 		if c.Time != nil {
 			c.fitTimes(&c.times)
-			c.Notes = notes
+			c.Findings = findings
 		}
 		return nil
 	}
@@ -180,13 +169,13 @@ func (c *check) finish() error {
 	case c.Failed == c.Rows:
 		return c.unreadable(fmt.Errorf("no row decodes as %s (%s)", c.Format, c.failure))
 	case c.Failed > 0:
-		c.notef("the guess does not fit %d of %d rows, such as %s", c.Failed, c.Rows, c.failure)
+		c.note(Finding{}, "the guess does not fit %d of %d rows, such as %s", c.Failed, c.Rows, c.failure)
 	}
 	if c.Time != nil {
 		c.fitTimes(&c.times)
 	}
 	if t := c.Time; t != nil && t.Disorder > max(time.Minute, t.Last.Sub(t.First)/2) {
-		c.notef("the rows are not sorted by time, so windows stay open for out_of_order: %s", roundUp(t.Disorder))
+		c.note(Finding{}, "the rows are not sorted by time, so windows stay open for out_of_order: %s", roundUp(t.Disorder))
 	}
 	return nil
 }

@@ -96,7 +96,7 @@ func (s *Source) addClock(date *Column) {
 		return
 	}
 	if k.layout == "" || !s.Time.Local {
-		s.notef("the event time is the midnight of %s; if %s, with values such as %.40q, is the time of day, join them in event_time.expr; see millrace list parse_time",
+		s.note(Finding{Kind: PossibleTime, remedy: inTimeExpr}, "the {time} is the midnight of %s; if %s, with values such as %.40q, is the time of day, join them",
 			date.Name(), k.Name(), k.Values[0])
 		return
 	}
@@ -107,7 +107,8 @@ func (s *Source) addClock(date *Column) {
 	layout := "2006-01-02 " + k.layout
 	s.Time.expr = fmt.Sprintf(`parse_time(format_time(%s, "2006-01-02 ") + %s, %q)`, date.Ref(), text, layout)
 	s.Time.clock, s.Time.Local = k.Column, !calendar.HasOffset(layout)
-	s.notef("the event time joins %s and %s; if %[2]s is not the time of day, use %s instead", date.Name(), k.Name(), date.asEventTime().setting())
+	s.note(Finding{Kind: ChosenTime, remedy: onlyDate, value: date.asEventTime().setting()},
+		"the {time} joins %s and %s; if %[2]s is not the time of day", date.Name(), k.Name())
 }
 
 // InEventTime reports whether the event time is made from the column.

@@ -1,6 +1,7 @@
 package infer
 
 import (
+	"bytes"
 	"encoding/json"
 	"regexp"
 	"slices"
@@ -28,9 +29,12 @@ type Column struct {
 	// Digits is set for numbers that are text only because of leading zeros, or their length.
 	Digits bool
 
+	surveyed    int          // how many values a survey has counted
+	noRows      []string     // for a query: labels and names that do not decode, and whose rows are left out
 	seen        notation.Set // of Values
 	eitherOrder bool         // its dates could have the day or the month first
 	twins       bool         // Values has one fraction in two spellings, such as 3.1 and 3.10
+	widened     bool         // see Source.WithFractions
 	strays      bool         // it holds times, and a few other values
 }
 
@@ -104,19 +108,13 @@ func (t trial) fits() bool { return t.decoded > 0 && len(t.rejected) == 0 }
 // than a tenth, are rejected, it gives up and returns the zero trial.
 func (s *Source) try(c *Column, typ columnar.Type, option, value string) trial {
 	typ.Nullable = true
-	probe := Source{Format: "json", Columns: []*Column{{Path: []string{"v"}, Type: typ}}, options: map[string]string{option: value}}
-	row := func(v string) string { return `{"v":` + strconv.Quote(v) + `}` }
-	if s.Format == "csv" {
-		probe.Format = "csv"
-		row = func(v string) string { return `"` + strings.ReplaceAll(v, `"`, `""`) + `"` }
-	}
-	d, err := probe.decoder()
+	d, err := s.newProbe(typ, option, value)
 	if err != nil {
 		return trial{}
 	}
 	t := trial{typ: typ}
 	for _, v := range c.Values {
-		if d.Decode([]byte(row(v))) == nil {
+		if d.accepts([]byte(v)) {
 			continue
 		}
 		if t.rejected = append(t.rejected, v); len(t.rejected) > max(1, len(c.Values)/10) {
@@ -127,6 +125,46 @@ func (s *Source) try(c *Column, typ columnar.Type, option, value string) trial {
 	t.decoded = values.Len() - values.NullN()
 	t.typ.Nullable = c.Type.Nullable || values.NullN() > 0
 	return t
+}
+
+// probe decodes single values as the source would.
+type probe struct {
+	codec.Decoder
+	csv bool
+	row []byte
+}
+
+func (s *Source) newProbe(typ columnar.Type, option, value string) (*probe, error) {
+	one := Source{Format: "json", Columns: []*Column{{Path: []string{"v"}, Type: typ}}, options: map[string]string{option: value}}
+	if s.Format == "csv" {
+		one.Format = "csv"
+	}
+	d, err := one.decoder()
+	return &probe{Decoder: d, csv: s.Format == "csv"}, err
+}
+
+// accepts appends a value if it decodes. No number, time or boolean has a character that would need an escape.
+func (p *probe) accepts(text []byte) bool {
+	before, after := `{"v":"`, `"}`
+	if p.csv {
+		before, after = `"`, `"`
+	}
+	p.row = append(p.row[:0], before...)
+	p.row = append(p.row, text...)
+	p.row = append(p.row, after...)
+	return bytes.IndexByte(text, '"') < 0 && p.Decode(p.row) == nil
+}
+
+// rejecter returns a function that reports whether a value does not decode as a time or a boolean.
+func (s *Source) rejecter(typ columnar.Type) func(text []byte) bool {
+	typ.Nullable = true
+	p, err := s.newProbe(typ, "time_format", s.options["time_format"])
+	return func(text []byte) bool {
+		if err == nil && p.Rows() == batchRows {
+			p.Flush()
+		}
+		return err != nil || !p.accepts(text)
+	}
 }
 
 // decoder returns the format's decoder for the columns and options guessed so far.
@@ -148,5 +186,6 @@ func (s *Source) decoder() (codec.Decoder, error) {
 		}
 		cfg.Values[f.Name] = v
 	}
+	s.watch.Apply(cfg)
 	return format.Decoder(schema, nil, s.Key, cfg)
 }

@@ -2,16 +2,11 @@ package infer
 
 import (
 	"encoding/csv"
-	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/apache/arrow-go/v18/arrow/array"
-
 	"github.com/millrace/millrace/internal/query/notation"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
 // maxTitles is the number of lines in which the CSV decoder looks for the header.
@@ -129,16 +124,12 @@ func (d *dialect) findShortHeader(above []string, rows [][]string, head []string
 	if len(above) != len(rows[0])-1 || filled(above) < len(above) || !isHeader(above) {
 		return
 	}
-	firsts := map[string]bool{}
-	for _, r := range rows {
-		firsts[r[0]] = true
-	}
 	d.first, d.header = above, true
 	d.extra = "last"
 	d.doubt = slices.ContainsFunc(rows, func(r []string) bool { return r[len(above)] != "" })
 	quoted := !slices.ContainsFunc(head, func(line string) bool { return line[0] != '"' }) && !dateLike.MatchString(rows[0][0])
 	matrix := !valueLike.MatchString(rows[0][0]) && count(rows[0], valueLike.MatchString) == len(above) && d.delimiter == '\t'
-	if d.doubt && len(firsts) == len(rows) && (quoted || matrix) {
+	if d.doubt && beginDifferently(rows) && (quoted || matrix) {
 		d.extra = "first"
 	}
 }
@@ -188,19 +179,23 @@ func kindOfField(field string) fieldKind {
 	return otherText
 }
 
-// labelsColumns reports whether a line with values has names all the same, as in a pivot table: dates above
-// numbers, a word above dates, or the statuses of HTTP.
+// labelsColumns reports whether a line with values has names all the same, as in a pivot table: dates or years above
+// other numbers, a word above values, numbers beside an index, or the statuses of HTTP.
 func labelsColumns(first []string, rows [][]string) bool {
 	for i, name := range first {
-		dates := count(rows, func(r []string) bool { return dateLike.MatchString(r[i]) })
-		values := count(rows, func(r []string) bool { return valueLike.MatchString(r[i]) })
-		namesTime := !valueLike.MatchString(name) && textColumn(name).Named(timeWords...)
-		if dateLike.MatchString(name) && dates == 0 && values > 0 || namesTime && dates > 0 && dates == len(rows) {
+		below := func(like *regexp.Regexp) int {
+			return count(rows, func(r []string) bool { return like.MatchString(r[i]) })
+		}
+		switch values := below(valueLike); {
+		case values == 0:
+		case dateLike.MatchString(name) && below(dateLike) == 0,
+			yearLike.MatchString(name) && 2*below(yearLike) < values && namesYears(first),
+			kindOfField(name) == otherText && !amount.MatchString(name) && word.MatchString(name) && values == len(rows):
 			return true
 		}
 	}
 	codes := slices.DeleteFunc(slices.Clone(first), func(f string) bool { return !valueLike.MatchString(f) })
-	return slices.Contains(codes, "200") && slices.Contains(codes, "404") && slices.IsSorted(codes)
+	return hasIndex(first, rows) && len(codes) == len(first)-1 || slices.Contains(codes, "200") && slices.Contains(codes, "404") && slices.IsSorted(codes)
 }
 
 // split cuts lines into trimmed fields.
@@ -233,15 +228,28 @@ func findHeader(records [][]string) (first []string, header bool) {
 		most = max(most, filled(r))
 	}
 	full := records[slices.IndexFunc(records, func(r []string) bool { return filled(r) == most })]
-	if isHeader(full) {
+	if isHeader(full) && (count(records, isHeader) < len(records) || !hasIndex(records[0], records[1:])) {
 		return full, true
 	}
 	for _, r := range records {
-		if 2*filled(r) > most || r[0] == "" && filled(r) > 0 && filled(r) == most-1 {
+		if 2*filled(r) > most || filled(r) > 0 && filled(r[:most-filled(r)]) == 0 { // an index has no names
 			return r, isHeader(r)
 		}
 	}
 	return full, false
+}
+
+// hasIndex reports whether a line names all columns except the first, whose values all differ, as pandas and R write it.
+func hasIndex(first []string, rows [][]string) bool {
+	return first[0] == "" && filled(first) == len(first)-1 && len(rows) > 1 && beginDifferently(append([][]string{first}, rows...))
+}
+
+func beginDifferently(rows [][]string) bool {
+	firsts := map[string]bool{}
+	for _, r := range rows {
+		firsts[r[0]] = true
+	}
+	return len(firsts) == len(rows)
 }
 
 func filled(fields []string) int { return count(fields, func(f string) bool { return f != "" }) }
@@ -249,7 +257,22 @@ func filled(fields []string) int { return count(fields, func(f string) bool { re
 // isHeader reports whether no field looks like a value. Several years are names, as in a pivot table.
 func isHeader(fields []string) bool {
 	values := count(fields, valueLike.MatchString)
-	return values == 0 || values > 1 && values == count(fields, yearLike.MatchString)
+	return values == 0 || values > 1 && namesYears(fields)
+}
+
+// namesYears reports whether all fields that look like values are years.
+func namesYears(fields []string) bool {
+	return count(fields, valueLike.MatchString) == count(fields, yearLike.MatchString)
+}
+
+// MayBeHeader reports whether text is a single line that could name the columns of CSV, which only a row would show.
+func MayBeHeader(text string) bool {
+	text = strings.TrimSpace(text)
+	if text == "" || strings.Contains(text, "\n") || jsonStart.MatchString(text) {
+		return false
+	}
+	d := sniff([]string{text, text})
+	return d.header && d.convincing()
 }
 
 // convincing reports whether text is a table although its name does not say so. Logs and prose
@@ -270,115 +293,3 @@ func (d dialect) convincing() bool {
 
 // logLine matches logfmt, and a time before a word, also with the comma of Log4j and Python.
 var logLine = regexp.MustCompile(`^\w+=|^[^,;|\t]*:\d\d(,\d{3}[ \]]|[.\dZ\]]* \[?\pL{4})`)
-
-// readCSV sets the columns, with literal types.
-func (s *Source) readCSV(in *sample, d dialect) error {
-	s.Format = "csv"
-	if strings.Join(d.first, "") == "" {
-		return errors.New("it is empty")
-	}
-	if d.delimiter != ',' {
-		s.options["delimiter"] = string(d.delimiter)
-	}
-	if d.w3c {
-		s.options["comment"], s.options["nulls"] = "#", "-"
-	}
-	if d.extra != "" {
-		s.options["extra_field"] = d.extra
-	}
-	if d.doubt && !s.given("extra_field") {
-		s.notef("the rows have one more field than there are names; %s", map[string]string{
-			"first": "the first is taken for a row name and skipped, the alternative is extra_field: last",
-			"last":  "the last is skipped, the alternative is extra_field: first",
-		}[d.extra])
-	}
-	s.obey()
-	s.nameColumns(d)
-	return s.readCells(in, d)
-}
-
-// readCells adds the sample's values to the columns. It sets null_padding if rows end early.
-func (s *Source) readCells(in *sample, d dialect) error {
-	if d.padded && !s.given("null_padding") {
-		s.options["null_padding"] = "true"
-		s.notef("some rows end early, so their last fields are null; the alternative is null_padding: false")
-	}
-	decoder, err := s.decoder()
-	if err != nil {
-		return err
-	}
-	short := 0
-	err = in.eachRow(decoder, func(row []byte) {
-		if decoder.Decode(row) != nil && d.isShort(string(row)) { // the check reports other rows that do not fit
-			short++
-		}
-	})
-	if err != nil {
-		return err
-	}
-	if !d.padded && (short > 1 || short == 1 && s.query) {
-		d.padded = true
-		return s.readCells(in, d)
-	}
-	s.addCells(decoder.Flush(), d)
-	return nil
-}
-
-// isShort reports whether a row lacks its last fields. A line without a delimiter is more likely a remark.
-func (d dialect) isShort(row string) bool {
-	records := split([]string{row}, d.delimiter)
-	return len(records) == 1 && len(records[0]) > 1 && len(records[0]) < len(d.first) && strings.Count(row, `"`)%2 == 0
-}
-
-// nameColumns declares a nullable text column for each field that the decoder can find.
-func (s *Source) nameColumns(d dialect) {
-	if !d.header {
-		if s.Topic == "" {
-			s.options["header"] = "false"
-		}
-		if !s.given("header") {
-			s.notef("found no line of column names; rename column1 and the others")
-		}
-	}
-	for i, name := range d.first[:min(len(d.first), maxColumns)] {
-		if earlier := count(d.first[:i], func(other string) bool { return other == name }); earlier > 0 && name != "" && d.header {
-			if numbered := fmt.Sprint(name, "_", earlier); !slices.Contains(d.first, numbered) {
-				s.notef("the name %s repeats, so field %d is %s", name, i+1, numbered)
-				name = numbered
-			}
-		}
-		if unusable := name == "" || s.column(name) != nil; !d.header || unusable && s.Topic != "" {
-			name = s.FreeName(fmt.Sprint("column", i+1))
-		} else if unusable {
-			s.notef("field %d has no name of its own and is skipped", i+1)
-			continue
-		}
-		c := textColumn(name)
-		c.Type.Nullable = true
-		s.Columns = append(s.Columns, c)
-	}
-}
-
-// addCells adds a batch of text to the columns, except empty rows and a header sent as a record.
-func (s *Source) addCells(b *columnar.Batch, d dialect) {
-	rows := 0
-	cells := make([]string, len(s.Columns))
-	for row := range b.Rows {
-		for i := range cells {
-			cells[i] = b.Cols[i].(*array.String).Value(row)
-		}
-		if strings.TrimSpace(strings.Join(cells, "")) == "" || d.header && slices.Equal(cells, d.first) {
-			continue
-		}
-		rows++
-		for i, cell := range cells {
-			if cell != "" {
-				s.Columns[i].add(cell, literalKind(cell), columnar.String)
-				s.Columns[i].seen |= notation.Of([]byte(cell))
-			}
-		}
-	}
-	for _, c := range s.Columns {
-		c.Type.Nullable = len(c.Values) < rows
-	}
-}

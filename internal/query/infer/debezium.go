@@ -33,14 +33,12 @@ func (s *Source) readChanges(in *sample, objects []string) error {
 	var rows []string
 	var withRow changes
 	for _, change := range objects {
-		payload, _ := unwrap(change)
-		switch m := maps.Collect(members(payload)); {
-		case strings.Trim(m[deletedMark], `"`) == "false":
-			rows, withRow = append(rows, payload), append(withRow, change)
-		case isObject(m["after"]):
-			rows, withRow = append(rows, m["after"]), append(withRow, change)
-		case m[deletedMark] == "" && strings.HasPrefix(m["after"], `"`):
-			return errors.New("its Debezium changes hold MongoDB's documents as text; flatten them with the transformation ExtractNewDocumentState")
+		row, err := rowOf(change)
+		if err != nil {
+			return err
+		}
+		if row != "" {
+			rows, withRow = append(rows, row), append(withRow, change)
 		}
 	}
 	s.Format = "debezium"
@@ -60,6 +58,20 @@ func (s *Source) readChanges(in *sample, objects []string) error {
 	return nil
 }
 
+// rowOf returns the row that a change writes, or "" for a delete.
+func rowOf(change string) (string, error) {
+	payload, _ := unwrap(change)
+	switch m := maps.Collect(members(payload)); {
+	case strings.Trim(m[deletedMark], `"`) == "false":
+		return payload, nil
+	case isObject(m["after"]):
+		return m["after"], nil
+	case m[deletedMark] == "" && strings.HasPrefix(m["after"], `"`):
+		return "", errors.New("its Debezium changes hold MongoDB's documents as text; flatten them with the transformation ExtractNewDocumentState")
+	}
+	return "", nil
+}
+
 // findKey takes the table's key from a record's key, or else guesses it.
 func (s *Source) findKey(in *sample) {
 	key, _ := unwrap(string(in.records[0].Key))
@@ -71,7 +83,7 @@ func (s *Source) findKey(in *sample) {
 	}
 	if s.Key == nil {
 		s.Key = []string{cmp.Or(s.column("id"), s.Columns[0]).Name()}
-		s.notef("the changes do not name the table's primary key; if it is not %s, change table.key", s.Key[0])
+		s.note(Finding{Kind: PipelineOption}, "the changes do not name the table's primary key; if it is not %s, change table.key", s.Key[0])
 	}
 }
 

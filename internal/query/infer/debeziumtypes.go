@@ -75,7 +75,7 @@ func (s *Source) typeChanged(all changes, c *Column, f connectschema.Node) {
 		all.adopt(c, plain)
 		s.findChangedTime(all, c)
 	case f.Field == "" && 2*count(c.Values, shortBase64.MatchString) > len(c.Values):
-		s.notef("%s looks like a decimal in Base64, whose scale only the database knows; if so, declare it, as in decimal(2)", c.Name())
+		s.note(Finding{Column: c.Name(), remedy: declareScale}, "%s looks like a decimal in Base64, whose scale only the database knows", c.Name())
 	case isText && len(c.Values) > 0:
 		c.Type.Kind = columnar.String
 		if !slices.ContainsFunc(c.Values, isNumber) {
@@ -122,13 +122,13 @@ func (s *Source) typeDecimal(all changes, c *Column, f connectschema.Node) {
 		scale = max(scale, len(strings.TrimRight(fraction, "0")))
 	}
 	if scale <= 2*roomyScale && all.adopt(c, decimal(scale)) {
-		s.notef("%s is read as decimal(%d), which fits the sample, but the database allows more digits; float64 would round them, string keep them", c.Name(), scale)
+		s.note(Finding{Column: c.Name()}, "%s is read as decimal(%d), which fits the sample, but the database allows more digits; float64 would round them, string keep them", c.Name(), scale)
 		return
 	}
 	if all.adopt(c, float) {
-		s.notef("%s is read as float64, because its values have too many digits for a decimal; string would keep them all", c.Name())
+		s.note(Finding{Column: c.Name()}, "%s is read as float64, because its values have too many digits for a decimal; string would keep them all", c.Name())
 		return
 	}
 	c.Type.Kind = columnar.String
-	s.notef("%s is read as text, because no type of numbers holds its values", c.Name())
+	s.note(Finding{Column: c.Name()}, "%s is read as text, because no type of numbers holds its values", c.Name())
 }

@@ -38,7 +38,7 @@ func TestTypesOfChanges(t *testing.T) {
 		s, err := guessText(t, "changes", text.String())
 		expect(t, s, err, "at: "+c.want+" table:", cmp.Or(c.note, "primary key"))
 		if s.Failed > 0 {
-			t.Errorf("%s: %v", c.values, s.Notes)
+			t.Errorf("%s: %v", c.values, s.Notes())
 		}
 	}
 }

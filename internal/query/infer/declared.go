@@ -2,13 +2,14 @@ package infer
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/file"
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -40,7 +41,10 @@ func Containers(ctx context.Context, path string) (*Source, error) {
 }
 
 func described(verb, path string, d *connectors.Description) *Source {
-	s := &Source{Format: d.Format, Key: d.Key, Notes: d.Notes, several: d.Several}
+	s := &Source{Format: d.Format, Key: d.Key, several: d.Several}
+	for _, note := range d.Notes {
+		s.note(Finding{}, "%s", note)
+	}
 	switch s.binary = verb == "file"; {
 	case !s.binary:
 		s.Verb = verb
@@ -71,7 +75,7 @@ type pass func(rows func(b *columnar.Batch, partition int32, place string, offse
 func (s *Source) passOverNode(ctx context.Context, want ...string) pass {
 	return func(rows func(*columnar.Batch, int32, string, []int64), failed func(string, int64, error)) (err error) {
 		read := 0
-		s.Whole, err = readNode(ctx, s.YAML(), "UTC", s.Getenv, func(split connectors.Split, r *connectors.Read) bool {
+		s.Whole, err = s.read(ctx, "UTC", func(split connectors.Split, r *connectors.Read) bool {
 			for _, e := range r.Errors {
 				failed("row", e.Offset, e.Err)
 			}
@@ -103,17 +107,14 @@ func (s *Source) collect(decode pass) (got collected, err error) {
 			}
 		}
 	}, func(_ string, _ int64, cause error) {
-		if m := blame.FindStringSubmatch(cause.Error()); m != nil {
-			if c := s.column(m[1]); c != nil && !slices.Contains(got.blamed, c) {
+		if bad, ok := errors.AsType[*diagnosis.BadValue](cause); ok {
+			if c := s.column(bad.Column); c != nil && !slices.Contains(got.blamed, c) {
 				got.blamed = append(got.blamed, c)
 			}
 		}
 	})
 	return got, err
 }
-
-// blame matches the column in the error of a row.
-var blame = regexp.MustCompile(`(?:^|: )(?:column|field) (.+?): `)
 
 // collectWidened is like collect, but first declares as text the numbers that are too wide for their columns.
 func (s *Source) collectWidened(decode pass) (collected, error) {
@@ -130,7 +131,7 @@ func (s *Source) collectWidened(decode pass) (collected, error) {
 		tried[c], c.Type = true, columnar.Type{Kind: columnar.String, Nullable: narrow.Nullable}
 		if got, err = s.collect(decode); err == nil && !slices.Contains(got.blamed, c) {
 			narrow.Nullable = false
-			s.notef("%s has numbers that do not fit %s, so it is read as text", c.Name(), narrow)
+			s.note(Finding{Column: c.Name()}, "%s has numbers that do not fit %s, so it is read as text", c.Name(), narrow)
 			continue
 		}
 		c.Type = narrow
@@ -146,7 +147,7 @@ func (s *Source) chooseTime(rows int) {
 			continue
 		}
 		if s.several && !s.Whole {
-			s.notef("the files may overlap in time, and windows would then lose rows as late; for windows, add event_time: {%s} with an out_of_order that covers the overlap", c.asEventTime().setting())
+			s.note(Finding{}, "the files may overlap in time, and windows would then lose rows as late; for windows, add event_time: {%s} with an out_of_order that covers the overlap", c.asEventTime().setting())
 		} else {
 			s.Time = c.asEventTime()
 		}
@@ -161,7 +162,7 @@ func (s *Source) chooseQueryTime() {
 		s.Time = times[0].asEventTime()
 	}
 	if len(times) > 1 {
-		s.notef(otherTimeNote, times[0].Name(), times[1].Name())
+		s.noteOtherTime(times[1])
 	}
 }
 

@@ -107,10 +107,10 @@ func (s *Source) fitTimes(t *timelines) {
 	s.Time.Disorder = micros(f.disorder)
 	s.maxAhead = limit
 	if o := f.ahead; o.rows > 0 {
-		s.notef("%d of %d rows lie far ahead of those around them, such as %s; max_ahead makes them error rows", o.rows, len(all), o.example)
+		s.note(Finding{}, "%d of %d rows lie far ahead of those around them, such as %s; max_ahead makes them error rows", o.rows, len(all), o.example)
 	}
 	if o := f.behind; o.rows > 0 && s.Key == nil {
-		s.notef("%d of %d rows are far older than the others, such as %s; they can be late", o.rows, len(all), o.example)
+		s.note(Finding{}, "%d of %d rows are far older than the others, such as %s; they can be late", o.rows, len(all), o.example)
 	}
 }
 

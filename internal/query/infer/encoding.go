@@ -1,69 +1,78 @@
 package infer
 
 import (
-	"context"
-	"sync"
+	"slices"
 	"unicode/utf8"
 
-	"github.com/millrace/millrace/connectors"
+	"golang.org/x/text/encoding/charmap"
 )
 
-// findEncoding assumes the most common legacy encoding if most lines beyond ASCII are not UTF-8.
-func (in *sample) findEncoding() {
-	var legacy, unicode int
-	for _, r := range in.records {
-		switch {
-		case len(r.Value) == in.maxBytes: // cut, perhaps within a character
-		case !utf8.Valid(r.Value):
-			legacy++
-		case utf8.RuneCount(r.Value) < len(r.Value):
-			unicode++
+// legacyEncoding is the most common one besides UTF-8.
+const legacyEncoding = "windows-1252"
+
+// encodings counts the rows that go beyond ASCII.
+type encodings struct{ legacy, unicode int }
+
+// add counts a row that was read in the sample's encoding, and converts each of its texts from the one that it has.
+func (e *encodings) add(in *sample, row [][]byte) {
+	legacy, unicode := false, false
+	for i, text := range row {
+		if isASCII(text) || !in.guessesEncoding() {
+			continue
+		}
+		if in.encoding == legacyEncoding {
+			text = toLegacy(text)
+		}
+		if utf8.Valid(text) {
+			row[i], unicode = text, true
+		} else {
+			row[i], legacy = fromLegacy(text), true
 		}
 	}
-	if legacy == 0 || in.encoding != "" {
+	if legacy {
+		e.legacy++
+	} else if unicode {
+		e.unicode++
+	}
+}
+
+func (in *sample) guessesEncoding() bool { return in.topic == "" && in.hints.Options["encoding"] == "" }
+
+// chooseEncoding converts the sample from the encoding of most rows. A stray byte must not garble the letters of all others.
+func (in *sample) chooseEncoding(e encodings) {
+	if !in.guessesEncoding() {
 		return
 	}
-	most := legacy > unicode
-	if in.mostlyLegacy != nil {
-		most = in.mostlyLegacy()
+	in.encoding, in.records = "", in.unconverted
+	if e.legacy <= e.unicode {
+		return
 	}
-	if most {
-		in.encoding = "windows-1252"
+	in.encoding, in.records = legacyEncoding, nil
+	for _, r := range in.unconverted {
+		in.records = append(in.records, Record{Value: fromLegacy(r.Value)})
 	}
 }
 
-// recheckEncoding lets all lines decide the encoding, now or as soon as one is not UTF-8. Otherwise a stray byte
-// in the sample would garble the letters of every other row.
-func (s *Source) recheckEncoding(ctx context.Context, limit int64) (*Source, error) {
-	if !s.Partial() || s.given("encoding") {
-		return s, nil
-	}
-	in := s.sample
-	in.mostlyLegacy = sync.OnceValue(func() bool { return isMostlyLegacy(ctx, in.path, limit) })
-	if in.encoding == "" || in.mostlyLegacy() {
-		return s, nil
-	}
-	in.encoding = ""
-	return guessChecked(ctx, in)
+func isASCII(text []byte) bool {
+	return !slices.ContainsFunc(text, func(b byte) bool { return b >= utf8.RuneSelf })
 }
 
-// isMostlyLegacy reads about limit lines, or else up to the first that is not UTF-8. It leaves errors to the query.
-func isMostlyLegacy(ctx context.Context, path string, limit int64) bool {
-	var legacy, unicode int
-	files := sample{path: path}
-	_, _ = readNode(ctx, files.linesNode(), "UTC", nil, func(_ connectors.Split, r *connectors.Read) bool {
-		for row := range r.Batch.Rows {
-			if line := r.Batch.Cols[0].ValueStr(row); utf8.RuneCountInString(line) < len(line) {
-				unicode++
-			}
+func fromLegacy(text []byte) []byte {
+	converted := make([]byte, 0, 2*len(text))
+	for _, b := range text {
+		converted = utf8.AppendRune(converted, charmap.Windows1252.DecodeByte(b))
+	}
+	return converted
+}
+
+func toLegacy(text []byte) []byte {
+	original := make([]byte, 0, len(text))
+	for _, r := range string(text) {
+		b, ok := charmap.Windows1252.EncodeRune(r)
+		if !ok {
+			b = 0x90 // one of five bytes without a letter, which all continue a character of UTF-8
 		}
-		for _, e := range r.Errors {
-			if !utf8.Valid(e.Raw) {
-				legacy++
-			}
-		}
-		limit -= int64(r.Batch.Rows + len(r.Errors))
-		return limit > 0 || legacy == 0
-	})
-	return legacy > unicode
+		original = append(original, b)
+	}
+	return original
 }

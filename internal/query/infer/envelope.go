@@ -34,7 +34,7 @@ func (s *Source) findEnvelope(in *sample, objects []string) *Column {
 	case len(s.Columns) == 1, document, timed && (list.Named(batchWords...) || !hasTime(s.Columns)):
 		return list
 	case timed:
-		s.notef("the elements of %s have times of their own; if they are the events, set the format's rows: %[1]s", list.Name())
+		s.note(Finding{Kind: PipelineOption}, "the elements of %s have times of their own; if they are the events, set the format's rows: %[1]s", list.Name())
 	}
 	return nil
 }
@@ -85,7 +85,7 @@ func hasTime(columns []*Column) bool {
 // their other members are kept, since they tell the rows apart.
 func (s *Source) openEnvelope(in *sample, list *Column, envelopes []string) error {
 	s.options["rows"] = list.Name()
-	s.notef("the rows are the elements of %s; to read the objects around them instead, remove the format's rows", list.Name())
+	s.note(Finding{Kind: PipelineOption}, "the rows are the elements of %s; to read the objects around them instead, remove the format's rows", list.Name())
 	outer := s.Columns
 	s.Columns = []*Column{textColumn("any")}
 	for _, c := range outer {
@@ -110,7 +110,7 @@ func (s *Source) openEnvelope(in *sample, list *Column, envelopes []string) erro
 			}
 		}
 	}
-	rows = append(rows, in.elements...)
+	rows = append(rows, in.exampleRows()...)
 	var own, shared []*Column
 	for _, c := range flatten(objectColumns(nil, rows), len(rows)) {
 		if !s.InEnvelope(c) {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -24,16 +25,12 @@ var SampleBytes = 8 << 20
 
 // Limits that keep a guess to a few seconds on input of any size.
 const (
-	SampleRecords = 100_000 // lines or records from which to guess
+	SampleRecords = 100_000   // lines or records from which to guess
+	QuickRows     = 2_000_000 // rows that are surveyed or checked, unless all must be
 
-	literalLines = 1000      // the sample of LiteralFile
-	checkRows    = 2_000_000 // rows of a file that are decoded to check a guess
-	maxMisfits   = 1000      // rows that a check adds to the sample
-	maxGuesses   = 4
+	literalLines = 1000 // the sample of LiteralFile
 	maxColumns   = 1000
 )
-
-const otherTimeNote = "the event time is %s, but %s holds times too; see event_time"
 
 const lookedFor = "looked for JSON objects, Debezium changes, fields separated by commas, semicolons, tabs or |, W3C logs, and log lines with a time"
 
@@ -44,27 +41,25 @@ const lookedFor = "looked for JSON objects, Debezium changes, fields separated b
 //
 //  1. The file connector decompresses and converts the text, and the format cuts it into rows.
 //  2. A column gets a type if the format's decoder accepts its values as that type.
-//  3. A file is then read with the declaration that YAML returns. Rows beyond the sample that do
-//     not fit join the sample, and the guess is repeated.
-//  4. A choice that the data leaves open, such as day or month first, is named in Notes.
+//  3. A Survey finds what the rows beyond the sample would change, and gives the final guess.
+//  4. A choice that the data leaves open, such as day or month first, is named in Findings.
 type Source struct {
 	// One of Path, Topic and Verb is set. Name and Options belong to Verb.
 	Path, Topic, Verb string
 	Name              string
 	Options           []connectors.Option
 
-	Format  string
-	Columns []*Column           // of a log: the fields that Column.Expr extracts
-	Key     []string            // set if the source is a table
-	Record  []connectors.Option // columns from the parts of a topic's records
-	Start   time.Time           // where to begin in a topic; zero for its first record
-	Time    *Time               // nil if the rows have none
-	Filter  string              // an expression that leaves out rows of totals, or ""
-	NonRows []string            // for a query: totals and names that do not decode, and are to be left out
-	Notes   []string            // what the user should check, a sentence each
+	Format   string
+	Columns  []*Column           // of a log: the fields that Column.Expr extracts
+	Key      []string            // set if the source is a table
+	Record   []connectors.Option // columns from the parts of a topic's records
+	Start    time.Time           // where to begin in a topic; zero for its first record
+	Time     *Time               // nil if the rows have none
+	Filter   string              // an expression that leaves out rows of totals, or ""
+	Findings []Finding
 
 	Rows, Failed int  // checked rows, and those of them that do not fit
-	Whole        bool // the check reached the end of the input
+	Whole        bool // a survey or the check has reached the end of the input
 
 	Live bool // the query follows or reads a pipe
 
@@ -74,48 +69,43 @@ type Source struct {
 	maxAhead  time.Duration     // 0 if any would fail many rows
 	keyFormat string            // of a topic's keys, if they give the table's
 	options   map[string]string // of the format
+	watch     notation.Watch
 
-	query       bool     // the guess is for a query
-	sample      *sample  // nil if the input declares its columns
-	checkNotes  []string // those of Notes that are about totals
-	wrongLabels []label  // those that the check has found on rows that hold no totals
-	logfmt      bool     // the lines consist of key=value pairs
-	full        bool     // some column has a value in every sampled row
+	query       bool      // the guess is for a query
+	sample      *sample   // nil if the input declares its columns
+	cells       []*Column // of CSV: Columns, and the fields that have neither name nor value
+	header      []string  // of CSV: its names, as written
+	wrongLabels []label   // those that the survey has found on rows that hold no totals
+	logfmt      bool      // the lines consist of key=value pairs
+	full        bool      // some column has a value in every row that was seen
 }
 
 // File guesses how to read a file of text, or the files of a pattern, and checks the guess.
 func File(ctx context.Context, path string) (*Source, error) {
-	return guessChecked(ctx, &sample{path: path, maxLines: SampleRecords, maxBytes: SampleBytes, checkRows: checkRows})
+	s, err := guessFile(ctx, &sample{path: path, maxLines: SampleRecords, maxBytes: SampleBytes})
+	if err != nil {
+		return nil, err
+	}
+	survey, err := s.SurveyFiles(ctx, QuickRows)
+	if err != nil {
+		return nil, err
+	}
+	if s, err = survey.Guess(nil); err != nil {
+		return nil, err
+	}
+	return s, s.Check(ctx)
 }
 
-func guessChecked(ctx context.Context, in *sample) (*Source, error) {
+// guessFile reads the sample, and guesses from that alone.
+func guessFile(ctx context.Context, in *sample) (*Source, error) {
 	if err := in.readFile(ctx); err != nil {
 		return nil, fmt.Errorf("%w; %s", err, lookedFor)
 	}
-	return guessUntilFit(ctx, in)
-}
-
-func guessUntilFit(ctx context.Context, in *sample) (*Source, error) {
-	var best *Source
-	for range maxGuesses {
-		s, err := guess(in)
-		if err != nil {
-			return nil, err
-		}
-		misfits, err := s.checkFile(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if best != nil && s.Failed >= best.Failed {
-			break
-		}
-		best = s
-		if in.whole || len(misfits) == 0 {
-			break
-		}
-		in.addMisfits(s, misfits)
+	s, err := guess(in)
+	if err == nil {
+		_, err = s.node() // it checks the options that were given
 	}
-	return best, nil
+	return s, err
 }
 
 // Topic guesses how to read a topic from its first records, and checks the guess on them.
@@ -198,7 +188,7 @@ func guess(in *sample) (*Source, error) {
 		c.Type.Nullable = c.Type.Nullable || in.query
 	}
 	if len(s.Columns) == maxColumns {
-		s.notef("the schema stops at %d columns; add others that you need", maxColumns)
+		s.note(Finding{}, "the schema stops at %d columns; add others that you need", maxColumns)
 	}
 	return s, nil
 }
@@ -228,9 +218,7 @@ func (s *Source) readSample(in *sample) error {
 	if d.w3c && s.Time != nil { // its standard prescribes UTC
 		s.Time.Local = false
 	}
-	if d.header && !slices.ContainsFunc(s.Columns, func(c *Column) bool { return c.Type.Kind != columnar.String }) && s.Path != "" && !s.given("header") {
-		s.notef("all columns are text, so the line taken for their names could be a row; if so, set header: false")
-	}
+	s.noteHeader(d)
 	return nil
 }
 
@@ -240,10 +228,6 @@ func (s *Source) unreadable(cause error) error {
 		return fmt.Errorf("cannot read %s: %w", name, cause)
 	}
 	return fmt.Errorf("cannot read %s: %w; %s", name, cause, lookedFor)
-}
-
-func (s *Source) notef(format string, args ...any) {
-	s.Notes = append(s.Notes, fmt.Sprintf(format, args...))
 }
 
 // namedFormat returns the format that a file's extension announces, or "".

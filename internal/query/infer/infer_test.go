@@ -31,7 +31,7 @@ func expect(t *testing.T, s *Source, err error, yaml, note string) {
 	if got := commentOrSpace.ReplaceAllString(s.YAML(), " "); !strings.Contains(got, yaml) {
 		t.Errorf("got  %s\nwant %s", got, yaml)
 	}
-	if got := strings.Join(s.Notes, "\n"); !strings.Contains(got, note) || note == "" && got != "" {
+	if got := strings.Join(s.Notes(), "\n"); !strings.Contains(got, note) || note == "" && got != "" {
 		t.Errorf("notes %q, want %q", got, note)
 	}
 }
@@ -46,7 +46,7 @@ func TestFile(t *testing.T) {
 		{"open.csv", "at,n\n03/04/2026,1\n03/05/2026,1\n", `"1/2/2006"`, `read as 4 March 2026, the alternative is time_format: "2/1/2006"`},
 		{"settled.csv", "at,n\n03/04/2026,1\n13/04/2026,1\n", `"2/1/2006"`, ""},
 		{"bare", "2026-01-01T00:00:00Z|a|1\n2026-01-01T00:00:01Z|b|2\n", "header: false schema: column1: timestamp(ms)", "no line of column names"},
-		{"pandas.csv", ",a,a\n0,1,2\n", "schema: a: int64 a_1: int64 ", "field 1 has no name of its own"},
+		{"pandas.csv", ",a,a\n0,1,2\n", "schema: column1: int64 a: int64 a_1: int64 ", "field 3 is a_1"},
 		{"words.csv", "ann,red\nben,blue\n", "ann: string", "could be a row"},
 		{"dash.csv", "a,n\n" + strings.Repeat("1,1\n", 10) + "1,-\n", "n: string", `because of "-"`},
 		{"units.csv", "a,n\n1,5 kg\n2,$7.50\n", "n: string", "not plain numbers"},
@@ -69,8 +69,8 @@ func TestFile(t *testing.T) {
 		{"laps.csv", "date,duration\n2026-03-04,10:30\n", "expr: timestamp(date)", ""},
 		{"loaded.csv", "load_timestamp,timestamp\n2026-03-09,2026-03-04\n2026-03-09,2026-03-05\n", "expr: timestamp(timestamp)", "load_timestamp holds times too"},
 		{"batch.csv", "time,sold\n2026-03-09,2026-03-04\n2026-03-09,2026-03-05\n", "expr: timestamp(sold)", "time holds times too"},
-		{"r.csv", "\"a\",\"b\"\n\"1\",5,6\n\"2\",7,8\n", "extra_field: first schema: a: int64 b: int64", "row name"},
-		{"r.txt", "\"a\" \"b\"\n\"x y\" 5 6\n\"z\" NA 8\n", `delimiter: " " extra_field: first schema: a: int64|null`, "row name"},
+		{"r.csv", "\"a\",\"b\"\n\"1\",5,6\n\"2\",7,8\n", "extra_field: first schema: column1: int64 a: int64 b: int64", "the first is taken to have none"},
+		{"r.txt", "\"a\" \"b\"\n\"x y\" 5 6\n\"z\" NA 8\n", `delimiter: " " extra_field: first schema: column1: string a: int64|null`, "the first is taken to have none"},
 		{"closed.csv", "a,b\n1,2,\n1,3,\n", "extra_field: last schema: a: int64 b: int64", ""},
 		{"returns.csv", "\"a\",\"b\"\r\r\n\"x\",\"1\"\r\r\n", "a: string b: int64", ""},
 		{"iis.log", "#Software: IIS\n#Fields: date time cs-uri-query sc-status\n2026-03-04 10:00:00 - 200\n#Date: now\n2026-03-04 10:00:01 a=1,2 404\n",
@@ -78,10 +78,10 @@ func TestFile(t *testing.T) {
 		{"total.csv", "k,n\na,1.5\nb,2\nTotal,3.5\n,\n", "k: string", `line 4 of total.csv is the "Total" of the rows above it`},
 		{"dated.csv", "at,n\n2026-03-04,1\n2026-03-05,2\nTotal,3\n", "expr: timestamp(at)", `line 4 of dated.csv is called "Total"`},
 		{"rounded.csv", "k,n\na,1\nb,2\nSubtotal,4\nc,1\n", "k: string", `line 4 of rounded.csv are called "Subtotal"`},
-		{"cents.csv", "k,n\na,3.33\nb,6.66\nEast Total,10.00\nc,1.00\n", "k: string", `line 4 of cents.csv are called "East Total"`},
-		{"west.csv", "k,n\na,9.99\nEast Total,10.00\nc,1.00\nWest Total,1.00\n", "k: string", `line 5 of west.csv is the "West Total"`},
+		{"cents.csv", "k,n\na,3.33\nb,6.66\nEast Total,10.00\nc,1.00\n", "k: string", `line 4 of cents.csv is called "East Total"`},
+		{"west.csv", "k,n\na,9.99\nEast Total,10.00\nc,1.00\nWest Total,1.00\n", "k: string", `line 3 of west.csv is called "East Total", and counts`},
 		{"top.csv", "k,n\nTotal,4\na,1\nb,3\n", "k: string", `line 2 of top.csv are called "Total"`},
-		{"shops.csv", "k,n\na,1\nTotal Wine,1\nb,2\nTotal Wine,7\n", "k: string", ""},
+		{"shops.csv", "k,n\na,1\nTotal Wine,1\nb,2\nTotal Wine,7\n", "k: string", "counts like any other row"},
 		{"french.csv", "date,n,debut\n2026-03-04,1,10h30\n", "expr: timestamp(date)", `if debut, with values such as "10h30", is the time of day`},
 		{"unpadded.csv", "date,time\n2026-03-04,90000\n", "expr: timestamp(date)", "is the time of day"},
 		{"utc.csv", "date,time\n2026-03-04T00:00:00Z,10:30\n", "field: date", "is the time of day"},

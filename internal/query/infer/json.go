@@ -55,19 +55,24 @@ func (s *Source) readJSON(in *sample) error {
 		objects = in.objects()
 	}
 	if len(objects) > 0 && isChange(objects[0]) {
-		return s.readChanges(in, objects)
+		return s.readChanges(in, append(objects, in.exampleRows()...))
 	}
 	s.Format, s.Columns = "json", flatten(objectColumns(nil, objects), len(objects))
 	if list := s.findEnvelope(in, objects); list != nil {
 		if err := s.openEnvelope(in, list, objects); err != nil {
 			return err
 		}
-	} else if in.elements != nil {
-		objects = append(objects, in.elements...)
+	} else if in.examples != nil {
+		objects = append(objects, in.exampleRows()...)
 		s.Columns = flatten(objectColumns(nil, objects), len(objects))
 	}
 	if len(s.Columns) == 0 {
 		return in.whyNoObject()
+	}
+	if v := in.survey; v != nil {
+		for _, c := range s.Columns {
+			v.count(c, v.row.find(c.Path))
+		}
 	}
 	s.dropStrays()
 	for _, name := range in.hints.Numbers {
@@ -83,7 +88,7 @@ func (s *Source) readJSON(in *sample) error {
 		case k != columnar.String && k != columnar.JSON || slices.ContainsFunc(c.Values, isNested):
 		case s.findQuotedNumbers(c):
 		case k == columnar.JSON:
-			s.notef("%s has values of several types and is read as json; convert it with string(), int() or float()", c.Name())
+			s.note(Finding{Kind: StrayValues, Column: c.Name(), remedy: convertJSON}, "%s has values of several types and is read as json", c.Name())
 		}
 	}
 	s.findTimes()
@@ -159,30 +164,44 @@ func flatten(columns []*Column, rows int) []*Column {
 // members yields the names and the JSON values of an object in order, and nothing for other text.
 func members(object string) iter.Seq2[string, string] {
 	return func(yield func(name, value string) bool) {
-		v := []byte(object)
-		for p, mark := jsonscan.SkipSpace(v, 0), byte('{'); p < len(v) && v[p] == mark; mark = ',' {
-			name, colon := valueAfter(object, v, p)
-			if name == "" || name[0] != '"' || colon == len(v) || v[colon] != ':' {
-				return
-			}
-			var value string
-			if value, p = valueAfter(object, v, colon); value == "" || !yield(unquote(name), value) {
+		for name, value := range rawMembers([]byte(object)) {
+			if !yield(string(name), string(value)) {
 				return
 			}
 		}
 	}
 }
 
-// valueAfter returns the JSON value behind the mark at p, or "", and the index of the next mark. v holds text.
-func valueAfter(text string, v []byte, p int) (value string, next int) {
-	if p = jsonscan.SkipSpace(v, p+1); p == len(v) {
-		return "", p
+// rawMembers is members without copies.
+func rawMembers(v []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func(name, value []byte) bool) {
+		for p, mark := jsonscan.SkipSpace(v, 0), byte('{'); p < len(v) && v[p] == mark; mark = ',' {
+			quoted, colon := valueAfter(v, p)
+			if quoted == nil || quoted[0] != '"' || colon == len(v) || v[colon] != ':' {
+				return
+			}
+			name := quoted[1 : len(quoted)-1]
+			if bytes.IndexByte(name, '\\') >= 0 || !utf8.Valid(name) {
+				name = []byte(unquote(string(quoted)))
+			}
+			var value []byte
+			if value, p = valueAfter(v, colon); value == nil || !yield(name, value) {
+				return
+			}
+		}
+	}
+}
+
+// valueAfter returns the JSON value behind the mark at p, or nil, and the index of the next mark.
+func valueAfter(v []byte, p int) (value []byte, next int) {
+	if p = jsonscan.SkipSpace(v, p+1); p >= len(v) {
+		return nil, p
 	}
 	end, err := jsonscan.SkipValue(v, p)
-	if err != nil {
-		return "", p
+	if err != nil || end == p {
+		return nil, p
 	}
-	return text[p:end], jsonscan.SkipSpace(v, end)
+	return v[p:end], jsonscan.SkipSpace(v, end)
 }
 
 // unquote returns the text of a JSON string.

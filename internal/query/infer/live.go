@@ -2,7 +2,10 @@ package infer
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators/columnar"
@@ -13,8 +16,53 @@ import (
 // takesAnyPlaces reports whether fractions pass through as json. They are numbers in the answer either way, but a
 // decimal would fail a later one with more places.
 func (s *Source) takesAnyPlaces(c *Column, seen notation.Set, use question.Use) bool {
-	return s.Live && s.Format == "csv" && use == question.Shown && c.isNumeric() && s.options["decimal"] == "" &&
-		seen.Has(notation.Fractions) && seen.Within(notation.Numbers|notation.Missing)
+	if !s.Live || use != question.Shown || s.options["decimal"] != "" || !seen.Has(notation.Fractions) {
+		return false
+	}
+	if s.Format == "json" {
+		return c.Type.Kind == columnar.Decimal && !seen.Has(notation.Quoted)
+	}
+	return s.Format == "csv" && c.isNumeric() && seen.Within(notation.Numbers|notation.Missing)
+}
+
+// WithFractions returns a copy of s in which a column of integers or decimals is a float64. It returns nil for other
+// columns, and for identifiers and long numbers, which a float could round.
+func (s *Source) WithFractions(c *Column) *Source {
+	exact := c.Type.Kind == columnar.Int64 || c.Type.Kind == columnar.Decimal
+	if !exact || c.seen.Has(notation.Long|notation.Precise) || c.Named(labelWords...) || s.Key != nil || s.InEventTime(c) || s.Format == "lines" && !s.logfmt {
+		return nil
+	}
+	wider := *c
+	wider.Type = columnar.Type{Kind: columnar.Float64, Nullable: true}
+	wider.widened = true
+	if s.logfmt {
+		wider.Expr, _ = c.convertedTo(wider.Type) // it knows that type
+	}
+	with := *s
+	with.Columns = slices.Clone(s.Columns)
+	with.Columns[slices.Index(s.Columns, c)] = &wider
+	return &with
+}
+
+// TypeWith returns the type that a column would have if the sample had a value too. ok is false if there is none.
+func (s *Source) TypeWith(bad *diagnosis.BadValue) (_ columnar.Type, ok bool) {
+	c := s.column(bad.Column)
+	if c == nil || !s.Guessed() || bad.Text == "" || s.Format != "csv" && s.Format != "json" {
+		return columnar.Type{}, false
+	}
+	v := s.sample.survey
+	if v == nil {
+		v = s.newSurvey()
+	}
+	f := &field{path: c.Path}
+	if i := slices.IndexFunc(s.cells, func(cell *Column) bool { return cell.Name() == bad.Column }); i >= 0 {
+		f = v.cells[i]
+	}
+	next, err := v.guessWith(append(slices.Clip(s.sample.examples), example{field: f, value: bad.Text}))
+	if err != nil || next.column(bad.Column) == nil || !maps.Equal(next.options, s.options) {
+		return columnar.Type{}, false
+	}
+	return next.TypeFor(next.column(bad.Column), s.sample.hints.Use(c)), true
 }
 
 // Altered returns those notations of Unseen that may decode, but would lose their meaning.
@@ -27,6 +75,8 @@ func (s *Source) Altered(c *Column, use question.Use) (altered notation.Set) {
 	switch {
 	case typ.Kind == columnar.JSON && s.Format == "csv":
 		return watched &^ notation.Numbers
+	case c.widened && !use.Visible():
+		return notation.Long
 	case typ != c.Type || !c.isNumeric() || !use.Visible():
 		return 0
 	}
@@ -53,6 +103,9 @@ func (s *Source) ExprFor(c *Column, use question.Use) string {
 		altered = `0\d|-?\d{16}`
 		if s.Altered(c, use).Has(notation.Padded) {
 			altered += `|\d+\.\d+0\b`
+		}
+		if c.widened {
+			altered += `|\+|-?\d+[eE]`
 		}
 	}
 	return fmt.Sprintf("regex_match(line, `(?:^| )%s=(?:%s)`) ? fail(%q) : %s",

@@ -7,10 +7,10 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// LiveTotals leaves out rows of totals as they come, for a query that cannot check its input first.
+// LiveTotals leaves out rows of totals as they come, for a query that cannot survey its input first.
 // Its methods can be called from any goroutine.
 type LiveTotals struct {
-	Note func(string) // must be set before the first row
+	Note func(Finding) // must be set before the first row
 
 	mu     sync.Mutex
 	finder totalsFinder
@@ -19,18 +19,11 @@ type LiveTotals struct {
 	err    error
 }
 
-// LiveTotals returns a filter for the rows of s. It knows which labels the check has found on ordinary rows.
+// LiveTotals returns a filter for the rows of s. It knows which labels the survey has found on ordinary rows.
 func (s *Source) LiveTotals() *LiveTotals {
-	t := &LiveTotals{finder: totalsFinder{Source: s}, sheets: map[string]*sheet{}, taken: map[*label]bool{}}
+	t := &LiveTotals{finder: s.newTotalsFinder(s.Columns), sheets: map[string]*sheet{}, taken: map[*label]bool{}}
 	for _, l := range s.wrongLabels {
 		t.finder.labels = append(t.finder.labels, &l)
-	}
-	for _, c := range s.Columns {
-		var parse func(string) float64
-		if kind := c.Type.Kind; kind == columnar.Int64 || kind == columnar.Float64 || kind == columnar.Decimal || len(c.Values) == 0 {
-			parse = s.Rank(c)
-		}
-		t.finder.parsers = append(t.finder.parsers, parse)
 	}
 	return t
 }
@@ -43,7 +36,7 @@ func (t *LiveTotals) Select(b *columnar.Batch, sel []int32) []int32 {
 	f.sheet = t.sheets[b.Pos.Split]
 	for row := range b.Selected() {
 		if f.sheet == nil || b.Pos.Offset[row] <= f.line { // the file is new, or was emptied
-			f.sheet = newSheet(b.Pos.Split, len(f.Columns))
+			f.sheet = newSheet(b.Pos.Split, len(f.summed))
 			t.sheets[b.Pos.Split] = f.sheet
 		}
 		f.addRow(b, int(row))
@@ -51,8 +44,8 @@ func (t *LiveTotals) Select(b *columnar.Batch, sel []int32) []int32 {
 			sel = append(sel, row)
 		}
 	}
-	if f.doubt != "" {
-		t.Note(f.doubt)
+	if f.doubt != nil {
+		t.Note(*f.doubt)
 	}
 	return sel
 }
@@ -71,7 +64,7 @@ func (t *LiveTotals) keeps(l *label) bool {
 	case !t.taken[l]:
 		t.taken[l] = true
 		if len(t.taken) <= notedLabels {
-			t.Note(l.note())
+			t.Note(l.finding())
 		}
 	}
 	return false

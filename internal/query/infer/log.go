@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/calendar"
-	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -65,10 +64,10 @@ func (s *Source) readLog(in *sample) {
 	all := in.lines(len(in.records))
 	head := s.findStamp(in.head(), all)
 	if s.Time == nil {
-		s.notef("each line is read as plain text; %s", lookedFor)
+		s.note(Finding{Kind: PlainText, remedy: chooseFormat}, "each line is read as plain text; %s", lookedFor)
 	}
 	if 2*count(head, isLogfmt) > len(head) {
-		s.readLogfmt(all)
+		s.readLogfmt(append(all, in.exampleRows()...))
 		return
 	}
 	for _, kind := range logKinds {
@@ -162,9 +161,8 @@ func (s *Source) readLogfmt(lines []string) {
 				c = textColumn(key)
 				s.Columns = append(s.Columns, c)
 			}
-			if c != nil && value != "" {
-				c.add(value, literalKind(value), columnar.String)
-				c.seen |= notation.Of([]byte(value))
+			if c != nil {
+				c.addText(value)
 			}
 		}
 	}

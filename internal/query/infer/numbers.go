@@ -19,9 +19,6 @@ var (
 	money   = columnar.Type{Kind: columnar.Decimal, Scale: 2}
 )
 
-// BothMarks ends the note on numbers that fit neither decimal mark, in a query that skips errors.
-const BothMarks = "both decimal marks"
-
 // code matches text that would decode as a number and lose its meaning: postal codes, phone
 // numbers and IP addresses.
 var code = regexp.MustCompile(`^ *(0\d|\+\d{7,}$|\d+\.\d+\.\d+\.\d+$)`)
@@ -42,22 +39,28 @@ func (s *Source) findNumbers() {
 	for _, c := range candidates {
 		switch t := s.try(c, float, "decimal", mark); {
 		case !t.fits() && s.skips(c) && s.onlyNumbers(c):
-			s.notef("%s is read as text, because the numbers have %s", c.Name(), BothMarks)
+			s.note(Finding{Kind: BothMarks, Column: c.Name(), remedy: chooseMark}, "%s is read as text, because the numbers have both decimal marks", c.Name())
 		case t.decoded == 0:
 			if 2*count(c.Values, amount.MatchString) > len(c.Values) {
 				odd := max(slices.IndexFunc(c.Values, func(v string) bool { return !s.couldBeNumber(v) }), 0)
-				s.notef("%s is read as text, because values such as %.40q are not plain numbers; see millrace list csv", c.Name(), c.Values[odd])
+				s.noteNoNumber(c, c.Values[odd], "csv")
 			} else if c.seemsBoolean() {
 				s.adopt(c, boolean)
 			}
 		case !t.fits():
-			s.notef("%s is read as text because of %.40q; if that means no value, add it to the format's nulls and declare a number", c.Name(), t.rejected[0])
+			s.note(Finding{Kind: StrayValues, Column: c.Name(), remedy: declareNull}, "%s is read as text because of %.40q", c.Name(), t.rejected[0])
 		case anyHas(c.Values, mark) == "" && (s.adopt(c, integer) || allIntegers(c.Values)): // beyond int64 they stay text
 		case s.isMoney(c, mark) && s.adopt(c, money):
 		default:
 			c.Type = t.typ
 		}
 	}
+}
+
+// noteNoNumber notes a value such as $5. help names the entry of millrace list that says what a number is.
+func (s *Source) noteNoNumber(c *Column, value, help string) {
+	s.note(Finding{Kind: StrayValues, Column: c.Name(), remedy: seeNumbers, value: help},
+		"%s is read as text, because values such as %.40q are not plain numbers", c.Name(), value)
 }
 
 // seemsBoolean reports whether the values are true and false, or have both words of another pair. ON alone is Ontario.
@@ -86,7 +89,7 @@ func (s *Source) findQuotedNumbers(c *Column) bool {
 	odd := slices.IndexFunc(c.Values, func(v string) bool { return !isNumber(v) })
 	if odd >= 0 {
 		if c.Type.Kind == columnar.String && (quantity || isNumber(c.Values[0])) && 2*count(c.Values, amount.MatchString) > len(c.Values) {
-			s.notef("%s is read as text, because values such as %.40q are not plain numbers; see millrace list decimal", c.Name(), c.Values[odd])
+			s.noteNoNumber(c, c.Values[odd], "decimal")
 		}
 		return false
 	}
@@ -98,11 +101,11 @@ func (s *Source) findQuotedNumbers(c *Column) bool {
 	if !((quantity || scale <= 2) && s.adopt(c, exact) || scale > 0 && s.adopt(c, float)) {
 		return false
 	}
-	remedy := "declare it string"
+	f := Finding{Column: c.Name(), remedy: declareText}
 	if c.seen.Has(notation.Bare) { // those are no strings
-		remedy = "declare it json and read it with string()"
+		f.remedy = declareJSON
 	}
-	s.notef("%s has numbers in quotes, such as %.40q, and is read as %s; if they are labels, %s", c.Name(), c.Values[0], c.Type, remedy)
+	s.note(f, "%s has numbers in quotes, such as %.40q, and is read as %s", c.Name(), c.Values[0], c.Type)
 	return true
 }
 
@@ -181,7 +184,7 @@ func (s *Source) findDecimalMark(columns []*Column) string {
 		s.options["decimal"] = mark
 	}
 	if open {
-		s.notef("%q could have decimals or thousands; it is read with decimal: %q, the alternative is %q", doubt, mark, other)
+		s.note(Finding{remedy: otherMark, value: other}, "%q could have decimals or thousands; it is read with decimal: %q", doubt, mark)
 	}
 	return mark
 }
@@ -207,19 +210,6 @@ func (s *Source) couldBeNumber(v string) bool {
 
 func (s *Source) onlyNumbers(c *Column) bool {
 	return len(c.Values) > 0 && count(c.Values, s.couldBeNumber) == len(c.Values)
-}
-
-// MixedNumbers returns the columns of CSV that an earlier guess had as numbers, and that are now text although all
-// their values are numbers.
-func (s *Source) MixedNumbers(earlier *Source) (mixed []*Column) {
-	for _, c := range s.Columns {
-		was := earlier.column(c.Name())
-		becameText := was != nil && was.Type.Kind != columnar.String && c.Type.Kind == columnar.String
-		if s.Format == "csv" && becameText && s.onlyNumbers(c) {
-			mixed = append(mixed, c)
-		}
-	}
-	return mixed
 }
 
 // hasBothMarks reports whether the better of two trials has rejected a number with the other's decimal mark.

@@ -16,7 +16,7 @@ import (
 // Read passes each batch of a file to do until it returns false. do must not retain the batch.
 // zone applies to times without one.
 func (s *Source) Read(ctx context.Context, zone string, do func(*columnar.Batch, []connectors.DecodeError) bool) error {
-	_, err := readNode(ctx, s.YAML(), zone, nil, func(_ connectors.Split, r *connectors.Read) bool { return do(r.Batch, r.Errors) })
+	_, err := s.read(ctx, zone, func(_ connectors.Split, r *connectors.Read) bool { return do(r.Batch, r.Errors) })
 	return err
 }
 
@@ -46,13 +46,20 @@ func parseNode(node, zone string, getenv func(string) (string, bool)) (*dsl.Node
 	return g.Nodes[slices.IndexFunc(g.Nodes, func(n *dsl.Node) bool { return n.Kind == dsl.Source })], nil
 }
 
-// readNode reads the bounded source that node declares, and reports whether it reached the end.
-// Without want it decodes all columns.
-func readNode(ctx context.Context, node, zone string, getenv func(string) (string, bool), visit visitor, want ...string) (whole bool, err error) {
-	n, err := parseNode(node, zone, getenv)
+// read is readNode for the source's own declaration.
+func (s *Source) read(ctx context.Context, zone string, visit visitor, want ...string) (whole bool, err error) {
+	n, err := parseNode(s.YAML(), zone, s.Getenv)
 	if err != nil {
 		return false, err
 	}
+	if s.Format == "csv" || s.Format == "json" {
+		s.watch.Apply(n.Format.Config)
+	}
+	return readNode(ctx, n, visit, want...)
+}
+
+// readNode reads a bounded source, and reports whether it reached the end. Without want it decodes all columns.
+func readNode(ctx context.Context, n *dsl.Node, visit visitor, want ...string) (whole bool, err error) {
 	src, err := n.Source.New(connectors.Env{Node: "rows"}, want)
 	if err != nil {
 		return false, err

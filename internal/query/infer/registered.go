@@ -130,7 +130,7 @@ func (s *Source) declareRegistered(ctx context.Context, env codec.Env, records [
 		s.pin(variants[0].schema, versions, position(variants[0]))
 	} else if s.column(codec.TypeColumn) == nil {
 		s.Columns = slices.Insert(s.Columns, 0, &Column{Path: []string{codec.TypeColumn}, Type: columnar.Type{Kind: columnar.String}})
-		s.notef("the records are of %d types, which the column %s names", len(types), codec.TypeColumn)
+		s.note(Finding{}, "the records are of %d types, which the column %s names", len(types), codec.TypeColumn)
 	}
 	return nil
 }
@@ -141,7 +141,7 @@ func (s *Source) pin(newest *codec.Schema, versions []*codec.Schema, i int) {
 	aliases := s.Format == "avro" && strings.Contains(newest.Text, `"aliases"`)
 	switch {
 	case i < 0 && aliases:
-		s.notef("the schema has aliases; if older records use those names, set the format's subject and version to those of schema %d", newest.ID)
+		s.note(Finding{Kind: PipelineOption}, "the schema has aliases; if older records use those names, set the format's subject and version to those of schema %d", newest.ID)
 	case i < 0, s.Format == "protobuf", len(versions) == 1 && !aliases:
 	case i == len(versions)-1:
 		s.options = map[string]string{"version": "latest"}

@@ -30,36 +30,39 @@ type sample struct {
 	path, topic string
 	encoding    string
 	records     []Record
+	unconverted []Record // see chooseEncoding
 	named       string   // the format that the files' extension announces, or ""
 	fileStarts  []int    // the index in records of each file's first line
-	elements    []string // rows of JSON that an earlier guess did not fit
 	whole       bool     // the input has nothing else
 	query       bool
 	thorough    bool // the query is to become a pipeline
 	hints       Hints
 	folders     folders
 
-	counts       map[string]int // see Source.Counted
-	mostlyLegacy func() bool    // if set, it judges the encoding by all lines; see recheckEncoding
+	survey   *Survey   // nil for the first guess
+	examples []example // of survey
 
-	maxLines, maxBytes, checkRows int // of a file
+	maxLines, maxBytes int // of a file
 }
 
 func (in *sample) readFile(ctx context.Context) error {
 	in.named = cmp.Or(in.hints.Format, namedFormat(in.path))
-	in.encoding = cmp.Or(in.hints.Options["encoding"], in.encoding)
-	if err := in.readLines(ctx); err != nil || in.encoding != "" {
+	in.encoding = in.hints.Options["encoding"]
+	if err := in.readLines(ctx); err != nil {
 		return err
 	}
-	in.findEncoding()
-	if in.encoding != "" {
-		return in.readLines(ctx)
+	var counted encodings
+	for _, r := range in.records {
+		if len(r.Value) < in.maxBytes { // or it is cut, perhaps within a character
+			counted.add(in, [][]byte{r.Value})
+		}
 	}
+	in.unconverted = in.records
+	in.chooseEncoding(counted)
 	return nil
 }
 
-func (in *sample) readLines(ctx context.Context) (err error) {
-	in.records, in.fileStarts = nil, nil
+func (in *sample) readLines(ctx context.Context) error {
 	left, file := in.maxBytes, ""
 	add := func(line []byte) {
 		if left <= 0 || in.query && len(in.records) >= in.maxLines {
@@ -69,18 +72,26 @@ func (in *sample) readLines(ctx context.Context) (err error) {
 		left -= len(line)
 		in.records = append(in.records, Record{Value: line})
 	}
-	in.whole, err = readNode(ctx, in.linesNode()+"record: {path: path}\n", "UTC", nil, func(split connectors.Split, r *connectors.Read) bool {
-		if split.ID != file && r.Batch.Rows > 0 {
+	n, err := parseNode(in.linesNode(), "UTC", nil)
+	if err != nil {
+		return err
+	}
+	in.whole, err = readNode(ctx, n, func(split connectors.Split, r *connectors.Read) bool {
+		if split.ID != file && r.Batch.Rows+len(r.Errors) > 0 {
 			in.named = cmp.Or(in.named, namedFormat(split.ID))
 			file, in.fileStarts = split.ID, append(in.fileStarts, len(in.records))
 		}
 		if r.Batch.Rows > 0 && len(r.Record) > 0 {
 			in.addFolders(r.Record[0].ValueStr(0))
 		}
+		failed := r.Errors // lines that are not UTF-8 keep their places
 		for i := range r.Batch.Rows {
+			for ; len(failed) > 0 && failed[0].Offset < r.Batch.Pos.Offset[i]; failed = failed[1:] {
+				add(bytes.Clone(failed[0].Raw))
+			}
 			add([]byte(r.Batch.Cols[0].(*array.String).Value(i)))
 		}
-		for _, e := range r.Errors {
+		for _, e := range failed {
 			add(bytes.Clone(e.Raw))
 		}
 		return left > 0 && len(in.records) < in.maxLines
@@ -92,30 +103,7 @@ func (in *sample) readLines(ctx context.Context) (err error) {
 func (in *sample) linesNode() string {
 	// A JSON array is often a single line.
 	verb, key := verbOf(in.path)
-	return verb + ": {" + key + ": " + Scalar(in.path) + ", encoding: " + Scalar(in.encoding) + ", max_line: 64MiB}\nformat: lines\n"
-}
-
-// addMisfits adds rows that s could not decode.
-func (in *sample) addMisfits(s *Source, misfits [][]byte) {
-	var lines [][]byte
-	for _, row := range misfits {
-		if s.Format == "json" && utf8.Valid(row) && isObject(string(row)) { // the sample's text can end within a row
-			in.elements = append(in.elements, string(row))
-		} else if s.options["rows"] == "" {
-			lines = append(lines, row)
-		}
-	}
-	in.addLines(lines)
-}
-
-func (in *sample) addLines(lines [][]byte) {
-	for _, line := range lines {
-		in.records = append(in.records, Record{Value: line})
-	}
-	in.findEncoding()
-	for i := len(in.records) - len(lines); i < len(in.records); i++ { // types do not depend on the letters
-		in.records[i].Value = bytes.ToValidUTF8(in.records[i].Value, []byte("?"))
-	}
+	return verb + ": {" + key + ": " + Scalar(in.path) + ", encoding: " + Scalar(in.encoding) + ", max_line: 64MiB}\nformat: lines\nrecord: {path: path}\n"
 }
 
 // source returns a Source that reads the input as lines.
@@ -123,7 +111,7 @@ func (in *sample) source() *Source {
 	s := &Source{Path: in.path, Topic: in.topic, Format: "lines", encoding: in.encoding, options: map[string]string{}, query: in.query, sample: in}
 	s.obey()
 	if in.encoding != "" && !s.given("encoding") {
-		s.notef("the text is not UTF-8 and is read as %s; if letters look wrong, change encoding", in.encoding)
+		s.note(Finding{remedy: changeEncoding}, "the text is not UTF-8 and is read as %s", in.encoding)
 	}
 	return s
 }

@@ -30,7 +30,8 @@ func (s *Source) findSerialDates() {
 			continue
 		}
 		c.SerialDate = true
-		s.notef(`%s may hold a spreadsheet's dates, from %s on, and is read as a number; as a time in UTC it is from_unix(int(round((%s - %d) * 86400)), "s"), which can be event_time.expr`,
+		s.note(Finding{Kind: PossibleTime, Column: c.Name(), remedy: asTime},
+			`%s may hold a spreadsheet's dates, from %s on, and is read as a number; as a time in UTC it is from_unix(int(round((%s - %d) * 86400)), "s")`,
 			c.Name(), time.Unix(int64((low-serialEpoch)*86400), 0).UTC().Format(time.DateOnly), c.Ref(), serialEpoch)
 	}
 }

@@ -71,7 +71,7 @@ func (s *Source) findTimes() {
 	s.findDates(times)
 	for _, c := range candidates {
 		if c.isTime() && s.yieldsToRecordTime(c) {
-			s.notef("the event time is that of the records, because fewer than a tenth have %s; see event_time", c.Name())
+			s.note(Finding{Kind: ChosenTime, remedy: correctTime}, "the {time} is that of the records, because fewer than a tenth have %s", c.Name())
 			continue
 		}
 		if c.isTime() {
@@ -88,13 +88,18 @@ func (s *Source) findTimes() {
 		if i := slices.IndexFunc(s.Columns, func(c *Column) bool {
 			return len(c.Values) > 0 && c.Named(timeWords...) && !c.SerialDate && !c.isTime()
 		}); i >= 0 {
-			s.notef("found no event time: %s has values such as %.40q; if they are times, convert them in event_time.expr", s.Columns[i].Name(), s.Columns[i].Values[0])
+			s.note(Finding{Kind: PossibleTime, remedy: inTimeExpr},
+				"found no {time}: %s has values such as %.40q; if they are times, convert them", s.Columns[i].Name(), s.Columns[i].Values[0])
 		}
 		return
 	}
 	if i := slices.IndexFunc(times, func(c *Column) bool { return c.Name() != s.Time.Field }); i >= 0 {
-		s.notef(otherTimeNote, s.Time.Field, times[i].Name())
+		s.noteOtherTime(times[i])
 	}
+}
+
+func (s *Source) noteOtherTime(c *Column) {
+	s.note(Finding{Kind: ChosenTime, remedy: chooseTime}, "the {time} is %s, but %s holds times too", s.Time.Field, c.Name())
 }
 
 // yieldsToRecordTime reports whether too few of a queried topic's records have a column for it to be their time.
@@ -102,7 +107,7 @@ func (s *Source) yieldsToRecordTime(c *Column) bool {
 	return s.query && s.Topic != "" && 10*s.valueCount(c) < s.mostValues()
 }
 
-// TimeInDoubt reports whether Counted could choose another event time. gaps means that some row lacks the present one.
+// TimeInDoubt reports whether a survey could choose another event time. gaps means that some row lacks the present one.
 func (s *Source) TimeInDoubt(gaps bool) bool {
 	chosen := s.sampledTime()
 	if chosen == nil {
@@ -131,11 +136,11 @@ func (s *Source) HasWeakTime() bool {
 }
 
 // sampledRecordTime reports whether a query goes by the time of the records because a part of them has no other.
-func (s *Source) sampledRecordTime() bool { return s.Partial() && s.Topic != "" && s.Time == nil }
+func (s *Source) sampledRecordTime() bool { return !s.Settled() && s.Topic != "" && s.Time == nil }
 
 // sampledTime returns the column of the event time if a part of the input has decided on it, or else nil.
 func (s *Source) sampledTime() *Column {
-	if !s.Partial() || s.Time == nil {
+	if s.Settled() || s.Time == nil {
 		return nil
 	}
 	return s.column(s.Time.Field)
@@ -167,10 +172,10 @@ func (c *Column) timeWordRank() int {
 	return len(timeWords)
 }
 
-// valueCount returns how many rows have a value of a column: in the whole input if that is known, or else in the sample.
+// valueCount returns how many rows have a value of a column: in the survey if there is one, or else in the sample.
 func (s *Source) valueCount(c *Column) int {
-	if s.Guessed() && s.sample.counts != nil {
-		return s.sample.counts[c.Name()]
+	if s.Guessed() && s.sample.survey != nil {
+		return c.surveyed
 	}
 	return len(c.Values)
 }
@@ -266,7 +271,7 @@ func (s *Source) findTextTime(c *Column, tolerant bool) {
 	}
 	if best.decoded == 0 || !tolerant && !best.fits() {
 		if len(likelyLayouts(c.Values)) > 0 {
-			s.notef("%s is read as text, because no single time_format fits; see millrace list parse_time", c.Name())
+			s.note(Finding{Kind: StrayValues, Column: c.Name(), remedy: seeLayouts}, "%s is read as text, because no single time_format fits", c.Name())
 		}
 		return
 	}
@@ -277,8 +282,8 @@ func (s *Source) findTextTime(c *Column, tolerant bool) {
 		c.eitherOrder = true
 		example := c.Values[max(slices.IndexFunc(c.Values, func(v string) bool { return fitsLayout(layout, v) }), 0)]
 		at, _ := time.Parse(layout, strings.TrimSpace(example))
-		s.notef("%s could have the day or the month first; %.40q is read as %s, the alternative is time_format: %q",
-			c.Name(), example, at.Format("2 January 2006"), rival)
+		s.note(Finding{Column: c.Name(), remedy: otherLayout, value: rival}, "%s could have the day or the month first; %.40q is read as %s",
+			c.Name(), example, at.Format("2 January 2006"))
 	}
 	s.setTime(c, best, layout)
 }

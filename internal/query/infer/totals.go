@@ -6,18 +6,25 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
+	"unicode"
+	"unicode/utf8"
+	"unsafe"
+
+	"github.com/millrace/millrace/internal/jsonscan"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/internal/query/notation"
+	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// maxLabels limits the labels that a filter lists.
-const maxLabels = 100
+// maxLabels limits the labels that a filter lists, and maxTimeLabels those in place of a time, as one for each day.
+const (
+	maxLabels     = 100
+	maxTimeLabels = 20_000
+)
 
 // notedLabels limits those that get a note.
 const notedLabels = 3
@@ -37,41 +44,49 @@ type label struct {
 	likely bool   // its text, or a row that is nearly such a sum, suggests totals all the same
 }
 
-// TotalsLeftOut ends the note on a label whose rows are left out.
-const TotalsLeftOut = "leaves out rows with that label"
-
-func (l *label) note() string {
-	return fmt.Sprintf("%s is the %q of the rows above it, so a filter %s", l.where, l.text, TotalsLeftOut)
+func (l *label) finding() Finding {
+	return Finding{Kind: LeftOutTotals, remedy: countTotals}.that("%s is the %q of the rows above it, so a filter leaves out rows with that label", l.where, l.text)
 }
 
-// totalsFinder looks for the rows of totals and subtotals in a spreadsheet's table. Read as rows,
-// they multiply every sum. They are left out only if both their label and their numbers say that
-// they hold totals: Total is also a company.
+// totalsFinder looks for the rows of totals and subtotals in a spreadsheet's table. Read as rows, they multiply every
+// sum. But Total is also a company, and Colgate Total a product. So a row holds totals only if its whole label is
+// Total, Subtotal or Grand total, and all its numbers are sums of the rows above it.
 type totalsFinder struct {
-	*Source
-	labels  []*label
-	labeled *Column // the one in which NonRows fail
-	doubt   string  // a note on the first row that may hold totals and is not left out
-	misfit  string  // a note on the first row of totals that does not decode
-	scanned int     // rows of all files
-	empty   bool    // a row has only empty fields
+	// loose is the option totals=true. Any label of notation.IsTotal will then do, with a sum in any one column.
+	loose  bool
+	summed []bool            // by column
+	times  []bool            // by column
+	marks  [2]scalar.Numbers // with the likelier decimal mark first
 
-	parsers []func(string) float64 // by column, if a live query has its numbers as text
+	labels  []*label
+	doubt   *Finding // on the first row that may hold totals and is not left out
+	scanned int      // rows of all files
 
 	file   string
 	*sheet // the current file; nil before the first
 }
 
+func (s *Source) newTotalsFinder(columns []*Column) totalsFinder {
+	t := totalsFinder{loose: s.GuessesTotals(), marks: [2]scalar.Numbers{{Point: '.'}, {Point: ','}}}
+	if s.options["decimal"] == "," {
+		slices.Reverse(t.marks[:])
+	}
+	for _, c := range columns {
+		t.times = append(t.times, c.isTime())
+		t.summed = append(t.summed, !c.isTime() && (!t.loose || c.isNumeric() || len(c.Values) == 0))
+	}
+	return t
+}
+
 // sheet is what a totalsFinder knows of one file.
 type sheet struct {
-	name        string // for messages
-	rows        int
-	sums, last  []float64            // by column; sums omits the totals
-	closed      []float64            // sums at the latest total
-	atLabel     map[*label][]float64 // sums at the latest row of each
-	line        int64                // of the last row
-	lastLabel   *label               // of the last row, or nil
-	lastIsTotal bool                 // the last row is the sum of all above it
+	name       string // for messages
+	rows       int
+	sums, last []float64            // by column; sums omits the totals, and last has NaN for no number
+	closed     []float64            // sums at the latest total
+	atLabel    map[*label][]float64 // sums at the latest row of each
+	line       int64                // of the last row
+	lastLabel  *label               // of the last row, or nil
 }
 
 func newSheet(name string, columns int) *sheet {
@@ -83,23 +98,20 @@ func (s *Source) CanHaveTotals() bool {
 	return s.Guessed() && s.Format == "csv" && s.Topic == "" && s.sample.hints.Options["totals"] != "false"
 }
 
+// GuessesTotals reports whether the query has totals=true.
+func (s *Source) GuessesTotals() bool { return s.sample.hints.Options["totals"] == "true" }
+
 // HoldsTimes reports whether a column has times, or a part of the event time.
 func (s *Source) HoldsTimes(c *Column) bool { return c.isTime() || s.InEventTime(c) }
 
 func (t *totalsFinder) add(file string, b *columnar.Batch) {
-	if t.Format != "csv" {
-		return
-	}
 	if file != t.file {
 		t.endFile()
 		t.file = file
-		t.sheet = newSheet(filepath.Base(file), len(t.Columns))
+		t.sheet = newSheet(filepath.Base(file), len(t.summed))
 	}
-	looks := t.CanHaveTotals()
 	for row := range b.Rows {
-		if isEmptyRow(b, row) {
-			t.empty = true
-		} else if looks {
+		if slices.ContainsFunc(b.Cols, func(c arrow.Array) bool { return isFilled(textAt(c, row)) }) {
 			t.addRow(b, row)
 		}
 	}
@@ -113,14 +125,10 @@ func (t *totalsFinder) addRow(b *columnar.Batch, row int) {
 	for i := range t.last {
 		t.last[i] = t.numberAt(b, i, row)
 	}
-	t.lastIsTotal = t.addsUp(nil, exactSum)
 	t.lastLabel = t.labelOf(b, row)
 	if l := t.lastLabel; l != nil {
-		within := func(tolerance float64) bool {
-			return t.addsUp(nil, tolerance) || t.addsUp(t.closed, tolerance) || t.addsUp(t.atLabel[l], tolerance)
-		}
-		closes := within(nearSum) || notation.IsSubtotal(l.text)
-		if !within(exactSum) {
+		closes := t.isSum(l, nearSum, false) || notation.IsSubtotal(l.text) || t.times[l.column]
+		if !t.isSum(l, exactSum, !t.loose) {
 			l.wrong = true
 			l.likely = l.likely || closes || notation.IsBareTotal(l.text)
 		}
@@ -131,41 +139,55 @@ func (t *totalsFinder) addRow(b *columnar.Batch, row int) {
 		}
 	}
 	for i, n := range t.last {
-		t.sums[i] += n
+		if !math.IsNaN(n) {
+			t.sums[i] += n
+		}
 	}
 }
 
-// addsUp reports whether the last row has, in some column, the sum of the rows since the sums were
-// those given. nil is the start of the file.
-func (t *sheet) addsUp(since []float64, tolerance float64) bool {
+// isSum reports whether the last row adds up the whole file, or the rows since the last total or the last with a label.
+func (t *sheet) isSum(l *label, tolerance float64, all bool) bool {
+	return t.addsUp(nil, tolerance, all) || t.addsUp(t.closed, tolerance, all) || t.addsUp(t.atLabel[l], tolerance, all)
+}
+
+// addsUp reports whether some or all numbers of the last row are the sums of the rows since the sums were those given.
+// nil is the start of the file. Zeros alone prove nothing.
+func (t *sheet) addsUp(since []float64, tolerance float64, all bool) (found bool) {
 	for i, last := range t.last {
 		sum := t.sums[i]
 		if since != nil {
 			sum -= since[i]
 		}
-		if last != 0 && math.Abs(sum-last) <= tolerance*math.Abs(last) {
-			return true
+		switch {
+		case math.IsNaN(last):
+		case math.Abs(sum-last) <= tolerance*cmp.Or(math.Abs(last), 1):
+			found = found || last != 0
+		case all:
+			return false
 		}
 	}
-	return false
+	return found
 }
 
 // labelOf returns the label with which a row calls itself a total, or nil.
 func (t *totalsFinder) labelOf(b *columnar.Batch, row int) *label {
 	for column, number := range t.last {
-		if number != 0 {
+		if !math.IsNaN(number) || !notation.IsTotal(textAt(b.Cols[column], row)) {
 			continue
 		}
-		cell := textAt(b.Cols[column], row)
-		if !notation.IsTotal(cell) {
+		text := string(textAt(b.Cols[column], row))
+		if !utf8.ValidString(text) {
+			text = string(fromLegacy([]byte(text)))
+		}
+		if !t.loose && !notation.IsPlainTotal(text) {
+			t.doubtOtherLabel(text, column)
 			continue
 		}
-		text := string(cell)
 		if at := slices.IndexFunc(t.labels, func(l *label) bool { return l.column == column && l.text == text }); at >= 0 {
 			return t.labels[at]
 		}
-		if len(t.labels) == maxLabels {
-			t.doubtf("more than %d labels look like those of totals, such as %.40q in %s; if they are, filter out the rest", maxLabels, text, t.where())
+		if len(t.labels) >= maxLabels && (!t.times[column] || len(t.labels) >= maxTimeLabels) {
+			t.doubtf(remedy{}, "more than %d labels look like those of totals, such as %.40q in %s; if they are, filter out the rest", maxLabels, text, t.where())
 			return nil
 		}
 		t.labels = append(t.labels, &label{column: column, text: text, where: t.where()})
@@ -174,26 +196,15 @@ func (t *totalsFinder) labelOf(b *columnar.Batch, row int) *label {
 	return nil
 }
 
-// reject looks at a row that does not decode, as when its label is in a column of dates.
-func (t *totalsFinder) reject(file string, line int64, raw []byte, cause error) {
-	if !t.CanHaveTotals() || t.misfit != "" && !t.query {
-		return
-	}
-	isBlamed := func(field string) bool {
-		return notation.IsTotal([]byte(field)) && strings.Contains(cause.Error(), field)
-	}
-	for _, fields := range split([]string{string(raw)}, []rune(cmp.Or(t.options["delimiter"], ","))[0]) {
-		switch i := slices.IndexFunc(fields, isBlamed); {
-		case i < 0:
-		case t.query:
-			if m := blame.FindStringSubmatch(cause.Error()); m != nil && t.column(m[1]) != nil {
-				t.NonRows, t.labeled = append(t.NonRows, string(raw)), t.column(m[1])
-				t.misfit = cmp.Or(t.misfit, fmt.Sprintf("line %d of %s has %q in place of a value of %s, so such rows are left out", line, file, fields[i], m[1]))
-			}
-		default:
-			t.misfit = fmt.Sprintf("line %d of %s is called %q and does not fit the schema, so it goes to errors and is in no sum; if it holds totals, that is right",
-				line, file, fields[i])
-		}
+// doubtOtherLabel notes a row with a label such as Sum or East Total, if it looks like totals.
+func (t *totalsFinder) doubtOtherLabel(text string, column int) {
+	const counts = "%s is called %q, and counts like any other row"
+	switch {
+	case t.doubt != nil:
+	case t.isSum(nil, exactSum, false), t.times[column]:
+		t.doubtf(guessTotals, counts, t.where(), text)
+	case t.isSum(nil, nearSum, false), notation.IsBareTotal(text):
+		t.doubtf(remedy{pipeline: guessTotals.pipeline}, counts, t.where(), text)
 	}
 }
 
@@ -201,15 +212,15 @@ func (t *sheet) where() string {
 	return fmt.Sprintf("line %d of %s", t.line, t.name)
 }
 
-func (t *totalsFinder) doubtf(format string, args ...any) {
-	if t.doubt == "" {
-		t.doubt = fmt.Sprintf(format, args...)
+func (t *totalsFinder) doubtf(r remedy, format string, args ...any) {
+	if t.doubt == nil {
+		t.doubt = new(Finding{remedy: r}.that(format, args...))
 	}
 }
 
 func (t *totalsFinder) doubtLabel(l *label) {
-	if l.likely && t.doubt == "" {
-		t.doubtf("rows such as %s are called %q, but not all are sums of the rows above them; if they hold totals, filter them out", l.where, l.text)
+	if l.likely {
+		t.doubtf(remedy{}, "rows such as %s are called %q, but not all are sums of the rows above them; if they hold totals, filter them out", l.where, l.text)
 	}
 }
 
@@ -219,90 +230,31 @@ func (t *totalsFinder) endFile() {
 		return
 	}
 	switch l := t.lastLabel; {
-	case l != nil && l.wrong && t.rows > 2 && notation.IsBareTotal(l.text):
-		t.doubtf("the last row, %s, is called %q; if it holds totals, filter it out", t.where(), l.text)
-	case l == nil && t.lastIsTotal && t.rows > 4:
-		t.doubtf("the last row, %s, has the sum of the rows above it; if it holds totals, filter it out", t.where())
+	case l != nil && l.wrong && t.rows > 2 && notation.IsBareTotal(l.text) && !t.times[l.column]:
+		t.doubtf(remedy{}, "the last row, %s, is called %q; if it holds totals, filter it out", t.where(), l.text)
+	case l == nil && t.addsUp(t.last, exactSum, false) && t.rows > 4: // the sums include that row
+		t.doubtf(remedy{}, "the last row, %s, has the sum of the rows above it; if it holds totals, filter it out", t.where())
 	}
 }
 
-// finish sets the source's filter and adds the notes.
-func (t *totalsFinder) finish() {
-	if t.Whole {
-		t.endFile()
-	}
-	var conditions []string
-	for _, l := range t.labels {
-		if l.wrong {
-			t.wrongLabels = append(t.wrongLabels, *l)
-		}
-		t.doubtLabel(l)
-		if l.wrong || t.scanned < 3 {
-			continue
-		}
-		cell := t.Columns[l.column].Ref()
-		if t.Columns[l.column].Type.Nullable {
-			cell = "(" + cell + ` ?? "")`
-		}
-		conditions = append(conditions, cell+" != "+strings.ReplaceAll(strconv.Quote(l.text), "${", `\u0024{`))
-		if len(conditions) <= notedLabels {
-			t.notef("%s", l.note())
-		}
-	}
-	if t.empty && t.sample.thorough && t.LeavesOutEmptyRows() { // a pipeline's decoder skips them unless all columns can be null
-		var filled []string
-		for _, c := range t.Columns {
-			if c.Type.Kind == columnar.String {
-				filled = append(filled, "trim(string("+c.Ref()+`) ?? "") != ""`) // the query can give it another type
-			} else {
-				filled = append(filled, c.Ref()+" != nil")
-			}
-		}
-		conditions = append(conditions, "("+strings.Join(filled, " || ")+")")
-	}
-	if t.labeled != nil {
-		conditions = append(conditions, t.labeled.alwaysRead())
-	}
-	t.Filter = strings.Join(conditions, " && ")
-	for _, note := range []string{t.doubt, t.misfit} {
-		if note != "" {
-			t.notef("%s", note)
-		}
-	}
-}
-
-// LeavesOutEmptyRows reports whether a query takes a row with only blank fields for no row.
-func (s *Source) LeavesOutEmptyRows() bool {
-	return s.Format == "csv" && s.Topic == "" && (s.full || s.isLarge() || s.Live) && len(s.Columns) > 1
-}
-
-func isEmptyRow(b *columnar.Batch, row int) bool {
-	for _, c := range b.Cols {
-		if text, ok := c.(*array.String); !c.IsNull(row) && (!ok || strings.TrimSpace(text.Value(row)) != "") {
-			return false
-		}
-	}
-	return true
-}
-
-// textAt returns nil unless a column has text.
+// textAt returns nil unless a column has text. The caller must not change the bytes.
 func textAt(a arrow.Array, row int) []byte {
 	switch a := a.(type) {
 	case *array.String:
-		offsets := a.ValueOffsets()
-		return a.ValueBytes()[offsets[row]-offsets[0] : offsets[row+1]-offsets[0]]
+		text := a.Value(row)
+		return unsafe.Slice(unsafe.StringData(text), len(text))
 	case *array.Binary:
 		return a.Value(row)
 	}
 	return nil
 }
 
-// numberAt returns a number in the column's own scale, and 0 for anything else.
-func (t *totalsFinder) numberAt(b *columnar.Batch, column, row int) (n float64) {
-	if b.Cols[column] == nil || b.Cols[column].IsNull(row) {
-		return 0
+// numberAt returns a finite number in the column's own scale, and NaN for anything else.
+func (t *totalsFinder) numberAt(b *columnar.Batch, column, row int) float64 {
+	n := math.NaN()
+	if !t.summed[column] || b.Cols[column] == nil || b.Cols[column].IsNull(row) {
+		return n
 	}
-	text := ""
 	switch a := b.Cols[column].(type) {
 	case *array.Int64:
 		n = float64(a.Value(row))
@@ -310,16 +262,26 @@ func (t *totalsFinder) numberAt(b *columnar.Batch, column, row int) (n float64) 
 		n = float64(a.Value(row))
 	case *array.Float64:
 		n = a.Value(row)
-	case *array.String:
-		text = a.Value(row)
-	case *array.Binary:
-		text = a.ValueString(row)
+	default:
+		n = t.parse(textAt(a, row))
 	}
-	if text != "" && t.parsers != nil && t.parsers[column] != nil {
-		n = t.parsers[column](text)
-	}
-	if math.IsInf(n, 0) || math.IsNaN(n) {
-		return 0
+	if math.IsInf(n, 0) {
+		return math.NaN()
 	}
 	return n
+}
+
+func (t *totalsFinder) parse(text []byte) float64 {
+	if n, end := jsonscan.ShortDigits(text, 0); end > 0 && end == len(text) {
+		return float64(n)
+	}
+	if text = scalar.Trim(text); len(text) == 0 || unicode.IsLetter(rune(text[0])) && text[0] < utf8.RuneSelf {
+		return math.NaN()
+	}
+	for i := range t.marks {
+		if n, err := t.marks[i].Float(text); err == nil {
+			return n
+		}
+	}
+	return math.NaN()
 }

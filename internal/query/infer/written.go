@@ -1,6 +1,7 @@
 package infer
 
 import (
+	"bytes"
 	"math"
 	"regexp"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators/columnar"
@@ -41,7 +43,7 @@ func (s *Source) typeFor(c *Column, seen notation.Set, use question.Use) columna
 		}
 		return columnar.Type{Kind: columnar.Int64, Nullable: true}
 	case s.Format == "debezium", use.OnlyQuantity(), use == question.Sorted:
-	case s.NonRows != nil && strings.Contains(s.Filter, c.alwaysRead()): // its type is what leaves them out
+	case c.noRows != nil: // its type is what leaves them out
 	case c.strays && use&(question.Computed|question.Sorted|question.Matched) == 0, c.holdsLabels(seen):
 		if seen.Has(notation.Bare) {
 			return anyJSON
@@ -68,6 +70,15 @@ func (s *Source) hasOnlyDigits(c *Column) bool {
 
 func (c *Column) isNumeric() bool {
 	return c.Type.Kind == columnar.Int64 || c.Type.Kind == columnar.Float64 || c.Type.Kind == columnar.Decimal
+}
+
+func (c *Column) isTextual() bool {
+	return c.Type.Kind == columnar.String || c.Type.Kind == columnar.JSON
+}
+
+// staysText reports whether a column is text, whatever other text it gets.
+func (c *Column) staysText() bool {
+	return c.Type.Kind == columnar.String && !c.Digits && !c.seen.Within(notation.Quoted|notation.Missing|notation.Words|notation.Integer)
 }
 
 func (c *Column) isAmount() bool { return c.Named(moneyWords...) || c.Named(quantityWords...) }
@@ -112,6 +123,23 @@ func (c *Column) hasTwins() bool {
 		spellings[short] = v
 	}
 	return false
+}
+
+// twinFinder returns a function that reports whether a fraction is another spelling of one of c's values.
+func (c *Column) twinFinder() func(text []byte) bool {
+	lengths := map[string]int{}
+	for _, v := range c.Values {
+		if short := strings.TrimRight(v, "0"); strings.Contains(strings.TrimSuffix(short, "."), ".") {
+			lengths[short] = len(v)
+		}
+	}
+	if len(lengths) == 0 || c.isAmount() {
+		return nil
+	}
+	return func(text []byte) bool {
+		length := lengths[string(bytes.TrimRight(text, "0"))]
+		return length > 0 && length != len(text)
+	}
 }
 
 // Numerals reports whether a column is text or json although all its values are numbers.
@@ -164,7 +192,7 @@ func (s *Source) Unseen(c *Column, use question.Use) notation.Set {
 		return (notation.Quoted | notation.Bare | notation.Nested | notation.Clock) &^ c.seen
 	case c.Digits && use != question.Shown:
 		return ^c.seen
-	case c.Type.Kind == columnar.String && !c.seen.Within(notation.Quoted|notation.Missing|notation.Words|notation.Integer):
+	case c.Digits, c.staysText():
 		return 0
 	}
 	fits, harmless := c.seen, s.harmless(c)
@@ -217,13 +245,36 @@ func (s *Source) skips(c *Column) bool {
 	return s.Guessed() && s.sample.hints.Skips != nil && s.sample.hints.Skips(c)
 }
 
+// isStray reports whether a value, as the format writes it, is no number, time or boolean like those of its column.
+func (s *Source) isStray(c *Column, value string) bool {
+	if s.Format != "csv" {
+		value = strings.Trim(value, `"`)
+	}
+	switch {
+	case c.isNumeric(), c.Digits:
+		return !s.couldBeNumber(strings.TrimSpace(value))
+	case c.isTextual():
+		return false
+	case c.Type.Kind == columnar.Date: // it can gain a time of day
+		return s.rejecter(timestamp)([]byte(value))
+	}
+	return s.rejecter(c.Type)([]byte(value))
+}
+
+// IsNoNumber reports whether a value has failed in a column of numbers whose other values the query skips.
+// No guess would keep its row.
+func (s *Source) IsNoNumber(v *diagnosis.BadValue) bool {
+	c := s.column(v.Column)
+	return c != nil && c.isNumeric() && s.skips(c) && s.isStray(c, v.Text)
+}
+
 // dropStrays ignores the few values that are no numbers, in the columns whose misfits a query skips.
 func (s *Source) dropStrays() {
 	for _, c := range s.Columns {
 		if !s.skips(c) || 2*count(c.Values, s.couldBeNumber) <= len(c.Values) {
 			continue
 		}
-		kept := Column{Path: c.Path, seen: c.seen}
+		kept := Column{Path: c.Path, seen: c.seen, surveyed: c.surveyed}
 		for _, v := range c.Values {
 			if s.couldBeNumber(v) {
 				kept.add(v, literalKind(v), columnar.String)

@@ -22,7 +22,7 @@ func (s *Source) dateYearless(stamps []string, layout string, now time.Time) str
 		if first.After(last.AddDate(0, 9, 0)) { // it rolls over
 			year = min(year, latestYear(last, now)-1)
 		}
-		s.notef("the times have no year; if that of the first line is not %d, change it in event_time", year)
+		s.note(Finding{Kind: ChosenTime, remedy: inTime}, "the times have no year; if that of the first line is not %d, change it", year)
 		return strconv.Itoa(year)
 	}
 	// Each file or partition begins at a time of its own, also those before and after the sample.
@@ -32,7 +32,7 @@ func (s *Source) dateYearless(stamps []string, layout string, now time.Time) str
 			since = t
 		}
 	}
-	s.notef("the times have no year; if they do not begin within a year from %s, change that in event_time", since.Format(time.DateOnly))
+	s.note(Finding{Kind: ChosenTime, remedy: inTime}, "the times have no year; if they do not begin within a year from %s, change that", since.Format(time.DateOnly))
 	return fmt.Sprintf("timestamp(%q)", since.Format(time.DateOnly))
 }
 

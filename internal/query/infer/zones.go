@@ -78,9 +78,9 @@ func (s *Source) withOffsets(text string, z namedZones) string {
 		switch other := otherZones[name]; {
 		case !slices.Contains(z.seen, name) || name == "UTC" || name == "GMT":
 		case other != "":
-			s.notef("%s in the times is read as%s, but it is %s; see event_time", name, pair[1], other)
+			s.note(Finding{Kind: ChosenTime, remedy: correctTime}, "%s in the times is read as%s, but it is %s", name, pair[1], other)
 		default:
-			s.notef("%s in the times is read as%s; see event_time", name, pair[1])
+			s.note(Finding{Kind: ChosenTime, remedy: correctTime}, "%s in the times is read as%s", name, pair[1])
 		}
 	}
 	return text
@@ -114,7 +114,7 @@ func (s *Source) findZoneNameTime(c *Column) bool {
 		return false
 	}
 	if rest := slices.DeleteFunc(slices.Clone(offsetLayouts), func(l string) bool { return !swapsDayAndMonth(l, layout) }); bestLayout(rest, times) != "" {
-		s.notef("%s could have the day or the month first; check the layout %q in event_time", c.Name(), layout)
+		s.note(Finding{Kind: ChosenTime, Column: c.Name(), remedy: checkLayout, value: layout}, "%s could have the day or the month first", c.Name())
 	}
 	s.Time = &Time{Field: c.Name(), expr: fmt.Sprintf("parse_time(%s, %q)", s.withOffsets("trim("+c.Ref()+")", z), layout)}
 	return true
@@ -156,7 +156,7 @@ func (s *Source) readZone(lines []string, pattern, layout string) (text, fullLay
 	}
 	first := lines[0][regexp.MustCompile(pattern).FindStringIndex(lines[0])[1]:]
 	if m := likeZone.FindStringSubmatch(first); m != nil && !slices.Contains([]string{"GET", "PUT", "POST", "CRIT"}, m[1]) && all(" "+regexp.QuoteMeta(m[1])) {
-		s.notef("the times are followed by %s and are read as UTC; if that is their zone, set zone", m[1])
+		s.note(Finding{Kind: UnknownZone, remedy: setZone}, "the times are followed by %s and are read as UTC; if that is their zone,", m[1])
 	}
 	return extraction(pattern), layout
 }
@@ -168,6 +168,6 @@ func (s *Source) readInnerZone(times []string, text, layout string) (withZone, f
 	}
 	words := strings.Fields(times[0])
 	name := words[len(words)-2]
-	s.notef("the times name the zone %s and are read as UTC; set zone", name)
+	s.note(Finding{Kind: UnknownZone, remedy: setZone}, "the times name the zone %s and are read as UTC;", name)
 	return fmt.Sprintf(`replace(%s, %q, "")`, text, " "+name), strings.Replace(layout, " MST", "", 1)
 }

@@ -5,10 +5,7 @@ package notation
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"slices"
-
-	"github.com/millrace/millrace/operators/spec"
 )
 
 // Set is a set of notations. One value can have several.
@@ -32,7 +29,7 @@ const (
 	Quoted                    // a string of JSON
 	Bare                      // another scalar of JSON
 	Nested                    // an object or a list of JSON
-	Member                    // of an object: one without a column
+	Member                    // of an object or a row: one without a column
 
 	firstWord
 	firstPlace = firstWord << len(words)
@@ -57,42 +54,11 @@ const (
 	floatDigits = 15
 )
 
-// Unseen ends the error of a row that has a notation which its decoder watches for.
-const Unseen = ", unlike the sample"
-
-// ErrEmptyRow fails a row of CSV whose fields are all blank, if the row itself is watched for Missing.
-var ErrEmptyRow = errors.New("every field is empty")
-
-// option is no field of a format, so a pipeline file cannot set it.
-const option = "(unseen)"
-
 var words = [...]string{"true", "false", "yes", "no", "on", "off"}
 
 // Nulls lists the case-insensitive spellings of null in numeric, time and boolean columns. In text columns they
 // could be real values.
 var Nulls = []string{"null", "na", "n/a", "#n/a", "<na>", "nan", "nat", "none", `\n`}
-
-// Watch makes the decoders of a format fail the rows with some notations, by column or object. The row itself is "".
-func Watch(format spec.Config, unseen map[string]Set) {
-	var v spec.Value
-	for name, set := range unseen {
-		v.Names = append(v.Names, spec.Value{Text: name, Int: int64(set)})
-	}
-	format.Values[option] = v
-}
-
-// Watched returns what Watch has set, or nil.
-func Watched(format spec.Config) map[string]Set {
-	names := format.Values[option].Names
-	if names == nil {
-		return nil
-	}
-	unseen := map[string]Set{}
-	for _, v := range names {
-		unseen[v.Text] = Set(v.Int)
-	}
-	return unseen
-}
 
 // Has reports whether s has any of some.
 func (s Set) Has(some Set) bool { return s&some != 0 }

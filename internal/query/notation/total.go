@@ -2,13 +2,9 @@ package notation
 
 import (
 	"bytes"
-	"errors"
 	"regexp"
 	"strings"
 )
-
-// ErrTotal fails a row of CSV with a label in a column that has the mark Totals.
-var ErrTotal = errors.New("it is labelled like a row of totals")
 
 const (
 	totalPrefixes = "grand|overall|sub"
@@ -18,6 +14,7 @@ const (
 
 var (
 	bareTotal     = regexp.MustCompile(`(?i)^ *` + totalPattern + `[ :]*$`)
+	plainTotal    = regexp.MustCompile(`(?i)^ *(total|subtotal|grand total)[ :]*$`)
 	leadingTotal  = regexp.MustCompile(`(?i)^` + totalPattern + `([ :]|$)`)
 	subtotalLabel = regexp.MustCompile(`(?i)sub[ -]?total|zwischensumme|sous-total|小計|小计`)
 )
@@ -70,6 +67,9 @@ func hasTotalEnding(text []byte) bool {
 
 // IsBareTotal reports whether a label names no group, like "Grand Total".
 func IsBareTotal(text string) bool { return bareTotal.MatchString(text) }
+
+// IsPlainTotal reports whether a whole label is Total, Subtotal or Grand total.
+func IsPlainTotal(text string) bool { return plainTotal.MatchString(text) }
 
 // IsSubtotal reports whether a label is that of a subtotal, which no company has as its name.
 func IsSubtotal(text string) bool { return subtotalLabel.MatchString(text) }
