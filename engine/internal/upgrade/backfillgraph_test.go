@@ -100,7 +100,7 @@ func supplies(g *backfillGraph) string {
 		case g.replaysFinals(g.original(n)):
 			all = append(all, "finals of "+n.Name)
 		case rows == nil:
-		case rows.Rows == nil:
+		case rows.StoredRows == nil:
 			all = append(all, "scan "+rows.owner.Name)
 		case rows.keep != nil:
 			all = append(all, "finals in "+rows.owner.Name)
