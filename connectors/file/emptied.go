@@ -20,14 +20,14 @@ func (r *tableReader) refuseEmptied(now listing) bool {
 		}
 	}
 	for _, path := range now.paths {
-		if !filled[path] && r.next != nil && (len(filled) == 0 || r.filled[path]) {
-			r.logger.Warn("keeping the current table because its file is empty: "+emptiedAdvice, "file", path)
+		if !filled[path] && r.scans.Position != nil && (len(filled) == 0 || r.filled[path]) {
+			r.files.logger.Warn("keeping the current table because its file is empty: "+emptiedAdvice, "file", path)
 			return true
 		}
 	}
 	for _, path := range now.paths {
 		if !filled[path] {
-			r.logger.Warn("a file of the table is empty, so the table has no rows from it", "file", path)
+			r.files.logger.Warn("a file of the table is empty, so the table has no rows from it", "file", path)
 		}
 	}
 	r.filled = filled

@@ -308,16 +308,6 @@ func (r *reader) linger(ctx context.Context) error {
 	return nil
 }
 
-// pause waits before polling the file again.
-func pause(ctx context.Context) error {
-	select {
-	case <-time.After(connectors.Linger):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // Committed implements connectors.Reader.
 func (r *reader) Committed(_ context.Context, pos []byte) error {
 	p, ok := r.pipe()

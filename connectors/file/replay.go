@@ -230,14 +230,12 @@ func (r *replayReader) Close() error {
 
 // Replay implements connectors.Replayer. Earlier versions of the files are gone, so it reads
 // them once as they are now.
-func (w *tableSource) Replay(ctx context.Context, split connectors.Split, from, _ []byte) (connectors.Reader, error) {
-	once := *w
-	once.env.Endless = false
-	return once.Open(ctx, split, from)
+func (w *tableSource) Replay(_ context.Context, _ connectors.Split, from, _ []byte) (connectors.Reader, error) {
+	return w.newReader(from, false), nil
 }
 
 // Extent implements connectors.Replayer. It reads the table to count its rows.
-func (w *tableSource) Extent(ctx context.Context, split connectors.Split, until []byte) (connectors.Extent, error) {
+func (w *tableSource) Extent(ctx context.Context, _ connectors.Split, until []byte) (connectors.Extent, error) {
 	e := connectors.Extent{Ended: true}
 	now, err := w.look()
 	if err != nil {
@@ -250,21 +248,6 @@ func (w *tableSource) Extent(ctx context.Context, split connectors.Split, until 
 	if e.Changed && !slices.ContainsFunc(now.paths, func(path string) bool { return !isBlank(path) }) {
 		return e, fmt.Errorf("%w: %s is empty: %s", connectors.ErrNoReplay, w.files.target, emptiedAdvice)
 	}
-	r, err := w.Replay(ctx, split, nil, until)
-	if err != nil {
-		return e, err
-	}
-	defer r.Close()
-	for ctx.Err() == nil {
-		got, err := r.Read(ctx)
-		switch {
-		case errors.Is(err, io.EOF):
-			return e, nil
-		case err != nil:
-			return e, fmt.Errorf("%w: %w", connectors.ErrNoReplay, err)
-		case got.Batch != nil:
-			e.Rows += int64(got.Batch.Rows)
-		}
-	}
-	return e, ctx.Err()
+	e.Rows, err = w.newReader(nil, false).scans.CountRows(ctx)
+	return e, err
 }

@@ -1,29 +1,28 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
-	"log/slog"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/zeebo/xxh3"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/lake"
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // tableSource reads a file, or all files of a pattern, as a table. Tailing would miss changed and
 // deleted rows, so it rescans all files as one split whenever any of them changes. The downstream
 // operator computes the difference (see operators.Completer).
-//
-//  1. A file being rewritten in place briefly lacks rows. So a scan starts only after
-//     quietPeriod without changes, and has no effect if a file changes during it.
-//  2. The first scan, and the only scan of a bounded pipeline, do not wait.
-//  3. Missing, unreadable or emptied files leave the table unchanged.
+// lake.Rescanner decides when.
 type tableSource struct {
 	sourceOptions
 	env   connectors.Env
@@ -62,11 +61,7 @@ func (w *tableSource) Splits(context.Context) ([]connectors.Split, error) {
 
 // Open implements connectors.Source.
 func (w *tableSource) Open(_ context.Context, _ connectors.Split, pos []byte) (connectors.Reader, error) {
-	r := &tableReader{tableSource: w, next: pos, logger: w.files.logger}
-	if len(pos) == tablePositionBytes && pos[0] == tableVersion {
-		r.read = binary.BigEndian.Uint64(pos[1:])
-	}
-	return r, nil
+	return w.newReader(pos, w.env.Endless), nil
 }
 
 // Close implements connectors.Source.
@@ -113,132 +108,97 @@ func (w *tableSource) look() (listing, error) {
 // tableReader scans the files after each change.
 type tableReader struct {
 	*tableSource
-	logger *slog.Logger
-	next   []byte // the position; nil until a scan completes
-	read   uint64 // fingerprint at the last complete or refused scan, or 0
+	scans lake.Rescanner
 
-	seen    uint64    // the latest fingerprint
-	since   time.Time // when it first appeared
-	looked  time.Time // time of the last poll
-	warned  string    // the last error logged, to avoid repeats
-	reading int64     // the number of this scan
-
+	now    listing         // the latest
+	since  time.Time       // when it first appeared, or last failed to be read
 	filled map[string]bool // the files that had text at the last scan
 
 	// The scan in progress:
-	now   listing
-	left  []string          // files that are still to be read
-	in    connectors.Reader // reads the current file; nil between scans
+	left  []string          // files that are still to be finished
+	in    connectors.Reader // reads the first of them, or is nil
 	inner *source           // the source of in
-	out   connectors.Read
+}
+
+func (w *tableSource) newReader(pos []byte, endless bool) *tableReader {
+	r := &tableReader{tableSource: w}
+	r.scans = lake.Rescanner{Files: r, Every: pollInterval, Endless: endless, Logger: w.files.logger, Position: slices.Clone(pos)}
+	return r
 }
 
 // Read implements connectors.Reader.
 func (r *tableReader) Read(ctx context.Context) (*connectors.Read, error) {
-	if r.in == nil {
-		if begun, err := r.begin(); err != nil {
-			return nil, err
-		} else if !begun {
-			return r.wait(ctx)
-		}
+	// A scan waits for nothing, so a barrier has no need to interrupt it.
+	if got, err := r.scans.Next(context.WithoutCancel(ctx)); got != nil || err != nil {
+		return got, err
 	}
-	for {
-		got, err := r.in.Read(ctx)
-		switch {
-		case err == nil:
-			r.out = *got
-			r.out.Next, r.out.AtEnd = r.next, false
-			if r.out.Batch != nil && r.out.Batch.Pos != nil {
-				r.out.Batch.Pos.Reading = r.reading
-			}
-			return &r.out, nil
-		case ctx.Err() != nil && !errors.Is(err, io.EOF): // the end of a file is not that of the split
-			return nil, err
-		case errors.Is(err, io.EOF) && len(r.left) == 0:
-			return r.finish(ctx)
-		case errors.Is(err, io.EOF):
-			err = r.enter()
-		}
-		if err != nil {
-			if err := r.abandon(err); err != nil {
-				return nil, err
-			}
-			return r.wait(ctx)
-		}
+	if err := wait.For(ctx, connectors.Linger); err != nil {
+		return nil, err
 	}
+	return &connectors.Read{Next: r.scans.Position, AtEnd: !r.scans.Settling()}, nil
 }
 
-// begin starts a scan if the files have changed and are ready.
-func (r *tableReader) begin() (bool, error) {
-	if r.reading > 0 && (!r.env.Endless || time.Since(r.looked) < pollInterval) {
-		return false, nil
-	}
-	r.looked = time.Now()
+// List implements lake.TableFiles.
+func (r *tableReader) List(context.Context) (pos []byte, settled bool, err error) {
 	now, err := r.look()
-	if err == nil && now.fingerprint == 0 {
-		err = fs.ErrNotExist
+	if now.fingerprint != r.now.fingerprint {
+		r.now, r.since = now, time.Now()
 	}
-	switch {
-	case err != nil && r.canWait():
-		return false, r.abandon(err)
-	case err != nil:
-		return false, explain(r.files.target, err)
+	if len(now.paths) > 0 {
+		return tablePosition(now.fingerprint), time.Since(r.since) >= quietPeriod, nil
 	}
-	if now.fingerprint != r.seen {
-		r.seen, r.since = now.fingerprint, time.Now()
+	err = cmp.Or(err, fs.ErrNotExist)
+	if r.scans.CanWait() { // only a warning follows
+		return nil, false, fmt.Errorf("%s: %w", r.files.target, err)
 	}
-	if now.fingerprint == r.read || r.canWait() && time.Since(r.since) < quietPeriod {
-		return false, nil
-	}
-	if r.refuseEmptied(now) {
-		r.read = now.fingerprint
-		return false, nil
-	}
-	r.now, r.left = now, now.paths
-	r.reading++
-	if err := r.enter(); err != nil {
-		return false, r.abandon(err)
-	}
-	return true, nil
+	return nil, false, explain(r.files.target, err)
 }
 
-// abandon ends a failed scan, leaves the table unchanged and logs the cause once. It returns the
-// error if the reader cannot wait.
-func (r *tableReader) abandon(cause error) error {
-	if err := r.leave(); err != nil || !r.canWait() {
-		return errors.Join(cause, err)
-	}
-	r.seen = r.read
-	if text := cause.Error(); text != r.warned {
-		r.warned = text
-		r.logger.Warn("keeping the current table because its file cannot be read", "file", r.files.target, "error", text)
-	}
-	return nil
+// Begin implements lake.TableFiles.
+func (r *tableReader) Begin() bool {
+	r.left = r.now.paths
+	return !r.refuseEmptied(r.now)
 }
 
-// canWait reports whether the pipeline is unbounded and already has a table to fall back on.
-func (r *tableReader) canWait() bool { return r.env.Endless && r.next != nil }
-
-// enter opens the next file.
-func (r *tableReader) enter() error {
-	if err := r.leave(); err != nil {
-		return err
+// Next implements lake.TableFiles.
+func (r *tableReader) Next(ctx context.Context) (*connectors.Read, error) {
+	for ; len(r.left) > 0; r.left = r.left[1:] {
+		switch got, err := r.readFile(ctx, r.left[0]); {
+		case err == nil:
+			return got, nil
+		case errors.Is(err, connectors.ErrTransient) && r.scans.CanWait():
+			return nil, lake.ErrChanged
+		case !errors.Is(err, io.EOF):
+			r.since = time.Now()
+			return nil, err
+		}
+		if err := r.Close(); err != nil {
+			return nil, err
+		}
 	}
-	o := r.sourceOptions
-	o.path, r.left = r.left[0], r.left[1:]
-	env := r.env
-	env.Dir = "" // the path is already resolved
-	inner, err := newSource(o, env)
-	if err != nil {
-		return err
-	}
-	r.inner = inner
-	r.in, err = inner.Open(context.Background(), connectors.Split{ID: inner.target}, nil)
-	return err
+	return nil, io.EOF
 }
 
-// leave closes the current file.
-func (r *tableReader) leave() error {
+// readFile returns the next rows of a file, which it opens first if none is open.
+func (r *tableReader) readFile(ctx context.Context, path string) (_ *connectors.Read, err error) {
+	if r.in == nil {
+		o, env := r.sourceOptions, r.env
+		o.path, env.Dir = path, "" // the path is already resolved
+		if r.inner, err = newSource(o, env); err != nil {
+			return nil, err
+		}
+		if r.in, err = r.inner.Open(ctx, connectors.Split{ID: r.inner.target}, nil); err != nil {
+			return nil, err
+		}
+	}
+	return r.in.Read(ctx)
+}
+
+// Committed implements connectors.Reader.
+func (r *tableReader) Committed(context.Context, []byte) error { return nil }
+
+// Close implements connectors.Reader and lake.TableFiles.
+func (r *tableReader) Close() error {
 	if r.in == nil {
 		return nil
 	}
@@ -246,36 +206,3 @@ func (r *tableReader) leave() error {
 	r.in = nil
 	return errors.Join(in.Close(), r.inner.Close())
 }
-
-// finish ends a scan, which takes effect only if no file changed during it.
-func (r *tableReader) finish(ctx context.Context) (*connectors.Read, error) {
-	if err := r.leave(); err != nil {
-		return nil, err
-	}
-	if now, err := r.look(); r.canWait() && (err != nil || now.fingerprint != r.now.fingerprint) {
-		return r.wait(ctx)
-	}
-	r.read = r.now.fingerprint
-	r.next = tablePosition(r.now.fingerprint)
-	r.warned = ""
-	r.out = connectors.Read{Next: r.next, Complete: r.reading, AtEnd: true}
-	return &r.out, nil
-}
-
-// wait returns Read's result when there is nothing to read.
-func (r *tableReader) wait(ctx context.Context) (*connectors.Read, error) {
-	if !r.env.Endless {
-		return nil, io.EOF
-	}
-	if err := pause(ctx); err != nil {
-		return nil, err
-	}
-	r.out = connectors.Read{Next: r.next, AtEnd: r.seen == r.read}
-	return &r.out, nil
-}
-
-// Committed implements connectors.Reader.
-func (r *tableReader) Committed(context.Context, []byte) error { return nil }
-
-// Close implements connectors.Reader.
-func (r *tableReader) Close() error { return r.leave() }

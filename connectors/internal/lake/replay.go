@@ -116,19 +116,9 @@ func (s *source) Restarts(connectors.Split, []byte) bool { return true }
 
 // tableExtent reads the table to count its rows.
 func (s *source) tableExtent(ctx context.Context, split connectors.Split, until []byte) (connectors.Extent, error) {
-	e, r := connectors.Extent{Ended: true}, newTableReader(s, split, nil, false)
-	defer r.Close()
-	for {
-		switch got, err := r.step(ctx); {
-		case err != nil:
-			return e, fmt.Errorf("%w: %w", connectors.ErrNoReplay, err)
-		case got.Complete != 0:
-			e.Changed = len(until) > 0 && string(until) != string(got.Next)
-			return e, nil
-		default:
-			e.Rows += int64(got.Batch.Rows)
-		}
-	}
+	r := newTableReader(s, split, nil, false)
+	rows, err := r.scans.CountRows(ctx)
+	return connectors.Extent{Ended: true, Rows: rows, Changed: err == nil && len(until) > 0 && string(until) != string(r.scans.Position)}, err
 }
 
 // Replay implements connectors.Replayer. Earlier versions of a table are gone, so it is read as it is now.
