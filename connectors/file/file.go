@@ -40,7 +40,7 @@ var SourceSpec = &connectors.SourceSpec{
 	Summary: "Reads files of text, Parquet or Avro.",
 	Doc:     sourceDoc,
 	Fields: []spec.Field{
-		{Name: "path", Type: spec.String, Primary: true, Required: true, Doc: "the file, or a pattern with * ? [ ]"},
+		{Name: "path", Type: spec.String, Primary: true, Required: true, Doc: "the file, or a pattern with * ** ? [ ]"},
 		{Name: "follow", Type: spec.Boolean, Doc: "keep reading as the file grows"},
 		textform.MaxLineField,
 		textform.EncodingField,

@@ -22,6 +22,7 @@ func TestFoldersGiveColumnsToText(t *testing.T) {
 		{"no header, only the own column", "{csv: {header: false}}, schema: {day: int64}", "2\n", "2"},
 		{"JSON", "json" + both, `[{"n":5}]`, "1 5"},
 		{"late own value", "jsonl" + both, strings.Repeat("{\"n\":5}\n", 3*batchRows+1) + `{"n":6,"day":2}`, strings.Repeat("1 5;", 3*batchRows+1) + "2 6"},
+		{"changes", "debezium, table: {key: [n]}" + nullable, `{"op":"c","after":{"n":5}}`, "1 5"},
 		{"lines", "lines, schema: {day: string}", "a\n", "a"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -35,11 +35,16 @@ type filler struct {
 func NewTextFolders(in connectors.SourceInput, format *codec.Format, schema *columnar.Schema, want []string, key string) *TextFolders {
 	var named []string
 	for _, v := range folderValues(key) {
-		if i := schema.Index(v.name); i >= 0 && schema.Columns[i].Path() == nil {
+		i := schema.Index(v.name)
+		if i < 0 || schema.Columns[i].Path() != nil {
+			continue
+		}
+		// A change must name its key and its required columns itself.
+		if format.Name != "debezium" || schema.Columns[i].Type.Nullable && !slices.Contains(in.Key, v.name) {
 			named = append(named, v.name)
 		}
 	}
-	if named == nil || !slices.Contains([]string{"csv", "json", "jsonl"}, format.Name) {
+	if named == nil || !slices.Contains([]string{"csv", "json", "jsonl", "debezium"}, format.Name) {
 		return nil
 	}
 	return &TextFolders{source: &source{sourcePlan: &sourcePlan{in: in, format: format, schema: schema}, want: want}, key: key, named: named}
@@ -100,6 +105,9 @@ func (t *TextFolders) jsonDecoder() (_ codec.Decoder, err error) {
 	t.fillers = nil
 	for _, folder := range t.columns.overruled {
 		c := &columns[folder.column]
+		if !slices.Contains(t.named, c.Name) {
+			continue
+		}
 		if folder.value == nil {
 			t.columns.warnf("the value of a folder %s=… does not fit the column %[1]s, so only the rows' own values are used", c.Name)
 			continue
