@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/internal/query/infer"
+	"github.com/millrace/millrace/internal/yamltext"
 )
 
 // TargetVariable names the environment variable with the URL to which the pipeline of Database writes.
@@ -33,19 +34,19 @@ func TableSource(u dbcopy.Undeclared, t dbcopy.Surveyed) string {
 	var columns, key, options []string
 	for i, c := range t.Columns {
 		if slices.Contains(t.Key, i) || u.MayUse(c.Name) {
-			columns = append(columns, infer.Key(c.Name)+": "+c.Type.Declaration())
+			columns = append(columns, yamltext.Key(c.Name)+": "+c.Type.Declaration())
 		}
 	}
 	if columns == nil { // a schema needs one
-		columns = []string{infer.Key(t.Columns[0].Name) + ": " + t.Columns[0].Type.Declaration()}
+		columns = []string{yamltext.Key(t.Columns[0].Name) + ": " + t.Columns[0].Type.Declaration()}
 	}
 	for _, i := range t.Key {
-		key = append(key, infer.Scalar(t.Columns[i].Name))
+		key = append(key, yamltext.Scalar(t.Columns[i].Name))
 	}
 	for _, o := range t.Options {
-		options = append(options, o.Name+": "+infer.Scalar(o.Value))
+		options = append(options, o.Name+": "+yamltext.Scalar(o.Value))
 	}
-	line := fmt.Sprintf("from: %s, schema: {%s}", infer.Scalar(u.From), strings.Join(columns, ", "))
+	line := fmt.Sprintf("from: %s, schema: {%s}", yamltext.Scalar(u.From), strings.Join(columns, ", "))
 	if len(key) == 1 {
 		line += ", table: " + key[0]
 	} else if len(key) > 1 {
@@ -54,5 +55,5 @@ func TableSource(u dbcopy.Undeclared, t dbcopy.Surveyed) string {
 	if options != nil {
 		line += fmt.Sprintf(", %s: {%s}", u.Verb, strings.Join(options, ", "))
 	}
-	return fmt.Sprintf("%s: {%s}", infer.Key(nodeName(t.Name)), line)
+	return fmt.Sprintf("%s: {%s}", yamltext.Key(nodeName(t.Name)), line)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/query/infer"
+	"github.com/millrace/millrace/internal/yamltext"
 )
 
 // maxName is the length at which a derived name is cut.
@@ -40,7 +41,7 @@ func Pipeline(name string, source *infer.Source) (string, error) {
 // render fills in a template, and checks the result with the variables of a source.
 func render(text string, data any, source *infer.Source) (string, error) {
 	t := template.Must(template.New("pipeline").Funcs(template.FuncMap{
-		"key": infer.Key, "scalar": infer.Scalar, "expression": infer.Expression, "indent": infer.Indent, "comment": comment,
+		"key": yamltext.Key, "scalar": yamltext.Scalar, "expression": yamltext.Expression, "indent": yamltext.Indent, "comment": comment,
 	}).Parse(text))
 	var b strings.Builder
 	if err := t.Execute(&b, data); err != nil {

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/question"
+	"github.com/millrace/millrace/internal/yamltext"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -29,7 +29,7 @@ func (p *Plan) Pipeline() (string, error) {
 	var b strings.Builder
 	p.writeHead(&b, w.pipelineName())
 	p.writeDifferences(&b)
-	fmt.Fprintf(&b, "\nsources:\n  %s:\n%s", p.name, infer.Indent(w.sourceText(), 4))
+	fmt.Fprintf(&b, "\nsources:\n  %s:\n%s", p.name, yamltext.Indent(w.sourceText(), 4))
 	if w.operators.Len() > 0 {
 		b.WriteString("\noperators:\n" + w.operators.String())
 	}
@@ -47,7 +47,7 @@ func sinkText(from string) string {
 func (p *Plan) writeHead(b *strings.Builder, name string) {
 	fmt.Fprintf(b, "# Choose a name before the first run. Files with the same name share their state.\npipeline: %s\n", name)
 	if p.settings.Zone.String() != "UTC" {
-		fmt.Fprintf(b, "zone: %s\n", infer.Scalar(p.q.Zone))
+		fmt.Fprintf(b, "zone: %s\n", yamltext.Scalar(p.q.Zone))
 	}
 	if p.q.SkipErrors {
 		b.WriteString("on_error: drop\n")
@@ -126,11 +126,11 @@ func (w *pipelineWriter) step(s question.Step) {
 	case "":
 		w.timed = w.timed || s.Name == question.TimedStep
 	case "filter":
-		w.operator(s.Name, "filter: "+infer.Expression(strings.TrimSpace(s.Config.Get("where").Text))+"\n")
+		w.operator(s.Name, "filter: "+yamltext.Expression(strings.TrimSpace(s.Config.Get("where").Text))+"\n")
 	case "set":
 		w.operator(s.Name, "set:\n"+entriesText(s.Config.Get("columns").Map, "  "))
 	case "aggregate":
-		w.operator(s.Name, "aggregate:\n"+infer.Indent(w.aggregateText(s.Config), 2))
+		w.operator(s.Name, "aggregate:\n"+yamltext.Indent(w.aggregateText(s.Config), 2))
 	case "map":
 		if w.q.Select != nil || !w.q.Groups() && w.declared.Record != nil || w.recordsPresence() {
 			w.operator(s.Name, "map:\n"+entriesText(w.chain.Selected, "  ")+w.keyText(s))
@@ -139,7 +139,7 @@ func (w *pipelineWriter) step(s question.Step) {
 }
 
 func (w *pipelineWriter) operator(name, text string) {
-	fmt.Fprintf(&w.operators, "  %s:\n    from: %s\n%s", infer.Key(name), w.last, infer.Indent(text, 4))
+	fmt.Fprintf(&w.operators, "  %s:\n    from: %s\n%s", yamltext.Key(name), w.last, yamltext.Indent(text, 4))
 	w.last = name
 }
 
@@ -151,7 +151,7 @@ func (w *pipelineWriter) aggregateText(config spec.Config) (text string) {
 		case computed >= 0:
 			text += entriesText(by.Map[computed:computed+1], "  - ")
 		default:
-			text += "  - " + infer.Scalar(name.Text) + "\n"
+			text += "  - " + yamltext.Scalar(name.Text) + "\n"
 		}
 	}
 	if text != "" {
@@ -160,7 +160,7 @@ func (w *pipelineWriter) aggregateText(config spec.Config) (text string) {
 	if w.windows {
 		zone := ""
 		if w.settings.Zone.String() != "UTC" {
-			zone = ", zone: " + infer.Scalar(w.q.Zone)
+			zone = ", zone: " + yamltext.Scalar(w.q.Zone)
 		}
 		text += "# Unlike in a query, a row is late if its window has closed; see out_of_order.\n" +
 			"window: {tumbling: " + strings.TrimSpace(w.q.Window) + zone + "}\n" // truncate has accepted it as a length
@@ -177,7 +177,7 @@ func (w *pipelineWriter) keyText(selected question.Step) (text string) {
 				name += "_"
 			}
 			value := selected.Config.Get("columns").Map[len(w.chain.Selected)+hidden].Value
-			text += "  " + infer.Key(name) + ": " + infer.Expression(value.Text) + " # a sink needs the table's key\n"
+			text += "  " + yamltext.Key(name) + ": " + yamltext.Expression(value.Text) + " # a sink needs the table's key\n"
 		}
 	}
 	return text
@@ -185,7 +185,7 @@ func (w *pipelineWriter) keyText(selected question.Step) (text string) {
 
 func entriesText(entries []spec.Entry, indent string) (text string) {
 	for _, e := range entries {
-		text += indent + infer.Key(e.Key) + ": " + infer.Expression(e.Value.Text) + "\n"
+		text += indent + yamltext.Key(e.Key) + ": " + yamltext.Expression(e.Value.Text) + "\n"
 	}
 	return text
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/yamltext"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -53,9 +54,9 @@ func (p *Plan) selectText(keepRows bool) string {
 	}
 	query := blockText(p.rewritten())
 	if keepRows {
-		b.WriteString("    sql:\n      keep_rows: true # the state grows with every row of the input\n" + infer.Indent("query: "+query, 6))
+		b.WriteString("    sql:\n      keep_rows: true # the state grows with every row of the input\n" + yamltext.Indent("query: "+query, 6))
 	} else {
-		b.WriteString(infer.Indent("sql: "+query, 4))
+		b.WriteString(yamltext.Indent("sql: "+query, 4))
 	}
 	b.WriteString("\nsinks:\n")
 	if p.sql.tree.Query.OrderBy != nil || p.q.Limit != "" {
@@ -77,7 +78,7 @@ func (p *Plan) writeInput(sources, operators *strings.Builder, in *Plan) {
 	if len(steps) > 0 {
 		w.last += "-source"
 	}
-	fmt.Fprintf(sources, "  %s:\n%s", infer.Key(w.last), infer.Indent(w.sourceText(), 4))
+	fmt.Fprintf(sources, "  %s:\n%s", yamltext.Key(w.last), yamltext.Indent(w.sourceText(), 4))
 	for i, s := range steps {
 		s.Name = in.name + "-" + s.Name
 		if i == len(steps)-1 {
@@ -162,10 +163,10 @@ func identifier(name string) string {
 
 // blockText returns text as a YAML value in which no variable is substituted. It keeps the lines if it can.
 func blockText(text string) string {
-	quoted := infer.Scalar(text)
+	quoted := yamltext.Scalar(text)
 	escaped, err := strconv.Unquote(quoted)
 	if err != nil || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) && r != '\n' && r != '\t' }) {
 		return quoted + "\n"
 	}
-	return "|\n" + infer.Indent(escaped+"\n", 2)
+	return "|\n" + yamltext.Indent(escaped+"\n", 2)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/question"
+	"github.com/millrace/millrace/internal/yamltext"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -150,7 +151,7 @@ func (p *Plan) versionSource(e *outputs.Encoding, s *infer.Source) (*infer.Sourc
 
 // declaration returns a pipeline that has only sources, each a result of entry.
 func (p *Plan) declaration(entries ...string) []byte {
-	text := fmt.Appendf(nil, "pipeline: query\nzone: %s\n", infer.Scalar(p.Zone()))
+	text := fmt.Appendf(nil, "pipeline: query\nzone: %s\n", yamltext.Scalar(p.Zone()))
 	if len(entries) == 0 {
 		return text
 	}
@@ -159,7 +160,7 @@ func (p *Plan) declaration(entries ...string) []byte {
 
 // entry declares s under the name of the plan's source.
 func (p *Plan) entry(s *infer.Source) string {
-	return "  " + infer.Key(p.name) + ":\n" + infer.Indent(s.YAML(), 4)
+	return "  " + yamltext.Key(p.name) + ":\n" + yamltext.Indent(s.YAML(), 4)
 }
 
 // sourceIn returns the plan's source in a graph that has it.

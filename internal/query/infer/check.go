@@ -5,14 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/misdated"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 )
@@ -26,7 +25,7 @@ var (
 type check struct {
 	*Source
 	eventTime *expr.Eval // nil if the values hold no time
-	times     timelines
+	times     misdated.Sample
 	written   int64  // the timestamp of the record at hand, if it is known
 	failure   string // where and why the first row failed
 }
@@ -55,20 +54,16 @@ func (s *Source) Check(ctx context.Context) error {
 	if s.Topic != "" {
 		return s.checkRecords(s.sample)
 	}
+	return s.checkRows(s.passOverNode(ctx, QuickRows))
+}
+
+func (s *Source) checkRows(decode pass) error {
 	c, err := s.newCheck()
 	if err != nil {
 		return err
 	}
-	_, err = s.read(ctx, "UTC", func(split connectors.Split, r *connectors.Read) bool {
-		place := filepath.Base(split.ID) + ", line"
-		for _, e := range r.Errors {
-			c.fail(place, e.Offset, e.Err)
-		}
-		c.batch(r.Batch, split.Partition, place, r.Batch.Pos.Offset)
-		return s.Rows < QuickRows
-	})
-	if err != nil {
-		return err
+	if err := decode(c.batch, c.fail); err != nil || s.Rows == 0 && !s.Guessed() {
+		return err // without rows, a declaration stands as it is
 	}
 	return c.finish()
 }
@@ -98,7 +93,7 @@ func (s *Source) checkRecords(in *sample) error {
 			c.written = 1000 * r.TimeMs
 			c.batch(d.Flush(), r.Partition, place, []int64{r.Offset})
 			if s.Time != nil && s.Time.ofRecord {
-				c.times.observe(r.Partition, place, r.Offset, c.written, c.written)
+				c.times.Observe(r.Partition, place, r.Offset, c.written, c.written)
 			}
 		}
 	}
@@ -130,11 +125,7 @@ func (c *check) batch(b *columnar.Batch, partition int32, place string, offsets 
 		c.Rows += b.Rows
 		return
 	}
-	latest := columnar.MinTime
-	if l := c.times.find(partition, place); l != nil {
-		latest = l.highest
-	}
-	c.eventTime.Follow(latest)
+	c.eventTime.Follow(c.times.Highest(partition, place, columnar.MinTime))
 	times, errs, err := c.eventTime.Run(b)
 	for i := range b.Rows {
 		if err != nil || errs.Get(int32(i)) != nil || times.IsNull(i) {
@@ -142,7 +133,7 @@ func (c *check) batch(b *columnar.Batch, partition int32, place string, offsets 
 			continue
 		}
 		c.Rows++
-		c.times.observe(partition, place, offsets[i], int64(times.(*array.Timestamp).Value(i)), c.written)
+		c.times.Observe(partition, place, offsets[i], int64(times.(*array.Timestamp).Value(i)), c.written)
 	}
 }
 

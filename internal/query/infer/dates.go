@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/millrace/millrace/internal/yamltext"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -40,7 +41,7 @@ func (c *Column) asEventTime() *Time {
 // setting returns the event time as a key and value of event_time.
 func (t *Time) setting() string {
 	if t.expr != "" {
-		return "expr: " + Scalar(t.expr)
+		return "expr: " + yamltext.Scalar(t.expr)
 	}
 	return "field: " + t.Field
 }

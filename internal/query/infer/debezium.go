@@ -3,7 +3,6 @@ package infer
 import (
 	"cmp"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 
@@ -15,7 +14,7 @@ const deletedMark = "__deleted"
 
 // unwrap returns the payload and the schema of a Kafka Connect envelope, or the value itself.
 func unwrap(value string) (payload, schema string) {
-	if m := maps.Collect(members(value)); len(m) == 2 && m["schema"] != "" && m["payload"] != "" {
+	if m := members(value); len(m) == 2 && m["schema"] != "" && m["payload"] != "" {
 		return m["payload"], m["schema"]
 	}
 	return value, ""
@@ -23,7 +22,7 @@ func unwrap(value string) (payload, schema string) {
 
 func isChange(object string) bool {
 	payload, _ := unwrap(object)
-	m := maps.Collect(members(payload))
+	m := members(payload)
 	return m[deletedMark] != "" || slices.Contains([]string{`"c"`, `"r"`, `"u"`, `"d"`}, m["op"]) &&
 		(isObject(m["after"]) || isObject(m["before"]) || m["after"] != "" && isObject(m["source"]))
 }
@@ -61,7 +60,7 @@ func (s *Source) readChanges(in *sample, objects []string) error {
 // rowOf returns the row that a change writes, or "" for a delete.
 func rowOf(change string) (string, error) {
 	payload, _ := unwrap(change)
-	switch m := maps.Collect(members(payload)); {
+	switch m := members(payload); {
 	case strings.Trim(m[deletedMark], `"`) == "false":
 		return payload, nil
 	case isObject(m["after"]):

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -24,7 +25,7 @@ func Remote(ctx context.Context, verb string, d *connectors.Description) (*Sourc
 	if n, err := s.node(); err != nil || !n.Source.Bounded {
 		return s, err
 	}
-	return s, s.checkDeclared(s.passOverNode(ctx))
+	return s, s.checkDeclared(s.passOverNode(ctx, declaredRows))
 }
 
 // Containers returns the source of a file, a folder or a pattern of files in a format that has its own
@@ -37,7 +38,7 @@ func Containers(ctx context.Context, path string) (*Source, error) {
 		return nil, nil
 	}
 	s := described("file", path, d)
-	return s, s.checkDeclared(s.passOverNode(ctx))
+	return s, s.checkDeclared(s.passOverNode(ctx, declaredRows))
 }
 
 func described(verb, path string, d *connectors.Description) *Source {
@@ -72,17 +73,23 @@ func (s *Source) declare(schema *columnar.Schema) {
 // pass decodes the sample once. It reports rows to rows, and those that do not fit to failed.
 type pass func(rows func(b *columnar.Batch, partition int32, place string, offsets []int64), failed func(place string, offset int64, cause error)) error
 
-func (s *Source) passOverNode(ctx context.Context, want ...string) pass {
-	return func(rows func(*columnar.Batch, int32, string, []int64), failed func(string, int64, error)) (err error) {
+// passOverNode reads batches until it has so many rows.
+func (s *Source) passOverNode(ctx context.Context, limit int, want ...string) pass {
+	return func(rows func(*columnar.Batch, int32, string, []int64), failed func(string, int64, error)) error {
 		read := 0
-		s.Whole, err = s.read(ctx, "UTC", func(split connectors.Split, r *connectors.Read) bool {
-			for _, e := range r.Errors {
-				failed("row", e.Offset, e.Err)
+		whole, err := s.read(ctx, "UTC", func(split connectors.Split, r *connectors.Read) bool {
+			place := "row"
+			if s.Guessed() {
+				place = filepath.Base(split.ID) + ", line"
 			}
-			rows(r.Batch, split.Partition, "row", r.Batch.Pos.Offset)
+			for _, e := range r.Errors {
+				failed(place, e.Offset, e.Err)
+			}
+			rows(r.Batch, split.Partition, place, r.Batch.Pos.Offset)
 			read += r.Batch.Rows + len(r.Errors)
-			return read < declaredRows && (!s.query || read == 0)
+			return read < limit
 		}, want...)
+		s.Whole = s.Whole || whole
 		return err
 	}
 }
@@ -190,7 +197,7 @@ func (s *Source) sampleForQuery(ctx context.Context, hints Hints) error {
 	if want == nil {
 		return nil
 	}
-	return s.sampleDeclared(s.passOverNode(ctx, want...))
+	return s.sampleDeclared(s.passOverNode(ctx, 1, want...))
 }
 
 // checkDeclared follows sampleDeclared with a pass that checks the rows.
@@ -198,12 +205,5 @@ func (s *Source) checkDeclared(decode pass) error {
 	if err := s.sampleDeclared(decode); err != nil {
 		return err
 	}
-	c, err := s.newCheck()
-	if err != nil {
-		return err
-	}
-	if err := decode(c.batch, c.fail); err != nil || s.Rows == 0 {
-		return err // without rows, the declaration stands as it is
-	}
-	return c.finish()
+	return s.checkRows(decode)
 }

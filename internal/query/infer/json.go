@@ -112,7 +112,8 @@ func objectColumns(path, objects []string) []*Column {
 	var columns []*Column
 	byName := map[string]*Column{}
 	for _, object := range objects {
-		for name, value := range members(object) {
+		for key, value := range rawMembers([]byte(object)) {
+			name := string(key)
 			c := byName[name]
 			if c == nil {
 				if name == "" || len(columns) == maxColumns {
@@ -121,7 +122,7 @@ func objectColumns(path, objects []string) []*Column {
 				c = textColumn(append(slices.Clone(path), name)...)
 				byName[name], columns = c, append(columns, c)
 			}
-			c.addJSON(value)
+			c.addJSON(string(value))
 		}
 	}
 	for _, c := range columns {
@@ -161,18 +162,16 @@ func flatten(columns []*Column, rows int) []*Column {
 	return flat[:min(len(flat), maxColumns)]
 }
 
-// members yields the names and the JSON values of an object in order, and nothing for other text.
-func members(object string) iter.Seq2[string, string] {
-	return func(yield func(name, value string) bool) {
-		for name, value := range rawMembers([]byte(object)) {
-			if !yield(string(name), string(value)) {
-				return
-			}
-		}
+// members returns the JSON values of an object by their names.
+func members(object string) map[string]string {
+	all := map[string]string{}
+	for name, value := range rawMembers([]byte(object)) {
+		all[string(name)] = string(value)
 	}
+	return all
 }
 
-// rawMembers is members without copies.
+// rawMembers yields the names and the JSON values of an object in order, and nothing for other text.
 func rawMembers(v []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, value []byte) bool) {
 		for p, mark := jsonscan.SkipSpace(v, 0), byte('{'); p < len(v) && v[p] == mark; mark = ',' {

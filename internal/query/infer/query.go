@@ -43,7 +43,7 @@ func FilesForQuery(ctx context.Context, env connectors.Env, path string, hints H
 		if !thorough { // the second pass only measures the disorder, for a pipeline
 			return s, s.sampleForQuery(ctx, hints)
 		}
-		return s, s.checkDeclared(s.passOverNode(ctx))
+		return s, s.checkDeclared(s.passOverNode(ctx, 1))
 	case err == nil:
 		if err := CheckText(path); err != nil {
 			return nil, err

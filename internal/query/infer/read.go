@@ -9,6 +9,7 @@ import (
 	_ "github.com/millrace/millrace/connectors/builtin" // the verbs of node's pipeline
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/yamltext"
 	_ "github.com/millrace/millrace/operators/builtin"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -38,7 +39,7 @@ func (s *Source) node() (*dsl.Node, error) { return parseNode(s.YAML(), "UTC", s
 
 func parseNode(node, zone string, getenv func(string) (string, bool)) (*dsl.Node, error) {
 	// The sink does not read the rows, since it would refuse a table with a column named change.
-	text := fmt.Sprintf("pipeline: sample\nzone: %s\nsinks: {out: {from: errors, stdout: {}}}\nsources:\n  rows:\n%s", Scalar(zone), Indent(node, 4))
+	text := fmt.Sprintf("pipeline: sample\nzone: %s\nsinks: {out: {from: errors, stdout: {}}}\nsources:\n  rows:\n%s", yamltext.Scalar(zone), yamltext.Indent(node, 4))
 	g, err := dsl.Parse("the guessed source", []byte(text), dsl.Catalog{Getenv: getenv})
 	if err != nil {
 		return nil, err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/yamltext"
 )
 
 // headLines is the number of lines that decide the format.
@@ -103,7 +104,7 @@ func (in *sample) readLines(ctx context.Context) error {
 func (in *sample) linesNode() string {
 	// A JSON array is often a single line.
 	verb, key := verbOf(in.path)
-	return verb + ": {" + key + ": " + Scalar(in.path) + ", encoding: " + Scalar(in.encoding) + ", max_line: 64MiB}\nformat: lines\nrecord: {path: path}\n"
+	return verb + ": {" + key + ": " + yamltext.Scalar(in.path) + ", encoding: " + yamltext.Scalar(in.encoding) + ", max_line: 64MiB}\nformat: lines\nrecord: {path: path}\n"
 }
 
 // source returns a Source that reads the input as lines.

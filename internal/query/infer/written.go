@@ -111,25 +111,16 @@ func (c *Column) hasTwins() bool {
 	if !c.mayHoldLabels(c.seen) {
 		return false
 	}
-	spellings := map[string]string{}
-	for _, v := range c.Values {
-		short := strings.TrimRight(v, "0")
-		if !digits.MatchString(short) || !strings.Contains(short, ".") {
-			continue
-		}
-		if other, ok := spellings[short]; ok && other != v {
-			return true
-		}
-		spellings[short] = v
-	}
-	return false
+	isTwin := c.twinFinder()
+	return isTwin != nil && slices.ContainsFunc(c.Values, func(v string) bool { return isTwin([]byte(v)) })
 }
 
 // twinFinder returns a function that reports whether a fraction is another spelling of one of c's values.
+// It returns nil if none could be.
 func (c *Column) twinFinder() func(text []byte) bool {
 	lengths := map[string]int{}
 	for _, v := range c.Values {
-		if short := strings.TrimRight(v, "0"); strings.Contains(strings.TrimSuffix(short, "."), ".") {
+		if short := strings.TrimRight(v, "0"); strings.Contains(short, ".") && digits.MatchString(short) {
 			lengths[short] = len(v)
 		}
 	}

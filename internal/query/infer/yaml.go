@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/millrace/millrace/internal/yamltext"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
@@ -31,15 +32,15 @@ func (s *Source) YAML() string {
 		if !s.Start.IsZero() {
 			start = s.Start.UTC().Format(time.RFC3339)
 		}
-		fmt.Fprintf(&b, "topic:\n  name: %s\n  start: %s # or latest, to read only new records\n", Scalar(s.Topic), start)
+		fmt.Fprintf(&b, "topic:\n  name: %s\n  start: %s # or latest, to read only new records\n", yamltext.Scalar(s.Topic), start)
 		if s.keyFormat != "" && s.Key != nil {
 			fmt.Fprintf(&b, "  key_format: %s # the records' keys give the table's, so a tombstone deletes its row\n", s.keyFormat)
 		}
 	default:
 		if verb, key := verbOf(s.Path); verb != "file" {
-			fmt.Fprintf(&b, "%s:\n  %s: %s\n", verb, key, Scalar(s.Path))
+			fmt.Fprintf(&b, "%s:\n  %s: %s\n", verb, key, yamltext.Scalar(s.Path))
 		} else {
-			fmt.Fprintf(&b, "file:\n  path: %s # a file or a pattern, from the directory in which you run\n", Scalar(s.Path))
+			fmt.Fprintf(&b, "file:\n  path: %s # a file or a pattern, from the directory in which you run\n", yamltext.Scalar(s.Path))
 		}
 		if s.encoding != "" {
 			fmt.Fprintf(&b, "  encoding: %s\n", s.encoding)
@@ -63,12 +64,12 @@ func (s *Source) YAML() string {
 		b.WriteString("record:\n")
 	}
 	for _, c := range s.Record {
-		fmt.Fprintf(&b, "  %s: %s\n", Key(c.Name), c.Value)
+		fmt.Fprintf(&b, "  %s: %s\n", yamltext.Key(c.Name), c.Value)
 	}
 	if s.Key != nil {
 		b.WriteString("table: # a change replaces the row with its key\n  key:\n")
 		for _, name := range s.Key {
-			fmt.Fprintf(&b, "    - %s\n", Scalar(name))
+			fmt.Fprintf(&b, "    - %s\n", yamltext.Scalar(name))
 		}
 	}
 	if s.Time != nil {
@@ -83,7 +84,7 @@ func (s *Source) writeVerb(b *strings.Builder) {
 		if o.Variable != "" {
 			fmt.Fprintf(b, "  %s: ${%s} # or the file that %[2]s_FILE names\n", o.Name, o.Variable)
 		} else {
-			fmt.Fprintf(b, "  %s: %s\n", o.Name, Scalar(o.Value))
+			fmt.Fprintf(b, "  %s: %s\n", o.Name, yamltext.Scalar(o.Value))
 		}
 	}
 }
@@ -98,20 +99,20 @@ func (s *Source) writeFormat(b *strings.Builder) {
 		value := s.options[name]
 		switch name {
 		case "header", "quotes", "extra_field", "null_padding", "missing_columns":
-			if !plainText.MatchString(value) {
-				value = Scalar(value)
+			if strings.ContainsFunc(value, func(r rune) bool { return !unicode.IsLetter(r) }) { // true must stay unquoted
+				value = yamltext.Scalar(value)
 			}
 			fmt.Fprintf(b, "    %s: %s\n", name, value)
 		case "version":
 			fmt.Fprintf(b, "    %s: %s # its aliases and defaults apply to older records\n", name, value)
 		case "rows":
-			fmt.Fprintf(b, "    %s: %s # each element of this list is a row\n", name, Scalar(value))
+			fmt.Fprintf(b, "    %s: %s # each element of this list is a row\n", name, yamltext.Scalar(value))
 		case "nulls":
-			fmt.Fprintf(b, "    %s: [%s]\n", name, Scalar(value))
+			fmt.Fprintf(b, "    %s: [%s]\n", name, yamltext.Scalar(value))
 		case "time_format":
-			fmt.Fprintf(b, "    %s: %s # how the data would write 2 January 2006, 15:04:05\n", name, Scalar(value))
+			fmt.Fprintf(b, "    %s: %s # how the data would write 2 January 2006, 15:04:05\n", name, yamltext.Scalar(value))
 		default:
-			fmt.Fprintf(b, "    %s: %s\n", name, Scalar(value))
+			fmt.Fprintf(b, "    %s: %s\n", name, yamltext.Scalar(value))
 		}
 	}
 }
@@ -121,7 +122,7 @@ func (s *Source) writeSchema(b *strings.Builder) {
 	var previous []string
 	for _, c := range s.Columns {
 		for depth, name := range c.Path {
-			key := strings.Repeat("  ", depth+1) + Key(name)
+			key := strings.Repeat("  ", depth+1) + yamltext.Key(name)
 			switch {
 			case depth == len(c.Path)-1:
 				fmt.Fprintf(b, "%s: %s\n", key, typeText(c.Type))
@@ -141,7 +142,7 @@ func typeText(t columnar.Type) string {
 	if plainType.MatchString(text) {
 		return text
 	}
-	return Scalar(text)
+	return yamltext.Scalar(text)
 }
 
 func (s *Source) writeTime(b *strings.Builder) {
@@ -151,9 +152,9 @@ func (s *Source) writeTime(b *strings.Builder) {
 	}
 	b.WriteString("event_time: # when a row happened; this closes windows, not the clock\n")
 	if t.expr != "" {
-		fmt.Fprintf(b, "  expr: %s\n", Expression(t.expr))
+		fmt.Fprintf(b, "  expr: %s\n", yamltext.Expression(t.expr))
 	} else {
-		fmt.Fprintf(b, "  field: %s\n", Scalar(t.Field))
+		fmt.Fprintf(b, "  field: %s\n", yamltext.Scalar(t.Field))
 	}
 	seen := "the sample is in order"
 	if t.Disorder > 0 {
@@ -191,42 +192,7 @@ func rounded(d time.Duration) time.Duration {
 	return min((d-1)/day+1, century/day) * day
 }
 
-var (
-	plainText = regexp.MustCompile(`^(\.{0,2}/|[\pL_])[\pL\d_./-]*$`)
-	yamlWord  = regexp.MustCompile(`(?i)^(null|true|false|yes|no|on|off)$`)
-	variable  = regexp.MustCompile(`\$(\{[A-Za-z_]\w*(?::[^{}]*)?\})`)
-	plainName = regexp.MustCompile(`^[A-Za-z_][\w.]*$`)
-)
-
-// Key returns text as a key of a YAML mapping.
-func Key(text string) string {
-	if plainText.MatchString(text) && !yamlWord.MatchString(text) {
-		return text
-	}
-	return strconv.Quote(text) // YAML has all of Go's escapes
-}
-
-// Scalar returns text as a YAML value in which no environment variable is substituted.
-func Scalar(text string) string {
-	parts := strings.Split(text, "${{")
-	for i, part := range parts {
-		parts[i] = variable.ReplaceAllString(part, "$${$1}")
-	}
-	// The escape has no escape of its own, so its dollar sign comes from a default.
-	return Key(strings.Join(parts, "${MILLRACE_DOLLAR:$}{{"))
-}
-
-// Expression returns an expression as a YAML value in which no variable is substituted. It keeps backslashes as
-// they are if it can.
-func Expression(text string) string {
-	if strings.Contains(text, "${") || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
-		return Scalar(text)
-	}
-	if !plainText.MatchString(text[:min(len(text), 1)]) || yamlWord.MatchString(text) || strings.Contains(text+" ", ": ") || strings.Contains(text, " #") {
-		return "'" + strings.ReplaceAll(text, "'", "''") + "'"
-	}
-	return text
-}
+var plainName = regexp.MustCompile(`^[A-Za-z_][\w.]*$`)
 
 // Ref returns an expression whose value is the column.
 func (c *Column) Ref() string {
@@ -239,13 +205,4 @@ func (c *Column) Ref() string {
 		}
 	}
 	return "$env[" + strings.ReplaceAll(strconv.Quote(name), "${", `\u0024{`) + "]"
-}
-
-// Indent moves every line of text to the right.
-func Indent(text string, spaces int) string {
-	var b strings.Builder
-	for line := range strings.Lines(text) {
-		b.WriteString(strings.Repeat(" ", spaces) + line)
-	}
-	return b.String()
 }
