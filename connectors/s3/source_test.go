@@ -344,6 +344,12 @@ func TestFoldersAreColumns(t *testing.T) {
 		Expect("5 first", "5 last", "! s3://lake/u/n=5/x:3: the row has more than 100 bytes (max_line)")
 }
 
+func TestAFolderFillsWhatAChangeLacks(t *testing.T) {
+	m := newMock(t)
+	m.put("t/s=x/a", []byte(`{"op":"c","after":{"n":1}}`+"\n"+`{"op":"c","after":{"n":2,"s":"own"}}`))
+	newRun(t, m.verb("t/", "")+", format: debezium, table: {key: n}, schema: {n: int64, s: string|null}").Expect("1 x", "2 own")
+}
+
 // A file below region=eu had that value in every row, although it had the column itself.
 func TestAFolderInThePathSuppliesOnlyWhatAnObjectLacks(t *testing.T) {
 	const own, schema = `{"n":1,"s":"own"}`, ", schema: {n: int64, s: string}, format: "

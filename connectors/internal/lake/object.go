@@ -78,6 +78,7 @@ type objectReader struct {
 	content *watched
 	opened  identity
 	folders *folderColumns
+	filled  *TextFolders // for changes, whose own values win; can be nil
 	parts   Parts
 
 	// An object that the store refuses as changed, although it lists it as before:
@@ -139,9 +140,9 @@ func (r *objectReader) decode(ctx context.Context, o Object, name string, until 
 	for _, number := range numbers {
 		r.pos.Offset = append(r.pos.Offset, r.at.first+number)
 	}
-	b = r.folders.complete(b)
+	b = r.filled.Complete(r.folders.complete(b))
 	b.Pos = &r.pos
-	r.result = connectors.Read{Batch: b, Errors: errs, Warning: r.folders.warningWith(r.rows.warning()), Record: r.parts.Columns(numbers)}
+	r.result = connectors.Read{Batch: b, Errors: errs, Warning: r.filled.Warning(r.folders.warningWith(r.rows.warning())), Record: r.parts.Columns(numbers)}
 	return &r.result, nil
 }
 
@@ -165,6 +166,14 @@ func (r *objectReader) enter(ctx context.Context, o Object) (err error) {
 	}
 	if r.folders, err = r.folderColumns(o.Key, spelledBytes(r.pattern, o.Key), r.columnsIn(file)); err != nil || r.content.err != nil {
 		return cmp.Or(r.content.err, err)
+	}
+	if r.changes {
+		r.filled = NewTextFolders(r.in, r.format, r.schema, r.want, o.Key)
+	}
+	if r.filled != nil {
+		if _, err := r.filled.jsonDecoder(); err != nil { // it prepares Complete; changes keep their schema
+			return err
+		}
 	}
 	r.parts = NewParts(r.env.Record(), r.store.Name(o.Key))
 	r.rows, err = open(file, r.folders.inside, r.want, r.at.progress)

@@ -20,7 +20,7 @@ type folders struct {
 // WithFolders returns s with a column for each wanted name of a folder, unless the rows have such a column.
 // The source fills it.
 func (s *Source) WithFolders(wanted func(name string) bool) *Source {
-	if !s.HasNotations() || s.Format == "debezium" && IsS3(s.Path) { // s3 gives a change no columns of folders
+	if !s.HasNotations() {
 		return s
 	}
 	with := *s
