@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/internal/testwait"
@@ -61,9 +62,10 @@ func TestChainOfAReleaseResumes(t *testing.T) {
 		produceTo(t, addr, "views", 1, viewAt(1, "00:15"), viewAt(3, "00:40"))
 		const nextDay = `{"user": "bob", "page": 0, "plan": "", "offer": "", "at": "2026-01-02T01:00:00Z"}`
 		produceTo(t, addr, "views", 1, nextDay)
-		for _, topic := range []string{"views", "plans", "offers"} {
+		for _, topic := range []string{"views", "offers"} {
 			produceTo(t, addr, topic, 0, nextDay)
 		}
+		produceTo(t, addr, "plans", 0, strings.Replace(nextDay, "bob", "cyd", 1)) // bob's views only move the time, so they get no plan
 		testwait.For(t, func() error {
 			results := sections(string(want))
 			for topic := range results {
