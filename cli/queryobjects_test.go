@@ -84,3 +84,11 @@ func TestQueryQuotesNamesAndValuesUnchanged(t *testing.T) {
 	query(t, "SELECT w::int FROM '"+path+"'", "--delimiter , --header true").want(t, 1, `"int: Use parse_time" is not an integer`)
 	query(t, "SELECT cardinality(l) FROM '"+file(t, "a.jsonl", `{"l":[1,"a"]}`)+"'", "").want(t, 2, "a list is guessed as json")
 }
+
+// Recording the absent members gives an object another type, which must not keep it from meeting a declared one.
+func TestQueryJoinsGuessedObjectsWithDeclaredOnes(t *testing.T) {
+	t.Parallel()
+	path := file(t, "a.jsonl", `{"id":1,"o":{"x":1,"y":2}} {"id":2,"o":{"y":3}}`)
+	query(t, path, "--out "+path+".parquet").want(t, 0)
+	query(t, "SELECT a.id FROM '"+path+"' a JOIN '"+path+".parquet' b ON a.o = b.o ORDER BY 1", "").wantAnswer(t, "id;1;2", "counts as a key")
+}

@@ -115,6 +115,7 @@ type Plan struct {
 
 	facts    *infer.Survey // nil before a survey
 	surveyed int64         // how many rows that could read
+	allKeys  bool          // see buildWithAllKeys
 	refusal  error         // why the query does not work with the guess that fits all rows; see correct
 
 	// These are set by build.

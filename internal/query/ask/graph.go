@@ -21,7 +21,10 @@ const sourceName = "rows"
 func (p *Plan) build() error {
 	err := p.buildGraph()
 	if (err != nil || p.dependsOnOrder()) && p.restoreTables() {
-		return p.buildGraph()
+		err = p.buildGraph()
+	}
+	if err != nil && len(p.inputs()) > 1 && p.buildWithAllKeys() {
+		return nil
 	}
 	return err
 }

@@ -16,7 +16,7 @@ import (
 // withPresence returns the columns of s, and a presence.Member for each object that needs one.
 func (p *Plan) withPresence(s *infer.Source) []*infer.Column {
 	inspected := func(c *infer.Column) bool { return slices.ContainsFunc(c.Path[:len(c.Path)-1], p.inspects) }
-	if !s.Guessed() || s.Format != "json" || !slices.ContainsFunc(s.Columns, inspected) {
+	if p.allKeys || !s.Guessed() || s.Format != "json" || !slices.ContainsFunc(s.Columns, inspected) {
 		return s.Columns
 	}
 	has := map[string]bool{}
@@ -36,6 +36,23 @@ func (p *Plan) withPresence(s *infer.Source) []*infer.Column {
 	}
 	slices.Reverse(columns)
 	return columns
+}
+
+// buildWithAllKeys plans a SELECT without any presence.Member, and reports whether that works. An object that meets one
+// of Parquet or of a sink, as in a UNION, needs the type of that.
+func (p *Plan) buildWithAllKeys() bool {
+	recording := slices.DeleteFunc(slices.Clone(p.inputs()), func(in *Plan) bool { return in.declared == nil || !in.recordsPresence() })
+	for _, in := range recording {
+		in.allKeys = true
+	}
+	works := len(recording) > 0 && p.buildGraph() == nil
+	for _, in := range recording {
+		in.allKeys = works
+		if works {
+			in.notef("its objects meet declared ones, so a member that a row lacks counts as a key with null")
+		}
+	}
+	return works
 }
 
 // recordsPresence reports whether the source has a presence.Member.
