@@ -87,50 +87,36 @@ func (l *lacking) count(columns []*lackingColumn, b *columnar.Batch) {
 	for _, c := range columns {
 		values := b.Cols[b.Schema.Index(c.Name)]
 		if c.redefined {
-			l.countFormer(b, c)
+			versionOf, present := l.versionsOf(b), l.versions[len(l.versions)-1]
+			c.former.Add(netRows(b, func(row int32) bool {
+				return values.IsValid(int(row)) && present.Redefines(c.Name, versionOf(row).Encoding)
+			}))
 		}
-		if values.NullN() == 0 || c.Type.Nullable && !c.inVersions {
-			continue
+		switch {
+		case values.NullN() == 0:
+		case !c.Type.Nullable:
+			c.rows.Add(netRows(b, func(row int32) bool { return values.IsNull(int(row)) }))
+		case c.inVersions: // any other null is one that the sink would also write now
+			versionOf := l.versionsOf(b)
+			c.rows.Add(netRows(b, func(row int32) bool {
+				return values.IsNull(int(row)) && slices.Contains(versionOf(row).lacks, c.Name)
+			}))
 		}
-		var rows int64
-		lacks := l.lacks(b, c)
-		for row := range b.Selected() {
-			switch {
-			case !values.IsNull(int(row)) || !lacks(row):
-			case b.Back != nil && b.Back[row]:
-				rows--
-			default:
-				rows++
-			}
-		}
-		c.rows.Add(rows)
 	}
 }
 
-// lacks returns a function that reports whether a row's null in a column is one that the sink would not write now.
-func (l *lacking) lacks(b *columnar.Batch, c *lackingColumn) func(row int32) bool {
-	if !c.Type.Nullable {
-		return func(int32) bool { return true }
-	}
-	versionOf := l.versionsOf(b)
-	return func(row int32) bool { return slices.Contains(versionOf(row).lacks, c.Name) }
-}
-
-// countFormer counts the rows of b whose value in a column an earlier version has computed in another way.
-func (l *lacking) countFormer(b *columnar.Batch, c *lackingColumn) {
-	var rows int64
-	values := b.Cols[b.Schema.Index(c.Name)]
-	versionOf, present := l.versionsOf(b), l.versions[len(l.versions)-1]
+// netRows counts the rows of b that pass a test. A retraction counts down.
+func netRows(b *columnar.Batch, test func(row int32) bool) (rows int64) {
 	for row := range b.Selected() {
 		switch {
-		case values.IsNull(int(row)) || !present.Redefines(c.Name, versionOf(row).Encoding):
+		case !test(row):
 		case b.Back != nil && b.Back[row]:
 			rows--
 		default:
 			rows++
 		}
 	}
-	c.former.Add(rows)
+	return rows
 }
 
 // versionsOf returns a function that finds the version of a row of b.
@@ -142,8 +128,10 @@ func (l *lacking) versionsOf(b *columnar.Batch) func(row int32) *version {
 	}
 }
 
-// checkLacking names the columns that rows have lacked so far. If their types rule that out, it returns errReplan
-// unless a part of the answer is already out.
+// needsNulls ends a run whose plan must be built again. The user gets its error if a part of the answer is already out.
+type needsNulls struct{ error }
+
+// checkLacking names the columns that rows have lacked so far. If their types rule that out, it returns needsNulls.
 func (r *run) checkLacking() error {
 	for _, in := range r.readers {
 		if err := in.checkOwnLacking(); err != nil {
@@ -157,7 +145,6 @@ func (r *run) checkOwnLacking() error {
 	if r.lacking == nil {
 		return nil
 	}
-	next := *r.Plan
 	var changed []string
 	for _, c := range r.lacking.columns {
 		if c.former.Load() > 0 {
@@ -168,23 +155,15 @@ func (r *run) checkOwnLacking() error {
 		case c.Type.Nullable:
 			r.note(lacksNote(c.Name))
 		default:
-			next.nullable = append(slices.Clip(next.nullable), c.Name)
-			next.notes = append(slices.Clip(next.notes), lacksNote(c.Name))
+			r.nullable = append(r.nullable, c.Name)
+			r.notes = append(r.notes, lacksNote(c.Name))
 			changed = append(changed, c.Name+": "+c.Type.Declaration()+"|null")
 		}
 	}
 	if changed == nil {
 		return nil
 	}
-	whole := r.whole.with(&next)
-	if err := whole.build(); err != nil {
-		return err
-	}
-	if !r.out.Discard() {
-		return question.Errorf(BadRow, "older records of %s lack values; ask again with %s", r.q.Source, r.spellTypes(changed...))
-	}
-	r.next = whole
-	return errReplan
+	return needsNulls{question.Errorf(BadRow, "older records of %s lack values; ask again with %s", r.q.Source, r.spellTypes(changed...))}
 }
 
 func lacksNote(column string) string {

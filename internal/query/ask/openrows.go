@@ -10,7 +10,6 @@ import (
 	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/internal/lineage"
 	"github.com/millrace/millrace/internal/query/question"
-	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 )
@@ -40,7 +39,7 @@ func (p *Plan) openColumns() []string {
 	return nil
 }
 
-// watchOpenRows taps the graph before the input's filters.
+// watchOpenRows observes the rows before the input's filters.
 func (r *run) watchOpenRows() {
 	nodes, columns := r.whole.graph.Nodes, r.openColumns()
 	at := slices.IndexFunc(nodes, func(n *dsl.Node) bool { return n.Name == r.stepPrefix()+question.WatchStep })
@@ -55,11 +54,7 @@ func (r *run) watchOpenRows() {
 	rows.grid = r.gridOf(r.sink().Lineage[column.Name], column)
 	r.opens = append(r.opens, rows)
 	rows.addFilters(nodes, nodes[at])
-	create := nodes[at].Op.New
-	nodes[at].Op.New = func() (operators.Operator, error) {
-		op, err := create()
-		return tap{op, rows}, err
-	}
+	r.times.open = rows
 }
 
 // addFilters takes the conditions that all rows of a node must pass, if they choose among windows. One on a key or a
@@ -152,24 +147,4 @@ func (o *openRows) awaited() int64 {
 		return columnar.MaxTime
 	}
 	return next
-}
-
-// tap shows openRows what a stateless operator emits.
-type tap struct {
-	operators.Operator
-	rows *openRows
-}
-
-func (t tap) Process(input int, b *columnar.Batch, out operators.Output) error {
-	return t.Operator.Process(input, b, tappedOutput{out, t.rows})
-}
-
-type tappedOutput struct {
-	operators.Output
-	rows *openRows
-}
-
-func (t tappedOutput) Emit(b *columnar.Batch) error {
-	t.rows.observe(b)
-	return t.Output.Emit(b)
 }

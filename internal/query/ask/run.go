@@ -17,10 +17,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-var (
-	errEnough = errors.New("the limit is reached")
-	errReplan = errors.New("a column needs a type that can be null")
-)
+var errEnough = errors.New("the limit is reached")
 
 // run is an attempt as one plan sees it: that of the whole query, or that of an input.
 type run struct {
@@ -45,7 +42,6 @@ type attempt struct {
 	opens   []*openRows     // of the inputs that can have open windows
 
 	causes       causes
-	next         *Plan // set with errReplan
 	firstSkipped string
 	tombstones   int64
 	unread       atomic.Int64 // rows in the groups that sources have skipped
@@ -80,8 +76,10 @@ func (p *Plan) Run(ctx context.Context, out Writer) (Summary, error) {
 		r := p.newRun(out)
 		r.label()
 		err := r.run(ctx)
-		if errors.Is(err, errReplan) {
-			*p = *r.next
+		if lack, ok := errors.AsType[needsNulls](err); ok {
+			if err := p.build(); err != nil || !out.Discard() {
+				return r.summary, p.classify(cmp.Or(err, lack.error))
+			}
 			continue
 		}
 		if s, ok := errors.AsType[surprise](err); ok {

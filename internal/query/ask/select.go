@@ -79,23 +79,6 @@ func (p *Plan) whyRefused(fault *Error) string {
 	return ""
 }
 
-// with returns the whole plan with another version of one input. It shares nothing with p that build changes.
-func (p *Plan) with(changed *Plan) *Plan {
-	if p.selection == nil {
-		return changed
-	}
-	next := *p
-	next.selection = new(*p.selection)
-	next.selection.inputs = nil
-	for _, in := range p.inputs() {
-		if in.name == changed.name {
-			in = changed
-		}
-		next.selection.inputs = append(next.selection.inputs, new(*in))
-	}
-	return &next
-}
-
 // buildSelect is build for a whole SELECT. The statement never passes through YAML.
 func (p *Plan) buildSelect() (err error) {
 	s := p.selection

@@ -191,7 +191,9 @@ func (w walker) exprs(use question.Use, all ...*syntax.Expr) {
 		w.star = w.star || e.Kind == syntax.Star
 		w.casts = w.casts || e.Kind == syntax.Cast
 		w.mayTruncate = w.mayTruncate || mayTruncate(e)
-		w.idents(e.Path)
+		for _, id := range e.Path {
+			w.names[strings.ToLower(id.Name)] = true
+		}
 		w.noteInspected(e)
 		if ranksByNumber(e) {
 			w.compared = append(w.compared, e.Args...)
@@ -212,11 +214,5 @@ func (w walker) exprs(use question.Use, all ...*syntax.Expr) {
 func (w walker) order(terms []syntax.Order, s *syntax.Select) {
 	for _, term := range terms {
 		w.exprs(question.Sorted, resolve(term.Expr, s)...)
-	}
-}
-
-func (w walker) idents(all []syntax.Ident) {
-	for _, id := range all {
-		w.names[strings.ToLower(id.Name)] = true
 	}
 }

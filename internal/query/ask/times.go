@@ -17,8 +17,9 @@ import (
 
 // timeWatch observes the times of rows, in microseconds.
 type timeWatch struct {
-	recordTime        string // the column with the record's time, or ""
-	partition, offset string // likewise, if firstOf is needed
+	recordTime        string    // the column with the record's time, or ""
+	partition, offset string    // likewise, if firstOf is needed
+	open              *openRows // if set, it sees each batch too
 
 	gaps atomic.Bool // some row has no time
 
@@ -36,6 +37,9 @@ func newTimeWatch() *timeWatch {
 }
 
 func (w *timeWatch) observe(b *columnar.Batch) {
+	if w.open != nil {
+		w.open.observe(b)
+	}
 	written := b.EventTime
 	if i := b.Schema.Index(w.recordTime); i >= 0 {
 		written = columnar.Int64s(b.Cols[i])
