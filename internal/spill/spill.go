@@ -1,4 +1,4 @@
-// Package spill keeps bytes that may not fit in memory, and merges sorted runs of them.
+// Package spill keeps bytes that may not fit in memory, and sorts records of them.
 package spill
 
 import (

@@ -1,4 +1,4 @@
-package ask
+package spill
 
 import (
 	"math/bits"
