@@ -3,7 +3,6 @@ package ask
 import (
 	"context"
 
-	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/onengine/held"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/topicname"
@@ -23,7 +22,7 @@ type Memory struct {
 // remembered is what a Memory has of a pipeline.
 type remembered struct {
 	outputs outputs.Reader
-	commit  logrange.Offsets // the ends of some sinks at one commit
+	commits outputs.Commits
 }
 
 // NewMemory returns a memory whose rows take at most rowBytes.

@@ -39,7 +39,7 @@ type topicInput struct {
 	untagged     bool                 // the range may have provisional records without a header
 	trimmed      map[int32]bool       // the partitions whose deleted records may be in the range, and whether they have any left
 	rewritten    map[int32]int64      // of a copied table: where its last snapshot begins, and so starts
-	numerics     []string             // of a copied table: see copyState.numerics
+	numerics     []string             // of a copied table: see outputs.CopyState.Numerics
 	restored     map[int32]int64      // of a sink: see restoredtopic.Ends
 	allKeyed     bool                 // every sampled record has a key, as a compacted topic demands
 	empty        bool                 // it has nothing to guess columns from
