@@ -378,7 +378,7 @@ func (b *Builder) openSplit(n *dsl.Node, at Split) (connectors.Reader, error) {
 	}
 	reader, err := at.open(b.ctx)
 	if err != nil {
-		return nil, fmt.Errorf("source %s, split %s: open: %w", n.Name, at.ID, err)
+		return nil, fmt.Errorf("source %s, split %s: open: %w", n.Name, at.ID, connector.SourceError{Source: n.Name, Err: err})
 	}
 	b.closers = append(b.closers, reader.Close)
 	b.readers.add(n.Name, at.Split, reader)

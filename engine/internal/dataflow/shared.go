@@ -244,7 +244,7 @@ func (t *sharedTask) openNext(ctx context.Context) error {
 	t.chain.clock.Set(stopwatch.Busy)
 	o, err := t.open(ctx, s)
 	if err != nil {
-		return fmt.Errorf("source %s, split %s: open: %w", t.node.Name, s.id, err)
+		return fmt.Errorf("source %s, split %s: open: %w", t.node.Name, s.id, connector.SourceError{Source: t.node.Name, Err: err})
 	}
 	t.waiting[next] = t.waiting[0]
 	t.waiting = t.waiting[1:]

@@ -160,7 +160,7 @@ func (s *splitTask) fetch(ctx, readCtx context.Context) (ended bool, err error) 
 	case err != nil && readCtx.Err() != nil:
 		return false, nil // a barrier, or the end of the execution
 	case err != nil:
-		return false, fmt.Errorf("source %s, split %s: %w", s.node.Name, s.split.ID, err)
+		return false, fmt.Errorf("source %s, split %s: %w", s.node.Name, s.split.ID, connector.SourceError{Source: s.node.Name, Err: err})
 	}
 	s.pending = rd
 	s.asOf.readAt = time.Now().UnixMicro()

@@ -26,6 +26,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/state"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/fetchpace"
 	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/internal/vfs"
@@ -219,7 +220,7 @@ func (s *Shard) Discover(ctx context.Context) (Splits, error) {
 		}
 		var err error
 		if splits[n], err = src.Splits(ctx); err != nil {
-			return nil, fmt.Errorf("source %s: list splits: %w", n.Name, err)
+			return nil, fmt.Errorf("source %s: list splits: %w", n.Name, connector.SourceError{Source: n.Name, Err: err})
 		}
 		if err := s.Last.AddSplits(n, splits[n]); err != nil {
 			return nil, err
@@ -294,7 +295,7 @@ func (s *Shard) starts(ctx context.Context, listed Splits) (map[*dsl.Node][]data
 				from, err = s.Log.Begin(ctx, s.Last, n, s.Sources[n], split)
 			}
 			if err != nil {
-				return nil, fmt.Errorf("source %s, split %s: find its start: %w", n.Name, split.ID, err)
+				return nil, fmt.Errorf("source %s, split %s: find its start: %w", n.Name, split.ID, connector.SourceError{Source: n.Name, Err: err})
 			}
 			at := s.Last.Position(n, split.ID)
 			if !at.Known {

@@ -2,12 +2,14 @@ package ask
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/pgcatalog"
 	"github.com/millrace/millrace/internal/query/question"
@@ -201,13 +203,13 @@ func (p *Plan) planAnswer(rows *columnar.Schema, table *operators.Table) (err er
 	return nil
 }
 
-// classify is Plan.classify, by the input whose topic an error names, or else the first in the log.
+// classify is Plan.classify, by the input that has failed, or else the first in the log.
 func (s *selection) classify(err error) error {
 	topics := slices.DeleteFunc(slices.Clone(s.inputs), func(in *Plan) bool { return in.topic == nil })
 	if len(topics) == 0 {
 		return err
 	}
-	words := strings.FieldsFunc(err.Error(), func(r rune) bool { return strings.ContainsRune(` /:,;"`, r) })
-	named := slices.IndexFunc(topics, func(in *Plan) bool { return slices.Contains(words, in.topic.name) })
+	failed, _ := errors.AsType[connector.SourceError](err)
+	named := slices.IndexFunc(topics, func(in *Plan) bool { return in.name == failed.Source })
 	return topics[max(named, 0)].classify(err)
 }
