@@ -1,5 +1,6 @@
 // Package outputs is the record in which a pipeline describes its topic sinks and its charts. With it, queries and
-// dashboards need only the log: neither the pipeline's file nor a worker.
+// dashboards need only the log: neither the pipeline's file nor a worker. The package also finds where those sinks end
+// at one commit, and the states of the tables that they copy.
 package outputs
 
 import (

@@ -60,49 +60,38 @@ func (p *planner) narrow(step string, n *Narrowing) {
 	narrow, _ := columnar.NewSchema(columns...) // they have the names of a valid one
 	p.chain.Steps = append(p.chain.Steps, Step{Name: step, Plan: &operators.Plan{
 		Output: narrow, Columns: [][]string{n.Columns}, Through: []map[string]string{through}, InPlace: true, KeepsEventTime: true,
-		New: func() (operators.Operator, error) { return &narrowing{Narrowing: n, schema: narrow}, nil },
+		New: func() (operators.Operator, error) { return &sieving{keep: n.keep, schema: narrow}, nil },
 	}})
 	p.Schema = narrow
 }
 
-type narrowing struct {
-	noHooks
-	*Narrowing
-	schema *columnar.Schema
-	batch  columnar.Batch
-	sel    []int32
-}
-
-func (n *narrowing) Process(_ int, b *columnar.Batch, out operators.Output) error {
+// keep leaves a batch without nulls as it is, so that its readers need no selection.
+func (n *Narrowing) keep(b *columnar.Batch, spare []int32) []int32 {
 	n.Observe(b)
-	n.batch = *b
-	n.batch.Schema = n.schema
+	kept := *b
 	for _, name := range n.Required {
-		values := b.Cols[b.Schema.Index(name)]
-		if values.NullN() == 0 {
-			continue
-		}
-		n.sel = slices.AppendSeq(n.sel[:0], n.batch.Selected())
-		n.batch.Sel = slices.DeleteFunc(n.sel, func(row int32) bool { return values.IsNull(int(row)) })
-		if len(n.batch.Sel) == 0 {
-			return nil
+		if values := b.Cols[b.Schema.Index(name)]; values.NullN() > 0 {
+			all := slices.AppendSeq(spare, kept.Selected())
+			kept.Sel = slices.DeleteFunc(all, func(row int32) bool { return values.IsNull(int(row)) })
 		}
 	}
-	return out.Emit(&n.batch)
+	return kept.Sel
 }
 
+// sieving is the operator of a Sieve or a Narrowing.
 type sieving struct {
 	noHooks
-	keep   func(b *columnar.Batch, sel []int32) []int32
+	keep   func(b *columnar.Batch, spare []int32) []int32 // returns the new Sel, so nil is all rows
 	schema *columnar.Schema
 	batch  columnar.Batch
+	spare  []int32 // empty, with room for all rows
 }
 
 func (s *sieving) Process(_ int, b *columnar.Batch, out operators.Output) error {
-	sel := s.keep(b, s.batch.Sel[:0])
+	s.spare = slices.Grow(s.spare, b.Rows)
 	s.batch = *b
-	s.batch.Schema, s.batch.Sel = s.schema, sel
-	if len(sel) == 0 {
+	s.batch.Schema, s.batch.Sel = s.schema, s.keep(b, s.spare)
+	if s.batch.Len() == 0 {
 		return nil
 	}
 	return out.Emit(&s.batch)
