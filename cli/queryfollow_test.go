@@ -56,6 +56,8 @@ func TestFollowingQueryKeepsLateValuesAsWritten(t *testing.T) {
 		{"a.jsonl", `{"v":12}`, `{"v":12.5}`, "--by=v", `"v":12.5,"count":1`, ""},
 		{"a.jsonl", `{"v":1.50}`, `{"v":1.125}`, "--select=v", `{"v":1.50}{"v":1.125}`, ""},
 		{"a.jsonl", `{"v":12,"k":1}`, `{"v":12.5,"k":"x","o":{"e":1}}`, "--where=v > 1", `{"v":12.5,"k":"x","o":{"e":1}}`, ""},
+		{"a.csv", "k,v\na,2", "a,987654321", "--select=x: v * v", `975461057789971041`, "int64"},
+		{"a.csv", "k,v\na,2.50", "a,1.125", "--compute=s: sum(v)", `"s":3.625`, "float64"},
 		{"a.log", "k=a v=12", "k=a v=12.5", "--by=v", `"v":12.5,"count":1`, ""},
 		{"a.log", "k=a v=3.1", "k=a v=3.10", "--by=v", `"v":"3.10","count":1`, "string"},
 		{"a.log", "k=a v=1000", "k=a v=1e3", "--by=v", `"v":"1e3","count":1`, "string"},
@@ -111,6 +113,10 @@ func TestFollowingQueryStopsAtAMistakenTotal(t *testing.T) {
 	t.Parallel()
 	stopped := followAndAppend(t, file(t, "a.csv", "k,v\nShell,1\nBP,2\nTotal,3\n"), "Total,9", "--by=k")
 	if stopped.status(t) != 1 || !strings.Contains(stopped.stderr.String(), "a.csv has that label and is no such sum") {
+		t.Errorf("got %s", &stopped.stderr)
+	}
+	stopped = followAndAppend(t, file(t, "a.csv", "at,v\n2026-01-01,1\n2026-01-02,2\nTotal,3\n"), "Total,9")
+	if stopped.status(t) != 1 || !strings.Contains(stopped.stderr.String(), "totals=true") {
 		t.Errorf("got %s", &stopped.stderr)
 	}
 }

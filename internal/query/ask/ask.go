@@ -113,10 +113,11 @@ type Plan struct {
 	wholeRow string        // see showAsWritten
 	readsAll bool          // no source may skip rows that the filters would drop
 
-	facts    *infer.Survey // nil before a survey
-	surveyed int64         // how many rows that could read
-	allKeys  bool          // see buildWithAllKeys
-	refusal  error         // why the query does not work with the guess that fits all rows; see correct
+	facts     *infer.Survey  // nil before a survey
+	surveyed  int64          // how many rows that could read
+	exactWith map[int]string // see watchRounding
+	allKeys   bool           // see buildWithAllKeys
+	refusal   error          // why the query does not work with the guess that fits all rows; see correct
 
 	// These are set by build.
 	declared *infer.Source                 // source with the query's types, and the parts of records

@@ -63,7 +63,7 @@ func (r *run) failed(e errorRow) error {
 	case r.q.Records && errors.Is(e.cause, diagnosis.ErrTombstone):
 		r.tombstones++
 		return nil
-	case bad != nil && r.source != nil && r.source.LeavesOut(bad): // a finding names such rows
+	case bad != nil && r.source != nil && r.source.LeavesOut(bad, e.offset()): // a finding names such rows
 		return nil
 	case errors.Is(e.cause, notation.ErrTotal):
 		return r.metLabel(e)
@@ -173,6 +173,10 @@ func (r *run) remedy(e errorRow) string {
 
 // decodingRemedy is remedy for a row that the source could not decode.
 func (r *run) decodingRemedy(e errorRow) string {
+	bad := e.badValue()
+	if t, ok := r.source.TypeWith(bad); ok && t.Values() != r.anyValue() && !r.declares(bad.Column, t) {
+		return "ask again with " + r.spellTypes(bad.Column+": "+t.Values())
+	}
 	option := func(text string) string { return r.spell("input-option", text) }
 	switch e.advice() {
 	case diagnosis.NotUTF8:
@@ -187,15 +191,11 @@ func (r *run) decodingRemedy(e errorRow) string {
 	if fields, ok := errors.AsType[diagnosis.FieldCount](e.cause); ok && fields.Has < fields.Needs {
 		return "read short rows with " + option("null_padding=true")
 	}
-	bad := e.badValue()
 	if bad == nil {
 		return "correct the input"
 	}
 	if r.source.IsLabelForTime(bad) {
 		return "if it holds totals, add " + option("totals=true")
-	}
-	if t, ok := r.source.TypeWith(bad); ok && t.Values() != r.anyValue() && !r.declares(bad.Column, t) {
-		return "ask again with " + r.spellTypes(bad.Column+": "+t.Values())
 	}
 	return "set the type with " + r.spellTypes(bad.Column+": "+r.anyValue()) + " and convert the values"
 }

@@ -95,7 +95,7 @@ func (p *Plan) maySettle(err error) bool {
 // whyUnknown returns what the guess adds to the error of an unknown column, or "".
 func (p *Plan) whyUnknown(fault *Error) string {
 	switch {
-	case p.source.Partial() && p.source.Format == "json":
+	case (p.source.Partial() || p.source.Live) && p.source.Format == "json":
 		name := cmp.Or(diagnosis.Of(fault).Name, "NAME")
 		return "; if only rows outside the sample have it, add " + p.spellTypes(name+": TYPE")
 	case p.source.Format == "csv" && p.q.Header == "" && !p.source.HasHeader():

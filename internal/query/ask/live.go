@@ -1,9 +1,13 @@
 package ask
 
 import (
+	"math"
 	"slices"
 	"strings"
 
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -27,11 +31,37 @@ func (p *Plan) allowFractions() error {
 			before := p.Schema()
 			in.source = wide
 			if p.build() == nil && slices.EqualFunc(before.Columns, p.Schema().Columns, printsAlike) {
+				p.watchRounding(before, in.spellTypes(c.Name()+": "+c.Type.Values()))
 				continue
 			}
 			in.source = narrow
 			if err := p.build(); err != nil {
 				return err
+			}
+		}
+	}
+	return nil
+}
+
+// watchRounding records the answer's integers that have become floats, and the parameter that prevents that.
+func (p *Plan) watchRounding(before *columnar.Schema, parameter string) {
+	if p.exactWith == nil {
+		p.exactWith = map[int]string{}
+	}
+	for i, c := range p.Schema().Columns {
+		if c.Type.Kind != before.Columns[i].Type.Kind {
+			p.exactWith[i] = parameter
+		}
+	}
+}
+
+// checkRounding fails at a sum or product that an integer would hold exactly, and a float may not.
+func (p *Plan) checkRounding(b *columnar.Batch) error {
+	for i, parameter := range p.exactWith {
+		values, isFloat := b.Cols[i].(*array.Float64) // unless a survey has changed it since
+		for row := range b.Selected() {
+			if isFloat && values.IsValid(int(row)) && math.Abs(values.Value(int(row))) >= 1<<53 {
+				return question.Errorf(BadRow, "%s has more digits than a float keeps; ask again with %s", b.Schema.Columns[i].Name, parameter)
 			}
 		}
 	}

@@ -207,7 +207,7 @@ func (r *run) take(sink *dsl.Node, b *columnar.Batch) error {
 	if sink.Name == dsl.ErrorsSink {
 		return r.takeErrors(b)
 	}
-	if err := r.checkLacking(); err != nil {
+	if err := cmp.Or(r.checkLacking(), r.checkRounding(b)); err != nil {
 		return err
 	}
 	switch {

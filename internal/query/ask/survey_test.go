@@ -106,7 +106,8 @@ func TestEveryColumnIsRead(t *testing.T) {
 			t.Errorf("%.50q gives %s, want %s", text, got, want)
 		}
 	}
-	for text, want := range map[string]string{"state,2020\nOhio,5\nIowa,7\n": "count;2", "Ohio,2020\nIowa,2019\n": "count;2", ",0,1\n0,5,6\n1,7,8\n": "count;2", ",text\nV1,a\nV2,b\n": "count;2"} {
+	for text, want := range map[string]string{"state,2020\nOhio,5\nIowa,7\n": "count;2", "Ohio,2020\nIowa,2019\n": "count;2", ",0,1\n0,5,6\n1,7,8\n": "count;2", ",text\nV1,a\nV2,b\n": "count;2",
+		",1.5,2.5\n3.1,4,5\n3.3,4,5\n": "count;3", ",2026-01-01\nb,2026-01-02\nc,2026-01-03\n": "count;3"} {
 		if got, _ := askFiles(t, ask.Query{SQL: "SELECT count(*) FROM '0'"}, writeFile(t, "a.csv", text)); got != want {
 			t.Errorf("%q gives %s, want %s", text, got, want)
 		}

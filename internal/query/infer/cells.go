@@ -39,9 +39,15 @@ func (s *Source) readCSV(in *sample, d dialect) error {
 	}
 	s.Columns = nil
 	for i, c := range s.cells { // a delimiter at the end of each line makes no column
-		if !d.header || s.header[i] != "" || s.Topic != "" || strings.TrimSpace(strings.Join(c.Values, "")) != "" && !s.skipsField(i) {
-			s.Columns = append(s.Columns, c)
+		switch {
+		case !d.header || s.header[i] != "" || s.Topic != "":
+		case strings.TrimSpace(strings.Join(c.Values, "")) == "":
+			continue
+		case s.skipsField(i):
+			s.note(Finding{remedy: readSkipped, value: c.Name()}, "extra_field skips field %d", i+1)
+			continue
 		}
+		s.Columns = append(s.Columns, c)
 	}
 	return nil
 }

@@ -47,6 +47,9 @@ func sniff(head []string) dialect {
 	return best
 }
 
+// indexedNumbers matches the header that R or pandas writes for columns whose names are numbers.
+var indexedNumbers = regexp.MustCompile(`^""[,;\t]"|^[,;\t]0(\s*$|[,;\t]1\b)`)
+
 // quotedWords matches the header of R's write.table, which separates fields with a space.
 var quotedWords = regexp.MustCompile(`^"[^"]*"( "[^"]*")+\s*$`)
 
@@ -87,6 +90,7 @@ func tabulate(head []string, delimiter rune, minWidth int) dialect {
 	}
 	d.first, d.header = findHeader(byWidth[width][:min(d.rows, maxTitles)])
 	d.header = d.header && !fitsColumns(d.first, byWidth[width][1:]) || labelsColumns(d.first, byWidth[width][1:])
+	d.header = d.header || hasIndex(d.first, byWidth[width][1:]) && indexedNumbers.MatchString(head[0])
 	// Among rows of text any line looks like names. Then the top one has them, unless it reads like a title.
 	allText := d.rows > 1 && count(byWidth[width], isHeader) == d.rows
 	doubtful := !d.header || allText && titles == 1 && !strings.Contains(head[0], string(delimiter)+" ")
@@ -180,7 +184,7 @@ func kindOfField(field string) fieldKind {
 }
 
 // labelsColumns reports whether a line with values has names all the same, as in a pivot table: dates or years above
-// other numbers, a word above values, numbers beside an index, or the statuses of HTTP.
+// other numbers, a word above values, or the statuses of HTTP.
 func labelsColumns(first []string, rows [][]string) bool {
 	for i, name := range first {
 		below := func(like *regexp.Regexp) int {
@@ -195,7 +199,7 @@ func labelsColumns(first []string, rows [][]string) bool {
 		}
 	}
 	codes := slices.DeleteFunc(slices.Clone(first), func(f string) bool { return !valueLike.MatchString(f) })
-	return hasIndex(first, rows) && len(codes) == len(first)-1 || slices.Contains(codes, "200") && slices.Contains(codes, "404") && slices.IsSorted(codes)
+	return slices.Contains(codes, "200") && slices.Contains(codes, "404") && slices.IsSorted(codes)
 }
 
 // split cuts lines into trimmed fields.

@@ -48,6 +48,7 @@ var (
 	takeHeader     = remedy{pipeline: "; rename column1 and the others", query: ", so they are column1, column2 and so on; if the first line has them, add {header }"}
 	takeNoHeader   = remedy{pipeline: "; if so, set header: false", query: "; if so, add {header false}"}
 	otherEnd       = remedy{pipeline: ", the alternative is extra_field: $", query: ", the alternative is {input-option extra_field=$}"}
+	readSkipped    = remedy{query: ", unless the query has {schema string}"}
 	noPadding      = remedy{pipeline: "; the alternative is null_padding: false", query: "; the alternative is {input-option null_padding=false}"}
 	otherMark      = remedy{pipeline: `, the alternative is "$"`, query: ", the alternative is {input-option decimal=$}"}
 	otherLayout    = remedy{pipeline: `, the alternative is time_format: "$"`, query: ", the alternative is {input-option time_format=$}"}
@@ -108,7 +109,7 @@ func (f Finding) ForQuery(sql bool, spell func(name, value string) string) strin
 		case "":
 			return f.value
 		case "schema":
-			return spell(m[1], f.Column+": "+m[2])
+			return spell(m[1], cmp.Or(f.Column, f.value)+": "+m[2])
 		default:
 			return spell(m[1], strings.ReplaceAll(m[2], "$", f.value))
 		}

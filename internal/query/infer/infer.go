@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -76,6 +77,7 @@ type Source struct {
 	cells       []*Column // of CSV: Columns, and the fields that have neither name nor value
 	header      []string  // of CSV: its names, as written
 	wrongLabels []label   // those that the survey has found on rows that hold no totals
+	lastTotal   int64     // the last line that has a label in place of a value
 	logfmt      bool      // the lines consist of key=value pairs
 	full        bool      // some column has a value in every row that was seen
 }
@@ -93,11 +95,15 @@ func File(ctx context.Context, path string) (*Source, error) {
 	if s, err = survey.Guess(nil); err != nil {
 		return nil, err
 	}
+	s = s.WithFolders(func(string) bool { return glob.HasWildcard(path) })
 	return s, s.Check(ctx)
 }
 
 // guessFile reads the sample, and guesses from that alone.
 func guessFile(ctx context.Context, in *sample) (*Source, error) {
+	for _, path := range glob.Paths(in.path) {
+		in.addFolders(path)
+	}
 	if err := in.readFile(ctx); err != nil {
 		return nil, fmt.Errorf("%w; %s", err, lookedFor)
 	}

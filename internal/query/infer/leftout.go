@@ -33,7 +33,10 @@ func (t *totalsFinder) leaveOut(s *Source) {
 				s.note(Finding{}, "%s has %q in place of a value of %s, so such rows are left out", l.where, l.text, c.Name())
 			}
 			s.leaveOutMisfit(c, l.text)
-		case t.scanned >= 3:
+			s.lastTotal = max(s.lastTotal, l.lastLine)
+		case t.scanned < 3:
+			t.doubtf(remedy{}, "%s is called %q, but counts, because it only repeats one row", l.where, l.text)
+		default:
 			s.leaveOutLabel(c, l.text)
 			noted++
 			if noted <= notedLabels {
@@ -64,9 +67,10 @@ func (s *Source) leaveOutMisfit(c *Column, text string) {
 }
 
 // LeavesOut reports whether a value that has not decoded marks its row as one of totals or names.
-func (s *Source) LeavesOut(v *diagnosis.BadValue) bool {
+// Nothing proves that a line which has come since the survey holds sums.
+func (s *Source) LeavesOut(v *diagnosis.BadValue, line int64) bool {
 	c := s.column(v.Column)
-	return c != nil && slices.Contains(c.noRows, strings.TrimSpace(v.Text))
+	return c != nil && slices.Contains(c.noRows, strings.TrimSpace(v.Text)) && (s.Topic != "" || line <= s.lastTotal)
 }
 
 // IsLabelForTime reports whether a label such as Total stands in place of a time. With totals=true, LeavesOut would hold.

@@ -44,13 +44,12 @@ func (s *Source) WithFractions(c *Column) *Source {
 	return &with
 }
 
-// TypeWith returns the type that a column would have if the sample had a value too. ok is false if there is none.
+// TypeWith returns the type that a column would have if the sample had a value too. ok is false if there is none, or bad is nil.
 func (s *Source) TypeWith(bad *diagnosis.BadValue) (_ columnar.Type, ok bool) {
-	c := s.column(bad.Column)
-	if c == nil || !s.Guessed() || bad.Text == "" || s.Format != "csv" && s.Format != "json" {
+	if bad == nil || s.column(bad.Column) == nil || !s.Guessed() || bad.Text == "" || s.Format != "csv" && s.Format != "json" {
 		return columnar.Type{}, false
 	}
-	v := s.sample.survey
+	c, v := s.column(bad.Column), s.sample.survey
 	if v == nil {
 		v = s.newSurvey()
 	}

@@ -19,8 +19,7 @@ var dataExtension = regexp.MustCompile(`(?i)\.([ct]sv|jsonl?|ndjson|log|txt|gz|z
 
 // LooksLikeTopic reports whether a name is more likely a topic's than a file's.
 func LooksLikeTopic(name string) bool {
-	_, err := os.Lstat(name)
-	return err != nil && name != "-" && topicname.Valid(name) && !dataExtension.MatchString(name)
+	return !exists(name) && name != "-" && topicname.Valid(name) && !dataExtension.MatchString(name)
 }
 
 // IsS3 reports whether a path is the URL of objects in S3.
@@ -40,10 +39,13 @@ func verbOf(path string) (verb, key string) {
 
 // CheckText refuses a folder, an empty file and a pattern without matches.
 func CheckText(path string) error {
+	if _, err := glob.ParsePath(path); err != nil && !exists(path) {
+		return fmt.Errorf("cannot read the pattern %s: %w", path, err)
+	}
 	switch matches := glob.Paths(path); {
 	case isFolder(path):
 		return fmt.Errorf("%s is a folder; name a file in it, or a pattern such as %s", path, shell.Quote(patternIn(path)))
-	case len(matches) == 0 && strings.Contains(path, "*"):
+	case len(matches) == 0 && glob.HasWildcard(path) && !exists(path):
 		return fmt.Errorf("no file matches the pattern %s", path)
 	}
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Size() == 0 {
@@ -68,4 +70,9 @@ func patternIn(folder string) string {
 func isFolder(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.IsDir()
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/diagnosis"
-	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -52,10 +51,6 @@ func FilesForQuery(ctx context.Context, env connectors.Env, path string, hints H
 		return nil, err
 	}
 	in := &sample{path: path, query: true, thorough: thorough, hints: hints, maxLines: SampleRecords, maxBytes: SampleBytes}
-	paths := glob.Paths(path)
-	for _, match := range paths {
-		in.addFolders(match)
-	}
 	if !thorough {
 		in.maxLines = QueryRecords
 		in.maxBytes = queryBytes

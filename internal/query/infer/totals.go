@@ -37,11 +37,12 @@ const (
 
 // label is a text with which rows call themselves totals.
 type label struct {
-	column int
-	text   string
-	where  string // its first row
-	wrong  bool   // one of its rows is not the sum of rows above it
-	likely bool   // its text, or a row that is nearly such a sum, suggests totals all the same
+	column   int
+	text     string
+	where    string // its first row
+	lastLine int64
+	wrong    bool // one of its rows is not the sum of rows above it
+	likely   bool // its text, or a row that is nearly such a sum, suggests totals all the same
 }
 
 func (l *label) finding() Finding {
@@ -131,7 +132,11 @@ func (t *totalsFinder) addRow(b *columnar.Batch, row int) {
 		if !t.isSum(l, exactSum, !t.loose) {
 			l.wrong = true
 			l.likely = l.likely || closes || notation.IsBareTotal(l.text)
+			if t.isSum(l, exactSum, false) {
+				t.doubtf(guessTotals, "%s is called %q, but counts, because only some of its numbers are sums", t.where(), l.text)
+			}
 		}
+		l.lastLine = max(l.lastLine, t.line)
 		if closes {
 			t.closed = slices.Clone(t.sums)
 			t.atLabel[l] = t.closed
