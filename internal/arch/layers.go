@@ -63,6 +63,7 @@ var Layers = []Placement{
 	{"internal/query/ask", 76},
 	{"internal/onengine/pipeview", 75},
 	{"internal/onengine/held", 74},
+	{"internal/onengine/versioned", 74},
 	{"internal/query/infer", 74},
 	{"internal/onengine/trialsink", 74},
 

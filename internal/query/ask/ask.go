@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/onengine/versioned"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/notation"
@@ -124,7 +125,7 @@ type Plan struct {
 	decoded  *infer.Source                 // declared as the graph has it
 	unseen   map[string]notation.Set       // what the decoder watches for, to correct the guess; nil if it does not
 	altered  map[string]notation.Set       // what it watches for instead, if the source is Live
-	versions []version                     // nil unless the source is a sink
+	versions []versioned.Version           // nil unless the source is a sink
 	rowsOf   func(dsl.Edge) question.Input // returns what the graph does not know of the source's rows
 	chain    *question.Chain
 	graph    *dsl.Graph

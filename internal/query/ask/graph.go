@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/onengine/versioned"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/internal/query/question"
@@ -204,7 +205,7 @@ func (p *Plan) adapt(g *dsl.Graph) {
 	case p.topic.holds:
 		p.topic.readHeld(p.sourceIn(g))
 	default:
-		readByVersion(p.sourceIn(g), p.versions, p.topic.byRecordKey && !p.q.Records)
+		versioned.Read(p.sourceIn(g), p.versions, p.topic.byRecordKey && !p.q.Records)
 	}
 	o := &g.Options
 	o.StateMemory = cmp.Or(p.env.StateMemory, o.StateMemory)

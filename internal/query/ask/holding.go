@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/onengine/held"
+	"github.com/millrace/millrace/internal/onengine/versioned"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/question"
@@ -128,7 +129,7 @@ func (t *topicInput) planLoad() (*connectors.SourcePlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan := &connectors.SourcePlan{Schema: versions[len(versions)-1].source.Schema}
-	readByVersion(plan, versions, false)
+	plan := &connectors.SourcePlan{Schema: versions[len(versions)-1].Source.Schema}
+	versioned.Read(plan, versions, false)
 	return plan, nil
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/internal/onengine/versioned"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators/columnar"
@@ -18,7 +19,7 @@ import (
 type lacking struct {
 	columns           []*lackingColumn // those that the query uses
 	partition, offset string           // the columns with a record's place; "" if no version is known to lack or redefine any
-	versions          []version
+	versions          []versioned.Version
 }
 
 type lackingColumn struct {
@@ -31,7 +32,7 @@ type lackingColumn struct {
 
 // planLacking sets p.lacking, and the steps that give the rows the types of s. A row outside the query's range
 // does not count, unless it lacks the time itself.
-func (p *Plan) planLacking(s *infer.Source, versions []version, in *question.Input) {
+func (p *Plan) planLacking(s *infer.Source, versions []versioned.Version, in *question.Input) {
 	l := &lacking{versions: versions}
 	var ofTime, others []*lackingColumn
 	timed := p.q.From+p.q.To+p.q.Window != ""
@@ -42,8 +43,8 @@ func (p *Plan) planLacking(s *infer.Source, versions []version, in *question.Inp
 			continue
 		}
 		used := &lackingColumn{Column: columnar.Column{Name: name, Type: c.Type}}
-		used.inVersions = slices.ContainsFunc(versions, func(v version) bool { return slices.Contains(v.lacks, name) })
-		used.redefined = slices.ContainsFunc(versions, func(v version) bool { return p.sink().Redefines(name, v.Encoding) })
+		used.inVersions = slices.ContainsFunc(versions, func(v versioned.Version) bool { return slices.Contains(v.Lacks, name) })
+		used.redefined = slices.ContainsFunc(versions, func(v versioned.Version) bool { return p.sink().Redefines(name, v.Encoding) })
 		if used.inVersions || used.redefined {
 			l.partition, l.offset = p.recordPart(s, in, "partition"), p.recordPart(s, in, "offset")
 		}
@@ -99,7 +100,7 @@ func (l *lacking) count(columns []*lackingColumn, b *columnar.Batch) {
 		case c.inVersions: // any other null is one that the sink would also write now
 			versionOf := l.versionsOf(b)
 			c.rows.Add(netRows(b, func(row int32) bool {
-				return values.IsNull(int(row)) && slices.Contains(versionOf(row).lacks, c.Name)
+				return values.IsNull(int(row)) && slices.Contains(versionOf(row).Lacks, c.Name)
 			}))
 		}
 	}
@@ -120,10 +121,10 @@ func netRows(b *columnar.Batch, test func(row int32) bool) (rows int64) {
 }
 
 // versionsOf returns a function that finds the version of a row of b.
-func (l *lacking) versionsOf(b *columnar.Batch) func(row int32) *version {
+func (l *lacking) versionsOf(b *columnar.Batch) func(row int32) *versioned.Version {
 	partitions, offsets := columnar.Int64s(b.Cols[b.Schema.Index(l.partition)]), columnar.Int64s(b.Cols[b.Schema.Index(l.offset)])
-	return func(row int32) *version {
-		i := slices.IndexFunc(l.versions, func(v version) bool { return offsets[row] < v.end(int32(partitions[row])) })
+	return func(row int32) *versioned.Version {
+		i := slices.IndexFunc(l.versions, func(v versioned.Version) bool { return offsets[row] < v.End(int32(partitions[row])) })
 		return &l.versions[i]
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/onengine/held"
+	"github.com/millrace/millrace/internal/onengine/versioned"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/question"
@@ -34,7 +35,7 @@ type topicInput struct {
 	sink         *outputs.Sink        // nil unless the source is PIPELINE:NAME
 	outdated     []outdated           // of a sink: the records that a time tells from their neighbours
 	outputs      *outputs.Outputs     // that has sink
-	versions     []version            // of a sink: the earlier ones in the range
+	versions     []versioned.Version  // of a sink: the earlier ones in the range
 	dropped      map[uint64][]dropped // of a sink: its outdated provisional rows, by hash
 	untagged     bool                 // the range may have provisional records without a header
 	trimmed      map[int32]bool       // the partitions whose deleted records may be in the range, and whether they have any left

@@ -3,12 +3,12 @@ package ask
 import (
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/onengine/versioned"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/question"
@@ -20,7 +20,7 @@ import (
 
 // A sink's topic also holds what earlier versions of its pipeline wrote. So a query reads it in three steps:
 //
-//  1. Each record is decoded as its version wrote it, and is null in the columns that it lacks; see versionreader.go.
+//  1. Each record is decoded as its version wrote it, and is null in the columns that it lacks; see package versioned.
 //  2. Outdated records are left out, and a key's last record replaces the others.
 //  3. The rows that are left get the sink's types; see lacking.go.
 //
@@ -29,33 +29,15 @@ import (
 // startOver is the remedy for rows that the last version would not have written.
 const startOver = "if an earlier version of the pipeline wrote this, run it under a new name and with a new topic"
 
-// version is the records of one outputs.Encoding.
-type version struct {
-	*outputs.Encoding
-	until map[int32]int64 // by partition; nil for the last version
-
-	// These are set by planVersions.
-	source *connectors.SourcePlan
-	lacks  []string // the columns of the query's source for which it has no values
-}
-
-// end returns the offset after the version's records in a partition.
-func (v *version) end(partition int32) int64 {
-	if v.until == nil {
-		return math.MaxInt64
-	}
-	return v.until[partition]
-}
-
 // findVersions sets t.versions to the earlier ones that have records from t.from to t.ends.
 func (t *topicInput) findVersions(described *client.Topic) {
 	begin := maps.Clone(t.from)
 	for _, earlier := range t.sink.Versions {
-		v, read := version{Encoding: &earlier.Encoding, until: map[int32]int64{}}, false
+		v, read := versioned.Version{Encoding: &earlier.Encoding, Until: map[int32]int64{}}, false
 		for tp, end := range t.ends {
 			until := min(earlier.Until.Offset(described, t.restored, tp.Partition), end)
 			read = read || begin[tp] < until
-			v.until[tp.Partition], begin[tp] = until, max(begin[tp], until)
+			v.Until[tp.Partition], begin[tp] = until, max(begin[tp], until)
 		}
 		if read {
 			t.versions = append(t.versions, v)
@@ -82,8 +64,8 @@ func (p *Plan) mayLack(c *infer.Column) bool {
 }
 
 // planVersions returns the versions in the query's range, with sources that read as much of s as they have.
-func (p *Plan) planVersions(s *infer.Source) ([]version, error) {
-	versions := append(slices.Clone(p.topic.versions), version{Encoding: &p.sink().Encoding})
+func (p *Plan) planVersions(s *infer.Source) ([]versioned.Version, error) {
+	versions := append(slices.Clone(p.topic.versions), versioned.Version{Encoding: &p.sink().Encoding})
 	if p.topic.holds && len(versions) == 1 { // it lacks nothing, and is decoded already
 		return versions, nil
 	}
@@ -96,7 +78,7 @@ func (p *Plan) planVersions(s *infer.Source) ([]version, error) {
 		g, err := dsl.ParseUpTo("the source", p.declaration(p.entry(own)), dsl.Catalog{Getenv: own.Getenv}, dsl.UpTo{
 			From: p.name,
 			Source: func(n *dsl.Node) error {
-				if v.until != nil || !p.env.Follow {
+				if v.Until != nil || !p.env.Follow {
 					n.Config.Values["end"] = spec.Value{Set: true, Text: "latest"}
 				}
 				return nil
@@ -106,23 +88,14 @@ func (p *Plan) planVersions(s *infer.Source) ([]version, error) {
 		if err != nil {
 			return nil, err
 		}
-		v.source = p.sourceIn(g)
+		v.Source = p.sourceIn(g)
 		for _, c := range s.Columns {
-			if v.index(c.Name(), c.Type) < 0 {
-				v.lacks = append(v.lacks, c.Name())
+			if v.Index(c.Name(), c.Type) < 0 {
+				v.Lacks = append(v.Lacks, c.Name())
 			}
 		}
 	}
 	return versions, nil
-}
-
-// index returns which of the version's columns has the values of a column, or -1.
-func (v *version) index(name string, t columnar.Type) int {
-	i := v.source.Schema.Index(name)
-	if i < 0 || !v.source.Schema.Columns[i].Type.SameValues(t) {
-		return -1
-	}
-	return i
 }
 
 // versionSource returns the declaration of a version's records, with the sink's present types where those fit.

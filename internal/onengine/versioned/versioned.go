@@ -1,4 +1,6 @@
-package ask
+// Package versioned reads a sink's topic, which holds records of several versions of its pipeline, as one source.
+// It decodes each record as it was written, and gives null for the columns that its version lacks.
+package versioned
 
 import (
 	"cmp"
@@ -6,6 +8,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -14,24 +17,50 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
 // maxDeferred bounds the failures of a partition that wait for a later record of their key.
 const maxDeferred = 1 << 20
 
+// Version is the records of one outputs.Encoding.
+type Version struct {
+	*outputs.Encoding
+	Until  map[int32]int64        // by partition; nil for the last version
+	Source *connectors.SourcePlan // decodes them
+	Lacks  []string               // the columns of the query's source for which it has no values
+}
+
+// End returns the offset after the version's records in a partition.
+func (v *Version) End(partition int32) int64 {
+	if v.Until == nil {
+		return math.MaxInt64
+	}
+	return v.Until[partition]
+}
+
+// Index returns which of the version's columns has the values of a column, or -1.
+func (v *Version) Index(name string, t columnar.Type) int {
+	i := v.Source.Schema.Index(name)
+	if i < 0 || !v.Source.Schema.Columns[i].Type.SameValues(t) {
+		return -1
+	}
+	return i
+}
+
 // versionSources reads a sink's topic with a source for each version. It belongs to one run.
 type versionSources struct {
 	connectors.Source // of the last version
-	versions          []version
+	versions          []Version
 	sources           []connectors.Source // by version
 	schema            *columnar.Schema
 	within            topic.Range
 	keyPart           int // in connectors.Read.Record, if a record replaces the last one with its key; otherwise -1
 }
 
-// readByVersion makes a sink's source decode each record by its version.
-func readByVersion(plan *connectors.SourcePlan, versions []version, replaces bool) {
+// Read makes a sink's source decode each record by its version. replaces means that the topic holds a table.
+func Read(plan *connectors.SourcePlan, versions []Version, replaces bool) {
 	plan.New = func(env connectors.Env, want []string) (connectors.Source, error) {
 		s := &versionSources{versions: versions, schema: plan.Schema, keyPart: -1}
 		s.within, _ = connectors.Service[topic.Range](env)
@@ -40,18 +69,18 @@ func readByVersion(plan *connectors.SourcePlan, versions []version, replaces boo
 		}
 		for _, v := range versions {
 			within, own := s.within, []string{}
-			if v.until != nil {
+			if v.Until != nil {
 				within.Until = map[int32]int64{}
 				for partition, until := range s.within.Until {
-					within.Until[partition] = min(until, v.end(partition))
+					within.Until[partition] = min(until, v.End(partition))
 				}
 			}
 			for _, c := range s.schema.Columns {
-				if v.index(c.Name, c.Type) >= 0 && (want == nil || slices.Contains(want, c.Name)) {
+				if v.Index(c.Name, c.Type) >= 0 && (want == nil || slices.Contains(want, c.Name)) {
 					own = append(own, c.Name)
 				}
 			}
-			source, err := v.source.New(env.WithService(within), own)
+			source, err := v.Source.New(env.WithService(within), own)
 			if err != nil {
 				return nil, errors.Join(err, s.Close())
 			}
@@ -102,12 +131,12 @@ type versionReader struct {
 
 // open continues with the version that has written an offset.
 func (r *versionReader) open(ctx context.Context, offset int64) error {
-	for r.versions[r.version].end(r.split.Partition) <= offset {
+	for r.versions[r.version].End(r.split.Partition) <= offset {
 		r.version++
 	}
 	r.from = r.from[:0]
 	for _, c := range r.schema.Columns {
-		r.from = append(r.from, r.versions[r.version].index(c.Name, c.Type))
+		r.from = append(r.from, r.versions[r.version].Index(c.Name, c.Type))
 	}
 	reader, err := r.sources[r.version].Open(ctx, r.split, binary.BigEndian.AppendUint64(nil, uint64(offset)))
 	if err == nil {
@@ -121,7 +150,7 @@ func (r *versionReader) Read(ctx context.Context) (*connectors.Read, error) {
 	read, err := r.reader.Read(ctx)
 	for connector.SplitEnded(err) && r.version < len(r.versions)-1 {
 		ended := r.reader
-		if err := r.open(ctx, r.versions[r.version].end(r.split.Partition)); err != nil {
+		if err := r.open(ctx, r.versions[r.version].End(r.split.Partition)); err != nil {
 			return nil, err
 		}
 		if err := ended.Close(); err != nil {
@@ -144,7 +173,7 @@ func (r *versionReader) Read(ctx context.Context) (*connectors.Read, error) {
 	r.out.Batch = &r.batch
 	next := binary.BigEndian.Uint64(read.Next)
 	if r.version < len(r.versions)-1 { // its last fetch may have reached into the next version
-		next = min(next, uint64(r.versions[r.version].end(r.split.Partition)))
+		next = min(next, uint64(r.versions[r.version].End(r.split.Partition)))
 		r.out.Next = binary.BigEndian.AppendUint64(r.pos[:0], next)
 		r.out.AtEnd, r.out.Loaded = false, false
 	}
