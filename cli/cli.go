@@ -60,6 +60,8 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	}
 	ctx, stop := signals(ctx, t)
 	defer stop()
+	endCompletion := term.BeginCompletion(args)
+	defer endCompletion()
 	root := rootCommand(t, !slices.Equal(args, os.Args[1:]))
 	root.SetArgs(querycmd.ShieldComments(args))
 	root.SetIn(stdin)

@@ -52,11 +52,11 @@ func (f *aclFlags) flags(c *cobra.Command, r *remote.Cluster, patterns ...string
 	fl.BoolVar(&f.cluster, "cluster", false, "the cluster itself")
 	fl.StringVar(&f.pattern, "pattern", patterns[0], "resource pattern type: "+strings.Join(patterns, ", "))
 	term.OneOf(c, "pattern", &f.pattern, patterns...)
-	_ = c.RegisterFlagCompletionFunc("operation", cobra.FixedCompletions([]string{
+	term.CompleteFlag(c, "operation", cobra.FixedCompletions([]string{
 		"all", "read", "write", "create", "delete", "alter", "describe", "alter_configs", "describe_configs", "idempotent_write", "cluster_action",
 	}, cobra.ShellCompDirectiveNoFileComp))
-	_ = c.RegisterFlagCompletionFunc("topic", r.CompleteWith(remote.TopicNames))
-	_ = c.RegisterFlagCompletionFunc("group", r.CompleteWith(groupNames))
+	term.CompleteFlag(c, "topic", r.CompleteWith(remote.TopicNames))
+	term.CompleteFlag(c, "group", r.CompleteWith(groupNames))
 }
 
 // builder returns an ACL builder with only the flags that were set.

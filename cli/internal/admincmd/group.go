@@ -60,7 +60,7 @@ func (k groupCommands) list() *cobra.Command {
 	}
 	term.OutputFlag(c, &output)
 	c.Flags().StringSliceVarP(&states, "state", "s", nil, "only groups in these states (Stable, Empty, ...)")
-	_ = c.RegisterFlagCompletionFunc("state", cobra.FixedCompletions([]string{"Stable", "Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Dead"}, cobra.ShellCompDirectiveNoFileComp))
+	term.CompleteFlag(c, "state", cobra.FixedCompletions([]string{"Stable", "Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Dead"}, cobra.ShellCompDirectiveNoFileComp))
 	return c
 }
 
@@ -227,7 +227,7 @@ func (k groupCommands) offsetDelete() *cobra.Command {
 	}
 	c.ValidArgsFunction = k.remote.CompleteWith(groupNames)
 	c.Flags().StringArrayVarP(&topics, "topic", "t", nil, "a topic, or TOPIC:PARTITION,...; repeatable")
-	_ = c.RegisterFlagCompletionFunc("topic", k.remote.CompleteWith(remote.TopicNames))
+	term.CompleteFlag(c, "topic", k.remote.CompleteWith(remote.TopicNames))
 	return c
 }
 

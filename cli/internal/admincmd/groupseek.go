@@ -83,9 +83,9 @@ state would count rows twice: run then needs --drop-state or --moved-offsets.`,
 	flags.StringArrayVarP(&f.topics, "topic", "t", nil, "a topic, or TOPIC:PARTITION,...; repeatable (default: all with committed offsets)")
 	flags.BoolVar(&f.share, "share", false, "create the group as a share group if it does not exist")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only show what would change")
-	_ = c.RegisterFlagCompletionFunc("to", cobra.FixedCompletions([]string{"start", "end"}, cobra.ShellCompDirectiveNoFileComp))
-	_ = c.RegisterFlagCompletionFunc("topic", k.remote.CompleteWith(remote.TopicNames))
-	_ = c.RegisterFlagCompletionFunc("to-group", k.remote.CompleteWith(groupNames))
+	term.CompleteFlag(c, "to", cobra.FixedCompletions([]string{"start", "end"}, cobra.ShellCompDirectiveNoFileComp))
+	term.CompleteFlag(c, "topic", k.remote.CompleteWith(remote.TopicNames))
+	term.CompleteFlag(c, "to-group", k.remote.CompleteWith(groupNames))
 	return c
 }
 

@@ -45,7 +45,7 @@ func (n *newPassword) flags(c *cobra.Command) {
 	n.file.Name = "new-password-file"
 	c.Flags().StringVar(&n.file.Path, n.file.Name, "", "file with the user's password, - for standard input (default: a random one, which is printed)")
 	c.Flags().StringSliceVar(&n.mechanisms, "mechanism", []string{"SCRAM-SHA-256", "SCRAM-SHA-512"}, "SCRAM mechanisms to create credentials for; PLAIN works with either")
-	_ = c.RegisterFlagCompletionFunc("mechanism", cobra.FixedCompletions([]string{"SCRAM-SHA-256", "SCRAM-SHA-512"}, cobra.ShellCompDirectiveNoFileComp))
+	term.CompleteFlag(c, "mechanism", cobra.FixedCompletions([]string{"SCRAM-SHA-256", "SCRAM-SHA-512"}, cobra.ShellCompDirectiveNoFileComp))
 }
 
 // password returns the new password and whether it was generated.

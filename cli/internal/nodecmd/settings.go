@@ -25,7 +25,7 @@ func (s *settingFlags) add(c *cobra.Command) {
 	s.flags = c.Flags()
 	s.flags.StringArrayVarP(&s.given, "config", "c", nil,
 		"Kafka broker config as KEY=VALUE, such as group.max.size=100 (see docs/reference/settings.md); repeatable")
-	_ = c.RegisterFlagCompletionFunc("config", func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+	term.CompleteFlag(c, "config", func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		var keys []string
 		for _, s := range log.Settings() {
 			keys = append(keys, s.Key+"=")

@@ -121,7 +121,7 @@ func (cmd *command) addFlags(c *cobra.Command) {
 	for _, name := range []string{"where", "having"} {
 		f.Lookup(name).Value = condition{f.Lookup(name).Value}
 	}
-	_ = c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp))
+	term.CompleteFlag(c, "output", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp))
 }
 
 // condition is a flag that cannot be repeated. A second value would silently replace the first.

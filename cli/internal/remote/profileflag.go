@@ -18,7 +18,7 @@ import (
 
 func (r *Cluster) profileFlag(c *cobra.Command, usage string) {
 	c.Flags().StringVar(&r.Profile, "profile", "", usage)
-	_ = c.RegisterFlagCompletionFunc("profile", completeProfiles)
+	term.CompleteFlag(c, "profile", completeProfiles)
 }
 
 // AddExplicitProfileFlag adds --profile to a command whose default is the built-in log. Such a command

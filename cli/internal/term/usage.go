@@ -89,7 +89,7 @@ func Parent(use, short string, children ...*cobra.Command) *cobra.Command {
 
 // OneOf restricts a flag to the allowed values and offers them for completion.
 func OneOf(c *cobra.Command, flag string, value *string, allowed ...string) {
-	_ = c.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(allowed, cobra.ShellCompDirectiveNoFileComp))
+	CompleteFlag(c, flag, cobra.FixedCompletions(allowed, cobra.ShellCompDirectiveNoFileComp))
 	CheckFirst(c, func(*cobra.Command) error {
 		if !slices.Contains(allowed, *value) {
 			return Usagef("--%s %q: use %s", flag, *value, strings.Join(allowed, ", "))

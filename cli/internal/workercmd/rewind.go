@@ -64,7 +64,7 @@ start them with it.`,
 	flags.StringVar(&f.to, "to", "", "a time (RFC 3339), a date, a duration ago, or earliest")
 	flags.BoolVar(&f.acceptGap, "accept-gap", false, "rewind even if a source lacks input or a service fails rows, which state and results then lack too; final windows without input stay")
 	flags.BoolVar(&f.readOnly, "dry-run", false, "only show what would change")
-	_ = c.RegisterFlagCompletionFunc("to", cobra.FixedCompletions([]string{"earliest"}, cobra.ShellCompDirectiveNoFileComp))
+	term.CompleteFlag(c, "to", cobra.FixedCompletions([]string{"earliest"}, cobra.ShellCompDirectiveNoFileComp))
 	return c
 }
 
