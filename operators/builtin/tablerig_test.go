@@ -28,6 +28,7 @@ type tableRig struct {
 	schema *columnar.Schema
 	plan   *operators.Plan
 	budget *statestore.Budget
+	store  *statestore.Store
 	task   *statestore.Task
 	op     operators.Operator
 
@@ -53,6 +54,7 @@ func newTableRig(t *testing.T, c operatortest.Case, budget int64) *tableRig {
 	store, err := statestore.Open(statestore.Options{FS: vfs.Memory(), Dir: "/state", Logger: slog.New(slog.DiscardHandler), Budget: r.budget,
 		Identity: statestore.Identity{Pipeline: "test", Partitions: rigPartitions}})
 	r.must(err)
+	r.store = store
 	r.task, err = store.Task([]int32{0, 1, 2, 3})
 	r.must(err)
 	t.Cleanup(func() {
@@ -130,6 +132,9 @@ func (r *tableRig) finish(call func() error) {
 	for ; errors.Is(err, operators.ErrUnfinished); err = call() {
 		r.steps++
 		r.commit()
+		if r.steps%100 == 0 { // as a checkpoint does; until then, Pebble sorts all deleted ranges again after each new one
+			r.must(r.store.Flush())
+		}
 	}
 	r.must(err)
 }
