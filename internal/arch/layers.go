@@ -137,6 +137,7 @@ var Layers = []Placement{
 	{"internal/contract/*", 43},
 	{"internal/dbcopy", 43},
 	{"internal/sql/translate", 43},
+	{"internal/sql/translate/scripts", 43},
 	{"internal/sql/syntax", 42},
 	{"internal/spill", 45},
 

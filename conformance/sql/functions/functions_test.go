@@ -1,6 +1,6 @@
 //go:build unix
 
-// Package functions checks the expected values of SQL's functions, in internal/sql/translate/testdata, against PostgreSQL.
+// Package functions checks the expected values of SQL's functions, in internal/sql/translate/scripts/testdata, against PostgreSQL.
 package functions
 
 import (
@@ -13,7 +13,7 @@ import (
 
 func TestScriptsHavePostgresValues(t *testing.T) {
 	db := rig.StartPostgres(t, rig.PostgresVersions[0])
-	out, err := exec.CommandContext(t.Context(), "go", "test", "-C", "../../..", "./internal/sql/translate", "-count=1", "-run", "TestScripts|TestNoNameOfPostgres",
+	out, err := exec.CommandContext(t.Context(), "go", "test", "-C", "../../..", "./internal/sql/translate/...", "-count=1", "-run", "TestScripts|TestNoNameOfPostgres",
 		"-postgres", db.URL(), "-psql", filepath.Join(db.Bin, "psql")).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)

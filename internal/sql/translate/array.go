@@ -72,7 +72,7 @@ func (t *translator) mapElements(x term, f func(term) term) term {
 		}
 		return t.array(items)
 	}
-	body := t.storable(f(term{Text: Text{Code: "#"}, Type: x.element(), binds: atom, simple: true}))
+	body := t.storable(f(term{Text: Text{Code: "#"}, Type: x.Element(), binds: atom, simple: true}))
 	if body.Code == "#" {
 		return x.like(body.Type)
 	}
@@ -85,7 +85,7 @@ func (t *translator) subscript(x, index term) term {
 		t.Note(syntax.Errorf(t.at, "sql-json-index", "%s counts from 0, because %s is JSON and not an array", t.Quote(t.at), t.source(x)).
 			WithHint("-> does the same without this note"))
 	}
-	if !x.isArray() {
+	if !x.IsArray() {
 		return t.jsonMember([]term{x, index})
 	}
 	return t.build("$2 >= 1 and $2 <= len($1) ? $1[$2 - 1] : nil", x, t.convert(index, integerType)).like(x.Type)
@@ -94,13 +94,13 @@ func (t *translator) subscript(x, index term) term {
 // unifyArrays converts arrays and single elements to one type of elements. An untyped literal is an array.
 func (t *translator) unifyArrays(args []term) ([]term, Type) {
 	for i, x := range args {
-		if !x.isArray() && !x.Untyped {
+		if !x.IsArray() && !x.Untyped {
 			args[i] = t.array([]term{x})
 		}
 	}
 	args, typ := t.unify(args...)
-	if !typ.isArray() || typ.element().isArray() {
-		t.unsupported(t.at, "this operation on "+typ.name(), "it takes arrays of one dimension")
+	if !typ.IsArray() || typ.Element().IsArray() {
+		t.unsupported(t.at, "this operation on "+typ.SQL(), "it takes arrays of one dimension")
 	}
 	return args, typ
 }
@@ -121,10 +121,10 @@ func ofArrays(template string) translation {
 // withElements returns the translation by a template of an array and values that could be its elements.
 func withElements(template string) translation {
 	return func(t *translator, args []term) term {
-		values, typ := t.unify(append([]term{null(args[0].element())}, args[1:]...)...)
+		values, typ := t.unify(append([]term{null(args[0].Element())}, args[1:]...)...)
 		values[0] = t.convert(args[0], arrayOf(typ))
 		out := t.build(template, values...)
-		if out.isArray() {
+		if out.IsArray() {
 			return out.like(typ)
 		}
 		return out
@@ -161,7 +161,7 @@ func (t *translator) arrayText(x term) term {
 
 func (t *translator) unnest(args []term) term {
 	x := args[0]
-	for x.element().isArray() {
+	for x.Element().IsArray() {
 		x = t.build("flatten($1)", x).like(x.Type)
 	}
 	return x

@@ -116,8 +116,8 @@ var parameters = map[string]struct {
 	"timestamp": {timestampType, Type.isTime, true},
 	"interval":  {intervalType, Type.isInterval, false},
 	"json":      {jsonType, Type.Nested, true},
-	"array":     {arrayOf(textType), func(t Type) bool { return t.isArray() && !t.element().isArray() }, false},
-	"arrays":    {arrayOf(textType), Type.isArray, false},
+	"array":     {arrayOf(textType), func(t Type) bool { return t.IsArray() && !t.Element().IsArray() }, false},
+	"arrays":    {arrayOf(textType), Type.IsArray, false},
 }
 
 func (t Type) sameKind(o Type) bool { return t.Kind == o.Kind }
@@ -183,7 +183,7 @@ func (t *translator) refuseArguments(name string, args []term) term {
 		}
 	}
 	for _, x := range args {
-		given = append(given, x.name())
+		given = append(given, x.SQL())
 	}
 	t.refuse(t.at, "type-mismatch", "it takes "+strings.Join(signatures, " or ")+"; CAST(... AS type) converts a value",
 		"%s does not take (%s)", name, strings.Join(given, ", "))

@@ -71,8 +71,8 @@ func (t *translator) castArray(x term, element func(term) term) term {
 		return null(to)
 	case x.Untyped:
 		x.items = t.readArray(x)
-	case !x.isArray():
-		return t.unsupported(t.at, "a cast of "+x.name()+" to an array", "write ARRAY[x] or string_to_array(x, ',')")
+	case !x.IsArray():
+		return t.unsupported(t.at, "a cast of "+x.SQL()+" to an array", "write ARRAY[x] or string_to_array(x, ',')")
 	}
 	return t.mapElements(x, element)
 }
@@ -157,7 +157,7 @@ func (t *translator) castTo(x term, to Type) term {
 	case x.Kind == columnar.String && to.Interval:
 		return t.textToInterval(x)
 	case x.Interval || to.Interval:
-		return t.refuse(t.at, "type-mismatch", "write extract(epoch FROM x), or n * INTERVAL '1 second'", "%s cannot be cast to %s", x.name(), to.name())
+		return t.refuse(t.at, "type-mismatch", "write extract(epoch FROM x), or n * INTERVAL '1 second'", "%s cannot be cast to %s", x.SQL(), to.SQL())
 	case x.Kind == to.Kind:
 		return x.like(to)
 	case x.isNumber() && to.isWhole():
@@ -169,7 +169,7 @@ func (t *translator) castTo(x term, to Type) term {
 	case template != "":
 		return t.build(template, x).like(to)
 	}
-	return t.refuse(t.at, "type-mismatch", "cast it to text first, or see extract, to_timestamp and to_json", "%s cannot be cast to %s", x.name(), to.name())
+	return t.refuse(t.at, "type-mismatch", "cast it to text first, or see extract, to_timestamp and to_json", "%s cannot be cast to %s", x.SQL(), to.SQL())
 }
 
 // casting returns the translation of a function that is a cast.
@@ -231,9 +231,9 @@ func (t *translator) toText(x term) term {
 	switch {
 	case x.Kind == columnar.String:
 		return x.like(textType)
-	case x.isArray() && x.element().Nested():
-		return t.unsupported(t.at, "the text of a value of the type "+x.name(), "write to_json(x)::text")
-	case x.isArray():
+	case x.IsArray() && x.Element().Nested():
+		return t.unsupported(t.at, "the text of a value of the type "+x.SQL(), "write to_json(x)::text")
+	case x.IsArray():
 		return t.arrayText(x)
 	case x.Nested():
 		return t.let(t.castTo(x, jsonType), func(x term) term {

@@ -39,10 +39,10 @@ func (t *translator) comparable(terms ...term) []term {
 	dates := slices.ContainsFunc(terms, func(x term) bool { return x.Kind == columnar.Date && !x.fixed })
 	for i, x := range terms {
 		switch {
-		case x.isArray() && !x.element().Nested() || x.Object:
+		case x.IsArray() && !x.Element().Nested() || x.Object:
 			terms[i] = t.build("string($1)", t.convert(x, typ))
 		case x.Nested():
-			t.unsupported(x.at, "comparing "+x.name()+" values", "compare a part of them, such as x ->> 'name'")
+			t.unsupported(x.at, "comparing "+x.SQL()+" values", "compare a part of them, such as x ->> 'name'")
 		case x.Interval:
 			terms[i] = t.span(x)
 		case typ.isFloat() && x.digits != nil:
@@ -69,7 +69,7 @@ func (t *translator) sortable(x term) term {
 	case x.Kind == columnar.Bool:
 		return t.build("int($1)", x)
 	case x.Nested():
-		return t.unsupported(x.at, "ordering "+x.name()+" values", "use a part of them, such as x[1] or x ->> 'name'")
+		return t.unsupported(x.at, "ordering "+x.SQL()+" values", "use a part of them, such as x[1] or x ->> 'name'")
 	}
 	return t.span(x)
 }
@@ -139,7 +139,7 @@ func (t *translator) anyElement(op string, x, list term) term {
 		return null(booleanType)
 	case list.Untyped:
 		list.items = t.readArray(list)
-	case !list.isArray():
+	case !list.IsArray():
 		return t.mismatch(list, arrayOf(x.Type))
 	}
 	if list.items != nil {

@@ -30,9 +30,9 @@ func (t *translator) convert(x term, to Type) term {
 		return t.mismatch(x, to)
 	case x.null:
 		x = null(to)
-	case x.isArray():
-		if from := x.element(); from.Kind != to.element().Kind || from.Scale != to.element().Scale {
-			x = t.mapElements(x, func(element term) term { return t.convert(element, to.element()) })
+	case x.IsArray():
+		if from := x.Element(); from.Kind != to.Element().Kind || from.Scale != to.Element().Scale {
+			x = t.mapElements(x, func(element term) term { return t.convert(element, to.Element()) })
 		}
 	case x.Kind == to.Kind && x.Scale == to.Scale:
 		if x.isFloat() || x.isWhole() {
@@ -50,16 +50,16 @@ func (t *translator) convert(x term, to Type) term {
 }
 
 func (t *translator) mismatch(x term, want Type) term {
-	hint := "write CAST(... AS " + want.name() + ")"
+	hint := "write CAST(... AS " + want.SQL() + ")"
 	switch {
 	case want.Kind == columnar.Bool:
 		hint = "compare it with something"
-	case want.isArray() && x.Kind == columnar.JSON:
+	case want.IsArray() && x.Kind == columnar.JSON:
 		hint = "test for an element with @>, or list them with jsonb_array_elements_text"
 	case want.Interval:
 		hint = "write for instance INTERVAL '5 minutes'"
 	}
-	return t.refuse(x.at, "type-mismatch", hint, "%s has the type %s, but %s is needed", t.source(x), x.name(), want.name())
+	return t.refuse(x.at, "type-mismatch", hint, "%s has the type %s, but %s is needed", t.source(x), x.SQL(), want.SQL())
 }
 
 // adapt gives the untyped literals among some terms the common type of the others, and returns that of all.
@@ -104,8 +104,8 @@ func (t *translator) read(x term, to Type) term {
 	switch {
 	case to.Kind == columnar.String:
 		return x
-	case to.isArray():
-		return t.arrayAs(t.readArray(x), to.element())
+	case to.IsArray():
+		return t.arrayAs(t.readArray(x), to.Element())
 	case to.Interval:
 		return t.readInterval(x, "")
 	case to.isTime():
@@ -132,7 +132,7 @@ func (t *translator) read(x term, to Type) term {
 }
 
 func (t *translator) invalid(x term, as Type, example string) term {
-	return t.refuse(x.at, "bad-argument", "write for instance "+example, "%s is not a valid %s", t.source(x), as.name())
+	return t.refuse(x.at, "bad-argument", "write for instance "+example, "%s is not a valid %s", t.source(x), as.SQL())
 }
 
 func (t *translator) readBytes(x term) term {

@@ -36,8 +36,8 @@ func (c Classes) of(column string) Class {
 
 // Note records the class of a computed column, if it has integers.
 func (c Classes) Note(column string, t Type) {
-	for t.isArray() {
-		t = t.element()
+	for t.IsArray() {
+		t = t.Element()
 	}
 	if t.isWhole() {
 		c[column] = t.Class

@@ -61,7 +61,7 @@ func (t *translator) jsonMember(args []term) term {
 		x = t.convert(x, jsonType)
 	case !x.Nested():
 		return t.mismatch(x, jsonType)
-	case x.isArray() && key.isWhole():
+	case x.IsArray() && key.isWhole():
 		return t.build("$2 >= -len($1) and $2 < len($1) ? $1[$2] : nil", x, key)
 	case x.Object && isName && slices.Contains(memberNames(x.Type), name), x.Map != nil && key.Kind == columnar.String:
 	default:
@@ -146,7 +146,7 @@ func jsonHasKeys(op string) translation {
 // contains translates @>.
 func (t *translator) contains(args []term) term {
 	x, part := args[0], args[1]
-	if written, _ := part.value.(string); x.isArray() && !strings.HasPrefix(written, "[") || part.isArray() {
+	if written, _ := part.value.(string); x.IsArray() && !strings.HasPrefix(written, "[") || part.IsArray() {
 		return ofArrays("$1 == nil ? nil : all($2, # != nil and # in $1)")(t, args)
 	}
 	if !x.Nested() && !x.Untyped {
@@ -207,7 +207,7 @@ func (t *translator) containedIn(args []term) term { return t.contains([]term{ar
 // jsonValue returns what stands for a value in JSON.
 func (t *translator) jsonValue(x term) term {
 	switch {
-	case x.isArray():
+	case x.IsArray():
 		return t.mapElements(x, t.jsonValue)
 	case x.Kind == columnar.Timestamp && x.Local:
 		return t.build(`replace($1, " ", "T")`, t.toText(x))
@@ -250,14 +250,14 @@ func (t *translator) buildObject(args []term) term {
 }
 
 func (t *translator) jsonElements(args []term) term {
-	if args[0].isArray() {
+	if args[0].IsArray() {
 		return args[0]
 	}
 	return t.build("map($1, json(#))", t.castTo(args[0], jsonType))
 }
 
 func (t *translator) jsonElementTexts(args []term) term {
-	if args[0].isArray() {
+	if args[0].IsArray() {
 		return t.mapElements(args[0], t.jsonText)
 	}
 	return t.build("map($1, string(#))", t.castTo(args[0], jsonType))

@@ -127,7 +127,7 @@ func (t *translator) noOperator(op string, a, b term) term {
 	case a.isTime() && b.isNumber():
 		hint = "write n * INTERVAL '1 day'"
 	}
-	return t.refuse(t.at, "type-mismatch", hint, "%s: there is no operator %s %s %s", t.Quote(t.at), a.name(), op, b.name())
+	return t.refuse(t.at, "type-mismatch", hint, "%s: there is no operator %s %s %s", t.Quote(t.at), a.SQL(), op, b.SQL())
 }
 
 func (t *translator) quotient(args []term) term {

@@ -13,7 +13,7 @@ import (
 // concatenate translates ||.
 func (t *translator) concatenate(args []term) term {
 	switch a, b := args[0], args[1]; {
-	case a.isArray() || b.isArray():
+	case a.IsArray() || b.IsArray():
 		return t.concatenateArrays(args)
 	case a.Kind == columnar.Bytes && (b.Kind == a.Kind || b.Untyped), a.Untyped && b.Kind == columnar.Bytes:
 		both, _ := t.unify(a, b)

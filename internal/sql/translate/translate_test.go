@@ -1,11 +1,8 @@
 package translate
 
 import (
-	"cmp"
 	"errors"
-	"flag"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -14,18 +11,11 @@ import (
 
 	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/sql/translate/scripts"
+	_ "github.com/millrace/millrace/operators/builtin" // registers the aggregate functions
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 )
-
-const (
-	selectWord   = "SELECT "
-	windowClause = " WINDOW w AS (PARTITION BY g ORDER BY id)"
-)
-
-var update = flag.Bool("update", false, "rewrite testdata and docs/reference/sql-functions.md")
-
-var variables = strings.NewReplacer("${N}", "3", "${F}", "2.5", "${SECRET}", "hunter2", "${DAY}", "2024-02-29", "${QUOTE}", `a"b`)
 
 // parse reads an expression, and resolves its names as the lowering does.
 func parse(t testing.TB, schema *columnar.Schema, sql string) (Env, *syntax.Expr) {
@@ -38,33 +28,8 @@ func parse(t testing.TB, schema *columnar.Schema, sql string) (Env, *syntax.Expr
 }
 
 func tryParse(schema *columnar.Schema, sql string) (Env, *syntax.Expr, error) {
-	s, err := syntax.Parse(selectWord+sql+" FROM t"+windowClause, func(raw string) (string, error) { return variables.Replace(raw), nil })
-	if err != nil || s.Query.Select == nil {
-		return Env{}, nil, cmp.Or(err, errors.New("not one SELECT"))
-	}
-	var names []string
-	var resolve func(e *syntax.Expr)
-	resolve = func(e *syntax.Expr) {
-		if e == nil {
-			return
-		}
-		if last := len(e.Path) - 1; e.Kind == syntax.Name && last > 0 {
-			*e = syntax.Expr{Span: e.Span, Kind: syntax.Member, Path: e.Path[last:], Args: []*syntax.Expr{{Span: e.Span, Kind: syntax.Name, Path: e.Path[:last]}}}
-		} else if e.Kind == syntax.Name {
-			e.Kind, e.ID = syntax.Column, len(names)
-			names = append(names, e.Path[0].Name)
-		}
-		for _, a := range e.Args {
-			resolve(a)
-		}
-		for _, o := range e.OrderBy {
-			resolve(o.Expr)
-		}
-		resolve(e.Filter)
-	}
-	tree := s.Query.Select.Items[0].Expr
-	resolve(tree)
-	return Env{Schema: schema, Quote: s.Quote, Column: func(id int) (string, Type) { return names[id], Type{} }}, tree, nil
+	e, err := scripts.Parse(sql)
+	return Env{Schema: schema, Quote: e.Quote, Column: func(id int) (string, Type) { return e.Columns[id], Type{} }}, e.Tree, err
 }
 
 func translateAny(env Env, e *syntax.Expr) (Value, error) {
@@ -260,26 +225,6 @@ func FuzzTranslate(f *testing.F) {
 			t.Errorf("got %q of the type %s", v.Code, v.Type)
 		}
 	})
-}
-
-func golden(t *testing.T, path, got string) {
-	t.Helper()
-	if *update {
-		must(t, os.WriteFile(path, []byte(got), 0o644))
-	}
-	want := append(strings.Split(readFile(t, path), "\n"), "the end")
-	for i, line := range append(strings.Split(got, "\n"), "the end") {
-		if line != want[i] {
-			t.Fatalf("%s:%d differs; run with -update. Released code is part of stored state.\n got: %s\nwant: %s", path, i+1, line, want[i])
-		}
-	}
-}
-
-func readFile(t testing.TB, path string) string {
-	t.Helper()
-	text, err := os.ReadFile(path)
-	must(t, err)
-	return string(text)
 }
 
 func must(t testing.TB, err error) {

@@ -66,10 +66,12 @@ func (t Type) isDouble() bool   { return t.isFloat() && t.Class != numeric }
 func (t Type) isNumber() bool   { return t.isWhole() || t.isFloat() || t.Kind == columnar.Decimal }
 func (t Type) isNumeric() bool  { return t.isNumber() && !t.isInteger() && !t.isDouble() }
 func (t Type) isTime() bool     { return t.Kind == columnar.Date || t.Kind == columnar.Timestamp }
-func (t Type) isArray() bool    { return t.Kind == columnar.List && !t.Object && t.Map == nil }
 
-// element returns the type of an array's elements.
-func (t Type) element() Type {
+// IsArray reports whether the type is a list that is neither an object nor a map.
+func (t Type) IsArray() bool { return t.Kind == columnar.List && !t.Object && t.Map == nil }
+
+// Element returns the type of an array's elements.
+func (t Type) Element() Type {
 	switch {
 	case t.Elem == nil:
 		return Type{}
@@ -95,13 +97,13 @@ var typeNames = map[columnar.Kind]string{
 	columnar.Bytes: "bytea", columnar.Date: "date", columnar.Timestamp: "timestamp", columnar.JSON: "json", columnar.List: "map",
 }
 
-// name returns the type as SQL writes it.
-func (t Type) name() string {
+// SQL returns the type as SQL writes it.
+func (t Type) SQL() string {
 	switch {
 	case t.Object:
 		return "object"
-	case t.isArray():
-		return t.element().name() + "[]"
+	case t.IsArray():
+		return t.Element().SQL() + "[]"
 	case t.Interval:
 		return "interval"
 	case t.isNumeric():
@@ -131,7 +133,7 @@ func common(at syntax.Span, types []Type) (Type, *syntax.Error) {
 		}
 		both, ok := wider(out, next)
 		if !ok {
-			return Type{}, syntax.Errorf(at, "type-mismatch", "the types %s and %s do not match", out.name(), next.name()).
+			return Type{}, syntax.Errorf(at, "type-mismatch", "the types %s and %s do not match", out.SQL(), next.SQL()).
 				WithHint("convert one of the values with CAST(... AS type)")
 		}
 		out = both
@@ -157,10 +159,10 @@ func wider(a, b Type) (_ Type, ok bool) {
 		} else if b.Kind != columnar.Date {
 			out.Local = a.Local && b.Local
 		}
-	case a.Kind != b.Kind || a.Interval != b.Interval || a.Object != b.Object || a.isArray() != b.isArray():
+	case a.Kind != b.Kind || a.Interval != b.Interval || a.Object != b.Object || a.IsArray() != b.IsArray():
 		return a, false
-	case a.isArray():
-		out, ok = wider(a.element(), b.element())
+	case a.IsArray():
+		out, ok = wider(a.Element(), b.Element())
 		return arrayOf(out), ok
 	case a.Kind == columnar.List:
 		return a, slices.EqualFunc(a.Elem.Columns, b.Elem.Columns, func(x, y columnar.Column) bool {

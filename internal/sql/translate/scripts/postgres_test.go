@@ -1,8 +1,7 @@
-package translate_test
+package scripts
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os/exec"
 	"slices"
@@ -11,11 +10,6 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/translate"
 	"github.com/millrace/millrace/operators/columnar"
-)
-
-var (
-	postgres = flag.String("postgres", "", "URL of a PostgreSQL that must give the scripts' values; conformance/sql starts one")
-	psql     = flag.String("psql", "psql", "its client")
 )
 
 // answerFunctions gives a query's value as JSON, an interval as microseconds, and "!" for an error that depends on the data.
@@ -36,8 +30,8 @@ END $$;
 
 func postgresType(t translate.Type) string {
 	switch {
-	case translate.IsArray(t) && !translate.Element(t).Object:
-		return postgresType(translate.Element(t)) + "[]"
+	case t.IsArray() && !t.Element().Object:
+		return postgresType(t.Element()) + "[]"
 	case t.Nested():
 		return "jsonb"
 	case t.Kind == columnar.Decimal:
@@ -47,7 +41,7 @@ func postgresType(t translate.Type) string {
 	case t.Kind == columnar.String:
 		return `text COLLATE "C.utf8"`
 	}
-	return translate.TypeName(t)
+	return t.SQL()
 }
 
 func (s *script) compareWithPostgres(t *testing.T) {
@@ -71,13 +65,13 @@ func (s *script) compareWithPostgres(t *testing.T) {
 		case c.isSet():
 			query = "SELECT coalesce(jsonb_agg(x), '[]') FROM (SELECT %s FROM t WHERE id = %d) r(x)"
 		case c.tree.Over != nil:
-			query = "SELECT %s FROM t" + translate.WindowClause + " ORDER BY id OFFSET %d LIMIT 1"
+			query = "SELECT %s FROM t" + WindowClause + " ORDER BY id OFFSET %d LIMIT 1"
 		}
 		for i := range c.values {
-			fmt.Fprintf(&input, "SELECT pg_temp.answer($q$SELECT pg_temp.shown(("+query+"))$q$);\n", translate.Variables.Replace(c.sql), i)
+			fmt.Fprintf(&input, "SELECT pg_temp.answer($q$SELECT pg_temp.shown(("+query+"))$q$);\n", Variables.Replace(c.sql), i)
 		}
 	}
-	cmd := exec.CommandContext(t.Context(), *psql, "-XqAt", "-v", "ON_ERROR_STOP=1", *postgres)
+	cmd := exec.CommandContext(t.Context(), *Psql, "-XqAt", "-v", "ON_ERROR_STOP=1", *Postgres)
 	cmd.Stdin = strings.NewReader(input.String())
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -94,21 +88,5 @@ func (s *script) compareWithPostgres(t *testing.T) {
 			t.Errorf("%s\n      ours: %s\nPostgreSQL: %s", c.sql, c.values, want)
 		}
 		answers = answers[len(c.values):]
-	}
-}
-
-// Our function of the same name could mean something else.
-func TestNoNameOfPostgresFallsThrough(t *testing.T) {
-	if *postgres == "" {
-		t.Skip("needs -postgres")
-	}
-	out, err := exec.CommandContext(t.Context(), *psql, "-XqAt", "-c", "SELECT DISTINCT proname FROM pg_proc", *postgres).CombinedOutput()
-	if err != nil {
-		t.Fatalf("psql: %v\n%s", err, out)
-	}
-	for name := range strings.FieldsSeq(string(out)) {
-		if translate.FallsThrough(name) {
-			t.Errorf("%s is neither in the table nor listed as missing", name)
-		}
 	}
 }

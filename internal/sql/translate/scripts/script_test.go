@@ -1,4 +1,4 @@
-package translate_test
+package scripts
 
 import (
 	"encoding/json"
@@ -65,48 +65,26 @@ func TestScripts(t *testing.T) {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			s := readScript(t, path)
 			s.run(t)
-			if *postgres != "" {
+			if *Postgres != "" {
 				s.compareWithPostgres(t)
 			}
 			for _, c := range s.cases {
 				s.lines[c.line] += "\n  " + c.result()
 			}
-			translate.Golden(t, path, strings.Join(s.lines, "\n"))
+			Golden(t, path, strings.Join(s.lines, "\n"))
 		})
-	}
-}
-
-func TestScriptsCallEachFunction(t *testing.T) {
-	called := map[string]bool{}
-	var visit func(e *syntax.Expr)
-	visit = func(e *syntax.Expr) {
-		called[e.Text] = true
-		for _, a := range e.Args {
-			visit(a)
-		}
-	}
-	paths, _ := filepath.Glob("testdata/*.txt")
-	for _, path := range paths {
-		for _, c := range readScript(t, path).cases {
-			visit(c.tree)
-		}
-	}
-	for _, names := range translate.FunctionNames() {
-		if !slices.ContainsFunc(names, func(name string) bool { return called[name] }) {
-			t.Errorf("no script calls %s", names)
-		}
 	}
 }
 
 func (c *scriptCase) result() string {
 	if fault, ok := errors.AsType[*syntax.Error](c.refusal); ok {
-		return fmt.Sprintf("refused at «%s» [%s]: %v", string([]rune(translate.SelectWord + c.sql)[fault.From:fault.To]), fault.Rule, fault)
+		return fmt.Sprintf("refused at «%s» [%s]: %v", string([]rune(SelectWord + c.sql)[fault.From:fault.To]), fault.Rule, fault)
 	}
 	values := c.values
 	if len(slices.Compact(slices.Clone(values))) == 1 {
 		values = values[:1]
 	}
-	out := fmt.Sprintf("%s%s: %s\n  = %s", translate.TypeName(c.Type), c.notes, strings.Join(values, "  "), c.Code)
+	out := fmt.Sprintf("%s%s: %s\n  = %s", c.Type.SQL(), c.notes, strings.Join(values, "  "), c.Code)
 	switch {
 	case c.Derived:
 		out += "\n  derived from a variable"
@@ -118,7 +96,7 @@ func (c *scriptCase) result() string {
 
 func readScript(t *testing.T, path string) *script {
 	s := &script{zone: time.UTC}
-	for line := range strings.SplitSeq(translate.ReadFile(t, path), "\n") {
+	for line := range strings.SplitSeq(ReadFile(t, path), "\n") {
 		var err error
 		switch word, rest, _ := strings.Cut(line, " "); word {
 		case "":
@@ -138,23 +116,35 @@ func readScript(t *testing.T, path string) *script {
 			s.cases = append(s.cases, c)
 			s.translateCase(t, c)
 		}
-		translate.Must(t, err)
+		must(t, err)
 		s.lines = append(s.lines, line)
 	}
 	return s
 }
 
 func (s *script) translateCase(t *testing.T, c *scriptCase) {
-	env, tree := translate.Parse(t, s.schema, c.sql)
-	env.Zone, c.tree = s.zone, tree
+	e, err := Parse(c.sql)
+	if err != nil {
+		t.Fatalf("%s: %v", c.sql, err)
+	}
+	c.tree = e.Tree
+	env := translate.Env{Schema: s.schema, Zone: s.zone, Quote: e.Quote}
+	env.Column = func(id int) (string, translate.Type) { return e.Columns[id], translate.Type{} }
 	env.Note = func(note *syntax.Error) { c.notes = " (" + note.Rule + ")" }
-	c.Value, c.refusal = translate.TranslateAny(env, tree)
+	switch {
+	case c.isAggregate() || c.tree.Over != nil:
+		c.Value, c.refusal = env.Aggregate(c.tree)
+	case c.isSet():
+		c.Value, c.refusal = env.List(c.tree)
+	default:
+		c.Value, c.refusal = env.Expr(c.tree)
+	}
 }
 
 // run computes the values. Aggregates and window functions run in operators, over a stream and over a table.
 func (s *script) run(t *testing.T) {
 	dir := t.TempDir()
-	translate.Must(t, os.WriteFile(filepath.Join(dir, "rows.json"), []byte(strings.Join(s.rows, "\n")+"\n"), 0o600))
+	must(t, os.WriteFile(filepath.Join(dir, "rows.json"), []byte(strings.Join(s.rows, "\n")+"\n"), 0o600))
 	operators := "  table: {from: stream, table: {key: id}}\n"
 	sinks := "  rows: {from: stream, file: rows.out.json}\n  keyed: {from: table, file: keyed.json}\n"
 	results := map[string][]string{}
@@ -176,7 +166,7 @@ func (s *script) run(t *testing.T) {
 	}
 	graph, err := dsl.Parse("script.yaml", fmt.Appendf(nil, "pipeline: script\nzone: %s\noptions: {state_partitions: 1}\nsources:\n  stream: {file: rows.json, schema: %s}\noperators:\n%ssinks:\n%s",
 		s.zone, s.schema, operators, sinks), dsl.Catalog{})
-	translate.Must(t, err)
+	must(t, err)
 	_, err = engine.Once(t.Context(), engine.OnceOptions{Graph: graph, Dir: dir, TempDir: dir, Parallelism: 1, Rows: func(sink *dsl.Node, b *columnar.Batch) error {
 		if sink.Name == "rows" {
 			s.runScalars(t, b)
@@ -192,7 +182,7 @@ func (s *script) run(t *testing.T) {
 		}
 		return nil
 	}})
-	translate.Must(t, err)
+	must(t, err)
 	for name, c := range bySink {
 		values := slices.DeleteFunc(results[name], func(v string) bool { return v == "" })
 		if c.values != nil && !slices.Equal(c.values, values) {
@@ -255,7 +245,7 @@ func (s *script) cell(values arrow.Array, i int, typ translate.Type) any {
 	case *array.List:
 		list := []any{}
 		for from, to := a.ValueOffsets(i); from < to; from++ {
-			list = append(list, s.cell(a.ListValues(), int(from), translate.Element(typ)))
+			list = append(list, s.cell(a.ListValues(), int(from), typ.Element()))
 		}
 		return list
 	case *array.Decimal64:
@@ -296,4 +286,11 @@ func show(value any) string {
 		}
 		return token
 	})
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }
