@@ -58,9 +58,11 @@ type Carrier struct{ diagnosis Diagnosis }
 
 func (c *Carrier) slot() *Diagnosis { return &c.diagnosis }
 
+type carrying interface{ slot() *Diagnosis }
+
 type diagnosed interface {
 	error
-	slot() *Diagnosis
+	carrying
 }
 
 // With sets the diagnosis of an error that embeds Carrier, and returns the error.

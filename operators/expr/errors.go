@@ -13,6 +13,7 @@ type Error struct {
 	Hint     string // what to do about it; may be empty
 	Rule     string // a short stable name such as unknown-column or type-mismatch
 
+	//lint:ignore U1000 diagnosis.Of reads it, through a method of that package
 	carrier
 }
 
@@ -51,6 +52,7 @@ type Fault struct {
 	From, To int    // runes of Text that failed
 	Msg      string
 
+	//lint:ignore U1000 diagnosis.Of reads it, through a method of that package
 	carrier
 }
 

@@ -10,6 +10,7 @@ type carrier = diagnosis.Carrier
 
 // diagnosedError is a function's failure that SQL words differently, because SQL has other functions.
 type diagnosedError struct {
+	//lint:ignore U1000 diagnosis.Of reads it, through a method of that package
 	carrier
 	rest string // what follows the fact in an expression's message
 }

@@ -159,6 +159,7 @@ type Error struct {
 	Hint string // what to do: "did you mean tumbling?"
 	Rule string // a short stable name, printed in brackets: unknown-key, type-mismatch
 
+	//lint:ignore U1000 diagnosis.Of reads it, through a method of that package
 	carrier
 }
 

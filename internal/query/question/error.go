@@ -33,6 +33,7 @@ type Error struct {
 	Rule    string // as in spec.Error, or ""
 	Fact    string // Message without the hint of an expression or an operator
 
+	//lint:ignore U1000 diagnosis.Of reads it, through a method of that package
 	carrier
 }
 
