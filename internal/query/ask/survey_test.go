@@ -2,12 +2,14 @@ package ask_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 func writeFile(t *testing.T, name, text string) string {
@@ -110,6 +112,28 @@ func TestEveryColumnIsRead(t *testing.T) {
 		",1.5,2.5\n3.1,4,5\n3.3,4,5\n": "count;3", ",2026-01-01\nb,2026-01-02\nc,2026-01-03\n": "count;3"} {
 		if got, _ := askFiles(t, ask.Query{SQL: "SELECT count(*) FROM '0'"}, writeFile(t, "a.csv", text)); got != want {
 			t.Errorf("%q gives %s, want %s", text, got, want)
+		}
+	}
+}
+
+// Whatever follows the sample, the rows before it are in the answer of a query that skips errors.
+func TestNoiseBeyondTheSampleCostsNoRow(t *testing.T) {
+	pieces := strings.Split("\n|\n|,|,|\"|{|}|[|]|:|=| |1|0.5|007|\xe9|é|Total|null|n=|{\"n\":|{\"\":1}|{\"o\":{\"\\u0041\":[]}}|2026-02-30", "|")
+	for seed := range testseed.Explore(testseed.Size(3, 30)) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		noise := "\n"
+		for range 40 {
+			noise += pieces[r.IntN(len(pieces))]
+		}
+		for name, text := range map[string]string{
+			"a.csv":   "k,n,at," + strings.Repeat("\nkept,1,2026-01-31,", 1100),
+			"a.jsonl": strings.Repeat("\n"+`{"k":"kept","n":1,"o":{"a":1}}`, 1100),
+			"a.log":   strings.Repeat("\nk=kept n=1", 1100),
+		} {
+			answer, _ := askFiles(t, ask.Query{SQL: "SELECT * FROM '0' WHERE k = 'kept'", SkipErrors: true}, writeFile(t, name, text+noise))
+			if rows := strings.Count(answer, ";"); rows != 1100 {
+				t.Errorf("seed %d: %s gives %d rows before %q", seed, name, rows, noise)
+			}
 		}
 	}
 }

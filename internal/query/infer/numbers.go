@@ -154,9 +154,11 @@ func (s *Source) findDecimalMark(columns []*Column) string {
 			continue
 		}
 		point, comma := s.try(c, float, "decimal", "."), s.try(c, float, "decimal", ",")
+		if s.isLarge() && hasBothMarks(point, comma) { // another sample could have more of the other
+			continue
+		}
 		grouped = grouped || point.decoded > 0 && point.decoded >= comma.decoded && anyHas(c.Values, ",") != ""
 		switch {
-		case s.isLarge() && hasBothMarks(point, comma): // another sample could have more of the other
 		case point.decoded > comma.decoded:
 			points++
 			shown[c] = "."

@@ -3,6 +3,7 @@ package infer
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"unicode/utf8"
@@ -109,6 +110,9 @@ func (v *Survey) guessWith(examples []example) (*Source, error) {
 	s, err := guess(&in)
 	if err != nil {
 		return nil, err
+	}
+	if s.Format != v.first.Format || len(s.cells) != len(v.cells) {
+		return nil, fmt.Errorf("cannot read %s: its first lines have other fields in the encoding of the rest; save it as UTF-8", s.Path)
 	}
 	s.Whole = v.whole
 	v.totals.leaveOut(s)
