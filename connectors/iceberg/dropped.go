@@ -28,7 +28,7 @@ type droppedValues struct {
 
 func (d *draft) readDropped(ctx context.Context, changes *changeSet) (*droppedValues, error) {
 	v := &droppedValues{changes: changes, columns: d.dropped.columns, rows: map[string]int{}}
-	if v.columns == nil {
+	if v.columns == nil || len(changes.last) == 0 { // a removal of partitions can come without rows
 		return v, nil
 	}
 	columns := slices.Clone(d.target.keyColumns(d.binding.stored).Columns)

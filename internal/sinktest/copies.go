@@ -30,7 +30,7 @@ type CopyTarget struct {
 // Copies tests a sink of many tables, with deliveries that end anywhere, are interrupted and are repeated.
 func Copies(t *testing.T, target CopyTarget) {
 	tests := map[string]func(*copying){"random": followsMigrations, "removed": refillsRemovedCopies, "suspended": suspendsTables, "mended": retriesSuspendedTables,
-		"ahead": followsARestoredLog}
+		"ahead": followsARestoredLog, "partition": removesAPartitionAlone}
 	if target.Renames {
 		tests["dropped"] = keepsWhatIsDropped
 	}
@@ -48,6 +48,16 @@ func Copies(t *testing.T, target CopyTarget) {
 			})
 		}
 	}
+}
+
+// Iceberg's sink panicked at a delivery that only removed a partition, if the copy kept a dropped column.
+func removesAPartitionAlone(c *copying) {
+	t := c.create("t", 1, 2, 3)
+	c.settle()
+	t.dropColumn(1)
+	c.settle()
+	t.remove(1)
+	c.expectEqual()
 }
 
 func followsMigrations(c *copying) {
