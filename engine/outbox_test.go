@@ -125,6 +125,44 @@ func TestStopNamesWhatItWaitsFor(t *testing.T) {
 	})
 }
 
+// A standby and its leader were stopped together, and the next run refused an edit because rows waited for delivery.
+// The standby's leaving had made the group refuse one of the leader's last commits, which then ended without a word.
+func TestStopDeliversAcrossARebalance(t *testing.T) {
+	for refused := range int32(2) { // the commit that opens the delivery, and the one that completes it
+		t.Run(fmt.Sprint("commit ", refused), func(t *testing.T) {
+			inRemoteSite(t, func(t *testing.T, s *site, r *remote) {
+				var untilRebalance atomic.Int32
+				s.tune = func(o *Options) { o.Cluster = rebalancing{o.Cluster, &untilRebalance} }
+				w := s.start(remoteFile("every: 1h"), Options{})
+				s.add(1, 2)
+				s.awaitBacklog(w, 2)
+				untilRebalance.Store(refused + 1)
+				s.must(w.stop())
+				if at := s.outboxRecord(w); at.Done != at.End || untilRebalance.Load() > 0 {
+					t.Errorf("the record is %+v, %d commits before the rebalance", at, untilRebalance.Load())
+				}
+				s.expectRows(r, 1, 2)
+			})
+		})
+	}
+}
+
+// rebalancing refuses the offsets of the commit that counts down to zero, as a group does in its next generation.
+type rebalancing struct {
+	client.Cluster
+	countdown *atomic.Int32
+}
+
+func (c rebalancing) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	commit, ok := req.(*kmsg.TxnOffsetCommitRequest)
+	if ok && c.countdown.Add(-1) == 0 {
+		stale := *commit
+		stale.Generation++
+		req = &stale
+	}
+	return c.Cluster.Request(ctx, req)
+}
+
 type writerFunc func([]byte)
 
 func (f writerFunc) Write(p []byte) (int, error) {

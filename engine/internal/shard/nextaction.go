@@ -23,6 +23,7 @@ type situation struct {
 
 	// After an execution:
 	alone         bool // the shard has its log to itself, as in a backfill or a trial
+	distributed   bool // it has peers, so its last epoch is that of a cut
 	leaseEnded    bool // the group has taken the pipeline from this worker
 	owned         bool // the epoch's outcome is known, and no other worker has committed
 	layoutBroken  bool // the layout's shards cannot continue; see committed.BrokenLayout
@@ -75,6 +76,8 @@ func nextAction(err error, s situation) action {
 		return reportBroken
 	case is[*connectors.BrokenError](err) && !s.alone && !s.stopping:
 		return yield // a successor moves slots and markers too
+	case s.stopping && (regrouped || newInput) && s.owned && !s.alone && !s.distributed:
+		return retry // no other worker has taken over, and none may come to deliver the rows that wait
 	case s.stopping && (regrouped || newInput || needsReview || is[*dataflow.Outage](err)):
 		return stopQuietly
 	case s.stopping && errors.Is(err, client.ErrFenced) && !s.timedOut:

@@ -84,7 +84,10 @@ func TestNextAction(t *testing.T) {
 		{"the last epoch fails", refused, stopping, stopUncommitted},
 		{"a replaced worker has fenced it", client.ErrFenced, stopping, stopQuietly},
 		{"it has timed out", client.ErrFenced, situation{owned: true, stopping: true, timedOut: true}, stopUncommitted},
-		{"it falls to the next worker", client.ErrGeneration, stopping, stopQuietly},
+		{"it falls to the next worker", client.ErrGeneration, situation{stopping: true, leaseEnded: true}, stopQuietly},
+		{"only a standby has come or gone", client.ErrGeneration, stopping, retry},
+		{"a source has gained splits meanwhile", errSplitsChanged, stopping, retry},
+		{"a shard has missed its cut", client.ErrGeneration, situation{owned: true, stopping: true, distributed: true}, stopQuietly},
 
 		{"a take-over is stopped", fullDisk, situation{takingOver: true, stopping: true}, stopQuietly},
 		{"it finds its name in use", errors.Join(client.ErrFenced, kerr.FencedInstanceID), starting, reportDuplicate},

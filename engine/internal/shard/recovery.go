@@ -52,7 +52,7 @@ func (s *Shard) AfterFailure(ctx context.Context, err error) error {
 	layoutBroken := s.layoutBroken(ctx)
 	return s.take(ctx, nextAction(err, situation{
 		stopping: s.stopped(ctx), committed: s.Progress.Commits.Load() > 0,
-		alone: s.assignment == nil, leaseEnded: lease.Ended(), owned: s.owned, layoutBroken: layoutBroken,
+		alone: s.assignment == nil, distributed: s.Distributed(), leaseEnded: lease.Ended(), owned: s.owned, layoutBroken: layoutBroken,
 		timedOut: s.Commits.TimedOut(), wasOutOfRange: s.outOfRange == s.Last.Number.Load()+1,
 	}), err, written)
 }
