@@ -26,7 +26,7 @@ func guessTopic(ctx context.Context, cl *client.Client, registry codec.Registry,
 	case err != nil:
 		return nil, err
 	default:
-		source, err = infer.Topic(name, records, whole)
+		source, err = infer.Topic(ctx, name, records, whole)
 	}
 	if err != nil && !errors.Is(err, codec.ErrTransient) {
 		err = term.Usage(err)

@@ -176,7 +176,8 @@ func (o *evalOptions) file(ctx context.Context, out io.Writer, text, path string
 	table := [][]string{append(append([]string{"ROW"}, p.Columns()...), "RESULT")}
 	n := 0
 	var failed error
-	err = source.Read(ctx, o.zone, func(b *columnar.Batch, undecoded []connectors.DecodeError) bool {
+	_, err = source.Read(ctx, o.zone, func(_ connectors.Split, r *connectors.Read) bool {
+		b := r.Batch
 		values, errs, err := ev.Run(b)
 		failed = err
 		if err != nil {
@@ -199,7 +200,7 @@ func (o *evalOptions) file(ctx context.Context, out io.Writer, text, path string
 				return false
 			}
 		}
-		for _, e := range undecoded {
+		for _, e := range r.Errors {
 			table = append(table, append(make([]string, len(p.Columns())+1), "cannot decode: "+e.Err.Error()))
 		}
 		return true

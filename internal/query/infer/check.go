@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
-	"slices"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -16,17 +14,13 @@ import (
 	"github.com/millrace/millrace/operators/expr"
 )
 
-var (
-	errNoTime    = errors.New("it has no event time")
-	errTombstone = errors.New("it is a tombstone; if the topic holds a table, take its key from the records' keys: record: {id: key} and table: {key: id}")
-)
+var errNoTime = errors.New("it has no event time")
 
 // check counts the rows that fit a Source and observes their event times.
 type check struct {
 	*Source
 	eventTime *expr.Eval // nil if the values hold no time
 	times     misdated.Sample
-	written   int64  // the timestamp of the record at hand, if it is known
 	failure   string // where and why the first row failed
 }
 
@@ -52,7 +46,8 @@ func (s *Source) newCheck() (*check, error) {
 // Check reads a guessed source as a pipeline will, to count the rows that fail and to measure how disordered they are.
 func (s *Source) Check(ctx context.Context) error {
 	if s.Topic != "" {
-		return s.checkRecords(s.sample)
+		s.Whole = s.Whole || s.sample.whole
+		return s.checkRows(s.passOverRecords(ctx, codec.Env{}, s.sample.records))
 	}
 	return s.checkRows(s.passOverNode(ctx, QuickRows))
 }
@@ -62,78 +57,35 @@ func (s *Source) checkRows(decode pass) error {
 	if err != nil {
 		return err
 	}
-	if err := decode(c.batch, c.fail); err != nil || s.Rows == 0 && !s.Guessed() {
+	if err := decode(c.add); err != nil || s.Rows == 0 && !s.Guessed() {
 		return err // without rows, a declaration stands as it is
 	}
 	return c.finish()
 }
 
-// checkRecords decodes the sample of a topic as the pipeline will.
-func (s *Source) checkRecords(in *sample) error {
-	c, err := s.newCheck()
-	if err != nil {
-		return err
+// add counts decoded rows. Those without an event time fail, as they do in a pipeline.
+func (c *check) add(d decoded) {
+	for _, e := range d.failures {
+		c.fail(d.place, e.Offset, e.Err)
 	}
-	d, err := s.decoder()
-	if err != nil {
-		return err
-	}
-	for _, r := range in.records {
-		place := fmt.Sprintf("partition %d, offset", r.Partition)
-		rows, err := unpack(d, r.Value)
-		if err != nil {
-			c.fail(place, r.Offset, err)
-			continue
-		}
-		for r.Value = range rows {
-			if err := decodeRecord(d, r); err != nil {
-				c.fail(place, r.Offset, err)
-				continue
-			}
-			c.written = 1000 * r.TimeMs
-			c.batch(d.Flush(), r.Partition, place, []int64{r.Offset})
-			if s.Time != nil && s.Time.ofRecord {
-				c.times.Observe(r.Partition, place, r.Offset, c.written, c.written)
-			}
+	if c.Time != nil && c.Time.ofRecord {
+		for _, offset := range d.offsets {
+			c.times.Observe(d.partition, d.place, offset, d.written, d.written)
 		}
 	}
-	s.Whole = s.Whole || in.whole
-	return c.finish()
-}
-
-// unpack returns the rows of an envelope, or else the value itself.
-func unpack(d codec.Decoder, value []byte) (iter.Seq[[]byte], error) {
-	if u, ok := d.(codec.Unpacker); ok && value != nil {
-		return u.Unpack(value)
-	}
-	return slices.Values([][]byte{value}), nil
-}
-
-func decodeRecord(d codec.Decoder, r Record) error {
-	if changes, ok := d.(codec.ChangeDecoder); ok {
-		return changes.DecodeRecord(r.Key, r.Value)
-	}
-	if r.Value == nil {
-		return errTombstone
-	}
-	return d.Decode(r.Value)
-}
-
-// batch counts decoded rows. Those without an event time fail, as they do in a pipeline.
-func (c *check) batch(b *columnar.Batch, partition int32, place string, offsets []int64) {
-	if c.eventTime == nil || b.Rows == 0 {
-		c.Rows += b.Rows
+	if c.eventTime == nil || d.Rows == 0 {
+		c.Rows += d.Rows
 		return
 	}
-	c.eventTime.Follow(c.times.Highest(partition, place, columnar.MinTime))
-	times, errs, err := c.eventTime.Run(b)
-	for i := range b.Rows {
+	c.eventTime.Follow(c.times.Highest(d.partition, d.place, columnar.MinTime))
+	times, errs, err := c.eventTime.Run(d.Batch)
+	for i := range d.Rows {
 		if err != nil || errs.Get(int32(i)) != nil || times.IsNull(i) {
-			c.fail(place, offsets[i], errNoTime)
+			c.fail(d.place, d.offsets[i], errNoTime)
 			continue
 		}
 		c.Rows++
-		c.times.Observe(partition, place, offsets[i], int64(times.(*array.Timestamp).Value(i)), c.written)
+		c.times.Observe(d.partition, d.place, d.offsets[i], int64(times.(*array.Timestamp).Value(i)), d.written)
 	}
 }
 

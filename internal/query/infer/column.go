@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/query/notation"
+	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -174,17 +175,11 @@ func (s *Source) decoder() (codec.Decoder, error) {
 		return nil, err
 	}
 	format, _ := codec.Lookup(s.Format)
-	cfg := spec.Config{Values: map[string]spec.Value{}}
+	cfg := question.Defaults(format.Fields)
 	for _, f := range format.Fields {
-		text, set := s.options[f.Name]
-		if !set {
-			text = f.Default
+		if text, set := s.options[f.Name]; set {
+			cfg.Values[f.Name] = spec.Value{Set: true, Text: text, Bool: text == "true", Names: []spec.Value{{Text: text}}}
 		}
-		v := spec.Value{Set: set, Text: text, Bool: text == "true"}
-		if set && f.Type == spec.Names {
-			v.Names = []spec.Value{{Text: text}}
-		}
-		cfg.Values[f.Name] = v
 	}
 	s.watch.Apply(cfg)
 	return format.Decoder(schema, nil, s.Key, cfg)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -70,53 +69,29 @@ func (s *Source) declare(schema *columnar.Schema) {
 	}
 }
 
-// pass decodes the sample once. It reports rows to rows, and those that do not fit to failed.
-type pass func(rows func(b *columnar.Batch, partition int32, place string, offsets []int64), failed func(place string, offset int64, cause error)) error
-
-// passOverNode reads batches until it has so many rows.
-func (s *Source) passOverNode(ctx context.Context, limit int, want ...string) pass {
-	return func(rows func(*columnar.Batch, int32, string, []int64), failed func(string, int64, error)) error {
-		read := 0
-		whole, err := s.read(ctx, "UTC", func(split connectors.Split, r *connectors.Read) bool {
-			place := "row"
-			if s.Guessed() {
-				place = filepath.Base(split.ID) + ", line"
-			}
-			for _, e := range r.Errors {
-				failed(place, e.Offset, e.Err)
-			}
-			rows(r.Batch, split.Partition, place, r.Batch.Pos.Offset)
-			read += r.Batch.Rows + len(r.Errors)
-			return read < limit
-		}, want...)
-		s.Whole = s.Whole || whole
-		return err
-	}
-}
-
 // collected is what a pass has found, beside the columns' values.
 type collected struct {
 	rows   int
-	blamed []*Column // columns that the errors of rows name
+	blamed map[*Column]bool // the columns that the errors of rows name
 }
 
 func (s *Source) collect(decode pass) (got collected, err error) {
+	got.blamed = map[*Column]bool{}
 	for _, c := range s.Columns {
 		c.Values = nil
 	}
-	err = decode(func(b *columnar.Batch, _ int32, _ string, _ []int64) {
-		got.rows += b.Rows
+	err = decode(func(d decoded) {
+		got.rows += d.Rows
 		for i, c := range s.Columns {
-			for row := range b.Rows {
-				if col := b.Cols[i]; (!s.query || c.isTime()) && col.IsValid(row) && !c.Type.Nested() {
+			for row := range d.Rows {
+				if col := d.Cols[i]; (!s.query || c.isTime()) && col.IsValid(row) && !c.Type.Nested() {
 					c.Values = append(c.Values, strings.Clone(col.ValueStr(row)))
 				}
 			}
 		}
-	}, func(_ string, _ int64, cause error) {
-		if bad, ok := errors.AsType[*diagnosis.BadValue](cause); ok {
-			if c := s.column(bad.Column); c != nil && !slices.Contains(got.blamed, c) {
-				got.blamed = append(got.blamed, c)
+		for _, e := range d.failures {
+			if bad, ok := errors.AsType[*diagnosis.BadValue](e.Err); ok {
+				got.blamed[s.column(bad.Column)] = true
 			}
 		}
 	})
@@ -128,15 +103,15 @@ func (s *Source) collectWidened(decode pass) (collected, error) {
 	tried := map[*Column]bool{}
 	got, err := s.collect(decode)
 	for err == nil {
-		i := slices.IndexFunc(got.blamed, func(c *Column) bool {
-			return !tried[c] && (c.Type.Kind == columnar.Decimal || c.Type.Kind == columnar.Int64)
+		i := slices.IndexFunc(s.Columns, func(c *Column) bool {
+			return got.blamed[c] && !tried[c] && (c.Type.Kind == columnar.Decimal || c.Type.Kind == columnar.Int64)
 		})
 		if i < 0 {
 			break
 		}
-		c, narrow := got.blamed[i], got.blamed[i].Type
+		c, narrow := s.Columns[i], s.Columns[i].Type
 		tried[c], c.Type = true, columnar.Type{Kind: columnar.String, Nullable: narrow.Nullable}
-		if got, err = s.collect(decode); err == nil && !slices.Contains(got.blamed, c) {
+		if got, err = s.collect(decode); err == nil && !got.blamed[c] {
 			narrow.Nullable = false
 			s.note(Finding{Column: c.Name()}, "%s has numbers that do not fit %s, so it is read as text", c.Name(), narrow)
 			continue

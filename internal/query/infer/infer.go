@@ -116,16 +116,15 @@ func guessFile(ctx context.Context, in *sample) (*Source, error) {
 
 // Topic guesses how to read a topic from its first records, and checks the guess on them.
 // whole reports that the topic has no other records.
-func Topic(name string, records []Record, whole bool) (*Source, error) {
-	in := &sample{topic: name, records: records, whole: whole}
-	s, err := guess(in)
+func Topic(ctx context.Context, name string, records []Record, whole bool) (*Source, error) {
+	s, err := guess(&sample{topic: name, records: records, whole: whole})
 	if err != nil {
 		return nil, err
 	}
 	if s.Time == nil && s.Key == nil && !slices.ContainsFunc(records, func(r Record) bool { return r.TimeMs < 0 }) {
 		s.Time = &Time{Field: s.FreeName("record_time"), ofRecord: true}
 	}
-	return s, s.checkRecords(in)
+	return s, s.Check(ctx)
 }
 
 // LiteralFile is like File, but takes values as they are spelled: it finds no decimals, Unix times,

@@ -216,15 +216,15 @@ func TestUnreadableFiles(t *testing.T) {
 
 func TestTopic(t *testing.T) {
 	// Partitions may be any time apart.
-	s, err := Topic("t", []Record{{Value: []byte("a,1"), TimeMs: 9e6}, {Value: []byte("b,2"), Partition: 1}}, true)
+	s, err := Topic(t.Context(), "t", []Record{{Value: []byte("a,1"), TimeMs: 9e6}, {Value: []byte("b,2"), Partition: 1}}, true)
 	expect(t, s, err, "column2: int64 record: {record_time: time} event_time: field: record_time out_of_order: 0s", "column names")
 
-	s, err = Topic("t", []Record{{Value: []byte(`{"records": [{"time": "2026-03-04"}, {"time": "2026-03-05"}]}`)}}, true)
+	s, err = Topic(t.Context(), "t", []Record{{Value: []byte(`{"records": [{"time": "2026-03-04"}, {"time": "2026-03-05"}]}`)}}, true)
 	if expect(t, s, err, "rows: records", "elements of records"); s.Rows != 2 {
 		t.Errorf("%d rows in an envelope of two", s.Rows)
 	}
 
 	key := []byte(`{"sku": "a"}`)
-	s, err = Topic("t", []Record{{Key: key, Value: []byte(`{"after": {"id": 1, "sku": "a"}, "op": "c"}`)}, {Key: key}}, true)
+	s, err = Topic(t.Context(), "t", []Record{{Key: key, Value: []byte(`{"after": {"id": 1, "sku": "a"}, "op": "c"}`)}, {Key: key}}, true)
 	expect(t, s, err, "key: - sku", "")
 }

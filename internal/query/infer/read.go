@@ -11,17 +11,9 @@ import (
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/yamltext"
 	_ "github.com/millrace/millrace/operators/builtin"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Read passes each batch of a file to do until it returns false. do must not retain the batch.
-// zone applies to times without one.
-func (s *Source) Read(ctx context.Context, zone string, do func(*columnar.Batch, []connectors.DecodeError) bool) error {
-	_, err := s.read(ctx, zone, func(_ connectors.Split, r *connectors.Read) bool { return do(r.Batch, r.Errors) })
-	return err
-}
-
-// visitor receives what a source has read, and reports whether it wants more.
+// visitor receives what a source has read, and reports whether it wants more. It must not retain the batch.
 type visitor func(connectors.Split, *connectors.Read) bool
 
 // Getenv returns the environment in which the source's YAML is valid.
@@ -47,8 +39,8 @@ func parseNode(node, zone string, getenv func(string) (string, bool)) (*dsl.Node
 	return g.Nodes[slices.IndexFunc(g.Nodes, func(n *dsl.Node) bool { return n.Kind == dsl.Source })], nil
 }
 
-// read is readNode for the source's own declaration.
-func (s *Source) read(ctx context.Context, zone string, visit visitor, want ...string) (whole bool, err error) {
+// Read is readNode for the source's own declaration. zone applies to times without one.
+func (s *Source) Read(ctx context.Context, zone string, visit visitor, want ...string) (whole bool, err error) {
 	n, err := parseNode(s.YAML(), zone, s.Getenv)
 	if err != nil {
 		return false, err

@@ -46,7 +46,7 @@ func (s *Source) SurveyFiles(ctx context.Context, limit int64) (*Survey, error) 
 	v := s.newSurvey()
 	text := v.first.asText()
 	var err error
-	v.whole, err = text.read(ctx, "UTC", func(split connectors.Split, r *connectors.Read) bool {
+	v.whole, err = text.Read(ctx, "UTC", func(split connectors.Split, r *connectors.Read) bool {
 		v.place.file = split.ID
 		v.add(r.Batch)
 		if s.CanHaveTotals() {
@@ -75,10 +75,7 @@ func (s *Source) SurveyRecords(read func(add func(value []byte)) (whole bool, er
 		return v, err
 	}
 	v.whole, err = read(func(value []byte) {
-		rows, err := unpack(d, value)
-		if err != nil { // the query reports it
-			return
-		}
+		rows, _ := unpack(d, value) // the query reports a bad envelope
 		for row := range rows {
 			if utf8.Valid(row) && d.Decode(row) == nil && d.Rows() == batchRows {
 				v.add(d.Flush())
