@@ -22,6 +22,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/style"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
@@ -198,7 +199,7 @@ func (cmd *command) askSource(c *cobra.Command) error {
 
 func isNotFound(err error) bool {
 	fault, ok := errors.AsType[*ask.Error](err)
-	return ok && fault.Kind == ask.NotFound
+	return ok && fault.Kind == question.NotFound
 }
 
 func (cmd *command) askTopic(c *cobra.Command) error {
@@ -262,7 +263,7 @@ func (cmd *command) explain(ctx context.Context, err error) error {
 			return nil
 		}
 		return errors.New("interrupted before the answer was complete")
-	case ok && fault.Kind == ask.BadQuery:
+	case ok && fault.Kind == question.BadQuery:
 		if fault.Param != "" && fault.Param != "source" && fault.Param != "sql" {
 			fault.Param = "--" + fault.Param
 		}

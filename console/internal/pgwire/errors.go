@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/console/internal/queries"
 	"github.com/millrace/millrace/internal/pgcatalog"
 	"github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/query/question"
 )
 
 // The SQLSTATEs, by PostgreSQL's names.
@@ -101,9 +102,9 @@ var (
 		"bad-argument": dataException, "always-fails": dataException, queries.BadParameter: invalidBinaryValue,
 		pgcatalog.UnknownObject: undefinedObject,
 	}
-	byKind = map[ask.Kind]string{
-		ask.BadQuery: syntaxOrAccessViolation, ask.NotFound: undefinedTable, ask.Forbidden: insufficientPrivilege,
-		ask.BadRow: dataException, ask.OverLimit: insufficientResources, ask.Unavailable: systemError,
+	byKind = map[question.Kind]string{
+		question.BadQuery: syntaxOrAccessViolation, question.NotFound: undefinedTable, question.Forbidden: insufficientPrivilege,
+		question.BadRow: dataException, question.OverLimit: insufficientResources, question.Unavailable: systemError,
 	}
 	byStatus = map[int]string{
 		http.StatusUnauthorized: invalidPassword, http.StatusForbidden: insufficientPrivilege, http.StatusGatewayTimeout: queryCanceled,

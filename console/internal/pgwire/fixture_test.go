@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/console/internal/queries"
 	"github.com/millrace/millrace/internal/pgtypes"
 	"github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/sql"
 )
 
@@ -60,7 +61,7 @@ func (h *host) Run(ctx context.Context, s queries.Statement) (*queries.Rows, err
 		<-ctx.Done()
 		return nil, ctx.Err()
 	case strings.Contains(argument, "wrong"):
-		return nil, &ask.Error{Kind: ask.BadQuery, Rule: "sql-syntax", Param: "sql", At: strings.Index(s.SQL, "wrong")}
+		return nil, &ask.Error{Kind: question.BadQuery, Rule: "sql-syntax", Param: "sql", At: strings.Index(s.SQL, "wrong")}
 	}
 	var messages []byte
 	for _, value := range values {

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/child"
 	"github.com/millrace/millrace/console/internal/logpipe"
+	"github.com/millrace/millrace/internal/onengine/held"
 	"github.com/millrace/millrace/internal/onengine/pipeview"
 	"github.com/millrace/millrace/internal/query/ask"
 )
@@ -73,7 +74,7 @@ func Main(args []string) {
 	if !ok {
 		return
 	}
-	memory := ask.NewMemory(self.MemoryBytes / 2)
+	memory := held.NewStore(self.MemoryBytes / 2)
 	logpipe.Work(os.Stdin, self.ToParent, func(ctx context.Context, text json.RawMessage, parent *logpipe.Client) any {
 		var j job
 		var result outcome
@@ -92,7 +93,7 @@ func Main(args []string) {
 }
 
 // do writes the answer's file, and sets what the outcome says of it.
-func (j *job) do(ctx context.Context, parent *logpipe.Client, memory *ask.Memory, result *outcome) error {
+func (j *job) do(ctx context.Context, parent *logpipe.Client, memory *held.Store, result *outcome) error {
 	if j.Protocol != protocol {
 		return api.Codef(http.StatusServiceUnavailable, "unavailable", "another version has replaced the server's program; restart the server")
 	}

@@ -168,7 +168,7 @@ func parseJob(rawQuery, extension string) (job, error) {
 	}
 	formulas := cmp.Or(values.Get("formulas"), "escape")
 	if formulas != "escape" && formulas != "keep" || len(values["formulas"]) > 1 {
-		return job{}, &ask.Error{Kind: ask.BadQuery, Param: "formulas", At: -1, Message: "give escape or keep, once"}
+		return job{}, &ask.Error{Kind: question.BadQuery, Param: "formulas", At: -1, Message: "give escape or keep, once"}
 	}
 	values.Del("formulas")
 	q, err := question.ParseValues(values)
@@ -176,13 +176,13 @@ func parseJob(rawQuery, extension string) (job, error) {
 }
 
 // statuses has the status of each kind of failed query. The kind itself is the code.
-var statuses = map[ask.Kind]int{
-	ask.BadQuery:    http.StatusBadRequest,
-	ask.NotFound:    http.StatusNotFound,
-	ask.Forbidden:   http.StatusForbidden,
-	ask.BadRow:      http.StatusUnprocessableEntity,
-	ask.OverLimit:   http.StatusUnprocessableEntity,
-	ask.Unavailable: http.StatusServiceUnavailable,
+var statuses = map[question.Kind]int{
+	question.BadQuery:    http.StatusBadRequest,
+	question.NotFound:    http.StatusNotFound,
+	question.Forbidden:   http.StatusForbidden,
+	question.BadRow:      http.StatusUnprocessableEntity,
+	question.OverLimit:   http.StatusUnprocessableEntity,
+	question.Unavailable: http.StatusServiceUnavailable,
 }
 
 func problemOf(err error) *api.Problem {

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/child"
 	"github.com/millrace/millrace/console/internal/slots"
+	"github.com/millrace/millrace/internal/onengine/held"
 	"github.com/millrace/millrace/internal/query/ask"
 )
 
@@ -119,7 +120,7 @@ func (r *Runner) await(ctx context.Context, q *query) (*result, error) {
 // accepts reports whether the result of an equal query is new enough, and whether the visitor can read its topics now.
 func (q *query) accepts(ctx context.Context, other *result) bool {
 	barred := func(topic string) bool { return q.access.Topics != nil && !slices.Contains(q.access.Topics, topic) }
-	return q.arrived.Sub(other.began) < q.maxAge && !slices.ContainsFunc(other.topics, barred) && ask.CanRead(ctx, q.access.Cluster, other.topics...)
+	return q.arrived.Sub(other.began) < q.maxAge && !slices.ContainsFunc(other.topics, barred) && held.CanRead(ctx, q.access.Cluster, other.topics...)
 }
 
 // execute waits for a slot and runs a query.

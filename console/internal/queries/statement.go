@@ -114,7 +114,7 @@ func (s *Statement) literals() (all []*syntax.Parameter, err error) {
 			literal.Text, err = p.BinaryAs.TextOf(p.Value, p.BinaryAs.OID != 0)
 		}
 		if err != nil {
-			fault := question.Errorf(ask.BadQuery, "the parameter $%d is invalid: %v", i+1, err)
+			fault := question.Errorf(question.BadQuery, "the parameter $%d is invalid: %v", i+1, err)
 			fault.Rule = BadParameter
 			return nil, fault
 		}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/onengine/held"
 	"github.com/millrace/millrace/internal/testseed"
 )
 
@@ -83,7 +83,7 @@ type aging struct {
 	past    // the model
 	inputs  inputs
 	archive map[string]*transcript // by a sink's topic
-	memory  *ask.Memory            // of the queries
+	memory  *held.Store            // of the queries
 }
 
 func (l life) play(t *testing.T, counts *outcomes) *violation {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/onengine/held"
 	"github.com/millrace/millrace/internal/query/ask"
 )
 
@@ -154,7 +155,7 @@ func (a *aging) isPartial(p part, x values, wanted []values, columns []string) b
 // ask returns the answer of a fresh read of the log. It also checks that held rows give the same.
 func (a *aging) ask(q ask.Query) (rows []values, notes []string) {
 	if a.memory == nil {
-		a.memory = ask.NewMemory(64 << 20)
+		a.memory = held.NewStore(64 << 20)
 	}
 	text, notes := a.answer(q, nil)
 	held, heldNotes := a.answer(q, a.memory)
@@ -167,7 +168,7 @@ func (a *aging) ask(q ask.Query) (rows []values, notes []string) {
 	return rows, notes
 }
 
-func (a *aging) answer(q ask.Query, memory *ask.Memory) (rows string, notes []string) {
+func (a *aging) answer(q ask.Query, memory *held.Store) (rows string, notes []string) {
 	var out strings.Builder
 	var summary ask.Summary
 	plan, err := ask.Topic(a.ctx, q, ask.Env{Cluster: a.client.Cluster(), TempDir: a.dir, Memory: memory})

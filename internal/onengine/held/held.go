@@ -42,7 +42,8 @@ type Sink struct {
 	Env connectors.Env
 }
 
-// Store holds the rows of sinks within a limit. It serves one query at a time, and checks no rights.
+// Store is what a process keeps from one query to the next: the rows of sinks within a limit, and what it has read of
+// their pipelines. It serves one query at a time. Those can have different rights, so each asks CanRead before Rows.
 //
 // A consumer that followed each topic would need rights of its own, and would wake at every commit. So rows change
 // only when a query asks for them:
@@ -56,6 +57,7 @@ type Store struct {
 	sinks      []*Rows // the last one used is last
 	earlier    int     // how many of them the present query has not used
 	refusals   map[string]refusal
+	pipelines  map[string]*pipeline
 }
 
 // refusal remembers a load that has failed, so that not every query pays for another.
@@ -69,7 +71,7 @@ type refusal struct {
 
 // NewStore returns an empty store.
 func NewStore(limitBytes int64) *Store {
-	return &Store{limitBytes: limitBytes, refusals: map[string]refusal{}}
+	return &Store{limitBytes: limitBytes, refusals: map[string]refusal{}, pipelines: map[string]*pipeline{}}
 }
 
 // Begin starts a query. The rows of earlier ones become invalid.

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/onengine/held"
 	"github.com/millrace/millrace/internal/onengine/versioned"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/query/infer"
@@ -33,24 +34,11 @@ type Query = question.Query
 // Error is why a query has no answer.
 type Error = question.Error
 
-// Kind classifies an Error.
-type Kind = question.Kind
-
-// The kinds of Error.
-const (
-	BadQuery    = question.BadQuery
-	NotFound    = question.NotFound
-	Forbidden   = question.Forbidden
-	BadRow      = question.BadRow
-	OverLimit   = question.OverLimit
-	Unavailable = question.Unavailable
-)
-
 // Env is what a query can reach, and how it runs.
 type Env struct {
 	Cluster  client.Cluster // for topics
 	Registry codec.Registry // can be nil
-	Memory   *Memory        // nil unless the process answers many queries
+	Memory   *held.Store    // nil unless the process answers many queries
 	Session  *Session       // nil unless a client of PostgreSQL has sent the query
 	// Readable, if not nil, lists the only sources that a SELECT can read, each as PIPELINE:SINK.
 	Readable []string

@@ -35,7 +35,7 @@ func (p *Plan) readableSinks(ctx context.Context) (tables []pgcatalog.Table, err
 	}
 	for _, pipeline := range pipelines {
 		all, err := p.outputsOf(ctx, pipeline)
-		if fault, ok := errors.AsType[*Error](err); ok && fault.Kind != Unavailable {
+		if fault, ok := errors.AsType[*Error](err); ok && fault.Kind != question.Unavailable {
 			continue // it has no sinks that a query could read
 		}
 		if err != nil {
@@ -70,7 +70,7 @@ func (p *Plan) findPipelines(ctx context.Context) (pipelines []string, allowed m
 	}
 	rights, err := client.New(p.env.Cluster, client.Options{Logger: p.env.Logger}).TopicRights(ctx)
 	if err != nil {
-		return nil, nil, question.Errorf(Unavailable, "list the pipelines: %v", err)
+		return nil, nil, question.Errorf(question.Unavailable, "list the pipelines: %v", err)
 	}
 	for topic, r := range rights {
 		allowed[topic] = !r.Missing && r.Allowed&client.ReadOperation != 0

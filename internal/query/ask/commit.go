@@ -39,7 +39,7 @@ func (p *Plan) findBounds(ctx context.Context, partitions []client.TopicPartitio
 	if c != nil && !c.sought && len(partitions)+len(c.topics) > 2 {
 		c.sought = true
 		var doubt string
-		if c.ends, doubt = p.env.Memory.of(t.outputs.Pipeline).commits.Find(ctx, t.client, t.outputs, c.topics); doubt != "" {
+		if c.ends, doubt = p.env.Memory.Commits(t.outputs.Pipeline).Find(ctx, t.client, t.outputs, c.topics); doubt != "" {
 			p.notef("the answer can mix commits of pipeline %s, because %s", t.outputs.Pipeline, doubt)
 		}
 	}

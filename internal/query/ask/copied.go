@@ -28,7 +28,7 @@ func (p *Plan) declareCopy(ctx context.Context) error {
 	gone := t.name + " no longer follows a table, since that was renamed, dropped or excluded"
 	switch {
 	case state.UID == "" && p.env.Session != nil: // drivers ignore notes
-		return question.Errorf(NotFound, "%s; millrace query still reads its last rows", gone)
+		return question.Errorf(question.NotFound, "%s; millrace query still reads its last rows", gone)
 	case state.UID == "":
 		p.notef("figures can be wrong: %s; see millrace topic list", gone)
 	case state.Stale || !whole:
@@ -66,7 +66,7 @@ func (p *Plan) copiedTables(ctx context.Context, all *outputs.Outputs, readable 
 		own := slices.DeleteFunc(slices.Clone(topics), func(t *client.Topic) bool { return !readable[t.Name] || !of.Topics.Has(t.Name) })
 		states, err := outputs.ReadCopies(ctx, c, of.Topics.States(), own...)
 		if err != nil {
-			return nil, question.Errorf(Unavailable, "list the tables of %s:%s: %v", all.Pipeline, of.Name, err)
+			return nil, question.Errorf(question.Unavailable, "list the tables of %s:%s: %v", all.Pipeline, of.Name, err)
 		}
 		for topic, state := range states {
 			if state.UID == "" {
@@ -104,7 +104,7 @@ func (p *Plan) findCopiedTable(ctx context.Context, all *outputs.Outputs, short 
 		case len(found) == 1:
 			return found[0], nil
 		case len(found) > 1:
-			return "", question.Errorf(BadQuery, "pipeline %s copies several tables %q; write %q or %q", all.Pipeline, name, found[0], found[1])
+			return "", question.Errorf(question.BadQuery, "pipeline %s copies several tables %q; write %q or %q", all.Pipeline, name, found[0], found[1])
 		}
 	}
 	return "", ctx.Err()

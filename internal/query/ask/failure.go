@@ -83,9 +83,9 @@ func (r *run) failed(e errorRow) error {
 	case r.refusal != nil && errors.Is(e.cause, notation.ErrUnseen): // as if the sample had the row
 		return r.refusal
 	case r.env.Session != nil:
-		return question.Errorf(BadRow, "%s; %s", r.describe(e), r.remedy(e))
+		return question.Errorf(question.BadRow, "%s; %s", r.describe(e), r.remedy(e))
 	case !r.q.SkipErrors:
-		return question.Errorf(BadRow, "%s; %s, or skip such rows with %s", r.describe(e), r.remedy(e), r.spell("skip-errors", ""))
+		return question.Errorf(question.BadRow, "%s; %s, or skip such rows with %s", r.describe(e), r.remedy(e), r.spell("skip-errors", ""))
 	case r.firstSkipped == "":
 		r.firstSkipped = r.describe(e)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/onengine/held"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/log"
@@ -38,12 +39,12 @@ type fixture struct {
 	client  *client.Client
 	writer  *client.TxnProducer
 	outputs *outputs.Outputs
-	memory  *ask.Memory
+	memory  *held.Store
 }
 
 func onLog(t *testing.T, test func(f *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &fixture{T: t, outputs: outputs.None("p"), memory: ask.NewMemory(1 << 20)}
+		f := &fixture{T: t, outputs: outputs.None("p"), memory: held.NewStore(1 << 20)}
 		var err error
 		f.node, err = log.Open(t.Context(), log.Options{DataDir: t.TempDir(), Sync: "os", Authorize: true, SuperUsers: []string{"User:admin"}, Logger: slog.New(slog.DiscardHandler)})
 		f.must(err)

@@ -47,7 +47,7 @@ func (p *Plan) prepareToFollow(out Writer) error {
 	case s.result.Limit >= 0 || s.result.Offset > 0:
 		s.nested = true
 	case len(s.result.Order) > 0:
-		return p.sql.errorAt(p.sql.tree.Query.OrderAt, question.Errorf(BadQuery,
+		return p.sql.errorAt(p.sql.tree.Query.OrderAt, question.Errorf(question.BadQuery,
 			"rows and changes that keep coming cannot be sorted; add a LIMIT, or leave out ORDER BY or --follow"))
 	}
 	s.changes = !redraws

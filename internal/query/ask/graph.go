@@ -35,7 +35,7 @@ func (p *Plan) buildGraph() error {
 	case p.selection != nil:
 		return p.buildSelect()
 	case (p.settings.Format != "" || len(p.settings.Options) > 0) && !p.several && (p.source == nil || !p.source.Guessed()) && (p.topic == nil || !p.topic.empty):
-		return question.Errorf(BadQuery, "the format of %s is not guessed, so it takes no input-format, input-option, header or delimiter", p.q.Source)
+		return question.Errorf(question.BadQuery, "the format of %s is not guessed, so it takes no input-format, input-option, header or delimiter", p.q.Source)
 	case p.file != nil:
 		p.times = newTimeWatch()
 		return p.parse(p.q.Source, p.file, dsl.Catalog{})
@@ -82,7 +82,7 @@ func (p *Plan) buildSource(timed bool) error {
 	}
 	err = p.parseSource(s, in)
 	if faults, ok := errors.AsType[spec.Errors](err); ok {
-		return question.Errorf(BadQuery, "cannot read %s: %s", p.q.Source, faults[0].Msg)
+		return question.Errorf(question.BadQuery, "cannot read %s: %s", p.q.Source, faults[0].Msg)
 	}
 	return err
 }
@@ -179,7 +179,7 @@ func (p *Plan) planSteps(from dsl.Edge, table *operators.Table, eventTime bool) 
 		return nil, err
 	}
 	if t := p.chain.Table; t != nil && t.Key == nil {
-		return nil, question.Errorf(BadQuery, "%s is a table without a key, whose rows cannot be listed; group them with %s", p.name, p.spell("by", "COLUMNS"))
+		return nil, question.Errorf(question.BadQuery, "%s is a table without a key, whose rows cannot be listed; group them with %s", p.name, p.spell("by", "COLUMNS"))
 	}
 	for _, s := range p.chain.Steps {
 		nodes = append(nodes, &dsl.Node{Name: p.stepPrefix() + s.Name, Verb: s.Verb, Config: s.Config, Op: s.Plan})
@@ -226,7 +226,7 @@ func (p *Plan) configure(n *dsl.Node) error {
 			n.Config.Values["follow"] = spec.Value{Bool: p.env.Follow && p.pipe == ""}
 		}
 	default:
-		return question.Errorf(BadQuery, "a query reads only topics, files and S3, but the source %s is of the type %s; "+
+		return question.Errorf(question.BadQuery, "a query reads only topics, files and S3, but the source %s is of the type %s; "+
 			"run the pipeline with a topic sink, and query that as PIPELINE:NAME", n.Name, n.Verb)
 	}
 	if p.source != nil && p.source.Guessed() {

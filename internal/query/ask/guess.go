@@ -31,24 +31,43 @@ func (p *Plan) guess(ctx context.Context, s *infer.Source) error {
 
 // explainRefusal adds to the error of a plan what the guesses have to do with it.
 func (p *Plan) explainRefusal(err error) error {
-	switch fault, _ := errors.AsType[*Error](err); {
-	case fault == nil:
-	case p.selection != nil:
+	if fault, ok := errors.AsType[*Error](err); ok {
 		for _, in := range p.inputs() {
 			if why := in.whyRefused(fault); why != "" {
 				fault.Message += why
 				break
 			}
 		}
-	case fault.Rule != "unknown-column":
-		why := p.whyGuessed(fault)
-		fault.Message += why
-	case p.source.Format == "lines" && p.source.Columns != nil: // the compiler has seen only those that are named
-		fault.Message = p.logFields(fault.Fact)
-	default:
-		fault.Message += p.whyUnknown(fault)
 	}
 	return err
+}
+
+// whyRefused returns what the guess of an input adds to an error, or "". It removes advice that would mislead.
+func (p *Plan) whyRefused(fault *Error) string {
+	switch s := p.source; {
+	case s == nil:
+	case s.Guessed() && diagnosis.Of(fault).Kind == diagnosis.JSONForArray:
+		return "; a list is guessed as json unless its elements are scalars of one type, so use jsonb_array_elements and the like"
+	case fault.Rule == "type-mismatch", fault.Rule != "unknown-column" && fault.Param != "sql":
+		return p.whyGuessed(fault)
+	case fault.Rule != "unknown-column":
+	case p.topic != nil && p.topic.empty:
+		return fmt.Sprintf("; %s has no values, so declare its columns with %s", p.q.Source, p.spellTypes("NAME: TYPE"))
+	case s.Format == "lines" && s.Columns != nil:
+		if fault.Param != "sql" { // the compiler has seen only the fields that are named
+			fault.Message = fault.Fact
+		}
+		fields := "; the source has line"
+		for _, c := range s.Columns {
+			fields += ", " + c.Name()
+		}
+		return fields
+	case (s.Partial() || s.Live) && s.Format == "json":
+		return "; if only rows outside the sample have it, add " + p.spellTypes(cmp.Or(diagnosis.Of(fault).Name, "NAME")+": TYPE")
+	case s.Format == "csv" && p.q.Header == "" && !s.HasHeader():
+		return "; if the first line has the names, add " + p.spell("header", "")
+	}
+	return ""
 }
 
 // blameOptions returns an error of the guess as one in the query's options, if they can be its cause.
@@ -90,18 +109,6 @@ func (p *Plan) maySettle(err error) bool {
 	}
 	lacksTime := fault.Param == "time" && p.q.Time == ""
 	return lacksTime || fault.Rule == "type-mismatch" || fault.Rule == "unknown-column" && (p.source.Format != "csv" || p.source.HasEmptyField())
-}
-
-// whyUnknown returns what the guess adds to the error of an unknown column, or "".
-func (p *Plan) whyUnknown(fault *Error) string {
-	switch {
-	case (p.source.Partial() || p.source.Live) && p.source.Format == "json":
-		name := cmp.Or(diagnosis.Of(fault).Name, "NAME")
-		return "; if only rows outside the sample have it, add " + p.spellTypes(name+": TYPE")
-	case p.source.Format == "csv" && p.q.Header == "" && !p.source.HasHeader():
-		return "; if the first line has the names, add " + p.spell("header", "")
-	}
-	return ""
 }
 
 // guessedTypes returns the types that the query needs in place of the source's, and sets unseen and altered. timed
@@ -212,14 +219,6 @@ func (p *Plan) whyGuessed(fault *Error) string {
 		return "; " + p.sentence(f)
 	}
 	return ""
-}
-
-func (p *Plan) logFields(message string) string {
-	message += "; the source has line"
-	for _, c := range p.source.Columns {
-		message += ", " + c.Name()
-	}
-	return message
 }
 
 // guessedColumns returns the columns whose types the query leaves to the guess.

@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// holding is how a query reads a sink from its Memory.
+// holding is how a query reads a sink from Env.Memory.
 //
 // Held rows take the place of the topic's records. Those of a table are final, so the query reads them as a stream,
 // which needs neither a table operator nor aggregates that can take rows back. A plan begins with both assumptions,
@@ -26,7 +26,7 @@ type holding struct {
 	holds    bool
 	asStream bool
 
-	description *outputs.Sink // as the Memory has it
+	description *outputs.Sink // as Env.Memory has it
 	described   *client.Topic
 	rows        *held.Rows // set by holdRows
 }
@@ -38,7 +38,7 @@ func (p *Plan) planHolding(sink *outputs.Sink) {
 	holds := p.env.Memory != nil && !p.env.Follow && !p.q.Records && p.q.Schema == nil && !p.promisesSkew()
 	p.topic.holding = holding{holds: holds, asStream: holds, description: sink}
 	if holds {
-		p.topic.client = client.New(shareMetadata(p.env.Cluster, sink.Topic), client.Options{Logger: p.env.Logger})
+		p.topic.client = client.New(held.ShareMetadata(p.env.Cluster, sink.Topic), client.Options{Logger: p.env.Logger})
 	}
 }
 
@@ -77,7 +77,7 @@ func (p *Plan) holdRows(ctx context.Context) error {
 	if p.env.Memory == nil || p.settings.Limit == 0 {
 		return nil
 	}
-	p.env.Memory.rows.Begin()
+	p.env.Memory.Begin()
 	changed := false
 	for _, in := range p.inputs() {
 		t := in.topic
@@ -107,7 +107,7 @@ func (p *Plan) holdRows(ctx context.Context) error {
 func (p *Plan) loadRows(ctx context.Context) (err error) {
 	t := p.topic
 	env := connectors.Env{Node: sourceName, Logger: p.env.Logger}.WithService(p.env.Cluster).WithService(p.env.Registry)
-	t.rows, err = p.env.Memory.rows.Rows(ctx, held.Sink{
+	t.rows, err = p.env.Memory.Rows(ctx, held.Sink{
 		Description: t.description, Topic: t.described, Starts: t.starts, From: t.from, Ends: t.ends, Plan: t.planLoad, Env: env,
 	})
 	return err

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/onengine/held"
 	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log"
@@ -67,7 +68,7 @@ func TestHeldRowsEqualTheLogInRandomHistories(t *testing.T) {
 func TestHeldRowsAreRepackedAcrossBatches(t *testing.T) {
 	random := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	onLog(t, func(f *fixture) {
-		f.memory = ask.NewMemory(16 << 20)
+		f.memory = held.NewStore(16 << 20)
 		f.addTable("t")
 		for round := range 6 {
 			var rows []string
@@ -284,7 +285,7 @@ func TestSinkThatIsTooLargeIsReadFromTheLog(t *testing.T) {
 func TestLoadThatIsCutShortKeepsItsProgress(t *testing.T) {
 	onLog(t, func(f *fixture) {
 		const size, records = 500_000, 100
-		f.memory = ask.NewMemory(1 << 30)
+		f.memory = held.NewStore(1 << 30)
 		f.addTable("t")
 		for i := range records {
 			f.write("t", fmt.Sprint(i, "=", strings.Repeat("x", size)))

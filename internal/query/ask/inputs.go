@@ -176,7 +176,7 @@ func (p *Plan) findTopics(ctx context.Context, inputs []input) error {
 			return p.sql.errorAt(in.at, err)
 		}
 		if first, twice := readers[in.topic.name]; twice {
-			return p.sql.errorAt(in.at, question.Errorf(BadQuery, "%s and %s are both in the topic %s; write the same source in both places", first, in.q.Source, in.topic.name))
+			return p.sql.errorAt(in.at, question.Errorf(question.BadQuery, "%s and %s are both in the topic %s; write the same source in both places", first, in.q.Source, in.topic.name))
 		}
 		readers[in.topic.name] = in.q.Source
 		if in.sink() == nil {

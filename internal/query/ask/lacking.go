@@ -63,11 +63,22 @@ func (p *Plan) planLacking(s *infer.Source, versions []versioned.Version, in *qu
 }
 
 // narrowing returns the step for some columns, or nil if there are none.
-func (l *lacking) narrowing(columns []*lackingColumn) *question.Narrowing {
+func (l *lacking) narrowing(columns []*lackingColumn) *question.Sieve {
 	if columns == nil {
 		return nil
 	}
-	n := &question.Narrowing{Observe: func(b *columnar.Batch) { l.count(columns, b) }}
+	n := &question.Sieve{}
+	n.Select = func(b *columnar.Batch, spare []int32) []int32 {
+		l.count(columns, b)
+		kept := *b // without nulls it stays as it is, so that its readers need no selection
+		for _, name := range n.Required {
+			if values := b.Cols[b.Schema.Index(name)]; values.NullN() > 0 {
+				all := slices.AppendSeq(spare, kept.Selected())
+				kept.Sel = slices.DeleteFunc(all, func(row int32) bool { return values.IsNull(int(row)) })
+			}
+		}
+		return kept.Sel
+	}
 	for _, c := range columns {
 		n.Columns = append(n.Columns, c.Name)
 		if !c.Type.Nullable {
@@ -164,7 +175,7 @@ func (r *run) checkOwnLacking() error {
 	if changed == nil {
 		return nil
 	}
-	return needsNulls{question.Errorf(BadRow, "older records of %s lack values; ask again with %s", r.q.Source, r.spellTypes(changed...))}
+	return needsNulls{question.Errorf(question.BadRow, "older records of %s lack values; ask again with %s", r.q.Source, r.spellTypes(changed...))}
 }
 
 func lacksNote(column string) string {

@@ -61,7 +61,7 @@ func (p *Plan) checkRounding(b *columnar.Batch) error {
 		values, isFloat := b.Cols[i].(*array.Float64) // unless a survey has changed it since
 		for row := range b.Selected() {
 			if isFloat && values.IsValid(int(row)) && math.Abs(values.Value(int(row))) >= 1<<53 {
-				return question.Errorf(BadRow, "%s has more digits than a float keeps; ask again with %s", b.Schema.Columns[i].Name, parameter)
+				return question.Errorf(question.BadRow, "%s has more digits than a float keeps; ask again with %s", b.Schema.Columns[i].Name, parameter)
 			}
 		}
 	}

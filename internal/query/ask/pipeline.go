@@ -26,32 +26,36 @@ func (p *Plan) Pipeline() (string, error) {
 	for _, s := range p.chain.Steps {
 		w.step(s)
 	}
-	var b strings.Builder
-	p.writeHead(&b, w.pipelineName())
-	p.writeDifferences(&b)
-	fmt.Fprintf(&b, "\nsources:\n  %s:\n%s", p.name, yamltext.Indent(w.sourceText(), 4))
-	if w.operators.Len() > 0 {
-		b.WriteString("\noperators:\n" + w.operators.String())
-	}
-	b.WriteString("\nsinks:\n")
+	unsorted := ""
 	if p.q.Order != nil || p.q.Limit != "" && p.settings.Limit > 0 {
-		b.WriteString("  # A pipeline has no final order or limit. Apply them when you query its sink, or see: millrace list top\n")
+		unsorted = "  # A pipeline has no final order or limit. Apply them when you query its sink, or see: millrace list top\n"
 	}
-	return b.String() + sinkText(w.last), nil
+	source := "  " + p.name + ":\n" + yamltext.Indent(w.sourceText(), 4)
+	return p.fileText(w.pipelineName(), source, w.operators.String(), unsorted+sinkText(w.last)), nil
 }
 
 func sinkText(from string) string {
 	return "  answer:\n    from: " + from + "\n    stdout: {} # or topic: NAME, which queries and charts can read\n"
 }
 
-func (p *Plan) writeHead(b *strings.Builder, name string) {
-	fmt.Fprintf(b, "# Choose a name before the first run. Files with the same name share their state.\npipeline: %s\n", name)
+// fileText returns a pipeline file with the entries of its three sections.
+func (p *Plan) fileText(name, sources, operators, sinks string) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "# Choose a name before the first run. Files with the same name share their state.\npipeline: %s\n", name)
 	if p.settings.Zone.String() != "UTC" {
-		fmt.Fprintf(b, "zone: %s\n", yamltext.Scalar(p.q.Zone))
+		fmt.Fprintf(&b, "zone: %s\n", yamltext.Scalar(p.q.Zone))
 	}
 	if p.q.SkipErrors {
 		b.WriteString("on_error: drop\n")
 	}
+	for _, in := range p.inputs() {
+		in.writeDifferences(&b)
+	}
+	b.WriteString("\nsources:\n" + sources)
+	if operators != "" {
+		b.WriteString("\noperators:\n" + operators)
+	}
+	return b.String() + "\nsinks:\n" + sinks
 }
 
 // writeDifferences names the records of a sink that only a query can leave out or decode.

@@ -273,7 +273,7 @@ func (r *run) write(b *columnar.Batch) error {
 
 func (p *Plan) checkRows(rows int64) error {
 	if most := p.env.MaxRows; most > 0 && rows > most {
-		return question.Errorf(OverLimit, "the answer has more than the limit of %d rows; filter or group them, set limit, or use millrace query", most)
+		return question.Errorf(question.OverLimit, "the answer has more than the limit of %d rows; filter or group them, set limit, or use millrace query", most)
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func (p *Plan) guessTopic(ctx context.Context) error {
 	case p.q.Records && p.source.Format == "debezium":
 		return question.Invalid("records", "Debezium's changes are always read as their table; millrace consume shows the records")
 	case policyHidden && t.allKeyed && !p.q.Records && p.source.Key == nil && p.settings.Limit > 0:
-		return question.Errorf(Forbidden, "the records of %s have keys, and this user may not see whether the topic is compacted, so that only the last of each key counts; "+
+		return question.Errorf(question.Forbidden, "the records of %s have keys, and this user may not see whether the topic is compacted, so that only the last of each key counts; "+
 			"add %s to count every record, or ask an administrator for: millrace acl create --allow User:NAME --operation describe_configs --topic %[1]s", t.name, p.spell("records", ""))
 	case p.sql != nil:
 		if compacted && p.source.Key == nil && !p.mentions("record_key") && p.sql.star {
@@ -81,7 +81,7 @@ func (p *Plan) sampleTopic(ctx context.Context) (*infer.Source, error) {
 	case codec.Halts(err):
 		return nil, err
 	case err != nil:
-		return nil, question.Errorf(BadRow, "%v", err)
+		return nil, question.Errorf(question.BadRow, "%v", err)
 	case s.Format != "":
 	case len(p.settings.Types) > 0:
 		s.Format = "json"

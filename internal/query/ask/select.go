@@ -3,14 +3,12 @@ package ask
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/contract/connector"
-	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/pgcatalog"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/sql"
@@ -60,25 +58,6 @@ func Select(ctx context.Context, q Query, local map[string]Local, env Env) (*Pla
 		return nil, p.explainRefusal(err)
 	}
 	return p, nil
-}
-
-// whyRefused returns what the guess of an input adds to an error in the statement, or "".
-func (p *Plan) whyRefused(fault *Error) string {
-	switch {
-	case p.source == nil:
-	case p.source.Guessed() && diagnosis.Of(fault).Kind == diagnosis.JSONForArray:
-		return "; a list is guessed as json unless its elements are scalars of one type, so use jsonb_array_elements and the like"
-	case fault.Rule == "type-mismatch":
-		return p.whyGuessed(fault)
-	case fault.Rule != "unknown-column":
-	case p.topic != nil && p.topic.empty:
-		return fmt.Sprintf("; %s has no values, so declare its columns with %s", p.q.Source, p.spellTypes("NAME: TYPE"))
-	case p.source.Format == "lines" && p.source.Columns != nil:
-		return p.logFields("")
-	default:
-		return p.whyUnknown(fault)
-	}
-	return ""
 }
 
 // buildSelect is build for a whole SELECT. The statement never passes through YAML.

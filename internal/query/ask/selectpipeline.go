@@ -21,7 +21,7 @@ import (
 // selectPipeline is Pipeline for a SELECT. A pipeline has stricter rules than the prompt, so it checks the file.
 func (p *Plan) selectPipeline() (string, error) {
 	if p.inputs() == nil {
-		return "", question.Errorf(BadQuery, "a pipeline needs a source, and this query reads none")
+		return "", question.Errorf(question.BadQuery, "a pipeline needs a source, and this query reads none")
 	}
 	for keepRows := false; ; keepRows = true {
 		text := p.selectText(keepRows)
@@ -31,38 +31,34 @@ func (p *Plan) selectPipeline() (string, error) {
 		case !refused:
 			return text, err
 		case keepRows || faults[0].Rule != "sql-keep-rows":
-			return "", question.Errorf(BadQuery, "a pipeline cannot have this query: %s", faults[0].Msg).WithHint(faults[0].Hint)
+			return "", question.Errorf(question.BadQuery, "a pipeline cannot have this query: %s", faults[0].Msg).WithHint(faults[0].Hint)
 		}
 	}
 }
 
 func (p *Plan) selectText(keepRows bool) string {
-	var b, sources, operators strings.Builder
+	var sources, operators strings.Builder
 	var names []string
 	for _, in := range p.inputs() {
 		p.writeInput(&sources, &operators, in)
 		names = append(names, in.name)
 	}
-	p.writeHead(&b, withChecksum(strings.Join(names, "_"), p.q.SQL, p.q.Schema, p.q.Zone, p.q.Records, operators.String()))
-	for _, in := range p.inputs() {
-		in.writeDifferences(&b)
-	}
-	b.WriteString("\nsources:\n" + sources.String())
-	fmt.Fprintf(&b, "\noperators:\n%s  %s:\n", &operators, p.name)
+	name := withChecksum(strings.Join(names, "_"), p.q.SQL, p.q.Schema, p.q.Zone, p.q.Records, operators.String())
+	fmt.Fprintf(&operators, "  %s:\n", p.name)
 	if p.sql.windows != nil {
-		b.WriteString("    # Unlike in a query, a row is late if its window has closed; see out_of_order.\n")
+		operators.WriteString("    # Unlike in a query, a row is late if its window has closed; see out_of_order.\n")
 	}
 	query := blockText(p.rewritten())
 	if keepRows {
-		b.WriteString("    sql:\n      keep_rows: true # the state grows with every row of the input\n" + yamltext.Indent("query: "+query, 6))
+		operators.WriteString("    sql:\n      keep_rows: true # the state grows with every row of the input\n" + yamltext.Indent("query: "+query, 6))
 	} else {
-		b.WriteString(yamltext.Indent("sql: "+query, 4))
+		operators.WriteString(yamltext.Indent("sql: "+query, 4))
 	}
-	b.WriteString("\nsinks:\n")
+	unsorted := ""
 	if p.sql.tree.Query.OrderBy != nil || p.q.Limit != "" {
-		b.WriteString("  # A pipeline's results have no order, and only the LIMIT in the SQL. Sort and cut them when you query its sink.\n")
+		unsorted = "  # A pipeline's results have no order, and only the LIMIT in the SQL. Sort and cut them when you query its sink.\n"
 	}
-	return b.String() + sinkText(p.name)
+	return p.fileText(name, sources.String(), operators.String(), unsorted+sinkText(p.name))
 }
 
 // writeInput writes an input's source and steps. The last of them has the input's name, and the others a hyphen, which no input has.

@@ -46,7 +46,7 @@ func (s *sorter) drain(emit func(*columnar.Batch) error) error {
 
 func (s *sorter) explain(err error) error {
 	if errors.Is(err, spill.ErrTooLarge) {
-		return question.Errorf(OverLimit, "sorting needs more than the limit of %d MiB of temporary files; select fewer columns, set limit, or use millrace query", s.maxSize>>20)
+		return question.Errorf(question.OverLimit, "sorting needs more than the limit of %d MiB of temporary files; select fewer columns, set limit, or use millrace query", s.maxSize>>20)
 	}
 	return err
 }

@@ -66,7 +66,7 @@ func foldUnless(quoted bool, name string) string {
 // resolveInSession is resolve for a client of PostgreSQL, which reads sinks and copied tables.
 func (p *Plan) resolveInSession(ctx context.Context, source *syntax.Source) (string, error) {
 	found, err := p.resolveSink(ctx, source)
-	if fault, ok := errors.AsType[*Error](err); !ok || fault.Kind != NotFound && fault.Kind != Forbidden {
+	if fault, ok := errors.AsType[*Error](err); !ok || fault.Kind != question.NotFound && fault.Kind != question.Forbidden {
 		return found, err
 	}
 	if topic, copyErr := p.findCopyByTopic(ctx, source); topic != "" {
@@ -89,29 +89,29 @@ func (p *Plan) resolveSink(ctx context.Context, source *syntax.Source) (string, 
 	case len(parts) == 2:
 		return p.findInPipeline(ctx, parts[0], parts[1], source.Quoted)
 	case len(parts) > 2 || source.Literal || p.env.Session == nil:
-		return "", question.Errorf(NotFound, "%q is not the sink of a pipeline; write PIPELINE.SINK, or query a file or a plain topic with millrace query", source.Name)
+		return "", question.Errorf(question.NotFound, "%q is not the sink of a pipeline; write PIPELINE.SINK, or query a file or a plain topic with millrace query", source.Name)
 	}
 	var cause error
 	for _, pipeline := range p.env.Session.SearchPath {
 		found, err := p.findInPipeline(ctx, pipeline, parts[0], source.Quoted)
 		fault, ok := errors.AsType[*Error](err)
-		if !ok || fault.Kind != NotFound && fault.Kind != Forbidden {
+		if !ok || fault.Kind != question.NotFound && fault.Kind != question.Forbidden {
 			return found, err
 		}
-		if cause == nil && (fault.Kind == Forbidden || p.env.read[pipeline] != nil) {
+		if cause == nil && (fault.Kind == question.Forbidden || p.env.read[pipeline] != nil) {
 			cause = err
 		}
 	}
 	if cause != nil {
 		return "", cause
 	}
-	return "", question.Errorf(NotFound, "the search path has no pipeline with the sink %q; write PIPELINE.%s, or connect with the pipeline's name as the database", source.Name, source.Name)
+	return "", question.Errorf(question.NotFound, "the search path has no pipeline with the sink %q; write PIPELINE.%s, or connect with the pipeline's name as the database", source.Name, source.Name)
 }
 
 // findInPipeline returns PIPELINE:NAME for a sink, or the topic of a copied table. Unless they are quoted, the names can be in another case.
 func (p *Plan) findInPipeline(ctx context.Context, pipeline, name string, quoted bool) (string, error) {
 	pipeline = foldUnless(quoted, pipeline)
-	forbidden := question.Errorf(Forbidden, "this token only reads tables that a pipeline of this process writes to a topic, and %s.%s is none; for anything else use the console's own login", pipeline, name)
+	forbidden := question.Errorf(question.Forbidden, "this token only reads tables that a pipeline of this process writes to a topic, and %s.%s is none; for anything else use the console's own login", pipeline, name)
 	ofPipeline := func(sink string) bool { return strings.HasPrefix(sink, pipeline+":") }
 	if p.env.Readable != nil && !slices.ContainsFunc(p.env.Readable, ofPipeline) {
 		return "", forbidden
@@ -130,7 +130,7 @@ func (p *Plan) findInPipeline(ctx context.Context, pipeline, name string, quoted
 		if topic, err := p.findCopiedTable(ctx, all, name, quoted); topic != "" || err != nil {
 			return topic, err
 		}
-		return "", question.Errorf(NotFound, "%v", err)
+		return "", question.Errorf(question.NotFound, "%v", err)
 	case p.env.Readable != nil && !slices.Contains(p.env.Readable, pipeline+":"+sink.Name):
 		return "", forbidden
 	}
@@ -143,7 +143,7 @@ func (p *Plan) outputsOf(ctx context.Context, pipeline string) (*outputs.Outputs
 		return all, nil
 	}
 	all, err := p.env.Memory.Outputs(ctx, p.env.Cluster, pipeline)
-	for cause, kind := range map[error]Kind{outputs.ErrNone: NotFound, outputs.ErrInvalid: BadRow, client.ErrNotAuthorized: Forbidden, client.ErrRetriable: Unavailable} {
+	for cause, kind := range map[error]question.Kind{outputs.ErrNone: question.NotFound, outputs.ErrInvalid: question.BadRow, client.ErrNotAuthorized: question.Forbidden, client.ErrRetriable: question.Unavailable} {
 		if errors.Is(err, cause) {
 			return nil, question.Errorf(kind, "%v", err)
 		}

@@ -86,7 +86,7 @@ func (s *Statement) mentions(column string) bool {
 // explain returns a *syntax.Error as an *Error, and any other as it is.
 func (s *Statement) explain(err error) error {
 	if fault, ok := errors.AsType[*syntax.Error](err); ok {
-		e := &Error{Kind: BadQuery, Message: fault.Error(), Rule: fault.Rule, Fact: fault.Msg}
+		e := &Error{Kind: question.BadQuery, Message: fault.Error(), Rule: fault.Rule, Fact: fault.Msg}
 		return s.errorAt(fault.Span, diagnosis.With(e, diagnosis.Of(fault)))
 	}
 	return err

@@ -103,7 +103,7 @@ func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) 
 	}
 	sink, err := all.Sink(name)
 	if err != nil {
-		return question.Errorf(NotFound, "%v", err)
+		return question.Errorf(question.NotFound, "%v", err)
 	}
 	p.topic.name = sink.Topic
 	p.topic.sink, p.topic.outputs = new(*sink), all
@@ -124,7 +124,7 @@ func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) 
 
 func (p *Plan) openTopic(ctx context.Context) (err error) {
 	t := p.topic
-	if t.holds && !CanRead(ctx, t.client.Cluster(), t.name) {
+	if t.holds && !held.CanRead(ctx, t.client.Cluster(), t.name) {
 		t.readFromLog() // which reports the missing right
 	}
 	described, err := t.client.DescribeTopic(ctx, t.name)
@@ -266,17 +266,17 @@ func (p *Plan) classify(err error) error {
 		return p.selection.classify(err)
 	case p.topic == nil:
 	case errors.Is(err, client.ErrNotAuthorized):
-		return question.Errorf(Forbidden, "not allowed to read the topic %s; an administrator can grant that with: millrace acl create --allow User:NAME --operation read --topic %[1]s", p.topic.name)
+		return question.Errorf(question.Forbidden, "not allowed to read the topic %s; an administrator can grant that with: millrace acl create --allow User:NAME --operation read --topic %[1]s", p.topic.name)
 	case errors.Is(err, client.ErrUnknownTopic) && p.sink() != nil:
-		return question.Errorf(NotFound, "the topic %s of %s does not exist; start the pipeline again to create it", p.topic.name, p.q.Source)
+		return question.Errorf(question.NotFound, "the topic %s of %s does not exist; start the pipeline again to create it", p.topic.name, p.q.Source)
 	case errors.Is(err, client.ErrUnknownTopic):
-		return question.Errorf(NotFound, "the topic %s does not exist; see millrace topic list, or write PIPELINE:NAME for a pipeline's sink", p.topic.name)
+		return question.Errorf(question.NotFound, "the topic %s does not exist; see millrace topic list, or write PIPELINE:NAME for a pipeline's sink", p.topic.name)
 	case errors.Is(err, client.ErrUnreadable):
-		return question.Errorf(Unavailable, "the topic %s is unavailable: %v; see millrace cluster info", p.topic.name, client.ErrUnreadable)
+		return question.Errorf(question.Unavailable, "the topic %s is unavailable: %v; see millrace cluster info", p.topic.name, client.ErrUnreadable)
 	case trimmed, errors.Is(err, client.ErrTopicRecreated), errors.Is(err, client.ErrRetriable), errors.Is(err, codec.ErrTransient):
-		return question.Errorf(Unavailable, "%v; ask again", err)
+		return question.Errorf(question.Unavailable, "%v; ask again", err)
 	case setup:
-		return question.Errorf(BadRow, "%v", err)
+		return question.Errorf(question.BadRow, "%v", err)
 	}
 	return err
 }
@@ -298,7 +298,7 @@ func (p *Plan) watchPartitions(ctx context.Context) (_ context.Context, stop fun
 			if err := t.checkLeaders(ctx); err == nil {
 				failures = 0
 			} else if failures++; failures == 3 {
-				cancel(question.Errorf(Unavailable, "%v; see millrace cluster info", err))
+				cancel(question.Errorf(question.Unavailable, "%v; see millrace cluster info", err))
 			}
 		}
 	})

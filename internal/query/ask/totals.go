@@ -29,7 +29,7 @@ func (p *Plan) onlySums(c *infer.Column) bool {
 func (p *Plan) planLiveTotals(in *question.Input) {
 	p.totals = p.source.LiveTotals()
 	in.Filter = ""
-	in.Sieve = &question.Sieve{Select: p.totals.Select, Columns: []string{}}
+	in.Sieve = &question.Sieve{Select: p.totals.Select}
 	for _, c := range p.source.Columns {
 		if p.sumsColumn(c) {
 			in.Sieve.Columns = append(in.Sieve.Columns, c.Name())
@@ -61,7 +61,7 @@ func (r *run) metLabel(e errorRow) error {
 		if err := r.surprised(question.NoLimit); err != nil {
 			return err
 		}
-		return question.Errorf(BadRow, "%s; count such rows with %s", r.describe(e), r.spellNoTotals())
+		return question.Errorf(question.BadRow, "%s; count such rows with %s", r.describe(e), r.spellNoTotals())
 	}
 	if !r.source.LeavesOutMisfits() { // or a note of the guess says so
 		r.note("rows that have a label such as Total in place of a time are left out")
@@ -73,7 +73,7 @@ func (r *run) metLabel(e errorRow) error {
 func (r *run) checkLiveTotals() error {
 	for _, in := range r.readers {
 		if in.totals != nil && in.totals.Err() != nil {
-			return question.Errorf(BadRow, "%v; to count all such rows, ask again with %s", in.totals.Err(), r.spellNoTotals())
+			return question.Errorf(question.BadRow, "%v; to count all such rows, ask again with %s", in.totals.Err(), r.spellNoTotals())
 		}
 	}
 	return nil

@@ -115,7 +115,7 @@ func (e *encoded) Write(b *columnar.Batch) error {
 }
 
 func unwritable(cause error) error {
-	return question.Errorf(BadRow, "a row cannot be written in this format: %v; filter it out, or convert the column with select", cause)
+	return question.Errorf(question.BadRow, "a row cannot be written in this format: %v; filter it out, or convert the column with select", cause)
 }
 
 // Holds implements holder. It leaves room for a batch.

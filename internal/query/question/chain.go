@@ -52,7 +52,7 @@ type Input struct {
 	Order  []string    // the columns that order rows by default
 
 	// These can be nil. The first applies to all rows, the second to those in the range of time.
-	NarrowTime, NarrowRest *Narrowing
+	NarrowTime, NarrowRest *Sieve
 	// FinalOf is set for a stream of a table's last rows. The answer is then that of the table.
 	FinalOf *operators.Table
 
@@ -152,7 +152,7 @@ func (p *planner) planFields() error {
 }
 
 func (p *planner) planTime() (err error) {
-	p.narrow("with_time", p.NarrowTime)
+	p.sieve("with_time", p.NarrowTime)
 	it := single("time", cmp.Or(strings.TrimSpace(p.q.Time), p.Time))
 	p.chain.Timed = p.q.From != "" || p.q.To != "" || p.q.Window != ""
 	text := expression(p.Schema, it.text)
@@ -197,7 +197,7 @@ func (p *planner) planFilters() error {
 	if err := p.filter(RangeStep, item{param: "time", text: strings.Join(bounds, " and ")}); err != nil {
 		return err
 	}
-	p.narrow("with_values", p.NarrowRest)
+	p.sieve("with_values", p.NarrowRest)
 	if err := p.planMatch(); err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package ask
+package held
 
 import (
 	"context"
@@ -10,11 +10,11 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// shareMetadata returns a cluster for the first requests about a topic. A query asks for its rights, partitions and
+// ShareMetadata returns a cluster for the first requests about a topic. A query asks for its rights, partitions and
 // leaders in a row, and round trips are most of what a small query costs. So one response serves all three.
 //
 // It is not used again once a broker has been addressed, since that one's errors ask for newer metadata.
-func shareMetadata(cluster client.Cluster, topic string) client.Cluster {
+func ShareMetadata(cluster client.Cluster, topic string) client.Cluster {
 	return client.FailUnreadable(&sharedMetadata{Cluster: cluster, topic: topic})
 }
 
