@@ -13,7 +13,8 @@ const unevenObjects = `{"id":1,"o":{"x":1,"y":2},"n":{"s":"a","p":{"a":1}}}
 {"id":5}
 `
 
-// A guessed object had the keys of all rows, so "x" in keys(o) was true for rows that lack x.
+// A guessed object had the keys of all rows, so "x" in keys(o) was true for rows that lack x. And {} was null,
+// unless the query also asked for its keys.
 func TestQuerySeesTheKeysThatARowHas(t *testing.T) {
 	t.Parallel()
 	path := file(t, "a.jsonl", unevenObjects)
@@ -24,6 +25,11 @@ func TestQuerySeesTheKeysThatARowHas(t *testing.T) {
 		{[]string{`--where="x" in keys(o)`, "--select=v: id"}, `1 3`},
 		{[]string{`--where="x" in o and o.y > 1`, "--select=v: id"}, `1`},
 		{[]string{`--where=o == {y: 3}`, "--select=v: id"}, `2`},
+		{[]string{"--where=o != nil", "--select=v: id"}, `1 2 3 4`},
+		{[]string{"--select=v: o == nil"}, `false false false false true`},
+		{[]string{"--compute=v: count(o)"}, `4`},
+		{[]string{"SELECT id AS v FROM F WHERE o IS NULL"}, `5`},
+		{[]string{"SELECT count(n.p) AS v FROM F"}, `2`},
 		{[]string{"--select=v: keys(o)"}, `["x","y"] ["y"] ["x"] [] null`},
 		{[]string{"--select=v: values(o)"}, `[1,2] [3] [null] [] null`},
 		{[]string{"--select=v: len(o) + len(entries(o))"}, `4 2 2 0 null`},

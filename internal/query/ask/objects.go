@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/sql/syntax"
 )
 
-// A guessed object has the members of all rows. If a query computes with the whole object, as keys(o) does, the source
-// must also record which of them each row lacks.
+// A guessed object has the members of all rows. If a query computes with the whole object, as keys(o) and a test for
+// null do, the source must also record which of them each row lacks.
 
 // withPresence returns the columns of s, and a presence.Member for each object that needs one.
 func (p *Plan) withPresence(s *infer.Source) []*infer.Column {
@@ -60,29 +60,17 @@ func (p *Plan) recordsPresence() bool {
 	return slices.ContainsFunc(p.declared.Columns, func(c *infer.Column) bool { return slices.Contains(c.Path, presence.Member) })
 }
 
-// inspects reports whether the query may do more with an object than show it, take a member or test it for null.
+// inspects reports whether the query may do more with an object than show it or take a member.
 func (p *Plan) inspects(object string) bool {
 	if p.sql != nil {
 		return p.sql.inspected[strings.ToLower(object)] || p.sql.uses[everyColumn]&question.Computed != 0
 	}
-	if !p.q.UsesWhole(object) {
-		return false
-	}
-	members := strings.NewReplacer(object+".", object+"_.", object+"?.", object+"_.", object+"[", object+"_[")
-	whole := func(texts ...string) (masked []string) {
-		for _, text := range texts {
-			masked = append(masked, members.Replace(text))
-		}
-		return masked
-	}
-	q := Query{By: whole(p.q.By...), Select: whole(p.q.Select...), Order: whole(p.q.Order...),
-		Compute: append(whole(p.q.Compute...), whole(p.q.Where, p.q.Having, p.q.Time)...)}
-	return q.UseOf(object)&(question.Computed|question.Grouped) != 0
+	return p.q.Inspects(object)
 }
 
 // noteInspected records the names that an expression inspects, if they turn out to be objects.
 func (s *Statement) noteInspected(e *syntax.Expr) {
-	if e.Kind == syntax.Member || useOfArguments(e) == 0 {
+	if e.Kind == syntax.Member {
 		return
 	}
 	if e.Kind == syntax.Operator && (e.Text == "->" || e.Text == "->>") && e.Args[1].Kind == syntax.String {

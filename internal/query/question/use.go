@@ -129,3 +129,17 @@ func (q Query) UsesWhole(object string) bool {
 		return containsWord(strings.ReplaceAll(text, object+".", "_"), object)
 	})
 }
+
+// Inspects reports whether the query may do more with an object than show it or take a member.
+func (q Query) Inspects(object string) bool {
+	selected := split("select", q.Select, nil)
+	q.Select = nil
+	for _, it := range selected {
+		it.cutName(computedName)
+		if !isOnly(it.text, object) {
+			q.Select = append(q.Select, it.text)
+		}
+	}
+	members := strings.NewReplacer(object+".", object+"_.", object+"?.", object+"_.", object+"[", object+"_[")
+	return slices.ContainsFunc(q.expressions(), func(text string) bool { return hasName(members.Replace(text), object) })
+}
