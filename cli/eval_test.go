@@ -8,9 +8,10 @@ import (
 func TestEval(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for name, text := range map[string]string{
-		"orders.csv":  "Order ID;price;paid;at\n1;2.5;true;2026-01-01 10:00\n007;x;;2026-01-02\n",
-		"orders.json": "[{\"a\": 1,\n \"b\": \"x\"}, {\"a\": 2.5, \"c\": [1]}]",
-		"notes":       "one two\nthree\n",
+		"orders.csv":   "Order ID;price;paid;at\n1;2.5;true;2026-01-01 10:00\n007;x;;2026-01-02\n",
+		"orders.json":  "[{\"a\": 1,\n \"b\": \"x\"}, {\"a\": 2.5, \"c\": [1]}]",
+		"damaged.json": "{\"a\": 1}\noops\n{\"a\": 2}\n{\"a\": 3}\n",
+		"notes":        "one two\nthree\n",
 	} {
 		if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
 			t.Fatal(err)
@@ -34,6 +35,7 @@ func TestEval(t *testing.T) {
 		{[]string{`price + "!"`, "orders.csv"}, 0, []string{"{Order ID: string, price: string, paid: bool|null, at: timestamp(ms)}", "ROW  price  RESULT\n", `  2  "x"    "x!"`}},
 		{[]string{`a * 2`, "orders.json"}, 0, []string{"{a: float64, b: string|null, c: json|null}", "  2  2.5       5\n"}},
 		{[]string{`int(b)`, "orders.json"}, 0, []string{`error: int: "x" is not an integer`}},
+		{[]string{`a`, "damaged.json", "-n", "2"}, 0, []string{"cannot decode line 2"}},
 		{[]string{`nothing`, "orders.json"}, 2, []string{"the file has the columns {a: float64"}},
 		{[]string{`upper(line)`, "notes", "-n", "1"}, 0, []string{`  1  "one two"  "ONE TWO"`}},
 		{[]string{"a", "missing"}, 2, []string{"file missing does not exist"}},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -183,7 +184,15 @@ func (o *evalOptions) file(ctx context.Context, out io.Writer, text, path string
 		if err != nil {
 			return false
 		}
+		undecoded := r.Errors
+		showUndecoded := func(before int64) {
+			for ; len(undecoded) > 0 && undecoded[0].Offset < before; undecoded = undecoded[1:] {
+				cause := fmt.Sprintf("cannot decode line %d: %v", undecoded[0].Offset, undecoded[0].Err)
+				table = append(table, append(make([]string, len(p.Columns())+1), cause))
+			}
+		}
 		for i := range b.Rows {
+			showUndecoded(b.Pos.Offset[i])
 			n++
 			cells := []string{fmt.Sprint(n)}
 			for _, name := range p.Columns() {
@@ -200,9 +209,7 @@ func (o *evalOptions) file(ctx context.Context, out io.Writer, text, path string
 				return false
 			}
 		}
-		for _, e := range r.Errors {
-			table = append(table, append(make([]string, len(p.Columns())+1), "cannot decode: "+e.Err.Error()))
-		}
+		showUndecoded(math.MaxInt64)
 		return true
 	})
 	return errors.Join(err, failed, term.PrintTable(out, table))
