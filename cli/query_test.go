@@ -138,6 +138,23 @@ func TestQueryNamesTheTimeItChose(t *testing.T) {
 	query(t, file(t, "a.log", "Jan  5 10:00:00 host sshd[1]: hello\nJan  5 10:00:01 host sshd[1]: bye\n"), "--window 1d").want(t, 0, "no year", "with --time EXPRESSION")
 }
 
+// The advice for a bad time was to read it as text, which led to an error in an expression that the user had not written.
+func TestQueryAdvisesALayoutForItsTime(t *testing.T) {
+	t.Parallel()
+	path := file(t, "a.jsonl", `{"when":"2026/31/01"} {"when":"2026/01/02"}`)
+	query(t, path, "--window 1d").want(t, 1, "name it with --input-option time_format=LAYOUT")
+	query(t, path, "--window 1d --input-option time_format=%Y/%d/%m").wantAnswer(t, "window_start,count;2026-01-31T00:00:00Z,1;2026-02-01T00:00:00Z,1")
+}
+
+// The list lacked time, and SQL put "the only choice is line" before it.
+func TestQueryListsTheFieldsOfALog(t *testing.T) {
+	t.Parallel()
+	path := file(t, "a.log", "2026-01-05 10:00:00 INFO hello\n2026-01-05 10:00:01 ERROR bye\n")
+	const list = `unknown column "nothing"; the source has line, time, level`
+	query(t, path, "--select nothing").want(t, 2, list)
+	query(t, "SELECT nothing FROM '"+path+"'", "").want(t, 2, list)
+}
+
 func TestQuerySortsBeyondItsMemory(t *testing.T) {
 	t.Parallel()
 	const rows, keys = 10_000, 7

@@ -174,7 +174,8 @@ func (r *run) remedy(e errorRow) string {
 // decodingRemedy is remedy for a row that the source could not decode.
 func (r *run) decodingRemedy(e errorRow) string {
 	bad := e.badValue()
-	if t, ok := r.source.TypeWith(bad); ok && t.Values() != r.anyValue() && !r.declares(bad.Column, t) {
+	isTime := bad != nil && r.chain.Timed && r.source.Time != nil && r.source.Time.Field == bad.Column // so text would not do
+	if t, ok := r.source.TypeWith(bad); ok && t.Values() != r.anyValue() && !r.declares(bad.Column, t) && (!isTime || t.Kind != columnar.String) {
 		return "ask again with " + r.spellTypes(bad.Column+": "+t.Values())
 	}
 	option := func(text string) string { return r.spell("input-option", text) }
@@ -196,6 +197,9 @@ func (r *run) decodingRemedy(e errorRow) string {
 	}
 	if r.source.IsLabelForTime(bad) {
 		return "if it holds totals, add " + option("totals=true")
+	}
+	if isTime {
+		return "if all times have another notation, name it with " + option("time_format=LAYOUT")
 	}
 	return "set the type with " + r.spellTypes(bad.Column+": "+r.anyValue()) + " and convert the values"
 }

@@ -54,10 +54,11 @@ func (p *Plan) whyRefused(fault *Error) string {
 	case p.topic != nil && p.topic.empty:
 		return fmt.Sprintf("; %s has no values, so declare its columns with %s", p.q.Source, p.spellTypes("NAME: TYPE"))
 	case s.Format == "lines" && s.Columns != nil:
-		if fault.Param != "sql" { // the compiler has seen only the fields that are named
-			fault.Message = fault.Fact
-		}
+		fault.Message = fault.Fact // the compiler has seen only the fields that are named
 		fields := "; the source has line"
+		if s.Time != nil {
+			fields += ", " + s.FreeName("time")
+		}
 		for _, c := range s.Columns {
 			fields += ", " + c.Name()
 		}
