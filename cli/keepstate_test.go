@@ -38,6 +38,7 @@ func TestKeepState(t *testing.T) {
 	t.Run("joins", r.keepJoins)
 	t.Run("sql", r.keepSQL)
 	t.Run("chain", r.keepChain)
+	t.Run("unread", r.keepUnread)
 	t.Run("files", func(t *testing.T) { r.keepEnded(t, "files", writeSales) })
 	t.Run("ended", func(t *testing.T) { r.keepEnded(t, "ended", writeClicks) })
 	t.Run("spilled", func(t *testing.T) { r.keepEnded(t, "spilled", writeVisits) })
@@ -250,6 +251,38 @@ func (r release) keepChain(t *testing.T) {
 	r.deleteAndRestore(t, addr, tier, "orders")
 	killNode()
 	pack(t, dir, filepath.Join(r.dir, "chain.tar.gz"))
+}
+
+func (r release) keepUnread(t *testing.T) {
+	dir, addr := t.TempDir(), ownAddress(t)
+	node, killNode := r.start(t, dir, "server", "--data", ".", "--listen", addr, "--registry-listen", "none")
+	node.until(t, "listening on")
+	for topic, partitions := range map[string]string{"views": "2", "orders": "1", "seen": "2", "forwarded": "1"} {
+		millrace(t, "", "topic", "create", topic, "--partitions", partitions, "--brokers", addr).want(t, 0)
+		millrace(t, "", "config", "set", "topic/"+topic, "retention.ms=-1", "--brokers", addr).want(t, 0)
+	}
+	counts, _ := r.startWorker(t, addr, "counts.yaml")
+	counts.until(t, "running counts")
+	counts.stop(t)
+
+	_, killWriter := r.startWorker(t, addr, "unread.yaml")
+	_, killRouter := r.startWorker(t, addr, "router.yaml")
+	produceTo(t, addr, "views", 0, itemOf("ann", "a", 3600, "01T00:05"), itemOf("ann", "b", 0, "01T02:10"))
+	untilOutput(t, "02:10", "consume", "forwarded", "--brokers", addr)
+	produceTo(t, addr, "views", 1, itemOf("ann", "c", 0, "01T00:10"), itemOf("ann", "d", 0, "01T00:20"))
+	untilOutput(t, "00:20", "consume", "forwarded", "--brokers", addr)
+	// Ann's state exceeds 256 bytes, and her timer is due after the kill. Bob's is due in a century.
+	produceTo(t, addr, "orders", 0, itemOf("ann", strings.Repeat("long ", 60), 0, ""), itemOf("ann", "tea", 30, ""))
+	produceTo(t, addr, "orders", 0, itemOf("bob", "cake", 100*365*24*3600, ""), itemOf("cyd", "jam", 1, ""))
+	untilOutput(t, "jam", "consume", "stream.untimed", "--brokers", addr)
+	killWriter()
+	killRouter()
+	if rows := currentRows(t, addr, "stream.untimed"); len(rows) != 1 {
+		t.Fatalf("a timer has fired before the kill: %s", rows)
+	}
+	millrace(t, "", "config", "set", "topic/stream.untimed", "retention.ms=-1", "--brokers", addr).want(t, 0)
+	killNode()
+	pack(t, dir, filepath.Join(r.dir, "unread.tar.gz"))
 }
 
 // deleteAndRestore brings a topic back from a backup that has all its records.

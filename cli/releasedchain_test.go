@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/operators/typed"
 )
 
-// withTrail is the variable that makes the program register the Go operator of chain.yaml.
+// withTrail is the variable that makes the program register the Go operators of chain.yaml and unread.yaml.
 const withTrail = "MILLRACE_TEST_TRAIL"
 
 func init() {

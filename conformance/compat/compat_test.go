@@ -21,7 +21,7 @@ const (
 )
 
 // releases has the commit of each release.
-var releases = []string{"ce40516", "01e7e26", "a2684968", "90e5ba2f", "a31245e9"}
+var releases = []string{"ce40516", "01e7e26", "a2684968", "90e5ba2f", "a31245e9", "c3066ce2"}
 
 func TestMain(m *testing.M) { rig.Main(m) }
 
