@@ -22,6 +22,9 @@ func (s *Shard) CommitIfNeeded(ctx context.Context, acks *dataflow.Acks) error {
 		s.ledgers.finalize() // they may have been written without a change
 		return nil
 	}
+	if err := s.confirmPartitions(ctx); err != nil {
+		return err
+	}
 	if err := s.Commits.Commit(ctx, commit.Epoch{Acks: acks}); err != nil {
 		return err
 	}

@@ -47,12 +47,13 @@ func (s *Shard) Run(ctx context.Context) error {
 	if s.Suspended() && !s.Distributed() {
 		return ErrCut
 	}
-	looked := time.Now()
 	defer s.peers.Stop()
 	ex, splits, err := s.newExecution(ctx)
 	if err != nil {
 		return err
 	}
+	s.discovery = newDiscovery(s.Plan, splits)
+	defer func() { s.discovery = discovery{} }()
 	s.Reads.Open(s.Index, ex.Readers(), s.Last.Number.Load, s.lease.Doubtful)
 	defer s.Reads.Close(s.Index)
 	ex.Run()
@@ -66,10 +67,10 @@ func (s *Shard) Run(ctx context.Context) error {
 		if !s.Distributed() && !s.Unfinished() && s.redriver.requested() {
 			return errors.Join(errRedriveAsked, ex.Stop())
 		}
-		if s.Unfinished() || time.Since(looked) < s.Plan.DiscoverEvery() {
+		if s.Unfinished() || time.Since(s.discovery.looked) < s.Plan.DiscoverEvery() {
 			continue
 		}
-		looked = time.Now()
+		s.discovery.looked = time.Now()
 		switch err := s.lookAround(ctx, splits); {
 		case s.Distributed() && (errors.Is(err, errSplitsChanged) || errors.Is(err, errTargetRecreated)):
 			s.cuts.needed = true

@@ -44,7 +44,7 @@ type cuts struct {
 	refusal    string    // as it was reported
 	allowed    int       // the shards whose transactional IDs are known to be allowed
 
-	readsNothing bool // see Shard.DrainAfter
+	readsNothing bool // before the cut; see Shard.DrainAfter and Shard.share
 }
 
 func (s *Shard) leaving() bool { return wait.Ready(s.group.Leaving()) }

@@ -133,7 +133,7 @@ func (s *Shard) StayAlone() {
 	}
 }
 
-// share returns the splits that the layout gives to this shard. Those that it gives to none need a cut.
+// share returns the splits that the layout gives to this shard. A split that it gives to none needs a cut.
 func (s *Shard) share(listed Splits) Splits {
 	if !s.Distributed() {
 		return listed
@@ -142,7 +142,9 @@ func (s *Shard) share(listed Splits) Splits {
 	for n, splits := range listed {
 		own[n] = slices.DeleteFunc(slices.Clone(splits), func(split connectors.Split) bool {
 			reader := s.readerOf(n, split)
-			s.cuts.needed = s.cuts.needed || reader < 0
+			if reader < 0 { // the watermarks must wait for it
+				s.cuts.needed, s.cuts.readsNothing = true, true
+			}
 			return reader != s.Index
 		})
 	}

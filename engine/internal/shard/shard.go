@@ -106,6 +106,7 @@ type Shard struct {
 	reached    map[*dsl.Node]dataflow.Reached // by the operators of a backfill
 
 	open         openEpoch
+	discovery    discovery
 	budget       commit.Budget
 	pacer        *fetchpace.Pacer
 	firstAttempt firstAttempt

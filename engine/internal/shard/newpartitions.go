@@ -1,0 +1,68 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/log/client"
+)
+
+// Producers use a new partition at once, and it starts at the committed watermark of the others. So no watermark
+// may commit that was reached after the partition was added. An epoch therefore counts its topics' partitions after
+// it has read its rows, and before it commits. If there are more, it is aborted, and runs again with them.
+//
+// A pipeline without input commits next to nothing, so this costs it next to nothing.
+
+// discovery is what an execution knows of its sources' splits.
+type discovery struct {
+	looked    time.Time // when it last listed all splits
+	confirmed Splits    // the partitions that each commit confirms
+}
+
+// newDiscovery returns the discovery of an execution that has listed its splits.
+func newDiscovery(p *plan.Plan, listed Splits) discovery {
+	d := discovery{looked: time.Now(), confirmed: Splits{}}
+	usesTime := func(n *dsl.Node) bool { return n.EventTime != nil || n.Op != nil && n.Op.ReadsClock }
+	if !slices.ContainsFunc(p.Graph.Nodes, usesTime) {
+		return d
+	}
+	for n, splits := range listed {
+		if p.SourceTopic(n) != "" && !plan.HasIntake(n) && !n.Source.Bounded {
+			d.confirmed[n] = splits
+		}
+	}
+	return d
+}
+
+// confirmPartitions returns errSplitsChanged if the open epoch must not commit, because a topic has new partitions.
+func (s *Shard) confirmPartitions(ctx context.Context) error {
+	for n, known := range s.discovery.confirmed {
+		switch grown, err := s.hasGrown(ctx, n, len(known)); {
+		case err != nil:
+			return fmt.Errorf("source %s: look for new partitions: %w", n.Name, err)
+		case grown && s.AtLeastOnce: // an abort would repeat the epoch's results, so the search follows its commit
+			s.discovery.looked = time.Time{}
+		case grown:
+			return errSplitsChanged
+		}
+	}
+	return nil
+}
+
+// hasGrown reports whether the source of a topic has more splits than are known.
+func (s *Shard) hasGrown(ctx context.Context, source *dsl.Node, known int) (bool, error) {
+	t, err := s.Client.DescribeTopic(ctx, s.Plan.SourceTopic(source))
+	if errors.Is(err, client.ErrUnknownTopic) { // its readers report that
+		return false, nil
+	}
+	if err != nil || len(t.Partitions) <= known {
+		return false, err
+	}
+	splits, err := s.Sources[source].Splits(ctx) // a program's own source can leave partitions out
+	return len(splits) > known, err
+}
