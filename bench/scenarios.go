@@ -47,6 +47,7 @@ var otherScenarios = []scenario{
 	{"sync", syncRounds},
 	{"idle", idle},
 	{"folder_idle", idleFolder},
+	{"discovery", discovery},
 	{"many_files", manyFiles},
 	{"restart", restarts},
 	{"partitions", manyPartitions},
