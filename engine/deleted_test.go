@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -106,6 +107,69 @@ func TestARewindThatAnotherHasReplacedSaysSo(t *testing.T) {
 		}
 		if o := s.expectState(StatusStopped); o.Pause != nil {
 			t.Errorf("%+v", o.Pause)
+		}
+	})
+}
+
+// A writer was restarted after its topic had been deleted, and created it again, with one partition for four. The
+// import of the topic's backup was then refused.
+func TestAStreamsDeletedTopicIsNotCreatedAgain(t *testing.T) {
+	const writer = "pipeline: p\nsources: {s: {topic: in, schema: {v: int64}}}\nsinks: {out: {from: s, topic: out}}"
+	for name, test := range map[string]struct {
+		remedy func(*site)
+		file   string
+		want   []string
+	}{
+		"created": {func(s *site) {
+			s.must(s.client.CreateTopics(s.t.Context(), client.TopicSpec{Name: "out", Partitions: 4}))
+		}, writer, []string{`{"v":2}`}},
+		"pipeline deleted": {func(s *site) { s.deletePipeline() }, writer, []string{`{"v":1}`, `{"v":2}`}},
+		"sink moved, and back": {func(s *site) {
+			w := s.start(strings.Replace(writer, "topic: out", "topic: other", 1), Options{})
+			s.await(w, StatusRunning)
+			s.must(w.stop())
+		}, writer, []string{`{"v":2}`}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(t *testing.T, s *site) {
+				w := s.start(writer, Options{})
+				s.add(1)
+				time.Sleep(5 * time.Second)
+				s.must(w.stop())
+				s.must(s.client.DeleteTopics(t.Context(), "out"))
+				if err := s.start(writer, Options{}).wait(); err == nil || !strings.Contains(err.Error(), "`millrace topic create out`") {
+					t.Fatal(err)
+				}
+				if _, err := s.client.DescribeTopic(t.Context(), "out"); !errors.Is(err, client.ErrUnknownTopic) {
+					t.Fatalf("the topic is back: %v", err)
+				}
+				test.remedy(s)
+				s.start(test.file, Options{})
+				s.add(2)
+				time.Sleep(5 * time.Second)
+				s.expectNow(test.want...)
+			})
+		})
+	}
+}
+
+func TestATopicDeletedUnderItsWriterAndReaderStaysDeleted(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		const file = "pipeline: %s\nsources: {s: {topic: %s, schema: {v: int64}}}\nsinks: {out: {from: s, topic: %s}}"
+		files := []string{fmt.Sprintf(file, "p", "in", "middle"), fmt.Sprintf(file, "reader", "middle", "out")}
+		workers := []*worker{s.start(files[0], Options{}), s.start(files[1], Options{})}
+		s.add(1)
+		time.Sleep(5 * time.Second)
+		s.must(s.client.DeleteTopics(t.Context(), "middle"))
+		s.add(2)
+		time.Sleep(5 * time.Minute)
+		for i, w := range workers {
+			if first, again := w.wait(), s.start(files[i], Options{}).wait(); first == nil || again == nil {
+				t.Errorf("%s\nhas ended with %v, and then with %v", files[i], first, again)
+			}
+		}
+		if _, err := s.client.DescribeTopic(t.Context(), "middle"); !errors.Is(err, client.ErrUnknownTopic) {
+			t.Errorf("the topic is back: %v", err)
 		}
 	})
 }

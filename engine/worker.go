@@ -156,7 +156,7 @@ func (w *groupMembership) prepare(ctx context.Context) error {
 		if err := w.stopIfDeleted(ctx); err != nil {
 			return err
 		}
-		return s.CreateTopics(ctx)
+		return w.createTopics(ctx)
 	}
 	if err := w.heed(ctx, w.reporter.Refresh); err != nil { // a holder may be changing what is checked next
 		return err
@@ -168,7 +168,7 @@ func (w *groupMembership) prepare(ctx context.Context) error {
 	if err != nil && !errors.Is(err, upgrade.ErrNewlyBroken) {
 		return err
 	}
-	if err := s.CreateTopics(ctx); err != nil {
+	if err := w.createTopics(ctx); err != nil {
 		return err
 	}
 	if _, err := s.Discover(ctx); err != nil {
@@ -179,6 +179,14 @@ func (w *groupMembership) prepare(ctx context.Context) error {
 	}
 	w.join()
 	return nil
+}
+
+// createTopics creates the missing topics, but no stream's topic a second time.
+func (w *groupMembership) createTopics(ctx context.Context) error {
+	if err := w.shard.Log.CheckStreamTopics(ctx); err != nil {
+		return err
+	}
+	return w.shard.CreateTopics(ctx)
 }
 
 // join enters the group, and begins to follow it.
