@@ -20,6 +20,10 @@ import (
 // blameRows late rows behind one watermark suggest that a misdated row has set it, even if most rows are in time.
 const blameRows = 100
 
+// misdatedBy is how far a watermark must have jumped past the late rows before its row is suspect. Plain disorder
+// leaves hardly a gap, and a max_ahead that small would fail good rows.
+const misdatedBy = time.Minute
+
 // lateRows counts the late rows of one chain, each once however many operators refuse it. In a split's chain it
 // also finds the row that has moved the watermark past the most of them.
 type lateRows struct {
@@ -192,15 +196,18 @@ func (l *lateRows) explain() string {
 		cause = "a row of an earlier run, or the time that the source was idle, moved event time to " + dated
 	}
 	gap := time.Duration(min(m.time-m.newest, int64(time.Duration(1<<62)/time.Microsecond))) * time.Microsecond
-	limit := min(time.Hour, max((gap/2).Truncate(time.Second), time.Millisecond))
-	remedy := fmt.Sprintf("set `max_ahead: %s` in event_time and add a sink with `from: errors` for such rows; if the pipeline keeps its state, then", spec.DurationText(limit))
-	if set := l.head.EventTime.MaxAhead; set > 0 && set <= limit {
-		remedy = "it may have passed max_ahead because no row followed it yet; to judge it again and count the late rows,"
-	}
 	unsorted := "raise out_of_order"
 	if connectors.LogTopic(l.head.Source) != "" {
 		unsorted += ", or set event_time in the pipeline that writes the topic, if one does"
 	}
-	return fmt.Sprintf("%s. If the rows are not sorted, %s. If that row is misdated, %s run %s",
-		cause, unsorted, remedy, shell.Rewind(cmp.Or(l.file, "FILE"), "earliest"))
+	rewind := shell.Rewind(cmp.Or(l.file, "FILE"), "earliest")
+	if gap-l.head.EventTime.OutOfOrder < misdatedBy {
+		return fmt.Sprintf("%s. The rows are not sorted: %s; to count the late rows, then run %s", cause, unsorted, rewind)
+	}
+	limit := min(time.Hour, (gap / 2).Truncate(time.Second))
+	remedy := fmt.Sprintf("set `max_ahead: %s` in event_time and add a sink with `from: errors` for such rows; if the pipeline keeps its state, then", spec.DurationText(limit))
+	if set := l.head.EventTime.MaxAhead; set > 0 && set <= limit {
+		remedy = "it may have passed max_ahead because no row followed it yet; to judge it again and count the late rows,"
+	}
+	return fmt.Sprintf("%s. If the rows are not sorted, %s. If that row is misdated, %s run %s", cause, unsorted, remedy, rewind)
 }
