@@ -139,3 +139,32 @@ sinks: {out: {from: rows, topic: ticks}}`, idle), Options{})
 		})
 	}
 }
+
+// Behind a paused writer the status advised on_silence: advance, which loses the rows that the writer still has.
+func TestASilentSourceNamesItsWriter(t *testing.T) {
+	inSpreadSite(t, func(t *testing.T, s *spreadSite) {
+		s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "ticks", Partitions: 1}))
+		const writer = `
+pipeline: first
+sources: {rows: {topic: events, schema: {at: timestamp(s)}, event_time: {field: at, idle: 1s, on_silence: wait}}}
+sinks: {out: {from: rows, topic: ticks}}`
+		first := s.start(writer, Options{})
+		w := s.start(strings.Replace(heldFile, "SETTINGS", "idle: 1s, on_silence: wait", 1), Options{})
+		p := s.client.NewProducer(client.ProducerOptions{})
+		defer p.Close()
+		tick := func(second int64) {
+			s.must(p.Append("events", 0, time.Now().UnixMilli(), nil, fmt.Appendf(nil, `{"at":%d}`, virtualStart.Unix()+second)))
+			s.must(p.Flush(t.Context()))
+			time.Sleep(40 * time.Second)
+		}
+		tick(1)
+		s.must(first.stop())
+		tick(21)
+		if got := w.Stats().Delays; len(got) != 1 || got[0].Writer != "first" || !strings.HasPrefix(got[0].Fix, "pipeline first writes its topic: resume or start") {
+			t.Errorf("delays: %+v", got)
+		}
+		s.start(writer, Options{})
+		time.Sleep(10 * time.Second)
+		s.expectNow(`{"window_start":"2026-01-01T00:00:00Z","window_end":"2026-01-01T00:00:20Z","n":1}`)
+	})
+}

@@ -35,11 +35,12 @@ var (
 	_ connector.ProvisionalSink = (*sink)(nil)
 	_ connector.WatermarkSink   = (*sink)(nil)
 
-	_ connectors.LagReporter     = (*source)(nil)
-	_ connectors.Replayer        = (*source)(nil)
-	_ connector.Beginner         = (*source)(nil)
-	_ connector.RedecodingSource = (*source)(nil)
-	_ connector.WatermarkSource  = (*source)(nil)
+	_ connectors.LagReporter        = (*source)(nil)
+	_ connector.TransactionReporter = (*source)(nil)
+	_ connectors.Replayer           = (*source)(nil)
+	_ connector.Beginner            = (*source)(nil)
+	_ connector.RedecodingSource    = (*source)(nil)
+	_ connector.WatermarkSource     = (*source)(nil)
 
 	_ connectors.LookaheadReader = splitReader{}
 	_ connector.ForwardingReader = splitReader{}

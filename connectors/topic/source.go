@@ -39,6 +39,8 @@ type source struct {
 	env        connectors.Env
 	partitions atomic.Int32
 
+	transactions openTransactions // only Lag changes them
+
 	bounded bool
 	within  Range
 	ends    atomic.Pointer[map[int32]int64] // by partition; see end
@@ -172,40 +174,6 @@ func (s *source) offset(ctx context.Context, tp client.TopicPartition, pos []byt
 		return 0, fmt.Errorf("find where to start in %s: %w", tp, err)
 	}
 	return found[tp], nil
-}
-
-// Lag implements connectors.LagReporter. Like a consumer group's lag it is a difference of offsets,
-// so it includes transaction markers and records that compaction has removed.
-func (s *source) Lag(ctx context.Context, positions map[connectors.Split][]byte) (map[connectors.Split]int64, error) {
-	var all, unread []client.TopicPartition
-	for split, pos := range positions {
-		tp := client.TopicPartition{Topic: s.topic, Partition: split.Partition}
-		all = append(all, tp)
-		if len(pos) != 8 {
-			unread = append(unread, tp)
-		}
-	}
-	starts, err := s.client.ListOffsets(ctx, s.start.spec(), unread...)
-	if err != nil {
-		return nil, err
-	}
-	ends, err := s.client.ListOffsets(ctx, client.LastStable, all...)
-	if err != nil {
-		return nil, err
-	}
-	lag := make(map[connectors.Split]int64, len(positions))
-	for split, pos := range positions {
-		tp := client.TopicPartition{Topic: s.topic, Partition: split.Partition}
-		at := starts[tp]
-		if len(pos) == 8 {
-			at = int64(binary.BigEndian.Uint64(pos))
-		}
-		if until := s.ends.Load(); until != nil {
-			ends[tp] = (*until)[tp.Partition]
-		}
-		lag[split] = max(0, ends[tp]-at)
-	}
-	return lag, nil
 }
 
 func (s start) spec() client.OffsetSpec {

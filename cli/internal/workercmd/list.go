@@ -134,7 +134,7 @@ func shortError(p pipeview.Pipeline) string {
 		text += "…"
 	}
 	if e.Refused {
-		text = "a new version was refused: " + text
+		text = "a new worker or version could not start: " + text
 	}
 	if errorIsPast(p) {
 		return "past, " + age(e.At) + " ago: " + text

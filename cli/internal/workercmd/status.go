@@ -179,7 +179,7 @@ func stateNotes(p pipeview.Pipeline) (lines []string) {
 	if e := p.LastError; e != nil {
 		what := "last error"
 		if e.Refused {
-			what = "a new version was refused"
+			what = "a new worker or version could not start"
 		} else if errorIsPast(p) {
 			what = "past error"
 		}

@@ -48,6 +48,15 @@ func TestProblemsAreGroupedAndRanked(t *testing.T) {
 	}
 }
 
+func TestALagNamesItsOpenTransaction(t *testing.T) {
+	r, p := &Report{Checked: noon, Pipelines: map[string]int{}}, behind("p", 61)
+	p.Delays = []pipeview.Delay{{Cause: "quiet", Text: "a quiet partition"}, {Cause: "transaction", Text: "an open transaction"}}
+	r.checkPipeline(p)
+	if want := "500 records wait, the oldest for 1m1s\nan open transaction"; len(r.Problems) != 1 || r.Problems[0].Cause != want {
+		t.Errorf("the problems are %+v", r.Problems)
+	}
+}
+
 func TestSinceOutlastsThePage(t *testing.T) {
 	var m memory
 	look := func(who string, after time.Duration, answered bool, problems ...Problem) []Problem {

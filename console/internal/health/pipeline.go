@@ -36,7 +36,7 @@ func (r *Report) checkPipeline(p pipeview.Pipeline) {
 		})
 	}
 	if e := p.LastError; e != nil && e.Refused {
-		add(refused, "A new version of pipeline %s was refused", e.Text, e.At)
+		add(refused, "A new worker or version of pipeline %s could not start", e.Text, e.At)
 	}
 	switch {
 	case p.State == engine.StatusFailed:
@@ -51,7 +51,7 @@ func (r *Report) checkPipeline(p pipeview.Pipeline) {
 	case p.LagSeconds != nil && *p.LagSeconds >= maxLag.Seconds() && p.LagRows != nil:
 		title, trend := lagTrend(p.History)
 		age := time.Duration(*p.LagSeconds) * time.Second
-		add(lagging, title, fmt.Sprintf("%d records wait, the oldest for %v%s", *p.LagRows, age, trend), before(r.Checked, *p.LagSeconds))
+		add(lagging, title, fmt.Sprintf("%d records wait, the oldest for %v%s%s", *p.LagRows, age, trend, openTransactions(p)), before(r.Checked, *p.LagSeconds))
 	}
 	if len(p.Suspended) > 0 {
 		add(suspended, "Pipeline %s has suspended tables", suspensions(p), time.Time{})
@@ -66,6 +66,16 @@ func (r *Report) checkPipeline(p pipeview.Pipeline) {
 	case p.State == engine.StatusPaused:
 		r.Paused = append(r.Paused, Paused{Name: p.Name, Since: p.Since})
 	}
+}
+
+// openTransactions returns a further line for each source that waits behind one.
+func openTransactions(p pipeview.Pipeline) (lines string) {
+	for _, d := range p.Delays {
+		if d.Cause == "transaction" {
+			lines += "\n" + d.Text
+		}
+	}
+	return lines
 }
 
 // suspensions returns a line for each suspended table.

@@ -32,6 +32,9 @@ func (s *splitTask) reportFront(acks *Acks, writer string) {
 	}
 	front := monitor.SourceFront{Idle: t.Idle, Waits: t.Waits, Topic: connectors.LogTopic(s.node.Source) != "", Newest: s.lastRow.watermark, LastRow: s.lastRow.at}
 	front.Newest = max(front.Newest, eventtime.Sub(s.clock.maxEvent, s.clock.outOfOrder)) // a writer can hold the watermark below that
+	if s.clock.hold != nil {
+		front.Writer = s.clock.hold.writer.Pipeline
+	}
 	if s.shared != nil {
 		s.shared.addSplits(&front)
 	} else {

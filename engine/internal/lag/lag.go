@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/wait"
 )
 
@@ -48,6 +49,7 @@ type Meter struct {
 	known   bool
 	rows    int64
 	age     time.Duration
+	open    connector.OpenTransaction
 }
 
 // NewMeter returns a meter whose lag is unknown.
@@ -115,6 +117,16 @@ func (m *Meter) Lag() (rows int64, age time.Duration, known bool) {
 	return m.rows, m.age, true
 }
 
+// OpenTransaction returns the transaction that the records wait for, as last measured, or the zero value.
+func (m *Meter) OpenTransaction() connector.OpenTransaction {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.known {
+		return connector.OpenTransaction{}
+	}
+	return m.open
+}
+
 func (m *Meter) measure(ctx context.Context) (tried bool, err error) {
 	m.asking <- struct{}{}
 	defer func() { <-m.asking }()
@@ -142,6 +154,9 @@ func (m *Meter) measure(ctx context.Context) (tried bool, err error) {
 	m.age = 0
 	if !m.known {
 		return true, err
+	}
+	if r, tells := m.source.(connector.TransactionReporter); tells {
+		m.open = r.OpenTransaction()
 	}
 	for s, p := range splits {
 		if waiting[s] <= 0 {

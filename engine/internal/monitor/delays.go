@@ -21,9 +21,9 @@ const (
 type Delay struct {
 	Source    string
 	Partition string // or file; "" if the whole source is silent
-	Operator  string // whose result has waited longest
-	Cause     string // "quiet", "idle", "older", "backlog", "silent" or "writer"
-	Writer    string // the pipeline, if that is the cause
+	Operator  string // whose result has waited longest; "" if only input waits, behind a transaction
+	Cause     string // "quiet", "idle", "older", "backlog", "silent", "writer" or "transaction"
+	Writer    string // the pipeline, if that is the cause or writes the silent source
 	For       time.Duration
 	Reason    string // what they wait for, in words
 	Fix       string // what ends it
@@ -35,6 +35,14 @@ func (f Fronts) delays(now time.Time) (all []Delay) {
 		if d := f.Sources[n.Source].delay(n, f.overdue(n.Operator, now), now); d.For >= shortestDelay {
 			all = append(all, d)
 		}
+	}
+	for source, t := range f.Transactions {
+		d := transactionDelay(source, t, now)
+		ofSource := func(other Delay) bool { return other.Source == source }
+		if i := slices.IndexFunc(all, ofSource); i >= 0 {
+			d.Operator = all[i].Operator
+		}
+		all = append(slices.DeleteFunc(all, ofSource), d) // the partition only seems to have a backlog
 	}
 	slices.SortStableFunc(all, func(a, b Delay) int { return cmp.Or(cmp.Compare(a.Source, b.Source), cmp.Compare(b.For, a.For)) })
 	return slices.CompactFunc(all, func(a, b Delay) bool { return a.Source == b.Source })
@@ -82,6 +90,9 @@ func (s SourceFront) delay(n Need, overdue time.Duration, now time.Time) Delay {
 		d.Partition = ""
 		d.Reason = fmt.Sprintf("source %s, which has had no rows for %v", n.Source, silent.Round(time.Second))
 		d.Fix = s.silenceFix()
+		if d.Writer = s.Writer; d.Writer != "" {
+			d.Fix = fmt.Sprintf("pipeline %s writes its topic: resume or start that pipeline if it is paused or stopped; if it runs and has no input either, %s", d.Writer, d.Fix)
+		}
 	case idle:
 		d.Cause, d.For = "idle", min(overdue, s.Idle)
 		d.Reason = name + ", which is idle and trails the others"

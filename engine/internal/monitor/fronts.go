@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 // Fronts is what some shards know of the results that wait for a watermark, and of the splits that make it.
@@ -13,6 +15,8 @@ import (
 type Fronts struct {
 	Needs   []Need                 `json:"needs,omitempty"`
 	Sources map[string]SourceFront `json:"sources,omitempty"`
+	// Transactions holds, by source, the oldest open transaction that keeps it from reading on.
+	Transactions map[string]connector.OpenTransaction `json:"transactions,omitempty"`
 }
 
 // Need is the watermark that a source must reach for an operator's next result.
@@ -28,6 +32,8 @@ type SourceFront struct {
 	Idle  time.Duration `json:"idle_ns,omitzero"` // as in dsl.EventTime
 	Waits bool          `json:"waits,omitzero"`   // likewise
 	Topic bool          `json:"topic,omitzero"`   // its splits are partitions
+
+	Writer string `json:"writer,omitzero"` // a pipeline whose watermark it has read
 
 	Newest  int64     `json:"newest"` // the highest watermark that a row alone would cause
 	LastRow time.Time `json:"last_row"`
@@ -53,6 +59,7 @@ func (f *Fronts) Add(source string, s SourceFront) {
 	}
 	if o, known := f.Sources[source]; known {
 		s.Newest = max(s.Newest, o.Newest)
+		s.Writer = max(s.Writer, o.Writer)
 		if o.LastRow.After(s.LastRow) {
 			s.LastRow = o.LastRow
 		}
@@ -81,7 +88,10 @@ func (s SplitFront) below(watermark int64) bool { return s.ID != "" && s.Waterma
 
 // with returns the fronts of both sets of shards.
 func (f Fronts) with(o Fronts) Fronts {
-	sum := Fronts{slices.Concat(f.Needs, o.Needs), maps.Clone(f.Sources)}
+	sum := Fronts{slices.Concat(f.Needs, o.Needs), maps.Clone(f.Sources), maps.Clone(f.Transactions)}
+	for name, t := range o.Transactions {
+		sum.addTransaction(name, t)
+	}
 	for name, s := range o.Sources {
 		sum.Add(name, s)
 	}
@@ -91,6 +101,7 @@ func (f Fronts) with(o Fronts) Fronts {
 // SetFronts publishes the fronts at a barrier, and dates their needs.
 func (p *Progress) SetFronts(f Fronts) {
 	was := p.fronts.Load()
+	f.Transactions = p.openTransactions()
 	for i := range f.Needs {
 		n := &f.Needs[i]
 		n.Since = time.Now()
@@ -100,7 +111,7 @@ func (p *Progress) SetFronts(f Fronts) {
 			}
 		}
 	}
-	if !slices.Equal(f.Needs, was.Needs) || !maps.Equal(f.Sources, was.Sources) {
+	if !slices.Equal(f.Needs, was.Needs) || !maps.Equal(f.Sources, was.Sources) || !maps.Equal(f.Transactions, was.Transactions) {
 		p.fronts.Store(&f)
 		p.FrontChanges.Add(1)
 	}
@@ -108,6 +119,9 @@ func (p *Progress) SetFronts(f Fronts) {
 
 // HasOtherCauses reports whether some fronts differ from the published ones in more than time would tell.
 func (p *Progress) HasOtherCauses(f Fronts) bool {
+	if !maps.Equal(p.openTransactions(), p.fronts.Load().Transactions) {
+		return true
+	}
 	return !maps.EqualFunc(f.Sources, p.fronts.Load().Sources, func(a, b SourceFront) bool {
 		return a.Slowest.Writer == b.Slowest.Writer && a.Slowest.Behind.IsZero() == b.Slowest.Behind.IsZero()
 	})

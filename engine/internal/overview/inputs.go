@@ -90,13 +90,18 @@ func (o *Observer) readEnds(ctx context.Context, c *client.Client, f *facts) err
 	if len(f.inputs) == 0 {
 		return nil
 	}
-	ends, err := c.ListOffsets(ctx, client.LastStable, slices.Collect(maps.Keys(f.inputs))...)
+	partitions := slices.Collect(maps.Keys(f.inputs))
+	ends, err := c.ListOffsets(ctx, client.HighWatermark, partitions...) // the records behind an open transaction wait too
+	var stable map[client.TopicPartition]int64
+	if err == nil && f.layout != nil {
+		stable, err = c.ListOffsets(ctx, client.LastStable, partitions...)
+	}
 	if errors.Is(err, client.ErrUnknownTopic) || errors.Is(err, client.ErrNotAuthorized) { // the former may be why the pipeline has failed
 		f.inputs = nil
 		return nil
 	}
 	for tp, in := range f.inputs {
-		in.end = ends[tp]
+		in.end, in.stable = ends[tp], stable[tp]
 		f.inputs[tp] = in
 	}
 	return err

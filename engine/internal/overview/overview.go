@@ -103,8 +103,8 @@ type facts struct {
 	board   statuslog.Board
 }
 
-// input is how far a partition has been committed.
-type input struct{ offset, end, watermark int64 }
+// input is how far a partition has been committed. Its last stable offset is only known with a layout.
+type input struct{ offset, stable, end, watermark int64 }
 
 type shardFacts struct {
 	epoch           uint64
@@ -160,14 +160,16 @@ func (f *facts) shard(k int) Shard {
 		}
 	}
 	s.StatePartitions, s.Lag.Known = len(state), len(f.inputs) > 0
+	overdue := known.report.Lag.Rows > 0 // a transaction that has just begun is no reason to commit
 	for tp, in := range f.inputs {
 		if f.layout == nil || f.layout.Reader(tp.Topic, tp.Partition) == k {
 			s.InputPartitions++
 			s.Lag.Rows += max(0, in.end-in.offset)
+			overdue = overdue || in.stable > in.offset
 			s.Watermark = earlier(s.Watermark, eventtime.Time(in.watermark))
 		}
 	}
-	if s.Lag.Rows > 0 && f.layout != nil {
+	if s.Lag.Rows > 0 && overdue && f.layout != nil {
 		s.Lag.Time = known.report.Lag.Time + max(0, f.now.Sub(known.committed)) // a shard that stands still reports nothing
 	}
 	return s

@@ -22,8 +22,8 @@ func threeShards(shards ...shardFacts) *facts {
 		now: now, shards: shards,
 		layout: &layout.Layout{Shards: 3, State: []int32{0, 0, 1, 2}, Input: map[string][]int32{"in": {0, 1, 1}}},
 		inputs: map[client.TopicPartition]input{
-			{Topic: "in"}: {10, 10, 9e6}, {Topic: "in", Partition: 1}: {10, 15, 7e6}, {Topic: "in", Partition: 2}: {10, 11, offsetmeta.NoWatermark},
-			{Topic: "p.intake.web"}: {1, 3, 8e6},
+			{Topic: "in"}: {10, 10, 10, 9e6}, {Topic: "in", Partition: 1}: {10, 15, 15, 7e6}, {Topic: "in", Partition: 2}: {10, 11, 11, offsetmeta.NoWatermark},
+			{Topic: "p.intake.web"}: {1, 3, 3, 8e6},
 		},
 		workers: []membership.Worker{
 			{Name: "a", Assigned: []int{0, 2}}, {Name: "b", Assigned: []int{1}, Follow: []int32{2}},

@@ -15,6 +15,7 @@
 //   - After it has listed the splits: [Forgetter].
 //   - When it gives the splits to tasks: [SharingSource]. While those tasks run: [LiveSource].
 //   - While the pipeline that writes a topic holds back the watermark: [WatermarkSource].
+//   - After it has measured the lag: [TransactionReporter].
 //   - To replay dead letters: [RedecodingSource].
 //   - When the worker becomes a standby: [StandbySource].
 //

@@ -91,7 +91,8 @@ export function reportNotices(pipeline) {
   if (!last?.text || (local && last.text === error)) return standing;
   const tone = state === "failed" ? "bad" : last.refused || state === "retrying" ? "warn" : "idle";
   const otherwise = tone === "idle" ? "An earlier error" : "Last error";
-  const what = state === "failed" ? "The pipeline failed" : last.refused ? "A new version was refused" : otherwise;
+  const unstarted = "A new worker or version could not start";
+  const what = state === "failed" ? "The pipeline failed" : last.refused ? unstarted : otherwise;
   return [
     ...standing,
     notice(
