@@ -10,6 +10,7 @@ tests:
       - {series: 'millrace_pipeline_failed_rows_total{pipeline="healthy", kind="source", node="in"}', values: 0+1x30}
       - {series: 'millrace_pipeline_late_rows_total{pipeline="healthy", kind="source", node="in"}', values: 0+1x30}
       - {series: 'millrace_pipeline_watermark_timestamp_seconds{pipeline="healthy", kind="source", node="in"}', values: 0+60x30}
+      - {series: 'millrace_pipeline_watermark_lag_seconds{pipeline="healthy", kind="source", node="in"}', values: '-2+0x30'}
       - {series: 'millrace_pipeline_status{pipeline="healthy", status="running"}', values: 1+0x30}
       - {series: 'millrace_pipeline_epoch{pipeline="idle"}', values: 0+0x30}
       - {series: 'millrace_pipeline_lag_rows{pipeline="idle", kind="source", node="in"}', values: 0+0x30}
@@ -26,6 +27,7 @@ tests:
       - {series: 'millrace_pipeline_failed_rows_total{pipeline="sick", kind="source", node="in"}', values: 0+50x30}
       - {series: 'millrace_pipeline_late_rows_total{pipeline="sick", kind="source", node="in"}', values: 0+50x30}
       - {series: 'millrace_pipeline_watermark_timestamp_seconds{pipeline="sick", kind="source", node="in"}', values: 0+0x30}
+      - {series: 'millrace_pipeline_watermark_lag_seconds{pipeline="sick", kind="source", node="in"}', values: '-3600+60x30'}
       - {series: 'millrace_pipeline_status{pipeline="sick", status="running"}', values: 1+0x30}
       - {series: 'millrace_pipeline_status{pipeline="sick", status="failed"}', values: 1+0x30}
       - {series: 'millrace_pipeline_status{pipeline="sick", status="retrying"}', values: 1+0x30}
@@ -41,6 +43,7 @@ tests:
           - {labels: '{alertname="MillracePipelineStalled", pipeline="sick"}', value: 1}
           - {labels: '{alertname="MillracePipelineLagGrows", pipeline="sick"}', value: 1}
           - {labels: '{alertname="MillracePipelineWatermarkStuck", pipeline="sick"}', value: 1}
+          - {labels: '{alertname="MillracePipelineWatermarkAhead", pipeline="sick"}', value: 1}
           - {labels: '{alertname="MillracePipelineRowsFail", pipeline="sick"}', value: 1}
           - {labels: '{alertname="MillracePipelineRowsLate", pipeline="sick"}', value: 1}
           - {labels: '{alertname="MillracePipelineSlowCommits", pipeline="sick"}', value: 1}

@@ -168,7 +168,7 @@ groups:
           and on (instance, pipeline) millrace_pipeline_status{status="running"} == 1
         for: 5m
         annotations:
-          summary: "{{ $labels.pipeline }} has input waiting but commits nothing: its console shows which node is busy"
+          summary: "{{ $labels.pipeline }} has input waiting but commits nothing: millrace pipeline status names an open transaction, and its console shows which node is busy"
       - alert: MillracePipelineLagGrows
         expr: >-
           millrace_pipeline_lag_seconds > 60 and deriv(millrace_pipeline_lag_seconds[10m]) > 0
@@ -181,6 +181,11 @@ groups:
         for: 10m
         annotations:
           summary: "{{ $labels.node }} of {{ $labels.pipeline }} reads rows but its watermark stands still, so no window closes: millrace pipeline status names the cause"
+      - alert: MillracePipelineWatermarkAhead
+        expr: millrace_pipeline_watermark_lag_seconds{kind="source"} < -60
+        for: 1m
+        annotations:
+          summary: "the watermark of {{ $labels.node }} of {{ $labels.pipeline }} is ahead of the clock, so rows with the right time are late: check the producers' clocks, and set event_time.max_ahead"
       - alert: MillracePipelineRowsFail
         expr: rate(millrace_pipeline_failed_rows_total[5m]) / rate(millrace_pipeline_rows_in_total[5m]) > 0.01
         for: 10m
