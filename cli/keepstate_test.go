@@ -248,7 +248,7 @@ func (r release) keepChain(t *testing.T) {
 	untilOutput(t, "clocks", "consume", "behind.splits", "--format", `%k\n`, "--brokers", addr)
 	workers[2].stop(t)
 	kill()
-	r.deleteAndRestore(t, addr, tier, "orders")
+	r.deleteAndRestore(t, addr, tier, "orders", func() {})
 	killNode()
 	pack(t, dir, filepath.Join(r.dir, "chain.tar.gz"))
 }
@@ -285,12 +285,13 @@ func (r release) keepUnread(t *testing.T) {
 	pack(t, dir, filepath.Join(r.dir, "unread.tar.gz"))
 }
 
-// deleteAndRestore brings a topic back from a backup that has all its records.
-func (r release) deleteAndRestore(t *testing.T, addr, tier, topic string) {
+// deleteAndRestore brings a topic back from a backup that has all its records. It calls meanwhile while the topic is gone.
+func (r release) deleteAndRestore(t *testing.T, addr, tier, topic string, meanwhile func()) {
 	dir, source := t.TempDir(), ownAddress(t)
 	millrace(t, "", "config", "set", "broker", "backup.interval.ms=3600000", "--brokers", addr).want(t, 0)
 	untilOutput(t, "restored the backup", "cluster", "restore", "--data", dir, "--tier", tier, "--tier-read-only", "--topic", topic, "--yes")
 	millrace(t, "", "topic", "delete", topic, "--brokers", addr).want(t, 0)
+	meanwhile()
 	drill, kill := r.start(t, dir, "server", "--data", ".", "--listen", source, "--registry-listen", "none", "--tier", tier, "--tier-read-only")
 	defer kill()
 	drill.until(t, "listening on")
