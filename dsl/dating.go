@@ -25,6 +25,7 @@ type Dating struct {
 	times    map[string]timeRole // all columns that show a time, copies included
 	redated  bool                // the rows have had another event time since
 	anyOrder bool                // an operator has stored the rows, and can emit them at any later time
+	moved    bool                // the columns no longer show the time by which the rows follow the watermark
 }
 
 // timeRole is the time that a column shows.
@@ -54,6 +55,24 @@ func (d Dating) Bound(t int64) (column string, from int64, exact bool) {
 		return d.Start, d.Windows[0].Op.Timing.FirstStart(t), true
 	}
 	return d.Start, t, false
+}
+
+// InOrder returns the columns for which the rows' watermark holds, apart from a constant shift: one with the event
+// time or the window's end, and one with the start of windows that all have one length. Either can be "".
+func (d Dating) InOrder() (time, start string) {
+	if d.moved {
+		return "", ""
+	}
+	if len(d.Windows) == 1 && haveOneLength(d.Windows[0].Op.Timing) {
+		start = d.Start
+	}
+	return cmp.Or(d.End, d.event), start
+}
+
+// haveOneLength reports whether a window in February of a common year is as long as any can be.
+func haveOneLength(t *operators.Timing) bool {
+	const february1970 = 40 * 24 * 3600e6
+	return t.FirstStart != nil && t.FirstEnd(february1970)-t.FirstStart(february1970) == t.Reach
 }
 
 // column returns the column that dates a row best, or "".
@@ -110,6 +129,7 @@ func (d Dating) merged(e Dating) Dating {
 	d = d.withTimes(times, func(name string) string { return name })
 	d.Windows, d.Holder = union(d.Windows, e.Windows), nil
 	d.redated, d.anyOrder = true, d.anyOrder || e.anyOrder
+	d.moved = d.moved || e.moved
 	return d
 }
 
@@ -152,6 +172,7 @@ func (d Dating) through(n *Node, input int) Dating {
 	}
 	d.redated = d.Holder == nil || n.Verb == "top" && !windowOf(n)["of"].Set
 	d.anyOrder = d.anyOrder || !op.KeepsEventTime || op.EmitsChanges
+	d.moved = d.moved || !op.RisingTimes && timeInput(n) != input
 	return d
 }
 

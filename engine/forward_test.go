@@ -204,11 +204,11 @@ func TestForwardReplacesAWritersWatermark(t *testing.T) {
 		s.expectWhole("out", plain)
 		s.source += ", event_time: at"
 		s.deploy("", Options{})
-		s.sendWhole("wide", plain)
-		s.expectWhole("out", plain, plain)
-		s.sendWhole("wide", tagged)
-		if last := s.readWhole("out")[2]; !strings.Contains(last, sinkwatermark.Header+`"="p `) || strings.Contains(last, "upstream") {
-			t.Errorf("the record is %s", last)
+		for i, record := range []client.Message{plain, tagged} { // the sink merges partitions, so both need its own
+			s.sendWhole("wide", record)
+			if last := s.readWhole("out")[1+i]; !strings.Contains(last, sinkwatermark.Header+`"="p `) || strings.Contains(last, "upstream") {
+				t.Errorf("the record is %s", last)
+			}
 		}
 	})
 }

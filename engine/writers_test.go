@@ -95,9 +95,85 @@ func TestLateRowsNameARewoundWriter(t *testing.T) {
 		r := s.start(fmt.Sprintf("pipeline: p\n"+source+"operators: {o: {from: s, "+perMinute+"}}\nsinks: {out: {from: o, topic: out}}", "copy"), Options{})
 		time.Sleep(10 * time.Second)
 		s.must(Rewind(t.Context(), s.options(writer, Options{}), time.Time{}, PauseInfo{}))
-		s.expectLosses("s late 3")
+		s.expectLosses("s late 4")
 		if text := r.Stats().Losses[0].Text; !strings.Contains(text, "pipeline writer, which writes the topic, has gone back") {
 			t.Error(text)
 		}
 	})
+}
+
+// A reader follows its writer beyond its own rows, unless the rows that the writer drops say nothing of those that it keeps.
+func TestAReaderFollowsTheRowsThatItsWriterDrops(t *testing.T) {
+	writer := "pipeline: writer\nsources: {s: " + fmt.Sprintf(clicksSource, "clicks", "on_silence: wait") +
+		"}\noperators: {kept: {from: s, filter: v > 0}}\nsinks: {o: {from: kept, topic: in}}"
+	for name, c := range map[string]struct {
+		kept, dropped time.Duration // how far those rows are ahead
+		closed        int
+	}{
+		"in step":             {0, 0, 5},
+		"always delayed":      {-time.Hour, 0, 4},
+		"dropped as misdated": {0, 24 * time.Hour, 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(t *testing.T, s *site) {
+				s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "clicks", Partitions: 1}))
+				s.start(writer, Options{})
+				w := s.start(clicksFile("in", "on_silence: wait"), Options{})
+				s.click("clicks", 0, 0, 0)
+				for range 5 {
+					s.click("clicks", 0, 1, c.kept)
+					time.Sleep(5 * time.Second)
+					s.click("clicks", 0, 0, c.dropped)
+					time.Sleep(5 * time.Second)
+				}
+				s.expectSum(w, c.closed)
+			})
+		})
+	}
+}
+
+// A reader's out_of_order still covers what its writer cannot know.
+func TestAReaderKeepsItsOutOfOrder(t *testing.T) {
+	const writer = `pipeline: %s
+sources: {s: {topic: %[1]s, schema: {k: int64, v: int64, at: timestamp(ms)}, event_time: {field: at, on_silence: wait}}}
+operators:
+  once: {from: s, dedup: {by: [at], within: 1m}}
+  both: {from: once, set: {seen: 'at - duration("1s") * (v %% 2) * 20'}}
+sinks: {o: {from: both, topic: in}}`
+	for name, c := range map[string]struct {
+		column string
+		second bool // a second pipeline writes the topic, 20 s behind
+		waits  bool
+	}{
+		"nothing":          {"at", false, false},
+		"another column":   {"seen", false, true},
+		"another pipeline": {"at", true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(t *testing.T, s *site) {
+				for _, name := range []string{"first", "second"} {
+					s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: name, Partitions: 1}))
+					s.start(fmt.Sprintf(writer, name), Options{})
+				}
+				if c.second {
+					s.click("second", 0, 0, -21*time.Second)
+					s.click("second", 0, 0, -20*time.Second)
+					time.Sleep(time.Second)
+				}
+				file := strings.NewReplacer("at: timestamp(ms)", c.column+": timestamp(ms)", "field: at", "field: "+c.column, "out_of_order: 1s", "out_of_order: 30s")
+				w := s.start(file.Replace(clicksFile("in", "on_silence: wait")), Options{})
+				for i := range 40 {
+					s.click("first", 0, i%2, 0)
+					if c.second {
+						s.click("second", 0, 0, -20*time.Second)
+					}
+					time.Sleep(time.Second)
+				}
+				time.Sleep(5 * time.Second)
+				if closed, late := len(s.results()), w.Stats().Late; late > 0 || (closed < 38) != c.waits {
+					t.Errorf("%d windows have closed, with %d late rows", closed, late)
+				}
+			})
+		})
+	}
 }

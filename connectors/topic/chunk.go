@@ -20,12 +20,16 @@ type chunk struct {
 	messages [chunkRecords]client.Message
 	rows     [chunkRecords]int32         // of each message
 	tags     [chunkRecords]client.Header // likewise, if it is provisional
+	headers  []client.Header             // of the messages that each carry a watermark
 	text     []byte                      // their keys and values; never nil, which would make an empty value a tombstone
 }
 
 func (c *chunk) full() bool { return len(c.text) >= chunkBytes || c.n == chunkRecords }
 
-func (c *chunk) reset() { c.n, c.text = 0, c.text[:0] }
+func (c *chunk) reset() {
+	c.n = 0
+	c.text, c.headers = c.text[:0], c.headers[:0]
+}
 
 // extend takes the text after something was appended to it, and returns the new part.
 func (c *chunk) extend(text []byte) (added []byte) {

@@ -74,6 +74,11 @@ func (s *sink) Forward(records *connector.ForwardedRecords) { s.forwarding.recor
 // Forward implements connector.ForwardingSink.
 func (r *router) Forward(records *connector.ForwardedRecords) { r.records = records }
 
+// keepsApart reports whether no other partition of the input goes where the current records do. f can be nil.
+func (f *forwarding) keepsApart(partitions int32) bool {
+	return f != nil && !f.byKey && f.records != nil && 0 < f.records.Partitions && f.records.Partitions <= partitions
+}
+
 // hasRecords reports whether each row of b has one.
 func hasRecords(b *columnar.Batch, records *connector.ForwardedRecords) bool {
 	return records != nil && len(records.ByRow) == b.Rows
@@ -86,7 +91,6 @@ func (w *batchWrite) forward() error {
 		return errNoRecords
 	}
 	partition := f.records.Partition % w.partitions
-	tags := f.records.Tagged && w.tagger != nil && w.batch.EventTime != nil
 	for row := range w.batch.Selected() {
 		rec, m := &f.records.ByRow[row], &c.messages[c.n]
 		m.Partition, m.TimestampMs = partition, rec.TimestampMs
@@ -98,11 +102,11 @@ func (w *batchWrite) forward() error {
 		if rec.TimestampMs < w.oldestMs && rec.TimestampMs >= 0 {
 			f.expired(rec.TimestampMs)
 		}
-		if tags {
-			w.tagger.times[c.n], m.BatchHeader = w.batch.EventTime[row], w.tagger.headers[c.n]
-			if rec.Value == nil { // it has no event time
-				w.tagger.times[c.n] = rec.TimestampMs * 1000
-			}
+		switch {
+		case w.tags && rec.Value == nil: // it has no event time
+			w.addTag(rec.TimestampMs * 1000)
+		case w.tags:
+			w.addTag(w.batch.EventTime[row])
 		}
 		c.rows[c.n] = row
 		c.n++

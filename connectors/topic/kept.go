@@ -14,8 +14,8 @@ type keptRecords struct {
 	headers []record.KV // of all records
 }
 
-func newKeptRecords(partition int32) *keptRecords {
-	return &keptRecords{ForwardedRecords: connector.ForwardedRecords{Partition: partition}, text: []byte{}}
+func newKeptRecords(partition, partitions int32) *keptRecords {
+	return &keptRecords{ForwardedRecords: connector.ForwardedRecords{Partition: partition, Partitions: partitions}, text: []byte{}}
 }
 
 func (k *keptRecords) reset() {
@@ -70,7 +70,6 @@ func (r *reader) Records() *connector.ForwardedRecords {
 	if r.kept == nil {
 		return nil
 	}
-	r.kept.Tagged = r.kept.Tagged || len(r.tagged.found) > 0
 	return &r.kept.ForwardedRecords
 }
 

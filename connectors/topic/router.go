@@ -39,8 +39,8 @@ func planRouter(in connectors.SinkInput, prefix string, create newTopicSink) (*c
 			return &router{ctx: context.Background(), family: f, suffix: suffix.New(), typ: suffix.Type(), reads: suffix.Columns(), routes: map[string]*route{},
 				create: func(topic string) (*sink, error) {
 					s, err := create(env, topic)
-					if err == nil && f.client != nil && writesOldTimes(in.Config) {
-						s.retention = &retention{client: f.client}
+					if err == nil && f.client != nil {
+						s.config, s.writesOldTimes = &topicConfig{client: f.client}, writesOldTimes(in.Config)
 					}
 					return s, err
 				}}, nil

@@ -3,6 +3,7 @@ package topic
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -14,19 +15,20 @@ import (
 
 // sink turns rows into records. It belongs to one goroutine.
 type sink struct {
-	topic         string
-	encoder       codec.Encoder
-	env           codec.Env
-	opened        bool
-	key           recordKeys // nil: records have no key
-	nextPartition int32      // partition of the next batch without keys
-	retention     *retention // nil: records carry the time of writing
-	headers       *headerEncoder
-	traces        traceEncoder
-	chunk         chunk
-	tagger        *batchTagger // nil: batches carry no watermark
-	hashes        []uint64     // see Tag
-	forwarding    *forwarding  // nil: it encodes rows
+	topic          string
+	encoder        codec.Encoder
+	env            codec.Env
+	opened         bool
+	key            recordKeys // nil: records have no key
+	nextPartition  int32      // partition of the next batch without keys
+	config         *topicConfig
+	writesOldTimes bool // otherwise records carry the time of writing
+	headers        *headerEncoder
+	traces         traceEncoder
+	chunk          chunk
+	tagger         *batchTagger // nil: batches carry no watermark
+	hashes         []uint64     // see Tag
+	forwarding     *forwarding  // nil: it encodes rows
 }
 
 // newTopicSink returns the sink of one topic.
@@ -85,11 +87,15 @@ func (s *sink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(
 	now := time.Now()
 	w := batchWrite{
 		sink: s, batch: b, out: out, rowError: rowError, partitions: partitions, keyless: s.nextPartition % partitions,
-		nowMs: now.UnixMilli(), oldestMs: s.retention.oldest(s.topic, now),
+		nowMs: now.UnixMilli(), oldestMs: math.MinInt64,
+	}
+	if s.writesOldTimes {
+		w.oldestMs = s.config.oldest(s.topic, now)
 	}
 	s.nextPartition = w.keyless + 1
 	_, w.takesHeaders = out.(connectors.HeaderWriter)
 	s.chunk.reset() // an encoder may have panicked
+	w.beginTags(now)
 	if s.forwarding != nil {
 		return w.forward()
 	}
@@ -114,6 +120,7 @@ type batchWrite struct {
 	batch        *columnar.Batch
 	out          connectors.LogWriter
 	takesHeaders bool        // out does
+	tags         bool        // the records carry the watermark
 	nulls        nullEncoder // the encoder, if it is one
 	rowError     func(row int32, err error)
 
@@ -129,9 +136,9 @@ func (w *batchWrite) encode(row int32) (err error) {
 	b, c := w.batch, &w.chunk
 	m := &c.messages[c.n]
 	*m = client.Message{Partition: w.keyless, TimestampMs: w.nowMs} // a nil value is a tombstone
-	if w.retention != nil && b.EventTime != nil {
+	if w.writesOldTimes && b.EventTime != nil {
 		if m.TimestampMs = max(b.EventTime[row]/1000, 0); m.TimestampMs < w.oldestMs { // Kafka has no time before 1970
-			return w.retention.expired(w.topic, m.TimestampMs)
+			return w.config.expired(w.topic, m.TimestampMs)
 		}
 	}
 	deleted := b.Back != nil && b.Back[row]
@@ -165,8 +172,11 @@ func (w *batchWrite) encode(row int32) (err error) {
 		m.Headers = w.traces.with(m.Headers, b.Traces.At(row))
 		w.borrows = w.borrows || len(m.Headers) > len(w.untraced)
 	}
-	if t := w.tagger; t != nil && b.EventTime != nil {
-		t.times[c.n], m.BatchHeader = b.EventTime[row], t.headers[c.n]
+	switch {
+	case w.tags && b.EventTime != nil:
+		w.addTag(b.EventTime[row])
+	case w.tags:
+		w.addTag(w.tagger.tag.Watermark)
 	}
 	c.rows[c.n] = row
 	c.n++
@@ -180,6 +190,7 @@ func (w *batchWrite) flush() error {
 		n, err := appendAll(w.out, w.topic, c.messages[next:c.n])
 		switch next += n; {
 		case err == nil:
+		case errors.Is(err, client.ErrRecordTooLarge) && w.dropTag(&c.messages[next]):
 		case w.forwarding == nil && len(c.messages[next].Headers) > len(w.untraced) && errors.Is(err, client.ErrRecordTooLarge):
 			c.messages[next].Headers = w.untraced // lose the trace rather than the row
 		case errors.Is(err, connectors.ErrRecordRefused):

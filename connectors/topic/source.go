@@ -145,7 +145,7 @@ func (s *source) newReader(ctx context.Context, split connectors.Split) (*reader
 		r.takesNull = nullable.TakesNull()
 	}
 	if _, forwarded := connectors.Service[connector.ForwardedTopics](s.env); forwarded {
-		r.kept = newKeptRecords(split.Partition)
+		r.kept = newKeptRecords(split.Partition, s.partitions.Load())
 	}
 	r.propagators, _ = tracecontext.FromEnv()
 	r.pos = columnar.Positions{Source: s.node, Split: split.ID, Partition: split.Partition}

@@ -175,19 +175,19 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	if limit := in.Config.Values["max_topics"]; limit.Set {
 		return nil, spec.Errorf(limit.Pos, "missing-key", "max_topics is set, but without suffix the sink writes one topic")
 	}
-	var kept *retention
+	var config *topicConfig
 	var once sync.Once
 	plan := &connectors.SinkPlan{
 		Guarantee: connectors.ExactlyOnce, Topic: name,
 		Log: func(env connectors.Env) (connectors.LogSink, error) {
-			if writesOldTimes(in.Config) {
-				once.Do(func() { kept = &retention{client: client.New(Cluster(env), client.Options{Logger: env.Logger})} })
+			if cluster := Cluster(env); cluster != nil {
+				once.Do(func() { config = &topicConfig{client: client.New(cluster, client.Options{Logger: env.Logger})} })
 			}
 			s, err := create(env, name)
 			if err != nil {
 				return nil, err
 			}
-			s.retention = kept
+			s.config, s.writesOldTimes = config, writesOldTimes(in.Config)
 			return s, nil
 		},
 	}

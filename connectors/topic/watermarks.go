@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/internal/topicname"
@@ -19,19 +21,26 @@ import (
 
 var watermarkHeader = []byte(sinkwatermark.Header)
 
-// batchTagger has a client.Message.BatchHeader for each message of a chunk. Only the producer knows which of them
-// begin a batch, and the others then cost next to nothing.
+// batchTagger gives the records of a chunk their tags. Only the producer knows which of them begin a batch, so each gets
+// a client.Message.BatchHeader, and the others then cost next to nothing.
 type batchTagger struct {
+	next connector.NextTag
+
+	// These are of the current Write:
+	tag         sinkwatermark.Tag
+	everyRecord bool
+
 	times   [chunkRecords]int64
 	headers [chunkRecords]func() client.Header
 }
 
-func newBatchTagger(w sinkwatermark.Writer, watermark func() int64) *batchTagger {
-	t := &batchTagger{}
+func newBatchTagger(next connector.NextTag) *batchTagger {
+	t := &batchTagger{next: next}
 	var value []byte
 	for i := range t.headers {
 		t.headers[i] = func() client.Header {
-			value = sinkwatermark.Tag{Writer: w, Watermark: watermark(), Time: t.times[i]}.Append(value[:0])
+			t.tag.Time = t.times[i]
+			value = t.tag.Append(value[:0])
 			return client.Header{Key: watermarkHeader, Value: value}
 		}
 	}
@@ -39,13 +48,47 @@ func newBatchTagger(w sinkwatermark.Writer, watermark func() int64) *batchTagger
 }
 
 // CarryWatermark implements connector.WatermarkSink.
-func (s *sink) CarryWatermark(w sinkwatermark.Writer, watermark func() int64) {
-	s.tagger = newBatchTagger(w, watermark)
-}
+func (s *sink) CarryWatermark(next connector.NextTag) { s.tagger = newBatchTagger(next) }
 
 // CarryWatermark implements connector.WatermarkSink.
-func (r *router) CarryWatermark(w sinkwatermark.Writer, watermark func() int64) {
-	r.tagger = newBatchTagger(w, watermark)
+func (r *router) CarryWatermark(next connector.NextTag) { r.tagger = newBatchTagger(next) }
+
+// beginTags decides whether the records of a Write get tags.
+func (w *batchWrite) beginTags(now time.Time) {
+	t := w.tagger
+	if t == nil {
+		return
+	}
+	t.tag, w.tags = t.next(w.forwarding.keepsApart(w.partitions))
+	isTable := t.tag.Order.Flags&sinkwatermark.Table != 0
+	w.tags = w.tags && (isTable || w.batch.EventTime != nil)
+	// The reader of a table that compaction overtakes has lost versions anyway.
+	t.everyRecord = w.tags && !isTable && w.takesHeaders && w.config.isCompacted(w.topic, now)
+}
+
+// addTag gives the chunk's next record its tag. Compaction can remove the first record of a batch, so there all carry one.
+func (w *batchWrite) addTag(eventTime int64) {
+	t, c := w.tagger, &w.chunk
+	m := &c.messages[c.n]
+	if !t.everyRecord {
+		t.times[c.n], m.BatchHeader = eventTime, t.headers[c.n]
+		return
+	}
+	t.tag.Time = eventTime
+	first := len(c.headers)
+	c.headers = append(c.headers, m.Headers...)
+	c.headers = append(c.headers, client.Header{Key: watermarkHeader, Value: c.extend(t.tag.Append(c.text))})
+	m.Headers = c.headers[first:]
+}
+
+// dropTag makes room in a record that is too large, and reports whether the record had a tag among its headers.
+func (w *batchWrite) dropTag(m *client.Message) bool {
+	last := len(m.Headers) - 1
+	if !w.tags || last < 0 || !bytes.Equal(m.Headers[last].Key, watermarkHeader) {
+		return false
+	}
+	m.Headers = m.Headers[:last]
+	return true
 }
 
 // taggedBatches finds the tags in a reader's fetches.

@@ -4,7 +4,7 @@
 // them have come. It travels in a header of each record batch, and is also committed with the writer's offsets, since
 // no record may follow when it rises. docs/internals/epochs.md has both formats.
 //
-// Such a watermark leaves out the writer's out_of_order: each reader subtracts its own.
+// The number that travels is the writer's watermark plus its out_of_order. Order says how much a reader subtracts.
 package sinkwatermark
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/topicname"
 )
 
-// Header is the name of the header in the first record of a batch.
+// Header is the name of the header in the first record of a batch. In a compacted topic, a stream's other records have it too.
 const Header = "millrace-watermark"
 
 // Target stands for the topic that some sinks of a pipeline write, or for the prefix of their topics.
@@ -39,65 +39,63 @@ type Tag struct {
 	Writer
 	Watermark int64 // before the batch
 	Time      int64 // the event time of the record that has the header
+	Order     Order
 }
 
 // Append encodes a tag.
-func (t Tag) Append(dst []byte) []byte { return appendFields(dst, t.Writer, t.Watermark, t.Time) }
+func (t Tag) Append(dst []byte) []byte {
+	return t.Order.append(appendNumbers(t.Writer.append(dst), t.Watermark, t.Time))
+}
 
 // ParseTag reverses Tag.Append. It returns false for any other text.
 func ParseTag(value []byte) (t Tag, ok bool) {
-	ok = parseFields(value, &t.Writer, &t.Watermark, &t.Time)
-	return t, ok
-}
-
-// Hold is what a reader keeps of a partition whose watermark a writer holds back. It is zero for any other.
-type Hold struct {
-	Writer
-	Newest int64 // the highest event time of the partition's rows
-	Shift  int64 // a row's event time for the reader, less that for the writer
-}
-
-const holdPrefix = " held "
-
-// WithHold adds a hold to the metadata of a partition's offset.
-func WithHold(metadata string, h Hold) string {
-	if h == (Hold{}) {
-		return metadata
+	f := fields(value)
+	if !f.writer(&t.Writer) || !f.numbers(&t.Watermark, &t.Time) {
+		return Tag{}, false
 	}
-	return metadata + holdPrefix + string(appendFields(nil, h.Writer, h.Newest, h.Shift))
+	t.Order = f.order()
+	return t, true
 }
 
-// HoldIn reverses WithHold.
-func HoldIn(metadata string) (h Hold) {
-	_, text, _ := strings.Cut(metadata, holdPrefix)
-	if !parseFields([]byte(text), &h.Writer, &h.Newest, &h.Shift) {
-		return Hold{}
-	}
-	return h
+func (w Writer) append(dst []byte) []byte {
+	return appendNumbers(append(dst, w.Pipeline...), int64(w.Target))
 }
 
-func appendFields(dst []byte, w Writer, a, b int64) []byte {
-	dst = append(dst, w.Pipeline...)
-	for _, n := range [...]int64{int64(w.Target), a, b} {
+func appendNumbers(dst []byte, numbers ...int64) []byte {
+	for _, n := range numbers {
 		dst = strconv.AppendInt(append(dst, ' '), n, 10)
 	}
 	return dst
 }
 
-// parseFields ignores further fields, which a later release may add.
-func parseFields(text []byte, w *Writer, a, b *int64) bool {
-	name, text, _ := bytes.Cut(text, []byte(" "))
-	var target int64
-	for _, n := range [...]*int64{&target, a, b} {
-		var field []byte
+// fields is the unread part of a text. Parsers ignore the fields after their last, which a later release may add.
+type fields []byte
+
+func (f *fields) next() (field []byte) {
+	field, *f, _ = bytes.Cut(*f, []byte(" "))
+	return field
+}
+
+func (f *fields) numbers(into ...*int64) bool {
+	for _, n := range into {
+		field := f.next()
+		if len(field) == 0 { // spares the allocation of an error
+			return false
+		}
 		var err error
-		field, text, _ = bytes.Cut(text, []byte(" "))
 		if *n, err = strconv.ParseInt(string(field), 10, 64); err != nil {
 			return false
 		}
 	}
-	*w = Writer{string(name), Target(target)}
-	return topicname.Check(w.Pipeline) == nil
+	return true
+}
+
+func (f *fields) writer(w *Writer) bool {
+	name := string(f.next())
+	var target int64
+	ok := f.numbers(&target) && topicname.Check(name) == nil
+	*w = Writer{name, Target(target)}
+	return ok
 }
 
 // maxCommitted keeps a commit ID below the 4096 bytes that brokers allow by default.

@@ -8,12 +8,19 @@ import (
 
 func TestFormats(t *testing.T) {
 	w := Writer{"clean", TargetOf("a")}
-	if got := string(Tag{w, -5, 7}.Append(nil)); got != "clean 3904355907 -5 7" {
+	order := Order{OutOfOrder: 5, Disorder: 6, Flags: NoneLate | ByRows, Time: ColumnOf("a")}
+	if got := string(Tag{w, -5, 7, order}.Append(nil)); got != "clean 3904355907 -5 7 5 6 9 3904355907 0" {
 		t.Errorf("the tag is %q", got)
 	}
-	hold := Hold{w, 9, -2}
-	if got := WithHold("v1 3", hold); got != "v1 3 held clean 3904355907 9 -2" || HoldIn(got) != hold || HoldIn("v1 3 4") != (Hold{}) {
-		t.Errorf("the metadata is %q, and holds %v", got, HoldIn(got))
+	for metadata, hold := range map[string]Hold{
+		"v1 3":            {},
+		"v1 3 ahead: 8 4": {Ahead: Ahead{8, 4}},
+		"v1 3 held clean 3904355907 9 -2 5 6 9 3904355907 0 true false":            {Writer: w, Newest: 9, Shift: -2, Order: order, Mixed: true},
+		"v1 3 held clean 3904355907 9 0 5 6 9 3904355907 0 false true ahead: 12 0": {Writer: w, Newest: 9, Order: order, Behind: true, Ahead: Ahead{Newest: 12}},
+	} {
+		if got := WithHold("v1 3", hold); got != metadata || HoldIn(got) != hold {
+			t.Errorf("the metadata is %q, and holds %v; want %q", got, HoldIn(got), metadata)
+		}
 	}
 	watermarks := map[Target]int64{2: math.MinInt64, 1: 8}
 	if got := WithCommitted("v1 3 by 0a", watermarks); got != "v1 3 by 0a w1=8 w2=-9223372036854775808" || !maps.Equal(CommittedIn(got+" 0:5"), watermarks) {
@@ -21,9 +28,19 @@ func TestFormats(t *testing.T) {
 	}
 }
 
+func TestFormatsWithoutAnOrder(t *testing.T) {
+	w := Writer{"clean", TargetOf("a")}
+	if got, ok := ParseTag([]byte("clean 3904355907 -5 7")); !ok || got != (Tag{Writer: w, Watermark: -5, Time: 7}) {
+		t.Errorf("the tag is %v", got)
+	}
+	if got := HoldIn("v1 3 4 held clean 3904355907 9 -2"); got != (Hold{Writer: w, Newest: 9, Shift: -2}) {
+		t.Errorf("the hold is %v", got)
+	}
+}
+
 // Any producer can write the header, and its writer's name ends up in the reader's offsets.
 func FuzzTag(f *testing.F) {
-	for _, seed := range []string{"p 1 2 3", "held 1 2 3 4", "p 1 2", " 1 2 3", "a\n 1 2 3", ""} {
+	for _, seed := range []string{"p 1 2 3", "held 1 2 3 4", "p 1 2 3 4 5 6 7 8", "p 1 2 3 -4 5 6 7 8", "p 1 2", " 1 2 3", "a\n 1 2 3", ""} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, value []byte) {
@@ -34,7 +51,7 @@ func FuzzTag(f *testing.F) {
 		if again, _ := ParseTag(tag.Append(nil)); again != tag {
 			t.Errorf("%v becomes %v", tag, again)
 		}
-		if hold := (Hold{tag.Writer, tag.Time, tag.Watermark}); HoldIn(WithHold("v1 1", hold)) != hold {
+		if hold := (Hold{Writer: tag.Writer, Newest: tag.Time, Shift: tag.Watermark, Order: tag.Order}); HoldIn(WithHold("v1 1", hold)) != hold {
 			t.Errorf("%v does not survive a commit", hold)
 		}
 	})

@@ -142,6 +142,9 @@ func (w *TaskWriter) count(messages []client.Message) {
 	}
 }
 
+// Flush sends the records that wait, so that the next ones begin new batches.
+func (w *TaskWriter) Flush() error { return w.txn.Log.Flush(w.ctx) }
+
 func (w *TaskWriter) TakeAppended() (n int64) {
 	n, w.appended = w.appended, 0
 	return n

@@ -86,7 +86,7 @@ func (c *Epoch) indexOf(source *dsl.Node, tp client.TopicPartition) timeIndex {
 	if offset <= x.end.Offset {
 		return x.movedTo(offset)
 	}
-	bound := c.impliedBy(source, at.Watermark)
+	bound := c.impliedBy(source, at)
 	if edited {
 		bound = unknownTime
 	}
@@ -111,8 +111,12 @@ func (r *indexRecord) index(end indexEntry) timeIndex {
 	return x
 }
 
-// impliedBy returns the bound of a split's rows that follows from its committed watermark.
-func (c *Epoch) impliedBy(source *dsl.Node, watermark int64) int64 {
+// impliedBy returns the bound of a split's rows that follows from its committed watermark and hold.
+func (c *Epoch) impliedBy(source *dsl.Node, at SplitState) int64 {
+	return max(c.impliedByWatermark(source, at.Watermark), at.Hold.Highest())
+}
+
+func (c *Epoch) impliedByWatermark(source *dsl.Node, watermark int64) int64 {
 	switch {
 	case source.EventTime == nil || watermark == columnar.MinTime:
 		return unknownTime
@@ -197,7 +201,7 @@ func (o *Outcome) addIndex(source *dsl.Node, k SplitKey, offset int64) timeIndex
 	if read := o.rises[k]; read != nil {
 		x = x.extended(read, c.plan.Graph.Zone)
 	} else if !c.plan.Indexed(source) && offset > began {
-		x.end.Highest = c.impliedBy(source, o.position(k).Watermark)
+		x.end.Highest = c.impliedBy(source, o.position(k))
 	}
 	x = x.movedTo(offset)
 	if _, written := c.indexes[tp]; written && slices.Equal(x.entries, was.entries) {

@@ -271,11 +271,6 @@ func (l *Recorded) highestOf(in Input) (end int64, read bool) {
 			watermarks[tp.String()] = watermark
 		}
 	}
-	for tp, at := range l.groupOffsets {
-		if hold := sinkwatermark.HoldIn(at.Metadata); tp.Topic == in.Topic && hold.Pipeline != "" { // its rows are ahead of its watermark
-			watermarks["held "+tp.String()] = hold.Newest
-		}
-	}
 	for tp, offset := range l.Epoch.OffsetsIn(in.Topic) {
 		at, _ := l.Epoch.Position(tp)
 		if offset > l.Epoch.Origins[tp.String()].First {
@@ -285,6 +280,11 @@ func (l *Recorded) highestOf(in Input) (end int64, read bool) {
 	end = columnar.MinTime
 	for _, watermark := range watermarks {
 		end = max(end, HighestAt(watermark, in.OutOfOrder))
+	}
+	for tp, at := range l.groupOffsets {
+		if tp.Topic == in.Topic { // its rows can be ahead of its watermark
+			end = max(end, sinkwatermark.HoldIn(at.Metadata).Highest())
+		}
 	}
 	return end, len(watermarks) > 0
 }

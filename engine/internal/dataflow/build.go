@@ -52,6 +52,7 @@ type Builder struct {
 	watermarks map[*dsl.Node][]*monitor.Gauge // of the chains that run each node
 	sinks      map[*dsl.Node][]*sinkInput     // likewise
 	writers    map[*dsl.Node]*topicWriters    // by source
+	disorders  map[*dsl.Node]*disorder        // by the head of a fragment
 	pauses     pauses
 }
 
@@ -62,6 +63,7 @@ func NewBuilder(ctx context.Context, env Env) *Builder {
 		combiners: map[plan.Hop]*exchange.Combiners{}, errorChains: map[*dsl.Node]*chain{}, watermarks: map[*dsl.Node][]*monitor.Gauge{},
 		empty:     &emptyRows{plan: cmp.Or(env.Plan.Pipeline, env.Plan), progress: env.Progress},
 		hasOutput: outputFlag{wakeup: env.Wakeup}, sinks: map[*dsl.Node][]*sinkInput{}, writers: map[*dsl.Node]*topicWriters{},
+		disorders: map[*dsl.Node]*disorder{},
 	}
 }
 
@@ -128,14 +130,16 @@ func (b *Builder) senders(chains int) int {
 
 // chain instantiates a fragment.
 func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
-	c := &chain{head: f.Head, lastBarrier: columnar.MinTime, ports: map[plan.Port]*port{}, clock: &stopwatch.Task{}, reached: monitor.NewGauge(), fails: &failureSink{
+	c := &chain{head: f.Head, ports: map[plan.Port]*port{}, clock: &stopwatch.Task{}, reached: monitor.NewGauge(), fails: &failureSink{
 		routes: map[*dsl.Node]*port{}, stats: b.env.Progress.Node, rows: map[*dsl.Node]*errorRows{}, hide: b.env.Plan.Graph.Hide,
 		recent: b.env.Progress.Rejections(), link: b.link, rebuild: b.env.Failures, empty: b.empty, causes: b.env.Progress.Causes,
 	}}
+	c.lastBarrier.Store(columnar.MinTime)
 	c.late, c.lose = lateRows{head: f.Head, pauses: &b.pauses, total: &b.env.Progress.LateRows, file: b.env.Plan.Graph.Path}, b.env.Progress.LoseInEpoch
 	if f.Head.Kind != dsl.Source {
 		c.fails.entered = b.env.Redrives
 	}
+	c.disorder = b.disorderOf(f.Head)
 	c.spans = b.env.Spans.NewTask()
 	c.fails.spans, c.fails.originals = c.spans, newOriginals(b.ctx, &b.readers)
 	b.closers = append(b.closers, c.fails.originals.close)
@@ -149,7 +153,7 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 			c.addCommitJoin(f.Head, s)
 		}
 		if n.Op.RisingTimes {
-			s.OutOfOrder = b.env.Plan.OutOfOrder(f.Head)
+			s.Disorder = c.disorder.load
 		}
 		for i := range n.Inputs {
 			var in consumer = s.Input(i)
@@ -416,11 +420,10 @@ func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Rea
 	t.redriveQueue = redriveQueue{source: at.Source, table: b.env.Plan.TableKey(n) != nil, stages: b.stages, waiting: at.Entries}
 	t.table = newTableSplit(b.env.Plan, n, peers, at.Watermark)
 	watermark := fromCommitted(at.Watermark)
-	t.clock = newSplitClock(0, 0, watermark)
-	if n.EventTime != nil && t.table == nil {
-		t.clock = newSplitClock(n.EventTime.OutOfOrder, n.EventTime.Idle, watermark)
-	}
+	t.clock = newClockOf(b.env.Plan, n, watermark)
+	t.clock.ahead = aheadRows(at.Hold.Ahead)
 	b.followWriters(t, at)
+	b.shareOrder(t)
 	b.pauses.watch(t, at)
 	t.clock.quiet = b.env.Quiet.of(n, at)
 	if b.env.Plan.Indexed(n) {

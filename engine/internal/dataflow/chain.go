@@ -3,6 +3,7 @@ package dataflow
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
@@ -35,7 +36,10 @@ type chain struct {
 	reached   *monitor.Gauge
 
 	forwarding  forwarding
-	lastBarrier int64 // its watermark then
+	disorder    *disorder
+	shuffled    bool         // its split has had rows that must not move a watermark; see order.go
+	lastBarrier atomic.Int64 // its watermark then
+	owesRows    bool         // at this barrier, its table has changes left for later epochs
 }
 
 // consumer receives the batches of one port. It must not retain them.
@@ -269,7 +273,9 @@ func (c *chain) barrier() error {
 	}
 	c.reportLosses()
 	c.spans.Barrier()
-	c.lastBarrier = c.present()
+	if !c.owesRows {
+		c.lastBarrier.Store(c.present())
+	}
 	for _, s := range c.exchanges {
 		if err := s.Barrier(c.loaded); err != nil {
 			return err

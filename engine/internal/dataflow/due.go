@@ -1,6 +1,7 @@
 package dataflow
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 type waitingResults struct {
 	aligner *aligner
 	delays  map[*dsl.Node]int64 // see plan.Plan.WatermarkDelays
+	tables  map[*dsl.Node]int64 // the plan.Plan.TableDelays of the tables that it can wait long for
 
 	current   bool  // the operator has had no message since next was found
 	next      int64 // no result is due between requested and this watermark; MaxTime if none waits
@@ -31,7 +33,9 @@ func newWaitingResults(p *plan.Plan, n *dsl.Node, a *aligner) *waitingResults {
 	if p.Graph.Bounded() || p.Pipeline != nil { // only live input is ever silent
 		return nil
 	}
-	return &waitingResults{aligner: a, delays: p.WatermarkDelays(n), next: columnar.MaxTime, requested: columnar.MinTime, searched: columnar.MinTime}
+	tables := p.TableDelays(n)
+	maps.DeleteFunc(tables, func(table *dsl.Node, _ int64) bool { return !awaitsTable(p, table) })
+	return &waitingResults{aligner: a, delays: p.WatermarkDelays(n), tables: tables, next: columnar.MaxTime, requested: columnar.MinTime, searched: columnar.MinTime}
 }
 
 // outdate accepts a nil receiver.

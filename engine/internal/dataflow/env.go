@@ -87,6 +87,8 @@ type Writer interface {
 	connectors.LogWriter
 	// AppendChanges adds the open epoch's changes of a task's state, and reports whether there are any.
 	AppendChanges(*statestore.Task) (changed bool, err error)
+	// Flush ends the open record batches.
+	Flush() error
 	// TakeAppended returns the bytes appended since the last call.
 	TakeAppended() int64
 	// TooLarge reports whether a record was refused for its size.

@@ -23,10 +23,11 @@ type eventTime struct {
 	arrival  *arrivalClock // if the source takes the time of arrival
 	lookahead
 
-	times  []int64
-	before []int64
-	timed  []int32 // rows that have an event time
-	kept   []int32 // the subset that is not too far ahead
+	times   []int64
+	reached []int64 // how far each row takes the split, if max_ahead is set
+	before  []int64
+	timed   []int32 // rows that have an event time
+	kept    []int32 // the subset that is not too far ahead
 }
 
 func newEventTime(n *dsl.Node) *eventTime {
@@ -63,10 +64,11 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 	out := *b
 	out.EventTime, out.Before = e.times, e.before[:b.Rows]
 	if e.maxAhead == 0 && len(e.timed) == b.Rows {
-		clock.observeRows(&out, 0, b.Rows)
+		clock.observeRows(&out, e.times, 0, b.Rows)
 		return &out, nil
 	}
 	e.kept = e.kept[:0]
+	e.reached = slices.Grow(e.reached[:0], b.Rows)[:b.Rows]
 	e.beginBatch()
 	for n, i := range e.timed {
 		cause, err := e.checkMaxAhead(ctx, n, rd, clock)
@@ -77,30 +79,39 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 			fails.row(e.node, b, i, cause)
 			continue
 		}
-		clock.observeRows(&out, int(i), int(i)+1)
+		e.reached[i] = e.reach(i, rd, &clock.ahead)
+		clock.observeRows(&out, e.reached, int(i), int(i)+1)
 		e.kept = append(e.kept, i)
 	}
 	return out.Select(e.kept), nil
 }
 
-// first returns the timeReached by a read's first row with an event time, or MinTime if that row
-// violates max_ahead. It reports no failure and leaves the clock as it is.
-func (e *eventTime) first(ctx context.Context, record *recordColumns, rd *connectors.Read, clock *splitClock) (int64, error) {
+// reach returns how far a row takes its split; see fastclock.go. A table's change can be dated ahead on purpose.
+func (e *eventTime) reach(row int32, rd *connectors.Read, ahead *aheadRows) int64 {
+	if e.maxAhead == 0 || rd.Timestamps == nil || e.node.Table != nil {
+		return e.times[row]
+	}
+	return ahead.reach(e.times[row], rd.Timestamps[row])
+}
+
+// first returns the event time of a read's first row that has one, and the watermark after that row. Both are MinTime
+// if the row violates max_ahead. It reports no failure and leaves the clock as it is.
+func (e *eventTime) first(ctx context.Context, record *recordColumns, rd *connectors.Read, clock *splitClock) (t, watermark int64, err error) {
 	if e == nil || e.node.RecordTimes {
-		return columnar.MinTime, nil
+		return columnar.MinTime, columnar.MinTime, nil
 	}
 	if byArrival(e.node) {
-		return e.arrival.now(), nil
+		now := e.arrival.now()
+		return now, now, nil
 	}
-	var err error
 	if e.times, e.timed, err = e.peek(record, rd, e.times[:0], e.timed[:0]); err != nil || len(e.timed) == 0 {
-		return columnar.MinTime, err
+		return columnar.MinTime, columnar.MinTime, err
 	}
 	e.beginBatch()
 	if cause, err := e.checkMaxAhead(ctx, 0, rd, clock); cause != nil || err != nil {
-		return columnar.MinTime, err
+		return columnar.MinTime, columnar.MinTime, err
 	}
-	return timeReached(clock.hold.tagged(), rd.Batch, int(e.timed[0]), e.times[e.timed[0]]), nil
+	return e.times[e.timed[0]], e.alone(e.timed[0], rd, clock).Watermark, nil
 }
 
 // use takes times, unless they are nil, as the event times of b.

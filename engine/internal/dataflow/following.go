@@ -15,11 +15,11 @@ func (s *splitTask) idle(atEnd bool) {
 		s.readUpTo = now
 	}
 	s.clock.tick(now, atEnd)
+	s.followWriter(now)
 	if s.table != nil {
-		s.table.followStreams(s.clock, now)
+		s.followWithTable(now)
 		return
 	}
-	s.followWriter(now)
 	if !s.clock.isIdle || s.splitProgress == nil || s.shared.hasWaiting() {
 		return
 	}
@@ -37,11 +37,20 @@ func (s *splitTask) idle(atEnd bool) {
 	case s.node.EventTime.Waits:
 		s.clock.followAtOnce(now, target)
 	default:
+		s.startAfterFastClock(now)
 		if to := s.clock.follow(now, target); to > from {
 			s.clock.raise(s.splitProgress.take(to, now))
 		}
 	}
 	s.noteAdvance(from)
+}
+
+// followWithTable is idle for the split of a table.
+func (s *splitTask) followWithTable(now time.Time) {
+	s.table.followStreams(s.clock, now)
+	if s.table.waits && s.table.isIdle(s.clock, now) && s.splitProgress != nil {
+		s.clock.followAtOnce(now, func() int64 { return s.splitProgress.highestBefore(now) })
+	}
 }
 
 // joinAdvance goes where another split has taken their silent source. A file that shares its task may not have been

@@ -27,19 +27,19 @@ type lastRow struct {
 // reportFront adds the task's splits to the fronts of a barrier.
 func (s *splitTask) reportFront(acks *Acks, writer string) {
 	t := s.node.EventTime
-	if t == nil || t.Arrival || s.table != nil || s.released || s.ended.Load() {
+	if t == nil || t.Arrival || s.table != nil && !s.table.isAwaited() || s.released || s.ended.Load() {
 		return
 	}
 	front := monitor.SourceFront{Idle: t.Idle, Waits: t.Waits, Topic: connectors.LogTopic(s.node.Source) != "", Newest: s.lastRow.watermark, LastRow: s.lastRow.at}
-	front.Newest = max(front.Newest, eventtime.Sub(s.clock.maxEvent, s.clock.outOfOrder)) // a writer can hold the watermark below that
-	if s.clock.hold != nil {
-		front.Writer = s.clock.hold.writer.Pipeline
+	front.Newest = max(front.Newest, eventtime.Sub(s.clock.maxEvent, s.clock.disorder)) // a writer can hold the watermark below that
+	if h := s.clock.hold; h != nil {
+		front.Writer = h.Pipeline
 	}
 	if s.shared != nil {
 		s.shared.addSplits(&front)
 	} else {
 		split := monitor.SplitFront{ID: s.split.ID, Watermark: s.clock.watermark, LastRow: s.lastRow.at, Behind: s.behindSince(), Writer: writer}
-		front.AddSplit(split, s.clock.isIdle)
+		front.AddSplit(split, s.clock.isIdle || s.table != nil && s.table.isIdle(s.clock, time.Now()))
 	}
 	acks.mu.Lock()
 	defer acks.mu.Unlock()
@@ -83,7 +83,9 @@ func (ex *Execution) Fronts(acks *Acks) monitor.Fronts {
 			continue
 		}
 		due = max(due, eventtime.Add(acks.Reached[f.Head].Watermark, 1)) // a forecast can be early
-		delays := ex.build.stages[f.Head].tasks[0].waiting.delays
+		w := ex.build.stages[f.Head].tasks[0].waiting
+		delays := maps.Clone(w.tables)
+		maps.Copy(delays, w.delays)
 		for _, source := range slices.SortedFunc(maps.Keys(delays), byName) {
 			fronts.Needs = append(fronts.Needs, monitor.Need{Operator: f.Head.Name, Source: source.Name, Watermark: eventtime.Add(due, delays[source])})
 		}

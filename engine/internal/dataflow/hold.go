@@ -6,7 +6,10 @@ import (
 	"sort"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/internal/wait"
@@ -17,19 +20,26 @@ import (
 // It exceeds the default of event_time.idle, for which the writer may wait itself.
 const stalledWriter = time.Minute
 
-// writerHold keeps a split's watermark behind that of the pipeline which writes its topic (ADR 5).
+// writerHold keeps a split's watermark at that of the pipeline which writes its topic (ADR 5).
 //
-//  1. Of a tagged batch only the first row moves the watermark: to its own time, less its lead over the writer's
-//     watermark. That needs no state, and works for any time column that runs parallel to the writer's.
-//  2. A split that has caught up follows the writer's committed watermark, as far as its own rows would have taken it.
-//  3. Until it is there, the split is held, and not idle. So no clock closes results whose rows the writer still has.
+//  1. Of a tagged batch only the first row moves the watermark: to the writer's, in the reader's time column. That
+//     needs no state. The split subtracts only the part of its out_of_order that the writer has not waited for.
+//  2. A split that has caught up follows the writer's committed watermark in the same way.
+//  3. Neither takes it further than its own rows would: the writer may have dropped the rows that moved its watermark.
+//     But with on_silence: wait nothing else would close its results, so a quiet split goes on; see mayPassOwnRows.
+//  4. Until it is there, the split is held, and not idle. So no clock closes results whose rows the writer still has.
+//  5. Rows that are untagged, or still in the order of the writer's input, each move the watermark themselves.
 type writerHold struct {
 	reader  connector.WatermarkReader
-	writers *topicWriters // nil in a backfill, or if the end of input ends the hold
+	writers *topicWriters        // nil in a backfill, or if the end of input ends the hold
+	column  sinkwatermark.Column // of the reader's event time; 0 if that is an expression
+	table   bool                 // the reader joins with a table
 
-	writer   sinkwatermark.Writer // of the last tag
-	shift    int64                // see sinkwatermark.Hold
-	taggedAt time.Time            // when that was read
+	sinkwatermark.Hold // without Newest and Ahead, which the clock has
+
+	untagged bool      // the split has had such a row
+	shuffled bool      // the split has had a row that rule 1 applies to
+	taggedAt time.Time // when the last tag was read
 	stall    stall
 }
 
@@ -40,21 +50,47 @@ type stall struct {
 	newest    int64 // the split's highest event time at its start
 }
 
-// followWriters gives a stream's split a writerHold, if it can have tags.
+// newWriterHold returns nil unless a source's reader can have tags that concern it.
+func newWriterHold(p *plan.Plan, n *dsl.Node, r connectors.Reader) *writerHold {
+	reader, tagged := r.(connector.WatermarkReader)
+	if !tagged || n.EventTime == nil || byArrival(n) || p.IsTableSource(n) && !awaitsTable(p, n) {
+		return nil
+	}
+	return &writerHold{reader: reader, column: sinkwatermark.ColumnOf(n.EventTime.Field), table: p.Tables[n]}
+}
+
+// followWriters gives a split its writerHold, if it has one.
 func (b *Builder) followWriters(t *splitTask, at Split) {
 	n := t.node
-	reader, tagged := t.reader.(connector.WatermarkReader)
-	if !tagged || n.EventTime == nil || byArrival(n) || b.env.Plan.IsTableSource(n) {
+	h := newWriterHold(b.env.Plan, n, t.reader)
+	if h == nil {
 		return
 	}
 	endsForGood := b.env.Plan.Temporary && n.Source.Bounded
 	if source, live := at.Source.(connector.WatermarkSource); live && !endsForGood && b.writers[n] == nil {
 		b.writers[n] = &topicWriters{source: source, wakeup: wait.NewSignal(), byName: map[sinkwatermark.Writer]*topicWriter{}}
 	}
-	t.clock.hold = &writerHold{reader: reader, writers: b.writers[n], writer: at.Hold.Writer, shift: at.Hold.Shift}
+	h.writers, t.clock.hold = b.writers[n], h
 	if at.Hold.Pipeline != "" {
-		t.clock.maxEvent = at.Hold.Newest
+		h.Hold = at.Hold
+		t.clock.maxEvent, t.clock.disorder = at.Hold.Newest, h.disorder(t.clock.outOfOrder)
 	}
+}
+
+// heeds reports whether a tag concerns the reader. A delete may have no time, so a table cannot measure a shift.
+func (h *writerHold) heeds(tag *sinkwatermark.Tag) bool {
+	if h.table {
+		return h.column != 0 && tag.Order.Time == h.column
+	}
+	return tag.Order.Flags&sinkwatermark.Table == 0
+}
+
+// disorder returns how far the split's watermark trails the rows, given its source's out_of_order.
+func (h *writerHold) disorder(outOfOrder int64) int64 {
+	if h.table {
+		return 0
+	}
+	return h.Order.Disorder + h.Order.Remaining(outOfOrder, !h.Mixed && h.Order.Covers(h.column))
 }
 
 // tagged returns the tagged batches of the last read. It accepts a nil receiver.
@@ -73,21 +109,6 @@ func findBatch(batches []sinkwatermark.Batch, offset int64) *sinkwatermark.Batch
 	return nil
 }
 
-// timeReached returns the event time to which a row with the time t takes its split, given the tagged batches.
-func timeReached(batches []sinkwatermark.Batch, b *columnar.Batch, row int, t int64) int64 {
-	if len(batches) == 0 {
-		return t
-	}
-	offset := b.Pos.Offset[row]
-	switch batch := findBatch(batches, offset); {
-	case batch == nil || offset < batch.First:
-		return t
-	case offset == batch.First:
-		return min(t, shifted(batch.Watermark, t-batch.Time))
-	}
-	return columnar.MinTime
-}
-
 // shifted converts a writer's watermark to the reader's time column.
 func shifted(watermark, shift int64) int64 {
 	switch {
@@ -99,8 +120,8 @@ func shifted(watermark, shift int64) int64 {
 	return eventtime.Add(watermark, shift)
 }
 
-// observeRows is observe for the rows [from, to) of b, which may be tagged.
-func (c *splitClock) observeRows(b *columnar.Batch, from, to int) {
+// observeRows is observe for the rows [from, to) of b, which may be tagged. reached has how far each row would take an untagged split.
+func (c *splitClock) observeRows(b *columnar.Batch, reached []int64, from, to int) {
 	batches := c.hold.tagged()
 	for len(batches) > 0 && from < to {
 		offsets := b.Pos.Offset[:to]
@@ -111,42 +132,78 @@ func (c *splitClock) observeRows(b *columnar.Batch, from, to int) {
 		untagged, _ := slices.BinarySearch(offsets[from:], batch.First)
 		all, _ := slices.BinarySearch(offsets[from:], batch.Last+1)
 		first, end := from+untagged, from+all
-		c.observe(b.EventTime[from:first], b.Before[from:first])
+		if !c.hold.heeds(&batch.Tag) {
+			first = end
+		}
+		c.observeUntagged(reached[from:first], b.Before[from:first])
 		if first < end {
-			c.observeTagged(batch, b, first, end)
+			c.observeTagged(batch, b, reached, first, end)
 		}
 		from = end
 	}
-	c.observe(b.EventTime[from:to], b.Before[from:to])
+	c.observeUntagged(reached[from:to], b.Before[from:to])
+}
+
+// observeUntagged is observe for rows of which no writer tells anything.
+func (c *splitClock) observeUntagged(reached, before []int64) {
+	if h := c.hold; h != nil && len(reached) > 0 {
+		h.untagged, h.Mixed = true, h.Pipeline != ""
+		c.disorder = c.outOfOrder
+	}
+	c.observe(reached, before)
 }
 
 // observeTagged is observeRows within one tagged batch.
-func (c *splitClock) observeTagged(batch *sinkwatermark.Batch, b *columnar.Batch, from, to int) {
+func (c *splitClock) observeTagged(batch *sinkwatermark.Batch, b *columnar.Batch, reached []int64, from, to int) {
+	h := c.hold
+	h.Mixed = h.Mixed || h.untagged || h.Pipeline != "" && h.Writer != batch.Writer
+	h.Writer, h.Order = batch.Writer, batch.Order
+	c.disorder = h.disorder(c.outOfOrder)
+	begins := b.Pos.Offset[from] == batch.First
+	if begins && !h.table {
+		h.Shift = b.EventTime[from] - batch.Time
+	}
+	h.Behind = b.EventTime[to-1] < c.ofWriter(batch.Watermark)
+	if batch.Order.Flags&sinkwatermark.Unshuffled != 0 {
+		c.observe(reached[from:to], b.Before[from:to])
+		return
+	}
+	h.shuffled = true
 	b.Before[from] = c.watermark
-	c.hold.writer = batch.Writer
-	if b.Pos.Offset[from] == batch.First {
-		t := b.EventTime[from]
-		c.hold.shift = t - batch.Time
-		c.raise(eventtime.Sub(timeReached(c.hold.tagged(), b, from, t), c.outOfOrder))
+	if begins {
+		c.followTo(batch.Watermark, reached[from])
 	}
 	for i := from + 1; i < to; i++ {
 		b.Before[i] = c.watermark
 	}
-	c.maxEvent = max(c.maxEvent, slices.Max(b.EventTime[from:to]))
+	c.maxEvent = max(c.maxEvent, slices.Max(reached[from:to]))
 	c.wake()
+}
+
+// ofWriter converts the watermark of a tag or of a commit to the split's.
+func (c *splitClock) ofWriter(watermark int64) int64 {
+	h := c.hold
+	return shifted(watermark, h.Shift+h.Order.Disorder-h.Order.OutOfOrder-c.disorder)
+}
+
+// followTo follows the watermark of a tag or of a commit, as far as a row with an event time allows.
+func (c *splitClock) followTo(watermark, row int64) {
+	c.raise(min(c.ofWriter(watermark), eventtime.Sub(row, c.disorder)))
 }
 
 // held reports whether the split's own rows would have taken its watermark further.
 func (c *splitClock) held() bool {
-	return c.hold != nil && eventtime.Sub(c.maxEvent, c.outOfOrder) > c.watermark
+	return c.hold != nil && c.hold.Pipeline != "" && eventtime.Sub(c.maxEvent, c.disorder) > c.watermark
 }
 
-// committedHold returns what a later execution must know to end the hold.
-func (c *splitClock) committedHold() sinkwatermark.Hold {
-	if !c.held() {
-		return sinkwatermark.Hold{}
+// committedHold returns what a later execution must know besides the watermark.
+func (c *splitClock) committedHold() (h sinkwatermark.Hold) {
+	if c.hold != nil && c.hold.Pipeline != "" {
+		h = c.hold.Hold
+		h.Newest = c.maxEvent
 	}
-	return sinkwatermark.Hold{Writer: c.hold.writer, Newest: c.maxEvent, Shift: c.hold.shift}
+	h.Ahead = c.committedAhead()
+	return h
 }
 
 // noteTags takes those of a read, before the split's position moves past them.
@@ -156,9 +213,12 @@ func (s *splitTask) noteTags() {
 		return
 	}
 	for _, batch := range h.tagged() {
+		if !h.heeds(&batch.Tag) {
+			continue
+		}
 		h.taggedAt = time.Now()
 		a := h.writers.saw(batch.Tag, h.taggedAt)
-		if a.appliesTo(s.split.Partition, s.position) && max(batch.Watermark, batch.Time) < eventtime.Sub(a.watermark, s.clock.outOfOrder) {
+		if a.appliesTo(s.split.Partition, s.position) && max(batch.Watermark, batch.Time) < eventtime.Sub(a.watermark, max(s.clock.outOfOrder, batch.Order.OutOfOrder)) {
 			s.chain.late.rewound = batch.Pipeline
 		}
 	}
@@ -172,14 +232,15 @@ func (s *splitTask) followWriter(now time.Time) {
 	}
 	if !c.held() {
 		h.stall = stall{}
+		s.passOwnRows(now)
 		return
 	}
-	a := h.writers.latest(h.writer)
+	a := h.writers.latest(h.Writer, 0)
 	if !a.appliesTo(s.split.Partition, s.position) {
 		return
 	}
 	if a.asked.After(h.taggedAt) { // a writer's watermark falls when it is rewound, or gets new files
-		c.releaseTo(a.watermark)
+		c.followTo(a.watermark, c.maxEvent)
 	}
 	switch {
 	case c.idle == 0 || s.node.EventTime.Waits:
@@ -187,10 +248,35 @@ func (s *splitTask) followWriter(now time.Time) {
 		h.stall = stall{now, a.watermark, c.maxEvent}
 	case a.asked.Sub(h.stall.since) >= max(c.idle, stalledWriter):
 		from := c.watermark
-		c.raise(eventtime.Sub(h.stall.newest, c.outOfOrder))
+		c.raise(eventtime.Sub(h.stall.newest, c.disorder))
 		s.noteAdvance(from)
 		h.stall = stall{}
 	}
+}
+
+// passOwnRows advances a quiet split to the writer's committed watermark, if it may.
+func (s *splitTask) passOwnRows(now time.Time) {
+	c, h := s.clock, s.clock.hold
+	if !s.node.EventTime.Waits || c.quiet < askQuietEvery || !h.mayPassOwnRows() {
+		return
+	}
+	a := h.writers.latest(h.Writer, askQuietEvery)
+	if !a.appliesTo(s.split.Partition, s.position) || !a.asked.After(h.taggedAt) || a.watermark == columnar.MaxTime {
+		return
+	}
+	// A watermark in the future can come from a misdated row, which the writer has dropped for that very reason.
+	if to := c.ofWriter(a.watermark); h.Order.Flags&sinkwatermark.NoneLate != 0 || to <= now.UnixMicro() {
+		c.raise(to)
+	}
+}
+
+// mayPassOwnRows reports whether the split's next rows will be in time for the writer's watermark, as far as they would
+// be in one pipeline. They will not if the writer selects a kind of rows that is always later than its other input.
+func (h *writerHold) mayPassOwnRows() bool {
+	if h.Mixed || !h.Order.Covers(h.column) {
+		return false
+	}
+	return h.Order.Flags&sinkwatermark.NoneLate != 0 || h.Order.Flags&sinkwatermark.ByRows != 0 && !h.Behind
 }
 
 // askWriter advances a held split at the end of bounded input, or its results would stay provisional. They do if that fails.
@@ -199,13 +285,8 @@ func (s *splitTask) askWriter(ctx context.Context) error {
 	if !s.clock.held() || h.writers == nil {
 		return nil
 	}
-	if a, _ := h.writers.ask(ctx, h.writer); a.appliesTo(s.split.Partition, s.position) {
-		s.clock.releaseTo(a.watermark)
+	if a, _ := h.writers.ask(ctx, h.Writer); a.appliesTo(s.split.Partition, s.position) {
+		s.clock.followTo(a.watermark, s.clock.maxEvent)
 	}
 	return s.sendWatermark()
-}
-
-// releaseTo follows the writer's committed watermark.
-func (c *splitClock) releaseTo(watermark int64) {
-	c.raise(eventtime.Sub(min(shifted(watermark, c.hold.shift), c.maxEvent), c.outOfOrder))
 }

@@ -51,7 +51,7 @@ func (p *pauses) watch(t *splitTask, at Split) {
 	p.splits = append(p.splits, t)
 	t.chain.late.split = t
 	if at.Newest != nil {
-		t.noteAdvance(eventtime.Sub(*at.Newest, t.clock.outOfOrder))
+		t.noteAdvance(eventtime.Sub(*at.Newest, t.clock.disorder))
 	}
 }
 
@@ -86,8 +86,8 @@ func (l *lateRows) addIfPaused(row lateRow) bool {
 		p.row, p.source = row, splits[i].node
 		if l.split != nil {
 			p.split = l.split.split.ID
-			if h := l.split.clock.hold; h != nil && h.writer.Pipeline != "" {
-				p.split += ", which pipeline " + h.writer.Pipeline + " writes,"
+			if h := l.split.clock.hold; h != nil && h.Pipeline != "" {
+				p.split += ", which pipeline " + h.Pipeline + " writes,"
 			}
 		}
 	}

@@ -5,54 +5,75 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
-	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// NextEventTime returns the timeReached by the first row of a topic's reader that the source accepts, or
-// MaxTime if the reader ends before. A time without a year is taken to be close to near.
-func NextEventTime(ctx context.Context, n *dsl.Node, r connectors.Reader, near int64) (int64, error) {
+// NextRow describes the first row of a topic's reader that the source accepts.
+type NextRow struct {
+	Reached   int64 // the event time to which it takes its partition
+	Watermark int64 // the least that the partition has after it
+}
+
+// PeekRow returns the NextRow of a reader, with MaxTime if the reader ends before. A time without a year is taken to be close to near.
+func PeekRow(ctx context.Context, p *plan.Plan, n *dsl.Node, r connectors.Reader, near int64) (NextRow, error) {
 	for {
 		rd, err := r.Read(ctx)
 		if connector.SplitEnded(err) {
-			return columnar.MaxTime, nil
+			return NextRow{columnar.MaxTime, columnar.MaxTime}, nil
 		}
 		if err != nil {
-			return 0, err
+			return NextRow{}, err
 		}
 		if !hasRows(rd) {
 			continue
 		}
 		if n.RecordTimes {
-			return rd.Timestamps[0], nil
+			return NextRow{rd.Timestamps[0], rd.Timestamps[0]}, nil
 		}
 		e := newEventTime(n)
 		e.lookThrough(r)
-		var tagged []sinkwatermark.Batch
-		if tags, finds := r.(connector.WatermarkReader); finds && n.Table == nil {
-			tagged = tags.Tagged()
+		clock := newClockOf(p, n, columnar.MinTime)
+		if clock.hold = newWriterHold(p, n, r); clock.hold != nil {
+			clock.hold.Mixed = true // only earlier records could tell
 		}
-		if t, found, err := e.firstAccepted(ctx, rd, near, tagged); found || err != nil {
-			return t, err
+		if next, found, err := e.firstAccepted(ctx, rd, near, clock); found || err != nil {
+			return next, err
 		}
 	}
 }
 
-func (e *eventTime) firstAccepted(ctx context.Context, rd *connectors.Read, near int64, tagged []sinkwatermark.Batch) (t int64, found bool, err error) {
+func (e *eventTime) firstAccepted(ctx context.Context, rd *connectors.Read, near int64, clock *splitClock) (next NextRow, found bool, err error) {
 	if e.eval != nil {
 		e.eval.Follow(near)
 	}
 	if e.times, e.timed, err = e.peek(newRecordColumns(e.node), rd, nil, nil); err != nil {
-		return 0, false, err
+		return next, false, err
 	}
-	clock := newSplitClock(0, 0, columnar.MinTime)
 	for i, row := range e.timed {
 		if cause, err := e.checkMaxAhead(ctx, i, rd, clock); cause == nil {
-			return timeReached(tagged, rd.Batch, int(row), e.times[row]), true, err
+			return e.alone(row, rd, clock), true, err
 		}
 	}
-	return 0, false, nil
+	return next, false, nil
+}
+
+// alone returns what a row would make of a clock without a watermark. It leaves the clock as it is.
+func (e *eventTime) alone(row int32, rd *connectors.Read, clock *splitClock) NextRow {
+	c := splitClock{outOfOrder: clock.outOfOrder, disorder: clock.disorder, watermark: columnar.MinTime, maxEvent: columnar.MinTime, ahead: clock.ahead}
+	if clock.hold != nil {
+		c.hold = new(*clock.hold)
+	}
+	b := columnar.Batch{EventTime: e.times[row : row+1], Before: make([]int64, 1)}
+	if len(c.hold.tagged()) > 0 {
+		b.Pos = &columnar.Positions{Offset: rd.Batch.Pos.Offset[row:]}
+	}
+	c.observeRows(&b, []int64{e.reach(row, rd, &c.ahead)}, 0, 1)
+	if c.hold == nil || !c.hold.shuffled {
+		return NextRow{e.times[row], c.watermark}
+	}
+	return NextRow{shifted(c.watermark, c.disorder), c.watermark}
 }
 
 // peek is read for rows that are not delivered now, so it reports no row's failure.

@@ -21,9 +21,9 @@ func (f *riseFinder) add(b *columnar.Batch, clock *splitClock) {
 		return
 	}
 	highest := f.found.Highest
-	f.found.Highest = clock.maxEvent
+	f.found.Highest = clock.newestRow()
 	next := nextMinute(highest)
-	if clock.maxEvent < next || b.Pos == nil {
+	if f.found.Highest < next || b.Pos == nil {
 		return
 	}
 	for row := range b.Selected() {

@@ -165,7 +165,8 @@ func (t *Script) Play(ctx context.Context, e *Epoch) (*Acks, error) {
 	}
 	for _, s := range t.g.splits {
 		if s.table != nil { // it has been read to its end, and time does not pass
-			s.table.quiet, s.clock.atEndSince = 0, time.Unix(0, 0)
+			s.table.quiet, s.table.waits = 0, false
+			s.clock.atEndSince = time.Unix(0, 0)
 		}
 		if err := s.chain.commits.advance(int64(t.chunks)+1, false); err != nil {
 			return nil, err

@@ -70,6 +70,9 @@ func (sp *splitProgress) highestBefore(now time.Time) int64 {
 // change is splitSet.note for a source and its groups. It starts and stops their clocks.
 func (s *timeSource) change(woken int, watermark int64) {
 	s.note(woken, watermark)
+	if s.table {
+		return
+	}
 	if !s.silent() {
 		s.requested = columnar.MinTime
 	}

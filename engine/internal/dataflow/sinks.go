@@ -227,6 +227,9 @@ func (s *sinkInput) deliver(b *columnar.Batch) error {
 	case b.Schema == dsl.ErrorSchema:
 		return s.writeErrors(b, rowError)
 	}
+	if err := s.beforeWrite(); err != nil {
+		return err
+	}
 	return s.log.Write(b, s.out, rowError)
 }
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/internal/contract/connector"
@@ -17,16 +17,21 @@ import (
 // A chain's watermark rises only after its rows were appended, and another shard's is that of a committed epoch. So
 // no row that is behind it can follow in the topic, unless that row was out of order in its own split.
 type sinkWatermark struct {
+	sinks     []*dsl.Node
 	inputs    []*sinkInput
-	elsewhere atomic.Int64 // that of the other shards
-	newest    int64        // no row of an earlier execution is later
+	template  sinkwatermark.Tag // what the plan tells
+	elsewhere atomic.Int64      // that of the other shards
+	newest    int64             // no row of an earlier execution is later
+
+	keepsOrder bool // see plan.Plan.KeepsSplitOrder
+	oneSplit   bool // no other split's rows reach the topic
 }
 
 // sinkProgress is one chain's part of a sinkWatermark.
 type sinkProgress struct {
 	chain      *chain
 	carries    bool
-	outOfOrder int64
+	unshuffled bool         // readers take the watermark of its open batches from their rows
 	newest     atomic.Int64 // the highest event time that it has written
 }
 
@@ -39,7 +44,7 @@ func (ex *Execution) carryWatermarks() {
 	ex.sinkWatermarks = sinkWatermarks{}
 	newest := columnar.MinTime
 	for _, s := range ex.splits {
-		newest = max(newest, s.clock.maxEventTime())
+		newest = max(newest, s.clock.maxEventTime(), s.clock.newestRow())
 	}
 	for _, n := range env.Plan.Graph.Nodes {
 		if !env.Plan.CarriesWatermark(n) {
@@ -50,49 +55,92 @@ func (ex *Execution) carryWatermarks() {
 			ex.sinkWatermarks[target] = &sinkWatermark{newest: newest}
 		}
 		w := ex.sinkWatermarks[target]
+		w.sinks = append(w.sinks, n)
 		w.inputs = append(w.inputs, ex.build.sinks[n]...)
 	}
 	for target, w := range ex.sinkWatermarks {
+		w.oneSplit = env.Peers == nil && len(w.inputs) == 1 && !slices.ContainsFunc(ex.splits, func(s *splitTask) bool { return s.chain == w.inputs[0].chain && s.shared != nil })
 		w.begin(env, sinkwatermark.Writer{Pipeline: env.Plan.Graph.Name, Target: target})
 	}
 }
 
 func (w *sinkWatermark) begin(env *Env, writer sinkwatermark.Writer) {
+	w.template = sinkwatermark.Tag{Writer: writer, Order: env.Plan.OrderOf(w.sinks)}
+	w.keepsOrder = len(w.sinks) == 1 && env.Plan.KeepsSplitOrder(w.sinks[0])
 	w.elsewhere.Store(columnar.MaxTime)
 	if env.Peers != nil {
 		w.elsewhere.Store(columnar.MinTime)
+	}
+	if env.Peers != nil || w.isTable() {
 		w.newest = columnar.MaxTime
 	}
 	for _, in := range w.inputs {
-		in.outOfOrder = env.Plan.OutOfOrder(in.chain.head)
 		in.newest.Store(columnar.MinTime)
-		keepsOrder := env.Peers == nil && len(w.inputs) == 1 && in.chain.head.Source != nil
-		if sink, able := in.log.(connector.WatermarkSink); able && !keepsOrder {
-			sink.CarryWatermark(writer, w.load)
+		if sink, able := in.log.(connector.WatermarkSink); able {
+			sink.CarryWatermark(func(apart bool) (sinkwatermark.Tag, bool) { return w.nextTag(in, apart) })
 			in.carries = true
 		}
 	}
 }
 
-// local returns the least watermark of this shard's chains.
-func (w *sinkWatermark) local(of func(*chain) int64) int64 {
+func (w *sinkWatermark) isTable() bool { return w.template.Order.Flags&sinkwatermark.Table != 0 }
+
+// nextTag is the connector.NextTag of one chain. Rows that are in order tell a reader all by themselves, so a plain copy
+// keeps its records as they are. But with on_silence: wait, readers also need the watermark of the rows that are dropped.
+func (w *sinkWatermark) nextTag(in *sinkInput, apart bool) (sinkwatermark.Tag, bool) {
+	tag := w.template
+	in.unshuffled = w.keepsOrder && (w.oneSplit || apart) && !in.chain.shuffled
+	if in.unshuffled {
+		tag.Order.Flags |= sinkwatermark.Unshuffled
+		tag.Order.Disorder = in.chain.disorder.load()
+		if tag.Order.Disorder == 0 && !in.chain.head.EventTime.Waits {
+			return tag, false
+		}
+	} else {
+		tag.Order.Disorder = w.disorder()
+	}
+	reached := (*chain).present
+	if w.isTable() { // its changes wait for the barrier, but its watermark does not
+		reached = (*chain).atBarrier
+	}
+	tag.Watermark = min(w.local(reached), w.elsewhere.Load())
+	return tag, true
+}
+
+// disorder returns the least disorder of this shard's chains that have had rows.
+func (w *sinkWatermark) disorder() int64 {
 	least := columnar.MaxTime
 	for _, in := range w.inputs {
-		at := of(in.chain)
-		if at == columnar.MinTime {
-			return at
-		}
-		least = min(least, eventtime.Add(at, in.outOfOrder))
+		least = min(least, in.chain.disorder.known())
+	}
+	if least == columnar.MaxTime {
+		return w.template.Order.Disorder
 	}
 	return least
 }
 
-func (w *sinkWatermark) load() int64 { return min(w.local((*chain).present), w.elsewhere.Load()) }
+// local returns the least watermark of this shard's chains, plus the writer's out_of_order.
+func (w *sinkWatermark) local(of func(*chain) int64) int64 {
+	least := columnar.MaxTime
+	for _, in := range w.inputs {
+		least = min(least, of(in.chain))
+	}
+	return shifted(least, w.template.Order.OutOfOrder)
+}
 
 func (c *chain) present() int64 { return monitor.Holding([]*monitor.Gauge{c.reached}) }
 
 // atBarrier returns what an epoch can commit. A split reads on meanwhile, but an abort takes that back.
-func (c *chain) atBarrier() int64 { return c.lastBarrier }
+func (c *chain) atBarrier() int64 { return c.lastBarrier.Load() }
+
+// beforeWrite ends the open batches when a split's rows begin to be shuffled: a batch has one tag for all its rows.
+func (s *sinkInput) beforeWrite() error {
+	if !s.unshuffled || !s.chain.shuffled {
+		return nil
+	}
+	s.unshuffled = false
+	return s.out.Flush()
+}
 
 // wrote notes the rows of a sink that carries its watermark.
 func (p *sinkProgress) wrote(b *columnar.Batch) {

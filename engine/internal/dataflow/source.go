@@ -93,6 +93,7 @@ type splitTask struct {
 	caughtUp   atomic.Bool  // nor does it have a backlog
 	ended      atomic.Bool  // a bounded split was read to its end
 	releasable atomic.Bool  // downstream tasks need not wait for it once it has ended
+	disorder   atomic.Int64 // see order.go
 	seen       atomic.Int64 // watermark, for progress and for tables that follow it
 }
 
@@ -173,12 +174,12 @@ func (s *splitTask) startWatermark(ctx context.Context, rd *connectors.Read) err
 	if s.splitProgress == nil || s.table != nil || s.clock.watermark != columnar.MinTime || s.clock.held() || !hasRows(rd) {
 		return nil
 	}
-	first, err := s.event.first(ctx, s.record, rd, s.clock)
+	first, watermark, err := s.event.first(ctx, s.record, rd, s.clock)
 	if err != nil {
 		return fmt.Errorf("source %s, split %s: event time: %w", s.node.Name, s.split.ID, err)
 	}
 	s.file.begin(first)
-	s.clock.raise(eventtime.Sub(first, s.clock.outOfOrder))
+	s.clock.raise(watermark)
 	return s.sendWatermark()
 }
 
@@ -371,12 +372,14 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 		if err != nil {
 			return fmt.Errorf("source %s, split %s: record: %w", s.node.Name, s.split.ID, err)
 		}
+		ahead := s.clock.ahead
 		b, err = s.event.assign(ctx, b, rd, s.clock, s.chain.fails)
 		if err != nil {
 			return fmt.Errorf("source %s, split %s: event time: %w", s.node.Name, s.split.ID, err)
 		}
 		s.lastRow = lastRow{time.Now(), max(s.lastRow.watermark, s.clock.watermark)}
 		s.rises.add(b, s.clock)
+		s.noteOrder(ahead)
 		if s.table != nil {
 			s.chain.setTableTime(s.clock.watermark, s.table.snapshot)
 		}
@@ -460,7 +463,9 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 	report.Superseded, report.KeepsWatermark = s.file.superseded, s.keepsWatermark
 	report.Loaded = s.chain.loaded
 	report.Hold = s.clock.committedHold()
-	report.Writer = report.Hold.Pipeline
+	if s.clock.held() {
+		report.Writer = report.Hold.Pipeline
+	}
 	if s.position != nil {
 		report.Position = append([]byte(nil), s.position...)
 		s.committed = report.Position

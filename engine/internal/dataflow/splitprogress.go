@@ -35,6 +35,7 @@ type timeSource struct {
 	groups    []*timeGroup
 	idle      time.Duration
 	waits     bool         // see dsl.EventTime
+	table     bool         // no other source follows its watermark
 	requested int64        // the watermark that a result needs, which the clock has passed; or MinTime
 	taken     atomic.Int64 // see splitProgress.take
 }
@@ -76,6 +77,9 @@ func (sp *splitProgress) active() bool {
 	return !sp.table && (sp.status == splitBehind || sp.status == splitQuiet || sp.status == splitPaused)
 }
 
+// isFollowed reports whether idle splits can follow the split's watermark.
+func (sp *splitProgress) isFollowed() bool { return !sp.table || sp.source.waits }
+
 // trackSplits gives each split a splitProgress, under one aligner.
 func (b *Builder) trackSplits(splits []*splitTask) *aligner {
 	a := &aligner{
@@ -110,9 +114,9 @@ func (a *aligner) addGroup(sources, tables map[*dsl.Node]bool) *timeGroup {
 	for n := range sources {
 		s := a.sources[n]
 		if s == nil {
-			s = &timeSource{splitSet: newSplitSet(), requested: columnar.MinTime}
-			if n.EventTime != nil && !tables[n] {
-				s.idle, s.waits = n.EventTime.Idle, n.EventTime.Waits
+			s = &timeSource{splitSet: newSplitSet(), table: tables[n], requested: columnar.MinTime}
+			if t := n.EventTime; t != nil && (!tables[n] || t.Waits) {
+				s.idle, s.waits = t.Idle, t.Waits
 			}
 			s.taken.Store(columnar.MinTime)
 			s.history.span = s.idle
@@ -173,7 +177,7 @@ func (sp *splitProgress) times(seen int64) exchange.Times {
 	if sp.limitsSkew() {
 		t.Skew = sp.watermark
 	}
-	if !sp.table {
+	if sp.isFollowed() {
 		t.Highest = sp.watermark
 	}
 	return t
@@ -199,7 +203,7 @@ func (sp *splitProgress) set(status splitStatus, watermark int64) {
 	if sp.active() {
 		woken++
 	}
-	if !sp.table {
+	if sp.isFollowed() {
 		sp.source.change(woken, watermark)
 	}
 }

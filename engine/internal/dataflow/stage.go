@@ -308,6 +308,7 @@ func (t *task) report(req *barrierRequest) error {
 	}
 	t.old.report(t.chain.lose)
 	t.passAsOf(req.epoch.input)
+	t.chain.owesRows = t.node.Table != nil && t.steps.flushing
 	t.chain.loaded = t.load.loadedIn(req.epoch) && t.own.loaded() && !t.steps.unfinished && !t.clock.behind
 	if err := t.chain.barrier(); err != nil {
 		return err

@@ -1,7 +1,9 @@
 package dataflow
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -19,8 +21,9 @@ import (
 // join needs the table up to each row's time, but a table can be quiet for months. Hence:
 //
 //  1. While changes arrive, the watermark is the time of the last one.
-//  2. After tableQuiet without changes, it follows the lowest watermark of the joined streams. It
-//     ignores other tables, since two quiet ones would wait for each other.
+//  2. After event_time.idle without changes, by default tableQuiet, it follows the lowest watermark of the joined
+//     streams. It ignores other tables, since two quiet ones would wait for each other. With on_silence: wait it
+//     follows only the other splits of its source, as a stream does.
 //  3. A change older than the watermark takes effect at the watermark. So no change is late, and
 //     no emitted row has to be retracted.
 //  4. Unless the table has its history, no watermark is sent before the initial snapshot is read.
@@ -32,9 +35,10 @@ import (
 //     waiting beyond maxAfterTable such rows.
 type tableSplit struct {
 	streams      *splitPeers
-	snapshot     bool // the initial snapshot is being read
-	quiet        time.Duration
-	streamsEnded bool // no later change is needed
+	snapshot     bool          // the initial snapshot is being read
+	quiet        time.Duration // see rule 2; never if it is math.MaxInt64
+	waits        bool          // on_silence: wait
+	streamsEnded bool          // no later change is needed
 
 	told int64 // the watermark of the streams at the last AdvanceTables; the coordinator owns it
 }
@@ -47,7 +51,17 @@ func newTableSplit(p *plan.Plan, n *dsl.Node, streams *splitPeers, watermark int
 	if !p.Tables[n] {
 		return nil
 	}
-	return &tableSplit{streams: streams, snapshot: !n.History && watermark < operators.SinceEver, quiet: tableQuiet}
+	t := &tableSplit{streams: streams, snapshot: !n.History && watermark < operators.SinceEver, quiet: tableQuiet}
+	if awaitsTable(p, n) {
+		t.quiet, t.waits = cmp.Or(n.EventTime.Idle, math.MaxInt64), n.EventTime.Waits
+	}
+	return t
+}
+
+// awaitsTable reports whether a source is a table that says for how long a join by time must wait for its changes.
+func awaitsTable(p *plan.Plan, n *dsl.Node) bool {
+	t := n.EventTime
+	return p.Tables[n] && t != nil && (t.Waits || t.IdleStated) && p.JoinsByTime(n)
 }
 
 // committed converts the clock's watermark to the one to commit.
@@ -72,7 +86,7 @@ func (t *tableSplit) followStreams(c *splitClock, now time.Time) {
 		return
 	}
 	t.endSnapshot(c)
-	if now.Sub(c.atEndSince) < t.quiet {
+	if t.waits || !t.isIdle(c, now) {
 		return
 	}
 	switch least, began := t.streams.watermark(); {
@@ -82,6 +96,14 @@ func (t *tableSplit) followStreams(c *splitClock, now time.Time) {
 	default:
 		c.raise(eventtime.Add(least, 1))
 	}
+}
+
+// isAwaited reports whether the split can hold a join back for longer than users would notice.
+func (t *tableSplit) isAwaited() bool { return t.waits || t.quiet > tableQuiet }
+
+// isIdle reports whether the split has been at its end for long enough.
+func (t *tableSplit) isIdle(c *splitClock, now time.Time) bool {
+	return !c.atEndSince.IsZero() && now.Sub(c.atEndSince) >= t.quiet
 }
 
 // endSnapshot records that the initial snapshot has been read.

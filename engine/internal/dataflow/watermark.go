@@ -4,7 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -16,11 +18,13 @@ import (
 // splitProgress.idleTarget). Epochs commit that advance with the position, so a retry after a crash
 // starts from the same watermark.
 type splitClock struct {
-	outOfOrder int64 // microseconds
+	outOfOrder int64 // the source's setting, in microseconds
+	disorder   int64 // how far the watermark trails the rows: outOfOrder, unless the split follows another pipeline
 	idle       time.Duration
 
 	watermark int64 // MinTime until the first row
-	maxEvent  int64
+	maxEvent  int64 // the highest event time of its rows, apart from ahead
+	ahead     aheadRows
 	hold      *writerHold // nil unless another pipeline may write the split
 
 	atEndSince time.Time     // zero while there is something to read
@@ -31,27 +35,35 @@ type splitClock struct {
 }
 
 func newSplitClock(outOfOrder, idle time.Duration, watermark int64) *splitClock {
-	return &splitClock{outOfOrder: outOfOrder.Microseconds(), idle: idle, watermark: watermark, maxEvent: columnar.MinTime}
+	return &splitClock{outOfOrder: outOfOrder.Microseconds(), disorder: outOfOrder.Microseconds(), idle: idle, watermark: watermark, maxEvent: columnar.MinTime}
+}
+
+// newClockOf returns the clock of a source's split. A table's watermark has rules of its own; see tableSplit.
+func newClockOf(p *plan.Plan, n *dsl.Node, watermark int64) *splitClock {
+	if n.EventTime == nil || p.Tables[n] {
+		return newSplitClock(0, 0, watermark)
+	}
+	return newSplitClock(n.EventTime.OutOfOrder, n.EventTime.Idle, watermark)
 }
 
 // restart makes it the clock of another split.
 func (c *splitClock) restart(watermark int64, quiet time.Duration) {
-	*c = splitClock{outOfOrder: c.outOfOrder, idle: c.idle, watermark: watermark, maxEvent: columnar.MinTime, quiet: quiet}
+	*c = splitClock{outOfOrder: c.outOfOrder, disorder: c.outOfOrder, idle: c.idle, watermark: watermark, maxEvent: columnar.MinTime, quiet: quiet}
 }
 
 // observe advances over eventTimes in order, and stores the watermark preceding each in before.
 func (c *splitClock) observe(eventTimes, before []int64) {
-	w, top := c.watermark, c.maxEvent
+	w, top := c.watermark, columnar.MinTime
 	for i, t := range eventTimes {
 		before[i] = w
 		if t > top {
 			top = t
-			if m := eventtime.Sub(t, c.outOfOrder); m > w {
+			if m := eventtime.Sub(t, c.disorder); m > w {
 				w = m
 			}
 		}
 	}
-	c.watermark, c.maxEvent = w, top
+	c.watermark, c.maxEvent = w, max(c.maxEvent, top)
 	if len(eventTimes) > 0 {
 		c.wake()
 	}
@@ -62,8 +74,11 @@ func (c *splitClock) maxEventTime() int64 {
 	if c.watermark == columnar.MinTime || c.held() {
 		return c.maxEvent
 	}
-	return eventtime.Add(c.watermark, c.outOfOrder)
+	return eventtime.Add(c.watermark, c.disorder)
 }
+
+// newestRow returns the highest event time of its rows, fast clocks included, or MinTime.
+func (c *splitClock) newestRow() int64 { return max(c.maxEvent, c.ahead.highest()) }
 
 // tick records whether the last read caught up.
 func (c *splitClock) tick(now time.Time, atEnd bool) {

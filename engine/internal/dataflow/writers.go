@@ -16,6 +16,8 @@ import (
 const (
 	// askEvery is how often a reader asks for a writer's committed watermark, while a split waits for it.
 	askEvery = 250 * time.Millisecond
+	// askQuietEvery is how often it asks while none of its rows waits, and for how long a split must be quiet before that.
+	askQuietEvery = time.Second
 	// goneAfter is how long a writer without one must have written nothing before it holds nothing back. It may be
 	// deleted or on another cluster, but it may also be hidden by ACLs, or in its first commit.
 	goneAfter = 10 * time.Second
@@ -74,13 +76,15 @@ func (w *topicWriters) saw(tag sinkwatermark.Tag, now time.Time) *writerAnswer {
 	return writer.highest
 }
 
-// latest returns the last answer for a writer, or nil, and asks for another.
-func (w *topicWriters) latest(name sinkwatermark.Writer) *writerAnswer {
+// latest returns the last answer for a writer, or nil. It asks for another unless that one is younger than maxAge.
+func (w *topicWriters) latest(name sinkwatermark.Writer, maxAge time.Duration) *writerAnswer {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	writer := w.writer(name)
-	writer.wanted = true
-	w.wakeup.Notify()
+	if writer.answer == nil || time.Since(writer.answer.asked) >= maxAge {
+		writer.wanted = true
+		w.wakeup.Notify()
+	}
 	return writer.answer
 }
 

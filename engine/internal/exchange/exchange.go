@@ -50,7 +50,9 @@ type Sender struct {
 	Node  *dsl.Node // the operator
 	Index int       // the index under which the inboxes know it
 
-	OutOfOrder     int64 // the source's out_of_order, in microseconds
+	// Disorder returns by how many microseconds Batch.Before trails the event time that the rows' split has reached.
+	Disorder func() int64
+
 	TableWatermark int64 // table changes take effect no earlier
 	Snapshot       bool  // table changes are valid from the beginning of time
 	KeepsTimes     bool  // the rows are out of their split's order, so RisingTimes must not apply
@@ -72,6 +74,8 @@ type Sender struct {
 	final  []int32   // those of them that only the floor makes late
 	sent   int64     // the watermark that was sent last
 	times  []int64   // buffer for adjusted event times
+	rising bool      // see KeepRising
+	newest int64     // the highest adjusted time since then
 
 	combining *combining // nil unless the sender combines its rows
 }
@@ -263,12 +267,26 @@ func (s *Sender) monotonicTimes(b *columnar.Batch) *columnar.Batch {
 		return b
 	}
 	s.times = slices.Grow(s.times[:0], b.Rows)[:b.Rows]
+	disorder := s.Disorder()
 	for i := range b.Selected() {
-		s.times[i] = max(b.EventTime[i], eventtime.Add(b.Before[i], s.OutOfOrder))
+		t := max(b.EventTime[i], eventtime.Add(b.Before[i], disorder))
+		if s.rising {
+			s.newest = max(s.newest, t)
+			t = s.newest
+		}
+		s.times[i] = t
 	}
 	c := *b
 	c.EventTime = s.times
 	return &c
+}
+
+// KeepRising makes monotonicTimes keep the running maximum itself, from a time on. A split needs that once it has had a
+// row that its watermark does not show. Further calls change nothing.
+func (s *Sender) KeepRising(from int64) {
+	if !s.rising {
+		s.rising, s.newest = true, from
+	}
 }
 
 // effectiveTimes stamps table changes with the times at which they take effect.

@@ -160,7 +160,7 @@ func TestExchangeDivertsLateRows(t *testing.T) {
 
 func TestExchangeMakesTimesMonotonic(t *testing.T) {
 	s := testExchange(1, func(n *dsl.Node) { n.Op.RisingTimes = true })
-	s.OutOfOrder = 10
+	s.Disorder = func() int64 { return 10 }
 	b := testBatch(testRow{at: 100}, testRow{at: 95}, testRow{at: 120})
 	b.Before = []int64{columnar.MinTime, 90, 90}
 	must(t, s.inputs[0].Push(b))

@@ -49,16 +49,20 @@ func ancestors(n *dsl.Node, follow func(n *dsl.Node, input int) bool) map[*dsl.N
 	return found
 }
 
-// OutOfOrder returns by how many microseconds Batch.Before trails the highest event time in the
-// rows of a fragment's head. If several sources feed it, that is the least of their settings.
-func (p *Plan) OutOfOrder(head *dsl.Node) int64 {
-	sources := ancestors(head, func(n *dsl.Node, input int) bool { return n.Op.PassesTimes() && !IsTableInput(n, input) })
+// UndecidedSources returns the sources whose rows can be late when they leave a fragment's head, because no operator
+// has decided that yet.
+func (p *Plan) UndecidedSources(head *dsl.Node) map[*dsl.Node]bool {
+	sources := ancestors(head, func(n *dsl.Node, input int) bool { return n.Op != nil && n.Op.PassesTimes() && !IsTableInput(n, input) })
 	sources[head] = true
+	maps.DeleteFunc(sources, func(n *dsl.Node, _ bool) bool { return n == nil || n.EventTime == nil || p.Tables[n] })
+	return sources
+}
+
+// OutOfOrder returns the least out_of_order of a head's UndecidedSources in microseconds, or 0 if it has none.
+func (p *Plan) OutOfOrder(head *dsl.Node) int64 {
 	var all []int64
-	for n := range sources {
-		if n.EventTime != nil && !p.Tables[n] {
-			all = append(all, n.EventTime.OutOfOrder.Microseconds())
-		}
+	for n := range p.UndecidedSources(head) {
+		all = append(all, n.EventTime.OutOfOrder.Microseconds())
 	}
 	if all == nil {
 		return 0
@@ -245,6 +249,22 @@ func DatedBy(n *dsl.Node) []*dsl.Node {
 // WatermarkDelays returns the streams with event time whose watermarks reach a node. For each it has by how many
 // microseconds the operators in between hold the watermark back, at most.
 func (p *Plan) WatermarkDelays(to *dsl.Node) map[*dsl.Node]int64 {
+	delays := p.delays(to, func(*dsl.Node, int) bool { return false })
+	maps.DeleteFunc(delays, func(n *dsl.Node, _ int64) bool { return p.Tables[n] })
+	return delays
+}
+
+// TableDelays is WatermarkDelays for the tables that a join by time waits for.
+func (p *Plan) TableDelays(to *dsl.Node) map[*dsl.Node]int64 {
+	delays := p.delays(to, func(n *dsl.Node, input int) bool {
+		return n.ChangeSource(input) != nil && !n.Op.Lookup && !n.Op.ByCommit
+	})
+	maps.DeleteFunc(delays, func(n *dsl.Node, _ int64) bool { return !p.Tables[n] })
+	return delays
+}
+
+// delays returns the delay of each source with event time. It passes the table of a join only if followsTable accepts that input.
+func (p *Plan) delays(to *dsl.Node, followsTable func(n *dsl.Node, input int) bool) map[*dsl.Node]int64 {
 	delays := map[*dsl.Node]int64{to: 0}
 	for _, n := range slices.Backward(p.Graph.Nodes) {
 		delay, reaches := delays[n]
@@ -255,7 +275,7 @@ func (p *Plan) WatermarkDelays(to *dsl.Node) map[*dsl.Node]int64 {
 			delay += n.Op.Timing.Hold
 		}
 		for i, edges := range n.Inputs {
-			if n.Op != nil && JoinsTable(n) && IsTableInput(n, i) {
+			if n.Op != nil && JoinsTable(n) && IsTableInput(n, i) && !followsTable(n, i) {
 				continue
 			}
 			for _, e := range edges {
@@ -263,19 +283,6 @@ func (p *Plan) WatermarkDelays(to *dsl.Node) map[*dsl.Node]int64 {
 			}
 		}
 	}
-	maps.DeleteFunc(delays, func(n *dsl.Node, _ int64) bool { return n == nil || n.EventTime == nil || p.Tables[n] })
+	maps.DeleteFunc(delays, func(n *dsl.Node, _ int64) bool { return n == nil || n.EventTime == nil })
 	return delays
-}
-
-// CarriesWatermark reports whether a sink writes a stream to topics whose readers can use its watermark. The time of
-// arrival says nothing about the rows' own times, and late rows are behind any watermark.
-func (p *Plan) CarriesWatermark(n *dsl.Node) bool {
-	if n.Kind != dsl.Sink || n.Sink.Topic+n.Sink.TopicPrefix == "" || !n.HasEventTime || n.Table != nil {
-		return false
-	}
-	if !slices.ContainsFunc(n.Inputs[0], func(e dsl.Edge) bool { return e.From != nil && !e.From.IsLate(e.Port) }) {
-		return false
-	}
-	sources := slices.Collect(maps.Keys(p.WatermarkDelays(n)))
-	return len(sources) > 0 && !slices.ContainsFunc(sources, func(s *dsl.Node) bool { return s.EventTime.Arrival })
 }

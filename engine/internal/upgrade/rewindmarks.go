@@ -144,11 +144,11 @@ func (r *rewind) firstRepeated(ctx context.Context, nodes []*dsl.Node) (int64, e
 			if n.EventTime == nil || n.EventTime.Arrival || c.to.Position == nil {
 				return columnar.MinTime, nil
 			}
-			next, err := r.nextEventTime(ctx, c)
+			next, err := r.nextRow(ctx, c)
 			if err != nil {
 				return 0, err
 			}
-			first = min(first, next)
+			first = min(first, next.Reached)
 		}
 	}
 	if len(r.gaps) > 0 && first != columnar.MaxTime { // the operators accept earlier rows, but may never get them

@@ -8,7 +8,6 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
-	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -122,19 +121,16 @@ func (r *rewind) leastWatermark(ctx context.Context, p *targetPosition) (int64, 
 		}
 		return columnar.MinTime, nil
 	}
-	next, err := r.nextEventTime(ctx, p)
-	if n.EventTime != nil && !r.plan.Tables[n] {
-		next = eventtime.Sub(next, n.EventTime.OutOfOrder.Microseconds())
-	}
-	return min(reached, next), err
+	next, err := r.nextRow(ctx, p)
+	return min(reached, next.Watermark), err
 }
 
-// nextEventTime returns that of the first row that a partition reads again, or MaxTime.
-func (r *rewind) nextEventTime(ctx context.Context, c *targetPosition) (int64, error) {
+// nextRow describes the first row that a partition reads again.
+func (r *rewind) nextRow(ctx context.Context, c *targetPosition) (dataflow.NextRow, error) {
 	reader, err := r.sources[c.source].(connectors.Replayer).Replay(ctx, c.split, c.to.Position, c.was.Position)
 	if err != nil {
-		return 0, err
+		return dataflow.NextRow{}, err
 	}
 	defer reader.Close()
-	return dataflow.NextEventTime(ctx, c.source, reader, r.to)
+	return dataflow.PeekRow(ctx, r.plan, c.source, reader, r.to)
 }

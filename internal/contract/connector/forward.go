@@ -26,10 +26,9 @@ type ForwardedRecord struct {
 // ForwardedRecords are those of one read. They are valid until the next.
 type ForwardedRecords struct {
 	Partition  int32
-	ByRow      []ForwardedRecord
-	Tombstones []int32 // the rows that the batch does not select
-	// Tagged is set once the partition has had a sinkwatermark.Header, which ByRow leaves out.
-	Tagged bool
+	Partitions int32             // of its topic; 0 if unknown
+	ByRow      []ForwardedRecord // without their sinkwatermark.Header
+	Tombstones []int32           // the rows that the batch does not select
 }
 
 // ForwardingReader is a connectors.Reader or a Redecoder of a topic.

@@ -9,8 +9,12 @@ import (
 // WatermarkSink is a connectors.LogSink that can give its batches a sinkwatermark.Tag.
 type WatermarkSink interface {
 	// CarryWatermark precedes the first Write.
-	CarryWatermark(w sinkwatermark.Writer, watermark func() int64)
+	CarryWatermark(NextTag)
 }
+
+// NextTag returns the tag for the rows of a Write, without its Time, or false if readers need none. apart says that
+// the sink writes each partition of its input to a partition of its own.
+type NextTag func(apart bool) (sinkwatermark.Tag, bool)
 
 // WatermarkReader is a connectors.Reader that finds tags.
 type WatermarkReader interface {

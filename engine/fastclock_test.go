@@ -1,0 +1,136 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/log/client"
+)
+
+const clicksSource = `{topic: %s, schema: {k: int64, v: int64, at: timestamp(ms)}, event_time: {field: at, out_of_order: 1s, idle: 1s, %s}}`
+
+// clicksFile sums v by second.
+func clicksFile(topic, settings string) string {
+	return "pipeline: p\nsources: {s: " + fmt.Sprintf(clicksSource, topic, settings) + `}
+operators:
+  seconds: {from: s, aggregate: {window: {tumbling: 1s}, compute: {v: sum(v)}}}
+  short: {from: seconds, map: {v: v}}
+sinks: {out: {from: short, topic: out}}`
+}
+
+// click writes a record now, whose event time is ahead by some time.
+func (s *site) click(topic string, partition int32, v int, ahead time.Duration) {
+	p := s.client.NewProducer(client.ProducerOptions{})
+	defer p.Close()
+	value := fmt.Appendf(nil, `{"k":1,"v":%d,"at":%d}`, v, time.Now().Add(ahead).UnixMilli())
+	s.must(p.Append(topic, partition, time.Now().UnixMilli(), nil, value))
+	s.must(p.Flush(s.t.Context()))
+}
+
+// expectSum checks the sum of v in the output, and that no row was late.
+func (s *site) expectSum(w *worker, want int) {
+	s.t.Helper()
+	sum := 0
+	eachRecord(s.t, s.cluster, "out", false, func(_, value string, _ bool) {
+		var v int
+		_, err := fmt.Sscanf(value, `{"v":%d}`, &v)
+		s.must(err)
+		sum += v
+	})
+	if late := w.Stats().Late; sum != want || late > 0 {
+		s.t.Fatalf("the sum is %d with %d late rows, want %d", sum, late, want)
+	}
+}
+
+// One phone was ten minutes ahead, which max_ahead allowed. All later clicks were late, also in the other partitions.
+func TestAFastClockMakesNoRowLate(t *testing.T) {
+	const waits = "on_silence: wait, max_ahead: 1h"
+	for name, c := range map[string]struct {
+		partitions int32
+		delay      time.Duration // of the other phones' records
+		writer     bool          // another pipeline has max_ahead, and passes the rows on
+	}{
+		"three partitions":   {3, 0, false},
+		"delayed records":    {1, time.Minute, false},
+		"behind a copy":      {1, 0, true},
+		"behind a wide copy": {3, 0, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(t *testing.T, s *site) {
+				s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "clicks", Partitions: c.partitions}))
+				file := clicksFile("clicks", waits)
+				if c.writer {
+					file = clicksFile("in", "on_silence: wait")
+					s.start("pipeline: writer\noptions: {epoch_min: 3s, epoch_max: 3s}\nsources: {s: "+fmt.Sprintf(clicksSource, "clicks", waits)+"}\nsinks: {o: {from: s, topic: in}}", Options{})
+				}
+				w := s.start(file, Options{})
+				for i := range int32(40) {
+					if i == 10 {
+						s.click("clicks", 0, 1000, 10*time.Minute)
+					}
+					s.click("clicks", i%c.partitions, min(1, int(20/(i+1))), -c.delay)
+					time.Sleep(600 * time.Millisecond)
+				}
+				s.expectSum(w, 20)
+				time.Sleep(11*time.Minute + c.delay)
+				for partition := range c.partitions {
+					s.click("clicks", partition, 0, -c.delay)
+				}
+				time.Sleep(10 * time.Second)
+				s.expectSum(w, 1020)
+			})
+		})
+	}
+}
+
+// If all clocks are fast, the records' timestamps close the windows, whenever the worker restarts.
+func TestOnlyFastClocksStillCloseWindows(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		file := clicksFile("in", "on_silence: wait, max_ahead: 1h")
+		var w *worker
+		for range 10 {
+			w = s.start(file, Options{})
+			s.click("in", 0, 1, 20*time.Second)
+			time.Sleep(4 * time.Second)
+			s.must(w.stop())
+		}
+		s.expectSum(w, 4) // the last record is 36 s later than the first
+	})
+}
+
+func TestTheClockStartsBehindAFastClock(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		w := s.start(clicksFile("in", "max_ahead: 1h"), Options{})
+		s.click("in", 0, 7, 20*time.Second)
+		time.Sleep(40 * time.Second)
+		s.expectSum(w, 7)
+	})
+}
+
+// A table takes a partition's rows in their order, although the watermark does not show the misdated one.
+func TestALaterRowReplacesOneFromAFastClock(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		t.Run(fmt.Sprint("restarts=", restarts), func(t *testing.T) {
+			inSite(t, func(t *testing.T, s *site) {
+				file := "pipeline: p\nsources: {s: " + fmt.Sprintf(clicksSource, "in", "max_ahead: 1h") + `}
+operators: {last: {from: s, table: {key: k}}, short: {from: last, map: {k: k, v: v}}}
+sinks: {out: {from: short, topic: out}}`
+				w := s.start(file, Options{})
+				s.click("in", 0, 1, 10*time.Minute)
+				time.Sleep(2 * time.Second)
+				if restarts {
+					s.must(w.stop())
+					s.start(file, Options{})
+				}
+				s.click("in", 0, 2, 0)
+				time.Sleep(3 * time.Second)
+				if got := s.results(); !slices.ContainsFunc(got, func(row string) bool { return strings.Contains(row, `"v":2`) }) {
+					t.Errorf("the table has had %q", got)
+				}
+			})
+		})
+	}
+}

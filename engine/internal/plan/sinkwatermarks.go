@@ -1,0 +1,95 @@
+package plan
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/sinkwatermark"
+)
+
+// CarriesWatermark reports whether a sink writes to topics whose readers can use its watermark. The time of
+// arrival says nothing about the rows' own times, and late rows are behind any watermark.
+func (p *Plan) CarriesWatermark(n *dsl.Node) bool {
+	if n.Kind != dsl.Sink || n.Sink.Topic+n.Sink.TopicPrefix == "" {
+		return false
+	}
+	if !slices.ContainsFunc(n.Inputs[0], func(e dsl.Edge) bool { return e.From != nil && !e.From.IsLate(e.Port) }) {
+		return false
+	}
+	sources := slices.Collect(maps.Keys(p.WatermarkDelays(n)))
+	if len(sources) == 0 || slices.ContainsFunc(sources, func(s *dsl.Node) bool { return s.EventTime.Arrival }) {
+		return false
+	}
+	if n.Table == nil {
+		return n.HasEventTime
+	}
+	// A table's rows have no event time. But the latest rows of a stream still show it in their column.
+	column, _ := n.Dating.InOrder()
+	isOther := func(f *Fragment) bool { return f.Head.Op == nil || !f.Head.Op.RisingTimes }
+	return column != "" && !slices.ContainsFunc(p.FragmentsOf(n), isOther) && !slices.ContainsFunc(sources, p.IsTableSource)
+}
+
+// FragmentsOf returns the fragments that write a sink.
+func (p *Plan) FragmentsOf(sink *dsl.Node) []*Fragment {
+	return slices.DeleteFunc(slices.Concat(p.Sources, p.Stages), func(f *Fragment) bool { return !slices.Contains(f.Sinks, sink) })
+}
+
+// OrderOf returns what the plan tells of the rows that some sinks write to one topic. Its Disorder is that of a
+// pipeline which follows no other.
+func (p *Plan) OrderOf(sinks []*dsl.Node) sinkwatermark.Order {
+	order := sinkwatermark.Order{Flags: sinkwatermark.NoneLate | sinkwatermark.ByRows}
+	var settings []int64
+	for i, n := range sinks {
+		time, start := n.Dating.InOrder()
+		if i == 0 {
+			order.Time, order.Start = sinkwatermark.ColumnOf(time), sinkwatermark.ColumnOf(start)
+		}
+		if order.Time != sinkwatermark.ColumnOf(time) {
+			order.Time = 0
+		}
+		if n.Table != nil {
+			order.Flags = order.Flags&^sinkwatermark.NoneLate | sinkwatermark.Table
+		}
+		for source := range p.WatermarkDelays(n) {
+			if !p.movesByRows(source) {
+				order.Flags &^= sinkwatermark.ByRows
+			}
+		}
+		for _, f := range p.FragmentsOf(n) {
+			settings = append(settings, p.OutOfOrder(f.Head))
+			if len(p.UndecidedSources(f.Head)) > 0 {
+				order.Flags &^= sinkwatermark.NoneLate
+			}
+		}
+	}
+	if len(sinks) > 1 { // their windows can differ in length
+		order.Start = 0
+	}
+	order.OutOfOrder = slices.Min(settings)
+	order.Disorder = order.OutOfOrder
+	return order
+}
+
+// movesByRows reports whether a source is a topic whose watermark follows neither the clock nor another source. Only
+// a keyed operator can ask for that.
+func (p *Plan) movesByRows(source *dsl.Node) bool {
+	isKeyed := func(f *Fragment) bool { return f.Head == source && len(f.Keyed) > 0 }
+	t := source.EventTime
+	return p.SourceTopic(source) != "" && (t.Waits || t.Idle == 0 || !slices.ContainsFunc(p.Sources, isKeyed))
+}
+
+// KeepsSplitOrder reports whether a sink gets the rows of one source, each split in its order. Branches
+// that merge again each deliver their part of a batch in turn, unless the sink forwards records.
+func (p *Plan) KeepsSplitOrder(sink *dsl.Node) bool {
+	all := p.FragmentsOf(sink)
+	if len(all) != 1 || all[0].Head.Kind != dsl.Source {
+		return false
+	}
+	for n := sink; n != all[0].Head && sink.Forwards == nil; n = n.Inputs[0][0].From {
+		if n == nil || len(n.Inputs) != 1 || len(n.Inputs[0]) != 1 {
+			return false
+		}
+	}
+	return true
+}
