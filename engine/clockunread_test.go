@@ -232,3 +232,48 @@ func TestClockWaitsForFiles(t *testing.T) {
 		})
 	}
 }
+
+// Tickets were reported as overdue and then withdrawn, since now() did not wait for the backlog of their replies.
+func TestClockWaitsForTheOtherInputOfAJoin(t *testing.T) {
+	const file = `
+pipeline: p
+options: {state_partitions: 3, workers: 3}
+sources:
+  replies: {topic: events, schema: {k: int64, v: int64}}
+  tickets: {topic: in, schema: {k: int64, deadline: timestamp(s)}}
+operators:
+  overdue:
+    sql:
+      query: SELECT k FROM tickets t WHERE deadline < now() AND NOT EXISTS (SELECT 1 FROM replies r WHERE r.k = t.k)
+      keep_rows: true
+sinks: {out: {from: overdue, topic: out}}`
+	for _, workers := range []int{1, 3} {
+		t.Run(fmt.Sprint(workers, " workers"), func(t *testing.T) {
+			inSpreadSite(t, func(t *testing.T, s *spreadSite) {
+				b := s.addBrake()
+				for k := range 3 {
+					s.addText(fmt.Sprintf(`{"k":%d,"deadline":%d}`, k, virtualStart.Unix()+60))
+				}
+				var running []*worker
+				if workers > 1 {
+					running = s.spread(file, 0)
+				} else {
+					running = []*worker{s.start(file, Options{})}
+				}
+				s.expectEverWritten(30)
+				b.until.Store(100)
+				s.expectEverWritten(50)
+				s.lease(1, 0, 1, 2)
+				s.expectEverWritten(99)
+				isNamed := func(d Delay) bool { return d.Source == "replies" && strings.Contains(d.Reason, "now()") }
+				if !slices.ContainsFunc(running, func(w *worker) bool { return slices.ContainsFunc(w.Stats().Delays, isNamed) }) {
+					t.Errorf("the delays are %+v", running[0].Stats().Delays)
+				}
+				time.Sleep(untilSecond(105))
+				if got := s.results(); len(got) != 1 || !strings.Contains(got[0], `"k":0`) {
+					t.Errorf("the sink has had %q", got)
+				}
+			})
+		})
+	}
+}

@@ -346,7 +346,7 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 	}
 	t.own = b.newOwnTable(t)
 	t.chain.fails.waited = newWaitedRows(b.env.Plan, t)
-	t.clock.feeds, t.clock.bounded = f.Keyed, b.env.Plan.Graph.Bounded()
+	t.clock.fragment, t.clock.bounded = f, b.env.Plan.Graph.Bounded()
 	b.closers = append(b.closers, t.op.Close)
 	if err := openKeyed(t.node, t.op, b.env.Progress.Context(t.node), t.view); err != nil {
 		return err

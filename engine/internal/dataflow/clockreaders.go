@@ -35,8 +35,10 @@ type taskClock struct {
 	arrival   func() int64
 	backfills bool
 
-	feeds   []*dsl.Node // the keyed operators that the task sends to
-	bounded bool        // the pipeline is
+	fragment   *plan.Fragment // that the task runs
+	met        []plan.Hop     // see plan.Plan.MetBy
+	metSources []*dsl.Node    // whose rows pass those hops
+	bounded    bool           // the pipeline is
 
 	resumed   int64 // the last inputTimes.resumed
 	behind    bool  // input from before that is unread
@@ -67,6 +69,8 @@ func (b *Builder) openClock(t *task) error {
 	if c.reader, _ = t.op.(operators.ClockReader); c.reader == nil {
 		return fmt.Errorf("operator %s: its plan sets ReadsClock, but the operator type %s does not implement operators.ClockReader", t.node.Name, t.node.Verb)
 	}
+	c.met = b.env.Plan.MetBy(t.node)
+	c.metSources = plan.SourcesBehind(c.met)
 	if at, known := b.env.Emitted(t.node); known {
 		return t.setClock(at)
 	}
@@ -174,7 +178,7 @@ func (t *task) followInput(e *Epoch) int64 {
 		c.behind = true
 	}
 	c.resumed = in.resumed
-	asOf := in.of(t.node)
+	asOf := min(in.of(t.node), in.ofOthers(c))
 	if asOf >= c.resumed {
 		c.behind, c.holds = false, false
 	}

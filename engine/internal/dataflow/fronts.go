@@ -76,6 +76,7 @@ func (t *sharedTask) addSplits(front *monitor.SourceFront) {
 // Fronts returns those of a complete barrier, with the watermarks that results need.
 func (ex *Execution) Fronts(acks *Acks) monitor.Fronts {
 	fronts := acks.Fronts
+	fronts.Clocks = ex.clockWaits()
 	byName := func(a, b *dsl.Node) int { return strings.Compare(a.Name, b.Name) }
 	for _, f := range ex.build.env.Plan.Stages {
 		due, waits := acks.Due[f.Head]

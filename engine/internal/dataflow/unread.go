@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -20,6 +21,7 @@ import (
 //  2. A task passes on the least time of its senders with its barrier, unless it still owes rows.
 //  3. Among several shards the time travels in the barriers, so it takes as many epochs as the rows.
 //  4. A source whose readers do not say holds the clock for maxUndatedWait at most: it may never reach its end.
+//  5. A filter by the clock also waits for the input that its rows meet further on; see plan.Plan.MetBy.
 
 const (
 	maxUndatedWait = time.Minute
@@ -87,9 +89,12 @@ func (u *Unread) resume(now time.Time) {
 type inputTimes struct {
 	present, resumed int64
 
-	heard map[*dsl.Node]int64 // from all shards, in the epoch before; nil in a single shard
-	mu    sync.Mutex
-	sent  map[*dsl.Node]int64 // guarded by mu
+	sources map[*dsl.Node]int64 // the time of each source's splits in this shard
+
+	heard   map[*dsl.Node]int64 // from all shards, in the epoch before; nil in a single shard
+	heardAt map[plan.Hop]int64  // likewise
+	mu      sync.Mutex
+	sent    map[plan.Hop]int64 // guarded by mu
 }
 
 // measureInput returns the times of an epoch whose barrier begins. It returns nil in a backfill, which must end with
@@ -106,7 +111,7 @@ func (ex *Execution) measureInput() *inputTimes {
 		u.resume(now)
 	}
 	u.resumed = min(u.resumed, now.UnixMicro()) // the clock can be set back
-	in := &inputTimes{present: now.UnixMicro(), resumed: u.resumed, sent: map[*dsl.Node]int64{}}
+	in := &inputTimes{present: now.UnixMicro(), resumed: u.resumed, sources: map[*dsl.Node]int64{}, sent: map[plan.Hop]int64{}}
 	for _, f := range ex.build.env.Plan.Sources {
 		asOf, dated := ex.sourceAsOf(f.Head, in.present)
 		w := u.sources[f.Head]
@@ -119,7 +124,8 @@ func (ex *Execution) measureInput() *inputTimes {
 		if !dated && w.waited >= maxUndatedWait {
 			asOf = in.present
 		}
-		in.send(f.Keyed, asOf)
+		in.sources[f.Head] = asOf
+		in.send(f, asOf)
 	}
 	u.looked = now
 	return in
@@ -137,18 +143,18 @@ func (ex *Execution) sourceAsOf(source *dsl.Node, present int64) (asOf int64, da
 	return asOf, dated
 }
 
-// send notes the time of a sender, before its barrier.
-func (in *inputTimes) send(to []*dsl.Node, asOf int64) {
+// send notes the time of a fragment's chain, before its barrier.
+func (in *inputTimes) send(from *plan.Fragment, asOf int64) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	for _, n := range to {
-		lower(in.sent, n, asOf)
+	for _, n := range from.Keyed {
+		lower(in.sent, plan.Hop{From: from, To: n}, asOf)
 	}
 }
 
-func lower(times map[*dsl.Node]int64, n *dsl.Node, to int64) {
-	if was, known := times[n]; !known || to < was {
-		times[n] = to
+func lower[K comparable](times map[K]int64, key K, to int64) {
+	if was, known := times[key]; !known || to < was {
+		times[key] = to
 	}
 }
 
@@ -162,8 +168,29 @@ func (in *inputTimes) of(n *dsl.Node) int64 {
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	lower(in.sent, n, in.present)
-	return in.sent[n]
+	asOf := in.present
+	for hop, sent := range in.sent {
+		if hop.To == n {
+			asOf = min(asOf, sent)
+		}
+	}
+	return asOf
+}
+
+// ofOthers returns the time of the input that a task's rows meet further on. In a single shard that input's rows arrive in
+// the epoch in which they are read, and their senders may not have reported yet.
+func (in *inputTimes) ofOthers(c *taskClock) int64 {
+	asOf := in.present
+	if in.heard == nil {
+		for _, source := range c.metSources {
+			asOf = min(asOf, in.sources[source])
+		}
+		return asOf
+	}
+	for _, hop := range c.met {
+		asOf = min(asOf, in.heardAt[hop])
+	}
+	return asOf
 }
 
 // passAsOf tells the operators downstream as of when the task's output is complete.
@@ -181,7 +208,7 @@ func (t *task) passAsOf(in *inputTimes) {
 	case t.own != nil:
 		asOf = min(asOf, t.own.due.asOf)
 	}
-	in.send(t.clock.feeds, asOf)
+	in.send(t.clock.fragment, asOf)
 }
 
 // In a barrier, the time of hop i is the tally named -1-i, which earlier releases ignore.
@@ -189,7 +216,7 @@ func (t *task) passAsOf(in *inputTimes) {
 // tallies returns what the shard has sent, once all tasks have reported. in can be nil.
 func (in *inputTimes) tallies(hops []plan.Hop) (all []exchange.Tally) {
 	for i := 0; in != nil && i < len(hops); i++ {
-		if asOf, sent := in.sent[hops[i].To]; sent {
+		if asOf, sent := in.sent[hops[i]]; sent {
 			all = append(all, exchange.Tally{Node: int64(-1 - i), Rows: asOf})
 		}
 	}
@@ -201,12 +228,38 @@ func (in *inputTimes) hear(hops []plan.Hop, tallies []exchange.Tally) {
 	if in == nil {
 		return
 	}
-	in.heard = map[*dsl.Node]int64{}
+	in.heard, in.heardAt = map[*dsl.Node]int64{}, map[plan.Hop]int64{}
 	for _, t := range tallies {
 		if i := -1 - t.Node; i >= 0 && i < int64(len(hops)) {
 			lower(in.heard, hops[i].To, t.Rows)
+			lower(in.heardAt, hops[i], t.Rows)
 		}
 	}
+}
+
+// clockWaits returns, by source, the filters by the clock that wait for its unread input at the open barrier.
+func (ex *Execution) clockWaits() (waits map[string]monitor.ClockWait) {
+	req := ex.open.Load()
+	if req == nil || req.epoch.input == nil || ex.comesToRest() {
+		return nil
+	}
+	in := req.epoch.input
+	for _, f := range ex.build.env.Plan.Stages {
+		if !plan.FiltersByClock(f.Head) {
+			continue
+		}
+		for _, source := range slices.Concat(plan.SourcesOf(f.Head), ex.build.stages[f.Head].tasks[0].clock.metSources) {
+			since := time.UnixMicro(max(in.sources[source], in.resumed))
+			if time.Since(since) < behindAfter {
+				continue
+			}
+			if waits == nil {
+				waits = map[string]monitor.ClockWait{}
+			}
+			waits[source.Name] = monitor.ClockWait{Operator: f.Head.Name, Since: since}
+		}
+	}
+	return waits
 }
 
 // clockIsBehind reports whether one of some operators has yet to make up for a stop. Tasks must be paused.

@@ -36,6 +36,12 @@ func (f Fronts) delays(now time.Time) (all []Delay) {
 			all = append(all, d)
 		}
 	}
+	for source, w := range f.Clocks {
+		if waited := now.Sub(w.Since); waited >= shortestDelay {
+			reason := fmt.Sprintf("source %s, which has unread rows or is out of reach, so now() stays behind", source)
+			all = append(all, Delay{Source: source, Operator: w.Operator, Cause: "backlog", For: waited, Reason: reason, Fix: "they follow as it is read"})
+		}
+	}
 	for source, t := range f.Transactions {
 		d := transactionDelay(source, t, now)
 		ofSource := func(other Delay) bool { return other.Source == source }

@@ -17,6 +17,14 @@ type Fronts struct {
 	Sources map[string]SourceFront `json:"sources,omitempty"`
 	// Transactions holds, by source, the oldest open transaction that keeps it from reading on.
 	Transactions map[string]connector.OpenTransaction `json:"transactions,omitempty"`
+	// Clocks holds, by source, a filter whose now() waits for its unread input.
+	Clocks map[string]ClockWait `json:"clocks,omitempty"`
+}
+
+// ClockWait says that a source has input from some time on that is unread.
+type ClockWait struct {
+	Operator string    `json:"operator"`
+	Since    time.Time `json:"since"`
 }
 
 // Need is the watermark that a source must reach for an operator's next result.
@@ -88,7 +96,9 @@ func (s SplitFront) below(watermark int64) bool { return s.ID != "" && s.Waterma
 
 // with returns the fronts of both sets of shards.
 func (f Fronts) with(o Fronts) Fronts {
-	sum := Fronts{slices.Concat(f.Needs, o.Needs), maps.Clone(f.Sources), maps.Clone(f.Transactions)}
+	sum := Fronts{slices.Concat(f.Needs, o.Needs), maps.Clone(f.Sources), maps.Clone(f.Transactions), map[string]ClockWait{}}
+	maps.Copy(sum.Clocks, f.Clocks)
+	maps.Copy(sum.Clocks, o.Clocks)
 	for name, t := range o.Transactions {
 		sum.addTransaction(name, t)
 	}
@@ -111,7 +121,7 @@ func (p *Progress) SetFronts(f Fronts) {
 			}
 		}
 	}
-	if !slices.Equal(f.Needs, was.Needs) || !maps.Equal(f.Sources, was.Sources) || !maps.Equal(f.Transactions, was.Transactions) {
+	if !slices.Equal(f.Needs, was.Needs) || !maps.Equal(f.Sources, was.Sources) || !maps.Equal(f.Transactions, was.Transactions) || !maps.Equal(f.Clocks, was.Clocks) {
 		p.fronts.Store(&f)
 		p.FrontChanges.Add(1)
 	}
@@ -119,7 +129,7 @@ func (p *Progress) SetFronts(f Fronts) {
 
 // HasOtherCauses reports whether some fronts differ from the published ones in more than time would tell.
 func (p *Progress) HasOtherCauses(f Fronts) bool {
-	if !maps.Equal(p.openTransactions(), p.fronts.Load().Transactions) {
+	if !maps.Equal(p.openTransactions(), p.fronts.Load().Transactions) || len(f.Clocks) != len(p.fronts.Load().Clocks) {
 		return true
 	}
 	return !maps.EqualFunc(f.Sources, p.fronts.Load().Sources, func(a, b SourceFront) bool {
