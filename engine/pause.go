@@ -85,6 +85,7 @@ type hold struct {
 	client *client.Client
 	topic  *statuslog.Topic
 	holder string
+	was    statuslog.Order // that it has replaced
 }
 
 func newHold(ctx context.Context, cluster client.Cluster, name string, why PauseInfo) (*hold, error) {
@@ -95,19 +96,24 @@ func newHold(ctx context.Context, cluster client.Cluster, name string, why Pause
 	_, was, _ := topic.Orders()
 	order := orderOf(why)
 	order.Holder = rand.Text()
-	h := &hold{c, topic, order.Holder}
+	h := &hold{c, topic, order.Holder, was}
 	if err = topic.Write(ctx, c, statuslog.Entry{Key: statuslog.HoldKey, Value: order}); err == nil {
 		err = awaitEmptyGroup(ctx, c, topic, name)
 	}
 	if err != nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
-		defer cancel()
-		if !was.On { // otherwise its holder may have left work unfinished
-			was = statuslog.Order{At: time.Now()}
-		}
-		return nil, errors.Join(err, h.replace(ctx, was))
+		return nil, errors.Join(err, h.undo(ctx))
 	}
 	return h, nil
+}
+
+// undo ends a hold whose work has not begun, even if ctx has ended.
+func (h *hold) undo(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
+	defer cancel()
+	if h.was.On { // its holder may have left work unfinished
+		return h.replace(ctx, h.was)
+	}
+	return h.release(ctx)
 }
 
 // stands reports whether nobody has ended or replaced the hold, or deleted the pipeline.

@@ -2,7 +2,9 @@ package engine
 
 import (
 	"context"
+	"slices"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/errorreplay"
 	"github.com/millrace/millrace/engine/internal/plan"
@@ -34,8 +36,16 @@ const (
 func PlanErrorReplay(ctx context.Context, o Options, f ErrorFilter) (*ErrorReplay, error) {
 	o.complete(ctx)
 	p, c := plan.New(o.Graph), client.New(o.Cluster, client.Options{Logger: o.Logger})
-	return errorreplay.Plan(ctx, errorreplay.Options{
+	r, err := errorreplay.Plan(ctx, errorreplay.Options{
 		Filter: f, Plan: p, Client: c, Log: committed.NewLog(c, p, false, o.Logger).Preview(), Connector: o.env, Principal: o.Principal,
 		MaxRecords: maxRedriveRecords, MaxBytes: maxRedriveBytes,
 	})
+	if err != nil {
+		return nil, err
+	}
+	reached := slices.DeleteFunc(slices.Clone(o.Graph.Nodes), func(n *dsl.Node) bool {
+		return n.Kind != dsl.Sink || !slices.ContainsFunc(r.Effects, func(e ErrorEffect) bool { return e.Sink && e.Node == n.Name && e.Records > 0 })
+	})
+	r.Readers, err = findReaders(ctx, o, reached, nil)
+	return r, err
 }

@@ -34,21 +34,33 @@ type (
 // nothing, and is safe while the pipeline runs.
 func PlanRewind(ctx context.Context, o Options, to time.Time) (plan *RewindPlan, err error) {
 	o.completeForRewind(ctx, to)
+	var repeating []*dsl.Node
 	err = o.asGuest(ctx, func(s *shard.Shard, last lastRun) error {
-		if plan, err = upgrade.PlanRewind(ctx, s, to, o.State.AcceptGap); err != nil {
-			return err
-		}
-		plan.Edited = last.edited
-		if s.Distributed() && !last.running {
-			return checkDrainable(ctx, s)
-		}
-		return nil
+		plan, repeating, err = planRewind(ctx, s, last, upgrade.RewindRequest{To: to, AcceptGap: o.State.AcceptGap})
+		return err
 	})
+	if err == nil {
+		plan.Readers, err = findReaders(ctx, o, repeating, countsEachRecord)
+	}
 	return plan, err
+}
+
+// planRewind also returns the sinks that would get rows again.
+func planRewind(ctx context.Context, s *shard.Shard, last lastRun, q upgrade.RewindRequest) (*RewindPlan, []*dsl.Node, error) {
+	plan, repeating, err := upgrade.PlanRewind(ctx, s, q)
+	if err != nil {
+		return nil, nil, err
+	}
+	plan.Edited = last.edited
+	if s.Distributed() && !last.running {
+		err = checkDrainable(ctx, s)
+	}
+	return plan, repeating, err
 }
 
 // Rewind sets a pipeline's state and positions back to a time, or to the beginning if that is zero. Its workers wait
 // meanwhile, and then write the results from there again. They must run the same Graph. why is shown until then.
+// The RewindPlan.Readers then count rows twice; see RewindDownstream.
 //
 // It fails and changes nothing if a source no longer has the input for that, or a service fails rows of it, unless State.AcceptGap is set.
 // One commit switches to the new state and positions, so any failure leaves either those or the old ones.
@@ -60,25 +72,36 @@ func Rewind(ctx context.Context, o Options, to time.Time, why PauseInfo) error {
 		if err != nil {
 			return err
 		}
-		recount, err := upgrade.Rewind(ctx, s, to, o.State.AcceptGap)
-		if errors.Is(err, upgrade.ErrUncut) {
-			if err = o.drain(ctx, s); err == nil {
-				recount, err = upgrade.Rewind(ctx, s, to, o.State.AcceptGap)
-			}
-		}
+		err = o.rewind(ctx, s, upgrade.RewindRequest{To: to, AcceptGap: o.State.AcceptGap})
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 		defer cancel()
-		if err = errors.Join(err, s.Resign(ctx)); err == nil {
-			o.reportLosses(ctx, s, recount)
-		} else if stands, unknown := h.stands(ctx); !stands && unknown == nil && superseded(err) {
-			return fmt.Errorf("another rewind or a resume has taken pipeline %s over, so this rewind has ended unfinished; "+
-				"see `millrace pipeline status %[1]s`, and repeat it if you still need it", o.Graph.Name)
+		if superseded(err) {
+			if stands, unknown := h.stands(ctx); !stands && unknown == nil {
+				return fmt.Errorf("another rewind or a resume has taken pipeline %s over, so this rewind has ended unfinished; "+
+					"see `millrace pipeline status %[1]s`, and repeat it if you still need it", o.Graph.Name)
+			}
 		}
 		if errors.Is(err, upgrade.ErrUnfinishedRewind) {
 			return fmt.Errorf("%w; pipeline %s stays paused until you repeat the rewind", err, o.Graph.Name)
 		}
 		return errors.Join(err, h.release(ctx))
 	})
+}
+
+// rewind rewinds a pipeline that is held.
+func (o *Options) rewind(ctx context.Context, s *shard.Shard, q upgrade.RewindRequest) error {
+	recount, err := upgrade.Rewind(ctx, s, q)
+	if errors.Is(err, upgrade.ErrUncut) {
+		if err = o.drain(ctx, s); err == nil {
+			recount, err = upgrade.Rewind(ctx, s, q)
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
+	defer cancel()
+	if err = errors.Join(err, s.Resign(ctx)); err == nil {
+		o.reportLosses(ctx, s, recount)
+	}
+	return err
 }
 
 // superseded reports whether a rewind may have failed only because something else has changed the pipeline meanwhile.

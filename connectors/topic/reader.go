@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/tracecontext"
 	"github.com/millrace/millrace/internal/wait"
@@ -40,6 +41,7 @@ type reader struct {
 	kept        *keptRecords // nil: no sink forwards them
 	takesNull   bool         // a record without a value is an ordinary row
 	sawKey      bool
+	outdated    []connector.Outdated // the records to leave out
 	// batchRows is the maximum number of rows per Read.
 	batchRows   int
 	until       int64 // end offset; math.MaxInt64 if unbounded
@@ -112,6 +114,7 @@ func (r *reader) fill(ctx context.Context) error {
 			}
 			r.atOpenTxn = len(got.Batches) > 0 && !got.AtEnd && got.Next >= got.LastStable
 			r.ends.add(got.HighWatermark, got.Received)
+			r.dropOutdated(got)
 			r.beginFetch(got)
 		}
 		n, err := r.decodeFetch(ctx, targetBytes-r.out.Bytes)

@@ -38,6 +38,7 @@ type source struct {
 	batchRows  int
 	env        connectors.Env
 	partitions atomic.Int32
+	skipping   skipping
 
 	transactions openTransactions // only Lag changes them
 
@@ -89,6 +90,9 @@ func (s *source) Splits(ctx context.Context) ([]connectors.Split, error) {
 	case err != nil:
 		return nil, err
 	}
+	if err := s.skipping.locate(ctx, s.client, t); err != nil {
+		return nil, err
+	}
 	s.partitions.Store(int32(len(t.Partitions)))
 	splits := make([]connectors.Split, len(t.Partitions))
 	for p := range splits {
@@ -138,6 +142,7 @@ func (s *source) newReader(ctx context.Context, split connectors.Split) (*reader
 		return nil, err
 	}
 	r := &reader{table: s.table, undeletable: s.undeletable, intake: s.intake, parts: newParts(s.parts, tp), decoder: d, keys: keys, batchRows: s.readRows(), stopAfterMs: math.MaxInt64}
+	r.outdated = s.skipping.records()
 	r.changes, _ = d.(codec.ChangeDecoder)
 	r.messages, _ = d.(codec.MessageDecoder)
 	r.unpacker, _ = d.(codec.Unpacker)

@@ -25,6 +25,8 @@ type Mark struct {
 	// Without a Column, that is the record's timestamp.
 	From   *int64 `json:"from,omitempty"`
 	Column string `json:"column,omitempty"`
+	// Starts, if set, limits them to those from these offsets on. From is then the least time.
+	Starts []int64 `json:"starts,omitempty"`
 	// Inexact is set if the outdated records can be other than those that are written again.
 	Inexact bool `json:"inexact,omitzero"`
 }
@@ -94,14 +96,19 @@ func (m Mark) After(earlier []Mark) []Mark {
 	}
 	first, joined := all[0], &all[1]
 	joined.Inexact, joined.From = true, first.From
+	joined.Starts = first.Starts
 	if joined.Column != first.Column {
 		joined.From, joined.Column = nil, ""
 	}
 	return all[1:]
 }
 
-// covers reports whether m outdates all records that an earlier mark does.
+// covers reports whether m outdates all records that an earlier mark does. A mark with Starts returns the topic to what
+// it was there, which also ends the marks that were made since.
 func (m Mark) covers(earlier Mark) bool {
+	if m.Starts != nil && restoredtopic.Related(m.TopicID, earlier.TopicID) {
+		return !(&Mark{TopicID: m.TopicID, Offsets: m.Starts}).Reaches(earlier)
+	}
 	return !restoredtopic.Related(m.TopicID, earlier.TopicID) || m.From == nil || earlier.From != nil && m.Column == earlier.Column && *m.From <= *earlier.From
 }
 

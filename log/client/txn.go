@@ -116,6 +116,13 @@ func (p *TxnProducer) AppendAll(topic string, messages []Message) (int, error) {
 // than 128 topics can forget those that it has not written for a day.
 func (p *TxnProducer) Written(tp TopicPartition) int64 { return p.a.written(tp) }
 
+// ProducerID returns the producer ID in the batches of the open transaction, or -1 before Init. Init and End can change it.
+func (p *TxnProducer) ProducerID() int64 {
+	p.a.mu.Lock()
+	defer p.a.mu.Unlock()
+	return p.a.producer.id
+}
+
 // Unacknowledged returns the number of bytes in closed batches that are not
 // acknowledged.
 func (p *TxnProducer) Unacknowledged() int64 { return p.a.unacknowledged() }

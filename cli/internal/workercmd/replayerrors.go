@@ -206,6 +206,10 @@ func (f *replayFlags) printPreview(name string, r *engine.ErrorReplay) error {
 	for _, warning := range r.Warnings {
 		fmt.Fprintf(&b, "\nWarning: %s.\n", term.Printable(warning))
 	}
+	if len(r.Readers) > 0 {
+		fmt.Fprintf(&b, "\nWarning: the results are read by %s, where rows are late if their windows have closed. To count those too, run this instead, with a time before the rows failed:\n  millrace pipeline rewind %s --to TIME --downstream\n",
+			pipelinesText(r.Readers), name)
+	}
 	if r.Left > 0 {
 		fmt.Fprintf(&b, "\nOne command reprocesses a limited amount: run it again for the other %s.\n", term.Quantity(int64(r.Left), "letter"))
 	}

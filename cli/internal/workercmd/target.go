@@ -59,6 +59,8 @@ type pipeline struct {
 
 	target *target
 	graph  *dsl.Graph // nil if the command line gave only the name
+	// fileFlag is the flag that takes its file, or "" if the file can stand for its name.
+	fileFlag string
 }
 
 // with calls do with the pipeline that arg gives by its name or its file.
@@ -100,8 +102,12 @@ func (p *pipeline) options(ctx context.Context) (o engine.Options, err error) {
 	if err != nil {
 		return o, err
 	}
+	place := "in place of the name"
+	if p.fileFlag != "" {
+		place = "with " + p.fileFlag
+	}
 	needsFile := func(why string) (engine.Options, error) {
-		return o, fmt.Errorf("this needs the file of pipeline %s, and %s: give the file in place of the name, and use your own build if it has additions in Go", p.Name, why)
+		return o, fmt.Errorf("this needs the file of pipeline %s, and %s: give the file %s, and use your own build if it has additions in Go", p.Name, why, place)
 	}
 	if ran.File == "" {
 		return needsFile("its workers have not reported one")
@@ -115,8 +121,8 @@ func (p *pipeline) options(ctx context.Context) (o engine.Options, err error) {
 	}
 	o.Graph, o.Dir = pipefile.ForState(ctx, t.term, o), ran.Dir
 	if engine.Version(o.Graph) != ran.Version {
-		return o, fmt.Errorf("this needs the file of pipeline %s, and %s is not the version that has run: %sgive the file of version %s in place of the name, or deploy the edit first",
-			p.Name, ran.File, variablesAdvice(o.Graph), ran.Version)
+		return o, fmt.Errorf("this needs the file of pipeline %s, and %s is not the version that has run: %sgive the file of version %s %s, or deploy the edit first",
+			p.Name, ran.File, variablesAdvice(o.Graph), ran.Version, place)
 	}
 	return o, nil
 }

@@ -62,6 +62,7 @@ func (l *MemoryLog) Abandon(ctx context.Context) error               { return l.
 func (*MemoryLog) Partitions(context.Context, string) (int32, error) { return 1, nil }
 func (*MemoryLog) Flush(context.Context) error                       { return nil }
 func (*MemoryLog) Unacknowledged() int64                             { return 0 }
+func (*MemoryLog) ProducerID() int64                                 { return -1 }
 func (*MemoryLog) Close() error                                      { return nil }
 func (*MemoryLog) EndOffset(client.TopicPartition) int64             { return 0 }
 func (*MemoryLog) Init(context.Context) error                        { return nil }

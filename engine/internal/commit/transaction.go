@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +25,7 @@ type Transaction struct {
 	deadline    atomic.Pointer[time.Time] // for the operators' step; nil if there is none
 	Rejected    *Rejections
 	uncommitted atomic.Int64 // see Written
+	topics      sync.Map     // see Topics
 	Wakeup      wait.Signal  // tells the coordinator that the epoch may be ready to end
 }
 
@@ -34,6 +37,13 @@ func NewTransaction(p *plan.Plan, epochMax time.Duration) *Transaction {
 
 // Written returns about how many bytes the epoch has written. It is 0 only if there are none.
 func (t *Transaction) Written() int64 { return t.uncommitted.Load() }
+
+// Topics yields the topics that sinks have written in any epoch, with their numbers of partitions.
+func (t *Transaction) Topics() iter.Seq2[string, int32] {
+	return func(yield func(string, int32) bool) {
+		t.topics.Range(func(topic, partitions any) bool { return yield(topic.(string), partitions.(int32)) })
+	}
+}
 
 // MaxBytes returns the size at which the epoch is full.
 func (t *Transaction) MaxBytes() int64 { return t.limits.bytes }
@@ -71,7 +81,7 @@ func (t *Transaction) Close() (err error) {
 
 // NewWriter returns a *TaskWriter.
 func (t *Transaction) NewWriter(ctx context.Context) dataflow.Writer {
-	return &TaskWriter{ctx: ctx, txn: t, limit: t.limits.bytes}
+	return &TaskWriter{ctx: ctx, txn: t, limit: t.limits.bytes, partitions: map[string]int32{}}
 }
 
 // TaskWriter counts the bytes that one goroutine writes, and wakes the coordinator at limit.
@@ -81,6 +91,8 @@ type TaskWriter struct {
 	limit     int64
 	appended  int64 // bytes of keys, values and headers
 	uncounted int64 // bytes that are not in txn.uncommitted yet
+
+	partitions map[string]int32 // what it has added to txn.topics
 
 	one     [1]client.Message // saves Append an allocation
 	changes changeChunk
@@ -92,7 +104,12 @@ const countSteps = 4096
 
 // Partitions implements connectors.LogWriter.
 func (w *TaskWriter) Partitions(topic string) (int32, error) {
-	return w.txn.Log.Partitions(w.ctx, topic)
+	partitions, err := w.txn.Log.Partitions(w.ctx, topic)
+	if err == nil && w.partitions[topic] != partitions {
+		w.partitions[topic] = partitions
+		w.txn.topics.Store(topic, partitions)
+	}
+	return partitions, err
 }
 
 // Append implements connectors.LogWriter.

@@ -15,6 +15,8 @@ type Writer interface {
 	Partitions(ctx context.Context, topic string) (int32, error)
 	Flush(ctx context.Context) error
 	Unacknowledged() int64
+	// ProducerID returns that of the open transaction, or -1 if there are no transactions.
+	ProducerID() int64
 	Close() error
 
 	// Init fences earlier writers with the same transactional ID, and ends their transaction.
@@ -66,6 +68,8 @@ type plainWriter struct {
 }
 
 func (p *plainWriter) Init(context.Context) error { return nil }
+
+func (p *plainWriter) ProducerID() int64 { return -1 }
 
 func (p *plainWriter) AwaitVisible(context.Context) error { return nil }
 

@@ -31,6 +31,7 @@ const (
 type delta struct {
 	Base       uint64                `json:"base"`
 	Epoch      uint64                `json:"epoch"`
+	AtMs       int64                 `json:"at_ms,omitempty"`
 	Terms      History               `json:"terms,omitempty"`
 	Offsets    map[string]int64      `json:"offsets,omitempty"`
 	Watermarks map[string]int64      `json:"watermarks,omitempty"`
@@ -45,6 +46,7 @@ func deltaOf(base, r *Record) *delta {
 	return &delta{
 		Base:       base.Epoch,
 		Epoch:      r.Epoch,
+		AtMs:       r.AtMs,
 		Terms:      changedEntries(base.Terms, r.Terms),
 		Offsets:    changedEntries(base.Offsets, r.Offsets),
 		Watermarks: changedEntries(base.Watermarks, r.Watermarks),
@@ -74,6 +76,7 @@ func (r *Record) movingEntries() int {
 // encodeFixed returns the JSON of the fields that no delta has.
 func encodeFixed(r Record) []byte {
 	r.Epoch, r.Terms = 0, nil
+	r.AtMs = 0
 	r.Offsets, r.Watermarks = nil, nil
 	r.Highest, r.Emitted = nil, nil
 	r.Outboxes = nil
@@ -84,7 +87,7 @@ func encodeFixed(r Record) []byte {
 // appliedTo returns the record of the delta's epoch. It leaves the maps of base unchanged.
 func (d *delta) appliedTo(base Record) Record {
 	r := base
-	r.Epoch = d.Epoch
+	r.Epoch, r.AtMs = d.Epoch, d.AtMs
 	r.Terms = merged(base.Terms, d.Terms)
 	r.Offsets = merged(base.Offsets, d.Offsets)
 	r.Watermarks = merged(base.Watermarks, d.Watermarks)

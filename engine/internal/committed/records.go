@@ -45,6 +45,10 @@ func splitsPartition(p *plan.Plan) client.TopicPartition {
 type Record struct {
 	Epoch   uint64           `json:"epoch"`
 	Offsets map[string]int64 `json:"offsets,omitempty"` // "topic/partition"
+	// AtMs is the Unix time of the commit. Earlier releases record neither that nor Reads.
+	AtMs int64 `json:"at_ms,omitempty"`
+	// Reads holds the Reading of each source's topic.
+	Reads map[string]Reading `json:"reads,omitempty"`
 	// Terms is empty in the records of earlier releases; see Record.History.
 	Terms History `json:"terms,omitempty"`
 	// Watermarks are those of the partitions in Offsets that have one, in microseconds.

@@ -99,7 +99,7 @@ func (o *Outcome) writeEpoch(r *Record) error {
 // describes the pipeline stays: a version that only drains a layout must still be reviewed at the cut.
 func (r *Record) overlay(shard *Record, first bool) {
 	r.Terms = r.History().joined(shard.History())
-	r.Epoch = max(r.Epoch, shard.Epoch)
+	r.Epoch, r.AtMs = max(r.Epoch, shard.Epoch), max(r.AtMs, shard.AtMs)
 	r.Offsets, r.Watermarks = merged(r.Offsets, shard.Offsets), merged(r.Watermarks, shard.Watermarks)
 	r.Highest = merged(r.Highest, shard.Highest)
 	r.TopicIDs, r.Unfinished = merged(r.TopicIDs, shard.TopicIDs), merged(r.Unfinished, shard.Unfinished)

@@ -310,10 +310,10 @@ func (ex *Execution) Bound(final func(source *dsl.Node, split string) (watermark
 }
 
 // LimitTables keeps the rows from an event time on waiting in temporal joins, however far their tables have come.
-func (ex *Execution) LimitTables(until int64) {
+func (ex *Execution) LimitTables(until func(*dsl.Node) int64) {
 	for _, t := range ex.tasks {
 		if plan.EmitsByWatermark(t.node) {
-			t.tablesLimit = until
+			t.tablesLimit = until(t.node)
 		}
 	}
 }

@@ -165,7 +165,7 @@ func (l *lateRows) loss() monitor.Lost {
 	case l.rewound != "":
 		lost.Blamed = l.late
 		lost.Text = "pipeline " + l.rewound + ", which writes the topic, has gone back in event time. If it was rewound, " +
-			"these rows repeat earlier ones, and a rewind of this pipeline could count them twice"
+			"these rows repeat earlier ones, and others may have counted twice; to mend that, repeat its rewind with --downstream"
 	case l.paused.rows > 0 && l.paused.rows >= l.worst.late:
 		lost.Text, lost.Blamed = l.pauses.explain(l.paused, l.file)
 		lost.Paused = true

@@ -55,6 +55,8 @@ type Replay struct {
 	// Effects says what the records do to each operator with state and to each sink.
 	Effects  []Effect `json:"effects"`
 	Warnings []string `json:"warnings"`
+	// Readers names the other pipelines that read the topics which get rows.
+	Readers []string `json:"readers,omitempty"`
 	// Earlier is what has become of the records of earlier redrives.
 	Earlier Outcomes `json:"earlier"`
 

@@ -113,3 +113,8 @@ func (p *Plan) SharesTarget(sink *dsl.Node) bool {
 		return n.Kind == dsl.Sink && n != sink && (n.Verb == sink.Verb && Target(n) == Target(sink) || topicname.InFamily(sink.Sink.Topic, n.Sink.TopicPrefix))
 	})
 }
+
+// WritesTopic reports whether a node is a sink that can write a topic.
+func WritesTopic(n *dsl.Node, topic string) bool {
+	return n.Kind == dsl.Sink && (n.Sink.Topic == topic || topicname.InFamily(topic, n.Sink.TopicPrefix))
+}

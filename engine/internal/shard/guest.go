@@ -30,6 +30,7 @@ func (s *Shard) CheckGuest(ctx context.Context, read []string) error {
 
 // FenceAsGuest is Fence for a command that does not join the group. A worker that takes over fences it in turn.
 func (s *Shard) FenceAsGuest(ctx context.Context) error {
+	s.points.guest = true
 	outside := &client.Generation{GroupMeta: client.GroupMeta{Group: s.Plan.Graph.Name, Generation: -1}}
 	return s.Fence(ctx, nil, membership.NewLease(outside))
 }

@@ -21,6 +21,7 @@ func (s *Shard) newCommitter() *commit.Committer {
 		&s.redriver,
 		&s.peers,
 		&s.finalFlush,
+		&s.points,
 		s.ledgers,
 		s.sinks,
 		&s.observer,

@@ -101,6 +101,7 @@ type Shard struct {
 	redriver   redriver
 	doubts     doubts
 	observer   observer
+	points     rewindPoints
 	stamp      deadletter.Stamp               // of dead letters
 	failedRows *redrive.Failures              // nil unless the shard is a backfill
 	reached    map[*dsl.Node]dataflow.Reached // by the operators of a backfill
@@ -149,6 +150,7 @@ func New(o Options) *Shard {
 	s.sinks = &commit.Sinks{Last: s.Last, Retriable: retriable, Retrying: s.retrying}
 	s.ledgers, s.counters.progress = &ledgers{plan: o.Plan, client: o.Client, txn: s.txn, last: s.Last, progress: o.Progress}, o.Progress
 	s.redriver = redriver{Options: &s.Options, txn: s.txn, last: s.Last}
+	s.points = rewindPoints{Options: &s.Options, txn: s.txn, last: s.Last}
 	s.doubts.Options, s.doubts.last = &s.Options, s.Last
 	s.peers.Env = lockstep.Env{
 		Index: o.Index, Plan: o.Plan, Client: o.Client, Log: s.Log, Last: s.Last, Txn: s.txn, Progress: o.Progress, DelaysCut: s.deliversFirst, Trim: s.trim,
@@ -218,6 +220,9 @@ func (s *Shard) Discover(ctx context.Context) (Splits, error) {
 	for n, src := range s.Sources {
 		if r, ok := src.(connectors.Resumer); ok {
 			r.Resume(s.Last.PositionsOf(n.Name))
+		}
+		if skipping, ok := src.(connector.SkippingSource); ok {
+			skipping.Skip(s.Last.OutdatedIn(s.Plan.SourceTopic(n)))
 		}
 		var err error
 		if splits[n], err = src.Splits(ctx); err != nil {

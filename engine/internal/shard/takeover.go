@@ -138,6 +138,9 @@ func (s *Shard) Resume(ctx context.Context, found *committed.RecoveryScan) error
 	s.Last.LoadOffsets(&found.Resume)
 	s.trackPositions(s.share(splits))
 	s.Commits.Reset()
+	if err := s.points.begin(ctx, found.Recorded.Epoch.AtMs); err != nil {
+		return fmt.Errorf("find the ends of the sinks' topics: %w", err)
+	}
 	if s.Index == 0 {
 		if err := s.Log.PrepareOutboxes(ctx, s.Last, found); err != nil {
 			return err

@@ -24,6 +24,8 @@ type planner struct {
 	advises    bool // it also says what a rebuild that nobody has asked for would do
 	afterSteps bool // it plans for the time when no operator has steps left
 
+	link *Link // nil unless it plans the rewind of a chain
+
 	setBack *setBack // nil unless the time of arrival goes back
 
 	// Set by scanChangelog:

@@ -132,6 +132,9 @@ func (s store) commitRewind(ctx context.Context, r *rewind, backfill *shard.Shar
 				last.Dropped = append(last.Dropped, state.LedgerNode.Name)
 			}
 			r.recordGaps()
+			if r.chain != nil {
+				r.recordChain()
+			}
 			if err := last.EndRewind(s.commits.Txn.Log, backfill.Last, r.limit); err != nil {
 				return err
 			}

@@ -33,26 +33,35 @@ var ErrUnfinishedRewind = errors.New("the rewind is unfinished")
 // ErrUncut means that a pipeline's shards have not come to rest.
 var ErrUncut = errors.New("rows may be between the pipeline's shards")
 
-// PlanRewind reports what Rewind would do, and changes nothing. The shard's sources must be open.
-func PlanRewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap bool) (*RewindPlan, error) {
-	p, err := previewPlanner(ctx, s, rewindPolicy(acceptGap))
-	if err != nil {
-		return nil, err
-	}
-	r, err := p.planRewind(ctx, s, to)
-	if err != nil {
-		return nil, err
-	}
-	return r.describe(), nil
+// RewindRequest is what a rewind is asked to do.
+type RewindRequest struct {
+	To        time.Time // zero for the beginning
+	AcceptGap bool
+	Link      *Link // nil unless the pipeline is rewound with its readers
+	// Ready, if not nil, is called once nothing can refuse the rewind any longer. The rewind takes place only if it calls commit.
+	Ready func(commit func() error) error
 }
 
-// Rewind fences a pipeline's workers, and returns it to a time, or to its beginning if that is zero. It reports
-// which nodes will get all their rows again.
-func Rewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap bool) (monitor.Recount, error) {
+// PlanRewind reports what Rewind would do, and changes nothing. It also returns the sinks that would get rows again.
+// The shard's sources must be open.
+func PlanRewind(ctx context.Context, s *shard.Shard, q RewindRequest) (_ *RewindPlan, repeating []*dsl.Node, err error) {
+	p, err := previewPlanner(ctx, s, rewindPolicy(q.AcceptGap))
+	if err != nil {
+		return nil, nil, err
+	}
+	r, err := p.planRewind(ctx, s, q)
+	if err != nil {
+		return nil, nil, err
+	}
+	return r.describe(), slices.DeleteFunc(slices.Clone(r.plan.Graph.Nodes), func(n *dsl.Node) bool { return n.Kind != dsl.Sink || !r.repeats(n) }), nil
+}
+
+// Rewind fences a pipeline's workers, and returns it to a time. It reports which nodes will get all their rows again.
+func Rewind(ctx context.Context, s *shard.Shard, q RewindRequest) (monitor.Recount, error) {
 	if err := s.FenceAsGuest(ctx); err != nil {
 		return nil, err
 	}
-	p, err := newPlanner(ctx, envOf(s, s.Log), rewindPolicy(acceptGap))
+	p, err := newPlanner(ctx, envOf(s, s.Log), rewindPolicy(q.AcceptGap))
 	if err == nil {
 		s.Last.Dropped = nil
 		_, err = s.Last.Load(p.Recorded)
@@ -66,7 +75,7 @@ func Rewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap bool) (
 		return nil, err
 	}
 	unfinished := p.Recorded.Epoch.Rewinding != nil
-	r, err := p.planRewind(ctx, s, to)
+	r, err := p.planRewind(ctx, s, q)
 	if err == nil {
 		err = r.takeOver(ctx)
 	}
@@ -75,7 +84,11 @@ func Rewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap bool) (
 	}
 	if err == nil {
 		err = r.backfill(ctx, func(backfill *shard.Shard, moved []dataflow.SplitReport) error {
-			return storeOf(s).commitRewind(ctx, r, backfill, moved)
+			commit := func() error { return storeOf(s).commitRewind(ctx, r, backfill, moved) }
+			if q.Ready == nil {
+				return commit()
+			}
+			return q.Ready(commit)
 		})
 	}
 	if err != nil && unfinished {
@@ -171,7 +184,11 @@ func (r *rewind) backfill(ctx context.Context, commit func(*shard.Shard, []dataf
 	defer func() { err = errors.Join(err, again.shard.State.Discard()) }()
 	renewed.bound(again)
 	for key, c := range r.positions {
-		again.ends[key], again.releasable[key] = c.to, false
+		end := c.to
+		if r.atPoint() && !r.plan.IsTableSource(c.source) {
+			end.Watermark = max(end.Watermark, r.closingWatermark())
+		}
+		again.ends[key], again.releasable[key] = end, false
 	}
 	for n, source := range again.shard.Sources {
 		if whole, ok := source.(*backfillSource); ok {
@@ -184,7 +201,7 @@ func (r *rewind) backfill(ctx context.Context, commit func(*shard.Shard, []dataf
 			return again.ends[key].Watermark, again.releasable[key]
 		}, r.limit)
 		if r.to != columnar.MinTime {
-			ex.LimitTables(r.to)
+			ex.LimitTables(r.tablesLimit)
 		}
 	})
 	if err := r.replays.checkRead(ctx, r.plans.graph, err); err != nil {
@@ -214,6 +231,9 @@ func (r *rewind) limit(n *dsl.Node) int64 {
 	if n.Op.Timing == nil {
 		return columnar.MaxTime
 	}
+	if r.atPoint() {
+		return committed.HoldBack(n.Op.Timing, r.operatorAtPoint(n).Emitted)
+	}
 	at, known := r.last.EmittedBy(n)
 	_, inSteps := r.last.Unfinished[r.last.StableName(n)]
 	switch {
@@ -225,10 +245,22 @@ func (r *rewind) limit(n *dsl.Node) int64 {
 	return r.to
 }
 
+// tablesLimit is limit for the tables of an operator that waits for the watermark.
+func (r *rewind) tablesLimit(n *dsl.Node) int64 {
+	if r.atPoint() {
+		return r.operatorAtPoint(n).Tables
+	}
+	return r.to
+}
+
 // report returns where a split continues after the backfill.
 func (r *rewind) report(c *targetPosition, backfill *committed.Epoch) dataflow.SplitReport {
 	report := dataflow.SplitReport{Node: c.source, Split: c.split, Position: c.to.Position, Watermark: c.to.Watermark}
-	if !c.moves() {
+	if r.atPoint() && c.snapshot == nil {
+		report.Hold = c.to.Hold
+		return report
+	}
+	if !c.moves() && r.chain == nil {
 		report.Hold = c.was.Hold
 	}
 	inSnapshot := r.plan.Tables[c.source] && c.was.Watermark < operators.SinceEver

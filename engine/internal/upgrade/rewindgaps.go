@@ -104,10 +104,16 @@ func (r *rewind) allowed() bool {
 // closedAtTarget returns the least watermark with which the backfill ends in all that a source's rows meet.
 func (r *rewind) closedAtTarget(source *dsl.Node, splits shard.Splits) int64 {
 	least := r.to
+	if r.atPoint() { // its time is the clock's
+		least = columnar.MaxTime
+	}
 	for _, n := range r.operators {
 		if r.plan.Groups[n] == r.plan.Groups[source] {
 			least = min(least, r.limit(n))
 		}
+	}
+	if r.atPoint() && !r.plan.IsTableSource(source) {
+		return min(least, r.closingWatermark())
 	}
 	for _, split := range splits[source] {
 		at := r.last.Position(source, split.ID)
@@ -143,7 +149,7 @@ func (r *rewind) earliestWithoutGap(ctx context.Context, splits shard.Splits) in
 		later, err := r.planner.planRewindTo(ctx, r.shard, splits, seconds*second)
 		return err == nil && later.allowed()
 	}
-	refused, working := max(r.to, 0)/second, time.Now().Unix()
+	refused, working := max(r.asked, 0)/second, time.Now().Unix()
 	if working <= refused || !works(working) {
 		return columnar.MaxTime
 	}

@@ -20,13 +20,17 @@ import (
 
 // RewindPlan is what a rewind does.
 type RewindPlan struct {
+	Pipeline string `json:"pipeline"`
 	// To is the time; zero for the beginning. It is earlier than the one asked for if an interrupted rewind's was.
+	// In a chain it is the time of the commit to which the pipeline returns.
 	To time.Time `json:"to,omitzero"`
 	// Edited is set if the pipeline ran last with another file. Its workers must then be started with this one.
 	Edited  bool           `json:"edited,omitempty"`
 	Effects []RewindEffect `json:"effects"`
 	// Gaps says which input is missing or has changed. Only StatePolicy.AcceptGap allows any.
 	Gaps []string `json:"gaps,omitempty"`
+	// Readers names the pipelines that would count rows twice, unless they are rewound with this one.
+	Readers []string `json:"readers,omitempty"`
 }
 
 // RewindEffect is what a rewind does to one node.
@@ -45,6 +49,10 @@ type rewind struct {
 	*planner
 	shard *shard.Shard
 	to    int64 // MinTime for the beginning
+	asked int64 // differs from to in a chain
+
+	chain   *chainRewind            // nil unless the planner has a link
+	outputs []committed.ChainRewind // see Link
 
 	operators []*dsl.Node // whose state is computed
 	rezoned   []*dsl.Node // those of them whose earlier windows leave UTC's grid
@@ -67,8 +75,9 @@ type rewind struct {
 
 // planRewind plans a rewind of the epoch that s has loaded. It takes up the time of an interrupted one, since
 // the same relative time is later now.
-func (p *planner) planRewind(ctx context.Context, s *shard.Shard, to time.Time) (*rewind, error) {
-	at := columnar.MinTime
+func (p *planner) planRewind(ctx context.Context, s *shard.Shard, q RewindRequest) (*rewind, error) {
+	p.link = q.Link
+	to, at := q.To, columnar.MinTime
 	if !to.IsZero() {
 		at = max(to.UnixMilli(), 0) * 1000 // as precise as a record's timestamp
 	}
@@ -84,7 +93,7 @@ func (p *planner) planRewind(ctx context.Context, s *shard.Shard, to time.Time) 
 		return nil, err
 	}
 	s.Last.LoadOffsets(&p.Resume)
-	if begun := p.Recorded.Epoch.Rewinding; begun != nil && *begun < at {
+	if begun := p.Recorded.Epoch.Rewinding; begun != nil && *begun < at && q.Link == nil {
 		if r, err := p.planRewindTo(ctx, s, splits, *begun); err == nil && r.allowed() {
 			return r, nil
 		}
@@ -93,11 +102,14 @@ func (p *planner) planRewind(ctx context.Context, s *shard.Shard, to time.Time) 
 	if err != nil {
 		return nil, err
 	}
+	if q.Link != nil {
+		q.Link.Outputs = r.outputs
+	}
 	return r, r.refusal(ctx, splits)
 }
 
 func (p *planner) planRewindTo(ctx context.Context, s *shard.Shard, splits shard.Splits, to int64) (*rewind, error) {
-	r := &rewind{planner: p, shard: s, to: to, positions: map[committed.SplitKey]*targetPosition{},
+	r := &rewind{planner: p, shard: s, to: to, asked: to, positions: map[committed.SplitKey]*targetPosition{},
 		retired: map[*dsl.Node]gap{}, changed: map[*dsl.Node]bool{}, renewing: map[*dsl.Node]connectors.Verdict{},
 		compacted: map[string]committed.Compaction{}}
 	for _, f := range p.plan.Stages {
@@ -105,8 +117,19 @@ func (p *planner) planRewindTo(ctx context.Context, s *shard.Shard, splits shard
 			r.operators = append(r.operators, f.Head)
 		}
 	}
+	if p.link != nil {
+		if err := r.choosePoint(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if err := r.planSources(ctx, splits); err != nil {
 		return nil, err
+	}
+	if p.link != nil {
+		r.planChainInputs()
+		if err := r.planChainOutputs(ctx); err != nil {
+			return nil, err
+		}
 	}
 	r.planOperators()
 	r.planSinkEffects(ctx)
@@ -130,7 +153,7 @@ func (r *rewind) refusal(ctx context.Context, splits shard.Splits) error {
 			reasons = append(reasons, g.String()+remedyOf([]gap{g.gap}, "; "))
 		}
 	}
-	text := fmt.Sprintf("pipeline %s cannot be rewound to %s, so nothing was changed:\n%s", r.plan.Graph.Name, timeText(r.to), strings.Join(reasons, "\n"))
+	text := fmt.Sprintf("pipeline %s cannot be rewound to %s, so nothing was changed:\n%s", r.plan.Graph.Name, timeText(r.asked), strings.Join(reasons, "\n"))
 	if len(r.refusals) > 0 {
 		return errors.New(r.plan.Graph.Hide(text))
 	}
@@ -146,7 +169,7 @@ func (r *rewind) refuse(n *dsl.Node, format string, args ...any) {
 }
 
 func (r *rewind) describe() *RewindPlan {
-	described := &RewindPlan{To: eventtime.Time(r.to), Effects: slices.Clone(r.effects)}
+	described := &RewindPlan{Pipeline: r.plan.Graph.Name, To: eventtime.Time(r.to), Effects: slices.Clone(r.effects)}
 	for i, e := range described.Effects {
 		described.Effects[i].Effect = r.plan.Graph.Hide(e.Effect)
 	}

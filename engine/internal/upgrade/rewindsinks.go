@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
@@ -23,6 +24,9 @@ func (r *rewind) planSinkEffects(ctx context.Context) {
 			effect = r.planTableSink(ctx, r.sinkChange(n, nil))
 		} else if n.Sink.Topic != "" {
 			r.repeating = append(r.repeating, n)
+		}
+		if readers := r.readersOfSink(n); readers != nil {
+			effect += "; the old records are skipped by " + strings.Join(readers, ", ")
 		}
 		box := r.Recorded.Epoch.Outboxes[r.last.StableName(n)]
 		v := r.verdicts[n]
@@ -48,7 +52,7 @@ func streamEffect(sink *dsl.Node) string {
 	case sink.Forwards != nil:
 		return fmt.Sprintf("records are forwarded again to %s, which keeps the old ones: it gets duplicates", targetText(sink))
 	case len(sink.Key) > 0 && sink.Sink.Topic != "":
-		return fmt.Sprintf("%s are appended again to %s, under their keys: consumers get duplicates, and a key's last record is right", what, targetText(sink))
+		return fmt.Sprintf("%s are appended again to %s, under their keys: consumers get duplicates", what, targetText(sink))
 	case len(sink.Key) > 0:
 		return fmt.Sprintf("%s are written again to %s, under their keys: a target that upserts replaces them, any other gets duplicates", what, targetText(sink))
 	}

@@ -37,6 +37,13 @@ func (r *rewind) positionTopic(ctx context.Context, s *sourcePlan) error {
 	}
 	var moves []string
 	for _, p := range read.partitions {
+		if r.atPoint() {
+			timed[p.tp], _ = r.positionAtPoint(p.tp).Offset()
+		}
+		if r.chain != nil {
+			r.checkChainInput(n, read, p)
+			timed[p.tp] = max(timed[p.tp], p.logStart)
+		}
 		at, err := r.positionPartition(ctx, n, p, timed[p.tp])
 		if err != nil {
 			return fmt.Errorf("source %s: %w", n.Name, err)
@@ -47,7 +54,9 @@ func (r *rewind) positionTopic(ctx context.Context, s *sourcePlan) error {
 		}
 		r.checkReread(n, read, p, timed[p.tp])
 		if p.holes.Possible || at < p.end && r.plan.NeedsReplacedRecords(n) {
-			r.rewound = append(r.rewound, rewoundPartition{p, n, p.highestBefore(n, p.holes.End, r.last)})
+			counted := p
+			counted.end = min(p.end, r.firstOutdated(p.tp))
+			r.rewound = append(r.rewound, rewoundPartition{counted, n, p.highestBefore(n, p.holes.End, r.last)})
 		}
 		if c := p.compaction(n, r.plan.IsTableSource(n), r.last); c != nil {
 			r.compacted[p.tp.String()] = *c
@@ -86,7 +95,18 @@ func (r *rewind) positionPartition(ctx context.Context, n *dsl.Node, p partition
 	}
 	at = min(at, p.end)
 	c.to, c.skips = committed.SplitState{Known: true, Position: committed.PositionOf(at)}, at > p.origin
-	c.to.Watermark, err = r.leastWatermark(ctx, c)
+	switch {
+	case r.atPoint():
+		point := r.positionAtPoint(p.tp)
+		c.to.Watermark, c.to.Hold = point.Watermark, point.Hold
+		if c.snapshot != nil {
+			c.to.Watermark = max(c.to.Watermark, min(c.was.Watermark, operators.SinceEver))
+		}
+	case r.chain != nil && c.snapshot == nil: // also a partition without records may have followed its writer
+		c.to.Watermark = columnar.MinTime
+	default:
+		c.to.Watermark, err = r.leastWatermark(ctx, c)
+	}
 	r.positions[c.key()] = c
 	return at, err
 }
@@ -98,7 +118,7 @@ func (r *rewind) checkReread(n *dsl.Node, read *replay, p partitionReplay, timed
 		switch {
 		case r.plan.IsTableSource(n):
 		case g.atStart: // deleted records may be of the time, unless an older one follows them
-			if r.to != columnar.MinTime && p.trimmed() && timed <= p.logStart {
+			if r.chain == nil && r.to != columnar.MinTime && p.trimmed() && timed <= p.logStart {
 				r.needsConsent(g, "it has no record from before that time")
 			}
 		case g.atOrigin && timed <= p.logStart, !g.atOrigin && p.holes.End > timed:

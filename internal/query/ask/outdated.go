@@ -118,7 +118,8 @@ func (t *topicInput) leaveOut(m *outputs.Mark, described *client.Topic) bool {
 			t.starts[tp], t.from[tp] = max(t.starts[tp], before[tp.Partition]), max(t.from[tp], before[tp.Partition])
 		}
 	} else if applies {
-		t.outdated = append(t.outdated, outdated{before: before, column: m.Column, from: *m.From})
+		since, _ := t.offsets(&outputs.Mark{TopicID: m.TopicID, Offsets: m.Starts}, described)
+		t.outdated = append(t.outdated, outdated{before: before, column: m.Column, from: *m.From, since: since})
 	}
 	return applies
 }

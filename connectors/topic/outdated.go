@@ -1,0 +1,73 @@
+package topic
+
+import (
+	"context"
+	"encoding/hex"
+	"slices"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/restoredtopic"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/log/record"
+)
+
+// skipping holds the outdated records that a source leaves out.
+type skipping struct {
+	given   atomic.Pointer[[]connector.Outdated]
+	located atomic.Pointer[[]connector.Outdated] // in the topic as it is now
+}
+
+// Skip implements connector.SkippingSource.
+func (s *source) Skip(records []connector.Outdated) { s.skipping.given.Store(&records) }
+
+// locate finds the outdated records in a topic. A recreated topic has none of them, and a restored topic has those of its backup.
+func (s *skipping) locate(ctx context.Context, c *client.Client, t *client.Topic) error {
+	given := s.given.Load()
+	if given == nil {
+		return nil
+	}
+	id := hex.EncodeToString(t.ID[:])
+	var located []connector.Outdated
+	for _, o := range *given {
+		if !restoredtopic.Related(o.TopicID, id) {
+			continue
+		}
+		if o.TopicID != id {
+			ends, err := restoredtopic.Ends(ctx, c, t)
+			if err != nil {
+				return err
+			}
+			o.Until = slices.Clone(o.Until)
+			for partition, until := range o.Until {
+				o.Until[partition] = min(until, ends[int32(partition)])
+			}
+		}
+		located = append(located, o)
+	}
+	s.located.Store(&located)
+	return nil
+}
+
+func (s *skipping) records() []connector.Outdated {
+	if located := s.located.Load(); located != nil {
+		return *located
+	}
+	return nil
+}
+
+// dropOutdated removes the outdated batches from a fetch. So neither their rows nor their headers move a watermark.
+func (r *reader) dropOutdated(f *client.Fetched) {
+	if len(r.outdated) == 0 {
+		return
+	}
+	f.Batches = slices.DeleteFunc(f.Batches, func(batch []byte) bool {
+		h, err := record.ParseHeader(batch)
+		if err != nil { // the iterator reports it
+			return false
+		}
+		return slices.ContainsFunc(r.outdated, func(o connector.Outdated) bool {
+			return o.Has(f.Partition.Partition, h.BaseOffset, h.LastOffset(), h.ProducerID)
+		})
+	})
+}

@@ -1,0 +1,124 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/overview"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/log/client"
+)
+
+// directory tells which pipelines read which topics. It lacks the pipelines that ACLs hide from the caller.
+type directory struct {
+	cluster client.Cluster
+	reads   map[string]map[string]committed.Reading // by pipeline and topic
+}
+
+func readDirectory(ctx context.Context, cluster client.Cluster) (*directory, error) {
+	names, err := ListPipelines(ctx, cluster)
+	if err != nil {
+		return nil, fmt.Errorf("list the pipelines: %w", err)
+	}
+	d, c := &directory{cluster, map[string]map[string]committed.Reading{}}, client.New(cluster, client.Options{})
+	for _, name := range names {
+		if d.reads[name], err = overview.Reads(ctx, c, name); err != nil {
+			return nil, fmt.Errorf("find the topics that pipeline %s reads: %w", name, err)
+		}
+	}
+	return d, nil
+}
+
+// readersOf returns the sorted names of the pipelines that read what some nodes write, by topic. counts, unless it is
+// nil, selects among the readers.
+func (d *directory) readersOf(nodes []*dsl.Node, counts func(sink *dsl.Node, how committed.Reading) bool) map[string][]string {
+	readers := map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(d.reads)) {
+		for topic, how := range d.reads[name] {
+			if slices.ContainsFunc(nodes, func(n *dsl.Node) bool { return plan.WritesTopic(n, topic) && (counts == nil || counts(n, how)) }) {
+				readers[topic] = append(readers[topic], name)
+			}
+		}
+	}
+	return readers
+}
+
+// findReaders returns the sorted names of the other pipelines that read some of a pipeline's sinks; see directory.readersOf.
+func findReaders(ctx context.Context, o Options, sinks []*dsl.Node, counts func(*dsl.Node, committed.Reading) bool) ([]string, error) {
+	if !slices.ContainsFunc(sinks, func(n *dsl.Node) bool { return n.Sink.Topic+n.Sink.TopicPrefix != "" }) {
+		return nil, nil
+	}
+	d, err := readDirectory(ctx, o.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	return namesIn(d.readersOf(sinks, counts), o.Graph.Name), nil
+}
+
+// countsEachRecord reports whether a reader counts a row that a sink writes again once more. One whose way of reading
+// is unknown is taken to read a table as a table.
+func countsEachRecord(sink *dsl.Node, how committed.Reading) bool {
+	return how == committed.AsStream || how == committed.UnknownReading && sink.Table == nil
+}
+
+// namesIn returns the sorted names of all readers, except one.
+func namesIn(readers map[string][]string, except string) []string {
+	names := slices.Concat(slices.Collect(maps.Values(readers))...)
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == except })
+}
+
+// writers returns the pipelines whose sinks name a topic, by topic.
+func (d *directory) writers(ctx context.Context) (map[string][]string, error) {
+	writers := map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(d.reads)) {
+		described, err := outputs.Read(ctx, d.cluster, name)
+		if errors.Is(err, outputs.ErrNone) || errors.Is(err, outputs.ErrInvalid) || errors.Is(err, client.ErrNotAuthorized) {
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		for _, sink := range described.Sinks {
+			if !slices.Contains(writers[sink.Topic], name) {
+				writers[sink.Topic] = append(writers[sink.Topic], name)
+			}
+		}
+	}
+	return writers, nil
+}
+
+// downstreamOf returns a pipeline and all that read its results, however indirectly. Each follows those that it reads.
+func (d *directory) downstreamOf(first Options, open func(name string) (Options, error)) ([]Options, error) {
+	var order []Options
+	var visit func(o Options, path []string) error
+	visit = func(o Options, path []string) error {
+		path = append(slices.Clip(path), o.Graph.Name)
+		for _, name := range slices.Backward(namesIn(d.readersOf(o.Graph.Nodes, nil), "")) {
+			if i := slices.Index(path, name); i >= 0 {
+				return fmt.Errorf("pipeline %s cannot be rewound with its readers, because they form a cycle (%s -> %s), so nothing was changed; rewind it with --only",
+					first.Graph.Name, strings.Join(path[i:], " -> "), name)
+			}
+			if slices.ContainsFunc(order, func(seen Options) bool { return seen.Graph.Name == name }) {
+				continue
+			}
+			reader, err := open(name)
+			if err == nil {
+				err = visit(reader, path)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		order = slices.Insert(order, 0, o)
+		return nil
+	}
+	err := visit(first, nil)
+	return order, err
+}

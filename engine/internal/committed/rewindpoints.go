@@ -1,0 +1,192 @@
+package committed
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math/bits"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/sinkwatermark"
+	"github.com/millrace/millrace/log/client"
+)
+
+const (
+	// These prefixes name no operator, so no switch renames their side records.
+	pointPrefix     = "point//"
+	producersPrefix = "producers//"
+
+	// pointSlots is how many points a shard keeps for each doubling of their age in epochs.
+	pointSlots = 8
+	// maxProducers bounds the producer IDs of a shard. A transactional ID gets a new one every 32,767 transactions.
+	maxProducers = 512
+)
+
+// RewindPoint is a commit to which a pipeline can return exactly: every result of the input before its positions is
+// either in the sinks' topics before its offsets, or still held by an operator.
+//
+// Nothing in a record shows which input it came from. So only such a point tells the readers of a topic which
+// records a rewind writes again. A point holds no state, which a backfill computes.
+//
+// Each shard records its part as a side record. The key follows from the epoch's number, so a new point replaces an
+// older one, and the distance between points grows with their age.
+type RewindPoint struct {
+	Epoch  uint64 `json:"epoch"`
+	Shards int    `json:"shards"`
+	AtMs   int64  `json:"at_ms"` // the Unix time of the commit
+	// Inputs has the partition, offset and watermark of the shard's splits, by topic.
+	Inputs map[string][][3]int64         `json:"inputs,omitempty"`
+	Holds  map[string]sinkwatermark.Hold `json:"holds,omitempty"` // by "topic/partition"
+	// Operators has those that wait for the watermark, by PointName.
+	Operators map[string]OperatorPoint `json:"operators,omitempty"`
+	// Outputs has, by topic and partition, an offset between the shard's earlier records and its later ones. It is null
+	// for a topic that has no such offsets. The pipeline had written nothing to a topic that it lacks.
+	Outputs  map[string][]int64 `json:"outputs,omitempty"`
+	Producer int64              `json:"producer"` // the ID of the shard's records at those offsets
+	TopicIDs map[string]string  `json:"topic_ids,omitempty"`
+}
+
+// OperatorPoint is how far an operator had come at a RewindPoint.
+type OperatorPoint struct {
+	Emitted int64 `json:"emitted"` // see Epoch.EmittedBy
+	Tables  int64 `json:"tables"`  // a bound of the watermark of its tables
+}
+
+// Position returns where the point lies in a partition, if that was read.
+func (p *RewindPoint) Position(tp client.TopicPartition) (SplitState, bool) {
+	for _, in := range p.Inputs[tp.Topic] {
+		if in[0] == int64(tp.Partition) {
+			return SplitState{Known: true, Position: PositionOf(in[1]), Watermark: in[2], Hold: p.Holds[tp.String()]}, true
+		}
+	}
+	return SplitState{}, false
+}
+
+// PointName returns what an operator is called in a RewindPoint. The name outlasts a rebuild, but not other windows.
+func (c *Epoch) PointName(n *dsl.Node) string {
+	return OriginalName(c.StableName(n)) + " " + n.Op.Timing.Grid
+}
+
+// AddInputs adds the positions that the last epoch has in a source's topic to a point.
+func (c *Epoch) AddInputs(p *RewindPoint, source *dsl.Node) {
+	for k, tp := range c.topicSplits {
+		if k.Source != source.Name || c.Layout.Distributed() && c.Layout.Reader(tp.Topic, tp.Partition) != c.shard {
+			continue
+		}
+		at := c.Position(source, k.Split)
+		offset, read := at.Offset()
+		if !read {
+			continue
+		}
+		p.Inputs[tp.Topic] = append(p.Inputs[tp.Topic], [3]int64{int64(tp.Partition), offset, at.Watermark})
+		p.TopicIDs[tp.Topic] = c.topicIDs[tp.Topic]
+		if at.Hold != (sinkwatermark.Hold{}) {
+			p.Holds[tp.String()] = at.Hold
+		}
+	}
+}
+
+// IsSettled reports whether the sinks have exactly what the operators' watermarks say.
+func (c *Epoch) IsSettled() bool {
+	return len(c.Unfinished)+len(c.ended)+len(c.Provisional) == 0 && !c.EndFlush && !c.HasLedgers && c.interim == nil
+}
+
+// NewRewindPoint returns the shard's part of a point at the last epoch, without any positions.
+func (c *Epoch) NewRewindPoint() *RewindPoint {
+	return &RewindPoint{
+		Epoch: c.Number.Load(), Shards: max(c.shardCount(), 1), Inputs: map[string][][3]int64{}, Holds: map[string]sinkwatermark.Hold{},
+		Operators: map[string]OperatorPoint{}, Outputs: map[string][]int64{}, TopicIDs: map[string]string{},
+	}
+}
+
+// AddRewindPoint records the shard's part of a point, and reports whether the epoch can do so.
+func (o *Outcome) AddRewindPoint(p *RewindPoint) bool {
+	if o.last.interim != nil {
+		return false
+	}
+	level := bits.TrailingZeros64(p.Epoch)
+	o.setSideRecord(fmt.Sprintf("%s%d/%d/%d", pointPrefix, o.last.shard, level, p.Epoch>>(level+1)%pointSlots), p)
+	return true
+}
+
+// DropPointsAfter deletes the points that lie after a record, which the epoch reprocesses. Its results follow those
+// points in the sinks, but a rewind to one of them would not write them again.
+func (o *Outcome) DropPointsAfter(source *dsl.Node, split string, offset int64) {
+	tp, isTopic := o.last.topicSplits[SplitKey{source.Name, split}]
+	for key, p := range o.last.pointParts() {
+		at, _ := p.Position(tp)
+		if position, read := at.Offset(); !isTopic || read && position > offset {
+			o.setSideRecord(key, nil)
+		}
+	}
+}
+
+// pointParts returns the shards' parts of all points, by key.
+func (c *Epoch) pointParts() map[string]*RewindPoint {
+	parts := map[string]*RewindPoint{}
+	for _, key := range c.sideKeys(pointPrefix) {
+		if p := new(RewindPoint); c.sideRecord(key, p) {
+			parts[key] = p
+		}
+	}
+	return parts
+}
+
+// RewindPoints returns the points of which all shards have recorded their parts, oldest first.
+func (c *Epoch) RewindPoints() [][]*RewindPoint {
+	byEpoch := map[uint64][]*RewindPoint{}
+	for _, p := range c.pointParts() {
+		byEpoch[p.Epoch] = append(byEpoch[p.Epoch], p)
+	}
+	maps.DeleteFunc(byEpoch, func(_ uint64, parts []*RewindPoint) bool { return len(parts) != parts[0].Shards })
+	return slices.SortedFunc(maps.Values(byEpoch), func(a, b []*RewindPoint) int { return cmp.Compare(a[0].Epoch, b[0].Epoch) })
+}
+
+// ReturnTo makes the next epoch delete the points after an epoch, whose results no longer count.
+func (c *Epoch) ReturnTo(epoch uint64) {
+	for key, p := range c.pointParts() {
+		if p.Epoch > epoch {
+			c.setSideRecord(key, nil)
+		}
+	}
+}
+
+// producers is the side record with the producer IDs under which a shard has written.
+type producers struct {
+	After uint64  `json:"after"` // IDs has those of all later epochs
+	IDs   []int64 `json:"ids"`
+}
+
+// AddProducer records the producer ID of the epoch's transaction, which is negative if it has none.
+func (o *Outcome) AddProducer(id int64) {
+	c := o.last
+	key := fmt.Sprint(producersPrefix, c.shard)
+	var p producers
+	switch known := c.sideRecord(key, &p); {
+	case c.interim != nil, slices.Contains(p.IDs, id):
+		return
+	case id < 0:
+		o.setSideRecord(key, nil)
+		return
+	case !known && c.shard == 0, len(p.IDs) == maxProducers:
+		p = producers{After: o.Epoch - 1}
+	}
+	p.IDs = append(p.IDs, id)
+	o.setSideRecord(key, p)
+}
+
+// ProducersAfter returns the producer IDs of all records that the pipeline has written after an epoch, or nil if they are unknown.
+func (c *Epoch) ProducersAfter(epoch uint64) (ids []int64) {
+	if c.sideValue(fmt.Sprint(producersPrefix, 0)) == nil {
+		return nil
+	}
+	for _, key := range c.sideKeys(producersPrefix) {
+		var p producers
+		if !c.sideRecord(key, &p) || p.After > epoch {
+			return nil
+		}
+		ids = append(ids, p.IDs...)
+	}
+	return ids
+}

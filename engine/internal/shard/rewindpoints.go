@@ -1,0 +1,252 @@
+package shard
+
+import (
+	"context"
+	"encoding/hex"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/commit"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+const (
+	// pointEpochs is the distance between the rewind points of a busy pipeline. All shards choose the same epochs.
+	pointEpochs = 8
+	// pointPause is the time without a commit after which the last one is recorded too.
+	pointPause = time.Second
+)
+
+// rewindPoints records a shard's part of each committed.RewindPoint. The offsets of an epoch's results are known only
+// when it commits, so a later epoch records the point. Among several shards a point spans some epochs; see plan.Lags.
+type rewindPoints struct {
+	commit.NopParticipant
+	*Options
+	txn  *commit.Transaction
+	last *committed.Epoch
+
+	guest    bool               // the shard is a command's, and records none
+	lags     *plan.Lags         // nil if it records none
+	ends     map[string][]int64 // see committed.RewindPoint.Outputs
+	topicIDs map[string]string  // of the topics in ends that existed at the take-over
+	producer int64              // of the last commit
+
+	open    []*committed.RewindPoint // those of the last epochs, to which later ones add
+	ready   *committed.RewindPoint   // complete, but not recorded
+	due     bool                     // it is recorded whatever its epoch
+	written bool                     // the open epoch records it
+}
+
+// begin continues after the epoch that a take-over has loaded, which was committed at a time, or 0 if that is unknown.
+func (r *rewindPoints) begin(ctx context.Context, atMs int64) error {
+	r.lags = nil
+	r.open, r.ready = nil, nil
+	if r.guest || r.Plan.Temporary || !r.usesTopics() {
+		return nil
+	}
+	if err := r.findEnds(ctx); err != nil {
+		return err
+	}
+	if r.last.Layout.Distributed() {
+		r.lags = r.Plan.Lags()
+		return nil
+	}
+	r.lags = &plan.Lags{}
+	// Only the tasks know whether rows wait in a lookup.
+	if r.last.Number.Load() > 0 && atMs > 0 && !slices.ContainsFunc(r.Plan.Stages, isLookup) {
+		r.advance(atMs, nil)
+		r.due = true
+	}
+	return nil
+}
+
+func isLookup(f *plan.Fragment) bool { return f.Head.Op.Lookup }
+
+func (r *rewindPoints) usesTopics() bool {
+	return slices.ContainsFunc(r.Plan.Graph.Nodes, func(n *dsl.Node) bool {
+		return n.Kind == dsl.Source && r.Plan.SourceTopic(n) != "" || n.Kind == dsl.Sink && n.Sink.Topic+n.Sink.TopicPrefix != ""
+	})
+}
+
+// findEnds asks where the sinks' topics end. The shard is fenced, so its later records follow those offsets.
+func (r *rewindPoints) findEnds(ctx context.Context) error {
+	r.ends, r.topicIDs = map[string][]int64{}, map[string]string{}
+	var topics []string
+	for _, n := range r.Plan.Graph.Nodes {
+		switch {
+		case n.Kind != dsl.Sink:
+		case n.Sink.Topic != "":
+			topics = append(topics, n.Sink.Topic)
+		case n.Sink.TopicPrefix != "":
+			if err := r.findFamilyEnds(ctx, n); err != nil {
+				return err
+			}
+		}
+	}
+	for _, topic := range topics {
+		end, err := outputs.MarkEnd(ctx, r.Client, topic)
+		if err != nil {
+			return err
+		}
+		if end != nil {
+			r.ends[topic], r.topicIDs[topic] = end.Offsets, end.TopicID
+		}
+	}
+	return nil
+}
+
+// findFamilyEnds is findEnds for a sink whose rows choose their topics.
+func (r *rewindPoints) findFamilyEnds(ctx context.Context, sink *dsl.Node) error {
+	listed, err := r.Client.ListTopics(ctx)
+	if err != nil {
+		return err
+	}
+	var all []client.TopicPartition
+	for _, t := range listed {
+		if plan.WritesTopic(sink, t.Name) {
+			all = append(all, logrange.Partitions(t.Name, len(t.Partitions))...)
+			r.ends[t.Name], r.topicIDs[t.Name] = make([]int64, len(t.Partitions)), hex.EncodeToString(t.ID[:])
+		}
+	}
+	ends, err := r.Client.ListOffsets(ctx, client.HighWatermark, all...)
+	for tp, end := range ends {
+		r.ends[tp.Topic][tp.Partition] = end
+	}
+	return err
+}
+
+func (r *rewindPoints) Record(_ context.Context, e *commit.Epoch) error {
+	if r.ends == nil {
+		return nil
+	}
+	r.producer = r.txn.Log.ProducerID()
+	e.Outcome.AddProducer(r.producer)
+	for _, entry := range e.Acks.Entered {
+		if entry.Route != nil {
+			e.Outcome.DropPointsAfter(entry.Source, entry.Record.Split, entry.Record.Offset)
+			r.open, r.ready = nil, nil
+		}
+	}
+	p := r.ready
+	wanted := p != nil && (r.due || p.Epoch%pointEpochs == 0 || time.Since(time.UnixMilli(p.AtMs)) >= pointPause)
+	r.written = wanted && e.Outcome.AddRewindPoint(p)
+	return nil
+}
+
+func (r *rewindPoints) Committed(_ context.Context, e *commit.Epoch) error {
+	if r.lags == nil {
+		return nil
+	}
+	if r.written {
+		r.ready, r.due = nil, false
+	}
+	r.followWrites()
+	waits := slices.ContainsFunc(r.Plan.Stages, func(f *plan.Fragment) bool { return isLookup(f) && !e.Acks.Reached[f.Head].Loaded })
+	if e.Kind != commit.Tasks || e.Tentative || e.Acks.Waiting || waits {
+		r.open = nil
+		return nil
+	}
+	r.advance(time.Now().UnixMilli(), e.Acks.Reached)
+	return nil
+}
+
+// followWrites moves the ends past what the shard has written. It changes no slice, which points share.
+func (r *rewindPoints) followWrites() {
+	for topic, partitions := range r.txn.Topics() {
+		if r.sinkOf(topic) == nil {
+			continue
+		}
+		ends := make([]int64, max(int(partitions), len(r.ends[topic])))
+		copy(ends, r.ends[topic])
+		for i, was := range ends {
+			ends[i] = max(was, r.txn.Log.EndOffset(client.TopicPartition{Topic: topic, Partition: int32(i)}))
+		}
+		r.ends[topic] = ends
+	}
+}
+
+func (r *rewindPoints) sinkOf(topic string) *dsl.Node {
+	for _, n := range r.Plan.Graph.Nodes {
+		if plan.WritesTopic(n, topic) {
+			return n
+		}
+	}
+	return nil
+}
+
+// advance begins a point at the last epoch, and adds that epoch to the open points.
+func (r *rewindPoints) advance(atMs int64, reached map[*dsl.Node]dataflow.Reached) {
+	if !r.last.IsSettled() {
+		r.open = nil
+		return
+	}
+	now := r.last.NewRewindPoint()
+	now.Producer = r.producer
+	maps.Copy(now.TopicIDs, r.topicIDs)
+	r.open = append(r.open, now)
+	for _, p := range r.open {
+		p.AtMs = atMs
+		r.addParts(p, int(now.Epoch-p.Epoch), reached)
+	}
+	if first := r.open[0]; int(now.Epoch-first.Epoch) == r.lags.Most {
+		r.ready, r.due = first, false
+		r.open = r.open[1:]
+	}
+}
+
+// addParts adds to a point the parts of the pipeline that have a lag.
+func (r *rewindPoints) addParts(p *committed.RewindPoint, lag int, reached map[*dsl.Node]dataflow.Reached) {
+	for _, f := range r.Plan.Sources {
+		if r.lags.Heads[f.Head] == lag {
+			r.last.AddInputs(p, f.Head)
+		}
+	}
+	for _, f := range r.Plan.Stages {
+		n := f.Head
+		if n.Op.Timing == nil || r.lags.Heads[n] != lag {
+			continue
+		}
+		at := committed.OperatorPoint{Emitted: columnar.MinTime, Tables: columnar.MaxTime}
+		if emitted, known := r.last.EmittedBy(n); known {
+			at.Emitted = emitted
+		}
+		if tasks, ran := reached[n]; ran {
+			at.Tables = tasks.Tables
+		}
+		p.Operators[r.last.PointName(n)] = at
+	}
+	for topic, ends := range r.ends {
+		switch own, known := r.lagOf(topic); {
+		case !known:
+			p.Outputs[topic] = nil
+		case own == lag:
+			p.Outputs[topic] = ends
+		}
+	}
+}
+
+// lagOf returns the lag of the sinks that write a topic, if they all have the same.
+func (r *rewindPoints) lagOf(topic string) (lag int, known bool) {
+	if r.lags.Most == 0 {
+		return 0, true
+	}
+	for _, n := range r.Plan.Graph.Nodes {
+		if !plan.WritesTopic(n, topic) {
+			continue
+		}
+		own, has := r.lags.Sinks[n]
+		if !has || known && own != lag {
+			return 0, false
+		}
+		lag, known = own, true
+	}
+	return lag, known
+}

@@ -1,0 +1,394 @@
+package upgrade
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/restoredtopic"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// A pipeline that is rewound with its readers goes back to a committed.RewindPoint, or else to its beginning.
+//
+//  1. The point was committed before the time, so the present file computes all that was computed since.
+//  2. All that the pipeline has written after the point is outdated, and its readers skip that from then on.
+//  3. The point of a reader lies before the records that it has yet to skip.
+
+// Link is a pipeline's place in a chain that is rewound.
+type Link struct {
+	// Readers has the pipelines that read its sinks' topics, by topic.
+	Readers map[string][]string
+	// Cowriters has the other pipelines that write those topics.
+	Cowriters map[string][]string
+	// Inputs are the rewinds of the pipelines before it.
+	Inputs []committed.ChainRewind
+	// Outputs are its own rewinds, with the present one. Planning sets them.
+	Outputs []committed.ChainRewind
+}
+
+// chainRewind is the part of a rewind's plan that concerns its chain.
+type chainRewind struct {
+	point   []*committed.RewindPoint // by shard; nil for the beginning
+	skipped []committed.ChainRewind  // by the pipeline afterwards
+	pending []committed.ChainRewind  // those of them that it does not skip yet
+	// ends has the offsets that the point must not lie after.
+	ends map[client.TopicPartition]int64
+}
+
+// choosePoint finds the last point before the time, and moves the time back to it.
+func (r *rewind) choosePoint(ctx context.Context) (err error) {
+	c := &chainRewind{skipped: r.last.RewoundInputs(), ends: map[client.TopicPartition]int64{}}
+	r.chain = c
+	for _, in := range r.link.Inputs {
+		known := slices.ContainsFunc(c.skipped, func(had committed.ChainRewind) bool { return had.ID == in.ID })
+		if !known && slices.Contains(in.Readers, r.plan.Graph.Name) {
+			c.pending = append(c.pending, in)
+			r.to = min(r.to, in.To)
+		}
+	}
+	if c.skipped, err = r.withRecords(ctx, c.skipped); err != nil {
+		return err
+	}
+	c.skipped = append(c.skipped, c.pending...)
+	if err := r.findEnds(ctx); err != nil {
+		return err
+	}
+	for _, point := range r.last.RewindPoints() {
+		if slices.ContainsFunc(point, r.isTooLate) {
+			break
+		}
+		if !slices.ContainsFunc(point, r.isUnfit) {
+			c.point = point
+		}
+	}
+	r.asked, r.to = r.to, columnar.MinTime
+	for _, part := range c.point {
+		r.to = max(r.to, part.AtMs*1000)
+	}
+	return nil
+}
+
+// findEnds finds the first record of the time in the input of a chain's first pipeline, and the first outdated record
+// in that of the others.
+func (r *rewind) findEnds(ctx context.Context) error {
+	ends := r.chain.ends
+	for _, f := range r.plan.Sources {
+		if len(r.link.Inputs) > 0 || r.plan.SourceTopic(f.Head) == "" {
+			continue
+		}
+		read, err := r.replays.of(ctx, f.Head)
+		if err != nil {
+			return err
+		}
+		timed, err := r.offsetsAtTime(ctx, read.partitions)
+		if err != nil {
+			return fmt.Errorf("source %s: %w", f.Head.Name, err)
+		}
+		maps.Copy(ends, timed)
+	}
+	for _, in := range r.chain.pending {
+		for _, records := range in.Records {
+			for i, from := range records.From {
+				tp := client.TopicPartition{Topic: in.Topic, Partition: int32(i)}
+				if end, has := ends[tp]; from < records.Until[i] && (!has || from < end) {
+					ends[tp] = from
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (r *rewind) isTooLate(part *committed.RewindPoint) bool {
+	for topic, inputs := range part.Inputs {
+		for _, in := range inputs {
+			end, bounded := r.chain.ends[client.TopicPartition{Topic: topic, Partition: int32(in[0])}]
+			if bounded && in[1] > end && r.isOfPresentTopic(part, topic) {
+				return true
+			}
+		}
+	}
+	return part.AtMs*1000 > r.to
+}
+
+func (r *rewind) isOfPresentTopic(part *committed.RewindPoint, input string) bool {
+	now, read := r.Recorded.Epoch.TopicIDs[input]
+	return !read || part.TopicIDs[input] == now
+}
+
+// isUnfit reports whether a point cannot tell what the present file would write again.
+func (r *rewind) isUnfit(part *committed.RewindPoint) bool {
+	var waiting []string
+	for _, f := range r.plan.Stages {
+		if f.Head.Op.Timing != nil {
+			waiting = append(waiting, r.last.PointName(f.Head))
+		}
+	}
+	slices.Sort(waiting)
+	for topic := range part.Inputs {
+		if !r.isOfPresentTopic(part, topic) {
+			return true
+		}
+	}
+	for topic := range r.link.Readers {
+		if ends, written := part.Outputs[topic]; written && ends == nil {
+			return true
+		}
+	}
+	return !slices.Equal(waiting, slices.Sorted(maps.Keys(part.Operators)))
+}
+
+// firstOutdated returns the first offset of a partition that the rewind makes the pipeline skip, or the highest one.
+func (r *rewind) firstOutdated(tp client.TopicPartition) int64 {
+	if r.chain != nil && len(r.chain.pending) > 0 {
+		if end, has := r.chain.ends[tp]; has {
+			return end
+		}
+	}
+	return math.MaxInt64
+}
+
+// atPoint reports whether the rewind goes to a rewind point.
+func (r *rewind) atPoint() bool { return r.chain != nil && r.chain.point != nil }
+
+// positionAtPoint returns that of a partition. One that was not read yet begins at its origin.
+func (r *rewind) positionAtPoint(tp client.TopicPartition) committed.SplitState {
+	for _, part := range r.chain.point {
+		if at, read := part.Position(tp); read {
+			return at
+		}
+	}
+	return committed.SplitState{Known: true, Position: committed.PositionOf(0), Watermark: columnar.MinTime}
+}
+
+// operatorAtPoint returns how far an operator with a Timing had come. All shards agree on that.
+func (r *rewind) operatorAtPoint(n *dsl.Node) committed.OperatorPoint {
+	return r.chain.point[0].Operators[r.last.PointName(n)]
+}
+
+// closingWatermark returns a watermark of the streams that closes all results which were written before the point.
+// Their own watermarks may not, as after a partition was added.
+func (r *rewind) closingWatermark() int64 {
+	closing := columnar.MinTime
+	for _, n := range r.operators {
+		if t := n.Op.Timing; t != nil && r.operatorAtPoint(n).Emitted != columnar.MinTime {
+			closing = max(closing, eventtime.Add(r.operatorAtPoint(n).Emitted, t.Lateness))
+		}
+	}
+	return closing
+}
+
+// checkChainInput looks for deleted records among those of a partition that the workers are to read again.
+func (r *rewind) checkChainInput(n *dsl.Node, read *replay, p partitionReplay) {
+	at, _ := r.positionAtPoint(p.tp).Offset()
+	i := slices.IndexFunc(read.gaps, func(g gap) bool { return g.atStart })
+	switch {
+	case i < 0 || r.plan.IsTableSource(n) || max(at, p.origin) >= p.first():
+	case len(r.link.Readers) > 0:
+		r.needsConsent(read.gaps[i], "the pipelines that read its results would lose those of the deleted records")
+	case r.asked != columnar.MinTime:
+		r.needsConsent(read.gaps[i], "it would have to go back before them")
+	}
+}
+
+// planChainInputs checks that the sources can do without the outdated records.
+func (r *rewind) planChainInputs() {
+	for _, f := range r.plan.Sources {
+		n := f.Head
+		i := slices.IndexFunc(r.chain.pending, func(in committed.ChainRewind) bool { return in.Topic == r.plan.SourceTopic(n) })
+		if i < 0 {
+			continue
+		}
+		in := r.chain.pending[i]
+		if _, skips := r.sources[n].(connector.SkippingSource); !skips {
+			r.refuse(n, "it cannot skip the outdated records of topic %s; use the connector topic", in.Topic)
+		}
+		switch table := r.plan.IsTableSource(n); {
+		case in.Table && !table:
+			cause := fmt.Sprintf("source %s reads the table in topic %s as a stream", n.Name, in.Topic)
+			r.needsConsent(newGap(cause, columnar.MaxTime), "it would take each row that is set back for a new one, and each deleted key for an error")
+		case table && r.plan.JoinsByTime(n) && (n.RecordTimes || n.EventTime == nil):
+			cause := fmt.Sprintf("source %s dates its table by the timestamps of records, and those that are written again get the present time", n.Name)
+			r.needsConsent(newGap(cause, columnar.MaxTime), "earlier rows would be joined with older versions")
+		case !table && len(in.Cowriters) > 0 && r.feedsWindows(n):
+			cause := fmt.Sprintf("topic %s of source %s is also written by %s", in.Topic, n.Name, strings.Join(in.Cowriters, ", "))
+			r.needsConsent(newGap(cause, columnar.MaxTime), "the rows that are written again follow newer ones, and can be late")
+		}
+		for i, e := range r.effects {
+			if e.Kind == n.Kind.String() && e.Name == n.Name {
+				r.effects[i].Effect += "; it skips the outdated records from now on"
+			}
+		}
+	}
+}
+
+// planChainOutputs finds the outdated records in the topics that have readers, and sets the link's Outputs.
+func (r *rewind) planChainOutputs(ctx context.Context) error {
+	all, err := r.withRecords(ctx, r.last.RewoundOutputs())
+	if err != nil {
+		return err
+	}
+	for _, topic := range slices.Sorted(maps.Keys(r.link.Readers)) {
+		sinks := slices.DeleteFunc(slices.Clone(r.plan.Graph.Nodes), func(n *dsl.Node) bool { return !plan.WritesTopic(n, topic) })
+		end, err := outputs.MarkEnd(ctx, r.shard.Client, topic)
+		if err != nil {
+			return fmt.Errorf("sink %s: find the end of topic %s: %w", sinks[0].Name, topic, err)
+		}
+		if end == nil {
+			continue
+		}
+		records, err := r.writtenSincePoint(ctx, topic, end)
+		if err != nil {
+			return fmt.Errorf("sink %s: %w", sinks[0].Name, err)
+		}
+		if others := r.link.Cowriters[topic]; records[0].Producers == nil && len(others) > 0 {
+			r.refuse(sinks[0], "topic %s also has the records of %s, and nothing tells them from those that this pipeline wrote with an earlier release "+
+				"or without transactions; use --only, and give the readers a new topic", topic, strings.Join(others, ", "))
+		}
+		all = append(all, committed.ChainRewind{
+			ID: rand.Text(), Topic: topic, Records: records, To: r.asked, Readers: r.link.Readers[topic],
+			Cowriters: r.link.Cowriters[topic], Table: slices.ContainsFunc(sinks, isTableSink),
+		})
+	}
+	r.outputs = all
+	return nil
+}
+
+// readersOfSink returns the sorted names of the pipelines that are rewound with a sink, or nil.
+func (r *rewind) readersOfSink(sink *dsl.Node) (readers []string) {
+	if r.link == nil {
+		return nil
+	}
+	for topic, names := range r.link.Readers {
+		if plan.WritesTopic(sink, topic) {
+			readers = append(readers, names...)
+		}
+	}
+	slices.Sort(readers)
+	return slices.Compact(readers)
+}
+
+func isTableSink(n *dsl.Node) bool { return n.Table != nil }
+
+// writtenSincePoint returns the records that the pipeline has written to a topic between the point and end. The first
+// entry begins where all shards had passed the point. Before that their records alternate, so each may have an entry too.
+func (r *rewind) writtenSincePoint(ctx context.Context, topic string, end *outputs.Mark) ([]connector.Outdated, error) {
+	var epoch uint64
+	if r.atPoint() {
+		epoch = r.chain.point[0].Epoch
+	}
+	var earlier []*committed.RewindPoint
+	for _, point := range r.last.RewindPoints() {
+		if point[0].Epoch < epoch {
+			earlier = point
+		}
+	}
+	from, err := r.endsAt(ctx, r.chain.point, topic, end)
+	if err != nil {
+		return nil, err
+	}
+	all := []connector.Outdated{{TopicID: end.TopicID, From: from, Until: end.Offsets, Producers: r.last.ProducersAfter(epoch)}}
+	if len(r.chain.point) < 2 {
+		return all, nil
+	}
+	for _, part := range r.chain.point {
+		// A shard passes a point only after all have passed the one before. That bounds the partitions that it seldom writes.
+		own, err := r.endsAt(ctx, append(slices.Clip(earlier), part), topic, end)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, connector.Outdated{TopicID: end.TopicID, From: own, Until: from, Producers: []int64{part.Producer}})
+	}
+	return all, nil
+}
+
+// endsAt returns the highest offsets that some parts of points have in a topic, which now has an end.
+func (r *rewind) endsAt(ctx context.Context, parts []*committed.RewindPoint, topic string, end *outputs.Mark) ([]int64, error) {
+	ends := make([]int64, len(end.Offsets))
+	for _, part := range parts {
+		limits := end.Offsets
+		if id := part.TopicIDs[topic]; id != "" && id != end.TopicID {
+			t, err := r.client.DescribeTopic(ctx, topic)
+			if err != nil {
+				return nil, err
+			}
+			restored, err := restoredtopic.Ends(ctx, r.client, t)
+			if err != nil {
+				return nil, err
+			}
+			was := outputs.Mark{TopicID: id, Offsets: end.Offsets}
+			limits = make([]int64, len(ends))
+			for i := range limits {
+				limits[i] = was.Offset(t, restored, int32(i))
+			}
+		}
+		for i, offset := range part.Outputs[topic] {
+			if i < len(ends) {
+				ends[i] = max(ends[i], min(offset, limits[i]))
+			}
+		}
+	}
+	return ends, nil
+}
+
+// withRecords returns the rewinds whose topics still have any of their outdated records.
+func (r *rewind) withRecords(ctx context.Context, all []committed.ChainRewind) (kept []committed.ChainRewind, err error) {
+	for _, rewind := range all {
+		start, err := outputs.MarkStart(ctx, r.client, rewind.Topic)
+		if err != nil {
+			return nil, err
+		}
+		records := rewind.Records[0]
+		if start == nil || !start.Reaches(outputs.Mark{TopicID: records.TopicID, Offsets: records.Until}) {
+			kept = append(kept, rewind)
+		}
+	}
+	return kept, nil
+}
+
+// recordChain makes the epoch that ends the rewind record what the pipeline skips, and what its readers must skip.
+func (r *rewind) recordChain() {
+	var epoch uint64
+	if r.atPoint() {
+		epoch = r.chain.point[0].Epoch
+	}
+	r.last.ReturnTo(epoch)
+	r.last.EndChainRewind(r.chain.skipped, r.outputs)
+}
+
+// repeats reports whether a sink's topic gets rows again that it has.
+func (r *rewind) repeats(sink *dsl.Node) bool {
+	if listsRows(sink) {
+		return true
+	}
+	for n := range plan.Feeding(r.plan.Graph, sink) {
+		switch {
+		case n == nil: // the errors of all nodes
+			if slices.ContainsFunc(slices.Collect(maps.Values(r.positions)), (*targetPosition).moves) {
+				return true
+			}
+		case n.Kind == dsl.Source:
+			if !r.plan.IsTableSource(n) && slices.ContainsFunc(r.positionsOf(n), (*targetPosition).moves) {
+				return true
+			}
+		case plan.EmitsByWatermark(n):
+			at, known := r.last.EmittedBy(n)
+			if r.last.HasEnded(n) || r.last.HasLedgers || known && committed.Accepts(n, r.limit(n)) < at {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,277 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/engine/internal/upgrade"
+	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/log/client"
+)
+
+// rejoinTimeout is how long the workers of a pipeline may take to return to its group after a hold.
+const rejoinTimeout = 10 * time.Second
+
+// ReaderOptions returns the options of a pipeline that is rewound because it reads another. Its Graph must be the version
+// that its workers run. Its Cluster, FS, StateDir and State are replaced by those of the first pipeline.
+type ReaderOptions func(ctx context.Context, pipeline string) (Options, error)
+
+// PlanRewindDownstream reports what RewindDownstream would do to each pipeline, or fails as it would. A pipeline follows
+// those that it reads. It changes nothing, and is safe while the pipelines run.
+func PlanRewindDownstream(ctx context.Context, o Options, to time.Time, reader ReaderOptions) ([]*RewindPlan, error) {
+	c, err := findChain(ctx, o, to, reader)
+	if err != nil {
+		return nil, err
+	}
+	return c.plan(ctx)
+}
+
+// RewindDownstream is Rewind for a pipeline and all that read its topics, however indirectly. Each returns to the last
+// commit that it has recorded before the time, or else to its beginning. From then on the readers skip the records
+// that are written again, so they count no row twice.
+//
+// It changes nothing unless all can go back. If it fails after that, all stay held, and another call completes the rewind.
+// If a pipeline reads a table of another, the call returns only once that table has caught up.
+func RewindDownstream(ctx context.Context, o Options, to time.Time, why PauseInfo, reader ReaderOptions) error {
+	c, err := findChain(ctx, o, to, reader)
+	if err != nil {
+		return err
+	}
+	if _, err := c.plan(ctx); err != nil {
+		return err
+	}
+	if err = c.hold(ctx, why); err == nil {
+		err = c.rewindFrom(ctx, 0, nil)
+	}
+	switch {
+	case err == nil:
+		return c.release(ctx)
+	case c.begun:
+		return fmt.Errorf("%w; pipelines %s stay paused until you repeat the rewind", err, c.names())
+	}
+	return errors.Join(err, c.undoHolds(ctx))
+}
+
+// chain is a pipeline and all that read it, in a rewind. The order of its steps lets a second rewind complete one that
+// was interrupted:
+//
+//  1. All are held, so that no topic between them grows.
+//  2. All compute their new state, which can still refuse the rewind.
+//  3. Each commits, a writer before its readers. The writer's commit tells what each reader has yet to skip.
+//  4. All are released.
+type chain struct {
+	to        time.Time
+	directory *directory
+	members   []*member // each follows those that it reads
+	begun     bool      // a commit was tried
+}
+
+// member is one pipeline of a chain.
+type member struct {
+	Options
+	link upgrade.Link
+	hold *hold // nil until it is held
+	runs bool  // it had workers
+}
+
+func findChain(ctx context.Context, first Options, to time.Time, reader ReaderOptions) (*chain, error) {
+	d, err := readDirectory(ctx, first.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	all, err := d.downstreamOf(first, func(name string) (Options, error) {
+		o, err := reader(ctx, name)
+		o.Cluster, o.FS = first.Cluster, first.FS
+		o.StateDir, o.State = first.StateDir, first.State
+		return o, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	writers, err := d.writers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := &chain{to: to, directory: d}
+	for _, o := range all {
+		m := &member{Options: o, link: upgrade.Link{Readers: d.readersOf(o.Graph.Nodes, nil), Cowriters: map[string][]string{}}}
+		for topic := range m.link.Readers {
+			m.link.Cowriters[topic] = slices.DeleteFunc(slices.Clone(writers[topic]), func(name string) bool { return name == o.Graph.Name })
+		}
+		if m.StateDir != "" {
+			m.StateDir = path.Join(m.StateDir, o.Graph.Name)
+		}
+		m.completeForRewind(ctx, to)
+		c.members = append(c.members, m)
+	}
+	return c, nil
+}
+
+func (c *chain) names() string {
+	var names []string
+	for _, m := range c.members {
+		names = append(names, m.Graph.Name)
+	}
+	return strings.Join(names, ", ")
+}
+
+// request returns what a member is asked to do. Those before it must have been planned.
+func (c *chain) request(i int) upgrade.RewindRequest {
+	m := c.members[i]
+	m.link.Inputs = nil
+	for _, writer := range c.members[:i] {
+		m.link.Inputs = append(m.link.Inputs, writer.link.Outputs...)
+	}
+	return upgrade.RewindRequest{To: c.to, AcceptGap: m.State.AcceptGap, Link: &m.link}
+}
+
+func (c *chain) plan(ctx context.Context) (plans []*RewindPlan, err error) {
+	for i, m := range c.members {
+		err := m.asGuest(ctx, func(s *shard.Shard, last lastRun) error {
+			plan, _, err := planRewind(ctx, s, last, c.request(i))
+			plans, m.runs = append(plans, plan), last.running || last.held
+			return err
+		})
+		if err != nil {
+			return nil, c.explain(i, err)
+		}
+	}
+	return plans, nil
+}
+
+// explain says why the error of a reader concerns the rewind.
+func (c *chain) explain(i int, err error) error {
+	if i == 0 {
+		return err
+	}
+	return fmt.Errorf("pipeline %s is downstream of %s: %w", c.members[i].Graph.Name, c.members[0].Graph.Name, err)
+}
+
+// hold holds the readers first, so that none sees its writer fall silent.
+func (c *chain) hold(ctx context.Context, why PauseInfo) (err error) {
+	for _, m := range slices.Backward(c.members) {
+		if m.hold, err = newHold(ctx, m.Cluster, m.Graph.Name, why); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *chain) undoHolds(ctx context.Context) (err error) {
+	for _, m := range c.members {
+		if m.hold != nil {
+			err = errors.Join(err, m.hold.undo(ctx))
+		}
+	}
+	return err
+}
+
+// errLaterMember ends the rewind of a member because another one has failed.
+var errLaterMember = errors.New("the rewind of another pipeline has failed")
+
+// rewindFrom computes the state of the members from the i-th on, and then makes the commits of all.
+func (c *chain) rewindFrom(ctx context.Context, i int, commits []func() error) error {
+	if i == len(c.members) {
+		c.begun = true
+		for i, commit := range commits {
+			if err := commit(); err != nil {
+				return c.explain(i, err)
+			}
+		}
+		return nil
+	}
+	var later error
+	m, q := c.members[i], c.request(i)
+	q.Ready = func(commit func() error) error {
+		if later = c.rewindFrom(ctx, i+1, append(commits, commit)); later != nil {
+			return errLaterMember
+		}
+		return nil
+	}
+	err := m.asGuest(ctx, func(s *shard.Shard, _ lastRun) error { return m.rewind(ctx, s, q) })
+	if later != nil || err == nil {
+		return later
+	}
+	return c.explain(i, err)
+}
+
+// release ends the holds. A join does not wait for a table that is behind, so the reader of a table is released only
+// once the pipelines before it have caught up.
+func (c *chain) release(ctx context.Context) error {
+	caughtUp := 0
+	for i, m := range c.members {
+		var err error
+		for ; err == nil && caughtUp < i && c.readsTable(i); caughtUp++ {
+			err = c.awaitCatchUp(ctx, c.members[caughtUp], m)
+		}
+		if err == nil {
+			err = m.hold.release(ctx)
+		}
+		if err != nil {
+			return fmt.Errorf("%w; pipeline %s and the pipelines after it stay paused until you repeat the rewind", err, m.Graph.Name)
+		}
+	}
+	return nil
+}
+
+// readsTable reports whether a member reads the topic of an earlier one as a table.
+func (c *chain) readsTable(i int) bool {
+	reads := c.directory.reads[c.members[i].Graph.Name]
+	return slices.ContainsFunc(c.members[i].link.Inputs, func(in committed.ChainRewind) bool { return reads[in.Topic] == committed.AsTable })
+}
+
+// awaitCatchUp waits until a writer has read its topics up to their present ends, unless it makes no progress.
+func (c *chain) awaitCatchUp(ctx context.Context, writer, reader *member) error {
+	name, cl := writer.Graph.Name, writer.hold.client
+	var inputs []client.TopicPartition
+	for topic := range c.directory.reads[name] {
+		partitions, err := cl.Partitions(ctx, topic)
+		if err != nil {
+			return err
+		}
+		inputs = append(inputs, logrange.Partitions(topic, int(partitions))...)
+	}
+	unread, err := cl.ListOffsets(ctx, client.LastStable, inputs...)
+	if err != nil {
+		return err
+	}
+	var before map[client.TopicPartition]client.Committed
+	for moved := time.Now(); ; {
+		offsets, err := cl.FetchOffsets(ctx, name, false)
+		if err != nil {
+			return err
+		}
+		maps.DeleteFunc(unread, func(tp client.TopicPartition, end int64) bool { return offsets[tp].Offset >= end })
+		if len(unread) == 0 {
+			return nil
+		}
+		for tp := range unread {
+			if offsets[tp].Offset != before[tp].Offset {
+				moved = time.Now()
+			}
+		}
+		before = offsets
+		workers, err := membership.Describe(ctx, cl, name)
+		if err != nil {
+			return err
+		}
+		pause, _, _ := writer.hold.topic.Orders()
+		if still := time.Since(moved); !writer.runs || pause.On || still > holdTimeout || still > rejoinTimeout && len(workers) == 0 {
+			reader.Logger.Warn(fmt.Sprintf("pipeline %s has not caught up, so %s can join rows with an older table; to mend those, rewind %[2]s when %[1]s has caught up", name, reader.Graph.Name))
+			return nil
+		}
+		if err := wait.For(ctx, holdPoll); err != nil {
+			return err
+		}
+	}
+}
