@@ -254,18 +254,29 @@ func (s *splitTask) followWriter(now time.Time) {
 	}
 }
 
-// passOwnRows advances a quiet split to the writer's committed watermark, if it may.
+// passOwnRows advances a split to the writer's committed watermark, if it may. Until it has been quiet for a while, it
+// goes only as far as another split of its source has come. That spares each pipeline of a chain the wait for event_time.idle.
 func (s *splitTask) passOwnRows(now time.Time) {
 	c, h := s.clock, s.clock.hold
-	if !s.node.EventTime.Waits || c.quiet < askQuietEvery || !h.mayPassOwnRows() {
+	if !s.node.EventTime.Waits || c.atEndSince.IsZero() || !h.mayPassOwnRows() {
 		return
 	}
-	a := h.writers.latest(h.Writer, askQuietEvery)
+	limit, maxAge := s.splitProgress.highest(), time.Duration(0)
+	if limit <= c.watermark {
+		maxAge = askQuietEvery
+	}
+	if c.quiet >= askQuietEvery {
+		limit = columnar.MaxTime
+	}
+	if limit <= c.watermark {
+		return
+	}
+	a := h.writers.latest(h.Writer, maxAge)
 	if !a.appliesTo(s.split.Partition, s.position) || !a.asked.After(h.taggedAt) || a.watermark == columnar.MaxTime {
 		return
 	}
 	// A watermark in the future can come from a misdated row, which the writer has dropped for that very reason.
-	if to := c.ofWriter(a.watermark); h.Order.Flags&sinkwatermark.NoneLate != 0 || to <= now.UnixMicro() {
+	if to := min(c.ofWriter(a.watermark), limit); h.Order.Flags&sinkwatermark.NoneLate != 0 || to <= now.UnixMicro() {
 		c.raise(to)
 	}
 }

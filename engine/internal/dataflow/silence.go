@@ -60,6 +60,16 @@ func (s *timeSource) behind(others *splitSet, now time.Time) int64 {
 	return others.leastActive()
 }
 
+// highest returns the highest watermark of the split's source. It accepts a nil receiver.
+func (sp *splitProgress) highest() int64 {
+	if sp == nil {
+		return columnar.MinTime
+	}
+	sp.aligner.mu.Lock()
+	defer sp.aligner.mu.Unlock()
+	return sp.source.highest
+}
+
 // highestBefore returns the highest watermark that the split's source had event_time.idle ago.
 func (sp *splitProgress) highestBefore(now time.Time) int64 {
 	sp.aligner.mu.Lock()
