@@ -43,6 +43,7 @@ var otherScenarios = []scenario{
 	{"fetch", fetch},
 	{"latency", latencies},
 	{"due", dueResults},
+	{"due_chain", chainDue},
 	{"trickle", trickles},
 	{"sync", syncRounds},
 	{"idle", idle},
