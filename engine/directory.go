@@ -68,6 +68,11 @@ func countsEachRecord(sink *dsl.Node, how committed.Reading) bool {
 	return how == committed.AsStream || how == committed.UnknownReading && sink.Table == nil
 }
 
+// ranEarlierRelease reports whether an earlier release has made the last commit of a reader whose splits topic the caller may read.
+func (d *directory) ranEarlierRelease(pipeline string) bool {
+	return slices.Contains(slices.Collect(maps.Values(d.reads[pipeline])), committed.UnknownReading)
+}
+
 // namesIn returns the sorted names of all readers, except one.
 func namesIn(readers map[string][]string, except string) []string {
 	names := slices.Concat(slices.Collect(maps.Values(readers))...)

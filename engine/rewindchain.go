@@ -142,6 +142,9 @@ func (c *chain) plan(ctx context.Context) (plans []*RewindPlan, err error) {
 			plans, m.runs = append(plans, plan), last.running || last.held
 			return err
 		})
+		if err == nil && i > 0 && m.runs && c.directory.ranEarlierRelease(m.Graph.Name) {
+			err = errors.New("its workers are of an earlier release, which cannot skip outdated records, so nothing was changed; start them with this release first")
+		}
 		if err != nil {
 			return nil, c.explain(i, err)
 		}

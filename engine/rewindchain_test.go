@@ -2,8 +2,10 @@ package engine
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -14,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/testseed"
@@ -454,6 +457,109 @@ func TestReadersOfATable(t *testing.T) {
 		o := c.mended("price")
 		o.State = &StatePolicy{AcceptGap: true}
 		c.must(RewindDownstream(c.t.Context(), o, before, PauseInfo{}, c.optionsOf))
+		c.expectMended()
+	})
+}
+
+// A lookup takes its table as it is, so it must not read its orders again while the writer has set that table back.
+func TestALookupWaitsForItsRewoundTable(t *testing.T) {
+	writer := chainedFile("price", "shops: {topic: shops, schema: {shop: int64}}", "sums: {from: shops, aggregate: {by: [shop], compute: {cents: count() * FACTOR}}}", "out: {from: sums, topic: ~-priced}")
+	reader := chainedFile("report", "orders: {topic: orders, schema: {shop: int64}}, "+fmt.Sprintf(shopTotalsIn, ", table: {key: shop}"),
+		"j: {from: {left: orders, right: sums}, join: {on: shop}}, total: {from: j, aggregate: {by: [shop], "+chainedSums+"}}",
+		"total: {from: total, topic: ~-total}, sums: {from: sums, topic: ~-windows}")
+	inChain(t, 1, []string{writer, reader}, func(c *chainSite) {
+		time.Sleep(5 * time.Second)
+		c.deployBadly("100")
+		c.rewind(time.Time{})
+		c.expectMended()
+
+		var said strings.Builder
+		warning := func(ctx context.Context, pipeline string) (Options, error) {
+			o, err := c.optionsOf(ctx, pipeline)
+			o.Logger = slog.New(slog.NewTextHandler(&said, &slog.HandlerOptions{Level: slog.LevelWarn}))
+			return o, err
+		}
+		c.must(Pause(c.t.Context(), c.cluster, "mended_price", PauseInfo{}))
+		c.must(RewindDownstream(c.t.Context(), c.mended("price"), time.Time{}, PauseInfo{}, warning))
+		if !strings.Contains(said.String(), "rewind mended_report when mended_price has caught up") {
+			c.t.Errorf("the rewind says %q", said.String())
+		}
+		time.Sleep(5 * time.Second)
+		c.must(Resume(c.t.Context(), c.cluster, "mended_price"))
+		time.Sleep(5 * time.Second)
+		c.must(Rewind(c.t.Context(), c.mended("report"), time.Time{}, PauseInfo{}))
+		c.expectMended()
+	})
+}
+
+// The readers would lose the results of deleted records, which the writer cannot write again.
+func TestARewindDownstreamNamesATimeThatWorks(t *testing.T) {
+	inChain(t, 1, []string{statelessPrice, reportOf("priced")}, func(c *chainSite) {
+		c.sell(3)
+		time.Sleep(3 * time.Second)
+		c.trimPartition("orders", 0)
+		c.deployBadly("100")
+		err := RewindDownstream(c.t.Context(), c.mended("price"), time.Time{}, PauseInfo{}, c.optionsOf)
+		_, advice, _ := strings.Cut(fmt.Sprint(err), "the earliest time to which a rewind works is ")
+		text, _, _ := strings.Cut(advice, " ")
+		earliest, invalid := time.Parse(time.RFC3339, text)
+		if invalid != nil || !strings.Contains(err.Error(), "the pipelines that read its results would lose") {
+			c.t.Fatalf("the rewind ends with %v", err)
+		}
+		c.rewind(earliest)
+		c.expectMended()
+	})
+}
+
+// The number of workers changes between the rewind point and the rewind.
+func TestARewindDownstreamAfterARescale(t *testing.T) {
+	testseed.Slow(t)
+	for _, workers := range [][2]int{{1, 3}, {3, 1}} {
+		t.Run(fmt.Sprint(workers), func(t *testing.T) {
+			inChain(t, workers[0], []string{dedupPrice, passOn, reportOf("passed")}, func(c *chainSite) {
+				before := c.deployBadly("100")
+				c.workers = workers[1]
+				for _, file := range c.files {
+					c.deploy(c.text(file, "right", "1"))
+					c.deploy(c.text(file, "mended", "1"))
+					c.sell(1)
+				}
+				c.rewind(before)
+				c.expectMended()
+			})
+		})
+	}
+}
+
+// Such workers would read the outdated records again.
+func TestAReaderOfAnEarlierReleaseIsNotRewound(t *testing.T) {
+	inChain(t, 1, []string{statelessPrice, reportOf("priced")}, func(c *chainSite) {
+		before := c.deployBadly("100")
+		time.Sleep(10 * time.Second)
+		values := map[string][]byte{}
+		eachRecord(c.t, c.cluster, "mended_report.splits", true, func(key, value string, _ bool) { values[key] = []byte(value) })
+		recorded := committed.NewRecorded()
+		for _, key := range []string{committed.EpochKey, committed.DeltaKey} {
+			if len(values[key]) > 0 {
+				c.must(recorded.Apply(0, []byte(key), values[key]))
+			}
+		}
+		recorded.Epoch.AtMs, recorded.Epoch.Reads = 0, nil
+		earlier, err := json.Marshal(recorded.Epoch)
+		c.must(err)
+		p := c.client.NewProducer(client.ProducerOptions{})
+		defer p.Close()
+		c.must(p.Append("mended_report.splits", 0, time.Now().UnixMilli(), []byte(committed.DeltaKey), nil))
+		c.must(p.Append("mended_report.splits", 0, time.Now().UnixMilli(), []byte(committed.EpochKey), earlier))
+		c.must(p.Flush(c.t.Context()))
+
+		err = RewindDownstream(c.t.Context(), c.mended("price"), before, PauseInfo{}, c.optionsOf)
+		if err == nil || !strings.Contains(err.Error(), "start them with this release first") {
+			c.t.Fatalf("the rewind ends with %v", err)
+		}
+		c.deploy(c.text(c.files[1], "mended", "1"))
+		time.Sleep(5 * time.Second)
+		c.rewind(before)
 		c.expectMended()
 	})
 }

@@ -32,6 +32,7 @@ func TestOnApacheKafka(t *testing.T) {
 		{"Outbox", outbox},
 		{"Queries", queries},
 		{"Rewound", rewound},
+		{"RewoundWithReaders", rewoundWithReaders},
 		{"BehindAnotherPipeline", behindAnotherPipeline},
 		{"EditedAfterATrim", editedAfterATrim},
 		{"KilledProcesses", killedProcesses},

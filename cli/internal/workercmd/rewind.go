@@ -232,9 +232,13 @@ func (f *rewindFlags) print(plans []*engine.RewindPlan, to time.Time) (err error
 			err = f.printPlan(plans[i], f.title(plans[i], to, i == 0))
 		}
 	}
-	for _, plan := range plans {
+	for i, plan := range plans {
+		file := "this file"
+		if i > 0 {
+			file = "the file of " + plan.Pipeline
+		}
 		if plan.Edited {
-			f.term.Warn("notice", fmt.Sprintf("this file is not the version that ran last; the state of %s is rebuilt for this file, so start the workers with it", plan.Pipeline))
+			f.term.Warn("notice", file+" is not the version that ran last; the state is rebuilt for this file, so start the workers with it")
 		}
 	}
 	return err

@@ -33,6 +33,7 @@ const (
 // older one, and the distance between points grows with their age.
 type RewindPoint struct {
 	Epoch  uint64 `json:"epoch"`
+	Shard  int    `json:"shard"`
 	Shards int    `json:"shards"`
 	AtMs   int64  `json:"at_ms"` // the Unix time of the commit
 	// Inputs has the partition, offset and watermark of the shard's splits, by topic.
@@ -43,7 +44,6 @@ type RewindPoint struct {
 	// Outputs has, by topic and partition, an offset between the shard's earlier records and its later ones. It is null
 	// for a topic that has no such offsets. The pipeline had written nothing to a topic that it lacks.
 	Outputs  map[string][]int64 `json:"outputs,omitempty"`
-	Producer int64              `json:"producer"` // the ID of the shard's records at those offsets
 	TopicIDs map[string]string  `json:"topic_ids,omitempty"`
 }
 
@@ -95,7 +95,7 @@ func (c *Epoch) IsSettled() bool {
 // NewRewindPoint returns the shard's part of a point at the last epoch, without any positions.
 func (c *Epoch) NewRewindPoint() *RewindPoint {
 	return &RewindPoint{
-		Epoch: c.Number.Load(), Shards: max(c.shardCount(), 1), Inputs: map[string][][3]int64{}, Holds: map[string]sinkwatermark.Hold{},
+		Epoch: c.Number.Load(), Shard: c.shard, Shards: max(c.shardCount(), 1), Inputs: map[string][][3]int64{}, Holds: map[string]sinkwatermark.Hold{},
 		Operators: map[string]OperatorPoint{}, Outputs: map[string][]int64{}, TopicIDs: map[string]string{},
 	}
 }
@@ -176,9 +176,16 @@ func (o *Outcome) AddProducer(id int64) {
 	o.setSideRecord(key, p)
 }
 
+// ProducersOf returns the producer IDs of a shard. They are complete as far as those of ProducersAfter are.
+func (c *Epoch) ProducersOf(shard int) []int64 {
+	var p producers
+	c.sideRecord(fmt.Sprint(producersPrefix, shard), &p)
+	return p.IDs
+}
+
 // ProducersAfter returns the producer IDs of all records that the pipeline has written after an epoch, or nil if they are unknown.
 func (c *Epoch) ProducersAfter(epoch uint64) (ids []int64) {
-	if c.sideValue(fmt.Sprint(producersPrefix, 0)) == nil {
+	if c.ProducersOf(0) == nil {
 		return nil
 	}
 	for _, key := range c.sideKeys(producersPrefix) {

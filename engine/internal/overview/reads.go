@@ -3,21 +3,19 @@ package overview
 import (
 	"context"
 	"errors"
+	"maps"
 
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
 
-// Reads returns the topics that a pipeline reads, and how. Without read on its splits topic, or if an earlier
-// release ran it last, they are those in which its group has offsets, and the way is unknown.
+// Reads returns the topics that a pipeline reads, and how. If its splits topic cannot be read, or an earlier release
+// ran it last, they are the topics in which it has offsets, and the way is unknown.
 func Reads(ctx context.Context, c *client.Client, pipeline string) (map[string]committed.Reading, error) {
-	o := New(pipeline, nil)
-	if err := o.last.catchUp(ctx, c, pipeline+topicname.SplitsSuffix); err != nil {
-		return nil, err
-	}
-	if o.last.AtMs != 0 {
-		return o.last.Reads, nil
+	last := &New(pipeline, nil).last
+	if err := last.catchUp(ctx, c, pipeline+topicname.SplitsSuffix); err == nil && last.AtMs != 0 {
+		return last.Reads, nil
 	}
 	offsets, err := c.FetchOffsets(ctx, pipeline, false)
 	if err != nil && !errors.Is(err, client.ErrNotAuthorized) {
@@ -25,9 +23,11 @@ func Reads(ctx context.Context, c *client.Client, pipeline string) (map[string]c
 	}
 	reads := map[string]committed.Reading{}
 	for tp := range offsets {
-		if topicname.PipelineOf(tp.Topic) != pipeline {
-			reads[tp.Topic] = committed.UnknownReading
-		}
+		reads[tp.Topic] = committed.UnknownReading
 	}
+	for topic := range last.TopicIDs { // it has those of expired offsets too
+		reads[topic] = committed.UnknownReading
+	}
+	maps.DeleteFunc(reads, func(topic string, _ committed.Reading) bool { return topicname.PipelineOf(topic) == pipeline })
 	return reads, nil
 }

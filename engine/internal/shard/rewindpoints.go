@@ -23,6 +23,8 @@ const (
 	pointEpochs = 8
 	// pointPause is the time without a commit after which the last one is recorded too.
 	pointPause = time.Second
+	// maxPointPartitions bounds the sinks' partitions in a point, which is one record. Rows that choose their topics can reach more.
+	maxPointPartitions = 2048
 )
 
 // rewindPoints records a shard's part of each committed.RewindPoint. The offsets of an epoch's results are known only
@@ -37,7 +39,6 @@ type rewindPoints struct {
 	lags     *plan.Lags         // nil if it records none
 	ends     map[string][]int64 // see committed.RewindPoint.Outputs
 	topicIDs map[string]string  // of the topics in ends that existed at the take-over
-	producer int64              // of the last commit
 
 	open    []*committed.RewindPoint // those of the last epochs, to which later ones add
 	ready   *committed.RewindPoint   // complete, but not recorded
@@ -49,6 +50,7 @@ type rewindPoints struct {
 func (r *rewindPoints) begin(ctx context.Context, atMs int64) error {
 	r.lags = nil
 	r.open, r.ready = nil, nil
+	r.written = false
 	if r.guest || r.Plan.Temporary || !r.usesTopics() {
 		return nil
 	}
@@ -127,8 +129,7 @@ func (r *rewindPoints) Record(_ context.Context, e *commit.Epoch) error {
 	if r.ends == nil {
 		return nil
 	}
-	r.producer = r.txn.Log.ProducerID()
-	e.Outcome.AddProducer(r.producer)
+	e.Outcome.AddProducer(r.txn.Log.ProducerID())
 	for _, entry := range e.Acks.Entered {
 		if entry.Route != nil {
 			e.Outcome.DropPointsAfter(entry.Source, entry.Record.Split, entry.Record.Offset)
@@ -142,11 +143,11 @@ func (r *rewindPoints) Record(_ context.Context, e *commit.Epoch) error {
 }
 
 func (r *rewindPoints) Committed(_ context.Context, e *commit.Epoch) error {
-	if r.lags == nil {
-		return nil
-	}
 	if r.written {
 		r.ready, r.due = nil, false
+	}
+	if r.lags == nil || r.countEnds() > maxPointPartitions {
+		return nil
 	}
 	r.followWrites()
 	waits := slices.ContainsFunc(r.Plan.Stages, func(f *plan.Fragment) bool { return isLookup(f) && !e.Acks.Reached[f.Head].Loaded })
@@ -161,7 +162,7 @@ func (r *rewindPoints) Committed(_ context.Context, e *commit.Epoch) error {
 // followWrites moves the ends past what the shard has written. It changes no slice, which points share.
 func (r *rewindPoints) followWrites() {
 	for topic, partitions := range r.txn.Topics() {
-		if r.sinkOf(topic) == nil {
+		if !slices.ContainsFunc(r.Plan.Graph.Nodes, func(n *dsl.Node) bool { return plan.WritesTopic(n, topic) }) {
 			continue
 		}
 		ends := make([]int64, max(int(partitions), len(r.ends[topic])))
@@ -173,23 +174,20 @@ func (r *rewindPoints) followWrites() {
 	}
 }
 
-func (r *rewindPoints) sinkOf(topic string) *dsl.Node {
-	for _, n := range r.Plan.Graph.Nodes {
-		if plan.WritesTopic(n, topic) {
-			return n
-		}
+func (r *rewindPoints) countEnds() (count int) {
+	for _, ends := range r.ends {
+		count += len(ends)
 	}
-	return nil
+	return count
 }
 
 // advance begins a point at the last epoch, and adds that epoch to the open points.
 func (r *rewindPoints) advance(atMs int64, reached map[*dsl.Node]dataflow.Reached) {
-	if !r.last.IsSettled() {
+	if !r.last.IsSettled() || r.countEnds() > maxPointPartitions {
 		r.open = nil
 		return
 	}
 	now := r.last.NewRewindPoint()
-	now.Producer = r.producer
 	maps.Copy(now.TopicIDs, r.topicIDs)
 	r.open = append(r.open, now)
 	for _, p := range r.open {

@@ -143,7 +143,7 @@ func (r *rewind) isUnfit(part *committed.RewindPoint) bool {
 		}
 	}
 	for topic := range r.link.Readers {
-		if ends, written := part.Outputs[topic]; written && ends == nil {
+		if ends, written := part.Outputs[topic]; written && ends == nil || part.Shards > 1 && r.last.ProducersAfter(part.Epoch) == nil {
 			return true
 		}
 	}
@@ -309,7 +309,7 @@ func (r *rewind) writtenSincePoint(ctx context.Context, topic string, end *outpu
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, connector.Outdated{TopicID: end.TopicID, From: own, Until: from, Producers: []int64{part.Producer}})
+		all = append(all, connector.Outdated{TopicID: end.TopicID, From: own, Until: from, Producers: r.last.ProducersOf(part.Shard)})
 	}
 	return all, nil
 }
