@@ -182,13 +182,17 @@ func (ex *Execution) reportSinkWatermarks(acks *Acks) {
 		now := min(w.local((*chain).atBarrier), w.elsewhere.Load())
 		acks.SinkWatermarks[target] = now
 		was, known := committed[target]
-		acks.ReleasesReaders = acks.ReleasesReaders || known && was < min(now, w.newestRow())
+		acks.ReleasesReaders = acks.ReleasesReaders || known && was < min(now, w.awaitedUpTo())
 	}
 	acks.ReleasesReaders = acks.ReleasesReaders || len(committed) > len(ex.sinkWatermarks)
 }
 
-// newestRow returns an event time that no tagged row exceeds.
-func (w *sinkWatermark) newestRow() int64 {
+// awaitedUpTo returns how far readers may wait for the watermark: to a time that no tagged row exceeds. If only input moves
+// the watermark, they follow it all the way, and its commits end with the input.
+func (w *sinkWatermark) awaitedUpTo() int64 {
+	if w.template.Order.Flags&sinkwatermark.ByRows != 0 {
+		return columnar.MaxTime
+	}
 	newest := w.newest
 	for _, in := range w.inputs {
 		newest = max(newest, in.newest.Load())
