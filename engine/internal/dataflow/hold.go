@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -109,11 +110,12 @@ func findBatch(batches []sinkwatermark.Batch, offset int64) *sinkwatermark.Batch
 	return nil
 }
 
-// shifted converts a writer's watermark to the reader's time column.
+// shifted converts a writer's watermark to the reader's time column. A join whose table has no change yet has a watermark
+// near operators.SinceEver. That counts as none, or else a reader would commit it, and take it for a snapshot's.
 func shifted(watermark, shift int64) int64 {
 	switch {
-	case watermark == columnar.MinTime:
-		return watermark
+	case watermark < operators.SinceEver/2:
+		return columnar.MinTime
 	case shift < 0:
 		return eventtime.Sub(watermark, -shift)
 	}
