@@ -28,6 +28,8 @@ const (
 	Table
 	// ByRows means that only the rows of topics move the writer's watermark. So no pause of its input takes it past rows that are delayed.
 	ByRows
+	// Refresh means that the rows of a Table are written again as they were. So a delete among them did not happen at its record's timestamp.
+	Refresh
 )
 
 // Column stands for the name of a column.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 )
@@ -19,8 +21,9 @@ type eventTime struct {
 	node     *dsl.Node
 	col      int // the event time column, or -1 to use eval
 	eval     *expr.Eval
-	maxAhead int64         // microseconds; 0: no limit
-	arrival  *arrivalClock // if the source takes the time of arrival
+	maxAhead int64                     // microseconds; 0: no limit
+	arrival  *arrivalClock             // if the source takes the time of arrival
+	tags     connector.WatermarkReader // nil if the reader has none
 	lookahead
 
 	times   []int64
@@ -128,7 +131,7 @@ func (e *eventTime) use(b *columnar.Batch, times []int64, clock *splitClock) *co
 
 // read appends one event time per physical row to times, and the rows that have one to timed. It
 // calls failed for the others. A table delete without an event time uses its record's timestamp,
-// or else the previous row's time.
+// unless it has none or is part of a refresh. Then it uses the previous row's time.
 func (e *eventTime) read(b *columnar.Batch, recorded, times []int64, timed []int32, failed func(row int32, cause error)) ([]int64, []int32, error) {
 	col := b.Cols[max(e.col, 0)]
 	var faults *expr.RowErrors
@@ -149,7 +152,7 @@ func (e *eventTime) read(b *columnar.Batch, recorded, times []int64, timed []int
 		switch {
 		case b.Back != nil && b.Back[row] && (faults.Get(row) != nil || col.IsNull(int(row))):
 			at := columnar.MinTime
-			if recorded != nil {
+			if recorded != nil && !e.isRefreshed(b, row) {
 				at = recorded[row]
 			}
 			times[len(times)-b.Rows+int(row)] = at
@@ -163,6 +166,16 @@ func (e *eventTime) read(b *columnar.Batch, recorded, times []int64, timed []int
 		}
 	}
 	return times, timed, nil
+}
+
+// isRefreshed reports whether a pipeline has written a row while it wrote its whole table again.
+func (e *eventTime) isRefreshed(b *columnar.Batch, row int32) bool {
+	if e.tags == nil || len(e.tags.Tagged()) == 0 {
+		return false
+	}
+	offset := b.Pos.Offset[row]
+	batch := findBatch(e.tags.Tagged(), offset)
+	return batch != nil && batch.First <= offset && batch.Order.Flags&sinkwatermark.Refresh != 0
 }
 
 var errNoEventTime = errors.New("event time is null")

@@ -8,7 +8,9 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/tablerows"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -43,6 +45,14 @@ func (b *Builder) FlushSideChains() error {
 		}
 	}
 	return nil
+}
+
+// Carry gives a tag to the batches that the side chain writes to a topic. The caller's epochs must write nothing else
+// there, since a batch has one tag for all its rows.
+func (c *SideChain) Carry(tag sinkwatermark.Tag) {
+	if sink, able := c.sink.log.(connector.WatermarkSink); able {
+		sink.CarryWatermark(func(bool) (sinkwatermark.Tag, bool) { return tag, true })
+	}
 }
 
 // Push sends rows of the table along the path.

@@ -107,6 +107,7 @@ func (s *splitTask) use(ctx context.Context, source connectors.Source, split con
 	case n.EventTime != nil:
 		s.event = newEventTime(n)
 		s.event.arrival = s.arrival
+		s.event.tags, _ = reader.(connector.WatermarkReader)
 		if n.Source.Rereads {
 			s.event.open = func(_ context.Context, pos []byte) (connectors.Reader, error) { return source.Open(ctx, split, pos) }
 		}

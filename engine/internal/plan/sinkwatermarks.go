@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/sinkwatermark"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // CarriesWatermark reports whether a sink writes to topics whose readers can use its watermark. The time of
@@ -69,6 +70,17 @@ func (p *Plan) OrderOf(sinks []*dsl.Node) sinkwatermark.Order {
 	order.OutOfOrder = slices.Min(settings)
 	order.Disorder = order.OutOfOrder
 	return order
+}
+
+// RefreshTag returns the tag of the batches with which a refresh writes a table's sink. It moves no reader's watermark.
+func (p *Plan) RefreshTag(sink *dsl.Node) sinkwatermark.Tag {
+	writer := sinkwatermark.Writer{Pipeline: p.Graph.Name, Target: sinkwatermark.TargetOf(sink.Sink.Topic + sink.Sink.TopicPrefix)}
+	tag := sinkwatermark.Tag{Writer: writer, Watermark: columnar.MinTime, Time: columnar.MinTime}
+	if p.CarriesWatermark(sink) {
+		tag.Order = p.OrderOf([]*dsl.Node{sink})
+	}
+	tag.Order.Flags |= sinkwatermark.Table | sinkwatermark.Refresh
+	return tag
 }
 
 // movesByRows reports whether a source is a topic whose watermark follows neither the clock nor another source. Only

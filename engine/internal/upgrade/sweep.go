@@ -8,10 +8,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/tablerows"
+	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -33,9 +35,13 @@ func (r *refresher) sweepTopic(ctx context.Context, side *dataflow.SideChain) (e
 	if err != nil {
 		return err
 	}
-	out := r.commits.Txn.NewWriter(ctx)
+	out := r.commits.Txn.NewWriter(ctx).(connectors.BatchWriter)
+	tag := client.Header{Key: []byte(sinkwatermark.Header), Value: r.plan.RefreshTag(r.sink).Append(nil)}
+	tombstone := []client.Message{{BatchHeader: func() client.Header { return tag }}}
 	return stale.each(func(partition int32, key []byte) error {
-		if err := out.Append(topic, partition, time.Now().UnixMilli(), key, nil); err != nil {
+		tombstone[0].Partition, tombstone[0].Key = partition, key
+		tombstone[0].TimestampMs = time.Now().UnixMilli()
+		if _, err := out.AppendAll(topic, tombstone); err != nil {
 			return err
 		}
 		return r.count(ctx, 1)
