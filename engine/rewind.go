@@ -154,7 +154,8 @@ func checkWorkers(ctx context.Context, s *shard.Shard) (lastRun, error) {
 	}
 	leader, reported := status.Board().Leader()
 	last := lastRun{running: len(workers) > 0, edited: reported && leader.Version != s.Version && len(workers) == 0}
-	if last.held = status.Board().Hold.On && reported && !monitor.Final(leader.Status); last.held {
+	waits := leader.Status == monitor.StatusPaused || leader.Status == monitor.StatusStarting // a killed worker seems to run
+	if last.held = status.Board().Hold.On && reported && waits; last.held {
 		workers = append(workers, membership.Worker{Name: leader.Worker, Version: leader.Version})
 	}
 	for _, w := range workers {
