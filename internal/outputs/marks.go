@@ -103,6 +103,13 @@ func (m Mark) After(earlier []Mark) []Mark {
 	return all[1:]
 }
 
+// FollowsRewind reports whether one of the earlier marks has no Starts, and may have been made since those of m.
+func (m *Mark) FollowsRewind(earlier []Mark) bool {
+	return slices.ContainsFunc(earlier, func(e Mark) bool {
+		return e.Starts == nil && restoredtopic.Related(m.TopicID, e.TopicID) && e.Reaches(Mark{TopicID: m.TopicID, Offsets: m.Starts})
+	})
+}
+
 // covers reports whether m outdates all records that an earlier mark does. A mark with Starts returns the topic to what
 // it was there, which also ends the marks that were made since.
 func (m Mark) covers(earlier Mark) bool {
