@@ -103,10 +103,11 @@ func (m Mark) After(earlier []Mark) []Mark {
 	return all[1:]
 }
 
-// FollowsRewind reports whether one of the earlier marks has no Starts, and may have been made since those of m.
+// FollowsRewind reports whether one of the earlier marks may have been made since the Starts of m, and has itself no Starts or is inexact.
+// It may then have replaced marks that would count again.
 func (m *Mark) FollowsRewind(earlier []Mark) bool {
 	return slices.ContainsFunc(earlier, func(e Mark) bool {
-		return e.Starts == nil && restoredtopic.Related(m.TopicID, e.TopicID) && e.Reaches(Mark{TopicID: m.TopicID, Offsets: m.Starts})
+		return (e.Starts == nil || e.Inexact) && restoredtopic.Related(m.TopicID, e.TopicID) && e.Reaches(Mark{TopicID: m.TopicID, Offsets: m.Starts})
 	})
 }
 
