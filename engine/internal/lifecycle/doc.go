@@ -45,8 +45,22 @@
 //     the next give the answer of a fresh read of the log.
 //  16. Ordered input gives the results of a backlog, whenever it arrives, also through two pipelines. The exception: a row
 //     is late if the clock has emitted a result that closes its time. Results come when they are due, and no sooner.
+//  17. A chain of pipelines is as exact as one. With on_silence: wait, a pipeline that is cut into several gives the results
+//     of the uncut one: no row is late, and a result comes without further input once it is due there. No reader
+//     waits for out_of_order again. Behind a compacted topic, the results count every record that was read or is left.
+//     After a bad deploy, a rewind with --downstream gives the results of the right file, also if it is killed and run again.
 //
-// TestLive plays the last law, with sparse partitions, pauses of the input, and workers that stop and catch up.
+// TestLive plays law 16, with sparse partitions, pauses of the input, and workers that stop and catch up.
+//
+// TestChains plays law 17 on two to four pipelines, which are paused, stopped, killed and rewound while their topics grow
+// and are compacted. It follows the manual in these exceptions, or does not draw them:
+//
+//   - A topic without records names no writer, so nothing is due behind it. A reader with idle: never has one partition.
+//   - A reader waits for the out_of_order that it has beyond its writer's, unless that has set late rows aside. If an
+//     expression computes its time column, it also stays behind its own newest row.
+//   - A table's sink gets only the last version of a key in each epoch, so a version is written before the next one is sent.
+//     The topic of a table does not grow, since its keys would move.
+//   - A reader is either rewound or has its topic compacted, since a rewind needs the records that it has read.
 //
 // TestAging plays laws 12 to 15 on scenarios of their own, which last for days. Input is trimmed, compacted or deleted,
 // sources are moved, and the user edits, rewinds and follows the advice of each refusal, with or without consent. With -v
@@ -55,7 +69,7 @@
 // Streams are compared by their rows and tables by their last values. Where a result depends on
 // the order of arrival, the columns concerned are ignored, which leaves lost and doubled rows.
 //
-//	go test ./engine/internal/lifecycle -run 'TestLaws|TestAging|TestLive' -seeds 5000 -timeout 1h
+//	go test ./engine/internal/lifecycle -run 'TestLaws|TestAging|TestLive|TestChains' -seeds 5000 -timeout 1h
 //	go test ./engine/internal/lifecycle -seed 17 -seeds 1 -v
 //	go test ./engine/internal/lifecycle -run FaultAtEveryStep -every-step
 //
@@ -63,7 +77,7 @@
 // fixes the scenario but not the order of goroutines, so a rare failure may need -count.
 //
 // The model gives up where the manual allows several results, and such a scenario is not drawn.
-// Nor is arithmetic on floats and decimals. Only TestLive has idle partitions.
+// Nor is arithmetic on floats and decimals. Only TestLive and TestChains have idle partitions.
 //
 // The files, without their suffix _test.go:
 //
@@ -103,6 +117,10 @@
 //	agedcheck, agedquery                          their checks of sinks, and of queries
 //	live, livefile, livedraw                      law 16: its events, its pipelines, and how a seed draws them
 //	livemodel, livecheck                          its model, and its checks of sinks
+//	chain, chainfile, chaindraw                   law 17: its world, its pipelines and cuts, and how a seed draws them
+//	chainstep, chaindeploy, chainshrink           its events, a bad deploy and its rewind, and its smaller scenarios
+//	chaincases                                    histories that once broke it
+//	chainmodel, chaincheck                        its model, and its checks of topics
 //	overtaken                                     a worker that starts while another one applies the edit
 //	rest                                          shards without input
 //	shrink                                        smaller scenarios

@@ -19,6 +19,7 @@ type liveFile struct {
 	slow       bool // a pausing operator follows the source
 	workers    int
 	verb       liveVerb
+	text       string // of a chain's file, which then needs only its name and workers
 }
 
 // hasClock reports whether the clock can close results.
@@ -29,6 +30,9 @@ func (f liveFile) output() string { return f.name + "-out" }
 func (f liveFile) lateOutput() string { return f.name + "-late" }
 
 func (f liveFile) String() string {
+	if f.text != "" {
+		return f.text
+	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "pipeline: %s\noptions: {state_partitions: 2, workers: %d}\nsources:\n", f.name, f.workers)
 	for i, topic := range f.topics {

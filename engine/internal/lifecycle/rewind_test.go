@@ -134,11 +134,18 @@ func (r rewind) attempt(w *world, killedAt int) error {
 }
 
 func rewindUntil(ctx context.Context, o engine.Options, to time.Time, link *link, killedAt int) error {
+	return runUntil(ctx, link, killedAt, func(ctx context.Context) error {
+		return engine.Rewind(ctx, o, to, engine.PauseInfo{Reason: "rewinding"})
+	})
+}
+
+// runUntil runs a command, and kills it at a step of its link unless that is 0.
+func runUntil(ctx context.Context, link *link, killedAt int, command func(context.Context) error) error {
 	link.holdAt(killedAt)
 	ctx, cancel := context.WithTimeout(ctx, stallTime)
 	defer cancel()
 	done := make(chan error, 1)
-	go func() { done <- engine.Rewind(ctx, o, to, engine.PauseInfo{Reason: "rewinding"}) }()
+	go func() { done <- command(ctx) }()
 	select {
 	case err := <-done:
 		return err

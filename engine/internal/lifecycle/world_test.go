@@ -122,7 +122,7 @@ func newWorld(t *testing.T, s scenario) *world {
 	check(os.Mkdir(filepath.Join(w.dir, outputDir), 0o755))
 	w.log = must(log.Open(w.ctx, log.Options{
 		DataDir: "log", FS: vfstest.NewMem(), Sync: log.SyncOS, Logger: slog.New(slog.DiscardHandler),
-		DefaultPartitions: int32(min(2, s.pipeline.tasks)), Groups: log.GroupOptions{InitialDelay: -1},
+		DefaultPartitions: int32(min(2, s.pipeline.tasks)), Groups: log.GroupOptions{InitialDelay: -1}, CompactionInterval: s.pipeline.compactEvery,
 	}))
 	w.client = client.New(w.log.Session(log.SessionOptions{}), client.Options{})
 	w.producer = w.client.NewProducer(client.ProducerOptions{})
