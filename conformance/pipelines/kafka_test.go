@@ -34,6 +34,7 @@ func TestOnApacheKafka(t *testing.T) {
 		{"Rewound", rewound},
 		{"RewoundWithReaders", rewoundWithReaders},
 		{"BehindAnotherPipeline", behindAnotherPipeline},
+		{"BadDeploy", badDeploy},
 		{"EditedAfterATrim", editedAfterATrim},
 		{"KilledProcesses", killedProcesses},
 	} {
