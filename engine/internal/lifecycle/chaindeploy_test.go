@@ -93,7 +93,7 @@ func (b badDeploy) spoil(c chain) (chain, bool) {
 		if b.misdates {
 			v.at += ` + duration("1m")`
 		} else {
-			v.addend = append(slices.Clone(v.addend), "id")
+			v.addend = slices.Repeat(v.addend, 2) // a column that the right file does not read would need a rebuild
 		}
 		c.nodes[i].verb = v
 	default:
