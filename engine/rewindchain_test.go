@@ -238,6 +238,8 @@ func TestARewindDownstreamUndoesABadDeploy(t *testing.T) {
 			"once: {from: orders, dedup: {by: [id], within: 1m}}, "+strings.Replace(joined, "left: orders", "left: once", 1), "priced"), reportOf("priced")},
 		"join of streams": {streamStep("price", ordersIn, "next: {from: orders, map: {id: id + 4, bonus: cents}}, "+
 			"j: {from: {left: orders, right: next}, join: {on: id, within: 3s}}, out: {from: j, "+scaled+"}", "priced"), reportOf("priced")},
+		"table of versions": {dedupPrice, streamStep("pass", ordersIn+", "+strings.Replace(chainedSource("priced"), "out_of_order: 2s, idle: 1s, on_silence: wait}", "on_silence: wait}, table: {key: id}", 1),
+			"j: {from: {left: orders, right: priced}, join: {on: id, prefix: p_}}, out: {from: j, map: {id: id, shop: shop, cents: p_cents, at: at}}", "passed"), reportOf("passed")},
 		"diamond": {statelessPrice, passOn, streamStep("other", chainedSource("priced"), "out: {from: priced, dedup: {by: [id], within: 1m}}", "other"), reportOf("passed", "other")},
 		"router":  {chainedFile("price", ordersIn, "out: {from: orders, "+scaled+"}", `out: {from: out, topic: {name: ~-p, suffix: 'id % 2 == 0 ? "riced" : "assed"'}}`), reportOf("priced", "passed")},
 	}
