@@ -256,7 +256,7 @@ func (r *rewind) tablesLimit(n *dsl.Node) int64 {
 // report returns where a split continues after the backfill.
 func (r *rewind) report(c *targetPosition, backfill *committed.Epoch) dataflow.SplitReport {
 	report := dataflow.SplitReport{Node: c.source, Split: c.split, Position: c.to.Position, Watermark: c.to.Watermark}
-	if r.atPoint() && c.snapshot == nil {
+	if r.atPoint() && (c.snapshot == nil || c.to.Watermark > operators.SinceEver) {
 		report.Hold = c.to.Hold
 		return report
 	}

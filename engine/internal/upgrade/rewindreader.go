@@ -7,6 +7,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/sinkwatermark"
 )
 
 // rewindSource reads the part of each split that a rewind needs.
@@ -44,6 +45,14 @@ type snapshotReader struct {
 	caughtUp bool
 }
 
+// Tagged implements connector.WatermarkReader.
+func (r *snapshotReader) Tagged() []sinkwatermark.Batch {
+	if tags, ok := r.Reader.(connector.WatermarkReader); ok {
+		return tags.Tagged()
+	}
+	return nil
+}
+
 // Read implements connectors.Reader.
 func (r *snapshotReader) Read(ctx context.Context) (*connectors.Read, error) {
 	if r.caughtUp { // at once, or the table would begin to follow its streams
@@ -66,3 +75,5 @@ func (r *snapshotReader) Read(ctx context.Context) (*connectors.Read, error) {
 	r.caughtUp = true
 	return &connectors.Read{Next: r.end, AtEnd: true}, nil
 }
+
+var _ connector.WatermarkReader = (*snapshotReader)(nil)
