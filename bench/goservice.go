@@ -65,7 +65,7 @@ func init() {
 	}
 	type list struct{ Elements []element }
 	millrace.Keyed("go_append", func(struct{}) millrace.Process[row, list, appended] {
-		return millrace.Process[row, list, appended]{Row: func(k *millrace.Key[list, appended], r row) error {
+		return millrace.Process[row, list, appended]{CacheState: true, Row: func(k *millrace.Key[list, appended], r row) error {
 			k.State.Elements = append(k.State.Elements, element{r.N, k.Time()})
 			length := len(k.State.Elements)
 			k.Emit(appended{r.N, int64(length), k.State.Elements[length/2].N})

@@ -29,6 +29,7 @@ func keepTexts[State any](texts func(*State) *[]string) func(struct{}) Process[o
 	}
 	return func(struct{}) Process[order, State, report] {
 		return Process[order, State, report]{
+			CacheState: true,
 			Row: func(k *Key[State, report], o order) error {
 				list := texts(&k.State)
 				*list = append(*list, o.Do+strings.Repeat(".", int(o.N)))
@@ -85,6 +86,33 @@ func TestCachedStateGivesTheSameResults(t *testing.T) {
 	}
 }
 
+// A large state kept the memory that it shared with the configuration and between its fields, so one key changed another's.
+func TestStateIsAValue(t *testing.T) {
+	type lists struct{ Current, Previous []int64 }
+	for _, size := range []int{2, 1000} {
+		initial := make([]int64, size)
+		c := orderCase(t, 0)
+		c.NoEventTime = true
+		c.Spec = mustKeyed(t, func(struct{}) Process[order, lists, int64] {
+			return Process[order, lists, int64]{Row: func(k *Key[lists, int64], o order) error {
+				if o.Do == "begin" {
+					k.State = lists{initial, initial}
+					return nil
+				}
+				k.State.Current[0]++
+				k.Emit(k.State.Current[0] - k.State.Previous[0] + initial[0])
+				k.State.Previous = k.State.Current
+				return nil
+			}}
+		})
+		for range 10 {
+			c.Rows = append(c.Rows, orderRow(1, "begin", 0), orderRow(1, "", 0), orderRow(1, "", 0))
+			c.Want = append(c.Want, "a 1", "a 1")
+		}
+		expectRows(t, c)
+	}
+}
+
 // A list was decoded and encoded for each of its rows.
 func TestLargeStateIsDecodedSeldom(t *testing.T) {
 	const rows, failing = 1000, 700
@@ -92,7 +120,7 @@ func TestLargeStateIsDecodedSeldom(t *testing.T) {
 	calls, decoded := 0, 0
 	c := orderCase(t, 0)
 	c.Spec = mustKeyed(t, func(struct{}) Process[order, []byte, report] {
-		return Process[order, []byte, report]{Row: func(k *Key[[]byte, report], o order) error {
+		return Process[order, []byte, report]{CacheState: true, Row: func(k *Key[[]byte, report], o order) error {
 			if k.State == nil {
 				k.State = make([]byte, 1000)
 			}
@@ -142,7 +170,7 @@ func TestFullKeyFailsItsRowsInGroups(t *testing.T) {
 	decoded := 0
 	c := orderCase(t, 0)
 	c.Spec = mustKeyed(t, func(struct{}) Process[order, [][]byte, int] {
-		return Process[order, [][]byte, int]{Row: func(k *Key[[][]byte, int], o order) error {
+		return Process[order, [][]byte, int]{CacheState: true, Row: func(k *Key[[][]byte, int], o order) error {
 			k.State = append(k.State, make([]byte, o.N))
 			if first := k.State[0]; len(first) > 1 && last != &first[0] {
 				last = &first[0]

@@ -14,7 +14,7 @@ import (
 // Key is what a callback of a [Process] knows of its key. It is valid only during the call.
 type Key[State, Out any] struct {
 	// State is the key's state, which the callback may change. It starts as the zero value, and that is not
-	// stored. It may have up to 4 MiB, and must not share memory with anything that outlives the call.
+	// stored. It may have up to 4 MiB. The next call gets a copy, unless [Process.CacheState] is set.
 	State State
 
 	call    *keyed.Call

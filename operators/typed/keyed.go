@@ -28,7 +28,7 @@ var keyedFields = []spec.Field{
 func Keyed[Config, In, State, Out any](name, summary string, build func(Config) Process[In, State, Out]) (*operators.Spec, error) {
 	withoutRight := func(c Config) Process2[In, struct{}, State, Out] {
 		p := build(c)
-		return Process2[In, struct{}, State, Out]{Left: p.Row, Timer: p.Timer, Migrate: p.Migrate}
+		return Process2[In, struct{}, State, Out]{Left: p.Row, Timer: p.Timer, Migrate: p.Migrate, CacheState: p.CacheState}
 	}
 	return completeSpec(&operators.Spec{Name: name, Summary: summary, Fields: keyedFields}, withoutRight)
 }
@@ -102,12 +102,12 @@ func (v *keyedVerb[Config, Left, Right, State, Out]) plan(in operators.PlanInput
 	core.Custom = true
 	core.Results = v.out.Schema().Columns
 	core.NoTimers = checked.process.Timer == nil
-	core.Caches = !v.state.Skips() // each call must find such fields zero
+	core.Caches = checked.process.CacheState && !v.state.Skips()
 	core.New = func(ctx *operators.Context) (keyed.Handler, error) { return v.newHandler(n, ctx) }
 	plan, err := core.Plan()
 	if err != nil {
 		e := spec.Errorf(in.Config.Get("by").Pos, "duplicate", "%s: %v", v.name, err)
-		e.Hint = fmt.Sprintf("results have the key's columns already; remove that field of %T", *new(Out))
+		e.Hint = fmt.Sprintf("results have the key's columns already; remove that field of %T, or give the key another name, as in by: {key: id}", *new(Out))
 		return nil, e
 	}
 	layout := newKeyedLayout(plan.StateLayout, core, checked)

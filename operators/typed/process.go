@@ -19,6 +19,15 @@ type Process[In, State, Out any] struct {
 	Timer func(k *Key[State, Out]) error
 	// Migrate converts the State of the previous program. A State that has only gained fields needs none.
 	Migrate Migration[State]
+	// CacheState keeps a large state decoded from one call to the next, so that a long list costs no more for each
+	// row than a short one. Without it, each call gets a copy of the stored state. The results are the same only if
+	// the callbacks do two duties:
+	//
+	//   - State shares no slice, map or pointer with anything else, such as the configuration or another of its fields.
+	//   - Its times are in UTC, as UTC() returns them.
+	//
+	// It has no effect on a State with a skipped field, which each call must find zero.
+	CacheState bool
 }
 
 // Process2 is a [Process] with two inputs, which share each key's state and timer. It uses event time if both have one.
@@ -27,7 +36,8 @@ type Process2[Left, Right, State, Out any] struct {
 	// Left and Right are called for the rows of the inputs left and right.
 	Left  func(k *Key[State, Out], row Left) error
 	Right func(k *Key[State, Out], row Right) error
-	// Timer and Migrate are as in [Process].
-	Timer   func(k *Key[State, Out]) error
-	Migrate Migration[State]
+	// Timer, Migrate and CacheState are as in [Process].
+	Timer      func(k *Key[State, Out]) error
+	Migrate    Migration[State]
+	CacheState bool
 }
