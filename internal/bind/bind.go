@@ -43,15 +43,15 @@ type member struct {
 	options []string // what follows the name in the tag
 }
 
-// membersOf lists the fields of a struct, with those of embedded structs in their place.
-func membersOf(t reflect.Type, unexported bool) ([]member, error) {
+// membersOf lists the fields of a struct. In place of an embedded struct for which flattens holds, it lists that one's fields.
+func membersOf(t reflect.Type, unexported bool, flattens func(reflect.Type) bool) ([]member, error) {
 	var all []member
 	for f := range t.Fields() {
 		tag := strings.Split(f.Tag.Get("millrace"), ",")
 		switch {
 		case tag[0] == "-" || f.Name == "_":
-		case f.Anonymous && tag[0] == "" && isObject(f.Type):
-			inner, err := membersOf(f.Type, unexported)
+		case f.Anonymous && tag[0] == "" && flattens(f.Type):
+			inner, err := membersOf(f.Type, unexported, flattens)
 			if err != nil {
 				return nil, err
 			}

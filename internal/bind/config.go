@@ -46,7 +46,7 @@ func keysOf(t reflect.Type, at place) ([]spec.Field, error) {
 	if err := at.checkDepth(); err != nil {
 		return nil, err
 	}
-	members, err := membersOf(t, false)
+	members, err := membersOf(t, false, isObject)
 	if err != nil {
 		return nil, at.errorf("%w", err)
 	}
@@ -107,7 +107,7 @@ func keyOf(m member, at place) (f spec.Field, err error) {
 }
 
 func fill(dst reflect.Value, node spec.Config) {
-	members, _ := membersOf(dst.Type(), false) // ConfigOf has seen its error
+	members, _ := membersOf(dst.Type(), false, isObject) // ConfigOf has seen its error
 	for _, m := range members {
 		field, v := dst.FieldByIndex(m.Index), node.Values[m.name]
 		if field.Kind() == reflect.Pointer {

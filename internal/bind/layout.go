@@ -80,7 +80,7 @@ func (l *Layout) add(t reflect.Type, offset uintptr, path, options []string, at 
 		l.fields = append(l.fields, f)
 		return err
 	}
-	members, err := membersOf(t, false)
+	members, err := membersOf(t, false, isObject)
 	if err != nil {
 		return at.errorf("%w", err)
 	}

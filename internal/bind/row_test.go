@@ -165,7 +165,7 @@ func TestFixedSizeFieldsAllocateNothing(t *testing.T) {
 	var l line
 	allocations := testing.AllocsPerRun(1000, func() {
 		w.Reset()
-		if r.Read(0, &v) != nil || w.Append(&v) != nil || state.Decode(state.Append(stored, &l), &l) != nil {
+		if r.Read(0, &v) != nil || w.Append(&v) != nil || state.Decode(must(state.Append(stored, &l)), &l) != nil {
 			t.Error("a row failed")
 		}
 	})

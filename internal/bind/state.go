@@ -8,11 +8,15 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 	"unsafe"
+
+	"google.golang.org/protobuf/proto"
 )
 
 // State stores values of T as bytes, unexported fields included. The bytes name the fields of each struct,
-// so they can still be read after fields were added or moved. Times come back in UTC.
+// so they can still be read after fields were added or moved. Times come back in UTC. A type whose fields cannot
+// be stored, such as a generated Protobuf message, is stored as its own methods marshal it.
 type State[T any] struct {
 	root   *part
 	leaves []string // "lines[].price int64", sorted
@@ -28,6 +32,9 @@ type part struct {
 	fields  []stateField // by tag
 	key     *part
 	elem    *part
+
+	marshaler *marshaler
+	where     place
 }
 
 type partKind uint8
@@ -43,6 +50,8 @@ const (
 	arrayPart
 	slicePart
 	mapPart
+	zonePart // a struct; see netip.go
+	marshaledPart
 )
 
 type stateField struct {
@@ -102,8 +111,11 @@ func leafName(path string) string {
 	return "the field " + path
 }
 
-// Append appends the encoding of v. Equal values have equal bytes.
-func (s *State[T]) Append(dst []byte, v *T) []byte { return s.root.encode(dst, unsafe.Pointer(v)) }
+// Append appends the encoding of v. Equal values have equal bytes. It fails only if a marshaler does, so never for the zero value.
+func (s *State[T]) Append(dst []byte, v *T) (_ []byte, err error) {
+	dst = s.root.encode(dst, unsafe.Pointer(v), &err)
+	return dst, err
+}
 
 var errState = errors.New("the stored state does not fit its Go type")
 
@@ -114,7 +126,7 @@ func (s *State[T]) Decode(src []byte, dst *T) error {
 	d := decoder{rest: src}
 	d.decode(s.root, unsafe.Pointer(dst))
 	if d.failed || len(d.rest) > 0 {
-		return errState
+		return cmp.Or(d.cause, errState)
 	}
 	return nil
 }
@@ -123,13 +135,14 @@ type stateInspector struct {
 	leaves []string
 	flat   bool
 	skips  bool
+	plain  bool // no marshaler is used
 }
 
 func (in *stateInspector) inspect(t reflect.Type, path string, at place) (p *part, err error) {
 	if err := at.checkDepth(); err != nil {
 		return nil, err
 	}
-	p = &part{typ: t}
+	p = &part{typ: t, marshaler: in.marshalerOf(t, at), where: at}
 	k, whole := t.Kind(), false
 	p.integer, whole = integerOf(t)
 	leaf := func(kind partKind, name string) {
@@ -140,6 +153,8 @@ func (in *stateInspector) inspect(t reflect.Type, path string, at place) (p *par
 		p.elem, err = in.inspect(t.Elem(), path+suffix, at.element())
 	}
 	switch {
+	case p.marshaler != nil:
+		leaf(marshaledPart, p.marshaler.name+":"+storedName(t))
 	case t == durationType:
 		leaf(wholePart, "duration")
 	case t == dateType:
@@ -154,7 +169,15 @@ func (in *stateInspector) inspect(t reflect.Type, path string, at place) (p *par
 		leaf(bytesPart, "bytes")
 	case isTime(t):
 		leaf(timePart, "time")
+	case t == zoneField.Type:
+		err = in.inspectFields(p, path, at)
+		p.kind = zonePart
+	case t.PkgPath() == "unique":
+		return nil, at.unsupported(t, "a stored handle would equal no other; keep its Value() in the state")
 	case k == reflect.Struct:
+		if t == reflect.TypeFor[time.Location]() {
+			_ = time.Local.String() // loads the zone, whose fields are empty until its first use
+		}
 		err = in.inspectFields(p, path, at)
 		if len(p.fields) == 0 && path != "" {
 			leaf(structPart, "{}")
@@ -170,15 +193,48 @@ func (in *stateInspector) inspect(t reflect.Type, path string, at place) (p *par
 			holder(mapPart, "{value}")
 		}
 	default:
-		return nil, at.unsupported(t, "state cannot hold functions, channels, interfaces or complex numbers; leave the field out with `millrace:\"-\"`")
+		return nil, at.unsupported(t, "state cannot hold functions, channels, interfaces or complex numbers; leave the field out with `millrace:\"-\"`, "+
+			"or give the type around it MarshalBinary and UnmarshalBinary")
 	}
 	in.flat = in.flat && (p.kind <= fixedPart || p.kind == structPart || p.kind == arrayPart)
 	return p, err
 }
 
+// marshalerOf returns nil unless t needs a marshaler and has one. A type that can do without is stored by its
+// fields, as every release has stored it.
+func (in *stateInspector) marshalerOf(t reflect.Type, at place) *marshaler {
+	var m *marshaler
+	switch {
+	case in.plain:
+		return nil
+	case isMessage(t):
+		return asProtobuf
+	case hasMethods[binaryMethods](t):
+		m = asBinary
+	case hasMethods[textMethods](t):
+		m = asText
+	default:
+		return nil
+	}
+	trial := stateInspector{plain: true}
+	if _, err := trial.inspect(t, "", at); err == nil {
+		return nil
+	}
+	return m
+}
+
+// storedName identifies a marshaled type in a Layout, so that no other type is given its bytes.
+func storedName(t reflect.Type) string {
+	if isMessage(t) {
+		return string(proto.MessageName(reflect.New(t).Interface().(proto.Message)))
+	}
+	name, _, _ := strings.Cut(t.Name(), "[")
+	return name
+}
+
 func (in *stateInspector) inspectFields(p *part, path string, at place) error {
 	p.kind = structPart
-	members, err := membersOf(p.typ, true)
+	members, err := membersOf(p.typ, true, func(t reflect.Type) bool { return isObject(t) && in.marshalerOf(t, at) == nil })
 	if err != nil {
 		return at.errorf("%w", err)
 	}

@@ -3,9 +3,15 @@ package bind
 import (
 	"bytes"
 	"math/big"
+	"net/netip"
 	"reflect"
 	"testing"
 	"time"
+	"unique"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/structpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
 type visit struct {
@@ -40,11 +46,11 @@ func sample() everything {
 func TestStateComesBackEqual(t *testing.T) {
 	s := must(StateOf[everything]())
 	for _, want := range []everything{sample(), {}} {
-		got, stored := sample(), s.Append(nil, &want)
+		got, stored := sample(), must(s.Append(nil, &want))
 		if err := s.Decode(stored, &got); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, %v", got, err)
 		}
-		if !bytes.Equal(s.Append(nil, &got), stored) {
+		if !bytes.Equal(must(s.Append(nil, &got)), stored) {
 			t.Error("equal values have different bytes")
 		}
 	}
@@ -53,7 +59,7 @@ func TestStateComesBackEqual(t *testing.T) {
 // State outlives the program that wrote it.
 func TestStateFormatIsFixed(t *testing.T) {
 	s := must(StateOf[[]visit]())
-	got := string(s.Append(nil, &[]visit{{3, time.Unix(1, 2)}}))
+	got := string(must(s.Append(nil, &[]visit{{3, time.Unix(1, 2)}})))
 	if want := "\x04\x04u\xe5t \x06\xa0\xa9\xdbJ\x02\x04"; got != want || s.Layout() != "[].last time; [].pages int" {
 		t.Errorf("got %+q for %s", got, s.Layout())
 	}
@@ -61,7 +67,7 @@ func TestStateFormatIsFixed(t *testing.T) {
 
 func TestDamagedStateIsAnError(t *testing.T) {
 	s, v := must(StateOf[everything]()), sample()
-	stored := s.Append(nil, &v)
+	stored := must(s.Append(nil, &v))
 	for i := range stored {
 		if s.Decode(stored[:i], &v) == nil {
 			t.Errorf("the first %d bytes decode", i)
@@ -89,7 +95,7 @@ func TestStateSurvivesAddedFields(t *testing.T) {
 	}
 	old, now := must(StateOf[before]()), must(StateOf[after]())
 	var got after
-	err := now.Decode(old.Append(nil, &before{7, []visit{{pages: 2}}}), &got)
+	err := now.Decode(must(old.Append(nil, &before{7, []visit{{pages: 2}}})), &got)
 	if err != nil || now.Reads(old.Layout()) != nil || got.Count != 7 || got.Visits[0].Pages != 2 {
 		t.Errorf("got %+v, %v", got, err)
 	}
@@ -104,8 +110,47 @@ func TestStateSurvivesAddedFields(t *testing.T) {
 func TestWhatStateCannotHold(t *testing.T) {
 	type list struct{ Next *list }
 	wantError(t, second(StateOf[struct{ v any }]()), "field v: the type interface {}")
+	wantError(t, second(StateOf[struct{ h unique.Handle[string] }]()), "field h: the type unique.Handle[string]")
 	wantError(t, second(StateOf[list]()), "contains itself")
 	if !must(StateOf[struct{ a [2]float64 }]()).Flat() || must(StateOf[visit]()).Flat() {
 		t.Error("Flat is wrong")
 	}
+}
+
+// A stored address equalled no other, and printed as ::ffff:10.0.0.1%.
+func TestStateOfAnAddressKeepsItsLayout(t *testing.T) {
+	s := must(StateOf[netip.Addr]())
+	if want := "addr.hi uint64; addr.lo uint64; z.value*.is_v6 bool; z.value*.zone_v6 string"; s.Layout() != want {
+		t.Errorf("the layout is %s", s.Layout())
+	}
+	for _, want := range []netip.Addr{{}, netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("::ffff:10.0.0.1"), netip.MustParseAddr("fe80::1%eth0")} {
+		var got netip.Addr
+		if err := s.Decode(must(s.Append(nil, &want)), &got); err != nil || got != want {
+			t.Errorf("%v comes back as %v, %v", want, got, err)
+		}
+	}
+}
+
+func TestStateHoldsMessages(t *testing.T) {
+	type state struct {
+		wrapperspb.StringValue // lends its methods, which know nothing of the other fields
+		Value                  *structpb.Value
+	}
+	s := must(StateOf[state]())
+	if want := "string_value protobuf:google.protobuf.StringValue; value* protobuf:google.protobuf.Value"; s.Layout() != want {
+		t.Errorf("the layout is %s", s.Layout())
+	}
+	var got state
+	want := &state{wrapperspb.StringValue{Value: "a"}, must(structpb.NewValue(map[string]any{"a": []any{1, nil}, "b": true}))}
+	err := s.Decode(must(s.Append(nil, want)), &got)
+	if err != nil || got.GetValue() != "a" || !proto.Equal(got.Value, want.Value) {
+		t.Errorf("got %v and %v, %v", got.GetValue(), got.Value, err)
+	}
+	got.Reset()
+	got.Value = nil
+	if !bytes.Equal(must(s.Append(nil, &got)), must(s.Append(nil, new(state)))) {
+		t.Error("an empty message is not stored as the zero value")
+	}
+	got.Value = structpb.NewStringValue("\xff")
+	wantError(t, second(s.Append(nil, &got)), "field state.Value: cannot store the structpb.Value")
 }

@@ -19,8 +19,10 @@ import (
 //	pointer        count, value
 //	array, slice   count, values
 //	map            count, and by ascending bytes: key, value
+//	marshaled      count, bytes; nil stands for the zero value
 
-func (p *part) encode(dst []byte, v unsafe.Pointer) []byte {
+// encode sets *failure if a marshaler fails.
+func (p *part) encode(dst []byte, v unsafe.Pointer, failure *error) []byte {
 	switch p.kind {
 	case wholePart:
 		return binary.AppendVarint(dst, p.integer.load(v))
@@ -35,20 +37,22 @@ func (p *part) encode(dst []byte, v unsafe.Pointer) []byte {
 	case timePart:
 		t := (*time.Time)(v)
 		return binary.AppendVarint(binary.AppendVarint(dst, t.Unix()), int64(t.Nanosecond()))
-	case structPart:
+	case structPart, zonePart:
 		dst = binary.AppendVarint(dst, int64(len(p.fields)))
 		for _, f := range p.fields {
-			dst = f.encode(binary.LittleEndian.AppendUint32(dst, f.tag), unsafe.Add(v, f.offset))
+			dst = f.encode(binary.LittleEndian.AppendUint32(dst, f.tag), unsafe.Add(v, f.offset), failure)
 		}
 		return dst
 	case pointerPart:
-		return p.encodeAll(dst, slice{data: *(*unsafe.Pointer)(v), len: 1})
+		return p.encodeAll(dst, slice{data: *(*unsafe.Pointer)(v), len: 1}, failure)
 	case arrayPart:
-		return p.encodeAll(dst, slice{data: v, len: p.typ.Len()})
+		return p.encodeAll(dst, slice{data: v, len: p.typ.Len()}, failure)
 	case slicePart:
-		return p.encodeAll(dst, *(*slice)(v))
+		return p.encodeAll(dst, *(*slice)(v), failure)
+	case marshaledPart:
+		return p.encodeMarshaled(dst, v, failure)
 	}
-	return p.encodeMap(dst, *(*unsafe.Pointer)(v))
+	return p.encodeMap(dst, *(*unsafe.Pointer)(v), failure)
 }
 
 func appendCount(dst []byte, n int, isNil bool) []byte {
@@ -58,17 +62,29 @@ func appendCount(dst []byte, n int, isNil bool) []byte {
 	return binary.AppendVarint(dst, int64(n+1))
 }
 
-func (p *part) encodeAll(dst []byte, s slice) []byte {
+func (p *part) encodeAll(dst []byte, s slice, failure *error) []byte {
 	dst = appendCount(dst, s.len, s.data == nil)
 	size := p.elem.typ.Size()
 	for i := 0; s.data != nil && i < s.len; i++ {
-		dst = p.elem.encode(dst, s.at(i, size))
+		dst = p.elem.encode(dst, s.at(i, size), failure)
 	}
 	return dst
 }
 
-// encodeMap takes the map as the one word that it is, so that the value around it need not escape.
-func (p *part) encodeMap(dst []byte, word unsafe.Pointer) []byte {
+// encodeMarshaled calls no method of a zero value, which many types do not expect.
+func (p *part) encodeMarshaled(dst []byte, v unsafe.Pointer, failure *error) []byte {
+	if reflect.NewAt(p.typ, v).Elem().IsZero() {
+		return appendCount(dst, 0, true)
+	}
+	b, err := p.marshaler.bytesOf(p.typ, v)
+	if err != nil {
+		*failure = p.where.errorf("cannot store the %s: %w", p.typ, err)
+	}
+	return append(appendCount(dst, len(b), len(b) == 0 && p.marshaler == asProtobuf), b...)
+}
+
+// encodeMap takes the map as the one word that it is.
+func (p *part) encodeMap(dst []byte, word unsafe.Pointer, failure *error) []byte {
 	m := reflect.NewAt(p.typ, unsafe.Pointer(&word)).Elem()
 	key, value := reflect.New(p.key.typ), reflect.New(p.elem.typ)
 	entries := make([][]byte, 0, m.Len())
@@ -77,7 +93,7 @@ func (p *part) encodeMap(dst []byte, word unsafe.Pointer) []byte {
 		key.Elem().SetIterKey(it)
 		value.Elem().SetIterValue(it)
 		start := len(all)
-		all = p.elem.encode(p.key.encode(all, key.UnsafePointer()), value.UnsafePointer())
+		all = p.elem.encode(p.key.encode(all, key.UnsafePointer(), failure), value.UnsafePointer(), failure)
 		entries = append(entries, all[start:])
 	}
 	slices.SortFunc(entries, bytes.Compare)
@@ -92,6 +108,7 @@ func (p *part) encodeMap(dst []byte, word unsafe.Pointer) []byte {
 type decoder struct {
 	rest   []byte
 	failed bool
+	cause  error  // if a marshaler has failed
 	text   string // a copy of the input from its first string on, which all strings share
 }
 
@@ -156,6 +173,11 @@ func (d *decoder) decode(p *part, v unsafe.Pointer) {
 		*(*time.Time)(v) = time.Unix(d.number(), d.number()).UTC()
 	case structPart:
 		d.decodeFields(p, v)
+	case zonePart:
+		d.decodeFields(p, v)
+		internZone(v)
+	case marshaledPart:
+		d.decodeMarshaled(p, v)
 	default:
 		if n := d.count(); n >= 0 {
 			d.decodeHeld(p, v, n)
@@ -172,6 +194,17 @@ func (d *decoder) decodeFields(p *part, v unsafe.Pointer) {
 		}
 	}
 	if left != 0 {
+		d.fail()
+	}
+}
+
+func (d *decoder) decodeMarshaled(p *part, v unsafe.Pointer) {
+	b := d.bytes(d.count())
+	if b == nil {
+		return
+	}
+	if err := p.marshaler.set(p.typ, v, b); err != nil {
+		d.cause = p.where.errorf("cannot read the stored %s: %w", p.typ, err)
 		d.fail()
 	}
 }

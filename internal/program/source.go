@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/internal/bind"
+	"github.com/millrace/millrace/internal/permanent"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -99,6 +100,7 @@ type emitter[P, T any] struct {
 	mu      sync.Mutex // guards the rest, and keeps appends in order
 	to      connectors.Intake
 	encoder *encoder[T]
+	next    P // keeps emit's argument off the heap
 	cursor  []byte
 	failed  error // after which nothing is appended, so that the position skips no row
 }
@@ -110,7 +112,11 @@ func (e *emitter[P, T]) emit(ctx context.Context, next P, rows []T) error {
 		return e.failed
 	}
 	e.cursor = append(append(e.cursor[:0], e.position.Layout()...), layoutEnd...)
-	e.cursor = e.position.Append(e.cursor, &next)
+	e.next = next
+	if e.cursor, e.failed = e.position.Append(e.cursor, &e.next); e.failed != nil {
+		e.failed = permanent.Mark(fmt.Errorf("its position: %w", e.failed))
+		return e.failed
+	}
 	if e.failed = e.to.Append(ctx, e.encoder.encode(rows), e.cursor); e.failed == nil {
 		e.connected()
 	}

@@ -301,7 +301,10 @@ func (a *accumulator[In, Acc, Out]) store(t *statestore.Table, s statestore.Slot
 	}
 	blob := memoryOf(&a.acc)
 	if !a.state.Flat() {
-		a.encoded = a.state.Append(a.encoded[:0], &a.acc)
+		var err error
+		if a.encoded, err = a.state.Append(a.encoded[:0], &a.acc); err != nil {
+			return a.fail(t, s, fmt.Sprintf("%s: %v", a.name, err))
+		}
 		blob = a.encoded
 	}
 	if len(blob) > maxAccBytes {

@@ -92,16 +92,16 @@ func (h *handler[Left, Right, State, Out]) store(c *keyed.Call, failure error) e
 	case failure != nil:
 		return failure
 	case c.Cached == 0:
-		c.State = h.encode(&h.key.State)
+		c.State, failure = h.encode(&h.key.State)
 	case c.Cached > len(h.cached):
 		h.cached = append(h.cached, h.key.State)
 	default:
 		h.cached[c.Cached-1] = h.key.State
 	}
-	return h.key.failure
+	return cmp.Or(h.key.failure, failure)
 }
 
-func (h *handler[Left, Right, State, Out]) Encode(cached int) []byte {
+func (h *handler[Left, Right, State, Out]) Encode(cached int) ([]byte, error) {
 	return h.encode(&h.cached[cached-1])
 }
 

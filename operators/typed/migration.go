@@ -45,8 +45,11 @@ type evolution[State any] struct {
 }
 
 func newEvolution[State any](codec *bind.State[State], m Migration[State]) (evolution[State], error) {
-	e := evolution[State]{codec: codec, migration: m, zero: codec.Append(nil, new(State)), converts: map[string]bool{}}
+	zero, err := codec.Append(nil, new(State))
+	e := evolution[State]{codec: codec, migration: m, zero: zero, converts: map[string]bool{}}
 	switch {
+	case err != nil:
+		return e, err
 	case m.err != nil:
 		return e, fmt.Errorf("in Migrate, %w", m.err)
 	case m.convert != nil && m.format == codec.Layout():
@@ -85,13 +88,14 @@ func (e *evolution[State]) Migrate(format string, src []byte) ([]byte, error) {
 	if err := decode(src, state); err != nil {
 		return nil, err
 	}
-	return e.encode(state), nil
+	return e.encode(state)
 }
 
 // encode returns the bytes of a state, none for the zero value. They are valid until the next call.
-func (e *evolution[State]) encode(state *State) []byte {
-	if e.buf = e.codec.Append(e.buf[:0], state); bytes.Equal(e.buf, e.zero) {
-		return nil
+func (e *evolution[State]) encode(state *State) (_ []byte, err error) {
+	e.buf, err = e.codec.Append(e.buf[:0], state)
+	if err != nil || bytes.Equal(e.buf, e.zero) {
+		return nil, err
 	}
-	return e.buf
+	return e.buf, nil
 }

@@ -71,7 +71,7 @@ type Prefilterer interface {
 // Call.Cached has the next unused number, and is the only one that reads Call.State. None replaces it.
 type Cache interface {
 	// Encode returns a cached state as a call would have left it in Call.State. It is valid until the next call.
-	Encode(cached int) []byte
+	Encode(cached int) ([]byte, error)
 	// Evict empties the cache. undone is set if the calls that have used it will be made again.
 	Evict(undone bool)
 }

@@ -10,7 +10,7 @@ import (
 //  1. A run stores its states at its end, and emits nothing before. Until then it can be undone.
 //  2. A call that fails may have spoilt a cached state. The run is undone and repeated up to that call, which then
 //     is made by itself. Results are undone too, so they agree with the state even if a call answers otherwise now.
-//  3. A state above MaxStateBytes shows only at the end. The run is repeated with half of its calls, down to the one at fault.
+//  3. A state that cannot be stored shows only at the end. The run is repeated with half of its calls, down to the one at fault.
 //  4. A failure shortens the following runs, and each full run doubles the next, so that little work is lost.
 
 const (
@@ -120,12 +120,12 @@ func (o *operator) tryRun(from int) (next, calls int, err error) {
 	return next, calls, err
 }
 
-// encode fills r.states, and reports whether each is within the limit.
+// encode fills r.states, and reports whether each can be encoded within the limit.
 func (r *run) encode() bool {
 	r.states = r.states[:0]
 	for i := range r.entries {
-		state := r.cache.Encode(i + 1)
-		if len(state) > MaxStateBytes {
+		state, err := r.cache.Encode(i + 1)
+		if err != nil || len(state) > MaxStateBytes {
 			return false
 		}
 		r.states = append(r.states, state...)
