@@ -1,6 +1,7 @@
 package committed
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
@@ -22,6 +23,12 @@ func (c *Epoch) Rewound(sink *dsl.Node, m outputs.Mark) {
 	if sink.Table != nil && !slices.Contains(c.Reopened, topic) {
 		c.Reopened = append(slices.Clip(c.Reopened), topic)
 	}
+}
+
+// ForgetMarks makes the next epoch record no mark of an earlier rewind for a topic.
+func (c *Epoch) ForgetMarks(topic string) {
+	c.Rewinds = maps.Clone(c.Rewinds)
+	delete(c.Rewinds, topic)
 }
 
 // EndRewind makes the next epoch record the state of a backfill, in which the operators had at most the

@@ -43,8 +43,10 @@ type RewindPoint struct {
 	Operators map[string]OperatorPoint `json:"operators,omitempty"`
 	// Outputs has, by topic and partition, an offset between the shard's earlier records and its later ones. It is null
 	// for a topic that has no such offsets. The pipeline had written nothing to a topic that it lacks.
-	Outputs  map[string][]int64 `json:"outputs,omitempty"`
-	TopicIDs map[string]string  `json:"topic_ids,omitempty"`
+	Outputs map[string][]int64 `json:"outputs,omitempty"`
+	// Marked is set if any sink had the mark of a rewind.
+	Marked   bool              `json:"marked,omitempty"`
+	TopicIDs map[string]string `json:"topic_ids,omitempty"`
 }
 
 // OperatorPoint is how far an operator had come at a RewindPoint.
@@ -96,7 +98,7 @@ func (c *Epoch) IsSettled() bool {
 func (c *Epoch) NewRewindPoint() *RewindPoint {
 	return &RewindPoint{
 		Epoch: c.Number.Load(), Shard: c.shard, Shards: max(c.shardCount(), 1), Inputs: map[string][][3]int64{}, Holds: map[string]sinkwatermark.Hold{},
-		Operators: map[string]OperatorPoint{}, Outputs: map[string][]int64{}, TopicIDs: map[string]string{},
+		Operators: map[string]OperatorPoint{}, Outputs: map[string][]int64{}, TopicIDs: map[string]string{}, Marked: len(c.Rewinds) > 0,
 	}
 }
 

@@ -20,8 +20,8 @@ import (
 //  3. Otherwise nothing in a record shows which input it came from. The event time at the target positions
 //     comes close, or else the time of writing, and the mark is inexact.
 //  4. Spared windows are not written again, so the mark begins after them.
-//  5. If a single shard returns to a rewind point, they are the records after that point. If another kind of rewind
-//     may lie between, nothing tells any more which earlier records counted at the point, and the mark is inexact.
+//  5. If a single shard returns to a rewind point, they are the records after that point. If there were marks then,
+//     and another kind of rewind may lie between, nothing tells which earlier records counted, and the mark is inexact.
 
 // markSinks makes the epoch that ends the rewind record a mark for each topic that gets rows again. That epoch must
 // already know what the operators have emitted.
@@ -52,8 +52,13 @@ func (r *rewind) narrow(ctx context.Context, sink *dsl.Node, m *outputs.Mark) (r
 	if r.atPoint() && len(r.chain.point) == 1 && sink.Table == nil {
 		m.From = new(columnar.MinTime)
 		m.Starts, err = r.endsAt(ctx, r.chain.point, sink.Sink.Topic, m)
-		m.Inexact = m.FollowsRewind(r.last.Rewinds[sink.Sink.Topic])
-		return m.Inexact || !slices.Equal(m.Starts, m.Offsets), err
+		earlier := r.last.Rewinds[sink.Sink.Topic]
+		if !r.chain.point[0].Marked { // all marks were made since
+			r.last.ForgetMarks(sink.Sink.Topic)
+		} else {
+			m.Inexact = m.FollowsRewind(earlier)
+		}
+		return len(earlier) > 0 || !slices.Equal(m.Starts, m.Offsets), err
 	}
 	var dating dsl.Dating
 	if len(writers) == 1 {
