@@ -15,7 +15,7 @@ import (
 // `millrace pipeline rewind --downstream`. The model knows only the right file.
 type badDeploy struct {
 	node     string
-	misdates bool // the fault is in the time column, if the node computes one
+	misdates bool // the fault is in the time column, if the node computes one for a topic
 	inflow
 	meanwhile chainStep     // nil if nothing else happens before the rewind
 	restarts  bool          // the right file runs before the rewind
@@ -78,6 +78,7 @@ func (b badDeploy) play(w *chainWorld) {
 }
 
 // spoil returns the chain with the fault, or false if the node cannot have one that keeps all state.
+// An operator stores only the columns that are needed, so the fault reads no others.
 func (b badDeploy) spoil(c chain) (chain, bool) {
 	i := slices.IndexFunc(c.nodes, func(n node) bool { return n.name == b.node })
 	if i < 0 {
@@ -90,10 +91,10 @@ func (b badDeploy) spoil(c chain) (chain, bool) {
 	case set:
 		c.nodes[i].verb = set{"v", expr{"v", "+", int64(100)}}
 	case shaped:
-		if b.misdates {
+		if b.misdates && slices.Contains(c.sinksOf(c.fileOf[b.node]), b.node) {
 			v.at += ` + duration("1m")`
 		} else {
-			v.addend = slices.Repeat(v.addend, 2) // a column that the right file does not read would need a rebuild
+			v.addend = slices.Repeat(v.addend, 2)
 		}
 		c.nodes[i].verb = v
 	default:

@@ -70,7 +70,7 @@ type chainPort struct {
 	watermark int64 // that it reaches without more input
 	due       []row // the rows that it has given by then
 
-	waited   int64 // the out_of_order that the watermark includes
+	waited   int64 // the highest out_of_order since an operator has set late rows aside
 	decided  bool  // an operator of its file has set late rows aside
 	computed bool  // an expression of its file gives the column at
 }
@@ -139,8 +139,8 @@ func (p chainPort) fetched(outOfOrder int64, unread bag) chainPort {
 		p.watermark = min(p.watermark-outOfOrder, slices.MaxFunc(p.due, byTime).time-longestOutOfOrder)
 	case !p.decided && outOfOrder > p.waited: // it accepts more disorder than its writer
 		p.watermark -= outOfOrder - p.waited
-		p.waited = outOfOrder
 	}
+	p.waited = max(p.waited, outOfOrder)
 	p.decided, p.computed = false, false
 	return p
 }
@@ -174,7 +174,7 @@ func outputOf(v verb, all, due []relation, inputs chainPort) chainPort {
 		if out.watermark != never {
 			out.watermark += s.shift - s.lag
 		}
-		out.decided = true
+		out.decided, out.waited = true, 0
 		out.due = where(out.relation, func(r row) bool { return r.time < out.watermark }).rows
 	}
 	return out
