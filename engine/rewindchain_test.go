@@ -494,6 +494,30 @@ func TestALookupWaitsForItsRewoundTable(t *testing.T) {
 	})
 }
 
+// A table's sink writes one version of a key in each commit, and a record's timestamp is the time of its writing.
+func TestAJoinByTimeCannotGetAllVersionsAgain(t *testing.T) {
+	for _, test := range []struct{ operator, dating, want string }{
+		{"table: {key: shop}", ", event_time: at", "gets only the last version of a key in each commit"},
+		{"filter: id > 0", "", "dates its table by the timestamps of records"},
+	} {
+		t.Run(test.operator, func(t *testing.T) {
+			writer := chainedFile("price", ordersIn, "out: {from: orders, "+test.operator+"}", "out: {from: out, topic: ~-priced, key: shop}")
+			reader := streamStep("pass", ordersIn+", last: {topic: ~-priced, schema: {shop: int64, at: timestamp(ms)}, table: {key: shop}"+test.dating+"}",
+				"out: {from: {left: orders, right: last}, join: {on: shop, prefix: last_}}", "passed")
+			inChain(t, 1, []string{writer, reader}, func(c *chainSite) {
+				c.sell(2)
+				o := c.mended("price")
+				err := RewindDownstream(c.t.Context(), o, time.Time{}, PauseInfo{}, c.optionsOf)
+				if err == nil || !strings.Contains(err.Error(), test.want) || !strings.Contains(err.Error(), "add --accept-gap") {
+					c.t.Fatalf("the rewind ends with %v", err)
+				}
+				o.State = &StatePolicy{AcceptGap: true}
+				c.must(RewindDownstream(c.t.Context(), o, time.Time{}, PauseInfo{}, c.optionsOf))
+			})
+		})
+	}
+}
+
 // The readers would lose the results of deleted records, which the writer cannot write again.
 func TestARewindDownstreamNamesATimeThatWorks(t *testing.T) {
 	inChain(t, 1, []string{statelessPrice, reportOf("priced")}, func(c *chainSite) {

@@ -103,6 +103,15 @@ func (b badDeploy) spoil(c chain) (chain, bool) {
 	return c, true
 }
 
+// computesVersions reports whether the sink of a table writes the versions for a join by time. It can skip some while it
+// catches up, so a rewind needs consent, and no law holds for it.
+func (c chain) computesVersions() bool {
+	return slices.ContainsFunc(c.nodes, func(n node) bool {
+		v, has := n.verb.(versions)
+		return has && v.computed && c.readersOf(n.name) != nil
+	})
+}
+
 // awaitRunning waits until the log knows some pipelines, since a rewind cannot find a reader that has never run.
 func (w *chainWorld) awaitRunning(files []int) {
 	for _, file := range files {
@@ -124,6 +133,7 @@ func (w *chainWorld) awaitRunning(files []int) {
 func (w *chainWorld) attemptRewindDownstream(file int, to time.Time, killedAt int) error {
 	o, link := w.stages[file].options(), newLink(w.log.Session(log.SessionOptions{}))
 	o.Cluster, o.FS, o.StateDir = link, vfstest.NewMem(), "rewind"
+	o.State = &engine.StatePolicy{AcceptGap: w.chain.computesVersions()}
 	reader := func(_ context.Context, name string) (engine.Options, error) {
 		return w.stages[slices.IndexFunc(w.stages, func(s *stage) bool { return s.name == name })].options(), nil
 	}
@@ -134,6 +144,9 @@ func (w *chainWorld) attemptRewindDownstream(file int, to time.Time, killedAt in
 
 // drawBadDeploy draws the deploy, and sometimes a later rewind of the last reader.
 func (d *chainDrawer) drawBadDeploy() {
+	if d.s.computesVersions() {
+		return
+	}
 	b := badDeploy{
 		node: pick(d.drawer, d.s.nodes[:len(d.s.nodes)-1]...).name, misdates: d.oneIn(4),
 		inflow:   inflow{d.drawRows(4+d.IntN(10), 2*second), d.upTo(300 * time.Millisecond)},

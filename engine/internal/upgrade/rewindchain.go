@@ -222,6 +222,9 @@ func (r *rewind) planChainInputs() {
 		case table && r.plan.JoinsByTime(n) && (n.RecordTimes || n.EventTime == nil):
 			cause := fmt.Sprintf("source %s dates its table by the timestamps of records, and those that are written again get the present time", n.Name)
 			r.needsConsent(newGap(cause, columnar.MaxTime), "earlier rows would be joined with older versions")
+		case in.Table && r.plan.JoinsByTime(n):
+			cause := fmt.Sprintf("source %s is joined by time, and the table in topic %s gets only the last version of a key in each commit", n.Name, in.Topic)
+			r.needsConsent(newGap(cause, columnar.MaxTime), "its writer can skip versions while it catches up, and rows would be joined with older ones")
 		case !table && len(in.Cowriters) > 0 && r.feedsWindows(n):
 			cause := fmt.Sprintf("topic %s of source %s is also written by %s", in.Topic, n.Name, strings.Join(in.Cowriters, ", "))
 			r.needsConsent(newGap(cause, columnar.MaxTime), "the rows that are written again follow newer ones, and can be late")
