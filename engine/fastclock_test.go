@@ -86,6 +86,36 @@ func TestAFastClockMakesNoRowLate(t *testing.T) {
 	}
 }
 
+// A producer with a fast clock dates its record too. Only the present, or in a replay the following rows, can tell.
+func TestAFastProducerMakesNoRowLate(t *testing.T) {
+	for _, live := range []bool{true, false} {
+		t.Run(fmt.Sprint("live=", live), func(t *testing.T) {
+			inSite(t, func(t *testing.T, s *site) {
+				file := clicksFile("in", "on_silence: wait, max_ahead: 1h")
+				var w *worker
+				if live {
+					w = s.start(file, Options{})
+				}
+				for i := range 20 {
+					if i == 10 {
+						at := time.Now().Add(10 * time.Minute).UnixMilli()
+						s.sendWhole("in", client.Message{TimestampMs: at, Value: fmt.Appendf(nil, `{"k":1,"v":1000,"at":%d}`, at)})
+					}
+					time.Sleep(time.Second)
+					s.click("in", 0, 1, 0)
+				}
+				time.Sleep(11 * time.Minute)
+				s.click("in", 0, 0, 0)
+				if !live {
+					w = s.start(file, Options{})
+				}
+				time.Sleep(5 * time.Second)
+				s.expectSum(w, 1020)
+			})
+		})
+	}
+}
+
 // If all clocks are fast, the records' timestamps close the windows, whenever the worker restarts.
 func TestOnlyFastClocksStillCloseWindows(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {

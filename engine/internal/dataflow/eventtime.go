@@ -82,19 +82,13 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 			fails.row(e.node, b, i, cause)
 			continue
 		}
-		e.reached[i] = e.reach(i, rd, &clock.ahead)
+		if e.reached[i], err = e.reach(ctx, n, rd, clock); err != nil {
+			return nil, err
+		}
 		clock.observeRows(&out, e.reached, int(i), int(i)+1)
 		e.kept = append(e.kept, i)
 	}
 	return out.Select(e.kept), nil
-}
-
-// reach returns how far a row takes its split; see fastclock.go. A table's change can be dated ahead on purpose.
-func (e *eventTime) reach(row int32, rd *connectors.Read, ahead *aheadRows) int64 {
-	if e.maxAhead == 0 || rd.Timestamps == nil || e.node.Table != nil {
-		return e.times[row]
-	}
-	return ahead.reach(e.times[row], rd.Timestamps[row])
 }
 
 // first returns the event time of a read's first row that has one, and the watermark after that row. Both are MinTime
@@ -114,7 +108,8 @@ func (e *eventTime) first(ctx context.Context, record *recordColumns, rd *connec
 	if cause, err := e.checkMaxAhead(ctx, 0, rd, clock); cause != nil || err != nil {
 		return columnar.MinTime, columnar.MinTime, err
 	}
-	return e.times[e.timed[0]], e.alone(e.timed[0], rd, clock).Watermark, nil
+	next, err := e.alone(ctx, 0, rd, clock)
+	return e.times[e.timed[0]], next.Watermark, err
 }
 
 // use takes times, unless they are nil, as the event times of b.

@@ -1,9 +1,12 @@
 package dataflow
 
 import (
+	"context"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/internal/misdated"
 	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -14,8 +17,10 @@ import (
 //  1. No row takes its split further than its record's timestamp.
 //  2. A row that is far ahead takes it nowhere. Even the timestamp could pass other rows, if those are delivered late.
 //  3. Unless the split has had only such rows for a while. Otherwise it would hold every window open.
+//  4. A producer with a fast clock dates the record too. Such a timestamp jumps, and the rows that follow are far
+//     behind it; see package misdated. While they have yet to be written, the present stands in for them.
 //
-// Only the records decide, and what the split remembers is committed with its position. So a replay agrees.
+// What the split remembers is committed with its position. So a replay agrees.
 
 const (
 	// timestampStep is the precision of a record's timestamp.
@@ -24,7 +29,37 @@ const (
 	farAhead = int64(time.Second / time.Microsecond)
 	// aloneFor is the while of rule 3, by the records' timestamps.
 	aloneFor = 10 * farAhead
+	// doubtedJump is the least jump of rule 4. A smaller one looks like a pause and a few delayed rows.
+	doubtedJump = 60 * farAhead
 )
+
+// reach returns how far the row timed[n] takes its split. A table's change can be dated ahead on purpose.
+func (e *eventTime) reach(ctx context.Context, n int, rd *connectors.Read, clock *splitClock) (int64, error) {
+	t := e.times[e.timed[n]]
+	if e.maxAhead == 0 || rd.Timestamps == nil || e.node.Table != nil {
+		return t, nil
+	}
+	written, err := e.writtenAt(ctx, n, rd, clock)
+	return clock.ahead.reach(t, written), err
+}
+
+// writtenAt returns the timestamp of a row's record, or by rule 4 a better guess of when that was written.
+func (e *eventTime) writtenAt(ctx context.Context, n int, rd *connectors.Read, clock *splitClock) (int64, error) {
+	t, written := e.times[e.timed[n]], rd.Timestamps[e.timed[n]]
+	floor := eventtime.Sub(min(t, written), max(doubtedJump, clock.outOfOrder))
+	isOld := t < written-doubtedJump
+	if floor <= clock.maxEventTime() || isOld || len(clock.hold.tagged()) > 0 { // a pipeline has judged its rows, and shuffles them
+		return written, nil
+	}
+	if now := time.Now().UnixMicro(); now < floor {
+		return now, nil
+	}
+	following, err := e.rowsAfter(ctx, n, rd, 0)
+	if back, is := misdated.Judge(floor, following); is {
+		return back, err
+	}
+	return written, err
+}
 
 // aheadRows is what a split remembers of such rows.
 type aheadRows sinkwatermark.Ahead

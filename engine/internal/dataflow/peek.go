@@ -51,16 +51,20 @@ func (e *eventTime) firstAccepted(ctx context.Context, rd *connectors.Read, near
 	if e.times, e.timed, err = e.peek(newRecordColumns(e.node), rd, nil, nil); err != nil {
 		return next, false, err
 	}
-	for i, row := range e.timed {
+	for i := range e.timed {
 		if cause, err := e.checkMaxAhead(ctx, i, rd, clock); cause == nil {
-			return e.alone(row, rd, clock), true, err
+			if err == nil {
+				next, err = e.alone(ctx, i, rd, clock)
+			}
+			return next, true, err
 		}
 	}
 	return next, false, nil
 }
 
-// alone returns what a row would make of a clock without a watermark. It leaves the clock as it is.
-func (e *eventTime) alone(row int32, rd *connectors.Read, clock *splitClock) NextRow {
+// alone returns what the row timed[n] would make of a clock without a watermark. It leaves the clock as it is.
+func (e *eventTime) alone(ctx context.Context, n int, rd *connectors.Read, clock *splitClock) (NextRow, error) {
+	row := e.timed[n]
 	c := splitClock{outOfOrder: clock.outOfOrder, disorder: clock.disorder, watermark: columnar.MinTime, maxEvent: columnar.MinTime, ahead: clock.ahead}
 	if clock.hold != nil {
 		c.hold = new(*clock.hold)
@@ -69,11 +73,15 @@ func (e *eventTime) alone(row int32, rd *connectors.Read, clock *splitClock) Nex
 	if len(c.hold.tagged()) > 0 {
 		b.Pos = &columnar.Positions{Offset: rd.Batch.Pos.Offset[row:]}
 	}
-	c.observeRows(&b, []int64{e.reach(row, rd, &c.ahead)}, 0, 1)
-	if c.hold == nil || !c.hold.shuffled {
-		return NextRow{e.times[row], c.watermark}
+	reached, err := e.reach(ctx, n, rd, &c)
+	if err != nil {
+		return NextRow{}, err
 	}
-	return NextRow{shifted(c.watermark, c.disorder), c.watermark}
+	c.observeRows(&b, []int64{reached}, 0, 1)
+	if c.hold == nil || !c.hold.shuffled {
+		return NextRow{e.times[row], c.watermark}, nil
+	}
+	return NextRow{shifted(c.watermark, c.disorder), c.watermark}, nil
 }
 
 // peek is read for rows that are not delivered now, so it reports no row's failure.

@@ -90,7 +90,7 @@ func (s SourceFront) delay(n Need, overdue time.Duration, now time.Time) Delay {
 	case split.Writer != "":
 		d.Cause, d.For = "writer", min(overdue, max(quiet, now.Sub(n.Since)))
 		d.Reason = fmt.Sprintf("pipeline %s, which writes %s", split.Writer, name)
-		d.Fix = "start that pipeline if it has stopped, or delete it if it is gone for good; if it runs, it waits for its own input: lower its `event_time.idle`, or check what writes that"
+		d.Fix = "resume or start that pipeline if it is paused or stopped, or delete it if it is gone for good; if it runs, it waits for its own input: lower its `event_time.idle`, or check what writes that"
 	case s.Newest < n.Watermark && silent >= shortestDelay:
 		d.Cause, d.For = "silent", min(overdue, silent)
 		d.Partition = ""
