@@ -3,6 +3,7 @@ package millrace
 import (
 	"context"
 	"log/slog"
+	"net/http"
 
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/onengine/embedded"
@@ -39,6 +40,13 @@ func (p *Pipeline) Run(ctx context.Context) error { return p.worker.Run(ctx) }
 // Close stops Run, waits for it, and releases the data directory. It may be called twice, but not by a subscriber.
 func (p *Pipeline) Close() error { return p.worker.Close() }
 
+// Handler serves /readyz, /livez, /metrics and the console, as --admin-listen of `millrace run` does, except for queries. Serve it at the root of
+// a listener, or under a path with http.StripPrefix. /readyz answers 200 from the end of the pipeline's start to the end of Run.
+//
+// Health and metrics need no login. The console, which can also change topics and pause the pipeline, needs none only for
+// a request over loopback, and if the brokers need none. Otherwise it needs the token of [Advertise], and from other machines TLS.
+func (p *Pipeline) Handler() http.Handler { return p.worker.Handler() }
+
 // Send gives rows to a source with the verb `app`, and returns nil once they are durable. T needs a field for each column of
 // the source's schema. Send waits until the pipeline runs, and while the source has reached its max_backlog.
 //
@@ -60,7 +68,11 @@ func Subscribe[T any](p *Pipeline, sink string, handle func(ctx context.Context,
 // Get returns the committed rows of a key in a table or in open windows, as `millrace pipeline get` does. A key has a value for each of
 // its columns, of a type that fits the column, or nil for null. Rows that were just sent may not count yet. Get waits while the pipeline starts.
 //
-// For a key of another worker, the error is an *engine.TableError that names the owner.
+// The name of a [Keyed] operator stands for its state, of which a key has one or none. If T is the operator's State, Get fills
+// it whole, unexported fields included. Any other T reads the columns that `millrace pipeline get` shows.
+//
+// With [Advertise], Get asks the replica that has the key, and waits through a failover for up to a minute.
+// Without it, the error for a key of another worker is an *engine.TableError that names the owner.
 func Get[T any](ctx context.Context, p *Pipeline, table string, key ...any) ([]T, error) {
 	return embedded.Get[T](ctx, p.worker, table, key)
 }
@@ -80,6 +92,13 @@ func Data(dir string) OpenOption { return func(o *embedded.Options) { o.Data = d
 func Brokers(addresses ...string) OpenOption {
 	return func(o *embedded.Options) { o.Brokers = append([]string{}, addresses...) }
 }
+
+// Advertise tells the pipeline's other replicas where this one serves its Handler, so that each answers for every key.
+// url is https://HOST:PORT, or http:// on loopback, and then the handler's path, if it has one. "" advertises nothing.
+//
+// Beyond loopback, or if the brokers need a login, url needs a token of at least 16 characters that all replicas share:
+// https://:TOKEN@HOST:PORT. It also logs in to the console. Replicas never send it, and trust the CAs of http.DefaultTransport.
+func Advertise(url string) OpenOption { return func(o *embedded.Options) { o.Advertise = url } }
 
 // Security is the TLS configuration and the credentials for Brokers.
 type Security = client.Security

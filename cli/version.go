@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/buildinfo"
 	"github.com/millrace/millrace/internal/calendar"
 )
 
@@ -38,32 +38,12 @@ func buildVersion() versionInfo {
 	return v
 }
 
-// module is the path under which a custom binary lists Millrace as a dependency.
-const module = "github.com/millrace/millrace"
-
 // read fills v from the build info. In a custom binary the revision is that binary's.
 func (v *versionInfo) read(info *debug.BuildInfo) {
-	of := &info.Main
-	if of.Path != module {
-		v.Program = strings.TrimSpace(info.Main.Path + " " + info.Main.Version)
-		for _, dep := range info.Deps {
-			if dep.Path == module {
-				of = dep
-			}
-		}
-		if of.Replace != nil {
-			of = of.Replace
-		}
-	}
-	v.Version = cmp.Or(v.Version, of.Version)
-	if v.Version == "" { // replaced by a local directory
-		v.Version = "(devel)"
-	}
-	for _, s := range info.Settings {
-		if s.Key == "vcs.revision" {
-			v.Revision = s.Value
-		}
-	}
+	b := buildinfo.Of(info)
+	v.Version = cmp.Or(v.Version, b.Version)
+	v.Revision = cmp.Or(b.Revision, v.Revision)
+	v.Program = b.Program
 }
 
 func (v versionInfo) String() string {

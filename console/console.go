@@ -25,12 +25,14 @@ import (
 	"github.com/millrace/millrace/console/internal/queries"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/httpguard"
 	"github.com/millrace/millrace/log/client"
 )
 
 // Options configures a Console. The zero value suits a plaintext listener on loopback.
 type Options struct {
-	// Version is the program's version, and Command is "run" or "server".
+	// Version is the program's version, and Command is "run", "server" or "embedded". An embedded console
+	// does not know its listener, so it treats each request from another machine as if Exposed were set.
 	Version, Command string
 	// Exposed means that other machines can reach the listener. The console then serves only
 	// over TLS, and nobody is anonymous.
@@ -129,7 +131,7 @@ func (c *Console) SetLog(l Log) {
 		l.Tokens = func() (string, []string) { return l.Token, l.ReadTokens }
 	}
 	c.log.Store(&gatedLog{l, access.Gate{
-		Anonymous: l.Anonymous && !c.options.Exposed, Tokens: l.Tokens, Authenticate: l.Authenticate,
+		Anonymous: l.Anonymous && !c.options.Exposed, Tokens: l.Tokens, Authenticate: l.Authenticate, Embedded: c.embedded(),
 	}})
 }
 
@@ -178,15 +180,26 @@ func (c *Console) Close() {
 // admit checks how a request has arrived, whoever sent it.
 func (c *Console) admit(r *http.Request) error {
 	isAPI := strings.HasPrefix(r.URL.Path, anyOperation)
-	if c.options.Exposed && r.TLS == nil {
-		if !isAPI {
+	if r.TLS == nil && (c.options.Exposed || c.embedded() && httpguard.FromOutside(r)) {
+		switch {
+		case !isAPI:
 			return nil // the page shows the API's refusal
+		case c.embedded():
+			return api.Errorf(http.StatusForbidden, "without TLS, other machines get only /metrics, /livez and /readyz; "+
+				"for the console, serve the handler over TLS, and give Advertise its URL with a token")
 		}
 		return api.Errorf(http.StatusForbidden, "other machines can reach this address, so without TLS it serves only /metrics, /livez and /readyz; "+
 			"for the console, add --admin-tls-cert FILE and --admin-tls-key FILE")
 	}
-	if err := access.CheckHost(r, c.options.Certificate); err != nil || !isAPI || c.allowsOrigin(r) {
+	hosts, origins := "a name in --admin-tls-cert", ", or for queries and tables name the page in --admin-allow-origin"
+	if c.embedded() {
+		hosts, origins = "the host of Advertise", ""
+	}
+	if err := access.CheckHost(r, c.options.Certificate, hosts); err != nil || !isAPI || c.allowsOrigin(r) {
 		return err
 	}
-	return access.CheckOrigin(r)
+	return access.CheckOrigin(r, origins)
 }
+
+// embedded reports whether a Go program serves the console, which then has no flags.
+func (c *Console) embedded() bool { return c.options.Command == "embedded" }

@@ -58,9 +58,13 @@ func logOut(w http.ResponseWriter, r *http.Request, l *gatedLog) {
 
 // describeSession takes the zero Caller for a visitor who is not logged in.
 func (c *Console) describeSession(r *http.Request, l *gatedLog, caller access.Caller) session {
+	command := cmp.Or(c.options.Command, "run")
+	if c.embedded() { // the pages treat it alike
+		command = "run"
+	}
 	return session{
 		Login: l.gate.Method(r), CanLogIn: l.Authenticate != nil, Authenticated: caller.Valid != nil, Principal: caller.Principal,
-		Version: c.options.Version, Command: cmp.Or(c.options.Command, "run"), Queries: c.queries.Runner != nil,
+		Version: c.options.Version, Command: command, Queries: c.queries.Runner != nil,
 	}
 }
 

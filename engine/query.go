@@ -41,7 +41,7 @@ var (
 )
 
 // Tables lists what Get and Scan can read: tables and open windows, also under the names of the
-// stateless operators and sinks that follow them. It depends only on the graph.
+// stateless operators and sinks that follow them, and the state of a program's operators. It depends only on the graph.
 func (p *Pipeline) Tables() []Table { return p.shard.Reads.Tables() }
 
 // Table describes one of Tables. It fails with ErrUnknownTable or ErrNotReadable.

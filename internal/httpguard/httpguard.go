@@ -31,6 +31,15 @@ func Local(host string) bool {
 	return host == "localhost" || ip.IsLoopback()
 }
 
+// OverLoopback reports whether a request's connection comes from this machine's loopback interface.
+func OverLoopback(r *http.Request) bool { return Local(RemoteHost(r)) }
+
+// FromOutside reports whether a request may come from another machine, for a handler that does not know its listener.
+func FromOutside(r *http.Request) bool {
+	_, local := Host(r)
+	return !local || !OverLoopback(r)
+}
+
 // CrossOrigin reports whether a browser sends the request for another origin's page. Unlike
 // http.CrossOriginProtection it covers GET.
 func CrossOrigin(r *http.Request) bool {

@@ -104,6 +104,7 @@ func (v *keyedVerb[Config, Left, Right, State, Out]) plan(in operators.PlanInput
 	core.NoTimers = checked.process.Timer == nil
 	core.Caches = checked.process.CacheState && !v.state.Skips()
 	core.New = func(ctx *operators.Context) (keyed.Handler, error) { return v.newHandler(n, ctx) }
+	core.State = describeState(core, v.state, checked.process.Migrate)
 	plan, err := core.Plan()
 	if err != nil {
 		e := spec.Errorf(in.Config.Get("by").Pos, "duplicate", "%s: %v", v.name, err)

@@ -42,6 +42,7 @@ type evolution[State any] struct {
 	zero      []byte // the encoding of the zero value
 	buf       []byte
 	converts  map[string]bool // by format; see Migrate
+	view      *bind.View      // nil before the first Show
 }
 
 func newEvolution[State any](codec *bind.State[State], m Migration[State]) (evolution[State], error) {

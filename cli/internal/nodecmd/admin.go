@@ -9,17 +9,12 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cli/internal/remote"
@@ -28,6 +23,7 @@ import (
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/internal/httpguard"
+	"github.com/millrace/millrace/internal/onengine/admin"
 	"github.com/millrace/millrace/internal/onengine/pipeview"
 	"github.com/millrace/millrace/internal/renew"
 	"github.com/millrace/millrace/log"
@@ -96,7 +92,7 @@ type Admin struct {
 	node         atomic.Pointer[log.Node]
 	waiting      atomic.Pointer[string]            // what the node waits for while it starts
 	brokers      atomic.Pointer[client.Connection] // in place of node, with --brokers
-	pipelines    sync.Map                          // of prometheus.Collector, by name
+	pipelines    sync.Map                          // of admin.Collector, by name
 	done         chan struct{}
 
 	console    *console.Console
@@ -335,41 +331,19 @@ func (a *Admin) Close() {
 }
 
 func (a *Admin) handler(b Build) http.Handler {
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
-	mux.HandleFunc("GET /readyz", a.readyz)
-	mux.Handle("GET /metrics", a.metrics(b))
-	mux.Handle("/", a.console)
-	all := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasPrefix(r.URL.Path, "/v1/") { // mux would redirect a key such as "a//b" to another key
-			a.console.ServeHTTP(w, r)
-		} else {
-			mux.ServeHTTP(w, r)
-		}
-	})
-	if !a.exposed() {
-		return requireLocalHost(all)
+	return admin.Handler(admin.Options{Version: b.Version, Revision: b.Revision, Console: a.console, Ready: a.ready, Collectors: a.collectors, CheckHost: a.checkHost})
+}
+
+// checkHost rejects a request to loopback whose Host header is not local.
+func (a *Admin) checkHost(r *http.Request) error {
+	if _, local := httpguard.Host(r); !local && !a.exposed() {
+		return errors.New("this address only serves requests to localhost")
 	}
-	return all
+	return nil
 }
 
-// requireLocalHost rejects requests whose Host header is not local.
-func requireLocalHost(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		host, _, err := net.SplitHostPort(r.Host)
-		if err != nil {
-			host = r.Host
-		}
-		if !httpguard.Local(host) {
-			http.Error(w, "this address only serves requests to localhost", http.StatusForbidden)
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
-}
-
-// readyz responds with "ready", or with the reasons why the node is not, one per line.
-func (a *Admin) readyz(w http.ResponseWriter, _ *http.Request) {
+// ready returns nil, or the reasons why the node is not ready.
+func (a *Admin) ready() error {
 	err := errors.New("the node is starting")
 	if n := a.node.Load(); n != nil {
 		err = n.Ready()
@@ -378,40 +352,16 @@ func (a *Admin) readyz(w http.ResponseWriter, _ *http.Request) {
 	} else if reason := a.waiting.Load(); reason != nil {
 		err = fmt.Errorf("%w\n%s", err, *reason)
 	}
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-		return
-	}
-	fmt.Fprintln(w, "ready")
+	return err
 }
 
-// maxScrapes limits concurrent scrapes.
-const maxScrapes = 3
-
-// metrics serves process metrics, plus the node's once it has started.
-func (a *Admin) metrics(b Build) http.Handler {
-	r := prometheus.NewRegistry()
-	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newBuildInfo(b), prometheus.CollectorFunc(a.collect))
-	return promhttp.HandlerFor(r, promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes, ErrorHandling: promhttp.ContinueOnError})
-}
-
-// newBuildInfo returns a constant gauge labelled with the build's version.
-func newBuildInfo(b Build) prometheus.Collector {
-	g := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "millrace_build_info", Help: "Always 1; the labels identify the build.",
-		ConstLabels: prometheus.Labels{"version": b.Version, "revision": b.Revision, "go": runtime.Version()},
-	})
-	g.Set(1)
-	return g
-}
-
-// collect sends the metrics of the node and the pipelines. They start after it is registered, which
-// makes it an unchecked collector.
-func (a *Admin) collect(ch chan<- prometheus.Metric) {
+// collectors returns the metrics of the node and of the pipelines that have started.
+func (a *Admin) collectors() (all []admin.Collector) {
 	if n := a.node.Load(); n != nil {
-		n.Metrics().Collect(ch)
+		all = append(all, n.Metrics())
 	}
 	for _, c := range a.pipelines.Range {
-		c.(prometheus.Collector).Collect(ch)
+		all = append(all, c.(admin.Collector))
 	}
+	return all
 }

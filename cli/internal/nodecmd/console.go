@@ -14,13 +14,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/cli/internal/pipemetrics"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/onengine/pipemetrics"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
 )

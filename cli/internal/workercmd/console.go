@@ -28,6 +28,8 @@ const (
 	maxResponseBytes = 256 << 20
 	// linkToken precedes the token in the link that a run prints or saves.
 	linkToken = "#token="
+	// pipelinesPath precedes a pipeline's name in the paths of the API.
+	pipelinesPath = "/v1/pipelines/"
 )
 
 // Failures whose remedy depends on how the command came to the console; see explain.
@@ -62,7 +64,7 @@ func (f *consoleFlags) addAddress(c *cobra.Command) {
 
 // console is a client of one pipeline's API.
 type console struct {
-	origin    string // scheme and host
+	origin    string // scheme, host and mount point
 	pipeline  string
 	header    http.Header
 	client    *http.Client
@@ -95,7 +97,7 @@ func (f *consoleFlags) open(t *term.Terminal, pipeline string) (*console, error)
 	}, f.ca != "", fileToken}, nil
 }
 
-// origin returns the scheme and host of an address. Its errors leave the address out, which can hold a secret.
+// origin returns the scheme, host and mount point of an address. Its errors leave the address out, which can hold a secret.
 func (f *consoleFlags) origin(address string) (string, error) {
 	scheme, rest, hasScheme := strings.Cut(address, "://")
 	if !hasScheme {
@@ -112,7 +114,8 @@ func (f *consoleFlags) origin(address string) (string, error) {
 	case u.Scheme == "http" && !local:
 		return "", fmt.Errorf("--console: beyond loopback a console is served only over TLS; use https://%s, or an SSH tunnel", u.Host)
 	}
-	return u.Scheme + "://" + u.Host, nil
+	mountPoint, _, _ := strings.Cut(u.EscapedPath()+"/", pipelinesPath) // a Go program can serve its console under a path
+	return u.Scheme + "://" + u.Host + strings.TrimRight(mountPoint, "/"), nil
 }
 
 // login returns the headers that authenticate a request. token is the one in the address, or "". fileToken
@@ -163,7 +166,7 @@ func (c *console) get(ctx context.Context, path string, v any) error {
 
 // ask is get without following a redirect.
 func (c *console) ask(ctx context.Context, path string, v any) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.origin+"/v1/pipelines/"+url.PathEscape(c.pipeline)+path, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.origin+pipelinesPath+url.PathEscape(c.pipeline)+path, nil)
 	if err != nil {
 		return err
 	}

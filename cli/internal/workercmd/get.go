@@ -168,17 +168,17 @@ func scrapeConfig(api *console, tables []pipeview.Table) string {
 	if i < 0 {
 		return ""
 	}
-	scheme, host, _ := strings.Cut(api.origin, "://")
+	at, _ := url.Parse(api.origin)
 	text := fmt.Sprintf(`
 To scrape a table with Prometheus, as %s:
 
 scrape_configs:
   - job_name: %q
     scheme: %s
-    metrics_path: /v1/pipelines/%[2]s/metrics
+    metrics_path: %[6]s/v1/pipelines/%[2]s/metrics
     params: {table: [%[4]q]}
-    static_configs: [{targets: [%q]}] # list every worker
-`, tables[i].Metrics[0], api.pipeline, scheme, tables[i].Name, host)
+    static_configs: [{targets: [%[5]q]}] # list every worker
+`, tables[i].Metrics[0], api.pipeline, at.Scheme, tables[i].Name, at.Host, at.Path)
 	if api.header.Get("Authorization") != "" {
 		text += "    authorization: {credentials_file: millrace-token} # a token of --admin-token-file\n"
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"strings"
 
 	"github.com/millrace/millrace/internal/httpguard"
 	"github.com/millrace/millrace/internal/onengine/pipeview"
@@ -21,16 +22,23 @@ func (r *redirect) Error() string { return "redirect to " + r.location }
 // not get the login, withheld tells the user what to do about it.
 //
 // The address comes from the pipeline's group, where any member can claim any. So the command takes only the
-// host from it, and repeats its own request there. A password or a link's token is never passed on. A token
+// host and the mount point from it, and repeats its own request there. A password or a link's token is never passed on. A token
 // from a file is, if the address is on the host that the user named or has a certificate of the user's CA.
 func (c *console) follow(location string) (peer *console, withheld string, err error) {
 	from, _ := url.Parse(c.origin)
 	to, err := url.Parse(location)
-	if err != nil || pipeview.Origin(to.Scheme+"://"+to.Host) == "" || httpguard.Local(to.Hostname()) && !httpguard.Local(from.Hostname()) {
+	var base string
+	if err == nil {
+		base = to.Scheme + "://" + to.Host
+		if mountPoint, _, found := strings.Cut(to.EscapedPath(), pipelinesPath); found {
+			base += mountPoint
+		}
+	}
+	if pipeview.Base(base) == "" || httpguard.Local(to.Hostname()) && !httpguard.Local(from.Hostname()) {
 		return nil, "", fmt.Errorf("the console at %s refers to %.100q, which cannot be a worker's console; check that worker's --admin-advertise", c.origin, location)
 	}
 	peer = new(*c)
-	peer.origin = to.Scheme + "://" + to.Host
+	peer.origin = base
 	sameHost := to.Hostname() == from.Hostname() || httpguard.Local(to.Hostname())
 	switch {
 	case len(c.header) == 0 || peer.origin == c.origin:

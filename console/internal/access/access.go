@@ -19,6 +19,8 @@ import (
 // ErrReadsTablesOnly refuses a Reader everything else.
 var ErrReadsTablesOnly = api.Errorf(http.StatusForbidden, "this token only reads tables, with GET /v1/pipelines/NAME/tables or /v1/query; for anything else use the console's own login")
 
+const embeddedLogin = "send the token that the program gives to Advertise, in https://:TOKEN@HOST:PORT, as Authorization: Bearer TOKEN"
+
 // Caller is an authenticated visitor.
 type Caller struct {
 	Principal string // "" for the holder of a token
@@ -46,6 +48,8 @@ type Gate struct {
 	Anonymous    bool
 	Tokens       func() (token string, readTokens []string)
 	Authenticate func(ctx context.Context, user, password, host string) (valid func() bool, err error)
+	// Embedded means that a Go program serves the console, on a listener that other machines may reach.
+	Embedded bool
 
 	logins  logins
 	pending httpguard.Pending
@@ -54,7 +58,7 @@ type Gate struct {
 // Method returns what a visitor needs to get in: "none", "password" or "token".
 func (g *Gate) Method(r *http.Request) string {
 	switch {
-	case g.Anonymous && !httpguard.Proxied(r):
+	case g.Anonymous && !httpguard.Proxied(r) && !(g.Embedded && httpguard.FromOutside(r)):
 		return "none"
 	case g.Authenticate != nil:
 		return "password"
@@ -82,6 +86,8 @@ func (g *Gate) Identify(r *http.Request) (Caller, error) {
 		return Anonymous, nil
 	case method == "password":
 		return Caller{}, unauthorized("log in with a user of the log")
+	case g.Embedded:
+		return Caller{}, unauthorized(embeddedLogin)
 	case len(readers) > 0:
 		return Caller{}, unauthorized("send a token of --admin-token-file as Authorization: Bearer TOKEN, or open the link that Millrace gave when it started")
 	case own == "":
@@ -128,6 +134,8 @@ func (g *Gate) Check(ctx context.Context, host string, with Credentials) (Caller
 	switch {
 	case with.Token != "":
 		return g.checkToken(with.Token)
+	case g.Embedded:
+		return Caller{}, unauthorized("this console takes no passwords; " + embeddedLogin)
 	case g.Authenticate == nil:
 		return Caller{}, unauthorized("this console takes no passwords; use the link that Millrace gave when it started")
 	}
@@ -158,6 +166,8 @@ func (g *Gate) checkToken(token string) (Caller, error) {
 		return Caller{Owner: true, Valid: isOwner}, nil
 	case isReader():
 		return Caller{Reader: true, Valid: isReader}, nil
+	case g.Embedded:
+		return Caller{}, unauthorized("the token is wrong; " + embeddedLogin)
 	case len(readers) > 0:
 		return Caller{}, unauthorized("the token is wrong; use one that is in --admin-token-file, or the newest link")
 	}
@@ -199,7 +209,16 @@ func loginID(r *http.Request) string {
 
 func setCookie(w http.ResponseWriter, r *http.Request, id string, maxAgeSeconds int) {
 	http.SetCookie(w, &http.Cookie{
-		Name: cookieName(r), Value: id, Path: "/v1", MaxAge: maxAgeSeconds,
+		Name: cookieName(r), Value: id, Path: mountPoint(r) + "/v1", MaxAge: maxAgeSeconds,
 		HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: r.TLS != nil,
 	})
+}
+
+// mountPoint returns the prefix that http.StripPrefix has removed from a request's path, or "".
+func mountPoint(r *http.Request) string {
+	sent, err := url.ParseRequestURI(r.RequestURI)
+	if err != nil {
+		return ""
+	}
+	return strings.TrimSuffix(sent.EscapedPath(), r.URL.EscapedPath())
 }

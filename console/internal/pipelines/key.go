@@ -77,15 +77,3 @@ func keyInJSON(text string) ([]engine.KeyValue, error) {
 	}
 	return key, nil
 }
-
-// keyAsJSON reverses keyInJSON.
-func keyAsJSON(key []engine.KeyValue) string {
-	values := make([]any, len(key))
-	for i, v := range key {
-		if !v.Null {
-			values[i] = v.Text
-		}
-	}
-	text, _ := json.Marshal(values) // strings and nulls
-	return string(text)
-}

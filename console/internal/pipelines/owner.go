@@ -17,7 +17,7 @@ import (
 )
 
 // refer turns the error of a read whose key belongs to another worker into a redirect, and returns other
-// errors as they are. Workers never connect to each other, so none needs credentials for its peers.
+// errors as they are. A console never connects to another, so it needs no credentials for its peers.
 //
 // query is what to ask the owner. A key travels there, because clients rewrite a path such as "a/../b".
 func refer(r *api.Request, err error, query url.Values) error {
@@ -42,12 +42,12 @@ func refer(r *api.Request, err error, query url.Values) error {
 	return p
 }
 
-const noAddress = "its console has no address that leads there from here; start it with --admin-advertise URL"
+const noAddress = "its console has no address that leads there from here; start it with --admin-advertise URL, or in a Go program with Advertise"
 
 // reachable returns a peer's console, or "" if its address cannot mean that peer to the caller. The
 // default address is on loopback, and the same on every machine.
 func reachable(r *api.Request, console string) string {
-	origin := pipeview.Origin(console)
+	origin := pipeview.Base(console)
 	u, _ := url.Parse(origin)
 	_, askedLocally := httpguard.Host(r.Request)
 	if u.Host == r.Host || httpguard.Local(u.Hostname()) && !askedLocally {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/onengine/pipeview"
 )
 
 func TestWhenAReadIsRedirected(t *testing.T) {
@@ -36,7 +37,7 @@ func TestWhenAReadIsRedirected(t *testing.T) {
 		if c.standby {
 			failed.Status = engine.StatusStandby
 		}
-		p, _ := errors.AsType[*api.Problem](refer(r, failed, url.Values{"key": {keyAsJSON([]engine.KeyValue{{Text: ".."}, {Null: true}})}}))
+		p, _ := errors.AsType[*api.Problem](refer(r, failed, url.Values{"key": {pipeview.KeyAsJSON([]engine.KeyValue{{Text: ".."}, {Null: true}})}}))
 		if p.Status != c.status || p.Location != c.location || p.Worker.Name != "b" || (p.Worker.Console != "") != (c.page || c.location != "") {
 			t.Errorf("%+v: %+v, %+v", c, p, p.Worker)
 		}

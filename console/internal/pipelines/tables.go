@@ -98,7 +98,7 @@ func lookUp(r *api.Request, p *engine.Pipeline, key []engine.KeyValue) (any, err
 		absent.Epoch = &found.Epoch
 		return nil, absent
 	}
-	return pipeview.TableRows{Epoch: found.Epoch, Rows: found.Rows, Truncated: found.Truncated}, refer(r, err, url.Values{"key": {keyAsJSON(key)}})
+	return pipeview.TableRows{Epoch: found.Epoch, Rows: found.Rows, Truncated: found.Truncated}, refer(r, err, url.Values{"key": {pipeview.KeyAsJSON(key)}})
 }
 
 // checkQuery refuses other parameters. A misspelt key would otherwise get the rows of other keys.

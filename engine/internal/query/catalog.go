@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/preview"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -27,13 +28,17 @@ type Table struct {
 	Metrics []string
 }
 
-// ownRows is the route.input of an operator's own results.
-const ownRows = -1
+// The values of route.input that are no inputs.
+const (
+	ownRows     = -1 - iota // an operator's own results
+	shownState              // operator.State.Shown
+	storedState             // operator.State.Stored
+)
 
 // route leads from the operator that stores rows to a port that carries them.
 type route struct {
 	store   *dsl.Node
-	input   int        // the input whose table store holds, or ownRows
+	input   int        // the input whose table store holds, or one of the constants above
 	steps   []dsl.Edge // the stateless operators on the way, each with the port that the rows leave by
 	schema  *columnar.Schema
 	key     []string
@@ -67,6 +72,9 @@ func newCatalog(g *dsl.Graph) *catalog {
 	unused := preview.FindUnused(g)
 	names, edges := namesOf(g)
 	for _, name := range names {
+		if e := edges[name][0]; name == e.From.Name && c.addState(e) {
+			continue
+		}
 		if r, why := c.routeOf(name, edges[name]); why != "" {
 			c.refusals[name] = errorf(ErrNotReadable, name, "%s cannot be read by key: %s", name, why)
 		} else {
@@ -124,6 +132,23 @@ func (c *catalog) addHeld(n *dsl.Node) {
 			c.held[port] = newRoute(n, i, edges[0].Schema(), n.Op.Key[i])
 		}
 	}
+}
+
+// addState adds the tables of a program's operator, and reports whether e leaves one. Only its own name
+// stands for its state: what lies downstream has its results.
+func (c *catalog) addState(e dsl.Edge) bool {
+	n := e.From
+	if n.Kind != dsl.Operator || !plan.Keyed(n) {
+		return false
+	}
+	holder, is := plan.As[operator.StateHolder](n)
+	if !is || holder.State() == nil {
+		return false
+	}
+	state := holder.State()
+	c.list = append(c.list, c.put(n.Name, e, newRoute(n, shownState, state.Shown, n.Op.Key[0]), nil))
+	c.put(n.Name+operator.StoredSuffix, e, newRoute(n, storedState, state.Stored, n.Op.Key[0]), nil)
+	return true
 }
 
 func newRoute(store *dsl.Node, input int, schema *columnar.Schema, key []string) route {
@@ -218,6 +243,14 @@ func (r route) through(e dsl.Edge) (next route, why string) {
 }
 
 func (c *catalog) add(name string, e dsl.Edge, r route, unused preview.Unused) {
+	t := c.put(name, e, r, unused.On(e))
+	if query := e.From.PartOf; query == "" || !strings.HasPrefix(name, query+"__") { // the columns of a query's parts are generated
+		c.list = append(c.list, t)
+	}
+}
+
+// put makes a table readable, without its pruned columns.
+func (c *catalog) put(name string, e dsl.Edge, r route, pruned map[string]bool) Table {
 	t := &table{Table: Table{Name: name, Windows: r.windows, Unique: r.unique}, route: r, edge: e}
 	describe := func(col columnar.Column) monitor.SampleColumn {
 		return monitor.SampleColumn{Name: col.Name, Type: col.Type.String()}
@@ -225,7 +258,6 @@ func (c *catalog) add(name string, e dsl.Edge, r route, unused preview.Unused) {
 	for _, name := range r.key {
 		t.Key = append(t.Key, describe(r.schema.Columns[r.schema.Index(name)]))
 	}
-	pruned := unused.On(e)
 	for i, col := range r.schema.Columns {
 		if !pruned[col.Name] {
 			t.shown, t.Columns = append(t.shown, i), append(t.Columns, describe(col))
@@ -235,9 +267,7 @@ func (c *catalog) add(name string, e dsl.Edge, r route, unused preview.Unused) {
 		t.Metrics = g.names
 	}
 	c.tables[name] = t
-	if query := e.From.PartOf; query == "" || !strings.HasPrefix(name, query+"__") { // the columns of a query's parts are generated
-		c.list = append(c.list, t.Table)
-	}
+	return t.Table
 }
 
 // readableUpstream returns the nearest readable tables from which stateless operators lead to the edges.

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -60,9 +61,12 @@ type reading struct {
 // open prepares the reading. The caller must close it, also after an error.
 func (r *reading) open(op operators.Operator) error {
 	t := r.table
-	if t.input == ownRows {
+	switch t.input {
+	case ownRows:
 		r.reader = op.(operators.KeyReader)
-	} else {
+	case shownState, storedState:
+		r.reader = op.(operator.StateHolder).StateReader(t.input == storedState)
+	default:
 		r.reader = op.(operators.TableHolder).HeldTable(t.input)
 	}
 	r.out = output{push: r.add}

@@ -3,22 +3,31 @@ package embedded
 import (
 	"context"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/bind"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/program"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// startPoll is how often Get looks whether a pipeline has started.
-const startPoll = 5 * time.Millisecond
+const (
+	// startPoll is how often Get looks whether a pipeline has started.
+	startPoll = 5 * time.Millisecond
+	// failoverPoll is how often Get tries again while a key has no owner that answers. It gives up after failoverTimeout,
+	// which allows for several sessions of the group.
+	failoverPoll    = 50 * time.Millisecond
+	failoverTimeout = time.Minute
+)
 
 // Get returns the committed rows of a key. Package millrace documents it.
 func Get[T any](ctx context.Context, w *Worker, name string, key []any) ([]T, error) {
@@ -26,13 +35,9 @@ func Get[T any](ctx context.Context, w *Worker, name string, key []any) ([]T, er
 	if err != nil {
 		return nil, err
 	}
-	node, schema := findRows(w.graph, name)
-	if schema, err = readable(schema, table); err != nil {
-		return nil, err
-	}
-	out, err := program.NewOutput[T](schema, nil)
+	from, decode, err := decoderOf[T](w.graph, table)
 	if err != nil {
-		return nil, program.Mismatch(node, err)
+		return nil, err
 	}
 	values := make([]engine.KeyValue, len(key))
 	for i, v := range key {
@@ -41,27 +46,75 @@ func Get[T any](ctx context.Context, w *Worker, name string, key []any) ([]T, er
 		}
 		values[i] = keyValue(v)
 	}
-	rows, err := w.get(ctx, name, values)
+	rows, err := w.get(ctx, from, values)
+	if e, ok := errors.AsType[*engine.TableError](err); ok && from != name {
+		e.Table, e.Message = name, strings.ReplaceAll(e.Message, from, name)
+	}
 	switch {
 	case err != nil:
 		return nil, err
 	case rows.Truncated:
 		return nil, fmt.Errorf("read %s: the key has more than the %d rows that fit an answer", name, len(rows.Rows))
 	}
-	return out.FromJSON(rows.Rows)
+	return decode(rows.Rows)
 }
 
-// get reads a key, once the pipeline has started.
+// decoderOf returns the table to read for values of T, and the function that converts its rows.
+func decoderOf[T any](g *dsl.Graph, table engine.Table) (from string, decode func([]json.RawMessage) ([]T, error), err error) {
+	node, schema := findRows(g, table.Name)
+	if node == nil {
+		return "", nil, fmt.Errorf("read %s: that is no name in the pipeline; give the name of the operator", table.Name)
+	}
+	state := stateOf(node, table.Name)
+	if state != nil && state.Type == reflect.TypeFor[T]() {
+		return table.Name + operator.StoredSuffix, func(rows []json.RawMessage) ([]T, error) { return decodeStates[T](state, rows) }, nil
+	}
+	if state != nil {
+		schema = state.Shown
+	}
+	if schema, err = readable(schema, table); err != nil {
+		return "", nil, err
+	}
+	out, err := program.NewOutput[T](schema, nil)
+	if err != nil && state != nil {
+		err = fmt.Errorf("%w; its state has the type %s", err, state.Type)
+	}
+	if err != nil {
+		return "", nil, program.Mismatch(node, err)
+	}
+	return table.Name, out.FromJSON, nil
+}
+
+// get reads a key, once the pipeline has started. With Advertise it asks the key's owner, and waits through a failover.
 func (w *Worker) get(ctx context.Context, table string, key []engine.KeyValue) (engine.Rows, error) {
-	for {
+	for failing := (time.Time{}); ; {
 		if err := w.Link.Err(); err != nil {
 			return engine.Rows{}, err
 		}
 		rows, err := w.pipeline.Get(ctx, table, key...)
-		if e, ok := errors.AsType[*engine.TableError](err); !ok || !errors.Is(e, engine.ErrUnavailable) || e.Owner != nil || lasting(e.Status) {
+		e, ok := errors.AsType[*engine.TableError](err)
+		if !ok || !errors.Is(e, engine.ErrUnavailable) {
 			return rows, err
 		}
-		if stopped := wait.For(ctx, startPoll); stopped != nil {
+		pause := startPoll
+		if e.Owner != nil || lasting(e.Status) {
+			again := w.address.url != ""
+			if failing.IsZero() {
+				failing = time.Now()
+			}
+			switch {
+			case e.Owner == nil || e.Owner.Worker == "":
+			case again:
+				rows, again, err = w.askOwner(ctx, e, key)
+			default:
+				e.Message += ", or open every replica with Advertise"
+			}
+			if !again || time.Since(failing) > failoverTimeout {
+				return rows, err
+			}
+			pause = failoverPoll
+		}
+		if stopped := wait.For(ctx, pause); stopped != nil {
 			return rows, fmt.Errorf("%w: %w", err, stopped)
 		}
 	}

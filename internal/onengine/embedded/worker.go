@@ -7,12 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/registryclient"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
@@ -31,13 +33,14 @@ var ErrStopped = errors.New("the pipeline has stopped")
 
 // Options configures a Worker. Package millrace documents the function that sets each.
 type Options struct {
-	File     string
-	Data     string
-	Brokers  []string // nil for the built-in log
-	Security client.Security
-	Registry string
-	State    engine.StatePolicy
-	Logger   *slog.Logger
+	File      string
+	Data      string
+	Brokers   []string // nil for the built-in log
+	Security  client.Security
+	Registry  string
+	State     engine.StatePolicy
+	Logger    *slog.Logger
+	Advertise string
 }
 
 // Worker is an engine.Pipeline with its log and its data directory.
@@ -47,6 +50,10 @@ type Worker struct {
 	graph    *dsl.Graph
 	name     *launch.Worker
 	pipeline *engine.Pipeline
+	node     *log.Node // nil with brokers
+	address  address
+	peers    *http.Client
+	site     site
 
 	alive   context.Context // ends with ErrStopped at Close, or with the failure of the built-in log
 	end     context.CancelCauseFunc
@@ -73,7 +80,14 @@ func Open(yaml string, o Options) (*Worker, error) {
 func (w *Worker) open(o Options) (err error) {
 	ctx, cancel := context.WithTimeout(w.alive, reachTimeout)
 	defer cancel()
-	e := engine.Options{Graph: w.graph, State: &o.State, Logger: newLogger(o.Logger, w.graph.Hide)}
+	anonymous := o.Brokers == nil || !hasCredentials(o.Security)
+	if w.address, err = parseAddress(o.Advertise, anonymous); err != nil {
+		return err
+	}
+	w.site.admit(w.address, anonymous)
+	w.peers = newPeerClient()
+	w.closers = append(w.closers, func() error { w.peers.CloseIdleConnections(); return nil })
+	e := engine.Options{Graph: w.graph, State: &o.State, Console: w.address.url, Logger: newLogger(o.Logger, w.graph.Hide)}
 	var services launch.Services
 	if o.Data == "" {
 		if o.Data, err = os.MkdirTemp("", "millrace-"+w.graph.Name+"-"); err != nil {
@@ -98,7 +112,13 @@ func (w *Worker) open(o Options) (err error) {
 			return err
 		}
 	}
+	w.site.log.Registry = func(client.Cluster) codec.Registry { return registry }
 	return w.openEngine(ctx, o.Data, e, append(services, registry))
+}
+
+// hasCredentials reports whether a client logs in to its brokers, with a user or a certificate.
+func hasCredentials(s client.Security) bool {
+	return s.User != "" || s.SASL != nil || s.TLS != nil && (len(s.TLS.Certificates) > 0 || s.TLS.GetClientCertificate != nil)
 }
 
 // openLog starts the built-in log, and makes it the cluster of e.
@@ -113,6 +133,8 @@ func (w *Worker) openLog(ctx context.Context, data string, e *engine.Options) er
 	}
 	w.closers = append(w.closers, func() error { return node.Close(context.Background()) })
 	e.Cluster, e.Principal = node.Session(log.SessionOptions{ClientID: launch.EngineClient, Principal: log.EnginePrincipal}), log.EnginePrincipal
+	w.node = node
+	w.site.log.Cluster = node.Session(log.SessionOptions{ClientID: consoleClient, Principal: log.EnginePrincipal})
 	return nil
 }
 
@@ -121,12 +143,15 @@ func (w *Worker) connect(ctx context.Context, o Options, e *engine.Options) erro
 	if len(o.Brokers) == 0 || slices.Contains(o.Brokers, "") {
 		return errors.New("the brokers need an address, as host:port")
 	}
-	conn, err := client.Connect(ctx, client.ConnectOptions{Seeds: o.Brokers, Security: o.Security})
-	if err != nil {
-		return err
+	// The console gets its own connection: canceling a slow request closes the socket, which would fail the pipeline's too.
+	for _, cluster := range []*client.Cluster{&e.Cluster, &w.site.log.Cluster} {
+		conn, err := client.Connect(ctx, client.ConnectOptions{Seeds: o.Brokers, Security: o.Security})
+		if err != nil {
+			return err
+		}
+		w.closers = append(w.closers, func() error { conn.Close(); return nil })
+		*cluster = conn.Cluster()
 	}
-	w.closers = append(w.closers, func() error { conn.Close(); return nil })
-	e.Cluster = conn.Cluster()
 	if o.Security.User != "" {
 		e.Principal = "User:" + o.Security.User
 	}
@@ -153,7 +178,7 @@ func (w *Worker) openEngine(ctx context.Context, data string, e engine.Options, 
 	w.closers = append(w.closers, func() error {
 		w.Link.Stop(ErrStopped)
 		return w.pipeline.Close()
-	})
+	}, w.site.close)
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -59,7 +60,7 @@ type Waiting struct {
 // SharingOf returns the workers and shards of an overview.
 func SharingOf(o engine.Overview) (s Sharing) {
 	for _, w := range o.Workers {
-		s.Workers = append(s.Workers, Worker{w.Name, w.Version, Origin(w.Console), w.Shards, w.Why, w.Status, w.Host, w.Build})
+		s.Workers = append(s.Workers, Worker{w.Name, w.Version, Base(w.Console), w.Shards, w.Why, w.Status, w.Host, w.Build})
 	}
 	s.MixedBuilds = mixedBuilds(o)
 	for k, from := range o.Shards {
@@ -110,4 +111,20 @@ func Origin(address string) string {
 		return ""
 	}
 	return origin
+}
+
+// mountPath matches the path under which a program can serve a console. It has no escape and no dot segment.
+var mountPath = regexp.MustCompile(`^(/[\w~-][\w.~-]*)*$`)
+
+// Base is Origin for a console that may be served under a path, which the result keeps.
+func Base(address string) string {
+	u, err := url.Parse(address)
+	if err != nil {
+		return ""
+	}
+	origin, path := Origin(strings.TrimSuffix(address, u.Path)), strings.TrimSuffix(u.Path, "/")
+	if origin == "" || !mountPath.MatchString(path) {
+		return ""
+	}
+	return origin + path
 }

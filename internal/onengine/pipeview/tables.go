@@ -3,6 +3,7 @@ package pipeview
 import (
 	"encoding/json"
 
+	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -37,4 +38,16 @@ func ColumnsOf(s *columnar.Schema) []Column {
 		all[i] = Column{c.Name, c.Type.String()}
 	}
 	return all
+}
+
+// KeyAsJSON returns a key as the API's parameter key takes it.
+func KeyAsJSON(key []engine.KeyValue) string {
+	values := make([]any, len(key))
+	for i, v := range key {
+		if !v.Null {
+			values[i] = v.Text
+		}
+	}
+	text, _ := json.Marshal(values) // strings and nulls
+	return string(text)
 }

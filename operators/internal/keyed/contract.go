@@ -17,4 +17,5 @@ var (
 	_ contract.Callbacks      = (*operator)(nil)
 	_ contract.DueSearcher    = (*operator)(nil)
 	_ contract.Migrator       = (*operator)(nil)
+	_ contract.StateHolder    = (*operator)(nil)
 )

@@ -21,6 +21,7 @@ import (
 	"fmt"
 	"slices"
 
+	contract "github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/rowbuffer"
@@ -122,6 +123,8 @@ type Config struct {
 	Custom   bool  // the Handler runs a user's code
 	Caches   bool  // the Handler is a Cache
 	New      func(*operators.Context) (Handler, error)
+	// State is set if the Handler is a Shower.
+	State *contract.State
 }
 
 // Plan returns the operator's plan, to which the caller adds Keeps, and to whose StateLayout it appends.

@@ -7,6 +7,7 @@ import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -28,7 +29,7 @@ func (o *over) ReadKey(partition int32, key []byte, out operators.Output) error 
 
 // ListKeys implements operators.KeyReader. It lists a partition in parts of one row.
 func (o *over) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
-	return table.LeastKeys(partition, from, limit, o.rows)
+	return verb.LeastKeys(partition, from, limit, o.rows)
 }
 
 // scan emits the stored results in a span.

@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -18,12 +19,12 @@ func (t *totals) ReadKey(partition int32, key []byte, out operators.Output) erro
 
 // ListKeys implements operators.KeyReader.
 func (t *totals) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
-	return table.LeastKeys(partition, from, limit, t.state.rows)
+	return verb.LeastKeys(partition, from, limit, t.state.rows)
 }
 
 // ListKeys implements operators.KeyReader.
 func (a *aggregate) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
-	return table.LeastKeys(partition, from, limit, a.groupTables()...)
+	return verb.LeastKeys(partition, from, limit, a.groupTables()...)
 }
 
 // groupTables returns the families that have a row per key.

@@ -7,6 +7,7 @@ import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -28,9 +29,9 @@ func (j *tablesJoin) ListKeys(partition int32, from []byte, limit int) ([][]byte
 		return j.listBoth(partition, from, limit)
 	}
 	if !j.full {
-		return table.LeastKeys(partition, from, limit, j.tables[j.many])
+		return verb.LeastKeys(partition, from, limit, j.tables[j.many])
 	}
-	keys, err := table.LeastKeys(partition, from, 2*limit, j.tables[:]...) // each can be on both sides
+	keys, err := verb.LeastKeys(partition, from, 2*limit, j.tables[:]...) // each can be on both sides
 	for i, key := range keys {
 		keys[i] = key[:columnar.KeyLen(key, j.onKinds)]
 	}
@@ -41,7 +42,7 @@ func (j *tablesJoin) ListKeys(partition int32, from []byte, limit int) ([][]byte
 // listBoth lists the keys of both sides. One side's key can begin with one of the other, which then stands for both.
 func (j *tablesJoin) listBoth(partition int32, from []byte, limit int) (keys [][]byte, err error) {
 	for len(keys) < limit {
-		more, err := table.LeastKeys(partition, from, limit-len(keys), j.tables[:]...)
+		more, err := verb.LeastKeys(partition, from, limit-len(keys), j.tables[:]...)
 		if err != nil || len(more) == 0 {
 			return keys, err
 		}
@@ -67,7 +68,7 @@ func (j *existenceJoin) ReadKey(partition int32, key []byte, out operators.Outpu
 
 // ListKeys implements operators.KeyReader. It lists the left rows one by one.
 func (j *existenceJoin) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
-	return table.LeastKeys(partition, from, limit, j.left)
+	return verb.LeastKeys(partition, from, limit, j.left)
 }
 
 // Only a join that is partitioned by its table's whole key can serve reads by that key.

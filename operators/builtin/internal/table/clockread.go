@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -23,7 +24,7 @@ func (f *clockFilter) ReadKey(partition int32, key []byte, out operators.Output)
 
 // ListKeys implements operators.KeyReader.
 func (f *clockFilter) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
-	return LeastKeys(partition, from, limit, f.store.rows)
+	return verb.LeastKeys(partition, from, limit, f.store.rows)
 }
 
 // scan emits the shown rows of a span. With asInput it emits all, with their hashes in place of their IDs.

@@ -232,7 +232,7 @@ func (n *numbered) ReadKey(partition int32, key []byte, out operators.Output) er
 
 // ListKeys implements operators.KeyReader.
 func (n *numbered) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
-	return LeastKeys(partition, from, limit, n.rows)
+	return verb.LeastKeys(partition, from, limit, n.rows)
 }
 
 // scan emits the rows whose IDs are in a span. With asInput they have their hashes in place of those.

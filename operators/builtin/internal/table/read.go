@@ -7,41 +7,13 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/statestore"
 )
 
 // OneKey returns the span of a single key. Unlike other spans, it leaves a table unsorted.
 func OneKey(partition int32, key []byte) statestore.Span {
 	return statestore.Span{Partition: partition, From: key, To: statestore.After(key)}
-}
-
-// LeastKeys implements operators.KeyReader.ListKeys for keys that are in any table of some families.
-func LeastKeys(partition int32, from []byte, limit int, families ...*statestore.Tables) (keys [][]byte, err error) {
-	var c statestore.Cursor
-	span := statestore.Span{Partition: partition, From: from, Limit: limit}
-	for _, family := range families {
-		for _, ns := range family.Namespaces(nil) {
-			for c.Open(family.Lookup(ns), span); c.Next(); {
-				for _, s := range c.Slots {
-					keys = append(keys, c.Page.Key([]byte{}, s))
-				}
-			}
-			if c.Err() != nil {
-				return nil, c.Err()
-			}
-			if keys = least(keys, limit); len(keys) == limit {
-				span.To = keys[limit-1]
-			}
-		}
-	}
-	return keys, nil
-}
-
-// least sorts keys, and returns up to limit distinct ones.
-func least(keys [][]byte, limit int) [][]byte {
-	slices.SortFunc(keys, bytes.Compare)
-	keys = slices.CompactFunc(keys, bytes.Equal)
-	return keys[:min(len(keys), limit)]
 }
 
 // ReadKey implements operators.KeyReader.
@@ -51,7 +23,7 @@ func (l *Latest) ReadKey(partition int32, key []byte, out operators.Output) erro
 
 // ListKeys implements operators.KeyReader.
 func (l *Latest) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
-	return LeastKeys(partition, from, limit, l.state)
+	return verb.LeastKeys(partition, from, limit, l.state)
 }
 
 // Reader returns a reader of each key's newest row, also if that is still pending. It is valid until

@@ -4,6 +4,7 @@ import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/verb"
 )
 
 // ReadKey implements operators.KeyReader.
@@ -13,7 +14,7 @@ func (l *topTable) ReadKey(partition int32, key []byte, out operators.Output) er
 
 // ListKeys implements operators.KeyReader.
 func (l *topTable) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
-	return table.LeastKeys(partition, from, limit, l.groups)
+	return verb.LeastKeys(partition, from, limit, l.groups)
 }
 
 // ReadKey implements operators.KeyReader.
@@ -34,5 +35,5 @@ func (t *tiedTable) ReadKey(partition int32, key []byte, out operators.Output) e
 
 // ListKeys implements operators.KeyReader.
 func (t *tiedTable) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
-	return table.LeastKeys(partition, from, limit, t.groups)
+	return verb.LeastKeys(partition, from, limit, t.groups)
 }

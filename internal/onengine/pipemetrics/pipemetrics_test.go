@@ -116,6 +116,6 @@ func compare(t *testing.T, path, want string) {
 		}
 	}
 	if got, err := os.ReadFile(path); err != nil || string(got) != want {
-		t.Errorf("%s is not current (%v): go test ./cli/internal/pipemetrics -update", path, err)
+		t.Errorf("%s is not current (%v): go test ./internal/onengine/pipemetrics -update", path, err)
 	}
 }
