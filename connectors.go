@@ -39,7 +39,7 @@ type Writer[T any] = program.Writer[T]
 func Sink[C, T any](name string, open func(C) (Writer[T], error), opts ...Option) {
 	s, err := program.SinkSpec(name, apply(opts).summary, open)
 	if err == nil {
-		err = addVerb(dsl.Sink, name, s, connectors.Default.AddSink)
+		err = addVerb(dsl.Sink, name, s, connectors.Default.AddSink, opts)
 	}
 	if err != nil {
 		panic(fmt.Sprintf("millrace.Sink(%q): %v", name, err))
@@ -58,7 +58,7 @@ func Sink[C, T any](name string, open func(C) (Writer[T], error), opts ...Option
 func Source[C, P, T any](name string, read func(ctx context.Context, c C, from P, emit func(next P, rows ...T) error) error, opts ...Option) {
 	s, err := program.SourceSpec(name, apply(opts).summary, read)
 	if err == nil {
-		err = addVerb(dsl.Source, name, s, connectors.Default.AddSource)
+		err = addVerb(dsl.Source, name, s, connectors.Default.AddSource, opts)
 	}
 	if err != nil {
 		panic(fmt.Sprintf("millrace.Source(%q): %v", name, err))

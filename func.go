@@ -3,6 +3,7 @@ package millrace
 import (
 	"fmt"
 
+	"github.com/millrace/millrace/internal/onstart"
 	"github.com/millrace/millrace/operators/expr"
 )
 
@@ -28,4 +29,5 @@ func Func(name string, fn any, opts ...Option) {
 	if err := expr.Register(name, apply(opts).summary, fn); err != nil {
 		panic(fmt.Sprintf("millrace.Func(%q): %v", name, err))
 	}
+	onstart.Register(onstart.Function, name, apply(opts).hooks)
 }

@@ -25,7 +25,7 @@ import (
 func Keyed[Config, In, State, Out any](name string, build func(Config) Process[In, State, Out], opts ...Option) {
 	s, err := typed.Keyed(name, apply(opts).summary, build)
 	if err == nil {
-		err = addVerb(dsl.Operator, name, s, operators.Default.Add)
+		err = addVerb(dsl.Operator, name, s, operators.Default.Add, opts)
 	}
 	if err != nil {
 		panic(fmt.Sprintf("millrace.Keyed(%q): %v", name, err))
@@ -37,7 +37,7 @@ func Keyed[Config, In, State, Out any](name string, build func(Config) Process[I
 func Keyed2[Config, Left, Right, State, Out any](name string, build func(Config) Process2[Left, Right, State, Out], opts ...Option) {
 	s, err := typed.Keyed2(name, apply(opts).summary, build)
 	if err == nil {
-		err = addVerb(dsl.Operator, name, s, operators.Default.Add)
+		err = addVerb(dsl.Operator, name, s, operators.Default.Add, opts)
 	}
 	if err != nil {
 		panic(fmt.Sprintf("millrace.Keyed2(%q): %v", name, err))

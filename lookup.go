@@ -25,7 +25,7 @@ var ErrNotFound = lookup.ErrNotFound
 func Lookup[In, Out any](name string, fn func(ctx context.Context, in In) (Out, error), opts ...Option) {
 	s, err := typed.Lookup(name, apply(opts).summary, fn)
 	if err == nil {
-		err = addVerb(dsl.Operator, name, s, operators.Default.Add)
+		err = addVerb(dsl.Operator, name, s, operators.Default.Add, opts)
 	}
 	if err != nil {
 		panic(fmt.Sprintf("millrace.Lookup(%q): %v", name, err))

@@ -8,11 +8,13 @@
 package millrace
 
 import (
+	"context"
 	"os"
 	"time"
 
 	"github.com/millrace/millrace/cli"
 	"github.com/millrace/millrace/internal/bind"
+	"github.com/millrace/millrace/internal/onstart"
 )
 
 // Main runs the millrace command line, with all that is built in and all that is registered, and exits.
@@ -37,10 +39,24 @@ type Option func(*options)
 
 type options struct {
 	summary string
+	hooks   []*onstart.Hook
 }
 
 // Doc sets the sentence that `millrace list` and the JSON Schema show.
 func Doc(summary string) Option { return func(o *options) { o.summary = summary } }
+
+// OnStart sets a function that prepares an addition, for example by loading a model. A process calls it before the first
+// row of a run, test, query or rewind that uses the addition, and never to check a pipeline. Its error or panic
+// ends that run. Once it has succeeded, the process does not call it again, even if several additions share the Option.
+//
+// start must return when ctx ends. The builder of Keyed also runs before it, when the pipeline is checked.
+func OnStart(start func(ctx context.Context) error) Option {
+	if start == nil {
+		panic("millrace.OnStart: the function is nil")
+	}
+	hook := onstart.New(start)
+	return func(o *options) { o.hooks = append(o.hooks, hook) }
+}
 
 func apply(opts []Option) options {
 	o := options{summary: "Defined by this program."}

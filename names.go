@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/onstart"
 	"github.com/millrace/millrace/operators"
 )
 
@@ -30,12 +31,16 @@ var reserved = func() map[verb]bool {
 }()
 
 // addVerb adds a program's verb to its registry, unless a pipeline file could not use it under that name.
-func addVerb[Spec any](kind dsl.Kind, name string, s *Spec, add func(*Spec) error) error {
+func addVerb[Spec any](kind dsl.Kind, name string, s *Spec, add func(*Spec) error, opts []Option) error {
 	switch {
 	case kind.HasKey(name):
 		return fmt.Errorf("the name is a key of every %s; choose another", kind)
 	case reserved[verb{kind, name}]:
 		return errors.New("the name is that of a built-in operator or connector type; choose another")
 	}
-	return add(s)
+	if err := add(s); err != nil {
+		return err
+	}
+	onstart.Register(kind.String(), name, apply(opts).hooks)
+	return nil
 }

@@ -57,6 +57,9 @@ func Once(ctx context.Context, o OnceOptions) (_ Stats, err error) {
 	if err := o.checkSources(); err != nil {
 		return Stats{}, err
 	}
+	if err := startAdditions(ctx, o.Graph); err != nil {
+		return Stats{}, err
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	out := &onceOutput{options: &o, cancel: cancel, cause: func() error { return context.Cause(ctx) }}

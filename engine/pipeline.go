@@ -245,6 +245,14 @@ const stopTimeout = 30 * time.Second
 // It reports the run in the topic NAME.pipeline-status, and does not return for a Pause or a Hold.
 func (p *Pipeline) Run(ctx context.Context) error {
 	p.reporter = p.startReporter(context.WithoutCancel(ctx))
+	if err := startAdditions(ctx, p.options.Graph); err != nil {
+		if ctx.Err() != nil { // the run was asked to end
+			err = nil
+		}
+		p.shard.Progress.Returned(err)
+		p.reporter.Finish(false)
+		return err
+	}
 	ctx, finishIntakes := p.intakes.Start(ctx)
 	policy := *p.options.State
 	for {

@@ -119,6 +119,9 @@ func (o *Options) reportLosses(ctx context.Context, s *shard.Shard, recount moni
 
 // asGuest calls do with a shard that has its sources and a worker's ACLs, but no sinks and no assignment from the group.
 func (o *Options) asGuest(ctx context.Context, do func(*shard.Shard, lastRun) error) (err error) {
+	if err := startAdditions(ctx, o.Graph); err != nil {
+		return err
+	}
 	s := o.newPipeline().shard
 	defer func() { err = errors.Join(err, s.State.Close(), s.Stores.Close(), s.Close()) }()
 	if err := s.OpenSources(); err != nil {

@@ -54,6 +54,9 @@ const (
 
 // OpenTrial prepares a trial. The caller must Close it.
 func OpenTrial(ctx context.Context, o TrialOptions) (t *Trial, err error) {
+	if err := startAdditions(ctx, o.Graph); err != nil {
+		return nil, err
+	}
 	t, parallelism := &Trial{script: dataflow.NewScript(o.Graph, o.Sink, o.RowByRow, o.Seed)}, 1
 	if o.Seed != 0 {
 		parallelism = 2

@@ -217,6 +217,7 @@ var Layers = []Placement{
 	{"statestore", 20},
 
 	// Leaves.
+	{"internal/onstart", 13},
 	{"internal/gocall", 12},
 	{"internal/bind", 11},
 	{"internal/dirstore", 11},

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/onstart"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -49,6 +50,9 @@ from the schema.`,
 			var err error
 			if o.location, err = calendar.Zone(o.zone); err != nil {
 				return term.Usagef("--zone: %w", err)
+			}
+			if err := onstart.Run(c.Context(), func(a onstart.Addition) bool { return a.CalledIn(args[0]) }); err != nil {
+				return err
 			}
 			if len(args) == 2 {
 				return o.file(c.Context(), c.OutOrStdout(), args[0], args[1])

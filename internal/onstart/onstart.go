@@ -1,0 +1,93 @@
+// Package onstart holds the functions of millrace.OnStart, and calls those of the additions that a run uses.
+package onstart
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"sync"
+
+	"github.com/millrace/millrace/internal/gocall"
+)
+
+// Function is the kind of the additions that expressions call, aggregates included. The kind of a verb is that of its node.
+const Function = "function"
+
+// Hook is a function that a process calls until it has succeeded once. Several additions can share it.
+type Hook struct {
+	start func(context.Context) error
+
+	turn chan struct{} // holds a value during a call, and guards done
+	done bool
+}
+
+// Addition is something that a program has registered with hooks.
+type Addition struct {
+	Kind, Name string
+
+	hooks []*Hook
+	call  *regexp.Regexp
+}
+
+var registered struct {
+	sync.Mutex
+	all []Addition
+}
+
+// New returns the hook of a function.
+func New(start func(context.Context) error) *Hook {
+	return &Hook{start: start, turn: make(chan struct{}, 1)}
+}
+
+// Register notes the hooks of an addition.
+func Register(kind, name string, hooks []*Hook) {
+	if len(hooks) == 0 {
+		return
+	}
+	registered.Lock()
+	defer registered.Unlock()
+	registered.all = append(registered.all, Addition{kind, name, hooks, regexp.MustCompile(`(?i)(^|[^\pL\pN_])` + regexp.QuoteMeta(name) + `"?\s*\(`)})
+}
+
+// CalledIn reports whether a is a function whose name precedes a parenthesis in text. That covers expressions, SQL
+// and templates. A string that only looks like a call counts too, and costs a needless start.
+func (a Addition) CalledIn(text string) bool { return a.Kind == Function && a.call.MatchString(text) }
+
+// Run calls the hooks of the additions that are used, in the order of registration, up to the first error.
+func Run(ctx context.Context, used func(Addition) bool) error {
+	registered.Lock()
+	all := slices.Clone(registered.all)
+	registered.Unlock()
+	for _, a := range all {
+		if !used(a) {
+			continue
+		}
+		for _, h := range a.hooks {
+			if err := h.run(ctx); err != nil {
+				return fmt.Errorf("start %s %s: %w", a.Kind, a.Name, err)
+			}
+		}
+	}
+	return nil
+}
+
+func (h *Hook) run(ctx context.Context) (err error) {
+	select {
+	case h.turn <- struct{}{}:
+		defer func() { <-h.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if h.done {
+		return nil
+	}
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = gocall.Recovered(cause)
+		}
+	}()
+	err = h.start(ctx)
+	h.done = err == nil
+	return err
+}
