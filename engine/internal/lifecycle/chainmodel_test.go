@@ -70,14 +70,18 @@ type chainPort struct {
 	watermark int64 // that it reaches without more input
 	due       []row // the rows that it has given by then
 
-	waited   int64 // the highest out_of_order since an operator has set late rows aside
+	waited   int64 // for how much disorder, since an operator has set late rows aside
+	setting  int64 // the least out_of_order of its file's sources, or 0 behind such an operator
 	decided  bool  // an operator of its file has set late rows aside
 	computed bool  // an expression of its file gives the column at
 }
 
 // and adds an input of an operator to its others, apart from the rows.
 func (p chainPort) and(o chainPort) chainPort {
-	return chainPort{watermark: min(p.watermark, o.watermark), waited: min(p.waited, o.waited), decided: p.decided && o.decided, computed: p.computed || o.computed}
+	return chainPort{
+		watermark: min(p.watermark, o.watermark), waited: min(p.waited, o.waited), setting: min(p.setting, o.setting),
+		decided: p.decided && o.decided, computed: p.computed || o.computed,
+	}
 }
 
 // model evaluates the uncut pipeline. The readers of a compacted topic do not get the rows that are unread there.
@@ -90,7 +94,7 @@ func (c chain) model(input []record, partitions map[string]int, unread map[strin
 	}
 	for _, n := range c.nodes {
 		var all, due []relation
-		inputs := chainPort{watermark: 1 << 62, waited: 1 << 62, decided: true}
+		inputs := chainPort{watermark: 1 << 62, waited: 1 << 62, setting: 1 << 62, decided: true}
 		for _, names := range n.inputs {
 			var merged, mergedDue []relation
 			for _, name := range names {
@@ -112,7 +116,7 @@ func (c chain) model(input []record, partitions map[string]int, unread map[strin
 
 // read is the model of an input. No row of it is late.
 func (t chainTopic) read(records []record, partitions int) chainPort {
-	p := chainPort{relation: relation{columns: chainColumns}, waited: t.outOfOrder}
+	p := chainPort{relation: relation{columns: chainColumns}, waited: t.outOfOrder, setting: t.outOfOrder}
 	newest := slices.Repeat([]int64{never}, max(1, partitions))
 	for _, r := range records {
 		p.rows = append(p.rows, row{values: r.values, time: r.time})
@@ -137,10 +141,13 @@ func (p chainPort) fetched(outOfOrder int64, unread bag) chainPort {
 	case p.table:
 	case p.computed: // the reader cannot tell that the watermark holds for the column
 		p.watermark = min(p.watermark-outOfOrder, slices.MaxFunc(p.due, byTime).time-longestOutOfOrder)
-	case !p.decided && outOfOrder > p.waited: // it accepts more disorder than its writer
-		p.watermark -= outOfOrder - p.waited
+		p.waited = max(p.waited, outOfOrder)
+	case !p.decided: // it can accept more disorder than its writer
+		excess := max(0, outOfOrder-max(p.waited, p.setting))
+		p.watermark -= excess
+		p.waited += excess
 	}
-	p.waited = max(p.waited, outOfOrder)
+	p.setting = outOfOrder
 	p.decided, p.computed = false, false
 	return p
 }
@@ -174,7 +181,8 @@ func outputOf(v verb, all, due []relation, inputs chainPort) chainPort {
 		if out.watermark != never {
 			out.watermark += s.shift - s.lag
 		}
-		out.decided, out.waited = true, 0
+		out.decided = true
+		out.waited, out.setting = 0, 0
 		out.due = where(out.relation, func(r row) bool { return r.time < out.watermark }).rows
 	}
 	return out
