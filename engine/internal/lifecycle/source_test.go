@@ -99,7 +99,7 @@ func (s source) yaml(p pipeline) (source, operator string) {
 	case s.isReferenceFile():
 		keys += ", schema: {g: string|null, v: int64|null, at: timestamp, k: string}, table: {key: k}"
 	case s.dated:
-		keys += ", schema: {g: string|null, v: int64|null, at: timestamp}, record: {k: key}, table: {key: k}, " + eventTime
+		keys += ", schema: {g: string|null, v: int64|null, at: timestamp}, record: {k: key}, table: {key: k}, " + strings.Replace(eventTime, ", idle: never", "", 1) // it gets no lastRows
 	case s.table:
 		keys += fmt.Sprintf(", schema: {g: string|null, v: int64|null, at: timestamp}, record: {k: key}, table: {key: k, history: %t}", s.history)
 	default:
