@@ -34,7 +34,7 @@ func Open(yaml string, opts ...OpenOption) (*Pipeline, error) {
 
 // Run runs the pipeline until ctx ends, Close is called or all sources have ended, which an `app` source never does. It then
 // commits, gives the rows on their way a few seconds to arrive, and returns nil. Windows that are open stay so, for the next
-// run on the same data. Any other end is an error. A Pipeline runs once.
+// run on the same data. Any other end is an error, as is a stop behind a callback that does not return. A Pipeline runs once.
 func (p *Pipeline) Run(ctx context.Context) error { return p.worker.Run(ctx) }
 
 // Close stops Run, waits for it, and releases the data directory. It may be called twice, but not by a subscriber.

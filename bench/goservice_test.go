@@ -14,3 +14,11 @@ func TestGoService(t *testing.T) {
 		t.Errorf("got the figures %v, want 5", rep.Figures)
 	}
 }
+
+func TestGoSlow(t *testing.T) {
+	testseed.Long(t)
+	t.Parallel()
+	if rep := runAll(t, []scenario{slowScenario}); len(rep.Figures) != 12 {
+		t.Errorf("got the figures %v, want 12", rep.Figures)
+	}
+}

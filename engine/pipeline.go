@@ -106,6 +106,8 @@ type Pipeline struct {
 	reporter *statuslog.Reporter // of the latest run; only its goroutines use it
 
 	cutGrace, leaveTimeout time.Duration
+
+	abandoned <-chan error // receives once a worker that Run has left behind has ended; see runUnlessStuck
 }
 
 // Open opens a pipeline's sources and its sinks outside the log. The caller must Close it.
@@ -241,6 +243,7 @@ const stopTimeout = 30 * time.Second
 // other end is an error, with nothing of the open epoch visible.
 //
 // When ctx is done Run lets the pipeline read its intakes, and then finishes the epoch for at most stopTimeout.
+// If a program's code is stuck by then, Run returns an error that names it.
 //
 // It reports the run in the topic NAME.pipeline-status, and does not return for a Pause or a Hold.
 func (p *Pipeline) Run(ctx context.Context) error {
@@ -253,6 +256,14 @@ func (p *Pipeline) Run(ctx context.Context) error {
 		p.reporter.Finish(false)
 		return err
 	}
+	err := p.runUnlessStuck(ctx, func() error { return p.runMemberships(ctx) })
+	p.shard.Progress.Returned(err)
+	p.reporter.Finish(replaced(err))
+	return err
+}
+
+// runMemberships runs the worker, and again after each hold.
+func (p *Pipeline) runMemberships(ctx context.Context) error {
 	ctx, finishIntakes := p.intakes.Start(ctx)
 	policy := *p.options.State
 	for {
@@ -269,8 +280,6 @@ func (p *Pipeline) Run(ctx context.Context) error {
 		if s := p.shard; err == nil && s.Plan.Temporary && len(s.Plan.TableSinks()) > 0 && !s.Progress.Ended.Load() {
 			s.Logger.Warn("stopped early, so the sinks lack rows of their tables: without --data, tables are written only at the end of the input")
 		}
-		p.shard.Progress.Returned(err)
-		p.reporter.Finish(replaced(err))
 		return err
 	}
 }
@@ -281,6 +290,7 @@ func (p *Pipeline) runMembership(ctx context.Context, policy StatePolicy, finish
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	s, w := p.shard, p.newMembership(inner, &policy)
+	w.giveUp = cancel
 	p.membership.Store(w)
 	over := w.leaveWhenAsked(ctx, cancel)
 	stopMeasuring := s.Progress.MeasureLag(inner)
@@ -303,7 +313,7 @@ func (p *Pipeline) runMembership(ctx context.Context, policy StatePolicy, finish
 	if failed := finishIntakes(); failed != nil {
 		err = errors.Join(failed, err)
 	}
-	if !replaced(err) {
+	if !replaced(err) && !w.abandoned.Load() {
 		p.reporter.Leaving(s.Progress.Outcome(err))
 	}
 	return false, w.release(err)
@@ -327,5 +337,14 @@ func (p *Pipeline) Status() Status { return p.shard.Progress.Status() }
 // Monitor returns the pipeline's Monitor.
 func (p *Pipeline) Monitor() *Monitor { return p.shard.Progress.Monitor }
 
-// Close closes the sources and sinks. Run must have returned.
-func (p *Pipeline) Close() error { return p.shard.Close() }
+// Close closes the sources and sinks. Run must have returned. After stuck code they close only when that returns.
+func (p *Pipeline) Close() error {
+	if p.abandoned == nil {
+		return p.shard.Close()
+	}
+	go func() {
+		<-p.abandoned
+		_ = p.shard.Close() // Run has reported the failure
+	}()
+	return nil
+}

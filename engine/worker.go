@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/membership"
@@ -25,7 +26,9 @@ type groupMembership struct {
 	first  *runner
 	policy *StatePolicy
 
-	ctx        context.Context // ends when the shards that are stopping must give up
+	ctx        context.Context    // ends when the shards that are stopping must give up
+	giveUp     context.CancelFunc // ends ctx
+	abandoned  atomic.Bool        // Run has returned without it
 	background sync.WaitGroup
 	fenced     error // set by release if another process has taken the worker's name
 
@@ -332,7 +335,7 @@ const defaultLeaveTimeout = 2 * time.Second
 func (w *groupMembership) release(outcome error) error {
 	owned := w.shard.Owned()
 	err := w.shard.Resign(w.ctx)
-	if m := w.group.member; m != nil && !replaced(outcome) { // the name is now its successor's
+	if m := w.group.member; m != nil && !replaced(outcome) && !w.abandoned.Load() { // the name is now its successor's
 		ctx, cancel := context.WithTimeout(context.Background(), w.leaveTimeout)
 		defer cancel()
 		if err := m.Leave(ctx); replaced(err) {

@@ -9,6 +9,7 @@ import (
 var (
 	_ connectors.FindingReader  = (*reader)(nil)
 	_ connectors.OriginalReader = (*reader)(nil)
+	_ connector.PacedReader     = (*reader)(nil)
 	_ connector.PausingReader   = (*reader)(nil)
 
 	_ connector.PausingReader = (*replayReader)(nil)

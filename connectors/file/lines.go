@@ -10,9 +10,9 @@ import (
 // tryLines decodes lines for as long as each is a row, and reports whether the batch is full.
 func (r *reader) tryLines() (full bool) {
 	first, unread := len(r.rows.Lines), r.buf[r.took:]
-	n, lines := r.rows.DecodeLines(unread, r.at.line+1, r.maxRows)
+	n, lines := r.rows.DecodeLines(unread, r.at.line+1, r.readRows())
 	r.takeLines(n, lines)
-	full = r.rows.Found() >= r.maxRows
+	full = r.rows.Found() >= r.readRows()
 	p := passage{first: first, end: len(r.rows.Lines), text: unread[:n], lines: true}
 	if full {
 		r.originals.borrow(p)

@@ -16,6 +16,9 @@ func (r *reader) startQueue() {
 // takeQueued consumes a batch that was decoded ahead, or returns nil. Its text counts as read only now, so a
 // position's identity does not cover the whole queue.
 func (r *reader) takeQueued() *columnar.Batch {
+	if r.readRows() < r.maxRows { // its batches are too large
+		r.queue.Stop()
+	}
 	unread := r.buf[r.took:]
 	rows := r.queue.Next(r.at.offset, unread)
 	if rows == nil {

@@ -30,6 +30,7 @@ type reader struct {
 	originals  originals
 	bookmarks  bookmarks
 	maxRows    int  // of a Read
+	pacedRows  int  // see LimitRows; 0 for none
 	finding    bool // it belongs to a finder, and claims no file
 
 	headRead bool      // the header has been read
@@ -218,6 +219,11 @@ func (r *reader) claim() {
 	}
 }
 
+// LimitRows implements connector.PacedReader.
+func (r *reader) LimitRows(rows int) { r.pacedRows = min(rows, r.maxRows) }
+
+func (r *reader) readRows() int { return cmp.Or(r.pacedRows, r.maxRows) }
+
 // Read implements connectors.Reader.
 func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	r.pos.Offset = r.pos.Offset[:0]
@@ -226,7 +232,7 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	if b := r.takeQueued(); b != nil {
 		return r.report(b, r.history.prepend(r.position())), nil
 	}
-	for r.rows.Found() < r.maxRows && !r.originals.full() {
+	for r.rows.Found() < r.readRows() && !r.originals.full() {
 		if r.rows.SingleLine && r.tryLines() {
 			break
 		}

@@ -114,7 +114,7 @@ func (r *reader) CanPause() bool {
 		_, plain := r.in.content.(*os.File)
 		return plain
 	case found > 0: // it has not looked for a successor
-		return found < r.maxRows && !r.originals.full() && r.reads(r.path)
+		return found < r.readRows() && !r.originals.full() && r.reads(r.path)
 	}
 	return r.last || !r.replaced // a new reader would begin the rotation's grace again
 }

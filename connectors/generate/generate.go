@@ -5,6 +5,7 @@
 package generate
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"encoding/binary"
@@ -182,11 +183,17 @@ type reader struct {
 
 	began time.Time
 	first int64
+	limit int // see LimitRows; 0 for none
 }
+
+var _ connector.PacedReader = (*reader)(nil)
+
+// LimitRows implements connector.PacedReader.
+func (r *reader) LimitRows(rows int) { r.limit = min(rows, batchRows) }
 
 // Read implements connectors.Reader.
 func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
-	left := min(int64(r.env.BatchRows(batchRows, int(r.splits))), r.end-r.row)
+	left := min(int64(r.env.BatchRows(cmp.Or(r.limit, batchRows), int(r.splits))), r.end-r.row)
 	if left <= 0 {
 		return nil, io.EOF
 	}

@@ -22,6 +22,7 @@ var (
 	_ connector.RedecodingSource = (*intakeSource)(nil)
 
 	_ connector.ForwardingReader = (*reader)(nil)
+	_ connector.PacedReader      = (*reader)(nil)
 	_ connector.WatermarkReader  = (*reader)(nil)
 
 	_ connector.ForwardingReader = (*redecoder)(nil)

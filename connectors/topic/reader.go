@@ -44,6 +44,7 @@ type reader struct {
 	outdated    []connector.Outdated // the records to leave out
 	// batchRows is the maximum number of rows per Read.
 	batchRows   int
+	usualRows   int   // batchRows without LimitRows
 	until       int64 // end offset; math.MaxInt64 if unbounded
 	stopAfterMs int64 // see Range.StopAfter
 	finished    bool  // see finish
@@ -83,6 +84,9 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	}
 	return r.result(), nil
 }
+
+// LimitRows implements connector.PacedReader.
+func (r *reader) LimitRows(rows int) { r.batchRows = min(rows, r.usualRows) }
 
 // reset begins the next result.
 func (r *reader) reset() {

@@ -142,6 +142,7 @@ func (s *source) newReader(ctx context.Context, split connectors.Split) (*reader
 		return nil, err
 	}
 	r := &reader{table: s.table, undeletable: s.undeletable, intake: s.intake, parts: newParts(s.parts, tp), decoder: d, keys: keys, batchRows: s.readRows(), stopAfterMs: math.MaxInt64}
+	r.usualRows = r.batchRows
 	r.outdated = s.skipping.records()
 	r.changes, _ = d.(codec.ChangeDecoder)
 	r.messages, _ = d.(codec.MessageDecoder)

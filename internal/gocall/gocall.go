@@ -22,6 +22,7 @@ type Frame struct {
 	Args   []unsafe.Pointer // each points to a value of its parameter's type
 	Result unsafe.Pointer
 
+	calls Counter
 	call  func(*Frame) error
 	fn    unsafe.Pointer // points to the function value
 	fails bool           // the function also returns an error
@@ -53,6 +54,7 @@ func NewFrame(fn reflect.Value) *Frame {
 
 // Call calls the function with Args and sets Result. A panic becomes the error.
 func (f *Frame) Call() (err error) {
+	f.calls.Count()
 	defer func() {
 		if r := recover(); r != nil {
 			err = Recovered(r)

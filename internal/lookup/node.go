@@ -30,8 +30,9 @@ type node struct {
 	concurrency                 int
 	timeout, retryFor, cacheFor time.Duration
 
-	health health
-	stuck  atomic.Int64 // attempts that have ignored the end of their context
+	health  health
+	stuck   atomic.Int64 // attempts that have ignored the end of their context
+	stuckIn atomic.Value // the program's stack lines of the first such attempt
 
 	mu      sync.Mutex
 	cache   cache

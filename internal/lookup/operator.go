@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/gocall"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -40,6 +41,7 @@ type operator struct {
 	env          operators.CallEnv
 	logger       *slog.Logger
 	hits, misses *operators.Counter
+	calls        gocall.Counter
 
 	evals   []*expr.Eval
 	args    columnar.Batch
@@ -181,6 +183,7 @@ func (o *operator) takeNext() error {
 	row, c := o.queue[o.taken].row, o.queue[o.taken].call
 	o.queue[o.taken].call = nil // a batch's answers need not fit in memory together
 	o.taken++
+	o.calls.Count()
 	if _, running := o.awaited[c]; running {
 		delete(o.awaited, c)
 		select {

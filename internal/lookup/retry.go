@@ -100,7 +100,7 @@ type outcome struct {
 // attempt calls do on a goroutine of its own, so that a function which ignores its context cannot hold up the pipeline.
 func (s *session) attempt(do Call) (Answer, error) {
 	if n := s.stuck.Load(); n >= int64(s.concurrency) {
-		return nil, fmt.Errorf("%d earlier calls have not returned, although their context has ended", n)
+		return nil, fmt.Errorf("%d earlier calls have not returned, although their context has ended%s", n, s.whereStuck())
 	}
 	s.attempts.Add(1)
 	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
@@ -109,16 +109,26 @@ func (s *session) attempt(do Call) (Answer, error) {
 	go guarded(ctx, do, done)
 	o, returned := receive(ctx, done)
 	if !returned {
-		s.stuck.Add(1)
+		if s.stuck.Add(1) == 1 {
+			s.stuckIn.Store(gocall.ChildStack())
+		}
 		go func() {
 			<-done
 			s.stuck.Add(-1)
 		}()
 	}
 	if ctx.Err() != nil && (!returned || o.err != nil) { // the function may have marked the context's error as permanent
-		return nil, fmt.Errorf("no answer within %v; raise `timeout` if the service needs longer", s.timeout)
+		return nil, fmt.Errorf("no answer within %v; raise `timeout` if the service needs longer%s", s.timeout, s.whereStuck())
 	}
 	return o.answer, o.err
+}
+
+// whereStuck returns the end of an error's text, if a program's function has ignored the end of its context.
+func (s *session) whereStuck() string {
+	if stack, _ := s.stuckIn.Load().(string); stack != "" && s.stuck.Load() > 0 {
+		return "; a call has not returned, and is in " + stack
+	}
+	return ""
 }
 
 func guarded(ctx context.Context, do Call, done chan<- outcome) {

@@ -22,7 +22,7 @@ type Hook struct {
 	done bool
 }
 
-// Addition is something that a program has registered with hooks.
+// Addition is something that a program has registered, with its hooks.
 type Addition struct {
 	Kind, Name string
 
@@ -40,11 +40,8 @@ func New(start func(context.Context) error) *Hook {
 	return &Hook{start: start, turn: make(chan struct{}, 1)}
 }
 
-// Register notes the hooks of an addition.
+// Register notes an addition and its hooks, if it has any.
 func Register(kind, name string, hooks []*Hook) {
-	if len(hooks) == 0 {
-		return
-	}
 	registered.Lock()
 	defer registered.Unlock()
 	registered.all = append(registered.all, Addition{kind, name, hooks, regexp.MustCompile(`(?i)(^|[^\pL\pN_])` + regexp.QuoteMeta(name) + `"?\s*\(`)})
@@ -54,13 +51,20 @@ func Register(kind, name string, hooks []*Hook) {
 // and templates. A string that only looks like a call counts too, and costs a needless start.
 func (a Addition) CalledIn(text string) bool { return a.Kind == Function && a.call.MatchString(text) }
 
+// Any reports whether any addition is used.
+func Any(used func(Addition) bool) bool {
+	registered.Lock()
+	defer registered.Unlock()
+	return slices.ContainsFunc(registered.all, used)
+}
+
 // Run calls the hooks of the additions that are used, in the order of registration, up to the first error.
 func Run(ctx context.Context, used func(Addition) bool) error {
 	registered.Lock()
 	all := slices.Clone(registered.all)
 	registered.Unlock()
 	for _, a := range all {
-		if !used(a) {
+		if len(a.hooks) == 0 || !used(a) {
 			continue
 		}
 		for _, h := range a.hooks {

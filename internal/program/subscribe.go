@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/gocall"
 )
 
 // outlet is an app sink.
@@ -49,11 +50,13 @@ func (s *subscriber[T]) Deliver(ctx context.Context, d connectors.Delivery, rowE
 			return err
 		}
 	}
+	var calls gocall.Counter // each delivery has its own watch
 	for ; len(s.waiting) > 0; s.waiting = s.waiting[1:] {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		c := s.waiting[0]
+		calls.Count()
 		err := call(func() error { return s.handle(ctx, c) })
 		if mendable(ctx, err) {
 			s.attempt.forget(c.at)

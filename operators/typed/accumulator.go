@@ -30,6 +30,7 @@ type accumulator[In, Acc, Out any] struct {
 	*aggregate[In, Acc, Out]
 	at     aggfunc.Location
 	reader *bind.Reader[In]
+	calls  gocall.Counter
 	nulls  []nullableArg // of the current batch
 	all    bool          // every argument is among nulls
 
@@ -201,6 +202,7 @@ func (a *accumulator[In, Acc, Out]) addUntilFailure(p *aggfunc.Input, rows []int
 		if err := a.reader.Read(int(rows[j]), &a.row); err != nil {
 			return j, fmt.Errorf("%s: %w", a.name, err)
 		}
+		a.calls.Count()
 		update(acc, a.row)
 	}
 	return j, nil
@@ -243,6 +245,7 @@ func (a *accumulator[In, Acc, Out]) mergeGroup(into *statestore.Table, d statest
 
 func (a *accumulator[In, Acc, Out]) merge(acc, other *Acc) (err error) {
 	defer a.recovered("Merge", &err)
+	a.calls.Count()
 	a.Agg.Merge(acc, *other)
 	return nil
 }
@@ -269,6 +272,7 @@ func (a *accumulator[In, Acc, Out]) emit(t *statestore.Table, s statestore.Slot)
 		return err
 	}
 	defer a.recovered("Result", &err)
+	a.calls.Count()
 	a.result = a.Result(*acc)
 	if err := a.out.AppendTo(a.column[:], &a.result); err != nil {
 		return fmt.Errorf("the result of %s: %w", a.name, err)

@@ -44,12 +44,12 @@ func (s *source) openContainer(f codec.File, schema *columnar.Schema, want []str
 	return container{r, s.env.BatchRows(batchRows, 1), newRawRows(s.format, f)}, err
 }
 
-func (c container) read(until int64, fail func(int64, []byte, error)) (*columnar.Batch, error) {
+func (c container) read(until int64, most int, fail func(int64, []byte, error)) (*columnar.Batch, error) {
 	if c.Row() >= until {
 		return nil, io.EOF
 	}
 	size := 0
-	b, err := c.Read(int(min(int64(c.maxRows), until-c.Row())), func(row int64, err error) {
+	b, err := c.Read(int(min(int64(min(c.maxRows, most)), until-c.Row())), func(row int64, err error) {
 		raw := c.raws.get(row + 1)
 		if size += len(raw); size > allRawBytes {
 			raw = raw[:min(len(raw), briefRawBytes)]

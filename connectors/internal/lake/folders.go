@@ -171,6 +171,6 @@ func (s *source) textHas(f codec.File, c columnar.Column) bool {
 	if err != nil {
 		return false
 	}
-	b, err := t.read(toTheEnd, func(int64, []byte, error) {})
+	b, err := t.read(toTheEnd, batchRows, func(int64, []byte, error) {})
 	return err == nil && b.Rows > 0
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -59,8 +60,8 @@ func (p Parts) Columns(lines []int64) []arrow.Array {
 
 // rows decodes one object.
 type rows interface {
-	// read returns rows before the offset until, with their numbers from 1 in Pos.Offset, or io.EOF.
-	read(until int64, fail func(number int64, raw []byte, err error)) (*columnar.Batch, error)
+	// read returns at most that many rows before the offset until, with their numbers from 1 in Pos.Offset, or io.EOF.
+	read(until int64, most int, fail func(number int64, raw []byte, err error)) (*columnar.Batch, error)
 	at() progress
 	// count returns the highest number that a row so far can have.
 	count() int64
@@ -71,7 +72,8 @@ type rows interface {
 // objectReader reads the objects that it is given for a split, and keeps the position.
 type objectReader struct {
 	*source
-	at position
+	at    position
+	limit int // see LimitRows
 
 	// The open object:
 	rows    rows // nil if there is none
@@ -90,8 +92,13 @@ type objectReader struct {
 }
 
 func newObjectReader(s *source, split connectors.Split, at position) objectReader {
-	return objectReader{source: s, at: at, pos: columnar.Positions{Source: s.in.Name, Split: split.ID, Partition: split.Partition}}
+	return objectReader{source: s, at: at, limit: batchRows, pos: columnar.Positions{Source: s.in.Name, Split: split.ID, Partition: split.Partition}}
 }
+
+var _ connector.PacedReader = (*objectReader)(nil)
+
+// LimitRows implements connector.PacedReader.
+func (r *objectReader) LimitRows(rows int) { r.limit = rows }
 
 // read returns the next rows of an object, or io.EOF. It continues at the position, which must be in that
 // object or between two. The result has no Next.
@@ -129,7 +136,7 @@ func (r *objectReader) decode(ctx context.Context, o Object, name string, until 
 		}
 	}
 	errs := r.result.Errors[:0]
-	b, err := r.rows.read(until, func(number int64, raw []byte, err error) {
+	b, err := r.rows.read(until, r.limit, func(number int64, raw []byte, err error) {
 		errs = append(errs, connectors.DecodeError{Offset: r.at.first + number, Raw: raw, Err: fmt.Errorf("%s:%d: %w", name, number, err)})
 	})
 	if r.content.err != nil || err != nil { // also if only an error row's values could not be fetched

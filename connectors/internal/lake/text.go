@@ -36,8 +36,9 @@ type text struct {
 	queue    readahead.Queue // may hold text beyond unread
 
 	progress
-	maxRows int // of a read
-	pos     columnar.Positions
+	maxRows   int // of a read
+	usualRows int // maxRows, unless a read asks for fewer
+	pos       columnar.Positions
 }
 
 func (s *source) openText(f codec.File, schema *columnar.Schema, want []string, from progress) (rows, error) {
@@ -46,6 +47,7 @@ func (s *source) openText(f codec.File, schema *columnar.Schema, want []string, 
 		return nil, err
 	}
 	t := &text{rows: textrows.Cutter{MaxLine: s.maxLine}, maxRows: s.env.BatchRows(batchRows, 1)}
+	t.usualRows = t.maxRows
 	t.rows.Use(decoder)
 	raw := bufio.NewReaderSize(io.NewSectionReader(f, 0, f.Size), int(max(min(f.Size, requestBytes), textform.LineSearch)))
 	form, err := t.detect(raw, s)
@@ -159,10 +161,11 @@ func (t *text) discard(n int64) error {
 	return nil
 }
 
-func (t *text) read(until int64, fail func(int64, []byte, error)) (*columnar.Batch, error) {
+func (t *text) read(until int64, most int, fail func(int64, []byte, error)) (*columnar.Batch, error) {
 	t.pos.Offset = t.pos.Offset[:0]
 	t.rows.Reset()
-	if until != toTheEnd {
+	t.maxRows = min(most, t.usualRows)
+	if until != toTheEnd || t.maxRows < t.usualRows {
 		t.queue.Stop()
 	} else if rows := t.queue.Next(t.offset, t.unread); rows != nil {
 		return t.takeQueued(rows), nil

@@ -22,6 +22,7 @@ type Transaction struct {
 	Log         Writer // nil before the first take-over; replaced only while no task runs
 	changelog   string // the topic
 	limits      epochLimits
+	codeStep    time.Duration             // how long a step may take with a program's code; 0 without any
 	deadline    atomic.Pointer[time.Time] // for the operators' step; nil if there is none
 	Rejected    *Rejections
 	uncommitted atomic.Int64 // see Written
@@ -32,7 +33,7 @@ type Transaction struct {
 // NewTransaction returns a transaction without a Log.
 func NewTransaction(p *plan.Plan, epochMax time.Duration) *Transaction {
 	limits := newEpochLimits(epochMax, cmp.Or(max(p.Graph.Options.UncommittedMaxBytes, 0), 64<<20))
-	return &Transaction{changelog: p.ChangelogTopic(), limits: limits, Rejected: newRejections(), Wakeup: wait.NewSignal()}
+	return &Transaction{changelog: p.ChangelogTopic(), limits: limits, codeStep: p.CodePacedTo(epochMax), Rejected: newRejections(), Wakeup: wait.NewSignal()}
 }
 
 // Written returns about how many bytes the epoch has written. It is 0 only if there are none.
@@ -56,7 +57,8 @@ func (t *Transaction) Shrink(written int64) { t.limits.timedOut(written) }
 
 // StartDeadline starts the time after which operators must end their step.
 func (t *Transaction) StartDeadline(epochMax time.Duration) {
-	t.deadline.Store(new(time.Now().Add(t.limits.stepTime(epochMax))))
+	step := t.limits.stepTime(epochMax)
+	t.deadline.Store(new(time.Now().Add(min(step, cmp.Or(t.codeStep, step)))))
 }
 
 // Full reports whether the epoch has reached its size.

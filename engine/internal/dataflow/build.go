@@ -42,6 +42,7 @@ type Builder struct {
 	empty    *emptyRows
 	input    *epochInput // of the open epoch
 	pace     pace
+	code     map[*stopwatch.Account]*dsl.Node // see codeAccounts
 
 	hasOutput outputFlag
 
@@ -63,15 +64,13 @@ func NewBuilder(ctx context.Context, env Env) *Builder {
 		combiners: map[plan.Hop]*exchange.Combiners{}, errorChains: map[*dsl.Node]*chain{}, watermarks: map[*dsl.Node][]*monitor.Gauge{},
 		empty:     &emptyRows{plan: cmp.Or(env.Plan.Pipeline, env.Plan), progress: env.Progress},
 		hasOutput: outputFlag{wakeup: env.Wakeup}, sinks: map[*dsl.Node][]*sinkInput{}, writers: map[*dsl.Node]*topicWriters{},
-		disorders: map[*dsl.Node]*disorder{},
+		disorders: map[*dsl.Node]*disorder{}, code: codeAccounts(env),
 	}
 }
 
 // makeStages creates the stages and their inboxes for the given splits.
 func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
-	if b.env.Peers == nil { // among shards, an epoch's time is that of the slowest
-		b.pace = newPace(b.env.PacedTo)
-	}
+	b.pace = newPace(b.env)
 	b.input = newEpochInput(b.env, b.pace.limit())
 	feeding, shared := map[*dsl.Node]int{}, &exchange.Budget{Limit: b.env.ExchangeBytes}
 	b.inboxes = shared
@@ -249,7 +248,9 @@ func (b *Builder) sender(c *chain, hop plan.Hop, g *gate) (s *exchange.Sender) {
 // measure includes a node's instance in a chain in the node's statistics.
 func (b *Builder) measure(c *chain, n *dsl.Node) *stopwatch.Timer {
 	b.watermarks[n] = append(b.watermarks[n], c.reached)
-	return c.clock.Timer(&b.env.Progress.Node(n).Time)
+	account := &b.env.Progress.Node(n).Time
+	c.hasCode = c.hasCode || b.code[account] != nil
+	return c.clock.Timer(account)
 }
 
 // port returns a port of the chain, creating it on first use.
@@ -406,7 +407,7 @@ func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Rea
 		return nil, err
 	}
 	t := &splitTask{
-		node: n, arrival: b.arrival, chain: c, gate: g, stats: b.env.Progress.Node(n),
+		node: n, siblings: 1, arrival: b.arrival, chain: c, gate: g, stats: b.env.Progress.Node(n),
 		wakeup: b.env.Wakeup, pause: b.pause, throttle: b.throttle, input: b.input, bounded: b.env.Plan.Graph.Bounded(), position: append([]byte(nil), at.Position...),
 		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime, epochFull: b.env.EpochFull,
 	}

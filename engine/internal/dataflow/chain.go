@@ -34,6 +34,7 @@ type chain struct {
 	spans     *spans.Task
 	clock     *stopwatch.Task
 	reached   *monitor.Gauge
+	hasCode   bool // one of its nodes runs code of the program
 
 	forwarding  forwarding
 	disorder    *disorder

@@ -65,6 +65,10 @@ type Env struct {
 	ExchangeBytes int64         // the memory budget of all inboxes
 	PacedTo       time.Duration // how long an epoch of a backlog should take, with its barrier; 0 for no limit
 
+	CodePacedTo time.Duration // PacedTo for a program's code, whose rows are counted
+	MayRepeat   bool          // an epoch can end with an Overrun
+	Overrun     int64         // the rows of the one that has ended the last execution, or 0
+
 	Changefeeds []dsl.Changefeed // none if the sources are replayed, or stand for others
 
 	Peers    *Peers            // nil unless the pipeline is distributed

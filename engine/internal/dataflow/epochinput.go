@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"sync/atomic"
+	"time"
 
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
@@ -15,14 +16,15 @@ import (
 // busy machine the splits read many batches before the coordinator runs. So the splits stop by themselves.
 type epochInput struct {
 	limit      int64
-	timely     int64 // see pace
+	timely     allowance // see pace
 	held       heldChanges
 	read, rows atomic.Int64
+	began      atomic.Pointer[time.Time] // when it got its first row, if its rows are paced
 }
 
 // newEpochInput divides a quarter of the memory at which the state store fails an epoch among the operators.
 // The rest is for cached state, for the spare capacity of tables, and for the last batch.
-func newEpochInput(env Env, timely int64) *epochInput {
+func newEpochInput(env Env, timely allowance) *epochInput {
 	operators := int64(len(env.Plan.Stages))
 	if operators == 0 || env.ExchangeBytes == exchange.Unbounded {
 		return &epochInput{limit: math.MaxInt64, timely: timely}
@@ -31,13 +33,19 @@ func newEpochInput(env Env, timely int64) *epochInput {
 }
 
 // next returns the input of the following epoch.
-func (e *epochInput) next(timely int64) *epochInput {
+func (e *epochInput) next(timely allowance) *epochInput {
 	return &epochInput{limit: e.limit, timely: timely, held: e.held.after(e.rows.Load())}
 }
 
+func (e *epochInput) addRows(n int) {
+	if n > 0 && e.rows.Add(int64(n)) == int64(n) && e.timely.rows != math.MaxInt64 {
+		e.began.Store(new(time.Now()))
+	}
+}
+
 func (e *epochInput) full() bool {
-	read := e.read.Load()
-	return read > min(e.limit, e.timely) || e.held.exceeded(read, e.rows.Load())
+	read, rows := e.read.Load(), e.rows.Load()
+	return read > min(e.limit, e.timely.bytes) || rows >= e.timely.rows || e.held.exceeded(read, rows)
 }
 
 // InputFull reports whether the splits have read all that the epoch has room for, and wait for its barrier.

@@ -42,6 +42,7 @@ type Execution struct {
 
 	readsNoMore  atomic.Bool // see StopReading
 	clockWarning sync.Once
+	watchdogs    sync.Map // a set of *monitor.Watchdog
 
 	open atomic.Pointer[barrierRequest] // the barrier that tasks answer
 }
@@ -49,13 +50,15 @@ type Execution struct {
 // errAborted cancels the goroutines of an execution.
 var errAborted = errors.New("the epoch was aborted")
 
+var errStillWaiting = errors.New("still waiting")
+
 // Run starts the goroutines.
 func (ex *Execution) Run() {
 	for _, l := range ex.loops {
-		ex.start(l.run)
+		ex.start(ex.watched(l.run, ex.chainsOf(l)...))
 	}
 	for _, t := range ex.tasks {
-		ex.start(t.run)
+		ex.start(ex.watched(t.run, t.chain))
 	}
 	for _, w := range ex.build.writers {
 		ex.start(w.run)
@@ -146,6 +149,7 @@ func (ex *Execution) addSource(f *plan.Fragment, splits []Split, peers *splitPee
 	if ex.build.tasksFor(f.Head, splits) < len(splits) {
 		tasks, err := ex.build.sharedTasks(f, splits, files)
 		for _, t := range tasks {
+			t.siblings = len(tasks)
 			ex.splits = append(ex.splits, t.splitTask)
 			t.loop = &readLoop{task: t}
 			ex.loops = append(ex.loops, t.loop)
@@ -157,7 +161,7 @@ func (ex *Execution) addSource(f *plan.Fragment, splits []Split, peers *splitPee
 		if err != nil {
 			return err
 		}
-		t.file = files.join(s)
+		t.file, t.siblings = files.join(s), len(splits)
 		ex.splits = append(ex.splits, t)
 		if t.reader != nil {
 			t.loop = &readLoop{task: t}
@@ -238,7 +242,7 @@ func (ex *Execution) EndBarrier() (*Acks, error) {
 	req := ex.open.Load()
 	acks := req.acks
 	ex.Link.passBarrier(req.epoch)
-	if err := ex.await(acks.complete); err != nil {
+	if err := ex.awaitTasks(acks); err != nil {
 		return nil, err
 	}
 	ex.build.hasOutput.on.Store(false)
@@ -247,9 +251,11 @@ func (ex *Execution) EndBarrier() (*Acks, error) {
 	return acks, nil
 }
 
-// await waits for done, or for the end of the execution.
-func (ex *Execution) await(done <-chan struct{}) error {
+// await waits for done, or for the end of the execution. It returns errStillWaiting at a tick.
+func (ex *Execution) await(done <-chan struct{}, tick <-chan time.Time) error {
 	select {
+	case <-tick:
+		return errStillWaiting
 	case <-done:
 		return nil
 	case <-ex.Failed:

@@ -1,8 +1,12 @@
 package dataflow
 
 import (
+	"fmt"
 	"math"
+	"runtime"
 	"time"
+
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 const (
@@ -10,27 +14,67 @@ const (
 	assumedBytesPerSecond = 16 << 20
 	// leastPacedBytes is the input below which an epoch's time says nothing about its rows.
 	leastPacedBytes = 16 << 10
+
+	// firstRows is the input of the first epochs of a program's code, and rowGrowth the most by which one epoch raises it.
+	// Cheap code then has full batches after three steps.
+	firstRows, rowGrowth = 16, 16
+	// leastOverrunRows is the input below which repeating an epoch in parts gains nothing.
+	leastOverrunRows = firstRows * rowGrowth
 )
 
 // pace limits an epoch's input to what the tasks can work off in its time.
 //
 // A timer cannot do that. When it fires, the splits have filled the inboxes, and the operators behind a table have not
 // even begun: they get their rows at the barrier. The zero value has no limit.
+//
+// The built-in operators cost about what their bytes do. A program's code can take any time for a row, so its
+// input is counted in rows, begins small, and also sizes the batches.
 type pace struct {
 	target time.Duration
 	bytes  float64
+
+	codeTarget  time.Duration // 0 without a program's code
+	rows, least float64
+	recent      []epochCost // the last epochs with input, as many as a row takes to pass all operators
+	suspect     int64       // the rows of an Overrun that have yet to be read again
+	suspectPart float64     // how many of those an epoch may read
 }
 
-func newPace(target time.Duration) pace {
-	return pace{target: target, bytes: max(assumedBytesPerSecond*target.Seconds(), leastPacedBytes)}
+// epochCost is an epoch's input, and the time from its first row to the end of its barrier.
+type epochCost struct {
+	rows int64
+	took time.Duration
 }
 
-// limit returns the bytes that the next epoch may read.
-func (p *pace) limit() int64 {
-	if p.target == 0 {
-		return math.MaxInt64
+// allowance is what an epoch may read.
+type allowance struct{ bytes, rows int64 }
+
+func newPace(env Env) pace {
+	p := pace{codeTarget: env.CodePacedTo, least: float64(runtime.GOMAXPROCS(0)), recent: make([]epochCost, 1), suspect: env.Overrun}
+	if env.Peers == nil { // among shards, an epoch's time says little about this shard's bytes
+		p.target, p.bytes = env.PacedTo, max(assumedBytesPerSecond*env.PacedTo.Seconds(), leastPacedBytes)
+	} else { // each hop takes an epoch, and this shard waits for another's in the next
+		p.recent = make([]epochCost, len(env.Plan.Stages)+2)
 	}
-	return int64(p.bytes)
+	for _, n := range env.Plan.Graph.Nodes {
+		if n.Op != nil { // fewer rows would take no less time
+			p.least = max(p.least, float64(n.Op.Calls))
+		}
+	}
+	p.rows, p.suspectPart = max(firstRows, p.least), float64(env.Overrun/rowGrowth)
+	return p
+}
+
+// limit returns what the next epoch may read.
+func (p *pace) limit() allowance {
+	a := allowance{math.MaxInt64, math.MaxInt64}
+	if p.target > 0 {
+		a.bytes = int64(p.bytes)
+	}
+	if p.codeTarget > 0 {
+		a.rows = int64(p.rows)
+	}
+	return a
 }
 
 // observe learns from an epoch that has read that many bytes under that limit. One that was on time with less
@@ -44,7 +88,69 @@ func (p *pace) observe(read, limit int64, took time.Duration) {
 	p.bytes = max(float64(read)*growth, leastPacedBytes)
 }
 
+// observeRows learns from an epoch with input. Any of the recent epochs may have caused the longest time among them.
+// So the limit rises by the smallest input, and falls by the largest.
+func (p *pace) observeRows(e epochCost) {
+	copy(p.recent, p.recent[1:])
+	p.recent[len(p.recent)-1] = e
+	fewest, most := e.rows, e.rows
+	longest := time.Duration(1)
+	for _, r := range p.recent {
+		fewest, most = min(fewest, r.rows), max(most, r.rows)
+		longest = max(longest, r.took)
+	}
+	factor := float64(p.codeTarget) / float64(longest)
+	p.rows = min(max(p.rows, float64(fewest)*min(factor, rowGrowth)), float64(most)*factor)
+	if p.suspect -= e.rows; p.suspect > 0 {
+		p.rows = min(p.rows, p.suspectPart)
+	}
+	p.rows = max(p.rows, p.least)
+}
+
 // Pace sizes later epochs by the time that one took until its barrier had passed.
 func (ex *Execution) Pace(acks *Acks, took time.Duration) {
-	ex.build.pace.observe(acks.input.read.Load(), acks.input.timely, took)
+	p, input := &ex.build.pace, acks.input
+	p.observe(input.read.Load(), input.timely.bytes, took)
+	if began := input.began.Load(); began != nil { // the splits begin during the epoch before
+		p.observeRows(epochCost{input.rows.Load(), time.Since(*began)})
+	}
+}
+
+// limitBatch keeps the split's next batch within its share of the epoch, which cannot end within a batch.
+func (s *splitTask) limitBatch() {
+	rows := s.input.timely.rows
+	if rows == math.MaxInt64 {
+		return
+	}
+	if r, ok := s.reader.(connector.PacedReader); ok {
+		r.LimitRows(int(min(rows/int64(s.siblings)+1, math.MaxInt32)))
+	}
+}
+
+// Overrun ends an execution whose code has turned slow after the epoch had read its rows. To repeat them in
+// smaller epochs loses a few seconds of work, whereas this epoch could outlast its transaction.
+type Overrun struct{ Rows int64 }
+
+func (o *Overrun) Error() string {
+	return fmt.Sprintf("the program's code has become too slow for an epoch of %d rows", o.Rows)
+}
+
+// awaitTasks waits for the reports of a barrier, and fails the execution if its calls show an Overrun.
+func (ex *Execution) awaitTasks(acks *Acks) error {
+	env, input := &ex.build.env, acks.input
+	if env.CodePacedTo == 0 || !env.MayRepeat || input.timely.rows <= leastOverrunRows {
+		return ex.await(acks.complete, nil)
+	}
+	tick := time.NewTicker(env.CodePacedTo)
+	defer tick.Stop()
+	for before := int64(-1); ; {
+		if err := ex.await(acks.complete, tick.C); err != errStillWaiting {
+			return err
+		}
+		calls, rows := ex.calls(), input.rows.Load()
+		if before >= 0 && calls > before && rows > max(4*(calls-before), leastOverrunRows) {
+			ex.fail(&Overrun{rows})
+		}
+		before = calls
+	}
 }

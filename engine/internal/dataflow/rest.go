@@ -33,7 +33,7 @@ type lastBarrier struct {
 // EndBarrier. If they report nothing new, it may instead announce the epoch, which then stays open for the tasks.
 func (ex *Execution) AwaitSplits() (*Acks, error) {
 	acks := ex.open.Load().acks
-	if err := ex.await(acks.splitsComplete); err != nil {
+	if err := ex.await(acks.splitsComplete, nil); err != nil {
 		return nil, err
 	}
 	ex.reportSinkWatermarks(acks)

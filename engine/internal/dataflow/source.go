@@ -39,6 +39,7 @@ type splitTask struct {
 	pause         *pause
 	throttle      *pause
 	input         *epochInput
+	siblings      int         // the tasks that read its source, itself included
 	awaits        []*lookup   // it reads nothing before their tables are loaded
 	neverWaits    bool        // for its turn: other members of its changefeed would wait with it
 	acknowledges  bool        // its source may keep rows until it hears of their commit
@@ -269,6 +270,7 @@ func (s *splitTask) heldAt() int64 {
 
 // read calls the reader and measures the result.
 func (s *splitTask) read(ctx context.Context) (*connectors.Read, error) {
+	s.limitBatch()
 	s.chain.clock.Set(stopwatch.Reading)
 	rd, err := s.reader.Read(ctx)
 	if err != nil || len(rd.Errors) == 0 && (rd.Batch == nil || rd.Batch.Rows == 0) {
@@ -288,7 +290,7 @@ func (s *splitTask) measure(rd *connectors.Read) {
 	s.stats.RecordBytes.Add(bytes)
 	s.input.read.Add(bytes)
 	if rd.Batch != nil {
-		s.input.rows.Add(int64(rd.Batch.Len()))
+		s.input.addRows(rd.Batch.Len())
 	}
 	if n := len(rd.Timestamps); n > 0 {
 		s.readUpTo = eventtime.Time(min(rd.Timestamps[n-1], time.Now().UnixMicro())) // a producer's clock may be ahead

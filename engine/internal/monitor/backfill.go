@@ -13,7 +13,7 @@ const inBackfill = "_in_replay"
 // when it has read all.
 func (p *Progress) NewBackfill(g *dsl.Graph) *Progress {
 	r := NewProgress(g, p.logger)
-	r.backfillOf = p
+	r.backfillOf, r.watchdogs = p, p.watchdogs
 	return r
 }
 

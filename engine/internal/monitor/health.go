@@ -37,7 +37,7 @@ type health struct {
 
 func (h health) Outage(err error) {
 	h.reported.Store(true)
-	h.progress.noteOutage(outageKey{h.node, false}, err)
+	h.progress.noteOutage(outageKey{node: h.node}, err)
 }
 
 // Lose implements connectors.Losses.

@@ -99,15 +99,15 @@ func TestEachOutageIsLogged(t *testing.T) {
 		err  error
 		want string
 	}{
-		{outageKey{a, false}, down, `"a source is unavailable; retrying" error="source a: down"`},
-		{outageKey{a, true}, down, ""},
-		{outageKey{out, false}, down, `"a sink is unavailable; retrying" error="sink out: down"`},
-		{outageKey{b, false}, down, `"a source is unavailable; retrying" error="source b: down"`},
-		{outageKey{b, false}, down, ""},
-		{outageKey{a, false}, nil, ""},
-		{outageKey{a, true}, nil, `"a source is available again" source=a`},
-		{outageKey{b, false}, nil, `"the sources are available again" source=b`},
-		{outageKey{out, false}, nil, `"the sinks are available again" sink=out`},
+		{outageKey{node: a}, down, `"a source is unavailable; retrying" error="source a: down"`},
+		{outageKey{node: a, meter: true}, down, ""},
+		{outageKey{node: out}, down, `"a sink is unavailable; retrying" error="sink out: down"`},
+		{outageKey{node: b}, down, `"a source is unavailable; retrying" error="source b: down"`},
+		{outageKey{node: b}, down, ""},
+		{outageKey{node: a}, nil, ""},
+		{outageKey{node: a, meter: true}, nil, `"a source is available again" source=a`},
+		{outageKey{node: b}, nil, `"the sources are available again" source=b`},
+		{outageKey{node: out}, nil, `"the sinks are available again" sink=out`},
 	} {
 		logged.Reset()
 		w.noteOutage(step.of, step.err)

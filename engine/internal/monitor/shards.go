@@ -16,6 +16,8 @@ import (
 // Each shard counts on its own, since it reports to the other workers and can move to one of them.
 // A shard's Progress stays when the shard leaves, so a worker's counters never fall.
 type worker struct {
+	watchdogs *sync.Map // a set of *Watchdog, with those of its backfills
+
 	Monitor *Monitor
 	Changed wait.Signal // the status of a shard has changed
 	// FrontChanges counts the changes of the shards' Fronts.
@@ -49,7 +51,7 @@ func (w *worker) Retire(k int) {
 	p := w.Shard(k)
 	p.DiscardResults()
 	for n := range p.meters {
-		p.Life.setOutage(outageKey{n, true}, "")
+		p.Life.setOutage(outageKey{node: n, meter: true}, "")
 	}
 	if !Final(w.Status()) {
 		p.StandBy()

@@ -24,7 +24,7 @@ const (
 	StatusRebuilding Status = "rebuilding" // reading the input again for a changed operator
 	StatusRunning    Status = "running"    // processing rows, or waiting for them
 	StatusPaused     Status = "paused"     // reading no source until the pipeline is resumed
-	StatusRetrying   Status = "retrying"   // a source or sink is unavailable, or no epoch has succeeded since a transient failure
+	StatusRetrying   Status = "retrying"   // a source or sink is unavailable, a program's code is stuck, or no epoch has succeeded since a transient failure
 	StatusEnded      Status = "ended"      // all input was read and committed
 	StatusStopped    Status = "stopped"    // the context of Run is done
 	StatusFailed     Status = "failed"     // Run returned an error
@@ -88,6 +88,7 @@ func (l *Lifecycle) Attempt(s Status) {
 type outageKey struct {
 	node  *dsl.Node
 	meter bool
+	stuck *Watchdog // set if the node is not unavailable, but its code is stuck
 }
 
 // outageOf returns why a node is unavailable, or "".
@@ -98,7 +99,7 @@ func (l *Lifecycle) outageOf(n *dsl.Node) string {
 }
 
 func (l *Lifecycle) causeOf(n *dsl.Node) string {
-	return cmp.Or(l.outages[outageKey{n, false}], l.outages[outageKey{n, true}])
+	return cmp.Or(l.outages[outageKey{node: n}], l.outages[outageKey{node: n, meter: true}])
 }
 
 // setOutage records why a node is unavailable, or with "" that it is not. It reports whether an outage
@@ -120,7 +121,7 @@ func (l *Lifecycle) setOutage(of outageKey, cause string, sharing ...*dsl.Node) 
 		l.changed.Notify()
 	}
 	for key := range l.outages {
-		anyOfKind = anyOfKind || key.node.Kind == of.node.Kind
+		anyOfKind = anyOfKind || key.node.Kind == of.node.Kind && key.stuck == nil
 	}
 	othersHave := slices.ContainsFunc(sharing, func(n *dsl.Node) bool { return n != of.node && l.causeOf(n) != "" })
 	return had != (l.causeOf(of.node) != "") && !othersHave, anyOfKind
@@ -186,7 +187,7 @@ func (p *Progress) readWith(n *dsl.Node) ([]*dsl.Node, string) {
 }
 
 // ForgetOutage stops showing what a connector has reported, without claiming that the outage is over.
-func (p *Progress) ForgetOutage(n *dsl.Node) { p.Life.setOutage(outageKey{n, false}, "") }
+func (p *Progress) ForgetOutage(n *dsl.Node) { p.Life.setOutage(outageKey{node: n}, "") }
 
 // sourceWarning is a connectors.Read.Warning and its source.
 type sourceWarning struct{ source, text string }

@@ -32,6 +32,8 @@ type box struct {
 	env        connectors.Env
 	health     connectors.Health
 	suspended  bool // see Set.Suspended
+	hasCode    bool // the sink is a program's
+	paced      bool // see pace
 	partitions []*partition
 	resumed    time.Time // when it took over a delivery that a rejected row may have stopped, or zero; see extend.go
 
@@ -50,8 +52,10 @@ type box struct {
 // openBox creates the sink of each partition. Close the result also after an error.
 func openBox(s *Set, n *dsl.Node, name string, record committed.Outbox) (*box, error) {
 	env, p := s.Env(n).WithService(dbcopy.StableName(name)), n.Sink.Outbox
-	b := &box{set: s, node: n, name: name, plan: p, limits: limits{p, n.TakesWholeTransactions()}, schema: n.Schema, health: env.Health(), outages: map[*partition]error{}}
+	b := &box{set: s, node: n, name: name, plan: p, limits: limits{OutboxPlan: p, whole: n.TakesWholeTransactions()}, schema: n.Schema, health: env.Health(), outages: map[*partition]error{}}
 	b.env, b.suspended = env, slices.Contains(s.Suspended, n)
+	b.hasCode = slices.Contains(s.Plan.Code(), n)
+	b.paced = plan.PacesDeliveries(n)
 	if p.Extendable && b.strict() && slices.ContainsFunc(record.Partitions, func(at committed.OutboxProgress) bool { return at.Done < at.To }) {
 		b.resumed = time.Now()
 	}
@@ -68,6 +72,9 @@ func openBox(s *Set, n *dsl.Node, name string, record committed.Outbox) (*box, e
 		}
 		id := client.TopicPartition{Topic: s.Plan.OutboxTopic(name), Partition: int32(i)}
 		b.partitions = append(b.partitions, &partition{box: b, id: id, sink: sink, reader: newReader(s.Client, id, record, p.MaxRows), changed: wait.NewSignal()})
+		if b.paced {
+			b.partitions[i].pace.rows.Store(pacedRecordRows)
+		}
 	}
 	b.commit(record)
 	return b, nil
@@ -114,7 +121,9 @@ func (b *box) due(hurry bool) bool {
 
 // behind reports whether more than the open deliveries could be sent.
 func (b *box) behind() bool {
-	return b.full() || slices.ContainsFunc(b.record.Partitions, func(at committed.OutboxProgress) bool { return b.limits.reached(at.Waiting) })
+	return b.full() || slices.ContainsFunc(b.partitions, func(p *partition) bool {
+		return p.limits().reached(b.record.Partitions[p.id.Partition].Waiting)
+	})
 }
 
 func (b *box) waiting() bool {

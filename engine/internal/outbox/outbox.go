@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
@@ -35,6 +36,8 @@ type Options struct {
 	Keep   time.Duration // how long delivered rows stay, at least
 	// Count adds one to a counter of a sink.
 	Count func(sink *dsl.Node, counter string)
+	// Watch is monitor.Progress.Watch.
+	Watch func(context.Context, func() monitor.Activity) *monitor.Watchdog
 }
 
 // Set holds the outboxes of a pipeline.

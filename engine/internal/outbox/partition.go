@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/internal/wait"
@@ -31,6 +32,7 @@ type partition struct {
 	id      client.TopicPartition
 	sink    connectors.OutboxSink
 	reader  *reader
+	pace    pace
 	changed wait.Signal // a record was committed
 
 	writtenRows, writtenBytes atomic.Int64 // by the open epoch
@@ -80,11 +82,11 @@ func (p *partition) run(ctx context.Context) error {
 			p.trim(ctx, at.Kept)
 		case at.Done < at.To && done == nil:
 			err = p.retry(ctx, func() error { return p.deliver(ctx, at) })
-		case p.box.limits.exceeded(at.Waiting) && (boundary == nil || boundary.from != at.To):
+		case p.limits().exceeded(at.Waiting) && (boundary == nil || boundary.from != at.To):
 			err = p.retry(ctx, func() error { return p.findBoundary(ctx, at) })
 		default:
 			p.box.set.Wakeup.Notify() // only now, so that one commit has the completion and the boundary
-			err = p.idle(ctx, now, trimAt, p.verifyAt, p.box.limits.nextLook(at, now))
+			err = p.idle(ctx, now, trimAt, p.verifyAt, p.limits().nextLook(at, now))
 		}
 		if err != nil {
 			return err
@@ -137,9 +139,15 @@ func transient(err error) bool {
 func (p *partition) deliver(ctx context.Context, at committed.OutboxProgress) error {
 	d := p.delivery(at)
 	var reported rejections
+	if p.box.hasCode { // the sink itself heeds ctx
+		watchdog := p.box.set.Watch(context.WithoutCancel(ctx), func() monitor.Activity { return monitor.Activity{Node: p.box.node} })
+		defer watchdog.Stop()
+	}
+	began := time.Now()
 	if err := p.send(ctx, at, reported.add); err != nil {
 		return err
 	}
+	p.pace.observe(at.Open.Rows, time.Since(began))
 	rejected, err := reported.rows(ctx, d, p.box.node.Schema)
 	if err != nil {
 		return err
@@ -162,7 +170,7 @@ func (p *partition) findBoundary(ctx context.Context, at committed.OutboxProgres
 			return false
 		}
 		size := c.size.Plus(committed.Tally{Rows: int64(rows), Bytes: int64(len(r.Value))})
-		if c.size.Rows > 0 && p.box.limits.exceeded(size) {
+		if c.size.Rows > 0 && p.limits().exceeded(size) {
 			c.to, c.restMs = r.Offset, r.Timestamp
 			return false
 		}
@@ -197,7 +205,7 @@ func (p *partition) due(hurry bool) bool {
 	if p.postponed() {
 		return p.box.extends()
 	}
-	return p.box.limits.advance(p.at, news{partial: p.box.holdsBack(), delivered: p.done != nil, boundary: p.boundary, trimmed: p.trimmed, target: p.target}, time.Now(), hurry) != p.at
+	return p.limits().advance(p.at, news{partial: p.box.holdsBack(), delivered: p.done != nil, boundary: p.boundary, trimmed: p.trimmed, target: p.target}, time.Now(), hurry) != p.at
 }
 
 // takeRejected adds the completed delivery, if any, to the open epoch, and returns its rejected rows.
@@ -223,7 +231,7 @@ func (p *partition) next(w committed.Writer, hurry bool) committed.OutboxProgres
 	p.extending = p.postponed() && p.box.extends()
 	n.extend = p.extending
 	now := time.Now()
-	next := p.box.limits.advance(p.at, n, now, hurry)
+	next := p.limits().advance(p.at, n, now, hurry)
 	if next.To != p.at.To {
 		next.Nonce = fmt.Sprintf("%012x", rand.Uint64()>>16)
 		next.OpenedMs = max(now.UnixMilli(), p.at.OpenedMs, connectors.UID(p.box.record.UID).Time().UnixMilli())

@@ -30,7 +30,8 @@ type boundary struct {
 // limits decides when a delivery is opened.
 type limits struct {
 	*connectors.OutboxPlan
-	whole bool // a delivery ends only with a whole epoch, however large that makes it
+	whole     bool  // a delivery ends only with a whole epoch, however large that makes it
+	pacedRows int64 // unless 0, a further limit; see pace
 }
 
 // exceeded reports whether these rows are too many for one delivery.
@@ -40,7 +41,7 @@ func (l limits) exceeded(t committed.Tally) bool {
 
 // reached reports whether these rows fill a delivery.
 func (l limits) reached(t committed.Tally) bool {
-	return l.MaxRows > 0 && t.Rows >= l.MaxRows || l.MaxBytes > 0 && t.Bytes >= l.MaxBytes
+	return l.pacedRows > 0 && t.Rows >= l.pacedRows || l.MaxRows > 0 && t.Rows >= l.MaxRows || l.MaxBytes > 0 && t.Bytes >= l.MaxBytes
 }
 
 // dueAt returns when the waiting rows are old enough.

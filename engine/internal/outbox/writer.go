@@ -58,6 +58,9 @@ func (w *writer) Write(b *columnar.Batch, out connectors.LogWriter, rowError fun
 	if limit := w.box.plan.MaxRows; limit > 0 {
 		most = int(min(limit, recordRows))
 	}
+	if w.box.paced {
+		most = min(most, pacedRecordRows)
+	}
 	for i, rows := range w.rows {
 		for some := range slices.Chunk(rows, most) {
 			if err := w.append(w.box.partitions[i], some, out, rowError); err != nil {

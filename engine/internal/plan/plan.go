@@ -35,6 +35,9 @@ type Plan struct {
 	// Pipeline is, for a backfill, the plan of the pipeline; otherwise nil.
 	Pipeline *Plan
 
+	findCode sync.Once
+	code     []*dsl.Node
+
 	findOwnTables sync.Once
 	ownTables     map[*dsl.Node]OwnTablePath // by lookup
 

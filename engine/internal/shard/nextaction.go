@@ -52,6 +52,7 @@ const (
 	backOff         action = "wait, then retry"
 	awaitRights     action = "report the missing ACLs, wait, then retry" // one may have been removed by mistake
 	readNewSplits   action = "retry with the new splits"
+	repeatInParts   action = "retry with fewer rows in each epoch"
 	rejoin          action = "take over again"
 	yield           action = "warn, and take over again" // a successor may be the cause; if not, it fails likewise
 	reviewInput     action = "take over again, to explain or skip a gap"
@@ -78,7 +79,7 @@ func nextAction(err error, s situation) action {
 		return yield // a successor moves slots and markers too
 	case s.stopping && (regrouped || newInput) && s.owned && !s.alone && !s.distributed:
 		return retry // no other worker has taken over, and none may come to deliver the rows that wait
-	case s.stopping && (regrouped || newInput || needsReview || is[*dataflow.Outage](err)):
+	case s.stopping && (regrouped || newInput || needsReview || is[*dataflow.Outage](err) || is[*dataflow.Overrun](err)):
 		return stopQuietly
 	case s.stopping && errors.Is(err, client.ErrFenced) && !s.timedOut:
 		return stopQuietly // a replaced worker has woken, which an epoch notices only when it commits
@@ -90,6 +91,8 @@ func nextAction(err error, s situation) action {
 		return rejoin
 	case !regrouped && s.leaseEnded && !s.owned && !s.alone:
 		return yield
+	case is[*dataflow.Overrun](err):
+		return repeatInParts
 	case newInput:
 		return readNewSplits
 	case is[*dataflow.RowFailure](err), is[*statestore.LayoutError](err):

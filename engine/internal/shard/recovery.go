@@ -99,6 +99,9 @@ func (s *Shard) take(ctx context.Context, next action, err error, written int64)
 		return s.backOff(ctx, s.Rights.explainDenial(ctx, err, joined))
 	case readNewSplits:
 		s.Logger.Info(err.Error() + "; reading them too")
+	case repeatInParts:
+		s.overrun = as[*dataflow.Overrun](err).Rows
+		s.Logger.Info(err.Error() + "; repeating them in smaller epochs")
 	case rejoin:
 		s.disown()
 	case yield:

@@ -110,6 +110,7 @@ type Shard struct {
 	discovery    discovery
 	budget       commit.Budget
 	pacer        *fetchpace.Pacer
+	overrun      int64 // see dataflow.Env
 	firstAttempt firstAttempt
 	endFlush     endFlush
 	finalFlush   finalFlush
@@ -142,6 +143,7 @@ func New(o Options) *Shard {
 	s.Outboxes = &outbox.Set{Options: outbox.Options{
 		Plan: o.Plan, Client: o.Client, Logger: o.Logger, Env: s.Env, Wakeup: s.txn.Wakeup, Keep: outbox.DefaultKeep,
 		Count: func(sink *dsl.Node, counter string) { o.Progress.Context(sink).Counter(counter).Add(1) },
+		Watch: o.Progress.Watch,
 	}}
 	s.State = &state.Backend{Options: state.Options{
 		FS: o.FS, Dir: o.StateDir, Parallelism: o.Parallelism, AtLeastOnce: o.AtLeastOnce, Plan: o.Plan, Log: s.Log, Last: s.Last,
@@ -267,16 +269,19 @@ func (s *Shard) Build(ctx context.Context, listed Splits) (*dataflow.Execution, 
 	if err != nil {
 		return nil, err
 	}
-	return s.build(ctx, splits, nil)
+	return s.build(ctx, splits, nil, 0)
 }
 
-func (s *Shard) build(ctx context.Context, splits map[*dsl.Node][]dataflow.Split, feeds []dsl.Changefeed) (*dataflow.Execution, error) {
+func (s *Shard) build(ctx context.Context, splits map[*dsl.Node][]dataflow.Split, feeds []dsl.Changefeed, codePacedTo time.Duration) (*dataflow.Execution, error) {
 	s.Commits.Tentative = false
 	env, err := s.env()
 	if err != nil {
 		return nil, err
 	}
 	env.Peers = s.startPeers()
+	env.CodePacedTo = codePacedTo
+	env.MayRepeat = env.Peers == nil && !s.AtLeastOnce // other shards have committed a shard's input
+	env.Overrun, s.overrun = s.overrun, 0
 	env.Redrives = s.redriver.index
 	env.Failures = s.failedRows
 	if s.Index == 0 {

@@ -36,12 +36,13 @@ type Times [Reading]time.Duration
 type Task struct {
 	mu      sync.Mutex // guards the task's Timers
 	began   time.Time
-	current *Timer // the innermost node; used only by the task's goroutine
+	current *Timer // the innermost node; only the task's goroutine changes it
 }
 
 // Timer times one node in one task. Only the task's goroutine calls its methods.
 type Timer struct {
 	task    *Task
+	account *Account
 	state   State
 	entered time.Duration // when state began, counted from Task.began
 	charged time.Duration // the end of the period that spent covers
@@ -50,7 +51,7 @@ type Timer struct {
 
 // Timer adds an idle node to a task that has not started. The first node calls the others.
 func (t *Task) Timer(a *Account) *Timer {
-	timer := &Timer{task: t}
+	timer := &Timer{task: t, account: a}
 	if t.current == nil {
 		t.began, t.current = time.Now(), timer
 	}
@@ -65,6 +66,16 @@ func (t *Task) Set(s State) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.current.set(s, time.Since(t.began))
+}
+
+// Busy returns the account of the node that is Busy, or nil, and when it last became so. Any goroutine can call it.
+func (t *Task) Busy() (_ *Account, since time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.current.state != Busy {
+		return nil, 0
+	}
+	return t.current.account, t.current.entered
 }
 
 // EndRead changes Reading to Busy, with effect from the end of the read's wait.

@@ -220,7 +220,7 @@ var (
 	bytesOut      = ofNode(counter, "out_bytes_total", "Size of the component's output: encoded records for a topic sink, otherwise an estimate.")
 	lateRows      = ofNode(counter, "late_rows_total", "Rows that reached the component too far behind the watermark.")
 	failedRows    = ofNode(counter, "failed_rows_total", "Rows that failed at the component, whatever on_error did with them.")
-	counted       = ofPipeline(counter, "counted_total", "What an operator counts itself, under at most 64 names, and the partial_deliveries of a sink.", "node", "counter")
+	counted       = ofPipeline(counter, "counted_total", "What an operator counts itself, under at most 64 names, the partial_deliveries of a sink, and the stuck_seconds of a program's code.", "node", "counter")
 	tasks         = ofNode(gauge, "tasks", "Tasks that run the component.")
 	busy          = ofNode(counter, "busy_seconds_total", "Time in the component's own work, summed over its tasks.")
 	idle          = ofNode(counter, "idle_seconds_total", "Time waiting for input, summed over the component's tasks.")

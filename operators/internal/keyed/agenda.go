@@ -67,7 +67,12 @@ func (o *operator) callNext(item int) (next int, err error) {
 	if a.rows == nil || a.isRefused(item) {
 		return item + 1, nil
 	}
-	return item + 1, o.callRow(item)
+	err = o.callRow(item)
+	if a.times != nil && o.config.Custom { // one watermark can release more rows than slow code handles in an epoch
+		o.delivered++
+		o.stopped = o.delivered%timersPerCheck == 0 && o.ctx.State.EpochFull()
+	}
+	return item + 1, err
 }
 
 func (o *operator) timerDue(e entry, t int64) bool { return e.timer() <= min(t, o.expiry(e), Never-1) }

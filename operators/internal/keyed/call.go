@@ -73,6 +73,9 @@ func (o *operator) discard(failure error) bool {
 
 // try runs the handler on a copy of an entry, and leaves the outcome in o.call.
 func (o *operator) try(e entry, at int64, input int, row int32) (failure error) {
+	if o.config.Custom {
+		o.calls.Count()
+	}
 	defer o.rescue(&failure)
 	c := &o.call
 	*c = Call{Time: at, Timer: e.timer()}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/millrace/millrace/internal/gocall"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/statekey"
@@ -19,7 +20,7 @@ const (
 	timerQueueSpace
 )
 
-// A step ends when the epoch is full, which it checks every few timers. Timers that change nothing never fill
+// A step ends when the epoch is full, which it checks every few timers, or rows of a program's operator. Timers that change nothing never fill
 // an epoch, so their number is limited too.
 const (
 	timersPerCheck = 16
@@ -51,12 +52,14 @@ type operator struct {
 	stopped bool // the step is over
 	rapid   bool // the last watermark has fired rapidTimers
 
-	call     Call
-	panicked bool
-	arrived  []columnar.Batch // by input
-	selected []int32
-	all      []int32
-	slots    []statestore.Slot
+	call      Call
+	calls     gocall.Counter
+	delivered int // rows of a program's operator, by event time
+	panicked  bool
+	arrived   []columnar.Batch // by input
+	selected  []int32
+	all       []int32
+	slots     []statestore.Slot
 }
 
 func (o *operator) Open(ctx *operators.Context) (err error) {
