@@ -17,6 +17,8 @@ func createModule(t *testing.T, args ...string) (output string, status int) {
 	return out.String(), status
 }
 
+const module = "github.com/millrace/millrace"
+
 func TestCreateModule(t *testing.T) {
 	t.Parallel()
 	clone, dir := filepath.Join(t.TempDir(), "my clone"), filepath.Join(t.TempDir(), "My Ops")
