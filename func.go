@@ -2,7 +2,9 @@ package millrace
 
 import (
 	"fmt"
+	"reflect"
 
+	"github.com/millrace/millrace/internal/addition"
 	"github.com/millrace/millrace/internal/onstart"
 	"github.com/millrace/millrace/operators/expr"
 )
@@ -29,5 +31,6 @@ func Func(name string, fn any, opts ...Option) {
 	if err := expr.Register(name, apply(opts).summary, fn); err != nil {
 		panic(fmt.Sprintf("millrace.Func(%q): %v", name, err))
 	}
-	onstart.Register(onstart.Function, name, apply(opts).hooks)
+	onstart.Register(addition.Function, name, apply(opts).hooks)
+	addition.NoteFunc(name, reflect.TypeOf(fn))
 }

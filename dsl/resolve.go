@@ -71,7 +71,11 @@ func (r *reader) edge(d *draft, ref reference) (Edge, bool) {
 	case from == nil && r.queryOf(name) != nil:
 		return r.partEdge(d, ref, r.queryOf(name))
 	case from == nil && r.sinks[name] != nil:
-		r.errorf(ref.pos, "sink-as-input", "%s is a sink and has no output", name).Hint = "read the sink's input instead"
+		e := r.errorf(ref.pos, "sink-as-input", "%s is a sink and has no output", name)
+		e.Hint = "read the sink's input instead"
+		if port == errorsPort {
+			e.Hint = "its error rows are in from: errors"
+		}
 		return Edge{}, false
 	case from == nil:
 		r.errorf(ref.pos, "unknown-name", "unknown source or operator %q", name).Hint = spec.DidYouMean(ref.text, r.readable())

@@ -69,6 +69,7 @@ var warnings = map[string]string{
 	"chart-zone":      "a chart's `window` follows the pipeline's zone, and cuts windows that follow UTC",
 	"class":           "the pipeline is not deterministic: the same input can give other output",
 	"extension":       "a file's extension names a format that its sink cannot write",
+	"go-fields":       "a field of a Go type does not do what it seems to: its `json` tag disagrees with its column, it is unexported, or it is a map with pointers as keys",
 	"guarantee":       "a sink may repeat rows after a crash",
 	"join-commit":     "a stream is joined with a table of its database, but not as of each row's commit",
 	"keeps-windows":   "an operator behind `emit: on_change` keeps every final window",

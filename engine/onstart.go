@@ -5,13 +5,11 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/addition"
 	"github.com/millrace/millrace/internal/onstart"
 )
 
 // startAdditions calls millrace.OnStart for the program's verbs and functions that a graph uses. It must precede the first row.
 func startAdditions(ctx context.Context, g *dsl.Graph) error {
-	return onstart.Run(ctx, func(a onstart.Addition) bool {
-		return slices.ContainsFunc(g.Nodes, func(n *dsl.Node) bool { return plan.UsesAddition(n, a) })
-	})
+	return onstart.Run(ctx, func(a addition.Addition) bool { return slices.ContainsFunc(g.Nodes, a.UsedBy) })
 }

@@ -30,6 +30,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/state"
 	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/engine/internal/upgrade"
+	"github.com/millrace/millrace/internal/addition"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/vfs"
@@ -265,6 +266,7 @@ func (p *Pipeline) Run(ctx context.Context) error {
 // runMemberships runs the worker, and again after each hold.
 func (p *Pipeline) runMemberships(ctx context.Context) error {
 	ctx, finishIntakes := p.intakes.Start(ctx)
+	addition.Log(p.shard.Logger, p.options.Graph)
 	policy := *p.options.State
 	for {
 		held, err := p.runMembership(ctx, policy, finishIntakes)

@@ -128,6 +128,8 @@ var Layers = []Placement{
 
 	{"internal/outputs", 55},
 	{"internal/lineage", 52},
+	{"internal/onstart", 56},
+	{"internal/addition", 55},
 	{"dsl", 50},
 	{"internal/objectstore", 46},
 	{"operators/internal/rowbuffer", 45},
@@ -217,7 +219,6 @@ var Layers = []Placement{
 	{"statestore", 20},
 
 	// Leaves.
-	{"internal/onstart", 13},
 	{"internal/gocall", 12},
 	{"internal/bind", 11},
 	{"internal/dirstore", 11},

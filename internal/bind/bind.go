@@ -39,8 +39,11 @@ func isObject(t reflect.Type) bool { return t.Kind() == reflect.Struct && !isTim
 // member is a field of a struct. Its Offset and Index start at that struct, also if it is embedded.
 type member struct {
 	reflect.StructField
-	name    string   // in YAML, columns and state
-	options []string // what follows the name in the tag
+	name      string   // in YAML, columns and state
+	options   []string // what follows the name in the tag
+	json      string   // its jsonName, unless the tag millrace names it
+	generated bool     // it is a field of a Protobuf message
+	tagged    bool     // the tag millrace names it
 }
 
 // membersOf lists the fields of a struct. In place of an embedded struct for which flattens holds, it lists that one's fields.
@@ -57,13 +60,16 @@ func membersOf(t reflect.Type, unexported bool, flattens func(reflect.Type) bool
 			}
 			for _, m := range inner {
 				m.Offset, m.Index = f.Offset+m.Offset, append([]int{f.Index[0]}, m.Index...)
+				if jsonName(f) == "-" && !m.tagged {
+					m.json = "-"
+				}
 				all = append(all, m)
 			}
 		case !f.IsExported() && !unexported:
 		case tag[0] == "":
-			all = append(all, member{f, snakeCase(f.Name), tag[1:]})
+			all = append(all, member{StructField: f, name: snakeCase(f.Name), options: tag[1:], json: jsonName(f), generated: isMessage(t)})
 		default:
-			all = append(all, member{f, tag[0], tag[1:]})
+			all = append(all, member{StructField: f, name: tag[0], options: tag[1:], tagged: true})
 		}
 	}
 	if len(all) == 0 && t.NumField() > 0 && !t.Field(0).IsExported() && !unexported {
@@ -98,17 +104,31 @@ func snakeCase(name string) string {
 
 // place is where a value stands in the type under inspection, as Go writes it: Order.Lines.Price.
 type place struct {
-	text  string
-	depth int
+	text      string
+	depth     int
+	generated bool // it is within a Protobuf message, whose fields the program cannot edit
+	plain     bool // a trial asks whether the type can do without conversions and links
 }
 
-func top(t reflect.Type) place { return place{text: t.Name()} }
+// generatedRemedy replaces advice to edit a struct.
+const generatedRemedy = "read the record with `format: bytes` and call proto.Unmarshal, emit the bytes of proto.Marshal, or use a struct of your own"
+
+func top(t reflect.Type) place {
+	if t.Kind() == reflect.Pointer && isObject(t.Elem()) {
+		t = t.Elem()
+	}
+	return place{text: t.Name()}
+}
 
 func (p place) field(name string) place {
-	return place{strings.TrimPrefix(p.text+"."+name, "."), p.depth + 1}
+	p.text = strings.TrimPrefix(p.text+"."+name, ".")
+	return p.element()
 }
 
-func (p place) element() place { return place{p.text, p.depth + 1} }
+func (p place) element() place {
+	p.depth++
+	return p
+}
 
 func (p place) errorf(format string, args ...any) error {
 	if p.depth == 0 || p.text == "" {
@@ -118,12 +138,26 @@ func (p place) errorf(format string, args ...any) error {
 }
 
 func (p place) checkDepth() error {
-	if p.depth > maxDepth {
-		return p.errorf("the type contains itself, or has more than %d levels", maxDepth)
+	switch {
+	case p.depth <= maxDepth:
+		return nil
+	case p.generated:
+		return p.errorf("the message contains itself, or has more than %d levels; %s", maxDepth, generatedRemedy)
 	}
-	return nil
+	return p.errorf("the type contains itself, or has more than %d levels", maxDepth)
 }
 
 func (p place) unsupported(t reflect.Type, instead string) error {
+	if p.generated {
+		instead = generatedRemedy
+	}
 	return p.errorf("the type %s is not supported; %s", t, instead)
+}
+
+// nullRemedy says what to do about a null that does not fit.
+func (p place) nullRemedy() string {
+	if p.generated {
+		return "declare that field optional, or replace the null before, as in x ?? 0"
+	}
+	return "make that a pointer"
 }

@@ -23,8 +23,9 @@ type Cell struct {
 	Elems []Cell // of a list; for a map, that of its keys and then those of its values
 
 	*field
-	slab  slab
-	chunk []byte // backs strings; only ever appended to
+	slab    slab
+	structs []slab // by link
+	chunk   []byte // backs strings; only ever appended to
 }
 
 // Cells returns a Cell for each column of Schema.
@@ -32,7 +33,7 @@ func (l *Layout) Cells() []Cell {
 	cells := make([]Cell, len(l.fields))
 	for i := range cells {
 		f := &l.fields[i]
-		cells[i] = Cell{field: f, slab: newSlab(f.typ)}
+		cells[i] = Cell{field: f, slab: newSlab(f.typ), structs: slabsOf(f.via)}
 		if f.elem != nil {
 			cells[i].Elems = f.elem.Cells()
 		}
@@ -45,7 +46,7 @@ func (c *Cell) Kind() columnar.Kind { return c.column.Type.Kind }
 
 // place returns the address for a new value of the field.
 func (c *Cell) place(base unsafe.Pointer) unsafe.Pointer {
-	p := unsafe.Add(base, c.offset)
+	p := unsafe.Add(follow(c.via, base), c.offset)
 	if !c.pointer {
 		return p
 	}
@@ -56,6 +57,9 @@ func (c *Cell) place(base unsafe.Pointer) unsafe.Pointer {
 
 // find returns the address of the field's value, or nil if it is null.
 func (c *Cell) find(base unsafe.Pointer) unsafe.Pointer {
+	if base = follow(c.via, base); base == nil {
+		return nil
+	}
 	if c.pointer {
 		return *(*unsafe.Pointer)(unsafe.Add(base, c.offset))
 	}
@@ -64,8 +68,8 @@ func (c *Cell) find(base unsafe.Pointer) unsafe.Pointer {
 
 // SetNull makes the field nil, and fails if that does not stand for null.
 func (c *Cell) SetNull(base unsafe.Pointer) error {
-	if !c.storeNull(unsafe.Add(base, c.offset)) {
-		return c.where.errorf("null does not fit %s; make that a pointer", c.typ)
+	if !c.storeNull(unsafe.Add(follow(c.via, base), c.offset)) {
+		return c.where.errorf("null does not fit %s; %s", c.typ, c.where.nullRemedy())
 	}
 	return nil
 }
@@ -73,6 +77,12 @@ func (c *Cell) SetNull(base unsafe.Pointer) error {
 // Set copies a value that is not null into the field, unless that is a list.
 func (c *Cell) Set(base unsafe.Pointer, v Scalar) error {
 	p := c.place(base)
+	if c.conversion != nil {
+		if err := c.conversion.set(p, v); err != nil {
+			return c.where.errorf("the value does not fit %s: %w", c.typ, err)
+		}
+		return nil
+	}
 	switch c.Kind() {
 	case columnar.Int64:
 		if least, greatest := c.integer.bounds(); v.Int < least || v.Int > greatest {
@@ -119,6 +129,9 @@ func (c *Cell) Get(base unsafe.Pointer, scale uint8) (v Scalar, err error) {
 	if p == nil {
 		return Scalar{Null: true}, nil
 	}
+	if c.conversion != nil {
+		return c.getConverted(p)
+	}
 	switch c.Kind() {
 	case columnar.Int64:
 		if v.Int = c.integer.load(p); v.Int < 0 && !c.integer.signed {
@@ -144,6 +157,17 @@ func (c *Cell) Get(base unsafe.Pointer, scale uint8) (v Scalar, err error) {
 		if c.Kind() == columnar.JSON {
 			v.Null = v.Text == "" || v.Text == "null"
 		}
+	}
+	if err != nil {
+		return v, c.where.errorf("%w", err)
+	}
+	return v, nil
+}
+
+func (c *Cell) getConverted(p unsafe.Pointer) (Scalar, error) {
+	v, err := c.conversion.get(p)
+	if err == nil {
+		v.Text, err = checkText(c.Kind(), v.Text)
 	}
 	if err != nil {
 		return v, c.where.errorf("%w", err)

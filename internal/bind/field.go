@@ -9,16 +9,22 @@ import (
 
 // Readers, writers and cells share these, so that they agree on what a field holds.
 
-// storeNull makes the field at p nil, and reports whether it can be. A []byte cannot: it would be written back
-// as an empty value, like a string.
+// holdsNull reports whether nil stands for null in the field. In a []byte it does not: that would be written back
+// as an empty value, like a string. But generated code has no other type for optional bytes.
+func (f *field) holdsNull() bool {
+	k := f.column.Type.Kind
+	return f.pointer || k == columnar.List || k == columnar.JSON || k == columnar.Bytes && f.where.generated
+}
+
+// storeNull makes the field at p nil, and reports whether it can be.
 func (f *field) storeNull(p unsafe.Pointer) bool {
-	switch t := &f.column.Type; {
-	case f.pointer, t.Map != nil:
-		*(*unsafe.Pointer)(p) = nil
-	case t.Kind == columnar.List, t.Kind == columnar.JSON:
-		*(*slice)(p) = slice{}
-	default:
+	switch {
+	case !f.holdsNull():
 		return false
+	case f.pointer, f.column.Type.Map != nil:
+		*(*unsafe.Pointer)(p) = nil
+	default:
+		*(*slice)(p) = slice{}
 	}
 	return true
 }

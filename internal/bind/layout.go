@@ -16,22 +16,34 @@ type Layout struct {
 	schema *columnar.Schema
 	fields []field // one per column
 	single bool    // the type is not a struct
+
+	unexported [][]name // the paths that unexported fields would have
+}
+
+// site tells where a part of a Go value is.
+type site struct {
+	via     []*link
+	offset  uintptr // from the struct behind the last link, or else from the value
+	path    []name
+	options []string
+	where   place
 }
 
 // field is the part of a Go value that holds one column.
 type field struct {
+	site
 	column  columnar.Column
-	where   place
-	offset  uintptr
 	pointer bool
 	typ     reflect.Type // behind the pointer
 	integer integer      // of an Int64 column
 	list    reflect.Type // of a List: typ, or for a map a slice of its entries
 	elem    *Layout      // of the elements of list
+
+	conversion *conversion // nil if the memory of typ is that of the column's values
 }
 
 const (
-	rowTypes     = "use a bool, integer, float, string, []byte, time.Time, Date, Decimal or JSON, a pointer to one, a struct, a slice or a map"
+	rowTypes     = "use a bool, integer, float, string, []byte, time.Time, Date, Decimal or JSON, a struct, a pointer to one of those, a slice, a map, or a type with MarshalText and UnmarshalText"
 	defaultScale = 2
 )
 
@@ -45,51 +57,95 @@ func (l *Layout) Schema() *columnar.Schema { return l.schema }
 func (l *Layout) Single() bool { return l.single }
 
 // layoutOf gives the column of a type that is not a struct the given name and options.
-func layoutOf(t reflect.Type, name string, options []string, at place) (*Layout, error) {
-	l := &Layout{single: !isObject(t)}
-	var path []string
+func layoutOf(t reflect.Type, column string, options []string, at place) (*Layout, error) {
+	l := &Layout{single: !isRecord(t, at) && (!isLink(t, at) || isWrapper(t))}
+	s := site{options: options, where: at}
 	if l.single {
-		path = []string{name}
+		s.path = []name{{column: column}}
 	}
-	if err := l.add(t, 0, path, options, at); err != nil {
+	if err := l.add(t, s); err != nil {
 		return nil, err
 	}
+	return l, l.complete(at)
+}
+
+// rowLayoutOf is OfType for a whole row. A pointer to a struct is then never nil, and has the columns of the struct.
+func rowLayoutOf(t reflect.Type) (*Layout, error) {
+	if !isLink(t, top(t)) {
+		return OfType(t)
+	}
+	l := &Layout{}
+	if err := l.addLink(t, site{where: top(t)}, true); err != nil {
+		return nil, err
+	}
+	return l, l.complete(top(t))
+}
+
+func (l *Layout) complete(at place) (err error) {
 	columns := make([]columnar.Column, len(l.fields))
 	for i, f := range l.fields {
 		columns[i] = f.column
 	}
-	var err error
 	if l.schema, err = columnar.NewSchema(columns...); err != nil {
-		return nil, at.errorf("%w", err)
-	}
-	return l, nil
-}
-
-func (l *Layout) add(t reflect.Type, offset uintptr, path, options []string, at place) error {
-	if err := at.checkDepth(); err != nil {
-		return err
-	}
-	if !isObject(t) {
-		f := field{where: at, offset: offset, typ: t}
-		if t.Kind() == reflect.Pointer {
-			f.pointer, f.typ = true, t.Elem()
-		}
-		typ, err := f.inspect(options)
-		typ.Nullable = typ.Nullable || f.pointer
-		f.column = columnar.Member(typ, path...)
-		l.fields = append(l.fields, f)
-		return err
-	}
-	members, err := membersOf(t, false, isObject)
-	if err != nil {
 		return at.errorf("%w", err)
 	}
+	return nil
+}
+
+// isRecord reports whether t is a struct with a column or an object for each field.
+func isRecord(t reflect.Type, at place) bool { return isObject(t) && conversionOf(t, at) == nil }
+
+func (l *Layout) add(t reflect.Type, s site) error {
+	switch err := s.where.checkDepth(); {
+	case err != nil:
+		return err
+	case isRecord(t, s.where):
+		return l.addMembers(t, s)
+	case isLink(t, s.where):
+		return l.addLink(t, s, false)
+	}
+	f := field{site: s, typ: t, conversion: conversionOf(t, s.where)}
+	if t.Kind() == reflect.Pointer {
+		f.pointer, f.typ = true, t.Elem()
+	}
+	typ, err := f.inspect(s.options)
+	typ.Nullable = typ.Nullable || f.pointer || slices.ContainsFunc(s.via, func(k *link) bool { return !k.required })
+	f.column = columnar.Member(typ, columnNames(s.path)...)
+	l.fields = append(l.fields, f)
+	return err
+}
+
+func (l *Layout) addMembers(t reflect.Type, s site) error {
+	flattens := func(t reflect.Type) bool { return isRecord(t, s.where) }
+	members, err := membersOf(t, false, flattens)
+	switch {
+	case err != nil && isMessage(t):
+		return s.where.errorf("%w; %s", err, generatedRemedy)
+	case err != nil:
+		return s.where.errorf("%w", err)
+	}
 	for _, m := range members {
-		if err := l.add(m.Type, offset+m.Offset, append(slices.Clip(path), m.name), m.options, at.field(m.Name)); err != nil {
+		if err := l.add(m.Type, s.member(m)); err != nil {
 			return err
 		}
 	}
+	all, _ := membersOf(t, true, flattens) // there are none if two have one name, which only costs a warning
+	for _, m := range all {
+		if !m.IsExported() && !m.generated {
+			l.unexported = append(l.unexported, s.member(m).path)
+		}
+	}
 	return nil
+}
+
+// member returns the site of a field of the struct at s.
+func (s site) member(m member) site {
+	s.where = s.where.field(m.Name)
+	s.where.generated = s.where.generated || m.generated
+	s.path = append(slices.Clip(s.path), name{m.name, m.json, s.where})
+	s.offset += m.Offset
+	s.options = m.options
+	return s
 }
 
 // inspect returns the type of the field's column.
@@ -97,11 +153,13 @@ func (f *field) inspect(options []string) (typ columnar.Type, err error) {
 	t, whole := f.typ, false
 	f.integer, whole = integerOf(t)
 	switch k := t.Kind(); {
+	case f.conversion != nil && f.conversion.kind != columnar.Timestamp:
+		typ.Kind = f.conversion.kind
 	case t == durationType:
 		return typ, f.where.unsupported(t, "use an int64 or float64 of seconds")
 	case isDecimal(t):
 		return f.inspectDecimal(options)
-	case isTime(t):
+	case isTime(t), f.conversion != nil:
 		typ.Kind, typ.Unit = columnar.Timestamp, columnar.Microsecond
 	case t == dateType:
 		typ.Kind = columnar.Date
@@ -121,8 +179,8 @@ func (f *field) inspect(options []string) (typ columnar.Type, err error) {
 		return f.inspectList(options)
 	case k == reflect.Map:
 		return f.inspectMap(options)
-	case k == reflect.Struct:
-		return typ, f.where.unsupported(reflect.PointerTo(t), "an object is never null, so use the struct, with pointers in it")
+	case k == reflect.Interface && f.where.generated:
+		return typ, f.where.errorf("a row cannot hold a oneof; %s", generatedRemedy)
 	default:
 		return typ, f.where.unsupported(t, rowTypes)
 	}

@@ -14,7 +14,9 @@ func (f *field) inspectMap(options []string) (typ columnar.Type, err error) {
 	if err != nil {
 		return typ, err
 	}
-	if f.typ.Key().Kind() != reflect.String || len(values.fields) == 0 {
+	key := conversionOf(f.typ.Key(), f.where)
+	textKey := key != nil && key.kind == columnar.String && f.typ.Key().Kind() != reflect.Pointer
+	if f.typ.Key().Kind() != reflect.String && !textKey || len(values.fields) == 0 {
 		return typ, f.where.unsupported(f.typ, "a map needs strings as keys, and values with a field")
 	}
 	tag := reflect.StructTag(`millrace:"value` + tagOptions(options) + `"`)

@@ -77,13 +77,15 @@ type slab struct {
 	of   reflect.Type // a slice type
 	size uintptr
 	free slice
+	made int // the length of the last slice, which doubles so that a reader of one row takes little
 }
 
 func newSlab(t reflect.Type) slab { return slab{of: reflect.SliceOf(t), size: t.Size()} }
 
 func (s *slab) next() unsafe.Pointer {
 	if s.free.len == 0 {
-		s.free = makeSlice(s.of, 256)
+		s.made = min(2*s.made+1, 256)
+		s.free = makeSlice(s.of, s.made)
 	}
 	s.free.len--
 	return s.free.at(s.free.len, s.size)

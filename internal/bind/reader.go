@@ -15,7 +15,10 @@ import (
 )
 
 // RawMatch is a Layout whose fields have been found in a schema.
-type RawMatch struct{ sources []source }
+type RawMatch struct {
+	sources  []source
+	warnings []string
+}
 
 // source is a field with the column that it reads.
 type source struct {
@@ -30,11 +33,11 @@ func (l *Layout) Match(input *columnar.Schema) (*RawMatch, error) {
 	if l.single && len(input.Columns) != 1 {
 		return nil, fmt.Errorf("%s takes one column, not %s; use a struct", l.fields[0].typ, input)
 	}
-	m := &RawMatch{}
+	m := &RawMatch{warnings: l.ReadWarnings(input)}
 	for _, f := range l.fields {
 		s := source{field: f}
 		if !l.single {
-			s.index = input.Index(f.column.Name)
+			s.index, _ = findColumn(input, nil, f.path)
 		}
 		if s.index < 0 {
 			hint := spec.DidYouMean(f.column.Name, input.Names())
@@ -45,6 +48,9 @@ func (l *Layout) Match(input *columnar.Schema) (*RawMatch, error) {
 			return nil, err
 		}
 		m.sources = append(m.sources, s)
+		if s.elems != nil {
+			m.warnings = append(m.warnings, s.elems.warnings...)
+		}
 	}
 	return m, nil
 }
@@ -59,6 +65,8 @@ func (s *source) check() (err error) {
 	case got.Kind == want && want != columnar.List:
 	case got.Kind == columnar.Int64 && (want == columnar.Float64 || want == columnar.Decimal):
 	case got.Kind == columnar.Decimal && want == columnar.Float64:
+	case got.Kind == columnar.String && enumByName(s.typ) != nil:
+		s.conversion = enumByName(s.typ)
 	default:
 		return fmt.Errorf("%s is %s, which does not fit %s", s.subject(), got, s.target())
 	}
@@ -97,6 +105,7 @@ func (m *RawMatch) Reader() *RawReader {
 		c := &r.columns[i]
 		c.source = m.sources[i]
 		c.least, c.greatest = c.integer.bounds()
+		c.structs = slabsOf(c.via)
 		if c.pointer {
 			c.slab = newSlab(c.typ)
 		}
@@ -114,6 +123,7 @@ type columnReader struct {
 	source
 	least, greatest int64
 	slab            slab
+	structs         []slab // by link
 	elements        *RawReader
 
 	array  arrow.Array
@@ -143,10 +153,16 @@ func (r *RawReader) Reset(cols []arrow.Array) {
 func (r *RawReader) Read(row int, dst unsafe.Pointer) error {
 	for i := range r.columns {
 		c := &r.columns[i]
-		p := unsafe.Add(dst, c.offset)
+		base := dst
+		if c.via != nil {
+			if base = r.open(i, row, dst); base == nil {
+				continue
+			}
+		}
+		p := unsafe.Add(base, c.offset)
 		if c.nulls && c.array.IsNull(row) {
 			if !c.storeNull(p) {
-				return fmt.Errorf("%s is null, which does not fit %s; make that a pointer", c.subject(), c.target())
+				return fmt.Errorf("%s is null, which does not fit %s; %s", c.subject(), c.target(), c.where.nullRemedy())
 			}
 			continue
 		}
@@ -162,6 +178,9 @@ func (r *RawReader) Read(row int, dst unsafe.Pointer) error {
 }
 
 func (c *columnReader) read(row int, p unsafe.Pointer) error {
+	if c.conversion != nil {
+		return c.convert(row, p)
+	}
 	switch c.column.Type.Kind {
 	case columnar.Int64:
 		v := c.ints[row]
@@ -189,6 +208,22 @@ func (c *columnReader) read(row int, p unsafe.Pointer) error {
 		*(*[]byte)(p) = bytes.Clone(c.array.(*array.Binary).Value(row))
 	case columnar.List:
 		return c.readList(row, p)
+	}
+	return nil
+}
+
+func (c *columnReader) convert(row int, p unsafe.Pointer) error {
+	var v Scalar
+	switch a := c.array.(type) {
+	case *array.String:
+		v.Text = a.Value(row)
+	case *array.Binary:
+		v.Text = a.ValueString(row)
+	default:
+		v.Int = c.ints[row]
+	}
+	if err := c.conversion.set(p, v); err != nil {
+		return fmt.Errorf("%s does not fit %s: %w", c.subject(), c.target(), err)
 	}
 	return nil
 }

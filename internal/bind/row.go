@@ -12,7 +12,7 @@ type Row[T any] struct{ *Layout }
 
 // Of inspects T. The error names the field whose type has no column.
 func Of[T any]() (*Row[T], error) {
-	l, err := OfType(reflect.TypeFor[T]())
+	l, err := rowLayoutOf(reflect.TypeFor[T]())
 	if err != nil {
 		return nil, err
 	}

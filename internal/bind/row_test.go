@@ -107,7 +107,7 @@ func TestErrorsNameTheField(t *testing.T) {
 	for text, err := range map[string]error{
 		"field Inner.C: the type chan int":    second(Of[struct{ Inner struct{ C chan int } }]()),
 		"contains itself":                     second(Of[tree]()),
-		"field P: the type *bind.line":        second(Of[struct{ P *line }]()),
+		"field P: the type *bind.line":        second(Of[struct{ P **line }]()),
 		"no exported field":                   second(Of[struct{ n int }]()),
 		"ID and Id are both named id":         second(Of[struct{ ID, Id int }]()),
 		`counted.Count needs a column "coun`:  second(convert[counted](struct{ Cont int }{})),

@@ -22,6 +22,8 @@ type State[T any] struct {
 	leaves []string // "lines[].price int64", sorted
 	flat   bool
 	skips  bool
+
+	warnings []string
 }
 
 // part is a type within a state.
@@ -63,14 +65,17 @@ type stateField struct {
 const leafSeparator = "; "
 
 // StateOf inspects T. The error names the field that cannot be stored.
-func StateOf[T any]() (*State[T], error) {
-	t, in := reflect.TypeFor[T](), stateInspector{flat: true}
+func StateOf[T any]() (*State[T], error) { return StateAs[T](reflect.TypeFor[T]()) }
+
+// StateAs is StateOf for a type that is made at run time. T must have the same memory.
+func StateAs[T any](t reflect.Type) (*State[T], error) {
+	in := stateInspector{flat: true}
 	root, err := in.inspect(t, "", top(t))
 	if err != nil {
 		return nil, err
 	}
 	slices.Sort(in.leaves)
-	return &State[T]{root, in.leaves, in.flat, in.skips}, nil
+	return &State[T]{root, in.leaves, in.flat, in.skips, in.warnings}, nil
 }
 
 // Layout names every stored field with its type.
@@ -81,6 +86,9 @@ func (s *State[T]) Flat() bool { return s.flat }
 
 // Skips reports whether T has fields that are not stored.
 func (s *State[T]) Skips() bool { return s.skips }
+
+// Warnings names the maps in which a stored key cannot be found again.
+func (s *State[T]) Warnings() []string { return s.warnings }
 
 // Reads returns nil if bytes of the old Layout can be decoded whole, and otherwise says what has changed.
 func (s *State[T]) Reads(old string) error {
@@ -136,6 +144,8 @@ type stateInspector struct {
 	flat   bool
 	skips  bool
 	plain  bool // no marshaler is used
+
+	warnings []string
 }
 
 func (in *stateInspector) inspect(t reflect.Type, path string, at place) (p *part, err error) {
@@ -192,6 +202,9 @@ func (in *stateInspector) inspect(t reflect.Type, path string, at place) (p *par
 		if p.key, err = in.inspect(t.Key(), path+"{key}", at.element()); err == nil {
 			holder(mapPart, "{value}")
 		}
+		if err == nil && p.key.holdsPointer() {
+			in.warnings = append(in.warnings, fmt.Sprintf("the keys of %s hold pointers, which are stored as copies, so no later call finds them; use values as keys", cmp.Or(at.text, t.String())))
+		}
 	default:
 		return nil, at.unsupported(t, "state cannot hold functions, channels, interfaces or complex numbers; leave the field out with `millrace:\"-\"`, "+
 			"or give the type around it MarshalBinary and UnmarshalBinary")
@@ -221,6 +234,17 @@ func (in *stateInspector) marshalerOf(t reflect.Type, at place) *marshaler {
 		return nil
 	}
 	return m
+}
+
+// holdsPointer reports whether == compares an address within a decoded value.
+func (p *part) holdsPointer() bool {
+	switch p.kind {
+	case arrayPart:
+		return p.elem.holdsPointer()
+	case structPart:
+		return slices.ContainsFunc(p.fields, func(f stateField) bool { return f.holdsPointer() })
+	}
+	return p.kind == pointerPart
 }
 
 // storedName identifies a marshaled type in a Layout, so that no other type is given its bytes.

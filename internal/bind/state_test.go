@@ -112,6 +112,9 @@ func TestWhatStateCannotHold(t *testing.T) {
 	wantError(t, second(StateOf[struct{ v any }]()), "field v: the type interface {}")
 	wantError(t, second(StateOf[struct{ h unique.Handle[string] }]()), "field h: the type unique.Handle[string]")
 	wantError(t, second(StateOf[list]()), "contains itself")
+	if len(must(StateOf[map[struct{ p *int }]bool]()).Warnings()) != 1 || must(StateOf[map[netip.Prefix]*int]()).Warnings() != nil {
+		t.Error("Warnings is wrong")
+	}
 	if !must(StateOf[struct{ a [2]float64 }]()).Flat() || must(StateOf[visit]()).Flat() {
 		t.Error("Flat is wrong")
 	}

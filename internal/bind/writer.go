@@ -99,12 +99,24 @@ const firstSecond, lastSecond = -62167219200, 253402300799
 const maxBytes = math.MaxInt32 / 2
 
 func (f *field) appendTo(b *columnar.Buffer, src unsafe.Pointer) error {
+	if f.via != nil {
+		if f.via[0].required && *f.via[0].in(src) == nil {
+			return fmt.Errorf("the row is a nil *%s", f.via[0].typ)
+		}
+		if src = follow(f.via, src); src == nil {
+			b.AppendNull()
+			return nil
+		}
+	}
 	p := unsafe.Add(src, f.offset)
 	if f.pointer {
 		if p = *(*unsafe.Pointer)(p); p == nil {
 			b.AppendNull()
 			return nil
 		}
+	}
+	if f.conversion != nil {
+		return f.appendConverted(b, p)
 	}
 	switch f.column.Type.Kind {
 	case columnar.Int64:
@@ -145,6 +157,21 @@ func (f *field) appendTo(b *columnar.Buffer, src unsafe.Pointer) error {
 		if err := appendText(b, *(*string)(p)); err != nil { // a slice of bytes begins like a string
 			return f.where.errorf("%w", err)
 		}
+	}
+	return nil
+}
+
+func (f *field) appendConverted(b *columnar.Buffer, p unsafe.Pointer) error {
+	v, err := f.conversion.get(p)
+	switch {
+	case err != nil:
+	case f.conversion.kind == columnar.Timestamp:
+		b.AppendInt64(v.Int)
+	default:
+		err = appendText(b, v.Text)
+	}
+	if err != nil {
+		return f.where.errorf("%w", err)
 	}
 	return nil
 }

@@ -4,15 +4,12 @@ package onstart
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"sync"
 
+	"github.com/millrace/millrace/internal/addition"
 	"github.com/millrace/millrace/internal/gocall"
 )
-
-// Function is the kind of the additions that expressions call, aggregates included. The kind of a verb is that of its node.
-const Function = "function"
 
 // Hook is a function that a process calls until it has succeeded once. Several additions can share it.
 type Hook struct {
@@ -22,17 +19,15 @@ type Hook struct {
 	done bool
 }
 
-// Addition is something that a program has registered, with its hooks.
-type Addition struct {
-	Kind, Name string
-
+// hooked is an addition with its hooks.
+type hooked struct {
+	addition.Addition
 	hooks []*Hook
-	call  *regexp.Regexp
 }
 
 var registered struct {
 	sync.Mutex
-	all []Addition
+	all []hooked
 }
 
 // New returns the hook of a function.
@@ -44,27 +39,23 @@ func New(start func(context.Context) error) *Hook {
 func Register(kind, name string, hooks []*Hook) {
 	registered.Lock()
 	defer registered.Unlock()
-	registered.all = append(registered.all, Addition{kind, name, hooks, regexp.MustCompile(`(?i)(^|[^\pL\pN_])` + regexp.QuoteMeta(name) + `"?\s*\(`)})
+	registered.all = append(registered.all, hooked{addition.New(kind, name), hooks})
 }
 
-// CalledIn reports whether a is a function whose name precedes a parenthesis in text. That covers expressions, SQL
-// and templates. A string that only looks like a call counts too, and costs a needless start.
-func (a Addition) CalledIn(text string) bool { return a.Kind == Function && a.call.MatchString(text) }
-
 // Any reports whether any addition is used.
-func Any(used func(Addition) bool) bool {
+func Any(used func(addition.Addition) bool) bool {
 	registered.Lock()
 	defer registered.Unlock()
-	return slices.ContainsFunc(registered.all, used)
+	return slices.ContainsFunc(registered.all, func(h hooked) bool { return used(h.Addition) })
 }
 
 // Run calls the hooks of the additions that are used, in the order of registration, up to the first error.
-func Run(ctx context.Context, used func(Addition) bool) error {
+func Run(ctx context.Context, used func(addition.Addition) bool) error {
 	registered.Lock()
 	all := slices.Clone(registered.all)
 	registered.Unlock()
 	for _, a := range all {
-		if len(a.hooks) == 0 || !used(a) {
+		if len(a.hooks) == 0 || !used(a.Addition) {
 			continue
 		}
 		for _, h := range a.hooks {

@@ -44,7 +44,7 @@ func SinkSpec[C, T any](name, summary string, open func(C) (Writer[T], error)) (
 		outbox.New = func(connectors.Env) (connectors.OutboxSink, error) {
 			return &sink[T]{out: out, open: func() (Writer[T], error) { return open(c) }}, nil
 		}
-		return &connectors.SinkPlan{Guarantee: connectors.AtLeastOnce, Outbox: outbox}, nil
+		return &connectors.SinkPlan{Guarantee: connectors.AtLeastOnce, Outbox: outbox, Warnings: bind.Warn(in.Config.Pos, name, out.match.Warnings())}, nil
 	}
 	return &connectors.SinkSpec{Name: name, Summary: summary, Fields: fields, Tables: true, Plan: plan}, nil
 }

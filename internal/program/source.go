@@ -6,10 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/topic"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/addition"
 	"github.com/millrace/millrace/internal/bind"
 	"github.com/millrace/millrace/internal/permanent"
 	"github.com/millrace/millrace/operators/spec"
@@ -46,6 +49,7 @@ func SourceSpec[C, P, T any](name, summary string, read func(context.Context, C,
 		in.Schema = row.Schema()
 		return planIntake(in, &connectors.IntakePlan{Receive: s.receive})
 	}
+	addition.Note(dsl.Source.String(), name, slices.Concat(row.Warnings(), position.Warnings()))
 	return &connectors.SourceSpec{Name: name, Summary: summary, Fields: fields, Record: []connectors.Part{topic.ReceivedPart}, Plan: plan}, nil
 }
 

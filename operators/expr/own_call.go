@@ -94,6 +94,9 @@ func (k *invoker) call(e *Eval, args []value) (value, error) {
 	if err := k.frame.Call(); err != nil {
 		return nullValue, fmt.Errorf("%s: %s", k.name, clip(fmt.Sprint(err), 1000)) // Sprint survives an Error method that panics
 	}
+	if k.ownFunction.result.pointer && *(*unsafe.Pointer)(k.frame.Result) == nil {
+		return nullValue, nil
+	}
 	v, err := e.fromGo(k.out, k.result, 0, k.frame.Result)
 	if err != nil {
 		return nullValue, fmt.Errorf("%s: result: %w", k.name, err)
@@ -111,6 +114,8 @@ func (e *Eval) toGo(cells []bind.Cell, s *shape, column int, dst unsafe.Pointer,
 	}
 	cell, scalar := &cells[column], bind.Scalar{Int: v.i, Text: v.s, Scale: fractionDigits(v.k)}
 	switch {
+	case cell.Open(dst, 0, v.null):
+		return nil
 	case v.null:
 		return cell.SetNull(dst)
 	case s.kind == kList:
@@ -162,6 +167,14 @@ func (e *Eval) mapToGo(cell *bind.Cell, s *shape, dst unsafe.Pointer, m *composi
 }
 
 func (e *Eval) objectToGo(cells []bind.Cell, s *shape, dst unsafe.Pointer, v *value) error {
+	first, levels := s.fields[0], 1
+	for first.shape.kind == kObject && !first.shape.isMap() {
+		first = first.shape.fields[0]
+		levels++
+	}
+	if cell := &cells[first.column]; cell.Linked() && cell.Open(dst, levels, hasNoMember(s, v)) {
+		return nil
+	}
 	for _, f := range s.fields {
 		member := &nullValue
 		if !v.null {
@@ -174,6 +187,19 @@ func (e *Eval) objectToGo(cells []bind.Cell, s *shape, dst unsafe.Pointer, v *va
 		}
 	}
 	return nil
+}
+
+// hasNoMember reports whether v is null, or an object in which all members of s are.
+func hasNoMember(s *shape, v *value) bool {
+	if v.null || v.k != kObject || s.kind != kObject || s.isMap() {
+		return v.null
+	}
+	for _, f := range s.fields {
+		if i, ok := slices.BinarySearch(v.x.names, f.name); ok && !hasNoMember(f.shape, &v.x.values[i]) {
+			return false
+		}
+	}
+	return true
 }
 
 // fromGo is the inverse of toGo. It copies all text, since the function may reuse its memory.

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
 	"github.com/millrace/millrace/internal/bind"
 )
 
@@ -74,6 +76,22 @@ var ownSamples = map[string]any{
 func TestOwnFunctions(t *testing.T) {
 	register(t, ownSamples)
 	runSemantics(t, "testdata/own.txt", Options{})
+}
+
+func TestOwnFunctionsTakePointersAndMarshalers(t *testing.T) {
+	type place struct{ City string }
+	type host struct {
+		Addr  netip.Addr
+		Place *place
+		Port  *wrapperspb.Int32Value
+	}
+	register(t, map[string]any{
+		"same":  func(h *host) *host { return h },
+		"each":  func(hosts map[string][]*host) map[string][]*host { return hosts },
+		"show":  func(h *host) string { return fmt.Sprint(h.Addr.Next(), h.Place, h.Port.GetValue()) },
+		"given": func(n *wrapperspb.Int32Value) bool { return n != nil },
+	})
+	runSemantics(t, "testdata/owntypes.txt", Options{})
 }
 
 func TestOwnFunctionsAreListed(t *testing.T) {

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/addition"
 	"github.com/millrace/millrace/internal/bind"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
@@ -17,7 +19,8 @@ import (
 // or as many as a decimal argument with more; in a struct it has those of its tag.
 //
 // The engine adds and merges in any order and grouping, on many goroutines, and may repeat a call on another
-// Acc. So the functions must have no other effect, and the result must depend only on the set of rows.
+// Acc. So the functions must have no other effect, and the result must depend only on the set of rows. An Acc
+// is stored and read back between any two calls or none, so it has the duties that [Process.CacheState] names.
 //
 // A row is skipped if all its arguments are null, or one that is no pointer. A group without other rows has
 // the result null.
@@ -50,7 +53,11 @@ func (a Agg[In, Acc, Out]) Register(name, summary string) error {
 		return err
 	}
 	doc := strings.TrimSuffix(strings.Join(strings.Fields(summary), " "), ".")
-	return aggfunc.Register(&aggfunc.Function{Name: name, Doc: doc, ArgNames: f.in.Schema().Names(), PlanArgs: f.plan})
+	if err := aggfunc.Register(&aggfunc.Function{Name: name, Doc: doc, ArgNames: f.in.Schema().Names(), PlanArgs: f.plan}); err != nil {
+		return err
+	}
+	addition.Note(addition.Function, name, slices.Concat(f.state.Warnings(), f.out.Warnings()))
+	return nil
 }
 
 // aggregate is an Agg whose types have been inspected.

@@ -196,3 +196,53 @@ func TestFullKeyFailsItsRowsInGroups(t *testing.T) {
 		t.Errorf("%d results, %d errors; the state was decoded %d times", len(got), count("errors"), decoded)
 	}
 }
+
+// A goroutine emitted after its callback had returned, and its result went to the next key.
+func TestKeyFailsAfterItsCallback(t *testing.T) {
+	type key = Key[int64, int64]
+	uses := []func(*key){
+		func(k *key) { k.Emit(-1) }, func(k *key) { k.Time() }, func(k *key) { k.SetTimer(time.Time{}) },
+		(*key).ClearTimer, (*key).ClearState, func(k *key) { k.Log() }, func(k *key) { k.Count("n", 1) },
+	}
+	var stale []*key
+	useStale := func() {
+		for i, k := range stale {
+			k.State = -1
+			func() {
+				defer func() {
+					if cause := recover(); cause != usedLate {
+						t.Fatalf("use %d of a stale key: %v", i%len(uses), cause)
+					}
+				}()
+				uses[i%len(uses)](k)
+			}()
+		}
+	}
+	r := newKeyedRig(t, 256<<20)
+	r.must(r.start(mustKeyed(t, func(struct{}) Process[valued, int64, int64] {
+		return Process[valued, int64, int64]{Row: func(k *key, row valued) error {
+			k.State += row.Value
+			if slices.Contains(stale, k) {
+				t.Error("a stale key has become valid again")
+			}
+			if len(stale)%500 == 0 {
+				useStale()
+			}
+			copied := *k
+			copied.Emit(k.State)
+			stale = append(stale, k, &copied)
+			if k.State == 3 {
+				panic("the last call")
+			}
+			return nil
+		}}
+	}), "never"))
+	for at := range int64(2) {
+		r.send(1000, at)
+		r.advance(at + 1)
+		r.expect(1000, at+1)
+	}
+	r.send(1, 2)
+	r.advance(3)
+	useStale()
+}

@@ -115,6 +115,11 @@ func (v *keyedVerb[Config, Left, Right, State, Out]) plan(in operators.PlanInput
 	plan.StateLayout, plan.ReadsLayout = layout.String(), layout.reads
 	keyed.AuditFormats(plan, checked)
 	describeExpiry(plan, in, v.state.Layout() != "" && len(plan.Key[0]) > 0)
+	read := n.left.Warnings()
+	if n.right != nil {
+		read = slices.Concat(read, n.right.Warnings())
+	}
+	plan.Warnings = append(plan.Warnings, bind.Warn(in.Config.Pos, v.name, read, v.state.Warnings(), v.out.Warnings())...)
 	return plan, nil
 }
 
@@ -125,7 +130,7 @@ func (v *keyedVerb[Config, Left, Right, State, Out]) newHandler(n keyedNode[Conf
 		}
 	}()
 	h = &handler[Left, Right, State, Out]{process: v.build(n.config), byClock: n.byClock}
-	h.key = Key[State, Out]{ctx: ctx, writer: v.out.Writer(), counts: &h.counts}
+	h.scope = scope[Out]{ctx: ctx, writer: v.out.Writer()}
 	h.left.Reader = n.left.Reader()
 	switch {
 	case n.right == nil && h.process.Left == nil:

@@ -71,8 +71,8 @@ func (l *lookupFunc[In, Out]) plan(in operators.PlanInput) (*operators.Plan, err
 		}
 	}
 	s := lookup.Service{Answer: l.answer()}
-	for i, c := range columns {
-		arg, err := l.argument(c, in)
+	for i := range columns {
+		arg, err := l.argument(i, in)
 		if err != nil {
 			return nil, err
 		}
@@ -89,19 +89,26 @@ func (l *lookupFunc[In, Out]) plan(in operators.PlanInput) (*operators.Plan, err
 	s.Connect = func(string, int) (lookup.Client, error) {
 		return lookup.Client{Request: func(args []arrow.Array, row int) (lookup.Call, error) { return l.request(match, args, row) }}, nil
 	}
-	return lookup.Plan(in, s)
+	plan, err := lookup.Plan(in, s)
+	if err != nil {
+		return nil, err
+	}
+	plan.Warnings = append(plan.Warnings, bind.Warn(in.Config.Pos, l.name, l.in.ReadWarnings(in.Inputs[0]), l.out.Warnings())...)
+	return plan, nil
 }
 
 // argument returns the expression that `with` gives for a column of In, or else the input's column of that name.
-func (l *lookupFunc[In, Out]) argument(c columnar.Column, in operators.PlanInput) (arg lookup.Arg, err error) {
+func (l *lookupFunc[In, Out]) argument(column int, in operators.PlanInput) (arg lookup.Arg, err error) {
+	c := l.in.Schema().Columns[column]
 	v, input := in.Config.Get("with"), in.Inputs[0]
 	at := slices.IndexFunc(v.Map, func(e spec.Entry) bool { return e.Key == c.Name })
+	found := l.in.Find(column, input)
 	switch {
 	case l.in.Single():
 	case at >= 0:
 		v = v.Map[at].Value
-	case input.Index(c.Name) >= 0:
-		v = spec.Value{Pos: in.Config.Pos, Text: fmt.Sprintf("$env[%q]", c.Name)}
+	case found >= 0:
+		v = spec.Value{Pos: in.Config.Pos, Text: fmt.Sprintf("$env[%q]", input.Columns[found].Name)}
 	default:
 		err := spec.Errorf(in.Config.Pos, "unknown-column", "%s needs a column %q", l.name, c.Name)
 		err.Hint = fmt.Sprintf("give its value as with: {%s: EXPRESSION}", c.Name)

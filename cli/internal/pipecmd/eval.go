@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/addition"
 	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/internal/onstart"
 	"github.com/millrace/millrace/internal/query/infer"
@@ -51,7 +52,7 @@ from the schema.`,
 			if o.location, err = calendar.Zone(o.zone); err != nil {
 				return term.Usagef("--zone: %w", err)
 			}
-			if err := onstart.Run(c.Context(), func(a onstart.Addition) bool { return a.CalledIn(args[0]) }); err != nil {
+			if err := onstart.Run(c.Context(), func(a addition.Addition) bool { return a.CalledIn(args[0]) }); err != nil {
 				return err
 			}
 			if len(args) == 2 {

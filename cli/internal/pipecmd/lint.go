@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/addition"
 	"github.com/millrace/millrace/internal/style"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -79,7 +80,7 @@ func lint(ctx context.Context, t *term.Terminal, paths []string, more checker, o
 			found, warnings = more(g)
 			tables, suspended = surveyTables(ctx, g)
 		}
-		errs, warnings = append(errs, found...), slices.Concat(dsl.Lint(g), warnings, suspended)
+		errs, warnings = append(errs, found...), slices.Concat(dsl.Lint(g), addition.Warnings(g), warnings, suspended)
 		all = findings.Append(findings.Append(all, "error", found), "warning", warnings)
 		kinds := findings.ByKind(g, warnings)
 		if output == "text" {

@@ -1,15 +1,13 @@
 package plan
 
 import (
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/addition"
 	"github.com/millrace/millrace/internal/gocall"
 	"github.com/millrace/millrace/internal/onstart"
-	"github.com/millrace/millrace/operators/expr"
-	"github.com/millrace/millrace/operators/spec"
 )
 
 // CodeEpoch is how long a program's code should work between two commits. It is long enough that cheap code, whose
@@ -54,8 +52,8 @@ func runsCodeInEpoch(n *dsl.Node) bool {
 	case n.Sink != nil && (gocall.IsProgram(n.Sink.Log) || gocall.IsProgram(n.Sink.Staged) || gocall.IsProgram(n.Sink.AfterCommit)):
 		return true
 	}
-	return onstart.Any(func(a onstart.Addition) bool {
-		return (a.Kind == onstart.Function || n.Kind == dsl.Operator) && UsesAddition(n, a)
+	return onstart.Any(func(a addition.Addition) bool {
+		return (a.Kind == addition.Function || n.Kind == dsl.Operator) && a.UsedBy(n)
 	})
 }
 
@@ -64,25 +62,5 @@ func deliversToCode(n *dsl.Node) bool {
 		return false
 	}
 	return n.Verb == "app" || gocall.IsProgram(n.Sink.Outbox.New) ||
-		onstart.Any(func(a onstart.Addition) bool { return a.Kind != onstart.Function && UsesAddition(n, a) })
-}
-
-// UsesAddition reports whether a node has a program's verb, or calls its function.
-func UsesAddition(n *dsl.Node, a onstart.Addition) bool {
-	return a.Kind == n.Kind.String() && a.Name == n.Verb ||
-		callsInConfig(n.Config, a) ||
-		n.EventTime != nil && a.CalledIn(n.EventTime.Expr.Text) ||
-		n.Record != nil && slices.ContainsFunc(n.Record.Programs, func(p *expr.Program) bool { return a.CalledIn(p.Text()) })
-}
-
-func callsInConfig(c spec.Config, a onstart.Addition) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(c.Values)), func(v spec.Value) bool { return callsInValue(v, a) })
-}
-
-func callsInValue(v spec.Value, a onstart.Addition) bool {
-	return a.CalledIn(v.Text) ||
-		v.Sub != nil && callsInConfig(*v.Sub, a) ||
-		slices.ContainsFunc(v.Names, func(name spec.Value) bool { return callsInValue(name, a) }) ||
-		slices.ContainsFunc(v.Map, func(e spec.Entry) bool { return callsInValue(e.Value, a) }) ||
-		slices.ContainsFunc(v.List, func(c spec.Config) bool { return callsInConfig(c, a) })
+		onstart.Any(func(a addition.Addition) bool { return a.Kind != addition.Function && a.UsedBy(n) })
 }

@@ -44,6 +44,9 @@ func Get[T any](ctx context.Context, w *Worker, name string, key []any) ([]T, er
 		if i < len(table.Key) && !fitsKey(v, table.Key[i].Type) {
 			return nil, fmt.Errorf("read %s: the key column %s is %s, which Go's %T does not fit", name, table.Key[i].Name, table.Key[i].Type, v)
 		}
+		if v, err = bind.Basic(v); err != nil {
+			return nil, fmt.Errorf("read %s: key %d: %w", name, i+1, err)
+		}
 		values[i] = keyValue(v)
 	}
 	rows, err := w.get(ctx, from, values)
