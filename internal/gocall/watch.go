@@ -7,6 +7,10 @@ import (
 	"sync/atomic"
 )
 
+// countedCalls is how many calls a Watch counts between two readings. Cheap code makes far more, and is spared an
+// atomic write for each of the others.
+const countedCalls = 1 << 14
+
 // watches holds the open watches by the ID of their goroutine.
 var watches sync.Map
 
@@ -15,6 +19,7 @@ var watches sync.Map
 type Watch struct {
 	goroutine string
 	calls     atomic.Int64
+	until     atomic.Int64 // calls stops there
 	canceled  atomic.Bool
 	release   func() bool
 }
@@ -23,13 +28,18 @@ type Watch struct {
 // Counter.Count, since the rest of a batch can take minutes. Its work must be of no use by then.
 func NewWatch(ctx context.Context) *Watch {
 	w := &Watch{goroutine: goroutineID()}
+	w.until.Store(countedCalls)
 	w.release = context.AfterFunc(ctx, func() { w.canceled.Store(true) })
 	watches.Store(w.goroutine, w)
 	return w
 }
 
-// Calls returns how many calls have begun.
-func (w *Watch) Calls() int64 { return w.calls.Load() }
+// Calls returns how many calls have begun, of which at most countedCalls since the last reading.
+func (w *Watch) Calls() int64 {
+	calls := w.calls.Load()
+	w.until.Store(calls + countedCalls)
+	return calls
+}
 
 // Stack returns the lines of the program at which the goroutine is, or "" if it runs none. It stops the world briefly.
 func (w *Watch) Stack() string {
@@ -50,7 +60,9 @@ func (c *Counter) Count() {
 	if c.watch == nil {
 		c.watch = currentWatch()
 	}
-	c.watch.calls.Add(1)
+	if c.watch.calls.Load() < c.watch.until.Load() {
+		c.watch.calls.Add(1)
+	}
 	if c.watch.canceled.Load() {
 		c.exit()
 	}
