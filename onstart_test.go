@@ -80,7 +80,12 @@ func TestOnStartInCommands(t *testing.T) {
 	if out, status := command(t, "", "lint", file); status != 0 {
 		t.Errorf("lint: %s", out)
 	}
+	broker := startBroker(t)
+	if out, status := command(t, "", "plan", file, "--brokers", broker); status != 0 {
+		t.Errorf("plan: %s", out)
+	}
 	for _, args := range [][]string{
+		{"pipeline", "rewind", file, "--to", "earliest", "--brokers", broker},
 		{"run", file, "--admin-listen", "none"}, {"test", file}, {"eval", "unloaded(1)"}, {"query", rows, "--where", "unloaded(n) > 0"},
 	} {
 		if out, status := command(t, "", args...); status == 0 || !strings.Contains(out, "start function unloaded: the model is missing") {

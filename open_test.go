@@ -343,7 +343,9 @@ func TestSecretsStayHidden(t *testing.T) {
 }
 
 // brokers returns the option for a log that listens on a free port until the test ends.
-func brokers(t *testing.T) millrace.OpenOption {
+func brokers(t *testing.T) millrace.OpenOption { return millrace.Brokers(startBroker(t)) }
+
+func startBroker(t *testing.T) (address string) {
 	node, err := log.Open(t.Context(), log.Options{DataDir: t.TempDir(), Sync: log.SyncOS, Logger: slog.New(slog.DiscardHandler)})
 	succeeds(t, err)
 	listener, err := node.Listen("127.0.0.1:0")
@@ -354,7 +356,7 @@ func brokers(t *testing.T) millrace.OpenOption {
 		succeeds(t, node.Close(context.Background()))
 		serving.Wait()
 	})
-	return millrace.Brokers(listener.Addr())
+	return listener.Addr()
 }
 
 func TestWorkersOnBrokers(t *testing.T) {

@@ -17,6 +17,7 @@ var Layers = []Placement{
 	{"bench/internal/*", 0},
 	{"bench/...", 95},
 	{"examples/*", 95},
+	{"examples/accounts/accountspb", 0},
 	{"cli/internal/scaffold/starter", 95},
 	{".", 92},
 	{"cli", 90},
