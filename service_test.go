@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -118,6 +119,34 @@ func TestGetReadsAnOperatorsState(t *testing.T) {
 			t.Errorf("pipeline get has printed %s", shown)
 		}
 	}
+}
+
+func init() {
+	type process = millrace.Process2[sale, sale, []int, struct{ Cents int }]
+	add := func(k *millrace.Key[[]int, struct{ Cents int }], s sale) error {
+		k.State = append(k.State, slices.Repeat([]int{s.Cents}, 200)...)
+		return nil
+	}
+	millrace.Keyed2("keep_both", func(struct{}) process { return process{Left: add, Right: add, CacheState: true} })
+}
+
+func TestGetReadsCachedStateOfTwoInputs(t *testing.T) {
+	t.Parallel()
+	p := open(t, `pipeline: both
+sources:
+  a: {app: {}, schema: {shop: string, cents: int64}}
+  b: {app: {}, schema: {shop: string, cents: int64}}
+operators: {both: {from: {left: a, right: b}, keep_both: {by: [shop], expire: never}}}
+sinks: {out: {from: both, topic: out}}`)
+	start(t, p)
+	for _, source := range []string{"a", "b"} {
+		succeeds(t, millrace.Send(t.Context(), p, source, slices.Repeat([]sale{{"lima", 1000}}, 10)...))
+	}
+	testwait.Until(t, "the state of all rows", func() bool {
+		got, err := millrace.Get[[]int](t.Context(), p, "both", "lima")
+		succeeds(t, err)
+		return len(got) == 1 && slices.Equal(got[0], slices.Repeat([]int{1000}, 4000))
+	})
 }
 
 // fillTills starts replicas, and gives each of the returned shops one sale.
