@@ -105,7 +105,7 @@ func findChain(ctx context.Context, first Options, to time.Time, reader ReaderOp
 	c := &chain{to: to, directory: d}
 	for _, o := range all {
 		m := &member{Options: o, link: upgrade.Link{Readers: d.readersOf(o.Graph.Nodes, nil), Cowriters: map[string][]string{}}}
-		for topic := range m.link.Readers {
+		for topic := range writers {
 			m.link.Cowriters[topic] = slices.DeleteFunc(slices.Clone(writers[topic]), func(name string) bool { return name == o.Graph.Name })
 		}
 		if m.StateDir != "" {
@@ -126,19 +126,35 @@ func (c *chain) names() string {
 }
 
 // request returns what a member is asked to do. Those before it must have been planned.
-func (c *chain) request(i int) upgrade.RewindRequest {
+func (c *chain) request(i int, to time.Time) upgrade.RewindRequest {
 	m := c.members[i]
 	m.link.Inputs = nil
 	for _, writer := range c.members[:i] {
 		m.link.Inputs = append(m.link.Inputs, writer.link.Outputs...)
 	}
-	return upgrade.RewindRequest{To: c.to, AcceptGap: m.State.AcceptGap, Link: &m.link}
+	return upgrade.RewindRequest{To: to, AcceptGap: m.State.AcceptGap, Link: &m.link}
 }
 
-func (c *chain) plan(ctx context.Context) (plans []*RewindPlan, err error) {
+// plan returns the plan of each member. A refusal offers only a time that works for all.
+func (c *chain) plan(ctx context.Context) ([]*RewindPlan, error) {
+	plans, err := c.planTo(ctx, c.to)
+	if err == nil {
+		return plans, nil
+	}
+	if refused, ok := errors.AsType[*upgrade.RewindGapError](err); ok {
+		refused.FindEarliest(c.to, func(to time.Time) bool {
+			_, err := c.planTo(ctx, to)
+			return err == nil
+		})
+	}
+	return nil, c.explain(len(plans), err)
+}
+
+// planTo plans the members for a time. With an error it returns the plans of those before the one that has failed.
+func (c *chain) planTo(ctx context.Context, to time.Time) (plans []*RewindPlan, err error) {
 	for i, m := range c.members {
 		err := m.asGuest(ctx, func(s *shard.Shard, last lastRun) error {
-			plan, _, err := planRewind(ctx, s, last, c.request(i))
+			plan, _, err := planRewind(ctx, s, last, c.request(i, to))
 			plans, m.runs = append(plans, plan), last.running || last.held
 			return err
 		})
@@ -146,7 +162,7 @@ func (c *chain) plan(ctx context.Context) (plans []*RewindPlan, err error) {
 			err = errors.New("its workers are of an earlier release, which cannot skip outdated records, so nothing was changed; start them with this release first")
 		}
 		if err != nil {
-			return nil, c.explain(i, err)
+			return plans[:i], err
 		}
 	}
 	return plans, nil
@@ -194,7 +210,7 @@ func (c *chain) rewindFrom(ctx context.Context, i int, commits []func() error) e
 		return nil
 	}
 	var later error
-	m, q := c.members[i], c.request(i)
+	m, q := c.members[i], c.request(i, c.to)
 	q.Ready = func(commit func() error) error {
 		if later = c.rewindFrom(ctx, i+1, append(commits, commit)); later != nil {
 			return errLaterMember

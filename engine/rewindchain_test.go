@@ -16,6 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/outputs"
@@ -107,10 +109,55 @@ func (c *chainSite) text(file, copy, factor string) string {
 
 func (c *chainSite) deploy(text string) {
 	name := c.options(text, Options{}).Graph.Name
+	c.stop(name)
+	c.stops[name] = c.startAll(c.workers, text)
+}
+
+func (c *chainSite) stop(name string) {
 	if stop := c.stops[name]; stop != nil {
 		stop()
 	}
-	c.stops[name] = c.startAll(c.workers, text)
+	delete(c.stops, name)
+}
+
+// deployWith is deploy for one worker with options.
+func (c *chainSite) deployWith(text string, o Options) {
+	name := c.options(text, Options{}).Graph.Name
+	c.stop(name)
+	w := c.start(text, o)
+	c.await(w, StatusRunning)
+	c.stops[name] = func() { c.must(w.stop()) }
+}
+
+// refusal returns the error of a rewind that must be refused with some words.
+func (c *chainSite) refusal(to time.Time, want ...string) error {
+	c.t.Helper()
+	err := RewindDownstream(c.t.Context(), c.mended("price"), to, PauseInfo{}, c.optionsOf)
+	for _, text := range want {
+		if err == nil || !strings.Contains(err.Error(), text) {
+			c.t.Fatalf("the rewind ends with %v, want %q", err, text)
+		}
+	}
+	return err
+}
+
+// offered returns the time that a refusal offers.
+func (c *chainSite) offered(refusal error) time.Time {
+	c.t.Helper()
+	_, advice, _ := strings.Cut(refusal.Error(), "the earliest time to which a rewind works is ")
+	text, _, _ := strings.Cut(advice, " ")
+	earliest, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		c.t.Fatalf("no time is offered in: %v", refusal)
+	}
+	return earliest
+}
+
+func (c *chainSite) rewindWithGap(to time.Time) {
+	c.t.Helper()
+	o := c.mended("price")
+	o.State = &StatePolicy{AcceptGap: true}
+	c.must(RewindDownstream(c.t.Context(), o, to, PauseInfo{}, c.optionsOf))
 }
 
 // sell writes orders for some seconds, a little out of order.
@@ -525,14 +572,7 @@ func TestARewindDownstreamNamesATimeThatWorks(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		c.trimPartition("orders", 0)
 		c.deployBadly("100")
-		err := RewindDownstream(c.t.Context(), c.mended("price"), time.Time{}, PauseInfo{}, c.optionsOf)
-		_, advice, _ := strings.Cut(fmt.Sprint(err), "the earliest time to which a rewind works is ")
-		text, _, _ := strings.Cut(advice, " ")
-		earliest, invalid := time.Parse(time.RFC3339, text)
-		if invalid != nil || !strings.Contains(err.Error(), "the pipelines that read its results would lose") {
-			c.t.Fatalf("the rewind ends with %v", err)
-		}
-		c.rewind(earliest)
+		c.rewind(c.offered(c.refusal(time.Time{}, "the pipelines that read its results would lose")))
 		c.expectMended()
 	})
 }
@@ -601,4 +641,69 @@ func TestACycleIsRewoundOnlyAlone(t *testing.T) {
 		}
 		c.must(Rewind(c.t.Context(), c.mended("price"), time.Time{}, PauseInfo{}))
 	})
+}
+
+// Without transactions, nothing tells the records of two writers apart.
+func TestASharedTopicWithoutProducerIDsIsDivided(t *testing.T) {
+	other := streamStep("other", ordersIn, "out: {from: orders, set: {cents: cents + 1000}}", "priced")
+	patient := func(file string) string { return strings.ReplaceAll(file, "out_of_order: 2s", "out_of_order: 15s") }
+	inChain(t, 1, []string{statelessPrice, other, patient(reportOf("priced"))}, func(c *chainSite) {
+		c.deployWith(c.text(statelessPrice, "mended", "100"), Options{AtLeastOnce: true})
+		c.sell(20)
+		c.stop("mended_price")
+		c.refusal(time.Time{}, "also has the records of mended_other",
+			"stop the writers, give each a new topic, and rewind each to earliest; then delete the readers, and run them on those topics")
+
+		c.files = []string{strings.Replace(statelessPrice, "~-priced", "~-passed", 1), strings.Replace(other, "~-priced", "~-other", 1), patient(reportOf("passed", "other"))}
+		for i, name := range []string{"price", "other"} {
+			c.stop("mended_" + name)
+			c.must(Rewind(c.t.Context(), c.mended(name), time.Time{}, PauseInfo{}))
+			c.deploy(c.text(c.files[i], "mended", "1"))
+		}
+		c.remove("mended_report")
+		c.deploy(c.text(c.files[2], "mended", ""))
+		c.expectMended()
+	})
+}
+
+// unskippingSource is the source of a topic in a program's own connector.
+type unskippingSource struct {
+	connectors.Source
+	connectors.Replayer
+}
+
+func TestASourceThatCannotSkipIsReplaced(t *testing.T) {
+	own := strings.Replace(reportOf("priced"), "{topic: ~-priced", "{plain: ~-priced", 1)
+	inChain(t, 1, []string{statelessPrice, reportOf("priced")}, func(c *chainSite) {
+		plain := *topic.SourceSpec
+		plain.Name, plain.Example = "plain", ""
+		plain.Plan = func(in connectors.SourceInput) (*connectors.SourcePlan, error) {
+			p, err := topic.SourceSpec.Plan(in)
+			if err != nil {
+				return nil, err
+			}
+			create := p.New
+			p.New = func(env connectors.Env, want []string) (connectors.Source, error) {
+				src, err := create(env, want)
+				replayer, _ := src.(connectors.Replayer)
+				return unskippingSource{src, replayer}, err
+			}
+			return p, nil
+		}
+		c.verbs = &connectors.Registry{}
+		c.must(errors.Join(c.verbs.AddSource(&plain), c.verbs.AddSource(topic.SourceSpec), c.verbs.AddSink(topic.SinkSpec)))
+		c.edit(1, own)
+		before := c.deployBadly("100")
+		c.refusal(before, "it cannot skip the outdated records of topic mended-priced; use the connector topic")
+		c.edit(1, reportOf("priced"))
+		c.rewind(before)
+		c.expectMended()
+	})
+}
+
+// edit replaces a file, and deploys it in the copy "mended".
+func (c *chainSite) edit(i int, file string) {
+	c.files = slices.Clone(c.files)
+	c.files[i] = file
+	c.deploy(c.text(file, "mended", "1"))
 }

@@ -139,6 +139,9 @@ func (r *runner) takeOver(ctx context.Context) (err error) {
 	if r.Index == 0 {
 		r.rebuilding.Store(r.Suspended() || !work.Empty())
 	}
+	if err := r.skipOutdated(ctx, found); err != nil {
+		return err
+	}
 	if err := r.Resume(ctx, found); err != nil {
 		return err
 	}

@@ -61,6 +61,7 @@ type Epoch struct {
 	verdicts, newVerdicts map[string]Verdict // on sources and sinks, by key: as committed, and for the next epoch
 
 	side, newSide sideRecords // as committed, and the changes of the next epoch
+	outdated      outdatedTopics
 
 	provenances map[nodeID]provenance
 	published   *publishedLosses // nil after a change of those

@@ -43,6 +43,8 @@ type Input struct {
 	OutOfOrder *int64 `json:"out_of_order,omitempty"`
 
 	Former bool `json:"former,omitzero"`
+	// LastEpoch is the last one that can have read a former input; 0 if an earlier release has dropped the input.
+	LastEpoch uint64 `json:"last_epoch,omitzero"`
 	// End is the highest event time in the rows of a former input; nil if that is unknown.
 	End *int64 `json:"end,omitempty"`
 	// GivenUp is set if the state was replaced since, without those rows. The entry still protects final windows, and
@@ -83,7 +85,7 @@ func (c *Epoch) GiveUpRows(source *dsl.Node, end int64, files map[string][]byte)
 		for i := range n.Inputs {
 			if hasProvenance(n) && slices.Contains(c.sourcesAt(n, i), source) {
 				p := c.provenanceOf(n)
-				p.Inputs = withGivenUp(p.Inputs, Input{Index: i, Source: c.StableName(source), Former: true, End: knownTime(end), GivenUp: true, Files: files})
+				p.Inputs = withGivenUp(p.Inputs, Input{Index: i, Source: c.StableName(source), Former: true, LastEpoch: c.Number.Load(), End: knownTime(end), GivenUp: true, Files: files})
 				c.setProvenance(n, p)
 			}
 		}
@@ -162,6 +164,7 @@ func (c *Epoch) presentInputs(log *Recorded, n *dsl.Node, recorded []Input) []In
 				continue
 			}
 			in.Former, in.End = true, knownTime(end)
+			in.LastEpoch = log.Epoch.Epoch
 		}
 		former = append(former, in)
 	}

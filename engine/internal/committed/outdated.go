@@ -1,8 +1,15 @@
 package committed
 
 import (
+	"bytes"
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/engine/internal/offsetmeta"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/sinkwatermark"
+	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -12,6 +19,12 @@ const (
 	rewoundInputsKey  = "rewound-inputs"
 )
 
+// RewoundOutputsKey is the key of the RewoundOutputs in the splits topic.
+const RewoundOutputsKey = sidePrefix + rewoundOutputsKey
+
+// earlierOutputsKey is that of the side record with the sinks' topics that had records before the pipeline's first epoch.
+const earlierOutputsKey = "earlier-outputs"
+
 // ChainRewind is what a rewind of a pipeline and its readers has outdated in one topic. The writer commits it first,
 // and then each reader. So a reader that lacks one of its writer's has yet to go back.
 type ChainRewind struct {
@@ -19,7 +32,9 @@ type ChainRewind struct {
 	Topic   string               `json:"topic"`
 	Records []connector.Outdated `json:"records"`
 	// To is the time of the rewind in microseconds, or MinTime.
-	To      int64    `json:"to"`
+	To int64 `json:"to"`
+	// At is the time of the writer's rewind point, or MinTime for its beginning.
+	At      int64    `json:"at"`
 	Readers []string `json:"readers"`
 	// Cowriters names the other pipelines that write the topic.
 	Cowriters []string `json:"cowriters,omitempty"`
@@ -31,6 +46,25 @@ type ChainRewind struct {
 func (c *Epoch) RewoundOutputs() (all []ChainRewind) {
 	c.sideRecord(rewoundOutputsKey, &all)
 	return all
+}
+
+// outdates returns the sorted topics of the RewoundOutputs. It decodes them only after a change, since every epoch asks.
+func (c *Epoch) outdates() []string {
+	if value := c.sideValue(rewoundOutputsKey); !bytes.Equal(value, c.outdated.value) {
+		var topics []string
+		for _, r := range c.RewoundOutputs() {
+			topics = append(topics, r.Topic)
+		}
+		slices.Sort(topics)
+		c.outdated = outdatedTopics{value, slices.Compact(topics)}
+	}
+	return c.outdated.topics
+}
+
+// outdatedTopics is what outdates has found in a side record.
+type outdatedTopics struct {
+	value  []byte
+	topics []string
 }
 
 // RewoundInputs returns the rewinds whose outdated records the pipeline skips.
@@ -47,6 +81,61 @@ func (c *Epoch) OutdatedIn(topic string) (records []connector.Outdated) {
 		}
 	}
 	return records
+}
+
+// NewTopics returns the sources' topics in which the last epoch has no offsets.
+func (c *Epoch) NewTopics() (topics []string) {
+	for _, f := range c.plan.Sources {
+		if topic := connectors.LogTopic(f.Head.Source); topic != "" && len(maps.Collect(c.loaded.OffsetsIn(topic))) == 0 {
+			topics = append(topics, topic)
+		}
+	}
+	return topics
+}
+
+// SkipOutdated makes the pipeline skip the records of some rewinds in its NewTopics, and the next epoch record that.
+// It leaves out a rewind whose records an earlier file or release has begun to read, since a replay must find the same rows.
+func (c *Epoch) SkipOutdated(s *RecoveryScan, rewinds []ChainRewind) {
+	all := c.RewoundInputs()
+	for _, r := range rewinds {
+		if !slices.ContainsFunc(all, func(had ChainRewind) bool { return had.ID == r.ID }) && !s.hasReached(r) {
+			all = append(all, r)
+			c.setSideRecord(rewoundInputsKey, all)
+		}
+	}
+}
+
+// hasReached reports whether the pipeline has committed an offset after the first outdated record of a partition.
+func (s *RecoveryScan) hasReached(r ChainRewind) bool {
+	for _, records := range r.Records {
+		for i, from := range records.From {
+			at, has := s.offsets[client.TopicPartition{Topic: r.Topic, Partition: int32(i)}]
+			if _, _, foreign := offsetmeta.Parse(at.Metadata); has && foreign == nil && from < min(at.Offset, records.Until[i]) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// NoteEarlierOutputs makes the first epoch record which of the sinks' topics, given by their ends, have records already.
+func (c *Epoch) NoteEarlierOutputs(ends map[string][]int64) {
+	var topics []string
+	for _, topic := range slices.Sorted(maps.Keys(ends)) {
+		if slices.ContainsFunc(ends[topic], func(end int64) bool { return end > 0 }) {
+			topics = append(topics, topic)
+		}
+	}
+	if topics != nil {
+		c.setSideRecord(earlierOutputsKey, topics)
+	}
+}
+
+// EarlierOutputs returns the topics of NoteEarlierOutputs. Their first records can be those of a deleted pipeline
+// with the same name, and so with the same producer IDs.
+func (c *Epoch) EarlierOutputs() (topics []string) {
+	c.sideRecord(earlierOutputsKey, &topics)
+	return topics
 }
 
 // EndChainRewind makes the next epoch record the RewoundInputs and RewoundOutputs. It also takes back the watermarks of

@@ -32,7 +32,7 @@ type nodeID struct {
 
 // hasProvenance reports whether a node can hold rows that no replay gives again.
 func hasProvenance(n *dsl.Node) bool {
-	return plan.Keyed(n) && !n.Op.Regroups || n.Kind == dsl.Sink && (n.Sink.Topic != "" || n.Table != nil)
+	return plan.Keyed(n) && !n.Op.Regroups || n.Kind == dsl.Sink && (n.Sink.Topic+n.Sink.TopicPrefix != "" || n.Table != nil)
 }
 
 // loadProvenance compares the recorded inputs with those in the file, and forgets the nodes that are gone.

@@ -49,6 +49,8 @@ type Record struct {
 	AtMs int64 `json:"at_ms,omitempty"`
 	// Reads holds the Reading of each source's topic.
 	Reads map[string]Reading `json:"reads,omitempty"`
+	// Outdates has the topics of the RewoundOutputs. So a new reader finds those without reading every splits topic whole.
+	Outdates []string `json:"outdates,omitempty"`
 	// Terms is empty in the records of earlier releases; see Record.History.
 	Terms History `json:"terms,omitempty"`
 	// Watermarks are those of the partitions in Offsets that have one, in microseconds.

@@ -57,6 +57,9 @@ func (r *rewindPoints) begin(ctx context.Context, atMs int64) error {
 	if err := r.findEnds(ctx); err != nil {
 		return err
 	}
+	if r.last.Number.Load() == 0 && !r.last.Layout.Distributed() {
+		r.last.NoteEarlierOutputs(r.ends)
+	}
 	if r.last.Layout.Distributed() {
 		r.lags = r.Plan.Lags()
 		return nil

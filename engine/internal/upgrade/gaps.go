@@ -187,13 +187,7 @@ func formerGaps(p past, n *dsl.Node, input int) (gaps []gap) {
 		if in.Index != committed.AnyInput && min(in.Index, len(n.Inputs)-1) != input {
 			continue
 		}
-		cause := "the file no longer reads topic " + in.Topic
-		if in.Topic == "" {
-			cause = fmt.Sprintf("source %s has read input that it no longer has", in.Source)
-		} else if p.recorded.Recreated(in) {
-			cause = fmt.Sprintf("topic %s was deleted and created again", in.Topic)
-		}
-		g := newGap(cause, *cmp.Or(in.End, new(columnar.MaxTime)))
+		g := formerGap(p, in)
 		if isTableSource := in.Index != committed.AnyInput && plan.Keyed(n) && slices.Contains(n.TableInputs(), n.Inputs[input][0].From); isTableSource {
 			g.reaches = columnar.MaxTime
 		}
@@ -201,6 +195,16 @@ func formerGaps(p past, n *dsl.Node, input int) (gaps []gap) {
 		gaps = append(gaps, g)
 	}
 	return gaps
+}
+
+func formerGap(p past, in committed.Input) gap {
+	cause := "the file no longer reads topic " + in.Topic
+	if in.Topic == "" {
+		cause = fmt.Sprintf("source %s has read input that it no longer has", in.Source)
+	} else if p.recorded.Recreated(in) {
+		cause = fmt.Sprintf("topic %s was deleted and created again", in.Topic)
+	}
+	return newGap(cause, *cmp.Or(in.End, new(columnar.MaxTime)))
 }
 
 // arrivalGaps returns a gap for each stream on some edges whose time of arrival decides an operator's results. A table

@@ -30,7 +30,7 @@ import (
 type Link struct {
 	// Readers has the pipelines that read its sinks' topics, by topic.
 	Readers map[string][]string
-	// Cowriters has the other pipelines that write those topics.
+	// Cowriters has the other pipelines that write a topic, by topic.
 	Cowriters map[string][]string
 	// Inputs are the rewinds of the pipelines before it.
 	Inputs []committed.ChainRewind
@@ -45,6 +45,10 @@ type chainRewind struct {
 	pending []committed.ChainRewind  // those of them that it does not skip yet
 	// ends has the offsets that the point must not lie after.
 	ends map[client.TopicPartition]int64
+	// latest is the time that the point must not lie after.
+	latest int64
+
+	lacksInput bool // some results since the point cannot be written again
 }
 
 // choosePoint finds the last point before the time, and moves the time back to it.
@@ -56,6 +60,12 @@ func (r *rewind) choosePoint(ctx context.Context) (err error) {
 		if !known && slices.Contains(in.Readers, r.plan.Graph.Name) {
 			c.pending = append(c.pending, in)
 			r.to = min(r.to, in.To)
+		}
+	}
+	c.latest = r.to
+	if len(r.formerInputs()) > 0 { // a writer may repeat results that came through one of them, for which no offset is outdated
+		for _, in := range c.pending {
+			c.latest = min(c.latest, in.At)
 		}
 	}
 	if c.skipped, err = r.withRecords(ctx, c.skipped); err != nil {
@@ -120,7 +130,7 @@ func (r *rewind) isTooLate(part *committed.RewindPoint) bool {
 			}
 		}
 	}
-	return part.AtMs*1000 > r.to
+	return part.AtMs*1000 > r.chain.latest
 }
 
 func (r *rewind) isOfPresentTopic(part *committed.RewindPoint, input string) bool {
@@ -143,11 +153,17 @@ func (r *rewind) isUnfit(part *committed.RewindPoint) bool {
 		}
 	}
 	for topic := range r.link.Readers {
-		if ends, written := part.Outputs[topic]; written && ends == nil || part.Shards > 1 && r.last.ProducersAfter(part.Epoch) == nil {
+		if r.cannotDivide(part, topic) {
 			return true
 		}
 	}
 	return !slices.Equal(waiting, slices.Sorted(maps.Keys(part.Operators)))
+}
+
+// cannotDivide reports whether nothing tells the records before a point from the later ones in a sink's topic.
+func (r *rewind) cannotDivide(part *committed.RewindPoint, topic string) bool {
+	ends, written := part.Outputs[topic]
+	return written && ends == nil || part.Shards > 1 && r.last.ProducersAfter(part.Epoch) == nil
 }
 
 // firstOutdated returns the first offset of a partition that the rewind makes the pipeline skip, or the highest one.
@@ -190,19 +206,6 @@ func (r *rewind) closingWatermark() int64 {
 	return closing
 }
 
-// checkChainInput looks for deleted records among those of a partition that the workers are to read again.
-func (r *rewind) checkChainInput(n *dsl.Node, read *replay, p partitionReplay) {
-	at, _ := r.positionAtPoint(p.tp).Offset()
-	i := slices.IndexFunc(read.gaps, func(g gap) bool { return g.atStart })
-	switch {
-	case i < 0 || r.plan.IsTableSource(n) || max(at, p.origin) >= p.first():
-	case len(r.link.Readers) > 0:
-		r.needsConsent(read.gaps[i], "the pipelines that read its results would lose those of the deleted records")
-	case r.asked != columnar.MinTime:
-		r.needsConsent(read.gaps[i], "it would have to go back before them")
-	}
-}
-
 // planChainInputs checks that the sources can do without the outdated records.
 func (r *rewind) planChainInputs() {
 	for _, f := range r.plan.Sources {
@@ -237,13 +240,17 @@ func (r *rewind) planChainInputs() {
 	}
 }
 
-// planChainOutputs finds the outdated records in the topics that have readers, and sets the link's Outputs.
+// planChainOutputs finds the outdated records in the sinks' topics, and sets the link's Outputs.
 func (r *rewind) planChainOutputs(ctx context.Context) error {
 	all, err := r.withRecords(ctx, r.last.RewoundOutputs())
 	if err != nil {
 		return err
 	}
-	for _, topic := range slices.Sorted(maps.Keys(r.link.Readers)) {
+	topics, err := r.outdatedTopics(ctx)
+	if err != nil {
+		return err
+	}
+	for _, topic := range topics {
 		sinks := slices.DeleteFunc(slices.Clone(r.plan.Graph.Nodes), func(n *dsl.Node) bool { return !plan.WritesTopic(n, topic) })
 		end, err := outputs.MarkEnd(ctx, r.shard.Client, topic)
 		if err != nil {
@@ -257,16 +264,39 @@ func (r *rewind) planChainOutputs(ctx context.Context) error {
 			return fmt.Errorf("sink %s: %w", sinks[0].Name, err)
 		}
 		if others := r.link.Cowriters[topic]; records[0].Producers == nil && len(others) > 0 {
+			if r.link.Readers[topic] == nil {
+				continue
+			}
 			r.refuse(sinks[0], "topic %s also has the records of %s, and nothing tells them from those that this pipeline wrote with an earlier release "+
-				"or without transactions; use --only, and give the readers a new topic", topic, strings.Join(others, ", "))
+				"or without transactions; stop the writers, give each a new topic, and rewind each to earliest; then delete the readers, and run them on those topics", topic, strings.Join(others, ", "))
 		}
 		all = append(all, committed.ChainRewind{
-			ID: rand.Text(), Topic: topic, Records: records, To: r.asked, Readers: r.link.Readers[topic],
+			ID: rand.Text(), Topic: topic, Records: records, To: r.asked, At: r.to, Readers: r.link.Readers[topic],
 			Cowriters: r.link.Cowriters[topic], Table: slices.ContainsFunc(sinks, isTableSink),
 		})
 	}
 	r.outputs = all
 	return nil
+}
+
+// outdatedTopics returns the sorted topics that have readers. For later readers it adds the other topics of the sinks,
+// if exactly their records after the point are written again.
+func (r *rewind) outdatedTopics(ctx context.Context) ([]string, error) {
+	topics := slices.Collect(maps.Keys(r.link.Readers))
+	if !r.chain.lacksInput && len(r.gaps) == 0 {
+		listed, err := r.client.ListTopics(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range listed {
+			written := slices.ContainsFunc(r.plan.Graph.Nodes, func(n *dsl.Node) bool { return plan.WritesTopic(n, t.Name) })
+			if written && !slices.ContainsFunc(r.chain.point, func(part *committed.RewindPoint) bool { return r.cannotDivide(part, t.Name) }) {
+				topics = append(topics, t.Name)
+			}
+		}
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics), nil
 }
 
 // readersOfSink returns the sorted names of the pipelines that are rewound with a sink, or nil.

@@ -141,26 +141,35 @@ func (r *rewind) hasAllInput(n *dsl.Node) bool {
 	return true
 }
 
-// earliestWithoutGap returns the first whole second after the refused time to which a rewind needs no consent, or
-// MaxTime if there is none.
-func (r *rewind) earliestWithoutGap(ctx context.Context, splits shard.Splits) int64 {
-	const second = int64(time.Second / time.Microsecond)
-	works := func(seconds int64) bool {
-		later, err := r.planner.planRewindTo(ctx, r.shard, splits, seconds*second)
-		return err == nil && later.allowed()
+// RewindGapError refuses a rewind that needs consent. In a chain the caller must call FindEarliest, since a time has to
+// work for all pipelines.
+type RewindGapError struct {
+	text     string
+	earliest time.Time // zero if no time works
+}
+
+func (e *RewindGapError) Error() string {
+	text := e.text
+	if !e.earliest.IsZero() {
+		text += "\nthe earliest time to which a rewind works is " + timeText(e.earliest.UnixMicro()) + " (a rewind goes by the timestamps of a topic's records, not by their event times)"
 	}
-	refused, working := max(r.asked, 0)/second, time.Now().Unix()
-	if working <= refused || !works(working) {
-		return columnar.MaxTime
+	return text + "\nto rewind with the input as it is now, add --accept-gap: final windows that lack input stay as they are, but other results and state may then differ"
+}
+
+// FindEarliest makes the error offer the first whole second after the refused time that works, if there is one.
+func (e *RewindGapError) FindEarliest(asked time.Time, works func(time.Time) bool) {
+	refused, working := max(asked.Unix(), 0), time.Now().Unix()
+	if working <= refused || !works(time.Unix(working, 0)) {
+		return
 	}
 	for working-refused > 1 {
-		if middle := refused + (working-refused)/2; works(middle) {
+		if middle := refused + (working-refused)/2; works(time.Unix(middle, 0)) {
 			working = middle
 		} else {
 			refused = middle
 		}
 	}
-	return working * second
+	e.earliest = time.Unix(working, 0)
 }
 
 // recordGaps makes the epoch that ends the rewind record what the state lacks. It must not yet know what the

@@ -126,6 +126,7 @@ func (p *planner) planRewindTo(ctx context.Context, s *shard.Shard, splits shard
 		return nil, err
 	}
 	if p.link != nil {
+		r.checkChainHistory()
 		r.planChainInputs()
 		if err := r.planChainOutputs(ctx); err != nil {
 			return nil, err
@@ -157,11 +158,14 @@ func (r *rewind) refusal(ctx context.Context, splits shard.Splits) error {
 	if len(r.refusals) > 0 {
 		return errors.New(r.plan.Graph.Hide(text))
 	}
-	if earliest := r.earliestWithoutGap(ctx, splits); earliest != columnar.MaxTime {
-		text += "\nthe earliest time to which a rewind works is " + timeText(earliest) + " (a rewind goes by the timestamps of a topic's records, not by their event times)"
+	refused := &RewindGapError{text: r.plan.Graph.Hide(text)}
+	if r.link == nil {
+		refused.FindEarliest(eventtime.Time(r.asked), func(to time.Time) bool {
+			later, err := r.planner.planRewindTo(ctx, r.shard, splits, to.UnixMicro())
+			return err == nil && later.allowed()
+		})
 	}
-	text += "\nto rewind with the input as it is now, add --accept-gap: final windows that lack input stay as they are, but other results and state may then differ"
-	return errors.New(r.plan.Graph.Hide(text))
+	return refused
 }
 
 func (r *rewind) refuse(n *dsl.Node, format string, args ...any) {

@@ -1,0 +1,99 @@
+package upgrade
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// The readers skip all that a pipeline has written after its point. So it needs all input that it has read since, even
+// if it has no state. planGaps looks only at the state, and checkReread finds what compaction has removed.
+
+// cannotReread asks for consent to go back over input that is gone.
+func (r *rewind) cannotReread(g gap) {
+	r.chain.lacksInput = true
+	switch {
+	case len(r.link.Readers) > 0:
+		r.needsConsent(g, "the pipelines that read its results would lose those of the missing input")
+	case r.asked != columnar.MinTime:
+		r.needsConsent(g, "it would have to go back before that input")
+	}
+}
+
+// checkChainInput looks for deleted records among those of a partition that the workers are to read again.
+func (r *rewind) checkChainInput(n *dsl.Node, read *replay, p partitionReplay) {
+	at, _ := r.positionAtPoint(p.tp).Offset()
+	i := slices.IndexFunc(read.gaps, func(g gap) bool { return g.atStart })
+	if i >= 0 && !r.plan.IsTableSource(n) && max(at, p.origin) < p.first() {
+		r.cannotReread(read.gaps[i])
+	}
+}
+
+// checkChainHistory looks for input since the point that no present partition shows. The sources must have their positions.
+func (r *rewind) checkChainHistory() {
+	for _, in := range r.formerInputs() {
+		if (!r.atPoint() || in.LastEpoch > r.chain.point[0].Epoch) && !r.isWrittenAgain(in.Topic) {
+			r.cannotReread(formerGap(r.past, in))
+		}
+	}
+	if r.atPoint() {
+		return
+	}
+	for _, f := range r.plan.Sources {
+		switch n := f.Head; {
+		case r.plan.IsTableSource(n) || r.positionsOf(n) == nil:
+		case r.plan.SourceTopic(n) != "":
+			r.checkOrigins(n)
+		default:
+			for _, g := range r.replays.known[n].gaps {
+				r.cannotReread(g)
+			}
+			if g, retired := r.retired[n]; retired {
+				r.cannotReread(g)
+			}
+		}
+	}
+}
+
+// checkOrigins looks for results of the records before a source's origin, which a deleted pipeline may have written.
+func (r *rewind) checkOrigins(n *dsl.Node) {
+	if !slices.ContainsFunc(r.replays.known[n].partitions, func(p partitionReplay) bool { return p.origin > 0 }) {
+		return
+	}
+	for _, topic := range r.last.EarlierOutputs() {
+		r.chain.lacksInput = true
+		if r.link.Readers[topic] != nil {
+			cause := fmt.Sprintf("topic %s has records from before the pipeline's first run, and source %s did not begin at the first record of its topic", topic, n.Name)
+			r.cannotReread(newGap(cause, columnar.MaxTime))
+		}
+	}
+}
+
+// formerInputs returns the inputs that the pipeline no longer reads. The points also show those of nodes that an edit has removed.
+func (r *rewind) formerInputs() []committed.Input {
+	all := r.past.formerInputs(r.plan.Graph.Nodes...)
+	for _, part := range slices.Concat(r.last.RewindPoints()...) {
+		for _, topic := range slices.Sorted(maps.Keys(part.Inputs)) {
+			in := committed.Input{Topic: topic, TopicID: part.TopicIDs[topic], LastEpoch: part.Epoch + 1}
+			read := slices.ContainsFunc(r.plan.Graph.Nodes, func(n *dsl.Node) bool { return n.Kind == dsl.Source && r.plan.SourceTopic(n) == topic })
+			known := slices.ContainsFunc(all, func(was committed.Input) bool {
+				return was.Topic == topic && was.TopicID == in.TopicID && was.LastEpoch >= part.Epoch
+			})
+			if !known && (!read || r.Recorded.Recreated(in)) {
+				all = append(all, in)
+			}
+		}
+	}
+	return all
+}
+
+// isWrittenAgain reports whether the only writer of a topic is rewound to earliest. That writer has all its input, or has consent.
+func (r *rewind) isWrittenAgain(topic string) bool {
+	return slices.ContainsFunc(r.chain.pending, func(in committed.ChainRewind) bool {
+		return in.Topic == topic && in.To == columnar.MinTime && len(in.Cowriters) == 0
+	})
+}
