@@ -19,5 +19,5 @@ func Aggregate[In, Acc, Out any](name string, agg Agg[In, Acc, Out], opts ...Opt
 	if err := agg.Register(name, apply(opts).summary); err != nil {
 		panic(fmt.Sprintf("millrace.Aggregate(%q): %v", name, err))
 	}
-	onstart.Register(addition.Function, name, apply(opts).hooks)
+	onstart.Register(addition.Function, name, *apply(opts).hooks)
 }

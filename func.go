@@ -31,6 +31,6 @@ func Func(name string, fn any, opts ...Option) {
 	if err := expr.Register(name, apply(opts).summary, fn); err != nil {
 		panic(fmt.Sprintf("millrace.Func(%q): %v", name, err))
 	}
-	onstart.Register(addition.Function, name, apply(opts).hooks)
+	onstart.Register(addition.Function, name, *apply(opts).hooks)
 	addition.NoteFunc(name, reflect.TypeOf(fn))
 }

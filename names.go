@@ -41,6 +41,6 @@ func addVerb[Spec any](kind dsl.Kind, name string, s *Spec, add func(*Spec) erro
 	if err := add(s); err != nil {
 		return err
 	}
-	onstart.Register(kind.String(), name, apply(opts).hooks)
+	onstart.Register(kind.String(), name, *apply(opts).hooks)
 	return nil
 }
