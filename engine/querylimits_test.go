@@ -44,6 +44,7 @@ sinks:
   firsts: {from: slim, topic: firsts}
   all_sites: {from: sites, topic: all_sites}
   raw: {from: aged, topic: raw}
+  failed: {from: errors, topic: failed}
 `
 
 func TestTablesHaveTheNamesOfTheFile(t *testing.T) {

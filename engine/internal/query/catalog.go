@@ -72,7 +72,7 @@ func newCatalog(g *dsl.Graph) *catalog {
 	unused := preview.FindUnused(g)
 	names, edges := namesOf(g)
 	for _, name := range names {
-		if e := edges[name][0]; name == e.From.Name && c.addState(e) {
+		if e := edges[name][0]; e.From != nil && name == e.From.Name && c.addState(e) {
 			continue
 		}
 		if r, why := c.routeOf(name, edges[name]); why != "" {
