@@ -15,17 +15,17 @@ const pacedRecordRows = 100
 // pace keeps the deliveries to a program's sink short, since their completions are its commits.
 type pace struct {
 	rows    atomic.Int64  // of the next delivery at most; 0 if the sink is not paced
-	fastest time.Duration // of all deliveries; the partition's goroutine owns it
+	fastest time.Duration // of the deliveries of one record; the partition's goroutine owns it
 }
 
-// observe sizes the next delivery by one that has succeeded. It may take twice the time of the fastest, so that a
+// observe sizes the next delivery by one that has succeeded. It may take twice the time of the fastest record, so that a
 // sink with a high cost per call still gets full batches.
 func (p *pace) observe(rows int64, took time.Duration) {
 	if p.rows.Load() == 0 {
 		return
 	}
 	took = max(took, 1)
-	if p.fastest == 0 || took < p.fastest {
+	if rows <= pacedRecordRows && (p.fastest == 0 || took < p.fastest) { // a restart can begin with a larger delivery
 		p.fastest = took
 	}
 	fitting := float64(rows) * float64(max(plan.CodeEpoch, 2*p.fastest)) / float64(took)
