@@ -12,8 +12,8 @@ tests:
       - {series: 'millrace_pipeline_watermark_timestamp_seconds{pipeline="healthy", kind="source", node="in"}', values: 0+60x30}
       - {series: 'millrace_pipeline_watermark_lag_seconds{pipeline="healthy", kind="source", node="in"}', values: '-2+0x30'}
       - {series: 'millrace_pipeline_status{pipeline="healthy", status="running"}', values: 1+0x30}
-      - {series: 'millrace_pipeline_counted_total{pipeline="healthy", node="o", counter="stuck_seconds"}', values: 30+60x10 630+0x19}
-      - {series: 'millrace_pipeline_counted_total{pipeline="sick", node="o", counter="stuck_seconds"}', values: 30+60x30}
+      - {series: 'millrace_pipeline_stuck_seconds_total{pipeline="healthy"}', values: 30+60x10 630+0x19}
+      - {series: 'millrace_pipeline_stuck_seconds_total{pipeline="sick"}', values: 30+60x30}
       - {series: 'millrace_pipeline_epoch{pipeline="idle"}', values: 0+0x30}
       - {series: 'millrace_pipeline_lag_rows{pipeline="idle", kind="source", node="in"}', values: 0+0x30}
       - {series: 'millrace_pipeline_lag_seconds{pipeline="idle", kind="source", node="in"}', values: 0+0x30}

@@ -152,9 +152,9 @@ groups:
         annotations:
           summary: "{{ $labels.pipeline }} keeps failing and retrying: its console and its log give the cause"
       - alert: MillracePipelineCodeStuck
-        expr: rate(millrace_pipeline_counted_total{counter="stuck_seconds"}[2m]) > 0
+        expr: rate(millrace_pipeline_stuck_seconds_total[2m]) > 0
         annotations:
-          summary: "the Go code of {{ $labels.node }} in {{ $labels.pipeline }} makes no progress: millrace pipeline status shows its stack"
+          summary: "Go code in {{ $labels.pipeline }} makes no progress: millrace pipeline status shows the component and its stack"
       - alert: MillracePipelinePaused
         expr: millrace_pipeline_status{status="paused"} == 1
         for: 6h

@@ -82,11 +82,19 @@ func (c collector) collectSuspended(ch chan<- prometheus.Metric, tables []engine
 	emitter{ch, []string{c.graph.Name}, ""}.value(suspended, float64(len(sent)))
 }
 
+// stuckCounter is the counter of a component whose code is stuck. It exists only from then on, so alerts use the sum.
+const stuckCounter = "stuck_seconds"
+
 func (c collector) collectShard(ch chan<- prometheus.Metric, shard string, s engine.Stats) {
 	collectPipeline(emitter{ch, []string{c.graph.Name}, shard}, s)
 	for i, n := range s.Nodes {
 		collectNode(emitter{ch, []string{c.graph.Name, n.Kind.String(), n.Name}, shard}, c.graph.Nodes[i], n)
 	}
+	var stuck int64
+	for _, counters := range s.Counters {
+		stuck += counters[stuckCounter]
+	}
+	emitter{ch, []string{c.graph.Name}, shard}.value(stuckTime, float64(stuck))
 	for node, counters := range s.Counters { // a sink can have the name of another node
 		for name, v := range counters {
 			emitter{ch, []string{c.graph.Name, node, name}, shard}.value(counted, float64(v))
@@ -221,6 +229,7 @@ var (
 	lateRows      = ofNode(counter, "late_rows_total", "Rows that reached the component too far behind the watermark.")
 	failedRows    = ofNode(counter, "failed_rows_total", "Rows that failed at the component, whatever on_error did with them.")
 	counted       = ofPipeline(counter, "counted_total", "What an operator counts itself, under at most 64 names, the partial_deliveries of a sink, and the stuck_seconds of a program's code.", "node", "counter")
+	stuckTime     = ofPipeline(counter, "stuck_seconds_total", "Time in calls of a program's code that have lasted over 30 s. counted_total has it by component.")
 	tasks         = ofNode(gauge, "tasks", "Tasks that run the component.")
 	busy          = ofNode(counter, "busy_seconds_total", "Time in the component's own work, summed over its tasks.")
 	idle          = ofNode(counter, "idle_seconds_total", "Time waiting for input, summed over the component's tasks.")
