@@ -12,7 +12,10 @@ import (
 const countedCalls = 1 << 14
 
 // watches holds the open watches by the ID of their goroutine.
-var watches sync.Map
+var watches = struct {
+	sync.Mutex
+	byGoroutine map[string]*Watch
+}{byGoroutine: map[string]*Watch{}}
 
 // Watch counts the calls of a program's code that one goroutine makes, so that another goroutine can tell slow code
 // from code that never returns. The callers find it by their goroutine, because an expression has no context.
@@ -30,7 +33,9 @@ func NewWatch(ctx context.Context) *Watch {
 	w := &Watch{goroutine: goroutineID()}
 	w.until.Store(countedCalls)
 	w.release = context.AfterFunc(ctx, func() { w.canceled.Store(true) })
-	watches.Store(w.goroutine, w)
+	watches.Lock()
+	defer watches.Unlock()
+	watches.byGoroutine[w.goroutine] = w
 	return w
 }
 
@@ -49,7 +54,9 @@ func (w *Watch) Stack() string {
 // Close ends the watch.
 func (w *Watch) Close() {
 	w.release()
-	watches.Delete(w.goroutine)
+	watches.Lock()
+	defer watches.Unlock()
+	delete(watches.byGoroutine, w.goroutine)
 }
 
 // Counter reports calls to the Watch of the goroutine that uses it first, if that has one. The zero value is ready.
@@ -76,8 +83,11 @@ func (c *Counter) exit() {
 }
 
 func currentWatch() *Watch {
-	if w, ok := watches.Load(goroutineID()); ok {
-		return w.(*Watch)
+	id := goroutineID()
+	watches.Lock()
+	defer watches.Unlock()
+	if w := watches.byGoroutine[id]; w != nil {
+		return w
 	}
 	return &Watch{}
 }

@@ -19,6 +19,7 @@ type audit struct {
 	want    []liveResult // without the late rows
 	got     bag
 	written map[string]time.Time // when the sink first got each result
+	windows *audit               // only the input of the pipeline whose windows it reads, if there is one
 }
 
 // audit reads the outputs first, so that the input has all their rows.
@@ -38,6 +39,10 @@ func (s *stage) audit() audit {
 	}
 	late := s.rowsOf(s.lateOutput())
 	a.input = s.rowsOf(s.topics...)
+	writer := s.world.stages[0]
+	if _, hasWindows := writer.verb.(liveWindow); hasWindows && writer != s {
+		a.windows = &audit{stage: writer, input: writer.rowsOf(writer.topics...)}
+	}
 	var counted []liveRow
 	for _, r := range a.input {
 		if slices.ContainsFunc(late, func(l liveRow) bool { return l.id == r.id }) {
@@ -111,6 +116,12 @@ func (a audit) highestWatermark(now time.Time) (highest time.Time) {
 			w = w.Add(max(0, now.Sub(r.arrived)-a.idle+time.Millisecond)) // records' timestamps are rounded down
 		}
 		if !r.arrived.After(now) && w.After(highest) {
+			highest = w
+		}
+	}
+	// A writer's window has set late rows aside, so its reader takes that watermark as it is.
+	if a.windows != nil {
+		if w := a.windows.highestWatermark(now).Add(time.Microsecond - a.windows.verb.(liveWindow).size); w.After(highest) {
 			highest = w
 		}
 	}

@@ -13,7 +13,7 @@ func TestOnlyAConsoleIsLinked(t *testing.T) {
 		"http://[::1]:9640":        "http://[::1]:9640",
 		"http://w1.example:9640":   "",
 		"https://anna@w1.example":  "",
-		"https://w1.example/path":  "",
+		"https://w1.example/path":  "https://w1.example/path",
 		"https://w1.example?x":     "",
 		"https://w1.example/#x":    "",
 		"javascript://localhost":   "",
