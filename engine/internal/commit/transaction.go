@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,24 +26,32 @@ type Transaction struct {
 	deadline    atomic.Pointer[time.Time] // for the operators' step; nil if there is none
 	Rejected    *Rejections
 	uncommitted atomic.Int64 // see Written
-	topics      sync.Map     // see Topics
 	Wakeup      wait.Signal  // tells the coordinator that the epoch may be ready to end
+
+	mu     sync.Mutex
+	topics map[string]int32 // guarded by mu; see Topics
 }
 
 // NewTransaction returns a transaction without a Log.
 func NewTransaction(p *plan.Plan, epochMax time.Duration) *Transaction {
 	limits := newEpochLimits(epochMax, cmp.Or(max(p.Graph.Options.UncommittedMaxBytes, 0), 64<<20))
-	return &Transaction{changelog: p.ChangelogTopic(), limits: limits, codeStep: p.CodePacedTo(epochMax), Rejected: newRejections(), Wakeup: wait.NewSignal()}
+	return &Transaction{changelog: p.ChangelogTopic(), limits: limits, codeStep: p.CodePacedTo(epochMax), Rejected: newRejections(), topics: map[string]int32{}, Wakeup: wait.NewSignal()}
 }
 
 // Written returns about how many bytes the epoch has written. It is 0 only if there are none.
 func (t *Transaction) Written() int64 { return t.uncommitted.Load() }
 
 // Topics yields the topics that sinks have written in any epoch, with their numbers of partitions.
-func (t *Transaction) Topics() iter.Seq2[string, int32] {
-	return func(yield func(string, int32) bool) {
-		t.topics.Range(func(topic, partitions any) bool { return yield(topic.(string), partitions.(int32)) })
-	}
+func (t *Transaction) Topics() map[string]int32 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return maps.Clone(t.topics)
+}
+
+func (t *Transaction) addTopic(topic string, partitions int32) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.topics[topic] = partitions
 }
 
 // MaxBytes returns the size at which the epoch is full.
@@ -109,7 +117,7 @@ func (w *TaskWriter) Partitions(topic string) (int32, error) {
 	partitions, err := w.txn.Log.Partitions(w.ctx, topic)
 	if err == nil && w.partitions[topic] != partitions {
 		w.partitions[topic] = partitions
-		w.txn.topics.Store(topic, partitions)
+		w.txn.addTopic(topic, partitions)
 	}
 	return partitions, err
 }

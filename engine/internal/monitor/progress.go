@@ -75,7 +75,7 @@ func (st *Node) SetLastError(at, cause string) { st.lastError.Store(&rowErrorTex
 
 // NewProgress returns the progress of a worker that is starting, which is also that of its shard 0.
 func NewProgress(g *dsl.Graph, logger *slog.Logger) *Progress {
-	w := &worker{watchdogs: &sync.Map{}, graph: g, logger: logger, Monitor: newMonitor(g), Changed: wait.NewSignal(), warned: map[sourceWarning]bool{}}
+	w := &worker{watchdogs: &watchdogSet{}, graph: g, logger: logger, Monitor: newMonitor(g), Changed: wait.NewSignal(), warned: map[sourceWarning]bool{}}
 	w.losses.entries, w.losses.named = map[lossKey]*lossEntry{}, map[lossName]bool{}
 	p := w.newShard(StatusStarting)
 	w.shards = map[int]*Progress{0: p}

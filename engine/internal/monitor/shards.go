@@ -16,7 +16,7 @@ import (
 // Each shard counts on its own, since it reports to the other workers and can move to one of them.
 // A shard's Progress stays when the shard leaves, so a worker's counters never fall.
 type worker struct {
-	watchdogs *sync.Map // a set of *Watchdog, with those of its backfills
+	watchdogs *watchdogSet // its backfills share the set
 
 	Monitor *Monitor
 	Changed wait.Signal // the status of a shard has changed

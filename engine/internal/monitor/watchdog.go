@@ -3,6 +3,7 @@ package monitor
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -52,14 +53,14 @@ func (p *Progress) Watch(ctx context.Context, activity func() Activity) *Watchdo
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.timer = time.AfterFunc(watchEvery, d.look)
-	p.watchdogs.Store(d, nil)
+	p.watchdogs.add(d)
 	return d
 }
 
 // Stop ends the watch, and its report if there is one.
 func (d *Watchdog) Stop() {
 	d.Close()
-	d.progress.watchdogs.Delete(d)
+	d.progress.watchdogs.remove(d)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.timer.Stop()
@@ -121,8 +122,8 @@ func (d *Watchdog) endReport() {
 
 // Stuck returns an error that names a call of the program's code which has lasted longer than the limit for its node, or nil.
 func (w *worker) Stuck(limit func(*dsl.Node) time.Duration) error {
-	for key := range w.watchdogs.Range {
-		if err := key.(*Watchdog).exceeds(limit); err != nil {
+	for _, d := range w.watchdogs.list() {
+		if err := d.exceeds(limit); err != nil {
 			return err
 		}
 	}
@@ -139,4 +140,28 @@ func (d *Watchdog) exceeds(limit func(*dsl.Node) time.Duration) error {
 		return fmt.Errorf("%s %s has made no progress for %v, in %s", n.Kind, n.Name, time.Since(d.moved).Round(time.Second), stack)
 	}
 	return nil
+}
+
+// watchdogSet holds the watchdogs that have not stopped.
+type watchdogSet struct {
+	mu  sync.Mutex
+	all []*Watchdog
+}
+
+func (s *watchdogSet) add(d *Watchdog) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.all = append(s.all, d)
+}
+
+func (s *watchdogSet) remove(d *Watchdog) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.all = slices.DeleteFunc(s.all, func(other *Watchdog) bool { return other == d })
+}
+
+func (s *watchdogSet) list() []*Watchdog {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.all)
 }
