@@ -69,8 +69,7 @@ func (o *operator) callNext(item int) (next int, err error) {
 	}
 	err = o.callRow(item)
 	if a.times != nil && o.config.Custom { // one watermark can release more rows than slow code handles in an epoch
-		o.delivered++
-		o.stopped = o.delivered%timersPerCheck == 0 && o.ctx.State.EpochFull()
+		o.stopped = o.rowChecks.due() && o.ctx.State.EpochFull()
 	}
 	return item + 1, err
 }

@@ -54,7 +54,7 @@ type operator struct {
 
 	call      Call
 	calls     gocall.Counter
-	delivered int // rows of a program's operator, by event time
+	rowChecks rowChecks
 	panicked  bool
 	arrived   []columnar.Batch // by input
 	selected  []int32
