@@ -22,7 +22,7 @@ func examples(t *testing.T, k *kafka.Cluster) {
 	if err != nil || len(files) < 2 {
 		t.Fatalf("found the examples %v, %v", files, err)
 	}
-	endless := []string{"checkout", "clicks-to-parquet", "database-copy", "many-workers", "postgres", "postgres-to-iceberg", "router", "webhook"} // they have tests of their own
+	endless := []string{"accounts", "checkout", "clicks-to-parquet", "database-copy", "many-workers", "postgres", "postgres-to-iceberg", "router", "webhook"} // they have tests of their own
 	files = slices.DeleteFunc(files, func(file string) bool { return slices.Contains(endless, filepath.Base(filepath.Dir(file))) })
 	node := startNode(t)
 	own, over := newTopics(t, []string{node}), topicsOf(t, k)
