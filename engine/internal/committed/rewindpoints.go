@@ -17,8 +17,10 @@ const (
 	pointPrefix     = "point//"
 	producersPrefix = "producers//"
 
-	// pointSlots is how many points a shard keeps for each doubling of their age in epochs.
+	// pointSlots is how many points a shard keeps at most for each doubling of their age in epochs. It keeps fewer
+	// once it has had many epochs, so that it has about pointsKept in all.
 	pointSlots = 8
+	pointsKept = 40
 	// maxProducers bounds the producer IDs of a shard. A transactional ID gets a new one every 32,767 transactions.
 	maxProducers = 512
 )
@@ -108,7 +110,16 @@ func (o *Outcome) AddRewindPoint(p *RewindPoint) bool {
 		return false
 	}
 	level := bits.TrailingZeros64(p.Epoch)
-	o.setSideRecord(fmt.Sprintf("%s%d/%d/%d", pointPrefix, o.last.shard, level, p.Epoch>>(level+1)%pointSlots), p)
+	keyAt := func(ahead int) string {
+		return fmt.Sprintf("%s%d/%d/%d", pointPrefix, o.last.shard, level, (p.Epoch>>(level+1)+uint64(ahead))%pointSlots)
+	}
+	o.setSideRecord(keyAt(0), p)
+	kept := max(pointsKept/max(bits.Len64(p.Epoch), 1), 2)
+	for ahead := 1; ahead <= pointSlots-kept; ahead++ { // the next slots have the level's oldest points
+		if key := keyAt(ahead); o.last.sideValue(key) != nil {
+			o.setSideRecord(key, nil)
+		}
+	}
 	return true
 }
 
