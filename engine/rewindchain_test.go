@@ -178,7 +178,7 @@ func (c *chainSite) sell(seconds int) {
 
 // deployBadly runs a bad version of the first pipeline for a while, and then the right one. It returns a time before that.
 func (c *chainSite) deployBadly(factor string) time.Time {
-	c.sell(8)
+	c.sell(20) // each reader goes back further than its writer, and must still find a point
 	before := time.Now()
 	c.sell(1)
 	c.deploy(c.text(c.files[0], "mended", factor))
