@@ -216,6 +216,12 @@ func (c *chainSite) rewind(to time.Time) {
 			c.t.Errorf("%s goes back to %v for %v", plan.Pipeline, plan.To, to)
 		}
 	}
+	c.rewindFar(to)
+}
+
+// rewindFar is rewind for the earliest time that works, before which a reader may have no point left.
+func (c *chainSite) rewindFar(to time.Time) {
+	c.t.Helper()
 	c.must(RewindDownstream(c.t.Context(), c.mended("price"), to, PauseInfo{}, c.optionsOf))
 }
 
@@ -572,7 +578,7 @@ func TestARewindDownstreamNamesATimeThatWorks(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		c.trimPartition("orders", 0)
 		c.deployBadly("100")
-		c.rewind(c.offered(c.refusal(time.Time{}, "the pipelines that read its results would lose")))
+		c.rewindFar(c.offered(c.refusal(time.Time{}, "the pipelines that read its results would lose")))
 		c.expectMended()
 	})
 }

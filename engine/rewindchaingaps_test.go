@@ -56,7 +56,7 @@ func TestARewindDownstreamNeedsAllInputSinceThePoint(t *testing.T) {
 				time.Sleep(3 * time.Second)
 				test.lose(c)
 				c.deployBadly("100")
-				c.rewind(c.offered(c.refusal(before, test.cause, readersLose, "add --accept-gap")))
+				c.rewindFar(c.offered(c.refusal(before, test.cause, readersLose, "add --accept-gap")))
 				c.expectMended()
 				c.rewindWithGap(before)
 			})
