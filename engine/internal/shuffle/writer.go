@@ -4,9 +4,11 @@
 package shuffle
 
 import (
-	"sync"
+	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // Partition returns the partition that holds what a shard is sent in an epoch.
@@ -31,13 +33,19 @@ type Writer struct {
 type receiver struct {
 	bytes atomic.Int64 // of the open epoch's messages
 
-	mu    sync.Mutex // keeps the parts of a message together, and guards value
+	// turn keeps the parts of a message together, and guards value. Its holder may wait for the log,
+	// and virtual time in tests stands still while another task waits for a sync.Mutex.
+	turn  wait.Lock
 	value []byte
 }
 
 // NewWriter returns the writer of one of that many shards.
 func NewWriter(topic string, sender, shards int) *Writer {
-	return &Writer{topic: topic, sender: sender, to: make([]receiver, shards)}
+	w := &Writer{topic: topic, sender: sender, to: make([]receiver, shards)}
+	for shard := range w.to {
+		w.to[shard].turn = wait.NewLock()
+	}
+	return w
 }
 
 // Send sends a message to a shard. It does not retain the message.
@@ -67,8 +75,8 @@ func (w *Writer) Sent() (most int64) {
 
 func (w *Writer) write(out Appender, h header, shard int, message []byte) error {
 	to, now := &w.to[shard], time.Now().UnixMilli()
-	to.mu.Lock()
-	defer to.mu.Unlock()
+	to.turn.Acquire(context.Background()) // the holder's Append ends with the producer
+	defer to.turn.Release()
 	for more := true; more; {
 		part, next := message[:min(len(message), partBytes)], h
 		if message = message[len(part):]; len(message) > 0 {
