@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,6 +12,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 )
@@ -32,12 +32,12 @@ type puller struct {
 	commit func(context.Context) error
 	cursor []byte
 
-	storing sync.Mutex // a connector may leave an append behind when Receive returns
+	storing wait.Lock // a connector may leave an append behind when Receive returns
 }
 
 func (p *puller) close() {
-	p.storing.Lock()
-	defer p.storing.Unlock()
+	p.storing.Acquire(context.Background())
+	defer p.storing.Release()
 	_ = p.out.Close() // only discards records
 }
 
@@ -46,7 +46,7 @@ func (s *Set) pull(ctx context.Context, q *queue, env connectors.Env) error {
 	if err := confirm(ctx, env); err != nil {
 		return connectors.Transient(err)
 	}
-	p := &puller{queue: q, health: env.Health(), out: encoder{topic: q.Topic()}}
+	p := &puller{queue: q, health: env.Health(), out: encoder{topic: q.Topic()}, storing: wait.NewLock()}
 	err := s.fence(ctx, p)
 	defer p.close()
 	if err != nil {
@@ -127,8 +127,8 @@ func (p *puller) pause(ctx context.Context) error {
 }
 
 func (p *puller) store(ctx context.Context, records []connectors.IntakeRecord, cursor []byte) error {
-	p.storing.Lock()
-	defer p.storing.Unlock()
+	p.storing.Acquire(context.Background())
+	defer p.storing.Release()
 	if cursor != nil {
 		cursor = append(p.cursorPrefix(), cursor...)
 	}
