@@ -129,6 +129,9 @@ const (
 	defaultEpochWithoutOutput = time.Second
 )
 
+// defaultCheckpointStateBytes applies unless a file sets checkpoint. State of 240 MiB then waits ten minutes.
+const defaultCheckpointStateBytes = 4 << 20
+
 var optionFields = []spec.Field{
 	{Name: "workers", Type: spec.Int, Default: "1", Min: "1", Max: "1024", Values: []string{everyone},
 		Doc: "How many of the processes that run this file share its work, at most one for each state partition. Further processes stand by. `all` uses every process. It can change at any time."},
@@ -141,7 +144,7 @@ var optionFields = []spec.Field{
 	{Name: "uncommitted_max_bytes", Type: spec.Size, Default: "64MiB", Min: "64KiB", Max: "4GiB",
 		Doc: "The amount of uncommitted output that triggers a commit."},
 	{Name: "checkpoint", Type: spec.Duration, Default: "10s", Min: "100ms", Max: "10m",
-		Doc: "How often changed state is written to disk. After a crash, state is restored from the last checkpoint and the changelog."},
+		Doc: "How often changed state is written to disk. After a crash, state is restored from the last checkpoint and the changelog. Unless this is set, state of more than 4 MiB waits longer, up to 10m."},
 	{Name: "state_memory", Type: spec.Size, Default: "256MiB", Min: "1MiB",
 		Doc: "The size of the cache of state in memory. State beyond it spills to disk."},
 	{Name: "max_skew", Type: spec.Duration, Default: unlimited, Min: "1s", Values: []string{unlimited},

@@ -227,6 +227,9 @@ type Options struct {
 	CommitInterval time.Duration
 	// EpochWithoutOutput is how long such an epoch lasts if nothing waits for it. It is EpochMax if the file sets that.
 	EpochWithoutOutput time.Duration
+	// CheckpointStateBytes is the size on disk up to which state is written back every Checkpoint. Larger state
+	// waits longer, in proportion. It is 0, for the same interval at any size, if the file sets Checkpoint.
+	CheckpointStateBytes int64
 }
 
 // AllWorkers is Options.Workers for `workers: all`.

@@ -54,6 +54,7 @@ func TestNodesAreInTopologicalOrder(t *testing.T) {
 func TestDefaults(t *testing.T) {
 	g := parseGood(t, "pipeline: ads"+clicks+"sinks:\n  out: {from: clicks, topic: out}\n")
 	want := Options{StatePartitions: 16, EpochMin: time.Millisecond, EpochMax: 200 * time.Millisecond, UncommittedMaxBytes: 64 << 20, Checkpoint: 10 * time.Second, StateMemory: 256 << 20}
+	want.CheckpointStateBytes = 4 << 20
 	want.CommitInterval, want.EpochWithoutOutput = 100*time.Millisecond, time.Second
 	if g.Options != want {
 		t.Errorf("options are %+v, not %+v", g.Options, want)

@@ -230,6 +230,9 @@ func (r *reader) head(top spec.Config) {
 	if o.Get("epoch_max").Set {
 		r.graph.Options.EpochWithoutOutput = r.graph.Options.EpochMax
 	}
+	if !o.Get("checkpoint").Set {
+		r.graph.Options.CheckpointStateBytes = defaultCheckpointStateBytes
+	}
 	r.graph.workersPos = o.Get("workers").Pos
 	if least, most := r.graph.Options.EpochMin, r.graph.Options.EpochMax; least > most && most > 0 {
 		r.errorf(o.Get("epoch_min").Pos, "range", "options.epoch_min is %s, but epoch_max is only %s",

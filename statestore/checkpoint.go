@@ -79,7 +79,7 @@ func (t *Task) BeginCheckpoint(positions map[int32]Position) error {
 			c.tables = append(c.tables, table)
 		}
 	})
-	t.checkpoint = c
+	t.checkpoint, t.tail = c, 0
 	return nil
 }
 

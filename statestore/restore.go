@@ -29,6 +29,7 @@ func (t *Task) Restore(partition int32, key, value []byte) error {
 	if err != nil {
 		return fmt.Errorf("restore state partition %d: %w", partition, err)
 	}
+	t.addToTail(key, value)
 	t.restoring = true
 	defer func() { t.restoring = false }()
 	v := t.viewOf(rec)

@@ -53,6 +53,7 @@ type Task struct {
 	round           int64 // the last in which it has evicted; see Budget.evictionLevel
 	misses, evicted int64
 	stalled         time.Duration
+	tail            int64 // see Stats.TailBytes
 
 	derived    bool        // there are no epochs; see View.Scratch
 	checkpoint *checkpoint // running, or nil
@@ -115,6 +116,19 @@ func (t *Task) Changes(fn func(partition int32, key, value []byte) error) error 
 	if t.failed != nil {
 		return t.failed
 	}
+	return t.eachChange(func(partition int32, key, value []byte) error {
+		t.addToTail(key, value)
+		return fn(partition, key, value)
+	})
+}
+
+// addToTail counts a changelog record that the last checkpoint lacks.
+func (t *Task) addToTail(key, value []byte) {
+	const recordCost = 64 // a small record takes longer to replay than its size suggests
+	t.tail += int64(len(key) + len(value) + recordCost)
+}
+
+func (t *Task) eachChange(fn recordFunc) error {
 	if err := t.sweep(fn); err != nil {
 		return err
 	}
@@ -273,6 +287,7 @@ type Stats struct {
 	Dirty       int64 // committed entries that no checkpoint has written yet
 	Uncommitted int64 // bytes of undo records in the open epoch
 	Namespaces  int64 // tables, for instance open windows
+	TailBytes   int64 // of the changelog records written or restored since a checkpoint last began, plus 64 for each
 
 	KeysOnDisk int64         // the part of Keys that is not in memory; can be an estimate
 	Misses     int64         // keys and ranges that the task has looked for on disk
@@ -282,7 +297,7 @@ type Stats struct {
 
 // Stats returns the task's current size. It costs a few nanoseconds per table.
 func (t *Task) Stats() Stats {
-	s := Stats{Bytes: t.used.total(), Misses: t.misses, Evicted: t.evicted, Stalled: t.stalled}
+	s := Stats{Bytes: t.used.total(), TailBytes: t.tail, Misses: t.misses, Evicted: t.evicted, Stalled: t.stalled}
 	t.eachTable(func(table *Table) {
 		s.Keys += int64(table.Estimate())
 		s.KeysOnDisk += int64(table.spill.away)

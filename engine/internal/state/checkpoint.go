@@ -64,29 +64,70 @@ const (
 // idleCheckpointEvery spaces the checkpoints while nothing commits. They only keep the last one from expiring.
 const idleCheckpointEvery = 10 * time.Minute
 
+// These limit how long the checkpoint of large state waits.
+const (
+	maxCheckpointWait = 10 * time.Minute
+	// maxTailFactor gives the longest tail, as a multiple of Options.CheckpointStateBytes. By default that
+	// is 128 MiB, or about a million small records, which take a second to replay.
+	maxTailFactor = 32
+)
+
 // ScheduleCheckpoint decides whether the tasks begin a checkpoint after this epoch. They must be paused.
 //
 // Memory is no reason for one, since eviction writes what it must. A checkpoint only keeps the changelog's
-// tail short, so its slices grow if it is still running when the next is due.
+// tail short, so its slices grow if it is still running after an interval.
 func (b *Backend) ScheduleCheckpoint() {
+	b.checkpointDue.Store(false)
 	every := b.Plan.CheckpointEvery()
 	epoch := b.Last.Number.Load()
 	if every > 0 && b.checkpointed == epoch+1 {
 		every = max(every, idleCheckpointEvery)
 	}
-	due := every > 0 && time.Since(b.lastCheckpoint) >= every
-	b.checkpointDue.Store(due)
-	if !due {
+	if every == 0 || time.Since(b.lastCheckpoint) < every || time.Since(b.lastPostponed) < b.Plan.CheckpointEvery() {
 		return
 	}
-	b.lastCheckpoint, b.checkpointed = time.Now(), epoch+1
-	lag := b.checkpointLag.Load() - 1
+	running := false
 	for _, k := range b.states {
-		if slices.ContainsFunc(k.tasks, (*statestore.Task).Checkpointing) {
-			lag, b.checkpointed = b.checkpointLag.Load()+1, 0
+		running = running || slices.ContainsFunc(k.tasks, (*statestore.Task).Checkpointing)
+	}
+	if running {
+		b.checkpointLag.Store(min(b.checkpointLag.Load()+1, maxCheckpointLag))
+	} else {
+		b.checkpointLag.Store(max(b.checkpointLag.Load()-1, 0))
+	}
+	if b.checkpointCanWait() {
+		b.lastPostponed = time.Now()
+		return
+	}
+	b.checkpointDue.Store(true)
+	b.lastCheckpoint, b.checkpointed = time.Now(), epoch+1
+	if running {
+		b.checkpointed = 0
+	}
+}
+
+// checkpointCanWait reports whether the changelog's tail is not yet worth a checkpoint. Tasks must be paused.
+//
+// However little has changed, a checkpoint brings the database closer to a compaction, which with random keys
+// rewrites most of it. So the interval grows with the database, which keeps the bytes rewritten per second level.
+// The wait ends early if the tail would delay a restart, and long before compaction removes the tail's tombstones.
+func (b *Backend) checkpointCanWait() bool {
+	o := b.Plan.Graph.Options
+	waited := time.Since(b.lastCheckpoint)
+	if o.CheckpointStateBytes <= 0 || waited >= min(maxCheckpointWait, b.Tombstones/8) {
+		return false
+	}
+	var diskBytes, tailBytes int64
+	for _, k := range b.states {
+		diskBytes += k.store.DiskBytes()
+		for _, t := range k.tasks {
+			tailBytes += t.Stats().TailBytes
 		}
 	}
-	b.checkpointLag.Store(min(max(lag, 0), maxCheckpointLag))
+	// The shards divide the longest tail among them, since one worker may have to replay all their tails.
+	maxTailBytes := maxTailFactor * o.CheckpointStateBytes * int64(len(b.partitions())) / int64(o.StatePartitions)
+	intervals := float64(diskBytes) / float64(o.CheckpointStateBytes)
+	return tailBytes < maxTailBytes && intervals > 1 && waited.Seconds() < intervals*o.Checkpoint.Seconds()
 }
 
 // Checkpoint runs on a task's goroutine between two epochs: it starts a checkpoint if one is due, writes

@@ -36,6 +36,7 @@ func (b *Backend) Load(ctx context.Context) (err error) {
 		return err
 	}
 	b.lastCheckpoint, b.checkpointed = time.Now(), 0
+	b.lastPostponed = time.Time{}
 	if err := b.findEnds(ctx); err != nil {
 		return err
 	}

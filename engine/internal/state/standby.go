@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +22,7 @@ const (
 	roundEvery = 250 * time.Millisecond
 	// A standby is warm once a round is as quick as warmRound, and until one is as slow as coldRound.
 	warmRound, coldRound = 2 * time.Second, 30 * time.Second
-	// reviewAtLeast is the longest time between two checkpoints of a standby.
+	// reviewAtLeast is the longest time between two reviews of a standby.
 	reviewAtLeast = time.Minute
 )
 
@@ -162,7 +163,11 @@ func (s *standby) follow(ctx context.Context) error {
 		}
 		s.reached = began
 		took := time.Since(began)
-		if s.reviewDue() || !warm && took <= warmRound {
+		caughtUp := !warm && took <= warmRound
+		if caughtUp {
+			s.lastCheckpoint = time.Time{} // or a crash would repeat the catching up
+		}
+		if caughtUp || s.reviewDue() {
 			if err := s.review(ctx); err != nil {
 				return err
 			}
@@ -218,7 +223,7 @@ func (s *standby) reviewDue() bool {
 	return time.Since(s.reviewed) >= min(s.Plan.Graph.Options.Checkpoint, s.Tombstones/4, reviewAtLeast)
 }
 
-// review checks that the state is still valid, and writes a checkpoint.
+// review checks that the state is still valid, and writes a checkpoint unless that can wait.
 func (s *standby) review(ctx context.Context) (err error) {
 	if s.Tombstones, err = s.Log.ReadRetention(ctx); err != nil {
 		return err
@@ -234,9 +239,12 @@ func (s *standby) review(ctx context.Context) (err error) {
 			at.Time = s.reached
 		}
 	}
-	err = s.checkpoint()
+	if !s.checkpointCanWait() {
+		err = s.checkpoint()
+		s.lastCheckpoint = time.Now()
+	}
 	s.reviewed = time.Now()
-	return err
+	return cmp.Or(err, s.flushFailure())
 }
 
 // fresh fails if compaction may have removed a tombstone before the standby has read it.

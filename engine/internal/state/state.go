@@ -66,7 +66,8 @@ type Backend struct {
 	checkpointDue  atomic.Bool  // set by the coordinator, read by tasks
 	checkpointLag  atomic.Int32 // likewise; slices are doubled this often
 	lastCheckpoint time.Time
-	checkpointed   uint64 // the first epoch that the last checkpoint lacks; 0 if unknown
+	lastPostponed  time.Time // see checkpointCanWait
+	checkpointed   uint64    // the first epoch that the last checkpoint lacks; 0 if unknown
 
 	damages damages
 }
