@@ -2,6 +2,7 @@ package statestore
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -11,7 +12,12 @@ const minBlockCache = 8 << 20
 // blockCache is the Pebble cache that the stores of a budget share. Pebble takes each store's memtables
 // out of it, which would leave nothing for the filters. A cache cannot grow when a store joins, so it is
 // created with room for many, and what no store needs is kept reserved.
+//
+// The indexes of files take the place of blocks, in up to seven eighths of the cache. Beyond that they displace rows.
 type blockCache struct {
+	displaced atomic.Int64 // the bytes that indexes take from the tables
+	warned    atomic.Bool  // that the indexes do not fit
+
 	mu sync.Mutex
 	// The rest is guarded by mu.
 	cache     pebbleCache
@@ -19,7 +25,7 @@ type blockCache struct {
 	yielded   float64 // the part of size that is kept reserved too
 	room      int64   // for memtables
 	memTables int64   // the bytes allowed for those of the open stores
-	indexes   int64   // the bytes taken by reserve
+	indexes   indexBytes
 	unreserve func()
 }
 
@@ -60,25 +66,30 @@ func (c *blockCache) yield(part float64) {
 	}
 }
 
-// reserve takes room for a fileIndex from that for blocks. It returns nil if less than an eighth would be left.
-func (c *blockCache) reserve(bytes int64) (unreserve func()) {
+// charge adds to the memory of indexes, or subtracts from it.
+func (c *blockCache) charge(sign int64, x indexBytes) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if float64(c.indexes+bytes) > (1-c.yielded)*float64(c.size-c.size/8) {
-		return nil
-	}
-	c.indexes += bytes
-	release := c.cache.Reserve(int(bytes))
-	return func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.indexes -= bytes
-		release()
-	}
+	c.indexes.blocks += sign * x.blocks
+	c.indexes.filters += sign * x.filters
+	c.indexes.shed += sign * x.shed
+	c.allow(0)
 }
+
+// indexUsage returns the memory of all indexes, and the most that they may hold under a budget's limit.
+func (c *blockCache) indexUsage(limit int64) (used indexBytes, most int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.indexes, max(c.indexRoom(), limit/2)
+}
+
+// indexRoom returns the part of the cache that indexes can take.
+func (c *blockCache) indexRoom() int64 { return int64((1 - c.yielded) * float64(c.size-c.size/8)) }
 
 func (c *blockCache) allow(memTable int64) {
 	c.memTables += (maxMemTables - 1) * memTable
+	indexes := min(c.indexes.held(), c.indexRoom())
+	c.displaced.Store(c.indexes.held() - indexes)
 	c.unreserve()
-	c.unreserve = c.cache.Reserve(int(max(c.room-c.memTables, 0) + int64(c.yielded*float64(c.size))))
+	c.unreserve = c.cache.Reserve(int(max(c.room-c.memTables, 0) + int64(c.yielded*float64(c.size)) + indexes))
 }

@@ -92,14 +92,15 @@ func (b *Budget) MemoryBytes() (used, limit int64) { return b.used.total(), b.li
 // operatorBytes is about what an operator needs besides its tables: write buffers, and batches on their way.
 const operatorBytes = 4 << 20
 
-// tableBytes returns the part of the budget that is left by the block cache, and by the buffers of all operators but one.
+// tableBytes returns the part of the budget that is left by the block cache, the indexes of files, and the buffers of
+// all operators but one.
 func (b *Budget) tableBytes() float64 {
 	limit := b.limit.Load()
 	taken := min(max(b.operators.Load()-1, 0)*operatorBytes, limit/4)
 	if b.reading.Load() {
 		taken += limit / 4
 	}
-	return float64(limit - taken)
+	return float64(limit - taken - min(b.blocks.displaced.Load(), limit/3))
 }
 
 // freeBytes returns the part of tableBytes that is neither in use nor slack. It can be negative.

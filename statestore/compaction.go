@@ -6,7 +6,14 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// compactions lets a database run one compaction at a time, and none until it is open. Pebble's Open would
+// compactionsAtOnce returns Pebble's range of concurrent compactions: one for every four processors, since they take
+// about a quarter of the work on large state. The range is one number, because nothing polls for a change.
+func compactionsAtOnce(processors int) func() (lower, upper int) {
+	n := max(processors/4, 1)
+	return func() (lower, upper int) { return n, n }
+}
+
+// compactions lets a database run no compaction until it is open. Pebble's Open would
 // start one that is due and wait for it, which with a large state delays a restart by seconds.
 type compactions struct {
 	*pebble.ConcurrencyLimitScheduler

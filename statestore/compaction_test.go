@@ -2,6 +2,7 @@ package statestore
 
 import (
 	"errors"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -27,8 +28,8 @@ func (s slowTables) Create(name string) (vfs.File, error) {
 	return s.FS.Create(name)
 }
 
-// leaveCompactionDue makes a store in /state whose level 0 has so many tables that overlap.
-func leaveCompactionDue(t *testing.T, fsys vfs.FS, tables int) {
+// leaveCompactionDue makes a store in /state whose level 0 has so many tables that overlap in each of some partitions.
+func leaveCompactionDue(t *testing.T, fsys vfs.FS, partitions, tables int) {
 	t.Helper()
 	s, err := Open(Options{FS: fsys, Dir: "/state", Identity: testIdentity})
 	if err != nil {
@@ -43,8 +44,12 @@ func leaveCompactionDue(t *testing.T, fsys vfs.FS, tables int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := range tables {
-		err = errors.Join(err, db.Set(appendPartition(nil, 0), []byte{byte(i)}, pebble.NoSync), db.Flush())
+	for p := range int32(partitions - 1) { // a compaction does not reach across a table of the last level
+		between := append(appendPartition(nil, p), 1)
+		err = errors.Join(err, db.Set(between, nil, pebble.NoSync), db.Compact(t.Context(), between, After(between), false))
+	}
+	for i := range partitions * tables {
+		err = errors.Join(err, db.Set(appendPartition(nil, int32(i%partitions)), []byte{byte(i)}, pebble.NoSync), db.Flush())
 	}
 	if err := errors.Join(err, db.Close()); err != nil {
 		t.Fatal(err)
@@ -54,7 +59,7 @@ func leaveCompactionDue(t *testing.T, fsys vfs.FS, tables int) {
 func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 	const tables = 40
 	disk := slowTables{vfstest.NewMem(), make(chan struct{})}
-	leaveCompactionDue(t, disk.FS, tables)
+	leaveCompactionDue(t, disk.FS, 1, tables)
 
 	giveUp := time.AfterFunc(testwait.Limit, func() { close(disk.ready) }) // instead of hanging
 	s, err := Open(Options{FS: disk, Dir: "/state", Identity: testIdentity})
@@ -70,5 +75,21 @@ func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 	close(disk.ready)
 	if err := s.Close(); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestCompactionsFollowTheProcessors(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	for processors, want := range map[int]int64{1: 1, 7: 1, 8: 2, 12: 3} {
+		disk := slowTables{vfstest.NewMem(), make(chan struct{})}
+		leaveCompactionDue(t, disk.FS, 4, 10)
+		runtime.GOMAXPROCS(processors)
+		s, err := Open(Options{FS: disk, Dir: "/state", Identity: testIdentity})
+		must(t, err)
+		if got := database(s).Metrics().Compact.NumInProgress; got != want {
+			t.Errorf("%d compactions run on %d processors, want %d", got, processors, want)
+		}
+		close(disk.ready)
+		must(t, s.Close())
 	}
 }

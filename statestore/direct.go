@@ -6,8 +6,10 @@ import (
 	"path"
 	"slices"
 	"sort"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable/block"
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/millrace/millrace/internal/vfs/pebblefs"
@@ -34,15 +36,16 @@ var errUndecided = errors.New("statestore: the key cannot be read directly")
 //  1. The files were listed after the task's last write had left the memtables. They never change, so they hold the
 //     state of its partitions until it writes again, even if a compaction replaces them.
 //  2. The reader may always decline, and does so on any error. Pebble then answers, or reports the failure.
-//  3. Its indexes take the place of blocks in Pebble's cache.
+//  3. Its indexes are part of the store's budget; see indexmemory.go.
 type directReader struct {
 	layers   map[int32][]layer      // by partition, newest first; nil until the files are listed
 	files    map[uint64]*listedFile // by number; they keep their indexes from one list to the next
+	byAge    []*listedFile          // the same files, newest first
 	open     []*listedFile
 	blocks   blockReader
-	declined int   // reads since the list was dropped
-	idle     int   // epochs since the list was used
-	tooLarge int64 // the store's size when the indexes did not fit, or 0
+	declined int // reads since the list was dropped
+	idle     int // epochs since the list was used
+	pace     readPace
 }
 
 // layer is files that do not overlap, by descending keys.
@@ -54,25 +57,30 @@ type listedFile struct {
 	first, last []byte
 	virtual     bool // it is only a part of a file on disk
 
-	file      pebblevfs.File // nil unless open
-	index     *fileIndex     // nil until the first read
-	unreserve func()         // the index's memory
+	file    pebblevfs.File // nil unless open
+	index   *fileIndex     // nil until the first read
+	charged indexBytes
 }
 
 // get returns the value of a key, or nil if it has none, unless it declines. The value is valid until the next call.
 func (d *directReader) get(t *Task, partition int32, key []byte) (value []byte, answered bool) {
 	if d.layers == nil {
-		if d.declined++; d.declined != directAfter || !d.list(t) {
+		d.declined++
+		cheap := d.declined == 1 && d.files != nil && t.flushed // after an ingestion, listing needs no flush
+		if !cheap && d.declined != directAfter || !d.list(t) {
 			return nil, false
 		}
 	}
 	d.idle = 0
+	hash := filterHash(key)
 	for _, l := range d.layers[partition] {
-		i := sort.Search(len(l), func(i int) bool { return bytes.Compare(l[i].first, key) <= 0 })
-		if i == len(l) || bytes.Compare(l[i].last, key) < 0 {
-			continue
+		f, at, err := d.locate(t.store, l, key, hash)
+		found := false
+		if f != nil {
+			began := time.Now()
+			value, found, err = d.blocks.find(f.file, at, key)
+			d.pace.note(time.Since(began))
 		}
-		value, found, err := d.find(t.store, l[i], key)
 		if err != nil && !errors.Is(err, errUndecided) {
 			d.dropList() // most often a compaction has removed the file
 		}
@@ -83,10 +91,24 @@ func (d *directReader) get(t *Task, partition int32, key []byte) (value []byte, 
 	return nil, true
 }
 
+// readAhead asks the system for the first block that get would read for a key, and does not wait for it.
+func (d *directReader) readAhead(s *Store, partition int32, key []byte) {
+	hash := filterHash(key)
+	for _, l := range d.layers[partition] {
+		f, at, err := d.locate(s, l, key, hash)
+		if f != nil {
+			_ = f.file.Prefetch(int64(at.Offset), int64(at.Length)+block.TrailerLen) // only a hint
+		}
+		if f != nil || err != nil {
+			return
+		}
+	}
+}
+
 // list finds the files of the task's partitions, and reports whether it could.
 func (d *directReader) list(t *Task) bool {
 	s := t.store
-	if d.tooLarge > 0 && s.DiskBytes() > d.tooLarge-d.tooLarge/4 || t.flush() != nil {
+	if t.flush() != nil {
 		return false
 	}
 	levels, err := database(s).SSTables()
@@ -96,7 +118,7 @@ func (d *directReader) list(t *Task) bool {
 	known := d.files
 	d.layers = map[int32][]layer{}
 	d.files = map[uint64]*listedFile{}
-	d.tooLarge = 0
+	d.byAge = nil
 	for _, level := range levels {
 		for _, info := range slices.Backward(level) { // level 0 ascends by time, the others by key
 			from, _ := slices.BinarySearch(t.partitions, keyPartition(info.Smallest.UserKey))
@@ -110,12 +132,14 @@ func (d *directReader) list(t *Task) bool {
 				d.files[number] = newListedFile(s, info)
 			}
 			delete(known, number)
+			d.byAge = append(d.byAge, d.files[number])
 			for _, p := range t.partitions[from:to] {
 				d.layers[p] = appendOlder(d.layers[p], d.files[number])
 			}
 		}
 	}
-	dropIndexes(known)
+	dropIndexes(s, known)
+	d.regainIndexes(s)
 	return true
 }
 
@@ -134,16 +158,21 @@ func appendOlder(layers []layer, f *listedFile) []layer {
 	return append(layers, layer{f})
 }
 
-// find looks for a key within the bounds of a file. A deleted key is found, with a nil value.
-func (d *directReader) find(s *Store, f *listedFile, key []byte) (value []byte, found bool, err error) {
+// locate returns the open file and the block in which a layer may have a key. The file is nil if there is none.
+func (d *directReader) locate(s *Store, l layer, key []byte, hash uint32) (f *listedFile, at extent, err error) {
+	i := sort.Search(len(l), func(i int) bool { return bytes.Compare(l[i].first, key) <= 0 })
+	if i == len(l) || bytes.Compare(l[i].last, key) < 0 {
+		return nil, at, nil
+	}
+	f = l[i]
 	if f.index == nil {
 		if err := d.loadIndex(s, f); err != nil {
-			return nil, false, err
+			return nil, at, err
 		}
 	}
-	at, found, err := f.index.locate(key)
+	at, found, err := f.index.locate(key, hash)
 	if !found {
-		return nil, false, err
+		return nil, at, err
 	}
 	if f.file == nil {
 		if len(d.open) == maxOpenFiles {
@@ -151,36 +180,22 @@ func (d *directReader) find(s *Store, f *listedFile, key []byte) (value []byte, 
 		}
 		file, err := pebblefs.New(s.fs).Open(f.name, pebblevfs.RandomReadsOption)
 		if err != nil {
-			return nil, false, err
+			return nil, at, err
 		}
 		f.file, d.open = file, append(d.open, f)
 	}
-	return d.blocks.find(f.file, at, key)
+	return f, at, nil
 }
 
-// loadIndex reads a file's index. If there is no room for it, the reader frees all others too: Pebble needs the
-// same filters then, and would read a whole one for each key if they did not fit in the rest of its cache.
-func (d *directReader) loadIndex(s *Store, f *listedFile) error {
-	index, err := readIndex(s, f)
-	if errors.Is(err, errUndecided) {
-		index = &fileIndex{opaque: []Span{{}}}
-	} else if err != nil {
-		return err
-	}
-	if f.unreserve = s.budget.blocks.reserve(index.bytes()); f.unreserve == nil {
-		d.free()
-		d.tooLarge = s.DiskBytes()
-		return errUndecided
-	}
-	f.index = index
-	return nil
-}
-
-// endEpoch lets the disk free the files that compactions have removed.
-func (d *directReader) endEpoch() {
+// endEpoch lets the disk free the files that compactions have removed, and follows a budget that has shrunk.
+func (d *directReader) endEpoch(s *Store) {
 	d.closeFiles()
 	if d.idle++; d.idle == maxIdleEpochs {
-		d.free()
+		d.free(s)
+	}
+	if d.files != nil {
+		d.shedIndexes(s)
+		s.warnOfShedIndexes()
 	}
 }
 
@@ -198,17 +213,9 @@ func (d *directReader) dropList() {
 	d.layers, d.declined = nil, 0
 }
 
-// free returns all memory to the block cache.
-func (d *directReader) free() {
+// free returns all memory to the budget.
+func (d *directReader) free(s *Store) {
 	d.dropList()
-	dropIndexes(d.files)
-	d.files = nil
-}
-
-func dropIndexes(files map[uint64]*listedFile) {
-	for _, f := range files {
-		if f.index != nil {
-			f.unreserve()
-		}
-	}
+	dropIndexes(s, d.files)
+	d.files, d.byAge = nil, nil
 }

@@ -94,18 +94,10 @@ func TestIndexesReturnTheirMemory(t *testing.T) {
 	} {
 		task, readAll := coldTask(t, vfstest.NewMem())
 		must(t, readAll())
-		held := task.budget.blocks.indexes
-		if end(task); held == 0 || task.budget.blocks.indexes != 0 {
-			t.Errorf("%s: the indexes take %d bytes, and then %d", name, held, task.budget.blocks.indexes)
+		held := task.budget.blocks.indexes.held()
+		if end(task); held == 0 || task.budget.blocks.indexes != (indexBytes{}) {
+			t.Errorf("%s: the indexes take %d bytes, and then %+v", name, held, task.budget.blocks.indexes)
 		}
-	}
-}
-
-func TestIndexesThatDoNotFit(t *testing.T) {
-	task, readAll := coldTask(t, vfstest.NewMem())
-	task.budget.blocks.yield(1)
-	if must(t, readAll(), readAll()); task.disk.direct.tooLarge == 0 || task.budget.blocks.indexes != 0 {
-		t.Errorf("a cache without room holds %d bytes of indexes", task.budget.blocks.indexes)
 	}
 }
 

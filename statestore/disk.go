@@ -58,6 +58,7 @@ type diskReader struct {
 	key    []byte   // the last one that get was asked for
 	absent bool     // it was not found; a Put often follows its Get
 	misses []miss
+	ahead  []byte // scratch for readAhead
 }
 
 func (d *diskReader) close() {
@@ -67,9 +68,9 @@ func (d *diskReader) close() {
 	d.iter, d.absent = nil, false
 }
 
-func (d *diskReader) endEpoch() {
+func (d *diskReader) endEpoch(s *Store) {
 	d.close()
-	d.direct.endEpoch()
+	d.direct.endEpoch(s)
 }
 
 // invalidate must precede each write of the task.
@@ -78,9 +79,9 @@ func (d *diskReader) invalidate() {
 	d.direct.dropList()
 }
 
-func (d *diskReader) free() {
+func (d *diskReader) free(s *Store) {
 	d.close()
-	d.direct.free()
+	d.direct.free(s)
 }
 
 // get returns the value of a key on disk, or nil. It is valid until the next get.
@@ -119,6 +120,14 @@ func (t *Table) get(partition int32, key []byte) (value []byte, err error) {
 		return nil, task.failRead(err)
 	}
 	return value, nil
+}
+
+// readAhead prepares a get of the key.
+func (t *Table) readAhead(partition int32, key []byte) {
+	task := t.family.view.task
+	d := &task.disk
+	d.ahead = t.family.appendEntryKey(d.ahead[:0], partition, t.ns, key)
+	d.direct.readAhead(task.store, partition, d.ahead)
 }
 
 // diskScan visits a span of one partition and namespace on disk, whatever is in memory.

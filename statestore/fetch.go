@@ -171,6 +171,11 @@ func (t *Table) loadMisses(k *Keys, sel []int32, scratch []Slot) error {
 	}
 	slices.SortFunc(misses, compare)
 	for i, m := range misses {
+		if i%readAheadKeys == 0 && len(misses) > 1 && task.disk.direct.pace.isSlow() {
+			for _, next := range misses[i:min(i+readAheadKeys, len(misses))] {
+				t.readAhead(next.partition, key(next.row))
+			}
+		}
 		if i > 0 && compare(misses[i-1], m) == 0 {
 			continue
 		}

@@ -15,8 +15,8 @@ import (
 
 // fileIndex finds the block of a key in one of Pebble's files. For small rows it takes 1.5 bytes a key.
 type fileIndex struct {
-	opaque []Span // keys that are left to Pebble: the file deletes their range, or has another format
-	filter []byte
+	opaque []Span     // keys that are left to Pebble: the file deletes their range, or has another format
+	filter fileFilter // zero if it was shed
 	blocks []indexedBlock
 	// limits holds a key for each block except the last, which is not below the block's keys, and is below those
 	// of the next. They lack the first bytes, which all keys of the file share.
@@ -63,8 +63,12 @@ func readIndex(s *Store, f *listedFile) (*fileIndex, error) {
 			return nil, err
 		}
 	}
-	if x.filter, err = readBlock(nil, file, extent(filter)); err != nil {
+	bits, err := readBlock(nil, file, extent(filter))
+	if err != nil {
 		return nil, err
+	}
+	if x.filter = parseFileFilter(bits); x.filter.lines == 0 {
+		return nil, errUndecided
 	}
 	x.opaque, err = deletedRanges(r)
 	return x, err
@@ -107,13 +111,13 @@ func deletedRanges(r *sstable.Reader) (ranges []Span, err error) {
 	return ranges, err
 }
 
-// locate returns the block that may have a key, which must be within the file's bounds.
-func (x *fileIndex) locate(key []byte) (at extent, found bool, err error) {
+// locate returns the block that may have a key, which must be within the file's bounds. hash is its filterHash.
+func (x *fileIndex) locate(key []byte, hash uint32) (at extent, found bool, err error) {
 	i := sort.Search(len(x.opaque), func(i int) bool { return !x.opaque[i].beyond(key) })
 	if i < len(x.opaque) && bytes.Compare(x.opaque[i].From, key) <= 0 {
 		return extent{}, false, errUndecided
 	}
-	if !filterPolicy.MayContain(pebble.TableFilter, x.filter, key) {
+	if x.filter.excludes(hash) {
 		return extent{}, false, nil
 	}
 	i = sort.Search(len(x.blocks)-1, func(i int) bool {
@@ -122,7 +126,10 @@ func (x *fileIndex) locate(key []byte) (at extent, found bool, err error) {
 	return x.blocks[i].extent, true, nil
 }
 
+// opaqueIndex returns an index that leaves all keys to Pebble.
+func opaqueIndex() *fileIndex { return &fileIndex{opaque: []Span{{}}} }
+
 // bytes returns about the memory that the index takes.
-func (x *fileIndex) bytes() int64 {
-	return int64(128*len(x.opaque) + cap(x.filter) + 24*len(x.blocks) + cap(x.limits))
+func (x *fileIndex) bytes() indexBytes {
+	return indexBytes{blocks: int64(128*len(x.opaque) + 24*len(x.blocks) + cap(x.limits)), filters: int64(cap(x.filter.bits))}
 }

@@ -25,6 +25,7 @@ import (
 	"io"
 	"log/slog"
 	"path"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -185,6 +186,7 @@ func databaseOptions(s *Store, scheduler pebble.CompactionScheduler) *pebble.Opt
 	o.Experimental.ReadSamplingMultiplier = -1          // random reads would trigger compactions without end
 	o.Experimental.EnableColumnarBlocks = inVirtualTime // otherwise blocks of rows, which are cheaper to write and to open
 	o.Experimental.CompactionScheduler = scheduler
+	o.CompactionConcurrencyRange = compactionsAtOnce(runtime.GOMAXPROCS(0))
 	o.Local.ReadaheadConfig = objstorageprovider.NewReadaheadConfig()
 	o.Local.ReadaheadConfig.Set(objstorageprovider.FadviseSequential, objstorageprovider.NoReadahead) // sorted seeks look like a scan
 	o.L0CompactionThreshold, o.LBaseMaxBytes = 16, 1<<30                                              // each eviction overlaps all others, so eight are merged at once
@@ -220,7 +222,7 @@ func (s *Store) TaskWithin(budget *Budget, partitions []int32) (*Task, error) {
 func (s *Store) release(t *Task) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	t.disk.free()
+	t.disk.free(s)
 	for _, p := range t.partitions {
 		delete(s.owned, p)
 	}
@@ -310,7 +312,7 @@ func (s *Store) Close() error {
 	}
 	s.closed = true
 	for _, t := range s.owned {
-		t.disk.free()
+		t.disk.free(s)
 	}
 	var err error
 	if !s.lazy.absent.Load() {

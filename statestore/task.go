@@ -237,7 +237,7 @@ func (t *Task) Abort() {
 }
 
 func (t *Task) endEpoch() {
-	t.disk.endEpoch()
+	t.disk.endEpoch(t.store)
 	t.leastUsed = math.MaxInt64
 	clear(t.touched)
 	clear(t.created)
