@@ -108,6 +108,11 @@ func startRun(dir string, pipelines int, args ...string) (*runCommand, error) {
 	if err != nil {
 		return nil, err
 	}
+	return startRunOf(exe, dir, pipelines, args...)
+}
+
+// startRunOf is like startRun for exe, which can be any build of this program or of millrace.
+func startRunOf(exe, dir string, pipelines int, args ...string) (_ *runCommand, err error) {
 	r := &runCommand{cmd: exec.Command(exe, append([]string{"run", "--admin-listen", "127.0.0.1:0", "--log-format", "json"}, args...)...)}
 	r.cmd.Dir, r.cmd.Env = dir, append(os.Environ(), commandEnv+"=1")
 	if r.messages, err = r.cmd.StderrPipe(); err != nil {

@@ -26,6 +26,7 @@ import (
 	"os/signal"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/bench/internal/ballast"
 	"github.com/millrace/millrace/bench/internal/revision"
@@ -51,6 +52,12 @@ type config struct {
 	// twin, if not nil, is that build while it runs the same scenario.
 	twin *twin
 	load string
+	// keys, steadyFor and stages size the scenarios keys_.
+	keys      int
+	steadyFor time.Duration
+	stages    string
+	// program is a build of millrace that keys_ measures instead of this one.
+	program string
 }
 
 func main() {
@@ -75,8 +82,12 @@ func main() {
 	flag.StringVar(&c.out, "json", "bench-result.json", "file for the results; empty for none")
 	flag.StringVar(&c.sync, "sync", "always", "sync policy of the log: always, interval or os")
 	flag.Int64Var(&c.restartBytes, "restart-bytes", 4<<30, "size of the larger log of the scenario restart")
-	flag.StringVar(&c.against, "against", "", "a git revision to compare with; or another build of this program, for the scenario node")
+	flag.StringVar(&c.against, "against", "", "a git revision to compare with; or another build of this program, for the scenarios node and keys_")
 	flag.StringVar(&c.load, "load", "", "run only the loads of node, or the verbs of growth, with this name prefix")
+	flag.IntVar(&c.keys, "keys", 1_000_000, "size of the scenarios keys_: the keys of the backlog of keys_dedup")
+	flag.DurationVar(&c.steadyFor, "steady", 10*time.Second, "how long keys_dedup measures steady input")
+	flag.StringVar(&c.stages, "stages", "", "run only these stages of keys_dedup, separated by commas: backlog (always runs), steady, restart, restore, expire")
+	flag.StringVar(&c.program, "program", "", "a build of millrace that the scenarios keys_ measure instead of this program; -against can then name one too")
 	flag.StringVar(&c.cpuProfile, "cpuprofile", "", "write processor profiles of Millrace's timed runs to FILE.scenario.1, .2, …")
 	flag.Parse()
 	if *list {
@@ -95,15 +106,24 @@ func main() {
 	}
 }
 
+// builds returns this program, and then the one that -against names, if any.
+func (c config) builds() ([]string, error) {
+	exe, err := os.Executable()
+	if err != nil || c.against == "" {
+		return []string{exe}, err
+	}
+	return []string{exe, c.against}, nil
+}
+
 // scenario is a named benchmark. Its results are printed in the order it adds them.
 type scenario struct {
 	name string
 	run  func(context.Context, *fixture) error
 }
 
-// hasTwin reports whether -against runs the scenario in turns with a twin. node starts the other build itself.
+// hasTwin reports whether -against runs the scenario in turns with a twin. node and keys_ start the other build themselves.
 func (s scenario) hasTwin() bool {
-	return !slices.ContainsFunc([]string{"node", "growth", "due", "iceberg_", "go_service_"}, func(prefix string) bool { return strings.HasPrefix(s.name, prefix) })
+	return !slices.ContainsFunc([]string{"node", "keys_", "growth", "due", "iceberg_", "go_service_"}, func(prefix string) bool { return strings.HasPrefix(s.name, prefix) })
 }
 
 // run runs each selected scenario on its own node and prints the results.
@@ -111,6 +131,8 @@ func run(ctx context.Context, c config) error {
 	if c.quick {
 		c.rows = min(c.rows, 500_000)
 		c.naiveRows = min(c.naiveRows, 150_000)
+		c.keys = min(c.keys, 20_000)
+		c.steadyFor = min(c.steadyFor, 200*time.Millisecond)
 		c.pairs = 1
 	}
 	defer ballast.Load(ballast.Size)() // as the millrace command does; the naive program has it too

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -74,14 +73,11 @@ func nodeLoadsOf(quick bool) []load {
 
 // nodeLoads measures each load.
 func nodeLoads(ctx context.Context, b *fixture) (err error) {
-	exe, err := os.Executable()
+	exes, err := b.builds()
 	if err != nil {
 		return err
 	}
-	names, exes := []string{"this build"}, []string{exe}
-	if b.against != "" {
-		names, exes = append(names, otherBuild), append(exes, b.against)
-	}
+	names := []string{"this build", otherBuild}
 	var nodes []*target
 	defer func() {
 		for _, n := range nodes {

@@ -45,6 +45,8 @@ type figure struct {
 	Value    float64 `json:"value"`
 }
 
+func (f figure) print(w io.Writer) { fmt.Fprintf(w, "%-12s %8.2f  %s\n", f.Scenario, f.Value, f.What) }
+
 // result is one side of a comparison, with an element per timed run.
 type result struct {
 	Scenario string    `json:"scenario"`
@@ -103,7 +105,7 @@ func (r *report) print(w io.Writer) {
 	printRestarts(w, r.Restarts)
 	printSteps(w, r.Steps)
 	for _, f := range r.Figures {
-		fmt.Fprintf(w, "%-12s %8.2f  %s\n", f.Scenario, f.Value, f.What)
+		f.print(w)
 	}
 	fmt.Fprintln(w)
 }
