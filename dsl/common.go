@@ -145,8 +145,8 @@ var optionFields = []spec.Field{
 		Doc: "The amount of uncommitted output that triggers a commit."},
 	{Name: "checkpoint", Type: spec.Duration, Default: "10s", Min: "100ms", Max: "10m",
 		Doc: "How often changed state is written to disk. After a crash, state is restored from the last checkpoint and the changelog. Unless this is set, state of more than 4 MiB waits longer, up to 10m."},
-	{Name: "state_memory", Type: spec.Size, Default: "256MiB", Min: "1MiB",
-		Doc: "The size of the cache of state in memory. State beyond it spills to disk."},
+	{Name: "state_memory", Type: spec.Size, Min: "1MiB",
+		Doc: "The size of the cache of state in memory. State beyond it spills to disk. Unless you set it, `millrace run` takes a third of the machine's or container's memory, and an embedded pipeline 256MiB."},
 	{Name: "max_skew", Type: spec.Duration, Default: unlimited, Min: "1s", Values: []string{unlimited},
 		Doc: "How far a source partition may run ahead of the slowest one in event time before it is paused. Without a limit, it is paused only when state grows."},
 }

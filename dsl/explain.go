@@ -81,6 +81,7 @@ type describedOptions struct {
 	UncommittedMaxBytes int64  `json:"uncommitted_max_bytes"`
 	Checkpoint          string `json:"checkpoint"`
 	StateMemoryBytes    int64  `json:"state_memory_bytes"`
+	StateMemoryUnset    bool   `json:"state_memory_unset,omitempty"`
 	MaxSkew             string `json:"max_skew"`
 }
 
@@ -136,7 +137,7 @@ func describe(g *Graph) *description {
 		Options: describedOptions{
 			StatePartitions: g.Options.StatePartitions, EpochMin: spec.DurationText(g.Options.EpochMin), EpochMax: spec.DurationText(g.Options.EpochMax),
 			UncommittedMaxBytes: g.Options.UncommittedMaxBytes, Checkpoint: spec.DurationText(g.Options.Checkpoint),
-			StateMemoryBytes: g.Options.StateMemory, MaxSkew: orWord(g.Options.MaxSkew, unlimited),
+			StateMemoryBytes: g.Options.StateMemory, StateMemoryUnset: g.Options.StateMemoryUnset, MaxSkew: orWord(g.Options.MaxSkew, unlimited),
 		},
 	}
 	for _, n := range g.Nodes {

@@ -29,7 +29,11 @@ func (d *description) text() []byte {
 	fmt.Fprintf(w, "  state partitions\t%d\n", d.Options.StatePartitions)
 	fmt.Fprintf(w, "  epoch\tat most %s or %s\n", d.Options.EpochMax, bytesText(d.Options.UncommittedMaxBytes))
 	fmt.Fprintf(w, "  checkpoint\tevery %s\n", d.Options.Checkpoint)
-	fmt.Fprintf(w, "  state memory\t%s\n", bytesText(d.Options.StateMemoryBytes))
+	stateMemory := bytesText(d.Options.StateMemoryBytes)
+	if d.Options.StateMemoryUnset {
+		stateMemory = "set by the worker; " + stateMemory + " if embedded"
+	}
+	fmt.Fprintf(w, "  state memory\t%s\n", stateMemory)
 	fmt.Fprintf(w, "  max skew\t%s\n", d.Options.MaxSkew)
 	w.Flush()
 	if d.Workers != nil {

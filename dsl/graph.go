@@ -211,6 +211,9 @@ type Policy struct {
 // applied: below it one bad row would be too large a share.
 const PolicyMinRows = 1000
 
+// defaultStateMemory is Options.StateMemory for a file without state_memory.
+const defaultStateMemory = 256 << 20
+
 // Options are the pipeline's `options`, defaults filled in.
 type Options struct {
 	StatePartitions     int           // number of key partitions; fixed for the pipeline's life
@@ -230,6 +233,9 @@ type Options struct {
 	// CheckpointStateBytes is the size on disk up to which state is written back every Checkpoint. Larger state
 	// waits longer, in proportion. It is 0, for the same interval at any size, if the file sets Checkpoint.
 	CheckpointStateBytes int64
+	// StateMemoryUnset is true if the file does not set state_memory. The process may then give the state a budget
+	// that suits the machine. StateMemory still sizes epochs and buffers, which are the same on every machine.
+	StateMemoryUnset bool
 }
 
 // AllWorkers is Options.Workers for `workers: all`.

@@ -56,6 +56,7 @@ func TestDefaults(t *testing.T) {
 	want := Options{StatePartitions: 16, EpochMin: time.Millisecond, EpochMax: 200 * time.Millisecond, UncommittedMaxBytes: 64 << 20, Checkpoint: 10 * time.Second, StateMemory: 256 << 20}
 	want.CheckpointStateBytes = 4 << 20
 	want.CommitInterval, want.EpochWithoutOutput = 100*time.Millisecond, time.Second
+	want.StateMemoryUnset = true
 	if g.Options != want {
 		t.Errorf("options are %+v, not %+v", g.Options, want)
 	}

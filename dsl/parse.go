@@ -221,8 +221,11 @@ func (r *reader) head(top spec.Config) {
 		CommitInterval:      defaultCommitInterval,
 		EpochWithoutOutput:  defaultEpochWithoutOutput,
 	}
-	if p := r.catalog.part; p != nil && p.StateMemory > 0 && !o.Get("state_memory").Set {
-		r.graph.Options.StateMemory = p.StateMemory
+	if !o.Get("state_memory").Set {
+		r.graph.Options.StateMemory, r.graph.Options.StateMemoryUnset = defaultStateMemory, true
+		if p := r.catalog.part; p != nil && p.StateMemory > 0 {
+			r.graph.Options.StateMemory = p.StateMemory
+		}
 	}
 	if o.Get("epoch_min").Set {
 		r.graph.Options.CommitInterval = 0

@@ -182,8 +182,8 @@ func (b *Budget) exceeded(operator, what string, used, most int64, remedy string
 	largest := slices.MaxFunc(slices.Sorted(maps.Keys(b.shares)), func(x, y string) int {
 		return cmp.Compare(b.shares[x].total(), b.shares[y].total())
 	})
-	return fmt.Errorf("operator %s: %w: %s %d MiB of at most %d MiB, and operator %s holds %d MiB; raise options.state_memory, or %s",
-		operator, ErrMemory, what, used>>20, most>>20, largest, b.shares[largest].total()>>20, remedy)
+	return fmt.Errorf("operator %s: %w: %s %d MiB of at most %d MiB, and operator %s holds %d MiB; raise options.state_memory above %d MiB, or %s",
+		operator, ErrMemory, what, used>>20, most>>20, largest, b.shares[largest].total()>>20, b.size.Load()>>20, remedy)
 }
 
 // charge adds bytes to the memory in use. It never fails while state is loaded, restored or

@@ -28,9 +28,12 @@ var usesCgo = sync.OnceValue(func() bool {
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "1"})
 })
 
+// userHeapLimit returns the limit that GOMEMLIMIT or an embedding program has set, or MaxInt64.
+var userHeapLimit = sync.OnceValue(func() int64 { return debug.SetMemoryLimit(-1) })
+
 // userLimitsHeap reports whether the user or an embedding program has configured the collector.
 var userLimitsHeap = sync.OnceValue(func() bool {
-	return os.Getenv("GOMEMLIMIT") != "" || os.Getenv("GOGC") != "" || debug.SetMemoryLimit(-1) != math.MaxInt64
+	return os.Getenv("GOMEMLIMIT") != "" || os.Getenv("GOGC") != "" || userHeapLimit() != math.MaxInt64
 })
 
 // limitHeap adds to the state budget of the process, and makes the collector keep the process near it. Left

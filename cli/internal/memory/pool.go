@@ -16,6 +16,10 @@ import (
 // Unlimited is the size of a pool that gives each pipeline what it asks for.
 const Unlimited = 1 << 50
 
+// maxDefault is the most that a pipeline without state_memory gets. A task cannot address more rows in one
+// table, so with a larger budget a table could fail before it spills.
+const maxDefault = 32 << 30
+
 const (
 	divideEvery = 200 * time.Millisecond
 	// idleTime is how long a pipeline must read nothing before others may push its state out of memory.
@@ -77,8 +81,26 @@ func LimitHeap(stateBytes int64) (stop func()) {
 }
 
 // Join adds a pipeline that wants at most that many bytes. The caller must Leave once its stores are closed.
-func (p *Pool) Join(most int64) *Member {
-	m := &Member{Budget: statestore.NewBudget(most), pool: p, most: min(most, p.size), looked: time.Now()}
+func (p *Pool) Join(most int64) *Member { return p.join(most, most) }
+
+// JoinDefault is Join for a pipeline without state_memory. It may take the whole pool, or DefaultSize of an
+// unlimited pool. fixed is its size if that is unknown. State that cannot spill always has the room of a budget
+// of fixed bytes, so a small machine fails no write that it could hold.
+func (p *Pool) JoinDefault(fixed int64) *Member {
+	most := p.size
+	if most == Unlimited {
+		most = DefaultSize()
+	}
+	if most == Unlimited {
+		most = fixed
+	}
+	most = min(most, maxDefault)
+	return p.join(most, max(most, fixed))
+}
+
+// join adds a pipeline whose share is at most that many bytes of its budget.
+func (p *Pool) join(most, budget int64) *Member {
+	m := &Member{Budget: statestore.NewBudget(budget), pool: p, most: min(most, p.size), looked: time.Now()}
 	p.update(func() { p.members = append(p.members, m) })
 	return m
 }

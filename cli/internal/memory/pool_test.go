@@ -56,3 +56,18 @@ func TestPoolFollowsMembers(t *testing.T) {
 		t.Errorf("the only one has %d MiB", share>>20)
 	}
 }
+
+func TestJoinDefault(t *testing.T) {
+	const fixed = 256 << 20
+	machine := min(DefaultSize(), maxDefault)
+	if DefaultSize() == Unlimited {
+		machine = fixed
+	}
+	for size, want := range map[int64]int64{64 << 20: 64 << 20, 6 << 30: 6 << 30, 1 << 40: maxDefault, Unlimited: machine} {
+		m := NewPool(size).JoinDefault(fixed)
+		if _, share := m.Budget.MemoryBytes(); share != want {
+			t.Errorf("in a pool of %d MiB the share is %d MiB, want %d", size>>20, share>>20, want>>20)
+		}
+		m.Leave()
+	}
+}

@@ -100,7 +100,7 @@ it resumes; otherwise it starts from scratch, and input topics keep their record
 	term.DurationVar(flags, &f.session, "session-timeout", engine.DefaultSessionTimeout, "how long a worker may be silent before a standby takes over; doubled while the brokers refuse it")
 	flags.IntVar(&f.parallelism, "parallelism", 0, "tasks per keyed operator (default: one per processor)")
 	term.DurationVar(flags, &f.epoch, "epoch", 0, "longest time between commits (default: the pipeline's options.epoch_max)")
-	flags.Func("state-memory", "`size` of the state that all pipelines together keep in memory (default: for a folder, a third of the machine's or container's memory)", memory.SizeFlag(&f.stateMemory))
+	flags.Func("state-memory", "`size` of the state that all pipelines together keep in memory (default: a third of the machine's or container's memory, or a single file's options.state_memory)", memory.SizeFlag(&f.stateMemory))
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "print no progress or summary")
 	flags.BoolVar(&f.keepOpen, "keep-open", false, "keep the log and the console up after all pipelines have ended or failed, until Ctrl-C")
 	flags.BoolVarP(&f.watch, "watch", "w", false, "start again whenever a pipeline file is saved; implies --keep-open")
@@ -113,7 +113,7 @@ it resumes; otherwise it starts from scratch, and input topics keep their record
 	return c
 }
 
-// poolSize returns the memory for the state of all pipelines. A single one has its options.state_memory.
+// poolSize returns the memory for the state of all pipelines. A single one is limited only by its own size.
 func (f *runFlags) poolSize() int64 {
 	switch {
 	case f.stateMemory > 0:

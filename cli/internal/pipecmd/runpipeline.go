@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/cli/internal/memory"
 	"github.com/millrace/millrace/cli/internal/pipefile"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/cli/internal/watch"
@@ -60,7 +61,7 @@ func (r *runner) execute(ctx context.Context, v *version, subjects *watch.Subjec
 	}
 	o.Services = services
 	o.Graph = pipefile.ForState(ctx, r.term, o)
-	share := r.memory.Join(v.graph.Options.StateMemory)
+	share := r.joinMemory(v.graph.Options)
 	defer share.Leave()
 	o.StateBudget = share.Budget
 	p, err := engine.Open(o)
@@ -72,6 +73,14 @@ func (r *runner) execute(ctx context.Context, v *version, subjects *watch.Subjec
 		return r.compare(ctx, p, comparison, func(ctx context.Context) outcome { return r.drive(ctx, o, p, worker) })
 	}
 	return r.drive(ctx, o, p, worker)
+}
+
+// joinMemory gives a pipeline its part of the process's memory.
+func (r *runner) joinMemory(o dsl.Options) *memory.Member {
+	if o.StateMemoryUnset {
+		return r.memory.JoinDefault(o.StateMemory)
+	}
+	return r.memory.Join(o.StateMemory)
 }
 
 // drive runs an open pipeline in view of the terminal and the console, and closes it.

@@ -93,6 +93,21 @@ func (sp *splitProgress) aligning() bool {
 	return sp != nil && (sp.aligner.maxSkew > 0 || sp.aligner.underPressure(sp.aligner.memory()))
 }
 
+// memory returns the bytes that state uses, and the limit from which the rules' thresholds derive. A budget above
+// options.state_memory does not raise them: reading ahead would fill it, and rule 2 would make results depend on
+// the machine.
+func (a *aligner) memory() (used, limit int64) {
+	used, limit = a.budget()
+	return used, min(limit, a.option)
+}
+
+// outgrowsOption reports whether state in a larger budget has passed the size at which it would spill from a
+// budget of options.state_memory. The rules then treat it as spilled.
+func outgrowsOption(state State, option int64) bool {
+	used, limit := state.Memory()
+	return limit > option && used > option/5*4
+}
+
 func (a *aligner) underPressure(used, limit int64) bool { return a.spilled.Load() || used > limit/4 }
 
 // admit gives free turns to the waiting splits that are not too far ahead.

@@ -103,7 +103,8 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 		for i, state := range tasks {
 			st.tasks = append(st.tasks, &task{
 				node: n, inbox: st.exchange.Inboxes[i], min: newMinWatermark(feeding[n]), view: state.View(name), state: state, backend: b.env.State, spilled: &b.spilled,
-				closed: columnar.MinTime, newest: columnar.MinTime, limit: columnar.MaxTime, tablesLimit: columnar.MaxTime, isolation: b.env.Isolation[n], gate: &gate{ctx: b.ctx}, steps: newSteps(b.pause, b.throttle),
+				stateMemory: b.env.Plan.Graph.Options.StateMemory,
+				closed:      columnar.MinTime, newest: columnar.MinTime, limit: columnar.MaxTime, tablesLimit: columnar.MaxTime, isolation: b.env.Isolation[n], gate: &gate{ctx: b.ctx}, steps: newSteps(b.pause, b.throttle),
 				old: oldRows{until: columnar.MinTime}, highest: columnar.MinTime, feedsExpiry: b.env.Plan.FeedsExpiry(n), temporary: b.env.Plan.Temporary,
 			})
 			state.LimitEpoch(b.env.EpochFull)

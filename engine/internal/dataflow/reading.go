@@ -15,13 +15,16 @@ type wholeReading struct {
 	open  bool // a part has been delivered
 	bytes int64
 	limit int64 // the receivers cannot refuse what has been committed, so the sender must
+	// option is options.state_memory. The worker's budget would not do, since the receivers may have less.
+	option int64
 }
 
 func (l *Link) newReading(source *dsl.Node) wholeReading {
 	if l == nil || !source.Source.Whole {
 		return wholeReading{}
 	}
-	return wholeReading{limit: l.build.env.Plan.Graph.Options.StateMemory / 2 * int64(l.Shards)}
+	option := l.build.env.Plan.Graph.Options.StateMemory
+	return wholeReading{limit: option / 2 * int64(l.Shards), option: option}
 }
 
 // add notes a read that has been delivered.
@@ -30,7 +33,7 @@ func (r *wholeReading) add(source *dsl.Node, rd *connectors.Read) error {
 		r.open, r.bytes = true, r.bytes+int64(preview.Size(rd.Batch))
 	}
 	if r.bytes > r.limit {
-		return fmt.Errorf("source %s: a file that is read as a table takes effect at once, and this one exceeds half the state_memory of all workers; raise that, or read the table from a topic: %w", source.Name, statestore.ErrMemory)
+		return fmt.Errorf("source %s: a file that is read as a table takes effect at once, and this one exceeds half the state_memory of all workers; set options.state_memory above %d MiB, or read the table from a topic: %w", source.Name, r.option>>20, statestore.ErrMemory)
 	}
 	if rd.AtEnd || rd.Complete != 0 {
 		r.open, r.bytes = false, 0

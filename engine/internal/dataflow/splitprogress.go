@@ -16,7 +16,8 @@ import (
 // aligner relates the splits of an execution in event time. It tells idle splits where to follow (silence.go),
 // and makes splits that are ahead wait (alignment.go).
 type aligner struct {
-	memory  func() (used, limit int64) // of all state
+	budget  func() (used, limit int64) // of all state
+	option  int64                      // options.state_memory
 	queued  *atomic.Int64              // bytes in all inboxes
 	spilled *atomic.Bool               // an epoch has left so much state that it is evicted
 	maxSkew int64                      // microseconds; 0 means no limit
@@ -83,7 +84,8 @@ func (sp *splitProgress) isFollowed() bool { return !sp.table || sp.source.waits
 // trackSplits gives each split a splitProgress, under one aligner.
 func (b *Builder) trackSplits(splits []*splitTask) *aligner {
 	a := &aligner{
-		memory: b.env.State.Memory, queued: &b.inboxes.Used, spilled: &b.spilled, maxSkew: b.env.Plan.Graph.Options.MaxSkew.Microseconds(),
+		budget: b.env.State.Memory, option: b.env.Plan.Graph.Options.StateMemory,
+		queued: &b.inboxes.Used, spilled: &b.spilled, maxSkew: b.env.Plan.Graph.Options.MaxSkew.Microseconds(),
 		turns: 2 * runtime.GOMAXPROCS(0), sources: map[*dsl.Node]*timeSource{},
 	}
 	for _, set := range b.env.Plan.TimeSources() {

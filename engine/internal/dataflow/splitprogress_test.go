@@ -12,7 +12,7 @@ import (
 
 // testSplits returns the splits of one group, in sources of the given sizes.
 func testSplits(memory func() (used, limit int64), sources ...int) []*splitProgress {
-	a := &aligner{memory: memory, queued: new(atomic.Int64), spilled: new(atomic.Bool), turns: 2, sources: map[*dsl.Node]*timeSource{}}
+	a := &aligner{budget: memory, option: 100, queued: new(atomic.Int64), spilled: new(atomic.Bool), turns: 2, sources: map[*dsl.Node]*timeSource{}}
 	nodes, set := make([]*dsl.Node, len(sources)), map[*dsl.Node]bool{}
 	for i := range nodes {
 		nodes[i] = &dsl.Node{EventTime: &dsl.EventTime{Idle: 30 * time.Second}}
@@ -65,6 +65,17 @@ func TestSplitsAheadWait(t *testing.T) {
 		slow.update(step.status, step.watermark)
 		if got := passes(fast, fast.watermark+100); got != step.want {
 			t.Fatalf("step %d: passes is %t", i, got)
+		}
+	}
+}
+
+// A worker's budget follows its machine. Splits must not read ahead until they have filled a quarter of it.
+func TestLargerBudgetLetsNoSplitFurtherAhead(t *testing.T) {
+	for used, want := range map[int64]bool{25: true, 26: false} {
+		tracked := testSplits(func() (int64, int64) { return used, 10_000 }, 2)
+		tracked[0].update(splitBehind, 50)
+		if got := passes(tracked[0], 60); got != want {
+			t.Errorf("with %d bytes of state, passes is %t", used, got)
 		}
 	}
 }

@@ -42,6 +42,8 @@ type task struct {
 	backend State
 	spilled *atomic.Bool // see aligner
 	min     *minWatermark
+	// stateMemory is the pipeline's option, which the budget can exceed.
+	stateMemory int64
 	// tables tracks the lowest watermark of the senders of table changes; nil if there are none.
 	tables      *minWatermark
 	ended       []int // senders of table changes that have ended; see tableSplit
@@ -263,7 +265,7 @@ func (t *task) startEpoch(e *Epoch) error {
 		t.inbox.Release()
 		return nil
 	}
-	if t.state.OverBudget() {
+	if t.state.OverBudget() || outgrowsOption(t.backend, t.stateMemory) {
 		t.spilled.Store(true)
 	}
 	if err := t.backend.Checkpoint(t.node, t.state, e.Number); err != nil {

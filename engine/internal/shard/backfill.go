@@ -23,6 +23,7 @@ func (s *Shard) NewBackfill(g *dsl.Graph, sinks dataflow.Sinks) *Shard {
 	o.StateDir = s.State.TemporaryDir()
 	o.Stores = nil
 	r := New(o)
+	r.State.Budget = s.State.TemporaryBudget()
 	r.becomePrivate(&commit.DiscardLog{}, s.lease)
 	r.Last.Names = s.Last.Names
 	r.sinks.All = sinks

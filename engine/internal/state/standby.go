@@ -62,7 +62,7 @@ func (f *follower) newStandby(partitions []int32) *standby {
 		Options: Options{
 			Stores: f.stores, Parallelism: 1, AtLeastOnce: f.AtLeastOnce, Plan: o.Plan, Log: f.Log.Preview(), Last: committed.NewEpoch(o.Plan), Logger: o.Logger,
 		},
-		Partitions: partitions, ownBudget: statestore.NewBudget(f.stores.limit() / standbyShare),
+		Partitions: partitions, ownBudget: statestore.NewBudget(min(f.stores.limit(), o.Plan.Graph.Options.StateMemory) / standbyShare),
 	}}
 }
 

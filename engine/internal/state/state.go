@@ -33,6 +33,8 @@ type Options struct {
 	Progress    *monitor.Progress
 	// Stores are the worker's. If nil, the backend has its own in FS and Dir.
 	Stores *Stores
+	// Budget is for the backend's own stores; default one of options.state_memory.
+	Budget *statestore.Budget
 }
 
 // Backend restores and checkpoints a shard's part of the state of a pipeline's keyed operators. It belongs
@@ -92,7 +94,7 @@ func (k *keyedState) release() {
 // stores returns the stores that the backend uses.
 func (b *Backend) stores() *Stores {
 	if b.Stores == nil && b.private == nil {
-		b.private = NewStores(StoresOptions{FS: b.FS, Dir: b.Dir, Plan: b.Plan, Logger: b.Logger})
+		b.private = NewStores(StoresOptions{FS: b.FS, Dir: b.Dir, Plan: b.Plan, Logger: b.Logger, Budget: b.Budget})
 	}
 	return cmp.Or(b.Stores, b.private)
 }

@@ -133,5 +133,6 @@ func (s *Stores) limit() int64 {
 
 // memTableBytes returns the size of a store's write buffers. It has up to four, on top of the budget.
 func memTableBytes(p *plan.Plan, budget int64) uint64 {
+	budget = min(budget, p.Graph.Options.StateMemory)
 	return uint64(min(max(budget/64/int64(max(len(p.Stages), 1)), 512<<10), 8<<20))
 }

@@ -30,12 +30,23 @@ func (b *Backend) NewBag() *statestore.Bag {
 	})
 }
 
+// TemporaryBudget returns a budget for state that is built beside the worker's. The process does not count it among
+// its pipelines' shares, so it caches no more than options.state_memory, or the worker's share if that is less.
+// State that cannot spill may take the larger of the two.
+func (b *Backend) TemporaryBudget() *statestore.Budget {
+	_, share := b.Memory()
+	option := b.Plan.Graph.Options.StateMemory
+	budget := statestore.NewBudget(max(share, option))
+	budget.SetShare(min(share, option))
+	return budget
+}
+
 // NewTemporary returns a backend in a temporary directory, with a budget of its own and a store for one operator. Its
 // tasks have the same partitions as those of b.
 func (b *Backend) NewTemporary(n *dsl.Node) *Backend {
 	o := b.Options
 	o.FS, o.Dir = unsyncedFS{b.FS}, b.TemporaryDir()
-	o.Stores = nil
+	o.Stores, o.Budget = nil, b.TemporaryBudget()
 	return &Backend{Options: o, Partitions: b.Partitions, only: n}
 }
 
