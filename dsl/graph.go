@@ -234,7 +234,7 @@ type Options struct {
 	// waits longer, in proportion. It is 0, for the same interval at any size, if the file sets Checkpoint.
 	CheckpointStateBytes int64
 	// StateMemoryUnset is true if the file does not set state_memory. The process may then give the state a budget
-	// that suits the machine. StateMemory still sizes epochs and buffers, which are the same on every machine.
+	// that suits the machine. Epochs and buffers still derive from at most StateMemory.
 	StateMemoryUnset bool
 }
 

@@ -61,7 +61,7 @@ type Options struct {
 	State *StatePolicy
 	// StateBudget, if not nil, takes the place of a budget of the pipeline's options.state_memory. A process with
 	// several pipelines divides its memory through their budgets; see statestore.Budget.SetShare.
-	// A larger budget only caches more state: epochs and buffers follow the option.
+	// A larger budget only caches more state: epochs and buffers do not grow with it.
 	StateBudget *statestore.Budget
 	// Parallelism is the number of tasks per keyed operator; default GOMAXPROCS.
 	Parallelism int

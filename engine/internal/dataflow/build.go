@@ -76,8 +76,8 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 	b.inboxes = shared
 	if shared.Limit != exchange.Unbounded {
 		// Queued rows are state to be, which splits do not see when they decide to read ahead.
-		shared.Limit = b.inboxLimit(min(shared.Limit, max(1, b.env.Plan.Graph.Options.StateMemory/8)))
-		shared.Idle = max(b.env.Plan.Graph.Options.StateMemory/16/int64(max(len(b.env.Plan.Stages), 1)), 1<<20)
+		shared.Limit = b.inboxLimit(min(shared.Limit, max(1, b.env.State.BufferMemory()/8)))
+		shared.Idle = max(b.env.State.BufferMemory()/16/int64(max(len(b.env.Plan.Stages), 1)), 1<<20)
 	}
 	for _, f := range b.env.Plan.Sources {
 		for _, k := range f.Keyed {

@@ -82,6 +82,8 @@ type State interface {
 	Of(n *dsl.Node) (name string, tasks []*statestore.Task, owner []int32)
 	// Memory returns the bytes that all operators use, and their limit.
 	Memory() (used, limit int64)
+	// BufferMemory returns the size from which epochs and inboxes derive.
+	BufferMemory() int64
 	// Checkpoint runs on a task's goroutine after each committed epoch.
 	Checkpoint(n *dsl.Node, t *statestore.Task, epoch uint64) error
 }

@@ -29,7 +29,7 @@ func newEpochInput(env Env, timely allowance) *epochInput {
 	if operators == 0 || env.ExchangeBytes == exchange.Unbounded {
 		return &epochInput{limit: math.MaxInt64, timely: timely}
 	}
-	return &epochInput{limit: (env.Plan.Graph.Options.StateMemory/2 + 16<<20) / operators, timely: timely, held: newHeldChanges(env)}
+	return &epochInput{limit: (env.State.BufferMemory()/2 + 16<<20) / operators, timely: timely, held: newHeldChanges(env)}
 }
 
 // next returns the input of the following epoch.

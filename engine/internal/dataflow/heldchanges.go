@@ -24,7 +24,7 @@ type heldChanges struct {
 }
 
 func newHeldChanges(env Env) heldChanges {
-	h := heldChanges{limit: max(env.Plan.Graph.Options.StateMemory/8, 2<<20)}
+	h := heldChanges{limit: max(env.State.BufferMemory()/8, 2<<20)}
 	for _, stage := range env.Plan.Stages {
 		if n := stage.Head; plan.ReadsOnlyTables(n) || n.Op.FollowsTables {
 			h.nodes, h.inputs = append(h.nodes, env.Progress.Node(n)), h.inputs+float64(len(n.Inputs))

@@ -53,7 +53,7 @@ func (s *Shard) openWriter(ctx context.Context) error {
 func (s *Shard) newProducer(id string) commit.Writer {
 	// The buffers come on top of the budget, so they follow its size. The changelog's open batches take as much again.
 	options := s.Plan.Graph.Options
-	o := client.ProducerOptions{Logger: s.Logger, BufferBytes: min(max(options.StateMemory/16, 4<<20), 64<<20)}
+	o := client.ProducerOptions{Logger: s.Logger, BufferBytes: min(max(s.State.BufferMemory()/16, 4<<20), 64<<20)}
 	if batch := int(o.BufferBytes) / max(int(options.StatePartitions), 1); batch < 1<<20 {
 		o.BatchBytes = max(batch, 256<<10) - 16<<10
 	}

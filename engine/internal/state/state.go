@@ -197,6 +197,20 @@ func (b *Backend) Memory() (used, limit int64) {
 	return 0, b.Plan.Graph.Options.StateMemory
 }
 
+// leastBufferMemory keeps epochs and buffers efficient for a pipeline that starts while its share is tiny.
+const leastBufferMemory = 32 << 20
+
+// BufferMemory returns the size from which epochs, inboxes and the producer's buffer derive. It is
+// options.state_memory. If the file does not set that, a smaller share lowers it, since buffers come on top.
+func (b *Backend) BufferMemory() int64 {
+	o := b.Plan.Graph.Options
+	if !o.StateMemoryUnset {
+		return o.StateMemory
+	}
+	_, share := b.Memory()
+	return min(o.StateMemory, max(share, leastBufferMemory))
+}
+
 // Attach opens the state directory, which must belong to the pipeline's changelog.
 func (b *Backend) Attach(ctx context.Context) (err error) {
 	if len(b.Plan.Stages) == 0 {
