@@ -302,7 +302,13 @@ func (ts *Tables) deleteDropped(batch writeBatch) error {
 
 // deleteRange deletes a partition's namespaces from first to last, inclusive.
 func (ts *Tables) deleteRange(batch writeBatch, partition int32, first, last int64) error {
-	return batch.DeleteRange(ts.appendEntryKey(nil, partition, first, nil), AfterPrefix(ts.appendEntryKey(nil, partition, last, nil)), nil)
+	return ts.view.task.deleteKeys(batch, ts.appendEntryKey(nil, partition, first, nil), AfterPrefix(ts.appendEntryKey(nil, partition, last, nil)))
+}
+
+// deleteKeys deletes a range of the database's keys in the batch of write, which then reclaims their space.
+func (t *Task) deleteKeys(batch writeBatch, from, to []byte) error {
+	t.deleted = append(t.deleted, Span{From: from, To: to})
+	return batch.DeleteRange(from, to, nil)
 }
 
 // anyBetween reports whether a namespace in (from, to) exists.
@@ -320,13 +326,17 @@ func (t *Task) write(fill func(writeBatch) error) error {
 		return err
 	}
 	t.disk.invalidate()
-	t.flushed = false
+	t.flushed, t.deleted = false, nil
 	batch := database(t.store).NewBatch()
 	defer batch.Close()
 	if err := errors.Join(t.writeMeta(batch, t.partitions), fill(batch)); err != nil {
 		return t.store.errWrite(t.store.health.fail(err))
 	}
-	return t.store.apply(batch)
+	if err := t.store.apply(batch); err != nil {
+		return err
+	}
+	t.store.reclaim(t.deleted)
+	return nil
 }
 
 // flush waits until the memtables hold nothing of the task's partitions.

@@ -117,8 +117,18 @@ func (v *View) restoreTable(rec recordKey) *Table {
 func (t *Table) markDirty(id uint32) {
 	if row := t.row(id); row[rowMeta]&flagDirty == 0 {
 		row[rowMeta] |= flagDirty
+		t.dirtyFrom = min(t.firstDirty(), id)
 		t.dirty++
 	}
+}
+
+// firstDirty returns the id from which dirty rows can occur. New rows are appended, so a checkpoint of new keys
+// need not look at the old ones.
+func (t *Table) firstDirty() uint32 {
+	if t.dirty == 0 {
+		return t.next
+	}
+	return t.dirtyFrom
 }
 
 // commitArena marks the strings added by a load or restore as committed.
@@ -140,7 +150,7 @@ func (t *Task) Wipe(partition int32) error {
 		return errOpenEpoch
 	}
 	err := t.write(func(batch writeBatch) error {
-		return batch.DeleteRange(appendPartition(nil, partition), appendPartition(nil, partition+1), nil)
+		return t.deleteKeys(batch, appendPartition(nil, partition), appendPartition(nil, partition+1))
 	})
 	if err != nil {
 		return fmt.Errorf("wipe state partition %d: %w", partition, err)

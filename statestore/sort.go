@@ -41,15 +41,20 @@ func sortDirty(t *Table) []Slot {
 // sort returns refs of the rows that have a flag, by (key, partition) or by (partition, key).
 func (s *Sorter) sort(t *Table, flag uint64, keyFirst bool) []uint64 {
 	n, mark := t.live, uint64(0)
+	first := uint32(0)
 	if flag == flagDirty {
 		n, mark = t.dirty, flagSorted
+		first = t.firstDirty()
 	}
 	s.refs = slices.Grow(s.refs[:0], n)
-	for id := range t.next {
+	for id := first; id < t.next; id++ {
 		if meta := t.rows[id*t.width+rowMeta]; meta&flag != 0 {
 			t.rows[id*t.width+rowMeta] = meta | mark
 			s.refs = append(s.refs, uint64(rowPartition(meta))<<32|uint64(id))
 		}
+	}
+	if flag == flagDirty && len(s.refs) > 0 {
+		t.dirtyFrom = uint32(s.refs[0])
 	}
 	collectFor(12 * (n - cap(s.spare))) // with the result
 	s.spare = slices.Grow(s.spare[:0], len(s.refs))[:len(s.refs)]
@@ -153,6 +158,9 @@ func (t *Table) keyWord(id uint32, from int) (word uint64, n int) {
 			return row[rowKey0]<<(8*from) | row[rowKey1]>>(64-8*from), n
 		}
 		return row[rowKey1] << (8 * (from - 8)), n
+	}
+	if from == 0 { // spares a cache miss in the arena
+		return row[rowKey0], int(row[rowKey1] & maxString)
 	}
 	key := t.arena.get(row[rowKey1])
 	if from+8 <= len(key) {

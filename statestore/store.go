@@ -90,19 +90,21 @@ type Options struct {
 // tasks load from and checkpoint into. It may be used concurrently; a Task may
 // not.
 type Store struct {
-	db     io.Closer // see database
-	lazy   lazyDatabase
-	lock   io.Closer
-	budget *Budget
-	blocks pebbleCache // the budget's
-	health *health
-	fs     vfs.FS
-	dir    string
-	total  int32 // state partitions of the pipeline
-	forked bool  // see Fork
+	db        io.Closer // see database
+	lazy      lazyDatabase
+	lock      io.Closer
+	budget    *Budget
+	blocks    pebbleCache // the budget's
+	health    *health
+	reclaimer reclaimer
+	fs        vfs.FS
+	dir       string
+	total     int32 // state partitions of the pipeline
+	forked    bool  // see Fork
 	// memTable is the size of one Pebble memtable.
 	memTable uint64
 	minFile  int          // minFileBytes, except in tests
+	maxDrop  int          // sweepRows, except in tests; see needsSweep
 	files    atomic.Int64 // numbers the sortedFiles
 
 	mu sync.Mutex
@@ -135,7 +137,7 @@ func Open(o Options) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("state directory %s: %w", o.Dir, err)
 	}
-	s := &Store{lock: lock, fs: o.FS, dir: o.Dir, total: o.Identity.Partitions, memTable: o.MemTableBytes, minFile: minFileBytes, owned: map[int32]*Task{},
+	s := &Store{lock: lock, fs: o.FS, dir: o.Dir, total: o.Identity.Partitions, memTable: o.MemTableBytes, minFile: minFileBytes, maxDrop: sweepRows, owned: map[int32]*Task{},
 		health: newHealth(o.Logger, o.Fatal), budget: o.Budget, blocks: o.Budget.blocks.open(o.Budget.size.Load(), o.MemTableBytes)}
 	if err := s.open(o); err != nil {
 		s.budget.blocks.close(s.memTable)
@@ -314,6 +316,7 @@ func (s *Store) Close() error {
 	for _, t := range s.owned {
 		t.disk.free(s)
 	}
+	s.reclaimer.stop()
 	var err error
 	if !s.lazy.absent.Load() {
 		err = s.db.Close()

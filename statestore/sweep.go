@@ -9,8 +9,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// The changelog is compacted by key, so a dropped namespace needs a tombstone for each of its keys. Those
-// on disk can be more than a transaction holds. A sweep writes them over several epochs:
+// The changelog is compacted by key, so a dropped namespace needs a tombstone for each of its keys. These
+// can be more than a transaction holds. A sweep reads the keys from the disk, and writes them over several epochs:
 //
 //  1. Until it is done, its partition has a mark in spaceSweeps: the dropped namespace, the family's space
 //     as the key, and the key at which to go on as the value. The mark hides what the disk still holds.
@@ -21,7 +21,7 @@ type sweep struct {
 	family *Tables
 	place
 	from    []byte // as committed
-	dropped *Table // in the epoch of the drop, which also deletes the rows that are in memory
+	dropped *Table // in the epoch of the drop, which also deletes the dirty rows
 	// What the open epoch has reached:
 	next     []byte
 	finished bool
@@ -35,6 +35,12 @@ type place struct {
 
 // sweepRows is the number of tombstones that sweeps add to an epoch, and to twice its own changes.
 const sweepRows = 1 << 17
+
+// needsSweep reports whether a dropped table leaves its clean rows to a sweep. The disk has all of them,
+// whether or not they are also in memory.
+func (t *Table) needsSweep() bool {
+	return t.spill.partial || t.family.holding == cached && t.live-t.dirty > t.family.view.task.store.maxDrop
+}
 
 // hides reports whether what the disk holds in a place belongs to a dropped table.
 func (ts *Tables) hides(partition int32, ns int64) bool {
@@ -61,7 +67,7 @@ func (t *Task) sweep(fn recordFunc) error {
 	t.abortSweeps() // of an earlier call
 	for _, table := range t.dropped {
 		for _, p := range t.partitions {
-			if table.hasDisk(p) {
+			if table.needsSweep() && !table.family.hides(p, table.ns) {
 				t.sweeps = append(t.sweeps, &sweep{family: table.family, place: place{p, table.ns}, dropped: table})
 			}
 		}
@@ -111,8 +117,10 @@ func (s *sweep) step(left *int, fn recordFunc) error {
 			return false, nil
 		}
 		*left--
-		if s.dropped != nil && s.dropped.inMemory(s.partition, key) != nil {
-			return true, nil
+		if s.dropped != nil {
+			if row := s.dropped.inMemory(s.partition, key); row != nil && row[rowMeta]&flagDirty != 0 {
+				return true, nil
+			}
 		}
 		buf = append(buf[:prefix], key...)
 		return true, deleteEntry(fn, s.partition, buf, key, len(value), recreated)

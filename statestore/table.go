@@ -39,6 +39,7 @@ type Table struct {
 	undo       []uint64 // see undo.go
 	images     []uint64 // that undo refers to
 	dirty      int      // rows with flagDirty
+	dirtyFrom  uint32   // no row below it has flagDirty
 	order      *order   // nil until the first scan
 	onDisk     bool     // Pebble may hold keys of this namespace
 	created    bool     // created in the open epoch

@@ -197,8 +197,8 @@ func (ts *Tables) First() (ns int64, ok bool) {
 }
 
 // Drop deletes a namespace. It takes constant time, except for keys written in this epoch, and
-// costs one range delete in Pebble and one tombstone per key in the changelog. Those of
-// keys on disk are spread over the following epochs, unless the namespace is written again.
+// costs one range delete in Pebble and one tombstone per key in the changelog. The tombstones of
+// a large paged table are spread over the following epochs, unless the namespace is written again.
 func (ts *Tables) Drop(ns int64) {
 	t := ts.by[ns]
 	if t == nil {

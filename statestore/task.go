@@ -50,7 +50,8 @@ type Task struct {
 
 	disk            diskReader
 	sweeps          []*sweep
-	round           int64 // the last in which it has evicted; see Budget.evictionLevel
+	deleted         []Span // the ranges that the open batch deletes; see reclaimer
+	round           int64  // the last in which it has evicted; see Budget.evictionLevel
 	misses, evicted int64
 	stalled         time.Duration
 	tail            int64 // see Stats.TailBytes
@@ -172,15 +173,19 @@ func (t *Table) eachChanged(scratch *[]byte, fn func(partition int32, key, value
 }
 
 // eachDropped emits a tombstone for each committed key that a dropped table has in memory, except
-// keys that the epoch has recreated.
+// keys that the epoch has recreated or that a sweep will find.
 func (t *Table) eachDropped(scratch *[]byte, fn func(partition int32, key, value []byte) error) error {
 	buf := appendNamespace(append((*scratch)[:0], t.family.prefix...), t.ns)
 	prefix := len(buf)
 	defer func() { *scratch = buf }()
 	recreated := t.family.Lookup(t.ns)
-	for id := range t.next {
+	first, wanted := uint32(0), uint64(flagLive)
+	if t.needsSweep() {
+		first, wanted = t.firstDirty(), flagLive|flagDirty
+	}
+	for id := first; id < t.next; id++ {
 		row := t.row(id)
-		if row[rowMeta]&flagLive == 0 {
+		if row[rowMeta]&wanted != wanted {
 			continue
 		}
 		buf = t.appendKey(buf[:prefix], row)
