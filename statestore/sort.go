@@ -100,11 +100,16 @@ func (s *Sorter) byDigit(t *Table, refs []uint64, depth int) {
 	} else {
 		radixSort(refs, s.spare[:len(refs)])
 	}
+	prefetched := 0
 	for from, i := 0, 1; i <= len(refs); i++ {
 		if i < len(refs) && refs[i]>>32 == refs[from]>>32 {
 			continue
 		}
 		if i-from > 1 {
+			if from >= prefetched && t.arena.used > 0 && len(refs) >= PrefetchRows { // text has many ties in four bytes
+				t.prefetchTouched(refs[from:])
+				prefetched = from + PrefetchRows
+			}
 			s.byKey(t, refs[from:i], depth)
 		}
 		from = i

@@ -45,7 +45,7 @@ type spilling struct {
 func (w *spilling) start(state map[modelKey]string) {
 	w.store, w.actors = openWithin(w.t, w.disks[0], w.budget), nil
 	w.store.minFile = []int{0, 100, minFileBytes}[w.rng.IntN(3)]
-	w.store.maxDrop = []int{0, 3, sweepRows}[w.rng.IntN(3)]
+	w.store.maxDrop = []int{0, 3, maxDropRows}[w.rng.IntN(3)]
 	for partitions := range slices.Chunk([]int32{0, 1, 2, 3, 4, 5}, []int{2, 3, 6}[w.rng.IntN(3)]) {
 		task, err := w.store.Task(partitions)
 		must(w.t, err, task.Load())

@@ -104,7 +104,7 @@ type Store struct {
 	// memTable is the size of one Pebble memtable.
 	memTable uint64
 	minFile  int          // minFileBytes, except in tests
-	maxDrop  int          // sweepRows, except in tests; see needsSweep
+	maxDrop  int          // maxDropRows, except in tests
 	files    atomic.Int64 // numbers the sortedFiles
 
 	mu sync.Mutex
@@ -137,7 +137,7 @@ func Open(o Options) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("state directory %s: %w", o.Dir, err)
 	}
-	s := &Store{lock: lock, fs: o.FS, dir: o.Dir, total: o.Identity.Partitions, memTable: o.MemTableBytes, minFile: minFileBytes, maxDrop: sweepRows, owned: map[int32]*Task{},
+	s := &Store{lock: lock, fs: o.FS, dir: o.Dir, total: o.Identity.Partitions, memTable: o.MemTableBytes, minFile: minFileBytes, maxDrop: maxDropRows, owned: map[int32]*Task{},
 		health: newHealth(o.Logger, o.Fatal), budget: o.Budget, blocks: o.Budget.blocks.open(o.Budget.size.Load(), o.MemTableBytes)}
 	if err := s.open(o); err != nil {
 		s.budget.blocks.close(s.memTable)

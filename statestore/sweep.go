@@ -36,6 +36,10 @@ type place struct {
 // sweepRows is the number of tombstones that sweeps add to an epoch, and to twice its own changes.
 const sweepRows = 1 << 17
 
+// maxDropRows is the number of clean rows up to which a whole table gets all its tombstones at once. Reading a key
+// from the disk costs as much again as its tombstone.
+const maxDropRows = 4 * sweepRows
+
 // needsSweep reports whether a dropped table leaves its clean rows to a sweep. The disk has all of them,
 // whether or not they are also in memory.
 func (t *Table) needsSweep() bool {

@@ -16,6 +16,7 @@ func TestDropOfALargeTable(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := openWithin(t, vfstest.NewMem(), NewBudget(1<<30))
 			defer s.Close()
+			s.maxDrop = sweepRows
 			e := &eventIDs{t: t, task: restoreTask(t, s, []int32{0, 1}, &changelog{})}
 			e.add(2, 0, kept)
 			for i := range checkpoints {
