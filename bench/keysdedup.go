@@ -25,9 +25,8 @@ sinks:
 
 const (
 	steadyPerSecond = 2000
-	// fastPerSecond is the rate that hastens compactions. Checkpoints are a million records and ten seconds apart,
-	// so a higher rate would put more events in each than steady input does, and hide some of their cost.
-	fastPerSecond = 100_000
+	// speedUp is how much faster input and checkpoints come while a run lacks compactions.
+	speedUp = 50
 	// neededCompactions of the base level make a steady figure count.
 	neededCompactions = 2
 	// tailEvents are a little fewer than make a checkpoint of large state due.
@@ -134,6 +133,17 @@ type steadyRun struct {
 	earlierCompactions float64
 	compactions        float64 // since the measurement began
 	slow, fast         usage
+
+	writtenBytes float64
+	lastWrite    time.Time
+	longestPause time.Duration // between writes to the disk; checkpoints are at least that far apart
+}
+
+func (r *steadyRun) watchWrites() {
+	if written := r.usage().writtenBytes; written != r.writtenBytes || r.lastWrite.IsZero() {
+		r.writtenBytes, r.lastWrite = written, time.Now()
+	}
+	r.longestPause = max(r.longestPause, time.Since(r.lastWrite))
 }
 
 func (r *steadyRun) count() error {
@@ -160,6 +170,7 @@ func (k newKeys) steady(ctx context.Context) error {
 	}
 	count := func() (_ bool, err error) {
 		for _, r := range runs {
+			r.watchWrites()
 			err = errors.Join(err, r.count())
 		}
 		return false, err
@@ -174,6 +185,7 @@ func (k newKeys) steady(ctx context.Context) error {
 		r.slow = r.since(r.start)
 		k.noteCost(r.worker, "steady, slow part", r.slow)
 		k.note(r.worker, "steady, slow part: compactions of the base level", r.compactions)
+		k.note(r.worker, "steady, slow part: s of the longest pause between writes", r.longestPause.Seconds())
 		k.note(r.worker, "steady, slow part: s of the longest gap between commits", r.longestGap.Seconds())
 	}
 	if err := k.hasten(ctx, runs); err != nil {
@@ -181,11 +193,16 @@ func (k newKeys) steady(ctx context.Context) error {
 	}
 	for _, r := range runs {
 		k.noteSteady(r)
+		if err := r.configure(""); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
 // hasten feeds the workers that lack compactions, for at most twice the steady period, and stops the others.
+// By default a faster input would put more events in each checkpoint, and so hide some of their cost. Hence the
+// interval is set, to hold no more events than in the slow part.
 func (k newKeys) hasten(ctx context.Context, runs []*steadyRun) error {
 	var lacking []*steadyRun
 	for _, r := range runs {
@@ -199,6 +216,13 @@ func (k newKeys) hasten(ctx context.Context, runs []*steadyRun) error {
 		return nil
 	}
 	for _, r := range lacking {
+		every := min(max(r.longestPause/speedUp, 100*time.Millisecond), 10*time.Minute) // the option's range
+		if err := r.configure(fmt.Sprintf("options: {checkpoint: %dms}\n", every.Milliseconds())); err != nil {
+			return err
+		}
+		if err := errors.Join(k.produce(ctx, 1), k.await(ctx, r.worker, k.produced)); err != nil {
+			return err
+		}
 		r.start = r.usage()
 	}
 	measure := func() (_ bool, err error) {
@@ -209,7 +233,7 @@ func (k newKeys) hasten(ctx context.Context, runs []*steadyRun) error {
 		lacking = slices.DeleteFunc(lacking, func(r *steadyRun) bool { return r.compactions >= neededCompactions })
 		return len(lacking) == 0, err
 	}
-	if err := k.feed(ctx, fastPerSecond, 2*k.steadyFor, measure); err != nil {
+	if err := k.feed(ctx, speedUp*steadyPerSecond, 2*k.steadyFor, measure); err != nil {
 		return err
 	}
 	_, err := measure()

@@ -33,7 +33,7 @@ type trial struct {
 
 // worker is a build's pipeline. It outlasts its processes.
 type worker struct {
-	exe, pipeline, dir, output string
+	exe, pipeline, yaml, dir, output string
 
 	run   *runCommand   // nil while it is stopped
 	ended chan struct{} // closed when the process has ended
@@ -89,7 +89,8 @@ func (t *trial) prepare(ctx context.Context, yaml string) error {
 		if w.output, err = t.output(ctx); err != nil {
 			return err
 		}
-		if err := os.WriteFile(w.dir+".yaml", fmt.Appendf(nil, yaml, w.pipeline, t.input.Topic, w.output), 0o644); err != nil {
+		w.yaml = fmt.Sprintf(yaml, w.pipeline, t.input.Topic, w.output)
+		if err := w.configure(""); err != nil {
 			return err
 		}
 		t.workers = append(t.workers, w)
@@ -211,6 +212,11 @@ func (t *trial) stop() (err error) {
 		err = errors.Join(err, w.stop())
 	}
 	return err
+}
+
+// configure stops the worker, and writes its pipeline's file with further lines.
+func (w *worker) configure(lines string) error {
+	return errors.Join(w.stop(), os.WriteFile(w.dir+".yaml", []byte(w.yaml+lines), 0o644))
 }
 
 // start starts a process unless one runs, and passes its warnings and errors on.
