@@ -77,7 +77,7 @@ func (r *report) chart() string {
 	fmt.Fprintf(&svg, `<svg xmlns="http://www.w3.org/2000/svg" role="img" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" font-family="sans-serif" font-size="12" fill="%s">`+"\n",
 		chartWidth, bottom+24, inkColour)
 	svg.WriteString("<title>Millrace beside its peers</title>\n")
-	text(4, 16, "start", true, "The peer's processor time per event, or its latency or wall time, as a multiple of Millrace's")
+	text(4, 16, "start", true, "The peer's processor time per event, or its wall time or bytes, as a multiple of Millrace's")
 	text(4, 33, "start", false, "Right of 1, Millrace needs less. "+r.Machine+".")
 	for power := low; power <= high; power++ {
 		opacity := 0.25

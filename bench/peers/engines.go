@@ -22,6 +22,8 @@ type stage struct{ first, rows int }
 
 const (
 	closers = 8 * nexmark.Cycle
+	// warmUpRows is enough for a JVM to compile a job's code.
+	warmUpRows = 500_000
 	// pause is longer than any window, and a multiple of each.
 	pause = 200 * events.PerSecond
 )
@@ -46,7 +48,7 @@ func (s stage) events() iter.Seq[int] {
 // stages returns the input of a job: the warm-up, and the events that are measured. Flink generates
 // code for each job, which the JVM then has to compile, so the warm-up must be part of the job.
 func stages(rows int) (warmUp, measured stage) {
-	warmUp = stage{0, rows / 2}
+	warmUp = stage{0, min(rows/2, warmUpRows)}
 	return warmUp, stage{warmUp.firstCloser() + pause, rows}
 }
 
@@ -64,11 +66,14 @@ type trial struct {
 	remark      string        // what a reader of the figures must know
 }
 
-// A cost is the processor time of an engine and of its broker, and the time on the wall clock.
-type cost struct{ engine, broker, wall time.Duration }
+// A cost is the processor time of an engine and of its broker, the time on the wall clock, and the bytes that both write to files.
+type cost struct {
+	engine, broker, wall     time.Duration
+	engineBytes, brokerBytes float64
+}
 
 func (c cost) minus(d cost) cost {
-	return cost{c.engine - d.engine, c.broker - d.broker, c.wall - d.wall}
+	return cost{c.engine - d.engine, c.broker - d.broker, c.wall - d.wall, c.engineBytes - d.engineBytes, c.brokerBytes - d.brokerBytes}
 }
 
 // A checker compares the results of a work's trials with those of the first that has succeeded.
@@ -92,7 +97,7 @@ func (c *checker) add(t *trial) error {
 
 // measureEngines gives each side a backlog, and compares the results.
 func measureEngines(ctx context.Context, l *lab, w work, r *report) error {
-	_, measured := stages(l.rows)
+	_, measured := stages(w.rows)
 	var streaming, batch []*trial
 	for _, side := range w.sides {
 		t := &trial{side: side}
@@ -123,14 +128,11 @@ func measureEngines(ctx context.Context, l *lab, w work, r *report) error {
 
 // note adds a trial's cost to the report, and prints it.
 func (l *lab) note(r *report, w work, t *trial) {
-	engine, broker := float64(t.cost.engine)/float64(l.rows), float64(t.cost.broker)/float64(l.rows)
+	engine, broker := float64(t.cost.engine)/float64(w.rows), float64(t.cost.broker)/float64(w.rows)
 	r.add(w, w.title(), nsPerEvent, t.side, engine)
-	if t.side != flink10 { // the broker's time until a rare checkpoint is mostly that of the other jobs
-		r.add(w, w.title(), nsPerEvent, brokerOf(t.side), broker)
-	}
+	r.add(w, w.title(), nsPerEvent, brokerOf(t.side), broker)
 	fmt.Fprintf(os.Stderr, "%-9s %-9s %7.0f + %5.0f ns/event %8d rows in %.1f s\n",
 		w.name, t.side, engine, broker, cmp.Or(t.results, new(rows)).total, t.cost.wall.Seconds())
-	r.remark(w, t)
 }
 
 // run is runAll for one trial.
@@ -141,32 +143,35 @@ func (l *lab) run(ctx context.Context, w work, t *trial) error {
 
 // runAll runs the trials of a work, and sets their costs and results, or their errors.
 func (l *lab) runAll(ctx context.Context, w work, trials []*trial) {
-	engine, counted := l.engine, l.duration
+	engine := l.engine
 	if w.instances == 2 {
 		engine = l.pair
 	}
-	if w.byWallClock() {
-		counted = 0
-	}
-	once := func(trials []*trial, counted time.Duration) {
-		ctx, cancel := context.WithTimeout(ctx, l.timeout+counted)
+	once := func(w work, trials []*trial) {
+		ctx, cancel := context.WithTimeout(ctx, l.timeout*time.Duration(len(trials)))
 		defer cancel()
 		if len(trials) == 1 && trials[0].side == duckdb {
 			trials[0].try(func() error { return l.batch(ctx, w, trials[0]) })
 		} else {
-			l.stream(ctx, w, trials, counted)
+			l.stream(ctx, w, trials)
 		}
 	}
+	var cold, rehearsals []*trial // a peer's new process first runs a job that does not count
 	for _, t := range trials {
-		var cold bool
-		t.engine, cold, t.err = engine(t.side)
-		if cold && !isMillrace(t.side) { // a peer's new process first runs a job that does not count
-			first := &trial{side: t.side, engine: t.engine, err: t.err}
-			once([]*trial{first}, 0)
-			t.err = first.err
+		var started bool
+		t.engine, started, t.err = engine(t.side)
+		if started && !isMillrace(t.side) {
+			cold = append(cold, t)
+			rehearsals = append(rehearsals, &trial{side: t.side, engine: t.engine, err: t.err})
 		}
 	}
-	once(trials, counted)
+	short := w
+	short.rows = min(w.rows, 2*warmUpRows)
+	once(short, rehearsals)
+	for i, t := range cold {
+		t.err = rehearsals[i].err
+	}
+	once(w, trials)
 }
 
 // try runs a step, unless an earlier one has failed. A failure ends the engine.
@@ -186,7 +191,7 @@ func (l *lab) batch(ctx context.Context, w work, t *trial) error {
 	if err := writeFiles(j.dir, map[string][]byte{w.name + ".duckdb.sql": []byte(w.file(".duckdb.sql"))}); err != nil {
 		return err
 	}
-	warmUp, measured := stages(l.rows)
+	warmUp, measured := stages(w.rows)
 	for _, s := range []stage{warmUp, measured} {
 		if _, err := writeEvents(filepath.Join(j.dir, "events.json"), w, s); err != nil {
 			return err

@@ -100,8 +100,10 @@ func (j *streamJob) clocks(ctx context.Context, mark string) (now cost, err erro
 	})
 	if j.engine != nil {
 		now.engine, err = j.engine.ask(ctx, mark)
+		now.engineBytes = j.engine.bytesWritten()
 	}
 	asked.Wait()
+	now.brokerBytes = j.broker.bytesWritten()
 	now.wall = time.Since(j.fedAt)
 	return now, cmp.Or(err, brokerErr)
 }
@@ -126,19 +128,16 @@ func produce(ctx context.Context, client *kgo.Client, event generator, numbers i
 }
 
 // await waits until the engine has committed a backlog and its results. It returns the
-// times at its last progress, so the wait for more does not count.
+// times at its last progress, so the wait for more does not count. Nor does the wait
+// for a rare checkpoint: await asks for one as soon as the engine is idle.
 func (j *streamJob) await(ctx context.Context, b *backlog) (at cost, err error) {
 	every, quiet := pollEvery, pollEvery
 	commit := j.commit
-	mark := "time"
-	switch {
-	case j.work.byWallClock():
+	if j.work.byWallClock() {
 		every /= 5 // the wall clock is read no more exactly than this
-	case j.rare && j.counting:
-		every, commit = 5*pollEvery, 0 // count waits for late results
-	case j.rare:
-		every, commit = 5*pollEvery, time.Second
-		mark = "commit"
+	}
+	if j.rare {
+		commit = 2 * idleAfter
 	}
 	switch {
 	case j.work.alone:
@@ -149,6 +148,7 @@ func (j *streamJob) await(ctx context.Context, b *backlog) (at cost, err error) 
 	var last progress
 	var polled time.Duration
 	var nudged time.Time
+	var checked cost // when await last looked for an idle engine
 	for changed := time.Now(); !last.done || time.Since(changed) < quiet; time.Sleep(every) {
 		if (j.engine.side == flink || j.rare) && !last.done && time.Since(nudged) >= pollEvery {
 			nudged = time.Now()
@@ -157,7 +157,13 @@ func (j *streamJob) await(ctx context.Context, b *backlog) (at cost, err error) 
 			}
 		}
 		p, failed := j.progress(ctx, b.ends) // fails while the engine creates topics
-		now, err := j.clocks(ctx, mark)
+		now, err := j.clocks(ctx, "time")
+		if span := now.minus(checked); err == nil && j.rare && span.wall >= idleAfter {
+			checked = now
+			if last.done || span.engine < span.wall/4 && p == last {
+				_, err = j.engine.ask(ctx, "commit")
+			}
+		}
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return cost{}, fmt.Errorf("%d records before the end: %w", last.unread, errors.Join(err, failed))
 		}

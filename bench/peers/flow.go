@@ -24,6 +24,7 @@ type flow struct {
 	leadIn, counted time.Duration
 	keys            int  // if not 0, the head has each of so many bidders once, and the rest has them at random
 	paired          bool // every other event is the payment for the bid of a second before
+	unique          bool // every event has a new ID, and the closers repeat IDs
 }
 
 // eventsIn returns how many events the requests of a span of time hold.
@@ -33,12 +34,19 @@ func (f flow) firstCloser() int { return f.eventsIn(f.leadIn) + f.eventsIn(f.cou
 
 // closers returns two events for each partition, since there can be two topics.
 func (f flow) closers(partitions int) iter.Seq[int] {
+	if f.unique {
+		return between(f.firstCloser(), f.firstCloser()+repeats)
+	}
 	return between(f.firstCloser(), f.firstCloser()+2*partitions)
 }
 
 func (f flow) timeMs(i int) int64 {
 	at := time.Duration(i/f.eventsIn(requestEvery)) * requestEvery
 	switch {
+	case i < 0 && f.unique:
+		at = uniqueSpan / time.Duration(f.head) * time.Duration(i)
+	case i >= f.firstCloser() && f.unique: // each moves the watermark past the ones before
+		at = f.leadIn + f.counted + time.Duration(1+i-f.firstCloser())*time.Second
 	case i < 0:
 		at = headSpan / time.Duration(f.head) * time.Duration(i)
 	case i >= f.firstCloser():
@@ -53,6 +61,8 @@ func (f flow) event(b []byte, i int) (event []byte, topic string, key int) {
 	bidder, keyedBy := random%events.Bidders, `"bidder":`
 	topic = "bid"
 	switch {
+	case f.unique:
+		return f.uniqueEvent(b, i), topic, 0
 	case f.keys > 0 && i < 0: // short, to fill the state sooner
 		b = strconv.AppendInt(append(b, `{"price":1,"bidder":`...), int64(f.head+i), 10)
 		return append(b, '}'), topic, f.head + i

@@ -41,7 +41,7 @@ const (
 var titles = map[string]string{
 	millrace: "Millrace",
 	inMemory: "Millrace in memory",
-	flink:    "Flink SQL 2.2",
+	flink:    "Flink SQL 2.3",
 	flink10:  "Flink, 10 s checkpoints",
 	streams:  "Kafka Streams 4.4",
 	duckdb:   "DuckDB 2.0",

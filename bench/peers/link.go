@@ -14,7 +14,7 @@ import (
 
 // measureLink reports a backlog's wall time with a distant broker, or the size of its compressed results.
 func measureLink(ctx context.Context, l *lab, w work, r *report) error {
-	warmUp, measured := stages(l.rows)
+	warmUp, measured := stages(w.rows)
 	var errs []error
 	var check checker
 	for _, side := range w.sides {

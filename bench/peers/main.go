@@ -21,11 +21,13 @@ import (
 // options are the flags.
 type options struct {
 	parts, sides, works    choice
-	rows, keys, rounds     int
+	rows, backlog          int
+	keys, rounds           int
 	sql                    bool
 	scale                  float64
 	commit, timeout        time.Duration
 	duration               time.Duration
+	stateDuration          time.Duration
 	broker, against        string
 	out, cache, cpuProfile string
 }
@@ -64,12 +66,14 @@ func drive() error {
 	o.parts.flag("parts", []string{steadyPart, linkPart, enginesPart, workersPart, servicePart, nexmarkPart, processorsPart, logPart, statePart, queriesPart, tpchPart, stepsPart, importPart})
 	o.sides.flag("sides", []string{millrace, inMemory, flink, flink10, streams, duckdb, dbsp, kafka, mirror})
 	o.works.flag("works", workNames())
-	flag.IntVar(&o.rows, "rows", 1_000_000, "measured events of a backlog")
+	flag.IntVar(&o.rows, "rows", 1_000_000, "measured events of a backlog of Nexmark, and the size of most other parts")
+	flag.IntVar(&o.backlog, "backlog", 5_000_000, "measured events of a backlog of the part engines")
 	flag.IntVar(&o.keys, "keys", 10_000_000, "keys of the part state; the work totals10k has half as many")
 	flag.Float64Var(&o.scale, "scale", 1, "the scale factor of the part tpch; 1 is six million lines")
 	flag.IntVar(&o.rounds, "rounds", 1, "how often to measure everything; the tables show medians")
 	flag.DurationVar(&o.commit, "commit", time.Second, "the peers' time between commits, except for flink10; Millrace keeps its default")
-	flag.DurationVar(&o.duration, "duration", 30*time.Second, "how long each side's time counts; windows and checkpoints need a multiple of 10s")
+	flag.DurationVar(&o.duration, "duration", 30*time.Second, "how long steady input counts; windows and checkpoints need a multiple of 10s")
+	flag.DurationVar(&o.stateDuration, "state-duration", 5*time.Minute, "the same for the work dedup, whose compactions are minutes apart")
 	flag.DurationVar(&o.timeout, "timeout", 5*time.Minute, "the longest time for one side of one work")
 	flag.StringVar(&o.broker, "broker", kafka, "the log under the engines: kafka, or millrace, which needs no Java")
 	flag.StringVar(&o.against, "against", "", "also run the engine of this git `revision`, in turns with today's")
@@ -85,10 +89,10 @@ func drive() error {
 	switch {
 	case flag.NArg() > 0:
 		return fmt.Errorf("unexpected argument %q; see -help", flag.Arg(0))
-	case min(o.rows, o.keys) < 1000 || o.rounds < 1 || o.commit < 10*time.Millisecond:
-		return errors.New("-rows and -keys must be at least 1000, -rounds 1 and -commit 10ms")
-	case o.duration < time.Second:
-		return errors.New("-duration must be at least 1s")
+	case min(o.rows, o.backlog, o.keys) < 1000 || o.rounds < 1 || o.commit < 10*time.Millisecond:
+		return errors.New("-rows, -backlog and -keys must be at least 1000, -rounds 1 and -commit 10ms")
+	case min(o.duration, o.stateDuration) < time.Second:
+		return errors.New("-duration and -state-duration must be at least 1s")
 	case o.scale < 0.01:
 		return errors.New("-scale must be at least 0.01")
 	case o.broker != kafka && o.broker != millrace:

@@ -127,6 +127,9 @@ func (p *process) end() {
 	}
 }
 
+// bytesWritten returns how much the process has written to files, or 0 except on Linux.
+func (p *process) bytesWritten() float64 { return processFigure(p.cmd, "io", "write_bytes") }
+
 // processFigure returns a number from a file of /proc about a running command, or 0. Only Linux has them.
 func processFigure(cmd *exec.Cmd, file, name string) (n float64) {
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", cmd.Process.Pid, file))

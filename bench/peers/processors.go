@@ -27,7 +27,7 @@ func measureProcessors(ctx context.Context, l *lab, w work, r *report) error {
 		if err := l.run(ctx, w, t); err != nil {
 			return fmt.Errorf("%s: %w", side, err)
 		}
-		thousands := float64(l.rows) / t.cost.wall.Seconds() / 1000
+		thousands := float64(w.rows) / t.cost.wall.Seconds() / 1000
 		r.add(w, w.title(), thousandsPerSecond, side, thousands)
 		fmt.Fprintf(os.Stderr, "%-9s %-9s %7.0f thousand events/s\n", w.name, side, thousands)
 	}

@@ -65,6 +65,7 @@ var sections = []struct {
 	{nexmarkPart, "Nexmark", []string{flink, flink10}},
 	{linkPart, "The link to the broker", []string{flink}},
 	{statePart, "State larger than memory", []string{inMemory, flink}},
+	{keysPart, "Cost against the number of keys", []string{flink10}},
 	{queriesPart, "Queries", []string{duckdb}},
 	{tpchPart, "TPC-H", []string{duckdb}},
 	{stepsPart, "Changing tables", []string{dbsp}},
@@ -79,22 +80,23 @@ func newReport(o options) *report {
 		model = string(m[1])
 	}
 	setup := fmt.Sprintf("The log is %s. Peers commit every %g s, unless the column says otherwise.", titles[o.broker], o.commit.Seconds())
-	counted := fmt.Sprintf("counted for %g s. %s", o.duration.Seconds(), setup)
-	backlog := fmt.Sprintf("A backlog of %d events, %s", o.rows, counted)
+	const untilCommit = "A backlog of %d events, counted until the last commit. %s"
+	backlog := fmt.Sprintf(untilCommit, o.rows, setup)
 	return &report{
 		Date:    time.Now().Format(time.DateOnly),
 		Machine: fmt.Sprintf("%d CPUs (%s), %s, %s", runtime.NumCPU(), model, runtime.GOOS, runtime.Version()),
 		Against: o.against,
 		Methods: map[string]string{
-			steadyPart:  fmt.Sprintf("%d requests a second, %s", requestsPerSecond, counted),
+			steadyPart:  fmt.Sprintf("%d requests a second, counted for %g s. %s", requestsPerSecond, o.duration.Seconds(), setup),
 			latencyPart: "The median time until a `read_committed` consumer has a result.",
-			enginesPart: backlog,
+			enginesPart: fmt.Sprintf(untilCommit, o.backlog, setup),
 			workersPart: backlog,
 			servicePart: backlog,
 			stepsPart:   backlog,
 			nexmarkPart: backlog + "\n" + notRun,
 			linkPart:    fmt.Sprintf("Wall time for a backlog of %d events in one partition, and stored bytes per event. The log is Millrace.", o.rows),
 			statePart:   fmt.Sprintf("%d keys. %s", o.keys, setup),
+			keysPart:    fmt.Sprintf("`dedup` of new IDs, with Flink on RocksDB. Steady input counts for %g s. The log is %s.", o.stateDuration.Seconds(), titles[o.broker]),
 			queriesPart: fmt.Sprintf("With `-rows %d`.", o.rows),
 			tpchPart:    fmt.Sprintf("Processor time of the whole command, at scale %g.", o.scale),
 		},

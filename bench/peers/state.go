@@ -20,24 +20,24 @@ const stateMiB = 256
 // chunk is the most events that the broker holds at once.
 const chunk = 5_000_000
 
-// A stateJob keeps one window open while a crowd bids. It has an engine process of its own.
+// A stateJob builds up large state, in an engine process of its own.
 type stateJob struct {
 	streamJob
 	lab    *lab
 	side   string
-	crowd  *crowd
+	crowd  *crowd // bids while one window stays open; nil for the work dedup
 	report *report
 	peak   float64 // resident MiB of its processes
 
 	brokerTime time.Duration // for the bids of the current step
 }
 
-// measureState returns the measure of a work that runs a script on each side, and then checks every result.
+// measureState returns the measure of a work that runs a script on each side. The script checks the results.
 func measureState(script func(*stateJob, context.Context) error) func(context.Context, *lab, work, *report) error {
 	return func(ctx context.Context, l *lab, w work, r *report) error {
 		var errs []error
 		for _, side := range w.sides {
-			j := &stateJob{streamJob: streamJob{work: w}, lab: l, side: side, crowd: newCrowd(l.keys), report: r}
+			j := &stateJob{streamJob: streamJob{work: w, rare: side == flink10}, lab: l, side: side, report: r}
 			if err := j.run(ctx, script); err != nil {
 				errs = append(errs, fmt.Errorf("%s: %w", side, err))
 			}
@@ -47,7 +47,7 @@ func measureState(script func(*stateJob, context.Context) error) func(context.Co
 }
 
 func (j *stateJob) run(ctx context.Context, script func(*stateJob, context.Context) error) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, j.lab.timeout*time.Duration(1+j.lab.keys/2_000_000))
+	ctx, cancel := context.WithTimeout(ctx, j.lab.timeout*time.Duration(1+j.lab.keys/2_000_000)+j.work.flow.counted)
 	defer cancel()
 	if j.broker, err = j.lab.log(ctx, j.lab.broker); err != nil {
 		return err
@@ -55,8 +55,14 @@ func (j *stateJob) run(ctx context.Context, script func(*stateJob, context.Conte
 	j.job = j.lab.newJob(j.work.name, j.broker.addr)
 	defer func() { err = errors.Join(err, j.broker.deleteTopics(ctx, j.job), os.RemoveAll(j.dir)) }()
 	budget := max(stateMiB, 8*j.lab.keys>>20) // the manual asks for eight bytes a key
-	if j.side == inMemory {
+	switch {
+	case j.side == inMemory:
 		budget = 64 << 10
+	case j.work.flow.unique:
+		budget = 0
+	}
+	if j.rare {
+		j.commit = rareCommit
 	}
 	addrs, err := freeAddresses()
 	j.console = addrs[0]
@@ -71,11 +77,16 @@ func (j *stateJob) run(ctx context.Context, script func(*stateJob, context.Conte
 		return err
 	}
 	j.kill()
-	if j.peak > 0 && j.side != flink { // whose heap is larger than it needs
+	if j.peak > 0 && isMillrace(j.side) { // a JVM's heap is larger than it needs
 		j.note(j.work.name+": most resident memory", mebibytes, j.peak)
 	}
+	return nil
+}
+
+// checkCrowd returns an error unless each bidder has one result, and the right one.
+func (j *stateJob) checkCrowd(ctx context.Context) error {
 	var wrong error
-	err = j.readResults(ctx, func(_, value []byte) {
+	err := j.readResults(ctx, func(_, value []byte) {
 		if wrong == nil {
 			wrong = j.crowd.check(string(value))
 		}
@@ -116,13 +127,17 @@ func (j *stateJob) bid(ctx context.Context, bidders iter.Seq[int], meanwhile fun
 	if err != nil {
 		return 0, err
 	}
-	read, err := j.broker.admin.FetchOffsets(ctx, j.id)
-	if err != nil {
-		return 0, err
-	}
-	_, err = j.broker.admin.DeleteRecords(ctx, read.Offsets())
 	j.brokerTime += spent.broker
-	return spent.engine, err
+	return spent.engine, j.dropInput(ctx)
+}
+
+// dropInput deletes the events that the engine has committed.
+func (j *stateJob) dropInput(ctx context.Context) error {
+	read, err := j.broker.admin.FetchOffsets(ctx, j.id)
+	if err == nil {
+		_, err = j.broker.admin.DeleteRecords(ctx, read.Offsets())
+	}
+	return err
 }
 
 // fill lets each bidder of a range bid once.
@@ -145,6 +160,7 @@ func (j *stateJob) closeWindow(ctx context.Context, meanwhile func() error) (tim
 // spill measures the cost of an event as more and more of its keys are on disk.
 func (j *stateJob) spill(ctx context.Context) error {
 	keys := j.lab.keys
+	j.crowd = newCrowd(keys)
 	if _, err := j.fill(ctx, 0, keys/2); err != nil {
 		return err
 	}
@@ -175,8 +191,10 @@ func (j *stateJob) spill(ctx context.Context) error {
 			j.report.add(j.work, s.title, nsPerEvent, brokerOf(j.side), float64(j.brokerTime)/float64(s.events))
 		}
 	}
-	_, err := j.engine.ask(ctx, "stop")
-	return err
+	if _, err := j.engine.ask(ctx, "stop"); err != nil {
+		return err
+	}
+	return j.checkCrowd(ctx)
 }
 
 // restarts measures a restart after a clean stop, and one that has nothing but the changelog.
@@ -232,6 +250,7 @@ func (j *stateJob) restart(ctx context.Context, meanwhile func() error) (took, c
 // crash kills the engine while its state grows, and again when half of the results are written.
 func (j *stateJob) crash(ctx context.Context) error {
 	keys, began := j.lab.keys, time.Now()
+	j.crowd = newCrowd(keys)
 	last := keys - min(keys/2, chunk)
 	killAt := func(due func(progress) bool) func() error {
 		return func() error {
@@ -258,5 +277,5 @@ func (j *stateJob) crash(ctx context.Context) error {
 		return err
 	}
 	j.note("with two crashes, elapsed per key", nsPerEvent, float64(time.Since(began))/float64(keys))
-	return nil
+	return j.checkCrowd(ctx)
 }

@@ -131,11 +131,9 @@ func (l *lab) flowThrough(ctx context.Context, w work, t *trial, every time.Dura
 		return err
 	}
 	defer func() { err = errors.Join(err, j.remove(ctx)) }()
-	j.leadIn = true
 	if err := j.begin(ctx, between(-w.flow.head, 0)); err != nil {
 		return err
 	}
-	j.leadIn = false
 	if w.flow.keys > 0 { // to compare millions of rows would take longer than the work, and later totals include these
 		if err := j.dropResults(ctx); err != nil {
 			return err
@@ -145,7 +143,7 @@ func (l *lab) flowThrough(ctx context.Context, w work, t *trial, every time.Dura
 		return err
 	}
 	if t.results != nil {
-		if err := j.finishFlow(ctx, t); err != nil {
+		if err := j.finishFlow(ctx, t, t.results.add); err != nil {
 			return err
 		}
 	}
@@ -224,7 +222,7 @@ func (j *streamJob) medianLatency(ctx context.Context, began time.Time) (time.Du
 }
 
 // finishFlow closes the windows and reads the results. An engine that has not kept up looks too cheap, so it gets a remark.
-func (j *streamJob) finishFlow(ctx context.Context, t *trial) error {
+func (j *streamJob) finishFlow(ctx context.Context, t *trial, add func(key, value []byte)) error {
 	f := j.work.flow
 	ends, err := j.inputEnds(ctx)
 	if err != nil {
@@ -240,7 +238,7 @@ func (j *streamJob) finishFlow(ctx context.Context, t *trial) error {
 	if _, err := j.feed(ctx, f.closers(j.work.partitions), nil); err != nil {
 		return err
 	}
-	return j.readResults(ctx, t.results.add)
+	return j.readResults(ctx, add)
 }
 
 // measureRequests reports what a flow costs a broker if nobody reads it.

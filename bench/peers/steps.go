@@ -24,7 +24,7 @@ func measureSteps(ctx context.Context, l *lab, w work, r *report) error {
 			return err
 		}
 		l.note(r, w, ours)
-		r.add(w, w.title(), nsPerEvent, eventsPerEpoch, float64(l.rows/ours.epochs))
+		r.add(w, w.title(), nsPerEvent, eventsPerEpoch, float64(w.rows/ours.epochs))
 		if !slices.Contains(w.sides, dbsp) {
 			continue
 		}
@@ -49,7 +49,7 @@ func (l *lab) circuit(ctx context.Context, w work, steps int) (*trial, error) {
 	if err := writeFiles(dir, nil); err != nil {
 		return nil, err
 	}
-	warmUp, measured := stages(l.rows)
+	warmUp, measured := stages(w.rows)
 	first, second := filepath.Join(dir, "warm-up.json"), filepath.Join(dir, "measured.json")
 	if _, err := writeEvents(first, w, warmUp); err != nil {
 		return nil, err

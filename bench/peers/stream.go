@@ -22,6 +22,8 @@ const (
 	partitions = 4
 	pollEvery  = 100 * time.Millisecond
 	rareCommit = 10 * time.Second
+	// idleAfter is how long an engine must use less than a quarter of a processor to count as idle.
+	idleAfter = 5 * pollEvery
 )
 
 // A streamJob is a job of an engine that reads and writes topics.
@@ -32,21 +34,18 @@ type streamJob struct {
 	broker  *broker
 	results int64 // the least that the job must have written to be done
 
-	fedAt    time.Time // when the engine last got events
-	rare     bool      // it commits every rareCommit, and when await asks for it
-	counting bool      // await must not ask
-	leadIn   bool      // one follows, so await need not wait for late results
+	fedAt  time.Time // when the engine last got events
+	rare   bool      // it commits every rareCommit, and when await asks for it
+	leadIn bool      // more input follows, so await need not wait for late results
 
 	commits [partitions][]time.Time // of the results, once they are read
 }
 
-// stream gives each trial's job the same backlog, and counts the engine's time from then on for the same duration.
-//
-// Most of that is waiting. So the jobs warm up together, and each gets its backlog once the one before has worked off its own.
-func (l *lab) stream(ctx context.Context, w work, trials []*trial, counted time.Duration) {
-	warmUp, measured := stages(l.rows)
+// stream gives each trial's job the same backlog, and counts the engine's time from then until its last commit.
+// What does not count runs for all jobs together. Each job gets its backlog once the one before has stopped.
+func (l *lab) stream(ctx context.Context, w work, trials []*trial) {
+	warmUp, measured := stages(w.rows)
 	jobs, backlogs := make([]*streamJob, len(trials)), make([]*backlog, len(trials))
-	ends := make([]func() error, len(trials))
 	together := func(step func(i int) error) {
 		var all sync.WaitGroup
 		for i, t := range trials {
@@ -68,16 +67,8 @@ func (l *lab) stream(ctx context.Context, w work, trials []*trial, counted time.
 		backlogs[i], err = jobs[i].write(ctx, measured.events())
 		return err
 	})
-	inTurn(func(i int) (err error) {
-		ends[i], err = jobs[i].count(ctx, backlogs[i], trials[i], counted)
-		return err
-	})
-	together(func(i int) error {
-		if jobs[i].rare && w.resultsLag() { // some may wait for the next checkpoint
-			return errors.Join(ends[i](), jobs[i].collect(ctx, trials[i]))
-		}
-		return errors.Join(jobs[i].collect(ctx, trials[i]), ends[i]())
-	})
+	inTurn(func(i int) error { return jobs[i].count(ctx, backlogs[i], trials[i]) })
+	together(func(i int) error { return jobs[i].collect(ctx, trials[i]) })
 	for i, t := range trials {
 		if backlogs[i] != nil {
 			backlogs[i].producer.Close()
@@ -88,49 +79,22 @@ func (l *lab) stream(ctx context.Context, w work, trials []*trial, counted time.
 	}
 }
 
-// count releases a backlog, and returns once it is worked off. end waits for the rest of the counted time, completes the
-// trial's cost and stops the job. An engine that needs longer is counted until its last result.
-func (j *streamJob) count(ctx context.Context, b *backlog, t *trial, counted time.Duration) (end func() error, err error) {
-	j.counting = counted > 0
+// count releases a backlog, sets the trial's cost once the last result is committed, and stops the job.
+func (j *streamJob) count(ctx context.Context, b *backlog, t *trial) error {
 	before, err := j.release(ctx, b, "measure")
 	if err != nil {
-		return nil, err
+		return err
 	}
-	var atEnd cost
-	read := make(chan error, 1)
-	readClocks := func() {
-		var err error
-		atEnd, err = j.clocks(ctx, "measured")
-		read <- err
-	}
-	timer := time.AfterFunc(cmp.Or(counted, time.Hour), readClocks)
 	after, err := j.await(ctx, b)
-	if (err != nil || counted == 0) && timer.Stop() {
-		readClocks()
+	if err != nil {
+		return err
 	}
 	t.cost = after.minus(before)
-	if j.counting && t.cost.wall > counted {
-		t.remark = fmt.Sprintf("counted for %.1f s, until its last commit", t.cost.wall.Seconds())
-	}
-	return func() (err error) {
-		select {
-		case err = <-read:
-		case <-ctx.Done():
-			err = ctx.Err()
-		}
-		if err != nil {
-			return err
-		}
-		t.cost.engine = max(after.engine, atEnd.engine) - before.engine
-		j.counting = false
-		if j.rare && j.work.resultsLag() {
-			if _, err := j.await(ctx, b); err != nil {
-				return err
-			}
-		}
-		_, err = j.engine.ask(ctx, "stop")
+	if _, err := j.clocks(ctx, "measured"); err != nil {
 		return err
-	}, err
+	}
+	_, err = j.engine.ask(ctx, "stop")
+	return err
 }
 
 // collect gives the trial its results, if it wants them.
@@ -178,7 +142,9 @@ func (j *streamJob) begin(ctx context.Context, warmUp iter.Seq[int]) error {
 			return err
 		}
 	}
+	j.leadIn = true
 	_, err := j.feed(ctx, warmUp, nil)
+	j.leadIn = false
 	return err
 }
 

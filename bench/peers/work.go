@@ -18,6 +18,7 @@ import (
 const (
 	steadyPart  = "steady"
 	latencyPart = "latency" // only in the report, for the steady works
+	keysPart    = "keys"    // only in the report, for the work dedup
 	linkPart    = "link"
 	logPart     = "log"
 	enginesPart = "engines"
@@ -41,6 +42,8 @@ type work struct {
 	event      generator
 	// measure runs the sides in turn, and adds their figures to the report.
 	measure func(context.Context, *lab, work, *report) error
+	// rows is the number of measured events, if the input is a backlog.
+	rows int
 	// instances is the number of processes of each side, if the work compares several numbers.
 	instances int
 	// alone is set if the results cannot be compared: they go to files, or depend on the clock.
@@ -107,8 +110,9 @@ func allWorks(o options) []work {
 		}
 	}
 	works = append(works,
-		work{part: statePart, name: "spill", sides: []string{millrace, inMemory, flink}, measure: measureState((*stateJob).spill)},
-		work{part: statePart, name: "crash", sides: []string{millrace}, measure: measureState((*stateJob).crash)})
+		work{part: statePart, name: "spill", path: "state/window", sides: []string{millrace, inMemory, flink}, measure: measureState((*stateJob).spill)},
+		work{part: statePart, name: "crash", path: "state/window", sides: []string{millrace}, measure: measureState((*stateJob).crash)},
+		dedupWork(o))
 	works = append(works, work{part: servicePart, name: "checkout", sides: []string{millrace, streams}, event: events.Checkout, measure: measureInstances})
 	stepped := []string{millrace, dbsp}
 	works = append(works,
@@ -147,6 +151,10 @@ func workNames() (names []string) {
 func selected(o options) (works []work) {
 	for _, w := range allWorks(o) {
 		w.sides = slices.DeleteFunc(slices.Clone(w.sides), func(side string) bool { return !o.sides.has(side) })
+		w.rows = o.rows
+		if w.part == enginesPart {
+			w.rows = o.backlog
+		}
 		unasked := len(o.parts) == 0 && (w.part == processorsPart || w.part == stepsPart || w.part == importPart || w.part == servicePart || w.part == statePart && len(o.works) == 0)
 		switch {
 		case unasked || !o.parts.has(w.part) || !o.works.has(w.name) || len(w.sides) == 0:
@@ -174,8 +182,6 @@ func selected(o options) (works []work) {
 func (w work) file(ext string) string {
 	path := cmp.Or(w.path, "engines/"+w.name)
 	switch {
-	case w.part == statePart:
-		path = "state/window"
 	case w.part == tpchPart:
 		path = "tpch/" + w.name
 	case w.name == "tables":
@@ -246,11 +252,11 @@ func (w work) pipeline(id string, stateMiB int) string {
 	return fmt.Sprintf("pipeline: %s\noptions: {%s}\n%s", id, strings.Join(options, ", "), placeholder.ReplaceAllString(text, id+"-$1"))
 }
 
-// byWallClock reports whether the work ends with its last result, since its figure is not processor time.
+// byWallClock reports whether the work's figure is wall time, and not processor time.
 func (w work) byWallClock() bool { return w.part == processorsPart || w.part == linkPart }
 
 // resultsLag reports whether results can follow the commit of their input.
 func (w work) resultsLag() bool {
 	text := w.file(".yaml")
-	return strings.Contains(text, "window") || w.instances > 1 || w.part == steadyPart && strings.Contains(text, "event_time")
+	return strings.Contains(text, "window") || w.instances > 1 || w.flow.rate > 0 && strings.Contains(text, "event_time")
 }

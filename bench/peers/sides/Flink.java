@@ -85,7 +85,10 @@ public final class Flink {
     return c;
   }
 
-  /** Returns the options that replace ${name}: an input topic, or the output as results or updates. */
+  /**
+   * Returns the options that replace ${name}: an input topic, or the output as results or updates. A fetch waits for
+   * no more than the default of max.partition.fetch.bytes, so that the backlog of a single partition never waits.
+   */
   private static String connector(Side.Job job, String name) {
     String sink = """
         'topic' = '%1$s-results', 'sink.delivery-guarantee' = 'exactly-once', 'sink.transactional-id-prefix' = '%1$s',
@@ -98,7 +101,8 @@ public final class Flink {
           'sink.buffer-flush.max-rows' = '50000', 'sink.buffer-flush.interval' = '%4$d ms'""";
       default -> """
           'connector' = 'kafka', 'topic' = '%1$s-%3$s', 'format' = 'json', 'scan.startup.mode' = 'earliest-offset',
-          'properties.group.id' = '%1$s', 'properties.isolation.level' = 'read_committed', 'properties.max.poll.records' = '5000'""";
+          'properties.group.id' = '%1$s', 'properties.isolation.level' = 'read_committed', 'properties.max.poll.records' = '5000',
+          'properties.fetch.min.bytes' = '1048576', 'properties.fetch.max.wait.ms' = '100'""";
     };
     return (options + ", 'properties.bootstrap.servers' = '%2$s'").formatted(job.id(), job.brokers(), name, job.commit().toMillis());
   }
