@@ -94,7 +94,7 @@ func (l *lab) steady(ctx context.Context, w work, t *trial) (err error) {
 	defer cancel()
 	l.endMillrace()
 	side := t.side
-	if side == flink10 {
+	if side == flink10 && slices.Contains(w.sides, flink) {
 		side = flink // the same warm JVM
 	}
 	if t.engine, _, err = l.engine(side); err != nil {
