@@ -15,17 +15,23 @@ func (s *Deliveries) Append(b []byte, i int) []byte {
 	if s.Later > 0 && i >= s.Later {
 		at, first = at+3*24*3600*1_000_000, s.Later
 	}
-	d := diceOf(i)
+	d, id := diceOf(i), i
 	if i%RepeatEvery == RepeatEvery-1 {
 		earlier := first + int(d.roll(uint64(i-first)))
-		d = diceOf(earlier &^ 1) // an even event is no repeat
+		id = earlier &^ 1 // an even event is no repeat
 	}
-	b = append(b, `{"id":"`...)
+	b = UUID(append(b, `{"id":"`...), id)
+	return append(number(b, `","at":`, at), '}')
+}
+
+// UUID appends ID number i, which looks like a random UUID.
+func UUID(b []byte, i int) []byte {
+	d := diceOf(i)
 	for _, digits := range [...]int{8, 4, 4, 4, 12} {
 		for bits := d.roll(1 << 48); digits > 0; digits-- {
 			b, bits = append(b, "0123456789abcdef"[bits&15]), bits>>4
 		}
 		b = append(b, '-')
 	}
-	return append(number(b[:len(b)-1], `","at":`, at), '}')
+	return b[:len(b)-1]
 }
