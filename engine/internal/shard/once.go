@@ -19,7 +19,7 @@ func (s *Shard) RunOnce(ctx context.Context) error {
 	if err := s.LoadEpoch(committed.NewRecorded()); err != nil {
 		return err
 	}
-	if _, err := s.State.LoadCheckpoints(); err != nil {
+	if err := s.State.LoadCheckpoints(nil); err != nil {
 		return err
 	}
 	for {

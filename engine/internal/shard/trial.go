@@ -31,11 +31,8 @@ func (s *Shard) Crash(ctx context.Context) error {
 	}
 	s.Last.Number.Store(recorded.Epoch.Epoch)
 	s.Commits.Reset()
-	restore, err := s.State.LoadCheckpoints()
-	if err == nil {
-		err = log.Read(s.Plan.ChangelogTopic(), restore)
-	}
-	if err != nil {
+	read := func(restore committed.RecordFunc) error { return log.Read(s.Plan.ChangelogTopic(), restore) }
+	if err := s.State.LoadCheckpoints(read); err != nil {
 		return err
 	}
 	return s.sinks.Aborted(ctx)

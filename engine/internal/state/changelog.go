@@ -12,11 +12,6 @@ import (
 )
 
 const (
-	// restoreSteps is how often a restore evicts while it reads as many bytes as the budget has.
-	restoreSteps = 256
-	// recordOverhead is what a record takes in memory besides its key and value, roughly.
-	recordOverhead = 64
-
 	// announcedOffsets is the size of a restore that takes long enough to be worth a log line.
 	announcedOffsets = 100_000
 	announceEvery    = 5 * time.Second
@@ -31,23 +26,31 @@ const (
 //     evicted, and after a crash nothing would replace it.
 //  2. A checkpoint on the way keeps the time of the position that the restore began from, since
 //     compaction removes the tombstones ahead of it as if it had not moved.
+//  3. The batch is applied before a checkpoint, since next includes its records. No checkpoint follows a batch that failed.
 type restore struct {
 	backend *Backend
-	owners  map[string]*keyedState                // by stable name
-	from    map[*keyedState][]statestore.Position // by partition; empty without a changelog
+	owners  map[string]*restoredState // by stable name
+	batch   *replayBatch
 
-	unevicted int64   // bytes applied since the last eviction
+	unapplied int     // bytes read since the batch was last applied
 	next      []int64 // by partition, the offset after the last record; MaxInt64 for those of other shards
+}
+
+// restoredState is an operator's state during a restore.
+type restoredState struct {
+	*keyedState
+	parts []*replayTask         // by task
+	from  []statestore.Position // by partition; nil without a changelog
 }
 
 // newRestore loads the checkpoints of the partitions that the backend has just acquired.
 func (b *Backend) newRestore() (*restore, error) {
-	r := &restore{backend: b, owners: map[string]*keyedState{}, from: map[*keyedState][]statestore.Position{}}
+	r := &restore{backend: b, owners: map[string]*restoredState{}, batch: newReplayBatch(b.budget())}
 	for n, k := range b.states {
-		r.owners[k.name] = k
 		if err := b.makeTasks(k); err != nil {
 			return nil, fmt.Errorf("load state of operator %s: %w", n.Name, err)
 		}
+		r.owners[k.name] = &restoredState{keyedState: k, parts: r.batch.enroll(k)}
 	}
 	return r, nil
 }
@@ -61,12 +64,12 @@ func (r *restore) findTails(ctx context.Context) error {
 		return err
 	}
 	r.next = slices.Repeat([]int64{math.MaxInt64}, len(starts))
-	for n, k := range b.states {
-		if r.from[k], err = b.tailOf(k, starts); err != nil {
-			return fmt.Errorf("load state of operator %s: %w", n.Name, err)
+	for _, o := range r.owners {
+		if o.from, err = b.tailOf(o.keyedState, starts); err != nil {
+			return fmt.Errorf("load state of operator %s: %w", o.node.Name, err)
 		}
 		for _, part := range b.hold.partitions {
-			r.next[part] = max(min(r.next[part], r.from[k][part].Offset), starts[part])
+			r.next[part] = max(min(r.next[part], o.from[part].Offset), starts[part])
 		}
 	}
 	r.nameCommits()
@@ -84,9 +87,9 @@ func (r *restore) nameCommits() {
 
 // positions yields the position that each operator has begun from in each partition.
 func (r *restore) positions(yield func(*statestore.Position) bool) {
-	for _, from := range r.from {
+	for _, o := range r.owners {
 		for _, part := range r.backend.hold.partitions {
-			if !yield(&from[part]) {
+			if !yield(&o.from[part]) {
 				return
 			}
 		}
@@ -112,8 +115,11 @@ func (r *restore) applyChangelog(ctx context.Context) error {
 			return err // there is state, but no epoch record
 		}
 		r.next[partition] = offset + 1
-		if err := r.apply(partition, offset, key, value); err != nil || r.unevicted > 0 {
+		if err := r.add(partition, offset, key, value); err != nil || r.unapplied > 0 {
 			return err
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx) // the fetcher would first hand out all that it has read ahead
 		}
 		done := total - r.left()
 		b.Progress.Restored.Store(done)
@@ -130,13 +136,16 @@ func (r *restore) applyChangelog(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := r.apply(); err != nil {
+		return err
+	}
 	if total >= announcedOffsets {
 		b.Logger.Info("state has been restored", "records", total, "took", time.Since(began))
 	}
 	if renew || total >= announcedOffsets {
 		b.lastCheckpoint = time.Time{} // or a crash would repeat the restore, or find an old checkpoint outdated
 	}
-	return r.evict()
+	return nil
 }
 
 // left returns the number of offsets that have not been read.
@@ -147,39 +156,33 @@ func (r *restore) left() (n int64) {
 	return n
 }
 
-// apply applies a record. Afterwards r.unevicted is 0 if it has evicted.
-func (r *restore) apply(partition int32, offset int64, key, value []byte) error {
-	b := r.backend
+// add adds a record to the batch, and applies the batch if it is full. Afterwards r.unapplied is then 0.
+func (r *restore) add(partition int32, offset int64, key, value []byte) error {
 	name, err := statestore.Operator(key)
 	if err != nil {
-		return fmt.Errorf("changelog %s/%d: %w", b.Plan.ChangelogTopic(), partition, err)
+		return fmt.Errorf("changelog %s/%d: %w", r.backend.Plan.ChangelogTopic(), partition, err)
 	}
 	// There is no owner for the state of an operator that the pipeline no longer has.
-	if k := r.owners[name]; k != nil && (len(r.from) == 0 || offset >= r.from[k][partition].Offset) {
-		if err := k.tasks[k.owner[partition]].Restore(partition, key, value); err != nil {
-			return err
-		}
+	if o := r.owners[name]; o != nil && (o.from == nil || offset >= o.from[partition].Offset) {
+		r.batch.add(o.parts[o.owner[partition]], partition, key, value)
 	}
-	if r.unevicted += int64(len(key) + len(value) + recordOverhead); r.unevicted < min(b.Plan.Graph.Options.StateMemory/restoreSteps, 1<<20) {
+	if r.unapplied += len(key) + len(value) + recordOverhead; r.unapplied < r.batch.limitBytes {
 		return nil
 	}
-	return r.evict()
+	return r.apply()
 }
 
-func (r *restore) evict() error {
-	r.unevicted = 0
-	for _, k := range r.owners {
-		for _, t := range k.tasks {
-			if err := t.Evict(); err != nil {
-				return fmt.Errorf("operator %s: %w", k.node.Name, err)
-			}
-		}
-	}
-	return nil
+// apply applies the batch, and evicts.
+func (r *restore) apply() error {
+	r.unapplied = 0
+	return r.batch.apply()
 }
 
 // checkpoint records how far the restore has come.
 func (r *restore) checkpoint() error {
+	if err := r.apply(); err != nil {
+		return err
+	}
 	b := r.backend
 	return b.checkpointAll(func(k *keyedState, t *statestore.Task) map[int32]statestore.Position {
 		if t.Assembling() {
@@ -187,7 +190,7 @@ func (r *restore) checkpoint() error {
 		}
 		positions := map[int32]statestore.Position{}
 		for _, part := range t.Partitions() {
-			at := r.from[k][part]
+			at := r.owners[k.name].from[part]
 			at.Offset, at.Epoch = max(at.Offset, min(r.next[part], b.Last.Changelog.Ends[part])), b.Last.Number.Load()+1
 			at.Meta = b.Last.LastCommit(part).Bytes()
 			positions[part] = at

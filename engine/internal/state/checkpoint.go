@@ -189,12 +189,18 @@ func (b *Backend) mayCheckpoint() bool {
 }
 
 func (k *keyedState) checkpoint(positions func(*statestore.Task) map[int32]statestore.Position) error {
+	at := map[*statestore.Task]map[int32]statestore.Position{}
 	for _, t := range k.tasks {
-		if at := positions(t); at != nil {
-			if err := t.Checkpoint(at); err != nil {
-				return fmt.Errorf("operator %s: checkpoint: %w", k.node.Name, err)
-			}
+		at[t] = positions(t)
+	}
+	err := concurrently(k.tasks, func(t *statestore.Task) error {
+		if at[t] == nil {
+			return nil
 		}
+		return t.Checkpoint(at[t])
+	})
+	if err != nil {
+		return fmt.Errorf("operator %s: checkpoint: %w", k.node.Name, err)
 	}
 	k.store.flush.want.Notify()
 	return nil

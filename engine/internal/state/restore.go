@@ -59,15 +59,24 @@ func (b *Backend) findEnds(ctx context.Context) (err error) {
 	return err
 }
 
-// LoadCheckpoints replaces the state in memory with that in the backend's own stores. It returns a function
-// that applies a changelog record to it.
-func (b *Backend) LoadCheckpoints() (committed.RecordFunc, error) {
+// LoadCheckpoints replaces the state in memory with that in the backend's own stores. Then it applies the
+// changelog records that read passes on, unless read is nil.
+func (b *Backend) LoadCheckpoints(read func(committed.RecordFunc) error) error {
 	if err := b.acquire(context.Background()); err != nil {
-		return nil, err
+		return err
 	}
 	r, err := b.newRestore()
-	return func(partition int32, key, value []byte) error { return r.apply(partition, 0, key, value) }, err
+	if err != nil || read == nil {
+		return err
+	}
+	if err := read(func(partition int32, key, value []byte) error { return r.add(partition, 0, key, value) }); err != nil {
+		return err
+	}
+	return r.apply()
 }
+
+// budget returns the budget of the backend's tasks.
+func (b *Backend) budget() *statestore.Budget { return cmp.Or(b.ownBudget, b.stores().budget) }
 
 // makeTasks divides the backend's partitions among an operator's tasks, and loads their checkpoints.
 func (b *Backend) makeTasks(k *keyedState) error {
@@ -79,7 +88,7 @@ func (b *Backend) makeTasks(k *keyedState) error {
 		k.owner[partition], owned[t] = int32(t), append(owned[t], partition)
 	}
 	for _, parts := range owned {
-		t, err := k.store.TaskWithin(cmp.Or(b.ownBudget, b.stores().budget), parts)
+		t, err := k.store.TaskWithin(b.budget(), parts)
 		if err != nil {
 			return err
 		}

@@ -202,7 +202,7 @@ func (s *standby) round(ctx context.Context) error {
 	r.nameCommits()
 	err = s.Log.ReadRange(ctx, s.Plan.ChangelogTopic(), slices.Clone(r.next), ends, func(partition int32, offset int64, key, value []byte) error {
 		r.next[partition] = offset + 1
-		if err := r.apply(partition, offset, key, value); err != nil || r.unevicted > 0 {
+		if err := r.add(partition, offset, key, value); err != nil || r.unapplied > 0 {
 			return err
 		}
 		if s.reviewDue() {
@@ -216,7 +216,7 @@ func (s *standby) round(ctx context.Context) error {
 	for _, p := range s.Partitions {
 		r.next[p] = max(r.next[p], ends[p]) // past markers and aborted records
 	}
-	return nil
+	return r.apply()
 }
 
 func (s *standby) reviewDue() bool {

@@ -72,7 +72,7 @@ func openBackfill(ctx context.Context, s *shard.Shard, w *Work, planned *backfil
 			return nil, fmt.Errorf("source %s: %w", f.Head.Name, err)
 		}
 	}
-	if _, err := b.shard.State.LoadCheckpoints(); err != nil { // there are none
+	if err := b.shard.State.LoadCheckpoints(nil); err != nil { // there are none
 		return nil, errors.Join(err, b.shard.State.Discard())
 	}
 	return b, nil

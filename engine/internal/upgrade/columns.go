@@ -67,7 +67,7 @@ func (w *Work) copyState(ctx context.Context, s *shard.Shard, c *conversion, rep
 	defer s.State.Release()
 	to := &convertedState{conversion: c, node: c.node, as: c.node, state: s.State.NewTemporary(c.node)}
 	w.converted = append(w.converted, to)
-	if _, err := to.state.LoadCheckpoints(); err != nil { // there are none
+	if err := to.state.LoadCheckpoints(nil); err != nil { // there are none
 		return err
 	}
 	used, _ := s.State.Memory()

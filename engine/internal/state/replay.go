@@ -1,0 +1,108 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"sync"
+
+	"github.com/millrace/millrace/statestore"
+)
+
+const (
+	// A batch takes a part of the budget that fits above the level at which eviction begins. maxBatchBytes
+	// is one fetch of all partitions, so that every task has work.
+	batchesPerBudget = 32
+	maxBatchBytes    = 8 << 20
+	// recordOverhead is what a record takes in memory besides its key and value, roughly.
+	recordOverhead = 64
+)
+
+// replayBatch collects changelog records, which all tasks then apply at once.
+//
+// A reader for each task would not do, since operators can divide the partitions differently. With one reader, no
+// task runs between two batches, so the reader can write a checkpoint or give up there.
+type replayBatch struct {
+	limitBytes int
+	text       []byte // keys and values
+	records    []replayRecord
+	tasks      []*replayTask
+}
+
+// replayRecord locates a record in replayBatch.text.
+type replayRecord struct {
+	partition       int32
+	tombstone       bool
+	key, value, end int
+}
+
+// replayTask is a task's part of a batch.
+type replayTask struct {
+	*statestore.Task
+	operator string
+	records  []int32 // indexes of replayBatch.records, ascending
+}
+
+func newReplayBatch(budget *statestore.Budget) *replayBatch {
+	_, limit := budget.MemoryBytes()
+	return &replayBatch{limitBytes: int(min(limit/batchesPerBudget, maxBatchBytes))}
+}
+
+// enroll returns the parts of an operator's tasks, in the same order.
+func (b *replayBatch) enroll(k *keyedState) []*replayTask {
+	first := len(b.tasks)
+	for _, t := range k.tasks {
+		b.tasks = append(b.tasks, &replayTask{Task: t, operator: k.node.Name})
+	}
+	return b.tasks[first:]
+}
+
+// add copies a record for a task.
+func (b *replayBatch) add(t *replayTask, partition int32, key, value []byte) {
+	at := len(b.text)
+	b.text = append(append(b.text, key...), value...)
+	t.records = append(t.records, int32(len(b.records)))
+	b.records = append(b.records, replayRecord{partition: partition, tombstone: value == nil, key: at, value: at + len(key), end: len(b.text)})
+}
+
+// apply restores the records and empties the batch. Then all tasks evict, also those that had no records. After an
+// error the tasks lack records, and must be released.
+func (b *replayBatch) apply() error {
+	err := concurrently(b.tasks, b.restore)
+	b.text, b.records = b.text[:0], b.records[:0]
+	if err != nil {
+		return err
+	}
+	return concurrently(b.tasks, func(t *replayTask) error {
+		if err := t.Evict(); err != nil {
+			return fmt.Errorf("operator %s: %w", t.operator, err)
+		}
+		return nil
+	})
+}
+
+func (b *replayBatch) restore(t *replayTask) error {
+	indexes := t.records
+	t.records = t.records[:0]
+	for _, i := range indexes {
+		r := &b.records[i]
+		value := b.text[r.value:r.end]
+		if r.tombstone {
+			value = nil
+		}
+		if err := t.Restore(r.partition, b.text[r.key:r.value], value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// concurrently calls do for all tasks at once, and waits for every call. It returns the first task's error.
+func concurrently[T any](tasks []T, do func(T) error) error {
+	errs := make([]error, len(tasks))
+	var running sync.WaitGroup
+	for i, t := range tasks {
+		running.Go(func() { errs[i] = do(t) })
+	}
+	running.Wait()
+	return cmp.Or(errs...)
+}
