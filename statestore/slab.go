@@ -74,9 +74,10 @@ func (t *Task) trimSlack() {
 // resized returns a copy of words that has the given capacity.
 func resized(words []uint64, capacity int) []uint64 {
 	collectFor(8 * capacity)
-	to := make([]uint64, capacity)
+	// With a length of capacity, Go would clear the rest after the copy, and so touch pages that may never be used.
+	to := make([]uint64, len(words), capacity)
 	copy(to, words)
-	return to[:len(words)]
+	return to
 }
 
 // collectFor collects garbage if a large allocation would pass the runtime's memory limit. The runtime itself
