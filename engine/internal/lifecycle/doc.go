@@ -100,6 +100,7 @@
 //	world, worker, fleet, link, pause             the real engine and log, and the means to interrupt them
 //	recess                                        a pause or a hold of the pipeline
 //	check, edit, neutral, replace, loss, budget   laws 1 to 6, with their events
+//	longtail                                      laws 1 to 8 with rare checkpoints, and with restores that are killed
 //	temporary                                     laws 1 and 6 for a run that saves no state
 //	held                                          law 2 for the columns of held rows
 //	narrow                                        law 2 for the columns that a join of tables stores

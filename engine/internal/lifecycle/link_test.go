@@ -25,8 +25,9 @@ var (
 // the log sees a frozen process. A step is a request that writes, the response to one, or a batch
 // at a pausing operator.
 type link struct {
-	log  client.Cluster
-	only kmsg.Request // see holdAtRequest
+	log       client.Cluster
+	only      kmsg.Request // see holdAtRequest
+	restoring bool         // see holdInRestore
 
 	mu       sync.Mutex
 	steps    int           // left before it holds; 0 if it is not counting
@@ -50,6 +51,27 @@ func (l *link) holdAt(step int) {
 func (l *link) holdAtRequest(kind kmsg.Request, step int) { l.steps, l.only = step, kind }
 
 func (l *link) holdAtCommit(step int) { l.holdAtRequest(new(kmsg.EndTxnRequest), step) }
+
+// holdInRestore is like holdAt for a link without traffic so far. Its steps are then the fetches of the changelog, which
+// get one batch each, and their responses. It holds before the first write at the latest.
+func (l *link) holdInRestore(step int) { l.steps, l.restoring = step, true }
+
+// isRestoreStep implements holdInRestore for a request.
+func (l *link) isRestoreStep(req kmsg.Request, writes bool) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, fences := req.(*kmsg.InitProducerIDRequest); writes && !fences && !l.dead {
+		l.holdLocked()
+	}
+	fetch, ok := req.(*kmsg.FetchRequest)
+	if !ok || len(fetch.Topics) == 0 || fetch.Topics[0].Topic != "p.changelog" {
+		return false
+	}
+	for i := range fetch.Topics[0].Partitions {
+		fetch.Topics[0].Partitions[i].PartitionMaxBytes = 1
+	}
+	return true
+}
 
 // hold makes the link hold now.
 func (l *link) hold() {
@@ -146,6 +168,9 @@ func (l *link) forward(ctx context.Context, to kmsg.Requestor, req kmsg.Request)
 		writes = true
 	case *kmsg.FetchRequest:
 		time.Sleep(rand.N(3 * time.Millisecond)) // so that sources interleave in different ways
+	}
+	if l.restoring {
+		writes = l.isRestoreStep(req, writes)
 	}
 	if l.only != nil {
 		writes = req.Key() == l.only.Key()

@@ -24,6 +24,7 @@ type pipeline struct {
 	text                   string        // of an example or a life, which takes the place of nodes and sinks
 	age                    time.Duration // by which the world's clock is advanced before the log opens
 	compactEvery           time.Duration // 0 for the log's default
+	checkpointStateBytes   int64         // see withLongTails
 
 	// These are for law 9; see scenario.judge.
 	judged    bool

@@ -19,6 +19,9 @@ func (s scenario) String() string {
 	if s.pipeline.workers > 0 {
 		fmt.Fprintf(&b, "While workers run, records arrive about %v apart, and the history does not wait for them.\n", s.pipeline.pace)
 	}
+	if size := s.pipeline.checkpointStateBytes; size > 0 {
+		fmt.Fprintf(&b, "Checkpoints wait longer for state of more than %d bytes.\n", size)
+	}
 	if s.pipeline.opening != openingNone {
 		fmt.Fprintf(&b, "0. %s\n", s.pipeline.opening)
 	}
@@ -93,7 +96,7 @@ func (s scenario) evaluate() {
 			if s.model(i).at(string(e)); s.pipeline.maxSkew > 0 {
 				panic(undetermined("max_skew may hold back rows until retention deletes them"))
 			}
-		case crash, freeze, changelogLoss, kill, suspend, disconnect:
+		case crash, crashInRestore, freeze, changelogLoss, kill, suspend, disconnect:
 			crashes = true
 		}
 	}

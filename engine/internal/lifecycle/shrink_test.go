@@ -121,7 +121,7 @@ func (s scenario) withFewerEvents() (all []scenario) {
 			if before, ok := s.history[i-1].(arrive); ok {
 				all = append(all, rest.withEvent(i-1, slices.Concat(before, e)))
 			}
-		case stop, crash, freeze:
+		case stop, crash, crashInRestore, freeze:
 			all = append(all, s.withEvent(i, run{}))
 		}
 	}

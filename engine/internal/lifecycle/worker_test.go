@@ -56,6 +56,9 @@ func (w *world) openWorker(m *machine, o engine.Options) *worker {
 	k := &worker{machine: m, endless: !o.Graph.Bounded(), link: newLink(w.log.Session(log.SessionOptions{})), done: make(chan struct{})}
 	o.Cluster, o.Worker, o.FS, o.StateDir = k.link, m.worker, m.disk, "state"
 	o.Logger = slog.New(slog.NewTextHandler(&k.logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	if size := w.pipeline.checkpointStateBytes; size > 0 {
+		o.Graph.Options.CheckpointStateBytes = size
+	}
 	if w.tune != nil {
 		w.tune(&o)
 	}

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -75,5 +77,30 @@ func TestStandbysCheckpointWaitsForItsTail(t *testing.T) {
 	}
 	if want := []bool{true, false, true, false}; !slices.Equal(got, want) {
 		t.Errorf("the reviews have written checkpoints: %v, want %v", got, want)
+	}
+}
+
+// The log is restored from a backup that ends in the middle of a worker's tail. The worker's checkpoint is of
+// use, unless it has since evicted rows of epochs that the backup lacks.
+func TestBackupThatEndsInALongTail(t *testing.T) {
+	for memory, kept := range map[int64]bool{64 << 20: true, 0: false} {
+		t.Run(fmt.Sprint("state_memory=", memory), func(t *testing.T) {
+			live, backup := newRig(t), openRig(t)
+			backup.worker(nil).shard().load().run(2).run(3) // the same epochs
+			live.plan.Graph.Options.StateMemory = memory
+			w := live.worker(nil)
+			before := w.shard().load().run(2)
+			live.must(before.CheckpointAll())
+			checkpoint := before.loadedAt()
+			live.must(errors.Join(before.run(3).run(3).Close(), w.Close()))
+
+			stores := backup.worker(w.disk).Stores
+			after := backup.worker(nil).shard()
+			after.Stores, after.Cluster = stores, before.Cluster
+			after.ChangelogID = before.ChangelogID
+			if at := after.load().loadedAt(); slices.Equal(at, checkpoint) != kept {
+				t.Errorf("the restore began at %v, and the checkpoint was at %v", at, checkpoint)
+			}
+		})
 	}
 }

@@ -146,6 +146,7 @@ func TestRandomMoves(t *testing.T) {
 			r, rng := newRig(t), rand.New(rand.NewPCG(seed, 0))
 			r.plan.Graph.Options.StateMemory = []int64{0, 64 << 10, 64 << 20}[rng.IntN(3)]
 			r.plan.Graph.Options.Checkpoint = []time.Duration{time.Nanosecond, time.Hour}[rng.IntN(2)]
+			r.plan.Graph.Options.CheckpointStateBytes = []int64{0, 256}[seed%2]
 			workers := []*testWorker{r.worker(nil), r.worker(nil)}
 			followers := []*testFollower{workers[0].follow(), workers[1].follow()}
 			shards := map[[2]int]*testShard{} // by worker and number

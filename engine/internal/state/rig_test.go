@@ -61,6 +61,10 @@ const namespaces = 3
 
 func newRig(t *testing.T) *rig {
 	t.Parallel()
+	return openRig(t)
+}
+
+func openRig(t *testing.T) *rig {
 	r := &rig{T: t, model: map[entry]string{}}
 	g, err := dsl.Parse("p.yaml", []byte(rigFile), dsl.Catalog{})
 	r.must(err)
@@ -233,7 +237,7 @@ func (s *testShard) commit() {
 	s.Last.Number.Store(r.record.Epoch)
 	s.Finalize(true)
 	for _, t := range s.tasks() {
-		r.must(t.Evict())
+		r.must(s.Checkpoint(r.plan.Stages[0].Head, t, r.record.Epoch))
 	}
 }
 
