@@ -130,3 +130,34 @@ func TestFetchFromFiles(t *testing.T) {
 		t.Errorf("the long poll has %d bytes, want %d", got, have+len(more))
 	}
 }
+
+// A response ended at half of MaxBytes, because its bytes were counted twice. Our client took each omitted partition
+// for one with large batches, and asked for ever more of it: two sources held 245 MiB instead of 64.
+func TestFetchFillsItsResponse(t *testing.T) {
+	const partitions, maxBytes = 20, 1 << 20
+	n := openNode(t, vfs.OS(), func(o *Options) { o.DataDir, o.Sync = t.TempDir(), "os" })
+	s := n.Session(SessionOptions{})
+	id := create(t, s, "t", partitions)
+	req := fetchRequest("t", id, 0)
+	req.MaxBytes = maxBytes
+	req.Topics[0].Partitions = slices.Repeat(req.Topics[0].Partitions, partitions)
+	for i := range int32(partitions) {
+		req.Topics[0].Partitions[i].Partition = i
+		write := produceRequest("t", id, batchOf(record.Plain(), [2]string{"k", strings.Repeat("v", 60_000)}))
+		write.Topics[0].Partitions[0].Partition = i
+		if _, err := sessionProduce(within(t), s, write); err != nil {
+			t.Fatal(err)
+		}
+	}
+	resp, err := req.RequestWith(within(t), s.Broker(n.NodeID()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	received := 0
+	for _, p := range resp.Topics[0].Partitions {
+		received += len(p.RecordBatches)
+	}
+	if received < maxBytes*3/4 || received > maxBytes {
+		t.Errorf("the response has %d of at most %d bytes", received, maxBytes)
+	}
+}

@@ -156,7 +156,7 @@ func (c *Cursor) accept(a *kmsg.FetchResponseTopicPartition, received int, got *
 
 // resize grows the fetch size until a batch fits, and keeps it while batches stay that
 // large. Some brokers truncate an oversized batch; others omit it, as they do when the
-// response is full.
+// response is full. Ours counts the spare capacity of its buffers too, which is up to a quarter.
 func (c *Cursor) resize(got *Fetched, a *kmsg.FetchResponseTopicPartition, received int) {
 	switch {
 	case got.Next > got.From:
@@ -168,7 +168,7 @@ func (c *Cursor) resize(got *Fetched, a *kmsg.FetchResponseTopicPartition, recei
 		}
 	case len(a.RecordBatches) > 0:
 		c.large = min(c.fetchBytes()*2, maxPartitionBytes)
-	case got.From < a.HighWatermark && received+int(c.fetchBytes()) <= int(c.f.o.MaxBytes):
+	case got.From < a.HighWatermark && received+received/4+int(c.fetchBytes()) <= int(c.f.o.MaxBytes):
 		c.large = max(c.large, min(c.fetchBytes()*2, c.f.o.PartitionMaxBytes))
 	}
 }

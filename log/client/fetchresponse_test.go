@@ -105,3 +105,14 @@ func TestReaderFindsEveryFlippedBit(t *testing.T) {
 		}
 	}
 }
+
+// A partition that a nearly full response omits need not have large batches.
+func TestOnlyResponseWithRoomGrowsFetch(t *testing.T) {
+	for received, want := range map[int]int32{1 << 20: 2 << 20, 6 << 20: 1 << 20} {
+		c := &Cursor{f: &Fetcher{o: FetcherOptions{MaxBytes: 8 << 20, PartitionMaxBytes: 8 << 20, BufferBytes: 32 << 20}, maxShare: 1 << 20}}
+		c.resize(&Fetched{}, &kmsg.FetchResponseTopicPartition{HighWatermark: 1}, received)
+		if got := c.fetchBytes(); got != want {
+			t.Errorf("after a response of %d bytes it asks for %d, want %d", received, got, want)
+		}
+	}
+}

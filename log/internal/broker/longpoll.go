@@ -31,7 +31,7 @@ func (f *fetchState) collect(ctx context.Context) error {
 	}
 	f.available = int(l.Size())
 	for i := range f.parts {
-		f.read(&f.parts[i], min(limit, f.available))
+		f.read(&f.parts[i], limit)
 	}
 	l.Shrink(l.Size() - int64(f.available))
 	f.c.Hold(l)
