@@ -80,6 +80,7 @@ type describedOptions struct {
 	EpochMax            string `json:"epoch_max"`
 	UncommittedMaxBytes int64  `json:"uncommitted_max_bytes"`
 	Checkpoint          string `json:"checkpoint"`
+	CheckpointUnset     bool   `json:"checkpoint_unset,omitempty"`
 	StateMemoryBytes    int64  `json:"state_memory_bytes"`
 	StateMemoryUnset    bool   `json:"state_memory_unset,omitempty"`
 	MaxSkew             string `json:"max_skew"`
@@ -137,6 +138,7 @@ func describe(g *Graph) *description {
 		Options: describedOptions{
 			StatePartitions: g.Options.StatePartitions, EpochMin: spec.DurationText(g.Options.EpochMin), EpochMax: spec.DurationText(g.Options.EpochMax),
 			UncommittedMaxBytes: g.Options.UncommittedMaxBytes, Checkpoint: spec.DurationText(g.Options.Checkpoint),
+			CheckpointUnset:  g.Options.CheckpointStateBytes > 0,
 			StateMemoryBytes: g.Options.StateMemory, StateMemoryUnset: g.Options.StateMemoryUnset, MaxSkew: orWord(g.Options.MaxSkew, unlimited),
 		},
 	}

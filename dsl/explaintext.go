@@ -28,7 +28,11 @@ func (d *description) text() []byte {
 	}
 	fmt.Fprintf(w, "  state partitions\t%d\n", d.Options.StatePartitions)
 	fmt.Fprintf(w, "  epoch\tat most %s or %s\n", d.Options.EpochMax, bytesText(d.Options.UncommittedMaxBytes))
-	fmt.Fprintf(w, "  checkpoint\tevery %s\n", d.Options.Checkpoint)
+	checkpoint := d.Options.Checkpoint
+	if d.Options.CheckpointUnset {
+		checkpoint += "; less often for large state"
+	}
+	fmt.Fprintf(w, "  checkpoint\tevery %s\n", checkpoint)
 	stateMemory := bytesText(d.Options.StateMemoryBytes)
 	if d.Options.StateMemoryUnset {
 		stateMemory = "set by the worker; " + stateMemory + " if embedded"
