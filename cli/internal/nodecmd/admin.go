@@ -149,7 +149,7 @@ func (f *adminFlags) open(logger *slog.Logger) (*Admin, error) {
 	}
 	a.console = console.New(o)
 	a.server = &http.Server{
-		Handler: a.handler(f.build), ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
+		Handler: a.handler(f.build, logger), ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
 		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 2 * time.Minute,
 		MaxHeaderBytes: 64 << 10, // the record viewer's cursor has an offset per partition
 	}
@@ -330,8 +330,8 @@ func (a *Admin) Close() {
 	}
 }
 
-func (a *Admin) handler(b Build) http.Handler {
-	return admin.Handler(admin.Options{Version: b.Version, Revision: b.Revision, Console: a.console, Ready: a.ready, Collectors: a.collectors, CheckHost: a.checkHost})
+func (a *Admin) handler(b Build, logger *slog.Logger) http.Handler {
+	return admin.Handler(admin.Options{Version: b.Version, Revision: b.Revision, Logger: logger, Console: a.console, Ready: a.ready, Collectors: a.collectors, CheckHost: a.checkHost})
 }
 
 // checkHost rejects a request to loopback whose Host header is not local.

@@ -4,8 +4,10 @@ package admin
 
 import (
 	"fmt"
+	"log/slog"
 	"net/http"
 	"runtime"
+	"runtime/debug"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -19,6 +21,7 @@ const maxScrapes = 3
 // Options configures a handler.
 type Options struct {
 	Version, Revision string
+	Logger            *slog.Logger
 	// Console gets all other paths, and checks its visitors itself.
 	Console http.Handler
 	// Ready returns nil, or the reasons why the process is not ready, one per line.
@@ -40,6 +43,7 @@ func Handler(o Options) http.Handler {
 	mux.Handle("GET /metrics", o.metrics())
 	mux.Handle("/", o.Console)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		defer o.logPanic(r)
 		switch err := o.CheckHost(r); {
 		case err != nil:
 			http.Error(w, err.Error(), http.StatusForbidden)
@@ -49,6 +53,18 @@ func Handler(o Options) http.Handler {
 			mux.ServeHTTP(w, r)
 		}
 	})
+}
+
+// logPanic logs a handler's panic, and lets the server end the connection without logging it again.
+func (o Options) logPanic(r *http.Request) {
+	cause := recover()
+	if cause == nil {
+		return
+	}
+	if cause != http.ErrAbortHandler {
+		o.Logger.Error("an HTTP handler has panicked; please report this", "method", r.Method, "route", r.Pattern, "panic", fmt.Sprint(cause), "stack", string(debug.Stack()))
+	}
+	panic(http.ErrAbortHandler)
 }
 
 func (o Options) readyz(w http.ResponseWriter, _ *http.Request) {

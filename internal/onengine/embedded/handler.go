@@ -3,6 +3,7 @@ package embedded
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"runtime/debug"
 	"slices"
@@ -22,6 +23,7 @@ const consoleClient = "millrace-console"
 // site is a worker's HTTP handler. Its console starts with the first call of Handler, so a program that serves none pays nothing.
 type site struct {
 	log      console.Log
+	logger   *slog.Logger
 	wasReady atomic.Bool
 
 	mu      sync.Mutex
@@ -48,7 +50,7 @@ func (w *Worker) Handler() http.Handler {
 		s.ended = s.console.Show(w.graph, w.pipeline)
 	}
 	s.handler = admin.Handler(admin.Options{
-		Version: build.Version, Revision: build.Revision,
+		Version: build.Version, Revision: build.Revision, Logger: s.logger,
 		Console: http.HandlerFunc(w.serveConsole), Ready: w.ready, Collectors: w.collectors, CheckHost: w.address.checkHost,
 	})
 	return s.handler

@@ -88,6 +88,7 @@ func (w *Worker) open(o Options) (err error) {
 	w.peers = newPeerClient()
 	w.closers = append(w.closers, func() error { w.peers.CloseIdleConnections(); return nil })
 	e := engine.Options{Graph: w.graph, State: &o.State, Console: w.address.url, Logger: newLogger(o.Logger, w.graph.Hide)}
+	w.site.logger = e.Logger
 	var services launch.Services
 	if o.Data == "" {
 		if o.Data, err = os.MkdirTemp("", "millrace-"+w.graph.Name+"-"); err != nil {
