@@ -11,7 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/engine/internal/access"
+	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/overview"
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -22,9 +24,13 @@ type Holdings = overview.Holdings
 type Deletion struct {
 	Holdings
 	// Lost is set if the last worker has vanished without a report, and so may only be frozen or cut off.
-	Lost   bool
-	needs  access.Needs
-	client *client.Client
+	Lost bool
+	// Outdated are the topics that are created or extended, so that later readers still skip what its rewinds have outdated.
+	Outdated []string
+
+	rewinds []committed.ChainRewind
+	needs   access.Needs
+	client  *client.Client
 }
 
 // PlanDeletion returns what deleting a pipeline would remove, and changes nothing. It fails while the pipeline has
@@ -45,15 +51,26 @@ func PlanDeletion(ctx context.Context, cluster client.Cluster, pipeline, princip
 	if err := d.checkRights(ctx); err != nil {
 		return nil, err
 	}
+	if err := d.findRewinds(ctx); err != nil {
+		return nil, err
+	}
 	return d, nil
 }
 
-// Run deletes the group, calls elsewhere, and deletes the topics. After a failure or a crash, another
+// Run writes the Outdated topics, deletes the group, calls elsewhere, and deletes the topics. After a failure or a crash, another
 // Deletion finds the rest.
 //
 // The brokers refuse to delete the group if a worker has joined meanwhile. Its loss harms nothing, since the
 // splits topic has copies of its offsets. So if elsewhere fails at once, the pipeline can still run.
 func (d *Deletion) Run(ctx context.Context, elsewhere func() error) error {
+	for _, r := range d.rewinds {
+		switch err := overview.KeepRewind(ctx, d.client, r); {
+		case errors.Is(err, client.ErrNotAuthorized):
+			return d.needs.KeepingDenied(r.Topic+topicname.OutdatedSuffix, err)
+		case err != nil:
+			return fmt.Errorf("record which records of topic %s are outdated: %w; nothing was deleted", r.Topic, err)
+		}
+	}
 	switch err := d.client.DeleteGroup(ctx, d.needs.Pipeline); {
 	case errors.Is(err, kerr.GroupAuthorizationFailed):
 		return d.needs.DeletionDenied(nil)
@@ -70,6 +87,29 @@ func (d *Deletion) Run(ctx context.Context, elsewhere func() error) error {
 			return fmt.Errorf("%w; repeat the command to delete the rest", err)
 		}
 	}
+	return nil
+}
+
+// findRewinds finds the rewinds whose outdated records are still in their topics.
+func (d *Deletion) findRewinds(ctx context.Context) error {
+	all, err := overview.RewoundOutputs(ctx, d.client, d.needs.Pipeline, func(string) bool { return true })
+	if err != nil {
+		return err
+	}
+	for _, r := range all {
+		if _, err := d.client.DescribeTopic(ctx, r.Topic); errors.Is(err, client.ErrUnknownTopic) {
+			continue
+		}
+		has, err := r.HasRecords(ctx, d.client)
+		if err != nil {
+			return err
+		}
+		if has {
+			d.rewinds, d.Outdated = append(d.rewinds, r), append(d.Outdated, r.Topic+topicname.OutdatedSuffix)
+		}
+	}
+	slices.Sort(d.Outdated)
+	d.Outdated = slices.Compact(d.Outdated)
 	return nil
 }
 

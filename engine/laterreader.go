@@ -4,43 +4,153 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"time"
 
+	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/overview"
+	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
 
+// rewindPoll is how often a new reader asks whether the rewind of its writer has ended.
+const rewindPoll = time.Second
+
 // skipOutdated makes a pipeline that begins to read a topic skip what earlier rewinds of its writers have outdated.
-// Any other take-over sends no request.
-func (r *runner) skipOutdated(ctx context.Context, found *committed.RecoveryScan) error {
+// Any other take-over sends no request. If it has waited for a rewind, the take-over must begin again.
+func (r *runner) skipOutdated(ctx context.Context, found *committed.RecoveryScan, lease *membership.Lease) (waited bool, err error) {
 	if r.Distributed() { // the take-over before the layout has done it
-		return nil
+		return false, nil
 	}
-	var topics []string
+	s := outdatedSearch{client: r.Client, needs: access.Needs{Pipeline: r.Plan.Graph.Name, Principal: r.Principal}, partitions: map[string]int{}}
 	for _, topic := range r.Last.NewTopics() {
 		end, err := outputs.MarkEnd(ctx, r.Client, topic)
 		if err != nil {
-			return err
+			return false, err
 		}
 		if end != nil && slices.ContainsFunc(end.Offsets, func(offset int64) bool { return offset > 0 }) {
-			topics = append(topics, topic)
+			s.partitions[topic] = len(end.Offsets)
 		}
 	}
-	if topics == nil {
-		return nil
+	if len(s.partitions) == 0 {
+		return false, nil
 	}
 	pipelines, err := ListPipelines(ctx, r.Client.Cluster())
 	if err != nil && !errors.Is(err, client.ErrNotAuthorized) {
-		return fmt.Errorf("list the pipelines: %w", err)
+		return false, fmt.Errorf("list the pipelines: %w", err)
 	}
-	for _, name := range slices.DeleteFunc(pipelines, func(name string) bool { return name == r.Plan.Graph.Name }) {
-		rewinds, err := overview.RewoundOutputs(ctx, r.Client, name, topics)
-		if err != nil {
-			return fmt.Errorf("look for records that a rewind of pipeline %s has outdated: %w", name, err)
+	pipelines = slices.DeleteFunc(pipelines, func(name string) bool { return name == r.Plan.Graph.Name })
+	for _, name := range pipelines { // first, so that the search sees a rewind that ends meanwhile
+		if waited, err := r.awaitRewind(ctx, name, slices.Collect(maps.Keys(s.partitions)), lease); waited || err != nil {
+			return waited, err
 		}
-		r.Last.SkipOutdated(found, rewinds)
 	}
-	return nil
+	rewinds, err := s.find(ctx, pipelines)
+	if err != nil {
+		return false, err
+	}
+	r.Last.SkipOutdated(found, rewinds)
+	return false, nil
+}
+
+// awaitRewind waits while a rewind holds a pipeline that writes any of some topics. That rewind does not know this reader.
+func (r *runner) awaitRewind(ctx context.Context, writer string, topics []string, lease *membership.Lease) (waited bool, err error) {
+	status := statuslog.NewTopic(writer)
+	for ; r.Worker != rewindWorker; waited = true {
+		err := status.CatchUp(ctx, r.Client)
+		if errors.Is(err, client.ErrNotAuthorized) || errors.Is(err, client.ErrUnknownTopic) {
+			break
+		} else if err != nil {
+			return waited, err
+		}
+		_, hold, _ := status.Orders()
+		i := slices.IndexFunc(topics, hold.Outdates)
+		if i < 0 {
+			break
+		}
+		if !waited {
+			cause := fmt.Sprintf("pipeline %s, which writes topic %s, is being rewound; if that command has ended, repeat it", writer, topics[i])
+			r.Logger.Warn("the pipeline waits to start", "cause", cause)
+			r.Progress.Life.Set(StatusRetrying, cause)
+		}
+		select {
+		case <-time.After(rewindPoll):
+		case <-lease.Lost:
+			return true, nil
+		case <-ctx.Done():
+			return true, context.Cause(ctx)
+		}
+	}
+	return waited, nil
+}
+
+// outdatedSearch finds the rewinds of some topics. Their writers have them, or else topics of their own once a writer is deleted.
+// It fails for a lack of rights only if something shows that a topic was rewound.
+type outdatedSearch struct {
+	client     *client.Client
+	needs      access.Needs
+	partitions map[string]int // by topic
+}
+
+func (s outdatedSearch) find(ctx context.Context, pipelines []string) (all []committed.ChainRewind, err error) {
+	listed, err := s.client.ListTopics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	isListed := func(name string) bool {
+		return slices.ContainsFunc(listed, func(t *client.Topic) bool { return t.Name == name })
+	}
+	for _, topic := range slices.Sorted(maps.Keys(s.partitions)) {
+		rewound, err := overview.RewoundWriters(ctx, s.client, topic, s.partitions[topic])
+		if err != nil {
+			return nil, err
+		}
+		kept := topic + topicname.OutdatedSuffix
+		needsKept := isListed(kept)
+		for _, writer := range rewound {
+			needsKept = needsKept || !isListed(writer+topicname.SplitsSuffix) // it may be deleted
+		}
+		var denied []string
+		for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(pipelines, rewound)))) {
+			rewinds, needed, err := s.ofWriter(ctx, name, topic, slices.Contains(rewound, name))
+			if err != nil {
+				return nil, fmt.Errorf("look for records that a rewind of pipeline %s has outdated: %w", name, err)
+			}
+			if needed {
+				denied = append(denied, name+topicname.SplitsSuffix)
+			}
+			all = append(all, rewinds...)
+		}
+		if needsKept {
+			rewinds, err := overview.KeptRewinds(ctx, s.client, topic)
+			if errors.Is(err, client.ErrNotAuthorized) {
+				denied = append(denied, kept)
+			} else if err != nil {
+				return nil, fmt.Errorf("read topic %s: %w", kept, err)
+			}
+			all = append(all, rewinds...)
+		}
+		if denied != nil {
+			return nil, s.needs.OutdatedDenied(topic, denied)
+		}
+	}
+	return all, nil
+}
+
+// ofWriter returns the rewinds of a topic that a pipeline has, or reports that it has some which the reader may not read.
+func (s outdatedSearch) ofWriter(ctx context.Context, pipeline, topic string, rewound bool) (rewinds []committed.ChainRewind, denied bool, err error) {
+	rewinds, err = overview.RewoundOutputs(ctx, s.client, pipeline, func(written string) bool { return written == topic })
+	if !errors.Is(err, client.ErrNotAuthorized) {
+		return rewinds, false, err
+	}
+	if rewound {
+		return nil, true, nil
+	}
+	denied, err = overview.Outdates(ctx, s.client, pipeline, topic)
+	return nil, denied, err
 }

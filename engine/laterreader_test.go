@@ -1,14 +1,20 @@
 package engine
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -30,6 +36,13 @@ func TestALaterReaderSkipsOutdatedRecords(t *testing.T) {
 	}{
 		"deleted and run again": {2, func(*chainSite) {}, func(c *chainSite) { c.remove("mended_report") }},
 		"the first reader":      {1, func(c *chainSite) { c.remove("mended_report") }, func(*chainSite) {}},
+		"a deleted writer": {1, func(c *chainSite) { c.remove("mended_report") }, func(c *chainSite) {
+			time.Sleep(5 * time.Second)
+			c.remove("mended_price")
+			latest := strings.Replace(statelessPrice, "topic: orders,", "topic: {name: orders, start: latest},", 1)
+			c.files = []string{latest, c.files[1]}
+			c.deploy(c.text(latest, "mended", "1"))
+		}},
 		"a new source": {1, func(c *chainSite) {
 			c.remove("mended_report")
 			c.deploy(c.text(reportOf("other"), "mended", ""))
@@ -55,24 +68,155 @@ func TestALaterReaderSkipsOutdatedRecords(t *testing.T) {
 	}
 }
 
-// The reader may describe the splits topic of another pipeline, as the guide advises, but not read it.
-func TestAReaderStartsWithoutRightsOnOtherPipelines(t *testing.T) {
+// A reader that ACLs kept from the writer's splits topic counted the outdated records without a word.
+func TestALaterReaderNamesTheRightsThatItNeeds(t *testing.T) {
+	const (
+		create   = "millrace acl create --allow User:anna --operation "
+		describe = "describe --topic p.splits --group p"
+		plain    = "pipeline: p\nsources: {in: {topic: in, schema: {v: int64}}}\nsinks: {out: {from: in, topic: out}}\n"
+	)
+	timed := strings.Replace(plain, "{v: int64}", "{v: int64}, record: {at: time}, event_time: at", 1)
+	for name, test := range map[string]struct {
+		writer, rights            string
+		rewound, written, deleted bool
+		needs                     string
+	}{
+		"never rewound":            {writer: timed, rights: describe},
+		"never rewound and hidden": {writer: timed},
+		"described":                {writer: plain, rights: describe, rewound: true, needs: "read --topic p.splits"},
+		"hidden":                   {writer: timed, rewound: true, written: true, needs: "--topic p.splits"},
+		"hidden without a time":    {writer: plain, rewound: true, written: true, needs: "--topic p.splits"},
+		"hidden and deleted":       {writer: plain, rewound: true, written: true, deleted: true, needs: "--topic out.outdated-records"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			admin, anna := guarded(t)
+			s := &site{t: t, cluster: admin, client: client.New(admin, client.Options{})}
+			s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "in", Partitions: 1}, client.TopicSpec{Name: "out", Partitions: 1}, client.TopicSpec{Name: "copy", Partitions: 1}))
+			options := func(file string, as client.Cluster) Options {
+				g, err := dsl.Parse("p.yaml", []byte(file), dsl.Catalog{})
+				s.must(err)
+				return Options{Graph: g, Cluster: as, StateDir: t.TempDir(), Principal: "User:anna", Logger: slog.New(slog.DiscardHandler)}
+			}
+			s.add(1)
+			commitARow(s, options(test.writer, admin))
+			if test.rewound {
+				s.must(RewindDownstream(t.Context(), options(test.writer, admin), time.Time{}, PauseInfo{}, nil))
+			}
+			if test.written {
+				commitARow(s, options(test.writer, admin))
+			}
+			if test.deleted {
+				d, err := PlanDeletion(t.Context(), admin, "p", "")
+				s.must(err)
+				s.must(d.Run(t.Context(), func() error { return nil }))
+			}
+			grant(t, admin, []string{create + "read --topic out", create + "write --topic copy", create + "read --group q", create + "write --transactional-id q/0",
+				create + "create,read,write,describe_configs --topic q.splits --topic q.changelog --topic q.pipeline-status"})
+			if test.rights != "" {
+				grant(t, admin, []string{create + test.rights})
+			}
+			const reader = "pipeline: q\nsources: {out: {topic: out, schema: {v: int64}}}\nsinks: {copy: {from: out, topic: copy}}\n"
+			if test.needs != "" {
+				p, err := open(options(reader, anna))
+				s.must(err)
+				ended := make(chan error, 1)
+				ctx, stop := context.WithCancel(t.Context())
+				go func() { ended <- errors.Join(p.Run(ctx), p.Close()) }()
+				testwait.Until(t, "a refusal or a row", func() bool { return len(ended) > 0 || p.Stats().RowsIn > 0 })
+				stop()
+				err = <-ended
+				missing, ok := errors.AsType[*RightsMissing](err)
+				if !ok || !strings.Contains(err.Error(), test.needs) {
+					t.Fatalf("the run has returned %v", err)
+				}
+				grant(t, admin, missing.Commands())
+			}
+			if test.rewound && !test.written {
+				commitARow(s, options(test.writer, admin))
+			}
+			commitARow(s, options(reader, anna))
+			if got := len(s.readWhole("copy")); got != 1 {
+				t.Errorf("the reader has copied %d rows", got)
+			}
+		})
+	}
+}
+
+func TestADeletionNamesTheRightToKeepItsRewinds(t *testing.T) {
 	t.Parallel()
 	admin, anna := guarded(t)
 	s := &site{t: t, cluster: admin, client: client.New(admin, client.Options{})}
 	s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "in", Partitions: 1}))
-	options := func(file string, as client.Cluster) Options {
-		g, err := dsl.Parse("p.yaml", []byte(file), dsl.Catalog{})
-		s.must(err)
-		return Options{Graph: g, Cluster: as, StateDir: t.TempDir(), Principal: "User:anna", Logger: slog.New(slog.DiscardHandler)}
-	}
+	g, err := dsl.Parse("p.yaml", []byte(totalsFile), dsl.Catalog{})
+	s.must(err)
+	o := Options{Graph: g, Cluster: admin, StateDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}
 	s.add(1)
-	commitARow(s, options(totalsFile, admin))
-	s.must(RewindDownstream(t.Context(), options(totalsFile, admin), time.Time{}, PauseInfo{}, nil))
+	commitARow(s, o)
+	s.must(RewindDownstream(t.Context(), o, time.Time{}, PauseInfo{}, nil))
 	const create = "millrace acl create --allow User:anna --operation "
-	grant(t, admin, []string{create + "read --topic out", create + "create,write --topic copy", create + "read --group q", create + "write --transactional-id q/0",
-		create + "create,read,write,describe_configs --topic q.splits --topic q.changelog --topic q.pipeline-status", create + "describe --topic p.splits --group p"})
-	commitARow(s, options("pipeline: q\nsources: {out: {topic: out, schema: {total: int64}}}\nsinks: {copy: {from: out, topic: copy}}\n", anna))
+	grant(t, admin, []string{create + "read,delete --topic p.splits --topic p.changelog --topic p.pipeline-status --group p"})
+	d, err := PlanDeletion(t.Context(), anna, "p", "User:anna")
+	s.must(err)
+	err = d.Run(t.Context(), func() error { return nil })
+	missing, ok := errors.AsType[*RightsMissing](err)
+	if !ok || !strings.Contains(err.Error(), "create,write --topic out.outdated-records") {
+		t.Fatalf("the deletion has returned %v", err)
+	}
+	grant(t, admin, missing.Commands())
+	s.must(d.Run(t.Context(), func() error { return nil }))
+}
+
+// meddling calls a function before each request.
+type meddling struct {
+	client.Cluster
+	before func(kmsg.Request)
+}
+
+func (m meddling) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	m.before(req)
+	return m.Cluster.Request(ctx, req)
+}
+
+func (m meddling) Broker(id int32) kmsg.Requestor {
+	return meddling{oneBroker{m.Cluster, id}, m.before}
+}
+
+// A pipeline that started while the command ran was no part of the rewind, and counted the outdated records.
+func TestAReaderStartsDuringARewind(t *testing.T) {
+	for name, test := range map[string]struct {
+		at   kmsg.Key
+		want string
+	}{
+		"before the hold": {kmsg.Produce, "pipeline mended_report has begun to read"},
+		"during the hold": {kmsg.EndTxn, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inChain(t, 1, []string{statelessPrice, reportOf("priced")}, func(c *chainSite) {
+				before := c.deployBadly("100")
+				c.remove("mended_report")
+				var began atomic.Bool
+				var reader *worker
+				o := c.mended("price")
+				o.Cluster = meddling{o.Cluster, func(req kmsg.Request) {
+					if req.Key() == test.at.Int16() && !began.Swap(true) {
+						reader = c.start(c.text(c.files[1], "mended", ""), Options{})
+						time.Sleep(5 * time.Second)
+					}
+				}}
+				err := RewindDownstream(c.t.Context(), o, before, PauseInfo{}, c.optionsOf)
+				if test.want != "" {
+					if err == nil || !strings.Contains(err.Error(), test.want) {
+						t.Fatalf("the rewind ends with %v", err)
+					}
+					err = RewindDownstream(c.t.Context(), o, before, PauseInfo{}, c.optionsOf)
+				}
+				c.must(err)
+				c.expectMended()
+				c.must(reader.stop())
+			})
+		})
+	}
 }
 
 // Its state has those rows, so a replay must find them too.

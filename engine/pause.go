@@ -73,7 +73,7 @@ func Resume(ctx context.Context, cluster client.Cluster, name string) error {
 // release lets the workers return, to run or to be paused as before. Until then the pipeline shows as paused,
 // also if the caller dies. Resume ends a hold, and another Hold replaces it; release then does nothing.
 func Hold(ctx context.Context, cluster client.Cluster, name string, why PauseInfo) (release func(context.Context) error, err error) {
-	h, err := newHold(ctx, cluster, name, why)
+	h, err := newHold(ctx, cluster, name, orderOf(why))
 	if err != nil {
 		return nil, err
 	}
@@ -88,13 +88,12 @@ type hold struct {
 	was    statuslog.Order // that it has replaced
 }
 
-func newHold(ctx context.Context, cluster client.Cluster, name string, why PauseInfo) (*hold, error) {
+func newHold(ctx context.Context, cluster client.Cluster, name string, order statuslog.Order) (*hold, error) {
 	c, topic, err := openStatus(ctx, cluster, name)
 	if err != nil {
 		return nil, err
 	}
 	_, was, _ := topic.Orders()
-	order := orderOf(why)
 	order.Holder = rand.Text()
 	h := &hold{c, topic, order.Holder, was}
 	if err = topic.Write(ctx, c, statuslog.Entry{Key: statuslog.HoldKey, Value: order}); err == nil {

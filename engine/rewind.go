@@ -68,7 +68,7 @@ func planRewind(ctx context.Context, s *shard.Shard, last lastRun, q upgrade.Rew
 func Rewind(ctx context.Context, o Options, to time.Time, why PauseInfo) error {
 	o.completeForRewind(ctx, to)
 	return o.asGuest(ctx, func(s *shard.Shard, _ lastRun) error {
-		h, err := newHold(ctx, o.Cluster, o.Graph.Name, why)
+		h, err := newHold(ctx, o.Cluster, o.Graph.Name, orderOf(why))
 		if err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/shard"
@@ -65,8 +66,8 @@ func RewindDownstream(ctx context.Context, o Options, to time.Time, why PauseInf
 // chain is a pipeline and all that read it, in a rewind. The order of its steps lets a second rewind complete one that
 // was interrupted:
 //
-//  1. All are held, so that no topic between them grows.
-//  2. All compute their new state, which can still refuse the rewind.
+//  1. All are held, so that no topic between them grows. A pipeline that would begin to read such a topic waits.
+//  2. All compute their new state, which can still refuse the rewind. So does a reader that is new since the plan.
 //  3. Each commits, a writer before its readers. The writer's commit tells what each reader has yet to skip.
 //  4. All are released.
 type chain struct {
@@ -179,7 +180,17 @@ func (c *chain) explain(i int, err error) error {
 // hold holds the readers first, so that none sees its writer fall silent.
 func (c *chain) hold(ctx context.Context, why PauseInfo) (err error) {
 	for _, m := range slices.Backward(c.members) {
-		if m.hold, err = newHold(ctx, m.Cluster, m.Graph.Name, why); err != nil {
+		order := orderOf(why)
+		for _, n := range m.Graph.Nodes {
+			switch {
+			case n.Kind != dsl.Sink:
+			case n.Sink.Topic != "":
+				order.Topics = append(order.Topics, n.Sink.Topic)
+			case n.Sink.TopicPrefix != "":
+				order.Prefixes = append(order.Prefixes, n.Sink.TopicPrefix)
+			}
+		}
+		if m.hold, err = newHold(ctx, m.Cluster, m.Graph.Name, order); err != nil {
 			return err
 		}
 	}
@@ -195,12 +206,31 @@ func (c *chain) undoHolds(ctx context.Context) (err error) {
 	return err
 }
 
+// checkReaders fails if a pipeline has begun to read one of the chain's topics since the chain was found.
+func (c *chain) checkReaders(ctx context.Context) error {
+	now, err := readDirectory(ctx, c.directory.cluster)
+	if err != nil {
+		return err
+	}
+	for _, m := range c.members {
+		for topic, readers := range now.readersOf(m.Graph.Nodes, nil) {
+			if i := slices.IndexFunc(readers, func(name string) bool { return !slices.Contains(m.link.Readers[topic], name) }); i >= 0 {
+				return fmt.Errorf("pipeline %s has begun to read topic %s meanwhile, so nothing was changed; repeat the rewind, which then includes it", readers[i], topic)
+			}
+		}
+	}
+	return nil
+}
+
 // errLaterMember ends the rewind of a member because another one has failed.
 var errLaterMember = errors.New("the rewind of another pipeline has failed")
 
 // rewindFrom computes the state of the members from the i-th on, and then makes the commits of all.
 func (c *chain) rewindFrom(ctx context.Context, i int, commits []func() error) error {
 	if i == len(c.members) {
+		if err := c.checkReaders(ctx); err != nil {
+			return err
+		}
 		c.begun = true
 		for i, commit := range commits {
 			if err := commit(); err != nil {

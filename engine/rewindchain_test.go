@@ -178,7 +178,7 @@ func (c *chainSite) sell(seconds int) {
 
 // deployBadly runs a bad version of the first pipeline for a while, and then the right one. It returns a time before that.
 func (c *chainSite) deployBadly(factor string) time.Time {
-	c.sell(20) // each reader goes back further than its writer, and must still find a point
+	c.sell(20) // a point lies within 8 commits, or 2/7 of its age; so a third pipeline goes back at most 17 s further than asked
 	before := time.Now()
 	c.sell(1)
 	c.deploy(c.text(c.files[0], "mended", factor))
@@ -547,10 +547,10 @@ func TestALookupWaitsForItsRewoundTable(t *testing.T) {
 	})
 }
 
-// A table's sink writes one version of a key in each commit, and a record's timestamp is the time of its writing.
+// A rewind writes a table's sink again as a whole, and a record's timestamp is the time of its writing.
 func TestAJoinByTimeCannotGetAllVersionsAgain(t *testing.T) {
 	for _, test := range []struct{ operator, dating, want string }{
-		{"table: {key: shop}", ", event_time: at", "gets only the last version of a key in each commit"},
+		{"table: {key: shop}", ", event_time: at", "is set back without the times of its changes"},
 		{"filter: id > 0", "", "dates its table by the timestamps of records"},
 	} {
 		t.Run(test.operator, func(t *testing.T) {
@@ -589,6 +589,7 @@ func TestARewindDownstreamAfterARescale(t *testing.T) {
 	for _, workers := range [][2]int{{1, 3}, {3, 1}} {
 		t.Run(fmt.Sprint(workers), func(t *testing.T) {
 			inChain(t, workers[0], []string{dedupPrice, passOn, reportOf("passed")}, func(c *chainSite) {
+				c.sell(40) // the commits of the rescale thin out the earlier points
 				before := c.deployBadly("100")
 				c.workers = workers[1]
 				for _, file := range c.files {

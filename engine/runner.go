@@ -100,7 +100,7 @@ func (r *runner) afterCommit(ctx context.Context) {
 //  7. rebuild state that a changed operator cannot read, in separate epochs, and delete unused state;
 //  8. restore the state up to the changelog's end.
 //
-// It returns nil without the shard if it has found or made another layout, or has waited for a pause, and must begin again.
+// It returns nil without the shard if it has found or made another layout, or has waited for a pause or a rewind, and must begin again.
 func (r *runner) takeOver(ctx context.Context) (err error) {
 	ctx, cancel := r.UntilStopped(ctx)
 	defer cancel()
@@ -139,7 +139,7 @@ func (r *runner) takeOver(ctx context.Context) (err error) {
 	if r.Index == 0 {
 		r.rebuilding.Store(r.Suspended() || !work.Empty())
 	}
-	if err := r.skipOutdated(ctx, found); err != nil {
+	if waited, err := r.skipOutdated(ctx, found, lease); waited || err != nil {
 		return err
 	}
 	if err := r.Resume(ctx, found); err != nil {

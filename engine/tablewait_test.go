@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -94,6 +95,103 @@ func TestAJoinObeysTheIdleOfItsTable(t *testing.T) {
 				time.Sleep(3 * time.Second)
 				if got := s.results(); !slices.Contains(got, `{"v":1}`) {
 					t.Errorf("after the next change the results are %q", got)
+				}
+			})
+		})
+	}
+}
+
+// usersFile writes the topic users. Its arguments are the settings of its event time, and its operators.
+const usersFile = `pipeline: writer
+sources: {s: {topic: signups, schema: {k: int64, v: int64, at: timestamp(ms)}, event_time: {field: at, %s}}}
+operators: {%s}
+sinks: {out: {from: users, topic: users, key: k}}`
+
+// signUp gives the key 1 a value, and then writes a click that should meet it.
+func (s *site) signUp(partition int32, v int) {
+	p := s.client.NewProducer(client.ProducerOptions{})
+	defer p.Close()
+	now := time.Now().UnixMilli()
+	s.must(p.Append("signups", partition, now, nil, fmt.Appendf(nil, `{"k":1,"v":%d,"at":%d}`, v, now)))
+	s.must(p.Flush(s.t.Context()))
+	time.Sleep(100 * time.Millisecond)
+	s.addKeyed("in", 0, 1)
+}
+
+// A table's sink got only a key's last version of each epoch. So after a backlog, clicks met an older version, or none.
+func TestAJoinMeetsEveryVersionOfAnotherPipelinesTable(t *testing.T) {
+	const null = 0
+	for operators, want := range map[string][]int{
+		"users: {from: s, table: {key: k}}":                                    {1, 2, 3, 4, 5, 6, 6},
+		"users: {from: s, table: {key: k, order: at}}":                         {1, 2, 3, 4, 5, 6, 6},
+		"users: {from: s, table: {key: k, delete: v == 2 || v == 5}}":          {1, null, 3, 4, null, 6, 6},
+		"users: {from: s, table: {key: k, expire: 5s}}":                        {1, 2, 3, 4, 5, 6, null},
+		"all: {from: s, table: {key: k}}, users: {from: all, set: {v: v + 1}}": {2, 3, 4, 5, 6, 7, 7},
+	} {
+		for _, partitions := range []int32{1, 3} {
+			t.Run(fmt.Sprint(operators, " ", partitions), func(t *testing.T) {
+				inSite(t, func(t *testing.T, s *site) {
+					s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "signups", Partitions: partitions}, client.TopicSpec{Name: "users", Partitions: 1}))
+					for v := 1; v <= 6; v++ {
+						s.signUp(int32(v)%partitions, v)
+					}
+					time.Sleep(10 * time.Second)
+					s.addKeyed("in", 0, 1)
+					s.start(fmt.Sprintf(usersFile, "idle: 1s, on_silence: wait", operators), Options{})
+					reader := strings.NewReplacer( // a tombstone has only the record's key
+						"schema: {k: int64, v: int64,", "record: {k: key}, schema: {v: int64,",
+						"joined: {from: {left: clicks", "named: {from: clicks, set: {k: string(k)}}\n  joined: {from: {left: named").Replace(enrichFile)
+					s.start(fmt.Sprintf(reader, "idle: 1s, on_silence: wait"), Options{})
+					for range 2 {
+						time.Sleep(5 * time.Second)
+						s.addKeyed("signups", 0, 98)
+					}
+					s.addKeyed("in", 0, 99)
+					time.Sleep(10 * time.Second)
+					var rows []string
+					for _, v := range want {
+						rows = append(rows, strings.Replace(fmt.Sprintf(`{"v":%d}`, v), "0", "null", 1))
+					}
+					if got := s.results(); !slices.Equal(got, rows) {
+						t.Errorf("the results are %q, want %q, from the table %q", got, rows, s.readWhole("users"))
+					}
+				})
+			})
+		}
+	}
+}
+
+// Other tables keep their one record for each key and epoch, and a reader that needs more says so.
+func TestAJoinWarnsOfATableWithoutVersions(t *testing.T) {
+	const table = "users: {from: s, table: {key: k}}"
+	for _, test := range []struct {
+		settings, operators string
+		records             int
+	}{
+		{"idle: 1s", table, 1},
+		{"on_silence: wait", table + ", n: {from: users, aggregate: {compute: {n: count()}}}", 1},
+		{"on_silence: wait", "all: {from: s, table: {key: k}}, users: {from: all, filter: v >= 0}", 1},
+		{"on_silence: wait", table, 3},
+	} {
+		t.Run(fmt.Sprint(test), func(t *testing.T) {
+			inSite(t, func(t *testing.T, s *site) {
+				s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "signups", Partitions: 1}, client.TopicSpec{Name: "users", Partitions: 1}))
+				for v := range 3 {
+					s.signUp(0, v)
+				}
+				file := fmt.Sprintf(usersFile, test.settings, test.operators)
+				if strings.Contains(test.operators, "aggregate") {
+					file = strings.Replace(file, "sinks: {", "sinks: {n: {from: n, topic: n}, ", 1)
+				}
+				s.start(file, Options{})
+				var said strings.Builder
+				s.tune = func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&said, nil)) }
+				w := s.start(fmt.Sprintf(enrichFile, "on_silence: wait"), Options{})
+				time.Sleep(5 * time.Second)
+				s.must(w.stop())
+				warned := strings.Contains(said.String(), "pipeline writer writes only the last version")
+				if got := len(s.readWhole("users")); got != test.records || warned != (got == 1) {
+					t.Errorf("the topic has %d records, and the reader says %q", got, said.String())
 				}
 			})
 		})

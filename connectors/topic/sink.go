@@ -89,13 +89,13 @@ func (s *sink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(
 		sink: s, batch: b, out: out, rowError: rowError, partitions: partitions, keyless: s.nextPartition % partitions,
 		nowMs: now.UnixMilli(), oldestMs: math.MinInt64,
 	}
-	if s.writesOldTimes {
-		w.oldestMs = s.config.oldest(s.topic, now)
-	}
 	s.nextPartition = w.keyless + 1
 	_, w.takesHeaders = out.(connectors.HeaderWriter)
 	s.chunk.reset() // an encoder may have panicked
 	w.beginTags(now)
+	if s.writesOldTimes || w.versions {
+		w.oldestMs = s.config.oldest(s.topic, now)
+	}
 	if s.forwarding != nil {
 		return w.forward()
 	}
@@ -121,6 +121,7 @@ type batchWrite struct {
 	out          connectors.LogWriter
 	takesHeaders bool        // out does
 	tags         bool        // the records carry the watermark
+	versions     bool        // see sinkwatermark.Versions
 	nulls        nullEncoder // the encoder, if it is one
 	rowError     func(row int32, err error)
 
@@ -136,12 +137,18 @@ func (w *batchWrite) encode(row int32) (err error) {
 	b, c := w.batch, &w.chunk
 	m := &c.messages[c.n]
 	*m = client.Message{Partition: w.keyless, TimestampMs: w.nowMs} // a nil value is a tombstone
-	if w.writesOldTimes && b.EventTime != nil {
+	deleted := b.Back != nil && b.Back[row]
+	switch {
+	case b.EventTime == nil:
+	case w.versions:
+		if at := b.EventTime[row] / 1000; deleted && at >= max(w.oldestMs, 0) { // nothing else tells a reader when the row ended
+			m.TimestampMs = min(at, w.nowMs)
+		}
+	case w.writesOldTimes:
 		if m.TimestampMs = max(b.EventTime[row]/1000, 0); m.TimestampMs < w.oldestMs { // Kafka has no time before 1970
 			return w.config.expired(w.topic, m.TimestampMs)
 		}
 	}
-	deleted := b.Back != nil && b.Back[row]
 	if !deleted && (w.nulls == nil || !w.nulls.IsNull(b, row)) {
 		text, err := w.encoder.Encode(c.text, b, row)
 		if err != nil {

@@ -61,6 +61,7 @@ func (w *batchWrite) beginTags(now time.Time) {
 	}
 	t.tag, w.tags = t.next(w.forwarding.keepsApart(w.partitions))
 	isTable := t.tag.Order.Flags&sinkwatermark.Table != 0
+	w.versions = t.tag.Order.Flags&sinkwatermark.Versions != 0
 	w.tags = w.tags && (isTable || w.batch.EventTime != nil)
 	// The reader of a table that compaction overtakes has lost versions anyway.
 	t.everyRecord = w.tags && !isTable && w.takesHeaders && w.config.isCompacted(w.topic, now)

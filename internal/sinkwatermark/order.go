@@ -30,6 +30,10 @@ const (
 	ByRows
 	// Refresh means that the rows of a Table are written again as they were. So a delete among them did not happen at its record's timestamp.
 	Refresh
+	// Versions means that a Table has every version of a key, and that a delete's record has its event time as timestamp.
+	Versions
+	// Rewound means that the topic has records which a rewind of the writer has outdated.
+	Rewound
 )
 
 // Column stands for the name of a column.

@@ -28,6 +28,9 @@ const (
 // Suffixes lists them all.
 var Suffixes = []string{SplitsSuffix, ChangelogSuffix, ShardsSuffix, ExchangeSuffix, ReplaysSuffix, StatusSuffix}
 
+// OutdatedSuffix follows the name of a topic in that of another, which names its outdated records once their writer is deleted.
+const OutdatedSuffix = ".outdated-records"
+
 // The kinds of internal topic that belong to one node of a pipeline.
 const (
 	Outbox = ".outbox."
@@ -54,7 +57,7 @@ func PipelineOf(topic string) string {
 // InFamily reports whether a sink whose rows append a suffix to prefix can write the topic. An empty prefix
 // is that of another sink.
 func InFamily(topic, prefix string) bool {
-	return prefix != "" && len(topic) > len(prefix) && strings.HasPrefix(topic, prefix) && PipelineOf(topic) == ""
+	return prefix != "" && len(topic) > len(prefix) && strings.HasPrefix(topic, prefix) && PipelineOf(topic) == "" && !strings.HasSuffix(topic, OutdatedSuffix)
 }
 
 // MaxLength is Kafka's limit, which stems from its use of topic names in directory names.

@@ -146,6 +146,9 @@ func (f *deleteFlags) preview(name string, r removal) [][]string {
 		add("its last worker", "lost", "it did not stop cleanly; if it is only frozen or cut off, it ends when it returns, and a restart would begin from scratch")
 	}
 	add("sources and sinks", "kept", "their topics, tables and files, with all that the pipeline has written")
+	if len(r.log.Outdated) > 0 {
+		add("what rewinds have outdated", "kept", "in "+strings.Join(r.log.Outdated, ", ")+", so that later pipelines skip those records")
+	}
 	if len(r.log.Namesakes) > 0 {
 		add("other topics", "kept", strings.Join(r.log.Namesakes, ", ")+", since nothing but the name shows them to be the pipeline's")
 	}

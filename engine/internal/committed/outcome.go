@@ -129,7 +129,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 		Layouts: c.LayoutHashes(), Changelog: c.Changelog, Records: len(o.Handles) + o.markCount(), Unfinished: o.Unfinished, EndFlush: o.EndFlush,
 		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},
 		Outboxes: o.Outboxes, UIDs: o.sourceUIDs, FormerGrids: c.formerGrids, Rereads: c.rereads, Origins: c.origins, Temporary: c.plan.Temporary,
-		Compactions: c.compactions, AtMs: o.began.UnixMilli(), Reads: c.reads(), Outdates: c.outdates(),
+		Compactions: c.compactions, AtMs: o.began.UnixMilli(), Reads: c.reads(), Outdates: c.Outdates(),
 	}
 	r.Highest = o.addIndexes()
 	if err := o.writeSideRecords(); err != nil {
@@ -203,6 +203,7 @@ func (o *Outcome) Seal() map[client.TopicPartition]client.Committed {
 		o.changelog.Ends[i] = max(o.changelog.Ends[i], o.w.EndOffset(tp))
 	}
 	o.CommitID = sinkwatermark.WithCommitted(o.CommitID, o.SinkWatermarks)
+	o.CommitID = offsetmeta.WithOutdated(o.CommitID, c.Outdates())
 	o.CommitID = offsetmeta.WithEnds(o.CommitID, o.changelog.writtenSince(c.Changelog))
 	// The offset of the records' partition is unused. Commit its end so that tools show no lag.
 	home := c.Home()

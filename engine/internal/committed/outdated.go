@@ -2,12 +2,14 @@ package committed
 
 import (
 	"bytes"
+	"context"
 	"maps"
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/offsetmeta"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -42,14 +44,28 @@ type ChainRewind struct {
 	Table bool `json:"table,omitempty"`
 }
 
+// IsValid reports whether a rewind that was read from a topic can be used.
+func (r ChainRewind) IsValid() bool {
+	return len(r.Records) > 0 && !slices.ContainsFunc(r.Records, func(o connector.Outdated) bool { return len(o.From) != len(o.Until) })
+}
+
+// HasRecords reports whether the topic still has any of the outdated records.
+func (r ChainRewind) HasRecords(ctx context.Context, c *client.Client) (bool, error) {
+	start, err := outputs.MarkStart(ctx, c, r.Topic)
+	if err != nil {
+		return false, err
+	}
+	return start == nil || !start.Reaches(outputs.Mark{TopicID: r.Records[0].TopicID, Offsets: r.Records[0].Until}), nil
+}
+
 // RewoundOutputs returns the rewinds of the topics that the pipeline writes.
 func (c *Epoch) RewoundOutputs() (all []ChainRewind) {
 	c.sideRecord(rewoundOutputsKey, &all)
 	return all
 }
 
-// outdates returns the sorted topics of the RewoundOutputs. It decodes them only after a change, since every epoch asks.
-func (c *Epoch) outdates() []string {
+// Outdates returns the sorted topics of the RewoundOutputs. It decodes them only after a change, since every epoch asks.
+func (c *Epoch) Outdates() []string {
 	if value := c.sideValue(rewoundOutputsKey); !bytes.Equal(value, c.outdated.value) {
 		var topics []string
 		for _, r := range c.RewoundOutputs() {
@@ -61,7 +77,7 @@ func (c *Epoch) outdates() []string {
 	return c.outdated.topics
 }
 
-// outdatedTopics is what outdates has found in a side record.
+// outdatedTopics is what Outdates has found in a side record.
 type outdatedTopics struct {
 	value  []byte
 	topics []string

@@ -312,6 +312,7 @@ func (l *Log) writeCut(ctx context.Context, w Flusher, cut layout.Layout, record
 	}
 	watermarks := sinkwatermark.CommittedIn(offsets[shardPartition(l.plan, 0)].Metadata)
 	id := sinkwatermark.WithCommitted(offsetmeta.CommitID(record.Epoch, attempt), watermarks)
+	id = offsetmeta.WithOutdated(id, record.Outdates)
 	return &cut, map[client.TopicPartition]client.Committed{tp: {Offset: w.EndOffset(tp), LeaderEpoch: -1, Metadata: id}}, nil
 }
 

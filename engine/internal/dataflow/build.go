@@ -289,7 +289,7 @@ func (b *Builder) output(c *chain, n *dsl.Node) *nodeOutput {
 }
 
 func (b *Builder) sink(c *chain, n *dsl.Node, g *gate) (*sinkInput, error) {
-	s := &sinkInput{node: n, stats: b.env.Progress.Node(n), gate: g, fails: c.fails, spans: c.spans, table: newTableRows(n), hasOutput: &b.hasOutput}
+	s := &sinkInput{node: n, stats: b.env.Progress.Node(n), gate: g, fails: c.fails, spans: c.spans, table: newTableRows(b.env.Plan, n), hasOutput: &b.hasOutput}
 	s.timer, s.results = b.measure(c, n), b.env.Progress.Results(n)
 	if n.Sink.Log == nil && n.Sink.Outbox == nil {
 		s.write = b.env.Sinks[n].write
@@ -345,6 +345,9 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 	}
 	if s, ok := t.op.(operator.Silencer); ok && slices.Contains(b.env.Plan.Silent, t.node) {
 		s.Silence()
+	}
+	if v, ok := t.op.(operator.VersionEmitter); ok && b.env.Plan.EmitsVersions(f) {
+		v.EmitVersions()
 	}
 	t.own = b.newOwnTable(t)
 	t.chain.fails.waited = newWaitedRows(b.env.Plan, t)

@@ -59,6 +59,8 @@ type Env struct {
 
 	// SinkWatermarks returns those of the last commit. It can be nil.
 	SinkWatermarks func() map[sinkwatermark.Target]int64
+	// Outdates has the sinks' topics in which rewinds have outdated records.
+	Outdates []string
 
 	Isolation     Isolations
 	Wakeup        wait.Signal   // the epoch may be ready to end

@@ -7,6 +7,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/operators/columnar"
@@ -48,6 +49,7 @@ func (ex *Execution) carryWatermarks() {
 	}
 	for _, n := range env.Plan.Graph.Nodes {
 		if !env.Plan.CarriesWatermark(n) {
+			ex.tagRewound(n)
 			continue
 		}
 		target := sinkwatermark.TargetOf(n.Sink.Topic + n.Sink.TopicPrefix)
@@ -64,8 +66,30 @@ func (ex *Execution) carryWatermarks() {
 	}
 }
 
+// tagRewound gives a sink without a watermark tags all the same, if they must warn new readers of outdated records.
+func (ex *Execution) tagRewound(n *dsl.Node) {
+	env := &ex.build.env
+	if !env.wasRewound(n) {
+		return
+	}
+	tag := env.Plan.EmptyTag(n)
+	tag.Order.Flags |= sinkwatermark.Rewound
+	for _, in := range ex.build.sinks[n] {
+		if sink, able := in.log.(connector.WatermarkSink); able {
+			sink.CarryWatermark(func(bool) (sinkwatermark.Tag, bool) { return tag, true })
+		}
+	}
+}
+
+func (env *Env) wasRewound(sink *dsl.Node) bool {
+	return slices.ContainsFunc(env.Outdates, func(topic string) bool { return plan.WritesTopic(sink, topic) })
+}
+
 func (w *sinkWatermark) begin(env *Env, writer sinkwatermark.Writer) {
 	w.template = sinkwatermark.Tag{Writer: writer, Order: env.Plan.OrderOf(w.sinks)}
+	if env.wasRewound(w.sinks[0]) {
+		w.template.Order.Flags |= sinkwatermark.Rewound
+	}
 	w.keepsOrder = len(w.sinks) == 1 && env.Plan.KeepsSplitOrder(w.sinks[0])
 	w.elsewhere.Store(columnar.MaxTime)
 	if env.Peers != nil {
@@ -93,7 +117,7 @@ func (w *sinkWatermark) nextTag(in *sinkInput, apart bool) (sinkwatermark.Tag, b
 	if in.unshuffled {
 		tag.Order.Flags |= sinkwatermark.Unshuffled
 		tag.Order.Disorder = in.chain.disorder.load()
-		if tag.Order.Disorder == 0 && !in.chain.head.EventTime.Waits {
+		if tag.Order.Disorder == 0 && !in.chain.head.EventTime.Waits && tag.Order.Flags&sinkwatermark.Rewound == 0 {
 			return tag, false
 		}
 	} else {

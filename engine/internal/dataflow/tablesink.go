@@ -18,6 +18,8 @@ type tableRows struct {
 	order  []int            // all columns, those of the key last
 	schema *columnar.Schema // with the column `change`; nil if the sink replaces rows itself
 
+	versions bool // see plan.Plan.WritesVersions
+
 	encode columnar.KeyEncoder
 	keys   columnar.Keys
 	sel    []int32
@@ -28,11 +30,11 @@ type tableRows struct {
 }
 
 // newTableRows returns nil if the sink reads a stream.
-func newTableRows(n *dsl.Node) *tableRows {
+func newTableRows(p *plan.Plan, n *dsl.Node) *tableRows {
 	if n.Table == nil {
 		return nil
 	}
-	t := &tableRows{key: plan.KeyColumns(n)}
+	t := &tableRows{key: plan.KeyColumns(n), versions: p.WritesVersions(n)}
 	for column := range n.Inputs[0][0].Schema().Columns {
 		if !slices.Contains(t.key, column) {
 			t.order = append(t.order, column)
@@ -45,6 +47,11 @@ func newTableRows(n *dsl.Node) *tableRows {
 	return t
 }
 
+// isUpdate reports whether two rows are a retraction and an insert with no time between them.
+func (t *tableRows) isUpdate(b *columnar.Batch, old, now int32) bool {
+	return b.Back[old] && !b.Back[now] && (!t.versions || b.EventTime == nil || b.EventTime[old] == b.EventTime[now])
+}
+
 // withoutUnchanged drops each update that leaves its row as it was, as one of a column that the sink does not get.
 // It compares a column at a time, since most updates differ in the first.
 func (t *tableRows) withoutUnchanged(b *columnar.Batch) *columnar.Batch {
@@ -54,7 +61,7 @@ func (t *tableRows) withoutUnchanged(b *columnar.Batch) *columnar.Batch {
 	t.pairs = t.pairs[:0]
 	last := int32(-1)
 	for i := range b.Selected() {
-		if last >= 0 && b.Back[last] && !b.Back[i] {
+		if last >= 0 && t.isUpdate(b, last, i) {
 			t.pairs = append(t.pairs, last, i)
 		}
 		last = i
@@ -90,7 +97,7 @@ func (t *tableRows) upserts(b *columnar.Batch) *columnar.Batch {
 		t.encode.Encode(b, t.key, 1, &t.keys)
 		t.sel = t.sel[:0]
 		for i := range b.Selected() {
-			if n := len(t.sel) - 1; n >= 0 && b.Back[t.sel[n]] && !b.Back[i] && bytes.Equal(t.keys.Key(t.sel[n]), t.keys.Key(i)) {
+			if n := len(t.sel) - 1; n >= 0 && t.isUpdate(b, t.sel[n], i) && bytes.Equal(t.keys.Key(t.sel[n]), t.keys.Key(i)) {
 				t.sel[n] = i
 				continue
 			}

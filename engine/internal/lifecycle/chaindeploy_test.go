@@ -103,8 +103,8 @@ func (b badDeploy) spoil(c chain) (chain, bool) {
 	return c, true
 }
 
-// computesVersions reports whether the sink of a table writes the versions for a join by time. It can skip some while it
-// catches up, so a rewind needs consent, and no law holds for it.
+// computesVersions reports whether the sink of a table writes the versions for a join by time. A rewind sets that sink
+// back without the times of its changes, so it needs consent, and no law holds for it.
 func (c chain) computesVersions() bool {
 	return slices.ContainsFunc(c.nodes, func(n node) bool {
 		v, has := n.verb.(versions)

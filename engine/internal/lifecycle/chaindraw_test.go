@@ -19,7 +19,6 @@ type chainDrawer struct {
 	s       chainScenario
 	streams []string // the ports that an operator can read
 	inputs  []string // a busy one several times
-	changed []string // the keys of usersTopic that have a version since the last catchUp
 }
 
 func drawChain(seed uint64) chainScenario { return drawChainWith(seed, 2, 2, 3, 3, 3, 4) }
@@ -227,7 +226,7 @@ func (d *chainDrawer) drawRows(n int, longestGap int64) (rows []record) {
 		name, k := pick(d.drawer, d.inputs...), pick(d.drawer, liveKeys[:3]...)
 		split := d.IntN(12) // modulo the partitions that the topic has by then
 		if name == usersTopic {
-			k, split = d.drawUser(k)
+			split = slices.Index(liveKeys, k)
 		}
 		at := d.clock
 		if most := d.s.topics[name].outOfOrder; most > 0 && d.oneIn(2) {
@@ -236,15 +235,6 @@ func (d *chainDrawer) drawRows(n int, longestGap int64) (rows []record) {
 		rows = append(rows, chainRecord(name, split, d.ids, k, 1+d.Int64N(6), at))
 	}
 	return rows
-}
-
-// drawUser returns a key and its partition. It is a new key if another version of k may be on its way.
-func (d *chainDrawer) drawUser(k string) (key string, split int) {
-	if slices.Contains(d.changed, k) {
-		return fmt.Sprint("u", d.ids), d.IntN(12)
-	}
-	d.changed = append(d.changed, k)
-	return k, slices.Index(liveKeys, k)
 }
 
 func (d *chainDrawer) drawIncident() {
@@ -266,7 +256,6 @@ func (d *chainDrawer) drawIncident() {
 		d.drawBadDeploy()
 	default:
 		d.then(catchUp{})
-		d.changed = nil
 	}
 }
 

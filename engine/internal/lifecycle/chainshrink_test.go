@@ -49,7 +49,7 @@ func (s chainScenario) isValid() bool {
 			return false
 		}
 	}
-	return len(s.nodes) > 0 && s.keepsVersions() && determined(func() { s.finalModel() }) == nil
+	return len(s.nodes) > 0 && determined(func() { s.finalModel() }) == nil
 }
 
 // fits reports whether a node suits its inputs and its readers.
@@ -72,26 +72,6 @@ func (c chain) fits(n node) bool {
 
 func (c chain) isReadWithinFile(port string) bool {
 	return slices.ContainsFunc(c.nodesOf(c.fileOf[port]), func(n node) bool { return slices.Contains(slices.Concat(n.inputs...), port) })
-}
-
-// keepsVersions reports whether each version of a user is written before the next one is sent. A table's sink
-// gets only the last version of an epoch.
-func (s chainScenario) keepsVersions() bool {
-	changed := map[any]bool{}
-	for _, step := range s.steps {
-		switch step := step.(type) {
-		case catchUp:
-			clear(changed)
-		case sender:
-			for _, r := range arrive(step.sent()).of(usersTopic) {
-				if changed[r.values["k"]] {
-					return false
-				}
-				changed[r.values["k"]] = true
-			}
-		}
-	}
-	return true
 }
 
 // smaller yields scenarios that lack one part of s, large parts first. Some of them are invalid.

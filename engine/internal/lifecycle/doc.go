@@ -58,8 +58,7 @@
 //   - A topic without records names no writer, so nothing is due behind it. A reader with idle: never has one partition.
 //   - A reader waits for the out_of_order that it has beyond its writer's, unless that has set late rows aside. If an
 //     expression computes its time column, it also stays behind its own newest row.
-//   - A table's sink gets only the last version of a key in each epoch, so a version is written before the next one is sent.
-//     The topic of a table does not grow, since its keys would move.
+//   - The topic of a table does not grow, since its keys would move.
 //   - A reader is either rewound or has its topic compacted, since a rewind needs the records that it has read.
 //
 // TestAging plays laws 12 to 15 on scenarios of their own, which last for days. Input is trimmed, compacted or deleted,

@@ -3,6 +3,7 @@ package offsetmeta
 
 import (
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"math"
 	"slices"
@@ -22,6 +23,28 @@ func Format(epoch uint64, watermark int64) string {
 
 // CommitID returns the metadata for an epoch that names the attempt which commits it.
 func CommitID(epoch, attempt uint64) string { return fmt.Sprintf("v1 %d by %016x", epoch, attempt) }
+
+// maxOutdated is how many topics a commit ID names. With more, it stands for all topics.
+const maxOutdated = 50
+
+// WithOutdated adds to a CommitID the topics in which rewinds have outdated records.
+func WithOutdated(id string, topics []string) string {
+	if len(topics) > maxOutdated {
+		return id + " o*"
+	}
+	for _, topic := range topics {
+		id += " " + outdatedField(topic)
+	}
+	return id
+}
+
+// Outdates reverses WithOutdated.
+func Outdates(id, topic string) bool {
+	fields := strings.Fields(id)
+	return slices.Contains(fields, "o*") || slices.Contains(fields, outdatedField(topic))
+}
+
+func outdatedField(topic string) string { return fmt.Sprint("o", crc32.ChecksumIEEE([]byte(topic))) }
 
 // endsMaxBytes keeps a commit ID well below the 4096 bytes that brokers allow by default. It holds 200
 // partitions or more.

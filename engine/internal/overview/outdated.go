@@ -4,27 +4,30 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/offsetmeta"
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
 
-// RewoundOutputs returns what the rewinds of a pipeline have outdated in some topics. Unless there is any, it reads
-// only the end of the splits topic. It returns nothing if ACLs hide that topic.
-func RewoundOutputs(ctx context.Context, c *client.Client, pipeline string, topics []string) ([]committed.ChainRewind, error) {
+// RewoundOutputs returns what the rewinds of a pipeline have outdated in the topics that wanted selects. Unless there is
+// any, it reads only the end of the splits topic.
+func RewoundOutputs(ctx context.Context, c *client.Client, pipeline string, wanted func(topic string) bool) ([]committed.ChainRewind, error) {
 	last := &New(pipeline, nil).last
 	topic, err := c.DescribeTopic(ctx, pipeline+topicname.SplitsSuffix)
 	if err == nil {
 		err = last.tail.catchUp(ctx, c, topic, 1)
 	}
-	if errors.Is(err, client.ErrNotAuthorized) || errors.Is(err, client.ErrUnknownTopic) {
+	if errors.Is(err, client.ErrUnknownTopic) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
 	}
-	wanted := func(topic string) bool { return slices.Contains(topics, topic) }
 	if last.tail.decodeEpoch(&last.Record) != nil || !slices.ContainsFunc(last.Outdates, wanted) { // one broken pipeline must not stop all new ones
 		return nil, nil
 	}
@@ -37,4 +40,56 @@ func RewoundOutputs(ctx context.Context, c *client.Client, pipeline string, topi
 		err = json.Unmarshal(value, &all)
 	}
 	return slices.DeleteFunc(all, func(r committed.ChainRewind) bool { return !wanted(r.Topic) }), err
+}
+
+// Outdates reports whether a pipeline's commit ID names a topic as one with outdated records. That needs only the right
+// to describe its group and its splits topic, and is false without it.
+func Outdates(ctx context.Context, c *client.Client, pipeline, topic string) (bool, error) {
+	offsets, err := c.FetchOffsets(ctx, pipeline, false)
+	if errors.Is(err, client.ErrNotAuthorized) {
+		return false, nil
+	}
+	return offsetmeta.Outdates(offsets[client.TopicPartition{Topic: pipeline + topicname.SplitsSuffix}].Metadata, topic), err
+}
+
+// KeepRewind stores a rewind beside its topic, where it outlasts the pipeline that has written the records.
+func KeepRewind(ctx context.Context, c *client.Client, r committed.ChainRewind) error {
+	name := r.Topic + topicname.OutdatedSuffix
+	value, err := json.Marshal(r)
+	if err == nil {
+		err = c.EnsureTopics(ctx, client.TopicSpec{Name: name, Partitions: 1, Configs: map[string]string{"cleanup.policy": "compact"}})
+	}
+	if err != nil {
+		return err
+	}
+	p := c.NewProducer(client.ProducerOptions{})
+	defer p.Close()
+	if err := p.Append(name, 0, time.Now().UnixMilli(), []byte(r.ID), value); err != nil {
+		return err
+	}
+	return p.Flush(ctx)
+}
+
+// KeptRewinds returns what KeepRewind has stored for a topic.
+func KeptRewinds(ctx context.Context, c *client.Client, topic string) ([]committed.ChainRewind, error) {
+	tp := client.TopicPartition{Topic: topic + topicname.OutdatedSuffix}
+	_, err := c.DescribeTopic(ctx, tp.Topic)
+	if errors.Is(err, client.ErrUnknownTopic) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	starts, ends, err := logrange.Bounds(ctx, c, client.LastStable, tp)
+	if err != nil {
+		return nil, err
+	}
+	byID := map[string]committed.ChainRewind{}
+	err = scan(ctx, c, starts, ends, func(_ client.TopicPartition, record *client.Records) error {
+		var r committed.ChainRewind
+		if json.Unmarshal(record.Value, &r) == nil && r.Topic == topic && r.IsValid() {
+			byID[r.ID] = r
+		}
+		return nil
+	})
+	return slices.Collect(maps.Values(byID)), err
 }

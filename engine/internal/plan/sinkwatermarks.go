@@ -52,6 +52,9 @@ func (p *Plan) OrderOf(sinks []*dsl.Node) sinkwatermark.Order {
 		if n.Table != nil {
 			order.Flags = order.Flags&^sinkwatermark.NoneLate | sinkwatermark.Table
 		}
+		if p.WritesVersions(n) {
+			order.Flags |= sinkwatermark.Versions
+		}
 		for source := range p.WatermarkDelays(n) {
 			if !p.movesByRows(source) {
 				order.Flags &^= sinkwatermark.ByRows
@@ -72,10 +75,15 @@ func (p *Plan) OrderOf(sinks []*dsl.Node) sinkwatermark.Order {
 	return order
 }
 
+// EmptyTag returns a tag that only names the writer. No reader's watermark heeds a table without a time column.
+func (p *Plan) EmptyTag(sink *dsl.Node) sinkwatermark.Tag {
+	writer := sinkwatermark.Writer{Pipeline: p.Graph.Name, Target: sinkwatermark.TargetOf(sink.Sink.Topic + sink.Sink.TopicPrefix)}
+	return sinkwatermark.Tag{Writer: writer, Watermark: columnar.MinTime, Time: columnar.MinTime, Order: sinkwatermark.Order{Flags: sinkwatermark.Table}}
+}
+
 // RefreshTag returns the tag of the batches with which a refresh writes a table's sink. It moves no reader's watermark.
 func (p *Plan) RefreshTag(sink *dsl.Node) sinkwatermark.Tag {
-	writer := sinkwatermark.Writer{Pipeline: p.Graph.Name, Target: sinkwatermark.TargetOf(sink.Sink.Topic + sink.Sink.TopicPrefix)}
-	tag := sinkwatermark.Tag{Writer: writer, Watermark: columnar.MinTime, Time: columnar.MinTime}
+	tag := p.EmptyTag(sink)
 	if p.CarriesWatermark(sink) {
 		tag.Order = p.OrderOf([]*dsl.Node{sink})
 	}

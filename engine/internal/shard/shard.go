@@ -254,7 +254,7 @@ func (s *Shard) env() (env dataflow.Env, err error) {
 	s.firstAttempt.resume(s.Last.Number.Load())
 	stop := s.stop
 	return dataflow.Env{
-		Inexact: s.inexact, Unread: &s.unread, Quiet: s.quiet, Clocks: s.Last.Clocks(), Shard: s.Index,
+		Inexact: s.inexact, Unread: &s.unread, Quiet: s.quiet, Clocks: s.Last.Clocks(), Shard: s.Index, Outdates: s.Last.Outdates(),
 		SinkWatermarks: func() map[sinkwatermark.Target]int64 { return s.Last.SinkWatermarks },
 		Plan:           s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy, Spared: s.Last.Spared,
 		NewWriter: s.txn.NewWriter, NewSinkWriter: s.newSinkWriter, Connector: s.Connector, Sinks: s.sinks.All, Outbox: s.Outboxes.NewWriter, Ledger: s.ledgers.of,

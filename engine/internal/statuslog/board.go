@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/topicname"
 )
 
 // The keys of the topic. docs/reference/status.md describes their values.
@@ -89,8 +90,16 @@ type Order struct {
 	Reason string    `json:"reason,omitempty"`
 	At     time.Time `json:"at"`
 	Holder string    `json:"holder,omitempty"` // random; tells a hold from the one that has replaced it
+	// Topics and Prefixes name those of the sinks, in the hold of a rewind that outdates their records.
+	Topics   []string `json:"topics,omitempty"`
+	Prefixes []string `json:"prefixes,omitempty"`
 
 	Place `json:"-"`
+}
+
+// Outdates reports whether a hold is that of a rewind which outdates records of a topic.
+func (o Order) Outdates(topic string) bool {
+	return slices.Contains(o.Topics, topic) || slices.ContainsFunc(o.Prefixes, func(prefix string) bool { return topicname.InFamily(topic, prefix) })
 }
 
 // Place is where a record lies in the topic.

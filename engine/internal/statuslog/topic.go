@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"strings"
 	"sync"
 	"time"
@@ -176,7 +177,7 @@ func (t *Topic) apply(resets int, got *client.Fetched) error {
 func (t *Topic) publish() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.pause != t.board.Pause || t.hold != t.board.Hold {
+	if !reflect.DeepEqual(t.pause, t.board.Pause) || !reflect.DeepEqual(t.hold, t.board.Hold) {
 		close(t.changed)
 		t.pause = t.board.Pause
 		t.hold = t.board.Hold

@@ -226,8 +226,8 @@ func (r *rewind) planChainInputs() {
 			cause := fmt.Sprintf("source %s dates its table by the timestamps of records, and those that are written again get the present time", n.Name)
 			r.needsConsent(newGap(cause, columnar.MaxTime), "earlier rows would be joined with older versions")
 		case in.Table && r.plan.JoinsByTime(n):
-			cause := fmt.Sprintf("source %s is joined by time, and the table in topic %s gets only the last version of a key in each commit", n.Name, in.Topic)
-			r.needsConsent(newGap(cause, columnar.MaxTime), "its writer can skip versions while it catches up, and rows would be joined with older ones")
+			cause := fmt.Sprintf("source %s is joined by time, and the table in topic %s is set back without the times of its changes", n.Name, in.Topic)
+			r.needsConsent(newGap(cause, columnar.MaxTime), "rows could be joined with an older version, or with none")
 		case !table && len(in.Cowriters) > 0 && r.feedsWindows(n):
 			cause := fmt.Sprintf("topic %s of source %s is also written by %s", in.Topic, n.Name, strings.Join(in.Cowriters, ", "))
 			r.needsConsent(newGap(cause, columnar.MaxTime), "the rows that are written again follow newer ones, and can be late")
@@ -379,12 +379,11 @@ func (r *rewind) endsAt(ctx context.Context, parts []*committed.RewindPoint, top
 // withRecords returns the rewinds whose topics still have any of their outdated records.
 func (r *rewind) withRecords(ctx context.Context, all []committed.ChainRewind) (kept []committed.ChainRewind, err error) {
 	for _, rewind := range all {
-		start, err := outputs.MarkStart(ctx, r.client, rewind.Topic)
+		has, err := rewind.HasRecords(ctx, r.client)
 		if err != nil {
 			return nil, err
 		}
-		records := rewind.Records[0]
-		if start == nil || !start.Reaches(outputs.Mark{TopicID: records.TopicID, Offsets: records.Until}) {
+		if has {
 			kept = append(kept, rewind)
 		}
 	}

@@ -13,3 +13,10 @@ type KeyIgnorer interface {
 	// IgnoresKeys marks the type, and is never called.
 	IgnoresKeys()
 }
+
+// VersionEmitter is an operator that can emit every change of its table, and not only each epoch's net changes.
+type VersionEmitter interface {
+	// EmitVersions is called before Open, if only topic sinks read the table. Each change then has an event time, which
+	// a retraction shares with the row that replaces it. A delete can retract a row that was never emitted.
+	EmitVersions()
+}

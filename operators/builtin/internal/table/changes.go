@@ -18,6 +18,7 @@ type Changes struct {
 	arrs    []arrow.Array
 	omitted map[int]*columnar.Constant // by column
 	retract []bool
+	times   []int64 // of all rows, or empty; see Latest.EmitVersions
 	traces  columnar.Traces
 }
 
@@ -61,6 +62,9 @@ func (c *Changes) Flush(out operators.Output) error {
 		}
 	}
 	b := &columnar.Batch{Schema: c.schema, Cols: c.arrs, Rows: len(c.retract), Back: c.retract, Traces: c.traces.OrNil()}
+	if len(c.times) > 0 {
+		b.EventTime, c.times = c.times, c.times[:0]
+	}
 	err := out.Emit(b)
 	c.retract, c.Bytes = c.retract[:0], 0
 	c.traces.Reset()

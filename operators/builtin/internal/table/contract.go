@@ -7,18 +7,19 @@ import (
 
 // The engine finds these interfaces by type assertion.
 var (
-	_ operators.Completer    = (*Latest)(nil)
-	_ operators.EpochFlusher = (*Latest)(nil)
-	_ operators.Forecaster   = (*Latest)(nil)
-	_ operators.KeyReader    = (*Latest)(nil)
-	_ operators.Merger       = (*Latest)(nil)
-	_ operators.TableScanner = (*Latest)(nil)
-	_ operators.Truncater    = (*Latest)(nil)
-	_ operator.ColumnUser    = (*Latest)(nil)
-	_ operator.DueSearcher   = (*Latest)(nil)
-	_ operator.Lister        = (*Latest)(nil)
-	_ operator.Rereader      = (*Latest)(nil)
-	_ operator.Silencer      = (*Latest)(nil)
+	_ operators.Completer     = (*Latest)(nil)
+	_ operators.EpochFlusher  = (*Latest)(nil)
+	_ operators.Forecaster    = (*Latest)(nil)
+	_ operators.KeyReader     = (*Latest)(nil)
+	_ operators.Merger        = (*Latest)(nil)
+	_ operators.TableScanner  = (*Latest)(nil)
+	_ operators.Truncater     = (*Latest)(nil)
+	_ operator.ColumnUser     = (*Latest)(nil)
+	_ operator.DueSearcher    = (*Latest)(nil)
+	_ operator.Lister         = (*Latest)(nil)
+	_ operator.Rereader       = (*Latest)(nil)
+	_ operator.Silencer       = (*Latest)(nil)
+	_ operator.VersionEmitter = (*Latest)(nil)
 
 	_ operators.EpochFlusher = (*changeStream)(nil)
 

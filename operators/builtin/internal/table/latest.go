@@ -56,6 +56,9 @@ type Latest struct {
 	silent     bool                       // see Silence
 	unread     map[int]*columnar.Constant // nulls, by column; see narrow
 
+	everyVersion bool             // see EmitVersions
+	expiredTo    operators.Output // that of Watermark, in which keys expire
+
 	expires ExpiryPlan
 	expiry  *Expiry // nil if no key expires
 
@@ -150,7 +153,14 @@ func (l *Latest) Used(int) []string { return l.omitted.read }
 func (l *Latest) Keys() *statestore.Table { return l.state.At(0) }
 
 // Forget implements Expiring.
-func (l *Latest) Forget(keys *statekey.Builder) error { return RemoveKeys(l.Keys(), keys) }
+func (l *Latest) Forget(keys *statekey.Builder) error {
+	if l.everyVersion {
+		if err := l.emitExpired(keys); err != nil {
+			return err
+		}
+	}
+	return RemoveKeys(l.Keys(), keys)
+}
 
 // Apply offers each row to its key, or stages it if it is part of a snapshot.
 func (l *Latest) Apply(b *columnar.Batch, out operators.Output) error {
@@ -169,9 +179,9 @@ func (l *Latest) Apply(b *columnar.Batch, out operators.Output) error {
 	}
 	next, origins := latestRow{byArrival: b.EventTime == nil && b.Pos == nil}, b.Pos.Origins()
 	l.deleted = l.deleted[:0]
-	traced := b.Traces != nil || l.traces.Has(ThisEpoch)
+	traced := !l.everyVersion && (b.Traces != nil || l.traces.Has(ThisEpoch))
 	// Later rows tend to win. Where the order of offers does not matter, they go first, and the others are never copied.
-	backward := !next.byArrival && !traced && len(b.Unchanged) == 0 && len(l.others) > 0
+	backward := !next.byArrival && !traced && !l.everyVersion && len(b.Unchanged) == 0 && len(l.others) > 0
 	for j := range sel {
 		if j%statestore.PrefetchRows == 0 {
 			from, to := j, min(j+statestore.PrefetchRows, len(sel))
@@ -207,6 +217,11 @@ func (l *Latest) Apply(b *columnar.Batch, out operators.Output) error {
 				return err
 			}
 		}
+		if l.everyVersion {
+			if err := l.emitVersion(b, i, slots[j], &next, out); err != nil {
+				return err
+			}
+		}
 		if err := l.offer(slots[j], &next); err != nil {
 			return err
 		}
@@ -215,7 +230,10 @@ func (l *Latest) Apply(b *columnar.Batch, out operators.Output) error {
 		}
 	}
 	slices.Sort(l.deleted)
-	return l.deletes.add(b, l.deleted)
+	if err := l.deletes.add(b, l.deleted); err != nil || !l.everyVersion {
+		return err
+	}
+	return l.out.Flush(out)
 }
 
 // latestRow is a row, or a delete, that may become the latest of its key.
@@ -253,7 +271,7 @@ func (l *Latest) offer(s statestore.Slot, next *latestRow) error {
 // FlushEpoch retracts the old row and emits the new row of each key that changed in the epoch.
 func (l *Latest) FlushEpoch(out operators.Output) error {
 	defer l.traces.Drop(ThisEpoch)
-	if err := l.expiry.Flush(out); err != nil || l.silent {
+	if err := l.expiry.Flush(out); err != nil || l.silent || l.everyVersion {
 		return err
 	}
 	l.rows = l.state.At(0)
@@ -301,18 +319,24 @@ func (l *Latest) prefetch(was *statestore.Table, changed []statestore.Changed) {
 
 // emit appends the row in slot s of t to the output; l.key is its key.
 func (l *Latest) emit(t *statestore.Table, s statestore.Slot, retract bool) error {
+	return l.emitValues(t.Blob(s, latestValues), retract)
+}
+
+// emitValues is emit for a row's columns that are not in the key.
+func (l *Latest) emitValues(values []byte, retract bool) error {
 	l.out.Begin(retract)
-	l.out.Bytes += len(l.key) + len(t.Blob(s, latestValues))
+	l.out.Bytes += len(l.key) + len(values)
 	if err := columnar.DecodeKey(l.key, l.keyColumns); err != nil {
 		return err
 	}
-	return columnar.DecodeKey(t.Blob(s, latestValues), l.otherColumns)
+	return columnar.DecodeKey(values, l.otherColumns)
 }
 
 // Watermark drops the keys that have expired and the tombstones that no future row can precede, except
 // at the end of input, which may grow before the next run.
 func (l *Latest) Watermark(t int64, out operators.Output) error {
 	if l.expiry != nil {
+		l.expiredTo = out
 		if err := l.expiry.Watermark(t, out); err != nil {
 			return err
 		}

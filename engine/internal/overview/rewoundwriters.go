@@ -1,0 +1,62 @@
+package overview
+
+import (
+	"context"
+	"slices"
+
+	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/sinkwatermark"
+	"github.com/millrace/millrace/log/client"
+)
+
+// lastOffsets is how much of a partition's end RewoundWriters reads. It allows for the transaction markers of many shards.
+const lastOffsets = 128
+
+// RewoundWriters returns the pipelines whose last batches in a topic say that it has outdated records. So it finds those
+// that ACLs hide. Records that cannot be read are left for the topic's source to report.
+func RewoundWriters(ctx context.Context, c *client.Client, topic string, partitions int) (writers []string, err error) {
+	starts, ends, err := logrange.Bounds(ctx, c, client.HighWatermark, logrange.Partitions(topic, partitions)...)
+	if err != nil {
+		return nil, err
+	}
+	f := c.NewFetcher(client.FetcherOptions{MaxBytes: bufferBytes / 2, BufferBytes: bufferBytes})
+	defer f.Close()
+	open := 0
+	for tp, end := range ends {
+		if starts[tp] < end {
+			f.OpenRange(tp, max(starts[tp], end-lastOffsets), end)
+			open++
+		}
+	}
+	var records client.Records
+	for open > 0 {
+		cursor, got, err := f.Next(ctx)
+		if err != nil {
+			return writers, context.Cause(ctx)
+		}
+		whole := *got
+		whole.From = 0 // the first record of a batch has its tag
+		for records.Reset(&whole); records.Next(); {
+			if name := rewoundWriter(&records); name != "" && !slices.Contains(writers, name) {
+				writers = append(writers, name)
+			}
+		}
+		if got.Next >= ends[got.Partition] {
+			cursor.Close()
+			open--
+		}
+	}
+	return writers, nil
+}
+
+func rewoundWriter(r *client.Records) string {
+	for all := r.Headers(); all.Next(); {
+		if string(all.Key) != sinkwatermark.Header {
+			continue
+		}
+		if tag, ok := sinkwatermark.ParseTag(all.Value); ok && tag.Order.Flags&sinkwatermark.Rewound != 0 {
+			return tag.Pipeline
+		}
+	}
+	return ""
+}

@@ -1,0 +1,82 @@
+package table
+
+import (
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
+	"github.com/millrace/millrace/statestore"
+)
+
+// EmitVersions implements operator.VersionEmitter.
+func (l *Latest) EmitVersions() { l.everyVersion = true }
+
+// emitVersion emits row i of b before it is offered to its key in slot s. A row that loses against a later one was
+// still valid for a time, so it is emitted too, and then replaced again.
+func (l *Latest) emitVersion(b *columnar.Batch, i int32, s statestore.Slot, next *latestRow, out operators.Output) error {
+	stored := latestRow{words: [latestWords]uint64(l.rows.Words()[s:]), values: l.rows.Blob(s, latestValues)}
+	wins := l.wins(s, next)
+	if !wins && next.words[latestTime] >= stored.words[latestTime] {
+		return nil
+	}
+	if err := l.out.Reserve(4, out); err != nil {
+		return err
+	}
+	l.key, l.out.Trace = append(l.key[:0], b.Keys.Key(i)...), nil
+	if b.Traces != nil {
+		l.out.Trace = b.Traces.At(i)
+	}
+	row := latestRow{words: next.words, values: l.values.Key(i)} // a delete has values too
+	if err := l.emitChange(&stored, &row); err != nil || wins {
+		return err
+	}
+	return l.emitChange(&row, &stored)
+}
+
+// emitChange emits what replaces one row of l.key by another, at the time of the second.
+func (l *Latest) emitChange(from, to *latestRow) error {
+	at := columnar.FromOrderedInt64(to.words[latestTime])
+	had, has := from.words[latestKind] == holdsRow, to.words[latestKind] == holdsRow
+	switch {
+	case had && has:
+		if err := l.emitAt(at, from.values, true); err != nil {
+			return err
+		}
+		return l.emitAt(at, to.values, false)
+	case has:
+		return l.emitAt(at, to.values, false)
+	case had:
+		return l.emitAt(at, from.values, true)
+	case len(to.values) > 0: // an older row can still arrive, whose validity this delete ends
+		return l.emitAt(at, to.values, true)
+	}
+	return nil
+}
+
+func (l *Latest) emitAt(at int64, values []byte, retract bool) error {
+	l.out.times = append(l.out.times, at)
+	return l.emitValues(values, retract)
+}
+
+// emitExpired retracts the rows of some keys, at the times at which they expired.
+func (l *Latest) emitExpired(keys *statekey.Builder) error {
+	t := l.Keys()
+	all, rows, slots := keys.Args()
+	if err := t.Fetch(all, rows, slots); err != nil {
+		return err
+	}
+	l.out.Trace = nil
+	for _, s := range slots {
+		if s == 0 || t.Words()[s+latestKind] != holdsRow {
+			continue
+		}
+		if err := l.out.Reserve(1, l.expiredTo); err != nil {
+			return err
+		}
+		l.key = t.Key(l.key[:0], s)
+		at := columnar.FromOrderedInt64(t.Words()[s+latestTime]) + l.expires.after
+		if err := l.emitAt(at, t.Blob(s, latestValues), true); err != nil {
+			return err
+		}
+	}
+	return l.out.Flush(l.expiredTo)
+}
