@@ -15,6 +15,9 @@ const (
 	// announcedOffsets is the size of a restore that takes long enough to be worth a log line.
 	announcedOffsets = 100_000
 	announceEvery    = 5 * time.Second
+	// restoreIntervals stretches the default interval of checkpoints during a restore. Results wait for such a
+	// checkpoint, but not for the one that follows the restore.
+	restoreIntervals = 3
 )
 
 // restore applies changelog records to the checkpoints. It evicts as it goes, so that state of any
@@ -127,7 +130,7 @@ func (r *restore) applyChangelog(ctx context.Context) error {
 			announced = time.Now()
 			b.Logger.Info("restoring state from the changelog", "records", total, "read", done, "percent", 100*done/max(total, 1))
 		}
-		if every := b.Plan.Graph.Options.Checkpoint; every == 0 || time.Since(checkpointed) < every {
+		if every := r.checkpointEvery(); every == 0 || time.Since(checkpointed) < every {
 			return nil
 		}
 		defer func() { checkpointed = time.Now() }()
@@ -146,6 +149,15 @@ func (r *restore) applyChangelog(ctx context.Context) error {
 		b.lastCheckpoint = time.Time{} // or a crash would repeat the restore, or find an old checkpoint outdated
 	}
 	return nil
+}
+
+// checkpointEvery returns the time between the restore's checkpoints, or 0 for none.
+func (r *restore) checkpointEvery() time.Duration {
+	o := r.backend.Plan.Graph.Options
+	if o.CheckpointStateBytes > 0 {
+		return restoreIntervals * o.Checkpoint
+	}
+	return o.Checkpoint
 }
 
 // left returns the number of offsets that have not been read.
