@@ -1,6 +1,10 @@
 package statestore
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/zeebo/xxh3"
+)
 
 // In a loop over rows, a mispredicted branch that depends on a load stalls all later loads. The loops
 // here only load, so the CPU keeps a dozen loads in flight. They cost 2 ns per row and hide most of
@@ -90,6 +94,45 @@ func (t *Table) prefetch(hashes []uint64, sel []int32, scratch []Slot) {
 		scratch[j] = id*t.width + rowHeader
 	}
 	t.Prefetch(scratch)
+}
+
+// PrefetchRecords loads the index entries that Restore will read for the first PrefetchRows of some changelog keys.
+// It changes no state, and ignores a key that Restore would reject.
+func (t *Task) PrefetchRecords(keys [][]byte) {
+	var entries [PrefetchRows]*uint64
+	var table *Table
+	n := 0
+	for _, key := range keys[:min(len(keys), len(entries))] {
+		rec, err := parseKey(key)
+		if err != nil {
+			continue
+		}
+		if table == nil || !table.holds(rec) {
+			table = t.tableOf(rec)
+		}
+		if table != nil && len(table.idx.entries) >= largeIndex {
+			entries[n] = &table.idx.entries[uint32(xxh3.Hash(rec.user))&table.idx.mask]
+			n++
+		}
+	}
+	var sum uint64
+	for _, entry := range entries[:n] {
+		sum += *entry
+	}
+	t.prefetched = sum
+}
+
+// holds reports whether a changelog record belongs to the table.
+func (t *Table) holds(rec recordKey) bool {
+	return t.ns == rec.ns && t.family.space == rec.space && t.family.view.operator == string(rec.operator)
+}
+
+// tableOf returns the table of a changelog record, or nil if that does not exist yet.
+func (t *Task) tableOf(rec recordKey) *Table {
+	if v := t.views[string(rec.operator)]; v != nil && v.spaces[rec.space] != nil {
+		return v.spaces[rec.space].by[rec.ns]
+	}
+	return nil
 }
 
 // prefetchTouched loads the rows of the first records in a part of the undo list.

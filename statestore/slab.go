@@ -40,6 +40,14 @@ func (t *Table) expectedWords() int {
 	return int(max(1.25*words, min(factor*words, words+b.freeBytes()/8)))
 }
 
+// roomAfterDecode returns the slack for a decoded slab of that many words. Without it, the first new key would copy the slab again.
+func (t *Table) roomAfterDecode(words int) int {
+	if words < largeSlab || t.family.holding != cached {
+		return 0
+	}
+	return max(min(words/4, int(t.family.view.task.budget.freeBytes()/16)), 0)
+}
+
 // grow returns a copy of a list with room for at least that many more words. It doubles the list
 // while that is small or memory is plentiful, since adding a quarter copies every word four times.
 func (t *Table) grow(list []uint64, least int) []uint64 {

@@ -313,8 +313,8 @@ func (t *Table) decode() error {
 	rows := t.rows
 	width := t.width
 	t.width = uint32(rowHeader + t.family.layout.Words)
-	collectFor(8 * int(t.next) * int(t.width))
-	t.setRows(make([]uint64, int(t.next)*int(t.width)))
+	words := int(t.next) * int(t.width)
+	t.setRows(resized(nil, words+t.roomAfterDecode(words))[:words])
 	for id := range t.next {
 		raw, row := rows[id*width:][:width], t.row(id)
 		copy(row, raw[:rowHeader])

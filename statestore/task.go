@@ -54,7 +54,8 @@ type Task struct {
 	round           int64  // the last in which it has evicted; see Budget.evictionLevel
 	misses, evicted int64
 	stalled         time.Duration
-	tail            int64 // see Stats.TailBytes
+	tail            int64  // see Stats.TailBytes
+	prefetched      uint64 // keeps the loads of PrefetchRecords from being optimized away
 
 	derived    bool        // there are no epochs; see View.Scratch
 	checkpoint *checkpoint // running, or nil

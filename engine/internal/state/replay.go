@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/millrace/millrace/statestore"
@@ -10,9 +11,9 @@ import (
 
 const (
 	// A batch takes a part of the budget that fits above the level at which eviction begins. maxBatchBytes
-	// is one fetch of all partitions, so that every task has work.
+	// spans several fetches of all partitions, so that the tasks have about the same work.
 	batchesPerBudget = 32
-	maxBatchBytes    = 8 << 20
+	maxBatchBytes    = 64 << 20
 	// recordOverhead is what a record takes in memory besides its key and value, roughly.
 	recordOverhead = 64
 )
@@ -39,7 +40,8 @@ type replayRecord struct {
 type replayTask struct {
 	*statestore.Task
 	operator string
-	records  []int32 // indexes of replayBatch.records, ascending
+	records  []int32  // indexes of replayBatch.records, ascending
+	keys     [][]byte // of the records that are restored next
 }
 
 func newReplayBatch(budget *statestore.Budget) *replayBatch {
@@ -83,14 +85,21 @@ func (b *replayBatch) apply() error {
 func (b *replayBatch) restore(t *replayTask) error {
 	indexes := t.records
 	t.records = t.records[:0]
-	for _, i := range indexes {
-		r := &b.records[i]
-		value := b.text[r.value:r.end]
-		if r.tombstone {
-			value = nil
+	for part := range slices.Chunk(indexes, statestore.PrefetchRows) {
+		t.keys = t.keys[:0]
+		for _, i := range part {
+			t.keys = append(t.keys, b.text[b.records[i].key:b.records[i].value])
 		}
-		if err := t.Restore(r.partition, b.text[r.key:r.value], value); err != nil {
-			return err
+		t.PrefetchRecords(t.keys)
+		for n, i := range part {
+			r := &b.records[i]
+			value := b.text[r.value:r.end]
+			if r.tombstone {
+				value = nil
+			}
+			if err := t.Restore(r.partition, t.keys[n], value); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
