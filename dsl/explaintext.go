@@ -35,7 +35,7 @@ func (d *description) text() []byte {
 	fmt.Fprintf(w, "  checkpoint\tevery %s\n", checkpoint)
 	stateMemory := bytesText(d.Options.StateMemoryBytes)
 	if d.Options.StateMemoryUnset {
-		stateMemory = "set by the worker; " + stateMemory + " if embedded"
+		stateMemory = "a third of the worker's memory, or --state-memory; " + stateMemory + " if embedded"
 	}
 	fmt.Fprintf(w, "  state memory\t%s\n", stateMemory)
 	fmt.Fprintf(w, "  max skew\t%s\n", d.Options.MaxSkew)

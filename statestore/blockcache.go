@@ -16,7 +16,7 @@ const minBlockCache = 8 << 20
 // The indexes of files take the place of blocks, in up to seven eighths of the cache. Beyond that they displace rows.
 type blockCache struct {
 	displaced atomic.Int64 // the bytes that indexes take from the tables
-	warned    atomic.Bool  // that the indexes do not fit
+	advised   atomic.Int64 // the budget that the last warning has named; see warnOfShedIndexes
 
 	mu sync.Mutex
 	// The rest is guarded by mu.

@@ -46,6 +46,7 @@ type directReader struct {
 	declined int // reads since the list was dropped
 	idle     int // epochs since the list was used
 	pace     readPace
+	wanted   int64 // the size of the budget's indexes after the last epoch, with the parts that were shed
 }
 
 // layer is files that do not overlap, by descending keys.
@@ -195,7 +196,7 @@ func (d *directReader) endEpoch(s *Store) {
 	}
 	if d.files != nil {
 		d.shedIndexes(s)
-		s.warnOfShedIndexes()
+		d.warnOfShedIndexes(s)
 	}
 }
 

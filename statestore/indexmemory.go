@@ -93,12 +93,20 @@ func dropIndexes(s *Store, files map[uint64]*listedFile) {
 	}
 }
 
-// warnOfShedIndexes warns once for each budget. The size that it names has room for twice the keys.
-func (s *Store) warnOfShedIndexes() {
+// warnOfShedIndexes names a budget that has room for twice the keys. Indexes are loaded by the first read of each
+// file, so it waits until an epoch has added few. It warns again only when the named budget has become too small.
+func (d *directReader) warnOfShedIndexes(s *Store) {
 	used, _ := s.indexUsage()
-	if used.shed == 0 || s.budget.blocks.warned.Swap(true) {
+	loading := used.wanted() > d.wanted+d.wanted/8
+	d.wanted = used.wanted()
+	advised := s.budget.blocks.advised.Load()
+	if used.shed == 0 || loading || 2*d.wanted <= advised {
+		return
+	}
+	mib := 4*d.wanted>>20 + 1
+	if !s.budget.blocks.advised.CompareAndSwap(advised, mib<<20) {
 		return
 	}
 	s.health.logger.Warn(fmt.Sprintf("state: the filters of the keys on disk need more than half of the state memory, so reads get slower as the state grows; "+
-		"raise options.state_memory to %dMiB, and --state-memory if that is lower", 4*used.wanted()>>20+1), "directory", s.dir)
+		"raise options.state_memory to %dMiB, and --state-memory if that is lower", mib), "directory", s.dir)
 }

@@ -62,4 +62,18 @@ func TestIndexesUnderEveryBudget(t *testing.T) {
 	if used, declined := read(mib << 20); used != all || declined {
 		t.Errorf("with the %d MiB that the warning names: %+v of %+v, declined %v", mib, used, all, declined)
 	}
+
+	// The first warning once came while few files had been read, and named a third of what was needed.
+	logged.Reset()
+	budget.blocks.advised.Store(all.wanted())
+	budget.SetLimit(all.blocks)
+	e.task.disk.direct.wanted = all.wanted() / 2
+	e.task.Commit()
+	if logged.Len() > 0 {
+		t.Errorf("it warns while indexes are being loaded: %q", &logged)
+	}
+	e.task.Commit()
+	if !bytes.Contains(logged.Bytes(), []byte(named[0][0])) {
+		t.Errorf("it does not correct a size that has become too small: %q", &logged)
+	}
 }
