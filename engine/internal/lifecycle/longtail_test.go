@@ -29,7 +29,7 @@ func withLongTails(draw func(seed uint64) scenario) func(seed uint64) scenario {
 		d := &drawer{Rand: rand.New(rand.NewPCG(seed, 2))}
 		d.scenario = draw(d.Uint64())
 		d.pipeline.checkpointStateBytes = pick[int64](d, 32, 128, 512)
-		if d.pipeline.workers > 0 {
+		if d.pipeline.workers > 0 || d.pipeline.tied { // the model cannot judge a run with ties
 			return d.scenario
 		}
 		for range 1 + d.IntN(2) {
