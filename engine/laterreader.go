@@ -8,14 +8,18 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/overview"
 	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // rewindPoll is how often a new reader asks whether the rewind of its writer has ended.
@@ -89,6 +93,34 @@ func (r *runner) awaitRewind(ctx context.Context, writer string, topics []string
 	return waited, nil
 }
 
+// newRewindCheck returns the check for a rewind that has missed the pipeline, and that skipOutdated has not found either.
+// The pipeline has then read the outdated records, and must wait before it counts their replacements too.
+func (r *runner) newRewindCheck() dataflow.RewindCheck {
+	skips, beganBefore := r.Last.Skips(), r.Last.BeganBefore()
+	s := outdatedSearch{client: r.Client, needs: access.Needs{Pipeline: r.Plan.Graph.Name, Principal: r.Principal}}
+	return func(ctx context.Context, topic string, tag sinkwatermark.Tag) error {
+		if skips(topic, tag.Rewind) {
+			return nil
+		}
+		writers := []string{tag.Pipeline}
+		rewinds, err := s.ofTopic(ctx, topic, writers, writers)
+		i := slices.IndexFunc(rewinds, func(rewind committed.ChainRewind) bool { return rewind.Stamp == tag.Rewind })
+		if err != nil || i < 0 || !beganBefore(rewinds[i]) {
+			return err
+		}
+		if has, err := rewinds[i].HasRecords(ctx, s.client); !has { // the pipeline forgets such a rewind
+			return err
+		}
+		to := "earliest"
+		if rewinds[i].To != columnar.MinTime {
+			to = time.UnixMicro(rewinds[i].To).UTC().Format(time.RFC3339Nano)
+		}
+		err = fmt.Errorf("a rewind of pipeline %s has missed this pipeline, which would now count rows of topic %s twice; "+
+			"run `millrace pipeline rewind %[1]s --to %[3]s --downstream` again, or delete this pipeline and run it from the start", tag.Pipeline, topic, to)
+		return connectors.Transient(err) // so the workers continue by themselves after that rewind
+	}
+}
+
 // outdatedSearch finds the rewinds of some topics. Their writers have them, or else topics of their own once a writer is deleted.
 // It fails for a lack of rights only if something shows that a topic was rewound.
 type outdatedSearch struct {
@@ -98,6 +130,22 @@ type outdatedSearch struct {
 }
 
 func (s outdatedSearch) find(ctx context.Context, pipelines []string) (all []committed.ChainRewind, err error) {
+	for _, topic := range slices.Sorted(maps.Keys(s.partitions)) {
+		rewound, err := overview.RewoundWriters(ctx, s.client, topic, s.partitions[topic])
+		if err != nil {
+			return nil, err
+		}
+		rewinds, err := s.ofTopic(ctx, topic, pipelines, rewound)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, rewinds...)
+	}
+	return all, nil
+}
+
+// ofTopic asks some pipelines for their rewinds of a topic. rewound has the writers whose batches show that they have one.
+func (s outdatedSearch) ofTopic(ctx context.Context, topic string, pipelines, rewound []string) (all []committed.ChainRewind, err error) {
 	listed, err := s.client.ListTopics(ctx)
 	if err != nil {
 		return nil, err
@@ -105,39 +153,33 @@ func (s outdatedSearch) find(ctx context.Context, pipelines []string) (all []com
 	isListed := func(name string) bool {
 		return slices.ContainsFunc(listed, func(t *client.Topic) bool { return t.Name == name })
 	}
-	for _, topic := range slices.Sorted(maps.Keys(s.partitions)) {
-		rewound, err := overview.RewoundWriters(ctx, s.client, topic, s.partitions[topic])
+	kept := topic + topicname.OutdatedSuffix
+	needsKept := isListed(kept)
+	for _, writer := range rewound {
+		needsKept = needsKept || !isListed(writer+topicname.SplitsSuffix) // it may be deleted
+	}
+	var denied []string
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(pipelines, rewound)))) {
+		rewinds, needed, err := s.ofWriter(ctx, name, topic, slices.Contains(rewound, name))
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("look for records that a rewind of pipeline %s has outdated: %w", name, err)
 		}
-		kept := topic + topicname.OutdatedSuffix
-		needsKept := isListed(kept)
-		for _, writer := range rewound {
-			needsKept = needsKept || !isListed(writer+topicname.SplitsSuffix) // it may be deleted
+		if needed {
+			denied = append(denied, name+topicname.SplitsSuffix)
 		}
-		var denied []string
-		for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(pipelines, rewound)))) {
-			rewinds, needed, err := s.ofWriter(ctx, name, topic, slices.Contains(rewound, name))
-			if err != nil {
-				return nil, fmt.Errorf("look for records that a rewind of pipeline %s has outdated: %w", name, err)
-			}
-			if needed {
-				denied = append(denied, name+topicname.SplitsSuffix)
-			}
-			all = append(all, rewinds...)
+		all = append(all, rewinds...)
+	}
+	if needsKept {
+		rewinds, err := overview.KeptRewinds(ctx, s.client, topic)
+		if errors.Is(err, client.ErrNotAuthorized) {
+			denied = append(denied, kept)
+		} else if err != nil {
+			return nil, fmt.Errorf("read topic %s: %w", kept, err)
 		}
-		if needsKept {
-			rewinds, err := overview.KeptRewinds(ctx, s.client, topic)
-			if errors.Is(err, client.ErrNotAuthorized) {
-				denied = append(denied, kept)
-			} else if err != nil {
-				return nil, fmt.Errorf("read topic %s: %w", kept, err)
-			}
-			all = append(all, rewinds...)
-		}
-		if denied != nil {
-			return nil, s.needs.OutdatedDenied(topic, denied)
-		}
+		all = append(all, rewinds...)
+	}
+	if denied != nil {
+		return nil, s.needs.OutdatedDenied(topic, denied)
 	}
 	return all, nil
 }

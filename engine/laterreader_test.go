@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/testwait"
 	"github.com/millrace/millrace/log/client"
 )
@@ -70,12 +69,8 @@ func TestALaterReaderSkipsOutdatedRecords(t *testing.T) {
 
 // A reader that ACLs kept from the writer's splits topic counted the outdated records without a word.
 func TestALaterReaderNamesTheRightsThatItNeeds(t *testing.T) {
-	const (
-		create   = "millrace acl create --allow User:anna --operation "
-		describe = "describe --topic p.splits --group p"
-		plain    = "pipeline: p\nsources: {in: {topic: in, schema: {v: int64}}}\nsinks: {out: {from: in, topic: out}}\n"
-	)
-	timed := strings.Replace(plain, "{v: int64}", "{v: int64}, record: {at: time}, event_time: at", 1)
+	const describe = "describe --topic p.splits --group p"
+	timed := strings.Replace(plainWriter, "{v: int64}", "{v: int64}, record: {at: time}, event_time: at", 1)
 	for name, test := range map[string]struct {
 		writer, rights            string
 		rewound, written, deleted bool
@@ -83,49 +78,35 @@ func TestALaterReaderNamesTheRightsThatItNeeds(t *testing.T) {
 	}{
 		"never rewound":            {writer: timed, rights: describe},
 		"never rewound and hidden": {writer: timed},
-		"described":                {writer: plain, rights: describe, rewound: true, needs: "read --topic p.splits"},
+		"described":                {writer: plainWriter, rights: describe, rewound: true, needs: "read --topic p.splits"},
 		"hidden":                   {writer: timed, rewound: true, written: true, needs: "--topic p.splits"},
-		"hidden without a time":    {writer: plain, rewound: true, written: true, needs: "--topic p.splits"},
-		"hidden and deleted":       {writer: plain, rewound: true, written: true, deleted: true, needs: "--topic out.outdated-records"},
+		"hidden without a time":    {writer: plainWriter, rewound: true, written: true, needs: "--topic p.splits"},
+		"hidden and deleted":       {writer: plainWriter, rewound: true, written: true, deleted: true, needs: "--topic out.outdated-records"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			admin, anna := guarded(t)
 			s := &site{t: t, cluster: admin, client: client.New(admin, client.Options{})}
 			s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "in", Partitions: 1}, client.TopicSpec{Name: "out", Partitions: 1}, client.TopicSpec{Name: "copy", Partitions: 1}))
-			options := func(file string, as client.Cluster) Options {
-				g, err := dsl.Parse("p.yaml", []byte(file), dsl.Catalog{})
-				s.must(err)
-				return Options{Graph: g, Cluster: as, StateDir: t.TempDir(), Principal: "User:anna", Logger: slog.New(slog.DiscardHandler)}
-			}
 			s.add(1)
-			commitARow(s, options(test.writer, admin))
+			commitARow(s, s.optionsAs(test.writer, admin))
 			if test.rewound {
-				s.must(RewindDownstream(t.Context(), options(test.writer, admin), time.Time{}, PauseInfo{}, nil))
+				s.must(RewindDownstream(t.Context(), s.optionsAs(test.writer, admin), time.Time{}, PauseInfo{}, nil))
 			}
 			if test.written {
-				commitARow(s, options(test.writer, admin))
+				commitARow(s, s.optionsAs(test.writer, admin))
 			}
 			if test.deleted {
 				d, err := PlanDeletion(t.Context(), admin, "p", "")
 				s.must(err)
 				s.must(d.Run(t.Context(), func() error { return nil }))
 			}
-			grant(t, admin, []string{create + "read --topic out", create + "write --topic copy", create + "read --group q", create + "write --transactional-id q/0",
-				create + "create,read,write,describe_configs --topic q.splits --topic q.changelog --topic q.pipeline-status"})
+			grantReader(t, admin)
 			if test.rights != "" {
-				grant(t, admin, []string{create + test.rights})
+				grant(t, admin, []string{allowAnna + test.rights})
 			}
-			const reader = "pipeline: q\nsources: {out: {topic: out, schema: {v: int64}}}\nsinks: {copy: {from: out, topic: copy}}\n"
 			if test.needs != "" {
-				p, err := open(options(reader, anna))
-				s.must(err)
-				ended := make(chan error, 1)
-				ctx, stop := context.WithCancel(t.Context())
-				go func() { ended <- errors.Join(p.Run(ctx), p.Close()) }()
-				testwait.Until(t, "a refusal or a row", func() bool { return len(ended) > 0 || p.Stats().RowsIn > 0 })
-				stop()
-				err = <-ended
+				err := s.refusalOf(s.optionsAs(plainReader, anna))
 				missing, ok := errors.AsType[*RightsMissing](err)
 				if !ok || !strings.Contains(err.Error(), test.needs) {
 					t.Fatalf("the run has returned %v", err)
@@ -133,14 +114,79 @@ func TestALaterReaderNamesTheRightsThatItNeeds(t *testing.T) {
 				grant(t, admin, missing.Commands())
 			}
 			if test.rewound && !test.written {
-				commitARow(s, options(test.writer, admin))
+				commitARow(s, s.optionsAs(test.writer, admin))
 			}
-			commitARow(s, options(reader, anna))
+			commitARow(s, s.optionsAs(plainReader, anna))
 			if got := len(s.readWhole("copy")); got != 1 {
 				t.Errorf("the reader has copied %d rows", got)
 			}
 		})
 	}
+}
+
+// A reader that started before the hidden writer had written anything again found no sign of the rewind, and counted rows twice.
+func TestAReaderStopsAtTheFirstSignOfAHiddenRewind(t *testing.T) {
+	t.Parallel()
+	admin, anna := guarded(t)
+	s := &site{t: t, cluster: admin, client: client.New(admin, client.Options{})}
+	s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "in", Partitions: 1}, client.TopicSpec{Name: "out", Partitions: 1}, client.TopicSpec{Name: "copy", Partitions: 1}))
+	writer := s.optionsAs(plainWriter, admin)
+	s.add(1)
+	commitARow(s, writer)
+	s.must(RewindDownstream(t.Context(), writer, time.Time{}, PauseInfo{}, nil))
+	grantReader(t, admin)
+	commitARow(s, s.optionsAs(plainReader, anna))
+	commitARow(s, writer)
+
+	missing, ok := errors.AsType[*RightsMissing](s.refusalOf(s.optionsAs(plainReader, anna)))
+	if !ok {
+		t.Fatal("the reader names no missing right")
+	}
+	grant(t, admin, missing.Commands())
+	reader, err := open(s.optionsAs(plainReader, anna))
+	s.must(err)
+	ended := make(chan error, 1)
+	ctx, stop := context.WithCancel(t.Context())
+	go func() { ended <- errors.Join(reader.Run(ctx), reader.Close()) }()
+	testwait.Until(t, "the advice to rewind", func() bool {
+		now, _ := Observe("q").Overview(t.Context(), admin)
+		return strings.Contains(fmt.Sprintf("%+v", now), "rewind p --to earliest --downstream")
+	})
+	stop()
+	<-ended
+	if got := len(s.readWhole("copy")); got != 1 {
+		t.Errorf("the reader has copied %d rows", got)
+	}
+}
+
+const (
+	plainWriter = "pipeline: p\nsources: {in: {topic: in, schema: {v: int64}}}\nsinks: {out: {from: in, topic: out}}\n"
+	plainReader = "pipeline: q\nsources: {out: {topic: out, schema: {v: int64}}}\nsinks: {copy: {from: out, topic: copy}}\n"
+)
+
+// grantReader lets anna run plainReader.
+func grantReader(t *testing.T, admin client.Cluster) {
+	grant(t, admin, []string{allowAnna + "read --topic out", allowAnna + "write --topic copy", allowAnna + "read --group q", allowAnna + "write --transactional-id q/0",
+		allowAnna + "create,read,write,describe_configs --topic q.splits --topic q.changelog --topic q.pipeline-status"})
+}
+
+func (s *site) optionsAs(file string, as client.Cluster) Options {
+	g, err := dsl.Parse("p.yaml", []byte(file), dsl.Catalog{})
+	s.must(err)
+	return Options{Graph: g, Cluster: as, StateDir: s.t.TempDir(), Principal: "User:anna", Logger: slog.New(slog.DiscardHandler)}
+}
+
+// refusalOf runs a pipeline until it fails or has written a row.
+func (s *site) refusalOf(o Options) error {
+	had := len(s.readWhole("copy"))
+	p, err := open(o)
+	s.must(err)
+	ended := make(chan error, 1)
+	ctx, stop := context.WithCancel(s.t.Context())
+	go func() { ended <- errors.Join(p.Run(ctx), p.Close()) }()
+	testwait.Until(s.t, "a refusal or a row", func() bool { return len(ended) > 0 || len(s.readWhole("copy")) > had })
+	stop()
+	return <-ended
 }
 
 func TestADeletionNamesTheRightToKeepItsRewinds(t *testing.T) {
@@ -154,8 +200,7 @@ func TestADeletionNamesTheRightToKeepItsRewinds(t *testing.T) {
 	s.add(1)
 	commitARow(s, o)
 	s.must(RewindDownstream(t.Context(), o, time.Time{}, PauseInfo{}, nil))
-	const create = "millrace acl create --allow User:anna --operation "
-	grant(t, admin, []string{create + "read,delete --topic p.splits --topic p.changelog --topic p.pipeline-status --group p"})
+	grant(t, admin, []string{allowAnna + "read,delete --topic p.splits --topic p.changelog --topic p.pipeline-status --group p"})
 	d, err := PlanDeletion(t.Context(), anna, "p", "User:anna")
 	s.must(err)
 	err = d.Run(t.Context(), func() error { return nil })
@@ -219,21 +264,32 @@ func TestAReaderStartsDuringARewind(t *testing.T) {
 	}
 }
 
-// Its state has those rows, so a replay must find them too.
-func TestAReaderThatHasReadOutdatedRecordsKeepsThem(t *testing.T) {
-	testseed.Slow(t)
-	inChain(t, 1, []string{statelessPrice, reportOf("priced")}, func(c *chainSite) {
-		before := c.deployBadly("100")
-		c.deploy(c.text(reportOf("other"), "mended", ""))
-		c.sell(1)
-		c.must(RewindDownstream(c.t.Context(), c.mended("price"), before, PauseInfo{}, c.optionsOf))
-		c.deploy(c.text(c.files[1], "mended", ""))
-		time.Sleep(10 * time.Second)
-		had := fmt.Sprint(c.table("mended", "total"))
-		c.must(Rewind(c.t.Context(), c.mended("report"), time.Time{}, PauseInfo{}))
-		time.Sleep(10 * time.Second)
-		if has := fmt.Sprint(c.table("mended", "total")); has != had || !strings.Contains(has, "cents") {
-			t.Errorf("the totals were %s, and are now %s", had, has)
-		}
-	})
+// A rewind does not know a reader that has left the topic for a while. That reader counted the bad rows and the right ones.
+func TestAReaderThatARewindHasMissedWaits(t *testing.T) {
+	for name, mend := range map[string]func(*chainSite, time.Time){
+		"rewind again": func(c *chainSite, before time.Time) { c.rewind(before) },
+		"delete it": func(c *chainSite, _ time.Time) {
+			c.remove("mended_report")
+			c.deploy(c.text(c.files[1], "mended", ""))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inChain(t, 1, []string{statelessPrice, reportOf("priced")}, func(c *chainSite) {
+				before := c.deployBadly("100")
+				c.deploy(c.text(reportOf("other"), "mended", ""))
+				c.sell(1)
+				c.must(RewindDownstream(c.t.Context(), c.mended("price"), before, PauseInfo{}, c.optionsOf))
+				c.stop("mended_report")
+				reader := c.start(c.text(c.files[1], "mended", ""), Options{})
+				c.stops["mended_report"] = func() { _ = reader.stop() }
+				time.Sleep(10 * time.Second)
+				now, err := Observe("mended_report").Overview(c.t.Context(), c.cluster)
+				if report := fmt.Sprintf("%+v", now); err != nil || now.Status != StatusRetrying || !strings.Contains(report, "rewind mended_price --to 2") {
+					c.t.Fatalf("the reader has %s, %v", report, err)
+				}
+				mend(c, before)
+				c.expectMended()
+			})
+		})
+	}
 }

@@ -3,6 +3,8 @@ package engine
 import (
 	"fmt"
 	"log/slog"
+	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -161,39 +163,99 @@ func TestAJoinMeetsEveryVersionOfAnotherPipelinesTable(t *testing.T) {
 	}
 }
 
-// Other tables keep their one record for each key and epoch, and a reader that needs more says so.
-func TestAJoinWarnsOfATableWithoutVersions(t *testing.T) {
-	const table = "users: {from: s, table: {key: k}}"
-	for _, test := range []struct {
-		settings, operators string
-		records             int
+// Other tables keep their one record for each key and epoch. A join behind them met older versions, and only warned.
+func TestAJoinRefusesATableThatLacksVersions(t *testing.T) {
+	const (
+		table    = "users: {from: s, table: {key: k}}"
+		filtered = "all: {from: s, table: {key: k}}, users: {from: all, filter: v >= 0}"
+		counted  = table + ", n: {from: users, aggregate: {compute: {n: count()}}}"
+		waits    = "idle: 1s, on_silence: wait"
+		lacks    = "pipeline writer has written only the last of several versions"
+	)
+	for name, test := range map[string]struct {
+		writer, operators, reader string
+		backlog, acceptGap        bool
+		records                   int
+		stops, warns              bool
 	}{
-		{"idle: 1s", table, 1},
-		{"on_silence: wait", table + ", n: {from: users, aggregate: {compute: {n: count()}}}", 1},
-		{"on_silence: wait", "all: {from: s, table: {key: k}}, users: {from: all, filter: v >= 0}", 1},
-		{"on_silence: wait", table, 3},
+		"the writer does not wait": {writer: "idle: 1s", operators: table, reader: waits, backlog: true, records: 2, stops: true},
+		"another consumer":         {writer: waits, operators: counted, reader: waits, backlog: true, records: 2, stops: true},
+		"a filter":                 {writer: waits, operators: filtered, reader: waits, backlog: true, records: 2, stops: true},
+		"accepted once":            {writer: waits, operators: filtered, reader: waits, backlog: true, acceptGap: true, records: 2, warns: true},
+		"accepted for good":        {writer: waits, operators: filtered, reader: "idle: 1s", backlog: true, records: 2, warns: true},
+		"no version is left out":   {writer: waits, operators: filtered, reader: waits, records: 4},
+		"every version is written": {writer: waits, operators: table, reader: waits, backlog: true, records: 4},
 	} {
-		t.Run(fmt.Sprint(test), func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
 			inSite(t, func(t *testing.T, s *site) {
 				s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "signups", Partitions: 1}, client.TopicSpec{Name: "users", Partitions: 1}))
-				for v := range 3 {
-					s.signUp(0, v)
-				}
-				file := fmt.Sprintf(usersFile, test.settings, test.operators)
-				if strings.Contains(test.operators, "aggregate") {
+				file := fmt.Sprintf(usersFile, test.writer, test.operators)
+				if test.operators == counted {
 					file = strings.Replace(file, "sinks: {", "sinks: {n: {from: n, topic: n}, ", 1)
 				}
-				s.start(file, Options{})
+				s.signUp(0, 0)
+				writer := s.start(file, Options{})
+				time.Sleep(5 * time.Second)
 				var said strings.Builder
 				s.tune = func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&said, nil)) }
-				w := s.start(fmt.Sprintf(enrichFile, "on_silence: wait"), Options{})
+				reader := s.start(fmt.Sprintf(enrichFile, test.reader), Options{State: &StatePolicy{AcceptGap: test.acceptGap}})
+				s.tune = nil
 				time.Sleep(5 * time.Second)
-				s.must(w.stop())
-				warned := strings.Contains(said.String(), "pipeline writer writes only the last version")
-				if got := len(s.readWhole("users")); got != test.records || warned != (got == 1) {
+				if test.backlog {
+					s.must(writer.stop())
+				}
+				for v := range 3 {
+					s.signUp(0, 1+v)
+					time.Sleep(5 * time.Second)
+				}
+				if test.backlog {
+					s.start(file, Options{})
+				}
+				time.Sleep(10 * time.Second)
+				err := reader.stop()
+				if (err != nil) != test.stops || test.stops && !strings.Contains(err.Error(), lacks) {
+					t.Errorf("the reader ends with %v", err)
+				}
+				if got := len(s.readWhole("users")); got != test.records || !test.stops && strings.Contains(said.String(), lacks) != test.warns {
 					t.Errorf("the topic has %d records, and the reader says %q", got, said.String())
 				}
 			})
 		})
 	}
+}
+
+// Consumers that mirror a table must not notice whether it writes every version.
+func TestEveryVersionAddsUpToTheSameTable(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "signups", Partitions: 3}))
+		for name, settings := range map[string]string{"net": "out_of_order: 1h", "every": "out_of_order: 1h, on_silence: wait"} {
+			file := fmt.Sprintf(usersFile, settings, "users: {from: s, table: {key: k}}")
+			s.start(strings.NewReplacer("writer", name, "topic: users", "topic: "+name).Replace(file), Options{})
+		}
+		mirror := func(topic string) map[string]string {
+			rows := map[string]string{}
+			for _, row := range s.readWhole(topic) {
+				fields := strings.Fields(row) // partition, timestamp, key, value
+				rows[fields[2]] = fields[3]
+			}
+			return rows
+		}
+		random := rand.New(rand.NewPCG(1, 0))
+		p := s.client.NewProducer(client.ProducerOptions{})
+		defer p.Close()
+		for round := range 20 {
+			for i := range 10 {
+				row := fmt.Appendf(nil, `{"k":%d,"v":%d,"at":%d}`, random.IntN(4), 10*round+i, 1000*round+random.IntN(5000))
+				s.must(p.Append("signups", random.Int32N(3), 0, nil, row))
+			}
+			s.must(p.Flush(t.Context()))
+			time.Sleep(5 * time.Second)
+			if net, every := mirror("net"), mirror("every"); len(net) == 0 || !maps.Equal(net, every) {
+				t.Fatalf("the net changes add up to %v, and the versions to %v", net, every)
+			}
+		}
+		if len(s.readWhole("every")) <= len(s.readWhole("net")) {
+			t.Error("no version was added")
+		}
+	})
 }

@@ -46,6 +46,7 @@ func (p *Pipeline) newMembership(ctx context.Context, policy *StatePolicy) *grou
 
 func (w *groupMembership) newRunner(s *shard.Shard) *runner {
 	r := &runner{Shard: s, group: w.group, policy: w.policy, rebuilding: &w.rebuilding}
+	s.NewRewindCheck, s.AcceptGap = r.newRewindCheck, w.policy.AcceptGap
 	r.leave = func() { w.background.Go(w.leave) }
 	s.Join(w.group, shard.Orders{Stop: w.group.stop, Paused: w.paused, Redrives: w.reporter.RedriveAsked, AfterCommit: r.afterCommit})
 	return r

@@ -32,8 +32,8 @@ const (
 	Refresh
 	// Versions means that a Table has every version of a key, and that a delete's record has its event time as timestamp.
 	Versions
-	// Rewound means that the topic has records which a rewind of the writer has outdated.
-	Rewound
+	// SkippedVersions means that the writer has left out versions of a Table since its last batch.
+	SkippedVersions
 )
 
 // Column stands for the name of a column.

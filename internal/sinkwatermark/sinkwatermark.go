@@ -40,11 +40,17 @@ type Tag struct {
 	Watermark int64 // before the batch
 	Time      int64 // the event time of the record that has the header
 	Order     Order
+	// Rewind is the stamp of the last rewind that has outdated records of the topic, or 0.
+	Rewind int64
 }
 
 // Append encodes a tag.
 func (t Tag) Append(dst []byte) []byte {
-	return t.Order.append(appendNumbers(t.Writer.append(dst), t.Watermark, t.Time))
+	dst = t.Order.append(appendNumbers(t.Writer.append(dst), t.Watermark, t.Time))
+	if t.Rewind != 0 {
+		dst = appendNumbers(dst, t.Rewind)
+	}
+	return dst
 }
 
 // ParseTag reverses Tag.Append. It returns false for any other text.
@@ -54,6 +60,9 @@ func ParseTag(value []byte) (t Tag, ok bool) {
 		return Tag{}, false
 	}
 	t.Order = f.order()
+	if !f.numbers(&t.Rewind) {
+		t.Rewind = 0
+	}
 	return t, true
 }
 

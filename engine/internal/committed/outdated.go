@@ -7,7 +7,9 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/offsetmeta"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/sinkwatermark"
@@ -33,6 +35,8 @@ type ChainRewind struct {
 	ID      string               `json:"id"` // random
 	Topic   string               `json:"topic"`
 	Records []connector.Outdated `json:"records"`
+	// Stamp is random, and the same for all topics of a writer's rewind. The batches that follow the rewind carry it.
+	Stamp int64 `json:"stamp"`
 	// To is the time of the rewind in microseconds, or MinTime.
 	To int64 `json:"to"`
 	// At is the time of the writer's rewind point, or MinTime for its beginning.
@@ -62,6 +66,16 @@ func (r ChainRewind) HasRecords(ctx context.Context, c *client.Client) (bool, er
 func (c *Epoch) RewoundOutputs() (all []ChainRewind) {
 	c.sideRecord(rewoundOutputsKey, &all)
 	return all
+}
+
+// RewindStamp returns the Stamp of the last of the RewoundOutputs that concerns a sink, or 0.
+func (c *Epoch) RewindStamp(sink *dsl.Node) int64 {
+	for _, r := range slices.Backward(c.RewoundOutputs()) {
+		if plan.WritesTopic(sink, r.Topic) {
+			return r.Stamp
+		}
+	}
+	return 0
 }
 
 // Outdates returns the sorted topics of the RewoundOutputs. It decodes them only after a change, since every epoch asks.
@@ -111,6 +125,7 @@ func (c *Epoch) NewTopics() (topics []string) {
 
 // SkipOutdated makes the pipeline skip the records of some rewinds in its NewTopics, and the next epoch record that.
 // It leaves out a rewind whose records an earlier file or release has begun to read, since a replay must find the same rows.
+// The pipeline then waits at the first record that is written again.
 func (c *Epoch) SkipOutdated(s *RecoveryScan, rewinds []ChainRewind) {
 	all := c.RewoundInputs()
 	for _, r := range rewinds {
@@ -118,6 +133,32 @@ func (c *Epoch) SkipOutdated(s *RecoveryScan, rewinds []ChainRewind) {
 			all = append(all, r)
 			c.setSideRecord(rewoundInputsKey, all)
 		}
+	}
+}
+
+// Skips reports whether the pipeline skips the records that a rewind has outdated in a topic, given the rewind's stamp.
+// The function that it returns is safe for concurrent use.
+func (c *Epoch) Skips() func(topic string, stamp int64) bool {
+	all := c.RewoundInputs()
+	return func(topic string, stamp int64) bool {
+		return slices.ContainsFunc(all, func(r ChainRewind) bool { return r.Topic == topic && r.Stamp == stamp })
+	}
+}
+
+// BeganBefore reports whether the pipeline began to read any partition before the end of its outdated records.
+// The function that it returns is safe for concurrent use.
+func (c *Epoch) BeganBefore() func(ChainRewind) bool {
+	origins := maps.Clone(c.origins)
+	return func(r ChainRewind) bool {
+		for _, records := range r.Records {
+			for i, until := range records.Until {
+				tp := client.TopicPartition{Topic: r.Topic, Partition: int32(i)}
+				if max(records.From[i], origins[tp.String()].First) < until {
+					return true
+				}
+			}
+		}
+		return false
 	}
 }
 

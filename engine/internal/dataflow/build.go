@@ -348,6 +348,8 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 	}
 	if v, ok := t.op.(operator.VersionEmitter); ok && b.env.Plan.EmitsVersions(f) {
 		v.EmitVersions()
+	} else if ok {
+		t.chain.versions = v
 	}
 	t.own = b.newOwnTable(t)
 	t.chain.fails.waited = newWaitedRows(b.env.Plan, t)
@@ -428,6 +430,7 @@ func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Rea
 	t.clock = newClockOf(b.env.Plan, n, watermark)
 	t.clock.ahead = aheadRows(at.Hold.Ahead)
 	b.followWriters(t, at)
+	t.checks = newWriterChecks(&b.env, t)
 	b.shareOrder(t)
 	b.pauses.watch(t, at)
 	t.clock.quiet = b.env.Quiet.of(n, at)

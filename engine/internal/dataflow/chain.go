@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -36,6 +37,7 @@ type chain struct {
 	reached   *monitor.Gauge
 	hasCode   bool // one of its nodes runs code of the program
 
+	versions    operator.VersionEmitter // its head, if that is a table which leaves out versions
 	forwarding  forwarding
 	disorder    *disorder
 	shuffled    bool         // its split has had rows that must not move a watermark; see order.go

@@ -59,8 +59,12 @@ type Env struct {
 
 	// SinkWatermarks returns those of the last commit. It can be nil.
 	SinkWatermarks func() map[sinkwatermark.Target]int64
-	// Outdates has the sinks' topics in which rewinds have outdated records.
-	Outdates []string
+	// RewindStamp returns the stamp of the last rewind that has outdated records in a sink's topics, or 0.
+	RewindStamp func(sink *dsl.Node) int64
+	// CheckRewind fails if the pipeline has read records that a rewind has outdated. It can be nil.
+	CheckRewind RewindCheck
+	// AcceptGap lets a join continue with a table whose writer has left out versions.
+	AcceptGap bool
 
 	Isolation     Isolations
 	Wakeup        wait.Signal   // the epoch may be ready to end

@@ -2,7 +2,6 @@ package dataflow
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sort"
 	"time"
@@ -41,7 +40,6 @@ type writerHold struct {
 
 	untagged bool      // the split has had such a row
 	shuffled bool      // the split has had a row that rule 1 applies to
-	warned   bool      // that the table lacks versions
 	taggedAt time.Time // when the last tag was read
 	stall    stall
 }
@@ -219,11 +217,6 @@ func (s *splitTask) noteTags() {
 	for _, batch := range h.tagged() {
 		if !h.heeds(&batch.Tag) {
 			continue
-		}
-		if h.table && batch.Order.Flags&(sinkwatermark.Table|sinkwatermark.Refresh|sinkwatermark.Versions) == sinkwatermark.Table && !h.warned {
-			h.warned = true
-			s.warn(s.node.Name, fmt.Sprintf("pipeline %s writes only the last version of a key in each commit, so rows can be joined with an older one; "+
-				"give its sources on_silence: wait, and let only topic sinks read that table, with no filter between", batch.Pipeline))
 		}
 		h.taggedAt = time.Now()
 		a := h.writers.saw(batch.Tag, h.taggedAt)

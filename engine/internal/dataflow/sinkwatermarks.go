@@ -7,7 +7,6 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/monitor"
-	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/operators/columnar"
@@ -34,6 +33,8 @@ type sinkProgress struct {
 	carries    bool
 	unshuffled bool         // readers take the watermark of its open batches from their rows
 	newest     atomic.Int64 // the highest event time that it has written
+
+	skipsTagged int64 // the count of operator.VersionEmitter.SkippedVersions at the last tag
 }
 
 // sinkWatermarks holds those of an execution.
@@ -69,11 +70,12 @@ func (ex *Execution) carryWatermarks() {
 // tagRewound gives a sink without a watermark tags all the same, if they must warn new readers of outdated records.
 func (ex *Execution) tagRewound(n *dsl.Node) {
 	env := &ex.build.env
-	if !env.wasRewound(n) {
+	stamp := env.RewindStamp(n)
+	if stamp == 0 {
 		return
 	}
 	tag := env.Plan.EmptyTag(n)
-	tag.Order.Flags |= sinkwatermark.Rewound
+	tag.Rewind = stamp
 	for _, in := range ex.build.sinks[n] {
 		if sink, able := in.log.(connector.WatermarkSink); able {
 			sink.CarryWatermark(func(bool) (sinkwatermark.Tag, bool) { return tag, true })
@@ -81,15 +83,8 @@ func (ex *Execution) tagRewound(n *dsl.Node) {
 	}
 }
 
-func (env *Env) wasRewound(sink *dsl.Node) bool {
-	return slices.ContainsFunc(env.Outdates, func(topic string) bool { return plan.WritesTopic(sink, topic) })
-}
-
 func (w *sinkWatermark) begin(env *Env, writer sinkwatermark.Writer) {
-	w.template = sinkwatermark.Tag{Writer: writer, Order: env.Plan.OrderOf(w.sinks)}
-	if env.wasRewound(w.sinks[0]) {
-		w.template.Order.Flags |= sinkwatermark.Rewound
-	}
+	w.template = sinkwatermark.Tag{Writer: writer, Order: env.Plan.OrderOf(w.sinks), Rewind: env.RewindStamp(w.sinks[0])}
 	w.keepsOrder = len(w.sinks) == 1 && env.Plan.KeepsSplitOrder(w.sinks[0])
 	w.elsewhere.Store(columnar.MaxTime)
 	if env.Peers != nil {
@@ -117,11 +112,15 @@ func (w *sinkWatermark) nextTag(in *sinkInput, apart bool) (sinkwatermark.Tag, b
 	if in.unshuffled {
 		tag.Order.Flags |= sinkwatermark.Unshuffled
 		tag.Order.Disorder = in.chain.disorder.load()
-		if tag.Order.Disorder == 0 && !in.chain.head.EventTime.Waits && tag.Order.Flags&sinkwatermark.Rewound == 0 {
+		if tag.Order.Disorder == 0 && !in.chain.head.EventTime.Waits && tag.Rewind == 0 {
 			return tag, false
 		}
 	} else {
 		tag.Order.Disorder = w.disorder()
+	}
+	if v := in.chain.versions; v != nil && v.SkippedVersions() > in.skipsTagged {
+		in.skipsTagged = v.SkippedVersions()
+		tag.Order.Flags |= sinkwatermark.SkippedVersions
 	}
 	reached := (*chain).present
 	if w.isTable() { // its changes wait for the barrier, but its watermark does not

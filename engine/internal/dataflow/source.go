@@ -39,12 +39,13 @@ type splitTask struct {
 	pause         *pause
 	throttle      *pause
 	input         *epochInput
-	siblings      int         // the tasks that read its source, itself included
-	awaits        []*lookup   // it reads nothing before their tables are loaded
-	neverWaits    bool        // for its turn: other members of its changefeed would wait with it
-	acknowledges  bool        // its source may keep rows until it hears of their commit
-	bounded       bool        // the pipeline is
-	table         *tableSplit // nil for a stream
+	siblings      int           // the tasks that read its source, itself included
+	awaits        []*lookup     // it reads nothing before their tables are loaded
+	neverWaits    bool          // for its turn: other members of its changefeed would wait with it
+	acknowledges  bool          // its source may keep rows until it hears of their commit
+	bounded       bool          // the pipeline is
+	table         *tableSplit   // nil for a stream
+	checks        *writerChecks // nil if no pipeline can have written its records
 	warn          func(source, text string)
 	droppedKeys   []outputs.TopicWarning // see warnOfDroppedKeys
 
@@ -362,6 +363,9 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 	s.stats.In.Add(counted) // first, because the error rate is relative to it
 	s.joinAdvance()
 	s.noteTags()
+	if err := s.checks.check(ctx); err != nil {
+		return fmt.Errorf("source %s: %w", s.node.Name, err)
+	}
 	if rd.Warning != "" {
 		s.warn(s.node.Name, rd.Warning)
 	}

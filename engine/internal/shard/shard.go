@@ -89,6 +89,9 @@ type Shard struct {
 	Sources map[*dsl.Node]connectors.Source
 	// ExchangeBytes is the memory budget of all inboxes.
 	ExchangeBytes int64
+	// NewRewindCheck and AcceptGap supply the fields of dataflow.Env. A worker sets them, and a backfill does not.
+	NewRewindCheck func() dataflow.RewindCheck
+	AcceptGap      bool
 
 	Owner      *ownership.Owner
 	Outboxes   *outbox.Set
@@ -253,8 +256,13 @@ func (s *Shard) env() (env dataflow.Env, err error) {
 	err = s.ledgers.open(s.State)
 	s.firstAttempt.resume(s.Last.Number.Load())
 	stop := s.stop
+	var checkRewind dataflow.RewindCheck
+	if s.NewRewindCheck != nil {
+		checkRewind = s.NewRewindCheck()
+	}
 	return dataflow.Env{
-		Inexact: s.inexact, Unread: &s.unread, Quiet: s.quiet, Clocks: s.Last.Clocks(), Shard: s.Index, Outdates: s.Last.Outdates(),
+		Inexact: s.inexact, Unread: &s.unread, Quiet: s.quiet, Clocks: s.Last.Clocks(), Shard: s.Index,
+		RewindStamp: s.Last.RewindStamp, CheckRewind: checkRewind, AcceptGap: s.AcceptGap,
 		SinkWatermarks: func() map[sinkwatermark.Target]int64 { return s.Last.SinkWatermarks },
 		Plan:           s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy, Spared: s.Last.Spared,
 		NewWriter: s.txn.NewWriter, NewSinkWriter: s.newSinkWriter, Connector: s.Connector, Sinks: s.sinks.All, Outbox: s.Outboxes.NewWriter, Ledger: s.ledgers.of,

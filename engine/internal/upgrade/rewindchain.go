@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	mathrand "math/rand/v2"
 	"slices"
 	"strings"
 
@@ -250,6 +251,7 @@ func (r *rewind) planChainOutputs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	stamp := 1 + mathrand.Int64N(math.MaxInt32)
 	for _, topic := range topics {
 		sinks := slices.DeleteFunc(slices.Clone(r.plan.Graph.Nodes), func(n *dsl.Node) bool { return !plan.WritesTopic(n, topic) })
 		end, err := outputs.MarkEnd(ctx, r.shard.Client, topic)
@@ -271,7 +273,7 @@ func (r *rewind) planChainOutputs(ctx context.Context) error {
 				"or without transactions; stop the writers, give each a new topic, and rewind each to earliest; then delete the readers, and run them on those topics", topic, strings.Join(others, ", "))
 		}
 		all = append(all, committed.ChainRewind{
-			ID: rand.Text(), Topic: topic, Records: records, To: r.asked, At: r.to, Readers: r.link.Readers[topic],
+			ID: rand.Text(), Topic: topic, Records: records, Stamp: stamp, To: r.asked, At: r.to, Readers: r.link.Readers[topic],
 			Cowriters: r.link.Cowriters[topic], Table: slices.ContainsFunc(sinks, isTableSink),
 		})
 	}

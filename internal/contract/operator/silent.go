@@ -19,4 +19,6 @@ type VersionEmitter interface {
 	// EmitVersions is called before Open, if only topic sinks read the table. Each change then has an event time, which
 	// a retraction shares with the row that replaces it. A delete can retract a row that was never emitted.
 	EmitVersions()
+	// SkippedVersions counts the epochs that have left out a version, without EmitVersions. It rises before an epoch's first change is emitted.
+	SkippedVersions() int64
 }

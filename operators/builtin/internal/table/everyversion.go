@@ -10,6 +10,41 @@ import (
 // EmitVersions implements operator.VersionEmitter.
 func (l *Latest) EmitVersions() { l.everyVersion = true }
 
+// SkippedVersions implements operator.VersionEmitter.
+func (l *Latest) SkippedVersions() int64 { return l.versions.skipping }
+
+// versionCount finds the epochs whose net changes leave out a version.
+type versionCount struct {
+	inEpoch  int   // rows whose time differs from the time that their key had
+	skipping int64 // epochs
+}
+
+// add counts a row before it is offered to the key that has the words stored.
+func (c *versionCount) add(stored []uint64, next *latestRow) {
+	if stored[latestKind] == 0 || stored[latestTime] != next.words[latestTime] {
+		c.inEpoch++
+	}
+}
+
+// endEpoch compares the epoch's versions with the keys whose time has changed, each of which emits one version.
+func (c *versionCount) endEpoch(was, is *statestore.Table, changed []statestore.Changed) {
+	left := c.inEpoch
+	c.inEpoch = 0
+	if left > len(changed) {
+		c.skipping++
+		return
+	}
+	for i := 0; left > 0 && i < len(changed); i++ {
+		key := changed[i]
+		if key.IsLive && (!key.WasLive || was.Words()[key.Was+latestTime] != is.Words()[key.Is+latestTime]) {
+			left--
+		}
+	}
+	if left > 0 {
+		c.skipping++
+	}
+}
+
 // emitVersion emits row i of b before it is offered to its key in slot s. A row that loses against a later one was
 // still valid for a time, so it is emitted too, and then replaced again.
 func (l *Latest) emitVersion(b *columnar.Batch, i int32, s statestore.Slot, next *latestRow, out operators.Output) error {

@@ -58,6 +58,7 @@ type Latest struct {
 
 	everyVersion bool             // see EmitVersions
 	expiredTo    operators.Output // that of Watermark, in which keys expire
+	versions     versionCount
 
 	expires ExpiryPlan
 	expiry  *Expiry // nil if no key expires
@@ -221,6 +222,8 @@ func (l *Latest) Apply(b *columnar.Batch, out operators.Output) error {
 			if err := l.emitVersion(b, i, slots[j], &next, out); err != nil {
 				return err
 			}
+		} else if b.EventTime != nil {
+			l.versions.add(l.rows.Words()[slots[j]:], &next)
 		}
 		if err := l.offer(slots[j], &next); err != nil {
 			return err
@@ -277,6 +280,7 @@ func (l *Latest) FlushEpoch(out operators.Output) error {
 	l.rows = l.state.At(0)
 	was, changed := l.rows.Changed(l.changed[:0])
 	l.changed = changed
+	l.versions.endEpoch(was, l.rows, changed)
 	for i, c := range changed {
 		if i%statestore.PrefetchRows == 0 {
 			l.prefetch(was, changed[i:])
