@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
@@ -178,11 +177,7 @@ func (r *testReader) read(c *testColumn, t *tree) error {
 		if t.shape == isNull {
 			return errors.New("this column cannot be null")
 		}
-		written := t.shape.String()
-		if t.shape == isScalar {
-			written = strconv.Quote(t.text)
-		}
-		return errors.New(strings.ReplaceAll(strings.TrimPrefix(err.Error(), "field value: "), strconv.Quote(string(value)), written))
+		return errors.New(strings.TrimPrefix(err.Error(), "field value: "))
 	}
 	c.values.AppendFrom(c.decode.Flush().Cols[0], 0)
 	return nil

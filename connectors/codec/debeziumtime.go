@@ -55,7 +55,7 @@ func connectDate(f *jsonField, v []byte, p int) (end int, err error) {
 		date, err = columnar.DateOf(date)
 	}
 	if err != nil {
-		return p, fmt.Errorf("%s is %w", quoted(v[p:end]), err)
+		return p, fmt.Errorf("%s is %w", shown(v[p:end]), err)
 	}
 	f.col.AppendInt64(date)
 	return end, nil

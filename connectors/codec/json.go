@@ -3,6 +3,7 @@ package codec
 import (
 	_ "embed"
 
+	"github.com/millrace/millrace/connectors/internal/fit"
 	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -29,6 +30,7 @@ func jsonFormat(name string, kinds Kind, summary, doc string) *Format {
 			}
 			d := newJSONDecoder(schema, want, times)
 			d.base64Decimals = cfg.Values[decimalsField.Name].Text == "base64"
+			d.literalsAsText = !notation.IsWatched(cfg) // such a value shows that a guessed type is wrong
 			d.setWatch(notation.Watched(cfg))
 			if rows := cfg.Values[rowsField.Name]; rows.Set {
 				return newEnvelopeDecoder(d, rows)
@@ -36,10 +38,17 @@ func jsonFormat(name string, kinds Kind, summary, doc string) *Format {
 			return d, nil
 		},
 		NewEncoder: func(schema *columnar.Schema, cfg spec.Config) (Encoder, error) {
-			if err := rejectReadOptions(cfg, rowsField.Name, timeFormatField.Name, zoneField.Name, decimalsField.Name); err != nil {
+			if err := rejectReadOptions(cfg, rowsField.Name, zoneField.Name, decimalsField.Name); err != nil {
 				return nil, err
 			}
-			return newJSONEncoder(schema), nil
+			e := newJSONEncoder(schema)
+			switch v := cfg.Values[timeFormatField.Name]; {
+			case v.Text == fit.Epoch:
+				e.writeUnixTimes()
+			case v.Set:
+				return nil, spec.Errorf(v.Pos, "unknown-key", "a sink's time_format can only be epoch; for another notation, set the column to format_time(…)")
+			}
+			return e, nil
 		},
 	}
 }

@@ -39,6 +39,7 @@ type jsonDecoder struct {
 	unscaled       unscaled
 	base64Decimals bool // see decimalsField
 	connect        bool // values are as Debezium writes them; see debeziumvalue.go
+	literalsAsText bool // a string column takes the text of a number or boolean
 
 	omits   bool               // a value can be a placeholder; see debeziumtoast.go
 	omitted []*columnar.Buffer // the columns in which one was read as null
@@ -95,7 +96,7 @@ func newJSONDecoder(schema *columnar.Schema, want []string, times timeReader) *j
 
 // over returns a new decoder with d's options that appends to c.
 func (d *jsonDecoder) over(c columns) *jsonDecoder {
-	d = &jsonDecoder{columns: c, times: d.times, base64Decimals: d.base64Decimals, connect: d.connect}
+	d = &jsonDecoder{columns: c, times: d.times, base64Decimals: d.base64Decimals, connect: d.connect, literalsAsText: d.literalsAsText}
 	d.addObject("", 0, c.Schema.Entries())
 	return d
 }
@@ -281,7 +282,7 @@ func (d *jsonDecoder) member(part *layoutPart, v []byte, p int) (end int, err er
 			return end, nil
 		}
 		value := valueAt(v, p)
-		return 0, &diagnosis.BadValue{Column: o.name, Text: string(value), Cause: fmt.Errorf("%s is not an object", quoted(value))}
+		return 0, &diagnosis.BadValue{Column: o.name, Text: string(value), Cause: fmt.Errorf("%s is not an object", shown(value))}
 	}
 	if end, err = jsonscan.SkipValue(v, p); err != nil {
 		return 0, at(end, err)
@@ -289,7 +290,7 @@ func (d *jsonDecoder) member(part *layoutPart, v []byte, p int) (end int, err er
 	return end, nil
 }
 
-var errArray = errors.New("an array, not a JSON object: one row is one object, so write each element by itself (jq -c '.[]' does it)")
+var errArray = errors.New("an array, not a JSON object: if the record is a list of rows, set format: {json: {rows: \".\"}}")
 
 // key reads a key with its colon. next is the value's index. The name is valid until the next call.
 func (d *jsonDecoder) key(v []byte, p int) (name []byte, next int, err error) {

@@ -133,6 +133,17 @@ func (e *jsonEncoder) QuoteNonFinite() {
 	}
 }
 
+// writeUnixTimes makes times numbers, each in the unit of its column.
+func (e *jsonEncoder) writeUnixTimes() {
+	for i := range e.cols {
+		c := &e.cols[i]
+		c.unixTimes = true
+		if c.list != nil {
+			c.list.elems.writeUnixTimes()
+		}
+	}
+}
+
 // AppendJSON appends one value as JSON. To write many rows, use an Encoder.
 func AppendJSON(dst []byte, t columnar.Type, col arrow.Array, row int) ([]byte, error) {
 	if !col.IsNull(row) { // the usual keys need no writer
@@ -168,6 +179,7 @@ type valueWriter struct {
 	plainFrom, plainTo int // this part of data needs no escapes
 
 	quotesNonFinite bool
+	unixTimes       bool
 }
 
 func newValueWriter(t columnar.Type) valueWriter {
@@ -240,6 +252,9 @@ func (w *valueWriter) json(dst []byte, row int) ([]byte, error) {
 	case columnar.Bool:
 		return strconv.AppendBool(dst, w.bools.Value(row)), nil
 	case columnar.Timestamp:
+		if w.unixTimes {
+			return appendUnixTime(dst, w.i64[row], w.typ.Unit), nil
+		}
 		dst = append(dst, '"')
 		dst, err := w.time.append(dst, w.i64[row])
 		return append(dst, '"'), err

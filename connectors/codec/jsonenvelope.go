@@ -13,7 +13,10 @@ import (
 )
 
 var rowsField = spec.Field{Name: "rows", Type: spec.String, Example: "Records",
-	Doc: "the member whose list holds the rows, if each object is only an envelope; `data.items` is a member of a member"}
+	Doc: "the member whose list holds the rows, if each object is only an envelope; `data.items` is a member of a member, and `.` a record that is itself the list"}
+
+// wholeRecord is the value of rows for a record that is a list of rows, or else one row.
+const wholeRecord = "."
 
 // EnvelopeColumn is the object in a schema that holds the other members of a row's envelope.
 const EnvelopeColumn = "envelope"
@@ -31,7 +34,7 @@ const (
 // schema names are added to the element's text; an error row then has them too.
 type envelopeDecoder struct {
 	*jsonDecoder
-	path   []string // of the list
+	path   []string // of the list; nil for wholeRecord
 	shared []string // the members of the envelope that the schema names
 
 	elements [][]byte
@@ -40,9 +43,12 @@ type envelopeDecoder struct {
 }
 
 func newEnvelopeDecoder(d *jsonDecoder, rows spec.Value) (Decoder, error) {
+	if rows.Text == wholeRecord {
+		return &envelopeDecoder{jsonDecoder: d}, nil
+	}
 	e := &envelopeDecoder{jsonDecoder: d, path: strings.Split(rows.Text, ".")}
 	if slices.Contains(e.path, "") {
-		return nil, spec.Errorf(rows.Pos, "type-mismatch", "rows is %q; it must name a member, such as Records or data.items", rows.Text)
+		return nil, spec.Errorf(rows.Pos, "type-mismatch", "rows is %q; it must name a member, such as Records or data.items, or be \".\" for the whole record", rows.Text)
 	}
 	entries := d.Schema.Entries()
 	if i := slices.IndexFunc(entries, func(e columnar.Entry) bool { return e.Name == EnvelopeColumn }); i >= 0 {
@@ -59,7 +65,7 @@ func (e *envelopeDecoder) Line([]byte) (row []byte) { return nil }
 // Unpack implements Unpacker.
 func (e *envelopeDecoder) Unpack(value []byte) (iter.Seq[[]byte], error) {
 	e.elements, e.outer = e.elements[:0], e.outer[:0]
-	end, err := e.search(value, jsonscan.SkipSpace(value, 0), e.path, e.shared != nil)
+	end, err := e.findRows(value)
 	if err == nil {
 		err = onlySpace(value, end)
 	}
@@ -77,6 +83,19 @@ func (e *envelopeDecoder) Unpack(value []byte) (iter.Seq[[]byte], error) {
 			}
 		}
 	}, nil
+}
+
+// findRows collects the elements of a value, and returns the index after the value.
+func (e *envelopeDecoder) findRows(value []byte) (end int, err error) {
+	p := jsonscan.SkipSpace(value, 0)
+	switch {
+	case e.path != nil:
+		return e.search(value, p, e.path, e.shared != nil)
+	case p < len(value) && value[p] == '[':
+		return e.collect(value, p)
+	}
+	e.elements = append(e.elements, value) // the framer of a file has taken its list apart already
+	return len(value), nil
 }
 
 // search collects the elements of the list at path in the object at p, and returns the index after
@@ -150,7 +169,7 @@ func (e *envelopeDecoder) collect(v []byte, p int) (end int, err error) {
 		return end, nil
 	}
 	if v[p] != '[' {
-		return 0, fmt.Errorf("field %s: %s is not a list", strings.Join(e.path, "."), quoted(valueAt(v, p)))
+		return 0, fmt.Errorf("field %s: %s is not a list", strings.Join(e.path, "."), shown(valueAt(v, p)))
 	}
 	return eachItem(v, p, ']', func(p int) (int, error) {
 		next, err := jsonscan.SkipValue(v, p)

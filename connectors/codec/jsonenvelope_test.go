@@ -25,6 +25,10 @@ func TestUnpack(t *testing.T) {
 	for _, c := range []struct{ schema, rows, value, want string }{
 		{"n: int64", "r", ` {"a": {"r": [0]}, "\u0072" : [ {"n": 1} , 2 ], "r": [3], "z": "]"} `, `{"n": 1} 2 `},
 		{"n: int64", "r", `{"r": []}`, ""},
+		{"n: int64", ".", ` [ {"n": 1}, {"n": 2} ] `, `{"n": 1} {"n": 2} `},
+		{"n: int64", ".", `{"n": 1}`, `{"n": 1} `},
+		{"n: int64", ".", `[]`, ""},
+		{"n: int64", ".", `[{"n": 1}] x`, "unexpected text"},
 		{"n: int64", "r", `{"r": null}`, ""},
 		{withEnvelope, "data.items", `{"x": 0, "data": {"items": [{"n":1}, { }], "page": 2}, "id": "a"}`,
 			`{"envelope":{"data": {"items": null,"page": 2},"id": "a"},"n":1} {"envelope":{"data": {"items": null,"page": 2},"id": "a"} } `},

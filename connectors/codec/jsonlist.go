@@ -88,7 +88,7 @@ func (d *jsonDecoder) element(v []byte, p int) (int, error) {
 		if end := jsonscan.Literal(v, p, "null"); end > 0 {
 			return end, d.absentMembers()
 		}
-		return p, fmt.Errorf("%s is not an object", quoted(valueAt(v, p)))
+		return p, fmt.Errorf("%s is not an object", shown(valueAt(v, p)))
 	}
 	end, err := d.object(&d.objects[0], v, p)
 	if err == nil && d.found < len(d.fields) {

@@ -18,13 +18,13 @@ func TestJSONLists(t *testing.T) {
 		{`{"tags":[ ],"items":null}`, `{"n":null,"tags":[],"items":null}`},
 		{`{}`, `{"n":null,"tags":null,"items":null}`},
 		{`{"tags":["a",null]}`, "!field tags: element 2: null; declare it string|null"},
-		{`{"tags":"a"}`, `!field tags: "\"a\"" is not a list`},
+		{`{"tags":"a"}`, `!field tags: "a" is not a list`},
 		{`{"tags":["a" "b"]}`, `!field tags: expected , or ] after an element`},
 		{`{"tags":["a",]}`, "!field tags: element 2: "},
 		{`{"tags":["a"`, "!field tags: the document ends too early"},
 		{`{"tags":[`, "!field tags: element 1: the document ends too early"},
 		{`{"items":[{"sku":"a"},{"sky":"b"}]}`, "!field items: element 2: field sku is missing"},
-		{`{"items":[{"sku":"a"},5]}`, `!field items: element 2: "5" is not an object`},
+		{`{"items":[{"sku":"a"},5]}`, `!field items: element 2: 5 is not an object`},
 		{`{"items":[{"sku":"a"},null]}`, "!field items: element 2: field sku is missing"},
 	} {
 		d := newJSONDecoder(schemaOf(t, schema), nil, timeReader{})

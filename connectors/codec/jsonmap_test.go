@@ -16,7 +16,7 @@ func TestJSONMaps(t *testing.T) {
 		{`{"m":{ },"deep":{"z":{"on":true,"in":{"y":["1"],"x":[]}},"a":{"on":false}}}`,
 			`{"m":{},"deep":{"a":{"on":false,"in":null},"z":{"on":true,"in":{"x":[],"y":["1"]}}}}`},
 		{`{"m":{"a":1,"b":null}}`, `!field m: key "b": null; declare it int64|null`},
-		{`{"m":[]}`, `!field m: "[]" is not an object`},
+		{`{"m":[]}`, `!field m: [] is not an object`},
 		{`{"m":{"a":1 "b":2}}`, "!field m: expected , or } after a value"},
 		{`{"m":{"a":1,}}`, "!field m: expected a quoted key"},
 		{`{"m":{"a":`, `!field m: key "a": the document ends too early`},

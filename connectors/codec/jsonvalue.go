@@ -5,6 +5,9 @@ import (
 	stdjson "encoding/json"
 	"errors"
 	"fmt"
+	"strconv"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/jsonscan"
@@ -38,7 +41,7 @@ func (d *jsonDecoder) value(f *jsonField, v []byte, p int) (int, error) {
 		return end, nil
 	case columnar.String:
 		if v[p] != '"' {
-			break
+			return d.literalText(f, v, p)
 		}
 		if end, ok := jsonscan.PlainString(v, p+1); ok {
 			f.col.AppendBytes(v[p+1 : end])
@@ -111,14 +114,27 @@ func (f *jsonField) appendFloat(n scalar.Number, text []byte) error {
 	return err
 }
 
+// literalText reads a number or a boolean into a string column, as it is written.
+func (d *jsonDecoder) literalText(f *jsonField, v []byte, p int) (int, error) {
+	if !d.literalsAsText || v[p] == '{' || v[p] == '[' {
+		return d.null(f, v, p)
+	}
+	end := jsonscan.ValidEnd(v, p)
+	if end <= p {
+		return d.null(f, v, p)
+	}
+	f.col.AppendBytes(v[p:end])
+	return end, nil
+}
+
 // null reads a null, or reports a type mismatch.
 func (d *jsonDecoder) null(f *jsonField, v []byte, p int) (int, error) {
 	end := jsonscan.Literal(v, p, "null")
 	switch {
 	case end == 0 && f.typ.Map != nil:
-		return p, fmt.Errorf("%s is not an object", quoted(valueAt(v, p)))
+		return p, fmt.Errorf("%s is not an object", shown(valueAt(v, p)))
 	case end == 0:
-		return p, fmt.Errorf("%s is not %s", quoted(valueAt(v, p)), article(f.typ.Kind))
+		return p, fmt.Errorf("%s is not %s", shown(valueAt(v, p)), article(f.typ.Kind))
 	case !f.typ.Nullable:
 		return p, diagnosis.NotNullable(errors.New("null"), f.typ)
 	}
@@ -154,6 +170,19 @@ func valueAt(v []byte, p int) []byte {
 	return v[p:]
 }
 
+// shown returns a JSON value for a message. It adds quotes only if the value would not print on one line.
+func shown(value []byte) string {
+	const most = 30
+	text, cut := string(value), ""
+	if len(text) > most {
+		text, cut = strings.ToValidUTF8(text[:most], ""), "…"
+	}
+	if text == "" || !utf8.ValidString(text) || strings.ContainsFunc(text, func(r rune) bool { return !strconv.IsPrint(r) }) {
+		return quoted(value)
+	}
+	return text + cut
+}
+
 // text reads a time or date, or a quoted number or boolean. An empty string is null.
 func (d *jsonDecoder) text(f *jsonField, v []byte, p int) (int, error) {
 	text, end, err := d.unquoted(f, v, p)
@@ -170,7 +199,7 @@ func (d *jsonDecoder) text(f *jsonField, v []byte, p int) (int, error) {
 	case columnar.Timestamp, columnar.Date:
 		t, err := d.times.value(text, &f.typ)
 		if err != nil {
-			return p, fmt.Errorf("%s is %w", quoted(v[p:end]), err)
+			return p, fmt.Errorf("%s is %w", shown(v[p:end]), err)
 		}
 		f.col.AppendInt64(t)
 		return end, nil

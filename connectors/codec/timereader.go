@@ -14,7 +14,7 @@ import (
 // timeFormatField is the option of all formats that read times from text.
 var timeFormatField = spec.Field{Name: "time_format", Type: spec.String, Example: "02/01/2006 15:04",
 	Doc: "the time format, if it is not one of the [defaults](#json): a [layout](expressions.md#time-layouts) " +
-		"such as `%d/%m/%Y %H:%M` or `02/01/2006 15:04`. `epoch` reads every number as Unix time, or in a `date` column as days since 1970"}
+		"such as `%d/%m/%Y %H:%M` or `02/01/2006 15:04`. `epoch` reads every number as Unix time, or in a `date` column as days since 1970. A JSON sink takes only `epoch`"}
 
 // zoneField accompanies timeFormatField.
 var zoneField = spec.Field{Name: "zone", Type: spec.Zone, Example: "Europe/Berlin",

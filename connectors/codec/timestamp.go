@@ -1,11 +1,14 @@
 package codec
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"math"
 
+	"github.com/millrace/millrace/connectors/internal/fit"
 	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 const (
@@ -61,4 +64,21 @@ func (w *timeWriter) remember(micros int64) {
 	const colons = ':'<<16 | ':'<<40
 	binary.LittleEndian.PutUint64(w.text[11:], spread(uint64(second/3600*1e6+second/60%60*1e3+second%60))|asciiZeros|colons) // hh0mm0ss
 	w.second = day*microsPerDay + int64(second)*microsPerSecond
+}
+
+// appendUnixTime appends a time as a number in a unit. It has a fraction only if the time is finer than the unit.
+func appendUnixTime(dst []byte, micros int64, unit columnar.Unit) []byte {
+	places := fit.UnitShift(unit)
+	if places < 0 {
+		dst = appendInt(dst, micros)
+		if micros != 0 {
+			dst = append(dst, "000"...)
+		}
+		return dst
+	}
+	one := columnar.PowersOfTen[places]
+	if micros%one == 0 {
+		return appendInt(dst, micros/one)
+	}
+	return bytes.TrimRight(appendUnits(dst, micros, uint8(places)), "0")
 }

@@ -16,14 +16,29 @@ var batchWords = []string{"records", "events", "data", "results", "readings", "s
 
 // InEnvelope reports whether the column is repeated in all rows of an envelope.
 func (s *Source) InEnvelope(c *Column) bool {
-	return s.options["rows"] != "" && len(c.Path) > 1 && c.Path[0] == codec.EnvelopeColumn
+	return s.options["rows"] != "" && s.options["rows"] != wholeRecord && len(c.Path) > 1 && c.Path[0] == codec.EnvelopeColumn
+}
+
+// wholeRecord is the value of the option rows for records that are lists.
+const wholeRecord = "."
+
+// listedObjects returns the objects in the records that are lists. It returns nil for a file, whose lists need no option.
+func (in *sample) listedObjects() []string {
+	var lists []string
+	for _, r := range in.records {
+		if text := strings.TrimSpace(string(r.Value)); in.topic != "" && strings.HasPrefix(text, "[") {
+			lists = append(lists, text)
+		}
+	}
+	objects := elementsOf(lists)
+	return objects[:min(len(objects), SampleRecords)]
 }
 
 // findEnvelope returns the column whose lists hold the rows, or nil if the objects are the rows.
 // An order with its lines is a row, so it takes more than a list to make an envelope.
 func (s *Source) findEnvelope(in *sample, objects []string) *Column {
 	list := longestList(s.Columns, len(objects))
-	if list == nil {
+	if list == nil || s.options["rows"] == wholeRecord {
 		return nil
 	}
 	elements := elementsOf(list.Values[:min(len(list.Values), headLines)])

@@ -228,3 +228,10 @@ func TestTopic(t *testing.T) {
 	s, err = Topic(t.Context(), "t", []Record{{Key: key, Value: []byte(`{"after": {"id": 1, "sku": "a"}, "op": "c"}`)}, {Key: key}}, true)
 	expect(t, s, err, "key: - sku", "")
 }
+
+// A topic whose records are arrays had no rows.
+func TestRecordsThatAreLists(t *testing.T) {
+	records := []Record{{Value: []byte(`[{"w":1,"at":1767225600},{"w":2,"at":1767225660}]`)}, {Value: []byte(`{"w":4,"at":1767225720}`)}}
+	s, err := Topic(t.Context(), "readings", records, true)
+	expect(t, s, err, `rows: "." schema: w: int64 at: timestamp(s)`, "")
+}

@@ -57,6 +57,10 @@ func (s *Source) readJSON(in *sample) error {
 	if len(objects) > 0 && isChange(objects[0]) {
 		return s.readChanges(in, append(objects, in.exampleRows()...))
 	}
+	listed := in.listedObjects()
+	if len(listed) > 0 {
+		s.options["rows"], objects = wholeRecord, append(objects, listed...)
+	}
 	s.Format, s.Columns = "json", flatten(objectColumns(nil, objects), len(objects))
 	if list := s.findEnvelope(in, objects); list != nil {
 		if err := s.openEnvelope(in, list, objects); err != nil {

@@ -43,6 +43,12 @@ func Watched(format spec.Config) (w Watch) {
 	return w
 }
 
+// IsWatched reports whether a format has a Watch, and so reads columns that were guessed.
+func IsWatched(format spec.Config) bool {
+	_, has := format.Values[option]
+	return has
+}
+
 // Apply makes w the Watch of a format. A configuration holds no Go values, so it is stored as text.
 func (w Watch) Apply(format spec.Config) {
 	text, _ := json.Marshal(w) // all its fields have a form in JSON
