@@ -87,15 +87,20 @@ func (s scenario) followsOuter(e edit, name string) bool {
 	})
 }
 
-// mergesCalls reports whether an edit puts an expression around a call that a node has twice. The two then share
-// their state, so that is migrated.
+// mergesCalls reports whether an edit puts an expression around a call, in a node that has any call twice. With an
+// expression, equal calls share their state, so that state is migrated.
 func (s scenario) mergesCalls(e edit, name string) bool {
 	return slices.ContainsFunc(s.pipeline.nodes, func(n node) bool {
 		f, outer := n.edited.(formulas)
-		return outer && n.edit == int(e) && n.name == name && slices.ContainsFunc(f.compute[1:], func(c computed) bool {
-			c.name = f.compute[0].name
-			return c.String() == f.compute[0].String()
-		})
+		if !outer || n.edit != int(e) || n.name != name {
+			return false
+		}
+		distinct := map[string]bool{}
+		for _, c := range f.compute {
+			c.name = ""
+			distinct[c.String()] = true
+		}
+		return len(distinct) < len(f.compute)
 	})
 }
 
