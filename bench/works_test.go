@@ -44,6 +44,18 @@ func TestGrowth(t *testing.T) {
 	}
 }
 
+// editedBranchesYAML forwards the records of two branches that edit them differently.
+const editedBranchesYAML = `
+pipeline: %s
+sources:
+  bids: {topic: %s, schema: {channel: string}}
+operators:
+  kind: {from: bids, split: {apple: channel == "apple"}}
+  masked: {from: kind.apple, set: {channel: mask(channel)}}
+sinks:
+  out: {from: [masked, kind.rest], topic: {name: %s, forward: true, headers: {channel: channel}}, format: json}
+`
+
 // TestNoAllocationPerEvent counts the whole process's allocations, the log's too, so it runs alone.
 // Batches and epochs allocate, which comes to a small fraction of an allocation per event.
 func TestNoAllocationPerEvent(t *testing.T) {
@@ -73,7 +85,8 @@ func TestNoAllocationPerEvent(t *testing.T) {
 	}
 	tidy := work{name: "filter_map", stream: bids, comparison: comparison{yaml: filterMapYAML}}
 	forwards := work{name: "forward", stream: bids, comparison: comparison{yaml: forwardYAML}}
-	for _, w := range append([]work{tidy, forwards}, works...) {
+	edits := work{name: "forward_edited", stream: bids, comparison: comparison{yaml: editedBranchesYAML}}
+	for _, w := range append([]work{tidy, forwards, edits}, works...) {
 		check(w.name, func() (side, error) { return w.side(ctx, b) })
 	}
 	for _, v := range growingVerbs {

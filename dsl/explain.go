@@ -117,7 +117,7 @@ type nodeDescription struct {
 	Tables       string   `json:"tables,omitempty"`       // of a source of many, or its sink
 	Changefeed   []string `json:"changefeed,omitempty"`   // the sources that are read as one stream with this one
 	Transactions string   `json:"transactions,omitempty"` // how those of a changefeed reach a sink
-	Forwards     []string `json:"forwards,omitempty"`     // the topics whose records a sink writes unchanged
+	Forwards     []string `json:"forwards,omitempty"`     // the topics whose records a sink forwards
 }
 
 type columnDescription struct {

@@ -16,18 +16,28 @@ func (d *draft) forwards() bool {
 	return d.Kind == Sink && d.Verb == "topic" && d.Config.Values["forward"].Bool
 }
 
-// needsNoSchema reports whether a source has failed for the lack of a schema, although its records are forwarded.
+// encodes reports whether a sink that forwards writes its rows as the records' values.
+func (d *draft) encodes() bool { return d.format != nil }
+
+// needsNoSchema reports whether a source has failed for the lack of a schema, although its records are forwarded unchanged.
 // ParseUpTo has removed the sinks, so there they may be.
 func (r *reader) needsNoSchema(source *draft, err error) bool {
 	fault, ok := errors.AsType[*spec.Error](err)
 	if !ok || fault.Rule != "schema-missing" || source.Verb != "topic" {
 		return false
 	}
-	return r.partial && source.Format.Default || slices.ContainsFunc(r.drafts, func(d *draft) bool { return d.forwards() && leadingTo(d.Node, r.drafts)[source.Node] })
+	return r.partial && source.Format.Default || slices.ContainsFunc(r.drafts, func(d *draft) bool {
+		return d.forwards() && !d.encodes() && leadingTo(d.Node, r.drafts)[source.Node]
+	})
 }
 
 // checkForwarding reports whether each row of a sink is still one record of a topic.
 func (r *reader) checkForwarding(sink *draft) bool {
+	refuse := func(why, hint string) bool {
+		r.errorf(sink.Config.Values["forward"].Pos, "forward", "%s cannot forward records, because %s", sink.Name, why).Hint = hint
+		return false
+	}
+	var editor *Node
 	seen := map[Edge]bool{}
 	for todo := slices.Clone(sink.Inputs[0]); len(todo) > 0; todo = todo[1:] {
 		e := todo[0]
@@ -36,16 +46,27 @@ func (r *reader) checkForwarding(sink *draft) bool {
 		}
 		seen[e] = true
 		if why := r.whyNotRecords(e); why != "" {
-			r.errorf(sink.Config.Values["forward"].Pos, "forward", "%s cannot forward records, because %s", sink.Name, why).Hint =
-				"put only filter and split between a topic and this sink, or remove forward to write the rows"
-			return false
+			return refuse(why, "between a topic and this sink, only select or edit rows, as filter, split and set do; or remove forward to write the rows")
+		}
+		if n := e.From; editor == nil && n.Kind == Operator && (n.query != nil || !n.Op.PassesThrough) {
+			editor = n
 		}
 		todo = append(todo, slices.Concat(e.From.Inputs...)...)
+	}
+	if editor != nil && !sink.encodes() {
+		return refuse(nameWithVerb(editor)+" changes rows, and the sink has no format", "add format: json, or another format, to write each row as its record's value")
 	}
 	return true
 }
 
-// whyNotRecords returns what the node at the start of an edge does to records, or "" if it at most selects them.
+func nameWithVerb(n *Node) string {
+	if n.query != nil || n.PartOf != "" {
+		return "the query " + cmp.Or(n.PartOf, n.written())
+	}
+	return n.Name + " (" + n.Verb + ")"
+}
+
+// whyNotRecords returns what the node at the start of an edge does to records, or "" if it at most selects or edits them.
 func (r *reader) whyNotRecords(e Edge) string {
 	switch n := e.From; {
 	case isErrors(e) || n.IsLate(e.Port):
@@ -57,12 +78,10 @@ func (r *reader) whyNotRecords(e Edge) string {
 	case n.Kind == Source && r.unpacks(n):
 		return "a record of " + n.Name + " holds several rows"
 	case n.Kind == Source:
-	case n.query != nil:
-		return n.written() + " is a query, which makes new rows"
-	case !n.Op.PassesThrough:
-		return n.Name + " (" + n.Verb + ") changes rows"
-	case n.Op.Key != nil || !n.Op.InPlace:
-		return n.Name + " (" + n.Verb + ") takes rows out of their partition's order"
+	case n.Op.Key != nil:
+		return nameWithVerb(n) + " takes rows out of their partition's order"
+	case !n.Op.InPlace:
+		return nameWithVerb(n) + " makes new rows"
 	}
 	return ""
 }
@@ -84,7 +103,9 @@ func (r *reader) markForwarding() {
 		if !sink.forwards() || sink.broken {
 			continue
 		}
-		sink.Format = connectors.Format{}
+		if !sink.encodes() {
+			sink.Format = connectors.Format{}
+		}
 		for n, leads := range leadingTo(sink.Node, r.drafts) {
 			if leads && n.Forwards == nil {
 				for _, source := range sourcesOf(n) {

@@ -12,17 +12,20 @@ import (
 func TestForwardingIsRefused(t *testing.T) {
 	const source, sink = "topic: in, schema: {a: int64, at: timestamp}", "from: x, topic: {name: out, forward: true}"
 	for _, c := range []struct{ source, operator, sink, want string }{
-		{operator: "from: s, set: {a: a + 1}", want: "x (set) changes rows"},
+		{operator: "from: s, set: {a: a + 1}", want: "x (set) changes rows, and the sink has no format"},
 		{operator: "from: s, drop: [a]", want: "x (drop) changes rows"},
 		{operator: "from: s, table: a", want: "x is a table"},
-		{operator: "sql: SELECT a FROM s", want: "x is a query"},
+		{operator: "sql: SELECT a FROM s", want: "the query x changes rows"},
+		{source: "topic: in, schema: {l: [{a: int64}]}", operator: "from: s, unnest: l", sink: sink + ", format: json", want: "x (unnest) makes new rows"},
+		{source: source + ", event_time: at", operator: "from: s, dedup: {by: [a], within: 1s}", sink: sink + ", format: json", want: "out of their partition's order"},
+		{source: "topic: in", sink: sink + ", format: json", want: "needs a schema"},
 		{source: source + ", event_time: at", operator: "from: s, dedup: {by: [a], within: 1s}", want: "out of their partition's order"},
 		{source: source + ", table: a", want: "is a table"},
 		{source: "file: a.json, schema: {a: int64}", want: "s reads no topic"},
 		{source: source + ", format: {json: {rows: items}}", want: "holds several rows"},
 		{sink: "from: errors, topic: {name: out, forward: true}", want: "errors holds failed"},
 		{sink: sink + ", key: a", want: "takes no key"},
-		{sink: sink + ", format: csv", want: "takes no format"},
+		{sink: sink + ", format: csv, key: a", want: "takes no key"},
 		{sink: "from: x, topic: {name: out, forward: true, headers: {h: a}}", want: "takes no headers"},
 		{sink: "from: x, topic: {name: in, forward: true}", want: "again and again"},
 		{sink: sink + "}, second: {" + sink, want: "both forward from in to out"},

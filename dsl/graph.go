@@ -119,7 +119,7 @@ type Node struct {
 
 	// Key lists a sink's key columns, all of which exist. It is empty but not nil for `key: []`.
 	Key []spec.Value
-	// Forwards lists the topics whose records pass this node unchanged, on their way to a sink with `forward`.
+	// Forwards lists the topics whose records pass this node on their way to a sink with `forward`.
 	Forwards []string
 
 	Source *connectors.SourcePlan

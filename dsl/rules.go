@@ -12,7 +12,7 @@ var rules = map[string]string{
 	"errors-loop":        "a sink would receive its own failures",
 	"errors-to-operator": "an operator reads an error output",
 	"event-time":         "event time is needed, or mixed with rows that have none",
-	"forward":            "a sink with `forward` cannot write its input's records unchanged and in order",
+	"forward":            "a sink with `forward` cannot write its input's records whole and in order",
 	"key":                "a mapping's key is not a single word",
 	"late-again":         "late rows feed another window",
 	"many-tables":        "a source with `tables` is used like one table",

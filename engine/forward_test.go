@@ -222,6 +222,91 @@ sinks: {o: {from: m, topic: {name: out, timestamp: event_time}, format: bytes, k
 	})
 }
 
+// withValue returns a record with another value.
+func withValue(m client.Message, value string) client.Message {
+	m.Value = []byte(value)
+	return m
+}
+
+// A mask between topics lost keys, headers and timestamps, and the first tombstone stopped the run.
+func TestForwardEditsValues(t *testing.T) {
+	inLetterSite(t, "topic: in, schema: {user: {email: string}, n: int64}, record: {k: key}", `operators:
+  masked: {from: s, set: {user.email: mask(user.email), n: 6 % n}}
+  slim: {from: masked, drop: [k]}
+  query: {sql: "SELECT n + 1 AS m FROM s WHERE k <> 'b'"}
+sinks:
+  o: {from: slim, topic: {name: out, forward: true}, format: json}
+  headed: {from: masked, topic: {name: headed, forward: true, headers: {h: user.email, k: upper(k)}}, format: csv}
+  queried: {from: query, topic: {name: queried, forward: true}, format: json}
+  raw: {from: s, topic: {name: raw, forward: true}}
+  dead: {from: errors, topic: dead}`, func(t *testing.T, s *letterSite) {
+		in := s.sendWhole("in", wholeRecord("a", `{"user":{"email":"a@b"},"n":4}`, "h", "1", "x", "null"), wholeRecord("a", "null", "h", "2"),
+			wholeRecord("b", `{"user":{"email":"b"},"n":0}`), wholeRecord("b", "null"), wholeRecord("c", `{"user":{"email":"c"},"n":5}`, "__value_schema_id", "old"))
+		s.deploy("", Options{})
+		s.expectWhole("raw", in...)
+		in[4].Headers = nil
+		s.expectWhole("out", withValue(in[0], `{"user":{"email":"***"},"n":2}`), in[1], in[3], withValue(in[4], `{"user":{"email":"*"},"n":1}`))
+		s.expectWhole("queried", withValue(in[0], `{"m":5}`), in[1], withValue(in[4], `{"m":6}`))
+		s.awaitLetters(1)
+		headed := []client.Message{
+			wholeRecord("a", "***,2,a", "x", "null", "h", "***", "k", "A"), wholeRecord("a", "null", "k", "A"),
+			wholeRecord("b", "null", "k", "B"), wholeRecord("c", "*,1,c", "h", "*", "k", "C"),
+		}
+		for i := range headed {
+			headed[i].TimestampMs = in[0].TimestampMs
+		}
+		s.expectWhole("headed", headed...)
+	})
+}
+
+func TestForwardMergesEditedBranches(t *testing.T) {
+	inLetterSite(t, "topic: in, schema: {v: int64}", `operators:
+  r: {from: s, split: {odd: v % 2 == 1}}
+  odd: {from: r.odd, map: {w: -v, way: '"odd"'}}
+  even: {from: r.rest, map: {way: '"even"', w: v * 10}}
+  both: {from: [even, odd], set: {w: w + 1}}
+  positive: {from: both, filter: w > 0}
+  three: {from: s, filter: v == 3}
+  same: {from: three, map: {w: -v, way: '"odd"'}}
+  other: {from: three, map: {w: v, way: '"odd"'}}
+sinks:
+  all: {from: both, topic: {name: all, forward: true}, format: csv}
+  positive: {from: positive, topic: {name: positive, forward: true}, format: csv}
+  ways: {from: [odd, even], topic: {name: way-, suffix: way, forward: true}, format: csv}
+  agree: {from: [odd, same], topic: {name: agree, forward: true}, format: csv}
+  differ: {from: [odd, other], topic: {name: differ, forward: true}, format: csv}
+  dead: {from: errors, topic: dead}`, func(t *testing.T, s *letterSite) {
+		in := s.sendWhole("in", wholeRecord("k", `{"v":1}`), wholeRecord("k", `{"v":2}`), wholeRecord("k", "null"), wholeRecord("k", `{"v":3}`), wholeRecord("k", `{"v":4}`))
+		s.deploy("", Options{})
+		s.expectWhole("all", withValue(in[0], "odd,0"), withValue(in[1], "even,21"), in[2], withValue(in[3], "odd,-2"), withValue(in[4], "even,41"))
+		s.expectWhole("positive", withValue(in[1], "even,21"), in[2], withValue(in[4], "even,41"))
+		odd := []client.Message{withValue(in[0], "-1,odd"), in[2], withValue(in[3], "-3,odd")}
+		s.expectWhole("way-odd", odd...)
+		s.expectWhole("way-even", withValue(in[1], "20,even"), in[2], withValue(in[4], "40,even"))
+		s.expectWhole("agree", odd...)
+		s.expectWhole("differ", odd[:2]...)
+		s.awaitLetters(1)
+		if letter := s.rows("dead")[0]; !strings.Contains(letter, "with different values") {
+			t.Errorf("the letter is %s", letter)
+		}
+	})
+}
+
+func TestForwardRoutesTombstonesByComputedColumns(t *testing.T) {
+	inLetterSite(t, "topic: in, schema: {v: int64}, record: {h: headers.h}", `operators:
+  m: {from: s, map: {w: v, o: '{tenant: lower(h ?? "")}', p: '{big: v > 1}'}}
+  f: {from: m, filter: o.tenant != "c" and p.big}
+  slim: {from: f, map: {w: w}}
+sinks:
+  o: {from: slim, topic: {name: out, forward: true}, format: json}
+  tenants: {from: m, topic: {name: t-, suffix: o.tenant, forward: true}, format: json}`, func(t *testing.T, s *letterSite) {
+		in := s.sendWhole("in", wholeRecord("k", "null", "h", "A"), wholeRecord("k", "null", "h", "C"), wholeRecord("k", `{"v":2}`, "h", "B"), wholeRecord("k", "null"))
+		s.deploy("", Options{})
+		s.expectWhole("out", in[0], withValue(in[2], `{"w":2}`), in[3])
+		s.expectWhole("t-a", in[0], in[3])
+	})
+}
+
 // warningLines passes on each line of a log.
 type warningLines chan string
 

@@ -20,7 +20,7 @@ type chunk struct {
 	messages [chunkRecords]client.Message
 	rows     [chunkRecords]int32         // of each message
 	tags     [chunkRecords]client.Header // likewise, if it is provisional
-	headers  []client.Header             // of the messages that each carry a watermark
+	headers  []client.Header             // of the messages that are edited, or that each carry a watermark
 	text     []byte                      // their keys and values; never nil, which would make an empty value a tombstone
 }
 

@@ -1,11 +1,13 @@
 package topic
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -39,11 +41,15 @@ func planHeaders(entries []spec.Entry, schema *columnar.Schema) ([]headerProgram
 type headerEncoder struct {
 	columns []headerColumn
 	headers []client.Header // of the row, reused
+
+	batch   *columnar.Batch             // the current one
+	records *connector.ForwardedRecords // of batch; nil unless the sink forwards
 }
 
 type headerColumn struct {
 	name   []byte
 	typ    columnar.Type
+	reads  []string // the expression's columns
 	eval   *expr.Eval
 	values arrow.Array // of the current batch
 	faults *expr.RowErrors
@@ -53,20 +59,31 @@ type headerColumn struct {
 func newHeaderEncoder(programs []headerProgram) *headerEncoder {
 	h := &headerEncoder{headers: make([]client.Header, 0, len(programs)+1)} // with room for that of a provisional row
 	for _, p := range programs {
-		h.columns = append(h.columns, headerColumn{name: []byte(p.name), typ: p.program.Type(), eval: p.program.New()})
+		h.columns = append(h.columns, headerColumn{name: []byte(p.name), typ: p.program.Type(), reads: p.program.Columns(), eval: p.program.New()})
 	}
 	return h
 }
 
 // begin computes the headers of a batch.
-func (h *headerEncoder) begin(b *columnar.Batch) (err error) {
+func (h *headerEncoder) begin(b *columnar.Batch, records *connector.ForwardedRecords) (err error) {
+	h.batch, h.records = b, records
 	for i := range h.columns {
 		c := &h.columns[i]
-		if c.values, c.faults, err = c.eval.Run(b); err != nil {
+		if c.values, c.faults, err = c.eval.Run(having(records, b, c.reads)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// sets reports whether the sink computes the header of a name.
+func (h *headerEncoder) sets(name []byte) bool {
+	for i := range h.columns {
+		if bytes.Equal(h.columns[i].name, name) {
+			return true
+		}
+	}
+	return false
 }
 
 // row returns a row's non-null headers. They are valid until the next call.
@@ -74,6 +91,9 @@ func (h *headerEncoder) row(row int32) ([]client.Header, error) {
 	h.headers = h.headers[:0]
 	for i := range h.columns {
 		c := &h.columns[i]
+		if lacks(h.records, h.batch, row, c.reads) {
+			continue
+		}
 		if err := c.faults.Get(row); err != nil {
 			return nil, fmt.Errorf("header %s: %w", c.name, err)
 		}

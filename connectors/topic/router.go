@@ -135,12 +135,12 @@ func (r *router) Write(b *columnar.Batch, out connectors.LogWriter, rowError fun
 
 // sort adds each row to its route. A retraction without one is dropped, since its row was never written.
 func (r *router) sort(b *columnar.Batch, rowError func(row int32, err error)) error {
-	suffixes, faults, err := r.suffix.Run(r.withSuffix(b))
+	suffixes, faults, err := r.suffix.Run(having(r.records, b, r.reads))
 	if err != nil {
 		return err
 	}
 	for row := range b.Selected() {
-		if r.lacksSuffix(b, row) {
+		if lacks(r.records, b, row, r.reads) { // any topic may have its key
 			if err := r.addToAll(row, rowError); err != nil {
 				return err
 			}

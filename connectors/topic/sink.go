@@ -16,7 +16,7 @@ import (
 // sink turns rows into records. It belongs to one goroutine.
 type sink struct {
 	topic          string
-	encoder        codec.Encoder
+	encoder        codec.Encoder // nil: it forwards values unchanged
 	env            codec.Env
 	opened         bool
 	key            recordKeys // nil: records have no key
@@ -28,7 +28,7 @@ type sink struct {
 	chunk          chunk
 	tagger         *batchTagger // nil: batches carry no watermark
 	hashes         []uint64     // see Tag
-	forwarding     *forwarding  // nil: it encodes rows
+	forwarding     *forwarding  // nil: each row makes a new record
 }
 
 // newTopicSink returns the sink of one topic.
@@ -81,9 +81,6 @@ func (s *sink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(
 	if err != nil {
 		return err
 	}
-	if err := s.headers.begin(b); err != nil {
-		return err
-	}
 	now := time.Now()
 	w := batchWrite{
 		sink: s, batch: b, out: out, rowError: rowError, partitions: partitions, keyless: s.nextPartition % partitions,
@@ -96,10 +93,13 @@ func (s *sink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(
 	if s.writesOldTimes || w.versions {
 		w.oldestMs = s.config.oldest(s.topic, now)
 	}
+	w.nulls, _ = s.encoder.(nullEncoder)
 	if s.forwarding != nil {
 		return w.forward()
 	}
-	w.nulls, _ = s.encoder.(nullEncoder)
+	if err := s.headers.begin(b, nil); err != nil {
+		return err
+	}
 	for row := range b.Selected() {
 		fault := w.encode(row)
 		if fault != nil || w.borrows || s.chunk.full() { // so errors stay in the order of their rows

@@ -103,7 +103,7 @@ var SinkSpec = &connectors.SinkSpec{
 			Doc: "the records' headers: name and expression. Text and dates are written without quotes, other values as JSON; a null leaves its header out. A row's `traceparent` and `tracestate` are added unless they are named here"},
 		keyFormatField("writes the records' keys with a schema of the registry"),
 		{Name: forwardOption, Type: spec.Boolean, Example: "true",
-			Doc: "writes each row's record [as it was read](../guide/routing.md): key, value, headers and timestamp, and tombstones too. Only `filter` and `split` can lie between the topic sources and this sink"},
+			Doc: "writes each row's record [as it was read](../guide/routing.md): key, value, headers and timestamp, and tombstones too. With a `format`, the row replaces the value"},
 		{Name: partitionByOption, Type: spec.Enum, Values: []string{"input", "key"}, Example: "key",
 			Doc: "with `forward`: `input`, the default, keeps a record's partition number, modulo the topic's count. `key` places records that have a key as Kafka's default partitioner does"},
 	},
@@ -217,6 +217,11 @@ func planRecords(in connectors.SinkInput) (newTopicSink, error) {
 	if v := in.Config.Values[partitionByOption]; v.Set {
 		return nil, spec.Errorf(v.Pos, "missing-key", "partition_by is set, but without forward the sink's key chooses the partition")
 	}
+	return planEncoding(in)
+}
+
+// planEncoding returns the constructor of a sink that encodes rows.
+func planEncoding(in connectors.SinkInput) (newTopicSink, error) {
 	f, fault := lookup(in.Format, in.Config)
 	if fault != nil {
 		return nil, fault

@@ -20,31 +20,53 @@ func DroppedKeys(g *dsl.Graph, source *dsl.Node) (found []TopicWarning) {
 	if source.Source == nil || connectors.LogTopic(source.Source) == "" {
 		return nil
 	}
-	unchanged := map[*dsl.Node]bool{source: true} // has each node that the rows reach
+	ways := map[*dsl.Node]way{source: selects} // has each node that the rows reach
 	for _, n := range g.Nodes {
-		reached, same := false, true
+		reached, worst := false, selects
 		for _, e := range slices.Concat(n.Inputs...) {
-			was, has := unchanged[e.From]
+			was, has := ways[e.From]
 			reached = reached || has && e.Schema() != dsl.ErrorSchema && !e.From.IsLate(e.Port)
-			same = same && was
+			worst = min(worst, was)
 		}
 		switch {
 		case !reached || n.Table != nil:
 		case n.Kind == dsl.Operator && (n.Op.Key == nil || n.Op.PassesThrough):
-			unchanged[n] = same && n.Op.PassesThrough && n.Op.InPlace && n.PartOf == ""
+			ways[n] = min(worst, wayThrough(n))
 		case n.Kind == dsl.Sink && n.Verb == "topic" && n.Key == nil && n.Forwards == nil:
-			found = append(found, droppedKeys(source, n, same))
+			found = append(found, droppedKeys(source, n, worst))
 		}
 	}
 	return found
 }
 
-func droppedKeys(source, sink *dsl.Node, canForward bool) TopicWarning {
+// way is what operators do to the records of a source, from the worst to the best for forwarding them.
+type way int
+
+const (
+	moves way = iota
+	edits
+	selects
+)
+
+func wayThrough(n *dsl.Node) way {
+	switch {
+	case n.Op.Key != nil || !n.Op.InPlace:
+		return moves
+	case !n.Op.PassesThrough || n.PartOf != "":
+		return edits
+	}
+	return selects
+}
+
+func droppedKeys(source, sink *dsl.Node, rows way) TopicWarning {
 	w := TopicWarning{Sink: sink, Rule: "key-dropped",
 		Problem: fmt.Sprintf("it drops the keys of topic %s, so the records of one key can lose their order", connectors.LogTopic(source.Source)),
 		Fix:     "name a column in the sink's key (the source's record: {k: key} makes one), or write key: [] if you want none"}
-	if canForward {
+	switch rows {
+	case selects:
 		w.Fix = "set forward: true under the sink's topic to pass records unchanged, " + w.Fix
+	case edits:
+		w.Fix = "set forward: true under the sink's topic and give the sink a format to replace only the values, " + w.Fix
 	}
 	return w
 }

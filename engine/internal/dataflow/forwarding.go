@@ -20,9 +20,10 @@ type forwarding struct {
 // forwardingInput collects the rows of one read for a sink. They arrive port by port, and the tombstones last, but
 // must be written in their partition's order.
 type forwardingInput struct {
-	sink  *sinkInput
-	batch columnar.Batch // all pushes of a read have the same columns
-	rows  []int32
+	sink   *sinkInput
+	edited *editedRows // nil if the sink has no format, so that all pushes of a read have the same columns
+	batch  columnar.Batch
+	rows   []int32
 }
 
 // input returns the consumer for a sink's rows.
@@ -31,6 +32,9 @@ func (f *forwarding) input(s *sinkInput) consumer {
 		return s
 	}
 	in := &forwardingInput{sink: s}
+	if s.node.Format.Name != "" {
+		in.edited = newEditedRows(s.node.Schema)
+	}
 	f.sinks = append(f.sinks, in)
 	return in
 }
@@ -52,22 +56,51 @@ func (f *forwarding) begin(reader any, columns *recordColumns) {
 }
 
 func (in *forwardingInput) Push(b *columnar.Batch) error {
+	if in.edited != nil {
+		in.edited.add(b)
+	}
 	in.batch = *b
 	in.rows = slices.AppendSeq(in.rows, b.Selected())
 	return nil
 }
 
-func (in *forwardingInput) flush(records *connector.ForwardedRecords) error {
+func (in *forwardingInput) flush(read *columnar.Batch, f *forwarding) error {
 	if len(in.rows) == 0 {
 		return nil
 	}
 	slices.Sort(in.rows)
 	in.batch.Sel = slices.Compact(in.rows)
 	in.rows = in.rows[:0]
+	if in.edited != nil {
+		in.mergeEdits(read, f.tombstones)
+	}
 	if sink, ok := in.sink.log.(connector.ForwardingSink); ok {
-		sink.Forward(records)
+		sink.Forward(f.records)
 	}
 	return in.sink.Push(&in.batch)
+}
+
+// mergeEdits gives the batch the columns of all branches, and fails the rows about which they disagree.
+// A tombstone has no value to disagree about.
+func (in *forwardingInput) mergeEdits(read *columnar.Batch, tombstones []int32) {
+	b, rows := &in.batch, in.batch.Sel
+	*b = *read
+	if !in.sink.node.HasEventTime {
+		b.EventTime = nil
+	}
+	var conflicts []int32
+	b.Schema = in.edited.schema
+	b.Cols, conflicts = in.edited.merge(b.Rows)
+	b.Sel = slices.DeleteFunc(rows, func(row int32) bool {
+		if _, differs := slices.BinarySearch(conflicts, row); !differs {
+			return false
+		}
+		_, isTombstone := slices.BinarySearch(tombstones, row)
+		if !isTombstone {
+			in.sink.fails.row(in.sink.node, b, row, errTwoValues)
+		}
+		return !isTombstone
+	})
 }
 
 // forwardRead follows the push of a read's rows. It adds the tombstones, and writes the records.
@@ -79,7 +112,7 @@ func (c *chain) forwardRead(b *columnar.Batch) error {
 		}
 	}
 	for _, in := range f.sinks {
-		if err := in.flush(f.records); err != nil {
+		if err := in.flush(b, f); err != nil {
 			return err
 		}
 	}
@@ -114,11 +147,14 @@ func (c *chain) giveTombstones(n *dsl.Node, b *columnar.Batch) error {
 		return selector.SelectTombstones(b, emit)
 	}
 	for port := range n.Op.Ports {
-		if err := emit(port, b); err != nil {
+		if err := emit(port, tombstonesBehind(n, port, b)); err != nil {
 			return err
 		}
 	}
-	return emit(plan.MainPort, b)
+	if n.Op.OnlyPorts {
+		return nil
+	}
+	return emit(plan.MainPort, tombstonesBehind(n, plan.MainPort, b))
 }
 
 // warnOfDroppedKeys warns at the split's first record with a key.

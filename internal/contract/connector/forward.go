@@ -2,10 +2,11 @@ package connector
 
 import "github.com/millrace/millrace/log/record"
 
-// This file defines how the records of a topic reach a sink with `forward` unchanged.
+// This file defines how the records of a topic reach a sink with `forward`.
 //
-// Only operators that select rows in place lie between such a sink and its sources, so row i of every batch on the
+// Only operators that leave rows in their places lie between such a sink and its sources, so row i of every batch on the
 // way is still record i of the read. The records therefore stay with the reader, and the engine shows them to the sink.
+// A sink with a format encodes the row as the value. Before any other sink, operators only select rows.
 //
 // A tombstone is a row of nulls outside the batch's selection, which operators and other sinks ignore. The engine
 // takes it to the sinks that forward, and asks each operator.TombstoneSelector on the way.

@@ -7,9 +7,10 @@ import (
 )
 
 // TombstoneSelector is an operator that chooses the ports of tombstones on their way to a sink with `forward`.
-// Behind any other they take every port.
+// Behind any other operator they take every port, with nulls in the columns that it computes.
 type TombstoneSelector interface {
 	// SelectTombstones emits each row of b to every port that an earlier record of its key may have taken.
+	// The emitted batch has the port's columns.
 	SelectTombstones(b *columnar.Batch, emit func(port string, b *columnar.Batch) error) error
 }
 

@@ -78,7 +78,7 @@ func Project(in *columnar.Schema, columns []OutColumn, notes []operators.Note) (
 		KeepsEventTime: true,
 		KeepsTraces:    true,
 		New: func() (operators.Operator, error) {
-			r := &projector{schema: output, from: from, eval: NewEvaluator(programs), cols: make([]arrow.Array, len(from))}
+			r := &projector{schema: output, from: from, programs: programs, eval: NewEvaluator(programs), cols: make([]arrow.Array, len(from))}
 			for i, c := range columns {
 				if c.Program != nil && c.Program.Members() != nil {
 					r.members = append(r.members, &Unboxer{column: i, Member: c.member})
@@ -92,11 +92,12 @@ func Project(in *columnar.Schema, columns []OutColumn, notes []operators.Note) (
 // projector runs a projection.
 type projector struct {
 	NoHooks
-	schema  *columnar.Schema
-	from    []int // by column: a column of the input, or -1-i for what the i-th program computes
-	eval    *Evaluator
-	cols    []arrow.Array
-	members []*Unboxer // for the columns that are members of computed objects
+	schema   *columnar.Schema
+	from     []int // by column: a column of the input, or -1-i for what the i-th program computes
+	programs []*expr.Program
+	eval     *Evaluator
+	cols     []arrow.Array
+	members  []*Unboxer // for the columns that are members of computed objects
 }
 
 func (r *projector) Process(_ int, b *columnar.Batch, out operators.Output) error {
@@ -108,6 +109,12 @@ func (r *projector) Process(_ int, b *columnar.Batch, out operators.Output) erro
 	if len(sel) < b.Len() {
 		c = *b.Select(sel)
 	}
+	r.project(&c, computed, false)
+	return out.Emit(&c)
+}
+
+// project replaces the columns of an input batch with the output's, given the results of the programs.
+func (r *projector) project(b *columnar.Batch, computed []arrow.Array, tombstones bool) {
 	for i, from := range r.from {
 		if from < 0 {
 			r.cols[i] = computed[-1-from]
@@ -116,8 +123,9 @@ func (r *projector) Process(_ int, b *columnar.Batch, out operators.Output) erro
 		}
 	}
 	for _, m := range r.members {
-		r.cols[m.column] = m.Unbox(r.cols[m.column], r.schema.Columns[m.column].Type)
+		t := r.schema.Columns[m.column].Type
+		t.Nullable = t.Nullable || tombstones
+		r.cols[m.column] = m.Unbox(r.cols[m.column], t)
 	}
-	c.Schema, c.Cols = r.schema, r.cols
-	return out.Emit(&c)
+	b.Schema, b.Cols = r.schema, r.cols
 }
