@@ -24,12 +24,14 @@ type produceFlags struct {
 	partition   int32
 	compression string
 	tombstones  bool
+	headers     []client.Header
 	key, value  framer
 }
 
 // Produce returns the command produce.
 func Produce(t *term.Terminal) *cobra.Command {
 	var f produceFlags
+	var headers []string
 	r := remote.New(t)
 	c := &cobra.Command{
 		Use:   "produce TOPIC",
@@ -43,6 +45,7 @@ Avro, Protobuf (the file's first message) or JSON, after the ID of a registered 
 		Example: `  echo hello | millrace produce greetings
   printf 'ada\tsix\nbob\tten\n' | millrace produce scores -K '\t'
   echo ada | millrace produce scores -K '\t' --tombstones      # delete the key
+  echo '{"cents":250000}' | millrace produce payments -H region=eu
   millrace produce orders --schema order.avsc < orders.jsonl`,
 		Args: term.ExactArgs("a topic name"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -52,6 +55,9 @@ Avro, Protobuf (the file's first message) or JSON, after the ID of a registered 
 			var err error
 			if f.separator, err = unescape(f.separator); err != nil {
 				return term.Usagef("--key-separator %q: %v", f.separator, err)
+			}
+			if f.headers, err = parseHeaders(headers); err != nil {
+				return err
 			}
 			if f.tombstones && f.separator == "" {
 				return term.Usagef("--tombstones needs --key-separator: a tombstone must have a key")
@@ -82,6 +88,7 @@ Avro, Protobuf (the file's first message) or JSON, after the ID of a registered 
 	flags := c.Flags()
 	flags.StringVarP(&f.separator, "key-separator", "K", "", "separator between key and value; \\t is a tab")
 	flags.BoolVarP(&f.tombstones, "tombstones", "Z", false, "write an empty value as null, which deletes the key from a compacted topic")
+	flags.StringArrayVarP(&headers, "header", "H", nil, "header of every record, as `NAME=VALUE`; can be repeated")
 	flags.Int32VarP(&f.partition, "partition", "p", -1, "partition to write to (default: by key, else round-robin)")
 	flags.Lookup("partition").DefValue = "0" // so that the help does not show -1, which is refused
 	flags.StringVarP(&f.compression, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
@@ -90,6 +97,17 @@ Avro, Protobuf (the file's first message) or JSON, after the ID of a registered 
 	f.key.addFlags(c, "key", "key-")
 	r.AddRegistryFlags(c)
 	return c
+}
+
+func parseHeaders(texts []string) (headers []client.Header, _ error) {
+	for _, text := range texts {
+		name, value, ok := strings.Cut(text, "=")
+		if !ok || name == "" {
+			return nil, term.Usagef("--header %q: write NAME=VALUE, as in region=eu", text)
+		}
+		headers = append(headers, client.Header{Key: []byte(name), Value: []byte(value)})
+	}
+	return headers, nil
 }
 
 func (f *produceFlags) openSchemas(ctx context.Context, r *remote.Cluster, cl *client.Client, topic string) error {
@@ -137,7 +155,7 @@ func (f *produceFlags) produce(ctx context.Context, cl *client.Client, topic str
 			}
 			at := f.choose(key, n, parts)
 			n++
-			if err := p.Append(topic, at, time.Now().UnixMilli(), key, value); err != nil {
+			if err := p.Append(topic, at, time.Now().UnixMilli(), key, value, f.headers...); err != nil {
 				return n, err
 			}
 		}
