@@ -88,7 +88,7 @@ func (l *linter) tableDeletes(source *Node) {
 	for _, name := range source.tableKey {
 		if source.Source.Schema.Index(name) >= 0 {
 			l.warn(source.Pos, "table-deletes", "tombstones in %s delete nothing, because they lack the key column %s", source.Name, name).Hint =
-				"if the topic has tombstones and its records' keys are this column, take it from there, record: {" + name + ": key}, instead of from its value; or set the topic's key_format if keys have a schema"
+				"if the topic has tombstones and its records' keys are this column, take it from there, record: {" + name + ": key}, instead of from its value; or set the topic's key_format if keys are not text"
 			return
 		}
 	}

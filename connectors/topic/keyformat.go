@@ -19,7 +19,8 @@ const keyFormatOption = "key_format"
 // keyFormatField returns the option key_format. Except for the name, its fields are options of the format.
 func keyFormatField(doc string) spec.Field {
 	return spec.Field{Name: keyFormatOption, Type: spec.Mapping, Scalar: "name", Example: "avro", Doc: doc, Fields: []spec.Field{
-		{Name: "name", Type: spec.Enum, Values: []string{"avro", "protobuf", "json_schema"}, Required: true, Doc: "the format"},
+		{Name: "name", Type: spec.Enum, Values: []string{"avro", "protobuf", "json_schema", "json", "int32", "int64"}, Required: true,
+			Doc: "the format. `json` is an object of the key's columns. `int32` and `int64` hold one int64 column, as Kafka's `IntegerSerializer` and `LongSerializer` write it"},
 		{Name: "subject", Type: spec.String, Doc: "the subject in the registry; defaults to the topic's name and `-key`"},
 		{Name: "version", Type: spec.Int, Values: []string{"latest"}, Min: "1", Max: "2147483647", Doc: "a version of the subject or `latest`, as in `format`"},
 		{Name: "message", Type: spec.String, Doc: "the message, for `protobuf`"},
@@ -42,7 +43,7 @@ func planKeyFormat(cfg spec.Config, row *columnar.Schema, names []string) (*keyF
 	if !v.Set {
 		return nil, nil
 	}
-	f, fault := lookup(connectors.Format{Name: v.Sub.Get("name").Text}, *v.Sub)
+	f, fault := lookupKeyFormat(*v.Sub)
 	if fault != nil {
 		return nil, fault
 	}
@@ -53,8 +54,14 @@ func planKeyFormat(cfg spec.Config, row *columnar.Schema, names []string) (*keyF
 	for _, field := range f.Fields {
 		k.config.Values[field.Name] = v.Sub.Values[field.Name]
 	}
-	if message := v.Sub.Get("message"); message.Set && !k.config.Values["message"].Set {
-		return nil, spec.Errorf(message.Pos, "unknown-key", "the format %s has no option message", f.Name)
+	checked := []string{"subject", "version", "message"}
+	if integerKeys[f.Name] != nil {
+		checked = append(checked, "time_format", "zone")
+	}
+	for _, name := range checked {
+		if option := v.Sub.Values[name]; option.Set && !k.config.Values[name].Set {
+			return nil, spec.Errorf(option.Pos, "unknown-key", "the format %s has no option %s", f.Name, name)
+		}
 	}
 	var columns []columnar.Column
 	for _, name := range names {
@@ -65,6 +72,14 @@ func planKeyFormat(cfg spec.Config, row *columnar.Schema, names []string) (*keyF
 	var err error
 	k.schema, err = columnar.NewSchema(columns...)
 	return k, err
+}
+
+func lookupKeyFormat(cfg spec.Config) (*codec.Format, *spec.Error) {
+	name := cfg.Get("name").Text
+	if f := integerKeys[name]; f != nil {
+		return f, nil
+	}
+	return lookup(connectors.Format{Name: name}, cfg)
 }
 
 // forKeys returns the environment of a key's codec.
@@ -115,6 +130,9 @@ type keyColumns struct {
 
 func (k *keyFormat) newDecoder(row *columnar.Schema) (*keyColumns, error) {
 	d, err := k.format.NewDecoder(k.schema, nil, k.config)
+	if k.format.Name == "json" && len(k.columns) == 1 {
+		d = newBareJSONKey(d, k.schema.Columns[0])
+	}
 	keys := &keyColumns{decoder: d, row: row, columns: k.columns, kept: []int32{}}
 	for _, c := range k.schema.Columns {
 		keys.buffers = append(keys.buffers, columnar.NewBuffer(c.Type, 0))

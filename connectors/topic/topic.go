@@ -101,7 +101,7 @@ var SinkSpec = &connectors.SinkSpec{
 			Doc: "the records' timestamp. `event_time` suits consumers that rely on it, such as Kafka Streams; rows without one have the time of writing. The log deletes by it: a row that is older than the topic's `retention.ms` fails"},
 		{Name: "headers", Type: spec.ExprMap, Example: "{trace: trace}",
 			Doc: "the records' headers: name and expression. Text and dates are written without quotes, other values as JSON; a null leaves its header out. A row's `traceparent` and `tracestate` are added unless they are named here"},
-		keyFormatField("writes the records' keys with a schema of the registry"),
+		keyFormatField("the format of the records' keys, in place of text"),
 		{Name: forwardOption, Type: spec.Boolean, Example: "true",
 			Doc: "writes each row's record [as it was read](../guide/routing.md): key, value, headers and timestamp, and tombstones too. With a `format`, the row replaces the value"},
 		{Name: partitionByOption, Type: spec.Enum, Values: []string{"input", "key"}, Example: "key",

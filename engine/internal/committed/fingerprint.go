@@ -234,6 +234,7 @@ func (c *Epoch) targetRecord(sink *dsl.Node, layoutOf func(table *dsl.Node) stri
 		for _, k := range sink.Key {
 			fmt.Fprintf(w, " %d", slices.Index(sink.Table.Key, k.Text))
 		}
+		describeKeyFormat(w, sink)
 		if !path.KeepsKey() || sink.Sink.PlacedBy != "" {
 			io.WriteString(w, r.Rows)
 		} else if sink.Sink.TopicPrefix != "" { // another suffix puts a key into another topic
@@ -244,6 +245,15 @@ func (c *Epoch) targetRecord(sink *dsl.Node, layoutOf func(table *dsl.Node) stri
 		}
 	})
 	return r
+}
+
+// describeKeyFormat writes the format of a topic's keys, since another format makes every key a new one. Releases
+// have recorded fingerprints without the registry's formats, so these formats stay out.
+func describeKeyFormat(w io.Writer, sink *dsl.Node) {
+	v := sink.Config.Values["key_format"]
+	if sink.Verb == "topic" && v.Set && !slices.Contains([]string{"avro", "protobuf", "json_schema"}, v.Sub.Get("name").Text) {
+		describeValue(w, v)
+	}
 }
 
 // pathBehindResults returns a hash of what TargetRecord.Rows covers, except the table's own columns. For a query

@@ -243,14 +243,19 @@ func TestSparedRecordKeys(t *testing.T) {
 	p := newLife(t).planner(fileOf(early), "")
 	spared := sparedKeys{sink: p.plan.TableSinks()[0], column: "window_start", before: noon(10)}
 	for key, want := range map[string]bool{
-		`["lima","2026-01-03T00:00:00Z"]`:                 true,
-		`["lima","2026-02-03T00:00:00Z"]`:                 false,
-		`["1980-05-01T00:00:00Z","2026-02-03T00:00:00Z"]`: false,
-		`["lima","north","2026-01-03T00:00:00.5Z"]`:       true,
-		`"2026-01-03T00:00:00Z"`:                          true,
-		"lima":                                            false,
-		"[]":                                              false,
-		"\x00\x00\x00\x00\x01\x08lima":                    true,
+		`["lima","2026-01-03T00:00:00Z"]`:                                    true,
+		`["lima","2026-02-03T00:00:00Z"]`:                                    false,
+		`["1980-05-01T00:00:00Z","2026-02-03T00:00:00Z"]`:                    false,
+		`["lima","north","2026-01-03T00:00:00.5Z"]`:                          true,
+		`"2026-01-03T00:00:00Z"`:                                             true,
+		`{"window_start":"2026-01-03T00:00:00Z","z":"2026-02-03T00:00:00Z"}`: true,
+		`{"window_start":"2026-02-03T00:00:00Z","z":"1980-05-01T00:00:00Z"}`: false,
+		`{"city":"lima","w":{"start":"2026-01-03T00:00:00Z"}}`:               true,
+		`{"window_start":1767398400000}`:                                     true,
+		`{"city":"lima"}`:                                                    false,
+		"lima":                                                               false,
+		"[]":                                                                 false,
+		"\x00\x00\x00\x00\x01\x08lima":                                       true,
 	} {
 		if got := spared.hasRecordKey([]byte(key)); got != want {
 			t.Errorf("%q: spared is %t", key, got)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -79,15 +80,23 @@ func (k sparedKeys) hasRecordKey(key []byte) bool {
 	if k.before == columnar.MinTime {
 		return false
 	}
-	var values []any
-	if json.Unmarshal(key, &values) != nil {
-		values = make([]any, 1)
-		if json.Unmarshal(key, &values[0]) != nil {
-			return len(key) > 0 && key[0] == 0 // only the schema registry could read it
-		}
+	var decoded any
+	if json.Unmarshal(key, &decoded) != nil {
+		return len(key) > 0 && key[0] == 0 // only the schema registry could read it
 	}
-	if i := slices.IndexFunc(k.sink.Key, func(v spec.Value) bool { return v.Text == k.column }); i >= 0 && len(values) == len(k.sink.Key) {
-		values = append(values, values[i]) // the likeliest comes last
+	values := []any{decoded} // the likeliest comes last
+	switch decoded := decoded.(type) {
+	case []any:
+		values = decoded
+		if i := slices.IndexFunc(k.sink.Key, func(v spec.Value) bool { return v.Text == k.column }); i >= 0 && len(values) == len(k.sink.Key) {
+			values = append(values, values[i])
+		}
+	case map[string]any:
+		values = memberValues(decoded)
+		if _, isNumber := decoded[k.column].(float64); isNumber { // a Unix time, whose unit the key does not show
+			return true
+		}
+		values = append(values, decoded[k.column])
 	}
 	for _, v := range slices.Backward(values) {
 		text, _ := v.(string)
@@ -96,6 +105,18 @@ func (k sparedKeys) hasRecordKey(key []byte) bool {
 		}
 	}
 	return false
+}
+
+// memberValues returns the values of a JSON object and of the objects in it, in the order of their names.
+func memberValues(object map[string]any) (values []any) {
+	for _, name := range slices.Sorted(maps.Keys(object)) {
+		if inner, isObject := object[name].(map[string]any); isObject {
+			values = append(values, memberValues(inner)...)
+		} else {
+			values = append(values, object[name])
+		}
+	}
+	return values
 }
 
 // others returns the rows whose keys are not spared. column is the index of k.column.
