@@ -86,7 +86,9 @@ func TestNoAllocationPerEvent(t *testing.T) {
 	tidy := work{name: "filter_map", stream: bids, comparison: comparison{yaml: filterMapYAML}}
 	forwards := work{name: "forward", stream: bids, comparison: comparison{yaml: forwardYAML}}
 	edits := work{name: "forward_edited", stream: bids, comparison: comparison{yaml: editedBranchesYAML}}
-	for _, w := range append([]work{tidy, forwards, edits}, works...) {
+	// The added column makes the projection search the undeclared members too.
+	masks := work{name: "mask", stream: signups, comparison: comparison{yaml: strings.Replace(fmt.Sprintf(maskYAML, `"*": json`), "mask(email)", "mask(email), plan: 1", 1)}}
+	for _, w := range append([]work{tidy, forwards, edits, masks}, works...) {
 		check(w.name, func() (side, error) { return w.side(ctx, b) })
 	}
 	for _, v := range growingVerbs {

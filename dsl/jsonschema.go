@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -191,7 +192,7 @@ func valueSchema(field spec.Field) object {
 	case spec.ExprMap, spec.StringMap:
 		return object{"type": "object", "additionalProperties": scalar}
 	case spec.Schema:
-		return object{"type": "object", "additionalProperties": typeReference}
+		return object{"type": "object", "properties": undeclaredProperty, "additionalProperties": typeReference}
 	case spec.Mapping:
 		return mappingSchema(field)
 	case spec.Mappings:
@@ -235,6 +236,10 @@ func bounded(field spec.Field, s object) object {
 
 var typeReference = object{"$ref": "#/definitions/type"}
 
+// undeclaredProperty lets editors offer and explain "*".
+var undeclaredProperty = object{undeclared.Member: object{"allOf": []any{typeReference}, "default": "json",
+	"description": "With the type json, keeps the members that the schema does not name. As the only member of a nested object, makes it a map with values of this type."}}
+
 // typeSchema accepts a column type. The pattern covers the decimals not in TypeNames.
 func typeSchema() object {
 	var all []string
@@ -242,7 +247,7 @@ func typeSchema() object {
 		all = append(all, name, name+"|null")
 	}
 	decimals := object{"type": "string", "pattern": `^decimal\((\d|1[0-8])\)(\|null)?$`}
-	members := object{"type": "object", "minProperties": 1, "additionalProperties": typeReference}
+	members := object{"type": "object", "minProperties": 1, "properties": undeclaredProperty, "additionalProperties": typeReference}
 	lists := object{"type": "array", "minItems": 1, "maxItems": 1, "items": typeReference}
 	return object{"anyOf": []any{object{"enum": all}, decimals, variableText, members, lists}}
 }

@@ -33,6 +33,10 @@ func (g *Graph) WithLateCalls(late map[string]operator.LateCalls) (*Graph, error
 // configOf returns the configuration that an operator is planned with.
 func (rules Legacy) configOf(n *Node) spec.Config {
 	c := n.Config
+	if n.part != nil && c.Values != nil {
+		c.Values = maps.Clone(c.Values)
+		c.Values[operator.Generated] = spec.Value{Bool: true}
+	}
 	if rules.late != nil && len((*rules.late)[n.Name]) > 0 {
 		c.Values = maps.Clone(c.Values)
 		(*rules.late)[n.Name].AddTo(c)

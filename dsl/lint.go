@@ -25,6 +25,7 @@ func Lint(g *Graph) spec.Errors {
 	for _, n := range g.Nodes {
 		l.unused(n)
 		l.eventTime(n)
+		l.literalStar(n)
 		l.late(n)
 		l.operator(n)
 		l.query(n)

@@ -45,6 +45,9 @@ func (r *reader) planVerb(d *draft) {
 }
 
 func (r *reader) planSource(d *draft) {
+	if !r.checkUndeclaredSource(d) {
+		return
+	}
 	s, _ := r.catalog.Connectors.Source(d.Verb)
 	in := connectors.SourceInput{Name: d.Name, Config: d.Config, Format: d.Format, Schema: d.schema, Table: d.table != nil, Key: d.tableKey, History: d.History, Separate: r.legacy.separate}
 	p, err := s.Plan(in)
@@ -140,6 +143,9 @@ func (r *reader) planOperator(d *draft) {
 	if p.After != nil {
 		d.Schema = p.After.Output // until insertStages
 	}
+	if d.part == nil {
+		r.checkTargets(targetsOf(d.Config), in.Inputs, d.Schema)
+	}
 	if slices.ContainsFunc(in.Tables, isTable) && !r.takesTables(d, s, p, in.Tables) {
 		return
 	}
@@ -229,7 +235,7 @@ func (r *reader) planSink(d *draft) {
 			ok = false
 		}
 	}
-	if !ok {
+	if !ok || !r.checkUndeclaredSink(d, m.schema) {
 		return
 	}
 	s, _ := r.catalog.Connectors.Sink(d.Verb)

@@ -47,6 +47,7 @@ func (r *reader) record(d *draft) {
 		r.errorf(d.record.Pos, "duplicate-key", "record: %s", err)
 		return
 	}
+	r.checkTargets(entryTargets(d.record), []*columnar.Schema{d.Schema}, schema)
 	d.Record, d.Schema = rec, schema
 }
 

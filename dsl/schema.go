@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -75,7 +76,7 @@ func (r *reader) columns(entries []spec.Entry, path []string) []columnar.Column 
 			if elem := r.elements(e.Value.Names[0].Map, path); elem != nil {
 				columns = append(columns, columnar.Member(columnar.ListOf(elem), path...))
 			}
-		case len(e.Value.Map) == 1 && e.Value.Map[0].Key == anyKey:
+		case len(e.Value.Map) == 1 && e.Value.Map[0].Key == undeclared.Member: // alone in an object, it makes a map
 			if values := r.elements(e.Value.Map, path); values != nil {
 				columns = append(columns, columnar.Member(columnar.MapOf(values), path...))
 			}
@@ -89,7 +90,9 @@ func (r *reader) columns(entries []spec.Entry, path []string) []columnar.Column 
 				r.errorf(e.Value.Pos, "unknown-type", "column %s: %s", name, err).Hint = typeHint(e.Value.Text)
 				continue
 			}
-			columns = append(columns, columnar.Member(typ, path...))
+			c := columnar.Member(typ, path...)
+			c.Type.Nullable = typ.Nullable || undeclared.Is(c) // as where its object is absent
+			columns = append(columns, c)
 		}
 	}
 	return columns
@@ -97,9 +100,6 @@ func (r *reader) columns(entries []spec.Entry, path []string) []columnar.Column 
 
 // elementKey is the placeholder column name for list elements.
 const elementKey = "[]"
-
-// anyKey, as the only member of an object, makes it a map.
-const anyKey = "*"
 
 // elements returns the element schema of the list or map at path, or nil on error.
 func (r *reader) elements(entries []spec.Entry, path []string) *columnar.Schema {

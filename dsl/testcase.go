@@ -57,6 +57,8 @@ type TestRow struct {
 	Values []spec.Pos // positions of their values
 
 	nullObjects map[spec.Pos]string // the names of the objects that are given as null
+	objects     []string            // the names of the objects that are given as mappings, each with a final dot
+	inline      []inlineMember
 }
 
 // steps are the kinds of step that a test may hold.

@@ -43,6 +43,7 @@ func (r *testReader) rows(d *draft, list *tree) Rows {
 		if d.Table != nil || deletes {
 			r.change(&row, &columns[0], len(rows.Each)+1)
 		}
+		r.fillUndeclared(columns, &row, len(rows.Each)+1)
 		r.fill(d, columns, len(rows.Each)+1)
 		rows.Each = append(rows.Each, row)
 	}
@@ -84,6 +85,7 @@ func (r *testReader) members(d *draft, schema *columnar.Schema, columns []testCo
 		name := prefix + m.key
 		i := schema.Index(name)
 		if i < 0 && m.value.shape == isMapping && isObject(schema, name) {
+			row.objects = append(row.objects, name+".")
 			r.members(d, schema, columns, row, m.value, name+".")
 			continue
 		}
@@ -91,8 +93,12 @@ func (r *testReader) members(d *draft, schema *columnar.Schema, columns []testCo
 			r.nullObject(schema, columns, row, m.value, name)
 			continue
 		}
+		if i < 0 && isObject(schema, name) {
+			r.errorf(m.value.pos, "type", "%s is an object, so it takes a mapping, not %s", name, m.value.shape)
+			continue
+		}
 		if i < 0 {
-			r.errorf(m.pos, "unknown-column", "the rows of %s have no column %q", d.Name, name).Hint = spec.DidYouMean(name, schema.Names())
+			r.otherMember(d, schema, row, t, prefix, m)
 			continue
 		}
 		if err := r.read(&columns[i], m.value); err != nil {
@@ -224,6 +230,8 @@ func appendJSON(dst []byte, t *tree, typ columnar.Type, prefix string) []byte {
 				dst = appendJSON(dst, m.value, elementType(columnar.ListOf(typ.Map)), "")
 			case typ.Kind == columnar.List && typ.Elem.Index(name) >= 0:
 				dst = appendJSON(dst, m.value, typ.Elem.Columns[typ.Elem.Index(name)].Type, "")
+			case typ.Kind == columnar.List && !isObject(typ.Elem, name): // undeclared
+				dst = appendJSON(dst, m.value, columnar.Type{Kind: columnar.JSON}, "")
 			default:
 				dst = appendJSON(dst, m.value, typ, name+".")
 			}

@@ -96,6 +96,9 @@ func (u *updater) values(c *ExpectedRows, e, row int) error {
 	inFlow := u.text[u.offset(expected.Pos)] == '{'
 	done := map[spec.Pos]bool{} // the members of a null object share its position
 	for i, col := range expected.Named {
+		if slices.ContainsFunc(expected.inline, func(m inlineMember) bool { return m.column == col }) {
+			continue
+		}
 		now, at := valueText(c.New, row, col), expected.Values[i]
 		if now == valueText(c.Old.Batch, e, col) || done[at] {
 			continue
@@ -103,13 +106,30 @@ func (u *updater) values(c *ExpectedRows, e, row int) error {
 		if object, ok := expected.nullObjects[at]; ok {
 			now, done[at] = entriesText(c.New.Schema, c.New.Cols, row, objectEntries(c.New.Schema.Entries(), object)), true
 		}
-		from := u.offset(expected.Values[i])
-		end, err := u.end(from, inFlow)
-		if err != nil {
-			return fmt.Errorf("%s: %w", expected.Values[i], err)
+		if err := u.replace(at, inFlow, now); err != nil {
+			return err
 		}
-		u.edits = append(u.edits, edit{from, end, now})
 	}
+	for _, m := range expected.inline {
+		now := memberText(valueText(c.New, row, m.column), m.key)
+		if now == memberText(valueText(c.Old.Batch, e, m.column), m.key) {
+			continue
+		}
+		if err := u.replace(m.value.pos, inFlow, now); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// replace replaces the value at a position.
+func (u *updater) replace(at spec.Pos, inFlow bool, now string) error {
+	from := u.offset(at)
+	end, err := u.end(from, inFlow)
+	if err != nil {
+		return fmt.Errorf("%s: %w", at, err)
+	}
+	u.edits = append(u.edits, edit{from, end, now})
 	return nil
 }
 

@@ -31,7 +31,7 @@ func compare(expected *dsl.Rows, actual *columnar.Batch, way Way) Check {
 			if way == Interleaved && isPosition(actual.Schema, col) {
 				continue
 			}
-			if !sameValue(actual.Schema.Columns[col].Type, want[e][col], got[g][col]) {
+			if !sameValue(actual.Schema.Columns[col].Type, want[e][col], expected.Each[e].Compared(col, got[g][col])) {
 				return false
 			}
 		}
@@ -55,7 +55,7 @@ func compare(expected *dsl.Rows, actual *columnar.Batch, way Way) Check {
 			}
 			same := 0
 			for _, col := range expected.Each[e].Named {
-				if sameValue(actual.Schema.Columns[col].Type, want[e][col], got[g][col]) {
+				if sameValue(actual.Schema.Columns[col].Type, want[e][col], expected.Each[e].Compared(col, got[g][col])) {
 					same++
 				}
 			}

@@ -61,15 +61,22 @@ func (c *Check) table(to *strings.Builder) {
 		var cells []string
 		for _, col := range columns {
 			named := d.Expected >= 0 && slices.Contains(c.Expected.Each[d.Expected].Named, col)
+			came := ""
+			if d.Came >= 0 {
+				came = got[d.Came][col]
+			}
+			if named {
+				came = c.Expected.Each[d.Expected].Compared(col, came)
+			}
 			switch {
 			case d.Came < 0 && !named:
 				cells = append(cells, "")
 			case d.Came < 0:
 				cells = append(cells, c.cell(want[d.Expected][col], col))
-			case named && !sameValue(c.Came.Schema.Columns[col].Type, want[d.Expected][col], got[d.Came][col]):
-				cells = append(cells, c.cell(got[d.Came][col], col)+", not "+c.cell(want[d.Expected][col], col))
+			case named && !sameValue(c.Came.Schema.Columns[col].Type, want[d.Expected][col], came):
+				cells = append(cells, c.cell(came, col)+", not "+c.cell(want[d.Expected][col], col))
 			default:
-				cells = append(cells, c.cell(got[d.Came][col], col))
+				cells = append(cells, c.cell(came, col))
 			}
 		}
 		line(mark, cells, what)

@@ -32,7 +32,7 @@ func (d *jsonDecoder) Warning() string {
 // findMismatch returns a warning if a column that no row has seems to exist under another name, or
 // if the rows have none of the columns.
 func (d *jsonDecoder) findMismatch() string {
-	none := len(d.fields) > 1
+	none := d.namedFields() > 1
 	for i := range d.fields {
 		if d.fields[i].extra {
 			continue
@@ -90,7 +90,7 @@ func (d *jsonDecoder) missing(f *jsonField) error {
 		return fmt.Errorf("field %s is missing; %s", f.name, hint)
 	}
 	wasSeen := func(f jsonField) bool { return f.seen > 0 }
-	if !slices.ContainsFunc(d.fields, wasSeen) && len(d.fields) > 1 && len(d.objects[0].unknown()) > 0 {
+	if !slices.ContainsFunc(d.fields, wasSeen) && d.namedFields() > 1 && len(d.objects[0].unknown()) > 0 {
 		return fmt.Errorf("%s", d.noColumn())
 	}
 	return diagnosis.NotNullable(fmt.Errorf("field %s is missing", f.name), f.typ)

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -69,6 +70,7 @@ type jsonField struct {
 	wire   wireType     // in a feed of changes
 	inKey  bool         // of the table in a feed of changes
 	extra  bool         // internal field; never reported as missing
+	kept   *keptMembers // nil unless the column is "*"
 }
 
 // jsonObject is an object whose members are columns.
@@ -80,8 +82,10 @@ type jsonObject struct {
 	keys   []string       // in order of first appearance, up to maxKeys
 	layout layout
 	seen   uint64 // the row in which it was last seen
+	null   uint64 // the row in which it was last null
 
-	presence *jsonPresence // usually nil
+	presence   *jsonPresence // usually nil
+	undeclared int           // the field that keeps the other members, or skipped
 }
 
 // maxKeys limits how many keys of an object are kept for hints.
@@ -105,7 +109,7 @@ func (d *jsonDecoder) over(c columns) *jsonDecoder {
 func (d *jsonDecoder) addObject(key string, parent int, entries []columnar.Entry) {
 	index := len(d.objects)
 	byName := map[string]int{}
-	o := jsonObject{name: key, key: key, parent: parent, byName: byName}
+	o := jsonObject{name: key, key: key, parent: parent, byName: byName, undeclared: skipped}
 	if parent > 0 {
 		o.name = d.objects[parent].name + "." + key
 	}
@@ -113,6 +117,8 @@ func (d *jsonDecoder) addObject(key string, parent int, entries []columnar.Entry
 	d.objects = append(d.objects, o)
 	for _, e := range entries {
 		switch {
+		case undeclared.IsEntry(d.Schema, e):
+			d.addUndeclared(index, e)
 		case !d.wants(e) && !d.watchesMembers(o.name, e):
 			byName[e.Name] = skipped
 		case e.Column < 0:
@@ -246,6 +252,8 @@ func (d *jsonDecoder) parsePart(o *jsonObject, before *layoutPart, v []byte, fro
 		field = &d.fields[i]
 	} else if i < skipped {
 		object = &d.objects[^i]
+	} else if !ok && o.undeclared != skipped {
+		field = &d.fields[o.undeclared]
 	} else if !ok && d.isUnseenMember(o, name) {
 		return nil, 0, fmt.Errorf("it has the field %s, %w", clipped(strings.TrimPrefix(o.name+"."+string(name), "."), 200), notation.ErrUnseen)
 	} else if !ok && d.watch.NewFields && len(d.unsampled) < maxUnsampled {
@@ -260,6 +268,9 @@ func (d *jsonDecoder) member(part *layoutPart, v []byte, p int) (end int, err er
 		return 0, at(p, jsonscan.ErrEnd)
 	}
 	if f := part.field; f != nil && f.seen != d.row {
+		if f.kept != nil {
+			return d.keepMember(part, v, p)
+		}
 		f.seen = d.row
 		d.found++
 		if end, err = d.value(f, v, p); err != nil {
@@ -279,6 +290,7 @@ func (d *jsonDecoder) member(part *layoutPart, v []byte, p int) (end int, err er
 			return d.object(o, v, p)
 		}
 		if end := jsonscan.Literal(v, p, "null"); end > 0 {
+			o.null = d.row
 			return end, nil
 		}
 		value := valueAt(v, p)
@@ -320,6 +332,10 @@ func (d *jsonDecoder) absent() error {
 	for i := range d.fields {
 		f := &d.fields[i]
 		if f.seen == d.row {
+			continue
+		}
+		if f.kept != nil {
+			d.endUndeclared(f)
 			continue
 		}
 		if !f.typ.Nullable {

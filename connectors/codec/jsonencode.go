@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -30,6 +31,8 @@ type jsonColumn struct {
 	before  []byte           // `{"ad":`, `,"ad":`, or with the brackets of nested objects `},"ad":{"id":`
 	objects []nullableObject // that begin with this column, outermost first
 	valueWriter
+
+	undeclared *undeclared.Filter // nil unless the column is "*"
 }
 
 // nullableObject is an object that is written as null if all its members are null.
@@ -48,6 +51,7 @@ func newJSONEncoder(schema *columnar.Schema) *jsonEncoder {
 
 // object adds the columns of an object. tail is the text since the last value.
 func (e *jsonEncoder) object(schema *columnar.Schema, entries []columnar.Entry) {
+	entries, kept := splitUndeclared(schema, entries)
 	e.tail = append(e.tail, '{')
 	for i, entry := range entries {
 		if i > 0 {
@@ -58,11 +62,19 @@ func (e *jsonEncoder) object(schema *columnar.Schema, entries []columnar.Entry) 
 			e.nested(schema, entry.Entries)
 			continue
 		}
-		c := schema.Columns[entry.Column]
-		e.cols = append(e.cols, jsonColumn{name: c.Name, at: entry.Column, before: slices.Grow(e.tail, shortText), valueWriter: newValueWriter(c.Type)})
-		e.tail = nil
+		e.column(schema, entry.Column, nil)
+	}
+	if kept >= 0 { // last, since only a row tells whether it needs a comma
+		e.column(schema, kept, undeclared.NewFilter(undeclared.Beside(schema, kept)))
 	}
 	e.tail = append(e.tail, '}')
+}
+
+// column adds a column, which follows tail.
+func (e *jsonEncoder) column(schema *columnar.Schema, at int, filter *undeclared.Filter) {
+	c := schema.Columns[at]
+	e.cols = append(e.cols, jsonColumn{name: c.Name, at: at, before: slices.Grow(e.tail, shortText), valueWriter: newValueWriter(c.Type), undeclared: filter})
+	e.tail = nil
 }
 
 // nested adds the columns of an object within the row.
@@ -95,10 +107,13 @@ func (e *jsonEncoder) Encode(dst []byte, b *columnar.Batch, row int32) ([]byte, 
 			dst = appendUint(dst, uint64(c.i64[row]))
 		case c.only == columnar.String:
 			dst = c.string(dst, int(row))
+		case c.undeclared != nil:
+			dst, err = c.inline(dst, int(row))
 		default:
-			if dst, err = c.json(dst, int(row)); err != nil {
-				return dst[:begin], fmt.Errorf("column %s: %w", c.name, err)
-			}
+			dst, err = c.json(dst, int(row))
+		}
+		if err != nil {
+			return dst[:begin], fmt.Errorf("column %s: %w", c.name, err)
 		}
 	}
 	return appendPart(dst, e.tail[:cap(e.tail)], closed, len(e.tail)), nil

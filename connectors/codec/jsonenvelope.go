@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/jsonscan"
+	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -49,6 +50,11 @@ func newEnvelopeDecoder(d *jsonDecoder, rows spec.Value) (Decoder, error) {
 	e := &envelopeDecoder{jsonDecoder: d, path: strings.Split(rows.Text, ".")}
 	if slices.Contains(e.path, "") {
 		return nil, spec.Errorf(rows.Pos, "type-mismatch", "rows is %q; it must name a member, such as Records or data.items, or be \".\" for the whole record", rows.Text)
+	}
+	if undeclared.Of(d.Schema, EnvelopeColumn) >= 0 {
+		err := spec.Errorf(rows.Pos, "undeclared-members", "%s cannot keep undeclared members, since the rows are among them", EnvelopeColumn)
+		err.Hint = `remove its "*", and declare each member that you need`
+		return nil, err
 	}
 	entries := d.Schema.Entries()
 	if i := slices.IndexFunc(entries, func(e columnar.Entry) bool { return e.Name == EnvelopeColumn }); i >= 0 {

@@ -44,6 +44,7 @@ type layoutPart struct {
 	field  *jsonField  // nil unless the value is a wanted column
 	object *jsonObject // nil unless it is an object that has some
 	chain  *layoutPart // in the same bucket
+	key    []byte      // with its quotes, as it is written
 }
 
 // noPart matches no text.
@@ -76,15 +77,22 @@ func (l *layout) learn(before *layoutPart, text []byte, field *jsonField, object
 			l.reset()
 		}
 		l.unknown.field, l.unknown.object = field, object
+		l.unknown.key = keyIn(text)
 		return &l.unknown
 	}
 	l.parts, l.bytes = l.parts+1, l.bytes+len(text)
 	if 4*l.parts > len(l.buckets) {
 		l.grow()
 	}
-	before.next = &layoutPart{matcher: newMatcher(bytes.Clone(text)), next: noPart, field: field, object: object}
+	text = bytes.Clone(text)
+	before.next = &layoutPart{matcher: newMatcher(text), next: noPart, field: field, object: object, key: keyIn(text)}
 	l.insert(before.next)
 	return before.next
+}
+
+// keyIn returns the quoted key in the text of a part.
+func keyIn(text []byte) []byte {
+	return text[bytes.IndexByte(text, '"') : bytes.LastIndexByte(text, '"')+1]
 }
 
 func (l *layout) hasRoom(text []byte) bool {

@@ -161,14 +161,17 @@ func FuzzJSONDecode(f *testing.F) {
 	for _, s := range jsonSeeds {
 		f.Add([]byte(s))
 	}
-	schema := schemaOf(f, wideSchema)
-	f.Fuzz(func(t *testing.T, value []byte) { compare(t, schema, value) })
+	schema, keeping := schemaOf(f, wideSchema), schemaOf(f, keepingSchema)
+	f.Fuzz(func(t *testing.T, value []byte) {
+		compare(t, schema, value)
+		compareKept(t, keeping, value)
+	})
 }
 
 // TestJSONAgainstEncodingJSON makes random documents, valid and damaged.
 func TestJSONAgainstEncodingJSON(t *testing.T) {
 	rng := random(t)
-	schema := schemaOf(t, wideSchema)
+	schema, keeping := schemaOf(t, wideSchema), schemaOf(t, keepingSchema)
 	for range testseed.Size(600, 8_000) {
 		value := randomDocument(rng)
 		if rng.IntN(3) == 0 && len(value) > 0 { // damage it
@@ -182,6 +185,7 @@ func TestJSONAgainstEncodingJSON(t *testing.T) {
 			}
 		}
 		compare(t, schema, value)
+		compareKept(t, keeping, value)
 	}
 }
 

@@ -176,6 +176,7 @@ var Layers = []Placement{
 	{"internal/query/notation", 21},
 	{"internal/calendar", 20},
 	{"internal/presence", 20},
+	{"internal/undeclared", 21},
 
 	// The log, its client and the state store are independent of each other.
 	{"log", 29},

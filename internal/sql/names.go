@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -165,7 +166,7 @@ func (n *names) unknown(x *expr) *syntax.Error {
 		return unknownTable(first, all)
 	case len(x.Path) > 1:
 		name := x.Path[1]
-		return syntax.Errorf(name.Span, "unknown-column", "%s has no column %q", first.Name, name.Name).WithHint("%s", suggest(name, table, nameOf))
+		return syntax.Errorf(name.Span, "unknown-column", "%s has no column %q", first.Name, name.Name).WithHint("%s", orDeclare(suggest(name, table, nameOf), name, table))
 	case table != nil:
 		return syntax.Unsupported(x.Span, "a whole row as a value", "name a column of "+first.Name)
 	}
@@ -173,8 +174,16 @@ func (n *names) unknown(x *expr) *syntax.Error {
 	if all == nil || first.Quoted && spec.Nearest(first.Name, each(all, nameOf)) == "" {
 		hint = "text stands in single quotes"
 	}
-	err := syntax.Errorf(x.Span, "unknown-column", "unknown column %q", first.Name).WithHint("%s", hint)
+	err := syntax.Errorf(x.Span, "unknown-column", "unknown column %q", first.Name).WithHint("%s", orDeclare(hint, first, all))
 	return diagnosis.With(err, diagnosis.Diagnosis{Kind: diagnosis.UnknownColumn, Name: first.Name})
+}
+
+// orDeclare returns the hint for an unknown column, which can be among the members that a column "*" keeps.
+func orDeclare(hint string, name syntax.Ident, known []field) string {
+	if slices.Contains(each(known, nameOf), undeclared.Member) {
+		return undeclared.Hint(hint, name.Name)
+	}
+	return hint
 }
 
 func unknownTable(name syntax.Ident, known []field) *syntax.Error {

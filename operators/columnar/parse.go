@@ -45,6 +45,9 @@ func (p *schemaParser) members(path []string) ([]Column, error) {
 		if name = strings.TrimSpace(name); !found || name == "" {
 			return nil, fmt.Errorf("expected name: type, got %q", p.rest)
 		}
+		if name == `"*"` { // as a pipeline file has to write it
+			name = "*"
+		}
 		p.rest = strings.TrimSpace(rest)
 		inner := append(slices.Clone(path), name)
 		if p.takeObject() {
@@ -125,7 +128,12 @@ func (p *schemaParser) element() (*Schema, error) {
 
 // takeObject consumes the opening of an object, but not that of a map.
 func (p *schemaParser) takeObject() bool {
-	return !strings.HasPrefix(p.rest, mapOpening) && p.take('{')
+	if rest, ok := strings.CutPrefix(p.rest, mapOpening); ok {
+		if end := strings.IndexAny(rest, ",[{}"); end < 0 || rest[end] != ',' { // no member follows "*"
+			return false
+		}
+	}
+	return p.take('{')
 }
 
 // take consumes mark and any following space, and reports whether it was present.

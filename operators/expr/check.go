@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/diagnosis"
 	"github.com/millrace/millrace/internal/presence"
+	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -253,6 +254,9 @@ func (c *checker) columnNamed(name string, at ast.Node) (node, *Error) {
 		names = append(names, v.name)
 	}
 	hint := didYouMean(name, names)
+	if undeclared.Of(c.schema) >= 0 {
+		hint = undeclared.Hint(hint, name)
+	}
 	if hint == "" {
 		switch _, isFunc := builtins[name]; {
 		case isFunc || own.find(name) != nil:

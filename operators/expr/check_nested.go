@@ -9,6 +9,7 @@ import (
 	"github.com/expr-lang/expr/ast"
 
 	"github.com/millrace/millrace/internal/presence"
+	"github.com/millrace/millrace/internal/undeclared"
 )
 
 // Lists and objects: their literals, parts and comparisons.
@@ -162,7 +163,11 @@ func (s *shape) orUntyped() *shape {
 
 func memberHint(name string, members []string) string {
 	members = slices.DeleteFunc(slices.Clone(members), func(m string) bool { return m == presence.Member })
-	if hint := didYouMean(name, members); hint != "" {
+	hint := didYouMean(name, members)
+	if slices.Contains(members, undeclared.Member) {
+		return undeclared.Hint(hint, name)
+	}
+	if hint != "" {
 		return hint
 	}
 	return "it has " + strings.Join(members, ", ")
@@ -304,7 +309,11 @@ func (e *Eval) isIn(x, in *value, stepsEach int) (value, error) {
 		return boolValue(false), nil
 	case in.k == kObject:
 		i, ok := slices.BinarySearch(in.x.names, x.s)
-		return boolValue(ok && x.k == kString && !in.x.hides(i)), nil
+		if !ok || in.x.isInline(i) {
+			_, ok = in.x.undeclaredMember(x.s)
+			return boolValue(ok && x.k == kString), nil
+		}
+		return boolValue(x.k == kString && !in.x.hides(i)), nil
 	case in.k != kList:
 		return nullValue, errors.New("in needs a list, got " + in.k.String())
 	}

@@ -79,7 +79,9 @@ func (c *checker) object(path []string, at ast.Node) node {
 		if null && !slices.ContainsFunc(members, func(v value) bool { return !v.null }) {
 			return nullValue, nil
 		}
-		return e.compositeValue(kObject, s.names, cloneInSlab(&e.values, members)), nil
+		members = cloneInSlab(&e.values, members)
+		markUndeclared(s, members)
+		return e.compositeValue(kObject, s.names, members), nil
 	}, sorted...), func(e *Eval, _ *rowCall, members []vec, sel []int32) vec {
 		return e.objectsOf(members, null, sel)
 	})

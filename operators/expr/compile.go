@@ -59,6 +59,9 @@ func compileTree(text string, schema *columnar.Schema, opts Options) (*Program, 
 	if opts.UntypedJSON && opts.Want == columnar.Bool {
 		root = c.narrow(root, kBool)
 	}
+	if i := root.info(); opts.Objects && opts.Want == columnar.JSON && i.t.kind == kObject {
+		root = c.toJSON(root, kJSON, span{i.from, i.to}, appendKeptJSON)
+	}
 	result := shapeOf(root)
 	isObject := result.kind == kObject && !result.isMap()
 	if isObject {

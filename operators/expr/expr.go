@@ -42,8 +42,9 @@ type Options struct {
 	// filter. Invalid means any. An int64 expression is accepted for Float64 and
 	// converted, and a JSON array for List.
 	Want columnar.Kind
-	// Objects accepts an expression whose value is an object, whatever Want says. The program then has
-	// Members, and its values are lists of one element, the object, or null if that is null.
+	// Objects accepts an expression whose value is an object. The program then has
+	// Members, and its values are lists of one element, the object, or null if that is null. If Want is JSON, an object
+	// or a map becomes json instead, in which the values that were read from JSON keep their text.
 	Objects bool
 	// Zone is the default time zone of time functions; nil means UTC.
 	Zone *time.Location

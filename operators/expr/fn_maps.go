@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/presence"
+	"github.com/millrace/millrace/internal/undeclared"
 )
 
 func init() { addBuiltins(mapFunctions) }
@@ -166,7 +167,7 @@ func checkMerge(c *checker, cl *call) (node, *Error) {
 
 // merged returns the shape of merge(a, b), where a is not null.
 func merged(a, b *shape) *shape {
-	if a.isMap() || b.isMap() {
+	if a.isMap() || b.isMap() || a.keepsUndeclared && b.keepsUndeclared {
 		return mapOf(common(a.anyMember(), b.anyMember()))
 	}
 	fields := slices.Clone(a.fields)
@@ -186,8 +187,14 @@ func merged(a, b *shape) *shape {
 // merge returns the members of all objects. Those of always that none has are null.
 func (e *Eval) merge(always []string, objects []value) (value, error) {
 	n := len(always)
-	for _, o := range objects {
-		if !o.null {
+	keepsApart := slices.Contains(always, undeclared.Member)
+	objects = cloneInSlab(&e.values, objects)
+	for i := range objects {
+		if o := &objects[i]; !o.null {
+			o.x = e.withoutAbsent(o.x)
+			if !keepsApart {
+				o.x = e.flattened(o.x)
+			}
 			n += len(o.x.names)
 		}
 	}
@@ -197,8 +204,7 @@ func (e *Eval) merge(always []string, objects []value) (value, error) {
 	names, values := fromSlab(&e.names, n+1)[:0], fromSlab(&e.values, n+1)[:0]
 	for _, o := range slices.Backward(objects) {
 		if !o.null {
-			m := e.present(o.x)
-			names, values = append(names, m.names...), append(values, m.values...)
+			names, values = append(names, o.x.names...), append(values, o.x.values...)
 		}
 	}
 	if slices.Contains(always, presence.Member) {
@@ -206,7 +212,7 @@ func (e *Eval) merge(always []string, objects []value) (value, error) {
 		names = append(names, presence.Member)
 	}
 	for _, name := range always {
-		names, values = append(names, name), append(values, nullValue)
+		names, values = append(names, name), append(values, value{null: true, inline: name == undeclared.Member})
 	}
 	return e.objectValue(names, values), nil
 }
@@ -222,7 +228,12 @@ func checkWithout(c *checker, cl *call) (node, *Error) {
 			return nil, err
 		}
 	}
-	return exactCall(s, spanOf(cl.at), without, args...), nil
+	return exactCall(s, spanOf(cl.at), func(e *Eval, args []value) (value, error) {
+		if s.isMap() {
+			return without(e, e.flattened(args[0].x), args[1:])
+		}
+		return without(e, args[0].x, args[1:])
+	}, args...), nil
 }
 
 func (c *checker) withoutFields(s *shape, keys []node) (*shape, *Error) {
@@ -240,8 +251,7 @@ func (c *checker) withoutFields(s *shape, keys []node) (*shape, *Error) {
 	return objectOf(fields), nil
 }
 
-func without(e *Eval, args []value) (value, error) {
-	m, keys := args[0].x, args[1:]
+func without(e *Eval, m *composite, keys []value) (value, error) {
 	if err := cmp.Or(e.step(len(m.names)*len(keys)), e.build(len(m.names))); err != nil {
 		return nullValue, err
 	}

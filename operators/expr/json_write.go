@@ -48,9 +48,9 @@ func appendJSON(dst []byte, v *value) (_ []byte, err error) {
 	case kDate:
 		return append(columnar.AppendDate(append(dst, '"'), v.i), '"'), nil
 	case kList:
-		return appendJSONParts(dst, "[]", v.x)
+		return appendJSONParts(dst, "[]", v.x, appendJSON)
 	case kObject:
-		return appendJSONParts(dst, "{}", v.x)
+		return appendJSONParts(dst, "{}", v.x, appendJSON)
 	}
 	return columnar.AppendDecimal(dst, v.i, fractionDigits(v.k)), nil
 }
@@ -66,11 +66,11 @@ func appendJSONFloat(dst []byte, v *value) ([]byte, error) {
 }
 
 // appendJSONParts writes an array, or with names an object.
-func appendJSONParts(dst []byte, brackets string, x *composite) (_ []byte, err error) {
+func appendJSONParts(dst []byte, brackets string, x *composite, write func([]byte, *value) ([]byte, error)) (_ []byte, err error) {
 	dst = append(dst, brackets[0])
 	start := len(dst)
 	for i := range x.values {
-		if x.hides(i) {
+		if x.hides(i) || x.isInline(i) {
 			continue
 		}
 		if len(dst) > start {
@@ -82,7 +82,12 @@ func appendJSONParts(dst []byte, brackets string, x *composite) (_ []byte, err e
 			}
 			dst = append(dst, ':')
 		}
-		if dst, err = appendJSON(dst, &x.values[i]); err != nil {
+		if dst, err = write(dst, &x.values[i]); err != nil {
+			return nil, err
+		}
+	}
+	if i := x.inlineAt(); i >= 0 {
+		if dst, err = x.appendUndeclared(dst, i); err != nil {
 			return nil, err
 		}
 	}

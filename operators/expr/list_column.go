@@ -85,6 +85,7 @@ func (e *Eval) readObject(columns []arrow.Array, s *shape, row int) (_ value, er
 		}
 		null = null && member.null
 	}
+	markUndeclared(s, o.x.values)
 	o.null = null
 	return o, nil
 }
@@ -92,6 +93,7 @@ func (e *Eval) readObject(columns []arrow.Array, s *shape, row int) (_ value, er
 // listWriter builds the column of an expression whose values are lists.
 type listWriter struct {
 	column columnar.Buffer
+	memory *rowMemory
 	json   []byte // scratch
 	left   int    // bytes that the batch may still take
 }
@@ -103,7 +105,7 @@ func (e *Eval) runLists(sel []int32, mode Mode) (arrow.Array, error) {
 		*w = listWriter{}
 	}
 	w.column.Reset(e.p.typ)
-	w.left = e.maxText
+	w.left, w.memory = e.maxText, &e.rowMemory
 	pad := func(rows int) {
 		for w.column.Len() < rows {
 			w.column.AppendNull()

@@ -48,11 +48,12 @@ func (e *Eval) readMap(maps *array.List, s *shape, row int) (_ value, err error)
 
 func (w *listWriter) writeMap(to *columnar.Buffer, s *shape, v *value) error {
 	var err error
-	for i, name := range v.x.names {
-		if err == nil && !v.x.hides(i) {
+	x := w.memory.flattened(v.x)
+	for i, name := range x.names {
+		if err == nil && !x.hides(i) {
 			to.Elems[0].AppendString(name)
 			w.left -= len(name)
-			err = w.writeElements(to.Elems[1:], s.elem, v.x.values[i:i+1])
+			err = w.writeElements(to.Elems[1:], s.elem, x.values[i:i+1])
 		}
 	}
 	to.AppendList()

@@ -35,7 +35,7 @@ func (v *value) member(name string) (value, bool) {
 	if i, ok := slices.BinarySearch(v.x.names, name); ok {
 		return v.x.values[i], true
 	}
-	return nullValue, false
+	return v.x.undeclaredMember(name)
 }
 
 // objectValue returns the object with copies of the given members. If a name repeats, the first wins.

@@ -26,8 +26,11 @@ func (x *composite) hides(i int) bool {
 	return recorded && (x.names[i] == presence.Member || x.values[i].null && presence.Lists(absent, x.names[i]))
 }
 
-// present returns those members of an object that its row has. It returns a list as it is.
-func (e *Eval) present(x *composite) *composite {
+// present returns those members of an object that its row has, declared or not. It returns a list as it is.
+func (e *Eval) present(x *composite) *composite { return e.flattened(e.withoutAbsent(x)) }
+
+// withoutAbsent returns an object without the declared members that its row lacks.
+func (e *Eval) withoutAbsent(x *composite) *composite {
 	if _, recorded := x.absent(); !recorded {
 		return x
 	}

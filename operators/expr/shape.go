@@ -3,6 +3,7 @@ package expr
 import (
 	"slices"
 
+	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -17,6 +18,8 @@ type shape struct {
 	fields []field  // of an object, in the order in which they were written
 	names  []string // of an object, sorted as in its values
 	parts  int
+
+	keepsUndeclared bool // an object has an untyped member "*"
 }
 
 // field is a member of an object.
@@ -44,6 +47,7 @@ func objectOf(fields []field) *shape {
 	s := &shape{typ: typ{kind: kObject}, fields: fields}
 	for _, f := range fields {
 		s.names, s.parts = append(s.names, f.name), s.parts+f.parts+1
+		s.keepsUndeclared = s.keepsUndeclared || f.name == undeclared.Member && f.kind == kAny
 	}
 	slices.Sort(s.names)
 	for i := range fields {

@@ -4,12 +4,13 @@ package expr
 // static kind of the node: i for the integer lane and for bool (0 or 1), f, s, or
 // x for lists and objects.
 type value struct {
-	null bool
-	k    kind // of a tagged value; see nested.go
-	i    int64
-	f    float64
-	s    string
-	x    *composite
+	null   bool
+	k      kind // of a tagged value; see nested.go
+	inline bool // it holds the undeclared members of its object; see undeclared.go
+	i      int64
+	f      float64
+	s      string
+	x      *composite
 }
 
 var nullValue = value{null: true}

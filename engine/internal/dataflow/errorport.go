@@ -19,6 +19,8 @@ import (
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/internal/diagnosis"
+	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -369,6 +371,12 @@ func appendObject(out []byte, b *columnar.Batch, row int32, entries []columnar.E
 		if e.Column >= 0 && b.Cols[e.Column] == nil {
 			continue
 		}
+		if undeclared.IsEntry(b.Schema, e) {
+			var err error
+			if out, err = appendUndeclared(out, b, row, e.Column); err == nil {
+				continue
+			}
+		}
 		if len(out) > begin {
 			out = append(out, ',')
 		}
@@ -392,6 +400,15 @@ func appendObject(out []byte, b *columnar.Batch, row int32, entries []columnar.E
 		out = append(out, v...)
 	}
 	return append(out, '}')
+}
+
+// appendUndeclared appends the members in a column "*" inline, as the decoder of a redrive expects them.
+func appendUndeclared(out []byte, b *columnar.Batch, row int32, column int) ([]byte, error) {
+	objects, ok := b.Cols[column].(*array.String)
+	if !ok || objects.IsNull(int(row)) {
+		return out, nil
+	}
+	return undeclared.NewFilter(undeclared.Beside(b.Schema, column)).Append(out, scalar.Text(objects.Value(int(row))))
 }
 
 func jsonValue(a arrow.Array, kind columnar.Kind, row int) any {

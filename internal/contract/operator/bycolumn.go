@@ -47,6 +47,10 @@ func LateCallsOf(c spec.Config) LateCalls {
 // ShowLacking names another such setting. With it, an aggregate of groups has the column Lacking(name) for each entry with a late call.
 const ShowLacking = "show lacking"
 
+// Generated names another such setting, which is true in the parts of a query. There a column "*" is a value like any
+// other, which the columns that come and go beside it do not change.
+const Generated = "generated"
+
 // Lacking returns the name of a column that is true where an entry lacks rows, under either rule, and otherwise null.
 func Lacking(entry string) string { return entry + "_lacks_rows" }
 

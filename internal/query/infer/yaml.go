@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/internal/yamltext"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -131,6 +132,9 @@ func (s *Source) writeSchema(b *strings.Builder) {
 			}
 		}
 		previous = c.Path
+	}
+	if !s.query && (s.Format == "json" || s.Format == "jsonl") {
+		fmt.Fprintf(b, "  # %s # passes on the fields that are not named here; an object can have it too\n", undeclared.Declaration)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/internal/presence"
 	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 )
@@ -26,7 +27,11 @@ func (t *translator) member(x term, name syntax.Ident) term {
 		found = []string{name.Name}
 	}
 	if len(found) != 1 {
-		return t.refuse(name.Span, "unknown-column", "its members are "+strings.Join(names, ", "), "the object has no member %s", t.Quote(cmp.Or(name.Span, t.at)))
+		hint := "its members are " + strings.Join(names, ", ")
+		if undeclared.Of(x.Elem) >= 0 {
+			hint = undeclared.Hint("", name.Name)
+		}
+		return t.refuse(name.Span, "unknown-column", hint, "the object has no member %s", t.Quote(cmp.Or(name.Span, t.at)))
 	}
 	return t.jsonMember([]term{x, text(found[0])})
 }

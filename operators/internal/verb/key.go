@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/diagnosis"
+	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -153,6 +154,8 @@ func (r *Reader) UnknownColumn(name spec.Value, schema *columnar.Schema) *spec.E
 	e.Hint = spec.DidYouMean(name.Text, schema.Names())
 	if members := schema.Find(name.Text); members != nil {
 		e.Hint = fmt.Sprintf("%s is an object: name its members, such as %s", name.Text, schema.Columns[members[0]].Name)
+	} else if hint := undeclared.Reach(schema, name.Text, e.Hint); hint != "" {
+		e.Hint = hint
 	}
 	return diagnosis.With(e, diagnosis.Diagnosis{Kind: diagnosis.UnknownColumn, Name: name.Text})
 }

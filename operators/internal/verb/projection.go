@@ -3,6 +3,7 @@ package verb
 import (
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -15,6 +16,7 @@ type OutColumn struct {
 	Input   int           // the input column, if Program is nil
 	Program *expr.Program // computes it
 	member  int           // of the program's objects, if it has Members
+	Without []string      // the members that a json column loses
 }
 
 // PassThrough returns all input columns unchanged.
@@ -83,6 +85,9 @@ func Project(in *columnar.Schema, columns []OutColumn, notes []operators.Note) (
 				if c.Program != nil && c.Program.Members() != nil {
 					r.members = append(r.members, &Unboxer{column: i, Member: c.member})
 				}
+				if len(c.Without) > 0 {
+					r.removers = append(r.removers, &memberRemover{column: i, filter: undeclared.NewFilter(c.Without)})
+				}
 			}
 			return r, nil
 		},
@@ -98,6 +103,7 @@ type projector struct {
 	eval     *Evaluator
 	cols     []arrow.Array
 	members  []*Unboxer // for the columns that are members of computed objects
+	removers []*memberRemover
 }
 
 func (r *projector) Process(_ int, b *columnar.Batch, out operators.Output) error {
@@ -126,6 +132,9 @@ func (r *projector) project(b *columnar.Batch, computed []arrow.Array, tombstone
 		t := r.schema.Columns[m.column].Type
 		t.Nullable = t.Nullable || tombstones
 		r.cols[m.column] = m.Unbox(r.cols[m.column], t)
+	}
+	for _, m := range r.removers {
+		r.cols[m.column] = m.remove(r.cols[m.column], r.schema.Columns[m.column].Type)
 	}
 	b.Schema, b.Cols = r.schema, r.cols
 }

@@ -42,5 +42,5 @@ func planDrop(in operators.PlanInput) (*operators.Plan, error) {
 	if len(columns) == 0 {
 		return nil, spec.Errorf(names.Pos, "empty", "no column is left")
 	}
-	return verb.Project(schema, columns, nil)
+	return project(in, columns, nil)
 }

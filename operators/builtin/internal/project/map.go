@@ -29,7 +29,7 @@ var mapSpec = &operators.Spec{
 }
 
 func planMap(in operators.PlanInput) (*operators.Plan, error) {
-	c, schema := verb.Read(in), in.Inputs[0]
+	c := verb.Read(in)
 	entries := c.Get("columns")
 	if len(entries.Map) == 0 {
 		return nil, spec.Errorf(entries.Pos, "empty", "map needs at least one column")
@@ -38,5 +38,5 @@ func planMap(in operators.PlanInput) (*operators.Plan, error) {
 	if err := c.Err(); err != nil {
 		return nil, err
 	}
-	return verb.Project(schema, columns, notes)
+	return project(in, columns, notes)
 }

@@ -25,7 +25,8 @@ func computed(c *verb.Reader, entries spec.Value, explain func(text string, e *e
 			continue
 		}
 		seen[e.Key] = true
-		if name := strings.TrimSpace(e.Value.Text); schema.Index(name) < 0 && schema.Find(name) != nil { // an object
+		place := schema.Place(e.Key)
+		if name := strings.TrimSpace(e.Value.Text); !spreads(place) && schema.Index(name) < 0 && schema.Find(name) != nil { // an object
 			renamed := schema.Rename(name, e.Key)
 			for _, i := range schema.Find(name) {
 				columns = append(columns, verb.OutColumn{Column: renamed[i], Entry: e.Key, Input: i})
@@ -34,6 +35,9 @@ func computed(c *verb.Reader, entries spec.Value, explain func(text string, e *e
 			continue
 		}
 		p, err := expr.Compile(e.Value.Text, schema, verb.ObjectOptions(e.Value))
+		if err == nil && spreads(place) {
+			p, err = compileSpread(p, e, schema)
+		}
 		if err != nil {
 			if specErr := (*expr.Error)(nil); explain != nil && errors.As(err, &specErr) {
 				explain(e.Value.Text, specErr)
@@ -42,7 +46,7 @@ func computed(c *verb.Reader, entries spec.Value, explain func(text string, e *e
 			continue
 		}
 		notes = append(notes, verb.Note(e.Key, p))
-		for _, column := range verb.ComputedAll(p, schema, schema.Place(e.Key)...) {
+		for _, column := range verb.ComputedAll(p, schema, place...) {
 			column.Entry = e.Key
 			columns = append(columns, column)
 		}

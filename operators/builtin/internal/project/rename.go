@@ -59,5 +59,5 @@ func planRename(in operators.PlanInput) (*operators.Plan, error) {
 	if err := c.Err(); err != nil {
 		return nil, err
 	}
-	return verb.Project(schema, columns, nil)
+	return project(in, columns, nil)
 }

@@ -71,5 +71,5 @@ func planSet(in operators.PlanInput) (*operators.Plan, error) {
 			columns = append(columns, c)
 		}
 	}
-	return verb.Project(schema, append(columns, made...), notes)
+	return project(in, append(columns, made...), notes)
 }

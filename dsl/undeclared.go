@@ -1,0 +1,107 @@
+package dsl
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/undeclared"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// inlineFormats are the formats that read and write the members of a column "*" inline.
+var inlineFormats = []string{"json", "jsonl"}
+
+// showingSinks store nothing, so without a format they take "*" as a column like any other.
+var showingSinks = []string{"stdout", "discard"}
+
+// checkUndeclaredSource refuses a column "*" in a source that cannot fill it.
+func (r *reader) checkUndeclaredSource(d *draft) bool {
+	if undeclared.Find(d.schema) < 0 || slices.Contains(inlineFormats, d.Format.Name) {
+		return true
+	}
+	r.errorf(d.verbPos, "undeclared-members", "%s keeps the undeclared members of JSON objects, which %s does not read", undeclared.Declaration, d.formatOrVerb()).Hint =
+		`remove "*" from the schema, and declare each column that you need`
+	return false
+}
+
+// checkUndeclaredSink refuses a column "*" in a sink that would write it under that name.
+func (r *reader) checkUndeclaredSink(d *draft, schema *columnar.Schema) bool {
+	i := undeclared.Find(schema)
+	if i < 0 || slices.Contains(inlineFormats, d.Format.Name) || d.Format.Name == "" && slices.Contains(showingSinks, d.Verb) {
+		return true
+	}
+	c := schema.Columns[i]
+	e := r.errorf(d.fromPos, "undeclared-members", "the column %q has undeclared members, for which %s has no place", c.Name, d.formatOrVerb())
+	e.Hint = fmt.Sprintf("keep them in one json column with rename: {%q: %sextra}, or leave them out with drop: [%[1]q]", c.Name, strings.TrimSuffix(c.Name, undeclared.Member))
+	if !undeclared.Is(c) {
+		e.Hint = fmt.Sprintf("make it one json column with set: {%s: json(%[1]s)}", c.Name)
+	}
+	return false
+}
+
+func (n *Node) formatOrVerb() string {
+	if n.Format.Name != "" {
+		return "the format " + n.Format.Name
+	}
+	return n.Verb
+}
+
+// checkTargets refuses a new column whose name leads into another column of the output, such as user.email beside
+// user: json. It would appear under that name, and leave the member as it is. Names in SQL are never paths.
+func (r *reader) checkTargets(targets []spec.Value, inputs []*columnar.Schema, output *columnar.Schema) {
+	for _, target := range targets {
+		name := target.Text
+		exists := func(s *columnar.Schema) bool { return s.Find(name) != nil }
+		if !strings.ContainsAny(name, ".[") || !exists(output) || slices.ContainsFunc(inputs, exists) {
+			continue
+		}
+		if hint := undeclared.ReachTarget(output, name); hint != "" {
+			r.errorf(target.Pos, "unreachable-target", "%s cannot be assigned, because the schema does not declare it as a member of an object", name).Hint = hint
+		}
+	}
+}
+
+// targetsOf returns what can be the name of a new column in a verb's configuration: its texts, and the keys of its mappings.
+func targetsOf(config spec.Config) (targets []spec.Value) {
+	for _, v := range config.Values {
+		if v.Type == spec.String {
+			targets = append(targets, v)
+		}
+		targets = append(targets, entryTargets(v)...)
+	}
+	return targets
+}
+
+// entryTargets returns the names that the entries of a mapping assign to.
+func entryTargets(v spec.Value) (targets []spec.Value) {
+	for _, e := range v.Map {
+		switch v.Type {
+		case spec.ExprMap:
+			targets = append(targets, spec.Value{Text: e.Key, Pos: e.Pos})
+		case spec.StringMap:
+			targets = append(targets, e.Value)
+		}
+	}
+	return targets
+}
+
+// literalStar warns about a "*" that is not json, since it looks like a column for undeclared members.
+func (l *linter) literalStar(n *Node) {
+	if n.Kind != Source || n.Schema == nil || !slices.Contains(inlineFormats, n.Format.Name) {
+		return
+	}
+	var search func(s *columnar.Schema)
+	search = func(s *columnar.Schema) {
+		for _, c := range s.Columns {
+			if path := undeclared.Path(c); path[len(path)-1] == undeclared.Member && !undeclared.Is(c) {
+				l.warn(n.Pos, "literal-star", `%q is %s, so it reads only a member that is named "*"`, c.Name, c.Type).Hint =
+					"to keep the undeclared members, write " + undeclared.Declaration
+			} else if c.Type.Elem != nil {
+				search(c.Type.Elem)
+			}
+		}
+	}
+	search(n.Schema)
+}
