@@ -52,7 +52,7 @@ var table = []section{
 		{">>", "integer integer", likeFirst(badShift + "idiv($1 + int($1 < 0), int(2 ^ $2)) - int($1 < 0)"), "Shifts right."},
 	}},
 	{"Text", scalar, []function{
-		{"||", "any any", (*translator).concatenate, "Joins text with any value, two `bytea`, or an array with another or with an element."},
+		{"||", "any any", (*translator).concatenate, "Joins text with any value, two `bytea`, or an array with another or with an element. It does not merge JSON."},
 		{"concat", "any...", (*translator).concat, "Joins the arguments that are not null."},
 		{"concat_ws", "text any...", (*translator).concatWithSeparator, "The same, with a separator."},
 		{"format", "text any?...", (*translator).format, "Fills a constant template, which can have `%s`, `%2$s`, `%-10s` and `%%`."},

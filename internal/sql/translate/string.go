@@ -2,6 +2,7 @@ package translate
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -18,12 +19,28 @@ func (t *translator) concatenate(args []term) term {
 	case a.Kind == columnar.Bytes && (b.Kind == a.Kind || b.Untyped), a.Untyped && b.Kind == columnar.Bytes:
 		both, _ := t.unify(a, b)
 		return t.build("from_hex(hex($1) + hex($2))", both...)
+	case a.Nested() && t.isJSONOperand(b), b.Nested() && t.isJSONOperand(a):
+		return t.unsupported(t.at, "|| between JSON values", "build the value with jsonb_build_object or jsonb_build_array; to join texts, cast the JSON with ::text")
 	case a.Kind != columnar.String && b.Kind != columnar.String:
 		return t.noOperator("||", a, b)
 	}
 	out := t.infix("+", t.toText(args[0]), t.toText(args[1]))
 	out.joined = args
 	return out
+}
+
+// isJSONOperand reports whether x is meant as JSON beside a JSON value, where PostgreSQL reads every untyped literal as JSON.
+// A literal that is plainly other text is an error there, and text here.
+func (t *translator) isJSONOperand(x term) bool {
+	if !x.Untyped {
+		return x.Nested()
+	}
+	literal, fixed := known[string](t, x)
+	if x.parameter != nil || !fixed {
+		return x.parameter != nil || !x.null
+	}
+	literal = strings.TrimSpace(literal)
+	return json.Valid([]byte(literal)) || strings.HasPrefix(literal, "{") || strings.HasPrefix(literal, "[")
 }
 
 func (t *translator) orEmpty(x term) term {
