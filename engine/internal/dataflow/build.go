@@ -226,7 +226,7 @@ func (b *Builder) sender(c *chain, hop plan.Hop, g *gate) (s *exchange.Sender) {
 	divert := func(input int, batch *columnar.Batch, rows, final []int32) error {
 		rejections.Late(n, batch, rows, &c.fails.read)
 		c.fails.entering.WasLate(n)
-		c.late.add(n, batch, rows, final, slices.ContainsFunc(late[input], func(p *port) bool { return len(p.outs) > 0 }))
+		c.late.add(n, input, batch, rows, final, slices.ContainsFunc(late[input], func(p *port) bool { return len(p.outs) > 0 }))
 		for _, p := range late[input] {
 			if err := p.Push(batch.Select(rows)); err != nil {
 				return err

@@ -36,6 +36,7 @@ type lateRows struct {
 
 	batch   []lateRow // of the head's batch that is passing through the chain
 	dropped []string  // the operators whose late rows no sink reads
+	port    string    // the side output that has the first of those rows
 
 	rows, late int64      // since the chain was built
 	lost, kept int64      // since the last barrier
@@ -63,11 +64,14 @@ type mover struct {
 	newest int64 // the highest event time among those
 }
 
-// add notes rows of b that are late at an operator. kept is set if a sink reads them. See exchange.LateFunc for final.
-func (l *lateRows) add(at *dsl.Node, b *columnar.Batch, rows, final []int32, kept bool) {
+// add notes rows of b that are late at an input of an operator. kept is set if a sink reads them. See exchange.LateFunc for final.
+func (l *lateRows) add(at *dsl.Node, input int, b *columnar.Batch, rows, final []int32, kept bool) {
 	l.final.add(at, b, final)
 	if !kept && !slices.Contains(l.dropped, at.Name) {
 		l.dropped = append(l.dropped, at.Name)
+	}
+	if ports := at.LatePorts[input]; !kept && l.port == "" && len(ports) > 0 {
+		l.port = at.Name + "." + ports[len(ports)-1]
 	}
 	for _, i := range rows {
 		row := lateRow{at: at, id: int64(i), time: b.EventTime[i], watermark: columnar.MinTime, dropped: !kept}
@@ -176,7 +180,10 @@ func (l *lateRows) loss() monitor.Lost {
 		lost.Text, lost.Blamed = l.explain(), l.worst.late
 		subject = "most rows are late; "
 	case l.lost > 0:
-		lost.Text = "raise out_of_order or lateness to wait for such rows, or add a sink with `from: " + l.dropped[0] + ".late` to keep them"
+		lost.Text = "raise out_of_order or lateness to wait for such rows"
+		if l.port != "" {
+			lost.Text += ", or add a sink with `from: " + l.port + "` to keep them"
+		}
 	default:
 		return lost
 	}

@@ -208,6 +208,17 @@ func (p *Plan) declares(column string, t columnar.Type) bool {
 	return slices.ContainsFunc(p.declared.Columns, func(c *infer.Column) bool { return c.Name() == column && c.Type.Values() == t.Values() })
 }
 
+// spellLate returns the options that show the late rows of an operator. A join has a side output for each input.
+func (r *run) spellLate(n *dsl.Node) string {
+	var options []string
+	for _, ports := range n.LatePorts {
+		if len(ports) > 0 {
+			options = append(options, r.spell("node", n.Name+"."+ports[0]))
+		}
+	}
+	return strings.Join(slices.Compact(options), " or ")
+}
+
 // noteLosses names all rows that are not in the answer for another reason than the query.
 func (r *run) noteLosses(stats engine.Stats) {
 	if r.firstSkipped != "" {
@@ -218,7 +229,7 @@ func (r *run) noteLosses(stats engine.Stats) {
 	}
 	for i, n := range stats.Nodes {
 		if n.Late > 0 {
-			r.note(fmt.Sprintf("late rows at %s: %d; %s shows them", n.Name, n.Late, r.spell("node", n.Name+".late")))
+			r.note(fmt.Sprintf("late rows at %s: %d; %s shows them", n.Name, n.Late, r.spellLate(r.graph.Nodes[i])))
 		}
 		if n.Errors > 0 && r.graph.Nodes[i].OnError.Action == dsl.Drop {
 			r.note(fmt.Sprintf("rows dropped at %s: %d, such as: %s", n.Name, n.Errors, n.LastError))
