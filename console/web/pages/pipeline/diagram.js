@@ -81,7 +81,8 @@ export class Diagram {
     const nodes = new Map(stats.nodes.map((node) => [node.id, node]));
     const edges = new Map(stats.edges.map((edge) => [edge.id, edge]));
     for (const item of this.#nodes) item.update(nodes.get(item.subject.id), isOver(stats));
-    for (const item of this.#edges) item.update(edges.get(item.subject.id), isOver(stats));
+    const still = isOver(stats) || stats.edges.every((edge) => !Number(edge.rows_per_second));
+    for (const item of this.#edges) item.update(edges.get(item.subject.id), still);
   }
 
   /** @param {GraphNode | Edge | undefined} subject */
@@ -232,10 +233,10 @@ function edgeItem(edge, name, href) {
     const { x, y } = points[points.length - 1];
     set(arrow, { d: `M${x} ${y}${down ? "l-4-7h8z" : "l-7-4v8z"}` });
   }
-  /** @param {Stats["edges"][0] | undefined} stats @param {boolean} over then the total replaces the rate */
-  function update(stats, over) {
-    const text = over ? compact(stats?.rows) : rate(stats?.rows_per_second);
-    const flow = over ? 0 : Number(stats?.rows_per_second ?? 0);
+  /** @param {Stats["edges"][0] | undefined} stats @param {boolean} still no edge has a rate, so the total is shown */
+  function update(stats, still) {
+    const text = still ? compact(stats?.rows) : rate(stats?.rows_per_second);
+    const flow = still ? 0 : Number(stats?.rows_per_second ?? 0);
     setText(amount, text);
 
     set(bed, { "stroke-width": flow ? 2 + Math.round(Math.log10(1 + flow) * 1.5) : 1 });
