@@ -117,6 +117,9 @@ func TestWatchStartsFromScratch(t *testing.T) {
 	if status := w.stop(t); status != 0 || len(w.events("failed")) > 0 {
 		t.Errorf("status %d\n%s", status, w.stderr.String())
 	}
+	if strings.Contains(w.stderr.String(), "deleted a topic") {
+		t.Errorf("a save warns of the pipeline's own topics:\n%s", w.stderr.String())
+	}
 }
 
 // TestWatchSaveDuringStart: two saves in quick succession ended the command with NON_EMPTY_GROUP.

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"log/slog"
+	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -81,7 +82,7 @@ func deleteTopics(ctx context.Context, c *call, req *kmsg.DeleteTopicsRequest) (
 // logDeletion warns, so that a log at its default level shows who has deleted a topic, and the --at that restores it.
 func logDeletion(c *call, t *meta.Topic, began time.Time) {
 	level := slog.LevelWarn
-	if c.InProcess && c.Caller.Host == "" { // a command on a data directory reports it itself
+	if c.InProcess && net.ParseIP(c.Caller.Host) == nil { // the process acts for no client, and reports the deletion itself
 		level = slog.LevelInfo
 	}
 	c.opts.Logger.Log(context.Background(), level, "deleted a topic", "topic", t.Name, "id", t.ID.String(), "at", began.UTC(),
