@@ -147,7 +147,7 @@ func (r *reader) shell(command string) *exec.Cmd {
 		command += " -o text" // as on a terminal
 	}
 	if strings.Contains(command, "millrace run ") {
-		command += " --listen 127.0.0.1:0 --admin-listen 127.0.0.1:0 --registry-listen none"
+		command += " --listen 127.0.0.1:0 --admin-listen 127.0.0.1:0 --registry-listen 127.0.0.1:0"
 	} else if r.job != nil {
 		command = strings.ReplaceAll(command, "$!", strconv.Itoa(r.job.Process.Pid))
 		env = append(env, "MILLRACE_BROKERS="+r.brokers)
