@@ -94,7 +94,7 @@ func reads(n *Node, input int, in *columnar.Schema, wanted, late map[string]bool
 func sourceColumns(n *Node, wanted map[string]bool) []string {
 	wanted = withEventTime(n, wanted)
 	if n.Record != nil {
-		n.Record.want(n.Schema, wanted)
+		n.Record.want(n, wanted)
 	}
 	return inOrder(n.Schema, wanted)
 }

@@ -100,7 +100,7 @@ const (
 )
 
 var eventTimeFields = []spec.Field{
-	{Name: "field", Type: spec.String, Example: "at", Doc: "The timestamp column that holds the event time. Set one of `field`, `expr` and `arrival`."},
+	{Name: "field", Type: spec.String, Example: "at", Doc: "The timestamp column that holds the event time. Beside `expr` or `arrival`, it names a new column, which the source adds."},
 	{Name: "expr", Type: spec.Expr, Example: "at", Doc: "An expression over the source's columns whose value is a timestamp."},
 	{Name: "arrival", Type: spec.Boolean, Default: "false",
 		Doc: "Takes the time at which the pipeline reads a row: [processing time](../guide/pipelines.md#time-of-arrival). No row is late, so the settings below do not apply."},

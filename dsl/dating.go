@@ -108,8 +108,11 @@ func windowDating(aggregate *Node) Dating {
 }
 
 func sourceDating(n *Node) Dating {
-	if t := n.EventTime; t != nil && kindOf(n.Schema, t.Field) == columnar.Timestamp {
-		return Dating{event: t.Field, times: map[string]timeRole{t.Field: eventRole}}
+	if n.EventTime == nil {
+		return Dating{}
+	}
+	if column := cmp.Or(n.EventTime.Field, n.EventTime.Column); kindOf(n.Schema, column) == columnar.Timestamp {
+		return Dating{event: column, times: map[string]timeRole{column: eventRole}}
 	}
 	return Dating{}
 }

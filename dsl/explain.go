@@ -174,7 +174,7 @@ func describeNode(g *Graph, n *Node) nodeDescription {
 			d.Guarantee, d.Condition = s.Guarantee.String(), g.show(s.Condition)
 		}
 		if n.Record != nil {
-			first := len(n.Schema.Columns) - len(n.Record.Programs)
+			first := len(n.Source.Schema.Columns)
 			for i, p := range n.Record.Programs {
 				d.Expressions = append(d.Expressions, expressionMode{g.show(n.Schema.Columns[first+i].Name + ": " + p.Text()), string(p.Mode())})
 			}
@@ -315,10 +315,14 @@ func (et *EventTime) describe() string {
 	if et == nil {
 		return ""
 	}
-	if et.Arrival {
-		return "when a row is read"
+	var column string
+	if et.Column != "" {
+		column = " (in column " + et.Column + ")"
 	}
-	parts := []string{cmp.Or(et.Field, et.Expr.Show()), "out of order by " + spec.DurationText(et.OutOfOrder)}
+	if et.Arrival {
+		return "when a row is read" + column
+	}
+	parts := []string{cmp.Or(et.Field, et.Expr.Show()) + column, "out of order by " + spec.DurationText(et.OutOfOrder)}
 	if et.Idle == 0 {
 		parts = append(parts, "never idle")
 	} else {

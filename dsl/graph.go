@@ -116,6 +116,8 @@ type Node struct {
 	// NeedPos is set if batches on the main port must keep Batch.Pos, because a downstream node
 	// before the next exchange can fail on a row.
 	NeedPos bool
+	// StampedBy names the sources whose column for the time of arrival decides the results of a keyed operator or a sink.
+	StampedBy []string
 
 	// Key lists a sink's key columns, all of which exist. It is empty but not nil for `key: []`.
 	Key []spec.Value
@@ -169,8 +171,11 @@ type EventTime struct {
 	// what it compiles to. Nil if Field gives the event time.
 	Expr    spec.Value
 	Program *expr.Program
-	// Arrival is set if a row's event time is when it is read. All else but Pos is then zero.
+	// Arrival is set if a row's event time is when it is read. All else but Pos and Column is then zero.
 	Arrival bool
+	// Column names a column that the source adds to hold the time that Expr or Arrival gives, or is "". It comes
+	// last in the source's Schema.
+	Column string
 	// OutOfOrder is how far rows may lag behind the highest event time seen
 	// without being late.
 	OutOfOrder time.Duration

@@ -2,6 +2,8 @@ package dsl_test
 
 import (
 	"errors"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,6 +34,67 @@ func TestTableWindowHintWorks(t *testing.T) {
 	_, proposed, _ := strings.Cut(errs[0].Hint, "for instance ")
 	if _, err := parseOperator("from: orders, " + proposed); err != nil {
 		t.Errorf("%s: %v", proposed, err)
+	}
+}
+
+// Jobs on rows without a time were told to give the source an event time, but not that it can be the time of arrival.
+func TestHintsOfferTheTimeOfArrival(t *testing.T) {
+	parse := func(operator, eventTime string) string {
+		g, err := dsl.Parse("t.yaml", []byte(`pipeline: p
+sources:
+  hits: {topic: hits, schema: {n: int64, page: string}, `+eventTime+`}
+  others: {topic: others, schema: {n: int64, page: string}, event_time: {arrival: true, field: arrived}}
+  pages: {topic: pages, record: {id: key}, schema: {title: string}, table: id}
+operators:
+  it: {`+operator+`}
+sinks:
+  out: {from: it, topic: out}
+`), catalog)
+		if err == nil {
+			err = slices.DeleteFunc(dsl.Lint(g), func(e *spec.Error) bool {
+				return e.Rule != "state-unbounded" || !strings.Contains(e.Hint, "event_time")
+			})
+		}
+		return err.Error()
+	}
+	for _, operator := range []string{
+		"from: hits, aggregate: {window: {tumbling: 1s}, compute: {n: count()}}",
+		"from: hits, aggregate: {by: page, compute: {n: last(n)}}",
+		"from: hits, aggregate: {by: page, expire: 1h, compute: {n: count()}}",
+		"from: hits, aggregate: {window: {tumbling: 1s}, fill: {with: zero, for: 1h}, compute: {n: count()}}",
+		"from: hits, dedup: {by: page, within: 1h}",
+		"from: hits, top: {rows: 1, order: n, window: {tumbling: 1s}}",
+		"from: {left: hits, right: others}, join: {on: page, within: 1s, prefix: right_}",
+		`sql: "SELECT window_start, count(*) AS n FROM tumble(hits, TIME, INTERVAL '1 second') GROUP BY 1"`,
+		`sql: "SELECT lag(n) OVER (PARTITION BY page ORDER BY TIME) AS before FROM hits"`,
+		`sql: "SELECT title FROM hits JOIN pages FOR SYSTEM_TIME AS OF hits.ORDER ON id = page"`,
+		`sql: "SELECT lag(n) OVER (PARTITION BY page ORDER BY hits.ORDER) AS before FROM hits"`,
+		"from: hits, match: {by: page, within: 1s, steps: {a: n == 1, b: n == 2}, compute: {n: b.n}}",
+		`sql: "SELECT hits.n FROM hits JOIN others o ON o.page = hits.page AND o.arrived BETWEEN hits.TIME AND hits.TIME + INTERVAL '1 second'"`,
+		`sql: "SELECT page, TIME AS at FROM hits"`,
+		`sql: "SELECT page FROM (SELECT *, row_number() OVER (PARTITION BY page ORDER BY TIME) AS r FROM hits) WHERE r = 1"`,
+	} {
+		tried := strings.NewReplacer("hits.TIME", "proctime()", " TIME", " proctime()", ".ORDER", ".n").Replace(operator)
+		advice := regexp.MustCompile(`event_time: \{arrival: true, field: (\w+)\}`).FindStringSubmatch(parse(tried, ""))
+		if advice == nil {
+			t.Errorf("%s: no advice in %q", tried, parse(tried, ""))
+			continue
+		}
+		mended := strings.NewReplacer(".TIME", "."+advice[1], " TIME", " "+advice[1], ".ORDER", "."+advice[1]).Replace(operator)
+		if refusal := parse(mended, advice[0]); refusal != "" {
+			t.Errorf("%s with %s: %s", mended, advice[0], refusal)
+		}
+	}
+}
+
+func TestTimeColumnNeedsANewName(t *testing.T) {
+	for _, eventTime := range []string{"{arrival: true, field: at}", "{arrival: true, field: user}", "{expr: at, field: k}"} {
+		_, err := dsl.Parse("t.yaml", []byte(`pipeline: p
+sources: {in: {topic: in, schema: {at: timestamp, user: {id: int64}}, record: {k: key}, event_time: `+eventTime+`}}
+sinks: {out: {from: in, topic: out}}`), catalog)
+		if err == nil || !strings.Contains(err.Error(), "field names a new one") {
+			t.Errorf("%s: got %v", eventTime, err)
+		}
 	}
 }
 

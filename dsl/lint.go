@@ -59,6 +59,9 @@ func (g *Graph) Class() operators.Class {
 		if n.Kind == Operator {
 			class = max(class, n.Op.Class)
 		}
+		if n.StampedBy != nil {
+			class = operators.Arrival
+		}
 	}
 	return class
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/hints"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -49,7 +50,7 @@ func (r *reader) merge(d *draft, input int, edges []Edge) (merged, bool) {
 				"a table's rows are retracted when they change, a stream's never are"
 			return m, false
 		case one.eventTime != m.eventTime:
-			r.errorf(d.fromPos, "event-time", "%s merges rows with and without event time (%s and %s)", d.Name, first, e)
+			r.errorf(d.fromPos, "event-time", "%s merges rows with and without event time (%s and %s)", d.Name, first, e).Hint = hints.EventTime
 			return m, false
 		}
 		if !one.schema.Equal(m.schema) && slices.ContainsFunc(edges, isErrors) {

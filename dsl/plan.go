@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/hints"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -80,6 +81,9 @@ func (r *reader) planSource(d *draft) {
 	if d.EventTime != nil {
 		r.checkEventTime(d)
 		d.HasEventTime = true
+		if d.EventTime.Column != "" {
+			r.addTimeColumn(d)
+		}
 	}
 }
 
@@ -174,7 +178,7 @@ func eventTimeHint(n *Node) string {
 			return eventTimeHint(from)
 		}
 	}
-	return "give the source an event_time"
+	return hints.EventTime
 }
 
 // canCombine reports whether a plan's Combine is complete.

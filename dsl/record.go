@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// Record computes columns from record metadata. They come last in the source's Schema.
+// Record computes columns from record metadata. In the source's Schema they follow the connector's columns.
 type Record struct {
 	// Parts is the metadata that expressions can read, with members such as headers.trace by name.
 	Parts *columnar.Schema
@@ -95,12 +95,13 @@ func explainPart(text string, parts []connectors.Part, err error) error {
 	return e
 }
 
-// want sets Want from the source columns that are needed.
-func (rec *Record) want(schema *columnar.Schema, wanted map[string]bool) {
+// want sets Want from the columns of a source that are needed.
+func (rec *Record) want(source *Node, wanted map[string]bool) {
 	needed := map[string]bool{}
-	for i, c := range schema.Columns[len(schema.Columns)-len(rec.Programs):] {
-		for _, part := range rec.Programs[i].Columns() {
-			needed[part] = needed[part] || wanted[c.Name]
+	added := source.Schema.Columns[len(source.Source.Schema.Columns):]
+	for i, p := range rec.Programs {
+		for _, part := range p.Columns() {
+			needed[part] = needed[part] || wanted[added[i].Name]
 		}
 	}
 	for _, part := range rec.Parts.Names() {

@@ -101,6 +101,10 @@ func (r *testReader) members(d *draft, schema *columnar.Schema, columns []testCo
 			r.otherMember(d, schema, row, t, prefix, m)
 			continue
 		}
+		if d.EventTime != nil && name == d.EventTime.Column {
+			r.errorf(m.pos, "test-value", "%s computes its column %s from event_time", d.Name, name).Hint = "remove it; if it is the time of arrival, a step with advance sets it"
+			continue
+		}
 		if err := r.read(&columns[i], m.value); err != nil {
 			r.testErrorf(m.value.pos, "%s: %s", name, err)
 		}

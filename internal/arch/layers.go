@@ -226,6 +226,7 @@ var Layers = []Placement{
 	{"internal/dirstore", 11},
 	{"internal/fetchpace", 11},
 	{"internal/fielddoc", 11},
+	{"internal/hints", 11},
 	{"internal/sinkwatermark", 11},
 	{"internal/vfs/pebblefs", 11},
 	{"internal/vfs/vfstest", 11},

@@ -86,7 +86,7 @@ func (e *emitter) noteDeduplication(r *rows, rank *expr) {
 	hint := "set expire: 1h beside query to forget a key that long after its first row"
 	switch order := rank.Over.OrderBy; {
 	case !r.isStream() || r.time == "":
-		hint = "deduplicate a source's stream by its event_time, and " + hint
+		hint = "deduplicate a source's stream by its event_time, and " + hint + r.arrivalHint()
 	case rank.Text != "row_number" || len(order) > 1 || len(order) == 1 && r.nameOf(order[0].Expr) != r.time:
 		hint = "write row_number, order it by " + r.timeInSQL() + " alone, and " + hint
 	}

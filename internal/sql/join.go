@@ -156,7 +156,7 @@ func (j *join) prepare(e *emitter, side int, r *rows, keys []joinKey, wanted col
 	if r.EventTime && r.time == "" {
 		instead = "no column holds its event time, as after another join of streams, so join a table FOR SYSTEM_TIME AS OF proctime(), or find a sequence of events with the operator match"
 	}
-	e.permitStoring(j.at, r, "this join", instead)
+	e.permitStoring(j.at, r, "this join", instead+r.arrivalHint())
 	return e.narrow(&h, r, keep, rowID), on
 }
 

@@ -43,11 +43,11 @@ func (j *join) temporal(e *emitter, left, right *rows) *joinTiming {
 	case right.isStream():
 		unsupported(at, "AS OF on a stream", "give its source a table with a key")
 	case left.time == "" && !now && !left.EventTime:
-		unsupported(at, "AS OF for a stream without event time", "give its source an event_time, or write AS OF proctime()")
+		unsupported(at, "AS OF for a stream without event time", "give its source an event_time, or write AS OF proctime()"+left.arrivalHint())
 	case left.time != "" && !now && left.nameOf(j.asOf) != left.time:
 		unsupported(at, "AS OF another time than the stream's event time", "name "+left.timeInSQL())
 	case left.time == "" && !now:
-		unsupported(at, "AS OF a column that does not hold the event time", "write AS OF proctime(), which uses each row's event time here if the table has versions")
+		unsupported(at, "AS OF a column that does not hold the event time", "write AS OF proctime(), which uses each row's event time here if the table has versions"+left.arrivalHint())
 	}
 	t := &joinTiming{time: left.time, window: left.window}
 	if left.EventTime {

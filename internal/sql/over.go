@@ -60,7 +60,7 @@ func (o *over) emit(e *emitter) *rows {
 		return o.emitEach(e, r, "trailing", "aggregate", func(x *expr) (Mapping, *expr) { return e.trailingCall(r, x) })
 	}
 	if r.isStream() && !r.Bounded && !e.options.KeepRows {
-		e.permitStoring(o.at, r, "this window", o.cheapForm(e, r))
+		e.permitStoring(o.at, r, "this window", o.cheapForm(e, r)+r.arrivalHint())
 	}
 	r = e.narrow(&o.header, r, slices.Concat(r.namesOf(o.wanted), r.keyNames()), rowID)
 	return o.emitEach(e, r, "over", "over", func(x *expr) (Mapping, *expr) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/hints"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -120,7 +121,8 @@ func (w *windows) check(e *emitter, r *rows) (code string, timed bool) {
 	case w.isFixed() && at.Type.Kind == columnar.Date:
 		return "timestamp(" + at.Code + ")", false
 	case at.Type.Kind != columnar.Timestamp:
-		refuse(syntax.Errorf(w.time.Span, "type-mismatch", "%s is not a timestamp", e.constants.Quote(w.time.Span)).WithHint("name a column that is, or declare this one as a timestamp"))
+		refuse(syntax.Errorf(w.time.Span, "type-mismatch", "%s is not a timestamp", e.constants.Quote(w.time.Span)).
+			WithHint("name a column that is, or declare this one as a timestamp%s", r.arrivalHint()))
 	case timed, w.isFixed():
 	case !r.isStream():
 		unsupported(w.at, w.kind+" on a table", "write tumble or hop")
@@ -139,9 +141,20 @@ func (r *rows) eventTimeHint() string {
 	case r.time != "":
 		return "name " + r.timeInSQL() + ", or change the source's event_time"
 	case r.EventTime:
-		return "select window_time from earlier windows, or repeat a source's event_time expression in a set that reads it"
+		return "select window_time from earlier windows, or name a source's event time with field, beside its arrival or expr"
 	}
-	return "make the time its source's event_time"
+	return "make the time its source's event_time" + r.arrivalHint()
+}
+
+// arrivalHint returns the end of a hint that asks for the event time, if no column of a stream holds it.
+func (r *rows) arrivalHint() string {
+	switch {
+	case !r.isStream() || r.time != "" || r.window != nil:
+		return ""
+	case r.EventTime:
+		return "; to get a column with a source's event time, name it with field, beside arrival or expr"
+	}
+	return "; " + hints.Arrival
 }
 
 func (r *rows) timeInSQL() string { return cmp.Or(r.written(r.time), "the event time") }

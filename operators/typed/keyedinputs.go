@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/bind"
+	"github.com/millrace/millrace/internal/hints"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/keyed"
@@ -37,7 +38,7 @@ func readKeyed(in operators.PlanInput) (keyed.Config, error) {
 	}
 	if c.ByClock && c.Lateness > 0 {
 		r.Errorf(r.Get("lateness").Pos, "event-time", "lateness needs event time, but an input has none").Hint =
-			"give its source an event_time, or remove lateness: rows then come as they arrive, and none is late"
+			"remove lateness: rows then come as they arrive, and none is late; or " + hints.EventTime
 	}
 	return c, r.Err()
 }

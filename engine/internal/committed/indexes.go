@@ -154,8 +154,8 @@ func eventTimeHash(source *dsl.Node) string {
 }
 
 func describeTimeColumn(w io.Writer, source *dsl.Node, i int) {
-	if r := source.Record; r != nil && i >= len(source.Schema.Columns)-len(r.Programs) {
-		p := r.Programs[i-len(source.Schema.Columns)+len(r.Programs)]
+	if r := source.Record; r != nil && i >= len(source.Source.Schema.Columns) {
+		p := r.Programs[i-len(source.Source.Schema.Columns)]
 		fmt.Fprintf(w, "record %q in %q\n", p.Canonical(), p.Zone())
 		return
 	}

@@ -65,6 +65,9 @@ func describeNode(w io.Writer, n *dsl.Node) {
 func describeRecord(w io.Writer, n *dsl.Node) {
 	if t := n.EventTime; t != nil {
 		fmt.Fprintf(w, "time %q %q %d %d %d\n", t.Field, t.Expr.Text, t.OutOfOrder, t.Idle, t.MaxAhead)
+		if t.Column != "" {
+			fmt.Fprintf(w, "time column %q\n", t.Column)
+		}
 	}
 	if n.Record != nil {
 		for _, program := range n.Record.Programs {

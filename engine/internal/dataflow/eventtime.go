@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/operators/columnar"
@@ -31,6 +32,9 @@ type eventTime struct {
 	before  []int64
 	timed   []int32 // rows that have an event time
 	kept    []int32 // the subset that is not too far ahead
+
+	column *columnar.Buffer // nil unless the source adds a column for the event time
+	cols   []arrow.Array
 }
 
 func newEventTime(n *dsl.Node) *eventTime {
@@ -39,6 +43,9 @@ func newEventTime(n *dsl.Node) *eventTime {
 		e.col = n.Schema.Index(n.EventTime.Field)
 	} else if !n.EventTime.Arrival {
 		e.eval = n.EventTime.Program.New()
+	}
+	if plan.AddsTimeColumn(n) {
+		e.column = columnar.NewBuffer(n.Schema.Columns[len(n.Schema.Columns)-1].Type, 0)
 	}
 	return e
 }
@@ -66,6 +73,7 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 	e.before = slices.Grow(e.before[:0], b.Rows)
 	out := *b
 	out.EventTime, out.Before = e.times, e.before[:b.Rows]
+	e.fillColumn(&out)
 	if e.maxAhead == 0 && len(e.timed) == b.Rows {
 		clock.observeRows(&out, e.times, 0, b.Rows)
 		return &out, nil
@@ -120,8 +128,42 @@ func (e *eventTime) use(b *columnar.Batch, times []int64, clock *splitClock) *co
 	e.before = slices.Grow(e.before[:0], b.Rows)[:b.Rows]
 	out := *b
 	out.EventTime, out.Before = times, e.before
+	e.fillColumn(&out)
 	clock.observe(out.EventTime, out.Before)
 	return &out
+}
+
+// fillColumn copies the event times of b into the column that the source adds for them, if it has one.
+func (e *eventTime) fillColumn(b *columnar.Batch) {
+	if e.column == nil {
+		return
+	}
+	e.column.Reset(e.column.Type)
+	timed := e.timed
+	for row, t := range b.EventTime {
+		switch {
+		case e.eval == nil:
+			e.column.AppendInt64(t)
+		case len(timed) > 0 && int(timed[0]) == row:
+			e.column.AppendInt64(t)
+			timed = timed[1:]
+		default: // such as a tombstone, which a condition on the column must not judge
+			e.column.AppendNull()
+		}
+	}
+	e.cols = append(e.cols[:0], b.Cols...)
+	e.cols[len(e.cols)-1] = e.column.Array()
+	b.Cols = e.cols
+}
+
+// withoutColumn returns the columns of b that the source's expression was compiled for.
+func (e *eventTime) withoutColumn(b *columnar.Batch) *columnar.Batch {
+	if e.column == nil {
+		return b
+	}
+	own := *b
+	own.Cols = b.Cols[:len(b.Cols)-1]
+	return &own
 }
 
 // read appends one event time per physical row to times, and the rows that have one to timed. It
@@ -132,7 +174,7 @@ func (e *eventTime) read(b *columnar.Batch, recorded, times []int64, timed []int
 	var faults *expr.RowErrors
 	if e.col < 0 {
 		var err error
-		if col, faults, err = e.eval.Run(b); err != nil {
+		if col, faults, err = e.eval.Run(e.withoutColumn(b)); err != nil {
 			return times, timed, err
 		}
 	}

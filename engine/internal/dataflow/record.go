@@ -7,12 +7,13 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 )
 
 // recordColumns adds columns computed from record metadata to a split's rows. Unused ones are
-// null.
+// null, and so is the column for the event time until eventTime fills it.
 type recordColumns struct {
 	schema *columnar.Schema // including the added columns
 	want   []int            // index in parts of each column of Read.Record
@@ -27,17 +28,20 @@ type recordColumns struct {
 // newRecordColumns returns nil for a source without such columns.
 func newRecordColumns(n *dsl.Node) *recordColumns {
 	rec := n.Record
-	if rec == nil {
+	if rec == nil && !plan.AddsTimeColumn(n) {
 		return nil
+	}
+	if rec == nil {
+		rec = &dsl.Record{Parts: &columnar.Schema{}}
 	}
 	r := &recordColumns{schema: n.Schema, parts: columnar.Batch{Schema: rec.Parts, Cols: make([]arrow.Array, len(rec.Parts.Columns))}}
 	for _, name := range rec.Want {
 		r.want = append(r.want, rec.Parts.Index(name))
 	}
-	added := n.Schema.Columns[len(n.Schema.Columns)-len(rec.Programs):]
+	added := n.Schema.Columns[len(n.Source.Schema.Columns):]
 	r.evals, r.nulls = make([]*expr.Eval, len(added)), make([]*columnar.Constant, len(added))
 	for i, c := range added {
-		if n.Want == nil || slices.Contains(n.Want, c.Name) {
+		if i < len(rec.Programs) && (n.Want == nil || slices.Contains(n.Want, c.Name)) {
 			r.evals[i] = rec.Programs[i].New()
 		} else {
 			r.nulls[i] = columnar.NewConstant(c.Type, (*columnar.Buffer).AppendNull)

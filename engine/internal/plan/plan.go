@@ -197,10 +197,15 @@ type Port struct {
 
 // SourceColumns returns the columns that a source must decode, or nil for all.
 func SourceColumns(n *dsl.Node) []string {
-	if n.Want == nil || n.Record == nil {
+	if n.Want == nil || n.Record == nil && !AddsTimeColumn(n) {
 		return n.Want
 	}
 	return slices.DeleteFunc(slices.Clone(n.Want), func(name string) bool { return n.Source.Schema.Index(name) < 0 })
+}
+
+// AddsTimeColumn reports whether the last column of a source is not read, but filled with the event time.
+func AddsTimeColumn(source *dsl.Node) bool {
+	return source.EventTime != nil && source.EventTime.Column != ""
 }
 
 // Unpacks reports whether a source's records are envelopes of rows.

@@ -10,7 +10,7 @@ import (
 )
 
 // CarriesWatermark reports whether a sink writes to topics whose readers can use its watermark. The time of
-// arrival says nothing about the rows' own times, and late rows are behind any watermark.
+// arrival counts only if a column shows it, and late rows are behind any watermark.
 func (p *Plan) CarriesWatermark(n *dsl.Node) bool {
 	if n.Kind != dsl.Sink || n.Sink.Topic+n.Sink.TopicPrefix == "" {
 		return false
@@ -19,14 +19,16 @@ func (p *Plan) CarriesWatermark(n *dsl.Node) bool {
 		return false
 	}
 	sources := slices.Collect(maps.Keys(p.WatermarkDelays(n)))
-	if len(sources) == 0 || slices.ContainsFunc(sources, func(s *dsl.Node) bool { return s.EventTime.Arrival }) {
+	column, start := n.Dating.InOrder()
+	byArrival := slices.ContainsFunc(sources, func(s *dsl.Node) bool { return s.EventTime.Arrival })
+	isShown := column+start != "" && slices.ContainsFunc(sources, AddsTimeColumn)
+	if len(sources) == 0 || byArrival && !isShown {
 		return false
 	}
 	if n.Table == nil {
 		return n.HasEventTime
 	}
 	// A table's rows have no event time. But the latest rows of a stream still show it in their column.
-	column, _ := n.Dating.InOrder()
 	isOther := func(f *Fragment) bool { return f.Head.Op == nil || !f.Head.Op.RisingTimes }
 	return column != "" && !slices.ContainsFunc(p.FragmentsOf(n), isOther) && !slices.ContainsFunc(sources, p.IsTableSource)
 }
@@ -96,7 +98,7 @@ func (p *Plan) RefreshTag(sink *dsl.Node) sinkwatermark.Tag {
 func (p *Plan) movesByRows(source *dsl.Node) bool {
 	isKeyed := func(f *Fragment) bool { return f.Head == source && len(f.Keyed) > 0 }
 	t := source.EventTime
-	return p.SourceTopic(source) != "" && (t.Waits || t.Idle == 0 || !slices.ContainsFunc(p.Sources, isKeyed))
+	return p.SourceTopic(source) != "" && !t.Arrival && (t.Waits || t.Idle == 0 || !slices.ContainsFunc(p.Sources, isKeyed))
 }
 
 // KeepsSplitOrder reports whether a sink gets the rows of one source, each split in its order. Branches

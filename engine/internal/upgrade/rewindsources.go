@@ -68,9 +68,19 @@ func (r *rewind) planSources(ctx context.Context, splits shard.Splits) error {
 				s.effect.Replayed += max(0, at-from)
 			}
 		}
+		r.checkStamps(s)
 		r.effects = append(r.effects, s.effect)
 	}
 	return nil
+}
+
+// checkStamps asks for consent if a source's rows would reach a sink again, with another time of arrival in their column.
+func (r *rewind) checkStamps(s *sourcePlan) {
+	n := s.node
+	isStamped := func(sink *dsl.Node) bool { return sink.Kind == dsl.Sink && slices.Contains(sink.StampedBy, n.Name) }
+	if slices.ContainsFunc(r.positionsOf(n), (*targetPosition).moves) && slices.ContainsFunc(r.plan.Graph.Nodes, isStamped) {
+		r.needsConsent(arrivalGap(n, columnar.MaxTime), fmt.Sprintf("their column %s would get the time at which they are read again", n.EventTime.Column))
+	}
 }
 
 // positionOther plans for a source that reads no topic.

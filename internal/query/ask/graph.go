@@ -305,7 +305,7 @@ func describeComponent(from dsl.Edge) (in question.Input) {
 		switch {
 		case n.Kind == dsl.Source:
 			if t := n.EventTime; t != nil {
-				in.Time = cmp.Or(t.Field, t.Expr.Text)
+				in.Time = cmp.Or(t.Field, t.Column, t.Expr.Text)
 			}
 			return in
 		case n.Op.Key != nil && has(question.WindowStart):

@@ -1,6 +1,10 @@
 package syntax
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/millrace/millrace/internal/hints"
+)
 
 var windowKinds = wordSet("tumble hop cumulate session")
 
@@ -186,7 +190,7 @@ func (p *parser) windowsCall() *Windows {
 	described := p.accept("descriptor", "(")
 	w.Time = p.expr()
 	if w.Time.Kind != Name {
-		fail(w.Time.Span, "the second argument of "+w.Kind+" must be the name of a column with a time", windowsHint)
+		fail(w.Time.Span, "the second argument of "+w.Kind+" must be the name of a column with a time", windowsHint+"; "+hints.Arrival)
 	}
 	if described {
 		p.expect(")")

@@ -1,6 +1,10 @@
 package translate
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/millrace/millrace/internal/hints"
+)
 
 // missing has a hint for functions of PostgreSQL that are not in the table. Neither our functions nor the program's answer to
 // their names, since they could mean something else.
@@ -33,6 +37,7 @@ var missing = byName(map[string]string{
 var otherDialects = byName(map[string]string{
 	"ifnull nvl isnull":                  "write coalesce(a, b)",
 	"if iif iff nvl2":                    "write CASE WHEN c THEN a ELSE b END",
+	"proctime":                           hints.Arrival + ", and write that column",
 	"try":                                "write TRY_CAST(x AS type)",
 	"duration":                           "write INTERVAL '5 minutes'",
 	"datediff date_diff julianday":       "subtract the dates: a::date - b::date",

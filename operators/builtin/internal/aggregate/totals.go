@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/hints"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
@@ -58,7 +59,7 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key, final bool)
 				err.Hint = "give it a Retract function where the program registers it"
 			}
 		case f.Positions && f.OverTable == nil && !in.EventTime[0]: // what works over a table needs no time
-			c.Errorf(call.pos, "event-time", "%s needs event time, which the input does not have", name)
+			c.Errorf(call.pos, "event-time", "%s needs event time, which the input does not have", name).Hint = hints.EventTime
 		}
 	}
 	if err := c.Err(); err != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/forecast"
+	"github.com/millrace/millrace/internal/hints"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/statekey"
@@ -56,8 +57,7 @@ func PlanExpiry(c *verb.Reader, in operators.PlanInput, key verb.Key, ordered bo
 		c.Errorf(v.Pos, "table-input", "expire needs event time, which table rows do not have").Hint =
 			"set expire on the table itself; the rows that it deletes are then retracted here"
 	case !in.EventTime[0]:
-		c.Errorf(v.Pos, "event-time", "expire needs event time, but the input has none").Hint =
-			"give the source an event_time, or event_time: {arrival: true} to go by the clock"
+		c.Errorf(v.Pos, "event-time", "expire needs event time, but the input has none").Hint = hints.EventTime
 	}
 	after := spec.DurationText(v.Duration)
 	plan.Expires, plan.Combine = true, nil
