@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -13,6 +14,8 @@ import (
 	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/typed"
 )
 
 // wholeRecord returns a record with pairs of headers. The text "null" stands for a null.
@@ -304,6 +307,25 @@ sinks:
 		s.deploy("", Options{})
 		s.expectWhole("out", in[0], withValue(in[2], `{"w":2}`), in[3])
 		s.expectWhole("t-a", in[0], in[3])
+	})
+}
+
+func init() {
+	verb, err := typed.Lookup("doubled", "", func(_ context.Context, n int64) (int64, error) { return 2 * n, nil })
+	if err != nil {
+		panic(err)
+	}
+	operators.Register(verb)
+}
+
+func TestForwardBehindALookup(t *testing.T) {
+	inLetterSite(t, "topic: in, schema: {v: int64}, record: {k: key}", `operators:
+  l: {from: s, doubled: v}
+  f: {from: l, filter: k != "c" and doubled > 2}
+sinks: {o: {from: f, topic: {name: out, forward: true}, format: csv}}`, func(t *testing.T, s *letterSite) {
+		in := s.sendWhole("in", wholeRecord("a", `{"v":1}`), wholeRecord("a", "null"), wholeRecord("b", `{"v":2}`), wholeRecord("c", "null"))
+		s.deploy("", Options{})
+		s.expectWhole("out", in[1], withValue(in[2], "2,b,4"))
 	})
 }
 

@@ -149,6 +149,9 @@ func sinkOf(g *dsl.Graph, n *dsl.Node, columns lineage.Columns) Sink {
 	if n.Forwards != nil {
 		s.Unreadable = "it forwards records rather than writing rows"
 	}
+	if n.Forwards != nil && s.Format != "" {
+		s.Unreadable = "it forwards records, tombstones too, which only a query of the topic " + s.Topic + " reads"
+	}
 	return s
 }
 
