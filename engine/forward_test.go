@@ -262,6 +262,27 @@ sinks:
 	})
 }
 
+// The guide's example, through restarts.
+func TestForwardMasksOneNestedField(t *testing.T) {
+	inLetterSite(t, `topic: wide, schema: {contact: {email: string, "*": json}, "*": json}`, `operators: {m: {from: s, set: {contact.email: mask(contact.email)}}}
+sinks: {o: {from: m, topic: {name: public, forward: true}, format: json}}`, func(t *testing.T, s *letterSite) {
+		s.setPolicy("wide", "compact")
+		var want []client.Message
+		for partition := range int32(4) {
+			value := `{"contact":{"email":"%s","tags":[1,null]},"id":12345678901234567890123}`
+			set, deleted := wholeRecord("k", fmt.Sprintf(value, "a@b"), "h", "1"), wholeRecord("gone", "null")
+			set.Partition, deleted.Partition = partition, partition
+			s.sendWhole("wide", deleted, set)
+			want = append(want, deleted, withValue(set, fmt.Sprintf(value, "***")))
+			s.deploy("", Options{})
+		}
+		s.expectWhole("public", want...)
+		if configs, err := s.client.TopicConfigs(t.Context(), "public"); configs["cleanup.policy"] != "compact" {
+			t.Errorf("the new topic has %v, %v", configs, err)
+		}
+	})
+}
+
 func TestForwardMergesEditedBranches(t *testing.T) {
 	inLetterSite(t, "topic: in, schema: {v: int64}", `operators:
   r: {from: s, split: {odd: v % 2 == 1}}
