@@ -138,6 +138,8 @@ func TestRefusalsAroundUndeclaredMembers(t *testing.T) {
 		{listed, `set: {"l[0].a": 0}`, "json", `without(#, "a")`, `set: {l: 'map(l, without(#, "a"))'}`, `{"l":[{"b":2}]}`},
 		{nested, `set: {'u["a"]': 0}`, "json", `write u.a`, `set: {u.a: 0}`, `{"u":{"a":0,"b":2}}`},
 		{nested, `set: {u.*: '"{}"'}`, "json", `fromJSON`, `set: {u.*: 'fromJSON("{}")'}`, `{"u":{"a":1}}`},
+		{nested, `rename: {u: "*"}`, "json", `assign it in set or map`, `map: {"*": u}`, `{"a":1,"b":2}`},
+		{nested, `aggregate: {compute: {"*": 'max_by(u, u.a)'}}`, "json", `json(...)`, `aggregate: {compute: {"*": 'max_by(json(u), u.a)'}}`, `{"change":"set","a":1,"b":2}`},
 		{nested, `set: {u.c.d: 0}`, "json", `c: {d: json|null, "*": json}`, "", ""},
 		{flat + ", format: csv", `filter: true`, "json", "which the format csv does not read", "", ""},
 		{`schema: {a: int64, envelope: {id: int64, "*": json}}, format: {json: {rows: l}}`, `filter: true`, "json", "envelope cannot keep", "", ""},

@@ -50,9 +50,13 @@ func (n *Node) formatOrVerb() string {
 
 // checkTargets refuses a new column whose name leads into another column of the output, such as user.email beside
 // user: json. It would appear under that name, and leave the member as it is. Names in SQL are never paths.
+// It also refuses an object that would be written under the name "*".
 func (r *reader) checkTargets(targets []spec.Value, inputs []*columnar.Schema, output *columnar.Schema) {
 	for _, target := range targets {
 		name := target.Text
+		if path := output.Place(name); path[len(path)-1] == undeclared.Member && isObjectOrMap(output, name) {
+			r.errorf(target.Pos, "undeclared-members", "%q is written inline only if it is json", name).Hint = "convert the value with json(...), or assign it in set or map"
+		}
 		exists := func(s *columnar.Schema) bool { return s.Find(name) != nil }
 		if !strings.ContainsAny(name, ".[") || !exists(output) || slices.ContainsFunc(inputs, exists) {
 			continue
@@ -61,6 +65,11 @@ func (r *reader) checkTargets(targets []spec.Value, inputs []*columnar.Schema, o
 			r.errorf(target.Pos, "unreachable-target", "%s cannot be assigned, because the schema does not declare it as a member of an object", name).Hint = hint
 		}
 	}
+}
+
+func isObjectOrMap(s *columnar.Schema, name string) bool {
+	i := s.Index(name)
+	return isObject(s, name) || i >= 0 && s.Columns[i].Type.Map != nil
 }
 
 // targetsOf returns what can be the name of a new column in a verb's configuration: its texts, and the keys of its mappings.

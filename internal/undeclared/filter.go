@@ -7,6 +7,9 @@ import (
 	"github.com/millrace/millrace/internal/jsonscan"
 )
 
+// maxSearched is the number of names up to which searching the text for each is quicker than walking the members.
+const maxSearched = 3
+
 // ErrNoObject is the error for a value that has no members to write.
 var ErrNoObject = errors.New("the value is not a JSON object, so it has no members to write")
 
@@ -15,6 +18,7 @@ var ErrNoObject = errors.New("the value is not a JSON object, so it has no membe
 type Filter struct {
 	names   map[string]bool
 	lengths [256]uint64 // by a name's first byte: a bit for its length modulo 64; spares most lookups in names
+	quoted  [][]byte    // the names as JSON spells them without escapes
 	scratch []byte
 }
 
@@ -23,6 +27,7 @@ func NewFilter(names []string) *Filter {
 	f := &Filter{names: map[string]bool{}}
 	for _, name := range names {
 		f.names[name] = true
+		f.quoted = append(f.quoted, []byte(`"`+name+`"`))
 		if name != "" {
 			f.lengths[name[0]] |= 1 << (len(name) % 64)
 		}
@@ -41,6 +46,9 @@ func (f *Filter) Append(dst, object []byte) ([]byte, error) {
 		return dst, ErrNoObject
 	}
 	oneLine := bytes.IndexByte(object, '\n') < 0
+	if last := len(object) - 1; object[last] == '}' && f.cannotMatch(object) {
+		return appendMembers(dst, object[jsonscan.SkipSpace(object, p+1):last], oneLine), nil
+	}
 	from, to := 0, 0 // the adjacent members that are still to be copied
 	for p = jsonscan.SkipSpace(object, p+1); p < len(object) && object[p] != '}'; {
 		name, end := f.member(object, p)
@@ -60,6 +68,33 @@ func (f *Filter) Append(dst, object []byte) ([]byte, error) {
 		}
 	}
 	return appendMembers(dst, object[from:to], oneLine), nil
+}
+
+// cannotMatch reports whether a quick search shows that the text has none of the names, at any depth.
+func (f *Filter) cannotMatch(text []byte) bool {
+	if len(f.quoted) > maxSearched || bytes.IndexByte(text, '\\') >= 0 {
+		return false
+	}
+	for _, name := range f.quoted {
+		if contains(text, name) {
+			return false
+		}
+	}
+	return true
+}
+
+// contains reports whether text has a quoted name. It looks for both quotes and the first letter, at eight places at
+// once; bytes.Contains alone would stop at every quote.
+func contains(text, quoted []byte) bool {
+	const ones, tops = 0x0101010101010101, 0x8080808080808080
+	p, last, letter := 0, len(quoted)-1, ones*uint64(quoted[1])
+	for ; p+last+8 <= len(text); p += 8 {
+		x := (jsonscan.Word(text, p) ^ ones*'"') | (jsonscan.Word(text, p+1) ^ letter) | (jsonscan.Word(text, p+last) ^ ones*'"')
+		if (x-ones)&^x&tops != 0 && bytes.Contains(text[p:p+last+8], quoted) {
+			return true
+		}
+	}
+	return bytes.Contains(text[p:], quoted)
 }
 
 // member returns the name of the member at p, and the index after its value, or 0 if the text is no member.

@@ -23,3 +23,20 @@ func TestErrorRowOfPrunedColumns(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// A redrive decodes an error row as a record, so the row has its undeclared members inline.
+func TestErrorRowOfUndeclaredMembers(t *testing.T) {
+	schema := schemaOf(
+		columnar.Column{Name: "*", Type: columnar.Type{Kind: columnar.JSON}},
+		columnar.Column{Name: "email", Type: columnar.Type{Kind: columnar.String}},
+	)
+	b := &columnar.Batch{Schema: schema, Rows: 1}
+	for i, text := range []string{`{"email":"a@b","n":1.10}`, "***"} {
+		c := columnar.NewBuffer(schema.Columns[i].Type, 1)
+		c.AppendString(text)
+		b.Cols = append(b.Cols, c.Array())
+	}
+	if got := string(rowJSON(b, 0)); got != `{"n":1.10,"email":"***"}` {
+		t.Error(got)
+	}
+}
