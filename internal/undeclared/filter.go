@@ -87,7 +87,8 @@ func (f *Filter) cannotMatch(text []byte) bool {
 // once; bytes.Contains alone would stop at every quote.
 func contains(text, quoted []byte) bool {
 	const ones, tops = 0x0101010101010101, 0x8080808080808080
-	p, last, letter := 0, len(quoted)-1, ones*uint64(quoted[1])
+	last, letter := len(quoted)-1, ones*uint64(quoted[1])
+	p := 0
 	for ; p+last+8 <= len(text); p += 8 {
 		x := (jsonscan.Word(text, p) ^ ones*'"') | (jsonscan.Word(text, p+1) ^ letter) | (jsonscan.Word(text, p+last) ^ ones*'"')
 		if (x-ones)&^x&tops != 0 && bytes.Contains(text[p:p+last+8], quoted) {

@@ -119,7 +119,11 @@ func (s *Source) writeFormat(b *strings.Builder) {
 }
 
 func (s *Source) writeSchema(b *strings.Builder) {
-	b.WriteString("schema: # add |null to a type if its value can be missing\n")
+	b.WriteString("schema: # add |null to a type if its value can be missing")
+	if s.Format == "json" || s.Format == "jsonl" {
+		b.WriteString(", and " + undeclared.Declaration + " to keep the fields that are not named")
+	}
+	b.WriteString("\n")
 	var previous []string
 	for _, c := range s.Columns {
 		for depth, name := range c.Path {
@@ -132,9 +136,6 @@ func (s *Source) writeSchema(b *strings.Builder) {
 			}
 		}
 		previous = c.Path
-	}
-	if !s.query && (s.Format == "json" || s.Format == "jsonl") {
-		fmt.Fprintf(b, "  # %s # passes on the fields that are not named here; an object can have it too\n", undeclared.Declaration)
 	}
 }
 
