@@ -31,7 +31,7 @@ func Main() {
 	url := flag.String("url", "", "the database, in which the schemas millrace_bench and millrace_bench_copy are created and dropped")
 	rows := flag.Int("rows", 5_000_000, "the rows of the larger table")
 	against := flag.String("against", "", "the absolute path of another millrace program, to compare with")
-	only := flag.String("only", "", "measure only the lines that begin with this text, or \"copy\", \"waits\", \"partitions\", \"serving\" or \"latency\"")
+	only := flag.String("only", "", "measure only the lines that begin with this text, or \"copy\", \"waits\", \"partitions\", \"serving\", \"history\" or \"latency\"")
 	flag.Parse()
 	signal.Notify(make(chan os.Signal, 1), os.Interrupt) // Ctrl-C ends the program that runs, and the slots are still dropped
 	if err := run(*url, *rows, *against, *only); err != nil {
@@ -81,6 +81,9 @@ func run(url string, rows int, against, only string) error {
 		if err := printServing(lab{database: db, url: url, program: self, rows: rows / 1000 * 1000}, against); err != nil {
 			return fmt.Errorf("serving: %w", err)
 		}
+	}
+	if db == postgres && only == "history" && runtime.GOOS == "linux" { // only by name, since it needs many more rows
+		return printHistory(lab{database: db, url: url, program: self, rows: rows}, against)
 	}
 	if db == postgres && strings.HasPrefix("latency", only) {
 		return printLatencies(lab{database: db, url: url, program: self})

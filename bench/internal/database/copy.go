@@ -63,7 +63,7 @@ func copyLarge(l *lab, file copyFile, rows int) string {
 	for _, last := range []int{rows, 2 * rows} {
 		l.fill(l, last-rows+1, last)
 		r := l.startCopy("none", []string{"t"}, last)
-		l.stopCopy()
+		l.stop()
 		if count, _ := l.sql(l, "SELECT count(*) FROM millrace_bench_copy.t"); l.err == nil && count != fmt.Sprint(last) {
 			l.err = fmt.Errorf("the copy has %s of %d rows", count, last)
 		}
@@ -84,7 +84,7 @@ func copyMany(l *lab, file copyFile, count int) string {
 	l.write("pipeline.yaml", file(tables))
 	brokers := l.freeAddress()
 	first := l.startCopy(brokers, tables, 100)
-	l.stopCopy()
+	l.stop()
 	l.fill(l, 101, 200)
 	restart := l.startCopy(brokers, tables[:1], 200)
 	time.Sleep(idleTime / 5) // for the rest of the start
@@ -117,16 +117,6 @@ func (l *lab) startCopy(listen string, tables []string, id int) result {
 	r := l.usage()
 	r.took = time.Since(began)
 	return r
-}
-
-func (l *lab) stopCopy() {
-	if l.err != nil {
-		return
-	}
-	_ = l.running[0].Process.Signal(os.Interrupt) // Wait reports how it ends
-	if l.err = l.running[0].Wait(); l.err == nil {
-		l.running = nil
-	}
 }
 
 // usage returns the processor time and memory that the running pipeline has used so far. It needs Linux.

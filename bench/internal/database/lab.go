@@ -78,6 +78,17 @@ func (l *lab) background(args ...string) {
 	}
 }
 
+// stop shuts down the one program that runs in the background.
+func (l *lab) stop() {
+	if l.err != nil {
+		return
+	}
+	_ = l.running[0].Process.Signal(os.Interrupt) // Wait reports how it ends
+	if l.err = l.running[0].Wait(); l.err == nil {
+		l.running = nil
+	}
+}
+
 // await repeats a program until it succeeds and prints a text.
 func (l *lab) await(text, name string, args ...string) {
 	for began := time.Now(); l.err == nil; time.Sleep(200 * time.Millisecond) {

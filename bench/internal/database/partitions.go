@@ -63,6 +63,6 @@ func (l *lab) readAfter(partitions int, statements ...string) int {
 	l.background("run", "pipeline.yaml", "--data", "data", "--quiet", "--listen", "none", "--admin-listen", "none")
 	l.await(fmt.Sprintf("(%d,%[1]d)", partitions*partitionRows), "psql", "-XqAt", "-d", l.url, "-c",
 		"SELECT ((SELECT count(*) FROM millrace_bench_copy.events), (SELECT sum(n) FROM millrace_bench_copy.counts))")
-	l.stopCopy()
+	l.stop()
 	return count() - before
 }

@@ -14,8 +14,7 @@ import (
 func Children(parent int) (pids []int) {
 	all, _ := filepath.Glob("/proc/[0-9]*/stat")
 	for _, path := range all {
-		text, _ := os.ReadFile(path)
-		fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
+		fields := statFields(path)
 		if len(fields) > 1 && fields[1] == strconv.Itoa(parent) {
 			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(path)))
 			pids = append(pids, pid)
@@ -38,10 +37,28 @@ func Time(pids ...int) (sum time.Duration) {
 	return sum
 }
 
+// TimeWithChildren returns the processor time of a process and its children. A child that has ended counts in clock ticks.
+func TimeWithChildren(pid int) time.Duration {
+	sum := Time(append(Children(pid), pid)...)
+	if fields := statFields(fmt.Sprintf("/proc/%d/stat", pid)); len(fields) >= 15 {
+		for _, field := range fields[13:15] { // cutime and cstime
+			ticks, _ := strconv.Atoi(field)
+			sum += time.Duration(ticks) * 10 * time.Millisecond
+		}
+	}
+	return sum
+}
+
 // PrivateBytes returns a process's resident memory, apart from its program's code.
 func PrivateBytes(pid int) int64 {
 	var size, resident, shared int64 // in pages
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
 	_, _ = fmt.Sscan(string(text), &size, &resident, &shared) // 0 if it has ended
 	return (resident - shared) * int64(os.Getpagesize())
+}
+
+// statFields returns the fields of a file stat that follow the program's name, or none if the process has ended.
+func statFields(path string) []string {
+	text, _ := os.ReadFile(path)
+	return strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
 }
