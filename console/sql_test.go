@@ -81,6 +81,45 @@ func TestSessionHasTheRightsOfItsLogin(t *testing.T) {
 	f.equal("28P01", logIn("anna", "guess").ask(""))
 }
 
+// Node's drivers give a bigint as text, so count(*)::int + 1 was "31".
+func TestNarrowNumbers(t *testing.T) {
+	f, _ := startQueries(t, consoletest.Options{})
+	f.Run(sums)
+	s := f.serveSQL()("anonymous", "")
+	f.Until("the total is there", func() bool { return s.ask("SELECT n FROM total") == ten })
+	for expression, want := range map[string]string{
+		"n":                           "20 000000000000000a",
+		"n + 1":                       "20 000000000000000b",
+		"n::int + 1":                  "23 0000000b",
+		"-n::smallint":                "21 fff6",
+		"n::smallint * 10000":         "23 000186a0",
+		"n::real":                     "700 41200000",
+		"n::real * 1":                 "701 4024000000000000",
+		"length(n::text)":             "23 00000002",
+		"sum(n::int)":                 "20 000000000000000a",
+		"coalesce(1, n)":              "20 0000000000000001",
+		"(n::int * 1000000000)::int8": "20 00000002540be400",
+		"ARRAY[n::int]":               "1007 0000000100000000000000170000000100000001000000040000000a",
+	} {
+		result := s.conn.ExecParams(t.Context(), "SELECT "+expression+" FROM total", nil, nil, nil, []int16{1}).Read()
+		f.must(result.Err)
+		f.equal(expression+": "+want, fmt.Sprintf("%s: %d %x", expression, result.FieldDescriptions[0].DataTypeOID, result.Rows[0][0]))
+	}
+	for _, expression := range []string{"(n * 1000000000)::int", "(n * 10000)::smallint", "ARRAY[n * 10000]::smallint[]", "(n * 1e300)::real"} {
+		f.equal("22003", s.ask("SELECT "+expression+" FROM total"))
+	}
+	f.equal("[[-2147483648 32767 0.33333334 1e+06 0.0001]] <nil>", s.ask("SELECT (-2147483648)::int, 32767::int2, (1 / 3.0)::real, 1000000::real, 0.0001::real"))
+}
+
+func TestDateStyleDecidesWhichIsTheDay(t *testing.T) {
+	f, _ := startQueries(t, consoletest.Options{})
+	s := f.serveSQL()("anonymous", "")
+	const dates = "SELECT '01/02/2026'::date, '2026-01-02'::date"
+	f.equal("[[2026-01-02 2026-01-02]] <nil>", s.ask(dates))
+	s.ask("SET DateStyle = 'ISO, DMY'")
+	f.equal("[[2026-02-01 2026-01-02]] <nil> 22000", s.ask(dates), s.ask("SELECT '01/13/2026'::date"))
+}
+
 func TestNobodyIsAnonymousWhereALoginIsNeeded(t *testing.T) {
 	f, _ := startQueries(t, consoletest.Options{Login: true})
 	f.equal("28P01", f.serveSQL()("anonymous", "").ask(""))

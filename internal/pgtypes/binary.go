@@ -43,6 +43,11 @@ func (t Type) Binary(values arrow.Array, zone *time.Location) Appender {
 			}
 			return append(dst, 0)
 		}
+	case t.Base == Real:
+		a := values.(*array.Float64)
+		return func(dst []byte, row int) []byte {
+			return wire.AppendUint32(dst, math.Float32bits(float32(a.Value(row))))
+		}
 	case t.Base == Double:
 		a := values.(*array.Float64)
 		return func(dst []byte, row int) []byte { return wire.AppendUint64(dst, math.Float64bits(a.Value(row))) }
@@ -66,6 +71,10 @@ func (t Type) Binary(values arrow.Array, zone *time.Location) Appender {
 // appendCount appends a value that its column holds as an int64.
 func (t Type) appendCount(dst []byte, n int64, zone *time.Location) []byte {
 	switch t.OID {
+	case Smallint.OID:
+		return wire.AppendUint16(dst, uint16(n))
+	case Integer.OID:
+		return wire.AppendUint32(dst, uint32(n))
 	case Date.OID:
 		return wire.AppendUint32(dst, uint32(n/columnar.MillisPerDay-epochDays))
 	case Timestamptz.OID:

@@ -18,10 +18,13 @@ type Base struct {
 	Size          int16  // of a value in bytes, or -1 if that varies
 }
 
-// The types that values can have.
+// The types that values can have. Only an expression has the type Smallint, Integer or Real; see InRange.
 var (
 	Boolean     = Base{pgtype.BoolOID, pgtype.BoolArrayOID, "boolean", 1}
+	Smallint    = Base{pgtype.Int2OID, pgtype.Int2ArrayOID, "smallint", 2}
+	Integer     = Base{pgtype.Int4OID, pgtype.Int4ArrayOID, "integer", 4}
 	Bigint      = Base{pgtype.Int8OID, pgtype.Int8ArrayOID, "bigint", 8}
+	Real        = Base{pgtype.Float4OID, pgtype.Float4ArrayOID, "real", 4}
 	Double      = Base{pgtype.Float8OID, pgtype.Float8ArrayOID, "double precision", 8}
 	Numeric     = Base{pgtype.NumericOID, pgtype.NumericArrayOID, "numeric", -1}
 	Text        = Base{pgtype.TextOID, pgtype.TextArrayOID, "text", -1}
@@ -100,11 +103,8 @@ func (t Type) Modifier() int32 {
 
 // parameterTypes are those that a client can give to a parameter. The others among them are read as their Name.
 var parameterTypes = []Base{
-	Boolean, Bigint, Double, Numeric, Text, Bytea, Date, Timestamp, Timestamptz, Interval, JSONB,
-	{pgtype.Int2OID, pgtype.Int2ArrayOID, "integer", 2},
-	{pgtype.Int4OID, pgtype.Int4ArrayOID, "integer", 4},
+	Boolean, Smallint, Integer, Bigint, Real, Double, Numeric, Text, Bytea, Date, Timestamp, Timestamptz, Interval, JSONB,
 	{pgtype.OIDOID, pgtype.OIDArrayOID, "bigint", 4},
-	{pgtype.Float4OID, pgtype.Float4ArrayOID, "double precision", 4},
 	{pgtype.VarcharOID, pgtype.VarcharArrayOID, "text", -1},
 	{pgtype.BPCharOID, pgtype.BPCharArrayOID, "text", -1},
 	{pgtype.NameOID, pgtype.NameArrayOID, "text", 64},

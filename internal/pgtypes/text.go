@@ -29,7 +29,7 @@ func (t Type) Text(values arrow.Array, zone *time.Location) Appender {
 	case *array.Boolean:
 		return func(dst []byte, row int) []byte { return append(dst, strconv.FormatBool(a.Value(row))[0]) }
 	case *array.Float64:
-		return func(dst []byte, row int) []byte { return appendFloat(dst, a.Value(row), t.Base == Numeric) }
+		return func(dst []byte, row int) []byte { return t.appendFloat(dst, a.Value(row)) }
 	case *array.Decimal64:
 		scale := columnar.ScaleOf(a)
 		return func(dst []byte, row int) []byte { return columnar.AppendDecimal(dst, int64(a.Value(row)), scale) }
@@ -111,8 +111,15 @@ func appendQuoted(dst, element []byte) []byte {
 	return append(dst, '"')
 }
 
-// appendFloat appends the fewest digits that identify f. Only a double precision has an exponent.
-func appendFloat(dst []byte, f float64, numeric bool) []byte {
+// appendFloat appends the fewest digits that identify f. A numeric has no exponent.
+func (t Type) appendFloat(dst []byte, f float64) []byte {
+	numeric := t.Base == Numeric
+	bits := 64
+	small, large := 1e-4, 1e15 // the sizes between these need no exponent
+	if t.Base == Real {
+		f, bits = float64(float32(f)), 32
+		small, large = float64(float32(small)), 1e6
+	}
 	switch size := math.Abs(f); {
 	case math.IsInf(f, 1):
 		return append(dst, "Infinity"...)
@@ -120,10 +127,10 @@ func appendFloat(dst []byte, f float64, numeric bool) []byte {
 		return append(dst, "-Infinity"...)
 	case numeric && f == 0: // it has no sign
 		return append(dst, '0')
-	case !numeric && f != 0 && (size < 1e-4 || size >= 1e15):
-		return strconv.AppendFloat(dst, f, 'e', -1, 64)
+	case !numeric && f != 0 && (size < small || size >= large):
+		return strconv.AppendFloat(dst, f, 'e', -1, bits)
 	}
-	return strconv.AppendFloat(dst, f, 'f', -1, 64)
+	return strconv.AppendFloat(dst, f, 'f', -1, bits)
 }
 
 func appendTime(dst []byte, t time.Time, withOffset bool) []byte {

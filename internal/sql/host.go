@@ -81,6 +81,8 @@ type Options struct {
 	Now time.Time
 	// Client is set for a prompt whose answer goes to a client of PostgreSQL. A value that is a jsonb there becomes JSON.
 	Client bool
+	// DayFirst is translate.Env.DayFirst.
+	DayFirst bool
 }
 
 // Legacy selects the lowerings of release a31245e9.

@@ -22,7 +22,9 @@ type command struct {
 	run      func(*session) error
 
 	columns []sql.Column
-	show    func(*session) ([][]string, error)
+	show    func(*session, []queries.Parameter) ([][]string, error)
+	// booleanParameters has the numbers of the parameters that are not text.
+	booleanParameters []int
 }
 
 // commands has the parser of each command, by its first word.
@@ -50,13 +52,16 @@ const (
 	noCursors  = "run the SELECT itself, without a named cursor or psql's FETCH_COUNT"
 )
 
-// parseCommand parses a statement that is not a query.
+// parseCommand parses a statement that is not for the host.
 func parseCommand(c syntax.Command) (*command, error) {
 	if len(c.Words) == 0 {
 		return &command{recovers: true}, nil
 	}
 	w := &words{first: c.Words[0].Key, rest: c.Words[1:]}
 	parse := commands[w.first]
+	if isQuery(c) {
+		parse = parseSetConfig
+	}
 	switch {
 	case slices.Contains(writes, w.first), w.first == "copy" && w.has("from") && !w.has("to"):
 		return nil, errWrite
@@ -97,9 +102,9 @@ func (s *session) runCommand(c *command) error {
 	return nil
 }
 
-// show returns the rows of SHOW. Text has the same bytes in both formats.
-func (s *session) show(c *command) (*queries.Rows, error) {
-	rows, err := c.show(s)
+// show returns the rows of SHOW or set_config. Text has the same bytes in both formats.
+func (s *session) show(c *command, parameters []queries.Parameter) (*queries.Rows, error) {
+	rows, err := c.show(s, parameters)
 	var messages []byte
 	for _, row := range rows {
 		var m pgproto3.DataRow
@@ -185,7 +190,12 @@ func parseSet(w *words) (*command, error) {
 		c.run = func(s *session) error { return s.settings.reset(name, local) }
 		return c, nil
 	}
-	value, err := w.value(name == searchPath)
+	var value string
+	if name == timeZone && w.accept("interval") {
+		value, err = w.interval()
+	} else {
+		value, err = w.value(name == searchPath)
+	}
 	c.run = func(s *session) error { return s.settings.set(name, value, local) }
 	return c, err
 }
@@ -201,20 +211,20 @@ func parseReset(w *words) (*command, error) {
 func parseShow(w *words) (*command, error) {
 	text := pgtypes.Type{Base: pgtypes.Text}
 	if w.accept("all") {
-		return &command{columns: []sql.Column{{Name: "name", Type: text}, {Name: "setting", Type: text}, {Name: "description", Type: text}}, show: showAll}, nil
+		return &command{tag: "SHOW", columns: []sql.Column{{Name: "name", Type: text}, {Name: "setting", Type: text}, {Name: "description", Type: text}}, show: showAll}, nil
 	}
 	name, _, err := w.setting()
-	show := func(s *session) ([][]string, error) {
+	show := func(s *session, _ []queries.Parameter) ([][]string, error) {
 		value, found := s.settings.all()[name]
 		if !found {
 			return nil, errorf(undefinedObject, "unrecognized configuration parameter %q; SHOW ALL lists them", name)
 		}
 		return [][]string{{value}}, nil
 	}
-	return &command{columns: []sql.Column{{Name: spelling(name), Type: text}}, show: show}, err
+	return &command{tag: "SHOW", columns: []sql.Column{{Name: spelling(name), Type: text}}, show: show}, err
 }
 
-func showAll(s *session) (rows [][]string, _ error) {
+func showAll(s *session, _ []queries.Parameter) (rows [][]string, _ error) {
 	all := s.settings.all()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		rows = append(rows, []string{spelling(name), all[name], ""})

@@ -16,8 +16,15 @@ import (
 // The settings that take effect.
 const (
 	timeZone         = "timezone"
+	dateStyle        = "datestyle"
 	searchPath       = "search_path"
 	statementTimeout = "statement_timeout"
+)
+
+// The values of DateStyle. They differ in how 01/02/2026 is read.
+const (
+	monthFirst = "ISO, MDY"
+	dayFirst   = "ISO, DMY"
 )
 
 var errIsolation = errorf(featureNotSupported, "each statement sees the latest commit, so only READ COMMITTED is supported; to compare results at one commit, read them in one statement")
@@ -26,12 +33,13 @@ var errIsolation = errorf(featureNotSupported, "each statement sees the latest c
 type definition struct {
 	spelling string // if it is not in lower case
 	value    string // at first
-	// check returns a value as SHOW prints it. If it is nil, the setting is only remembered.
+	// check returns a value as SHOW prints it, or "" to keep the current value. If check is nil, the setting is only remembered.
 	check func(value string) (string, error)
 }
 
 var definitions = map[string]definition{
 	timeZone:         {"TimeZone", "UTC", checkZone},
+	dateStyle:        {"DateStyle", monthFirst, checkDateStyle},
 	searchPath:       {},
 	statementTimeout: {"", "0", checkTimeout},
 
@@ -43,7 +51,6 @@ var definitions = map[string]definition{
 	// Clients would misread what they get if they could change these.
 	"bytea_output":                  only("", "hex"),
 	"client_encoding":               only("", "UTF8", "UTF-8", "'UTF-8'", "UNICODE", "SQL_ASCII"),
-	"datestyle":                     only("DateStyle", "ISO, MDY", "ISO", "ISO,MDY"),
 	"intervalstyle":                 only("IntervalStyle", "postgres"),
 	"standard_conforming_strings":   only("", "on", "true"),
 	"default_transaction_isolation": {"", "read committed", checkIsolation},
@@ -65,7 +72,7 @@ var definitions = map[string]definition{
 
 // reportedSettings are those that PostgreSQL sends unasked.
 var reportedSettings = []string{
-	"application_name", "client_encoding", "datestyle", "default_transaction_read_only", "integer_datetimes", "intervalstyle",
+	"application_name", "client_encoding", dateStyle, "default_transaction_read_only", "integer_datetimes", "intervalstyle",
 	"is_superuser", "server_encoding", "server_version", "session_authorization", "standard_conforming_strings", timeZone,
 }
 
@@ -80,7 +87,7 @@ func only(spelling, value string, others ...string) definition {
 }
 
 // checkSetting returns a value as SHOW prints it.
-func checkSetting(name, value string) (string, error) {
+func checkSetting(name, value, current string) (string, error) {
 	if len(name)+len(value) > maxSettingBytes || !utf8.ValidString(name) || !utf8.ValidString(value) {
 		return "", errorf(invalidParameterValue, "a setting must be UTF-8 text of at most %d bytes", maxSettingBytes)
 	}
@@ -92,7 +99,7 @@ func checkSetting(name, value string) (string, error) {
 	if err != nil {
 		return "", errorf(fromHost(err, 0).code, "%s cannot be %.60q: %v", spelling(name), value, err)
 	}
-	return checked, nil
+	return cmp.Or(checked, current), nil
 }
 
 func checkIsolation(value string) (string, error) {
@@ -102,19 +109,40 @@ func checkIsolation(value string) (string, error) {
 	return "read committed", nil
 }
 
-// hoursWest matches a zone in POSIX's notation, as JDBC sends it, in which + is west of Greenwich.
-var hoursWest = regexp.MustCompile(`(?i)^(?:GMT|UTC)([-+]\d\d?)(?::00)?$`)
+// checkDateStyle returns "" for a value that names no order of day and month.
+func checkDateStyle(value string) (style string, _ error) {
+	for word := range strings.SplitSeq(strings.ToLower(value), ",") {
+		switch strings.TrimSpace(word) {
+		case "iso":
+		case "mdy", "us", "noneuro", "noneuropean":
+			style = monthFirst
+		case "dmy", "euro", "european":
+			style = dayFirst
+		default:
+			return "", errorf(featureNotSupported, "dates are always written in the style ISO; let the client ask for %q or %q", monthFirst, dayFirst)
+		}
+	}
+	return style, nil
+}
+
+// These match the offsets of whole hours. As in PostgreSQL, a number or an interval counts east of Greenwich, and
+// POSIX's notation, such as GMT+2 or +02:00, counts west.
+var (
+	hoursEast = regexp.MustCompile(`(?i)^(?:([-+]?\d+)(?:\.0*)?|interval *' *([-+]?\d\d?)(?: *hours?|(?::00){1,2}) *')$`)
+	hoursWest = regexp.MustCompile(`(?i)^(?:(?:GMT|UTC|<[-+\d]+>)([-+]\d\d?)|([-+]?\d\d?):00)(?::00)?$`)
+)
 
 func checkZone(value string) (string, error) {
 	if m := hoursWest.FindStringSubmatch(value); m != nil {
-		hours, _ := strconv.Atoi(m[1])
+		hours, _ := strconv.Atoi(m[1] + m[2])
 		value = fmt.Sprintf("Etc/GMT%+d", hours)
-	} else if hoursEast, err := strconv.Atoi(value); err == nil {
-		value = fmt.Sprintf("Etc/GMT%+d", -hoursEast)
+	} else if m := hoursEast.FindStringSubmatch(value); m != nil {
+		hours, _ := strconv.Atoi(m[1] + m[2]) // no zone has the number that an overflow gives
+		value = fmt.Sprintf("Etc/GMT%+d", -hours)
 	}
 	value = calendar.ZoneSpelling(value)
 	if _, err := calendar.Zone(value); err != nil {
-		return "", errorf(invalidParameterValue, "it is no known time zone; write a name such as UTC or Europe/Berlin")
+		return "", errorf(invalidParameterValue, "it is neither a known time zone nor an offset of whole hours from -12 to +14; write a name such as UTC or Asia/Kolkata")
 	}
 	return value, nil
 }

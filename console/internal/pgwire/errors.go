@@ -21,6 +21,7 @@ const (
 	protocolViolation        = "08P01"
 	featureNotSupported      = "0A000"
 	dataException            = "22000"
+	numericValueOutOfRange   = "22003"
 	characterNotInRepertoire = "22021"
 	invalidParameterValue    = "22023"
 	invalidBinaryValue       = "22P03"
@@ -100,7 +101,7 @@ var (
 		"unknown-name": undefinedTable, "unknown-column": undefinedColumn, "unknown-parameter": undefinedParameter,
 		"unknown-function": undefinedFunction, "argument-count": undefinedFunction, "type-mismatch": undefinedFunction,
 		"bad-argument": dataException, "always-fails": dataException, queries.BadParameter: invalidBinaryValue,
-		pgcatalog.UnknownObject: undefinedObject,
+		pgcatalog.UnknownObject: undefinedObject, queries.OutOfRange: numericValueOutOfRange,
 	}
 	byKind = map[question.Kind]string{
 		question.BadQuery: syntaxOrAccessViolation, question.NotFound: undefinedTable, question.Forbidden: insufficientPrivilege,

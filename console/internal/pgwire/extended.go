@@ -162,6 +162,10 @@ func (s *session) describePortal(ctx context.Context, name string) error {
 		s.send(&pgproto3.NoData{})
 		return nil
 	}
+	if c := p.statement.command; c != nil { // set_config must wait for Execute
+		s.send(rowDescription(c.columns, &p.query))
+		return nil
+	}
 	if err := s.open(ctx, p); err != nil {
 		return err
 	}

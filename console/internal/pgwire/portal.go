@@ -44,7 +44,7 @@ func (s *session) open(ctx context.Context, p *portal) (err error) {
 		return nil
 	}
 	if c := p.statement.command; c != nil {
-		p.rows, err = s.show(c)
+		p.rows, err = s.show(c, p.query.Parameters)
 	} else {
 		p.rows, err = s.query(ctx, p.statement, p.query)
 	}
@@ -84,7 +84,7 @@ func (s *session) execute(ctx context.Context, p *portal, limit int64) error {
 	case p.rows != nil:
 		s.send(&pgproto3.PortalSuspended{})
 	case p.statement.command != nil:
-		s.send(&pgproto3.CommandComplete{CommandTag: []byte("SHOW")})
+		s.send(&pgproto3.CommandComplete{CommandTag: []byte(p.statement.command.tag)})
 	default:
 		s.send(&pgproto3.CommandComplete{CommandTag: fmt.Append(nil, "SELECT ", sent)})
 	}

@@ -1,5 +1,5 @@
 // Package pgwire serves version 3.0 of PostgreSQL's protocol, read-only. It keeps what a session has prepared and set,
-// and hands each SELECT to its Host. It plans no query, and decodes no value.
+// and hands each SELECT to its Host. It plans no query, and decodes only the arguments of set_config.
 //
 //	s := pgwire.NewServer(host)
 //	go s.Serve(listener, pgwire.Listening{Local: true})

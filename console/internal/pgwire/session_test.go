@@ -62,11 +62,24 @@ func TestParameters(t *testing.T) {
 		c := f.connect()
 		c.expect("ParseComplete; [1082 1082 1082]; n:25/0", parse("select $1, '$9', $3", pgtype.Int2OID), describeStatement, &pgproto3.Flush{})
 		values := &pgproto3.Bind{ParameterFormatCodes: []int16{1, 0, 1}, Parameters: [][]byte{{0, 1}, {}, {7}}, ResultFormatCodes: []int16{1}}
-		c.expect(`BindComplete; n:25/1; [Europe/Oslo [shop] integer/integer/"\x00\x01" //"" /date/"\a"]; SELECT 1; I`, values, describePortal, execute, syncUp)
+		c.expect(`BindComplete; n:25/1; [Europe/Oslo [shop] smallint/smallint/"\x00\x01" //"" /date/"\a"]; SELECT 1; I`, values, describePortal, execute, syncUp)
 		c.expect("ERROR 08P01; I", bind, execute, syncUp)
 		c.expect("ERROR 0A000; I", parse("select $1", pgtype.PointOID), syncUp)
 		c.expect("ERROR 42601; I", parse("select 1; select 2"), syncUp)
 		c.expect("ERROR 22021; I", parse("select '\xff'"), syncUp)
+	})
+}
+
+func TestSetConfigWithParameters(t *testing.T) {
+	withServer(t, func(f *fixture) {
+		c := f.connect()
+		values := func(local byte) *pgproto3.Bind {
+			return &pgproto3.Bind{ParameterFormatCodes: []int16{1}, Parameters: [][]byte{[]byte("TimeZone"), []byte("UTC"), {local}}}
+		}
+		c.expect("ParseComplete; [25 25 16]; set_config:25/0; I", parse("select set_config($1, $2, $3)"), describeStatement, syncUp)
+		c.expect("BindComplete; set_config:25/0; I", values(0), describePortal, syncUp)
+		c.expect("BindComplete; [UTC]; SELECT 1; I", values(1), execute, syncUp)
+		c.expect("BindComplete; [UTC]; SELECT 1; TimeZone=UTC; I", values(0), execute, syncUp)
 	})
 }
 

@@ -52,7 +52,7 @@ func (s *settings) begin(user, database, zone string, parameters map[string]stri
 		}
 	}
 	for name, value := range given {
-		if s.initial[name], err = checkSetting(name, value); err != nil {
+		if s.initial[name], err = checkSetting(name, value, s.initial[name]); err != nil {
 			return err
 		}
 	}
@@ -102,7 +102,7 @@ func (s *settings) apply(c change) {
 func (s *settings) get(name string) string { return s.all()[name] }
 
 func (s *settings) set(name, value string, local bool) error {
-	value, err := checkSetting(name, value)
+	value, err := checkSetting(name, value, s.get(name))
 	if err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ type statement struct {
 func (s *session) prepare(c syntax.Command) (*statement, error) {
 	prepared := &statement{text: c.Text, at: c.At, mayWrite: c.MayWrite}
 	var err error
-	if !isQuery(c) {
+	if !isQuery(c) || callsSetConfig(c) {
 		prepared.command, err = parseCommand(c)
 	}
 	if refusal := s.admit(prepared); refusal != nil {
@@ -92,8 +92,12 @@ func (s *session) typeOfParameter(ctx context.Context, p *statement, index int) 
 func (s *session) describe(ctx context.Context, p *statement) error {
 	if p.command != nil {
 		p.described = nil
-		for _, t := range p.types {
-			p.described = append(p.described, cmp.Or(t, pgtypes.Type{Base: pgtypes.Text}))
+		for i, t := range p.types {
+			needed := pgtypes.Text
+			if slices.Contains(p.command.booleanParameters, i+1) {
+				needed = pgtypes.Boolean
+			}
+			p.described = append(p.described, cmp.Or(t, pgtypes.Type{Base: needed}))
 		}
 		p.columns = p.command.columns
 		return nil
@@ -114,6 +118,7 @@ func (s *session) describe(ctx context.Context, p *statement) error {
 func (s *session) query(ctx context.Context, p *statement, q queries.Statement) (*queries.Rows, error) {
 	q.SQL, q.Zone = p.text, s.settings.get(timeZone)
 	q.Session = ask.Session{User: s.user, Database: s.database, SearchPath: s.settings.schemas(s.user), Settings: s.settings.all()}
+	q.Session.DayFirst = s.settings.get(dateStyle) == dayFirst
 	if limit := s.settings.timeout(); limit > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, limit, errTimeout)

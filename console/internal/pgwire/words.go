@@ -89,6 +89,8 @@ func (w *words) value(names bool) (string, error) {
 		sign := ""
 		if w.accept("-") {
 			sign = "-"
+		} else {
+			w.accept("+")
 		}
 		item, err := w.name()
 		if err != nil {
@@ -100,6 +102,15 @@ func (w *words) value(names bool) (string, error) {
 		items = append(items, sign+item)
 	}
 	return strings.Join(items, ", "), nil
+}
+
+// interval reads what follows SET TIME ZONE INTERVAL, and returns it as the value of the setting.
+func (w *words) interval() (string, error) {
+	length, err := w.name()
+	if !w.accept("hour", "to", "minute") && w.accept("hour") && !strings.ContainsAny(length, ":hH") {
+		length += " hours"
+	}
+	return "interval '" + length + "'", err
 }
 
 // quoteName returns a name as it is written in a list.

@@ -4,9 +4,13 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/internal/pgtypes"
 	"github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/query/question"
+	"github.com/millrace/millrace/internal/sql"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -34,6 +38,9 @@ func (d *dataRows) Begin(*columnar.Schema) (err error) {
 func (d *dataRows) Write(b *columnar.Batch) error {
 	var appenders []pgtypes.Appender
 	for i, c := range d.plan.Columns() {
+		if err := checkRange(c, b.Cols[i], b); err != nil {
+			return err
+		}
 		if d.statement.IsBinary(i) {
 			appenders = append(appenders, c.Type.Binary(b.Cols[i], d.zone))
 		} else {
@@ -51,6 +58,26 @@ func (d *dataRows) Write(b *columnar.Batch) error {
 			if err := d.Flush(); err != nil {
 				return err
 			}
+		}
+	}
+	return nil
+}
+
+// checkRange returns an error if a column's type cannot hold its value in a row of the batch.
+func checkRange(c sql.Column, values arrow.Array, b *columnar.Batch) error {
+	inRange := c.Type.InRange(values)
+	if inRange == nil {
+		return nil
+	}
+	wide := pgtypes.Type{Base: pgtypes.Bigint, Array: c.Type.Array}
+	if c.Type.Base == pgtypes.Real {
+		wide.Base = pgtypes.Double
+	}
+	for row := range b.Selected() {
+		if !inRange(int(row)) {
+			fault := question.Errorf(question.BadRow, "%s out of range in the column %.100q; cast it to %s", c.Type.Name, c.Name, wide)
+			fault.Rule = OutOfRange
+			return fault
 		}
 	}
 	return nil

@@ -16,8 +16,11 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// BadParameter is the rule of an ask.Error for a value that is not in the format of its type.
-const BadParameter = "bad-parameter"
+// The rules of an ask.Error that only a Statement can have.
+const (
+	BadParameter = "bad-parameter" // a value is not in the format of its type
+	OutOfRange   = "out-of-range"  // a value of the answer does not fit its column's type
+)
 
 // Statement is a SELECT from a client of PostgreSQL's protocol.
 type Statement struct {

@@ -22,6 +22,7 @@ type Session struct {
 	User, Database string
 	SearchPath     []string
 	Settings       map[string]string // by their names in lower case
+	DayFirst       bool              // 01/02/2026 is in February
 
 	Parameters []*syntax.Parameter `json:"-"`
 }

@@ -164,7 +164,9 @@ func (t *translator) call(name string, args ...term) term {
 		if t.err != nil {
 			return term{}
 		}
-		return f.translate(t, args)
+		x := f.translate(t, args)
+		x.narrow = cmp.Or(narrowResults[name], x.narrow)
+		return x
 	}
 	return t.refuseArguments(name, args)
 }

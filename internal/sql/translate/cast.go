@@ -10,9 +10,9 @@ import (
 
 var castTypes = map[string]Type{
 	"boolean": booleanType, "bool": booleanType,
-	"smallint": integerType, "integer": integerType, "int": integerType, "int2": integerType, "int4": integerType,
+	"smallint": int2Type, "integer": int4Type, "int": int4Type, "int2": int2Type, "int4": int4Type,
 	"bigint": bigintType, "int8": bigintType,
-	"real": doubleType, "float": doubleType, "float4": doubleType, "float8": doubleType, "double": doubleType, "double precision": doubleType,
+	"real": realType, "float": doubleType, "float4": realType, "float8": doubleType, "double": doubleType, "double precision": doubleType,
 	"numeric": typeOf(columnar.Decimal), "decimal": typeOf(columnar.Decimal), "dec": typeOf(columnar.Decimal),
 	"text": textType, "varchar": textType, "character varying": textType, "char varying": textType, "string": textType,
 	"bytea": bytesType, "json": jsonType, "jsonb": jsonType, "date": dateType, "interval": intervalType,
@@ -29,6 +29,9 @@ func (t *translator) cast(e *syntax.Expr) term {
 		return t.unsupported(t.at, "the type "+name, "write text or varchar(n), and rpad to fill it with spaces")
 	default:
 		return t.unsupported(t.at, "the type "+name, "the types are boolean, integer, numeric, double precision, text, bytea, date, timestamp, interval and json")
+	}
+	if e.Try { // it must not fail, as a value beyond a narrow type would
+		to.narrow = notNarrow
 	}
 	one := func(x term) term { return t.castWith(x, to, e.Type) }
 	all := one

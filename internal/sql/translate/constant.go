@@ -75,6 +75,8 @@ func (t *translator) number(written Text) term {
 		x.Shown = written.Shown
 		if n != int64(int32(n)) {
 			x.Class = bigint
+		} else {
+			x.narrow = int4
 		}
 		return x
 	}

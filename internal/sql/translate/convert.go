@@ -36,7 +36,7 @@ func (t *translator) convert(x term, to Type) term {
 		}
 	case x.Kind == to.Kind && x.Scale == to.Scale:
 		if x.isFloat() || x.isWhole() {
-			x.Class = both.Class
+			x.Class, x.narrow = both.Class, both.narrow
 		}
 	case to.isFloat():
 		x = t.toFloat(x).like(to)
@@ -152,10 +152,11 @@ var (
 	isoTime     = regexp.MustCompile(`^\d{4}-\d\d-\d\d[-+ :.\dTZ]*$`)
 	dateLayouts = []string{"2006-1-2", "2006/1/2", "2006.1.2", "20060102", "1/2/2006", "1-2-2006", "January 2 2006", "Jan 2 2006",
 		"2 January 2006", "2 Jan 2006", "2-Jan-2006", "2006-Jan-2", "Jan-2-2006"}
-	relativeDays = map[string]int64{"yesterday": -1, "today": 0, "tomorrow": 1}
+	dayFirstLayouts = map[string]string{"1/2/2006": "2/1/2006", "1-2-2006": "2-1-2006"}
+	relativeDays    = map[string]int64{"yesterday": -1, "today": 0, "tomorrow": 1}
 )
 
-// readTime reads a date or a timestamp, with the month before the day as in PostgreSQL's default.
+// readTime reads a date or a timestamp, with the month before the day as in PostgreSQL's default, unless DayFirst is set.
 func (t *translator) readTime(x term, to Type) term {
 	if s, _ := x.value.(string); x.Shown != "" && isoTime.MatchString(s) { // the code can then keep the variable
 		return t.castTo(x, to)
@@ -169,7 +170,7 @@ func (t *translator) readTime(x term, to Type) term {
 	case strings.EqualFold(s, "epoch"):
 		s = "1970-01-01 00:00Z"
 	}
-	wall, zone, ok := parseTime(s)
+	wall, zone, ok := parseTime(s, t.DayFirst)
 	written := wall.Format("2006-01-02T15:04:05.999999")
 	switch {
 	case !ok:
@@ -191,7 +192,7 @@ func (t *translator) readTime(x term, to Type) term {
 	return t.build("timestamp($1)", text(written)).like(to)
 }
 
-func parseTime(s string) (wall time.Time, zone string, ok bool) {
+func parseTime(s string, dayFirst bool) (wall time.Time, zone string, ok bool) {
 	parts := timeLiteral.FindStringSubmatch(s)
 	if parts == nil {
 		return wall, "", false
@@ -202,6 +203,9 @@ func parseTime(s string) (wall time.Time, zone string, ok bool) {
 	}
 	clock := " " + cmp.Or(parts[2], "0") + ":" + cmp.Or(parts[3], "0") + ":" + cmp.Or(parts[4], "0") + parts[5] + strings.ToUpper(parts[6])
 	for _, day := range dateLayouts {
+		if dayFirst {
+			day = cmp.Or(dayFirstLayouts[day], day)
+		}
 		if wall, err := time.Parse(day+layout, strings.ReplaceAll(parts[1], ",", " ")+clock); err == nil {
 			return wall.Round(time.Microsecond), parts[7] + parts[8], true
 		}

@@ -68,7 +68,7 @@ func (x term) like(t Type) term {
 }
 
 func (x term) withClass(c Class) term {
-	x.Class = c
+	x.Class, x.narrow = c, notNarrow
 	return x
 }
 

@@ -54,8 +54,10 @@ func (t *translator) timeArithmetic(op string, a, b term) term {
 	switch {
 	case additive && a.isTime() && b.isInterval():
 		return t.shift(op, a, b)
-	case additive && a.Kind == columnar.Date && b.isWhole(), op == "-" && a.Kind == columnar.Date && b.Kind == columnar.Date:
+	case additive && a.Kind == columnar.Date && b.isWhole():
 		return t.infix(op, a, b)
+	case op == "-" && a.Kind == columnar.Date && b.Kind == columnar.Date:
+		return t.infix(op, a, b).like(int4Type)
 	case op == "-" && a.isTime() && b.isTime():
 		both, typ := t.unify(a, b)
 		if typ.Local && !t.inUTC() {

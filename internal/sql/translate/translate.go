@@ -25,6 +25,8 @@ type Env struct {
 	// Now is the value of now(). If it is zero, now() is refused unless Clock is set, which leaves it to the filter.
 	Now   time.Time
 	Clock bool
+	// DayFirst makes the literal 01/02/2026 a day in February.
+	DayFirst bool
 	// Note gets remarks for lint. It can be nil.
 	Note func(*syntax.Error)
 	Legacy

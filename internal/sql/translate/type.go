@@ -19,6 +19,7 @@ type Type struct {
 	Class    Class
 	Days     Days
 
+	narrow  narrow
 	members *map[string]Type // of an input's objects; a pointer keeps Type comparable
 }
 
@@ -30,6 +31,18 @@ const (
 	plain  Class = iota // integer or double precision
 	bigint              // its sum is numeric
 	numeric
+)
+
+// A narrow is PostgreSQL's type of a number of the class plain, if that type is known to have fewer than 64 bits.
+// It only describes answers to clients, and must not affect the generated code.
+type narrow uint8
+
+// The integers are in the order from wide to narrow.
+const (
+	notNarrow narrow = iota
+	int4
+	int2
+	float4
 )
 
 // Days tells how much of an interval PostgreSQL counts as days, and not as hours.
@@ -51,6 +64,9 @@ var (
 	dateType      = typeOf(columnar.Date)
 	timestampType = typeOf(columnar.Timestamp)
 	jsonType      = typeOf(columnar.JSON)
+	int2Type      = Type{Type: integerType.Type, narrow: int2}
+	int4Type      = Type{Type: integerType.Type, narrow: int4}
+	realType      = Type{Type: doubleType.Type, narrow: float4}
 	bigintType    = Type{Type: integerType.Type, Class: bigint}
 	intervalType  = Type{Type: integerType.Type, Interval: true}
 	localType     = Type{Type: timestampType.Type, Local: true}
@@ -179,12 +195,14 @@ func wider(a, b Type) (_ Type, ok bool) {
 
 func widerNumber(a, b Type) Type {
 	switch {
+	case a.isDouble() && b.isDouble():
+		return Type{Type: doubleType.Type, narrow: min(a.narrow, b.narrow)}
 	case a.isDouble() || b.isDouble():
 		return doubleType
 	case a.isFloat() || b.isFloat():
 		return Type{Type: doubleType.Type, Class: numeric}
 	case a.isWhole() && b.isWhole():
-		return Type{Type: integerType.Type, Class: max(a.Class, b.Class)}
+		return Type{Type: integerType.Type, Class: max(a.Class, b.Class), narrow: min(a.narrow, b.narrow)}
 	}
 	return Type{Type: columnar.Type{Kind: columnar.Decimal, Scale: max(a.Scale, b.Scale)}, Class: numeric}
 }
