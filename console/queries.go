@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/millrace/millrace/console/internal/queries"
@@ -21,7 +22,8 @@ type Queries struct {
 	// MemoryBytes bounds the memory of each query's process; 0 means 512 MiB. Up to half of it holds the
 	// rows of the sinks that are queried.
 	MemoryBytes int64
-	// Dir is where queries create their temporary directories; "" means os.TempDir().
+	// Dir is where queries create their temporary directories; "" means os.TempDir(). Unless it is "", they also keep
+	// indexes of times there, in query-index, so no other user may be able to write to it.
 	Dir string
 	// Logger reports processes that end without an answer; nil means slog.Default().
 	Logger *slog.Logger
@@ -37,5 +39,9 @@ func (q Queries) runner() *queries.Runner {
 		return nil
 	}
 	limits := queries.NewLimits(cmp.Or(q.Timeout, 20*time.Second), cmp.Or(q.MemoryBytes, 512<<20))
-	return queries.NewRunner(q.Slots, limits, cmp.Or(q.Dir, os.TempDir()), cmp.Or(q.Logger, slog.Default()))
+	r := queries.NewRunner(q.Slots, limits, cmp.Or(q.Dir, os.TempDir()), cmp.Or(q.Logger, slog.Default()))
+	if q.Dir != "" {
+		r.IndexDir = filepath.Join(q.Dir, "query-index")
+	}
+	return r
 }

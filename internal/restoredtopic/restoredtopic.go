@@ -12,7 +12,6 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/clusterapi"
 	"github.com/millrace/millrace/internal/logrange"
@@ -60,29 +59,11 @@ func Ends(ctx context.Context, c *client.Client, t *client.Topic) (map[int32]int
 
 func endOf(ctx context.Context, c *client.Client, t *client.Topic, tp client.TopicPartition) (int64, error) {
 	const before = clusterapi.ReturnedEpoch - 1
-	p := t.Partitions[tp.Partition]
-	if p.Leader < 0 {
-		return 0, kerr.LeaderNotAvailable
+	epoch, end, err := logrange.EpochEnd(ctx, c.Cluster(), t, tp.Partition, before)
+	if err == nil && epoch == before { // the leader's disk has no restored record, but the tier may
+		return search(ctx, c, t, tp, end)
 	}
-	asked := []kmsg.OffsetForLeaderEpochRequestTopicPartition{{Partition: tp.Partition, CurrentLeaderEpoch: p.LeaderEpoch, LeaderEpoch: before}}
-	req := &kmsg.OffsetForLeaderEpochRequest{ReplicaID: -1, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: t.Name, Partitions: asked}}}
-	resp, err := req.RequestWith(ctx, c.Cluster().Broker(p.Leader))
-	if err != nil {
-		return 0, err
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return 0, kerr.UnknownTopicOrPartition
-	}
-	switch got := resp.Topics[0].Partitions[0]; {
-	case got.ErrorCode != 0:
-		return 0, kerr.ErrorForCode(got.ErrorCode)
-	case got.EndOffset < 0:
-		return 0, kerr.OffsetNotAvailable
-	case got.LeaderEpoch == before: // the leader's disk has no restored record, but the tier may
-		return search(ctx, c, t, tp, got.EndOffset)
-	default:
-		return got.EndOffset, nil
-	}
+	return end, err
 }
 
 // search finds the end by the leader epochs of the batches below high.

@@ -36,6 +36,7 @@ type job struct {
 	HasRegistry    bool
 	HoldsNothing   bool // it needs the memory for itself
 	Dir            string
+	IndexDir       string // see held.Store
 	Limits         Limits
 	SortBytes      int64 // on disk
 }
@@ -102,7 +103,7 @@ func (j *job) do(ctx context.Context, parent *logpipe.Client, memory *held.Store
 		StateMemory: j.Limits.MemoryBytes / 8, MaxRecords: j.Limits.Records, MaxRows: j.Limits.Rows, MaxSpillBytes: j.SortBytes,
 	}
 	if !j.HoldsNothing {
-		env.Memory = memory
+		env.Memory, memory.IndexDir = memory, j.IndexDir
 	}
 	if j.HasRegistry {
 		env.Registry = struct{ codec.Registry }{parent} // connectors would take a service that is also a cluster for only that

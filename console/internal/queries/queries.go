@@ -98,6 +98,7 @@ func (s *Resource) prepare(r *api.Request, extension string) (*query, error) {
 
 func (s *Resource) newQuery(v Visitor, j job) *query {
 	j.Protocol, j.Limits = protocol, s.Runner.Limits
+	j.IndexDir = s.Runner.IndexDir
 	j.HasRegistry = v.Registry != nil
 	if v.Reader {
 		j.Readable = append([]string{}, s.Tables()...) // nil would allow all

@@ -30,7 +30,8 @@ var (
 //  4. An answer has all that was committed when its request arrived, unless the request accepts an older one.
 //  5. The brokers confirm for each request that its visitor can read what the answer was made of.
 type Runner struct {
-	Limits Limits
+	Limits   Limits
+	IndexDir string // see held.Store
 
 	logger      *slog.Logger
 	slots       *slots.Pool

@@ -18,9 +18,11 @@ const (
 	deadShare = 5
 )
 
-// partition holds the rows of the offsets [from, next).
+// partition holds rows of the offsets [from, next).
 type partition struct {
 	schema     *columnar.Schema
+	timeColumn int  // -1 if the sink has no time
+	keyTimes   Span // covers the keys of a table's rows; see keyTime
 	from, next int64
 	batches    []*batch // in the order of offsets; none is empty
 	bytes      int64    // as of the last repack
@@ -31,10 +33,12 @@ type batch struct {
 	columns        []*columnar.Buffer // those of the schema, and then the records' keys
 	offsets, times []int64
 	live           []int32
+	timeColumn     int
 
 	// These are set by seal.
 	arrays []arrow.Array // nil if rows have been added since
 	bytes  int64
+	span   Span // covers the times of the rows
 }
 
 // add appends some rows of a read.
@@ -52,7 +56,7 @@ func (p *partition) add(read *connectors.Read, rows []int32) {
 }
 
 func (p *partition) newBatch() *batch {
-	b := &batch{}
+	b := &batch{timeColumn: p.timeColumn}
 	for _, c := range p.schema.Columns {
 		b.columns = append(b.columns, columnar.NewBuffer(c.Type, 0))
 	}
@@ -80,6 +84,17 @@ func (p *partition) trim(start int64) {
 	p.from = start
 	for _, b := range p.batches {
 		b.live = b.live[b.firstLive(start):]
+	}
+	p.repack()
+}
+
+// narrow drops the rows outside a span.
+func (p *partition) narrow(span Span) {
+	for _, b := range p.batches {
+		if !span.covers(b.span) {
+			times := timesIn(b.arrays[p.timeColumn])
+			b.live = slices.DeleteFunc(b.live, func(row int32) bool { return !span.has(times.at(row)) })
+		}
 	}
 	p.repack()
 }
@@ -151,5 +166,13 @@ func (b *batch) seal() {
 	for _, c := range b.columns {
 		b.arrays = append(b.arrays, c.Array())
 		b.bytes += int64(c.Memory())
+	}
+	b.span = AllTimes
+	if b.timeColumn >= 0 {
+		b.span = noTimes
+		times := timesIn(b.arrays[b.timeColumn])
+		for _, row := range b.live {
+			b.span.add(times.at(row))
+		}
 	}
 }

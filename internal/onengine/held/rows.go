@@ -1,7 +1,9 @@
 package held
 
 import (
+	"iter"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -21,14 +23,23 @@ const (
 	// resumeWithin is how long a first load can rest. It cannot tell new gaps from old ones, so like any consumer it
 	// relies on the topic to keep tombstones for longer than it takes.
 	resumeWithin = 5 * time.Minute
+	// slideEvery is how long rows are kept at least, after the spans of all queries have passed them.
+	slideEvery = 10 * time.Minute
 )
 
-// Rows are those of one sink.
+// Rows are those of one sink in a span of time.
 type Rows struct {
 	description *outputs.Sink
 	topic       *client.Topic
 	plan        *connectors.SourcePlan
 	partitions  []*partition
+
+	span       Span
+	index      *index // shared with the sink's other Rows; nil if it has no time, so that span is AllTimes
+	timeColumn int    // -1 without an index
+	asked      Span   // covers the spans of the queries since askedSince
+	askedSince time.Time
+	paid       int64 // the offsets of the reads that have added rows
 
 	loaded bool      // they have reached the end of some query's range
 	readAt time.Time // when they were last updated
@@ -48,16 +59,20 @@ type Rows struct {
 }
 
 // newRows returns no rows, at the beginning of a query's range.
-func newRows(sink Sink) (*Rows, error) {
+func newRows(sink Sink, index *index, span Span) (*Rows, error) {
 	plan, err := sink.Plan()
 	if err != nil {
 		return nil, err
 	}
-	r := &Rows{description: sink.Description, topic: sink.Topic, plan: plan, keys: map[xxh3.Uint128]int64{}, seed: rand.Uint64()}
+	r := &Rows{description: sink.Description, topic: sink.Topic, plan: plan, keys: map[xxh3.Uint128]int64{}, seed: rand.Uint64(),
+		span: span, index: index, timeColumn: -1, asked: noTimes, askedSince: time.Now()}
+	if index != nil {
+		r.timeColumn = plan.Schema.Index(index.column.Name)
+	}
 	for i := range sink.Topic.Partitions {
 		tp := r.place(i)
 		from := min(sink.From[tp], sink.Ends[tp])
-		r.partitions = append(r.partitions, &partition{schema: plan.Schema, from: from, next: from})
+		r.partitions = append(r.partitions, &partition{schema: plan.Schema, timeColumn: r.timeColumn, keyTimes: noTimes, from: from, next: from})
 	}
 	if !sink.Description.Table {
 		for _, name := range sink.Description.Key {
@@ -70,13 +85,39 @@ func newRows(sink Sink) (*Rows, error) {
 // Unique reports whether no two rows have the same key, if the sink has one.
 func (r *Rows) Unique() bool { return !r.repeats }
 
+// Record is the place and the times of a row.
+type Record struct {
+	Partition     client.TopicPartition
+	Offset        int64
+	Time, Written int64
+}
+
+// Newest yields the row with the greatest time of each block of offsets, whether it is held or not.
+// It can have been replaced or deleted, or lie outside the query's offsets.
+func (r *Rows) Newest() iter.Seq[Record] {
+	return func(yield func(Record) bool) {
+		for i, p := range r.index.partitions {
+			for _, b := range p.blocks {
+				if b.Times.Low <= b.Times.High && !yield(Record{r.place(i), b.NewestOffset, b.Times.High, b.NewestWritten}) {
+					return
+				}
+			}
+		}
+	}
+}
+
 func (r *Rows) place(partition int) client.TopicPartition {
 	return client.TopicPartition{Topic: r.topic.Name, Partition: int32(partition)}
 }
 
+// isStale reports whether no query of a sink can use r any more.
+func (r *Rows) isStale(sink Sink) bool {
+	return r.description != sink.Description || !logrange.SameOffsets(r.topic, sink.Topic) || !r.loaded && time.Since(r.readAt) > resumeWithin
+}
+
 // continues reports whether the records after r complete a query's range.
 func (r *Rows) continues(sink Sink) bool {
-	if r.description != sink.Description || !logrange.SameOffsets(r.topic, sink.Topic) || !r.loaded && time.Since(r.readAt) > resumeWithin {
+	if !r.span.covers(sink.Times) {
 		return false
 	}
 	for i, p := range r.partitions {
@@ -86,6 +127,59 @@ func (r *Rows) continues(sink Sink) bool {
 		}
 	}
 	return true
+}
+
+// slide notes the span of a query, and drops the rows from before all recent spans. A sink that is held whole stays so.
+func (r *Rows) slide(span Span) {
+	r.asked = r.asked.with(span)
+	if time.Since(r.askedSince) < slideEvery {
+		return
+	}
+	if r.span != AllTimes {
+		r.narrow(Span{r.asked.padded(r.index.unit()).Low, AllTimes.High, true})
+	}
+	r.asked, r.askedSince = span, time.Now()
+}
+
+// narrow drops the rows outside a span.
+func (r *Rows) narrow(span Span) {
+	if span.covers(r.span) {
+		return
+	}
+	r.span = r.span.within(span)
+	r.keys, r.repeats = map[xxh3.Uint128]int64{}, false
+	for _, p := range r.partitions {
+		p.narrow(r.span)
+		for _, b := range p.batches {
+			r.addKeys(b)
+		}
+	}
+	r.mostKeys, r.paid = len(r.keys), 0
+}
+
+// addKeys adds the keys of held rows.
+func (r *Rows) addKeys(b *batch) {
+	last := len(b.arrays) - 1
+	if !r.description.Table {
+		r.findRepeats(&columnar.Batch{Schema: r.plan.Schema, Cols: b.arrays[:last], Rows: len(b.offsets), Sel: b.live}, b.offsets)
+		return
+	}
+	keys := b.arrays[last].(*array.Binary)
+	for _, row := range b.live {
+		r.keys[xxh3.Hash128Seed(keys.Value(int(row)), r.seed)] = b.offsets[row]
+	}
+}
+
+// nextRead returns the next offsets before end that can change the rows of a partition.
+func (r *Rows) nextRead(index int, end int64) (from, until int64) {
+	p := r.partitions[index]
+	if r.span == AllTimes {
+		return p.next, end
+	}
+	return r.index.nextRead(index, p.next, end, func(b *block) bool {
+		// A gap can have been the tombstone of a held row. The fetch finds it again.
+		return b.Times.overlaps(r.span) || r.description.Table && (b.Keys.overlaps(p.keyTimes) || b.Gaps && r.loaded)
+	})
 }
 
 // apply adds the records of a read to a partition.
@@ -100,22 +194,27 @@ func (r *Rows) apply(index int, read *connectors.Read) error {
 			r.added = append(r.added, row)
 		}
 	}
+	if r.span != AllTimes {
+		times := timesIn(b.Cols[r.timeColumn])
+		r.added = slices.DeleteFunc(r.added, func(row int32) bool { return !r.span.has(times.at(row)) })
+	}
 	p.add(read, r.added)
 	if r.description.Table {
 		if err := r.replace(index, read); err != nil {
 			return err
 		}
-	} else if r.keyColumns != nil && !r.repeats {
-		r.findRepeats(b)
+	} else if len(r.added) > 0 {
+		r.findRepeats(b.Select(r.added), b.Pos.Offset)
 	}
 	r.mostKeys = max(r.mostKeys, len(r.keys))
 	p.repack()
 	return nil
 }
 
-// replace removes the rows that the records of a table replace or delete.
+// replace removes the rows that the records of a table replace or delete. A row that was not added acts as a tombstone.
 func (r *Rows) replace(index int, read *connectors.Read) error {
 	b, keys := read.Batch, read.Record[0].(*array.Binary)
+	p, added := r.partitions[index], r.added
 	for row := range b.Selected() {
 		key := keys.Value(int(row))
 		// After partitions were added, offsets no longer tell which record of a key is the last.
@@ -124,25 +223,28 @@ func (r *Rows) replace(index int, read *connectors.Read) error {
 		}
 		hash := xxh3.Hash128Seed(key, r.seed)
 		if old, found := r.keys[hash]; found {
-			r.partitions[index].remove(old)
+			p.remove(old)
 		}
-		if b.Back != nil && b.Back[row] {
+		if len(added) == 0 || added[0] != row {
 			delete(r.keys, hash)
-		} else {
-			r.keys[hash] = b.Pos.Offset[row]
+			continue
+		}
+		r.keys[hash], added = b.Pos.Offset[row], added[1:]
+		if r.index != nil {
+			p.keyTimes.add(keyTime(key, r.index.timeInKey))
 		}
 	}
 	return nil
 }
 
-func (r *Rows) findRepeats(b *columnar.Batch) {
-	if b.Len() == 0 {
+func (r *Rows) findRepeats(b *columnar.Batch, offsets []int64) {
+	if r.keyColumns == nil || r.repeats {
 		return
 	}
 	r.encoder.EncodeValues(b, r.keyColumns, &r.encoded)
 	before := len(r.keys)
 	for row := range b.Selected() {
-		r.keys[xxh3.Hash128Seed(r.encoded.Key(row), r.seed)] = b.Pos.Offset[row]
+		r.keys[xxh3.Hash128Seed(r.encoded.Key(row), r.seed)] = offsets[row]
 	}
 	if len(r.keys) < before+b.Len() {
 		r.repeats = true
@@ -155,10 +257,30 @@ func (r *Rows) bytes() int64 {
 	for _, p := range r.partitions {
 		bytes += p.bytes
 	}
+	if r.index != nil {
+		bytes += r.index.bytes()
+	}
 	return bytes
 }
 
-// offsets returns how many have been read.
+// expectedBytes estimates the size at the end of a query's range, if the rows continue to come as they have.
+// In a table with other keys than times, more records need not be more rows.
+func (r *Rows) expectedBytes(sink Sink) int64 {
+	if r.index == nil || r.paid == 0 || r.description.Table && r.index.timeInKey < 0 {
+		return r.bytes()
+	}
+	var left int64
+	for i, p := range r.partitions {
+		unknown, inSpan := r.index.count(i, p.next, sink.Ends[r.place(i)], r.span)
+		left += inSpan
+		if r.span.High == AllTimes.High {
+			left += unknown
+		}
+	}
+	return int64(float64(r.bytes()) * float64(r.paid+left) / float64(r.paid))
+}
+
+// offsets returns how many have been read or skipped.
 func (r *Rows) offsets() (count int64) {
 	for _, p := range r.partitions {
 		count += p.next - p.from

@@ -32,6 +32,7 @@ func HasPart(name string) bool {
 type source struct {
 	rows    *Rows
 	from    logrange.Offsets
+	span    Span
 	schema  *columnar.Schema
 	columns []int // for each of schema, that of the rows
 	parts   []string
@@ -45,10 +46,10 @@ type source struct {
 	positions       columnar.Positions
 }
 
-// Source returns a source of the rows from some offsets, partition by partition. schema has the sink's columns.
+// Source returns a source of the rows from some offsets, partition by partition. It can leave out rows outside a span. schema has the sink's columns.
 // It adds the rows that its batches do not select to dead.
-func (r *Rows) Source(env connectors.Env, schema *columnar.Schema, from logrange.Offsets, dead *atomic.Int64) connectors.Source {
-	s := &source{rows: r, dead: dead, from: from, schema: schema, parts: env.Record()}
+func (r *Rows) Source(env connectors.Env, schema *columnar.Schema, from logrange.Offsets, span Span, dead *atomic.Int64) connectors.Source {
+	s := &source{rows: r, dead: dead, from: from, span: span, schema: schema, parts: env.Record()}
 	s.positions.Source = env.Node
 	for _, c := range schema.Columns {
 		s.columns = append(s.columns, r.plan.Schema.Index(c.Name))
@@ -80,6 +81,9 @@ func (s *source) Read(context.Context) (*connectors.Read, error) {
 			s.numbers = columnar.NewConstant(columnar.Type{Kind: columnar.Int64}, func(c *columnar.Buffer) { c.AppendInt64(int64(tp.Partition)) })
 		}
 		s.next++
+		if s.next > 1 && !b.span.overlaps(s.span) { // with its first batch, the query sees all of a small sink
+			continue
+		}
 		if live := b.live[b.firstLive(s.from[tp]):]; len(live) > 0 {
 			return s.result(b, live), nil
 		}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -21,27 +22,30 @@ var errGap = errors.New("compaction has removed records that were not read yet")
 var loadedParts = connectors.RecordParts{keyPart, timePart}
 
 // An update applies the new records of all partitions. Each has a goroutine, since they share their fetches.
+// A source has one end for each partition, so each run of offsets between skipped blocks takes another.
 type update struct {
 	sink     Sink
+	watched  *gapWatch
 	source   connectors.Source
-	makeRoom func(bytes int64) error
+	makeRoom func() error
 
 	mu   sync.Mutex
 	rows *Rows
 }
 
-// update reads up to the end of a query's range. makeRoom gets the size of r as it grows.
-func (r *Rows) update(ctx context.Context, sink Sink, makeRoom func(bytes int64) error) error {
-	behind := false
+// update reads up to the end of a query's range. It calls makeRoom as r grows.
+func (r *Rows) update(ctx context.Context, sink Sink, makeRoom func() error) (err error) {
 	for i, p := range r.partitions {
 		p.trim(sink.Starts[r.place(i)])
-		behind = behind || p.next < sink.Ends[r.place(i)]
 	}
-	var err error
-	if behind {
-		watched := &gapWatch{Cluster: topic.Cluster(sink.Env)}
-		u := &update{sink: sink, rows: r, makeRoom: makeRoom}
-		err = u.run(ctx, client.FailUnreadable(watched))
+	watched := &gapWatch{Cluster: topic.Cluster(sink.Env), epochs: make([]atomic.Int32, len(r.partitions))}
+	u := &update{sink: sink, watched: watched, rows: r, makeRoom: makeRoom}
+	for err == nil {
+		within, behind := u.skip()
+		if !behind {
+			break
+		}
+		err = u.run(ctx, within)
 		if r.loaded && watched.found.Load() {
 			return errGap
 		}
@@ -51,12 +55,20 @@ func (r *Rows) update(ctx context.Context, sink Sink, makeRoom func(bytes int64)
 	return err
 }
 
-func (u *update) run(ctx context.Context, cluster client.Cluster) (err error) {
-	within := topic.Range{From: map[int32]int64{}, Until: map[int32]int64{}}
+// skip passes the offsets that cannot change the rows. It returns those to read next, if there are any.
+func (u *update) skip() (within topic.Range, behind bool) {
+	within = topic.Range{From: map[int32]int64{}, Until: map[int32]int64{}}
 	for i, p := range u.rows.partitions {
-		within.From[int32(i)], within.Until[int32(i)] = p.next, u.sink.Ends[u.rows.place(i)]
+		from, until := u.rows.nextRead(i, u.sink.Ends[u.rows.place(i)])
+		p.next = from
+		within.From[int32(i)], within.Until[int32(i)] = from, until
+		behind = behind || from < until
 	}
-	env := u.sink.Env.WithService(cluster).WithService(within).WithService(loadedParts)
+	return within, behind
+}
+
+func (u *update) run(ctx context.Context, within topic.Range) (err error) {
+	env := u.sink.Env.WithService(client.FailUnreadable(u.watched)).WithService(within).WithService(loadedParts)
 	if u.source, err = u.rows.plan.New(env, nil); err != nil {
 		return err
 	}
@@ -104,6 +116,21 @@ func (u *update) apply(partition int, read *connectors.Read, until int64) error 
 	if err := u.rows.apply(partition, read); err != nil {
 		return err
 	}
-	u.rows.partitions[partition].next = min(int64(binary.BigEndian.Uint64(read.Next)), until)
-	return u.makeRoom(u.rows.bytes())
+	r, p := u.rows, u.rows.partitions[partition]
+	next := min(int64(binary.BigEndian.Uint64(read.Next)), until)
+	if len(r.added) > 0 {
+		r.paid += next - p.next
+	}
+	// A batch of a later leader than the query has seen may follow a truncation.
+	if epoch := u.watched.epochs[partition].Load(); r.index != nil && epoch <= r.topic.Partitions[partition].LeaderEpoch {
+		x := &r.index.partitions[partition]
+		x.epoch = max(x.epoch, epoch)
+		empty := block{From: p.next, Until: next, Times: noTimes, Keys: noTimes, Gaps: u.watched.found.Load()}
+		r.index.learn(partition, read, timesIn(read.Batch.Cols[r.timeColumn]), empty)
+		if time.Since(r.index.savedAt) > saveEvery {
+			r.index.save(u.sink.Starts)
+		}
+	}
+	p.next = next
+	return u.makeRoom()
 }

@@ -28,7 +28,10 @@ type holding struct {
 
 	description *outputs.Sink // as Env.Memory has it
 	described   *client.Topic
-	rows        *held.Rows // set by holdRows
+
+	// These are set by holdRows.
+	rows *held.Rows
+	span held.Span // the times that the query needs
 }
 
 func (h *holding) readFromLog() { h.holds, h.asStream = false, false }
@@ -68,7 +71,7 @@ type deadRows struct{ *atomic.Int64 }
 func (t *topicInput) readHeld(plan *connectors.SourcePlan) {
 	plan.New = func(env connectors.Env, _ []string) (connectors.Source, error) {
 		dead, _ := connectors.Service[deadRows](env)
-		return t.rows.Source(env, plan.Schema, t.from, dead.Int64), nil
+		return t.rows.Source(env, plan.Schema, t.from, t.span, dead.Int64), nil
 	}
 }
 
@@ -84,6 +87,7 @@ func (p *Plan) holdRows(ctx context.Context) error {
 		if t == nil || !t.holds {
 			continue
 		}
+		t.span = in.neededSpan(p.graph)
 		switch err := in.loadRows(ctx); {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
@@ -108,7 +112,7 @@ func (p *Plan) loadRows(ctx context.Context) (err error) {
 	t := p.topic
 	env := connectors.Env{Node: sourceName, Logger: p.env.Logger}.WithService(p.env.Cluster).WithService(p.env.Registry)
 	t.rows, err = p.env.Memory.Rows(ctx, held.Sink{
-		Description: t.description, Topic: t.described, Starts: t.starts, From: t.from, Ends: t.ends, Plan: t.planLoad, Env: env,
+		Description: t.description, Topic: t.described, Starts: t.starts, From: t.from, Ends: t.ends, Times: t.span, Plan: t.planLoad, Env: env,
 	})
 	return err
 }

@@ -89,6 +89,9 @@ func (p *Plan) Run(ctx context.Context, out Writer) (Summary, error) {
 			continue
 		}
 		if err == nil && !p.env.Follow && p.settings.Limit > 0 {
+			for _, in := range r.readers {
+				in.observeOutsideSpan(ctx)
+			}
 			r.noteWindows()
 			for _, in := range r.readers {
 				in.noteTimes(ctx)

@@ -82,7 +82,8 @@ func droppedFrom(g *dsl.Graph, n *dsl.Node) dropTest {
 // takesRowsSingly reports whether a node treats a row alike, whichever others it gets. The policy drop does not, since it
 // can limit the share of rows that fail.
 func takesRowsSingly(n *dsl.Node) bool {
-	return n.Kind == dsl.Operator && len(n.Inputs) == 1 && n.Table == nil && n.OnError.Action != dsl.Drop &&
+	keepsKind := n.Table == nil || len(n.Inputs) > 0 && n.Inputs[0][0].From.Table != nil
+	return n.Kind == dsl.Operator && len(n.Inputs) == 1 && keepsKind && n.OnError.Action != dsl.Drop &&
 		n.Op.Key == nil && n.Op.InPlace && n.Op.Class == operators.Exact
 }
 

@@ -85,33 +85,46 @@ const maxRereadRows = 200_000
 // file that is small, or of which a range has left rows unread. It serves only notes, so it ignores errors.
 func (p *Plan) observeSource(ctx context.Context, read, unread int64) {
 	observe := func(t *topicInput) {
-		probe := *p
-		probe.topic = t
-		probe.sql = nil
-		probe.surveyed = question.NoLimit
-		probe.readsAll = true
-		probe.env.Progress = nil
-		probe.env.Note = nil
-		probe.q = Query{Source: p.q.Source, Time: p.q.Time, Zone: p.q.Zone, Skew: p.q.Skew, From: "0", Where: "false", Select: []string{"1"}, SkipErrors: true}
-		probe.settings.To = time.Time{}
-		if probe.build() == nil {
-			_ = probe.newRun(NewWriter(io.Discard, "json", false, nil)).run(ctx)
-			seen := probe.times
+		if seen := p.probeTimes(ctx, t); seen != nil {
 			p.times.include(seen.first, seen.last, seen.lead, seen.lag)
 		}
 	}
 	ranged := p.q.From+p.q.To != ""
 	if p.topic != nil {
-		head, tail := *p.topic, *p.topic
-		head.readFromLog()
-		tail.readFromLog()
-		head.from = head.starts
-		head.ends, tail.from = head.bothEnds(head.starts, infer.QueryRecords)
-		observe(&head)
-		observe(&tail)
+		head, tail := p.topic.bothProbes()
+		observe(head)
+		observe(tail)
 	} else if p.pipe == "" && (ranged && unread > 0 || !ranged && p.source != nil && p.surveyed <= headRows && read+unread <= maxRereadRows) {
 		observe(nil)
 	}
+}
+
+// probeTimes reads the times of some of a topic's records, or of the plan's file if t is nil. It returns nil if it cannot.
+func (p *Plan) probeTimes(ctx context.Context, t *topicInput) *timeWatch {
+	probe := *p
+	probe.topic = t
+	probe.sql = nil
+	probe.surveyed = question.NoLimit
+	probe.readsAll = true
+	probe.env.Progress = nil
+	probe.env.Note = nil
+	probe.q = Query{Source: p.q.Source, Time: p.q.Time, Zone: p.q.Zone, Skew: p.q.Skew, From: "0", Where: "false", Select: []string{"1"}, SkipErrors: true}
+	probe.settings.To = time.Time{}
+	if probe.build() != nil {
+		return nil
+	}
+	_ = probe.newRun(NewWriter(io.Discard, "json", false, nil)).run(ctx)
+	return probe.times
+}
+
+// bothProbes returns inputs of the topic's first and last records.
+func (t *topicInput) bothProbes() (head, tail *topicInput) {
+	head, tail = new(*t), new(*t)
+	head.readFromLog()
+	tail.readFromLog()
+	head.from = head.starts
+	head.ends, tail.from = head.bothEnds(head.starts, infer.QueryRecords)
+	return head, tail
 }
 
 // noteTimes explains an empty answer, and warns if seeking may have skipped rows.

@@ -28,7 +28,7 @@ func (p *planner) planSieve() error {
 	for _, name := range p.Sieve.Key {
 		key.Names = append(key.Names, spec.Value{Set: true, Text: name})
 	}
-	err := p.add("latest", "table", map[string]spec.Value{"key": key})
+	err := p.add(LatestStep, "table", map[string]spec.Value{"key": key})
 	p.Table, p.EventTime = &operators.Table{Key: p.Sieve.Key}, false
 	return err
 }
