@@ -293,3 +293,20 @@ func TestAReaderThatARewindHasMissedWaits(t *testing.T) {
 		})
 	}
 }
+
+// After a rewind with --downstream, a sink that forwards records without an event time panicked at every start.
+func TestAForwardingSinkWithoutEventTimeIsRewound(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		file := strings.Replace(plainWriter, "topic: out", "topic: {name: out, forward: true}", 1)
+		s.add(1)
+		s.start(file, Options{})
+		time.Sleep(5 * time.Second)
+		s.must(RewindDownstream(t.Context(), s.options(file, Options{}), time.Time{}, PauseInfo{}, nil))
+		time.Sleep(5 * time.Second)
+		s.start(plainReader, Options{})
+		time.Sleep(5 * time.Second)
+		if written, copied := len(s.readWhole("out")), len(s.readWhole("copy")); written != 2 || copied != 1 {
+			t.Errorf("%d records were written, and the reader has copied %d", written, copied)
+		}
+	})
+}

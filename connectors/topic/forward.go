@@ -127,7 +127,7 @@ func (w *batchWrite) forward() error {
 			f.expired(rec.TimestampMs)
 		}
 		switch {
-		case w.tags && rec.Value == nil: // it has no event time
+		case w.tags && (rec.Value == nil || w.batch.EventTime == nil): // the record has no event time
 			w.addTag(rec.TimestampMs * 1000)
 		case w.tags:
 			w.addTag(w.batch.EventTime[row])
