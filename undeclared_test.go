@@ -226,3 +226,56 @@ func randomValue(rng *rand.Rand, depth int) string {
 }
 
 func anyOf(rng *rand.Rand, choices ...string) string { return choices[rng.IntN(len(choices))] }
+
+const editedSchema = `{id: int64, email: string, contact: {email: string, "*": json}, items: [{card: string, "*": json}], "*": json}`
+
+// Each of these edits wrote an address beside its mask, or lost the fields of an object, without a word.
+func TestEditsThatMissTheirAim(t *testing.T) {
+	for operator, want := range map[string]string{
+		`sql: 'SELECT *, mask(email) AS email FROM rows'`:                                                 "two columns email",
+		`sql: 'SELECT mask(email) AS email, * FROM rows'`:                                                 "two columns email",
+		`sql: 'SELECT id, mask(email) AS email, "*" FROM rows'`:                                           "",
+		`sql: 'SELECT contact."*", "*" FROM rows'`:                                                        `two columns "*"`,
+		`sql: 'SELECT "contact.*", "*" FROM rows'`:                                                        `write contact."*" AS "contact.*"`,
+		`sql: 'SELECT mask(contact.email) AS "contact.email", "*" FROM rows'`:                             "drops the undeclared members of contact",
+		`sql: 'SELECT mask(contact.email) AS "contact.email", contact."*" AS "contact.*", "*" FROM rows'`: "",
+		`from: rows, map: {contact.email: mask(contact.email), "*": '$env["*"]'}`:                         "drops the undeclared members of contact",
+		`from: rows, set: {contact.emial: mask(contact.email)}`:                                           "so contact.email leaves unchanged",
+		`from: rows, set: {contact.email: mask(contact.email)}`:                                           "",
+		`from: rows, set: {contact.domain: 'split(contact.email, "@")[1]'}`:                               "",
+		`from: rows, set: {items: 'map(items, merge(#, {card: mask(#.card)}))'}`:                          "",
+	} {
+		text := "pipeline: p\nsources: {rows: {topic: rows, schema: " + editedSchema + "}}\noperators: {edit: {" + operator + "}}\nsinks: {out: {from: edit, topic: out}}\n"
+		g, err := dsl.Parse("p.yaml", []byte(text), dsl.Catalog{})
+		if err == nil {
+			if warnings := dsl.Lint(g); len(warnings) > 0 {
+				err = warnings
+			}
+		}
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", operator, err, want)
+		}
+	}
+}
+
+// YAML refused the escapes with which PHP writes a slash, and Python an emoji.
+func TestPastedRecords(t *testing.T) {
+	const records = `[{"s":"a\/b \\/", "n": 1}, {"n\/":0, "s":"\ud83d\ude00"}], {s: '\/, "\/"'}`
+	text := `pipeline: p
+sources: {rows: {topic: rows, format: {json: {rows: "."}}, schema: {s: string}}}
+sinks: {out: {from: rows, topic: out}}
+tests: [{name: t, steps: [{in: {rows: [` + records + `]}}, {expect: {out: []}}]}]
+`
+	g, err := dsl.Parse("p.yaml", []byte(text), dsl.Catalog{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	column := g.Tests[0].Script[0].In[0].Batch.Cols[0]
+	for i := range column.Len() {
+		got = append(got, column.ValueStr(i))
+	}
+	if want := []string{`a/b \/`, "😀", `\/, "\/"`}; !slices.Equal(got, want) {
+		t.Errorf("the rows have %q, want %q", got, want)
+	}
+}

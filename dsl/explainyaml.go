@@ -31,7 +31,7 @@ func withParts(g *Graph) ([]byte, error) {
 	if len(queries) == 0 {
 		return g.text, nil
 	}
-	doc, err := decodeNode(yaml.NewDecoder(bytes.NewReader(g.text)))
+	doc, err := decodeNode(yaml.NewDecoder(bytes.NewReader(translateJSONEscapes(g.text))))
 	if err != nil {
 		return nil, err
 	}

@@ -26,6 +26,7 @@ func Lint(g *Graph) spec.Errors {
 		l.unused(n)
 		l.eventTime(n)
 		l.literalStar(n)
+		l.editedRecord(n)
 		l.late(n)
 		l.operator(n)
 		l.query(n)

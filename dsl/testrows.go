@@ -31,7 +31,7 @@ func (r *testReader) rows(d *draft, list *tree) Rows {
 			columns = append(columns, testColumn{Column: c, values: columnar.NewBuffer(c.Type, len(list.items))})
 		}
 	}
-	for _, item := range list.items {
+	for _, item := range rowsIn(d, list) {
 		if item.shape != isMapping {
 			r.errorf(item.pos, "type", "a row is a mapping from columns to values, not %s", item.shape)
 			continue
@@ -58,6 +58,18 @@ func (r *testReader) rows(d *draft, list *tree) Rows {
 		rows.Batch.Cols = append(rows.Batch.Cols, c.values.Array())
 	}
 	return rows
+}
+
+// rowsIn returns the items of a list of rows. If a source's records can be arrays, an array stands for its elements.
+func rowsIn(d *draft, list *tree) (items []*tree) {
+	for _, item := range list.items {
+		if item.shape == isList && d.Kind == Source && d.Format.Config.Values["rows"].Text == "." {
+			items = append(items, item.items...)
+		} else {
+			items = append(items, item)
+		}
+	}
+	return items
 }
 
 // takesTombstones reports whether a test can mark the rows of a stream's source with `change`.

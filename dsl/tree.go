@@ -85,7 +85,7 @@ func parseTree(f *file, text []byte) *tree {
 		f.errorf(f.firstInvalid(text), "encoding", "this is not UTF-8")
 		return nil
 	}
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	decoder := yaml.NewDecoder(bytes.NewReader(translateJSONEscapes(text)))
 	doc, err := decodeNode(decoder)
 	if errors.Is(err, io.EOF) {
 		f.errorf(f.pos(1, 1), "empty", "the file is empty").Hint = "a pipeline begins with `pipeline: <name>`"

@@ -114,3 +114,42 @@ func (l *linter) literalStar(n *Node) {
 	}
 	search(n.Schema)
 }
+
+// editedRecord warns of a projection that keeps a row's undeclared members, but seems to miss a part of the edit.
+func (l *linter) editedRecord(n *Node) {
+	if n.Verb != "map" && n.Verb != "set" || n.Kind != Operator || undeclared.Find(n.Schema) < 0 {
+		return
+	}
+	in := n.Inputs[0][0].Schema()
+	for _, c := range in.Columns {
+		path := undeclared.Path(c)
+		object := path[:len(path)-1]
+		_, isTarget := findEntry(n, strings.Join(object, "."))
+		if undeclared.Is(c) && len(object) > 0 && !isTarget && n.Schema.Members(object...) != nil && undeclared.Of(n.Schema, object...) < 0 {
+			l.warn(n.Pos, "edited-record", "%s drops the undeclared members of %s", n.shown(), strings.Join(object, ".")).Hint =
+				fmt.Sprintf(`to keep them, use set; in SQL, select %s."*" AS %q`, strings.Join(object, "."), c.Name)
+		}
+	}
+	for i, c := range n.Schema.Columns {
+		entry, isTarget := findEntry(n, c.Name)
+		if n.Verb != "set" || !isTarget || in.Index(c.Name) >= 0 {
+			continue
+		}
+		path := undeclared.Path(c)
+		member := spec.Nearest(path[len(path)-1], undeclared.Beside(n.Schema, i))
+		meant := strings.Join(append(slices.Clone(path[:len(path)-1]), member), ".")
+		if member != "" && strings.Contains(entry.Value.Text, meant) {
+			l.warn(entry.Pos, "edited-record", "%s is a new column, so %s leaves unchanged beside it", c.Name, meant).Hint = "to replace it, write " + meant
+		}
+	}
+}
+
+// findEntry returns the entry of a projection that assigns to a name.
+func findEntry(n *Node, name string) (spec.Entry, bool) {
+	for _, e := range n.Config.Values["columns"].Map {
+		if e.Key == name {
+			return e, true
+		}
+	}
+	return spec.Entry{}, false
+}

@@ -103,7 +103,7 @@ func (p *parts) reset() {
 }
 
 var (
-	errKeyText = errors.New("the record's key is not UTF-8; key_bytes reads it as it is")
+	errKeyText = errors.New("the record's key is not UTF-8; key_bytes reads it as it is (record_key_bytes in a query), and a table's key_format decodes it")
 	errNoTime  = errors.New("the record has no timestamp")
 )
 

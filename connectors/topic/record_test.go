@@ -59,7 +59,7 @@ func TestRecordParts(t *testing.T) {
 	}{
 		{"key headers.trace offset", []string{
 			"ann last 0", "(null) (null) 1", "  2", "eve (null) 6",
-			"3!the record's key is not UTF-8; key_bytes reads it as it is", "4!the record's header trace is not UTF-8", "5!",
+			"3!the record's key is not UTF-8; key_bytes reads it as it is (record_key_bytes in a query), and a table's key_format decodes it", "4!the record's header trace is not UTF-8", "5!",
 		}},
 		{"topic partition time", []string{
 			"t 1 1970-01-01T00:00:01Z", "t 1 1970-01-01T00:00:01.001Z", "t 1 1970-01-01T00:00:01.002Z", "t 1 1970-01-01T00:00:01.003Z",

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -180,6 +181,9 @@ func (n *names) unknown(x *expr) *syntax.Error {
 
 // orDeclare returns the hint for an unknown column, which can be among the members that a column "*" keeps.
 func orDeclare(hint string, name syntax.Ident, known []field) string {
+	if object, nested := strings.CutSuffix(name.Name, "."+undeclared.Member); nested {
+		return fmt.Sprintf(`for the undeclared members of an object, write %s."*" AS %q`, object, name.Name)
+	}
 	if slices.Contains(each(known, nameOf), undeclared.Member) {
 		return undeclared.Hint(hint, name.Name)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/millrace/millrace/internal/presence"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/translate"
+	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -18,6 +19,7 @@ func (e *emitter) finish(q relation, at syntax.Span, result *Result) {
 		r = e.identify(h, r, q, result)
 	}
 
+	checkRecordFields(at, q.fields)
 	config, names := resultNames(q.fields)
 	byCode := map[string]string{}
 	for i, f := range q.fields {
@@ -66,6 +68,31 @@ func (e *emitter) forClient(r *rows, x *expr, v translate.Value) translate.Value
 		return v
 	}
 	return e.value(r, call(x.Span, "to_jsonb", x))
+}
+
+// checkRecordFields refuses a repeated name in a result that keeps undeclared members, unless both are plain columns.
+// The number that resultNames adds would let SELECT *, mask(email) AS email write the address beside its mask.
+func checkRecordFields(at syntax.Span, fields []field) {
+	if !slices.ContainsFunc(fields, keepsUndeclared) {
+		return
+	}
+	seen := map[string]field{}
+	for _, f := range fields {
+		first, repeats := seen[f.name]
+		seen[f.name] = f
+		switch {
+		case !repeats:
+		case f.name == undeclared.Member:
+			refuse(invalid(at, `the result has two columns "*"`).WithHint(`name one with AS; for the members of an object, write contact."*" AS "contact.*"`))
+		case first.value.Kind != syntax.Column || f.value.Kind != syntax.Column:
+			refuse(invalid(at, "the result has two columns %s, so the old value would leave beside the new one", f.name).
+				WithHint(`list the declared columns in place of *, and add "*" for the undeclared ones`))
+		}
+	}
+}
+
+func keepsUndeclared(f field) bool {
+	return f.name == undeclared.Member || strings.HasSuffix(f.name, "."+undeclared.Member)
 }
 
 // resultNames returns an entry for each field. A repeated name gets a number.

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-var errTombstone = errors.New("it is a tombstone; if the topic holds a table, take its key from the records' keys: record: {id: key} and table: {key: id}")
+var errTombstone = errors.New("it is a tombstone; if the topic holds a table, take its key from the records' keys: record: {id: key} and table: {key: id}; for keys in JSON or binary integers, set the topic's key_format in place of record")
 
 // pass decodes the sample once, as a pipeline will.
 type pass func(visit func(decoded)) error
