@@ -102,8 +102,8 @@ func (s *session) runCommand(c *command) error {
 	return nil
 }
 
-// show returns the rows of SHOW or set_config. Text has the same bytes in both formats.
-func (s *session) show(c *command, parameters []queries.Parameter) (*queries.Rows, error) {
+// show returns the rows of SHOW or set_config, and their size in bytes. Text has the same bytes in both formats.
+func (s *session) show(c *command, parameters []queries.Parameter) (_ *queries.Rows, size int, _ error) {
 	rows, err := c.show(s, parameters)
 	var messages []byte
 	for _, row := range rows {
@@ -114,9 +114,9 @@ func (s *session) show(c *command, parameters []queries.Parameter) (*queries.Row
 		messages, _ = m.Encode(messages) // the settings are far smaller than a message can be
 	}
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	return &queries.Rows{Shape: queries.Shape{Columns: c.columns}, ReadCloser: io.NopCloser(bytes.NewReader(messages))}, nil
+	return &queries.Rows{Shape: queries.Shape{Columns: c.columns}, ReadCloser: io.NopCloser(bytes.NewReader(messages))}, cap(messages), nil
 }
 
 func parseBegin(w *words) (*command, error) {
@@ -246,7 +246,7 @@ func parseDeallocate(w *words) (*command, error) {
 }
 
 func (s *session) deallocateAll() error {
-	for name := range s.statements {
+	for name := range s.statements.byName {
 		if name != "" {
 			s.closeStatement(name)
 		}

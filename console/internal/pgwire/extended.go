@@ -57,7 +57,7 @@ func (s *session) parse(m *pgproto3.Parse) error {
 	if m.Name == "" {
 		s.closeStatement("")
 	}
-	if s.statements[m.Name] != nil {
+	if s.statements.byName[m.Name] != nil {
 		return errorf(duplicateStatement, "prepared statement %q already exists", m.Name)
 	}
 	if !utf8.ValidString(m.Query) {
@@ -81,11 +81,15 @@ func (s *session) parse(m *pgproto3.Parse) error {
 			return errorf(featureNotSupported, "the parameter $%d has the type with the OID %d, which is not supported; send it as text", i+1, oid)
 		}
 	}
-	prepared.bytes = len(m.Name) + len(m.Query) + entryBytes*(1+len(prepared.types))
+	prepared.bytes = len(m.Name) + len(m.Query) + objectBytes + entryBytes*len(prepared.types)
+	if prepared.command != nil {
+		prepared.bytes += entryBytes * len(command.Words) // for what they have become
+	}
 	if err := s.account.reserve(prepared.bytes); err != nil {
 		return err
 	}
-	s.statements[m.Name] = prepared
+	prepared.users++
+	s.statements.byName[m.Name] = prepared
 	s.send(&pgproto3.ParseComplete{})
 	return nil
 }
@@ -99,7 +103,7 @@ func (s *session) bind(ctx context.Context, m *pgproto3.Bind) error {
 		s.closePortal("")
 	}
 	switch formats := len(m.ParameterFormatCodes); {
-	case s.portals[m.DestinationPortal] != nil:
+	case s.portals.byName[m.DestinationPortal] != nil:
 		return errorf(duplicateCursor, "portal %q already exists", m.DestinationPortal)
 	case len(m.Parameters) != len(prepared.types):
 		return errorf(protocolViolation, "bind message supplies %d parameters, but prepared statement %q requires %d", len(m.Parameters), m.PreparedStatement, len(prepared.types))
@@ -108,8 +112,8 @@ func (s *session) bind(ctx context.Context, m *pgproto3.Bind) error {
 	case slices.ContainsFunc(slices.Concat(m.ParameterFormatCodes, m.ResultFormatCodes), func(code int16) bool { return code != 0 && code != 1 }):
 		return errorf(invalidParameterValue, "a format is neither text nor binary")
 	}
-	// It counts the statement too, which it can outlive.
-	p := &portal{statement: prepared, bytes: len(m.DestinationPortal) + prepared.bytes + len(m.ResultFormatCodes)}
+	p := &portal{statement: prepared, bytes: len(m.DestinationPortal) + objectBytes + len(m.ResultFormatCodes)}
+	p.query.Parameters = make([]queries.Parameter, 0, len(m.Parameters))
 	for _, code := range m.ResultFormatCodes {
 		p.query.Binary = append(p.query.Binary, code == pgproto3.BinaryFormat)
 	}
@@ -121,12 +125,13 @@ func (s *session) bind(ctx context.Context, m *pgproto3.Bind) error {
 			}
 		}
 		p.query.Parameters = append(p.query.Parameters, parameter)
-		p.bytes += len(value)
+		p.bytes += entryBytes + len(value)
 	}
 	if err := s.account.reserve(p.bytes); err != nil {
 		return err
 	}
-	s.portals[m.DestinationPortal] = p
+	prepared.users++
+	s.portals.byName[m.DestinationPortal] = p
 	s.send(&pgproto3.BindComplete{})
 	return nil
 }

@@ -14,8 +14,12 @@ import (
 	"github.com/millrace/millrace/internal/sql"
 )
 
-// successfulCompletion is the SQLSTATE of a notice.
-const successfulCompletion = "00000"
+const (
+	// successfulCompletion is the SQLSTATE of a notice.
+	successfulCompletion = "00000"
+	// readBytes is the buffer of a portal that has rows left.
+	readBytes = 4 << 10
+)
 
 // portal is a statement with its parameters, and once it has run, the rows that are left to send. It ends with its transaction.
 type portal struct {
@@ -23,15 +27,16 @@ type portal struct {
 	query     queries.Statement // has the parameters and formats
 	bytes     int               // in the session's account
 
-	columns []sql.Column  // nil until it has run
-	rows    *queries.Rows // nil before that, and after the last one
-	reader  *bufio.Reader
-	expires time.Time
-	expired bool
+	columns   []sql.Column  // nil until it has run
+	rows      *queries.Rows // nil before that, and after the last one
+	reader    *bufio.Reader
+	rowsBytes int // what rows and reader add to the session's account
+	expires   time.Time
+	expired   bool
 }
 
 func (s *session) portal(name string) (*portal, error) {
-	p := s.portals[name]
+	p := s.portals.byName[name]
 	if p == nil {
 		return nil, errorf(invalidCursorName, "portal %q does not exist", name)
 	}
@@ -43,23 +48,43 @@ func (s *session) open(ctx context.Context, p *portal) (err error) {
 	if p.columns != nil {
 		return nil
 	}
+	var rows *queries.Rows
+	var size int // of rows that the session itself has built; the host has a limit for its own
 	if c := p.statement.command; c != nil {
-		p.rows, err = s.show(c, p.query.Parameters)
+		rows, size, err = s.show(c, p.query.Parameters)
 	} else {
-		p.rows, err = s.query(ctx, p.statement, p.query)
+		rows, err = s.query(ctx, p.statement, p.query)
 	}
 	if err != nil {
 		return err
 	}
-	if formats := len(p.query.Binary); formats > 1 && formats != len(p.rows.Columns) {
-		defer p.closeRows()
-		return errorf(protocolViolation, "bind message has %d result formats but query has %d columns", formats, len(p.rows.Columns))
+	if err := s.keepRows(p, rows, size); err != nil {
+		_ = rows.Close()
+		return err
 	}
-	p.columns, p.reader = p.rows.Columns, bufio.NewReader(p.rows)
-	p.expires = time.Now().Add(queries.SendTimeout)
-	for _, note := range p.rows.Notes {
+	for _, note := range rows.Notes {
 		s.notify("NOTICE", successfulCompletion, note)
 	}
+	return nil
+}
+
+// keepRows gives a portal its rows, if they fit its formats and the session's account.
+func (s *session) keepRows(p *portal, rows *queries.Rows, size int) error {
+	if formats := len(p.query.Binary); formats > 1 && formats != len(rows.Columns) {
+		return errorf(protocolViolation, "bind message has %d result formats but query has %d columns", formats, len(rows.Columns))
+	}
+	size += objectBytes + readBytes
+	for _, note := range rows.Notes {
+		size += entryBytes + len(note)
+	}
+	if err := s.account.reserve(size + columnsBytes(rows.Columns)); err != nil {
+		return err
+	}
+	p.columns = rows.Columns
+	p.bytes += columnsBytes(rows.Columns)
+	p.rows, p.reader = rows, bufio.NewReaderSize(rows, readBytes)
+	p.rowsBytes = size
+	p.expires = time.Now().Add(queries.SendTimeout)
 	return nil
 }
 
@@ -79,7 +104,7 @@ func (s *session) execute(ctx context.Context, p *portal, limit int64) error {
 	sent, err := s.sendRows(ctx, p, limit)
 	switch {
 	case err != nil:
-		p.closeRows()
+		s.closeRows(p)
 		return err
 	case p.rows != nil:
 		s.send(&pgproto3.PortalSuspended{})
@@ -103,7 +128,7 @@ func (s *session) sendRows(ctx context.Context, p *portal, limit int64) (sent in
 		}
 		header, err := p.reader.Peek(5)
 		if err == io.EOF && len(header) == 0 {
-			p.closeRows()
+			s.closeRows(p)
 			break
 		}
 		if err == nil {
@@ -132,34 +157,41 @@ func copyBytes(to io.Writer, from *bufio.Reader, count int) error {
 	return nil
 }
 
-func (p *portal) closeRows() {
+func (s *session) closeRows(p *portal) {
 	if p.rows != nil {
 		_ = p.rows.Close() // they were only read
 		p.rows, p.reader = nil, nil
+		s.account.release(p.rowsBytes)
 	}
 }
 
+// releasePortal gives back all that a portal keeps, except its statement.
+func (s *session) releasePortal(p *portal) {
+	s.closeRows(p)
+	s.account.release(p.bytes)
+}
+
 func (s *session) closePortal(name string) {
-	if p := s.portals[name]; p != nil {
-		p.closeRows()
-		s.account.release(p.bytes)
-		delete(s.portals, name)
+	if p := s.portals.byName[name]; p != nil {
+		s.releasePortal(p)
+		s.releaseStatement(p.statement)
+		s.portals.remove(name)
 	}
 }
 
 func (s *session) closePortals() {
-	for name := range s.portals {
+	for name := range s.portals.byName {
 		s.closePortal(name)
 	}
 }
 
 // expirePortals closes the rows that have waited too long, and returns when the next will have, or zero.
 func (s *session) expirePortals() (next time.Time) {
-	for _, p := range s.portals {
+	for _, p := range s.portals.byName {
 		switch {
 		case p.rows == nil:
 		case !time.Now().Before(p.expires):
-			p.closeRows()
+			s.closeRows(p)
 			p.expired = true
 		case next.IsZero() || p.expires.Before(next):
 			next = p.expires

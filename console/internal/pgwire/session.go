@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"reflect"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
@@ -30,15 +31,15 @@ type session struct {
 	account     account
 	settings    settings
 	transaction transaction
-	statements  map[string]*statement
-	portals     map[string]*portal
+	statements  named[statement]
+	portals     named[portal]
 	skipping    bool // a message of the extended protocol has failed, so all are ignored until Sync
 }
 
 func newSession(c *connection, visitor Visitor, shared *budget, user, database string) *session {
 	s := &session{connection: c, visitor: visitor, user: user, database: database, account: account{shared: shared}}
 	s.settings.account = &s.account
-	s.statements, s.portals = map[string]*statement{}, map[string]*portal{}
+	s.statements.byName, s.portals.byName = map[string]*statement{}, map[string]*portal{}
 	return s
 }
 
@@ -55,6 +56,7 @@ func (s *session) run(closed context.Context) error {
 			err = nil
 		} else if err == nil {
 			err = s.handle(closed, m)
+			reflect.ValueOf(m).Elem().SetZero() // the library would keep the last message of each type
 		}
 	}
 	return err
@@ -146,7 +148,7 @@ func (s *session) runSimple(ctx context.Context, command syntax.Command) error {
 		return err
 	}
 	p := &portal{statement: prepared}
-	defer p.closeRows()
+	defer s.releasePortal(p)
 	if prepared.returnsRows() {
 		if err := s.open(ctx, p); err != nil {
 			return err

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"iter"
 	"maps"
-	"slices"
 	"strings"
 	"time"
 )
@@ -51,12 +50,17 @@ func (s *settings) begin(user, database, zone string, parameters map[string]stri
 			given[strings.ToLower(name)] = value
 		}
 	}
+	bytes := 0
 	for name, value := range given {
 		if s.initial[name], err = checkSetting(name, value, s.initial[name]); err != nil {
 			return err
 		}
+		bytes += change{name: name, value: value}.bytes()
 	}
-	return nil
+	if len(s.initial) > maxSettings {
+		return errorf(programLimitExceeded, "a session can have %d settings; let the client send fewer", maxSettings)
+	}
+	return s.account.reserve(bytes) // they fit in ownBytes, so a login that fails has nothing to release
 }
 
 // parseOptions reads the startup parameter that has a server's flags: -c NAME=VALUE, or --NAME=VALUE.
@@ -89,11 +93,14 @@ func (s *settings) all() map[string]string {
 }
 
 func (s *settings) apply(c change) {
+	_, present := s.current[c.name]
 	switch initial, found := s.initial[c.name]; {
 	case !c.reset:
 		s.current[c.name] = c.value
 	case found:
 		s.current[c.name] = initial
+	case c.local && present: // it returns after the transaction, so it still counts towards maxSettings
+		s.current[c.name] = ""
 	default:
 		delete(s.current, c.name)
 	}
@@ -161,7 +168,7 @@ func (s *settings) rollBack(kept int) {
 		s.account.release(c.bytes())
 		s.current = nil
 	}
-	s.changes = slices.Delete(s.changes, kept, len(s.changes))
+	s.changes = truncate(s.changes, kept)
 }
 
 // changed returns the values that clients expect to be told of, if those are new to the client.

@@ -31,7 +31,8 @@ type statement struct {
 	types     []pgtypes.Type // of the parameters; the zero Type where the client has left that open
 	described []pgtypes.Type // the same without any that is open; nil until that is asked for
 	columns   []sql.Column   // as the client has first been told; nil until then
-	bytes     int            // in the session's account
+	bytes     int            // in the session's account; 0 for a simple query
+	users     int            // its name and its portals, which can outlive the name
 }
 
 // prepare finds out what kind of statement some text is.
@@ -39,6 +40,7 @@ func (s *session) prepare(c syntax.Command) (*statement, error) {
 	prepared := &statement{text: c.Text, at: c.At, mayWrite: c.MayWrite}
 	var err error
 	if !isQuery(c) || callsSetConfig(c) {
+		prepared.text = ""
 		prepared.command, err = parseCommand(c)
 	}
 	if refusal := s.admit(prepared); refusal != nil {
@@ -61,7 +63,7 @@ func (s *session) admit(p *statement) error {
 }
 
 func (s *session) statement(name string) (*statement, error) {
-	p := s.statements[name]
+	p := s.statements.byName[name]
 	if p == nil {
 		return nil, errorf(invalidStatementName, "prepared statement %q does not exist", name)
 	}
@@ -69,10 +71,17 @@ func (s *session) statement(name string) (*statement, error) {
 }
 
 func (s *session) closeStatement(name string) {
-	if p := s.statements[name]; p != nil {
+	if p := s.statements.byName[name]; p != nil {
+		s.releaseStatement(p)
+		s.statements.remove(name)
+	}
+}
+
+// releaseStatement gives back a statement's bytes after its last user.
+func (s *session) releaseStatement(p *statement) {
+	p.users--
+	if p.users == 0 {
 		s.account.release(p.bytes)
-		p.bytes = 0
-		delete(s.statements, name)
 	}
 }
 
@@ -148,10 +157,7 @@ func (s *session) fixColumns(p *statement, columns []sql.Column) error {
 		return nil
 	}
 	if p.bytes > 0 { // the session keeps it
-		bytes := 0
-		for _, c := range columns {
-			bytes += entryBytes + len(c.Name)
-		}
+		bytes := columnsBytes(columns)
 		if err := s.account.reserve(bytes); err != nil {
 			return err
 		}

@@ -109,5 +109,5 @@ func (s *session) dropSavepoints(kept int) {
 	for _, p := range s.transaction.savepoints[kept:] {
 		s.account.release(entryBytes + len(p.name))
 	}
-	s.transaction.savepoints = slices.Delete(s.transaction.savepoints, kept, len(s.transaction.savepoints))
+	s.transaction.savepoints = truncate(s.transaction.savepoints, kept)
 }
