@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"path/filepath"
 	"sync"
 	"testing"
 
@@ -120,6 +121,30 @@ func TestDateStyleDecidesWhichIsTheDay(t *testing.T) {
 	f.equal("[[2026-02-01 2026-01-02]] <nil> 22000", s.ask(dates), s.ask("SELECT '01/13/2026'::date"))
 }
 
+// While slow queries had all slots, a pool's SELECT 1 and the list of tables waited until those had timed out.
+func TestHealthChecksWaitForNoSlowQuery(t *testing.T) {
+	f, dir := startQueries(t, consoletest.Options{})
+	f.Run(sums)
+	logIn := f.serveSQL()
+	s := logIn("anonymous", "")
+	f.Until("the total is there", func() bool { return s.ask("SELECT n FROM total") == ten })
+	var slow sync.WaitGroup
+	defer slow.Wait()
+	defer f.Console.Close()
+	for i, sql := range []string{"SELECT hangs(n) FROM total", "SELECT hangs(n) FROM generate_series(1, 2) n"} {
+		analyst := logIn("anonymous", "")
+		slow.Go(func() { analyst.ask(sql) })
+		f.Until("the slow query runs", func() bool {
+			files, _ := filepath.Glob(filepath.Join(dir, "*", "hanging*"))
+			return len(files) > i
+		})
+		pool := logIn("anonymous", "")
+		_, err := pool.conn.Prepare(t.Context(), "", "SELECT $1::int", nil)
+		f.must(err)
+		f.equal("[[1]] <nil> [[table]] <nil>", pool.ask("SELECT 1"), pool.ask("SELECT tablename FROM pg_tables WHERE tablename = 'table'"))
+	}
+}
+
 func TestNobodyIsAnonymousWhereALoginIsNeeded(t *testing.T) {
 	f, _ := startQueries(t, consoletest.Options{Login: true})
 	f.equal("28P01", f.serveSQL()("anonymous", "").ask(""))
@@ -137,6 +162,7 @@ func TestSessionOutlivesItsQueries(t *testing.T) {
 		"SELECT n FROM u":      "42P01",
 		"SELECT 'x' || n::text::date::text FROM total": "22000",
 		"SELECT fills(n) FROM total":                   "53000",
+		"SELECT fills(n) FROM generate_series(1, 2) n": "53000",
 		"SELECT exits(n) FROM total":                   "XX000",
 		"DELETE FROM total":                            "25006",
 	} {

@@ -45,6 +45,9 @@ var (
 	ErrDisk   = errors.New("too little free disk space")
 )
 
+// ErrPreempted is a cause for ending the context of Run, which then kills the child at once.
+var ErrPreempted = errors.New("other work needs the process")
+
 // inherited lists the variables without which the program might not start, or would have other time zones.
 var inherited = []string{"LD_LIBRARY_PATH", "DYLD_LIBRARY_PATH", calendar.ZonesVariable}
 
@@ -138,7 +141,7 @@ func overdue(talking, work context.Context) error {
 	case <-talking.Done():
 	case <-work.Done():
 	}
-	if wait.For(talking, stopWithin) != nil {
+	if context.Cause(work) != ErrPreempted && wait.For(talking, stopWithin) != nil {
 		return nil
 	}
 	return context.Cause(work)

@@ -50,6 +50,7 @@ type query struct {
 	job     job
 	sources []string // each a topic or PIPELINE:NAME, if it is valid
 	access  logpipe.Access
+	light   *lightKind // nil if it needs a slot
 
 	arrived time.Time
 	maxAge  time.Duration // by how much its answer may be older than that

@@ -36,6 +36,7 @@ type Runner struct {
 	logger      *slog.Logger
 	slots       *slots.Pool
 	processes   processes
+	light       light
 	equals      equals
 	unsentBytes atomic.Int64
 
@@ -48,6 +49,7 @@ type Runner struct {
 func NewRunner(atOnce int, limits Limits, dir string, logger *slog.Logger) *Runner {
 	child.RemoveAbandoned(dir)
 	r := &Runner{Limits: limits, logger: logger, slots: slots.NewPool(atOnce), processes: processes{dir: dir}}
+	r.light = light{slot: slots.NewPool(1), processes: processes{dir: dir}}
 	r.equals.lines = map[string]*line{}
 	r.closed, r.cancel = context.WithCancel(context.Background())
 	return r
@@ -60,6 +62,7 @@ func (r *Runner) Close() {
 		r.requests.Lock()
 		defer r.requests.Unlock()
 		r.processes.close()
+		r.light.processes.close()
 	}
 }
 
@@ -124,8 +127,13 @@ func (q *query) accepts(ctx context.Context, other *result) bool {
 	return q.arrived.Sub(other.began) < q.maxAge && !slices.ContainsFunc(other.topics, barred) && held.CanRead(ctx, q.access.Cluster, other.topics...)
 }
 
-// execute waits for a slot and runs a query.
+// execute runs a query. It waits for a slot, unless the query is light.
 func (r *Runner) execute(ctx context.Context, q *query) (*result, error) {
+	if q.light != nil {
+		if found, err := r.light.run(ctx, q); err != errHeavy {
+			return found, err
+		}
+	}
 	acquire := r.slots.Acquire
 	if q.job.Statement != nil { // a session has one at a time
 		acquire = r.slots.Wait

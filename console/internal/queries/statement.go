@@ -62,6 +62,7 @@ type Rows struct {
 // Run answers a statement. Its error is an *ask.Error or an *api.Problem, unless ctx has ended.
 func (s *Resource) Run(ctx context.Context, v Visitor, statement Statement) (*Rows, error) {
 	q := s.newQuery(v, job{Statement: &statement})
+	q.light = lightKindOf(&statement)
 	if v.Reader {
 		q.access.Topics = []string{} // nil would allow all
 		for _, sink := range q.job.Readable {

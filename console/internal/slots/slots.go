@@ -80,6 +80,13 @@ func (p *Pool) Release() {
 	p.remove(next.waiting[0])
 }
 
+// HasWaiting reports whether a query waits for a slot.
+func (p *Pool) HasWaiting() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.queues) > 0
+}
+
 func (p *Pool) join(o owner, turn chan error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
