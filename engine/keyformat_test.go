@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	_ "github.com/millrace/millrace/connectors/codec/avro"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/log/client"
 )
@@ -138,4 +139,20 @@ func TestKeyFormatIsRefused(t *testing.T) {
 			t.Errorf("%sgives %v, want %q", file, err, want)
 		}
 	}
+}
+
+// A table's sink that got a key_format of the registry kept each row twice, under its old key and its new key.
+func TestAnotherKeyFormatIsAnotherKey(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		const file = "pipeline: p\nsources: {in: {topic: in, schema: {v: int64}}}\noperators: {last: {from: in, table: {key: v}}}\nsinks: {out: {from: last, topic: out}}\n"
+		s.add(1)
+		w := s.start(file, Options{})
+		time.Sleep(5 * time.Second)
+		s.must(w.stop())
+		states, err := PlanState(t.Context(), s.options(strings.Replace(file, "topic: out", "topic: {name: out, key_format: avro}", 1), Options{}))
+		s.must(err)
+		if !slices.ContainsFunc(states, func(o OperatorState) bool { return o.Operator == "out" && o.Refused }) {
+			t.Errorf("the plan is %+v", states)
+		}
+	})
 }

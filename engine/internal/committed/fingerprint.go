@@ -64,6 +64,8 @@ type TargetRecord struct {
 	Sweep bool   `json:"sweep,omitempty"` // the refresh must also delete unknown keys
 	// Bound tells whether the keys hold their window's "start" or "end". Earlier releases do not record it.
 	Bound string `json:"bound,omitempty"`
+	// KeyFormat names the format of a topic's keys. Earlier releases do not record it.
+	KeyFormat string `json:"key_format,omitempty"`
 }
 
 // Refreshing stands for a fingerprint until a refresh is complete. So it begins again after a crash,
@@ -90,6 +92,7 @@ func (f *Fingerprints) hasColumnsOf(o *Fingerprints) bool {
 
 func sameTarget(now, was TargetRecord) bool {
 	was.Bound = cmp.Or(was.Bound, now.Bound)
+	was.KeyFormat = cmp.Or(was.KeyFormat, now.KeyFormat)
 	return was == now
 }
 
@@ -225,6 +228,11 @@ func (c *Epoch) targetRecord(sink *dsl.Node, layoutOf func(table *dsl.Node) stri
 	} else if column != "" {
 		r.Bound = "start"
 	}
+	if v := sink.Config.Values["key_format"]; sink.Verb == "topic" && v.Set {
+		r.KeyFormat = v.Sub.Get("name").Text
+	} else if sink.Verb == "topic" {
+		r.KeyFormat = "text"
+	}
 	r.Rows = digest(func(w io.Writer) {
 		c.describePath(w, path)
 		describeSink(w, sink)
@@ -248,7 +256,7 @@ func (c *Epoch) targetRecord(sink *dsl.Node, layoutOf func(table *dsl.Node) stri
 }
 
 // describeKeyFormat writes the format of a topic's keys, since another format makes every key a new one. Releases
-// have recorded fingerprints without the registry's formats, so these formats stay out.
+// have recorded fingerprints without the registry's formats, so only TargetRecord.KeyFormat has these.
 func describeKeyFormat(w io.Writer, sink *dsl.Node) {
 	v := sink.Config.Values["key_format"]
 	if sink.Verb == "topic" && v.Set && !slices.Contains([]string{"avro", "protobuf", "json_schema"}, v.Sub.Get("name").Text) {

@@ -89,6 +89,10 @@ func (p *planner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkChange
 	} else {
 		c.was, c.isNew = c.now, !assumed
 	}
+	if c.was.KeyFormat != "" && c.was.KeyFormat != c.now.KeyFormat {
+		c.was.Keys += " in " + c.was.KeyFormat
+	}
+	c.was.KeyFormat = c.now.KeyFormat
 	if c.was.Bound == "" || c.now.Bound == "" {
 		c.was.Bound = c.now.Bound
 	}
