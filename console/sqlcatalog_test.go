@@ -18,7 +18,7 @@ func TestCatalogHasTheRightsOfItsLogin(t *testing.T) {
 	f.Until("the total is there", func() bool { return admin.ask("SELECT n FROM total") == ten })
 	f.equal("[[sums.stream sums.table]] <nil>", admin.ask(tables))
 	f.equal("[[sums.table]] <nil>", logIn("token", consoletest.ReadToken).ask(tables))
-	f.equal("42704 42P01", admin.ask("SELECT current_setting('none')"), admin.ask("SELECT 1 FROM pg_catalog.pg_none"))
+	f.equal("42704 42P01", admin.ask("SELECT current_setting('none')"), admin.ask("SELECT 1 FROM pg_catalog.pg_none, total"))
 
 	f.As("anna")
 	anna := logIn("anna", consoletest.Password)

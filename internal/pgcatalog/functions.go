@@ -29,6 +29,7 @@ var functions = map[string]function{
 	"session_user":     {0, 0, currentUser},
 	"current_database": {0, 0, currentDatabase},
 	"current_catalog":  {0, 0, currentDatabase},
+	"pg_backend_pid":   {0, 0, (*Catalog).backendPID},
 	"current_schema":   {0, 0, (*Catalog).currentSchema},
 	"current_schemas":  {1, 1, (*Catalog).currentSchemas},
 	"current_setting":  {1, 2, ofConstant("text", (*Catalog).currentSetting)},
@@ -37,12 +38,20 @@ var functions = map[string]function{
 	"quote_ident":         {1, 1, template(quoteIdent)},
 	"parse_ident":         {1, 1, ofConstant("text[]", parseIdent)},
 	"to_regtype":          {1, 1, ofConstant("bigint", toRegtype)},
+	"to_regclass":         {1, 1, ofConstant("bigint", (*Catalog).toRegclass)},
 	"pg_table_is_visible": {1, 1, (*Catalog).isVisible},
+
+	"has_database_privilege":   {2, 3, privilege(2, anyDatabase)},
+	"has_schema_privilege":     {2, 3, privilege(2, (*Catalog).readableSchema)},
+	"has_table_privilege":      {2, 3, privilege(2, (*Catalog).readableTable)},
+	"has_any_column_privilege": {2, 3, privilege(2, (*Catalog).readableTable)},
+	"has_column_privilege":     {3, 4, privilege(3, (*Catalog).readableTable)},
 
 	"pg_advisory_unlock_all":  {0, 0, template("''::text")}, // no session can hold a lock
 	"pg_encoding_to_char":     {1, 1, template(fmt.Sprintf("CASE a WHEN %d THEN 'UTF8' ELSE '' END", utf8Encoding))},
 	"pg_get_expr":             {2, 3, template("NULL::text")},
 	"pg_get_userbyid":         {1, 1, template("'" + owner + "'::text")},
+	"pg_is_in_recovery":       {0, 0, template("false")},
 	"pg_is_other_temp_schema": {1, 1, template("false")},
 	"pg_type_is_visible":      {1, 1, template("true")}, // all types are in pg_catalog
 }
@@ -75,9 +84,14 @@ func (c *Catalog) cast(x *syntax.Expr) (*syntax.Expr, error) {
 	switch x.Type.Name {
 	case "oid":
 		return expand(x, "a::bigint")
+	case "name":
+		return expand(x, "a::text")
 	case "regproc": // pg_type has the names of functions as text
 		return expand(x, `replace(a, 'pg_catalog.', '')`)
 	case "regclass":
+		if kind := uncast(x.Args[0]).Kind; kind != syntax.String && kind != syntax.Null {
+			return c.computedRegclass(x)
+		}
 		return ofConstant("bigint", (*Catalog).regclass)(c, x)
 	case "regtype":
 		if uncast(x.Args[0]).Kind == syntax.String {
@@ -135,6 +149,10 @@ func array(texts []string) string {
 	return "ARRAY[" + strings.Join(items, ", ") + "]"
 }
 
+func (c *Catalog) backendPID(x *syntax.Expr) (*syntax.Expr, error) {
+	return expand(x, fmt.Sprintf("%d::int", c.ProcessID))
+}
+
 // currentSchema does not check that the pipeline exists, which would cost every new connection a listing. Nor does currentSchemas.
 func (c *Catalog) currentSchema(x *syntax.Expr) (*syntax.Expr, error) {
 	return expand(x, "("+array(c.SearchPath)+")[1]")
@@ -176,25 +194,6 @@ func regtype(c *Catalog, x *syntax.Expr, name string) (string, error) {
 		return "", syntax.Errorf(x.Span, UnknownObject, "type %.100q does not exist", name).WithHint("pg_type lists the types")
 	}
 	return toRegtype(c, x, name)
-}
-
-func (c *Catalog) regclass(x *syntax.Expr, name string) (string, error) {
-	joined := strings.Join(splitName(name), ".")
-	if own := qualified(&syntax.Source{Ident: syntax.Ident{Name: joined, Quoted: true}}); relations[own].columns != nil {
-		return strconv.FormatInt(oidOf(own), 10), nil
-	}
-	visible, err := c.visible()
-	if err != nil {
-		return "", err
-	}
-	oid := visible[joined]
-	if i := slices.IndexFunc(c.tables, func(t object) bool { return t.Schema+"."+t.Name == joined }); i >= 0 {
-		oid = c.tables[i].tableOID
-	}
-	if oid == 0 {
-		return "", syntax.Errorf(x.Span, "unknown-name", "relation %.100q does not exist", name).WithHint("write PIPELINE.SINK")
-	}
-	return strconv.FormatInt(oid, 10), nil
 }
 
 func (c *Catalog) isVisible(x *syntax.Expr) (*syntax.Expr, error) {

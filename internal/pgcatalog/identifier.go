@@ -2,6 +2,7 @@ package pgcatalog
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -17,8 +18,18 @@ var needQuotes = strings.Fields(`all analyse analyze and any array as asc asymme
 	where window with xmlattributes xmlconcat xmlelement xmlexists xmlforest xmlnamespaces xmlparse xmlpi xmlroot xmlserialize
 	xmltable`)
 
+var plainName = regexp.MustCompile(`^[a-z_][a-z0-9_]*$`)
+
+// quoted is quote_ident.
+func quoted(name string) string {
+	if plainName.MatchString(name) && !slices.Contains(needQuotes, name) {
+		return name
+	}
+	return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
+}
+
 // quoteIdent is the template of quote_ident.
-var quoteIdent = `CASE WHEN a ~ '^[a-z_][a-z0-9_]*$' AND strpos(' ` + strings.Join(needQuotes, " ") + ` ', ' ' || a || ' ') = 0 THEN a ` +
+var quoteIdent = `CASE WHEN a ~ '` + plainName.String() + `' AND strpos(' ` + strings.Join(needQuotes, " ") + ` ', ' ' || a || ' ') = 0 THEN a ` +
 	`ELSE '"' || replace(a, '"', '""') || '"' END`
 
 var namePart = regexp.MustCompile(`^\s*(?:"((?:[^"]|"")+)"|([\pL_][\pL\pN_$]*))\s*(\.|$)`)

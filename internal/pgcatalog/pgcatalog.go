@@ -4,8 +4,8 @@
 // It executes nothing. Parse replaces the functions in the syntax tree with ordinary expressions, and Open returns
 // a relation as an ordinary bounded source.
 //
-// It has only what these clients need: psql's \dt, \dn, \l and \d NAME; JDBC's schemas, tables, columns and primary keys;
-// SQLAlchemy's connection and has_table; asyncpg's pool; and Grafana's editor. So most relations lack most of their columns.
+// It describes schemas, tables, columns, types, roles and settings. One rule answers for all else: in a statement that reads
+// only the catalog, what the catalog lacks is empty or null. So a column for which PostgreSQL always has a value must be listed.
 package pgcatalog
 
 import (
@@ -34,6 +34,7 @@ const (
 // Catalog is the catalog as one statement sees it.
 type Catalog struct {
 	User, Database string
+	ProcessID      uint32 // as the session has announced it
 	SearchPath     []string
 	Settings       map[string]string // by their names in lower case
 	// List returns the tables that the user can read. It is called at most once, and only if the statement needs them.
@@ -51,15 +52,26 @@ type Table struct {
 	Numerics     []string // the columns that are a numeric without a precision, whatever Columns says
 }
 
-// An object is what a row of a relation describes: a schema, a table, a column of that, or a type.
+// An object is what a row of a relation describes: a schema, a table, a column, a type, a role or a setting.
 type object struct {
 	Table
 	schemaOID, tableOID int64
+
+	database string
+	role     role
+	setting  setting
 
 	column   string
 	position int64 // from 1
 	typ      dataType
 }
+
+type role struct {
+	name string
+	oid  int64
+}
+
+type setting struct{ name, value string }
 
 // list sets schemas and tables.
 func (c *Catalog) list() error {

@@ -20,66 +20,34 @@ func (c *Catalog) Parse(text string, parameters []*syntax.Parameter) (*syntax.St
 	if err != nil {
 		return nil, err
 	}
-	r := &rewriter{Catalog: c}
+	found := &survey{Catalog: c}
+	if err := s.Rewrite(found); err != nil || found.err != nil {
+		return nil, cmp.Or(found.err, err)
+	}
+	r := &rewriter{Catalog: c, lenient: found.catalog && !found.other, empty: map[*syntax.Query]bool{}}
 	err = s.Rewrite(r)
 	return s, cmp.Or(r.err, err)
 }
 
 type rewriter struct {
 	*Catalog
-	err error // the first
+	lenient bool                   // the statement reads only the catalog, so what the catalog lacks is empty or null
+	empty   map[*syntax.Query]bool // the answers of isEmpty
+	err     error                  // the first
 }
 
-// Query replaces a select that is known to be empty with one of nulls. Clients ask about indexes, policies and the like
-// with many functions and types that would never get a value.
-func (*rewriter) Query(q *syntax.Query) {
-	if !isEmpty(q) || slices.ContainsFunc(q.Select.Items, func(item syntax.Item) bool { return item.Expr.Kind == syntax.Star }) {
-		return
+// Query implements syntax.Rewriter.
+func (r *rewriter) Query(q *syntax.Query) {
+	if r.lenient {
+		r.skipEmptySelect(q)
 	}
-	none := &syntax.Select{Span: q.Select.Span, Where: &syntax.Expr{Span: q.Span, Kind: syntax.Bool, Text: "false"}}
-	for _, item := range q.Select.Items {
-		if x := item.Expr; x.Kind == syntax.Name {
-			last := x.Path[len(x.Path)-1]
-			item.Name = either(last.Quoted, last.Name, strings.ToLower(last.Name))
-		}
-		item.Expr = &syntax.Expr{Span: item.Expr.Span, Kind: syntax.Null}
-		none.Items = append(none.Items, item)
-	}
-	q.Select = none
-	q.OrderBy, q.WithTies = nil, false
-}
-
-// isEmpty reports whether a query has no rows because it reads a relation that never has any.
-func isEmpty(q *syntax.Query) bool {
-	s := q.Select
-	if s == nil || s.From == nil || !hasNoRows(s.From) || s.GroupBy != nil || s.GroupByAll || s.Having != nil {
-		return false
-	}
-	return !slices.ContainsFunc(s.Items, func(item syntax.Item) bool { return aggregates(item.Expr) }) &&
-		!slices.ContainsFunc(q.OrderBy, func(o syntax.Order) bool { return aggregates(o.Expr) })
-}
-
-func hasNoRows(t *syntax.Table) bool {
-	switch {
-	case t.Source != nil:
-		r, found := relations[qualified(t.Source)]
-		return found && r.objects == nil
-	case t.Query != nil:
-		return isEmpty(t.Query)
-	case t.Join != nil:
-		kind := t.Join.Kind
-		return (kind == "inner" || kind == "left") && hasNoRows(t.Join.Left) || (kind == "inner" || kind == "right") && hasNoRows(t.Join.Right)
-	}
-	return false
-}
-
-// aggregates reports whether an expression can give a row for no input.
-func aggregates(x *syntax.Expr) bool {
-	return x.Kind == syntax.Call && (x.Over != nil || translate.IsAggregate(x.Text)) || slices.ContainsFunc(x.Args, aggregates)
 }
 
 // Table turns a constant function in FROM into a subquery.
-func (*rewriter) Table(t *syntax.Table) {
+func (r *rewriter) Table(t *syntax.Table) {
+	if r.lenient {
+		r.skipEmptyTable(t)
+	}
 	if t.Func == nil || t.Ordinality || translate.ReturnsSet(t.Func.Text) || readsColumn(t.Func) {
 		return
 	}
@@ -106,12 +74,15 @@ func (r *rewriter) Expr(x *syntax.Expr) {
 	case x.Kind == syntax.Cast:
 		value, r.err = r.cast(x)
 	}
+	if value == nil && r.lenient {
+		value = r.nullIfLacking(x)
+	}
 	if value != nil && r.err == nil {
 		*x = *value
 	}
 }
 
-// expand returns the expression of a template, in which a and b stand for the arguments of x. All of it has the place of x.
+// expand returns the expression of a template, in which a, b and so on stand for the arguments of x. All of it has the place of x.
 func expand(x *syntax.Expr, template string) (*syntax.Expr, error) {
 	s, err := syntax.Parse("SELECT "+template, nil)
 	if fault, ok := errors.AsType[*syntax.Error](err); ok { // a name in it is not valid text

@@ -31,14 +31,14 @@ type Rows struct {
 
 // Open returns the relation that a source names, or nil if that is outside the catalog.
 func (c *Catalog) Open(source *syntax.Source) (*Rows, error) {
-	name := qualified(source)
-	r, found := relations[name]
-	if !found && name == "" {
-		return nil, nil
+	name, err := c.relationName(source)
+	if name == "" {
+		return nil, err
 	}
+	r, found := relations[name]
 	if !found {
 		return nil, syntax.Errorf(source.Span, "unknown-name", "the catalog has no relation %s", name).
-			WithHint("information_schema.tables and information_schema.columns describe the sinks")
+			WithHint("it is empty in a statement that reads only the catalog, and cancels or locks nothing")
 	}
 	rows := &Rows{Name: name, values: map[string]func(*object) any{}}
 	var columns []columnar.Column
@@ -48,26 +48,15 @@ func (c *Catalog) Open(source *syntax.Source) (*Rows, error) {
 			rows.values[name] = group.value
 		}
 	}
-	var err error
-	if rows.Schema, err = columnar.NewSchema(columns...); err == nil && r.objects != nil {
-		rows.objects, err = r.objects(c)
+	if rows.Schema, err = columnar.NewSchema(columns...); err != nil {
+		return nil, err
+	}
+	objects, err := r.objects(c)
+	for _, o := range objects {
+		o.database = c.Database
+		rows.objects = append(rows.objects, o)
 	}
 	return rows, err
-}
-
-// qualified returns the name of a source with its schema if that is one of the catalog's, and otherwise "".
-// As in PostgreSQL, pg_catalog comes before the search path.
-func qualified(source *syntax.Source) string {
-	name := either(source.Quoted, source.Name, strings.ToLower(source.Name))
-	schema, _, dotted := strings.Cut(name, ".")
-	switch {
-	case source.Literal || source.CTE != nil:
-	case dotted && (schema == systemSchema || schema == standardSchema):
-		return name
-	case relations[systemSchema+"."+name].columns != nil:
-		return systemSchema + "." + name
-	}
-	return ""
 }
 
 // Plan returns a source of the rows. schema is the graph's copy of r.Schema.
@@ -137,6 +126,20 @@ func text(names string, of func(*object) string) column {
 
 func integer(names string, of func(*object) int64) column {
 	return column{names, integerType, func(o *object) any { return of(o) }}
+}
+
+func boolean(names string, of func(*object) bool) column {
+	return column{names, booleanType, func(o *object) any { return of(o) }}
+}
+
+// byType returns a column of integers that is null for arrays, and for the types that have no such number.
+func byType(names string, of func(dataType) (int64, bool)) column {
+	c := null(names, integerType)
+	c.value = func(o *object) any {
+		n, has := of(o.typ)
+		return either[any](has && !o.typ.Array, n, nil)
+	}
+	return c
 }
 
 func fixed(names string, t columnar.Type, value any) column {

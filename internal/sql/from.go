@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/syntax"
 )
 
-// tables is a bound FROM, or a part of one. Its fields are plain columns.
+// tables is a bound FROM, or a part of one. Its fields are plain columns, or typeless nulls.
 type tables struct {
 	relation
 	correlated []*expr // terms that read an outer query
@@ -141,7 +141,7 @@ func merge(fields []field, name syntax.Ident, side string) field {
 		refuse(syntax.Errorf(name.Span, "unknown-column", "the %s table has no column %q", side, name.Name).WithHint("%s", suggest(name, fields, bareNameOf)))
 	}
 	fields[slices.Index(fields, *f)].merged = true
-	return field{name: f.name, value: columnAt(name.Span, f.value.ID)}
+	return field{name: f.name, value: f.read(name.Span)}
 }
 
 // fixedJoin returns a join whose place among the others matters: an outer one, or one with AS OF.

@@ -20,6 +20,14 @@ type field struct {
 	extra       bool // not part of *
 }
 
+// read returns the value of a field of FROM, at the place that names it.
+func (f field) read(at syntax.Span) *expr {
+	if f.value.Typeless {
+		return f.value
+	}
+	return columnAt(at, f.value.ID)
+}
+
 func valuesOf(fields []field) []*expr { return each(fields, func(f field) *expr { return f.value }) }
 
 // names holds what an expression can name.
@@ -124,7 +132,7 @@ func (n *names) reach(owner *names, f *field, path []syntax.Ident) *field {
 	at := syntax.Span{From: path[0].From, To: path[len(path)-1].To}
 	crossed := false
 	for level := n; level != owner; level = level.outer {
-		if level.cross == nil {
+		if level.cross == nil || f.value.Typeless {
 			continue
 		}
 		if crossed {
@@ -139,7 +147,7 @@ func (n *names) reach(owner *names, f *field, path []syntax.Ident) *field {
 // resolve returns the value of a Name.
 func (n *names) resolve(x *expr) *expr {
 	f, members := n.lookup(x.Path)
-	if f == nil && x.Otherwise != nil {
+	if f == nil && x.Otherwise != nil && n.hasTable(x.Path[:len(x.Path)-1]) {
 		return x.Otherwise
 	}
 	if f == nil {
@@ -153,6 +161,14 @@ func (n *names) resolve(x *expr) *expr {
 		value = &expr{Span: x.Span, Kind: syntax.Member, Args: []*expr{value}, Path: members[i : i+1]}
 	}
 	return value
+}
+
+// hasTable reports whether the qualifier of a column is empty or names a table.
+func (n *names) hasTable(qualifier []syntax.Ident) bool {
+	if len(qualifier) == 0 {
+		return true
+	}
+	return n != nil && (matching(n.fields, qualifier[len(qualifier)-1], tableOf) != nil || n.outer.hasTable(qualifier))
 }
 
 func (n *names) unknown(x *expr) *syntax.Error {
@@ -219,7 +235,7 @@ func (n *names) star(x *expr) []field {
 	if fields == nil {
 		refuse(invalid(x.Span, "* has no columns here").WithHint("add FROM"))
 	}
-	return each(fields, func(f field) field { return field{name: f.name, value: columnAt(x.Span, f.value.ID)} })
+	return each(fields, func(f field) field { return field{name: f.name, value: f.read(x.Span)} })
 }
 
 // renamed returns fields with the names of a list such as t(a, b).

@@ -31,12 +31,17 @@ func (r *relation) rewrite(f func(*expr) *expr) {
 // computed returns r with a column for each of its expressions.
 func (b *binder) computed(r relation) relation {
 	var c collector
-	r.rewrite(func(x *expr) *expr { return b.collect(&c, x) })
+	r.rewrite(func(x *expr) *expr {
+		if x.Typeless {
+			return x
+		}
+		return b.collect(&c, x)
+	})
 	// Equal fields must not share a column, since a grouping set can make one of them null.
 	var copies definitions
 	seen := columns{}
 	for i, f := range r.fields {
-		if seen[f.value.ID] {
+		if seen[f.value.ID] && !f.value.Typeless {
 			d := b.define(f.value)
 			copies = append(copies, d)
 			r.fields[i].value = d.column()

@@ -90,7 +90,7 @@ func (b *binder) item(item syntax.Item, in *names) []field {
 	case value.Kind == syntax.Member:
 		name = value.Path[0].Name
 	case x.Kind == syntax.Name:
-		name = strings.ToLower(x.Path[0].Name)
+		name = strings.ToLower(x.Path[len(x.Path)-1].Name)
 		if f, _ := in.lookup(x.Path); f != nil {
 			name = f.name
 		}

@@ -13,6 +13,17 @@ inspector = sqlalchemy.inspect(engine)
 check("has_table", inspector.has_table("totals"), inspector.has_table("totals", "shop"), inspector.has_table("nothing"))
 check("names", inspector.get_schema_names(), sorted(inspector.get_table_names()))
 
+metadata = sqlalchemy.MetaData()
+things = sqlalchemy.Table("things", metadata, autoload_with=engine)
+rows("reflected columns", ((c.name, c.type, c.primary_key, c.server_default, c.comment) for c in things.columns))
+check("reflected constraints", things.indexes, things.foreign_keys, things.comment, inspector.get_view_names(), inspector.get_enums())
+metadata.reflect(engine, schema="shop")
+check("reflected tables", sorted(metadata.tables))
+with engine.connect() as conn:
+    rows("a reflected table", conn.execute(sqlalchemy.select(things.c.name, things.c.price, things.c.tags).order_by(things.c.id)))
+
+frame = pandas.read_sql_table("totals", engine).sort_values("city")
+check("read_sql_table", frame.dtypes.to_dict(), frame.to_dict("list"))
 frame = pandas.read_sql("SELECT * FROM totals ORDER BY city", engine)
 check("read_sql", frame.dtypes.to_dict(), frame.to_dict("list"))
 frame = pandas.read_sql_query("SELECT * FROM sales WHERE id <= %(n)s ORDER BY id", engine, params={"n": 2})

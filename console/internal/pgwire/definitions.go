@@ -44,6 +44,7 @@ var definitions = map[string]definition{
 	statementTimeout: {"", "0", checkTimeout},
 
 	"application_name":              {},
+	"default_table_access_method":   {value: "heap"},
 	"default_transaction_read_only": {value: "on"},
 	"extra_float_digits":            {value: "1"}, // floats always have all their digits
 	"transaction_read_only":         {value: "on"},

@@ -126,7 +126,7 @@ func (s *session) describe(ctx context.Context, p *statement) error {
 // query has the host run a statement in the session's settings.
 func (s *session) query(ctx context.Context, p *statement, q queries.Statement) (*queries.Rows, error) {
 	q.SQL, q.Zone = p.text, s.settings.get(timeZone)
-	q.Session = ask.Session{User: s.user, Database: s.database, SearchPath: s.settings.schemas(s.user), Settings: s.settings.all()}
+	q.Session = ask.Session{User: s.user, Database: s.database, ProcessID: s.id, SearchPath: s.settings.schemas(s.user), Settings: s.settings.all()}
 	q.Session.DayFirst = s.settings.get(dateStyle) == dayFirst
 	if limit := s.settings.timeout(); limit > 0 {
 		var cancel context.CancelFunc

@@ -22,7 +22,7 @@ func (p *Plan) newCatalog(ctx context.Context) *pgcatalog.Catalog {
 		return nil
 	}
 	return &pgcatalog.Catalog{
-		User: s.User, Database: s.Database, SearchPath: s.SearchPath, Settings: s.Settings,
+		User: s.User, Database: s.Database, ProcessID: s.ProcessID, SearchPath: s.SearchPath, Settings: s.Settings,
 		List: func() ([]pgcatalog.Table, error) { return p.readableSinks(ctx) },
 	}
 }

@@ -69,6 +69,8 @@ func TestCatalogShowsOnlyWhatTheVisitorCanRead(t *testing.T) {
 	onLog(t, func(f *fixture) {
 		f.addTable("a")
 		f.addTable("b")
+		f.addTable("pg_hidden")
+		f.commit("pg_hidden", "a=1")
 		anna := ask.Env{Cluster: f.node.Session(log.SessionOptions{Principal: "User:anna"})}
 		check := func(env ask.Env, want string) {
 			f.Helper()
@@ -76,7 +78,7 @@ func TestCatalogShowsOnlyWhatTheVisitorCanRead(t *testing.T) {
 				f.Errorf("got %q, want %q", got, want)
 			}
 		}
-		check(ask.Env{Cluster: f.cluster}, "a\nb\n") // now the memory has the outputs
+		check(ask.Env{Cluster: f.cluster}, "a\nb\npg_hidden\n") // now the memory has the outputs
 		check(ask.Env{Cluster: f.cluster, Readable: []string{"p:b"}}, "b\n")
 		check(ask.Env{Cluster: f.cluster, Readable: []string{}}, "")
 
@@ -88,6 +90,20 @@ func TestCatalogShowsOnlyWhatTheVisitorCanRead(t *testing.T) {
 		if got := f.asClient(anna, "SELECT 'p.b'::regclass"); !strings.Contains(got, "does not exist") {
 			f.Errorf("a hidden table has an OID: %s", got)
 		}
+		for text, want := range map[string]string{
+			"SELECT to_regclass('p.b') IS NULL AS x":                                                                      "true",
+			"SELECT has_table_privilege('p.b', 'select') AS x":                                                            "false",
+			"SELECT has_table_privilege('p.a', 'select') AS x":                                                            "true",
+			"SELECT ('p.' || n)::regclass IS NULL AS x FROM unnest(ARRAY['b']) n":                                         "true",
+			"SELECT string_agg(DISTINCT attrelid::regclass::text, ',') AS x FROM pg_attribute LEFT JOIN pg_stats ON true": "a",
+		} {
+			if got := f.asClient(anna, text); got != "x\n"+want+"\n" {
+				f.Errorf("%s: got %q, want %s", text, got, want)
+			}
+		}
+		if got := f.asClient(anna, "SELECT * FROM pg_hidden"); !strings.HasPrefix(got, "error:") {
+			f.Errorf("a hidden table passes for an empty relation: %s", got)
+		}
 
 		revoke := kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{
 			ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: new("a"), ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
@@ -96,6 +112,25 @@ func TestCatalogShowsOnlyWhatTheVisitorCanRead(t *testing.T) {
 		_, err := revoke.RequestWith(f.Context(), f.cluster)
 		f.must(err)
 		check(anna, "")
+	})
+}
+
+func TestSinkNamedLikeARelationStaysReadable(t *testing.T) {
+	onLog(t, func(f *fixture) {
+		env := ask.Env{Cluster: f.cluster}
+		for _, name := range []string{"pg_orders", "pg_stats"} {
+			f.addTable(name)
+			f.commit(name, "a=1")
+			if got := f.asClient(env, "SELECT v FROM "+name); got != "v\n1\n" {
+				f.Errorf("%s: got %q", name, got)
+			}
+			if got := f.asClient(env, "SELECT typo FROM "+name); !strings.Contains(got, "unknown column") {
+				f.Errorf("a misspelt column of %s: got %q", name, got)
+			}
+		}
+		if got := f.asClient(env, "SELECT count(*) FROM pg_catalog.pg_stats"); got != "count\n0\n" {
+			f.Errorf("got %q", got)
+		}
 	})
 }
 

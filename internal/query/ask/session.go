@@ -20,6 +20,7 @@ var samples = []string{"1", "day", "UTC"}
 // a table. It reads nothing else, since guessed types could change after a statement is described.
 type Session struct {
 	User, Database string
+	ProcessID      uint32 // as in BackendKeyData
 	SearchPath     []string
 	Settings       map[string]string // by their names in lower case
 	DayFirst       bool              // 01/02/2026 is in February

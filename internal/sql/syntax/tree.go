@@ -158,6 +158,7 @@ type Expr struct {
 
 	Parameter *Parameter // of a literal that stands for one which is being described
 	Otherwise *Expr      // of a Name: its value if no column has that name
+	Typeless  bool       // of a Null: it still fits any type as a column of a subquery, where a written NULL becomes text
 
 	Type Type
 	Try  bool
