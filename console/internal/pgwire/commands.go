@@ -39,7 +39,7 @@ var writes = strings.Fields("alter cluster comment create delete drop grant impo
 
 // unsupported has what to do in place of PostgreSQL's other statements.
 var unsupported = map[string]string{
-	"copy":    `run the SELECT itself; psql --csv prints it as CSV`,
+	"copy":    `run the SELECT itself, which psql --csv prints as CSV, or write COPY (SELECT …) TO STDOUT (FORMAT binary)`,
 	"declare": noCursors, "fetch": noCursors, "move": noCursors,
 	"prepare": "let the driver prepare the statement", "execute": "let the driver prepare the statement",
 	"listen": "consume the sink's topic, or use millrace query --follow",

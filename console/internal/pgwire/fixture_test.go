@@ -197,6 +197,8 @@ func describe(m pgproto3.BackendMessage) string {
 		return string(m.CommandTag)
 	case *pgproto3.DataRow:
 		return fmt.Sprintf("%s", m.Values)
+	case *pgproto3.CopyData:
+		return fmt.Sprintf("%x", m.Data)
 	case *pgproto3.RowDescription:
 		return fmt.Sprintf("%s:%d/%d", m.Fields[0].Name, m.Fields[0].DataTypeOID, m.Fields[0].Format)
 	case *pgproto3.ParameterDescription:

@@ -92,6 +92,9 @@ func (p *portal) description() *pgproto3.RowDescription { return rowDescription(
 
 // execute runs a command, or sends rows: up to limit, unless that is 0.
 func (s *session) execute(ctx context.Context, p *portal, limit int64) error {
+	if p.statement.copies {
+		return s.copyOut(ctx, p)
+	}
 	if !p.statement.returnsRows() {
 		return s.runCommand(p.statement.command)
 	}

@@ -26,6 +26,7 @@ type statement struct {
 	text     string // of a query
 	at       int    // where that begins in the client's text
 	mayWrite bool   // see syntax.Command
+	copies   bool   // the query is inside a binary COPY
 	command  *command
 
 	types     []pgtypes.Type // of the parameters; the zero Type where the client has left that open
@@ -39,7 +40,9 @@ type statement struct {
 func (s *session) prepare(c syntax.Command) (*statement, error) {
 	prepared := &statement{text: c.Text, at: c.At, mayWrite: c.MayWrite}
 	var err error
-	if !isQuery(c) || callsSetConfig(c) {
+	if copied := copiedQuery(c); copied != nil {
+		prepared = copied
+	} else if !isQuery(c) || callsSetConfig(c) {
 		prepared.text = ""
 		prepared.command, err = parseCommand(c)
 	}
@@ -49,7 +52,10 @@ func (s *session) prepare(c syntax.Command) (*statement, error) {
 	return prepared, err
 }
 
-func (p *statement) returnsRows() bool { return p.command == nil || p.command.show != nil }
+// returnsRows reports whether a statement has a RowDescription.
+func (p *statement) returnsRows() bool {
+	return p.command == nil && !p.copies || p.command != nil && p.command.show != nil
+}
 
 // admit returns why a statement cannot be used now, or nil.
 func (s *session) admit(p *statement) error {
