@@ -20,6 +20,16 @@ var postgresRelations = strings.Fields(`aggregate am amop amproc attrdef attribu
 	timezone_abbrevs timezone_names transform trigger ts_config ts_config_map ts_dict ts_parser ts_template type user user_mapping
 	user_mappings views`)
 
+// LooksLikeRelation reports whether a source has the name of a relation of the catalog. It lists no sinks, so it can
+// mistake a sink with such a name.
+func LooksLikeRelation(source *syntax.Source) bool {
+	name := strings.ToLower(source.Name)
+	if schema, _, dotted := strings.Cut(name, "."); dotted {
+		return schema == systemSchema || schema == standardSchema
+	}
+	return !source.Literal && isPostgresRelation(name)
+}
+
 // relationName returns the name of a source with its schema if that schema is the catalog's, and otherwise "".
 // A relation with rows comes before the search path, as in PostgreSQL. A relation that the catalog lacks hides no sink.
 func (c *Catalog) relationName(source *syntax.Source) (string, error) {

@@ -14,6 +14,7 @@ func TestLightKinds(t *testing.T) {
 		"WITH totals AS (SELECT 1) SELECT * FROM totals":    computedKind,
 		"SELECT * FROM PG_CLASS, information_schema.tables": catalogKind,
 		"SELECT * FROM pg_catalog.pg_type WHERE oid = $1":   catalogKind,
+		"SELECT * FROM pg_orders":                           nil,
 		"SELECT * FROM totals":                              nil,
 		"SELECT (SELECT count(*) FROM 'shop:totals')":       nil,
 		"SELECT * FROM pg_class, pg_copy.totals":            nil,
