@@ -122,6 +122,8 @@ type Plan struct {
 	lacking  *lacking          // nil unless the source is a sink
 	dropping *dropping         // nil unless the range has outdated provisional records
 	undated  *atomic.Bool      // with a sieve: it has left out a record that lacks the time of a rewind's mark
+
+	filteredBy []string // the key columns that the graph's keyFilter reads; nil if it has none
 }
 
 func newPlan(q Query, env Env) (*Plan, error) {

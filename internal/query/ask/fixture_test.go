@@ -85,9 +85,13 @@ func (f *fixture) addTable(name string) {
 }
 
 func (f *fixture) createTopic(name, policy string) {
-	f.must(f.client.EnsureTopics(f.Context(), client.TopicSpec{Name: name, Partitions: partitions, Configs: map[string]string{
+	f.must(f.client.EnsureTopics(f.Context(), topicSpec(name, policy)))
+}
+
+func topicSpec(name, policy string) client.TopicSpec {
+	return client.TopicSpec{Name: name, Partitions: partitions, Configs: map[string]string{
 		"cleanup.policy": policy, "segment.ms": "1000", "delete.retention.ms": "1", "min.cleanable.dirty.ratio": "0",
-	}}))
+	}}
 }
 
 func (f *fixture) describe() {

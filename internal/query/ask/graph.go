@@ -207,6 +207,7 @@ func (p *Plan) adapt(g *dsl.Graph) {
 	default:
 		versioned.Read(p.sourceIn(g), p.versions, p.topic.byRecordKey && !p.q.Records)
 	}
+	p.filterKeys(g)
 	o := &g.Options
 	o.StateMemory = cmp.Or(p.env.StateMemory, o.StateMemory)
 	if p.env.Follow {

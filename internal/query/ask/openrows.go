@@ -14,6 +14,12 @@ import (
 	"github.com/millrace/millrace/operators/expr"
 )
 
+// A window closes for all keys at once, so a few of its rows tell whether it is open. These limits count witnesses.
+const (
+	witnessesPerWindow = 256
+	maxWitnesses       = 1 << 18
+)
+
 // openRows finds the first open window among the rows of a sink that pass the query's conditions on time. The answer
 // does not show that: it can add windows up, and one stays open after its end if the pipeline is behind.
 type openRows struct {
@@ -25,7 +31,13 @@ type openRows struct {
 	first      int64 // MaxTime if there is none
 	newest     int64 // of all rows, or MinTime
 	offGrid    bool  // a window from before its aggregate got a zone still follows UTC
+
+	witnesses map[uint64]witness // by the hash of the key
+	witnessed map[int64]int      // how many witnesses each window has
 }
+
+// witness is a row of an open window that a keyFilter has dropped. A later record can still replace it.
+type witness struct{ time, offset int64 }
 
 // openColumns returns the columns that tell a sink's open windows, or nil if it has none.
 func (p *Plan) openColumns() []string {
@@ -46,7 +58,7 @@ func (r *run) watchOpenRows() {
 	if at < 0 || columns == nil {
 		return
 	}
-	rows := &openRows{in: r, first: columnar.MaxTime, newest: columnar.MinTime}
+	rows := &openRows{in: r, first: columnar.MaxTime, newest: columnar.MinTime, witnesses: map[uint64]witness{}, witnessed: map[int64]int{}}
 	column := nodes[at].Schema.Columns[nodes[at].Schema.Index(columns[0])]
 	if kind := column.Type.Kind; kind != columnar.Timestamp && kind != columnar.Date { // the query has declared another
 		return
@@ -116,14 +128,51 @@ func (o *openRows) observe(b *columnar.Batch) {
 	for row, t := range o.in.timesIn(&chosen, column) {
 		marked := final != nil && final.IsValid(int(row)) && !final.Value(int(row))
 		o.offGrid = o.offGrid || local && o.grid.Splits(t)
-		if canBeOpen && t < o.first && (marked || o.grid != nil && o.in.isCurrent(o.grid, t)) {
+		open := canBeOpen && t < o.first && (marked || o.grid != nil && o.in.isCurrent(o.grid, t))
+		if open && b.Keys != nil { // a keyFilter has dropped the row
+			o.addWitness(b.Keys.Hash[row], witness{t, b.Pos.Offset[row]})
+		} else if open {
 			o.first = t
 		}
 	}
 }
 
+func (o *openRows) addWitness(key uint64, w witness) {
+	o.forget(key)
+	if o.witnessed[w.time] < witnessesPerWindow && len(o.witnesses) < maxWitnesses {
+		o.witnesses[key] = w
+		o.witnessed[w.time]++
+	}
+}
+
+// forgetReplaced removes the witnesses that the records of a batch replace or delete. The batch has Keys.
+func (o *openRows) forgetReplaced(b *columnar.Batch) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for row := range b.Selected() {
+		if w, found := o.witnesses[b.Keys.Hash[row]]; found && w.offset < b.Pos.Offset[row] {
+			o.forget(b.Keys.Hash[row])
+		}
+	}
+}
+
+func (o *openRows) forget(key uint64) {
+	w, found := o.witnesses[key]
+	if !found {
+		return
+	}
+	delete(o.witnesses, key)
+	o.witnessed[w.time]--
+	if o.witnessed[w.time] == 0 {
+		delete(o.witnessed, w.time)
+	}
+}
+
 // firstIn returns the time of the answer's first window that has open or awaited rows, or MaxTime if the answer ends before it.
 func (o *openRows) firstIn(windows []*windowColumn) int64 {
+	for t := range o.witnessed {
+		o.first = min(o.first, t)
+	}
 	i := slices.IndexFunc(windows, func(w *windowColumn) bool { return w.Origin == o.in.sink().Time && !w.Windows.Ends })
 	first := min(o.first, o.awaited())
 	if i < 0 || first == columnar.MaxTime {

@@ -25,6 +25,7 @@ const ExactPercentiles = "(exact percentiles)"
 
 // The names of the steps of a Chain, in their order.
 const (
+	SieveStep  = "sieved"
 	LatestStep = "latest"
 	FieldsStep = "fields"
 	TotalsStep = "without_totals"

@@ -20,7 +20,7 @@ type Sieve struct {
 }
 
 func (p *planner) planSieve() error {
-	p.sieve("sieved", p.Sieve)
+	p.sieve(SieveStep, p.Sieve)
 	if p.Sieve == nil || p.Sieve.Key == nil {
 		return nil
 	}

@@ -8,32 +8,44 @@ import (
 	"github.com/millrace/millrace/operators/expr"
 )
 
-// view is the operator of a step that no verb has. It sets the selection or the times of a batch, and changes no value.
-type view struct {
-	change func(*columnar.Batch) error // gets a shallow copy
-	batch  columnar.Batch
-}
+// Stateless is the operator of a step that no verb has.
+type Stateless func(*columnar.Batch, operators.Output) error
 
-// viewStep returns a step whose operators each get a change of their own, which can read the named columns.
+// Process implements operators.Operator.
+func (s Stateless) Process(_ int, b *columnar.Batch, out operators.Output) error { return s(b, out) }
+
+// Open implements operators.Operator.
+func (Stateless) Open(*operators.Context) error { return nil }
+
+// Timer implements operators.Operator.
+func (Stateless) Timer(int32, []byte, int64, operators.Output) error { return nil }
+
+// Watermark implements operators.Operator.
+func (Stateless) Watermark(int64, operators.Output) error { return nil }
+
+// Close implements operators.Operator.
+func (Stateless) Close() error { return nil }
+
+// viewStep returns a step that sets the selection or the times of a batch, and changes no value. Its operators each
+// get a change of their own, which can read the named columns.
 func viewStep(name string, schema *columnar.Schema, columns []string, newChange func() func(*columnar.Batch) error) Step {
 	return Step{Name: name, Plan: &operators.Plan{
 		Output: schema, Columns: [][]string{append([]string{}, columns...)}, PassesThrough: true, InPlace: true, KeepsEventTime: true,
-		New: func() (operators.Operator, error) { return &view{change: newChange()}, nil },
+		New: func() (operators.Operator, error) { return newView(newChange()), nil },
 	}}
 }
 
-func (v *view) Process(_ int, b *columnar.Batch, out operators.Output) error {
-	v.batch = *b
-	if err := v.change(&v.batch); err != nil || v.batch.Len() == 0 {
-		return err
+// newView returns an operator that emits a shallow copy of each batch, after a change.
+func newView(change func(*columnar.Batch) error) Stateless {
+	var batch columnar.Batch
+	return func(b *columnar.Batch, out operators.Output) error {
+		batch = *b
+		if err := change(&batch); err != nil || batch.Len() == 0 {
+			return err
+		}
+		return out.Emit(&batch)
 	}
-	return out.Emit(&v.batch)
 }
-
-func (*view) Open(*operators.Context) error                      { return nil }
-func (*view) Timer(int32, []byte, int64, operators.Output) error { return nil }
-func (*view) Watermark(int64, operators.Output) error            { return nil }
-func (*view) Close() error                                       { return nil }
 
 // timed returns a step that sets the rows' event time, to columnar.MinTime where they have none. A source's
 // event_time would make such rows fail. With watch, only that sees the times, and can read the named columns.

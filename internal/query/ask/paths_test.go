@@ -1,0 +1,256 @@
+package ask_test
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/internal/onengine/held"
+	"github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/testseed"
+)
+
+// tinyMemory holds about twenty hours of a history.
+const tinyMemory = 64 << 10
+
+// condition is a part of a WHERE, with its model.
+type condition struct {
+	sql     string
+	holds   func(sale) bool
+	mayFail bool // holds is then false where it fails
+}
+
+func (c condition) and(other condition) condition {
+	return condition{c.sql + " AND " + other.sql, func(s sale) bool { return c.holds(s) && other.holds(s) }, c.mayFail || other.mayFail}
+}
+
+func (c condition) or(other condition) condition {
+	return condition{"(" + c.sql + " OR " + other.sql + ")", func(s sale) bool { return c.holds(s) || other.holds(s) }, c.mayFail || other.mayFail}
+}
+
+func since(hour int) condition {
+	return condition{sql: fmt.Sprintf("window_start >= '%s'", hourText(hour)), holds: func(s sale) bool { return s.hour >= hour }}
+}
+
+func before(hour int) condition {
+	return condition{sql: fmt.Sprintf("window_start < '%s'", hourText(hour)), holds: func(s sale) bool { return s.hour < hour }}
+}
+
+// trial is a query with the rows that the model expects, as lines of CSV.
+type trial struct {
+	ask.Query
+	parameter string // of a session's statement
+	want      []string
+	mayFail   bool
+}
+
+// judge asks the same queries on every path, while a history grows.
+type judge struct {
+	*history
+	tiny, ample *held.Store
+	hours       int // the length of the dashboard's range
+	taken       map[ask.Path]int
+}
+
+// Every way to read a sink must give the rows of a simple model: all rows held, a range held, keys filtered while the
+// topic is read, and the topic read whole.
+func TestAllPathsGiveTheSameAnswers(t *testing.T) {
+	taken := map[ask.Path]int{}
+	for seed := range testseed.Explore(testseed.Size(1, 4)) {
+		for _, kind := range []string{openWindows, lastSales, closedWindows, events} {
+			t.Run(fmt.Sprint(seed, " ", kind), func(t *testing.T) {
+				onLog(t, func(f *fixture) {
+					random := rand.New(rand.NewPCG(seed, uint64(len(kind))))
+					j := &judge{history: newHistory(f, random, kind), ample: held.NewStore(1 << 30), hours: 3, taken: taken}
+					j.run(testseed.Size(15, 60))
+				})
+			})
+		}
+	}
+	t.Log(taken)
+	for _, path := range []ask.Path{ask.AllHeld, ask.Filtered, ask.Plain} {
+		if taken[path] == 0 {
+			t.Errorf("no query under the tiny limit took the path %q", path)
+		}
+	}
+}
+
+func (j *judge) run(steps int) {
+	j.restart()
+	j.advance(2)
+	j.try(j.list(since(0)))
+	j.advance(60)
+	grow := func() { j.advance(1 + j.random.IntN(5)) }
+	changes := []func(){
+		grow, grow, grow, grow, j.writeLate, j.writeLate, j.writeAhead, j.deleteRows, j.deleteRows,
+		j.compact, j.trim, j.rewind, j.restore, j.restart, j.restart,
+	}
+	for range steps {
+		for range 1 + j.random.IntN(2) {
+			changes[j.random.IntN(len(changes))]()
+		}
+		for range 1 + j.random.IntN(2) {
+			j.try(j.anyTrial())
+		}
+	}
+}
+
+// restart replaces the process that has the tiny limit.
+func (j *judge) restart() {
+	j.tiny = held.NewStore(tinyMemory)
+}
+
+func (j *judge) anyRange() condition {
+	switch j.random.IntN(6) {
+	case 0: // in the past
+		from := j.random.IntN(j.hour + 1)
+		return since(from).and(before(from + 1 + j.random.IntN(6)))
+	case 1: // it grows until it does not fit
+		j.hours = j.hours * 2 % 61
+	case 2:
+		from := j.hour - j.hours
+		return since(from).and(before(j.hour + 1))
+	}
+	return since(j.hour - j.hours)
+}
+
+func (j *judge) anyKey() condition {
+	a, b := j.anySale(0), j.anySale(0)
+	all := []condition{
+		{sql: fmt.Sprintf("customer = '%s'", a.customer), holds: func(s sale) bool { return s.customer == a.customer }},
+		{sql: fmt.Sprintf("upper(customer) NOT LIKE '%%%c'", a.customer[1]), holds: func(s sale) bool { return s.customer != a.customer }},
+		{sql: fmt.Sprintf("customer IN ('%s', NULL, '%s')", a.customer, b.customer), holds: func(s sale) bool { return s.customer == a.customer || s.customer == b.customer }},
+		{sql: fmt.Sprintf("NOT (shop <> %d OR customer < '%s')", a.shop, a.customer), holds: func(s sale) bool { return s.shop == a.shop && s.customer >= a.customer }},
+		{sql: fmt.Sprintf("shop = %d", a.shop), holds: func(s sale) bool { return s.shop == a.shop }},
+	}
+	return all[j.random.IntN(len(all))]
+}
+
+func (j *judge) anyCondition() condition {
+	sold := condition{sql: "sold > 9", holds: func(s sale) bool { return s.sold > 9 }}
+	failsOnKey := condition{"2 / shop = 1", func(s sale) bool { return s.shop == 2 }, true}
+	failsOnValue := condition{"20 / sold = 1", func(s sale) bool { return s.sold > 10 }, true}
+	fallible := []condition{failsOnKey, failsOnValue}[j.random.IntN(2)]
+	all := []condition{
+		j.anyKey(), sold.and(j.anyKey()), j.anyKey().or(sold), j.anyKey().and(sold).or(j.anyKey()), j.anyKey().and(j.anyRange()),
+		j.anyKey().and(fallible), fallible.and(j.anyKey()), fallible.and(j.anyRange()), j.anyRange().and(sold), j.anyRange().or(sold),
+	}
+	if j.random.IntN(2) == 0 {
+		return j.anyRange()
+	}
+	return all[j.random.IntN(len(all))]
+}
+
+const listed = "customer, shop, window_start, sold"
+
+// lines returns the rows that pass a condition, with the columns listed.
+func (j *judge) lines(c condition) (lines []string) {
+	for _, s := range j.rows() {
+		if c.holds(s) {
+			lines = append(lines, fmt.Sprintf("%s,%d,%s,%d", s.customer, s.shop, hourText(s.hour), s.sold))
+		}
+	}
+	return lines
+}
+
+func (j *judge) list(c condition) trial {
+	return trial{Query: ask.Query{SQL: "SELECT " + listed + " FROM p.t WHERE " + c.sql}, want: j.lines(c), mayFail: c.mayFail}
+}
+
+func (j *judge) anyTrial() trial {
+	c, customer := j.anyCondition(), j.anySale(0).customer
+	ofCustomer := condition{sql: "customer = $1", holds: func(s sale) bool { return s.customer == customer }}
+	t := j.list(c)
+	switch j.random.IntN(12) {
+	case 0:
+		t.SQL, t.want = "SELECT count(*) FROM p.t WHERE "+c.sql, []string{fmt.Sprint(len(t.want))}
+	case 1: // a key column and a value swap their names
+		t = j.list(condition{holds: func(s sale) bool { return s.sold > 9 && s.shop == 1 }})
+		t.SQL = "SELECT customer, sold, window_start, shop FROM (SELECT customer, sold AS shop, window_start, shop AS sold FROM p.t LIMIT ALL) x WHERE shop > 9 AND sold = 1"
+	case 2: // two readers
+		other := j.list(j.anyCondition())
+		t.SQL, t.want = t.SQL+" UNION ALL "+other.SQL, append(t.want, other.want...)
+		t.mayFail = t.mayFail || other.mayFail
+	case 3: // the condition holds only for the partners
+		t.SQL = "SELECT count(*), count(b.sold) FROM p.t a LEFT JOIN (SELECT DISTINCT 1 AS sold, shop FROM p.t WHERE " + c.sql + ") b ON a.shop = b.shop"
+		t.want = []string{fmt.Sprint(len(j.rows()), ",", j.countWithPartner(c))}
+	case 4:
+		t = j.list(ofCustomer.and(c))
+		t.parameter = customer
+	case 5:
+		t = j.list(ofCustomer)
+		t.Query = ask.Query{Source: "p:t", Select: strings.Split(listed, ", "), Match: fmt.Sprintf(`{"customer": %q}`, customer)}
+	case 6: // as a chart asks
+		from := j.hour - j.random.IntN(12)
+		t = j.list(since(from).and(before(from + 6)))
+		t.Query = ask.Query{Source: "p:t", Select: strings.Split(listed, ", "), From: hourText(from), To: hourText(from + 6), Skew: "unlimited"}
+	}
+	return t
+}
+
+func (j *judge) countWithPartner(c condition) (count int) {
+	rows, matched := j.rows(), map[int]bool{}
+	for _, s := range rows {
+		matched[s.shop] = matched[s.shop] || c.holds(s)
+	}
+	for _, s := range rows {
+		if matched[s.shop] {
+			count++
+		}
+	}
+	return count
+}
+
+// outcome is what must not depend on the path.
+type outcome struct {
+	rows     string
+	failed   bool
+	openFrom time.Time
+}
+
+// try compares the answer on each path with the model. The model does not know where an expression fails, nor which
+// windows are open, so the topic that is read whole decides that.
+func (j *judge) try(t trial) {
+	j.Helper()
+	want, _ := j.answer(t, nil, true)
+	slices.Sort(t.want)
+	if rows := strings.Join(t.want, "\n"); !want.failed && want.rows != rows {
+		j.Fatalf("%+v\nthe topic gives:\n%s\nthe model gives:\n%s", t.Query, want.rows, rows)
+	}
+	for _, memory := range []*held.Store{j.tiny, j.ample, nil} {
+		got, path := j.answer(t, memory, false)
+		if got != want {
+			j.Fatalf("%+v\nwith %s: %+v\nread whole: %+v", t.Query, path, got, want)
+		}
+		if memory == j.tiny && !got.failed {
+			j.taken[path]++
+		}
+	}
+}
+
+func (j *judge) answer(t trial, memory *held.Store, whole bool) (outcome, ask.Path) {
+	j.Helper()
+	env := ask.Env{Cluster: j.cluster, Memory: memory, TempDir: j.TempDir()}
+	if t.parameter != "" {
+		env.Session = &ask.Session{Parameters: []*syntax.Parameter{{Text: t.parameter}}}
+	}
+	plan, err := ask.Topic(j.Context(), t.Query, env)
+	j.must(err)
+	if whole {
+		j.must(plan.ReadAll())
+	}
+	var text bytes.Buffer
+	summary, err := plan.Run(j.Context(), ask.NewWriter(&text, "csv", false, nil))
+	if err != nil && t.mayFail && strings.Contains(err.Error(), "division by zero") {
+		return outcome{failed: true}, plan.Path()
+	}
+	j.must(err)
+	lines := strings.Fields(strings.ReplaceAll(text.String(), ".000Z", "Z"))[1:]
+	slices.Sort(lines)
+	return outcome{rows: strings.Join(lines, "\n"), openFrom: summary.Range.OpenFrom}, plan.Path()
+}
