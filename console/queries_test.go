@@ -227,7 +227,7 @@ func TestProcessStaysUntilAQueryEndsIt(t *testing.T) {
 	first := process()
 	f.refuses(ask("", "t", "where=nn > 1"), nil, 400, "^")
 	f.equal(first, process())
-	f.refuses(ask("", "t", "where=fills(n)"), nil, 422, "--query-memory")
+	f.refuses(ask("", "t", "where=fills(n)"), nil, 422, "shorten the range with from, aggregate the topic in a pipeline and query its sink, compute smaller values or fewer groups, raise --query-memory")
 	f.equal("false", process() == first)
 }
 

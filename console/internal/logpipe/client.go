@@ -85,6 +85,13 @@ func (e *childEnd) start(job json.RawMessage, work Worker) context.CancelFunc {
 	return cancel
 }
 
+// Advise leaves a value with the parent, which keeps it even if the job is killed or canceled; see Access.Advice.
+func (c *Client) Advise(advice any) {
+	if text, err := json.Marshal(advice); err == nil {
+		_ = c.send(call{Advice: text}) // fails only if the job is over
+	}
+}
+
 // Request implements client.Cluster.
 func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	return broker{c, nil}.Request(ctx, req)

@@ -21,7 +21,7 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// call is a message from the child. One of Request, Schema, Subject and Outcome is set.
+// call is a message from the child. One of Request, Schema, Subject, Advice and Outcome is set.
 type call struct {
 	ID int64
 
@@ -33,6 +33,7 @@ type call struct {
 	Subject string
 	Version *int // nil for all
 
+	Advice  json.RawMessage `json:",omitempty"` // it gets no reply
 	Outcome json.RawMessage `json:",omitempty"`
 }
 

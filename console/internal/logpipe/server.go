@@ -37,6 +37,8 @@ type Access struct {
 	Topics []string
 	// Transactions describes those of pipelines, by which a query finds a commit. Its visitor needs no right to that.
 	Transactions client.Cluster
+	// Advice points to the value into which Serve decodes what the job passes to Client.Advise.
+	Advice any
 }
 
 // Server is the parent's end of the pipe.
@@ -97,6 +99,10 @@ func (s *Server) Serve(ctx context.Context, access Access, job, outcome any) (se
 		}
 		if c.Outcome != nil {
 			return served, json.Unmarshal(c.Outcome, outcome)
+		}
+		if c.Advice != nil {
+			_ = json.Unmarshal(c.Advice, access.Advice) // a message can do without it
+			continue
 		}
 		req, err := access.request(c, &served)
 		if err != nil {

@@ -44,7 +44,7 @@ type limitedFile struct {
 
 func (l *limitedFile) Write(p []byte) (int, error) {
 	if l.size+int64(len(p)) > l.limit {
-		return 0, overLimit("the answer is larger than %s; select fewer columns or rows", l.limit)
+		return 0, overLimit("the answer is larger than %s", l.limit, ask.Advice{}, "select fewer columns or rows")
 	}
 	n, err := l.f.WriteAt(p, l.size)
 	l.size += int64(n)

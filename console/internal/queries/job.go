@@ -23,7 +23,7 @@ import (
 
 // protocol must rise when a job, an outcome or a message of logpipe changes its meaning. Outside Linux,
 // the child is whichever version has since replaced its parent's file.
-const protocol = 5
+const protocol = 6
 
 // job is what a child has to do.
 type job struct {
@@ -104,6 +104,7 @@ func (j *job) do(ctx context.Context, parent *logpipe.Client, memory *held.Store
 	}
 	if !j.HoldsNothing {
 		env.Memory, memory.IndexDir = memory, j.IndexDir
+		env.Advise = func(a ask.Advice) { parent.Advise(a) } // a second attempt keeps the advice of the first
 	}
 	if j.HasRegistry {
 		env.Registry = struct{ codec.Registry }{parent} // connectors would take a service that is also a cluster for only that

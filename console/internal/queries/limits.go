@@ -7,10 +7,11 @@ import (
 
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/child"
+	"github.com/millrace/millrace/internal/query/ask"
 )
 
 // noLimits ends the message of every limit.
-const noLimits = "or use the command millrace query, which has no limits"
+const noLimits = "use the command millrace query, which has no limits"
 
 // Limits are those of one query.
 type Limits struct {
@@ -30,22 +31,23 @@ func NewLimits(timeout time.Duration, memoryBytes int64) Limits {
 }
 
 // explain returns the response for a child that was killed at a limit, and any other error as it is.
-func (l Limits) explain(err error) error {
+func (l Limits) explain(err error, advice ask.Advice) error {
 	switch err {
 	case child.ErrMemory:
-		return overLimit("the query needs more than %s of memory; compute smaller values or fewer groups, raise --query-memory", l.MemoryBytes)
+		return overLimit("the query needs more than %s of memory", l.MemoryBytes, advice, "compute smaller values or fewer groups", ask.RaiseMemory)
 	case child.ErrFiles:
-		return overLimit("the query needs more than %s of temporary files; filter its input", l.FileBytes)
+		return overLimit("the query needs more than %s of temporary files", l.FileBytes, advice, "group or join fewer rows")
 	case child.ErrDisk:
-		return overLimit("the query needs temporary files, but the server's disk has less than %s free; filter its input", l.FreeBytes)
+		return overLimit("the query needs temporary files, but the server's disk has less than %s free", l.FreeBytes, advice, "free some of that disk")
 	case errTimeout:
-		return api.Codef(http.StatusGatewayTimeout, "timeout", "the query did not finish within %v, including its wait for a slot; shorten its range of time, query a pipeline's results, raise --query-timeout, %s", l.Timeout, noLimits)
+		return api.Codef(http.StatusGatewayTimeout, "timeout", "the query did not finish within %v, including its wait for a slot; %s",
+			l.Timeout, advice.With("raise --query-timeout", noLimits))
 	}
 	return err
 }
 
-func overLimit(format string, bytes int64) error {
-	return api.Codef(http.StatusUnprocessableEntity, "limit", "%s, %s", fmt.Sprintf(format, fmt.Sprint(bytes>>20, " MiB")), noLimits)
+func overLimit(format string, bytes int64, advice ask.Advice, remedies ...string) error {
+	return api.Codef(http.StatusUnprocessableEntity, "limit", "%s; %s", fmt.Sprintf(format, fmt.Sprint(bytes>>20, " MiB")), advice.With(append(remedies, noLimits)...))
 }
 
 func busy(format string, args ...any) error {

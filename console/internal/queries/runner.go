@@ -79,10 +79,12 @@ func (r *Runner) untilClosed(ctx context.Context) (context.Context, context.Canc
 // answer runs a query. The caller must close the download, also once the runner is closing.
 func (r *Runner) answer(ctx context.Context, q *query) (*Download, error) {
 	r.requests.RLock()
+	var advice ask.Advice
+	q.access.Advice = &advice
 	found, err := r.await(ctx, q)
 	if err != nil {
 		r.requests.RUnlock()
-		return nil, r.problem(r.Limits.explain(err))
+		return nil, r.problem(r.Limits.explain(err, advice))
 	}
 	unsent := r.unsentBytes.Add(found.size)
 	d := found.open(func() {

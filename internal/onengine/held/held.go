@@ -81,6 +81,7 @@ type refusal struct {
 	// The span's rows in these offsets took that many bytes, or were going to.
 	span           Span
 	offsets, bytes int64
+	fit            int64 // about how many such rows had room
 }
 
 // NewStore returns an empty store.
@@ -117,6 +118,9 @@ func (s *Store) Rows(ctx context.Context, sink Sink) (*Rows, error) {
 
 // Bytes returns the memory that the rows take.
 func (s *Store) Bytes() int64 { return bytesOf(s.sinks) }
+
+// RowsThatFit estimates how many rows of a topic fit, after Rows has returned ErrTooLarge for it. It returns 0 if that is unknown.
+func (s *Store) RowsThatFit(topic string) int64 { return s.refusals[topic].fit }
 
 // rowsOf returns those of a topic, in the order of their last use.
 func (s *Store) rowsOf(topic string) []*Rows {
@@ -193,7 +197,7 @@ func (s *Store) update(ctx context.Context, r *Rows, sink Sink) error {
 	err := r.update(ctx, sink, func() error { return s.makeRoom(r, sink) })
 	switch {
 	case errors.Is(err, errUnfit), errors.Is(err, ErrTooLarge) && !wasLoaded:
-		s.refusals[sink.Topic.Name] = refusal{sink.Description, time.Now(), err, sink.Times, r.offsets(), r.expectedBytes(sink)}
+		s.refusals[sink.Topic.Name] = refusal{sink.Description, time.Now(), err, sink.Times, r.offsets(), r.expectedBytes(sink), r.rowsIn(s.room())}
 	case errors.Is(err, errGap), errors.Is(err, ErrTooLarge):
 	default:
 		others := s.rowsOf(sink.Topic.Name)

@@ -263,6 +263,16 @@ func (r *Rows) bytes() int64 {
 	return bytes
 }
 
+// rowsIn estimates how many rows like these take some bytes.
+func (r *Rows) rowsIn(bytes int64) (rows int64) {
+	for _, p := range r.partitions {
+		for _, b := range p.batches {
+			rows += int64(len(b.live))
+		}
+	}
+	return rows * bytes / max(r.bytes(), 1)
+}
+
 // expectedBytes estimates the size at the end of a query's range, if the rows continue to come as they have.
 // In a table with other keys than times, more records need not be more rows.
 func (r *Rows) expectedBytes(sink Sink) int64 {

@@ -57,6 +57,9 @@ type Env struct {
 	Logger   *slog.Logger     // for the log's client; can be nil
 	Progress func(read int64) // can be nil
 	Note     func(string)     // if set, it gets each note as soon as that is known
+	// Advise, if set, gets what to add to the message of a limit that the caller enforces. It is called before the query
+	// reads a topic that is not held, and when the context ends the query.
+	Advise func(Advice)
 
 	read map[string]*outputs.Outputs // by pipeline; see outputsOf
 }

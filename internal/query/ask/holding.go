@@ -32,6 +32,9 @@ type holding struct {
 	// These are set by holdRows.
 	rows *held.Rows
 	span held.Span // the times that the query needs
+
+	loading  bool // the query has ended before its rows were loaded
+	tooLarge bool // its rows do not fit
 }
 
 func (h *holding) readFromLog() { h.holds, h.asStream = false, false }
@@ -90,10 +93,11 @@ func (p *Plan) holdRows(ctx context.Context) error {
 		t.span = in.neededSpan(p.graph)
 		switch err := in.loadRows(ctx); {
 		case ctx.Err() != nil:
+			t.loading = true
 			return context.Cause(ctx)
 		case err != nil: // reading the log reports whatever is wrong
 			if errors.Is(err, held.ErrTooLarge) {
-				in.notef("the rows of %s do not fit in memory, so each query reads its topic; raise --query-memory", in.q.Source)
+				in.noteTooLarge()
 			}
 			t.readFromLog()
 			changed = true

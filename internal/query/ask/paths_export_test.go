@@ -17,6 +17,8 @@ func (p *Plan) Path() Path {
 		return Filtered
 	case !in.topic.holds:
 		return Plain
+	case in.readsSpan():
+		return RangeHeld
 	}
 	return AllHeld
 }

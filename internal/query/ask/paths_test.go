@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -15,8 +17,11 @@ import (
 	"github.com/millrace/millrace/internal/testseed"
 )
 
-// tinyMemory holds about twenty hours of a history.
+// tinyMemory holds about twenty hours of a history, and makes the blocks of its index a few records long.
 const tinyMemory = 64 << 10
+
+// byIndex counts the first queries after a restart that have fetched less than half of the topic.
+const byIndex ask.Path = "blocks skipped by the file of times"
 
 // condition is a part of a WHERE, with its model.
 type condition struct {
@@ -53,7 +58,9 @@ type trial struct {
 type judge struct {
 	*history
 	tiny, ample *held.Store
-	hours       int // the length of the dashboard's range
+	indexDir    string
+	restarted   bool // the tiny store has not answered a query yet
+	hours       int  // the length of the dashboard's range
 	taken       map[ask.Path]int
 }
 
@@ -66,14 +73,14 @@ func TestAllPathsGiveTheSameAnswers(t *testing.T) {
 			t.Run(fmt.Sprint(seed, " ", kind), func(t *testing.T) {
 				onLog(t, func(f *fixture) {
 					random := rand.New(rand.NewPCG(seed, uint64(len(kind))))
-					j := &judge{history: newHistory(f, random, kind), ample: held.NewStore(1 << 30), hours: 3, taken: taken}
+					j := &judge{history: newHistory(f, random, kind), ample: held.NewStore(1 << 30), indexDir: t.TempDir(), hours: 3, taken: taken}
 					j.run(testseed.Size(15, 60))
 				})
 			})
 		}
 	}
 	t.Log(taken)
-	for _, path := range []ask.Path{ask.AllHeld, ask.Filtered, ask.Plain} {
+	for _, path := range []ask.Path{ask.AllHeld, ask.RangeHeld, byIndex, ask.Filtered, ask.Plain} {
 		if taken[path] == 0 {
 			t.Errorf("no query under the tiny limit took the path %q", path)
 		}
@@ -83,12 +90,18 @@ func TestAllPathsGiveTheSameAnswers(t *testing.T) {
 func (j *judge) run(steps int) {
 	j.restart()
 	j.advance(2)
-	j.try(j.list(since(0)))
-	j.advance(60)
+	j.try(j.list(condition{sql: "true", holds: func(sale) bool { return true }}))
+	for len(j.rows()) < 600 {
+		j.advance(20)
+	}
+	for range 2 { // the second process has the index of the first
+		j.restart()
+		j.try(j.list(since(j.hour)))
+	}
 	grow := func() { j.advance(1 + j.random.IntN(5)) }
 	changes := []func(){
 		grow, grow, grow, grow, j.writeLate, j.writeLate, j.writeAhead, j.deleteRows, j.deleteRows,
-		j.compact, j.trim, j.rewind, j.restore, j.restart, j.restart,
+		j.compact, j.trim, j.rewind, j.restore, j.restart, j.restart, j.damageIndex,
 	}
 	for range steps {
 		for range 1 + j.random.IntN(2) {
@@ -102,7 +115,29 @@ func (j *judge) run(steps int) {
 
 // restart replaces the process that has the tiny limit.
 func (j *judge) restart() {
-	j.tiny = held.NewStore(tinyMemory)
+	j.tiny, j.restarted = held.NewStore(tinyMemory), true
+	j.tiny.IndexDir = j.indexDir
+}
+
+// damageIndex restarts after it has deleted, cut or changed the files of the index of times.
+func (j *judge) damageIndex() {
+	files, err := os.ReadDir(j.indexDir)
+	j.must(err)
+	for _, file := range files {
+		path := filepath.Join(j.indexDir, file.Name())
+		data, err := os.ReadFile(path)
+		j.must(err)
+		switch kind := j.random.IntN(3); {
+		case kind == 0 || len(data) == 0:
+			j.must(os.Remove(path))
+		case kind == 1:
+			j.must(os.Truncate(path, j.random.Int64N(int64(len(data)))))
+		default:
+			data[j.random.IntN(len(data))] ^= 1 << j.random.IntN(8)
+			j.must(os.WriteFile(path, data, 0o600))
+		}
+	}
+	j.restart()
 }
 
 func (j *judge) anyRange() condition {
@@ -217,7 +252,9 @@ type outcome struct {
 // windows are open, so the topic that is read whole decides that.
 func (j *judge) try(t trial) {
 	j.Helper()
+	j.cluster.fetched.Store(0)
 	want, _ := j.answer(t, nil, true)
+	topicBytes := j.cluster.fetched.Swap(0)
 	slices.Sort(t.want)
 	if rows := strings.Join(t.want, "\n"); !want.failed && want.rows != rows {
 		j.Fatalf("%+v\nthe topic gives:\n%s\nthe model gives:\n%s", t.Query, want.rows, rows)
@@ -228,8 +265,21 @@ func (j *judge) try(t trial) {
 			j.Fatalf("%+v\nwith %s: %+v\nread whole: %+v", t.Query, path, got, want)
 		}
 		if memory == j.tiny && !got.failed {
-			j.taken[path]++
+			j.count(path, topicBytes)
 		}
+	}
+	j.restarted = false
+}
+
+// count records the path of the last query under the tiny limit.
+func (j *judge) count(path ask.Path, topicBytes int64) {
+	const leastRowBytes = 110
+	if path == ask.RangeHeld && len(j.rows())*leastRowBytes <= tinyMemory { // the store may have the other rows too
+		return
+	}
+	j.taken[path]++
+	if path == ask.RangeHeld && j.restarted && j.cluster.fetched.Load() < topicBytes/2 {
+		j.taken[byIndex]++
 	}
 }
 

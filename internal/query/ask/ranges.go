@@ -64,7 +64,7 @@ func (p *Plan) canKeepValues() bool {
 // checkRead counts what was read. A range of offsets says nothing: most can be markers, or removed by compaction.
 func (p *Plan) checkRead(records int64) error {
 	if most := p.env.MaxRecords; most > 0 && records > most {
-		return question.Errorf(question.OverLimit, "the query reads more than the limit of %d records; shorten the range with from, query a pipeline's sink, or use millrace query", most)
+		return question.Errorf(question.OverLimit, "the query reads more than the limit of %d records; %s", most, p.advice().With("use millrace query"))
 	}
 	return nil
 }

@@ -66,8 +66,16 @@ func (p *Plan) Run(ctx context.Context, out Writer) (Summary, error) {
 		ctx, stop = in.watchPartitions(ctx)
 		defer stop()
 	}
+	defer func() {
+		if ctx.Err() != nil {
+			p.giveAdvice()
+		}
+	}()
 	if err := p.holdRows(ctx); err != nil {
 		return Summary{}, p.classify(err)
+	}
+	if p.readsLog() { // the process can be killed before it gets to give any
+		p.giveAdvice()
 	}
 	for {
 		if err := p.allowFractions(); err != nil {
