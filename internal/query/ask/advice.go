@@ -115,7 +115,7 @@ func (p *Plan) keyRemedy() string {
 	names := p.declared.Key
 	if t.sink != nil && names != nil {
 		names = t.sink.Key
-	} else if t.byRecordKey && names != nil {
+	} else if p.isKeyedByRecords() {
 		names = []string{p.declared.FreeName(question.RecordPrefix + "key")}
 	}
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {

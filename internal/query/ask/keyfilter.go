@@ -7,6 +7,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators"
@@ -31,9 +32,10 @@ const (
 //     is kept, so are the later records with its key.
 //  5. The notes on times and open windows are about all keys, so their observers also get the dropped rows.
 type keyFilter struct {
-	plan  *Plan
-	table *dsl.Node
-	test  keyTest
+	plan      *Plan
+	table     *dsl.Node
+	test      keyTest
+	byRecords bool // see isKeyedByRecords
 
 	required []int       // the key columns that test reads, and that cannot be null
 	identity []int       // the key of the table operator
@@ -73,10 +75,17 @@ func (p *Plan) filterKeys(g *dsl.Graph) {
 	g.Nodes = slices.Insert(g.Nodes, at, n)
 }
 
+// isKeyedByRecords reports whether the bytes of the records' keys identify the rows, rather than decoded columns.
+func (p *Plan) isKeyedByRecords() bool {
+	return slices.ContainsFunc(p.declared.Record, func(part connectors.Option) bool {
+		return part.Value == "key_bytes" && slices.Contains(p.declared.Key, part.Name)
+	})
+}
+
 // keyNames returns the columns that are equal in all rows of a key.
 func (p *Plan) keyNames() []string {
 	names := slices.Clone(p.declared.Key)
-	if !p.topic.byRecordKey {
+	if !p.isKeyedByRecords() {
 		return names
 	}
 	for _, part := range p.declared.Record {
@@ -91,7 +100,7 @@ func (p *Plan) keyNames() []string {
 }
 
 func (p *Plan) newKeyFilter(g *dsl.Graph, table *dsl.Node) *keyFilter {
-	f := &keyFilter{plan: p, table: table}
+	f := &keyFilter{plan: p, table: table, byRecords: p.isKeyedByRecords()}
 	columns := keyColumns{}
 	f.kept = sync.OnceValue(func() *[keptBits / 32]atomic.Uint32 { return new([keptBits / 32]atomic.Uint32) })
 	for _, name := range p.keyNames() {
@@ -162,7 +171,7 @@ func (f *keyFiltering) process(b *columnar.Batch, out operators.Output) error {
 }
 
 func (f *keyFiltering) hasKey(b *columnar.Batch, row int32) bool {
-	if f.plan.topic.byRecordKey && b.Back != nil && b.Back[row] {
+	if f.byRecords && b.Back != nil && b.Back[row] {
 		return false
 	}
 	for _, i := range f.required {
@@ -197,7 +206,7 @@ func (f *keyFiltering) choose(b *columnar.Batch, outlooks []outlook) {
 		switch {
 		case !rejected || word.Load()&mask != 0:
 			f.passed = append(f.passed, row)
-			if !deletes && f.plan.topic.byRecordKey {
+			if !deletes && f.byRecords {
 				word.Or(mask)
 			}
 		case !deletes:
