@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/pgtypes"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/translate"
 )
@@ -22,8 +23,9 @@ var (
 // A statement without a table does not read the catalog, so that SELECT pg_typo() fails, unless it casts to regclass.
 type survey struct {
 	*Catalog
-	catalog bool // the statement reads the catalog
-	other   bool // it reads another table, or acts
+	catalog bool           // the statement reads the catalog
+	other   bool           // it reads another table, or acts
+	casts   []*syntax.Expr // of parameters that are being described
 	err     error
 }
 
@@ -47,6 +49,21 @@ func (s *survey) Table(t *syntax.Table) {
 func (s *survey) Expr(x *syntax.Expr) {
 	s.catalog = s.catalog || x.Kind == syntax.Cast && x.Type.Name == "regclass"
 	s.other = s.other || isLackingCall(x) && actingFunction.MatchString(x.Text)
+	if x.Kind == syntax.Cast && x.Args[0].Parameter != nil {
+		s.casts = append(s.casts, x)
+	}
+}
+
+// inferParameters gives each parameter the type to which it is cast, since the translation never meets a part that is skipped.
+func (s *survey) inferParameters() {
+	for _, x := range s.casts {
+		p := x.Args[0].Parameter
+		name := either(x.Type.Name == "oid", "bigint", x.Type.Name)
+		i := slices.IndexFunc(baseTypes, func(t dataType) bool { return t.short == name || t.standard == name })
+		if i >= 0 && p.Inferred.OID == 0 {
+			p.Inferred = pgtypes.Type{Base: baseTypes[i].Base, Array: x.Type.Array}
+		}
+	}
 }
 
 func isLackingCall(x *syntax.Expr) bool {
@@ -71,6 +88,8 @@ func (r *rewriter) nullIfLacking(x *syntax.Expr) *syntax.Expr {
 			x.Path = x.Path[1:]
 		}
 		x.Otherwise = cmp.Or(x.Otherwise, typeless(x.Span))
+	case x.Kind == syntax.Cast && x.Type.Name == "char" && x.Type.Modifiers == nil: // the type of relkind and the like
+		x.Type.Name, x.Type.Modifiers = "varchar", []int{1}
 	case isLackingCall(x), x.Kind == syntax.Scalar && r.isEmpty(x.Query):
 		return typeless(x.Span)
 	case (x.Kind == syntax.Exists || x.Kind == syntax.Any) && x.Query != nil && r.isEmpty(x.Query):

@@ -25,6 +25,9 @@ func (c *Catalog) Parse(text string, parameters []*syntax.Parameter) (*syntax.St
 		return nil, cmp.Or(found.err, err)
 	}
 	r := &rewriter{Catalog: c, lenient: found.catalog && !found.other, empty: map[*syntax.Query]bool{}}
+	if r.lenient {
+		found.inferParameters()
+	}
 	err = s.Rewrite(r)
 	return s, cmp.Or(r.err, err)
 }
