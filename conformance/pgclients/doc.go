@@ -1,6 +1,7 @@
 // Package pgclients runs PostgreSQL's clients against --sql-listen and against PostgreSQL, which have the same tables, and
 // compares what they print. Millrace serves as one node, as three, and as a worker on Apache Kafka. Other tests ask about
 // results while those change, and try logins, rights and limits.
+// TestSuperset compares a real Superset with millrace query.
 //
 // # Scripts
 //

@@ -1,8 +1,11 @@
 """SQLAlchemy with psycopg, which asks the catalog when it connects, and pandas, which asks whether a query is a table's name."""
 
+import asyncio
+
 import pandas
 import sqlalchemy
 from checks import check, rows
+from sqlalchemy.ext.asyncio import create_async_engine
 
 engine = sqlalchemy.create_engine("postgresql+psycopg://")
 with engine.connect() as conn:
@@ -28,3 +31,13 @@ frame = pandas.read_sql("SELECT * FROM totals ORDER BY city", engine)
 check("read_sql", frame.dtypes.to_dict(), frame.to_dict("list"))
 frame = pandas.read_sql_query("SELECT * FROM sales WHERE id <= %(n)s ORDER BY id", engine, params={"n": 2})
 check("read_sql_query", frame.dtypes.to_dict(), frame.to_dict("list"))
+
+
+async def reflect_with_asyncpg() -> None:
+    """asyncpg needs the type of each parameter, also in the parts of a statement that Millrace skips."""
+    async with create_async_engine("postgresql+asyncpg://", poolclass=sqlalchemy.NullPool).connect() as conn:
+        totals = await conn.run_sync(lambda sync: sqlalchemy.Table("totals", sqlalchemy.MetaData(), autoload_with=sync))
+        rows("reflected with asyncpg", ((c.name, c.type) for c in totals.columns))
+
+
+asyncio.run(reflect_with_asyncpg())
