@@ -31,7 +31,7 @@ func LooksLikeRelation(source *syntax.Source) bool {
 }
 
 // relationName returns the name of a source with its schema if that schema is the catalog's, and otherwise "".
-// A relation with rows comes before the search path, as in PostgreSQL. A relation that the catalog lacks hides no sink.
+// A relation with columns comes before the search path, as in PostgreSQL. A relation that the catalog lacks hides no sink.
 func (c *Catalog) relationName(source *syntax.Source) (string, error) {
 	name := either(source.Quoted, source.Name, strings.ToLower(source.Name))
 	schema, _, dotted := strings.Cut(name, ".")
