@@ -16,6 +16,7 @@ type apply struct {
 	fn     kernel
 	args   []node
 	weight weight // nil means 1
+	name   string // of the built-in function, if the node is a call of one
 }
 
 // weight returns the units of work that a function takes for each byte of its first argument.

@@ -139,7 +139,11 @@ func (c *checker) overloaded(name string, at span, args ...node) (node, *Error) 
 	for _, promote := range []bool{false, true} {
 		for k := range b.overloads {
 			if o := &b.overloads[k]; o.fits(args, promote) {
-				return c.bind(o, at, args)
+				n, err := c.bind(o, at, args)
+				if call, ok := n.(*apply); ok {
+					call.name = name
+				}
+				return n, err
 			}
 		}
 	}

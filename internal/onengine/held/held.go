@@ -7,6 +7,7 @@
 package held
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -158,7 +159,12 @@ func (s *Store) spanToLoad(sink Sink, x *index) Span {
 	}
 	others := s.rowsOf(sink.Topic.Name)
 	unknown, inSpan := countOffsets(sink, x)
-	if all := sink.offsets(); all*shortRowBytes <= s.limitBytes-s.Bytes() && (len(others) > 0 || unknown+inSpan >= all/2) {
+	free := s.limitBytes - s.Bytes()
+	fit := free / shortRowBytes
+	for _, r := range others {
+		fit = min(fit, cmp.Or(r.rowsIn(free), fit))
+	}
+	if all := sink.offsets(); all <= fit && (len(others) > 0 || unknown+inSpan >= all/2) {
 		return AllTimes
 	}
 	return sink.Times.padded(x.unit())

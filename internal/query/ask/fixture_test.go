@@ -34,6 +34,7 @@ const (
 // fixture is a node in virtual time, on which a test writes the sinks of the pipeline p in its place.
 type fixture struct {
 	*testing.T
+	dir     string
 	node    *log.Node
 	cluster *observed
 	client  *client.Client
@@ -45,16 +46,26 @@ type fixture struct {
 func onLog(t *testing.T, test func(f *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{T: t, outputs: outputs.None("p"), memory: held.NewStore(1 << 20)}
-		var err error
-		f.node, err = log.Open(t.Context(), log.Options{DataDir: t.TempDir(), Sync: "os", Authorize: true, SuperUsers: []string{"User:admin"}, Logger: slog.New(slog.DiscardHandler)})
-		f.must(err)
-		defer f.node.Close(context.Background())
-		f.cluster = &observed{Cluster: f.node.Session(log.SessionOptions{Principal: log.EnginePrincipal})}
-		f.connect()
-		defer func() { _ = f.writer.Close() }()
+		f.dir = t.TempDir()
+		f.start()
+		defer f.stop()
 		f.must(f.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "p.pipeline-status", Partitions: 1}))
 		test(f)
 	})
+}
+
+func (f *fixture) start() {
+	var err error
+	f.node, err = log.Open(f.Context(), log.Options{DataDir: f.dir, Sync: "os", Authorize: true, SuperUsers: []string{"User:admin"}, Logger: slog.New(slog.DiscardHandler)})
+	f.must(err)
+	f.cluster = &observed{Cluster: f.node.Session(log.SessionOptions{Principal: log.EnginePrincipal})}
+	f.connect()
+}
+
+func (f *fixture) stop() {
+	_ = f.writer.Close()
+	f.writer = nil
+	_ = f.node.Close(context.Background())
 }
 
 func (f *fixture) must(err error) {
@@ -165,10 +176,11 @@ func (f *fixture) check(q ask.Query) answer {
 	return got
 }
 
-// observed is a cluster that counts the bytes fetched, and can change responses.
+// observed is a cluster that counts the bytes fetched, and can change requests and responses.
 type observed struct {
 	client.Cluster
 	fetched atomic.Int64
+	before  func(kmsg.Request)                // may be nil
 	after   func(kmsg.Request, kmsg.Response) // may be nil
 }
 
@@ -184,6 +196,9 @@ func (o *observed) Request(ctx context.Context, req kmsg.Request) (kmsg.Response
 }
 
 func (b observedBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if b.before != nil {
+		b.before(req)
+	}
 	resp, err := b.to.Request(ctx, req)
 	if err != nil {
 		return nil, err

@@ -14,6 +14,9 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
+// reachMicros is how far from 1970 a bound is sought: 1800 years, within which every time is a date.
+const reachMicros = 1800 * 365 * 24 * 3600 * 1_000_000
+
 // neededSpan returns the times of a sink outside of which the filters of g drop every row.
 func (p *Plan) neededSpan(g *dsl.Graph) held.Span {
 	column, timed := held.TimeColumn(p.topic.description)
@@ -28,13 +31,16 @@ func (p *Plan) neededSpan(g *dsl.Graph) held.Span {
 	dropped := func(low, high int64, nulls bool) bool {
 		return test(func(name string) (int64, int64, bool, bool) { return low, high, nulls, name == column.Name })
 	}
+	reach := int64(reachMicros)
+	if column.Type.Kind == columnar.Date {
+		reach /= 1000
+	}
 	span := held.Span{
-		Low:  firstKept(func(t int64) bool { return dropped(math.MinInt64, t, false) }),
-		High: ^firstKept(func(t int64) bool { return dropped(^t, math.MaxInt64, false) }),
+		Low:  firstKept(reach, func(t int64) bool { return dropped(math.MinInt64, t, false) }),
+		High: ^firstKept(reach, func(t int64) bool { return dropped(^t, math.MaxInt64, false) }),
 	}
 	// A row that lacks its time because an earlier version wrote it changes the answer's types or notes.
-	span.Nulls = !column.Type.Nullable || p.topic.versions != nil ||
-		!dropped(math.MinInt64, math.MinInt64, true) && !dropped(math.MaxInt64, math.MaxInt64, true)
+	span.Nulls = !column.Type.Nullable || p.topic.versions != nil || !dropped(math.MinInt64, -reach, true) && !dropped(^-reach, math.MaxInt64, true)
 	return span
 }
 
@@ -49,13 +55,13 @@ func (p *Plan) lastRowsIn(g *dsl.Graph) *dsl.Node {
 }
 
 // firstKept bisects for the least time that is not known to be dropped together with all earlier ones.
-func firstKept(droppedUpTo func(int64) bool) int64 {
-	var dropped, kept int64 = math.MinInt64, math.MaxInt64
+func firstKept(reach int64, droppedUpTo func(int64) bool) int64 {
+	dropped, kept := -reach, reach
 	if !droppedUpTo(dropped) {
-		return dropped
+		return math.MinInt64
 	}
 	for dropped+1 < kept {
-		if middle := dropped + int64(uint64(kept-dropped)/2); droppedUpTo(middle) {
+		if middle := dropped + (kept-dropped)/2; droppedUpTo(middle) {
 			dropped = middle
 		} else {
 			kept = middle
