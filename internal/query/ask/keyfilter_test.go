@@ -74,6 +74,19 @@ func hasStoredRows(dir string) (found bool) {
 	return found
 }
 
+func TestConditionOnTheKeyHidesNoFailure(t *testing.T) {
+	onLog(t, func(f *fixture) {
+		f.addTable("t")
+		f.commit("t", "a=1", "b=no number", "1=1")
+		f.checkFiltered(ask.Query{Source: "p:t", Where: `k == "a" and int(v) > 0`}, "k,v\na,1\n")
+		for _, where := range []string{`int(v) > 0 and k == "a"`, `int(k) == 1`} {
+			if got := query(f.Context(), ask.Query{Source: "p:t", Where: where}, ask.Env{Cluster: f.cluster, TempDir: f.TempDir()}); got.err == nil {
+				f.Errorf("%s: got %v", where, got)
+			}
+		}
+	})
+}
+
 func TestRecordReplacesARowWithOtherKeyColumns(t *testing.T) {
 	onLog(t, func(f *fixture) {
 		f.addTable("t")

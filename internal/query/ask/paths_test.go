@@ -169,7 +169,9 @@ func (j *judge) anyKey() condition {
 func (j *judge) anyCondition() condition {
 	sold := condition{sql: "sold > 9", holds: func(s sale) bool { return s.sold > 9 }}
 	failsOnKey := condition{"2 / shop = 1", func(s sale) bool { return s.shop == 2 }, true}
-	failsOnValue := condition{"20 / sold = 1", func(s sale) bool { return s.sold > 10 }, true}
+	failsOnValue := condition{ // for one customer, so that a condition on the key could hide it
+		"20 / CASE WHEN customer = 'c0' THEN sold ELSE 20 END = 1", func(s sale) bool { return s.customer != "c0" || s.sold > 10 }, true,
+	}
 	fallible := []condition{failsOnKey, failsOnValue}[j.random.IntN(2)]
 	all := []condition{
 		j.anyKey(), sold.and(j.anyKey()), j.anyKey().or(sold), j.anyKey().and(sold).or(j.anyKey()), j.anyKey().and(j.anyRange()),
