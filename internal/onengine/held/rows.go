@@ -18,8 +18,6 @@ import (
 )
 
 const (
-	// keyBytes is the size of an entry of Rows.keys, in a map that is half full.
-	keyBytes = 48
 	// resumeWithin is how long a first load can rest. It cannot tell new gaps from old ones, so like any consumer it
 	// relies on the topic to keep tombstones for longer than it takes.
 	resumeWithin = 5 * time.Minute
@@ -44,10 +42,8 @@ type Rows struct {
 	loaded bool      // they have reached the end of some query's range
 	readAt time.Time // when they were last updated
 
-	// keys has the offset of each key's last record. Hashes of 128 bits do not collide, and cost the garbage collector nothing.
-	keys     map[xxh3.Uint128]int64
-	seed     uint64
-	mostKeys int // a map does not shrink
+	keys keyTable // has the offset of each key's last record
+	seed uint64
 
 	// A stream can have a key too, as closed windows do. Which of two rows with one key counts is left to the query.
 	keyColumns []int
@@ -55,7 +51,9 @@ type Rows struct {
 	encoder    columnar.KeyEncoder
 	encoded    columnar.Keys
 
-	added []int32 // scratch
+	// scratch
+	added  []int32
+	hashes []xxh3.Uint128
 }
 
 // newRows returns no rows, at the beginning of a query's range.
@@ -64,7 +62,7 @@ func newRows(sink Sink, index *index, span Span) (*Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Rows{description: sink.Description, topic: sink.Topic, plan: plan, keys: map[xxh3.Uint128]int64{}, seed: rand.Uint64(),
+	r := &Rows{description: sink.Description, topic: sink.Topic, plan: plan, seed: rand.Uint64(),
 		span: span, index: index, timeColumn: -1, asked: noTimes, askedSince: time.Now()}
 	if index != nil {
 		r.timeColumn = plan.Schema.Index(index.column.Name)
@@ -147,26 +145,26 @@ func (r *Rows) narrow(span Span) {
 		return
 	}
 	r.span = r.span.within(span)
-	r.keys, r.repeats = map[xxh3.Uint128]int64{}, false
+	r.keys, r.repeats = keyTable{}, false
 	for _, p := range r.partitions {
 		p.narrow(r.span)
 		for _, b := range p.batches {
 			r.addKeys(b)
 		}
 	}
-	r.mostKeys, r.paid = len(r.keys), 0
+	r.paid = 0
 }
 
 // addKeys adds the keys of held rows.
 func (r *Rows) addKeys(b *batch) {
 	last := len(b.arrays) - 1
 	if !r.description.Table {
-		r.findRepeats(&columnar.Batch{Schema: r.plan.Schema, Cols: b.arrays[:last], Rows: len(b.offsets), Sel: b.live}, b.offsets)
+		r.findRepeats(&columnar.Batch{Schema: r.plan.Schema, Cols: b.arrays[:last], Rows: len(b.offsets), Sel: b.live})
 		return
 	}
 	keys := b.arrays[last].(*array.Binary)
 	for _, row := range b.live {
-		r.keys[xxh3.Hash128Seed(keys.Value(int(row)), r.seed)] = b.offsets[row]
+		r.keys.put(xxh3.Hash128Seed(keys.Value(int(row)), r.seed), b.offsets[row])
 	}
 }
 
@@ -204,9 +202,8 @@ func (r *Rows) apply(index int, read *connectors.Read) error {
 			return err
 		}
 	} else if len(r.added) > 0 {
-		r.findRepeats(b.Select(r.added), b.Pos.Offset)
+		r.findRepeats(b.Select(r.added))
 	}
-	r.mostKeys = max(r.mostKeys, len(r.keys))
 	p.repack()
 	return nil
 }
@@ -215,45 +212,57 @@ func (r *Rows) apply(index int, read *connectors.Read) error {
 func (r *Rows) replace(index int, read *connectors.Read) error {
 	b, keys := read.Batch, read.Record[0].(*array.Binary)
 	p, added := r.partitions[index], r.added
+	r.hashes = r.hashes[:0]
 	for row := range b.Selected() {
 		key := keys.Value(int(row))
 		// After partitions were added, offsets no longer tell which record of a key is the last.
-		if keys.IsNull(int(row)) || record.Partition(key, int32(len(r.partitions))) != int32(index) {
+		if keys.IsNull(int(row)) || len(r.partitions) > 1 && record.Partition(key, int32(len(r.partitions))) != int32(index) {
 			return errUnfit
 		}
-		hash := xxh3.Hash128Seed(key, r.seed)
-		if old, found := r.keys[hash]; found {
+		r.hashes = append(r.hashes, xxh3.Hash128Seed(key, r.seed))
+	}
+	r.keys.prepare(r.hashes)
+	hashes := r.hashes
+	for row := range b.Selected() {
+		var old int64
+		var found bool
+		if len(added) > 0 && added[0] == row {
+			old, found = r.keys.put(hashes[0], b.Pos.Offset[row])
+			added = added[1:]
+			if !found && r.index != nil {
+				p.keyTimes.add(keyTime(keys.Value(int(row)), r.index.timeInKey))
+			}
+		} else {
+			old, found = r.keys.remove(hashes[0])
+		}
+		if found {
 			p.remove(old)
 		}
-		if len(added) == 0 || added[0] != row {
-			delete(r.keys, hash)
-			continue
-		}
-		r.keys[hash], added = b.Pos.Offset[row], added[1:]
-		if r.index != nil {
-			p.keyTimes.add(keyTime(key, r.index.timeInKey))
-		}
+		hashes = hashes[1:]
 	}
 	return nil
 }
 
-func (r *Rows) findRepeats(b *columnar.Batch, offsets []int64) {
+func (r *Rows) findRepeats(b *columnar.Batch) {
 	if r.keyColumns == nil || r.repeats {
 		return
 	}
 	r.encoder.EncodeValues(b, r.keyColumns, &r.encoded)
-	before := len(r.keys)
+	r.hashes = r.hashes[:0]
 	for row := range b.Selected() {
-		r.keys[xxh3.Hash128Seed(r.encoded.Key(row), r.seed)] = offsets[row]
+		r.hashes = append(r.hashes, xxh3.Hash128Seed(r.encoded.Key(row), r.seed))
 	}
-	if len(r.keys) < before+b.Len() {
-		r.repeats = true
-		r.keys, r.mostKeys = nil, 0
+	r.keys.prepare(r.hashes)
+	for _, hash := range r.hashes {
+		if _, r.repeats = r.keys.put(hash, 0); r.repeats {
+			r.keys = keyTable{}
+			return
+		}
 	}
 }
 
 func (r *Rows) bytes() int64 {
-	bytes := int64(r.mostKeys) * keyBytes
+	bytes := r.keys.bytes()
 	for _, p := range r.partitions {
 		bytes += p.bytes
 	}
