@@ -1,11 +1,13 @@
 package question
 
 import (
-	"strings"
+	"regexp"
 
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 )
+
+var conjunction = regexp.MustCompile(` (and|&&) `)
 
 // Terms divides a condition at each "and" outside brackets and quotes. It returns nil for an invalid one.
 func Terms(condition string, schema *columnar.Schema) (terms []string) {
@@ -13,15 +15,16 @@ func Terms(condition string, schema *columnar.Schema) (terms []string) {
 	if err != nil {
 		return nil
 	}
-	term := ""
-	for part := range strings.SplitSeq(strings.ReplaceAll(whole.Canonical(), " and ", " && "), " && ") {
-		term += part
-		if _, err := expr.Compile(term, schema, expr.Options{}); err != nil { // the cut is within brackets or quotes
-			term += " && "
-			continue
+	text := whole.Canonical()
+	if !expr.CompileTerms(condition, schema, expr.Options{}).Both { // as in a or b and c
+		return []string{text}
+	}
+	start := 0
+	for _, cut := range append(conjunction.FindAllStringIndex(text, -1), []int{len(text), len(text)}) {
+		if _, err := expr.Compile(text[start:cut[0]], schema, expr.Options{}); err == nil { // otherwise the cut is within brackets or quotes
+			terms = append(terms, text[start:cut[0]])
+			start = cut[1]
 		}
-		terms = append(terms, term)
-		term = ""
 	}
 	return terms
 }
