@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"os"
@@ -57,25 +58,46 @@ func (x *index) keepIn(dir string) {
 
 // load adds what the file has. Like save, it ignores every failure of the disk.
 func (x *index) load(ctx context.Context, cluster client.Cluster) {
-	if stored := x.readFile(); stored != nil {
-		x.adopt(ctx, cluster, stored)
+	stored := x.readFile()
+	if stored == nil {
+		return
+	}
+	stored.cutTo(ctx, cluster, x.topic)
+	switch err := stored.checkLog(ctx, cluster, x.topic.Name); {
+	case err == nil:
+		x.mergeAll(stored)
 		_ = os.Chtimes(x.path, time.Time{}, time.Now())
+	case errors.Is(err, errOtherLog):
+		_ = os.Remove(x.path)
 	}
 }
 
-// adopt adds the blocks of another index with the same header. If the leaders have changed since, those may have cut off the
-// log's end and written other records there. So it asks them how far their log is that of the other's last batch (KIP-320).
+// adopt adds the blocks of another index with the same header.
 func (x *index) adopt(ctx context.Context, cluster client.Cluster, other *index) {
-	for i, p := range other.partitions {
-		valid := p.blocks
-		if len(valid) > 0 && other.topic.Partitions[i].LeaderEpoch != x.topic.Partitions[i].LeaderEpoch {
-			epoch, end, err := logrange.EpochEnd(ctx, cluster, x.topic, int32(i), p.epoch)
-			if err != nil || epoch != p.epoch {
-				continue
-			}
-			valid = valid[:p.find(end)]
+	valid := &index{topic: other.topic, partitions: slices.Clone(other.partitions)}
+	valid.cutTo(ctx, cluster, x.topic)
+	x.mergeAll(valid)
+}
+
+// cutTo drops the blocks that a topic's present leaders may lack. New leaders may have cut off the log's end and written
+// other records there. So it asks them how far their log is the log of the index's last batch (KIP-320).
+func (x *index) cutTo(ctx context.Context, cluster client.Cluster, now *client.Topic) {
+	for i := range x.partitions {
+		p := &x.partitions[i]
+		if len(p.blocks) == 0 || x.topic.Partitions[i].LeaderEpoch == now.Partitions[i].LeaderEpoch {
+			continue
 		}
-		x.merge(i, indexPartition{p.epoch, valid})
+		epoch, end, err := logrange.EpochEnd(ctx, cluster, now, int32(i), p.epoch)
+		if err != nil || epoch != p.epoch {
+			end = 0
+		}
+		p.blocks = p.blocks[:p.find(end)]
+	}
+}
+
+func (x *index) mergeAll(other *index) {
+	for i, p := range other.partitions {
+		x.merge(i, p)
 	}
 }
 

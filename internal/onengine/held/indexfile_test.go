@@ -76,7 +76,7 @@ func TestProcessesShareAnIndexFile(t *testing.T) {
 	save(100)
 	x := emptyIndex(1)
 	x.keepIn(dir)
-	x.load(t.Context(), nil)
+	x.mergeAll(x.readFile())
 	if unknown, _ := x.count(0, 0, 200, AllTimes); unknown > 0 {
 		t.Errorf("%d offsets are unknown", unknown)
 	}

@@ -22,7 +22,7 @@ func TestDescribe(t *testing.T) {
 			outputs.Column{Name: "n", Type: "int64"}, outputs.Column{Name: "price", Type: "decimal(2)"}, outputs.Column{Name: "at", Type: "timestamp"})
 		f.describe()
 		for sql, want := range map[string]string{
-			"SELECT n AS Number, 1, 1 FROM t WHERE n = $1 AND k LIKE $2 LIMIT $3":      "[bigint text bigint] [{number bigint} {?column? bigint} {?column? bigint}]",
+			"SELECT n AS Number, 1, 1 FROM t WHERE n = $1 AND k LIKE $2 LIMIT $3":      "[bigint text bigint] [{number bigint} {?column? integer} {?column? integer}]",
 			"SELECT $1 FROM t WHERE at > $2 AND price < $3 AND k = ANY ($4)":           "[text timestamptz numeric(18,2) text[]] [{?column? text}]",
 			"SELECT at - $1::interval AS a, at - at AS b, $2::date AS c FROM t":        "[interval date] [{a timestamptz} {b interval} {c date}]",
 			"SELECT date_trunc($1, at AT TIME ZONE $2) AS d, avg(n) FROM t GROUP BY 1": "[text text] [{d timestamp} {avg numeric}]",

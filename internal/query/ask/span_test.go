@@ -376,6 +376,31 @@ func TestIndexIsOnlyACache(t *testing.T) {
 	})
 }
 
+// Leader epochs repeat in an older copy of the log. The index then hid the rows that were written at offsets which it knew.
+func TestIndexOfAReplacedLogIsIgnored(t *testing.T) {
+	for name, hours := range map[string]int{"shorter": 20, "longer": 100} {
+		t.Run(name, func(t *testing.T) {
+			onLog(t, func(f *fixture) {
+				f.addHistory()
+				f.stop()
+				older := f.TempDir()
+				f.must(os.CopyFS(older, os.DirFS(f.dir)))
+				f.start()
+				f.writeHours(500, 560)
+				f.check(sumOfHours(500, 524))
+				f.stop()
+
+				time.Sleep(time.Minute)
+				f.dir = older
+				f.start()
+				f.writeHours(700, 700+hours)
+				f.newProcess()
+				f.check(sumOfHours(700, 724))
+			})
+		})
+	}
+}
+
 func TestIndexEndsWhereANewLeaderHasCutTheLog(t *testing.T) {
 	for name, c := range map[string]struct {
 		change      func(*kmsg.OffsetForLeaderEpochResponseTopicPartition)
