@@ -15,10 +15,7 @@ import (
 	"github.com/millrace/millrace/conformance/rig"
 )
 
-const (
-	root      = "../.."
-	goExample = "examples/custom-operator"
-)
+const root = "../.."
 
 // releases has the commit of each release.
 var releases = []string{"ce40516", "01e7e26", "a2684968", "90e5ba2f", "a31245e9", "c3066ce2"}
@@ -31,12 +28,12 @@ func TestAnswersOfReleases(t *testing.T) {
 			commit := resolve(t, release)
 			then := newSession(t, commit)
 			then.program = cached(t, commit, "cmd/millrace")
-			then.goProgram = cached(t, commit, goExample)
+			then.goProgram = func(dir string) string { return cached(t, commit, dir) }
 			then.runAll()
 
 			now := newSession(t, commit)
 			now.program = rig.Program(t)
-			now.goProgram = buildWithToday(t, filepath.Join(now.tree, goExample))
+			now.goProgram = func(dir string) string { return buildWithToday(t, filepath.Join(now.tree, dir)) }
 			now.runAll()
 
 			for _, d := range allowed[release] {

@@ -20,7 +20,7 @@ import (
 
 // onlyTested has the examples that never end, or need what such a one writes.
 var onlyTested = []string{
-	"clicks-to-parquet/pipeline.yaml", "clicks-to-parquet/per-day.yaml", "database-copy/pipeline.yaml", "many-workers/pipeline.yaml",
+	"checkout/pipeline.yaml", "clicks-to-parquet/pipeline.yaml", "clicks-to-parquet/per-day.yaml", "database-copy/pipeline.yaml", "many-workers/pipeline.yaml",
 	"postgres/pipeline.yaml", "postgres-to-iceberg/pipeline.yaml", "webhook/pipeline.yaml",
 }
 
@@ -36,11 +36,13 @@ var (
 
 // A session runs the examples and queries of a release on one program.
 type session struct {
-	t                  *testing.T
-	tree               string // a copy of the release
-	program, goProgram string
-	brokers            string
-	outputs            map[string]string // by command
+	t         *testing.T
+	tree      string // a copy of the release
+	program   string
+	goProgram func(dir string) string // builds the program of an example in Go
+	goExample string                  // the last result of goProgram
+	brokers   string
+	outputs   map[string]string // by command
 }
 
 func newSession(t *testing.T, commit string) *session {
@@ -59,7 +61,8 @@ func (s *session) runAll() {
 func (s *session) runExample(path string) {
 	dir, file := filepath.Split(path)
 	program := "millrace"
-	if filepath.Clean(dir) == goExample {
+	if _, err := os.Stat(filepath.Join(s.tree, dir, "main.go")); err == nil {
+		s.goExample = s.goProgram(filepath.Clean(dir))
 		program = `"$GO_EXAMPLE"`
 	}
 	text := s.read(path)
@@ -137,7 +140,7 @@ func (s *session) shell(dir, command string) string {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.Dir = filepath.Join(s.tree, dir)
-	cmd.Env = append(cmd.Environ(), "PROGRAM="+s.program, "GO_EXAMPLE="+s.goProgram, "MILLRACE_BROKERS="+s.brokers)
+	cmd.Env = append(cmd.Environ(), "PROGRAM="+s.program, "GO_EXAMPLE="+s.goExample, "MILLRACE_BROKERS="+s.brokers)
 	var said strings.Builder
 	cmd.Stderr = &said
 	out, err := cmd.Output()
