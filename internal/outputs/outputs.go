@@ -187,7 +187,11 @@ func (o *Outputs) Sink(name string) (*Sink, error) {
 	}
 	var names []string
 	for _, s := range o.Sinks {
-		names = append(names, s.Name, cmp.Or(s.From, s.Name))
+		for _, own := range []string{s.Name, cmp.Or(s.From, s.Name)} {
+			if !slices.Contains(names, own) {
+				names = append(names, own)
+			}
+		}
 	}
-	return nil, fmt.Errorf("pipeline %s has no component %.100q; %s", o.Pipeline, name, spec.DidYouMean(name, slices.Compact(names)))
+	return nil, fmt.Errorf("pipeline %s has no component %.100q; %s", o.Pipeline, name, spec.DidYouMean(name, names))
 }

@@ -101,6 +101,8 @@ func (p *Plan) timeRemedy() string {
 	switch column, timed := held.TimeColumn(t.description); {
 	case !timed:
 		return ""
+	case p.sql != nil && len(p.sql.Sources()) > 1:
+		return "begin WHERE with a short range of " + column.Name + " for each table in FROM"
 	case p.sql != nil:
 		return "begin WHERE with a short range of " + column.Name
 	case p.q.Time != "" && p.q.Time != column.Name:

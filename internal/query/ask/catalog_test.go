@@ -101,6 +101,9 @@ func TestCatalogShowsOnlyWhatTheVisitorCanRead(t *testing.T) {
 				f.Errorf("%s: got %q, want %s", text, got, want)
 			}
 		}
+		if got := f.asClient(anna, "SELECT * FROM typo"); !strings.Contains(got, "the only choice is a\n") {
+			f.Errorf("the suggestions are not the readable tables: %s", got)
+		}
 		if got := f.asClient(anna, "SELECT * FROM pg_hidden"); !strings.HasPrefix(got, "error:") {
 			f.Errorf("a hidden table passes for an empty relation: %s", got)
 		}

@@ -130,11 +130,31 @@ func (p *Plan) findInPipeline(ctx context.Context, pipeline, name string, quoted
 		if topic, err := p.findCopiedTable(ctx, all, name, quoted); topic != "" || err != nil {
 			return topic, err
 		}
-		return "", question.Errorf(question.NotFound, "%v", err)
+		return "", p.unknownSink(ctx, all, name, err)
 	case p.env.Readable != nil && !slices.Contains(p.env.Readable, pipeline+":"+sink.Name):
 		return "", forbidden
 	}
 	return pipeline + ":" + name, nil
+}
+
+// unknownSink returns the error for a name that is no sink of a pipeline. It suggests only sinks that the visitor can read.
+func (p *Plan) unknownSink(ctx context.Context, all *outputs.Outputs, name string, cause error) error {
+	readable := *all
+	var topics []string
+	for _, sink := range all.Sinks {
+		topics = append(topics, sink.Topic)
+	}
+	var rights map[string]client.TopicRights
+	if p.env.Readable == nil && topics != nil {
+		rights, _ = client.New(p.env.Cluster, client.Options{Logger: p.env.Logger}).TopicRights(ctx, topics...) // without them it suggests none
+	}
+	readable.Sinks = slices.DeleteFunc(slices.Clone(all.Sinks), func(sink outputs.Sink) bool {
+		return rights[sink.Topic].Allowed&client.ReadOperation == 0 && !slices.Contains(p.env.Readable, all.Pipeline+":"+sink.Name)
+	})
+	if _, err := readable.Sink(name); err != nil {
+		cause = err
+	}
+	return question.Errorf(question.NotFound, "%v", cause)
 }
 
 // outputsOf returns a pipeline's outputs. All inputs of a query get the same.

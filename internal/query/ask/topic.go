@@ -103,7 +103,7 @@ func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) 
 	}
 	sink, err := all.Sink(name)
 	if err != nil {
-		return question.Errorf(question.NotFound, "%v", err)
+		return p.unknownSink(ctx, all, name, err)
 	}
 	p.topic.name = sink.Topic
 	p.topic.sink, p.topic.outputs = new(*sink), all
