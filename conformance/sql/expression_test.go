@@ -86,7 +86,7 @@ var forms = map[kind][]string{
 
 // aggregates can take FILTER and OVER.
 var aggregates = map[kind][]string{
-	integer: {"count(*)", "count(#a)", "sum(#i«‖::int»)", "{min;max}(#i)"}, decimal: {"{sum;min;max}(#d)"}, float: {"{sum;min;max}(#f)"},
+	integer: {"count(*)", "count(#a)", "sum(#i::int)", "{min;max}(#i)"}, decimal: {"{sum;min;max}(#d)"}, float: {"{sum;min;max}(#f)"},
 	text: {"{min;max}(#s)"}, boolean: {"{bool_and;bool_or}(#b)"}, date: {"{min;max}(#y)"}, instant: {"{min;max}(#t)"}, quotient: {"avg({#i«‖::float8»;#f})"},
 }
 
@@ -94,7 +94,7 @@ const discrete = "percentile_disc({0;0.3;0.5;1}) WITHIN GROUP (ORDER BY "
 
 // groupAggregates cannot take OVER.
 var groupAggregates = map[kind]string{
-	integer: "{count(DISTINCT #a);sum(DISTINCT #i«‖::int»)}", decimal: "{sum(DISTINCT ;percentile_disc(0.3) WITHIN GROUP (ORDER BY }#d)",
+	integer: "{count(DISTINCT #a);sum(DISTINCT #i::int)}", decimal: "{sum(DISTINCT ;percentile_disc(0.3) WITHIN GROUP (ORDER BY }#d)",
 	instant: discrete + "#t{; DESC})", date: discrete + "#y{; DESC})",
 	float: "percentile_cont({0.5;0.25}) WITHIN GROUP (ORDER BY #f)", quotient: "avg(DISTINCT #f)",
 }
