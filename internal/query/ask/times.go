@@ -47,10 +47,13 @@ func (w *timeWatch) observe(b *columnar.Batch) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for row := range b.Selected() {
-		if t := b.EventTime[row]; t != columnar.MinTime {
-			w.include(t, t, t-written[row], written[row]-t)
-		} else {
+		switch t := b.EventTime[row]; {
+		case t == columnar.MinTime:
 			w.gaps.Store(true)
+		case b.Keys != nil: // a keyFilter has dropped the row, which a later record may delete
+			w.include(w.first, w.last, t-written[row], written[row]-t)
+		default:
+			w.include(t, t, t-written[row], written[row]-t)
 		}
 	}
 	if w.offset == "" {
