@@ -21,7 +21,7 @@ import (
 // onlyTested has the examples that never end, or need what such a one writes.
 var onlyTested = []string{
 	"checkout/pipeline.yaml", "clicks-to-parquet/pipeline.yaml", "clicks-to-parquet/per-day.yaml", "database-copy/pipeline.yaml", "many-workers/pipeline.yaml",
-	"postgres/pipeline.yaml", "postgres-to-iceberg/pipeline.yaml", "webhook/pipeline.yaml",
+	"postgres/pipeline.yaml", "postgres-to-iceberg/pipeline.yaml", "router/pipeline.yaml", "webhook/pipeline.yaml",
 }
 
 var (
