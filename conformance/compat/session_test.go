@@ -90,6 +90,9 @@ func (s *session) runQueries() {
 		for topic in clicks orders zones; do millrace topic create $topic; millrace produce $topic < $topic.jsonl; done
 		millrace run shop.yaml --brokers $MILLRACE_BROKERS --admin-listen none --data state`)
 	for _, command := range s.documentedQueries() {
+		if strings.Contains(command, "'ad_metrics:") { // README's pipeline, for which the example stands in
+			s.shell(dir, "millrace run ../pipeline.example.yaml --brokers $MILLRACE_BROKERS --admin-listen none --data ads")
+		}
 		out := s.shell(dir, strings.Replace(command, " --follow", "", 1))
 		if m := outFile.FindStringSubmatch(command); m != nil {
 			out = s.shell(dir, "millrace query "+m[1])
