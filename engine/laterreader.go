@@ -111,14 +111,26 @@ func (r *runner) newRewindCheck() dataflow.RewindCheck {
 		if has, err := rewinds[i].HasRecords(ctx, s.client); !has { // the pipeline forgets such a rewind
 			return err
 		}
-		to := "earliest"
-		if rewinds[i].To != columnar.MinTime {
-			to = time.UnixMicro(rewinds[i].To).UTC().Format(time.RFC3339Nano)
-		}
-		err = fmt.Errorf("a rewind of pipeline %s has missed this pipeline, which would now count rows of topic %s twice; "+
-			"run `millrace pipeline rewind %[1]s --to %[3]s --downstream` again, or delete this pipeline and run it from the start", tag.Pipeline, topic, to)
-		return connectors.Transient(err) // so the workers continue by themselves after that rewind
+		return s.missed(ctx, tag.Pipeline, rewinds[i])
 	}
+}
+
+// missed returns the error of a pipeline that a writer's rewind has missed. It is transient, so that the workers continue
+// by themselves after another rewind. That rewind finds the pipeline only if its last commit names the topic.
+func (s outdatedSearch) missed(ctx context.Context, writer string, rewind committed.ChainRewind) error {
+	reads, err := overview.Reads(ctx, s.client, s.needs.Pipeline)
+	if err != nil {
+		return err
+	}
+	remedy := "delete this pipeline and run it from the start"
+	if _, named := reads[rewind.Topic]; named {
+		to := "earliest"
+		if rewind.To != columnar.MinTime {
+			to = time.UnixMicro(rewind.To).UTC().Format(time.RFC3339Nano)
+		}
+		remedy = fmt.Sprintf("run `millrace pipeline rewind %s --to %s --downstream` again, or %s", writer, to, remedy)
+	}
+	return connectors.Transient(fmt.Errorf("a rewind of pipeline %s has missed this pipeline, which would now count rows of topic %s twice; %s", writer, rewind.Topic, remedy))
 }
 
 // outdatedSearch finds the rewinds of some topics. Their writers have them, or else topics of their own once a writer is deleted.

@@ -266,25 +266,29 @@ func TestAReaderStartsDuringARewind(t *testing.T) {
 
 // A rewind does not know a reader that has left the topic for a while. That reader counted the bad rows and the right ones.
 func TestAReaderThatARewindHasMissedWaits(t *testing.T) {
-	for name, mend := range map[string]func(*chainSite, time.Time){
-		"rewind again": func(c *chainSite, before time.Time) { c.rewind(before) },
-		"delete it": func(c *chainSite, _ time.Time) {
+	for remedy, mend := range map[string]func(*chainSite, time.Time){
+		"rewind mended_price --to 2": func(c *chainSite, before time.Time) { c.rewind(before) },
+		"delete this pipeline": func(c *chainSite, _ time.Time) {
 			c.remove("mended_report")
 			c.deploy(c.text(c.files[1], "mended", ""))
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(remedy, func(t *testing.T) {
 			inChain(t, 1, []string{statelessPrice, reportOf("priced")}, func(c *chainSite) {
 				before := c.deployBadly("100")
 				c.deploy(c.text(reportOf("other"), "mended", ""))
 				c.sell(1)
+				time.Sleep(5 * time.Second)
+				c.stop("mended_price")
 				c.must(RewindDownstream(c.t.Context(), c.mended("price"), before, PauseInfo{}, c.optionsOf))
 				c.stop("mended_report")
 				reader := c.start(c.text(c.files[1], "mended", ""), Options{})
 				c.stops["mended_report"] = func() { _ = reader.stop() }
+				time.Sleep(5 * time.Second) // it commits the outdated records
+				c.deploy(c.text(c.files[0], "mended", "1"))
 				time.Sleep(10 * time.Second)
 				now, err := Observe("mended_report").Overview(c.t.Context(), c.cluster)
-				if report := fmt.Sprintf("%+v", now); err != nil || now.Status != StatusRetrying || !strings.Contains(report, "rewind mended_price --to 2") {
+				if report := fmt.Sprintf("%+v", now); err != nil || now.Status != StatusRetrying || !strings.Contains(report, remedy) {
 					c.t.Fatalf("the reader has %s, %v", report, err)
 				}
 				mend(c, before)
