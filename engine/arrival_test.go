@@ -3,6 +3,7 @@ package engine
 import (
 	"encoding/json"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -18,7 +19,7 @@ type stampingRun struct{ rebuiltRun }
 
 func newStampingRun(t *testing.T) *stampingRun {
 	r := &stampingRun{rebuiltRun{t: t, rng: rand.New(rand.NewPCG(1, 0)), cluster: newCluster(t), dir: t.TempDir()}}
-	topics := []client.TopicSpec{{Name: "in", Partitions: 3}, {Name: "p_out", Partitions: 1}}
+	topics := []client.TopicSpec{{Name: "in", Partitions: 3}, {Name: "p_out", Partitions: 1}, {Name: "counts", Partitions: 1}}
 	noError(t, client.New(r.cluster, client.Options{}).EnsureTopics(t.Context(), topics...))
 	return r
 }
@@ -75,11 +76,100 @@ sinks: {out: {from: counted, topic: counted}}`)
 	}
 }
 
-// A replay would give the column other values, so it must not happen unnoticed.
+// values returns the values in a topic, from a record on, in sorted order.
+func (r *stampingRun) values(topic string, from int) (all []string) {
+	eachRecord(r.t, r.cluster, topic, true, func(_, value string, _ bool) { all = append(all, value) })
+	return slices.Sorted(slices.Values(all[from:]))
+}
+
+// counted runs g until the windows in the topic "counts", from a record on, have counted all rows.
+func (r *stampingRun) counted(g *dsl.Graph, from int) {
+	r.startUntil(r.t.Context(), g, nil, func() bool {
+		var sum int64
+		for _, value := range r.values("counts", from) {
+			var window struct{ N int64 }
+			noError(r.t, json.Unmarshal([]byte(value), &window))
+			sum += window.N
+		}
+		return sum >= r.written
+	})
+}
+
+const stampsAndWindows = `
+operators: {windows: {from: rows, aggregate: {by: key, window: {tumbling: 2ms}, compute: {n: count(), first: min(seen)}}}}
+sinks: {out: {from: rows, topic: p_out}, counts: {from: windows, topic: counts}}`
+
+// A rewind was refused, or gave each row the time at which it was read again.
+func TestARewindRepeatsTheTimeOfArrival(t *testing.T) {
+	t.Parallel()
+	r := newStampingRun(t)
+	g := r.stamping("", stampsAndWindows)
+	r.feed(g)
+	r.feed(g)
+	r.counted(g, 0)
+	rows, windows := r.values("p_out", 0), r.values("counts", 0)
+
+	for range 2 {
+		rowsBefore, windowsBefore := len(r.values("p_out", 0)), len(r.values("counts", 0))
+		noError(t, Rewind(t.Context(), r.options(g, StatePolicy{}), time.Time{}, PauseInfo{}))
+		r.startUntil(t.Context(), g, nil, func() bool { return r.committed("p") > 0 }) // the next run continues where this one stops
+		r.counted(g, windowsBefore)
+		if again := r.values("p_out", rowsBefore); !slices.Equal(again, rows) {
+			t.Fatalf("after the rewind there are %d rows for %d, or their times differ", len(again), len(rows))
+		}
+		if again := r.values("counts", windowsBefore); !slices.Equal(again, windows) {
+			t.Fatalf("after the rewind there are %d windows for %d, or they differ", len(again), len(windows))
+		}
+	}
+
+	began, before := time.Now(), len(r.values("p_out", 0))
+	r.feed(g)
+	for _, value := range r.values("p_out", before) {
+		var row struct{ Seen time.Time }
+		noError(t, json.Unmarshal([]byte(value), &row))
+		if row.Seen.Before(began.Truncate(time.Microsecond)) {
+			t.Fatalf("a new row has a time from before it was written: %s", value)
+		}
+	}
+}
+
+func TestARebuildRepeatsTheTimeOfArrival(t *testing.T) {
+	t.Parallel()
+	const totals = `
+operators: {it: {from: rows, aggregate: {by: BY, compute: {n: count()}}}}
+sinks: {out: {from: rows, topic: p_out}, totals: {from: it, topic: totals}}`
+	r := newStampingRun(t)
+	r.feed(r.stamping("", strings.Replace(totals, "BY", "key", 1)))
+	edited := r.stamping("", strings.Replace(totals, "BY", "seen", 1))
+	r.write(3)
+	r.startUntil(t.Context(), edited, []string{"it"}, func() bool { return r.committed("p") >= r.written })
+
+	type row struct {
+		Seen string
+		N    int
+	}
+	want, got := map[string]int{}, map[string]int{}
+	for _, value := range r.values("p_out", 0) {
+		var stamped row
+		noError(t, json.Unmarshal([]byte(value), &stamped))
+		want[stamped.Seen]++
+	}
+	eachRecord(t, r.cluster, "totals", true, func(_, value string, _ bool) {
+		var total row
+		if json.Unmarshal([]byte(value), &total) == nil && total.Seen != "" {
+			got[total.Seen] = total.N
+		}
+	})
+	if !maps.Equal(got, want) {
+		t.Errorf("the rebuilt totals have %d times, and the stamped rows %d, or their counts differ", len(got), len(want))
+	}
+}
+
+// Without the recorded times a replay would give the column other values, so it must not happen unnoticed.
 func TestArrivalColumnRefusesReplays(t *testing.T) {
 	t.Parallel()
 	const (
-		cause  = "nothing records when the rows of source rows arrived"
+		cause  = "topic p.pipeline-arrivals does not record when some rows of source rows arrived"
 		copied = "sinks: {out: {from: rows, topic: p_out}}"
 		totals = "operators: {it: {from: rows, aggregate: {by: key, compute: {n: 'CALL'}}}}\nsinks: {out: {from: it, topic: totals}}"
 	)
@@ -98,6 +188,8 @@ func TestArrivalColumnRefusesReplays(t *testing.T) {
 			r := newStampingRun(t)
 			g := r.stamping(test.source, test.rest)
 			r.feed(g)
+			arrivals := client.TopicPartition{Topic: "p.pipeline-arrivals"}
+			noError(t, client.New(r.cluster, client.Options{}).DeleteRecords(t.Context(), arrivals, 1))
 			if edited := strings.Replace(test.rest, "by: key", "by: {key: upper(key)}", 1); edited != test.rest {
 				states, err := PlanState(t.Context(), r.options(r.stamping("", edited), StatePolicy{Rebuild: []string{"all"}}))
 				noError(t, err)

@@ -90,6 +90,7 @@ var Layers = []Placement{
 	{"engine/internal/*", 63},
 	{"engine/internal/plan", 62},
 	{"engine/internal/layout", 61},
+	{"engine/internal/arrivals", 62},
 	{"engine/internal/eventtime", 62},
 	{"engine/internal/tablerows", 62},
 

@@ -23,10 +23,11 @@ const (
 	ExchangeSuffix  = ".exchange"
 	StatusSuffix    = ".pipeline-status"
 	ReplaysSuffix   = ".pipeline-replays"
+	ArrivalsSuffix  = ".pipeline-arrivals"
 )
 
 // Suffixes lists them all.
-var Suffixes = []string{SplitsSuffix, ChangelogSuffix, ShardsSuffix, ExchangeSuffix, ReplaysSuffix, StatusSuffix}
+var Suffixes = []string{SplitsSuffix, ChangelogSuffix, ShardsSuffix, ExchangeSuffix, ReplaysSuffix, ArrivalsSuffix, StatusSuffix}
 
 // OutdatedSuffix follows the name of a topic in that of another, which names its outdated records once their writer is deleted.
 const OutdatedSuffix = ".outdated-records"

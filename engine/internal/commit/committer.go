@@ -208,6 +208,9 @@ func (c *Committer) record(ctx context.Context, e *Epoch) error {
 		if err := e.Outcome.AddSplit(r.Node, r.Split.ID, at); err != nil {
 			return err
 		}
+		if err := e.Outcome.AddArrivals(r.Node, r.Split.ID, r.Arrivals); err != nil {
+			return err
+		}
 		e.Outcome.AddRises(r.Node, r.Split.ID, r.Rises)
 		if err := e.Outcome.AddMarks(r.Node, r.Split.ID, r.Marks); err != nil {
 			return err

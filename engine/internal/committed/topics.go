@@ -124,6 +124,13 @@ func (l *Log) EnsureTopics(ctx context.Context, again bool) error {
 	for _, n := range l.plan.Intakes() {
 		specs = append(specs, intakeSpec(l.plan.SourceTopic(n)))
 	}
+	if l.plan.HasArrivalsTopic() {
+		spec, err := l.arrivalsSpec(ctx)
+		if err != nil {
+			return fmt.Errorf("create the pipeline's topics: %w", err)
+		}
+		specs = append(specs, spec)
+	}
 	var absent []*dsl.Node
 	if !again {
 		absent = l.absentSources(ctx)

@@ -1,6 +1,7 @@
 package dataflow
 
 import (
+	"encoding/binary"
 	"sync"
 	"time"
 
@@ -50,14 +51,36 @@ func (c *arrivalClock) now() int64 {
 	return c.last
 }
 
-// useArrival gives all rows of b the present time.
+// firstArrival returns the time that the first row of b would get.
+func (e *eventTime) firstArrival(b *columnar.Batch) int64 {
+	if e.stamper.Repeats() {
+		if t, recorded := e.stamper.Peek(b.Pos.Offset[0]); recorded {
+			return t
+		}
+	}
+	return e.arrival.now()
+}
+
+// useArrival gives the rows of b the present time, or the times that they had when they were first read.
 func (e *eventTime) useArrival(b *columnar.Batch, clock *splitClock) *columnar.Batch {
 	now := max(e.arrival.now(), clock.watermark)
+	if e.stamper != nil {
+		e.times = e.stamper.Stamp(e.times[:0], b.Pos.Offset[:b.Rows], clock.watermark, now)
+		return e.use(b, e.times, clock)
+	}
 	e.times = e.times[:0]
 	for range b.Rows {
 		e.times = append(e.times, now)
 	}
 	return e.use(b, e.times, clock)
+}
+
+// leaveJournal ends the repetition of recorded times once the split's position has passed them. A backfill never
+// leaves its journal, because its watermark must not follow the clock.
+func (s *splitTask) leaveJournal() {
+	if s.event != nil && s.event.stamper.Repeats() && !s.backfilling && len(s.position) == 8 {
+		s.clock.raise(s.event.stamper.Reach(int64(binary.BigEndian.Uint64(s.position))))
+	}
 }
 
 // followArrival advances a split that may still read rows to the present, in steps that are worth a
@@ -70,7 +93,7 @@ func (s *splitTask) followArrival() error {
 	if c := s.event.arrival; c != nil {
 		c.progress.NoteArrivalTime(s.node, time.UnixMicro(now))
 	}
-	if s.ended.Load() || s.paused() {
+	if s.ended.Load() || s.paused() || s.event.stamper.Repeats() {
 		return nil
 	}
 	s.clock.raise(now - now%idleStep.Microseconds())

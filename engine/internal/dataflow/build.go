@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/arrivals"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
@@ -436,6 +437,9 @@ func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Rea
 	t.clock.quiet = b.env.Quiet.of(n, at)
 	if b.env.Plan.Indexed(n) {
 		t.rises = newRiseFinder()
+	}
+	if at.Arrivals != nil || b.env.Plan.RecordsArrivals(n) {
+		t.event.stamper = arrivals.NewStamper(at.Arrivals)
 	}
 	t.keepsWatermark = b.env.Plan.KeepsOwnWatermarks(n)
 	t.lastRow = lastRow{time.Now().Add(-t.clock.quiet), watermark}

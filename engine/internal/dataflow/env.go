@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/arrivals"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/ledger"
 	"github.com/millrace/millrace/engine/internal/monitor"
@@ -117,6 +118,7 @@ type Split struct {
 	Hold      sinkwatermark.Hold
 	Newest    *int64            // no row so far has a later event time; nil if unknown
 	Marks     map[string][]byte // the committed ones
+	Arrivals  *arrivals.Journal // the times of arrival to repeat, or nil
 	Entries   []*redrive.Entry  // the records of dead letters that enter before it is read
 
 	Finished   uint64 // see SplitReport

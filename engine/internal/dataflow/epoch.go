@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/arrivals"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/monitor"
@@ -75,6 +76,7 @@ type SplitReport struct {
 	Marks     map[string][]byte // those that changed in this epoch; nil is a delete
 	Finished  uint64            // the connector.LiveSource.Version at which it was read to its end, or 0
 	Rises     *eventtime.Rises  // nil unless the split has an event-time index
+	Arrivals  *arrivals.Span    // nil unless the split records its times of arrival
 
 	Holds      bool // it is a stream that holds windows open
 	Loaded     bool // it has passed all that it held when the execution began

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/arrivals"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/sinkwatermark"
@@ -24,6 +25,7 @@ type eventTime struct {
 	eval     *expr.Eval
 	maxAhead int64                     // microseconds; 0: no limit
 	arrival  *arrivalClock             // if the source takes the time of arrival
+	stamper  *arrivals.Stamper         // nil unless those times are recorded
 	tags     connector.WatermarkReader // nil if the reader has none
 	lookahead
 
@@ -106,8 +108,8 @@ func (e *eventTime) first(ctx context.Context, record *recordColumns, rd *connec
 		return columnar.MinTime, columnar.MinTime, nil
 	}
 	if byArrival(e.node) {
-		now := e.arrival.now()
-		return now, now, nil
+		t = e.firstArrival(rd.Batch)
+		return t, t, nil
 	}
 	if e.times, e.timed, err = e.peek(record, rd, e.times[:0], e.timed[:0]); err != nil || len(e.timed) == 0 {
 		return columnar.MinTime, columnar.MinTime, err

@@ -141,11 +141,13 @@ func (s *splitTask) timeOfEntry(ctx context.Context, rd *connectors.Read) (*colu
 	if err != nil || s.event == nil {
 		return b, err
 	}
-	clock, open := *s.clock, s.event.open
-	clock.hold = nil   // the reader has not read it
-	s.event.open = nil // no rows follow it
+	clock := *s.clock
+	open, stamper := s.event.open, s.event.stamper
+	clock.hold = nil      // the reader has not read it
+	s.event.open = nil    // no rows follow it
+	s.event.stamper = nil // by its recorded time it would be late
 	b, err = s.event.assign(ctx, b, rd, &clock, s.chain.fails)
-	s.event.open = open
+	s.event.open, s.event.stamper = open, stamper
 	if err != nil {
 		return nil, err
 	}

@@ -417,6 +417,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 	}
 	s.position, s.partial = append(s.position[:0], rd.Next...), rd.Partial
 	s.keepMarks(rd.Marks)
+	s.leaveJournal()
 	if err := s.reading.add(s.node, rd); err != nil {
 		return err
 	}
@@ -478,6 +479,9 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 		s.committed = report.Position
 	}
 	report.Marks, report.Rises = s.marks, s.rises.take()
+	if s.event != nil {
+		report.Arrivals = s.event.stamper.Take()
+	}
 	s.marks = nil
 	s.rows = 0
 	s.dirty.Store(false)

@@ -132,7 +132,9 @@ func recordedTopics(pipeline string, last *committed.Record, distributed bool) (
 func (o *Observer) owns(ctx context.Context, c *client.Client, t *client.Topic, last *committed.Record, recorded []string) (bool, error) {
 	suffix := strings.TrimPrefix(t.Name, o.name)
 	switch {
-	case slices.Contains(recorded, t.Name), slices.Contains(last.UnusedTopics, t.Name), suffix == topicname.StatusSuffix, suffix == topicname.ReplaysSuffix:
+	case slices.Contains(recorded, t.Name), slices.Contains(last.UnusedTopics, t.Name):
+		return true, nil
+	case suffix == topicname.StatusSuffix, suffix == topicname.ReplaysSuffix, suffix == topicname.ArrivalsSuffix:
 		return true, nil
 	case suffix == topicname.ChangelogSuffix && last.Epoch > 0 && last.Names == nil && last.Fingerprints == nil:
 		return true, nil // the first release recorded no operators

@@ -39,7 +39,8 @@ func (p *Plan) SourceTopic(source *dsl.Node) string {
 
 // Indexed reports whether the epochs record an event-time index of a source's partitions.
 func (p *Plan) Indexed(source *dsl.Node) bool {
-	return connectors.LogTopic(source.Source) != "" && source.EventTime != nil && !source.EventTime.Arrival && !p.Temporary
+	repeatable := source.EventTime != nil && (!source.EventTime.Arrival || p.RecordsArrivals(source))
+	return connectors.LogTopic(source.Source) != "" && repeatable && !p.Temporary
 }
 
 // IntakeID returns the transactional ID of a source with an intake and one owner.

@@ -24,6 +24,20 @@ func (p *Plan) ExchangeTopic() string { return p.Graph.Name + topicname.Exchange
 // StatusTopic returns the name of the topic that holds the workers' reports and the commands to them.
 func (p *Plan) StatusTopic() string { return p.Graph.Name + topicname.StatusSuffix }
 
+// ArrivalsTopic returns the name of the topic that holds the times at which records were read.
+func (p *Plan) ArrivalsTopic() string { return p.Graph.Name + topicname.ArrivalsSuffix }
+
+// RecordsArrivals reports whether the epochs record a source's times of arrival, so that a replay can repeat them. A column
+// must show that time, and offsets must name the rows. The table of a join is left out: its watermark follows the stream.
+func (p *Plan) RecordsArrivals(source *dsl.Node) bool {
+	return AddsTimeColumn(source) && source.EventTime.Arrival && p.SourceTopic(source) != "" && !p.Tables[source] && !p.Temporary
+}
+
+// HasArrivalsTopic reports whether RecordsArrivals holds for any source.
+func (p *Plan) HasArrivalsTopic() bool {
+	return slices.ContainsFunc(p.Sources, func(f *Fragment) bool { return p.RecordsArrivals(f.Head) })
+}
+
 // Topic says how a pipeline uses one topic.
 type Topic struct {
 	Name          string
@@ -51,6 +65,9 @@ func (p *Plan) Topics() []Topic {
 	all := []Topic{Compacted(p.SplitsTopic())}
 	if len(p.Stages) > 0 {
 		all = append(all, Compacted(p.ChangelogTopic()))
+	}
+	if p.HasArrivalsTopic() {
+		all = append(all, Topic{Name: p.ArrivalsTopic(), Reads: true, Writes: true, Own: true})
 	}
 	for _, n := range p.Graph.Nodes {
 		if HasIntake(n) {

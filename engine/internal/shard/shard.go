@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/arrivals"
 	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
@@ -87,6 +88,8 @@ type Shard struct {
 	Commits *commit.Committer
 	txn     *commit.Transaction
 	Sources map[*dsl.Node]connectors.Source
+	// Journals holds, by source and split, the times of arrival that a backfill repeats.
+	Journals map[string]map[string]*arrivals.Journal
 	// ExchangeBytes is the memory budget of all inboxes.
 	ExchangeBytes int64
 	// NewRewindCheck and AcceptGap supply the fields of dataflow.Env. A worker sets them, and a backfill does not.
@@ -307,6 +310,13 @@ func (s *Shard) starts(ctx context.Context, listed Splits) (map[*dsl.Node][]data
 		if s.Plan.Tables[n] && s.Last.IsUnread(n) {
 			arrival = columnar.MinTime
 		}
+		journals, err := s.Log.RepeatedArrivals(ctx, s.Last, n, listed[n])
+		if err != nil {
+			return nil, fmt.Errorf("source %s: %w", n.Name, err)
+		}
+		if journals == nil {
+			journals = s.Journals[n.Name]
+		}
 		splits[n] = make([]dataflow.Split, 0, len(listed[n]))
 		for _, split := range listed[n] {
 			from, err := s.Log.StartOf(ctx, s.Last, n, split.ID)
@@ -325,7 +335,7 @@ func (s *Shard) starts(ctx context.Context, listed Splits) (map[*dsl.Node][]data
 				marks = s.Last.MarksOf(n, split.ID)
 			}
 			splits[n] = append(splits[n], dataflow.Split{
-				Split: split, Source: s.Sources[n], From: from, Position: at.Position, Watermark: at.Watermark, Marks: marks,
+				Split: split, Source: s.Sources[n], From: from, Position: at.Position, Watermark: at.Watermark, Marks: marks, Arrivals: journals[split.ID],
 				Known: at.Known, Superseded: at.Superseded, Finished: at.Finished, Hold: at.Hold, Newest: s.Last.Newest(n, split.ID),
 			})
 		}

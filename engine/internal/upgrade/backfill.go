@@ -43,6 +43,7 @@ func openBackfill(ctx context.Context, s *shard.Shard, w *Work, planned *backfil
 	var sinks dataflow.Sinks
 	g.Nodes, sinks = w.backfillSinks(s, graph, collecting)
 	b := &backfill{s.NewBackfill(&g, sinks), graph, shard.Splits{}, map[committed.SplitKey]committed.SplitState{}, map[committed.SplitKey]bool{}, s.Last, planned.starts}
+	b.shard.Journals = planned.journals
 	for n, spared := range planned.spared {
 		b.shard.Last.Spare(n, spared)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/arrivals"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
@@ -24,9 +25,10 @@ type backfillPlan struct {
 	blocked string
 
 	// Set by complete:
-	starts     map[committed.SplitKey]int64 // the first offset that it reads of each partition
-	spared     map[*dsl.Node]*plan.Spared   // of each windowed operator that it runs; nil if that has none
-	incomplete map[*dsl.Node][]gap          // gapsOf each operator that it computes
+	starts     map[committed.SplitKey]int64            // the first offset that it reads of each partition
+	spared     map[*dsl.Node]*plan.Spared              // of each windowed operator that it runs; nil if that has none
+	incomplete map[*dsl.Node][]gap                     // gapsOf each operator that it computes
+	journals   map[string]map[string]*arrivals.Journal // see findJournals
 }
 
 // planRebuild plans the backfill that computes the state of some operators. Over a gap, an operator that has stored
@@ -134,6 +136,7 @@ func (b *backfillPlan) unreadable(n *dsl.Node) []gap {
 // final results are wanted too.
 func (b *backfillPlan) complete(whole []*dsl.Node) {
 	b.starts, b.spared = b.findStarts(whole), b.findSpared()
+	b.journals = b.findJournals()
 	b.incomplete = map[*dsl.Node][]gap{}
 	for _, n := range b.graph.operators {
 		b.incomplete[n] = b.gapsOf(n)

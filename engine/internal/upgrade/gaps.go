@@ -207,32 +207,6 @@ func formerGap(p past, in committed.Input) gap {
 	return newGap(cause, *cmp.Or(in.End, new(columnar.MaxTime)))
 }
 
-// arrivalGaps returns a gap for each stream on some edges whose time of arrival decides an operator's results. A table
-// source may be read again all the same: its rows then count as new, and none adds to another. That needs consent
-// if a column shows their time.
-func (f *gapFinder) arrivalGaps(node *dsl.Node, edges []dsl.Edge) (gaps []gap) {
-	for _, source := range f.graph.sources() {
-		feeds := slices.ContainsFunc(edges, func(e dsl.Edge) bool {
-			return e.From == source || e.From != nil && slices.Contains(plan.SourcesOf(e.From), source)
-		})
-		switch {
-		case !feeds || node.Op.Class != operators.Arrival || source.EventTime == nil || !source.EventTime.Arrival:
-		case !f.past.plan.IsTableSource(source):
-			lost := arrivalGap(source, f.past.last.HighestRead(f.past.recorded, source))
-			lost.total = true
-			gaps = append(gaps, lost)
-		case slices.Contains(node.StampedBy, source.Name):
-			gaps = append(gaps, arrivalGap(source, columnar.MaxTime))
-		}
-	}
-	return gaps
-}
-
-// arrivalGap returns the gap of a source whose rows would get another time of arrival.
-func arrivalGap(source *dsl.Node, end int64) gap {
-	return newGap(fmt.Sprintf("nothing records when the rows of source %s arrived", source.Name), end)
-}
-
 // keepsStreams reports whether an operator's results depend on earlier rows of a stream.
 func keepsStreams(n *dsl.Node) bool {
 	return !plan.ReadsOnlyTables(n) && !n.Op.Regroups && (!plan.JoinsTable(n) || n.Table != nil)

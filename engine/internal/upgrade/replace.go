@@ -132,6 +132,7 @@ func (s store) commitRewind(ctx context.Context, r *rewind, backfill *shard.Shar
 				last.Dropped = append(last.Dropped, state.LedgerNode.Name)
 			}
 			r.recordGaps()
+			r.recordArrivals()
 			if r.chain != nil {
 				r.recordChain()
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/arrivals"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
@@ -69,6 +70,8 @@ type replay struct {
 	retiredRows int64
 	// unlisted holds the positions of those splits, and of the ones with missing rows.
 	unlisted map[string][]byte
+	// repeatsArrivals is set if the journals of its partitions have the times of all records that are left.
+	repeatsArrivals bool
 }
 
 // partitionReplay holds the offsets of a partition that the pipeline has read.
@@ -79,6 +82,7 @@ type partitionReplay struct {
 	oldest                time.Time // the timestamp of the first record that is left; zero if none is
 	holes                 committed.Holes
 	ahead                 *committed.Compaction // nil unless a rewind has moved end back over holes
+	arrivals              *arrivals.Journal     // nil unless the pipeline records its times of arrival
 }
 
 // first returns the first offset that a replay can read.
@@ -263,7 +267,7 @@ func (all *replays) inspectTopic(ctx context.Context, n *dsl.Node, source connec
 		g.atOrigin = true
 		r.gaps = append(r.gaps, g)
 	}
-	return nil
+	return all.findArrivals(ctx, n, r, read)
 }
 
 // findOrigin sets p.origin, and reports whether it is known. Early releases recorded none.

@@ -264,7 +264,8 @@ func (r *rewind) report(c *targetPosition, backfill *committed.Epoch) dataflow.S
 		report.Hold = c.was.Hold
 	}
 	inSnapshot := r.plan.Tables[c.source] && c.was.Watermark < operators.SinceEver
-	if c.to.Position != nil && !inSnapshot {
+	followedClock := c.arrivals != nil && !r.replays.known[c.source].repeatsArrivals // so its watermark is past the recorded times
+	if c.to.Position != nil && !inSnapshot && !followedClock {
 		report.Watermark = max(report.Watermark, backfill.Position(c.source, c.split.ID).WatermarkOrMin())
 	}
 	if c.to.Position == nil {

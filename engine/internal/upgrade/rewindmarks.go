@@ -154,6 +154,10 @@ func (r *rewind) firstRepeated(ctx context.Context, nodes []*dsl.Node) (int64, e
 			if !c.moves() || r.plan.IsTableSource(n) {
 				continue
 			}
+			if c.arrivals != nil {
+				first = min(first, c.nextArrival())
+				continue
+			}
 			if n.EventTime == nil || n.EventTime.Arrival || c.to.Position == nil {
 				return columnar.MinTime, nil
 			}

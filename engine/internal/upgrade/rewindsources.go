@@ -8,10 +8,12 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/arrivals"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -28,6 +30,8 @@ type targetPosition struct {
 	skips    bool   // the pipeline has read records before to
 	from     []byte // where the backfill begins, if it reads the source
 	snapshot []byte // where a table's snapshot ends; nil if it has none
+	tp       client.TopicPartition
+	arrivals *arrivals.Journal // nil unless the workers repeat recorded times of arrival
 }
 
 func (c *targetPosition) key() committed.SplitKey {
@@ -68,19 +72,10 @@ func (r *rewind) planSources(ctx context.Context, splits shard.Splits) error {
 				s.effect.Replayed += max(0, at-from)
 			}
 		}
-		r.checkStamps(s)
+		r.checkStamps(s.node)
 		r.effects = append(r.effects, s.effect)
 	}
 	return nil
-}
-
-// checkStamps asks for consent if a source's rows would reach a sink again, with another time of arrival in their column.
-func (r *rewind) checkStamps(s *sourcePlan) {
-	n := s.node
-	isStamped := func(sink *dsl.Node) bool { return sink.Kind == dsl.Sink && slices.Contains(sink.StampedBy, n.Name) }
-	if slices.ContainsFunc(r.positionsOf(n), (*targetPosition).moves) && slices.ContainsFunc(r.plan.Graph.Nodes, isStamped) {
-		r.needsConsent(arrivalGap(n, columnar.MaxTime), fmt.Sprintf("their column %s would get the time at which they are read again", n.EventTime.Column))
-	}
 }
 
 // positionOther plans for a source that reads no topic.

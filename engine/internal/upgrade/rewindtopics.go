@@ -95,6 +95,7 @@ func (r *rewind) positionPartition(ctx context.Context, n *dsl.Node, p partition
 	}
 	at = min(at, p.end)
 	c.to, c.skips = committed.SplitState{Known: true, Position: committed.PositionOf(at)}, at > p.origin
+	c.repeatArrivals(p, at)
 	switch {
 	case r.atPoint():
 		point := r.positionAtPoint(p.tp)
@@ -133,6 +134,8 @@ func (r *rewind) checkReread(n *dsl.Node, read *replay, p partitionReplay, timed
 func (r *rewind) leastWatermark(ctx context.Context, p *targetPosition) (int64, error) {
 	n, reached := p.source, p.was.Watermark
 	switch {
+	case p.arrivals != nil:
+		return min(reached, p.nextArrival()), nil
 	case !p.moves() || n.EventTime != nil && n.EventTime.Arrival:
 		return reached, nil
 	case n.EventTime == nil && !n.RecordTimes || r.to == columnar.MinTime:

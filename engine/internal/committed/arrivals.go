@@ -1,0 +1,159 @@
+package committed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/arrivals"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/log/client"
+)
+
+// The arrivals topic has one partition. Each record is an arrivals.Span, under the key "TOPIC/PARTITION TOPIC-ID".
+// Only replays read the topic, so its size does not slow down a take-over.
+
+// repeatedArrivalsKey names the side record that holds, by partition, the offset up to which the last rewind makes the
+// workers repeat recorded times.
+const repeatedArrivalsKey = "arrivals"
+
+// arrivalsSpec returns the settings of the arrivals topic, which must outlast the records that it dates.
+func (l *Log) arrivalsSpec(ctx context.Context) (client.TopicSpec, error) {
+	spec := TrimmedSpec(l.plan.ArrivalsTopic(), 1)
+	var longest time.Duration
+	for _, f := range l.plan.Sources {
+		if !l.plan.RecordsArrivals(f.Head) {
+			continue
+		}
+		life, limited, err := l.recordLife(ctx, f.Head)
+		if err != nil || !limited {
+			return spec, err
+		}
+		longest = max(longest, life)
+	}
+	spec.Configs["retention.ms"] = milliseconds(longest + 24*time.Hour)
+	return spec, nil
+}
+
+// recordLife returns how long a source's topic can keep a record. Retention deletes only whole segments.
+func (l *Log) recordLife(ctx context.Context, source *dsl.Node) (life time.Duration, limited bool, err error) {
+	if plan.HasIntake(source) {
+		return source.Source.Intake.Keep, true, nil
+	}
+	configs, err := l.client.TopicConfigs(ctx, connectors.LogTopic(source.Source))
+	if err != nil && !errors.Is(err, client.ErrNotAuthorized) && !errors.Is(err, client.ErrUnknownTopic) {
+		return 0, false, err
+	}
+	const century = 100 * 365 * 24 * time.Hour
+	for _, name := range []string{"retention.ms", segmentAgeConfig} {
+		ms, err := strconv.ParseInt(configs[name], 10, 64)
+		if err != nil {
+			ms = defaultRetention.Milliseconds() // Kafka's default for both
+		}
+		if ms < 0 || ms > century.Milliseconds() {
+			return 0, false, nil
+		}
+		life += time.Duration(ms) * time.Millisecond
+	}
+	return life, true, nil
+}
+
+func arrivalsKey(tp client.TopicPartition, topicID string) string { return tp.String() + " " + topicID }
+
+// AddArrivals records when the epoch has read the records of a split. It must follow AddSplit, and accepts nil.
+func (o *Outcome) AddArrivals(source *dsl.Node, split string, read *arrivals.Span) error {
+	if read == nil {
+		return nil
+	}
+	c, k := o.last, SplitKey{source.Name, split}
+	was, _ := c.positions[k].Offset()
+	position, _ := o.position(k).Offset()
+	tp := c.topicSplits[k]
+	for value := range read.Between(was, position, o.position(k).WatermarkOrMin()).Encode() {
+		if err := o.w.Append(c.plan.ArrivalsTopic(), 0, o.began.UnixMilli(), []byte(arrivalsKey(tp, c.topicID(tp.Topic))), value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Arrivals holds the journals of partitions.
+type Arrivals map[client.TopicPartition]*arrivals.Journal
+
+// ReadArrivals returns a journal, which can be empty, for each of some partitions.
+func (l *Log) ReadArrivals(ctx context.Context, last *Epoch, partitions []client.TopicPartition) (Arrivals, error) {
+	all, byKey := Arrivals{}, map[string]*arrivals.Journal{}
+	for _, tp := range partitions {
+		all[tp] = new(arrivals.Journal)
+		byKey[arrivalsKey(tp, last.topicID(tp.Topic))] = all[tp]
+	}
+	topic := l.plan.ArrivalsTopic()
+	if _, err := l.Partitions(ctx, topic); errors.Is(err, client.ErrUnknownTopic) {
+		return all, nil
+	}
+	err := l.ReadWithOffsets(ctx, topic, []int64{0}, func(_ int32, offset int64, key, value []byte) error {
+		if journal := byKey[string(key)]; journal != nil {
+			if err := journal.Apply(value); err != nil {
+				return fmt.Errorf("offset %d: %w", offset, err)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the times of arrival in topic %s: %w", topic, err)
+	}
+	return all, nil
+}
+
+// RepeatArrivals makes the next epoch record that the workers must repeat these journals, and no others.
+func (c *Epoch) RepeatArrivals(journals Arrivals) {
+	if len(journals) == 0 {
+		c.setSideRecord(repeatedArrivalsKey, nil)
+		return
+	}
+	ends := map[string]int64{}
+	for tp, journal := range journals {
+		ends[tp.String()] = journal.Last().End
+	}
+	c.setSideRecord(repeatedArrivalsKey, ends)
+}
+
+// RepeatedArrivals returns, by split, the journals that a rewind has left a source to repeat.
+func (l *Log) RepeatedArrivals(ctx context.Context, last *Epoch, source *dsl.Node, splits []connectors.Split) (map[string]*arrivals.Journal, error) {
+	var ends map[string]int64
+	if !l.plan.RecordsArrivals(source) || !last.sideRecord(repeatedArrivalsKey, &ends) {
+		return nil, nil
+	}
+	var behind []client.TopicPartition
+	for _, s := range splits {
+		tp := last.topicSplits[SplitKey{source.Name, s.ID}]
+		if offset, known := last.Position(source, s.ID).Offset(); known && offset < ends[tp.String()] {
+			behind = append(behind, tp)
+		}
+	}
+	if behind == nil {
+		return nil, nil
+	}
+	journals, err := l.ReadArrivals(ctx, last, behind)
+	if err != nil {
+		return nil, err
+	}
+	bySplit := map[string]*arrivals.Journal{}
+	for _, s := range splits {
+		journal := journals[last.topicSplits[SplitKey{source.Name, s.ID}]]
+		if journal == nil {
+			continue
+		}
+		if offset, _ := last.Position(source, s.ID).Offset(); !journal.Covers(offset, offset+1) {
+			l.logger.Warn("records that a rewind reads again get a new time of arrival, because their times have been deleted since",
+				"source", source.Name, "partition", s.ID, "topic", l.plan.ArrivalsTopic())
+			continue
+		}
+		bySplit[s.ID] = journal
+	}
+	return bySplit, nil
+}

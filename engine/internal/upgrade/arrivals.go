@@ -1,0 +1,118 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/arrivals"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// findArrivals gives each partition its journal, if the pipeline records the source's times of arrival. It leaves out
+// times that lie ahead of the pipeline's, which has then been set back.
+func (all *replays) findArrivals(ctx context.Context, n *dsl.Node, r *replay, read []client.TopicPartition) error {
+	if !all.plan.RecordsArrivals(n) {
+		return nil
+	}
+	journals, err := all.topics.ReadArrivals(ctx, all.last, read)
+	if err != nil {
+		return err
+	}
+	present := time.Now().Add(monitor.ClockTolerance).UnixMicro()
+	r.repeatsArrivals = true
+	for i := range r.partitions {
+		p := &r.partitions[i]
+		at, _ := all.recorded.Epoch.Position(p.tp)
+		if p.arrivals = journals[p.tp]; p.arrivals.Last().Time > max(present, at.Watermark) {
+			p.arrivals = new(arrivals.Journal)
+		}
+		r.repeatsArrivals = r.repeatsArrivals && p.arrivals.Covers(p.first(), p.end)
+	}
+	return nil
+}
+
+// findJournals returns, by source and split, the times of arrival that the backfill repeats.
+func (b *backfillPlan) findJournals() map[string]map[string]*arrivals.Journal {
+	all := map[string]map[string]*arrivals.Journal{}
+	for source, r := range b.finder.replays {
+		if !r.repeatsArrivals {
+			continue
+		}
+		all[source.Name] = map[string]*arrivals.Journal{}
+		for _, p := range r.partitions {
+			all[source.Name][p.split.ID] = p.arrivals
+		}
+	}
+	return all
+}
+
+// arrivalGaps returns a gap for each stream on some edges whose time of arrival decides an operator's results, and cannot
+// be repeated. A table source may be read again all the same: its rows then count as new, and none adds to another.
+// That needs consent if a column shows their time.
+func (f *gapFinder) arrivalGaps(node *dsl.Node, edges []dsl.Edge) (gaps []gap) {
+	for _, source := range f.graph.sources() {
+		feeds := slices.ContainsFunc(edges, func(e dsl.Edge) bool {
+			return e.From == source || e.From != nil && slices.Contains(plan.SourcesOf(e.From), source)
+		})
+		switch {
+		case !feeds || node.Op.Class != operators.Arrival || source.EventTime == nil || !source.EventTime.Arrival:
+		case f.replays[source].repeatsArrivals:
+		case !f.past.plan.IsTableSource(source):
+			lost := arrivalGap(f.past.plan, source, f.past.last.HighestRead(f.past.recorded, source))
+			lost.total = true
+			gaps = append(gaps, lost)
+		case slices.Contains(node.StampedBy, source.Name):
+			gaps = append(gaps, arrivalGap(f.past.plan, source, columnar.MaxTime))
+		}
+	}
+	return gaps
+}
+
+// arrivalGap returns the gap of a source whose rows would get another time of arrival.
+func arrivalGap(p *plan.Plan, source *dsl.Node, end int64) gap {
+	if p.RecordsArrivals(source) {
+		return newGap(fmt.Sprintf("topic %s does not record when some rows of source %s arrived", p.ArrivalsTopic(), source.Name), end)
+	}
+	return newGap(fmt.Sprintf("nothing records when the rows of source %s arrived", source.Name), end)
+}
+
+// repeatArrivals makes the workers repeat a partition's journal from its target position on, if the journal has all of those times.
+func (c *targetPosition) repeatArrivals(p partitionReplay, offset int64) {
+	if p.arrivals != nil && p.arrivals.Covers(offset, max(p.end, offset+1)) {
+		c.arrivals, c.tp = p.arrivals, p.tp
+	}
+}
+
+// nextArrival returns the time of the first record that the workers read again. The position must have a journal.
+func (c *targetPosition) nextArrival() int64 {
+	offset, _ := c.to.Offset()
+	return c.arrivals.TimeOf(offset)
+}
+
+// checkStamps asks for consent if a source's rows would reach a sink again, with another time of arrival in their column.
+func (r *rewind) checkStamps(n *dsl.Node) {
+	isStamped := func(sink *dsl.Node) bool { return sink.Kind == dsl.Sink && slices.Contains(sink.StampedBy, n.Name) }
+	getsNewTimes := func(c *targetPosition) bool { return c.moves() && c.arrivals == nil }
+	if slices.ContainsFunc(r.positionsOf(n), getsNewTimes) && slices.ContainsFunc(r.plan.Graph.Nodes, isStamped) {
+		r.needsConsent(arrivalGap(r.plan, n, columnar.MaxTime), fmt.Sprintf("their column %s would get the time at which they are read again", n.EventTime.Column))
+	}
+}
+
+// recordArrivals tells the workers which journals to repeat.
+func (r *rewind) recordArrivals() {
+	journals := committed.Arrivals{}
+	for _, c := range r.positions {
+		if c.arrivals != nil {
+			journals[c.tp] = c.arrivals
+		}
+	}
+	r.last.RepeatArrivals(journals)
+}
