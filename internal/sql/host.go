@@ -85,7 +85,7 @@ type Options struct {
 	DayFirst bool
 }
 
-// Legacy selects the lowerings of release a31245e9.
+// Legacy selects the lowerings of earlier releases.
 type Legacy struct {
 	translate.Legacy
 	// RankedFirstRows lowers the first row of each key to top, even with Options.Expire.

@@ -206,9 +206,14 @@ func (t *translator) timeSeries(args []term) term {
 		default:
 			return t.unsupported(args[2].at, "this step on the calendar", "step by whole months or days, or by hours between values of type timestamptz")
 		}
+		within := "filter($1, # <= $2)"
 		if step.Months+step.Days < 0 {
-			return t.build("filter($1, # >= $2)", all, to)
+			within = "filter($1, # >= $2)"
 		}
-		return t.build("filter($1, # <= $2)", all, to)
+		all = t.build(within, all, to)
+		if !typ.Local || !t.needsWall(args...) || args[0].midnight && !t.oddZone() {
+			return all
+		}
+		return t.mapElements(all, func(x term) term { return t.unlessSkipped(x, timeOfDay+" != $2", t.build(timeOfDay, from)) })
 	}).like(typ)
 }

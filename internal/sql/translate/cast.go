@@ -49,6 +49,9 @@ func (t *translator) cast(e *syntax.Expr) term {
 			t.derived = t.derived || x.Shown != ""
 			return all(untyped(null(textType)))
 		}
+		if out.maySkip() { // a skipped time is valid, so it must not become null
+			return t.local(localTime{t.build("try($1)", out.local.wall), t.build("try($1)", out.rough()), true})
+		}
 		return t.build("try($1)", out).like(out.Type)
 	})
 }
@@ -124,7 +127,11 @@ func (t *translator) castWith(x term, to Type, written syntax.Type) term {
 		return t.build("substr($1, 0, $2)", x, integer(int64(mods[0])))
 	case len(mods) > 0 && to.Kind == columnar.Timestamp && mods[0] >= 0 && mods[0] < 6:
 		step := columnar.PowersOfTen[6-mods[0]] // PostgreSQL rounds halves away from the year 2000
-		return t.build("truncate($1 + duration($2 - int(year($1) < 2000)), duration($3))", x, integer(step/2), integer(step)).like(to)
+		const rounded = "truncate($1 + duration($2 - int(year($1) < 2000)), duration($3))"
+		if to.Local && t.needsWall(x) {
+			return t.skippable(t.build("int("+rounded+")", t.wallInUTC(x), integer(step/2), integer(step)))
+		}
+		return t.build(rounded, x, integer(step/2), integer(step)).like(to)
 	}
 	return x
 }
@@ -161,18 +168,35 @@ func (t *translator) castTo(x term, to Type) term {
 		return t.textToInterval(x)
 	case x.Interval || to.Interval:
 		return t.refuse(t.at, "type-mismatch", "write extract(epoch FROM x), or n * INTERVAL '1 second'", "%s cannot be cast to %s", x.SQL(), to.SQL())
+	case x.isTime() && !x.Local && to.Local:
+		return t.withoutZone(x)
+	case x.local != nil && to.Kind == columnar.Date:
+		return t.build("date($1)", t.forDate(x))
+	case x.Kind == to.Kind && !to.Local:
+		return x.rough().like(to)
 	case x.Kind == to.Kind:
 		return x.like(to)
 	case x.isNumber() && to.isWhole():
 		return t.toInteger(x).like(to)
 	case x.isNumber() && to.isFloat():
 		return t.toFloat(x).like(to)
-	case x.Kind == columnar.String && to.Local: // this type ignores an offset
-		return t.build(`timestamp(len($1) <= 16 ? $1 : regex_extract($1, "^[^:]*[0-9:.]*(?: ?[AaPp][Mm])?"))`, x).like(to)
+	case x.Kind == columnar.String && to.Local:
+		return t.textToLocal(x)
 	case template != "":
 		return t.build(template, x).like(to)
 	}
 	return t.refuse(t.at, "type-mismatch", "cast it to text first, or see extract, to_timestamp and to_json", "%s cannot be cast to %s", x.SQL(), to.SQL())
+}
+
+// textToLocal casts to a timestamp without time zone, which ignores an offset. A number since 1970 is an instant.
+func (t *translator) textToLocal(x term) term {
+	const local = `len($1) <= 16 ? $1 : regex_extract($1, "^[^:]*[0-9:.]*(?: ?[AaPp][Mm])?")`
+	rough := t.build("timestamp("+local+")", x).like(localType)
+	if !t.needsWall(x) {
+		return rough
+	}
+	wall := t.build(`$1 matches "^[0-9.]{9,}$" ? $2 : int(timestamp(`+local+`, "UTC"))`, x, t.wall(rough))
+	return t.local(localTime{wall, rough, true})
 }
 
 // casting returns the translation of a function that is a cast.
@@ -251,7 +275,7 @@ func (t *translator) toText(x term) term {
 	case x.Kind == columnar.Bytes:
 		return t.build(`"\\x" + hex($1)`, x)
 	case x.Kind == columnar.Timestamp && x.Local:
-		return t.build("substr("+wall+", 1)", x)
+		return t.build("substr("+wall+", 1)", x.forClock())
 	case x.Kind == columnar.Timestamp:
 		return t.build("substr("+wall+`, 1) + trimSuffix(`+offset+`, ":00")`, x)
 	}

@@ -36,6 +36,7 @@ func (t *translator) compare(op string, a, b term) term {
 // a conversion could overflow.
 func (t *translator) comparable(terms ...term) []term {
 	terms, typ := t.adapt(terms...)
+	terms = t.comparableTimes(terms, typ)
 	dates := slices.ContainsFunc(terms, func(x term) bool { return x.Kind == columnar.Date && !x.fixed })
 	for i, x := range terms {
 		switch {

@@ -34,6 +34,10 @@ func (t *translator) convert(x term, to Type) term {
 		if from := x.Element(); from.Kind != to.Element().Kind || from.Scale != to.Element().Scale {
 			x = t.mapElements(x, func(element term) term { return t.convert(element, to.Element()) })
 		}
+	case x.local != nil && !to.Local:
+		x = x.rough()
+	case x.Kind == columnar.Date && to.Kind == columnar.Timestamp && to.Local:
+		x = t.withoutZone(x)
 	case x.Kind == to.Kind && x.Scale == to.Scale:
 		if x.isFloat() || x.isWhole() {
 			x.Class, x.narrow = both.Class, both.narrow
@@ -177,6 +181,8 @@ func (t *translator) readTime(x term, to Type) term {
 		return t.invalid(x, to, "'2026-01-31' or '2026-01-31 15:04:05'")
 	case to.Kind == columnar.Date:
 		return t.build("date($1)", text(wall.Format(time.DateOnly)))
+	case to.Local && t.needsWall():
+		return t.local(localTime{t.build(`int(timestamp($1, "UTC"))`, text(written)), t.build("timestamp($1)", text(written)), true})
 	case to.Local || zone == "":
 	case strings.Contains(zone, "/"):
 		return t.build("timestamp($1, $2)", text(written), text(zone))

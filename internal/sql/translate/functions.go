@@ -121,7 +121,7 @@ var table = []section{
 		{"timezone", "text timestamp", (*translator).atTimeZone, "`x AT TIME ZONE 'Asia/Tokyo'`."},
 		{"overlaps", "timestamp any timestamp any", (*translator).overlaps, "`(start, end) OVERLAPS (start, end)`. An end can be an interval."},
 		{"make_date", "integer integer integer", as("date($1, $2, $3)"), "From year, month and day."},
-		{"make_timestamp", "integer integer integer integer integer double", returning(localType, makeTimestamp),
+		{"make_timestamp", "integer integer integer integer integer double", (*translator).makeLocal,
 			"From year, month, day, hour, minute and second."},
 		{"make_timestamptz", "integer integer integer integer integer double", as(makeTimestamp), "The same with the pipeline's zone."},
 		{"make_interval", "integer? integer? integer? integer? integer? integer? double?", (*translator).makeInterval,

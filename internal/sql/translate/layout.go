@@ -44,6 +44,10 @@ type layoutPart struct {
 	ordinal string // its suffix TH or th
 }
 
+func (p layoutPart) readsHour() bool {
+	return strings.Contains(p.number, "hour(") || p.directive == "%p"
+}
+
 // cutPattern cuts a pattern in upper or lower case. The names of months and days can also be capitalized.
 func cutPattern(s, pattern string) (written, rest string) {
 	written = s[:min(len(s), len(pattern))]
@@ -84,10 +88,14 @@ func (t *translator) readLayout(layout term) (parts []layoutPart) {
 
 func (t *translator) formatTime(args []term) term {
 	layout := t.readLayout(args[1])
-	if directives, ok := plainLayout(layout); ok {
-		return t.build("format_time($1, $2)", args[0], text(directives))
+	x := args[0].forClock()
+	if !t.oddZone() && !slices.ContainsFunc(layout, layoutPart.readsHour) {
+		x = x.rough()
 	}
-	return t.let(args[0], func(x term) term {
+	if directives, ok := plainLayout(layout); ok {
+		return t.build("format_time($1, $2)", x, text(directives))
+	}
+	return t.let(x, func(x term) term {
 		if len(layout) == 0 {
 			return null(textType)
 		}

@@ -55,6 +55,8 @@ type term struct {
 	joined    []term            // the operands of ||
 	interval  *Interval         // of a constant interval
 	months    *term             // of an interval that has some; Code is the rest
+	local     *localTime        // of some timestamps without time zone
+	midnight  bool              // of a timestamp: it is known to begin a day
 	standIn   string            // code of the same type, if no column has that type; see typed
 	unwrapped *Text             // of an aggregate call with a condition: without its parentheses
 }

@@ -17,8 +17,12 @@ const (
 // offset is the template of a timestamp's offset, such as +01:00. A layout needs more than that directive.
 const offset = `substr(format_time($1, "%H%:z"), 2)`
 
-const makeTimestamp = `min($4, $5, $6) < 0 or $5 > 59 or $6 > 60 or $4 * 3600 + $5 * 60 + $6 > 86400 ? fail("the time of day does not exist") : ` +
-	`date($1, $2, $3) + duration(($4 * 60 + $5) * 60000000 + int(round($6 * 1000000)))`
+// Templates for a year, month, day, hour, minute and second.
+const (
+	validClock    = `min($4, $5, $6) < 0 or $5 > 59 or $6 > 60 or $4 * 3600 + $5 * 60 + $6 > 86400 ? fail("the time of day does not exist") : `
+	clockMicros   = `($4 * 60 + $5) * 60000000 + int(round($6 * 1000000))`
+	makeTimestamp = validClock + `date($1, $2, $3) + duration(` + clockMicros + `)`
+)
 
 func (t *translator) inUTC() bool { return t.Zone.String() == "UTC" }
 
@@ -35,6 +39,14 @@ func (t *translator) now([]term) term {
 }
 
 func (t *translator) today([]term) term { return t.build("date($1)", t.now(nil)) }
+
+func (t *translator) makeLocal(args []term) term {
+	rough := t.build(makeTimestamp, args...).like(localType)
+	if !t.needsWall(args...) {
+		return rough
+	}
+	return t.local(localTime{t.build(validClock+"int(date($1, $2, $3)) * 86400000000 + "+clockMicros, args...), rough, true})
+}
 
 func (t *translator) timeArithmetic(op string, a, b term) term {
 	if op == "+" && (b.isTime() || a.Untyped) || op == "*" && b.isInterval() {
@@ -61,7 +73,7 @@ func (t *translator) timeArithmetic(op string, a, b term) term {
 	case op == "-" && a.isTime() && b.isTime():
 		both, typ := t.unify(a, b)
 		if typ.Local && !t.inUTC() {
-			return asInterval(t.infix("-", t.build(wallMicros, both[0]), t.build(wallMicros, both[1])), fullDays)
+			return asInterval(t.infix("-", t.wall(both[0]), t.wall(both[1])), fullDays)
 		}
 		return asInterval(t.build("int($1 - $2)", both...), fullDays)
 	case additive && a.isInterval() && b.isInterval():
@@ -74,6 +86,23 @@ func (t *translator) timeArithmetic(op string, a, b term) term {
 
 // shift adds an interval to a date or a timestamp, or subtracts it: first the months, then the days, then the rest.
 func (t *translator) shift(op string, x, by term) term {
+	rough := t.shiftInstant(op, x.rough(), by)
+	rough.midnight = (x.midnight || x.Kind == columnar.Date) && by.Days == onlyDays
+	if !rough.Local || !t.needsWall(x, by) || rough.midnight && !t.oddZone() {
+		return rough
+	}
+	wall := t.wall(x)
+	if by.months != nil {
+		wall = t.build(`int(add_months($1, 0 `+op+` $2, "UTC"))`, t.wallInUTC(x), *by.months)
+	}
+	wall = t.infix(op, wall, by.micros())
+	if x.maySkip() || by.months != nil && by.value != int64(0) { // the rough form may have been moved on the way
+		return t.skippable(wall)
+	}
+	return t.local(localTime{wall, rough, true})
+}
+
+func (t *translator) shiftInstant(op string, x, by term) term {
 	typ := timestampType
 	typ.Local = x.Local || x.Kind == columnar.Date
 	signed := func(n term) term {
@@ -154,7 +183,9 @@ func (t *translator) datePart(args []term) term {
 func (t *translator) timeField(field string, x term) term {
 	switch {
 	case dateFields[field] != "":
-		return t.build(dateFields[field], x)
+		return t.build(dateFields[field], t.forDate(x))
+	case clockFields[field] != "" && x.maySkip():
+		return t.build(field+`($1, "UTC")`, t.wallInUTC(x))
 	case clockFields[field] != "":
 		return t.build(clockFields[field], t.convert(x, timestampType))
 	case secondFields[field] != "":
@@ -164,7 +195,10 @@ func (t *translator) timeField(field string, x term) term {
 	case x.Kind == columnar.Date:
 		return t.build("int($1) * 86400", x)
 	case x.Local && !t.inUTC():
-		return t.build(wallMicros+" / 1000000", x)
+		if x.maySkip() {
+			return t.infix("/", t.wall(x), integer(second))
+		}
+		return t.build(wallMicros+" / 1000000", x.rough())
 	}
 	return t.build("int($1) / 1000000", x)
 }
@@ -198,6 +232,22 @@ var (
 
 func (t *translator) truncateTime(args []term) term {
 	unit, x := unitName(required[string](t, args[0])), args[1]
+	rough := t.truncateInstant(unit, x.rough(), args)
+	if !rough.Local || !t.needsWall(x) {
+		return rough
+	}
+	rough.midnight = units[unit].Micros == 0
+	if periods[unit] == "" || (rough.midnight || x.local == nil) && !t.oddZone() {
+		return rough
+	}
+	wall := t.build(`int(truncate($1, $2, "UTC"))`, t.wallInUTC(x), text(periods[unit]))
+	if t.oddZone() {
+		return t.skippable(wall)
+	}
+	return t.local(localTime{wall, rough, x.maySkip()})
+}
+
+func (t *translator) truncateInstant(unit string, x term, args []term) term {
 	period := text(periods[unit])
 	switch {
 	case firstYears[unit] != "" && len(args) == 2:
@@ -231,6 +281,9 @@ func (t *translator) truncateInterval(args []term) term {
 
 func (t *translator) dateBin(args []term) term {
 	both, typ := t.unify(args[1], args[2])
+	if typ.Local && t.needsWall(both...) {
+		return t.skippable(t.build(`int(truncate(from_unix($2 - $3, "us"), $1)) + $3`, t.duration(args[0]), t.wall(both[0]), t.wall(both[1])))
+	}
 	return t.build("truncate($2 - duration(int($3)), $1) + duration(int($3))", t.duration(args[0]), both[0], both[1]).like(typ)
 }
 
@@ -255,11 +308,18 @@ func (t *translator) atTimeZone(args []term) term {
 	zone, x := t.zone(args[0]), args[1]
 	switch name, _ := known[string](t, zone); {
 	case name == t.Zone.String():
-		return x.like(Type{Local: !x.Local})
+		return t.castTo(x, Type{Type: x.Type.Type, Local: !x.Local})
+	case x.maySkip():
+		return t.build(`timestamp(format_time($1, "%F %T.%f", "UTC"), $2)`, t.wallInUTC(x), zone)
 	case x.Local:
-		return t.build(`timestamp(format_time($1, "%F %T.%f"), $2)`, x, zone)
+		return t.build(`timestamp(format_time($1, "%F %T.%f"), $2)`, x.rough(), zone)
 	}
-	return t.build("date($1, $2) + duration((hour($1, $2) * 3600 + minute($1, $2) * 60 + second($1, $2)) * 1000000 + "+fraction+")", x, zone).like(localType)
+	const clock = "(hour($1, $2) * 3600 + minute($1, $2) * 60 + second($1, $2)) * 1000000 + " + fraction
+	rough := t.build("date($1, $2) + duration("+clock+")", x, zone).like(localType)
+	if !t.needsWall(x) {
+		return rough
+	}
+	return t.local(localTime{t.build("int(date($1, $2)) * 86400000000 + "+clock, x, zone), rough, true})
 }
 
 // age subtracts field by field. Missing days are borrowed from the month of the earlier time.

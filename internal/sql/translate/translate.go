@@ -32,12 +32,14 @@ type Env struct {
 	Legacy
 }
 
-// Legacy selects the translations of release a31245e9.
+// Legacy selects the translations of earlier releases.
 type Legacy struct {
 	// Integers makes an int64 an integer, and not a bigint, unless the query itself has computed it.
 	Integers bool
 	// ListedPercentiles makes percentile_disc collect a list.
 	ListedPercentiles bool
+	// RoughLocalTimes leaves a timestamp without time zone either instant of a repeated time, and moves a skipped one.
+	RoughLocalTimes bool
 }
 
 // A Value is a translated expression.

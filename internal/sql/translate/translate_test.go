@@ -174,6 +174,31 @@ func TestCurrentTime(t *testing.T) {
 	}
 }
 
+func TestLocalTimes(t *testing.T) {
+	const skipped = "the zone Europe/Berlin skips this time, so a timestamp without time zone cannot hold it; run the query in the zone UTC"
+	for _, c := range []struct {
+		zone, sql string
+		rough     bool
+		want      string // the code, or its message
+	}{
+		{"UTC", "at::timestamp", false, "at"},
+		{"Asia/Tokyo", "at::timestamp", false, "at"},
+		{"Europe/Berlin", "at::timestamp", true, "at"},
+		{"Europe/Berlin", "at AT TIME ZONE 'UTC'", false, skipped},
+		// A filter can follow the clock only through functions that rise.
+		{"Europe/Berlin", "at::timestamp > now()::timestamp - INTERVAL '1 day'", false, "at > add_days(now(), -1)"},
+	} {
+		env, tree := parse(t, schemaOf(t), c.sql)
+		env.Zone, _ = calendar.Zone(c.zone)
+		env.Clock, env.RoughLocalTimes = true, c.rough
+		v, err := env.Expr(tree)
+		must(t, err)
+		if v.Code != c.want && !strings.Contains(v.Code, `fail("`+c.want+`")`) {
+			t.Errorf("%s in %s is %s, want %s", c.sql, c.zone, v.Code, c.want)
+		}
+	}
+}
+
 // The sum of a count is numeric in PostgreSQL, so count(*) * 100 / sum(count(*)) OVER () keeps its fraction.
 func TestTypesPassThroughColumns(t *testing.T) {
 	v := valueOf(t, "count(*)")
