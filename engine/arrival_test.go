@@ -213,3 +213,14 @@ func TestArrivalColumnRefusesReplays(t *testing.T) {
 		})
 	}
 }
+
+// The records that a writer repeats are new to its reader, whose rows silently got other times.
+func TestAChainRewindNeedsConsentToStampAgain(t *testing.T) {
+	reader := chainedFile("stamp", "priced: {topic: ~-priced, schema: {id: int64}, event_time: {arrival: true, field: seen}}",
+		"out: {from: priced, filter: id > 0}", "out: {from: out, topic: ~-passed}")
+	inChain(t, 1, []string{statelessPrice, reader}, func(c *chainSite) {
+		c.sell(2)
+		_ = c.refusal(time.Time{}, "the rows of source priced are written again as new records", "--accept-gap")
+		c.rewindWithGap(time.Time{})
+	})
+}

@@ -46,7 +46,7 @@ func (s *Sink) ReshapeWarning(pipeline string) string {
 
 // ReshapeAdvice says how to get the results that queries leave out for their keys or windows.
 func (s *Sink) ReshapeAdvice(pipeline string) string {
-	return fmt.Sprintf("`millrace query %s` reads what the topic has; if no input is gone or dated by its arrival, you can compute all results again with %s", s.Topic, shell.Rewind(pipeline, "earliest"))
+	return fmt.Sprintf("`millrace query %s` reads what the topic has; if no input is gone or has an unrecorded time of arrival, you can compute all results again with %s", s.Topic, shell.Rewind(pipeline, "earliest"))
 }
 
 // shape returns a text that is the same for sinks whose rows belong together.

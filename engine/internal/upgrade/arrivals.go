@@ -97,12 +97,24 @@ func (c *targetPosition) nextArrival() int64 {
 	return c.arrivals.TimeOf(offset)
 }
 
-// checkStamps asks for consent if a source's rows would reach a sink again, with another time of arrival in their column.
+// checkStamps asks for consent if a source's rows would be read again with another time of arrival.
 func (r *rewind) checkStamps(n *dsl.Node) {
+	positions := r.positionsOf(n)
 	isStamped := func(sink *dsl.Node) bool { return sink.Kind == dsl.Sink && slices.Contains(sink.StampedBy, n.Name) }
-	getsNewTimes := func(c *targetPosition) bool { return c.moves() && c.arrivals == nil }
-	if slices.ContainsFunc(r.positionsOf(n), getsNewTimes) && slices.ContainsFunc(r.plan.Graph.Nodes, isStamped) {
-		r.needsConsent(arrivalGap(r.plan, n, columnar.MaxTime), fmt.Sprintf("their column %s would get the time at which they are read again", n.EventTime.Column))
+	stampsSink := slices.ContainsFunc(r.plan.Graph.Nodes, isStamped)
+	if stampsSink && slices.ContainsFunc(positions, func(c *targetPosition) bool { return c.moves() && c.arrivals == nil }) {
+		effect := fmt.Sprintf("all rows that it reads again could get the present time in the column %s", n.EventTime.Column)
+		r.needsConsent(arrivalGap(r.plan, n, columnar.MaxTime), effect)
+	}
+	if r.chain == nil || !r.plan.RecordsArrivals(n) || !slices.ContainsFunc(positions, (*targetPosition).moves) {
+		return
+	}
+	downstream := plan.DownstreamOf(r.plan.Graph, n)
+	usesTime := func(op *dsl.Node) bool { return downstream[op] && plan.Keyed(op) && op.Op.Class == operators.Arrival }
+	isInput := func(in committed.ChainRewind) bool { return in.Topic == r.plan.SourceTopic(n) }
+	if slices.ContainsFunc(r.chain.pending, isInput) && (stampsSink || slices.ContainsFunc(r.plan.Graph.Nodes, usesTime)) {
+		cause := fmt.Sprintf("the rows of source %s are written again as new records, which have yet to arrive", n.Name)
+		r.needsConsent(newGap(cause, columnar.MaxTime), "they would get the present time; to keep their times, stamp them in the first pipeline of the chain")
 	}
 }
 
