@@ -28,6 +28,8 @@ type Legacy struct {
 	ListedPercentiles bool
 	// RankedFirstRows makes the first row of each key a table, even in a query with expire.
 	RankedFirstRows bool
+	// RoughLocalTimes lets a query's timestamp without time zone be wrong around a change of daylight saving time.
+	RoughLocalTimes bool
 
 	separate bool                           // see Graph.WithChangefeeds
 	late     *map[string]operator.LateCalls // see Graph.WithLateCalls; a pointer keeps Legacy comparable

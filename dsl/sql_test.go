@@ -124,6 +124,18 @@ func TestSQLPlansOfARelease(t *testing.T) {
 	}
 }
 
+// The two instants of a repeated hour made two groups. State of a release that holds such groups keeps its rules.
+func TestLocalTimesOfARelease(t *testing.T) {
+	const query = `q: {sql: "SELECT at::timestamp AS local, count(*) AS n FROM orders GROUP BY 1"}`
+	for zone, differs := range map[string]bool{"UTC": false, "Europe/Berlin": true} {
+		g := mustParse(t, shop(query)+"\nzone: "+zone+"\n")
+		former := g.WithLegacy(dsl.Legacy{RoughLocalTimes: true})
+		if got := former != nil && storedPlan(former) != storedPlan(g); got != differs {
+			t.Errorf("in %s, the former rules give another plan: %t", zone, got)
+		}
+	}
+}
+
 // checkYAML checks that the file with the parts gives the same nodes as the file with the queries.
 func checkYAML(t *testing.T, g *dsl.Graph) {
 	t.Helper()

@@ -49,6 +49,7 @@ func (h *sqlHost) options() sql.Options {
 	o := sql.Options{Name: q.name, Was: h.owner.Was, Zone: h.zone}
 	o.Legacy.Integers = h.legacy.takesIntegers(q.name)
 	o.Legacy.ListedPercentiles, o.Legacy.RankedFirstRows = h.legacy.ListedPercentiles, h.legacy.RankedFirstRows
+	o.Legacy.RoughLocalTimes = h.legacy.RoughLocalTimes
 	if q.prompt != nil {
 		o.Prompt, o.KeepRows = true, true
 		o.Now, o.Client = q.prompt.Now, q.prompt.Client

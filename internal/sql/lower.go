@@ -38,7 +38,6 @@ func Lower(s *syntax.Statement, host Host, o Options) (result *Result, err error
 		}
 	}()
 	result = &Result{Limit: -1, Classes: translate.Classes{}}
-	o.Legacy.RoughLocalTimes = !o.Prompt // a pipeline's state depends on the generated code
 	constants := translate.Env{Schema: must(columnar.NewSchema()), Quote: s.Quote, Zone: o.Zone, Now: o.Now, DayFirst: o.DayFirst, Note: result.note, Legacy: o.Legacy.Legacy}
 	b := &binder{input: host.Input, constants: constants, ctes: map[*syntax.CTE]*cte{}, tableKeys: map[int][]int{}}
 	if o.Prompt && !o.Now.IsZero() {

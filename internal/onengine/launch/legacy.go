@@ -35,6 +35,8 @@ var legacyRules = []legacyRule{
 		"the values of percentile_disc in lists, so a group can still fail beyond 100,000 of them", "to lift that limit"},
 	{func(l *dsl.Legacy) { l.RankedFirstRows = true },
 		"the first row of each key as a table, so expire does not bound it", "to make it a stream with bounded state, whose sinks then need a `key` of their own"},
+	{func(l *dsl.Legacy) { l.RoughLocalTimes = true },
+		"timestamps without time zone as plain instants, so they can still be an hour off when daylight saving time changes", "to correct them"},
 }
 
 // GraphForState returns o.Graph, unless its existing state needs the rules of dsl.Graph.WithLegacy. It then takes
