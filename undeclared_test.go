@@ -101,6 +101,50 @@ func TestUndeclaredMembers(t *testing.T) {
 	}
 }
 
+// A column that was merely named "*" lost its name in JSON, and was refused by other formats, in pipelines that
+// declared no "*": json. Each wanted value is that of release c3066ce2, in which json(literal) was json.
+func TestAStarThatIsNotDeclared(t *testing.T) {
+	t.Parallel()
+	const (
+		input   = `{"id":1,"j":{"a":1},"u":{"a":1,"*":{"b":2}},"l":[{"a":1,"*":{"b":2}}],"*":{"c":3}}`
+		plain   = `schema: {id: int64, j: json}`
+		literal = `schema: {id: int64, "*": json(literal), u: {a: int64, "*": json(literal)|null}, l: '[{a: int64, *: json}]'}`
+	)
+	for _, c := range []struct{ source, input, operator, format, want string }{
+		{plain, input, `map: {"*": j}`, "json", `{"*":{"a":1}}`},
+		{plain, input, `map: {"*": j}`, "csv", `* "{""a"":1}"`},
+		{plain, input, `map: {"*": '{a: id}'}`, "json", `{"*":{"a":1}}`},
+		{plain, input, `rename: {j: "*"}`, "json", `{"id":1,"*":{"a":1}}`},
+		{plain, input, `map: {l: '[{"*": j, a: 2}]'}`, "json", `{"l":[{"*":{"a":1},"a":2}]}`},
+		{plain, input, `map: {m: 'merge({"*": j}, {"*": j, a: 2})'}`, "csv", `m.*,m.a "{""a"":1}",2`},
+		{plain, input, `aggregate: {compute: {"*": 'max_by(j, id)'}}`, "json", `{"change":"set","*":{"a":1}}`},
+		{plain, input, `sql: 'SELECT j AS "*", id, id + 1 AS id FROM o0'`, "json", `{"*":{"a":1},"id":1,"id_2":2}`},
+		{`schema: {u: {a: int64}}`, input, `rename: {u: "*"}`, "json", `{"*":{"a":1}}`},
+		{`format: csv, schema: {id: int64, "*": json}`, "id,*\n1,[2]", `filter: true`, "json", `{"id":1,"*":[2]}`},
+		{literal, input, `filter: true`, "json", `{"id":1,"*":{"c":3},"u":{"a":1,"*":{"b":2}},"l":[{"a":1,"*":{"b":2}}]}`},
+		{literal, input, `map: {u: json(u), k: 'keys(l[0])'}`, "json", `{"u":{"*":{"b":2},"a":1},"k":["*","a"]}`},
+	} {
+		same(t, strings.Join(edit(t, c.source, "format: "+c.format, c.input, c.operator), " "), c.want)
+	}
+}
+
+func TestBothKindsOfStar(t *testing.T) {
+	t.Parallel()
+	const source, input = `schema: {u: {a: int64, "*": json}, "*": json(literal)}`, `{"u":{"a":1,"b":2},"*":{"c":3},"d":4}`
+	same(t, edit(t, source, "format: json", input, `set: {"*": 'merge($env["*"], {e: 5})'}`), []string{`{"u":{"a":1,"b":2},"*":{"c":3,"e":5}}`})
+	same(t, edit(t, source, "format: json", input, `drop: ["*"]`, `map: {"*": u}`), []string{`{"a":1,"b":2}`})
+
+	merging := func(rename string) error {
+		_, err := dsl.Parse("p.yaml", []byte(`pipeline: p
+sources: {a: {topic: a, schema: {"*": json}}, b: {topic: b, schema: {"*": json(literal)}}}
+operators: {x: {from: a, `+rename+`}, y: {from: b, `+rename+`}}
+sinks: {out: {from: [x, y], topic: out}}`), dsl.Catalog{})
+		return err
+	}
+	failsWith(t, merging(`filter: true`), "rename the column in both inputs")
+	succeeds(t, merging(`rename: {"*": extra}`))
+}
+
 // With user: json, a mask of user.email left the address readable, and added a field "user.email".
 func TestUnreachableMembers(t *testing.T) {
 	t.Parallel()
@@ -141,7 +185,6 @@ func TestRefusalsAroundUndeclaredMembers(t *testing.T) {
 		{nested, `rename: {u: "*"}`, "json", `assign it in set or map`, `map: {"*": u}`, `{"a":1,"b":2}`},
 		{nested, `aggregate: {compute: {"*": 'max_by(u, u.a)'}}`, "json", `json(...)`, `aggregate: {compute: {"*": 'max_by(json(u), u.a)'}}`, `{"change":"set","a":1,"b":2}`},
 		{nested, `set: {u.c.d: 0}`, "json", `c: {d: json|null, "*": json}`, "", ""},
-		{flat + ", format: csv", `filter: true`, "json", "which the format csv does not read", "", ""},
 		{`schema: {a: int64, envelope: {id: int64, "*": json}}, format: {json: {rows: l}}`, `filter: true`, "json", "envelope cannot keep", "", ""},
 	} {
 		_, err := dsl.Parse("p.yaml", []byte(editing("", c.source, "format: "+c.format, c.operator)), dsl.Catalog{})

@@ -231,6 +231,35 @@ sinks:
 	query(t, pipeline, "--node hourli").want(t, 2, "did you mean hourly?")
 }
 
+// A member that was named "*" was taken for the declaration "*": json, so its cell showed {"*": value}.
+func TestQueryOfAMemberNamedStar(t *testing.T) {
+	t.Parallel()
+	const records = `{"id":1,"*":[{}],"d":{"x":1,"*":true}}` + "\n" + `{"id":2,"*":3,"d":{"x":2,"*":4}}`
+	const ordinary = "id,*,d.x,d.*;1,[{}],1,true;2,3,2,4"
+	path := file(t, "stars.jsonl", records)
+	query(t, path, "--order id").wantAnswer(t, ordinary)
+	query(t, "SELECT *, id + 1 AS id FROM '"+path+"' ORDER BY 1 LIMIT 1", "").wantAnswer(t, "id,*,d.x,d.*,id_2;1,[{}],1,true,2")
+	query(t, "SELECT nope FROM '"+path+"'", "").want(t, 2, "expected one of *, d, id")
+	query(t, file(t, "p.yaml", query(t, path, "--as-pipeline").stdout), "--node rows").wantAnswer(t, ordinary)
+
+	addr, _ := server(t, t.TempDir())
+	millrace(t, "", "run", "-b", addr, file(t, "p.yaml", fmt.Sprintf(`pipeline: p
+sources:
+  named: {file: %[1]q, schema: {id: int64, "*": json(literal), d: {x: int64, "*": json(literal)}}}
+  kept: {file: %[1]q, schema: {d: {x: int64, "*": json}, "*": json}}
+operators:
+  listed: {from: kept, map: {l: '[d]'}}
+sinks:
+  a: {from: named, topic: a}
+  b: {from: kept, topic: b}
+  c: {from: listed, topic: c}
+`, path))).want(t, 0)
+	on := "--brokers " + addr
+	query(t, "p:a", on+" --order id").wantAnswer(t, ordinary)
+	query(t, "p:b", on+" --where d.x == 2").wantAnswer(t, `d.x,d.*,*;2,"{""*"":4}","{""id"":2,""*"":3}"`)
+	query(t, "p:c", on+` --where l[0].x == 2 --select s: l[0]["*"]`).wantAnswer(t, `s;"{""*"":4}"`)
+}
+
 func TestQueryOfTopics(t *testing.T) {
 	t.Parallel()
 	addr, _ := server(t, t.TempDir())

@@ -237,8 +237,9 @@ func bounded(field spec.Field, s object) object {
 var typeReference = object{"$ref": "#/definitions/type"}
 
 // undeclaredProperty lets editors offer and explain "*".
-var undeclaredProperty = object{undeclared.Member: object{"allOf": []any{typeReference}, "default": "json",
-	"description": "With the type json, keeps the members that the schema does not name. As the only member of a nested object, makes it a map with values of this type."}}
+var undeclaredProperty = object{undeclared.Member: object{"default": "json",
+	"anyOf":       []any{typeReference, object{"enum": []string{undeclared.Literal, undeclared.Literal + "|null"}}},
+	"description": "With the type json, keeps the members that the schema does not name; json(literal) reads a member named *. As the only member of a nested object, makes it a map with values of this type."}}
 
 // typeSchema accepts a column type. The pattern covers the decimals not in TypeNames.
 func typeSchema() object {

@@ -45,6 +45,8 @@ func (r *reader) merge(d *draft, input int, edges []Edge) (merged, bool) {
 			r.errorf(d.fromPos, "schema-mismatch", "%s merges inputs with different columns: %s", d.Name,
 				schemaDiff(first.String(), m.schema, e.String(), one.schema)).Hint = "align the columns with map first"
 			return m, false
+		case !r.checkMergedStars(d, m.schema, one.schema):
+			return m, false
 		case isTable(m.table) != isTable(one.table):
 			r.errorf(d.fromPos, "table-merge", "from merges a table and a stream (%s and %s)", first, e).Hint =
 				"a table's rows are retracted when they change, a stream's never are"

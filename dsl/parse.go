@@ -111,6 +111,8 @@ type reader struct {
 	ownPos  spec.Pos
 
 	unknownPorts map[*spec.Error]unknownPort // of sources; see explainUndeclared
+
+	keepsUndeclared bool // a JSON source declares "*": json
 }
 
 // sorted returns the errors in file order.
@@ -157,6 +159,7 @@ func (r *reader) document(t *tree) {
 		r.resolve()
 	}
 	r.order()
+	r.settleDeclarations() // before keepPart, so that a part means what it does in the whole
 	r.keepPart(r.catalog.part)
 	for _, d := range r.drafts {
 		if !d.broken {

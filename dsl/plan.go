@@ -46,9 +46,6 @@ func (r *reader) planVerb(d *draft) {
 }
 
 func (r *reader) planSource(d *draft) {
-	if !r.checkUndeclaredSource(d) {
-		return
-	}
 	s, _ := r.catalog.Connectors.Source(d.Verb)
 	in := connectors.SourceInput{Name: d.Name, Config: d.Config, Format: d.Format, Schema: d.schema, Table: d.table != nil, Key: d.tableKey, History: d.History, Separate: r.legacy.separate}
 	p, err := s.Plan(in)
@@ -103,7 +100,7 @@ func (r *reader) checkSingleSource(d *draft) {
 
 func (r *reader) planOperator(d *draft) {
 	s, _ := r.catalog.Operators.Lookup(d.Verb)
-	in := operators.PlanInput{Name: d.Name, Config: r.legacy.configOf(d.Node), ByCommit: r.byCommit(d)}
+	in := operators.PlanInput{Name: d.Name, Config: r.withUndeclared(r.legacy.configOf(d.Node)), ByCommit: r.byCommit(d)}
 	var timed, untimed, undecided bool // stream inputs only
 	for i, edges := range d.Inputs {
 		m, ok := r.merge(d, i, edges)
@@ -147,6 +144,7 @@ func (r *reader) planOperator(d *draft) {
 	if p.After != nil {
 		d.Schema = p.After.Output // until insertStages
 	}
+	r.markTargets(targetsOf(d.Config), in.Inputs, d.Schema)
 	if d.part == nil {
 		r.checkTargets(targetsOf(d.Config), in.Inputs, d.Schema)
 	}

@@ -70,7 +70,7 @@ var warnings = map[string]string{
 	"chart-zone":      "a chart's `window` follows the pipeline's zone, and cuts windows that follow UTC",
 	"class":           "the pipeline is not deterministic: the same input can give other output",
 	"edited-record":   "an edit that keeps undeclared fields drops the fields of a nested object, or assigns to a misspelt name",
-	"literal-star":    "a `\"*\"` in a schema is not `json`, so it keeps no undeclared fields",
+	"literal-star":    "a `\"*\"` in a schema is not `json`, or its source is not JSON, so it keeps no undeclared fields",
 	"extension":       "a file's extension names a format that its sink cannot write",
 	"go-fields":       "a field of a Go type does not do what it seems to: its `json` tag disagrees with its column, it is unexported, or it is a map with pointers as keys",
 	"guarantee":       "a sink may repeat rows after a crash",

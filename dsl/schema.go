@@ -46,7 +46,7 @@ func SchemaOf(v spec.Value) (*columnar.Schema, error) {
 	r := &reader{file: &file{}}
 	s := r.declaredSchema(v)
 	if r.count == 0 {
-		return s, nil
+		return settleUndeclared(s, true), nil
 	}
 	return nil, r.sorted()
 }
@@ -85,13 +85,18 @@ func (r *reader) columns(entries []spec.Entry, path []string) []columnar.Column 
 		case e.Value.Text == "":
 			r.errorf(e.Pos, "unknown-type", "column %s needs a type", name).Hint = typeHint("")
 		default:
-			typ, err := columnar.ParseType(e.Value.Text)
+			text := e.Value.Text
+			if rest, ok := strings.CutPrefix(text, undeclared.Literal); ok && e.Key == undeclared.Member {
+				text = "json" + rest
+			}
+			typ, err := columnar.ParseType(text)
 			if err != nil {
 				r.errorf(e.Value.Pos, "unknown-type", "column %s: %s", name, err).Hint = typeHint(e.Value.Text)
 				continue
 			}
 			c := columnar.Member(typ, path...)
-			c.Type.Nullable = typ.Nullable || undeclared.Is(c) // as where its object is absent
+			ofMap := len(path) > 1 && len(entries) == 1
+			c.Type.Undeclared = undeclared.IsNamed(c) && !ofMap && text == e.Value.Text
 			columns = append(columns, c)
 		}
 	}

@@ -46,7 +46,7 @@ func (r *reader) lower(d *draft) {
 
 func (h *sqlHost) options() sql.Options {
 	q := h.owner.query
-	o := sql.Options{Name: q.name, Was: h.owner.Was, Zone: h.zone}
+	o := sql.Options{Name: q.name, Was: h.owner.Was, Zone: h.zone, KeepsUndeclared: h.keepsUndeclared}
 	o.Legacy.Integers = h.legacy.takesIntegers(q.name)
 	o.Legacy.ListedPercentiles, o.Legacy.RankedFirstRows = h.legacy.ListedPercentiles, h.legacy.RankedFirstRows
 	o.Legacy.RoughLocalTimes = h.legacy.RoughLocalTimes

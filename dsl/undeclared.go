@@ -2,9 +2,11 @@ package dsl
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -16,14 +18,79 @@ var inlineFormats = []string{"json", "jsonl"}
 // showingSinks store nothing, so without a format they take "*" as a column like any other.
 var showingSinks = []string{"stdout", "discard"}
 
-// checkUndeclaredSource refuses a column "*" in a source that cannot fill it.
-func (r *reader) checkUndeclaredSource(d *draft) bool {
-	if undeclared.Find(d.schema) < 0 || slices.Contains(inlineFormats, d.Format.Name) {
-		return true
+// settleDeclarations decides what "*": json means in each source. Only in JSON does it keep undeclared members.
+func (r *reader) settleDeclarations() {
+	for _, d := range r.drafts {
+		d.schema = settleUndeclared(d.schema, slices.Contains(inlineFormats, d.Format.Name))
+		r.keepsUndeclared = r.keepsUndeclared || undeclared.Find(d.schema) >= 0
 	}
-	r.errorf(d.verbPos, "undeclared-members", "%s keeps the undeclared members of JSON objects, which %s does not read", undeclared.Declaration, d.formatOrVerb()).Hint =
-		`remove "*" from the schema, and declare each column that you need`
-	return false
+}
+
+// settleUndeclared returns a written schema, in which each "*": json keeps undeclared members, or else is an ordinary column.
+func settleUndeclared(s *columnar.Schema, keeps bool) *columnar.Schema {
+	if undeclared.Find(s) < 0 {
+		return s
+	}
+	columns := slices.Clone(s.Columns)
+	for i, c := range columns {
+		switch t := &columns[i].Type; {
+		case undeclared.Is(c):
+			t.Undeclared = keeps
+			t.Nullable = t.Nullable || keeps // as where its object is absent
+		case t.Map != nil:
+			*t = columnar.MapOf(settleUndeclared(t.Map, keeps))
+		default:
+			t.Elem = settleUndeclared(t.Elem, keeps)
+		}
+	}
+	settled, _ := columnar.NewSchema(columns...) // the names are those of s
+	return settled
+}
+
+// withUndeclared adds the setting operator.KeepsUndeclared to an operator's configuration.
+func (r *reader) withUndeclared(c spec.Config) spec.Config {
+	if r.keepsUndeclared && c.Values != nil {
+		c.Values = maps.Clone(c.Values)
+		c.Values[operator.KeepsUndeclared] = spec.Value{Bool: true}
+	}
+	return c
+}
+
+// takesMembers reports whether a verb that assigns json to a name assigns undeclared members.
+func (r *reader) takesMembers(inputs []*columnar.Schema, name string) bool {
+	for _, s := range inputs {
+		if s.Find(name) != nil {
+			return undeclared.Takes(s, name, r.keepsUndeclared)
+		}
+	}
+	return slices.ContainsFunc(inputs, func(s *columnar.Schema) bool { return undeclared.Takes(s, name, r.keepsUndeclared) })
+}
+
+// markTargets marks the json that a verb assigns to a "*" as undeclared members. It changes output in place, because
+// the verb has just made that schema, and its batches will point to it.
+func (r *reader) markTargets(targets []spec.Value, inputs []*columnar.Schema, output *columnar.Schema) {
+	for _, target := range targets {
+		i := output.Index(target.Text)
+		if i >= 0 && undeclared.IsNamed(output.Columns[i]) && !undeclared.Is(output.Columns[i]) && r.takesMembers(inputs, target.Text) {
+			output.Columns[i].Type.Undeclared = true
+		}
+	}
+}
+
+// checkMergedStars refuses to merge undeclared members with an ordinary column "*". The schemas have the same columns.
+func (r *reader) checkMergedStars(d *draft, a, b *columnar.Schema) bool {
+	for _, c := range a.Columns {
+		other := b.Columns[b.Index(c.Name)]
+		if undeclared.Is(c) != undeclared.Is(other) {
+			r.errorf(d.fromPos, "undeclared-members", "%s merges undeclared members with an ordinary column %q", d.Name, c.Name).Hint =
+				"declare " + undeclared.Declaration + " in both JSON sources, or rename the column in both inputs"
+			return false
+		}
+		if c.Type.Elem != nil && !r.checkMergedStars(d, c.Type.Elem, other.Type.Elem) {
+			return false
+		}
+	}
+	return true
 }
 
 // checkUndeclaredSink refuses a column "*" in a sink that would write it under that name.
@@ -50,11 +117,11 @@ func (n *Node) formatOrVerb() string {
 
 // checkTargets refuses a new column whose name leads into another column of the output, such as user.email beside
 // user: json. It would appear under that name, and leave the member as it is. Names in SQL are never paths.
-// It also refuses an object that would be written under the name "*".
+// It also refuses an object that would be written under the name "*" in place of undeclared members.
 func (r *reader) checkTargets(targets []spec.Value, inputs []*columnar.Schema, output *columnar.Schema) {
 	for _, target := range targets {
 		name := target.Text
-		if path := output.Place(name); path[len(path)-1] == undeclared.Member && isObjectOrMap(output, name) {
+		if isObjectOrMap(output, name) && r.takesMembers(inputs, name) {
 			r.errorf(target.Pos, "undeclared-members", "%q is written inline only if it is json", name).Hint = "convert the value with json(...), or assign it in set or map"
 		}
 		exists := func(s *columnar.Schema) bool { return s.Find(name) != nil }
@@ -96,18 +163,23 @@ func entryTargets(v spec.Value) (targets []spec.Value) {
 	return targets
 }
 
-// literalStar warns about a "*" that is not json, since it looks like a column for undeclared members.
+// literalStar warns about a "*" that looks like a column for undeclared members, but has another type or format.
 func (l *linter) literalStar(n *Node) {
-	if n.Kind != Source || n.Schema == nil || !slices.Contains(inlineFormats, n.Format.Name) {
+	if n.Kind != Source || n.Schema == nil {
 		return
 	}
+	readsJSON := slices.Contains(inlineFormats, n.Format.Name)
 	var search func(s *columnar.Schema)
 	search = func(s *columnar.Schema) {
 		for _, c := range s.Columns {
-			if path := undeclared.Path(c); path[len(path)-1] == undeclared.Member && !undeclared.Is(c) {
+			switch path := undeclared.Path(c); {
+			case readsJSON && path[len(path)-1] == undeclared.Member && c.Type.Kind != columnar.JSON:
 				l.warn(n.Pos, "literal-star", `%q is %s, so it reads only a member that is named "*"`, c.Name, c.Type).Hint =
 					"to keep the undeclared members, write " + undeclared.Declaration
-			} else if c.Type.Elem != nil {
+			case !readsJSON && undeclared.IsNamed(c):
+				l.warn(n.Pos, "literal-star", `%s keeps no undeclared members, so %q reads only a column that is named "*"`, n.formatOrVerb(), c.Name).Hint =
+					"declare each column that you need"
+			case c.Type.Elem != nil:
 				search(c.Type.Elem)
 			}
 		}

@@ -50,7 +50,8 @@ func TestUpdateReplacesUndeclaredMembers(t *testing.T) {
 }
 
 func TestLintWarnsOfALiteralStar(t *testing.T) {
-	for schema, want := range map[string]bool{`{id: int64, "*": string}`: true, `{id: int64, "*": json}`: false, `{m: {"*": string}}`: false} {
+	for schema, want := range map[string]bool{`{id: int64, "*": string}`: true, `{id: int64, "*": json}`: false, `{m: {"*": string}}`: false,
+		`{id: int64, "*": json(literal)}`: false, `{id: int64, "*": json}, format: csv`: true} {
 		g, err := Parse("p.yaml", []byte(passingOn(schema, "", "")), testCatalog())
 		if err != nil {
 			t.Fatal(err)
@@ -58,6 +59,17 @@ func TestLintWarnsOfALiteralStar(t *testing.T) {
 		if got := slices.ContainsFunc(Lint(g), func(e *spec.Error) bool { return e.Rule == "literal-star" }); got != want {
 			t.Errorf("%s: a warning is %v", schema, got)
 		}
+	}
+}
+
+// The values of a map became nullable, which changed the layout of the state that held it.
+func TestAMapOfJSONKeepsItsType(t *testing.T) {
+	g, err := Parse("p.yaml", []byte(passingOn(`{m: {"*": json}}`, "", "")), testCatalog())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := g.Nodes[0].Schema.String(); got != `{m: {"*": json}}` {
+		t.Errorf("the schema is %s", got)
 	}
 }
 

@@ -129,7 +129,7 @@ func sinkOf(g *dsl.Graph, n *dsl.Node, columns lineage.Columns) Sink {
 		s.WindowGrid = w[0].Op.Timing.Grid
 	}
 	for _, c := range n.Schema.Columns {
-		s.Columns = append(s.Columns, Column{c.Name, c.Type.String(), c.Path()})
+		s.Columns = append(s.Columns, columnOf(c))
 	}
 	s.Definitions = definitionsOf(g, n)
 	for _, name := range slices.Sorted(maps.Keys(n.Format.Config.Values)) {

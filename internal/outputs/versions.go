@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/restoredtopic"
+	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -31,6 +32,16 @@ type Column struct {
 	Name string   `json:"name"`
 	Type string   `json:"type"`
 	Path []string `json:"path,omitempty"` // of an object's member
+	// Undeclared is set if the records have the column's members inline.
+	Undeclared bool `json:"undeclared,omitempty"`
+}
+
+func columnOf(c columnar.Column) Column {
+	text := c.Type.String()
+	if undeclared.Find(c.Type.Elem) >= 0 { // only this text shows it
+		text = c.Type.Declaration()
+	}
+	return Column{c.Name, text, c.Path(), undeclared.Is(c)}
 }
 
 // Version is the Encoding of the records that an earlier version of a pipeline has written. They follow those of
@@ -105,6 +116,7 @@ func (e *Encoding) check() (*columnar.Schema, error) {
 		if len(c.Path) > maxDepth || slices.Contains(c.Path, "") {
 			return nil, fmt.Errorf("column %.100q has an invalid name", c.Name)
 		}
+		t.Undeclared = c.Undeclared
 		columns = append(columns, columnar.Member(t, c.Path...))
 	}
 	return columnar.NewSchema(columns...)

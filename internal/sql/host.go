@@ -73,7 +73,9 @@ type Options struct {
 	Lateness, Emit, Expire translate.Text
 	// KeepRows permits storing an endless stream.
 	KeepRows bool
-	Legacy   Legacy
+	// KeepsUndeclared is set if a source of the pipeline declares "*": json.
+	KeepsUndeclared bool
+	Legacy          Legacy
 
 	// Prompt is set for a query outside a pipeline file. No row is late, and the caller applies the Result's order and limit.
 	Prompt bool

@@ -18,6 +18,7 @@ type field struct {
 	value       *expr
 	merged      bool // by USING, so it needs its table's name
 	extra       bool // not part of *
+	undeclared  bool // an input's column "*" with undeclared members
 }
 
 // read returns the value of a field of FROM, at the place that names it.
@@ -200,7 +201,7 @@ func orDeclare(hint string, name syntax.Ident, known []field) string {
 	if object, nested := strings.CutSuffix(name.Name, "."+undeclared.Member); nested {
 		return fmt.Sprintf(`for the undeclared members of an object, write %s."*" AS %q`, object, name.Name)
 	}
-	if slices.Contains(each(known, nameOf), undeclared.Member) {
+	if slices.ContainsFunc(known, func(f field) bool { return f.undeclared }) {
 		return undeclared.Hint(hint, name.Name)
 	}
 	return hint

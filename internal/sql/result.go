@@ -19,7 +19,9 @@ func (e *emitter) finish(q relation, at syntax.Span, result *Result) {
 		r = e.identify(h, r, q, result)
 	}
 
-	checkRecordFields(at, q.fields)
+	if e.options.KeepsUndeclared {
+		checkRecordFields(at, q.fields)
+	}
 	config, names := resultNames(q.fields)
 	byCode := map[string]string{}
 	for i, f := range q.fields {

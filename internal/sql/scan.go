@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/undeclared"
 )
 
 var keyName = regexp.MustCompile(`(?i)(id|key)$`)
@@ -36,7 +37,8 @@ func (b *binder) scan(source *syntax.Source) relation {
 			c.typ = in.Classes.TypeOf(in.Schema, entry)
 		}
 		s.columns[id] = c
-		r.fields = append(r.fields, field{table: table, source: qualified, name: entry.Name, value: columnAt(source.Span, id)})
+		r.fields = append(r.fields, field{table: table, source: qualified, name: entry.Name, value: columnAt(source.Span, id),
+			undeclared: undeclared.IsEntry(in.Schema, entry)})
 	}
 	if in.Table != nil {
 		key := each(in.Table.Key, func(name string) int { return ids[name] })

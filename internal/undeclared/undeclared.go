@@ -6,6 +6,8 @@
 //     The column is null if its object is absent or null.
 //  2. Whatever writes an object as JSON writes those members inline, through a Filter. So a named column wins.
 //  3. Under another name the column is ordinary json.
+//  4. Data can have a member named "*" too. So the column also needs the mark columnar.Type.Undeclared, which only
+//     a written Declaration gives, and an assignment in a pipeline that has one.
 package undeclared
 
 import (
@@ -20,15 +22,31 @@ const Member = "*"
 // Declaration is how a schema declares the column.
 const Declaration = `"*": json`
 
+// Literal is the type with which a JSON source's schema reads a member that is named "*" as json.
+const Literal = "json(literal)"
+
 // Is reports whether a column keeps undeclared members.
-func Is(c columnar.Column) bool {
+func Is(c columnar.Column) bool { return c.Type.Undeclared && IsNamed(c) }
+
+// IsNamed reports whether a column is json and named "*", whatever it holds.
+func IsNamed(c columnar.Column) bool {
 	path := Path(c)
 	return c.Type.Kind == columnar.JSON && path[len(path)-1] == Member
 }
 
 // IsEntry is Is for an entry of a schema.
 func IsEntry(s *columnar.Schema, e columnar.Entry) bool {
-	return e.Name == Member && e.Column >= 0 && s.Columns[e.Column].Type.Kind == columnar.JSON
+	return e.Name == Member && e.Column >= 0 && Is(s.Columns[e.Column])
+}
+
+// Takes reports whether json that is assigned to a name in a row of s becomes undeclared members. An existing column
+// keeps its meaning. declared is whether the pipeline has a Declaration.
+func Takes(s *columnar.Schema, name string, declared bool) bool {
+	if i := s.Index(name); i >= 0 {
+		return Is(s.Columns[i])
+	}
+	path := s.Place(name)
+	return path[len(path)-1] == Member && s.Find(name) == nil && (declared || Find(s) >= 0)
 }
 
 // Path is Column.Path, with the name alone for a column that is in no object.

@@ -21,11 +21,11 @@ func ListOf(elem *Schema) Type { return Type{Kind: List, Nullable: true, Elem: e
 func (s *Schema) Plain() bool { return len(s.Columns) == 1 && s.Columns[0].Name == "" }
 
 // elemText returns the type of a list's elements as a schema writes it.
-func (s *Schema) elemText(typeText func(Type) string) string {
+func (s *Schema) elemText(declared bool) string {
 	if s.Plain() {
-		return typeText(s.Columns[0].Type)
+		return s.Columns[0].Type.text(declared)
 	}
-	return s.text(s.Entries(), typeText)
+	return s.text(s.Entries(), declared)
 }
 
 // elemArrow returns the layout of a list's elements: objects are a struct of all their columns.

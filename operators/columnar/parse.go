@@ -24,6 +24,9 @@ func ParseSchema(text string) (*Schema, error) {
 	return NewSchema(columns...)
 }
 
+// quotedStar is the name that declares an Undeclared column. Without the quotes, * is a name like any other.
+const quotedStar = `"*"`
+
 // maxNesting bounds the parser's recursion. A pipeline file has at most 64 levels.
 const maxNesting = 256
 
@@ -45,7 +48,8 @@ func (p *schemaParser) members(path []string) ([]Column, error) {
 		if name = strings.TrimSpace(name); !found || name == "" {
 			return nil, fmt.Errorf("expected name: type, got %q", p.rest)
 		}
-		if name == `"*"` { // as a pipeline file has to write it
+		declares := name == quotedStar
+		if declares {
 			name = "*"
 		}
 		p.rest = strings.TrimSpace(rest)
@@ -64,6 +68,7 @@ func (p *schemaParser) members(path []string) ([]Column, error) {
 			if err != nil {
 				return nil, err
 			}
+			t.Undeclared = declares && t.Kind == JSON
 			columns = append(columns, Member(t, inner...))
 		}
 		if !p.take(',') {

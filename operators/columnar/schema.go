@@ -44,7 +44,7 @@ const (
 	Nanosecond
 )
 
-// Type is a column's type. Unit, Nullable and Narrow do not affect the in-memory layout (see SameValues).
+// Type is a column's type. Unit, Nullable, Narrow and Undeclared do not affect the in-memory layout (see SameValues).
 type Type struct {
 	Kind     Kind
 	Unit     Unit  // of Timestamp only
@@ -53,8 +53,12 @@ type Type struct {
 	// Narrow marks an Int64 that its source declares with at most 32 bits. It matters only in a source's schema, and
 	// only to SQL, which sums such an integer to a bigint. No value is checked, and no stored text shows it.
 	Narrow bool
-	Elem   *Schema // of List only: see ListOf
-	Map    *Schema // of a List that is a map, else nil: its values; see MapOf
+	// Undeclared marks the JSON that a schema declares as "*": json. In a column named "*" it holds the members of its
+	// object that have no column, and JSON formats read and write them inline. String does not show it.
+	Undeclared bool
+
+	Elem *Schema // of List only: see ListOf
+	Map  *Schema // of a List that is a map, else nil: its values; see MapOf
 }
 
 var kindNames = [...]string{"invalid", "bool", "int64", "float64", "string", "bytes", "timestamp", "json", "decimal", "list", "date"}
@@ -85,18 +89,18 @@ func (t Type) Nested() bool { return t.Kind == JSON || t.Kind == List }
 
 // Values names what a column holds in memory and in state, the same for types with
 // SameValues: "int64", "timestamp", "decimal(2)".
-func (t Type) Values() string { return t.values(Type.String) }
+func (t Type) Values() string { return t.values(false) }
 
-// values is Values. text writes the types inside a list or a map.
-func (t Type) values(text func(Type) string) string {
+// values is Values. With declared, the types inside a list or a map are written as by Declaration.
+func (t Type) values(declared bool) string {
 	switch t.Kind {
 	case Decimal:
 		return fmt.Sprintf("decimal(%d)", t.Scale)
 	case List:
 		if t.Map != nil {
-			return mapOpening + " " + t.Map.elemText(text) + "}"
+			return mapOpening + " " + t.Map.elemText(declared) + "}"
 		}
-		return "[" + t.Elem.elemText(text) + "]"
+		return "[" + t.Elem.elemText(declared) + "]"
 	}
 	return t.Kind.String()
 }
@@ -116,13 +120,22 @@ func (t Type) String() string {
 // narrowName is the type of a Narrow column.
 const narrowName = "int32"
 
-// Declaration is String for the schema of a source: it writes int32 for a Narrow type.
+// Declaration is String for the schema of a source: it writes int32 for a Narrow type, and quotes the name of an
+// Undeclared member.
 func (t Type) Declaration() string {
 	switch {
 	case t.Kind == List:
-		return t.values(Type.Declaration)
+		return t.values(true)
 	case t.Kind == Int64 && t.Narrow:
 		return narrowName + strings.TrimPrefix(t.String(), t.Values())
+	}
+	return t.String()
+}
+
+// text returns Declaration or String.
+func (t Type) text(declared bool) string {
+	if declared {
+		return t.Declaration()
 	}
 	return t.String()
 }
@@ -295,16 +308,20 @@ func (s *Schema) Equal(o *Schema) bool {
 }
 
 // String returns the schema as a pipeline writes it: "{ad: string, at: timestamp(ms)}".
-func (s *Schema) String() string { return s.text(s.Entries(), Type.String) }
+func (s *Schema) String() string { return s.text(s.Entries(), false) }
 
-func (s *Schema) text(entries []Entry, typeText func(Type) string) string {
+func (s *Schema) text(entries []Entry, declared bool) string {
 	parts := make([]string, len(entries))
 	for i, e := range entries {
 		if e.Column < 0 {
-			parts[i] = e.Name + ": " + s.text(e.Entries, typeText)
-		} else {
-			parts[i] = e.Name + ": " + typeText(s.Columns[e.Column].Type)
+			parts[i] = e.Name + ": " + s.text(e.Entries, declared)
+			continue
 		}
+		t := s.Columns[e.Column].Type
+		if declared && t.Undeclared && e.Name == "*" {
+			e.Name = quotedStar
+		}
+		parts[i] = e.Name + ": " + t.text(declared)
 	}
 	return "{" + strings.Join(parts, ", ") + "}"
 }

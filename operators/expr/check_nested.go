@@ -135,7 +135,7 @@ func (c *checker) checkPart(n *ast.MemberNode, x, key node) (_ node, err *Error)
 		out, whole = s.elem, elementColumns
 	case s.kind == kObject && isName && !s.isMap():
 		if out = s.field(name.s); out == nil {
-			return nil, c.errorf(key.info(), "unknown-column", memberHint(name.s, s.names), "the object has no member %q", name.s)
+			return nil, c.errorf(key.info(), "unknown-column", memberHint(name.s, s.names, s.keepsUndeclared), "the object has no member %q", name.s)
 		}
 		whole = memberColumns(slices.Index(s.names, name.s))
 	case s.kind == kObject:
@@ -161,10 +161,10 @@ func (s *shape) orUntyped() *shape {
 	return s
 }
 
-func memberHint(name string, members []string) string {
+func memberHint(name string, members []string, keepsUndeclared bool) string {
 	members = slices.DeleteFunc(slices.Clone(members), func(m string) bool { return m == presence.Member })
 	hint := didYouMean(name, members)
-	if slices.Contains(members, undeclared.Member) {
+	if keepsUndeclared {
 		return undeclared.Hint(hint, name)
 	}
 	if hint != "" {

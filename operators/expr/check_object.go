@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/expr-lang/expr/ast"
+
+	"github.com/millrace/millrace/internal/undeclared"
 )
 
 // Members of objects are columns: customer.id is found by its path, and nothing is left
@@ -29,7 +31,7 @@ func (c *checker) objectMember(n *ast.MemberNode) (node, *Error) {
 		return c.object(path, n), nil
 	}
 	name := path[len(path)-1]
-	return nil, errorAt(n, "unknown-column", memberHint(name, members), "%s has no member %q", strings.Join(outer, "."), name)
+	return nil, errorAt(n, "unknown-column", memberHint(name, members, undeclared.Of(c.schema, outer...) >= 0), "%s has no member %q", strings.Join(outer, "."), name)
 }
 
 // objectIsNull types object == nil and object != nil, and returns nil for other comparisons. An
@@ -63,12 +65,14 @@ func (c *checker) object(path []string, at ast.Node) node {
 	for _, name := range c.schema.Members(path...) {
 		var m node
 		inner := append(slices.Clip(path), name)
-		if k := c.schema.Lookup(inner...); k >= 0 {
+		k := c.schema.Lookup(inner...)
+		if k >= 0 {
 			m = c.column(k, at)
 		} else {
 			m = c.object(inner, at)
 		}
-		fields, members = append(fields, field{name: name, shape: shapeOf(m).asPart()}), append(members, m)
+		f := field{name: name, shape: shapeOf(m).asPart(), undeclared: k >= 0 && undeclared.Is(c.schema.Columns[k])}
+		fields, members = append(fields, f), append(members, m)
 		null = null && m.info().t.null
 	}
 	s, sorted := objectOf(fields).orNull(null), make([]node, len(members))

@@ -132,7 +132,7 @@ func (s *shape) same(o *shape) bool {
 	if s == nil || o == nil {
 		return s == o
 	}
-	return s.typ == o.typ && s.elem.same(o.elem) &&
+	return s.typ == o.typ && s.keepsUndeclared == o.keepsUndeclared && s.elem.same(o.elem) &&
 		slices.EqualFunc(s.fields, o.fields, func(a, b field) bool { return a.name == b.name && a.same(b.shape) })
 }
 

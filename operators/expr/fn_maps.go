@@ -162,19 +162,20 @@ func checkMerge(c *checker, cl *call) (node, *Error) {
 		}
 		s = merged(s, shapeOf(args[i]))
 	}
-	return lenientCall(s, spanOf(cl.at), func(e *Eval, args []value) (value, error) { return e.merge(s.names, args) }, args...), nil
+	return lenientCall(s, spanOf(cl.at), func(e *Eval, args []value) (value, error) { return e.merge(s, args) }, args...), nil
 }
 
 // merged returns the shape of merge(a, b), where a is not null.
 func merged(a, b *shape) *shape {
-	if a.isMap() || b.isMap() || a.keepsUndeclared && b.keepsUndeclared {
+	twoStars := a.field(undeclared.Member) != nil && b.field(undeclared.Member) != nil
+	if a.isMap() || b.isMap() || twoStars && (a.keepsUndeclared || b.keepsUndeclared) {
 		return mapOf(common(a.anyMember(), b.anyMember()))
 	}
 	fields := slices.Clone(a.fields)
 	for _, f := range b.fields {
 		switch i := slices.IndexFunc(fields, func(o field) bool { return o.name == f.name }); {
 		case i < 0:
-			fields = append(fields, field{name: f.name, shape: f.orNull(b.null)})
+			fields = append(fields, field{name: f.name, shape: f.orNull(b.null), undeclared: f.undeclared})
 		case b.null, b.field(presence.Member) != nil:
 			fields[i].shape = common(fields[i].shape, f.shape)
 		default:
@@ -184,15 +185,15 @@ func merged(a, b *shape) *shape {
 	return objectOf(fields)
 }
 
-// merge returns the members of all objects. Those of always that none has are null.
-func (e *Eval) merge(always []string, objects []value) (value, error) {
+// merge returns the members of all objects. Those of the result's shape s that none has are null.
+func (e *Eval) merge(s *shape, objects []value) (value, error) {
+	always := s.names
 	n := len(always)
-	keepsApart := slices.Contains(always, undeclared.Member)
 	objects = cloneInSlab(&e.values, objects)
 	for i := range objects {
 		if o := &objects[i]; !o.null {
 			o.x = e.withoutAbsent(o.x)
-			if !keepsApart {
+			if !s.keepsUndeclared {
 				o.x = e.flattened(o.x)
 			}
 			n += len(o.x.names)
@@ -212,7 +213,7 @@ func (e *Eval) merge(always []string, objects []value) (value, error) {
 		names = append(names, presence.Member)
 	}
 	for _, name := range always {
-		names, values = append(names, name), append(values, value{null: true, inline: name == undeclared.Member})
+		names, values = append(names, name), append(values, value{null: true, inline: s.keepsUndeclared && name == undeclared.Member})
 	}
 	return e.objectValue(names, values), nil
 }
@@ -244,7 +245,7 @@ func (c *checker) withoutFields(s *shape, keys []node) (*shape, *Error) {
 		case !ok:
 			return nil, c.errorf(key.info(), "not-constant", "make it a map with to_map(...)", "the member of an object must be named by a constant")
 		case s.field(name.s) == nil:
-			return nil, c.errorf(key.info(), "unknown-column", memberHint(name.s, s.names), "the object has no member %q", name.s)
+			return nil, c.errorf(key.info(), "unknown-column", memberHint(name.s, s.names, s.keepsUndeclared), "the object has no member %q", name.s)
 		}
 		fields = slices.DeleteFunc(fields, func(f field) bool { return f.name == name.s })
 	}

@@ -19,7 +19,7 @@ type shape struct {
 	names  []string // of an object, sorted as in its values
 	parts  int
 
-	keepsUndeclared bool // an object has an untyped member "*"
+	keepsUndeclared bool // a field of an object does
 }
 
 // field is a member of an object.
@@ -28,6 +28,8 @@ type field struct {
 	*shape
 	column int // among the columns of a list's elements, if it is stored in one
 	place  int // in the object's names
+
+	undeclared bool // it is a column "*" with the object's undeclared members
 }
 
 var (
@@ -47,7 +49,7 @@ func objectOf(fields []field) *shape {
 	s := &shape{typ: typ{kind: kObject}, fields: fields}
 	for _, f := range fields {
 		s.names, s.parts = append(s.names, f.name), s.parts+f.parts+1
-		s.keepsUndeclared = s.keepsUndeclared || f.name == undeclared.Member && f.kind == kAny
+		s.keepsUndeclared = s.keepsUndeclared || f.undeclared
 	}
 	slices.Sort(s.names)
 	for i := range fields {
@@ -117,7 +119,7 @@ func common(a, b *shape) *shape {
 	case a.kind == b.kind && (a.isMap() || b.isMap()):
 		out = mapOf(common(a.anyMember(), b.anyMember()))
 	case a.kind == kObject && b.kind == kObject:
-		if a, b := a.withPresenceOf(b), b.withPresenceOf(a); slices.Equal(a.names, b.names) {
+		if a, b := a.withPresenceOf(b), b.withPresenceOf(a); slices.Equal(a.names, b.names) && a.keepsUndeclared == b.keepsUndeclared {
 			fields := slices.Clone(a.fields)
 			for i, f := range fields {
 				fields[i].shape = common(f.shape, b.field(f.name))
@@ -169,6 +171,7 @@ func entriesShape(schema *columnar.Schema, entries []columnar.Entry) *shape {
 		fields[i] = field{name: e.Name, column: e.Column}
 		if e.Column >= 0 {
 			fields[i].shape = elementShape(schema.Columns[e.Column].Type)
+			fields[i].undeclared = undeclared.IsEntry(schema, e)
 			continue
 		}
 		inner := entriesShape(schema, e.Entries)
@@ -215,7 +218,9 @@ func (s *shape) memberColumns(path []string, unit columnar.Unit) (columns []colu
 		if inner.hasColumns() {
 			columns = append(columns, inner.memberColumns(path, unit)...)
 		} else {
-			columns = append(columns, columnar.Member(inner.columnType(unit), path...))
+			t := inner.columnType(unit)
+			t.Undeclared = f.undeclared
+			columns = append(columns, columnar.Member(t, path...))
 		}
 	}
 	return columns

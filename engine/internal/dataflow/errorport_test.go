@@ -27,7 +27,7 @@ func TestErrorRowOfPrunedColumns(t *testing.T) {
 // A redrive decodes an error row as a record, so the row has its undeclared members inline.
 func TestErrorRowOfUndeclaredMembers(t *testing.T) {
 	schema := schemaOf(
-		columnar.Column{Name: "*", Type: columnar.Type{Kind: columnar.JSON}},
+		columnar.Column{Name: "*", Type: columnar.Type{Kind: columnar.JSON, Undeclared: true}},
 		columnar.Column{Name: "email", Type: columnar.Type{Kind: columnar.String}},
 	)
 	b := &columnar.Batch{Schema: schema, Rows: 1}

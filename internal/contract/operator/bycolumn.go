@@ -51,6 +51,9 @@ const ShowLacking = "show lacking"
 // other, which the columns that come and go beside it do not change.
 const Generated = "generated"
 
+// KeepsUndeclared names another such setting, which is true if a source of the pipeline declares "*": json.
+const KeepsUndeclared = "keeps undeclared"
+
 // Lacking returns the name of a column that is true where an entry lacks rows, under either rule, and otherwise null.
 func Lacking(entry string) string { return entry + "_lacks_rows" }
 

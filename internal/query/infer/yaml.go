@@ -120,7 +120,8 @@ func (s *Source) writeFormat(b *strings.Builder) {
 
 func (s *Source) writeSchema(b *strings.Builder) {
 	b.WriteString("schema: # add |null to a type if its value can be missing")
-	if s.Format == "json" || s.Format == "jsonl" {
+	isJSON := s.Format == "json" || s.Format == "jsonl"
+	if isJSON {
 		b.WriteString(", and " + undeclared.Declaration + " to keep the fields that are not named")
 	}
 	b.WriteString("\n")
@@ -129,6 +130,8 @@ func (s *Source) writeSchema(b *strings.Builder) {
 		for depth, name := range c.Path {
 			key := strings.Repeat("  ", depth+1) + yamltext.Key(name)
 			switch {
+			case depth == len(c.Path)-1 && isJSON && s.isLiteralStar(c):
+				fmt.Fprintf(b, "%s: %s%s\n", key, undeclared.Literal, strings.TrimPrefix(c.Type.String(), c.Type.Values()))
 			case depth == len(c.Path)-1:
 				fmt.Fprintf(b, "%s: %s\n", key, typeText(c.Type))
 			case depth >= len(previous) || !slices.Equal(previous[:depth+1], c.Path[:depth+1]):
@@ -137,6 +140,18 @@ func (s *Source) writeSchema(b *strings.Builder) {
 		}
 		previous = c.Path
 	}
+}
+
+// isLiteralStar reports whether c is a member named "*" that a schema would take for undeclared.Declaration.
+// Alone in a nested object, it declares a map instead.
+func (s *Source) isLiteralStar(c *Column) bool {
+	if c.Type.Undeclared || !undeclared.IsNamed(columnar.Member(c.Type, c.Path...)) {
+		return false
+	}
+	object := c.Path[:len(c.Path)-1]
+	return len(object) == 0 || slices.ContainsFunc(s.Columns, func(o *Column) bool {
+		return o != c && len(o.Path) > len(object) && slices.Equal(o.Path[:len(object)], object)
+	})
 }
 
 var plainType = regexp.MustCompile(`^([\w()|\[\]{}]|[,:] |"\*")+$`)

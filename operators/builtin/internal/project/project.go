@@ -9,6 +9,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/internal/verb"
@@ -25,8 +26,8 @@ func computed(c *verb.Reader, entries spec.Value, explain func(text string, e *e
 			continue
 		}
 		seen[e.Key] = true
-		place := schema.Place(e.Key)
-		if name := strings.TrimSpace(e.Value.Text); !spreads(place) && schema.Index(name) < 0 && schema.Find(name) != nil { // an object
+		spreads := takesMembers(c.Config, schema, e.Key)
+		if name := strings.TrimSpace(e.Value.Text); !spreads && schema.Index(name) < 0 && schema.Find(name) != nil { // an object
 			renamed := schema.Rename(name, e.Key)
 			for _, i := range schema.Find(name) {
 				columns = append(columns, verb.OutColumn{Column: renamed[i], Entry: e.Key, Input: i})
@@ -35,7 +36,7 @@ func computed(c *verb.Reader, entries spec.Value, explain func(text string, e *e
 			continue
 		}
 		p, err := expr.Compile(e.Value.Text, schema, verb.ObjectOptions(e.Value))
-		if err == nil && spreads(place) {
+		if err == nil && spreads {
 			p, err = compileSpread(p, e, schema)
 		}
 		if err != nil {
@@ -46,8 +47,11 @@ func computed(c *verb.Reader, entries spec.Value, explain func(text string, e *e
 			continue
 		}
 		notes = append(notes, verb.Note(e.Key, p))
-		for _, column := range verb.ComputedAll(p, schema, place...) {
+		for _, column := range verb.ComputedAll(p, schema, schema.Place(e.Key)...) {
 			column.Entry = e.Key
+			if undeclared.IsNamed(column.Column) && p.Members() == nil {
+				column.Type.Undeclared = spreads
+			}
 			columns = append(columns, column)
 		}
 	}

@@ -36,8 +36,10 @@ func project(in operators.PlanInput, columns []verb.OutColumn, notes []operators
 	return verb.Project(schema, columns, notes)
 }
 
-// spreads reports whether the entry at a path is a "*", which takes the members of its value.
-func spreads(path []string) bool { return path[len(path)-1] == undeclared.Member }
+// takesMembers reports whether the entry of that name is a "*" that takes the members of its value.
+func takesMembers(config spec.Config, schema *columnar.Schema, name string) bool {
+	return undeclared.Takes(schema, name, config.Values[operator.KeepsUndeclared].Bool)
+}
 
 // compileSpread compiles the entry "*" as json if it computes an object or a map. p is the entry as it would be
 // under another name.
