@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -62,10 +63,10 @@ func (e *eventTime) firstArrival(b *columnar.Batch) int64 {
 }
 
 // useArrival gives the rows of b the present time, or the times that they had when they were first read.
-func (e *eventTime) useArrival(b *columnar.Batch, clock *splitClock) *columnar.Batch {
-	now := max(e.arrival.now(), clock.watermark)
+func (e *eventTime) useArrival(b *columnar.Batch, clock *eventtime.Split) *columnar.Batch {
+	now := max(e.arrival.now(), clock.Watermark())
 	if e.stamper != nil {
-		e.times = e.stamper.Stamp(e.times[:0], b.Pos.Offset[:b.Rows], clock.watermark, now)
+		e.times = e.stamper.Stamp(e.times[:0], b.Pos.Offset[:b.Rows], clock.Watermark(), now)
 		return e.use(b, e.times, clock)
 	}
 	e.times = e.times[:0]
@@ -79,14 +80,14 @@ func (e *eventTime) useArrival(b *columnar.Batch, clock *splitClock) *columnar.B
 // leaves its journal, because its watermark must not follow the clock.
 func (s *splitTask) leaveJournal() {
 	if s.event != nil && s.event.stamper.Repeats() && !s.backfilling && len(s.position) == 8 {
-		s.clock.raise(s.event.stamper.Reach(int64(binary.BigEndian.Uint64(s.position))))
+		s.time.FollowArrival(s.event.stamper.Reach(int64(binary.BigEndian.Uint64(s.position))))
 	}
 }
 
 // followArrival advances a split that may still read rows to the present, in steps that are worth a
 // commit. While splits are paused time stands still, so that the pipeline can come to rest.
 func (s *splitTask) followArrival() error {
-	if !byArrival(s.node) || s.table != nil {
+	if !byArrival(s.node) || s.time.IsTable() {
 		return nil
 	}
 	now := s.event.arrival.now()
@@ -96,6 +97,6 @@ func (s *splitTask) followArrival() error {
 	if s.ended.Load() || s.paused() || s.event.stamper.Repeats() {
 		return nil
 	}
-	s.clock.raise(now - now%idleStep.Microseconds())
+	s.time.FollowArrival(now - now%eventtime.IdleStep.Microseconds())
 	return s.sendWatermark()
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
@@ -35,7 +34,8 @@ type Builder struct {
 	inboxes  *exchange.Budget
 	pause    *pause
 	throttle *pause      // see Execution.Throttle
-	spilled  atomic.Bool // see aligner
+	spilled  atomic.Bool // see eventtime.Memory
+	time     *sharedTime
 	arrival  *arrivalClock
 	link     *Link // nil unless the pipeline is distributed
 	closers  []func() error
@@ -53,7 +53,7 @@ type Builder struct {
 
 	watermarks map[*dsl.Node][]*monitor.Gauge // of the chains that run each node
 	sinks      map[*dsl.Node][]*sinkInput     // likewise
-	writers    map[*dsl.Node]*topicWriters    // by source
+	pollers    map[*dsl.Node]*upstreamPoller  // by source
 	disorders  map[*dsl.Node]*disorder        // by the head of a fragment
 	pauses     pauses
 }
@@ -64,7 +64,7 @@ func NewBuilder(ctx context.Context, env Env) *Builder {
 		env: env, ctx: ctx, pause: &pause{wakeup: env.Wakeup}, throttle: &pause{}, stages: map[*dsl.Node]*stage{},
 		combiners: map[plan.Hop]*exchange.Combiners{}, errorChains: map[*dsl.Node]*chain{}, watermarks: map[*dsl.Node][]*monitor.Gauge{},
 		empty:     &emptyRows{plan: cmp.Or(env.Plan.Pipeline, env.Plan), progress: env.Progress},
-		hasOutput: outputFlag{wakeup: env.Wakeup}, sinks: map[*dsl.Node][]*sinkInput{}, writers: map[*dsl.Node]*topicWriters{},
+		hasOutput: outputFlag{wakeup: env.Wakeup}, sinks: map[*dsl.Node][]*sinkInput{}, pollers: map[*dsl.Node]*upstreamPoller{},
 		disorders: map[*dsl.Node]*disorder{}, code: codeAccounts(env),
 	}
 }
@@ -398,15 +398,15 @@ func (b *Builder) openSplit(n *dsl.Node, at Split) (connectors.Reader, error) {
 }
 
 // split creates a split's task.
-func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTask, error) {
+func (b *Builder) split(f *plan.Fragment, at Split, streams *joinedStreams) (*splitTask, error) {
 	reader, err := b.openSplit(f.Head, at)
 	if err != nil {
 		return nil, err
 	}
-	return b.newSplitTask(f, at, reader, peers)
+	return b.newSplitTask(f, at, reader, streams)
 }
 
-func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Reader, peers *splitPeers) (*splitTask, error) {
+func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Reader, streams *joinedStreams) (*splitTask, error) {
 	n := f.Head
 	g := &gate{ctx: b.ctx}
 	c, err := b.chain(f, g)
@@ -416,7 +416,7 @@ func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Rea
 	t := &splitTask{
 		node: n, siblings: 1, arrival: b.arrival, chain: c, gate: g, stats: b.env.Progress.Node(n),
 		wakeup: b.env.Wakeup, pause: b.pause, throttle: b.throttle, input: b.input, bounded: b.env.Plan.Graph.Bounded(), position: append([]byte(nil), at.Position...),
-		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime, epochFull: b.env.EpochFull,
+		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), epochFull: b.env.EpochFull,
 	}
 	t.use(b.ctx, at.Source, at.Split, reader)
 	t.acknowledges = b.env.Plan.SourceTopic(n) == "" && !n.Source.Rereads
@@ -426,15 +426,10 @@ func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Rea
 	t.over = b.link.hasReleased(f)
 	t.reading = b.link.newReading(n)
 	t.redriveQueue = redriveQueue{source: at.Source, table: b.env.Plan.TableKey(n) != nil, stages: b.stages, waiting: at.Entries}
-	t.table = newTableSplit(b.env.Plan, n, peers, at.Watermark)
-	watermark := fromCommitted(at.Watermark)
-	t.clock = newClockOf(b.env.Plan, n, watermark)
-	t.clock.ahead = aheadRows(at.Hold.Ahead)
-	b.followWriters(t, at)
+	b.startTime(t, at, streams)
 	t.checks = newWriterChecks(&b.env, t)
 	b.shareOrder(t)
-	b.pauses.watch(t, at)
-	t.clock.quiet = b.env.Quiet.of(n, at)
+	b.pauses.watch(t)
 	if b.env.Plan.Indexed(n) {
 		t.rises = newRiseFinder()
 	}
@@ -442,8 +437,6 @@ func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Rea
 		t.event.stamper = arrivals.NewStamper(at.Arrivals)
 	}
 	t.keepsWatermark = b.env.Plan.KeepsOwnWatermarks(n)
-	t.lastRow = lastRow{time.Now().Add(-t.clock.quiet), watermark}
-	t.seen.Store(watermark)
 	t.releasable.Store(b.env.Plan.ReleasesAtEnd(n))
 	return t, nil
 }

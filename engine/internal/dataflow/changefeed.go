@@ -70,7 +70,7 @@ func (ex *Execution) addChangefeed(feed dsl.Changefeed, splits map[*dsl.Node][]S
 		if len(f.members) > 1 {
 			m.awaits, m.neverWaits = nil, true
 		}
-		if m.table != nil {
+		if m.time.IsTable() {
 			f.order = slices.Insert(f.order, 0, i)
 		} else {
 			f.order = append(f.order, i)
@@ -164,7 +164,7 @@ func (f *feedTask) awaitSteps(ctx context.Context) bool {
 			m.endIdleness()
 		}
 		m.chain.clock.Set(stopwatch.Blocked)
-		defer m.clock.skip(time.Now())
+		defer m.skipPause(time.Now())
 	}
 	return first.awaitSteps(ctx)
 }

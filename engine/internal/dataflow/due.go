@@ -14,14 +14,14 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// waitingResults connects a task with the clocks of its sources; see silence.go. At a barrier the task searches for
+// waitingResults connects a task with the clocks of its sources; see eventtime.Sources.ClockAt. At a barrier the task searches for
 // the last result that the clock has passed, and requests that watermark of the sources.
 //
 // The task writes these fields only at a barrier, apart from current, so the coordinator can read them.
 type waitingResults struct {
-	aligner *aligner
-	delays  map[*dsl.Node]int64 // see plan.Plan.WatermarkDelays
-	tables  map[*dsl.Node]int64 // the plan.Plan.TableDelays of the tables that it can wait long for
+	time   *sharedTime
+	delays eventtime.Delays // see plan.Plan.WatermarkDelays
+	tables eventtime.Delays // the plan.Plan.TableDelays of the tables that it can wait long for
 
 	current   bool  // the operator has had no message since next was found
 	next      int64 // no result is due between requested and this watermark; MaxTime if none waits
@@ -29,13 +29,13 @@ type waitingResults struct {
 	searched  int64 // the clock's time at the last barrier
 }
 
-func newWaitingResults(p *plan.Plan, n *dsl.Node, a *aligner) *waitingResults {
+func newWaitingResults(p *plan.Plan, n *dsl.Node, shared *sharedTime) *waitingResults {
 	if p.Graph.Bounded() || p.Pipeline != nil { // only live input is ever silent
 		return nil
 	}
 	tables := p.TableDelays(n)
 	maps.DeleteFunc(tables, func(table *dsl.Node, _ int64) bool { return !awaitsTable(p, table) })
-	return &waitingResults{aligner: a, delays: p.WatermarkDelays(n), tables: tables, next: columnar.MaxTime, requested: columnar.MinTime, searched: columnar.MinTime}
+	return &waitingResults{time: shared, delays: byName(p.WatermarkDelays(n)), tables: byName(tables), next: columnar.MaxTime, requested: columnar.MinTime, searched: columnar.MinTime}
 }
 
 // outdate accepts a nil receiver.
@@ -45,13 +45,26 @@ func (w *waitingResults) outdate() {
 	}
 }
 
+// readClock returns the watermark to which the silence clock has come for the operator, or MinTime.
+func (w *waitingResults) readClock() int64 {
+	defer w.time.unlock()
+	return w.time.lock().ClockAt(w.delays, time.Now())
+}
+
+// sourcesAt returns the watermark that the operator would have from its active splits, and from its foremost source.
+func (w *waitingResults) sourcesAt() (active, highest int64) {
+	sources := w.time.lock()
+	defer w.time.unlock()
+	return sources.ActiveAt(w.delays), sources.HighestAt(w.delays)
+}
+
 // findDue updates t.waiting at a barrier.
 func (t *task) findDue() error {
 	w := t.waiting
 	if w == nil {
 		return nil
 	}
-	w.searched = w.aligner.clockAt(w.delays, time.Now())
+	w.searched = w.readClock()
 	if t.steps.unfinished || t.scan != nil {
 		w.current = false
 		return nil
@@ -64,7 +77,8 @@ func (t *task) findDue() error {
 		return nil
 	}
 	if plan.DatesChanges(t.node) { // a silent source must not backdate the changes that another one causes
-		w.requested = min(w.searched, w.aligner.highestAt(w.delays))
+		_, highest := w.sourcesAt()
+		w.requested = min(w.searched, highest)
 	} else if w.next <= w.searched {
 		s := forecast.New(w.searched)
 		if err := t.searchDue(s); err != nil {
@@ -72,7 +86,8 @@ func (t *task) findDue() error {
 		}
 		w.next, w.requested = s.Next, max(w.requested, s.Last)
 	}
-	w.aligner.request(w.delays, w.requested)
+	w.time.lock().Request(w.delays, w.requested)
+	w.time.unlock()
 	return nil
 }
 
@@ -114,10 +129,9 @@ func (t *task) awaitsRequest() bool { return t.waiting != nil && t.waiting.reque
 
 // SearchDue reports whether a clock may have passed a result, which only a barrier finds out.
 func (ex *Execution) SearchDue() bool {
-	now := time.Now()
 	return !ex.comesToRest() && slices.ContainsFunc(ex.tasks, func(t *task) bool {
 		w := t.waiting
-		return w != nil && w.next != columnar.MaxTime && ex.aligner.clockAt(w.delays, now) >= max(w.next, w.searched+1)
+		return w != nil && w.next != columnar.MaxTime && w.readClock() >= max(w.next, w.searched+1)
 	})
 }
 
@@ -130,11 +144,11 @@ func (ex *Execution) UntilDue(limit time.Duration) (foremost, slowest time.Durat
 		if w == nil || w.next == columnar.MaxTime {
 			continue
 		}
-		least := ex.aligner.activeAt(w.delays)
+		least, highest := w.sourcesAt()
 		if least >= w.next || eventtime.Add(least, slowest.Microseconds()) <= w.next {
 			continue
 		}
-		highest := min(max(ex.aligner.highestAt(w.delays), least), w.next)
+		highest = min(max(highest, least), w.next)
 		foremost = time.Duration(w.next-highest) * time.Microsecond
 		slowest = time.Duration(w.next-least) * time.Microsecond
 	}
@@ -156,7 +170,8 @@ func (ex *Execution) reportWaiting(acks *Acks) {
 			acks.Due[t.node] = due
 		}
 	}
-	acks.Clocks = ex.aligner.clocks(time.Now())
+	acks.Clocks = ex.build.time.lock().Clocks(time.Now())
+	ex.build.time.unlock()
 	if len(acks.Due) == 0 && ex.Link == nil { // nothing needs them
 		clear(acks.Clocks)
 	}

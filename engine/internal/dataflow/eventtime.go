@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/arrivals"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/sinkwatermark"
@@ -20,14 +21,14 @@ import (
 
 // eventTime assigns event times to the rows of one split. It rejects those too far in the future; see maxahead.go.
 type eventTime struct {
-	node     *dsl.Node
-	col      int // the event time column, or -1 to use eval
-	eval     *expr.Eval
-	maxAhead int64                     // microseconds; 0: no limit
-	arrival  *arrivalClock             // if the source takes the time of arrival
-	stamper  *arrivals.Stamper         // nil unless those times are recorded
-	tags     connector.WatermarkReader // nil if the reader has none
+	node    *dsl.Node
+	col     int // the event time column, or -1 to use eval
+	eval    *expr.Eval
+	arrival *arrivalClock             // if the source takes the time of arrival
+	stamper *arrivals.Stamper         // nil unless those times are recorded
+	tags    connector.WatermarkReader // nil if the reader has none
 	lookahead
+	headers []sinkwatermark.Batch // of the present read
 
 	times   []int64
 	reached []int64 // how far each row takes the split, if max_ahead is set
@@ -40,7 +41,7 @@ type eventTime struct {
 }
 
 func newEventTime(n *dsl.Node) *eventTime {
-	e := &eventTime{node: n, col: -1, maxAhead: n.EventTime.MaxAhead.Microseconds()}
+	e := &eventTime{node: n, col: -1}
 	if n.EventTime.Field != "" {
 		e.col = n.Schema.Index(n.EventTime.Field)
 	} else if !n.EventTime.Arrival {
@@ -54,7 +55,7 @@ func newEventTime(n *dsl.Node) *eventTime {
 
 // assign returns the rows with valid event times, with EventTime and Before set, and advances the
 // clock over them. Other rows go to the error port. A nil e returns b unchanged.
-func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connectors.Read, clock *splitClock, fails *failureSink) (*columnar.Batch, error) {
+func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connectors.Read, clock *eventtime.Split, fails *failureSink) (*columnar.Batch, error) {
 	if e == nil {
 		return b, nil
 	}
@@ -64,8 +65,9 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 	if byArrival(e.node) {
 		return e.useArrival(b, clock), nil
 	}
+	e.loadHeaders()
 	if e.eval != nil {
-		e.eval.Follow(clock.maxEventTime()) // committed with the position, so a retry finds the same years
+		e.eval.Follow(clock.MaxEventTime()) // committed with the position, so a retry finds the same years
 	}
 	var err error
 	e.times, e.timed, err = e.read(b, rd.Timestamps, e.times[:0], e.timed[:0], func(row int32, cause error) { fails.row(e.node, b, row, cause) })
@@ -76,8 +78,8 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 	out := *b
 	out.EventTime, out.Before = e.times, e.before[:b.Rows]
 	e.fillColumn(&out)
-	if e.maxAhead == 0 && len(e.timed) == b.Rows {
-		clock.observeRows(&out, e.times, 0, b.Rows)
+	if e.node.EventTime.MaxAhead == 0 && len(e.timed) == b.Rows {
+		clock.Observe(e.rows(&out, e.times, 0, b.Rows, clock))
 		return &out, nil
 	}
 	e.kept = e.kept[:0]
@@ -95,35 +97,53 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 		if e.reached[i], err = e.reach(ctx, n, rd, clock); err != nil {
 			return nil, err
 		}
-		clock.observeRows(&out, e.reached, int(i), int(i)+1)
+		clock.Observe(e.rows(&out, e.reached, int(i), int(i)+1, clock))
 		e.kept = append(e.kept, i)
 	}
 	return out.Select(e.kept), nil
 }
 
-// first returns the event time of a read's first row that has one, and the watermark after that row. Both are MinTime
-// if the row violates max_ahead. It reports no failure and leaves the clock as it is.
-func (e *eventTime) first(ctx context.Context, record *recordColumns, rd *connectors.Read, clock *splitClock) (t, watermark int64, err error) {
+// loadHeaders takes the watermark headers of the reader's last read.
+func (e *eventTime) loadHeaders() {
+	if e.tags != nil {
+		e.headers = e.tags.Tagged()
+	}
+}
+
+// rows returns the rows [from, to) of b for the clock. reached has how far each row of b takes the split.
+func (e *eventTime) rows(b *columnar.Batch, reached []int64, from, to int, clock *eventtime.Split) eventtime.Rows {
+	rows := eventtime.Rows{EventTime: b.EventTime[from:to], Reached: reached[from:to], Before: b.Before[from:to]}
+	if clock.HasHeaders(e.headers) {
+		rows.Headers, rows.Offsets = e.headers, b.Pos.Offset[from:to]
+	}
+	return rows
+}
+
+// first returns the event time of a read's first row that has one, and a fresh clock that has observed only that row. If the
+// row violates max_ahead, the time is MinTime and that clock has no watermark. It reports no failure, and leaves clock as it is.
+func (e *eventTime) first(ctx context.Context, record *recordColumns, rd *connectors.Read, clock *eventtime.Split) (t int64, fresh *eventtime.Split, err error) {
+	fresh = clock.Fresh()
 	if e == nil || e.node.RecordTimes {
-		return columnar.MinTime, columnar.MinTime, nil
+		return columnar.MinTime, fresh, nil
 	}
 	if byArrival(e.node) {
 		t = e.firstArrival(rd.Batch)
-		return t, t, nil
+		fresh.FollowArrival(t)
+		return t, fresh, nil
 	}
+	e.loadHeaders()
 	if e.times, e.timed, err = e.peek(record, rd, e.times[:0], e.timed[:0]); err != nil || len(e.timed) == 0 {
-		return columnar.MinTime, columnar.MinTime, err
+		return columnar.MinTime, fresh, err
 	}
 	e.beginBatch()
 	if cause, err := e.checkMaxAhead(ctx, 0, rd, clock); cause != nil || err != nil {
-		return columnar.MinTime, columnar.MinTime, err
+		return columnar.MinTime, fresh, err
 	}
-	next, err := e.alone(ctx, 0, rd, clock)
-	return e.times[e.timed[0]], next.Watermark, err
+	return e.times[e.timed[0]], fresh, e.observeOne(ctx, 0, rd, fresh)
 }
 
 // use takes times, unless they are nil, as the event times of b.
-func (e *eventTime) use(b *columnar.Batch, times []int64, clock *splitClock) *columnar.Batch {
+func (e *eventTime) use(b *columnar.Batch, times []int64, clock *eventtime.Split) *columnar.Batch {
 	if times == nil {
 		return b
 	}
@@ -131,7 +151,7 @@ func (e *eventTime) use(b *columnar.Batch, times []int64, clock *splitClock) *co
 	out := *b
 	out.EventTime, out.Before = times, e.before
 	e.fillColumn(&out)
-	clock.observe(out.EventTime, out.Before)
+	clock.Observe(eventtime.Rows{EventTime: times, Reached: times, Before: out.Before})
 	return &out
 }
 
@@ -213,7 +233,7 @@ func (e *eventTime) isRefreshed(b *columnar.Batch, row int32) bool {
 		return false
 	}
 	offset := b.Pos.Offset[row]
-	batch := findBatch(e.tags.Tagged(), offset)
+	batch := eventtime.FindHeader(e.tags.Tagged(), offset)
 	return batch != nil && batch.First <= offset && batch.Order.Flags&sinkwatermark.Refresh != 0
 }
 

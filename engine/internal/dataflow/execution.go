@@ -22,7 +22,6 @@ import (
 type Execution struct {
 	splits  []*splitTask
 	loops   []*readLoop
-	aligner *aligner
 	wholes  []*wholeEpochs
 	tasks   []*task
 	meters  []*stateMeter
@@ -60,7 +59,7 @@ func (ex *Execution) Run() {
 	for _, t := range ex.tasks {
 		ex.start(ex.watched(t.run, t.chain))
 	}
-	for _, w := range ex.build.writers {
+	for _, w := range ex.build.pollers {
 		ex.start(w.run)
 	}
 	if ex.Link != nil {
@@ -94,22 +93,23 @@ func (ex *Execution) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error 
 	ex.Link = ex.build.newLink()
 	ex.build.arrival = newArrivalClock(splits, p.Tables, ex.build.env.Progress)
 	ex.build.makeStages(splits)
+	ex.build.time = ex.build.newSharedTime()
 	ex.build.setFloors()
 	if err := ex.Link.openInlets(); err != nil {
 		return err
 	}
-	peers := map[*dsl.Node]*splitPeers{} // by source
+	streams := map[*dsl.Node]*joinedStreams{} // by source
 	for _, f := range p.Sources {
-		peers[f.Head] = &splitPeers{}
-		if err := ex.addSource(f, splits[f.Head], peers[f.Head]); err != nil {
+		streams[f.Head] = &joinedStreams{}
+		if err := ex.addSource(f, splits[f.Head], streams[f.Head]); err != nil {
 			return err
 		}
 	}
-	for source, of := range peers {
+	for source, of := range streams {
 		sources := p.JoinedStreams(source)
 		for _, t := range ex.splits {
 			if sources[t.node] {
-				of.seen = append(of.seen, &t.seen)
+				of.seen = append(of.seen, &t.time.seen)
 			}
 		}
 		of.seen = append(of.seen, ex.Link.seenElsewhere(sources)...)
@@ -125,26 +125,26 @@ func (ex *Execution) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error 
 			return err
 		}
 	}
-	ex.aligner = ex.build.trackSplits(ex.splits)
-	ex.build.env.Quiet.resume(ex.build.env.Shard, ex.aligner)
+	ex.build.time.track(ex.splits)
+	ex.build.env.Quiet.resume(ex.build.env.Shard, ex.build.time.sources)
 	for _, f := range p.Stages {
 		for _, t := range ex.build.stages[f.Head].tasks {
 			if err := ex.build.keyedTask(t, f); err != nil {
 				return err
 			}
 			t.current, t.log = ex.open.Load, ex.build.env.NewWriter(ex.ctx)
-			t.waiting = newWaitingResults(p, t.node, ex.aligner)
+			t.waiting = newWaitingResults(p, t.node, ex.build.time)
 			ex.tasks = append(ex.tasks, t)
 		}
 	}
 	ex.carryWatermarks()
-	ex.Link.resume(ex.splits, ex.aligner, ex.sinkWatermarks)
+	ex.Link.resume(ex.splits, ex.sinkWatermarks)
 	ex.parties = len(ex.splits) + len(ex.tasks)
 	return nil
 }
 
 // addSource adds the tasks that read the splits of a source.
-func (ex *Execution) addSource(f *plan.Fragment, splits []Split, peers *splitPeers) error {
+func (ex *Execution) addSource(f *plan.Fragment, splits []Split, streams *joinedStreams) error {
 	files := newSuccession(ex.build.env.Plan, f.Head, splits)
 	if ex.build.tasksFor(f.Head, splits) < len(splits) {
 		tasks, err := ex.build.sharedTasks(f, splits, files)
@@ -157,7 +157,7 @@ func (ex *Execution) addSource(f *plan.Fragment, splits []Split, peers *splitPee
 		return err
 	}
 	for _, s := range splits {
-		t, err := ex.build.split(f, s, peers)
+		t, err := ex.build.split(f, s, streams)
 		if err != nil {
 			return err
 		}
@@ -194,7 +194,7 @@ func (ex *Execution) fail(err error) {
 func (ex *Execution) Stop() error {
 	ex.cancel(errAborted)
 	ex.wait.Wait()
-	ex.build.env.Quiet.keep(ex.build.env.Shard, ex.splits, ex.aligner)
+	ex.build.env.Quiet.keep(ex.build.env.Shard, ex.splits, ex.build.time)
 	for _, t := range ex.tasks {
 		t.finalizeState()
 	}
@@ -302,7 +302,7 @@ func (ex *Execution) Bound(final func(source *dsl.Node, split string) (watermark
 	ex.build.env.Unread = nil
 	for _, s := range ex.splits {
 		watermark, release := final(s.node, s.split.ID)
-		s.finalWatermark, s.backfilling = watermark, true
+		s.time.final, s.backfilling = watermark, true
 		s.releasable.Store(release)
 		for i := 0; s.shared != nil && i < len(s.shared.all); i++ {
 			split := &s.shared.all[i]

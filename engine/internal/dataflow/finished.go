@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
@@ -22,16 +23,15 @@ const (
 // finishedSplits is what a sharedTask knows of the splits that it has read to their ends. Those of a bounded source
 // have ended. The others are polled, and become idle like open ones.
 type finishedSplits struct {
-	progress   *splitProgress // stands for all of them
-	finishedAt int64          // their least watermark, without those that are released; or MaxTime
-	quietAt    int64          // likewise, without those that are idle
+	progress   *eventtime.Progress // stands for all of them
+	finishedAt int64               // their least watermark, without those that are released; or MaxTime
+	quietAt    int64               // likewise, without those that are idle
 	highest    int64
 
-	started   time.Time
 	pollEvery time.Duration
 	due       time.Time // of the next sample or poll
 	sampled   bool
-	target    int64 // where idle splits follow at the next poll; see splitClock.follow
+	target    eventtime.Target // where idle splits follow at the next poll, as open splits follow a step late
 
 	recent    []*sharedSplit
 	recentDue time.Time
@@ -40,8 +40,8 @@ type finishedSplits struct {
 func newFinishedSplits(splits int) finishedSplits {
 	now := time.Now()
 	return finishedSplits{
-		finishedAt: columnar.MaxTime, quietAt: columnar.MaxTime, highest: columnar.MinTime, started: now,
-		pollEvery: max(time.Duration(splits)*pollCost, idleStep),
+		finishedAt: columnar.MaxTime, quietAt: columnar.MaxTime, highest: columnar.MinTime,
+		pollEvery: max(time.Duration(splits)*pollCost, eventtime.IdleStep),
 		due:       now.Add(2 * connectors.Linger), // by then the other splits have shown where they are
 	}
 }
@@ -49,31 +49,27 @@ func newFinishedSplits(splits int) finishedSplits {
 // finish adds a split to the finished ones.
 func (t *sharedTask) finish(s *sharedSplit) {
 	s.finished = true
-	s.watermark = max(s.watermark, s.finalWatermark)
+	s.time.End(s.finalWatermark)
 	t.load(s)
-	t.include(s, time.Since(t.started))
+	t.include(s, time.Now())
 }
 
 // include counts a finished split's watermark.
-func (t *sharedTask) include(s *sharedSplit, now time.Duration) {
-	t.highest = max(t.highest, s.watermark)
+func (t *sharedTask) include(s *sharedSplit, now time.Time) {
+	t.highest = max(t.highest, s.time.Watermark())
 	if t.ends() && s.releasable {
 		return
 	}
-	t.finishedAt = min(t.finishedAt, s.watermark)
-	if !t.isIdle(s, now) {
-		t.quietAt = min(t.quietAt, s.watermark)
+	t.finishedAt = min(t.finishedAt, s.time.Watermark())
+	if !t.time.IsClosedIdle(&s.time, now) {
+		t.quietAt = min(t.quietAt, s.time.Watermark())
 	}
-}
-
-func (t *sharedTask) isIdle(s *sharedSplit, now time.Duration) bool {
-	return t.clock.idle > 0 && now-s.quietSince >= t.clock.idle
 }
 
 // remeasure publishes the watermarks after those of any closed splits have changed.
 func (t *sharedTask) remeasure() error {
 	t.finishedAt, t.quietAt = columnar.MaxTime, columnar.MaxTime
-	now := time.Since(t.started)
+	now := time.Now()
 	for i := range t.all {
 		if s := &t.all[i]; s.finished {
 			t.include(s, now)
@@ -86,13 +82,13 @@ func (t *sharedTask) remeasure() error {
 func (t *sharedTask) publishFinished() {
 	switch {
 	case t.finishedAt == columnar.MaxTime || t.backfilling || t.keepsWatermark:
-		t.progress.update(splitReleased, t.highest)
+		t.time.shared.update(t.progress, eventtime.Released, t.highest)
 	case t.ends():
-		t.progress.update(splitEnded, t.finishedAt)
+		t.time.shared.update(t.progress, eventtime.Ended, t.finishedAt)
 	case t.quietAt != columnar.MaxTime:
-		t.progress.update(splitQuiet, t.quietAt)
+		t.time.shared.update(t.progress, eventtime.Quiet, t.quietAt)
 	default:
-		t.progress.update(splitIdle, t.finishedAt)
+		t.time.shared.update(t.progress, eventtime.Idle, t.finishedAt)
 	}
 }
 
@@ -122,15 +118,12 @@ func (t *sharedTask) checkVersions() error {
 	case now.Before(t.due):
 		return t.pollRecent(now)
 	case t.sampled:
-		t.sampled, t.due = false, now.Add(t.pollEvery-idleStep)
+		t.sampled, t.due = false, now.Add(t.pollEvery-eventtime.IdleStep)
 		t.pollAll(now)
 		return t.remeasure()
 	default:
-		t.sampled, t.due = true, now.Add(idleStep)
-		t.target = columnar.MinTime
-		if t.progress != nil {
-			t.target = t.progress.idleTarget(now)
-		}
+		t.sampled, t.due = true, now.Add(eventtime.IdleStep)
+		t.target = t.time.shared.idleTarget(t.progress)
 		return nil
 	}
 }
@@ -139,7 +132,6 @@ func (t *sharedTask) checkVersions() error {
 // it has not seen.
 func (t *sharedTask) pollAll(now time.Time) {
 	t.polled = now.UnixMicro()
-	elapsed := now.Sub(t.started)
 	for i := range t.all {
 		switch s := &t.all[i]; {
 		case !s.finished:
@@ -148,9 +140,8 @@ func (t *sharedTask) pollAll(now time.Time) {
 			if !slices.Contains(t.recent, s) {
 				t.recent = append(t.recent, s)
 			}
-		case t.isIdle(s, elapsed):
-			s.advance = s.advance.extended(s.watermark, t.target)
-			s.watermark = max(s.watermark, t.target)
+		case t.time.IsClosedIdle(&s.time, now):
+			s.time.Follow(t.target)
 		}
 	}
 }
@@ -166,7 +157,7 @@ func (t *sharedTask) pollRecent(now time.Time) error {
 		if s.finished && t.hasNews(s) {
 			t.enqueue(s)
 		}
-		return s.finished && now.Sub(t.started)-s.quietSince > recentFor
+		return s.finished && s.time.Quiet(now) > recentFor
 	})
 	if len(t.waiting) == waited {
 		return nil
@@ -201,12 +192,12 @@ func (t *sharedTask) advanceClosed(e *Epoch) error {
 	if t.current != nil {
 		t.save()
 	}
-	ended, unended := columnar.MinTime, columnar.MinTime // the watermarks to follow
+	var ended, unended eventtime.Target
 	if !e.EndFlush {
-		ended = t.progress.endedTarget()
+		ended = t.time.shared.endedTarget(t.progress)
 	}
 	if byArrival(t.node) {
-		unended = t.clock.watermark
+		unended = t.time.ArrivalTarget()
 	}
 	suspended := t.pause.suspended.Load()
 	for i := range t.all {
@@ -214,16 +205,16 @@ func (t *sharedTask) advanceClosed(e *Epoch) error {
 		hasEnded := s.finished && t.ends()
 		if !t.backfilling {
 			was := s.file.superseded
-			s.releasable = s.file.yields(s.rows > 0, hasEnded && !s.releasable, s.watermark) || s.releasable
+			s.releasable = s.file.yields(s.rows > 0, hasEnded && !s.releasable, s.time.Watermark()) || s.releasable
 			s.changed = s.changed || s.file.superseded != was
 		}
 		if hasEnded {
-			s.watermark = max(s.watermark, ended)
+			s.time.Follow(ended)
 		} else {
-			s.watermark = max(s.watermark, unended)
+			s.time.Follow(unended)
 		}
 		if suspended { // see awaitSteps
-			s.quietSince = time.Since(t.started)
+			s.time.Wake(time.Now())
 		}
 	}
 	if !t.checked {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
@@ -154,9 +155,9 @@ func (r *receiver) hear(barriers [][]byte) (*Heard, error) {
 	sources := r.build.env.Plan.Sources
 	var tallies []exchange.Tally
 	var others []exchange.Barrier
-	h := &Heard{All: ^exchange.Flags(0), Fronts: slices.Repeat([]exchange.Front{exchange.Complete}, len(r.hops)), times: map[*dsl.Node]exchange.Times{}}
+	h := &Heard{All: ^exchange.Flags(0), Fronts: slices.Repeat([]exchange.Front{exchange.Complete}, len(r.hops)), times: map[*dsl.Node]eventtime.Summary{}}
 	for _, f := range sources {
-		h.times[f.Head] = exchange.NoTimes
+		h.times[f.Head] = eventtime.NoSplits
 	}
 	for shard, encoded := range barriers {
 		b, err := exchange.ReadBarrier(encoded, len(r.hops), len(sources))

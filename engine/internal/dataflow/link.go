@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shuffle"
@@ -39,9 +40,9 @@ type Heard struct {
 	Fronts   []exchange.Front // by hop; the same in every shard
 	Offsets  shuffle.Offsets  // after that input
 
-	tallies []exchange.Tally             // of all shards
-	taken   []int64                      // rows, by hop
-	times   map[*dsl.Node]exchange.Times // of the other shards
+	tallies []exchange.Tally                // of all shards
+	taken   []int64                         // rows, by hop
+	times   map[*dsl.Node]eventtime.Summary // of the other shards
 }
 
 // Seen returns the least watermark of a source's splits in other shards, or MaxTime if none holds windows open.
@@ -72,10 +73,9 @@ type Link struct {
 	inlets  []*inlet             // by hop
 	sent    []atomic.Int64       // the rows of the open epoch, by hop
 	splits  []*splitTask
-	aligner *aligner
 	sinks   sinkWatermarks
 	tallies atomic.Pointer[[]exchange.Tally] // of the other shards
-	seen    map[*dsl.Node]*atomic.Int64      // see splitPeers
+	seen    map[*dsl.Node]*atomic.Int64      // see joinedStreams
 
 	// Heard delivers the input of the open epoch, once the tasks have been sent all of it.
 	Heard  chan *Heard
@@ -143,7 +143,7 @@ func (l *Link) hasReleased(f *plan.Fragment) bool {
 	return l.input.Fronts[slices.Index(l.hops, plan.Hop{From: f, To: f.Keyed[0]})].Watermark == columnar.MaxTime
 }
 
-// seenElsewhere returns what stands for the other shards' splits of some sources among splitPeers.
+// seenElsewhere returns what stands for the other shards' splits of some sources among joinedStreams.
 func (l *Link) seenElsewhere(sources map[*dsl.Node]bool) (seen []*atomic.Int64) {
 	for source, wanted := range sources {
 		if l != nil && wanted {
@@ -155,15 +155,14 @@ func (l *Link) seenElsewhere(sources map[*dsl.Node]bool) (seen []*atomic.Int64) 
 
 // resume puts the tasks where the last committed epoch has left them, so that they finish their steps
 // before they take a row. Until the other shards are heard, no idle split moves.
-func (l *Link) resume(splits []*splitTask, a *aligner, sinks sinkWatermarks) {
+func (l *Link) resume(splits []*splitTask, sinks sinkWatermarks) {
 	if l == nil {
 		return
 	}
-	l.splits, l.aligner = splits, a
-	l.sinks = sinks
-	unknown := map[*dsl.Node]exchange.Times{}
+	l.splits, l.sinks = splits, sinks
+	unknown := map[*dsl.Node]eventtime.Summary{}
 	for source := range l.seen {
-		unknown[source] = exchange.Times{Active: columnar.MinTime, Skew: columnar.MinTime, Highest: columnar.MinTime, Seen: columnar.MinTime}
+		unknown[source] = eventtime.Unheard
 	}
 	l.share(unknown)
 	for hop, in := range l.inlets {
@@ -181,11 +180,11 @@ func (l *Link) resume(splits []*splitTask, a *aligner, sinks sinkWatermarks) {
 }
 
 // share shows the splits where those of the other shards are.
-func (l *Link) share(elsewhere map[*dsl.Node]exchange.Times) {
+func (l *Link) share(elsewhere map[*dsl.Node]eventtime.Summary) {
 	for source, t := range elsewhere {
 		l.seen[source].Store(t.Seen)
 	}
-	l.aligner.hear(elsewhere)
+	l.build.time.hear(elsewhere)
 }
 
 // tally returns a node's rows in the other shards, so that on_error.max_rate concerns the whole pipeline. It
@@ -274,20 +273,33 @@ func (l *Link) standing() (b exchange.Barrier) {
 		}
 	}
 	b.SinkWatermarks = l.sinks.ofShard()
-	times := map[*dsl.Node]exchange.Times{}
-	for source := range l.seen {
-		times[source] = l.aligner.requestedOf(source)
-	}
-	for _, s := range l.splits {
-		times[s.node] = times[s.node].With(s.splitProgress.times(s.seen.Load()))
-		if s.shared != nil {
-			times[s.node] = times[s.node].With(s.shared.progress.times(s.seen.Load()))
-		}
-	}
+	times := l.summarizeSplits()
 	for _, f := range l.build.env.Plan.Sources {
 		b.Times = append(b.Times, times[f.Head])
 	}
 	return b
+}
+
+// summarizeSplits returns, by source, what the other shards must know of this shard's splits.
+func (l *Link) summarizeSplits() map[*dsl.Node]eventtime.Summary {
+	sources := l.build.time.lock()
+	defer l.build.time.unlock()
+	all := map[*dsl.Node]eventtime.Summary{}
+	for source := range l.seen {
+		all[source] = sources.SummarizeRequest(source.Name)
+	}
+	add := func(s *splitTask, p *eventtime.Progress) {
+		sum := sources.Summarize(p)
+		sum.Seen = s.time.seen.Load()
+		all[s.node] = all[s.node].With(sum)
+	}
+	for _, s := range l.splits {
+		add(s, s.time.Progress())
+		if s.shared != nil {
+			add(s, s.shared.progress)
+		}
+	}
+	return all
 }
 
 // Balance returns the rows that the epoch has sent less those that it has taken, by hop. It is called once,

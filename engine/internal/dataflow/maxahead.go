@@ -9,25 +9,11 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/misdated"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
-// One row from the future would close every window, so max_ahead fails it. A row that is ahead of its record's
-// timestamp is one. But a file has no such timestamps, and on a topic of old data they are later than any row.
-// There a jump of a day can mean a wrong clock or a quiet day, and the following rows decide (package misdated).
-//
-//  1. Whether a row is a jump depends on the split's watermark, which is committed with its position.
-//  2. The following rows come from the batch, and then from a second reader. So the verdict depends on neither
-//     batch sizes nor restarts, unless the source allows no second reader or those rows do not exist yet.
-
-const (
-	// liveJump is the least jump that is doubted in a row whose record's timestamp agrees with it. On a live topic
-	// a short pause and a few late rows look like a wrong clock.
-	liveJump = int64(time.Hour / time.Microsecond)
-	// followersWait is how long after old data was written its following rows are awaited. A producer that
-	// loads a file may send the first rows alone.
-	followersWait = time.Second
-)
+// max_ahead can need the rows that follow a row; see eventtime.Split.CheckAhead. They come from the same batch, and then from a second
+// reader. So the verdict depends on neither batch sizes nor restarts, unless the source allows no second reader or
+// those rows do not exist yet.
 
 // lookahead finds the event times of the rows that follow a row.
 type lookahead struct {
@@ -38,6 +24,7 @@ type lookahead struct {
 
 	following []int64 // of the batch's timed rows, and once looked is set of those after it; empty until needed
 	looked    bool
+	now       int64 // when the batch began
 }
 
 // lookThrough uses the reader's own lookahead, if it has one.
@@ -48,45 +35,28 @@ func (e *eventTime) lookThrough(r connectors.Reader) {
 }
 
 // beginBatch forgets the rows that followed the last batch.
-func (l *lookahead) beginBatch() { l.following, l.looked = l.following[:0], false }
-
-// checkMaxAhead returns a cause if the row timed[n] violates max_ahead.
-func (e *eventTime) checkMaxAhead(ctx context.Context, n int, rd *connectors.Read, clock *splitClock) (cause, err error) {
-	if e.maxAhead == 0 {
-		return nil, nil
-	}
-	t, patience := e.times[e.timed[n]], time.Duration(0)
-	jump := max(e.maxAhead, e.node.EventTime.OutOfOrder.Microseconds()) // rows within out_of_order are not late
-	ahead := e.maxAhead
-	if rd.Timestamps != nil {
-		written := rd.Timestamps[e.timed[n]]
-		switch {
-		case t > eventtime.Add(written, e.maxAhead):
-			return tooFar(t, written, "the record's own time"), nil
-		case !e.ofLog:
-			return nil, nil
-		case t >= eventtime.Sub(written, max(jump, liveJump)):
-			jump = max(jump, liveJump)
-		default:
-			patience = followersWait
-		}
-		ahead = jump
-	}
-	if top := clock.maxEventTime(); top != columnar.MinTime && t <= eventtime.Add(top, ahead) {
-		return nil, nil
-	}
-	if now := time.Now().UnixMicro(); t > eventtime.Add(now, ahead) {
-		return tooFar(t, now, "the present"), nil
-	}
-	following, err := e.rowsAfter(ctx, n, rd, patience)
-	if back, is := misdated.Judge(eventtime.Sub(t, jump), following); is && err == nil {
-		return tooFar(t, back, "that of a later row"), nil
-	}
-	return nil, err
+func (l *lookahead) beginBatch() {
+	l.following, l.looked = l.following[:0], false
+	l.now = time.Now().UnixMicro()
 }
 
-func tooFar(t, other int64, what string) error {
-	return fmt.Errorf("event time is %v after %s, more than max_ahead allows", time.UnixMicro(t).Sub(time.UnixMicro(other)), what)
+// checkMaxAhead returns a cause if the row timed[n] violates max_ahead.
+func (e *eventTime) checkMaxAhead(ctx context.Context, n int, rd *connectors.Read, clock *eventtime.Split) (cause, err error) {
+	return clock.CheckAhead(e.row(n, rd, clock), e.now, func(patience time.Duration) ([]int64, error) { return e.rowsAfter(ctx, n, rd, patience) })
+}
+
+// reach returns how far the row timed[n] takes its split.
+func (e *eventTime) reach(ctx context.Context, n int, rd *connectors.Read, clock *eventtime.Split) (int64, error) {
+	return clock.Reach(e.row(n, rd, clock), e.now, func(patience time.Duration) ([]int64, error) { return e.rowsAfter(ctx, n, rd, patience) })
+}
+
+// row describes the row timed[n].
+func (e *eventTime) row(n int, rd *connectors.Read, clock *eventtime.Split) eventtime.Row {
+	r := eventtime.Row{EventTime: e.times[e.timed[n]], InStream: e.ofLog, HasHeaders: clock.HasHeaders(e.headers)}
+	if rd.Timestamps != nil {
+		r.Timestamp, r.HasTimestamp = rd.Timestamps[e.timed[n]], true
+	}
+	return r
 }
 
 // rowsAfter returns the event times that follow timed[n]: misdated.Following or more, or all that there are.

@@ -7,15 +7,15 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// A split's watermark usually trails its newest row by the source's out_of_order. Behind another pipeline (hold.go),
-// and after a row from a fast clock (fastclock.go), it does not. This file tells the parts that rely on that distance:
+// A split's watermark usually trails its newest row by the source's out_of_order. Behind another pipeline
+// and after a row from a fast clock, it does not. This file tells the parts that rely on that distance:
 // tables, which date a row by the rows before it, and sinks, which pass the watermark on.
 
 // disorder is how far a chain's watermark trails the event time that its input has reached, in microseconds.
 type disorder struct {
 	setting int64           // see plan.Plan.OutOfOrder
 	decided bool            // the chain has no plan.Plan.UndecidedSources
-	splits  []*atomic.Int64 // splitClock.disorder of each split that feeds the chain; MaxTime before its first row
+	splits  []*atomic.Int64 // the disorder of each split that feeds the chain; MaxTime before its first row
 }
 
 // known returns the least disorder of the splits that have had rows, or MaxTime. Behind an operator that has set
@@ -51,22 +51,21 @@ func (b *Builder) disorderOf(head *dsl.Node) *disorder {
 
 // shareOrder lets the chains that get a split's rows with their own times see its disorder.
 func (b *Builder) shareOrder(t *splitTask) {
-	t.disorder.Store(columnar.MaxTime)
-	t.chain.disorder.splits = []*atomic.Int64{&t.disorder}
+	t.time.disorder.Store(columnar.MaxTime)
+	t.chain.disorder.splits = []*atomic.Int64{&t.time.disorder}
 	for n := range b.stages {
 		if n.Op.PassesTimes() && b.env.Plan.UndecidedSources(n)[t.node] {
 			d := b.disorderOf(n)
-			d.splits = append(d.splits, &t.disorder)
+			d.splits = append(d.splits, &t.time.disorder)
 		}
 	}
 }
 
-// noteOrder follows the clock's look at a read, and precedes the push of its rows. earlier is what the clock knew of fast clocks before.
-func (s *splitTask) noteOrder(earlier aheadRows) {
-	c := s.clock
-	s.disorder.Store(c.disorder)
-	follows := c.hold != nil && c.hold.shuffled
-	if !follows && !c.hasRowsAhead() {
+// noteOrder follows the clock's look at a read, and precedes the push of its rows. newestFast is the newest row of a fast clock before that read.
+func (s *splitTask) noteOrder(newestFast int64) {
+	s.time.disorder.Store(s.time.Disorder())
+	follows := s.time.IsShuffled()
+	if !follows && !s.time.HasFastRows() {
 		return
 	}
 	s.chain.shuffled = true
@@ -74,6 +73,6 @@ func (s *splitTask) noteOrder(earlier aheadRows) {
 		return
 	}
 	for _, sender := range s.chain.exchanges {
-		sender.KeepRising(earlier.highest())
+		sender.KeepRising(newestFast)
 	}
 }

@@ -8,30 +8,9 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
-
-// idleAdvance is how far a split's watermark has moved without a row. A row in between was in order, and is late
-// only because it was delayed.
-type idleAdvance struct{ from, to int64 }
-
-// extended returns the advance after another one. a can be nil.
-func (a *idleAdvance) extended(from, to int64) *idleAdvance {
-	switch {
-	case to <= from:
-		return a
-	case a != nil && a.to == from:
-		return &idleAdvance{a.from, to}
-	}
-	return &idleAdvance{from, to}
-}
-
-// noteAdvance follows a step in which the watermark may have moved without a row.
-func (s *splitTask) noteAdvance(from int64) {
-	s.advance.Store(s.advance.Load().extended(from, s.clock.watermark))
-}
 
 // pauses tells the rows that are late after a pause of the input from those that are out of order. All chains of an
 // execution share it, so that one rewind counts the rows of all.
@@ -43,16 +22,13 @@ type pauses struct {
 	oldest int64 // no such row is earlier
 }
 
-// watch adds a split. Its committed watermark can be the result of an earlier execution's advance.
-func (p *pauses) watch(t *splitTask, at Split) {
-	if t.clock.idle == 0 {
+// watch adds a split.
+func (p *pauses) watch(t *splitTask) {
+	if !t.time.CanIdle() {
 		return
 	}
 	p.splits = append(p.splits, t)
 	t.chain.late.split = t
-	if at.Newest != nil {
-		t.noteAdvance(eventtime.Sub(*at.Newest, t.clock.disorder))
-	}
 }
 
 // pausedRows sums up such rows of one chain.
@@ -74,8 +50,8 @@ func (l *lateRows) addIfPaused(row lateRow) bool {
 		if s == nil {
 			return false
 		}
-		a := s.advance.Load()
-		return a != nil && a.to == row.watermark && a.from <= row.time
+		a := s.time.advance.Load()
+		return a != nil && a.Explains(row.time, row.watermark)
 	})
 	if i < 0 {
 		return false
@@ -86,8 +62,8 @@ func (l *lateRows) addIfPaused(row lateRow) bool {
 		p.row, p.source = row, splits[i].node
 		if l.split != nil {
 			p.split = l.split.split.ID
-			if h := l.split.clock.hold; h != nil && h.Pipeline != "" {
-				p.split += ", which pipeline " + h.Pipeline + " writes,"
+			if writer := l.split.time.Writer(); writer != "" {
+				p.split += ", which pipeline " + writer + " writes,"
 			}
 		}
 	}
@@ -98,8 +74,8 @@ func (l *lateRows) addIfPaused(row lateRow) bool {
 func (p *pauses) explain(late pausedRows, file string) (text string, rows int64) {
 	began := columnar.MinTime // splits that have yet to resume have no earlier rows
 	for _, s := range p.splits {
-		if a := s.advance.Load(); a != nil && s.node == late.source {
-			began = max(began, a.from)
+		if a := s.time.advance.Load(); a != nil && a.From < a.To && s.node == late.source {
+			began = max(began, a.From)
 		}
 	}
 	since := late.row.time

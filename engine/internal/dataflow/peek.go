@@ -2,9 +2,11 @@ package dataflow
 
 import (
 	"context"
+	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/operators/columnar"
@@ -34,54 +36,50 @@ func PeekRow(ctx context.Context, p *plan.Plan, n *dsl.Node, r connectors.Reader
 		}
 		e := newEventTime(n)
 		e.lookThrough(r)
-		clock := newClockOf(p, n, columnar.MinTime)
-		if clock.hold = newWriterHold(p, n, r); clock.hold != nil {
-			clock.hold.Mixed = true // only earlier records could tell
+		headers := upstreamHeaders(p, n, r)
+		if headers != nil {
+			e.headers = headers.Tagged()
 		}
+		clock := eventtime.NewSplit(timeSettings(p, n), eventtime.Start{Watermark: columnar.MinTime, FollowsUpstream: headers != nil}, time.Now())
+		clock.AssumeOtherProducers()
 		if next, found, err := e.firstAccepted(ctx, rd, near, clock); found || err != nil {
 			return next, err
 		}
 	}
 }
 
-func (e *eventTime) firstAccepted(ctx context.Context, rd *connectors.Read, near int64, clock *splitClock) (next NextRow, found bool, err error) {
+func (e *eventTime) firstAccepted(ctx context.Context, rd *connectors.Read, near int64, clock *eventtime.Split) (next NextRow, found bool, err error) {
 	if e.eval != nil {
 		e.eval.Follow(near)
 	}
 	if e.times, e.timed, err = e.peek(newRecordColumns(e.node), rd, nil, nil); err != nil {
 		return next, false, err
 	}
-	for i := range e.timed {
+	e.beginBatch()
+	for i, row := range e.timed {
 		if cause, err := e.checkMaxAhead(ctx, i, rd, clock); cause == nil {
 			if err == nil {
-				next, err = e.alone(ctx, i, rd, clock)
+				err = e.observeOne(ctx, i, rd, clock)
 			}
-			return next, true, err
+			return NextRow{clock.ReachedBy(e.times[row]), clock.Watermark()}, true, err
 		}
 	}
 	return next, false, nil
 }
 
-// alone returns what the row timed[n] would make of a clock without a watermark. It leaves the clock as it is.
-func (e *eventTime) alone(ctx context.Context, n int, rd *connectors.Read, clock *splitClock) (NextRow, error) {
-	row := e.timed[n]
-	c := splitClock{outOfOrder: clock.outOfOrder, disorder: clock.disorder, watermark: columnar.MinTime, maxEvent: columnar.MinTime, ahead: clock.ahead}
-	if clock.hold != nil {
-		c.hold = new(*clock.hold)
-	}
-	b := columnar.Batch{EventTime: e.times[row : row+1], Before: make([]int64, 1)}
-	if len(c.hold.tagged()) > 0 {
-		b.Pos = &columnar.Positions{Offset: rd.Batch.Pos.Offset[row:]}
-	}
-	reached, err := e.reach(ctx, n, rd, &c)
+// observeOne passes only the row timed[n] to a clock that has no watermark.
+func (e *eventTime) observeOne(ctx context.Context, n int, rd *connectors.Read, fresh *eventtime.Split) error {
+	reached, err := e.reach(ctx, n, rd, fresh)
 	if err != nil {
-		return NextRow{}, err
+		return err
 	}
-	c.observeRows(&b, []int64{reached}, 0, 1)
-	if c.hold == nil || !c.hold.shuffled {
-		return NextRow{e.times[row], c.watermark}, nil
+	row := e.timed[n]
+	rows := eventtime.Rows{EventTime: e.times[row : row+1], Reached: []int64{reached}, Before: make([]int64, 1)}
+	if fresh.HasHeaders(e.headers) {
+		rows.Headers, rows.Offsets = e.headers, rd.Batch.Pos.Offset[row:row+1]
 	}
-	return NextRow{shifted(c.watermark, c.disorder), c.watermark}, nil
+	fresh.Observe(rows)
+	return nil
 }
 
 // peek is read for rows that are not delivered now, so it reports no row's failure.

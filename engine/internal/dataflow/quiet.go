@@ -8,6 +8,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 )
 
 // QuietTimes carries from one execution to the next how long each split has had no rows. Every new file begins an
@@ -18,7 +19,7 @@ import (
 type QuietTimes struct {
 	mu     sync.Mutex
 	splits map[quietKey]quietSplit
-	last   map[int]*aligner // by shard, that of the last execution
+	last   map[int]*eventtime.Sources // by shard, that of the last execution
 }
 
 type quietKey struct {
@@ -46,37 +47,26 @@ func (q *QuietTimes) of(source *dsl.Node, at Split) time.Duration {
 }
 
 // resume lets the clocks and histories of a shard continue.
-func (q *QuietTimes) resume(shard int, a *aligner) {
+func (q *QuietTimes) resume(shard int, sources *eventtime.Sources) {
 	if q == nil {
 		return
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	last := q.last[shard]
-	if last == nil {
-		return
-	}
-	for n, s := range a.sources {
-		if was := last.sources[n]; was != nil {
-			s.continueFrom(&was.splitSet)
-		}
-	}
-	for i, was := range last.groups {
-		g := a.groups[i]
-		g.continueFrom(&was.splitSet)
-		g.clock = silenceClock{last: was.clock.last, known: was.clock.known}
+	if last := q.last[shard]; last != nil {
+		sources.ContinueFrom(last)
 	}
 }
 
 // keep replaces a shard's times with those of an execution that has stopped.
-func (q *QuietTimes) keep(shard int, tasks []*splitTask, a *aligner) {
+func (q *QuietTimes) keep(shard int, tasks []*splitTask, shared *sharedTime) {
 	if q == nil {
 		return
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.splits == nil {
-		q.splits, q.last = map[quietKey]quietSplit{}, map[int]*aligner{}
+		q.splits, q.last = map[quietKey]quietSplit{}, map[int]*eventtime.Sources{}
 	}
 	maps.DeleteFunc(q.splits, func(_ quietKey, was quietSplit) bool { return was.shard == shard })
 	for _, t := range tasks {
@@ -86,9 +76,8 @@ func (q *QuietTimes) keep(shard int, tasks []*splitTask, a *aligner) {
 			}
 		})
 	}
-	a.clocks(time.Now())
-	a.spilled = nil // it would keep the whole execution in memory
-	q.last[shard] = a
+	shared.sources.Clocks(time.Now()) // takes their last readings
+	q.last[shard] = shared.sources
 }
 
 // eachQuiet calls do with the time for which each split of the task has been quiet.
@@ -96,7 +85,7 @@ func (s *splitTask) eachQuiet(do func(split string, position []byte, quiet time.
 	if s.shared != nil {
 		s.shared.eachQuiet(do)
 	} else {
-		do(s.split.ID, s.position, s.clock.quiet)
+		do(s.split.ID, s.position, s.time.Quiet())
 	}
 }
 
@@ -108,8 +97,8 @@ func (t *sharedTask) eachQuiet(do func(split string, position []byte, quiet time
 	if t.current != nil {
 		t.save()
 	}
-	now := time.Since(t.started)
+	now := time.Now()
 	for i := range t.all {
-		do(t.all[i].id, t.all[i].position, now-t.all[i].quietSince)
+		do(t.all[i].id, t.all[i].position, t.all[i].time.Quiet(now))
 	}
 }

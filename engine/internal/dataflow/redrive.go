@@ -122,8 +122,8 @@ func (s *splitTask) enterRows(ctx context.Context, e *redrive.Entry, rd *connect
 	if e.Record.Split == s.split.ID {
 		s.rises.addRedriven(b, e.Record.Offset)
 	}
-	if s.table != nil {
-		s.chain.setTableTime(s.clock.watermark, s.table.snapshot)
+	if s.time.IsTable() {
+		s.chain.setTableTime(s.time.Watermark(), s.time.InSnapshot())
 	}
 	s.noteLateDownstream(e, b)
 	s.chain.forwarding.begin(s.redriveQueue.decoder, s.record)
@@ -141,18 +141,16 @@ func (s *splitTask) timeOfEntry(ctx context.Context, rd *connectors.Read) (*colu
 	if err != nil || s.event == nil {
 		return b, err
 	}
-	clock := *s.clock
 	open, stamper := s.event.open, s.event.stamper
-	clock.hold = nil      // the reader has not read it
 	s.event.open = nil    // no rows follow it
 	s.event.stamper = nil // by its recorded time it would be late
-	b, err = s.event.assign(ctx, b, rd, &clock, s.chain.fails)
+	b, err = s.event.assign(ctx, b, rd, s.time.Scratch(), s.chain.fails)
 	s.event.open, s.event.stamper = open, stamper
 	if err != nil {
 		return nil, err
 	}
 	for i := range b.Before {
-		b.Before[i] = s.clock.watermark
+		b.Before[i] = s.time.Watermark()
 	}
 	return b, nil
 }

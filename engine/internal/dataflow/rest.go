@@ -59,7 +59,7 @@ func (b *lastBarrier) differs(now exchange.Barrier, pace time.Duration, splitsWa
 	near := func(was, is int64) bool { return was <= is && is <= eventtime.Add(was, pace.Microseconds()) }
 	return !maps.Equal(b.SinkWatermarks, now.SinkWatermarks) || !slices.EqualFunc(b.Fronts, now.Fronts, func(was, is exchange.Front) bool {
 		return was.Loaded == is.Loaded && near(was.Watermark, is.Watermark)
-	}) || !slices.EqualFunc(b.Times, now.Times, func(was, is exchange.Times) bool {
+	}) || !slices.EqualFunc(b.Times, now.Times, func(was, is eventtime.Summary) bool {
 		return near(was.Active, is.Active) && near(was.Highest, is.Highest) && near(was.Seen, is.Seen) &&
 			(was.Skew == is.Skew || !splitsWait && near(was.Skew, is.Skew))
 	})

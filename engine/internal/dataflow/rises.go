@@ -15,13 +15,13 @@ func newRiseFinder() *riseFinder {
 	return &riseFinder{eventtime.Rises{Highest: columnar.MinTime}}
 }
 
-// add notes a batch that the clock has observed. It looks at the rows only if they have reached another minute.
-func (f *riseFinder) add(b *columnar.Batch, clock *splitClock) {
+// add notes a batch, after which the split has the highest event time newest. It looks at the rows only if they have reached another minute.
+func (f *riseFinder) add(b *columnar.Batch, newest int64) {
 	if f == nil {
 		return
 	}
 	highest := f.found.Highest
-	f.found.Highest = clock.newestRow()
+	f.found.Highest = newest
 	next := nextMinute(highest)
 	if f.found.Highest < next || b.Pos == nil {
 		return

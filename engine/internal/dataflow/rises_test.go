@@ -16,7 +16,7 @@ func TestRisesDoNotDependOnBatches(t *testing.T) {
 		{Offset: 6, Before: -1, Time: 5}, {Offset: 12, Before: m - 1, Time: 3 * m},
 	}
 	for size := 1; size <= len(times); size++ {
-		f, clock := newRiseFinder(), newSplitClock(0, 0, 10*m) // all rows are late
+		f, newest := newRiseFinder(), columnar.MinTime
 		var got []eventtime.Rise
 		var offset int64
 		for part := range slices.Chunk(times, size) {
@@ -24,8 +24,8 @@ func TestRisesDoNotDependOnBatches(t *testing.T) {
 			for range part {
 				b.Pos.Offset, offset = append(b.Pos.Offset, offset), offset+2
 			}
-			clock.observe(part, make([]int64, len(part)))
-			f.add(b, clock)
+			newest = max(newest, slices.Max(part))
+			f.add(b, newest)
 			got = append(got, f.take().Rows...)
 		}
 		if highest := f.take().Highest; !slices.Equal(got, want) || highest != 3*m+7 {

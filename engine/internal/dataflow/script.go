@@ -4,10 +4,10 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -125,7 +125,7 @@ func (t *Script) Begin(ex *Execution, loaded bool) error {
 	}
 	for _, s := range ex.splits {
 		// Nothing waits, and an epoch reads all.
-		s.splitProgress = nil
+		s.time.Untrack()
 		s.awaits = nil
 		s.pause = &pause{}
 		s.chain.loaded = true
@@ -151,7 +151,7 @@ func (t *Script) Play(ctx context.Context, e *Epoch) (*Acks, error) {
 	}
 	for s := nextSplit(t.g.splits, t.rng); s != nil; s = nextSplit(t.g.splits, t.rng) {
 		if at := s.reader.(*trialReader).next().reached; at != columnar.MinTime {
-			s.clock.observe([]int64{at}, []int64{0})
+			s.time.Observe(eventtime.Rows{EventTime: []int64{at}, Reached: []int64{at}, Before: []int64{0}})
 		}
 		if err := s.step(ctx, ctx); err != nil {
 			return nil, err
@@ -164,9 +164,8 @@ func (t *Script) Play(ctx context.Context, e *Epoch) (*Acks, error) {
 		}
 	}
 	for _, s := range t.g.splits {
-		if s.table != nil { // it has been read to its end, and time does not pass
-			s.table.quiet, s.table.waits = 0, false
-			s.clock.atEndSince = time.Unix(0, 0)
+		if s.time.IsTable() { // it has been read to its end, and time does not pass
+			s.time.SkipTableWait()
 		}
 		if err := s.chain.commits.advance(int64(t.chunks)+1, false); err != nil {
 			return nil, err

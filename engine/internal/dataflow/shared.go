@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
@@ -75,12 +76,10 @@ type openSplit struct {
 type sharedSplit struct {
 	id             string
 	position       []byte
-	watermark      int64
-	finalWatermark int64         // as in splitTask
-	version        uint64        // at which it was finished, or 0
-	rows           int64         // since the last barrier
-	quietSince     time.Duration // after the task's start
-	advance        *idleAdvance  // as in splitTask
+	time           eventtime.Closed
+	finalWatermark int64  // as splitTime.final
+	version        uint64 // at which it was finished, or 0
+	rows           int64  // since the last barrier
 	file           successor
 	partition      int32
 
@@ -140,8 +139,8 @@ func (b *Builder) sharedTasks(f *plan.Fragment, splits []Split, files *successio
 // at the watermark that the others have reached.
 func (t *sharedTask) add(at Split, file successor, quiet time.Duration) {
 	t.all = append(t.all, sharedSplit{
-		id: at.ID, partition: at.Partition, position: at.From, watermark: fromCommitted(at.Watermark), finalWatermark: columnar.MinTime,
-		version: at.Finished, quietSince: -quiet, file: file, releasable: t.releasable.Load(), changed: !at.Known && t.node.EventTime != nil,
+		id: at.ID, partition: at.Partition, position: at.From, time: eventtime.NewClosed(at.Watermark, quiet, time.Now()), finalWatermark: columnar.MinTime,
+		version: at.Finished, file: file, releasable: t.releasable.Load(), changed: !at.Known && t.node.EventTime != nil,
 	})
 	s := &t.all[len(t.all)-1]
 	t.waiting = append(t.waiting, s)
@@ -197,8 +196,8 @@ func (t *sharedTask) giveWay(atEnd bool) error {
 	var due bool
 	switch {
 	case atEnd:
-		due = !t.ends() && (len(t.waiting) > 0 || t.clock.quiet >= keepOpen)
-	case t.waitingAt >= t.clock.watermark || !t.alternates():
+		due = !t.ends() && (len(t.waiting) > 0 || t.time.Quiet() >= keepOpen)
+	case t.waitingAt >= t.time.Watermark() || !t.alternates():
 		due = !t.ends() && len(t.waiting) > 0 && time.Since(t.openedAt) >= turnTime
 	case len(t.held) < maxHeld:
 		t.save()
@@ -217,7 +216,7 @@ func (t *sharedTask) giveWay(atEnd bool) error {
 // alternates reports whether a split gives way to those that are behind it, so that windows can close. Without watermark
 // alignment it does so only if all can keep their readers.
 func (t *sharedTask) alternates() bool {
-	return t.splitProgress != nil && len(t.waiting) < maxHeld || t.splitProgress.aligning()
+	return t.time.Progress() != nil && len(t.waiting) < maxHeld || t.time.shared.aligns(t.time.Progress())
 }
 
 // open returns the reader that a split has kept, or a new one.
@@ -236,9 +235,9 @@ func (t *sharedTask) open(ctx context.Context, s *sharedSplit) (o openSplit, err
 // openNext opens the split that has waited longest or, under watermark alignment, the one that is furthest behind.
 // A split without a watermark holds all windows open, so it is then first read only for that.
 func (t *sharedTask) openNext(ctx context.Context) error {
-	next, aligning := 0, t.splitProgress.aligning()
+	next, aligning := 0, t.time.shared.aligns(t.time.Progress())
 	if aligning {
-		next = slices.IndexFunc(t.waiting, func(s *sharedSplit) bool { return s.watermark == t.waitingAt })
+		next = slices.IndexFunc(t.waiting, func(s *sharedSplit) bool { return s.time.Watermark() == t.waitingAt })
 	}
 	s := t.waiting[next]
 	t.chain.clock.Set(stopwatch.Busy)
@@ -254,12 +253,12 @@ func (t *sharedTask) openNext(ctx context.Context) error {
 	t.use(ctx, t.source, s.split(), o.reader)
 	t.event = cmp.Or(o.event, t.event) // with its buffers
 	t.position = append(t.position[:0], s.position...)
-	t.clock.restart(s.watermark, time.Since(t.started)-s.quietSince)
-	t.advance.Store(s.advance)
+	t.time.Open(s.time, time.Now())
+	t.time.publishAdvance()
 	t.file = s.file
 	t.redriveQueue.waiting = t.entries[s]
 	delete(t.entries, s)
-	if !aligning || s.watermark != columnar.MinTime || s.probed || len(t.waiting) == 0 || len(t.redriveQueue.waiting) > 0 {
+	if !aligning || s.time.Watermark() != columnar.MinTime || s.probed || len(t.waiting) == 0 || len(t.redriveQueue.waiting) > 0 {
 		return nil
 	}
 	s.probed = true
@@ -278,8 +277,7 @@ func (t *sharedTask) save() {
 		s.changed = true
 	}
 	s.changed = s.changed || t.rows > 0
-	s.watermark, s.advance = t.clock.watermark, t.advance.Load()
-	s.quietSince = time.Since(t.started) - t.clock.quiet
+	s.time = t.time.Save(time.Now())
 	s.rows, t.rows = s.rows+t.rows, 0
 	s.file.old = t.file.old
 }
@@ -326,7 +324,7 @@ func (t *sharedTask) close() error {
 func (t *sharedTask) enqueue(s *sharedSplit) {
 	s.finished = false
 	t.waiting = append(t.waiting, s)
-	t.waitingAt = min(t.waitingAt, s.watermark)
+	t.waitingAt = min(t.waitingAt, s.time.Watermark())
 	t.drained.Store(false)
 }
 
@@ -334,7 +332,7 @@ func (t *sharedTask) enqueue(s *sharedSplit) {
 func (t *sharedTask) measureWaiting() {
 	t.waitingAt = columnar.MaxTime
 	for _, s := range t.waiting {
-		if t.waitingAt = min(t.waitingAt, s.watermark); t.waitingAt == columnar.MinTime {
+		if t.waitingAt = min(t.waitingAt, s.time.Watermark()); t.waitingAt == columnar.MinTime {
 			return
 		}
 	}
@@ -359,17 +357,17 @@ func (t *sharedTask) unfinishedAt() int64 {
 	if t.current == nil {
 		return t.waitingAt
 	}
-	return min(t.waitingAt, t.clock.watermark)
+	return min(t.waitingAt, t.time.Watermark())
 }
 
 // publish tells the other tasks and the chain where the splits are, after some have changed their status.
 func (t *sharedTask) publish() error {
 	if len(t.waiting) > 0 {
-		t.splitProgress.update(splitBehind, t.unfinishedAt())
+		t.publishState(eventtime.Behind)
 	}
 	t.publishFinished()
 	if len(t.waiting) == 0 && t.current == nil {
-		t.splitProgress.update(splitReleased, t.highest)
+		t.time.shared.update(t.time.Progress(), eventtime.Released, t.highest)
 	}
 	return t.sendLeast()
 }
@@ -378,9 +376,9 @@ func (t *sharedTask) publish() error {
 func (t *sharedTask) sendLeast() error {
 	least := min(t.unfinishedAt(), t.finishedAt)
 	if t.ends() {
-		t.seen.Store(t.unfinishedAt()) // no other split waits for one that has ended
+		t.time.seen.Store(t.unfinishedAt()) // no other split waits for one that has ended
 	} else {
-		t.seen.Store(least)
+		t.time.seen.Store(least)
 	}
 	switch {
 	case t.released || least <= t.sent:
@@ -396,7 +394,7 @@ func (t *sharedTask) sendLeast() error {
 func (t *sharedTask) release() error {
 	highest := t.sent
 	for i := range t.all {
-		highest = max(highest, t.all[i].watermark)
+		highest = max(highest, t.all[i].time.Watermark())
 	}
 	if !t.released && highest > t.sent {
 		if err := t.chain.watermark(highest); err != nil {
@@ -432,11 +430,11 @@ func (t *sharedTask) endEpoch(req *barrierRequest) error {
 		s := &t.all[i]
 		released := s.finished && s.releasable
 		if !released || !s.file.superseded { // which follows the others
-			all.Watermark = min(all.Watermark, s.watermark)
+			all.Watermark = min(all.Watermark, s.time.Watermark())
 		}
 		if s.changed {
 			changed = append(changed, SplitReport{
-				Node: t.node, Split: s.split(), Position: s.position, Watermark: s.watermark, Rows: s.rows, Finished: s.version,
+				Node: t.node, Split: s.split(), Position: s.position, Watermark: s.time.Watermark(), Rows: s.rows, Finished: s.version,
 				Superseded: s.file.superseded, Loaded: true,
 			})
 			s.changed, s.rows = false, 0
@@ -448,7 +446,7 @@ func (t *sharedTask) endEpoch(req *barrierRequest) error {
 	t.dirty.Store(false)
 	t.requested.Store(false)
 	t.gate.prev, t.input = req.epoch, req.acks.nextInput
-	t.reportFront(req.acks, "")
+	t.reportFront(req.acks)
 	req.acks.shared(all, changed, t.redriveQueue.entered)
 	t.redriveQueue.entered = nil
 	return nil

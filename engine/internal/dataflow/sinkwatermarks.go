@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/internal/contract/connector"
@@ -12,7 +13,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// sinkWatermark is the least watermark of all chains, in all shards, that write a topic. writers.go has the readers' side.
+// sinkWatermark is the least watermark of all chains, in all shards, that write a topic. Package eventtime has the readers' side.
 //
 // A chain's watermark rises only after its rows were appended, and another shard's is that of a committed epoch. So
 // no row that is behind it can follow in the topic, unless that row was out of order in its own split.
@@ -46,7 +47,7 @@ func (ex *Execution) carryWatermarks() {
 	ex.sinkWatermarks = sinkWatermarks{}
 	newest := columnar.MinTime
 	for _, s := range ex.splits {
-		newest = max(newest, s.clock.maxEventTime(), s.clock.newestRow())
+		newest = max(newest, s.time.MaxEventTime(), s.time.NewestRow())
 	}
 	for _, n := range env.Plan.Graph.Nodes {
 		if !env.Plan.CarriesWatermark(n) {
@@ -148,7 +149,7 @@ func (w *sinkWatermark) local(of func(*chain) int64) int64 {
 	for _, in := range w.inputs {
 		least = min(least, of(in.chain))
 	}
-	return shifted(least, w.template.Order.OutOfOrder)
+	return eventtime.Shift(least, w.template.Order.OutOfOrder)
 }
 
 func (c *chain) present() int64 { return monitor.Holding([]*monitor.Gauge{c.reached}) }

@@ -25,37 +25,33 @@ import (
 // splitTask reads one split of a source and runs its chain. The member of a changefeed has no reader: its
 // feedTask hands it each read.
 type splitTask struct {
-	node          *dsl.Node
-	split         connectors.Split
-	reader        connectors.Reader
-	originals     connectors.OriginalReader // may be nil
-	loop          *readLoop
-	chain         *chain
-	gate          *gate
-	clock         *splitClock
-	stats         *monitor.Node
-	wakeup        wait.Signal
-	splitProgress *splitProgress
-	pause         *pause
-	throttle      *pause
-	input         *epochInput
-	siblings      int           // the tasks that read its source, itself included
-	awaits        []*lookup     // it reads nothing before their tables are loaded
-	neverWaits    bool          // for its turn: other members of its changefeed would wait with it
-	acknowledges  bool          // its source may keep rows until it hears of their commit
-	bounded       bool          // the pipeline is
-	table         *tableSplit   // nil for a stream
-	checks        *writerChecks // nil if no pipeline can have written its records
-	warn          func(source, text string)
-	droppedKeys   []outputs.TopicWarning // see warnOfDroppedKeys
+	node         *dsl.Node
+	split        connectors.Split
+	reader       connectors.Reader
+	originals    connectors.OriginalReader // may be nil
+	loop         *readLoop
+	chain        *chain
+	gate         *gate
+	time         splitTime
+	stats        *monitor.Node
+	wakeup       wait.Signal
+	pause        *pause
+	throttle     *pause
+	input        *epochInput
+	siblings     int           // the tasks that read its source, itself included
+	awaits       []*lookup     // it reads nothing before their tables are loaded
+	neverWaits   bool          // for its turn: other members of its changefeed would wait with it
+	acknowledges bool          // its source may keep rows until it hears of their commit
+	bounded      bool          // the pipeline is
+	checks       *writerChecks // nil if no pipeline can have written its records
+	warn         func(source, text string)
+	droppedKeys  []outputs.TopicWarning // see warnOfDroppedKeys
 
 	record  *recordColumns // nil: all columns are the source's own
 	event   *eventTime     // nil: the source declares none
 	arrival *arrivalClock
 	asOf    splitAsOf
 	rises   *riseFinder // nil: the split has no event-time index
-
-	advance atomic.Pointer[idleAdvance] // the last one, or nil
 
 	redriveQueue redriveQueue // see redrive.go
 	file         successor
@@ -68,35 +64,30 @@ type splitTask struct {
 	committed []byte // position to confirm to the reader, once the gate is open
 
 	pending  *connectors.Read // read, but not delivered while the split is too far ahead
-	lastRow  lastRow
-	readUpTo time.Time // see lag.Progress.Time
+	readUpTo time.Time        // see lag.Progress.Time
 
 	// See transactions.go.
 	partial     bool // position lies within a transaction
 	hurried     bool // a barrier waits for its end
 	epochFull   func() bool
 	truncation  *exchange.Truncation // of pending
-	truncatedAt int64
+	truncatedAt eventtime.Truncation
 
 	// See link.go.
 	distributed bool // the pipeline is
 	over        bool // the tasks were released from its source, so it must read nothing
 	reading     wholeReading
 
-	released bool // MaxTime was sent
-	// finalWatermark is a lower bound on the watermark once the split has ended.
-	finalWatermark int64
-	backfilling    bool // it must stay there: what a higher watermark closed would be discarded
+	released       bool // MaxTime was sent
+	backfilling    bool // its watermark must stop at time.final: what a higher watermark closed would be discarded
 	keepsWatermark bool // see plan.Plan.KeepsOwnWatermarks
 
-	dirty      atomic.Bool  // something was read since the last barrier
-	requested  atomic.Bool  // see requestBarrier
-	drained    atomic.Bool  // it has nothing to add to the open epoch
-	caughtUp   atomic.Bool  // nor does it have a backlog
-	ended      atomic.Bool  // a bounded split was read to its end
-	releasable atomic.Bool  // downstream tasks need not wait for it once it has ended
-	disorder   atomic.Int64 // see order.go
-	seen       atomic.Int64 // watermark, for progress and for tables that follow it
+	dirty      atomic.Bool // something was read since the last barrier
+	requested  atomic.Bool // see requestBarrier
+	drained    atomic.Bool // it has nothing to add to the open epoch
+	caughtUp   atomic.Bool // nor does it have a backlog
+	ended      atomic.Bool // a bounded split was read to its end
+	releasable atomic.Bool // downstream tasks need not wait for it once it has ended
 }
 
 // use makes the task read a split. A second reader of it lives until ctx ends.
@@ -118,7 +109,7 @@ func (s *splitTask) use(ctx context.Context, source connectors.Source, split con
 }
 
 func (s *splitTask) begin() error {
-	s.seen.Store(s.clock.watermark)
+	s.time.seen.Store(s.time.Watermark())
 	return s.sendWatermark()
 }
 
@@ -145,7 +136,7 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 		return s.enterNext(ctx)
 	}
 	if ended, err := s.fetch(ctx, readCtx); ended {
-		return cmp.Or(s.askWriter(ctx), s.end())
+		return cmp.Or(s.askUpstream(ctx), s.end())
 	} else if err != nil || s.pending == nil {
 		return err
 	}
@@ -171,21 +162,6 @@ func (s *splitTask) fetch(ctx, readCtx context.Context) (ended bool, err error) 
 	return false, s.startWatermark(ctx, rd)
 }
 
-// startWatermark gives a new split the watermark of its first row before that row is delivered,
-// so that the split can wait without holding all windows open.
-func (s *splitTask) startWatermark(ctx context.Context, rd *connectors.Read) error {
-	if s.splitProgress == nil || s.table != nil || s.clock.watermark != columnar.MinTime || s.clock.held() || !hasRows(rd) {
-		return nil
-	}
-	first, watermark, err := s.event.first(ctx, s.record, rd, s.clock)
-	if err != nil {
-		return fmt.Errorf("source %s, split %s: event time: %w", s.node.Name, s.split.ID, err)
-	}
-	s.file.begin(first)
-	s.clock.raise(watermark)
-	return s.sendWatermark()
-}
-
 func hasRows(rd *connectors.Read) bool { return rd.Batch != nil && rd.Batch.Rows > 0 }
 
 // deliverPending delivers the pending read, unless readCtx ends while the split waits its turn.
@@ -208,19 +184,19 @@ func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
 		s.asOf.delivered(rd)
 	}
 	if turn {
-		s.splitProgress.leave()
+		s.time.endTurn()
 	}
 	drained := rd.AtEnd || !hasRows(rd) && !rd.Partial
 	switch {
 	case s.shared.hasWaiting():
 		drained = false
-		s.splitProgress.update(splitBehind, s.heldAt())
-	case s.clock.isIdle && !s.clock.held():
-		s.splitProgress.update(splitIdle, s.heldAt())
+		s.publishState(eventtime.Behind)
+	case s.time.IsIdle() && !s.time.WaitsForUpstream():
+		s.publishState(eventtime.Idle)
 	case rd.AtEnd || drained && len(rd.Errors) == 0:
-		s.splitProgress.update(splitQuiet, s.heldAt())
+		s.publishState(eventtime.Quiet)
 	default:
-		s.splitProgress.update(splitBehind, s.heldAt())
+		s.publishState(eventtime.Behind)
 	}
 	if !s.bounded && s.shared == nil && (rd.AtEnd || rd.Loaded) {
 		s.markLoaded()
@@ -237,36 +213,22 @@ func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
 
 // awaitTurn blocks until the split may deliver a batch. It returns false if ctx ends first.
 func (s *splitTask) awaitTurn(ctx context.Context) bool {
-	if s.splitProgress.enter(s.heldAt()) {
+	if s.time.askForTurn(s.outputWatermark()) {
 		return true
 	}
 	if s.hurried {
-		return s.splitProgress.withdraw()
+		return s.time.withdraw()
 	}
 	s.caughtUp.Store(s.pending.AtEnd)
 	s.drained.Store(true) // the epoch must not wait for its rows
 	s.wakeup.Notify()
 	s.chain.clock.Set(stopwatch.Blocked)
-	if !s.splitProgress.await(ctx) {
+	if !s.time.waitForTurn(ctx) {
 		return false
 	}
 	s.chain.clock.Set(stopwatch.Busy)
 	s.drained.Store(false)
 	return true
-}
-
-// heldAt returns the watermark at which the split holds its consumers.
-func (s *splitTask) heldAt() int64 {
-	if s.shared != nil {
-		return s.shared.unfinishedAt()
-	}
-	if s.table == nil {
-		return s.clock.watermark
-	}
-	if w, ok := s.table.outputWatermark(s.clock.watermark); ok {
-		return w
-	}
-	return columnar.MinTime
 }
 
 // read calls the reader and measures the result.
@@ -300,30 +262,26 @@ func (s *splitTask) measure(rd *connectors.Read) {
 
 // end stops reading a bounded split. Its watermark stays what it is.
 func (s *splitTask) end() error {
-	if s.table != nil {
-		s.table.endSnapshot(s.clock)
-	}
-	if s.finalWatermark > s.clock.watermark {
-		s.clock.raise(s.finalWatermark)
+	if s.time.End(s.time.final) {
 		if err := s.sendWatermark(); err != nil {
 			return err
 		}
 	}
-	if s.table != nil && !s.releasable.Load() {
+	if s.time.IsTable() && !s.releasable.Load() {
 		if err := s.endTable(); err != nil {
 			return err
 		}
 	}
 	s.markLoaded()
-	if s.releasable.Load() || s.table != nil || s.backfilling || s.keepsWatermark {
-		s.splitProgress.update(splitReleased, s.heldAt())
+	if s.releasable.Load() || s.time.IsTable() || s.backfilling || s.keepsWatermark {
+		s.publishState(eventtime.Released)
 	} else {
-		s.splitProgress.update(splitEnded, s.heldAt())
+		s.publishState(eventtime.Ended)
 	}
 	s.ended.Store(true)
 	s.caughtUp.Store(true)
 	s.drained.Store(true)
-	s.seen.Store(columnar.MaxTime) // no other split waits for it
+	s.time.seen.Store(columnar.MaxTime) // no other split waits for it
 	if err := s.releaseIfEnded(); err != nil {
 		return err
 	}
@@ -346,7 +304,7 @@ func (s *splitTask) release() error {
 		return nil
 	}
 	s.released = true
-	s.seen.Store(columnar.MaxTime)
+	s.time.seen.Store(columnar.MaxTime)
 	return s.chain.watermark(columnar.MaxTime)
 }
 
@@ -361,8 +319,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 		counted = dbcopy.CountRows(rd.Batch) + int64(len(rd.Errors))
 	}
 	s.stats.In.Add(counted) // first, because the error rate is relative to it
-	s.joinAdvance()
-	s.noteTags()
+	s.beginRead()
 	if err := s.checks.check(ctx); err != nil {
 		return fmt.Errorf("source %s: %w", s.node.Name, err)
 	}
@@ -379,23 +336,23 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 		if err != nil {
 			return fmt.Errorf("source %s, split %s: record: %w", s.node.Name, s.split.ID, err)
 		}
-		ahead := s.clock.ahead
-		b, err = s.event.assign(ctx, b, rd, s.clock, s.chain.fails)
+		newestFast := s.time.NewestFastRow()
+		b, err = s.event.assign(ctx, b, rd, s.time.Split, s.chain.fails)
 		if err != nil {
 			return fmt.Errorf("source %s, split %s: event time: %w", s.node.Name, s.split.ID, err)
 		}
-		s.lastRow = lastRow{time.Now(), max(s.lastRow.watermark, s.clock.watermark)}
-		s.rises.add(b, s.clock)
-		s.noteOrder(ahead)
-		if s.table != nil {
-			s.chain.setTableTime(s.clock.watermark, s.table.snapshot)
+		s.time.RecordRead(time.Now())
+		s.rises.add(b, s.time.NewestRow())
+		s.noteOrder(newestFast)
+		if s.time.IsTable() {
+			s.chain.setTableTime(s.time.Watermark(), s.time.InSnapshot())
 		}
 		s.warnOfDroppedKeys()
 		s.chain.forwarding.begin(s.reader, s.record)
 		if err := s.chain.pushStamped(s.node, b, rd.Timestamps); err != nil {
 			return err
 		}
-		s.chain.late.follow(s.clock.maxEventTime(), b)
+		s.chain.late.follow(s.time.MaxEventTime(), b)
 	}
 	for _, e := range rd.Errors {
 		s.chain.fails.undecoded(s.node, s.split, e)
@@ -425,9 +382,9 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 		return s.release()
 	}
 	if rows > 0 && s.event == nil || !rd.AtEnd && rows+len(rd.Errors) > 0 { // rows with an event time have woken it
-		s.clock.wake()
+		s.time.Wake()
 	}
-	s.idle(rd.AtEnd)
+	s.endRead(rd.AtEnd)
 	return s.sendWatermark()
 }
 
@@ -467,11 +424,11 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 	if err := s.chain.barrier(); err != nil {
 		return err
 	}
-	report := SplitReport{Node: s.node, Split: s.split, Watermark: s.table.committed(s.clock.watermark), Rows: s.rows, ReadUpTo: s.readUpTo, Holds: !s.released && s.table == nil, Ended: s.ended.Load(), Released: s.released}
+	report := SplitReport{Node: s.node, Split: s.split, Rows: s.rows, ReadUpTo: s.readUpTo, Holds: !s.released && !s.time.IsTable(), Ended: s.ended.Load(), Released: s.released}
 	report.Superseded, report.KeepsWatermark = s.file.superseded, s.keepsWatermark
 	report.Loaded = s.chain.loaded
-	report.Hold = s.clock.committedHold()
-	if s.clock.held() {
+	report.Watermark, report.Hold = s.time.Committed()
+	if s.time.WaitsForUpstream() {
 		report.Writer = report.Hold.Pipeline
 	}
 	if s.position != nil {
@@ -487,7 +444,7 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 	s.dirty.Store(false)
 	s.requested.Store(false)
 	s.gate.prev, s.input = req.epoch, req.acks.nextInput
-	s.reportFront(req.acks, report.Writer)
+	s.reportFront(req.acks)
 	req.acks.split(report, s.redriveQueue.entered)
 	s.redriveQueue.entered = nil
 	return nil

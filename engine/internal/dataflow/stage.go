@@ -40,13 +40,13 @@ type task struct {
 	view    *statestore.View
 	state   *statestore.Task
 	backend State
-	spilled *atomic.Bool // see aligner
+	spilled *atomic.Bool // see eventtime.Memory
 	min     *minWatermark
 	// stateMemory is the pipeline's option, which the budget can exceed.
 	stateMemory int64
 	// tables tracks the lowest watermark of the senders of table changes; nil if there are none.
 	tables      *minWatermark
-	ended       []int // senders of table changes that have ended; see tableSplit
+	ended       []int // senders of table changes that have ended; see checkEndedTables
 	afterTable  int   // stream rows that wait for them
 	lateChanges lateChanges
 	old         oldRows

@@ -338,7 +338,7 @@ func (s *splitTask) awaitSteps(ctx context.Context) bool {
 	}
 	s.chain.clock.Set(stopwatch.Blocked)
 	defer s.chain.clock.Set(stopwatch.Busy)
-	defer s.clock.skip(time.Now())
+	defer s.skipPause(time.Now())
 	select {
 	case <-over:
 		return !s.paused()

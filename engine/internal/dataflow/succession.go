@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -70,9 +71,9 @@ func (f *successor) hasSuccessor() bool {
 // yieldIfSuperseded makes a superseded split releasable. It is called at each barrier. At the last of a run all new
 // files have begun, so the outcome does not depend on the order of reading.
 func (s *splitTask) yieldIfSuperseded() {
-	if !s.backfilling && s.file.yields(s.rows > 0, s.ended.Load() && !s.releasable.Load(), s.clock.watermark) {
+	if !s.backfilling && s.file.yields(s.rows > 0, s.ended.Load() && !s.releasable.Load(), s.time.Watermark()) {
 		s.releasable.Store(true)
-		s.splitProgress.update(splitReleased, s.heldAt())
+		s.publishState(eventtime.Released)
 	}
 }
 

@@ -1,11 +1,8 @@
 package dataflow
 
 import (
-	"cmp"
 	"fmt"
-	"math"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
@@ -17,126 +14,10 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// tableSplit computes the watermark of a split that a temporal join reads as table changes. The
-// join needs the table up to each row's time, but a table can be quiet for months. Hence:
-//
-//  1. While changes arrive, the watermark is the time of the last one.
-//  2. After event_time.idle without changes, by default tableQuiet, it follows the lowest watermark of the joined
-//     streams. It ignores other tables, since two quiet ones would wait for each other. With on_silence: wait it
-//     follows only the other splits of its source, as a stream does.
-//  3. A change older than the watermark takes effect at the watermark. So no change is late, and
-//     no emitted row has to be retracted.
-//  4. Unless the table has its history, no watermark is sent before the initial snapshot is read.
-//     Snapshot rows are valid from the beginning of time: their times, and the watermarks
-//     committed meanwhile, are shifted below operators.SinceEver. The join may still tell their
-//     versions apart; see operators.Plan.Dated.
-//  5. When it ends in a bounded pipeline it keeps its watermark, because its file may grow. Later
-//     stream rows wait for the end-of-input flush, so their results are provisional. A task stops
-//     waiting beyond maxAfterTable such rows.
-type tableSplit struct {
-	streams      *splitPeers
-	snapshot     bool          // the initial snapshot is being read
-	quiet        time.Duration // see rule 2; never if it is math.MaxInt64
-	waits        bool          // on_silence: wait
-	streamsEnded bool          // no later change is needed
-
-	told int64 // the watermark of the streams at the last AdvanceTables; the coordinator owns it
-}
-
-// tableQuiet is how long a table split must be idle before it follows the streams.
-const tableQuiet = time.Second
-
-// newTableSplit returns nil unless an operator reads the source as table changes.
-func newTableSplit(p *plan.Plan, n *dsl.Node, streams *splitPeers, watermark int64) *tableSplit {
-	if !p.Tables[n] {
-		return nil
-	}
-	t := &tableSplit{streams: streams, snapshot: !n.History && watermark < operators.SinceEver, quiet: tableQuiet}
-	if awaitsTable(p, n) {
-		t.quiet, t.waits = cmp.Or(n.EventTime.Idle, math.MaxInt64), n.EventTime.Waits
-	}
-	return t
-}
-
 // awaitsTable reports whether a source is a table that says for how long a join by time must wait for its changes.
 func awaitsTable(p *plan.Plan, n *dsl.Node) bool {
 	t := n.EventTime
 	return p.Tables[n] && t != nil && (t.Waits || t.IdleStated) && p.JoinsByTime(n)
-}
-
-// committed converts the clock's watermark to the one to commit.
-func (t *tableSplit) committed(watermark int64) int64 {
-	if t == nil || !t.snapshot || watermark == columnar.MinTime {
-		return watermark
-	}
-	return watermark - operators.Ever
-}
-
-// fromCommitted undoes committed.
-func fromCommitted(watermark int64) int64 {
-	if watermark == columnar.MinTime || watermark >= operators.SinceEver {
-		return watermark
-	}
-	return watermark + operators.Ever
-}
-
-// followStreams advances the clock to the streams' watermark once the split is idle.
-func (t *tableSplit) followStreams(c *splitClock, now time.Time) {
-	if c.atEndSince.IsZero() {
-		return
-	}
-	t.endSnapshot(c)
-	if t.waits || !t.isIdle(c, now) {
-		return
-	}
-	switch least, began := t.streams.watermark(); {
-	case !began:
-	case least == columnar.MaxTime:
-		t.streamsEnded = true
-	default:
-		c.raise(eventtime.Add(least, 1))
-	}
-}
-
-// isAwaited reports whether the split can hold a join back for longer than users would notice.
-func (t *tableSplit) isAwaited() bool { return t.waits || t.quiet > tableQuiet }
-
-// isIdle reports whether the split has been at its end for long enough.
-func (t *tableSplit) isIdle(c *splitClock, now time.Time) bool {
-	return !c.atEndSince.IsZero() && now.Sub(c.atEndSince) >= t.quiet
-}
-
-// endSnapshot records that the initial snapshot has been read.
-func (t *tableSplit) endSnapshot(c *splitClock) {
-	t.snapshot = false
-	c.raise(operators.SinceEver)
-}
-
-// outputWatermark converts the clock's watermark to the one to send downstream, if any.
-func (t *tableSplit) outputWatermark(watermark int64) (int64, bool) {
-	if t.streamsEnded {
-		return columnar.MaxTime, true
-	}
-	if t.snapshot {
-		return 0, false
-	}
-	return watermark, watermark != columnar.MinTime
-}
-
-// watermark returns the lowest watermark of the splits that have one. It returns false if none
-// has one, or only some and those are at MaxTime.
-func (p *splitPeers) watermark() (least int64, began bool) {
-	least = columnar.MaxTime
-	waits := false
-	for _, s := range p.seen {
-		switch w := s.Load(); w {
-		case columnar.MinTime:
-			waits = true
-		default:
-			least, began = min(least, w), true
-		}
-	}
-	return least, began && !(waits && least == columnar.MaxTime)
 }
 
 // A stream-table join treats watermarks specially. It ignores the senders of a lookup's table and
@@ -232,6 +113,3 @@ func (j *lateChanges) check(n *dsl.Node, input int, b *columnar.Batch) {
 		j.warn = nil
 	}
 }
-
-// splitPeers holds the watermarks of the streams that a table follows; see tableSplit.
-type splitPeers struct{ seen []*atomic.Int64 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/internal/contract/operator"
@@ -61,9 +60,7 @@ func (s *splitTask) awaitTruncation(ctx context.Context, rd *connectors.Read) (b
 	case <-ctx.Done():
 		return false, nil
 	}
-	if s.table != nil {
-		s.clock.raise(s.truncatedAt) // later changes take effect after it
-	}
+	s.time.EndTruncation(s.truncatedAt)
 	return true, nil
 }
 
@@ -72,18 +69,14 @@ func (s *splitTask) beginTruncation(rd *connectors.Read) error {
 	if s.truncation != nil {
 		return nil
 	}
-	s.clock.wake()
-	s.truncatedAt = max(rd.TruncatedAt, eventtime.Add(s.clock.watermark, 1))
+	s.truncatedAt = s.time.BeginTruncation(rd.TruncatedAt)
 	step := rd.Reread
 	if step != nil && s.node.EventTime != nil { // a new row can have an earlier time than the old one, and would lose
 		step = new(*step)
 		step.Ends = step.Begins
 	}
 	s.truncation = exchange.NewTruncation(rd.TruncatedAt, step)
-	s.truncation.At = s.truncatedAt
-	if s.table != nil && s.table.snapshot {
-		s.truncation.At -= operators.Ever
-	}
+	s.truncation.At = s.truncatedAt.At
 	s.requestBarrier()
 	return s.chain.truncate(s.node, s.truncation)
 }

@@ -6,10 +6,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // Urgency says who waits for the end of the open epoch.
@@ -88,11 +90,11 @@ func (s *splitTask) fillsIntake() bool {
 // AdvanceTables makes quiet tables follow their streams, as at a barrier, in an epoch that stays open.
 func (ex *Execution) AdvanceTables() {
 	for _, s := range ex.splits {
-		if s.table == nil {
+		if s.time.streams == nil {
 			continue
 		}
-		if least, began := s.table.streams.watermark(); began && least != s.table.told {
-			s.table.told = least
+		if least := s.time.streams.watermark(); least != columnar.MinTime && least != s.time.streamsAt {
+			s.time.streamsAt = least
 			s.loop.interruptRead()
 		}
 	}
@@ -103,5 +105,5 @@ func (ex *Execution) UntilArrivalStep() time.Duration {
 	if !slices.ContainsFunc(ex.splits, func(s *splitTask) bool { return byArrival(s.node) }) {
 		return math.MaxInt64
 	}
-	return wait.ToTick(idleStep)
+	return wait.ToTick(eventtime.IdleStep)
 }

@@ -1,173 +1,214 @@
 package dataflow
 
 import (
-	"slices"
+	"context"
+	"fmt"
+	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// splitClock generates the watermark of one split: the highest event time seen, minus
-// out_of_order. It never decreases, and it sees rows before any filter does.
-//
-// An idle split would hold every window open. If it left the minimum, its next rows could be
-// accepted for windows that have closed. Instead its watermark follows the other splits (see
-// splitProgress.idleTarget). Epochs commit that advance with the position, so a retry after a crash
-// starts from the same watermark.
-type splitClock struct {
-	outOfOrder int64 // the source's setting, in microseconds
-	disorder   int64 // how far the watermark trails the rows: outOfOrder, unless the split follows another pipeline
-	idle       time.Duration
+// splitTime is a split's handle for event time. Package eventtime decides the watermark. This file passes it the events,
+// with the machine's time, and sends the watermark down the chain.
+type splitTime struct {
+	// The split's goroutine owns these:
+	*eventtime.Split
+	shared   *sharedTime
+	turn     chan struct{}             // signals that alignment has given the split a turn
+	headers  connector.WatermarkReader // nil unless the split follows an upstream pipeline
+	upstream *upstreamPoller           // nil if the log is not asked about that pipeline
+	streams  *joinedStreams            // nil unless the split is a joined table
+	final    int64                     // in a backfill, the watermark that the pipeline has committed; otherwise MinTime
 
-	watermark int64 // MinTime until the first row
-	maxEvent  int64 // the highest event time of its rows, apart from ahead
-	ahead     aheadRows
-	hold      *writerHold // nil unless another pipeline may write the split
+	// Any goroutine can read these:
+	seen     atomic.Int64                          // the watermark, for the tables that follow the split
+	disorder atomic.Int64                          // see disorder
+	advance  atomic.Pointer[eventtime.IdleAdvance] // nil before the first
 
-	atEndSince time.Time     // zero while there is something to read
-	quiet      time.Duration // how long it was known to have no rows, also by earlier executions
-	isIdle     bool
-	sampled    time.Time // when follow took the target; zero if the split was not idle since
-	target     int64
+	streamsAt int64 // the watermark of streams at the last AdvanceTables; the coordinator owns it
 }
 
-func newSplitClock(outOfOrder, idle time.Duration, watermark int64) *splitClock {
-	return &splitClock{outOfOrder: outOfOrder.Microseconds(), disorder: outOfOrder.Microseconds(), idle: idle, watermark: watermark, maxEvent: columnar.MinTime}
-}
-
-// newClockOf returns the clock of a source's split. A table's watermark has rules of its own; see tableSplit.
-func newClockOf(p *plan.Plan, n *dsl.Node, watermark int64) *splitClock {
-	if n.EventTime == nil || p.Tables[n] {
-		return newSplitClock(0, 0, watermark)
+// timeSettings describes a source to package eventtime.
+func timeSettings(p *plan.Plan, n *dsl.Node) eventtime.Settings {
+	s := eventtime.Settings{
+		Name: n.Name, Bounded: n.Source.Bounded, Changes: n.Table != nil, Joined: p.Tables[n], History: n.History, Awaited: awaitsTable(p, n),
 	}
-	return newSplitClock(n.EventTime.OutOfOrder, n.EventTime.Idle, watermark)
+	if t := n.EventTime; t != nil {
+		s.OutOfOrder, s.MaxAhead = t.OutOfOrder, t.MaxAhead
+		s.Idle, s.Waits = t.Idle, t.Waits
+		s.Column = sinkwatermark.ColumnOf(t.Field)
+	}
+	return s
 }
 
-// restart makes it the clock of another split.
-func (c *splitClock) restart(watermark int64, quiet time.Duration) {
-	*c = splitClock{outOfOrder: c.outOfOrder, disorder: c.outOfOrder, idle: c.idle, watermark: watermark, maxEvent: columnar.MinTime, quiet: quiet}
-}
-
-// observe advances over eventTimes in order, and stores the watermark preceding each in before.
-func (c *splitClock) observe(eventTimes, before []int64) {
-	w, top := c.watermark, columnar.MinTime
-	for i, t := range eventTimes {
-		before[i] = w
-		if t > top {
-			top = t
-			if m := eventtime.Sub(t, c.disorder); m > w {
-				w = m
-			}
+// startTime gives a split its state machine, at the committed watermark.
+func (b *Builder) startTime(t *splitTask, at Split, streams *joinedStreams) {
+	n, st := t.node, &t.time
+	from := eventtime.Start{Watermark: at.Watermark, Hold: at.Hold, Newest: at.Newest, Quiet: b.env.Quiet.of(n, at)}
+	if st.headers = upstreamHeaders(b.env.Plan, n, t.reader); st.headers != nil {
+		from.FollowsUpstream = true
+		if st.upstream = b.upstreamPollerOf(n, at.Source); st.upstream != nil {
+			from.Writers = &st.upstream.writers
 		}
 	}
-	c.watermark, c.maxEvent = w, max(c.maxEvent, top)
-	if len(eventTimes) > 0 {
-		c.wake()
+	st.Split = eventtime.NewSplit(timeSettings(b.env.Plan, n), from, time.Now())
+	st.shared, st.turn = b.time, make(chan struct{}, 1)
+	st.final = columnar.MinTime
+	if st.IsTable() {
+		st.streams = streams
+	}
+	st.seen.Store(st.Watermark())
+	st.publishAdvance()
+}
+
+// lastHeaders returns the watermark headers of the last read, if the split follows them.
+func (st *splitTime) lastHeaders() []sinkwatermark.Batch {
+	if st.headers == nil {
+		return nil
+	}
+	return st.headers.Tagged()
+}
+
+// publishAdvance shows the last idle advance to the chains that explain late rows.
+func (st *splitTime) publishAdvance() {
+	var was eventtime.IdleAdvance
+	if published := st.advance.Load(); published != nil {
+		was = *published
+	}
+	if is := st.IdleAdvance(); is != was {
+		st.advance.Store(new(is))
 	}
 }
 
-// maxEventTime returns the highest event time of its rows, or that the watermark implies, or MinTime.
-func (c *splitClock) maxEventTime() int64 {
-	if c.watermark == columnar.MinTime || c.held() {
-		return c.maxEvent
+// startWatermark gives a new split the watermark of its first row before that row is delivered,
+// so that the split can wait without holding all windows open.
+func (s *splitTask) startWatermark(ctx context.Context, rd *connectors.Read) error {
+	st := &s.time
+	if st.Progress() == nil || st.IsTable() || st.Watermark() != columnar.MinTime || st.WaitsForUpstream() || !hasRows(rd) {
+		return nil
 	}
-	return eventtime.Add(c.watermark, c.disorder)
+	first, fresh, err := s.event.first(ctx, s.record, rd, st.Split)
+	if err != nil {
+		return fmt.Errorf("source %s, split %s: event time: %w", s.node.Name, s.split.ID, err)
+	}
+	s.file.begin(first)
+	st.StartLike(fresh)
+	return s.sendWatermark()
 }
 
-// newestRow returns the highest event time of its rows, fast clocks included, or MinTime.
-func (c *splitClock) newestRow() int64 { return max(c.maxEvent, c.ahead.highest()) }
-
-// tick records whether the last read caught up.
-func (c *splitClock) tick(now time.Time, atEnd bool) {
-	if !atEnd {
-		if !c.atEndSince.IsZero() { // a new reader may still be connecting
-			c.wake()
-		}
+// beginRead precedes the rows of a read. It must run before the split's position advances.
+func (s *splitTask) beginRead() {
+	st := &s.time
+	if st.Progress() == nil && st.upstream == nil {
 		return
 	}
-	if c.atEndSince.IsZero() {
-		c.atEndSince = now.Add(-c.quiet)
+	at := eventtime.Read{Partition: s.split.Partition, Position: s.position}
+	rewound := st.shared.lock().BeginRead(st.Split, st.lastHeaders(), at, s.shared != nil, time.Now())
+	st.shared.unlock()
+	if rewound != "" {
+		s.chain.late.rewound = rewound
 	}
-	c.quiet = now.Sub(c.atEndSince)
-	c.isIdle = c.idle > 0 && c.quiet >= c.idle
+	st.publishAdvance()
 }
 
-func (c *splitClock) wake() {
-	c.atEndSince = time.Time{}
-	c.quiet = 0
-	c.sampled = time.Time{}
-	c.isIdle = false
-}
-
-// skip leaves out the time since the split was paused: nobody has looked for its rows meanwhile.
-func (c *splitClock) skip(paused time.Time) {
-	if !c.atEndSince.IsZero() {
-		c.atEndSince = c.atEndSince.Add(time.Since(paused))
+// endRead follows the rows of a read, and lets a split without further rows advance.
+func (s *splitTask) endRead(atEnd bool) {
+	st := &s.time
+	read := eventtime.Read{AtEnd: atEnd, Partition: s.split.Partition, Position: s.position, OthersWait: s.shared.hasWaiting()}
+	if st.streams != nil {
+		read.Streams = st.streams.watermark()
+	}
+	sources := st.shared.lock()
+	now := time.Now()
+	requests := sources.EndRead(st.Split, read, now)
+	st.shared.unlock()
+	if atEnd {
+		s.readUpTo = now
+	}
+	st.publishAdvance()
+	if requests.AskWriters {
+		st.upstream.wakeup.Notify()
+	}
+	if requests.CheckResults {
+		s.wakeup.Notify() // see Execution.SearchDue
 	}
 }
 
-// idleStep is the minimum interval between advances of an idle split: each costs a commit.
-const idleStep = 500 * time.Millisecond
+// publishState tells the other splits what this split is doing.
+func (s *splitTask) publishState(state eventtime.State) {
+	s.time.shared.update(s.time.Progress(), state, s.outputWatermark())
+}
 
-// follow returns, once a step, the target of one step ago, and otherwise MinTime. When a producer writes old rows
-// to all partitions at once, that delay keeps the first to arrive from making the others late.
-func (c *splitClock) follow(now time.Time, target func() int64) int64 {
-	earlier := columnar.MinTime
-	if !c.sampled.IsZero() {
-		if now.Sub(c.sampled) < idleStep {
-			return earlier
+// outputWatermark returns the watermark at which the task holds its consumers.
+func (s *splitTask) outputWatermark() int64 {
+	if s.shared != nil {
+		return s.shared.unfinishedAt()
+	}
+	watermark, _ := s.time.Output()
+	return watermark
+}
+
+// endIdleness makes the split wait for event_time.idle again, which stops its source's silence clock.
+func (s *splitTask) endIdleness() {
+	if s.time.IsIdle() && (s.shared == nil || s.shared.current != nil) {
+		s.publishState(eventtime.Quiet)
+	}
+	s.time.Wake()
+}
+
+// skipPause leaves the time since the task was paused out of the split's quiet time.
+func (s *splitTask) skipPause(since time.Time) { s.time.SkipPause(time.Since(since)) }
+
+// followStreams lets a quiet table follow its streams, at a barrier.
+func (s *splitTask) followStreams() error {
+	if !s.time.IsTable() || s.ended.Load() {
+		return nil
+	}
+	s.time.FollowStreams(s.time.streams.watermark(), time.Now())
+	return s.sendWatermark()
+}
+
+// followIfEnded lets a split that has ended follow the others, if memory is short.
+func (s *splitTask) followIfEnded() error {
+	st := &s.time
+	if !s.ended.Load() || !st.Follow(st.shared.endedTarget(st.Progress())) {
+		return nil
+	}
+	st.shared.update(st.Progress(), eventtime.Ended, st.Watermark())
+	return s.chain.watermark(st.Watermark())
+}
+
+func (s *splitTask) sendWatermark() error {
+	if s.shared != nil {
+		return s.shared.sendLeast()
+	}
+	watermark, ok := s.time.Output()
+	if s.released || !ok {
+		return nil
+	}
+	if !s.time.IsTable() {
+		s.time.seen.Store(watermark)
+	}
+	return s.chain.watermark(watermark)
+}
+
+// joinedStreams holds the watermarks of the streams that a quiet table follows.
+type joinedStreams struct{ seen []*atomic.Int64 }
+
+// watermark returns their eventtime.LeastOfStreams.
+func (j *joinedStreams) watermark() int64 {
+	return eventtime.LeastOfStreams(func(yield func(int64) bool) {
+		for _, seen := range j.seen {
+			if !yield(seen.Load()) {
+				return
+			}
 		}
-		earlier = c.target
-	}
-	c.sampled, c.target = now, target()
-	return earlier
-}
-
-// followAtOnce advances an idle split to a target that is delayed already. All splits take their steps together, since results
-// wait for the last one.
-func (c *splitClock) followAtOnce(now time.Time, target func() int64) {
-	if step := now.Truncate(idleStep); !step.Equal(c.sampled) {
-		c.sampled = step
-		c.raise(target())
-	}
-}
-
-// raise moves the watermark to t if that is later.
-func (c *splitClock) raise(t int64) { c.watermark = max(c.watermark, t) }
-
-// minWatermark tracks a task's input watermark: the minimum over its senders.
-type minWatermark struct {
-	each []int64
-	min  int64
-}
-
-func newMinWatermark(senders int) *minWatermark {
-	return &minWatermark{each: slices.Repeat([]int64{columnar.MinTime}, senders), min: columnar.MinTime}
-}
-
-// set records a sender's watermark and reports whether the minimum rose.
-func (m *minWatermark) set(sender int, t int64) bool {
-	if t <= m.each[sender] {
-		return false
-	}
-	was := m.each[sender]
-	m.each[sender] = t
-	if was > m.min {
-		return false
-	}
-	least := slices.Min(m.each)
-	rose := least > m.min
-	m.min = least
-	return rose
-}
-
-// raise records that all senders have reached t.
-func (m *minWatermark) raise(t int64) {
-	for i, w := range m.each {
-		m.each[i] = max(w, t)
-	}
-	m.min = max(m.min, t)
+	})
 }

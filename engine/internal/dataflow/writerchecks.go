@@ -60,8 +60,8 @@ func (c *writerChecks) checkRewind(ctx context.Context, tag sinkwatermark.Tag) e
 
 // checkVersions refuses a table that lacks versions if the join has asked for exact results. A snapshot needs only the last versions.
 func (c *writerChecks) checkVersions(tag sinkwatermark.Tag) error {
-	s, hold := c.split, c.split.clock.hold
-	if tag.Order.Flags&sinkwatermark.SkippedVersions == 0 || c.warned || hold == nil || !hold.table || !hold.heeds(&tag) || s.table.snapshot {
+	s := c.split
+	if tag.Order.Flags&sinkwatermark.SkippedVersions == 0 || c.warned || !s.time.IsTable() || !s.time.Heeds(&tag) || s.time.InSnapshot() {
 		return nil
 	}
 	text := fmt.Sprintf("pipeline %s has written only the last of several versions of a key, so rows can be joined with an older one; "+

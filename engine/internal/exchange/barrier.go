@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/internal/reread"
 	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/operators/columnar"
@@ -16,9 +17,9 @@ import (
 // their cost does not depend on the number of partitions.
 type Barrier struct {
 	Flags          Flags
-	Fronts         []Front // by hop
-	Times          []Times // by source
-	Tallies        []Tally // of the nodes with an on_error.max_rate, which another version may have changed
+	Fronts         []Front             // by hop
+	Times          []eventtime.Summary // by source
+	Tallies        []Tally             // of the nodes with an on_error.max_rate, which another version may have changed
 	Truncations    []TruncatedHop
 	SinkWatermarks map[sinkwatermark.Target]int64
 }
@@ -55,26 +56,6 @@ func (f Front) Ahead(o Front) Front {
 
 // Complete is the front of no sender at all.
 var Complete = Front{columnar.MaxTime, true}
-
-// Times sums up the watermarks of some splits of a source, for the splits that follow or wait for them.
-type Times struct {
-	Active  int64 // the least of those that their own rows move
-	Skew    int64 // the least of those that options.max_skew waits for
-	Highest int64
-	Seen    int64 // the least of those that have one; MinTime if that is still open
-}
-
-// NoTimes is the Times of no split.
-var NoTimes = Times{Active: columnar.MaxTime, Skew: columnar.MaxTime, Highest: columnar.MinTime, Seen: columnar.MaxTime}
-
-// With returns the Times of both sets of splits.
-func (t Times) With(o Times) Times {
-	seen := min(t.Seen, o.Seen)
-	if other := max(t.Seen, o.Seen); seen == columnar.MinTime && other != columnar.MaxTime {
-		seen = other
-	}
-	return Times{min(t.Active, o.Active), min(t.Skew, o.Skew), max(t.Highest, o.Highest), seen}
-}
 
 // Tally counts the rows that have reached a node in a shard, and those that have failed there.
 type Tally struct {
@@ -158,12 +139,12 @@ func ReadBarrier(src []byte, hops, sources int) (b Barrier, err error) {
 		src = src[n:]
 		return v
 	}
-	b.Fronts, b.Times = make([]Front, hops), make([]Times, sources)
+	b.Fronts, b.Times = make([]Front, hops), make([]eventtime.Summary, sources)
 	for i := range b.Fronts {
 		b.Fronts[i] = Front{next(), next() == 1}
 	}
 	for i := range b.Times {
-		b.Times[i] = Times{next(), next(), next(), next()}
+		b.Times[i] = eventtime.Summary{Active: next(), Skew: next(), Highest: next(), Seen: next()}
 	}
 	for n := next(); n > 0 && err == nil; n-- {
 		b.addTally(Tally{next(), next(), next()})

@@ -7,14 +7,6 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/eventtime"
-	"github.com/millrace/millrace/operators/columnar"
-)
-
-const (
-	// shortestDelay is above the delay of a prompt pipeline plus the age of its last report.
-	shortestDelay = 5 * time.Second
-	// longestDelay keeps a difference of event times within a Duration.
-	longestDelay = 100 * 365 * 24 * time.Hour
 )
 
 // Delay says why results that are due wait for the watermark of a source. It is no fault.
@@ -32,12 +24,12 @@ type Delay struct {
 // delays returns the longest delay of each source.
 func (f Fronts) delays(now time.Time) (all []Delay) {
 	for _, n := range f.Needs {
-		if d := f.Sources[n.Source].delay(n, f.overdue(n.Operator, now), now); d.For >= shortestDelay {
+		if d := delayOf(f.Sources[n.Source], n, f.overdue(n.Operator, now), now); d.For >= eventtime.ShortestDelay {
 			all = append(all, d)
 		}
 	}
 	for source, w := range f.Clocks {
-		if waited := now.Sub(w.Since); waited >= shortestDelay {
+		if waited := now.Sub(w.Since); waited >= eventtime.ShortestDelay {
 			reason := fmt.Sprintf("source %s, which has unread rows or is out of reach, so now() stays behind", source)
 			all = append(all, Delay{Source: source, Operator: w.Operator, Cause: "backlog", For: waited, Reason: reason, Fix: "they follow as it is read"})
 		}
@@ -54,68 +46,53 @@ func (f Fronts) delays(now time.Time) (all []Delay) {
 	return slices.CompactFunc(all, func(a, b Delay) bool { return a.Source == b.Source })
 }
 
-// overdue returns how long ago an operator's next result became due: by the newest row, and the time since then.
+// overdue returns how long ago an operator's next result became due, by the foremost of its sources.
 func (f Fronts) overdue(operator string, now time.Time) (longest time.Duration) {
-	limit := longestDelay.Microseconds()
 	for _, n := range f.Needs {
-		if s, known := f.Sources[n.Source]; known && n.Operator == operator && s.Newest != columnar.MinTime {
-			due := min(max(n.Watermark, eventtime.Sub(s.Newest, limit)), eventtime.Add(s.Newest, limit))
-			longest = max(longest, time.Duration(s.Newest-due)*time.Microsecond+now.Sub(s.LastRow))
+		if s, known := f.Sources[n.Source]; known && n.Operator == operator {
+			longest = max(longest, s.Overdue(n.Watermark, now))
 		}
 	}
 	return longest
 }
 
-// delay returns what keeps the source from a watermark, or the zero Delay. Event time can run faster than the clock,
-// so a delay is never longer than its cause has lasted.
-func (s SourceFront) delay(n Need, overdue time.Duration, now time.Time) Delay {
-	split, idle := s.Slowest, !s.Slowest.below(n.Watermark)
-	if idle {
-		split = s.SlowestIdle
-	}
-	if !split.below(n.Watermark) {
-		return Delay{}
-	}
-	d := Delay{Source: n.Source, Partition: split.ID, Operator: n.Operator, Writer: split.Writer}
+// delayOf puts into words what package eventtime finds to keep a source from a watermark.
+func delayOf(s eventtime.SourceStatus, n Need, overdue time.Duration, now time.Time) Delay {
+	wait := s.Explain(n.Watermark, n.Since, overdue, now)
+	split := wait.Split
+	d := Delay{Source: n.Source, Partition: split.ID, Operator: n.Operator, Writer: split.Writer, Cause: string(wait.Cause), For: wait.For}
 	name := fmt.Sprintf("%s of source %s", split.ID, n.Source)
 	if s.Topic {
 		name = "partition " + name
 	}
-	quiet, silent := now.Sub(split.LastRow), now.Sub(s.LastRow)
-	switch {
-	case !split.Behind.IsZero():
-		d.Cause, d.For = "backlog", now.Sub(split.Behind)
+	switch wait.Cause {
+	case eventtime.Backlog:
 		d.Reason = name + ", which has unread rows or is out of reach"
 		d.Fix = "they follow as it is read"
-	case split.Writer != "":
-		d.Cause, d.For = "writer", min(overdue, max(quiet, now.Sub(n.Since)))
+	case eventtime.WaitsWriter:
 		d.Reason = fmt.Sprintf("pipeline %s, which writes %s", split.Writer, name)
 		d.Fix = "resume or start that pipeline if it is paused or stopped, or delete it if it is gone for good; if it runs, it waits for its own input: lower its `event_time.idle`, or check what writes that"
-	case s.Newest < n.Watermark && silent >= shortestDelay:
-		d.Cause, d.For = "silent", min(overdue, silent)
+	case eventtime.SilentSource:
 		d.Partition = ""
-		d.Reason = fmt.Sprintf("source %s, which has had no rows for %v", n.Source, silent.Round(time.Second))
-		d.Fix = s.silenceFix()
+		d.Reason = fmt.Sprintf("source %s, which has had no rows for %v", n.Source, now.Sub(s.LastRow).Round(time.Second))
+		d.Fix = silenceFix(s)
 		if d.Writer = s.Writer; d.Writer != "" {
 			d.Fix = fmt.Sprintf("pipeline %s writes its topic: resume or start that pipeline if it is paused or stopped; if it runs and has no input either, %s", d.Writer, d.Fix)
 		}
-	case idle:
-		d.Cause, d.For = "idle", min(overdue, s.Idle)
+	case eventtime.IdleSplit:
 		d.Reason = name + ", which is idle and trails the others"
-		d.Fix = s.splitFix()
-	case quiet >= shortestDelay:
-		d.Cause, d.For = "quiet", min(overdue, quiet)
-		d.Reason = fmt.Sprintf("%s, which has had no rows for %v", name, quiet.Round(time.Second))
-		d.Fix = s.splitFix()
-	default:
-		d.Cause, d.For = "older", min(overdue-silent, now.Sub(n.Since))
+		d.Fix = splitFix(s)
+	case eventtime.QuietSplit:
+		d.Reason = fmt.Sprintf("%s, which has had no rows for %v", name, now.Sub(split.LastRow).Round(time.Second))
+		d.Fix = splitFix(s)
+	case eventtime.OlderRows:
 		d.Reason = name + ", whose rows are older than those of other input"
 		d.Fix = "check its producer's delay and clock, and `event_time.out_of_order`"
 	}
 	return d
 }
 
-func (s SourceFront) idleFix() string {
+func idleFix(s eventtime.SourceStatus) string {
 	if s.Idle == 0 {
 		return "`event_time.idle` is never: set a duration to end such waits"
 	}
@@ -123,19 +100,19 @@ func (s SourceFront) idleFix() string {
 }
 
 // splitFix is idleFix while other splits have rows. A short idle alone would also let the clock close results early.
-func (s SourceFront) splitFix() string {
+func splitFix(s eventtime.SourceStatus) string {
 	if s.Waits {
-		return s.idleFix()
+		return idleFix(s)
 	}
-	return s.idleFix() + ", with `on_silence: wait` if the producers can pause"
+	return idleFix(s) + ", with `on_silence: wait` if the producers can pause"
 }
 
-func (s SourceFront) silenceFix() string {
+func silenceFix(s eventtime.SourceStatus) string {
 	switch {
 	case s.Waits && s.Idle == 0:
 		return "only newer rows close them, unless you set `event_time.idle` and `on_silence: advance`"
 	case s.Waits:
 		return "only newer rows close them, unless you set `event_time.on_silence: advance`"
 	}
-	return s.idleFix()
+	return idleFix(s)
 }

@@ -3,6 +3,8 @@ package monitor
 import (
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/engine/internal/eventtime"
 )
 
 func TestDelaysOfSplitsWithRows(t *testing.T) {
@@ -18,9 +20,9 @@ func TestDelaysOfSplitsWithRows(t *testing.T) {
 		"a writer that catches up":  {"first", time.Second, ""},
 	} {
 		ahead := Fronts{Needs: []Need{{"counts", "s", minute, now.Add(-c.waited)}}}
-		ahead.Add("s", SourceFront{Newest: 60 * minute, LastRow: now, Slowest: SplitFront{ID: "t/0", Watermark: 60 * minute, LastRow: now}})
+		ahead.Add("s", eventtime.SourceStatus{Newest: 60 * minute, LastRow: now, Slowest: eventtime.SplitStatus{ID: "t/0", Watermark: 60 * minute, LastRow: now}})
 		var behind Fronts
-		behind.Add("s", SourceFront{LastRow: now, Slowest: SplitFront{ID: "t/1", LastRow: now, Writer: c.writer}})
+		behind.Add("s", eventtime.SourceStatus{LastRow: now, Slowest: eventtime.SplitStatus{ID: "t/1", LastRow: now, Writer: c.writer}})
 		var got Delay
 		if all := ahead.with(behind).delays(now); len(all) > 0 {
 			got = all[0]

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/internal/contract/connector"
 )
 
@@ -13,8 +14,8 @@ import (
 // A result and the split that holds it can be in different shards, and a shard without input reports nothing new. So
 // shards report facts that stay true, and their reader derives each Delay. A Fronts is not modified once it is published.
 type Fronts struct {
-	Needs   []Need                 `json:"needs,omitempty"`
-	Sources map[string]SourceFront `json:"sources,omitempty"`
+	Needs   []Need                            `json:"needs,omitempty"`
+	Sources map[string]eventtime.SourceStatus `json:"sources,omitempty"`
 	// Transactions holds, by source, the oldest open transaction that keeps it from reading on.
 	Transactions map[string]connector.OpenTransaction `json:"transactions,omitempty"`
 	// Clocks holds, by source, a filter whose now() waits for its unread input.
@@ -35,64 +36,16 @@ type Need struct {
 	Since     time.Time `json:"since"`
 }
 
-// SourceFront sums up some splits of a source.
-type SourceFront struct {
-	Idle  time.Duration `json:"idle_ns,omitzero"` // as in dsl.EventTime
-	Waits bool          `json:"waits,omitzero"`   // likewise
-	Topic bool          `json:"topic,omitzero"`   // its splits are partitions
-
-	Writer string `json:"writer,omitzero"` // a pipeline whose watermark it has read
-
-	Newest  int64     `json:"newest"` // the highest watermark that a row alone would cause
-	LastRow time.Time `json:"last_row"`
-
-	// Idle splits trail the others, so one of them is the cause only if Slowest is not.
-	Slowest     SplitFront `json:"slowest,omitzero"`
-	SlowestIdle SplitFront `json:"slowest_idle,omitzero"`
-}
-
-// SplitFront is how far a split has come. The zero value is no split.
-type SplitFront struct {
-	ID        string    `json:"id"`
-	Watermark int64     `json:"watermark"`
-	LastRow   time.Time `json:"last_row"`        // or when the worker began to look for one
-	Behind    time.Time `json:"behind,omitzero"` // since when it has unread input
-	Writer    string    `json:"writer,omitzero"` // the pipeline that holds it back
-}
-
 // Add adds further splits of a source.
-func (f *Fronts) Add(source string, s SourceFront) {
+func (f *Fronts) Add(source string, s eventtime.SourceStatus) {
 	if f.Sources == nil {
-		f.Sources = map[string]SourceFront{}
+		f.Sources = map[string]eventtime.SourceStatus{}
 	}
 	if o, known := f.Sources[source]; known {
-		s.Newest = max(s.Newest, o.Newest)
-		s.Writer = max(s.Writer, o.Writer)
-		if o.LastRow.After(s.LastRow) {
-			s.LastRow = o.LastRow
-		}
-		s.Slowest, s.SlowestIdle = slower(s.Slowest, o.Slowest), slower(s.SlowestIdle, o.SlowestIdle)
+		s = s.With(o)
 	}
 	f.Sources[source] = s
 }
-
-// AddSplit counts a split among the slowest.
-func (s *SourceFront) AddSplit(split SplitFront, idle bool) {
-	if idle && split.Writer == "" && split.Behind.IsZero() {
-		s.SlowestIdle = slower(s.SlowestIdle, split)
-	} else {
-		s.Slowest = slower(s.Slowest, split)
-	}
-}
-
-func slower(a, b SplitFront) SplitFront {
-	if a.ID == "" || b.below(a.Watermark) || b.ID != "" && b.Watermark == a.Watermark && b.ID < a.ID {
-		return b
-	}
-	return a
-}
-
-func (s SplitFront) below(watermark int64) bool { return s.ID != "" && s.Watermark < watermark }
 
 // with returns the fronts of both sets of shards.
 func (f Fronts) with(o Fronts) Fronts {
@@ -132,7 +85,7 @@ func (p *Progress) HasOtherCauses(f Fronts) bool {
 	if !maps.Equal(p.openTransactions(), p.fronts.Load().Transactions) || len(f.Clocks) != len(p.fronts.Load().Clocks) {
 		return true
 	}
-	return !maps.EqualFunc(f.Sources, p.fronts.Load().Sources, func(a, b SourceFront) bool {
+	return !maps.EqualFunc(f.Sources, p.fronts.Load().Sources, func(a, b eventtime.SourceStatus) bool {
 		return a.Slowest.Writer == b.Slowest.Writer && a.Slowest.Behind.IsZero() == b.Slowest.Behind.IsZero()
 	})
 }

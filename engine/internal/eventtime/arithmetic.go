@@ -1,4 +1,3 @@
-// Package eventtime calculates with event times and watermarks: microseconds, from MinTime to MaxTime.
 package eventtime
 
 import (

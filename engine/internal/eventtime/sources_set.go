@@ -1,40 +1,38 @@
-package dataflow
+package eventtime
 
 import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
 // splitSet sums up the splits of a source or of a group, in all shards.
 type splitSet struct {
-	tracked   []*splitProgress // those of this shard
-	actives   int              // how many of them are active
-	elsewhere exchange.Times   // the others, as of their last barriers
+	tracked   []*Progress // the splits of this shard
+	actives   int         // how many tracked splits are active
+	elsewhere Summary     // the splits of other shards, as of their last barriers
 
 	highest int64     // the highest watermark of a stream's split
-	paused  bool      // none was active at some time since that last rose by a row
-	resumed time.Time // when a row has ended that
+	paused  bool      // the set was silent at some time since a row last raised highest
+	resumed time.Time // when a row last ended such a pause
 	history history
 }
 
-func newSplitSet() splitSet { return splitSet{elsewhere: exchange.NoTimes, highest: columnar.MinTime} }
+func newSplitSet() splitSet { return splitSet{elsewhere: NoSplits, highest: columnar.MinTime} }
 
 // silent reports whether no split is active.
 func (s *splitSet) silent() bool { return s.actives == 0 && s.elsewhere.Active == columnar.MaxTime }
 
 // leastActive returns the lowest watermark of an active split, or MaxTime.
 func (s *splitSet) leastActive() int64 {
-	return min(leastOf(s.tracked, (*splitProgress).active), s.elsewhere.Active)
+	return min(leastOf(s.tracked, (*Progress).active), s.elsewhere.Active)
 }
 
-// note takes a change in the number of active splits, and the watermark of some split.
-func (s *splitSet) note(woken int, watermark int64) {
+// record applies a change in the number of active splits, and the watermark of some split.
+func (s *splitSet) record(woken int, watermark int64, now time.Time) {
 	s.actives += woken
 	if watermark > s.highest && watermark != columnar.MaxTime {
-		now := time.Now()
 		s.highest = watermark
 		s.history.add(now, watermark)
 		if s.paused && !s.silent() {
@@ -77,7 +75,7 @@ func (h *history) add(now time.Time, watermark int64) {
 	h.entries = append(h.entries, historyEntry{now.Add(h.span / historySteps), watermark})
 }
 
-// at returns the watermark at a time within the span, or one shortly before.
+// at returns the watermark at a time within the span, or the watermark of shortly before.
 func (h *history) at(t time.Time) int64 {
 	for _, e := range slices.Backward(h.entries) {
 		if !e.at.After(t) {

@@ -1,0 +1,102 @@
+package dataflow
+
+import (
+	"context"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/sinkwatermark"
+	"github.com/millrace/millrace/internal/wait"
+)
+
+// askEvery is how often a source asks for an upstream pipeline's committed watermark, while a split waits for it.
+const askEvery = 250 * time.Millisecond
+
+// upstreamPoller asks the log how far the pipelines that write a source's topic have come. It has a goroutine of its own.
+// What the splits make of the answers is in eventtime's split_upstream.go.
+type upstreamPoller struct {
+	source connector.WatermarkSource
+	wakeup wait.Signal
+
+	shared  *sharedTime
+	writers eventtime.Writers // guarded by the lock of shared
+}
+
+// upstreamHeaders returns a source's reader if that can have watermark headers which concern the source, and otherwise nil.
+func upstreamHeaders(p *plan.Plan, n *dsl.Node, r connectors.Reader) connector.WatermarkReader {
+	reader, hasHeaders := r.(connector.WatermarkReader)
+	if !hasHeaders || n.EventTime == nil || byArrival(n) || p.IsTableSource(n) && !awaitsTable(p, n) {
+		return nil
+	}
+	return reader
+}
+
+// upstreamPollerOf returns the poller that a source's splits share. It is nil in a backfill, and if the end of input ends all waits.
+func (b *Builder) upstreamPollerOf(n *dsl.Node, source connectors.Source) *upstreamPoller {
+	endsForGood := b.env.Plan.Temporary && n.Source.Bounded
+	if live, is := source.(connector.WatermarkSource); is && !endsForGood && b.pollers[n] == nil {
+		b.pollers[n] = &upstreamPoller{source: live, wakeup: wait.NewSignal(), shared: b.time}
+	}
+	return b.pollers[n]
+}
+
+// run asks about the writers that splits wait for, until ctx ends. It ignores errors, since the readers report a log that
+// cannot be reached.
+func (u *upstreamPoller) run(ctx context.Context) error {
+	for {
+		select {
+		case <-u.wakeup:
+		case <-ctx.Done():
+			return nil
+		}
+		u.shared.lock()
+		wanted := u.writers.TakeWanted()
+		u.shared.unlock()
+		for _, writer := range wanted {
+			_, _ = u.ask(ctx, writer)
+		}
+		if err := wait.For(ctx, askEvery); err != nil {
+			return nil
+		}
+	}
+}
+
+// ask renews the answer about a writer, and returns it.
+func (u *upstreamPoller) ask(ctx context.Context, writer sinkwatermark.Writer) (*eventtime.Answer, error) {
+	u.shared.lock()
+	question := u.writers.Ask(writer, time.Now())
+	u.shared.unlock()
+	var committed *int64
+	if question.ReadsCommit {
+		id, err := u.source.CommitID(ctx, writer.Pipeline)
+		if err != nil {
+			return nil, err
+		}
+		if watermark, found := sinkwatermark.CommittedIn(id)[writer.Target]; found {
+			committed = &watermark
+		}
+	}
+	ends, err := u.source.Ends(ctx)
+	if err != nil {
+		return nil, err
+	}
+	u.shared.lock()
+	defer u.shared.unlock()
+	return u.writers.Answer(question, committed, ends), nil
+}
+
+// askUpstream asks once more at the end of bounded input, for a split that waits for an upstream pipeline. If that fails,
+// the results stay provisional.
+func (s *splitTask) askUpstream(ctx context.Context) error {
+	writer, waits := s.time.AwaitedWriter()
+	if !waits {
+		return nil
+	}
+	answer, _ := s.time.upstream.ask(ctx, writer)
+	s.time.FollowAnswer(answer, eventtime.Read{Partition: s.split.Partition, Position: s.position})
+	return s.sendWatermark()
+}
